@@ -58,11 +58,11 @@ func (s *server) serveAdmin(ctx context.Context) error {
 }
 
 // An adminAction handles one admin request and returns the value to send as JSON; in is the request's body.
-type action func(ctx context.Context, in json.RawMessage) (any, error)
+type adminAction func(ctx context.Context, in json.RawMessage) (any, error)
 
 func (s *server) adminMux(ctx context.Context) *http.ServeMux {
 	mux := http.NewServeMux()
-	for pattern, do := range map[string]action{
+	for pattern, do := range map[string]adminAction{
 		"GET /status":          func(context.Context, json.RawMessage) (any, error) { return s.status(), nil },
 		"GET /metrics":         func(context.Context, json.RawMessage) (any, error) { return s.metrics(), nil },
 		"GET /statehash":       s.stateHash,
@@ -76,20 +76,20 @@ func (s *server) adminMux(ctx context.Context) *http.ServeMux {
 		"POST /members/add":    s.changeMembers((*group).addMember),
 		"POST /members/remove": s.changeMembers((*group).removeMember),
 		"POST /fault/gcpause":  s.gcPause,
-		"GET /clock":           s.clock.read,
-		"POST /fault/clock":    s.clock.serve,
+		"GET /clock":           s.clock.serveReadings,
+		"POST /fault/clock":    s.clock.serveFault,
 		"POST /fault/gcstorm":  s.storm.serve,
 		"POST /fault/lock":     s.lockFault,
 		"POST /fault/codec":    s.codecFault,
-		"POST /profile":        s.profile,
+		"POST /profile":        s.setProfileRates,
 		"GET /settings":        s.settings,
 		"POST /codec":          s.setCodec,
-		"GET /collector":       collector,
-		"POST /collector":      s.setCollector,
+		"GET /collector":       getGCSettings,
+		"POST /collector":      s.setGCSettings,
 	} {
 		mux.Handle(pattern, adminHandler(ctx, do))
 	}
-	mux.HandleFunc("GET /ask", s.answer(ctx))
+	mux.HandleFunc("GET /ask", s.serveAsk(ctx))
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
 	mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
 	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
@@ -98,7 +98,7 @@ func (s *server) adminMux(ctx context.Context) *http.ServeMux {
 	return mux
 }
 
-var done = struct {
+var okReply = struct {
 	OK bool `json:"ok"`
 }{true}
 
@@ -106,11 +106,11 @@ var done = struct {
 var errBadRequest = errors.New("bad request")
 
 // adminHandler adapts do to HTTP. The action's context ends at the request's timeout or when serverCtx ends.
-func adminHandler(server context.Context, do action) http.Handler {
+func adminHandler(serverCtx context.Context, do adminAction) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), adminTimeout(r))
 		defer cancel()
-		defer context.AfterFunc(server, cancel)()
+		defer context.AfterFunc(serverCtx, cancel)()
 		var in json.RawMessage
 		if r.ContentLength != 0 {
 			if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 1<<16)).Decode(&in); err != nil {
@@ -157,7 +157,7 @@ type shardRequest struct {
 
 // parseShardRequest parses the body of a request about one shard and returns that shard's group. A request without a
 // body applies to shard 0.
-func (s *server) meant(in json.RawMessage) (*group, shardRequest, error) {
+func (s *server) parseShardRequest(in json.RawMessage) (*group, shardRequest, error) {
 	var req shardRequest
 	if in != nil {
 		if err := json.Unmarshal(in, &req); err != nil {
@@ -172,23 +172,23 @@ func (s *server) meant(in json.RawMessage) (*group, shardRequest, error) {
 
 // kick handles POST /kick: this node starts an election in the requested shard.
 func (s *server) kick(_ context.Context, in json.RawMessage) (any, error) {
-	g, _, err := s.meant(in)
+	g, _, err := s.parseShardRequest(in)
 	if err != nil {
 		return nil, err
 	}
-	return done, g.kick()
+	return okReply, g.startElection()
 }
 
 func (s *server) stepDown(ctx context.Context, in json.RawMessage) (any, error) {
-	g, _, err := s.meant(in)
+	g, _, err := s.parseShardRequest(in)
 	if err != nil {
 		return nil, err
 	}
-	return done, g.transferTo(ctx, without(g.voters(), s.c.ID))
+	return okReply, g.transferTo(ctx, withoutPeer(g.voters(), s.c.ID))
 }
 
 func (s *server) transfer(ctx context.Context, in json.RawMessage) (any, error) {
-	g, req, err := s.meant(in)
+	g, req, err := s.parseShardRequest(in)
 	switch {
 	case err != nil:
 		return nil, err
@@ -199,13 +199,13 @@ func (s *server) transfer(ctx context.Context, in json.RawMessage) (any, error) 
 	}
 	for _, p := range g.voters() {
 		if p.ID == req.To {
-			return done, g.transferTo(ctx, []Peer{p})
+			return okReply, g.transferTo(ctx, []Peer{p})
 		}
 	}
 	return nil, fmt.Errorf("%w: unknown peer %q", errBadRequest, req.To)
 }
 
-const maxPause = time.Minute
+const maxGCPause = time.Minute
 
 func (s *server) gcPause(_ context.Context, in json.RawMessage) (any, error) {
 	var req struct {
@@ -214,8 +214,8 @@ func (s *server) gcPause(_ context.Context, in json.RawMessage) (any, error) {
 	if err := json.Unmarshal(in, &req); err != nil {
 		return nil, fmt.Errorf("%w: %v", errBadRequest, err)
 	}
-	if req.LengthNS <= 0 || req.LengthNS > int64(maxPause) {
-		return nil, fmt.Errorf("%w: length_ns must be in 1..%d", errBadRequest, int64(maxPause))
+	if req.LengthNS <= 0 || req.LengthNS > int64(maxGCPause) {
+		return nil, fmt.Errorf("%w: length_ns must be in 1..%d", errBadRequest, int64(maxGCPause))
 	}
 	pause, err := stopTheWorld(time.Duration(req.LengthNS))
 	return struct {

@@ -15,38 +15,38 @@ import (
 
 // askProtocol names the protocol to which GET /ask upgrades: each request is one byte and each response is gob, over a
 // persistent connection. A response in HTTP and JSON takes ten times the CPU time.
-const askUpgrade = "kvserver-ask"
+const askProtocol = "kvserver-ask"
 
 // The request bytes of askProtocol.
 const (
-	askStatus  = 's' // requests a Status
-	askMetrics = 'm' // requests Metrics
+	requestStatus  = 's' // requests a Status
+	requestMetrics = 'm' // requests Metrics
 )
 
 // serveAsk returns the handler of GET /ask, which runs until the caller disconnects or serverCtx ends.
-func (s *server) answer(server context.Context) http.HandlerFunc {
+func (s *server) serveAsk(serverCtx context.Context) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("Upgrade") != askUpgrade {
-			adminReply(w, nil, fmt.Errorf("%w: it needs the header Upgrade: %s", errBadRequest, askUpgrade))
+		if r.Header.Get("Upgrade") != askProtocol {
+			adminReply(w, nil, fmt.Errorf("%w: it needs the header Upgrade: %s", errBadRequest, askProtocol))
 			return
 		}
-		conn, both, err := http.NewResponseController(w).Hijack()
+		conn, rw, err := http.NewResponseController(w).Hijack()
 		if err != nil {
 			adminReply(w, nil, err)
 			return
 		}
 		defer conn.Close()
-		defer context.AfterFunc(server, func() { conn.Close() })()
+		defer context.AfterFunc(serverCtx, func() { conn.Close() })()
 		_ = conn.SetDeadline(time.Time{}) // no deadline is needed: a caller that exits closes the connection
-		fmt.Fprintf(both, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n", askUpgrade)
-		out := gob.NewEncoder(both)
-		for err := both.Flush(); err == nil; err = both.Flush() {
-			question, err := both.ReadByte()
+		fmt.Fprintf(rw, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n", askProtocol)
+		out := gob.NewEncoder(rw)
+		for err := rw.Flush(); err == nil; err = rw.Flush() {
+			request, err := rw.ReadByte()
 			switch {
 			case err != nil:
-			case question == askStatus:
+			case request == requestStatus:
 				err = out.Encode(s.status())
-			case question == askMetrics:
+			case request == requestMetrics:
 				err = out.Encode(s.metrics())
 			default:
 				err = errBadRequest
@@ -61,59 +61,59 @@ func (s *server) answer(server context.Context) http.HandlerFunc {
 // An Asker polls a node's admin socket with little CPU cost on either side. It connects on demand, disconnects when
 // idle, and sends one request at a time.
 type Asker struct {
-	socket string
-	mu     sync.Mutex
-	conn   net.Conn // nil while not connected
-	in     *gob.Decoder
-	idle   *time.Timer // closes the connection after askIdleTimeout without a request
+	socket    string
+	mu        sync.Mutex
+	conn      net.Conn // nil while not connected
+	decoder   *gob.Decoder
+	idleTimer *time.Timer // closes the connection after askIdleTimeout without a request
 }
 
-const askIdle = 30 * time.Second
+const askIdleTimeout = 30 * time.Second
 
 // NewAsker returns an Asker for the node with this admin socket.
 func NewAsker(socket string) *Asker { return &Asker{socket: socket} }
 
 // Status returns the response to GET /status.
 func (a *Asker) Status(ctx context.Context) (st Status, err error) {
-	return st, a.ask(ctx, askStatus, &st)
+	return st, a.roundTrip(ctx, requestStatus, &st)
 }
 
 // Metrics returns the response to GET /metrics.
 func (a *Asker) Metrics(ctx context.Context) (m Metrics, err error) {
-	return m, a.ask(ctx, askMetrics, &m)
+	return m, a.roundTrip(ctx, requestMetrics, &m)
 }
 
 // Close closes the connection, if there is one.
 func (a *Asker) Close() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.hangUp()
+	a.disconnect()
 }
 
-func (a *Asker) hangUp() {
+func (a *Asker) disconnect() {
 	if a.conn != nil {
-		a.idle.Stop()
+		a.idleTimer.Stop()
 		a.conn.Close()
 		a.conn = nil
 	}
 }
 
-func (a *Asker) ask(ctx context.Context, question byte, into any) error {
+func (a *Asker) roundTrip(ctx context.Context, request byte, into any) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	err := a.connect(ctx)
 	if err == nil {
 		conn := a.conn
 		stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
-		if _, err = conn.Write([]byte{question}); err == nil {
-			err = a.in.Decode(into)
+		if _, err = conn.Write([]byte{request}); err == nil {
+			err = a.decoder.Decode(into)
 		}
 		if !stop() && err == nil {
 			err = ctx.Err() // the canceled ctx has set the connection's deadline, or is about to
 		}
 	}
 	if err != nil {
-		a.hangUp() // a late response must not be mistaken for the next request's response
+		a.disconnect() // a late response must not be mistaken for the next request's response
 		return fmt.Errorf("ask %s: %w", a.socket, errors.Join(ctx.Err(), err))
 	}
 	return nil
@@ -121,7 +121,7 @@ func (a *Asker) ask(ctx context.Context, question byte, into any) error {
 
 func (a *Asker) connect(ctx context.Context) error {
 	if a.conn != nil {
-		a.idle.Reset(askIdle)
+		a.idleTimer.Reset(askIdleTimeout)
 		return nil
 	}
 	var d net.Dialer
@@ -131,7 +131,7 @@ func (a *Asker) connect(ctx context.Context) error {
 	}
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
 	in := bufio.NewReader(conn)
-	_, err = io.WriteString(conn, "GET /ask HTTP/1.1\r\nHost: kvserver\r\nConnection: Upgrade\r\nUpgrade: "+askUpgrade+"\r\n\r\n")
+	_, err = io.WriteString(conn, "GET /ask HTTP/1.1\r\nHost: kvserver\r\nConnection: Upgrade\r\nUpgrade: "+askProtocol+"\r\n\r\n")
 	var resp *http.Response
 	if err == nil {
 		resp, err = http.ReadResponse(in, nil)
@@ -144,7 +144,7 @@ func (a *Asker) connect(ctx context.Context) error {
 		return err
 	}
 	a.conn = conn
-	a.in = gob.NewDecoder(in)
-	a.idle = time.AfterFunc(askIdle, a.Close)
+	a.decoder = gob.NewDecoder(in)
+	a.idleTimer = time.AfterFunc(askIdleTimeout, a.Close)
 	return nil
 }

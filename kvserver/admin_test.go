@@ -10,14 +10,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestAdmin(t *testing.T) {
+func TestAdminEndpoints(t *testing.T) {
 	k := startCluster(t, 3, func(c *Config) { c.Log = "memory" }, nil)
 	lead := k.leader()
 	c := k.dial(lead)
 	for i := range 20 {
-		c.must("OK", "SET", fmt.Sprint(i), "v")
+		c.mustReply("OK", "SET", fmt.Sprint(i), "v")
 	}
-	c.must(`"v"`, "GET", "7")
+	c.mustReply(`"v"`, "GET", "7")
 
 	t.Run("status names the leader on every node", func(t *testing.T) {
 		for i := range k.nodes {
@@ -72,9 +72,9 @@ func TestAdmin(t *testing.T) {
 				t.Errorf("metrics = %+v, %v", m, err)
 			}
 		}
-		late, end := context.WithCancel(t.Context())
+		canceled, end := context.WithCancel(t.Context())
 		end()
-		if _, err := a.Status(late); !errors.Is(err, context.Canceled) {
+		if _, err := a.Status(canceled); !errors.Is(err, context.Canceled) {
 			t.Errorf("without time to answer: %v", err)
 		}
 		if _, err := a.Status(t.Context()); err != nil {
@@ -97,7 +97,7 @@ func TestAdmin(t *testing.T) {
 		if d := time.Duration(p.PauseNS); code != 200 || d < 40*time.Millisecond {
 			t.Errorf("gcpause = %d, %v; want 200 and about 50ms", code, d)
 		}
-		if underRace {
+		if raceEnabled {
 			return // the race detector's calls are preemption points, so the pause does not stop the world
 		}
 		if after := runtimeMetrics().GCPauses; after.Count <= before.Count || after.MaxNS < int64(40*time.Millisecond) {
@@ -121,12 +121,12 @@ func TestAdmin(t *testing.T) {
 		}
 	})
 	t.Run("a kicked follower takes over", func(t *testing.T) {
-		heir := (lead + 1) % 3
+		successor := (lead + 1) % 3
 		var ok struct{ OK bool }
-		if code := k.admin(heir, "POST", "/kick", "", &ok); code != 200 {
+		if code := k.admin(successor, "POST", "/kick", "", &ok); code != 200 {
 			t.Errorf("POST /kick = %d", code)
 		}
-		eventually(t, "new leader", func() bool { return k.nodes[heir].s.status().Readable })
+		eventually(t, "new leader", func() bool { return k.nodes[successor].s.status().Readable })
 	})
 	t.Run("a leader can step down", func(t *testing.T) {
 		now := k.leader()
@@ -144,8 +144,8 @@ func TestReadModes(t *testing.T) {
 			k := startCluster(t, 3, func(c *Config) { c.Log, c.Reads = "memory", mode }, nil)
 			lead := k.leader()
 			c := k.dial(lead)
-			c.must("OK", "SET", "k", "v")
-			c.must(`"v"`, "GET", "k")
+			c.mustReply("OK", "SET", "k", "v")
+			c.mustReply(`"v"`, "GET", "k")
 			if got, want := c.pipeline([]string{"GET", "k"}, []string{"SET", "k", "w"}, []string{"GET", "k"}), `["\"v\"" "OK" "\"w\""]`; fmt.Sprintf("%q", got) != want {
 				t.Errorf("pipeline = %q, want %s", got, want)
 			}
@@ -159,7 +159,7 @@ func TestReadModes(t *testing.T) {
 	}
 }
 
-func TestSettingsChangeWhileANodeRuns(t *testing.T) {
+func TestCodecAndGCSettingsChangeAtRuntime(t *testing.T) {
 	k := startCluster(t, 1, func(c *Config) { c.Log = "memory"; c.CodecFields = 2 }, nil)
 	var before Collector
 	k.admin(0, "GET", "/collector", "", &before)

@@ -18,22 +18,22 @@ import (
 // "shared" puts the clients on at most 16 connections, as multiplexing client
 // libraries do; "own" gives each its own, as redis-benchmark does.
 const (
-	benchKeys  = 10_000
-	benchValue = 256
-	benchConns = 16
+	benchKeys       = 10_000
+	benchValueBytes = 256
+	benchConns      = 16
 )
 
 func BenchmarkPut(b *testing.B) {
-	value := strings.Repeat("v", benchValue)
+	value := strings.Repeat("v", benchValueBytes)
 	for _, tt := range []struct {
-		name  string
-		n, on int
+		name     string
+		n, conns int
 	}{{"clients=1", 1, 1}, {"clients=100/shared", 100, benchConns}, {"clients=100/own", 100, 100}, {"clients=500/shared", 500, benchConns}} {
 		b.Run(tt.name, func(b *testing.B) {
 			k := startProcesses(b, 3, nil)
 			dir := b.TempDir()
 			before := fsyncP50(b, dir)
-			p50 := load(b, k, tt.n, tt.on, func(b []byte, i int64) []byte { return kvload.Append(b, "SET", benchKey(i), value) }, "+OK")
+			p50 := runLoad(b, k, tt.n, tt.conns, func(b []byte, i int64) []byte { return kvload.Append(b, "SET", benchKey(i), value) }, "+OK")
 			floor := (before + fsyncP50(b, dir)) / 2
 			b.ReportMetric(float64(floor.Nanoseconds())/1e3, "fsync-p50-µs")
 			if tt.n == 1 {
@@ -44,20 +44,20 @@ func BenchmarkPut(b *testing.B) {
 }
 
 func BenchmarkReadLinearizable(b *testing.B) {
-	value := strings.Repeat("v", benchValue)
+	value := strings.Repeat("v", benchValueBytes)
 	for _, tt := range []struct {
-		name  string
-		n, on int
+		name     string
+		n, conns int
 	}{{"clients=1", 1, 1}, {"clients=100/shared", 100, benchConns}, {"clients=100/own", 100, 100}} {
 		b.Run(tt.name, func(b *testing.B) {
 			k := startProcesses(b, 3, nil)
-			c := k.dial(k.procLeader())
+			c := k.dial(k.leaderProcess())
 			var fill [][]string
 			for i := range int64(benchKeys) {
 				fill = append(fill, []string{"SET", benchKey(i), value})
 			}
 			c.pipeline(fill...)
-			load(b, k, tt.n, tt.on, func(b []byte, i int64) []byte { return kvload.Append(b, "GET", benchKey(i)) }, "$256")
+			runLoad(b, k, tt.n, tt.conns, func(b []byte, i int64) []byte { return kvload.Append(b, "GET", benchKey(i)) }, "$256")
 		})
 	}
 }
@@ -65,8 +65,8 @@ func BenchmarkReadLinearizable(b *testing.B) {
 func benchKey(i int64) string { return "key:" + strconv.FormatInt(i*7919%benchKeys, 10) }
 
 // runLoad runs b.N commands from n clients on at most conns connections, and returns the median latency.
-func load(b *testing.B, k *testCluster, n, conns int, command func(b []byte, i int64) []byte, want string) time.Duration {
-	lead := k.procLeader()
+func runLoad(b *testing.B, k *testCluster, n, conns int, command func(b []byte, i int64) []byte, want string) time.Duration {
+	lead := k.leaderProcess()
 	lines, err := kvload.Dial(min(n, conns), func() (net.Conn, error) { return net.Dial("tcp", k.conf[lead].Client) })
 	if err != nil {
 		b.Fatal(err)

@@ -18,30 +18,30 @@ import (
 const (
 	bugFollowerRead = "stale-follower-read" // a follower serves reads from its own state
 	// With reads: lease, a lease never times out; it ends only when the node learns of another leader.
-	bugUnguarded     = "unguarded-lease"
-	bugDirtyRead     = "dirty-read"           // a deposed leader serves reads that include its uncommitted writes
-	bugEarlyAck      = "ack-before-quorum"    // a write is acknowledged when it is proposed
-	bugUnsynced      = "ack-before-fsync"     // with log: wal, entries are synced only periodically
-	bugDoubleApply   = "double-apply"         // an entry that is slow to commit is proposed again
-	bugLostAppend    = "append-lost"          // an APPEND during a snapshot is acknowledged but not applied
-	bugBlindCAS      = "cas-ignores-expected" // CAS swaps without comparing the current value
-	bugResurrection  = "delete-resurrects"    // deleted keys reappear
-	bugReordered     = "reordered-apply"      // the last node applies the writes of an entry in reverse order
-	bugShortSnapshot = "short-snapshot"       // a snapshot lacks the last writes
+	bugUnguardedLease   = "unguarded-lease"
+	bugDirtyRead        = "dirty-read"           // a deposed leader serves reads that include its uncommitted writes
+	bugEarlyAck         = "ack-before-quorum"    // a write is acknowledged when it is proposed
+	bugAckBeforeFsync   = "ack-before-fsync"     // with log: wal, entries are synced only periodically
+	bugDoubleApply      = "double-apply"         // an entry that is slow to commit is proposed again
+	bugLostAppend       = "append-lost"          // an APPEND during a snapshot is acknowledged but not applied
+	bugBlindCAS         = "cas-ignores-expected" // CAS swaps without comparing the current value
+	bugDeleteResurrects = "delete-resurrects"    // deleted keys reappear
+	bugReorderedApply   = "reordered-apply"      // the last node applies the writes of an entry in reverse order
+	bugShortSnapshot    = "short-snapshot"       // a snapshot lacks the last writes
 	// The directory entries of a snapshot's files are not synced, as hashicorp/raft#744 reports for the library.
-	bugSnapshotNames = "snapshot-names"
-	bugHang          = "hang-after-election" // the log of any leader but the first hangs
-	bugVote          = "vote-not-stored"     // a node loses its term and its vote when it restarts
-	bugOffByOne      = "snapshot-off-by-one" // a snapshot lacks the last entry that it claims to hold
-	bugStaleTerm     = "stale-term-accepted" // a follower accepts entries from a leader of an earlier term
+	bugSnapshotNames     = "snapshot-names"
+	bugHangAfterElection = "hang-after-election" // the log of any leader but the first hangs
+	bugVoteNotStored     = "vote-not-stored"     // a node loses its term and its vote when it restarts
+	bugSnapshotOffByOne  = "snapshot-off-by-one" // a snapshot lacks the last entry that it claims to hold
+	bugStaleTerm         = "stale-term-accepted" // a follower accepts entries from a leader of an earlier term
 )
 
 const noBug = "none" // the value of Config.Bug that explicitly selects no bug
 
 // Bugs lists the planted bugs.
 var Bugs = []string{
-	bugFollowerRead, bugUnguarded, bugDirtyRead, bugEarlyAck, bugUnsynced, bugDoubleApply, bugLostAppend, bugBlindCAS,
-	bugResurrection, bugReordered, bugShortSnapshot, bugSnapshotNames, bugHang, bugVote, bugOffByOne, bugStaleTerm,
+	bugFollowerRead, bugUnguardedLease, bugDirtyRead, bugEarlyAck, bugAckBeforeFsync, bugDoubleApply, bugLostAppend, bugBlindCAS,
+	bugDeleteResurrects, bugReorderedApply, bugShortSnapshot, bugSnapshotNames, bugHangAfterElection, bugVoteNotStored, bugSnapshotOffByOne, bugStaleTerm,
 }
 
 // checkBug returns an error if c.Bug is unknown, or is set without c.AllowBugs.
@@ -58,11 +58,11 @@ func (c Config) checkBug() error {
 }
 
 // doubleApplyDelay is how long an entry may take before bugDoubleApply proposes it again.
-const retryAfter = 100 * time.Millisecond
+const doubleApplyDelay = 100 * time.Millisecond
 
 // injectProposalBugs triggers the planted bugs that affect an entry in flight. The caller calls end when the entry's
 // outcome is known.
-func (p *proposer) proposed(batch []slot, ops []op, entry []byte) (end func()) {
+func (p *proposer) injectProposalBugs(batch []pendingOp, ops []op, entry []byte) (end func()) {
 	switch p.limits.Bug {
 	case bugEarlyAck:
 		for i, s := range batch {
@@ -70,36 +70,36 @@ func (p *proposer) proposed(batch []slot, ops []op, entry []byte) (end func()) {
 			case opSet:
 				s.answer(okResult)
 			case opAppend:
-				s.answer(number(0))
+				s.answer(intResult(0))
 			}
 		}
 	case bugDoubleApply:
-		t := time.AfterFunc(retryAfter, func() { p.raft.Apply(entry, time.Second) })
+		t := time.AfterFunc(doubleApplyDelay, func() { p.raft.Apply(entry, time.Second) })
 		return func() { t.Stop() }
 	}
 	return func() {}
 }
 
 // servesReadsAsNonLeader reports whether a planted bug makes this node serve reads although it is not the leader.
-func (f *confirmer) buggy() bool {
+func (f *readConfirmer) servesReadsAsNonLeader() bool {
 	switch f.c.Bug {
 	case bugFollowerRead:
 		return true
 	case bugDirtyRead:
 		return f.currentTerm() > 0 // this node has been the leader before
-	case bugUnguarded:
+	case bugUnguardedLease:
 		return f.currentTerm() == f.raft.CurrentTerm()
 	}
 	return false
 }
 
 // A dirtyState holds the SETs submitted to a leader, committed or not, for bugDirtyRead.
-type dirtyState struct{ m sync.Map } // key → value
+type dirtyState struct{ values sync.Map } // key → value
 
-func (d *dirtyState) note(ops []op) {
+func (d *dirtyState) recordSets(ops []op) {
 	for i := range ops {
 		if ops[i].kind == opSet {
-			d.m.Store(string(ops[i].args[0]), string(ops[i].args[1]))
+			d.values.Store(string(ops[i].args[0]), string(ops[i].args[1]))
 		}
 	}
 }
@@ -114,46 +114,46 @@ func (p *proposer) readDirty(ops []op, res []result) {
 		if ops[i].kind != opGet {
 			continue
 		}
-		if v, ok := p.dirty.m.Load(string(ops[i].args[0])); ok {
-			res[i] = bulk(v.(string))
+		if v, ok := p.dirty.values.Load(string(ops[i].args[0])); ok {
+			res[i] = bulkResult(v.(string))
 		}
 	}
 }
 
 // fsmBugs holds the state of the bugs planted in the state machine.
 type fsmBugs struct {
-	bug  string
-	last bool // this node is the last one in Config.Peers
+	bug        string
+	isLastNode bool // this node is the last one in Config.Peers
 
-	deleted []deletion // deletes that bugDeleteResurrects will revert, oldest first
-	done    int        // number of commands applied so far
-	recent  []before   // the values that the most recent writes replaced
+	deleted      []deletion      // deletes that bugDeleteResurrects will revert, oldest first
+	commandCount int             // number of commands applied so far
+	recentWrites []previousValue // the values that the most recent writes replaced
 }
 
 // A deletion is a deleted key with its last value, and the value of fsmBugs.commandCount when it was deleted.
 type deletion struct {
-	key, value string
-	done       int
+	key, value   string
+	commandCount int
 }
 
 // A previousValue is the state of a key before a write.
-type before struct {
+type previousValue struct {
 	key, value string
-	there      bool
+	existed    bool
 }
 
 const (
-	resurrectAfter = 200 // number of commands after which bugDeleteResurrects restores a deleted key
-	shortBy        = 16  // number of writes that bugShortSnapshot leaves out of a snapshot
+	resurrectAfter      = 200 // number of commands after which bugDeleteResurrects restores a deleted key
+	shortSnapshotWrites = 16  // number of writes that bugShortSnapshot leaves out of a snapshot
 )
 
 func newFSMBugs(c Config) fsmBugs {
-	return fsmBugs{bug: c.Bug, last: c.Peers[len(c.Peers)-1].ID == c.ID}
+	return fsmBugs{bug: c.Bug, isLastNode: c.Peers[len(c.Peers)-1].ID == c.ID}
 }
 
 // applyOrder returns the index of the command to apply in position i, for an entry of n commands.
-func (b *fsmBugs) place(i, n int) int {
-	if b.bug == bugReordered && b.last {
+func (b *fsmBugs) applyOrder(i, n int) int {
+	if b.bug == bugReorderedApply && b.isLastNode {
 		return n - 1 - i
 	}
 	return i
@@ -161,38 +161,38 @@ func (b *fsmBugs) place(i, n int) int {
 
 // injectApplyBugs triggers the planted bugs before a command is applied. If skip is true, the caller must return r
 // without applying the command.
-func (f *fsm) buggy(o *op) (r result, forget bool) {
+func (f *fsm) injectApplyBugs(o *op) (r result, skip bool) {
 	b := &f.bugs
-	b.done++
+	b.commandCount++
 	switch b.bug {
 	case bugLostAppend:
-		if o.kind == opAppend && f.open > 0 {
+		if o.kind == opAppend && f.openViews > 0 {
 			old, _ := f.keys.Get(o.args[0])
-			return number(len(old) + len(o.args[1])), true
+			return intResult(len(old) + len(o.args[1])), true
 		}
-	case bugResurrection:
+	case bugDeleteResurrects:
 		f.resurrect(o)
 	case bugShortSnapshot:
-		f.remember(o)
-		b.recent = b.recent[max(0, len(b.recent)-shortBy):]
-	case bugOffByOne:
-		f.remember(o)
+		f.recordPreviousValue(o)
+		b.recentWrites = b.recentWrites[max(0, len(b.recentWrites)-shortSnapshotWrites):]
+	case bugSnapshotOffByOne:
+		f.recordPreviousValue(o)
 	}
 	return result{}, false
 }
 
 // recordPreviousValue records the value that a write is about to replace.
-func (f *fsm) remember(o *op) {
+func (f *fsm) recordPreviousValue(o *op) {
 	if !o.kind.isRead() && len(o.args) > 0 {
-		v, there := f.keys.Get(o.args[0])
-		f.bugs.recent = append(f.bugs.recent, before{string(o.args[0]), v, there})
+		v, exists := f.keys.Get(o.args[0])
+		f.bugs.recentWrites = append(f.bugs.recentWrites, previousValue{string(o.args[0]), v, exists})
 	}
 }
 
 // beginEntry is called before the commands of each entry are applied.
-func (b *fsmBugs) entry() {
-	if b.bug == bugOffByOne {
-		b.recent = b.recent[:0]
+func (b *fsmBugs) beginEntry() {
+	if b.bug == bugSnapshotOffByOne {
+		b.recentWrites = b.recentWrites[:0]
 	}
 }
 
@@ -202,30 +202,30 @@ func (f *fsm) resurrect(o *op) {
 	b := &f.bugs
 	tombstone := func(v string) bool { return strings.HasPrefix(v, "x") }
 	if o.kind == opDel || o.kind == opSet && tombstone(string(o.args[1])) {
-		if v, there := f.keys.Get(o.args[0]); there && !tombstone(v) {
-			b.deleted = append(b.deleted, deletion{string(o.args[0]), v, b.done})
+		if v, exists := f.keys.Get(o.args[0]); exists && !tombstone(v) {
+			b.deleted = append(b.deleted, deletion{string(o.args[0]), v, b.commandCount})
 		}
 	}
-	for len(b.deleted) > 0 && b.deleted[0].done+resurrectAfter < b.done {
+	for len(b.deleted) > 0 && b.deleted[0].commandCount+resurrectAfter < b.commandCount {
 		d := b.deleted[0]
 		b.deleted = b.deleted[1:]
-		if v, there := f.keys.Get([]byte(d.key)); !there || tombstone(v) {
+		if v, exists := f.keys.Get([]byte(d.key)); !exists || tombstone(v) {
 			f.keys.Set([]byte(d.key), d.value)
 		}
 	}
 }
 
 // dropRecentWrites returns v without the most recent writes if a snapshot bug is planted, and otherwise v itself.
-func (f *fsm) shorten(v *view) *view {
-	if f.bugs.bug != bugShortSnapshot && f.bugs.bug != bugOffByOne {
+func (f *fsm) dropRecentWrites(v *stateView) *stateView {
+	if f.bugs.bug != bugShortSnapshot && f.bugs.bug != bugSnapshotOffByOne {
 		return v
 	}
-	fresh := f.empty()
+	fresh := f.newEmpty()
 	for k, val := range v.keys.All() {
 		fresh.keys.Set([]byte(k), val)
 	}
-	for _, b := range slices.Backward(f.bugs.recent) {
-		if b.there {
+	for _, b := range slices.Backward(f.bugs.recentWrites) {
+		if b.existed {
 			fresh.keys.Set([]byte(b.key), b.value)
 		} else {
 			fresh.keys.Delete([]byte(b.key))
@@ -233,29 +233,29 @@ func (f *fsm) shorten(v *view) *view {
 	}
 	v.release()
 	fresh.keys.Publish()
-	return &view{keys: fresh.keys.Freeze(), sessions: v.sessions, applied: v.applied, release: func() {}}
+	return &stateView{keys: fresh.keys.Freeze(), sessions: v.sessions, applied: v.applied, release: func() {}}
 }
 
 // stableStoreFor returns the store for a node's term and vote: store, or a volatile one under bugVoteNotStored.
-func voting(c Config, store raft.StableStore) raft.StableStore {
-	if c.Bug == bugVote {
+func stableStoreFor(c Config, store raft.StableStore) raft.StableStore {
+	if c.Bug == bugVoteNotStored {
 		return raft.NewInmemStore()
 	}
 	return store
 }
 
 // lazySyncInterval is how often the log is synced under bugAckBeforeFsync.
-const syncEvery = time.Second
+const lazySyncInterval = time.Second
 
 // A hangingLog is a log store whose appends can be blocked, for bugHangAfterElection.
 type hangingLog struct {
 	raft.LogStore
-	hung atomic.Value // holds a <-chan struct{}; once it is set, appends block until the channel is closed
+	blockedUntil atomic.Value // holds a <-chan struct{}; once it is set, appends block until the channel is closed
 }
 
 // plantLogBug wraps store in a hangingLog if bugHangAfterElection is planted.
-func plantInLog(c Config, store raft.LogStore) raft.LogStore {
-	if c.Bug != bugHang {
+func plantLogBug(c Config, store raft.LogStore) raft.LogStore {
+	if c.Bug != bugHangAfterElection {
 		return store
 	}
 	return &hangingLog{LogStore: store}
@@ -263,15 +263,15 @@ func plantInLog(c Config, store raft.LogStore) raft.LogStore {
 
 // injectElectionBug is called when this node becomes the leader. Under bugHangAfterElection it blocks the log until ctx
 // ends, unless the log is so short that this is the cluster's first leader.
-func (g *group) elected(ctx context.Context) {
+func (g *group) injectElectionBug(ctx context.Context) {
 	if h, ok := g.store.meter.LogStore.(*hangingLog); ok && g.raft.LastIndex() > 20 {
-		h.hung.Store(ctx.Done())
+		h.blockedUntil.Store(ctx.Done())
 	}
 }
 
 // StoreLogs implements [raft.LogStore].
 func (h *hangingLog) StoreLogs(logs []*raft.Log) error {
-	if until, ok := h.hung.Load().(<-chan struct{}); ok {
+	if until, ok := h.blockedUntil.Load().(<-chan struct{}); ok {
 		<-until
 	}
 	return h.LogStore.StoreLogs(logs)

@@ -27,18 +27,18 @@ import (
 
 // A redisLibrary is a Redis client library, with the program in clients/ that uses it.
 type redisLibrary struct {
-	name string
-	argv []string // the program's command line, without the library, mode and addresses
-	once bool     // the library cannot recover from the loss of a cluster node, with any server
+	name       string
+	argv       []string // the program's command line, without the library, mode and addresses
+	noFailover bool     // the library cannot recover from the loss of a cluster node, with any server
 }
 
 // redisLibraries returns the libraries installed on this host. For each missing library it adds a subtest that is
 // skipped with installation instructions, or that fails with BROWNOUT_REQUIRE=clients.
 func redisLibraries(t *testing.T) (all []redisLibrary) {
 	t.Helper()
-	missing := func(name, cure string) {
+	missing := func(name, remedy string) {
 		t.Run(name, func(t *testing.T) {
-			needs.Host(t, needs.Need{Name: "clients", External: true, Check: func() string { return cure }})
+			needs.Host(t, needs.Need{Name: "clients", External: true, Check: func() string { return remedy }})
 		})
 	}
 	program := filepath.Join(t.TempDir(), "clients")
@@ -90,40 +90,40 @@ func TestExternalRedisLibraries(t *testing.T) {
 	for _, shards := range []int{1, 3} {
 		t.Run(fmt.Sprintf("shards=%d", shards), func(t *testing.T) {
 			k := startProcesses(t, 3, func(c *Config) { c.Shards, c.Log = shards, "memory"; c.Kick = c.Kick || shards > 1 })
-			k.procLeaders(shards)
-			lead := k.procLeader()
-			redisTools(t, k.conf[lead].Client, shards)
+			k.waitForShardLeaders(shards)
+			lead := k.leaderProcess()
+			runRedisTools(t, k.conf[lead].Client, shards)
 			var addrs []string
 			for _, p := range k.conf[0].Peers {
 				addrs = append(addrs, p.Client)
 			}
 			slices.Reverse(addrs) // clients contact the first address first, so make that a follower
 			var used, users sync.WaitGroup
-			led := make(chan struct{})
+			leaderElected := make(chan struct{})
 			for _, l := range libraries {
 				if shards == 1 { // one node leads all keys, so a single-server client works
-					used.Go(func() { useOnce(t, l, "single", k.conf[lead].Client) })
+					used.Go(func() { runLibraryOnce(t, l, "single", k.conf[lead].Client) })
 				}
-				if l.once || shards > 1 {
-					used.Go(func() { useOnce(t, l, "once", strings.Join(addrs, ",")) })
+				if l.noFailover || shards > 1 {
+					used.Go(func() { runLibraryOnce(t, l, "once", strings.Join(addrs, ",")) })
 					continue
 				}
 				used.Add(1)
-				users.Go(func() { useCluster(t, l, addrs, used.Done, led) })
+				users.Go(func() { runLibraryThroughFailover(t, l, addrs, used.Done, leaderElected) })
 			}
 			used.Wait()
 			if shards == 1 {
 				k.kill(lead)
-				k.procLeaders(shards)
+				k.waitForShardLeaders(shards)
 			}
-			close(led)
+			close(leaderElected)
 			users.Wait()
 		})
 	}
 }
 
 // waitForShardLeaders waits until each shard has a leader process that serves reads.
-func (k *testCluster) procLeaders(shards int) {
+func (k *testCluster) waitForShardLeaders(shards int) {
 	k.tb.Helper()
 	eventually(k.tb, "a leader of each shard", func() bool {
 		led := map[int]bool{}
@@ -146,8 +146,8 @@ func (k *testCluster) procLeaders(shards int) {
 }
 
 // runLibraryOnce runs the library's program to its end in the given mode, and fails the test if the program fails.
-func useOnce(t *testing.T, l redisLibrary, mode, addrs string) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+func runLibraryOnce(t *testing.T, l redisLibrary, mode, addrs string) {
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	if out, err := exec.CommandContext(ctx, l.argv[0], append(l.argv[1:], l.name, mode, addrs)...).CombinedOutput(); err != nil {
 		t.Errorf("%s, %s: %v\n%s", l.name, mode, err, out)
@@ -156,8 +156,8 @@ func useOnce(t *testing.T, l redisLibrary, mode, addrs string) {
 
 // runLibraryThroughFailover runs the library's program in mode "cluster". It calls used when the program has run all
 // its commands once. After leaderElected is closed, it waits until the program has recovered.
-func useCluster(t *testing.T, l redisLibrary, addrs []string, used func(), led <-chan struct{}) {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+func runLibraryThroughFailover(t *testing.T, l redisLibrary, addrs []string, used func(), leaderElected <-chan struct{}) {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*testTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, l.argv[0], append(l.argv[1:], l.name, "cluster", strings.Join(addrs, ","))...)
 	var errs strings.Builder
@@ -170,24 +170,24 @@ func useCluster(t *testing.T, l redisLibrary, addrs []string, used func(), led <
 		return
 	}
 	lines := bufio.NewScanner(out)
-	first := lines.Scan() && lines.Text() == "used"
+	ok := lines.Scan() && lines.Text() == "used"
 	used()
 	var took time.Duration
-	if first {
-		<-led
+	if ok {
+		<-leaderElected
 		began := time.Now()
 		io.WriteString(in, "led\n")
-		first = lines.Scan() && lines.Text() == "back"
+		ok = lines.Scan() && lines.Text() == "back"
 		took = time.Since(began)
 	}
-	if err := cmd.Wait(); err != nil || !first {
+	if err := cmd.Wait(); err != nil || !ok {
 		t.Errorf("%s with a cluster: %v\n%s", l.name, err, errs.String())
 	}
 	t.Logf("%s was back after %v", l.name, took.Round(time.Millisecond))
 }
 
 // runRedisTools runs redis-cli and redis-benchmark against a cluster, if they are installed.
-func redisTools(t *testing.T, addr string, leaders int) {
+func runRedisTools(t *testing.T, addr string, leaders int) {
 	t.Helper()
 	host, port, _ := strings.Cut(addr, ":")
 	benchmark := []string{"redis-benchmark", "-h", host, "-p", port, "-t", "set,get", "-n", "200", "-q"}
@@ -204,7 +204,7 @@ func redisTools(t *testing.T, addr string, leaders int) {
 		if _, err := exec.LookPath(tt.argv[0]); err != nil {
 			continue // redisLibraries has already reported the missing tool
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 		out, err := exec.CommandContext(ctx, tt.argv[0], tt.argv[1:]...).CombinedOutput()
 		if cancel(); err != nil || !strings.Contains(string(out), tt.want) {
 			t.Errorf("%q: %v, want %q in\n%s", tt.argv, err, tt.want, out)

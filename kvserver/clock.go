@@ -19,10 +19,10 @@ type wallClock struct{ skew atomic.Pointer[clockSkew] }
 
 // A clockSkew is the offset and drift of a wallClock from the host's clock.
 type clockSkew struct {
-	since  time.Time     // when the drift began
-	offset time.Duration // total offset at the time since
-	asked  time.Duration // the part of offset that was requested; the rest is earlier drift
-	rate   float64       // drift rate; 0.1 runs 10 % fast
+	since     time.Time     // when the drift began
+	offset    time.Duration // total offset at the time since
+	requested time.Duration // the part of offset that was requested; the rest is earlier drift
+	rate      float64       // drift rate; 0.1 runs 10 % fast
 }
 
 // at returns the clock's reading at the host's time t.
@@ -32,11 +32,11 @@ func (c *wallClock) at(t time.Time) time.Time {
 		return t
 	}
 	// Round(0) strips the monotonic reading, which Go would otherwise use in comparisons.
-	return t.Round(0).Add(s.at(t))
+	return t.Round(0).Add(s.offsetAt(t))
 }
 
 // offsetAt returns the offset, including drift, at the host's time t.
-func (s *clockSkew) at(t time.Time) time.Duration {
+func (s *clockSkew) offsetAt(t time.Time) time.Duration {
 	return s.offset + time.Duration(float64(t.Sub(s.since))*s.rate)
 }
 
@@ -55,7 +55,7 @@ type ClockRequest struct {
 }
 
 // serveFault handles POST /fault/clock.
-func (c *wallClock) serve(_ context.Context, in json.RawMessage) (any, error) {
+func (c *wallClock) serveFault(_ context.Context, in json.RawMessage) (any, error) {
 	var req ClockRequest
 	if err := json.Unmarshal(in, &req); err != nil {
 		return nil, fmt.Errorf("%w: %v", errBadRequest, err)
@@ -65,16 +65,16 @@ func (c *wallClock) serve(_ context.Context, in json.RawMessage) (any, error) {
 	}
 	if req == (ClockRequest{}) {
 		c.skew.Store(nil)
-		return done, nil
+		return okReply, nil
 	}
 	now := time.Now()
-	next := &clockSkew{since: now, offset: time.Duration(req.OffsetNS), asked: time.Duration(req.OffsetNS), rate: req.Rate}
+	next := &clockSkew{since: now, offset: time.Duration(req.OffsetNS), requested: time.Duration(req.OffsetNS), rate: req.Rate}
 	// When the drift rate changes, the clock keeps the drift accumulated so far.
 	if was := c.skew.Load(); was != nil && was.rate != 0 && req.Rate != 0 {
-		next.offset += was.at(now) - was.asked
+		next.offset += was.offsetAt(now) - was.requested
 	}
 	c.skew.Store(next)
-	return done, nil
+	return okReply, nil
 }
 
 // Clocks holds the clock readings of a node's process.
@@ -85,13 +85,13 @@ type Clocks struct {
 }
 
 // serveReadings handles GET /clock.
-func (c *wallClock) read(context.Context, json.RawMessage) (any, error) {
+func (c *wallClock) serveReadings(context.Context, json.RawMessage) (any, error) {
 	mono, boot := kernelClocks()
 	return Clocks{c.now().UnixNano(), mono, boot}, nil
 }
 
 // timeCommand answers TIME as Redis does: Unix seconds, and microseconds within that second.
-func timeCommand(f *front, w *resp.Writer, _ *client, _ [][]byte) {
+func timeCommand(f *frontEnd, w *resp.Writer, _ *client, _ [][]byte) {
 	now := f.clock.now()
 	w.Array(2)
 	w.Bulk(fmt.Sprint(now.Unix()))

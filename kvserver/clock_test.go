@@ -8,8 +8,8 @@ import (
 
 func TestWallClockSkew(t *testing.T) {
 	var c wallClock
-	ask := func(body string) error {
-		_, err := c.serve(t.Context(), json.RawMessage(body))
+	post := func(body string) error {
+		_, err := c.serveFault(t.Context(), json.RawMessage(body))
 		return err
 	}
 	at := time.Now()
@@ -17,17 +17,17 @@ func TestWallClockSkew(t *testing.T) {
 		t.Errorf("a clock that nobody set shows %v at %v", got, at)
 	}
 	for _, bad := range []string{"x", `{"rate":-1}`, `{"rate":11}`, `{"offset_ns":9000000000000000000}`} {
-		if ask(bad) == nil {
+		if post(bad) == nil {
 			t.Errorf("%s was taken", bad)
 		}
 	}
-	if err := ask(`{"offset_ns":-5000000000}`); err != nil {
+	if err := post(`{"offset_ns":-5000000000}`); err != nil {
 		t.Fatal(err)
 	}
 	if got := c.at(at).Sub(at.Round(0)); got != -5*time.Second {
 		t.Errorf("it is off by %v, want -5s", got)
 	}
-	if err := ask(`{"rate":0.5}`); err != nil {
+	if err := post(`{"rate":0.5}`); err != nil {
 		t.Fatal(err)
 	}
 	since := c.skew.Load().since
@@ -35,7 +35,7 @@ func TestWallClockSkew(t *testing.T) {
 		t.Errorf("in 10s it gained %v, want 5s", got)
 	}
 	c.skew.Store(&clockSkew{since: time.Now().Add(-10 * time.Second), rate: 0.5})
-	if err := ask(`{"rate":-0.5}`); err != nil {
+	if err := post(`{"rate":-0.5}`); err != nil {
 		t.Fatal(err)
 	}
 	if got := c.skew.Load().offset; got < 5*time.Second || got > 10*time.Second {
@@ -43,14 +43,14 @@ func TestWallClockSkew(t *testing.T) {
 	}
 	was := c.at(at.Add(time.Hour)).Sub(at)
 	for range 3 { // a ramped fault sets the rate repeatedly
-		if err := ask(`{"rate":-0.5}`); err != nil {
+		if err := post(`{"rate":-0.5}`); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if got := c.at(at.Add(time.Hour)).Sub(at); got < was-time.Second || got > was+time.Second {
 		t.Errorf("told the same again, it shows %v after an hour, before %v", got, was)
 	}
-	if err := ask(`{}`); err != nil {
+	if err := post(`{}`); err != nil {
 		t.Fatal(err)
 	}
 	if got := c.at(at); got != at {
@@ -60,16 +60,16 @@ func TestWallClockSkew(t *testing.T) {
 
 // TestClockSetBackExtendsLease checks that a lease expires on an unskewed clock, but outlasts its duration on a clock
 // that is set back.
-func TestALeaseOfASkewedClockOutlivesItself(t *testing.T) {
-	f := &confirmer{c: Config{Lease: Duration(100 * time.Millisecond)}, need: 1, clock: new(wallClock)}
+func TestClockSetBackExtendsLease(t *testing.T) {
+	f := &readConfirmer{c: Config{Lease: Duration(100 * time.Millisecond)}, peersNeeded: 1, clock: new(wallClock)}
 	sent := time.Now()
-	f.peers = []*peerProbe{{sent: f.clock.at(sent)}}
+	f.peers = []*peerState{{lastAcceptedSentAt: f.clock.at(sent)}}
 	later := sent.Add(time.Second)
-	if f.leased(f.clock.at(later)) {
+	if f.hasLease(f.clock.at(later)) {
 		t.Error("a lease of 100ms held for a second")
 	}
 	f.clock.skew.Store(&clockSkew{since: sent, offset: -10 * time.Second})
-	if !f.leased(f.clock.at(later)) {
+	if !f.hasLease(f.clock.at(later)) {
 		t.Error("a clock that was set back by 10s did not prolong the lease")
 	}
 }

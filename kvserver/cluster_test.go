@@ -22,19 +22,19 @@ import (
 )
 
 // testTimeout is how long a test waits for something that should happen soon.
-const patience = 20 * time.Second
+const testTimeout = 20 * time.Second
 
 // clusterCounter numbers the test clusters, so that each has its own addresses: 127.x.y.n.
-var clusters atomic.Uint32
+var clusterCounter atomic.Uint32
 
 // A testCluster runs nodes, inside the test process or as processes of their own.
 type testCluster struct {
-	tb    testing.TB
-	conf  []Config
-	nodes []*testNode
-	procs []*exec.Cmd                       // used instead of nodes if the nodes run as processes
-	store func(raft.LogStore) raft.LogStore // if not nil, wraps each node's log store
-	disks []testDisk                        // one for each node; if not nil, used instead of wrapStore
+	tb        testing.TB
+	conf      []Config
+	nodes     []*testNode
+	procs     []*exec.Cmd                       // used instead of nodes if the nodes run as processes
+	wrapStore func(raft.LogStore) raft.LogStore // if not nil, wraps each node's log store
+	disks     []testDisk                        // one for each node; if not nil, used instead of wrapStore
 }
 
 type testNode struct {
@@ -44,19 +44,19 @@ type testNode struct {
 }
 
 // startCluster starts n nodes and waits for a leader whose reads are ready.
-func startCluster(tb testing.TB, n int, tune func(*Config), under func(id string, l link) link) *testCluster {
+func startCluster(tb testing.TB, n int, tune func(*Config), wrapTransport func(id string, l peerLink) peerLink) *testCluster {
 	tb.Helper()
-	return startClusterOn(tb, n, tune, under, nil)
+	return startClusterWithStore(tb, n, tune, wrapTransport, nil)
 }
 
 // startClusterWithStore is like startCluster, but wraps each node's log store with store.
-func startClusterOn(tb testing.TB, n int, tune func(*Config), under func(string, link) link, store func(raft.LogStore) raft.LogStore) *testCluster {
+func startClusterWithStore(tb testing.TB, n int, tune func(*Config), wrapTransport func(string, peerLink) peerLink, store func(raft.LogStore) raft.LogStore) *testCluster {
 	tb.Helper()
-	k := &testCluster{tb: tb, conf: testConfigs(tb, n, tune), nodes: make([]*testNode, n), store: store}
-	return k.startAll(under)
+	k := &testCluster{tb: tb, conf: testConfigs(tb, n, tune), nodes: make([]*testNode, n), wrapStore: store}
+	return k.startAll(wrapTransport)
 }
 
-func (k *testCluster) startAll(under func(string, link) link) *testCluster {
+func (k *testCluster) startAll(wrapTransport func(string, peerLink) peerLink) *testCluster {
 	k.tb.Helper()
 	k.tb.Cleanup(func() {
 		for i := range k.nodes {
@@ -64,7 +64,7 @@ func (k *testCluster) startAll(under func(string, link) link) *testCluster {
 		}
 	})
 	for i := range k.conf {
-		k.start(i, under)
+		k.start(i, wrapTransport)
 	}
 	k.leader()
 	return k
@@ -72,7 +72,7 @@ func (k *testCluster) startAll(under func(string, link) link) *testCluster {
 
 func testConfigs(tb testing.TB, n int, tune func(*Config)) []Config {
 	dir := tb.TempDir()
-	net := fmt.Sprintf("127.%d.%d", 64+os.Getpid()%128, clusters.Add(1)%256)
+	net := fmt.Sprintf("127.%d.%d", 64+os.Getpid()%128, clusterCounter.Add(1)%256)
 	var peers []Peer
 	for i := range n {
 		ip := fmt.Sprintf("%s.%d", net, i+1)
@@ -95,24 +95,24 @@ func testConfigs(tb testing.TB, n int, tune func(*Config)) []Config {
 	return conf
 }
 
-func (k *testCluster) start(i int, under func(id string, l link) link) {
+func (k *testCluster) start(i int, wrapTransport func(id string, l peerLink) peerLink) {
 	k.tb.Helper()
 	c, err := k.conf[i].withDefaults()
 	if err != nil {
 		k.tb.Fatal(err)
 	}
-	between := seams{store: k.store}
+	hooks := testHooks{wrapStore: k.wrapStore}
 	if k.disks != nil {
-		between.store = func(s raft.LogStore) raft.LogStore { return delayedLog{s, &k.disks[i]} }
+		hooks.wrapStore = func(s raft.LogStore) raft.LogStore { return delayedLog{s, &k.disks[i]} }
 	}
-	if under != nil {
-		between.link = func(l link) link { return under(c.ID, l) }
+	if wrapTransport != nil {
+		hooks.wrapTransport = func(l peerLink) peerLink { return wrapTransport(c.ID, l) }
 	}
 	var logTo io.Writer = io.Discard
 	if os.Getenv("KVSERVER_LOG") != "" {
 		logTo = os.Stderr
 	}
-	s, err := open(c, logTo, between)
+	s, err := openServer(c, logTo, hooks)
 	if err != nil {
 		k.tb.Fatal(err)
 	}
@@ -134,7 +134,7 @@ func (k *testCluster) stop(i int) {
 		if err != nil {
 			k.tb.Errorf("%s: %v", k.conf[i].ID, err)
 		}
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		k.tb.Errorf("%s did not stop", k.conf[i].ID)
 	}
 	k.nodes[i] = nil
@@ -164,7 +164,7 @@ func (k *testCluster) dial(i int) *testClient { return dialClient(k.tb, k.conf[i
 // admin calls the admin endpoint of node i.
 func (k *testCluster) admin(i int, method, path, body string, out any) (status int) {
 	k.tb.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	resp, err := k.request(ctx, i, method, path, body)
 	if err != nil {
@@ -195,12 +195,12 @@ func eventually(tb testing.TB, what string, holds func() bool) {
 	tb.Helper()
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
-	for end := time.Now().Add(patience); time.Now().Before(end); <-tick.C {
+	for end := time.Now().Add(testTimeout); time.Now().Before(end); <-tick.C {
 		if holds() {
 			return
 		}
 	}
-	tb.Fatalf("no %s within %v", what, patience)
+	tb.Fatalf("no %s within %v", what, testTimeout)
 }
 
 // A testClient is a Redis protocol client that shares no code with the server.
@@ -212,11 +212,11 @@ type testClient struct {
 
 func dialClient(tb testing.TB, addr string) *testClient {
 	tb.Helper()
-	conn, err := net.DialTimeout("tcp", addr, patience)
+	conn, err := net.DialTimeout("tcp", addr, testTimeout)
 	if err != nil {
 		tb.Fatal(err)
 	}
-	conn.SetDeadline(time.Now().Add(3 * patience))
+	conn.SetDeadline(time.Now().Add(3 * testTimeout))
 	tb.Cleanup(func() { conn.Close() })
 	return &testClient{tb, conn, bufio.NewReader(conn)}
 }
@@ -247,7 +247,7 @@ func (c *testClient) pipeline(commands ...[]string) []string {
 	}
 	var replies []string
 	for range commands {
-		r, err := c.reply()
+		r, err := c.readReply()
 		if err != nil {
 			c.tb.Fatalf("%q: %v", commands, err)
 		}
@@ -256,7 +256,7 @@ func (c *testClient) pipeline(commands ...[]string) []string {
 	return replies
 }
 
-func (c *testClient) reply() (string, error) {
+func (c *testClient) readReply() (string, error) {
 	line, err := c.r.ReadString('\n')
 	if err != nil {
 		return "", err
@@ -282,7 +282,7 @@ func (c *testClient) reply() (string, error) {
 	case '*':
 		var all []string
 		for range n {
-			e, err := c.reply()
+			e, err := c.readReply()
 			if err != nil {
 				return "", err
 			}
@@ -294,7 +294,7 @@ func (c *testClient) reply() (string, error) {
 }
 
 // mustReply sends a command and fails the test unless the reply is want.
-func (c *testClient) must(want string, words ...string) {
+func (c *testClient) mustReply(want string, words ...string) {
 	c.tb.Helper()
 	if got := c.do(words...); got != want {
 		c.tb.Fatalf("%q = %s, want %s", words, bytes.TrimSpace([]byte(got)), want)

@@ -23,8 +23,8 @@ import (
 type codec struct {
 	name   string
 	id     byte
-	encode func(b []byte, ops []op, x *extras) ([]byte, error) // appends the encoded ops to b
-	decode func(b []byte, ops []op) ([]op, error)              // appends to ops, which may point into b
+	encode func(b []byte, ops []op, x *commandExtras) ([]byte, error) // appends the encoded ops to b
+	decode func(b []byte, ops []op) ([]op, error)                     // appends to ops, which may point into b
 }
 
 var codecs = [...]codec{
@@ -52,7 +52,7 @@ func codecNames() (names []string) {
 	return names
 }
 
-func codecCalled(name string) (*codec, error) {
+func codecByName(name string) (*codec, error) {
 	i := slices.IndexFunc(codecs[:], func(c codec) bool { return c.name == name })
 	if i < 0 {
 		return nil, fmt.Errorf("%q is not one of %s", name, strings.Join(codecNames(), ", "))
@@ -86,7 +86,7 @@ func decodeEntry(b []byte, ops []op) ([]op, error) {
 
 // commandExtras is meaningless data added to every command, to imitate verbose interfaces. Decoders read and discard
 // it.
-type extras struct {
+type commandExtras struct {
 	fields  []field
 	padding string
 	size    int // approximate number of bytes that fields and padding add to a command
@@ -98,8 +98,8 @@ type field struct {
 	Value string `json:"value" xml:",chardata" codec:"value" avro:"value"`
 }
 
-func newExtras(bloat, fields int) *extras {
-	x := &extras{padding: strings.Repeat("x", bloat), size: bloat}
+func newExtras(bloat, fields int) *commandExtras {
+	x := &commandExtras{padding: strings.Repeat("x", bloat), size: bloat}
 	for i := range fields {
 		f := field{fmt.Sprintf("attribute_%d", i+1), fmt.Sprintf("the value of attribute %d", i+1)}
 		x.fields = append(x.fields, f)
@@ -108,19 +108,19 @@ func newExtras(bloat, fields int) *extras {
 	return x
 }
 
-func (x *extras) empty() bool { return x.size == 0 }
+func (x *commandExtras) empty() bool { return x.size == 0 }
 
 // An entryEncoder is a codec together with the padding and unused fields that it adds to each command.
-type coding struct {
+type entryEncoder struct {
 	codec         *codec
 	bloat, fields int
-	extras        *extras
+	extras        *commandExtras
 	labels        context.Context // carries the pprof labels for CPU profiles
 }
 
 // newEntryEncoder returns an encoder for the named codec, or an error if the codec is unknown or a limit is exceeded.
-func newCoding(name string, bloat, fields int) (*coding, error) {
-	c, err := codecCalled(cmp.Or(name, codecBinary))
+func newEntryEncoder(name string, bloat, fields int) (*entryEncoder, error) {
+	c, err := codecByName(cmp.Or(name, codecBinary))
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("codec: %w", err)
@@ -129,14 +129,14 @@ func newCoding(name string, bloat, fields int) (*coding, error) {
 	case fields < 0 || fields > maxFields:
 		return nil, fmt.Errorf("codec_fields: %d is not in 0..%d", fields, maxFields)
 	}
-	return &coding{c, bloat, fields, newExtras(bloat, fields), profiled("encode", c.name)}, nil
+	return &entryEncoder{c, bloat, fields, newExtras(bloat, fields), profileLabels("encode", c.name)}, nil
 }
 
 // sizeEstimate returns an upper bound of a command's size in an entry, not counting the codec's own overhead.
-func (c *coding) weight(o *op) int { return o.size() + c.extras.size }
+func (c *entryEncoder) sizeEstimate(o *op) int { return o.size() + c.extras.size }
 
 // encode encodes ops as one entry; size is the initial capacity of the buffer.
-func (c *coding) encode(ops []op, size int) ([]byte, error) {
+func (c *entryEncoder) encode(ops []op, size int) ([]byte, error) {
 	b := append(make([]byte, 0, size), c.codec.id)
 	b, err := c.codec.encode(b, ops, c.extras)
 	if err != nil {
@@ -146,21 +146,21 @@ func (c *coding) encode(ops []op, size int) ([]byte, error) {
 }
 
 // profileLabels returns a context with the pprof labels that identify encoding or decoding in CPU profiles.
-func profiled(stage, codec string) context.Context {
+func profileLabels(stage, codec string) context.Context {
 	return pprof.WithLabels(context.Background(), pprof.Labels("stage", stage, "codec", codec))
 }
 
 var decodeLabels = func() (all [len(codecs) + 1]context.Context) {
 	for i := range codecs {
-		all[codecs[i].id] = profiled("decode", codecs[i].name)
+		all[codecs[i].id] = profileLabels("decode", codecs[i].name)
 	}
 	return all
 }()
 
 // A codecState holds the encoder that all groups of a node use, and their total cost of encoding and decoding.
 type codecState struct {
-	own atomic.Pointer[coding] // from the configuration or POST /codec
-	now atomic.Pointer[coding] // the encoder in use: configured with fault applied
+	configured atomic.Pointer[entryEncoder] // from the configuration or POST /codec
+	active     atomic.Pointer[entryEncoder] // the encoder in use: configured with fault applied
 
 	mu    sync.Mutex   // serializes changes of the encoders and guards fault
 	fault CodecRequest // the active codec fault; zero if there is none
@@ -169,23 +169,23 @@ type codecState struct {
 }
 
 func newCodecState(c Config) (*codecState, error) {
-	own, err := newCoding(c.Codec, c.CodecBloat, c.CodecFields)
+	own, err := newEntryEncoder(c.Codec, c.CodecBloat, c.CodecFields)
 	if err != nil {
 		return nil, err
 	}
 	s := &codecState{}
-	s.own.Store(own)
-	s.now.Store(own)
+	s.configured.Store(own)
+	s.active.Store(own)
 	return s, nil
 }
 
 // encode encodes ops as one entry with c, in the caller's goroutine, and records the cost.
-func (s *codecState) encode(c *coding, ops []op, size int) (entry []byte, err error) {
+func (s *codecState) encode(c *entryEncoder, ops []op, size int) (entry []byte, err error) {
 	start := time.Now()
 	pprof.SetGoroutineLabels(c.labels)
 	entry, err = c.encode(ops, size)
 	pprof.SetGoroutineLabels(context.Background())
-	s.encoded.count(time.Since(start), len(ops), len(entry))
+	s.encoded.record(time.Since(start), len(ops), len(entry))
 	return entry, err
 }
 
@@ -199,28 +199,28 @@ func (s *codecState) decode(entry []byte, ops []op) ([]op, error) {
 	}
 	ops, err := decodeEntry(entry, ops)
 	if err == nil {
-		s.decoded.count(time.Since(start), len(ops)-had, len(entry))
+		s.decoded.record(time.Since(start), len(ops)-had, len(entry))
 	}
 	return ops, err
 }
 
 // A codingMeter accumulates the cost of encoding or of decoding. Each entry is one latency sample.
 type codingMeter struct {
-	took            histogram
+	latency         histogram
 	commands, bytes atomic.Uint64
 }
 
-func (m *codingMeter) count(took time.Duration, commands, bytes int) {
-	m.took.record(took)
+func (m *codingMeter) record(took time.Duration, commands, bytes int) {
+	m.latency.record(took)
 	m.commands.Add(uint64(commands))
 	m.bytes.Add(uint64(bytes))
 }
 
 func (m *codingMeter) summary() Coding {
-	return Coding{m.took.summary(), m.commands.Load(), m.bytes.Load()}
+	return Coding{m.latency.summary(), m.commands.Load(), m.bytes.Load()}
 }
 
 func (s *codecState) summary() Codec {
-	now := s.now.Load()
-	return Codec{now.codec.name, now.bloat, now.fields, s.encoded.summary(), s.decoded.summary()}
+	active := s.active.Load()
+	return Codec{active.codec.name, active.bloat, active.fields, s.encoded.summary(), s.decoded.summary()}
 }

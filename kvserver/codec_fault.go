@@ -15,12 +15,12 @@ type CodecRequest struct {
 }
 
 // setFault makes r the active codec fault. If r is invalid, the previous fault stays active.
-func (s *codecState) change(r CodecRequest) error {
+func (s *codecState) setFault(r CodecRequest) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before := s.fault
 	s.fault = r
-	err := s.apply()
+	err := s.updateActive()
 	if err != nil {
 		s.fault = before
 	}
@@ -28,14 +28,14 @@ func (s *codecState) change(r CodecRequest) error {
 }
 
 // updateActive rebuilds the active encoder from the configured encoder and the fault. The caller holds mu.
-func (s *codecState) apply() error {
-	own := s.own.Load()
+func (s *codecState) updateActive() error {
+	own := s.configured.Load()
 	r := s.fault
-	c, err := newCoding(cmp.Or(r.Codec, own.codec.name), own.bloat+r.BloatBytes, own.fields+r.Fields)
+	c, err := newEntryEncoder(cmp.Or(r.Codec, own.codec.name), own.bloat+r.BloatBytes, own.fields+r.Fields)
 	if err != nil {
 		return fmt.Errorf("%w: %v", errBadRequest, err)
 	}
-	s.now.Store(c)
+	s.active.Store(c)
 	return nil
 }
 
@@ -44,8 +44,8 @@ func (s *server) codecFault(_ context.Context, in json.RawMessage) (any, error) 
 	if err := json.Unmarshal(in, &r); err != nil {
 		return nil, fmt.Errorf("%w: %v", errBadRequest, err)
 	}
-	if err := s.codec.change(r); err != nil {
+	if err := s.codec.setFault(r); err != nil {
 		return nil, err
 	}
-	return done, nil
+	return okReply, nil
 }

@@ -37,16 +37,16 @@ type onceForm struct {
 }
 
 // opKindNames are the names of commands in encoded entries. They are stored on disk and must never change.
-var kindWords = [opEnd]string{
+var opKindNames = [opEnd]string{
 	opSet: "set", opSetNX: "setnx", opSetXX: "setxx", opDel: "del", opAppend: "append", opCAS: "cas", opMSet: "mset",
 	opSession: "session", opGet: "get", opMGet: "mget", opExists: "exists", opStrlen: "strlen", opDBSize: "dbsize",
 }
 
-func formOf(ops []op, x *extras) *entryForm {
+func newEntryForm(ops []op, x *commandExtras) *entryForm {
 	f := &entryForm{Commands: make([]commandForm, len(ops))}
 	for i := range ops {
 		c := &f.Commands[i]
-		*c = commandForm{Command: kindWords[ops[i].kind], Args: ops[i].args, Fields: x.fields, Padding: x.padding}
+		*c = commandForm{Command: opKindNames[ops[i].kind], Args: ops[i].args, Fields: x.fields, Padding: x.padding}
 		if ops[i].session != nil {
 			c.Once = []onceForm{{ops[i].session, int64(ops[i].seq)}}
 		}
@@ -55,7 +55,7 @@ func formOf(ops []op, x *extras) *entryForm {
 }
 
 // appendOps appends the entry's commands to ops.
-func (f *entryForm) ops(ops []op) ([]op, error) {
+func (f *entryForm) appendOps(ops []op) ([]op, error) {
 	for i := range f.Commands {
 		c := &f.Commands[i]
 		o := op{args: c.Args}
@@ -63,10 +63,10 @@ func (f *entryForm) ops(ops []op) ([]op, error) {
 			return nil, errors.New("command has two sessions")
 		}
 		if len(c.Once) == 1 {
-			o.session = present(c.Once[0].Session)
+			o.session = nonNil(c.Once[0].Session)
 			o.seq = uint64(c.Once[0].Seq)
 		}
-		if err := o.called(c.Command); err != nil {
+		if err := o.setKindByName(c.Command); err != nil {
 			return nil, err
 		}
 		ops = append(ops, o)
@@ -76,25 +76,25 @@ func (f *entryForm) ops(ops []op) ([]op, error) {
 
 // setKindByName sets o's kind to the named one. It returns an error if the name is unknown or o has the wrong number of
 // arguments for it.
-func (o *op) called(name string) error {
-	kind := slices.Index(kindWords[1:], name) + 1
+func (o *op) setKindByName(name string) error {
+	kind := slices.Index(opKindNames[1:], name) + 1
 	o.kind = opKind(kind)
-	if !o.kind.takes(len(o.args)) {
+	if !o.kind.acceptsArgCount(len(o.args)) {
 		return fmt.Errorf("command %.20q with %d arguments is unknown", name, len(o.args))
 	}
 	return nil
 }
 
 // nonNil returns b, or an empty slice if b is nil.
-func present(b []byte) []byte {
+func nonNil(b []byte) []byte {
 	if b == nil {
 		return []byte{}
 	}
 	return b
 }
 
-func encodeJSON(b []byte, ops []op, x *extras) ([]byte, error) {
-	out, err := json.Marshal(formOf(ops, x))
+func encodeJSON(b []byte, ops []op, x *commandExtras) ([]byte, error) {
+	out, err := json.Marshal(newEntryForm(ops, x))
 	return append(b, out...), err
 }
 
@@ -103,13 +103,13 @@ func decodeJSON(b []byte, ops []op) ([]op, error) {
 	if err := json.Unmarshal(b, &f); err != nil {
 		return nil, err
 	}
-	return f.ops(ops)
+	return f.appendOps(ops)
 }
 
-func encodeGob(b []byte, ops []op, x *extras) ([]byte, error) {
+func encodeGob(b []byte, ops []op, x *commandExtras) ([]byte, error) {
 	buf := bytes.NewBuffer(b)
 	// A new encoder repeats the type definitions, so that each entry can be decoded on its own.
-	err := gob.NewEncoder(buf).Encode(formOf(ops, x))
+	err := gob.NewEncoder(buf).Encode(newEntryForm(ops, x))
 	return buf.Bytes(), err
 }
 
@@ -122,14 +122,14 @@ func decodeGob(b []byte, ops []op) ([]op, error) {
 	if r.Len() > 0 {
 		return nil, fmt.Errorf("entry has %d trailing bytes", r.Len())
 	}
-	return f.ops(ops)
+	return f.appendOps(ops)
 }
 
 var msgpack = &msgcodec.MsgpackHandle{WriteExt: true} // WriteExt distinguishes bytes from strings
 
-func encodeMsgpack(b []byte, ops []op, x *extras) ([]byte, error) {
+func encodeMsgpack(b []byte, ops []op, x *commandExtras) ([]byte, error) {
 	var out []byte
-	err := msgcodec.NewEncoderBytes(&out, msgpack).Encode(formOf(ops, x))
+	err := msgcodec.NewEncoderBytes(&out, msgpack).Encode(newEntryForm(ops, x))
 	return append(b, out...), err
 }
 
@@ -142,7 +142,7 @@ func decodeMsgpack(b []byte, ops []op) ([]op, error) {
 	if left := len(b) - d.NumBytesRead(); left > 0 {
 		return nil, fmt.Errorf("entry has %d trailing bytes", left)
 	}
-	return f.ops(ops)
+	return f.appendOps(ops)
 }
 
 // avroSchema is not stored in entries, but entries on disk depend on it: a new schema needs a new codec.
@@ -167,19 +167,19 @@ var avroAPIs = func() (all []avroAPI) {
 }()
 
 type avroAPI struct {
-	most int // size in bytes of the largest entry that this API decodes
+	maxEntryBytes int // size in bytes of the largest entry that this API decodes
 	avro.API
 }
 
-func encodeAvro(b []byte, ops []op, x *extras) ([]byte, error) {
-	out, err := avroAPIs[0].Marshal(avroSchema, formOf(ops, x))
+func encodeAvro(b []byte, ops []op, x *commandExtras) ([]byte, error) {
+	out, err := avroAPIs[0].Marshal(avroSchema, newEntryForm(ops, x))
 	return append(b, out...), err
 }
 
 func decodeAvro(b []byte, ops []op) (_ []op, err error) {
-	i := slices.IndexFunc(avroAPIs, func(a avroAPI) bool { return len(b) <= a.most })
+	i := slices.IndexFunc(avroAPIs, func(a avroAPI) bool { return len(b) <= a.maxEntryBytes })
 	if i < 0 {
-		return nil, fmt.Errorf("entry has %d bytes, more than %d", len(b), avroAPIs[len(avroAPIs)-1].most)
+		return nil, fmt.Errorf("entry has %d bytes, more than %d", len(b), avroAPIs[len(avroAPIs)-1].maxEntryBytes)
 	}
 	defer func() {
 		if p := recover(); p != nil { // the library panics on a negative length
@@ -196,7 +196,7 @@ func decodeAvro(b []byte, ops []op) (_ []op, err error) {
 	if !errors.Is(r.Error, io.EOF) {
 		return nil, errors.New("entry has trailing bytes")
 	}
-	return f.ops(ops)
+	return f.appendOps(ops)
 }
 
 // xmlEntry is the equivalent of entryForm for XML, which cannot hold raw bytes.
@@ -230,11 +230,11 @@ func (x *xmlBytes) UnmarshalText(b []byte) (err error) {
 	return err
 }
 
-func encodeXML(b []byte, ops []op, x *extras) ([]byte, error) {
+func encodeXML(b []byte, ops []op, x *commandExtras) ([]byte, error) {
 	e := xmlEntry{Commands: make([]xmlCommand, len(ops))}
 	for i := range ops {
 		c := &e.Commands[i]
-		*c = xmlCommand{Name: kindWords[ops[i].kind], Args: make([]xmlBytes, len(ops[i].args)), Fields: x.fields, Padding: x.padding}
+		*c = xmlCommand{Name: opKindNames[ops[i].kind], Args: make([]xmlBytes, len(ops[i].args)), Fields: x.fields, Padding: x.padding}
 		for j, a := range ops[i].args {
 			c.Args[j] = a
 		}
@@ -263,10 +263,10 @@ func decodeXML(b []byte, ops []op) ([]op, error) {
 			o.args[j] = a
 		}
 		if c.Once != nil {
-			o.session = present(c.Once.Session)
+			o.session = nonNil(c.Once.Session)
 			o.seq = c.Once.Seq
 		}
-		if err := o.called(c.Name); err != nil {
+		if err := o.setKindByName(c.Name); err != nil {
 			return nil, err
 		}
 		ops = append(ops, o)

@@ -61,7 +61,7 @@ func TestSnapshotRoundTrip(t *testing.T) {
 	}
 }
 
-func TestDamagedSnapshotChangesNothing(t *testing.T) {
+func TestRestoreOfDamagedSnapshotKeepsState(t *testing.T) {
 	t.Parallel()
 	b := snapshotOf(t, filledFSM(16))
 	f := filledFSM(3)
@@ -81,7 +81,7 @@ func TestDamagedSnapshotChangesNothing(t *testing.T) {
 	}
 }
 
-func TestViewIsNotDisturbed(t *testing.T) {
+func TestViewIsUnaffectedByLaterWrites(t *testing.T) {
 	f := filledFSM(500)
 	v := f.view()
 	want := v.hash()
@@ -94,7 +94,7 @@ func TestViewIsNotDisturbed(t *testing.T) {
 	v.release()
 }
 
-func TestOldestSessionIsForgotten(t *testing.T) {
+func TestLeastRecentlyUsedSessionIsEvicted(t *testing.T) {
 	f := newFSM(Config{})
 	open := func(i int) { f.apply(&op{kind: opSession, args: [][]byte{fmt.Append(nil, i)}}) }
 	for i := range maxSessions {
@@ -117,21 +117,21 @@ func TestOldestSessionIsForgotten(t *testing.T) {
 // its result.
 func TestResultsOfSessionsAreBounded(t *testing.T) {
 	f := newFSM(Config{})
-	key, value := []byte("k"), make([]byte, maxValue)
+	key, value := []byte("k"), make([]byte, maxValueBytes)
 	f.apply(&op{kind: opSet, args: [][]byte{key, value}})
-	const most = maxSessionBytes / maxValue
-	for i := range most + 2 {
+	const maxResults = maxSessionBytes / maxValueBytes
+	for i := range maxResults + 2 {
 		id := fmt.Append(nil, i)
 		f.apply(&op{kind: opSession, args: [][]byte{id}})
 		f.apply(&op{kind: opCAS, args: [][]byte{key, key, key}, session: id, seq: 1})
 	}
-	if n := len(f.sessions.byID); n != most || f.sessions.bytes != most*maxValue {
-		t.Errorf("%d sessions hold %d bytes, want %d and %d", n, f.sessions.bytes, most, most*maxValue)
+	if n := len(f.sessions.byID); n != maxResults || f.sessions.bytes != maxResults*maxValueBytes {
+		t.Errorf("%d sessions hold %d bytes, want %d and %d", n, f.sessions.bytes, maxResults, maxResults*maxValueBytes)
 	}
-	last := fmt.Append(nil, most+1)
+	last := fmt.Append(nil, maxResults+1)
 	f.apply(&op{kind: opDel, args: [][]byte{key}, session: last, seq: 2})
-	if f.sessions.bytes != (most-1)*maxValue {
-		t.Errorf("%d bytes are counted behind a result without any, want %d", f.sessions.bytes, (most-1)*maxValue)
+	if f.sessions.bytes != (maxResults-1)*maxValueBytes {
+		t.Errorf("%d bytes are counted behind a result without any, want %d", f.sessions.bytes, (maxResults-1)*maxValueBytes)
 	}
 }
 

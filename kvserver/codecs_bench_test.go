@@ -11,9 +11,9 @@ import (
 
 // The number and length of the time slices in which a codec is measured.
 const (
-	codecTurns = 4 // time slices per codec
-	codecWarm  = 100 * time.Millisecond
-	codecTurn  = 400 * time.Millisecond
+	codecSlices      = 4 // time slices per codec
+	codecWarmup      = 100 * time.Millisecond
+	codecSliceLength = 400 * time.Millisecond
 )
 
 // BenchmarkPutCodecs compares the throughput and latency of the codecs in alternating time slices of one run: 100
@@ -25,7 +25,7 @@ func BenchmarkPutCodecs(b *testing.B) {
 }
 
 func comparePuts(b *testing.B, bloat, fields int) {
-	value := strings.Repeat("v", benchValue)
+	value := strings.Repeat("v", benchValueBytes)
 	command := func(b []byte, i int64) []byte { return kvload.Append(b, "SET", benchKey(i), value) }
 	type sum struct {
 		ops       int64
@@ -36,15 +36,15 @@ func comparePuts(b *testing.B, bloat, fields int) {
 	clusters, conns := make([]*testCluster, len(codecs)), make([][]net.Conn, len(codecs))
 	for i := range codecs {
 		k := startProcesses(b, 3, func(c *Config) { c.Codec, c.CodecBloat, c.CodecFields = codecs[i].name, bloat, fields })
-		clusters[i], conns[i] = k, k.lines(b, benchConns)
+		clusters[i], conns[i] = k, k.dialLeader(b, benchConns)
 	}
-	for turn := range codecTurns {
+	for slice := range codecSlices {
 		for i := range codecs {
-			if turn%2 == 1 { // reverse the order, so that drift in the host's speed affects all codecs equally
+			if slice%2 == 1 { // reverse the order, so that drift in the host's speed affects all codecs equally
 				i = len(codecs) - 1 - i
 			}
 			before := clusters[i].cpuTimes()
-			got, err := kvload.Run(kvload.Spec{Conns: conns[i], Clients: 100, Warm: codecWarm, Time: codecTurn, Command: command, Want: "+OK"})
+			got, err := kvload.Run(kvload.Spec{Conns: conns[i], Clients: 100, Warm: codecWarmup, Time: codecSliceLength, Command: command, Want: "+OK"})
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -54,13 +54,13 @@ func comparePuts(b *testing.B, bloat, fields int) {
 			}
 			s.ops += got.Ops
 			s.took += time.Duration(float64(got.Ops) / got.PerSecond() * 1e9)
-			s.p50 += got.Quantile(0.5).Seconds() * 1e3 / codecTurns
-			s.p99 += got.Quantile(0.99).Seconds() * 1e3 / codecTurns
+			s.p50 += got.Quantile(0.5).Seconds() * 1e3 / codecSlices
+			s.p99 += got.Quantile(0.99).Seconds() * 1e3 / codecSlices
 		}
 	}
 	for i, s := range sums {
 		var m Metrics
-		clusters[i].admin(clusters[i].procLeader(), "GET", "/metrics", "", &m)
+		clusters[i].admin(clusters[i].leaderProcess(), "GET", "/metrics", "", &m)
 		b.Run(codecs[i].name, func(b *testing.B) {
 			for b.Loop() { // empty: the measurement was done above, and this sub-benchmark only reports it
 			}

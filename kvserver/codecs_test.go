@@ -29,9 +29,9 @@ var sameOps = cmp.Options{cmpopts.EquateEmpty(), cmp.Comparer(func(a, b op) bool
 })}
 
 // encodeWithCodec returns ops encoded as one entry with the named codec.
-func entryAs(tb testing.TB, codec string, ops []op, bloat, fields int) []byte {
+func encodeWithCodec(tb testing.TB, codec string, ops []op, bloat, fields int) []byte {
 	tb.Helper()
-	c, err := newCoding(codec, bloat, fields)
+	c, err := newEntryEncoder(codec, bloat, fields)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -49,13 +49,13 @@ func sampleOps() []op {
 		all[i] = byte(i)
 	}
 	return []op{
-		words(opSet, "k", "v"),
+		makeOp(opSet, "k", "v"),
 		{kind: opSetNX, args: [][]byte{all, {}}},
-		words(opSetXX, "<&>", "]]>\"'\r\n"),
+		makeOp(opSetXX, "<&>", "]]>\"'\r\n"),
 		{kind: opAppend, args: [][]byte{{}, {0}}, session: []byte("s"), seq: math.MaxUint64},
 		{kind: opCAS, args: [][]byte{[]byte("k"), all, nil}, session: []byte{}, seq: 0},
-		words(opDel, "a", "b", "c"), words(opMSet, "a", "1", "b", "2"), words(opSession, "s"),
-		words(opGet, "k"), words(opMGet, "k", "l"), words(opExists, "k"), words(opStrlen, "é\xff"), words(opDBSize),
+		makeOp(opDel, "a", "b", "c"), makeOp(opMSet, "a", "1", "b", "2"), makeOp(opSession, "s"),
+		makeOp(opGet, "k"), makeOp(opMGet, "k", "l"), makeOp(opExists, "k"), makeOp(opStrlen, "é\xff"), makeOp(opDBSize),
 	}
 }
 
@@ -70,16 +70,16 @@ func TestCodecsRoundTrip(t *testing.T) {
 			bloat, fields int
 		}{
 			{"no command", nil, 0, 0},
-			{"one command", []op{words(opSet, "k", "v")}, 0, 0},
+			{"one command", []op{makeOp(opSet, "k", "v")}, 0, 0},
 			{"all commands", sampleOps(), 0, 0},
 			{"padding", sampleOps(), 4096, 0},
 			{"fields", sampleOps(), 0, 20},
 			{"padding and fields", sampleOps(), 1, 1},
-			{"a large value", []op{{kind: opSet, args: [][]byte{[]byte("k"), bytes.Repeat([]byte{0xfe}, maxValue)}}}, 0, 0},
+			{"a large value", []op{{kind: opSet, args: [][]byte{[]byte("k"), bytes.Repeat([]byte{0xfe}, maxValueBytes)}}}, 0, 0},
 		} {
 			t.Run(name+"/"+tt.what, func(t *testing.T) {
-				b := entryAs(t, name, tt.ops, tt.bloat, tt.fields)
-				before := []op{words(opGet, "x")}
+				b := encodeWithCodec(t, name, tt.ops, tt.bloat, tt.fields)
+				before := []op{makeOp(opGet, "x")}
 				got, err := decodeEntry(b, before)
 				if err != nil {
 					t.Fatal(err)
@@ -87,8 +87,8 @@ func TestCodecsRoundTrip(t *testing.T) {
 				if diff := cmp.Diff(append(before, tt.ops...), got, sameOps); diff != "" {
 					t.Errorf("round trip (-want +got):\n%s", diff)
 				}
-				if least := len(tt.ops) * tt.bloat; len(b) < least {
-					t.Errorf("entry has %d bytes, its padding %d", len(b), least)
+				if minBytes := len(tt.ops) * tt.bloat; len(b) < minBytes {
+					t.Errorf("entry has %d bytes, its padding %d", len(b), minBytes)
 				}
 				if c, err := codecOf(b); err != nil || c.name != name {
 					t.Errorf("codec by the first byte: %v, %v", c, err)
@@ -102,12 +102,12 @@ func TestCodecsRoundTrip(t *testing.T) {
 // only in ways that those versions can read. If it does change, add to the golden file and keep the old entries.
 func TestEntriesOnDisksStayReadable(t *testing.T) {
 	const path = "testdata/entries.golden"
-	golden := []op{words(opSet, "key1", "value1"), {kind: opAppend, args: [][]byte{[]byte("k"), {0, 255}}, session: []byte("s"), seq: 7}, words(opDel, "a", "b")}
+	golden := []op{makeOp(opSet, "key1", "value1"), {kind: opAppend, args: [][]byte{[]byte("k"), {0, 255}}, session: []byte("s"), seq: 7}, makeOp(opDel, "a", "b")}
 	if *updateGolden {
 		var out []byte
 		for _, name := range codecNames() {
 			for _, n := range []int{0, 2} {
-				out = fmt.Appendf(out, "%s %d %s\n", name, n, strconv.QuoteToASCII(string(entryAs(t, name, golden, 3*n, n))))
+				out = fmt.Appendf(out, "%s %d %s\n", name, n, strconv.QuoteToASCII(string(encodeWithCodec(t, name, golden, 3*n, n))))
 			}
 		}
 		if err := os.WriteFile(path, out, 0o644); err != nil {
@@ -135,7 +135,7 @@ func TestEntriesOnDisksStayReadable(t *testing.T) {
 			t.Errorf("%s, %d fields (-want +got):\n%s", parts[0], n, diff)
 		}
 		// gob is exempt from this comparison, because its type ids depend on the order of first use.
-		if now := entryAs(t, parts[0], golden, 3*n, n); parts[0] != "gob" && string(now) != entry {
+		if now := encodeWithCodec(t, parts[0], golden, 3*n, n); parts[0] != "gob" && string(now) != entry {
 			t.Errorf("%s, %d fields, is written differently now:\n%q, was\n%q", parts[0], n, now, entry)
 		}
 	}
@@ -146,7 +146,7 @@ func TestEntriesOnDisksStayReadable(t *testing.T) {
 	}
 }
 
-func TestEntriesThatCannotBeReadSayWhy(t *testing.T) {
+func TestDecodeEntryErrors(t *testing.T) {
 	for _, tt := range []struct {
 		name, entry, want string
 	}{
@@ -170,14 +170,14 @@ func TestEntriesThatCannotBeReadSayWhy(t *testing.T) {
 
 // TestDecodingDamagedEntriesUsesBoundedMemory truncates and corrupts entries of every codec at many offsets. Decoding
 // must not panic, and must stay within a memory limit that does not depend on the lengths that an entry claims.
-func TestDamagedEntriesAreReadInBounds(t *testing.T) {
+func TestDecodingDamagedEntriesUsesBoundedMemory(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
-	const most = 192 << 20 // bytes allocated by one decode; gob allocates in steps of 10 MiB
+	const maxAlloc = 192 << 20 // bytes allocated by one decode; gob allocates in steps of 10 MiB
 	for _, name := range codecNames() {
 		t.Run(name, func(t *testing.T) {
-			b := entryAs(t, name, sampleOps()[:6], 10, 2)
+			b := encodeWithCodec(t, name, sampleOps()[:6], 10, 2)
 			var peak uint64
 			var before, after runtime.MemStats
 			try := func(b []byte) {
@@ -196,8 +196,8 @@ func TestDamagedEntriesAreReadInBounds(t *testing.T) {
 				bad := append(bytes.Clone(b[:i]), 0xff, 0xff, 0xff, 0xff, 0x07, 0xff, 0xff, 0xff, 0xff, 0x01)
 				try(append(bad, b[i:]...))
 			}
-			if peak > most {
-				t.Errorf("decoding %d bytes took %d bytes of memory, more than %d", len(b), peak, most)
+			if peak > maxAlloc {
+				t.Errorf("decoding %d bytes took %d bytes of memory, more than %d", len(b), peak, maxAlloc)
 			}
 			t.Logf("at most %d KiB for %d bytes", peak>>10, len(b))
 		})
@@ -206,7 +206,7 @@ func TestDamagedEntriesAreReadInBounds(t *testing.T) {
 
 // TestNodesWithDifferentCodecsInteroperate runs nodes with different codecs, makes each the leader in turn, restarts
 // all of them with other codecs, and checks that every node has every write.
-func TestACodecIsANodesOwn(t *testing.T) {
+func TestNodesWithDifferentCodecsInteroperate(t *testing.T) {
 	if testing.Short() {
 		t.Skip("restarts nodes and transfers leadership")
 	}
@@ -234,11 +234,11 @@ func TestACodecIsANodesOwn(t *testing.T) {
 		t.Helper()
 		for i := range k.nodes {
 			c := k.dial(i)
-			c.must("OK", "READONLY")
+			c.mustReply("OK", "READONLY")
 			last := wrote - 1
 			eventually(t, "node that caught up", func() bool { return c.do("GET", fmt.Sprint("k", last)) == fmt.Sprintf("%q", fmt.Sprint("v", last)) })
 			for n := range wrote {
-				c.must(strconv.Quote(fmt.Sprint("v", n)), "GET", fmt.Sprint("k", n))
+				c.mustReply(strconv.Quote(fmt.Sprint("v", n)), "GET", fmt.Sprint("k", n))
 			}
 		}
 	}
@@ -272,7 +272,7 @@ func TestACodecIsANodesOwn(t *testing.T) {
 	check()
 }
 
-func TestBatchesOfFatCommandsStayInBounds(t *testing.T) {
+func TestPaddingCountsTowardMaxBatchBytes(t *testing.T) {
 	t.Parallel()
 	k := startCluster(t, 1, func(c *Config) {
 		c.Codec, c.CodecBloat, c.MaxBatchBytes = "json", 64<<10, 256<<10
@@ -292,13 +292,13 @@ func TestBatchesOfFatCommandsStayInBounds(t *testing.T) {
 
 // TestEncodingSetsProfileLabels checks the pprof labels of a goroutine while it encodes. CPU profiles use the same
 // labels.
-func TestProfilesTellCodecs(t *testing.T) {
+func TestEncodingSetsProfileLabels(t *testing.T) {
 	var seen strings.Builder
-	look := &codec{name: "look", encode: func(b []byte, _ []op, _ *extras) ([]byte, error) {
+	spy := &codec{name: "look", encode: func(b []byte, _ []op, _ *commandExtras) ([]byte, error) {
 		return b, pprof.Lookup("goroutine").WriteTo(&seen, 1)
 	}}
 	s := &codecState{}
-	if _, err := s.encode(&coding{codec: look, extras: &extras{}, labels: profiled("encode", look.name)}, nil, 0); err != nil {
+	if _, err := s.encode(&entryEncoder{codec: spy, extras: &commandExtras{}, labels: profileLabels("encode", spy.name)}, nil, 0); err != nil {
 		t.Fatal(err)
 	}
 	const labels = `{"codec":"look", "stage":"encode"}`
@@ -316,22 +316,22 @@ func BenchmarkCodec(b *testing.B) {
 	for _, n := range []int{1, 64} {
 		ops := make([]op, n)
 		for i := range ops {
-			ops[i] = op{kind: opSet, args: [][]byte{[]byte(benchKey(int64(i))), bytes.Repeat([]byte{'v'}, benchValue)}}
+			ops[i] = op{kind: opSet, args: [][]byte{[]byte(benchKey(int64(i))), bytes.Repeat([]byte{'v'}, benchValueBytes)}}
 		}
 		for _, name := range codecNames() {
-			c, err := newCoding(name, 0, 0)
+			c, err := newEntryEncoder(name, 0, 0)
 			if err != nil {
 				b.Fatal(err)
 			}
-			entry := entryAs(b, name, ops, 0, 0)
-			size := 8 + n*c.weight(&ops[n-1])
+			entry := encodeWithCodec(b, name, ops, 0, 0)
+			size := 8 + n*c.sizeEstimate(&ops[n-1])
 			s := &codecState{}
 			b.Run(fmt.Sprintf("%s/batch=%d/encode", name, n), func(b *testing.B) {
 				b.ReportAllocs()
 				for b.Loop() {
 					s.encode(c, ops, size)
 				}
-				perCommand(b, n, len(entry))
+				reportPerCommand(b, n, len(entry))
 			})
 			b.Run(fmt.Sprintf("%s/batch=%d/decode", name, n), func(b *testing.B) {
 				b.ReportAllocs()
@@ -339,22 +339,22 @@ func BenchmarkCodec(b *testing.B) {
 				for b.Loop() {
 					to, _ = s.decode(entry, to[:0])
 				}
-				perCommand(b, n, len(entry))
+				reportPerCommand(b, n, len(entry))
 			})
 		}
 	}
 }
 
-func perCommand(b *testing.B, n, bytes int) {
+func reportPerCommand(b *testing.B, n, bytes int) {
 	b.ReportMetric(float64(bytes)/float64(n), "bytes/command")
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*n), "ns/command")
 }
 
 func fuzzSeeds(f *testing.F) {
 	for _, name := range codecNames() {
-		f.Add(entryAs(f, name, nil, 0, 0))
-		f.Add(entryAs(f, name, sampleOps(), 0, 0))
-		f.Add(entryAs(f, name, sampleOps()[:2], 3, 2))
+		f.Add(encodeWithCodec(f, name, nil, 0, 0))
+		f.Add(encodeWithCodec(f, name, sampleOps(), 0, 0))
+		f.Add(encodeWithCodec(f, name, sampleOps()[:2], 3, 2))
 	}
 }
 
@@ -368,7 +368,7 @@ func FuzzEntry(f *testing.F) {
 			return
 		}
 		for _, name := range codecNames() {
-			again, err := decodeEntry(entryAs(t, name, ops, 0, 0), nil)
+			again, err := decodeEntry(encodeWithCodec(t, name, ops, 0, 0), nil)
 			if err != nil {
 				t.Fatalf("what was decoded does not decode again as %s: %v", name, err)
 			}
@@ -382,7 +382,7 @@ func FuzzEntry(f *testing.F) {
 
 // TestCodecFaultChangesEntriesInEveryLog switches the leader's codec and back, and checks the new entries in every
 // node's log files.
-func TestACodecIsSwitchedLive(t *testing.T) {
+func TestCodecFaultChangesEntriesInEveryLog(t *testing.T) {
 	k := startCluster(t, 3, func(c *Config) { c.CodecFields = 1 }, nil)
 	lead := k.leader()
 	c := k.dial(lead)
@@ -400,7 +400,7 @@ func TestACodecIsSwitchedLive(t *testing.T) {
 		}
 		var last []byte
 		for n := range 10 {
-			c.must("OK", "SET", fmt.Sprint("k", i), fmt.Sprint("v", n))
+			c.mustReply("OK", "SET", fmt.Sprint("k", i), fmt.Sprint("v", n))
 		}
 		for n, tail := range tails {
 			eventually(t, "the last write in "+k.conf[n].ID+"'s log", func() bool {
@@ -437,7 +437,7 @@ func TestLogTailSeesEveryEntryOnce(t *testing.T) {
 	value := strings.Repeat("v", 100<<10)
 	seen := map[string]int{}
 	for i := range 40 {
-		c.must("OK", "SET", fmt.Sprint("k", i), value)
+		c.mustReply("OK", "SET", fmt.Sprint("k", i), value)
 		err := tail.Next(func(entry []byte) {
 			ops, err := decodeEntry(entry, nil)
 			if err != nil {
@@ -449,8 +449,8 @@ func TestLogTailSeesEveryEntryOnce(t *testing.T) {
 			t.Fatalf("after write %d: %v, %d keys were seen", i, err, len(seen))
 		}
 	}
-	if len(tail.read) < 4 {
-		t.Errorf("%d segments: the test has not tried hard", len(tail.read))
+	if len(tail.offsets) < 4 {
+		t.Errorf("%d segments: the test has not tried hard", len(tail.offsets))
 	}
 	if err := TailLog(t.TempDir()).Next(nil); !errors.Is(err, ErrNoLog) {
 		t.Errorf("an empty directory: %v", err)

@@ -17,20 +17,20 @@ type identity struct {
 }
 
 // replyNoSuchUser is the error text that Redis uses (acl.c).
-const noSuchUser = "WRONGPASS invalid username-password pair or user is disabled."
+const replyNoSuchUser = "WRONGPASS invalid username-password pair or user is disabled."
 
 // replyBadClientName is the error text that Redis uses (networking.c).
-const badName = "ERR Client names cannot contain spaces, newlines or special characters."
+const replyBadClientName = "ERR Client names cannot contain spaces, newlines or special characters."
 
 // authCommand answers AUTH like a Redis whose default user has no password: it accepts any password for that user.
-func auth(_ *front, w *resp.Writer, _ *client, args [][]byte) {
+func authCommand(_ *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
 	switch {
 	case len(args) == 2:
 		w.Fail("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
 	case len(args) > 3:
 		w.Fail("ERR syntax error")
 	case string(args[1]) != "default":
-		w.Fail(noSuchUser)
+		w.Fail(replyNoSuchUser)
 	default:
 		w.Word("OK")
 	}
@@ -38,7 +38,7 @@ func auth(_ *front, w *resp.Writer, _ *client, args [][]byte) {
 
 // helloCommand answers HELLO [version [AUTH user password] [SETNAME name]] and switches the connection to that version
 // of the protocol.
-func hello(f *front, w *resp.Writer, cl *client, args [][]byte) {
+func helloCommand(f *frontEnd, w *resp.Writer, cl *client, args [][]byte) {
 	resp3 := w.Version3
 	name := []byte(nil)
 	if len(args) > 1 {
@@ -55,16 +55,16 @@ func hello(f *front, w *resp.Writer, cl *client, args [][]byte) {
 	}
 	for i := 2; i < len(args); i++ {
 		switch left := len(args) - i - 1; {
-		case is(args[i], "auth") && left >= 2:
+		case equalsAnyFold(args[i], "auth") && left >= 2:
 			if string(args[i+1]) != "default" {
-				w.Fail(noSuchUser)
+				w.Fail(replyNoSuchUser)
 				return
 			}
 			i += 2
-		case is(args[i], "setname") && left >= 1:
+		case equalsAnyFold(args[i], "setname") && left >= 1:
 			name = args[i+1]
-			if !isName(name) {
-				w.Fail(badName)
+			if !isValidClientName(name) {
+				w.Fail(replyBadClientName)
 				return
 			}
 			i++
@@ -74,7 +74,7 @@ func hello(f *front, w *resp.Writer, cl *client, args [][]byte) {
 		}
 	}
 	w.Version3 = resp3
-	f.identify(cl, func(me *identity) {
+	f.withIdentity(cl, func(me *identity) {
 		me.resp3 = resp3
 		if name != nil {
 			me.name = string(name)
@@ -94,10 +94,10 @@ func hello(f *front, w *resp.Writer, cl *client, args [][]byte) {
 }
 
 // resetCommand answers RESET, which returns the connection to its initial state.
-func reset(f *front, w *resp.Writer, cl *client, _ [][]byte) {
+func resetCommand(f *frontEnd, w *resp.Writer, cl *client, _ [][]byte) {
 	w.Version3 = false
-	cl.stale = false
-	f.identify(cl, func(me *identity) {
+	cl.staleReads = false
+	f.withIdentity(cl, func(me *identity) {
 		me.name = ""
 		me.resp3 = false
 	})
@@ -105,55 +105,55 @@ func reset(f *front, w *resp.Writer, cl *client, _ [][]byte) {
 }
 
 // withIdentity calls change with the connection's identity while holding f.mu.
-func (f *front) identify(cl *client, change func(*identity)) {
+func (f *frontEnd) withIdentity(cl *client, change func(*identity)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	change(&cl.identity)
 }
 
 // isValidClientName reports whether Redis would accept name as the name of a client or a library.
-func isName(name []byte) bool {
-	return len(name) <= maxSession && !slices.ContainsFunc(name, func(c byte) bool { return c < '!' || c > '~' })
+func isValidClientName(name []byte) bool {
+	return len(name) <= maxSessionIDBytes && !slices.ContainsFunc(name, func(c byte) bool { return c < '!' || c > '~' })
 }
 
 // clientCommand answers CLIENT. Client libraries continue without the subcommands that it refuses.
-func clientCommand(f *front, w *resp.Writer, cl *client, args [][]byte) {
+func clientCommand(f *frontEnd, w *resp.Writer, cl *client, args [][]byte) {
 	sub := args[1]
 	rest := args[2:]
-	onOff := len(rest) == 1 && is(rest[0], "on", "off")
+	onOff := len(rest) == 1 && equalsAnyFold(rest[0], "on", "off")
 	switch {
-	case is(sub, "id") && len(rest) == 0:
+	case equalsAnyFold(sub, "id") && len(rest) == 0:
 		w.Number(cl.id)
-	case is(sub, "getname") && len(rest) == 0:
+	case equalsAnyFold(sub, "getname") && len(rest) == 0:
 		var name string
-		f.identify(cl, func(me *identity) { name = me.name })
+		f.withIdentity(cl, func(me *identity) { name = me.name })
 		if name == "" {
 			w.Null()
 		} else {
 			w.Bulk(name)
 		}
-	case is(sub, "setname") && len(rest) == 1:
-		if !isName(rest[0]) {
-			w.Fail(badName)
+	case equalsAnyFold(sub, "setname") && len(rest) == 1:
+		if !isValidClientName(rest[0]) {
+			w.Fail(replyBadClientName)
 			return
 		}
-		f.identify(cl, func(me *identity) { me.name = string(rest[0]) })
+		f.withIdentity(cl, func(me *identity) { me.name = string(rest[0]) })
 		w.Word("OK")
-	case is(sub, "setinfo") && len(rest) == 2:
+	case equalsAnyFold(sub, "setinfo") && len(rest) == 2:
 		f.setInfo(w, cl, rest[0], rest[1])
-	case is(sub, "info") && len(rest) == 0:
-		w.Text(f.describe(cl))
-	case is(sub, "list") && len(rest) == 0:
-		w.Text(f.describe())
-	case is(sub, "no-evict", "no-touch") && onOff, is(sub, "reply") && len(rest) == 1 && is(rest[0], "on"):
+	case equalsAnyFold(sub, "info") && len(rest) == 0:
+		w.Text(f.describeClients(cl))
+	case equalsAnyFold(sub, "list") && len(rest) == 0:
+		w.Text(f.describeClients())
+	case equalsAnyFold(sub, "no-evict", "no-touch") && onOff, equalsAnyFold(sub, "reply") && len(rest) == 1 && equalsAnyFold(rest[0], "on"):
 		w.Word("OK")
-	case is(sub, "no-evict", "no-touch") && len(rest) == 1:
+	case equalsAnyFold(sub, "no-evict", "no-touch") && len(rest) == 1:
 		w.Fail("ERR syntax error")
-	case is(sub, "tracking") && len(rest) > 0:
-		track(w, rest)
-	case is(sub, "caching"):
+	case equalsAnyFold(sub, "tracking") && len(rest) > 0:
+		clientTracking(w, rest)
+	case equalsAnyFold(sub, "caching"):
 		w.Fail("ERR CLIENT CACHING is not supported: clients are not told when a value changes, so they must not keep it")
-	case is(sub, "id", "getname", "setname", "setinfo", "info", "list", "no-evict", "no-touch", "tracking"):
+	case equalsAnyFold(sub, "id", "getname", "setname", "setinfo", "info", "list", "no-evict", "no-touch", "tracking"):
 		w.Fail("ERR wrong number of arguments for 'client|" + strings.ToLower(string(sub)) + "' command")
 	default:
 		w.Fail(fmt.Sprintf("ERR unknown subcommand '%.128s'. Try CLIENT HELP.", sub))
@@ -163,28 +163,28 @@ func clientCommand(f *front, w *resp.Writer, cl *client, args [][]byte) {
 // clientTracking answers CLIENT TRACKING. It accepts ON only with OPTIN, because then nothing is tracked before CLIENT
 // CACHING YES, which is refused. Without OPTIN the client would at once rely on invalidation messages, which kvserver
 // does not send.
-func track(w *resp.Writer, options [][]byte) {
-	optin := len(options) > 1 && !slices.ContainsFunc(options[1:], func(o []byte) bool { return !is(o, "optin", "noloop") }) &&
-		slices.ContainsFunc(options[1:], func(o []byte) bool { return is(o, "optin") })
+func clientTracking(w *resp.Writer, options [][]byte) {
+	optin := len(options) > 1 && !slices.ContainsFunc(options[1:], func(o []byte) bool { return !equalsAnyFold(o, "optin", "noloop") }) &&
+		slices.ContainsFunc(options[1:], func(o []byte) bool { return equalsAnyFold(o, "optin") })
 	switch {
-	case is(options[0], "off"), is(options[0], "on") && optin:
+	case equalsAnyFold(options[0], "off"), equalsAnyFold(options[0], "on") && optin:
 		w.Word("OK")
-	case is(options[0], "on"):
+	case equalsAnyFold(options[0], "on"):
 		w.Fail("ERR CLIENT TRACKING is not supported but with OPTIN: clients are not told when a value changes")
 	default:
 		w.Fail("ERR syntax error")
 	}
 }
 
-func (f *front) setInfo(w *resp.Writer, cl *client, what, value []byte) {
+func (f *frontEnd) setInfo(w *resp.Writer, cl *client, what, value []byte) {
 	switch {
-	case !is(what, "lib-name", "lib-ver"):
+	case !equalsAnyFold(what, "lib-name", "lib-ver"):
 		w.Fail(fmt.Sprintf("ERR Unrecognized option '%.128s'", what))
-	case !isName(value):
+	case !isValidClientName(value):
 		w.Fail(fmt.Sprintf("ERR %s cannot contain spaces, newlines or special characters.", strings.ToLower(string(what))))
 	default:
-		f.identify(cl, func(me *identity) {
-			if is(what, "lib-name") {
+		f.withIdentity(cl, func(me *identity) {
+			if equalsAnyFold(what, "lib-name") {
 				me.lib = string(value)
 			} else {
 				me.version = string(value)
@@ -196,43 +196,43 @@ func (f *front) setInfo(w *resp.Writer, cl *client, what, value []byte) {
 
 // describeClients returns one line in the format of CLIENT LIST for each given connection, or for all connections if
 // none is given.
-func (f *front) describe(some ...*client) string {
+func (f *frontEnd) describeClients(clients ...*client) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(some) == 0 {
+	if len(clients) == 0 {
 		for cl := range f.conns {
-			some = append(some, cl)
+			clients = append(clients, cl)
 		}
-		slices.SortFunc(some, func(a, b *client) int { return int(a.id - b.id) })
+		slices.SortFunc(clients, func(a, b *client) int { return int(a.id - b.id) })
 	}
 	var b strings.Builder
-	for _, cl := range some {
+	for _, cl := range clients {
 		me := &cl.identity
 		version := 2
 		if me.resp3 {
 			version = 3
 		}
 		fmt.Fprintf(&b, "id=%d addr=%s laddr=%s name=%s age=%d flags=N db=0 sub=0 psub=0 user=default resp=%d lib-name=%s lib-ver=%s\n",
-			cl.id, cl.conn.RemoteAddr(), cl.conn.LocalAddr(), me.name, int(time.Since(cl.since).Seconds()), version, me.lib, me.version)
+			cl.id, cl.conn.RemoteAddr(), cl.conn.LocalAddr(), me.name, int(time.Since(cl.connectedAt).Seconds()), version, me.lib, me.version)
 	}
 	return b.String()
 }
 
-func quit(_ *front, w *resp.Writer, cl *client, _ [][]byte) {
+func quitCommand(_ *frontEnd, w *resp.Writer, cl *client, _ [][]byte) {
 	w.Word("OK")
 	cl.quit = true
 }
 
 // staleReadsCommand returns the handler of READONLY (allow is true) or READWRITE. READONLY switches a connection to
 // local reads; a Redis Cluster client sends it to read from a replica.
-func stale(v bool) func(*front, *resp.Writer, *client, [][]byte) {
-	return func(_ *front, w *resp.Writer, cl *client, _ [][]byte) {
-		cl.stale = v
+func staleReadsCommand(allow bool) func(*frontEnd, *resp.Writer, *client, [][]byte) {
+	return func(_ *frontEnd, w *resp.Writer, cl *client, _ [][]byte) {
+		cl.staleReads = allow
 		w.Word("OK")
 	}
 }
 
-func ping(_ *front, w *resp.Writer, _ *client, args [][]byte) {
+func pingCommand(_ *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
 	switch len(args) {
 	case 1:
 		w.Word("PONG")
@@ -243,9 +243,9 @@ func ping(_ *front, w *resp.Writer, _ *client, args [][]byte) {
 	}
 }
 
-func echo(_ *front, w *resp.Writer, _ *client, args [][]byte) { w.Bytes(args[1]) }
+func echoCommand(_ *frontEnd, w *resp.Writer, _ *client, args [][]byte) { w.Bytes(args[1]) }
 
-func selectDB(_ *front, w *resp.Writer, _ *client, args [][]byte) {
+func selectCommand(_ *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
 	switch n, err := strconv.Atoi(string(args[1])); {
 	case err != nil:
 		w.Fail("ERR value is not an integer or out of range")

@@ -102,11 +102,11 @@ func TestConnectionCommands(t *testing.T) {
 
 // TestClientListShowsAllConnections checks that each connection is listed with its name and protocol version, oldest
 // first.
-func TestConnectionsAreListed(t *testing.T) {
+func TestClientListShowsAllConnections(t *testing.T) {
 	k := startCluster(t, 1, func(c *Config) { c.Log = "memory" }, nil)
 	a, b := k.dial(0), k.dial(0)
-	a.must("OK", "CLIENT", "SETNAME", "first")
-	b.must("OK", "CLIENT", "SETINFO", "LIB-NAME", "second")
+	a.mustReply("OK", "CLIENT", "SETNAME", "first")
+	b.mustReply("OK", "CLIENT", "SETINFO", "LIB-NAME", "second")
 	if got := b.do("CLIENT", "LIST"); !regexp.MustCompile(`^"id=1 addr=.* name=first .* resp=2 .*\\nid=2 .* lib-name=second .*\\n"$`).MatchString(got) {
 		t.Errorf("CLIENT LIST = %s, want both connections", got)
 	}
@@ -135,9 +135,9 @@ func TestWebPageCannotWrite(t *testing.T) {
 		if got, err := io.ReadAll(bufio.NewReader(c.conn)); len(got) > 0 || err != nil && !errors.Is(err, syscall.ECONNRESET) {
 			t.Errorf("%s was answered %q, %v; want the end", name, got, err)
 		}
-		k.dial(0).must("(nil)", "GET", "pwned")
+		k.dial(0).mustReply("(nil)", "GET", "pwned")
 	}
 	c := k.dial(0)
-	c.must("OK", "SET", "POST", "HTTP/1.1")
-	c.must(`"HTTP/1.1"`, "GET", "POST")
+	c.mustReply("OK", "SET", "POST", "HTTP/1.1")
+	c.mustReply(`"HTTP/1.1"`, "GET", "POST")
 }

@@ -16,19 +16,19 @@ import (
 // clusterCommand answers CLUSTER, which Redis Cluster clients use to find the node of each slot. The reply is this
 // node's view. A node is a master of the shards that it leads; if it leads none, it is a replica of the first shard's
 // leader. A cluster with one shard is presented the same way: its followers redirect to the leader.
-func clusterCommand(f *front, w *resp.Writer, _ *client, args [][]byte) {
+func clusterCommand(f *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
 	switch sub := args[1]; {
-	case is(sub, "slots") && len(args) == 2:
+	case equalsAnyFold(sub, "slots") && len(args) == 2:
 		f.clusterSlots(w)
-	case is(sub, "shards") && len(args) == 2:
+	case equalsAnyFold(sub, "shards") && len(args) == 2:
 		f.clusterShards(w)
-	case is(sub, "nodes") && len(args) == 2:
+	case equalsAnyFold(sub, "nodes") && len(args) == 2:
 		w.Text(f.clusterNodes())
-	case is(sub, "info") && len(args) == 2:
+	case equalsAnyFold(sub, "info") && len(args) == 2:
 		w.Text(f.clusterInfo())
-	case is(sub, "myid") && len(args) == 2:
+	case equalsAnyFold(sub, "myid") && len(args) == 2:
 		w.Bulk(nodeID(f.c.ID))
-	case is(sub, "keyslot") && len(args) == 3:
+	case equalsAnyFold(sub, "keyslot") && len(args) == 3:
 		w.Number(int64(slots.Of(args[2])))
 	default:
 		w.Fail("ERR unknown subcommand or wrong number of arguments for 'cluster' command")
@@ -42,7 +42,7 @@ func nodeID(id string) string {
 }
 
 // clientHostPort splits a peer's client address into host and port.
-func (p Peer) address() (host string, port int) {
+func (p Peer) clientHostPort() (host string, port int) {
 	host, text, err := net.SplitHostPort(p.Client)
 	if err != nil {
 		return p.Client, 0
@@ -52,8 +52,8 @@ func (p Peer) address() (host string, port int) {
 }
 
 // clusterSlots answers CLUSTER SLOTS. Each range has its first and last slot, its leader, and then the other nodes.
-func (f *front) clusterSlots(w *resp.Writer) {
-	peers, owners := f.owners()
+func (f *frontEnd) clusterSlots(w *resp.Writer) {
+	peers, owners := f.shardOwners()
 	w.Array(len(owners))
 	for i, lead := range owners {
 		first, last := slots.Range(i, len(owners))
@@ -62,7 +62,7 @@ func (f *front) clusterSlots(w *resp.Writer) {
 		w.Number(int64(last))
 		others := slices.Delete(slices.Clone(peers), lead, lead+1)
 		for _, p := range append([]Peer{peers[lead]}, others...) {
-			host, port := p.address()
+			host, port := p.clientHostPort()
 			w.Array(3)
 			w.Bulk(host)
 			w.Number(int64(port))
@@ -72,8 +72,8 @@ func (f *front) clusterSlots(w *resp.Writer) {
 }
 
 // clusterShards answers CLUSTER SHARDS in the format of Redis 7.
-func (f *front) clusterShards(w *resp.Writer) {
-	peers, owners := f.owners()
+func (f *frontEnd) clusterShards(w *resp.Writer) {
+	peers, owners := f.shardOwners()
 	w.Array(len(owners))
 	for i, lead := range owners {
 		first, last := slots.Range(i, len(owners))
@@ -85,7 +85,7 @@ func (f *front) clusterShards(w *resp.Writer) {
 		w.Bulk("nodes")
 		w.Array(len(peers))
 		for j, p := range peers {
-			host, port := p.address()
+			host, port := p.clientHostPort()
 			role := "replica"
 			if j == lead {
 				role = "master"
@@ -108,14 +108,14 @@ func (f *front) clusterShards(w *resp.Writer) {
 // shardOwners returns the nodes, and for each shard the index of the node that clients should treat as its leader. If
 // no leader is known, this node names itself, because it is reachable and will redirect clients as soon as there is a
 // leader. If the shard were left out, a client would miss it until its next topology refresh, which may take a minute.
-func (f *front) owners() (peers []Peer, owners []int) {
+func (f *frontEnd) shardOwners() (peers []Peer, owners []int) {
 	peers = f.groups[0].voters()
 	for _, g := range f.groups {
-		p := g.contact()
-		if indexOf(peers, p.ID) < 0 {
+		p := g.redirectTarget()
+		if peerIndex(peers, p.ID) < 0 {
 			peers = append(peers, p)
 		}
-		owners = append(owners, indexOf(peers, p.ID))
+		owners = append(owners, peerIndex(peers, p.ID))
 	}
 	return peers, owners
 }
@@ -123,8 +123,8 @@ func (f *front) owners() (peers []Peer, owners []int) {
 // clusterNodes returns the reply to CLUSTER NODES, with one line for each node:
 //
 //	id host:port@port flags master-id ping pong epoch link-state slots...
-func (f *front) clusterNodes() string {
-	peers, owners := f.owners()
+func (f *frontEnd) clusterNodes() string {
+	peers, owners := f.shardOwners()
 	var b strings.Builder
 	for i, p := range peers {
 		flags := "slave"
@@ -146,14 +146,14 @@ func (f *front) clusterNodes() string {
 		if p.ID == f.c.ID {
 			flags = "myself," + flags
 		}
-		host, port := p.address()
+		host, port := p.clientHostPort()
 		_, peerPort, _ := net.SplitHostPort(p.Raft)
 		fmt.Fprintf(&b, "%s %s:%d@%s %s %s 0 0 %d connected%s\n", nodeID(p.ID), host, port, peerPort, flags, master, i+1, ranges)
 	}
 	return b.String()
 }
 
-func (f *front) clusterInfo() string {
+func (f *frontEnd) clusterInfo() string {
 	state := "ok"
 	led := 0
 	sizes := map[string]bool{}

@@ -9,10 +9,10 @@ import (
 	"brownout/kvserver/internal/resp"
 )
 
-// info answers INFO.
-func info(f *front, w *resp.Writer, _ *client, args [][]byte) {
+// infoCommand answers INFO.
+func infoCommand(f *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
 	all := f.info()
-	if len(args) > 1 && !is(args[1], "all", "everything", "default") {
+	if len(args) > 1 && !equalsAnyFold(args[1], "all", "everything", "default") {
 		var some strings.Builder
 		for _, section := range strings.SplitAfter(all, "\r\n\r\n") {
 			name, _, _ := strings.Cut(strings.TrimPrefix(section, "# "), "\r\n")
@@ -28,52 +28,52 @@ func info(f *front, w *resp.Writer, _ *client, args [][]byte) {
 }
 
 // commandCommand answers COMMAND. Libraries use it to find a command's keys, and redis-cli uses it for hints.
-func command(f *front, w *resp.Writer, _ *client, args [][]byte) {
-	names := slices.DeleteFunc(sortedKeys(f.table), func(name string) bool { return f.table[name].frames })
+func commandCommand(f *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
+	names := slices.DeleteFunc(sortedKeys(f.table), func(name string) bool { return f.table[name].txnControl })
 	if len(args) == 1 {
 		w.Array(len(names))
 		for _, name := range names {
-			f.table[name].describe(w)
+			f.table[name].writeInfo(w)
 		}
 		return
 	}
 	sub := args[1]
 	rest := args[2:]
 	switch {
-	case is(sub, "count") && len(rest) == 0:
+	case equalsAnyFold(sub, "count") && len(rest) == 0:
 		w.Number(int64(len(names)))
-	case is(sub, "list") && len(rest) == 0:
+	case equalsAnyFold(sub, "list") && len(rest) == 0:
 		w.Array(len(names))
 		for _, name := range names {
 			w.Bulk(name)
 		}
-	case is(sub, "info"):
+	case equalsAnyFold(sub, "info"):
 		if len(rest) == 0 {
-			command(f, w, nil, args[:1])
+			commandCommand(f, w, nil, args[:1])
 			return
 		}
 		w.Array(len(rest))
 		for _, name := range rest {
-			if s := f.table[strings.ToLower(string(name))]; s != nil && !s.frames {
-				s.describe(w)
+			if s := f.table[strings.ToLower(string(name))]; s != nil && !s.txnControl {
+				s.writeInfo(w)
 			} else {
 				w.NullArray()
 			}
 		}
-	case is(sub, "docs"):
+	case equalsAnyFold(sub, "docs"):
 		if len(rest) > 0 {
 			names = slices.DeleteFunc(names, func(name string) bool {
-				return !slices.ContainsFunc(rest, func(want []byte) bool { return is(want, name) })
+				return !slices.ContainsFunc(rest, func(want []byte) bool { return equalsAnyFold(want, name) })
 			})
 		}
 		w.Pairs(len(names))
 		for _, name := range names {
 			w.Bulk(name)
-			f.table[name].explain(w)
+			f.table[name].writeDocs(w)
 		}
-	case is(sub, "getkeys") && len(rest) > 0:
+	case equalsAnyFold(sub, "getkeys") && len(rest) > 0:
 		f.getKeys(w, rest)
-	case is(sub, "count", "list", "getkeys"):
+	case equalsAnyFold(sub, "count", "list", "getkeys"):
 		w.Fail("ERR wrong number of arguments for 'command|" + strings.ToLower(string(sub)) + "' command")
 	default:
 		w.Fail(fmt.Sprintf("ERR unknown subcommand '%.128s'. Try COMMAND HELP.", sub))
@@ -81,11 +81,11 @@ func command(f *front, w *resp.Writer, _ *client, args [][]byte) {
 }
 
 // writeInfo writes the command's entry of COMMAND INFO, in the format of Redis 7.
-func (s *spec) describe(w *resp.Writer) {
+func (s *commandSpec) writeInfo(w *resp.Writer) {
 	w.Array(10) // name, arity, flags, first key, last key, step, categories, tips, keys, subcommands
 	w.Bulk(s.name)
 	w.Number(int64(s.arity))
-	first, last, step := s.places()
+	first, last, step := s.keyPositions()
 	switch {
 	case first == 0:
 		w.Set(0)
@@ -105,7 +105,7 @@ func (s *spec) describe(w *resp.Writer) {
 }
 
 // writeDocs writes the command's entry of COMMAND DOCS.
-func (s *spec) explain(w *resp.Writer) {
+func (s *commandSpec) writeDocs(w *resp.Writer) {
 	w.Pairs(4)
 	for _, word := range []string{"summary", s.summary, "since", "1.0.0", "group", s.group, "arguments"} {
 		w.Bulk(word)
@@ -122,15 +122,15 @@ func (s *spec) explain(w *resp.Writer) {
 }
 
 // getKeys answers COMMAND GETKEYS.
-func (f *front) getKeys(w *resp.Writer, words [][]byte) {
+func (f *frontEnd) getKeys(w *resp.Writer, words [][]byte) {
 	s := f.table.parse(words)
 	var keys [][]byte
 	switch {
-	case s.bad != "" || s.spec == httpHead:
+	case s.errReply != "" || s.spec == httpRequestSpec:
 		w.Fail("ERR Invalid command specified")
 		return
 	case s.op.kind != 0:
-		s.op.keys(func(key []byte) { keys = append(keys, key) })
+		s.op.forEachKey(func(key []byte) { keys = append(keys, key) })
 	}
 	if len(keys) == 0 {
 		w.Fail("ERR The command has no key arguments")
@@ -143,7 +143,7 @@ func (f *front) getKeys(w *resp.Writer, words [][]byte) {
 }
 
 // keyPositions returns the positions of the keys among a command's arguments, as Redis Cluster clients expect them.
-func (s *spec) places() (first, last, step int64) {
+func (s *commandSpec) keyPositions() (first, last, step int64) {
 	switch {
 	case s.local != nil || s.kind == opDBSize:
 		return 0, 0, 0
@@ -156,8 +156,8 @@ func (s *spec) places() (first, last, step int64) {
 }
 
 // configCommand answers CONFIG GET for the settings that tools such as redis-benchmark request when they start.
-func config(f *front, w *resp.Writer, _ *client, args [][]byte) {
-	if !is(args[1], "get") || len(args) < 3 {
+func configCommand(f *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
+	if !equalsAnyFold(args[1], "get") || len(args) < 3 {
 		w.Fail("ERR only CONFIG GET is supported")
 		return
 	}

@@ -11,30 +11,30 @@ import (
 // command in it is refused with a hint, and EXEC reports that nothing was executed.
 
 // trackTransaction updates the client's MULTI state for s, and returns s with an error reply set if it must be refused.
-func (cl *client) transact(s step) step {
+func (cl *client) trackTransaction(s parsedCommand) parsedCommand {
 	name := ""
 	if s.spec != nil {
 		name = s.spec.name
 	}
-	why := refused()["multi"]
+	why := unsupportedHints()["multi"]
 	switch {
-	case name == "multi" && !cl.multi:
-		cl.multi = true
+	case name == "multi" && !cl.inMulti:
+		cl.inMulti = true
 	case name == "multi":
-		s.bad = "ERR MULTI calls can not be nested"
-	case (name == "exec" || name == "discard") && !cl.multi:
-		s.bad = "ERR " + strings.ToUpper(name) + " without MULTI"
+		s.errReply = "ERR MULTI calls can not be nested"
+	case (name == "exec" || name == "discard") && !cl.inMulti:
+		s.errReply = "ERR " + strings.ToUpper(name) + " without MULTI"
 	case name == "exec":
-		cl.multi = false
-		s.bad = "EXECABORT Transaction discarded: " + why
+		cl.inMulti = false
+		s.errReply = "EXECABORT Transaction discarded: " + why
 	case name == "discard", name == "reset":
-		cl.multi = false
-	case s.spec == httpHead, name == "quit":
-	case cl.multi && s.bad == "":
-		s.bad = "ERR " + why
+		cl.inMulti = false
+	case s.spec == httpRequestSpec, name == "quit":
+	case cl.inMulti && s.errReply == "":
+		s.errReply = "ERR " + why
 	}
 	return s
 }
 
 // okCommand replies OK. It handles MULTI, and DISCARD in a transaction.
-func opened(_ *front, w *resp.Writer, _ *client, _ [][]byte) { w.Word("OK") }
+func okCommand(_ *frontEnd, w *resp.Writer, _ *client, _ [][]byte) { w.Word("OK") }

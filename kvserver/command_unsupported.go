@@ -6,7 +6,7 @@ import (
 )
 
 // unsupportedByHint maps each hint to the space-separated names of the unsupported Redis commands that get it.
-var refusals = map[string]string{
+var unsupportedByHint = map[string]string{
 	"values do not expire":                  "expire pexpire expireat pexpireat expiretime pexpiretime persist setex psetex getex",
 	"GET the value, then CAS":               "incr incrby incrbyfloat decr decrby getset setrange",
 	"GET, then DEL, which is not one step":  "getdel",
@@ -22,9 +22,9 @@ var refusals = map[string]string{
 }
 
 // unsupportedHints returns a map from the name of an unsupported command to the reason, or to what to use instead.
-var refused = sync.OnceValue(func() map[string]string {
+var unsupportedHints = sync.OnceValue(func() map[string]string {
 	out := map[string]string{}
-	for why, names := range refusals {
+	for why, names := range unsupportedByHint {
 		for name := range strings.FieldsSeq(names) {
 			out[name] = why
 		}

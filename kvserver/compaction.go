@@ -6,20 +6,20 @@ import "context"
 // entry can hold a whole batch of commands. So a snapshot is also taken when the log after the last snapshot has more
 // bytes than both that snapshot and Config.SnapshotBytes. Entries that a snapshot covers are kept only up to the same
 // limit, because a follower that needs more catches up faster from the snapshot.
-func (g *group) boundLog(ctx context.Context) error {
+func (g *group) limitLogSize(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-g.store.logs.Grown:
 		}
-		if err := g.shortenLog(ctx); err != nil && ctx.Err() == nil {
+		if err := g.compactIfTooLarge(ctx); err != nil && ctx.Err() == nil {
 			g.log.Warn("compact log", "error", err) // tried again when the log next grows
 		}
 	}
 }
 
-func (g *group) shortenLog(ctx context.Context) error {
+func (g *group) compactIfTooLarge(ctx context.Context) error {
 	index, limit, err := g.newestSnapshot()
 	if err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 
 // TestLogSizeIsBoundedInBytes checks that a few large entries trigger a snapshot and are then deleted, including
 // entries that were already in the log when the process started.
-func TestALogIsBoundedInBytes(t *testing.T) {
+func TestLogSizeIsBoundedInBytes(t *testing.T) {
 	for _, log := range []string{"wal", "bolt", "memory"} {
 		t.Run("log "+log, func(t *testing.T) {
 			t.Parallel()
@@ -17,7 +17,7 @@ func TestALogIsBoundedInBytes(t *testing.T) {
 			write := func(round string) {
 				c := k.dial(0)
 				for i := range 30 {
-					c.must("OK", "SET", "k", fmt.Sprint(round, i, strings.Repeat("x", 10<<10)))
+					c.mustReply("OK", "SET", "k", fmt.Sprint(round, i, strings.Repeat("x", 10<<10)))
 				}
 			}
 			bounded := func() bool {

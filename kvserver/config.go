@@ -237,7 +237,7 @@ func (c Config) check() error {
 	case c.Lock == lockSharded && (c.LockShards < 1 || c.LockShards > keyspace.Parts):
 		bad("lock_shards: %d is not in 1..%d", c.LockShards, keyspace.Parts)
 	}
-	if _, err := codecCalled(c.Codec); err != nil {
+	if _, err := codecByName(c.Codec); err != nil {
 		bad("codec: %w", err)
 	}
 	if !slices.Contains([]string{"parallel", "first"}, c.LeaderWrite) {
@@ -280,19 +280,19 @@ func (c Config) checkPeers() (errs []error) {
 }
 
 func (c Config) checkNumbers() (errs []error) {
-	const least = Duration(5 * time.Millisecond) // the Raft library's own limit
+	const minTimeout = Duration(5 * time.Millisecond) // the Raft library's own limit
 	for _, d := range []struct {
 		name string
 		v    Duration
 		min  Duration
 	}{
-		{"heartbeat", c.Heartbeat, least},
+		{"heartbeat", c.Heartbeat, minTimeout},
 		{"election", c.Election, c.Heartbeat},
-		{"lease", c.Lease, least},
+		{"lease", c.Lease, minTimeout},
 		{"commit_timeout", c.CommitTimeout, Duration(time.Millisecond)},
-		{"rpc_timeout", c.RPCTimeout, least},
-		{"peer_timeout", c.PeerTimeout, least},
-		{"timeout", c.Timeout, least},
+		{"rpc_timeout", c.RPCTimeout, minTimeout},
+		{"peer_timeout", c.PeerTimeout, minTimeout},
+		{"timeout", c.Timeout, minTimeout},
 		{"lock_dump", c.LockDump, Duration(time.Millisecond)},
 		{"block_profile", c.BlockProfile, 0},
 		{"max_queue_wait", c.MaxQueueWait, 0},
@@ -300,7 +300,7 @@ func (c Config) checkNumbers() (errs []error) {
 		{"cache_timeout", c.CacheTimeout, 0},
 		{"step_down_after", c.StepDownAfter, 0},
 		{"hand_over_pause", c.HandOverPause, 0},
-		{"snapshot_interval", c.SnapshotInterval, least},
+		{"snapshot_interval", c.SnapshotInterval, minTimeout},
 	} {
 		if d.v < d.min {
 			errs = append(errs, fmt.Errorf("%s: %s is less than %s", d.name, d.v, d.min))

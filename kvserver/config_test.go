@@ -16,7 +16,7 @@ import (
 const goodConfig = `{"id":"n1","dir":"d","client":"10.0.0.1:6379, [fd00::1]:6379","raft":"10.0.0.1:7000",
 	"peers":[{"id":"n1","raft":"10.0.0.1:7000","client":"10.0.0.1:6379"}],"heartbeat":"300ms"}`
 
-func TestABugMustBeAllowed(t *testing.T) {
+func TestPlantedBugRequiresAllowBugs(t *testing.T) {
 	for _, tt := range []struct {
 		bug   string
 		allow bool
@@ -103,7 +103,7 @@ func TestShardCountIsChecked(t *testing.T) {
 	}
 }
 
-func TestLockModesAreChecked(t *testing.T) {
+func TestLockSettingsAreValidated(t *testing.T) {
 	for _, tt := range []struct {
 		lock   string
 		shards int
@@ -137,7 +137,7 @@ func TestLockModesAreChecked(t *testing.T) {
 	}
 }
 
-func TestCodecsAreChecked(t *testing.T) {
+func TestCodecSettingsAreValidated(t *testing.T) {
 	for _, tt := range []struct {
 		codec         string
 		bloat, fields int
@@ -163,9 +163,9 @@ func TestCodecsAreChecked(t *testing.T) {
 	}
 }
 
-func TestNodesShareCPUs(t *testing.T) {
+func TestCPUsPerNode(t *testing.T) {
 	for _, tt := range []struct{ cpus, peers, want int }{{2, 3, 1}, {2, 1, 2}, {4, 3, 2}, {8, 3, 3}, {16, 5, 4}, {1, 9, 1}} {
-		if got := share(tt.cpus, tt.peers); got != tt.want {
+		if got := cpusPerNode(tt.cpus, tt.peers); got != tt.want {
 			t.Errorf("%d of %d CPUs for each of %d, want %d", got, tt.cpus, tt.peers, tt.want)
 		}
 	}
@@ -173,15 +173,15 @@ func TestNodesShareCPUs(t *testing.T) {
 
 // TestNodeProcessSetsGOMAXPROCS checks that a node process uses its share of the host's CPUs by default, and
 // Config.Procs if that is set.
-func TestANodeTakesItsShare(t *testing.T) {
+func TestNodeProcessSetsGOMAXPROCS(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
 	t.Parallel()
-	const told = 3
+	const configured = 3
 	for want, tune := range map[int]func(*Config){
-		share(runtime.NumCPU(), 3): nil,
-		told:                       func(c *Config) { c.Procs = told },
+		cpusPerNode(runtime.NumCPU(), 3): nil,
+		configured:                       func(c *Config) { c.Procs = configured },
 	} {
 		k := startProcesses(t, 3, tune)
 		var m Metrics

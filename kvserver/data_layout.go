@@ -11,19 +11,19 @@ import (
 
 // shardsDirPrefix starts the name of the directory that holds the shards. With N > 1 shards, shard i is stored in
 // shards-N/i below the data directory. A single shard uses the data directory itself.
-const shardsDir = "shards-"
+const shardsDirPrefix = "shards-"
 
 // groupDir returns the directory of a shard.
 func (c Config) groupDir(shard int) string {
 	if c.Shards == 1 || c.Dir == "" {
 		return c.Dir
 	}
-	return filepath.Join(c.Dir, shardsDir+strconv.Itoa(c.Shards), strconv.Itoa(shard))
+	return filepath.Join(c.Dir, shardsDirPrefix+strconv.Itoa(c.Shards), strconv.Itoa(shard))
 }
 
 // dataDir returns the node's data directory, given the directory of one of its shards.
 func dataDir(group string) string {
-	if above := filepath.Dir(group); strings.HasPrefix(filepath.Base(above), shardsDir) {
+	if above := filepath.Dir(group); strings.HasPrefix(filepath.Base(above), shardsDirPrefix) {
 		return filepath.Dir(above)
 	}
 	return group
@@ -40,7 +40,7 @@ func (c Config) checkLayout() error {
 		return fmt.Errorf("read data directory: %w", err)
 	}
 	for _, e := range found {
-		was := strings.TrimPrefix(e.Name(), shardsDir)
+		was := strings.TrimPrefix(e.Name(), shardsDirPrefix)
 		switch {
 		case e.Name() == "wal" || e.Name() == "bolt":
 			was = "1"

@@ -14,9 +14,9 @@ import (
 
 const (
 	defenceInterval = 100 * time.Millisecond // time between two rounds of the defender
-	drainLimit      = 600 * time.Millisecond // a handover waits this long for the entry in flight
+	drainTimeout    = 600 * time.Millisecond // a handover waits this long for the entry in flight
 
-	cpuTrials                = 3 // number of CPU probes in a row in which a follower must beat the leader
+	cpuProbeRounds           = 3 // number of CPU probes in a row in which a follower must beat the leader
 	minCPURetry, maxCPURetry = 5 * time.Second, 80 * time.Second
 )
 
@@ -27,11 +27,11 @@ type defender struct {
 	stalls stallMeter
 	rule   slowLeaderRule
 
-	lastRound time.Time
-	lastCPU   time.Duration
-	pausedTo  time.Time     // no handover happens before this time
-	cpuRetry  time.Duration // how long to wait after CPU probes that found no better node
-	cpuAt     time.Time     // no CPU probe happens before this time
+	lastRound    time.Time
+	lastCPU      time.Duration
+	pausedUntil  time.Time     // no handover happens before this time
+	cpuRetry     time.Duration // how long to wait after CPU probes that found no better node
+	nextCPUProbe time.Time     // no CPU probe happens before this time
 
 	handOvers, stepDowns atomic.Uint64
 }
@@ -46,64 +46,64 @@ func (d *defender) run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
-			d.round(ctx)
+			d.runRound(ctx)
 		}
 	}
 }
 
 // runRound steps down from the groups whose log hangs. If there are none, it checks whether this node is a slow leader.
-func (d *defender) round(ctx context.Context) {
-	d.trackHeirs(ctx)
+func (d *defender) runRound(ctx context.Context) {
+	d.trackSuccessors(ctx)
 	limit := time.Duration(d.s.c.StepDownAfter)
 	var led, hung []*group
 	for _, g := range d.s.groups {
-		if _, ok := g.reads.leads(); !ok {
+		if _, ok := g.reads.leaderTerm(); !ok {
 			continue
 		}
 		led = append(led, g)
-		if limit > 0 && g.store.meter.appending() > limit {
+		if limit > 0 && g.store.meter.currentAppendAge() > limit {
 			hung = append(hung, g)
 		}
 	}
 	now := time.Now()
-	switch paused := now.Before(d.pausedTo) || now.Before(d.s.groups[0].trans.PausedUntil()); {
+	switch paused := now.Before(d.pausedUntil) || now.Before(d.s.groups[0].trans.PausedUntil()); {
 	case len(hung) > 0:
 		d.stepDown(ctx, hung, limit)
 	case len(led) > 0 && d.s.c.HandOver && !paused:
-		d.checkSpeed(ctx, led)
+		d.handOverIfSlow(ctx, led)
 	default:
 		d.rule = slowLeaderRule{}
 	}
 }
 
 // survey returns the health reports of g's followers, and the size of g's quorum.
-func (d *defender) survey(ctx context.Context, g *group, probe transport.Probe) (reports []report, quorum int) {
+func (d *defender) survey(ctx context.Context, g *group, probe transport.Probe) (reports []healthReport, quorum int) {
 	voters := g.voters()
 	quorum = len(voters)/2 + 1
-	return d.s.peers.survey(ctx, without(voters, g.c.ID), quorum, probe), quorum
+	return d.s.peers.survey(ctx, withoutPeer(voters, g.c.ID), quorum, probe), quorum
 }
 
 // stepDown gives up the hung groups if a quorum of followers can still write. Otherwise no other leader could commit
 // either, and this one still serves reads.
 func (d *defender) stepDown(ctx context.Context, hung []*group, limit time.Duration) {
 	reports, quorum := d.survey(ctx, hung[0], transport.ProbeDisk)
-	disk := func(p report) time.Duration { return max(p.Probed, p.Appending) }
-	heirs := rankHeirs(reports, disk, func(p report) bool { return disk(p) < limit/2 })
-	hung = slices.DeleteFunc(hung, func(g *group) bool { return g.store.meter.appending() <= limit })
-	if len(heirs) >= quorum && len(hung) > 0 {
-		d.leave(ctx, hung, heirs, &d.stepDowns, "defence: the log hangs, stepping down",
-			"for", hung[0].store.meter.appending().Round(time.Millisecond))
+	disk := func(p healthReport) time.Duration { return max(p.Probed, p.Appending) }
+	successors := rankSuccessors(reports, disk, func(p healthReport) bool { return disk(p) < limit/2 })
+	hung = slices.DeleteFunc(hung, func(g *group) bool { return g.store.meter.currentAppendAge() <= limit })
+	if len(successors) >= quorum && len(hung) > 0 {
+		d.handOverGroups(ctx, hung, successors, &d.stepDowns, "defence: the log hangs, stepping down",
+			"for", hung[0].store.meter.currentAppendAge().Round(time.Millisecond))
 	}
 }
 
 // handOverIfSlow gives the slow-leader rule one observation, and hands over the led groups if the rule finds this node
 // slow.
-func (d *defender) checkSpeed(ctx context.Context, led []*group) {
+func (d *defender) handOverIfSlow(ctx context.Context, led []*group) {
 	o := observation{probe: d.rule.nextProbe(time.Now())}
 	o.reports, o.quorum = d.survey(ctx, led[0], o.probe)
 	o.now = time.Now()
 	o.own = d.s.health.report(transport.NoProbe)
-	o.stall = d.stalls.take()
+	o.stall = d.stalls.takeLongest()
 	used := cpuTime()
 	o.elapsed = o.now.Sub(d.lastRound)
 	o.cpu = perSecond(used-d.lastCPU, o.elapsed)
@@ -111,28 +111,28 @@ func (d *defender) checkSpeed(ctx context.Context, led []*group) {
 	d.lastCPU = used
 
 	found, ok := d.rule.observe(o)
-	if !ok || found.cause == "cpu" && !d.confirmCPU(ctx, &found) {
+	if !ok || found.cause == "cpu" && !d.confirmCPUStarvation(ctx, &found) {
 		return
 	}
-	d.leave(ctx, led, found.heirs, &d.handOvers, "defence: this leader is slow, handing over", "cause", found.cause,
+	d.handOverGroups(ctx, led, found.successors, &d.handOvers, "defence: this leader is slow, handing over", "cause", found.cause,
 		"own", found.own.Round(time.Microsecond), "followers", found.peers.Round(time.Microsecond))
 }
 
 // confirmCPUStarvation reports whether the best follower gets much more CPU time than this node when both spin at the
 // same time. Normal load cannot show this: it does not reveal a follower's capacity, and a leader is always busier than
 // its followers.
-func (d *defender) confirmCPU(ctx context.Context, found *slowness) bool {
-	switch since := time.Since(d.cpuAt); {
+func (d *defender) confirmCPUStarvation(ctx context.Context, found *slowLeaderFinding) bool {
+	switch since := time.Since(d.nextCPUProbe); {
 	case since < 0:
 		return false
 	case since > maxCPURetry:
 		d.cpuRetry = 0
 	}
-	found.heirs = found.heirs[:1]
-	for range cpuTrials {
+	found.successors = found.successors[:1]
+	for range cpuProbeRounds {
 		own := make(chan time.Duration)
 		go func() { own <- probeCPU() }()
-		reports := d.s.peers.survey(ctx, []Peer{found.heirs[0].Peer}, 1, transport.ProbeCPU)
+		reports := d.s.peers.survey(ctx, []Peer{found.successors[0].Peer}, 1, transport.ProbeCPU)
 		found.own = <-own
 		found.peers = 0
 		if len(reports) > 0 {
@@ -140,7 +140,7 @@ func (d *defender) confirmCPU(ctx context.Context, found *slowness) bool {
 		}
 		if !muchSlower(found.peers, found.own) { // more CPU time is better
 			d.cpuRetry = min(max(2*d.cpuRetry, minCPURetry), maxCPURetry)
-			d.cpuAt = time.Now().Add(d.cpuRetry)
+			d.nextCPUProbe = time.Now().Add(d.cpuRetry)
 			d.s.log.Info("defence: this leader stalls, but its follower gets no more CPU time per second",
 				"own", found.own.Round(time.Millisecond), "follower", found.peers.Round(time.Millisecond))
 			return false
@@ -150,30 +150,30 @@ func (d *defender) confirmCPU(ctx context.Context, found *slowness) bool {
 }
 
 // handOverGroups suspends writes and hands each group to the first of successors that can win an election.
-func (d *defender) leave(ctx context.Context, groups []*group, heirs []report, count *atomic.Uint64, msg string,
+func (d *defender) handOverGroups(ctx context.Context, groups []*group, successors []healthReport, count *atomic.Uint64, msg string,
 	args ...any,
 ) {
 	terms := make([]uint64, len(groups))
 	resumes := make([]func(), len(groups))
 	var drains sync.WaitGroup
 	for i, g := range groups {
-		terms[i], _ = g.reads.leads()
+		terms[i], _ = g.reads.leaderTerm()
 		drains.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, drainLimit-g.store.meter.appending())
+			ctx, cancel := context.WithTimeout(ctx, drainTimeout-g.store.meter.currentAppendAge())
 			defer cancel()
 			resumes[i], _ = g.writes.suspend(ctx) // on a timeout, the entry in flight gets an unknown outcome
 		})
 	}
 	drains.Wait()
-	reports := d.awaitHeir(ctx, groups, heirs[0].ID)
+	reports := d.awaitSuccessor(ctx, groups, successors[0].ID)
 	for i, g := range groups {
-		if heir, ok := electable(heirs, reports, g); ok && g.leadsTerm(terms[i]) {
-			g.log.Warn(msg, append([]any{"to", heir.ID, "term", terms[i]}, args...)...)
-			g.resign(terms[i], heir)
+		if successor, ok := firstElectable(successors, reports, g); ok && g.leadsTerm(terms[i]) {
+			g.log.Warn(msg, append([]any{"to", successor.ID, "term", terms[i]}, args...)...)
+			g.resign(terms[i], successor)
 			count.Add(1)
 			d.s.health.handedOver.Store(new(time.Now()))
 			d.rule = slowLeaderRule{}
-			d.pausedTo = time.Now().Add(time.Duration(g.c.HandOverPause))
+			d.pausedUntil = time.Now().Add(time.Duration(g.c.HandOverPause))
 		}
 		if resumes[i] != nil {
 			resumes[i]()
@@ -183,13 +183,13 @@ func (d *defender) leave(ctx context.Context, groups []*group, heirs []report, c
 
 // awaitSuccessor waits briefly until the preferred successor has the longest log in all groups, and returns the last
 // reports.
-func (d *defender) awaitHeir(ctx context.Context, groups []*group, heir string) []report {
-	for end := time.Now().Add(defenceInterval); ; <-time.After(catchUpPoll) {
+func (d *defender) awaitSuccessor(ctx context.Context, groups []*group, successor string) []healthReport {
+	for end := time.Now().Add(defenceInterval); ; <-time.After(minPollInterval) {
 		reports, quorum := d.survey(ctx, groups[0], transport.NoProbe)
 		if len(reports) < quorum {
 			return nil
 		}
-		behind := func(g *group) bool { return !hasLongestLog(heir, reports, g) }
+		behind := func(g *group) bool { return !hasLongestLog(successor, reports, g) }
 		if !slices.ContainsFunc(groups, behind) || time.Now().After(end) {
 			return reports
 		}
@@ -197,41 +197,41 @@ func (d *defender) awaitHeir(ctx context.Context, groups []*group, heir string) 
 }
 
 // firstElectable returns the first of successors that the other followers would vote for.
-func electable(heirs, reports []report, g *group) (Peer, bool) {
-	for _, h := range heirs {
-		if hasLongestLog(h.ID, reports, g) && indexOf(g.voters(), h.ID) >= 0 {
+func firstElectable(successors, reports []healthReport, g *group) (Peer, bool) {
+	for _, h := range successors {
+		if hasLongestLog(h.ID, reports, g) && peerIndex(g.voters(), h.ID) >= 0 {
 			return h.Peer, true
 		}
 	}
 	return Peer{}, false
 }
 
-func hasLongestLog(id string, reports []report, g *group) bool {
-	i := slices.IndexFunc(reports, func(p report) bool { return p.ID == id })
-	return i >= 0 && !slices.ContainsFunc(reports, func(p report) bool {
+func hasLongestLog(id string, reports []healthReport, g *group) bool {
+	i := slices.IndexFunc(reports, func(p healthReport) bool { return p.ID == id })
+	return i >= 0 && !slices.ContainsFunc(reports, func(p healthReport) bool {
 		return reports[i].Shards[g.index].LastIndex < p.Shards[g.index].LastIndex
 	})
 }
 
 // trackSuccessors keeps redirects correct until Raft learns of the new leader, which it cannot while the disk hangs.
-func (d *defender) trackHeirs(ctx context.Context) {
-	var reports []report
+func (d *defender) trackSuccessors(ctx context.Context) {
+	var reports []healthReport
 	asked := false
 	for _, g := range d.s.groups {
-		if g.heir.Load() == nil {
+		if g.successor.Load() == nil {
 			continue
 		}
 		if _, id := g.raft.LeaderWithID(); id != "" && !g.reads.hasResigned() {
-			g.heir.Store(nil)
+			g.successor.Store(nil)
 			continue
 		}
 		if !asked {
-			reports = d.s.peers.survey(ctx, without(g.voters(), g.c.ID), 1, transport.NoProbe)
+			reports = d.s.peers.survey(ctx, withoutPeer(g.voters(), g.c.ID), 1, transport.NoProbe)
 			asked = true
 		}
 		for _, p := range reports {
 			if p.Shards[g.index].Leads {
-				g.heir.Store(&p.Peer)
+				g.successor.Store(&p.Peer)
 			}
 		}
 	}
@@ -239,17 +239,17 @@ func (d *defender) trackHeirs(ctx context.Context) {
 
 // resign ends this node's service as the leader of term, and makes successor start an election. If that fails, the
 // followers elect a leader after their heartbeat timeout.
-func (g *group) resign(term uint64, heir Peer) {
-	g.heir.Store(&heir)
-	g.reads.renounce(term)
-	g.reads.resigned.Store(term)
+func (g *group) resign(term uint64, successor Peer) {
+	g.successor.Store(&successor)
+	g.reads.revokeLease(term)
+	g.reads.resignedTerm.Store(term)
 	g.trans.Mute(term)
 	go func() { // ends with the transport's timeout
 		req := &transport.HandOverRequest{RPCHeader: g.reads.header, Term: term, Pause: time.Duration(g.c.HandOverPause)}
-		if err := g.trans.HandOver(raft.ServerAddress(heir.Raft), req); err != nil {
-			g.log.Warn("defence: request an election", "to", heir.ID, "error", err)
+		if err := g.trans.HandOver(raft.ServerAddress(successor.Raft), req); err != nil {
+			g.log.Warn("defence: request an election", "to", successor.ID, "error", err)
 		}
 	}()
-	g.reads.lost(term)
-	g.writes.release()
+	g.reads.leadershipLost(term)
+	g.writes.failAfterResign()
 }

@@ -10,10 +10,10 @@ import (
 )
 
 // startClusterWithTestDisks starts three nodes whose log appends the test can delay or block.
-func startOnDisks(t *testing.T, tune func(*Config)) *testCluster {
+func startClusterWithTestDisks(t *testing.T, tune func(*Config)) *testCluster {
 	conf := testConfigs(t, 3, func(c *Config) {
-		steady(c) // only a handover changes the leader
-		c.Reads, c.Timeout = "lease", Duration(patience)
+		stableLeaderConfig(c) // only a handover changes the leader
+		c.Reads, c.Timeout = "lease", Duration(testTimeout)
 		tune(c)
 	})
 	return (&testCluster{tb: t, conf: conf, nodes: make([]*testNode, 3), disks: make([]testDisk, 3)}).startAll(nil)
@@ -21,29 +21,29 @@ func startOnDisks(t *testing.T, tune func(*Config)) *testCluster {
 
 func TestALeaderWhoseLogHangsStepsDown(t *testing.T) {
 	t.Parallel()
-	k := startOnDisks(t, func(c *Config) { c.StepDownAfter, c.MaxBatch = Duration(200*time.Millisecond), 1 })
+	k := startClusterWithTestDisks(t, func(c *Config) { c.StepDownAfter, c.MaxBatch = Duration(200*time.Millisecond), 1 })
 	old := k.leader()
 	c := k.dial(old)
-	c.must("OK", "SET", "k", "old")
+	c.mustReply("OK", "SET", "k", "old")
 	heal := k.disks[old].hang(t)
 	got := c.pipeline([]string{"SET", "a", "1"}, []string{"SET", "b", "1"})
 	if !isError(got[0], "UNKNOWN") || !isError(got[1], "MOVED") {
 		t.Errorf("the write in flight and the queued one = %q, want UNKNOWN and MOVED", got)
 	}
-	heir := k.leader(old)
-	k.dial(heir).must("OK", "SET", "k", "new")
-	c.mustRedirect("k", k.conf[heir].Client) // the old leader must not serve the read from its lease
+	successor := k.leader(old)
+	k.dial(successor).mustReply("OK", "SET", "k", "new")
+	c.mustRedirect("k", k.conf[successor].Client) // the old leader must not serve the read from its lease
 	if st, d := k.nodes[old].s.status(), k.nodes[old].s.defences(); st.Role != "follower" || d.StepDowns != 1 {
 		t.Errorf("the old leader is a %s with %+v", st.Role, d)
 	}
 	heal()
-	eventually(t, "old leader that follows", func() bool { return k.nodes[old].s.groups[0].heir.Load() == nil })
-	k.dial(heir).must("(nil)", "GET", "b")
+	eventually(t, "old leader that follows", func() bool { return k.nodes[old].s.groups[0].successor.Load() == nil })
+	k.dial(successor).mustReply("(nil)", "GET", "b")
 
 	// A delayed copy of the request must not start an election against the new leader's lease.
-	g, third := k.nodes[old].s.groups[0], k.conf[3-old-heir]
-	req := &transport.HandOverRequest{RPCHeader: g.reads.header, Term: g.reads.resigned.Load()}
-	eventually(t, "new term", func() bool { return k.nodes[3-old-heir].s.status().Term > req.Term })
+	g, third := k.nodes[old].s.groups[0], k.conf[3-old-successor]
+	req := &transport.HandOverRequest{RPCHeader: g.reads.header, Term: g.reads.resignedTerm.Load()}
+	eventually(t, "new term", func() bool { return k.nodes[3-old-successor].s.status().Term > req.Term })
 	if err := g.trans.HandOver(raft.ServerAddress(third.Raft), req); err == nil {
 		t.Error("a handover of an earlier term was accepted")
 	}
@@ -51,7 +51,7 @@ func TestALeaderWhoseLogHangsStepsDown(t *testing.T) {
 
 func TestASlowLeaderHandsOverAllItsShards(t *testing.T) {
 	t.Parallel()
-	k := startOnDisks(t, func(c *Config) { c.HandOver, c.Shards, c.Kick = true, 2, true })
+	k := startClusterWithTestDisks(t, func(c *Config) { c.HandOver, c.Shards, c.Kick = true, 2, true })
 	old := k.leaderOf(0)
 	k.mustPost(k.leaderOf(1), "/transfer", `{"shard":1,"to":"`+k.conf[old].ID+`"}`)
 	k.leaderOf(1)
@@ -79,27 +79,27 @@ func TestSlowLeaderRule(t *testing.T) {
 		disk, stall, cpu time.Duration // the leader's append latency, scheduling stall and CPU time per second
 		every            int           // the leader's disk is slow in one of this many rounds
 		followers        []node
-		cause, heir      string
+		cause, successor string
 	}{
 		"baseline":           {disk: ms, followers: []node{fast, fast}},
 		"below the margin":   {disk: 4 * ms, followers: []node{fast, fast}},
-		"slow disk":          {disk: 11 * ms, followers: []node{fine, fast}, cause: "disk", heir: "b"},
+		"slow disk":          {disk: 11 * ms, followers: []node{fine, fast}, cause: "disk", successor: "b"},
 		"spikes":             {disk: 500 * ms, every: 2, followers: []node{fast, fast}},
 		"all slow":           {disk: 60 * ms, followers: []node{slow, slow}},
 		"quorum slow":        {disk: 60 * ms, followers: []node{fast, slow}},
-		"one of four slow":   {disk: 60 * ms, followers: []node{slow, fine, fast, fine}, cause: "disk", heir: "c"},
+		"one of four slow":   {disk: 60 * ms, followers: []node{slow, fine, fast, fine}, cause: "disk", successor: "c"},
 		"follower down":      {disk: 60 * ms, followers: []node{fast}},
 		"shared disk stalls": {disk: 900 * ms, followers: []node{stuck, stuck}},
 		"busy leader":        {disk: 20 * ms, stall: 18 * ms, cpu: 900 * ms, followers: []node{fast, fast}},
-		"not back":           {disk: 60 * ms, followers: []node{former, fast}, cause: "disk", heir: "b"},
-		"slow link":          {followers: []node{far, near}, cause: "link", heir: "b"},
+		"not back":           {disk: 60 * ms, followers: []node{former, fast}, cause: "disk", successor: "b"},
+		"slow link":          {followers: []node{far, near}, cause: "link", successor: "b"},
 		"all links slow":     {followers: []node{far, far}},
 		"one link slow":      {followers: []node{{rtt: 50 * ms}, {rtt: ms}}},
-		"starved":            {stall: 80 * ms, cpu: 100 * ms, followers: []node{slow, fast}, cause: "cpu", heir: "b"},
+		"starved":            {stall: 80 * ms, cpu: 100 * ms, followers: []node{slow, fast}, cause: "cpu", successor: "b"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var rule slowLeaderRule
-			var cause, heir string
+			var cause, successor string
 			o := observation{now: time.Now(), elapsed: defenceInterval, stall: tt.stall, cpu: tt.cpu}
 			o.quorum = max(len(tt.followers)+1, 3)/2 + 1
 			for round := 1; round <= 50 && cause == ""; round++ {
@@ -109,17 +109,17 @@ func TestSlowLeaderRule(t *testing.T) {
 				}
 				for i, f := range tt.followers {
 					probed := map[transport.Probe]time.Duration{transport.ProbeDisk: f.probe, transport.ProbeLink: f.link}
-					o.reports = append(o.reports, report{Peer{ID: string(rune('a' + i))}, transport.Health{
+					o.reports = append(o.reports, healthReport{Peer{ID: string(rune('a' + i))}, transport.Health{
 						Appends: uint64(round), AppendTime: time.Duration(round) * f.disk, HandedOver: f.handedOver,
 						Probed: probed[o.probe],
 					}, f.rtt})
 				}
 				if found, ok := rule.observe(o); ok {
-					cause, heir = found.cause, found.heirs[0].ID
+					cause, successor = found.cause, found.successors[0].ID
 				}
 			}
-			if cause != tt.cause || heir != tt.heir {
-				t.Errorf("cause %q, heir %q; want %q, %q", cause, heir, tt.cause, tt.heir)
+			if cause != tt.cause || successor != tt.successor {
+				t.Errorf("cause %q, heir %q; want %q, %q", cause, successor, tt.cause, tt.successor)
 			}
 		})
 	}

@@ -65,61 +65,61 @@ func (d Downstream) check() (errs []error) {
 }
 
 // A downstreamMeter counts the write-through traffic of all groups of a node.
-type downMeter struct {
-	writes, failed, retried, dropped, late atomic.Uint64
-	took, wait                             histogram
+type downstreamMeter struct {
+	writes, failed, retried, dropped, timedOut atomic.Uint64
+	attemptLatency, wait                       histogram
 }
 
 // A writeThrough is one group's queue of updates for the downstream cache, with the worker that sends them.
-type through struct {
+type writeThrough struct {
 	Downstream
-	most  int           // maximum number of queued commands
-	limit time.Duration // how long a client's command may wait for its reply
-	read  func(ops []op, res []result)
-	meter *downMeter
-	notes *stages.Recorder
-	group uint8
-	wake  chan struct{}
-	ctx   context.Context // canceled by abandon
-	end   context.CancelFunc
+	maxQueued    int           // maximum number of queued commands
+	replyTimeout time.Duration // how long a client's command may wait for its reply
+	read         func(ops []op, res []result)
+	meter        *downstreamMeter
+	tracer       *stages.Recorder
+	group        uint8
+	wake         chan struct{}
+	ctx          context.Context // canceled by abandon
+	cancel       context.CancelFunc
 
 	mu      sync.Mutex
 	waiting []delivery // queued deliveries, starting with those being sent
 	queued  int        // total number of commands in waiting
 
 	// Only the worker goroutine uses the following fields.
-	conn net.Conn // nil while not connected; closed when ctx ends
-	in   *bufio.Reader
-	stop func() bool
+	conn              net.Conn // nil while not connected; closed when ctx ends
+	in                *bufio.Reader
+	stopCloseOnCancel func() bool
 }
 
 // A delivery holds the cache updates that result from one log entry.
 type delivery struct {
-	commands []byte // SET and DEL commands, encoded in the Redis protocol
-	n        int
-	applied  time.Time
-	slots    []slot // the client commands whose replies wait for this delivery
-	res      []result
-	at       passage
+	commands     []byte // SET and DEL commands, encoded in the Redis protocol
+	commandCount int
+	appliedAt    time.Time
+	waiters      []pendingOp // the client commands whose replies wait for this delivery
+	res          []result
+	times        stageTimes
 }
 
-func newThrough(c Config, read func([]op, []result), meter *downMeter) *through {
-	t := &through{
-		Downstream: *c.Downstream, most: c.MaxQueue, limit: time.Duration(c.Timeout),
+func newWriteThrough(c Config, read func([]op, []result), meter *downstreamMeter) *writeThrough {
+	t := &writeThrough{
+		Downstream: *c.Downstream, maxQueued: c.MaxQueue, replyTimeout: time.Duration(c.Timeout),
 		read: read, meter: meter, wake: make(chan struct{}, 1),
 	}
-	t.ctx, t.end = context.WithCancel(context.Background())
+	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t
 }
 
 // deliver queues the cache updates for a batch of applied commands, and at once answers the commands that need not wait
 // for the cache. It does not retain the slices that it is given.
-func (t *through) deliver(batch []slot, ops []op, res []result, at passage) {
-	d := delivery{applied: time.Now(), at: at}
+func (t *writeThrough) deliver(batch []pendingOp, ops []op, res []result, at stageTimes) {
+	d := delivery{appliedAt: time.Now(), times: at}
 	var gets []op
 	var free []int // indexes of the commands that need not wait for the cache
 	for i := range ops {
-		keys := changed(&ops[i], &res[i])
+		keys := changedKeys(&ops[i], &res[i])
 		for _, k := range keys {
 			gets = append(gets, op{kind: opGet, args: [][]byte{k}})
 		}
@@ -127,16 +127,16 @@ func (t *through) deliver(batch []slot, ops []op, res []result, at passage) {
 			free = append(free, i)
 			continue
 		}
-		d.slots = append(d.slots, batch[i])
+		d.waiters = append(d.waiters, batch[i])
 		d.res = append(d.res, res[i])
 	}
 	defer func() { // answer last, because a client's command may be overwritten once it has its reply
 		for _, i := range free {
-			batch[i].pass(res[i], at)
+			batch[i].answerWithTimes(res[i], at)
 		}
 	}()
-	d.n = len(gets)
-	if d.n == 0 {
+	d.commandCount = len(gets)
+	if d.commandCount == 0 {
 		return
 	}
 	// Send the keys' current values. It does no harm if they include later writes, from this entry or from another
@@ -151,22 +151,22 @@ func (t *through) deliver(batch []slot, ops []op, res []result, at passage) {
 		}
 	}
 	t.mu.Lock()
-	full := t.queued+d.n > t.most && t.queued > 0
+	full := t.queued+d.commandCount > t.maxQueued && t.queued > 0
 	if !full {
 		t.waiting = append(t.waiting, d)
-		t.queued += d.n
+		t.queued += d.commandCount
 	}
 	t.mu.Unlock()
 	if full {
-		t.meter.dropped.Add(uint64(d.n))
-		t.answer(&d, errors.New("too many writes wait for it (max_queue)"))
+		t.meter.dropped.Add(uint64(d.commandCount))
+		t.finishDelivery(&d, errors.New("too many writes wait for it (max_queue)"))
 		return
 	}
-	nudge(t.wake)
+	trySignal(t.wake)
 }
 
 // changedKeys returns the keys that a command has changed.
-func changed(o *op, r *result) (keys [][]byte) {
+func changedKeys(o *op, r *result) (keys [][]byte) {
 	switch {
 	case r.code == resFail || r.code == resNil:
 		return nil
@@ -194,25 +194,25 @@ func appendRequest(b []byte, words ...[]byte) []byte {
 }
 
 // finishDelivery records the outcome of a delivery and answers the commands that waited for it.
-func (t *through) answer(d *delivery, err error) {
-	t.meter.wait.record(time.Since(d.applied))
+func (t *writeThrough) finishDelivery(d *delivery, err error) {
+	t.meter.wait.record(time.Since(d.appliedAt))
 	if err != nil {
-		t.meter.failed.Add(uint64(d.n))
+		t.meter.failed.Add(uint64(d.commandCount))
 	} else {
-		t.meter.writes.Add(uint64(d.n))
+		t.meter.writes.Add(uint64(d.commandCount))
 	}
-	for i, s := range d.slots {
+	for i, s := range d.waiters {
 		if err != nil && t.OnError == "fail" {
-			s.pass(failure("UNKNOWN downstream "+t.Addr+": "+err.Error()), d.at)
+			s.answerWithTimes(errorResult("UNKNOWN downstream "+t.Addr+": "+err.Error()), d.times)
 		} else {
-			s.pass(d.res[i], d.at)
+			s.answerWithTimes(d.res[i], d.times)
 		}
 	}
 }
 
 // run sends queued deliveries to the cache until abandon is called.
-func (t *through) run() error {
-	defer t.hangUp()
+func (t *writeThrough) run() error {
+	defer t.disconnect()
 	for {
 		select {
 		case <-t.ctx.Done():
@@ -220,49 +220,49 @@ func (t *through) run() error {
 		case <-t.wake:
 		}
 		for {
-			ds := t.take()
+			ds := t.peekBatch()
 			if len(ds) == 0 {
 				break
 			}
-			begun := t.notes.Now()
-			err := t.tryHard(ds)
+			begun := t.tracer.Now()
+			err := t.sendWithRetries(ds)
 			if t.ctx.Err() != nil {
 				return nil // abandon answers the waiting commands
 			}
-			t.notes.Note(&stages.Record{
-				Kind: stages.Through, Group: t.group, Peer: stages.NoPeer, A: ds[0].at.index, B: ds[len(ds)-1].at.index,
-				T: [9]int64{stages.ThroughBegun: begun, stages.ThroughDone: t.notes.Now()},
+			t.tracer.Note(&stages.Record{
+				Kind: stages.Through, Group: t.group, Peer: stages.NoPeer, A: ds[0].times.index, B: ds[len(ds)-1].times.index,
+				T: [9]int64{stages.ThroughBegun: begun, stages.ThroughDone: t.tracer.Now()},
 			})
 			// Free the queue first, so that a client that has its answer finds room for its next write.
 			t.dequeue(ds)
 			for i := range ds {
-				t.answer(&ds[i], err)
+				t.finishDelivery(&ds[i], err)
 			}
 		}
 	}
 }
 
 // dequeue removes the deliveries that peekBatch returned from the head of the queue.
-func (t *through) dequeue(ds []delivery) {
+func (t *writeThrough) dequeue(ds []delivery) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for i := range ds {
-		t.queued -= ds[i].n
+		t.queued -= ds[i].commandCount
 	}
 	t.waiting = slices.Delete(t.waiting, 0, len(ds))
 }
 
 // maxPipelineCommands is the most commands sent to the cache in one pipeline, unless a single delivery is larger.
-const together = 1 << 12
+const maxPipelineCommands = 1 << 12
 
 // peekBatch returns the deliveries at the head of the queue without removing them.
-func (t *through) take() (ds []delivery) {
+func (t *writeThrough) peekBatch() (ds []delivery) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := 0
 	for i := range t.waiting {
-		n += t.waiting[i].n
-		if n > together && i > 0 {
+		n += t.waiting[i].commandCount
+		if n > maxPipelineCommands && i > 0 {
 			break
 		}
 		ds = append(ds, t.waiting[i])
@@ -271,14 +271,14 @@ func (t *through) take() (ds []delivery) {
 }
 
 // sendWithRetries sends the deliveries, and retries up to t.Retries times with exponential backoff.
-func (t *through) tryHard(ds []delivery) error {
+func (t *writeThrough) sendWithRetries(ds []delivery) error {
 	pause := time.Duration(t.Backoff)
 	for try := 0; ; try++ {
 		began := time.Now()
-		err := t.try(ds, began.Add(time.Duration(t.Timeout)))
-		t.meter.took.record(time.Since(began))
+		err := t.sendOnce(ds, began.Add(time.Duration(t.Timeout)))
+		t.meter.attemptLatency.record(time.Since(began))
 		if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() { // includes dial timeouts
-			t.meter.late.Add(1)
+			t.meter.timedOut.Add(1)
 		}
 		if err == nil || try == t.Retries || t.ctx.Err() != nil {
 			return err
@@ -295,10 +295,10 @@ func (t *through) tryHard(ds []delivery) error {
 }
 
 // sendOnce writes all commands and reads their replies. It closes the connection after an error.
-func (t *through) try(ds []delivery, until time.Time) (err error) {
+func (t *writeThrough) sendOnce(ds []delivery, until time.Time) (err error) {
 	defer func() {
 		if err != nil {
-			t.hangUp()
+			t.disconnect()
 		}
 	}()
 	if t.conn == nil {
@@ -307,7 +307,7 @@ func (t *through) try(ds []delivery, until time.Time) (err error) {
 		if err != nil {
 			return err
 		}
-		t.conn, t.in, t.stop = conn, bufio.NewReader(conn), context.AfterFunc(t.ctx, func() { conn.Close() })
+		t.conn, t.in, t.stopCloseOnCancel = conn, bufio.NewReader(conn), context.AfterFunc(t.ctx, func() { conn.Close() })
 	}
 	if err := t.conn.SetDeadline(until); err != nil {
 		return err
@@ -316,7 +316,7 @@ func (t *through) try(ds []delivery, until time.Time) (err error) {
 	var out net.Buffers
 	for i := range ds {
 		out = append(out, ds[i].commands)
-		n += ds[i].n
+		n += ds[i].commandCount
 	}
 	if _, err := out.WriteTo(t.conn); err != nil {
 		return err
@@ -333,42 +333,42 @@ func (t *through) try(ds []delivery, until time.Time) (err error) {
 	return nil
 }
 
-func (t *through) hangUp() {
+func (t *writeThrough) disconnect() {
 	if t.conn != nil {
-		t.stop()
+		t.stopCloseOnCancel()
 		t.conn.Close()
 		t.conn = nil
 	}
 }
 
 // expire answers the client commands that have waited too long with UNKNOWN. Their cache updates stay queued.
-func (t *through) expire(now time.Time) {
+func (t *writeThrough) expire(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	limit := now.Add(-t.limit)
+	limit := now.Add(-t.replyTimeout)
 	for i := range t.waiting {
-		for _, s := range t.waiting[i].slots {
-			if s.at.Before(limit) {
-				s.answer(failure("UNKNOWN downstream " + t.Addr + ": no answer within " + t.limit.String()))
+		for _, s := range t.waiting[i].waiters {
+			if s.queuedAt.Before(limit) {
+				s.answer(errorResult("UNKNOWN downstream " + t.Addr + ": no answer within " + t.replyTimeout.String()))
 			}
 		}
 	}
 }
 
 // abandon stops the worker and answers all waiting client commands with UNKNOWN.
-func (t *through) abandon() {
-	t.end()
+func (t *writeThrough) abandon() {
+	t.cancel()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for i := range t.waiting {
-		for _, s := range t.waiting[i].slots {
-			s.answer(failure("UNKNOWN server shut down before downstream " + t.Addr + " answered"))
+		for _, s := range t.waiting[i].waiters {
+			s.answer(errorResult("UNKNOWN server shut down before downstream " + t.Addr + " answered"))
 		}
 	}
 }
 
 // queueLength returns the number of cache commands that are queued or in flight.
-func (t *through) behind() int {
+func (t *writeThrough) queueLength() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.queued

@@ -15,20 +15,20 @@ import (
 // A fakeCache is a downstream cache that records the commands it receives and replies as replyTo specifies: "" is a
 // normal success, "…" is no reply at all, and any other string is sent as it is.
 type fakeCache struct {
-	ln     net.Listener
-	decide func(n int) string // returns the reply to the nth command, counted from 0
+	ln      net.Listener
+	replyTo func(n int) string // returns the reply to the nth command, counted from 0
 
-	mu    sync.Mutex
-	asked []string
+	mu       sync.Mutex
+	received []string
 }
 
-func newFakeCache(t *testing.T, decide func(n int) string) *fakeCache {
+func newFakeCache(t *testing.T, replyTo func(n int) string) *fakeCache {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fakeCache{ln: ln, decide: decide}
+	f := &fakeCache{ln: ln, replyTo: replyTo}
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	var conns []net.Conn
@@ -69,10 +69,10 @@ func (f *fakeCache) serve(conn net.Conn) {
 				words = append(words, string(a))
 			}
 			f.mu.Lock()
-			n := len(f.asked)
-			f.asked = append(f.asked, strings.Join(words, " "))
+			n := len(f.received)
+			f.received = append(f.received, strings.Join(words, " "))
 			f.mu.Unlock()
-			switch answer := f.decide(n); answer {
+			switch answer := f.replyTo(n); answer {
 			case "…":
 			case "":
 				io.WriteString(conn, map[string]string{"SET": "+OK\r\n", "DEL": ":1\r\n"}[words[0]])
@@ -83,14 +83,14 @@ func (f *fakeCache) serve(conn net.Conn) {
 	}
 }
 
-func (f *fakeCache) all() string {
+func (f *fakeCache) receivedCommands() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return strings.Join(f.asked, "; ")
+	return strings.Join(f.received, "; ")
 }
 
 // startClusterWithCache starts one node that writes through to f.
-func cached(t *testing.T, f *fakeCache, d Downstream, tune func(*Config)) *testCluster {
+func startClusterWithCache(t *testing.T, f *fakeCache, d Downstream, tune func(*Config)) *testCluster {
 	t.Helper()
 	d.Addr = f.ln.Addr().String()
 	return startCluster(t, 1, func(c *Config) {
@@ -103,15 +103,15 @@ func cached(t *testing.T, f *fakeCache, d Downstream, tune func(*Config)) *testC
 
 // TestWritesReachCacheBeforeReply checks that the cache receives exactly the new values of the changed keys, in order,
 // before the client gets its reply.
-func TestWritesGoThrough(t *testing.T) {
+func TestWritesReachCacheBeforeReply(t *testing.T) {
 	f := newFakeCache(t, func(int) string { return "" })
-	k := cached(t, f, Downstream{}, nil)
+	k := startClusterWithCache(t, f, Downstream{}, nil)
 	c := k.dial(0)
-	c.must("(integer) 0", "SESSION", "s")
+	c.mustReply("(integer) 0", "SESSION", "s")
 	for _, tt := range []struct {
-		want string   // the reply to the client
-		then string   // the commands that the cache receives
-		do   []string // the client's command
+		want      string   // the reply to the client
+		wantCache string   // the commands that the cache receives
+		do        []string // the client's command
 	}{
 		{"OK", "SET a 1", []string{"SET", "a", "1"}},
 		{"(integer) 2", "SET a 12", []string{"APPEND", "a", "2"}},
@@ -123,10 +123,10 @@ func TestWritesGoThrough(t *testing.T) {
 		{`"3"`, "", []string{"GET", "a"}},
 		{"OK", "SET d 8", []string{"ONCE", "s", "1", "SET", "d", "8"}},
 	} {
-		before := f.all()
-		c.must(tt.want, tt.do...)
-		if got := strings.TrimPrefix(strings.TrimPrefix(f.all(), before), "; "); got != tt.then {
-			t.Errorf("after %v the cache has heard %q, want %q", tt.do, got, tt.then)
+		before := f.receivedCommands()
+		c.mustReply(tt.want, tt.do...)
+		if got := strings.TrimPrefix(strings.TrimPrefix(f.receivedCommands(), before), "; "); got != tt.wantCache {
+			t.Errorf("after %v the cache has heard %q, want %q", tt.do, got, tt.wantCache)
 		}
 	}
 	var m Metrics
@@ -138,7 +138,7 @@ func TestWritesGoThrough(t *testing.T) {
 
 // TestSlowOrFailingCacheAffectsClientReplies checks how long a client waits and which reply it gets, for each behaviour
 // of the cache and each downstream setting.
-func TestWhatACacheDoesToClients(t *testing.T) {
+func TestSlowOrFailingCacheAffectsClientReplies(t *testing.T) {
 	const slow = 60 * time.Millisecond
 	refuse := func(int) string { return "-ERR out of order\r\n" }
 	never := func(int) string { return "…" }
@@ -150,15 +150,15 @@ func TestWhatACacheDoesToClients(t *testing.T) {
 		return ""
 	}
 	for _, tt := range []struct {
-		name    string
-		decide  func(int) string
-		d       Downstream
-		tune    func(*Config)
-		want    string // prefix of the answer to a write
-		least   time.Duration
-		retried uint64
-		failed  uint64
-		late    uint64 // attempts that timed out
+		name       string
+		replyTo    func(int) string
+		d          Downstream
+		tune       func(*Config)
+		want       string // prefix of the answer to a write
+		minLatency time.Duration
+		retried    uint64
+		failed     uint64
+		late       uint64 // attempts that timed out
 	}{
 		{"slow", late, Downstream{Timeout: Duration(5 * time.Second)}, nil, "OK", slow, 0, 0, 0},
 		{"slow, and nobody waits", late, Downstream{Timeout: Duration(5 * time.Second), Mode: "async"}, nil, "OK", 0, 0, 0, 0},
@@ -172,17 +172,17 @@ func TestWhatACacheDoesToClients(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if tt.d.Timeout == 0 {
-				tt.d.Timeout = Duration(patience)
+				tt.d.Timeout = Duration(testTimeout)
 			}
-			k := cached(t, newFakeCache(t, tt.decide), tt.d, tt.tune)
+			k := startClusterWithCache(t, newFakeCache(t, tt.replyTo), tt.d, tt.tune)
 			c := k.dial(0)
 			start := time.Now()
 			got := c.do("SET", "a", "1")
 			took := time.Since(start)
-			if !strings.HasPrefix(got, tt.want) || took < tt.least {
-				t.Errorf("%s after %v, want %s after at least %v", got, took, tt.want, tt.least)
+			if !strings.HasPrefix(got, tt.want) || took < tt.minLatency {
+				t.Errorf("%s after %v, want %s after at least %v", got, took, tt.want, tt.minLatency)
 			}
-			c.must(`"1"`, "GET", "a") // the write is applied, regardless of the cache's reply
+			c.mustReply(`"1"`, "GET", "a") // the write is applied, regardless of the cache's reply
 			var m Metrics
 			eventually(t, "end of the delivery", func() bool {
 				k.admin(0, "GET", "/metrics", "", &m)
@@ -203,11 +203,11 @@ func TestRaftDoesNotWaitForACache(t *testing.T) {
 		}
 		return ""
 	})
-	k := cached(t, f, Downstream{Timeout: Duration(5 * time.Second)}, nil)
+	k := startClusterWithCache(t, f, Downstream{Timeout: Duration(5 * time.Second)}, nil)
 	var wg sync.WaitGroup
 	for i := range clients {
 		c := k.dial(0)
-		wg.Go(func() { c.must("OK", "SET", fmt.Sprint("k", i), "v") })
+		wg.Go(func() { c.mustReply("OK", "SET", fmt.Sprint("k", i), "v") })
 	}
 	reader := k.dial(0)
 	for i := range clients {
@@ -221,23 +221,23 @@ func TestRaftDoesNotWaitForACache(t *testing.T) {
 		t.Errorf("%d entries, %+v", m.Entries, m.Downstream)
 	}
 
-	hung := cached(t, newFakeCache(t, func(int) string { return "…" }), Downstream{Timeout: Duration(time.Minute), OnError: "ignore"}, func(c *Config) { c.MaxQueue = 4 })
+	hung := startClusterWithCache(t, newFakeCache(t, func(int) string { return "…" }), Downstream{Timeout: Duration(time.Minute), OnError: "ignore"}, func(c *Config) { c.MaxQueue = 4 })
 	first := hung.dial(0)
 	if _, err := first.conn.Write(appendCommand(nil, "MSET", "a", "1", "b", "2", "c", "3")); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "writes that wait", func() bool { return hung.nodes[0].s.groups[0].writes.through.behind() == 3 })
-	hung.dial(0).must("OK", "MSET", "d", "1", "e", "2")
-	if n := hung.nodes[0].s.down.dropped.Load(); n != 2 {
+	eventually(t, "writes that wait", func() bool { return hung.nodes[0].s.groups[0].writes.writeThrough.queueLength() == 3 })
+	hung.dial(0).mustReply("OK", "MSET", "d", "1", "e", "2")
+	if n := hung.nodes[0].s.downstreamMeter.dropped.Load(); n != 2 {
 		t.Errorf("%d commands dropped, want 2", n)
 	}
 	hung.stop(0) // stop the node while a delivery is in flight
-	if got, err := first.reply(); err != nil || !strings.HasPrefix(got, "(error) UNKNOWN server shut down before downstream") {
+	if got, err := first.readReply(); err != nil || !strings.HasPrefix(got, "(error) UNKNOWN server shut down before downstream") {
 		t.Errorf("%s, %v", got, err)
 	}
 }
 
-func TestDownstreamIsChecked(t *testing.T) {
+func TestDownstreamSettingsAreValidated(t *testing.T) {
 	for _, tt := range []struct{ d, want string }{
 		{`{"addr":"10.0.0.9:6379"}`, ""},
 		{`{"addr":"10.0.0.9"}`, "downstream.addr"},

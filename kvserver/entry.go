@@ -18,7 +18,7 @@ import (
 // is:
 //
 //	payload = count command*
-//	command = kind [session seq] [extras] nargs arg*
+//	command = kind [session seq] [commandExtras] nargs arg*
 //	session = arg
 //	extras  = nfields (name value)* padding
 //	arg     = length bytes
@@ -30,9 +30,9 @@ const entryVersion = 1
 
 // Size limits in bytes. They must be the same on every node, because the results of commands depend on them.
 const (
-	maxKey     = 64 << 10
-	maxValue   = resp.MaxValue
-	maxSession = 256
+	maxKeyBytes       = 64 << 10
+	maxValueBytes     = resp.MaxValue
+	maxSessionIDBytes = 256
 )
 
 // An opKind identifies a replicated command. The comment of each constant lists the command's arguments.
@@ -70,8 +70,8 @@ var arity = [opEnd]struct{ min, step int }{
 
 func (k opKind) isRead() bool { return k >= opGet }
 
-// takes reports whether a command of this kind can have n arguments.
-func (k opKind) takes(n int) bool {
+// acceptsArgCount reports whether a command of this kind can have n arguments.
+func (k opKind) acceptsArgCount(n int) bool {
 	if k == 0 || k >= opEnd {
 		return false
 	}
@@ -96,7 +96,7 @@ func (o *op) size() int {
 	return n
 }
 
-func appendCommands(b []byte, ops []op, x *extras) ([]byte, error) {
+func appendCommands(b []byte, ops []op, x *commandExtras) ([]byte, error) {
 	b = binary.AppendUvarint(b, uint64(len(ops)))
 	for i := range ops {
 		o := &ops[i]
@@ -113,7 +113,7 @@ func appendCommands(b []byte, ops []op, x *extras) ([]byte, error) {
 			b = binary.AppendUvarint(b, o.seq)
 		}
 		if !x.empty() {
-			b = x.append(b)
+			b = x.appendTo(b)
 		}
 		b = binary.AppendUvarint(b, uint64(len(o.args)))
 		for _, a := range o.args {
@@ -123,7 +123,7 @@ func appendCommands(b []byte, ops []op, x *extras) ([]byte, error) {
 	return b, nil
 }
 
-func (x *extras) append(b []byte) []byte {
+func (x *commandExtras) appendTo(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(len(x.fields)))
 	for _, f := range x.fields {
 		b = binfmt.AppendBytes(binfmt.AppendBytes(b, f.Name), f.Value)
@@ -164,7 +164,7 @@ func decodeCommands(b []byte, ops []op) ([]op, error) {
 		if nargs > uint64(len(r.Rest)) {
 			return nil, binfmt.ErrShort
 		}
-		if !r.Short && !o.kind.takes(int(nargs)) {
+		if !r.Short && !o.kind.acceptsArgCount(int(nargs)) {
 			return nil, fmt.Errorf("command kind %d with %d arguments is unknown", o.kind, nargs)
 		}
 		first := len(flat)

@@ -14,10 +14,10 @@ import (
 // startFirstElections avoids the election timeout at startup in the groups that this node should lead first. As soon as
 // the peers listen, it starts elections in each such group until the group has any leader. Later elections have no
 // preferred node.
-func (s *server) kickOff(ctx context.Context) error {
+func (s *server) startFirstElections(ctx context.Context) error {
 	var own []*group
 	for _, g := range s.groups {
-		if g.fresh && g.stand || len(g.voters()) == 1 && g.voters()[0].ID == s.c.ID {
+		if g.firstStart && g.initialLeader || len(g.voters()) == 1 && g.voters()[0].ID == s.c.ID {
 			own = append(own, g)
 		}
 	}
@@ -27,14 +27,14 @@ func (s *server) kickOff(ctx context.Context) error {
 	s.awaitPeers(ctx, own[0].voters())
 	all := errgroup.Group{}
 	for _, g := range own {
-		all.Go(func() error { return g.kickOff(ctx) })
+		all.Go(func() error { return g.campaignUntilLeaderKnown(ctx) })
 	}
 	return all.Wait()
 }
 
 // campaignUntilLeaderKnown starts an election whenever this node is a follower, until the group has a leader or ctx
 // ends.
-func (g *group) kickOff(ctx context.Context) error {
+func (g *group) campaignUntilLeaderKnown(ctx context.Context) error {
 	retry := time.NewTicker(50 * time.Millisecond)
 	defer retry.Stop()
 	for {
@@ -42,7 +42,7 @@ func (g *group) kickOff(ctx context.Context) error {
 			return nil
 		}
 		if g.raft.State() == raft.Follower {
-			if err := g.kick(); err != nil {
+			if err := g.startElection(); err != nil {
 				g.log.Warn("kick", "error", err)
 			}
 		}
@@ -57,7 +57,7 @@ func (g *group) kickOff(ctx context.Context) error {
 // awaitPeers waits until all peers listen, or a quorum does and a second has gone by.
 func (s *server) awaitPeers(ctx context.Context, voters []Peer) {
 	start := time.Now()
-	missing := without(voters, s.c.ID)
+	missing := withoutPeer(voters, s.c.ID)
 	retry := time.NewTicker(500 * time.Microsecond)
 	defer retry.Stop()
 	for {
@@ -81,7 +81,7 @@ func (s *server) awaitPeers(ctx context.Context, voters []Peer) {
 
 // startElection makes this node start an election at once, even if there is a leader. The node sends itself TimeoutNow,
 // the message with which a leader hands over.
-func (g *group) kick() error {
+func (g *group) startElection() error {
 	req := &raft.TimeoutNowRequest{RPCHeader: g.reads.header}
 	err := g.trans.TimeoutNow(raft.ServerID(g.c.ID), raft.ServerAddress(g.c.Raft), req, &raft.TimeoutNowResponse{})
 	if err != nil {

@@ -14,16 +14,16 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// A front serves the Redis protocol. Each connection has a reader goroutine, which parses commands, serves reads and
+// A frontEnd serves the Redis protocol. Each connection has a reader goroutine, which parses commands, serves reads and
 // starts writes, and a writer goroutine, which replies to finished writes. So a shared connection can have several
 // batches of writes in flight. Reads that arrive during one batch form the next.
-type front struct {
+type frontEnd struct {
 	c      Config
-	table  table
+	table  commandTable
 	groups []*group
 	info   func() string
 	clock  *wallClock
-	notes  *stages.Recorder
+	tracer *stages.Recorder
 	cache  *readCache // nil if reads never miss
 
 	clients, accepted, rejected atomic.Int64
@@ -35,7 +35,7 @@ type front struct {
 }
 
 // serve answers clients on ln until ctx ends, and then waits for their connections to end.
-func (f *front) serve(ctx context.Context, ln net.Listener) error {
+func (f *frontEnd) serve(ctx context.Context, ln net.Listener) error {
 	stop := context.AfterFunc(ctx, func() {
 		ln.Close()
 		f.mu.Lock()
@@ -65,7 +65,7 @@ func (f *front) serve(ctx context.Context, ln net.Listener) error {
 	}
 }
 
-func (f *front) accept(wg *sync.WaitGroup, conn net.Conn) {
+func (f *frontEnd) accept(wg *sync.WaitGroup, conn net.Conn) {
 	if f.clients.Load() >= int64(f.c.MaxClients) {
 		f.rejected.Add(1)
 		io.WriteString(conn, "-ERR max number of clients reached\r\n")
@@ -74,17 +74,17 @@ func (f *front) accept(wg *sync.WaitGroup, conn net.Conn) {
 	}
 	f.clients.Add(1)
 	cl := &client{
-		id: f.accepted.Add(1), conn: conn, since: time.Now(), in: resp.NewReader(conn), w: resp.NewWriter(conn),
-		finished: make(chan struct{}, 1), room: make(chan struct{}, 1), over: make(chan struct{}),
+		id: f.accepted.Add(1), conn: conn, connectedAt: time.Now(), in: resp.NewReader(conn), w: resp.NewWriter(conn),
+		runFinished: make(chan struct{}, 1), pendingShrank: make(chan struct{}, 1), readerDone: make(chan struct{}),
 	}
-	cl.own.call = newCall(make(chan struct{}, 1))
+	cl.readerRun.call = newCall(make(chan struct{}, 1))
 	// Stagger the sampling of lock times, so that many short connections are sampled at the same rate as a long one.
-	cl.own.call.turns = uint(cl.id)
+	cl.readerRun.call.readBatches = uint(cl.id)
 	f.mu.Lock()
 	f.conns[cl] = struct{}{}
 	f.mu.Unlock()
-	wg.Go(func() { f.read(cl) })
-	wg.Go(func() { f.write(cl) })
+	wg.Go(func() { f.readLoop(cl) })
+	wg.Go(func() { f.writeLoop(cl) })
 }
 
 // Limits on one connection's unanswered writes: the number of command runs, and their total size in bytes.
@@ -98,41 +98,41 @@ const maxBurst = 512
 
 // A client is one connection's state.
 type client struct {
-	id    int64
-	conn  net.Conn
-	since time.Time
+	id          int64
+	conn        net.Conn
+	connectedAt time.Time
 	identity
 
 	// The following fields belong to the reader goroutine.
-	in     *resp.Reader
-	stale  bool // set by READONLY: reads are served from the local state
-	multi  bool // the connection is between MULTI and EXEC
-	quit   bool
-	closed bool // the client has closed the connection
-	own    run  // reused for the command runs that the reader answers itself
-	plan   []step
+	in         *resp.Reader
+	staleReads bool // set by READONLY: reads are served from the local state
+	inMulti    bool // the connection is between MULTI and EXEC
+	quit       bool
+	closed     bool       // the client has closed the connection
+	readerRun  commandRun // reused for the command runs that the reader answers itself
+	cmds       []parsedCommand
 	// Trace timestamps: when the latest input was received, and when it was parsed.
 	received, parsed int64
 
-	wmu   sync.Mutex // guards w and traceRecords
-	w     *resp.Writer
-	notes []stages.Record // records of the requests whose replies wait for the next flush
+	wmu          sync.Mutex // guards w and traceRecords
+	w            *resp.Writer
+	traceRecords []stages.Record // records of the requests whose replies wait for the next flush
 
-	mu      sync.Mutex // guards the following fields
-	pending []*run     // unanswered runs of writes, in the order of arrival
-	bytes   int        // total size of the arguments in pending
-	free    []*run
+	mu           sync.Mutex    // guards the following fields
+	pending      []*commandRun // unanswered runs of writes, in the order of arrival
+	pendingBytes int           // total size of the arguments in pending
+	freeRuns     []*commandRun
 
-	finished chan struct{} // signaled when a run in pending may have finished
-	room     chan struct{} // signaled when pending has become shorter
-	over     chan struct{} // closed by the reader when all commands are answered
+	runFinished   chan struct{} // signaled when a run in pending may have finished
+	pendingShrank chan struct{} // signaled when pending has become shorter
+	readerDone    chan struct{} // closed by the reader when all commands are answered
 }
 
 // A commandRun is a sequence of consecutive commands of a pipeline that are executed together.
-type run struct {
-	class class
+type commandRun struct {
+	class runClass
 	group *group // the group of the run's commands; for reads on several shards, that of the first read
-	plan  []step
+	cmds  []parsedCommand
 	call  *call
 	bytes int // total size of the commands' arguments
 
@@ -142,21 +142,21 @@ type run struct {
 }
 
 // A runClass determines how a commandRun is executed.
-type class uint8
+type runClass uint8
 
 const (
-	classLocal class = iota // commands that need no other node
+	classLocal runClass = iota // commands that need no other node
 	classRead
 	classWrite // writes, and any reads between them, which also go through the log
 )
 
 // readLoop reads commands until the connection ends, then waits for their replies.
-func (f *front) read(cl *client) {
+func (f *frontEnd) readLoop(cl *client) {
 	for err := error(nil); err == nil && !cl.quit; {
 		err = cl.in.Fill()
 		cl.closed = err != nil
 		if !cl.closed {
-			cl.received = f.notes.Now()
+			cl.received = f.tracer.Now()
 			err = f.serveBuffered(cl)
 		}
 		f.flush(cl)
@@ -166,7 +166,7 @@ func (f *front) read(cl *client) {
 	}
 	cl.drain(0, 0)
 	f.flush(cl)
-	close(cl.over)
+	close(cl.readerDone)
 	cl.conn.Close()
 	f.mu.Lock()
 	delete(f.conns, cl)
@@ -175,35 +175,35 @@ func (f *front) read(cl *client) {
 }
 
 // serveBuffered executes all complete commands in the connection's input buffer.
-func (f *front) serveBuffered(cl *client) error {
+func (f *frontEnd) serveBuffered(cl *client) error {
 	for !cl.quit {
 		var err error
-		cl.plan = cl.plan[:0]
-		for len(cl.plan) < maxBurst && err == nil {
+		cl.cmds = cl.cmds[:0]
+		for len(cl.cmds) < maxBurst && err == nil {
 			var args [][]byte
 			args, err = cl.in.Next()
 			if args == nil {
 				break
 			}
 			s := f.table.parse(args)
-			if cl.multi || s.spec != nil && s.spec.frames {
-				s = cl.transact(s)
+			if cl.inMulti || s.spec != nil && s.spec.txnControl {
+				s = cl.trackTransaction(s)
 			}
 			if len(f.groups) > 1 {
 				s.route(len(f.groups))
 			}
-			cl.plan = append(cl.plan, s)
+			cl.cmds = append(cl.cmds, s)
 		}
-		cl.parsed = f.notes.Now()
-		f.commands.Add(uint64(len(cl.plan)))
+		cl.parsed = f.tracer.Now()
+		f.commands.Add(uint64(len(cl.cmds)))
 		if resp.IsProtocolError(err) {
-			cl.plan = append(cl.plan, step{bad: "ERR " + err.Error()})
+			cl.cmds = append(cl.cmds, parsedCommand{errReply: "ERR " + err.Error()})
 		}
-		for plan := cl.plan; len(plan) > 0 && !cl.quit; {
-			plan = plan[f.begin(cl, plan):]
+		for cmds := cl.cmds; len(cmds) > 0 && !cl.quit; {
+			cmds = cmds[f.executeRun(cl, cmds):]
 		}
-		more := len(cl.plan) >= maxBurst
-		clear(cl.plan)
+		more := len(cl.cmds) >= maxBurst
+		clear(cl.cmds)
 		if !more || err != nil {
 			return err
 		}
@@ -216,74 +216,74 @@ func (f *front) serveBuffered(cl *client) error {
 //
 // The commands of one connection take effect in order, at least within a shard: writes are ordered by their position in
 // the log, and any other command waits for the writes before it.
-func (f *front) begin(cl *client, plan []step) (n int) {
-	local := cl.stale || f.c.Reads == "local"
-	n, class, shard := cut(plan, local)
+func (f *frontEnd) executeRun(cl *client, cmds []parsedCommand) (n int) {
+	local := cl.staleReads || f.c.Reads == "local"
+	n, class, shard := firstRun(cmds, local)
 	if class == classWrite {
 		cl.drain(maxPending-1, maxPendingBytes)
-		f.start(cl, f.groups[shard], plan[:n])
+		f.submitWrites(cl, f.groups[shard], cmds[:n])
 		return n
 	}
 	cl.drain(0, 0)
-	r := &cl.own
+	r := &cl.readerRun
 	r.class = class
 	r.group = f.groups[shard]
 	r.refused = r.refused[:0]
-	r.plan = plan[:n]
+	r.cmds = cmds[:n]
 	r.received = cl.received
 	r.parsed = cl.parsed
-	r.call.fill(r.plan)
-	r.call.at = passage{queued: f.notes.Now()}
+	r.call.fill(r.cmds)
+	r.call.times = stageTimes{queued: f.tracer.Now()}
 	if class == classRead && f.cache != nil {
-		f.load(r)
+		f.awaitReadCache(r)
 	}
 	if class == classRead && !local {
 		f.pending.Add(1)
 		defer f.pending.Add(-1)
-		f.confirm(r)
-		r.call.at.proposed = f.notes.Now()
+		f.confirmReads(r)
+		r.call.times.proposed = f.tracer.Now()
 	}
 	cl.wmu.Lock()
 	defer cl.wmu.Unlock()
-	f.answer(cl, r)
+	f.writeReplies(cl, r)
 	return n
 }
 
 // submitWrites submits a run of writes to the proposer. The writer goroutine sends the replies.
-func (f *front) start(cl *client, g *group, plan []step) {
-	r := cl.next()
+func (f *frontEnd) submitWrites(cl *client, g *group, cmds []parsedCommand) {
+	r := cl.allocRun()
 	r.class = classWrite
 	r.group = g
-	r.plan = append(r.plan[:0], plan...)
+	r.cmds = append(r.cmds[:0], cmds...)
 	r.bytes = 0
 	r.received = cl.received
 	r.parsed = cl.parsed
-	for i := range plan {
-		r.bytes += plan[i].bytes
+	for i := range cmds {
+		r.bytes += cmds[i].bytes
 	}
 	cl.in.Pin()
-	r.call.fill(r.plan)
+	r.call.fill(r.cmds)
 	if refused := r.group.writes.submit(r.call); refused != "" {
 		r.call.fail(refused)
 	}
 	f.pending.Add(1)
 	cl.mu.Lock()
 	cl.pending = append(cl.pending, r)
-	cl.bytes += r.bytes
+	cl.pendingBytes += r.bytes
 	cl.mu.Unlock()
 	if r.call.finished.Load() { // the call may have finished before the run was added to pending
-		nudge(cl.finished)
+		trySignal(cl.runFinished)
 	}
 }
 
 // firstRun returns the length, class and shard of the command run at the head of cmds. For reads on several shards,
 // shard is that of the first read.
-func cut(plan []step, local bool) (n int, c class, shard int) {
+func firstRun(cmds []parsedCommand, local bool) (n int, c runClass, shard int) {
 	several := false // the run has reads on several shards, so no write can join it
-	for i := range plan {
-		s := &plan[i]
+	for i := range cmds {
+		s := &cmds[i]
 		switch {
-		case s.bad != "":
+		case s.errReply != "":
 		case s.spec.barrier:
 			return max(n, 1), c, shard // a barrier at the head is a run of its own, of classLocal
 		case s.op.kind == 0:
@@ -306,13 +306,13 @@ func cut(plan []step, local bool) (n int, c class, shard int) {
 }
 
 // fill resets the call and gives it the operations of cmds.
-func (c *call) fill(plan []step) {
+func (c *call) fill(cmds []parsedCommand) {
 	c.ops = c.ops[:0]
 	c.shards = c.shards[:0]
 	c.finished.Store(false)
-	for i := range plan {
-		if s := &plan[i]; s.bad == "" && s.op.kind != 0 {
-			s.at = len(c.ops)
+	for i := range cmds {
+		if s := &cmds[i]; s.errReply == "" && s.op.kind != 0 {
+			s.opIndex = len(c.ops)
 			c.ops = append(c.ops, s.op)
 			c.shards = append(c.shards, uint8(s.shard))
 		}
@@ -325,67 +325,67 @@ func (c *call) fill(plan []step) {
 // fail sets every result of the call to the error text. No other goroutine may have the call.
 func (c *call) fail(text string) {
 	for i := range c.ops {
-		c.res[i] = failure(text)
+		c.res[i] = errorResult(text)
 	}
 	c.finished.Store(true)
 }
 
 // writeLoop writes the replies of finished runs, in order, until the reader is done.
-func (f *front) write(cl *client) {
+func (f *frontEnd) writeLoop(cl *client) {
 	for {
 		select {
-		case <-cl.finished:
-		case <-cl.over:
+		case <-cl.runFinished:
+		case <-cl.readerDone:
 			return
 		}
 		cl.wmu.Lock()
-		for r := cl.head(); r != nil && r.call.finished.Load(); r = cl.head() {
-			f.answer(cl, r)
+		for r := cl.oldestPending(); r != nil && r.call.finished.Load(); r = cl.oldestPending() {
+			f.writeReplies(cl, r)
 			cl.mu.Lock()
 			cl.pending = append(cl.pending[:0], cl.pending[1:]...)
-			cl.bytes -= r.bytes
+			cl.pendingBytes -= r.bytes
 			cl.mu.Unlock()
 			cl.recycle(r)
 			f.pending.Add(-1)
 		}
-		f.send(cl)
+		f.flushLocked(cl)
 		cl.wmu.Unlock()
-		nudge(cl.room)
+		trySignal(cl.pendingShrank)
 	}
 }
 
 // writeReplies writes the replies of a finished run. The caller holds wmu.
-func (f *front) answer(cl *client, r *run) {
+func (f *frontEnd) writeReplies(cl *client, r *commandRun) {
 	c := r.call
 	if r.class == classRead {
-		f.look(r)
+		f.executeReads(r)
 	}
-	f.note(cl, r)
-	for i := range r.plan {
-		switch s := &r.plan[i]; {
-		case s.bad != "":
+	f.traceRun(cl, r)
+	for i := range r.cmds {
+		switch s := &r.cmds[i]; {
+		case s.errReply != "":
 			f.failures.Add(1)
-			cl.w.Fail(s.bad)
+			cl.w.Fail(s.errReply)
 		case s.op.kind == 0:
 			s.spec.local(f, cl.w, cl, s.args)
 		default:
-			res := &c.res[s.at]
+			res := &c.res[s.opIndex]
 			if res.code == resFail {
 				res.s = withSlot(res.s, &s.op)
 			}
-			if s.spec.answer != nil && res.code != resFail {
-				s.spec.answer(cl.w, res)
+			if s.spec.writeReply != nil && res.code != resFail {
+				s.spec.writeReply(cl.w, res)
 			} else {
-				f.reply(cl.w, res)
+				f.writeResult(cl.w, res)
 			}
-			c.res[s.at] = result{}
+			c.res[s.opIndex] = result{}
 		}
 	}
-	clear(r.plan)
+	clear(r.cmds)
 	clear(c.ops)
 }
 
-func (f *front) reply(w *resp.Writer, r *result) {
+func (f *frontEnd) writeResult(w *resp.Writer, r *result) {
 	switch r.code {
 	case resOK:
 		w.Word("OK")
@@ -398,7 +398,7 @@ func (f *front) reply(w *resp.Writer, r *result) {
 	case resList:
 		w.Array(len(r.list))
 		for i := range r.list {
-			f.reply(w, &r.list[i])
+			f.writeResult(w, &r.list[i])
 		}
 	default:
 		f.failures.Add(1)
@@ -407,27 +407,27 @@ func (f *front) reply(w *resp.Writer, r *result) {
 }
 
 // allocRun returns a recycled command run, or a new one.
-func (cl *client) next() *run {
+func (cl *client) allocRun() *commandRun {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
-	if n := len(cl.free); n > 0 {
-		r := cl.free[n-1]
-		cl.free = cl.free[:n-1]
+	if n := len(cl.freeRuns); n > 0 {
+		r := cl.freeRuns[n-1]
+		cl.freeRuns = cl.freeRuns[:n-1]
 		return r
 	}
-	return &run{call: newCall(cl.finished)}
+	return &commandRun{call: newCall(cl.runFinished)}
 }
 
-func (cl *client) recycle(r *run) {
-	if cap(r.plan) > maxBurst/8 {
+func (cl *client) recycle(r *commandRun) {
+	if cap(r.cmds) > maxBurst/8 {
 		return // do not keep the memory of one long pipeline for the life of the connection
 	}
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
-	cl.free = append(cl.free, r)
+	cl.freeRuns = append(cl.freeRuns, r)
 }
 
-func (cl *client) head() *run {
+func (cl *client) oldestPending() *commandRun {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
 	if len(cl.pending) == 0 {
@@ -441,45 +441,45 @@ func (cl *client) head() *run {
 func (cl *client) drain(n, bytes int) {
 	for {
 		cl.mu.Lock()
-		enough := len(cl.pending) <= n && cl.bytes <= bytes
+		enough := len(cl.pending) <= n && cl.pendingBytes <= bytes
 		cl.mu.Unlock()
 		if enough {
 			return
 		}
-		<-cl.room
+		<-cl.pendingShrank
 	}
 }
 
 // flush sends the replies that the reader goroutine has written.
-func (f *front) flush(cl *client) {
+func (f *frontEnd) flush(cl *client) {
 	cl.wmu.Lock()
 	defer cl.wmu.Unlock()
-	f.send(cl)
+	f.flushLocked(cl)
 }
 
 // flushLocked sends the buffered replies to the socket and emits their trace records. The caller holds wmu.
-func (f *front) send(cl *client) {
+func (f *frontEnd) flushLocked(cl *client) {
 	cl.w.Flush()
-	if len(cl.notes) == 0 {
+	if len(cl.traceRecords) == 0 {
 		return
 	}
-	now := f.notes.Now()
-	for i := range cl.notes {
-		cl.notes[i].T[stages.Sent] = now
-		f.notes.Note(&cl.notes[i])
+	now := f.tracer.Now()
+	for i := range cl.traceRecords {
+		cl.traceRecords[i].T[stages.Sent] = now
+		f.tracer.Note(&cl.traceRecords[i])
 	}
-	cl.notes = cl.notes[:0]
+	cl.traceRecords = cl.traceRecords[:0]
 }
 
 // traceRun creates trace records with the stage times of a run's commands, and keeps them until the replies are sent.
 // The caller holds wmu.
-func (f *front) note(cl *client, r *run) {
-	if len(r.call.ops) == 0 || f.notes == nil {
+func (f *frontEnd) traceRun(cl *client, r *commandRun) {
+	if len(r.call.ops) == 0 || f.tracer == nil {
 		return
 	}
-	at := &r.call.at
-	now := f.notes.Now()
-	keep, slow := f.notes.Wants(now-r.received, len(r.call.ops))
+	at := &r.call.times
+	now := f.tracer.Now()
+	keep, slow := f.tracer.Wants(now-r.received, len(r.call.ops))
 	if !keep {
 		return
 	}
@@ -497,7 +497,7 @@ func (f *front) note(cl *client, r *run) {
 		default:
 			continue // histories do not contain this kind of command
 		}
-		cl.notes = append(cl.notes, stages.Record{
+		cl.traceRecords = append(cl.traceRecords, stages.Record{
 			Kind: stages.Request, Group: r.call.shards[i], Code: uint8(o.kind) | mark, Peer: stages.NoPeer, N: uint32(cl.id),
 			A: stages.Hash(o.args[0], value), B: at.index,
 			T: [...]int64{
@@ -509,7 +509,7 @@ func (f *front) note(cl *client, r *run) {
 }
 
 // trySignal sends a token on c unless that would block.
-func nudge(c chan struct{}) {
+func trySignal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
@@ -521,9 +521,9 @@ func nudge(c chan struct{}) {
 const redisMode = "cluster"
 
 // role returns this node's role in Redis terms: it is a master if it leads any group.
-func (f *front) role() string {
+func (f *frontEnd) role() string {
 	for _, g := range f.groups {
-		if _, leader := g.reads.leads(); leader {
+		if _, leader := g.reads.leaderTerm(); leader {
 			return "master"
 		}
 	}

@@ -4,13 +4,13 @@ import "slices"
 
 // confirmReads waits until the reads of a run may be served from the local state, or records in the run why they may
 // not. It confirms all shards concurrently.
-func (f *front) confirm(r *run) {
+func (f *frontEnd) confirmReads(r *commandRun) {
 	c := r.call
 	first := c.shards[0]
 	if len(f.groups) == 1 || !slices.ContainsFunc(c.shards, func(s uint8) bool { return s != first }) {
-		s := slot{c: c, gen: c.begin(1)}
+		s := pendingOp{c: c, gen: c.begin(1)}
 		if now, refused := r.group.reads.confirm(s); refused != "" {
-			c.res[0] = failure(refused)
+			c.res[0] = errorResult(refused)
 		} else if !now {
 			<-c.notify
 		} else {
@@ -21,23 +21,23 @@ func (f *front) confirm(r *run) {
 		}
 		return
 	}
-	var asked []uint8
+	var shards []uint8
 	for _, shard := range c.shards {
-		if !slices.Contains(asked, shard) {
-			asked = append(asked, shard)
+		if !slices.Contains(shards, shard) {
+			shards = append(shards, shard)
 		}
 	}
-	gen := c.begin(len(asked))
-	for i, shard := range asked {
-		s := slot{c: c, gen: gen, i: i}
+	gen := c.begin(len(shards))
+	for i, shard := range shards {
+		s := pendingOp{c: c, gen: gen, i: i}
 		if now, refused := f.groups[shard].reads.confirm(s); refused != "" {
-			s.answer(failure(refused))
+			s.answer(errorResult(refused))
 		} else if now {
 			s.answer(okResult)
 		}
 	}
 	<-c.notify
-	for i, shard := range asked {
+	for i, shard := range shards {
 		if c.res[i].code == resFail {
 			r.refuse(int(shard), c.res[i].s, len(f.groups))
 		}
@@ -45,7 +45,7 @@ func (f *front) confirm(r *run) {
 }
 
 // refuse records why the run's reads on a shard cannot be served.
-func (r *run) refuse(shard int, why string, shards int) {
+func (r *commandRun) refuse(shard int, why string, shards int) {
 	for len(r.refused) < shards {
 		r.refused = append(r.refused, "")
 	}
@@ -53,11 +53,11 @@ func (r *run) refuse(shard int, why string, shards int) {
 }
 
 // executeReads computes the results of a run of reads from the local state of their shards.
-func (f *front) look(r *run) {
+func (f *frontEnd) executeReads(r *commandRun) {
 	c := r.call
-	c.at.locking = f.notes.Now()
+	c.times.locking = f.tracer.Now()
 	waited := int64(0)
-	timed := c.turns%sampled == 0
+	timed := c.readBatches%readSampleRate == 0
 	for from := 0; from < len(c.ops); {
 		shard := c.shards[from]
 		to := from + 1
@@ -69,7 +69,7 @@ func (f *front) look(r *run) {
 		from = to
 		if len(r.refused) > 0 && r.refused[shard] != "" {
 			for i := range res {
-				res[i] = failure(r.refused[shard])
+				res[i] = errorResult(r.refused[shard])
 			}
 			continue
 		}
@@ -79,7 +79,7 @@ func (f *front) look(r *run) {
 			g.writes.readDirty(ops, res)
 		}
 	}
-	c.turns++
-	c.at.locked = c.at.locking + waited
-	c.at.answered = f.notes.Now()
+	c.readBatches++
+	c.times.locked = c.times.locking + waited
+	c.times.answered = f.tracer.Now()
 }

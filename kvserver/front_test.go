@@ -29,7 +29,7 @@ func FuzzServeCommands(f *testing.F) {
 		}
 		other := dialClient(t, k.conf[0].Client)
 		defer other.conn.Close()
-		other.must("PONG", "PING")
+		other.mustReply("PONG", "PING")
 	})
 }
 

@@ -39,9 +39,9 @@ var (
 	nilResult = result{code: resNil}
 )
 
-func number(n int) result        { return result{code: resInt, n: int64(n)} }
-func bulk(s string) result       { return result{code: resBulk, s: s} }
-func failure(text string) result { return result{code: resFail, s: text} }
+func intResult(n int) result         { return result{code: resInt, n: int64(n)} }
+func bulkResult(s string) result     { return result{code: resBulk, s: s} }
+func errorResult(text string) result { return result{code: resFail, s: text} }
 
 // An fsm is the replicated state. Raft calls Apply, ApplyBatch, Snapshot and
 // Restore from one goroutine; reads come from many.
@@ -49,17 +49,17 @@ type fsm struct {
 	keys  keyspace.Map
 	locks *locks // protect keys between the applying goroutine and readers
 
-	mu       sync.Mutex // held while the state is changed, or while a view of it is taken or released
-	sessions sessions
-	applied  uint64 // index of the last entry that this state machine has applied
-	open     int    // number of views that have not been released
+	mu        sync.Mutex // held while the state is changed, or while a view of it is taken or released
+	sessions  sessions
+	applied   uint64 // index of the last entry that this state machine has applied
+	openViews int    // number of views that have not been released
 
-	ops   []op  // scratch space of Raft's goroutine: the commands of the current batch
-	ends  []int // scratch space: for each entry of the batch, the index in ops at which it ends
-	codec *codecState
-	notes *stages.Recorder
-	group uint8 // the shard number, for trace records
-	bugs  fsmBugs
+	ops       []op  // scratch space of Raft's goroutine: the commands of the current batch
+	entryEnds []int // scratch space: for each entry of the batch, the index in ops at which it ends
+	codec     *codecState
+	tracer    *stages.Recorder
+	group     uint8 // the shard number, for trace records
+	bugs      fsmBugs
 }
 
 var _ raft.BatchingFSM = (*fsm)(nil)
@@ -82,29 +82,29 @@ func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 // cannot be decoded: the log is then corrupt or from a newer version, and the only safe action is to stop.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	out := make([]any, len(logs))
-	begun := f.notes.Now()
+	begun := f.tracer.Now()
 	f.decode(logs) // before taking any lock, so that a slow codec causes no lock waits
-	decoded := f.notes.Now()
+	decoded := f.tracer.Now()
 	t := f.locks.beginApply(&f.mu)
 	defer f.mu.Unlock()
 	defer func() {
 		f.keys.Publish()
 		f.locks.end(&t)
-		f.notes.Note(&stages.Record{
+		f.tracer.Note(&stages.Record{
 			Kind: stages.Apply, Group: f.group, Peer: stages.NoPeer, A: logs[0].Index, B: logs[len(logs)-1].Index,
-			T: [9]int64{stages.ApplyBegun: begun, stages.ApplyDecoded: decoded, stages.ApplyLocked: decoded + t.waited, stages.ApplyDone: f.notes.Now()},
+			T: [9]int64{stages.ApplyBegun: begun, stages.ApplyDecoded: decoded, stages.ApplyLocked: decoded + t.waited, stages.ApplyDone: f.tracer.Now()},
 		})
 	}()
 	first := 0
 	for i, l := range logs {
 		if l.Type == raft.LogCommand {
-			ops := f.ops[first:f.ends[i]]
-			first = f.ends[i]
-			f.bugs.entry()
+			ops := f.ops[first:f.entryEnds[i]]
+			first = f.entryEnds[i]
+			f.bugs.beginEntry()
 			res := make([]result, len(ops))
 			for j := range ops {
-				k := f.bugs.place(j, len(ops))
-				res[k] = f.turn(&t, &ops[k])
+				k := f.bugs.applyOrder(j, len(ops))
+				res[k] = f.applyInSection(&t, &ops[k])
 			}
 			out[i] = res
 		}
@@ -117,7 +117,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 // decode puts the commands of all entries into f.ops.
 func (f *fsm) decode(logs []*raft.Log) {
 	f.ops = f.ops[:0]
-	f.ends = f.ends[:0]
+	f.entryEnds = f.entryEnds[:0]
 	for _, l := range logs {
 		if l.Type == raft.LogCommand {
 			ops, err := f.codec.decode(l.Data, f.ops)
@@ -126,13 +126,13 @@ func (f *fsm) decode(logs []*raft.Log) {
 			}
 			f.ops = ops
 		}
-		f.ends = append(f.ends, len(f.ops))
+		f.entryEnds = append(f.entryEnds, len(f.ops))
 	}
 }
 
 // applyInSection applies one command within a critical section. In mode sharded it takes the locks of the command's
 // keys.
-func (f *fsm) turn(t *turn, o *op) result {
+func (f *fsm) applyInSection(t *criticalSection, o *op) result {
 	if f.locks.mode != lockSharded {
 		r := f.apply(o)
 		f.keys.Done()
@@ -162,7 +162,7 @@ func (f *fsm) lockSet(o *op) (set lockSet) {
 		step = len(o.args)
 	}
 	for i := 0; i < len(o.args); i += step {
-		set.add(f.keys.Place(o.args[i]), len(f.locks.some))
+		set.add(f.keys.Place(o.args[i]), len(f.locks.shards))
 	}
 	return set
 }
@@ -170,24 +170,24 @@ func (f *fsm) lockSet(o *op) (set lockSet) {
 // apply applies one command, with session deduplication and planted bugs.
 func (f *fsm) apply(o *op) result {
 	if f.bugs.bug != "" {
-		if r, forget := f.buggy(o); forget {
+		if r, skip := f.injectApplyBugs(o); skip {
 			return r
 		}
 	}
 	if o.session != nil {
-		return f.sessions.once(o.session, o.seq, func() result { return f.do(o) })
+		return f.sessions.once(o.session, o.seq, func() result { return f.execute(o) })
 	}
-	return f.do(o)
+	return f.execute(o)
 }
 
 // execute runs one command. Its effect must depend only on the state and the command.
-func (f *fsm) do(o *op) result {
+func (f *fsm) execute(o *op) result {
 	switch a := o.args; o.kind {
 	case opSet:
 		f.keys.Set(a[0], string(a[1]))
 		return okResult
 	case opSetNX, opSetXX:
-		if _, there := f.keys.Get(a[0]); there != (o.kind == opSetXX) {
+		if _, exists := f.keys.Get(a[0]); exists != (o.kind == opSetXX) {
 			return nilResult
 		}
 		f.keys.Set(a[0], string(a[1]))
@@ -199,31 +199,31 @@ func (f *fsm) do(o *op) result {
 				n++
 			}
 		}
-		return number(n)
+		return intResult(n)
 	case opAppend:
 		old, _ := f.keys.Get(a[0])
-		if len(old)+len(a[1]) > maxValue {
-			return failure(fmt.Sprintf("ERR string exceeds maximum allowed size (%d bytes)", maxValue))
+		if len(old)+len(a[1]) > maxValueBytes {
+			return errorResult(fmt.Sprintf("ERR string exceeds maximum allowed size (%d bytes)", maxValueBytes))
 		}
 		f.keys.Set(a[0], old+string(a[1]))
-		return number(len(old) + len(a[1]))
+		return intResult(len(old) + len(a[1]))
 	case opCAS:
-		old, there := f.keys.Get(a[0])
+		old, exists := f.keys.Get(a[0])
 		switch {
-		case !there:
-			return result{code: resList, list: []result{number(0), nilResult}}
+		case !exists:
+			return result{code: resList, list: []result{intResult(0), nilResult}}
 		case old != string(a[1]) && f.bugs.bug != bugBlindCAS:
-			return result{code: resList, list: []result{number(0), bulk(old)}}
+			return result{code: resList, list: []result{intResult(0), bulkResult(old)}}
 		}
 		f.keys.Set(a[0], string(a[2]))
-		return result{code: resList, list: []result{number(1), bulk(old)}}
+		return result{code: resList, list: []result{intResult(1), bulkResult(old)}}
 	case opMSet:
 		for i := 0; i < len(a); i += 2 {
 			f.keys.Set(a[i], string(a[i+1]))
 		}
 		return okResult
 	case opSession:
-		return number(int(f.sessions.open(string(a[0]))))
+		return intResult(int(f.sessions.open(string(a[0]))))
 	}
 	return query(f.keys, o)
 }
@@ -232,32 +232,32 @@ func (f *fsm) do(o *op) result {
 func query(from keyspace.Reader, o *op) result {
 	switch o.kind {
 	case opGet:
-		if v, there := from.Get(o.args[0]); there {
-			return bulk(v)
+		if v, exists := from.Get(o.args[0]); exists {
+			return bulkResult(v)
 		}
 		return nilResult
 	case opMGet:
 		list := make([]result, len(o.args))
 		for i, k := range o.args {
 			list[i] = nilResult
-			if v, there := from.Get(k); there {
-				list[i] = bulk(v)
+			if v, exists := from.Get(k); exists {
+				list[i] = bulkResult(v)
 			}
 		}
 		return result{code: resList, list: list}
 	case opExists:
 		n := 0
 		for _, k := range o.args {
-			if _, there := from.Get(k); there {
+			if _, exists := from.Get(k); exists {
 				n++
 			}
 		}
-		return number(n)
+		return intResult(n)
 	case opStrlen:
 		v, _ := from.Get(o.args[0])
-		return number(len(v))
+		return intResult(len(v))
 	case opDBSize:
-		return number(from.Size())
+		return intResult(from.Size())
 	}
 	panic(fmt.Sprintf("kvserver: unknown command kind %d", o.kind))
 }
@@ -284,30 +284,30 @@ func (f *fsm) read(ops []op, res []result, timed bool) (waited int64) {
 }
 
 // A stateView is an immutable view of the state at one instant. It must be released.
-type view struct {
+type stateView struct {
 	keys     keyspace.Frozen
 	sessions []session
 	applied  uint64
 	release  func()
 }
 
-func (f *fsm) view() *view {
+func (f *fsm) view() *stateView {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.keys.Publish()
-	v := &view{keys: f.keys.Freeze(), sessions: f.sessions.copy(), applied: f.applied}
-	f.open++
+	v := &stateView{keys: f.keys.Freeze(), sessions: f.sessions.copy(), applied: f.applied}
+	f.openViews++
 	v.release = sync.OnceFunc(func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		v.keys.Release()
-		f.open--
+		f.openViews--
 	})
 	return v
 }
 
 // hash returns a digest of the state that is equal on replicas which applied the same entries.
-func (v *view) hash() (digest [sha256.Size]byte) {
+func (v *stateView) hash() (digest [sha256.Size]byte) {
 	h := sha256.New()
 	keys := make([]string, 0, v.keys.Size())
 	values := make(map[string]string, v.keys.Size())
@@ -329,12 +329,12 @@ func (v *view) hash() (digest [sha256.Size]byte) {
 }
 
 // Snapshot implements [raft.FSM].
-func (f *fsm) Snapshot() (raft.FSMSnapshot, error) { return f.shorten(f.view()), nil }
+func (f *fsm) Snapshot() (raft.FSMSnapshot, error) { return f.dropRecentWrites(f.view()), nil }
 
 // Restore implements [raft.FSM]. On error the state is unchanged.
 func (f *fsm) Restore(from io.ReadCloser) error {
 	defer from.Close()
-	fresh := f.empty()
+	fresh := f.newEmpty()
 	if err := fresh.load(from); err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
@@ -351,6 +351,6 @@ func (f *fsm) Restore(from io.ReadCloser) error {
 }
 
 // newEmpty returns an empty state of the same kind as f, whose contents can later replace f's.
-func (f *fsm) empty() *fsm {
+func (f *fsm) newEmpty() *fsm {
 	return &fsm{keys: f.keys.Empty(), locks: f.locks, sessions: newSessions()}
 }

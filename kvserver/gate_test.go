@@ -16,18 +16,18 @@ import (
 // A gate wraps one node's transport. It can fail the node's messages to chosen peers, and delay the responses to
 // messages that were delivered.
 type gate struct {
-	link
-	mu   sync.Mutex
-	cut  map[raft.ServerID]bool
-	hold chan struct{} // if not nil, responses are delayed until it is closed
-	held int
+	peerLink
+	mu               sync.Mutex
+	cutOff           map[raft.ServerID]bool
+	releaseResponses chan struct{} // if not nil, responses are delayed until it is closed
+	heldResponses    int
 }
 
 // gates holds the gate of each node, by node id.
 type gates map[string]*gate
 
-func (g gates) under(id string, l link) link {
-	g[id] = &gate{link: l, cut: map[raft.ServerID]bool{}}
+func (g gates) wrap(id string, l peerLink) peerLink {
+	g[id] = &gate{peerLink: l, cutOff: map[raft.ServerID]bool{}}
 	return g[id]
 }
 
@@ -36,7 +36,7 @@ func (g gates) isolate(id string) {
 	for _, from := range sortedKeys(g) {
 		for _, to := range sortedKeys(g) {
 			if from != to && (from == id || to == id) {
-				g[from].set(raft.ServerID(to), true)
+				g[from].setCutOff(raft.ServerID(to), true)
 			}
 		}
 	}
@@ -45,42 +45,42 @@ func (g gates) isolate(id string) {
 func (g gates) heal() {
 	for from := range g {
 		for to := range g {
-			g[from].set(raft.ServerID(to), false)
+			g[from].setCutOff(raft.ServerID(to), false)
 		}
 	}
 }
 
-func (g *gate) set(to raft.ServerID, cut bool) {
+func (g *gate) setCutOff(to raft.ServerID, cut bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.cut[to] = cut
+	g.cutOff[to] = cut
 }
 
 // holdResponses delays the responses to all later messages until release is called.
-func (g *gate) holdAnswers() (release func()) {
+func (g *gate) holdResponses() (release func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.hold = make(chan struct{})
+	g.releaseResponses = make(chan struct{})
 	return sync.OnceFunc(func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		close(g.hold)
-		g.hold = nil
+		close(g.releaseResponses)
+		g.releaseResponses = nil
 	})
 }
 
-func (g *gate) waiting() int {
+func (g *gate) heldCount() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.held
+	return g.heldResponses
 }
 
 var errCut = errors.New("cut")
 
 // forward calls send unless the peer is cut off, and delays the response if responses are being held.
-func (g *gate) pass(to raft.ServerID, send func() error) error {
+func (g *gate) forward(to raft.ServerID, send func() error) error {
 	g.mu.Lock()
-	cut, hold := g.cut[to], g.hold
+	cut, hold := g.cutOff[to], g.releaseResponses
 	g.mu.Unlock()
 	if cut {
 		return errCut
@@ -88,7 +88,7 @@ func (g *gate) pass(to raft.ServerID, send func() error) error {
 	err := send()
 	if hold != nil {
 		g.mu.Lock()
-		g.held++
+		g.heldResponses++
 		g.mu.Unlock()
 		<-hold
 	}
@@ -96,19 +96,19 @@ func (g *gate) pass(to raft.ServerID, send func() error) error {
 }
 
 func (g *gate) AppendEntries(id raft.ServerID, a raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
-	return g.pass(id, func() error { return g.link.AppendEntries(id, a, q, r) })
+	return g.forward(id, func() error { return g.peerLink.AppendEntries(id, a, q, r) })
 }
 
 func (g *gate) RequestVote(id raft.ServerID, a raft.ServerAddress, q *raft.RequestVoteRequest, r *raft.RequestVoteResponse) error {
-	return g.pass(id, func() error { return g.link.RequestVote(id, a, q, r) })
+	return g.forward(id, func() error { return g.peerLink.RequestVote(id, a, q, r) })
 }
 
 func (g *gate) RequestPreVote(id raft.ServerID, a raft.ServerAddress, q *raft.RequestPreVoteRequest, r *raft.RequestPreVoteResponse) error {
-	return g.pass(id, func() error { return g.link.RequestPreVote(id, a, q, r) })
+	return g.forward(id, func() error { return g.peerLink.RequestPreVote(id, a, q, r) })
 }
 
 func (g *gate) InstallSnapshot(id raft.ServerID, a raft.ServerAddress, q *raft.InstallSnapshotRequest, r *raft.InstallSnapshotResponse, data io.Reader) error {
-	return g.pass(id, func() error { return g.link.InstallSnapshot(id, a, q, r, data) })
+	return g.forward(id, func() error { return g.peerLink.InstallSnapshot(id, a, q, r, data) })
 }
 
 // AppendEntriesPipeline refuses pipelining, so that Raft sends all entries through AppendEntries.
@@ -117,7 +117,7 @@ func (g *gate) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.Ap
 }
 
 // stableLeaderConfig sets long Raft timeouts, so that an isolated leader stays the leader for the length of a test.
-func steady(c *Config) {
+func stableLeaderConfig(c *Config) {
 	c.Log = "memory"
 	c.Heartbeat, c.Election, c.Lease = Duration(4*time.Second), Duration(4*time.Second), Duration(4*time.Second)
 	c.Timeout = Duration(700 * time.Millisecond)
@@ -128,29 +128,29 @@ func steady(c *Config) {
 func TestReadIsNotServedByAnOldHeartbeat(t *testing.T) {
 	t.Parallel()
 	g := gates{}
-	k := startCluster(t, 3, steady, g.under)
+	k := startCluster(t, 3, stableLeaderConfig, g.wrap)
 	old := k.leader()
 	oldID := k.conf[old].ID
-	k.dial(old).must("OK", "SET", "k", "old")
+	k.dial(old).mustReply("OK", "SET", "k", "old")
 
 	// A read begins while the node is still the leader. Its heartbeats are accepted, but the responses are delayed.
-	release := g[oldID].holdAnswers()
+	release := g[oldID].holdResponses()
 	defer release()
 	early := make(chan string, 1)
 	earlyClient := k.dial(old)
 	go func() { early <- earlyClient.do("GET", "k") }()
-	eventually(t, "held answer from both peers, to reads and to Raft's own messages", func() bool { return g[oldID].waiting() >= 4 })
+	eventually(t, "held answer from both peers, to reads and to Raft's own messages", func() bool { return g[oldID].heldCount() >= 4 })
 
 	// Then the others elect a new leader, which acknowledges a write.
 	g.isolate(oldID)
-	heir := (old + 1) % 3
-	if err := k.nodes[heir].s.groups[0].kick(); err != nil {
+	successor := (old + 1) % 3
+	if err := k.nodes[successor].s.groups[0].startElection(); err != nil {
 		t.Fatal(err)
 	}
-	if got := k.leader(old); got != heir {
-		t.Fatalf("node %d leads, want %d", got, heir)
+	if got := k.leader(old); got != successor {
+		t.Fatalf("node %d leads, want %d", got, successor)
 	}
-	k.dial(heir).must("OK", "SET", "k", "new")
+	k.dial(successor).mustReply("OK", "SET", "k", "new")
 	if st := k.nodes[old].s.status(); st.Role != "leader" {
 		t.Fatalf("the deposed node is %s, want one that believes to lead", st.Role)
 	}
@@ -184,13 +184,13 @@ func TestReadIsNotServedByAnOldHeartbeat(t *testing.T) {
 
 // TestStoppingLeaderRefusesReads sends a read after the leader has begun to shut down. If the read were queued, it
 // would never be answered, and the server would never exit.
-func TestALeaderStopsWhileClientsRead(t *testing.T) {
+func TestStoppingLeaderRefusesReads(t *testing.T) {
 	g := gates{}
-	k := startCluster(t, 3, steady, g.under)
+	k := startCluster(t, 3, stableLeaderConfig, g.wrap)
 	leader := k.leader()
 	c := k.dial(leader)
-	c.must("OK", "SET", "k", "v")
-	k.nodes[leader].s.groups[0].reads.shut()
+	c.mustReply("OK", "SET", "k", "v")
+	k.nodes[leader].s.groups[0].reads.shutdown()
 	if got := c.do("GET", "k"); !isError(got, "UNAVAIL") {
 		t.Errorf("a read after the server began to stop = %s, want a refusal", got)
 	}
@@ -198,17 +198,17 @@ func TestALeaderStopsWhileClientsRead(t *testing.T) {
 
 // TestCanceledProposerLeavesWritesQueued checks that a proposer whose context has ended takes no write from its queue,
 // where the shutdown will refuse it.
-func TestAProposerThatEndsLeavesItsQueue(t *testing.T) {
-	s := startCluster(t, 1, steady, nil).nodes[0].s
-	over, cancel := context.WithCancel(t.Context())
+func TestCanceledProposerLeavesWritesQueued(t *testing.T) {
+	s := startCluster(t, 1, stableLeaderConfig, nil).nodes[0].s
+	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
 	p, c := newProposer(nil, s.c, s.codec, nil), &call{ops: make([]op, 1), res: make([]result, 1)}
-	p.queue = []slot{{c: c, gen: c.begin(1)}}
+	p.queue = []pendingOp{{c: c, gen: c.begin(1)}}
 	for range 20 { // select picks at random between the canceled context and the wake-up
-		nudge(p.wake)
-		p.run(over)
+		trySignal(p.wake)
+		p.run(canceled)
 	}
-	if p.waiting() != 1 {
+	if p.queueLength() != 1 {
 		t.Error("the write was taken and never proposed")
 	}
 }
@@ -224,16 +224,16 @@ func isError(reply string, words ...string) bool {
 
 // TestRepliesOfPartitionedLeader checks the errors that an isolated leader returns, and its redirect after the
 // partition heals.
-func TestOutcomes(t *testing.T) {
+func TestRepliesOfPartitionedLeader(t *testing.T) {
 	t.Parallel()
 	g := gates{}
 	k := startCluster(t, 3, func(c *Config) {
 		c.Log = "memory"
 		c.Heartbeat, c.Election, c.Lease = Duration(600*time.Millisecond), Duration(600*time.Millisecond), Duration(300*time.Millisecond)
-	}, g.under)
+	}, g.wrap)
 	old := k.leader()
 	c := k.dial(old)
-	c.must("OK", "SET", "k", "1")
+	c.mustReply("OK", "SET", "k", "1")
 
 	g.isolate(k.conf[old].ID)
 	if got := c.do("SET", "k", "2"); !isError(got, "UNKNOWN leadership lost") {
@@ -245,22 +245,22 @@ func TestOutcomes(t *testing.T) {
 	if got := c.do("GET", "k"); !isError(got, "UNAVAIL no leader is known") {
 		t.Errorf("read from a node that knows no leader = %s, want UNAVAIL", got)
 	}
-	heir := k.leader(old)
-	c2 := k.dial(heir)
-	c2.must(`"1"`, "GET", "k")
-	c2.must("OK", "SET", "k", "4")
+	successor := k.leader(old)
+	c2 := k.dial(successor)
+	c2.mustReply(`"1"`, "GET", "k")
+	c2.mustReply("OK", "SET", "k", "4")
 
 	g.heal()
-	want := movedReply("k", k.conf[heir].Client)
-	eventually(t, "redirect from the deposed leader", func() bool { return c.do("SET", "k", "5") == want || k.leader() != heir })
-	k.dial(k.leader()).must(`"4"`, "GET", "k")
+	want := movedReply("k", k.conf[successor].Client)
+	eventually(t, "redirect from the deposed leader", func() bool { return c.do("SET", "k", "5") == want || k.leader() != successor })
+	k.dial(k.leader()).mustReply(`"4"`, "GET", "k")
 }
 
 // TestExpiredWrites keeps a leader from committing an entry until Config.Timeout has passed.
 func TestExpiredWrites(t *testing.T) {
 	t.Parallel()
 	g := gates{}
-	k := startCluster(t, 3, steady, g.under)
+	k := startCluster(t, 3, stableLeaderConfig, g.wrap)
 	lead := k.leader()
 	g.isolate(k.conf[lead].ID)
 	first, second := make(chan string, 1), make(chan string, 1)
@@ -283,10 +283,10 @@ func TestExpiredWrites(t *testing.T) {
 	// The write that was in flight can commit now; the withdrawn write must never be applied.
 	c := k.dial(k.leader())
 	eventually(t, "first write", func() bool { return c.do("GET", "a") == `"1"` })
-	c.must("(nil)", "GET", "b")
+	c.mustReply("(nil)", "GET", "b")
 	// A connection whose command expired still works.
 	for i := range 20 {
-		c1.must("OK", "SET", "c", fmt.Sprint(i))
-		c1.must(fmt.Sprintf("%q", fmt.Sprint(i)), "GET", "c")
+		c1.mustReply("OK", "SET", "c", fmt.Sprint(i))
+		c1.mustReply(fmt.Sprintf("%q", fmt.Sprint(i)), "GET", "c")
 	}
 }

@@ -20,8 +20,8 @@ import (
 func stopTheWorld(d time.Duration) (time.Duration, error) {
 	// Allow only one pause at a time. Also exclude changes of GOMAXPROCS: they stop the world too, which must not
 	// happen after the P is held and before the collection starts.
-	lending.Lock()
-	defer lending.Unlock()
+	procsMu.Lock()
+	defer procsMu.Unlock()
 	if runtime.GOMAXPROCS(0) == 1 { // two Ps are needed: one to hold, and one to start the collection
 		runtime.GOMAXPROCS(2)
 		defer runtime.GOMAXPROCS(1)

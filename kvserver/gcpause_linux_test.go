@@ -12,13 +12,13 @@ import (
 
 // TestStopTheWorldWithAnyGOMAXPROCS runs in a child process, because a process whose world never restarts could not
 // report the failure.
-func TestTheWorldStopsOnHowManyCPUsSoever(t *testing.T) {
-	const asked, inside = 30 * time.Millisecond, "BROWNOUT_TEST_STOPPED_WORLD"
-	if os.Getenv(inside) != "" {
+func TestStopTheWorldWithAnyGOMAXPROCS(t *testing.T) {
+	const requested, childEnv = 30 * time.Millisecond, "BROWNOUT_TEST_STOPPED_WORLD"
+	if os.Getenv(childEnv) != "" {
 		procs := runtime.GOMAXPROCS(0)
-		took, err := stopTheWorld(asked)
-		if err != nil || took < asked || runtime.GOMAXPROCS(0) != procs {
-			t.Errorf("stopped for %v, %v, %d CPUs after %d; want %v or more", took, err, runtime.GOMAXPROCS(0), procs, asked)
+		took, err := stopTheWorld(requested)
+		if err != nil || took < requested || runtime.GOMAXPROCS(0) != procs {
+			t.Errorf("stopped for %v, %v, %d CPUs after %d; want %v or more", took, err, runtime.GOMAXPROCS(0), procs, requested)
 		}
 		return
 	}
@@ -26,7 +26,7 @@ func TestTheWorldStopsOnHowManyCPUsSoever(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
 		cmd := exec.CommandContext(ctx, os.Args[0], "-test.run", "^"+t.Name()+"$")
-		cmd.Env = append(os.Environ(), inside+"=1", fmt.Sprint("GOMAXPROCS=", procs))
+		cmd.Env = append(os.Environ(), childEnv+"=1", fmt.Sprint("GOMAXPROCS=", procs))
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Errorf("with GOMAXPROCS %d: %v\n%s", procs, err, out)
 		}

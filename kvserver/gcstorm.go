@@ -13,11 +13,11 @@ import (
 // A gcStorm is a fault that keeps the garbage collector busy, with a pointer-heavy heap ballast, a low GOGC, a memory
 // limit and a steady rate of garbage.
 type gcStorm struct {
-	mu      sync.Mutex
-	end     context.CancelFunc // cancels the active storm; nil if there is none
-	over    chan struct{}
-	percent int // the GOGC to restore when the storm ends
-	limit   int64
+	mu               sync.Mutex
+	cancel           context.CancelFunc // cancels the active storm; nil if there is none
+	done             chan struct{}
+	savedGOGC        int // the GOGC to restore when the storm ends
+	savedMemoryLimit int64
 }
 
 // StormRequest starts a GC storm; a heap size of 0 ends it.
@@ -50,63 +50,63 @@ func (g *gcStorm) serve(_ context.Context, in json.RawMessage) (any, error) {
 	if req.HeapBytes > 0 {
 		g.start(req)
 	}
-	return done, nil
+	return okReply, nil
 }
 
 // start starts a storm and returns at once; the ballast grows in the background. The caller holds mu.
 func (g *gcStorm) start(req StormRequest) {
 	ctx, cancel := context.WithCancel(context.Background())
-	g.end = cancel
-	g.over = make(chan struct{})
+	g.cancel = cancel
+	g.done = make(chan struct{})
 	// Disable the GC while the ballast grows; with the storm's GOGC it would scan the ballast repeatedly.
-	g.percent = debug.SetGCPercent(gcOff)
-	g.limit = debug.SetMemoryLimit(-1)
+	g.savedGOGC = debug.SetGCPercent(gcOff)
+	g.savedMemoryLimit = debug.SetMemoryLimit(-1)
 	if req.LimitBytes > 0 {
 		debug.SetMemoryLimit(req.LimitBytes)
 	}
 	go func() {
-		defer close(g.over)
+		defer close(g.done)
 		ballast := growBallast(ctx, req.HeapBytes)
 		if meanwhile := debug.SetGCPercent(int(req.GOGC)); meanwhile != gcOff {
 			debug.SetGCPercent(meanwhile) // keep a GOGC that an operator set while the ballast grew
 		}
 		makeGarbage(ctx, req.AllocPerS)
-		ballast.touch()
+		ballast.keepAlive()
 	}()
 }
 
 // stop ends the active storm, if any, and releases its memory. The caller holds mu.
 func (g *gcStorm) stop() {
-	if g.end == nil {
+	if g.cancel == nil {
 		return
 	}
-	g.end()
-	<-g.over
-	g.end = nil
-	debug.SetGCPercent(g.percent)
-	debug.SetMemoryLimit(g.limit)
+	g.cancel()
+	<-g.done
+	g.cancel = nil
+	debug.SetGCPercent(g.savedGOGC)
+	debug.SetMemoryLimit(g.savedMemoryLimit)
 	go debug.FreeOSMemory() // runs a collection, which the caller need not wait for
 }
 
 // A ballastNode is 64 bytes of pointers, all of which the garbage collector has to scan.
-type pebble struct{ to [8]*pebble }
+type ballastNode struct{ pointers [8]*ballastNode }
 
-const pebbleBytes = 64
+const ballastNodeBytes = 64
 
 // A ballast holds the heads of the linked lists that keep a storm's heap live.
-type ballast []*pebble
+type ballast []*ballastNode
 
 // growBallast allocates linked lists of nodes until they total size bytes or ctx ends.
 func growBallast(ctx context.Context, size int64) ballast {
 	const chain = 4096
 	var b ballast
-	var last *pebble
-	for n := size / pebbleBytes; n > 0 && ctx.Err() == nil; n -= chain {
-		var head *pebble
+	var last *ballastNode
+	for n := size / ballastNodeBytes; n > 0 && ctx.Err() == nil; n -= chain {
+		var head *ballastNode
 		for range min(n, chain) {
-			head = &pebble{[8]*pebble{head, last}}
-			if head.to[0] == nil {
-				head.to[0] = head
+			head = &ballastNode{[8]*ballastNode{head, last}}
+			if head.pointers[0] == nil {
+				head.pointers[0] = head
 			}
 		}
 		b = append(b, head)
@@ -116,25 +116,25 @@ func growBallast(ctx context.Context, size int64) ballast {
 }
 
 // keepAlive keeps the ballast reachable until this call.
-func (b ballast) touch() {
+func (b ballast) keepAlive() {
 	for _, p := range b {
-		p.to[7] = p
+		p.pointers[7] = p
 	}
 }
 
 // garbageInterval is the time between two bursts of garbage allocation.
-const garbageTick = time.Millisecond
+const garbageInterval = time.Millisecond
 
 // A garbageObject is as large as a ballastNode but holds no pointers, so the garbage collector scans only the ballast,
 // however much garbage is allocated.
-type grain [pebbleBytes]byte
+type garbageObject [ballastNodeBytes]byte
 
 // makeGarbage allocates perS bytes per second until ctx ends. If GC assists delay it, it catches up on at most 0.1 s of
 // allocations.
 func makeGarbage(ctx context.Context, perS int64) {
-	tick := time.NewTicker(garbageTick)
+	tick := time.NewTicker(garbageInterval)
 	defer tick.Stop()
-	var keep [64]*grain
+	var keep [64]*garbageObject
 	last := time.Now()
 	owed := 0.0
 	for {
@@ -142,10 +142,10 @@ func makeGarbage(ctx context.Context, perS int64) {
 		case <-ctx.Done():
 			return
 		case now := <-tick.C:
-			owed += math.Min(now.Sub(last).Seconds(), 0.1) * float64(perS) / pebbleBytes
+			owed += math.Min(now.Sub(last).Seconds(), 0.1) * float64(perS) / ballastNodeBytes
 			last = now
 			for ; owed >= 1; owed-- {
-				keep[int(owed)%len(keep)] = &grain{}
+				keep[int(owed)%len(keep)] = &garbageObject{}
 			}
 		}
 	}

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-func TestGCStormComesAndGoes(t *testing.T) {
+func TestGCStormGrowsHeapAndRestoresSettings(t *testing.T) {
 	var g gcStorm
-	ask := func(body string) error {
+	post := func(body string) error {
 		_, err := g.serve(t.Context(), json.RawMessage(body))
 		return err
 	}
@@ -24,13 +24,13 @@ func TestGCStormComesAndGoes(t *testing.T) {
 	defer debug.SetGCPercent(percent)
 	before := live()
 	for _, bad := range []string{`{"heap_bytes":-1}`, `{"heap_bytes":1}`, `{"heap_bytes":1,"gogc":1,"alloc_bytes_per_s":-1}`, `x`} {
-		if ask(bad) == nil {
+		if post(bad) == nil {
 			t.Errorf("%s was taken", bad)
 		}
 	}
 	const heap = 32 << 20 // far more than what earlier tests still hold or release
 	for range 2 {         // a second storm replaces the first
-		if err := ask(`{"heap_bytes":33554432,"gogc":20,"alloc_bytes_per_s":1048576}`); err != nil {
+		if err := post(`{"heap_bytes":33554432,"gogc":20,"alloc_bytes_per_s":1048576}`); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -39,7 +39,7 @@ func TestGCStormComesAndGoes(t *testing.T) {
 			t.Fatalf("live heap is %d, %d before", live(), before)
 		}
 	}
-	if err := ask(`{}`); err != nil {
+	if err := post(`{}`); err != nil {
 		t.Fatal(err)
 	}
 	if got := live(); got > before+heap/2 {
@@ -48,7 +48,7 @@ func TestGCStormComesAndGoes(t *testing.T) {
 	if got := debug.SetGCPercent(100); got != 100 {
 		t.Errorf("GOGC after the storm is %d, 100 before", got)
 	}
-	if err := ask(`{}`); err != nil {
+	if err := post(`{}`); err != nil {
 		t.Errorf("ending none: %v", err)
 	}
 }

@@ -16,56 +16,56 @@ import (
 
 // A group is this node's member of one Raft group: log, state machine, and the write and read paths.
 type group struct {
-	c     Config // the node's configuration, except that Dir is the group's directory
-	index int    // the shard number, counted from 0
-	log   hclog.Logger
-	clock *wallClock
-	notes *stages.Recorder
-	down  *downMeter
-	fresh bool // this is the group's first start on this node
-	stand bool // this node should be the group's first leader
+	c               Config // the node's configuration, except that Dir is the group's directory
+	index           int    // the shard number, counted from 0
+	log             hclog.Logger
+	clock           *wallClock
+	tracer          *stages.Recorder
+	downstreamMeter *downstreamMeter
+	firstStart      bool // this is the group's first start on this node
+	initialLeader   bool // this node should be the group's first leader
 
-	store   *storage
-	trans   *meteredTransport
-	raft    *raft.Raft
-	leads   chan bool // Raft sends true when this node wins leadership, and false when it loses it
-	fsm     *fsm
-	writes  *proposer
-	reads   *confirmer
-	changes leaderChanges
-	peers   *surveyor
+	store        *storage
+	trans        *meteredTransport
+	raft         *raft.Raft
+	leadershipCh chan bool // Raft sends true when this node wins leadership, and false when it loses it
+	fsm          *fsm
+	writes       *proposer
+	reads        *readConfirmer
+	changes      leaderChanges
+	peers        *surveyor
 
-	heir      atomic.Pointer[Peer] // the presumed leader after this node has resigned, until Raft knows one
-	redirects atomic.Uint64        // rotates over the members when this node is not one and redirects clients
-	changing  chan struct{}        // holds a token during a membership change
+	successor        atomic.Pointer[Peer] // the presumed leader after this node has resigned, until Raft knows one
+	redirects        atomic.Uint64        // rotates over the members when this node is not one and redirects clients
+	memberChangeLock chan struct{}        // holds a token during a membership change
 
-	proposing chan struct{} // closed when the proposer has ended
+	proposerDone chan struct{} // closed when the proposer has ended
 }
 
 func newGroup(s *server, index int) *group {
 	g := &group{
-		c: s.c, index: index, log: s.log, clock: &s.clock, notes: s.notes, down: &s.down,
-		fsm: newFSM(s.c), leads: make(chan bool, 16), proposing: make(chan struct{}),
-		peers: &s.peers, changing: make(chan struct{}, 1),
+		c: s.c, index: index, log: s.log, clock: &s.clock, tracer: s.tracer, downstreamMeter: &s.downstreamMeter,
+		fsm: newFSM(s.c), leadershipCh: make(chan bool, 16), proposerDone: make(chan struct{}),
+		peers: &s.peers, memberChangeLock: make(chan struct{}, 1),
 	}
 	g.c.Dir = s.c.groupDir(index)
 	if s.c.Shards > 1 {
 		g.log = s.log.Named(fmt.Sprint("shard", index))
 	}
-	g.stand = s.c.Kick && !s.c.Join && (s.c.Shards == 1 || s.c.Peers[index%len(s.c.Peers)].ID == s.c.ID)
+	g.initialLeader = s.c.Kick && !s.c.Join && (s.c.Shards == 1 || s.c.Peers[index%len(s.c.Peers)].ID == s.c.ID)
 	g.fsm.bugs = newFSMBugs(s.c)
-	g.fsm.notes = s.notes
+	g.fsm.tracer = s.tracer
 	g.fsm.group = uint8(index)
 	g.fsm.codec = s.codec
 	g.fsm.locks.meter = &s.locks
 	g.fsm.locks.faults = &s.lockFaults
-	g.fsm.locks.watch = &s.lockWatch
+	g.fsm.locks.watchdog = &s.lockWatchdog
 	return g
 }
 
 // open opens the group's storage and starts Raft on it.
-func (g *group) open(between seams) (err error) {
-	if g.store, err = openStorage(g.c, g.log.Named("store"), g.notes, between.store); err != nil {
+func (g *group) open(hooks testHooks) (err error) {
+	if g.store, err = openStorage(g.c, g.log.Named("store"), g.tracer, hooks.wrapStore); err != nil {
 		return err
 	}
 	g.store.meter.group = uint8(g.index)
@@ -98,12 +98,12 @@ func (g *group) raftConfig() *raft.Config {
 	conf.SnapshotThreshold = g.c.SnapshotThreshold
 	conf.SnapshotInterval = time.Duration(g.c.SnapshotInterval)
 	conf.TrailingLogs = g.c.TrailingLogs
-	conf.NotifyCh = g.leads
+	conf.NotifyCh = g.leadershipCh
 	conf.ShutdownOnRemove = false
 	conf.NoLegacyTelemetry = true
 	conf.Logger = g.log.Named("raft")
 	conf.BatchApplyCh = false // proposer.replyForApplyError relies on an unbuffered apply channel
-	conf.MaxAppendEntries = maxAppend
+	conf.MaxAppendEntries = maxAppendEntries
 	return conf
 }
 
@@ -117,29 +117,29 @@ func (g *group) startRaft() error {
 	if err != nil {
 		return fmt.Errorf("check for existing state: %w", err)
 	}
-	g.fresh = !old
-	if g.fresh && !g.c.Join {
+	g.firstStart = !old
+	if g.firstStart && !g.c.Join {
 		if err := raft.BootstrapCluster(conf, g.store.logs, g.store.stable, g.store.snaps, g.trans, peers); err != nil {
 			return fmt.Errorf("bootstrap: %w", err)
 		}
 	}
-	g.trans.SetFirstStart(g.fresh)
-	g.trans.accepted = func(id raft.ServerID, term uint64, sent time.Time) { g.reads.accepted(id, term, g.clock.at(sent)) }
+	g.trans.SetFirstStart(g.firstStart)
+	g.trans.onAccepted = func(id raft.ServerID, term uint64, sent time.Time) { g.reads.onAccepted(id, term, g.clock.at(sent)) }
 	// Raft may call back as soon as it runs, so create the readConfirmer first. It does not use Raft before this node
 	// is the leader.
-	g.reads = newConfirmer(g.c, nil, g.trans, g.redirect)
+	g.reads = newReadConfirmer(g.c, nil, g.trans, g.redirect)
 	g.reads.clock = g.clock
 	var running atomic.Pointer[raft.Raft]
-	g.store.meter.before = func(logs []*raft.Log) {
+	g.store.meter.beforeStore = func(logs []*raft.Log) {
 		r := running.Load()
 		if changesMembers(r, logs) {
 			g.reads.setVoters(g.votersOf(raft.DecodeConfiguration(logs[0].Data).Servers))
 		}
 		if r != nil && g.c.LeaderWrite == "parallel" {
-			g.ahead(r, logs)
+			g.sendAhead(r, logs)
 		}
 	}
-	g.store.meter.retry = func(logs []*raft.Log) bool { return retryChange(running.Load(), logs) }
+	g.store.meter.shouldRetry = func(logs []*raft.Log) bool { return shouldRetryMemberChange(running.Load(), logs) }
 	if g.raft, err = raft.NewRaft(conf, g.fsm, g.store.logs, g.store.stable, g.store.snaps, g.trans); err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}
@@ -151,25 +151,25 @@ func (g *group) startRaft() error {
 		return err
 	}
 	g.writes = newProposer(g.raft, g.c, g.fsm.codec, g.redirect)
-	g.writes.notes = g.notes
+	g.writes.tracer = g.tracer
 	g.writes.group = uint8(g.index)
-	g.writes.leads = g.reads.leads
+	g.writes.leaderTerm = g.reads.leaderTerm
 	if g.c.Downstream != nil {
 		read := func(ops []op, res []result) { g.fsm.read(ops, res, false) }
-		g.writes.through = newThrough(g.c, read, g.down)
-		g.writes.through.notes = g.notes
-		g.writes.through.group = uint8(g.index)
+		g.writes.writeThrough = newWriteThrough(g.c, read, g.downstreamMeter)
+		g.writes.writeThrough.tracer = g.tracer
+		g.writes.writeThrough.group = uint8(g.index)
 	}
 	return nil
 }
 
 // maxAppendEntries is the largest number of entries in one AppendEntries message.
-const maxAppend = 64
+const maxAppendEntries = 64
 
 // sendAhead sends entries to the followers before this node stores them, if it stores them as the leader. It is called
 // in Raft's main goroutine.
-func (g *group) ahead(r *raft.Raft, logs []*raft.Log) {
-	if len(logs) == 0 || len(logs) > maxAppend {
+func (g *group) sendAhead(r *raft.Raft, logs []*raft.Log) {
+	if len(logs) == 0 || len(logs) > maxAppendEntries {
 		return
 	}
 	term := logs[0].Term
@@ -185,12 +185,12 @@ func (g *group) ahead(r *raft.Raft, logs []*raft.Log) {
 func (g *group) run(ctx context.Context, all *errgroup.Group) {
 	all.Go(func() error { return g.reads.run(ctx) })
 	go func() {
-		defer close(g.proposing)
+		defer close(g.proposerDone)
 		g.writes.run(ctx)
 	}()
 	all.Go(func() error { return g.watchLeadership(ctx) })
-	all.Go(func() error { return g.boundLog(ctx) })
-	if t := g.writes.through; t != nil {
+	all.Go(func() error { return g.limitLogSize(ctx) })
+	if t := g.writes.writeThrough; t != nil {
 		all.Go(t.run)
 	}
 }
@@ -210,9 +210,9 @@ func (g *group) watchLeadership(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case leader = <-g.leads:
+		case leader = <-g.leadershipCh:
 		}
-		term, ok := g.reads.leads()
+		term, ok := g.reads.leaderTerm()
 		g.changes.Lock()
 		if leader {
 			g.changes.won++
@@ -222,10 +222,10 @@ func (g *group) watchLeadership(ctx context.Context) error {
 		g.changes.Unlock()
 		g.log.Info("leadership", "leader", leader, "term", g.raft.CurrentTerm())
 		if leader {
-			g.elected(ctx)
+			g.injectElectionBug(ctx)
 		}
 		if !leader || !ok {
-			g.reads.lost(g.reads.currentTerm())
+			g.reads.leadershipLost(g.reads.currentTerm())
 			continue
 		}
 		barriers.Go(func() error {
@@ -235,19 +235,19 @@ func (g *group) watchLeadership(ctx context.Context) error {
 	}
 }
 
-// barrierRetry is the interval between two attempts to apply a term's barrier.
-const barrierRetry = 50 * time.Millisecond
+// barrierRetryInterval is the interval between two attempts to apply a term's barrier.
+const barrierRetryInterval = 50 * time.Millisecond
 
 // applyBarrier enables reads in term. It retries for as long as this node leads that term,
 // since a leader without a barrier serves no reads.
 func (g *group) applyBarrier(ctx context.Context, term uint64) {
 	start := time.Now()
 	for g.leadsTerm(term) {
-		err := await(ctx, g.raft.Barrier(0))
+		err := awaitFuture(ctx, g.raft.Barrier(0))
 		// The term is the same before and after, and a term is led only once: the barrier belongs to it.
 		if err == nil && g.leadsTerm(term) {
 			g.reads.setVoters(g.voters()) // membership changes wait until markBarrierApplied is called
-			g.reads.barred(term)
+			g.reads.markBarrierApplied(term)
 			g.log.Info("log replay complete", "term", term, "index", g.raft.AppliedIndex(), "took", time.Since(start))
 			return
 		}
@@ -257,13 +257,13 @@ func (g *group) applyBarrier(ctx context.Context, term uint64) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(barrierRetry):
+		case <-time.After(barrierRetryInterval):
 		}
 	}
 }
 
 // awaitFuture waits for a Raft future or for the end of ctx. The future's own Error method cannot be interrupted.
-func await(ctx context.Context, f raft.Future) error {
+func awaitFuture(ctx context.Context, f raft.Future) error {
 	done := make(chan error, 1)
 	go func() { done <- f.Error() }() // the goroutine ends when Raft shuts down, at the latest
 	select {
@@ -277,8 +277,8 @@ func await(ctx context.Context, f raft.Future) error {
 // redirect returns the error reply of a node that is not the leader: MOVED with the address to try, or UNAVAIL if it
 // knows none.
 func (g *group) redirect() string {
-	if p := g.contact(); p.ID != g.c.ID {
-		return movedWord + p.Client
+	if p := g.redirectTarget(); p.ID != g.c.ID {
+		return movedPrefix + p.Client
 	}
 	return "UNAVAIL no leader is known"
 }

@@ -15,22 +15,22 @@ import (
 )
 
 const (
-	maxProbe    = time.Second            // a probe that takes longer has failed
-	probeFailed = time.Hour              // the latency reported for a failed probe
-	cpuProbe    = 200 * time.Millisecond // two default periods of a CPU quota
-	probeFile   = "probe"                // name of the file in the data directory that disk probes write
+	probeTimeout     = time.Second            // a probe that takes longer has failed
+	probeFailed      = time.Hour              // the latency reported for a failed probe
+	cpuProbeDuration = 200 * time.Millisecond // two default periods of a CPU quota
+	probeFile        = "probe"                // name of the file in the data directory that disk probes write
 )
 
 // A healthReporter measures this node's health for its peers and for its own [defender]. Every node answers health
 // requests, whatever its settings.
-type health struct {
+type healthReporter struct {
 	s          *server
 	diskProbes singleflight.Group
 	handedOver atomic.Pointer[time.Time]
 }
 
 // report runs the given probe and returns this node's health.
-func (h *health) report(probe transport.Probe) (out transport.Health) {
+func (h *healthReporter) report(probe transport.Probe) (out transport.Health) {
 	start := time.Now()
 	switch probe {
 	case transport.ProbeDisk:
@@ -45,8 +45,8 @@ func (h *health) report(probe transport.Probe) (out transport.Health) {
 		m := g.store.meter
 		out.Appends += m.appends.Load()
 		out.AppendTime += time.Duration(m.appendNS.Load())
-		out.Appending = max(out.Appending, m.appending())
-		_, leads := g.reads.leads()
+		out.Appending = max(out.Appending, m.currentAppendAge())
+		_, leads := g.reads.leaderTerm()
 		out.Shards = append(out.Shards, transport.ShardHealth{LastIndex: g.raft.LastIndex(), Leads: leads})
 	}
 	if at := h.handedOver.Load(); at != nil {
@@ -58,7 +58,7 @@ func (h *health) report(probe transport.Probe) (out transport.Health) {
 
 // probeDisk returns the latency of a write and an fsync. A follower's own appends do not show that its disk works now,
 // because a stalled leader sends it nothing to append.
-func (h *health) probeDisk() time.Duration {
+func (h *healthReporter) probeDisk() time.Duration {
 	if h.s.c.Log == "memory" {
 		return 0
 	}
@@ -78,30 +78,30 @@ func (h *health) probeDisk() time.Duration {
 		if r.Err == nil {
 			return r.Val.(time.Duration)
 		}
-	case <-time.After(maxProbe):
+	case <-time.After(probeTimeout):
 	}
 	return probeFailed
 }
 
 // probeLink returns the round trip that this node would need to reach a quorum.
-func (h *health) probeLink() time.Duration {
-	ctx, cancel := context.WithTimeout(context.Background(), maxProbe)
+func (h *healthReporter) probeLink() time.Duration {
+	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
 	defer cancel()
 	voters := h.s.groups[0].voters()
 	need := len(voters) / 2
-	return quorumRTT(h.s.peers.survey(ctx, without(voters, h.s.c.ID), need, transport.NoProbe), need)
+	return quorumRTT(h.s.peers.survey(ctx, withoutPeer(voters, h.s.c.ID), need, transport.NoProbe), need)
 }
 
 // quorumRTT returns the time until need peers have answered.
-func quorumRTT(reports []report, need int) time.Duration {
-	return nthSmallest(reports, need, func(r report) time.Duration { return r.rtt })
+func quorumRTT(reports []healthReport, need int) time.Duration {
+	return nthSmallest(reports, need, func(r healthReport) time.Duration { return r.rtt })
 }
 
 // probeCPU returns the CPU time per second that the process gets when it asks for at least one CPU; 0 if unknown.
 func probeCPU() time.Duration {
 	start := time.Now()
 	before := cpuTime()
-	for time.Since(start) < cpuProbe {
+	for time.Since(start) < cpuProbeDuration {
 		for slice := time.Now(); time.Since(slice) < 50*time.Microsecond; {
 		}
 		runtime.Gosched() // yield, so that the node keeps serving
@@ -117,25 +117,25 @@ func perSecond(d, elapsed time.Duration) time.Duration {
 // A stallMeter measures how late this process runs after a timer has fired. It samples only while its results are
 // read, which spares the followers the wake-ups.
 type stallMeter struct {
-	wanted  chan struct{}
-	longest atomic.Int64
+	sampleRequests chan struct{}
+	longest        atomic.Int64
 }
 
-const stallSample = 20 * time.Millisecond
+const stallSampleInterval = 20 * time.Millisecond
 
 func (m *stallMeter) run(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-m.wanted:
+		case <-m.sampleRequests:
 		}
-		for range surveyTimeout / stallSample {
-			due := time.Now().Add(stallSample)
+		for range surveyTimeout / stallSampleInterval {
+			due := time.Now().Add(stallSampleInterval)
 			select {
 			case <-ctx.Done():
 				return nil
-			case <-time.After(stallSample):
+			case <-time.After(stallSampleInterval):
 			}
 			m.longest.Store(max(m.longest.Load(), int64(time.Since(due))))
 		}
@@ -143,7 +143,7 @@ func (m *stallMeter) run(ctx context.Context) error {
 }
 
 // takeLongest returns the longest stall since the last call, and keeps the meter sampling.
-func (m *stallMeter) take() time.Duration {
-	nudge(m.wanted)
+func (m *stallMeter) takeLongest() time.Duration {
+	trySignal(m.sampleRequests)
 	return time.Duration(m.longest.Swap(0))
 }

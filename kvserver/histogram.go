@@ -61,7 +61,7 @@ func (h *histogram) summary() Latency { return summaryOf(h) }
 // summaryOf returns the combined summary of several histograms.
 func summaryOf(all ...*histogram) Latency {
 	var counts [8 * 61]int64
-	var total, sum, most int64
+	var total, sum, maxNS int64
 	for _, h := range all {
 		for i := range counts {
 			n := h.bucket[i].Load()
@@ -69,7 +69,7 @@ func summaryOf(all ...*histogram) Latency {
 			total += n
 		}
 		sum += h.sum.Load()
-		most = max(most, h.max.Load())
+		maxNS = max(maxNS, h.max.Load())
 	}
 	if total == 0 {
 		return Latency{}
@@ -79,12 +79,12 @@ func summaryOf(all ...*histogram) Latency {
 		for i, n := range counts {
 			rank -= n
 			if rank <= 0 {
-				return min(bucketTop(i), most)
+				return min(bucketTop(i), maxNS)
 			}
 		}
-		return most
+		return maxNS
 	}
-	return Latency{Count: total, SumNS: sum, MeanNS: sum / total, P50NS: quantile(500), P99NS: quantile(990), MaxNS: most}
+	return Latency{Count: total, SumNS: sum, MeanNS: sum / total, P50NS: quantile(500), P99NS: quantile(990), MaxNS: maxNS}
 }
 
 // A Bucket counts the durations from FromNS up to, but not including, BelowNS.

@@ -11,7 +11,7 @@ import (
 // are not valid commands, so the server closes the connection before it reaches the body.
 
 // httpRequestSpec is the pseudo-command for a line that belongs to an HTTP request. It closes the connection.
-var httpHead = &spec{name: "http", barrier: true, local: hangUp}
+var httpRequestSpec = &commandSpec{name: "http", barrier: true, local: closeConnection}
 
 // isHTTP reports whether an unknown command, or one with the wrong number of arguments, is part of an HTTP request: the
 // request line of any method, or the Host header that every browser sends. Redis closes the connection on POST and
@@ -19,12 +19,12 @@ var httpHead = &spec{name: "http", barrier: true, local: hangUp}
 func isHTTP(args [][]byte) bool {
 	const host, version = "host:", "HTTP/"
 	name := args[0]
-	return is(name, "post") || len(name) >= len(host) && is(name[:len(host)], host) ||
+	return equalsAnyFold(name, "post") || len(name) >= len(host) && equalsAnyFold(name[:len(host)], host) ||
 		len(args) == 3 && bytes.HasPrefix(args[2], []byte(version))
 }
 
 // closeConnection closes the connection without a reply.
-func hangUp(f *front, _ *resp.Writer, cl *client, _ [][]byte) {
+func closeConnection(f *frontEnd, _ *resp.Writer, cl *client, _ [][]byte) {
 	f.failures.Add(1)
 	cl.quit = true
 }

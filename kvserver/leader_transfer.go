@@ -19,7 +19,7 @@ import (
 // wait for. The transfer here keeps no state in the library, and every step has a deadline.
 
 // The first and the longest interval between two checks of a peer's log.
-const catchUpPoll, maxPoll = 2 * time.Millisecond, 50 * time.Millisecond
+const minPollInterval, maxPollInterval = 2 * time.Millisecond, 50 * time.Millisecond
 
 var errTransferTimeout = errors.New("leadership transfer timed out")
 
@@ -27,7 +27,7 @@ var errTransferTimeout = errors.New("leadership transfer timed out")
 // It returns nil once this node no longer leads. Writes are refused only after a candidate
 // has answered, so a transfer to a peer that is down does not interrupt them.
 func (g *group) transferTo(ctx context.Context, candidates []Peer) error {
-	term, ok := g.reads.leads()
+	term, ok := g.reads.leaderTerm()
 	switch {
 	case !ok:
 		return raft.ErrNotLeader
@@ -61,7 +61,7 @@ func (g *group) firstCaughtUp(ctx context.Context, term uint64, peers []Peer) (P
 	ready := make(chan Peer, len(peers))
 	for _, p := range peers {
 		go func() { // ends with ctx, or with the transport's timeout after it
-			for pause := catchUpPoll; g.leadsTerm(term) && !g.hasEntry(p, term, last); pause = min(2*pause, maxPoll) {
+			for pause := minPollInterval; g.leadsTerm(term) && !g.hasEntry(p, term, last); pause = min(2*pause, maxPollInterval) {
 				select {
 				case <-ctx.Done():
 					return
@@ -87,19 +87,19 @@ func (g *group) firstCaughtUp(ctx context.Context, term uint64, peers []Peer) (P
 func (g *group) hasEntry(p Peer, term, index uint64) bool {
 	req := &raft.AppendEntriesRequest{RPCHeader: g.reads.header, Term: term, PrevLogEntry: index, PrevLogTerm: term}
 	var resp raft.AppendEntriesResponse
-	err := g.trans.link.AppendEntries(raft.ServerID(p.ID), raft.ServerAddress(p.Raft), req, &resp)
+	err := g.trans.peerLink.AppendEntries(raft.ServerID(p.ID), raft.ServerAddress(p.Raft), req, &resp)
 	return err == nil && resp.Success
 }
 
 // handOver makes p stand for election, and waits until this node no longer leads term.
 func (g *group) handOver(ctx context.Context, term uint64, p Peer) error {
-	g.reads.renounce(term)
+	g.reads.revokeLease(term)
 	sent := make(chan error, 1)
 	go func() { // ends with the transport's timeout
 		req := &transport.HandOverRequest{RPCHeader: g.reads.header, Term: term}
 		sent <- g.trans.HandOver(raft.ServerAddress(p.Raft), req)
 	}()
-	poll := time.NewTicker(catchUpPoll)
+	poll := time.NewTicker(minPollInterval)
 	defer poll.Stop()
 	for g.leadsTerm(term) {
 		select {
@@ -116,6 +116,6 @@ func (g *group) handOver(ctx context.Context, term uint64, p Peer) error {
 }
 
 func (g *group) leadsTerm(term uint64) bool {
-	now, ok := g.reads.leads()
+	now, ok := g.reads.leaderTerm()
 	return ok && now == term
 }

@@ -12,7 +12,7 @@ import (
 
 // A stalledLink blocks AppendEntries to one peer, like a connection to a host that is down.
 type stalledLink struct {
-	link
+	peerLink
 	peer   *atomic.Value // holds the raft.ServerID of the blocked peer
 	resume <-chan struct{}
 }
@@ -23,7 +23,7 @@ func (l stalledLink) AppendEntries(
 	if l.peer.Load() == id {
 		<-l.resume
 	}
-	return l.link.AppendEntries(id, addr, req, resp)
+	return l.peerLink.AppendEntries(id, addr, req, resp)
 }
 
 // servesAfterFailedTransfers repeats a transfer to a peer that is down, deposes the leader meanwhile, and has it
@@ -36,11 +36,11 @@ func servesAfterFailedTransfers(t *testing.T, transfer func(context.Context, *gr
 	defer resume()
 	k := startCluster(t, 3,
 		func(c *Config) { c.Log, c.Heartbeat, c.Election, c.Lease = "memory", timeout, timeout, timeout },
-		func(id string, l link) link { return stalledLink{g.under(id, l), &stalled, stall.Done()} })
+		func(id string, l peerLink) peerLink { return stalledLink{g.wrap(id, l), &stalled, stall.Done()} })
 	lead := k.leader()
 	leader, down := k.nodes[lead].s.groups[0], k.conf[lead].Peers[(lead+1)%3]
 	stalled.Store(raft.ServerID(down.ID))
-	k.dial(lead).must("OK", "SET", "k", "old")
+	k.dial(lead).mustReply("OK", "SET", "k", "old")
 	for range 2 {
 		transfer(t.Context(), leader, down)
 		time.Sleep(10 * time.Millisecond) // the library cleans up a transfer only after it has returned the result
@@ -51,7 +51,7 @@ func servesAfterFailedTransfers(t *testing.T, transfer func(context.Context, *gr
 	resume()
 	eventually(t, "second election", func() bool {
 		if leader.raft.State() == raft.Follower {
-			_ = leader.kick() // tried again if it fails
+			_ = leader.startElection() // tried again if it fails
 			time.Sleep(100 * time.Millisecond)
 		}
 		return leader.raft.State() == raft.Leader
@@ -59,7 +59,7 @@ func servesAfterFailedTransfers(t *testing.T, transfer func(context.Context, *gr
 	c := k.dial(lead)
 	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
 		if leader.raft.State() == raft.Follower { // on a busy host the node may have lost its leadership again
-			_ = leader.kick()
+			_ = leader.startElection()
 		}
 		if c.do("SET", "k", "new") == "OK" && c.do("GET", "k") == `"new"` {
 			return true
@@ -87,14 +87,14 @@ func TestAFailedTransferOfTheLibrary(t *testing.T) {
 	}
 	t.Parallel()
 	t.Log("the node serves again:", servesAfterFailedTransfers(t, func(ctx context.Context, g *group, p Peer) {
-		_ = await(ctx, g.raft.LeadershipTransferToServer(raft.ServerID(p.ID), raft.ServerAddress(p.Raft)))
+		_ = awaitFuture(ctx, g.raft.LeadershipTransferToServer(raft.ServerID(p.ID), raft.ServerAddress(p.Raft)))
 	}))
 }
 
 func TestATransferToAPeerThatIsDownDoesNotInterruptWrites(t *testing.T) {
 	t.Parallel()
 	g := gates{}
-	k := startCluster(t, 3, steady, g.under)
+	k := startCluster(t, 3, stableLeaderConfig, g.wrap)
 	lead := k.leader()
 	down := k.conf[lead].Peers[(lead+1)%3]
 	g.isolate(down.ID)
@@ -103,7 +103,7 @@ func TestATransferToAPeerThatIsDownDoesNotInterruptWrites(t *testing.T) {
 	go func() { ended <- k.nodes[lead].s.groups[0].transferTo(ctx, []Peer{down}) }()
 	c := k.dial(lead)
 	for range 50 {
-		c.must("OK", "SET", "k", "v")
+		c.mustReply("OK", "SET", "k", "v")
 	}
 	cancel()
 	if err := <-ended; err == nil {

@@ -14,32 +14,32 @@ import (
 
 // blockLogWrites blocks the log writes of a running node until release is called. They then fail with err, if it is not
 // nil.
-func hold(s *server, err error) (h *heldStore, release func()) {
-	h = s.groups[0].store.meter.LogStore.(*heldStore)
-	return h, h.hold(err)
+func blockLogWrites(s *server, err error) (h *blockingStore, release func()) {
+	h = s.groups[0].store.meter.LogStore.(*blockingStore)
+	return h, h.block(err)
 }
 
 // TestLeaderWriteIsParallel blocks the leader's own disk. Its followers must still get the entry, but the client must
 // get no reply before the leader has stored it.
 func TestLeaderWriteIsParallel(t *testing.T) {
 	t.Parallel()
-	k := startClusterOn(t, 3, steady, nil, underHeld)
+	k := startClusterWithStore(t, 3, stableLeaderConfig, nil, newBlockingStore)
 	lead := k.leader()
 	c := k.dial(lead)
-	l := k.nodes[lead].s.groups[0].trans.link
+	l := k.nodes[lead].s.groups[0].trans.peerLink
 	sent := func() uint64 { n, _ := l.SentAhead(); return n }
 	eventually(t, "write sent ahead to both followers", func() bool {
 		before := sent()
-		c.must("OK", "SET", "k", "1")
+		c.mustReply("OK", "SET", "k", "1")
 		return sent() == before+2
 	})
 
-	h, release := hold(k.nodes[lead].s, nil)
+	h, release := blockLogWrites(k.nodes[lead].s, nil)
 	defer release()
 	last := k.nodes[lead].s.groups[0].raft.LastIndex()
 	done := make(chan string, 1)
 	go func() { done <- c.do("SET", "k", "3") }()
-	eventually(t, "held write", func() bool { return h.held.Load() == 1 })
+	eventually(t, "held write", func() bool { return h.blockedWrites.Load() == 1 })
 	eventually(t, "entry in the followers' logs", func() bool {
 		for i, n := range k.nodes {
 			if i != lead && n.s.groups[0].raft.LastIndex() <= last {
@@ -66,18 +66,18 @@ func TestLeaderWriteIsParallel(t *testing.T) {
 }
 
 // TestFailedLeaderWriteHasUnknownOutcome makes the leader's disk fail when its followers already have the entry.
-func TestLeaderWriteFails(t *testing.T) {
+func TestFailedLeaderWriteHasUnknownOutcome(t *testing.T) {
 	t.Parallel()
-	k := startClusterOn(t, 3, func(c *Config) { c.Log = "memory" }, nil, underHeld)
+	k := startClusterWithStore(t, 3, func(c *Config) { c.Log = "memory" }, nil, newBlockingStore)
 	lead := k.leader()
 	c := k.dial(lead)
-	c.must("OK", "SET", "k", "1")
+	c.mustReply("OK", "SET", "k", "1")
 
-	h, release := hold(k.nodes[lead].s, errors.New("no space left"))
+	h, release := blockLogWrites(k.nodes[lead].s, errors.New("no space left"))
 	defer release()
 	done := make(chan string, 1)
 	go func() { done <- c.do("SET", "k", "2") }()
-	eventually(t, "held write", func() bool { return h.held.Load() == 1 })
+	eventually(t, "held write", func() bool { return h.blockedWrites.Load() == 1 })
 	release()
 	if got := <-done; !strings.HasPrefix(got, "(error) UNKNOWN") {
 		t.Errorf("SET = %s, want UNKNOWN: the followers have it", got)
@@ -100,23 +100,23 @@ func TestLeaderWriteFails(t *testing.T) {
 	})
 }
 
-func underHeld(s raft.LogStore) raft.LogStore { return &heldStore{LogStore: s} }
+func newBlockingStore(s raft.LogStore) raft.LogStore { return &blockingStore{LogStore: s} }
 
 // A blockingStore is a log store whose writes a test can block.
-type heldStore struct {
+type blockingStore struct {
 	raft.LogStore
-	mu   sync.Mutex
-	gate chan struct{} // if not nil, writes wait until it is closed
-	err  error         // if not nil, blocked writes fail with it when they are released
-	held atomic.Int64
+	mu            sync.Mutex
+	gate          chan struct{} // if not nil, writes wait until it is closed
+	err           error         // if not nil, blocked writes fail with it when they are released
+	blockedWrites atomic.Int64
 }
 
-func (h *heldStore) StoreLogs(logs []*raft.Log) error {
+func (h *blockingStore) StoreLogs(logs []*raft.Log) error {
 	h.mu.Lock()
 	gate, err := h.gate, h.err
 	h.mu.Unlock()
 	if gate != nil {
-		h.held.Add(1)
+		h.blockedWrites.Add(1)
 		<-gate
 		if err != nil {
 			return err
@@ -126,7 +126,7 @@ func (h *heldStore) StoreLogs(logs []*raft.Log) error {
 }
 
 // block makes writes wait until release is called. They then fail with err, if it is not nil.
-func (h *heldStore) hold(err error) (release func()) {
+func (h *blockingStore) block(err error) (release func()) {
 	gate := make(chan struct{})
 	h.mu.Lock()
 	h.gate, h.err = gate, err

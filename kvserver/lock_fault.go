@@ -36,9 +36,9 @@ type LockConvoy struct {
 
 // Limits of a LockRequest.
 const (
-	maxLockTime   = time.Minute
-	maxContenders = 256
-	convoyShare   = 0.9 // the largest fraction of its period for which a convoy may hold the lock
+	maxLockTime       = time.Minute
+	maxContenders     = 256
+	maxConvoyFraction = 0.9 // the largest fraction of its period for which a convoy may hold the lock
 )
 
 func (r LockRequest) check(mode string) error {
@@ -60,9 +60,9 @@ func (r LockRequest) check(mode string) error {
 			return fmt.Errorf("%w: hold_ns must be above 0, period_ns in 1..%d", errBadRequest, int64(maxLockTime))
 		case c.Contenders < 0 || c.Contenders > maxContenders:
 			return fmt.Errorf("%w: contenders must be in 0..%d", errBadRequest, maxContenders)
-		case float64(c.HoldNS)*float64(1+c.Contenders) > convoyShare*float64(c.PeriodNS):
+		case float64(c.HoldNS)*float64(1+c.Contenders) > maxConvoyFraction*float64(c.PeriodNS):
 			return fmt.Errorf("%w: %d tasks that hold the lock for %v each take more than %g %% of a period of %v",
-				errBadRequest, 1+c.Contenders, time.Duration(c.HoldNS), 100*convoyShare, time.Duration(c.PeriodNS))
+				errBadRequest, 1+c.Contenders, time.Duration(c.HoldNS), 100*maxConvoyFraction, time.Duration(c.PeriodNS))
 		}
 	}
 	return nil
@@ -70,7 +70,7 @@ func (r LockRequest) check(mode string) error {
 
 // maxHolders returns how many goroutines can sleep while holding a lock at the same time: one for the holds, and one
 // for each convoy in each group. In mode sharded all tasks of a convoy count, since each can hold a different lock.
-func (r LockRequest) sleepers(groups []*group) int {
+func (r LockRequest) maxHolders(groups []*group) int {
 	n := 0
 	if len(r.Holds) > 0 {
 		n = 1
@@ -83,51 +83,51 @@ func (r LockRequest) sleepers(groups []*group) int {
 			}
 		}
 	}
-	return min(n, mostSleepers)
+	return min(n, maxSleepingHolders)
 }
 
-const mostSleepers = 16
+const maxSleepingHolders = 16
 
 // lockFaults holds the active lock faults of a node.
 type lockFaults struct {
-	holds atomic.Pointer[[]*holding] // nil if no LockHold is active
+	holds atomic.Pointer[[]*activeHold] // nil if no LockHold is active
 
-	mu      sync.Mutex
-	end     context.CancelFunc // cancels the active faults; nil if there are none
-	lent    int                // number of Ps added to GOMAXPROCS for goroutines that sleep while holding a lock
-	convoys sync.WaitGroup
+	mu         sync.Mutex
+	cancel     context.CancelFunc // cancels the active faults; nil if there are none
+	extraProcs int                // number of Ps added to GOMAXPROCS for goroutines that sleep while holding a lock
+	convoys    sync.WaitGroup
 }
 
 // An activeHold is an active LockHold, with a count of the critical sections that it could have extended.
-type holding struct {
+type activeHold struct {
 	LockHold
-	ctx   context.Context
-	turns atomic.Uint64
+	ctx      context.Context
+	sections atomic.Uint64
 }
 
 // shouldExtend counts a critical section and reports whether to extend it. The extended sections are Share percent of
 // the matching ones, evenly spread.
-func (h *holding) wants(writes bool) bool {
+func (h *activeHold) shouldExtend(writes bool) bool {
 	if h.Which == "apply" && !writes || h.Which == "read" && writes {
 		return false
 	}
-	n := float64(h.turns.Add(1))
+	n := float64(h.sections.Add(1))
 	return math.Floor(n*h.Share/100) > math.Floor((n-1)*h.Share/100)
 }
 
 // extendHold is called right after a lock is taken. It delays the caller as the active holds require, at most once per
 // critical section.
-func (f *lockFaults) held(t *turn) {
-	if t.held {
+func (f *lockFaults) extendHold(t *criticalSection) {
+	if t.acquired {
 		return
 	}
-	t.held = true
+	t.acquired = true
 	all := f.holds.Load()
 	if all == nil {
 		return
 	}
 	for _, h := range *all {
-		if h.wants(t.writes) {
+		if h.shouldExtend(t.writes) {
 			pass(h.ctx, monotonic()+h.AddNS, h.Busy)
 		}
 	}
@@ -136,11 +136,11 @@ func (f *lockFaults) held(t *turn) {
 // pass lets time pass until the monotonic time end (in ns) or until ctx ends. It spins if busy is set, and otherwise
 // sleeps.
 func pass(ctx context.Context, end int64, busy bool) {
-	const look = 20 * time.Millisecond // how often ctx is checked
+	const ctxCheckInterval = 20 * time.Millisecond // how often ctx is checked
 	for left := end - monotonic(); left > 0 && ctx.Err() == nil; left = end - monotonic() {
-		step := monotonic() + min(left, int64(look))
+		step := monotonic() + min(left, int64(ctxCheckInterval))
 		if !busy {
-			doze(ctx, step)
+			sleepUntil(ctx, step)
 		}
 		for monotonic() < step {
 		}
@@ -153,19 +153,19 @@ func (f *lockFaults) set(r LockRequest, groups []*group) {
 	defer f.mu.Unlock()
 	f.stop()
 	ctx, cancel := context.WithCancel(context.Background())
-	f.end = cancel
-	f.lent = r.sleepers(groups)
-	lendProcs(f.lent)
+	f.cancel = cancel
+	f.extraProcs = r.maxHolders(groups)
+	addProcs(f.extraProcs)
 	if len(r.Holds) > 0 {
-		var all []*holding
+		var all []*activeHold
 		for _, h := range r.Holds {
-			all = append(all, &holding{LockHold: h, ctx: ctx})
+			all = append(all, &activeHold{LockHold: h, ctx: ctx})
 		}
 		f.holds.Store(&all)
 	}
 	for _, c := range r.Convoys {
 		for _, g := range groups {
-			f.convoys.Go(func() { g.fsm.convoy(ctx, c) })
+			f.convoys.Go(func() { g.fsm.runConvoy(ctx, c) })
 		}
 	}
 }
@@ -173,11 +173,11 @@ func (f *lockFaults) set(r LockRequest, groups []*group) {
 // stop ends all lock faults, and waits until no convoy task holds a lock. The caller holds mu.
 func (f *lockFaults) stop() {
 	f.holds.Store(nil)
-	if f.end != nil {
-		f.end()
+	if f.cancel != nil {
+		f.cancel()
 		f.convoys.Wait()
-		f.end = nil
-		lendProcs(-f.lent)
+		f.cancel = nil
+		addProcs(-f.extraProcs)
 	}
 }
 
@@ -189,7 +189,7 @@ func (f *lockFaults) close() {
 
 // sleepUntil sleeps until shortly before the monotonic time end. It sleeps the last 5 ms in the kernel, whose timer
 // wakes 50 to 100 µs late, while Go's wakes more than a millisecond late.
-func doze(ctx context.Context, end int64) {
+func sleepUntil(ctx context.Context, end int64) {
 	const last, early = int64(5 * time.Millisecond), int64(80 * time.Microsecond)
 	if left := end - monotonic(); left > last {
 		t := time.NewTimer(time.Duration(left - last))
@@ -201,7 +201,7 @@ func doze(ctx context.Context, end int64) {
 		}
 	}
 	for left := end - monotonic() - early; left > 0; left = end - monotonic() - early {
-		nap(time.Duration(left))
+		threadSleep(time.Duration(left))
 	}
 }
 
@@ -214,11 +214,11 @@ func (s *server) lockFault(_ context.Context, in json.RawMessage) (any, error) {
 		return nil, err
 	}
 	s.lockFaults.set(r, s.groups)
-	return done, nil
+	return okReply, nil
 }
 
 // runConvoy makes the convoy's tasks contend for the lock once per period, until ctx ends.
-func (f *fsm) convoy(ctx context.Context, c LockConvoy) {
+func (f *fsm) runConvoy(ctx context.Context, c LockConvoy) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	calls := make([]chan struct{}, c.Contenders)
@@ -226,7 +226,7 @@ func (f *fsm) convoy(ctx context.Context, c LockConvoy) {
 		calls[i] = make(chan struct{}, 1)
 		tasks.Go(func() {
 			for range calls[i] {
-				f.scan(ctx, time.Duration(c.HoldNS), c.Busy, nil)
+				f.holdApplyLock(ctx, time.Duration(c.HoldNS), c.Busy, nil)
 			}
 		})
 	}
@@ -238,9 +238,9 @@ func (f *fsm) convoy(ctx context.Context, c LockConvoy) {
 	tick := time.NewTicker(time.Duration(c.PeriodNS))
 	defer tick.Stop()
 	for {
-		f.scan(ctx, time.Duration(c.HoldNS), c.Busy, func() {
+		f.holdApplyLock(ctx, time.Duration(c.HoldNS), c.Busy, func() {
 			for _, call := range calls { // wake the contenders while the first task holds the lock
-				nudge(call)
+				trySignal(call)
 			}
 		})
 		select {
@@ -253,18 +253,18 @@ func (f *fsm) convoy(ctx context.Context, c LockConvoy) {
 
 // holdApplyLock holds the lock used for applying entries for d. In mode sharded it holds each lock in turn for an equal
 // part of d. It calls onAcquired, if not nil, when it has taken the first lock.
-func (f *fsm) scan(ctx context.Context, d time.Duration, busy bool, has func()) {
+func (f *fsm) holdApplyLock(ctx context.Context, d time.Duration, busy bool, onAcquired func()) {
 	l := f.locks
 	begin := func() int64 {
-		if has != nil {
-			has()
+		if onAcquired != nil {
+			onAcquired()
 		}
 		return monotonic()
 	}
 	switch l.mode {
 	case lockGlobal:
-		l.whole.Lock()
-		defer l.whole.Unlock()
+		l.global.Lock()
+		defer l.global.Unlock()
 	case lockRW:
 		l.rw.Lock()
 		defer l.rw.Unlock()
@@ -272,14 +272,14 @@ func (f *fsm) scan(ctx context.Context, d time.Duration, busy bool, has func()) 
 		f.mu.Lock()
 		defer f.mu.Unlock()
 	case lockSharded:
-		for i := range l.some {
-			m := &l.some[i]
+		for i := range l.shards {
+			m := &l.shards[i]
 			m.Lock()
 			now := monotonic()
 			if i == 0 {
 				now = begin()
 			}
-			pass(ctx, now+int64(d)/int64(len(l.some)), busy)
+			pass(ctx, now+int64(d)/int64(len(l.shards)), busy)
 			m.Unlock()
 		}
 		return

@@ -9,14 +9,14 @@ import (
 )
 
 // minLatency sends a command n times and returns the lowest latency.
-func quickest(c *testClient, n int, words ...string) time.Duration {
-	least := time.Hour
+func minLatency(c *testClient, n int, words ...string) time.Duration {
+	fastest := time.Hour
 	for range n {
 		start := time.Now()
 		c.do(words...)
-		least = min(least, time.Since(start))
+		fastest = min(fastest, time.Since(start))
 	}
-	return least
+	return fastest
 }
 
 func (k *testCluster) lockFault(r LockRequest) (status int, why string) {
@@ -32,12 +32,12 @@ func (k *testCluster) lockFault(r LockRequest) (status int, why string) {
 
 // TestLockHoldAddsRequestedLatency checks that no affected write or read is faster than the added hold time, and that
 // commands are faster again after the fault ends.
-func TestHeldLocksCostWhatWasAsked(t *testing.T) {
+func TestLockHoldAddsRequestedLatency(t *testing.T) {
 	const add = 20 * time.Millisecond
 	for _, mode := range lockModes {
 		k := startCluster(t, 1, func(c *Config) { c.Log, c.Lock = "memory", mode }, nil)
 		c := k.dial(0)
-		c.must("OK", "SET", "k", "v")
+		c.mustReply("OK", "SET", "k", "v")
 		for _, tt := range []struct {
 			which       string
 			busy        bool
@@ -58,8 +58,8 @@ func TestHeldLocksCostWhatWasAsked(t *testing.T) {
 				wantHeld := func(held bool, words ...string) {
 					t.Helper()
 					if !held {
-						eventually(t, words[0]+" without a hold", func() bool { return quickest(c, 3, words...) < add })
-					} else if got := quickest(c, 3, words...); got < add {
+						eventually(t, words[0]+" without a hold", func() bool { return minLatency(c, 3, words...) < add })
+					} else if got := minLatency(c, 3, words...); got < add {
 						t.Errorf("%s took only %v", words[0], got)
 					}
 				}
@@ -79,15 +79,15 @@ func TestHeldLocksCostWhatWasAsked(t *testing.T) {
 	}
 }
 
-func TestAShareOfTurnsIsHeld(t *testing.T) {
+func TestLockHoldExtendsRequestedShareOfSections(t *testing.T) {
 	for _, share := range []float64{1, 10, 33, 50, 100} {
-		h := holding{LockHold: LockHold{Which: "read", Share: share}}
+		h := activeHold{LockHold: LockHold{Which: "read", Share: share}}
 		n := 0
 		for range 1000 {
-			if h.wants(true) {
+			if h.shouldExtend(true) {
 				t.Error("a turn of applying is to be held")
 			}
-			if h.wants(false) {
+			if h.shouldExtend(false) {
 				n++
 			}
 		}
@@ -99,14 +99,14 @@ func TestAShareOfTurnsIsHeld(t *testing.T) {
 
 // TestLockHoldFaultDisablesReadSampling checks that every critical section is timed while a hold fault is active, so
 // that a few requests are enough to show the fraction that is extended.
-func TestTheAccountHasEveryHeldTurn(t *testing.T) {
+func TestLockHoldFaultDisablesReadSampling(t *testing.T) {
 	const n, add = 10, 5 * time.Millisecond
 	l := newLocks(Config{Lock: lockRW})
 	l.faults.set(LockRequest{Holds: []LockHold{{AddNS: int64(add), Which: "read", Share: 50}}}, nil)
 	defer l.faults.close()
 	for range n {
-		turn := l.beginRead(false)
-		l.end(&turn)
+		section := l.beginRead(false)
+		l.end(&section)
 	}
 	got := l.meter.readHold.summary()
 	if got.Count != n || time.Duration(got.SumNS) < n/2*add {
@@ -116,7 +116,7 @@ func TestTheAccountHasEveryHeldTurn(t *testing.T) {
 
 // TestLockConvoyDelaysWrites checks that a write that arrives during a convoy waits for its tasks, and that the server
 // counts the wait.
-func TestAConvoyIsWaitedFor(t *testing.T) {
+func TestLockConvoyDelaysWrites(t *testing.T) {
 	const hold, others = 10 * time.Millisecond, 3
 	for _, mode := range lockModes {
 		t.Run(mode, func(t *testing.T) {
@@ -142,7 +142,7 @@ func TestAConvoyIsWaitedFor(t *testing.T) {
 			worst := time.Duration(0)
 			eventually(t, "long wait", func() bool {
 				start := time.Now()
-				c.must("OK", write...)
+				c.mustReply("OK", write...)
 				worst = max(worst, time.Since(start))
 				return worst >= want && time.Duration(k.nodes[0].s.locks.applyWait.summary().MaxNS) >= want
 			})
@@ -152,7 +152,7 @@ func TestAConvoyIsWaitedFor(t *testing.T) {
 			eventually(t, "period without a convoy", func() bool {
 				before := k.nodes[0].s.locks.applyWait.summary()
 				for began := time.Now(); time.Since(began) < 100*time.Millisecond; {
-					c.must("OK", write...)
+					c.mustReply("OK", write...)
 				}
 				return k.nodes[0].s.locks.applyWait.summary().SumNS-before.SumNS < int64(hold)
 			})

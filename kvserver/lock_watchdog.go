@@ -18,7 +18,7 @@ import (
 
 // A lockWatchdog dumps the stacks of all goroutines when a goroutine has waited longer than limit for a lock of the
 // state. The dump includes the lock's holder.
-type lockWatch struct {
+type lockWatchdog struct {
 	limit   time.Duration
 	dir     string
 	waiting [64]atomic.Int64 // each waiter's monotonic start time in ns; 0 marks a free element
@@ -26,13 +26,13 @@ type lockWatch struct {
 
 // Limits on goroutine dumps.
 const (
-	dumpEvery = 10 * time.Second
-	maxDumps  = 8 // number of dump files in one directory
+	minDumpInterval = 10 * time.Second
+	maxDumps        = 8 // number of dump files in one directory
 )
 
 // enter registers a waiter and returns its index in w.waiting, or -1 if that is full. It is called only for contended
 // locks.
-func (w *lockWatch) enter(now int64) (at int) {
+func (w *lockWatchdog) enter(now int64) (at int) {
 	for i := range w.waiting {
 		at := (int(now) + i) & (len(w.waiting) - 1)
 		if w.waiting[at].Load() == 0 && w.waiting[at].CompareAndSwap(0, now) {
@@ -42,14 +42,14 @@ func (w *lockWatch) enter(now int64) (at int) {
 	return -1
 }
 
-func (w *lockWatch) leave(at int) {
+func (w *lockWatchdog) leave(at int) {
 	if at >= 0 {
 		w.waiting[at].Store(0)
 	}
 }
 
 // longestWait returns how long the oldest current waiter has waited at the time now.
-func (w *lockWatch) longest(now int64) (d time.Duration) {
+func (w *lockWatchdog) longestWait(now int64) (d time.Duration) {
 	for i := range w.waiting {
 		if since := w.waiting[i].Load(); since != 0 {
 			d = max(d, time.Duration(now-since))
@@ -59,7 +59,7 @@ func (w *lockWatch) longest(now int64) (d time.Duration) {
 }
 
 // run checks for long waits until ctx ends.
-func (w *lockWatch) run(ctx context.Context, node string, log hclog.Logger) error {
+func (w *lockWatchdog) run(ctx context.Context, node string, log hclog.Logger) error {
 	tick := time.NewTicker(min(max(w.limit/5, 5*time.Millisecond), time.Second))
 	defer tick.Stop()
 	var last time.Time
@@ -69,8 +69,8 @@ func (w *lockWatch) run(ctx context.Context, node string, log hclog.Logger) erro
 			return nil
 		case <-tick.C:
 		}
-		d := w.longest(monotonic())
-		if d < w.limit || !last.IsZero() && time.Since(last) < dumpEvery {
+		d := w.longestWait(monotonic())
+		if d < w.limit || !last.IsZero() && time.Since(last) < minDumpInterval {
 			continue
 		}
 		last = time.Now()
@@ -81,7 +81,7 @@ func (w *lockWatch) run(ctx context.Context, node string, log hclog.Logger) erro
 }
 
 // dump writes the stacks of all goroutines to a new file, unless maxDumps files already exist.
-func (w *lockWatch) dump(node string, waited time.Duration) error {
+func (w *lockWatchdog) dump(node string, waited time.Duration) error {
 	if err := os.MkdirAll(w.dir, 0o755); err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func (r ProfileRequest) set() {
 	runtime.SetBlockProfileRate(int(r.BlockNS))
 }
 
-func (s *server) profile(_ context.Context, in json.RawMessage) (any, error) {
+func (s *server) setProfileRates(_ context.Context, in json.RawMessage) (any, error) {
 	var r ProfileRequest
 	if err := json.Unmarshal(in, &r); err != nil {
 		return nil, fmt.Errorf("%w: %v", errBadRequest, err)
@@ -120,5 +120,5 @@ func (s *server) profile(_ context.Context, in json.RawMessage) (any, error) {
 		return nil, fmt.Errorf("%w: mutex_fraction and block_ns must not be negative", errBadRequest)
 	}
 	r.set()
-	return done, nil
+	return okReply, nil
 }

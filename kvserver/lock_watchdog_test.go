@@ -12,15 +12,15 @@ import (
 
 // TestLongLockWaitDumpsGoroutines checks that a reader's long wait produces a goroutine dump that includes the lock's
 // holder, and that further waits soon after it produce no more files.
-func TestALongWaitIsWrittenDown(t *testing.T) {
+func TestLongLockWaitDumpsGoroutines(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "notes")
 	k := startCluster(t, 1, func(c *Config) {
 		c.Log, c.Dumps, c.LockDump = "memory", dir, Duration(20*time.Millisecond)
 	}, nil)
 	writer, reader := k.dial(0), k.dial(0)
-	writer.must("OK", "SET", "k", "v")
-	reader.must("OK", "READONLY")
-	reader.must(`"v"`, "GET", "k")
+	writer.mustReply("OK", "SET", "k", "v")
+	reader.mustReply("OK", "READONLY")
+	reader.mustReply(`"v"`, "GET", "k")
 	files := func() []string { found, _ := filepath.Glob(filepath.Join(dir, "*")); return found }
 	if got := files(); got != nil {
 		t.Fatalf("%v, and nobody has waited", got)
@@ -32,9 +32,9 @@ func TestALongWaitIsWrittenDown(t *testing.T) {
 		if _, err := writer.conn.Write(appendCommand(nil, "SET", "k", "w")); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "lock held", func() bool { return !k.nodes[0].s.groups[0].fsm.locks.rw.TryRLock() || unlocked(k) })
+		eventually(t, "lock held", func() bool { return !k.nodes[0].s.groups[0].fsm.locks.rw.TryRLock() || releaseReadLock(k) })
 		reader.do("GET", "k")
-		if _, err := writer.reply(); err != nil {
+		if _, err := writer.readReply(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -49,13 +49,13 @@ func TestALongWaitIsWrittenDown(t *testing.T) {
 }
 
 // releaseReadLock releases the lock that TryRLock took. It returns false, so that it can be used in a condition.
-func unlocked(k *testCluster) bool {
+func releaseReadLock(k *testCluster) bool {
 	k.nodes[0].s.groups[0].fsm.locks.rw.RUnlock()
 	return false
 }
 
-func TestDumpsAreBounded(t *testing.T) {
-	w := &lockWatch{dir: t.TempDir()}
+func TestLockWatchdogLimitsDumpsAndWaiters(t *testing.T) {
+	w := &lockWatchdog{dir: t.TempDir()}
 	for range maxDumps + 3 {
 		if err := w.dump("n1", time.Second); err != nil {
 			t.Fatal(err)
@@ -69,14 +69,14 @@ func TestDumpsAreBounded(t *testing.T) {
 			t.Errorf("waiter %d is at %d", i, at)
 		}
 	}
-	if d := w.longest(1000); d != 999 {
+	if d := w.longestWait(1000); d != 999 {
 		t.Errorf("the longest wait is %d", d)
 	}
 	for i := range w.waiting {
 		w.leave(i)
 	}
 	w.leave(-1)
-	if d := w.longest(1000); d != 0 {
+	if d := w.longestWait(1000); d != 0 {
 		t.Errorf("nobody waits, for %d", d)
 	}
 }

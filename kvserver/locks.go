@@ -28,13 +28,13 @@ var lockModes = []string{lockGlobal, lockRW, lockSharded, lockFree}
 // locks are held. In mode lockfree-read, all changes of a batch are published at its end through one atomic pointer,
 // before any client gets a reply.
 type locks struct {
-	mode   string
-	whole  sync.Mutex
-	rw     sync.RWMutex
-	some   []shardLock
-	meter  *lockMeter
-	faults *lockFaults
-	watch  *lockWatch
+	mode     string
+	global   sync.Mutex
+	rw       sync.RWMutex
+	shards   []shardLock
+	meter    *lockMeter
+	faults   *lockFaults
+	watchdog *lockWatchdog
 }
 
 // A lockMeter records how long critical sections waited for locks and how long they held them.
@@ -47,116 +47,116 @@ type shardLock struct {
 }
 
 func newLocks(c Config) *locks {
-	l := &locks{mode: cmp.Or(c.Lock, lockRW), meter: &lockMeter{}, faults: &lockFaults{}, watch: &lockWatch{}}
+	l := &locks{mode: cmp.Or(c.Lock, lockRW), meter: &lockMeter{}, faults: &lockFaults{}, watchdog: &lockWatchdog{}}
 	if l.mode == lockSharded {
-		l.some = make([]shardLock, c.LockShards)
+		l.shards = make([]shardLock, c.LockShards)
 	}
 	return l
 }
 
-var started = time.Now()
+var processStart = time.Now()
 
 // monotonic returns the monotonic time since the process started, in ns.
-func monotonic() int64 { return int64(time.Since(started)) }
+func monotonic() int64 { return int64(time.Since(processStart)) }
 
 // A criticalSection tracks the locking for one batch of applied entries or of reads. Times are in ns.
-type turn struct {
-	writes bool
-	timed  int   // how many critical sections this sample represents; 0 if it is not timed
-	begun  int64 // monotonic start time; set only if the section is timed
-	waited int64 // total time spent waiting for locks
-	held   bool  // the section has taken its first lock, at which hold faults apply
+type criticalSection struct {
+	writes       bool
+	sampleWeight int   // how many critical sections this sample represents; 0 if it is not timed
+	begun        int64 // monotonic start time; set only if the section is timed
+	waited       int64 // total time spent waiting for locks
+	acquired     bool  // the section has taken its first lock, at which hold faults apply
 }
 
 // readSampleRate is the number of a client's read batches for each one that is timed. Reading the clock twice would
 // measurably slow down short reads. While a hold fault is active all batches are timed, since they are then slow and
 // few.
-const sampled = 16
+const readSampleRate = 16
 
 // beginApply locks mu and begins a critical section for applying entries. The caller unlocks mu after calling end.
-func (l *locks) beginApply(mu *sync.Mutex) turn {
-	t := turn{writes: true, timed: 1, begun: monotonic()}
+func (l *locks) beginApply(mu *sync.Mutex) criticalSection {
+	t := criticalSection{writes: true, sampleWeight: 1, begun: monotonic()}
 	if !mu.TryLock() {
-		l.await(&t, mu.Lock)
+		l.lockContended(&t, mu.Lock)
 	}
 	switch {
-	case l.mode == lockGlobal && !l.whole.TryLock():
-		l.await(&t, l.whole.Lock)
+	case l.mode == lockGlobal && !l.global.TryLock():
+		l.lockContended(&t, l.global.Lock)
 	case l.mode == lockRW && !l.rw.TryLock():
-		l.await(&t, l.rw.Lock)
+		l.lockContended(&t, l.rw.Lock)
 	}
 	if l.mode != lockSharded {
-		l.faults.held(&t)
+		l.faults.extendHold(&t)
 	}
 	return t
 }
 
 // beginRead begins a critical section for reads; timed selects it as a sample.
-func (l *locks) beginRead(timed bool) (t turn) {
+func (l *locks) beginRead(timed bool) (t criticalSection) {
 	switch {
 	case l.mode == lockFree:
 		return t
 	case l.faults.holds.Load() != nil:
-		t.timed = 1
+		t.sampleWeight = 1
 	case timed:
-		t.timed = sampled
+		t.sampleWeight = readSampleRate
 	}
-	if t.timed > 0 {
+	if t.sampleWeight > 0 {
 		t.begun = monotonic()
 	}
 	switch {
-	case l.mode == lockGlobal && !l.whole.TryLock():
-		l.await(&t, l.whole.Lock)
+	case l.mode == lockGlobal && !l.global.TryLock():
+		l.lockContended(&t, l.global.Lock)
 	case l.mode == lockRW && !l.rw.TryRLock():
-		l.await(&t, l.rw.RLock)
+		l.lockContended(&t, l.rw.RLock)
 	}
 	if l.mode != lockSharded {
-		l.faults.held(&t)
+		l.faults.extendHold(&t)
 	}
 	return t
 }
 
 // lockContended calls lock for a lock that is not free, and adds the wait to the critical section.
-func (l *locks) await(t *turn, lock func()) {
+func (l *locks) lockContended(t *criticalSection, lock func()) {
 	begun := monotonic()
-	defer l.watch.leave(l.watch.enter(begun))
+	defer l.watchdog.leave(l.watchdog.enter(begun))
 	lock()
 	t.waited += monotonic() - begun
 }
 
 // end ends a critical section: it releases the section's lock and records its times.
-func (l *locks) end(t *turn) {
+func (l *locks) end(t *criticalSection) {
 	var held time.Duration
-	if t.timed > 0 {
+	if t.sampleWeight > 0 {
 		held = time.Duration(monotonic() - t.begun - t.waited)
 	}
 	switch {
 	case l.mode == lockGlobal:
-		l.whole.Unlock()
+		l.global.Unlock()
 	case l.mode == lockRW && t.writes:
 		l.rw.Unlock()
 	case l.mode == lockRW:
 		l.rw.RUnlock()
 	}
-	l.meter.count(t, held)
+	l.meter.record(t, held)
 }
 
 // record records the wait and hold times of a critical section. The times of sampled reads are weighted.
-func (m *lockMeter) count(t *turn, held time.Duration) {
+func (m *lockMeter) record(t *criticalSection, held time.Duration) {
 	waited := time.Duration(t.waited)
 	if t.writes {
 		m.applyWait.record(waited)
 		m.applyHold.record(held)
 		return
 	}
-	if t.timed > 0 {
-		m.readHold.add(held, int64(t.timed))
+	if t.sampleWeight > 0 {
+		m.readHold.add(held, int64(t.sampleWeight))
 	}
 	switch {
 	case waited > 0: // every wait is recorded, whether or not the section is sampled
 		m.readWait.record(waited)
-	case t.timed > 0:
-		m.readWait.add(0, int64(t.timed))
+	case t.sampleWeight > 0:
+		m.readWait.add(0, int64(t.sampleWeight))
 	}
 }
 
@@ -164,33 +164,33 @@ func (m *lockMeter) count(t *turn, held time.Duration) {
 type lockSet [keyspace.Parts / 64]uint64
 
 // add adds the lock that protects the given partition of the keyspace; locks is the number of locks.
-func (s *lockSet) add(place uint8, locks int) {
-	i := int(place) % locks
+func (s *lockSet) add(partition uint8, locks int) {
+	i := int(partition) % locks
 	s[i/64] |= 1 << (i % 64)
 }
 
 // lock takes the locks in set in ascending order. The set is empty except in mode sharded.
-func (l *locks) lock(t *turn, set lockSet) {
+func (l *locks) lock(t *criticalSection, set lockSet) {
 	for w, word := range set {
 		for ; word != 0; word &= word - 1 {
-			m := &l.some[64*w+bits.TrailingZeros64(word)].RWMutex
+			m := &l.shards[64*w+bits.TrailingZeros64(word)].RWMutex
 			switch {
 			case t.writes && !m.TryLock():
-				l.await(t, m.Lock)
+				l.lockContended(t, m.Lock)
 			case !t.writes && !m.TryRLock():
-				l.await(t, m.RLock)
+				l.lockContended(t, m.RLock)
 			}
 		}
 	}
 	if set != (lockSet{}) {
-		l.faults.held(t)
+		l.faults.extendHold(t)
 	}
 }
 
-func (l *locks) unlock(t *turn, set lockSet) {
+func (l *locks) unlock(t *criticalSection, set lockSet) {
 	for w, word := range set {
 		for ; word != 0; word &= word - 1 {
-			m := &l.some[64*w+bits.TrailingZeros64(word)].RWMutex
+			m := &l.shards[64*w+bits.TrailingZeros64(word)].RWMutex
 			if t.writes {
 				m.Unlock()
 			} else {
@@ -202,8 +202,8 @@ func (l *locks) unlock(t *turn, set lockSet) {
 
 // all returns the set of all locks of mode sharded.
 func (l *locks) all() (set lockSet) {
-	for i := range l.some {
-		set.add(uint8(i), len(l.some))
+	for i := range l.shards {
+		set.add(uint8(i), len(l.shards))
 	}
 	return set
 }

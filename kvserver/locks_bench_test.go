@@ -14,13 +14,13 @@ import (
 
 // A lockLoad is the workload of one row of the lock table in MEASUREMENTS.md.
 type lockLoad struct {
-	reads   int64 // number of reads in every 20 commands
-	clients int
-	add     time.Duration // extra time for which applying holds the lock
+	reads     int64 // number of reads in every 20 commands
+	clients   int
+	extraHold time.Duration // extra time for which applying holds the lock
 }
 
 func (l lockLoad) String() string {
-	return fmt.Sprintf("reads=%d%%/clients=%d/hold=%v", 5*l.reads, l.clients, l.add)
+	return fmt.Sprintf("reads=%d%%/clients=%d/hold=%v", 5*l.reads, l.clients, l.extraHold)
 }
 
 // BenchmarkLocks compares the lock modes in alternating time slices of one run. It uses the setup in which locks matter
@@ -38,13 +38,13 @@ func BenchmarkLocks(b *testing.B) {
 
 // The number and length of the time slices in which a lock mode is measured.
 const (
-	lockTurns = 4 // time slices per mode
-	lockWarm  = 100 * time.Millisecond
-	lockTurn  = 400 * time.Millisecond
+	lockSlices      = 4 // time slices per mode
+	lockWarmup      = 100 * time.Millisecond
+	lockSliceLength = 400 * time.Millisecond
 )
 
 func compareLocks(b *testing.B, load lockLoad) {
-	value := strings.Repeat("v", benchValue)
+	value := strings.Repeat("v", benchValueBytes)
 	command := func(b []byte, i int64) []byte {
 		if i%20 < load.reads {
 			return kvload.Append(b, "GET", benchKey(i))
@@ -55,25 +55,25 @@ func compareLocks(b *testing.B, load lockLoad) {
 	sums := make([]struct{ rate, p50, p99 float64 }, len(lockModes))
 	for i, mode := range lockModes {
 		k := startProcesses(b, 1, func(c *Config) { c.Log, c.Lock = "memory", mode })
-		if load.add > 0 {
-			if status, why := k.lockFault(LockRequest{Holds: []LockHold{{AddNS: int64(load.add), Which: "apply", Share: 100}}}); status != 200 {
+		if load.extraHold > 0 {
+			if status, why := k.lockFault(LockRequest{Holds: []LockHold{{AddNS: int64(load.extraHold), Which: "apply", Share: 100}}}); status != 200 {
 				b.Fatal(why)
 			}
 		}
-		conns[i] = k.lines(b, min(load.clients, benchConns))
+		conns[i] = k.dialLeader(b, min(load.clients, benchConns))
 	}
-	for turn := range lockTurns {
+	for slice := range lockSlices {
 		for i := range lockModes {
-			if turn%2 == 1 { // reverse the order, so that drift in the host's speed affects all modes equally
+			if slice%2 == 1 { // reverse the order, so that drift in the host's speed affects all modes equally
 				i = len(lockModes) - 1 - i
 			}
-			got, err := kvload.Run(kvload.Spec{Conns: conns[i], Clients: load.clients, Warm: lockWarm, Time: lockTurn, Command: command})
+			got, err := kvload.Run(kvload.Spec{Conns: conns[i], Clients: load.clients, Warm: lockWarmup, Time: lockSliceLength, Command: command})
 			if err != nil {
 				b.Fatal(err)
 			}
-			sums[i].rate += got.PerSecond() / lockTurns
-			sums[i].p50 += got.Quantile(0.5).Seconds() * 1e6 / lockTurns
-			sums[i].p99 += got.Quantile(0.99).Seconds() * 1e6 / lockTurns
+			sums[i].rate += got.PerSecond() / lockSlices
+			sums[i].p50 += got.Quantile(0.5).Seconds() * 1e6 / lockSlices
+			sums[i].p99 += got.Quantile(0.99).Seconds() * 1e6 / lockSlices
 		}
 	}
 	for i, mode := range lockModes {
@@ -90,10 +90,10 @@ func compareLocks(b *testing.B, load lockLoad) {
 // BenchmarkReadTurn measures an uncontended read in each lock mode, including the cost of sampling. "bare" is the
 // readers-writer lock alone, without metrics and fault checks.
 func BenchmarkReadTurn(b *testing.B) {
-	ops, res := []op{words(opGet, "a")}, make([]result, 1)
+	ops, res := []op{makeOp(opGet, "a")}, make([]result, 1)
 	filled := func(c Config) *fsm {
 		f := newFSM(c)
-		f.ApplyBatch([]*raft.Log{entryOf(1, words(opSet, "a", "1"))})
+		f.ApplyBatch([]*raft.Log{entryOf(1, makeOp(opSet, "a", "1"))})
 		return f
 	}
 	b.Run("bare", func(b *testing.B) {
@@ -108,7 +108,7 @@ func BenchmarkReadTurn(b *testing.B) {
 		b.Run(mode, func(b *testing.B) {
 			f := filled(Config{Lock: mode, LockShards: 16})
 			for i := 0; b.Loop(); i++ {
-				f.read(ops, res, i%sampled == 0)
+				f.read(ops, res, i%readSampleRate == 0)
 			}
 		})
 	}

@@ -23,7 +23,7 @@ var lockConfigs = []Config{{Lock: lockGlobal}, {Lock: lockRW}, {Lock: lockSharde
 
 func lockName(c Config) string { return fmt.Sprint(c.Lock, c.LockShards) }
 
-func words(kind opKind, args ...string) op {
+func makeOp(kind opKind, args ...string) op {
 	o := op{kind: kind}
 	for _, a := range args {
 		o.args = append(o.args, []byte(a))
@@ -32,7 +32,7 @@ func words(kind opKind, args ...string) op {
 }
 
 func entryOf(index uint64, ops ...op) *raft.Log {
-	b, err := appendCommands([]byte{entryVersion}, ops, &extras{})
+	b, err := appendCommands([]byte{entryVersion}, ops, &commandExtras{})
 	if err != nil {
 		panic(err)
 	}
@@ -51,21 +51,21 @@ func TestLockModesAgree(t *testing.T) {
 		for range 1 + rng.IntN(20) {
 			switch rng.IntN(9) {
 			case 0:
-				ops = append(ops, words(opDel, key(), key(), key()))
+				ops = append(ops, makeOp(opDel, key(), key(), key()))
 			case 1:
-				ops = append(ops, words(opMSet, key(), "a", key(), "b"))
+				ops = append(ops, makeOp(opMSet, key(), "a", key(), "b"))
 			case 2:
-				ops = append(ops, words(opAppend, key(), "x"))
+				ops = append(ops, makeOp(opAppend, key(), "x"))
 			case 3:
-				ops = append(ops, words(opCAS, key(), "a", "c"))
+				ops = append(ops, makeOp(opCAS, key(), "a", "c"))
 			case 4:
-				ops = append(ops, words(opMGet, key(), key()), words(opDBSize), words(opExists, key(), key()))
+				ops = append(ops, makeOp(opMGet, key(), key()), makeOp(opDBSize), makeOp(opExists, key(), key()))
 			case 5:
-				o := words(opSetNX, key(), "n")
+				o := makeOp(opSetNX, key(), "n")
 				o.session, o.seq = []byte("s"), uint64(rng.IntN(50))
-				ops = append(ops, words(opSession, "s"), o)
+				ops = append(ops, makeOp(opSession, "s"), o)
 			default:
-				ops = append(ops, words(opSet, key(), strconv.Itoa(int(i))))
+				ops = append(ops, makeOp(opSet, key(), strconv.Itoa(int(i))))
 			}
 		}
 		entries = append(entries, entryOf(i+1, ops...))
@@ -104,32 +104,32 @@ func TestLockModesAgree(t *testing.T) {
 	}
 }
 
-// TestReadersSeeWholeCommands runs one writer and many readers. A two-key command must be visible entirely or not at
+// TestConcurrentReadsSeeCommandsAtomically runs one writer and many readers. A two-key command must be visible entirely or not at
 // all, a read must see every write acknowledged before it, and reads must never go back to an older state. With a
 // single writer, this is all that linearizability requires.
-func TestReadersSeeWholeCommands(t *testing.T) {
+func TestConcurrentReadsSeeCommandsAtomically(t *testing.T) {
 	const rounds = 900
 	for _, c := range lockConfigs {
 		t.Run(lockName(c), func(t *testing.T) {
 			t.Parallel()
 			f := newFSM(c)
-			f.ApplyBatch([]*raft.Log{entryOf(1, words(opMSet, "a", "0", "b", "0"))})
+			f.ApplyBatch([]*raft.Log{entryOf(1, makeOp(opMSet, "a", "0", "b", "0"))})
 			var begun, answered, seen atomic.Int64
 			var stop atomic.Bool
 			var wg sync.WaitGroup
 			for r := range 4 {
 				wg.Go(func() {
-					ops := []op{words(opMGet, "a", "b"), words(opDBSize), words(opGet, "b"), words(opExists, "x", "y")}
+					ops := []op{makeOp(opMGet, "a", "b"), makeOp(opDBSize), makeOp(opGet, "b"), makeOp(opExists, "x", "y")}
 					res := make([]result, len(ops))
 					for n := 0; !stop.Load(); n++ {
-						least := max(answered.Load(), seen.Load())
+						minValue := max(answered.Load(), seen.Load())
 						f.read(ops, res, true)
-						most := begun.Load()
+						maxValue := begun.Load()
 						a, b := res[0].list[0].s, res[0].list[1].s
 						got, _ := strconv.ParseInt(a, 10, 64)
 						later, _ := strconv.ParseInt(res[2].s, 10, 64)
-						if a != b || got < least || later < got || later > most || res[1].n%2 != 0 || res[3].n%2 != 0 {
-							t.Errorf("reader %d: a %s, b %s, then b %d, %d keys, %d of x and y; %d was answered, %d begun", r, a, b, later, res[1].n, res[3].n, least, most)
+						if a != b || got < minValue || later < got || later > maxValue || res[1].n%2 != 0 || res[3].n%2 != 0 {
+							t.Errorf("reader %d: a %s, b %s, then b %d, %d keys, %d of x and y; %d was answered, %d begun", r, a, b, later, res[1].n, res[3].n, minValue, maxValue)
 							return
 						}
 						for old := seen.Load(); old < later && !seen.CompareAndSwap(old, later); old = seen.Load() {
@@ -152,11 +152,11 @@ func TestReadersSeeWholeCommands(t *testing.T) {
 			for i := range int64(rounds) {
 				begun.Store(i + 1)
 				n := strconv.FormatInt(i+1, 10)
-				other := words(opDel, "x", "y")
+				other := makeOp(opDel, "x", "y")
 				if i%2 == 0 {
-					other = words(opMSet, "x", n, "y", n)
+					other = makeOp(opMSet, "x", n, "y", n)
 				}
-				f.ApplyBatch([]*raft.Log{entryOf(uint64(i)+2, words(opMSet, "a", n, "b", n), other)})
+				f.ApplyBatch([]*raft.Log{entryOf(uint64(i)+2, makeOp(opMSet, "a", n, "b", n), other)})
 				answered.Store(i + 1)
 				if i%500 == 499 { // restore a snapshot of the current state while the readers run
 					if err := f.Restore(io.NopCloser(bytes.NewReader(snapshotOf(t, f)))); err != nil {
@@ -177,8 +177,8 @@ func TestWaitsAndHoldsAreCounted(t *testing.T) {
 	for _, c := range lockConfigs[:4] {
 		t.Run(lockName(c), func(t *testing.T) {
 			f := newFSM(c)
-			f.ApplyBatch([]*raft.Log{entryOf(1, words(opSet, "a", "1"))})
-			o := words(opGet, "a")
+			f.ApplyBatch([]*raft.Log{entryOf(1, makeOp(opSet, "a", "1"))})
+			o := makeOp(opGet, "a")
 			mine := f.locks.beginApply(&f.mu)
 			f.locks.lock(&mine, f.locks.all())
 			waits := make(chan int64)
@@ -209,13 +209,13 @@ func TestWaitsAndHoldsAreCounted(t *testing.T) {
 
 // TestReadsAllocateNothing checks that locking and its metrics do not allocate, since every read goes through them.
 func TestReadsAllocateNothing(t *testing.T) {
-	if underRace {
+	if raceEnabled {
 		t.Skip("the race detector allocates")
 	}
 	for _, c := range lockConfigs {
 		f := newFSM(c)
-		f.ApplyBatch([]*raft.Log{entryOf(1, words(opSet, "a", "1"))})
-		ops, res := []op{words(opGet, "a")}, make([]result, 1)
+		f.ApplyBatch([]*raft.Log{entryOf(1, makeOp(opSet, "a", "1"))})
+		ops, res := []op{makeOp(opGet, "a")}, make([]result, 1)
 		if n := testing.AllocsPerRun(1000, func() { f.read(ops, res, true) }); n != 0 {
 			t.Errorf("%s: a read allocates %v times", lockName(c), n)
 		}

@@ -12,8 +12,8 @@ import (
 
 // A LogTail follows the WAL files of a running node, without contacting the node.
 type LogTail struct {
-	dir  string
-	read map[string]int64 // by file name, the offset read so far, which is the end of a commit
+	dir     string
+	offsets map[string]int64 // by file name, the offset read so far, which is the end of a commit
 }
 
 // TailLog follows all logs below a node's data directory from their start.
@@ -42,11 +42,11 @@ func (t *LogTail) Next(each func(entry []byte)) error {
 		return fmt.Errorf("%s: %w", t.dir, ErrNoLog)
 	}
 	for _, name := range files { // the files are in log order, because their names begin with an index
-		end, err := logstore.ReadSegment(name, t.read[name], each)
+		end, err := logstore.ReadSegment(name, t.offsets[name], each)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("read %s: %w", filepath.Base(name), err)
 		}
-		t.read[name] = end
+		t.offsets[name] = end
 	}
 	return nil
 }
@@ -71,7 +71,7 @@ func ReadEntry(entry []byte) (EntryForm, error) {
 
 // As returns the entry's size in bytes in another encoding.
 func (e EntryForm) As(codec string, bloat, fields int) (int, error) {
-	c, err := newCoding(codec, bloat, fields)
+	c, err := newEntryEncoder(codec, bloat, fields)
 	if err != nil {
 		return 0, err
 	}

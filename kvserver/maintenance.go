@@ -43,18 +43,18 @@ func (s *server) storage(context.Context, json.RawMessage) (any, error) {
 }
 
 // inAllShards returns an admin action that runs op on each shard in turn.
-func (s *server) inAllShards(op func(*group, context.Context) error) action {
+func (s *server) inAllShards(op func(*group, context.Context) error) adminAction {
 	return func(ctx context.Context, _ json.RawMessage) (any, error) {
 		var errs []error
 		for _, g := range s.groups {
 			errs = append(errs, op(g, ctx))
 		}
-		return done, errors.Join(errs...)
+		return okReply, errors.Join(errs...)
 	}
 }
 
 func (g *group) snapshot(ctx context.Context) error {
-	if err := await(ctx, g.raft.Snapshot()); !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+	if err := awaitFuture(ctx, g.raft.Snapshot()); !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return err
 	}
 	return nil

@@ -15,11 +15,11 @@ import (
 	"brownout/kvserver/internal/resp"
 )
 
-const manual = "README.md"
+const manualFile = "README.md"
 
 // TestManual checks that the generated tables in README.md match the code; -update rewrites them.
 func TestManual(t *testing.T) {
-	old, err := os.ReadFile(manual)
+	old, err := os.ReadFile(manualFile)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,7 +27,7 @@ func TestManual(t *testing.T) {
 	for name, list := range map[string]string{"limits": limitList(), "commands": commandList(), "settings": settingList(t)} {
 		part := regexp.MustCompile(`(?s)(<!-- ` + name + ` -->\n).*?(<!-- end -->)`)
 		if !part.MatchString(text) {
-			t.Fatalf("%s has no place for %s", manual, name)
+			t.Fatalf("%s has no place for %s", manualFile, name)
 		}
 		text = part.ReplaceAllStringFunc(text, func(s string) string {
 			m := part.FindStringSubmatch(s)
@@ -37,11 +37,11 @@ func TestManual(t *testing.T) {
 	switch {
 	case text == string(old):
 	case *updateGolden:
-		if err := os.WriteFile(manual, []byte(text), 0o644); err != nil {
+		if err := os.WriteFile(manualFile, []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	default:
-		t.Errorf("%s does not say what the code does; go test ./kvserver -run TestManual -update", manual)
+		t.Errorf("%s does not say what the code does; go test ./kvserver -run TestManual -update", manualFile)
 	}
 	example := regexp.MustCompile("(?s)```json\n(.*?)```").FindStringSubmatch(text)
 	if _, err := ParseConfig([]byte(example[1])); err != nil {
@@ -52,7 +52,7 @@ func TestManual(t *testing.T) {
 // TestManualHasAllErrors checks that README.md explains every error prefix in the source, since clients act on the
 // prefix.
 func TestManualHasAllErrors(t *testing.T) {
-	text, err := os.ReadFile(manual)
+	text, err := os.ReadFile(manualFile)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func TestManualHasAllErrors(t *testing.T) {
 		}
 		for _, m := range regexp.MustCompile(`"([A-Z]{5,}) [^|]`).FindAllSubmatch(source, -1) {
 			if found++; !strings.Contains(string(text), fmt.Sprintf("`%s", m[1])) {
-				t.Errorf("%s does not explain the error %s of %s", manual, m[1], file)
+				t.Errorf("%s does not explain the error %s of %s", manualFile, m[1], file)
 			}
 		}
 	}
@@ -84,17 +84,17 @@ func limitList() string {
 	var b strings.Builder
 	b.WriteString("| | at most |\n|---|---|\n")
 	for _, l := range []struct {
-		what string
-		most int
-	}{{"key", maxKey}, {"value", maxValue}, {"command, with all its arguments", resp.MaxRequest}} {
-		size := fmt.Sprintf("%d KiB", l.most>>10)
-		if l.most >= 1<<20 {
-			size = fmt.Sprintf("%d MiB", l.most>>20)
+		what     string
+		maxBytes int
+	}{{"key", maxKeyBytes}, {"value", maxValueBytes}, {"command, with all its arguments", resp.MaxRequest}} {
+		size := fmt.Sprintf("%d KiB", l.maxBytes>>10)
+		if l.maxBytes >= 1<<20 {
+			size = fmt.Sprintf("%d MiB", l.maxBytes>>20)
 		}
 		fmt.Fprintf(&b, "| %s | %s |\n", l.what, size)
 	}
 	fmt.Fprintf(&b, "| name of a session or client | %d bytes |\n| sessions of a shard; the one unused for longest is forgotten | %d, with %d MiB of results |\n",
-		maxSession, maxSessions, maxSessionBytes>>20)
+		maxSessionIDBytes, maxSessions, maxSessionBytes>>20)
 	return b.String()
 }
 
@@ -102,7 +102,7 @@ func commandList() string {
 	var b strings.Builder
 	b.WriteString("| command | |\n|---|---|\n")
 	for _, s := range commands {
-		if s.frames {
+		if s.txnControl {
 			continue
 		}
 		call := strings.TrimSpace(strings.ToUpper(s.name) + " " + s.usage)

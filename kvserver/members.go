@@ -25,17 +25,17 @@ import (
 func (g *group) peerOf(s raft.Server) Peer {
 	p := Peer{ID: string(s.ID)}
 	p.Raft, p.Client, _ = strings.Cut(string(s.Address), transport.AddressSeparator)
-	if i := indexOf(g.c.Peers, p.ID); p.Client == "" && i >= 0 {
+	if i := peerIndex(g.c.Peers, p.ID); p.Client == "" && i >= 0 {
 		p.Client = g.c.Peers[i].Client
 	}
 	return p
 }
 
-func indexOf(peers []Peer, id string) int {
+func peerIndex(peers []Peer, id string) int {
 	return slices.IndexFunc(peers, func(p Peer) bool { return p.ID == id })
 }
 
-func without(peers []Peer, id string) []Peer {
+func withoutPeer(peers []Peer, id string) []Peer {
 	return slices.DeleteFunc(slices.Clone(peers), func(p Peer) bool { return p.ID == id })
 }
 
@@ -57,15 +57,15 @@ func (g *group) votersOf(servers []raft.Server) (voters []Peer) {
 // leader returns the group's leader, as far as this node knows.
 func (g *group) leader() (p Peer, known bool) {
 	_, id := g.raft.LeaderWithID()
-	if heir := g.heir.Load(); heir != nil && (id == "" || g.reads.hasResigned()) {
-		return *heir, true
+	if successor := g.successor.Load(); successor != nil && (id == "" || g.reads.hasResigned()) {
+		return *successor, true
 	}
 	for _, s := range g.servers() {
 		if s.ID == id {
 			return g.peerOf(s), true
 		}
 	}
-	if i := indexOf(g.c.Peers, string(id)); i >= 0 { // a joining node has no Raft configuration yet
+	if i := peerIndex(g.c.Peers, string(id)); i >= 0 { // a joining node has no Raft configuration yet
 		return g.c.Peers[i], true
 	}
 	return Peer{}, false
@@ -73,20 +73,20 @@ func (g *group) leader() (p Peer, known bool) {
 
 // redirectTarget returns the node to which clients should go: the leader, or else this node. A node that is not a
 // member will not learn of the next leader, so it returns the members in rotation.
-func (g *group) contact() Peer {
+func (g *group) redirectTarget() Peer {
 	if p, known := g.leader(); known && p.Client != "" {
 		return p
 	}
 	members := g.voters()
 	if len(members) == 0 {
-		members = without(g.c.Peers, g.c.ID)
+		members = withoutPeer(g.c.Peers, g.c.ID)
 	}
-	if len(members) > 0 && indexOf(members, g.c.ID) < 0 {
+	if len(members) > 0 && peerIndex(members, g.c.ID) < 0 {
 		if p := members[g.redirects.Add(1)%uint64(len(members))]; p.Client != "" {
 			return p
 		}
 	}
-	return g.c.Peers[indexOf(g.c.Peers, g.c.ID)]
+	return g.c.Peers[peerIndex(g.c.Peers, g.c.ID)]
 }
 
 // checkPeers returns an error if want differs from the peers that the cluster was created with, unless the membership
@@ -126,9 +126,9 @@ type MemberRequest struct {
 }
 
 // changeMembers returns the handler of one kind of change. Changes of a shard run one at a time, on its leader.
-func (s *server) changeMembers(change func(*group, context.Context, uint64, Peer) error) action {
+func (s *server) changeMembers(change func(*group, context.Context, uint64, Peer) error) adminAction {
 	return func(ctx context.Context, in json.RawMessage) (any, error) {
-		g, _, err := s.meant(in)
+		g, _, err := s.parseShardRequest(in)
 		if err != nil {
 			return nil, err
 		}
@@ -137,12 +137,12 @@ func (s *server) changeMembers(change func(*group, context.Context, uint64, Peer
 			return nil, fmt.Errorf("%w: id is missing", errBadRequest)
 		}
 		select {
-		case g.changing <- struct{}{}:
-			defer func() { <-g.changing }()
+		case g.memberChangeLock <- struct{}{}:
+			defer func() { <-g.memberChangeLock }()
 		case <-ctx.Done():
 			return nil, fmt.Errorf("wait for another membership change: %w", context.Cause(ctx))
 		}
-		term, ok := g.reads.leads()
+		term, ok := g.reads.leaderTerm()
 		if !ok || !g.reads.readyFor(term) {
 			return nil, raft.ErrNotLeader
 		}
@@ -150,7 +150,7 @@ func (s *server) changeMembers(change func(*group, context.Context, uint64, Peer
 			return nil, err
 		}
 		// A repeated request finds its change in the log. The barrier shows that the change is committed.
-		return done, await(ctx, g.raft.Barrier(0))
+		return okReply, awaitFuture(ctx, g.raft.Barrier(0))
 	}
 }
 
@@ -175,7 +175,7 @@ func (g *group) addMember(ctx context.Context, term uint64, p Peer) error {
 	}
 	id := raft.ServerID(p.ID)
 	addr := raft.ServerAddress(p.Raft + transport.AddressSeparator + p.Client)
-	if err := await(ctx, g.raft.AddNonvoter(id, addr, 0, time.Duration(g.c.Timeout))); err != nil {
+	if err := awaitFuture(ctx, g.raft.AddNonvoter(id, addr, 0, time.Duration(g.c.Timeout))); err != nil {
 		return err
 	}
 	for range 2 { // the second round covers the entries written during the first
@@ -184,7 +184,7 @@ func (g *group) addMember(ctx context.Context, term uint64, p Peer) error {
 		}
 	}
 	g.log.Info("adding member", "id", p.ID, "raft", p.Raft)
-	return await(ctx, g.raft.AddVoter(id, addr, 0, time.Duration(g.c.Timeout)))
+	return awaitFuture(ctx, g.raft.AddVoter(id, addr, 0, time.Duration(g.c.Timeout)))
 }
 
 // removeMember removes a node other than the leader, if a quorum of the remaining members is reachable.
@@ -192,7 +192,7 @@ func (g *group) removeMember(ctx context.Context, term uint64, p Peer) error {
 	if !slices.ContainsFunc(g.servers(), func(s raft.Server) bool { return string(s.ID) == p.ID }) {
 		return nil
 	}
-	rest := without(g.voters(), p.ID)
+	rest := withoutPeer(g.voters(), p.ID)
 	switch {
 	case len(rest) == 0:
 		return fmt.Errorf("%w: %s is the last member", errBadRequest, p.ID)
@@ -200,14 +200,14 @@ func (g *group) removeMember(ctx context.Context, term uint64, p Peer) error {
 		return errors.New("the leader cannot be removed; transfer the leadership first")
 	}
 	need := len(rest) / 2
-	if up := g.peers.survey(ctx, without(rest, g.c.ID), need, transport.NoProbe); len(up) < need {
+	if up := g.peers.survey(ctx, withoutPeer(rest, g.c.ID), need, transport.NoProbe); len(up) < need {
 		return fmt.Errorf("only %d of the %d remaining members are reachable, which is no quorum", len(up)+1, len(rest))
 	}
 	if !g.leadsTerm(term) {
 		return raft.ErrLeadershipLost
 	}
 	g.log.Info("removing member", "id", p.ID)
-	return await(ctx, g.raft.RemoveServer(raft.ServerID(p.ID), 0, time.Duration(g.c.Timeout)))
+	return awaitFuture(ctx, g.raft.RemoveServer(raft.ServerID(p.ID), 0, time.Duration(g.c.Timeout)))
 }
 
 // changesMembers reports whether logs is a membership change that this node appends as the leader.
@@ -215,15 +215,15 @@ func changesMembers(r *raft.Raft, logs []*raft.Log) bool {
 	return r != nil && len(logs) == 1 && logs[0].Type == raft.LogConfiguration && r.State() == raft.Leader
 }
 
-// changeRetry is the interval between two attempts to store a membership change.
-const changeRetry = 50 * time.Millisecond
+// memberChangeRetryInterval is the interval between two attempts to store a membership change.
+const memberChangeRetryInterval = 50 * time.Millisecond
 
-// retryChange reports whether a failed append must be repeated. The library adopts a leader's new configuration even
+// shouldRetryMemberChange reports whether a failed append must be repeated. The library adopts a leader's new configuration even
 // if it could not be stored (raft@v1.8.0 raft.go:1236), and would then count another quorum than the other nodes.
-func retryChange(r *raft.Raft, logs []*raft.Log) bool {
+func shouldRetryMemberChange(r *raft.Raft, logs []*raft.Log) bool {
 	if !changesMembers(r, logs) {
 		return false
 	}
-	<-time.After(changeRetry)
+	<-time.After(memberChangeRetryInterval)
 	return r.State() == raft.Leader // stop retrying after a shutdown
 }

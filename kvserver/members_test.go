@@ -14,8 +14,8 @@ import (
 	"brownout/kvserver/slots"
 )
 
-// change sends a membership change to a shard's leader, and returns the status and the error's text.
-func (k *testCluster) change(kind string, shard int, p Peer) (int, string) {
+// changeMember sends a membership change to a shard's leader, and returns the status and the error's text.
+func (k *testCluster) changeMember(kind string, shard int, p Peer) (int, string) {
 	k.tb.Helper()
 	body, _ := json.Marshal(MemberRequest{shard, p})
 	var e struct{ Error string }
@@ -54,14 +54,14 @@ func TestReplaceAMember(t *testing.T) {
 	}
 	conf[3].Join = true
 	k := &testCluster{tb: t, conf: conf, nodes: make([]*testNode, 4)}
-	k.store = func(s raft.LogStore) raft.LogStore { return flakyLog{s, new(atomic.Uint64)} }
+	k.wrapStore = func(s raft.LogStore) raft.LogStore { return flakyLog{s, new(atomic.Uint64)} }
 	k.startAll(nil)
 	keys := make([]string, shards)
 	for i := 0; slices.Contains(keys, ""); i++ {
 		keys[slots.ShardOf(fmt.Sprint(i), shards)] = fmt.Sprint(i)
 	}
 	for shard, key := range keys {
-		k.dial(k.leaderOf(shard)).must("OK", "SET", key, "v")
+		k.dial(k.leaderOf(shard)).mustReply("OK", "SET", key, "v")
 	}
 	if got := k.dial(3).do("GET", keys[0]); !isError(got, "MOVED") {
 		t.Errorf("a node that has not joined replies %s, want a redirect", got)
@@ -90,22 +90,22 @@ func TestReplaceAMember(t *testing.T) {
 		{"remove", all[k.leaderOf(0)], 409, "transfer the leadership first"},
 		{"remove", Peer{ID: "n5"}, 200, ""},
 	} {
-		if status, why := k.change(tt.kind, 0, tt.peer); status != tt.status || !strings.Contains(why, tt.want) {
+		if status, why := k.changeMember(tt.kind, 0, tt.peer); status != tt.status || !strings.Contains(why, tt.want) {
 			t.Errorf("%s %v: %d %s, want %d %s", tt.kind, tt.peer, status, why, tt.status, tt.want)
 		}
 	}
 
 	for shard, key := range keys {
 		for range 2 { // a repeated request succeeds
-			if status, why := k.change("add", shard, all[3]); status != 200 {
+			if status, why := k.changeMember("add", shard, all[3]); status != 200 {
 				t.Fatal(status, why)
 			}
 		}
 		k.mustPost(k.leaderOf(shard), "/transfer", fmt.Sprintf(`{"shard":%d,"to":"n4"}`, shard))
-		if status, why := k.change("remove", shard, all[0]); status != 200 {
+		if status, why := k.changeMember("remove", shard, all[0]); status != 200 {
 			t.Fatal(status, why)
 		}
-		k.dial(3).must(`"v"`, "GET", key)
+		k.dial(3).mustReply(`"v"`, "GET", key)
 		want := movedReply(key, all[3].Client)
 		for i := range 3 {
 			c := k.dial(i)
@@ -122,23 +122,23 @@ func TestReplaceAMember(t *testing.T) {
 		eventually(t, "new membership", func() bool { return slices.Equal(k.nodes[i].s.status().Peers, all[1:]) })
 	}
 	for shard, key := range keys {
-		k.dial(k.leaderOf(shard)).must(`"v"`, "GET", key)
+		k.dial(k.leaderOf(shard)).mustReply(`"v"`, "GET", key)
 	}
 }
 
-func TestReadsFollowTheMembership(t *testing.T) {
-	f := &confirmer{c: Config{ID: "n1"}}
+func TestReadQuorumFollowsMembershipChanges(t *testing.T) {
+	f := &readConfirmer{c: Config{ID: "n1"}}
 	f.setVoters([]Peer{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}})
 	c := &call{res: make([]result, 1)}
-	f.waiting, f.seq, f.arrived = []slot{{c: c, gen: c.begin(1)}}, []uint64{1}, 1
-	f.peers[0].accepted = 1
+	f.waiting, f.seq, f.lastSeq = []pendingOp{{c: c, gen: c.begin(1)}}, []uint64{1}, 1
+	f.peers[0].confirmedSeq = 1
 	f.setVoters([]Peer{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}, {ID: "n4"}})
 	f.setVoters([]Peer{{ID: "n1"}, {ID: "n3"}, {ID: "n4"}})
 	if c.finished.Load() {
 		t.Fatal("the read was confirmed by half of the members, or by a removed one")
 	}
-	f.peers[1].accepted = 1
-	if f.release(); !c.finished.Load() {
+	f.peers[1].confirmedSeq = 1
+	if f.releaseConfirmed(); !c.finished.Load() {
 		t.Error("the added member does not confirm reads")
 	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // A peerLink is Raft's network transport, extended with the operations that kvserver needs.
-type link interface {
+type peerLink interface {
 	raft.Transport
 	raft.WithPreVote
 	raft.WithClose
@@ -32,9 +32,9 @@ type link interface {
 // A meteredTransport wraps a peerLink. It measures AppendEntries calls, and reports the send time of each message that
 // a peer accepts, for read leases.
 type meteredTransport struct {
-	link
+	peerLink
 	// Called for each accepted message; it must be set before Raft starts.
-	accepted func(peer raft.ServerID, term uint64, sent time.Time)
+	onAccepted func(peer raft.ServerID, term uint64, sent time.Time)
 
 	rpcs, failed atomic.Uint64
 	rtt          histogram
@@ -45,7 +45,7 @@ func (t *meteredTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddre
 	resp *raft.AppendEntriesResponse,
 ) error {
 	sent := time.Now()
-	err := t.link.AppendEntries(id, addr, req, resp)
+	err := t.peerLink.AppendEntries(id, addr, req, resp)
 	t.rpcs.Add(1)
 	if err != nil {
 		t.failed.Add(1)
@@ -53,7 +53,7 @@ func (t *meteredTransport) AppendEntries(id raft.ServerID, addr raft.ServerAddre
 	}
 	t.rtt.record(time.Since(sent))
 	if transport.BeginsLease(resp) && resp.Term == req.Term {
-		t.accepted(id, req.Term, sent)
+		t.onAccepted(id, req.Term, sent)
 	}
 	return nil
 }

@@ -145,13 +145,13 @@ func (s *server) metrics() Metrics {
 	}
 	var commit, store, fsync, wait, rtt []*histogram
 	for i, g := range s.groups {
-		commit = append(commit, &g.writes.commit)
+		commit = append(commit, &g.writes.commitLatency)
 		store = append(store, &g.store.meter.store)
 		fsync = append(fsync, &g.store.meter.fsync)
 		wait = append(wait, &g.reads.wait)
 		rtt = append(rtt, &g.trans.rtt)
 		ahead, asked := g.trans.SentAhead()
-		one := ShardMetrics{Entries: g.writes.entries.Load(), EntryCommands: g.writes.commands.Load(), Queued: g.writes.waiting()}
+		one := ShardMetrics{Entries: g.writes.entries.Load(), EntryCommands: g.writes.commands.Load(), Queued: g.writes.queueLength()}
 		m.Entries += one.Entries
 		m.EntryCommands += one.EntryCommands
 		m.Queued += one.Queued
@@ -166,7 +166,7 @@ func (s *server) metrics() Metrics {
 		if len(s.groups) == 1 {
 			break
 		}
-		one.Commit = g.writes.commit.summary()
+		one.Commit = g.writes.commitLatency.summary()
 		one.Store = g.store.meter.store.summary()
 		one.ReadWait = g.reads.wait.summary()
 		one.Raft = m.Raft
@@ -176,13 +176,13 @@ func (s *server) metrics() Metrics {
 		m.Shards = append(m.Shards, one)
 	}
 	if s.c.Downstream != nil {
-		d := &s.down
+		d := &s.downstreamMeter
 		m.Downstream = &DownstreamMetrics{
-			Writes: d.writes.Load(), Failed: d.failed.Load(), Dropped: d.dropped.Load(), Retried: d.retried.Load(), Late: d.late.Load(),
-			Took: d.took.summary(), Wait: d.wait.summary(),
+			Writes: d.writes.Load(), Failed: d.failed.Load(), Dropped: d.dropped.Load(), Retried: d.retried.Load(), Late: d.timedOut.Load(),
+			Took: d.attemptLatency.summary(), Wait: d.wait.summary(),
 		}
 		for _, g := range s.groups {
-			m.Downstream.Queued += g.writes.through.behind()
+			m.Downstream.Queued += g.writes.writeThrough.queueLength()
 		}
 	}
 	m.Commit = summaryOf(commit...)

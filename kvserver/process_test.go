@@ -40,7 +40,7 @@ func startProcesses(tb testing.TB, n int, tune func(*Config)) *testCluster {
 	for i := range k.conf {
 		k.spawn(i)
 	}
-	k.procLeader()
+	k.leaderProcess()
 	return k
 }
 
@@ -82,8 +82,8 @@ func (k *testCluster) kill(i int) {
 	}
 }
 
-// procLeader waits for a process that leads and can serve reads.
-func (k *testCluster) procLeader() int {
+// leaderProcess waits for a process that leads and can serve reads.
+func (k *testCluster) leaderProcess() int {
 	k.tb.Helper()
 	found := -1
 	eventually(k.tb, "a leader", func() bool {

@@ -20,23 +20,23 @@ type call struct {
 	shards []uint8 // the shard of each op
 	res    []result
 
-	finished atomic.Bool   // set when every op has its result
-	notify   chan struct{} // signaled when finished is set
-	turns    uint          // counts batches of reads, to choose those whose lock times are sampled
+	finished    atomic.Bool   // set when every op has its result
+	notify      chan struct{} // signaled when finished is set
+	readBatches uint          // counts batches of reads, to choose those whose lock times are sampled
 
 	abandoned atomic.Bool // the client has closed its connection; see Config.DropAbandoned
 
 	// mu guards the following fields. gen counts the uses of the call, so that a late result of an earlier use is
 	// ignored.
-	mu   sync.Mutex
-	gen  uint64
-	left int
-	at   passage
+	mu        sync.Mutex
+	gen       uint64
+	remaining int
+	times     stageTimes
 }
 
 // stageTimes holds the times at which a call passed the stages that the front end cannot observe, for [stages.Record].
 // The times are 0 if tracing is off.
-type passage struct {
+type stageTimes struct {
 	queued, proposed, locking, locked, answered int64
 	index                                       uint64 // index of the log entry that holds the call's commands
 }
@@ -48,63 +48,63 @@ func (c *call) begin(n int) (gen uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.gen++
-	c.left = n
+	c.remaining = n
 	clear(c.res[:n])
 	return c.gen
 }
 
 // A pendingOp is a command that waits for its result: op i of call c in generation gen, queued at time queuedAt.
-type slot struct {
-	c   *call
-	gen uint64
-	i   int
-	at  time.Time
+type pendingOp struct {
+	c        *call
+	gen      uint64
+	i        int
+	queuedAt time.Time
 }
 
 // answer sets the command's result, unless it already has one.
-func (s slot) answer(r result) { s.pass(r, passage{}) }
+func (s pendingOp) answer(r result) { s.answerWithTimes(r, stageTimes{}) }
 
 // answerWithTimes is like answer, and also records the stage times of a command that was applied.
-func (s slot) pass(r result, at passage) {
+func (s pendingOp) answerWithTimes(r result, at stageTimes) {
 	s.c.mu.Lock()
 	defer s.c.mu.Unlock()
-	if s.c.gen != s.gen || s.c.left == 0 || s.c.res[s.i].code != 0 {
+	if s.c.gen != s.gen || s.c.remaining == 0 || s.c.res[s.i].code != 0 {
 		return
 	}
 	s.c.res[s.i] = r
-	at.queued = s.c.at.queued
-	s.c.at = at
-	s.c.left--
-	if s.c.left == 0 {
+	at.queued = s.c.times.queued
+	s.c.times = at
+	s.c.remaining--
+	if s.c.remaining == 0 {
 		s.c.finished.Store(true)
-		nudge(s.c.notify)
+		trySignal(s.c.notify)
 	}
 }
 
 // A proposer batches the writes of all connections into Raft entries: writes that queue up during one entry form the
 // next. Only one entry is in flight, since more make batches smaller and lower the throughput.
 type proposer struct {
-	raft     *raft.Raft
-	limits   Config
-	redirect func() string // returns the MOVED or UNAVAIL reply of a node that is not the leader
-	leads    func() (term uint64, ok bool)
-	notes    *stages.Recorder
-	group    uint8 // the shard number, for trace records
-	codec    *codecState
-	wake     chan struct{}
-	busy     chan struct{} // holds a token while an entry is in flight, or while writes are suspended
-	dirty    dirtyState
-	through  *through // the queue for the downstream cache; nil if there is no cache
+	raft         *raft.Raft
+	limits       Config
+	redirect     func() string // returns the MOVED or UNAVAIL reply of a node that is not the leader
+	leaderTerm   func() (term uint64, ok bool)
+	tracer       *stages.Recorder
+	group        uint8 // the shard number, for trace records
+	codec        *codecState
+	wake         chan struct{}
+	busy         chan struct{} // holds a token while an entry is in flight, or while writes are suspended
+	dirty        dirtyState
+	writeThrough *writeThrough // the queue for the downstream cache; nil if there is no cache
 
-	mu       sync.Mutex
-	closed   bool
-	queue    []slot
-	bytes    int
-	inflight []slot
+	mu          sync.Mutex
+	closed      bool
+	queue       []pendingOp
+	queuedBytes int
+	inflight    []pendingOp
 
 	entries, commands atomic.Uint64
-	commit            histogram
-	dropped           shedding
+	commitLatency     histogram
+	dropped           shedCounters
 }
 
 func newProposer(r *raft.Raft, limits Config, codec *codecState, redirect func() string) *proposer {
@@ -133,28 +133,28 @@ func (p *proposer) submit(c *call) (refused string) {
 	}
 	now := time.Now()
 	p.mu.Lock()
-	switch _, leads := p.leads(); { // checked under mu, so that failAfterResign sees every accepted write
+	switch _, leads := p.leaderTerm(); { // checked under mu, so that failAfterResign sees every accepted write
 	case !leads:
 		p.mu.Unlock()
 		return p.redirect()
 	case p.closed:
 		p.mu.Unlock()
-		return shuttingDown
-	case len(p.queue)+len(c.ops) > p.limits.MaxQueue, p.bytes+size > p.limits.MaxQueueBytes && len(p.queue) > 0:
+		return replyShuttingDown
+	case len(p.queue)+len(c.ops) > p.limits.MaxQueue, p.queuedBytes+size > p.limits.MaxQueueBytes && len(p.queue) > 0:
 		p.mu.Unlock()
 		return "UNAVAIL too many writes are waiting (max_queue, max_queue_bytes)"
 	}
 	if p.limits.Bug == bugDirtyRead {
-		p.dirty.note(c.ops)
+		p.dirty.recordSets(c.ops)
 	}
 	gen := c.begin(len(c.ops))
-	c.at = passage{queued: p.notes.At(now)}
+	c.times = stageTimes{queued: p.tracer.At(now)}
 	for i := range c.ops {
-		p.queue = append(p.queue, slot{c, gen, i, now})
+		p.queue = append(p.queue, pendingOp{c, gen, i, now})
 	}
-	p.bytes += size
+	p.queuedBytes += size
 	p.mu.Unlock()
-	nudge(p.wake)
+	trySignal(p.wake)
 	return ""
 }
 
@@ -170,19 +170,19 @@ func (p *proposer) run(ctx context.Context) {
 		}
 		// Check ctx before takeBatch: a batch that was taken must be proposed, because the next takeBatch discards it.
 		for ctx.Err() == nil {
-			coding := p.codec.now.Load()
-			batch := p.take(&entry, coding)
+			encoder := p.codec.active.Load()
+			batch := p.takeBatch(&entry, encoder)
 			if len(batch) == 0 {
 				break
 			}
-			p.propose(batch, entry, coding)
+			p.propose(batch, entry, encoder)
 		}
 	}
 }
 
 // takeBatch moves commands from the head of the queue to the batch in flight, up to the batch limits. It returns that
 // batch and stores its ops in entry.
-func (p *proposer) take(entry *[]op, coding *coding) []slot {
+func (p *proposer) takeBatch(entry *[]op, encoder *entryEncoder) []pendingOp {
 	clear(*entry)
 	*entry = (*entry)[:0]
 	p.mu.Lock()
@@ -191,18 +191,18 @@ func (p *proposer) take(entry *[]op, coding *coding) []slot {
 	p.inflight = p.inflight[:0]
 	p.shed(time.Now())
 	bytes := 0
-	whole := 0
+	batchBytes := 0
 	n := 0
 	for _, s := range p.queue {
-		if len(p.inflight) >= p.limits.MaxBatch || whole >= p.limits.MaxBatchBytes {
+		if len(p.inflight) >= p.limits.MaxBatch || batchBytes >= p.limits.MaxBatchBytes {
 			break
 		}
-		weight := coding.weight(&s.c.ops[s.i])
-		if whole+weight > p.limits.MaxBatchBytes && len(p.inflight) > 0 {
+		weight := encoder.sizeEstimate(&s.c.ops[s.i])
+		if batchBytes+weight > p.limits.MaxBatchBytes && len(p.inflight) > 0 {
 			break
 		}
 		n++
-		whole += weight
+		batchBytes += weight
 		bytes += s.c.ops[s.i].size()
 		p.inflight = append(p.inflight, s)
 		*entry = append(*entry, s.c.ops[s.i])
@@ -210,12 +210,12 @@ func (p *proposer) take(entry *[]op, coding *coding) []slot {
 	rest := copy(p.queue, p.queue[n:])
 	clear(p.queue[rest:])
 	p.queue = p.queue[:rest]
-	p.bytes -= bytes
+	p.queuedBytes -= bytes
 	return p.inflight
 }
 
 // propose encodes ops as one entry, waits for its outcome, and answers the batch.
-func (p *proposer) propose(batch []slot, ops []op, coding *coding) {
+func (p *proposer) propose(batch []pendingOp, ops []op, encoder *entryEncoder) {
 	select {
 	case p.busy <- struct{}{}:
 		defer func() { <-p.busy }()
@@ -226,48 +226,48 @@ func (p *proposer) propose(batch []slot, ops []op, coding *coding) {
 	start := time.Now()
 	size := 8
 	for i := range ops {
-		size += coding.weight(&ops[i])
+		size += encoder.sizeEstimate(&ops[i])
 	}
 	// Raft's log cache keeps the buffer, so it must not be reused here.
-	entry, err := p.codec.encode(coding, ops, size)
+	entry, err := p.codec.encode(encoder, ops, size)
 	if err != nil {
 		p.refuse(batch, "ERR "+err.Error())
 		return
 	}
-	encoded := p.notes.Now()
+	encoded := p.tracer.Now()
 	f := p.raft.Apply(entry, time.Duration(p.limits.Timeout))
-	end := p.proposed(batch, ops, entry)
+	end := p.injectProposalBugs(batch, ops, entry)
 	err = f.Error()
 	end()
 	if err == nil {
 		res := f.Response().([]result)
-		p.commit.record(time.Since(start))
+		p.commitLatency.record(time.Since(start))
 		p.entries.Add(1)
 		p.commands.Add(uint64(len(res)))
-		at := passage{proposed: p.notes.At(start), answered: p.notes.Now(), index: f.Index()}
-		p.notes.Note(&stages.Record{
+		at := stageTimes{proposed: p.tracer.At(start), answered: p.tracer.Now(), index: f.Index()}
+		p.tracer.Note(&stages.Record{
 			Kind: stages.Encode, Group: p.group, Peer: stages.NoPeer, N: uint32(len(entry)), A: f.Index(), B: f.Index(),
 			T: [9]int64{stages.EncodeBegun: at.proposed, stages.EncodeDone: encoded},
 		})
-		if p.through != nil {
-			p.through.deliver(batch, ops, res, at)
+		if p.writeThrough != nil {
+			p.writeThrough.deliver(batch, ops, res, at)
 			return
 		}
 		p.mu.Lock()
 		for i, s := range batch {
-			s.pass(res[i], at)
+			s.answerWithTimes(res[i], at)
 		}
 		p.mu.Unlock()
 		return
 	}
-	p.refuse(batch, p.fate(err))
+	p.refuse(batch, p.replyForApplyError(err))
 }
 
-func (p *proposer) refuse(batch []slot, text string) {
+func (p *proposer) refuse(batch []pendingOp, text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, s := range batch {
-		s.answer(failure(text))
+		s.answer(errorResult(text))
 	}
 }
 
@@ -290,7 +290,7 @@ func (p *proposer) refuse(batch []slot, text string) {
 //   - ErrRaftShutdown: ApplyLog returns it before enqueuing the entry, but processLogs also returns it for an entry
 //     that is already committed.
 //   - Any other error comes from StoreLogs (dispatchLogs): the entry may be on disk, where a restart would find it.
-func (p *proposer) fate(err error) string {
+func (p *proposer) replyForApplyError(err error) string {
 	switch {
 	case errors.Is(err, raft.ErrEnqueueTimeout):
 		return "UNAVAIL raft took no entry for " + p.limits.Timeout.String()
@@ -307,12 +307,12 @@ func (p *proposer) expire(now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, s := range p.inflight {
-		if s.at.Before(limit) {
-			s.answer(failure("UNKNOWN no answer from a quorum within " + p.limits.Timeout.String()))
+		if s.queuedAt.Before(limit) {
+			s.answer(errorResult("UNKNOWN no answer from a quorum within " + p.limits.Timeout.String()))
 		}
 	}
 	n := 0
-	for ; n < len(p.queue) && p.queue[n].at.Before(limit); n++ {
+	for ; n < len(p.queue) && p.queue[n].queuedAt.Before(limit); n++ {
 		p.withdraw(p.queue[n], "UNAVAIL waited "+p.limits.Timeout.String()+" behind other writes and was withdrawn")
 	}
 	p.queue = slices.Delete(p.queue, 0, n)
@@ -320,34 +320,34 @@ func (p *proposer) expire(now time.Time) {
 }
 
 // withdraw refuses a queued write. The caller holds mu and removes the write from the queue.
-func (p *proposer) withdraw(s slot, reply string) {
-	p.bytes -= s.c.ops[s.i].size() // before the reply, after which the call is reused
-	s.answer(failure(reply))
+func (p *proposer) withdraw(s pendingOp, reply string) {
+	p.queuedBytes -= s.c.ops[s.i].size() // before the reply, after which the call is reused
+	s.answer(errorResult(reply))
 }
 
 // queueLength returns the number of queued commands.
-func (p *proposer) waiting() int {
+func (p *proposer) queueLength() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.queue)
 }
 
 // shutdown refuses all queued and future writes.
-func (p *proposer) shut() {
+func (p *proposer) shutdown() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed = true
-	p.refuseQueue(shuttingDown)
+	p.refuseQueue(replyShuttingDown)
 }
 
-// release answers all writes of a leader that has resigned, without waiting for Raft.
-func (p *proposer) release() {
+// failAfterResign answers all writes of a leader that has resigned, without waiting for Raft.
+func (p *proposer) failAfterResign() {
 	redirect := p.redirect()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.refuseQueue(redirect)
 	for _, s := range p.inflight {
-		s.answer(failure("UNKNOWN the leader stepped down before the write was committed"))
+		s.answer(errorResult("UNKNOWN the leader stepped down before the write was committed"))
 	}
 }
 
@@ -364,6 +364,6 @@ func (p *proposer) abandon() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, s := range p.inflight {
-		s.answer(failure("UNKNOWN server shut down before a quorum answered"))
+		s.answer(errorResult("UNKNOWN server shut down before a quorum answered"))
 	}
 }

@@ -2,4 +2,4 @@
 
 package kvserver
 
-const underRace = false
+const raceEnabled = false

@@ -2,4 +2,4 @@
 
 package kvserver
 
-const underRace = true
+const raceEnabled = true

@@ -9,12 +9,12 @@ import (
 // for a loader that serves one miss at a time. A miss that takes longer than Config.CacheTimeout fails and does not fill
 // the cache, but the loader still spends its time on it. Values always come from the replicated state.
 type readCache struct {
-	miss, timeout time.Duration
-	longestWait   time.Duration // a miss that would wait longer than this for the loader is refused
+	missLatency, timeout time.Duration
+	maxWait              time.Duration // a miss that would wait longer than this for the loader is refused
 
-	mu     sync.Mutex
-	filled map[string]time.Time // when each key's load completes
-	free   time.Time            // when the loader will have served all queued misses
+	mu           sync.Mutex
+	loadedAt     map[string]time.Time // when each key's load completes
+	loaderFreeAt time.Time            // when the loader will have served all queued misses
 }
 
 // newReadCache returns nil if reads never miss: the cache is off, or the node has no keys from before its start.
@@ -22,10 +22,10 @@ func newReadCache(c Config, restarted bool) *readCache {
 	if c.CacheMiss == 0 || !restarted {
 		return nil
 	}
-	rc := &readCache{miss: time.Duration(c.CacheMiss), timeout: time.Duration(c.CacheTimeout), filled: map[string]time.Time{}}
-	rc.longestWait = 2 * rc.timeout
+	rc := &readCache{missLatency: time.Duration(c.CacheMiss), timeout: time.Duration(c.CacheTimeout), loadedAt: map[string]time.Time{}}
+	rc.maxWait = 2 * rc.timeout
 	if c.MaxQueueWait > 0 {
-		rc.longestWait = time.Duration(c.MaxQueueWait)
+		rc.maxWait = time.Duration(c.MaxQueueWait)
 	}
 	return rc
 }
@@ -34,23 +34,23 @@ func newReadCache(c Config, restarted bool) *readCache {
 func (rc *readCache) lookUp(key []byte, now time.Time) (wait time.Duration, failed string) {
 	rc.mu.Lock()
 	defer rc.mu.Unlock()
-	if at, ok := rc.filled[string(key)]; ok {
+	if at, ok := rc.loadedAt[string(key)]; ok {
 		return max(at.Sub(now), 0), ""
 	}
-	queued := max(rc.free.Sub(now), 0)
-	if queued > rc.longestWait {
+	queued := max(rc.loaderFreeAt.Sub(now), 0)
+	if queued > rc.maxWait {
 		return 0, "ERR cache miss: the loader's queue is full"
 	}
-	rc.free = now.Add(queued + rc.miss)
-	if queued+rc.miss > rc.timeout {
+	rc.loaderFreeAt = now.Add(queued + rc.missLatency)
+	if queued+rc.missLatency > rc.timeout {
 		return rc.timeout, "ERR cache miss: not loaded within " + rc.timeout.String()
 	}
-	rc.filled[string(key)] = rc.free
-	return queued + rc.miss, ""
+	rc.loadedAt[string(key)] = rc.loaderFreeAt
+	return queued + rc.missLatency, ""
 }
 
-// load waits until the keys of a run of reads are in the cache, or refuses the reads.
-func (f *front) load(r *run) {
+// awaitReadCache waits until the keys of a run of reads are in the cache, or refuses the reads.
+func (f *frontEnd) awaitReadCache(r *commandRun) {
 	now := time.Now()
 	longest := time.Duration(0)
 	for i, o := range r.call.ops {

@@ -68,46 +68,46 @@ import (
 //
 // Mode "local" (or READONLY on a connection) contacts no other node. Reads may be arbitrarily stale, on a deposed
 // leader as on a follower.
-type confirmer struct {
-	c        Config
-	raft     *raft.Raft
-	trans    link
-	redirect func() string
-	header   raft.RPCHeader
-	clock    *wallClock    // the clock that leases are measured on
-	changed  chan struct{} // signaled when the set of peers has changed
-	resigned atomic.Uint64 // the last term that this node gave up without Raft; see group.resign
+type readConfirmer struct {
+	c            Config
+	raft         *raft.Raft
+	trans        peerLink
+	redirect     func() string
+	header       raft.RPCHeader
+	clock        *wallClock    // the clock that leases are measured on
+	peersChanged chan struct{} // signaled when the set of peers has changed
+	resignedTerm atomic.Uint64 // the last term that this node gave up without Raft; see group.resign
 
-	mu       sync.Mutex
-	peers    []*peerProbe // the other voters
-	unprobed []*peerProbe // the peers for which run has not yet started a goroutine
-	need     int          // number of peers that must confirm a read, besides this node
-	term     uint64       // the term to which waiting and the peers' confirmations belong
-	ready    uint64       // the last term whose barrier has been applied
+	mu          sync.Mutex
+	peers       []*peerState // the other voters
+	newPeers    []*peerState // the peers for which run has not yet started a goroutine
+	peersNeeded int          // number of peers that must confirm a read, besides this node
+	term        uint64       // the term to which waiting and the peers' confirmations belong
+	barrierTerm uint64       // the last term whose barrier has been applied
 	// the last term in which this node offered its leadership to another; leases of that term are void
-	given   uint64
-	arrived uint64 // sequence number of the latest read
-	asked   uint64 // a heartbeat has been sent for all reads up to this sequence number
-	waiting []slot // unconfirmed reads, oldest first; seq holds their sequence numbers
-	seq     []uint64
-	closed  bool // set at shutdown, after which a waiting read would never be answered
+	handedOverTerm uint64
+	lastSeq        uint64      // sequence number of the latest read
+	sentSeq        uint64      // a heartbeat has been sent for all reads up to this sequence number
+	waiting        []pendingOp // unconfirmed reads, oldest first; seq holds their sequence numbers
+	seq            []uint64
+	closed         bool // set at shutdown, after which a waiting read would never be answered
 
 	confirmed, rounds atomic.Uint64
 	wait              histogram
-	dropped           shedding
+	dropped           shedCounters
 }
 
 // A peerState tracks the heartbeats that one peer has accepted. Guarded by readConfirmer.mu.
-type peerProbe struct {
+type peerState struct {
 	Peer
-	wake     chan struct{}
-	removed  chan struct{} // closed when the peer is no longer a voter
-	accepted uint64        // the peer has confirmed all reads up to this sequence number
-	sent     time.Time     // send time of the newest message that the peer has accepted in this term
+	wake               chan struct{}
+	removed            chan struct{} // closed when the peer is no longer a voter
+	confirmedSeq       uint64        // the peer has confirmed all reads up to this sequence number
+	lastAcceptedSentAt time.Time     // send time of the newest message that the peer has accepted in this term
 }
 
-func newConfirmer(c Config, r *raft.Raft, t link, redirect func() string) *confirmer {
-	f := &confirmer{c: c, raft: r, trans: t, redirect: redirect, clock: new(wallClock), changed: make(chan struct{}, 1)}
+func newReadConfirmer(c Config, r *raft.Raft, t peerLink, redirect func() string) *readConfirmer {
+	f := &readConfirmer{c: c, raft: r, trans: t, redirect: redirect, clock: new(wallClock), peersChanged: make(chan struct{}, 1)}
 	f.header = raft.RPCHeader{
 		ProtocolVersion: raft.ProtocolVersionMax,
 		ID:              []byte(c.ID),
@@ -118,66 +118,66 @@ func newConfirmer(c Config, r *raft.Raft, t link, redirect func() string) *confi
 
 // setVoters sets the nodes whose quorum confirms reads. It is called before the first read of a term, and before each
 // membership change takes effect. So this quorum is at most one change away from Raft's, and intersects it.
-func (f *confirmer) setVoters(voters []Peer) {
+func (f *readConfirmer) setVoters(voters []Peer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	old := f.peers
 	f.peers = nil
-	f.need = len(voters) / 2
-	for _, v := range without(voters, f.c.ID) {
-		if i := slices.IndexFunc(old, func(p *peerProbe) bool { return p.Peer == v }); i >= 0 {
+	f.peersNeeded = len(voters) / 2
+	for _, v := range withoutPeer(voters, f.c.ID) {
+		if i := slices.IndexFunc(old, func(p *peerState) bool { return p.Peer == v }); i >= 0 {
 			f.peers, old = append(f.peers, old[i]), slices.Delete(old, i, i+1)
 			continue
 		}
-		p := &peerProbe{Peer: v, wake: make(chan struct{}, 1), removed: make(chan struct{})}
+		p := &peerState{Peer: v, wake: make(chan struct{}, 1), removed: make(chan struct{})}
 		f.peers = append(f.peers, p)
-		f.unprobed = append(f.unprobed, p)
-		nudge(p.wake)
+		f.newPeers = append(f.newPeers, p)
+		trySignal(p.wake)
 	}
 	for _, p := range old {
 		close(p.removed)
 	}
-	nudge(f.changed)
-	f.release()
+	trySignal(f.peersChanged)
+	f.releaseConfirmed()
 }
 
 // run starts a heartbeat goroutine for each voter, until ctx ends.
-func (f *confirmer) run(ctx context.Context) error {
+func (f *readConfirmer) run(ctx context.Context) error {
 	var probes sync.WaitGroup
 	defer probes.Wait()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-f.changed:
+		case <-f.peersChanged:
 		}
 		f.mu.Lock()
-		for _, p := range f.unprobed {
-			probes.Go(func() { f.probe(ctx, p) })
+		for _, p := range f.newPeers {
+			probes.Go(func() { f.heartbeatLoop(ctx, p) })
 		}
-		f.unprobed = nil
+		f.newPeers = nil
 		f.mu.Unlock()
 	}
 }
 
 // leaderTerm returns the current term, and whether this node is its leader.
-func (f *confirmer) leads() (term uint64, ok bool) {
+func (f *readConfirmer) leaderTerm() (term uint64, ok bool) {
 	before := f.raft.CurrentTerm()
 	leader := f.raft.State() == raft.Leader
-	return before, leader && f.raft.CurrentTerm() == before && f.resigned.Load() != before
+	return before, leader && f.raft.CurrentTerm() == before && f.resignedTerm.Load() != before
 }
 
 // hasResigned reports whether this node has given up a leadership that Raft still reports.
-func (f *confirmer) hasResigned() bool {
-	return f.raft.State() == raft.Leader && f.resigned.Load() == f.raft.CurrentTerm()
+func (f *readConfirmer) hasResigned() bool {
+	return f.raft.State() == raft.Leader && f.resignedTerm.Load() == f.raft.CurrentTerm()
 }
 
 // confirm queues s, to be answered with resOK when its reads may be served from the local state, or with an error. It
 // does not queue or answer s if the reads may be served at once (now is true) or are refused at once (refused is the
 // error reply).
-func (f *confirmer) confirm(s slot) (now bool, refused string) {
-	term, ok := f.leads()
-	if !ok && f.buggy() {
+func (f *readConfirmer) confirm(s pendingOp) (now bool, refused string) {
+	term, ok := f.leaderTerm()
+	if !ok && f.servesReadsAsNonLeader() {
 		return true, ""
 	}
 	if !ok {
@@ -187,121 +187,121 @@ func (f *confirmer) confirm(s slot) (now bool, refused string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.closed {
-		return false, shuttingDown
+		return false, replyShuttingDown
 	}
-	f.enter(term)
+	f.advanceTerm(term)
 	if f.term != term {
 		return false, "UNAVAIL leadership is changing"
 	}
-	if f.ready == term && (f.need == 0 || f.c.Reads == "lease" && f.leased(f.clock.at(at))) {
+	if f.barrierTerm == term && (f.peersNeeded == 0 || f.c.Reads == "lease" && f.hasLease(f.clock.at(at))) {
 		return true, ""
 	}
 	if len(f.waiting) >= f.c.MaxQueue {
 		return false, "UNAVAIL too many reads are waiting (max_queue)"
 	}
-	f.arrived++
-	s.at = at
+	f.lastSeq++
+	s.queuedAt = at
 	f.waiting = append(f.waiting, s)
-	f.seq = append(f.seq, f.arrived)
+	f.seq = append(f.seq, f.lastSeq)
 	for _, p := range f.peers {
-		nudge(p.wake)
+		trySignal(p.wake)
 	}
 	return false, ""
 }
 
 // advanceTerm moves to term if it is newer. It refuses the waiting reads and discards earlier confirmations. The caller
 // holds mu.
-func (f *confirmer) enter(term uint64) {
+func (f *readConfirmer) advanceTerm(term uint64) {
 	if term <= f.term {
 		return
 	}
 	f.refuse("UNAVAIL leadership was lost before the read was confirmed")
 	f.term = term
 	for _, p := range f.peers {
-		p.accepted = 0
-		p.sent = time.Time{}
+		p.confirmedSeq = 0
+		p.lastAcceptedSentAt = time.Time{}
 	}
 }
 
 // hasLease reports whether a quorum has accepted a message sent less than Config.Lease before now.
-func (f *confirmer) leased(now time.Time) bool {
+func (f *readConfirmer) hasLease(now time.Time) bool {
 	n := 0
-	if f.c.Bug == bugUnguarded {
+	if f.c.Bug == bugUnguardedLease {
 		return true
 	}
-	if f.given != 0 && f.given == f.term {
+	if f.handedOverTerm != 0 && f.handedOverTerm == f.term {
 		return false
 	}
 	for _, p := range f.peers {
-		if now.Sub(p.sent) < time.Duration(f.c.Lease) {
+		if now.Sub(p.lastAcceptedSentAt) < time.Duration(f.c.Lease) {
 			n++
 		}
 	}
-	return n >= f.need
+	return n >= f.peersNeeded
 }
 
 // revokeLease gives up the leases of term.
-func (f *confirmer) renounce(term uint64) {
+func (f *readConfirmer) revokeLease(term uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.given = max(f.given, term)
+	f.handedOverTerm = max(f.handedOverTerm, term)
 }
 
 // refuse fails all waiting reads. The caller holds mu.
-func (f *confirmer) refuse(text string) {
+func (f *readConfirmer) refuse(text string) {
 	for _, s := range f.waiting {
-		s.answer(failure(text))
+		s.answer(errorResult(text))
 	}
-	f.drop(len(f.waiting))
+	f.removeOldest(len(f.waiting))
 }
 
 // removeOldest removes the first n waiting reads.
-func (f *confirmer) drop(n int) {
+func (f *readConfirmer) removeOldest(n int) {
 	rest := copy(f.waiting, f.waiting[n:])
 	clear(f.waiting[rest:])
 	f.waiting = f.waiting[:rest]
 	f.seq = f.seq[:copy(f.seq, f.seq[n:])]
 }
 
-// release answers the reads that a quorum has confirmed. The caller holds mu.
-func (f *confirmer) release() {
-	if f.ready != f.term || len(f.waiting) == 0 {
+// releaseConfirmed answers the reads that a quorum has confirmed. The caller holds mu.
+func (f *readConfirmer) releaseConfirmed() {
+	if f.barrierTerm != f.term || len(f.waiting) == 0 {
 		return
 	}
-	upTo := f.arrived
-	if f.need > 0 {
+	upTo := f.lastSeq
+	if f.peersNeeded > 0 {
 		var few [8]uint64
 		accepted := few[:0]
 		for _, p := range f.peers {
-			accepted = append(accepted, p.accepted)
+			accepted = append(accepted, p.confirmedSeq)
 		}
 		slices.Sort(accepted)
-		upTo = accepted[len(accepted)-f.need]
+		upTo = accepted[len(accepted)-f.peersNeeded]
 	}
 	now := time.Now()
 	n := 0
 	for n < len(f.waiting) && f.seq[n] <= upTo {
-		f.wait.record(now.Sub(f.waiting[n].at))
+		f.wait.record(now.Sub(f.waiting[n].queuedAt))
 		f.waiting[n].answer(okResult)
 		n++
 	}
 	f.confirmed.Add(uint64(n))
-	f.drop(n)
+	f.removeOldest(n)
 }
 
 // onAccepted records that a peer has accepted a message of term that was sent at the given time.
-func (f *confirmer) accepted(id raft.ServerID, term uint64, sent time.Time) {
+func (f *readConfirmer) onAccepted(id raft.ServerID, term uint64, sent time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, p := range f.peers {
-		if p.ID == string(id) && term == f.term && sent.After(p.sent) {
-			p.sent = sent
+		if p.ID == string(id) && term == f.term && sent.After(p.lastAcceptedSentAt) {
+			p.lastAcceptedSentAt = sent
 		}
 	}
 }
 
 // heartbeatLoop confirms reads with one peer until ctx ends or the peer is removed.
-func (f *confirmer) probe(ctx context.Context, p *peerProbe) {
+func (f *readConfirmer) heartbeatLoop(ctx context.Context, p *peerState) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -310,7 +310,7 @@ func (f *confirmer) probe(ctx context.Context, p *peerProbe) {
 			return
 		case <-p.wake:
 		}
-		if f.round(p) {
+		if f.sendHeartbeat(p) {
 			continue
 		}
 		// The peer is unreachable, but the others may form a quorum. Retry as long as reads are waiting.
@@ -321,7 +321,7 @@ func (f *confirmer) probe(ctx context.Context, p *peerProbe) {
 		}
 		f.mu.Lock()
 		if len(f.waiting) > 0 {
-			nudge(p.wake)
+			trySignal(p.wake)
 		}
 		f.mu.Unlock()
 	}
@@ -329,19 +329,19 @@ func (f *confirmer) probe(ctx context.Context, p *peerProbe) {
 
 // sendHeartbeat sends p one heartbeat for all reads that have arrived. It returns false if the heartbeat failed and
 // should be retried.
-func (f *confirmer) round(p *peerProbe) (reached bool) {
+func (f *readConfirmer) sendHeartbeat(p *peerState) (reached bool) {
 	f.mu.Lock()
 	term := f.term
-	upTo := f.arrived
-	idle := len(f.waiting) == 0 || upTo == p.accepted
-	f.asked = upTo
+	upTo := f.lastSeq
+	idle := len(f.waiting) == 0 || upTo == p.confirmedSeq
+	f.sentSeq = upTo
 	f.mu.Unlock()
 	if idle {
 		return true
 	}
 	// For condition (2) of readConfirmer, the heartbeat counts as sent after this check.
-	if now, ok := f.leads(); !ok || now != term {
-		f.lost(term)
+	if now, ok := f.leaderTerm(); !ok || now != term {
+		f.leadershipLost(term)
 		return true
 	}
 	req := raft.AppendEntriesRequest{RPCHeader: f.header, Term: term}
@@ -351,20 +351,20 @@ func (f *confirmer) round(p *peerProbe) (reached bool) {
 	}
 	f.rounds.Add(1)
 	if resp.Term > term {
-		f.lost(term)
+		f.leadershipLost(term)
 		return true
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if resp.Success && f.term == term {
-		p.accepted = max(p.accepted, upTo)
-		f.release()
+		p.confirmedSeq = max(p.confirmedSeq, upTo)
+		f.releaseConfirmed()
 	}
 	return resp.Success
 }
 
 // leadershipLost refuses the reads that wait for a confirmation in term.
-func (f *confirmer) lost(term uint64) {
+func (f *readConfirmer) leadershipLost(term uint64) {
 	text := f.redirect()
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -374,47 +374,47 @@ func (f *confirmer) lost(term uint64) {
 }
 
 // markBarrierApplied records that the barrier of term has been applied, which enables reads in that term.
-func (f *confirmer) barred(term uint64) {
+func (f *readConfirmer) markBarrierApplied(term uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.enter(term)
-	f.ready = max(f.ready, term)
-	f.release()
+	f.advanceTerm(term)
+	f.barrierTerm = max(f.barrierTerm, term)
+	f.releaseConfirmed()
 }
 
 // expire refuses reads that have waited too long. A read changes nothing, so its outcome is never unknown.
-func (f *confirmer) expire(now time.Time) {
+func (f *readConfirmer) expire(now time.Time) {
 	limit := now.Add(-time.Duration(f.c.Timeout))
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	n := 0
-	for n < len(f.waiting) && f.waiting[n].at.Before(limit) {
-		f.waiting[n].answer(failure("UNAVAIL leadership was not confirmed by a quorum within " + f.c.Timeout.String()))
+	for n < len(f.waiting) && f.waiting[n].queuedAt.Before(limit) {
+		f.waiting[n].answer(errorResult("UNAVAIL leadership was not confirmed by a quorum within " + f.c.Timeout.String()))
 		n++
 	}
-	f.drop(n)
+	f.removeOldest(n)
 	f.shed(now)
 }
 
-const shuttingDown = "UNAVAIL server is shutting down"
+const replyShuttingDown = "UNAVAIL server is shutting down"
 
 // shutdown refuses all waiting reads, and those that arrive later while the node is still the leader.
-func (f *confirmer) shut() {
+func (f *readConfirmer) shutdown() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.closed = true
-	f.refuse(shuttingDown)
+	f.refuse(replyShuttingDown)
 }
 
-func (f *confirmer) currentTerm() uint64 {
+func (f *readConfirmer) currentTerm() uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.term
 }
 
 // readyFor reports whether the barrier of term has been applied.
-func (f *confirmer) readyFor(term uint64) bool {
+func (f *readConfirmer) readyFor(term uint64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.ready == term
+	return f.barrierTerm == term
 }

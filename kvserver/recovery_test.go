@@ -11,7 +11,7 @@ import (
 
 // TestKillLosesNoAcknowledgedWrite repeatedly kills all nodes, or only the leader, with kill -9 under load, and checks
 // that every acknowledged write survives. A killed leader's followers may have entries that were not in its own log.
-func TestKillLosesNothing(t *testing.T) {
+func TestKillLosesNoAcknowledgedWrite(t *testing.T) {
 	if testing.Short() {
 		t.Skip("restarts processes and waits for elections")
 	}
@@ -43,7 +43,7 @@ func TestKillLosesNothing(t *testing.T) {
 						k.spawn(i)
 					}
 				}
-				k.checkAcked(k.procLeader(), acked)
+				k.checkAcked(k.leaderProcess(), acked)
 			}
 			for i := range k.procs {
 				k.checkAcked(i, acked)
@@ -65,7 +65,7 @@ func (k *testCluster) checkAcked(i int, acked map[string]string) {
 		got, want := "", fmt.Sprintf("%q", acked[key])
 		eventually(k.tb, "leader that answers, or follower that has caught up", func() bool { // on a busy host the leader may change again
 			if got = c.do("GET", key); isError(got, "UNAVAIL", "MOVED") {
-				c.must("OK", "READONLY")
+				c.mustReply("OK", "READONLY")
 				return false
 			}
 			return got == want || got != "(nil)"
@@ -79,7 +79,7 @@ func (k *testCluster) checkAcked(i int, acked map[string]string) {
 // writeUntilKilled writes from several clients, kills all nodes or only the leader after d, and returns the
 // acknowledged writes.
 func (k *testCluster) writeUntilKilled(round int, d time.Duration, leader bool) map[string]string {
-	lead := k.procLeader()
+	lead := k.leaderProcess()
 	acked := map[string]string{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -91,7 +91,7 @@ func (k *testCluster) writeUntilKilled(round int, d time.Duration, leader bool) 
 				if _, err := c.conn.Write(appendCommand(nil, "SET", key, value)); err != nil {
 					return
 				}
-				if reply, err := c.reply(); err != nil {
+				if reply, err := c.readReply(); err != nil {
 					return
 				} else if reply == "OK" {
 					mu.Lock()
@@ -124,16 +124,16 @@ func TestLaggingFollowerGetsASnapshot(t *testing.T) {
 			behind := (lead + 1) % 3
 			k.stop(behind)
 			c := k.dial(lead)
-			c.must("(integer) 0", "SESSION", "s")
+			c.mustReply("(integer) 0", "SESSION", "s")
 			for i := range 100 {
-				c.must("OK", "SET", fmt.Sprint("k", i%50), fmt.Sprint(i, " ", padding))
+				c.mustReply("OK", "SET", fmt.Sprint("k", i%50), fmt.Sprint(i, " ", padding))
 			}
-			c.must("(integer) 1", "ONCE", "s", "1", "APPEND", "once", "x")
+			c.mustReply("(integer) 1", "ONCE", "s", "1", "APPEND", "once", "x")
 			var ok struct{ OK bool }
 			if code := k.admin(lead, "POST", "/snapshot", "", &ok); code != 200 || !ok.OK {
 				t.Fatalf("POST /snapshot = %d %+v", code, ok)
 			}
-			c.must("OK", "SET", "after", "snapshot")
+			c.mustReply("OK", "SET", "after", "snapshot")
 
 			k.start(behind, nil)
 			eventually(t, "equal state", func() bool {
@@ -151,22 +151,22 @@ func TestLaggingFollowerGetsASnapshot(t *testing.T) {
 			}
 			eventually(t, "transfer", func() bool { return k.nodes[behind].s.status().Readable })
 			c = k.dial(behind)
-			c.must("(integer) 1", "ONCE", "s", "1", "APPEND", "once", "x")
-			c.must(`"x"`, "GET", "once")
-			c.must(fmt.Sprintf("%q", "99 "+padding), "GET", "k49")
+			c.mustReply("(integer) 1", "ONCE", "s", "1", "APPEND", "once", "x")
+			c.mustReply(`"x"`, "GET", "once")
+			c.mustReply(fmt.Sprintf("%q", "99 "+padding), "GET", "k49")
 		})
 	}
 }
 
-func TestRestartKeepsEverything(t *testing.T) {
+func TestRestartKeepsKeysAndSessions(t *testing.T) {
 	t.Parallel()
 	for _, log := range []string{"wal", "bolt"} {
 		t.Run("log "+log, func(t *testing.T) {
 			k := startCluster(t, 3, func(c *Config) { c.Log, c.Heartbeat = log, Duration(200*time.Millisecond) }, nil)
 			c := k.dial(k.leader())
-			c.must("OK", "SET", "a", "1")
-			c.must("(integer) 0", "SESSION", "s")
-			c.must("(integer) 2", "ONCE", "s", "7", "APPEND", "a", "2")
+			c.mustReply("OK", "SET", "a", "1")
+			c.mustReply("(integer) 0", "SESSION", "s")
+			c.mustReply("(integer) 2", "ONCE", "s", "7", "APPEND", "a", "2")
 			for i := range k.nodes {
 				k.stop(i)
 			}
@@ -188,7 +188,7 @@ func TestRestartKeepsEverything(t *testing.T) {
 	}
 }
 
-func TestStartRefusesOtherPeers(t *testing.T) {
+func TestRunRejectsChangedPeerList(t *testing.T) {
 	k := startCluster(t, 1, nil, nil)
 	k.stop(0)
 	c := k.conf[0]

@@ -10,38 +10,38 @@ import (
 )
 
 // A parsedCommand is one command of a pipeline.
-type step struct {
-	spec  *spec
-	args  [][]byte
-	op    op
-	bad   string // the error reply if the command is rejected without being executed; otherwise ""
-	at    int    // index of op in the call that carries it
-	shard int    // the shard of the command's keys; 0 if it has no keys
-	bytes int    // total size of args
+type parsedCommand struct {
+	spec     *commandSpec
+	args     [][]byte
+	op       op
+	errReply string // the error reply if the command is rejected without being executed; otherwise ""
+	opIndex  int    // index of op in the call that carries it
+	shard    int    // the shard of the command's keys; 0 if it has no keys
+	bytes    int    // total size of args
 }
 
-// A spec describes one command of the protocol.
-type spec struct {
+// A commandSpec describes one command of the protocol.
+type commandSpec struct {
 	name    string
 	arity   int // number of arguments including the name, as in Redis; -n means at least n
 	kind    opKind
 	barrier bool // runs alone, after everything before it has been answered
-	parse   func(t table, args [][]byte) (op, string)
+	parse   func(t commandTable, args [][]byte) (op, string)
 	// Handles a command that this node answers by itself, without Raft; nil for other commands.
-	local func(f *front, w *resp.Writer, cl *client, args [][]byte)
+	local func(f *frontEnd, w *resp.Writer, cl *client, args [][]byte)
 	// if not nil, writes a successful result in a custom form
-	answer func(w *resp.Writer, r *result)
-	frames bool // the command begins or ends a transaction
+	writeReply func(w *resp.Writer, r *result)
+	txnControl bool // the command begins or ends a transaction
 
 	group, usage, summary string // documentation for COMMAND DOCS and README.md
 }
 
 // A commandTable holds the protocol's commands by lower-case name.
-type table map[string]*spec
+type commandTable map[string]*commandSpec
 
 // parse parses one command and records its size. args[0] is the command's name.
-func (t table) parse(args [][]byte) step {
-	s := t.meaning(args)
+func (t commandTable) parse(args [][]byte) parsedCommand {
+	s := t.resolve(args)
 	for _, a := range args {
 		s.bytes += len(a)
 	}
@@ -49,44 +49,44 @@ func (t table) parse(args [][]byte) step {
 }
 
 // resolve looks up a command and validates its arguments.
-func (t table) meaning(args [][]byte) step {
+func (t commandTable) resolve(args [][]byte) parsedCommand {
 	if len(args) == 0 {
-		return step{bad: "ERR unknown command ''"}
+		return parsedCommand{errReply: "ERR unknown command ''"}
 	}
 	var low [16]byte
-	sp := t[string(lower(low[:0], args[0]))]
+	sp := t[string(appendLower(low[:0], args[0]))]
 	if sp == nil {
 		if isHTTP(args) {
-			return step{spec: httpHead, args: args}
+			return parsedCommand{spec: httpRequestSpec, args: args}
 		}
-		return step{bad: unknownCommand(args)}
+		return parsedCommand{errReply: unknownCommand(args)}
 	}
 	if n := len(args); sp.arity >= 0 && n != sp.arity || n < -sp.arity {
 		if isHTTP(args) {
-			return step{spec: httpHead, args: args}
+			return parsedCommand{spec: httpRequestSpec, args: args}
 		}
-		return step{bad: "ERR wrong number of arguments for '" + sp.name + "' command"}
+		return parsedCommand{errReply: "ERR wrong number of arguments for '" + sp.name + "' command"}
 	}
-	if sp.local != nil || sp.frames {
-		return step{spec: sp, args: args}
+	if sp.local != nil || sp.txnControl {
+		return parsedCommand{spec: sp, args: args}
 	}
 	o := op{kind: sp.kind, args: args[1:]}
 	if sp.parse != nil {
 		var bad string
 		o, bad = sp.parse(t, args)
 		if bad != "" {
-			return step{bad: bad}
+			return parsedCommand{errReply: bad}
 		}
 	}
-	if !o.kind.takes(len(o.args)) {
-		return step{bad: "ERR wrong number of arguments for '" + sp.name + "' command"}
+	if !o.kind.acceptsArgCount(len(o.args)) {
+		return parsedCommand{errReply: "ERR wrong number of arguments for '" + sp.name + "' command"}
 	}
-	return step{spec: sp, op: o, bad: tooLong(&o)}
+	return parsedCommand{spec: sp, op: o, errReply: sizeLimitError(&o)}
 }
 
 // appendLower appends s in lower case to dst. It returns nil if s exceeds dst's capacity, since no command has such a
 // long name.
-func lower(dst, s []byte) []byte {
+func appendLower(dst, s []byte) []byte {
 	if len(s) > cap(dst) {
 		return nil
 	}
@@ -101,18 +101,18 @@ func lower(dst, s []byte) []byte {
 
 // sizeLimitError returns an error reply if a key, value or session id of o is too long, and otherwise "". Every replica
 // has the same limits.
-func tooLong(o *op) string {
+func sizeLimitError(o *op) string {
 	for i, a := range o.args {
 		isValue := i > 0 && (o.kind <= opSetXX || o.kind == opAppend || o.kind == opCAS || o.kind == opMSet && i%2 == 1)
 		switch {
-		case !isValue && len(a) > maxKey:
-			return fmt.Sprintf("ERR key exceeds maximum allowed size (%d bytes)", maxKey)
-		case isValue && len(a) > maxValue:
-			return fmt.Sprintf("ERR string exceeds maximum allowed size (%d bytes)", maxValue)
+		case !isValue && len(a) > maxKeyBytes:
+			return fmt.Sprintf("ERR key exceeds maximum allowed size (%d bytes)", maxKeyBytes)
+		case isValue && len(a) > maxValueBytes:
+			return fmt.Sprintf("ERR string exceeds maximum allowed size (%d bytes)", maxValueBytes)
 		}
 	}
-	if len(o.session) > maxSession || o.kind == opSession && len(o.args[0]) > maxSession {
-		return fmt.Sprintf("ERR session id exceeds maximum allowed size (%d bytes)", maxSession)
+	if len(o.session) > maxSessionIDBytes || o.kind == opSession && len(o.args[0]) > maxSessionIDBytes {
+		return fmt.Sprintf("ERR session id exceeds maximum allowed size (%d bytes)", maxSessionIDBytes)
 	}
 	return ""
 }
@@ -129,24 +129,24 @@ func unknownCommand(args [][]byte) string {
 		fmt.Fprintf(&b, "'%.128s' ", a)
 	}
 	var low [16]byte
-	if why := refused()[string(lower(low[:0], args[0]))]; why != "" {
+	if why := unsupportedHints()[string(appendLower(low[:0], args[0]))]; why != "" {
 		fmt.Fprintf(&b, "(%s)", why)
 	}
 	return b.String()
 }
 
-func parseSet(_ table, args [][]byte) (op, string) {
+func parseSet(_ commandTable, args [][]byte) (op, string) {
 	o := op{kind: opSet, args: args[1:3]}
 	for _, a := range args[3:] {
 		switch {
-		case is(a, "nx") && o.kind != opSetXX:
+		case equalsAnyFold(a, "nx") && o.kind != opSetXX:
 			o.kind = opSetNX
-		case is(a, "xx") && o.kind != opSetNX:
+		case equalsAnyFold(a, "xx") && o.kind != opSetNX:
 			o.kind = opSetXX
-		case is(a, "keepttl"): // accepted and ignored, since keys have no TTL
-		case is(a, "ex", "px", "exat", "pxat"):
+		case equalsAnyFold(a, "keepttl"): // accepted and ignored, since keys have no TTL
+		case equalsAnyFold(a, "ex", "px", "exat", "pxat"):
 			return op{}, "ERR " + strings.ToUpper(string(a)) + " is not supported: values do not expire"
-		case is(a, "get"):
+		case equalsAnyFold(a, "get"):
 			return op{}, "ERR SET with GET is not supported: GET the value, then CAS"
 		default:
 			return op{}, "ERR syntax error"
@@ -156,15 +156,15 @@ func parseSet(_ table, args [][]byte) (op, string) {
 }
 
 // parseOnce parses ONCE session seq command...
-func parseOnce(t table, args [][]byte) (op, string) {
+func parseOnce(t commandTable, args [][]byte) (op, string) {
 	seq, err := strconv.ParseUint(string(args[2]), 10, 63)
 	if err != nil || seq == 0 {
 		return op{}, "ERR sequence number is not a positive integer"
 	}
-	in := t.meaning(args[3:])
+	in := t.resolve(args[3:])
 	switch {
-	case in.bad != "":
-		return op{}, in.bad
+	case in.errReply != "":
+		return op{}, in.errReply
 	case in.op.kind == 0 || in.op.kind.isRead() || in.op.kind == opSession || in.op.session != nil:
 		return op{}, "ERR ONCE is for writes"
 	}

@@ -7,12 +7,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestCommands runs commands in order on one connection of one node.
-func TestCommands(t *testing.T) {
+// TestRedisCommandReplies runs commands in order on one connection of one node.
+func TestRedisCommandReplies(t *testing.T) {
 	t.Parallel()
 	k := startCluster(t, 1, func(c *Config) { c.Log = "memory" }, nil)
 	c := k.dial(0)
-	big := strings.Repeat("x", maxValue)
+	big := strings.Repeat("x", maxValueBytes)
 	for _, tt := range []struct {
 		name  string
 		words []string
@@ -151,11 +151,11 @@ func TestRefusedTransactionDoesNothing(t *testing.T) {
 		"(error) EXECABORT Transaction discarded: " + why, "(error) ERR EXEC without MULTI", "PONG", "OK", "OK", "OK", "RESET", "OK",
 	}
 	for i, w := range want {
-		if got, err := c.reply(); got != w || err != nil {
+		if got, err := c.readReply(); got != w || err != nil {
 			t.Errorf("reply %d is %s, %v; want %s", i, got, err, w)
 		}
 	}
-	c.must(`[(nil) "2"]`, "MGET", "a", "b")
+	c.mustReply(`[(nil) "2"]`, "MGET", "a", "b")
 }
 
 func TestQuitAnswersAndCloses(t *testing.T) {

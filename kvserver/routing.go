@@ -10,7 +10,7 @@ import (
 
 // forEachKey calls each with every name that determines the command's shard: its keys and its session id, since a
 // session exists only in the shard of its id.
-func (o *op) keys(each func([]byte)) {
+func (o *op) forEachKey(each func([]byte)) {
 	if o.session != nil {
 		each(o.session)
 	}
@@ -30,25 +30,25 @@ func (o *op) keys(each func([]byte)) {
 }
 
 // replyCrossSlot is the reply to a command whose keys are on several shards.
-const crossed = "CROSSSLOT keys in request are not on the same shard"
+const replyCrossSlot = "CROSSSLOT keys in request are not on the same shard"
 
 // route sets the command's shard, or rejects the command if its keys are on several shards.
-func (s *step) route(shards int) {
+func (s *parsedCommand) route(shards int) {
 	switch {
-	case s.bad != "" || s.op.kind == 0:
+	case s.errReply != "" || s.op.kind == 0:
 		return
 	case s.op.kind == opDBSize:
-		s.spec = &spec{local: countKeys}
+		s.spec = &commandSpec{local: countKeys}
 		s.op = op{}
 		return
 	}
 	at := -1
-	s.op.keys(func(key []byte) {
+	s.op.forEachKey(func(key []byte) {
 		switch to := slots.ShardOf(key, shards); at {
 		case -1, to:
 			at = to
 		default:
-			s.bad = crossed
+			s.errReply = replyCrossSlot
 		}
 	})
 	s.shard = max(at, 0)
@@ -56,10 +56,10 @@ func (s *step) route(shards int) {
 
 // countKeys answers DBSIZE if there are several shards. Like a Redis Cluster node, it counts the keys of the shards
 // that this node leads, in its local state.
-func countKeys(f *front, w *resp.Writer, _ *client, _ [][]byte) {
+func countKeys(f *frontEnd, w *resp.Writer, _ *client, _ [][]byte) {
 	n := 0
 	for _, g := range f.groups {
-		if _, leads := g.reads.leads(); leads {
+		if _, leads := g.reads.leaderTerm(); leads {
 			n += g.fsm.keys.Reader().Size()
 		}
 	}
@@ -68,19 +68,19 @@ func countKeys(f *front, w *resp.Writer, _ *client, _ [][]byte) {
 
 // movedPrefix starts the reply of a node that knows the leader. The hash slot depends on the command's key, so withSlot
 // inserts it when the reply is written.
-const movedWord = "MOVED "
+const movedPrefix = "MOVED "
 
 // withSlot inserts the hash slot of o's first key into a MOVED reply. It returns other replies unchanged.
 func withSlot(refusal string, o *op) string {
-	to, ok := strings.CutPrefix(refusal, movedWord)
+	to, ok := strings.CutPrefix(refusal, movedPrefix)
 	if !ok {
 		return refusal
 	}
 	slot := -1
-	o.keys(func(key []byte) {
+	o.forEachKey(func(key []byte) {
 		if slot < 0 {
 			slot = slots.Of(key)
 		}
 	})
-	return movedWord + strconv.Itoa(max(slot, 0)) + " " + to
+	return movedPrefix + strconv.Itoa(max(slot, 0)) + " " + to
 }

@@ -13,7 +13,7 @@ import (
 // settings handles GET /settings: it returns the configuration with the current codec.
 func (s *server) settings(context.Context, json.RawMessage) (any, error) {
 	c := s.c
-	own := s.codec.own.Load()
+	own := s.codec.configured.Load()
 	c.Codec = own.codec.name
 	c.CodecBloat = own.bloat
 	c.CodecFields = own.fields
@@ -32,23 +32,23 @@ func (s *server) setCodec(_ context.Context, in json.RawMessage) (any, error) {
 	if r.Codec == "" {
 		return nil, fmt.Errorf("%w: codec is missing", errBadRequest)
 	}
-	if err := s.codec.set(r.Codec); err != nil {
+	if err := s.codec.setConfigured(r.Codec); err != nil {
 		return nil, err
 	}
-	return done, nil
+	return okReply, nil
 }
 
 // setConfigured replaces the node's configured codec.
-func (s *codecState) set(codec string) error {
+func (s *codecState) setConfigured(codec string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	own := s.own.Load()
-	c, err := newCoding(codec, own.bloat, own.fields)
+	own := s.configured.Load()
+	c, err := newEntryEncoder(codec, own.bloat, own.fields)
 	if err != nil {
 		return fmt.Errorf("%w: %v", errBadRequest, err)
 	}
-	s.own.Store(c)
-	return s.apply()
+	s.configured.Store(c)
+	return s.updateActive()
 }
 
 // A Collector holds the GC settings. In a request, 0 leaves a setting unchanged.
@@ -58,13 +58,13 @@ type Collector struct {
 }
 
 // getGCSettings handles GET /collector: it returns the GC settings as the runtime reports them.
-func collector(context.Context, json.RawMessage) (any, error) {
+func getGCSettings(context.Context, json.RawMessage) (any, error) {
 	all := []metrics.Sample{{Name: "/gc/gogc:percent"}, {Name: "/gc/gomemlimit:bytes"}}
 	metrics.Read(all)
 	return Collector{int64(all[0].Value.Uint64()), int64(all[1].Value.Uint64())}, nil
 }
 
-func (s *server) setCollector(_ context.Context, in json.RawMessage) (any, error) {
+func (s *server) setGCSettings(_ context.Context, in json.RawMessage) (any, error) {
 	var r Collector
 	if err := json.Unmarshal(in, &r); err != nil {
 		return nil, fmt.Errorf("%w: %v", errBadRequest, err)
@@ -72,20 +72,20 @@ func (s *server) setCollector(_ context.Context, in json.RawMessage) (any, error
 	if r.GOGC < 0 || r.GOGC > 10_000 || r.MemoryBytes < 0 || r.GOGC == 0 && r.MemoryBytes == 0 {
 		return nil, fmt.Errorf("%w: gogc must be in 1..10000, or memory_bytes more than 0", errBadRequest)
 	}
-	s.storm.set(r)
-	return done, nil
+	s.storm.setGCSettings(r)
+	return okReply, nil
 }
 
 // setGCSettings applies the GC settings c, and makes them the ones to restore when a storm ends.
-func (g *gcStorm) set(c Collector) {
+func (g *gcStorm) setGCSettings(c Collector) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if c.GOGC > 0 {
 		debug.SetGCPercent(int(c.GOGC))
-		g.percent = int(c.GOGC)
+		g.savedGOGC = int(c.GOGC)
 	}
 	if c.MemoryBytes > 0 {
 		debug.SetMemoryLimit(c.MemoryBytes)
-		g.limit = c.MemoryBytes
+		g.savedMemoryLimit = c.MemoryBytes
 	}
 }

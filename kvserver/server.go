@@ -53,7 +53,7 @@ func Main(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 		_, err := fmt.Fprintln(stdout, "configuration is valid")
 		return err
 	}
-	runtime.GOMAXPROCS(cmp.Or(c.Procs, share(runtime.NumCPU(), len(c.Peers))))
+	runtime.GOMAXPROCS(cmp.Or(c.Procs, cpusPerNode(runtime.NumCPU(), len(c.Peers))))
 	startThreads()
 	return Run(ctx, c, stderr)
 }
@@ -64,7 +64,7 @@ func Run(ctx context.Context, c Config, logTo io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("configuration: %w", err)
 	}
-	s, err := open(c, logTo, seams{})
+	s, err := openServer(c, logTo, testHooks{})
 	if err != nil {
 		return err
 	}
@@ -79,44 +79,44 @@ type server struct {
 
 	clients []net.Listener
 	admin   net.Listener
-	notes   *stages.Recorder
+	tracer  *stages.Recorder
 	groups  []*group
-	front   *front
+	front   *frontEnd
 	storm   gcStorm
 	clock   wallClock
 	locks   lockMeter
 	codec   *codecState
 
-	lockFaults lockFaults
-	lockWatch  lockWatch
-	down       downMeter
+	lockFaults      lockFaults
+	lockWatchdog    lockWatchdog
+	downstreamMeter downstreamMeter
 
 	peers    surveyor
-	health   health
+	health   healthReporter
 	defender defender
 }
 
 // testHooks lets tests wrap a node's network and disk.
-type seams struct {
-	link  func(link) link                   // wraps the transport; may be nil
-	store func(raft.LogStore) raft.LogStore // wraps the log store; may be nil
+type testHooks struct {
+	wrapTransport func(peerLink) peerLink           // wraps the transport; may be nil
+	wrapStore     func(raft.LogStore) raft.LogStore // wraps the log store; may be nil
 }
 
-func (s seams) around(l link) link {
-	if s.link == nil {
+func (s testHooks) applyToTransport(l peerLink) peerLink {
+	if s.wrapTransport == nil {
 		return l
 	}
-	return s.link(l)
+	return s.wrapTransport(l)
 }
 
 // openServer creates a server: it opens its listeners and storage and starts Raft. The caller then calls run.
-func open(c Config, logTo io.Writer, between seams) (_ *server, err error) {
+func openServer(c Config, logTo io.Writer, hooks testHooks) (_ *server, err error) {
 	s := &server{c: c, started: time.Now()}
 	if s.codec, err = newCodecState(c); err != nil {
 		return nil, err
 	}
-	s.lockWatch.limit = time.Duration(c.LockDump)
-	s.lockWatch.dir = c.Dumps
+	s.lockWatchdog.limit = time.Duration(c.LockDump)
+	s.lockWatchdog.dir = c.Dumps
 	if c.MutexProfile > 0 || c.BlockProfile > 0 {
 		ProfileRequest{c.MutexProfile, int64(c.BlockProfile)}.set()
 	}
@@ -131,23 +131,23 @@ func open(c Config, logTo io.Writer, between seams) (_ *server, err error) {
 		for _, p := range c.Peers {
 			h.Members = append(h.Members, p.ID)
 		}
-		if s.notes, err = stages.Open(c.Stages, h); err != nil {
+		if s.tracer, err = stages.Open(c.Stages, h); err != nil {
 			return nil, fmt.Errorf("stages: %w", err)
 		}
 	}
 	// Listen first, so that peers waiting to start the first election find the port open while storage is being opened.
-	l, err := transport.Listen(c.transport(), s.log.Named("net"), s.notes)
+	l, err := transport.Listen(c.transport(), s.log.Named("net"), s.tracer)
 	if err != nil {
 		return nil, err
 	}
 	for i := range c.Shards {
 		g := newGroup(s, i)
-		g.trans = &meteredTransport{link: between.around(l.Groups[i])}
+		g.trans = &meteredTransport{peerLink: hooks.applyToTransport(l.Groups[i])}
 		s.groups = append(s.groups, g)
 	}
 	s.peers.link = s.groups[0].trans
-	s.peers.open = map[string]int{}
-	s.health.s, s.defender.s, s.defender.stalls.wanted = s, s, make(chan struct{}, 1)
+	s.peers.unanswered = map[string]int{}
+	s.health.s, s.defender.s, s.defender.stalls.sampleRequests = s, s, make(chan struct{}, 1)
 	if err := s.listen(); err != nil {
 		return nil, err
 	}
@@ -155,14 +155,14 @@ func open(c Config, logTo io.Writer, between seams) (_ *server, err error) {
 		return nil, err
 	}
 	for _, g := range s.groups {
-		if err := g.open(between); err != nil {
+		if err := g.open(hooks); err != nil {
 			return nil, err
 		}
 	}
 	l.ServeHealth(s.health.report)
-	s.front = &front{
-		c: c, table: newTable(), groups: s.groups, info: s.infoText, clock: &s.clock, notes: s.notes, conns: map[*client]struct{}{},
-		cache: newReadCache(c, !s.groups[0].fresh),
+	s.front = &frontEnd{
+		c: c, table: newCommandTable(), groups: s.groups, info: s.infoText, clock: &s.clock, tracer: s.tracer, conns: map[*client]struct{}{},
+		cache: newReadCache(c, !s.groups[0].firstStart),
 	}
 	return s, nil
 }
@@ -205,7 +205,7 @@ func (s *server) run(ctx context.Context) error {
 		g.Go(func() error { return s.front.serve(service, ln) })
 	}
 	if s.c.Dumps != "" {
-		g.Go(func() error { return s.lockWatch.run(ctx, s.c.ID, s.log) })
+		g.Go(func() error { return s.lockWatchdog.run(ctx, s.c.ID, s.log) })
 	}
 	if s.admin != nil {
 		g.Go(func() error { return s.serveAdmin(ctx) })
@@ -219,8 +219,8 @@ func (s *server) run(ctx context.Context) error {
 	if s.c.HandOver || s.c.StepDownAfter > 0 {
 		g.Go(func() error { return s.defender.run(ctx) })
 	}
-	g.Go(func() error { return s.expire(ctx) })
-	g.Go(func() error { return s.kickOff(ctx) })
+	g.Go(func() error { return s.expireLoop(ctx) })
+	g.Go(func() error { return s.startFirstElections(ctx) })
 	g.Go(func() error {
 		<-ctx.Done()
 		defer endService()
@@ -240,8 +240,8 @@ func (s *server) run(ctx context.Context) error {
 func (s *server) stop() error {
 	const grace = 500 * time.Millisecond
 	for _, g := range s.groups {
-		g.writes.shut()
-		g.reads.shut()
+		g.writes.shutdown()
+		g.reads.shutdown()
 	}
 	s.awaitProposers(grace)
 	var ends []raft.Future
@@ -256,7 +256,7 @@ func (s *server) stop() error {
 	s.awaitProposers(grace)
 	for _, g := range s.groups {
 		g.writes.abandon()
-		if t := g.writes.through; t != nil {
+		if t := g.writes.writeThrough; t != nil {
 			t.abandon()
 		}
 	}
@@ -275,7 +275,7 @@ func (s *server) awaitProposers(d time.Duration) {
 	defer t.Stop()
 	for _, g := range s.groups {
 		select {
-		case <-g.proposing:
+		case <-g.proposerDone:
 		case <-t.C:
 			return
 		}
@@ -295,17 +295,17 @@ func (s *server) close() error {
 	for _, g := range s.groups {
 		errs = append(errs, g.close()...)
 	}
-	errs = append(errs, s.notes.Close())
+	errs = append(errs, s.tracer.Close())
 	return errors.Join(errs...)
 }
 
 // expireLoop periodically answers the commands that have waited too long, until ctx ends.
-func (s *server) expire(ctx context.Context) error {
-	every := s.c.Timeout / 50
+func (s *server) expireLoop(ctx context.Context) error {
+	interval := s.c.Timeout / 50
 	if s.c.MaxQueueWait > 0 {
-		every = min(every, s.c.MaxQueueWait/2)
+		interval = min(interval, s.c.MaxQueueWait/2)
 	}
-	tick := time.NewTicker(max(time.Duration(every), time.Millisecond))
+	tick := time.NewTicker(max(time.Duration(interval), time.Millisecond))
 	defer tick.Stop()
 	var shed shedLog
 	for {
@@ -315,7 +315,7 @@ func (s *server) expire(ctx context.Context) error {
 		case now := <-tick.C:
 			for _, g := range s.groups {
 				g.writes.expire(now)
-				if t := g.writes.through; t != nil {
+				if t := g.writes.writeThrough; t != nil {
 					t.expire(now)
 				}
 				g.reads.expire(now)

@@ -50,11 +50,11 @@ func (s *sessions) open(id string) uint64 {
 func (s *sessions) put(v session) {
 	s.byID[v.id] = s.order.PushBack(&v)
 	s.bytes += v.last.size()
-	s.trim()
+	s.evict()
 }
 
 // evict removes the least recently used sessions until the rest are within the limits. It never removes the newest one.
-func (s *sessions) trim() {
+func (s *sessions) evict() {
 	for len(s.byID) > maxSessions || s.bytes > maxSessionBytes && len(s.byID) > 1 {
 		oldest := s.order.Remove(s.order.Front()).(*session)
 		delete(s.byID, oldest.id)
@@ -75,18 +75,18 @@ func (r *result) size() int {
 func (s *sessions) once(id []byte, seq uint64, do func() result) result {
 	e := s.byID[string(id)]
 	if e == nil {
-		return failure("NOSESSION session is not known here, or was forgotten")
+		return errorResult("NOSESSION session is not known here, or was forgotten")
 	}
 	s.order.MoveToBack(e)
 	v := e.Value.(*session)
 	switch {
 	case seq < v.seq:
-		return failure("OLDSEQ a later write of this session has been done")
+		return errorResult("OLDSEQ a later write of this session has been done")
 	case seq > v.seq:
 		before := v.last.size()
 		v.seq, v.last = seq, do()
 		s.bytes += v.last.size() - before
-		s.trim()
+		s.evict()
 	}
 	return v.last
 }

@@ -73,7 +73,7 @@ func (k *testCluster) leaderOf(shard int) (node int) {
 }
 
 // keyInShard returns the ith key of the form kN that maps to the given shard.
-func keyOf(shard, shards, i int) string {
+func keyInShard(shard, shards, i int) string {
 	for n := 0; ; n++ {
 		key := fmt.Sprint("k", n)
 		if slots.ShardOf(key, shards) == shard {
@@ -84,7 +84,7 @@ func keyOf(shard, shards, i int) string {
 	}
 }
 
-func TestShards(t *testing.T) {
+func TestShardedCluster(t *testing.T) {
 	t.Parallel()
 	const shards = 4
 	k := startSharded(t, 3, shards, func(c *Config) { // a leader must outlast a stall of the host
@@ -109,13 +109,13 @@ func TestShards(t *testing.T) {
 					c.mustRedirect(key, k.conf[lead].Client)
 					want = movedReply(key, k.conf[lead].Client)
 				}
-				c.must(want, "SET", key, "v"+key)
+				c.mustReply(want, "SET", key, "v"+key)
 			}
-			clients[lead].must(fmt.Sprintf("%q", "v"+key), "GET", key)
+			clients[lead].mustReply(fmt.Sprintf("%q", "v"+key), "GET", key)
 		}
 	})
 	t.Run("a pipeline over shards is answered in order", func(t *testing.T) {
-		mine, second, foreign := keyOf(0, shards, 0), keyOf(3, shards, 0), keyOf(1, shards, 0)
+		mine, second, foreign := keyInShard(0, shards, 0), keyInShard(3, shards, 0), keyInShard(1, shards, 0)
 		got := clients[0].pipeline([]string{"SET", mine, "1"}, []string{"SET", second, "2"}, []string{"GET", mine}, []string{"GET", foreign},
 			[]string{"PING"}, []string{"GET", second}, []string{"SET", mine, "3"}, []string{"GET", second}, []string{"GET", mine})
 		want := []string{"OK", "OK", `"1"`, movedReply(foreign, k.conf[1].Client), "PONG", `"2"`, "OK", `"2"`, `"3"`}
@@ -126,7 +126,7 @@ func TestShards(t *testing.T) {
 	t.Run("any pipeline over shards is answered as if command by command", func(t *testing.T) {
 		seed := time.Now().UnixNano()
 		rng := rand.New(rand.NewPCG(uint64(seed), 0))
-		keys := []string{keyOf(0, shards, 50), keyOf(0, shards, 51), keyOf(3, shards, 50), keyOf(3, shards, 51)}
+		keys := []string{keyInShard(0, shards, 50), keyInShard(0, shards, 51), keyInShard(3, shards, 50), keyInShard(3, shards, 51)}
 		state := map[string]string{}
 		show := func(key string) string {
 			if v, ok := state[key]; ok {
@@ -165,14 +165,14 @@ func TestShards(t *testing.T) {
 		}
 	})
 	t.Run("commands with several keys", func(t *testing.T) {
-		a, b, other := keyOf(0, shards, 0), keyOf(0, shards, 1), keyOf(3, shards, 0)
-		clients[0].must("OK", "MSET", a, "1", b, "2")
-		clients[0].must(`["1" "2"]`, "MGET", a, b)
+		a, b, other := keyInShard(0, shards, 0), keyInShard(0, shards, 1), keyInShard(3, shards, 0)
+		clients[0].mustReply("OK", "MSET", a, "1", b, "2")
+		clients[0].mustReply(`["1" "2"]`, "MGET", a, b)
 		for _, cmd := range [][]string{{"MSET", a, "1", other, "2"}, {"MGET", a, other}, {"DEL", a, other}, {"EXISTS", other, a}, {"ONCE", a, "1", "SET", other, "v"}} {
-			clients[0].must("(error) "+crossed, cmd...)
+			clients[0].mustReply("(error) "+replyCrossSlot, cmd...)
 		}
-		clients[0].must("(integer) 0", "SESSION", "{"+a+"}s")
-		clients[0].must("OK", "ONCE", "{"+a+"}s", "1", "SET", a, "once")
+		clients[0].mustReply("(integer) 0", "SESSION", "{"+a+"}s")
+		clients[0].mustReply("OK", "ONCE", "{"+a+"}s", "1", "SET", a, "once")
 	})
 	t.Run("DBSIZE is of the shards that a node leads", func(t *testing.T) {
 		want := [3]int{}
@@ -180,7 +180,7 @@ func TestShards(t *testing.T) {
 			want[at[slots.ShardOf(fmt.Sprint("k", i), shards)]]++
 		}
 		for node, c := range clients {
-			c.must(fmt.Sprint("(integer) ", want[node]), "DBSIZE")
+			c.mustReply(fmt.Sprint("(integer) ", want[node]), "DBSIZE")
 		}
 	})
 	t.Run("replicas agree shard by shard", func(t *testing.T) {
@@ -193,7 +193,7 @@ func TestShards(t *testing.T) {
 		})
 	})
 	t.Run("one connection to a peer carries the messages of all shards", func(t *testing.T) {
-		l := k.nodes[0].s.groups[0].trans.link.(*transport.Group)
+		l := k.nodes[0].s.groups[0].trans.peerLink.(*transport.Group)
 		// Each of the two peers has two connections in each direction. The node may also have two to itself, of which
 		// startElection needs one.
 		if n := l.Conns(); n > 2*2*2+2 {
@@ -204,7 +204,7 @@ func TestShards(t *testing.T) {
 
 // TestOnlyShardsOfStoppedNodeChangeLeader stops a node. The shards that it led must elect other leaders, and the other
 // shards must keep theirs.
-func TestShardsGoOn(t *testing.T) {
+func TestOnlyShardsOfStoppedNodeChangeLeader(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for elections")
 	}
@@ -216,7 +216,7 @@ func TestShardsGoOn(t *testing.T) {
 	for shard := range shards {
 		c := k.dial(k.leaderOf(shard))
 		for i := range 20 {
-			c.must("OK", "SET", keyOf(shard, shards, i), "before")
+			c.mustReply("OK", "SET", keyInShard(shard, shards, i), "before")
 		}
 	}
 	terms := map[int]uint64{1: k.nodes[1].s.groups[1].raft.CurrentTerm(), 2: k.nodes[2].s.groups[2].raft.CurrentTerm()}
@@ -227,11 +227,11 @@ func TestShardsGoOn(t *testing.T) {
 			lead := k.leaderOf(shard)
 			c := k.dial(lead)
 			for i := range 40 {
-				c.must("OK", "SET", keyOf(shard, shards, i), value)
+				c.mustReply("OK", "SET", keyInShard(shard, shards, i), value)
 			}
 			for range 15 { // together with the 40 writes above, this triggers a snapshot
-				c.must("(integer) 1", "DEL", keyOf(shard, shards, 0))
-				c.must("OK", "SET", keyOf(shard, shards, 0), value)
+				c.mustReply("(integer) 1", "DEL", keyInShard(shard, shards, 0))
+				c.mustReply("OK", "SET", keyInShard(shard, shards, 0), value)
 			}
 		}
 	}
@@ -266,7 +266,7 @@ func TestShardsGoOn(t *testing.T) {
 	for shard := range shards {
 		c := k.dial(k.leaderOf(shard))
 		for i := range 40 {
-			c.must(`"meanwhile"`, "GET", keyOf(shard, shards, i))
+			c.mustReply(`"meanwhile"`, "GET", keyInShard(shard, shards, i))
 		}
 	}
 }
@@ -274,18 +274,18 @@ func TestShardsGoOn(t *testing.T) {
 // TestShardsDoNotWaitForEachOther blocks the log of one shard on both of its followers. Writes to the other shard must
 // still succeed.
 func TestShardsDoNotWaitForEachOther(t *testing.T) {
-	k := startClusterOn(t, 3, func(c *Config) {
-		steady(c)
+	k := startClusterWithStore(t, 3, func(c *Config) {
+		stableLeaderConfig(c)
 		c.Shards = 2
 		c.Kick = true
-		c.Timeout = Duration(patience) // the blocked write must not time out while the others run
-	}, nil, underHeld)
+		c.Timeout = Duration(testTimeout) // the blocked write must not time out while the others run
+	}, nil, newBlockingStore)
 	if k.leaderOf(0) != 0 || k.leaderOf(1) != 1 {
 		t.Fatal("leaders are not where they should be")
 	}
 	var release []func()
 	for _, n := range []int{1, 2} {
-		h := k.nodes[n].s.groups[0].store.meter.LogStore.(*heldStore)
+		h := k.nodes[n].s.groups[0].store.meter.LogStore.(*blockingStore)
 		h.mu.Lock()
 		gate := make(chan struct{})
 		h.gate = gate
@@ -299,11 +299,11 @@ func TestShardsDoNotWaitForEachOther(t *testing.T) {
 	}
 	done := make(chan string, 1)
 	blocked := k.dial(0)
-	go func() { done <- blocked.do("SET", keyOf(0, 2, 0), "v") }()
+	go func() { done <- blocked.do("SET", keyInShard(0, 2, 0), "v") }()
 	c := k.dial(1)
 	for i := range 10 {
-		c.must("OK", "SET", keyOf(1, 2, i), "v")
-		c.must(`"v"`, "GET", keyOf(1, 2, i))
+		c.mustReply("OK", "SET", keyInShard(1, 2, i), "v")
+		c.mustReply(`"v"`, "GET", keyInShard(1, 2, i))
 	}
 	if len(done) > 0 {
 		t.Error("the write was answered while its shard's followers could not store it")
@@ -316,7 +316,7 @@ func TestShardsDoNotWaitForEachOther(t *testing.T) {
 	}
 }
 
-func TestShardCountIsForLife(t *testing.T) {
+func TestShardCountCannotChangeAfterFirstStart(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ before, after int }{{1, 2}, {2, 1}, {3, 4}} {
 		conf := testConfigs(t, 1, func(c *Config) { c.Shards = tt.before })[0]
@@ -327,7 +327,7 @@ func TestShardCountIsForLife(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s, err := open(c, os.Stderr, seams{})
+			s, err := openServer(c, os.Stderr, testHooks{})
 			if err != nil {
 				return err
 			}
@@ -355,7 +355,7 @@ func TestShardCountIsForLife(t *testing.T) {
 
 // TestLeaderlessShardsAreStillListed checks that CLUSTER reports shards that have no leader. Otherwise a client would
 // not find them until its next topology refresh.
-func TestShardsWithoutLeader(t *testing.T) {
+func TestLeaderlessShardsAreStillListed(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for election timeouts")
 	}
@@ -365,7 +365,7 @@ func TestShardsWithoutLeader(t *testing.T) {
 		k.stop(0)
 		k.stop(1)
 		c := k.dial(2)
-		eventually(t, "node that knows no leader", func() bool { return k.nodes[2].s.front.knowsNone() })
+		eventually(t, "node that knows no leader", func() bool { return k.nodes[2].s.front.knowsNoLeader() })
 		all, me := c.do("CLUSTER", "SLOTS"), nodeID("n3")
 		for i := range shards {
 			first, last := slots.Range(i, shards)
@@ -384,7 +384,7 @@ func TestShardsWithoutLeader(t *testing.T) {
 }
 
 // knowsNoLeader reports whether the node knows the leader of none of its shards.
-func (f *front) knowsNone() bool {
+func (f *frontEnd) knowsNoLeader() bool {
 	return !slices.ContainsFunc(f.groups, func(g *group) bool { _, known := g.leader(); return known })
 }
 
@@ -394,16 +394,16 @@ func TestClusterCommands(t *testing.T) {
 	member := func(i int) string { return fmt.Sprintf("[%q (integer) 6379 %q]", host(i), nodeID(k.conf[i].ID)) }
 	c := k.dial(2)
 	eventually(t, "node that knows all leaders", func() bool { return strings.Contains(c.do("CLUSTER", "INFO"), "cluster_state:ok") })
-	c.must(fmt.Sprintf("[[(integer) 0 (integer) 8191 %s %s %s] [(integer) 8192 (integer) 16383 %s %s %s]]",
+	c.mustReply(fmt.Sprintf("[[(integer) 0 (integer) 8191 %s %s %s] [(integer) 8192 (integer) 16383 %s %s %s]]",
 		member(0), member(1), member(2), member(1), member(0), member(2)), "CLUSTER", "SLOTS")
-	c.must("(integer) 12182", "CLUSTER", "KEYSLOT", "foo")
-	c.must(fmt.Sprintf("%q", nodeID("n3")), "CLUSTER", "MYID")
-	c.must("(error) ERR unknown subcommand or wrong number of arguments for 'cluster' command", "CLUSTER", "MEET")
+	c.mustReply("(integer) 12182", "CLUSTER", "KEYSLOT", "foo")
+	c.mustReply(fmt.Sprintf("%q", nodeID("n3")), "CLUSTER", "MYID")
+	c.mustReply("(error) ERR unknown subcommand or wrong number of arguments for 'cluster' command", "CLUSTER", "MEET")
 	var lines []string
 	for i, rest := range []string{"master - 0 0 1 connected 0-8191", "master - 0 0 2 connected 8192-16383", "myself,slave " + nodeID("n1") + " 0 0 3 connected"} {
 		lines = append(lines, fmt.Sprintf("%s %s:6379@7000 %s\n", nodeID(k.conf[i].ID), host(i), rest))
 	}
-	c.must(fmt.Sprintf("%q", strings.Join(lines, "")), "CLUSTER", "NODES")
+	c.mustReply(fmt.Sprintf("%q", strings.Join(lines, "")), "CLUSTER", "NODES")
 	commands := c.do("COMMAND")
 	for _, want := range []string{
 		`["mset" (integer) -3 [write] (integer) 1 (integer) -1 (integer) 2 [] [] [] []]`, `["get" (integer) 2 [readonly] (integer) 1 (integer) 1 (integer) 1 [] [] [] []]`,

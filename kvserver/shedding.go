@@ -10,12 +10,12 @@ import (
 // queue's lock, so a shed write is certainly not applied.
 
 // shedCounters counts the commands that one queue has shed.
-type shedding struct {
+type shedCounters struct {
 	abandoned, overdue atomic.Uint64
 }
 
-// overdue is the reply to a command that has waited longer than Config.MaxQueueWait.
-const overdue = "UNAVAIL overloaded: the command waited too long in the queue (max_queue_wait)"
+// replyOverdue is the reply to a command that has waited longer than Config.MaxQueueWait.
+const replyOverdue = "UNAVAIL overloaded: the command waited too long in the queue (max_queue_wait)"
 
 // abandon marks the writes of a closed connection, so that the proposer drops those that are still queued.
 func (cl *client) abandon() {
@@ -32,14 +32,14 @@ func (p *proposer) shed(now time.Time) {
 	if limit == 0 && !p.limits.DropAbandoned {
 		return
 	}
-	p.queue = slices.DeleteFunc(p.queue, func(s slot) bool {
+	p.queue = slices.DeleteFunc(p.queue, func(s pendingOp) bool {
 		var reply string
 		switch {
 		case s.c.abandoned.Load():
 			reply = "UNAVAIL the client closed its connection (drop_abandoned)"
 			p.dropped.abandoned.Add(1)
-		case limit > 0 && now.Sub(s.at) > limit:
-			reply = overdue
+		case limit > 0 && now.Sub(s.queuedAt) > limit:
+			reply = replyOverdue
 			p.dropped.overdue.Add(1)
 		default:
 			return false
@@ -51,15 +51,15 @@ func (p *proposer) shed(now time.Time) {
 
 // shed refuses the overdue reads whose heartbeat has not been sent yet. A read whose heartbeat is in flight waits for
 // the network, not in a queue. The caller holds mu.
-func (f *confirmer) shed(now time.Time) {
+func (f *readConfirmer) shed(now time.Time) {
 	limit := time.Duration(f.c.MaxQueueWait)
 	if limit == 0 {
 		return
 	}
-	from, _ := slices.BinarySearch(f.seq, f.asked+1)
+	from, _ := slices.BinarySearch(f.seq, f.sentSeq+1)
 	to := from
-	for ; to < len(f.waiting) && now.Sub(f.waiting[to].at) > limit; to++ {
-		f.waiting[to].answer(failure(overdue))
+	for ; to < len(f.waiting) && now.Sub(f.waiting[to].queuedAt) > limit; to++ {
+		f.waiting[to].answer(errorResult(replyOverdue))
 	}
 	f.dropped.overdue.Add(uint64(to - from))
 	f.waiting = slices.Delete(f.waiting, from, to)

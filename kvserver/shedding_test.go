@@ -50,8 +50,8 @@ func TestShedWritesAreNotApplied(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var disk testDisk
-			k := startClusterOn(t, 1, func(c *Config) {
-				c.Log, c.MaxBatch, c.Timeout = "memory", 1, Duration(patience)
+			k := startClusterWithStore(t, 1, func(c *Config) {
+				c.Log, c.MaxBatch, c.Timeout = "memory", 1, Duration(testTimeout)
 				tt.tune(c)
 			}, nil, func(s raft.LogStore) raft.LogStore { return delayedLog{s, &disk} })
 			s, c := k.nodes[0].s, k.dial(0)
@@ -59,7 +59,7 @@ func TestShedWritesAreNotApplied(t *testing.T) {
 			// One pipeline: the first write is in flight and the others are queued.
 			c.conn.Write([]byte("SET a 1\r\nSET b 1\r\nSET c 1\r\n"))
 			eventually(t, "write in flight", func() bool {
-				return s.groups[0].writes.waiting() == 2 || s.defences() != Defences{}
+				return s.groups[0].writes.queueLength() == 2 || s.defences() != Defences{}
 			})
 			if tt.close {
 				c.conn.(*net.TCPConn).CloseWrite()
@@ -68,30 +68,30 @@ func TestShedWritesAreNotApplied(t *testing.T) {
 			heal()
 			shed := tt.want != Defences{}
 			for i := range 3 {
-				if got, err := c.reply(); err != nil || isError(got, "UNAVAIL") != (shed && i > 0) {
+				if got, err := c.readReply(); err != nil || isError(got, "UNAVAIL") != (shed && i > 0) {
 					t.Errorf("reply %d = %s, %v", i, got, err)
 				}
 			}
 			other := k.dial(0)
-			other.must("OK", "SET", "d", "1")
-			other.must(map[bool]string{true: "(integer) 1", false: "(integer) 3"}[shed], "EXISTS", "a", "b", "c")
+			other.mustReply("OK", "SET", "d", "1")
+			other.mustReply(map[bool]string{true: "(integer) 1", false: "(integer) 3"}[shed], "EXISTS", "a", "b", "c")
 		})
 	}
 }
 
 func TestOnlyQueuedReadsAreShed(t *testing.T) {
-	f := &confirmer{c: Config{MaxQueueWait: Duration(time.Second)}, asked: 1}
+	f := &readConfirmer{c: Config{MaxQueueWait: Duration(time.Second)}, sentSeq: 1}
 	now := time.Now()
 	var calls []*call
 	// the ages of an in-flight read, an overdue read and a new read
 	for i, age := range []time.Duration{3 * time.Second, 2 * time.Second, 0} {
 		c := &call{res: make([]result, 1)}
 		calls = append(calls, c)
-		f.waiting, f.seq = append(f.waiting, slot{c: c, gen: c.begin(1), at: now.Add(-age)}), append(f.seq, uint64(i+1))
+		f.waiting, f.seq = append(f.waiting, pendingOp{c: c, gen: c.begin(1), queuedAt: now.Add(-age)}), append(f.seq, uint64(i+1))
 	}
 	f.shed(now)
 	for i, c := range calls {
-		if refused := c.res[0].s == overdue; refused != (i == 1) {
+		if refused := c.res[0].s == replyOverdue; refused != (i == 1) {
 			t.Errorf("read %d: refused = %v", i, refused)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // threadSleep blocks the calling thread for d, or until a signal arrives.
-func nap(d time.Duration) {
+func threadSleep(d time.Duration) {
 	ts := unix.NsecToTimespec(int64(d))
 	_ = unix.Nanosleep(&ts, nil)
 }

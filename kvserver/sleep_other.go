@@ -4,7 +4,7 @@ package kvserver
 
 import "time"
 
-func nap(d time.Duration) {
+func threadSleep(d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	<-t.C

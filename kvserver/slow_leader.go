@@ -19,8 +19,8 @@ const (
 	enoughEvidence = 8
 	probeEvidence  = 5 // From this much evidence on, followers must also pass a disk probe, and the CPUs are compared.
 
-	starvedStall = 10 * time.Millisecond // a leader that stalls this long while it uses little CPU may be starved
-	linkRetry    = time.Second           // pause after a link probe that found no better node
+	starvedStall           = 10 * time.Millisecond // a leader that stalls this long while it uses little CPU may be starved
+	linkProbeRetryInterval = time.Second           // pause after a link probe that found no better node
 )
 
 // An observation is one round's view of the leader and its followers.
@@ -31,22 +31,22 @@ type observation struct {
 	cpu     time.Duration // CPU time per second that the leader used
 	own     transport.Health
 	probe   transport.Probe
-	reports []report
+	reports []healthReport
 	quorum  int // number of nodes that form a quorum
 }
 
 // A slowLeaderFinding is the conclusion that another node would be a much better leader.
-type slowness struct {
-	cause      string        // disk, link or cpu
-	own, peers time.Duration // latencies; for cpu, CPU time per second
-	heirs      []report      // the followers that could take over, best first
+type slowLeaderFinding struct {
+	cause      string         // disk, link or cpu
+	own, peers time.Duration  // latencies; for cpu, CPU time per second
+	successors []healthReport // the followers that could take over, best first
 }
 
 // A slowLeaderRule accumulates evidence that the leader is slow.
 type slowLeaderRule struct {
-	disk, link, cpu int
-	logs            map[string]appendMeter // by node id; "" is the leader
-	probeLinkAt     time.Time              // when the next link probe is due; zero while the leader's link is fast
+	diskEvidence, linkEvidence, cpuEvidence int
+	appendMeters                            map[string]appendMeter // by node id; "" is the leader
+	probeLinkAt                             time.Time              // when the next link probe is due; zero while the leader's link is fast
 }
 
 // An appendMeter turns a node's counters into its current append latency.
@@ -57,23 +57,23 @@ type appendMeter struct {
 
 // latency returns a node's append latency, and whether the node has appended in this round.
 func (r *slowLeaderRule) latency(node string, h transport.Health) (d time.Duration, active bool) {
-	if r.logs == nil {
-		r.logs = map[string]appendMeter{}
+	if r.appendMeters == nil {
+		r.appendMeters = map[string]appendMeter{}
 	}
-	m := r.logs[node]
+	m := r.appendMeters[node]
 	active = h.Appends > m.last.Appends
 	if active {
 		m.mean = (h.AppendTime - m.last.AppendTime) / time.Duration(h.Appends-m.last.Appends)
 	}
 	m.last = h
-	r.logs[node] = m
+	r.appendMeters[node] = m
 	return max(m.mean, h.Appending), active || h.Appending > 0
 }
 
 // nextProbe returns the probe that the followers should run in the next round.
 func (r *slowLeaderRule) nextProbe(now time.Time) transport.Probe {
 	switch {
-	case r.disk >= probeEvidence:
+	case r.diskEvidence >= probeEvidence:
 		return transport.ProbeDisk
 	case !r.probeLinkAt.IsZero() && !now.Before(r.probeLinkAt):
 		return transport.ProbeLink
@@ -83,7 +83,7 @@ func (r *slowLeaderRule) nextProbe(now time.Time) transport.Probe {
 
 // observe adds one round's observation, and reports whether the leader is slow. A finding with the cause cpu is only a
 // suspicion, which CPU probes must confirm.
-func (r *slowLeaderRule) observe(o observation) (found slowness, ok bool) {
+func (r *slowLeaderRule) observe(o observation) (found slowLeaderFinding, ok bool) {
 	ownDisk, active := r.latency("", o.own)
 	disks := map[string]time.Duration{}
 	for _, p := range o.reports {
@@ -93,56 +93,56 @@ func (r *slowLeaderRule) observe(o observation) (found slowness, ok bool) {
 		}
 	}
 	if len(o.reports) < o.quorum { // the followers could not form a quorum without this node
-		r.disk = 0
-		r.link = 0
-		r.cpu = 0
+		r.diskEvidence = 0
+		r.linkEvidence = 0
+		r.cpuEvidence = 0
 		return found, false
 	}
-	diskOf := func(p report) time.Duration { return disks[p.ID] }
-	heirs := func(fit func(report) bool) []report {
-		return rankHeirs(o.reports, diskOf, func(p report) bool { return fit(p) && !muchSlower(diskOf(p), ownDisk) })
+	diskOf := func(p healthReport) time.Duration { return disks[p.ID] }
+	successors := func(fit func(healthReport) bool) []healthReport {
+		return rankSuccessors(o.reports, diskOf, func(p healthReport) bool { return fit(p) && !muchSlower(diskOf(p), ownDisk) })
 	}
 
 	if peers := nthSmallest(o.reports, o.quorum, diskOf); active {
-		if weigh(&r.disk, 1, ownDisk, peers, o.stall) {
-			return slowness{"disk", ownDisk, peers, heirs(func(p report) bool { return diskOf(p) <= peers })}, true
+		if updateEvidence(&r.diskEvidence, 1, ownDisk, peers, o.stall) {
+			return slowLeaderFinding{"disk", ownDisk, peers, successors(func(p healthReport) bool { return diskOf(p) <= peers })}, true
 		}
 	}
 
 	ownLink := quorumRTT(o.reports, o.quorum-1)
 	switch {
 	case ownLink < slowMargin:
-		r.link = 0
+		r.linkEvidence = 0
 		r.probeLinkAt = time.Time{}
 	case o.probe == transport.ProbeLink:
-		peers := nthSmallest(o.reports, 1, func(p report) time.Duration { return p.Probed })
+		peers := nthSmallest(o.reports, 1, func(p healthReport) time.Duration { return p.Probed })
 		points := min(max(int(o.elapsed/defenceInterval), 1), 3) // a slow link makes rounds longer
-		if weigh(&r.link, points, ownLink, peers, o.stall) {
-			found = slowness{"link", ownLink, peers, heirs(func(p report) bool { return muchSlower(ownLink, p.Probed) })}
-			return found, len(found.heirs) > 0
+		if updateEvidence(&r.linkEvidence, points, ownLink, peers, o.stall) {
+			found = slowLeaderFinding{"link", ownLink, peers, successors(func(p healthReport) bool { return muchSlower(ownLink, p.Probed) })}
+			return found, len(found.successors) > 0
 		}
-		if r.link == 0 && !muchSlower(ownLink, peers) {
-			r.probeLinkAt = o.now.Add(linkRetry)
+		if r.linkEvidence == 0 && !muchSlower(ownLink, peers) {
+			r.probeLinkAt = o.now.Add(linkProbeRetryInterval)
 		}
 	case r.probeLinkAt.IsZero():
 		r.probeLinkAt = o.now
 	}
 
 	if o.stall < starvedStall || float64(o.cpu)*slowFactor > float64(time.Second) {
-		r.cpu = max(r.cpu-1, 0)
+		r.cpuEvidence = max(r.cpuEvidence-1, 0)
 	} else {
-		r.cpu++
-		if r.cpu >= probeEvidence {
-			r.cpu = 0
-			found = slowness{cause: "cpu", heirs: heirs(func(report) bool { return true })}
+		r.cpuEvidence++
+		if r.cpuEvidence >= probeEvidence {
+			r.cpuEvidence = 0
+			found = slowLeaderFinding{cause: "cpu", successors: successors(func(healthReport) bool { return true })}
 		}
 	}
-	return found, len(found.heirs) > 0
+	return found, len(found.successors) > 0
 }
 
-// weigh updates the evidence and reports whether it is enough. A latency that the leader's own stall explains counts
+// updateEvidence updates the evidence and reports whether it is enough. A latency that the leader's own stall explains counts
 // neither way, because a busy process measures its disk and its link as slower than they are.
-func weigh(evidence *int, points int, own, peers, stall time.Duration) bool {
+func updateEvidence(evidence *int, points int, own, peers, stall time.Duration) bool {
 	switch {
 	case !muchSlower(own, peers):
 		*evidence = max(*evidence-2, 0)
@@ -160,20 +160,20 @@ func muchSlower(own, other time.Duration) bool {
 
 // rankSuccessors returns the followers for which fit is true, best first. A node that has handed over before may still
 // be slow, so it comes after the others, and the most recent one comes last.
-func rankHeirs(reports []report, disk func(report) time.Duration, fit func(report) bool) []report {
-	heirs := slices.DeleteFunc(slices.Clone(reports), func(p report) bool { return !fit(p) })
+func rankSuccessors(reports []healthReport, disk func(healthReport) time.Duration, fit func(healthReport) bool) []healthReport {
+	successors := slices.DeleteFunc(slices.Clone(reports), func(p healthReport) bool { return !fit(p) })
 	const never = 1<<63 - 1
-	slices.SortFunc(heirs, func(a, b report) int {
+	slices.SortFunc(successors, func(a, b healthReport) int {
 		return cmp.Or(
 			cmp.Compare(cmp.Or(b.HandedOver, never), cmp.Or(a.HandedOver, never)),
 			cmp.Compare(disk(a)+a.rtt, disk(b)+b.rtt),
 		)
 	})
-	return heirs
+	return successors
 }
 
 // nthSmallest returns the nth smallest value, counted from 1; probeFailed if there are fewer reports.
-func nthSmallest(reports []report, n int, value func(report) time.Duration) time.Duration {
+func nthSmallest(reports []healthReport, n int, value func(healthReport) time.Duration) time.Duration {
 	if n == 0 {
 		return 0
 	}

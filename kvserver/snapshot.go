@@ -30,7 +30,7 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Persist implements [raft.FSMSnapshot].
-func (v *view) Persist(sink raft.SnapshotSink) error {
+func (v *stateView) Persist(sink raft.SnapshotSink) error {
 	if err := v.write(sink); err != nil {
 		return errors.Join(fmt.Errorf("write snapshot: %w", err), sink.Cancel())
 	}
@@ -38,9 +38,9 @@ func (v *view) Persist(sink raft.SnapshotSink) error {
 }
 
 // Release implements [raft.FSMSnapshot].
-func (v *view) Release() { v.release() }
+func (v *stateView) Release() { v.release() }
 
-func (v *view) write(to io.Writer) error {
+func (v *stateView) write(to io.Writer) error {
 	sum := crc32.New(castagnoli)
 	w := bufio.NewWriterSize(io.MultiWriter(to, sum), 64<<10)
 	b := append([]byte(snapshotMagic), snapshotVersion)
@@ -86,22 +86,22 @@ func appendResult(b []byte, r result) []byte {
 // load fills an empty state from a snapshot.
 func (f *fsm) load(from io.Reader) error {
 	r := &streamReader{r: bufio.NewReaderSize(from, 64<<10), sum: crc32.New(castagnoli)}
-	head := r.take(len(snapshotMagic) + 1)
+	head := r.readN(len(snapshotMagic) + 1)
 	if r.err == nil && (string(head[:4]) != snapshotMagic || head[4] != snapshotVersion) {
 		return fmt.Errorf("snapshot begins with %q, want %q and version %d", head, snapshotMagic, snapshotVersion)
 	}
 	f.applied = r.uvarint()
 	for n := r.uvarint(); n > 0 && r.err == nil; n-- {
-		s := session{id: string(r.bytes(maxSession)), seq: r.uvarint()}
+		s := session{id: string(r.bytes(maxSessionIDBytes)), seq: r.uvarint()}
 		s.last = r.result(0)
 		f.sessions.put(s)
 	}
 	for n := r.uvarint(); n > 0 && r.err == nil; n-- {
-		key := r.bytes(maxKey)
-		f.keys.Set(key, string(r.bytes(maxValue)))
+		key := r.bytes(maxKeyBytes)
+		f.keys.Set(key, string(r.bytes(maxValueBytes)))
 	}
 	want := r.sum.Sum32()
-	got := r.take(4)
+	got := r.readN(4)
 	switch {
 	case r.err != nil:
 		return r.err
@@ -122,7 +122,7 @@ type streamReader struct {
 	err error
 }
 
-func (r *streamReader) take(n int) []byte {
+func (r *streamReader) readN(n int) []byte {
 	b := make([]byte, n)
 	if r.err != nil {
 		return b
@@ -163,13 +163,13 @@ func (r *streamReader) varint() int64 {
 	return v
 }
 
-func (r *streamReader) bytes(most int) []byte {
+func (r *streamReader) bytes(maxBytes int) []byte {
 	n := r.uvarint()
-	if n > uint64(most) {
-		r.err = errors.Join(r.err, fmt.Errorf("snapshot holds a string of %d bytes; the maximum is %d", n, most))
+	if n > uint64(maxBytes) {
+		r.err = errors.Join(r.err, fmt.Errorf("snapshot holds a string of %d bytes; the maximum is %d", n, maxBytes))
 		return nil
 	}
-	return r.take(int(n))
+	return r.readN(int(n))
 }
 
 func (r *streamReader) result(depth int) result {
@@ -177,7 +177,7 @@ func (r *streamReader) result(depth int) result {
 		r.err = errors.Join(r.err, errors.New("snapshot holds a result nested too deeply"))
 		return result{}
 	}
-	v := result{code: resultCode(r.take(1)[0]), n: r.varint(), s: string(r.bytes(maxValue))}
+	v := result{code: resultCode(r.readN(1)[0]), n: r.varint(), s: string(r.bytes(maxValueBytes))}
 	for n := r.uvarint(); n > 0 && r.err == nil; n-- {
 		v.list = append(v.list, r.result(depth+1))
 	}

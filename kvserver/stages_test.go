@@ -17,16 +17,16 @@ import (
 
 // TestTraceRecordsEveryStageInOrder follows one write and one read through the trace records of all nodes. Every stage
 // must be present, in order.
-func TestARequestsStagesAreNoted(t *testing.T) {
+func TestTraceRecordsEveryStageInOrder(t *testing.T) {
 	dir := t.TempDir()
 	file := func(id string) string { return filepath.Join(dir, id, "stages.bin") }
 	k := startCluster(t, 3, func(c *Config) { c.Stages = file(c.ID) }, nil)
 	lead := k.leader()
 	c := k.dial(lead)
 	for i := range 20 {
-		c.must("OK", "SET", fmt.Sprint("k", i), fmt.Sprint("v", i))
+		c.mustReply("OK", "SET", fmt.Sprint("k", i), fmt.Sprint("v", i))
 	}
-	c.must(`"v19"`, "GET", "k19")
+	c.mustReply(`"v19"`, "GET", "k19")
 	notes := map[string][]stages.Record{}
 	read := func(id string) {
 		f, err := os.Open(file(id))
@@ -134,10 +134,10 @@ func TestARequestsStagesAreNoted(t *testing.T) {
 // the median over pairs of fresh clusters, with its 95 % confidence interval. Detecting a 2 % difference takes about 20
 // pairs (-benchtime 24x).
 func BenchmarkNotes(b *testing.B) {
-	const noteTurn = 10_000 // number of commands in one time slice
-	value := strings.Repeat("v", benchValue)
+	const sliceCommands = 10_000 // number of commands in one time slice
+	value := strings.Repeat("v", benchValueBytes)
 	put := func(b []byte, i int64) []byte { return kvload.Append(b, "SET", benchKey(i), value) }
-	turn := func(k *testCluster, lines []net.Conn, count int64) (cpu, elapsed time.Duration) {
+	runSlice := func(k *testCluster, lines []net.Conn, count int64) (cpu, elapsed time.Duration) {
 		before := k.cpuTimes()
 		start := time.Now()
 		if _, err := kvload.Run(kvload.Spec{Conns: lines, Clients: 100, Count: count, Command: put, Want: "+OK"}); err != nil {
@@ -155,21 +155,21 @@ func BenchmarkNotes(b *testing.B) {
 		var k [2]*testCluster
 		var conns [2][]net.Conn
 		for i := range 2 {
-			noted := (pair + i) % 2 // alternate which cluster starts first
+			traced := (pair + i) % 2 // alternate which cluster starts first
 			dir := b.TempDir()
-			k[noted] = startProcesses(b, 3, func(c *Config) {
-				if noted == 1 {
+			k[traced] = startProcesses(b, 3, func(c *Config) {
+				if traced == 1 {
 					c.Stages = filepath.Join(dir, c.ID)
 				}
 			})
-			conns[noted] = k[noted].lines(b, benchConns)
-			turn(k[noted], conns[noted], noteTurn)
+			conns[traced] = k[traced].dialLeader(b, benchConns)
+			runSlice(k[traced], conns[traced], sliceCommands)
 		}
 		// In this order, drift in the host's speed affects both clusters equally.
-		for _, noted := range []int{0, 1, 1, 0, 0, 1, 1, 0} {
-			cpu, elapsed := turn(k[noted], conns[noted], noteTurn)
-			used[noted] += cpu
-			took[noted] += elapsed
+		for _, traced := range []int{0, 1, 1, 0, 0, 1, 1, 0} {
+			cpu, elapsed := runSlice(k[traced], conns[traced], sliceCommands)
+			used[traced] += cpu
+			took[traced] += elapsed
 		}
 		cpus = append(cpus, 100*(float64(used[1])/float64(used[0])-1))
 		times = append(times, 100*(float64(took[1])/float64(took[0])-1))
@@ -184,7 +184,7 @@ func BenchmarkNotes(b *testing.B) {
 		unit string
 		x    []float64
 	}{{"cpu-%", cpus}, {"time-%", times}} {
-		low, mid, high := medianWithin(m.x)
+		low, mid, high := medianWithConfidenceInterval(m.x)
 		b.ReportMetric(mid, m.unit)
 		b.ReportMetric(low, m.unit+"-from")
 		b.ReportMetric(high, m.unit+"-to")
@@ -194,7 +194,7 @@ func BenchmarkNotes(b *testing.B) {
 
 // medianWithConfidenceInterval sorts x, and returns its median and the bounds of its 95 % confidence interval. The
 // bounds are the order statistics that the sign test gives, or the extremes if there are too few values.
-func medianWithin(x []float64) (low, mid, high float64) {
+func medianWithConfidenceInterval(x []float64) (low, mid, high float64) {
 	slices.Sort(x)
 	n := len(x)
 	// tail is the probability that at most `below` values are less than the true median.
@@ -210,11 +210,11 @@ func medianWithin(x []float64) (low, mid, high float64) {
 }
 
 // dialLeader opens n connections to the leader.
-func (k *testCluster) lines(b *testing.B, n int) []net.Conn {
-	addr := k.conf[k.procLeader()].Client
-	lines, err := kvload.Dial(n, func() (net.Conn, error) { return net.Dial("tcp", addr) })
+func (k *testCluster) dialLeader(b *testing.B, n int) []net.Conn {
+	addr := k.conf[k.leaderProcess()].Client
+	conns, err := kvload.Dial(n, func() (net.Conn, error) { return net.Dial("tcp", addr) })
 	if err != nil {
 		b.Fatal(err)
 	}
-	return lines
+	return conns
 }

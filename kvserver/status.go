@@ -91,7 +91,7 @@ func (s *server) votersOfAll() []Peer {
 	all := s.groups[0].voters()
 	for _, g := range s.groups[1:] {
 		voters := g.voters()
-		all = slices.DeleteFunc(all, func(p Peer) bool { return indexOf(voters, p.ID) < 0 })
+		all = slices.DeleteFunc(all, func(p Peer) bool { return peerIndex(voters, p.ID) < 0 })
 	}
 	return all
 }
@@ -107,7 +107,7 @@ func (g *group) status() GroupStatus {
 		st.LeaderClient = p.Client
 	}
 	st.Snapshot, _ = strconv.ParseUint(stats["last_snapshot_index"], 10, 64)
-	if term, ok := g.reads.leads(); ok {
+	if term, ok := g.reads.leaderTerm(); ok {
 		st.Readable = g.reads.readyFor(term)
 	}
 	g.changes.Lock()

@@ -22,8 +22,8 @@ type storage struct {
 }
 
 // openStorage opens the kind of storage that c.Log names, below c.Dir. If wrap is not nil, it wraps the log store.
-func openStorage(c Config, log hclog.Logger, notes *stages.Recorder, between func(raft.LogStore) raft.LogStore) (*storage, error) {
-	m := &meteredLog{notes: notes}
+func openStorage(c Config, log hclog.Logger, tracer *stages.Recorder, wrap func(raft.LogStore) raft.LogStore) (*storage, error) {
+	m := &meteredLog{tracer: tracer}
 	mem := raft.NewInmemStore()
 	s := &storage{meter: m, snaps: raft.NewInmemSnapshotStore(), close: func() error { return nil }}
 	var entries raft.LogStore = mem
@@ -33,20 +33,20 @@ func openStorage(c Config, log hclog.Logger, notes *stages.Recorder, between fun
 			Kind: c.Log, Dir: c.Dir, DataDir: dataDir(c.Dir), SegmentBytes: c.SegmentBytes, Times: &m.disk,
 			UnsyncedSnapshots: c.Bug == bugSnapshotNames,
 		}
-		if c.Bug == bugUnsynced {
-			o.SyncEvery = syncEvery
+		if c.Bug == bugAckBeforeFsync {
+			o.SyncEvery = lazySyncInterval
 		}
 		disk, snaps, err := logstore.Open(o, log)
 		if err != nil {
 			return nil, err
 		}
-		entries, votes, s.snaps, s.close = disk, voting(c, disk), snaps, disk.Close
+		entries, votes, s.snaps, s.close = disk, stableStoreFor(c, disk), snaps, disk.Close
 		s.file = logstore.FileOf(disk)
 	}
-	if between != nil {
-		entries = between(entries)
+	if wrap != nil {
+		entries = wrap(entries)
 	}
-	m.LogStore = plantInLog(c, entries)
+	m.LogStore = plantLogBug(c, entries)
 	s.logs = logstore.NewCache(m, c.LogCache, c.LogCacheBytes, c.SnapshotBytes)
 	s.stable = logstore.NewVoteStore(votes)
 	return s, nil
@@ -55,21 +55,21 @@ func openStorage(c Config, log hclog.Logger, notes *stages.Recorder, between fun
 // A meteredLog measures the latency of log appends: encoding, write and fsync.
 type meteredLog struct {
 	raft.LogStore
-	before            func([]*raft.Log)      // if not nil, called with the entries before they are stored
-	retry             func([]*raft.Log) bool // if not nil, reports whether to repeat a failed append
-	notes             *stages.Recorder
+	beforeStore       func([]*raft.Log)      // if not nil, called with the entries before they are stored
+	shouldRetry       func([]*raft.Log) bool // if not nil, reports whether to repeat a failed append
+	tracer            *stages.Recorder
 	group             uint8  // the shard number, for trace records
 	term              uint64 // the last term that was traced; needs no lock, because Raft stores from one goroutine
 	disk              logstore.DiskTimes
 	store, fsync      histogram
 	entries, bytes    atomic.Uint64
 	appends, appendNS atomic.Uint64
-	begun             atomic.Int64 // monotonic start time of the append in progress; 0 for none
+	appendStart       atomic.Int64 // monotonic start time of the append in progress; 0 for none
 }
 
 // currentAppendAge returns how long the append in progress has run, or 0 if there is none.
-func (m *meteredLog) appending() time.Duration {
-	if begun := m.begun.Load(); begun != 0 {
+func (m *meteredLog) currentAppendAge() time.Duration {
+	if begun := m.appendStart.Load(); begun != 0 {
 		return time.Duration(monotonic() - begun)
 	}
 	return 0
@@ -80,20 +80,20 @@ func (m *meteredLog) StoreLog(l *raft.Log) error { return m.StoreLogs([]*raft.Lo
 
 // StoreLogs implements [raft.LogStore].
 func (m *meteredLog) StoreLogs(logs []*raft.Log) error {
-	if m.before != nil {
-		m.before(logs)
+	if m.beforeStore != nil {
+		m.beforeStore(logs)
 	}
 	m.disk.Reset()
 	start := time.Now()
-	m.begun.Store(monotonic())
+	m.appendStart.Store(monotonic())
 	err := m.LogStore.StoreLogs(logs)
-	for err != nil && m.retry != nil && m.retry(logs) {
+	for err != nil && m.shouldRetry != nil && m.shouldRetry(logs) {
 		err = m.LogStore.StoreLogs(logs)
 	}
 	took := time.Since(start)
 	m.appendNS.Add(uint64(took))
 	m.appends.Add(1)
-	m.begun.Store(0)
+	m.appendStart.Store(0)
 	m.store.record(took)
 	if synced, ok := m.disk.Fsync(); ok {
 		m.fsync.record(synced)
@@ -104,17 +104,17 @@ func (m *meteredLog) StoreLogs(logs []*raft.Log) error {
 		n += len(l.Data)
 	}
 	m.bytes.Add(uint64(n))
-	if m.notes != nil && err == nil && len(logs) > 0 {
+	if m.tracer != nil && err == nil && len(logs) > 0 {
 		rec := stages.Record{
 			Kind: stages.Store, Group: m.group, Peer: stages.NoPeer, N: uint32(n), A: logs[0].Index, B: logs[len(logs)-1].Index,
-			T: [9]int64{stages.StoreBegun: m.notes.At(start), stages.StoreDone: m.notes.At(start.Add(took))},
+			T: [9]int64{stages.StoreBegun: m.tracer.At(start), stages.StoreDone: m.tracer.At(start.Add(took))},
 		}
-		m.disk.Note(&rec, m.notes)
-		m.notes.Note(&rec)
+		m.disk.Note(&rec, m.tracer)
+		m.tracer.Note(&rec)
 		for _, l := range logs {
 			if l.Term != m.term {
 				m.term = l.Term
-				m.notes.Note(&stages.Record{Kind: stages.Term, Group: m.group, Peer: stages.NoPeer, A: l.Index, B: l.Term, T: [9]int64{rec.T[stages.StoreBegun]}})
+				m.tracer.Note(&stages.Record{Kind: stages.Term, Group: m.group, Peer: stages.NoPeer, A: l.Index, B: l.Term, T: [9]int64{rec.T[stages.StoreBegun]}})
 			}
 		}
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // A healthReport is a peer's response to a health request.
-type report struct {
+type healthReport struct {
 	Peer
 	transport.Health
 	rtt time.Duration // round-trip time, excluding the peer's processing time
@@ -19,36 +19,36 @@ type report struct {
 
 // A surveyor asks peers for their health.
 type surveyor struct {
-	link link
-	mu   sync.Mutex
-	open map[string]int // number of unanswered requests, by Raft address
+	link       peerLink
+	mu         sync.Mutex
+	unanswered map[string]int // number of unanswered requests, by Raft address
 }
 
 const (
 	maxUnanswered = 4
-	surveyTimeout = 2 * maxProbe
+	surveyTimeout = 2 * probeTimeout
 	surveyGrace   = 20 * time.Millisecond // how long to wait for the other peers once enough have answered
 )
 
 // survey returns the reports of peers in the order of their arrival. It returns early once need peers have answered,
 // or can no longer do so. It skips a peer that has left earlier requests unanswered.
-func (s *surveyor) survey(ctx context.Context, peers []Peer, need int, probe transport.Probe) (reports []report) {
+func (s *surveyor) survey(ctx context.Context, peers []Peer, need int, probe transport.Probe) (reports []healthReport) {
 	type answer struct {
-		report
+		healthReport
 		err error
 	}
 	answers := make(chan answer, len(peers))
 	pending := 0
 	for _, p := range peers {
-		if !s.begin(p) {
+		if !s.tryBeginRequest(p) {
 			continue
 		}
 		pending++
 		go func() { // ends with the transport's timeout
-			defer s.end(p)
+			defer s.endRequest(p)
 			start := time.Now()
 			h, err := s.link.Health(raft.ServerAddress(p.Raft), probe)
-			answers <- answer{report{p, h, max(time.Since(start)-h.Took, 0)}, err}
+			answers <- answer{healthReport{p, h, max(time.Since(start)-h.Took, 0)}, err}
 		}()
 	}
 	timeout := time.NewTimer(surveyTimeout)
@@ -60,7 +60,7 @@ func (s *surveyor) survey(ctx context.Context, peers []Peer, need int, probe tra
 		select {
 		case a := <-answers:
 			if a.err == nil {
-				reports = append(reports, a.report)
+				reports = append(reports, a.healthReport)
 			}
 		case <-timeout.C:
 			return reports
@@ -72,18 +72,18 @@ func (s *surveyor) survey(ctx context.Context, peers []Peer, need int, probe tra
 }
 
 // tryBeginRequest counts a request to p. It returns false if p already has too many unanswered requests.
-func (s *surveyor) begin(p Peer) bool {
+func (s *surveyor) tryBeginRequest(p Peer) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.open[p.Raft] == maxUnanswered {
+	if s.unanswered[p.Raft] == maxUnanswered {
 		return false
 	}
-	s.open[p.Raft]++
+	s.unanswered[p.Raft]++
 	return true
 }
 
-func (s *surveyor) end(p Peer) {
+func (s *surveyor) endRequest(p Peer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.open[p.Raft]--
+	s.unanswered[p.Raft]--
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestThreeNodes(t *testing.T) {
+func TestThreeNodesReplicateAndRedirect(t *testing.T) {
 	t.Parallel()
 	for _, log := range []string{"wal", "bolt", "memory"} {
 		t.Run("writes are replicated with log "+log, func(t *testing.T) {
@@ -13,15 +13,15 @@ func TestThreeNodes(t *testing.T) {
 			lead := k.leader()
 			c := k.dial(lead)
 			for i := range 100 {
-				c.must("OK", "SET", fmt.Sprint("k", i), fmt.Sprint("v", i))
+				c.mustReply("OK", "SET", fmt.Sprint("k", i), fmt.Sprint("v", i))
 			}
-			c.must(`"v42"`, "GET", "k42")
+			c.mustReply(`"v42"`, "GET", "k42")
 
 			other := k.dial((lead + 1) % 3)
 			moved := movedReply("k42", k.conf[lead].Client)
 			other.mustRedirect("k42", k.conf[lead].Client)
-			other.must(moved, "SET", "k42", "x")
-			other.must("OK", "READONLY")
+			other.mustReply(moved, "SET", "k42", "x")
+			other.mustReply("OK", "READONLY")
 			eventually(t, "follower that caught up", func() bool { return other.do("GET", "k99") == `"v99"` })
 			if got := other.do("SET", "k42", "b"); got != moved {
 				t.Errorf("write to a follower = %s, want %s", got, moved)
