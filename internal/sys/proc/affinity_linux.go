@@ -9,14 +9,14 @@ import (
 )
 
 // initialCPUs is the CPU affinity of this process at startup, read before any code can narrow it.
-var allowed, _ = Affinity(0)
+var initialCPUs, _ = Affinity(0)
 
 // AllowedCPUs returns the CPUs that this process could use when it started.
 func AllowedCPUs() []int {
-	if allowed == nil {
+	if initialCPUs == nil {
 		return []int{0}
 	}
-	return slices.Clone(allowed)
+	return slices.Clone(initialCPUs)
 }
 
 // Affinity returns the CPUs on which a thread may run; 0 is the calling thread.
@@ -46,8 +46,8 @@ func SetAffinity(tid int, cpus []int) error {
 // error.
 func Pin(pid int, cpus []int) error {
 	done := map[int]bool{}
-	for fresh := true; fresh; {
-		fresh = false
+	for foundNew := true; foundNew; {
+		foundNew = false
 		tids, err := Threads(pid)
 		if errors.Is(err, os.ErrNotExist) {
 			return nil
@@ -60,7 +60,7 @@ func Pin(pid int, cpus []int) error {
 				continue
 			}
 			done[tid] = true
-			fresh = true
+			foundNew = true
 			if err := SetAffinity(tid, cpus); err != nil && !errors.Is(err, unix.ESRCH) {
 				return err
 			}

@@ -21,13 +21,13 @@ import (
 //
 // warnings lists the steps that the host refused, such as dropping the bounding set without CAP_SETPCAP. An error means
 // that the user or group did not change.
-func Drop(uid, gid int) (notes []error, err error) {
+func Drop(uid, gid int) (warnings []error, err error) {
 	runtime.LockOSThread() // never unlocked, because the caller must exec on this thread
 	if err := DropBounding(); err != nil {
-		notes = append(notes, err)
+		warnings = append(warnings, err)
 	}
 	if err := unix.Prctl(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0); err != nil && !errors.Is(err, unix.EINVAL) {
-		notes = append(notes, fmt.Errorf("clear ambient capabilities: %w", err))
+		warnings = append(warnings, fmt.Errorf("clear ambient capabilities: %w", err))
 	}
 	for _, c := range []struct {
 		what string
@@ -40,27 +40,27 @@ func Drop(uid, gid int) (notes []error, err error) {
 	} {
 		if _, _, e := syscall.RawSyscall(c.trap, c.a, c.b, c.b); e != 0 {
 			if c.trap == syscall.SYS_SETGROUPS && uid == unix.Getuid() {
-				notes = append(notes, fmt.Errorf("%s: %w", c.what, e)) // the thread already runs as the requested user
+				warnings = append(warnings, fmt.Errorf("%s: %w", c.what, e)) // the thread already runs as the requested user
 				continue
 			}
-			return notes, fmt.Errorf("%s: %w", c.what, e)
+			return warnings, fmt.Errorf("%s: %w", c.what, e)
 		}
 	}
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
-		return notes, fmt.Errorf("set no_new_privs: %w", err)
+		return warnings, fmt.Errorf("set no_new_privs: %w", err)
 	}
 	if uid == 0 { // otherwise an exec would give root all capabilities of its bounding set again
 		const locked = 1<<0 | 1<<1 // SECBIT_NOROOT and its lock, capabilities(7)
 		if err := unix.Prctl(unix.PR_SET_SECUREBITS, locked, 0, 0, 0); err != nil {
-			notes = append(notes, fmt.Errorf("keep capabilities from root: %w", err))
+			warnings = append(warnings, fmt.Errorf("keep capabilities from root: %w", err))
 		}
 	}
 	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	var none [2]unix.CapUserData
 	if _, _, e := syscall.RawSyscall(syscall.SYS_CAPSET, uintptr(unsafe.Pointer(&header)), uintptr(unsafe.Pointer(&none[0])), 0); e != 0 {
-		return notes, fmt.Errorf("drop capabilities: %w", e)
+		return warnings, fmt.Errorf("drop capabilities: %w", e)
 	}
-	return notes, nil
+	return warnings, nil
 }
 
 // DropBounding removes all capabilities except those in keep from the calling thread's bounding set, so that its

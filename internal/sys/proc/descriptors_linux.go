@@ -9,8 +9,8 @@ import (
 // cacheDivisor gives all [Reader]s together an eighth of the limit of open files.
 const cacheDivisor = 8
 
-// cached counts the files that all [Reader]s keep open.
-var cached atomic.Int64
+// numCachedFiles counts the files that all [Reader]s keep open.
+var numCachedFiles atomic.Int64
 
 // FileLimit returns this process's limit of open files. Go has raised it to the hard limit.
 func FileLimit() int {
@@ -28,8 +28,8 @@ func FileLimitFor(files int) int { return files + (files+cacheDivisor-2)/(cacheD
 
 // admitToCache counts one more cached file, unless the budget is used up.
 func admitToCache() bool {
-	if cached.Add(1) > int64(CachedFiles(FileLimit())) {
-		cached.Add(-1)
+	if numCachedFiles.Add(1) > int64(CachedFiles(FileLimit())) {
+		numCachedFiles.Add(-1)
 		return false
 	}
 	return true

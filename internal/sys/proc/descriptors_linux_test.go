@@ -8,15 +8,15 @@ import (
 )
 
 func TestReadersShareABudgetOfOpenFiles(t *testing.T) {
-	var usual syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &usual); err != nil {
+	var original syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &original); err != nil {
 		t.Fatal(err)
 	}
 	const limit = 128
-	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: limit, Max: usual.Max}); err != nil {
+	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: limit, Max: original.Max}); err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &usual) }()
+	defer func() { _ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &original) }()
 	for range 2 { // the second round checks that closed readers release their share of the budget
 		readers := []*Reader{NewReader(), NewReader(), NewReader()}
 		kept := 0
@@ -26,7 +26,7 @@ func TestReadersShareABudgetOfOpenFiles(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			kept += len(r.open)
+			kept += len(r.openFiles)
 		}
 		if _, err := os.ReadFile("/proc/stat"); err != nil || kept != CachedFiles(limit) {
 			t.Errorf("the readers keep %d files, want %d; opening another: %v", kept, CachedFiles(limit), err)

@@ -8,14 +8,14 @@ import (
 )
 
 // rescanInterval is how often a [Family] searches for new descendants. Each search reads all of /proc.
-const rescanEvery = 2 * time.Second
+const rescanInterval = 2 * time.Second
 
 // A Family adds up the CPU time of a process's descendants. The zero value is ready for use.
 type Family struct {
-	mu      sync.Mutex
-	scanned time.Time
-	members map[int]time.Duration // CPU time as last read, by pid
-	ended   time.Duration         // total CPU time of the members that have exited
+	mu            sync.Mutex
+	lastScan      time.Time
+	members       map[int]time.Duration // CPU time as last read, by pid
+	exitedCPUTime time.Duration         // total CPU time of the members that have exited
 }
 
 // CPUTime returns the CPU time that the descendants of root have used so far. It misses a process that starts and exits
@@ -23,17 +23,17 @@ type Family struct {
 func (f *Family) CPUTime(root int) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if time.Since(f.scanned) >= rescanEvery {
+	if time.Since(f.lastScan) >= rescanInterval {
 		f.scan(root)
 	}
-	sum := f.ended
+	sum := f.exitedCPUTime
 	for pid, last := range f.members {
 		if used, err := CPUTime(pid); err == nil && used >= last {
 			f.members[pid] = used
 			sum += f.members[pid]
 			continue
 		}
-		f.ended += last
+		f.exitedCPUTime += last
 		sum += last
 		delete(f.members, pid)
 	}
@@ -41,7 +41,7 @@ func (f *Family) CPUTime(root int) time.Duration {
 }
 
 func (f *Family) scan(root int) {
-	f.scanned = time.Now()
+	f.lastScan = time.Now()
 	entries, _ := os.ReadDir("/proc") // on error, new descendants are not found and count as unrelated programs
 	children := map[int][]int{}
 	for _, e := range entries {

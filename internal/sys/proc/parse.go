@@ -48,11 +48,11 @@ func ParseStat(b []byte) (Stat, error) {
 	if len(f) <= 24-first {
 		return Stat{}, fmt.Errorf("parse process stat %.60q: %d fields", b, len(f)+2)
 	}
-	if len(f[0]) != 1 || !letter(f[0][0]) {
+	if len(f[0]) != 1 || !isLetter(f[0][0]) {
 		return Stat{}, fmt.Errorf("parse process stat %.60q: state %q", b, f[0])
 	}
 	s.State = f[0][0]
-	p := numbers{}
+	p := numberParser{}
 	s.PID = int(p.int(strings.TrimSpace(string(b[:open]))))
 	s.PPID = int(p.int(f[4-first]))
 	s.Exiting = p.uint(f[9-first])&pfExiting != 0
@@ -76,13 +76,13 @@ func ParseStat(b []byte) (Stat, error) {
 
 func parseState(b []byte) (byte, error) {
 	state := bytes.LastIndexByte(b, ')') + 2
-	if state < 2 || state >= len(b) || !letter(b[state]) {
+	if state < 2 || state >= len(b) || !isLetter(b[state]) {
 		return 0, fmt.Errorf("parse process stat %.60q: no state", b)
 	}
 	return b[state], nil
 }
 
-func letter(b byte) bool { return b|0x20 >= 'a' && b|0x20 <= 'z' }
+func isLetter(b byte) bool { return b|0x20 >= 'a' && b|0x20 <= 'z' }
 
 // An IO holds the counters of /proc/PID/io, in bytes and system calls.
 type IO struct {
@@ -95,7 +95,7 @@ type IO struct {
 // ParseIO parses /proc/PID/io, ignoring unknown lines.
 func ParseIO(b []byte) (IO, error) {
 	var s IO
-	err := pairs(b, ":", func(key, value string, p *numbers) {
+	err := forEachKeyValue(b, ":", func(key, value string, p *numberParser) {
 		switch key {
 		case "rchar":
 			s.RChar = p.uint(value)
@@ -133,8 +133,8 @@ func ParseSchedStat(b []byte) (SchedStat, error) {
 	if len(f) != 3 {
 		return SchedStat{}, fmt.Errorf("parse schedstat %.60q: %d fields", b, len(f))
 	}
-	p := numbers{}
-	s := SchedStat{Run: p.ns(f[0]), Wait: p.ns(f[1]), Slices: p.uint(f[2])}
+	p := numberParser{}
+	s := SchedStat{Run: p.nanoseconds(f[0]), Wait: p.nanoseconds(f[1]), Slices: p.uint(f[2])}
 	if p.err != nil {
 		return SchedStat{}, fmt.Errorf("parse schedstat %.60q: %w", b, p.err)
 	}
@@ -148,7 +148,7 @@ func ParseClockOffset(b []byte) (time.Duration, error) {
 		if len(f) != 3 || f[0] != "monotonic" {
 			continue
 		}
-		var p numbers
+		var p numberParser
 		off := time.Duration(p.int(f[1]))*time.Second + time.Duration(p.int(f[2]))
 		return off, p.err
 	}
@@ -179,7 +179,7 @@ type Status struct {
 // ParseStatus parses /proc/PID/status, ignoring unknown lines.
 func ParseStatus(b []byte) (Status, error) {
 	var s Status
-	err := pairs(b, ":", func(key, value string, p *numbers) {
+	err := forEachKeyValue(b, ":", func(key, value string, p *numberParser) {
 		switch key {
 		case "Name":
 			s.Name = value
@@ -194,9 +194,9 @@ func ParseStatus(b []byte) (Status, error) {
 		case "PPid":
 			s.PPID = int(p.int(value))
 		case "Uid":
-			s.UID = p.four(value)
+			s.UID = p.fourInts(value)
 		case "Gid":
-			s.GID = p.four(value)
+			s.GID = p.fourInts(value)
 		case "Groups":
 			s.Groups = p.ints(value)
 		case "NSpid":
@@ -243,7 +243,7 @@ type MemInfo struct{ Total, Available, SwapTotal uint64 }
 // ParseMemInfo parses /proc/meminfo, ignoring unknown lines.
 func ParseMemInfo(b []byte) (MemInfo, error) {
 	var m MemInfo
-	err := pairs(b, ":", func(key, value string, p *numbers) {
+	err := forEachKeyValue(b, ":", func(key, value string, p *numberParser) {
 		to := map[string]*uint64{"MemTotal": &m.Total, "MemAvailable": &m.Available, "SwapTotal": &m.SwapTotal}[key]
 		if to == nil {
 			return
@@ -328,13 +328,13 @@ func (h Host) Since(earlier Host, cpus []int) (sum CPU) {
 func ParseHost(b []byte) (Host, error) {
 	h := Host{PerCPU: map[int]CPU{}}
 	seen := false
-	err := pairs(b, " ", func(key, value string, p *numbers) {
+	err := forEachKeyValue(b, " ", func(key, value string, p *numberParser) {
 		switch {
 		case key == "cpu":
-			h.CPU = p.cpu(value)
+			h.CPU = p.cpuTimes(value)
 			seen = true
 		case strings.HasPrefix(key, "cpu"):
-			h.PerCPU[int(p.uint(key[len("cpu"):]))] = p.cpu(value)
+			h.PerCPU[int(p.uint(key[len("cpu"):]))] = p.cpuTimes(value)
 		case key == "ctxt":
 			h.Switches = p.uint(value)
 		case key == "processes":
@@ -371,7 +371,7 @@ type Stall struct {
 func ParsePressure(b []byte) (Pressure, error) {
 	var s Pressure
 	seen := false
-	err := pairs(b, " ", func(key, value string, p *numbers) {
+	err := forEachKeyValue(b, " ", func(key, value string, p *numberParser) {
 		switch key {
 		case "some":
 			s.Some = p.stall(value)
@@ -391,8 +391,8 @@ func ParsePressure(b []byte) (Pressure, error) {
 
 // forEachKeyValue splits each line at sep and calls f with the key and the value. It stops with an error if p records a
 // parse error in f.
-func pairs(b []byte, sep string, f func(key, value string, p *numbers)) error {
-	var p numbers
+func forEachKeyValue(b []byte, sep string, f func(key, value string, p *numberParser)) error {
+	var p numberParser
 	for line := range strings.Lines(string(b)) {
 		line = strings.TrimRight(line, "\n")
 		if line == "" {
@@ -411,15 +411,15 @@ func pairs(b []byte, sep string, f func(key, value string, p *numbers)) error {
 }
 
 // A numberParser parses numbers and remembers the first error.
-type numbers struct{ err error }
+type numberParser struct{ err error }
 
-func (p *numbers) fail(err error) {
+func (p *numberParser) fail(err error) {
 	if p.err == nil {
 		p.err = err
 	}
 }
 
-func (p *numbers) uint(s string) uint64 {
+func (p *numberParser) uint(s string) uint64 {
 	n, err := strconv.ParseUint(s, 10, 64)
 	if err != nil {
 		p.fail(err)
@@ -427,7 +427,7 @@ func (p *numbers) uint(s string) uint64 {
 	return n
 }
 
-func (p *numbers) int(s string) int64 {
+func (p *numberParser) int(s string) int64 {
 	n, err := strconv.ParseInt(s, 10, 64)
 	if err != nil {
 		p.fail(err)
@@ -435,7 +435,7 @@ func (p *numbers) int(s string) int64 {
 	return n
 }
 
-func (p *numbers) hex(s string) uint64 {
+func (p *numberParser) hex(s string) uint64 {
 	n, err := strconv.ParseUint(s, 16, 64)
 	if err != nil {
 		p.fail(err)
@@ -443,7 +443,7 @@ func (p *numbers) hex(s string) uint64 {
 	return n
 }
 
-func (p *numbers) float(s string) float64 {
+func (p *numberParser) float(s string) float64 {
 	f, err := strconv.ParseFloat(s, 64)
 	if err != nil {
 		p.fail(err)
@@ -455,7 +455,7 @@ func (p *numbers) float(s string) float64 {
 
 // duration parses a count of units as a duration. It fails if the result exceeds the 292 years that a duration can
 // hold.
-func (p *numbers) times(s string, unit time.Duration) time.Duration {
+func (p *numberParser) duration(s string, unit time.Duration) time.Duration {
 	n := p.uint(s)
 	if n > uint64(math.MaxInt64/unit) {
 		p.fail(fmt.Errorf("%s is out of range", s))
@@ -464,10 +464,10 @@ func (p *numbers) times(s string, unit time.Duration) time.Duration {
 	return time.Duration(n) * unit
 }
 
-func (p *numbers) ticks(s string) time.Duration { return p.times(s, Tick) }
-func (p *numbers) ns(s string) time.Duration    { return p.times(s, 1) }
+func (p *numberParser) ticks(s string) time.Duration       { return p.duration(s, Tick) }
+func (p *numberParser) nanoseconds(s string) time.Duration { return p.duration(s, 1) }
 
-func (p *numbers) ints(s string) []int {
+func (p *numberParser) ints(s string) []int {
 	var is []int
 	for _, f := range strings.Fields(s) {
 		is = append(is, int(p.int(f)))
@@ -475,14 +475,14 @@ func (p *numbers) ints(s string) []int {
 	return is
 }
 
-func (p *numbers) four(s string) (is [4]int) {
+func (p *numberParser) fourInts(s string) (is [4]int) {
 	if copy(is[:], p.ints(s)) != 4 {
 		p.fail(fmt.Errorf("%q is not four numbers", s))
 	}
 	return is
 }
 
-func (p *numbers) cpu(s string) (c CPU) {
+func (p *numberParser) cpuTimes(s string) (c CPU) {
 	f := strings.Fields(s)
 	to := []*time.Duration{&c.User, &c.Nice, &c.System, &c.Idle, &c.IOWait, &c.IRQ, &c.SoftIRQ, &c.Steal, &c.Guest, &c.GuestNice}
 	if len(f) < 4 {
@@ -494,7 +494,7 @@ func (p *numbers) cpu(s string) (c CPU) {
 	return c
 }
 
-func (p *numbers) stall(s string) (st Stall) {
+func (p *numberParser) stall(s string) (st Stall) {
 	for _, f := range strings.Fields(s) {
 		key, value, ok := strings.Cut(f, "=")
 		if !ok {
@@ -508,7 +508,7 @@ func (p *numbers) stall(s string) (st Stall) {
 		case "avg300":
 			st.Avg300 = p.float(value)
 		case "total":
-			st.Total = p.times(value, time.Microsecond)
+			st.Total = p.duration(value, time.Microsecond)
 		}
 	}
 	return st

@@ -235,7 +235,7 @@ func TestParseClockOffset(t *testing.T) {
 	}
 }
 
-func TestStolenIsAShareOfWhatWasWanted(t *testing.T) {
+func TestStolenIsAShareOfDemandedCPUTime(t *testing.T) {
 	for _, tt := range []struct {
 		cpu  CPU
 		want float64

@@ -14,15 +14,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func read[T any](parse func([]byte) (T, error), path string) (T, error) {
-	return readBy(nil, parse, path)
+func parseFile[T any](parse func([]byte) (T, error), path string) (T, error) {
+	return parseWith(nil, parse, path)
 }
 
-func readBy[T any](r *Reader, parse func([]byte) (T, error), path string) (T, error) {
+func parseWith[T any](r *Reader, parse func([]byte) (T, error), path string) (T, error) {
 	b, err := r.Read(path)
 	if err != nil {
 		var none T
-		return none, gone(err)
+		return none, wrapESRCH(err)
 	}
 	return parse(b)
 }
@@ -54,41 +54,41 @@ func ReadFile(path string) ([]byte, error) {
 }
 
 // wrapESRCH makes ESRCH match [os.ErrNotExist]. The kernel returns ESRCH if a process exits after its file was opened.
-func gone(err error) error {
+func wrapESRCH(err error) error {
 	if errors.Is(err, syscall.ESRCH) {
 		return fmt.Errorf("%w: %w", os.ErrNotExist, err)
 	}
 	return err
 }
 
-func file(pid int, name string) string { return "/proc/" + number(pid) + "/" + name }
+func pidPath(pid int, name string) string { return "/proc/" + pidString(pid) + "/" + name }
 
-func number(pid int) string { return strconv.Itoa(pid) }
+func pidString(pid int) string { return strconv.Itoa(pid) }
 
 // ReadStat reads /proc/PID/stat. Like all functions that read a process's files, it returns [os.ErrNotExist] if the
 // process does not exist.
-func ReadStat(pid int) (Stat, error) { return read(ParseStat, file(pid, "stat")) }
+func ReadStat(pid int) (Stat, error) { return parseFile(ParseStat, pidPath(pid, "stat")) }
 
 // State reads only the state of a process, for frequent polling; see [Stat].State.
-func State(pid int) (byte, error) { return read(parseState, file(pid, "stat")) }
+func State(pid int) (byte, error) { return parseFile(parseState, pidPath(pid, "stat")) }
 
 // ClockOffset reads /proc/PID/timens_offsets and returns how far the process's monotonic clock is ahead of the host's.
 func ClockOffset(pid int) (time.Duration, error) {
-	return read(ParseClockOffset, file(pid, "timens_offsets"))
+	return parseFile(ParseClockOffset, pidPath(pid, "timens_offsets"))
 }
 
 // ReadIO reads /proc/PID/io.
-func ReadIO(pid int) (IO, error) { return read(ParseIO, file(pid, "io")) }
+func ReadIO(pid int) (IO, error) { return parseFile(ParseIO, pidPath(pid, "io")) }
 
 // ReadSchedStats sums the schedstat of a process's current threads. The sum can decrease when threads exit.
 func ReadSchedStats(pid int) (SchedStat, error) {
-	tasks, err := os.ReadDir(file(pid, "task"))
+	tasks, err := os.ReadDir(pidPath(pid, "task"))
 	if err != nil {
-		return SchedStat{}, gone(err)
+		return SchedStat{}, wrapESRCH(err)
 	}
 	var sum SchedStat
 	for _, t := range tasks {
-		s, err := read(ParseSchedStat, file(pid, "task/"+t.Name()+"/schedstat"))
+		s, err := parseFile(ParseSchedStat, pidPath(pid, "task/"+t.Name()+"/schedstat"))
 		if errors.Is(err, os.ErrNotExist) {
 			continue
 		}
@@ -129,9 +129,9 @@ func Tasks(pid int) ([]Task, error) {
 
 // Threads returns the thread IDs of a process.
 func Threads(pid int) ([]int, error) {
-	tasks, err := os.ReadDir(file(pid, "task"))
+	tasks, err := os.ReadDir(pidPath(pid, "task"))
 	if err != nil {
-		return nil, gone(err)
+		return nil, wrapESRCH(err)
 	}
 	var tids []int
 	for _, t := range tasks {
@@ -143,16 +143,16 @@ func Threads(pid int) ([]int, error) {
 }
 
 // ReadStatus reads /proc/PID/status. pid may be a thread ID.
-func ReadStatus(pid int) (Status, error) { return read(ParseStatus, file(pid, "status")) }
+func ReadStatus(pid int) (Status, error) { return parseFile(ParseStatus, pidPath(pid, "status")) }
 
 // ReadMemInfo reads /proc/meminfo.
-func ReadMemInfo() (MemInfo, error) { return read(ParseMemInfo, "/proc/meminfo") }
+func ReadMemInfo() (MemInfo, error) { return parseFile(ParseMemInfo, "/proc/meminfo") }
 
 // ReadHost reads /proc/stat.
-func ReadHost() (Host, error) { return read(ParseHost, "/proc/stat") }
+func ReadHost() (Host, error) { return parseFile(ParseHost, "/proc/stat") }
 
 // ReadPressure reads a pressure stall file, for example /proc/pressure/io or a cgroup's io.pressure.
-func ReadPressure(path string) (Pressure, error) { return read(ParsePressure, path) }
+func ReadPressure(path string) (Pressure, error) { return parseFile(ParsePressure, path) }
 
 // StartTime returns the start time of a process in ticks since boot. Together with the pid, it identifies the process
 // until the host reboots.
@@ -163,15 +163,15 @@ func StartTime(pid int) (uint64, error) {
 
 // Children returns the pids of a process's children, ascending.
 func Children(pid int) ([]int, error) {
-	tasks, err := os.ReadDir(file(pid, "task"))
+	tasks, err := os.ReadDir(pidPath(pid, "task"))
 	if err != nil {
-		return nil, gone(err)
+		return nil, wrapESRCH(err)
 	}
 	var pids []int
 	for _, t := range tasks {
-		b, err := os.ReadFile(file(pid, "task/"+t.Name()+"/children"))
+		b, err := os.ReadFile(pidPath(pid, "task/"+t.Name()+"/children"))
 		if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ESRCH) {
-			if _, err := os.Stat(file(pid, "task/"+t.Name())); err == nil {
+			if _, err := os.Stat(pidPath(pid, "task/"+t.Name())); err == nil {
 				return childrenByParent(pid) // kernel without CONFIG_PROC_CHILDREN
 			}
 			continue // the thread ended
@@ -222,7 +222,7 @@ type Pidfd struct {
 func Open(pid int) (*Pidfd, error) {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
-		return nil, fmt.Errorf("open pidfd of %d: %w", pid, gone(err))
+		return nil, fmt.Errorf("open pidfd of %d: %w", pid, wrapESRCH(err))
 	}
 	if err := unix.SetNonblock(fd, true); err != nil { // the runtime's poller needs a non-blocking file
 		unix.Close(fd)
@@ -238,7 +238,7 @@ func (p *Pidfd) PID() int { return p.pid }
 func (p *Pidfd) Signal(sig syscall.Signal) error {
 	return p.control(func(fd int) error {
 		if err := unix.PidfdSendSignal(fd, sig, nil, 0); err != nil {
-			return fmt.Errorf("signal %d: %w", p.pid, gone(err))
+			return fmt.Errorf("signal %d: %w", p.pid, wrapESRCH(err))
 		}
 		return nil
 	})
@@ -247,7 +247,7 @@ func (p *Pidfd) Signal(sig syscall.Signal) error {
 // Ended reports whether the process has exited. A zombie counts as exited.
 func (p *Pidfd) Ended() bool {
 	ended := false
-	_ = p.control(func(fd int) error { ended = readable(fd); return nil })
+	_ = p.control(func(fd int) error { ended = isReadable(fd); return nil })
 	return ended
 }
 
@@ -261,14 +261,14 @@ func (p *Pidfd) Wait(ctx context.Context) error {
 	if err := p.f.SetReadDeadline(time.Time{}); err != nil {
 		return fmt.Errorf("wait for %d: %w", p.pid, err)
 	}
-	late := make(chan struct{})
-	stop := context.AfterFunc(ctx, func() { defer close(late); _ = p.f.SetReadDeadline(time.Unix(1, 0)) })
+	deadlineSet := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() { defer close(deadlineSet); _ = p.f.SetReadDeadline(time.Unix(1, 0)) })
 	defer func() {
 		if !stop() {
-			<-late // wait for the callback, or its deadline could interrupt the next Wait
+			<-deadlineSet // wait for the callback, or its deadline could interrupt the next Wait
 		}
 	}()
-	if err := c.Read(func(fd uintptr) bool { return readable(int(fd)) }); err != nil {
+	if err := c.Read(func(fd uintptr) bool { return isReadable(int(fd)) }); err != nil {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -292,7 +292,7 @@ func (p *Pidfd) control(f func(fd int) error) error {
 	return ferr
 }
 
-func readable(fd int) bool {
+func isReadable(fd int) bool {
 	fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
 	for {
 		n, err := unix.Poll(fds, 0)

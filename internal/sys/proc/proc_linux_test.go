@@ -21,16 +21,16 @@ func TestMain(m *testing.M) {
 		time.Sleep(time.Minute)
 		os.Exit(0)
 	case "drop":
-		notes, err := Drop(54321, 54321)
-		fmt.Println(notes, err)
+		warnings, err := Drop(54321, 54321)
+		fmt.Println(warnings, err)
 		if err == nil {
 			err = syscall.Exec("/proc/self/exe", os.Args[:1], []string{"BROWNOUT_TEST_CHILD=show"})
 			fmt.Println(err)
 		}
 		os.Exit(1)
 	case "droproot":
-		notes, err := Drop(0, 0)
-		fmt.Println(notes, err)
+		warnings, err := Drop(0, 0)
+		fmt.Println(warnings, err)
 		if err == nil {
 			err = syscall.Exec("/proc/self/exe", os.Args[:1], []string{"BROWNOUT_TEST_CHILD=show"})
 			fmt.Println(err)
@@ -44,12 +44,12 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func child(t *testing.T, what string) *exec.Cmd {
+func helperCommand(t *testing.T, mode string) *exec.Cmd {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, "/proc/self/exe")
-	cmd.Env = append(os.Environ(), "BROWNOUT_TEST_CHILD="+what)
+	cmd.Env = append(os.Environ(), "BROWNOUT_TEST_CHILD="+mode)
 	return cmd
 }
 
@@ -76,8 +76,8 @@ func TestReadersOnThisProcess(t *testing.T) {
 	}
 }
 
-func TestPidfdFollowsAProcessToItsEnd(t *testing.T) {
-	cmd := child(t, "sleep")
+func TestPidfdSignalsProcessAndWaitsForExit(t *testing.T) {
+	cmd := helperCommand(t, "sleep")
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -116,13 +116,13 @@ func TestPidfdFollowsAProcessToItsEnd(t *testing.T) {
 	}
 }
 
-func TestDropLeavesNothing(t *testing.T) {
+func TestDropRemovesAllPrivileges(t *testing.T) {
 	needs.Host(t, needs.Root)
 	for _, tt := range []struct{ what, want string }{
 		{"drop", "[54321 54321 54321 54321] [54321 54321 54321 54321] [] 0 0 0 0 0 true <nil>"},
 		{"droproot", "[0 0 0 0] [0 0 0 0] [] 0 0 0 0 0 true <nil>"},
 	} {
-		out, err := child(t, tt.what).CombinedOutput()
+		out, err := helperCommand(t, tt.what).CombinedOutput()
 		got := strings.TrimSpace(string(out))
 		got = strings.TrimPrefix(got, "[] <nil>\n")
 		if got != tt.want || err != nil {

@@ -13,26 +13,26 @@ import (
 // together keep at most [CachedFiles] open. Only one goroutine may use a Reader. A nil *Reader works, but keeps no
 // files open.
 type Reader struct {
-	open  map[string]*openFile
-	buf   []byte
-	swept time.Time
+	openFiles map[string]*openFile
+	buf       []byte
+	lastSweep time.Time
 }
 
 type openFile struct {
-	fd   int
-	used bool // the file was read since the last sweep
+	fd           int
+	recentlyRead bool // the file was read since the last sweep
 }
 
 const (
-	keepOpen = 512  // further files are reopened for each read
-	whole    = 2048 // bytes; the kernel may return a longer file in several reads
+	maxFilesPerReader = 512  // further files are reopened for each read
+	singleReadSize    = 2048 // bytes; the kernel may return a longer file in several reads
 
-	sweepEvery = 5 * time.Second
+	sweepInterval = 5 * time.Second
 )
 
 // NewReader returns a Reader that has no files open yet.
 func NewReader() *Reader {
-	return &Reader{open: map[string]*openFile{}, buf: make([]byte, 2*whole)}
+	return &Reader{openFiles: map[string]*openFile{}, buf: make([]byte, 2*singleReadSize)}
 }
 
 // Read returns the current contents of a file. The slice is valid until the next call.
@@ -40,33 +40,33 @@ func (r *Reader) Read(path string) ([]byte, error) {
 	if r == nil {
 		return ReadFile(path)
 	}
-	if f, ok := r.open[path]; ok {
-		if b, err := r.from(f.fd); err == nil {
-			f.used = true
+	if f, ok := r.openFiles[path]; ok {
+		if b, err := r.readAll(f.fd); err == nil {
+			f.recentlyRead = true
 			return b, nil
 		}
 		// The process or cgroup that the file described is gone. Reopen the path, since a new one may have the same
 		// name.
-		r.drop(path)
+		r.evict(path)
 	}
-	if time.Since(r.swept) >= sweepEvery {
+	if time.Since(r.lastSweep) >= sweepInterval {
 		r.sweep()
 	}
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
-	if err == unix.EMFILE && len(r.open) > 0 {
+	if err == unix.EMFILE && len(r.openFiles) > 0 {
 		r.Close()
 		return ReadFile(path)
 	}
 	if err != nil {
 		return nil, &os.PathError{Op: "open", Path: path, Err: err}
 	}
-	b, err := r.from(fd)
+	b, err := r.readAll(fd)
 	if err != nil {
 		unix.Close(fd)
 		return nil, &os.PathError{Op: "read", Path: path, Err: err}
 	}
-	if len(r.open) < keepOpen && admitToCache() {
-		r.open[path] = &openFile{fd, true}
+	if len(r.openFiles) < maxFilesPerReader && admitToCache() {
+		r.openFiles[path] = &openFile{fd, true}
 	} else {
 		unix.Close(fd)
 	}
@@ -74,24 +74,24 @@ func (r *Reader) Read(path string) ([]byte, error) {
 }
 
 // evict closes a cached file and removes it from the cache.
-func (r *Reader) drop(path string) {
-	unix.Close(r.open[path].fd)
-	delete(r.open, path)
-	cached.Add(-1)
+func (r *Reader) evict(path string) {
+	unix.Close(r.openFiles[path].fd)
+	delete(r.openFiles, path)
+	numCachedFiles.Add(-1)
 }
 
 // sweep closes the files that were not read since the last sweep, such as those of threads that have exited.
 func (r *Reader) sweep() {
-	r.swept = time.Now()
-	for path, f := range r.open {
-		if !f.used {
-			r.drop(path)
+	r.lastSweep = time.Now()
+	for path, f := range r.openFiles {
+		if !f.recentlyRead {
+			r.evict(path)
 		}
-		f.used = false
+		f.recentlyRead = false
 	}
 }
 
-func (r *Reader) from(fd int) ([]byte, error) {
+func (r *Reader) readAll(fd int) ([]byte, error) {
 	for got := 0; ; {
 		n, err := pread(fd, r.buf[got:], got)
 		if err == unix.EINTR {
@@ -101,7 +101,7 @@ func (r *Reader) from(fd int) ([]byte, error) {
 			return nil, err
 		}
 		got += n
-		if n < whole {
+		if n < singleReadSize {
 			return r.buf[:got], nil
 		}
 		if got == len(r.buf) {
@@ -112,9 +112,9 @@ func (r *Reader) from(fd int) ([]byte, error) {
 
 // pread reads a file at an offset. At offset 0, the usual case, it makes a raw system call: an ordinary one wakes the
 // runtime's sysmon thread, which costs more than the read.
-func pread(fd int, b []byte, from int) (int, error) {
-	if from > 0 {
-		return unix.Pread(fd, b, int64(from))
+func pread(fd int, b []byte, offset int) (int, error) {
+	if offset > 0 {
+		return unix.Pread(fd, b, int64(offset))
 	}
 	n, _, errno := unix.RawSyscall6(unix.SYS_PREAD64, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), 0, 0, 0)
 	if errno != 0 {
@@ -124,20 +124,20 @@ func pread(fd int, b []byte, from int) (int, error) {
 }
 
 // Stat is like [ReadStat], but keeps the file open.
-func (r *Reader) Stat(pid int) (Stat, error) { return readBy(r, ParseStat, file(pid, "stat")) }
+func (r *Reader) Stat(pid int) (Stat, error) { return parseWith(r, ParseStat, pidPath(pid, "stat")) }
 
 // State returns the state of a process's first thread, as in [Stat]. That thread stops and continues with the others,
 // and its file is cheaper to read.
 func (r *Reader) State(pid int) (byte, error) {
-	return readBy(r, parseState, file(pid, "task/"+number(pid)+"/stat"))
+	return parseWith(r, parseState, pidPath(pid, "task/"+pidString(pid)+"/stat"))
 }
 
 // IO is like [ReadIO], but keeps the file open.
-func (r *Reader) IO(pid int) (IO, error) { return readBy(r, ParseIO, file(pid, "io")) }
+func (r *Reader) IO(pid int) (IO, error) { return parseWith(r, ParseIO, pidPath(pid, "io")) }
 
 // Close closes all files.
 func (r *Reader) Close() {
-	for path := range r.open {
-		r.drop(path)
+	for path := range r.openFiles {
+		r.evict(path)
 	}
 }

@@ -14,7 +14,7 @@ import (
 func Sockets(pids []int) (map[uint32]bool, error) {
 	inodes := map[uint32]bool{}
 	for _, pid := range pids {
-		if err := addSockets(inodes, pid); err != nil && !errors.Is(gone(err), fs.ErrNotExist) {
+		if err := addSockets(inodes, pid); err != nil && !errors.Is(wrapESRCH(err), fs.ErrNotExist) {
 			return nil, err
 		}
 	}
@@ -22,7 +22,7 @@ func Sockets(pids []int) (map[uint32]bool, error) {
 }
 
 func addSockets(inodes map[uint32]bool, pid int) error {
-	dir, err := os.Open(file(pid, "fd"))
+	dir, err := os.Open(pidPath(pid, "fd"))
 	if err != nil {
 		return err
 	}

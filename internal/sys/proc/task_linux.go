@@ -9,13 +9,13 @@ import (
 
 // ReadTask reads one thread of a process.
 func ReadTask(pid, tid int) (Task, error) {
-	at := file(pid, "task/"+number(tid)+"/")
-	s, err := read(ParseStat, at+"stat")
+	dir := pidPath(pid, "task/"+pidString(tid)+"/")
+	s, err := parseFile(ParseStat, dir+"stat")
 	if err != nil {
 		return Task{}, err
 	}
-	where, _ := ReadFile(at + "wchan") // the thread may have exited meanwhile
-	return Task{tid, s.Comm, s.State, strings.TrimPrefix(string(where), "0")}, nil
+	wchan, _ := ReadFile(dir + "wchan") // the thread may have exited meanwhile
+	return Task{tid, s.Comm, s.State, strings.TrimPrefix(string(wchan), "0")}, nil
 }
 
 // CPUTime returns the CPU time of all threads of a process.
