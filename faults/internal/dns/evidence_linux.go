@@ -14,25 +14,25 @@ import (
 )
 
 const (
-	minLookups = 3                      // fewest lookups that allow a verdict
-	patience   = 300 * time.Millisecond // how long to wait for a reply, in addition to the requested delays
-	delayShare = 0.15                   // relative tolerance of a delay
-	delayLeast = 3 * time.Millisecond
+	minLookups             = 3                      // fewest lookups that allow a verdict
+	replyTimeout           = 300 * time.Millisecond // how long to wait for a reply, in addition to the requested delays
+	delayToleranceFraction = 0.15                   // relative tolerance of a delay
+	minDelayTolerance      = 3 * time.Millisecond
 )
 
 // A lookup is one query of a probe.
 type lookup struct {
-	round   int
-	name    string
-	exists  bool
-	current []netip.Addr  // the name's IPv4 addresses when the query was sent
-	delay   time.Duration // delay that other faults add to this query
-	failing float64       // probability that another fault makes this query fail
-	frozen  bool          // another fault keeps the answer for this name stale
+	round            int
+	name             string
+	exists           bool
+	wantIPs          []netip.Addr  // the name's IPv4 addresses when the query was sent
+	otherDelay       time.Duration // delay that other faults add to this query
+	otherFailureProb float64       // probability that another fault makes this query fail
+	frozen           bool          // another fault keeps the answer for this name stale
 
-	sent  time.Time
-	took  time.Duration
-	reply *nameserver.Reply // nil until a reply has arrived
+	sent    time.Time
+	latency time.Duration
+	reply   *nameserver.Reply // nil until a reply has arrived
 }
 
 // failure returns the lookup's error, or "" if a healthy server would have replied without one or with the same one.
@@ -47,21 +47,21 @@ func (l lookup) failure() string {
 }
 
 // isFresh reports whether the lookup succeeded and returned the name's current addresses.
-func (l lookup) fresh() bool { return l.failure() == "" && slices.Equal(l.reply.Addrs, l.current) }
+func (l lookup) isFresh() bool { return l.failure() == "" && slices.Equal(l.reply.Addrs, l.wantIPs) }
 
 // evidence holds the lookups on one node. Its judge methods compare them with a rule, and return the measured values
 // and a summary.
 type evidence struct {
 	*fault.Findings
-	node    string
-	lookups []lookup
-	usual   time.Duration // lookup latency at baseline
-	now     time.Time
+	node            string
+	lookups         []lookup
+	baselineLatency time.Duration // lookup latency at baseline
+	now             time.Time
 }
 
 // reportTooFew records that there are too few lookups to judge.
-func (e evidence) lacking(have int, needs time.Duration) (map[string]any, string) {
-	if slices.ContainsFunc(e.lookups, func(l lookup) bool { return l.failing == 1 }) {
+func (e evidence) reportTooFew(have int, needs time.Duration) (map[string]any, string) {
+	if slices.ContainsFunc(e.lookups, func(l lookup) bool { return l.otherFailureProb == 1 }) {
 		e.Unknown(run.Overlapped, "%s: another fault fails all queries", e.node)
 	} else {
 		e.TooFew(needs, "%s: only %d probe queries ended", e.node, have)
@@ -73,20 +73,20 @@ func (e evidence) lacking(have int, needs time.Duration) (map[string]any, string
 func (e evidence) latencies() (all []time.Duration) {
 	for _, l := range e.lookups {
 		if l.reply != nil {
-			all = append(all, l.took-l.delay-e.usual)
+			all = append(all, l.latency-l.otherDelay-e.baselineLatency)
 		}
 	}
 	return all
 }
 
-func (e evidence) delay(want time.Duration) (map[string]any, string) {
+func (e evidence) judgeDelay(want time.Duration) (map[string]any, string) {
 	all := e.latencies()
 	if len(all) < minLookups {
-		return e.lacking(len(all), want+time.Second)
+		return e.reportTooFew(len(all), want+time.Second)
 	}
 	got := stats.Quantile(all, 0.5)
 	// A busy host only adds to a latency, so the fastest lookup decides whether the delay is too long.
-	tolerance := fault.Tolerance(want, delayShare, delayLeast)
+	tolerance := fault.Tolerance(want, delayToleranceFraction, minDelayTolerance)
 	if got < want-tolerance || slices.Min(all) > want+tolerance {
 		e.Wrong("%s: %s, tolerance ±%s", e.node, fault.Signed(got), fault.Short(tolerance))
 	}
@@ -102,7 +102,7 @@ func samplesFor(share float64) int {
 	return max(200, int(10/max(share, 0.01)))
 }
 
-func (e evidence) failures(want nameserver.Rule) (map[string]any, string) {
+func (e evidence) judgeFailures(want nameserver.Rule) (map[string]any, string) {
 	var n, failed int
 	var expected float64
 	for _, l := range e.lookups {
@@ -110,18 +110,18 @@ func (e evidence) failures(want nameserver.Rule) (map[string]any, string) {
 			e.NoEffect(run.NotCalled, "%s does not resolve without the fault either", l.name)
 			return map[string]any{"n": 0}, ""
 		}
-		if l.failing == 1 || e.now.Sub(l.sent) < l.delay+patience {
+		if l.otherFailureProb == 1 || e.now.Sub(l.sent) < l.otherDelay+replyTimeout {
 			continue
 		}
 		n++
-		expected += 1 - (1-want.Share)*(1-l.failing)
-		if l.failure() == want.Error || l.failing > 0 && l.failure() != "" {
+		expected += 1 - (1-want.Share)*(1-l.otherFailureProb)
+		if l.failure() == want.Error || l.otherFailureProb > 0 && l.failure() != "" {
 			failed++
 		}
 	}
 	needed := samplesFor(want.Share)
 	if n < needed {
-		return e.lacking(n, time.Second+time.Duration(2*needed/burst)*fastPace)
+		return e.reportTooFew(n, time.Second+time.Duration(2*needed/queriesPerBurst)*burstInterval)
 	}
 	got := float64(failed) / float64(n)
 	expected /= float64(n)
@@ -138,7 +138,7 @@ func (e evidence) failures(want nameserver.Rule) (map[string]any, string) {
 
 // judgeStaleness judges lookups of names whose addresses have changed. Fresh answers before the first stale one do not
 // count, because their record may have changed just before the injection.
-func (e evidence) staleness() (map[string]any, string) {
+func (e evidence) judgeStaleness() (map[string]any, string) {
 	if len(e.lookups) == 0 {
 		e.NoEffect(run.NotCalled, "%s: no matching name got another address during the fault", e.node)
 		return map[string]any{"n": 0}, ""
@@ -147,20 +147,20 @@ func (e evidence) staleness() (map[string]any, string) {
 	var summary string
 	wasStale := map[string]bool{}
 	for _, l := range e.lookups {
-		if l.reply == nil || l.failure() != "" && l.failing > 0 {
+		if l.reply == nil || l.failure() != "" && l.otherFailureProb > 0 {
 			continue
 		}
 		answered++
-		if !l.fresh() {
+		if !l.isFresh() {
 			stale++
 			wasStale[l.name] = true
-			summary = fmt.Sprintf("%s resolved to %v instead of %v", l.name, l.reply.Addrs, l.current)
+			summary = fmt.Sprintf("%s resolved to %v instead of %v", l.name, l.reply.Addrs, l.wantIPs)
 		} else if wasStale[l.name] {
 			relapsed++
 		}
 	}
 	if answered < minLookups {
-		return e.lacking(answered, time.Second)
+		return e.reportTooFew(answered, time.Second)
 	}
 	share := float64(stale) / float64(max(stale+relapsed, 1))
 	if share < 0.95 {
@@ -171,15 +171,15 @@ func (e evidence) staleness() (map[string]any, string) {
 
 // countUnaffected returns how many lookups were answered as if the rule did not exist, and how many were considered. It
 // ignores lookups that are pending or that another fault may have failed.
-func (e evidence) unaffected(rule nameserver.Rule) (good, n int) {
+func (e evidence) countUnaffected(rule nameserver.Rule) (good, n int) {
 	for _, l := range e.lookups {
-		pending := l.reply == nil && e.now.Sub(l.sent) < l.delay+patience
-		if pending || l.failing > 0 && l.failure() != "" {
+		pending := l.reply == nil && e.now.Sub(l.sent) < l.otherDelay+replyTimeout
+		if pending || l.otherFailureProb > 0 && l.failure() != "" {
 			continue
 		}
 		n++
-		slow := rule.Delay > 0 && l.took-l.delay >= rule.Delay
-		if !slow && (l.fresh() || l.frozen && l.failure() == "") {
+		slow := rule.Delay > 0 && l.latency-l.otherDelay >= rule.Delay
+		if !slow && (l.isFresh() || l.frozen && l.failure() == "") {
 			good++
 		}
 	}

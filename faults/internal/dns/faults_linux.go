@@ -21,11 +21,11 @@ type Bench struct {
 	rules fault.Ledger[string, nameserver.Rule]
 }
 
-func at(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
+func benchOf(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
-func newBench(on *fault.Bench) *Bench {
-	b := &Bench{Bench: on}
-	b.rules.Apply = fault.PerNode(on, func(ctx context.Context, n *cluster.Node, rules []nameserver.Rule) error {
+func newBench(base *fault.Bench) *Bench {
+	b := &Bench{Bench: base}
+	b.rules.Apply = fault.PerNode(base, func(ctx context.Context, n *cluster.Node, rules []nameserver.Rule) error {
 		server, err := n.NameServer(ctx)
 		if err == nil {
 			server.SetRules(rules)
@@ -36,7 +36,7 @@ func newBench(on *fault.Bench) *Bench {
 }
 
 // Faults is the table of DNS faults.
-var Faults = fault.Everywhere(at, []fault.Mechanism[Bench]{
+var Faults = fault.Everywhere(benchOf, []fault.Mechanism[Bench]{
 	mechanism(plan.DNSDelay, fault.Trial[Bench]{Hold: time.Second, Doses: fault.Times("add", 20, 50, 100, 200, 500)}),
 	mechanism(plan.DNSError, fault.Trial[Bench]{
 		Hold: 2 * time.Second, Doses: fault.Percents(30, 50, 70, 90, 100), Print: printShare,
@@ -116,7 +116,7 @@ func changeRecord(ctx context.Context, _ *Bench, n *cluster.Node) (stop func()) 
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		for addr := netip.AddrFrom4([4]byte{127, 1, 0, 1}); fault.Sleep(ctx, slowPace); addr = addr.Next() {
+		for addr := netip.AddrFrom4([4]byte{127, 1, 0, 1}); fault.Sleep(ctx, steadyInterval); addr = addr.Next() {
 			server.SetZone(append(zone, nameserver.Host{Addr: addr, Names: []string{"calibration.test"}}))
 		}
 	})

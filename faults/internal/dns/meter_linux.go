@@ -16,42 +16,42 @@ import (
 )
 
 const (
-	fastPace = 10 * time.Millisecond // time between bursts of queries, until there are enough samples
-	slowPace = 50 * time.Millisecond // time between single queries, once there are enough samples
-	burst    = 4
+	burstInterval   = 10 * time.Millisecond // time between bursts of queries, until there are enough samples
+	steadyInterval  = 50 * time.Millisecond // time between single queries, once there are enough samples
+	queriesPerBurst = 4
 )
 
 // Round numbers, which group lookups by purpose. The baseline and each check after the heal use a new round, from
 // firstHealthRound upwards.
 const (
-	matching = iota // lookups of names that the fault affects
-	control         // lookups of a name that the fault must not affect
-	firstCheck
+	matchingRound = iota // lookups of names that the fault affects
+	controlRound         // lookups of a name that the fault must not affect
+	firstHealthRound
 )
 
 // A meter verifies a DNS fault with its own queries. It uses the server's counters only to learn whether the fault
 // affected a query of the node itself.
 type meter struct {
-	b      *Bench
-	nodes  []string
-	rule   nameserver.Rule
-	sites  []*site
-	sent   int // queries sent on each node during the fault
-	checks int
-	unmet  bool
+	b            *Bench
+	nodes        []string
+	rule         nameserver.Rule
+	nodeStates   []*nodeState
+	sent         int // queries sent on each node during the fault
+	healthRounds int
+	unverified   bool
 }
 
 // A nodeState is a meter's state for one node.
-type site struct {
+type nodeState struct {
 	*probe
-	node   string
-	server *nameserver.Server
-	usual  time.Duration
+	node            string
+	server          *nameserver.Server
+	baselineLatency time.Duration
 
 	// The remaining fields are recorded just before the injection.
-	zone   nameserver.Zone
-	counts nameserver.Counts
-	twins  int // number of active faults with the same kind and name pattern
+	zone            nameserver.Zone
+	counts          nameserver.Counts
+	sameMatchFaults int // number of active faults with the same kind and name pattern
 }
 
 func (m *meter) Baseline(ctx context.Context) (fault.Reading, error) {
@@ -60,45 +60,45 @@ func (m *meter) Baseline(ctx context.Context) (fault.Reading, error) {
 		return fault.Reading{}, err
 	}
 	for _, n := range nodes {
-		s := &site{node: n.Name()}
+		s := &nodeState{node: n.Name()}
 		if s.server, err = n.NameServer(ctx); err != nil {
 			return fault.Reading{}, err
 		}
 		if s.probe, err = openProbe(ctx, n); err != nil {
 			return fault.Reading{}, fmt.Errorf("open the DNS probe of %s: %w", s.node, err)
 		}
-		m.sites = append(m.sites, s)
+		m.nodeStates = append(m.nodeStates, s)
 	}
 	m.Fires()
-	ctx, cancel := context.WithTimeout(ctx, patience) // another fault may delay the answers for long
+	ctx, cancel := context.WithTimeout(ctx, replyTimeout) // another fault may delay the answers for long
 	defer cancel()
-	round, err := m.check(ctx, 2*burst)
-	for _, s := range m.sites {
+	round, err := m.runHealthRound(ctx, 2*queriesPerBurst)
+	for _, s := range m.nodeStates {
 		all := s.evidence(nil, round).latencies()
 		if all != nil {
-			s.usual = min(max(slices.Min(all), 0), time.Millisecond) // more is the host's noise
+			s.baselineLatency = min(max(slices.Min(all), 0), time.Millisecond) // more is the host's noise
 		}
 	}
-	return fault.Reading{Values: map[string]any{"usual_ns": int64(m.sites[0].usual)}}, err
+	return fault.Reading{Values: map[string]any{"usual_ns": int64(m.nodeStates[0].baselineLatency)}}, err
 }
 
 // Fires implements [fault.Firing].
 func (m *meter) Fires() {
-	for _, s := range m.sites {
+	for _, s := range m.nodeStates {
 		s.zone = s.server.Zone()
 		s.counts = s.server.Counts()
-		s.twins = m.twins(s)
+		s.sameMatchFaults = m.countSameMatch(s)
 	}
 }
 
 // countSameMatch returns the number of active faults on a node with the same kind and name pattern as the measured one.
-func (m *meter) twins(s *site) int {
+func (m *meter) countSameMatch(s *nodeState) int {
 	differs := func(r nameserver.Rule) bool { return r.Match != m.rule.Match }
 	return len(slices.DeleteFunc(m.b.requested(s.node), differs))
 }
 
 // otherRules returns the rules of a node's active faults, except the measured fault's.
-func (m *meter) others(s *site) []nameserver.Rule {
+func (m *meter) otherRules(s *nodeState) []nameserver.Rule {
 	rules := m.b.requested(s.node)
 	own := slices.IndexFunc(rules, func(r nameserver.Rule) bool {
 		return r.Match == m.rule.Match && r.Delay == m.rule.Delay && r.Error == m.rule.Error && r.Share == m.rule.Share
@@ -114,12 +114,12 @@ func (m *meter) others(s *site) []nameserver.Rule {
 
 // probeNames returns the names to look up: one that the fault affects, all affected names whose addresses have changed,
 // and one that the fault does not affect.
-func (m *meter) names(s *site) (affected string, changed []string, spared string) {
+func (m *meter) probeNames(s *nodeState) (affected string, changed []string, unaffected string) {
 	affected = strings.ReplaceAll(m.rule.Pattern, "*", "x") // fallback if no name in the zone matches the pattern
 	zone := s.server.Zone()
 	for _, name := range slices.Backward(zone.Names()) {
 		if !m.rule.Covers(name) {
-			spared = name
+			unaffected = name
 			continue
 		}
 		affected = name
@@ -127,22 +127,22 @@ func (m *meter) names(s *site) (affected string, changed []string, spared string
 			changed = append(changed, name)
 		}
 	}
-	return affected, changed, spared
+	return affected, changed, unaffected
 }
 
 // query sends one lookup of a name, and records the effects that the rules of other faults should have on it.
-func (s *site) ask(round int, name string, others []nameserver.Rule) error {
+func (s *nodeState) query(round int, name string, others []nameserver.Rule) error {
 	l := lookup{round: round, name: name}
 	for _, addr := range s.server.Zone().Lookup(name) {
 		l.exists = true
 		if addr.Is4() {
-			l.current = append(l.current, addr)
+			l.wantIPs = append(l.wantIPs, addr)
 		}
 	}
 	for _, r := range others {
 		if r.Covers(name) {
-			l.delay += r.Delay
-			l.failing = 1 - (1-l.failing)*(1-r.Share)
+			l.otherDelay += r.Delay
+			l.otherFailureProb = 1 - (1-l.otherFailureProb)*(1-r.Share)
 			l.frozen = l.frozen || r.Frozen != nil
 		}
 	}
@@ -152,31 +152,31 @@ func (s *site) ask(round int, name string, others []nameserver.Rule) error {
 	return nil
 }
 
-func (s *site) evidence(f *fault.Findings, round int) evidence {
-	return evidence{Findings: f, node: s.node, now: time.Now(), lookups: s.results(round), usual: s.usual}
+func (s *nodeState) evidence(f *fault.Findings, round int) evidence {
+	return evidence{Findings: f, node: s.node, now: time.Now(), lookups: s.results(round), baselineLatency: s.baselineLatency}
 }
 
 // sample sends queries until ctx ends.
 func (m *meter) sample(ctx context.Context) error {
 	for ctx.Err() == nil {
 		count := 1
-		pace := slowPace
-		if m.sent < 2*burst || m.rule.Error != "" && m.sent < 3*samplesFor(m.rule.Share) {
-			count = burst
-			pace = fastPace
+		pace := steadyInterval
+		if m.sent < 2*queriesPerBurst || m.rule.Error != "" && m.sent < 3*samplesFor(m.rule.Share) {
+			count = queriesPerBurst
+			pace = burstInterval
 		}
 		var errs []error
-		for _, s := range m.sites {
-			others := m.others(s)
-			affected, names, spared := m.names(s)
+		for _, s := range m.nodeStates {
+			others := m.otherRules(s)
+			affected, names, unaffected := m.probeNames(s)
 			if m.rule.Kind != plan.DNSStale {
 				names = slices.Repeat([]string{affected}, count)
 			}
 			for _, name := range names {
-				errs = append(errs, s.ask(matching, name, others))
+				errs = append(errs, s.query(matchingRound, name, others))
 			}
-			if spared != "" {
-				errs = append(errs, s.ask(control, spared, others))
+			if unaffected != "" {
+				errs = append(errs, s.query(controlRound, unaffected, others))
 			}
 		}
 		if err := errors.Join(errs...); err != nil {
@@ -196,49 +196,49 @@ func (m *meter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault
 	var f fault.Findings
 	var values map[string]any
 	var summary string
-	for _, s := range m.sites { // the values are those of the last node; each node has its own findings
-		e := s.evidence(&f, matching)
+	for _, s := range m.nodeStates { // the values are those of the last node; each node has its own findings
+		e := s.evidence(&f, matchingRound)
 		switch m.rule.Kind {
 		case plan.DNSDelay:
-			values, summary = e.delay(m.rule.Delay)
+			values, summary = e.judgeDelay(m.rule.Delay)
 		case plan.DNSError:
-			values, summary = e.failures(m.rule)
+			values, summary = e.judgeFailures(m.rule)
 		default:
-			values, summary = e.staleness()
+			values, summary = e.judgeStaleness()
 		}
-		good, n := s.evidence(nil, control).unaffected(m.rule)
-		if n > 2*burst && good == 0 {
+		good, n := s.evidence(nil, controlRound).countUnaffected(m.rule)
+		if n > 2*queriesPerBurst && good == 0 {
 			f.Wrong("%s: a name that does not match %s is affected too", s.node, m.rule.Pattern)
 		}
 	}
 	if m.b.Played && f.None() {
-		summary += m.met(&f, values)
+		summary += m.checkNodeQueries(&f, values)
 	}
-	m.unmet = !f.None()
+	m.unverified = !f.None()
 	return f.Answer(values, summary)
 }
 
 // UnmetYet reports whether the latest Measure did not verify the fault. The nemesis then measures again soon.
-func (m *meter) UnmetYet() bool { return m.unmet }
+func (m *meter) UnmetYet() bool { return m.unverified }
 
 // checkNodeQueries records a finding unless the fault changed a reply to one of the nodes' own queries.
-func (m *meter) met(f *fault.Findings, values map[string]any) (summary string) {
+func (m *meter) checkNodeQueries(f *fault.Findings, values map[string]any) (summary string) {
 	var matched, affected int
-	asked := map[string]bool{}
-	for _, s := range m.sites {
+	queried := map[string]bool{}
+	for _, s := range m.nodeStates {
 		now := s.server.Counts()
 		matched += now.Matched[m.rule.Match] - s.counts.Matched[m.rule.Match]
 		affected += now.Affected[m.rule.Match] - s.counts.Affected[m.rule.Match]
 		for name, n := range now.Names {
 			if n > s.counts.Names[name] {
-				asked[name] = true
+				queried[name] = true
 			}
 		}
 	}
 	values["node_queries_n"] = matched
 	values["node_affected_n"] = affected
 	nodes := strings.Join(m.nodes, ", ")
-	names := strings.Join(slices.Sorted(maps.Keys(asked)), ", ")
+	names := strings.Join(slices.Sorted(maps.Keys(queried)), ", ")
 	switch {
 	case affected > 0:
 		return fmt.Sprintf("; it affected %d of %d queries of %s", affected, matched, nodes)
@@ -253,51 +253,51 @@ func (m *meter) met(f *fault.Findings, values map[string]any) (summary string) {
 }
 
 // runHealthRound sends a new round of queries that expect the fault to be absent, and waits for their replies.
-func (m *meter) check(ctx context.Context, count int) (round int, err error) {
-	round = firstCheck + m.checks
-	m.checks++
-	for sent := 0; sent < count && ctx.Err() == nil; sent += burst {
-		for _, s := range m.sites {
+func (m *meter) runHealthRound(ctx context.Context, count int) (round int, err error) {
+	round = firstHealthRound + m.healthRounds
+	m.healthRounds++
+	for sent := 0; sent < count && ctx.Err() == nil; sent += queriesPerBurst {
+		for _, s := range m.nodeStates {
 			others := m.b.requested(s.node)
-			if m.twins(s) > s.twins { // the measured fault is still active, and its effects must not be excused
-				others = m.others(s)
+			if m.countSameMatch(s) > s.sameMatchFaults { // the measured fault is still active, and its effects must not be excused
+				others = m.otherRules(s)
 			}
-			affected, changed, _ := m.names(s)
+			affected, changed, _ := m.probeNames(s)
 			names := append(changed, affected)
-			for i := range burst {
-				if err := s.ask(round, names[(sent+i)%len(names)], others); err != nil {
+			for i := range queriesPerBurst {
+				if err := s.query(round, names[(sent+i)%len(names)], others); err != nil {
 					return round, err
 				}
 			}
 		}
 		fault.Sleep(ctx, time.Millisecond)
 	}
-	pending := func(l lookup) bool { return l.reply == nil && time.Since(l.sent) < l.delay+patience }
-	for _, s := range m.sites {
-		for slices.ContainsFunc(s.results(round), pending) && fault.Sleep(ctx, fastPace) {
+	pending := func(l lookup) bool { return l.reply == nil && time.Since(l.sent) < l.otherDelay+replyTimeout }
+	for _, s := range m.nodeStates {
+		for slices.ContainsFunc(s.results(round), pending) && fault.Sleep(ctx, burstInterval) {
 		}
 	}
 	return round, nil
 }
 
 func (m *meter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	count := 2 * burst
+	count := 2 * queriesPerBurst
 	if m.rule.Error != "" {
 		count = int(float64(count) / max(m.rule.Share, 0.01))
 	}
-	round, err := m.check(ctx, count)
+	round, err := m.runHealthRound(ctx, count)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	var f fault.Findings
 	total := 0
-	for _, s := range m.sites {
+	for _, s := range m.nodeStates {
 		e := s.evidence(&f, round)
-		good, n := e.unaffected(m.rule)
+		good, n := e.countUnaffected(m.rule)
 		total += good
 		switch {
 		case n == 0:
-			e.lacking(n, time.Second)
+			e.reportTooFew(n, time.Second)
 		case good == 0 || good < n && m.rule.Delay == 0: // one fast answer shows that a delay is gone
 			f.Wrong("%s: %d of %d probe queries are still affected", s.node, n-good, n)
 		}
@@ -307,9 +307,9 @@ func (m *meter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error)
 
 func (m *meter) Close() error {
 	var errs []error
-	for _, s := range m.sites {
+	for _, s := range m.nodeStates {
 		errs = append(errs, s.close())
 	}
-	m.sites = nil
+	m.nodeStates = nil
 	return errors.Join(errs...)
 }

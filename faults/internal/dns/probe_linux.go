@@ -32,7 +32,7 @@ func openProbe(ctx context.Context, n *cluster.Node) (*probe, error) {
 		return nil, err
 	}
 	p := &probe{conn: conn}
-	p.reader.Go(p.read)
+	p.reader.Go(p.readReplies)
 	return p, nil
 }
 
@@ -55,7 +55,7 @@ func (p *probe) send(l lookup) error {
 }
 
 // readReplies stores each reply in its lookup, until the connection is closed.
-func (p *probe) read() {
+func (p *probe) readReplies() {
 	b := make([]byte, 4096)
 	for {
 		size, _, err := p.conn.ReadFrom(b)
@@ -68,7 +68,7 @@ func (p *probe) read() {
 		i := int(reply.ID - p.firstID)
 		if err == nil && i < len(p.lookups) {
 			p.lookups[i].reply = &reply
-			p.lookups[i].took = now.Sub(p.lookups[i].sent)
+			p.lookups[i].latency = now.Sub(p.lookups[i].sent)
 		}
 		p.mu.Unlock()
 	}
