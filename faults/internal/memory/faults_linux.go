@@ -14,7 +14,7 @@ import (
 // A Bench holds the state of memory faults on one cluster.
 type Bench struct {
 	*fault.Bench
-	memory fault.Ledger[string, memoryRequest]
+	requests fault.Ledger[string, memoryRequest]
 }
 
 // At returns the state of memory faults for a bench, and creates it on first use.
@@ -22,7 +22,7 @@ func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(at *fault.Bench) *Bench {
 	b := &Bench{Bench: at}
-	b.memory.Apply = fault.PerNode(at, b.setMemory)
+	b.requests.Apply = fault.PerNode(at, b.setMemory)
 	return b
 }
 
@@ -32,14 +32,14 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		Kind: "memory.limit", Meter: meterLimit,
 		Sources: fault.ViaCgroup(probeLimit("memory.limit"), (*Bench).injectLimit, fault.Valid(limitOf)),
 		Trial: fault.Trial[Bench]{
-			Hold: 1500 * time.Millisecond, Doses: sizes("limit", 64, 96, 128, 192, 256),
+			Hold: 1500 * time.Millisecond, Doses: sizeDoses("limit", 64, 96, 128, 192, 256),
 			Busy: KeepHungry, Print: printLimit,
 		},
 	},
 	{
 		Kind: "memory.pressure", Meter: meterPressure,
-		Sources: fault.ViaCgroup(probeLimit("memory.pressure"), (*Bench).injectPressure, fault.Valid(roomOf)),
-		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: sizes("limit", 8, 16, 32, 64, 96), Print: printLimit},
+		Sources: fault.ViaCgroup(probeLimit("memory.pressure"), (*Bench).injectPressure, fault.Valid(headroomOf)),
+		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: sizeDoses("limit", 8, 16, 32, 64, 96), Print: printLimit},
 	},
 	{
 		Kind: "memory.oom", Meter: meterOOM,
@@ -56,14 +56,14 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		Trial: fault.Trial[Bench]{
 			Hold: 2 * time.Second, Doses: fault.Times("length", 50, 100, 200, 300, 500), Busy: KeepGrowing,
 			Other: map[string]fault.Trial[Bench]{ // cgroup v2 supports only some lengths; see checkStallLength
-				"cgroup2": {Hold: 3 * highSleep, Doses: []fault.Dose{{"length_ns": int64(highSleep)}, {"length_ns": int64(2 * highSleep)}}, Busy: KeepGrowing},
+				"cgroup2": {Hold: 3 * memoryHighSleep, Doses: []fault.Dose{{"length_ns": int64(memoryHighSleep)}, {"length_ns": int64(2 * memoryHighSleep)}}, Busy: KeepGrowing},
 			},
 		},
 	},
 })
 
 // sizeDoses returns one dose for each size in MiB, as the parameter called name.
-func sizes(name string, mib ...int64) (out []fault.Dose) {
+func sizeDoses(name string, mib ...int64) (out []fault.Dose) {
 	for _, m := range mib {
 		out = append(out, fault.Dose{name + "_bytes": m << 20, "rate_bytes_per_s": int64(64 << 20)})
 	}

@@ -27,15 +27,15 @@ import (
 
 // A memoryRequest is one fault's requested change to a node's memory cgroup.
 type memoryRequest struct {
-	limit int64 // absolute limit in bytes; 0 means no limit
-	room  int64 // limit in bytes above the node's unreclaimable memory; 0 means no such limit
-	stall bool  // block every allocation in the cgroup until the request is removed
-	kill  int64 // limit in bytes that should trigger an OOM kill; raised to the node's usage
+	limit        int64 // absolute limit in bytes; 0 means no limit
+	headroom     int64 // limit in bytes above the node's unreclaimable memory; 0 means no such limit
+	stall        bool  // block every allocation in the cgroup until the request is removed
+	oomKillLimit int64 // limit in bytes that should trigger an OOM kill; raised to the node's usage
 }
 
 // probeMemoryController calls try with a temporary cgroup, if the memory controller belongs to the given cgroup
 // version.
-func (b *Bench) probeMemoryOf(kind string, version int, try func(*cgroup.Group) error) error {
+func (b *Bench) probeMemoryController(kind string, version int, try func(*cgroup.Group) error) error {
 	return tenant.ProbeController(b.Bench, kind, "memory", version, func(g *cgroup.Group) error {
 		if err := try(g); err != nil {
 			return &fault.Unsupported{What: kind, Why: err.Error(), Cure: "use a kernel with CONFIG_MEMCG, " +
@@ -46,7 +46,7 @@ func (b *Bench) probeMemoryOf(kind string, version int, try func(*cgroup.Group) 
 }
 
 // unreclaimable returns the bytes that the kernel cannot reclaim from a cgroup: all of its usage except page cache.
-func held(m cgroup.Memory) int64 { return max(m.Usage-m.File, m.Anon) }
+func unreclaimable(m cgroup.Memory) int64 { return max(m.Usage-m.File, m.Anon) }
 
 // limitSlack is the memory that a cgroup needs above its unreclaimable usage to make progress, because the kernel
 // precharges some pages for each CPU.
@@ -54,24 +54,24 @@ const limitSlack = 2 << 20
 
 // setMemory applies the lowest of the requested limits to a node. An OOM kill takes precedence over a stall, and a
 // stall over all limits.
-func (b *Bench) setMemory(ctx context.Context, n *cluster.Node, asked []memoryRequest) error {
+func (b *Bench) setMemory(ctx context.Context, n *cluster.Node, requested []memoryRequest) error {
 	g := n.Group()
-	low := cgroup.NoLimit
+	lowest := cgroup.NoLimit
 	stall := false
 	kill := int64(0)
-	for _, a := range asked {
+	for _, a := range requested {
 		stall = stall || a.stall
-		kill = max(kill, a.kill)
+		kill = max(kill, a.oomKillLimit)
 		limit := a.limit
-		if a.room > 0 {
+		if a.headroom > 0 {
 			m, err := g.Memory()
 			if err != nil {
 				return err
 			}
-			limit = held(m) + a.room
+			limit = unreclaimable(m) + a.headroom
 		}
-		if limit > 0 && (low == cgroup.NoLimit || limit < low) {
-			low = limit
+		if limit > 0 && (lowest == cgroup.NoLimit || limit < lowest) {
+			lowest = limit
 		}
 	}
 	_, version, err := g.Dir("memory")
@@ -82,7 +82,7 @@ func (b *Bench) setMemory(ctx context.Context, n *cluster.Node, asked []memoryRe
 		writeBack(n.Dir(), kill > 0)
 	}
 	if kill > 0 {
-		_, err := leastMemory(ctx, g, kill)
+		_, err := limitToUsage(ctx, g, kill)
 		return err
 	}
 	if stall {
@@ -93,18 +93,18 @@ func (b *Bench) setMemory(ctx context.Context, n *cluster.Node, asked []memoryRe
 			return err
 		}
 	}
-	if low != cgroup.NoLimit {
+	if lowest != cgroup.NoLimit {
 		m, err := g.Memory()
 		if err != nil {
 			return err
 		}
-		if least := held(m) + limitSlack; low < least {
+		if minLimit := unreclaimable(m) + limitSlack; lowest < minLimit {
 			return fmt.Errorf("limit of %d MiB: %s uses %.1f MiB without page cache, so use %d MiB or more; "+
 				"a lower limit would kill the node (use memory.oom for that)",
-				low>>20, n.Name(), float64(held(m))/(1<<20), least>>20+1)
+				lowest>>20, n.Name(), float64(unreclaimable(m))/(1<<20), minLimit>>20+1)
 		}
 	}
-	if err := g.SetMemoryLimit(low); err != nil {
+	if err := g.SetMemoryLimit(lowest); err != nil {
 		return err
 	}
 	if version == 1 {
@@ -114,7 +114,7 @@ func (b *Bench) setMemory(ctx context.Context, n *cluster.Node, asked []memoryRe
 }
 
 // writeBackTimeout is how long writeBack waits. It is shorter than the kernel's sleep that writeBack avoids.
-const writeWithin = 30 * time.Millisecond
+const writeBackTimeout = 30 * time.Millisecond
 
 // writeBack flushes the dirty pages of the files in a directory. In cgroup v1, a process that runs out of memory while
 // its cgroup has dirty pages sleeps for 100 ms before the kernel kills or pauses any process. If drop is set, the
@@ -141,7 +141,7 @@ func writeBack(dir string, drop bool) {
 	}()
 	select {
 	case <-done:
-	case <-time.After(writeWithin): // the disk is slow, perhaps because of another fault
+	case <-time.After(writeBackTimeout): // the disk is slow, perhaps because of another fault
 	}
 }
 
@@ -153,15 +153,15 @@ func stallMemory(ctx context.Context, g *cgroup.Group, version int) error {
 	if err := g.SetOOMPause(true); err != nil {
 		return err
 	}
-	limit, err := leastMemory(ctx, g, 0)
+	limit, err := limitToUsage(ctx, g, 0)
 	// Keep lowering the limit for a moment: memory that one process frees now would let others allocate.
-	for until := time.Now().Add(stallWithin); err == nil && time.Now().Before(until) && fault.Sleep(ctx, time.Millisecond); {
-		m, looked := g.Memory()
-		if looked != nil || m.UnderOOM {
-			return looked
+	for until := time.Now().Add(stallOnsetTimeout); err == nil && time.Now().Before(until) && fault.Sleep(ctx, time.Millisecond); {
+		m, readErr := g.Memory()
+		if readErr != nil || m.UnderOOM {
+			return readErr
 		}
 		// the kernel refuses if the usage has grown since
-		if low := held(m) + leastSlack; low < limit && g.SetMemoryLimit(low) == nil {
+		if low := unreclaimable(m) + minSlack; low < limit && g.SetMemoryLimit(low) == nil {
 			limit = low
 		}
 	}
@@ -169,17 +169,17 @@ func stallMemory(ctx context.Context, g *cgroup.Group, version int) error {
 }
 
 const (
-	leastSlack  = 128 << 10
-	stallWithin = 10 * time.Millisecond // a process that needs memory starts to wait for it within this time
+	minSlack          = 128 << 10
+	stallOnsetTimeout = 10 * time.Millisecond // a process that needs memory starts to wait for it within this time
 )
 
 // limitToUsage sets a cgroup's limit just above its unreclaimable usage, but not below floor, and returns the limit.
 // The usage may grow meanwhile, and cgroup v1 refuses a limit below it, so it retries with more slack.
-func leastMemory(ctx context.Context, g *cgroup.Group, floor int64) (limit int64, err error) {
-	for slack := int64(leastSlack); ; slack *= 2 {
+func limitToUsage(ctx context.Context, g *cgroup.Group, floor int64) (limit int64, err error) {
+	for slack := int64(minSlack); ; slack *= 2 {
 		m, err := g.Memory()
 		if err == nil {
-			limit = max(held(m)+slack, floor)
+			limit = max(unreclaimable(m)+slack, floor)
 			err = g.SetMemoryLimit(limit)
 		}
 		if err == nil || !errors.Is(err, syscall.EBUSY) || slack > 64<<20 || ctx.Err() != nil {
@@ -191,7 +191,7 @@ func leastMemory(ctx context.Context, g *cgroup.Group, floor int64) (limit int64
 // probeLimit returns the probe of a kind of fault that sets a memory limit.
 func probeLimit(kind string) func(*Bench, int) error {
 	return func(b *Bench, version int) error {
-		return b.probeMemoryOf(kind, version, func(g *cgroup.Group) error { return g.SetMemoryLimit(64 << 20) })
+		return b.probeMemoryController(kind, version, func(g *cgroup.Group) error { return g.SetMemoryLimit(64 << 20) })
 	}
 }
 
@@ -209,21 +209,21 @@ func limitOf(d fault.Dose) (memoryRequest, error) {
 }
 
 func (b *Bench) injectLimit(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return b.memory.Inject(ctx, site.Nodes, d, limitOf)
+	return b.requests.Inject(ctx, site.Nodes, d, limitOf)
 }
 
-func roomOf(d fault.Dose) (memoryRequest, error) {
-	room := int64(d.Float("limit_bytes"))
-	if room < 1<<20 {
-		return memoryRequest{}, fmt.Errorf("limit of %d bytes: use 1MiB or more", room)
+func headroomOf(d fault.Dose) (memoryRequest, error) {
+	headroom := int64(d.Float("limit_bytes"))
+	if headroom < 1<<20 {
+		return memoryRequest{}, fmt.Errorf("limit of %d bytes: use 1MiB or more", headroom)
 	}
 	_, err := limitOf(d) // checks that the value does not exceed the host's memory
-	return memoryRequest{room: max(room, limitSlack)}, err
+	return memoryRequest{headroom: max(headroom, limitSlack)}, err
 }
 
 // limitUpdateInterval is how often memory.pressure adjusts the limit to the node's usage. The node's heap grows and
 // shrinks, and that must not get it OOM-killed.
-const roomEvery = 50 * time.Millisecond
+const limitUpdateInterval = 50 * time.Millisecond
 
 // injectPressure starts a process in each node's cgroup that takes every free page.
 func (b *Bench) injectPressure(ctx context.Context, site fault.Site, d fault.Dose) (_ fault.Injection, err error) {
@@ -232,7 +232,7 @@ func (b *Bench) injectPressure(ctx context.Context, site fault.Site, d fault.Dos
 		return nil, err
 	}
 	p := &pressure{b: b, nodes: nodes}
-	if p.limit, err = b.memory.Inject(ctx, site.Nodes, d, roomOf); err != nil {
+	if p.limit, err = b.requests.Inject(ctx, site.Nodes, d, headroomOf); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -240,13 +240,13 @@ func (b *Bench) injectPressure(ctx context.Context, site fault.Site, d fault.Dos
 			err = errors.Join(err, p.Heal(context.WithoutCancel(ctx)))
 		}
 	}()
-	if err := p.feed(d); err != nil {
+	if err := p.startLoad(d); err != nil {
 		return nil, err
 	}
 	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	p.cancel = cancel
 	p.dose = d
-	p.wg.Go(func() { p.follow(own) })
+	p.wg.Go(func() { p.maintain(own) })
 	return p, nil
 }
 
@@ -265,7 +265,7 @@ type pressure struct {
 }
 
 // startLoad starts a load process in each node's cgroup.
-func (p *pressure) feed(d fault.Dose) error {
+func (p *pressure) startLoad(d fault.Dose) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	size := 2 * int64(d.Float("limit_bytes"))
@@ -289,7 +289,7 @@ func (p *pressure) feed(d fault.Dose) error {
 }
 
 // stopLoad kills the load processes and closes their files.
-func (p *pressure) starve() {
+func (p *pressure) stopLoad() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	tenant.EndAll(p.tenants)
@@ -302,8 +302,8 @@ func (p *pressure) starve() {
 
 // maintain keeps each node's limit at its unreclaimable usage plus the headroom, until ctx ends. It restarts the load
 // processes if one of them was killed.
-func (p *pressure) follow(ctx context.Context) {
-	for fault.Sleep(ctx, roomEvery) {
+func (p *pressure) maintain(ctx context.Context) {
+	for fault.Sleep(ctx, limitUpdateInterval) {
 		p.mu.Lock()
 		d := p.dose
 		ended := false
@@ -313,8 +313,8 @@ func (p *pressure) follow(ctx context.Context) {
 		p.mu.Unlock()
 		_ = p.limit.Set(ctx, d) // if the new limit is refused, the previous one stays active
 		if ended && ctx.Err() == nil {
-			p.starve()
-			_ = p.feed(d) // on failure, the meter detects the missing pressure
+			p.stopLoad()
+			_ = p.startLoad(d) // on failure, the meter detects the missing pressure
 		}
 	}
 }
@@ -323,11 +323,11 @@ func (p *pressure) Set(ctx context.Context, d fault.Dose) error {
 	if err := p.limit.Set(ctx, d); err != nil {
 		return err
 	}
-	p.starve()
+	p.stopLoad()
 	p.mu.Lock()
 	p.dose = d
 	p.mu.Unlock()
-	return p.feed(d)
+	return p.startLoad(d)
 }
 
 func (p *pressure) Heal(ctx context.Context) error {
@@ -336,16 +336,16 @@ func (p *pressure) Heal(ctx context.Context) error {
 	}
 	p.wg.Wait()
 	err := p.limit.Heal(ctx) // lift the limit first, because the load processes exit slowly under it
-	p.starve()
+	p.stopLoad()
 	return err
 }
 
 const (
 	// oomLimit is the lowest limit for an OOM kill. The kernel kills the process with the most resident memory, and
 	// oom_score_adj 1000 adds the limit to that. So a limit above the helper's resident set selects the node.
-	oomLimit  = 64 << 20
-	oomTries  = 3 // each attempt doubles the limit
-	oomWithin = 5 * time.Second
+	oomLimit       = 64 << 20
+	oomAttempts    = 3 // each attempt doubles the limit
+	oomKillTimeout = 5 * time.Second
 )
 
 // injectOOM makes the kernel's OOM killer kill the nodes.
@@ -368,7 +368,7 @@ func (b *Bench) injectOOM(ctx context.Context, site fault.Site, d fault.Dose) (f
 	var all sync.WaitGroup
 	for i, n := range nodes {
 		all.Go(func() {
-			died[i], errs[i] = b.starve(context.WithoutCancel(ctx), n)
+			died[i], errs[i] = b.oomKill(context.WithoutCancel(ctx), n)
 			if errs[i] != nil {
 				errs[i] = fmt.Errorf("OOM-kill %s: %w", n.Name(), errs[i])
 			}
@@ -391,7 +391,7 @@ func (b *Bench) injectOOM(ctx context.Context, site fault.Site, d fault.Dose) (f
 
 // oomKill limits a node to its current usage, and has a helper in its cgroup allocate memory until the kernel kills the
 // node. It returns the time of the kill. The limit is removed afterwards.
-func (b *Bench) starve(ctx context.Context, n *cluster.Node) (died time.Time, err error) {
+func (b *Bench) oomKill(ctx context.Context, n *cluster.Node) (died time.Time, err error) {
 	if !n.Running() { // another fault has already killed it
 		return time.Now(), nil
 	}
@@ -414,8 +414,8 @@ func (b *Bench) starve(ctx context.Context, n *cluster.Node) (died time.Time, er
 	if err != nil {
 		return died, err
 	}
-	for try := range oomTries {
-		if died, err = b.exhaust(ctx, n, oomLimit<<try, ended); !errors.Is(err, errHelperKilled) {
+	for try := range oomAttempts {
+		if died, err = b.exhaustMemory(ctx, n, oomLimit<<try, ended); !errors.Is(err, errHelperKilled) {
 			break
 		}
 	}
@@ -425,7 +425,7 @@ func (b *Bench) starve(ctx context.Context, n *cluster.Node) (died time.Time, er
 var errHelperKilled = errors.New("the kernel killed brownout's allocating process instead of the node")
 
 // exhaustMemory sets a limit and allocates beyond it, until the node's process has exited.
-func (b *Bench) exhaust(
+func (b *Bench) exhaustMemory(
 	ctx context.Context, n *cluster.Node, limit int64, ended <-chan struct{},
 ) (died time.Time, err error) {
 	m, err := n.Group().Memory()
@@ -433,28 +433,28 @@ func (b *Bench) exhaust(
 		return died, err
 	}
 	// The helper allocates enough to displace all of the node's processes, because the first victim may be a child.
-	t, err := tenant.StartTenant(b.Bench, n.Group(), tenant.Load{Grab: held(m) + 2*limit, Remain: true}, nil)
+	t, err := tenant.StartTenant(b.Bench, n.Group(), tenant.Load{Grab: unreclaimable(m) + 2*limit, Remain: true}, nil)
 	if err != nil {
 		return died, err
 	}
-	hold := b.memory.Post([]string{n.Name()},
-		func(fault.Dose) (memoryRequest, error) { return memoryRequest{kill: limit}, nil })
+	hold := b.requests.Post([]string{n.Name()},
+		func(fault.Dose) (memoryRequest, error) { return memoryRequest{oomKillLimit: limit}, nil })
 	defer func() { err = errors.Join(err, hold.Heal(ctx)) }()
 	defer t.End() // runs before the limit is lifted
 	if err := hold.Set(ctx, nil); err != nil {
 		return died, err
 	}
 	_ = t.Begin() // may fail if the limit alone has killed the node and the helper
-	for late := time.After(oomWithin); ; {
+	for timeout := time.After(oomKillTimeout); ; {
 		select {
 		case <-ended:
 			return time.Now(), nil
-		case <-late:
-			return died, fmt.Errorf("the node's process is still alive %v after its memory ran out", oomWithin)
+		case <-timeout:
+			return died, fmt.Errorf("the node's process is still alive %v after its memory ran out", oomKillTimeout)
 		case <-time.After(fault.WatchEvery):
 		}
 		if !t.Alive() {
-			if _, spared := liveness.Suspended(n); spared { // a killed process would have left the stopped state
+			if _, survived := liveness.Suspended(n); survived { // a killed process would have left the stopped state
 				return died, errHelperKilled
 			}
 		}
@@ -472,7 +472,7 @@ func newStall(version int) func(*Bench) fault.Provider {
 }
 
 func (f *stallFault) Probe(context.Context) error {
-	return f.b.probeMemoryOf("memory.stall", f.version, func(g *cgroup.Group) error {
+	return f.b.probeMemoryController("memory.stall", f.version, func(g *cgroup.Group) error {
 		if f.version == 1 {
 			return errors.Join(g.SetOOMPause(true), g.SetOOMPause(false))
 		}
@@ -480,30 +480,30 @@ func (f *stallFault) Probe(context.Context) error {
 	})
 }
 
-const highSleep = plan.HighSleep
+const memoryHighSleep = plan.HighSleep
 
 // highLiftMargin is how much earlier than requested memory.high is lifted. The kernel's throttling sleep may be a few
 // ticks short, and a process that wakes up before the stall ends would sleep again.
-const highEarly = 50 * time.Millisecond
+const highLiftMargin = 50 * time.Millisecond
 
 // checkStallLength returns an error if the cgroup version cannot produce a stall of this length.
-func canStall(version int, length time.Duration) error {
+func checkStallLength(version int, length time.Duration) error {
 	if version == 1 || plan.HighStall(length) {
 		return nil
 	}
-	return fmt.Errorf("length: %s: cgroup v2 can only stall in steps of %s; use length: %[2]s or a multiple of it, or provider: cgroup1", fault.Short(length), fault.Short(highSleep))
+	return fmt.Errorf("length: %s: cgroup v2 can only stall in steps of %s; use length: %[2]s or a multiple of it, or provider: cgroup1", fault.Short(length), fault.Short(memoryHighSleep))
 }
 
 func (f *stallFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	may := func(d fault.Dose) error { return canStall(f.version, d.Duration("length")) }
-	l := &f.b.memory
+	validate := func(d fault.Dose) error { return checkStallLength(f.version, d.Duration("length")) }
+	l := &f.b.requests
 	hold := l.Post(site.Nodes, func(fault.Dose) (memoryRequest, error) { return memoryRequest{stall: true}, nil })
 	lengths := process.At(f.b.Bench).PauseLengths(site.Nodes)
 	if f.version == 2 {
-		whole := lengths
-		lengths = func(d fault.Dose) time.Duration { return whole(d) - highEarly }
+		fullLength := lengths
+		lengths = func(d fault.Dose) time.Duration { return fullLength(d) - highLiftMargin }
 	}
-	return process.StartPulses(ctx, d, may, lengths, hold.Heal, hold.Pulse)
+	return process.StartPulses(ctx, d, validate, lengths, hold.Heal, hold.Pulse)
 }
 
 // Undone returns a reason if a load process is stopped or has left its cgroup. It ignores processes that have exited,

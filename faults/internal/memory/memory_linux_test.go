@@ -9,7 +9,7 @@ import (
 	"brownout/faults/internal/process"
 )
 
-func TestStallsThatMemoryHighGives(t *testing.T) {
+func TestCheckStallLength(t *testing.T) {
 	for _, tt := range []struct {
 		version int
 		length  time.Duration
@@ -25,7 +25,7 @@ func TestStallsThatMemoryHighGives(t *testing.T) {
 		{2, 3 * time.Second, false},
 		{2, 4 * time.Second, true},
 	} {
-		err := canStall(tt.version, tt.length)
+		err := checkStallLength(tt.version, tt.length)
 		if (err == nil) != tt.ok || err != nil && !strings.Contains(err.Error(), "2s or a multiple of it") {
 			t.Errorf("stalls of %v by cgroup v%d: %v, want possible: %t", tt.length, tt.version, err, tt.ok)
 		}
@@ -33,9 +33,9 @@ func TestStallsThatMemoryHighGives(t *testing.T) {
 }
 
 // A ramp or "brownout fault" must not change an active stall to a length that cgroup v2 cannot produce.
-func TestAStallIsNotChangedToWhatCannotBe(t *testing.T) {
-	p := &process.Pulses{May: func(d fault.Dose) error { return canStall(2, d.Duration("length")) }}
-	good := fault.Dose{"length_ns": int64(2 * highSleep)}
+func TestStallSetRejectsUnsupportedLengths(t *testing.T) {
+	p := &process.Pulses{May: func(d fault.Dose) error { return checkStallLength(2, d.Duration("length")) }}
+	good := fault.Dose{"length_ns": int64(2 * memoryHighSleep)}
 	if err := p.Set(t.Context(), good); err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +44,7 @@ func TestAStallIsNotChangedToWhatCannotBe(t *testing.T) {
 			t.Errorf("a length of %v was taken", length)
 		}
 	}
-	if got := p.Dose.Duration("length"); got != 2*highSleep {
-		t.Errorf("the length is %v after what was refused, want %v", got, 2*highSleep)
+	if got := p.Dose.Duration("length"); got != 2*memoryHighSleep {
+		t.Errorf("the length is %v after what was refused, want %v", got, 2*memoryHighSleep)
 	}
 }

@@ -20,17 +20,17 @@ import (
 // Tolerances of a memory limit. The kernel charges memory in batches, so a cgroup never reaches its limit exactly, and
 // it lets charges that must not fail exceed the limit.
 const (
-	limitShare = 0.05
-	limitLeast = 1 << 20
+	relTolerance = 0.05
+	minTolerance = 1 << 20
 )
 
 // A memoryMeter reads the kernel's memory counters of the nodes. It is the common part of the limit and pressure
 // meters.
 type memoryMeter struct {
-	b      *Bench
-	nodes  []*cluster.Node
-	before []memorySample
-	others map[string]int // by node: number of other memory faults that were active at baseline
+	b           *Bench
+	nodes       []*cluster.Node
+	baseline    []memorySample
+	otherFaults map[string]int // by node: number of other memory faults that were active at baseline
 
 	members membership.Members // used by Undone to detect processes that left the cgroup
 }
@@ -42,7 +42,7 @@ type memorySample struct {
 	stalled time.Duration // total "some" time of memory PSI; 0 if the kernel does not count it
 }
 
-func lookAtMemory(n *cluster.Node) (memorySample, error) {
+func sampleMemory(n *cluster.Node) (memorySample, error) {
 	l := memorySample{when: time.Now()}
 	var err error
 	if l.Memory, err = n.Group().Memory(); err != nil {
@@ -59,17 +59,17 @@ func newMemoryMeter(b *Bench, site fault.Site) (memoryMeter, error) {
 }
 
 func (m *memoryMeter) Baseline(context.Context) (fault.Reading, error) {
-	m.before = nil
-	m.others = map[string]int{}
+	m.baseline = nil
+	m.otherFaults = map[string]int{}
 	for _, n := range m.nodes {
-		m.others[n.Name()] = m.b.memory.Asks(n.Name())
-		l, err := lookAtMemory(n)
+		m.otherFaults[n.Name()] = m.b.requests.Asks(n.Name())
+		l, err := sampleMemory(n)
 		if err != nil {
 			return fault.Reading{}, err
 		}
-		m.before = append(m.before, l)
+		m.baseline = append(m.baseline, l)
 	}
-	return fault.Reading{Values: map[string]any{"used_bytes": m.before[0].Usage, "hits": int64(m.before[0].Hits)}}, nil
+	return fault.Reading{Values: map[string]any{"used_bytes": m.baseline[0].Usage, "hits": int64(m.baseline[0].Hits)}}, nil
 }
 
 func (m *memoryMeter) Close() error { return nil }
@@ -78,42 +78,42 @@ func (m *memoryMeter) Close() error { return nil }
 // the peak usage.
 type limitMeter struct {
 	memoryMeter
-	limit int64
-	peaks []int64        // for each node: peak usage in bytes; nil until the probes have run
-	since []memorySample // for each node: its counters right after the probe
+	limit     int64
+	peaks     []int64        // for each node: peak usage in bytes; nil until the probes have run
+	afterFill []memorySample // for each node: its counters right after the probe
 
 	settings membership.Settings // used by Undone to detect changes to the limit
 }
 
 func meterLimit(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	ask, err := limitOf(d)
+	request, err := limitOf(d)
 	if err != nil {
 		return nil, err
 	}
 	m, err := newMemoryMeter(b, site)
-	return &limitMeter{memoryMeter: m, limit: ask.limit}, err
+	return &limitMeter{memoryMeter: m, limit: request.limit}, err
 }
 
 const (
-	fillPoll = time.Millisecond
-	fillRest = 50 * time.Millisecond // a cgroup near its limit counts as full after this long without growth
-	fillMost = 3 * time.Second
+	fillPollInterval = time.Millisecond
+	fillSettleTime   = 50 * time.Millisecond // a cgroup near its limit counts as full after this long without growth
+	fillTimeout      = 3 * time.Second
 )
 
 // limitTolerance returns how many bytes a cgroup's peak usage may differ from its limit.
-func limitTolerance(limit int64) int64 { return max(int64(limitShare*float64(limit)), limitLeast) }
+func limitTolerance(limit int64) int64 { return max(int64(relTolerance*float64(limit)), minTolerance) }
 
 // fillTimeoutFor returns the timeout of a fill. It is longer for a node with a CPU limit, which the probe shares. While
 // the usage is below the memory limit, the timeout restarts at each growth, so that a slow probe is not mistaken for a
 // low limit.
-func fillTime(n *cluster.Node) time.Duration {
-	return time.Duration(float64(fillMost) / min(cmp.Or(n.Limits().CPUs, 1), 1))
+func fillTimeoutFor(n *cluster.Node) time.Duration {
+	return time.Duration(float64(fillTimeout) / min(cmp.Or(n.Limits().CPUs, 1), 1))
 }
 
 // fillPageCache reads a file of size bytes in a node's cgroup, and returns the cgroup's peak usage. It allows for a
 // slow disk.
-func (m *limitMeter) fill(ctx context.Context, n *cluster.Node, size int64) (peak int64, err error) {
-	least := m.limit - limitTolerance(m.limit)
+func (m *limitMeter) fillPageCache(ctx context.Context, n *cluster.Node, size int64) (peak int64, err error) {
+	minPeak := m.limit - limitTolerance(m.limit)
 	f, err := tenant.ScratchFile(m.b.Bench, n, size)
 	if err != nil {
 		return 0, err
@@ -129,9 +129,9 @@ func (m *limitMeter) fill(ctx context.Context, n *cluster.Node, size int64) (pea
 		return 0, err
 	}
 	last := time.Now()
-	end := time.Now().Add(fillTime(n))
-	for (peak < least || time.Since(last) < fillRest) && time.Now().Before(end) {
-		if !fault.Sleep(ctx, fillPoll) {
+	end := time.Now().Add(fillTimeoutFor(n))
+	for (peak < minPeak || time.Since(last) < fillSettleTime) && time.Now().Before(end) {
+		if !fault.Sleep(ctx, fillPollInterval) {
 			return peak, ctx.Err()
 		}
 		now, err := n.Group().Memory()
@@ -141,8 +141,8 @@ func (m *limitMeter) fill(ctx context.Context, n *cluster.Node, size int64) (pea
 		if now.Usage > peak {
 			peak = now.Usage
 			last = time.Now()
-			if peak < least {
-				end = last.Add(fillTime(n))
+			if peak < minPeak {
+				end = last.Add(fillTimeoutFor(n))
 			}
 		}
 	}
@@ -153,21 +153,21 @@ func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	m.limit = int64(d.Float("limit_bytes"))
 	if m.peaks == nil {
 		for _, n := range m.nodes {
-			peak, err := m.fill(ctx, n, m.limit+m.limit/4+16<<20)
+			peak, err := m.fillPageCache(ctx, n, m.limit+m.limit/4+16<<20)
 			if err != nil {
 				m.peaks = nil
 				if ctx.Err() != nil {
-					return fault.TooShort(2*time.Duration(len(m.nodes))*fillMost,
+					return fault.TooShort(2*time.Duration(len(m.nodes))*fillTimeout,
 						"the probe had not filled the cgroup yet")
 				}
 				return fault.Reading{}, fault.Answer{}, err
 			}
-			l, err := lookAtMemory(n)
+			l, err := sampleMemory(n)
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
 			m.peaks = append(m.peaks, peak)
-			m.since = append(m.since, l)
+			m.afterFill = append(m.afterFill, l)
 		}
 	}
 	<-ctx.Done()
@@ -175,28 +175,28 @@ func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	var found fault.Findings
 	var whys []string
 	for i, n := range m.nodes {
-		now, err := lookAtMemory(n)
+		now, err := sampleMemory(n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		peak := max(m.peaks[i], now.Usage)
-		hits := now.Hits - m.since[i].Hits
+		hits := now.Hits - m.afterFill[i].Hits
 		values["bytes"] = peak
 		values["used_bytes"] = now.Usage
 		values["hits"] = int64(hits)
 		whys = append(whys, fmt.Sprintf("%s: memory peaked at %.1f MiB (requested limit %.1f MiB); baseline usage "+
 			"%.1f MiB; the node hit the limit %d times", n.Name(), float64(peak)/(1<<20), float64(m.limit)/(1<<20),
-			float64(m.before[i].Usage)/(1<<20), hits))
+			float64(m.baseline[i].Usage)/(1<<20), hits))
 		switch tol, own := limitTolerance(m.limit), n.Limits().MemoryBytes; {
 		case own > 0 && own <= m.limit:
-			found.NoEffect(run.NotReached, "%s: its own limit of %s is not higher", n.Name(), bytesOf(own))
+			found.NoEffect(run.NotReached, "%s: its own limit of %s is not higher", n.Name(), formatLimit(own))
 		case peak > m.limit+tol || peak < m.limit-tol:
 			found.Wrong("%s: tolerance %.1f MiB", n.Name(), float64(tol)/(1<<20))
-		case hits == 0 && m.before[i].Usage <= m.limit:
+		case hits == 0 && m.baseline[i].Usage <= m.limit:
 			found.NoEffect(run.NotReached, "%s: the node itself never reached the limit", n.Name())
 		}
-		if now.OOMKills > m.before[i].OOMKills {
-			whys = append(whys, fmt.Sprintf("%s: %d OOM kills", n.Name(), now.OOMKills-m.before[i].OOMKills))
+		if now.OOMKills > m.baseline[i].OOMKills {
+			whys = append(whys, fmt.Sprintf("%s: %d OOM kills", n.Name(), now.OOMKills-m.baseline[i].OOMKills))
 		}
 	}
 	return found.Answer(values, strings.Join(whys, "; "))
@@ -206,7 +206,7 @@ func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	values := map[string]any{}
 	for _, n := range m.nodes {
-		peak, err := m.fill(ctx, n, m.limit+m.limit/4+16<<20)
+		peak, err := m.fillPageCache(ctx, n, m.limit+m.limit/4+16<<20)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
@@ -222,15 +222,15 @@ func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 // waited for memory, and how much headroom they had.
 type pressureMeter struct {
 	memoryMeter
-	rooms []headroomSample
-	since []memorySample // for each node: the first sample during the fault
+	headrooms    []headroomSample
+	firstSamples []memorySample // for each node: the first sample during the fault
 }
 
 // A headroomSample holds the peak of a cgroup's reclaimable memory, in bytes, and the number of polls.
-type headroomSample struct{ most, n int64 }
+type headroomSample struct{ peak, n int64 }
 
 func meterPressure(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	if _, err := roomOf(d); err != nil {
+	if _, err := headroomOf(d); err != nil {
 		return nil, err
 	}
 	m, err := newMemoryMeter(b, site)
@@ -238,58 +238,58 @@ func meterPressure(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 }
 
 const (
-	roomPoll      = 5 * time.Millisecond
-	pressureHits  = 5.0 // fewest limit hits per second that count as pressure
-	pressureShare = 0.15
+	headroomPollInterval      = 5 * time.Millisecond
+	minPressureHitRate        = 5.0 // fewest limit hits per second that count as pressure
+	headroomToleranceFraction = 0.15
 )
 
 func (m *pressureMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	if m.since == nil {
+	if m.firstSamples == nil {
 		for _, n := range m.nodes {
-			l, err := lookAtMemory(n)
+			l, err := sampleMemory(n)
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
-			m.since = append(m.since, l)
-			m.rooms = append(m.rooms, headroomSample{})
+			m.firstSamples = append(m.firstSamples, l)
+			m.headrooms = append(m.headrooms, headroomSample{})
 		}
 	}
-	settled := time.Now().Add(roomEvery) // the load process has to fill the headroom first
-	for fault.Sleep(ctx, roomPoll) {
+	settled := time.Now().Add(limitUpdateInterval) // the load process has to fill the headroom first
+	for fault.Sleep(ctx, headroomPollInterval) {
 		for i, n := range m.nodes {
 			now, err := n.Group().Memory()
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
 			if time.Now().After(settled) {
-				m.rooms[i].most = max(m.rooms[i].most, now.Usage-held(now))
-				m.rooms[i].n++
+				m.headrooms[i].peak = max(m.headrooms[i].peak, now.Usage-unreclaimable(now))
+				m.headrooms[i].n++
 			}
 		}
 	}
-	room := d.Float("limit_bytes")
+	headroom := d.Float("limit_bytes")
 	values := map[string]any{}
 	var bad, whys []string
 	for i, n := range m.nodes {
-		now, err := lookAtMemory(n)
+		now, err := sampleMemory(n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		took := now.when.Sub(m.since[i].when).Seconds()
-		rate := float64(now.Hits-m.since[i].Hits) / took
-		stalled := 100 * (now.stalled - m.since[i].stalled).Seconds() / took
-		got := float64(m.rooms[i].most)
+		took := now.when.Sub(m.firstSamples[i].when).Seconds()
+		rate := float64(now.Hits-m.firstSamples[i].Hits) / took
+		stalled := 100 * (now.stalled - m.firstSamples[i].stalled).Seconds() / took
+		got := float64(m.headrooms[i].peak)
 		values["hits_per_s"] = fault.Round1(rate)
 		values["stalled_percent"] = fault.Round1(stalled)
 		values["bytes"] = int64(got)
-		values["n"] = int(m.rooms[i].n)
-		values["oom_kills"] = int64(now.OOMKills - m.before[i].OOMKills)
+		values["n"] = int(m.headrooms[i].n)
+		values["oom_kills"] = int64(now.OOMKills - m.baseline[i].OOMKills)
 		whys = append(whys, fmt.Sprintf("%s: headroom %.1f MiB (requested %.1f MiB); n=%d, %.0f limit hits/s, "+
-			"stalled on memory %.1f%% of the time", n.Name(), got/(1<<20), room/(1<<20), m.rooms[i].n, rate, stalled))
-		if rate < pressureHits {
+			"stalled on memory %.1f%% of the time", n.Name(), got/(1<<20), headroom/(1<<20), m.headrooms[i].n, rate, stalled))
+		if rate < minPressureHitRate {
 			bad = append(bad, n.Name()+": too few limit hits for memory pressure")
 		}
-		if tol := max(pressureShare*room, 2*limitLeast); got > room+tol || got < room-tol {
+		if tol := max(headroomToleranceFraction*headroom, 2*minTolerance); got > headroom+tol || got < headroom-tol {
 			bad = append(bad, fmt.Sprintf("%s: the headroom is outside the tolerance of %.1f MiB", n.Name(),
 				tol/(1<<20)))
 		}
@@ -300,12 +300,12 @@ func (m *pressureMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 func (m *pressureMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	values := map[string]any{}
 	for _, n := range m.nodes {
-		a, err := lookAtMemory(n)
+		a, err := sampleMemory(n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		fault.Sleep(ctx, liveness.HealedPause/2)
-		b, err := lookAtMemory(n)
+		b, err := sampleMemory(n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
@@ -317,7 +317,7 @@ func (m *pressureMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer
 		if own := n.Limits().MemoryBytes; own > 0 && limit >= own-limitTolerance(own) {
 			continue // the node may keep reaching its own limit
 		}
-		if b.Hits != a.Hits || limit != cgroup.NoLimit && !m.b.memory.Still(n.Name(), m.others[n.Name()]) {
+		if b.Hits != a.Hits || limit != cgroup.NoLimit && !m.b.requests.Still(n.Name(), m.otherFaults[n.Name()]) {
 			return fault.No(values, "%s: its cgroup still has a limit of %d bytes, reached %d times in %s", n.Name(),
 				limit, b.Hits-a.Hits, fault.Short(b.when.Sub(a.when)))
 		}
@@ -328,7 +328,7 @@ func (m *pressureMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer
 // An oomMeter is a [process.KillMeter] that also checks the kernel's count of OOM kills.
 type oomMeter struct {
 	*process.KillMeter
-	kills []uint64
+	baselineKills []uint64
 }
 
 func meterOOM(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -349,7 +349,7 @@ func (m *oomMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		if err != nil {
 			return r, err
 		}
-		m.kills = append(m.kills, k)
+		m.baselineKills = append(m.baselineKills, k)
 	}
 	return r, nil
 }
@@ -365,8 +365,8 @@ func (m *oomMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 		if err != nil {
 			return r, a, err
 		}
-		sum += int64(k - m.kills[i])
-		if k == m.kills[i] && a.Yes {
+		sum += int64(k - m.baselineKills[i])
+		if k == m.baselineKills[i] && a.Yes {
 			a = fault.Answer{Why: n.Name() + " exited, but was not OOM-killed"}
 		}
 	}
@@ -385,7 +385,7 @@ func (m *limitMeter) Undone(_ context.Context, d fault.Dose) string {
 	for _, n := range m.nodes {
 		now, err := n.Group().MemoryLimit()
 		if want := int64(d.Float("limit_bytes")); err == nil && (now == cgroup.NoLimit || now > want) {
-			return fmt.Sprintf("%s's memory limit is %s (requested %.1f MiB)", n.Name(), bytesOf(now),
+			return fmt.Sprintf("%s's memory limit is %s (requested %.1f MiB)", n.Name(), formatLimit(now),
 				float64(want)/(1<<20))
 		}
 		if why := m.settings.Altered(n.Group(), "memory"); why != "" { // detects a limit that was lowered
@@ -408,7 +408,7 @@ func (m *pressureMeter) Undone(context.Context, fault.Dose) string {
 	return ""
 }
 
-func bytesOf(limit int64) string {
+func formatLimit(limit int64) string {
 	if limit == cgroup.NoLimit {
 		return "unlimited"
 	}
@@ -426,8 +426,8 @@ func (m *limitMeter) Raised(_ context.Context, d fault.Dose) (fault.Reading, fau
 		}
 		values["bytes"] = now
 		if now != cgroup.NoLimit && now < want-limitTolerance(want) {
-			return fault.No(values, "%s's memory limit is only %s", n.Name(), bytesOf(now))
+			return fault.No(values, "%s's memory limit is only %s", n.Name(), formatLimit(now))
 		}
 	}
-	return fault.Yes(values, "the memory limit is now %s", bytesOf(want))
+	return fault.Yes(values, "the memory limit is now %s", formatLimit(want))
 }

@@ -24,7 +24,7 @@ func (b *Bench) Resources(n *cluster.Node) []fault.Resource {
 type resourceMeter struct{ limitMeter }
 
 // maxFillBytes is the highest limit that the probe can fill within fillTimeout.
-const fillLargest = 1 << 30
+const maxFillBytes = 1 << 30
 
 func (m *resourceMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	n := m.nodes[0]
@@ -32,7 +32,7 @@ func (m *resourceMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	if m.limit > min(fillLargest, int64(host.Available/2)) {
+	if m.limit > min(maxFillBytes, int64(host.Available/2)) {
 		if why := m.Undone(ctx, d); why != "" {
 			return fault.No(nil, "%s", why)
 		}
@@ -41,9 +41,9 @@ func (m *resourceMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		return fault.Yes(map[string]any{"bytes": limit},
-			"the kernel reports a limit of %s on the node's processes; it is too large to fill", bytesOf(limit))
+			"the kernel reports a limit of %s on the node's processes; it is too large to fill", formatLimit(limit))
 	}
-	peak, err := m.fill(ctx, n, m.limit+m.limit/4+16<<20)
+	peak, err := m.fillPageCache(ctx, n, m.limit+m.limit/4+16<<20)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
@@ -52,6 +52,6 @@ func (m *resourceMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 	if peak > m.limit+tol || peak < m.limit-tol {
 		answer = fault.No
 	}
-	return answer(map[string]any{"bytes": peak}, "a probe filled the node's memory to %s (limit %s)", bytesOf(peak),
-		bytesOf(m.limit))
+	return answer(map[string]any{"bytes": peak}, "a probe filled the node's memory to %s (limit %s)", formatLimit(peak),
+		formatLimit(m.limit))
 }

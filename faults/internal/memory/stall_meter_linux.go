@@ -23,28 +23,28 @@ type stallMeter struct {
 	b     *Bench
 	names []string
 
-	length, every time.Duration
+	length, interval time.Duration
 	liveness.Monitors
-	probes []*stallProbe
-	before []memorySample
-	begun  time.Time
-	idle   bool // the latest Measure failed only because some node allocated no memory
+	probes      []*stallProbe
+	baseline    []memorySample
+	baselineEnd time.Time
+	idle        bool // the latest Measure failed only because some node allocated no memory
 
-	asked fault.WatchPeriod // tracks the calls of Undone
+	watchPeriod fault.WatchPeriod // tracks the calls of Undone
 }
 
 // A stallProbe is a process that allocates memory continuously, and the stalls that it has reported.
 type stallProbe struct {
-	t     *tenant.Tenant
-	wg    sync.WaitGroup
-	takes chan struct{} // closed when the process has started to allocate, or has exited
+	process *tenant.Tenant
+	wg      sync.WaitGroup
+	started chan struct{} // closed when the process has started to allocate, or has exited
 
 	mu   sync.Mutex
 	gaps []tenant.MemoryGap
 }
 
 func meterStall(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	m := &stallMeter{b: b, names: site.Nodes, length: d.Duration("length"), every: d.Duration("every")}
+	m := &stallMeter{b: b, names: site.Nodes, length: d.Duration("length"), interval: d.Duration("every")}
 	nodes, err := b.Nodes(site.Nodes)
 	m.Signal = liveness.Pings
 	if slices.ContainsFunc(nodes, func(n *cluster.Node) bool { return !liveness.Answers(n) }) {
@@ -58,16 +58,16 @@ func (b *Bench) startStallProbe(n *cluster.Node) (*stallProbe, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &stallProbe{t: t, takes: make(chan struct{})}
+	p := &stallProbe{process: t, started: make(chan struct{})}
 	p.wg.Go(func() {
-		takes := sync.OnceFunc(func() { close(p.takes) })
-		defer takes()
+		markStarted := sync.OnceFunc(func() { close(p.started) })
+		defer markStarted()
 		for {
 			var g tenant.MemoryGap
 			if binary.Read(t.Out, binary.NativeEndian, &g) != nil {
 				return
 			}
-			takes()
+			markStarted()
 			p.mu.Lock()
 			p.gaps = append(p.gaps, g)
 			p.mu.Unlock()
@@ -77,16 +77,16 @@ func (b *Bench) startStallProbe(n *cluster.Node) (*stallProbe, error) {
 }
 
 func (p *stallProbe) end() {
-	p.t.End()
+	p.process.End()
 	p.wg.Wait()
 }
 
 // stallsSince returns the stalls of at least minLength that ended after from, a time in CLOCK_MONOTONIC nanoseconds.
-func (p *stallProbe) since(from int64, least time.Duration) (out []time.Duration) {
+func (p *stallProbe) stallsSince(from int64, minLength time.Duration) (out []time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, g := range p.gaps {
-		if d := time.Duration(g.To - g.From); g.To > from && d >= least {
+		if d := time.Duration(g.To - g.From); g.To > from && d >= minLength {
 			out = append(out, d)
 		}
 	}
@@ -94,11 +94,11 @@ func (p *stallProbe) since(from int64, least time.Duration) (out []time.Duration
 }
 
 // lastStallEnd returns when the latest stall of at least minLength ended, or the zero time if there was none.
-func (p *stallProbe) last(least time.Duration) time.Time {
+func (p *stallProbe) lastStallEnd(minLength time.Duration) time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, g := range slices.Backward(p.gaps) {
-		if time.Duration(g.To-g.From) >= least {
+		if time.Duration(g.To-g.From) >= minLength {
 			return time.Now().Add(-time.Duration(fault.Monotonic() - g.To))
 		}
 	}
@@ -107,9 +107,9 @@ func (p *stallProbe) last(least time.Duration) time.Time {
 
 // awaitStalls is like stallsSince, but waits up to about 25 ms for a first stall. The probe needs to be scheduled
 // before it can report a stall that has just ended.
-func (p *stallProbe) waited(ctx context.Context, from int64, least time.Duration) []time.Duration {
+func (p *stallProbe) awaitStalls(ctx context.Context, from int64, minLength time.Duration) []time.Duration {
 	for range 25 {
-		if gaps := p.since(from, least); gaps != nil || !p.t.Alive() || !fault.Sleep(ctx, time.Millisecond) {
+		if gaps := p.stallsSince(from, minLength); gaps != nil || !p.process.Alive() || !fault.Sleep(ctx, time.Millisecond) {
 			return gaps
 		}
 	}
@@ -117,12 +117,12 @@ func (p *stallProbe) waited(ctx context.Context, from int64, least time.Duration
 }
 
 func (m *stallMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	every := min(max(m.length/50, time.Millisecond), 5*time.Millisecond)
-	if err := m.Start(ctx, m.b.Bench, m.names, every, max(m.length/4, 2*every)); err != nil {
+	interval := min(max(m.length/50, time.Millisecond), 5*time.Millisecond)
+	if err := m.Start(ctx, m.b.Bench, m.names, interval, max(m.length/4, 2*interval)); err != nil {
 		return fault.Reading{}, err
 	}
 	for _, n := range m.Nodes {
-		l, err := lookAtMemory(n)
+		l, err := sampleMemory(n)
 		var p *stallProbe
 		if err == nil {
 			p, err = m.b.startStallProbe(n)
@@ -133,21 +133,21 @@ func (m *stallMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		if err != nil {
 			return fault.Reading{}, err
 		}
-		m.before = append(m.before, l)
+		m.baseline = append(m.baseline, l)
 	}
 	for _, p := range m.probes {
 		select {
-		case <-p.takes:
+		case <-p.started:
 		case <-time.After(time.Second): // another fault may be stalling the probe
 		case <-ctx.Done():
 		}
 	}
-	m.begun = time.Now()
-	return fault.Reading{Values: map[string]any{"used_bytes": m.before[0].Usage}}, nil
+	m.baselineEnd = time.Now()
+	return fault.Reading{Values: map[string]any{"used_bytes": m.baseline[0].Usage}}, nil
 }
 
 func (m *stallMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	begun := fault.Monotonic() - int64(time.Since(m.begun))
+	begun := fault.Monotonic() - int64(time.Since(m.baselineEnd))
 	<-ctx.Done()
 	end := time.Now()
 	var all []time.Duration
@@ -155,18 +155,18 @@ func (m *stallMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	idle := 0
 	values := map[string]any{}
 	for i, n := range m.Nodes {
-		gaps := m.probes[i].waited(context.WithoutCancel(ctx), begun, m.length/2)
+		gaps := m.probes[i].awaitStalls(context.WithoutCancel(ctx), begun, m.length/2)
 		all = append(all, gaps...)
 		m.Of[i].Settled(context.WithoutCancel(ctx), end)
-		pings, usual, last := m.Of[i].State(m.begun)
+		pings, usual, last := m.Of[i].State(m.baselineEnd)
 		longest := max(0, liveness.Longest(pings)-usual, end.Sub(last)-usual)
-		now, err := lookAtMemory(n)
+		now, err := sampleMemory(n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		values["ping_gap_max_ns"] = int64(longest)
-		values["hits"] = int64(now.Hits - m.before[i].Hits)
-		if !m.probes[i].t.Alive() {
+		values["hits"] = int64(now.Hits - m.baseline[i].Hits)
+		if !m.probes[i].process.Alive() {
 			whys = append(whys, fmt.Sprintf("%s: stalls not measured (requested %s)", n.Name(), fault.Short(m.length)))
 			bad = append(bad, n.Name()+": the probe process exited")
 			continue
@@ -205,10 +205,10 @@ func (m *stallMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		return r, a, err
 	}
 	for i, n := range m.Nodes {
-		if gaps := m.probes[i].since(from, 5*liveness.PauseEarlyLeast); len(gaps) > 0 {
+		if gaps := m.probes[i].stallsSince(from, 5*liveness.PauseEarlyLeast); len(gaps) > 0 {
 			return fault.No(r.Values, "%s: a process waited %s for memory", n.Name(), fault.Short(gaps[0]))
 		}
-		if now, err := lookAtMemory(n); err != nil || now.UnderOOM {
+		if now, err := sampleMemory(n); err != nil || now.UnderOOM {
 			return fault.No(r.Values, "%s: a process in its cgroup still waits for memory (%v)", n.Name(), err)
 		}
 	}
@@ -216,7 +216,7 @@ func (m *stallMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 }
 
 // Relapse waits until the next stall would have been due, and returns a reason if one still happens.
-func (m *stallMeter) Relapse(ctx context.Context) string { return m.Again(ctx, m.length, m.every) }
+func (m *stallMeter) Relapse(ctx context.Context) string { return m.Again(ctx, m.length, m.interval) }
 
 func (m *stallMeter) Close() error {
 	for _, p := range m.probes {
@@ -229,19 +229,19 @@ func (m *stallMeter) Close() error {
 
 // Undone returns a reason if a recurring stall has stopped recurring.
 func (m *stallMeter) Undone(context.Context, fault.Dose) string {
-	if m.every <= 0 {
+	if m.interval <= 0 {
 		return "" // a single stall is verified by its length alone
 	}
 	now := time.Now()
-	began := m.asked.Since(now)
+	began := m.watchPeriod.Since(now)
 	for i, n := range m.Nodes {
 		from := began
-		if last := m.probes[i].last(m.length / 2); last.After(from) {
+		if last := m.probes[i].lastStallEnd(m.length / 2); last.After(from) {
 			from = last
 		}
-		if since := now.Sub(from); since > m.every+m.length+fault.PauseSlack && m.probes[i].t.Alive() {
+		if since := now.Sub(from); since > m.interval+m.length+fault.PauseSlack && m.probes[i].process.Alive() {
 			return fmt.Sprintf("no allocation stall in %s's cgroup for %s (requested every %s)", n.Name(),
-				fault.Short(since), fault.Short(m.every))
+				fault.Short(since), fault.Short(m.interval))
 		}
 	}
 	return ""
@@ -249,7 +249,7 @@ func (m *stallMeter) Undone(context.Context, fault.Dose) string {
 
 // Shown returns when a probe, which allocates all the time, first stalled after the baseline.
 func (m *stallMeter) Shown() (at time.Time, ok bool) {
-	begun := fault.Monotonic() - int64(time.Since(m.begun))
+	begun := fault.Monotonic() - int64(time.Since(m.baselineEnd))
 	now := time.Now()
 	for _, p := range m.probes {
 		p.mu.Lock()
