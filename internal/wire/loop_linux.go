@@ -457,7 +457,7 @@ func (l *loop) send(now time.Duration) time.Duration {
 			}
 			h.RecordValue(min(max(int64(now-f.Due), 1), h.HighestTrackableValue()))
 			if now-f.Due >= StillLeast {
-				l.stood(f.Due, now)
+				l.recordStall(f.Due, now)
 			}
 			l.engine.Free(f.Data)
 		}
@@ -465,7 +465,7 @@ func (l *loop) send(now time.Duration) time.Duration {
 }
 
 // recordStall records that frames that were due at from were not written until to.
-func (l *loop) stood(from, to time.Duration) {
+func (l *loop) recordStall(from, to time.Duration) {
 	all := l.stats.Still
 	if n := len(all); n > 0 && (from <= all[n-1].End || n == cap(all)) {
 		all[n-1].Start, all[n-1].End = min(all[n-1].Start, from), to

@@ -7,10 +7,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestTimesInWhichTheWireStoodStill(t *testing.T) {
+func TestRecordStallMergesOverlapsAndBoundsTheList(t *testing.T) {
 	l := &loop{stats: Stats{Still: make([]Still, 0, 2)}}
 	for _, s := range [][2]time.Duration{{10, 20}, {12, 21}, {30, 40}, {50, 60}} {
-		l.stood(s[0], s[1])
+		l.recordStall(s[0], s[1])
 	}
 	// Overlapping stalls are merged, and the last stall is extended when the list is full.
 	if d := cmp.Diff([]Still{{10, 21}, {30, 60}}, l.stats.Still); d != "" {
