@@ -15,7 +15,7 @@ import (
 // probedOverTLS reports whether the leader probe connects to n's client port with TLS. In that case a plain TCP
 // readiness probe adds no information, and the node would log each such connection as an error.
 func (t *Target) probedOverTLS(n *cluster.Node) bool {
-	return n.Access().HasTLS() && n.Serves() && !t.p.Leader.Asked() && plan.ProtocolOf(t.client).Roles &&
+	return n.Access().HasTLS() && n.Serves() && !t.spec.Leader.Asked() && plan.ProtocolOf(t.client).Roles &&
 		t.hasRoles.Load()
 }
 

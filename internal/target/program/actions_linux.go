@@ -65,7 +65,7 @@ func (t *Target) applyOverride(c cluster.Command, n *cluster.Node) cluster.Comma
 // nothing for a container, which sees only its image.
 func (t *Target) Bring(commands ...[]string) error {
 	for _, argv := range commands {
-		if len(argv) == 0 || t.p.Container != nil {
+		if len(argv) == 0 || t.spec.Container != nil {
 			continue
 		}
 		found, _, err := t.resolveCommand(t.dir, argv, false)
@@ -73,7 +73,7 @@ func (t *Target) Bring(commands ...[]string) error {
 			return err
 		}
 		t.resolvedCommands[fmt.Sprintf("%q", argv)] = found
-		if t.p.Image == "" {
+		if t.spec.Image == "" {
 			show, _ := Dependencies(found...)
 			t.mounts = append(t.mounts, show...)
 		}

@@ -21,14 +21,14 @@ const selfCommand = "brownout"
 // host files to mount into the nodes.
 func (t *Target) resolveCommands(dir string, setup []plan.Step) (err error) {
 	var dirs []string
-	for _, d := range filepath.SplitList(Path(t.p.Env)) {
-		if t.p.Image == "" && isDotRelative(d) {
+	for _, d := range filepath.SplitList(Path(t.spec.Env)) {
+		if t.spec.Image == "" && isDotRelative(d) {
 			d = resolvePath(dir, d)
 		}
 		dirs = append(dirs, d)
 	}
 	t.path = strings.Join(dirs, ":")
-	texts := slices.Concat(t.mounts, []string{t.path}, slices.Sorted(maps.Values(t.p.Env)))
+	texts := slices.Concat(t.mounts, []string{t.path}, slices.Sorted(maps.Values(t.spec.Env)))
 	resolve := func(field string, argv *[]string) {
 		if err != nil || len(*argv) == 0 {
 			return
@@ -39,16 +39,16 @@ func (t *Target) resolveCommands(dir string, setup []plan.Step) (err error) {
 		}
 		*argv, t.programPath, texts = found, cmp.Or(t.programPath, file), append(texts, found...)
 	}
-	resolve("command", &t.p.Command)
-	resolve("init", &t.p.Init)
-	resolve("ready.command", &t.p.Ready.Command)
-	resolve("leader.command", &t.p.Leader.Command)
+	resolve("command", &t.spec.Command)
+	resolve("init", &t.spec.Init)
+	resolve("ready.command", &t.spec.Ready.Command)
+	resolve("leader.command", &t.spec.Leader.Command)
 	for i, s := range setup {
 		key := fmt.Sprintf("%q", s.Command)
 		resolve(fmt.Sprintf("setup[%d]", i), &s.Command)
 		t.resolvedCommands[key] = s.Command
 	}
-	if t.p.Image == "" {
+	if t.spec.Image == "" {
 		show, path := Dependencies(texts...)
 		t.mounts = append(t.mounts, show...)
 		t.path = strings.Join(append(dirs, path...), ":")
@@ -94,10 +94,10 @@ func (t *Target) resolveCommand(dir string, command []string, main bool) (argv [
 	case name == selfCommand:
 		file, _ = os.Executable() // the path is only recorded in the manifest, so an error does not matter
 		return argv, file, nil
-	case !main && (strings.Contains(name, "{") || filepath.IsAbs(name) && (missing != nil || t.p.Image != "")):
+	case !main && (strings.Contains(name, "{") || filepath.IsAbs(name) && (missing != nil || t.spec.Image != "")):
 		return argv, "", nil
-	case t.p.Image != "" && (filepath.IsAbs(name) || !strings.Contains(name, "/")):
-		argv[0], file, err = findInImage(t.p.Image, name, t.path)
+	case t.spec.Image != "" && (filepath.IsAbs(name) || !strings.Contains(name, "/")):
+		argv[0], file, err = findInImage(t.spec.Image, name, t.path)
 		return argv, file, err
 	case strings.Contains(name, "/"):
 		argv[0] = resolvePath(dir, name)
@@ -112,10 +112,10 @@ func (t *Target) resolveCommand(dir string, command []string, main bool) (argv [
 		}
 	}
 	t.mounts = append(t.mounts, argv[0])
-	if t.p.Image != "" {
+	if t.spec.Image != "" {
 		return argv, argv[0], nil
 	}
-	needs, err := Inspect(argv[0], filepath.SplitList(t.p.Env["LD_LIBRARY_PATH"])...)
+	needs, err := Inspect(argv[0], filepath.SplitList(t.spec.Env["LD_LIBRARY_PATH"])...)
 	t.mounts = append(t.mounts, needs...)
 	return argv, argv[0], err
 }
@@ -124,7 +124,7 @@ func (t *Target) resolveCommand(dir string, command []string, main bool) (argv [
 // default PATH.
 func (t *Target) lookPath(name string) (string, error) {
 	onHost, err := exec.LookPath(name)
-	if err != nil || t.p.Env["PATH"] != "" {
+	if err != nil || t.spec.Env["PATH"] != "" {
 		for _, dir := range filepath.SplitList(t.path) {
 			if path, err := exec.LookPath(filepath.Join(dir, name)); err == nil && filepath.IsAbs(path) {
 				return path, nil

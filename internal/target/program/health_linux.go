@@ -17,7 +17,7 @@ import (
 // Once a node has been healthy, its check is polled like any other probe, so that the schedule does not inflate
 // recovery times.
 func (t *Target) checkInitialHealth(ctx context.Context, n *cluster.Node) error {
-	q := t.p.Ready
+	q := t.spec.Ready
 	if q.Health == nil || !q.Health.Awaited {
 		return nil
 	}

@@ -15,7 +15,7 @@ import (
 func TestAwaitedHealthCheckFollowsDockerScheduleUntilItPasses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		health := &plan.HealthSchedule{Interval: 5 * time.Second, Awaited: true}
-		target := &Target{p: plan.Program{Ready: plan.Question{Command: []string{}, Health: health}}}
+		target := &Target{spec: plan.Program{Ready: plan.Question{Command: []string{}, Health: health}}}
 		n := new(cluster.Node) // this node cannot run a command, so the test supplies the results
 		result := func(err error) { target.prober.stateOf(n, readyProbe).last = probeResult{at: time.Now(), err: err} }
 

@@ -26,7 +26,7 @@ import (
 
 // A Target runs the program that a scenario describes.
 type Target struct {
-	p           plan.Program // the scenario's program, with paths resolved on the host
+	spec        plan.Program // the scenario's program, with paths resolved on the host
 	programPath string       // the program's path on this host
 	mounts      []string
 	client      string       // the name of the client protocol
@@ -65,14 +65,14 @@ func New(spec plan.Target, dir string) (*Target, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &Target{p: *p, dir: dir, resolvedCommands: map[string][]string{}}
-	if t.p.Image != "" {
-		t.p.Image = resolvePath(dir, t.p.Image)
-		if st, err := os.Stat(t.p.Image); err != nil || !st.IsDir() {
+	t := &Target{spec: *p, dir: dir, resolvedCommands: map[string][]string{}}
+	if t.spec.Image != "" {
+		t.spec.Image = resolvePath(dir, t.spec.Image)
+		if st, err := os.Stat(t.spec.Image); err != nil || !st.IsDir() {
 			return nil, &kind.FieldError{
 				Field: "image",
 				Err: fmt.Errorf("%s is not a directory; create one with docker export CONTAINER | tar -x -C DIR",
-					t.p.Image),
+					t.spec.Image),
 			}
 		}
 	}
@@ -104,19 +104,19 @@ func resolvePath(dir, path string) string {
 // resolveClient selects the built-in client protocol that the scenario names, or resolves the path of its client
 // program.
 func (t *Target) resolveClient(dir string) error {
-	if len(t.p.Client) == 0 {
+	if len(t.spec.Client) == 0 {
 		return nil
 	}
-	if len(t.p.Client) == 1 && slices.Contains(Protocols, t.p.Client[0]) {
-		t.client = t.p.Client[0]
-		t.sql = newSQLProbe(t.p)
+	if len(t.spec.Client) == 1 && slices.Contains(Protocols, t.spec.Client[0]) {
+		t.client = t.spec.Client[0]
+		t.sql = newSQLProbe(t.spec)
 		if t.client == "etcd" {
-			t.etcd = etcd.Speaking(t.p.Port)
+			t.etcd = etcd.Speaking(t.spec.Port)
 		}
 		return nil
 	}
 	t.client = Lines
-	argv := slices.Clone(t.p.Client)
+	argv := slices.Clone(t.spec.Client)
 	for i, a := range argv {
 		if p := resolvePath(dir, a); (i == 0 && strings.Contains(a, "/")) || strings.HasPrefix(a, "./") || strings.HasPrefix(a, "../") {
 			if _, err := os.Stat(p); err != nil {
@@ -132,7 +132,7 @@ func (t *Target) resolveClient(dir string) error {
 	if argv[0], err = filepath.Abs(path); err != nil {
 		return err
 	}
-	t.p.Client = argv
+	t.spec.Client = argv
 	return nil
 }
 
@@ -148,33 +148,33 @@ func (t *Target) Protocol() (string, map[string]string) {
 		return t.client, t.sql.Options()
 	}
 	if t.client == amqp.Protocol {
-		return t.client, map[string]string{client.OptionForeign: "true", amqp.OptionVirtualHost: t.p.Database}
+		return t.client, map[string]string{client.OptionForeign: "true", amqp.OptionVirtualHost: t.spec.Database}
 	}
 	if t.client != Lines {
 		return t.client, map[string]string{client.OptionForeign: "true"}
 	}
-	argv, _ := json.Marshal(t.p.Client) // strings always encode
+	argv, _ := json.Marshal(t.spec.Client) // strings always encode
 	return Lines, map[string]string{argvOption: string(argv)}
 }
 
 // Furniture implements [cluster.Furnished]. It returns what is mounted into each node.
 func (t *Target) Furniture() cluster.Furniture {
-	return cluster.Furniture{Show: t.mounts, Image: t.p.Image, TmpBytes: t.p.TmpBytes, ShmBytes: t.p.ShmBytes}
+	return cluster.Furniture{Show: t.mounts, Image: t.spec.Image, TmpBytes: t.spec.TmpBytes, ShmBytes: t.spec.ShmBytes}
 }
 
 // Program implements [cluster.Installed].
 func (t *Target) Program() (path, version string) { return t.programPath, "" }
 
 // ClientPort implements [cluster.Server].
-func (t *Target) ClientPort() int { return t.p.Port }
+func (t *Target) ClientPort() int { return t.spec.Port }
 
 // Command implements [cluster.Target]. It also passes the main placeholder values as BROWNOUT_* environment variables,
 // for use in scripts.
 func (t *Target) Command(n *cluster.Node) cluster.Command {
-	c := cluster.Command{Argv: t.p.Command, Files: map[string][]byte{}}
-	if t.p.Container != nil {
-		for _, name := range slices.Sorted(maps.Keys(t.p.Env)) {
-			c.Env = append(c.Env, name+"="+t.p.Env[name])
+	c := cluster.Command{Argv: t.spec.Command, Files: map[string][]byte{}}
+	if t.spec.Container != nil {
+		for _, name := range slices.Sorted(maps.Keys(t.spec.Env)) {
+			c.Env = append(c.Env, name+"="+t.spec.Env[name])
 		}
 		return t.applyOverride(c, n)
 	}
@@ -182,8 +182,8 @@ func (t *Target) Command(n *cluster.Node) cluster.Command {
 	for _, p := range n.Peers() {
 		peers = append(peers, p.Name()+"="+configuredIP(p, n).String())
 	}
-	c.Argv = expandConfig(t.p.Command, n)
-	c.Init = expandConfig(t.p.Init, n)
+	c.Argv = expandConfig(t.spec.Command, n)
+	c.Init = expandConfig(t.spec.Init, n)
 	c.Env = []string{
 		"BROWNOUT_NAME=" + n.Name(), "BROWNOUT_NUMBER=" + strconv.Itoa(n.Index()+1), "BROWNOUT_IP=" + n.IP4().String(),
 		"BROWNOUT_DATA=/data", "BROWNOUT_PEERS=" + strings.Join(peers, " "), "BROWNOUT_GROUP=" + n.GroupName(),
@@ -191,13 +191,13 @@ func (t *Target) Command(n *cluster.Node) cluster.Command {
 	if t.path != "" {
 		c.Env = append(c.Env, "PATH="+expandText(t.path, n))
 	}
-	for _, name := range slices.Sorted(maps.Keys(t.p.Env)) {
+	for _, name := range slices.Sorted(maps.Keys(t.spec.Env)) {
 		if name != "PATH" {
-			c.Env = append(c.Env, name+"="+expandText(t.p.Env[name], n))
+			c.Env = append(c.Env, name+"="+expandText(t.spec.Env[name], n))
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(t.p.Files)) {
-		c.Files[name] = []byte(expandText(t.p.Files[name], n))
+	for _, name := range slices.Sorted(maps.Keys(t.spec.Files)) {
+		c.Files[name] = []byte(expandText(t.spec.Files[name], n))
 	}
 	return t.applyOverride(c, n)
 }

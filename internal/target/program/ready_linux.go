@@ -29,7 +29,7 @@ func (t *Target) ready(ctx context.Context, n *cluster.Node, fresh bool) error {
 	if err := t.checkInitialHealth(ctx, n); err != nil {
 		return err
 	}
-	q := t.p.Ready
+	q := t.spec.Ready
 	a := Answer{Probe: readyProbe, Asked: "the process runs", Reading: "ready"}
 	connect := func(what string, port int) {
 		a.Asked = "connect to " + n.Addr(port)
@@ -41,10 +41,10 @@ func (t *Target) ready(ctx context.Context, n *cluster.Node, fresh bool) error {
 		}
 	}
 	if t.sql != nil && n.Serves() && q.TCP == 0 {
-		a.Asked = "log in at " + n.Addr(t.p.Port)
+		a.Asked = "log in at " + n.Addr(t.spec.Port)
 		a.Err = t.sqlReady(ctx, n, fresh)
-	} else if t.p.Port != 0 && q.TCP == 0 && (n.Serves() || !q.Asked()) && (fresh || !t.probedOverTLS(n)) {
-		connect("client port", t.p.Port)
+	} else if t.spec.Port != 0 && q.TCP == 0 && (n.Serves() || !q.Asked()) && (fresh || !t.probedOverTLS(n)) {
+		connect("client port", t.spec.Port)
 	}
 	var response []byte
 	switch {

@@ -21,11 +21,11 @@ func (t *Target) Shards() int { return max(len(t.Slots()), 1) }
 func (t *Target) redisStatus(ctx context.Context, n *cluster.Node, a *Answer) (st cluster.Status, response []byte) {
 	a.Asked = "ROLE"
 	st = cluster.Status{Node: n.Name(), Ready: true}
-	text, clustered, err := t.redis.Role(ctx, n, t.p.Port)
+	text, clustered, err := t.redis.Role(ctx, n, t.spec.Port)
 	switch {
 	case clustered:
 		a.Asked = "CLUSTER NODES"
-		st, text, a.Err = t.redis.ClusterStatus(ctx, n, t.p.Port)
+		st, text, a.Err = t.redis.ClusterStatus(ctx, n, t.spec.Port)
 	case text != "":
 		st.Role, st.Leader = parseRole(text, slices.Index(n.All(), n), Places(n))
 	case access.Refused(err), n.Access().HasTLS() && !errors.Is(err, io.EOF):

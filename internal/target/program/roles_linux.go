@@ -23,13 +23,13 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 		return cluster.Status{Node: n.Name()}, err
 	}
 	st = cluster.Status{Node: n.Name(), Ready: true}
-	q := t.p.Leader
+	q := t.spec.Leader
 	a := Answer{Probe: leaderProbe}
 	places := Places(n)
 	me := slices.Index(n.All(), n)
 	var response []byte
 	switch {
-	case !n.Serves() || t.p.Leaders == cluster.NoLeader:
+	case !n.Serves() || t.spec.Leaders == cluster.NoLeader:
 		return st, nil
 	case q.Node != "":
 		a.Asked = "fixed by the scenario"
@@ -101,8 +101,8 @@ func describeStatus(st cluster.Status) string {
 
 // leaderInterval returns the pause after a run of the leader command. The pause is short only while there is no leader.
 func (t *Target) leaderInterval(n *cluster.Node, s probeResult) time.Duration {
-	if t.p.Leader.Interval > 0 {
-		return t.p.Leader.Interval
+	if t.spec.Leader.Interval > 0 {
+		return t.spec.Leader.Interval
 	}
 	for _, peer := range n.Peers() {
 		o, ok := peer.Target().(interface{ leads(*cluster.Node) bool })

@@ -42,11 +42,11 @@ func newSQLProbe(p plan.Program) *sqlProbe {
 }
 
 func (t *Target) sqlRole(ctx context.Context, n *cluster.Node) (sqldb.Role, error) {
-	role, err := t.sql.Role(ctx, inside.Dialer(n), n.Access(), n.Addr(t.p.Port))
+	role, err := t.sql.Role(ctx, inside.Dialer(n), n.Access(), n.Addr(t.spec.Port))
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		err = t.ports.explain(fmt.Errorf("client port %d: %w", t.p.Port, err), n, t.p.Port)
+		err = t.ports.explain(fmt.Errorf("client port %d: %w", t.spec.Port, err), n, t.spec.Port)
 	} else if err == nil {
-		t.ports.recordAccepted(n.Name(), t.p.Port)
+		t.ports.recordAccepted(n.Name(), t.spec.Port)
 	}
 	return role, err
 }
