@@ -26,7 +26,7 @@ const (
 	Open   Op = "open"  // open and create
 	Rename Op = "rename"
 	Meta   Op = "meta" // truncate, fallocate, unlink, mkdir, rmdir, link, symlink, chmod, chown
-	All    Op = "all"  // in rules, stands for every class that has no rule of its own
+	All    Op = "all"  // in rules, every class; for delays, only the classes without a delay of their own
 )
 
 // Ops lists all classes except [All]. Lookups, stat and readdir belong to no class, because they are cached on a slow

@@ -26,7 +26,7 @@ type Stats struct {
 // OpStats are the counters of one operation class.
 type OpStats struct {
 	N          uint64        `json:"n"`      // operations; during a fault, the parts of one call count once
-	Errors     uint64        `json:"errors"` // errors of the backing file system
+	Errors     uint64        `json:"errors"` // injected errors and those of the backing file system
 	Bytes      uint64        `json:"bytes"`  // bytes read or written
 	Delayed    uint64        `json:"delayed"`
 	Delay      time.Duration `json:"delay_ns"` // total injected delay, as measured
