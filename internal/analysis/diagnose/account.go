@@ -18,13 +18,13 @@ type period struct {
 	latency, service float64
 	rate, classRate  float64 // requests per ns, of all classes and of this class
 
-	links                map[pair]link
+	links                map[linkEnds]link
 	hostBusy, foreignCPU float64 // CPUs in use on the whole host, and by processes other than the nodes
 }
 
 // A timeAccount holds the readings of all meters on all nodes in one period, from which a request's time is broken down
 // by state. It keeps no reference to the observations.
-type account struct {
+type timeAccount struct {
 	period
 	names     []string
 	nodes     map[string]*nodeAccount
@@ -34,34 +34,34 @@ type account struct {
 	// means over all requests, kept when accountPerSecond replaces period.latency and period.service
 	meanLatency, meanService float64
 
-	actual    *account // the original account, if [timeAccount.withLeader] swapped two nodes in this one
-	reported  bool     // whether this account is for display; set by [timeAccount.asMeasured]
-	reference *account // if not nil, the baseline for relative meters and for the service time
+	unswapped *timeAccount // the original account, if [timeAccount.withLeader] swapped two nodes in this one
+	reported  bool         // whether this account is for display; set by [timeAccount.asMeasured]
+	reference *timeAccount // if not nil, the baseline for relative meters and for the service time
 }
 
 type nodeAccount struct {
-	role     string
-	front    float64   // fraction of the requests that need this particular node, and not just any majority
-	standby  bool      // whether the node is a replica with almost no client traffic
-	cpus     float64   // number of CPUs that the node may use
-	runnable float64   // total run-queue wait, in thread-seconds per second
-	readings []reading // indexed like the meters table
+	role         string
+	requestShare float64   // fraction of the requests that need this particular node, and not just any majority
+	standby      bool      // whether the node is a replica with almost no client traffic
+	cpus         float64   // number of CPUs that the node may use
+	runnable     float64   // total run-queue wait, in thread-seconds per second
+	readings     []reading // indexed like the meters table
 }
 
 // minRequestRate is a floor on the request rate, in requests per ns. At lower rates, a node's idle work would be
 // attributed to the few requests.
-const leastRate = 20e-9
+const minRequestRate = 20e-9
 
 // readAccount reads all meters in a span, for one class of requests. leader is the node that led when the span began.
-func (o *Observed) account(s span, class int, leader string) *account {
-	a := &account{period: period{o: o, span: s, class: class, leader: leader}, nodes: map[string]*nodeAccount{}}
-	a.names = o.names()
+func (o *Observed) readAccount(s span, class int, leader string) *timeAccount {
+	a := &timeAccount{period: period{o: o, span: s, class: class, leader: leader}, nodes: map[string]*nodeAccount{}}
+	a.names = o.storeNodes()
 	a.readRequests()
 	a.meanLatency = a.latency
 	a.meanService = a.service
 	a.links = a.readLinks()
 	a.hostBusy, _ = o.nodes[host]["host.busy_ns"].rate(s.from, s.to)
-	a.hostFsync = median(o.nodes[host]["host.fsync_ns"].within(s.from, s.to))
+	a.hostFsync = median(o.nodes[host]["host.fsync_ns"].valuesIn(s.from, s.to))
 	a.foreignCPU = a.hostBusy
 	traffic := map[string]float64{}
 	all := 0.0
@@ -69,7 +69,7 @@ func (o *Observed) account(s span, class int, leader string) *account {
 		w := window{&a.period, name}
 		a.foreignCPU = max(0, a.foreignCPU-w.cpu().busy)
 		if name != cache {
-			traffic[name], _ = w.series("tcp.client_received_bytes").grown(s.from, s.to)
+			traffic[name], _ = w.series("tcp.client_received_bytes").growth(s.from, s.to)
 			all += traffic[name]
 		}
 	}
@@ -80,13 +80,13 @@ func (o *Observed) account(s span, class int, leader string) *account {
 		queue, _ := w.runnable()
 		n.runnable = queue.busy
 		switch {
-		case name == leader && n.role == follower: // the node lost its leadership during the span
+		case name == leader && n.role == roleFollower: // the node lost its leadership during the span
 			n.role = roleLeader
-			n.front = 1
+			n.requestShare = 1
 		case name == leader || n.role == roleLeader || len(a.names) == 1 || leader == "" && all == 0:
-			n.front = 1
+			n.requestShare = 1
 		case traffic[name] > all/10:
-			n.front = traffic[name] / all
+			n.requestShare = traffic[name] / all
 		}
 		for i, m := range meters {
 			n.readings[i] = m.read(w)
@@ -100,8 +100,8 @@ func (o *Observed) account(s span, class int, leader string) *account {
 
 // markStandbys marks the replicas that have no client traffic. It marks none if a proxy hides which replica serves the
 // clients.
-func (a *account) markStandbys(traffic map[string]float64, all float64) {
-	replica := func(name string) bool { return a.nodes[name].role == follower || a.nodes[name].role == roleLeader }
+func (a *timeAccount) markStandbys(traffic map[string]float64, all float64) {
+	replica := func(name string) bool { return a.nodes[name].role == roleFollower || a.nodes[name].role == roleLeader }
 	direct := slices.ContainsFunc(a.names, func(name string) bool { return replica(name) && traffic[name] > all/2 })
 	for _, name := range a.names {
 		a.nodes[name].standby = direct && replica(name) && traffic[name] < all/10
@@ -111,19 +111,19 @@ func (a *account) markStandbys(traffic map[string]float64, all float64) {
 // accountPerSecond returns an account whose waits are computed for each second of s and then combined with statistic.
 // Requests arrive evenly but calls such as fsync do not: in a single sum, the many fast calls of a good second would
 // hide the few slow calls of a bad one.
-func (o *Observed) bySeconds(s span, class int, leader string, statistic func([]float64) float64) *account {
-	a := o.account(s, class, leader)
-	n := min(s.length()/shortest, 60)
+func (o *Observed) accountPerSecond(s span, class int, leader string, statistic func([]float64) float64) *timeAccount {
+	a := o.readAccount(s, class, leader)
+	n := min(s.length()/minStatsWindow, 60)
 	if n < 3 {
 		return a
 	}
-	var parts []*account
+	var parts []*timeAccount
 	for i := range n {
-		parts = append(parts, o.account(span{s.from + s.length()*i/n, s.from + s.length()*(i+1)/n}, class, leader))
+		parts = append(parts, o.readAccount(span{s.from + s.length()*i/n, s.from + s.length()*(i+1)/n}, class, leader))
 	}
-	all := func(of func(*account) (float64, bool)) []float64 { return values(parts, of) }
-	a.latency = statistic(all(func(p *account) (float64, bool) { return p.latency, p.latency > 0 }))
-	a.service = statistic(all(func(p *account) (float64, bool) { return p.service, p.latency > 0 }))
+	all := func(of func(*timeAccount) (float64, bool)) []float64 { return collectValues(parts, of) }
+	a.latency = statistic(all(func(p *timeAccount) (float64, bool) { return p.latency, p.latency > 0 }))
+	a.service = statistic(all(func(p *timeAccount) (float64, bool) { return p.service, p.latency > 0 }))
 	for name, node := range a.nodes {
 		for i := range node.readings {
 			r := &node.readings[i]
@@ -156,13 +156,13 @@ func (o *Observed) bySeconds(s span, class int, leader string, statistic func([]
 
 // withLeader returns the account as if the given node had been the leader, by swapping its readings with the actual
 // leader's. A leader does work that a follower does not, so it must be compared with a leader.
-func (a *account) ledBy(leader string) *account {
+func (a *timeAccount) withLeader(leader string) *timeAccount {
 	if leader == a.leader || a.nodes[leader] == nil || a.nodes[a.leader] == nil {
 		return a
 	}
 	out := *a
 	out.leader = leader
-	out.actual = a
+	out.unswapped = a
 	out.nodes = maps.Clone(a.nodes)
 	exchange := func(name, with string) {
 		n := *a.nodes[with]
@@ -175,12 +175,12 @@ func (a *account) ledBy(leader string) *account {
 }
 
 // fitsInLatency reports whether requests took long enough to have included a wait of ns.
-func (p *period) fits(ns float64) bool { return ns <= 1.5*p.latency }
+func (p *period) fitsInLatency(ns float64) bool { return ns <= 1.5*p.latency }
 
 // collectValues returns the result of get for each account for which get reports true.
-func values(all []*account, of func(*account) (float64, bool)) (v []float64) {
+func collectValues(all []*timeAccount, get func(*timeAccount) (float64, bool)) (v []float64) {
 	for _, a := range all {
-		if x, ok := of(a); ok {
+		if x, ok := get(a); ok {
 			v = append(v, x)
 		}
 	}
@@ -190,11 +190,11 @@ func values(all []*account, of func(*account) (float64, bool)) (v []float64) {
 // readRequests sets the period's latencies and request rates. Without a history, the TCP segments sent to clients count
 // as requests.
 func (p *period) readRequests() {
-	ops := p.o.due(p.span)
+	ops := p.o.opsDue(p.span)
 	n := 0.0
 	for _, op := range ops {
 		if op.class() == p.class {
-			n, p.latency, p.service = n+1, p.latency+float64(op.took()), p.service+op.service()
+			n, p.latency, p.service = n+1, p.latency+float64(op.latency()), p.service+op.service()
 		}
 	}
 	p.latency = p.latency / max(n, 1)
@@ -207,12 +207,12 @@ func (p *period) readRequests() {
 		}
 		p.classRate = p.rate
 	}
-	p.rate = max(p.rate, leastRate)
-	p.classRate = max(p.classRate, leastRate)
+	p.rate = max(p.rate, minRequestRate)
+	p.classRate = max(p.classRate, minRequestRate)
 }
 
 // reading returns the reading of meter i at a node. The account may be nil.
-func (a *account) reading(node string, i int) reading {
+func (a *timeAccount) reading(node string, i int) reading {
 	if a == nil || a.nodes[node] == nil {
 		return reading{}
 	}

@@ -10,22 +10,22 @@ import (
 // A serverLoad holds the totals of all requests at one node, in a period and in its baseline. They show whether a queue
 // results from slower work ahead of it or is a cause in itself.
 type server struct {
-	now, before tally
-	demand      float64 // factor by which the request rate rose; 0 without a baseline
-	collecting  bool    // whether garbage collector threads used over a third of the node's CPU time
+	now, before requestTotals
+	demandRatio float64 // factor by which the request rate rose; 0 without a baseline
+	gcHeavy     bool    // whether garbage collector threads used over a third of the node's CPU time
 }
 
 // growthThreshold is the factor by which a time or a rate must rise to count as changed.
-const grew = 1.5
+const growthThreshold = 1.5
 
 // workSlowed reports whether the work that w waits behind takes longer per request than in the baseline.
-func (s server) slowed(w run.RequestWait) bool {
-	return s.before.count > 0 && s.now.own(w) > grew*s.before.own(w)
+func (s server) workSlowed(w run.RequestWait) bool {
+	return s.before.count > 0 && s.now.ownTime(w) > growthThreshold*s.before.ownTime(w)
 }
 
 // workUnchanged reports whether requests also did the work that w waits behind in the baseline, in about the same time.
-func (s server) steady(w run.RequestWait) bool {
-	return s.before.own(w) > leastShare*s.before.mean() && !s.slowed(w)
+func (s server) workUnchanged(w run.RequestWait) bool {
+	return s.before.ownTime(w) > minShare*s.before.mean() && !s.workSlowed(w)
 }
 
 // stateOf returns the state to which a measured wait is attributed. [run.OnDependent] means that the walk continues at
@@ -35,15 +35,15 @@ func (s server) stateOf(w run.RequestWait) run.State {
 	switch {
 	case root == run.Throttled, root == run.OnMemory, root == run.NotRunning:
 		return root
-	case hasPrefix(w.By, collectors), s.collecting && w.In == "futex" && (root == run.OnCPU || root == run.Runnable):
+	case hasAnyPrefix(w.By, gcThreadPrefixes), s.gcHeavy && w.In == "futex" && (root == run.OnCPU || root == run.Runnable):
 		return run.InGC
 	case w.State == run.StateBlocked:
 		return s.blockedState(w, root)
 	case w.State != run.StateUnread && w.State != run.StateQueued:
 		return root
-	case root == run.OnCPU && s.demand > 2*grew && !s.slowed(w):
+	case root == run.OnCPU && s.demandRatio > 2*growthThreshold && !s.workSlowed(w):
 		return run.Queued
-	case (root == run.OnDependent || root == run.Asleep) && s.steady(w) && w.State == run.StateUnread:
+	case (root == run.OnDependent || root == run.Asleep) && s.workUnchanged(w) && w.State == run.StateUnread:
 		return run.Queued
 	case w.State == run.StateUnread && w.BehindWhy == run.WhyClient:
 		return run.Queued // the worker is occupied by another connection
@@ -59,13 +59,13 @@ func (s server) blockedState(w run.RequestWait, root run.State) run.State {
 	switch {
 	case w.Behind == "", root == run.Runnable, w.In == "child", w.In == "pipe", w.Why == run.WhyChild:
 		return root
-	case root == run.OnCPU && w.In == "futex" && hasPrefix(w.By, interpreters):
+	case root == run.OnCPU && w.In == "futex" && hasAnyPrefix(w.By, interpreterPrefixes):
 		return root
-	case root == run.InDisk && (w.BehindWhy == run.WhySync || s.slowed(w) || w.Why == run.WhyThread):
+	case root == run.InDisk && (w.BehindWhy == run.WhySync || s.workSlowed(w) || w.Why == run.WhyThread):
 		return root
-	case root == run.OnDependent && (s.slowed(w) || w.Why == run.WhyThread || w.BehindWhy == run.WhyRelayed):
+	case root == run.OnDependent && (s.workSlowed(w) || w.Why == run.WhyThread || w.BehindWhy == run.WhyRelayed):
 		return root
-	case root == run.OnLink && s.slowed(w):
+	case root == run.OnLink && s.workSlowed(w):
 		return root
 	}
 	return run.OnLocks
@@ -107,12 +107,12 @@ func rootState(w run.RequestWait) run.State {
 // Prefixes of thread names.
 var (
 	// gcThreadPrefixes match the JVM threads that stop the other threads for garbage collection and wake them again.
-	collectors = []string{"VM Thread", "GC Thread", "G1 ", "ZDriver", "Shenandoah"}
+	gcThreadPrefixes = []string{"VM Thread", "GC Thread", "G1 ", "ZDriver", "Shenandoah"}
 	// interpreterPrefixes match interpreters that run one thread at a time, so waiting for their global lock is
 	// queueing for one CPU.
-	interpreters = []string{"python", "gunicorn", "uwsgi", "uvicorn", "ruby", "puma"}
+	interpreterPrefixes = []string{"python", "gunicorn", "uwsgi", "uvicorn", "ruby", "puma"}
 )
 
-func hasPrefix(name string, prefixes []string) bool {
+func hasAnyPrefix(name string, prefixes []string) bool {
 	return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(name, p) })
 }

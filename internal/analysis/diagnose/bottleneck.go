@@ -11,7 +11,7 @@ import (
 )
 
 // breakdown divides a request's time among the account's waits. Without a history, total is the sum of the waits.
-func (a *account) breakdown() (waits []wait, unexplained, total float64) {
+func (a *timeAccount) breakdown() (waits []wait, unexplained, total float64) {
 	waits = a.waitsOver(nil)
 	total = a.latency
 	if total == 0 {
@@ -25,8 +25,8 @@ func (a *account) breakdown() (waits []wait, unexplained, total float64) {
 
 // asMeasured returns the account as reports show it: the mean latency of its own requests, broken down by its own
 // readings. reference is the baseline for relative meters and may be nil. None of its times is copied.
-func (a *account) asMeasured(reference *account) *account {
-	own := *cmp.Or(a.actual, a)
+func (a *timeAccount) asMeasured(reference *timeAccount) *timeAccount {
+	own := *cmp.Or(a.unswapped, a)
 	own.stages = a.stages
 	own.latency = a.meanLatency
 	own.service = a.meanService
@@ -39,11 +39,11 @@ func (a *account) asMeasured(reference *account) *account {
 
 // rankBottlenecks orders the candidates for the bottleneck by their wait in the baseline plus their increase. The times
 // are estimates for ranking only, and are not reported.
-func (f *finding) ranking() (waits []wait, unexplained, total float64) {
-	if f.before == nil || f.added() == 0 {
+func (f *finding) rankBottlenecks() (waits []wait, unexplained, total float64) {
+	if f.before == nil || f.addedLatency() == 0 {
 		return f.now.breakdown()
 	}
-	waits, unexplained, total = f.difference()
+	waits, unexplained, total = f.divideAddedLatency()
 	usual, rest, latency := f.before.breakdown()
 	for _, w := range usual {
 		if i := slices.IndexFunc(waits, func(x wait) bool { return x.cause() == w.cause() }); i >= 0 {
@@ -60,21 +60,21 @@ func (f *finding) ranking() (waits []wait, unexplained, total float64) {
 // bottleneck returns the largest part of a request's time in a finding's period. whole is true if the period is the
 // whole run.
 func (o *Observed) bottleneck(f *finding, whole bool) *run.Bottleneck {
-	waits, unexplained, total := f.ranking()
-	risen, _ := f.causes()
+	waits, unexplained, total := f.rankBottlenecks()
+	risen, _ := f.mainWaits()
 	var suspects []run.Suspect
 	for i, w := range waits {
 		base := f.before
 		if !slices.ContainsFunc(risen, func(x wait) bool { return x.cause() == w.cause() }) {
 			base = nil
 		}
-		if i == 0 && (base != nil || w.ns >= leastShare*total) ||
-			len(suspects) > 0 && w.ns >= leastShare*total {
+		if i == 0 && (base != nil || w.ns >= minShare*total) ||
+			len(suspects) > 0 && w.ns >= minShare*total {
 			suspects = append(suspects, f.suspect(w, base, total, false))
 		}
 	}
 	if f.byRequests() {
-		suspects = f.measuredSuspects()
+		suspects = f.suspectsFromRequests()
 	}
 	b := &run.Bottleneck{Window: run.SlowdownWindow, Start: f.from, End: f.to, NoBaseline: f.before == nil}
 	when := fmt.Sprintf("in the slowdown from %s to %s", quantity.At(f.from), quantity.At(f.to))
@@ -85,7 +85,7 @@ func (o *Observed) bottleneck(f *finding, whole bool) *run.Bottleneck {
 	if b.NoBaseline {
 		when += " (no faster period to compare)"
 	}
-	suspects = o.withOwnCauses(f, suspects)
+	suspects = o.withStoreCauses(f, suspects)
 	if len(suspects) == 0 {
 		b.Culprit = run.CulpritUnknown
 		b.Share = unexplained / max(total, 1)
@@ -94,7 +94,7 @@ func (o *Observed) bottleneck(f *finding, whole bool) *run.Bottleneck {
 			part := fmt.Sprintf("%s: %s explains only %s", w.node, w.state, percent(w.part/total))
 			b.Evidence = append(b.Evidence, part)
 		}
-		b.Text = fmt.Sprintf("unknown: no measured cause explains %s of a request's time %s", percent(leastShare), when)
+		b.Text = fmt.Sprintf("unknown: no measured cause explains %s of a request's time %s", percent(minShare), when)
 		return b
 	}
 	s := suspects[0]
@@ -111,24 +111,24 @@ func (o *Observed) bottleneck(f *finding, whole bool) *run.Bottleneck {
 	}
 	of := "a request's estimated time"
 	parts, _, mean := f.now.asMeasured(f.before).breakdown()
-	if r := f.requests; f.byRequests() && s.Culprit == culpritOf(r.named()[0].state) {
-		b.Share = r.named()[0].ns / r.latency[0]
-		of = fmt.Sprintf("the %s that a round trip took", timeOf(r.latency[0]))
-	} else if len(waits) > 0 && s.Culprit == culprits[waits[0].state] && f.now.latency > 0 {
+	if r := f.requests; f.byRequests() && s.Culprit == culpritOf(r.mainCosts()[0].state) {
+		b.Share = r.mainCosts()[0].ns / r.latency[0]
+		of = fmt.Sprintf("the %s that a round trip took", formatNS(r.latency[0]))
+	} else if len(waits) > 0 && s.Culprit == culpritByState[waits[0].state] && f.now.latency > 0 {
 		if i := slices.IndexFunc(parts, func(w wait) bool { return w.state == waits[0].state }); i >= 0 {
 			b.Share = parts[i].part / mean
 			of = fmt.Sprintf("the %s that %s took", quantity.Time(int64(mean)), o.className(f.now.class))
 		}
 	}
-	b.Text = fmt.Sprintf("%s: %s; %s of %s %s", named(s), headline(s), percent(b.Share), of, when)
+	b.Text = fmt.Sprintf("%s: %s; %s of %s %s", describeSuspect(s), headline(s), percent(b.Share), of, when)
 	return b
 }
 
 func percent(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) }
 
 // exportAccounts returns the account of a finding, followed by that of its baseline if it has one.
-func (o *Observed) accounts(f *finding, whole bool) (out []run.Account) {
-	for i, a := range []*account{f.now, f.before} {
+func (o *Observed) exportAccounts(f *finding, whole bool) (out []run.Account) {
+	for i, a := range []*timeAccount{f.now, f.before} {
 		if a == nil {
 			break
 		}
@@ -145,7 +145,7 @@ func (o *Observed) accounts(f *finding, whole bool) (out []run.Account) {
 			x.Served = f.served[i]
 		}
 		x.Source = run.FromKernel
-		x.Parts = a.parts(a.breakdown())
+		x.Parts = a.exportParts(a.breakdown())
 		if a.stages != nil {
 			x.Source = run.FromStages
 		}
@@ -156,7 +156,7 @@ func (o *Observed) accounts(f *finding, whole bool) (out []run.Account) {
 
 // exportParts converts a breakdown into the parts of a report, largest first. It splits the unexplained time into
 // client queueing and the rest.
-func (a *account) parts(waits []wait, unexplained, total float64) (out []run.Part) {
+func (a *timeAccount) exportParts(waits []wait, unexplained, total float64) (out []run.Part) {
 	queued := 0.0 // time spent waiting for a free client
 	if a.latency > 0 {
 		queued = unexplained * (1 - a.service/a.latency)
@@ -172,10 +172,10 @@ func (a *account) parts(waits []wait, unexplained, total float64) (out []run.Par
 }
 
 // saturatedUtilization is the utilization from which a resource counts as saturated.
-const saturated = 0.8
+const saturatedUtilization = 0.8
 
 // export converts the account's nodes and links into a [run.Account].
-func (a *account) export() run.Account {
+func (a *timeAccount) export() run.Account {
 	out := run.Account{Start: a.from, End: a.to, Nodes: []run.NodeAccount{}}
 	for _, name := range a.names {
 		n := a.nodes[name]
@@ -190,7 +190,7 @@ func (a *account) export() run.Account {
 			}
 			// GC and codecs have no limit of their own: their utilization is that of the CPUs
 			ownLimit := m.state != run.InGC && m.state != run.InCodec
-			if c := culprits[m.state]; r.load >= saturated && ownLimit && !slices.Contains(x.Saturated, c) {
+			if c := culpritByState[m.state]; r.load >= saturatedUtilization && ownLimit && !slices.Contains(x.Saturated, c) {
 				x.Saturated = append(x.Saturated, c)
 			}
 		}
@@ -199,10 +199,10 @@ func (a *account) export() run.Account {
 		}
 		out.Nodes = append(out.Nodes, x)
 	}
-	for _, k := range slices.SortedFunc(maps.Keys(a.links), func(x, y pair) int { return slices.Compare(x[:], y[:]) }) {
+	for _, k := range slices.SortedFunc(maps.Keys(a.links), func(x, y linkEnds) int { return slices.Compare(x[:], y[:]) }) {
 		l := a.links[k]
 		if a.nodes[k[0]] == nil {
-			k = pair{k[1], k[0]}
+			k = linkEnds{k[1], k[0]}
 		}
 		out.Links = append(out.Links, run.LinkAccount{
 			Node: k[0], Peer: k[1], Delay: l.delay, Queue: l.queue, Loss: l.lost / max(l.sent, 1),

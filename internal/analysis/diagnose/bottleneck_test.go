@@ -9,30 +9,30 @@ import (
 	"brownout/internal/run"
 )
 
-func TestAStoreThatIsSlowFromTheStartHasABottleneck(t *testing.T) {
+func TestBottleneckIsFoundWithoutBaseline(t *testing.T) {
 	far := map[string]float64{"n1 link.to_n2_ns": 4e7, "n1 link.to_n3_ns": 4e7}
 	rare := map[string]float64{"n1 device.fsync_ns": 5e7, "n1 device.fsync_count": 1}
 	for _, tt := range []struct {
 		name          string
-		world         world
+		world         syntheticRun
 		culprit, node string
 	}{
-		{"distant peers", world{gauge: far, slow: 60e6}, run.CulpritNetwork, "n1"},
-		{"a slow disk", world{grow: slowDisk, slow: 20e6}, run.CulpritDisk, "n1"},
+		{"distant peers", syntheticRun{faultGauges: far, writeDelay: 60e6}, run.CulpritNetwork, "n1"},
+		{"a slow disk", syntheticRun{faultRates: slowDisk, writeDelay: 20e6}, run.CulpritDisk, "n1"},
 		{
 			"a quota",
-			world{grow: map[string]float64{"n1 cgroup.throttled_ns": 7e8, "n1 cgroup.throttled": 10}, slow: 40e6},
+			syntheticRun{faultRates: map[string]float64{"n1 cgroup.throttled_ns": 7e8, "n1 cgroup.throttled": 10}, writeDelay: 40e6},
 			run.CulpritThrottling, "n1",
 		},
 		{
 			"a distant replica that no commit waits for",
-			world{grow: slowDisk, gauge: map[string]float64{"n1 link.to_n3_ns": 2e8}, slow: 20e6},
+			syntheticRun{faultRates: slowDisk, faultGauges: map[string]float64{"n1 link.to_n3_ns": 2e8}, writeDelay: 20e6},
 			run.CulpritDisk, "n1",
 		},
-		{"a slow fsync once a second", world{grow: rare, gauge: far, slow: 45e6}, run.CulpritNetwork, "n1"},
-		{"nothing that is measured", world{slow: 50e6}, run.CulpritUnknown, ""},
+		{"a slow fsync once a second", syntheticRun{faultRates: rare, faultGauges: far, writeDelay: 45e6}, run.CulpritNetwork, "n1"},
+		{"nothing that is measured", syntheticRun{writeDelay: 50e6}, run.CulpritUnknown, ""},
 	} {
-		d := tt.world.observed().during(span{happens, ends}).Diagnose(Options{})
+		d := tt.world.observed().limitTo(span{faultStart, faultEnd}).Diagnose(Options{})
 		b := d.Bottleneck
 		if d.Answer != run.None || b.Culprit != tt.culprit || b.Node != tt.node || b.Share < 0.5 ||
 			!b.NoBaseline || b.Window != run.WholeRun || !strings.Contains(b.Text, "no faster period") {
@@ -48,8 +48,8 @@ func TestAStoreThatIsSlowFromTheStartHasABottleneck(t *testing.T) {
 	}
 }
 
-func TestTheBottleneckIsThatOfTheWorstSlowdown(t *testing.T) {
-	d := world{grow: slowDisk, slow: 20e6}.observed().Diagnose(Options{})
+func TestBottleneckDescribesWorstSlowdown(t *testing.T) {
+	d := syntheticRun{faultRates: slowDisk, writeDelay: 20e6}.observed().Diagnose(Options{})
 	b := d.Bottleneck
 	if b.Culprit != run.CulpritDisk || b.Role != roleLeader || b.Window != run.SlowdownWindow || b.NoBaseline ||
 		b.Start != d.Slow[0].Start || b.Remedy == "" {
@@ -63,15 +63,15 @@ func TestTheBottleneckIsThatOfTheWorstSlowdown(t *testing.T) {
 	}
 }
 
-func TestEachAccountIsMeasuredInItsOwnWindow(t *testing.T) {
-	o := world{grow: slowDisk, slow: 20e6}.observed()
+func TestSlowdownAndBaselineBreakdownsUseTheirOwnWindows(t *testing.T) {
+	o := syntheticRun{faultRates: slowDisk, writeDelay: 20e6}.observed()
 	d := o.Diagnose(Options{})
 	for _, a := range d.Accounts {
 		sum := 0.0
 		for _, p := range a.Parts {
 			sum += p.NS
 		}
-		alone := o.account(span{a.Start, a.End}, btoi(a.Of == "writes"), "n1")
+		alone := o.readAccount(span{a.Start, a.End}, btoi(a.Of == "writes"), "n1")
 		if math.Abs(sum/a.Latency-1) > 0.002 || a.Latency != alone.latency {
 			t.Errorf("%s: the parts sum to %v of %v, and writes took %v", a.Window, sum, a.Latency, alone.latency)
 		}
@@ -116,8 +116,8 @@ func TestSummaryNeedsNoHistory(t *testing.T) {
 
 // TestStageTimeIsCappedByItsMeter checks that a network stage counts only up to what the link's meter allows, because
 // the stage also includes the wait for a late receiver.
-func TestAStageCountsAsFarAsItsMeterAllows(t *testing.T) {
-	a := &account{period: period{latency: 30e6}, stages: &stageAccount{Path: trace.Path{Stages: map[trace.Step]float64{
+func TestStageTimeIsCappedByItsMeter(t *testing.T) {
+	a := &timeAccount{period: period{latency: 30e6}, stages: &stageAccount{Path: trace.Path{Stages: map[trace.Step]float64{
 		{Stage: "follower: network there", Node: "n2"}: 20e6, {Stage: "leader's log: fsync", Node: "n1"}: 5e6,
 		{Stage: "follower: fsync", Node: "n2"}: 2e6, {Stage: "apply queue", Node: "n1"}: 3e6,
 	}}}}
@@ -127,19 +127,19 @@ func TestAStageCountsAsFarAsItsMeterAllows(t *testing.T) {
 	}
 }
 
-func TestBurstJoinsIntervalsOfOneStall(t *testing.T) {
+func TestTypicalStallLengthJoinsConsecutiveSamples(t *testing.T) {
 	s, sum := &series{counter: true}, 0.0
 	for i, ms := range []float64{0, 0, 100, 100, 100, 0, 0} {
 		sum += ms * 1e6
 		s.add(int64(i)*1e8, sum)
 	}
-	if got := s.burst(0, 6e8); got != 3e8 {
+	if got := s.typicalStallLength(0, 6e8); got != 3e8 {
 		t.Errorf("%v, want 300ms", got)
 	}
 }
 
 func TestSlowLinksToAsynchronousReplicasHaveNoClientImpact(t *testing.T) {
-	d := world{gauge: map[string]float64{"n1 link.to_n2_ns": 2e7, "n1 link.to_n3_ns": 2e7}}.observed().Diagnose(Options{})
+	d := syntheticRun{faultGauges: map[string]float64{"n1 link.to_n2_ns": 2e7, "n1 link.to_n3_ns": 2e7}}.observed().Diagnose(Options{})
 	if d.Answer != run.Hidden || d.Bottleneck.Culprit == run.CulpritNetwork {
 		t.Errorf("%s; %s", d.Text, d.Bottleneck.Text)
 	}

@@ -9,10 +9,10 @@ import (
 )
 
 // maxCallees bounds the number of peers of one node in a call graph.
-const mostCallees = 16
+const maxCallees = 16
 
 // baselineTraffic returns the traffic of the baseline, or nil if there is no baseline.
-func (r *followed) baseline() *traffic {
+func (r *requestAnalysis) baselineTraffic() *traffic {
 	if r.before == nil {
 		return nil
 	}
@@ -20,14 +20,14 @@ func (r *followed) baseline() *traffic {
 }
 
 // callGraph returns the part of the call graph that is reachable from the clients.
-func (r *followed) graph(selects entry) *run.CallGraph {
+func (r *requestAnalysis) callGraph(selects requestSelector) *run.CallGraph {
 	g := &run.CallGraph{Start: r.now.from, End: r.now.to, NoBaseline: r.before == nil}
 	g.Nodes = []run.CallNode{{Name: client}}
 	for i := 0; i < len(g.Nodes); i++ {
 		from := g.Nodes[i]
-		edges := r.callees(from.Name)
+		edges := r.calleeEdges(from.Name)
 		if i == 0 {
-			edges = r.entries(selects)
+			edges = r.clientEdges(selects)
 		}
 		for _, e := range edges {
 			g.Edges = append(g.Edges, e)
@@ -37,8 +37,8 @@ func (r *followed) graph(selects entry) *run.CallGraph {
 		}
 	}
 	for _, c := range r.costs {
-		way := pairOf(c.node, c.peer)
-		i := slices.IndexFunc(g.Edges, func(e run.CallEdge) bool { return pairOf(e.From, e.To) == way })
+		ends := endsOf(c.node, c.peer)
+		i := slices.IndexFunc(g.Edges, func(e run.CallEdge) bool { return endsOf(e.From, e.To) == ends })
 		if i >= 0 && c.state == run.OnLink {
 			g.Edges[i].Added += max(c.added(), 0)
 		}
@@ -46,7 +46,7 @@ func (r *followed) graph(selects entry) *run.CallGraph {
 	return g
 }
 
-func (r *followed) graphNode(name string, depth int) run.CallNode {
+func (r *requestAnalysis) graphNode(name string, depth int) run.CallNode {
 	s, observed := r.now.servers[name]
 	n := run.CallNode{Name: name, Depth: depth, Observed: observed, Latency: s.now.mean(), Before: s.before.mean()}
 	for _, c := range r.costs {
@@ -59,20 +59,20 @@ func (r *followed) graphNode(name string, depth int) run.CallNode {
 }
 
 // clientEdges returns the call graph's edges from the clients to the nodes.
-func (r *followed) entries(selects entry) (out []run.CallEdge) {
+func (r *requestAnalysis) clientEdges(selects requestSelector) (out []run.CallEdge) {
 	for _, name := range slices.Sorted(maps.Keys(r.now.nodes)) {
 		wanted := func(g run.Served) bool { return selects(name, g) }
 		n := r.now.nodes[name]
-		now := sumOf(n.served, wanted)
+		now := sumRequests(n.served, wanted)
 		if now.count == 0 {
 			continue
 		}
-		way := pairOf(name, client)
+		ends := endsOf(name, client)
 		e := run.CallEdge{
-			From: client, To: name, PerS: 1e9 * now.count / n.traced, Latency: now.mean() + r.now.links[way].rtt(),
+			From: client, To: name, PerS: 1e9 * now.count / n.traced, Latency: now.mean() + r.now.links[ends].rtt(),
 		}
 		if r.before != nil {
-			e.Before = sumOf(r.before.node(name).served, wanted).mean() + r.before.links[way].rtt()
+			e.Before = sumRequests(r.before.node(name).served, wanted).mean() + r.before.links[ends].rtt()
 		}
 		out = append(out, e)
 	}
@@ -81,24 +81,24 @@ func (r *followed) entries(selects entry) (out []run.CallEdge) {
 
 // calleeEdges returns the edges from a node to its peers: first the peers that its requests waited for, then the others
 // that it called.
-func (r *followed) callees(name string) (out []run.CallEdge) {
+func (r *requestAnalysis) calleeEdges(name string) (out []run.CallEdge) {
 	n := r.now.node(name)
 	waited := map[string]float64{}
 	for to := range n.calls {
-		waited[nameOf(to)] = 0
+		waited[endpointName(to)] = 0
 	}
 	for _, p := range r.now.servers[name].now.parts {
 		if p.Root() == run.StatePeer {
-			waited[nameOf(p.Peer)] += float64(p.NS)
+			waited[endpointName(p.Peer)] += float64(p.NS)
 		}
 	}
 	delete(waited, "")
 	peers := slices.SortedFunc(maps.Keys(waited), func(a, b string) int {
 		return cmp.Or(cmp.Compare(waited[b], waited[a]), cmp.Compare(a, b))
 	})
-	for _, peer := range peers[:min(len(peers), mostCallees)] {
+	for _, peer := range peers[:min(len(peers), maxCallees)] {
 		now := n.callsTo(peer)
-		before := r.baseline().node(name).callsTo(peer)
+		before := r.baselineTraffic().node(name).callsTo(peer)
 		out = append(out, run.CallEdge{
 			From: name, To: peer, PerS: 1e9 * float64(now.Count) / n.traced,
 			Latency: mean(now.NS, now.Count), Before: mean(before.NS, before.Count),

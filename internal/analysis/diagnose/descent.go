@@ -10,62 +10,62 @@ import (
 )
 
 // A costSite is a place where requests spend time: a state at a node and, for links and calls, the peer.
-type site struct {
+type costSite struct {
 	state      run.State
 	node, peer string
 }
 
 // A siteCost is the mean time that a client's request spends at one site.
-type cost struct {
-	site
+type siteCost struct {
+	costSite
 	ns, before float64
-	inferred   float64  // the part of ns during which no thread was known to hold the request
-	waits      []detail // the individual waits that the kernel measured
-	path       []string // the call path from the clients to this node
+	inferred   float64        // the part of ns during which no thread was known to hold the request
+	waits      []measuredWait // the individual waits that the kernel measured
+	path       []string       // the call path from the clients to this node
 }
 
 // A measuredWait is one of the waits that make up a [siteCost].
-type detail struct {
+type measuredWait struct {
 	run.RequestWait
 	ns  float64
 	pid int
 }
 
-func (c cost) added() float64 { return c.ns - c.before }
+func (c siteCost) added() float64 { return c.ns - c.before }
 
 // A callGraphWalk follows the clients' requests down the call graph and divides their time among its sites.
-type descent struct {
+type callGraphWalk struct {
 	*traffic
 	servers map[string]server
-	costs   map[site]*cost
+	costs   map[costSite]*siteCost
 	rate    float64 // client requests per ns
 	count   float64
 	latency float64 // sum of all costs, in ns
 }
 
-func serversOf(now, before *traffic) map[string]server {
+func serverLoads(now, before *traffic) map[string]server {
 	out := map[string]server{}
 	for name, n := range now.nodes {
 		was := before.node(name)
-		s := server{now: sumOf(n.served, everyone), before: sumOf(was.served, everyone)}
-		s.demand = per(s.now.count/n.traced, per(s.before.count, was.traced))
+		s := server{now: sumRequests(n.served, anyRequest), before: sumRequests(was.served, anyRequest)}
+		s.demandRatio = safeDiv(s.now.count/n.traced, safeDiv(s.before.count, was.traced))
 		var all, gc float64
 		for thread, ns := range n.cpu {
 			all += ns
-			gc += ns * float64(btoi(hasPrefix(thread, collectors)))
+			gc += ns * float64(btoi(hasAnyPrefix(thread, gcThreadPrefixes)))
 		}
-		s.collecting = 3*gc > all
+		s.gcHeavy = 3*gc > all
 		out[name] = s
 	}
 	return out
 }
 
 // codecShares returns the fraction of each node's CPU time that its stack samples show in encoding and decoding.
-func codingShares(a run.Account) map[string]float64 {
-	const enough = 0.1 // in CPUs; less gives too few stack samples
+func codecShares(a run.Account) map[string]float64 {
+	const minCodecCPUs = 0.1 // in CPUs; less gives too few stack samples
 	shares := map[string]float64{}
 	for _, n := range a.Nodes {
-		if coding := n.Time[run.InCodec]; coding >= enough {
+		if coding := n.Time[run.InCodec]; coding >= minCodecCPUs {
 			shares[n.Node] = coding / (coding + n.Time[run.OnCPU])
 		}
 	}
@@ -73,17 +73,17 @@ func codingShares(a run.Account) map[string]float64 {
 }
 
 // A requestSelector reports whether a group of requests served by a node came from the clients.
-type entry func(node string, g run.Served) bool
+type requestSelector func(node string, g run.Served) bool
 
 func fromClients(_ string, g run.Served) bool { return g.Caller.Node == client }
 
 // walk follows the selected requests down the call graph and returns their costs.
-func (t *traffic) descend(servers map[string]server, selects entry) *descent {
-	d := &descent{traffic: t, servers: servers, costs: map[site]*cost{}}
+func (t *traffic) walk(servers map[string]server, selects requestSelector) *callGraphWalk {
+	d := &callGraphWalk{traffic: t, servers: servers, costs: map[costSite]*siteCost{}}
 	names := slices.Sorted(maps.Keys(t.nodes))
-	first := map[string]tally{}
+	first := map[string]requestTotals{}
 	for _, name := range names {
-		first[name] = sumOf(t.nodes[name].served, func(g run.Served) bool { return selects(name, g) })
+		first[name] = sumRequests(t.nodes[name].served, func(g run.Served) bool { return selects(name, g) })
 		d.count += first[name].count
 		d.rate += first[name].count / t.nodes[name].traced
 	}
@@ -91,7 +91,7 @@ func (t *traffic) descend(servers map[string]server, selects entry) *descent {
 		if n := first[name].count; n > 0 {
 			path := []string{client, name}
 			d.visit(path, first[name], 1/d.count)
-			d.charge(path, run.OnLink, client, detail{ns: t.links[pairOf(name, client)].rtt() * n / d.count})
+			d.charge(path, run.OnLink, client, measuredWait{ns: t.links[endsOf(name, client)].rtt() * n / d.count})
 		}
 	}
 	return d
@@ -99,25 +99,25 @@ func (t *traffic) descend(servers map[string]server, selects entry) *descent {
 
 // maxHandOffShare is the fraction of a node's requests that may move between threads. Above it, a thread's sleeps
 // reveal little about the requests.
-const handOffs = 0.2
+const maxHandOffShare = 0.2
 
 // visit adds the costs of requests at the last node of path. scale converts their total time into time per client
 // request.
-func (d *descent) visit(path []string, requests tally, scale float64) {
+func (d *callGraphWalk) visit(path []string, requests requestTotals, scale float64) {
 	node := path[len(path)-1]
 	for _, p := range requests.parts {
-		w := detail{p.RequestWait, float64(p.NS) * scale, p.PID}
+		w := measuredWait{p.RequestWait, float64(p.NS) * scale, p.PID}
 		switch state := d.servers[node].stateOf(p.RequestWait); state {
 		case run.OnDependent:
-			d.call(path, w)
+			d.chargeCall(path, w)
 		case run.OnCPU:
 			coding := w
-			coding.ns *= d.coding[node]
+			coding.ns *= d.codecShare[node]
 			w.ns -= coding.ns
 			d.charge(path, run.InCodec, "", coding)
 			d.charge(path, state, "", w)
 		case run.OnLink:
-			d.charge(path, state, cmp.Or(nameOf(p.Peer), path[len(path)-2]), w)
+			d.charge(path, state, cmp.Or(endpointName(p.Peer), path[len(path)-2]), w)
 		default:
 			d.charge(path, state, "", w)
 		}
@@ -126,34 +126,34 @@ func (d *descent) visit(path []string, requests tally, scale float64) {
 
 // Limits on how far a call graph walk goes.
 const (
-	deepest   = 8   // maximum number of nodes in a call path
-	leastCall = 1e3 // calls that cost a client request fewer ns are not followed
+	maxCallDepth = 8   // maximum number of nodes in a call path
+	minCallCost  = 1e3 // calls that cost a client request fewer ns are not followed
 )
 
 // chargeCall divides a wait for a peer between the link and the peer. The walk continues at the peer if its requests
 // were traced.
-func (d *descent) call(path []string, w detail) {
+func (d *callGraphWalk) chargeCall(path []string, w measuredWait) {
 	node := path[len(path)-1]
-	peer := nameOf(w.Peer)
+	peer := endpointName(w.Peer)
 	calls := d.node(node).calls[w.Peer]
-	callee := sumOf(d.node(peer).served, func(g run.Served) bool {
+	callee := sumRequests(d.node(peer).served, func(g run.Served) bool {
 		return g.Caller.Node == node && strings.HasSuffix(":"+w.Peer.Addr, ":"+g.Port)
 	})
-	way := d.links[pairOf(node, peer)]
+	peerLink := d.links[endsOf(node, peer)]
 	onLink := 0.0
 	switch why := rootWhy(w.RequestWait); {
-	case (why == run.WhyConnect || why == run.WhyNoReply) && way.lost > 0:
+	case (why == run.WhyConnect || why == run.WhyNoReply) && peerLink.lost > 0:
 		onLink = 1
 	case why == run.WhyConnect:
-		onLink = per(way.rtt(), mean(calls.ConnectNS, calls.Connects))
-		callee = tally{}
+		onLink = safeDiv(peerLink.rtt(), mean(calls.ConnectNS, calls.Connects))
+		callee = requestTotals{}
 	case callee.count > 0 && calls.Joined > 0:
 		network := mean(calls.Network, calls.Joined)
-		onLink = per(network, network+callee.mean())
+		onLink = safeDiv(network, network+callee.mean())
 	case why == run.WhyRelayed || calls.Count == 0:
-		onLink = d.roundTrips(node, w.RequestWait, way)
+		onLink = d.roundTripShare(node, w.RequestWait, peerLink)
 	default:
-		onLink = per(way.rtt(), mean(calls.NS, calls.Count))
+		onLink = safeDiv(peerLink.rtt(), mean(calls.NS, calls.Count))
 	}
 	part := w
 	part.ns *= min(max(onLink, 0), 1)
@@ -164,7 +164,7 @@ func (d *descent) call(path []string, w detail) {
 		return
 	}
 	// Stop at a cycle, but allow a node to call itself once, as a proxy calls an application on the same node.
-	if callee.ns == 0 || slices.Contains(path[:len(path)-1], peer) || len(path) > deepest || w.ns < leastCall {
+	if callee.ns == 0 || slices.Contains(path[:len(path)-1], peer) || len(path) > maxCallDepth || w.ns < minCallCost {
 		d.charge(path, run.OnDependent, peer, w)
 		return
 	}
@@ -172,40 +172,40 @@ func (d *descent) call(path []string, w detail) {
 }
 
 // roundTripShare returns the fraction of a wait that is explained by one network round trip per request.
-func (d *descent) roundTrips(node string, w run.RequestWait, way link) float64 {
+func (d *callGraphWalk) roundTripShare(node string, w run.RequestWait, peerLink link) float64 {
 	var all, onLink float64
 	for _, g := range d.node(node).served {
 		for _, p := range g.Parts {
 			if p.Root() == run.StatePeer && p.Peer == w.Peer && (p.State == run.StatePeer || p.RequestWait == w) {
 				all += float64(p.NS)
-				onLink += min(float64(p.NS), float64(g.Count)*way.rtt())
+				onLink += min(float64(p.NS), float64(g.Count)*peerLink.rtt())
 			}
 		}
 	}
-	return per(onLink, all)
+	return safeDiv(onLink, all)
 }
 
 // charge adds w to the cost of the given state at the last node of path.
-func (d *descent) charge(path []string, state run.State, peer string, w detail) {
+func (d *callGraphWalk) charge(path []string, state run.State, peer string, w measuredWait) {
 	if w.ns <= 0 {
 		return
 	}
-	at := site{state, path[len(path)-1], peer}
+	at := costSite{state, path[len(path)-1], peer}
 	c := d.costs[at]
 	if c == nil {
-		c = &cost{site: at, path: path}
+		c = &siteCost{costSite: at, path: path}
 		d.costs[at] = c
 	}
 	d.latency += w.ns
 	c.ns += w.ns
 	all := d.servers[at.node].now
-	pooled := all.handedOff > handOffs*all.count
+	pooled := all.handedOff > maxHandOffShare*all.count
 	// A runtime that has stopped all its threads looks the same as a reading thread that sleeps.
 	parked := w.State == run.StateUnread && state == run.Asleep && (pooled || w.In == "futex")
 	if parked || w.State == run.StateQueued || w.State == run.StateBlocked && pooled {
 		c.inferred += w.ns
 	}
-	if i := slices.IndexFunc(c.waits, func(x detail) bool { return x.RequestWait == w.RequestWait }); i >= 0 {
+	if i := slices.IndexFunc(c.waits, func(x measuredWait) bool { return x.RequestWait == w.RequestWait }); i >= 0 {
 		c.waits[i].ns += w.ns
 	} else {
 		c.waits = append(c.waits, w)
@@ -213,16 +213,16 @@ func (d *descent) charge(path []string, state run.State, peer string, w detail) 
 }
 
 // costsOver returns the costs together with their values in base, sorted by increase, largest first. base may be nil.
-func (d *descent) over(base *descent) (out []cost) {
+func (d *callGraphWalk) costsOver(base *callGraphWalk) (out []siteCost) {
 	for _, c := range d.costs {
 		x := *c
-		if base != nil && base.costs[c.site] != nil {
-			x.before = base.costs[c.site].ns
+		if base != nil && base.costs[c.costSite] != nil {
+			x.before = base.costs[c.costSite].ns
 		}
-		slices.SortStableFunc(x.waits, func(a, b detail) int { return cmp.Compare(b.ns, a.ns) })
+		slices.SortStableFunc(x.waits, func(a, b measuredWait) int { return cmp.Compare(b.ns, a.ns) })
 		out = append(out, x)
 	}
-	slices.SortFunc(out, func(a, b cost) int {
+	slices.SortFunc(out, func(a, b siteCost) int {
 		return cmp.Or(cmp.Compare(b.added(), a.added()), cmp.Compare(a.state, b.state), cmp.Compare(a.node, b.node),
 			cmp.Compare(a.peer, b.peer))
 	})
@@ -231,8 +231,8 @@ func (d *descent) over(base *descent) (out []cost) {
 
 // exportParts returns the costs as parts of latency. Together they make up the fraction covered, and the rest is
 // reported as unexplained.
-func (d *descent) parts(latency, covered float64) (out []run.Part) {
-	for _, c := range d.over(nil) {
+func (d *callGraphWalk) exportParts(latency, covered float64) (out []run.Part) {
+	for _, c := range d.costsOver(nil) {
 		out = append(out, run.Part{State: c.state, Node: c.node, Peer: c.peer, Share: covered * c.ns / d.latency})
 	}
 	out = append(out, run.Part{State: run.Unexplained, Share: 1 - covered})
@@ -245,7 +245,7 @@ func (d *descent) parts(latency, covered float64) (out []run.Part) {
 
 // addSlowest adds to a the breakdown of the highest latency buckets that hold at least 1 % of the requests. It adds
 // nothing if those buckets hold more than half of the requests.
-func (d *descent) addSlowest(a *run.Account, selects entry) {
+func (d *callGraphWalk) addSlowest(a *run.Account, selects requestSelector) {
 	counts := map[int64]float64{}
 	for name, n := range d.nodes {
 		for _, g := range n.served {
@@ -254,13 +254,13 @@ func (d *descent) addSlowest(a *run.Account, selects entry) {
 	}
 	share := 0.0
 	for _, below := range slices.Backward(slices.Sorted(maps.Keys(counts))) {
-		share += per(counts[below], d.count)
+		share += safeDiv(counts[below], d.count)
 		if share > 0.5 {
 			return
 		}
 		if share >= 0.01 {
-			slow := d.descend(d.servers, func(n string, g run.Served) bool { return g.Below >= below && selects(n, g) })
-			a.SlowParts = slow.parts(slow.latency, 1)
+			slow := d.walk(d.servers, func(n string, g run.Served) bool { return g.Below >= below && selects(n, g) })
+			a.SlowParts = slow.exportParts(slow.latency, 1)
 			a.SlowFrom = float64(below) / 4
 			a.SlowShare = share
 			return

@@ -49,72 +49,72 @@ func Of(fsys fs.FS, table *history.Table, opt Options) run.Diagnosis {
 	if table.Len() == 0 {
 		load = span{}
 	}
-	if timed := roundTrips(fsys, table, load); timed != nil {
+	if timed := timedRoundTrips(fsys, table, load); timed != nil {
 		defer timed.Close()
 		table = timed
 	}
-	if load.length() > longRun {
+	if load.length() > longRunThreshold {
 		return diagnoseLong(fsys, table, load, opt)
 	}
-	return read(fsys, table, load).Diagnose(opt)
+	return readRun(fsys, table, load).Diagnose(opt)
 }
 
 // Diagnose returns the bottleneck of a run, its slowdowns and their causes.
 func (o *Observed) Diagnose(opt Options) run.Diagnosis {
 	o.blackbox = opt.BlackBox
-	return o.report(o.slowdowns(), o.whole(span{o.start, o.end}))
+	return o.report(o.slowdowns(), o.examineWhole(span{o.start, o.end}))
 }
 
 // examineWhole returns the finding for all of s, without a baseline. It returns nil if s is empty.
-func (o *Observed) whole(s span) *finding {
+func (o *Observed) examineWhole(s span) *finding {
 	if s.length() <= 0 {
 		return nil
 	}
-	return o.examine(&group{span: s}, nil)
+	return o.examine(&candidate{span: s}, nil)
 }
 
 // slowdowns finds and examines the periods in which clients or a node were slow.
 func (o *Observed) slowdowns() (out []*finding) {
-	much, some := o.slowPeriods()
+	severe, moderate := o.slowPeriods()
 	failing := spansOf(o.causes.Refusals()) // refusals are detected without a baseline
-	much = union(slices.Concat(much, failing))
-	episodes := o.episodes(lasting(much, mergeGap))
-	busy := lasting(much, mergeGap)
+	severe = union(slices.Concat(severe, failing))
+	episodes := o.findEpisodes(mergeAndDropShort(severe, mergeGap))
+	busy := mergeAndDropShort(severe, mergeGap)
 	for _, e := range episodes {
-		if e.ns >= muchWait/2 {
+		if e.ns >= significantWait/2 {
 			busy = append(busy, e.span)
 		}
 	}
 	all := span{o.start, o.end}
-	baselines := complement(all, slices.Concat(busy, lasting(some, mergeGap/2)))
+	baselines := complement(all, slices.Concat(busy, mergeAndDropShort(moderate, mergeGap/2)))
 	// a noisy baseline, or the start of the run, is better than none
-	if len(o.ops) > 0 && len(stretches(baselines, shortest)) == 0 {
+	if len(o.ops) > 0 && len(splitIntoWindows(baselines, minStatsWindow)) == 0 {
 		baselines = complement(span{o.ops[0].due, o.end}, busy)
 	}
 	baselines = slices.DeleteFunc(baselines, func(s span) bool { return o.causes.Backlog(s.export()) })
-	if len(stretches(baselines, shortest/2)) == 0 && (notServed(o.due(all)) || o.causes.Backlog(all.export())) {
-		f := o.whole(all)
+	if len(splitIntoWindows(baselines, minStatsWindow/2)) == 0 && (mostlyFailed(o.opsDue(all)) || o.causes.Backlog(all.export())) {
+		f := o.examineWhole(all)
 		f.failing = true
 		return []*finding{f}
 	}
-	found := groups(episodes, much, some)
+	found := groupIntoCandidates(episodes, severe, moderate)
 	for _, s := range slices.Concat(failing, spansOf(o.causes.Handovers())) {
-		if i := slices.IndexFunc(found, func(g *group) bool { return g.common(s) > 0 }); i < 0 && s.length() > 0 {
-			found = append(found, &group{span: s, severe: true})
-		} else if i >= 0 && found[i].faint() {
-			*found[i] = group{span: s, severe: true}
+		if i := slices.IndexFunc(found, func(g *candidate) bool { return g.overlap(s) > 0 }); i < 0 && s.length() > 0 {
+			found = append(found, &candidate{span: s, severe: true})
+		} else if i >= 0 && found[i].weak() {
+			*found[i] = candidate{span: s, severe: true}
 		}
 	}
-	slices.SortStableFunc(found, func(a, b *group) int { return cmp.Compare(a.from, b.from) })
+	slices.SortStableFunc(found, func(a, b *candidate) int { return cmp.Compare(a.from, b.from) })
 	for _, g := range found {
-		f := o.examine(g, without(baselines, g.span))
-		if f.byRequests() && g.widen(much, found) {
-			f = o.examine(g, without(baselines, g.span))
+		f := o.examine(g, excludeSpan(baselines, g.span))
+		if f.byRequests() && g.widen(severe, found) {
+			f = o.examine(g, excludeSpan(baselines, g.span))
 		}
-		f.failing = notServed(o.due(g.span)) || slices.ContainsFunc(failing, func(s span) bool {
-			return 2*s.common(g.span) > min(g.length(), s.length())
+		f.failing = mostlyFailed(o.opsDue(g.span)) || slices.ContainsFunc(failing, func(s span) bool {
+			return 2*s.overlap(g.span) > min(g.length(), s.length())
 		})
-		if f.failing || f.reportable() || o.storeExplains(f) {
+		if f.failing || f.reportable() || o.explainedByLoadOrWork(f) {
 			out = append(out, f)
 		}
 	}
@@ -123,11 +123,11 @@ func (o *Observed) slowdowns() (out []*finding) {
 
 // widen extends g over the slow periods that overlap no other group, and reports whether g grew. A meter's episode can
 // be a side effect of the cause that the requests show, and can end before the slowdown does.
-func (g *group) widen(slow []span, all []*group) bool {
+func (g *candidate) widen(slow []span, all []*candidate) bool {
 	was := g.span
 	for _, s := range slow {
-		if was.common(s) > 0 && !slices.ContainsFunc(all, func(x *group) bool { return x != g && x.common(s) > 0 }) {
-			g.span = span{min(g.from, s.from+lookEvery), max(g.to, s.to-lookEvery)}
+		if was.overlap(s) > 0 && !slices.ContainsFunc(all, func(x *candidate) bool { return x != g && x.overlap(s) > 0 }) {
+			g.span = span{min(g.from, s.from+scanStep), max(g.to, s.to-scanStep)}
 		}
 	}
 	return g.span != was
@@ -135,18 +135,18 @@ func (g *group) widen(slow []span, all []*group) bool {
 
 // explainedByLoadOrWork reports whether a short or mild rise in latency is caused by the store's load or by its own
 // work.
-func (o *Observed) storeExplains(f *finding) bool {
-	if f.before == nil || !f.severe && f.length() <= hiccup || f.times == 1 && f.slower() < 3 {
+func (o *Observed) explainedByLoadOrWork(f *finding) bool {
+	if f.before == nil || !f.severe && f.length() <= maxNoiseDuration || f.impactFactor == 1 && f.latencyRatio() < 3 {
 		return false
 	}
-	f.times = max(f.times, f.slower())
-	t := o.slowTime(f)
+	f.impactFactor = max(f.impactFactor, f.latencyRatio())
+	t := o.explainFinding(f)
 	if len(t.Suspects) == 0 {
 		return false
 	}
 	culprit := t.Suspects[0].Culprit
-	return !slices.Contains(slices.Collect(maps.Values(culprits)), culprit) &&
-		!slices.ContainsFunc(f.requests.named(), func(c cost) bool { return culpritOf(c.state) == culprit })
+	return !slices.Contains(slices.Collect(maps.Values(culpritByState)), culprit) &&
+		!slices.ContainsFunc(f.requests.mainCosts(), func(c siteCost) bool { return culpritOf(c.state) == culprit })
 }
 
 func spansOf(all []causes.Span) (out []span) {
@@ -164,46 +164,46 @@ func (o *Observed) report(slow []*finding, whole *finding) run.Diagnosis {
 	d.Text = "no operations to diagnose"
 	o.addStages(slow, whole)
 	var worst *finding
-	outside := ""
+	distortion := ""
 	for _, f := range slow {
-		t := o.slowTime(f)
-		if why := o.outside(f, t.Suspects); why != "" {
-			outside = why
+		t := o.explainFinding(f)
+		if why := o.externalDistortion(f, t.Suspects); why != "" {
+			distortion = why
 			continue
 		}
 		d.Slow = append(d.Slow, t)
 		d.Suspects = append(d.Suspects, t.Suspects...)
-		if worst == nil || f.harm() > worst.harm() {
+		if worst == nil || f.severity() > worst.severity() {
 			worst = f
 			d.Answer = t.Answer
 			d.Text = t.Text
 		}
 	}
 	if whole != nil {
-		if why := o.outside(whole, nil); why != "" {
-			outside = why
+		if why := o.externalDistortion(whole, nil); why != "" {
+			distortion = why
 			whole = nil
 		}
 	}
-	if outside != "" && worst == nil {
+	if distortion != "" && worst == nil {
 		d.Answer = run.NotChecked
-		d.Text = "not checked: " + outside
-		d.Missing = append(slices.Clone(o.missing), outside)
+		d.Text = "not checked: " + distortion
+		d.Missing = append(slices.Clone(o.missing), distortion)
 		return d
 	}
 	if whole != nil && whole.now.latency > 0 && worst == nil {
-		d.Text = "no slowdown (" + level(whole.impact) + ")"
+		d.Text = "no slowdown (" + highestMedianText(whole.impact) + ")"
 	}
 	if f := bottleneckWindow(worst, whole); f != nil {
 		isWhole := whole != nil && f.span == whole.span
 		d.Bottleneck = o.bottleneck(f, isWhole)
-		d.Accounts = o.accounts(f, isWhole)
+		d.Accounts = o.exportAccounts(f, isWhole)
 		d.Method = f.method()
 		if f.byRequests() {
-			f.requests.describe(d.Accounts, fromClients)
-			d.Graph = f.requests.graph(fromClients)
+			f.requests.fillAccounts(d.Accounts, fromClients)
+			d.Graph = f.requests.callGraph(fromClients)
 		} else {
-			d.MethodWhy = f.whyMeters
+			d.MethodWhy = f.metersReason
 		}
 	}
 	d.Missing = o.missing
@@ -213,12 +213,12 @@ func (o *Observed) report(slow []*finding, whole *finding) run.Diagnosis {
 // bottleneckWindow chooses the period that the bottleneck describes. That is the worst slowdown, unless it had no
 // client impact, or it resembles host noise and added little to the whole run's latency.
 func bottleneckWindow(worst, whole *finding) *finding {
-	if worst == nil || worst.harm() < 0 {
+	if worst == nil || worst.severity() < 0 {
 		return whole
 	}
-	named, _ := worst.causes()
-	if whole != nil && !worst.failing && !worst.measuredSlowdown() && (len(named) == 0 || named[0].natural()) &&
-		worst.added()*float64(worst.length()) < mainShare*whole.now.latency*float64(whole.length()) {
+	named, _ := worst.mainWaits()
+	if whole != nil && !worst.failing && !worst.requestsProveSlowdown() && (len(named) == 0 || named[0].mayBeNoise()) &&
+		worst.addedLatency()*float64(worst.length()) < minMainShare*whole.now.latency*float64(whole.length()) {
 		return whole
 	}
 	return worst
@@ -226,16 +226,16 @@ func bottleneckWindow(worst, whole *finding) *finding {
 
 // severity returns a score that ranks slowdowns by their slowdown factor and duration. It is negative if there was no
 // client impact.
-func (f *finding) harm() float64 {
-	if f.times == 1 && !f.failing {
+func (f *finding) severity() float64 {
+	if f.impactFactor == 1 && !f.failing {
 		return -1 / float64(f.length()+1)
 	}
-	most := 1.0
+	factor := 1.0
 	if f.before != nil && len(f.impact) > 0 {
-		most = change(slices.MaxFunc(f.impact, func(a, b run.Felt) int { return cmp.Compare(change(a), change(b)) }))
+		factor = degradation(slices.MaxFunc(f.impact, func(a, b run.Felt) int { return cmp.Compare(degradation(a), degradation(b)) }))
 	}
 	if f.failing {
-		most = max(most, 100)
+		factor = max(factor, 100)
 	}
-	return math.Log(max(most, 1)) * float64(f.length())
+	return math.Log(max(factor, 1)) * float64(f.length())
 }

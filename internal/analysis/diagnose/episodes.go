@@ -10,18 +10,18 @@ import (
 
 // A run is scanned in overlapping windows of length scanWindow that start scanStep apart. Both are in ns.
 const (
-	lookFor   = int64(500e6)
-	lookEvery = int64(250e6)
+	scanWindow = int64(500e6)
+	scanStep   = int64(250e6)
 )
 
 // Thresholds for episodes, in ns.
 const (
-	leastWait = 250e3       // the smallest wait added to a request that counts
-	muchWait  = 1e6         // an added wait above the level of noise
-	mergeGap  = int64(2e9)  // a cause that returns within this time continues the same episode
-	shortTime = int64(5e8)  // shorter episodes are not reported
-	weakTime  = int64(15e8) // shorter episodes are reported only if they add at least significantWait
-	margin    = int64(5e8)  // gap left between an episode and a baseline
+	minAddedWait     = 250e3       // the smallest wait added to a request that counts
+	significantWait  = 1e6         // an added wait above the level of noise
+	mergeGap         = int64(2e9)  // a cause that returns within this time continues the same episode
+	minEpisodeLength = int64(5e8)  // shorter episodes are not reported
+	minSlowTime      = int64(15e8) // shorter episodes are reported only if they add at least significantWait
+	baselineMargin   = int64(5e8)  // gap left between an episode and a baseline
 )
 
 // An episode is a period in which one node spent more time in one state than it usually does.
@@ -41,7 +41,7 @@ func (w wait) cause() cause { return cause{w.state, w.node} }
 
 // episodeCause returns the cause under which episodes track w. A link wait has no node, because one scan window has too
 // few probes to show which end of the link is at fault.
-func (w wait) episode() cause {
+func (w wait) episodeCause() cause {
 	if w.state == run.OnLink {
 		return cause{state: w.state}
 	}
@@ -49,47 +49,47 @@ func (w wait) episode() cause {
 }
 
 // mayBeNoise reports whether w can also rise without a fault, because of other work on the host.
-func (w wait) natural() bool { return w.shared || w.state == run.OnCPU && w.direct < 2*w.usual }
+func (w wait) mayBeNoise() bool { return w.shared || w.state == run.OnCPU && w.direct < 2*w.baseline }
 
 // findEpisodes compares the account of each scan window with the typical account. Windows that overlap slow are left
 // out of the typical account.
-func (o *Observed) episodes(slow []span) (out []episode) {
-	var looks, usual []*account
+func (o *Observed) findEpisodes(slow []span) (out []episode) {
+	var windows, usual []*timeAccount
 	class := o.mainClass(span{o.start, o.end})
-	for at := o.start; at+lookFor <= o.end; at += lookEvery {
-		s := span{at, at + lookFor}
-		a := o.account(s, class, o.leading(span{at - lookFor, at}))
-		looks = append(looks, a)
-		if !slices.ContainsFunc(slow, func(x span) bool { return x.common(s) > 0 }) {
+	for at := o.start; at+scanWindow <= o.end; at += scanStep {
+		s := span{at, at + scanWindow}
+		a := o.readAccount(s, class, o.leaderIn(span{at - scanWindow, at}))
+		windows = append(windows, a)
+		if !slices.ContainsFunc(slow, func(x span) bool { return x.overlap(s) > 0 }) {
 			usual = append(usual, a)
 		}
 	}
 	if len(usual) == 0 {
 		return nil
 	}
-	bases := map[string]*account{} // the typical account for each leader
-	open := map[cause][]episode{}  // the scan windows of each unfinished episode
+	bases := map[string]*timeAccount{} // the typical account for each leader
+	open := map[cause][]episode{}      // the scan windows of each unfinished episode
 	finish := func(c cause) {
-		e := joined(open[c])
-		if e.length() >= weakTime || e.length() > shortTime && e.direct >= muchWait || e.state == run.NotRunning {
+		e := mergeWindows(open[c])
+		if e.length() >= minSlowTime || e.length() > minEpisodeLength && e.direct >= significantWait || e.state == run.NotRunning {
 			out = append(out, e)
 		}
 		delete(open, c)
 	}
-	for _, a := range looks {
+	for _, a := range windows {
 		if bases[a.leader] == nil {
-			bases[a.leader] = usualAccount(usual, a.leader)
+			bases[a.leader] = typicalAccount(usual, a.leader)
 		}
 		base := bases[a.leader]
-		least := max(leastWait, min(leastShare*base.latency, 5*muchWait))
+		threshold := max(minAddedWait, min(minShare*base.latency, 5*significantWait))
 		for _, w := range a.waitsOver(base) {
 			switch {
-			case w.imposed && w.direct >= max(leastWait, drift*w.usual):
-			case !w.natural() && w.direct >= max(leastWait, 10*w.usual):
-			case w.direct < max(least, 2*w.usual), w.natural() && w.direct < max(2*muchWait, 3*w.usual):
+			case w.imposed && w.direct >= max(minAddedWait, noiseDrift*w.baseline):
+			case !w.mayBeNoise() && w.direct >= max(minAddedWait, 10*w.baseline):
+			case w.direct < max(threshold, 2*w.baseline), w.mayBeNoise() && w.direct < max(2*significantWait, 3*w.baseline):
 				continue
 			}
-			c := w.episode()
+			c := w.episodeCause()
 			if n := len(open[c]); n > 0 && a.from-open[c][n-1].to > mergeGap {
 				finish(c)
 			}
@@ -108,21 +108,21 @@ func (o *Observed) episodes(slow []span) (out []episode) {
 
 // mergeWindows merges consecutive scan windows into one episode. It drops windows at either end that are far weaker
 // than the rest.
-func joined(looks []episode) episode {
+func mergeWindows(windows []episode) episode {
 	sum := 0.0
-	for _, l := range looks {
+	for _, l := range windows {
 		sum += l.direct
 	}
-	weak := func(l episode) bool { return l.direct < sum/float64(len(looks))/8 }
-	for weak(looks[0]) {
-		looks = looks[1:]
+	weak := func(l episode) bool { return l.direct < sum/float64(len(windows))/8 }
+	for weak(windows[0]) {
+		windows = windows[1:]
 	}
-	for weak(looks[len(looks)-1]) {
-		looks = looks[:len(looks)-1]
+	for weak(windows[len(windows)-1]) {
+		windows = windows[:len(windows)-1]
 	}
-	e := episode{cause: looks[0].cause, span: span{looks[0].from + lookEvery, looks[len(looks)-1].to}}
-	for _, l := range looks {
-		part := float64(lookEvery) / float64(e.length())
+	e := episode{cause: windows[0].cause, span: span{windows[0].from + scanStep, windows[len(windows)-1].to}}
+	for _, l := range windows {
+		part := float64(scanStep) / float64(e.length())
 		e.direct += l.direct * part
 		e.ns += l.ns * part
 	}
@@ -131,30 +131,30 @@ func joined(looks []episode) episode {
 
 // typicalQuantile is the quantile that is taken as a typical value. It is below the median, because a cause may be
 // active for most of a run.
-const usualQuantile = 0.3
+const typicalQuantile = 0.3
 
 // typicalAccount returns an account that holds per-signal quantiles of the given accounts, normalized to one leader.
-func usualAccount(accounts []*account, leader string) *account {
-	all := make([]*account, len(accounts))
+func typicalAccount(accounts []*timeAccount, leader string) *timeAccount {
+	all := make([]*timeAccount, len(accounts))
 	for i, a := range accounts {
-		all[i] = a.ledBy(leader)
+		all[i] = a.withLeader(leader)
 	}
-	usual := func(q float64, of func(*account) (float64, bool)) (float64, bool) {
-		v := values(all, of)
+	quantile := func(q float64, get func(*timeAccount) (float64, bool)) (float64, bool) {
+		v := collectValues(all, get)
 		if len(v) == 0 {
 			return 0, false
 		}
 		return stats.UpperQuantile(v, q), true
 	}
-	base := &account{names: all[0].names, nodes: map[string]*nodeAccount{}}
-	base.latency, _ = usual(usualQuantile, func(a *account) (float64, bool) { return a.latency, a.latency > 0 })
-	base.foreignCPU, _ = usual(0.5, func(a *account) (float64, bool) { return a.foreignCPU, true })
-	base.hostFsync, _ = usual(0.5, func(a *account) (float64, bool) { return a.hostFsync, a.hostFsync > 0 })
+	base := &timeAccount{names: all[0].names, nodes: map[string]*nodeAccount{}}
+	base.latency, _ = quantile(typicalQuantile, func(a *timeAccount) (float64, bool) { return a.latency, a.latency > 0 })
+	base.foreignCPU, _ = quantile(0.5, func(a *timeAccount) (float64, bool) { return a.foreignCPU, true })
+	base.hostFsync, _ = quantile(0.5, func(a *timeAccount) (float64, bool) { return a.hostFsync, a.hostFsync > 0 })
 	for _, name := range base.names {
 		n := &nodeAccount{readings: make([]reading, len(meters))}
-		n.cpus, _ = usual(1-usualQuantile, func(a *account) (float64, bool) { return a.nodes[name].cpus, true })
+		n.cpus, _ = quantile(1-typicalQuantile, func(a *timeAccount) (float64, bool) { return a.nodes[name].cpus, true })
 		for i := range meters {
-			n.readings[i].wait, n.readings[i].known = usual(usualQuantile, func(a *account) (float64, bool) {
+			n.readings[i].wait, n.readings[i].known = quantile(typicalQuantile, func(a *timeAccount) (float64, bool) {
 				return a.reading(name, i).wait, a.reading(name, i).known
 			})
 		}
@@ -164,20 +164,20 @@ func usualAccount(accounts []*account, leader string) *account {
 }
 
 // An episodeGroup is a period that may be a slowdown, with its episodes sorted strongest first.
-type group struct {
+type candidate struct {
 	span
 	episodes []episode
 	severe   bool // whether the clients' mean latency alone shows a slowdown
 }
 
-func (g *group) add(other *group) {
+func (g *candidate) add(other *candidate) {
 	g.span = span{min(g.from, other.from), max(g.to, other.to)}
 	g.episodes = append(g.episodes, other.episodes...)
 	slices.SortStableFunc(g.episodes, func(a, b episode) int { return cmp.Compare(b.ns, a.ns) })
 }
 
 // strength returns the wait of the group's strongest episode, in ns.
-func (g *group) strength() float64 {
+func (g *candidate) strength() float64 {
 	if len(g.episodes) == 0 {
 		return 0
 	}
@@ -185,18 +185,20 @@ func (g *group) strength() float64 {
 }
 
 // isWeak reports whether g has no episode, or is short and not severe.
-func (g *group) faint() bool { return len(g.episodes) == 0 || !g.severe && g.length() <= weakTime }
+func (g *candidate) weak() bool {
+	return len(g.episodes) == 0 || !g.severe && g.length() <= minSlowTime
+}
 
 // groupEpisodes groups concurrent episodes with the periods of severely and mildly raised latency. A weak episode joins
 // a group without extending it, so that a chain of minor episodes cannot connect two slowdowns.
-func groups(episodes []episode, much, some []span) (out []*group) {
+func groupIntoCandidates(episodes []episode, severe, moderate []span) (out []*candidate) {
 	find := func(s span) int {
-		return slices.IndexFunc(out, func(g *group) bool { return 3*g.common(s) > min(g.length(), s.length()) })
+		return slices.IndexFunc(out, func(g *candidate) bool { return 3*g.overlap(s) > min(g.length(), s.length()) })
 	}
 	for _, e := range episodes {
 		i := find(e.span)
 		if i < 0 {
-			out = append(out, &group{span: e.span, episodes: []episode{e}})
+			out = append(out, &candidate{span: e.span, episodes: []episode{e}})
 			continue
 		}
 		g := out[i]
@@ -205,22 +207,22 @@ func groups(episodes []episode, much, some []span) (out []*group) {
 			g.span = span{min(g.from, e.from), max(g.to, e.to)}
 		}
 	}
-	for i, spans := range [][]span{much, some} {
+	for i, spans := range [][]span{severe, moderate} {
 		var rest []span
 		for _, s := range spans {
-			touches := func(g *group) bool { return g.common(s) > 0 }
+			touches := func(g *candidate) bool { return g.overlap(s) > 0 }
 			covered := int64(0)
 			for _, g := range out {
-				covered += g.common(s)
-				g.severe = g.severe || i == 0 && 2*g.common(s) > g.length()
+				covered += g.overlap(s)
+				g.severe = g.severe || i == 0 && 2*g.overlap(s) > g.length()
 			}
 			switch k := slices.IndexFunc(out, touches); {
 			case k < 0:
 				rest = append(rest, s)
-			case slices.ContainsFunc(out, func(g *group) bool { return touches(g) && g.strength() > outage }):
+			case slices.ContainsFunc(out, func(g *candidate) bool { return touches(g) && g.strength() > outageLatency }):
 				// The group is an outage. The rest of s is noise before the outage, or its backlog.
 			case 2*covered < s.length() && (i == 0 || covered == out[k].length() && !out[k].severe):
-				all := &group{span: s, severe: i == 0} // the episodes cover only part of s, so use all of s
+				all := &candidate{span: s, severe: i == 0} // the episodes cover only part of s, so use all of s
 				for _, g := range out {
 					if touches(g) {
 						all.add(g)
@@ -229,23 +231,23 @@ func groups(episodes []episode, much, some []span) (out []*group) {
 				out = append(slices.DeleteFunc(out, touches), all)
 			}
 		}
-		for _, s := range lasting(rest, mergeGap>>i) {
+		for _, s := range mergeAndDropShort(rest, mergeGap>>i) {
 			if find(s) < 0 {
-				out = append(out, &group{span: s, severe: i == 0})
+				out = append(out, &candidate{span: s, severe: i == 0})
 			}
 		}
 	}
-	slices.SortStableFunc(out, func(a, b *group) int { return cmp.Compare(a.from, b.from) })
-	return withoutFragments(out)
+	slices.SortStableFunc(out, func(a, b *candidate) int { return cmp.Compare(a.from, b.from) })
+	return mergeFragments(out)
 }
 
 // mergeFragments merges a severe group into the severe group just before it if either is too short to stand alone, or
 // if the later one has no episode and so is the backlog of the first.
-func withoutFragments(all []*group) (out []*group) {
+func mergeFragments(all []*candidate) (out []*candidate) {
 	for _, g := range all {
 		n := len(out) - 1
-		if n < 0 || g.from-out[n].to >= shortest || !g.severe || !out[n].severe ||
-			len(g.episodes) > 0 && min(g.length(), out[n].length()) > hiccup {
+		if n < 0 || g.from-out[n].to >= minStatsWindow || !g.severe || !out[n].severe ||
+			len(g.episodes) > 0 && min(g.length(), out[n].length()) > maxNoiseDuration {
 			out = append(out, g)
 			continue
 		}

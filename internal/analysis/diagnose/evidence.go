@@ -12,7 +12,7 @@ import (
 )
 
 // culpritByState maps each state to the culprit that a diagnosis reports for it.
-var culprits = map[run.State]string{
+var culpritByState = map[run.State]string{
 	run.OnCPU: run.CulpritCPU, run.Runnable: run.CulpritCPU, run.Throttled: run.CulpritThrottling,
 	run.InDisk: run.CulpritDisk, run.InGC: run.CulpritGC, run.InCodec: run.CulpritSerialization,
 	run.OnLocks: run.CulpritLocks, run.OnMemory: run.CulpritMemory, run.NotRunning: run.CulpritPause,
@@ -21,27 +21,27 @@ var culprits = map[run.State]string{
 
 // Confidence levels of a suspect. docs/evidence/accuracy.md shows how often each level was right in the blind test.
 const (
-	likely   = 0.9 // one cause explains most of the latency
-	possible = 0.6
-	doubtful = 0.4 // most of the latency is unattributed
+	confidenceLikely   = 0.9 // one cause explains most of the latency
+	confidencePossible = 0.6
+	confidenceDoubtful = 0.4 // most of the latency is unattributed
 )
 
 // confidenceOf returns the confidence for a suspect that explains the given share of the latency.
 func confidenceOf(share float64) float64 {
 	switch {
 	case share >= 0.6:
-		return likely
-	case share >= mainShare:
-		return possible
+		return confidenceLikely
+	case share >= minMainShare:
+		return confidencePossible
 	}
-	return doubtful
+	return confidenceDoubtful
 }
 
 // explainFinding returns the report of one slowdown: its suspects, the culprits that are ruled out, and a summary.
-func (o *Observed) slowTime(f *finding) run.SlowTime {
+func (o *Observed) explainFinding(f *finding) run.SlowTime {
 	t := run.SlowTime{Start: f.from, End: f.to, Felt: f.impact, Suspects: []run.Suspect{}, Method: run.ByMeters}
-	named, total := f.causes()
-	if f.harm() < 0 {
+	named, total := f.mainWaits()
+	if f.severity() < 0 {
 		t.Answer = run.Hidden
 		named = []wait{*f.hidden}
 	}
@@ -51,21 +51,21 @@ func (o *Observed) slowTime(f *finding) run.SlowTime {
 	if t.Answer != run.Hidden {
 		t.Method = f.method()
 		if f.byRequests() {
-			t.Suspects = f.measuredSuspects()
+			t.Suspects = f.suspectsFromRequests()
 		}
-		t.Suspects = o.withOwnCauses(f, t.Suspects)
+		t.Suspects = o.withStoreCauses(f, t.Suspects)
 		t.Answer = []run.Answer{run.Unclear, run.Named, run.Several}[min(len(t.Suspects), 2)]
 	}
 	t.RuledOut = f.requests.ruledOut(f.ruledOut(t.Suspects), t.Suspects)
-	t.Text = f.sentence(t)
+	t.Text = f.summaryText(t)
 	return t
 }
 
 // withStoreCauses asks package causes whether the load or the store's own work explains the suspects, and replaces them
 // if so.
-func (o *Observed) withOwnCauses(f *finding, suspects []run.Suspect) []run.Suspect {
+func (o *Observed) withStoreCauses(f *finding, suspects []run.Suspect) []run.Suspect {
 	w := causes.Window{Span: f.export(), Leader: f.now.leader, Suspects: suspects}
-	if waits, _, total := f.difference(); !f.byRequests() && len(waits) > 0 && waits[0].ns >= leastShare*total {
+	if waits, _, total := f.divideAddedLatency(); !f.byRequests() && len(waits) > 0 && waits[0].ns >= minShare*total {
 		all := 0.0
 		for _, x := range waits {
 			all += x.ns
@@ -89,45 +89,45 @@ func (o *Observed) withOwnCauses(f *finding, suspects []run.Suspect) []run.Suspe
 
 // suspect builds the suspect for a wait that is a part of total ns. base is the baseline to compare with, or nil for
 // none. hidden is true if the wait had no client impact.
-func (f *finding) suspect(w wait, base *account, total float64, hidden bool) run.Suspect {
+func (f *finding) suspect(w wait, base *timeAccount, total float64, hidden bool) run.Suspect {
 	s := run.Suspect{
-		Culprit: culprits[w.state], Node: w.node, Role: f.now.nodes[w.node].role, Peer: w.peer,
-		Shared: w.host && w.state != run.OnCPU, Confidence: likely, Onset: f.from, End: f.to, Evidence: []string{},
+		Culprit: culpritByState[w.state], Node: w.node, Role: f.now.nodes[w.node].role, Peer: w.peer,
+		Shared: w.host && w.state != run.OnCPU, Confidence: confidenceLikely, Onset: f.from, End: f.to, Evidence: []string{},
 	}
-	if i := slices.IndexFunc(f.episodes, func(e episode) bool { return e.cause == w.episode() }); i >= 0 {
+	if i := slices.IndexFunc(f.episodes, func(e episode) bool { return e.cause == w.episodeCause() }); i >= 0 {
 		s.Onset = max(f.episodes[i].from, f.from)
 		s.End = min(f.episodes[i].to, f.to)
 	}
 	if !hidden {
 		s.Share = new(min(w.part/max(total, 1), 1))
 		s.Confidence = confidenceOf(*s.Share)
-		if w.shared || w.state == run.OnCPU || w.state == run.OnLocks && w.follows() {
-			s.Confidence = min(s.Confidence, possible)
+		if w.shared || w.state == run.OnCPU || w.state == run.OnLocks && w.mayBeSideEffect() {
+			s.Confidence = min(s.Confidence, confidencePossible)
 		}
 	}
 	s.Signals = f.now.signals(w.cause(), base)
-	if len(s.Signals) == 1 && s.Signals[0].Name == clientLink {
+	if len(s.Signals) == 1 && s.Signals[0].Name == clientRTTName {
 		s.Peer = client
 	}
 	if sig, ok := f.functions[w.cause()]; ok && base != nil {
 		s.Signals = append(s.Signals, sig)
 	}
 	for _, sig := range s.Signals {
-		s.Evidence = append(s.Evidence, fmt.Sprintf("%s: %s; %s", sig.Node, numbersOf(sig, base), sig.Why))
+		s.Evidence = append(s.Evidence, fmt.Sprintf("%s: %s; %s", sig.Node, formatSignal(sig, base), sig.Why))
 	}
-	if w.state == run.Runnable && w.node == f.now.confined(base) {
+	if w.state == run.Runnable && w.node == f.now.confinedNode(base) {
 		cpus := f.now.nodes[w.node].cpus
 		s.Evidence = append(s.Evidence, fmt.Sprintf("%s: confined to %.0f of the host's CPUs", w.node, cpus))
 	}
 	if w.shared && w.state == run.InDisk {
-		s.Evidence = append(s.Evidence, f.now.sharedDisk(base))
+		s.Evidence = append(s.Evidence, f.now.sharedDiskEvidence(base))
 	}
 	s.Evidence = append(s.Evidence, f.now.stageEvidence(w, base)...)
 	return s.WithRemedy()
 }
 
 // signals returns the meter readings that support a cause, largest increase first.
-func (a *account) signals(c cause, base *account) (out []run.Signal) {
+func (a *timeAccount) signals(c cause, base *timeAccount) (out []run.Signal) {
 	var found []int
 	rise := func(i int) float64 { return meters[i].rise(a.reading(c.node, i), base.reading(c.node, i)) }
 	for i, m := range meters {
@@ -137,7 +137,7 @@ func (a *account) signals(c cause, base *account) (out []run.Signal) {
 	}
 	slices.SortStableFunc(found, func(i, j int) int { return cmp.Compare(rise(j), rise(i)) })
 	for _, i := range found {
-		if m := &meters[i]; i == found[0] || rise(i) > leastShare*rise(found[0]) {
+		if m := &meters[i]; i == found[0] || rise(i) > minShare*rise(found[0]) {
 			out = append(out, run.Signal{
 				Name: m.name, Node: c.node, Unit: m.unit, Why: m.why,
 				Before: base.reading(c.node, i).value, Now: a.reading(c.node, i).value,
@@ -148,7 +148,7 @@ func (a *account) signals(c cause, base *account) (out []run.Signal) {
 }
 
 // sharedDiskEvidence returns a sentence that compares the nodes' disks with the host's own fsync probe.
-func (a *account) sharedDisk(base *account) string {
+func (a *timeAccount) sharedDiskEvidence(base *timeAccount) string {
 	const all = "all nodes waited for their disks alike"
 	if a.hostFsync == 0 {
 		return all
@@ -157,18 +157,18 @@ func (a *account) sharedDisk(base *account) string {
 	if base != nil {
 		probe.Before = base.hostFsync
 	}
-	return all + "; a probe beside them on the host's disk had " + numbersOf(probe, base)
+	return all + "; a probe beside them on the host's disk had " + formatSignal(probe, base)
 }
 
 // formatSignal formats a signal's name and value, preceded by its baseline value if base is not nil.
-func numbersOf(s run.Signal, base *account) string {
+func formatSignal(s run.Signal, base *timeAccount) string {
 	if base == nil {
-		return s.Name + " " + amount(s.Now, s.Unit)
+		return s.Name + " " + formatValue(s.Now, s.Unit)
 	}
-	return fmt.Sprintf("%s %s → %s", s.Name, amount(s.Before, s.Unit), amount(s.Now, s.Unit))
+	return fmt.Sprintf("%s %s → %s", s.Name, formatValue(s.Before, s.Unit), formatValue(s.Now, s.Unit))
 }
 
-func amount(v float64, unit string) string {
+func formatValue(v float64, unit string) string {
 	switch unit {
 	case "ns":
 		return quantity.Time(int64(v))
@@ -183,24 +183,24 @@ func amount(v float64, unit string) string {
 }
 
 // summaryText summarizes a slowdown in one sentence, with the strongest evidence and the strongest client impact.
-func (f *finding) sentence(t run.SlowTime) string {
+func (f *finding) summaryText(t run.SlowTime) string {
 	impact := strongestImpact(t.Felt)
 	if f.before == nil {
-		impact = level(t.Felt) + ", no baseline"
+		impact = highestMedianText(t.Felt) + ", no baseline"
 	}
 	if len(t.Suspects) == 0 {
 		return "clients were slowed down (" + impact + "); no node metric explains it"
 	}
 	var names []string
 	for _, s := range t.Suspects {
-		names = append(names, named(s))
+		names = append(names, describeSuspect(s))
 	}
-	who := strings.Join(names, " and ")
+	suspects := strings.Join(names, " and ")
 	why := headline(t.Suspects[0])
 	if t.Answer == run.Hidden {
-		return who + ", with no client impact: " + why
+		return suspects + ", with no client impact: " + why
 	}
-	return who + ": " + why + "; " + impact
+	return suspects + ": " + why + "; " + impact
 }
 
 // headline returns a suspect's first line of evidence without the node prefix and the explanation.
@@ -216,7 +216,7 @@ func headline(s run.Suspect) string {
 }
 
 // describeSuspect formats a suspect, as in "disk on n1 (leader)".
-func named(s run.Suspect) string {
+func describeSuspect(s run.Suspect) string {
 	text := s.Culprit
 	if s.Node != "" {
 		text += " on " + s.Node
@@ -236,7 +236,7 @@ func named(s run.Suspect) string {
 }
 
 // degradation returns the factor by which a client metric got worse.
-func change(f run.Felt) float64 {
+func degradation(f run.Felt) float64 {
 	if f.Unit == "per_s" {
 		return f.Before / max(f.Now, 1e-9)
 	}
@@ -248,18 +248,18 @@ func strongestImpact(all []run.Felt) string {
 	if len(all) == 0 {
 		return "too few operations"
 	}
-	f := slices.MaxFunc(all, func(a, b run.Felt) int { return cmp.Compare(change(a), change(b)) })
-	return fmt.Sprintf("%s %s → %s", f.What, amount(f.Before, f.Unit), amount(f.Now, f.Unit))
+	f := slices.MaxFunc(all, func(a, b run.Felt) int { return cmp.Compare(degradation(a), degradation(b)) })
+	return fmt.Sprintf("%s %s → %s", f.What, formatValue(f.Before, f.Unit), formatValue(f.Now, f.Unit))
 }
 
 // highestMedianText formats the highest median latency among the client metrics.
-func level(all []run.Felt) string {
+func highestMedianText(all []run.Felt) string {
 	text := "too few operations"
-	most := 0.0
+	highest := 0.0
 	for _, f := range all {
-		if f.Unit == "ns" && !strings.HasPrefix(f.What, "p99") && f.Now > most {
-			text = f.What + " " + amount(f.Now, f.Unit)
-			most = f.Now
+		if f.Unit == "ns" && !strings.HasPrefix(f.What, "p99") && f.Now > highest {
+			text = f.What + " " + formatValue(f.Now, f.Unit)
+			highest = f.Now
 		}
 	}
 	return text
@@ -270,24 +270,24 @@ func level(all []run.Felt) string {
 func (f *finding) ruledOut(suspects []run.Suspect) (out []run.RuledOut) {
 	for _, culprit := range run.Culprits {
 		var highest run.Signal
-		most := -1.0
-		level := !slices.ContainsFunc(suspects, func(s run.Suspect) bool { return s.Culprit == culprit })
+		maxWait := -1.0
+		unchanged := !slices.ContainsFunc(suspects, func(s run.Suspect) bool { return s.Culprit == culprit })
 		for i, m := range meters {
 			for _, node := range f.now.names {
 				now := f.now.reading(node, i)
 				before := f.before.reading(node, i)
-				if culprits[m.state] != culprit || !now.known {
+				if culpritByState[m.state] != culprit || !now.known {
 					continue
 				}
-				level = level && now.load < saturated && m.rise(now, before) <= max(leastWait, leastImpact*before.wait)
-				if !m.partial && !now.sampled && now.wait > most {
-					most = now.wait
+				unchanged = unchanged && now.load < saturatedUtilization && m.rise(now, before) <= max(minAddedWait, minImpact*before.wait)
+				if !m.partial && !now.sampled && now.wait > maxWait {
+					maxWait = now.wait
 					highest = run.Signal{Name: m.name, Node: node, Unit: m.unit, Before: before.value, Now: now.value}
 				}
 			}
 		}
-		if level && most >= 0 {
-			because := numbersOf(highest, f.before) + " at most, on " + highest.Node
+		if unchanged && maxWait >= 0 {
+			because := formatSignal(highest, f.before) + " at most, on " + highest.Node
 			out = append(out, run.RuledOut{Culprit: culprit, Because: because})
 		}
 	}

@@ -10,26 +10,26 @@ import (
 )
 
 // A codeLocation is the place in a node's program that a stack sample shows.
-type place struct {
+type codeLocation struct {
 	node     string
 	kind     string // "on." or "off." (CPU) followed by the stack's kind, as in "on.gc" and "off.fsync"
 	function string // the function that an engineer would look up; "" if the stack has none
 }
 
-func (p place) onCPU() bool { return strings.HasPrefix(p.kind, "on.") }
+func (p codeLocation) onCPU() bool { return strings.HasPrefix(p.kind, "on.") }
 
 // kindsWithOwnMeter are the kinds of off-CPU stack that are not relabelled "off.request" when the thread holds a
 // request.
-var ownMeters = []string{"off.lock", "off.gc", "off.fsync", "off.file"}
+var kindsWithOwnMeter = []string{"off.lock", "off.gc", "off.fsync", "off.file"}
 
 // locationOf classifies a stack. For GC or a codec, it names the outermost function of that work. Otherwise it names
 // the program's innermost own function, which took the lock, called fsync or did the work.
-func placeOf(frames string, on bool) place {
+func locationOf(frames string, on bool) codeLocation {
 	kind := run.StackKind(frames, on)
-	p := place{kind: "off." + kind}
+	p := codeLocation{kind: "off." + kind}
 	if on {
 		p.kind = "on." + kind
-	} else if strings.HasPrefix(frames, run.RequestFrame) && !slices.Contains(ownMeters, p.kind) {
+	} else if strings.HasPrefix(frames, run.RequestFrame) && !slices.Contains(kindsWithOwnMeter, p.kind) {
 		p.kind = "off.request"
 	} else if kind == run.StackIdle || kind == run.StackNetwork {
 		return p
@@ -43,7 +43,7 @@ func placeOf(frames string, on bool) place {
 			p.function = name
 			break
 		}
-		if own(name) {
+		if isProgramFunction(name) {
 			p.function = name
 		}
 	}
@@ -59,7 +59,7 @@ func entersKernel(name string) bool {
 
 // isProgramFunction reports whether a function probably belongs to the program, and not to its language runtime or the
 // C library.
-func own(name string) bool {
+func isProgramFunction(name string) bool {
 	name += ";"
 	return !slices.ContainsFunc([]string{
 		"[", "_", "runtime.", "syscall.", "os.", "time.", "sync.", "internal/", "golang.org/x/sys/", "std::", "core::", "pthread_", "clock_", "futex",
@@ -69,7 +69,7 @@ func own(name string) bool {
 }
 
 // stackKindsByState lists, for each state, the kinds of stack that show where in the program that time is spent.
-var shownBy = map[run.State][]string{
+var stackKindsByState = map[run.State][]string{
 	run.InGC:    {"on.gc", "off.gc"},
 	run.InCodec: {"on.serialization"},
 	run.OnLocks: {"on.lock", "off.lock", "off.request", "on.other"},
@@ -79,18 +79,18 @@ var shownBy = map[run.State][]string{
 }
 
 // A locationIncrease is the thread time at one location in the baseline and now, in thread-seconds per second.
-type rise struct {
-	place
+type locationIncrease struct {
+	codeLocation
 	before, now float64
 }
 
 // largestIncrease returns the node's location whose thread time rose most over the baselines, among those that wanted
 // accepts. ok is false if none rose by more than sampling noise.
-func (o *Observed) risen(node string, s span, baselines []span, wanted func(place) bool) (best rise, ok bool) {
+func (o *Observed) largestIncrease(node string, s span, baselines []span, wanted func(codeLocation) bool) (best locationIncrease, ok bool) {
 	// count the samples of "on.gc", which is always recorded; a location is recorded only while a thread is there
 	samples := func(spans ...span) (n float64) {
 		for _, s := range spans {
-			n += float64(len(o.nodes[node]["on.gc"].within(s.from, s.to)))
+			n += float64(len(o.nodes[node]["on.gc"].valuesIn(s.from, s.to)))
 		}
 		return n
 	}
@@ -99,19 +99,19 @@ func (o *Observed) risen(node string, s span, baselines []span, wanted func(plac
 	if now == 0 || before == 0 && len(baselines) > 0 {
 		return best, false
 	}
-	for p, line := range o.places {
+	for p, line := range o.locations {
 		if p.node != node || !wanted(p) {
 			continue
 		}
-		r := rise{place: p, now: total(line.within(s.from, s.to)) / now}
+		r := locationIncrease{codeLocation: p, now: total(line.valuesIn(s.from, s.to)) / now}
 		for _, c := range baselines {
-			r.before += total(line.within(c.from, c.to)) / before
+			r.before += total(line.valuesIn(c.from, c.to)) / before
 		}
-		looks := now * countsPerSecond
+		numSamples := now * threadCountsPerSecond
 		if p.onCPU() {
-			looks = now * stacksPerSecond
+			numSamples = now * stacksPerSecond
 		}
-		if r.now-r.before <= 2*math.Sqrt(r.now/looks) || r.now < 2*r.before {
+		if r.now-r.before <= 2*math.Sqrt(r.now/numSamples) || r.now < 2*r.before {
 			continue
 		}
 		if !ok || cmp.Or(cmp.Compare(r.now-r.before, best.now-best.before), cmp.Compare(best.function, r.function)) > 0 {
@@ -124,8 +124,8 @@ func (o *Observed) risen(node string, s span, baselines []span, wanted func(plac
 
 // functionSignal returns a signal that names the function in which a cause shows most. It returns false if the stacks
 // show no such function.
-func (o *Observed) where(c cause, s span, baselines []span) (run.Signal, bool) {
-	r, ok := o.risen(c.node, s, baselines, func(p place) bool { return slices.Contains(shownBy[c.state], p.kind) })
+func (o *Observed) functionSignal(c cause, s span, baselines []span) (run.Signal, bool) {
+	r, ok := o.largestIncrease(c.node, s, baselines, func(p codeLocation) bool { return slices.Contains(stackKindsByState[c.state], p.kind) })
 	sig := run.Signal{
 		Name: "threads blocked in " + r.function, Node: c.node, Before: r.before, Now: r.now,
 		Unit: "count", Why: "the function with the largest increase in stack samples",

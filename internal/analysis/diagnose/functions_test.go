@@ -7,24 +7,24 @@ import (
 	"brownout/internal/run"
 )
 
-func TestPlaceOf(t *testing.T) {
+func TestLocationOf(t *testing.T) {
 	const futex = ";__x64_sys_futex;do_futex;futex_wait"
 	for _, tt := range []struct {
 		on     bool
 		frames string
-		want   place
+		want   codeLocation
 	}{
-		{true, "main.run;encoding/xml.(*Encoder).Encode;encoding/xml.(*printer).marshalValue;runtime.memmove", place{kind: "on.serialization", function: "xml.(*Encoder).Encode"}},
-		{true, "runtime.gcBgMarkWorker;runtime.systemstack;runtime.scanobject", place{kind: "on.gc", function: "runtime.gcBgMarkWorker"}},
-		{true, "[libc.so.6];serve;rebuild_index;clock_gettime;[vdso]", place{kind: "on.other", function: "rebuild_index"}},
-		{true, "main.(*locks).end;main.compact", place{kind: "on.other", function: "main.compact"}},
-		{false, "example.org/db/wal.(*Log).sync;os.(*File).Sync;syscall.Syscall;__x64_sys_fsync;do_fsync;fuse_fsync", place{kind: "off.fsync", function: "wal.(*Log).sync"}},
-		{false, "main;put;pthread_mutex_lock" + futex + ";[mutex]", place{kind: "off.lock", function: "put"}},
-		{false, "[libc.so.6]" + futex + ";[mutex]", place{kind: "off.lock"}},
-		{false, "main;next" + futex + ";[condition]", place{kind: "off.idle"}},
-		{true, "[other];[gc]", place{kind: "on.gc"}},
+		{true, "main.run;encoding/xml.(*Encoder).Encode;encoding/xml.(*printer).marshalValue;runtime.memmove", codeLocation{kind: "on.serialization", function: "xml.(*Encoder).Encode"}},
+		{true, "runtime.gcBgMarkWorker;runtime.systemstack;runtime.scanobject", codeLocation{kind: "on.gc", function: "runtime.gcBgMarkWorker"}},
+		{true, "[libc.so.6];serve;rebuild_index;clock_gettime;[vdso]", codeLocation{kind: "on.other", function: "rebuild_index"}},
+		{true, "main.(*locks).end;main.compact", codeLocation{kind: "on.other", function: "main.compact"}},
+		{false, "example.org/db/wal.(*Log).sync;os.(*File).Sync;syscall.Syscall;__x64_sys_fsync;do_fsync;fuse_fsync", codeLocation{kind: "off.fsync", function: "wal.(*Log).sync"}},
+		{false, "main;put;pthread_mutex_lock" + futex + ";[mutex]", codeLocation{kind: "off.lock", function: "put"}},
+		{false, "[libc.so.6]" + futex + ";[mutex]", codeLocation{kind: "off.lock"}},
+		{false, "main;next" + futex + ";[condition]", codeLocation{kind: "off.idle"}},
+		{true, "[other];[gc]", codeLocation{kind: "on.gc"}},
 	} {
-		if got := placeOf(tt.frames, tt.on); got != tt.want {
+		if got := locationOf(tt.frames, tt.on); got != tt.want {
 			t.Errorf("%s: %+v, want %+v", tt.frames, got, tt.want)
 		}
 	}
@@ -32,12 +32,12 @@ func TestPlaceOf(t *testing.T) {
 
 // addSyntheticStacks adds stack samples for every node. During the fault, n1 also has the stack frames, for the given
 // number of thread-seconds per second.
-func sample(o *Observed, on bool, frames string, threads float64) {
-	known := map[sampled]place{}
-	for at := int64(1e9); at <= over; at += 1e9 {
-		for _, node := range o.names() {
+func addSyntheticStacks(o *Observed, on bool, frames string, threads float64) {
+	known := map[stackKey]codeLocation{}
+	for at := int64(1e9); at <= runEnd; at += 1e9 {
+		for _, node := range o.storeNodes() {
 			s := run.StackSample{T: at, For: 1e9, Node: node, On: []run.Stack{{Frames: "main;serve", NS: 1e8}}}
-			if more := (run.Stack{Frames: frames, NS: int64(threads * 1e9)}); node == "n1" && at > happens && at <= ends {
+			if more := (run.Stack{Frames: frames, NS: int64(threads * 1e9)}); node == "n1" && at > faultStart && at <= faultEnd {
 				if on {
 					s.On = append(s.On, more)
 				} else {
@@ -56,31 +56,31 @@ func TestStacksNameTheFunction(t *testing.T) {
 	disk := map[string]float64{"n1 device.fsync_ns": 8e8, "n1 device.fsync_count": 60}
 	for _, tt := range []struct {
 		name           string
-		world          world
+		world          syntheticRun
 		on             bool
 		frames         string
 		threads        float64
 		want, evidence string
 	}{
-		{"a codec", world{grow: works, slow: 6e6}, true, "main;serve;json_dump;memcpy", 0.7, "named serialization@n1 leader", "CPU time in json_dump 0 % → 70 %"},
-		{"other work", world{grow: works, slow: 6e6}, true, "main;serve;rebuild", 0.7, "named cpu@n1 leader", "CPU time in rebuild 0 % → 70 %"},
+		{"a codec", syntheticRun{faultRates: works, writeDelay: 6e6}, true, "main;serve;json_dump;memcpy", 0.7, "named serialization@n1 leader", "CPU time in json_dump 0 % → 70 %"},
+		{"other work", syntheticRun{faultRates: works, writeDelay: 6e6}, true, "main;serve;rebuild", 0.7, "named cpu@n1 leader", "CPU time in rebuild 0 % → 70 %"},
 		{
 			"a mutex",
-			world{slow: 9e6, reads: 9e6},
+			syntheticRun{writeDelay: 9e6, readDelay: 9e6},
 			false, lock, 3, "named locks@n1 leader",
 			"threads blocked in put 0 → ",
 		},
 		{
 			"a mutex above a slow disk",
-			world{grow: disk, slow: 20e6, reads: 9e6},
+			syntheticRun{faultRates: disk, writeDelay: 20e6, readDelay: 9e6},
 			false, lock, 6, "named disk@n1 leader",
 			"fsync latency",
 		},
 	} {
 		o := tt.world.observed()
-		sample(o, tt.on, tt.frames, tt.threads)
+		addSyntheticStacks(o, tt.on, tt.frames, tt.threads)
 		d := o.Diagnose(Options{BlackBox: true})
-		if got := said(d); got != tt.want {
+		if got := formatDiagnosis(d); got != tt.want {
 			t.Errorf("%s: %s, want %s: %s", tt.name, got, tt.want, d.Text)
 		} else if all := strings.Join(d.Suspects[0].Evidence, "\n"); !strings.Contains(all, tt.evidence) {
 			t.Errorf("%s: no %q in\n%s", tt.name, tt.evidence, all)
@@ -90,9 +90,9 @@ func TestStacksNameTheFunction(t *testing.T) {
 
 // TestRarelySampledLockIsNotBlamed checks for a false alarm: threads are sampled five times a second, and one is
 // occasionally seen waiting for a lock.
-func TestALockSeenOnceIsNoCulprit(t *testing.T) {
-	o := world{slow: 2e6}.observed()
-	sample(o, false, "main;put;__x64_sys_futex;futex_wait;[mutex]", 0.1)
+func TestRarelySampledLockIsNotBlamed(t *testing.T) {
+	o := syntheticRun{writeDelay: 2e6}.observed()
+	addSyntheticStacks(o, false, "main;put;__x64_sys_futex;futex_wait;[mutex]", 0.1)
 	if d := o.Diagnose(Options{}); len(d.Suspects) > 0 {
 		t.Error(d.Text)
 	}

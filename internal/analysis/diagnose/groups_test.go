@@ -7,15 +7,15 @@ import (
 	"brownout/internal/run"
 )
 
-func TestANonReplicaIsNoFollower(t *testing.T) {
-	o := &Observed{nodes: map[string]numbers{"db-1": {}, "db-2": {}, "n3": {}}}
+func TestRoleOfNonReplicaIsItsGroup(t *testing.T) {
+	o := &Observed{nodes: map[string]nodeMetrics{"db-1": {}, "db-2": {}, "n3": {}}}
 	events := `{"t_ns":0,"type":"leader","node":"db-1","data":{"term":1}}
 {"t_ns":0,"type":"node.non_replica","node":"n3","group":"pool"}
 `
 	if err := o.readEvents(View(fstest.MapFS{run.EventsFile: {Data: []byte(events)}})); err != nil {
 		t.Fatal(err)
 	}
-	for node, want := range map[string]string{"db-1": roleLeader, "db-2": follower, "n3": "pool", "client": ""} {
+	for node, want := range map[string]string{"db-1": roleLeader, "db-2": roleFollower, "n3": "pool", "client": ""} {
 		if got := o.role(node, span{1, 2}); got != want {
 			t.Errorf("%s is %q, want %q", node, got, want)
 		}
@@ -27,7 +27,7 @@ func TestEachShardHasALeader(t *testing.T) {
 		return run.Event{Type: run.LeaderChanged, Node: node, Data: run.Pack(run.LeaderData{Shard: &shard})}
 	}
 	o := &Observed{leaders: []run.Event{leads("n3", 0), leads("n1", 0), leads("n2", 1)}}
-	for node, want := range map[string]string{"n1": roleLeader, "n2": roleLeader, "n3": follower} {
+	for node, want := range map[string]string{"n1": roleLeader, "n2": roleLeader, "n3": roleFollower} {
 		if got := o.role(node, span{1, 2}); got != want {
 			t.Errorf("%s is %q, want %q", node, got, want)
 		}

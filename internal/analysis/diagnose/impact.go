@@ -12,26 +12,26 @@ import (
 
 // minImpact is the smallest relative change that counts as client impact: 30 % more latency, or throughput lower by the
 // same factor.
-const leastImpact = 0.3
+const minImpact = 0.3
 
 // A span is a time interval of the run, in ns.
 type span struct{ from, to int64 }
 
-func (s span) length() int64       { return s.to - s.from }
-func (s span) common(t span) int64 { return max(0, min(s.to, t.to)-max(s.from, t.from)) }
+func (s span) length() int64        { return s.to - s.from }
+func (s span) overlap(t span) int64 { return max(0, min(s.to, t.to)-max(s.from, t.from)) }
 
 // opsDue returns the operations that were due in s.
-func (o *Observed) due(s span) []op { return o.ops[o.dueBefore(s.from):o.dueBefore(s.to)] }
+func (o *Observed) opsDue(s span) []op { return o.ops[o.countDueBefore(s.from):o.countDueBefore(s.to)] }
 
 // countDueBefore returns the number of operations that were due before t.
-func (o *Observed) dueBefore(t int64) int {
+func (o *Observed) countDueBefore(t int64) int {
 	return sort.Search(len(o.ops), func(i int) bool { return o.ops[i].due >= t })
 }
 
 // meanLatencies returns the mean latency of reads and of writes in s, in ns, and the number of each.
-func (o *Observed) means(s span) (mean, n [2]float64) {
-	for _, op := range o.due(s) {
-		mean[op.class()] += float64(op.took())
+func (o *Observed) meanLatencies(s span) (mean, n [2]float64) {
+	for _, op := range o.opsDue(s) {
+		mean[op.class()] += float64(op.latency())
 		n[op.class()]++
 	}
 	return [2]float64{mean[0] / max(n[0], 1), mean[1] / max(n[1], 1)}, n
@@ -39,15 +39,15 @@ func (o *Observed) means(s span) (mean, n [2]float64) {
 
 // mainClass returns the class of requests (0 for reads, 1 for writes) with the largest total latency in s.
 func (o *Observed) mainClass(s span) int {
-	mean, n := o.means(s)
+	mean, n := o.meanLatencies(s)
 	return btoi(mean[1]*n[1] >= mean[0]*n[0])
 }
 
 // slowedClass returns the class of requests whose latency rose most in s compared with base. Writes pass through more
 // states than reads, so it prefers writes unless reads slowed down clearly more.
 func (o *Observed) slowedClass(s, base span) int {
-	now, n := o.means(s)
-	before, _ := o.means(base)
+	now, n := o.meanLatencies(s)
+	before, _ := o.meanLatencies(base)
 	return btoi(n[1] > 0 && (n[0] == 0 || 2*(now[1]-before[1]) >= now[0]-before[0]))
 }
 
@@ -60,80 +60,80 @@ func (o *Observed) className(class int) string {
 
 // rates returns the operations per second that were due in a span, and those that succeeded in it.
 func (o *Observed) rates(s span) (offered, served float64) {
-	if o.slowest == 0 {
+	if o.maxLatency == 0 {
 		for _, op := range o.ops {
-			o.slowest = max(o.slowest, op.took())
+			o.maxLatency = max(o.maxLatency, op.latency())
 		}
 	}
-	for _, op := range o.due(span{s.from - o.slowest, s.to}) {
-		at := op.due + op.took()
+	for _, op := range o.opsDue(span{s.from - o.maxLatency, s.to}) {
+		at := op.due + op.latency()
 		served += float64(btoi(op.is(isOK) && s.from <= at && at < s.to))
 	}
 	seconds := float64(s.length()) / 1e9
-	return float64(len(o.due(s))) / seconds, served / seconds
+	return float64(len(o.opsDue(s))) / seconds, served / seconds
 }
 
 // clientStats holds the clients' latency quantiles, in ns, and their throughput in one span.
-type measured struct {
+type clientStats struct {
 	p50, p99 [2]float64 // indexed by class (reads, writes); NaN if there were too few operations
 	rate     float64    // successful operations per second
 }
 
 // minQuantileOps is the smallest number of operations for which quantiles are reported.
-const fewest = 20
+const minQuantileOps = 20
 
-func (o *Observed) measure(s span) measured {
-	if m, ok := o.measured[s]; ok {
+func (o *Observed) clientStatsIn(s span) clientStats {
+	if m, ok := o.statsCache[s]; ok {
 		return m
 	}
-	var m measured
+	var m clientStats
 	_, m.rate = o.rates(s)
-	for c, v := range o.latencies(o.due(s)) {
-		m.p50[c] = ranked(v, len(v)/2)
-		m.p99[c] = ranked(v, len(v)*99/100)
+	for c, v := range o.latencies(o.opsDue(s)) {
+		m.p50[c] = nthSmallest(v, len(v)/2)
+		m.p99[c] = nthSmallest(v, len(v)*99/100)
 	}
-	if o.measured == nil {
-		o.measured = map[span]measured{}
+	if o.statsCache == nil {
+		o.statsCache = map[span]clientStats{}
 	}
-	o.measured[s] = m
+	o.statsCache[s] = m
 	return m
 }
 
 // A clientMetric is one value of [clientStats], such as the median latency of reads.
-type number struct {
-	what, unit string
-	of         func(measured) float64
+type clientMetric struct {
+	name, unit string
+	value      func(clientStats) float64
 	sign       float64 // -1 if a lower value is worse, else 1
 }
 
-var impactMetrics = []number{
-	{"p50(get)", "ns", func(m measured) float64 { return m.p50[0] }, 1},
-	{"p99(get)", "ns", func(m measured) float64 { return m.p99[0] }, 1},
-	{"p50(put)", "ns", func(m measured) float64 { return m.p50[1] }, 1},
-	{"p99(put)", "ns", func(m measured) float64 { return m.p99[1] }, 1},
-	{"throughput", "per_s", func(m measured) float64 { return m.rate }, -1},
+var impactMetrics = []clientMetric{
+	{"p50(get)", "ns", func(m clientStats) float64 { return m.p50[0] }, 1},
+	{"p99(get)", "ns", func(m clientStats) float64 { return m.p99[0] }, 1},
+	{"p50(put)", "ns", func(m clientStats) float64 { return m.p50[1] }, 1},
+	{"p99(put)", "ns", func(m clientStats) float64 { return m.p99[1] }, 1},
+	{"throughput", "per_s", func(m clientStats) float64 { return m.rate }, -1},
 }
 
 // metricsOf returns the client metrics that suit the workload of the first non-empty list of operations.
-func metricsOf(some ...[]op) []number {
+func metricsOf(opLists ...[]op) []clientMetric {
 	p50 := impactMetrics[2]
 	p99 := impactMetrics[3]
 	rate := impactMetrics[4]
-	for _, ops := range some {
+	for _, ops := range opLists {
 		switch {
 		case len(ops) == 0:
 		case ops[0].is(isRequest):
-			p50.what = "p50"
-			p99.what = "p99"
-			return []number{p50, p99, rate}
+			p50.name = "p50"
+			p99.name = "p99"
+			return []clientMetric{p50, p99, rate}
 		case ops[0].is(isMean):
-			p50.what = "mean" // the mean latency of the interval that holds the median request
-			return []number{p50, rate}
+			p50.name = "mean" // the mean latency of the interval that holds the median request
+			return []clientMetric{p50, rate}
 		default:
 			named := slices.Clone(impactMetrics)
 			for class, kind := range ops[0].classKinds() {
-				named[2*class].what = "p50(" + kind + ")"
-				named[2*class+1].what = "p99(" + kind + ")"
+				named[2*class].name = "p50(" + kind + ")"
+				named[2*class+1].name = "p99(" + kind + ")"
 			}
 			return named
 		}
@@ -142,50 +142,50 @@ func metricsOf(some ...[]op) []number {
 }
 
 const (
-	near   = 3      // number of baseline windows on each side that a span is compared with
-	normal = 1.4826 // converts a median absolute deviation to a standard deviation
+	numNearbyWindows = 3      // number of baseline windows on each side that a span is compared with
+	madToSigma       = 1.4826 // converts a median absolute deviation to a standard deviation
 )
 
 // clientImpact compares the client metrics in s with those of nearby baseline windows of the same length. factor is how
 // many times worse the clients fared. It is 1 if no metric changed by more than minImpact and by more than sigmas
 // standard deviations of the baseline's own variation.
-func (o *Observed) impact(s span, baselines []span, sigmas float64) (impact []run.Felt, times float64) {
-	now := o.measure(s)
-	all := pieces(baselines, s.length())
-	in := make([]measured, len(all))
+func (o *Observed) clientImpact(s span, baselines []span, sigmas float64) (impact []run.Felt, factor float64) {
+	now := o.clientStatsIn(s)
+	all := comparisonWindows(baselines, s.length())
+	windowStats := make([]clientStats, len(all))
 	for i, c := range all {
-		in[i] = o.measure(c)
+		windowStats[i] = o.clientStatsIn(c)
 	}
-	times = 1
-	for _, n := range metricsOf(o.due(s), o.due(span{0, s.from})) {
-		is := n.of(now)
-		usual := n.near(in, all, s, -1)
-		if math.IsNaN(is) || math.IsNaN(usual) {
+	factor = 1
+	for _, n := range metricsOf(o.opsDue(s), o.opsDue(span{0, s.from})) {
+		current := n.value(now)
+		usual := n.typicalNear(windowStats, all, s, -1)
+		if math.IsNaN(current) || math.IsNaN(usual) {
 			continue
 		}
-		impact = append(impact, run.Felt{What: n.what, Before: usual, Now: is, Unit: n.unit})
-		var off []float64
+		impact = append(impact, run.Felt{What: n.name, Before: usual, Now: current, Unit: n.unit})
+		var deviations []float64
 		for i, c := range all {
-			if x := math.Abs(math.Log(n.of(in[i]) / n.near(in, all, c, i))); !math.IsNaN(x) && !math.IsInf(x, 0) {
-				off = append(off, x)
+			if x := math.Abs(math.Log(n.value(windowStats[i]) / n.typicalNear(windowStats, all, c, i))); !math.IsNaN(x) && !math.IsInf(x, 0) {
+				deviations = append(deviations, x)
 			}
 		}
 		spread := 0.0
-		if len(off) > 0 {
-			spread = sigmas * normal * stats.UpperQuantile(off, 0.5)
+		if len(deviations) > 0 {
+			spread = sigmas * madToSigma * stats.UpperQuantile(deviations, 0.5)
 		}
-		if grown := n.sign * math.Log(max(is, 1e-9)/usual); grown > max(math.Log(1+leastImpact), spread) {
-			times = max(times, min(math.Exp(grown), 1e6))
+		if grown := n.sign * math.Log(max(current, 1e-9)/usual); grown > max(math.Log(1+minImpact), spread) {
+			factor = max(factor, min(math.Exp(grown), 1e6))
 		}
 	}
-	return impact, times
+	return impact, factor
 }
 
 // metricsWithoutBaseline returns the client metrics of a span that has no baseline to compare with.
-func (o *Observed) levels(s span) (out []run.Felt) {
-	for _, n := range metricsOf(o.due(s)) {
-		if v := n.of(o.measure(s)); !math.IsNaN(v) {
-			out = append(out, run.Felt{What: n.what, Now: v, Unit: n.unit})
+func (o *Observed) metricsWithoutBaseline(s span) (out []run.Felt) {
+	for _, n := range metricsOf(o.opsDue(s)) {
+		if v := n.value(o.clientStatsIn(s)); !math.IsNaN(v) {
+			out = append(out, run.Felt{What: n.name, Now: v, Unit: n.unit})
 		}
 	}
 	return out
@@ -194,15 +194,15 @@ func (o *Observed) levels(s span) (out []run.Felt) {
 // typicalNear returns the metric's typical value around s: the median of the nearest baseline windows before s or after
 // it, whichever is worse. It ignores the window at index skip. Taking the worse side allows for drift in the host's
 // speed, which no culprit explains.
-func (n number) near(in []measured, at []span, s span, but int) float64 {
+func (n clientMetric) typicalNear(windowStats []clientStats, windows []span, s span, skip int) float64 {
 	var before, after []float64
-	for i := len(at) - 1; i >= 0 && len(before) < near; i-- {
-		if x := n.of(in[i]); i != but && at[i].to <= s.from && x > 0 {
+	for i := len(windows) - 1; i >= 0 && len(before) < numNearbyWindows; i-- {
+		if x := n.value(windowStats[i]); i != skip && windows[i].to <= s.from && x > 0 {
 			before = append(before, x)
 		}
 	}
-	for i := 0; i < len(at) && len(after) < near; i++ {
-		if x := n.of(in[i]); i != but && at[i].to > s.from && x > 0 {
+	for i := 0; i < len(windows) && len(after) < numNearbyWindows; i++ {
+		if x := n.value(windowStats[i]); i != skip && windows[i].to > s.from && x > 0 {
 			after = append(after, x)
 		}
 	}
@@ -215,26 +215,26 @@ func (n number) near(in []measured, at []span, s span, but int) float64 {
 
 // Bounds on the length of a window over which quantiles are computed, in ns.
 const (
-	shortest = int64(1e9)
-	longest  = int64(4e9)
+	minStatsWindow = int64(1e9)
+	maxStatsWindow = int64(4e9)
 )
 
 // comparisonWindows cuts baselines into windows of the given length, or into shorter ones if that yields too few.
-func pieces(baselines []span, length int64) (out []span) {
-	for length = min(max(length, shortest), longest); ; length = max(length/2, shortest) {
-		out = stretches(baselines, length)
-		if len(out) >= near || length == shortest {
+func comparisonWindows(baselines []span, length int64) (out []span) {
+	for length = min(max(length, minStatsWindow), maxStatsWindow); ; length = max(length/2, minStatsWindow) {
+		out = splitIntoWindows(baselines, length)
+		if len(out) >= numNearbyWindows || length == minStatsWindow {
 			break
 		}
 	}
 	if len(out) == 0 { // half-length windows are better than none
-		out = stretches(baselines, shortest/2)
+		out = splitIntoWindows(baselines, minStatsWindow/2)
 	}
 	return out
 }
 
 // splitIntoWindows cuts baselines into as many windows of the given length as fit, in time order.
-func stretches(baselines []span, length int64) (out []span) {
+func splitIntoWindows(baselines []span, length int64) (out []span) {
 	for _, c := range baselines {
 		for at := c.to - length; at >= c.from; at -= length {
 			out = append(out, span{at, at + length})
@@ -249,10 +249,10 @@ func complement(all span, busy []span) (out []span) {
 	slices.SortFunc(busy, func(a, b span) int { return cmp.Compare(a.from, b.from) })
 	at := all.from
 	for _, b := range busy {
-		if to := min(b.from-margin, all.to); to > at {
+		if to := min(b.from-baselineMargin, all.to); to > at {
 			out = append(out, span{at, to})
 		}
-		at = max(at, b.to+margin)
+		at = max(at, b.to+baselineMargin)
 	}
 	if at < all.to {
 		out = append(out, span{at, all.to})
@@ -261,7 +261,7 @@ func complement(all span, busy []span) (out []span) {
 }
 
 // excludeSpan returns the parts of the spans in all that lie outside s and a margin around it.
-func without(all []span, s span) (out []span) {
+func excludeSpan(all []span, s span) (out []span) {
 	for _, x := range all {
 		out = append(out, complement(x, []span{s})...)
 	}

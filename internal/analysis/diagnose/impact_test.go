@@ -14,10 +14,10 @@ func TestImpactNamesTheWorkloadsOperations(t *testing.T) {
 	} {
 		var packer opPacker
 		var o Observed
-		for due := range int64(fewest) {
+		for due := range int64(minQuantileOps) {
 			o.ops = append(o.ops, packer.pack(&history.Op{Kind: kind, Due: due, Call: due, Return: due + 7}))
 		}
-		if got := o.levels(span{0, fewest})[0]; got.What != want || got.Now != 7 {
+		if got := o.metricsWithoutBaseline(span{0, minQuantileOps})[0]; got.What != want || got.Now != 7 {
 			t.Errorf("%s: got %+v, want %s of 7 ns", kind, got, want)
 		}
 	}

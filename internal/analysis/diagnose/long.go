@@ -12,42 +12,42 @@ import (
 
 // Durations for the diagnosis of a long run, in ns.
 const (
-	longRun      = int64(300e9) // a longer run is diagnosed in steps
-	firstStep    = int64(20e9)
-	leastStep    = int64(5e9)
-	keptBaseline = int64(60e9) // how much baseline is carried over from one step to the next
-	unsettled    = int64(5e9)  // the length at the end of a step that the next step diagnoses again
-	sampleDelay  = int64(3e9)  // how far beyond the end of a step samples are read
+	longRunThreshold = int64(300e9) // a longer run is diagnosed in steps
+	firstStepLength  = int64(20e9)
+	minStepLength    = int64(5e9)
+	keptBaseline     = int64(60e9) // how much baseline is carried over from one step to the next
+	stepOverlap      = int64(5e9)  // the length at the end of a step that the next step diagnoses again
+	sampleDelay      = int64(3e9)  // how far beyond the end of a step samples are read
 )
 
 // A steppedDiagnosis diagnoses a long run in steps, in memory that does not grow with the run. Each step appends new
 // data to the latest baseline, from which earlier slowdowns were cut out. A step is kept short relative to that
 // baseline, so a slowdown that lasts for hours never becomes the baseline.
-type soak struct {
+type steppedDiagnosis struct {
 	*Recent
-	table    *history.Table
-	opt      Options
-	load     span
-	all      *Observed // holds the whole run's events and the list of missing data
-	stacks   func() (run.StackSample, bool)
-	requests func() (run.RequestSample, bool)
-	known    map[sampled]place
-	next     int64 // time at which the next step ends
-	settled  int64 // slowdowns that start before this time are already in the slow field
-	slow     []*finding
-	last     *finding // the finding for the last step, which gives the bottleneck if the run has no slowdown
+	table       *history.Table
+	opt         Options
+	load        span
+	all         *Observed // holds the whole run's events and the list of missing data
+	stacks      func() (run.StackSample, bool)
+	requests    func() (run.RequestSample, bool)
+	stackCache  map[stackKey]codeLocation
+	nextStepEnd int64 // time at which the next step ends
+	settled     int64 // slowdowns that start before this time are already in the slow field
+	slow        []*finding
+	last        *finding // the finding for the last step, which gives the bottleneck if the run has no slowdown
 }
 
 // diagnoseLong diagnoses a run whose operations were due in load.
 func diagnoseLong(fsys fs.FS, table *history.Table, load span, opt Options) run.Diagnosis {
-	s := &soak{Recent: NewRecent(), table: table, opt: opt, load: load, all: &Observed{fsys: fsys}}
-	s.known = map[sampled]place{}
-	s.o.start = load.from + begins
+	s := &steppedDiagnosis{Recent: NewRecent(), table: table, opt: opt, load: load, all: &Observed{fsys: fsys}}
+	s.stackCache = map[stackKey]codeLocation{}
+	s.o.start = load.from + warmUpTime
 	s.o.end = load.from
 	s.settled = load.from
-	s.next = load.from + firstStep
+	s.nextStepEnd = load.from + firstStepLength
 	if err := s.all.readEvents(fsys); err != nil {
-		s.all.miss("events", err)
+		s.all.addMissing("events", err)
 	}
 	var stop func()
 	s.stacks, stop = iter.Pull(s.all.stacksOf(fsys))
@@ -60,14 +60,14 @@ func diagnoseLong(fsys fs.FS, table *history.Table, load span, opt Options) run.
 			return nil
 		}
 		return func(t int64, v float64) {
-			for t > s.next+sampleDelay && s.o.end < load.to {
+			for t > s.nextStepEnd+sampleDelay && s.o.end < load.to {
 				s.step()
 			}
 			line.add(t, v)
 		}
 	})
 	if err != nil {
-		s.all.miss("telemetry", err)
+		s.all.addMissing("telemetry", err)
 	}
 	for s.o.end < load.to {
 		s.step()
@@ -89,51 +89,51 @@ func diagnoseLong(fsys fs.FS, table *history.Table, load span, opt Options) run.
 }
 
 // step diagnoses the data up to s.next, and keeps the baseline for the next step.
-func (s *soak) step() {
+func (s *steppedDiagnosis) step() {
 	o := s.o
-	s.read()
-	w := s.window()
+	s.readNextStep()
+	w := s.stepObservations()
 	found := w.slowdowns()
 	if o.end >= s.load.to {
-		s.last = w.whole(span{s.settled, o.end})
+		s.last = w.examineWhole(span{s.settled, o.end})
 	}
 	settled := o.end
 	if o.end < s.load.to {
-		settled -= unsettled
+		settled -= stepOverlap
 		for _, t := range slices.Backward(found) { // leave a slowdown that has just begun entirely to the next step
-			if t.from < settled && t.to+margin > settled && t.from > s.settled &&
+			if t.from < settled && t.to+baselineMargin > settled && t.from > s.settled &&
 				o.end-t.from < (s.settled-o.start)/2 {
-				settled = max(t.from-2*margin, s.settled)
+				settled = max(t.from-2*baselineMargin, s.settled)
 			}
 		}
 	}
 	var busy []span
 	for _, t := range found {
-		if t.from < settled && t.to > s.settled+lookFor { // otherwise the slowdown lies in the carried-over baseline
+		if t.from < settled && t.to > s.settled+scanWindow { // otherwise the slowdown lies in the carried-over baseline
 			s.record(t)
 			// start after s.settled, so that the carried-over baseline does not shrink
-			busy = append(busy, span{max(t.from, s.settled+margin), t.to + margin})
+			busy = append(busy, span{max(t.from, s.settled+baselineMargin), t.to + baselineMargin})
 		}
 	}
 	s.keepBaseline(complement(span{o.start, settled}, busy), settled)
 	s.settled = settled
-	s.next = o.end + max(13*(settled-o.start)/10-(o.end-settled), leastStep)
-	if s.next > s.load.to-leastStep {
-		s.next = s.load.to
+	s.nextStepEnd = o.end + max(13*(settled-o.start)/10-(o.end-settled), minStepLength)
+	if s.nextStepEnd > s.load.to-minStepLength {
+		s.nextStepEnd = s.load.to
 	}
 }
 
 // readNextStep adds the operations, stacks, requests and leader changes of the next step.
-func (s *soak) read() {
+func (s *steppedDiagnosis) readNextStep() {
 	o := s.o
-	to := s.next
+	to := s.nextStepEnd
 	if to == s.load.to {
 		to++
 	}
 	o.addOps(s.table, span{o.end, to})
-	o.end = s.next
+	o.end = s.nextStepEnd
 	for sample, ok := s.stacks(); ok; sample, ok = s.stacks() {
-		o.addStacks(sample, s.known)
+		o.addStacks(sample, s.stackCache)
 		if sample.T > o.end+sampleDelay {
 			break
 		}
@@ -151,18 +151,18 @@ func (s *soak) read() {
 
 // stepObservations returns the data of the current step. It omits earlier stalls, because the baseline has been shifted
 // to the times at which they occurred.
-func (s *soak) window() *Observed {
-	o := s.o.fresh()
-	o.auxiliary = s.all.auxiliary
+func (s *steppedDiagnosis) stepObservations() *Observed {
+	o := s.o.withoutCaches()
+	o.nonReplicas = s.all.nonReplicas
 	o.blackbox = s.opt.BlackBox
-	if s.all.stood != nil {
-		o.stood = map[string][]run.StoodData{}
+	if s.all.stalls != nil {
+		o.stalls = map[string][]run.StoodData{}
 	}
-	for node, stalls := range s.all.stood {
+	for node, stalls := range s.all.stalls {
 		for _, d := range stalls {
 			d.Start = max(d.Start, s.settled)
 			if d.Start < d.End && d.Start < o.end+sampleDelay {
-				o.stood[node] = append(o.stood[node], d)
+				o.stalls[node] = append(o.stalls[node], d)
 			}
 		}
 	}
@@ -170,10 +170,10 @@ func (s *soak) window() *Observed {
 }
 
 // record adds a slowdown, or extends the slowdown from the previous step that f continues.
-func (s *soak) record(f *finding) {
+func (s *steppedDiagnosis) record(f *finding) {
 	for i := len(s.slow) - 1; i >= 0 && s.slow[i].to > s.settled; i-- {
 		was := s.slow[i]
-		if f.from > was.to || was.main() != f.main() && f.to > was.to+mergeGap {
+		if f.from > was.to || was.mainCause() != f.mainCause() && f.to > was.to+mergeGap {
 			continue
 		}
 		for k := range was.episodes {
@@ -189,7 +189,7 @@ func (s *soak) record(f *finding) {
 }
 
 // mainCause returns the cause of a finding's strongest episode.
-func (f *finding) main() cause {
+func (f *finding) mainCause() cause {
 	if len(f.episodes) == 0 {
 		return cause{}
 	}
@@ -198,13 +198,13 @@ func (f *finding) main() cause {
 
 // keepBaseline removes all data before settled except the latest baseline. If there is too little baseline, the
 // slowdown is kept and becomes the baseline.
-func (s *soak) keepBaseline(baselines []span, settled int64) {
+func (s *steppedDiagnosis) keepBaseline(baselines []span, settled int64) {
 	var length int64
 	for i, c := range baselines {
 		baselines[i].to = max(min(c.to, settled), c.from)
 		length += baselines[i].length()
 	}
-	if length >= leastBaseline {
+	if length >= minBaseline {
 		at := s.o.start
 		for _, c := range append(baselines, span{settled, settled}) {
 			if from := min(c.from, settled); from > at {

@@ -16,7 +16,7 @@ import (
 )
 
 // longRunWithSlowDisk returns a run in which the leader, n1, has a slow disk during the spans in slow.
-func soakOf(length int64, slow []span) (fstest.MapFS, *history.Table) {
+func longRunWithSlowDisk(length int64, slow []span) (fstest.MapFS, *history.Table) {
 	const second = int64(1e9)
 	rng := rand.New(rand.NewPCG(1, 2))
 	in := func(at int64) bool {
@@ -50,8 +50,8 @@ func soakOf(length int64, slow []span) (fstest.MapFS, *history.Table) {
 
 // TestLongRunReportsEachSlowdownOnce checks that diagnosing in steps neither splits nor loses a slowdown, and that a
 // long slowdown never becomes the baseline.
-func TestALongRunHasEachSlowdownOnce(t *testing.T) {
-	const length = longRun + 30e9
+func TestLongRunReportsEachSlowdownOnce(t *testing.T) {
+	const length = longRunThreshold + 30e9
 	var repeated []span
 	for at := int64(10e9); at < length-15e9; at += 13e9 {
 		repeated = append(repeated, span{at, at + 4e9})
@@ -61,7 +61,7 @@ func TestALongRunHasEachSlowdownOnce(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			files, table := soakOf(length, want)
+			files, table := longRunWithSlowDisk(length, want)
 			defer table.Close()
 			got := Of(files, table, Options{}).Slow
 			if len(got) != len(want) {
@@ -91,29 +91,29 @@ func TestEveryMetricThatIsReadIsKept(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, m := range metric.FindAllStringSubmatch(string(source), -1) {
-			if !strings.HasSuffix(name, "_test.go") && !slices.Contains(used, m[1]) &&
-				!slices.Contains(used, m[1]+"_count") && m[1] != "tcp.to_" && m[1] != "tcp.client" {
+			if !strings.HasSuffix(name, "_test.go") && !slices.Contains(usedMetrics, m[1]) &&
+				!slices.Contains(usedMetrics, m[1]+"_count") && m[1] != "tcp.to_" && m[1] != "tcp.client" {
 				t.Errorf("%s reads %s, which is not in used", name, m[1])
 			}
 		}
 	}
 }
 
-func TestRankedAgreesWithSorting(t *testing.T) {
+func TestNthSmallestAgreesWithSorting(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	for range 500 {
-		v, distinct := make([]int64, fewest+rng.IntN(300)), 1+rng.Int64N(1<<rng.IntN(12))
+		v, distinct := make([]int64, minQuantileOps+rng.IntN(300)), 1+rng.Int64N(1<<rng.IntN(12))
 		for i := range v {
 			v[i] = rng.Int64N(distinct)
 		}
 		k, sorted := rng.IntN(len(v)), slices.Sorted(slices.Values(v))
-		if got := ranked(v, k); got != float64(sorted[k]) {
+		if got := nthSmallest(v, k); got != float64(sorted[k]) {
 			t.Fatalf("rank %d of %v is %v", k, sorted, got)
 		}
 	}
 }
 
-func TestANodeOutsideTheClusterIsNotDown(t *testing.T) {
+func TestNonMemberNodeDoesNotCountAsDown(t *testing.T) {
 	down := func(node string, from, to int) string {
 		return fmt.Sprintf(`{"t_ns":%d,"type":"node.stood","node":%q,"data":{"how":%q,"start_ns":%d,"end_ns":%[1]d}}`,
 			to, node, run.NodeDown, from)
@@ -127,14 +127,14 @@ func TestANodeOutsideTheClusterIsNotDown(t *testing.T) {
 		t.Fatal(err)
 	}
 	for node, want := range map[string]float64{"n1": 0.1, "n4": 0.1, "n5": 0} {
-		if got := (window{&period{o: &o, span: span{0, 100}}, node}).stood(run.NodeDown).busy; got != want {
+		if got := (window{&period{o: &o, span: span{0, 100}}, node}).recordedStalls(run.NodeDown).busy; got != want {
 			t.Errorf("%s was down for %v of the time, want %v", node, got, want)
 		}
 	}
 }
 
 func TestTimeline(t *testing.T) {
-	files, table := soakOf(100e9, []span{{40e9, 60e9}})
+	files, table := longRunWithSlowDisk(100e9, []span{{40e9, 60e9}})
 	defer table.Close()
 	files[run.EventsFile].Data = append(files[run.EventsFile].Data, `{"t_ns":100000000000,"type":"node.started","node":"n9"}`+"\n"...)
 	got, err := Timeline(files, 5)

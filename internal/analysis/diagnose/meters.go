@@ -6,15 +6,15 @@ import (
 
 // A meter measures the time that a node spends in one state.
 type meter struct {
-	state    run.State
-	name     string // name of the measured value, as shown in the evidence
-	unit     string // unit of the measured value: ns, share, count, per_s or bytes_per_s
-	why      string // explanation of why the value points to the state's culprit
-	relative bool   // whether only a rise over a baseline counts, because idle threads also contribute to the value
-	floods   bool   // whether the measured cause also loads the host's CPUs
-	follows  bool   // whether the value also rises when another state delays the node, possibly by more than that state
-	partial  bool   // whether the meter can miss its state, so that a low value rules nothing out
-	read     func(window) reading
+	state      run.State
+	name       string // name of the measured value, as shown in the evidence
+	unit       string // unit of the measured value: ns, share, count, per_s or bytes_per_s
+	why        string // explanation of why the value points to the state's culprit
+	relative   bool   // whether only a rise over a baseline counts, because idle threads also contribute to the value
+	loadsHost  bool   // whether the measured cause also loads the host's CPUs
+	sideEffect bool   // whether the value also rises when another state delays the node, possibly by more than that state
+	partial    bool   // whether the meter can miss its state, so that a low value rules nothing out
+	read       func(window) reading
 }
 
 // rise returns how much a reading's wait exceeds that of an earlier reading. More calls with the same latency do not
@@ -26,48 +26,48 @@ func (m *meter) rise(now, before reading) float64 {
 	return now.wait - before.wait
 }
 
-const clientLink = "round-trip time to the clients"
+const clientRTTName = "round-trip time to the clients"
 
 // meters lists all meters, with the most direct meter of each state first. The waits of one state's meters are summed.
 var meters = []meter{
 	{
 		state: run.Exited, name: "process down", unit: "share", why: "its process exited or was killed",
-		read: func(w window) reading { return w.stood(run.NodeDown) },
+		read: func(w window) reading { return w.recordedStalls(run.NodeDown) },
 	},
 	{
 		state: run.NotRunning, name: "stopped or frozen", unit: "share", why: "its processes were stopped externally",
-		read: stopped,
+		read: readStopped,
 	},
 	{
 		state: run.Throttled, name: "CPU throttled", unit: "share", why: "it exhausted its CPU quota",
-		read: throttled,
+		read: readThrottled,
 	},
 	{
 		state: run.OnMemory, name: "memory pressure", unit: "share",
 		why:  "its threads stalled on memory reclaim and page faults",
-		read: onMemory,
+		read: readMemoryStalls,
 	},
 	{
 		state: run.Runnable, name: "run-queue wait behind other processes", unit: "share",
-		why: "its threads were runnable while other processes held the CPUs", read: behindOthers,
+		why: "its threads were runnable while other processes held the CPUs", read: readRunQueueWait,
 	},
 	{
 		state: run.InGC, name: "GC pause time", unit: "share", why: "GC stopped the world",
-		read: func(w window) reading { return first(w.stall("runtime.gc_pause_ns"), w.stacks("off.gc", stallOf)) },
+		read: func(w window) reading { return coalesce(w.stall("runtime.gc_pause_ns"), w.stacks("off.gc", stallWait)) },
 	},
 	{
 		state: run.InGC, name: "GC CPU time", unit: "share", why: "GC took CPU time from requests",
-		read: gcCPU,
+		read: readGCCPU,
 	},
 	{
 		state: run.InDisk, name: "fsync latency", unit: "ns", why: "mean duration of one fsync call, without queueing",
 		read: func(w window) reading {
-			return first(w.visit("device.fsync"), w.visit("kernel.fsync"), w.sampled("threads.in_fsync").perRequest(w))
+			return coalesce(w.timedCalls("device.fsync"), w.timedCalls("kernel.fsync"), w.sampledThreads("threads.in_fsync").perRequest(w))
 		},
 	},
 	{
 		state: run.InDisk, name: "threads blocked in file I/O", unit: "count",
-		why: "its threads waited for reads and writes", read: inFileCalls,
+		why: "its threads waited for reads and writes", read: readFileIO,
 	},
 	{
 		state: run.InDisk, name: "time in file writes", unit: "share", why: "long writes blocked it",
@@ -75,95 +75,95 @@ var meters = []meter{
 	},
 	{
 		state: run.InCodec, name: "codec time per log entry", unit: "ns", why: "entries were encoded and decoded",
-		read: codecCalls,
+		read: readCodecCalls,
 	},
 	{
 		state: run.InCodec, name: "CPU time in codec functions", unit: "share",
-		why: "encoding and decoding used the CPU", read: codecStacks,
+		why: "encoding and decoding used the CPU", read: readCodecStacks,
 	},
 	{
 		state: run.OnDependent, name: "cache write latency", unit: "ns", why: "it waited for its downstream dependency",
-		follows: true,
-		read:    func(w window) reading { return first(w.visit("runtime.downstream_wait"), toCache(w)) },
+		sideEffect: true,
+		read:       func(w window) reading { return coalesce(w.timedCalls("runtime.downstream_wait"), readCacheLink(w)) },
 	},
 	{
 		state: run.OnLocks, name: "state lock wait and hold time per batch", unit: "ns",
 		why: "requests waited for a lock in the process",
 		read: func(w window) reading {
-			return largest(sum(w.visit("runtime.lock_apply_wait"), w.visit("runtime.lock_apply_hold")),
-				w.visit("runtime.lock_read_wait"))
+			return largestWait(addReadings(w.timedCalls("runtime.lock_apply_wait"), w.timedCalls("runtime.lock_apply_hold")),
+				w.timedCalls("runtime.lock_read_wait"))
 		},
 	},
 	{
 		state: run.OnLocks, name: "threads blocked on locks", unit: "count", why: "its threads contended for a lock",
-		partial: true, follows: true,
+		partial: true, sideEffect: true,
 		read: func(w window) reading { return w.share("kernel.lock_ns").perRequest(w) },
 	},
 	{
 		state: run.OnLocks, name: "threads in lock functions", unit: "count", why: "its threads contended for a lock",
-		relative: true, follows: true,
+		relative: true, sideEffect: true,
 		read: func(w window) reading {
 			if w.series("runtime.lock_apply_wait_ns") != nil {
 				return reading{}
 			}
-			return sum(w.stacks("off.lock", w.work), w.stacks("on.lock", w.work))
+			return addReadings(w.stacks("off.lock", w.workPerRequest), w.stacks("on.lock", w.workPerRequest))
 		},
 	},
 	{
 		state: run.OnLink, name: "round-trip time to its peers", unit: "ns",
-		why: "the link delayed packets, whatever the processes did", read: toPeers,
+		why: "the link delayed packets, whatever the processes did", read: readPeerRTT,
 	},
 	{
-		state: run.OnLink, name: clientLink, unit: "ns",
-		why: "the link delayed packets, whatever the processes did", read: toClients,
+		state: run.OnLink, name: clientRTTName, unit: "ns",
+		why: "the link delayed packets, whatever the processes did", read: readClientRTT,
 	},
-	{state: run.OnLink, name: "packet loss", unit: "share", why: "lost packets must be retransmitted", read: loss},
+	{state: run.OnLink, name: "packet loss", unit: "share", why: "lost packets must be retransmitted", read: readPacketLoss},
 	{
 		state: run.OnLink, name: "retransmitted segments", unit: "share", why: "its connections lost packets",
 		// a slow peer also causes some retransmissions
-		relative: true, follows: true, partial: true, read: retransmissions,
+		relative: true, sideEffect: true, partial: true, read: readRetransmissions,
 	},
 	{
 		state: run.OnLink, name: "time that its connections waited for a retransmission", unit: "share",
-		why: "its own segments were not acknowledged, although probe packets passed", partial: true, read: blackholed,
+		why: "its own segments were not acknowledged, although probe packets passed", partial: true, read: readBlackholed,
 	},
 	{
 		state: run.OnLink, name: "new connections to its peers", unit: "per_s",
-		why: "its connections were reset", relative: true, follows: true, partial: true, read: reconnects,
+		why: "its connections were reset", relative: true, sideEffect: true, partial: true, read: readReconnects,
 	},
 	{
 		state: run.OnLink, name: "time without a connection to any peer", unit: "share",
-		why: "its connections ended while all processes ran", relative: true, follows: true, partial: true,
-		read: disconnected,
+		why: "its connections ended while all processes ran", relative: true, sideEffect: true, partial: true,
+		read: readDisconnected,
 	},
 	{
 		state: run.OnLink, name: "traffic of other processes on its links", unit: "bytes_per_s",
-		why: "the store's packets competed with it", partial: true, floods: true, read: foreignTraffic,
+		why: "the store's packets competed with it", partial: true, loadsHost: true, read: readForeignTraffic,
 	},
 	{
 		state: run.OnLink, name: "unreachable", unit: "share", why: "its link was down or its address was removed",
-		read: func(w window) reading { return w.stood(run.NodeUnreachable) },
+		read: func(w window) reading { return w.recordedStalls(run.NodeUnreachable) },
 	},
 	{
 		state: run.OnCPU, name: "CPU time per request", unit: "ns", why: "the process computed for that long",
-		read: otherCPU,
+		read: readOtherCPU,
 	},
 }
 
-func stopped(w window) reading {
-	r := largest(w.stood(run.NodeStopped, run.NodeFrozen), w.stall("cgroup.frozen_ns"))
+func readStopped(w window) reading {
+	r := largestWait(w.recordedStalls(run.NodeStopped, run.NodeFrozen), w.stall("cgroup.frozen_ns"))
 	for _, name := range []string{"sched.stopped", "cgroup.frozen"} {
-		if v := w.series(name).within(w.from, w.to); len(v) > 0 && r.busy == 0 {
-			share := positive(v)
-			r = reading{known: true, value: share, busy: share, load: share, wait: stallOf(share)}
+		if v := w.series(name).valuesIn(w.from, w.to); len(v) > 0 && r.busy == 0 {
+			share := fractionPositive(v)
+			r = reading{known: true, value: share, busy: share, load: share, wait: stallWait(share)}
 		}
 	}
 	return r
 }
 
-func onMemory(w window) reading {
-	reclaim := largest(w.stall("cgroup.memory_some_ns"), w.stall("kernel.reclaim_ns"))
-	r := first(largest(reclaim, w.stall("kernel.fault_ns")), w.sampled("threads.in_fault"))
+func readMemoryStalls(w window) reading {
+	reclaim := largestWait(w.stall("cgroup.memory_some_ns"), w.stall("kernel.reclaim_ns"))
+	r := coalesce(largestWait(reclaim, w.stall("kernel.fault_ns")), w.sampledThreads("threads.in_fault"))
 	if reclaim.known {
 		// page faults alone do not prove a memory shortage, because a slow disk also makes them long
 		r.load = reclaim.load
@@ -171,58 +171,58 @@ func onMemory(w window) reading {
 	return r
 }
 
-func throttled(w window) reading {
+func readThrottled(w window) reading {
 	r := w.stall("cgroup.throttled_ns")
 	r.value = min(r.value, 1) // the kernel sums the time over the CPUs
-	hit, _ := w.series("cgroup.throttled").grown(w.from, w.to)
+	hit, _ := w.series("cgroup.throttled").growth(w.from, w.to)
 	if hit >= 1 {
 		r.wait = min(r.wait, r.load*r.busy*float64(w.length())/hit/2) // a stall ends no later than its quota period
 	}
-	if periods, ok := w.series("cgroup.periods").grown(w.from, w.to); ok && periods > 0 {
+	if periods, ok := w.series("cgroup.periods").growth(w.from, w.to); ok && periods > 0 {
 		r.load = max(r.load, min(hit/periods, 1))
 	}
 	return r
 }
 
-func inFileCalls(w window) reading {
+func readFileIO(w window) reading {
 	blocked := w.share("kernel.disk_blocked_ns")
 	if !blocked.known {
-		r := w.sampled("threads.in_file")
-		r.wait = w.work(r.load)
+		r := w.sampledThreads("threads.in_file")
+		r.wait = w.workPerRequest(r.load)
 		return r
 	}
-	calls := sum(sum(w.share("kernel.file_read_ns"), w.share("kernel.file_write_ns")), w.share("kernel.file_other_ns"))
+	calls := addReadings(addReadings(w.share("kernel.file_read_ns"), w.share("kernel.file_write_ns")), w.share("kernel.file_other_ns"))
 	asleep := calls.busy * blocked.busy / max(calls.busy+w.share("kernel.fsync_ns").busy, blocked.busy, 1e-9)
 	return reading{known: true, value: asleep, busy: asleep, load: min(asleep, 1)}.perRequest(w)
 }
 
-func gcCPU(w window) reading {
-	return w.onCPU(first(w.stall("runtime.gc_cpu_ns"), w.stall("sched.gc_run_ns"), w.stacks("on.gc", stallOf)))
+func readGCCPU(w window) reading {
+	return w.withCPULoad(coalesce(w.stall("runtime.gc_cpu_ns"), w.stall("sched.gc_run_ns"), w.stacks("on.gc", stallWait)))
 }
 
-func codecCalls(w window) reading {
-	return w.onCPU(sum(w.visit("runtime.codec_encode"), w.visit("runtime.codec_decode")))
+func readCodecCalls(w window) reading {
+	return w.withCPULoad(addReadings(w.timedCalls("runtime.codec_encode"), w.timedCalls("runtime.codec_decode")))
 }
 
-func codecStacks(w window) reading {
+func readCodecStacks(w window) reading {
 	if w.series("runtime.codec_decode_ns") != nil {
 		return reading{}
 	}
-	return w.onCPU(w.stacks("on.serialization", w.work))
+	return w.withCPULoad(w.stacks("on.serialization", w.workPerRequest))
 }
 
 // readOtherCPU measures the CPU time outside GC and codecs.
-func otherCPU(w window) reading {
+func readOtherCPU(w window) reading {
 	r := w.cpu()
-	r.busy = max(0, r.busy-gcCPU(w).busy-codecCalls(w).busy-codecStacks(w).busy)
-	r = w.onCPU(r.perRequest(w))
+	r.busy = max(0, r.busy-readGCCPU(w).busy-readCodecCalls(w).busy-readCodecStacks(w).busy)
+	r = w.withCPULoad(r.perRequest(w))
 	r.value = r.wait
 	return r
 }
 
 // cpu returns the node's CPU usage. It prefers the cgroup's counter, which includes processes that exited between two
 // samples.
-func (w window) cpu() reading { return first(w.share("cgroup.cpu_ns"), w.share("sched.run_ns")) }
+func (w window) cpu() reading { return coalesce(w.share("cgroup.cpu_ns"), w.share("sched.run_ns")) }
 
 // runnable returns the node's run-queue wait without throttled time, and the fraction of it spent behind processes
 // other than the nodes. Without tracepoints, that fraction is estimated as those processes' share of the host's CPU
@@ -235,7 +235,7 @@ func (w window) runnable() (r reading, foreign float64) {
 		return r, others / max(others+own, 1e-9)
 	}
 	r = w.share("sched.wait_ns")
-	if w.share("cgroup.throttled_ns").busy > leastStall {
+	if w.share("cgroup.throttled_ns").busy > minStallShare {
 		return reading{}, 0 // this counter includes throttled time
 	}
 	if w.hostBusy <= 0 {
@@ -244,7 +244,7 @@ func (w window) runnable() (r reading, foreign float64) {
 	return r, w.foreignCPU / w.hostBusy
 }
 
-func behindOthers(w window) reading {
+func readRunQueueWait(w window) reading {
 	r, foreign := w.runnable()
 	r.busy *= foreign
 	r.value = r.busy
@@ -254,7 +254,7 @@ func behindOthers(w window) reading {
 
 // withCPULoad returns r with its load set to the CPU utilization. That is the highest of the busiest thread's
 // utilization, that of the node's CPUs, and the one implied by the run queue behind the store's own threads.
-func (w window) onCPU(r reading) reading {
+func (w window) withCPULoad(r reading) reading {
 	used := w.cpu().busy
 	cpus, _ := w.series("sched.cpus").mean(w.from, w.to)
 	queue, foreign := w.runnable()
@@ -264,7 +264,7 @@ func (w window) onCPU(r reading) reading {
 }
 
 // fractionPositive returns the fraction of the values that are above 0.
-func positive(v []float64) float64 {
+func fractionPositive(v []float64) float64 {
 	n := 0
 	for _, x := range v {
 		n += btoi(x > 0)

@@ -52,12 +52,12 @@ func (p *opPacker) pack(o *history.Op) op {
 	return op{o.Due, took<<flagBits | queued<<queueShift | p.flags[i] | int64(isOK*btoi(o.Outcome == history.OK))}
 }
 
-func (o op) took() int64        { return o.bits >> flagBits }
+func (o op) latency() int64     { return o.bits >> flagBits }
 func (o op) is(flag int64) bool { return o.bits&flag != 0 }
 
 // service returns the time from call to response, in ns.
 func (o op) service() float64 {
-	return float64(o.took()) * (255.5 - float64(o.bits>>queueShift&255)) / 255.5
+	return float64(o.latency()) * (255.5 - float64(o.bits>>queueShift&255)) / 255.5
 }
 
 // class returns 0 for a read and 1 for a write.
@@ -98,7 +98,7 @@ func sortByDue(ops []op) {
 func (o *Observed) latencies(ops []op) [2][]int64 {
 	times := [2][]int64{o.scratch[0][:0], o.scratch[1][:0]}
 	for _, op := range ops {
-		times[op.class()] = append(times[op.class()], op.took())
+		times[op.class()] = append(times[op.class()], op.latency())
 	}
 	o.scratch = times
 	return times
@@ -106,16 +106,16 @@ func (o *Observed) latencies(ops []op) [2][]int64 {
 
 // medians returns the median latency of reads and of writes in s. A median is NaN if there were too few operations.
 func (o *Observed) medians(s span) (p50 [2]float64) {
-	for c, v := range o.latencies(o.due(s)) {
-		p50[c] = ranked(v, len(v)/2)
+	for c, v := range o.latencies(o.opsDue(s)) {
+		p50[c] = nthSmallest(v, len(v)/2)
 	}
 	return p50
 }
 
 // nthSmallest returns the value that would be at index k if v were sorted, in linear time. It reorders v, and returns
 // NaN if v has fewer than minQuantileOps values.
-func ranked(v []int64, k int) float64 {
-	if len(v) < fewest {
+func nthSmallest(v []int64, k int) float64 {
+	if len(v) < minQuantileOps {
 		return math.NaN()
 	}
 	for rounds := 0; len(v) > 12 && rounds < 64; rounds++ {

@@ -8,18 +8,18 @@ import (
 
 // maxExternalShare is the share of a period's time, or of its requests' time, above which a cause outside the store
 // distorts the diagnosis.
-const outsideShare = 0.1
+const maxExternalShare = 0.1
 
 // externalDistortion returns the reason why a finding does not reflect the store, or "" if it does. A throttled testbed
 // looks like slow disks and links, and a client program that restarts looks like overload. Neither can stop or kill a
 // node, so such suspects are kept.
-func (o *Observed) outside(f *finding, suspects []run.Suspect) string {
+func (o *Observed) externalDistortion(f *finding, suspects []run.Suspect) string {
 	certain := []string{run.CulpritDown, run.CulpritPause, run.CulpritMemory}
 	if len(suspects) > 0 && slices.Contains(certain, suspects[0].Culprit) {
 		return ""
 	}
-	if f.throttled > outsideShare {
-		return "an outer CPU quota throttled brownout for " + percent(min(f.throttled, 1)) + " of the time"
+	if f.outerThrottled > maxExternalShare {
+		return "an outer CPU quota throttled brownout for " + percent(min(f.outerThrottled, 1)) + " of the time"
 	}
 	if o.table == nil {
 		return ""
@@ -29,14 +29,14 @@ func (o *Observed) outside(f *finding, suspects []run.Suspect) string {
 		all += op.Return - op.Call
 		if op.ClientFailure().Certain() {
 			crashes++
-			lost += op.Return - op.Call + clientRestart
+			lost += op.Return - op.Call + clientRestartTime
 		}
 	}
-	if crashes > 0 && float64(lost) > outsideShare*float64(all) {
+	if crashes > 0 && float64(lost) > maxExternalShare*float64(all) {
 		return "the client failed, so the latencies are not the store's"
 	}
 	return ""
 }
 
 // clientRestartTime is the time that a client program may take to restart, in ns. The next request waits that long.
-const clientRestart = int64(500e6)
+const clientRestartTime = int64(500e6)

@@ -45,12 +45,12 @@ type Path struct {
 }
 
 // maxLinks bounds the number of links that are reported for one process.
-const mostLinks = 16
+const maxLinks = 16
 
 // ErrTooShort is the error of an inspection that has too few samples for a rate.
-var ErrTooShort = fmt.Errorf("the processes were observed for less than %v", shortestInspection)
+var ErrTooShort = fmt.Errorf("the processes were observed for less than %v", minInspectionTime)
 
-const shortestInspection = 300 * time.Millisecond
+const minInspectionTime = 300 * time.Millisecond
 
 // Diagnose names the resource that delays the processes most, if one exceeds its limit.
 func (in *Inspection) Diagnose() (run.Diagnosis, error) {
@@ -65,13 +65,13 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 	account.Source = ""
 	account.Parts = nil
 	account.Links = nil
-	requests, why := in.follow(&d)
-	var found, usual []resource
+	requests, why := in.analyzeRequests(&d)
+	var overLimit, withinLimit []resourceCost
 	var stolen float64
 	for _, p := range in.Processes {
 		u := in.usageOf(p)
 		stolen = max(stolen, u.values["host.steal_ns"])
-		if u.length < float64(shortestInspection) && p.Exited == 0 {
+		if u.length < float64(minInspectionTime) && p.Exited == 0 {
 			return d, ErrTooShort
 		}
 		at := slices.IndexFunc(account.Nodes, func(n run.NodeAccount) bool { return n.Node == p.Name })
@@ -88,24 +88,24 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 		node.Saturated = nil
 		for _, w := range u.resources() {
 			if !w.exceeds {
-				usual = append(usual, w)
+				withinLimit = append(withinLimit, w)
 				continue
 			}
-			found = append(found, w)
+			overLimit = append(overLimit, w)
 			node.Saturated = append(node.Saturated, w.culprit)
 		}
-		for _, path := range p.Paths[:min(len(p.Paths), mostLinks)] {
+		for _, path := range p.Paths[:min(len(p.Paths), maxLinks)] {
 			if l := u.link(path); path.Segments > 0 {
 				account.Links = append(account.Links, l)
 			}
 		}
-		d.Missing = append(d.Missing, u.unproven()...)
+		d.Missing = append(d.Missing, u.ambiguousRTTNotes()...)
 	}
-	slices.SortStableFunc(found, func(a, b resource) int { return cmp.Compare(b.cost, a.cost) })
-	d.Suspects = append(d.Suspects, withResources(requests.beyondLimits(recent.o, stolen), found)...)
-	if requests != nil && len(d.Suspects) == 0 && stolen > waitingSlow {
+	slices.SortStableFunc(overLimit, func(a, b resourceCost) int { return cmp.Compare(b.cost, a.cost) })
+	d.Suspects = append(d.Suspects, mergeSuspects(requests.suspectsBeyondLimits(recent.o, stolen), overLimit)...)
+	if requests != nil && len(d.Suspects) == 0 && stolen > slowWaitersLimit {
 		d.Missing = append(d.Missing, fmt.Sprintf("the cause of occasional slow requests, because CPU steal took %s of "+
-			"a CPU and can look like any wait", percentOf(stolen)))
+			"a CPU and can look like any wait", precisePercent(stolen)))
 	}
 	for i := range d.Suspects {
 		d.Suspects[i].Onset = account.Start
@@ -117,18 +117,18 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 		d.MethodWhy = why
 	}
 	if requests != nil {
-		requests.describe(d.Accounts[:1], fromOutside)
-		d.Graph = requests.graph(fromOutside)
+		requests.fillAccounts(d.Accounts[:1], fromOutside)
+		d.Graph = requests.callGraph(fromOutside)
 	}
 	d.Bottleneck = &run.Bottleneck{Window: account.Window, Start: account.Start, End: account.End, NoBaseline: true}
-	concludeInspection(&d, usual)
+	concludeInspection(&d, withinLimit)
 	in.reportUnanswered(&d)
 	return d, nil
 }
 
 // concludeInspection fills in the answer and the bottleneck of d. withinLimit holds the resources that did not exceed
 // their limits.
-func concludeInspection(d *run.Diagnosis, usual []resource) {
+func concludeInspection(d *run.Diagnosis, withinLimit []resourceCost) {
 	b := d.Bottleneck
 	observed := fmt.Sprintf("observed for %s, no baseline", quantity.Time(b.End-b.Start))
 	if len(d.Suspects) == 0 {
@@ -137,7 +137,7 @@ func concludeInspection(d *run.Diagnosis, usual []resource) {
 		b.Culprit = run.CulpritUnknown
 		b.Evidence = []string{}
 		b.Text = "unknown: no measured resource is slow or saturated"
-		for _, w := range usual {
+		for _, w := range withinLimit {
 			if len(w.evidence) > 0 {
 				b.Evidence = append(b.Evidence, w.node+": "+w.evidence[0])
 			}
@@ -165,7 +165,7 @@ func concludeInspection(d *run.Diagnosis, usual []resource) {
 }
 
 // A processUsage holds the metrics of one process over the time in which it ran.
-type usage struct {
+type processUsage struct {
 	Process
 	length float64            // how long the process was observed, in ns
 	values map[string]float64 // by "source.name": the rate of a counter per ns, or the mean of a gauge
@@ -174,7 +174,7 @@ type usage struct {
 	shortLived string // name of the busiest threads if polling missed much of the CPU time, else ""
 }
 
-func (in *Inspection) usageOf(p Process) *usage {
+func (in *Inspection) usageOf(p Process) *processUsage {
 	lines := map[string]*series{}
 	for _, s := range in.Samples {
 		if s.Node != p.Name && s.Source != run.HostSource || p.Exited > 0 && s.T >= p.Exited {
@@ -192,7 +192,7 @@ func (in *Inspection) usageOf(p Process) *usage {
 			lines[key].add(s.T, v)
 		}
 	}
-	u := &usage{Process: p, values: map[string]float64{}}
+	u := &processUsage{Process: p, values: map[string]float64{}}
 	for key, line := range lines {
 		last := len(line.t) - 1
 		switch length := float64(line.t[last] - line.t[0]); {

@@ -13,48 +13,48 @@ import (
 
 // Without a baseline, a cost becomes a suspect only if it exceeds these limits.
 const (
-	slowRequest  = 10e6 // latency in ns from which a request counts as slow
-	waitingSlow  = 0.05 // mean number of slow requests that are in the cost's state at a time
-	waitingLocks = 0.5  // mean number of requests of at least 1 ms that wait for locks at a time
+	slowRequestLatency = 10e6 // latency in ns from which a request counts as slow
+	slowWaitersLimit   = 0.05 // mean number of slow requests that are in the cost's state at a time
+	lockWaitersLimit   = 0.5  // mean number of requests of at least 1 ms that wait for locks at a time
 )
 
 // analyzeRequests walks the call graph, starting at requests from callers that were not inspected. It returns nil if
 // the requests cannot be used, and in any case the reason to report if the meters are used. It describes the requests
 // that it excludes in d.Missing.
-func (in *Inspection) follow(d *run.Diagnosis) (*followed, string) {
+func (in *Inspection) analyzeRequests(d *run.Diagnosis) (*requestAnalysis, string) {
 	t := trafficIn(in.Requests, span{math.MinInt64, math.MaxInt64})
 	if len(t.nodes) == 0 {
-		return nil, notTraced
+		return nil, reasonNotTraced
 	}
 	t.span = span{d.Accounts[0].Start, d.Accounts[0].End}
 	t.links = in.links(t)
-	polling := t.dropPolls(t) + t.dropSubscribers()
+	polling := t.dropLongPolls(t) + t.dropSubscribers()
 	if polling > 0 {
 		d.Missing = append(d.Missing, fmt.Sprintf("the reason why %d requests waited for a timeout or another "+
 			"client. They look like long polls and are left out; if the server has none, look for a sleep or a lock",
 			polling))
 	}
-	if n := in.unanswered(); n > 0 {
+	if n := in.countUnanswered(); n > 0 {
 		d.Missing = append(d.Missing, fmt.Sprintf("the end of %d requests that were unanswered for a second or more: "+
 			"long polls, or waits for a lock that was not released. Observe for longer with --for", n))
 	}
-	t.addHanging(isResource)
-	t.coding = codingShares(d.Accounts[0])
-	r := &followed{now: t.descend(serversOf(t, nil), fromOutside)}
+	t.addHanging(isResourceWait)
+	t.codecShare = codecShares(d.Accounts[0])
+	r := &requestAnalysis{now: t.walk(serverLoads(t, nil), fromOutside)}
 	streams := 0.0
 	for _, n := range t.nodes {
 		streams += n.streams[""] + n.streams[client]
 	}
 	switch {
-	case streams > max(r.now.count, fewestFollowed):
-		return nil, multiplexed
-	case r.now.count < fewestFollowed:
-		return nil, fewRequests
+	case streams > max(r.now.count, minTracedRequests):
+		return nil, reasonMultiplexed
+	case r.now.count < minTracedRequests:
+		return nil, reasonFewRequests
 	}
 	r.latency[0] = r.now.latency
-	r.costs = r.now.over(nil)
-	r.polling = polling > 0
-	return r, metersBetter
+	r.costs = r.now.costsOver(nil)
+	r.droppedPolls = polling > 0
+	return r, reasonMetersBetter
 }
 
 // awaitsEvent reports whether a thread slept on a futex until it was woken by a thread that had been idle. That is
@@ -69,10 +69,10 @@ func awaitsEvent(w run.RequestWait) bool {
 // and those that find it free.
 func (t *traffic) dropSubscribers() (dropped int64) {
 	waits := func(g run.Served) bool {
-		return len(g.Parts) > 0 && awaitsEvent(g.Parts[0].RequestWait) && mean(g.NS, g.Count) >= slowRequest
+		return len(g.Parts) > 0 && awaitsEvent(g.Parts[0].RequestWait) && mean(g.NS, g.Count) >= slowRequestLatency
 	}
 	for _, n := range t.nodes {
-		if count := sumOf(n.served, waits).count; count > 0.45*sumOf(n.served, everyone).count {
+		if count := sumRequests(n.served, waits).count; count > 0.45*sumRequests(n.served, anyRequest).count {
 			n.served = slices.DeleteFunc(n.served, waits)
 			dropped += int64(count)
 		}
@@ -82,14 +82,14 @@ func (t *traffic) dropSubscribers() (dropped int64) {
 
 // countUnanswered counts the old requests whose threads were still asleep at the end. The reason for such a sleep is
 // known only once another thread wakes them.
-func (in *Inspection) unanswered() (n int64) {
+func (in *Inspection) countUnanswered() (n int64) {
 	last := map[string][]run.Served{}
 	for _, s := range in.Requests {
 		last[s.Node] = s.Open
 	}
 	for _, open := range last {
 		for _, g := range open {
-			if !g.Stream && g.Below > 4*longPoll && len(g.Parts) > 0 && g.Parts[0].State == run.StateBlocked {
+			if !g.Stream && g.Below > 4*longPollTime && len(g.Parts) > 0 && g.Parts[0].State == run.StateBlocked {
 				n += g.Count
 			}
 		}
@@ -101,16 +101,16 @@ func fromOutside(_ string, g run.Served) bool { return g.Caller.Node == "" || g.
 
 // links returns the RTT to each peer that requests waited for. Peers are matched without their port, because a [Path]
 // has none.
-func (in *Inspection) links(t *traffic) map[pair]link {
-	out := map[pair]link{}
+func (in *Inspection) links(t *traffic) map[linkEnds]link {
+	out := map[linkEnds]link{}
 	for _, p := range in.Processes {
-		for _, part := range sumOf(t.node(p.Name).served, everyone).parts {
-			host := nameOf(part.Peer)
+		for _, part := range sumRequests(t.node(p.Name).served, anyRequest).parts {
+			host := endpointName(part.Peer)
 			if addr, err := netip.ParseAddrPort(strings.TrimPrefix(host, "udp:")); err == nil {
 				host = addr.Addr().String()
 			}
 			if i := slices.IndexFunc(p.Paths, func(x Path) bool { return x.Peer == host }); i >= 0 {
-				out[pairOf(p.Name, nameOf(part.Peer))] = link{delay: median(p.Paths[i].Least)}
+				out[endsOf(p.Name, endpointName(part.Peer))] = link{delay: median(p.Paths[i].Least)}
 			}
 		}
 	}
@@ -119,11 +119,11 @@ func (in *Inspection) links(t *traffic) map[pair]link {
 
 // meanWaiting returns the mean number of requests at a site, counting only requests of at least the given latency. It
 // returns 0 if there were very few.
-func (r *followed) waiting(at site, latency float64) float64 {
-	slow := r.now.descend(r.now.servers, func(node string, g run.Served) bool {
+func (r *requestAnalysis) meanWaiting(at costSite, latency float64) float64 {
+	slow := r.now.walk(r.now.servers, func(node string, g run.Served) bool {
 		return fromOutside(node, g) && float64(g.NS) >= latency*float64(g.Count)
 	})
-	if slow.costs[at] == nil || slow.count < fewestFollowed {
+	if slow.costs[at] == nil || slow.count < minTracedRequests {
 		return 0
 	}
 	return slow.costs[at].ns * slow.rate
@@ -132,26 +132,26 @@ func (r *followed) waiting(at site, latency float64) float64 {
 // suspectsBeyondLimits returns the suspects that the traced requests show. Run-queue wait counts as CPU time here,
 // because it has limits of its own. stolen is the CPU steal in CPUs. Steal can delay a request in any state, so it
 // raises the limit. r may be nil.
-func (r *followed) beyondLimits(o *Observed, stolen float64) (out []run.Suspect) {
-	for _, c := range r.named() {
-		if r.polling && 2*c.inferred > c.ns && c.peer == "" {
+func (r *requestAnalysis) suspectsBeyondLimits(o *Observed, stolen float64) (out []run.Suspect) {
+	for _, c := range r.mainCosts() {
+		if r.droppedPolls && 2*c.inferred > c.ns && c.peer == "" {
 			continue // while an event loop holds a long poll, its other work and its timers are attributed to that poll
 		}
 		if c.state == run.Runnable {
 			c.state = run.OnCPU
 		}
-		contended := c.state == run.OnLocks && r.waiting(c.site, muchWait) >= waitingLocks
-		slow := r.waiting(c.site, slowRequest)
-		if !contended && slow < max(waitingSlow+stolen, leastShare*r.now.latency*r.now.rate) {
+		contended := c.state == run.OnLocks && r.meanWaiting(c.costSite, significantWait) >= lockWaitersLimit
+		slow := r.meanWaiting(c.costSite, slowRequestLatency)
+		if !contended && slow < max(slowWaitersLimit+stolen, minShare*r.now.latency*r.now.rate) {
 			continue
 		}
 		s := r.suspect(c)
 		if awaitsEvent(c.waits[0].RequestWait) {
-			s.Confidence = min(s.Confidence, possible)
+			s.Confidence = min(s.Confidence, confidencePossible)
 			s.Evidence = append(s.Evidence, "long polls that wait on a condition variable look the same")
 		}
-		if sig, ok := o.where(cause{c.state, c.node}, r.now.span, nil); ok {
-			s.Evidence = append(s.Evidence, numbersOf(sig, nil))
+		if sig, ok := o.functionSignal(cause{c.state, c.node}, r.now.span, nil); ok {
+			s.Evidence = append(s.Evidence, formatSignal(sig, nil))
 		}
 		out = append(out, s)
 	}
@@ -160,7 +160,7 @@ func (r *followed) beyondLimits(o *Observed, stolen float64) (out []run.Suspect)
 
 // mergeSuspects merges the suspects from the traced requests with the resources that exceed their limits. A resource
 // comes first if requests cannot identify it, or if it is more certain than the suspects from the requests.
-func withResources(measured []run.Suspect, found []resource) []run.Suspect {
+func mergeSuspects(measured []run.Suspect, found []resourceCost) []run.Suspect {
 	outer := []string{run.CulpritThrottling, run.CulpritMemory, run.CulpritPause, run.CulpritGC}
 	var first, last []run.Suspect
 	for _, w := range found {
@@ -175,12 +175,12 @@ func withResources(measured []run.Suspect, found []resource) []run.Suspect {
 			continue
 		}
 		lead := measured[0]
-		vague := lead.Confidence < likely && (lead.Culprit == run.CulpritBlocked || lead.Culprit == run.CulpritLocks)
+		vague := lead.Confidence < confidenceLikely && (lead.Culprit == run.CulpritBlocked || lead.Culprit == run.CulpritLocks)
 		switch {
 		case w.culprit == run.CulpritLocks:
 		case slices.Contains(outer, w.culprit) && w.node == lead.Node,
 			lead.Culprit == run.CulpritDownstream && w.node == cmp.Or(lead.Peer, lead.Node),
-			w.culprit == run.CulpritNetwork && lead.Remedy == commitSooner,
+			w.culprit == run.CulpritNetwork && lead.Remedy == remedyCommitSooner,
 			vague && w.culprit != run.CulpritCPU:
 			first = append(first, s)
 		default:
@@ -198,5 +198,5 @@ func (in *Inspection) tracedCPU(name string) (cpus float64, busiest string) {
 		cpus += ns
 	}
 	busiest, _ = largestOf(n.cpu)
-	return per(cpus, n.traced), busiest
+	return safeDiv(cpus, n.traced), busiest
 }

@@ -19,7 +19,7 @@ type Unanswered struct {
 }
 
 // maxUnansweredLines bounds the number of lines about one process's unanswered requests.
-const mostUnanswered = 4
+const maxUnansweredLines = 4
 
 // reportUnanswered adds the unanswered requests to the diagnosis. They do not produce a suspect, because a long poll
 // looks the same.
@@ -39,7 +39,7 @@ func (in *Inspection) reportUnanswered(d *run.Diagnosis) {
 	}
 	b := d.Bottleneck
 	if d.Answer == run.None {
-		but := ", but " + withoutReply(n, oldest)
+		but := ", but " + noReplyText(n, oldest)
 		d.Text += but
 		b.Text += but
 		b.Evidence = slices.Concat(lines, b.Evidence)
@@ -64,8 +64,8 @@ func (p Process) unansweredLines() (lines []string) {
 		ages[group] = append(ages[group], u.Age)
 	}
 	slices.SortStableFunc(groups, func(a, b Unanswered) int { return cmp.Compare(len(ages[b]), len(ages[a])) })
-	for _, g := range groups[:min(len(groups), mostUnanswered)] {
-		line := fmt.Sprintf("%s: on port %d, %s", p.Name, g.Port, withoutReply(len(ages[g]), slices.Max(ages[g])))
+	for _, g := range groups[:min(len(groups), maxUnansweredLines)] {
+		line := fmt.Sprintf("%s: on port %d, %s", p.Name, g.Port, noReplyText(len(ages[g]), slices.Max(ages[g])))
 		switch {
 		case g.Unread:
 			line += "; the server has not read the data"
@@ -77,7 +77,7 @@ func (p Process) unansweredLines() (lines []string) {
 	return lines
 }
 
-func withoutReply(n int, oldest time.Duration) string {
+func noReplyText(n int, oldest time.Duration) string {
 	if n == 1 {
 		return "1 request has had no reply for " + quantity.Time(int64(oldest))
 	}

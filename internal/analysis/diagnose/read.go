@@ -16,17 +16,17 @@ import (
 
 // Observed holds the inputs of a diagnosis.
 type Observed struct {
-	ops       []op // sorted by due time
-	nodes     map[string]numbers
-	places    map[place]*series          // thread time at each code location, from the stack samples
-	leaders   []run.Event                // leader change events, in time order
-	stood     map[string][]run.StoodData // periods in which each node was down, stopped, frozen or unreachable
-	auxiliary map[string]string          // the group of each node that is not a replica, by node name
-	requests  []run.RequestSample
-	missing   []string
-	table     *history.Table   // all measured operations; set together with fsys
-	fsys      fs.FS            // the run's files, for reading trace records; nil in a live diagnosis
-	causes    *causes.Evidence // nil in a live diagnosis
+	ops         []op // sorted by due time
+	nodes       map[string]nodeMetrics
+	locations   map[codeLocation]*series   // thread time at each code location, from the stack samples
+	leaders     []run.Event                // leader change events, in time order
+	stalls      map[string][]run.StoodData // periods in which each node was down, stopped, frozen or unreachable
+	nonReplicas map[string]string          // the group of each node that is not a replica, by node name
+	requests    []run.RequestSample
+	missing     []string
+	table       *history.Table   // all measured operations; set together with fsys
+	fsys        fs.FS            // the run's files, for reading trace records; nil in a live diagnosis
+	causes      *causes.Evidence // nil in a live diagnosis
 
 	start, end int64 // the time range of the load that is diagnosed
 	loadEnded  int64 // time of the LoadEnded event, or of the last event if there is none
@@ -34,19 +34,19 @@ type Observed struct {
 	blackbox   bool
 
 	// The remaining fields are caches.
-	nodeNames []string
-	probes    []probe
-	measured  map[span]measured
-	slowest   int64      // highest latency of any operation, in ns
-	scratch   [2][]int64 // buffers that the latencies method reuses
+	nodeNames  []string
+	probes     []probePath
+	statsCache map[span]clientStats
+	maxLatency int64      // highest latency of any operation, in ns
+	scratch    [2][]int64 // buffers that the latencies method reuses
 }
 
 // nodeMetrics holds the series of one node by "source.name".
-type numbers map[string]*series
+type nodeMetrics map[string]*series
 
 // usedMetrics lists the metrics that a diagnosis reads, apart from those of links. Other metrics are not kept in
 // memory.
-var used = strings.Fields(`cgroup.cpu_ns cgroup.frozen cgroup.memory_some_ns cgroup.periods cgroup.throttled
+var usedMetrics = strings.Fields(`cgroup.cpu_ns cgroup.frozen cgroup.memory_some_ns cgroup.periods cgroup.throttled
 	cgroup.frozen_ns cgroup.throttled_ns device.fsync_count device.fsync_ns host.busy_ns host.fsync_ns
 	kernel.behind_idle_ns kernel.behind_nodes_ns kernel.behind_others_ns kernel.behind_own_ns kernel.disk_blocked_ns
 	kernel.fault_ns kernel.file_other_ns kernel.file_read_ns kernel.file_write_ns kernel.fsync_count kernel.fsync_ns
@@ -69,38 +69,38 @@ func (o *Observed) seriesOf(id run.Series) *series {
 		return nil
 	}
 	if o.nodes[id.Node] == nil {
-		o.nodes[id.Node] = numbers{}
+		o.nodes[id.Node] = nodeMetrics{}
 	}
 	n := o.nodes[id.Node]
 	name := id.Source + "." + id.Name
 	perPeer := strings.HasPrefix(name, "tcp.to_") &&
 		(strings.HasSuffix(name, "_retrans") || strings.HasSuffix(name, "_segments"))
-	if n[name] == nil && (id.Source == run.LinkSource || perPeer || slices.Contains(used, name)) {
-		_, way := wayTo(name)
-		n[name] = &series{counter: m.Kind == run.Counter, way: way, resolution: o.resolution}
+	if n[name] == nil && (id.Source == run.LinkSource || perPeer || slices.Contains(usedMetrics, name)) {
+		_, isDelay := probeDestination(name)
+		n[name] = &series{counter: m.Kind == run.Counter, isProbeDelay: isDelay, resolution: o.resolution}
 	}
 	return n[name]
 }
 
 // readRun reads a whole run whose operations were due in load. Missing or damaged files are listed in the diagnosis.
-func read(fsys fs.FS, table *history.Table, load span) *Observed {
-	o := &Observed{nodes: map[string]numbers{}, fsys: fsys, table: table, start: load.from, end: load.to}
-	if load.length() > 8*begins {
-		o.start += begins
+func readRun(fsys fs.FS, table *history.Table, load span) *Observed {
+	o := &Observed{nodes: map[string]nodeMetrics{}, fsys: fsys, table: table, start: load.from, end: load.to}
+	if load.length() > 8*warmUpTime {
+		o.start += warmUpTime
 	}
 	o.ops = make([]op, 0, table.Len())
 	o.addOps(table, span{load.from, load.to + 1})
 	o.causes = causes.Read(fsys, table)
 	if err := o.readTelemetry(fsys); err != nil {
-		o.miss("telemetry", err)
+		o.addMissing("telemetry", err)
 	}
-	known := map[sampled]place{}
+	known := map[stackKey]codeLocation{}
 	for s := range o.stacksOf(fsys) {
 		o.addStacks(s, known)
 	}
 	o.requests = slices.Collect(o.requestsOf(fsys))
 	if err := o.readEvents(fsys); err != nil {
-		o.miss("events", err)
+		o.addMissing("events", err)
 	}
 	return o
 }
@@ -127,9 +127,9 @@ func (o *Observed) addOps(table *history.Table, s span) {
 }
 
 // withoutCaches returns a shallow copy of o's data, without the caches of an earlier diagnosis.
-func (o *Observed) fresh() *Observed {
+func (o *Observed) withoutCaches() *Observed {
 	return &Observed{
-		ops: o.ops, nodes: o.nodes, places: o.places, requests: o.requests, leaders: o.leaders,
+		ops: o.ops, nodes: o.nodes, locations: o.locations, requests: o.requests, leaders: o.leaders,
 		start: o.start, end: o.end,
 	}
 }
@@ -140,8 +140,8 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 	if err != nil {
 		return err
 	}
-	o.stood = restarts(events)
-	o.auxiliary = map[string]string{}
+	o.stalls = restartPeriods(events)
+	o.nonReplicas = map[string]string{}
 	members := memberships(events)
 	ended := false
 	for _, e := range events {
@@ -150,7 +150,7 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 			ended = e.Type == run.LoadEnded
 		}
 		if e.Type == run.NonReplica {
-			o.auxiliary[e.Node] = e.Group
+			o.nonReplicas[e.Node] = e.Group
 		}
 		// ignore events without a leader: a leader that briefly fails to respond still leads
 		if e.Type == run.LeaderChanged && e.Node != "" {
@@ -164,13 +164,13 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 			return err
 		}
 		if d.How != run.NodeDown || len(members) == 0 || e.Node == "" {
-			o.stood[e.Node] = append(o.stood[e.Node], d)
+			o.stalls[e.Node] = append(o.stalls[e.Node], d)
 			continue
 		}
 		for _, m := range members[e.Node] { // a spare or removed node is not a member, so it does not count as down
-			if part := d; m.common(span{d.Start, d.End}) > 0 {
+			if part := d; m.overlap(span{d.Start, d.End}) > 0 {
 				part.Start, part.End = max(d.Start, m.from), min(d.End, m.to)
-				o.stood[e.Node] = append(o.stood[e.Node], part)
+				o.stalls[e.Node] = append(o.stalls[e.Node], part)
 			}
 		}
 	}
@@ -179,7 +179,7 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 
 // restartPeriods returns, for each node, the periods from a restart until it was ready. The node still counts as down
 // in them.
-func restarts(events []run.Event) map[string][]run.StoodData {
+func restartPeriods(events []run.Event) map[string][]run.StoodData {
 	out := map[string][]run.StoodData{}
 	since := map[string]int64{}
 	served := map[string]bool{}
@@ -218,10 +218,10 @@ func memberships(events []run.Event) map[string][]span {
 }
 
 // warmUpTime is the time at the start of a load in which requests are slower because they are the first, in ns.
-const begins = int64(1e9)
+const warmUpTime = int64(1e9)
 
 // addMissing records that the named data could not be read, or could be read only in part.
-func (o *Observed) miss(what string, err error) {
+func (o *Observed) addMissing(what string, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		err = errors.New("not recorded in this run")
 	}
@@ -235,7 +235,7 @@ const (
 )
 
 // storeNodes returns the sorted names of the store's nodes. The caller must not modify the result.
-func (o *Observed) names() []string {
+func (o *Observed) storeNodes() []string {
 	if o.nodeNames == nil {
 		o.nodeNames = slices.Clip(slices.DeleteFunc(slices.Sorted(maps.Keys(o.nodes)), func(n string) bool {
 			return n == host || !isPeer(n)

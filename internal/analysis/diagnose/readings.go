@@ -41,16 +41,16 @@ func (w window) share(name string) reading {
 // A state delays a request in one of three ways, which are modelled by workPerRequest, timedCalls and stall.
 
 // workPerRequest divides busy time evenly among the requests. It models work that the requests themselves cause.
-func (w window) work(busy float64) float64 { return busy / w.rate }
+func (w window) workPerRequest(busy float64) float64 { return busy / w.rate }
 
 func (r reading) perRequest(w window) reading {
-	r.wait = w.work(r.busy)
+	r.wait = w.workPerRequest(r.busy)
 	return r
 }
 
 // timedCalls reads calls that are counted in name_ns and name_count. A request waits for one call if there is a call
 // for each request, or if a call starts within its latency, as with group commit. Rarer calls are background work.
-func (w window) visit(name string) reading {
+func (w window) timedCalls(name string) reading {
 	r := w.share(name + "_ns")
 	calls, ok := w.series(name+"_count").rate(w.from, w.to)
 	if !r.known || !ok {
@@ -66,25 +66,25 @@ func (w window) visit(name string) reading {
 // waits for half of it.
 func (w window) stall(name string) reading {
 	r := w.share(name)
-	r.wait = r.load * w.series(name).burst(w.from, w.to) / max(r.busy, 1) / 2
+	r.wait = r.load * w.series(name).typicalStallLength(w.from, w.to) / max(r.busy, 1) / 2
 	return r
 }
 
 // estimatedStallWait returns the mean wait caused by stalls of unknown length. It assumes that each lasts half a sample
 // interval.
-func stallOf(busy float64) float64 { return min(busy, 1) * float64(sampleEvery) / 4 }
+func stallWait(busy float64) float64 { return min(busy, 1) * float64(sampleInterval) / 4 }
 
 // sampleInterval is the usual interval between telemetry samples, in ns.
-const sampleEvery = int64(100e6)
+const sampleInterval = int64(100e6)
 
 // recordedStalls reads the stalls of the given kinds that the supervisor timed.
-func (w window) stood(how ...run.Standstill) reading {
-	r := reading{known: w.o.stood != nil}
-	for _, d := range w.o.stood[w.node] {
+func (w window) recordedStalls(how ...run.Standstill) reading {
+	r := reading{known: w.o.stalls != nil}
+	for _, d := range w.o.stalls[w.node] {
 		if slices.Contains(how, d.How) {
-			ns := float64(w.common(span{d.Start, d.End}))
+			ns := float64(w.overlap(span{d.Start, d.End}))
 			r.busy += ns / float64(w.length())
-			r.wait += ns / float64(w.length()) * min(float64(d.End-d.Start), longestGap) / 2
+			r.wait += ns / float64(w.length()) * min(float64(d.End-d.Start), maxSampleGap) / 2
 		}
 	}
 	r.busy = min(r.busy, 1)
@@ -94,21 +94,21 @@ func (w window) stood(how ...run.Standstill) reading {
 }
 
 // sampledThreads reads a gauge that counts the threads in some state.
-func (w window) sampled(name string) reading {
-	v := w.series(name).within(w.from, w.to)
+func (w window) sampledThreads(name string) reading {
+	v := w.series(name).valuesIn(w.from, w.to)
 	if len(v) == 0 {
 		return reading{}
 	}
-	return estimate(total(v)/float64(len(v)), float64(len(v)), stallOf)
+	return estimate(total(v)/float64(len(v)), float64(len(v)), stallWait)
 }
 
 // stacks reads the thread time in one kind of stack. Stacks are recorded once a second.
 func (w window) stacks(kind string, wait func(busy float64) float64) reading {
-	v := w.series(kind).within(w.from-lookFor, w.to+lookFor)
+	v := w.series(kind).valuesIn(w.from-scanWindow, w.to+scanWindow)
 	if len(v) == 0 {
 		return reading{}
 	}
-	perSecond := countsPerSecond
+	perSecond := threadCountsPerSecond
 	if strings.HasPrefix(kind, "on.") {
 		perSecond = stacksPerSecond
 	}
@@ -118,11 +118,11 @@ func (w window) stacks(kind string, wait func(busy float64) float64) reading {
 // estimate returns the reading for a mean of n random samples. Its wait is based on a lower confidence bound, so that
 // noise does not produce a suspect.
 func estimate(mean, n float64, wait func(busy float64) float64) reading {
-	sure := max(0, mean-2*math.Sqrt(mean/n))
-	return reading{known: true, sampled: true, value: mean, busy: mean, load: min(sure, 1), wait: wait(sure)}
+	lowerBound := max(0, mean-2*math.Sqrt(mean/n))
+	return reading{known: true, sampled: true, value: mean, busy: mean, load: min(lowerBound, 1), wait: wait(lowerBound)}
 }
 
-func first(all ...reading) reading {
+func coalesce(all ...reading) reading {
 	for _, r := range all {
 		if r.known {
 			return r
@@ -131,16 +131,16 @@ func first(all ...reading) reading {
 	return reading{}
 }
 
-func largest(all ...reading) (most reading) {
+func largestWait(all ...reading) (best reading) {
 	for _, r := range all {
-		if r.known && (!most.known || r.wait > most.wait) {
-			most = r
+		if r.known && (!best.known || r.wait > best.wait) {
+			best = r
 		}
 	}
-	return most
+	return best
 }
 
-func sum(a, b reading) reading {
+func addReadings(a, b reading) reading {
 	a.known = a.known || b.known
 	a.sampled = a.sampled || b.sampled
 	a.load = max(a.load, b.load)

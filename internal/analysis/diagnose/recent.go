@@ -11,12 +11,12 @@ import (
 
 // Limits on the data that [Recent] keeps, in ns.
 const (
-	mostBaseline  = int64(60e9)
-	mostSlow      = int64(20e9) // the most that is kept of an ongoing slowdown
-	leastSlow     = int64(6e9)  // the least that is kept of any slowdown
-	beginning     = int64(2e9)  // the start of a slowdown, which is always kept to show when it began
-	overAfter     = mergeGap    // a slowdown is over after this long without a sign of it
-	leastBaseline = int64(5e9)  // the data needed before a diagnosis is possible
+	maxKeptBaseline = int64(60e9)
+	maxKeptSlowdown = int64(20e9) // the most that is kept of an ongoing slowdown
+	minKeptSlowdown = int64(6e9)  // the least that is kept of any slowdown
+	keptOnset       = int64(2e9)  // the start of a slowdown, which is always kept to show when it began
+	slowdownEndGap  = mergeGap    // a slowdown is over after this long without a sign of it
+	minBaseline     = int64(5e9)  // the data needed before a diagnosis is possible
 )
 
 // Recent is a bounded buffer of observations for live diagnosis. It keeps the baseline during a long slowdown, which
@@ -24,15 +24,15 @@ const (
 type Recent struct {
 	o     *Observed
 	cache map[run.Series]*series
-	cuts  []cut
+	cuts  []removedInterval
 }
 
 // A removedInterval records that an interval was cut out. Data before the time at really happened length ns earlier.
-type cut struct{ at, length int64 }
+type removedInterval struct{ at, length int64 }
 
 // NewRecent returns an empty buffer.
 func NewRecent() *Recent {
-	o := &Observed{nodes: map[string]numbers{}, places: map[place]*series{}, start: -1}
+	o := &Observed{nodes: map[string]nodeMetrics{}, locations: map[codeLocation]*series{}, start: -1}
 	return &Recent{o: o, cache: map[run.Series]*series{}}
 }
 
@@ -67,7 +67,7 @@ func (r *Recent) Add(samples []run.Sample, ops []history.Op) {
 
 // AddStacks adds stack samples of nodes that already have telemetry.
 func (r *Recent) AddStacks(stacks []run.StackSample) {
-	known := map[sampled]place{}
+	known := map[stackKey]codeLocation{}
 	for _, s := range stacks {
 		r.o.addStacks(s, known)
 	}
@@ -81,8 +81,8 @@ func (r *Recent) Leads(node string, at int64) {
 }
 
 // allSeries returns the series of all metrics and code locations.
-func (r *Recent) lines() []*series {
-	all := slices.Collect(maps.Values(r.o.places))
+func (r *Recent) allSeries() []*series {
+	all := slices.Collect(maps.Values(r.o.locations))
 	for _, node := range r.o.nodes {
 		all = slices.AppendSeq(all, maps.Values(node))
 	}
@@ -91,47 +91,47 @@ func (r *Recent) lines() []*series {
 
 // Now diagnoses ongoing slowdowns and drops old data. ok is false until there is enough baseline.
 func (r *Recent) Now(opt Options) (d run.Diagnosis, ok bool) {
-	if r.o.end-r.o.start < leastBaseline {
+	if r.o.end-r.o.start < minBaseline {
 		return run.Diagnosis{Suspects: []run.Suspect{}}, false
 	}
-	o := r.o.fresh()
+	o := r.o.withoutCaches()
 	o.blackbox = opt.BlackBox
 	all := o.slowdowns()
-	ongoing := slices.DeleteFunc(slices.Clone(all), func(f *finding) bool { return o.end-f.to > overAfter })
-	d = o.report(ongoing, o.whole(span{o.end - leastBaseline, o.end}))
+	ongoing := slices.DeleteFunc(slices.Clone(all), func(f *finding) bool { return o.end-f.to > slowdownEndGap })
+	d = o.report(ongoing, o.examineWhole(span{o.end - minBaseline, o.end}))
 	for i := range d.Slow {
 		t := &d.Slow[i]
-		t.Start, t.End = r.happened(t.Start), r.happened(t.End)
+		t.Start, t.End = r.originalTime(t.Start), r.originalTime(t.End)
 		for k := range t.Suspects {
-			t.Suspects[k].Onset = r.happened(t.Suspects[k].Onset)
+			t.Suspects[k].Onset = r.originalTime(t.Suspects[k].Onset)
 		}
 	}
 	for i := range d.Suspects {
-		d.Suspects[i].Onset = r.happened(d.Suspects[i].Onset)
+		d.Suspects[i].Onset = r.originalTime(d.Suspects[i].Onset)
 	}
 	if b := d.Bottleneck; b != nil {
-		b.Start = r.happened(b.Start)
+		b.Start = r.originalTime(b.Start)
 	}
-	r.forget(all)
+	r.compact(all)
 	return d, true
 }
 
 // Summary returns the bottleneck and the time breakdown of all the data added so far. It needs neither operations nor a
 // baseline.
 func (r *Recent) Summary(opt Options) run.Diagnosis {
-	o := r.o.fresh()
+	o := r.o.withoutCaches()
 	o.blackbox = opt.BlackBox
 	all := span{math.MaxInt64, 0}
-	for _, s := range r.lines() {
+	for _, s := range r.allSeries() {
 		if len(s.t) > 0 {
 			all = span{min(all.from, s.t[0]), max(all.to, s.t[len(s.t)-1])}
 		}
 	}
-	return o.report(nil, o.whole(all))
+	return o.report(nil, o.examineWhole(all))
 }
 
 // originalTime converts a time in the buffer, which cuts may have shifted, back to the real time.
-func (r *Recent) happened(t int64) int64 {
+func (r *Recent) originalTime(t int64) int64 {
 	for _, c := range r.cuts {
 		if t < c.at {
 			t -= c.length
@@ -141,7 +141,7 @@ func (r *Recent) happened(t int64) int64 {
 }
 
 // compact cuts the middle out of long slowdowns, and drops data that is too old.
-func (r *Recent) forget(slow []*finding) {
+func (r *Recent) compact(slow []*finding) {
 	o := r.o
 	baseline := o.end - o.start
 	for _, t := range slow {
@@ -149,41 +149,41 @@ func (r *Recent) forget(slow []*finding) {
 	}
 	done := o.start
 	for _, t := range slow { // a cut shifts only earlier data, so the times of later slowdowns stay valid
-		keep := leastSlow
-		if o.end-t.to <= overAfter {
-			keep = min(max(baseline/2, leastSlow), mostSlow)
+		keep := minKeptSlowdown
+		if o.end-t.to <= slowdownEndGap {
+			keep = min(max(baseline/2, minKeptSlowdown), maxKeptSlowdown)
 		}
-		if from, to := max(t.from+beginning, done), t.to-(keep-beginning); to-from >= int64(1e9) {
+		if from, to := max(t.from+keptOnset, done), t.to-(keep-keptOnset); to-from >= int64(1e9) {
 			r.cut(from, to)
 			done = to
 		}
 	}
-	if from := o.end - mostBaseline - mostSlow; from > o.start {
+	if from := o.end - maxKeptBaseline - maxKeptSlowdown; from > o.start {
 		r.drop(from)
 	}
 }
 
 // drop removes all data from before the given time.
 func (r *Recent) drop(before int64) {
-	for _, s := range r.lines() {
+	for _, s := range r.allSeries() {
 		i, _ := slices.BinarySearch(s.t, before)
 		s.t = slices.Delete(s.t, 0, i)
 		s.v = slices.Delete(s.v, 0, i)
 	}
-	maps.DeleteFunc(r.o.places, func(_ place, s *series) bool { return len(s.t) == 0 })
+	maps.DeleteFunc(r.o.locations, func(_ codeLocation, s *series) bool { return len(s.t) == 0 })
 	r.o.ops = slices.DeleteFunc(r.o.ops, func(op op) bool { return op.due < before })
 	r.o.requests = slices.DeleteFunc(r.o.requests, func(s run.RequestSample) bool { return s.T < before })
 	for len(r.o.leaders) > 1 && r.o.leaders[1].T <= before {
 		r.o.leaders = r.o.leaders[1:]
 	}
-	r.cuts = slices.DeleteFunc(r.cuts, func(c cut) bool { return c.at <= before })
+	r.cuts = slices.DeleteFunc(r.cuts, func(c removedInterval) bool { return c.at <= before })
 	r.o.start = before
 }
 
 // cut removes the interval [from, to), and shifts all earlier data forward to close the gap.
 func (r *Recent) cut(from, to int64) {
 	length := to - from
-	for _, s := range r.lines() {
+	for _, s := range r.allSeries() {
 		s.cut(from, to)
 	}
 	r.o.ops = slices.DeleteFunc(r.o.ops, func(op op) bool { return op.due >= from && op.due < to })
@@ -210,7 +210,7 @@ func (r *Recent) cut(from, to int64) {
 			c.at = min(c.at+length, to)
 		}
 	}
-	r.cuts = append([]cut{{to, length}}, r.cuts...)
+	r.cuts = append([]removedInterval{{to, length}}, r.cuts...)
 	r.o.start += length
 }
 

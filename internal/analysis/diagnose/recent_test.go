@@ -10,7 +10,7 @@ import (
 
 // TestLiveDiagnosisKeepsNamingLongSlowdown feeds a Recent one second at a time. The leader, n1, has a slow disk from 12
 // s to 200 s, which is much longer than the buffer holds.
-func TestWhatIsSlowForMinutesStaysNamed(t *testing.T) {
+func TestLiveDiagnosisKeepsNamingLongSlowdown(t *testing.T) {
 	const second, from, to, end = int64(1e9), int64(12e9), int64(200e9), int64(220e9)
 	rng := rand.New(rand.NewPCG(1, 2))
 	r := NewRecent()

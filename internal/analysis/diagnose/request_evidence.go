@@ -12,18 +12,18 @@ import (
 
 // suspectsFromRequests returns a suspect for each request cost that explains the finding, with supporting evidence from
 // the meters and the stacks.
-func (f *finding) measuredSuspects() (out []run.Suspect) {
+func (f *finding) suspectsFromRequests() (out []run.Suspect) {
 	waits := f.now.waitsOver(f.before)
-	for _, c := range f.requests.named() {
+	for _, c := range f.requests.mainCosts() {
 		s := f.requests.suspect(c)
 		s.Onset = f.from
 		s.End = f.to
 		var signals []run.Signal
 		for _, w := range waits {
-			if w.state != c.state || w.node != c.node && w.node != c.peer || w.direct < leastWait {
+			if w.state != c.state || w.node != c.node && w.node != c.peer || w.direct < minAddedWait {
 				continue
 			}
-			if w.node == c.peer && c.node == f.now.leader && f.now.nodes[w.node].role == follower {
+			if w.node == c.peer && c.node == f.now.leader && f.now.nodes[w.node].role == roleFollower {
 				s.Node, s.Peer = s.Peer, s.Node // blame the follower, because the leader's other links are fast
 			}
 			s.Shared = w.host && w.state != run.OnCPU
@@ -33,7 +33,7 @@ func (f *finding) measuredSuspects() (out []run.Suspect) {
 			signals = append(signals, sig)
 		}
 		for _, sig := range signals {
-			s.Evidence = append(s.Evidence, fmt.Sprintf("%s: %s; %s", sig.Node, numbersOf(sig, f.before), sig.Why))
+			s.Evidence = append(s.Evidence, fmt.Sprintf("%s: %s; %s", sig.Node, formatSignal(sig, f.before), sig.Why))
 		}
 		// meter signals go first, because package causes reads a device's latency from the first signal
 		s.Signals = append(signals, s.Signals...)
@@ -43,25 +43,25 @@ func (f *finding) measuredSuspects() (out []run.Suspect) {
 }
 
 // suspect builds the suspect for a cost, with its evidence and remedy.
-func (r *followed) suspect(c cost) run.Suspect {
+func (r *requestAnalysis) suspect(c siteCost) run.Suspect {
 	share := min(r.share(c), 1)
 	s := run.Suspect{
 		Culprit: culpritOf(c.state), Node: c.node, Peer: c.peer, Share: &share, Confidence: confidenceOf(share),
 	}
 	if 2*c.inferred > c.ns || c.state == run.Runnable {
-		s.Confidence = min(s.Confidence, possible)
+		s.Confidence = min(s.Confidence, confidencePossible)
 	}
-	name := "time of a request " + siteText(c.site)
+	name := "time of a request " + siteText(c.costSite)
 	s.Signals = []run.Signal{
 		{Name: name, Node: c.node, Before: c.before, Now: c.ns, Unit: "ns", Why: "the kernel timed each request"},
 	}
 	note := func(format string, a ...any) { s.Evidence = append(s.Evidence, fmt.Sprintf(format, a...)) }
-	if text := r.expensive(c); text != "" {
+	if text := r.expensiveRequestEvidence(c); text != "" {
 		note("%s", text)
 		s.Remedy = "find these requests in the server's slow log, and make them cheaper or send them elsewhere; " +
 			"more CPUs do not help a single thread"
 	}
-	note("%s %s; %s", name, r.change(c.before, c.ns), s.Signals[0].Why)
+	note("%s %s; %s", name, r.formatChange(c.before, c.ns), s.Signals[0].Why)
 	for i, w := range c.waits {
 		if w.State != "" && (i == 0 || w.ns >= c.ns/10) {
 			note("%s of it %s", percent(w.ns/c.ns), w)
@@ -77,9 +77,9 @@ func (r *followed) suspect(c cost) run.Suspect {
 	n := r.now.node(c.node)
 	name, ns := largestOf(n.cpu)
 	if (s.Culprit == run.CulpritCPU || c.state == run.InGC) && ns > 0 {
-		note("threads named %s used %s of a CPU together", name, percentOf(ns/n.traced))
+		note("threads named %s used %s of a CPU together", name, precisePercent(ns/n.traced))
 	}
-	if demand := r.now.servers[c.node].demand; demand > grew {
+	if demand := r.now.servers[c.node].demandRatio; demand > growthThreshold {
 		note("%s got %s times as many requests as in the baseline", c.node, quantity.Digits(demand))
 	}
 	s.Remedy = cmp.Or(s.Remedy, remedyFor(c))
@@ -88,15 +88,15 @@ func (r *followed) suspect(c cost) run.Suspect {
 }
 
 // formatChange formats a duration, preceded by its baseline value if there is a baseline.
-func (r *followed) change(before, now float64) string {
+func (r *requestAnalysis) formatChange(before, now float64) string {
 	if r.before == nil {
-		return timeOf(now)
+		return formatNS(now)
 	}
-	return timeOf(before) + " → " + timeOf(now)
+	return formatNS(before) + " → " + formatNS(now)
 }
 
 // callEvidence describes the calls that lead to a cost, which may have become slower or more frequent.
-func (r *followed) callEvidence(c cost) (out []string) {
+func (r *requestAnalysis) callEvidence(c siteCost) (out []string) {
 	from := c.node
 	to := c.peer
 	if to == "" {
@@ -104,19 +104,19 @@ func (r *followed) callEvidence(c cost) (out []string) {
 		to = c.node
 	}
 	now := r.now.node(from).callsTo(to)
-	before := r.baseline().node(from).callsTo(to)
+	before := r.baselineTraffic().node(from).callsTo(to)
 	if now.Count == 0 {
 		return nil
 	}
 	text := fmt.Sprintf("a call from %s to %s took %s", from, to,
-		r.change(mean(before.NS, before.Count), mean(now.NS, now.Count)))
+		r.formatChange(mean(before.NS, before.Count), mean(now.NS, now.Count)))
 	if now.Failed > 0 {
 		text += fmt.Sprintf("; %d of %d got no reply", now.Failed, now.Count)
 	}
 	out = append(out, text)
 	s := r.now.servers[from]
-	each := per(float64(now.Count), s.now.count)
-	if usual := per(float64(before.Count), s.before.count); each > grew*max(usual, 1) {
+	each := safeDiv(float64(now.Count), s.now.count)
+	if usual := safeDiv(float64(before.Count), s.before.count); each > growthThreshold*max(usual, 1) {
 		out = append(out, fmt.Sprintf("%s made %s such calls for each request", from, quantity.Digits(each)))
 	}
 	return out
@@ -124,35 +124,35 @@ func (r *followed) callEvidence(c cost) (out []string) {
 
 // expensiveRequestEvidence describes the request with the most CPU time, if a few requests far above the mean used much
 // of the CPU time. Otherwise it returns "".
-func (r *followed) expensive(c cost) string {
+func (r *requestAnalysis) expensiveRequestEvidence(c siteCost) string {
 	if c.state != run.OnCPU {
 		return ""
 	}
 	var worst run.SlowRequest
 	var times []float64
-	most := 0.0
+	maxCPU := 0.0
 	for _, request := range r.now.node(c.node).slow {
 		ns := 0.0
 		for _, step := range request.Steps {
 			ns += float64(step.NS * int64(btoi(step.State == run.StateCPU)))
 		}
 		times = append(times, ns)
-		if ns > most {
+		if ns > maxCPU {
 			worst = request
-			most = ns
+			maxCPU = ns
 		}
 	}
 	all := r.now.servers[c.node].now
-	usual := all.own(run.RequestWait{Behind: run.StateCPU})
-	times = slices.DeleteFunc(times, func(ns float64) bool { return ns < max(slowRequest, 5*usual) })
-	if len(times) == 0 || total(times) < leastShare*usual*all.count {
+	usual := all.ownTime(run.RequestWait{Behind: run.StateCPU})
+	times = slices.DeleteFunc(times, func(ns float64) bool { return ns < max(slowRequestLatency, 5*usual) })
+	if len(times) == 0 || total(times) < minShare*usual*all.count {
 		return ""
 	}
 	return fmt.Sprintf("a few expensive requests computed for up to %s each, the longest from %s",
-		timeOf(most), cmp.Or(worst.Caller.Addr, worst.Caller.Node))
+		formatNS(maxCPU), cmp.Or(worst.Caller.Addr, worst.Caller.Node))
 }
 
-func siteText(s site) string {
+func siteText(s costSite) string {
 	switch s.state {
 	case run.OnLink:
 		return "between " + s.node + " and " + s.peer
@@ -193,7 +193,7 @@ var waitTexts = map[string]string{
 	"unsent/congestion": "unsent, held by congestion control or retransmission",
 }
 
-func (w detail) String() string {
+func (w measuredWait) String() string {
 	words := func(state run.RequestState, why string) string {
 		return cmp.Or(waitTexts[string(state)+"/"+why], waitTexts[string(state)], string(state))
 	}
@@ -205,7 +205,7 @@ func (w detail) String() string {
 	if w.In != "" {
 		facts = append(facts, "in "+w.In)
 	}
-	if peer := nameOf(w.Peer); peer != "" {
+	if peer := endpointName(w.Peer); peer != "" {
 		facts = append(facts, "peer "+peer)
 	}
 	switch {
@@ -221,10 +221,10 @@ func (w detail) String() string {
 	return text
 }
 
-const commitSooner = "commit sooner: the lock is held while its holder waits for the client's next statement"
+const remedyCommitSooner = "commit sooner: the lock is held while its holder waits for the client's next statement"
 
 // remedyFor returns a remedy that is more specific than that of the culprit, or "".
-func remedyFor(c cost) string {
+func remedyFor(c siteCost) string {
 	w := c.waits[0]
 	switch why := rootWhy(w.RequestWait); {
 	case why == run.WhyNagle:
@@ -238,7 +238,7 @@ func remedyFor(c cost) string {
 	case c.state == run.OnDependent && why == run.WhyConnect:
 		return "check the peer's listen backlog and firewall, and reuse connections"
 	case c.state == run.OnLocks && why == run.WhyClient:
-		return commitSooner
+		return remedyCommitSooner
 	case c.state == run.OnLocks && w.Behind == run.StatePeer:
 		return "do not hold the lock during a call; if it guards a connection pool, enlarge the pool"
 	case c.state == run.OnCPU && (why == run.WhyChild || w.In == "child"):

@@ -16,7 +16,7 @@ func (o *Observed) requestsOf(fsys fs.FS) iter.Seq[run.RequestSample] {
 	return func(yield func(run.RequestSample) bool) {
 		for s, err := range run.Requests(fsys) {
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
-				o.miss("requests", err)
+				o.addMissing("requests", err)
 			}
 			if err != nil || !yield(s) {
 				return
@@ -33,9 +33,9 @@ func (r *Recent) AddRequests(samples []run.RequestSample) {
 // A traffic holds the requests and calls of all nodes in one span.
 type traffic struct {
 	span
-	coding map[string]float64 // fraction of each node's CPU time spent in codecs; see [codecShares]
-	nodes  map[string]*nodeTraffic
-	links  map[pair]link
+	codecShare map[string]float64 // fraction of each node's CPU time spent in codecs; see [codecShares]
+	nodes      map[string]*nodeTraffic
+	links      map[linkEnds]link
 }
 
 type nodeTraffic struct {
@@ -131,26 +131,26 @@ func (t *traffic) node(name string) *nodeTraffic {
 // callsTo sums the calls to all ports of a peer.
 func (n *nodeTraffic) callsTo(peer string) (sum run.Calls) {
 	for to, c := range n.calls {
-		if nameOf(to) == peer {
+		if endpointName(to) == peer {
 			sum = addCalls(sum, c)
 		}
 	}
 	return sum
 }
 
-func nameOf(e run.Endpoint) string { return cmp.Or(e.Node, e.Addr) }
+func endpointName(e run.Endpoint) string { return cmp.Or(e.Node, e.Addr) }
 
-func mean(ns, count int64) float64 { return per(float64(ns), float64(count)) }
+func mean(ns, count int64) float64 { return safeDiv(float64(ns), float64(count)) }
 
 // Mean latencies, in ns, from which a wait inside a server may be a long poll that the client requested.
 const (
-	shortestPoll = 200e6 // applies to a timeout, or to a request that an event loop has set aside
-	longPoll     = 900e6 // also applies to a sleep, or to a wait for a thread that was itself idle
+	minPollTime  = 200e6 // applies to a timeout, or to a request that an event loop has set aside
+	longPollTime = 900e6 // also applies to a sleep, or to a wait for a thread that was itself idle
 )
 
 // looksLikeLongPoll reports whether requests look like long polls or blocking pops: they waited for an event and not
 // for a resource. This cannot be proved without their payload.
-func polls(g run.Served) bool {
+func looksLikeLongPoll(g run.Served) bool {
 	took := mean(g.NS, g.Count)
 	idle := int64(0)
 	for _, p := range g.Parts {
@@ -160,9 +160,9 @@ func polls(g run.Served) bool {
 		case root != run.StateBlocked && root != run.StateQueued && root != run.StateUnattributed:
 		case p.State == run.StateBlocked && p.Why == run.WhyRequest && (p.In != "futex" || why == run.WhyTimer):
 		case why == run.WhyMemory, why == run.WhyStopped:
-		case took >= longPoll, p.Why == run.WhyMessage, p.Why == run.WhyClient,
-			p.State == run.StateQueued && (why == run.WhyMessage || took >= shortestPoll),
-			p.Why == run.WhyTimer && p.In != "sleep" && took >= shortestPoll:
+		case took >= longPollTime, p.Why == run.WhyMessage, p.Why == run.WhyClient,
+			p.State == run.StateQueued && (why == run.WhyMessage || took >= minPollTime),
+			p.Why == run.WhyTimer && p.In != "sleep" && took >= minPollTime:
 			idle += p.NS
 		}
 	}
@@ -178,14 +178,14 @@ func rootWhy(w run.RequestWait) string {
 
 // dropLongPolls removes the long polls of the callers that also have long polls in reference, and returns how many it
 // removed. The same waits count as a slowdown if they are new.
-func (t *traffic) dropPolls(reference *traffic) (dropped int64) {
+func (t *traffic) dropLongPolls(reference *traffic) (dropped int64) {
 	for name, n := range t.nodes {
 		usual := map[string]bool{}
 		for _, g := range reference.node(name).served {
-			usual[g.Caller.Node] = usual[g.Caller.Node] || polls(g) && g.Max >= muchWait
+			usual[g.Caller.Node] = usual[g.Caller.Node] || looksLikeLongPoll(g) && g.Max >= significantWait
 		}
 		n.served = slices.DeleteFunc(n.served, func(g run.Served) bool {
-			drop := usual[g.Caller.Node] && polls(g)
+			drop := usual[g.Caller.Node] && looksLikeLongPoll(g)
 			dropped += g.Count * int64(btoi(drop))
 			return drop
 		})
@@ -199,11 +199,11 @@ func (t *traffic) addHanging(wanted func(run.RequestWait) bool) {
 	for _, n := range t.nodes {
 		var hanging []run.Served
 		for _, g := range n.open {
-			if len(g.Parts) > 0 && wanted(g.Parts[0].RequestWait) && g.Below > longPoll {
+			if len(g.Parts) > 0 && wanted(g.Parts[0].RequestWait) && g.Below > longPollTime {
 				hanging = append(hanging, g)
 			}
 		}
-		if sumOf(hanging, everyone).ns <= 2*sumOf(n.served, everyone).ns {
+		if sumRequests(hanging, anyRequest).ns <= 2*sumRequests(n.served, anyRequest).ns {
 			continue
 		}
 		seen := map[run.Endpoint]int64{} // every sample lists the same open requests again, so count them once
@@ -216,14 +216,14 @@ func (t *traffic) addHanging(wanted func(run.RequestWait) bool) {
 }
 
 // A requestTotals sums a set of requests at one node.
-type tally struct {
+type requestTotals struct {
 	count, ns, handedOff float64
 	parts                []run.RequestPart // one part for each distinct wait, in order of first appearance
 }
 
-func everyone(run.Served) bool { return true }
+func anyRequest(run.Served) bool { return true }
 
-func sumOf(all []run.Served, wanted func(run.Served) bool) (t tally) {
+func sumRequests(all []run.Served, wanted func(run.Served) bool) (t requestTotals) {
 	index := map[run.RequestWait]int{}
 	for _, g := range all {
 		if !wanted(g) {
@@ -244,26 +244,26 @@ func sumOf(all []run.Served, wanted func(run.Served) bool) (t tally) {
 	return t
 }
 
-func (t tally) mean() float64 { return per(t.ns, t.count) }
+func (t requestTotals) mean() float64 { return safeDiv(t.ns, t.count) }
 
 // ownTime returns the mean time that a request itself spends in the state that w waits behind.
-func (t tally) own(w run.RequestWait) float64 {
+func (t requestTotals) ownTime(w run.RequestWait) float64 {
 	ns := 0.0
 	for _, p := range t.parts {
 		if p.State == w.Behind && p.Behind == "" && (p.State != run.StatePeer || p.Peer == w.Peer) {
 			ns += float64(p.NS)
 		}
 	}
-	return per(ns, t.count)
+	return safeDiv(ns, t.count)
 }
 
 // largestOf returns the key with the largest positive value, and that value. A tie goes to the smallest key.
-func largestOf[K cmp.Ordered](values map[K]float64) (key K, most float64) {
+func largestOf[K cmp.Ordered](values map[K]float64) (key K, largest float64) {
 	for k, v := range values {
-		if v > most || v == most && k < key {
+		if v > largest || v == largest && k < key {
 			key = k
-			most = v
+			largest = v
 		}
 	}
-	return key, most
+	return key, largest
 }

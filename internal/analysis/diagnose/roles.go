@@ -10,29 +10,29 @@ import (
 )
 
 const (
-	roleLeader = "leader"
-	follower   = "follower"
+	roleLeader   = "leader"
+	roleFollower = "follower"
 )
 
 // role returns a node's role in s. It uses the node's own role metric, then the leader events, and then the traffic: a
 // leader sends more to its peers than it receives. The role of a node that is not a replica is its group.
 func (o *Observed) role(node string, s span) string {
-	if group := o.auxiliary[node]; group != "" {
+	if group := o.nonReplicas[node]; group != "" {
 		return group
 	}
-	if r := o.nodes[node]["runtime.raft_role"].within(s.from, s.to); len(r) > 0 && !o.blackbox {
+	if r := o.nodes[node]["runtime.raft_role"].valuesIn(s.from, s.to); len(r) > 0 && !o.blackbox {
 		if stats.UpperQuantile(r, 0.5) == 2 {
 			return roleLeader
 		}
-		return follower
+		return roleFollower
 	}
-	switch by := o.leading(s); {
+	switch by := o.leaderIn(s); {
 	case by == node, o.amongLeaders(node, s):
 		return roleLeader
 	case by == "" || node == "" || node == host || node == client || node == cache:
 		return ""
 	}
-	return follower
+	return roleFollower
 }
 
 // amongLeaders reports whether node is one of the leaders in s, in a cluster with several leaders, shards or replica
@@ -52,9 +52,9 @@ func (o *Observed) amongLeaders(node string, s span) bool {
 }
 
 // leaderIn returns the leader during s, or "" if none is known.
-func (o *Observed) leading(s span) (node string) {
-	for _, name := range o.names() {
-		if !o.blackbox && median(o.nodes[name]["runtime.raft_role"].within(s.from, s.to)) == 2 {
+func (o *Observed) leaderIn(s span) (node string) {
+	for _, name := range o.storeNodes() {
+		if !o.blackbox && median(o.nodes[name]["runtime.raft_role"].valuesIn(s.from, s.to)) == 2 {
 			return name
 		}
 	}
@@ -68,12 +68,12 @@ func (o *Observed) leading(s span) (node string) {
 	if node != "" {
 		return node
 	}
-	most := 0.0
-	for _, name := range o.names() {
-		sent, ok := o.nodes[name]["tcp.peer_sent_bytes"].grown(s.from, s.to)
-		received, ok2 := o.nodes[name]["tcp.peer_received_bytes"].grown(s.from, s.to)
-		if ok && ok2 && sent-received > most && o.auxiliary[name] == "" && len(o.names()) > 1 {
-			most = sent - received
+	maxNetSent := 0.0
+	for _, name := range o.storeNodes() {
+		sent, ok := o.nodes[name]["tcp.peer_sent_bytes"].growth(s.from, s.to)
+		received, ok2 := o.nodes[name]["tcp.peer_received_bytes"].growth(s.from, s.to)
+		if ok && ok2 && sent-received > maxNetSent && o.nonReplicas[name] == "" && len(o.storeNodes()) > 1 {
+			maxNetSent = sent - received
 			node = name
 		}
 	}

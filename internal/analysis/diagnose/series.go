@@ -9,16 +9,16 @@ import (
 // A series holds one metric of one node over time. A counter is stored as its growth since the first sample, so it
 // never decreases when a program restarts.
 type series struct {
-	counter    bool
-	way        bool    // whether the values are the one-way delays of probe packets, sampled when the packets arrive
-	last       float64 // the latest raw value of a counter
-	resolution int64   // minimum distance between kept samples in ns, enforced by replacing the latest; 0 keeps all
-	t          []int64
-	v          []float64
+	counter      bool
+	isProbeDelay bool    // whether the values are the one-way delays of probe packets, sampled when the packets arrive
+	last         float64 // the latest raw value of a counter
+	resolution   int64   // minimum distance between kept samples in ns, enforced by replacing the latest; 0 keeps all
+	t            []int64
+	v            []float64
 }
 
 // probeInterval is the interval between the probe packets that measure a link's delay, in ns.
-const wayEvery = int64(100e6)
+const probeInterval = int64(100e6)
 
 func (s *series) add(t int64, v float64) {
 	if n := len(s.t); n > 0 && t <= s.t[n-1] {
@@ -41,8 +41,8 @@ func (s *series) add(t int64, v float64) {
 		s.v = s.v[:n-1]
 	}
 	// A delayed probe leaves a gap in the samples. Fill the time in which it was in flight with its delay.
-	if n := len(s.t); s.way && n > 0 && s.resolution == 0 {
-		for at := max(s.t[n-1]+wayEvery, t-int64(v)); at+wayEvery/2 < t; at += wayEvery {
+	if n := len(s.t); s.isProbeDelay && n > 0 && s.resolution == 0 {
+		for at := max(s.t[n-1]+probeInterval, t-int64(v)); at+probeInterval/2 < t; at += probeInterval {
 			s.t = append(s.t, at)
 			s.v = append(s.v, v)
 		}
@@ -52,7 +52,7 @@ func (s *series) add(t int64, v float64) {
 }
 
 // maxSampleGap is the largest distance between two samples across which values are interpolated, in ns.
-const longestGap = 3e9
+const maxSampleGap = 3e9
 
 // at returns a counter's value at t, interpolated linearly between two samples. It returns false if the value is
 // unknown.
@@ -63,7 +63,7 @@ func (s *series) at(t int64) (float64, bool) {
 		return 0, false
 	case s.t[i] == t:
 		return s.v[i], true
-	case i == 0 || s.t[i]-s.t[i-1] > longestGap+s.resolution:
+	case i == 0 || s.t[i]-s.t[i-1] > maxSampleGap+s.resolution:
 		return 0, false
 	}
 	share := float64(t-s.t[i-1]) / float64(s.t[i]-s.t[i-1])
@@ -72,12 +72,12 @@ func (s *series) at(t int64) (float64, bool) {
 
 // growth returns how much a counter grew between two times. If to is less than maxSampleGap after the last sample, the
 // last sample is used.
-func (s *series) grown(from, to int64) (float64, bool) {
+func (s *series) growth(from, to int64) (float64, bool) {
 	if s == nil || len(s.t) == 0 {
 		return 0, false
 	}
 	end := s.t[len(s.t)-1]
-	if to > end && to-end < longestGap && end > from {
+	if to > end && to-end < maxSampleGap && end > from {
 		to = end
 	}
 	from = max(from, s.t[0])
@@ -89,7 +89,7 @@ func (s *series) grown(from, to int64) (float64, bool) {
 // typicalStallLength returns, for a counter of stalled time, the mean length of an uninterrupted stall weighted by that
 // length. This is the expected length of the stall around a random stalled instant. Stalls within one sample interval
 // count as one.
-func (s *series) burst(from, to int64) float64 {
+func (s *series) typicalStallLength(from, to int64) float64 {
 	if s == nil {
 		return 0
 	}
@@ -104,7 +104,7 @@ func (s *series) burst(from, to int64) float64 {
 			burst = 0
 		}
 	}
-	return min(squares/max(sum, 1), longestGap)
+	return min(squares/max(sum, 1), maxSampleGap)
 }
 
 // rate returns a counter's growth per ns between two times.
@@ -113,12 +113,12 @@ func (s *series) rate(from, to int64) (float64, bool) {
 		return 0, false
 	}
 	from, to = max(from, s.t[0]), min(to, s.t[len(s.t)-1])
-	g, ok := s.grown(from, to)
+	g, ok := s.growth(from, to)
 	return g / float64(max(to-from, 1)), ok
 }
 
 // valuesIn returns the samples of a gauge in [from, to).
-func (s *series) within(from, to int64) []float64 {
+func (s *series) valuesIn(from, to int64) []float64 {
 	if s == nil {
 		return nil
 	}
@@ -128,7 +128,7 @@ func (s *series) within(from, to int64) []float64 {
 }
 
 func (s *series) mean(from, to int64) (float64, bool) {
-	v := s.within(from, to)
+	v := s.valuesIn(from, to)
 	if len(v) == 0 {
 		return 0, false
 	}

@@ -9,30 +9,30 @@ import (
 
 func clientSpans(o *Observed) (out []span) {
 	much, some := o.slowPeriods()
-	for _, g := range groups(nil, much, some) {
+	for _, g := range groupIntoCandidates(nil, much, some) {
 		out = append(out, g.span)
 	}
 	return out
 }
 
 // TestSlowPeriodsFromClientLatency checks that a slowdown from 10 s to 16 s is found from the clients' latency alone.
-func TestWaits(t *testing.T) {
+func TestSlowPeriodsFromClientLatency(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
-		world world
+		world syntheticRun
 		late  int // every late-th operation takes 60 ms longer; 0 for none
 		found bool
 	}{
-		{"nothing", world{}, 0, false},
-		{"much longer", world{slow: 20e6, reads: 20e6}, 0, true},
-		{"typical writes by half", world{slow: 1e6}, 0, true},
-		{"typical writes by a tenth", world{slow: 2e5}, 0, false},
-		{"a few very late", world{}, 25, true},
-		{"one in a thousand", world{}, 1000, false},
+		{"nothing", syntheticRun{}, 0, false},
+		{"much longer", syntheticRun{writeDelay: 20e6, readDelay: 20e6}, 0, true},
+		{"typical writes by half", syntheticRun{writeDelay: 1e6}, 0, true},
+		{"typical writes by a tenth", syntheticRun{writeDelay: 2e5}, 0, false},
+		{"a few very late", syntheticRun{}, 25, true},
+		{"one in a thousand", syntheticRun{}, 1000, false},
 	} {
 		o := tt.world.observed()
 		for i := range o.ops {
-			if op := &o.ops[i]; tt.late > 0 && i%tt.late == 0 && op.due >= happens && op.due < ends {
+			if op := &o.ops[i]; tt.late > 0 && i%tt.late == 0 && op.due >= faultStart && op.due < faultEnd {
 				op.bits += 60e6 << flagBits
 			}
 		}
@@ -43,33 +43,33 @@ func TestWaits(t *testing.T) {
 			}
 			continue
 		}
-		if len(got) != 1 || math.Abs(float64(got[0].from-happens)) > 1e9 || math.Abs(float64(got[0].to-ends)) > 1e9 {
-			t.Errorf("%s: %v, want one from %v to %v", tt.name, got, happens, ends)
+		if len(got) != 1 || math.Abs(float64(got[0].from-faultStart)) > 1e9 || math.Abs(float64(got[0].to-faultEnd)) > 1e9 {
+			t.Errorf("%s: %v, want one from %v to %v", tt.name, got, faultStart, faultEnd)
 		}
 	}
 }
 
 // TestFailedWritesNeverBecomeBaseline checks that a store that refuses all writes from 10 s on counts as slow for all
 // that time, even though that is most of the run.
-func TestFailuresAreNeverUsual(t *testing.T) {
-	o := world{}.observed()
+func TestFailedWritesNeverBecomeBaseline(t *testing.T) {
+	o := syntheticRun{}.observed()
 	for i := range o.ops {
-		if op := &o.ops[i]; op.is(isWrite) && op.due >= happens {
+		if op := &o.ops[i]; op.is(isWrite) && op.due >= faultStart {
 			op.bits &^= isOK
 		}
 	}
 	much := clientSpans(o)
-	if len(much) != 1 || math.Abs(float64(much[0].from-happens)) > 1e9 || math.Abs(float64(much[0].to-over)) > 1e9 {
-		t.Errorf("%v, want one from %v to %v", much, happens, over)
+	if len(much) != 1 || math.Abs(float64(much[0].from-faultStart)) > 1e9 || math.Abs(float64(much[0].to-runEnd)) > 1e9 {
+		t.Errorf("%v, want one from %v to %v", much, faultStart, runEnd)
 	}
 	if d := o.Diagnose(Options{}); d.Answer != run.Unclear {
 		t.Errorf("%s: %s, want a slowdown although latency did not rise", d.Answer, d.Text)
 	}
 }
 
-func TestAnIdleRunHasNoWaits(t *testing.T) {
+func TestIdleRunHasNoSlowPeriods(t *testing.T) {
 	for _, ops := range [][]op{nil, {{1e9, 1e9 << flagBits}}} {
-		o := &Observed{ops: ops, nodes: map[string]numbers{}, end: over}
+		o := &Observed{ops: ops, nodes: map[string]nodeMetrics{}, end: runEnd}
 		if got := clientSpans(o); len(got) > 0 {
 			t.Errorf("%d operations: %v", len(ops), got)
 		}

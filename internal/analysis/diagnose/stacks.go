@@ -22,16 +22,16 @@ func (o *Observed) stacksOf(fsys fs.FS) iter.Seq[run.StackSample] {
 			}
 		}
 		if lacks != nil {
-			o.miss("stacks", lacks)
+			o.addMissing("stacks", lacks)
 		}
 	}
 }
 
 // maxCachedStacks bounds the number of stacks whose code location is cached.
-const mostKnown = 4096
+const maxCachedStacks = 4096
 
 // A stackKey identifies a stack by its frames and by whether it was sampled on a CPU.
-type sampled struct {
+type stackKey struct {
 	on     bool
 	frames string
 }
@@ -39,26 +39,26 @@ type sampled struct {
 // addStacks adds a stack sample to the node's series of thread time, in thread-seconds per second. There is a series
 // for each kind of stack, such as "on.gc", and for each function. The sample is dated to the middle of its interval.
 // known caches the location of each stack.
-func (o *Observed) addStacks(s run.StackSample, known map[sampled]place) {
+func (o *Observed) addStacks(s run.StackSample, known map[stackKey]codeLocation) {
 	n := o.nodes[s.Node]
 	if n == nil || s.For <= 0 {
 		return
 	}
-	if len(known) > mostKnown {
+	if len(known) > maxCachedStacks {
 		clear(known)
 	}
 	kinds := map[string]float64{"on.gc": 0, "on.serialization": 0, "on.lock": 0, "off.lock": 0, "off.gc": 0}
-	places := map[place]float64{}
+	places := map[codeLocation]float64{}
 	for _, on := range []bool{true, false} {
 		stacks := s.Off
 		if on {
 			stacks = s.On
 		}
 		for _, st := range stacks {
-			p, ok := known[sampled{on, st.Frames}]
+			p, ok := known[stackKey{on, st.Frames}]
 			if !ok {
-				p = placeOf(st.Frames, on)
-				known[sampled{on, st.Frames}] = p
+				p = locationOf(st.Frames, on)
+				known[stackKey{on, st.Frames}] = p
 			}
 			if _, wanted := kinds[p.kind]; wanted {
 				kinds[p.kind] += float64(st.NS)
@@ -75,19 +75,19 @@ func (o *Observed) addStacks(s run.StackSample, known map[sampled]place) {
 		}
 		n[name].add(s.T-s.For/2, ns/float64(s.For))
 	}
-	if o.places == nil {
-		o.places = map[place]*series{}
+	if o.locations == nil {
+		o.locations = map[codeLocation]*series{}
 	}
 	for p, ns := range places {
-		if o.places[p] == nil {
-			o.places[p] = &series{}
+		if o.locations[p] == nil {
+			o.locations[p] = &series{}
 		}
-		o.places[p].add(s.T-s.For/2, ns/float64(s.For))
+		o.locations[p].add(s.T-s.For/2, ns/float64(s.For))
 	}
 }
 
 // Sampling rates: how often each CPU's stack is sampled, and how often the waiting threads are counted.
 const (
-	stacksPerSecond = 49
-	countsPerSecond = 5
+	stacksPerSecond       = 49
+	threadCountsPerSecond = 5
 )

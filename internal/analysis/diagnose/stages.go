@@ -52,12 +52,12 @@ func stateOf(stage string) run.State {
 
 // fullyTracedStates are the states whose time the trace stages cover completely. For other states the stages are a
 // lower bound, because a node notices only its longer stalls and does not record the cause of its queues.
-var staged = []run.State{run.InDisk, run.OnLink, run.OnDependent}
+var fullyTracedStates = []run.State{run.InDisk, run.OnLink, run.OnDependent}
 
 // Limits on the use of trace records.
 const (
-	mostTraced   = 40 // maximum number of slowdowns for which trace records are read
-	fewestTraced = 20 // minimum number of traced requests for a breakdown, and of log entries for a quorum share
+	maxTracedSlowdowns = 40 // maximum number of slowdowns for which trace records are read
+	minTraceSamples    = 20 // minimum number of traced requests for a breakdown, and of log entries for a quorum share
 )
 
 // addStages adds the trace records to the accounts of the worst slowdowns and of the whole run, in one pass.
@@ -66,10 +66,10 @@ func (o *Observed) addStages(slow []*finding, whole *finding) {
 		return
 	}
 	slow = slices.Clone(slow)
-	slices.SortStableFunc(slow, func(a, b *finding) int { return cmp.Compare(b.harm(), a.harm()) })
-	accounts := []*account{whole.now}
+	slices.SortStableFunc(slow, func(a, b *finding) int { return cmp.Compare(b.severity(), a.severity()) })
+	accounts := []*timeAccount{whole.now}
 	spans := []trace.Span{{Start: whole.from, End: whole.to}}
-	for _, f := range slow[:min(len(slow), mostTraced)] {
+	for _, f := range slow[:min(len(slow), maxTracedSlowdowns)] {
 		accounts = append(accounts, f.now)
 		spans = append(spans, trace.Span{Start: f.now.from, End: f.now.to})
 		if f.before != nil {
@@ -85,11 +85,11 @@ func (o *Observed) addStages(slow []*finding, whole *finding) {
 		}
 	}
 	if err != nil {
-		o.miss("request traces", err)
+		o.addMissing("request traces", err)
 		return
 	}
 	for i, a := range accounts {
-		if path := all[i].Classes[[]trace.Class{trace.Reads, trace.Writes}[a.class]]; path.N >= fewestTraced {
+		if path := all[i].Classes[[]trace.Class{trace.Reads, trace.Writes}[a.class]]; path.N >= minTraceSamples {
 			a.stages = &stageAccount{path, all[i].Quorum}
 		}
 	}
@@ -97,7 +97,7 @@ func (o *Observed) addStages(slow []*finding, whole *finding) {
 
 // stageRise returns how much longer the stages of a state took than in base: the total, and the name and increase of
 // the stage that rose most. ok is false without trace records.
-func (a *account) stageRise(state run.State, base *account) (sum float64, stage string, most float64, ok bool) {
+func (a *timeAccount) stageRise(state run.State, base *timeAccount) (sum float64, stage string, maxRise float64, ok bool) {
 	if a.stages == nil || base != nil && base.stages == nil {
 		return 0, "", 0, false
 	}
@@ -114,25 +114,25 @@ func (a *account) stageRise(state run.State, base *account) (sum float64, stage 
 	for _, name := range slices.Sorted(maps.Keys(rise)) {
 		if ns := rise[name]; stateOf(name) == state {
 			sum += ns
-			if ns > most {
+			if ns > maxRise {
 				stage = name
-				most = ns
+				maxRise = ns
 			}
 		}
 	}
-	return sum, stage, most, true
+	return sum, stage, maxRise, true
 }
 
 // withStages replaces estimated waits with the times in the trace records. A stage also takes longer if its node is
 // delayed for another reason, so its time is capped according to the state's own meter.
-func (a *account) withStages(all []wait, base *account) []wait {
+func (a *timeAccount) withStages(all []wait, base *timeAccount) []wait {
 	for i, w := range all {
 		ns, _, _, ok := a.stageRise(w.state, base)
 		// cap at twice the metered wait: the request's own, and that of the batch ahead
-		ns = min(max(ns, 0), 2*w.direct/w.idle())
+		ns = min(max(ns, 0), 2*w.direct/w.idleShare())
 		switch {
-		case !ok || !a.fits(w.direct) || w.floods:
-		case slices.Contains(staged, w.state):
+		case !ok || !a.fitsInLatency(w.direct) || w.loadsHost:
+		case slices.Contains(fullyTracedStates, w.state):
 			all[i].ns = ns
 			all[i].measured = true
 		default:
@@ -144,15 +144,15 @@ func (a *account) withStages(all []wait, base *account) []wait {
 
 // stageEvidence names the stage in which requests spent the wait w, or reports that most quorums formed without w's
 // node.
-func (a *account) stageEvidence(w wait, base *account) []string {
+func (a *timeAccount) stageEvidence(w wait, base *timeAccount) []string {
 	_, stage, ns, ok := a.stageRise(w.state, base)
 	switch {
 	case !ok:
 		return nil
-	case ns >= leastShare*w.ns && a.fits(w.direct) && base == nil:
+	case ns >= minShare*w.ns && a.fitsInLatency(w.direct) && base == nil:
 		return []string{fmt.Sprintf("traced requests spent %s of %s in %q, queueing included",
 			quantity.Time(int64(ns)), quantity.Time(int64(a.stages.Latency)), trace.Label(stage))}
-	case ns >= leastShare*w.ns && a.fits(w.direct):
+	case ns >= minShare*w.ns && a.fitsInLatency(w.direct):
 		return []string{fmt.Sprintf("traced requests took %s longer, with %s more in %q, queueing included",
 			quantity.Time(int64(a.stages.Latency-base.stages.Latency)), quantity.Time(int64(ns)), trace.Label(stage))}
 	case base == nil:
@@ -160,7 +160,7 @@ func (a *account) stageEvidence(w wait, base *account) []string {
 	}
 	was := base.stages.quorum[w.node]
 	is := a.stages.quorum[w.node]
-	if min(was.Of, is.Of) < fewestTraced || is.Share > was.Share/2 {
+	if min(was.Of, is.Of) < minTraceSamples || is.Share > was.Share/2 {
 		return nil
 	}
 	return []string{fmt.Sprintf("%s: share of quorums completed %s → %s; most writes did not wait for it",

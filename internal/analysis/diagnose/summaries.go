@@ -10,7 +10,7 @@ import (
 // timedRoundTrips returns the requests that were timed on the clients' link while a load tool ran. They replace the
 // tool's interval summaries, which hide most changes in latency. It returns nil if there are too few, or if the
 // summaries contain errors, which the link does not show. The caller must close the table.
-func roundTrips(fsys fs.FS, summaries *history.Table, load span) *history.Table {
+func timedRoundTrips(fsys fs.FS, summaries *history.Table, load span) *history.Table {
 	failed := 0
 	for op := range summaries.All() {
 		if op.Kind != history.IntervalMean {
@@ -29,7 +29,7 @@ func roundTrips(fsys fs.FS, summaries *history.Table, load span) *history.Table 
 			table.Add(&measured)
 		}
 	}, run.HistoryFile, run.SpoolFile)
-	if err != nil || table.Len() < fewest {
+	if err != nil || table.Len() < minQuantileOps {
 		_ = table.Close() // the table is discarded, so a close error does not matter
 		return nil
 	}

@@ -13,7 +13,7 @@ func TestRoundTripsShowASlowdownThatSummariesHide(t *testing.T) {
 	var spool bytes.Buffer
 	rec := history.NewRecorder(&spool)
 	log := rec.Log()
-	for at := int64(0); at < over; at += 1e7 {
+	for at := int64(0); at < runEnd; at += 1e7 {
 		op := history.Op{
 			ID: at + 1, Kind: history.IntervalMean, Outcome: history.OK, Due: at, Call: at, Return: at + 5e5,
 			Data: history.Payload(history.ToolRequest, "", ""),
@@ -22,7 +22,7 @@ func TestRoundTripsShowASlowdownThatSummariesHide(t *testing.T) {
 		op.ID++
 		op.Kind = history.ToolRequest
 		op.Phase = history.Background
-		op.Return += 5e6 * int64(btoi(happens <= at && at < ends))
+		op.Return += 5e6 * int64(btoi(faultStart <= at && at < faultEnd))
 		log.Add(&op)
 	}
 	if err := rec.End(); err != nil {

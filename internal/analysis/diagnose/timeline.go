@@ -10,23 +10,23 @@ import (
 // grows with n, and not with the length of the run.
 func Timeline(fsys fs.FS, n int) ([]run.Account, error) {
 	fsys = View(fsys)
-	o := &Observed{nodes: map[string]numbers{}}
+	o := &Observed{nodes: map[string]nodeMetrics{}}
 	if err := o.readEvents(fsys); err != nil {
 		return nil, err
 	}
-	step := max(o.loadEnded/int64(max(n, 1)), lookFor)
+	step := max(o.loadEnded/int64(max(n, 1)), scanWindow)
 	o.resolution = step / 10
 	if err := o.readTelemetry(fsys); err != nil {
 		return nil, err
 	}
-	known := map[sampled]place{}
+	known := map[stackKey]codeLocation{}
 	for s := range o.stacksOf(fsys) {
 		o.addStacks(s, known)
-		clear(o.places)
+		clear(o.locations)
 	}
 	var out []run.Account
 	for s := (span{0, step}); s.to <= o.loadEnded; s = (span{s.to, s.to + step}) {
-		out = append(out, o.account(s, 0, o.leading(s)).export())
+		out = append(out, o.readAccount(s, 0, o.leaderIn(s)).export())
 	}
 	return out, nil
 }

@@ -16,7 +16,7 @@ import (
 
 // visibleFiles lists the files of a run that an operator could have seen. A * matches one path element. events.jsonl is
 // filtered to the types in [visibleEvents].
-var permitted = []string{
+var visibleFiles = []string{
 	run.HistoryFile, run.SpoolFile, run.TelemetryFile, run.StacksFile, run.EventsFile, run.RequestsFile,
 	run.NodesDir + "/*/notes/*", run.NodesDir + "/*/stdout.log", run.NodesDir + "/*/stderr.log",
 }
@@ -24,7 +24,7 @@ var permitted = []string{
 // visibleEvents lists the events that an operator could observe without knowing what was injected: the start and end of
 // the load, leader and membership changes, and the times at which a node was stopped, frozen, OOM-killed or
 // unreachable.
-var known = []run.EventType{
+var visibleEvents = []run.EventType{
 	run.LoadStarted, run.LoadEnded, run.LeaderChanged, run.NodeStood, run.NonReplica, run.NodeStarted, run.NodeReady,
 	run.MemberChanged, run.NodeOOM,
 }
@@ -39,8 +39,8 @@ type view struct{ fsys fs.FS }
 func (v view) Open(name string) (fs.File, error) {
 	switch {
 	case name == run.EventsFile:
-		return v.events()
-	case !allowed(name):
+		return v.openEvents()
+	case !isVisible(name):
 		return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
 	}
 	f, err := v.fsys.Open(name)
@@ -56,12 +56,12 @@ func (v view) Open(name string) (fs.File, error) {
 }
 
 // isVisible reports whether name is a visible file or a directory on the path to one.
-func allowed(name string) bool {
+func isVisible(name string) bool {
 	if name == "." {
 		return true
 	}
 	depth := strings.Count(name, "/") + 1
-	return slices.ContainsFunc(permitted, func(p string) bool {
+	return slices.ContainsFunc(visibleFiles, func(p string) bool {
 		parts := strings.Split(p, "/")
 		if depth > len(parts) {
 			return false
@@ -79,12 +79,12 @@ type viewDir struct {
 
 func (d *viewDir) ReadDir(n int) ([]fs.DirEntry, error) {
 	all, err := d.ReadDirFile.ReadDir(n)
-	return slices.DeleteFunc(all, func(e fs.DirEntry) bool { return !allowed(path.Join(d.name, e.Name())) }), err
+	return slices.DeleteFunc(all, func(e fs.DirEntry) bool { return !isVisible(path.Join(d.name, e.Name())) }), err
 }
 
 // openEvents opens events.jsonl, filtered to the visible event types. Lines that cannot be parsed are kept, so that the
 // caller reports them.
-func (v view) events() (fs.File, error) {
+func (v view) openEvents() (fs.File, error) {
 	f, err := v.fsys.Open(run.EventsFile)
 	if err != nil {
 		return nil, err
@@ -101,11 +101,11 @@ func (v view) events() (fs.File, error) {
 		var e struct {
 			Type run.EventType `json:"type"`
 		}
-		if len(line) > 0 && (json.Unmarshal(line, &e) != nil || slices.Contains(known, e.Type)) {
+		if len(line) > 0 && (json.Unmarshal(line, &e) != nil || slices.Contains(visibleEvents, e.Type)) {
 			kept.Write(line)
 		}
 		if err == io.EOF {
-			return &memory{bytes.NewReader(kept.Bytes()), int64(kept.Len()), st.ModTime()}, nil
+			return &filteredEventsFile{bytes.NewReader(kept.Bytes()), int64(kept.Len()), st.ModTime()}, nil
 		}
 		if err != nil {
 			return nil, err
@@ -114,17 +114,17 @@ func (v view) events() (fs.File, error) {
 }
 
 // A filteredEventsFile is the filtered events.jsonl, held in memory. It implements fs.File and fs.FileInfo.
-type memory struct {
+type filteredEventsFile struct {
 	*bytes.Reader
-	size int64
-	at   time.Time
+	size    int64
+	modTime time.Time
 }
 
-func (m *memory) Close() error               { return nil }
-func (m *memory) Stat() (fs.FileInfo, error) { return m, nil }
-func (m *memory) Name() string               { return run.EventsFile }
-func (m *memory) Size() int64                { return m.size }
-func (m *memory) Mode() fs.FileMode          { return 0o444 }
-func (m *memory) ModTime() time.Time         { return m.at }
-func (m *memory) IsDir() bool                { return false }
-func (m *memory) Sys() any                   { return nil }
+func (m *filteredEventsFile) Close() error               { return nil }
+func (m *filteredEventsFile) Stat() (fs.FileInfo, error) { return m, nil }
+func (m *filteredEventsFile) Name() string               { return run.EventsFile }
+func (m *filteredEventsFile) Size() int64                { return m.size }
+func (m *filteredEventsFile) Mode() fs.FileMode          { return 0o444 }
+func (m *filteredEventsFile) ModTime() time.Time         { return m.modTime }
+func (m *filteredEventsFile) IsDir() bool                { return false }
+func (m *filteredEventsFile) Sys() any                   { return nil }

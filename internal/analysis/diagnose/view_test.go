@@ -12,7 +12,7 @@ import (
 )
 
 // TestViewExposesOnlyWhatAnOperatorCouldSee lists every file in the view, and tries to read every file of the run.
-func TestTheViewHoldsOnlyWhatAnOperatorCouldSee(t *testing.T) {
+func TestViewExposesOnlyWhatAnOperatorCouldSee(t *testing.T) {
 	files := fstest.MapFS{}
 	for _, name := range []string{
 		run.ManifestFile, run.ScenarioFile, run.PlanFile, run.HistoryFile, run.SpoolFile, run.TelemetryFile, run.StacksFile,
