@@ -18,7 +18,7 @@ import (
 // there. version may be a prefix of a known version. Build writes progress messages to progress.
 func (r Recipe) Build(ctx context.Context, version string, talk io.Writer) (Program, error) {
 	name := r.Name
-	version, err := r.resolve(version)
+	version, err := r.resolveVersion(version)
 	if err != nil {
 		return Program{}, err
 	}
@@ -28,7 +28,7 @@ func (r Recipe) Build(ctx context.Context, version string, talk io.Writer) (Prog
 	}
 	p := Program{name, version, filepath.Join(dir, name+"-"+version)}
 	if _, err := os.Stat(p.Path); err == nil {
-		return p, runs(p.Path)
+		return p, checkArchitecture(p.Path)
 	}
 	env := goEnv()
 	tool, err := findGo(ctx, goCandidates(), env)
@@ -65,7 +65,7 @@ func (r Recipe) Build(ctx context.Context, version string, talk io.Writer) (Prog
 // the settings that the user has for other modules and Go installations. It disables cgo, so that the program runs with
 // any C library.
 func goEnv() []string {
-	return append(withRootsCaches(os.Environ()),
+	return append(withRootCaches(os.Environ()),
 		"GOFLAGS=-mod=mod -buildvcs=false", "GOWORK=off", "GOROOT=",
 		"CGO_ENABLED=0", "GOOS=linux", "GOARCH="+runtime.GOARCH)
 }
@@ -90,10 +90,10 @@ func (g goTool) run(ctx context.Context, args ...string) error {
 	}
 	if err != nil && says(string(out), "requires go >=", "toolchain not available", "download go1") {
 		return fmt.Errorf("%w: %v, which is too old and did not switch to a newer Go (%s): %s",
-			errors.ErrUnsupported, g.toolchain, reason(string(out)), goRemedy)
+			errors.ErrUnsupported, g.toolchain, summarizeOutput(string(out)), goRemedy)
 	}
 	if err != nil {
-		return &goError{reason(string(out)), err}
+		return &goError{summarizeOutput(string(out)), err}
 	}
 	return nil
 }
@@ -132,7 +132,7 @@ func says(text string, signs ...string) bool {
 
 // summarizeOutput returns up to 10 lines of the go command's output, joined into one. It omits progress messages, such
 // as those about downloads.
-func reason(out string) string {
+func summarizeOutput(out string) string {
 	var lines []string
 	for line := range strings.Lines(out) {
 		line = strings.TrimSpace(line)

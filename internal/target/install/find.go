@@ -34,7 +34,7 @@ func Dir() (string, error) {
 
 // searchDirs returns the directories to search for built programs. A program is usually built by an ordinary user and
 // run by root, so under sudo the result includes the invoking user's directory.
-func dirs() (all []string) {
+func searchDirs() (all []string) {
 	if dir, err := Dir(); err == nil {
 		all = append(all, dir)
 	}
@@ -57,16 +57,16 @@ type Program struct {
 
 // Built returns the built programs of the recipe called name, oldest version first.
 func Built(name string) (all []Program) {
-	for _, dir := range dirs() {
+	for _, dir := range searchDirs() {
 		files, _ := os.ReadDir(dir) // The directory may not exist.
 		for _, f := range files {
 			version, ok := strings.CutPrefix(f.Name(), name+"-")
-			if ok && full.MatchString(version) && f.Type().IsRegular() {
+			if ok && fullVersionPattern.MatchString(version) && f.Type().IsRegular() {
 				all = append(all, Program{name, version, filepath.Join(dir, f.Name())})
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b Program) int { return compare(a.Version, b.Version) })
+	slices.SortStableFunc(all, func(a, b Program) int { return compareVersions(a.Version, b.Version) })
 	return all
 }
 
@@ -78,14 +78,14 @@ func (r Recipe) Find(version string) (path, found string, err error) {
 	}
 	var others []string
 	for _, p := range slices.Backward(Built(r.Name)) {
-		if means(version, p.Version) {
-			return p.Path, p.Version, runs(p.Path)
+		if versionMatches(version, p.Version) {
+			return p.Path, p.Version, checkArchitecture(p.Path)
 		}
 		others = append(others, p.Version)
 	}
 	if path, err = exec.LookPath(r.Program); err == nil {
-		found, err = r.version(path)
-		if err == nil && means(version, found) {
+		found, err = r.queryVersion(path)
+		if err == nil && versionMatches(version, found) {
 			return path, found, nil
 		}
 		if err == nil {
@@ -109,14 +109,14 @@ func (r Recipe) Find(version string) (path, found string, err error) {
 }
 
 // versionQueryTimeout limits how long a program may take to print its version.
-const askWithin = 10 * time.Second
+const versionQueryTimeout = 10 * time.Second
 
 // queryVersion runs an installed program with --version and returns the version that it prints.
-func (r Recipe) version(path string) (string, error) {
-	if err := runs(path); err != nil {
+func (r Recipe) queryVersion(path string) (string, error) {
+	if err := checkArchitecture(path); err != nil {
 		return "", err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), askWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), versionQueryTimeout)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, path, "--version").CombinedOutput()
 	if v := versionInText.FindString(string(out)); v != "" {
@@ -129,14 +129,14 @@ func (r Recipe) version(path string) (string, error) {
 }
 
 // elfMachines maps each GOARCH value to its ELF machine type.
-var machines = map[string]elf.Machine{
+var elfMachines = map[string]elf.Machine{
 	"386": elf.EM_386, "amd64": elf.EM_X86_64, "arm": elf.EM_ARM, "arm64": elf.EM_AARCH64,
 	"loong64": elf.EM_LOONGARCH, "ppc64le": elf.EM_PPC64, "riscv64": elf.EM_RISCV, "s390x": elf.EM_S390,
 }
 
 // checkArchitecture returns an error if a program cannot be opened or was built for another processor architecture. It
 // accepts a file that is not ELF, which may be a script.
-func runs(path string) error {
+func checkArchitecture(path string) error {
 	file, err := os.Open(path)
 	if err != nil {
 		return err
@@ -146,7 +146,7 @@ func runs(path string) error {
 	if err != nil {
 		return nil
 	}
-	if want, ok := machines[runtime.GOARCH]; ok && f.Machine != want {
+	if want, ok := elfMachines[runtime.GOARCH]; ok && f.Machine != want {
 		return kind.Missing("%s is built for %v, but this host is %s: remove it and build it here",
 			path, f.Machine, runtime.GOARCH)
 	}

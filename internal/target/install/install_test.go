@@ -16,7 +16,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-func TestVersions(t *testing.T) {
+func TestVersionMatchingAndOrdering(t *testing.T) {
 	all := []string{"3.5.36", "3.6.17", "3.6.9", "3.8.0-alpha.0", "3.8.0-rc.0"}
 	for _, tt := range []struct{ wanted, want string }{
 		{"", "3.8.0-rc.0"},
@@ -27,24 +27,24 @@ func TestVersions(t *testing.T) {
 		{"3.6.1", ""}, // 3.6.1 must not match 3.6.17.
 		{"4", ""},
 	} {
-		if got := newest(all, tt.wanted); got != tt.want {
+		if got := newestMatching(all, tt.wanted); got != tt.want {
 			t.Errorf("newest of %v for %q = %q, want %q", all, tt.wanted, got, tt.want)
 		}
 	}
-	if compare("3.8.0", "3.8.0-rc.0") <= 0 || compare("3.10.0", "3.9.9") <= 0 || compare("1.0.0", "1.0.0") != 0 {
+	if compareVersions("3.8.0", "3.8.0-rc.0") <= 0 || compareVersions("3.10.0", "3.9.9") <= 0 || compareVersions("1.0.0", "1.0.0") != 0 {
 		t.Error("versions are ordered otherwise than they were released")
 	}
 }
 
-var etcd = Recipe{Name: "etcd", Program: "etcd", Known: []string{"3.5.36", "3.6.17", "3.7.4"}}
+var etcdRecipe = Recipe{Name: "etcd", Program: "etcd", Known: []string{"3.5.36", "3.6.17", "3.7.4"}}
 
-func TestResolveSaysWhatIsKnown(t *testing.T) {
-	r := etcd
-	if v, err := r.resolve("3.4.1"); v != "3.4.1" || err != nil {
+func TestResolveVersionErrorListsKnownVersions(t *testing.T) {
+	r := etcdRecipe
+	if v, err := r.resolveVersion("3.4.1"); v != "3.4.1" || err != nil {
 		t.Errorf("a full version is %q, %v", v, err)
 	}
 	for _, wrong := range []string{"3.4", "v3.6.17", "3.6.17/../..", "newest"} {
-		if v, err := r.resolve(wrong); err == nil || !strings.Contains(err.Error(), "3.6.17") {
+		if v, err := r.resolveVersion(wrong); err == nil || !strings.Contains(err.Error(), "3.6.17") {
 			t.Errorf("%q is %q, %v; want an error that names known versions", wrong, v, err)
 		}
 	}
@@ -52,7 +52,7 @@ func TestResolveSaysWhatIsKnown(t *testing.T) {
 
 // setUpBuiltPrograms creates a directory of built programs that holds the given files, and points PATH at an empty
 // directory.
-func shelf(t *testing.T, files ...string) string {
+func setUpBuiltPrograms(t *testing.T, files ...string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for _, f := range files {
@@ -65,43 +65,43 @@ func shelf(t *testing.T, files ...string) string {
 	return dir
 }
 
-func TestFindTakesTheNewestThatWasBuilt(t *testing.T) {
-	dir := shelf(t, "etcd-3.5.36", "etcd-3.6.17", "etcd-3.6.9", "etcd-notes", "other-3.9.9")
+func TestFindReturnsNewestBuiltVersion(t *testing.T) {
+	dir := setUpBuiltPrograms(t, "etcd-3.5.36", "etcd-3.6.17", "etcd-3.6.9", "etcd-notes", "other-3.9.9")
 	for _, tt := range []struct{ wanted, want string }{{"", "3.6.17"}, {"latest", "3.6.17"}, {"3.5", "3.5.36"}, {"3.6.9", "3.6.9"}} {
-		path, found, err := etcd.Find(tt.wanted)
+		path, found, err := etcdRecipe.Find(tt.wanted)
 		if err != nil || found != tt.want || path != filepath.Join(dir, "etcd-"+tt.want) {
 			t.Errorf("etcd %q is %s in %s, %v; want %s", tt.wanted, found, path, err, tt.want)
 		}
 	}
-	_, _, err := etcd.Find("3.7")
+	_, _, err := etcdRecipe.Find("3.7")
 	if !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "brownout target build etcd@3.7") || !strings.Contains(err.Error(), "3.6.17, 3.6.9, 3.5.36") {
 		t.Errorf("without a version that is wanted: %v", err)
 	}
 }
 
-func TestFindTakesAnInstalledProgram(t *testing.T) {
-	shelf(t, "etcd-3.6.17")
+func TestFindFallsBackToProgramOnPATH(t *testing.T) {
+	setUpBuiltPrograms(t, "etcd-3.6.17")
 	t.Setenv("PATH", t.TempDir())
 	installed := filepath.Join(os.Getenv("PATH"), "etcd")
 	if err := os.WriteFile(installed, []byte("#!/bin/sh\necho etcd Version: 3.5.16\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if path, found, err := etcd.Find("3.5"); path != installed || found != "3.5.16" || err != nil {
+	if path, found, err := etcdRecipe.Find("3.5"); path != installed || found != "3.5.16" || err != nil {
 		t.Errorf("the installed one is %s in %s, %v", found, path, err)
 	}
-	if path, _, err := etcd.Find(""); path == installed || err != nil {
+	if path, _, err := etcdRecipe.Find(""); path == installed || err != nil {
 		t.Errorf("a built program comes first, not %s, %v", path, err)
 	}
-	if _, _, err := etcd.Find("3.7"); err == nil || !strings.Contains(err.Error(), "3.5.16 in "+installed) {
+	if _, _, err := etcdRecipe.Find("3.7"); err == nil || !strings.Contains(err.Error(), "3.5.16 in "+installed) {
 		t.Errorf("of another version: %v", err)
 	}
 }
 
-func TestFindRefusesAnotherMachinesProgram(t *testing.T) {
+func TestFindRejectsProgramForOtherArchitecture(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("programs of targets are Linux'")
 	}
-	dir := shelf(t)
+	dir := setUpBuiltPrograms(t)
 	self, err := os.ReadFile("/proc/self/exe")
 	if err != nil {
 		t.Fatal(err)
@@ -110,14 +110,14 @@ func TestFindRefusesAnotherMachinesProgram(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "etcd-3.6.17"), self, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := etcd.Find(""); !errors.Is(err, errors.ErrUnsupported) ||
+	if _, _, err := etcdRecipe.Find(""); !errors.Is(err, errors.ErrUnsupported) ||
 		!strings.Contains(err.Error(), runtime.GOARCH) {
 		t.Errorf("another machine's program: %v", err)
 	}
 }
 
 // newFileProxy creates a file-based module proxy that serves one version of one program, and returns its URL.
-func proxy(t *testing.T, module, version, source string) string {
+func newFileProxy(t *testing.T, module, version, source string) string {
 	t.Helper()
 	dir := t.TempDir()
 	versions := filepath.Join(dir, module, "@v")
@@ -166,7 +166,7 @@ func TestBuild(t *testing.T) {
 		!strings.Contains(err.Error(), "module proxy") {
 		t.Errorf("without a module proxy: %v", err)
 	}
-	t.Setenv("GOPROXY", proxy(t, module, "v1.2.3", "package main\n\nfunc main() { println(\"store 1.2.3\") }\n"))
+	t.Setenv("GOPROXY", newFileProxy(t, module, "v1.2.3", "package main\n\nfunc main() { println(\"store 1.2.3\") }\n"))
 	if _, err := store.Build(t.Context(), "1.2.4", io.Discard); err == nil || errors.Is(err, errors.ErrUnsupported) ||
 		!strings.Contains(err.Error(), "known to work: 1.2.3") {
 		t.Errorf("a version that does not exist: %v", err)
@@ -186,7 +186,7 @@ func TestBuild(t *testing.T) {
 	}
 }
 
-func TestReason(t *testing.T) {
+func TestGoErrorExplainsModuleProxyFailures(t *testing.T) {
 	for _, tt := range []struct {
 		name, out string
 		want      string
@@ -196,7 +196,7 @@ func TestReason(t *testing.T) {
 		{"no network", "go: a/b@v1: Get \"https://x/a\": dial tcp: lookup x: no such host\n", "the module proxy cannot be reached: a/b@v1: Get \"https://x/a\": dial tcp: lookup x: no such host", true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			err := &goError{reason(tt.out), errors.New("exit status 1")}
+			err := &goError{summarizeOutput(tt.out), errors.New("exit status 1")}
 			if err.Error() != tt.want || errors.Is(err, errors.ErrUnsupported) != tt.unreached {
 				t.Errorf("got %q, unreached %v", err, !tt.unreached)
 			}
@@ -205,7 +205,7 @@ func TestReason(t *testing.T) {
 }
 
 // brownout runs as root, but the user who invoked sudo built the program.
-func TestDirsWithSudo(t *testing.T) {
+func TestSearchDirsIncludesSudoUserCache(t *testing.T) {
 	me, err := user.Current()
 	if err != nil {
 		t.Fatal(err)
@@ -213,7 +213,7 @@ func TestDirsWithSudo(t *testing.T) {
 	t.Setenv(DirEnv, "")
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	t.Setenv("SUDO_USER", me.Username)
-	if got, want := dirs(), filepath.Join(me.HomeDir, ".cache", "brownout", "targets"); len(got) != 2 || got[1] != want {
+	if got, want := searchDirs(), filepath.Join(me.HomeDir, ".cache", "brownout", "targets"); len(got) != 2 || got[1] != want {
 		t.Errorf("programs are looked for in %v, want %s, too", got, want)
 	}
 }

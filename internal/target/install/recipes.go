@@ -15,11 +15,11 @@ type Recipe struct {
 
 // resolveVersion returns a full version unchanged. For a version prefix, "latest" or "", it returns the newest known
 // version that matches.
-func (r Recipe) resolve(version string) (string, error) {
-	if full.MatchString(version) {
+func (r Recipe) resolveVersion(version string) (string, error) {
+	if fullVersionPattern.MatchString(version) {
 		return version, nil
 	}
-	if v := newest(r.Known, version); v != "" {
+	if v := newestMatching(r.Known, version); v != "" {
 		return v, nil
 	}
 	return "", fmt.Errorf("%s %s: want a full version, such as %s, or a prefix of one of %s", r.Name, version,

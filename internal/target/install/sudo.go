@@ -13,14 +13,14 @@ type fileOwner struct{ uid, gid int }
 
 // nonRootOwner returns the owner of a path, or of its nearest existing parent. ok is true only if this process is root
 // and the owner is not, as with the home directory that `sudo -E` keeps.
-func ordinaryOwner(path string) (owner fileOwner, ok bool) {
+func nonRootOwner(path string) (owner fileOwner, ok bool) {
 	if os.Geteuid() != 0 || !filepath.IsAbs(path) {
 		return fileOwner{}, false
 	}
 	info, err := os.Stat(path)
 	if err != nil {
 		if parent := filepath.Dir(path); parent != path {
-			return ordinaryOwner(parent)
+			return nonRootOwner(parent)
 		}
 		return fileOwner{}, false
 	}
@@ -30,7 +30,7 @@ func ordinaryOwner(path string) (owner fileOwner, ok bool) {
 
 // inheritOwner changes the owner of a file that root has created in an ordinary user's directory to that user.
 func inheritOwner(path string) {
-	if owner, ok := ordinaryOwner(filepath.Dir(path)); ok {
+	if owner, ok := nonRootOwner(filepath.Dir(path)); ok {
 		_ = os.Lchown(path, owner.uid, owner.gid) // Ignore the error, because some file systems have no owners.
 	}
 }
@@ -53,17 +53,17 @@ func mkdirAll(dir string) error {
 // withRootCaches returns a copy of env with which Go, when run by root, writes nothing into an ordinary user's
 // directories. That user could not add to a module cache that contains root-owned directories. The script .ci/with-go
 // does the same.
-func withRootsCaches(env []string) []string {
+func withRootCaches(env []string) []string {
 	env = slices.DeleteFunc(slices.Clone(env), func(variable string) bool {
 		name, value, _ := strings.Cut(variable, "=")
 		if !slices.Contains([]string{"XDG_CACHE_HOME", "XDG_CONFIG_HOME", "GOCACHE", "GOMODCACHE", "GOPATH"}, name) {
 			return false
 		}
 		first, _, _ := strings.Cut(value, ":") // GOPATH is a list
-		_, isUsers := ordinaryOwner(first)
-		return isUsers
+		_, userOwned := nonRootOwner(first)
+		return userOwned
 	})
-	if _, isUsers := ordinaryOwner(os.Getenv("HOME")); !isUsers {
+	if _, userOwned := nonRootOwner(os.Getenv("HOME")); !userOwned {
 		return env
 	}
 	home := "/root"

@@ -17,9 +17,9 @@ import (
 
 const (
 	// preferredGoVersion can build every tested version of every store. It is the version in brownout's go.mod.
-	wantedGo = "go1.26.0"
+	preferredGoVersion = "go1.26.0"
 	// minSwitchingGoVersion is the first Go version that downloads a newer toolchain when a module requires one.
-	switchingGo = "go1.21.0"
+	minSwitchingGoVersion = "go1.21.0"
 )
 
 // systemGoRoots and homeGoRoots are glob patterns for the usual Go installation directories, most of which are not on
@@ -92,7 +92,7 @@ func findGo(ctx context.Context, candidates, env []string) (toolchain, error) {
 			continue
 		}
 		t := toolchain{path, goVersion(ctx, path, env)}
-		if goversion.Compare(t.version, wantedGo) >= 0 {
+		if goversion.Compare(t.version, preferredGoVersion) >= 0 {
 			return t, nil
 		}
 		if goversion.Compare(t.version, newest.version) > 0 {
@@ -105,7 +105,7 @@ func findGo(ctx context.Context, candidates, env []string) (toolchain, error) {
 	if ctx.Err() != nil {
 		return toolchain{}, context.Cause(ctx)
 	}
-	if goversion.Compare(newest.version, switchingGo) >= 0 {
+	if goversion.Compare(newest.version, minSwitchingGoVersion) >= 0 {
 		return newest, nil
 	}
 	problem := "there is none on the PATH or in the usual places"
@@ -115,7 +115,7 @@ func findGo(ctx context.Context, candidates, env []string) (toolchain, error) {
 		problem = "GO=" + name + " is not a command"
 	}
 	return toolchain{}, fmt.Errorf("%w: building a target needs Go %s or newer, but %s: %s",
-		errors.ErrUnsupported, strings.TrimPrefix(wantedGo, "go"), problem, goRemedy)
+		errors.ErrUnsupported, strings.TrimPrefix(preferredGoVersion, "go"), problem, goRemedy)
 }
 
 const goRemedy = "unpack Go from https://go.dev/dl/ as /usr/local/go, or set GO=/path/to/bin/go"
@@ -124,7 +124,7 @@ var goVersionInText = regexp.MustCompile(`\bgo\d+\.\d+(\.\d+|(rc|beta)\d+)?`)
 
 // goVersion returns the version of a go command itself, not of a toolchain that it would switch to.
 func goVersion(ctx context.Context, path string, env []string) string {
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	ctx, cancel := context.WithTimeout(ctx, versionQueryTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, path, "version")
 	cmd.Env = slices.Concat(env, []string{"GOTOOLCHAIN=local"})

@@ -57,10 +57,10 @@ func TestFindGo(t *testing.T) {
 	}
 }
 
-func TestWantedGoIsThatOfTheModule(t *testing.T) {
+func TestPreferredGoVersionMatchesGoMod(t *testing.T) {
 	mod, err := os.ReadFile("../../../go.mod")
-	if line := "\ngo " + strings.TrimPrefix(wantedGo, "go") + "\n"; !strings.Contains(string(mod), line) {
-		t.Errorf("go.mod lacks %q (%v): update wantedGo", line, err)
+	if line := "\ngo " + strings.TrimPrefix(preferredGoVersion, "go") + "\n"; !strings.Contains(string(mod), line) {
+		t.Errorf("go.mod lacks %q (%v): update preferredGoVersion", line, err)
 	}
 }
 
@@ -80,18 +80,18 @@ func TestGoCandidates(t *testing.T) {
 	}
 }
 
-func TestBuildNamesAGoThatCannotSwitch(t *testing.T) {
+func TestBuildErrorNamesOutdatedGoToolchain(t *testing.T) {
 	t.Setenv(DirEnv, t.TempDir())
 	path := fakeGo(t, t.TempDir(), "go1.22.2", "echo 'go: a@v1 requires go >= 1.25 (running go 1.22.2)'; exit 1")
 	t.Setenv("GO", path)
-	_, err := etcd.Build(t.Context(), "", io.Discard)
+	_, err := etcdRecipe.Build(t.Context(), "", io.Discard)
 	if !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), path+" is go1.22.2") {
 		t.Errorf("error %v, want an unsupported one that names %s", err, path)
 	}
 }
 
 // `sudo -E` runs brownout as root with the user's HOME and Go variables.
-func TestBuildAsRootLeavesTheUsersHomeUsable(t *testing.T) {
+func TestBuildAsRootLeavesNoRootOwnedFilesInUserHome(t *testing.T) {
 	needs.Host(t, needs.Root)
 	const nobody = 65534
 	home := t.TempDir()
@@ -107,7 +107,7 @@ func TestBuildAsRootLeavesTheUsersHomeUsable(t *testing.T) {
 	for _, name := range []string{"XDG_CONFIG_HOME", "GOCACHE", "GOMODCACHE", "GOPATH"} {
 		t.Setenv(name, filepath.Join(home, "not", "yet", name))
 	}
-	p, err := etcd.Build(t.Context(), "", io.Discard)
+	p, err := etcdRecipe.Build(t.Context(), "", io.Discard)
 	if err != nil || !strings.HasPrefix(p.Path, home) {
 		t.Fatalf("built %+v, %v; want a program in %s", p, err, home)
 	}

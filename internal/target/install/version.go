@@ -9,7 +9,7 @@ import (
 )
 
 // fullVersionPattern matches a complete version, such as 3.6.17 or 3.8.0-alpha.0.
-var full = regexp.MustCompile(`^\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?$`)
+var fullVersionPattern = regexp.MustCompile(`^\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?$`)
 
 // versionInText finds a version in a program's output.
 var versionInText = regexp.MustCompile(`\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?`)
@@ -19,14 +19,14 @@ const latest = "latest"
 
 // versionMatches reports whether version satisfies wanted. For example, "3.6" matches 3.6.17, and "" and "latest" match
 // every version.
-func means(wanted, version string) bool {
+func versionMatches(wanted, version string) bool {
 	return wanted == "" || wanted == latest || version == wanted || strings.HasPrefix(version, wanted+".")
 }
 
 // newestMatching returns the newest of the versions that match wanted, or "" if there is none.
-func newest(versions []string, wanted string) (best string) {
+func newestMatching(versions []string, wanted string) (best string) {
 	for _, v := range versions {
-		if means(wanted, v) && (best == "" || compare(v, best) > 0) {
+		if versionMatches(wanted, v) && (best == "" || compareVersions(v, best) > 0) {
 			best = v
 		}
 	}
@@ -34,10 +34,10 @@ func newest(versions []string, wanted string) (best string) {
 }
 
 // compareVersions orders two full versions. A pre-release, such as 3.8.0-rc.0, sorts before its release.
-func compare(a, b string) int {
+func compareVersions(a, b string) int {
 	a, atail, _ := strings.Cut(a, "-")
 	b, btail, _ := strings.Cut(b, "-")
-	if c := slices.Compare(numbers(a), numbers(b)); c != 0 {
+	if c := slices.Compare(versionNumbers(a), versionNumbers(b)); c != 0 {
 		return c
 	}
 	if (atail == "") != (btail == "") {
@@ -46,7 +46,7 @@ func compare(a, b string) int {
 	return cmp.Compare(atail, btail)
 }
 
-func numbers(version string) (n []int) {
+func versionNumbers(version string) (n []int) {
 	for part := range strings.SplitSeq(version, ".") {
 		i, _ := strconv.Atoi(part)
 		n = append(n, i)
