@@ -16,7 +16,7 @@ import (
 
 // Build downloads a version of the program from the Go module proxy and compiles it into [Dir], unless it is already
 // there. version may be a prefix of a known version. Build writes progress messages to progress.
-func (r Recipe) Build(ctx context.Context, version string, talk io.Writer) (Program, error) {
+func (r Recipe) Build(ctx context.Context, version string, progress io.Writer) (Program, error) {
 	name := r.Name
 	version, err := r.resolveVersion(version)
 	if err != nil {
@@ -46,7 +46,7 @@ func (r Recipe) Build(ctx context.Context, version string, talk io.Writer) (Prog
 	defer os.RemoveAll(work)
 	inheritOwner(work) // The user must be able to remove the directory if brownout is killed.
 	g := goTool{toolchain: tool, dir: work, env: env}
-	fmt.Fprintf(talk, "building %s %s from %s: one to three minutes the first time\n", name, version, r.Package)
+	fmt.Fprintf(progress, "building %s %s from %s: one to three minutes the first time\n", name, version, r.Package)
 	if err := os.WriteFile(filepath.Join(work, "go.mod"), []byte("module target\n"), 0o644); err != nil {
 		return Program{}, err
 	}
@@ -88,7 +88,7 @@ func (g goTool) run(ctx context.Context, args ...string) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if err != nil && says(string(out), "requires go >=", "toolchain not available", "download go1") {
+	if err != nil && containsAny(string(out), "requires go >=", "toolchain not available", "download go1") {
 		return fmt.Errorf("%w: %v, which is too old and did not switch to a newer Go (%s): %s",
 			errors.ErrUnsupported, g.toolchain, summarizeOutput(string(out)), goRemedy)
 	}
@@ -100,33 +100,35 @@ func (g goTool) run(ctx context.Context, args ...string) error {
 
 // A goError is a failure of the go command, with the relevant part of its output.
 type goError struct {
-	said string
-	err  error
+	output string
+	err    error
 }
 
 func (e *goError) Error() string {
 	switch {
-	case e.said == "":
+	case e.output == "":
 		return e.err.Error()
-	case e.unreached():
-		return "the module proxy cannot be reached: " + e.said
-	case says(e.said, "unknown revision", "404 Not Found", "410 Gone", "403 Forbidden"):
-		return "the module proxy has no such version: " + e.said
+	case e.proxyUnreachable():
+		return "the module proxy cannot be reached: " + e.output
+	case containsAny(e.output, "unknown revision", "404 Not Found", "410 Gone", "403 Forbidden"):
+		return "the module proxy has no such version: " + e.output
 	}
-	return e.said
+	return e.output
 }
 
 func (e *goError) Unwrap() error { return e.err }
 
 // Is makes the error match [errors.ErrUnsupported] if the module proxy is unreachable.
-func (e *goError) Is(target error) bool { return target == errors.ErrUnsupported && e.unreached() }
+func (e *goError) Is(target error) bool {
+	return target == errors.ErrUnsupported && e.proxyUnreachable()
+}
 
-func (e *goError) unreached() bool {
-	return says(e.said, "dial tcp", "proxyconnect", "GOPROXY=off", "i/o timeout", "TLS handshake", "connection reset")
+func (e *goError) proxyUnreachable() bool {
+	return containsAny(e.output, "dial tcp", "proxyconnect", "GOPROXY=off", "i/o timeout", "TLS handshake", "connection reset")
 }
 
 // containsAny reports whether text contains any of the substrings.
-func says(text string, signs ...string) bool {
+func containsAny(text string, signs ...string) bool {
 	return slices.ContainsFunc(signs, func(sign string) bool { return strings.Contains(text, sign) })
 }
 
