@@ -39,6 +39,7 @@ type timeAccount struct {
 	reference *timeAccount // if not nil, the baseline for relative meters and for the service time
 }
 
+// A nodeAccount is the part of a [timeAccount] that describes one node.
 type nodeAccount struct {
 	role         string
 	requestShare float64   // fraction of the requests that need this particular node, and not just any majority

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A serverLoad holds the totals of all requests at one node, in a period and in its baseline. They show whether a queue
+// A server holds the totals of all requests at one node, in a period and in its baseline. They show whether a queue
 // results from slower work ahead of it or is a cause in itself.
 type server struct {
 	now, before requestTotals

@@ -43,6 +43,7 @@ type callGraphWalk struct {
 	latency float64 // sum of all costs, in ns
 }
 
+// serverLoads returns the request totals of each node, now and in the baseline. before may be nil.
 func serverLoads(now, before *traffic) map[string]server {
 	out := map[string]server{}
 	for name, n := range now.nodes {

@@ -163,7 +163,7 @@ func typicalAccount(accounts []*timeAccount, leader string) *timeAccount {
 	return base
 }
 
-// An episodeGroup is a period that may be a slowdown, with its episodes sorted strongest first.
+// A candidate is a period that may be a slowdown. It groups concurrent episodes, sorted strongest first.
 type candidate struct {
 	span
 	episodes []episode
@@ -184,13 +184,13 @@ func (g *candidate) strength() float64 {
 	return g.episodes[0].ns
 }
 
-// isWeak reports whether g has no episode, or is short and not severe.
+// weak reports whether g has no episode, or is short and not severe.
 func (g *candidate) weak() bool {
 	return len(g.episodes) == 0 || !g.severe && g.length() <= minSlowTime
 }
 
-// groupEpisodes groups concurrent episodes with the periods of severely and mildly raised latency. A weak episode joins
-// a group without extending it, so that a chain of minor episodes cannot connect two slowdowns.
+// groupIntoCandidates groups concurrent episodes with the periods of severely and moderately raised latency. A weak
+// episode joins a group without extending it, so that a chain of minor episodes cannot connect two slowdowns.
 func groupIntoCandidates(episodes []episode, severe, moderate []span) (out []*candidate) {
 	find := func(s span) int {
 		return slices.IndexFunc(out, func(g *candidate) bool { return 3*g.overlap(s) > min(g.length(), s.length()) })

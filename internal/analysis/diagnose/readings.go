@@ -18,7 +18,7 @@ type reading struct {
 	wait    float64 // ns that the state adds to a request that needs the node, without queueing
 }
 
-// A nodeWindow selects one node in one period. It is the input of a meter.
+// A window selects one node in one period. It is the input of a meter.
 type window struct {
 	*period
 	node string
@@ -32,7 +32,7 @@ func (w window) series(name string) *series {
 	return w.o.nodes[w.node][name]
 }
 
-// timeShare reads a counter of time as a fraction of the period.
+// share reads a counter of time as a fraction of the period.
 func (w window) share(name string) reading {
 	busy, ok := w.series(name).rate(w.from, w.to)
 	return reading{known: ok, value: busy, busy: busy, load: min(busy, 1)}
@@ -70,7 +70,7 @@ func (w window) stall(name string) reading {
 	return r
 }
 
-// estimatedStallWait returns the mean wait caused by stalls of unknown length. It assumes that each lasts half a sample
+// stallWait returns the mean wait caused by stalls of unknown length. It assumes that each lasts half a sample
 // interval.
 func stallWait(busy float64) float64 { return min(busy, 1) * float64(sampleInterval) / 4 }
 
@@ -122,6 +122,7 @@ func estimate(mean, n float64, wait func(busy float64) float64) reading {
 	return reading{known: true, sampled: true, value: mean, busy: mean, load: min(lowerBound, 1), wait: wait(lowerBound)}
 }
 
+// coalesce returns the first known reading, or an unknown reading if there is none.
 func coalesce(all ...reading) reading {
 	for _, r := range all {
 		if r.known {
@@ -131,6 +132,7 @@ func coalesce(all ...reading) reading {
 	return reading{}
 }
 
+// largestWait returns the known reading with the largest wait.
 func largestWait(all ...reading) (best reading) {
 	for _, r := range all {
 		if r.known && (!best.known || r.wait > best.wait) {

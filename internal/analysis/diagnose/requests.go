@@ -38,6 +38,7 @@ type traffic struct {
 	links      map[linkEnds]link
 }
 
+// A nodeTraffic holds the requests that one node served and the calls that it made.
 type nodeTraffic struct {
 	traced  float64      // time during which new requests were traced, in ns
 	served  []run.Served // requests that began in the span, excluding streams
@@ -169,6 +170,8 @@ func looksLikeLongPoll(g run.Served) bool {
 	return 2*idle > g.NS
 }
 
+// rootWhy returns the reason for the wait of the thread that w waits behind, or w's own reason if there is no such
+// thread.
 func rootWhy(w run.RequestWait) string {
 	if w.Behind != "" {
 		return w.BehindWhy

@@ -41,6 +41,7 @@ var stageStates = []struct {
 	{"downstream", run.OnDependent},
 }
 
+// stateOf returns the state that a trace stage counts toward, or "" if there is none.
 func stateOf(stage string) run.State {
 	for _, row := range stageStates {
 		if strings.Contains(stage, row.stage) && stage != "apply queue" {

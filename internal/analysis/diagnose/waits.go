@@ -29,8 +29,10 @@ type wait struct {
 	load float64 // utilization of the resource, 0..1
 }
 
+// mayBeSideEffect reports whether w was seen only by meters that also rise when another state delays the node.
 func (w wait) mayBeSideEffect() bool { return w.seenIndirectly && !w.seenDirectly }
 
+// isReclaim reports whether w is a significant stall on memory reclaim.
 func (w wait) isReclaim() bool { return w.state == run.OnMemory && w.load > minStallShare }
 
 // idleShare returns the fraction of the time in which the resource is free. It is at least 0.02, so it can be a
