@@ -80,7 +80,7 @@ func classOf(op *history.Op) int {
 
 func (l *load) rate(count float64) float64 { return count / l.seconds }
 
-// hasBacklog reports whether the store fell behind: it served clearly less than was offered, or most operations queued.
+// backlog reports whether the store fell behind: it served clearly less than was offered, or most operations queued.
 func (f flow) backlog() bool {
 	return f.offered >= fewest && (f.served < 0.8*f.offered-fewest/2 || f.queued > 0.6*f.offered)
 }
