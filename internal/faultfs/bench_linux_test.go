@@ -14,7 +14,7 @@ import (
 // BenchmarkIdle measures the overhead of slowfs without rules, which a node pays so that disk faults can be injected.
 // It alternates between slowfs and native ext4 (or whatever backs the temporary directory).
 func BenchmarkIdle(b *testing.B) {
-	plain, pass := mountFor(b, ""), mountFor(b, "passthrough")
+	plain, pass := newTestMount(b, ""), newTestMount(b, "passthrough")
 	native := b.TempDir()
 	for _, w := range []struct {
 		name string
@@ -22,21 +22,21 @@ func BenchmarkIdle(b *testing.B) {
 		do   func(dir string, n int) []time.Duration
 	}{
 		{"append+fdatasync", 300, func(dir string, n int) []time.Duration {
-			f := create(b, filepath.Join(dir, fmt.Sprint("f", time.Now().UnixNano())))
-			return timed(b, n, func(i int) error {
+			f := createFile(b, filepath.Join(dir, fmt.Sprint("f", time.Now().UnixNano())))
+			return timeCalls(b, n, func(i int) error {
 				if _, err := f.WriteAt(make([]byte, 4096), int64(i)*4096); err != nil {
 					return err
 				}
 				return unix.Fdatasync(int(f.Fd()))
 			})
 		}},
-		{"bbolt put", 200, func(dir string, n int) []time.Duration { return boltPuts(b, sub(b, dir), n) }},
-		{"raft-wal append", 300, func(dir string, n int) []time.Duration { return walLogs(b, sub(b, dir), n) }},
+		{"bbolt put", 200, func(dir string, n int) []time.Duration { return timeBoltPuts(b, makeSubdir(b, dir), n) }},
+		{"raft-wal append", 300, func(dir string, n int) []time.Duration { return timeWALAppends(b, makeSubdir(b, dir), n) }},
 	} {
 		b.Run(w.name, func(b *testing.B) {
 			all := make([][]time.Duration, 3)
 			for range b.N {
-				for i, dir := range []string{native, plain.point, pass.point} {
+				for i, dir := range []string{native, plain.mountPoint, pass.mountPoint} {
 					all[i] = append(all[i], w.do(dir, w.n)...)
 				}
 			}
@@ -54,17 +54,17 @@ func BenchmarkIdle(b *testing.B) {
 // virtual machine if that CPU was idle. Alternating makes all file systems pay this cost alike, as nodes that share
 // CPUs do.
 func BenchmarkIdleByTurns(b *testing.B) {
-	plain, pass := mountFor(b, ""), mountFor(b, "passthrough")
-	dirs := []string{b.TempDir(), plain.point, pass.point}
+	plain, pass := newTestMount(b, ""), newTestMount(b, "passthrough")
+	dirs := []string{b.TempDir(), plain.mountPoint, pass.mountPoint}
 	all := make([][]time.Duration, len(dirs))
 	for range b.N {
 		files := make([]*os.File, len(dirs))
 		for i, dir := range dirs {
-			files[i] = create(b, filepath.Join(dir, fmt.Sprint("f", time.Now().UnixNano())))
+			files[i] = createFile(b, filepath.Join(dir, fmt.Sprint("f", time.Now().UnixNano())))
 		}
 		for n := range 300 {
 			for i, f := range files {
-				all[i] = append(all[i], timed(b, 1, func(int) error {
+				all[i] = append(all[i], timeCalls(b, 1, func(int) error {
 					if _, err := f.WriteAt(make([]byte, 4096), int64(n)*4096); err != nil {
 						return err
 					}
@@ -91,8 +91,8 @@ func reportIdle(b *testing.B, all [][]time.Duration) {
 // made at the same pace, because on any file system a call takes about 0.2 ms longer after a few idle milliseconds than
 // right after another call.
 func BenchmarkAccuracy(b *testing.B) {
-	m := mountFor(b, "")
-	f := create(b, m.path("f"))
+	m := newTestMount(b, "")
+	f := createFile(b, m.path("f"))
 	sync := func(int) error { return unix.Fdatasync(int(f.Fd())) }
 	for _, want := range []time.Duration{200 * time.Microsecond, time.Millisecond, 5 * time.Millisecond, 20 * time.Millisecond, 100 * time.Millisecond} {
 		b.Run(want.String(), func(b *testing.B) {
@@ -102,10 +102,10 @@ func BenchmarkAccuracy(b *testing.B) {
 				m.heal()
 				for range min(n, 50) {
 					time.Sleep(want)
-					base = append(base, timed(b, 1, sync)...)
+					base = append(base, timeCalls(b, 1, sync)...)
 				}
-				m.rules(Fsync, want)
-				all = append(all, timed(b, n, sync)...)
+				m.setDelay(Fsync, want)
+				all = append(all, timeCalls(b, n, sync)...)
 			}
 			sortAll([][]time.Duration{all, base})
 			us := func(q float64) float64 {
@@ -122,22 +122,22 @@ func BenchmarkAccuracy(b *testing.B) {
 // BenchmarkRecovery measures the server's CPU time for one crash point: a power loss, then a recovery that lists a
 // thousand files three times, opens each twice and syncs it, as PostgreSQL does.
 func BenchmarkRecovery(b *testing.B) {
-	for _, how := range []string{"watched", "watched,lean"} {
-		b.Run(how, func(b *testing.B) {
-			m := mountFor(b, how)
-			dir := sub(b, m.point)
+	for _, mode := range []string{"watched", "watched,lean"} {
+		b.Run(mode, func(b *testing.B) {
+			m := newTestMount(b, mode)
+			dir := makeSubdir(b, m.mountPoint)
 			for i := range 1000 {
-				create(b, filepath.Join(dir, fmt.Sprint(i))).Close()
+				createFile(b, filepath.Join(dir, fmt.Sprint(i))).Close()
 			}
-			before := m.ask(order{Arm: true}).CPU
+			before := m.roundTrip(request{Arm: true}).CPU
 			for b.Loop() {
-				m.lose(-1)
+				m.losePower(-1)
 				for pass := range 3 {
 					files, err := os.ReadDir(dir)
 					if err != nil {
 						b.Fatal(err)
 					}
-					timed(b, len(files)*min(pass, 1), func(i int) error {
+					timeCalls(b, len(files)*min(pass, 1), func(i int) error {
 						fd, err := unix.Open(filepath.Join(dir, files[i].Name()), unix.O_RDWR, 0)
 						if err == nil && pass == 2 {
 							err = unix.Fsync(fd)
@@ -147,12 +147,12 @@ func BenchmarkRecovery(b *testing.B) {
 					})
 				}
 			}
-			b.ReportMetric((m.ask(order{}).CPU-before).Seconds()*1e3/float64(b.N), "server-cpu-ms")
+			b.ReportMetric((m.roundTrip(request{}).CPU-before).Seconds()*1e3/float64(b.N), "server-cpu-ms")
 		})
 	}
 }
 
-func sub(b *testing.B, dir string) string {
+func makeSubdir(b *testing.B, dir string) string {
 	b.Helper()
 	d := filepath.Join(dir, fmt.Sprint(time.Now().UnixNano()))
 	if err := unix.Mkdir(d, 0o755); err != nil {

@@ -18,22 +18,22 @@ import (
 // requests: writes into at most 1 MiB each, and reads according to its readahead. Delays, limits and errors apply to
 // the system call, not to each request.
 type syscallID struct {
-	op   Op
-	done string // the thread's counts of completed reads and writes, as text from /proc
+	op        Op
+	completed string // the thread's counts of completed reads and writes, as text from /proc
 }
 
 // newCall returns the Call for a read or write request, and sets Part if the request continues the thread's previous
 // system call. That lookup is made only if a rule or a watcher needs it.
-func (h *file) call(ctx context.Context, op Op, bytes int) Call {
+func (h *file) newCall(ctx context.Context, op Op, bytes int) Call {
 	s := h.n.s
-	c := Call{Op: op, Name: string(op), File: s.pathOf(h.n), Bytes: bytes, Own: h.own, exempt: h.exempt}
+	c := Call{Op: op, Name: string(op), File: s.pathOf(h.n), Bytes: bytes, Own: h.nodeOwned, exempt: h.exempt}
 	caller, ok := fuse.FromContext(ctx)
-	ruled := s.engine.Load().Touches(op)
-	if !ok || caller.Pid == 0 || !ruled && s.opt.Watcher == nil {
+	hasRule := s.engine.Load().Touches(op)
+	if !ok || caller.Pid == 0 || !hasRule && s.opt.Watcher == nil {
 		return c
 	}
-	done, ok := threadIO.transferred(caller.Pid) // caller.Pid is a thread ID
-	ok = ok && (!ruled || transferring(int(caller.Pid)))
+	done, ok := threadIO.completedCalls(caller.Pid) // caller.Pid is a thread ID
+	ok = ok && (!hasRule || mayBeInReadOrWrite(int(caller.Pid)))
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !ok {
@@ -61,7 +61,7 @@ func (n *node) endCall(ctx context.Context) {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, h := range n.open {
+	for _, h := range n.openFiles {
 		h.mu.Lock()
 		delete(h.calls, caller.Pid)
 		h.mu.Unlock()
@@ -70,29 +70,29 @@ func (n *node) endCall(ctx context.Context) {
 
 // mayBeInReadOrWrite reports whether a thread may be in a system call that reads or writes. Page faults and io_uring
 // are not such calls, so each of their requests counts as a call of its own.
-func transferring(tid int) bool {
-	text := syscallOf(tid, time.Millisecond, func() {})
+func mayBeInReadOrWrite(tid int) bool {
+	text := readProcSyscall(tid, time.Millisecond, func() {})
 	var nr int
 	_, err := fmt.Sscan(text, &nr)
-	return strings.HasPrefix(text, "running") || err == nil && transfers[nr]
+	return strings.HasPrefix(text, "running") || err == nil && readWriteSyscalls[nr]
 }
 
 // readProcSyscall returns the contents of /proc/TID/syscall, which names the system call of a sleeping thread. A thread
 // that has sent a request goes to sleep some microseconds later, or once it has had a CPU. So while the thread is
 // running, readProcSyscall calls pause and retries until the timeout.
-func syscallOf(tid int, within time.Duration, pause func()) string {
+func readProcSyscall(tid int, timeout time.Duration, pause func()) string {
 	for begun := time.Now(); ; pause() {
 		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", tid))
-		if !bytes.HasPrefix(text, []byte("running")) || time.Since(begun) >= within {
+		if !bytes.HasPrefix(text, []byte("running")) || time.Since(begun) >= timeout {
 			return string(text)
 		}
 	}
 }
 
 // currentWriteSize returns the size in bytes of the write call that a thread is in, or 0 if it is unknown.
-func writing(tid int) (size int) {
+func currentWriteSize(tid int) (size int) {
 	var nr, fd, data, count int
-	text := syscallOf(tid, time.Second, func() { Precise(time.Now().Add(2 * spin)) })
+	text := readProcSyscall(tid, time.Second, func() { Precise(time.Now().Add(2 * spinTime)) })
 	if _, err := fmt.Sscanf(text, "%d %v %v %v", &nr, &fd, &data, &count); err != nil {
 		return 0
 	}
@@ -100,8 +100,8 @@ func writing(tid int) (size int) {
 	case unix.SYS_WRITE, unix.SYS_PWRITE64:
 		return count
 	case unix.SYS_WRITEV, unix.SYS_PWRITEV, unix.SYS_PWRITEV2:
-		const mostVectors, vectorBytes = 1024, 16 // an iovec holds a pointer and a length
-		vectors := make([]byte, min(uint(count), mostVectors)*vectorBytes)
+		const maxVectors, vectorBytes = 1024, 16 // an iovec holds a pointer and a length
+		vectors := make([]byte, min(uint(count), maxVectors)*vectorBytes)
 		if mem, err := os.Open(fmt.Sprintf("/proc/%d/mem", tid)); err == nil {
 			_, _ = mem.ReadAt(vectors, int64(data)) // on error the lengths stay 0
 			mem.Close()
@@ -114,7 +114,7 @@ func writing(tid int) (size int) {
 }
 
 // readWriteSyscalls are the system calls that the kernel adds to a thread's I/O accounting when they complete.
-var transfers = map[int]bool{
+var readWriteSyscalls = map[int]bool{
 	unix.SYS_READ: true, unix.SYS_PREAD64: true, unix.SYS_READV: true, unix.SYS_PREADV: true, unix.SYS_PREADV2: true,
 	unix.SYS_WRITE: true, unix.SYS_PWRITE64: true, unix.SYS_WRITEV: true, unix.SYS_PWRITEV: true, unix.SYS_PWRITEV2: true,
 	unix.SYS_SENDFILE: true, unix.SYS_COPY_FILE_RANGE: true,

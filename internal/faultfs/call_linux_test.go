@@ -9,10 +9,10 @@ import (
 )
 
 // A read or write that the kernel splits into many requests is delayed once. The next read or write is delayed again.
-func TestACallIsDelayedOnce(t *testing.T) {
-	m := mountFor(t, "")
+func TestCallSplitIntoRequestsIsDelayedOnce(t *testing.T) {
+	m := newTestMount(t, "")
 	const delay, mib = 100 * time.Millisecond, 1 << 20
-	f := create(t, m.path("f"))
+	f := createFile(t, m.path("f"))
 	defer f.Close()
 	big := make([]byte, 8*mib+1)
 	if _, err := f.WriteAt(big, 0); err != nil {
@@ -55,7 +55,7 @@ func TestACallIsDelayedOnce(t *testing.T) {
 		if err := unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED); err != nil {
 			t.Fatal(err)
 		}
-		m.rules(tt.op, delay)
+		m.setDelay(tt.op, delay)
 		before := m.stats().Ops[tt.op]
 		begin := time.Now()
 		err := tt.do()
@@ -67,15 +67,15 @@ func TestACallIsDelayedOnce(t *testing.T) {
 		}
 		delayed := int(now.Delayed - before.Delayed)
 		// Readahead that continues after the call has returned counts as another operation.
-		most := tt.calls + map[Op]int{Read: 1}[tt.op]
-		if delayed < tt.calls || delayed > most || took < time.Duration(tt.calls)*delay {
+		maxDelays := tt.calls + map[Op]int{Read: 1}[tt.op]
+		if delayed < tt.calls || delayed > maxDelays || took < time.Duration(tt.calls)*delay {
 			t.Errorf("%s: %d delays, %v; want %d", tt.name, delayed, took, tt.calls)
 		}
-		if own := int(now.Own.Held - before.Own.Held); own < tt.calls || own > most {
+		if own := int(now.Own.Held - before.Own.Held); own < tt.calls || own > maxDelays {
 			t.Errorf("%s: %d delays of the node's own, want %d", tt.name, own, tt.calls)
 		}
 	}
-	probe := create(t, m.path(Probing+"-1"))
+	probe := createFile(t, m.path(Probing+"-1"))
 	defer probe.Close()
 	before := m.stats().Ops[Write]
 	if _, err := probe.Write([]byte("x")); err != nil {

@@ -23,68 +23,68 @@ import (
 // with this one. While requests arrive one at a time, a single goroutine therefore reads them without notifying the
 // scheduler.
 type connection struct {
-	fd       int // non-blocking descriptor of /dev/fuse
-	protocol *fuse.ProtocolServer
-	log      *log.Logger
-	free     atomic.Int32  // number of listeners that wait for a request, or are about to
-	quiet    atomic.Bool   // a listener is waiting in a raw system call, unknown to Go's scheduler
-	gone     chan struct{} // closed when the connection has ended
-	end      func()        // closes the ended channel; may be called repeatedly
-	all      sync.WaitGroup
+	fd            int // non-blocking descriptor of /dev/fuse
+	protocol      *fuse.ProtocolServer
+	log           *log.Logger
+	idleListeners atomic.Int32  // number of listeners that wait for a request, or are about to
+	inRawPoll     atomic.Bool   // a listener is waiting in a raw system call, unknown to Go's scheduler
+	ended         chan struct{} // closed when the connection has ended
+	markEnded     func()        // closes the ended channel; may be called repeatedly
+	goroutines    sync.WaitGroup
 
 	// serial makes the connection keep one listener, and start another only when a request has to wait. A second
 	// listener would be woken for the request after each close(2), because the kernel sends the release request in the
 	// background.
 	serial bool
 
-	turn      atomic.Int64 // nanoseconds that a listener may run before it yields to other goroutines
-	mu        sync.Mutex   // guards the fields below; see updateAndTuneSysmon
-	listeners int
-	ruled     bool   // the server has active rules
-	wake      func() // ends the sysmon.Doze in progress; nil if there is none
+	yieldAfter atomic.Int64 // nanoseconds that a listener may run before it yields to other goroutines
+	mu         sync.Mutex   // guards the fields below; see updateAndTuneSysmon
+	listeners  int
+	hasRules   bool   // the server has active rules
+	wakeSysmon func() // ends the sysmon.Doze in progress; nil if there is none
 }
 
 const (
 	// rawPollTimeout is how long a listener waits in a raw system call, unknown to Go's scheduler. The listener keeps
 	// its P meanwhile, and the runtime would send it a preemption signal after 10 ms.
-	quietFor = 8 * time.Millisecond
+	rawPollTimeout = 8 * time.Millisecond
 	// yieldInterval is how long a listener runs before it yields to other goroutines. After 10 ms the runtime would
 	// take the listener's P in every system call, and poll for such calls every 20 µs.
-	turn = 4 * time.Millisecond
+	yieldInterval = 4 * time.Millisecond
 	// maxIdleListeners is the most listeners that keep waiting for requests.
-	spare = 6
+	maxIdleListeners = 6
 	// minProcs is the minimum GOMAXPROCS. Each listener keeps a P during its system calls, and the node's init needs
 	// one more, in addition to the P that [sysmon.Relax] adds. More Ps would make garbage collections slower.
-	procs = spare + 1
+	minProcs = maxIdleListeners + 1
 	// stuckCheckInterval bounds how long a request that blocks unexpectedly can keep a serial connection from serving
 	// other requests.
-	stuckAfter = 50 * time.Millisecond
+	stuckCheckInterval = 50 * time.Millisecond
 )
 
 // updateAndTuneSysmon calls change with c.mu held. It then lets the runtime's monitor thread (sysmon) sleep if there
 // are no rules and every listener can have a P of its own. Without that, sysmon's wake-ups, and the yields that keep it
 // from preempting a listener, take a quarter of the server's CPU time.
-func (c *connection) retune(change func()) {
+func (c *connection) updateAndTuneSysmon(change func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	change()
-	switch idle := !c.ruled && c.listeners > 0 && c.listeners <= spare; {
-	case idle && c.wake == nil:
-		c.wake = sysmon.Doze()
-		c.turn.Store(int64(sysmon.Dozing / 2))
-	case !idle && c.wake != nil:
-		c.wake()
-		c.wake = nil
+	switch idle := !c.hasRules && c.listeners > 0 && c.listeners <= maxIdleListeners; {
+	case idle && c.wakeSysmon == nil:
+		c.wakeSysmon = sysmon.Doze()
+		c.yieldAfter.Store(int64(sysmon.Dozing / 2))
+	case !idle && c.wakeSysmon != nil:
+		c.wakeSysmon()
+		c.wakeSysmon = nil
 		fallthrough
 	case !idle:
-		c.turn.Store(int64(turn))
+		c.yieldAfter.Store(int64(yieldInterval))
 	}
 }
 
 // connect takes over a FUSE connection whose first request s has already answered. tree and opt must be those of s.
 func connect(fd int, s *fuse.Server, tree fuse.RawFileSystem, opt *fuse.MountOptions) (*connection, error) {
-	c := &connection{fd: fd, protocol: fuse.NewProtocolServer(tree, opt), log: opt.Logger, gone: make(chan struct{})}
-	c.end = sync.OnceFunc(func() { close(c.gone) })
+	c := &connection{fd: fd, protocol: fuse.NewProtocolServer(tree, opt), log: opt.Logger, ended: make(chan struct{})}
+	c.markEnded = sync.OnceFunc(func() { close(c.ended) })
 	first := s.KernelSettings()
 	in := unsafe.Slice((*byte)(unsafe.Pointer(first)), unsafe.Sizeof(*first))
 	if n, status := c.protocol.HandleRequest([][]byte{in}, [][]byte{make([]byte, 4096)}); n == 0 || !status.Ok() {
@@ -99,60 +99,60 @@ func connect(fd int, s *fuse.Server, tree fuse.RawFileSystem, opt *fuse.MountOpt
 // serve answers all requests until the file system is unmounted or the
 // connection aborted.
 func (c *connection) serve() {
-	if runtime.GOMAXPROCS(0) < procs {
-		runtime.GOMAXPROCS(procs)
+	if runtime.GOMAXPROCS(0) < minProcs {
+		runtime.GOMAXPROCS(minProcs)
 	}
 	defer sysmon.Relax()()
-	c.listen()
+	c.startListener()
 	if c.serial {
-		c.relieveStuck()
+		c.ensureIdleListenerPeriodically()
 	}
-	c.all.Wait()
+	c.goroutines.Wait()
 }
 
 // ensureIdleListener starts a listener if all are busy. A request handler calls it before it waits.
-func (c *connection) relieve() {
-	if c.free.Load() == 0 {
-		c.listen()
+func (c *connection) ensureIdleListener() {
+	if c.idleListeners.Load() == 0 {
+		c.startListener()
 	}
 }
 
 // ensureIdleListenerPeriodically calls ensureIdleListener until the connection ends. This covers handlers that block
 // unexpectedly, for example on a kernel lock.
-func (c *connection) relieveStuck() {
-	tick := time.NewTicker(stuckAfter)
+func (c *connection) ensureIdleListenerPeriodically() {
+	tick := time.NewTicker(stuckCheckInterval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
-			c.relieve()
-		case <-c.gone:
+			c.ensureIdleListener()
+		case <-c.ended:
 			return
 		}
 	}
 }
 
 // tryMarkIdle counts a listener as idle again. It returns false if enough listeners are idle already.
-func (c *connection) rejoin() bool {
+func (c *connection) tryMarkIdle() bool {
 	if c.serial {
-		return c.free.CompareAndSwap(0, 1)
+		return c.idleListeners.CompareAndSwap(0, 1)
 	}
-	if c.free.Add(1) > spare {
-		c.free.Add(-1)
+	if c.idleListeners.Add(1) > maxIdleListeners {
+		c.idleListeners.Add(-1)
 		return false
 	}
 	return true
 }
 
-func (c *connection) listen() {
-	c.free.Add(1)
-	c.retune(func() { c.listeners++ })
-	c.all.Go(func() {
-		defer c.retune(func() { c.listeners-- })
-		l := listener{connection: c, buffer: buffers.Get().(*buffer), last: time.Now()}
+func (c *connection) startListener() {
+	c.idleListeners.Add(1)
+	c.updateAndTuneSysmon(func() { c.listeners++ })
+	c.goroutines.Go(func() {
+		defer c.updateAndTuneSysmon(func() { c.listeners-- })
+		l := listener{connection: c, buffer: buffers.Get().(*buffer), lastYield: time.Now()}
 		defer buffers.Put(l.buffer)
 		if err := l.run(); err != nil { // the other listeners keep serving
-			c.free.Add(-1)
+			c.idleListeners.Add(-1)
 			c.log.Print(err)
 		}
 	})
@@ -168,63 +168,63 @@ var buffers = sync.Pool{New: func() any { return new(buffer) }}
 type listener struct {
 	*connection
 	*buffer
-	queue int       // the listener's own epoll instance
-	last  time.Time // when the listener last yielded to other goroutines
+	epollFD   int       // the listener's own epoll instance
+	lastYield time.Time // when the listener last yielded to other goroutines
 }
 
 // run handles requests one at a time, until the connection ends or enough other listeners are idle.
 func (l *listener) run() (err error) {
 	// Each listener has its own epoll instance. Of the instances that are waiting, the kernel wakes the oldest. So as
 	// long as one listener is enough, the same listener gets every request.
-	l.queue, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC)
+	l.epollFD, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
 		return fmt.Errorf("listen: epoll_create1: %w", err)
 	}
-	defer unix.Close(l.queue)
+	defer unix.Close(l.epollFD)
 	event := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLEXCLUSIVE}
-	if err := unix.EpollCtl(l.queue, unix.EPOLL_CTL_ADD, l.fd, &event); err != nil {
+	if err := unix.EpollCtl(l.epollFD, unix.EPOLL_CTL_ADD, l.fd, &event); err != nil {
 		return fmt.Errorf("listen: epoll_ctl: %w", err)
 	}
 	for {
-		n, errno := l.next()
+		n, errno := l.readRequest()
 		switch errno {
 		case 0:
 		case unix.EAGAIN, unix.EINTR, unix.ENOENT:
 			// another listener read the request, a signal arrived, or the caller canceled
 			continue
 		case unix.ENODEV: // the file system was unmounted, or the connection aborted
-			l.end()
+			l.markEnded()
 			return nil
 		default:
 			return fmt.Errorf("read a request: %w", errno)
 		}
-		if l.free.Add(-1) == 0 && !l.serial {
-			l.listen()
+		if l.idleListeners.Add(-1) == 0 && !l.serial {
+			l.startListener()
 		}
-		l.answer(n)
-		if !l.rejoin() {
+		l.handleRequest(n)
+		if !l.tryMarkIdle() {
 			return nil
 		}
 	}
 }
 
 // readRequest waits for a request and reads it into the listener's buffer.
-func (l *listener) next() (bytes int, errno syscall.Errno) {
-	if time.Since(l.last) > time.Duration(l.turn.Load()) {
+func (l *listener) readRequest() (bytes int, errno syscall.Errno) {
+	if time.Since(l.lastYield) > time.Duration(l.yieldAfter.Load()) {
 		runtime.Gosched()
-		l.last = time.Now()
+		l.lastYield = time.Now()
 	}
 	var event [1]unix.EpollEvent
 	ready := uintptr(0)
-	if l.quiet.CompareAndSwap(false, true) {
-		ready, _, errno = unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(l.queue), uintptr(unsafe.Pointer(&event[0])), 1, uintptr(quietFor.Milliseconds()), 0, 0)
-		l.quiet.Store(false)
+	if l.inRawPoll.CompareAndSwap(false, true) {
+		ready, _, errno = unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(l.epollFD), uintptr(unsafe.Pointer(&event[0])), 1, uintptr(rawPollTimeout.Milliseconds()), 0, 0)
+		l.inRawPoll.Store(false)
 		if errno != 0 {
 			return 0, errno // on EINTR the runtime wants to preempt this goroutine, and does so at the next call
 		}
 	}
 	if ready == 0 {
-		if _, err := unix.EpollWait(l.queue, event[:], -1); err != nil {
+		if _, err := unix.EpollWait(l.epollFD, event[:], -1); err != nil {
 			errors.As(err, &errno)
 			return 0, errno
 		}
@@ -234,9 +234,9 @@ func (l *listener) next() (bytes int, errno syscall.Errno) {
 }
 
 // handleRequest handles the request of the given size in the listener's buffer, and writes the reply.
-func (l *listener) answer(bytes int) {
-	in := l.buffer[:bytes]
-	out := l.buffer[(bytes+7)&^7:]
+func (l *listener) handleRequest(size int) {
+	in := l.buffer[:size]
+	out := l.buffer[(size+7)&^7:]
 	n, status := l.protocol.HandleRequest([][]byte{in}, [][]byte{out})
 	if !status.Ok() { // go-fuse could not parse the request and built no reply, so its caller would hang
 		header := (*fuse.OutHeader)(unsafe.Pointer(&out[0]))

@@ -8,15 +8,15 @@ import (
 )
 
 // A listener that waits in a raw system call must not keep the runtime from stopping the world.
-func TestTheServerCanCollectGarbage(t *testing.T) {
-	m := mountFor(t, "")
-	f := create(t, m.path("f"))
+func TestRawPollDoesNotBlockGarbageCollection(t *testing.T) {
+	m := newTestMount(t, "")
+	f := createFile(t, m.path("f"))
 	collect := func(int) error {
 		_, err := f.WriteAt([]byte{1}, 0) // after this request, a listener waits in a raw system call
-		m.order(order{Collect: true})
+		m.send(request{Collect: true})
 		return err
 	}
-	for end := time.Now().Add(time.Minute); timed(t, 1, collect)[0] >= quietFor; {
+	for end := time.Now().Add(time.Minute); timeCalls(t, 1, collect)[0] >= rawPollTimeout; {
 		if time.Now().After(end) {
 			t.Fatal("every collection takes as long as a goroutine listens quietly")
 		}
@@ -24,26 +24,26 @@ func TestTheServerCanCollectGarbage(t *testing.T) {
 }
 
 // Each request wakes exactly one listener. If that wake-up were lost, the caller would wait forever.
-func TestNoRequestIsLost(t *testing.T) { alsoLean(t, noRequestIsLost) }
+func TestConcurrentRequestsAreAllServed(t *testing.T) { runOnOrdinaryAndLean(t, checkRequestsServed) }
 
-func noRequestIsLost(t *testing.T, m *mounted) {
-	const callers, each = 3 * spare, 300
+func checkRequestsServed(t *testing.T, m *testMount) {
+	const callers, writesPerCaller = 3 * maxIdleListeners, 300
 	var all sync.WaitGroup
 	for c := range callers {
-		f := create(t, m.path(fmt.Sprint(c)))
+		f := createFile(t, m.path(fmt.Sprint(c)))
 		all.Go(func() {
-			for i := range each {
+			for i := range writesPerCaller {
 				if _, err := f.WriteAt([]byte{1}, int64(i)); err != nil {
 					t.Error(err)
 				}
 				if i%50 == 0 {
-					time.Sleep(2 * quietFor) // long enough for all listeners to go to sleep
+					time.Sleep(2 * rawPollTimeout) // long enough for all listeners to go to sleep
 				}
 			}
 		})
 	}
 	all.Wait()
-	if n := m.stats().Ops[Write].N; n != callers*each {
-		t.Errorf("%d writes came, want %d", n, callers*each)
+	if n := m.stats().Ops[Write].N; n != callers*writesPerCaller {
+		t.Errorf("%d writes came, want %d", n, callers*writesPerCaller)
 	}
 }

@@ -16,8 +16,8 @@ import (
 // mu guards the fields below it, and is held from saving the old bytes until the change is made. So undoing gens,
 // newest first, always restores the durable contents. The journal may release a record before a caller gets its lock: a
 // caller that finds it closed looks the file up again.
-type unsynced struct {
-	own bool // the file belongs to the node's programs, not to a probe
+type dirtyFile struct {
+	nodeOwned bool // the file belongs to the node's programs, not to a probe
 
 	mu     sync.Mutex
 	fd     int // the backing file, open for reading and writing
@@ -29,22 +29,22 @@ type unsynced struct {
 // A generation is a series of changes to a file that become durable together. It ends when an fsync begins, or after
 // [writeBackInterval].
 type generation struct {
-	began     time.Duration
-	size      int64 // size of the file before the generation's first change
-	images    []image
-	sealed    bool // an fsync has begun that covers the generation, so it takes no more changes
-	allocated bool // the file's size or blocks changed, so even an fdatasync commits the journal
+	began        time.Duration
+	size         int64 // size of the file before the generation's first change
+	images       []beforeImage
+	sealed       bool // an fsync has begun that covers the generation, so it takes no more changes
+	allocChanged bool // the file's size or blocks changed, so even an fdatasync commits the journal
 }
 
 // A beforeImage holds the contents of a byte range of a file before a change. The images of a generation are sorted by
 // offset and do not overlap.
-type image struct {
+type beforeImage struct {
 	off, end int64
 	data     []byte // nil for a hole
 }
 
 // restore writes the image back.
-func (m image) restore(fd int) error {
+func (m beforeImage) restore(fd int) error {
 	if m.data != nil {
 		return writeFull(fd, m.data, m.off)
 	}
@@ -56,27 +56,27 @@ func (m image) restore(fd int) error {
 
 // maxDenseImageSize is the size of the largest range that is read without looking for holes. A store may truncate a
 // large preallocated log at each start.
-const longestImage = 1 << 20
+const maxDenseImageSize = 1 << 20
 
 // readImage returns an image of the range from off to end. For a large range it may return only the first hole or the
 // first run of data.
-func readImage(fd int, off, end int64) (image, error) {
-	if end-off > longestImage {
+func readImage(fd int, off, end int64) (beforeImage, error) {
+	if end-off > maxDenseImageSize {
 		// Preallocated blocks count as data while they are in the page cache.
 		_ = unix.Fadvise(fd, off, end-off, unix.FADV_DONTNEED)
 		_ = unix.Fadvise(fd, 0, 0, unix.FADV_RANDOM)
 		data, err := unix.Seek(fd, off, unix.SEEK_DATA)
 		switch {
 		case errors.Is(err, unix.ENXIO):
-			return image{off: off, end: end}, nil
+			return beforeImage{off: off, end: end}, nil
 		case err == nil && data > off:
-			return image{off: off, end: min(data, end)}, nil
+			return beforeImage{off: off, end: min(data, end)}, nil
 		}
 		if hole, err := unix.Seek(fd, off, unix.SEEK_HOLE); err == nil && hole > off {
 			end = min(hole, end)
 		}
 	}
-	m := image{off, end, make([]byte, end-off)}
+	m := beforeImage{off, end, make([]byte, end-off)}
 	_, err := readFull(fd, m.data, off)
 	return m, err
 }
@@ -91,31 +91,31 @@ type lastWrite struct {
 
 // A change describes a modification of a file's bytes from off to end, and perhaps of its size.
 type change struct {
-	ino      uint64
-	path     string // a path by which the file can be opened
-	own      bool
-	off, end int64 // a negative end means the end of the file
-	write    bool  // true for a write, which can be torn; false for truncate and fallocate
-	durable  bool  // the change is durable at once, together with the file's earlier changes
+	ino       uint64
+	path      string // a path by which the file can be opened
+	nodeOwned bool
+	off, end  int64 // a negative end means the end of the file
+	isWrite   bool  // true for a write, which can be torn; false for truncate and fallocate
+	durable   bool  // the change is durable at once, together with the file's earlier changes
 }
 
 const (
-	sector = 512
-	block  = 4096
+	sectorSize = 512
+	blockSize  = 4096
 )
 
 // applyChange saves the bytes that c will overwrite, and calls f to make the change. For a write, f returns how many
 // bytes it wrote.
-func (j *journal) change(c change, f func() (int, error)) (int, error) {
-	j.tick()
-	u, err := j.file(c)
+func (j *journal) applyChange(c change, f func() (int, error)) (int, error) {
+	j.expireIfDue()
+	u, err := j.lockFile(c)
 	if err != nil {
 		return 0, fmt.Errorf("journal the old contents: %w", err)
 	}
 	defer u.mu.Unlock()
 	if c.durable {
-		j.durable.Add(1)
-		j.drop(u, len(u.gens))
+		j.durableEvents.Add(1)
+		j.dropGenerations(u, len(u.gens))
 		return f()
 	}
 	var st unix.Stat_t
@@ -125,23 +125,23 @@ func (j *journal) change(c change, f func() (int, error)) (int, error) {
 	if c.end < 0 {
 		c.end = st.Size
 	}
-	if u.own && j.held.Load() > mostHeld {
+	if u.nodeOwned && j.imageBytes.Load() > maxImageBytes {
 		n, err := j.writeBack(u)
 		if err != nil {
 			return 0, err
 		}
-		j.written.Add(uint64(n))
+		j.writtenBackBytes.Add(uint64(n))
 	}
-	g := u.current(time.Since(j.epoch), st.Size)
-	g.allocated = g.allocated || !c.write || c.end > st.Size
+	g := u.currentGeneration(time.Since(j.epoch), st.Size)
+	g.allocChanged = g.allocChanged || !c.isWrite || c.end > st.Size
 	held, err := g.save(u.fd, c.off, min(c.end, st.Size, g.size))
-	j.held.Add(held)
+	j.imageBytes.Add(held)
 	switch {
 	case err != nil:
 		return 0, err
-	case !j.torn:
+	case !j.tracksTornWrites:
 		return f()
-	case !c.write:
+	case !c.isWrite:
 		return u.resize(c, f)
 	}
 	before := make([]byte, max(min(c.end, st.Size)-c.off, 0))
@@ -156,7 +156,7 @@ func (j *journal) change(c change, f func() (int, error)) (int, error) {
 }
 
 // lockFile returns the locked record of the file that c changes, and creates the record if there is none.
-func (j *journal) file(c change) (*unsynced, error) {
+func (j *journal) lockFile(c change) (*dirtyFile, error) {
 	for {
 		j.mu.Lock()
 		u := j.files[c.ino]
@@ -166,7 +166,7 @@ func (j *journal) file(c change) (*unsynced, error) {
 				j.mu.Unlock()
 				return nil, err
 			}
-			u = &unsynced{fd: fd, own: c.own}
+			u = &dirtyFile{fd: fd, nodeOwned: c.nodeOwned}
 			j.files[c.ino] = u
 		}
 		j.mu.Unlock()
@@ -179,26 +179,26 @@ func (j *journal) file(c change) (*unsynced, error) {
 }
 
 // release closes and removes the record of a file. The caller holds j.mu and u.mu.
-func (j *journal) release(ino uint64, u *unsynced) {
-	j.drop(u, len(u.gens))
+func (j *journal) release(ino uint64, u *dirtyFile) {
+	j.dropGenerations(u, len(u.gens))
 	u.closed = true
 	unix.Close(u.fd)
 	delete(j.files, ino)
 }
 
 // writeBack makes a file durable and returns how many bytes of before-images that frees. The caller holds u.mu.
-func (j *journal) writeBack(u *unsynced) (freed int64, err error) {
+func (j *journal) writeBack(u *dirtyFile) (freed int64, err error) {
 	if len(u.gens) == 0 {
 		return 0, nil
 	}
 	if err := j.flush(u); err != nil {
 		return 0, err
 	}
-	return j.drop(u, len(u.gens)), nil
+	return j.dropGenerations(u, len(u.gens)), nil
 }
 
 // flush syncs a backing file, unless the server is lean.
-func (j *journal) flush(u *unsynced) error {
+func (j *journal) flush(u *dirtyFile) error {
 	if j.lean {
 		return nil
 	}
@@ -207,7 +207,7 @@ func (j *journal) flush(u *unsynced) error {
 
 // dropGenerations discards a file's oldest n generations, which makes them durable, and returns the number of bytes
 // freed. The caller holds u.mu.
-func (j *journal) drop(u *unsynced, n int) (freed int64) {
+func (j *journal) dropGenerations(u *dirtyFile, n int) (freed int64) {
 	for _, g := range u.gens[:n] {
 		for _, m := range g.images {
 			freed += int64(len(m.data))
@@ -216,22 +216,22 @@ func (j *journal) drop(u *unsynced, n int) (freed int64) {
 			u.last = nil
 		}
 	}
-	if u.own && n > 0 {
-		j.durable.Add(1)
+	if u.nodeOwned && n > 0 {
+		j.durableEvents.Add(1)
 	}
-	j.held.Add(-freed)
+	j.imageBytes.Add(-freed)
 	u.gens = slices.Delete(u.gens, 0, n)
 	return freed
 }
 
 // countTearableFiles returns how many of the node's files have a last write that is not durable.
-func (j *journal) waits() (n int) {
-	j.tick()
+func (j *journal) countTearableFiles() (n int) {
+	j.expireIfDue()
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for _, u := range j.files {
 		u.mu.Lock()
-		if u.own && u.last != nil {
+		if u.nodeOwned && u.last != nil {
 			n++
 		}
 		u.mu.Unlock()
@@ -240,10 +240,10 @@ func (j *journal) waits() (n int) {
 }
 
 // currentGeneration returns the generation that a new change belongs to, and starts a generation if necessary.
-func (u *unsynced) current(now time.Duration, size int64) *generation {
+func (u *dirtyFile) currentGeneration(now time.Duration, size int64) *generation {
 	n := len(u.gens)
 	// A probe's generations never expire, so they end only with an fsync.
-	if n == 0 || u.gens[n-1].sealed || u.own && now-u.gens[n-1].began >= writeBackEvery {
+	if n == 0 || u.gens[n-1].sealed || u.nodeOwned && now-u.gens[n-1].began >= writeBackInterval {
 		u.gens = append(u.gens, &generation{began: now, size: size})
 	}
 	return u.gens[len(u.gens)-1]
@@ -251,24 +251,24 @@ func (u *unsynced) current(now time.Duration, size int64) *generation {
 
 // seal ends the newest generation for an fsync and returns it, or nil if the file is durable. allocated reports whether
 // any generation changed the file's size or blocks.
-func (u *unsynced) seal() (newest *generation, allocated bool) {
+func (u *dirtyFile) seal() (newest *generation, allocated bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for _, g := range u.gens {
-		g.sealed, newest, allocated = true, g, allocated || g.allocated
+		g.sealed, newest, allocated = true, g, allocated || g.allocChanged
 	}
 	return newest, allocated
 }
 
 // isUnlinked reports whether the file is in no directory, not even the Trash.
-func (u *unsynced) nameless() bool {
+func (u *dirtyFile) isUnlinked() bool {
 	var st unix.Stat_t
 	return unix.Fstat(u.fd, &st) == nil && st.Nlink == 0
 }
 
 // resize calls f to truncate the file or allocate space in it. Such a change survives a torn write. So the last write
 // can still be torn only if f leaves its bytes alone, and tearing it must not shrink the file below the new size.
-func (u *unsynced) resize(c change, f func() (int, error)) (int, error) {
+func (u *dirtyFile) resize(c change, f func() (int, error)) (int, error) {
 	n, err := f()
 	var st unix.Stat_t
 	switch w := u.last; {
@@ -282,7 +282,7 @@ func (u *unsynced) resize(c change, f func() (int, error)) (int, error) {
 }
 
 // undoAll rolls back all generations and returns the number of bytes lost.
-func (u *unsynced) lose() (lost int64, err error) {
+func (u *dirtyFile) undoAll() (lost int64, err error) {
 	var st unix.Stat_t
 	if err := unix.Fstat(u.fd, &st); err != nil {
 		return 0, err
@@ -302,9 +302,9 @@ func (u *unsynced) lose() (lost int64, err error) {
 }
 
 // tear rolls back the end of the last write. The given share of the write survives, rounded down to a sector boundary.
-func (u *unsynced) tear(share float64) (lost int64, err error) {
+func (u *dirtyFile) tear(share float64) (lost int64, err error) {
 	w := u.last
-	cut := max((w.off+int64(share*float64(w.end-w.off)))/sector*sector, w.off)
+	cut := max((w.off+int64(share*float64(w.end-w.off)))/sectorSize*sectorSize, w.off)
 	size := w.size
 	if cut > w.off {
 		size = max(size, cut)
@@ -318,7 +318,7 @@ func (u *unsynced) tear(share float64) (lost int64, err error) {
 // bytes that it copied into memory.
 func (g *generation) save(fd int, off, end int64) (held int64, err error) {
 	for off < end {
-		i, _ := slices.BinarySearchFunc(g.images, off, func(m image, off int64) int {
+		i, _ := slices.BinarySearchFunc(g.images, off, func(m beforeImage, off int64) int {
 			if m.end <= off {
 				return -1
 			}
@@ -337,7 +337,7 @@ func (g *generation) save(fd int, off, end int64) (held int64, err error) {
 		if err != nil {
 			return held, err
 		}
-		g.allocated = g.allocated || m.data == nil || hasHole(m.data, off)
+		g.allocChanged = g.allocChanged || m.data == nil || hasHole(m.data, off)
 		g.images = slices.Insert(g.images, i, m)
 		held += int64(len(m.data))
 		off = m.end
@@ -349,7 +349,7 @@ func (g *generation) save(fd int, off, end int64) (held int64, err error) {
 // may be a hole or preallocated, and writing to it then changes the file's extents.
 func hasHole(data []byte, off int64) bool {
 	for len(data) > 0 {
-		n := min(block-int(off%block), len(data))
+		n := min(blockSize-int(off%blockSize), len(data))
 		if len(bytes.TrimLeft(data[:n], "\x00")) == 0 {
 			return true
 		}

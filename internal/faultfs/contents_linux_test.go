@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-func TestATruncatedHoleComesBackWithoutACopy(t *testing.T) {
-	const size = 8 * longestImage
-	f := create(t, filepath.Join(t.TempDir(), "log"))
+func TestTruncatedHoleIsRestoredWithoutBeingCopied(t *testing.T) {
+	const size = 8 * maxDenseImageSize
+	f := createFile(t, filepath.Join(t.TempDir(), "log"))
 	defer f.Close()
 	fd := int(f.Fd())
 	err := errors.Join(writeFull(fd, []byte("head"), 0), writeFull(fd, []byte("middle"), size/2), f.Truncate(size))
@@ -18,7 +18,7 @@ func TestATruncatedHoleComesBackWithoutACopy(t *testing.T) {
 	g := &generation{size: size}
 	held, saveErr := g.save(fd, 2, size)
 	err = errors.Join(err, saveErr, f.Truncate(2), writeFull(fd, []byte("unsynced"), size/4))
-	_, loseErr := (&unsynced{fd: fd, gens: []*generation{g}}).lose()
+	_, loseErr := (&dirtyFile{fd: fd, gens: []*generation{g}}).undoAll()
 	got, _ := os.ReadFile(f.Name())
 	if err = errors.Join(err, loseErr); err != nil || held > size/2 || len(got) != size || !bytes.Equal(got, want) {
 		t.Errorf("%v; %d bytes held, restored: %v", err, held, bytes.Equal(got, want))

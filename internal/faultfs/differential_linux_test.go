@@ -31,9 +31,9 @@ var (
 // an unchanged directory, which does not commit on xfs.
 func TestPowerLossAgainstAKernel(t *testing.T) {
 	kernel := mountKernelFS(t, *powerFS)
-	ordered, strict := mountFor(t, ""), mountFor(t, "lean") // searches are the main users of the strict model
-	ordered.order(order{Arm: true})
-	strict.order(order{Arm: true, Names: true})
+	ordered, strict := newTestMount(t, ""), newTestMount(t, "lean") // searches are the main users of the strict model
+	ordered.send(request{Arm: true})
+	strict.send(request{Arm: true, Names: true})
 	var same, more, less, lostNames, strictOnly int
 	for seed := range *powerSeeds {
 		dir := fmt.Sprint("s", seed)
@@ -43,45 +43,45 @@ func TestPowerLossAgainstAKernel(t *testing.T) {
 		}
 		check := func(on string, m *model) map[string]object {
 			t.Helper()
-			left := objects(t, m.dir)
-			if err := m.survives(left, "", m.history[0][""]); err != nil {
+			left := readObjects(t, m.dir)
+			if err := m.checkPOSIXGuarantees(left, "", m.history[0][""]); err != nil {
 				fail(m, "%s broke POSIX: %v", on, err)
 			}
 			m.must(os.RemoveAll(m.dir))
 			return left
 		}
 
-		m := newModel(t, seed, ordered.path(dir), func() { ordered.order(order{Syncfs: true}) })
-		lostNames += ordered.lose(-1).Names
+		m := newModel(t, seed, ordered.path(dir), func() { ordered.send(request{Syncfs: true}) })
+		lostNames += ordered.losePower(-1).Names
 		left := check("the default model", m)
-		want := m.history[m.commit]
+		want := m.history[m.committedIndex]
 		if !want.matches(left) {
 			fail(m, "the default model left %v, want %v",
 				slices.Sorted(maps.Keys(left)), slices.Sorted(maps.Keys(want)))
 		}
 		for p, in := range want {
 			if !bytes.Equal(left[p].data, in.durable) {
-				fail(m, "%s differs from its last fsync at byte %d", p, differ(left[p].data, in.durable))
+				fail(m, "%s differs from its last fsync at byte %d", p, firstDifference(left[p].data, in.durable))
 			}
 		}
 
-		m = newModel(t, seed, strict.path(dir), func() { strict.order(order{Syncfs: true}) })
-		loss := strict.ask(order{Lose: true, Torn: -1, Names: true}).Loss
+		m = newModel(t, seed, strict.path(dir), func() { strict.send(request{Syncfs: true}) })
+		loss := strict.roundTrip(request{Lose: true, Torn: -1, Names: true}).Loss
 		strictOnly += len(loss.StrictOnly)
 		if left = check("the strict model", m); len(loss.StrictOnly) == 0 && !want.matches(left) {
 			fail(m, "the strict model left other names than the default model, and did not report them")
 		}
 
-		m = newModel(t, seed, filepath.Join(kernel.at, dir), kernel.syncfs)
-		kernel.lose()
+		m = newModel(t, seed, filepath.Join(kernel.mountPoint, dir), kernel.syncfs)
+		kernel.losePower()
 		left = check(*powerFS, m)
-		isLeft := func(n names) bool { return n.matches(left) }
+		isLeft := func(n snapshot) bool { return n.matches(left) }
 		switch {
 		case isLeft(want):
 			same++
-		case slices.ContainsFunc(m.history[:m.commit], isLeft):
+		case slices.ContainsFunc(m.history[:m.committedIndex], isLeft):
 			less++
-		case *powerFS == "ext4" && m.forced > m.commit && isLeft(m.history[m.forced]):
+		case *powerFS == "ext4" && m.dirSyncIndex > m.committedIndex && isLeft(m.history[m.dirSyncIndex]):
 			more++
 		default:
 			fail(m, "%s kept names that the default model takes back: %v", *powerFS, slices.Sorted(maps.Keys(left)))
@@ -101,7 +101,7 @@ type object struct {
 	data []byte
 }
 
-func objects(t *testing.T, root string) map[string]object {
+func readObjects(t *testing.T, root string) map[string]object {
 	t.Helper()
 	all := map[string]object{}
 	if err := filepath.WalkDir(root, func(p string, e fs.DirEntry, err error) error {
@@ -122,24 +122,24 @@ func objects(t *testing.T, root string) map[string]object {
 	return all
 }
 
-func (n names) matches(left map[string]object) bool {
+func (n snapshot) matches(left map[string]object) bool {
 	return maps.EqualFunc(n, left, func(in *inode, o object) bool { return in.dir == o.dir && in.link == o.link })
 }
 
 // checkPOSIXGuarantees returns an error unless left has what POSIX guarantees at a path and below it: the synced
 // entries and bytes that were not changed afterwards.
-func (m *model) survives(left map[string]object, p string, in *inode) error {
+func (m *model) checkPOSIXGuarantees(left map[string]object, p string, in *inode) error {
 	o, ok := left[p]
 	if !ok || o.dir != in.dir || o.link != in.link {
 		return fmt.Errorf("%s is gone or replaced", p)
 	}
-	for at, b := range in.posix {
+	for at, b := range in.posixGuaranteed {
 		if b != 0 && (at >= len(o.data) || o.data[at] != b) {
 			return fmt.Errorf("%s lost its synced byte %d", p, at)
 		}
 	}
-	for name, child := range in.synced {
-		if err := m.survives(left, path.Join(p, name), child); err != nil {
+	for name, child := range in.syncedEntries {
+		if err := m.checkPOSIXGuarantees(left, path.Join(p, name), child); err != nil {
 			return err
 		}
 	}
@@ -148,9 +148,9 @@ func (m *model) survives(left map[string]object, p string, in *inode) error {
 
 // A kernelFS is a kernel's file system on a loop device.
 type kernelFS struct {
-	t        *testing.T
-	dev      *dm.Loop
-	kind, at string
+	t                  *testing.T
+	dev                *dm.Loop
+	fsType, mountPoint string
 }
 
 func mountKernelFS(t *testing.T, kind string) *kernelFS {
@@ -177,7 +177,7 @@ func mountKernelFS(t *testing.T, kind string) *kernelFS {
 	needs.Supported(t, err)
 	k := &kernelFS{t, dev, kind, t.TempDir()}
 	t.Cleanup(func() {
-		_ = unix.Unmount(k.at, unix.MNT_DETACH)
+		_ = unix.Unmount(k.mountPoint, unix.MNT_DETACH)
 		dev.Close()
 	})
 	k.mount()
@@ -193,21 +193,21 @@ func (k *kernelFS) must(err error) {
 
 func (k *kernelFS) mount() {
 	options := map[string]string{"ext4": "commit=600"} // keeps the commit timer from affecting the result
-	k.must(unix.Mount(k.dev.Source(), k.at, k.kind, unix.MS_NOATIME, options[k.kind]))
+	k.must(unix.Mount(k.dev.Source(), k.mountPoint, k.fsType, unix.MS_NOATIME, options[k.fsType]))
 }
 
-func (k *kernelFS) on(f func(fd int) error) {
-	dir, err := os.Open(k.at)
+func (k *kernelFS) withRootFD(f func(fd int) error) {
+	dir, err := os.Open(k.mountPoint)
 	k.must(err)
 	k.must(errors.Join(f(int(dir.Fd())), dir.Close()))
 }
 
-func (k *kernelFS) syncfs() { k.on(unix.Syncfs) }
+func (k *kernelFS) syncfs() { k.withRootFD(unix.Syncfs) }
 
 // losePower shuts the file system down without flushing its journal, and mounts it again.
-func (k *kernelFS) lose() {
+func (k *kernelFS) losePower() {
 	const shutdown, noLogFlush = 0x8004587d, 2
-	k.on(func(fd int) error { return unix.IoctlSetPointerInt(fd, shutdown, noLogFlush) })
-	k.must(unix.Unmount(k.at, 0))
+	k.withRootFD(func(fd int) error { return unix.IoctlSetPointerInt(fd, shutdown, noLogFlush) })
+	k.must(unix.Unmount(k.mountPoint, 0))
 	k.mount()
 }

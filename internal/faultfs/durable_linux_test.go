@@ -15,31 +15,31 @@ import (
 )
 
 // withFile opens a file in the directory, calls f with its descriptor and closes it.
-func (d trial) with(name string, flags int, f func(fd int) error) {
+func (d crashDir) withFile(name string, flags int, f func(fd int) error) {
 	d.t.Helper()
-	fd, err := unix.Open(d.at(name), flags|unix.O_CLOEXEC, 0o644)
+	fd, err := unix.Open(d.path(name), flags|unix.O_CLOEXEC, 0o644)
 	d.must(err)
 	d.must(errors.Join(f(fd), unix.Close(fd)))
 }
 
 // newCrashDir creates a durable directory with the files a/old and b/log.
-func newTrial(t *testing.T, m *mounted, name string) trial {
+func newCrashDir(t *testing.T, m *testMount, name string) crashDir {
 	t.Helper()
-	d := trial{t, m.path(name)}
+	d := crashDir{t, m.path(name)}
 	for _, dir := range []string{"", "a", "b"} {
 		d.mkdir(dir)
 	}
 	d.write("a/old")
 	d.write("b/log")
-	m.order(order{Syncfs: true})
+	m.send(request{Syncfs: true})
 	return d
 }
 
 // This test checks which calls make a write or a rename survive a power loss in the default model.
-func TestWaysToDurability(t *testing.T) { alsoLean(t, waysToDurability) }
+func TestCallsThatMakeChangesDurable(t *testing.T) { runOnOrdinaryAndLean(t, checkDurableCalls) }
 
-func waysToDurability(t *testing.T, m *mounted) {
-	m.order(order{Arm: true})
+func checkDurableCalls(t *testing.T, m *testMount) {
+	m.send(request{Arm: true})
 	const rw = unix.O_RDWR
 	write := func(fd int) error { return writeFull(fd, []byte("fresh"), 0) }
 	then := func(f func(int) error) func(int) error {
@@ -55,88 +55,88 @@ func waysToDurability(t *testing.T, m *mounted) {
 			return errors.Join(unix.Msync(b, flags), unix.Munmap(b))
 		}
 	}
-	copied := func(d trial, f func(int) error) {
-		d.with("b/log", unix.O_RDONLY, func(from int) error {
-			d.with("a/old", rw, func(to int) error {
-				return errors.Join(second(unix.CopyFileRange(from, nil, to, nil, 5, 0)), f(to))
+	copied := func(d crashDir, f func(int) error) {
+		d.withFile("b/log", unix.O_RDONLY, func(from int) error {
+			d.withFile("a/old", rw, func(to int) error {
+				return errors.Join(errOnly(unix.CopyFileRange(from, nil, to, nil, 5, 0)), f(to))
 			})
 			return nil
 		})
 	}
 	none := func(int) error { return nil }
-	probe := func(d trial) {
-		f := create(d.t, m.path(Probing+"-1"))
-		d.must(errors.Join(second(f.WriteString("probe")), f.Sync(), os.Remove(f.Name())))
+	probe := func(d crashDir) {
+		f := createFile(d.t, m.path(Probing+"-1"))
+		d.must(errors.Join(errOnly(f.WriteString("probe")), f.Sync(), os.Remove(f.Name())))
 	}
-	wait := func(s time.Duration) { m.order(order{Wait: s * time.Second}) }
+	wait := func(s time.Duration) { m.send(request{Wait: s * time.Second}) }
 	const lost, kept, renamed = "a/old", "a/old=fresh", "a/new=a/old"
 	for i, tt := range []struct {
 		name, want string
-		do         func(d trial)
+		do         func(d crashDir)
 	}{
-		{"write", lost, func(d trial) { d.with("a/old", rw, write) }},
-		{"fdatasync", kept, func(d trial) { d.with("a/old", rw, then(unix.Fdatasync)) }},
-		{"O_SYNC", kept, func(d trial) { d.with("a/old", rw|unix.O_SYNC, write) }},
-		{"O_DSYNC", kept, func(d trial) { d.with("a/old", rw|unix.O_DSYNC, write) }},
-		{"O_DIRECT", lost, func(d trial) { d.with("a/old", rw|unix.O_DIRECT, write) }},
-		{"O_DIRECT and O_DSYNC", kept, func(d trial) { d.with("a/old", rw|unix.O_DIRECT|unix.O_DSYNC, write) }},
-		{"RWF_DSYNC", kept, func(d trial) {
-			d.with("a/old", rw, func(fd int) error {
-				return second(unix.Pwritev2(fd, [][]byte{[]byte("fresh")}, 0, unix.RWF_DSYNC))
+		{"write", lost, func(d crashDir) { d.withFile("a/old", rw, write) }},
+		{"fdatasync", kept, func(d crashDir) { d.withFile("a/old", rw, then(unix.Fdatasync)) }},
+		{"O_SYNC", kept, func(d crashDir) { d.withFile("a/old", rw|unix.O_SYNC, write) }},
+		{"O_DSYNC", kept, func(d crashDir) { d.withFile("a/old", rw|unix.O_DSYNC, write) }},
+		{"O_DIRECT", lost, func(d crashDir) { d.withFile("a/old", rw|unix.O_DIRECT, write) }},
+		{"O_DIRECT and O_DSYNC", kept, func(d crashDir) { d.withFile("a/old", rw|unix.O_DIRECT|unix.O_DSYNC, write) }},
+		{"RWF_DSYNC", kept, func(d crashDir) {
+			d.withFile("a/old", rw, func(fd int) error {
+				return errOnly(unix.Pwritev2(fd, [][]byte{[]byte("fresh")}, 0, unix.RWF_DSYNC))
 			})
 		}},
-		{"MS_SYNC", kept, func(d trial) { d.with("a/old", rw, mapped(unix.MS_SYNC)) }},
-		{"MS_ASYNC", lost, func(d trial) { d.with("a/old", rw, mapped(unix.MS_ASYNC)) }},
-		{"sync_file_range", lost, func(d trial) {
-			d.with("a/old", rw, then(func(fd int) error {
+		{"MS_SYNC", kept, func(d crashDir) { d.withFile("a/old", rw, mapped(unix.MS_SYNC)) }},
+		{"MS_ASYNC", lost, func(d crashDir) { d.withFile("a/old", rw, mapped(unix.MS_ASYNC)) }},
+		{"sync_file_range", lost, func(d crashDir) {
+			d.withFile("a/old", rw, then(func(fd int) error {
 				return unix.SyncFileRange(fd, 0, 0, unix.SYNC_FILE_RANGE_WRITE_AND_WAIT)
 			}))
 		}},
-		{"fsync of another descriptor", kept, func(d trial) { d.with("a/old", rw, write); d.sync("a/old") }},
-		{"fsync of a hard link", kept, func(d trial) {
-			d.with("a/old", rw, write)
-			d.must(os.Link(d.at("a/old"), d.at("b/link")))
+		{"fsync of another descriptor", kept, func(d crashDir) { d.withFile("a/old", rw, write); d.sync("a/old") }},
+		{"fsync of a hard link", kept, func(d crashDir) {
+			d.withFile("a/old", rw, write)
+			d.must(os.Link(d.path("a/old"), d.path("b/link")))
 			d.sync("b/link")
 			d.remove("b/link")
 			d.sync("b")
 		}},
-		{"fsync of the directory", lost, func(d trial) { d.with("a/old", rw, write); d.sync("a") }},
-		{"copy_file_range", lost, func(d trial) { copied(d, none) }},
-		{"copy_file_range, fsync", "a/old=b/log", func(d trial) { copied(d, unix.Fsync) }},
-		{"O_TRUNC", lost, func(d trial) { d.with("a/old", rw|unix.O_TRUNC, none) }},
-		{"syncfs", kept, func(d trial) { d.with("a/old", rw, write); m.order(order{Syncfs: true}) }},
-		{"write, 15 s", lost, func(d trial) { d.with("a/old", rw, write); wait(15) }},
-		{"write, 35 s", kept, func(d trial) { d.with("a/old", rw, write); wait(35) }},
-		{"write, 20 s, write, 15 s", kept, func(d trial) {
-			d.with("a/old", rw, write)
+		{"fsync of the directory", lost, func(d crashDir) { d.withFile("a/old", rw, write); d.sync("a") }},
+		{"copy_file_range", lost, func(d crashDir) { copied(d, none) }},
+		{"copy_file_range, fsync", "a/old=b/log", func(d crashDir) { copied(d, unix.Fsync) }},
+		{"O_TRUNC", lost, func(d crashDir) { d.withFile("a/old", rw|unix.O_TRUNC, none) }},
+		{"syncfs", kept, func(d crashDir) { d.withFile("a/old", rw, write); m.send(request{Syncfs: true}) }},
+		{"write, 15 s", lost, func(d crashDir) { d.withFile("a/old", rw, write); wait(15) }},
+		{"write, 35 s", kept, func(d crashDir) { d.withFile("a/old", rw, write); wait(35) }},
+		{"write, 20 s, write, 15 s", kept, func(d crashDir) {
+			d.withFile("a/old", rw, write)
 			wait(20)
-			d.with("a/old", rw, func(fd int) error { return writeFull(fd, []byte("later"), 2) })
+			d.withFile("a/old", rw, func(fd int) error { return writeFull(fd, []byte("later"), 2) })
 			wait(15)
 		}},
-		{"rename, 15 s", lost, func(d trial) { d.rename("a/old", "a/new"); wait(15) }},
-		{"rename, 30 s", renamed, func(d trial) { d.rename("a/old", "a/new"); wait(30) }},
-		{"rename, fsync of an unchanged file", lost, func(d trial) { d.rename("a/old", "a/new"); d.sync("b/log") }},
-		{"rename, fsync of another file", renamed, func(d trial) { d.rename("a/old", "a/new"); d.write("b/log") }},
-		{"rename, chmod and fsync of another file", renamed, func(d trial) {
+		{"rename, 15 s", lost, func(d crashDir) { d.rename("a/old", "a/new"); wait(15) }},
+		{"rename, 30 s", renamed, func(d crashDir) { d.rename("a/old", "a/new"); wait(30) }},
+		{"rename, fsync of an unchanged file", lost, func(d crashDir) { d.rename("a/old", "a/new"); d.sync("b/log") }},
+		{"rename, fsync of another file", renamed, func(d crashDir) { d.rename("a/old", "a/new"); d.write("b/log") }},
+		{"rename, chmod and fsync of another file", renamed, func(d crashDir) {
 			d.rename("a/old", "a/new")
-			d.must(os.Chmod(d.at("b/log"), 0o600))
+			d.must(os.Chmod(d.path("b/log"), 0o600))
 			d.sync("b/log")
 		}},
-		{"rename, fdatasync of an overwrite", lost, func(d trial) {
+		{"rename, fdatasync of an overwrite", lost, func(d crashDir) {
 			d.rename("a/old", "a/new")
-			d.with("b/log", rw|unix.O_DSYNC, func(fd int) error { return writeFull(fd, []byte("b/log"), 0) })
+			d.withFile("b/log", rw|unix.O_DSYNC, func(fd int) error { return writeFull(fd, []byte("b/log"), 0) })
 		}},
-		{"fdatasync of an overwrite, rename, fsync", renamed, func(d trial) {
-			d.with("b/log", rw|unix.O_DSYNC, func(fd int) error { return writeFull(fd, []byte("b/log"), 0) })
+		{"fdatasync of an overwrite, rename, fsync", renamed, func(d crashDir) {
+			d.withFile("b/log", rw|unix.O_DSYNC, func(fd int) error { return writeFull(fd, []byte("b/log"), 0) })
 			d.rename("a/old", "a/new")
 			d.sync("b/log")
 		}},
-		{"rename, a probe", lost, func(d trial) { d.rename("a/old", "a/new"); probe(d) }},
+		{"rename, a probe", lost, func(d crashDir) { d.rename("a/old", "a/new"); probe(d) }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			d := newTrial(t, m, fmt.Sprint("t", i))
+			d := newCrashDir(t, m, fmt.Sprint("t", i))
 			tt.do(d)
-			loss := m.lose(-1)
+			loss := m.losePower(-1)
 			if tt.name == "write" && !slices.Equal(loss.Unsynced, []string{"t0/a/old"}) {
 				t.Errorf("the loss names the files %q", loss.Unsynced)
 			}
@@ -148,48 +148,48 @@ func waysToDurability(t *testing.T, m *mounted) {
 }
 
 // The table includes cases in which a rollback could leave a file without any name.
-func TestStrictModelReportsWhatOnlyItTakes(t *testing.T) {
-	m := mountFor(t, "")
-	m.order(order{Arm: true, Names: true})
+func TestStrictModelReportsNamesThatOnlyItRollsBack(t *testing.T) {
+	m := newTestMount(t, "")
+	m.send(request{Arm: true, Names: true})
 	for i, tt := range []struct {
 		name       string
-		do         func(d trial)
+		do         func(d crashDir)
 		left, only string
 		common     int
 	}{
-		{"a synced file", func(d trial) { d.write("a/new") }, "a/old", "a/new", 0},
-		{"an old rename", func(d trial) {
+		{"a synced file", func(d crashDir) { d.write("a/new") }, "a/old", "a/new", 0},
+		{"an old rename", func(d crashDir) {
 			d.rename("a/old", "a/new")
-			m.order(order{Wait: time.Hour})
+			m.send(request{Wait: time.Hour})
 		}, "a/old", "a/new a/old", 0},
-		{"a recent rename", func(d trial) { d.rename("a/old", "a/new") }, "a/old", "", 2},
-		{"a file that came and went", func(d trial) {
+		{"a recent rename", func(d crashDir) { d.rename("a/old", "a/new") }, "a/old", "", 2},
+		{"a file that came and went", func(d crashDir) {
 			d.write("a/tmp")
 			d.remove("a/tmp")
 			d.write("b/log")
 		}, "a/old", "", 0},
-		{"syncfs", func(d trial) { d.write("a/new"); m.order(order{Syncfs: true}) }, "a/new a/old", "", 0},
-		{"into a new directory, the old one synced", func(d trial) {
+		{"syncfs", func(d crashDir) { d.write("a/new"); m.send(request{Syncfs: true}) }, "a/new a/old", "", 0},
+		{"into a new directory, the old one synced", func(d crashDir) {
 			d.mkdir("c")
 			d.rename("a/old", "c/old")
 			d.sync("a")
 		}, "c/old=a/old", "", 0},
-		{"into a new directory, that one synced", func(d trial) {
+		{"into a new directory, that one synced", func(d crashDir) {
 			d.mkdir("c")
 			d.rename("a/old", "c/old")
 			d.sync("c")
 		}, "a/old", "a/old c", 0},
-		{"linked elsewhere, then removed", func(d trial) {
-			d.must(os.Link(d.at("a/old"), d.at("old")))
+		{"linked elsewhere, then removed", func(d crashDir) {
+			d.must(os.Link(d.path("a/old"), d.path("old")))
 			d.remove("a/old")
 			d.sync("a")
 		}, "old=a/old", "", 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := fmt.Sprint("t", i)
-			d := newTrial(t, m, dir)
+			d := newCrashDir(t, m, dir)
 			tt.do(d)
-			loss := m.ask(order{Lose: true, Torn: -1, Names: true}).Loss
+			loss := m.roundTrip(request{Lose: true, Torn: -1, Names: true}).Loss
 			left := strings.Join(slices.DeleteFunc(d.files(), func(f string) bool { return f == "b/log" }), " ")
 			only := strings.ReplaceAll(strings.Join(loss.StrictOnly, " "), dir+"/", "")
 			if left != tt.left || only != tt.only || loss.Default != tt.common {
@@ -202,9 +202,9 @@ func TestStrictModelReportsWhatOnlyItTakes(t *testing.T) {
 
 // Each case writes and syncs 4096 bytes, appends 4096 more, makes one other change, and then loses power with a torn
 // write.
-func TestTornWriteSparesOtherBytes(t *testing.T) {
-	m := mountFor(t, "")
-	m.order(order{Arm: true})
+func TestTornWriteLeavesOtherBytesIntact(t *testing.T) {
+	m := newTestMount(t, "")
+	m.send(request{Arm: true})
 	old, fresh := strings.Repeat("o", 4096), strings.Repeat("n", 4096)
 	zeros := func(n int) string { return string(make([]byte, n)) }
 	for i, tt := range []struct {
@@ -223,18 +223,18 @@ func TestTornWriteSparesOtherBytes(t *testing.T) {
 		{"fsync, extend", func(f *os.File) error {
 			return errors.Join(f.Sync(), f.Truncate(9000))
 		}, old + fresh + zeros(9000-8192)},
-		{"syncfs", func(*os.File) error { m.order(order{Syncfs: true}); return nil }, old + fresh},
-		{"35 s", func(*os.File) error { m.order(order{Wait: 35 * time.Second}); return nil }, old + fresh},
+		{"syncfs", func(*os.File) error { m.send(request{Syncfs: true}); return nil }, old + fresh},
+		{"35 s", func(*os.File) error { m.send(request{Wait: 35 * time.Second}); return nil }, old + fresh},
 	} {
-		f := create(t, m.path(fmt.Sprint("f", i)))
-		err := errors.Join(second(f.WriteString(old)), f.Sync(), second(f.WriteString(fresh)), tt.do(f))
+		f := createFile(t, m.path(fmt.Sprint("f", i)))
+		err := errors.Join(errOnly(f.WriteString(old)), f.Sync(), errOnly(f.WriteString(fresh)), tt.do(f))
 		if err != nil {
 			t.Fatalf("%s: %v", tt.name, err)
 		}
-		m.lose(0.5)
+		m.losePower(0.5)
 		if got, err := os.ReadFile(f.Name()); err != nil || !bytes.Equal(got, []byte(tt.want)) {
 			t.Errorf("%s: %v: %d bytes, want %d; first difference at %d",
-				tt.name, err, len(got), len(tt.want), differ(got, []byte(tt.want)))
+				tt.name, err, len(got), len(tt.want), firstDifference(got, []byte(tt.want)))
 		}
 	}
 }

@@ -17,16 +17,16 @@ type file struct {
 	*fs.LoopbackFile // provides Lseek, Getattr and Setattr; the kernel sends no lock requests
 	n                *node
 	fd               int // valid until Release, which the kernel sends after the last operation
-	passes           bool
+	passthrough      bool
 	direct           bool // opened with O_DIRECT, which bypasses the kernel's page cache
-	own              bool // the file belongs to the node's programs, not to a probe
-	script           bool // a shell opened the file during provisioning; see isShellWrite
+	nodeOwned        bool // the file belongs to the node's programs, not to a probe
+	openedByShell    bool // a shell opened the file during provisioning; see isShellWrite
 	exempt           Parts
-	opened           string // the file's path when it was opened
+	openedPath       string // the file's path when it was opened
 
-	mu    sync.Mutex
-	ahead failedRead
-	calls map[uint32]syscallID // the latest system call of each thread, by thread ID
+	mu             sync.Mutex
+	lastFailedRead failedRead
+	calls          map[uint32]syscallID // the latest system call of each thread, by thread ID
 }
 
 // A failedRead records a read that failed because of a rule, so that the kernel's retry fails too. A read that misses
@@ -39,21 +39,21 @@ type failedRead struct {
 }
 
 // takeRetryError returns the recorded error if a read at off is the kernel's retry of a failed read, and 0 otherwise.
-func (h *file) again(off int64) syscall.Errno {
+func (h *file) takeRetryError(off int64) syscall.Errno {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	f := h.ahead
+	f := h.lastFailedRead
 	if f.errno == 0 || off < f.from || off >= f.to || f.e != h.n.s.engine.Load() {
 		return 0
 	}
-	h.ahead = failedRead{}
+	h.lastFailedRead = failedRead{}
 	return f.errno
 }
 
-func (h *file) failed(f failedRead) {
+func (h *file) recordFailedRead(f failedRead) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.ahead = f
+	h.lastFailedRead = f
 }
 
 var (
@@ -70,12 +70,12 @@ var (
 
 // newFile returns a handle for f. The name of f must be its path below the root, because a node that is being created
 // has no path yet.
-func (n *node) file(f *os.File) *file {
-	h := &file{LoopbackFile: fs.NewLoopbackFileFromOS(f), n: n, fd: int(f.Fd()), own: ofNode(f.Name())}
-	h.exempt = exemptions(f.Name())
-	h.opened = f.Name()
+func (n *node) newFile(f *os.File) *file {
+	h := &file{LoopbackFile: fs.NewLoopbackFileFromOS(f), n: n, fd: int(f.Fd()), nodeOwned: isNodeFile(f.Name())}
+	h.exempt = exemptVolumeParts(f.Name())
+	h.openedPath = f.Name()
 	n.mu.Lock()
-	n.open = append(n.open, h)
+	n.openFiles = append(n.openFiles, h)
 	n.mu.Unlock()
 	return h
 }
@@ -84,31 +84,31 @@ func (h *file) PassthroughFd() (int, bool) {
 	if !h.n.s.opt.Passthrough || h.n.s.armed.Load() {
 		return -1, false
 	}
-	if !h.passes {
-		h.passes = true
+	if !h.passthrough {
+		h.passthrough = true
 		h.n.s.passthrough.Add(1)
 	}
 	return h.fd, true
 }
 
 func (h *file) Read(ctx context.Context, buf []byte, off int64) (res fuse.ReadResult, errno syscall.Errno) {
-	if errno := h.again(off); errno != 0 {
+	if errno := h.takeRetryError(off); errno != 0 {
 		return nil, errno
 	}
 	e := h.n.s.engine.Load()
 	begun := false
-	errno = h.n.s.transfer(ctx, h.call(ctx, Read, len(buf)), func(d Decision) (int, syscall.Errno) {
+	errno = h.n.s.handleCall(ctx, h.newCall(ctx, Read, len(buf)), func(d Decision) (int, syscall.Errno) {
 		begun = true
 		// Read into a buffer. A splice would happen only after this handler has returned and been counted.
 		n, err := unix.Pread(h.fd, buf, off)
 		if err != nil {
 			return 0, fs.ToErrno(err)
 		}
-		res = fuse.ReadResultData(flipped(buf[:n], d.Flip))
+		res = fuse.ReadResultData(flipBits(buf[:n], d.Flip))
 		return n, 0
 	})
 	if errno != 0 && errno != syscall.EINTR && !begun && !h.direct { // EINTR means that the caller was killed
-		h.failed(failedRead{e, off, off + int64(len(buf)), errno})
+		h.recordFailedRead(failedRead{e, off, off + int64(len(buf)), errno})
 	}
 	return res, errno
 }
@@ -126,15 +126,15 @@ func (h *file) Writev(ctx context.Context, data [][]byte, off int64) (uint32, sy
 }
 
 func (h *file) write(ctx context.Context, off int64, bytes int, f func() (int, error)) (n uint32, errno syscall.Errno) {
-	call := h.call(ctx, Write, bytes)
-	errno = h.n.s.transfer(ctx, call, func(Decision) (int, syscall.Errno) {
-		if errno := h.n.s.grow(call, h.fd, off+int64(bytes)); errno != 0 {
+	call := h.newCall(ctx, Write, bytes)
+	errno = h.n.s.handleCall(ctx, call, func(Decision) (int, syscall.Errno) {
+		if errno := h.n.s.reserveSpace(call, h.fd, off+int64(bytes)); errno != 0 {
 			return 0, errno
 		}
 		var w int
 		var err error
 		if j := h.n.s.journal; j != nil {
-			w, err = j.change(h.change(off, off+int64(bytes), true), f)
+			w, err = j.applyChange(h.newChange(off, off+int64(bytes), true), f)
 		} else {
 			w, err = f()
 		}
@@ -144,23 +144,23 @@ func (h *file) write(ctx context.Context, off int64, bytes int, f func() (int, e
 	return n, errno
 }
 
-func (h *file) change(off, end int64, write bool) change {
-	durable := h.script && h.n.s.provisioning.Load() || h.n.s.provisions(h.opened)
-	return change{ino: h.n.ino(), path: procFD(h.fd), own: h.own, durable: durable, off: off, end: end, write: write}
+func (h *file) newChange(off, end int64, write bool) change {
+	durable := h.openedByShell && h.n.s.provisioning.Load() || h.n.s.isLayerProvisioning(h.openedPath)
+	return change{ino: h.n.ino(), path: procFD(h.fd), nodeOwned: h.nodeOwned, durable: durable, off: off, end: end, isWrite: write}
 }
 
 // reserveSpace deducts from the simulated free space what a file needs to grow to size. It returns ENOSPC if there is
 // not enough.
-func (s *Server) grow(call Call, fd int, size int64) syscall.Errno {
+func (s *Server) reserveSpace(call Call, fd int, size int64) syscall.Errno {
 	e := s.engine.Load()
-	if !e.anyFor(call, func(e *Engine) bool { return e.full != nil }) {
+	if !e.anyEngineFor(call, func(e *Engine) bool { return e.spaceLimits != nil }) {
 		return 0
 	}
 	var st unix.Stat_t
 	if err := unix.Fstat(fd, &st); err != nil {
 		return fs.ToErrno(err)
 	}
-	if more := size - st.Size; more > 0 && e.anyFor(call, func(e *Engine) bool { return !e.Take(more) }) {
+	if more := size - st.Size; more > 0 && e.anyEngineFor(call, func(e *Engine) bool { return !e.Take(more) }) {
 		return syscall.ENOSPC
 	}
 	return 0
@@ -169,7 +169,7 @@ func (s *Server) grow(call Call, fd int, size int64) syscall.Errno {
 func (h *file) Fsync(ctx context.Context, flags uint32) syscall.Errno {
 	dataOnly := flags&1 != 0 // FUSE_FSYNC_FDATASYNC; go-fuse's own loopback ignores it
 	h.n.endCall(ctx)
-	return h.n.sync(ctx, h.own, h.exempt, dataOnly, func() syscall.Errno {
+	return h.n.sync(ctx, h.nodeOwned, h.exempt, dataOnly, func() syscall.Errno {
 		if dataOnly {
 			return fs.ToErrno(unix.Fdatasync(h.fd))
 		}
@@ -180,7 +180,7 @@ func (h *file) Fsync(ctx context.Context, flags uint32) syscall.Errno {
 // sync runs an fsync of the node through the rules and the journal. f syncs the backing file.
 func (n *node) sync(ctx context.Context, own bool, exempt Parts, dataOnly bool, f func() syscall.Errno) syscall.Errno {
 	call := Call{Op: Fsync, Name: "fsync", File: n.s.pathOf(n), Own: own, exempt: exempt}
-	return n.s.transfer(ctx, call, func(Decision) (int, syscall.Errno) {
+	return n.s.handleCall(ctx, call, func(Decision) (int, syscall.Errno) {
 		if j := n.s.journal; j != nil {
 			return 0, j.sync(n.ino(), own, dataOnly, func(dirty bool) syscall.Errno { return n.s.flush(dirty, f) })
 		}
@@ -193,16 +193,16 @@ func (n *node) sync(ctx context.Context, own bool, exempt Parts, dataOnly bool, 
 func (h *file) Flush(context.Context) syscall.Errno { return syscall.ENOSYS }
 
 func (h *file) Allocate(ctx context.Context, off, size uint64, mode uint32) syscall.Errno {
-	call := Call{Op: Meta, Name: "fallocate", File: h.n.s.pathOf(h.n), Own: h.own}
-	return h.n.s.do(ctx, call, func() (int, syscall.Errno) {
+	call := Call{Op: Meta, Name: "fallocate", File: h.n.s.pathOf(h.n), Own: h.nodeOwned}
+	return h.n.s.handleMetadataCall(ctx, call, func() (int, syscall.Errno) {
 		if mode == 0 || mode == unix.FALLOC_FL_KEEP_SIZE {
-			if errno := h.n.s.grow(call, h.fd, int64(off+size)); errno != 0 {
+			if errno := h.n.s.reserveSpace(call, h.fd, int64(off+size)); errno != 0 {
 				return 0, errno
 			}
 		}
 		allocate := func() (int, error) { return 0, unix.Fallocate(h.fd, mode, int64(off), int64(size)) }
 		if j := h.n.s.journal; j != nil {
-			c := h.change(int64(off), int64(off+size), false)
+			c := h.newChange(int64(off), int64(off+size), false)
 			switch {
 			case mode&^unix.FALLOC_FL_KEEP_SIZE == 0: // this mode changes no bytes
 				c.off = 0
@@ -210,7 +210,7 @@ func (h *file) Allocate(ctx context.Context, off, size uint64, mode uint32) sysc
 			case mode&(unix.FALLOC_FL_COLLAPSE_RANGE|unix.FALLOC_FL_INSERT_RANGE) != 0:
 				c.end = -1
 			}
-			_, err := j.change(c, allocate)
+			_, err := j.applyChange(c, allocate)
 			return 0, fsErrno(err)
 		}
 		_, err := allocate()
@@ -225,9 +225,9 @@ func (h *file) Ioctl(context.Context, uint32, uint64, []byte, []byte) (int32, sy
 
 func (h *file) Release(ctx context.Context) syscall.Errno {
 	h.n.mu.Lock()
-	h.n.open = slices.DeleteFunc(h.n.open, func(o *file) bool { return o == h })
+	h.n.openFiles = slices.DeleteFunc(h.n.openFiles, func(o *file) bool { return o == h })
 	h.n.mu.Unlock()
-	if h.passes {
+	if h.passthrough {
 		h.n.s.passthrough.Add(-1)
 	}
 	return h.LoopbackFile.Release(ctx)
@@ -248,8 +248,8 @@ type dir struct {
 }
 
 func (d *dir) Fsyncdir(ctx context.Context, flags uint32) syscall.Errno {
-	path := d.n.below("")
-	return d.n.sync(ctx, ofNode(path), exemptions(path), false, func() syscall.Errno {
+	path := d.n.childPath("")
+	return d.n.sync(ctx, isNodeFile(path), exemptVolumeParts(path), false, func() syscall.Errno {
 		return d.dirStream.Fsyncdir(ctx, flags)
 	})
 }
@@ -263,7 +263,7 @@ func (d *dir) Readdirent(ctx context.Context) (*fuse.DirEntry, syscall.Errno) {
 		if errno != 0 || e == nil || !d.n.IsRoot() {
 			return e, errno
 		}
-		if e.Name != Trash && (ofNode(e.Name) || caller == nil || caller.Uid == 0) {
+		if e.Name != Trash && (isNodeFile(e.Name) || caller == nil || caller.Uid == 0) {
 			return e, 0
 		}
 	}

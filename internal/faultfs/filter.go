@@ -21,7 +21,7 @@ type Filter struct {
 
 func (f Filter) matches(c Call) bool {
 	return (f.Name == "" || f.Name == c.Name || f.Name == "open" && c.Name == "create") &&
-		(f.File == "" || Match(f.File, standsFor(c.File)) || c.To != "" && Match(f.File, standsFor(c.To)))
+		(f.File == "" || Match(f.File, pathForFilter(c.File)) || c.To != "" && Match(f.File, pathForFilter(c.To)))
 }
 
 // Match reports whether a glob matches the base name of a file or, if the glob has a slash, its path below the root.
@@ -71,8 +71,8 @@ func StandIn(glob string) string {
 
 // pathForFilter returns the path that filters match for a file: its own path, or for a probe file the one encoded by
 // [StandIn].
-func standsFor(file string) string {
-	if parts := strings.Split(file, "@"); !ofNode(file) && len(parts) == 3 {
+func pathForFilter(file string) string {
+	if parts := strings.Split(file, "@"); !isNodeFile(file) && len(parts) == 3 {
 		name, _ := hex.DecodeString(parts[1])
 		return string(name)
 	}
@@ -91,30 +91,30 @@ type Scoped struct {
 type scope struct {
 	Scoped
 	engine *Engine
-	rd     *rand.Rand // guarded by engine.mu
+	rng    *rand.Rand // guarded by engine.mu
 }
 
 func newScope(s Scoped, runSeed uint64, before []*scope) (_ *scope, err error) {
-	was := &scope{rd: seed.Stream(runSeed, fmt.Sprint("slowfs share ", s.ID))}
+	previous := &scope{rng: seed.Stream(runSeed, fmt.Sprint("slowfs share ", s.ID))}
 	if i := slices.IndexFunc(before, func(o *scope) bool { return o.ID == s.ID }); i >= 0 {
-		was = before[i]
-		was.engine.mu.Lock()
-		was = &scope{engine: was.engine, rd: seed.Stream(was.rd.Uint64(), "slowfs share")}
-		was.engine.mu.Unlock()
+		previous = before[i]
+		previous.engine.mu.Lock()
+		previous = &scope{engine: previous.engine, rng: seed.Stream(previous.rng.Uint64(), "slowfs share")}
+		previous.engine.mu.Unlock()
 	}
 	s.Rules.Seed = runSeed
-	x := &scope{Scoped: s, rd: was.rd}
-	x.engine, err = NewEngine(s.Rules, was.engine)
+	x := &scope{Scoped: s, rng: previous.rng}
+	x.engine, err = NewEngine(s.Rules, previous.engine)
 	return x, err
 }
 
 // decide adds the scope's decision on a call to d.
 func (x *scope) decide(call Call, now time.Duration, d *Decision) {
-	if !x.Filter.matches(call) || !x.engine.Touches(call.Op) || x.Share > 0 && (call.Part || !x.drawn()) {
+	if !x.Filter.matches(call) || !x.engine.Touches(call.Op) || x.Share > 0 && (call.Part || !x.sampleShare()) {
 		return
 	}
 	own := x.engine.decide(call, now)
-	d.filtered = d.filtered || x.engine.Limited(call.Op)
+	d.scopedLimit = d.scopedLimit || x.engine.Limited(call.Op)
 	d.Hang = d.Hang || own.Hang
 	d.Bound = d.Bound || own.Bound
 	d.Until = max(d.Until, own.Until)
@@ -124,14 +124,14 @@ func (x *scope) decide(call Call, now time.Duration, d *Decision) {
 }
 
 // sampleShare returns true with the probability x.Share.
-func (x *scope) drawn() bool {
+func (x *scope) sampleShare() bool {
 	x.engine.mu.Lock()
 	defer x.engine.mu.Unlock()
-	return uniform(x.rd) < x.Share
+	return uniform(x.rng) < x.Share
 }
 
 // anyEngineFor reports whether test is true for e, or for the engine of a scope that selects the call.
-func (e *Engine) anyFor(call Call, test func(*Engine) bool) bool {
+func (e *Engine) anyEngineFor(call Call, test func(*Engine) bool) bool {
 	return test(e) ||
 		slices.ContainsFunc(e.scopes, func(x *scope) bool { return x.Filter.matches(call) && test(x.engine) })
 }

@@ -33,13 +33,13 @@ func TestFiltersSelectCalls(t *testing.T) {
 	}
 	for _, glob := range []string{"*.wal", "db", "a/*/b?", "log.[a-f]*", "[^a-z]x", `a\*b`, "x+y@z", "./db"} {
 		if probe := (Call{File: Probing + "-1/file" + StandIn(glob) + "+7"}); !(Filter{File: glob}).matches(probe) {
-			t.Errorf("%s does not match its stand-in %s", glob, standsFor(probe.File))
+			t.Errorf("%s does not match its stand-in %s", glob, pathForFilter(probe.File))
 		}
 	}
 }
 
-func TestScopedRulesSpareOtherCalls(t *testing.T) {
-	e := engine(t, Rules{Scoped: []Scoped{
+func TestScopedRulesApplyOnlyToSelectedCalls(t *testing.T) {
+	e := mustNewEngine(t, Rules{Scoped: []Scoped{
 		{ID: 1, Filter: Filter{File: "*.wal"}, Rules: Rules{Hang: []Op{Fsync}}},
 		{ID: 2, Share: 0.25, Rules: Rules{Delay: map[Op][]Delay{Write: {{Add: time.Second}}}}},
 		{ID: 3, Filter: Filter{Name: "unlink"}, Rules: Rules{Error: []Error{{Op: Meta, Errno: syscall.EIO}}}},
@@ -59,7 +59,7 @@ func TestScopedRulesSpareOtherCalls(t *testing.T) {
 	}
 }
 
-func TestWatcherCountsKindsForEachStart(t *testing.T) {
+func TestWatcherCountsCallKindsPerNodeStart(t *testing.T) {
 	var w Watcher
 	w.Arm(1, Trigger{Filter: Filter{Name: "fsync"}, Previous: "rename", Nth: 2}, nil)
 	var selected []string
@@ -73,7 +73,7 @@ func TestWatcherCountsKindsForEachStart(t *testing.T) {
 			{Name: "rename", File: tmp, To: snap},
 			{Name: "fsync", File: snap},
 		} {
-			if triggers, _ := w.see(c, 7); triggers != nil {
+			if triggers, _ := w.observe(c, 7); triggers != nil {
 				selected = append(selected, c.File)
 			}
 		}
@@ -93,13 +93,13 @@ func TestWatcherCountsKindsForEachStart(t *testing.T) {
 	}
 }
 
-func TestATallyKeepsAFewLaterCalls(t *testing.T) {
+func TestTallyBoundsAndSpacesRepeatTimes(t *testing.T) {
 	var tally Tally
-	for at := int64(0); at < 100*againAfter; at += againAfter / 5 {
+	for at := int64(0); at < 100*minRepeatGap; at += minRepeatGap / 5 {
 		tally.add(at)
 	}
-	if n := len(tally.Again); n != againMost || tally.Again[0] != againAfter || tally.Again[n-1] != againMost*againAfter {
-		t.Errorf("later calls %v, want %d that are %d ns apart", tally.Again, againMost, againAfter)
+	if n := len(tally.Again); n != maxRepeats || tally.Again[0] != minRepeatGap || tally.Again[n-1] != maxRepeats*minRepeatGap {
+		t.Errorf("later calls %v, want %d that are %d ns apart", tally.Again, maxRepeats, minRepeatGap)
 	}
 }
 
@@ -108,8 +108,8 @@ func FuzzAMaskedPathMatchesItself(f *testing.F) {
 		f.Add(file)
 	}
 	f.Fuzz(func(t *testing.T, file string) {
-		if file = path.Clean(file); !Match(masked(file), file) {
-			t.Errorf("%q does not match %q", masked(file), file)
+		if file = path.Clean(file); !Match(maskPath(file), file) {
+			t.Errorf("%q does not match %q", maskPath(file), file)
 		}
 	})
 }
@@ -120,10 +120,10 @@ func TestAllRequestsOfACallAreHeldAndReportedOnce(t *testing.T) {
 	w.Arm(1, Trigger{Nth: 1}, func(Call) { fired++ })
 	for _, part := range []bool{false, true, true} {
 		c := Call{Name: "write", File: "db", Part: part}
-		selected, _ := w.see(c, 7)
+		selected, _ := w.observe(c, 7)
 		for _, trigger := range selected {
 			held++
-			trigger.report(c)
+			trigger.fireOnce(c)
 		}
 	}
 	if fired != 1 || held != 3 {

@@ -22,8 +22,8 @@ type node struct {
 	*fs.LoopbackNode
 	s *Server
 
-	mu   sync.Mutex
-	open []*file
+	mu        sync.Mutex
+	openFiles []*file
 }
 
 var (
@@ -68,20 +68,20 @@ func (n *node) WrapChild(_ context.Context, ops fs.InodeEmbedder) fs.InodeEmbedd
 
 // callOn returns a Call with the given [Call.Name] on a path below the root.
 func callOn(name, file string) Call {
-	return Call{Op: ClassOf(name), Name: name, File: cmp.Or(file, "."), Own: ofNode(file)}
+	return Call{Op: ClassOf(name), Name: name, File: cmp.Or(file, "."), Own: isNodeFile(file)}
 }
 
 // handleMetadataCall is [Server.handleCall] for an operation that transfers no data.
-func (s *Server) do(ctx context.Context, call Call, f func() (bytes int, errno syscall.Errno)) syscall.Errno {
+func (s *Server) handleMetadataCall(ctx context.Context, call Call, f func() (bytes int, errno syscall.Errno)) syscall.Errno {
 	if !call.Own {
 		call.exempt = IOPS | Bandwidth
 	}
-	return s.transfer(ctx, call, func(Decision) (int, syscall.Errno) { return f() })
+	return s.handleCall(ctx, call, func(Decision) (int, syscall.Errno) { return f() })
 }
 
 // perform applies the rules to an operation, runs it on the backing files, and counts it.
 func (s *Server) perform(ctx context.Context, call Call, f func(Decision) (int, syscall.Errno)) (errno syscall.Errno) {
-	op, c := call.Op, &s.ops[index(call.Op)]
+	op, c := call.Op, &s.ops[opIndex(call.Op)]
 	begin := time.Now()
 	d := s.engine.Load().decide(call, begin.Sub(s.epoch))
 	if !call.Part {
@@ -90,18 +90,18 @@ func (s *Server) perform(ctx context.Context, call Call, f func(Decision) (int, 
 	if call.Own {
 		c.own.Begin(call, d)
 		from := begin.Sub(s.epoch)
-		c.ownTook.begin(from)
+		c.ownTotalTime.begin(from)
 		defer func() {
 			to := time.Since(s.epoch)
-			c.ownTook.end(to)
+			c.ownTotalTime.end(to)
 			if op == Fsync {
-				c.ownTooks.add(to - from)
+				c.ownLatencies.add(to - from)
 			}
 			c.own.End(d, errno)
 		}()
 	}
 	if d.Hang || d.Until > 0 || d.Delay > 0 {
-		if errno := s.holdBack(ctx, call, d); errno != 0 {
+		if errno := s.waitBeforeCall(ctx, call, d); errno != 0 {
 			return errno
 		}
 		now := time.Now()
@@ -115,9 +115,9 @@ func (s *Server) perform(ctx context.Context, call Call, f func(Decision) (int, 
 	if d.Lie {
 		return 0
 	}
-	n, errno := s.on(func() (int, syscall.Errno) { return f(d) })
-	c.backings.add(time.Since(begin))
-	if d.filtered {
+	n, errno := s.ifPowered(func() (int, syscall.Errno) { return f(d) })
+	c.backingTimes.add(time.Since(begin))
+	if d.scopedLimit {
 		s.filteredBytes.Add(uint64(max(n, 0)))
 		if !call.Part {
 			s.filteredOps.Add(1)
@@ -134,17 +134,17 @@ func (s *Server) perform(ctx context.Context, call Call, f func(Decision) (int, 
 
 // ifPowered calls f, which uses the backing files, and keeps the power on meanwhile. After a power loss it returns EIO
 // instead.
-func (s *Server) on(f func() (int, syscall.Errno)) (int, syscall.Errno) {
+func (s *Server) ifPowered(f func() (int, syscall.Errno)) (int, syscall.Errno) {
 	s.power.RLock()
 	defer s.power.RUnlock()
-	if s.off {
+	if s.powerOff {
 		return 0, syscall.EIO
 	}
 	return f()
 }
 
 // childPath returns the path, relative to the root, of a name in this directory.
-func (n *node) below(name string) string { return filepath.Join(n.Path(n.Root()), name) }
+func (n *node) childPath(name string) string { return filepath.Join(n.Path(n.Root()), name) }
 
 // pathOf returns the path of a node below the root, or "" if no filter or watcher needs it. For an unlinked file it
 // returns the path under which the file was opened.
@@ -152,8 +152,8 @@ func (s *Server) pathOf(n *node) string {
 	if s.opt.Watcher == nil && s.engine.Load().scopes == nil {
 		return ""
 	}
-	if h, nameless := n.handle(nil).(*file); nameless {
-		return h.opened
+	if h, nameless := n.effectiveHandle(nil).(*file); nameless {
+		return h.openedPath
 	}
 	return cmp.Or(n.Path(n.Root()), ".")
 }
@@ -168,26 +168,26 @@ func (n *node) ino() uint64 {
 
 // journalOf returns the journal that records changes of a name in this directory, or nil if they are not recorded.
 func (n *node) journalOf(name string) *journal {
-	if n.s.journal == nil || !ofNode(n.below(name)) || n.s.provisions(n.below(name)) {
+	if n.s.journal == nil || !isNodeFile(n.childPath(name)) || n.s.isLayerProvisioning(n.childPath(name)) {
 		return nil
 	}
 	return n.s.journal
 }
 
-// path returns the backing path.
-func (n *node) path() string { return filepath.Join(n.RootData.Path, n.Path(n.Root())) }
+// backingPath returns the backing path.
+func (n *node) backingPath() string { return filepath.Join(n.RootData.Path, n.Path(n.Root())) }
 
 func (n *node) Open(ctx context.Context, flags uint32) (fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
 	direct := flags&unix.O_DIRECT != 0
-	errno = n.s.do(ctx, callOn("open", n.Path(n.Root())), func() (int, syscall.Errno) {
+	errno = n.s.handleMetadataCall(ctx, callOn("open", n.Path(n.Root())), func() (int, syscall.Errno) {
 		flags &^= unix.O_APPEND | fuse.FMODE_EXEC // the kernel supplies the offset of each write
 		path := n.Path(n.Root())                  // the path may have changed during a delay
 		fd, err := n.s.openBelow(path, int(n.s.backingFlags(flags)))
 		if err != nil {
 			return 0, fs.ToErrno(err)
 		}
-		h := n.file(os.NewFile(uintptr(fd), path))
-		h.direct, h.script, fh = direct, n.s.byScript(ctx, flags), h
+		h := n.newFile(os.NewFile(uintptr(fd), path))
+		h.direct, h.openedByShell, fh = direct, n.s.isShellWrite(ctx, flags), h
 		return 0, 0
 	})
 	return fh, 0, errno
@@ -216,10 +216,10 @@ func (s *Server) openBelow(path string, flags int) (int, error) {
 }
 
 func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut) (child *fs.Inode, fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
-	errno = n.s.do(ctx, callOn("create", n.below(name)), func() (int, syscall.Errno) {
+	errno = n.s.handleMetadataCall(ctx, callOn("create", n.childPath(name)), func() (int, syscall.Errno) {
 		var h fs.FileHandle
 		var errno syscall.Errno
-		owner, _ := n.creator(ctx)
+		owner, _ := n.ownerContext(ctx)
 		create := func() (uint64, syscall.Errno) {
 			child, h, fuseFlags, errno = n.LoopbackNode.Create(owner, name, n.s.backingFlags(flags), mode, out)
 			if errno != 0 {
@@ -227,15 +227,15 @@ func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out 
 			}
 			return child.StableAttr().Ino, 0
 		}
-		if j := n.journalOf(name); j != nil && !n.has(name) {
-			errno = j.made(n.ino(), n.below(name), false, create)
+		if j := n.journalOf(name); j != nil && !n.hasChild(name) {
+			errno = j.create(n.ino(), n.childPath(name), false, create)
 		} else {
 			_, errno = create()
 		}
 		if errno != 0 {
 			return 0, errno
 		}
-		fh, errno = child.Operations().(*node).adopt(ctx, h, n.below(name), flags, mode, out)
+		fh, errno = child.Operations().(*node).adoptHandle(ctx, h, n.childPath(name), flags, mode, out)
 		return 0, errno
 	})
 	return child, fh, fuseFlags, errno
@@ -245,7 +245,7 @@ func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out 
 func (n *node) Tmpfile(
 	ctx context.Context, flags, mode uint32, out *fuse.EntryOut,
 ) (child *fs.Inode, fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
-	errno = n.s.do(ctx, callOn("create", n.below("")), func() (int, syscall.Errno) {
+	errno = n.s.handleMetadataCall(ctx, callOn("create", n.childPath("")), func() (int, syscall.Errno) {
 		var errno syscall.Errno
 		if child, fh, fuseFlags, errno = n.LoopbackNode.Tmpfile(ctx, n.s.backingFlags(flags), mode, out); errno != 0 {
 			return 0, errno
@@ -254,14 +254,14 @@ func (n *node) Tmpfile(
 		if caller, ok := fuse.FromContext(ctx); ok && unix.Fchown(fd, int(caller.Uid), int(caller.Gid)) == nil {
 			out.Owner = caller.Owner
 		}
-		fh, errno = child.Operations().(*node).adopt(ctx, fh, n.below(""), flags, mode, out)
+		fh, errno = child.Operations().(*node).adoptHandle(ctx, fh, n.childPath(""), flags, mode, out)
 		return 0, errno
 	})
 	return child, fh, fuseFlags, errno
 }
 
 // adoptHandle replaces go-fuse's handle of a new file with a slowfs handle.
-func (n *node) adopt(
+func (n *node) adoptHandle(
 	ctx context.Context, h fs.FileHandle, path string, flags, mode uint32, out *fuse.EntryOut,
 ) (fs.FileHandle, syscall.Errno) {
 	lf := h.(*fs.LoopbackFile)
@@ -279,17 +279,17 @@ func (n *node) adopt(
 	if err != nil {
 		return nil, fs.ToErrno(err)
 	}
-	f := n.file(os.NewFile(uintptr(own), path))
-	f.direct, f.script = flags&unix.O_DIRECT != 0, n.s.byScript(ctx, flags)
+	f := n.newFile(os.NewFile(uintptr(own), path))
+	f.direct, f.openedByShell = flags&unix.O_DIRECT != 0, n.s.isShellWrite(ctx, flags)
 	return f, 0
 }
 
 // ownerContext returns a context whose caller go-fuse makes the owner of a new entry in this directory. A setgid
 // directory passes on its group, and to subdirectories also its setgid bit, which is returned in inherited.
-func (n *node) creator(ctx context.Context) (_ context.Context, inherited uint32) {
+func (n *node) ownerContext(ctx context.Context) (_ context.Context, inherited uint32) {
 	var st unix.Stat_t
 	caller, ok := fuse.FromContext(ctx)
-	if !ok || unix.Stat(n.path(), &st) != nil || st.Mode&unix.S_ISGID == 0 {
+	if !ok || unix.Stat(n.backingPath(), &st) != nil || st.Mode&unix.S_ISGID == 0 {
 		return ctx, 0
 	}
 	owner := *caller
@@ -298,9 +298,9 @@ func (n *node) creator(ctx context.Context) (_ context.Context, inherited uint32
 }
 
 // hasChild reports whether the directory already has an entry with this name.
-func (n *node) has(name string) bool {
+func (n *node) hasChild(name string) bool {
 	var st unix.Stat_t
-	return unix.Fstatat(int(n.s.root.Fd()), n.below(name), &st, unix.AT_SYMLINK_NOFOLLOW) == nil
+	return unix.Fstatat(int(n.s.root.Fd()), n.childPath(name), &st, unix.AT_SYMLINK_NOFOLLOW) == nil
 }
 
 // Lookup looks up a name, and hides the journal's [Trash] directory.
@@ -326,57 +326,57 @@ func (n *node) OpendirHandle(ctx context.Context, flags uint32) (fs.FileHandle, 
 }
 
 func (n *node) Rename(ctx context.Context, name string, to fs.InodeEmbedder, newName string, flags uint32) syscall.Errno {
-	call := callOn("rename", n.below(name))
-	call.To = to.(*node).below(newName)
-	return n.s.do(ctx, call, func() (int, syscall.Errno) {
+	call := callOn("rename", n.childPath(name))
+	call.To = to.(*node).childPath(newName)
+	return n.s.handleMetadataCall(ctx, call, func() (int, syscall.Errno) {
 		if j, into := n.journalOf(name), to.(*node); j != nil {
-			return 0, fsErrno(j.rename([2]uint64{n.ino(), into.ino()}, n.below(name), into.below(newName), uint(flags)))
+			return 0, fsErrno(j.rename([2]uint64{n.ino(), into.ino()}, n.childPath(name), into.childPath(newName), uint(flags)))
 		}
 		return 0, n.LoopbackNode.Rename(ctx, name, to, newName, flags)
 	})
 }
 
 func (n *node) Unlink(ctx context.Context, name string) syscall.Errno {
-	return n.s.do(ctx, callOn("unlink", n.below(name)), func() (int, syscall.Errno) {
+	return n.s.handleMetadataCall(ctx, callOn("unlink", n.childPath(name)), func() (int, syscall.Errno) {
 		if j := n.journalOf(name); j != nil {
-			return 0, fsErrno(j.remove(n.ino(), n.below(name)))
+			return 0, fsErrno(j.remove(n.ino(), n.childPath(name)))
 		}
 		return 0, n.LoopbackNode.Unlink(ctx, name)
 	})
 }
 
 func (n *node) Rmdir(ctx context.Context, name string) syscall.Errno {
-	return n.s.do(ctx, callOn("rmdir", n.below(name)), func() (int, syscall.Errno) {
+	return n.s.handleMetadataCall(ctx, callOn("rmdir", n.childPath(name)), func() (int, syscall.Errno) {
 		if j := n.journalOf(name); j != nil {
-			return 0, fsErrno(j.remove(n.ino(), n.below(name)))
+			return 0, fsErrno(j.remove(n.ino(), n.childPath(name)))
 		}
 		return 0, n.LoopbackNode.Rmdir(ctx, name)
 	})
 }
 
 // createChild calls f to create an entry in the directory, and records the entry in the journal.
-func (n *node) make(name string, isDir bool, f func() (*fs.Inode, syscall.Errno)) (child *fs.Inode, errno syscall.Errno) {
-	made := func() (uint64, syscall.Errno) {
+func (n *node) createChild(name string, isDir bool, f func() (*fs.Inode, syscall.Errno)) (child *fs.Inode, errno syscall.Errno) {
+	create := func() (uint64, syscall.Errno) {
 		if child, errno = f(); errno != 0 {
 			return 0, errno
 		}
 		return child.StableAttr().Ino, 0
 	}
 	if j := n.journalOf(name); j != nil {
-		errno = j.made(n.ino(), n.below(name), isDir, made)
+		errno = j.create(n.ino(), n.childPath(name), isDir, create)
 	} else {
-		_, errno = made()
+		_, errno = create()
 	}
 	return child, errno
 }
 
 func (n *node) Mkdir(ctx context.Context, name string, mode uint32, out *fuse.EntryOut) (child *fs.Inode, errno syscall.Errno) {
-	errno = n.s.do(ctx, callOn("mkdir", n.below(name)), func() (int, syscall.Errno) {
-		ctx, inherited := n.creator(ctx)
+	errno = n.s.handleMetadataCall(ctx, callOn("mkdir", n.childPath(name)), func() (int, syscall.Errno) {
+		ctx, inherited := n.ownerContext(ctx)
 		mode |= inherited
 		var errno syscall.Errno
-		child, errno = n.make(name, true, func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Mkdir(ctx, name, mode, out) })
-		if errno == 0 && unix.Chmod(filepath.Join(n.path(), name), mode&0o7777) == nil {
+		child, errno = n.createChild(name, true, func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Mkdir(ctx, name, mode, out) })
+		if errno == 0 && unix.Chmod(filepath.Join(n.backingPath(), name), mode&0o7777) == nil {
 			out.Mode = out.Mode&^0o7777 | mode&0o7777
 		}
 		return 0, errno
@@ -385,11 +385,11 @@ func (n *node) Mkdir(ctx context.Context, name string, mode uint32, out *fuse.En
 }
 
 func (n *node) Mknod(ctx context.Context, name string, mode, dev uint32, out *fuse.EntryOut) (child *fs.Inode, errno syscall.Errno) {
-	errno = n.s.do(ctx, callOn("create", n.below(name)), func() (int, syscall.Errno) {
-		ctx, _ := n.creator(ctx)
+	errno = n.s.handleMetadataCall(ctx, callOn("create", n.childPath(name)), func() (int, syscall.Errno) {
+		ctx, _ := n.ownerContext(ctx)
 		var errno syscall.Errno
-		child, errno = n.make(name, false, func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Mknod(ctx, name, mode, dev, out) })
-		if errno == 0 && unix.Chmod(filepath.Join(n.path(), name), mode&0o7777) == nil {
+		child, errno = n.createChild(name, false, func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Mknod(ctx, name, mode, dev, out) })
+		if errno == 0 && unix.Chmod(filepath.Join(n.backingPath(), name), mode&0o7777) == nil {
 			out.Mode = out.Mode&^0o7777 | mode&0o7777
 		}
 		return 0, errno
@@ -398,14 +398,14 @@ func (n *node) Mknod(ctx context.Context, name string, mode, dev uint32, out *fu
 }
 
 func (n *node) Link(ctx context.Context, target fs.InodeEmbedder, name string, out *fuse.EntryOut) (child *fs.Inode, errno syscall.Errno) {
-	errno = n.s.do(ctx, callOn("link", n.below(name)), func() (int, syscall.Errno) {
+	errno = n.s.handleMetadataCall(ctx, callOn("link", n.childPath(name)), func() (int, syscall.Errno) {
 		var errno syscall.Errno
-		child, errno = n.make(name, false, func() (*fs.Inode, syscall.Errno) {
-			h, nameless := target.(*node).handle(nil).(*file) // a file created with O_TMPFILE has no name yet
+		child, errno = n.createChild(name, false, func() (*fs.Inode, syscall.Errno) {
+			h, nameless := target.(*node).effectiveHandle(nil).(*file) // a file created with O_TMPFILE has no name yet
 			if !nameless {
 				return n.LoopbackNode.Link(ctx, target, name, out)
 			}
-			err := unix.Linkat(unix.AT_FDCWD, procFD(h.fd), int(n.s.root.Fd()), n.below(name), unix.AT_SYMLINK_FOLLOW)
+			err := unix.Linkat(unix.AT_FDCWD, procFD(h.fd), int(n.s.root.Fd()), n.childPath(name), unix.AT_SYMLINK_FOLLOW)
 			if err != nil {
 				return nil, fs.ToErrno(err)
 			}
@@ -417,10 +417,10 @@ func (n *node) Link(ctx context.Context, target fs.InodeEmbedder, name string, o
 }
 
 func (n *node) Symlink(ctx context.Context, target, name string, out *fuse.EntryOut) (child *fs.Inode, errno syscall.Errno) {
-	errno = n.s.do(ctx, callOn("link", n.below(name)), func() (int, syscall.Errno) {
-		ctx, _ := n.creator(ctx)
+	errno = n.s.handleMetadataCall(ctx, callOn("link", n.childPath(name)), func() (int, syscall.Errno) {
+		ctx, _ := n.ownerContext(ctx)
 		var errno syscall.Errno
-		child, errno = n.make(name, false, func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Symlink(ctx, target, name, out) })
+		child, errno = n.createChild(name, false, func() (*fs.Inode, syscall.Errno) { return n.LoopbackNode.Symlink(ctx, target, name, out) })
 		return 0, errno
 	})
 	return child, errno
@@ -428,7 +428,7 @@ func (n *node) Symlink(ctx context.Context, target, name string, out *fuse.Entry
 
 // effectiveHandle returns fh, or if fh is nil and the file is unlinked, one of the file's open handles. For fstat(2)
 // the kernel sends no handle, and an unlinked file has no path to use instead.
-func (n *node) handle(fh fs.FileHandle) fs.FileHandle {
+func (n *node) effectiveHandle(fh fs.FileHandle) fs.FileHandle {
 	if fh != nil {
 		return fh
 	}
@@ -437,25 +437,25 @@ func (n *node) handle(fh fs.FileHandle) fs.FileHandle {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if len(n.open) > 0 {
-		return n.open[0] // the caller has the file open, so the handle is not closed meanwhile
+	if len(n.openFiles) > 0 {
+		return n.openFiles[0] // the caller has the file open, so the handle is not closed meanwhile
 	}
 	return nil
 }
 
 func (n *node) Getattr(ctx context.Context, fh fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
-	return n.LoopbackNode.Getattr(ctx, n.handle(fh), out)
+	return n.LoopbackNode.Getattr(ctx, n.effectiveHandle(fh), out)
 }
 
 func (n *node) Setattr(ctx context.Context, fh fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
-	h, open := n.handle(fh).(*file)
-	own := open && h.own || !open && ofNode(n.Path(n.Root()))
+	h, open := n.effectiveHandle(fh).(*file)
+	own := open && h.nodeOwned || !open && isNodeFile(n.Path(n.Root()))
 	call := Call{Op: Meta, Own: own, File: n.s.pathOf(n)}
 	size, resized := in.GetSize()
 	if resized {
 		call.Name = "truncate"
 	}
-	return n.s.do(ctx, call, func() (int, syscall.Errno) {
+	return n.s.handleMetadataCall(ctx, call, func() (int, syscall.Errno) {
 		set := func() (int, error) {
 			errno := syscall.Errno(0)
 			if open {
@@ -468,7 +468,7 @@ func (n *node) Setattr(ctx context.Context, fh fs.FileHandle, in *fuse.SetAttrIn
 			}
 			return 0, nil
 		}
-		if j := n.s.journal; j != nil && resized && !n.s.provisions(n.below("")) {
+		if j := n.s.journal; j != nil && resized && !n.s.isLayerProvisioning(n.childPath("")) {
 			from := ""
 			if open {
 				from = procFD(h.fd)
@@ -480,10 +480,10 @@ func (n *node) Setattr(ctx context.Context, fh fs.FileHandle, in *fuse.SetAttrIn
 				defer unix.Close(fd)
 				from = procFD(fd)
 			}
-			_, err := j.change(change{ino: n.ino(), path: from, own: own, off: int64(size), end: -1}, set)
+			_, err := j.applyChange(change{ino: n.ino(), path: from, nodeOwned: own, off: int64(size), end: -1}, set)
 			return 0, fsErrno(err)
 		} else if j != nil && own {
-			j.stamp(n.ino())
+			j.recordAttrChange(n.ino())
 		}
 		_, err := set()
 		return 0, fsErrno(err)

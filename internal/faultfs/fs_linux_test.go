@@ -34,7 +34,7 @@ func TestMain(m *testing.M) {
 	switch os.Getenv(childEnv) {
 	case "":
 		if os.Geteuid() == 0 {
-			os.Exit(inside())
+			os.Exit(rerunInMountNamespace())
 		}
 	case "serve":
 		serve(os.Args[1], os.Args[2], os.Args[3])
@@ -48,13 +48,13 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(0)
 	case "user": // runs as an unprivileged user
-		fmt.Println(user(os.Args[1]))
+		fmt.Println(checkUnprivilegedAccess(os.Args[1]))
 		os.Exit(0)
 	}
 	os.Exit(m.Run())
 }
 
-func inside() int {
+func rerunInMountNamespace() int {
 	cmd := exec.Command("/proc/self/exe", os.Args[1:]...)
 	cmd.Env = append(os.Environ(), childEnv+"=inside")
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
@@ -68,7 +68,7 @@ func inside() int {
 }
 
 // A request is a command from a test to the server process.
-type order struct {
+type request struct {
 	Rules   *Rules
 	Unmount bool
 	Arm     bool
@@ -80,7 +80,7 @@ type order struct {
 	Wait    time.Duration // advances the journal's clock by this much
 }
 
-type answer struct {
+type response struct {
 	Error string
 	Stats Stats
 	Loss  Loss
@@ -88,20 +88,20 @@ type answer struct {
 }
 
 // serve mounts slowfs and executes the requests that arrive on standard input.
-func serve(backing, point, how string) {
-	opt := Options{Passthrough: how == "passthrough", Lean: strings.Contains(how, "lean")}
-	if strings.Contains(how, "watched") {
+func serve(backing, point, mode string) {
+	opt := Options{Passthrough: mode == "passthrough", Lean: strings.Contains(mode, "lean")}
+	if strings.Contains(mode, "watched") {
 		opt.Watcher = new(Watcher)
 	}
 	out, in := json.NewEncoder(os.Stdout), json.NewDecoder(os.Stdin)
 	s, err := Mount(backing, point, opt)
-	_ = out.Encode(answer{Error: fmt.Sprint(err)})
+	_ = out.Encode(response{Error: fmt.Sprint(err)})
 	if err != nil {
 		return
 	}
 	keep := Keep{Torn: true}
 	for {
-		var o order
+		var o request
 		if in.Decode(&o) != nil {
 			return
 		}
@@ -139,25 +139,25 @@ func serve(backing, point, how string) {
 		}
 		var cpu unix.Timespec
 		_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &cpu)
-		_ = out.Encode(answer{fmt.Sprint(err), s.Stats(), loss, time.Duration(cpu.Nano())})
+		_ = out.Encode(response{fmt.Sprint(err), s.Stats(), loss, time.Duration(cpu.Nano())})
 	}
 }
 
 // A testMount is a slowfs mount and its server process.
-type mounted struct {
-	t              testing.TB
-	backing, point string
-	cmd            *exec.Cmd
-	mu             sync.Mutex
-	in             *json.Encoder
-	out            *json.Decoder
+type testMount struct {
+	t                   testing.TB
+	backing, mountPoint string
+	cmd                 *exec.Cmd
+	mu                  sync.Mutex
+	in                  *json.Encoder
+	out                 *json.Decoder
 }
 
-func mountFor(t testing.TB, how string) *mounted {
+func newTestMount(t testing.TB, mode string) *testMount {
 	t.Helper()
 	needs.Host(t, needs.Root, needs.Need{Name: "fuse", Probe: func() error { return Probe() }})
-	m := &mounted{t: t, backing: t.TempDir(), point: t.TempDir()}
-	m.cmd = exec.Command("/proc/self/exe", m.backing, m.point, how)
+	m := &testMount{t: t, backing: t.TempDir(), mountPoint: t.TempDir()}
+	m.cmd = exec.Command("/proc/self/exe", m.backing, m.mountPoint, mode)
 	m.cmd.Env = append(os.Environ(), childEnv+"=serve")
 	m.cmd.Stderr = os.Stderr
 	m.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -175,53 +175,53 @@ func mountFor(t testing.TB, how string) *mounted {
 	t.Cleanup(func() {
 		_ = m.cmd.Process.Kill()
 		_ = m.cmd.Wait()
-		_ = unix.Unmount(m.point, unix.MNT_DETACH)
+		_ = unix.Unmount(m.mountPoint, unix.MNT_DETACH)
 	})
 	m.in, m.out = json.NewEncoder(w), json.NewDecoder(r)
-	m.answer()
+	m.readResponse()
 	return m
 }
 
-func (m *mounted) answer() answer {
+func (m *testMount) readResponse() response {
 	m.t.Helper()
-	var a answer
+	var a response
 	if err := m.out.Decode(&a); err != nil || a.Error != "<nil>" {
 		m.t.Fatalf("server: %s %v", a.Error, err)
 	}
 	return a
 }
 
-func (m *mounted) ask(o order) answer {
+func (m *testMount) roundTrip(o request) response {
 	m.t.Helper()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err := m.in.Encode(o); err != nil {
 		m.t.Fatal(err)
 	}
-	return m.answer()
+	return m.readResponse()
 }
 
-func (m *mounted) order(o order) Stats { m.t.Helper(); return m.ask(o).Stats }
+func (m *testMount) send(o request) Stats { m.t.Helper(); return m.roundTrip(o).Stats }
 
 // losePower simulates a power loss. torn is the share of each last write that survives; if it is negative, no write is
 // torn.
-func (m *mounted) lose(torn float64) Loss {
+func (m *testMount) losePower(torn float64) Loss {
 	m.t.Helper()
-	return m.ask(order{Lose: true, Torn: torn}).Loss
+	return m.roundTrip(request{Lose: true, Torn: torn}).Loss
 }
 
-func (m *mounted) rules(op Op, add time.Duration) {
+func (m *testMount) setDelay(op Op, add time.Duration) {
 	m.t.Helper()
-	m.order(order{Rules: &Rules{Delay: map[Op][]Delay{op: {{Add: add}}}}})
+	m.send(request{Rules: &Rules{Delay: map[Op][]Delay{op: {{Add: add}}}}})
 }
 
-func (m *mounted) heal()        { m.t.Helper(); m.order(order{Rules: &Rules{}}) }
-func (m *mounted) stats() Stats { m.t.Helper(); return m.order(order{}) }
+func (m *testMount) heal()        { m.t.Helper(); m.send(request{Rules: &Rules{}}) }
+func (m *testMount) stats() Stats { m.t.Helper(); return m.send(request{}) }
 
-func (m *mounted) path(name string) string { return filepath.Join(m.point, name) }
+func (m *testMount) path(name string) string { return filepath.Join(m.mountPoint, name) }
 
 // timeCalls calls f n times and returns the durations, sorted.
-func timed(t testing.TB, n int, f func(i int) error) []time.Duration {
+func timeCalls(t testing.TB, n int, f func(i int) error) []time.Duration {
 	t.Helper()
 	ds := make([]time.Duration, n)
 	for i := range ds {
@@ -237,7 +237,7 @@ func timed(t testing.TB, n int, f func(i int) error) []time.Duration {
 
 func median(ds []time.Duration) time.Duration { return ds[len(ds)/2] }
 
-func create(t testing.TB, path string) *os.File {
+func createFile(t testing.TB, path string) *os.File {
 	t.Helper()
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
@@ -249,9 +249,9 @@ func create(t testing.TB, path string) *os.File {
 
 // Each operation waits once, for at least the delay, and only for a rule of its class. BenchmarkAccuracy measures the
 // excess.
-func TestDelayIsWhatWasAsked(t *testing.T) {
-	m := mountFor(t, "")
-	f := create(t, m.path("f"))
+func TestDelayRuleDelaysEachOperationOfItsClassOnce(t *testing.T) {
+	m := newTestMount(t, "")
+	f := createFile(t, m.path("f"))
 	block := make([]byte, 4096)
 	cold, err := os.OpenFile(m.path("f"), os.O_RDWR|unix.O_DIRECT, 0)
 	if err != nil {
@@ -263,7 +263,7 @@ func TestDelayIsWhatWasAsked(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer unix.Munmap(aligned)
-	d, err := os.Open(m.point)
+	d, err := os.Open(m.mountPoint)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -315,21 +315,21 @@ func TestDelayIsWhatWasAsked(t *testing.T) {
 			// delays runs the operation n times, and returns the number of delays and the shortest duration.
 			delays := func() (count int, shortest time.Duration) {
 				before := m.stats()
-				shortest = timed(t, n, tt.do)[0]
+				shortest = timeCalls(t, n, tt.do)[0]
 				for op, now := range m.stats().Ops {
 					count += int(now.Delayed - before.Ops[op].Delayed)
 				}
 				return count, shortest
 			}
 			for _, add := range []time.Duration{5 * time.Millisecond, 20 * time.Millisecond} {
-				m.rules(tt.op, add)
+				m.setDelay(tt.op, add)
 				if count, shortest := delays(); count != n || shortest < add {
 					t.Errorf("+%v: %d delays in %d operations, of which the shortest took %v", add, count, n, shortest)
 				}
 			}
 			// the fdatasync case also writes, so a rule for writes would delay it
 			if tt.other != "" && tt.name != "fdatasync" {
-				m.rules(tt.other, 20*time.Millisecond)
+				m.setDelay(tt.other, 20*time.Millisecond)
 				if count, _ := delays(); count != 0 {
 					t.Errorf("%d delays by a rule for %s", count, tt.other)
 				}
@@ -351,10 +351,10 @@ func TestDelayIsWhatWasAsked(t *testing.T) {
 }
 
 // The requested failure rate must be the rate that a program sees, both through the page cache and with O_DIRECT.
-func TestReadsFailAsOftenAsAsked(t *testing.T) {
-	m := mountFor(t, "")
+func TestReadsFailAtRequestedRate(t *testing.T) {
+	m := newTestMount(t, "")
 	block := make([]byte, 4096)
-	if _, err := create(t, m.path("f")).WriteAt(block, 0); err != nil {
+	if _, err := createFile(t, m.path("f")).WriteAt(block, 0); err != nil {
 		t.Fatal(err)
 	}
 	aligned, err := unix.Mmap(-1, 0, len(block), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
@@ -368,7 +368,7 @@ func TestReadsFailAsOftenAsAsked(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer f.Close()
-		m.order(order{Rules: &Rules{Seed: 3, Error: []Error{{ID: 1, Op: Read, Errno: syscall.EIO, Share: 0.3}}}})
+		m.send(request{Rules: &Rules{Seed: 3, Error: []Error{{ID: 1, Op: Read, Errno: syscall.EIO, Share: 0.3}}}})
 		const n = 600
 		failed := 0
 		for range n {
@@ -392,9 +392,9 @@ func TestReadsFailAsOftenAsAsked(t *testing.T) {
 }
 
 // slowfs must behave like an ordinary file system, and mirror its changes in the backing directory.
-func TestSemantics(t *testing.T) {
-	m := mountFor(t, "")
-	f := create(t, m.path("f"))
+func TestOrdinaryFileSystemSemantics(t *testing.T) {
+	m := newTestMount(t, "")
+	f := createFile(t, m.path("f"))
 	check := func(what string, err error) {
 		t.Helper()
 		if err != nil {
@@ -426,7 +426,7 @@ func TestSemantics(t *testing.T) {
 	if err := os.Rename(m.path("d"), m.path("d/e/x")); err == nil {
 		t.Error("a directory was moved into itself")
 	}
-	entries, err := os.ReadDir(m.point)
+	entries, err := os.ReadDir(m.mountPoint)
 	if len(entries) != 4 || err != nil {
 		t.Errorf("entries = %v, %v; want 4", entries, err)
 	}
@@ -446,7 +446,7 @@ func TestSemantics(t *testing.T) {
 	check("sync after unlink", f.Sync())
 	check("truncate after unlink", f.Truncate(1))
 	// Some stores use a shared writable mapping.
-	mm := create(t, m.path("m"))
+	mm := createFile(t, m.path("m"))
 	check("size", mm.Truncate(8192))
 	mem, err := unix.Mmap(int(mm.Fd()), 0, 8192, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 	check("mmap", err)
@@ -464,7 +464,7 @@ func TestSemantics(t *testing.T) {
 	check("write O_DSYNC", errors.Join(err, ds.Close()))
 	t.Logf("a write with O_DSYNC is %d fsyncs", m.stats().Ops[Fsync].N-before)
 	// The kernel handles locks itself.
-	l1, l2 := create(t, m.path("lock")), create(t, m.path("lock"))
+	l1, l2 := createFile(t, m.path("lock")), createFile(t, m.path("lock"))
 	check("flock", unix.Flock(int(l1.Fd()), unix.LOCK_EX|unix.LOCK_NB))
 	if err := unix.Flock(int(l2.Fd()), unix.LOCK_EX|unix.LOCK_NB); !errors.Is(err, unix.EWOULDBLOCK) {
 		t.Errorf("second flock = %v", err)
@@ -474,8 +474,8 @@ func TestSemantics(t *testing.T) {
 	}
 }
 
-func TestModesAreTheCallers(t *testing.T) {
-	m := mountFor(t, "")
+func TestNewFilesGetTheCallersMode(t *testing.T) {
+	m := newTestMount(t, "")
 	old := unix.Umask(0)
 	defer unix.Umask(old)
 	f, err := os.OpenFile(m.path("f"), os.O_CREATE|os.O_WRONLY, 0o666)
@@ -487,7 +487,7 @@ func TestModesAreTheCallers(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]os.FileMode{"f": 0o666, "d": 0o777 | os.ModeDir} {
-		for _, dir := range []string{m.point, m.backing} {
+		for _, dir := range []string{m.mountPoint, m.backing} {
 			if st, err := os.Stat(filepath.Join(dir, name)); err != nil || st.Mode() != want {
 				t.Errorf("mode of %s = %v, %v; want %v", filepath.Join(dir, name), st.Mode(), err, want)
 			}
@@ -495,11 +495,11 @@ func TestModesAreTheCallers(t *testing.T) {
 	}
 }
 
-const nobody = 54321
+const unprivilegedUID = 54321
 
 // checkUnprivilegedAccess uses the mount as an unprivileged node would. It returns an error if an allowed access fails
 // or a forbidden one succeeds.
-func user(dir string) error {
+func checkUnprivilegedAccess(dir string) error {
 	name := filepath.Join(dir, "theirs/f")
 	if err := os.WriteFile(name, []byte("x"), 0o600); err != nil {
 		return err
@@ -522,9 +522,9 @@ func user(dir string) error {
 	return nil
 }
 
-func TestOtherUsersHaveTheirOwnRights(t *testing.T) {
-	m := mountFor(t, "")
-	for dir := m.point; len(dir) > 4; dir = filepath.Dir(dir) { // let other users reach the mount point
+func TestPermissionsApplyToUnprivilegedUsers(t *testing.T) {
+	m := newTestMount(t, "")
+	for dir := m.mountPoint; len(dir) > 4; dir = filepath.Dir(dir) { // let other users reach the mount point
 		st, err := os.Stat(dir)
 		if err == nil && st.Mode()&0o005 != 0o005 {
 			if err := os.Chmod(dir, st.Mode()|0o055); err != nil {
@@ -532,7 +532,7 @@ func TestOtherUsersHaveTheirOwnRights(t *testing.T) {
 			}
 		}
 	}
-	if err := errors.Join(os.Mkdir(m.path("theirs"), 0o700), os.Chown(m.path("theirs"), nobody, nobody), os.WriteFile(m.path("secret"), []byte("s"), 0o600)); err != nil {
+	if err := errors.Join(os.Mkdir(m.path("theirs"), 0o700), os.Chown(m.path("theirs"), unprivilegedUID, unprivilegedUID), os.WriteFile(m.path("secret"), []byte("s"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	exe, err := os.Executable()
@@ -544,21 +544,21 @@ func TestOtherUsersHaveTheirOwnRights(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer bin.Close()
-	cmd := exec.Command("/proc/self/fd/3", m.point)
+	cmd := exec.Command("/proc/self/fd/3", m.mountPoint)
 	cmd.ExtraFiles = []*os.File{bin}
 	cmd.Env = append(os.Environ(), childEnv+"=user")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}, Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: unprivilegedUID, Gid: unprivilegedUID}, Pdeathsig: syscall.SIGKILL}
 	out, err := cmd.CombinedOutput()
 	if strings.TrimSpace(string(out)) != "<nil>" || err != nil {
 		t.Fatalf("as another user: %s, %v", out, err)
 	}
 	st, err := os.Stat(filepath.Join(m.backing, "theirs/f2"))
-	if err != nil || st.Sys().(*syscall.Stat_t).Uid != nobody || st.Mode() != 0o600 {
+	if err != nil || st.Sys().(*syscall.Stat_t).Uid != unprivilegedUID || st.Mode() != 0o600 {
 		t.Errorf("the file belongs to %v, %v", st, err)
 	}
 }
 
-func boltPuts(t testing.TB, dir string, n int) []time.Duration {
+func timeBoltPuts(t testing.TB, dir string, n int) []time.Duration {
 	t.Helper()
 	db, err := bbolt.Open(filepath.Join(dir, "bolt"), 0o600, &bbolt.Options{Timeout: 10 * time.Second})
 	if err != nil {
@@ -566,7 +566,7 @@ func boltPuts(t testing.TB, dir string, n int) []time.Duration {
 	}
 	defer db.Close()
 	value := make([]byte, 1024)
-	ds := timed(t, n, func(i int) error {
+	ds := timeCalls(t, n, func(i int) error {
 		return db.Update(func(tx *bbolt.Tx) error {
 			b, err := tx.CreateBucketIfNotExists([]byte("b"))
 			if err != nil {
@@ -589,7 +589,7 @@ func boltPuts(t testing.TB, dir string, n int) []time.Duration {
 	return ds
 }
 
-func walLogs(t testing.TB, dir string, n int) []time.Duration {
+func timeWALAppends(t testing.TB, dir string, n int) []time.Duration {
 	t.Helper()
 	dir = filepath.Join(dir, "wal")
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -603,20 +603,20 @@ func walLogs(t testing.TB, dir string, n int) []time.Duration {
 		}
 		return w, func() error { return errors.Join(w.Close(), meta.Close()) }
 	}
-	w, shut := open()
+	w, closeWAL := open()
 	first, err := w.LastIndex()
 	if err != nil {
 		t.Fatal(err)
 	}
 	data := make([]byte, 1024)
-	ds := timed(t, n, func(i int) error {
+	ds := timeCalls(t, n, func(i int) error {
 		return w.StoreLogs([]*raft.Log{{Index: first + uint64(i) + 1, Term: 1, Data: data}})
 	})
-	if err := shut(); err != nil {
+	if err := closeWAL(); err != nil {
 		t.Fatal(err)
 	}
-	w, shut = open()
-	defer shut()
+	w, closeWAL = open()
+	defer closeWAL()
 	var l raft.Log
 	if last, err := w.LastIndex(); err != nil || last != first+uint64(n) || w.GetLog(last, &l) != nil || len(l.Data) != 1024 {
 		t.Errorf("after reopening the last index is %d, %v; want %d", last, err, first+uint64(n))
@@ -624,14 +624,14 @@ func walLogs(t testing.TB, dir string, n int) []time.Duration {
 	return ds
 }
 
-func TestStoresWork(t *testing.T) {
-	for _, how := range []string{"", "passthrough"} {
-		t.Run("slowfs "+how, func(t *testing.T) {
-			m := mountFor(t, how)
+func TestBoltAndRaftWALRunOnSlowfs(t *testing.T) {
+	for _, mode := range []string{"", "passthrough"} {
+		t.Run("slowfs "+mode, func(t *testing.T) {
+			m := newTestMount(t, mode)
 			// 600 appends fill several segments
-			before, beforeWal := boltPuts(t, m.point, 100), walLogs(t, m.point, 600)
-			m.rules(Fsync, 5*time.Millisecond)
-			bolt, logs := boltAgain(t, m.point, 20), walLogs(t, m.point, 20)
+			before, beforeWal := timeBoltPuts(t, m.mountPoint, 100), timeWALAppends(t, m.mountPoint, 600)
+			m.setDelay(Fsync, 5*time.Millisecond)
+			bolt, logs := timeBoltPutsInSubdir(t, m.mountPoint, 20), timeWALAppends(t, m.mountPoint, 20)
 			if bolt[0] < 5*time.Millisecond || logs[0] < 5*time.Millisecond {
 				t.Errorf("with slow fsyncs the shortest put took %v, the shortest append %v", bolt[0], logs[0])
 			}
@@ -640,47 +640,47 @@ func TestStoresWork(t *testing.T) {
 			if s.Panics != 0 {
 				t.Errorf("%d panics", s.Panics)
 			}
-			if how == "" && s.Ops[Write].N == 0 {
+			if mode == "" && s.Ops[Write].N == 0 {
 				t.Error("no writes were seen")
 			}
 		})
 	}
 }
 
-func boltAgain(t testing.TB, dir string, n int) []time.Duration {
+func timeBoltPutsInSubdir(t testing.TB, dir string, n int) []time.Duration {
 	t.Helper()
 	sub := filepath.Join(dir, "again")
 	if err := os.MkdirAll(sub, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	return boltPuts(t, sub, n)
+	return timeBoltPuts(t, sub, n)
 }
 
-func TestWaitsDoNotHoldOthersUp(t *testing.T) { alsoLean(t, waitsDoNotHoldOthersUp) }
+func TestDelayedFsyncsDoNotBlockWrites(t *testing.T) { runOnOrdinaryAndLean(t, checkWritesNotBlocked) }
 
-func waitsDoNotHoldOthersUp(t *testing.T, m *mounted) {
-	f := create(t, m.path("f"))
-	m.rules(Fsync, time.Minute)
+func checkWritesNotBlocked(t *testing.T, m *testMount) {
+	f := createFile(t, m.path("f"))
+	m.setDelay(Fsync, time.Minute)
 	const waiting = 8
 	var wg sync.WaitGroup
 	for i := range waiting {
-		g := create(t, m.path(fmt.Sprint("g", i)))
+		g := createFile(t, m.path(fmt.Sprint("g", i)))
 		wg.Go(func() { _ = g.Sync() })
 	}
 	for m.stats().Waiting < waiting {
 		time.Sleep(time.Millisecond)
 	}
-	timed(t, 200, func(i int) error { _, err := f.WriteAt(make([]byte, 512), int64(i)); return err })
+	timeCalls(t, 200, func(i int) error { _, err := f.WriteAt(make([]byte, 512), int64(i)); return err })
 	if s := m.stats(); s.Waiting != waiting {
 		t.Errorf("%d fsyncs still wait after the writes, want %d", s.Waiting, waiting)
 	}
-	m.order(order{Rules: &Rules{Release: true}})
+	m.send(request{Rules: &Rules{Release: true}})
 	wg.Wait()
 }
 
 // startSyncLoop starts a process that writes and syncs in a loop, and returns once the server is delaying one of its
 // calls.
-func startSync(t *testing.T, m *mounted) *exec.Cmd {
+func startSyncLoop(t *testing.T, m *testMount) *exec.Cmd {
 	t.Helper()
 	cmd := exec.Command("/proc/self/exe", m.path("synced"))
 	cmd.Env = append(os.Environ(), childEnv+"=sync")
@@ -697,12 +697,12 @@ func startSync(t *testing.T, m *mounted) *exec.Cmd {
 	return cmd
 }
 
-func TestKillEndsAWait(t *testing.T) {
+func TestKillingTheCallerEndsItsDelay(t *testing.T) {
 	for _, interrupted := range []bool{false, true} {
 		t.Run(fmt.Sprintf("interrupted before: %v", interrupted), func(t *testing.T) {
-			m := mountFor(t, "")
-			m.rules(Fsync, 30*time.Second)
-			cmd := startSync(t, m)
+			m := newTestMount(t, "")
+			m.setDelay(Fsync, 30*time.Second)
+			cmd := startSyncLoop(t, m)
 			// FUSE interrupts a request only once, so the server is not notified of the kill that follows
 			if interrupted {
 				if err := cmd.Process.Signal(syscall.SIGURG); err != nil {
@@ -724,10 +724,10 @@ func TestKillEndsAWait(t *testing.T) {
 	}
 }
 
-func TestReleaseEndsWaits(t *testing.T) {
-	m := mountFor(t, "")
-	m.rules(Fsync, 30*time.Second)
-	f := create(t, m.path("f"))
+func TestReleaseRuleEndsPendingDelays(t *testing.T) {
+	m := newTestMount(t, "")
+	m.setDelay(Fsync, 30*time.Second)
+	f := createFile(t, m.path("f"))
 	done := make(chan time.Duration)
 	begin := time.Now()
 	go func() { _ = f.Sync(); done <- time.Since(begin) }()
@@ -740,7 +740,7 @@ func TestReleaseEndsWaits(t *testing.T) {
 		t.Errorf("healing alone ended a wait after %v", d)
 	case <-time.After(100 * time.Millisecond):
 	}
-	m.order(order{Rules: &Rules{Release: true}})
+	m.send(request{Rules: &Rules{Release: true}})
 	select {
 	case <-done:
 	case <-time.After(10 * time.Second):
@@ -751,10 +751,10 @@ func TestReleaseEndsWaits(t *testing.T) {
 	}
 }
 
-func TestDeadServerIsNotConnected(t *testing.T) {
-	m := mountFor(t, "")
-	m.rules(Fsync, 30*time.Second)
-	f := create(t, m.path("f"))
+func TestCallsFailWithENOTCONNAfterServerDies(t *testing.T) {
+	m := newTestMount(t, "")
+	m.setDelay(Fsync, 30*time.Second)
+	f := createFile(t, m.path("f"))
 	failed := make(chan error)
 	go func() { failed <- f.Sync() }()
 	for m.stats().Waiting == 0 {
@@ -776,20 +776,20 @@ func TestDeadServerIsNotConnected(t *testing.T) {
 	if _, err := os.Stat(m.path("g")); !errors.Is(err, syscall.ENOTCONN) {
 		t.Errorf("stat = %v, want ENOTCONN", err)
 	}
-	if err := unix.Unmount(m.point, unix.MNT_DETACH); err != nil {
+	if err := unix.Unmount(m.mountPoint, unix.MNT_DETACH); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestUnmount(t *testing.T) {
-	m := mountFor(t, "")
+	m := newTestMount(t, "")
 	f, err := os.Create(m.path("f"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	f.Close()
-	m.order(order{Unmount: true})
-	if es, err := os.ReadDir(m.point); err != nil || len(es) != 0 {
+	m.send(request{Unmount: true})
+	if es, err := os.ReadDir(m.mountPoint); err != nil || len(es) != 0 {
 		t.Errorf("after unmounting: %v, %v", es, err)
 	}
 	if es, err := os.ReadDir(m.backing); err != nil || len(es) != 1 {
@@ -797,8 +797,8 @@ func TestUnmount(t *testing.T) {
 	}
 }
 
-func TestNothingIsLeftOutside(t *testing.T) {
-	m := mountFor(t, "")
+func TestMountIsInvisibleOutsideItsNamespace(t *testing.T) {
+	m := newTestMount(t, "")
 	here, err := os.ReadFile("/proc/self/mounts")
 	if err != nil {
 		t.Fatal(err)
@@ -807,16 +807,16 @@ func TestNothingIsLeftOutside(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(string(here), m.point+" fuse.slowfs") {
+	if !strings.Contains(string(here), m.mountPoint+" fuse.slowfs") {
 		t.Errorf("not mounted here:\n%s", here)
 	}
-	if strings.Contains(string(out), m.point) {
+	if strings.Contains(string(out), m.mountPoint) {
 		t.Errorf("seen outside:\n%s", out)
 	}
 }
 
-func TestTheConnectionIsNotInherited(t *testing.T) {
-	m := mountFor(t, "")
+func TestFUSEDescriptorIsCloseOnExec(t *testing.T) {
+	m := newTestMount(t, "")
 	fds, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", m.cmd.Process.Pid))
 	if err != nil {
 		t.Fatal(err)
@@ -856,7 +856,7 @@ func TestMountErrors(t *testing.T) {
 	}
 }
 
-func TestProbeSaysWhatIsMissing(t *testing.T) {
+func TestProbeReportsMissingFUSESupport(t *testing.T) {
 	needs.Host(t, needs.Root)
 	if err := unix.Mount("none", "/dev", "tmpfs", 0, ""); err != nil { // affects only the tests' own mount namespace
 		t.Fatal(err)

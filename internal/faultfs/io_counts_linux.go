@@ -10,7 +10,7 @@ import (
 )
 
 // maxOpenIOFiles bounds the number of files that [ioCounts] keeps open.
-const mostThreads = 64
+const maxOpenIOFiles = 64
 
 // ioCounts reads the I/O accounting of threads. It keeps their files in /proc open, because opening one costs several
 // times as much as reading it. The zero value is ready to use.
@@ -21,8 +21,8 @@ type ioCounts struct {
 
 // completedCalls returns a thread's counts of completed reads and writes, as text. ok is false on a kernel without
 // CONFIG_TASK_IO_ACCOUNTING, where each request then counts as a call.
-func (c *ioCounts) transferred(tid uint32) (done string, ok bool) {
-	if f := c.take(tid); f != nil {
+func (c *ioCounts) completedCalls(tid uint32) (done string, ok bool) {
+	if f := c.takeFile(tid); f != nil {
 		if done, ok := c.read(tid, f); ok { // the read fails if the ID has been reused by another thread
 			return done, true
 		}
@@ -35,7 +35,7 @@ func (c *ioCounts) transferred(tid uint32) (done string, ok bool) {
 	return c.read(tid, f)
 }
 
-func (c *ioCounts) take(tid uint32) *os.File {
+func (c *ioCounts) takeFile(tid uint32) *os.File {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f := c.files[tid]
@@ -52,21 +52,21 @@ func (c *ioCounts) read(tid uint32, f *os.File) (done string, ok bool) {
 		f.Close()
 		return "", false
 	}
-	c.keep(tid, f)
+	c.storeFile(tid, f)
 	return string(text[from:to]), true
 }
 
-func (c *ioCounts) keep(tid uint32, f *os.File) {
+func (c *ioCounts) storeFile(tid uint32, f *os.File) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.files == nil || len(c.files) == mostThreads {
+	if c.files == nil || len(c.files) == maxOpenIOFiles {
 		for _, old := range c.files {
 			old.Close()
 		}
 		c.files = map[uint32]*os.File{}
 	}
-	if twin := c.files[tid]; twin != nil { // a concurrent request opened the file too
-		twin.Close()
+	if duplicate := c.files[tid]; duplicate != nil { // a concurrent request opened the file too
+		duplicate.Close()
 	}
 	c.files[tid] = f
 }

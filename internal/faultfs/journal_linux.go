@@ -30,42 +30,42 @@ import (
 // Modes, owners and times are never rolled back. The names of probe files are always durable, and a probe's fsync
 // covers only the probe's own bytes: measuring must not change what a node loses.
 type journal struct {
-	root   int // descriptor of the backing directory
-	torn   bool
-	strict bool
-	zeros  bool // the power loss in progress keeps file sizes, so lost appends read as zeros
-	lean   bool // see [Options.Lean]
-	epoch  time.Time
+	root             int // descriptor of the backing directory
+	tracksTornWrites bool
+	strict           bool
+	zeroFill         bool // the power loss in progress keeps file sizes, so lost appends read as zeros
+	lean             bool // see [Options.Lean]
+	epoch            time.Time
 
-	aged    atomic.Int64  // when expire last ran, in nanoseconds since epoch
-	held    atomic.Int64  // total size of the before-images in memory
-	durable atomic.Uint64 // incremented whenever changes of the node become durable
-	written atomic.Uint64 // bytes made durable early to keep the journal within its bounds
+	lastExpiry       atomic.Int64  // when expire last ran, in nanoseconds since epoch
+	imageBytes       atomic.Int64  // total size of the before-images in memory
+	durableEvents    atomic.Uint64 // incremented whenever changes of the node become durable
+	writtenBackBytes atomic.Uint64 // bytes made durable early to keep the journal within its bounds
 
-	mu        sync.Mutex // guards the fields below; acquired before dirtyFile.mu
-	names     []*naming  // name changes that can still be rolled back, oldest first
-	seq       uint64     // sequence number of the latest metadata change
-	committed uint64     // changes up to this sequence number are durable in the default model
-	asides    uint64
-	trashed   int64                // total size of the files in the Trash
-	touched   map[uint64]uint64    // by inode: sequence number of its latest uncommitted name change
-	stamped   map[uint64]uint64    // like nameChangeSeq, for mode, owner and times, which an fdatasync ignores
-	files     map[uint64]*unsynced // files with unsynced changes, by inode
+	mu            sync.Mutex    // guards the fields below; acquired before dirtyFile.mu
+	nameChanges   []*nameChange // name changes that can still be rolled back, oldest first
+	seq           uint64        // sequence number of the latest metadata change
+	committedSeq  uint64        // changes up to this sequence number are durable in the default model
+	lastTrashID   uint64
+	trashBytes    int64                 // total size of the files in the Trash
+	nameChangeSeq map[uint64]uint64     // by inode: sequence number of its latest uncommitted name change
+	attrChangeSeq map[uint64]uint64     // like nameChangeSeq, for mode, owner and times, which an fdatasync ignores
+	files         map[uint64]*dirtyFile // files with unsynced changes, by inode
 }
 
 // Linux also makes changes durable without an fsync. These are its default timings.
 const (
-	commitAfter    = 30 * time.Second // as on xfs and btrfs; ext4 commits after 5 s
-	expireAfter    = 30 * time.Second // vm.dirty_expire_centisecs
-	writeBackEvery = 5 * time.Second  // vm.dirty_writeback_centisecs
+	commitAfter       = 30 * time.Second // as on xfs and btrfs; ext4 commits after 5 s
+	expireAfter       = 30 * time.Second // vm.dirty_expire_centisecs
+	writeBackInterval = 5 * time.Second  // vm.dirty_writeback_centisecs
 )
 
 // Size limits of a journal. Changes beyond them are made durable, as by a kernel that is short of memory;
 // [Loss.WrittenBack] counts the bytes.
 const (
-	mostHeld    = 128 << 20 // before-images held in memory
-	mostTrashed = 1 << 30   // removed files that only the strict model would restore
-	mostNames   = 1 << 14   // name changes that only the strict model would roll back
+	maxImageBytes  = 128 << 20 // before-images held in memory
+	maxTrashBytes  = 1 << 30   // removed files that only the strict model would restore
+	maxNameChanges = 1 << 14   // name changes that only the strict model would roll back
 )
 
 // A Loss summarises what a power loss discarded.
@@ -89,8 +89,8 @@ type Loss struct {
 
 func newJournal(root int, k Keep) (*journal, error) {
 	j := &journal{
-		root: root, torn: k.Torn, strict: k.Names, epoch: time.Now(),
-		touched: map[uint64]uint64{}, stamped: map[uint64]uint64{}, files: map[uint64]*unsynced{},
+		root: root, tracksTornWrites: k.Torn, strict: k.Names, epoch: time.Now(),
+		nameChangeSeq: map[uint64]uint64{}, attrChangeSeq: map[uint64]uint64{}, files: map[uint64]*dirtyFile{},
 	}
 	if err := os.RemoveAll(j.path(Trash)); err != nil {
 		return nil, err
@@ -102,10 +102,10 @@ func newJournal(root int, k Keep) (*journal, error) {
 }
 
 // enable adds support for the kinds of power loss in k, from now on.
-func (j *journal) keep(k Keep) {
+func (j *journal) enable(k Keep) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.torn = j.torn || k.Torn
+	j.tracksTornWrites = j.tracksTornWrites || k.Torn
 	j.strict = j.strict || k.Names
 }
 
@@ -115,7 +115,7 @@ func (j *journal) sync(ino uint64, own, dataOnly bool, f func(dirty bool) syscal
 	j.mu.Lock()
 	u := j.files[ino]
 	seq := j.seq
-	commits := j.touched[ino] > j.committed || !dataOnly && j.stamped[ino] > j.committed
+	commits := j.nameChangeSeq[ino] > j.committedSeq || !dataOnly && j.attrChangeSeq[ino] > j.committedSeq
 	j.mu.Unlock()
 	var upTo *generation // the newest generation that f covers
 	if u != nil {
@@ -128,7 +128,7 @@ func (j *journal) sync(ino uint64, own, dataOnly bool, f func(dirty bool) syscal
 	}
 	if upTo != nil {
 		u.mu.Lock()
-		j.drop(u, slices.Index(u.gens, upTo)+1)
+		j.dropGenerations(u, slices.Index(u.gens, upTo)+1)
 		u.mu.Unlock()
 	}
 	if !own {
@@ -141,10 +141,10 @@ func (j *journal) sync(ino uint64, own, dataOnly bool, f func(dirty bool) syscal
 	}
 	if dataOnly && (commits || upTo != nil) { // after an fdatasync, the file's times may still be uncommitted
 		j.seq++
-		j.stamped[ino] = j.seq
+		j.attrChangeSeq[ino] = j.seq
 	}
 	if j.strict && u == nil {
-		j.syncedDir(ino, seq)
+		j.applyDirSync(ino, seq)
 	}
 	return 0
 }
@@ -156,7 +156,7 @@ func (j *journal) syncAll() error {
 	seq := j.seq
 	j.mu.Unlock()
 	for _, u := range files {
-		if !u.own {
+		if !u.nodeOwned {
 			continue
 		}
 		u.mu.Lock()
@@ -169,67 +169,67 @@ func (j *journal) syncAll() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.commit(seq)
-	j.settle(seq)
+	j.makeNamesDurable(seq)
 	return nil
 }
 
 // recordAttrChange records a change of an inode's mode, owner or times, so that its next fsync commits.
-func (j *journal) stamp(ino uint64) {
+func (j *journal) recordAttrChange(ino uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.durable.Add(1) // attribute changes are never rolled back
+	j.durableEvents.Add(1) // attribute changes are never rolled back
 	j.seq++
-	j.stamped[ino] = j.seq
+	j.attrChangeSeq[ino] = j.seq
 }
 
 // commit makes the changes up to seq durable in the default model. The caller holds j.mu.
 func (j *journal) commit(seq uint64) {
-	if seq <= j.committed {
+	if seq <= j.committedSeq {
 		return
 	}
-	j.committed = seq
-	j.durable.Add(1)
+	j.committedSeq = seq
+	j.durableEvents.Add(1)
 	done := func(_, at uint64) bool { return at <= seq }
-	maps.DeleteFunc(j.touched, done)
-	maps.DeleteFunc(j.stamped, done)
+	maps.DeleteFunc(j.nameChangeSeq, done)
+	maps.DeleteFunc(j.attrChangeSeq, done)
 	if !j.strict {
-		j.settle(seq)
+		j.makeNamesDurable(seq)
 	}
 }
 
 // expireIfDue calls expire at most once a second, so that the journal stays small.
-func (j *journal) tick() {
+func (j *journal) expireIfDue() {
 	now := int64(time.Since(j.epoch))
-	last := j.aged.Load()
-	if now-last > int64(time.Second) && j.aged.CompareAndSwap(last, now) {
-		j.age()
+	last := j.lastExpiry.Load()
+	if now-last > int64(time.Second) && j.lastExpiry.CompareAndSwap(last, now) {
+		j.expire()
 	}
 }
 
 // expire marks as durable the changes that Linux would have written back by now, and closes the files that have no
 // unsynced changes left.
-func (j *journal) age() {
+func (j *journal) expire() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	now := time.Since(j.epoch)
-	for _, o := range slices.Backward(j.names) {
+	for _, o := range slices.Backward(j.nameChanges) {
 		if now-o.at >= commitAfter {
 			j.commit(o.seq)
 			break
 		}
 	}
-	for (len(j.names) > mostNames || j.trashed > mostTrashed) && j.names[0].seq <= j.committed {
-		j.written.Add(uint64(j.names[0].bytes))
-		j.settle(j.names[0].seq)
+	for (len(j.nameChanges) > maxNameChanges || j.trashBytes > maxTrashBytes) && j.nameChanges[0].seq <= j.committedSeq {
+		j.writtenBackBytes.Add(uint64(j.nameChanges[0].trashBytes))
+		j.makeNamesDurable(j.nameChanges[0].seq)
 	}
 	for ino, u := range j.files {
 		u.mu.Lock()
 		// A probe's bytes never expire. The probe verifies the fault with bytes that it never syncs, however long the
 		// fault takes to start.
-		for u.own && len(u.gens) > 0 && now-u.gens[0].began >= expireAfter+writeBackEvery {
-			j.drop(u, 1)
+		for u.nodeOwned && len(u.gens) > 0 && now-u.gens[0].began >= expireAfter+writeBackInterval {
+			j.dropGenerations(u, 1)
 		}
-		if len(u.gens) == 0 || !u.own && u.nameless() {
+		if len(u.gens) == 0 || !u.nodeOwned && u.isUnlinked() {
 			j.release(ino, u)
 		}
 		u.mu.Unlock()
@@ -238,18 +238,18 @@ func (j *journal) age() {
 
 // losePower rolls back everything that is not durable. The files must not be in use, and the journal cannot be used
 // afterwards.
-func (j *journal) lose(strict bool) (loss Loss, err error) {
-	j.age()
+func (j *journal) losePower(strict bool) (loss Loss, err error) {
+	j.expire()
 	var errs []error
 	for _, u := range j.files {
-		if len(u.gens) == 0 || u.nameless() {
+		if len(u.gens) == 0 || u.isUnlinked() {
 			continue
 		}
-		lost, err := j.rollBack(u, &loss, u.lose)
+		lost, err := j.rollBack(u, &loss, u.undoAll)
 		errs = append(errs, err)
 		loss.Files++
 		loss.Bytes += uint64(lost)
-		if lost > 0 && u.own {
+		if lost > 0 && u.nodeOwned {
 			loss.Own++
 			if name, ok := j.nameOf(u); ok {
 				loss.Unsynced = append(loss.Unsynced, name)
@@ -257,21 +257,21 @@ func (j *journal) lose(strict bool) (loss Loss, err error) {
 		}
 	}
 	slices.Sort(loss.Unsynced)
-	n := j.upTo(j.committed)
-	undone := j.names[n:]
-	loss.Default = loss.Own + len(changed(undone))
+	n := j.countUpTo(j.committedSeq)
+	undone := j.nameChanges[n:]
+	loss.Default = loss.Own + len(changedPaths(undone))
 	if strict {
-		undone, loss.StrictOnly = j.names, changed(j.names[:n])
+		undone, loss.StrictOnly = j.nameChanges, changedPaths(j.nameChanges[:n])
 	}
 	loss.Names = len(undone)
 	loss.Own += len(undone)
-	return j.end(loss, append(errs, j.undo(undone)))
+	return j.finishLoss(loss, append(errs, j.undo(undone)))
 }
 
 // tear simulates a power loss that keeps only the given share of each file's last write, if that write is not durable.
 // Everything else survives.
 func (j *journal) tear(share float64) (loss Loss, err error) {
-	j.age()
+	j.expire()
 	var errs []error
 	for _, u := range j.files {
 		if u.last == nil {
@@ -282,18 +282,18 @@ func (j *journal) tear(share float64) (loss Loss, err error) {
 		loss.Files++
 		loss.Torn++
 		loss.Bytes += uint64(lost)
-		if u.own {
+		if u.nodeOwned {
 			loss.Own++
 		}
 	}
-	return j.end(loss, errs)
+	return j.finishLoss(loss, errs)
 }
 
 // rollBack calls undo and syncs the file. If j.zeroFill is set and undo has shortened the file, rollBack extends it to
 // its former size.
-func (j *journal) rollBack(u *unsynced, loss *Loss, undo func() (int64, error)) (lost int64, err error) {
+func (j *journal) rollBack(u *dirtyFile, loss *Loss, undo func() (int64, error)) (lost int64, err error) {
 	defer func() { err = errors.Join(err, j.flush(u)) }()
-	if !j.zeros {
+	if !j.zeroFill {
 		return undo()
 	}
 	var before, after unix.Stat_t
@@ -304,16 +304,16 @@ func (j *journal) rollBack(u *unsynced, loss *Loss, undo func() (int64, error)) 
 	if err := errors.Join(err, unix.Fstat(u.fd, &after)); err != nil || after.Size >= before.Size {
 		return lost, err
 	}
-	if name, ok := j.nameOf(u); ok && u.own {
+	if name, ok := j.nameOf(u); ok && u.nodeOwned {
 		loss.Zeroed = append(loss.Zeroed, name)
 	}
 	return lost, unix.Ftruncate(u.fd, before.Size)
 }
 
 // finishLoss completes the summary of a power loss, closes the journal's files and removes the Trash.
-func (j *journal) end(loss Loss, errs []error) (Loss, error) {
+func (j *journal) finishLoss(loss Loss, errs []error) (Loss, error) {
 	slices.Sort(loss.Zeroed)
-	loss.WrittenBack = j.written.Load()
+	loss.WrittenBack = j.writtenBackBytes.Load()
 	for _, u := range j.files {
 		unix.Close(u.fd)
 	}
@@ -322,7 +322,7 @@ func (j *journal) end(loss Loss, errs []error) (Loss, error) {
 }
 
 // nameOf returns the path of a file below the root, or false if the file was removed.
-func (j *journal) nameOf(u *unsynced) (string, bool) {
+func (j *journal) nameOf(u *dirtyFile) (string, bool) {
 	root, _ := os.Readlink(procFD(j.root))
 	name, _ := os.Readlink(procFD(u.fd))
 	name, ok := strings.CutPrefix(name, root+"/")

@@ -21,7 +21,7 @@ import (
 const crashPoints = 200
 
 // readTree returns the contents of every file below dir by relative path, with "" for a directory.
-func tree(t *testing.T, dir string) map[string]string {
+func readTree(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	out := map[string]string{}
 	if err := filepath.WalkDir(dir, func(p string, e fs.DirEntry, err error) error {
@@ -62,17 +62,17 @@ func syncDir(t *testing.T, dir string) {
 
 // Several goroutines append to files and sync them while the power fails. Each file must keep exactly the bytes that
 // were synced. An fsync that was in progress may or may not have taken effect.
-func TestPowerLossAmidWriters(t *testing.T) {
-	m := mountFor(t, "")
-	m.order(order{Arm: true})
+func TestPowerLossKeepsOnlySyncedBytesOfConcurrentWriters(t *testing.T) {
+	m := newTestMount(t, "")
+	m.send(request{Arm: true})
 	const writers, record = 4, 100
 	lostAny := false
 	for point := range crashPoints {
 		rng := rand.New(rand.NewPCG(2, uint64(point)))
 		var wg sync.WaitGroup
-		var synced, trying [writers]atomic.Int64
+		var synced, syncing [writers]atomic.Int64
 		for w := range writers {
-			f := create(t, m.path(fmt.Sprintf("w%d.%d", w, point)))
+			f := createFile(t, m.path(fmt.Sprintf("w%d.%d", w, point)))
 			if err := f.Sync(); err != nil {
 				t.Fatal(err)
 			}
@@ -88,7 +88,7 @@ func TestPowerLossAmidWriters(t *testing.T) {
 					if (i+1)%int64(every) != 0 {
 						continue
 					}
-					trying[w].Store(i + 1)
+					syncing[w].Store(i + 1)
 					if unix.Fdatasync(int(f.Fd())) != nil {
 						return
 					}
@@ -97,7 +97,7 @@ func TestPowerLossAmidWriters(t *testing.T) {
 			})
 		}
 		time.Sleep(time.Duration(rng.IntN(8_000_000)))
-		l := m.lose(-1)
+		l := m.losePower(-1)
 		wg.Wait()
 		lostAny = lostAny || l.Bytes > 0
 		for w := range writers {
@@ -106,9 +106,9 @@ func TestPowerLossAmidWriters(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			n, least, most := int64(len(b)), record*synced[w].Load(), record*trying[w].Load()
-			if n != least && n != most {
-				t.Fatalf("point %d: %s has %d bytes; %d were synced, an fsync of %d was on", point, name, n, least, most)
+			n, minSize, maxSize := int64(len(b)), record*synced[w].Load(), record*syncing[w].Load()
+			if n != minSize && n != maxSize {
+				t.Fatalf("point %d: %s has %d bytes; %d were synced, an fsync of %d was on", point, name, n, minSize, maxSize)
 			}
 			for i := range n / record {
 				r := b[i*record : (i+1)*record]
@@ -125,28 +125,28 @@ func TestPowerLossAmidWriters(t *testing.T) {
 
 // A prefix of whole sectors of the last write survives, and so do all earlier writes.
 func TestTornWrite(t *testing.T) {
-	m := mountFor(t, "")
-	m.order(order{Arm: true})
+	m := newTestMount(t, "")
+	m.send(request{Arm: true})
 	a, b, c := bytes.Repeat([]byte("a"), 8192), bytes.Repeat([]byte("b"), 1000), bytes.Repeat([]byte("c"), 4096)
-	f := create(t, m.path("f"))
+	f := createFile(t, m.path("f"))
 	for _, err := range []error{
-		second(f.WriteAt(a, 0)), f.Sync(), second(f.WriteAt(b, 100)), second(f.WriteAt(c, 6144)),
+		errOnly(f.WriteAt(a, 0)), f.Sync(), errOnly(f.WriteAt(b, 100)), errOnly(f.WriteAt(c, 6144)),
 	} {
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	g := create(t, m.path("g")) // g is synced, so it has no write to tear
-	if err := errors.Join(second(g.WriteAt(c, 0)), g.Sync()); err != nil {
+	g := createFile(t, m.path("g")) // g is synced, so it has no write to tear
+	if err := errors.Join(errOnly(g.WriteAt(c, 0)), g.Sync()); err != nil {
 		t.Fatal(err)
 	}
-	l := m.lose(0.6)
+	l := m.losePower(0.6)
 	want := bytes.Clone(a)
 	copy(want[100:], b)
 	want = append(want[:6144], c[:2048]...) // 6144 + 0.6·4096 = 8601.6, which lies in the sector that begins at 8192
 	got, err := os.ReadFile(m.path("f"))
 	if err != nil || !bytes.Equal(got, want) {
-		t.Errorf("%v: %d bytes, want %d; first difference at %d", err, len(got), len(want), differ(got, want))
+		t.Errorf("%v: %d bytes, want %d; first difference at %d", err, len(got), len(want), firstDifference(got, want))
 	}
 	if got, err := os.ReadFile(m.path("g")); err != nil || !bytes.Equal(got, c) {
 		t.Errorf("a synced file has %d bytes, %v", len(got), err)
@@ -156,9 +156,9 @@ func TestTornWrite(t *testing.T) {
 	}
 }
 
-func second[T any](_ T, err error) error { return err }
+func errOnly[T any](_ T, err error) error { return err }
 
-func differ(a, b []byte) int {
+func firstDifference(a, b []byte) int {
 	for i := range min(len(a), len(b)) {
 		if a[i] != b[i] {
 			return i

@@ -12,10 +12,10 @@ import (
 const (
 	// leanFsyncLatency is the simulated duration of an fsync that has changes to make durable, about that of an SSD. A
 	// store that acknowledges a write before its fsync has returned can be caught only while an fsync is in flight.
-	leanFlush = 300 * time.Microsecond
+	leanFsyncLatency = 300 * time.Microsecond
 	// leanCacheTTL is the lifetime of the kernel's name and attribute cache. It outlasts a recovery on a busy host,
 	// which would otherwise look up each file again.
-	leanCache = time.Minute
+	leanCacheTTL = time.Minute
 )
 
 // flush calls fsync, which syncs a backing file. A lean server skips the call, and sleeps for leanFsyncLatency instead
@@ -25,8 +25,8 @@ func (s *Server) flush(dirty bool, fsync func() syscall.Errno) syscall.Errno {
 		return fsync()
 	}
 	if dirty {
-		s.conn.relieve()
-		left := unix.NsecToTimespec(int64(leanFlush))
+		s.conn.ensureIdleListener()
+		left := unix.NsecToTimespec(int64(leanFsyncLatency))
 		for errors.Is(unix.Nanosleep(&left, &left), unix.EINTR) {
 		}
 	}

@@ -7,14 +7,14 @@ import (
 	"testing"
 )
 
-// alsoLean runs a test on an ordinary server and on a lean one.
-func alsoLean(t *testing.T, test func(*testing.T, *mounted)) {
-	for _, how := range []string{"ordinary", "lean"} {
-		t.Run(how, func(t *testing.T) { test(t, mountFor(t, how)) })
+// runOnOrdinaryAndLean runs a test on an ordinary server and on a lean one.
+func runOnOrdinaryAndLean(t *testing.T, test func(*testing.T, *testMount)) {
+	for _, mode := range []string{"ordinary", "lean"} {
+		t.Run(mode, func(t *testing.T) { test(t, newTestMount(t, mode)) })
 	}
 }
 
-func TestOnlyALeanServerOmitsFsyncs(t *testing.T) {
+func TestOnlyLeanServerSkipsBackingFsync(t *testing.T) {
 	for lean, want := range map[bool]syscall.Errno{false: syscall.EIO, true: 0} {
 		s := &Server{opt: Options{Lean: lean}}
 		if got := s.flush(false, func() syscall.Errno { return syscall.EIO }); got != want {
@@ -24,22 +24,22 @@ func TestOnlyALeanServerOmitsFsyncs(t *testing.T) {
 }
 
 func TestLeanFsyncOfDirtyDataTakesTime(t *testing.T) {
-	m := mountFor(t, "lean")
-	m.order(order{Arm: true})
-	f := create(t, m.path("f"))
+	m := newTestMount(t, "lean")
+	m.send(request{Arm: true})
+	f := createFile(t, m.path("f"))
 	const calls = 20
-	timed(t, calls, func(int) error {
+	timeCalls(t, calls, func(int) error {
 		_, err := f.WriteString("x")
 		return errors.Join(err, f.Sync())
 	})
-	if took := m.stats().Ops[Fsync].Backing; took < calls*leanFlush {
-		t.Errorf("%d fsyncs took %v, want at least %v each", calls, took, leanFlush)
+	if took := m.stats().Ops[Fsync].Backing; took < calls*leanFsyncLatency {
+		t.Errorf("%d fsyncs took %v, want at least %v each", calls, took, leanFsyncLatency)
 	}
 }
 
 // The kernel caches the listing that the first reader of a directory gets, and serves it to all later readers.
-func TestLeanListingsAreCurrent(t *testing.T) {
-	m := mountFor(t, "lean")
+func TestLeanServerListsNewlyCreatedFiles(t *testing.T) {
+	m := newTestMount(t, "lean")
 	if err := os.Mkdir(m.path("d"), 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func TestLeanListingsAreCurrent(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer early.Close()
-		create(t, m.path(name))
+		createFile(t, m.path(name))
 		if _, err := os.Stat(m.path("d")); err != nil { // makes the kernel fetch the directory's new mtime
 			t.Fatal(err)
 		}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestMasked(t *testing.T) {
+func TestMaskPath(t *testing.T) {
 	for file, want := range map[string]string{
 		"member/wal/0000000000000001-00000000000003e8.wal": "member/wal/*-*.wal",
 		"jetstream/$SYS/_js_/S-R3F-UhfZEXBG/msgs/1.blk":    "jetstream/$SYS/_js_/S-R*F-*/msgs/*.blk",
@@ -16,7 +16,7 @@ func TestMasked(t *testing.T) {
 		"ibdata1":                                          "ibdata*",
 		"streams/KV_brownout/meta.inf":                     "streams/KV_brownout/meta.inf",
 	} {
-		if got := masked(file); got != want {
+		if got := maskPath(file); got != want {
 			t.Errorf("masked(%q) = %q, want %q", file, got, want)
 		}
 	}
@@ -31,7 +31,7 @@ func TestMostRandomWordsAreMasked(t *testing.T) {
 			for i := range word {
 				word[i] = alphabet[rng.IntN(len(alphabet))]
 			}
-			if masked("tmp."+string(word)) != "tmp.*" {
+			if maskPath("tmp."+string(word)) != "tmp.*" {
 				missed++
 			}
 		}

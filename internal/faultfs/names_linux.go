@@ -22,16 +22,16 @@ const Trash = ".slowfs-undo"
 
 // A nameChange is an unsynced system call that changed directory entries. It survives a power loss entirely or not at
 // all.
-type naming struct {
-	seq      uint64
-	at       time.Duration
-	edits    []edit // one edit, or for a rename two: the old name, then the new one
-	exchange bool   // a rename with RENAME_EXCHANGE
-	mkdir    bool
-	movesDir bool   // the call moved a directory to another parent
-	trash    string // path in the Trash of the inode that the last edit removed or replaced, or ""
-	bytes    int64  // disk space that the inode takes in the Trash
-	lasts    bool   // the change is durable in the strict model
+type nameChange struct {
+	seq        uint64
+	at         time.Duration
+	edits      []edit // one edit, or for a rename two: the old name, then the new one
+	exchange   bool   // a rename with RENAME_EXCHANGE
+	mkdir      bool
+	movesDir   bool   // the call moved a directory to another parent
+	trashPath  string // path in the Trash of the inode that the last edit removed or replaced, or ""
+	trashBytes int64  // disk space that the inode takes in the Trash
+	durable    bool   // the change is durable in the strict model
 }
 
 // An edit is the change of one directory entry from one inode to another. Inode 0 means that the entry does not exist.
@@ -55,93 +55,93 @@ func newEdit(dir uint64, name string, before, after uint64) edit {
 // The methods create, remove and rename each make a change and record how to roll it back. Paths are below the root.
 
 // create calls f, which adds a name for an inode, and records the change.
-func (j *journal) made(dir uint64, name string, mkdir bool, f func() (ino uint64, errno syscall.Errno)) syscall.Errno {
-	j.tick()
+func (j *journal) create(dir uint64, name string, mkdir bool, f func() (ino uint64, errno syscall.Errno)) syscall.Errno {
+	j.expireIfDue()
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	ino, errno := f()
 	if errno == 0 {
-		j.note(&naming{edits: []edit{newEdit(dir, name, 0, ino)}, mkdir: mkdir})
+		j.record(&nameChange{edits: []edit{newEdit(dir, name, 0, ino)}, mkdir: mkdir})
 	}
 	return errno
 }
 
 // remove implements unlink and rmdir. The kernel has already checked that the call fits the file's type.
 func (j *journal) remove(dir uint64, name string) error {
-	j.tick()
+	j.expireIfDue()
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	var st unix.Stat_t
 	if err := unix.Fstatat(j.root, name, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil {
 		return err
 	}
-	o := &naming{edits: []edit{newEdit(dir, name, st.Ino, 0)}}
-	if err := j.moveAside(o, name, &st); err != nil {
+	o := &nameChange{edits: []edit{newEdit(dir, name, st.Ino, 0)}}
+	if err := j.moveToTrash(o, name, &st); err != nil {
 		return err
 	}
-	j.note(o)
+	j.record(o)
 	return nil
 }
 
 // rename implements renameat2(2). dirs are the inodes of the old and the new directory.
 func (j *journal) rename(dirs [2]uint64, from, to string, flags uint) error {
-	j.tick()
+	j.expireIfDue()
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	var what, there unix.Stat_t
-	if err := unix.Fstatat(j.root, from, &what, unix.AT_SYMLINK_NOFOLLOW); err != nil {
+	var source, target unix.Stat_t
+	if err := unix.Fstatat(j.root, from, &source, unix.AT_SYMLINK_NOFOLLOW); err != nil {
 		return err
 	}
-	if err := unix.Fstatat(j.root, to, &there, unix.AT_SYMLINK_NOFOLLOW); err != nil && !errors.Is(err, unix.ENOENT) {
+	if err := unix.Fstatat(j.root, to, &target, unix.AT_SYMLINK_NOFOLLOW); err != nil && !errors.Is(err, unix.ENOENT) {
 		return err
 	}
-	o := &naming{
-		edits:    []edit{newEdit(dirs[0], from, what.Ino, 0), newEdit(dirs[1], to, there.Ino, what.Ino)},
+	o := &nameChange{
+		edits:    []edit{newEdit(dirs[0], from, source.Ino, 0), newEdit(dirs[1], to, target.Ino, source.Ino)},
 		exchange: flags&unix.RENAME_EXCHANGE != 0,
-		movesDir: dirs[0] != dirs[1] && (isDir(&what) || isDir(&there)),
+		movesDir: dirs[0] != dirs[1] && (isDir(&source) || isDir(&target)),
 	}
 	var err error
 	switch {
 	case flags&unix.RENAME_WHITEOUT != 0:
 		return unix.EINVAL
-	case there.Ino == what.Ino: // both names refer to the same file, so the rename changes nothing
+	case target.Ino == source.Ino: // both names refer to the same file, so the rename changes nothing
 		return unix.Renameat2(j.root, from, j.root, to, flags)
 	case o.exchange:
-		o.edits[0].after = there.Ino
-	case there.Ino == 0, flags&unix.RENAME_NOREPLACE != 0:
-	case isDir(&there):
-		err = j.moveAside(o, to, &there)
+		o.edits[0].after = target.Ino
+	case target.Ino == 0, flags&unix.RENAME_NOREPLACE != 0:
+	case isDir(&target):
+		err = j.moveToTrash(o, to, &target)
 	default: // keep the replaced file with a hard link, so that its name never disappears
-		j.aside(o, &there)
-		err = unix.Linkat(j.root, to, j.root, o.trash, 0)
+		j.assignTrashPath(o, &target)
+		err = unix.Linkat(j.root, to, j.root, o.trashPath, 0)
 	}
 	if err != nil {
 		return err
 	}
 	if err := unix.Renameat2(j.root, from, j.root, to, flags); err != nil {
-		if o.trash != "" && isDir(&there) {
-			_ = unix.Renameat(j.root, o.trash, j.root, to)
-		} else if o.trash != "" {
-			_ = unix.Unlinkat(j.root, o.trash, 0)
+		if o.trashPath != "" && isDir(&target) {
+			_ = unix.Renameat(j.root, o.trashPath, j.root, to)
+		} else if o.trashPath != "" {
+			_ = unix.Unlinkat(j.root, o.trashPath, 0)
 		}
 		return err
 	}
-	j.note(o)
+	j.record(o)
 	return nil
 }
 
 func isDir(st *unix.Stat_t) bool { return st.Mode&unix.S_IFMT == unix.S_IFDIR }
 
 // assignTrashPath chooses the path in the Trash for the inode that a change removes.
-func (j *journal) aside(o *naming, st *unix.Stat_t) {
-	j.asides++
-	o.trash = path.Join(Trash, strconv.FormatUint(j.asides, 10))
-	o.bytes = st.Blocks * sector
+func (j *journal) assignTrashPath(o *nameChange, st *unix.Stat_t) {
+	j.lastTrashID++
+	o.trashPath = path.Join(Trash, strconv.FormatUint(j.lastTrashID, 10))
+	o.trashBytes = st.Blocks * sectorSize
 }
 
 // moveToTrash moves a file or an empty directory to the Trash. Its inode number thus stays in use, and is not reused
 // while the journal refers to it.
-func (j *journal) moveAside(o *naming, name string, st *unix.Stat_t) error {
+func (j *journal) moveToTrash(o *nameChange, name string, st *unix.Stat_t) error {
 	if isDir(st) {
 		d, err := os.Open(j.path(name))
 		if err != nil {
@@ -154,52 +154,52 @@ func (j *journal) moveAside(o *naming, name string, st *unix.Stat_t) error {
 			return err
 		}
 	}
-	j.aside(o, st)
-	return unix.Renameat(j.root, name, j.root, o.trash)
+	j.assignTrashPath(o, st)
+	return unix.Renameat(j.root, name, j.root, o.trashPath)
 }
 
 // record appends a name change. The caller holds j.mu, as for all methods below.
-func (j *journal) note(o *naming) {
+func (j *journal) record(o *nameChange) {
 	j.seq++
 	o.seq = j.seq
 	o.at = time.Since(j.epoch)
 	for _, e := range o.edits {
-		j.touched[e.dir] = o.seq
-		j.touched[e.before] = o.seq
-		j.touched[e.after] = o.seq
+		j.nameChangeSeq[e.dir] = o.seq
+		j.nameChangeSeq[e.before] = o.seq
+		j.nameChangeSeq[e.after] = o.seq
 	}
-	j.trashed += o.bytes
-	j.names = append(j.names, o)
+	j.trashBytes += o.trashBytes
+	j.nameChanges = append(j.nameChanges, o)
 }
 
 // countUpTo returns the number of name changes with a sequence number of at most seq.
-func (j *journal) upTo(seq uint64) int {
-	return sort.Search(len(j.names), func(i int) bool { return j.names[i].seq > seq })
+func (j *journal) countUpTo(seq uint64) int {
+	return sort.Search(len(j.nameChanges), func(i int) bool { return j.nameChanges[i].seq > seq })
 }
 
 // makeNamesDurable makes the name changes up to seq durable in both models.
-func (j *journal) settle(seq uint64) {
-	n := j.upTo(seq)
-	for _, o := range j.names[:n] {
-		j.forget(o)
+func (j *journal) makeNamesDurable(seq uint64) {
+	n := j.countUpTo(seq)
+	for _, o := range j.nameChanges[:n] {
+		j.discardUndo(o)
 	}
-	clear(j.names[:n])
-	j.names = j.names[n:]
+	clear(j.nameChanges[:n])
+	j.nameChanges = j.nameChanges[n:]
 }
 
 // discardUndo frees what a rollback of the change would have needed.
-func (j *journal) forget(o *naming) {
-	j.durable.Add(1)
-	if o.trash == "" {
+func (j *journal) discardUndo(o *nameChange) {
+	j.durableEvents.Add(1)
+	if o.trashPath == "" {
 		return
 	}
-	j.trashed -= o.bytes
-	_ = os.Remove(j.path(o.trash)) // on error the file is removed later, with the Trash
+	j.trashBytes -= o.trashBytes
+	_ = os.Remove(j.path(o.trashPath)) // on error the file is removed later, with the Trash
 	ino := o.edits[len(o.edits)-1].before
 	if u := j.files[ino]; u != nil {
 		u.mu.Lock()
 		defer u.mu.Unlock()
-		if u.nameless() {
+		if u.isUnlinked() {
 			j.release(ino, u)
 		}
 	}
@@ -208,9 +208,9 @@ func (j *journal) forget(o *naming) {
 // applyDirSync applies the fsync of a directory in the strict model. A change is durable when a directory that it
 // changed was synced afterwards, and that directory's own creation is durable. The earlier changes that it depends on
 // become durable with it. The surviving state is thus always the result of a subset of the calls, in their order.
-func (j *journal) syncedDir(dir, seq uint64) {
+func (j *journal) applyDirSync(dir, seq uint64) {
 	again := false
-	for _, o := range j.names[:j.upTo(seq)] {
+	for _, o := range j.nameChanges[:j.countUpTo(seq)] {
 		for i := range o.edits {
 			if e := &o.edits[i]; e.dir == dir && !e.synced {
 				e.synced = true
@@ -220,23 +220,23 @@ func (j *journal) syncedDir(dir, seq uint64) {
 	}
 	for again { // once a mkdir is durable, the synced changes in that directory become durable too
 		again = false
-		unborn := map[uint64]bool{}
+		undurableDirs := map[uint64]bool{}
 		needed := prerequisites{}
-		for _, o := range j.names {
+		for _, o := range j.nameChanges {
 			if o.mkdir {
-				unborn[o.edits[0].after] = true
+				undurableDirs[o.edits[0].after] = true
 			}
 		}
-		saved := func(e edit) bool { return e.synced && !unborn[e.dir] }
-		for _, o := range slices.Backward(j.names) {
-			o.lasts = needed.has(o) || slices.ContainsFunc(o.edits, saved)
-			if o.lasts {
+		saved := func(e edit) bool { return e.synced && !undurableDirs[e.dir] }
+		for _, o := range slices.Backward(j.nameChanges) {
+			o.durable = needed.has(o) || slices.ContainsFunc(o.edits, saved)
+			if o.durable {
 				needed.add(o)
-				j.forget(o)
+				j.discardUndo(o)
 				again = again || o.mkdir
 			}
 		}
-		j.names = slices.DeleteFunc(j.names, func(o *naming) bool { return o.lasts })
+		j.nameChanges = slices.DeleteFunc(j.nameChanges, func(o *nameChange) bool { return o.durable })
 	}
 }
 
@@ -245,37 +245,37 @@ func (j *journal) syncedDir(dir, seq uint64) {
 type prerequisites map[entry]bool
 
 const (
-	namesOf   = "."  // every change that added or removed a name of the inode
-	mkdirOf   = ".." // the creation of the directory
-	changesIn = "/"  // every change in a directory that was then removed
-	dirMoves  = ""   // every move of a directory, since undoing only one could create a cycle
+	keyInodeNames  = "."  // every change that added or removed a name of the inode
+	keyMkdir       = ".." // the creation of the directory
+	keyDirContents = "/"  // every change in a directory that was then removed
+	keyDirMoves    = ""   // every move of a directory, since undoing only one could create a cycle
 )
 
-func (n prerequisites) add(o *naming) {
+func (n prerequisites) add(o *nameChange) {
 	for _, e := range o.edits {
 		n[e.entry] = true
-		n[entry{e.dir, mkdirOf}] = true
-		n[entry{e.before, namesOf}], n[entry{e.after, namesOf}] = true, true
+		n[entry{e.dir, keyMkdir}] = true
+		n[entry{e.before, keyInodeNames}], n[entry{e.after, keyInodeNames}] = true, true
 	}
-	delete(n, entry{0, namesOf})
-	if o.trash != "" {
-		n[entry{o.edits[len(o.edits)-1].before, changesIn}] = true
+	delete(n, entry{0, keyInodeNames})
+	if o.trashPath != "" {
+		n[entry{o.edits[len(o.edits)-1].before, keyDirContents}] = true
 	}
 	if o.movesDir {
-		n[entry{0, dirMoves}] = true
+		n[entry{0, keyDirMoves}] = true
 	}
 }
 
-func (n prerequisites) has(o *naming) bool {
-	return o.movesDir && n[entry{0, dirMoves}] || slices.ContainsFunc(o.edits, func(e edit) bool {
-		return n[e.entry] || n[entry{e.dir, changesIn}] || o.mkdir && n[entry{e.after, mkdirOf}] ||
-			n[entry{e.before, namesOf}] || n[entry{e.after, namesOf}]
+func (n prerequisites) has(o *nameChange) bool {
+	return o.movesDir && n[entry{0, keyDirMoves}] || slices.ContainsFunc(o.edits, func(e edit) bool {
+		return n[e.entry] || n[entry{e.dir, keyDirContents}] || o.mkdir && n[entry{e.after, keyMkdir}] ||
+			n[entry{e.before, keyInodeNames}] || n[entry{e.after, keyInodeNames}]
 	})
 }
 
 // changedPaths returns the paths of the entries that differ before and after a series of changes. If a directory is
 // listed, the paths below it are omitted.
-func changed(series []*naming) []string {
+func changedPaths(series []*nameChange) []string {
 	net := map[entry]edit{}
 	for _, o := range series {
 		for _, e := range o.edits {
@@ -295,7 +295,7 @@ func changed(series []*naming) []string {
 }
 
 // undo rolls back a series of name changes, the latest first.
-func (j *journal) undo(series []*naming) error {
+func (j *journal) undo(series []*nameChange) error {
 	dirs, err := j.openDirs(series)
 	defer func() {
 		for _, fd := range dirs {
@@ -317,8 +317,8 @@ func (j *journal) undo(series []*naming) error {
 		case last.after != 0:
 			err = unix.Unlinkat(dirs[last.dir], last.name, 0)
 		}
-		if err == nil && o.trash != "" {
-			err = unix.Renameat(j.root, o.trash, dirs[last.dir], last.name)
+		if err == nil && o.trashPath != "" {
+			err = unix.Renameat(j.root, o.trashPath, dirs[last.dir], last.name)
 		}
 		if err != nil {
 			return fmt.Errorf("roll back the change of %s: %w", last.path, err)
@@ -328,7 +328,7 @@ func (j *journal) undo(series []*naming) error {
 }
 
 // openDirs opens the directories in which changes were made, wherever they are now.
-func (j *journal) openDirs(series []*naming) (map[uint64]int, error) {
+func (j *journal) openDirs(series []*nameChange) (map[uint64]int, error) {
 	missing := map[uint64]bool{}
 	dirs := map[uint64]int{}
 	for _, o := range series {

@@ -14,31 +14,31 @@ import (
 
 // This test checks which names survive a power loss. The default model commits names in the order of their creation.
 // The strict model keeps a name only after an fsync of its directory.
-func TestNamesLast(t *testing.T) {
-	m := mountFor(t, "")
-	m.order(order{Arm: true, Names: true})
+func TestNamesSurvivingPowerLossInEachModel(t *testing.T) {
+	m := newTestMount(t, "")
+	m.send(request{Arm: true, Names: true})
 	for i, tt := range []struct {
 		name string
-		do   func(d trial)
+		do   func(d crashDir)
 		// files left by the default and by the strict model; each case starts with a/old and b/
 		ordered, synced []string
 	}{
-		{"a new file, synced itself", func(d trial) { d.write("a/new") }, []string{"a/new", "a/old"}, []string{"a/old"}},
-		{"and its directory", func(d trial) { d.write("a/new"); d.sync("a") }, []string{"a/new", "a/old"}, []string{"a/new", "a/old"}},
-		{"the directory before it", func(d trial) { d.sync("a"); d.write("a/new") }, []string{"a/new", "a/old"}, []string{"a/old"}},
-		{"another directory after it", func(d trial) { d.write("a/new"); d.sync("b") }, []string{"a/new", "a/old"}, []string{"a/old"}},
-		{"a file put in place of another", func(d trial) { d.write("a/tmp"); d.rename("a/tmp", "a/old"); d.write("b/x") }, []string{"a/old=a/tmp", "b/x"}, []string{"a/old"}},
-		{"and its directory synced", func(d trial) { d.write("a/tmp"); d.rename("a/tmp", "a/old"); d.sync("a") }, []string{"a/old=a/tmp"}, []string{"a/old=a/tmp"}},
-		{"a removal", func(d trial) { d.remove("a/old"); d.write("b/x") }, []string{"b/x"}, []string{"a/old"}},
-		{"and its directory synced", func(d trial) { d.remove("a/old"); d.sync("a") }, nil, nil},
-		{"to another directory, the new one synced", func(d trial) { d.rename("a/old", "b/old"); d.sync("b") }, []string{"b/old=a/old"}, []string{"b/old=a/old"}},
-		{"to another directory, the old one synced", func(d trial) { d.rename("a/old", "b/old"); d.sync("a") }, []string{"b/old=a/old"}, []string{"b/old=a/old"}},
-		{"in a new directory that is synced, but not the one above", func(d trial) { d.mkdir("c"); d.write("c/x"); d.sync("c") }, []string{"a/old", "c/x"}, []string{"a/old"}},
-		{"in a directory renamed since", func(d trial) { d.write("a/new"); d.rename("a", "c"); d.sync("") }, []string{"c/new=a/new", "c/old=a/old"}, []string{"c/old=a/old"}},
+		{"a new file, synced itself", func(d crashDir) { d.write("a/new") }, []string{"a/new", "a/old"}, []string{"a/old"}},
+		{"and its directory", func(d crashDir) { d.write("a/new"); d.sync("a") }, []string{"a/new", "a/old"}, []string{"a/new", "a/old"}},
+		{"the directory before it", func(d crashDir) { d.sync("a"); d.write("a/new") }, []string{"a/new", "a/old"}, []string{"a/old"}},
+		{"another directory after it", func(d crashDir) { d.write("a/new"); d.sync("b") }, []string{"a/new", "a/old"}, []string{"a/old"}},
+		{"a file put in place of another", func(d crashDir) { d.write("a/tmp"); d.rename("a/tmp", "a/old"); d.write("b/x") }, []string{"a/old=a/tmp", "b/x"}, []string{"a/old"}},
+		{"and its directory synced", func(d crashDir) { d.write("a/tmp"); d.rename("a/tmp", "a/old"); d.sync("a") }, []string{"a/old=a/tmp"}, []string{"a/old=a/tmp"}},
+		{"a removal", func(d crashDir) { d.remove("a/old"); d.write("b/x") }, []string{"b/x"}, []string{"a/old"}},
+		{"and its directory synced", func(d crashDir) { d.remove("a/old"); d.sync("a") }, nil, nil},
+		{"to another directory, the new one synced", func(d crashDir) { d.rename("a/old", "b/old"); d.sync("b") }, []string{"b/old=a/old"}, []string{"b/old=a/old"}},
+		{"to another directory, the old one synced", func(d crashDir) { d.rename("a/old", "b/old"); d.sync("a") }, []string{"b/old=a/old"}, []string{"b/old=a/old"}},
+		{"in a new directory that is synced, but not the one above", func(d crashDir) { d.mkdir("c"); d.write("c/x"); d.sync("c") }, []string{"a/old", "c/x"}, []string{"a/old"}},
+		{"in a directory renamed since", func(d crashDir) { d.write("a/new"); d.rename("a", "c"); d.sync("") }, []string{"c/new=a/new", "c/old=a/old"}, []string{"c/old=a/old"}},
 	} {
 		for _, strict := range []bool{false, true} {
 			t.Run(fmt.Sprint(tt.name, ", strict ", strict), func(t *testing.T) {
-				d := trial{t, m.path(fmt.Sprint("t", i, strict))}
+				d := crashDir{t, m.path(fmt.Sprint("t", i, strict))}
 				for _, dir := range []string{"", "a", "b"} {
 					d.mkdir(dir)
 				}
@@ -47,7 +47,7 @@ func TestNamesLast(t *testing.T) {
 					d.sync(dir)
 				}
 				tt.do(d)
-				if l := m.ask(order{Lose: true, Torn: -1, Names: strict}).Loss; strict && l.Own == 0 && !slices.Equal(tt.ordered, tt.synced) {
+				if l := m.roundTrip(request{Lose: true, Torn: -1, Names: strict}).Loss; strict && l.Own == 0 && !slices.Equal(tt.ordered, tt.synced) {
 					t.Errorf("loss = %+v", l)
 				}
 				want := map[string]string{}
@@ -70,38 +70,38 @@ func TestNamesLast(t *testing.T) {
 
 // A crashDir is a directory that a test changes before the power fails. Each file contains the name under which it was
 // written.
-type trial struct {
+type crashDir struct {
 	t   *testing.T
 	dir string
 }
 
-func (d trial) must(err error) {
+func (d crashDir) must(err error) {
 	d.t.Helper()
 	if err != nil {
 		d.t.Fatal(err)
 	}
 }
 
-func (d trial) at(name string) string { return filepath.Join(d.dir, name) }
-func (d trial) mkdir(name string)     { d.t.Helper(); d.must(os.Mkdir(d.at(name), 0o755)) }
-func (d trial) remove(name string)    { d.t.Helper(); d.must(os.Remove(d.at(name))) }
-func (d trial) sync(name string)      { d.t.Helper(); syncDir(d.t, d.at(name)) }
-func (d trial) rename(from, to string) {
+func (d crashDir) path(name string) string { return filepath.Join(d.dir, name) }
+func (d crashDir) mkdir(name string)       { d.t.Helper(); d.must(os.Mkdir(d.path(name), 0o755)) }
+func (d crashDir) remove(name string)      { d.t.Helper(); d.must(os.Remove(d.path(name))) }
+func (d crashDir) sync(name string)        { d.t.Helper(); syncDir(d.t, d.path(name)) }
+func (d crashDir) rename(from, to string) {
 	d.t.Helper()
-	d.must(os.Rename(d.at(from), d.at(to)))
+	d.must(os.Rename(d.path(from), d.path(to)))
 }
 
-func (d trial) write(name string) {
+func (d crashDir) write(name string) {
 	d.t.Helper()
-	f, err := os.Create(d.at(name))
+	f, err := os.Create(d.path(name))
 	d.must(err)
 	_, err = f.WriteString(name)
 	d.must(errors.Join(err, f.Sync(), f.Close()))
 }
 
 // files lists the remaining files, sorted. A file whose contents differ from its name is listed as name=contents.
-func (d trial) files() (out []string) {
-	for name, text := range tree(d.t, d.dir) {
+func (d crashDir) files() (out []string) {
+	for name, text := range readTree(d.t, d.dir) {
 		switch text {
 		case "": // a directory
 		case name:

@@ -189,56 +189,56 @@ type Decision struct {
 	Lie   bool          // report success without performing it
 	Flip  []uint64      // offsets of bits to flip, modulo the length read
 
-	filtered bool // a limit in [Scoped] rules applies to the operation
+	scopedLimit bool // a limit in [Scoped] rules applies to the operation
 }
 
 // An Engine applies one set of rules. It is safe for concurrent use. A decision depends only on the rules, the earlier
 // calls and the time.
 type Engine struct {
-	rules   Rules
-	classes [6]class // indexed by opIndex
-	full    []*full
-	mu      sync.Mutex // guards the state in limits, errors and flips
-	limits  []*limit
-	errors  []*failing
-	flips   []*flip
-	busy    bool // there is at least one limit, error or corruption rule
-	scopes  []*scope
+	rules          Rules
+	classes        [6]classRules // indexed by opIndex
+	spaceLimits    []*fullState
+	mu             sync.Mutex // guards the state in limits, errors and flips
+	limits         []*limitState
+	errors         []*errorState
+	flips          []*corruptState
+	hasSharedRules bool // there is at least one limit, error or corruption rule
+	scopes         []*scope
 }
 
 // classRules holds the hang and delay rules for one class of operations.
-type class struct {
+type classRules struct {
 	hang   bool
-	delays []*delay
+	delays []*delayState
 }
 
-type delay struct {
+type delayState struct {
 	Delay
-	mu sync.Mutex
-	rd *rand.Rand // nil if the delay is not random
-	n  int        // number of Trace entries used so far
+	mu         sync.Mutex
+	rng        *rand.Rand // nil if the delay is not random
+	traceIndex int        // number of Trace entries used so far
 }
 
-type limit struct {
+type limitState struct {
 	Limit
-	next time.Duration // the earliest time for the next operation
-	own  time.Duration // like next, but counting only the node's own operations, not those of probes
+	next         time.Duration // the earliest time for the next operation
+	nextNodeOnly time.Duration // like next, but counting only the node's own operations, not those of probes
 }
 
-type failing struct {
+type errorState struct {
 	Error
-	n  int64
-	rd *rand.Rand
+	opCount int64
+	rng     *rand.Rand
 }
 
-type flip struct {
+type corruptState struct {
 	Corrupt
-	rd *rand.Rand
+	rng *rand.Rand
 }
 
-type full struct {
+type fullState struct {
 	Full
-	left atomic.Int64
+	freeBytes atomic.Int64
 }
 
 // NewEngine returns an engine for valid rules. Faults that were active in the previous engine, which may be nil, keep
@@ -250,7 +250,7 @@ func NewEngine(r Rules, before *Engine) (*Engine, error) {
 	if before == nil {
 		before = &Engine{}
 	}
-	e := &Engine{rules: r, busy: len(r.Limit)+len(r.Error)+len(r.Corrupt) > 0}
+	e := &Engine{rules: r, hasSharedRules: len(r.Limit)+len(r.Error)+len(r.Corrupt) > 0}
 	for i, op := range Ops {
 		c := &e.classes[i]
 		c.hang = slices.Contains(r.Hang, op) || slices.Contains(r.Hang, All)
@@ -265,13 +265,13 @@ func NewEngine(r Rules, before *Engine) (*Engine, error) {
 					d.Dist = Uniform
 				}
 			}
-			x := &delay{Delay: d}
+			x := &delayState{Delay: d}
 			if d.Dist != Constant && d.Jitter > 0 {
 				name := "slowfs " + string(op)
 				if j > 0 {
 					name += fmt.Sprint(" ", j)
 				}
-				x.rd = seed.Stream(r.Seed, name)
+				x.rng = seed.Stream(r.Seed, name)
 			}
 			if d.Add > 0 || d.Jitter > 0 || d.Trace != nil {
 				c.delays = append(c.delays, x)
@@ -288,37 +288,37 @@ func NewEngine(r Rules, before *Engine) (*Engine, error) {
 	before.mu.Lock()
 	defer before.mu.Unlock()
 	for _, l := range r.Limit {
-		x := &limit{Limit: l}
-		if i := slices.IndexFunc(before.limits, func(o *limit) bool { return o.ID == l.ID }); i >= 0 {
+		x := &limitState{Limit: l}
+		if i := slices.IndexFunc(before.limits, func(o *limitState) bool { return o.ID == l.ID }); i >= 0 {
 			x.next = before.limits[i].next
-			x.own = before.limits[i].own
+			x.nextNodeOnly = before.limits[i].nextNodeOnly
 		}
 		e.limits = append(e.limits, x)
 	}
 	for _, f := range r.Error {
-		x := &failing{Error: f, rd: seed.Stream(r.Seed, fmt.Sprint("slowfs error ", f.ID))}
-		if i := slices.IndexFunc(before.errors, func(o *failing) bool { return o.ID == f.ID }); i >= 0 {
-			x.n = before.errors[i].n
-			x.rd = before.errors[i].rd
+		x := &errorState{Error: f, rng: seed.Stream(r.Seed, fmt.Sprint("slowfs error ", f.ID))}
+		if i := slices.IndexFunc(before.errors, func(o *errorState) bool { return o.ID == f.ID }); i >= 0 {
+			x.opCount = before.errors[i].opCount
+			x.rng = before.errors[i].rng
 		}
 		e.errors = append(e.errors, x)
 	}
 	for _, c := range r.Corrupt {
-		e.flips = append(e.flips, &flip{c, seed.Stream(r.Seed, fmt.Sprint("slowfs corrupt ", c.ID))})
+		e.flips = append(e.flips, &corruptState{c, seed.Stream(r.Seed, fmt.Sprint("slowfs corrupt ", c.ID))})
 	}
 	for _, f := range r.Full {
-		x := &full{Full: f}
-		x.left.Store(f.Free)
-		if i := slices.IndexFunc(before.full, func(o *full) bool { return o.Full == f }); i >= 0 {
-			x = before.full[i]
+		x := &fullState{Full: f}
+		x.freeBytes.Store(f.Free)
+		if i := slices.IndexFunc(before.spaceLimits, func(o *fullState) bool { return o.Full == f }); i >= 0 {
+			x = before.spaceLimits[i]
 		}
-		e.full = append(e.full, x)
+		e.spaceLimits = append(e.spaceLimits, x)
 	}
 	return e, nil
 }
 
 // opIndex returns the index of op in [Ops].
-func index(op Op) int {
+func opIndex(op Op) int {
 	switch op {
 	case Read:
 		return 0
@@ -338,12 +338,12 @@ func index(op Op) int {
 func (o Op) covers(op Op) bool { return o == op || o == All }
 
 // Hangs reports whether operations of a class hang.
-func (e *Engine) Hangs(op Op) bool { return e.classes[index(op)].hang }
+func (e *Engine) Hangs(op Op) bool { return e.classes[opIndex(op)].hang }
 
 // Touches reports whether any rule applies to a class.
 func (e *Engine) Touches(op Op) bool {
-	c := &e.classes[index(op)]
-	return c.hang || c.delays != nil || e.busy ||
+	c := &e.classes[opIndex(op)]
+	return c.hang || c.delays != nil || e.hasSharedRules ||
 		slices.ContainsFunc(e.scopes, func(x *scope) bool { return x.engine.Touches(op) })
 }
 
@@ -372,7 +372,7 @@ func (e *Engine) Decide(op Op, bytes int, now time.Duration) Decision {
 
 func (e *Engine) decide(call Call, now time.Duration) Decision {
 	op := call.Op
-	c := &e.classes[index(op)]
+	c := &e.classes[opIndex(op)]
 	d := Decision{Hang: c.hang, Lie: e.rules.Lie && op == Fsync}
 	if !call.Part {
 		for _, x := range c.delays {
@@ -381,8 +381,8 @@ func (e *Engine) decide(call Call, now time.Duration) Decision {
 			}
 		}
 	}
-	if e.busy {
-		e.share(call, now, &d)
+	if e.hasSharedRules {
+		e.applySharedRules(call, now, &d)
 	}
 	for _, x := range e.scopes {
 		x.decide(call, now, &d)
@@ -390,22 +390,22 @@ func (e *Engine) decide(call Call, now time.Duration) Decision {
 	return d
 }
 
-func (x *delay) next() time.Duration {
-	if x.Trace == nil && x.rd == nil {
+func (x *delayState) next() time.Duration {
+	if x.Trace == nil && x.rng == nil {
 		return x.Add
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.Trace != nil {
-		d := x.Trace[x.n%len(x.Trace)]
-		x.n++
+		d := x.Trace[x.traceIndex%len(x.Trace)]
+		x.traceIndex++
 		return d
 	}
-	return clamp(float64(x.Add) + draw(x.Dist, x.rd)*float64(x.Jitter))
+	return clamp(float64(x.Add) + sampleJitter(x.Dist, x.rng)*float64(x.Jitter))
 }
 
 // applySharedRules adds to d the effects of limits, errors and corruptions, whose state several classes can share.
-func (e *Engine) share(call Call, now time.Duration, d *Decision) {
+func (e *Engine) applySharedRules(call Call, now time.Duration, d *Decision) {
 	op := call.Op
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -425,8 +425,8 @@ func (e *Engine) share(call Call, now time.Duration, d *Decision) {
 		took := time.Duration(takes * float64(time.Second))
 		x.next = begin + took
 		if call.Own && x.Part == 0 {
-			d.Bound = d.Bound || x.own > now
-			x.own = max(x.own, now) + took
+			d.Bound = d.Bound || x.nextNodeOnly > now
+			x.nextNodeOnly = max(x.nextNodeOnly, now) + took
 		}
 	}
 	if d.Until <= now {
@@ -436,8 +436,8 @@ func (e *Engine) share(call Call, now time.Duration, d *Decision) {
 		if !x.Op.covers(op) || call.Part {
 			continue
 		}
-		x.n++
-		if x.Share > 0 && uniform(x.rd) < x.Share || x.Share == 0 && x.n > x.After {
+		x.opCount++
+		if x.Share > 0 && uniform(x.rng) < x.Share || x.Share == 0 && x.opCount > x.After {
 			d.Errno = x.Errno
 		}
 	}
@@ -445,21 +445,21 @@ func (e *Engine) share(call Call, now time.Duration, d *Decision) {
 		return
 	}
 	for _, x := range e.flips {
-		if uniform(x.rd) >= x.Share {
+		if uniform(x.rng) >= x.Share {
 			continue
 		}
 		for range x.Bits {
-			d.Flip = append(d.Flip, x.rd.Uint64())
+			d.Flip = append(d.Flip, x.rng.Uint64())
 		}
 	}
 }
 
 // Take reports whether files may grow by n bytes, and if so deducts them from the free space.
 func (e *Engine) Take(n int64) bool {
-	for i, x := range e.full {
-		if x.left.Add(-n) < 0 {
-			for _, y := range e.full[:i+1] {
-				y.left.Add(n)
+	for i, x := range e.spaceLimits {
+		if x.freeBytes.Add(-n) < 0 {
+			for _, y := range e.spaceLimits[:i+1] {
+				y.freeBytes.Add(n)
 			}
 			return false
 		}
@@ -470,8 +470,8 @@ func (e *Engine) Take(n int64) bool {
 // Free returns the remaining free space in bytes, or -1 if it is unlimited.
 func (e *Engine) Free() int64 {
 	free := int64(-1)
-	for _, x := range e.full {
-		if left := max(x.left.Load(), 0); free < 0 || left < free {
+	for _, x := range e.spaceLimits {
+		if left := max(x.freeBytes.Load(), 0); free < 0 || left < free {
 			free = left
 		}
 	}
@@ -482,7 +482,7 @@ func (e *Engine) Free() int64 {
 func uniform(rd *rand.Rand) float64 { return (float64(rd.Uint64()>>11) + 0.5) / (1 << 53) }
 
 // flipBits flips the given bits of data in place, and returns data. Bit offsets wrap around.
-func flipped(data []byte, bits []uint64) []byte {
+func flipBits(data []byte, bits []uint64) []byte {
 	if len(data) > 0 {
 		for _, b := range bits {
 			b %= uint64(len(data)) * 8
@@ -517,7 +517,7 @@ func clamp(ns float64) time.Duration {
 
 // sampleJitter returns a random factor by which to multiply the jitter. It uses only rd.Uint64 and its own arithmetic,
 // so that a seed gives the same delays in every release of Go.
-func draw(d Dist, rd *rand.Rand) float64 {
+func sampleJitter(d Dist, rd *rand.Rand) float64 {
 	u := func() float64 { return uniform(rd) }
 	switch d {
 	case Uniform:

@@ -91,7 +91,7 @@ func TestValidate(t *testing.T) {
 	}
 }
 
-func TestRulesSurviveJSON(t *testing.T) {
+func TestRulesJSONRoundTrip(t *testing.T) {
 	r := Rules{Seed: 7, Delay: map[Op][]Delay{Fsync: {{Add: 5 * time.Millisecond, Jitter: time.Millisecond, Dist: Pareto}}}, Release: true}
 	b, err := json.Marshal(r)
 	if err != nil {
@@ -166,28 +166,28 @@ func TestDistributions(t *testing.T) {
 
 func TestBuckets(t *testing.T) {
 	last := time.Duration(0)
-	for i := range buckets {
-		if below(i) <= last {
-			t.Fatalf("bucket %d ends at %v, before it %v", i, below(i), last)
+	for i := range numBuckets {
+		if bucketUpperBound(i) <= last {
+			t.Fatalf("bucket %d ends at %v, before it %v", i, bucketUpperBound(i), last)
 		}
-		last = below(i)
+		last = bucketUpperBound(i)
 	}
 	for _, d := range []time.Duration{0, 1, 1023, 1024, 1025, 1151, 1152, 5e6, 20e6, time.Minute} {
 		i := bucketOf(d)
-		if d >= below(i) || i > 0 && d < below(i-1) {
-			t.Errorf("%v is in bucket %d, %v to %v", d, i, below(max(i-1, 0)), below(i))
+		if d >= bucketUpperBound(i) || i > 0 && d < bucketUpperBound(i-1) {
+			t.Errorf("%v is in bucket %d, %v to %v", d, i, bucketUpperBound(max(i-1, 0)), bucketUpperBound(i))
 		}
-		if i > 0 && float64(below(i)) > float64(d)*1.13 {
-			t.Errorf("%v counts as up to %v", d, below(i))
+		if i > 0 && float64(bucketUpperBound(i)) > float64(d)*1.13 {
+			t.Errorf("%v counts as up to %v", d, bucketUpperBound(i))
 		}
 	}
-	if i := bucketOf(time.Hour); i != buckets-1 {
-		t.Errorf("an hour is in bucket %d of %d", i, buckets)
+	if i := bucketOf(time.Hour); i != numBuckets-1 {
+		t.Errorf("an hour is in bucket %d of %d", i, numBuckets)
 	}
 }
 
 func TestHistogram(t *testing.T) {
-	var a account
+	var a atomicHistogram
 	for i := range 100 {
 		a.add(time.Duration(i+1) * time.Millisecond)
 	}

@@ -19,14 +19,14 @@ func (s *Server) Provision(on bool) { s.provisioning.Store(on) }
 
 // isLayerProvisioning reports whether a change of a path sets up a container's layer during provisioning. Such a change
 // is durable at once, whichever program makes it.
-func (s *Server) provisions(file string) bool {
+func (s *Server) isLayerProvisioning(file string) bool {
 	return s.provisioning.Load() && strings.HasPrefix(file, Layer+"/")
 }
 
 var shells = []string{"sh", "dash", "bash", "ash", "ksh", "zsh", "busybox"}
 
 // isShellWrite reports whether a shell is opening a file for writing during provisioning.
-func (s *Server) byScript(ctx context.Context, flags uint32) bool {
+func (s *Server) isShellWrite(ctx context.Context, flags uint32) bool {
 	caller, ok := fuse.FromContext(ctx)
 	if !ok || !s.provisioning.Load() || flags&unix.O_ACCMODE == unix.O_RDONLY {
 		return false

@@ -44,27 +44,27 @@ const maxWrite = 1 << 20 // bytes in one request; the kernel's limit
 
 // A Server serves one mount.
 type Server struct {
-	backing, point string
-	opt            Options
-	log            *log.Logger
-	fuse           *fuse.Server // does the FUSE handshake and sends notifications; conn handles the requests
-	conn           *connection
-	engine         atomic.Pointer[Engine]
-	release        atomic.Pointer[chan struct{}] // closed to end all current waits
-	change         atomic.Pointer[chan struct{}] // closed when the rules change
-	epoch          time.Time                     // zero point of the engine's clock
-	mu             sync.Mutex                    // serializes SetRules and the closing of done
-	done           chan struct{}                 // closed by Unmount or Lose
-	root           *os.File                      // backing directory
-	rootIno        uint64                        // inode number of the backing directory
-	tree           fs.InodeEmbedder              // root of the FUSE node tree
+	backing, mountPoint string
+	opt                 Options
+	log                 *log.Logger
+	fuse                *fuse.Server // does the FUSE handshake and sends notifications; conn handles the requests
+	conn                *connection
+	engine              atomic.Pointer[Engine]
+	release             atomic.Pointer[chan struct{}] // closed to end all current waits
+	rulesChanged        atomic.Pointer[chan struct{}] // closed when the rules change
+	epoch               time.Time                     // zero point of the engine's clock
+	mu                  sync.Mutex                    // serializes SetRules and the closing of done
+	done                chan struct{}                 // closed by Unmount or Lose
+	root                *os.File                      // backing directory
+	rootIno             uint64                        // inode number of the backing directory
+	tree                fs.InodeEmbedder              // root of the FUSE node tree
 
-	power   sync.RWMutex                  // held for reading while the backing files are used
-	off     bool                          // power was lost; guarded by power
-	silent  atomic.Bool                   // like powerOff, but readable without the lock; suppresses the log
-	armed   atomic.Bool                   // Arm has created a journal
-	durable atomic.Pointer[atomic.Uint64] // points to journal.durableEvents once the server is armed
-	journal *journal                      // records what a power loss would discard; nil unless armed; guarded by power
+	power         sync.RWMutex                  // held for reading while the backing files are used
+	powerOff      bool                          // power was lost; guarded by power
+	powerLost     atomic.Bool                   // like powerOff, but readable without the lock; suppresses the log
+	armed         atomic.Bool                   // Arm has created a journal
+	durableEvents atomic.Pointer[atomic.Uint64] // points to journal.durableEvents once the server is armed
+	journal       *journal                      // records what a power loss would discard; nil unless armed; guarded by power
 
 	provisioning atomic.Bool // set by Provision
 
@@ -80,19 +80,19 @@ type Server struct {
 // Probe returns nil if this process can mount slowfs. Otherwise the error names what is missing, and matches
 // [errors.ErrUnsupported] if the host lacks it.
 func Probe() error {
-	no := func(why, cure string) error {
-		return &unsupported.Error{What: "slowfs (FUSE)", Why: why, Cure: cure}
+	unsupportedError := func(why, remedy string) error {
+		return &unsupported.Error{What: "slowfs (FUSE)", Why: why, Cure: remedy}
 	}
 	f, err := os.OpenFile("/dev/fuse", os.O_RDWR|unix.O_CLOEXEC, 0) // opening the device loads the kernel module
 	switch {
 	case err == nil:
 		defer f.Close()
 	case errors.Is(err, os.ErrNotExist):
-		return no("/dev/fuse does not exist", "modprobe fuse; in a container: --device /dev/fuse or --privileged")
+		return unsupportedError("/dev/fuse does not exist", "modprobe fuse; in a container: --device /dev/fuse or --privileged")
 	case errors.Is(err, os.ErrPermission): // EACCES from the device's mode, or EPERM from the devices cgroup
-		return no(fmt.Sprintf("/dev/fuse cannot be opened (%v)", err), "run as root; in a container: --device /dev/fuse or --privileged")
+		return unsupportedError(fmt.Sprintf("/dev/fuse cannot be opened (%v)", err), "run as root; in a container: --device /dev/fuse or --privileged")
 	case errors.Is(err, unix.ENODEV), errors.Is(err, unix.ENXIO):
-		return no("the kernel has no FUSE", "modprobe fuse, or use a kernel with CONFIG_FUSE_FS")
+		return unsupportedError("the kernel has no FUSE", "modprobe fuse, or use a kernel with CONFIG_FUSE_FS")
 	default:
 		return fmt.Errorf("probe FUSE: %w", err)
 	}
@@ -103,7 +103,7 @@ func Probe() error {
 		return fmt.Errorf("probe FUSE: %w", err)
 	}
 	if data[0].Effective&(1<<sysAdmin) == 0 {
-		return no("mounting needs CAP_SYS_ADMIN", "run as root; in a container: --privileged or --cap-add SYS_ADMIN")
+		return unsupportedError("mounting needs CAP_SYS_ADMIN", "run as root; in a container: --privileged or --cap-add SYS_ADMIN")
 	}
 	return nil
 }
@@ -115,7 +115,7 @@ func Probe() error {
 // It calls mount(2) directly and needs no fusermount. The mount appears in the caller's mount namespace.
 func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 	if opt.Lean {
-		opt.CacheFor = cmp.Or(opt.CacheFor, leanCache)
+		opt.CacheFor = cmp.Or(opt.CacheFor, leanCacheTTL)
 	}
 	opt.CacheFor = cmp.Or(opt.CacheFor, time.Second)
 	if opt.Log == nil {
@@ -127,12 +127,12 @@ func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 	release := make(chan struct{})
 	change := make(chan struct{})
 	s.release.Store(&release)
-	s.change.Store(&change)
+	s.rulesChanged.Store(&change)
 	s.epoch = time.Now()
 	if s.backing, err = filepath.Abs(backing); err != nil {
 		return nil, err
 	}
-	if s.point, err = filepath.Abs(mountpoint); err != nil {
+	if s.mountPoint, err = filepath.Abs(mountpoint); err != nil {
 		return nil, err
 	}
 	if s.root, err = os.OpenFile(s.backing, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0); err != nil {
@@ -153,7 +153,7 @@ func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 		return nil, fmt.Errorf("mount slowfs: %w", err)
 	}
 	s.tree = root
-	fd, err := mount(s.point)
+	fd, err := mount(s.mountPoint)
 	if err != nil {
 		return nil, errors.Join(err, Probe())
 	}
@@ -161,14 +161,14 @@ func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 	s.fuse, err = fuse.NewServer(tree, fmt.Sprintf("/dev/fd/%d", fd), s.mountOptions())
 	if err != nil {
 		// NewServer has closed fd
-		return nil, errors.Join(fmt.Errorf("serve slowfs: %w", err), unix.Unmount(s.point, unix.MNT_DETACH))
+		return nil, errors.Join(fmt.Errorf("serve slowfs: %w", err), unix.Unmount(s.mountPoint, unix.MNT_DETACH))
 	}
 	if s.conn, err = connect(fd, s.fuse, tree, s.mountOptions()); err != nil {
-		return nil, errors.Join(fmt.Errorf("serve slowfs: %w", err), unix.Unmount(s.point, unix.MNT_DETACH))
+		return nil, errors.Join(fmt.Errorf("serve slowfs: %w", err), unix.Unmount(s.mountPoint, unix.MNT_DETACH))
 	}
 	s.conn.serial = opt.Lean
 	if err := s.SetRules(Rules{}); err != nil {
-		return nil, errors.Join(err, unix.Unmount(s.point, unix.MNT_DETACH))
+		return nil, errors.Join(err, unix.Unmount(s.mountPoint, unix.MNT_DETACH))
 	}
 	go func() {
 		s.conn.serve()
@@ -234,16 +234,16 @@ func (s *Server) SetRules(r Rules) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before := s.engine.Load()
-	e, err := NewEngine(s.opt.Volume.under(r), before)
+	e, err := NewEngine(s.opt.Volume.addTo(r), before)
 	if err != nil {
 		return fmt.Errorf("set rules: %w", err)
 	}
-	s.conn.retune(func() { s.conn.ruled = slices.ContainsFunc(Ops, e.Touches) })
+	s.conn.updateAndTuneSysmon(func() { s.conn.hasRules = slices.ContainsFunc(Ops, e.Touches) })
 	s.engine.Store(e)
 	next := make(chan struct{})
-	close(*s.change.Swap(&next))
+	close(*s.rulesChanged.Swap(&next))
 	if before != nil && (r.corrupts() || before.rules.corrupts()) {
-		go s.forget() // in the background, because it may block on reads that hang
+		go s.invalidatePageCache() // in the background, because it may block on reads that hang
 	}
 	if r.Release {
 		next := make(chan struct{})
@@ -254,7 +254,7 @@ func (s *Server) SetRules(r Rules) error {
 
 // invalidatePageCache drops the kernel's cached contents of all files, so that they are read again. Corrupted data must
 // not stay cached after the fault, and clean cached data must not hide the fault.
-func (s *Server) forget() {
+func (s *Server) invalidatePageCache() {
 	if s.fuse == nil || s.tree == nil {
 		return
 	}
@@ -286,7 +286,7 @@ func (s *Server) Stats() Stats {
 	s.power.RLock()
 	defer s.power.RUnlock()
 	if s.journal != nil {
-		st.Unsynced = s.journal.waits()
+		st.Unsynced = s.journal.countTearableFiles()
 	}
 	return st
 }
@@ -296,11 +296,11 @@ func (s *Server) Stats() Stats {
 func (s *Server) Arm(k Keep) error {
 	s.power.Lock()
 	defer s.power.Unlock()
-	if s.off {
-		return errPowerless
+	if s.powerOff {
+		return errPowerLost
 	}
 	if s.journal != nil {
-		s.journal.keep(k)
+		s.journal.enable(k)
 		return nil
 	}
 	if n := s.passthrough.Load(); n > 0 {
@@ -315,7 +315,7 @@ func (s *Server) Arm(k Keep) error {
 		return errors.Join(fmt.Errorf("arm slowfs: %w", err), unix.Close(root))
 	}
 	s.journal.lean = s.opt.Lean
-	s.durable.Store(&s.journal.durable)
+	s.durableEvents.Store(&s.journal.durableEvents)
 	s.armed.Store(true)
 	return nil
 }
@@ -324,12 +324,12 @@ func (s *Server) Arm(k Keep) error {
 // kernel does not pass these calls on to a FUSE server, so the caller has to intercept them.
 // Dirty pages of shared mappings are still in the kernel, and are not covered.
 func (s *Server) Syncfs(tid int) syscall.Errno {
-	return s.do(interrupted(&fuse.Caller{Pid: uint32(tid)}), callOn("fsync", "."), s.syncAll)
+	return s.handleMetadataCall(interruptedContext(&fuse.Caller{Pid: uint32(tid)}), callOn("fsync", "."), s.syncAll)
 }
 
 // MakeDurable makes everything on the disk durable, whatever rules are active.
 func (s *Server) MakeDurable() error {
-	if _, errno := s.on(s.syncAll); errno != 0 {
+	if _, errno := s.ifPowered(s.syncAll); errno != 0 {
 		return fmt.Errorf("sync slowfs: %w", errno)
 	}
 	return nil
@@ -342,7 +342,7 @@ func (s *Server) syncAll() (int, syscall.Errno) {
 	return 0, fsErrno(s.journal.syncAll())
 }
 
-var errPowerless = errors.New("slowfs has lost power")
+var errPowerLost = errors.New("slowfs has lost power")
 
 // Lose simulates a power loss: it rolls back unsynced changes in the backing files and fails all later operations. If
 // torn is not negative, everything survives except each file's last write, of which that share survives. If names is
@@ -353,22 +353,22 @@ func (s *Server) Lose(torn float64, names, zeros bool) (loss Loss, err error) {
 	defer s.power.Unlock()
 	j := s.journal
 	switch {
-	case s.off:
-		return loss, errPowerless
+	case s.powerOff:
+		return loss, errPowerLost
 	case j == nil:
 		return loss, errors.New("slowfs was not armed: it has no journal of unsynced changes")
-	case torn >= 0 && !j.torn:
+	case torn >= 0 && !j.tracksTornWrites:
 		return loss, errors.New("slowfs was not armed for a torn write")
 	case names && !j.strict:
 		return loss, errors.New("slowfs was not armed to lose names of directories that were not synced")
 	}
-	s.off = true
-	s.silent.Store(true)
-	j.zeros = zeros
+	s.powerOff = true
+	s.powerLost.Store(true)
+	j.zeroFill = zeros
 	if torn >= 0 {
 		loss, err = j.tear(torn)
 	} else {
-		loss, err = j.lose(names)
+		loss, err = j.losePower(names)
 	}
 	s.journal = nil
 	err = errors.Join(err, unix.Close(j.root))
@@ -380,30 +380,30 @@ func (s *Server) Lose(torn float64, names, zeros bool) (loss Loss, err error) {
 	}
 	s.mu.Unlock()
 	// MNT_FORCE aborts the connection, because files that are still open belong to the disk that lost power.
-	return loss, errors.Join(err, unix.Unmount(s.point, unix.MNT_DETACH|unix.MNT_FORCE))
+	return loss, errors.Join(err, unix.Unmount(s.mountPoint, unix.MNT_DETACH|unix.MNT_FORCE))
 }
 
 // Write writes to the log, unless the power is off.
 func (s *Server) Write(line []byte) (int, error) {
-	if s.silent.Load() {
+	if s.powerLost.Load() {
 		return len(line), nil
 	}
 	return s.opt.Log.Write(line)
 }
 
 // Lost reports whether power was lost.
-func (s *Server) Lost() bool { return s.silent.Load() }
+func (s *Server) Lost() bool { return s.powerLost.Load() }
 
 // Unmount unmounts the file system and stops the server. If files are open, the mount is only detached, the server
 // keeps running until they are closed, and the error matches EBUSY.
 func (s *Server) Unmount() error {
-	err := unix.Unmount(s.point, 0)
+	err := unix.Unmount(s.mountPoint, 0)
 	if errors.Is(err, unix.EBUSY) {
-		err = errors.Join(fmt.Errorf("unmount %s: files are open: %w", s.point, err), unix.Unmount(s.point, unix.MNT_DETACH))
+		err = errors.Join(fmt.Errorf("unmount %s: files are open: %w", s.mountPoint, err), unix.Unmount(s.mountPoint, unix.MNT_DETACH))
 		return err
 	}
 	if err != nil {
-		return fmt.Errorf("unmount %s: %w", s.point, err)
+		return fmt.Errorf("unmount %s: %w", s.mountPoint, err)
 	}
 	s.mu.Lock()
 	select {
@@ -424,6 +424,6 @@ func (s *Server) Wait() error {
 	case <-s.done:
 		return nil
 	default:
-		return fmt.Errorf("slowfs at %s: the connection ended: %w", s.point, syscall.ENOTCONN)
+		return fmt.Errorf("slowfs at %s: the connection ended: %w", s.mountPoint, syscall.ENOTCONN)
 	}
 }

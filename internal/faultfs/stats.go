@@ -112,9 +112,9 @@ func (h Histogram) Quantile(q float64) time.Duration {
 // Range of the histogram buckets, as powers of two in nanoseconds. Durations under 1 µs fall into the first bucket, and
 // those over 18 minutes into the last.
 const (
-	minExp  = 10
-	maxExp  = 40
-	buckets = 1 + (maxExp-minExp)*8 + 1
+	minExp     = 10
+	maxExp     = 40
+	numBuckets = 1 + (maxExp-minExp)*8 + 1
 )
 
 func bucketOf(d time.Duration) int {
@@ -123,13 +123,13 @@ func bucketOf(d time.Duration) int {
 	}
 	e := bits.Len64(uint64(d)) - 1
 	if e >= maxExp {
-		return buckets - 1
+		return numBuckets - 1
 	}
 	return 1 + (e-minExp)*8 + int(d>>(e-3))&7
 }
 
 // bucketUpperBound returns the exclusive upper bound of bucket i.
-func below(i int) time.Duration {
+func bucketUpperBound(i int) time.Duration {
 	if i == 0 {
 		return 1 << minExp
 	}
@@ -140,15 +140,15 @@ func below(i int) time.Duration {
 }
 
 // An atomicHistogram is a histogram of durations with their sum and maximum. It is safe for concurrent use.
-type account struct {
+type atomicHistogram struct {
 	n, sum, max atomic.Int64
-	in          [buckets]atomic.Uint64
+	counts      [numBuckets]atomic.Uint64
 }
 
-func (a *account) add(d time.Duration) {
+func (a *atomicHistogram) add(d time.Duration) {
 	a.n.Add(1)
 	a.sum.Add(int64(d))
-	a.in[bucketOf(d)].Add(1)
+	a.counts[bucketOf(d)].Add(1)
 	for {
 		m := a.max.Load()
 		if int64(d) <= m || a.max.CompareAndSwap(m, int64(d)) {
@@ -157,14 +157,14 @@ func (a *account) add(d time.Duration) {
 	}
 }
 
-func (a *account) histogram() Histogram {
+func (a *atomicHistogram) histogram() Histogram {
 	if a.n.Load() == 0 {
 		return nil
 	}
 	var h Histogram
-	for i := range a.in {
-		if n := a.in[i].Load(); n > 0 {
-			h = append(h, Bucket{below(i), n})
+	for i := range a.counts {
+		if n := a.counts[i].Load(); n > 0 {
+			h = append(h, Bucket{bucketUpperBound(i), n})
 		}
 	}
 	return h
@@ -172,35 +172,35 @@ func (a *account) histogram() Histogram {
 
 // counters holds the statistics of one class of operations. It is safe for concurrent use.
 type counters struct {
-	n, errors, bytes atomic.Uint64
-	delays, backings account
-	own              OwnCounts
-	ownTook          stopwatch
-	ownTooks         account
+	n, errors, bytes     atomic.Uint64
+	delays, backingTimes atomicHistogram
+	own                  OwnCounts
+	ownTotalTime         stopwatch
+	ownLatencies         atomicHistogram
 }
 
 // A stopwatch sums the durations of concurrent operations. The total includes operations in progress, so a hung
 // operation shows up before it ends.
 type stopwatch struct {
-	mu  sync.Mutex
-	on  int64
-	sum time.Duration // durations of the finished operations, minus the start times of those in progress
+	mu         sync.Mutex
+	inProgress int64
+	sum        time.Duration // durations of the finished operations, minus the start times of those in progress
 }
 
-func (w *stopwatch) begin(at time.Duration) { w.change(1, -at) }
-func (w *stopwatch) end(at time.Duration)   { w.change(-1, at) }
+func (w *stopwatch) begin(at time.Duration) { w.adjust(1, -at) }
+func (w *stopwatch) end(at time.Duration)   { w.adjust(-1, at) }
 
-func (w *stopwatch) change(on int64, by time.Duration) {
+func (w *stopwatch) adjust(countDelta int64, sumDelta time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.on += on
-	w.sum += by
+	w.inProgress += countDelta
+	w.sum += sumDelta
 }
 
 func (w *stopwatch) total(at time.Duration) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.sum + time.Duration(w.on)*at
+	return w.sum + time.Duration(w.inProgress)*at
 }
 
 // OwnCounts accumulate [Own]. They are safe for concurrent use.
@@ -245,8 +245,8 @@ func (c *counters) stats(now time.Duration) OpStats {
 	return OpStats{
 		N: c.n.Load(), Errors: c.errors.Load(), Bytes: c.bytes.Load(),
 		Delayed: uint64(c.delays.n.Load()), Delay: time.Duration(c.delays.sum.Load()), MaxDelay: time.Duration(c.delays.max.Load()),
-		Backing: time.Duration(c.backings.sum.Load()), MaxBacking: time.Duration(c.backings.max.Load()),
-		Delays: c.delays.histogram(), Backings: c.backings.histogram(), Own: c.own.Stats(),
-		OwnTook: c.ownTook.total(now), OwnTooks: c.ownTooks.histogram(),
+		Backing: time.Duration(c.backingTimes.sum.Load()), MaxBacking: time.Duration(c.backingTimes.max.Load()),
+		Delays: c.delays.histogram(), Backings: c.backingTimes.histogram(), Own: c.own.Stats(),
+		OwnTook: c.ownTotalTime.total(now), OwnTooks: c.ownLatencies.histogram(),
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 // losePowerAfterCalls makes some random calls and cuts the power. It returns the version of the durable state and the
 // files that are left.
-func cutAfter(t *testing.T, seed uint64, calls int, strict bool) (uint64, map[string]string) {
+func losePowerAfterCalls(t *testing.T, seed uint64, calls int, strict bool) (uint64, map[string]string) {
 	dir := t.TempDir()
 	root, err := os.Open(dir)
 	if err != nil {
@@ -37,12 +37,12 @@ func cutAfter(t *testing.T, seed uint64, calls int, strict bool) (uint64, map[st
 		path := filepath.Join(dir, name)
 		switch op := rng.IntN(8); {
 		case inode(path) == 0:
-			j.made(inode(dir), name, false, func() (uint64, syscall.Errno) {
+			j.create(inode(dir), name, false, func() (uint64, syscall.Errno) {
 				err = os.WriteFile(path, nil, 0o600)
 				return inode(path), 0
 			})
 		case op < 3:
-			_, err = j.change(change{ino: inode(path), path: path, own: true, end: 1, write: true}, func() (int, error) {
+			_, err = j.applyChange(change{ino: inode(path), path: path, nodeOwned: true, end: 1, isWrite: true}, func() (int, error) {
 				return 1, os.WriteFile(path, []byte{byte('a' + i)}, 0)
 			})
 		case op < 6:
@@ -56,20 +56,20 @@ func cutAfter(t *testing.T, seed uint64, calls int, strict bool) (uint64, map[st
 			t.Fatal(err)
 		}
 	}
-	version := j.durable.Load()
-	if _, err := j.lose(strict); err != nil {
+	version := j.durableEvents.Load()
+	if _, err := j.losePower(strict); err != nil {
 		t.Fatal(err)
 	}
-	return version, tree(t, dir)
+	return version, readTree(t, dir)
 }
 
 // A crashtest relies on this: it restarts a store only once for each version of the durable state.
-func TestPowerLossesAtOneVersionLeaveTheSameFiles(t *testing.T) {
+func TestPowerLossesAtSameDurableVersionLeaveSameFiles(t *testing.T) {
 	shared := 0
 	for seed := range uint64(12) {
 		left := map[uint64]map[string]string{}
 		for calls := range 20 {
-			version, files := cutAfter(t, seed, calls, seed%2 == 0)
+			version, files := losePowerAfterCalls(t, seed, calls, seed%2 == 0)
 			if earlier, ok := left[version]; ok && !maps.Equal(earlier, files) {
 				t.Fatalf("seed %d, call %d: version %d has %q and %q", seed, calls, version, earlier, files)
 			} else if ok {

@@ -30,11 +30,11 @@ const (
 func (p Parts) Suffix() string { return "+" + string(rune('0'+p)) }
 
 // isNodeFile reports whether a path below the root belongs to the node's programs, not to a probe.
-func ofNode(path string) bool { return !strings.HasPrefix(path, Probing) }
+func isNodeFile(path string) bool { return !strings.HasPrefix(path, Probing) }
 
-// exemptions returns the parts of the volume that do not apply to a path below the root.
-func exemptions(path string) Parts {
-	if ofNode(path) {
+// exemptVolumeParts returns the parts of the volume that do not apply to a path below the root.
+func exemptVolumeParts(path string) Parts {
+	if isNodeFile(path) {
 		return 0
 	}
 	if _, suffix, _ := strings.Cut(path, "+"); suffix != "" {
@@ -44,7 +44,7 @@ func exemptions(path string) Parts {
 }
 
 // addTo returns r with the volume's delays and limits added.
-func (v Volume) under(r Rules) Rules {
+func (v Volume) addTo(r Rules) Rules {
 	if r.NoVolume {
 		return r
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestFaultsAddToAVolume(t *testing.T) {
+func TestFaultRulesAddToVolumeLatencyAndLimits(t *testing.T) {
 	const ms = time.Millisecond
 	v := Volume{Latency: 2 * ms, IOPS: 100}
 	slow := Rules{Delay: map[Op][]Delay{All: {{Add: 5 * ms}}}}
@@ -27,8 +27,8 @@ func TestFaultsAddToAVolume(t *testing.T) {
 		{"an exempt probe", Rules{}, Fsync, Probing + "-1" + Parts(0).Suffix(), 0, 0, false},
 		{"the node cannot be exempt", Rules{}, Fsync, "wal" + Parts(0).Suffix(), 2 * ms, 10 * ms, false},
 	} {
-		e := engine(t, v.under(tt.rules), nil)
-		call := Call{Op: tt.op, Own: ofNode(tt.file), exempt: exemptions(tt.file)}
+		e := mustNewEngine(t, v.addTo(tt.rules), nil)
+		call := Call{Op: tt.op, Own: isNodeFile(tt.file), exempt: exemptVolumeParts(tt.file)}
 		e.decide(call, 0)
 		if d := e.decide(call, 0); d.Delay != tt.delay || d.Until != tt.queue || d.Bound != tt.bound {
 			t.Errorf("%s: %+v", tt.name, d)

@@ -19,38 +19,38 @@ const (
 	Tail = 2 * time.Millisecond
 	// spinTime is the final part of a delay, which is spent in a busy loop. Even with minimal slack, the kernel's timer
 	// wakes 50 µs late at the median.
-	spin = 70 * time.Microsecond
+	spinTime = 70 * time.Microsecond
 	// killPollInterval is how often a wait checks whether its interrupted caller has been killed.
-	look = 5 * time.Millisecond
+	killPollInterval = 5 * time.Millisecond
 )
 
 // waitBeforeCall blocks until an operation may begin. It waits for a hang to end, for the operations queued ahead at a
 // limit, and for the operation's own delay. It returns early with EINTR if the caller was killed, and without an error
 // if waits are released.
-func (s *Server) holdBack(ctx context.Context, call Call, d Decision) syscall.Errno {
+func (s *Server) waitBeforeCall(ctx context.Context, call Call, d Decision) syscall.Errno {
 	s.waiting.Add(1)
 	defer s.waiting.Add(-1)
 	w := waiter{s: s, ctx: ctx, release: *s.release.Load()}
-	ruled := func(rule func(*Engine, Op) bool) func(*Engine) bool {
-		return func(e *Engine) bool { return e.anyFor(call, func(e *Engine) bool { return rule(e, call.Op) }) }
+	whileRule := func(rule func(*Engine, Op) bool) func(*Engine) bool {
+		return func(e *Engine) bool { return e.anyEngineFor(call, func(e *Engine) bool { return rule(e, call.Op) }) }
 	}
 	if d.Hang {
-		if errno := w.until(never(), ruled((*Engine).Hangs)); errno != 0 || w.released {
+		if errno := w.waitUntil(farFuture(), whileRule((*Engine).Hangs)); errno != 0 || w.released {
 			return errno
 		}
 	}
 	if d.Until > 0 {
-		if errno := w.until(s.epoch.Add(d.Until), ruled((*Engine).Limited)); errno != 0 || w.released {
+		if errno := w.waitUntil(s.epoch.Add(d.Until), whileRule((*Engine).Limited)); errno != 0 || w.released {
 			return errno
 		}
 	}
 	if d.Delay > 0 {
-		return w.until(time.Now().Add(d.Delay), nil)
+		return w.waitUntil(time.Now().Add(d.Delay), nil)
 	}
 	return 0
 }
 
-func never() time.Time { return time.Now().Add(100 * 365 * 24 * time.Hour) }
+func farFuture() time.Time { return time.Now().Add(100 * 365 * 24 * time.Hour) }
 
 // A waiter holds the state of one waiting operation.
 type waiter struct {
@@ -62,13 +62,13 @@ type waiter struct {
 
 // waitUntil waits until end. If stillApplies is not nil, the wait also ends when it returns false for the active rules.
 // Otherwise the wait continues when the rules change.
-func (w *waiter) until(end time.Time, still func(*Engine) bool) syscall.Errno {
-	w.s.conn.relieve()
+func (w *waiter) waitUntil(end time.Time, stillApplies func(*Engine) bool) syscall.Errno {
+	w.s.conn.ensureIdleListener()
 	for left := time.Until(end); left > Tail; left = time.Until(end) {
-		change := *w.s.change.Load() // load the channel before the rules, so that no change is missed
-		if still == nil {
+		change := *w.s.rulesChanged.Load() // load the channel before the rules, so that no change is missed
+		if stillApplies == nil {
 			change = nil
-		} else if !still(w.s.engine.Load()) {
+		} else if !stillApplies(w.s.engine.Load()) {
 			return 0
 		}
 		interrupted := w.ctx.Done()
@@ -76,12 +76,12 @@ func (w *waiter) until(end time.Time, still func(*Engine) bool) syscall.Errno {
 		if w.ctx.Err() != nil {
 			// Any signal interrupts a request, including Go's preemption signals and the freezer's, but only once. The
 			// wait ends only if the caller is being killed. The kernel does not report a later SIGKILL, so poll for it.
-			if killed(w.ctx) {
+			if callerKilled(w.ctx) {
 				w.s.killed.Add(1)
 				return syscall.EINTR
 			}
 			interrupted = nil
-			pause = min(pause, look)
+			pause = min(pause, killPollInterval)
 		}
 		t := time.NewTimer(pause)
 		select {
@@ -95,7 +95,7 @@ func (w *waiter) until(end time.Time, still func(*Engine) bool) syscall.Errno {
 			w.s.released.Add(1)
 			w.released = true
 			return 0
-		case <-w.s.conn.gone:
+		case <-w.s.conn.ended:
 			t.Stop()
 			return syscall.EINTR
 		}
@@ -108,7 +108,7 @@ func (w *waiter) until(end time.Time, still func(*Engine) bool) syscall.Errno {
 func Precise(end time.Time) {
 	// Reduce the timer slack from 50 µs to 1 ns. The thread keeps this setting, which is harmless.
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0)
-	for left := time.Until(end) - spin; left > 0; left = time.Until(end) - spin {
+	for left := time.Until(end) - spinTime; left > 0; left = time.Until(end) - spinTime {
 		ts := unix.NsecToTimespec(int64(left))
 		_ = unix.ClockNanosleep(unix.CLOCK_MONOTONIC, 0, &ts, nil) // after EINTR the loop sleeps again
 	}
@@ -119,7 +119,7 @@ func Precise(end time.Time) {
 // callerKilled reports whether the calling thread has a pending SIGKILL or has exited. If that cannot be determined (no
 // /proc, or a caller in another PID namespace), it returns false. Interrupting a call that was not killed would inject
 // an unrequested fault, whereas a wait that continues ends within [MaxDelay].
-func killed(ctx context.Context) bool {
+func callerKilled(ctx context.Context) bool {
 	caller, ok := fuse.FromContext(ctx)
 	if !ok || caller.Pid == 0 {
 		return false

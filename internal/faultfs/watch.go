@@ -15,17 +15,17 @@ const maxWatched = 20_000
 // A Watcher counts the calls of a node's programs by kind, and holds those that triggers select. It outlasts mounts.
 // The zero value is ready to use.
 type Watcher struct {
-	mu        sync.Mutex
-	raw       clock.Clock // gives the time of [clock.Raw] without its system calls
-	start     int
-	suspended bool
-	files     map[string]*watched
-	kinds     map[Kind]*Tally
-	triggers  map[int]*armed
+	mu         sync.Mutex
+	rawClock   clock.Clock // gives the time of [clock.Raw] without its system calls
+	startCount int
+	suspended  bool
+	files      map[string]*watchedFile
+	kinds      map[Kind]*Tally
+	triggers   map[int]*armedTrigger
 }
 
 // A watchedFile holds a file's masked path, and the name of the last call on it since the node started.
-type watched struct{ glob, previous string }
+type watchedFile struct{ glob, previous string }
 
 // A Kind identifies a group of calls in a way that is the same in every run: its file names are globs, with * for
 // numbers and random words.
@@ -48,14 +48,14 @@ type Tally struct {
 
 // Limits of [Tally.Again]: its length, and the spacing of its entries in nanoseconds.
 const (
-	againMost  = 16
-	againAfter = int64(500e6)
+	maxRepeats   = 16
+	minRepeatGap = int64(500e6)
 )
 
 func (t *Tally) add(now int64) {
 	t.Count++
 	t.Last = now
-	if n := len(t.Again); n < againMost && now-t.First >= againAfter && (n == 0 || now-t.Again[n-1] >= againAfter) {
+	if n := len(t.Again); n < maxRepeats && now-t.First >= minRepeatGap && (n == 0 || now-t.Again[n-1] >= minRepeatGap) {
 		t.Again = append(t.Again, now)
 	}
 }
@@ -69,13 +69,13 @@ type Trigger struct {
 }
 
 // An armedTrigger is the state of a trigger between [Watcher.Arm] and [Watcher.Release].
-type armed struct {
+type armedTrigger struct {
 	Trigger
 	fire    func(Call)
 	release chan struct{}
 
-	seen   int
-	thread uint32 // ID of the thread that made the selected call
+	matched int
+	thread  uint32 // ID of the thread that made the selected call
 
 	// The fields below are atomic, because msync and asynchronous direct I/O send the requests of one call
 	// concurrently.
@@ -94,7 +94,7 @@ func (w *Watcher) Suspend() {
 func (w *Watcher) Started() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.start++
+	w.startCount++
 	w.suspended = false
 	if len(w.files) > maxWatched/2 {
 		clear(w.files)
@@ -110,9 +110,9 @@ func (w *Watcher) Arm(id int, t Trigger, fire func(Call)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.triggers == nil {
-		w.triggers = map[int]*armed{}
+		w.triggers = map[int]*armedTrigger{}
 	}
-	w.triggers[id] = &armed{Trigger: t, fire: fire, release: make(chan struct{})}
+	w.triggers[id] = &armedTrigger{Trigger: t, fire: fire, release: make(chan struct{})}
 }
 
 // Release disarms a trigger and lets its call continue. It returns the number of calls that matched.
@@ -125,7 +125,7 @@ func (w *Watcher) Release(id int) (matched int) {
 	}
 	close(t.release)
 	delete(w.triggers, id)
-	return t.seen
+	return t.matched
 }
 
 // Tallies returns all kinds of call in the order of their first occurrence.
@@ -141,7 +141,7 @@ func (w *Watcher) Tallies() (all []Tally) {
 
 // observe counts a thread's call and returns the triggers that select it. If the call is the first of its kind, observe
 // also returns the new tally.
-func (w *Watcher) see(c Call, thread uint32) (selected []*armed, first *Tally) {
+func (w *Watcher) observe(c Call, thread uint32) (selected []*armedTrigger, first *Tally) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	previous := ""
@@ -156,8 +156,8 @@ func (w *Watcher) see(c Call, thread uint32) (selected []*armed, first *Tally) {
 			selected = append(selected, t)
 		}
 		if !c.Part && t.matches(c) && cmp.Or(t.Previous, previous) == previous {
-			t.seen++
-			if t.seen == t.Nth {
+			t.matched++
+			if t.matched == t.Nth {
 				t.thread, selected = thread, append(selected, t)
 			}
 		}
@@ -173,7 +173,7 @@ func (w *Watcher) setDurable(t *Tally, before, after uint64) {
 }
 
 // fireOnce passes the selected call to fire, only for the first of the call's requests.
-func (t *armed) report(c Call) {
+func (t *armedTrigger) fireOnce(c Call) {
 	if !t.fired.Swap(true) {
 		t.fire(c)
 	}
@@ -182,8 +182,8 @@ func (t *armed) report(c Call) {
 // count adds a call to its tally, and returns the name of the call before it on the same file.
 func (w *Watcher) count(c Call) (previous string, first *Tally) {
 	if w.kinds == nil {
-		w.files = map[string]*watched{}
-		w.raw = clock.At(0)
+		w.files = map[string]*watchedFile{}
+		w.rawClock = clock.At(0)
 		w.kinds = map[Kind]*Tally{}
 	}
 	f := w.files[c.File]
@@ -191,19 +191,19 @@ func (w *Watcher) count(c Call) (previous string, first *Tally) {
 		if len(w.files) >= maxWatched {
 			clear(w.files)
 		}
-		f = &watched{masked(c.File), "none"}
+		f = &watchedFile{maskPath(c.File), "none"}
 		w.files[c.File] = f
 	}
-	k := Kind{Start: w.start, Name: c.Name, File: f.glob, To: masked(c.To), Previous: f.previous}
+	k := Kind{Start: w.startCount, Name: c.Name, File: f.glob, To: maskPath(c.To), Previous: f.previous}
 	f.previous = c.Name
 	switch c.Name {
 	case "rename":
-		w.files[c.To] = &watched{k.To, c.Name}
+		w.files[c.To] = &watchedFile{k.To, c.Name}
 		fallthrough
 	case "unlink", "rmdir":
 		delete(w.files, c.File)
 	}
-	now := int64(w.raw.Now())
+	now := int64(w.rawClock.Now())
 	t := w.kinds[k]
 	if t == nil && len(w.kinds) < maxWatched {
 		t = &Tally{Kind: k, Example: c.File, First: now}

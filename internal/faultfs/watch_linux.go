@@ -10,20 +10,20 @@ import (
 // handleCall performs a call, and holds it before or afterwards if a trigger selects it. Triggers see only the node's
 // threads: the kernel gives no thread ID for callers outside the node's PID namespace, or when it writes back a shared
 // mapping by itself.
-func (s *Server) transfer(ctx context.Context, call Call, f func(Decision) (int, syscall.Errno)) syscall.Errno {
+func (s *Server) handleCall(ctx context.Context, call Call, f func(Decision) (int, syscall.Errno)) syscall.Errno {
 	w := s.opt.Watcher
 	caller, ok := fuse.FromContext(ctx)
 	if w == nil || !call.Own || call.Name == "" || !ok || caller.Pid == 0 {
 		return s.perform(ctx, call, f)
 	}
-	selected, first := w.see(call, caller.Pid)
+	selected, first := w.observe(call, caller.Pid)
 	if first != nil {
 		before := s.durableVersion()
 		defer func() { w.setDurable(first, before, s.durableVersion()) }()
 	}
 	for _, t := range selected {
 		if !t.After {
-			t.report(call)
+			t.fireOnce(call)
 		}
 	}
 	for _, t := range selected {
@@ -35,8 +35,8 @@ func (s *Server) transfer(ctx context.Context, call Call, f func(Decision) (int,
 	for _, t := range selected {
 		// The kernel splits an unaligned write, which has taken effect only after its last request.
 		written := int(t.written.Add(int64(call.Bytes)))
-		if t.After && (call.Op != Write || errno != 0 || written >= writing(int(caller.Pid))) {
-			t.report(call)
+		if t.After && (call.Op != Write || errno != 0 || written >= currentWriteSize(int(caller.Pid))) {
+			t.fireOnce(call)
 			defer s.hold(caller, t)
 		}
 	}
@@ -46,21 +46,21 @@ func (s *Server) transfer(ctx context.Context, call Call, f func(Decision) (int,
 // durableVersion returns a number that changes whenever more of the node's changes would survive a power loss. It
 // returns 0 without a journal.
 func (s *Server) durableVersion() uint64 {
-	if changes := s.durable.Load(); changes != nil {
+	if changes := s.durableEvents.Load(); changes != nil {
 		return 1 + changes.Load()
 	}
 	return 0
 }
 
 // hold waits for the release of a trigger, and returns false if the caller was killed.
-func (s *Server) hold(caller *fuse.Caller, t *armed) bool {
-	w := waiter{s: s, ctx: interrupted(caller), release: t.release}
-	return w.until(never(), nil) == 0 && !killed(w.ctx)
+func (s *Server) hold(caller *fuse.Caller, t *armedTrigger) bool {
+	w := waiter{s: s, ctx: interruptedContext(caller), release: t.release}
+	return w.waitUntil(farFuture(), nil) == 0 && !callerKilled(w.ctx)
 }
 
 // interruptedContext returns an already canceled context for caller. A wait with this context polls for the caller's
 // death, which is needed when no FUSE interrupt may arrive.
-func interrupted(caller *fuse.Caller) context.Context {
+func interruptedContext(caller *fuse.Caller) context.Context {
 	ctx, interrupt := context.WithCancel(fuse.NewContext(context.Background(), caller))
 	interrupt()
 	return ctx
