@@ -24,12 +24,12 @@ const (
 	second      = int64(1e9)
 )
 
-func (s Span) length() int64       { return s.To - s.From }
-func (s Span) seconds() float64    { return float64(s.length()) / 1e9 }
-func (s Span) has(t int64) bool    { return s.From <= t && t < s.To }
-func (s Span) common(t Span) int64 { return max(0, min(s.To, t.To)-max(s.From, t.From)) }
-func (s Span) widen(by int64) Span { return Span{s.From - by, s.To + by} }
-func (s Span) touches(t Span) bool { return s.From <= t.To && t.From <= s.To }
+func (s Span) length() int64         { return s.To - s.From }
+func (s Span) seconds() float64      { return float64(s.length()) / 1e9 }
+func (s Span) contains(t int64) bool { return s.From <= t && t < s.To }
+func (s Span) overlap(t Span) int64  { return max(0, min(s.To, t.To)-max(s.From, t.From)) }
+func (s Span) widen(by int64) Span   { return Span{s.From - by, s.To + by} }
+func (s Span) touches(t Span) bool   { return s.From <= t.To && t.From <= s.To }
 
 // A Window is a period of slowdown whose cause is to be found.
 type Window struct {
@@ -45,11 +45,11 @@ type Window struct {
 // Evidence gives access to a run's records of its load and of the store's own work. Each source is read when it is
 // first needed, and an unreadable source is treated as empty. A nil *Evidence is valid and finds no cause.
 type Evidence struct {
-	table   *history.Table
-	events  func() *events
-	metrics func() *metrics
-	work    func() []activity // activities found in the nodes' logs
-	sampled func() []activity // activities found in the stack samples
+	table      *history.Table
+	events     func() *events
+	metrics    func() *metrics
+	loggedWork func() []activity // activities found in the nodes' logs
+	stackWork  func() []activity // activities found in the stack samples
 }
 
 // Read returns the evidence of a run. table holds its measured operations and must stay open.
@@ -57,18 +57,18 @@ func Read(fsys fs.FS, table *history.Table) *Evidence {
 	e := &Evidence{table: table}
 	e.events = sync.OnceValue(func() *events { return readEvents(fsys) })
 	e.metrics = sync.OnceValue(func() *metrics { return readMetrics(fsys) })
-	e.work = sync.OnceValue(func() []activity { return readActivities(fsys, e.events()) })
-	e.sampled = sync.OnceValue(func() []activity { return sampledWork(fsys) })
+	e.loggedWork = sync.OnceValue(func() []activity { return readActivities(fsys, e.events()) })
+	e.stackWork = sync.OnceValue(func() []activity { return sampledWork(fsys) })
 	return e
 }
 
 // detectors lists the cause detectors in order of precedence. A change in the load comes before the store's own work,
 // because it triggers that work. A load that was always heavy comes last.
-var detectors = []func(*inquiry) *run.Suspect{
-	(*inquiry).refusedAtLimit, (*inquiry).diskFailed, (*inquiry).recovery,
-	(*inquiry).hotKey, (*inquiry).valuesGrew, (*inquiry).demandRose,
-	(*inquiry).background, (*inquiry).election,
-	(*inquiry).largeValues, (*inquiry).saturated, (*inquiry).refusedOtherwise,
+var detectors = []func(*windowAnalysis) *run.Suspect{
+	(*windowAnalysis).detectRefusalsAtLimit, (*windowAnalysis).detectDiskError, (*windowAnalysis).detectRecovery,
+	(*windowAnalysis).detectHotKey, (*windowAnalysis).detectValueGrowth, (*windowAnalysis).detectRateIncrease,
+	(*windowAnalysis).detectBackgroundWork, (*windowAnalysis).detectElection,
+	(*windowAnalysis).detectLargeValues, (*windowAnalysis).detectSaturation, (*windowAnalysis).detectOtherRefusals,
 }
 
 // Explain returns the suspects of a window. If a detector finds a cause, the result is that cause followed by the
@@ -77,11 +77,11 @@ func (e *Evidence) Explain(w Window) []run.Suspect {
 	if e == nil || w.length() <= 0 {
 		return w.Suspects
 	}
-	if suspects := e.outOfMemory(w); suspects != nil {
+	if suspects := e.outOfMemorySuspects(w); suspects != nil {
 		return suspects
 	}
-	q := e.inquire(w)
-	if q.load.offered < fewest {
+	q := e.analyzeWindow(w)
+	if q.load.offered < minOps {
 		return w.Suspects
 	}
 	for _, detect := range detectors {
@@ -91,7 +91,7 @@ func (e *Evidence) Explain(w Window) []run.Suspect {
 		}
 		out := []run.Suspect{found.WithRemedy()}
 		for _, s := range w.Suspects {
-			if slices.Contains(outages, s.Culprit) {
+			if slices.Contains(outageCulprits, s.Culprit) {
 				out = append(out, s)
 			}
 		}
@@ -103,37 +103,37 @@ func (e *Evidence) Explain(w Window) []run.Suspect {
 // Groups of the culprits that the resource diagnosis reports.
 var (
 	// outageCulprits cannot be caused by the load or by the store's own work.
-	outages = []string{run.CulpritDown, run.CulpritPause}
+	outageCulprits = []string{run.CulpritDown, run.CulpritPause}
 	// externalCulprits are limits and delays imposed from outside the store's processes.
-	imposed = []string{run.CulpritThrottling, run.CulpritMemory, run.CulpritDownstream}
+	externalCulprits = []string{run.CulpritThrottling, run.CulpritMemory, run.CulpritDownstream}
 	// deviceCulprits are slow either by themselves or because the store keeps them busy.
-	devices = []string{run.CulpritDisk, run.CulpritNetwork}
+	deviceCulprits = []string{run.CulpritDisk, run.CulpritNetwork}
 	// internalCulprits are specific bottlenecks inside the store's processes.
-	internals = []string{run.CulpritGC, run.CulpritLocks, run.CulpritSerialization, run.CulpritBlocked}
+	internalCulprits = []string{run.CulpritGC, run.CulpritLocks, run.CulpritSerialization, run.CulpritBlocked}
 )
 
 // Confidence levels of a suspect.
 const (
-	likely   = 0.85 // the cause began with the slowdown, or affects exactly the slow requests
-	possible = 0.6  // the cause is present, and nothing else explains the slowdown better
+	confidenceLikely   = 0.85 // the cause began with the slowdown, or affects exactly the slow requests
+	confidencePossible = 0.6  // the cause is present, and nothing else explains the slowdown better
 )
 
 // minOps is the smallest number of operations from which a fraction is meaningful.
-const fewest = 10
+const minOps = 10
 
 // A windowAnalysis is a window together with the measurements that several detectors need.
-type inquiry struct {
+type windowAnalysis struct {
 	*Evidence
 	Window
-	load, usual *load // baselineLoad is nil if there is no usable baseline
-	impact      *impact
+	load, baselineLoad *loadStats // baselineLoad is nil if there is no usable baseline
+	impact             *impact
 }
 
-func (e *Evidence) inquire(w Window) *inquiry {
-	w.Baseline = nearest(w.Baseline, w.Span)
-	q := &inquiry{Evidence: e, Window: w, load: e.measure(w.Span)}
-	if usual := e.measure(w.Baseline...); usual.offered >= fewest && !usual.backlog() {
-		q.usual = usual
+func (e *Evidence) analyzeWindow(w Window) *windowAnalysis {
+	w.Baseline = nearestBaseline(w.Baseline, w.Span)
+	q := &windowAnalysis{Evidence: e, Window: w, load: e.measure(w.Span)}
+	if base := e.measure(w.Baseline...); base.offered >= minOps && !base.backlog() {
+		q.baselineLoad = base
 	}
 	q.impact = q.measureImpact()
 	return q
@@ -141,17 +141,17 @@ func (e *Evidence) inquire(w Window) *inquiry {
 
 // nearestBaseline returns up to 30 s of the baseline before w. If there is less than half a second, it adds up to 30 s
 // from after w.
-func nearest(baseline []Span, w Span) (out []Span) {
-	const reach = 30 * second
+func nearestBaseline(baseline []Span, w Span) (out []Span) {
+	const maxLength = 30 * second
 	var after []Span
 	before := int64(0)
 	for _, b := range slices.Backward(baseline) {
 		if b.From >= w.To {
-			after = []Span{{b.From, min(b.To, b.From+reach)}}
+			after = []Span{{b.From, min(b.To, b.From+maxLength)}}
 		} else {
 			b.To = min(b.To, w.From)
-			if b.length() > 0 && before < reach {
-				b.From = max(b.From, b.To-(reach-before))
+			if b.length() > 0 && before < maxLength {
+				b.From = max(b.From, b.To-(maxLength-before))
 				out, before = append(out, b), before+b.length()
 			}
 		}
@@ -164,7 +164,7 @@ func nearest(baseline []Span, w Span) (out []Span) {
 
 // blames reports whether the strongest resource suspect is in one of the groups and explains at least the given share
 // of the window. A suspect without a share counts as explaining all of it.
-func (q *inquiry) blames(share float64, groups ...[]string) bool {
+func (q *windowAnalysis) blames(share float64, groups ...[]string) bool {
 	if len(q.Suspects) == 0 {
 		return false
 	}
@@ -174,12 +174,12 @@ func (q *inquiry) blames(share float64, groups ...[]string) bool {
 
 // blamesOtherThan reports whether the strongest resource suspect explains at least half of the window and is a resource
 // that node does not use.
-func (q *inquiry) blamesOtherThan(node string) bool {
+func (q *windowAnalysis) blamesOtherThan(node string) bool {
 	return q.blames(0.5, run.Culprits) && q.Suspects[0].Node != node && !q.Suspects[0].Shared
 }
 
 // newSuspect returns a suspect that spans the whole window, on the node that served the most requests in it.
-func (q *inquiry) suspect(culprit string, confidence, share float64, evidence ...string) *run.Suspect {
+func (q *windowAnalysis) newSuspect(culprit string, confidence, share float64, evidence ...string) *run.Suspect {
 	node, _ := q.load.nodes.top()
 	if node == "" {
 		node = q.Leader

@@ -17,13 +17,13 @@ import (
 
 // Every simulated run has a baseline of 4 s. In most runs, the slowdown occurs in the next 3 s.
 var (
-	baseline = Span{0, 4 * second}
-	trouble  = Span{4 * second, 7 * second}
-	whole    = Span{0, 10 * second}
-	zero     = time.Date(2026, 1, 2, 3, 4, 0, 0, time.UTC)
+	baselineSpan = Span{0, 4 * second}
+	slowdownSpan = Span{4 * second, 7 * second}
+	wholeRun     = Span{0, 10 * second}
+	runStart     = time.Date(2026, 1, 2, 3, 4, 0, 0, time.UTC)
 )
 
-func at(seconds float64) int64 { return int64(math.Round(seconds * 1e9)) }
+func secondsToNS(seconds float64) int64 { return int64(math.Round(seconds * 1e9)) }
 
 // A simulation models one node that serves the requests of 16 clients in arrival order.
 type simulation struct {
@@ -33,7 +33,7 @@ type simulation struct {
 	size      func(t int64) (received, kept int) // bytes received and written to disk for one write at time t
 	stalls    []Span
 	log       map[float64]string // log messages by their time in seconds
-	logger    string             // the node that wrote the log; n1 if empty
+	logNode   string             // the node that wrote the log; n1 if empty
 	events    []run.Event
 	stacks    []run.StackSample
 	valueSize int
@@ -59,7 +59,7 @@ func (s simulation) evidence(t *testing.T) *Evidence {
 	var ops []history.Op
 	var received, written float64
 	sampled := int64(0)
-	for due, free := int64(0), int64(0); due < whole.To; {
+	for due, free := int64(0), int64(0); due < wholeRun.To; {
 		op := history.Op{
 			ID: int64(len(ops) + 1), Kind: []history.Kind{history.Get, history.Put}[len(ops)%2], Outcome: history.OK,
 			Key: fmt.Sprint("k", len(ops)%499), Due: due, Call: due, Node: "n1",
@@ -72,7 +72,7 @@ func (s simulation) evidence(t *testing.T) *Evidence {
 		}
 		free = max(free, due)
 		for _, stall := range s.stalls {
-			if stall.has(free) {
+			if stall.contains(free) {
 				free = stall.To
 			}
 		}
@@ -102,25 +102,25 @@ func (s simulation) evidence(t *testing.T) *Evidence {
 			due += second / s.rate(due)
 		}
 	}
-	started := run.LoadStartData{RatePerS: 200, ZeroTime: zero.Format(time.RFC3339), ValueSize: s.valueSize}
+	started := run.LoadStartData{RatePerS: 200, ZeroTime: runStart.Format(time.RFC3339), ValueSize: s.valueSize}
 	for _, e := range slices.Concat([]run.Event{
 		{T: -second, Type: run.NodeStarted, Node: "n1"},
 		leaderAt(-1, "n1", 1),
 		{Type: run.LoadStarted, Data: run.Pack(started)},
-	}, s.events, []run.Event{{T: whole.To, Type: run.Note}}) {
+	}, s.events, []run.Event{{T: wholeRun.To, Type: run.Note}}) {
 		addJSON(run.EventsFile, e)
 	}
 	for _, sample := range s.stacks {
 		addJSON(run.StacksFile, sample)
 	}
 	for when, text := range s.log {
-		add("nodes/"+cmp.Or(s.logger, "n1")+"/stderr.log", zero.Add(time.Duration(at(when))).Format("2006-01-02T15:04:05.000Z ")+text)
+		add("nodes/"+cmp.Or(s.logNode, "n1")+"/stderr.log", runStart.Add(time.Duration(secondsToNS(when))).Format("2006-01-02T15:04:05.000Z ")+text)
 	}
 	return Read(files, history.NewTable(ops))
 }
 
 func leaderAt(seconds float64, node string, term uint64) run.Event {
-	return run.Event{T: at(seconds), Type: run.LeaderChanged, Node: node, Data: run.Pack(run.LeaderData{Term: term})}
+	return run.Event{T: secondsToNS(seconds), Type: run.LeaderChanged, Node: node, Data: run.Pack(run.LeaderData{Term: term})}
 }
 
 // downFor returns the events of n1 being down during s and restarting at its end.
@@ -133,30 +133,30 @@ func downFor(s Span) []run.Event {
 }
 
 // stepDuringSlowdown returns a function of time whose value is during within slowdownSpan, and normal otherwise.
-func inTrouble(usual, then int64) func(int64) int64 {
+func stepDuringSlowdown(normal, during int64) func(int64) int64 {
 	return func(t int64) int64 {
-		if trouble.has(t) {
-			return then
+		if slowdownSpan.contains(t) {
+			return during
 		}
-		return usual
+		return normal
 	}
 }
 
-func slowInTrouble(service int64) func(*history.Op) int64 {
-	return func(op *history.Op) int64 { return inTrouble(millisecond, service)(op.Due) }
+func slowServiceTime(service int64) func(*history.Op) int64 {
+	return func(op *history.Op) int64 { return stepDuringSlowdown(millisecond, service)(op.Due) }
 }
 
 func failWrites(during Span, text string) func(*history.Op) {
 	return func(op *history.Op) {
-		if op.Kind == history.Put && during.has(op.Due) {
+		if op.Kind == history.Put && during.contains(op.Due) {
 			op.Outcome, op.Error = history.Unknown, text
 		}
 	}
 }
 
-func hotIn(during Span) func(*history.Op) {
+func hotKeyDuring(during Span) func(*history.Op) {
 	return func(op *history.Op) {
-		if during.has(op.Due) && op.ID%7 > 1 {
+		if during.contains(op.Due) && op.ID%7 > 1 {
 			op.Key = "hot"
 		}
 	}
@@ -164,63 +164,63 @@ func hotIn(during Span) func(*history.Op) {
 
 func TestExplain(t *testing.T) {
 	t.Parallel()
-	stall := Span{at(4.1), at(5.1)}
-	afterStall := Span{at(4), at(5.5)}
+	stall := Span{secondsToNS(4.1), secondsToNS(5.1)}
+	afterStall := Span{secondsToNS(4), secondsToNS(5.5)}
 	always := func(v int64) func(int64) int64 { return func(int64) int64 { return v } }
 	for _, tt := range []struct {
 		name string
 		simulation
 		window       Span   // slowdownSpan if zero; wholeRun is analyzed without a baseline
 		blamed, want string // the culprit passed in as the resource suspect, and the expected culprit
-		says         string
+		wantEvidence string
 	}{
 		{name: "nothing"},
 		{
-			name: "a burst", simulation: simulation{rate: inTrouble(200, 2000)},
-			blamed: "cpu", want: "overload", says: "from 200/s to 2000/s",
+			name: "a burst", simulation: simulation{rate: stepDuringSlowdown(200, 2000)},
+			blamed: "cpu", want: "overload", wantEvidence: "from 200/s to 2000/s",
 		},
-		{name: "lost capacity", simulation: simulation{service: slowInTrouble(1e7)}, blamed: "disk", want: "disk"},
-		{name: "lost capacity without a suspect", simulation: simulation{service: slowInTrouble(1e7), cpus: 1}},
+		{name: "lost capacity", simulation: simulation{service: slowServiceTime(1e7)}, blamed: "disk", want: "disk"},
+		{name: "lost capacity without a suspect", simulation: simulation{service: slowServiceTime(1e7), cpus: 1}},
 		{
-			name: "always too much", simulation: simulation{rate: always(2000), cpus: 1}, window: whole,
-			blamed: "cpu", want: "overload", says: "2000/s were offered and 1000/s served",
+			name: "always too much", simulation: simulation{rate: always(2000), cpus: 1}, window: wholeRun,
+			blamed: "cpu", want: "overload", wantEvidence: "2000/s were offered and 1000/s served",
 		},
 		{
-			name: "always behind a slow disk", simulation: simulation{rate: always(2000), cpus: 0.1}, window: whole,
+			name: "always behind a slow disk", simulation: simulation{rate: always(2000), cpus: 0.1}, window: wholeRun,
 			blamed: "disk", want: "disk",
 		},
-		{name: "a long outage", simulation: simulation{stalls: []Span{{at(2), at(9)}}, cpus: 1}, window: whole},
+		{name: "a long outage", simulation: simulation{stalls: []Span{{secondsToNS(2), secondsToNS(9)}}, cpus: 1}, window: wholeRun},
 		{
-			name: "a key becomes hot", simulation: simulation{change: hotIn(trouble)},
-			blamed: "disk", want: "hot_key", says: "key hot had 71 %",
+			name: "a key becomes hot", simulation: simulation{change: hotKeyDuring(slowdownSpan)},
+			blamed: "disk", want: "hot_key", wantEvidence: "key hot had 71 %",
 		},
 		{
-			name: "always a hot key", simulation: simulation{change: hotIn(whole)}, window: whole,
+			name: "always a hot key", simulation: simulation{change: hotKeyDuring(wholeRun)}, window: wholeRun,
 			blamed: "locks", want: "hot_key",
 		},
 		{
-			name: "a fault beside a hot key", simulation: simulation{change: hotIn(whole), service: slowInTrouble(4e6)},
+			name: "a fault beside a hot key", simulation: simulation{change: hotKeyDuring(wholeRun), service: slowServiceTime(4e6)},
 			blamed: "disk", want: "disk",
 		},
 		{
-			name: "values grow", blamed: "serialization", want: "large_values", says: "from 256B to 256KiB",
-			simulation: simulation{service: slowInTrouble(4e6), size: func(t int64) (int, int) {
-				n := int(inTrouble(256, 256<<10)(t - 1))
+			name: "values grow", blamed: "serialization", want: "large_values", wantEvidence: "from 256B to 256KiB",
+			simulation: simulation{service: slowServiceTime(4e6), size: func(t int64) (int, int) {
+				n := int(stepDuringSlowdown(256, 256<<10)(t - 1))
 				return n, n
 			}},
 		},
 		{
 			name: "a flood from the clients' side", blamed: "network", want: "network",
-			simulation: simulation{service: slowInTrouble(4e6), size: func(t int64) (int, int) {
-				return int(inTrouble(256, 256<<10)(t)), 256
+			simulation: simulation{service: slowServiceTime(4e6), size: func(t int64) (int, int) {
+				return int(stepDuringSlowdown(256, 256<<10)(t)), 256
 			}},
 		},
 		{
-			name: "always large", simulation: simulation{valueSize: 512 << 10}, window: whole,
+			name: "always large", simulation: simulation{valueSize: 512 << 10}, window: wholeRun,
 			blamed: "cpu", want: "large_values",
 		},
 		{
-			name: "a snapshot", window: afterStall, blamed: "gc", want: "background", says: "snapshot for 1s from 4.1s",
+			name: "a snapshot", window: afterStall, blamed: "gc", want: "background", wantEvidence: "snapshot for 1s from 4.1s",
 			simulation: simulation{
 				stalls: []Span{stall}, log: map[float64]string{4.1: "starting snapshot", 5.1: "snapshot complete"},
 			},
@@ -231,33 +231,33 @@ func TestExplain(t *testing.T) {
 		},
 		{
 			name: "another node's save during a hung disk", window: afterStall, blamed: "disk", want: "disk",
-			simulation: simulation{stalls: []Span{stall}, log: map[float64]string{5.1: "DB saved on disk"}, logger: "n2"},
+			simulation: simulation{stalls: []Span{stall}, log: map[float64]string{5.1: "DB saved on disk"}, logNode: "n2"},
 		},
 		{
 			name: "the cache's snapshot", window: afterStall, blamed: "disk", want: "disk",
 			simulation: simulation{
 				stalls: []Span{stall}, log: map[float64]string{4.1: "starting snapshot", 5.1: "snapshot complete"},
-				logger: "cache",
+				logNode: "cache",
 			},
 		},
 		{
-			name: "a handover before a shutdown", window: Span{at(4), at(4.5)}, want: "down", says: "exited at 5.3s",
+			name: "a handover before a shutdown", window: Span{secondsToNS(4), secondsToNS(4.5)}, want: "down", wantEvidence: "exited at 5.3s",
 			simulation: simulation{
-				stalls: []Span{{at(4.1), at(4.3)}},
-				events: append([]run.Event{leaderAt(4.3, "n2", 2)}, downFor(Span{at(5.3), at(8)})...),
+				stalls: []Span{{secondsToNS(4.1), secondsToNS(4.3)}},
+				events: append([]run.Event{leaderAt(4.3, "n2", 2)}, downFor(Span{secondsToNS(5.3), secondsToNS(8)})...),
 			},
 		},
 		{
 			name: "a vacuum that is not logged", window: afterStall, blamed: "disk", want: "background",
-			says: "ExecVacuum",
+			wantEvidence: "ExecVacuum",
 			simulation: simulation{stalls: []Span{stall}, stacks: []run.StackSample{
-				{T: at(5), For: second, Node: "n1", On: []run.Stack{{Frames: "main;ExecVacuum;copy", NS: second / 2}}},
+				{T: secondsToNS(5), For: second, Node: "n1", On: []run.Stack{{Frames: "main;ExecVacuum;copy", NS: second / 2}}},
 			}},
 		},
 		{
 			name: "a snapshot during a fault", blamed: "disk", want: "disk",
 			simulation: simulation{
-				service: slowInTrouble(45e5), log: map[float64]string{5: "starting snapshot", 6.8: "snapshot complete"},
+				service: slowServiceTime(45e5), log: map[float64]string{5: "starting snapshot", 6.8: "snapshot complete"},
 			},
 		},
 		{
@@ -273,7 +273,7 @@ func TestExplain(t *testing.T) {
 			},
 		},
 		{
-			name: "an election", window: afterStall, want: "election", says: "n2 became leader at 5.1s",
+			name: "an election", window: afterStall, want: "election", wantEvidence: "n2 became leader at 5.1s",
 			simulation: simulation{stalls: []Span{stall}, events: []run.Event{leaderAt(5.1, "n2", 2)}},
 		},
 		{
@@ -281,7 +281,7 @@ func TestExplain(t *testing.T) {
 			simulation: simulation{stalls: []Span{stall}, events: append(downFor(stall), leaderAt(5.1, "n2", 2))},
 		},
 		{
-			name: "an election after a failed write", window: afterStall, want: "disk", says: "input/output error",
+			name: "an election after a failed write", window: afterStall, want: "disk", wantEvidence: "input/output error",
 			simulation: simulation{
 				stalls: []Span{stall}, events: []run.Event{leaderAt(5.1, "n2", 2)},
 				log: map[float64]string{4.1: "failed to commit logs: input/output error"},
@@ -299,7 +299,7 @@ func TestExplain(t *testing.T) {
 			},
 		},
 		{
-			name: "a failover", window: afterStall, blamed: "down", want: "down", says: "n2 won the election at 5.1s",
+			name: "a failover", window: afterStall, blamed: "down", want: "down", wantEvidence: "n2 won the election at 5.1s",
 			simulation: simulation{stalls: []Span{stall}, events: append(downFor(stall), leaderAt(5.1, "n2", 2))},
 		},
 		{
@@ -311,40 +311,40 @@ func TestExplain(t *testing.T) {
 			simulation: simulation{stalls: []Span{stall}, events: []run.Event{leaderAt(5.1, "n1", 1)}},
 		},
 		{
-			name: "a long replay", window: afterStall, blamed: "down", want: "recovery", says: "took 800ms",
+			name: "a long replay", window: afterStall, blamed: "down", want: "recovery", wantEvidence: "took 800ms",
 			simulation: simulation{
-				stalls: []Span{stall}, events: downFor(Span{at(4.1), at(4.2)}),
+				stalls: []Span{stall}, events: downFor(Span{secondsToNS(4.1), secondsToNS(4.2)}),
 				log: map[float64]string{4.3: "redo starts at 0/1", 5.1: "redo done at 0/2"},
 			},
 		},
 		{
 			name: "a short replay after a long downtime", window: afterStall, blamed: "down", want: "down",
 			simulation: simulation{
-				stalls: []Span{stall}, events: downFor(Span{at(4.1), at(4.7)}),
+				stalls: []Span{stall}, events: downFor(Span{secondsToNS(4.1), secondsToNS(4.7)}),
 				log: map[float64]string{4.7: "redo starts at 0/1", 5.1: "redo done at 0/2"},
 			},
 		},
 		{
-			name: "a quota", blamed: "locks", want: "refused", says: "n1 refused 300 writes: database space exceeded",
-			simulation: simulation{change: failWrites(trouble, "n1: database space exceeded")},
+			name: "a quota", blamed: "locks", want: "refused", wantEvidence: "n1 refused 300 writes: database space exceeded",
+			simulation: simulation{change: failWrites(slowdownSpan, "n1: database space exceeded")},
 		},
-		{name: "another message", simulation: simulation{change: failWrites(trouble, "ERR no")}, want: "refused"},
+		{name: "another message", simulation: simulation{change: failWrites(slowdownSpan, "ERR no")}, want: "refused"},
 		{
 			name: "shedding behind a slow disk", blamed: "disk", want: "disk",
-			simulation: simulation{change: failWrites(trouble, "UNAVAIL overloaded"), service: slowInTrouble(1e7)},
+			simulation: simulation{change: failWrites(slowdownSpan, "UNAVAIL overloaded"), service: slowServiceTime(1e7)},
 		},
-		{name: "timeouts", simulation: simulation{change: failWrites(trouble, "no answer from n1: i/o timeout")}},
+		{name: "timeouts", simulation: simulation{change: failWrites(slowdownSpan, "no answer from n1: i/o timeout")}},
 	} {
-		w := Window{Span: cmp.Or(tt.window, trouble), Leader: "n1"}
-		if w.Span != whole {
-			w.Baseline = []Span{baseline}
+		w := Window{Span: cmp.Or(tt.window, slowdownSpan), Leader: "n1"}
+		if w.Span != wholeRun {
+			w.Baseline = []Span{baselineSpan}
 		}
 		if tt.blamed != "" {
 			w.Suspects = []run.Suspect{{Culprit: tt.blamed, Node: "n1", Share: new(0.8)}}
 		}
 		got := append(tt.evidence(t).Explain(w), run.Suspect{})[0]
-		if got.Culprit != tt.want || !strings.Contains(strings.Join(got.Evidence, "\n"), tt.says) {
-			t.Errorf("%s: %q with %q, want %q with %q", tt.name, got.Culprit, got.Evidence, tt.want, tt.says)
+		if got.Culprit != tt.want || !strings.Contains(strings.Join(got.Evidence, "\n"), tt.wantEvidence) {
+			t.Errorf("%s: %q with %q, want %q with %q", tt.name, got.Culprit, got.Evidence, tt.want, tt.wantEvidence)
 		}
 		if got.Culprit != tt.blamed && (got.Node != "n1" || got.Remedy == "" || *got.Share < 0.5) {
 			t.Errorf("%s: node %q, share %v, remedy %q", tt.name, got.Node, *got.Share, got.Remedy)
@@ -352,33 +352,33 @@ func TestExplain(t *testing.T) {
 	}
 }
 
-func TestABacklogBelongsToTheDiskOnlyIfItIsSlow(t *testing.T) {
+func TestBacklogIsBlamedOnDiskOnlyIfFsyncIsSlow(t *testing.T) {
 	t.Parallel()
 	e := simulation{rate: func(int64) int64 { return 400 }, service: func(*history.Op) int64 { return 1e7 }}.evidence(t)
 	for fsync, want := range map[float64]string{1e6: "overload", 2e7: "disk"} {
 		disk := run.Suspect{Culprit: "disk", Node: "n1", Share: new(0.8), Signals: []run.Signal{{Unit: "ns", Now: fsync}}}
-		if got := e.Explain(Window{Span: whole, Leader: "n1", Suspects: []run.Suspect{disk}})[0].Culprit; got != want {
+		if got := e.Explain(Window{Span: wholeRun, Leader: "n1", Suspects: []run.Suspect{disk}})[0].Culprit; got != want {
 			t.Errorf("with an fsync of %.0f ms: %s, want %s", fsync/1e6, got, want)
 		}
 	}
 }
 
-func TestRefusalsAreThePeriodsOfTheStoresErrors(t *testing.T) {
+func TestRefusalsReturnsPeriodsOfRejectedWrites(t *testing.T) {
 	t.Parallel()
-	got := simulation{change: failWrites(trouble, "OOM command not allowed")}.evidence(t).Refusals()
-	if len(got) != 1 || got[0].common(trouble) < trouble.length()*99/100 || got[0].length() > trouble.length() {
-		t.Errorf("refusals %v, want %v", got, trouble)
+	got := simulation{change: failWrites(slowdownSpan, "OOM command not allowed")}.evidence(t).Refusals()
+	if len(got) != 1 || got[0].overlap(slowdownSpan) < slowdownSpan.length()*99/100 || got[0].length() > slowdownSpan.length() {
+		t.Errorf("refusals %v, want %v", got, slowdownSpan)
 	}
-	if got := (simulation{change: failWrites(trouble, "no node is the leader")}).evidence(t).Refusals(); got != nil {
+	if got := (simulation{change: failWrites(slowdownSpan, "no node is the leader")}).evidence(t).Refusals(); got != nil {
 		t.Errorf("an election counts as refusals: %v", got)
 	}
 }
 
 func TestHandoversAreShortElectionsWithoutDowntime(t *testing.T) {
 	t.Parallel()
-	stall, elected := Span{at(4), at(4.2)}, leaderAt(4.2, "n2", 2)
+	stall, elected := Span{secondsToNS(4), secondsToNS(4.2)}, leaderAt(4.2, "n2", 2)
 	got := simulation{stalls: []Span{stall}, events: []run.Event{elected}}.evidence(t).Handovers()
-	if len(got) != 1 || got[0].common(stall) != stall.length() || got[0].length() > 2*stall.length() {
+	if len(got) != 1 || got[0].overlap(stall) != stall.length() || got[0].length() > 2*stall.length() {
 		t.Errorf("handovers %v, want %v", got, stall)
 	}
 	for _, s := range []simulation{

@@ -13,91 +13,91 @@ import (
 // loadShare returns the share of the window's latency that a cause in the load explains. With a baseline, that is all
 // latency above the baseline's. Without one, it is the larger of the share spent waiting for a free client and the
 // summed shares of the resource suspects.
-func (q *inquiry) added() float64 {
-	if q.usual != nil {
+func (q *windowAnalysis) loadShare() float64 {
+	if q.baselineLoad != nil {
 		return q.shareOf(q.impact.total)
 	}
 	blamed := 0.0
 	for _, s := range q.Suspects {
 		blamed += *cmp.Or(s.Share, new(1.0))
 	}
-	queued := 1 - float64(median(&q.load.service))/float64(max(median(&q.load.latency), 1))
+	queued := 1 - float64(higherMedian(&q.load.service))/float64(max(higherMedian(&q.load.latency), 1))
 	return max(queued, blamed)
 }
 
 // higherMedian returns the median of the reads or of the writes, whichever is higher.
-func median(h *[2]stats.Hist) int64 { return max(h[0].Quantile(0.5), h[1].Quantile(0.5)) }
+func higherMedian(h *[2]stats.Hist) int64 { return max(h[0].Quantile(0.5), h[1].Quantile(0.5)) }
 
 // onset returns the first part of the window. A change in the load that caused a slowdown is visible there. Later, the
 // load may be back to normal while the queue drains.
-func (q *inquiry) onset() Span {
+func (q *windowAnalysis) onset() Span {
 	return Span{q.From, q.From + min(q.length(), max(q.length()/2, second))}
 }
 
 // detectRateIncrease finds a request rate above any that the store served without a slowdown. If a store falls behind
 // at a rate that it served before, it has lost capacity, which is not overload.
-func (q *inquiry) demandRose() *run.Suspect {
-	if q.usual == nil || q.events().closedLoop || q.blames(0.3, outages) {
+func (q *windowAnalysis) detectRateIncrease() *run.Suspect {
+	if q.baselineLoad == nil || q.events().closedLoop || q.blames(0.3, outageCulprits) {
 		return nil
 	}
-	before := q.usual.rate(q.usual.offered)
+	before := q.baselineLoad.rate(q.baselineLoad.offered)
 	now := q.measure(q.onset())
 	rise := now.rate(now.offered) / before
-	if rise < 1.5 || now.peak < 1.15*q.usual.peak || now.offered < 5*fewest {
+	if rise < 1.5 || now.peakRate < 1.15*q.baselineLoad.peakRate || now.offered < 5*minOps {
 		return nil
 	}
-	if rise < 3 && !q.load.backlog() && q.blames(0.5, devices, imposed, internals) {
+	if rise < 3 && !q.load.backlog() && q.blames(0.5, deviceCulprits, externalCulprits, internalCulprits) {
 		return nil
 	}
-	s := q.suspect(run.CulpritOverload, likely, q.added(), fmt.Sprintf(
+	s := q.newSuspect(run.CulpritOverload, confidenceLikely, q.loadShare(), fmt.Sprintf(
 		"offered load rose from %s to %s; %s were served",
-		perSecond(before), perSecond(now.peak), perSecond(now.rate(now.served))))
+		perSecond(before), perSecond(now.peakRate), perSecond(now.rate(now.served))))
 	q.addDropped(s)
 	if rise < 3 {
-		s.Confidence = possible
+		s.Confidence = confidencePossible
 	}
-	addSignal(s, "offered load", "per_s", before, now.peak, "requests that were due, at the peak")
-	return addSignal(s, "served load", "per_s", q.usual.rate(q.usual.served), now.rate(now.served),
+	addSignal(s, "offered load", "per_s", before, now.peakRate, "requests that were due, at the peak")
+	return addSignal(s, "served load", "per_s", q.baselineLoad.rate(q.baselineLoad.served), now.rate(now.served),
 		"successful responses, by the time of the response")
 }
 
 // detectSaturation finds a store that works steadily and still falls behind, because the load was always too high or
 // because the clients retry.
-func (q *inquiry) saturated() *run.Suspect {
+func (q *windowAnalysis) detectSaturation() *run.Suspect {
 	l := q.load
-	if l.behind < 0.75*l.seconds || q.events().closedLoop || q.blames(0.3, outages, imposed) {
+	if l.backlogSeconds < 0.75*l.seconds || q.events().closedLoop || q.blames(0.3, outageCulprits, externalCulprits) {
 		return nil
 	}
 	offered := l.rate(l.offered)
 	served := l.rate(l.served)
-	if q.usual != nil {
-		before := q.usual.rate(q.usual.offered + q.usual.retries)
+	if q.baselineLoad != nil {
+		before := q.baselineLoad.rate(q.baselineLoad.offered + q.baselineLoad.retries)
 		sent := l.rate(l.offered + l.retries)
-		if sent < 1.5*before || l.retries < l.offered/2 || q.blames(0.5, devices, internals) {
+		if sent < 1.5*before || l.retries < l.offered/2 || q.blames(0.5, deviceCulprits, internalCulprits) {
 			return nil
 		}
-		s := q.suspect(run.CulpritOverload, possible, q.added(), fmt.Sprintf(
+		s := q.newSuspect(run.CulpritOverload, confidencePossible, q.loadShare(), fmt.Sprintf(
 			"retries raised the load from %s to %s; %s were served",
 			perSecond(before), perSecond(sent), perSecond(served)))
 		return addSignal(s, "requests sent", "per_s", before, sent, "first attempts and retries")
 	}
 	cpus, busy := q.metrics().nodesCPU(q.Span)
-	if q.blames(0.5, internals) || !busy && len(q.Suspects) > 0 && !q.deviceIsFast() {
+	if q.blames(0.5, internalCulprits) || !busy && len(q.Suspects) > 0 && !q.deviceIsFast() {
 		return nil
 	}
-	s := q.suspect(run.CulpritOverload, possible, q.added(),
+	s := q.newSuspect(run.CulpritOverload, confidencePossible, q.loadShare(),
 		fmt.Sprintf("%s were offered and %s served", perSecond(offered), perSecond(served)),
 		fmt.Sprintf("%.0f %% of the requests waited for a free client", 100*l.queued/l.offered))
 	q.addDropped(s)
 	if busy {
-		s.Confidence = likely
+		s.Confidence = confidenceLikely
 		s.Evidence = append(s.Evidence, "the nodes used "+quantity.Digits(cpus)+" CPUs")
 	}
 	return s
 }
 
 // addDropped adds the number of dropped requests to the evidence: the offered rate was higher than the history shows.
-func (q *inquiry) addDropped(s *run.Suspect) {
+func (q *windowAnalysis) addDropped(s *run.Suspect) {
 	if n := q.events().dropped; n > 0 {
 		s.Evidence = append(s.Evidence, fmt.Sprintf("%d more requests of the run found the clients' queue full", n))
 	}
@@ -105,35 +105,35 @@ func (q *inquiry) addDropped(s *run.Suspect) {
 
 // deviceIsFast reports whether the strongest suspect is a disk or link whose own latency is a small part of the store's
 // service time. In that case requests queue in the store because there are too many of them.
-func (q *inquiry) deviceIsFast() bool {
-	if !q.blames(0, devices) || len(q.Suspects[0].Signals) == 0 {
+func (q *windowAnalysis) deviceIsFast() bool {
+	if !q.blames(0, deviceCulprits) || len(q.Suspects[0].Signals) == 0 {
 		return false
 	}
 	latency := q.Suspects[0].Signals[0]
-	return latency.Unit == "ns" && latency.Now < slowDevice && 5*latency.Now < float64(median(&q.load.service))
+	return latency.Unit == "ns" && latency.Now < slowDeviceLatency && 5*latency.Now < float64(higherMedian(&q.load.service))
 }
 
 // slowDeviceLatency is the latency, in ns, from which a disk or a link counts as slow under any load.
-const slowDevice = 10e6
+const slowDeviceLatency = 10e6
 
 func perSecond(v float64) string { return fmt.Sprintf("%.0f/s", v) }
 
 // detectHotKey finds a key with a large share of the requests that is slower than the other keys, or whose share rose
 // with the slowdown.
-func (q *inquiry) hotKey() *run.Suspect {
+func (q *windowAnalysis) detectHotKey() *run.Suspect {
 	now := q.load
-	if q.usual != nil {
+	if q.baselineLoad != nil {
 		now = q.measure(q.onset())
 	}
 	key, count := now.keys.top()
 	share := count / max(now.offered, 1)
 	before := 0.0
-	if count < fewest || share < 0.15 || q.blames(0.3, outages) {
+	if count < minOps || share < 0.15 || q.blames(0.3, outageCulprits) {
 		return nil
 	}
-	if q.usual != nil {
-		_, count := q.usual.keys.top()
-		before = count / q.usual.offered
+	if q.baselineLoad != nil {
+		_, count := q.baselineLoad.keys.top()
+		before = count / q.baselineLoad.offered
 		if share < before+0.15 || share < 1.5*before {
 			return nil
 		}
@@ -141,29 +141,29 @@ func (q *inquiry) hotKey() *run.Suspect {
 	hot, others := q.serviceTimes(key)
 	slower := others > 0 && hot >= 2*others
 	// The key's share rose with the slowdown, but the request rate did not.
-	rose := q.usual != nil && now.rate(now.offered) < 1.5*q.usual.rate(q.usual.offered)
-	confidence := likely
+	rose := q.baselineLoad != nil && now.rate(now.offered) < 1.5*q.baselineLoad.rate(q.baselineLoad.offered)
+	confidence := confidenceLikely
 	switch {
 	case slower:
-	case rose && !q.blames(0.5, imposed, []string{run.CulpritNetwork}),
-		share > 0.5 && q.usual == nil && q.blames(0.3, []string{run.CulpritLocks}) && others == 0:
-		confidence = possible
+	case rose && !q.blames(0.5, externalCulprits, []string{run.CulpritNetwork}),
+		share > 0.5 && q.baselineLoad == nil && q.blames(0.3, []string{run.CulpritLocks}) && others == 0:
+		confidence = confidencePossible
 	default:
 		return nil
 	}
 	text := fmt.Sprintf("key %.60s had %.0f %% of the requests", key, 100*share)
-	if q.usual != nil {
+	if q.baselineLoad != nil {
 		text += fmt.Sprintf(" (the top key in the baseline: %.0f %%)", 100*before)
 	}
-	s := q.suspect(run.CulpritHotKey, confidence, q.added(), text)
-	if slower && q.usual == nil {
+	s := q.newSuspect(run.CulpritHotKey, confidence, q.loadShare(), text)
+	if slower && q.baselineLoad == nil {
 		*s.Share = max(*s.Share, share*(1-float64(others)/float64(hot)))
 	}
 	if slower {
 		s.Evidence = append(s.Evidence, fmt.Sprintf("its median service time was %s, that of other keys %s",
 			quantity.Time(hot), quantity.Time(others)))
 	}
-	if q.usual != nil {
+	if q.baselineLoad != nil {
 		addSignal(s, "share of the top key", "share", before, share, "requests for one key are served one at a time")
 	}
 	return s
@@ -171,10 +171,10 @@ func (q *inquiry) hotKey() *run.Suspect {
 
 // serviceTimes returns the median service time of key and of the other keys, for the reads or the writes, whichever
 // differ more. It excludes the wait for a free client, which affects all keys alike. 0 means unknown.
-func (q *inquiry) serviceTimes(key string) (hot, others int64) {
+func (q *windowAnalysis) serviceTimes(key string) (hot, others int64) {
 	var ofKey, ofOthers [2]stats.Hist
 	for op := range q.table.During(q.From, q.To) {
-		if !q.has(op.Due) || op.Outcome == history.Fail {
+		if !q.contains(op.Due) || op.Outcome == history.Fail {
 			continue
 		}
 		into := &ofOthers
@@ -185,7 +185,7 @@ func (q *inquiry) serviceTimes(key string) (hot, others int64) {
 	}
 	for class := range ofKey {
 		a, b := ofKey[class].Quantile(0.5), ofOthers[class].Quantile(0.5)
-		if ofKey[class].N() >= fewest && ofOthers[class].N() >= fewest/2 && (others == 0 || a-b > hot-others) {
+		if ofKey[class].N() >= minOps && ofOthers[class].N() >= minOps/2 && (others == 0 || a-b > hot-others) {
 			hot = a
 			others = b
 		}
@@ -195,15 +195,15 @@ func (q *inquiry) serviceTimes(key string) (hot, others int64) {
 
 // Thresholds for the size of a value, in bytes.
 const (
-	notableValue = 8 << 10  // can slow down a store whose values were smaller before
-	largeValue   = 64 << 10 // costs more than a request's fixed overhead in any store
+	notableValueSize = 8 << 10  // can slow down a store whose values were smaller before
+	largeValueSize   = 64 << 10 // costs more than a request's fixed overhead in any store
 )
 
 // detectValueGrowth finds writes that became much larger with the slowdown. The history has no sizes, so it estimates
 // them from the bytes that the nodes received from clients. The nodes must also have written at least half as many
 // bytes, which rules out unrelated traffic.
-func (q *inquiry) valuesGrew() *run.Suspect {
-	if q.usual == nil || q.blames(0.3, outages) {
+func (q *windowAnalysis) detectValueGrowth() *run.Suspect {
+	if q.baselineLoad == nil || q.blames(0.3, outageCulprits) {
 		return nil
 	}
 	m := q.metrics()
@@ -212,39 +212,39 @@ func (q *inquiry) valuesGrew() *run.Suspect {
 	received := m.growth(clientBytes, onset)
 	// Few writes are sent during a stall, and few are due while its queue drains. Divide by the larger count, so that
 	// neither case inflates the size.
-	size := received / max(now.writes, now.written, 1)
-	before := m.growth(clientBytes, q.Baseline...) / max(q.usual.writes, 1)
-	if now.writes < fewest/2 || size < notableValue || size < 4*before || m.growth(writtenBytes, onset) < received/2 {
+	size := received / max(now.writes, now.writesSent, 1)
+	before := m.growth(clientBytes, q.Baseline...) / max(q.baselineLoad.writes, 1)
+	if now.writes < minOps/2 || size < notableValueSize || size < 4*before || m.growth(writtenBytes, onset) < received/2 {
 		return nil
 	}
 	// the baseline had hardly any writes, so only the read/write mix may have changed
-	if q.usual.writes < fewest/2 && size < largeValue/2 {
+	if q.baselineLoad.writes < minOps/2 && size < largeValueSize/2 {
 		return nil
 	}
-	s := q.suspect(run.CulpritLargeValues, likely, q.added(), fmt.Sprintf(
-		"the size of a write rose from %s to %s (%s/s)", bytes(before), bytes(size), bytes(received/onset.seconds())))
+	s := q.newSuspect(run.CulpritLargeValues, confidenceLikely, q.loadShare(), fmt.Sprintf(
+		"the size of a write rose from %s to %s (%s/s)", formatBytes(before), formatBytes(size), formatBytes(received/onset.seconds())))
 	return addSignal(s, "bytes per write", "bytes", before, size, "received from clients, then replicated and synced")
 }
 
 // detectLargeValues finds values that were large from the start, unless a fixed link delay explains the latency.
-func (q *inquiry) largeValues() *run.Suspect {
-	changed := q.usual != nil && len(q.Suspects) > 0 // a resource became slower while the values stayed the same size
-	if changed || q.blames(0.3, outages, imposed) || q.blames(0.5, []string{run.CulpritLocks}) {
+func (q *windowAnalysis) detectLargeValues() *run.Suspect {
+	changed := q.baselineLoad != nil && len(q.Suspects) > 0 // a resource became slower while the values stayed the same size
+	if changed || q.blames(0.3, outageCulprits, externalCulprits) || q.blames(0.5, []string{run.CulpritLocks}) {
 		return nil
 	}
 	size := float64(q.events().valueSize)
-	if size == 0 && q.load.writes >= fewest { // an external load tool does not report its value size
+	if size == 0 && q.load.writes >= minOps { // an external load tool does not report its value size
 		size = q.metrics().growth(clientBytes, q.Span) / q.load.writes
 	}
-	if size < largeValue {
+	if size < largeValueSize {
 		return nil
 	}
-	fixed := 2 * q.metrics().linkDelay() / float64(max(median(&q.load.latency), 1))
+	fixed := 2 * q.metrics().linkDelay() / float64(max(higherMedian(&q.load.latency), 1))
 	if fixed > 0.25 {
 		return nil
 	}
-	s := q.suspect(run.CulpritLargeValues, possible, q.added(), fmt.Sprintf("values had %s each, %s/s in all",
-		bytes(size), bytes(size*q.load.rate(q.load.offered))))
+	s := q.newSuspect(run.CulpritLargeValues, confidencePossible, q.loadShare(), fmt.Sprintf("values had %s each, %s/s in all",
+		formatBytes(size), formatBytes(size*q.load.rate(q.load.offered))))
 	// the time is spread over many resources, and only the link delay is independent of the value size
 	if len(q.Suspects) == 0 {
 		*s.Share = 1 - fixed
@@ -252,7 +252,7 @@ func (q *inquiry) largeValues() *run.Suspect {
 	return s
 }
 
-func bytes(v float64) string {
+func formatBytes(v float64) string {
 	switch {
 	case v >= 1<<20:
 		return quantity.Digits(v/(1<<20)) + "MiB"

@@ -10,15 +10,15 @@ import (
 
 // events holds the data from events.jsonl that the detectors need.
 type events struct {
-	closedLoop bool
-	valueSize  int
-	dropped    int64 // number of operations that the load dropped, which are not in the history
-	clock      nodelog.Clock
-	starts     map[string][]int64 // start times of each node's process, ascending
-	exits      map[string][]int64 // exit times of each node's process, ascending
-	elected    []activity         // instants at which a node became the leader
-	stalls     []Span             // periods in which a node was down, stopped or unreachable
-	oomKills   []run.Event
+	closedLoop    bool
+	valueSize     int
+	dropped       int64 // number of operations that the load dropped, which are not in the history
+	clock         nodelog.Clock
+	starts        map[string][]int64 // start times of each node's process, ascending
+	exits         map[string][]int64 // exit times of each node's process, ascending
+	leaderChanges []activity         // instants at which a node became the leader
+	stalls        []Span             // periods in which a node was down, stopped or unreachable
+	oomKills      []run.Event
 }
 
 func readEvents(fsys fs.FS) *events {
@@ -52,7 +52,7 @@ func readEvents(fsys fs.FS) *events {
 			now := leader{e.Node, d.Term}
 			// the same leader and term means that the leader only missed a poll
 			if before, known := leaders[shard]; known && before != now {
-				out.elected = append(out.elected, activity{Span: Span{e.T, e.T}, node: e.Node})
+				out.leaderChanges = append(out.leaderChanges, activity{Span: Span{e.T, e.T}, node: e.Node})
 			}
 			leaders[shard] = now
 		case run.NodeStood:

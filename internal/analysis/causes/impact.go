@@ -10,52 +10,52 @@ import (
 type impact struct {
 	Span
 	step  int64
-	steps []harm
-	total harm
+	steps []impactSum
+	total impactSum
 }
 
 // An impactSum is the summed client impact of a set of operations.
-type harm struct {
+type impactSum struct {
 	ops     float64
 	latency float64 // total latency, in ns
 	excess  float64 // total latency above the typical latency, in ns
 	// sum of log2(latency / twice the typical latency), so that a few timeouts cannot outweigh many slow requests
-	weight float64
-	done   int64 // time of the latest response
+	weight     float64
+	lastReturn int64 // time of the latest response
 }
 
-func (h *harm) add(o harm) {
+func (h *impactSum) add(o impactSum) {
 	h.ops += o.ops
 	h.latency += o.latency
 	h.excess += o.excess
 	h.weight += o.weight
-	h.done = max(h.done, o.done)
+	h.lastReturn = max(h.lastReturn, o.lastReturn)
 }
 
 // minFailureLatency is the minimum latency charged to a failed operation.
-const failure = 100 * millisecond
+const minFailureLatency = 100 * millisecond
 
-func (q *inquiry) measureImpact() *impact {
+func (q *windowAnalysis) measureImpact() *impact {
 	const maxSteps = 20_000
 	m := &impact{Span: q.Span, step: max(5*millisecond, q.length()/maxSteps)}
-	m.steps = make([]harm, q.length()/m.step+1)
-	var usual [2]float64
-	for class := range usual {
+	m.steps = make([]impactSum, q.length()/m.step+1)
+	var typicalLatency [2]float64
+	for class := range typicalLatency {
 		from := q.load
-		if q.usual != nil && q.usual.latency[class].N() > 0 {
-			from = q.usual
+		if q.baselineLoad != nil && q.baselineLoad.latency[class].N() > 0 {
+			from = q.baselineLoad
 		}
-		usual[class] = max(float64(from.latency[class].Quantile(0.5)), 1)
+		typicalLatency[class] = max(float64(from.latency[class].Quantile(0.5)), 1)
 	}
 	for op := range q.table.During(q.From, q.To) {
-		if !q.has(op.Due) {
+		if !q.contains(op.Due) {
 			continue
 		}
-		latency, typical := float64(op.Return-op.Due), usual[classOf(op)]
+		latency, typical := float64(op.Return-op.Due), typicalLatency[classOf(op)]
 		if op.Outcome != history.OK {
-			latency = max(latency, float64(failure))
+			latency = max(latency, float64(minFailureLatency))
 		}
-		h := harm{1, latency, max(latency-typical, 0), math.Log2(max(latency/(2*typical), 1)), op.Return}
+		h := impactSum{1, latency, max(latency-typical, 0), math.Log2(max(latency/(2*typical), 1)), op.Return}
 		m.steps[(op.Due-q.From)/m.step].add(h)
 		m.total.add(h)
 	}
@@ -64,13 +64,13 @@ func (q *inquiry) measureImpact() *impact {
 
 // affectedBy returns the impact on the operations that were due during the spans, or while the queue behind a span
 // drained. It excludes operations that were due long before a span began.
-func (m *impact) of(spans []Span) (sum harm) {
+func (m *impact) affectedBy(spans []Span) (sum impactSum) {
 	counted := make([]bool, len(m.steps))
 	for _, s := range spans {
 		// Widen the span: operations that were due just before it also wait, and the work leaves dirty pages to flush
 		// and files to delete.
-		edge := min(max(s.length()/5, 20*millisecond), second/2)
-		from, to := m.indices(Span{s.From - edge, max(m.drained(s.To), s.To+edge)})
+		margin := min(max(s.length()/5, 20*millisecond), second/2)
+		from, to := m.indices(Span{s.From - margin, max(m.drainedAt(s.To), s.To+margin)})
 		for i := from; i < to; i++ {
 			if !counted[i] {
 				counted[i] = true
@@ -89,7 +89,7 @@ func (m *impact) indices(s Span) (from, to int64) {
 	return max(s.From-m.From, 0) / m.step, (min(s.To, m.To)-m.From)/m.step + 1
 }
 
-func (m *impact) during(s Span) (sum harm) {
+func (m *impact) during(s Span) (sum impactSum) {
 	from, to := m.indices(s)
 	for _, h := range m.steps[from:to] {
 		sum.add(h)
@@ -99,13 +99,13 @@ func (m *impact) during(s Span) (sum harm) {
 
 // drainedAt returns the time at which the queue that existed at t had drained. The queue lasts while operations are due
 // before the earlier ones finish, and while their latency keeps falling. Latency that stays high has another cause.
-func (m *impact) drained(t int64) int64 {
-	const stride, leastFall = 100 * millisecond, 0.1 // minFall is in ns of latency per ns of elapsed time
+func (m *impact) drainedAt(t int64) int64 {
+	const stride, minFall = 100 * millisecond, 0.1 // minFall is in ns of latency per ns of elapsed time
 	queue := m.during(Span{t - stride, t})
 	limit := 1.1 * queue.latency / max(queue.ops, 1)
-	for ; t < min(queue.done, m.To); t += stride {
+	for ; t < min(queue.lastReturn, m.To); t += stride {
 		next := m.during(Span{t, t + stride})
-		limit -= leastFall * float64(stride)
+		limit -= minFall * float64(stride)
 		if next.latency > limit*next.ops {
 			break
 		}
@@ -115,8 +115,8 @@ func (m *impact) drained(t int64) int64 {
 }
 
 // shareOf returns h's share of the window's added latency, or of its total latency if there is no baseline.
-func (q *inquiry) shareOf(h harm) float64 {
-	if q.usual == nil {
+func (q *windowAnalysis) shareOf(h impactSum) float64 {
+	if q.baselineLoad == nil {
 		return h.excess / max(q.impact.total.latency, 1)
 	}
 	return h.excess / max(q.impact.total.excess, 1)
@@ -124,7 +124,7 @@ func (q *inquiry) shareOf(h harm) float64 {
 
 // accountsFor reports whether the slowdown is confined to the operations in h: they have at least half of the impact,
 // and the window's other operations were few or much faster.
-func (q *inquiry) accountsFor(h harm) bool {
+func (q *windowAnalysis) accountsFor(h impactSum) bool {
 	all := q.impact.total
 	if q.shareOf(h) < 0.5 || h.weight < 0.5*all.weight {
 		return false
@@ -144,7 +144,7 @@ func (e *Evidence) outageAround(t int64, class int) Span {
 			continue
 		}
 		load = Span{min(load.From, op.Due), max(load.To, op.Return)}
-		if near.has(op.Return) && op.Outcome == history.OK {
+		if near.contains(op.Return) && op.Outcome == history.OK {
 			answered[(op.Return-near.From)/step] = true
 		}
 	}
@@ -163,7 +163,7 @@ func (e *Evidence) outageAround(t int64, class int) Span {
 }
 
 // outage calls [Evidence.outageAround] for writes, or for reads if the load has hardly any writes.
-func (q *inquiry) outage(t int64) Span {
+func (q *windowAnalysis) outage(t int64) Span {
 	if q.load.writes < 0.05*q.load.offered {
 		return q.outageAround(t, 0)
 	}

@@ -8,62 +8,62 @@ import (
 )
 
 // A loadStats summarizes the operations of some periods, in bounded memory.
-type load struct {
-	flow
-	seconds float64
-	writes  float64 // number of offered operations that are not reads
-	retries float64 // number of retries that were sent
-	written float64 // number of writes that were sent
-	peak    float64 // highest offered rate in any half second, per second
-	behind  float64 // seconds in which the store served requests but had a backlog
+type loadStats struct {
+	opCounts
+	seconds        float64
+	writes         float64 // number of offered operations that are not reads
+	retries        float64 // number of retries that were sent
+	writesSent     float64 // number of writes that were sent
+	peakRate       float64 // highest offered rate in any half second, per second
+	backlogSeconds float64 // seconds in which the store served requests but had a backlog
 
 	latency     [2]stats.Hist // latency of reads and of writes, indexed by classOf
 	service     [2]stats.Hist // latency of successful operations without the wait for a free client, indexed by classOf
-	keys, nodes tally
+	keys, nodes frequencyCounter
 }
 
 // opCounts counts the operations of one period.
-type flow struct {
+type opCounts struct {
 	offered float64 // operations that were due, excluding retries
 	served  float64 // operations whose successful response arrived in the period
 	queued  float64 // operations that were due and had to wait for a free client
 }
 
 // queuedThreshold is the wait for a free client above which an operation counts as queued.
-const queueWait = 20 * millisecond
+const queuedThreshold = 20 * millisecond
 
-func (e *Evidence) measure(spans ...Span) *load {
+func (e *Evidence) measure(spans ...Span) *loadStats {
 	const step = second / 2
-	l := &load{}
+	l := &loadStats{}
 	for _, s := range spans {
 		l.seconds += s.seconds()
-		steps := make([]flow, s.length()/step+1)
+		steps := make([]opCounts, s.length()/step+1)
 		for op := range e.table.During(s.From, s.To) {
-			if s.has(op.Return) && op.Outcome == history.OK {
+			if s.contains(op.Return) && op.Outcome == history.OK {
 				steps[(op.Return-s.From)/step].served++
 				l.nodes.add(op.Node)
 				l.service[classOf(op)].Record(op.Return - op.Call)
 			}
-			if s.has(op.Call) && op.Return > op.Call {
-				l.written += float64(classOf(op))
+			if s.contains(op.Call) && op.Return > op.Call {
+				l.writesSent += float64(classOf(op))
 				l.retries += float64(min(op.ID/history.Again, 1))
 			}
-			if !s.has(op.Due) || op.ID >= history.Again {
+			if !s.contains(op.Due) || op.ID >= history.Again {
 				continue
 			}
 			l.writes += float64(classOf(op))
 			steps[(op.Due-s.From)/step].offered++
-			if op.Call-op.Due > queueWait {
+			if op.Call-op.Due > queuedThreshold {
 				steps[(op.Due-s.From)/step].queued++
 			}
 			l.latency[classOf(op)].Record(op.Return - op.Due)
 			l.keys.add(op.Key)
 		}
 		for i, f := range steps {
-			l.flow = flow{l.offered + f.offered, l.served + f.served, l.queued + f.queued}
-			l.peak = max(l.peak, f.offered/Span{0, min(step, s.length())}.seconds())
+			l.opCounts = opCounts{l.offered + f.offered, l.served + f.served, l.queued + f.queued}
+			l.peakRate = max(l.peakRate, f.offered/Span{0, min(step, s.length())}.seconds())
 			if f.served > 0 && f.backlog() {
-				l.behind += Span{0, min(step, s.length()-int64(i)*step)}.seconds()
+				l.backlogSeconds += Span{0, min(step, s.length()-int64(i)*step)}.seconds()
 			}
 		}
 	}
@@ -78,11 +78,11 @@ func classOf(op *history.Op) int {
 	return 1
 }
 
-func (l *load) rate(count float64) float64 { return count / l.seconds }
+func (l *loadStats) rate(count float64) float64 { return count / l.seconds }
 
 // backlog reports whether the store fell behind: it served clearly less than was offered, or most operations queued.
-func (f flow) backlog() bool {
-	return f.offered >= fewest && (f.served < 0.8*f.offered-fewest/2 || f.queued > 0.6*f.offered)
+func (f opCounts) backlog() bool {
+	return f.offered >= minOps && (f.served < 0.8*f.offered-minOps/2 || f.queued > 0.6*f.offered)
 }
 
 // Rates returns the operations per second that were due in a period, and those that succeeded in it.
@@ -99,16 +99,16 @@ func (e *Evidence) Backlog(s Span) bool { return e != nil && s.length() > 0 && e
 
 // A frequencyCounter finds the most frequent string in a stream with the Misra-Gries algorithm. A count is too low by
 // at most 1/maxCounters of the length of the stream.
-type tally struct{ counts map[string]*float64 }
+type frequencyCounter struct{ counts map[string]*float64 }
 
-const tallySize = 64
+const maxCounters = 64
 
-func (t *tally) add(text string) {
+func (t *frequencyCounter) add(text string) {
 	switch n := t.counts[text]; {
 	case text == "":
 	case n != nil:
 		*n++
-	case len(t.counts) < tallySize:
+	case len(t.counts) < maxCounters:
 		if t.counts == nil {
 			t.counts = map[string]*float64{}
 		}
@@ -123,7 +123,7 @@ func (t *tally) add(text string) {
 	}
 }
 
-func (t *tally) top() (text string, count float64) {
+func (t *frequencyCounter) top() (text string, count float64) {
 	for other, n := range t.counts {
 		if *n > count || *n == count && other < text {
 			text = other

@@ -19,8 +19,8 @@ const (
 
 // metrics holds the telemetry that the detectors need.
 type metrics struct {
-	counters map[string][]*counter // by counter name, with one counter for each node
-	links    []*float64            // the lowest one-way delay seen on each link, in ns
+	counters      map[string][]*counter // by counter name, with one counter for each node
+	minLinkDelays []*float64            // the lowest one-way delay seen on each link, in ns
 }
 
 func readMetrics(fsys fs.FS) *metrics {
@@ -29,7 +29,7 @@ func readMetrics(fsys fs.FS) *metrics {
 		switch name := s.Source + "." + s.Name; {
 		case s.Source == run.LinkSource && strings.HasSuffix(name, "_ns"):
 			lowest := new(math.Inf(1))
-			m.links = append(m.links, lowest)
+			m.minLinkDelays = append(m.minLinkDelays, lowest)
 			return func(_ int64, v float64) { *lowest = min(*lowest, v) }
 		case s.Node == "client":
 		case name == clientBytes, name == writtenBytes, name == nodeCPU, name == hostCPU:
@@ -66,7 +66,7 @@ func (m *metrics) nodesCPU(s Span) (cpus float64, busy bool) {
 
 // linkDelay returns the one-way delay of the slowest link when it was idle, in ns.
 func (m *metrics) linkDelay() (delay float64) {
-	for _, lowest := range m.links {
+	for _, lowest := range m.minLinkDelays {
 		delay = max(delay, *lowest)
 	}
 	return delay

@@ -11,24 +11,24 @@ import (
 )
 
 // lazyRegexp returns a function that compiles expr on first use.
-func pattern(expr string) func() *regexp.Regexp {
+func lazyRegexp(expr string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
 }
 
 // maxMatchBytes is the number of leading bytes of a message that patterns are matched against.
-const maxText = 400
+const maxMatchBytes = 400
 
 // An edge indicates whether a log line marks the beginning or the end of some work.
 type edge int
 
 const (
-	begins edge = iota + 1
-	ends
-	ready // the node accepts requests again, which ends a recovery shown by an earlier line
+	edgeBegin edge = iota + 1
+	edgeEnd
+	edgeReady // the node accepts requests again, which ends a recovery shown by an earlier line
 )
 
 // A workKind is a kind of work that stores log, with the patterns that recognize it.
-type topic struct {
+type workKind struct {
 	culprit, name string
 	words         []string // a line must contain one of these words before the slower patterns are tried
 	// patterns for the beginning and end of the work, matched against lower-case text
@@ -37,23 +37,23 @@ type topic struct {
 
 // Most stores use the same verbs for background work.
 var (
-	workBegins = pattern(`\b(start|begin|trigger|creating|taking|sending|saving|writing|running|initiat)` +
+	workBeginPattern = lazyRegexp(`\b(start|begin|trigger|creating|taking|sending|saving|writing|running|initiat)` +
 		`|\b(defragmenting|compacting|snapshotting|rewriting|checkpointing|vacuuming)\b|compact tree`)
-	workEnds = pattern(`\b(finished|completed?|done|saved|terminated|taken|took|sent|ended|elapsed)\b` +
+	workEndPattern = lazyRegexp(`\b(finished|completed?|done|saved|terminated|taken|took|sent|ended|elapsed)\b` +
 		`|\b(defragmented|compacted|rewritten)\b|automatic (aggressive )?vacuum`)
 )
 
 // workKinds are tried in order. Recovery is first, because loading a snapshot is recovery while writing one is
 // background work.
-var topics = []topic{
+var workKinds = []workKind{
 	{
 		run.CulpritRecovery, "recovery",
 		[]string{"recover", "replay", "restor", "load", "redo", "read", "appl", "install", "interrupted", "serving:"},
-		pattern(`redo starts|recovery in progress|system was interrupted` +
+		lazyRegexp(`redo starts|recovery in progress|system was interrupted` +
 			`|(start|beginn)ing (\w+ )?(restore|recovery|replay)` +
 			`|(loading|reading) (the )?(rdb|aof|db|dataset|snapshot|wal|log|journal|checkpoint)` +
 			`|(applying|installing) snapshot|\b(replaying|recovering|restoring)\b`),
-		pattern(`redo done|(recovery|replay|restore)( is)? (complete|done|finished|took)` +
+		lazyRegexp(`redo done|(recovery|replay|restore)( is)? (complete|done|finished|took)` +
 			`|\b(replayed|recovered|restored)\b|(done|finished) (load|recover|replay|restor)` +
 			`|(db|dataset|snapshot|txns) loaded|loaded (the )?(snapshot|wal|log)` +
 			`|(applied|installed) (\w+ )?snapshot|: serving: .*after=`),
@@ -61,26 +61,26 @@ var topics = []topic{
 	{
 		run.CulpritElection, "election",
 		[]string{"elect", "leader", "candidate", "failover", "promot", "master mode", "new timeline", "looking"},
-		pattern(`start\w* (a new )?election|(entering|became) (pre-)?candidate|transfer\w* leadership` +
+		lazyRegexp(`start\w* (a new )?election|(entering|became) (pre-)?candidate|transfer\w* leadership` +
 			`|leadership transfer|new election|failover (requested|triggered)|promote request|\blooking$`),
-		pattern(`became (the )?leader|election (won|took)|won (the )?election|elected (as )?(the )?leader$` +
+		lazyRegexp(`became (the )?leader|election (won|took)|won (the )?election|elected (as )?(the )?leader$` +
 			`|is (the )?new .*leader|new stream leader|master mode enabled` +
 			`|selected new timeline|promoted (self )?to (leader|primary|master)`),
 	},
-	{run.CulpritBackground, "defragmentation", []string{"defrag"}, workBegins, workEnds},
-	{run.CulpritBackground, "log rewrite", []string{"rewrit"}, workBegins, workEnds},
-	{run.CulpritBackground, "compaction", []string{"compact"}, workBegins, workEnds},
-	{run.CulpritBackground, "checkpoint", []string{"checkpoint", "restartpoint"}, workBegins, workEnds},
-	{run.CulpritBackground, "vacuum", []string{"vacuum"}, workBegins, workEnds},
+	{run.CulpritBackground, "defragmentation", []string{"defrag"}, workBeginPattern, workEndPattern},
+	{run.CulpritBackground, "log rewrite", []string{"rewrit"}, workBeginPattern, workEndPattern},
+	{run.CulpritBackground, "compaction", []string{"compact"}, workBeginPattern, workEndPattern},
+	{run.CulpritBackground, "checkpoint", []string{"checkpoint", "restartpoint"}, workBeginPattern, workEndPattern},
+	{run.CulpritBackground, "vacuum", []string{"vacuum"}, workBeginPattern, workEndPattern},
 	{
 		run.CulpritBackground, "snapshot",
 		[]string{"snapshot", "background saving", "bgsave", "db saved", "backup"},
-		workBegins, workEnds,
+		workBeginPattern, workEndPattern,
 	},
 }
 
 // failureKinds are errors that make a node exit or step down. They have no patterns: any one of their words is enough.
-var failures = []topic{
+var failureKinds = []workKind{
 	{
 		culprit: run.CulpritDisk, name: "I/O error",
 		words: []string{"input/output error", "read-only file system", "no space left on device"},
@@ -89,49 +89,49 @@ var failures = []topic{
 }
 
 var (
-	serves = pattern(`ready to (accept|serve)|(server|service) is ready`)
+	readyPattern = lazyRegexp(`ready to (accept|serve)|(server|service) is ready`)
 	// unrelatedPattern matches lines that contain a workKind's words but do not report such work.
-	unrelated = pattern(`\b(fail|cannot|unable|skip|reject|ignor|error|statement:|purge)|too frequently|member|percent`)
+	unrelatedPattern = lazyRegexp(`\b(fail|cannot|unable|skip|reject|ignor|error|statement:|purge)|too frequently|member|percent`)
 	// durationPattern matches the ways in which stores report how long something took. It captures the number and the
 	// unit.
-	duration = pattern(`(?:\b(?:took|elapsed|total|after|duration)"?(?: time)? ?[=:-]? ?"?|\bin |: )` +
+	durationPattern = lazyRegexp(`(?:\b(?:took|elapsed|total|after|duration)"?(?: time)? ?[=:-]? ?"?|\bin |: )` +
 		`(\d+(?:\.\d+)?) ?(ns|µs|us|ms|milliseconds|s|sec|secs|seconds|m[\d.]+s)\b`)
 )
 
 // A logLine is the classification of one log line.
 type logLine struct {
-	topic *topic
-	edge  edge
-	took  int64 // reported duration in ns; 0 if the line has none
+	kind *workKind
+	edge edge
+	took int64 // reported duration in ns; 0 if the line has none
 }
 
 // classify returns the work that a log message reports, if any. details is the rest of a structured line, which may
 // contain a duration.
 func classify(message, details string) (l logLine, ok bool) {
-	message = message[:min(len(message), maxText)]
-	details = details[:min(len(details), maxText)]
+	message = message[:min(len(message), maxMatchBytes)]
+	details = details[:min(len(details), maxMatchBytes)]
 	// drop statistics in parentheses, which mention other kinds of work
 	text, _, _ := strings.Cut(strings.ToLower(message), " (")
-	if strings.Contains(text, "ready") && serves().MatchString(text) {
-		return logLine{topic: &topics[0], edge: ready}, true
+	if strings.Contains(text, "ready") && readyPattern().MatchString(text) {
+		return logLine{kind: &workKinds[0], edge: edgeReady}, true
 	}
-	for i := range failures {
-		if containsAny(text, failures[i].words) || containsAny(details, failures[i].words) {
-			return logLine{topic: &failures[i], edge: begins}, true
+	for i := range failureKinds {
+		if containsAny(text, failureKinds[i].words) || containsAny(details, failureKinds[i].words) {
+			return logLine{kind: &failureKinds[i], edge: edgeBegin}, true
 		}
 	}
-	for i := range topics {
-		t := &topics[i]
+	for i := range workKinds {
+		t := &workKinds[i]
 		if !containsAny(text, t.words) {
 			continue
 		}
 		switch {
-		case unrelated().MatchString(text):
+		case unrelatedPattern().MatchString(text):
 			return l, false
 		case t.end().MatchString(text):
-			return logLine{t, ends, tookIn(strings.ToLower(message) + " " + details)}, true
+			return logLine{t, edgeEnd, longestDuration(strings.ToLower(message) + " " + details)}, true
 		case t.begin().MatchString(text):
-			return logLine{topic: t, edge: begins}, true
+			return logLine{kind: t, edge: edgeBegin}, true
 		}
 	}
 	return l, false
@@ -148,8 +148,8 @@ func containsAny(text string, words []string) bool {
 
 // longestDuration returns the longest duration that text reports, in ns. The first would not do, because PostgreSQL
 // lists the parts before the total.
-func tookIn(text string) (took int64) {
-	for _, m := range duration().FindAllStringSubmatch(text, 16) {
+func longestDuration(text string) (took int64) {
+	for _, m := range durationPattern().FindAllStringSubmatch(text, 16) {
 		unit := m[2]
 		if strings.HasPrefix(unit, "sec") {
 			unit = "s"
@@ -165,7 +165,7 @@ func tookIn(text string) (took int64) {
 
 // splitMessage splits a JSON log line into its message and the text after it. Any other line is returned whole as the
 // message.
-func messageOf(line string) (message, details string) {
+func splitMessage(line string) (message, details string) {
 	if strings.HasPrefix(line, "{") {
 		for _, field := range []string{`"msg":`, `"message":`} {
 			_, rest, _ := strings.Cut(line, field)

@@ -22,8 +22,8 @@ func TestClassifyRecordedLines(t *testing.T) {
 			continue // a heading with the name of a store
 		}
 		got := "nothing"
-		if l, ok := classify(messageOf(line)); ok {
-			got = l.topic.name + " " + map[edge]string{begins: "begins", ends: "ends", ready: "ready"}[l.edge]
+		if l, ok := classify(splitMessage(line)); ok {
+			got = l.kind.name + " " + map[edge]string{edgeBegin: "begins", edgeEnd: "ends", edgeReady: "ready"}[l.edge]
 			if l.took > 0 {
 				got += " after " + time.Duration(l.took).Round(time.Millisecond).String()
 			}
@@ -34,17 +34,17 @@ func TestClassifyRecordedLines(t *testing.T) {
 	}
 }
 
-func TestPairTimesTheStepsOfAStart(t *testing.T) {
-	var marks []mark
+func TestPairLogEventsTimesStartupSteps(t *testing.T) {
+	var marks []logEvent
 	for i, line := range []string{
 		"recovered v3 backend", "kvstore restored", "a became candidate", "a became leader",
 		"ready to serve client requests", "recovered a lease", "triggering snapshot", "saved snapshot",
 	} {
 		l, _ := classify(line, "")
-		marks = append(marks, mark{logLine: l, at: int64(i+2) * second})
+		marks = append(marks, logEvent{logLine: l, at: int64(i+2) * second})
 	}
 	var got []string
-	for _, a := range pair("n1", marks, []int64{second}) {
+	for _, a := range pairLogEvents("n1", marks, []int64{second}) {
 		got = append(got, fmt.Sprint(a.name, " ", a.From/second, "-", a.To/second))
 	}
 	const want = "recovery 1-2, recovery 2-3, election 4-5, recovery 5-6, snapshot 8-9"
@@ -55,12 +55,12 @@ func TestPairTimesTheStepsOfAStart(t *testing.T) {
 
 func TestRefusalOf(t *testing.T) {
 	for text, want := range map[string]refusal{
-		"rpc error: code = ResourceExhausted desc = etcdserver: mvcc: database space exceeded":   atLimit,
-		"OOM command not allowed when used memory > 'maxmemory'.":                                atLimit,
-		"rpc error: code = InvalidArgument desc = etcdserver: request is too large":              atLimit,
-		"FATAL: sorry, too many clients already (SQLSTATE 53300)":                                atLimit,
-		"UNAVAIL too many writes are waiting (max_queue, max_queue_bytes)":                       otherwise,
-		"NOREPLICAS Not enough good replicas to write.":                                          otherwise,
+		"rpc error: code = ResourceExhausted desc = etcdserver: mvcc: database space exceeded":   refusedByLimit,
+		"OOM command not allowed when used memory > 'maxmemory'.":                                refusedByLimit,
+		"rpc error: code = InvalidArgument desc = etcdserver: request is too large":              refusedByLimit,
+		"FATAL: sorry, too many clients already (SQLSTATE 53300)":                                refusedByLimit,
+		"UNAVAIL too many writes are waiting (max_queue, max_queue_bytes)":                       refusedOther,
+		"NOREPLICAS Not enough good replicas to write.":                                          refusedOther,
 		"no answer from n1: rpc error: code = DeadlineExceeded desc = context deadline exceeded": notRefused,
 		"no answer from n1: read tcp 10.77.0.9:4->10.77.0.1:6379: i/o timeout":                   notRefused,
 		"dial tcp 10.77.0.1:2379: connect: connection refused":                                   notRefused,
@@ -79,7 +79,7 @@ func FuzzClassify(f *testing.F) {
 	f.Add(`{"msg":"finished compaction","took":"1m2.5s"}`)
 	f.Add("12:00:00 INFO snapshot taken in 99999999999999999999 ms \xff")
 	f.Fuzz(func(t *testing.T, line string) {
-		message, details := messageOf(line)
+		message, details := splitMessage(line)
 		l, _ := classify(message, details)
 		if quote := quoteOf(message); l.took < 0 || len(quote) > 128 || !utf8.ValidString(quote) {
 			t.Errorf("%q: took %d, quote %q", line, l.took, quote)

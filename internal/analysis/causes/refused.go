@@ -12,56 +12,56 @@ import (
 type refusal int
 
 const (
-	notRefused refusal = iota // no error, no response, or a symptom of an election or a restart
-	otherwise                 // any other error message from the store
-	atLimit                   // a quota, a limit or a setting rejects the operation, however fast the store is
+	notRefused     refusal = iota // no error, no response, or a symptom of an election or a restart
+	refusedOther                  // any other error message from the store
+	refusedByLimit                // a quota, a limit or a setting rejects the operation, however fast the store is
 )
 
 var (
-	limitError = pattern(`(?i)\bOOM\b|maxmemory|quota|no space|disk (is )?full` +
+	limitError = lazyRegexp(`(?i)\bOOM\b|maxmemory|quota|no space|disk (is )?full` +
 		`|(database|storage|store) (or disk )?is full|out of (memory|disk|space)` +
 		`|insufficient (storage|resources)|(space|bytes|messages|limits?|size) exceeded` +
 		`|too (large|big|many (clients|connections))|larger than max|exceeds? (the )?max|max(imum)? (number|payload)` +
 		`|MISCONF|read.only (transaction|mode)|rate.limit|permission denied|NOPERM|NOAUTH|not authori[sz]ed`)
-	symptomError = pattern(`(?i)^not sent|time[d ]*out|deadline|cancel|no answer|no (response|responders)` +
+	symptomError = lazyRegexp(`(?i)^not sent|time[d ]*out|deadline|cancel|no answer|no (response|responders)` +
 		`|connection|connect:|\bconn\b|\bdial|\bEOF\b|broken pipe|unreachable|no route|closed|transport|session` +
 		`|leader|quorum|election|primary|master|\bMOVED\b|redirect|CLUSTERDOWN|TRYAGAIN|read.?only replica` +
 		`|loading|starting up|shutting down|shut down|recovery|not yet accepting|stopped|exited|downstream` +
 		`|conflict|withdrawn|took no entry|replicas? (acknowledged|in time)`)
 	// clientErrorPrefix matches the text that clients put before the store's error message.
-	wrapping = pattern(`^(no answer from [\w-]+: |rpc error: code = \w+ desc = )+`)
+	clientErrorPrefix = lazyRegexp(`^(no answer from [\w-]+: |rpc error: code = \w+ desc = )+`)
 )
 
 // A refusalClassifier classifies errors. It caches the last result, because most errors repeat.
-type refusals struct {
-	text string
-	kind refusal
+type refusalClassifier struct {
+	lastError string
+	lastKind  refusal
 }
 
-func (r *refusals) of(op *history.Op) refusal {
+func (r *refusalClassifier) classify(op *history.Op) refusal {
 	if op.Outcome == history.OK || op.Error == "" {
 		return notRefused
 	}
-	if op.Error != r.text {
-		r.text = strings.Clone(op.Error)
-		r.kind = refusalOf(op.Error)
+	if op.Error != r.lastError {
+		r.lastError = strings.Clone(op.Error)
+		r.lastKind = refusalOf(op.Error)
 	}
-	return r.kind
+	return r.lastKind
 }
 
 func refusalOf(text string) refusal {
-	text = text[:min(len(text), maxText)]
+	text = text[:min(len(text), maxMatchBytes)]
 	switch {
 	case limitError().MatchString(text):
-		return atLimit
+		return refusedByLimit
 	case symptomError().MatchString(text):
 		return notRefused
 	}
-	return otherwise
+	return refusedOther
 }
 
 // minRefusedShare is the fraction of the reads or of the writes that must be refused for refusals to be reported.
-const refusedShare = 0.1
+const minRefusedShare = 0.1
 
 // Refusals returns the periods in which the store refused operations.
 func (e *Evidence) Refusals() (spans []Span) {
@@ -73,22 +73,22 @@ func (e *Evidence) Refusals() (spans []Span) {
 		refused int
 	}
 	var periods []period
-	var errs refusals
+	var errs refusalClassifier
 	for op := range e.table.All() {
-		if errs.of(op) == notRefused {
+		if errs.classify(op) == notRefused {
 			continue
 		}
 		s := Span{op.Call, op.Return}
 		if n := len(periods) - 1; n >= 0 && periods[n].widen(second).touches(s) {
 			periods[n] = period{Span{min(periods[n].From, s.From), max(periods[n].To, s.To)}, periods[n].refused + 1}
-		} else if n >= 0 && periods[n].refused < fewest {
+		} else if n >= 0 && periods[n].refused < minOps {
 			periods[n] = period{s, 1}
 		} else {
 			periods = append(periods, period{s, 1})
 		}
 	}
 	for _, p := range periods {
-		if p.refused >= fewest && e.countRefused(p.Span, otherwise).share >= refusedShare {
+		if p.refused >= minOps && e.countRefused(p.Span, refusedOther).share >= minRefusedShare {
 			spans = append(spans, p.Span)
 		}
 	}
@@ -96,26 +96,26 @@ func (e *Evidence) Refusals() (spans []Span) {
 }
 
 // refusalStats describes the operations of one class that a store refused.
-type refused struct {
+type refusalStats struct {
 	Span
 	count, share    float64 // share is count as a fraction of the operations sent
-	what            string
-	messages, nodes tally
+	className       string
+	messages, nodes frequencyCounter
 }
 
 // countRefused counts the refusals of kind minKind or higher during s. It returns those of the reads or of the writes,
 // whichever has the larger share refused.
-func (e *Evidence) countRefused(s Span, least refusal) *refused {
-	all := [2]*refused{{what: "reads"}, {what: "writes"}}
+func (e *Evidence) countRefused(s Span, minKind refusal) *refusalStats {
+	all := [2]*refusalStats{{className: "reads"}, {className: "writes"}}
 	var sent [2]float64
-	var errs refusals
+	var errs refusalClassifier
 	for op := range e.table.During(s.From, s.To) {
 		if op.Return == op.Call {
 			continue
 		}
 		r := all[classOf(op)]
 		sent[classOf(op)]++
-		if errs.of(op) < least {
+		if errs.classify(op) < minKind {
 			continue
 		}
 		r.count++
@@ -126,11 +126,11 @@ func (e *Evidence) countRefused(s Span, least refusal) *refused {
 		r.messages.add(strings.TrimPrefix(op.Error, op.Node+": "))
 		r.nodes.add(op.Node)
 		if !op.Kind.KeyValue() {
-			r.what = "requests"
+			r.className = "requests"
 		}
 	}
 	for class, r := range all {
-		r.share = r.count / max(sent[class], fewest)
+		r.share = r.count / max(sent[class], minOps)
 	}
 	if all[0].share > all[1].share {
 		return all[0]
@@ -140,43 +140,43 @@ func (e *Evidence) countRefused(s Span, least refusal) *refused {
 
 // detectRefusalsAtLimit finds a store that rejects operations because of a limit. Clients that retry those operations
 // queue, which looks like any other bottleneck.
-func (q *inquiry) refusedAtLimit() *run.Suspect {
-	if q.blames(0.5, outages) {
+func (q *windowAnalysis) detectRefusalsAtLimit() *run.Suspect {
+	if q.blames(0.5, outageCulprits) {
 		return nil
 	}
-	return q.refused(atLimit, likely)
+	return q.refusalSuspect(refusedByLimit, confidenceLikely)
 }
 
 // detectOtherRefusals finds errors that no resource explains. A slow store also sheds load, so a resource suspect takes
 // precedence.
-func (q *inquiry) refusedOtherwise() *run.Suspect {
-	slow := q.usual != nil && q.load.latency[1].Quantile(0.5) > 2*q.usual.latency[1].Quantile(0.5)
-	if q.blames(0.3, outages) || slow && q.blames(0.3, imposed, devices, internals, []string{run.CulpritCPU}) {
+func (q *windowAnalysis) detectOtherRefusals() *run.Suspect {
+	slow := q.baselineLoad != nil && q.load.latency[1].Quantile(0.5) > 2*q.baselineLoad.latency[1].Quantile(0.5)
+	if q.blames(0.3, outageCulprits) || slow && q.blames(0.3, externalCulprits, deviceCulprits, internalCulprits, []string{run.CulpritCPU}) {
 		return nil
 	}
-	return q.refused(otherwise, possible)
+	return q.refusalSuspect(refusedOther, confidencePossible)
 }
 
 // refusalSuspect returns a suspect if clearly more operations were refused in the window than in the baseline, or nil.
-func (q *inquiry) refused(least refusal, confidence float64) *run.Suspect {
-	r := q.countRefused(q.Span, least)
-	if r.count < fewest || r.share < refusedShare {
+func (q *windowAnalysis) refusalSuspect(minKind refusal, confidence float64) *run.Suspect {
+	r := q.countRefused(q.Span, minKind)
+	if r.count < minOps || r.share < minRefusedShare {
 		return nil
 	}
-	if n := len(q.Baseline); q.usual != nil && q.countRefused(q.Baseline[n-1], least).share > r.share/2 {
+	if n := len(q.Baseline); q.baselineLoad != nil && q.countRefused(q.Baseline[n-1], minKind).share > r.share/2 {
 		return nil // the baseline had a similar share of refusals
 	}
-	s := q.suspect(run.CulpritRefused, confidence, max(r.share, q.shareOf(q.impact.of([]Span{r.Span}))))
+	s := q.newSuspect(run.CulpritRefused, confidence, max(r.share, q.shareOf(q.impact.affectedBy([]Span{r.Span}))))
 	if node, _ := r.nodes.top(); node != "" {
 		s.Node = node
 	}
 	message, _ := r.messages.top()
-	message, _, _ = strings.Cut(wrapping().ReplaceAllString(message, ""), "\n")
+	message, _, _ = strings.Cut(clientErrorPrefix().ReplaceAllString(message, ""), "\n")
 	s.Onset = max(r.From, q.From)
 	s.End = min(r.To, q.To)
 	s.Evidence = []string{
-		fmt.Sprintf("%s refused %.0f %s: %.200s", s.Node, r.count, r.what, message),
-		fmt.Sprintf("that is %.0f %% of the %s that were sent", 100*r.share, r.what),
+		fmt.Sprintf("%s refused %.0f %s: %.200s", s.Node, r.count, r.className, message),
+		fmt.Sprintf("that is %.0f %% of the %s that were sent", 100*r.share, r.className),
 	}
 	return s
 }

@@ -12,23 +12,23 @@ import (
 
 // A workFunction matches the functions that do a kind of background work.
 type workFunction struct {
-	topic   string
-	pattern func() *regexp.Regexp
+	kindName string
+	pattern  func() *regexp.Regexp
 }
 
 var workFunctions = []workFunction{
-	{"vacuum", pattern(`(?i)vacuum`)},
-	{"defragmentation", pattern(`(?i)defrag`)},
-	{"log rewrite", pattern(`rewriteAppendOnly`)},
-	{"compaction", pattern(`Compaction`)}, // the kernel's memory compaction is in lower case
-	{"checkpoint", pattern(`(?i)checkpoint`)},
-	{"snapshot", pattern(`rdbSave|(?i:(take|save|run|create|write|send)_?snapshot)`)},
+	{"vacuum", lazyRegexp(`(?i)vacuum`)},
+	{"defragmentation", lazyRegexp(`(?i)defrag`)},
+	{"log rewrite", lazyRegexp(`rewriteAppendOnly`)},
+	{"compaction", lazyRegexp(`Compaction`)}, // the kernel's memory compaction is in lower case
+	{"checkpoint", lazyRegexp(`(?i)checkpoint`)},
+	{"snapshot", lazyRegexp(`rdbSave|(?i:(take|save|run|create|write|send)_?snapshot)`)},
 }
 
 // sampledWork returns the background work that the on-CPU stacks show, for stores that do not log such work. The times
 // have the resolution of the stack records, which is one second.
 func sampledWork(fsys fs.FS) (all []activity) {
-	const leastShare = 0.15 // fraction of one CPU that the work must use
+	const minCPUShare = 0.15 // fraction of one CPU that the work must use
 	type key struct {
 		node string
 		kind int
@@ -41,13 +41,13 @@ func sampledWork(fsys fs.FS) (all []activity) {
 		spent := make([]int64, len(workFunctions))
 		names := make([]string, len(workFunctions))
 		for _, s := range sample.On {
-			if kind, name := workIn(s.Frames); kind >= 0 {
+			if kind, name := matchWorkFunction(s.Frames); kind >= 0 {
 				spent[kind] += s.NS
 				names[kind] = name
 			}
 		}
 		for kind, ns := range spent {
-			if ns == 0 || float64(ns) < leastShare*float64(sample.For) {
+			if ns == 0 || float64(ns) < minCPUShare*float64(sample.For) {
 				continue
 			}
 			record := Span{sample.T - sample.For, sample.T}
@@ -56,10 +56,10 @@ func sampledWork(fsys fs.FS) (all []activity) {
 				all[i].To = record.To
 				continue
 			}
-			i := slices.IndexFunc(topics, func(t topic) bool { return t.name == workFunctions[kind].topic })
+			i := slices.IndexFunc(workKinds, func(t workKind) bool { return t.name == workFunctions[kind].kindName })
 			latest[k] = len(all)
 			all = append(all, activity{
-				Span: record, topic: &topics[i], node: sample.Node, ended: true,
+				Span: record, workKind: &workKinds[i], node: sample.Node, ended: true,
 				source: fmt.Sprintf("%s was on a CPU in %.100s", sample.Node, names[kind]),
 			})
 		}
@@ -69,7 +69,7 @@ func sampledWork(fsys fs.FS) (all []activity) {
 
 // matchWorkFunction returns the index in workFunctions of the work that a stack shows, and the outermost matching
 // function. The index is -1 if no function matches.
-func workIn(frames string) (kind int, function string) {
+func matchWorkFunction(frames string) (kind int, function string) {
 	if !containsAny(strings.ToLower(frames), workWords) {
 		return -1, ""
 	}

@@ -12,7 +12,7 @@ import (
 
 // activities returns the logged activities with the given culprit that overlap s.
 func (e *Evidence) activities(culprit string, s Span) (out []activity) {
-	for _, a := range e.work() {
+	for _, a := range e.loggedWork() {
 		if a.culprit == culprit && a.touches(s) {
 			out = append(out, a)
 		}
@@ -30,46 +30,46 @@ func spansOf(all []activity) (spans []Span) {
 // detectBackgroundWork finds background work to which the slowdown is confined: the work began before the slow requests
 // were due, and requests at other times in the window were not slow. Work that only coincides with a slowdown fails one
 // of these tests.
-func (q *inquiry) background() *run.Suspect {
-	if q.blames(0.3, outages, []string{run.CulpritDownstream}) {
+func (q *windowAnalysis) detectBackgroundWork() *run.Suspect {
+	if q.blames(0.3, outageCulprits, []string{run.CulpritDownstream}) {
 		return nil
 	}
 	// Work that ran mostly outside the window, such as a spread checkpoint, is not the cause.
-	elsewhere := func(a activity) bool { return !a.touches(q.Span) || a.common(q.widen(second)) < a.length()/3 }
-	work := slices.DeleteFunc(q.activities(run.CulpritBackground, q.Span), elsewhere)
+	outsideWindow := func(a activity) bool { return !a.touches(q.Span) || a.overlap(q.widen(second)) < a.length()/3 }
+	work := slices.DeleteFunc(q.activities(run.CulpritBackground, q.Span), outsideWindow)
 	timed := slices.DeleteFunc(slices.Clone(work), func(a activity) bool { return a.instant })
-	confidence := likely
-	if !q.accountsFor(q.impact.of(spansOf(timed))) {
+	confidence := confidenceLikely
+	if !q.accountsFor(q.impact.affectedBy(spansOf(timed))) {
 		// Fall back to less precise evidence. Stack samples time the work only to the second, and a single log line can
 		// be timed only by the stall around it.
-		if q.blames(0.3, imposed, internals, []string{run.CulpritNetwork}) {
+		if q.blames(0.3, externalCulprits, internalCulprits, []string{run.CulpritNetwork}) {
 			return nil
 		}
-		if len(work)-len(timed) <= fewest {
+		if len(work)-len(timed) <= minOps {
 			for _, a := range work {
-				if a.instant && q.routine(a) == 0 && !q.blamesOtherThan(a.node) {
+				if a.instant && q.countInBaseline(a) == 0 && !q.blamesOtherThan(a.node) {
 					a.Span = q.outage(a.From)
 					timed = append(timed, a)
 				}
 			}
 		}
-		timed = append(timed, slices.DeleteFunc(slices.Clone(q.sampled()), elsewhere)...)
-		confidence = possible
+		timed = append(timed, slices.DeleteFunc(slices.Clone(q.stackWork()), outsideWindow)...)
+		confidence = confidencePossible
 	}
-	victims := q.impact.of(spansOf(timed))
-	if !q.accountsFor(victims) {
+	affected := q.impact.affectedBy(spansOf(timed))
+	if !q.accountsFor(affected) {
 		return nil
 	}
-	main := q.worstOf(timed)
-	if routine := q.routine(main); routine > 0 || q.blames(0.5, imposed) {
+	main := q.mostHarmful(timed)
+	if baselineRuns := q.countInBaseline(main); baselineRuns > 0 || q.blames(0.5, externalCulprits) {
 		// A slow resource stretches routine work until it covers the whole window.
-		covers := victims.ops > 0.8*q.impact.total.ops
-		if covers && routine > 1 && len(timed) > 2 && q.blames(0.5, devices, imposed, internals) {
+		covers := affected.ops > 0.8*q.impact.total.ops
+		if covers && baselineRuns > 1 && len(timed) > 2 && q.blames(0.5, deviceCulprits, externalCulprits, internalCulprits) {
 			return nil
 		}
-		confidence = possible
+		confidence = confidencePossible
 	}
-	s := q.blameWork(main, confidence, victims)
+	s := q.blameWork(main, confidence, affected)
 	s.Evidence[0] = main.name + " " + s.Evidence[0]
 	if n := len(slices.DeleteFunc(timed, func(a activity) bool { return a.node != main.node })); n > 1 {
 		s.Evidence = append(s.Evidence, fmt.Sprintf("%s ran %d background tasks in this period", main.node, n))
@@ -78,10 +78,10 @@ func (q *inquiry) background() *run.Suspect {
 }
 
 // countInBaseline returns how often the same kind of work ran on the same node in the baseline.
-func (q *inquiry) routine(a activity) (n int) {
+func (q *windowAnalysis) countInBaseline(a activity) (n int) {
 	for _, b := range q.Baseline {
 		for _, other := range q.activities(a.culprit, b) {
-			if other.topic == a.topic && other.node == a.node && !other.touches(q.Span) {
+			if other.workKind == a.workKind && other.node == a.node && !other.touches(q.Span) {
 				n++
 			}
 		}
@@ -91,10 +91,10 @@ func (q *inquiry) routine(a activity) (n int) {
 
 // mostHarmful returns the activity with the largest client impact. Replicas often do the same work at the same time, so
 // it favors the node that serves the clients.
-func (q *inquiry) worstOf(all []activity) activity {
+func (q *windowAnalysis) mostHarmful(all []activity) activity {
 	serving, _ := q.load.nodes.top()
 	harm := func(a activity) float64 {
-		excess := q.impact.of([]Span{a.Span}).excess
+		excess := q.impact.affectedBy([]Span{a.Span}).excess
 		if a.node == serving {
 			return 3 * excess
 		}
@@ -105,12 +105,12 @@ func (q *inquiry) worstOf(all []activity) activity {
 
 // blameWork returns the suspect for an activity. The first line of its evidence gives the activity's duration and
 // start.
-func (q *inquiry) blameWork(a activity, confidence float64, victims harm) *run.Suspect {
-	s := q.suspect(a.culprit, confidence, q.shareOf(victims),
+func (q *windowAnalysis) blameWork(a activity, confidence float64, affected impactSum) *run.Suspect {
+	s := q.newSuspect(a.culprit, confidence, q.shareOf(affected),
 		fmt.Sprintf("for %s from %s", quantity.Time(a.length()), quantity.At(a.From)),
 		a.source,
 		fmt.Sprintf("%.0f requests that were due meanwhile took %s on average",
-			victims.ops, quantity.Time(int64(victims.latency/max(victims.ops, 1)))))
+			affected.ops, quantity.Time(int64(affected.latency/max(affected.ops, 1)))))
 	s.Node = a.node
 	s.Onset = min(max(a.From, q.From), q.To)
 	return s
@@ -118,14 +118,14 @@ func (q *inquiry) blameWork(a activity, confidence float64, victims harm) *run.S
 
 // detectDiskError finds an I/O error that a node logged at the start of a slowdown. No metric counts failed file
 // operations, so the resource diagnosis sees only the crash or the election that follows.
-func (q *inquiry) diskFailed() *run.Suspect {
+func (q *windowAnalysis) detectDiskError() *run.Suspect {
 	crashed := q.blames(0, []string{run.CulpritDown})
-	if q.usual == nil || !crashed && q.blames(0.3, run.Culprits) {
+	if q.baselineLoad == nil || !crashed && q.blames(0.3, run.Culprits) {
 		return nil
 	}
 	for _, a := range q.activities(run.CulpritDisk, Span{q.From - second, q.onset().To}) {
 		if crashed && a.node == q.Suspects[0].Node || !crashed && a.node == q.Leader {
-			s := q.suspect(a.culprit, possible, q.added(), a.name+" at "+quantity.At(a.From), a.source)
+			s := q.newSuspect(a.culprit, confidencePossible, q.loadShare(), a.name+" at "+quantity.At(a.From), a.source)
 			s.Node = a.node
 			s.Remedy = "free space on the data directory's disk, or replace the disk"
 			s.Command = "df -h DATA_DIR; journalctl -k --grep 'I/O error'"
@@ -136,11 +136,11 @@ func (q *inquiry) diskFailed() *run.Suspect {
 }
 
 // minRecoveryTime is the duration below which a recovery counts as a normal part of a restart.
-const leastRecovery = 300 * millisecond
+const minRecoveryTime = 300 * millisecond
 
 // detectRecovery finds a node that kept clients waiting while it replayed its log or loaded a snapshot, for longer than
 // the node had been down.
-func (q *inquiry) recovery() *run.Suspect {
+func (q *windowAnalysis) detectRecovery() *run.Suspect {
 	all := q.activities(run.CulpritRecovery, q.Span)
 	if len(all) == 0 {
 		return nil
@@ -155,29 +155,29 @@ func (q *inquiry) recovery() *run.Suspect {
 	all = slices.DeleteFunc(all, func(a activity) bool { return a.node != main.node || !a.touches(outage) })
 	var replay, down, until int64
 	for _, a := range all {
-		replay += Span{max(a.From, until), a.To}.common(outage)
+		replay += Span{max(a.From, until), a.To}.overlap(outage)
 		until = max(until, a.To)
 	}
 	for _, s := range q.events().stalls {
-		down = max(down, s.common(outage))
+		down = max(down, s.overlap(outage))
 	}
 	// Without a restart, this is a new leader applying its log, and a slow disk or link is the better explanation.
 	// Several restarts are a crash loop, which counts as downtime.
 	starts := q.startsIn(main.node, outage.widen(second/4))
-	if replay < max(leastRecovery, down, outage.length()*2/5) || starts > 1 || starts == 0 && len(q.Suspects) > 0 {
+	if replay < max(minRecoveryTime, down, outage.length()*2/5) || starts > 1 || starts == 0 && len(q.Suspects) > 0 {
 		return nil
 	}
 	// If another node ended the outage, clients waited for a failover.
-	failover := func(a activity) bool { return a.node != main.node && outage.widen(second/4).has(a.To) }
+	failover := func(a activity) bool { return a.node != main.node && outage.widen(second/4).contains(a.To) }
 	if next, _ := q.measure(Span{outage.To, outage.To + second/4}).nodes.top(); next != "" && next != main.node &&
-		(outage.To < until || slices.ContainsFunc(q.events().elected, failover)) {
+		(outage.To < until || slices.ContainsFunc(q.events().leaderChanges, failover)) {
 		return nil
 	}
-	victims := q.impact.of([]Span{outage})
-	if q.shareOf(victims) < 0.5 {
+	affected := q.impact.affectedBy([]Span{outage})
+	if q.shareOf(affected) < 0.5 {
 		return nil
 	}
-	s := q.blameWork(main, likely, victims)
+	s := q.blameWork(main, confidenceLikely, affected)
 	*s.Share *= float64(replay) / float64(outage.length())
 	s.Evidence[0] = fmt.Sprintf("log replay and loading took %s of an outage of %s",
 		quantity.Time(replay), quantity.Time(outage.length()))
@@ -190,7 +190,7 @@ func (q *inquiry) recovery() *run.Suspect {
 // startsIn counts the starts of a node's process in a period.
 func (e *Evidence) startsIn(node string, s Span) (n int) {
 	for _, t := range e.events().starts[node] {
-		if s.has(t) {
+		if s.contains(t) {
 			n++
 		}
 	}
@@ -199,36 +199,36 @@ func (e *Evidence) startsIn(node string, s Span) (n int) {
 
 // maxHandoverTime is the longest time without a leader that counts as a voluntary handover. No typical failure detector
 // expires that quickly.
-const handover = 400 * millisecond
+const maxHandoverTime = 400 * millisecond
 
 // maxShutdownTime is how long a leader may take to exit after handing over its leadership.
-const shutdown = 2 * second
+const maxShutdownTime = 2 * second
 
 // detectElection finds leader changes that clients waited for. An election that follows the leader's crash, stall or
 // slow resource is attributed to that cause. If the leader logged a lost quorum first, the network is blamed.
-func (q *inquiry) election() *run.Suspect {
+func (q *windowAnalysis) detectElection() *run.Suspect {
 	won := q.elections(Span{q.From, q.To + second/4})
-	if len(won) == 0 || q.blames(0, outages) || q.blames(0.3, imposed, internals) {
+	if len(won) == 0 || q.blames(0, outageCulprits) || q.blames(0.3, externalCulprits, internalCulprits) {
 		return nil
 	}
 	var waits []Span
 	var leaderless, longest int64
 	for _, a := range won[:min(len(won), maxElections)] {
 		wait := q.outage(a.To)
-		if q.stalled(wait) {
+		if q.anyNodeStalled(wait) {
 			return nil
 		}
 		if !slices.Contains(waits, wait) {
 			waits, leaderless, longest = append(waits, wait), leaderless+wait.length(), max(longest, wait.length())
 		}
 	}
-	unstable := q.usual == nil && len(won) >= 3 // the election timeouts are too short for the cluster's normal delays
-	failed := longest > handover && !unstable   // the old leader did not hand over
-	if failed && q.blames(0.1, devices, []string{run.CulpritCPU}) {
+	unstable := q.baselineLoad == nil && len(won) >= 3 // the election timeouts are too short for the cluster's normal delays
+	failed := longest > maxHandoverTime && !unstable   // the old leader did not hand over
+	if failed && q.blames(0.1, deviceCulprits, []string{run.CulpritCPU}) {
 		return nil
 	}
-	victims := q.impact.of(waits)
-	if !q.accountsFor(victims) {
+	affected := q.impact.affectedBy(waits)
+	if !q.accountsFor(affected) {
 		return nil
 	}
 	first := won[0]
@@ -236,7 +236,7 @@ func (q *inquiry) election() *run.Suspect {
 	if len(won) > 1 {
 		text = fmt.Sprintf("%d elections from %s on", len(won), quantity.At(first.To))
 	}
-	s := q.suspect(run.CulpritElection, possible, q.shareOf(victims),
+	s := q.newSuspect(run.CulpritElection, confidencePossible, q.shareOf(affected),
 		text+"; no write succeeded for "+quantity.Time(leaderless), "no node was down or stopped at that time")
 	s.Node = cmp.Or(q.Leader, first.node)
 	s.Onset = max(waits[0].From, q.From)
@@ -251,7 +251,7 @@ func (q *inquiry) election() *run.Suspect {
 		}
 	}
 	for _, exit := range q.events().exits[s.Node] {
-		if !failed && (Span{first.To, first.To + shutdown}).has(exit) {
+		if !failed && (Span{first.To, first.To + maxShutdownTime}).contains(exit) {
 			s.Culprit = run.CulpritDown
 			s.Evidence[1] = fmt.Sprintf("%s handed over, and exited at %s", s.Node, quantity.At(exit))
 		}
@@ -260,12 +260,12 @@ func (q *inquiry) election() *run.Suspect {
 }
 
 // withFailover adds the election that followed a node's outage to the evidence of that outage.
-func (q *inquiry) withFailover() []run.Suspect {
-	if !q.blames(0, outages) {
+func (q *windowAnalysis) withFailover() []run.Suspect {
+	if !q.blames(0, outageCulprits) {
 		return q.Suspects
 	}
 	for _, a := range q.elections(q.Span) {
-		if wait := q.outage(a.To); a.node != q.Suspects[0].Node && q.stalled(wait) {
+		if wait := q.outage(a.To); a.node != q.Suspects[0].Node && q.anyNodeStalled(wait) {
 			out := slices.Clone(q.Suspects)
 			out[0].Evidence = append(slices.Clip(out[0].Evidence), fmt.Sprintf(
 				"%s won the election at %s; no write succeeded for %s",
@@ -280,7 +280,7 @@ func (q *inquiry) withFailover() []run.Suspect {
 const maxElections = 100
 
 // anyNodeStalled reports whether a node was down, stopped or unreachable during s or within 250 ms of it.
-func (e *Evidence) stalled(s Span) bool {
+func (e *Evidence) anyNodeStalled(s Span) bool {
 	return slices.ContainsFunc(e.events().stalls, s.widen(second/4).touches)
 }
 
@@ -297,7 +297,7 @@ func (e *Evidence) Handovers() (spans []Span) {
 		during := e.measure(wait)
 		impact := before.rate(before.writes)*wait.seconds() > 4 && wait.length() > 40*millisecond &&
 			during.latency[1].Max() > before.latency[1].Quantile(0.9)+wait.length()/3
-		if impact && wait.length() <= 2*handover && !e.stalled(wait) {
+		if impact && wait.length() <= 2*maxHandoverTime && !e.anyNodeStalled(wait) {
 			spans = append(spans, wait)
 		}
 	}
@@ -307,9 +307,9 @@ func (e *Evidence) Handovers() (spans []Span) {
 // elections returns the elections that ended in a period, from the logs and from the roles that the nodes reported.
 func (e *Evidence) elections(near Span) []activity {
 	won := slices.DeleteFunc(e.activities(run.CulpritElection, near), func(a activity) bool { return !a.ended })
-	for _, reported := range e.events().elected {
-		if near.has(reported.To) && !slices.ContainsFunc(won, func(a activity) bool {
-			return a.node == reported.node && a.widen(second).has(reported.To)
+	for _, reported := range e.events().leaderChanges {
+		if near.contains(reported.To) && !slices.ContainsFunc(won, func(a activity) bool {
+			return a.node == reported.node && a.widen(second).contains(reported.To)
 		}) {
 			won = append(won, reported)
 		}
