@@ -13,7 +13,7 @@ import (
 	"brownout/internal/history"
 )
 
-// Models of Jepsen's workloads that have a check of their own in place of linearizability.
+// These models are Jepsen workloads that have a dedicated check instead of a linearizability check.
 const (
 	ListAppend Model = "list-append"
 	Bank       Model = "bank"
@@ -21,20 +21,24 @@ const (
 	Counter    Model = "counter"
 )
 
-// setOrCounter stands for one of the two until a read shows which.
+// setOrCounter is the provisional model of a history with :add operations, until a read shows whether it is a set or a
+// counter.
 const setOrCounter Model = "set or counter"
 
+// hasOwnCheck reports whether m has a dedicated check instead of a linearizability check.
 func (m Model) hasOwnCheck() bool {
 	return slices.Contains([]Model{ListAppend, Bank, Set, Counter, setOrCounter}, m)
 }
 
-// An OwnCheck holds a history of such a model.
+// An OwnCheck is the dedicated check of a history whose model is not checked for linearizability. Ops and Keys are the
+// size of the history, and Findings runs the check.
 type OwnCheck struct {
 	Ops, Keys int
 	Findings  func(context.Context) ([]checker.Finding, error)
 }
 
-// ownModel returns such a model if the first events of a history show one.
+// detectOwnCheckModel returns the model that the first events of a history indicate, if that model has a dedicated
+// check. Otherwise it returns "".
 func ownModel(first []record) (m Model) {
 	readsMaps := false
 	onlyReads := true
@@ -50,7 +54,7 @@ func ownModel(first []record) (m Model) {
 			return ListAppend
 		case slices.Contains(steps, "w"), slices.Contains(steps, "write"):
 			return ""
-		case steps != nil && shapeOf(d[":value"]).depth > 2: // a step read a list
+		case steps != nil && shapeOf(d[":value"]).depth > 2: // a step of the transaction read a list
 			m = ListAppend
 		case f == "transfer":
 			return Bank
@@ -69,39 +73,39 @@ func ownModel(first []record) (m Model) {
 	return m
 }
 
-// A half is an invocation or a completion.
+// A clientEvent is the invocation or the completion of a client's operation.
 type half struct {
 	line    int
-	time    int64 // -1 for none
+	time    int64 // the event's :time in ns; -1 if it has none
 	process int64
 	typ, f  string
-	value   any        // unless it is a transaction
-	steps   []txn.Step // of a transaction; valid until the next event
+	value   any        // the event's :value; nil for a transaction
+	steps   []txn.Step // the steps of a transaction; valid until the next event is read
 }
 
 func (h *half) errorf(format string, args ...any) error {
 	return &history.LineError{Line: h.line, Err: fmt.Errorf(format, args...)}
 }
 
-// A call is an invocation with its outcome.
+// A collectedOp is an invocation together with its outcome.
 type call struct {
 	invariant.Op
 	half
-	result     any // of an ok completion
+	result     any // the :value of the completion, if that is :ok
 	resultLine int
 }
 
-// A collector joins the events of a model that has its own check.
+// A collector pairs invocations with completions for a model that has a dedicated check.
 type collector struct {
-	*builder // for the history and its clock
+	*builder // provides the history and the events' timestamps
 	opt      Options
-	pending  map[int64]*call // by process
+	pending  map[int64]*call // operations in flight, by process
 	lastID   int64
 
-	completionsOnly bool // as in Elle's examples
+	completionsOnly bool // the history has no invocations, as in Elle's examples
 	oneProcess      bool // events name no process, so a completion belongs to the one open invocation
 	lists           *listAppend
-	calls           []*call // of the other models
+	calls           []*call // the finished operations, for every model except list-append
 }
 
 func newCollector(b *builder, opt Options, first []record) *collector {
@@ -120,7 +124,7 @@ func newCollector(b *builder, opt Options, first []record) *collector {
 	return c
 }
 
-// halfOf returns a client's event, or nil.
+// parseEvent returns the client event in r, or nil if r is an event of the nemesis.
 func (c *collector) halfOf(r record) (*half, error) {
 	if h, scanned := r.value.(*half); scanned {
 		h.line = r.line
@@ -152,6 +156,7 @@ func (c *collector) halfOf(r record) (*half, error) {
 	return h, err
 }
 
+// addRecord opens an operation if r is an invocation, and finishes the operation if r is a completion.
 func (c *collector) take(r record) error {
 	h, err := c.halfOf(r)
 	if h == nil || err != nil {
@@ -197,7 +202,8 @@ func (c *collector) take(r record) error {
 	return nil
 }
 
-// invoke names an operation after its line, or after the next free number if a line has several.
+// newOp returns the operation that h invokes. Its ID is its line number, or the next free number if the line has
+// several operations.
 func (c *collector) invoke(h *half, now int64) *call {
 	c.lastID = max(int64(h.line), c.lastID+1)
 	op := &call{Op: invariant.Op{ID: c.lastID, Call: now, Return: now, Outcome: history.Unknown}, half: *h}
@@ -205,6 +211,7 @@ func (c *collector) invoke(h *half, now int64) *call {
 	return op
 }
 
+// storeOp passes op to the list-append checker, or saves it for the invariant check.
 func (c *collector) keep(op *call) {
 	if c.lists == nil {
 		c.calls = append(c.calls, op)
@@ -216,7 +223,7 @@ func (c *collector) keep(op *call) {
 	})
 }
 
-// finish sets the history's check.
+// finish stores the operations that never completed and sets [History.Own].
 func (c *collector) finish() error {
 	for _, process := range slices.Sorted(maps.Keys(c.pending)) {
 		c.keep(c.pending[process])

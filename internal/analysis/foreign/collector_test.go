@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// ownResult returns a history's model and first finding, or its error.
+// ownCheckResult reads a history and returns its model and its first finding, or the error, as text.
 func ownResult(t testing.TB, in string, opt Options) string {
 	h, err := Read(strings.NewReader(in), opt)
 	if err != nil || h.Own == nil {

@@ -14,23 +14,23 @@ import (
 type Source struct {
 	Path    string   // a file, or the directory of an etcd report
 	Clients []string // client files of an etcd report, which are checked together
-	Err     error    // why the test has no readable history
+	Err     error    // set if the test's directory has no readable history
 }
 
-// jepsenFiles have the history of a Jepsen test; the first has the most.
+// jepsenFiles are the files that hold the history of a Jepsen test, the most detailed one first.
 var jepsenFiles = []string{"history.edn", "history.json", "history.txt", "jepsen.log"}
 
-// jepsenBinaries have it, too, in formats that only Jepsen reads.
+// jepsenBinaries are the files that hold the history in binary formats, which only Jepsen can read.
 var jepsenBinaries = []string{"test.jepsen", "test.fressian"}
 
 const (
 	etcdFile = "operations.json"
-	deepest  = 3 // levels below a directory: store/NAME/DATE, and one above
+	deepest  = 3 // directory levels that Find descends: store/NAME/DATE, from the directory above store
 )
 
-// Find returns the histories at path, if it is output of Jepsen or etcd's robustness tests: a test directory, a
-// directory of those, or one client of an etcd report, which is checked with the others. For any other path it returns
-// none. skip selects directories to ignore.
+// Find returns the histories at path, if path is output of Jepsen or of etcd's robustness tests: a test directory, a
+// directory of test directories, or one client of an etcd report, which is checked together with the other clients. For
+// any other path it returns no sources. skip selects directories to ignore.
 func Find(path string, skip func(dir string) bool) ([]Source, error) {
 	if client := clientDir(path); client != "" {
 		path = filepath.Join(client, "..")
@@ -40,7 +40,8 @@ func Find(path string, skip func(dir string) bool) ([]Source, error) {
 	return f.found, err
 }
 
-// clientDir returns the directory of an etcd report's client, if path is one or its operations.
+// clientDir returns the directory of a client in an etcd report, if path is that directory or its operations file.
+// Otherwise it returns "".
 func clientDir(path string) string {
 	if strings.TrimSuffix(filepath.Base(path), ".gz") == etcdFile {
 		path = filepath.Dir(path)
@@ -58,7 +59,8 @@ func absolute(path string) string {
 	return path
 }
 
-// file returns the first of some names that is a file in dir, maybe compressed by gzip; "" if none is.
+// firstExistingFile returns the path of the first name that is a regular file in dir, with or without the suffix .gz.
+// It returns "" if there is no such file.
 func file(dir string, names ...string) string {
 	for _, name := range names {
 		for _, path := range []string{filepath.Join(dir, name), filepath.Join(dir, name+".gz")} {
@@ -71,8 +73,9 @@ func file(dir string, names ...string) string {
 }
 
 type finder struct {
-	skip  func(dir string) bool
-	seen  map[string]bool // latest and current are links to tests that are found anyway
+	skip func(dir string) bool
+	// directories already visited; Jepsen's symlinks latest and current lead to tests that are found anyway
+	seen  map[string]bool
 	found []Source
 }
 
@@ -82,7 +85,7 @@ func (f *finder) walk(dir string, depth int) error {
 		return nil
 	}
 	f.seen[real] = true
-	if path := file(dir, jepsenFiles...); path != "" { // includes the keys below independent/
+	if path := file(dir, jepsenFiles...); path != "" { // this history includes the per-key histories below independent/
 		f.found = append(f.found, Source{Path: path})
 		return nil
 	}
@@ -100,7 +103,7 @@ func (f *finder) walk(dir string, depth int) error {
 		f.found = append(f.found, report)
 		return nil
 	}
-	// Links come last, so that a test has the name of its directory.
+	// Visit symlinks last, so that a test is reported under the name of its real directory.
 	slices.SortStableFunc(entries, func(a, b os.DirEntry) int {
 		return int(a.Type()&os.ModeSymlink) - int(b.Type()&os.ModeSymlink)
 	})

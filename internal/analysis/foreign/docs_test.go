@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// The examples of docs/automate/histories.md are of the formats that they are examples of.
+// Each example in docs/automate/histories.md must be detected as the format that its section describes.
 func TestTheDocsExamplesCanBeRead(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/automate/histories.md")
 	if err != nil {
@@ -16,7 +16,7 @@ func TestTheDocsExamplesCanBeRead(t *testing.T) {
 	for _, section := range strings.Split(string(page), "\n## ")[1:] {
 		name, text, _ := strings.Cut(section, "\n")
 		blocks := strings.Split(text, "\n```")
-		for i := 1; i < len(blocks); i += 2 { // the others are between them
+		for i := 1; i < len(blocks); i += 2 { // the odd blocks are code, the even blocks are prose
 			_, example, _ := strings.Cut(blocks[i], "\n")
 			h, err := Read(strings.NewReader(example), Options{})
 			if err != nil || string(h.Format) != name || len(h.Ops) == 0 {

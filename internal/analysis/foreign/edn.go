@@ -16,29 +16,29 @@ import (
 	"brownout/internal/history"
 )
 
-// A value of EDN: nil, bool, int64, text, keyword, symbol (also what is a
-// number but no int64), []any, set or dict.
+// A parsed EDN value is a nil, bool, int64, ednString, keyword, symbol, []any, set or dict. A number that is not an
+// int64 is kept as a symbol.
 type (
 	str     string
 	keyword string
 	symbol  string
-	set     []any          // in any order
-	dict    map[string]any // by the key, printed
+	set     []any          // the elements, in any order
+	dict    map[string]any // an EDN map, indexed by the printed form of each key
 )
 
-// Bounds, so that a damaged file cannot take the reader's memory.
+// These limits keep a damaged file from exhausting the reader's memory.
 const (
 	maxDepth = 64
 	maxToken = 16 << 20
 )
 
-// A ednReader reads one value after the other.
+// An ednReader parses a stream of EDN or JSON values.
 type ednReader struct {
 	br    *bufio.Reader
 	line  int
-	began int // the line on which the present event began
+	began int // the line on which the current event began
 	depth int
-	json  bool // the text is JSON
+	json  bool // the input is JSON instead of EDN
 }
 
 var errClose = errors.New("closing bracket")
@@ -47,7 +47,7 @@ func (r *ednReader) errorf(format string, args ...any) error {
 	return &history.LineError{Line: r.line, Err: fmt.Errorf(format, args...)}
 }
 
-// torn is the error of an event that is not whole.
+// truncatedError returns the error for a file that ends in the middle of an event.
 func (r *ednReader) torn() error {
 	return &history.LineError{Line: r.began, Err: errors.New("the file ends in the middle of this event")}
 }
@@ -64,10 +64,10 @@ func (r *ednReader) unread(c byte) {
 	if c == '\n' {
 		r.line--
 	}
-	_ = r.br.UnreadByte() // of the byte just read: cannot fail
+	_ = r.br.UnreadByte() // cannot fail, because a byte was just read
 }
 
-// next skips white space, commas and comments.
+// next returns the next byte that is not white space, a comma or part of a comment.
 func (r *ednReader) next() (byte, error) {
 	for {
 		c, err := r.byte()
@@ -87,8 +87,8 @@ func (r *ednReader) next() (byte, error) {
 	}
 }
 
-// value reads the next value. Its error is io.EOF where there is none, errClose
-// where the collection around it ends.
+// readValue reads the next value. It returns io.EOF at the end of the input, and errClosingBracket at the end of the
+// enclosing collection.
 func (r *ednReader) value() (any, error) {
 	c, err := r.next()
 	for err == nil && c == '#' {
@@ -129,7 +129,7 @@ func (r *ednReader) value() (any, error) {
 	return r.atom(word)
 }
 
-// inside reads a value that must be there.
+// readRequiredValue is like readValue, but reports the end of the input as a truncated event.
 func (r *ednReader) inside() (any, error) {
 	v, err := r.value()
 	if err == io.EOF {
@@ -158,6 +158,7 @@ func (r *ednReader) sequence(end byte) ([]any, error) {
 	}
 }
 
+// readClosingBracket consumes the bracket end, which must close the collection opened on line start.
 func (r *ednReader) closed(end byte, start int) error {
 	if c, err := r.byte(); err != nil || c != end {
 		return r.errorf("%q closes what line %d opened; want %q", c, start, end)
@@ -234,11 +235,11 @@ func (r *ednReader) escape(b []byte) ([]byte, error) {
 	if !utf16.IsSurrogate(n) {
 		return utf8.AppendRune(b, n), nil
 	}
-	// Half a character: alone it would read as the same one as all other halves.
+	// Reject an unpaired surrogate: all of them would decode to U+FFFD, so different strings would compare equal.
 	if next, err := r.br.Peek(2); err != nil || string(next) != `\u` {
 		return nil, r.errorf(`\u%x is an unpaired surrogate`, n)
 	}
-	_, _ = r.br.Discard(2) // just peeked
+	_, _ = r.br.Discard(2) // cannot fail, because the bytes were just peeked
 	low, err := r.hex()
 	if err != nil {
 		return nil, err
@@ -250,7 +251,7 @@ func (r *ednReader) escape(b []byte) ([]byte, error) {
 	return utf8.AppendRune(b, whole), nil
 }
 
-// hex reads the four digits of a \u.
+// readHexDigits reads the four hexadecimal digits of a \u escape.
 func (r *ednReader) hex() (rune, error) {
 	var hex [4]byte
 	if _, err := io.ReadFull(r.br, hex[:]); err != nil {
@@ -263,8 +264,7 @@ func (r *ednReader) hex() (rune, error) {
 	return rune(n), nil
 }
 
-// dispatch reads what follows a #: a set, a value to skip, or a tagged value,
-// whose tag is left out.
+// readDispatch reads the form that follows a #: a set, a value to skip, or a tagged value, whose tag is dropped.
 func (r *ednReader) dispatch() (v any, skipped bool, err error) {
 	c, err := r.byte()
 	if err != nil {
@@ -287,7 +287,7 @@ func (r *ednReader) dispatch() (v any, skipped bool, err error) {
 		v = symbol("##" + w)
 	case c == '"': // a regular expression, as Clojure prints one
 		v, err = r.pattern()
-	case c == '\'': // a var
+	case c == '\'': // a Clojure var, such as #'a/b
 		v, err = r.tagged()
 	case unicode.IsLetter(rune(c)) || c == ':': // #:ns{…} is a map whose keys share a namespace
 		if _, err = r.word(c); err == nil {
@@ -299,7 +299,7 @@ func (r *ednReader) dispatch() (v any, skipped bool, err error) {
 	return v, false, err
 }
 
-// pattern reads a regular expression, in which a backslash is no escape.
+// readRegexp reads a regular expression literal. Backslashes are kept as they are.
 func (r *ednReader) pattern() (any, error) {
 	b := []byte(`#"`)
 	for escaped := false; len(b) <= maxToken; {
@@ -316,7 +316,7 @@ func (r *ednReader) pattern() (any, error) {
 	return nil, r.errorf("a string longer than %d MiB", maxToken>>20)
 }
 
-// tagged reads the value that a # stands before.
+// readTaggedValue reads the value that follows a tag or another # prefix.
 func (r *ednReader) tagged() (any, error) {
 	r.depth++
 	if r.depth > maxDepth {
@@ -339,7 +339,7 @@ func (r *ednReader) char() (any, error) {
 	return symbol(`\` + w), err
 }
 
-// word reads up to the next delimiter.
+// readToken reads the token that starts with c, up to the next delimiter.
 func (r *ednReader) word(c byte) (string, error) {
 	b := []byte{c}
 	for {
@@ -365,6 +365,7 @@ func (r *ednReader) word(c byte) (string, error) {
 	return string(b), nil
 }
 
+// parseAtom parses the token w as nil, a boolean, a keyword, a number or a symbol.
 func (r *ednReader) atom(w string) (any, error) {
 	switch w {
 	case "nil":
@@ -382,7 +383,8 @@ func (r *ednReader) atom(w string) (any, error) {
 	if n, err := strconv.ParseInt(whole, 10, 64); err == nil {
 		return n, nil
 	} else if errors.Is(err, strconv.ErrRange) {
-		return symbol(strings.TrimPrefix(whole, "+")), nil // the same number with and without its N
+		// a big integer is the same value with or without the suffix N
+		return symbol(strings.TrimPrefix(whole, "+")), nil
 	}
 	if c := w[0]; unicode.IsLetter(rune(c)) || strings.IndexByte("+-.*!_?$%&=<>/0123456789", c) >= 0 || c >= utf8.RuneSelf {
 		return symbol(w), nil
@@ -390,7 +392,7 @@ func (r *ednReader) atom(w string) (any, error) {
 	return nil, r.errorf("%q is not a value", short([]byte(w)))
 }
 
-// show prints a value as EDN, equal values alike.
+// formatEDN formats a value as canonical EDN, so that equal values give equal strings.
 func show(v any) string {
 	switch v := v.(type) {
 	case nil:

@@ -7,16 +7,16 @@ import (
 	"math"
 )
 
-// A record is what a file has for one event, before a model gives it a meaning.
+// A record is one event as parsed from the file, before a model interprets it.
 type record struct {
 	line  int
-	value any // a dict or a scanner's *half, unless the file is damaged
+	value any // a dict, or a *clientEvent from the txnScanner; any other type means that the file is damaged
 }
 
-// records yields the records of a file; an error is the last thing that it yields.
+// records iterates over the records of a file. The iteration ends after the first error.
 type records = iter.Seq2[record, error]
 
-// recordsOf makes records of a function that passes each to yield until that returns false.
+// recordsOf turns read into an iterator. read must pass each record to yield until yield returns false.
 func recordsOf(read func(yield func(record) bool) error) records {
 	return func(yield func(record, error) bool) {
 		if err := read(func(r record) bool { return yield(r, nil) }); err != nil {
@@ -25,8 +25,8 @@ func recordsOf(read func(yield func(record) bool) error) records {
 	}
 }
 
-// ednRecords yields maps of events, one after the other or in one list, written as EDN or as JSON.
-// The scanner may be nil.
+// ednRecords yields the events of an EDN or JSON file. The events are maps, either in sequence or inside one list. The
+// scanner may be nil.
 func ednRecords(br *bufio.Reader, json bool, scanner *txnScanner) records {
 	r := &ednReader{br: br, line: 1, json: json}
 	return recordsOf(func(yield func(record) bool) error { return r.events(scanner, yield) })
@@ -51,7 +51,7 @@ func (r *ednReader) events(scanner *txnScanner, yield func(record) bool) error {
 		r.unread(c)
 	}
 	for {
-		c, err := r.next() // for the line on which the event begins
+		c, err := r.next() // skip white space, so that r.line is the line on which the event begins
 		if err == io.EOF && end == 0 {
 			return nil
 		}
@@ -75,7 +75,7 @@ func (r *ednReader) events(scanner *txnScanner, yield func(record) bool) error {
 		}
 		v, err := r.value()
 		switch {
-		case err == io.EOF && end == 0: // only what #_ skipped
+		case err == io.EOF && end == 0: // the rest of the file was a value that #_ discards
 			return nil
 		case err == errClose:
 			if c, _ := r.next(); c == end && end != 0 {
@@ -97,7 +97,7 @@ func (r *ednReader) events(scanner *txnScanner, yield func(record) bool) error {
 	return rest(r)
 }
 
-// rest says what stands after the end of the list.
+// expectEOF returns an error if anything follows the list of events.
 func rest(r *ednReader) error {
 	if c, err := r.next(); err != io.EOF {
 		if err != nil {
@@ -108,10 +108,10 @@ func rest(r *ednReader) error {
 	return nil
 }
 
-// nemesis is the process that injects faults, and no client.
+// nemesis is the Jepsen process that injects faults. It is not a client.
 const nemesis keyword = ":nemesis"
 
-// eventHeader reads the fields that all models share; nil for an event that is no client's.
+// eventHeader parses the fields that all models share. It returns nil for an event of the nemesis.
 func eventHeader(line int, v any) (*event, error) {
 	e := &event{line: line}
 	d, ok := v.(dict)
@@ -126,7 +126,8 @@ func eventHeader(line int, v any) (*event, error) {
 	if d[":process"] == nemesis {
 		return nil, nil
 	}
-	if _, client := d[":process"].(int64); !client { // left out, it would have written what others read
+	// do not skip an unknown process: other processes may read its writes
+	if _, client := d[":process"].(int64); !client {
 		return nil, e.errorf(":process %s: want a number, or %s", show(d[":process"]), nemesis)
 	}
 	e.proc = show(d[":process"])
@@ -152,7 +153,7 @@ func eventHeader(line int, v any) (*event, error) {
 	return e, nil
 }
 
-// ednEvent makes an event of a map; nil for one that is no client's.
+// ednEvent converts a parsed map to an event. It returns nil for an event of the nemesis.
 func ednEvent(h *History, line int, v any) (*event, error) {
 	e, err := eventHeader(line, v)
 	if e == nil {
@@ -167,7 +168,7 @@ func ednEvent(h *History, line int, v any) (*event, error) {
 		e.typ = "mismatch"
 	}
 	if e.typ == "fail" || e.typ == "info" {
-		return e, nil // whatever it says as its value, nothing follows
+		return e, nil // the value of a :fail or :info event carries no information
 	}
 	if e.typ == "ok" && d[":value"] == nil && !isRead(d) {
 		e.silent = true
@@ -176,7 +177,7 @@ func ednEvent(h *History, line int, v any) (*event, error) {
 	return e, e.operation(h, d)
 }
 
-// operation takes what was asked or answered.
+// parseOperation fills in e.op from the key and the value of the event.
 func (e *event) operation(h *History, d dict) error {
 	value := d[":value"]
 	key := d[":key"]
@@ -207,8 +208,8 @@ func (e *event) operation(h *History, d dict) error {
 	return e.function(h, e.f, value)
 }
 
-// refused reports a failed cas that found another value than it expected: in a Jepsen log, one
-// without an error.
+// isCASMismatch reports whether d is a cas that failed because the register held another value than the expected one.
+// In a Jepsen log, that is a failed cas without an error.
 func (h *History) refused(d dict) bool {
 	if h.Format != JepsenLog || d[":type"] != keyword(":fail") || d[":f"] != keyword(":cas") || d[":error"] != nil {
 		return false

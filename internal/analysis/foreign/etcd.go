@@ -11,28 +11,29 @@ import (
 	"brownout/internal/history"
 )
 
-// A report of etcd's robustness tests is judged key by key: the conditions and steps of a transaction
-// count as operations of their own, at the same time. Each follows from what etcd answered, so a
-// correct etcd is never accused. Revisions only serve to find out which value is meant.
+// A report of etcd's robustness tests is checked key by key: the conditions and the steps of a transaction become
+// separate, concurrent operations. Each of these operations follows from etcd's response, so a correct etcd never fails
+// the check. Revisions are used only to find out which value a request refers to.
 
-// An etcdVersion is a key at a revision that changed it.
+// An etcdVersion identifies a key at a revision that changed the key.
 type etcdVersion struct {
 	key string
 	rev int64
 }
 
+// An etcdReader converts the requests of an etcd report to single-key operations.
 type etcdReader struct {
 	b      *builder
 	ops    []etcdOp
-	keys   []string                // all that are named, sorted
-	values map[etcdVersion]*string // as far as an answer has them
-	seenAt map[[2]string]int64     // the revision of a key's value, as far as a read has it
-	puts   map[[2]string]int       // how often a value is written to a key
-	writes map[string][]etcdWrite  // by key: puts, and deletes that found it
-	leased map[int64][]etcdWrite   // puts, by their lease
-	grants map[int64]int           // how often a lease was granted
-	client map[int]int             // the present numbers of clients that went on after an unknown outcome
-	next   int                     // the next free number
+	keys   []string                // all keys that the report names, sorted
+	values map[etcdVersion]*string // the value of a key at a revision, if a response reveals it
+	seenAt map[[2]string]int64     // by key and value: the revision at which a read found that value
+	puts   map[[2]string]int       // by key and value: the number of puts that wrote that value
+	writes map[string][]etcdWrite  // by key: the puts, and the deletes that removed the key
+	leased map[int64][]etcdWrite   // by lease ID: the puts with that lease
+	grants map[int64]int           // by lease ID: the number of times that the lease was granted
+	client map[int]int             // by client ID: the new number of a client that continued after an unknown outcome
+	next   int                     // the next unused client number
 }
 
 func readEtcd(r io.Reader, b *builder) error {
@@ -56,7 +57,7 @@ func readEtcd(r io.Reader, b *builder) error {
 	return nil
 }
 
-// learn collects what is asked for by its revision, by its lease or by its place among other keys.
+// buildIndexes fills the tables that look up values by revision, puts by lease and keys by range.
 func (e *etcdReader) learn() {
 	keys := map[string]bool{}
 	for i := range e.ops {
@@ -78,7 +79,7 @@ func (e *etcdReader) learn() {
 				for _, kv := range found.KVs {
 					keys[kv.Key] = true
 					if at := (etcdVersion{kv.Key, kv.ModRevision}); !s.Range.KeysOnly && at.rev > 0 {
-						e.values[at] = cmp.Or(e.values[at], kv.Value.text()) // a put knows better
+						e.values[at] = cmp.Or(e.values[at], kv.Value.text()) // prefer the value that a put recorded
 						e.seenAt[[2]string{kv.Key, *kv.Value.text()}] = at.rev
 					}
 				}
@@ -102,15 +103,16 @@ func (e *etcdReader) learnPut(w etcdWrite, lease int64) {
 	}
 }
 
-// complete refuses a report that lacks the writes which its reads found, as they would seem to be made
-// up: the file of one client alone, or a report of a database that was not empty at the start.
+// rejectIncomplete returns an error if the report lacks the writes of values that its reads found, because the checker
+// would wrongly flag those reads. This happens with the file of a single client, and with a database that was not empty
+// at the start.
 func (e *etcdReader) complete() error {
-	// the revision before the first operation, at most
+	// start becomes an upper bound on the store's revision before the first operation.
 	alone := true
 	start := int64(math.MaxInt64)
 	for i := range e.ops {
 		o := &e.ops[i]
-		// The tests give a client another number only after an error.
+		// etcd's tests change a client's number only after an error.
 		alone = alone && (i == 0 || *o.ClientID == *e.ops[i-1].ClientID || !e.ops[i-1].answered())
 		if rev := o.Output.Revision; o.answered() && rev > 0 {
 			if slices.ContainsFunc(o.steps(), func(s etcdStep) bool { return s.Type != rangeStep }) {
@@ -150,23 +152,24 @@ func (e *etcdReader) complete() error {
 	return nil
 }
 
-// A keyOp is what a request says about one key.
+// A keyOp is the part of an etcd request that concerns one key.
 type keyOp struct {
 	history.Op
-	name string // in explanations, if the kind is not what the client asked
+	name string // the name to use in explanations, if Kind differs from what the client requested
 }
 
-// isNot is the observation that a key did not have a value; with nil, that the key existed. The checker
-// knows this as a cas that was refused.
+// observeNotEqual returns the observation that a key did not have a value. A nil value means that the key existed. The
+// observation is encoded for the checker as a cas that did not swap.
 func isNot(key string, value *string, name string) keyOp {
 	return keyOp{history.Op{Kind: history.CAS, Key: key, Expect: value, Value: new(string), Blind: true}, name}
 }
 
+// observeValue returns the observation that a key had the value found, or was absent if found is nil.
 func get(key string, found *string, name string) keyOp {
 	return keyOp{history.Op{Kind: history.Get, Key: key, Result: found}, name}
 }
 
-// take makes operations by key of one of etcd's.
+// addRequest converts one etcd request to single-key operations and adds them to the history.
 func (e *etcdReader) take(o *etcdOp) {
 	ops, swapped := e.conditions(o)
 	if o.Input.Type == "leaseRevoke" && !o.refused() {
@@ -196,7 +199,8 @@ func (e *etcdReader) take(o *etcdOp) {
 	}
 }
 
-// add notes an operation; of several at once, each but the first is a client's of its own.
+// addKeyOp adds op, a part of request o, to the history. The parts of a request are concurrent, so every part except
+// the first gets a new client number.
 func (e *etcdReader) add(o *etcdOp, op keyOp, first bool) {
 	op.Outcome = cmp.Or(op.Outcome, history.OK)
 	op.Call = *o.Call
@@ -223,7 +227,8 @@ func (e *etcdReader) add(o *etcdOp, op keyOp, first bool) {
 	}
 }
 
-// at is the observation that a key had a revision: its value then, or else that it existed.
+// observeRevision returns the observation that a key had revision rev. If the value at that revision is unknown, the
+// observation is only that the key existed.
 func (e *etcdReader) at(key string, rev int64, name string) keyOp {
 	if value, known := e.values[etcdVersion{key, rev}]; known {
 		return get(key, value, name)
@@ -231,16 +236,17 @@ func (e *etcdReader) at(key string, rev int64, name string) keyOp {
 	return isNot(key, nil, name)
 }
 
-// reads are what a range found: each key that it names, and the absence of those between them.
+// rangeReads returns the observations of a range request: a read of each returned key, and the absence of every other
+// known key in the range.
 func (e *etcdReader) reads(r *etcdRange, found *etcdResult) (ops []keyOp) {
 	if r.CountOnly && found.Count > 0 {
 		if r.End != "" {
-			return nil // a count does not say which keys exist
+			return nil // a count does not reveal which keys exist
 		}
 		return []keyOp{isNot(r.Start, nil, "count")}
 	}
 	there := map[string]keyOp{}
-	last := "" // of the keys that the answer had room for
+	last := "" // the highest key in the response, which a limit may have cut short
 	for _, kv := range found.KVs {
 		there[kv.Key] = get(kv.Key, kv.Value.text(), "")
 		if r.KeysOnly {
@@ -252,7 +258,7 @@ func (e *etcdReader) reads(r *etcdRange, found *etcdResult) (ops []keyOp) {
 	if r.End != "" {
 		from, _ := slices.BinarySearch(e.keys, r.Start)
 		to, _ := slices.BinarySearch(e.keys, r.End)
-		if r.End == "\x00" { // all from the start on
+		if r.End == "\x00" { // in etcd, this End means all keys from Start onwards
 			to = len(e.keys)
 		}
 		if n := int64(len(found.KVs)); r.Limit > 0 && n >= r.Limit && found.Count != n {
@@ -270,8 +276,8 @@ func (e *etcdReader) reads(r *etcdRange, found *etcdResult) (ops []keyOp) {
 	return ops
 }
 
-// conditions are what follows from the branch that a transaction took. If it put the one key that it
-// compared, swapped is true: the result is a cas, which includes the put.
+// conditions returns the observations that follow from the branch that a transaction took. If the transaction put the
+// only key that it compared, swapped is true, and the result is a cas that includes the put.
 func (e *etcdReader) conditions(o *etcdOp) (ops []keyOp, swapped bool) {
 	t := o.Input.Txn
 	if o.Input.Type != "txn" || !o.answered() {
@@ -289,7 +295,7 @@ func (e *etcdReader) conditions(o *etcdOp) (ops []keyOp, swapped bool) {
 	}
 	failed := o.Output.Txn.Failure
 	if len(ops) != 1 || ops[0].Kind != history.Get {
-		if failed { // which condition failed, or which value it meant, is unknown
+		if failed { // it is unknown which condition failed, or which value the condition referred to
 			return nil, false
 		}
 		return ops, false
@@ -305,7 +311,7 @@ func (e *etcdReader) conditions(o *etcdOp) (ops []keyOp, swapped bool) {
 	}
 	switch {
 	case failed && expect != nil && e.puts[[2]string{key, *expect}] != 1:
-		return nil, false // the same value may have been there, written again
+		return nil, false // the key may have held the same value, rewritten at another revision
 	case failed:
 		return []keyOp{cas}, false
 	case puts:

@@ -12,7 +12,7 @@ import (
 // history to the file and line that caused it; any other error is attributed to the report's directory.
 func (s Source) JoinClients() (r io.Reader, locate func(error) (path string, err error), err error) {
 	var all []io.Reader
-	var lines []int // of each file
+	var lines []int // the number of lines in each file
 	for _, name := range s.Clients {
 		text, err := ReadClient(name)
 		if err != nil {

@@ -101,7 +101,7 @@ func TestEtcdFieldsKeepTheirMeaning(t *testing.T) {
 type simulatedEtcd struct {
 	rev   int
 	keys  map[string]simulatedKey
-	lease int // the one that is not revoked yet
+	lease int // the ID of the only lease that is not revoked yet
 }
 
 type simulatedKey struct {
@@ -109,7 +109,7 @@ type simulatedKey struct {
 	rev, lease int
 }
 
-// request draws a request. apply carries it out and returns the response.
+// randomRequest returns a random request, and a function that executes the request and returns the response.
 func (s *simulatedEtcd) request(rng *rand.Rand, value string) (input string, apply func() string) {
 	key := string(rune('a' + rng.IntN(3)))
 	put := func(lease int) string {
@@ -156,7 +156,7 @@ func (s *simulatedEtcd) request(rng *rand.Rand, value string) (input string, app
 	}
 }
 
-// Requests overlap, and a fifth of them time out, before or after they take effect.
+// The simulated requests overlap, and a fifth of them time out, either with or without taking effect.
 func TestACorrectEtcdIsNeverAccused(t *testing.T) {
 	for seed := range uint64(150) {
 		rng := rand.New(rand.NewPCG(seed, 2))
@@ -188,8 +188,8 @@ func TestACorrectEtcdIsNeverAccused(t *testing.T) {
 	}
 }
 
-// Whatever the bytes, a report that is read has a line for each operation, and the checker can judge it
-// or says which rule it breaks.
+// For any input that Read accepts and that is a valid history, every operation has a line number and the checker
+// returns a verdict.
 func FuzzEtcd(f *testing.F) {
 	f.Add(new(etcdReport).leased("a", "1", 7, 2).maybePut("a", "2").revoke(7, `"Revision":3`).
 		read(`"Start":"a","End":"z","KeysOnly":true`, "a", "", 2).cas("a", 2, "3", false).del("a", 1).String())

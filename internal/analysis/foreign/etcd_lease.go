@@ -2,17 +2,17 @@ package foreign
 
 import "brownout/internal/history"
 
-// Revoking a lease deletes the keys whose last put had that lease. Leases do not expire: the tests
-// grant them for two hours, and etcd's own model assumes the same.
+// Revoking a lease deletes the keys whose last put had that lease. Leases are assumed never to expire: etcd's tests
+// grant them for two hours, and etcd's own model makes the same assumption.
 
-// An etcdWrite is a put of a key, or a delete if it has no value.
+// An etcdWrite is a put of a key, or a delete if value is nil.
 type etcdWrite struct {
 	op    *etcdOp
 	key   string
 	value *string
 }
 
-// revision returns that of the store after a write; 0 if it is unknown.
+// revisionAfter returns the store's revision after the write w, or 0 if that revision is unknown.
 func (e *etcdReader) revision(w etcdWrite) int64 {
 	switch {
 	case w.op.answered():
@@ -23,13 +23,13 @@ func (e *etcdReader) revision(w etcdWrite) int64 {
 	return 0
 }
 
-// before reports whether a certainly came before b, if both took effect. The store has revision
-// revA after a, and revB after b.
+// happenedBefore reports whether a certainly came before b, assuming that both took effect. revA and revB are the
+// store's revisions after a and after b.
 func before(a *etcdOp, revA int64, b *etcdOp, revB int64) bool {
 	return a.answered() && *a.Return < *b.Call || revA > 0 && revA < revB
 }
 
-// revoke returns what the end of a lease did to its keys.
+// revocationOps returns the effects of the lease revocation o on the keys of the lease.
 func (e *etcdReader) revoke(o *etcdOp) (ops []keyOp) {
 	const name = "lease revocation"
 	lease := o.Input.LeaseRevoke.LeaseID
@@ -46,20 +46,22 @@ func (e *etcdReader) revoke(o *etcdOp) (ops []keyOp) {
 		del.Outcome = history.Unknown
 		ops = append(ops, del)
 		if o.answered() && e.puts[[2]string{put.key, *put.value}] == 1 && e.grants[lease] <= 1 {
-			ops = append(ops, isNot(put.key, put.value, name)) // deleted or overwritten: the value is gone
+			// whether the key was deleted or overwritten, the leased value is gone
+			ops = append(ops, isNot(put.key, put.value, name))
 		}
 	}
 	return ops
 }
 
-// fate says what a revocation did to a put with its lease. overwritten: nothing, as the put had been
-// replaced or came later. certain: the key is absent after the revocation. Else it may be either.
+// revocationEffect determines how a revocation affected a put with the revoked lease. overwritten means that it had no
+// effect, because the put had been replaced or came later. certain means that the key is absent after the revocation.
+// If both are false, either may be the case.
 func (e *etcdReader) fate(put etcdWrite, revoke *etcdOp) (overwritten, certain bool) {
 	from, to := e.revision(put), int64(0)
 	if revoke.answered() {
 		to = revoke.Output.Revision
 	}
-	// A revocation that deletes nothing has the revision of the write before it.
+	// A revocation that deletes nothing has the same revision as the preceding write.
 	precedes := func(w etcdWrite, rev int64) bool { return before(w.op, rev, revoke, to+min(to, 1)) }
 	if before(revoke, to, put.op, from) {
 		return true, false
@@ -72,7 +74,7 @@ func (e *etcdReader) fate(put etcdWrite, revoke *etcdOp) (overwritten, certain b
 		case (rev > 0 || w.op.answered()) && before(put.op, from, w.op, rev) && precedes(w, rev):
 			return true, false
 		case w.value != nil && !before(w.op, rev, put.op, from) && !before(revoke, to, w.op, rev):
-			certain = false // this put may have come between the two
+			certain = false // w may have come between the leased put and the revocation
 		}
 	}
 	return false, certain

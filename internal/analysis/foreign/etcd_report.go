@@ -16,9 +16,9 @@ import (
 	"brownout/internal/history"
 )
 
-// etcd's robustness tests write for each client what it asked and was answered, as one JSON object
-// after the other. The types here have every field of those objects, also fields that are not
-// judged: a field that they lack is one whose meaning is unknown.
+// etcd's robustness tests write each client's requests and responses as a sequence of JSON objects. The types below
+// declare every known field of those objects, including fields that are not checked, so that an undeclared field can be
+// rejected as having an unknown meaning.
 
 type etcdOp struct {
 	ClientID *int `json:"ClientId"`
@@ -41,8 +41,7 @@ type etcdRequest struct {
 	Compact                 *struct{ Revision int64 }
 }
 
-// An etcdCondition compares a key's version, or else the revision of its last change. Both are 0
-// for an absent key.
+// An etcdCondition compares either a key's version or the revision of its last change. Both are 0 for an absent key.
 type etcdCondition struct {
 	Key              string
 	ExpectedRevision int64
@@ -66,7 +65,7 @@ type etcdStep struct {
 	Delete struct{ Key string }
 }
 
-// Types of steps.
+// These are the values of etcdStep.Type.
 const (
 	rangeStep  = "range-operation"
 	putKeyStep = "put-operation"
@@ -81,11 +80,11 @@ type etcdResponse struct {
 	Range       *etcdResult
 	LeaseGrant  *struct{ LeaseID int64 }
 	Revision    int64
-	Error       string // the outcome is unknown
-	ClientError string // etcd refused the request
+	Error       string // if set, the outcome of the request is unknown
+	ClientError string // if set, etcd rejected the request
 
-	PartialResponse   bool // the write took effect, but its client was not told
-	Persisted         bool // the same in newer reports
+	PartialResponse   bool // the write took effect, but the client got no response
+	Persisted         bool // replaces PartialResponse in newer reports
 	PersistedRevision int64
 
 	Member    json.RawMessage `json:"member-id"`
@@ -102,14 +101,14 @@ type etcdResult struct {
 	Deleted int64
 }
 
-// An etcdValue is a text or, of a long one, its hash.
+// An etcdValue holds a value or, if the value is long, its hash.
 type etcdValue struct {
 	Value string
 	Hash  uint32
 }
 
-// hashedFrom is the length from which a report has a value's FNV-1a hash. The puts of a transaction
-// are the exception: they have the whole value, which is hashed here to match the reads.
+// minHashedLength is the length from which a report holds a value's FNV-1a hash instead of the value. The puts of a
+// transaction are the exception: they hold the whole value, which is hashed here so that it matches the reads.
 const hashedFrom = 20
 
 func (v etcdValue) text() *string {
@@ -124,7 +123,7 @@ func (v etcdValue) text() *string {
 	return &v.Value
 }
 
-// newlines notes where the lines of what is read begin.
+// A lineTracker is a reader that records the offset of each newline, so that offsets can be mapped to line numbers.
 type newlines struct {
 	r    io.Reader
 	read int64
@@ -150,7 +149,7 @@ func (n *newlines) line(offset int64) int {
 func decodeEtcd(r io.Reader) (ops []etcdOp, err error) {
 	lines := &newlines{r: r}
 	for d := json.NewDecoder(lines); ; {
-		d.More() // skips the space before the next object
+		d.More() // skips the white space before the next object
 		op := etcdOp{line: lines.line(d.InputOffset())}
 		var text json.RawMessage
 		err := d.Decode(&text)
@@ -187,9 +186,9 @@ func (o *etcdOp) decode(text []byte) error {
 	return unknownField(text)
 }
 
-// unknownField refuses a request or a response with a field that is set and that the types lack. Such a
-// field can change what the others mean, as KeysOnly does for a value. Fields beside Input and Output
-// are porcupine's, which judges by these two alone.
+// rejectUnknownFields returns an error if a request or a response has a non-zero field that the types in this file
+// lack. Such a field can change the meaning of other fields, as KeysOnly does for a value. Fields outside Input and
+// Output are ignored: they belong to porcupine, which checks only those two.
 func unknownField(text []byte) error {
 	var fields struct{ Input, Output any }
 	d := json.NewDecoder(bytes.NewReader(text))
@@ -268,7 +267,7 @@ func (o *etcdOp) check() error {
 		if in.LeaseRevoke == nil {
 			return errors.New("a leaseRevoke deletes the keys of its lease: want LeaseRevoke with the LeaseID")
 		}
-	case "defragment", "compact", "leaseGrant": // these change no key
+	case "defragment", "compact", "leaseGrant": // these requests change no key
 	default:
 		return fmt.Errorf("the Type is %q: want range, txn, leaseGrant, leaseRevoke, defragment or compact", in.Type)
 	}
@@ -278,12 +277,12 @@ func (o *etcdOp) check() error {
 // refused reports whether the request certainly had no effect.
 func (o *etcdOp) refused() bool { return o.Output.ClientError != "" }
 
-// answered reports whether the client has the result of its request.
+// hasResponse reports whether the client received the result of its request.
 func (o *etcdOp) answered() bool {
 	return o.Output.Error == "" && !o.Output.PartialResponse && !o.Output.Persisted && !o.refused()
 }
 
-// steps are the operations of a request that were carried out, or may have been. A range is one step.
+// steps returns the steps of a request that were executed, or may have been. A range request is one step.
 func (o *etcdOp) steps() []etcdStep {
 	switch t := o.Input.Txn; {
 	case o.refused():
@@ -301,7 +300,7 @@ func (o *etcdOp) steps() []etcdStep {
 	}
 }
 
-// result returns that of a step; nil without an answer.
+// result returns the result of the step with the given index, or nil if the request got no response.
 func (o *etcdOp) result(step int) *etcdResult {
 	switch {
 	case !o.answered():

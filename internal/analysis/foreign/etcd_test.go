@@ -8,7 +8,7 @@ import (
 	"brownout/checker"
 )
 
-// A report of etcd's robustness tests, as small as its readers allow.
+// An etcdReport builds a report of etcd's robustness tests with only the fields that the reader needs.
 type etcdReport struct {
 	strings.Builder
 	now int
@@ -43,7 +43,7 @@ func (r *etcdReport) cas(key string, rev int, value string, swapped bool) *etcdR
 		fmt.Sprintf(`"Txn":{"Failure":%v,"Results":[%s]},"Revision":%d`, !swapped, results, rev+1))
 }
 
-// found is key, value and revision by turns.
+// read appends a range request. found lists the returned keys as triples of key, value and revision.
 func (r *etcdReport) read(request string, found ...any) *etcdReport {
 	var kvs []string
 	for i := 0; i < len(found); i += 3 {

@@ -13,35 +13,35 @@ type event struct {
 	line    int
 	time    *int64
 	proc    string
-	typ     string // invoke, ok, fail, info
-	f       string // the function, as written
+	typ     string // "invoke", "ok", "fail", "info", or "mismatch" for a cas that found another value
+	f       string // the event's :f, as written in the file
 	op      history.Op
-	free    bool  // an end that tells nothing of what was found: it constrains nothing
-	version int64 // of what was written or found, if it says so
-	silent  bool  // an end that does not repeat what was asked
-	none    bool  // because it found nil, which tells nothing in this history
+	free    bool  // the completion does not constrain the state, so the operation is dropped
+	version int64 // the version that was written or read; 0 if the event has none
+	silent  bool  // the completion does not repeat the value of the invocation
+	none    bool  // the event is a read of nil, which this history ignores
 }
 
-// A builder joins events to operations.
+// A builder pairs invocations with completions and adds the resulting operations to a History.
 type builder struct {
 	h       *History
-	open    map[string]int    // by process, the index of its operation
-	f       map[string]string // and its function
-	client  map[string]int    // of processes whose number is not their client's
-	renamed int               // clients so far that have no number of their own yet
-	most    int               // the highest client's number
+	open    map[string]int    // by process: the index in h.Ops of its operation in flight
+	f       map[string]string // by process: the :f of its operation in flight
+	client  map[string]int    // by process: its client number, if that differs from the process number
+	renamed int               // how many clients have been given a temporary negative number
+	most    int               // the highest client number so far
 	drop    []bool
-	version []int64 // of each operation's value, 0 for none
-	last    int64   // time of the latest event
-	lastAt  int     // its line
-	decided bool    // whether events have times
+	version []int64 // by operation index: the version of the operation's value, or 0 if it has none
+	last    int64   // the time of the latest event
+	lastAt  int     // the line of the latest event
+	decided bool    // set once the first event has determined h.Untimed
 }
 
 func newBuilder(h *History) *builder {
 	return &builder{h: h, open: map[string]int{}, f: map[string]string{}, client: map[string]int{}, last: -1}
 }
 
-// begin notes the state before the first event, as a write of a client of its own.
+// addInitialState records the state before the first event as a write by the special client -1.
 func (b *builder) begin(init *string) error {
 	var v string
 	switch {
@@ -67,7 +67,7 @@ func (b *builder) begin(init *string) error {
 
 func (b *builder) add(op history.Op, line int) {
 	op.ID = int64(line)
-	if n := len(b.h.Ops); n > 0 { // several on one line
+	if n := len(b.h.Ops); n > 0 { // keep IDs unique if several operations share a line
 		op.ID = max(op.ID, b.h.Ops[n-1].ID+1)
 	}
 	op.Due = op.Call
@@ -79,7 +79,7 @@ func (b *builder) add(op history.Op, line int) {
 	}
 }
 
-// take takes the next event.
+// addEvent opens an operation if e is an invocation, and finishes the operation if e is a completion.
 func (b *builder) take(e *event) error {
 	t, err := b.at(e)
 	if err != nil {
@@ -138,14 +138,14 @@ func (b *builder) take(e *event) error {
 		}
 	case "fail":
 		op.Outcome = history.Fail
-	default: // unknown: if the process goes on, it does so as another client
+	default: // the outcome is unknown, so the process's later operations need a new client number
 		b.renamed++
 		b.client[e.proc] = -1 - b.renamed
 	}
 	return nil
 }
 
-// same says whether an end answers what was asked.
+// checkMatchesInvocation returns an error if the completion e does not match op, which was invoked on the given line.
 func (e *event) same(op *history.Op, line int) error {
 	if op.Kind != e.op.Kind || op.Key != e.op.Key {
 		return e.errorf("process %s completes a %s of %q, but its operation of line %d is a %s of %q", e.proc,
@@ -167,10 +167,11 @@ func text(s *string) string {
 	return *s
 }
 
-// at returns an event's time: what it says, or the number of its line. The order of the file is
-// the order of the events, whatever their times: clocks may be coarse, always say 0, or be read
-// before an event gets its place in the history, as Jepsen did until 2020. So each event is at
-// least 1 ns after the one before.
+// eventTime returns the time of an event: its :time, or its line number if the history has no times.
+//
+// The order in the file is the order of the events, whatever their times are. Clocks may be coarse, may always read 0,
+// or may be read before an event gets its place in the history, as Jepsen did until 2020. Each event is therefore
+// placed at least 1 ns after the previous one.
 func (b *builder) at(e *event) (int64, error) {
 	if !b.decided {
 		b.decided = true
@@ -189,9 +190,9 @@ func (b *builder) at(e *event) (int64, error) {
 	return b.last, nil
 }
 
-// clientOf returns a process's client: they have the same number, so that explanations speak
-// of what is in the file. A process that went on after an operation of unknown outcome has a
-// number below -1, which finish replaces by one that no process has.
+// clientOf returns the client number of a process. This is normally the process number, so that explanations match the
+// file. A process that continued after an operation with an unknown outcome gets a number below -1, which finish
+// replaces with a number that no process has.
 func (b *builder) clientOf(proc string) int {
 	if n, ok := b.client[proc]; ok {
 		return n
@@ -207,7 +208,7 @@ func (b *builder) clientOf(proc string) int {
 	return n
 }
 
-// finish leaves out what constrains nothing.
+// finish removes the operations that do not constrain the state, and assigns the final client numbers.
 func (b *builder) finish() {
 	if b.h.versions {
 		b.useVersions()

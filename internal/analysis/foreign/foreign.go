@@ -22,7 +22,7 @@ import (
 // A Format is a history file format.
 type Format string
 
-// Formats.
+// These are the supported history formats.
 const (
 	Brownout  Format = "brownout"
 	JepsenLog Format = "jepsen-log"
@@ -33,14 +33,14 @@ const (
 	JepsenJSON Format = "jepsen-json"
 )
 
-// Formats lists them.
+// Formats lists all supported formats.
 var Formats = []Format{Brownout, JepsenLog, KVLog, EDN, JepsenJSON, Etcd}
 
 // A Model is the data type that the operations act on.
 type Model string
 
-// Models. All are checked as maps of strings: a register is a map of one key, a
-// list is a string of its elements, a mutex is a register that is free or held.
+// These models are checked for linearizability, all as maps of strings: a register is a map with one key, a list is a
+// string of its elements, and a mutex is a register that is either free or held.
 const (
 	KV          Model = "kv"
 	CASRegister Model = "cas-register"
@@ -48,7 +48,7 @@ const (
 	Mutex       Model = "mutex"
 )
 
-// Models of format brownout that have the checks of the workload of the same name.
+// These models need format brownout. Each uses the checks of the workload with the same name.
 const (
 	Watch    Model = "watch"
 	Lease    Model = "lease"
@@ -56,10 +56,10 @@ const (
 	Queue    Model = "queue"
 )
 
-// IsWorkload reports whether m is one of those.
+// IsWorkload reports whether m uses the checks of one of brownout's workloads.
 func (m Model) IsWorkload() bool { return m == Watch || m == Lease || m == Messages || m == Queue }
 
-// Models lists them all.
+// Models lists all supported models.
 var Models = []Model{KV, CASRegister, AppendList, Mutex, ListAppend, Bank, Set, Counter, Watch, Lease, Messages, Queue}
 
 // About documents the formats and models; docs/automate/histories.md has an example of each format.
@@ -118,8 +118,8 @@ type Options struct {
 	Model  Model
 	Init   *string // the register's initial value, in the format's syntax; "nil" for none; a bank's total
 
-	Isolation        history.Isolation // of list-append; the default is serializable
-	NegativeBalances bool              // a bank allows them
+	Isolation        history.Isolation // the level at which list-append is checked; the default is serializable
+	NegativeBalances bool              // allows negative balances in model bank
 }
 
 // A History is a parsed history.
@@ -128,21 +128,23 @@ type History struct {
 	Model   Model
 	Ops     []history.Op
 	Lines   []int // line of each operation's invocation
-	Untimed bool  // Call and Return are lines, not ns
-	Dropped int   // operations that constrain nothing, not in Ops
+	Untimed bool  // Call and Return are line numbers instead of nanoseconds
+	Dropped int   // the number of operations left out of Ops because they do not constrain the state
 
-	Own *OwnCheck // in place of Ops, for a model that is not checked for linearizability
+	Own *OwnCheck // set instead of Ops if the model is not checked for linearizability
 
-	NilReads int // dropped reads of nil, which count with --init nil
-	OldReads int // dropped reads of old revisions
+	NilReads int // the number of dropped reads of nil; --init nil would keep them
+	OldReads int // the number of dropped reads of old etcd revisions
 
-	guessed         bool             // Model
-	pairs           bool             // a list's operations are [key value]
-	versions        bool             // values are [version value]
-	writes          map[int64]bool   // operations that were writes, with versions; else what was a cas
-	names           map[int64]string // of operations that stand for a part of a request, or are of a renumbered client
-	nilTellsNothing bool             // of what a read found
-	places          history.Places   // without Lines
+	guessed  bool // Model was inferred from the events, not chosen by the user
+	pairs    bool // the values of an append-list history are [key value]
+	versions bool // register values are [version value]
+	// by ID, for operations whose kind useVersions may have changed: true for a write, false for a cas
+	writes map[int64]bool
+	// by ID: the names of operations that are part of a request or whose client was renumbered
+	names           map[int64]string
+	nilTellsNothing bool           // reads that return nil do not constrain the state
+	places          history.Places // gives the line numbers when Lines is empty
 }
 
 // Line returns the line of operation index i.
@@ -159,7 +161,7 @@ func (h *History) Name(o *history.Op) string {
 		return name
 	}
 	w := h.words()
-	if write, ok := h.writes[o.ID]; ok { // not what it was made, see useVersions
+	if write, ok := h.writes[o.ID]; ok { // use the kind in the file, which useVersions may have changed
 		kind := history.CAS
 		if write {
 			kind = history.Put
@@ -178,8 +180,8 @@ func (h *History) words() Words { return Words{h.Format, h.Model} }
 // [bytes.Reader] does.
 func Read(r io.Reader, opt Options) (History, error) { return Stream(r, opt, nil) }
 
-// Stream is [Read], but passes the operations of format brownout to take instead of collecting them in Ops: there may
-// be millions. take must not retain its argument.
+// Stream is like [Read], but passes the operations of format brownout to take instead of collecting them in Ops,
+// because there may be millions. take must not retain its argument.
 func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 	br, size, err := input(r)
 	if err != nil {
@@ -238,7 +240,7 @@ func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 	case JepsenLog:
 		err = jepsen.read(logRecords(br))
 	default:
-		head, _ := peek(br) // an error comes again when the file is read
+		head, _ := peek(br) // a read error recurs when the file is parsed
 		err = jepsen.read(ednRecords(br, isJSON(head), &jepsen.scanner))
 	}
 	if err != nil {
@@ -286,7 +288,7 @@ func parse[T ~string](s string, all []T, what string) (T, error) {
 	return "", fmt.Errorf("%s %q: want %s", what, s, list(all))
 }
 
-// detect looks at the beginning, without taking it.
+// detectFormat infers the format from the beginning of the file without consuming any input.
 func detect(br *bufio.Reader) (Format, error) {
 	head, err := peek(br)
 	if err != nil {
@@ -310,7 +312,7 @@ func detect(br *bufio.Reader) (Format, error) {
 	case history.IsSpool(head):
 		return Brownout, nil
 	case len(rest) == 0:
-		return Brownout, nil // of nothing, all formats say the same
+		return Brownout, nil // an empty file is an empty history in every format
 	case json && bytes.Contains(line, []byte(`"logger_name"`)):
 		return JepsenLog, nil
 	case json && jepsenField().Match(head):
@@ -339,19 +341,19 @@ func detect(br *bufio.Reader) (Format, error) {
 	}
 }
 
-// isJSON reports whether a file begins with an object of JSON, or with a list of such.
+// isJSON reports whether a file begins with a JSON object or with a list of JSON objects.
 func isJSON(head []byte) bool {
 	head, _ = bytes.CutPrefix(bytes.TrimSpace(head), []byte("["))
 	head, object := bytes.CutPrefix(bytes.TrimSpace(head), []byte("{"))
 	return object && bytes.HasPrefix(bytes.TrimSpace(head), []byte(`"`))
 }
 
-// isKVLog reports whether a history of EDN has keys and values as porcupine's logs have them: strings.
+// isKVLog reports whether an EDN history has string keys and values, as porcupine's key-value logs do.
 func isKVLog(head []byte) bool {
 	some := false
 	for r, err := range ednRecords(bufio.NewReader(bytes.NewReader(head)), isJSON(head), nil) {
 		d, ok := r.value.(dict)
-		if err != nil || !ok { // reported when the file is read
+		if err != nil || !ok { // the error is reported when the file is parsed
 			break
 		}
 		_, key := d[":key"].(str)
@@ -369,12 +371,14 @@ func isKVLog(head []byte) bool {
 
 var logLevel = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(?:.*\s)?(?:TRACE|DEBUG|INFO|WARN|ERROR|FATAL)\s`) })
 
-// etcdField is in each object of etcd's reports, and in no line of ours, where quotes in a text are escaped.
+// etcdField matches a field that every object of an etcd report has. It cannot match a history of format brownout,
+// where quotes inside strings are escaped.
 var etcdField = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"ClientI[dD]"\s*:`) })
 
-// etcdWatchField is in each object of a report's watch.json.
+// etcdWatchField matches a field that every object in the watch.json of an etcd report has.
 var etcdWatchField = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"WithProgressNotify"\s*:`) })
 
+// abbreviate cuts b to 40 bytes for use in an error message.
 func short(b []byte) string {
 	if len(b) > 40 {
 		return string(b[:40]) + "…"
@@ -382,7 +386,7 @@ func short(b []byte) string {
 	return string(b)
 }
 
-// kinds says which kinds of operation a model has.
+// kindsByModel lists, separated by spaces, the kinds of operation that each model allows.
 var kinds = map[Model]string{KV: "get put cas append delete", CASRegister: "get put cas", AppendList: "get append"}
 
 func readBrownout(r *bufio.Reader, size int64, h *History, take func(*history.Op)) error {

@@ -150,24 +150,24 @@ func TestSemantics(t *testing.T) {
 	}
 }
 
-// jsonGet is a read that found a value.
+// jsonGet returns a get in format brownout whose result is found.
 func jsonGet(found string) string {
 	return fmt.Sprintf(`{"op":1,"client":1,"key":"k","kind":"get","result":%q,"outcome":"ok","due_ns":1,"call_ns":1,"return_ns":2,"node":"n1"}`, found)
 }
 
-// wrote is a history of a register into which was written what then is found.
+// writeThenRead returns an EDN history of a register with one write followed by one read, which returns found.
 func wrote(written, found string) string {
 	const call, end = "{:process 1 :type :invoke :f ", "{:process 1 :type :ok :f "
 	return call + ":write :value " + written + "}\n" + end + ":write :value " + written + "}\n" +
 		call + ":read}\n" + end + ":read :value " + found + "}\n"
 }
 
-// wroteKey is the same of one of many registers.
+// writeThenReadKey is like writeThenRead, but for key 7 of a map of registers.
 func wroteKey(written, found string) string {
 	return strings.ReplaceAll(wrote("[7 "+written+"]", "[7 "+found+"]"), ":f :read}", ":f :read :value [7 nil]}")
 }
 
-// versioned is a history of two writes and a read, of a register with versions.
+// versionedHistory returns a history of two writes and a read on a register whose values have versions.
 func versioned(ask1, done1, ask2, done2, found string) string {
 	var b strings.Builder
 	for _, e := range [][3]string{{"write", ask1, done1}, {"write", ask2, done2}, {"read", "[nil nil]", found}} {
@@ -276,8 +276,7 @@ func TestAModelMustFitItsFormat(t *testing.T) {
 	}
 }
 
-// Whatever the bytes, a reader ends with operations that keep the rules or
-// with an error.
+// For any input, Read returns either a valid history or an error.
 func FuzzRead(f *testing.F) {
 	f.Add([]byte(logLines("0 :invoke :cas [1 2]", "0 :fail :cas [1 2]")), "")
 	f.Add([]byte(`[{:process 1 :type :invoke :f :read :value nil :time 1} #_x {:process 1 :type :ok :f :read :value #a "\u0041"}]`), "kv")
@@ -287,7 +286,8 @@ func FuzzRead(f *testing.F) {
 	f.Add([]byte(new(etcdReport).put("a", "1", 2).cas("a", 2, "2", true).read(`"Start":"a","End":"z"`, "a", "2", 3).String()), "")
 	f.Fuzz(func(t *testing.T, in []byte, model string) {
 		h, err := Read(bytes.NewReader(in), Options{Model: Model(model)})
-		if err != nil || h.Own != nil || h.Format == Brownout || h.Format == Etcd { // whose rules are the checker's
+		// the readers of these histories leave validation to the checker
+		if err != nil || h.Own != nil || h.Format == Brownout || h.Format == Etcd {
 			return
 		}
 		if err := checker.Validate(h.Ops); err != nil {
@@ -318,7 +318,7 @@ func TestClientsHaveTheNumbersOfTheirProcesses(t *testing.T) {
 	for _, op := range h.Ops {
 		got = append(got, op.Client)
 	}
-	if want := []int{-1, 7, 2, 8, 7}; !slices.Equal(got, want) { // process 2 goes on as a new client
+	if want := []int{-1, 7, 2, 8, 7}; !slices.Equal(got, want) { // process 2 continues as the new client 8
 		t.Errorf("clients %v, want %v", got, want)
 	}
 }
@@ -402,7 +402,7 @@ func TestWhatPackedAFileIsSaid(t *testing.T) {
 func packed(s string) string {
 	var b bytes.Buffer
 	z := gzip.NewWriter(&b)
-	_, _ = z.Write([]byte(s)) // into memory
+	_, _ = z.Write([]byte(s)) // writing to a bytes.Buffer cannot fail
 	_ = z.Close()
 	return b.String()
 }

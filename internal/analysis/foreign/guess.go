@@ -2,9 +2,9 @@ package foreign
 
 import "slices"
 
-// guess finds out from the events at a file's beginning what is not said: the model, and whether
-// values have versions. The first client's event that tells decides. A cas-register's words are
-// the most usual, and a list's and a mutex' are their own.
+// guessModel infers from the first events of a file the model, unless the user chose one, and whether values have
+// versions. The first unambiguous invocation by a client decides. Lists and mutexes are recognized by their function
+// names, and the default is cas-register.
 func (h *History) guess(first []record) {
 	h.guessed = h.Model == ""
 	for _, r := range first {
@@ -16,11 +16,12 @@ func (h *History) guess(first []record) {
 		if h.Model == "" {
 			h.Model = h.modelOf(d)
 		}
-		if h.guessed && h.Model == AppendList && isWrite(d) { // a list has none: texts are joined
+		if h.guessed && h.Model == AppendList && isWrite(d) { // a list has no writes, so :append concatenates strings
 			h.Model = KV
 		}
 		h.pairs = h.Model == AppendList && d[":f"] == keyword(":append") && d[":key"] == nil && isList(d[":value"])
-		if h.Model != "" && !isRead(d) && (h.Model != AppendList || !isText(d)) { // a read may ask with nil, whatever the others have
+		// keep looking after a read, whose invocation may have the value nil in any model
+		if h.Model != "" && !isRead(d) && (h.Model != AppendList || !isText(d)) {
 			break
 		}
 	}
@@ -38,8 +39,8 @@ func isWrite(d dict) bool {
 	return slices.Contains([]any{keyword(":write"), keyword(":w"), keyword(":put"), keyword(":cas")}, d[":f"])
 }
 
-// isText reports whether an operation has a key and a text, which may be appended to another text
-// or to a list.
+// isKeyAndString reports whether an operation's value is [key string]. Such a string may be appended either to another
+// string or to a list.
 func isText(d dict) bool {
 	pair, _ := d[":value"].([]any)
 	if len(pair) != 2 {
@@ -49,7 +50,7 @@ func isText(d dict) bool {
 	return is
 }
 
-// modelOf says of what model a client's event is, empty if several have such.
+// modelOf returns the model that a client's event belongs to, or "" if the event fits several models.
 func (h *History) modelOf(d dict) Model {
 	switch d[":f"] {
 	case keyword(":acquire"), keyword(":lock"), keyword(":release"), keyword(":unlock"):
@@ -64,36 +65,38 @@ func (h *History) modelOf(d dict) Model {
 	if len(pair) != 2 || pair[0] == nil || isList(pair[0]) {
 		return ""
 	}
-	if pair[1] == nil || isList(pair[1]) { // a read, a cas or a value with its version of one of many keys
+	// a key followed by the nil of a read, the pair of a cas, or a versioned value
+	if pair[1] == nil || isList(pair[1]) {
 		return KV
 	}
-	if h.Format == JepsenLog && d[":f"] == keyword(":write") { // a register's values are hardly ever lists
+	// assume [key value], because a register's values are rarely lists
+	if h.Format == JepsenLog && d[":f"] == keyword(":write") {
 		return KV
 	}
 	return ""
 }
 
-// hasVersion reports whether an operation asks with [nil value], where its answer has
-// [version value], as in Jepsen's test of etcd's registers.
+// hasVersion reports whether an invocation has the value [nil value], for which the completion has [version value], as
+// in Jepsen's test of etcd's registers.
 func hasVersion(d dict) bool {
 	v := d[":value"]
 	pair, _ := v.([]any)
 	if len(pair) == 2 && pair[0] != nil {
-		v = pair[1] // of a key
+		v = pair[1] // strip the key from [key value]
 	}
 	pair, _ = v.([]any)
 	if len(pair) != 2 || pair[0] != nil {
 		return false
 	}
 	if d[":f"] == keyword(":cas") {
-		return isList(pair[1]) // else a cas from nil
+		return isList(pair[1]) // if pair[1] is not a list, this is an unversioned cas that expects nil
 	}
 	return !isList(pair[1])
 }
 
 func isList(v any) bool { _, is := v.([]any); return is }
 
-// startsAsZero reports the register of Knossos.
+// startsAsZero reports whether the history is of a Knossos-style register, whose initial value is 0.
 func (h *History) startsAsZero() bool {
 	return (h.Format == EDN || h.Format == JepsenJSON) && h.Model == CASRegister && !h.versions
 }

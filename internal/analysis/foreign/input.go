@@ -13,11 +13,11 @@ import (
 	"brownout/internal/history"
 )
 
-// packers are known by how their files begin.
+// unsupportedCompression maps magic numbers to the names of compression formats that cannot be read.
 var packers = map[string]string{"\x28\xb5\x2f\xfd": "zstd", "\xfd7zXZ\x00": "xz", "BZh": "bzip2", "PK\x03\x04": "zip"}
 
-// input returns what a file says as UTF-8, whatever it is packed and encoded in, and its size, 0 if
-// that is not known. UTF-16 is what PowerShell's > writes.
+// decodeInput returns the content of r as UTF-8, decoding gzip and UTF-16 if needed, and the size of the content, or 0
+// if the size is unknown. UTF-16 is supported because PowerShell's > operator writes it.
 func input(r io.Reader) (br *bufio.Reader, size int64, err error) {
 	br = bufio.NewReaderSize(r, 1<<18)
 	if s, ok := r.(interface{ Size() int64 }); ok {
@@ -38,7 +38,7 @@ func input(r io.Reader) (br *bufio.Reader, size int64, err error) {
 	}
 	switch {
 	case begins(br, "\ufeff"):
-		_, _ = br.Discard(3) // just seen
+		_, _ = br.Discard(3) // skip the byte order mark, which was just peeked
 	case begins(br, "\xff\xfe"), begins(br, "\xfe\xff"):
 		utf16 := unicode.UTF16(unicode.LittleEndian, unicode.ExpectBOM)
 		br = bufio.NewReaderSize(utf16.NewDecoder().Reader(br), br.Size())
@@ -48,11 +48,11 @@ func input(r io.Reader) (br *bufio.Reader, size int64, err error) {
 }
 
 func begins(br *bufio.Reader, with string) bool {
-	head, _ := br.Peek(len(with)) // what is wrong will be seen when it is read
+	head, _ := br.Peek(len(with)) // a read error recurs when the file is parsed
 	return string(head) == with
 }
 
-// peek returns the beginning of a file without taking it.
+// peek returns the beginning of a file without consuming it.
 func peek(br *bufio.Reader) ([]byte, error) {
 	head, err := br.Peek(br.Size())
 	if err != nil && err != io.EOF && !errors.Is(err, bufio.ErrBufferFull) {
@@ -61,7 +61,7 @@ func peek(br *bufio.Reader) ([]byte, error) {
 	return head, nil
 }
 
-// haveLines refuses a file whose lines end as on a Mac of 1999: all of it would be one.
+// rejectCROnly returns an error for a file with bare \r line endings, which would be read as a single line.
 func haveLines(br *bufio.Reader) error {
 	head, err := peek(br)
 	if err == nil && !history.IsSpool(head) && !bytes.Contains(head, []byte("\n")) && bytes.Contains(bytes.TrimRight(head, "\r"), []byte("\r")) {

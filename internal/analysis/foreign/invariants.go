@@ -29,7 +29,8 @@ func (c *collector) checkInvariant() (checker.Finding, error) {
 	return c.checkSet(keys)
 }
 
-// counts tells a counter from a set by what a read returns, or else by a number that is added twice.
+// looksLikeCounter reports whether the history is of a counter and not of a set. It is a counter if the first read
+// result is a number or, if there is no read result, if some number is added twice.
 func (c *collector) counts() (repeated bool) {
 	added := map[int64]bool{}
 	for _, op := range c.calls {
@@ -54,7 +55,8 @@ func (op *call) badResult(want string) error {
 	return &history.LineError{Line: op.resultLine, Err: err}
 }
 
-// splitKeys takes the key out of each value, if reads ask with [key nil] as in jepsen.independent.
+// splitKeys returns the key of each operation and strips it from the operation's value, if reads are invoked with [key
+// nil] as in jepsen.independent. Otherwise all keys are empty.
 func (c *collector) splitKeys() ([]string, error) {
 	keys := make([]string, len(c.calls))
 	keyed := slices.ContainsFunc(c.calls, func(op *call) bool {
@@ -113,7 +115,7 @@ func (c *collector) checkBank() (f checker.Finding, err error) {
 	return invariant.Bank(ops, opt), nil
 }
 
-// accounts reads a map of balances, or a list of them.
+// accounts parses the result of a read, which is a map or a list of balances.
 func (op *call) accounts() (all []invariant.Account, _ error) {
 	const want = "a map of accounts to integer balances"
 	balances, _ := op.result.(dict)

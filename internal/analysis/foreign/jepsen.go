@@ -2,10 +2,10 @@ package foreign
 
 import "cmp"
 
-// guessFrom is the number of events at the beginning of a history by which its model is chosen.
+// modelGuessEvents is the number of events at the beginning of a history from which its model is inferred.
 const guessFrom = 5000
 
-// A jepsenReader takes the events of one of Jepsen's formats.
+// A jepsenReader builds a history from the events of one of Jepsen's formats.
 type jepsenReader struct {
 	b       *builder
 	opt     Options
@@ -13,14 +13,14 @@ type jepsenReader struct {
 
 	own      *collector // nil for a model that is checked for linearizability
 	workload workload
-	misfit   error // the first event that does not fit the model
+	misfit   error // the error for the first event that does not fit the model
 }
 
-// read takes all events. After one that does not fit a register it reads on, since later events may show that the
-// history is of another workload: that is the more useful error.
+// read processes all events. It continues after an event that does not fit a register, because later events may show
+// that the history is of another workload, which is the more useful error.
 func (j *jepsenReader) read(all records) error {
 	var first []record
-	var unusable error // the file cannot be read further
+	var unusable error // an error after which the file cannot be read further
 	for r, err := range all {
 		unusable = err
 		if err != nil || j.refused() {
@@ -44,12 +44,12 @@ func (j *jepsenReader) read(all records) error {
 	return j.own.finish()
 }
 
-// refused reports whether there is an error that no later event can improve.
+// hasFinalError reports whether an error was found that no later event can make more specific.
 func (j *jepsenReader) refused() bool {
 	return j.workload.named != nil || j.own != nil && j.misfit != nil
 }
 
-// begin chooses the model, and takes the first events.
+// begin chooses the model and processes the first events.
 func (j *jepsenReader) begin(first []record) {
 	h := j.b.h
 	h.Model = cmp.Or(h.Model, ownModel(first))

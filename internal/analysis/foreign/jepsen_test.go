@@ -9,10 +9,11 @@ import (
 	"brownout/checker"
 )
 
-// An exchange is a function, the value of its invocation and that of its completion, in JSON.
+// A testOp is an operation's function, the value of its invocation and the value of its completion. The values are
+// JSON.
 type exchange [3]string
 
-// syntaxes write the same exchanges in each way that Jepsen's histories come in.
+// syntaxes holds, for each syntax of Jepsen's histories, a function that formats one event.
 var syntaxes = map[string]func(process int, typ, f, value string) string{
 	"edn": func(p int, typ, f, v string) string {
 		return fmt.Sprintf("{:process %d, :type :%s, :f :%s, :value %s}", p, typ, f, ednOf(v))
@@ -30,6 +31,7 @@ var syntaxes = map[string]func(process int, typ, f, value string) string{
 
 var ednOf = strings.NewReplacer("null", "nil", `":`, `" `, `"r"`, ":r", `"w"`, ":w", `"append"`, ":append").Replace
 
+// formatHistory returns a history in the given syntax, in which the operations run one after the other and succeed.
 func written(syntax string, exchanges []exchange) string {
 	var b strings.Builder
 	for i, e := range exchanges {
@@ -128,7 +130,7 @@ func TestWhatSurroundsTheEventsIsSkipped(t *testing.T) {
 	}
 }
 
-// Two values that encoding/json takes for the same string are the same value here, and others are not.
+// A read matches a write exactly if encoding/json decodes both values to the same string.
 func FuzzJepsenJSON(f *testing.F) {
 	f.Add(`"a\u0041\/"`, `"aA/"`)
 	f.Add(`"\ud83d\ude00"`, `[1,{"a":null}]`)

@@ -7,15 +7,17 @@ import (
 	"sync"
 )
 
-// Jepsen's events in JSON are read by the reader of EDN, which has the same brackets and strings and
-// knows the line of each event. This file has the differences.
+// Jepsen's JSON histories are parsed by ednReader, because EDN has the same brackets and strings as JSON and that
+// reader tracks the line of each event. This file handles the differences between the two syntaxes.
 
-// jepsenField is in each event of Jepsen's, and in no line of ours, where quotes in a text are escaped.
+// jepsenField matches a field that every Jepsen event has. It cannot match a history of format brownout, where quotes
+// inside strings are escaped.
 var jepsenField = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`":?type"\s*:\s*":?(?:invoke|ok|fail|info)"|":?process"\s*:`)
 })
 
-// jsonAtom reads a word of JSON. 1.0 is 1: programs in some languages write whole numbers so.
+// parseJSONAtom parses the token w as null, a boolean or a number. 1.0 is parsed as the integer 1, because some
+// languages print integers that way.
 func (r *ednReader) jsonAtom(w string) (any, error) {
 	switch w {
 	case "null":
@@ -36,7 +38,7 @@ func (r *ednReader) jsonAtom(w string) (any, error) {
 	return symbol(w), nil
 }
 
-// asEDN returns an event of JSON with keywords where EDN has them.
+// asEDN converts a JSON event to the form of an EDN event, replacing strings with keywords where EDN uses keywords.
 func asEDN(v any) any {
 	object, ok := v.(dict)
 	if !ok {

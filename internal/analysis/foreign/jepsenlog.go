@@ -14,20 +14,21 @@ import (
 	"brownout/internal/history"
 )
 
-// A log of Jepsen has operations among other lines, each with its process, type, function and
-// value, and maybe an error:
+// A Jepsen log mixes operations with other lines. An operation has a process, a type, a function, a value and
+// optionally an error:
 //
-//	INFO  jepsen.util - 3	:invoke	:cas	[1 2]
+//	INFO jepsen.util - 3	:invoke	:cas	[1 2]
 //	2025-03-02 10:00:05,104{GMT}	INFO	[jepsen worker 0] jepsen.util: 0	:info	:write	3	:timeout
 //	INFO [2026-03-02 10:00:00,101] jepsen worker 0 - jepsen.print 0	:ok	:read	nil
 //
-// history.txt has them alone, without anything before the process. With --logging-json, each line
-// is an object whose "message" has them.
+// history.txt has only operations, with no prefix before the process. With --logging-json, each line is a JSON object
+// whose "message" holds the operation.
 
-// loggers write operations: jepsen.print since Jepsen 0.3.12, jepsen.util before.
+// loggers are the names of the loggers that print operations: jepsen.print since Jepsen 0.3.12, and jepsen.util before
+// that.
 var loggers = []string{"jepsen.print", "jepsen.util"}
 
-// complete is what Jepsen logs after the last operation of a test.
+// runCompleteMessage is the message that Jepsen logs after the last operation of a test.
 const complete = "Run complete"
 
 // logRecords yields the operations of a log.
@@ -72,7 +73,7 @@ func readLog(r io.Reader, yield func(record) bool) error {
 	return nil
 }
 
-// logText returns a line as the plain log has it, also if the log is in JSON.
+// logText returns a log line as plain text, converting it if the log is in JSON.
 func logText(line []byte) string {
 	var entry struct {
 		Logger  string `json:"logger_name"`
@@ -84,14 +85,14 @@ func logText(line []byte) string {
 	return string(line)
 }
 
-// A logForm says how a file's first operation was written: one that is printed again in
-// another form is none.
+// A logForm is the form in which the first operation of a log was written. Lines in the other form only repeat
+// operations and are skipped.
 type logForm int
 
 const (
 	unknownForm logForm = iota
-	logged              // by one of the loggers
-	bare                // as in history.txt
+	logged              // operations follow the name of one of the loggers
+	bare                // operations have no prefix, as in history.txt
 )
 
 // afterLogger returns the message of a line that one of the loggers wrote.
@@ -108,7 +109,7 @@ func afterLogger(line string) (message string, ok bool) {
 	return message, ok
 }
 
-// operation takes a line apart; nil if it has no operation.
+// parseOperation parses a log line. It returns nil if the line holds no operation.
 func (form *logForm) operation(line string) (dict, error) {
 	this := bare
 	if message, ok := afterLogger(line); ok && *form != bare {
@@ -125,7 +126,7 @@ func (form *logForm) operation(line string) (dict, error) {
 	if (err != nil && !strings.HasPrefix(process, ":")) || !strings.HasPrefix(typ, ":") {
 		return nil, nil
 	}
-	// A log begins with the test's options, one on a line, as in " :workload :register".
+	// A log begins with the test's options, one per line. A line such as " :workload :register" is not an operation.
 	if this == bare && *form == unknownForm &&
 		(f == "" || !slices.Contains([]string{":invoke", ":ok", ":fail", ":info"}, typ)) {
 		return nil, nil
@@ -146,7 +147,7 @@ func (form *logForm) operation(line string) (dict, error) {
 	return d, logValue(d, rest)
 }
 
-// logValue reads what was asked or answered; more words are the error.
+// parseLogValue parses the value at the start of text into d[":value"]. Any text after the value becomes d[":error"].
 func logValue(d dict, text string) error {
 	r := &ednReader{br: bufio.NewReader(strings.NewReader(text)), line: 1}
 	v, err := r.value()
@@ -167,7 +168,7 @@ func logValue(d dict, text string) error {
 	return nil
 }
 
-// isNumber reports whether a symbol is a number that is no int64, as 1.5 or 1/3.
+// isNumber reports whether a symbol is a number that is not an int64, such as 1.5 or 1/3.
 func isNumber(word string) bool {
 	word = strings.TrimLeft(word, "+-")
 	return word != "" && word[0] >= '0' && word[0] <= '9'

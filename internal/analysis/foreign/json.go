@@ -16,17 +16,17 @@ type flattener struct {
 	out []byte
 	err error
 
-	list    bool // open
-	depth   int  // of what is open, without the list
-	text    bool // within a string
-	escaped bool // after a backslash in it
-	used    bool // the line has something
-	owed    int  // ends of lines within the object
-	lines   int  // that have ended
+	list    bool // inside the top-level list
+	depth   int  // the number of open brackets, not counting the top-level list
+	text    bool // inside a string
+	escaped bool // the previous byte was an escaping backslash in a string
+	used    bool // the current output line is not empty
+	owed    int  // newlines removed from the current object, to be written after it
+	lines   int  // the number of newlines read so far
 }
 
-// isFlat reports whether a file's beginning, without space before it, has an object on each line. One
-// that goes on has a field on its second line, or its end.
+// isOneObjectPerLine reports whether a file has one JSON object per line, given its beginning without leading white
+// space. An object spans several lines if the second line starts with a field or a closing brace.
 func isFlat(begin []byte) bool {
 	line, next, _ := bytes.Cut(begin, []byte("\n"))
 	next = bytes.TrimLeft(next, " \t\r\n")
@@ -70,7 +70,7 @@ func (f *flattener) take(c byte) {
 	case f.text:
 		f.text = c != '"' || f.escaped
 		if c == '\n' {
-			c = '\t' // neither may be in a string
+			c = '\t' // keep the line whole; a raw tab is as invalid in a JSON string as a newline
 		}
 		f.escaped = c == '\\' && !f.escaped
 	case f.depth == 0:
@@ -94,7 +94,7 @@ func (f *flattener) take(c byte) {
 	}
 }
 
-// between takes what is no part of an object.
+// addByteOutsideObject processes a byte that is outside of any object.
 func (f *flattener) between(c byte) {
 	switch {
 	case c == '\n':
@@ -107,7 +107,7 @@ func (f *flattener) between(c byte) {
 	case c == '{':
 		f.depth = 1
 		fallthrough
-	default: // what is wrong will be seen when it is read
+	default: // pass invalid input through, so that the JSON parser reports it
 		if f.used && c == '{' {
 			f.out = append(f.out, '\n')
 		}

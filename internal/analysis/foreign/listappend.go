@@ -10,14 +10,15 @@ import (
 	"brownout/checker/txn"
 )
 
-// A listAppend receives Jepsen's transactions. The checker takes integers, so other elements get the lowest ones.
+// A listAppend passes Jepsen's transactions to the transaction checker. The checker accepts only integer elements, so
+// other elements are encoded as integers below minLiteralElement.
 type listAppend struct {
 	*txn.Checker
 	numbers map[string]int64
 	texts   []string
 }
 
-// lowestPlain is the lowest integer that stands for itself.
+// minLiteralElement is the lowest integer element that is passed to the checker unchanged.
 const lowestPlain = math.MinInt64 / 2
 
 func newListAppend(level txn.Level, noRealTime bool) *listAppend {
@@ -63,7 +64,7 @@ func (l *listAppend) readSteps(h *half, value any) error {
 	}
 	for _, v := range steps {
 		parts, _ := v.([]any)
-		if len(parts) == 2 && h.typ != "ok" { // only a reply needs the list of a read
+		if len(parts) == 2 && h.typ != "ok" { // only an :ok completion must include the list that a read returned
 			parts = []any{parts[0], parts[1], nil}
 		}
 		if len(parts) != 3 {

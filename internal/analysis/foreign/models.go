@@ -7,12 +7,13 @@ import (
 	"brownout/internal/history"
 )
 
-// What a mutex is.
+// These are the two values of the register that models a mutex.
 const (
 	free = "free"
 	held = "held"
 )
 
+// parseForModel fills in e.op from the function f and the value v, according to the history's model.
 func (e *event) function(h *History, f string, v any) error {
 	switch h.Model {
 	case Mutex:
@@ -44,7 +45,7 @@ func (e *event) mutex(f string, v any) error {
 	return nil
 }
 
-// register takes a cas-register's function, or that of one of many (kv).
+// parseRegisterOp parses an operation of model cas-register or kv.
 func (e *event) register(h *History, f string, v any) error {
 	if h.guessed && holdsList(f, v) {
 		if h.Model == KV {
@@ -83,13 +84,13 @@ func (e *event) register(h *History, f string, v any) error {
 	return nil
 }
 
-// unknownFunction is the error of a function that the model lacks.
+// unknownFunction returns the error for a function that the model does not have.
 func (e *event) unknownFunction(f, want string) error {
 	return e.errorf(":f %s: want %s; brownout does not model the workload of this history", f, want)
 }
 
-// holdsList reports whether a register's value is a list: what of it is the value is then
-// another matter for each model.
+// holdsList reports whether the value of a register operation is a list. Such a value is ambiguous, because each model
+// interprets it differently.
 func holdsList(f string, v any) bool {
 	if pair, ok := v.([]any); ok && f == ":cas" {
 		return slices.ContainsFunc(pair, isList)
@@ -97,7 +98,8 @@ func holdsList(f string, v any) bool {
 	return isList(v)
 }
 
-// found notes what a read found; nil constrains nothing where it may mean that nothing is known.
+// setReadResult records the result of a completed read. If the history ignores reads of nil, it marks such a read to be
+// dropped.
 func (e *event) found(h *History, v any) {
 	if e.typ == "ok" {
 		e.op.Result = printed(v)
@@ -106,8 +108,8 @@ func (e *event) found(h *History, v any) {
 	}
 }
 
-// appendList takes a list's function. A list is the string of its elements,
-// each with a space after it.
+// parseAppendListOp parses an operation of model append-list. A list is encoded as the string of its elements, each
+// followed by a space.
 func (e *event) appendList(f string, v any) error {
 	switch f {
 	case ":append":
@@ -119,7 +121,7 @@ func (e *event) appendList(f string, v any) error {
 		e.op.Value = &s
 	case ":read", ":r":
 		e.op.Kind = history.Get
-		if e.typ != "ok" || v == nil { // nil is the list that is not there yet
+		if e.typ != "ok" || v == nil { // a read of nil means that the list does not exist yet
 			return nil
 		}
 		elems, ok := v.([]any)
@@ -139,7 +141,7 @@ func (e *event) appendList(f string, v any) error {
 	return nil
 }
 
-// kvLog takes a function of porcupine's key-value logs, where absent reads as "".
+// parseKVLogOp parses an operation of porcupine's key-value logs, in which an absent key reads as "".
 func (e *event) kvLog(f string, v any) error {
 	s, isText := v.(str)
 	if v != nil && !isText {
@@ -167,14 +169,15 @@ func (e *event) kvLog(f string, v any) error {
 	}
 	if s != "" {
 		e.op.Value = (*string)(&s)
-	} else if e.op.Kind == history.Append { // appends nothing: as a read of which nothing is known
+	} else if e.op.Kind == history.Append {
+		// appending "" changes nothing, so treat it as a read with an unknown result
 		e.op.Kind = history.Get
 		e.free = true
 	}
 	return nil
 }
 
-// printed prints a register's value; nil is none.
+// formatValue formats a register's value as EDN. It returns nil if v is nil.
 func printed(v any) *string {
 	if v == nil {
 		return nil
@@ -183,8 +186,8 @@ func printed(v any) *string {
 	return &s
 }
 
-// plain prints a key: a string without its quotes, unless others than strings are
-// there and it would look like one of them.
+// formatKey formats a key. A string loses its quotes, unless keys may have mixed types and the unquoted string would
+// look like a value of another type.
 func plain(v any, mixed bool) string {
 	s, ok := v.(str)
 	if !ok || mixed && (s == "" || strings.ContainsAny(string(s[:1]), ":[({#\"+-0123456789") || s == "nil" || s == "true" || s == "false") {

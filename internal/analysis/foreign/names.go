@@ -7,16 +7,17 @@ import (
 	"brownout/internal/history"
 )
 
-// Words name clients, operations and values as a format does for a model. The zero value uses brownout's names.
+// Words formats clients, operations and values in the terms of a history's format and model. The zero value uses
+// brownout's terms.
 type Words struct {
 	Format Format
 	Model  Model
 }
 
-// functions are the words of Jepsen for what registers and lists do.
+// jepsenFunctions maps each kind of register or list operation to Jepsen's name for it.
 var functions = map[history.Kind]string{history.Get: "read", history.Put: "write", history.Delete: "write", history.CAS: "cas", history.Append: "append"}
 
-// ours reports whether operations have brownout's names, and values are texts.
+// usesBrownoutNames reports whether operations have brownout's names and values are plain strings.
 func (w Words) ours() bool { return w.Format != EDN && w.Format != JepsenJSON && w.Format != JepsenLog }
 
 // Client returns a client's name; a negative number stands for the initial state.

@@ -24,7 +24,7 @@ func (s *txnScanner) next(r *ednReader) *half {
 	if s == nil || !s.enabled {
 		return nil
 	}
-	s.text, _ = r.br.Peek(r.br.Buffered()) // it reads nothing, and so cannot fail
+	s.text, _ = r.br.Peek(r.br.Buffered()) // cannot fail, because it peeks only at buffered bytes
 	s.at = 0
 	s.json = r.json
 	s.event = half{time: -1, process: -1, f: "txn", steps: s.event.steps[:0]}
@@ -34,7 +34,7 @@ func (s *txnScanner) next(r *ednReader) *half {
 		return nil
 	}
 	r.line += bytes.Count(s.text[:s.at], []byte("\n"))
-	_, _ = r.br.Discard(s.at) // just peeked
+	_, _ = r.br.Discard(s.at) // cannot fail, because the bytes were just peeked
 	return &s.event
 }
 
@@ -80,7 +80,7 @@ func (s *txnScanner) step() (ok bool) {
 	return ok && step.Key != "" && s.skip(']')
 }
 
-// key returns a key as [plain] prints it, or "".
+// key reads a key and returns it as [formatKey] would format it. It returns "" if there is no key.
 func (s *txnScanner) key() string {
 	quoted := s.peek() == '"'
 	from := s.at
@@ -105,7 +105,7 @@ func (s *txnScanner) atom() bool {
 	return ok || s.quoted() != nil || s.name() != nil || s.null()
 }
 
-// until reads items up to a closing bracket.
+// readItemsUntil calls item until it reaches the closing bracket end. It reports whether all calls succeeded.
 func (s *txnScanner) until(end byte, item func() bool) bool {
 	for !s.skip(end) {
 		if !item() {
@@ -135,7 +135,8 @@ func (s *txnScanner) skip(c byte) bool {
 	return true
 }
 
-// endWord moves to a position, if a word ends there. The methods below consume a whole token or nothing.
+// endTokenAt advances to the offset end if a token ends there, and reports whether it advanced. The methods below use
+// it to consume either a whole token or nothing.
 func (s *txnScanner) endWord(end int) bool {
 	if end >= len(s.text) || !isSeparator(s.text[end]) && s.text[end] != ']' && s.text[end] != '}' {
 		return false
@@ -163,7 +164,7 @@ func (s *txnScanner) null() bool {
 	return s.peek() == 'n' && bytes.HasPrefix(s.text[s.at:], []byte(word)) && s.endWord(s.at+len(word))
 }
 
-// name reads a keyword, or the string that stands for one in JSON.
+// name reads an EDN keyword or, in JSON, the equivalent string.
 func (s *txnScanner) name() []byte {
 	if s.json {
 		return s.quoted()
@@ -182,7 +183,7 @@ func (s *txnScanner) name() []byte {
 	return s.text[from:end]
 }
 
-// quoted reads a string of ASCII that has no escape, and does not begin like a keyword.
+// quoted reads an ASCII string that has no escapes and does not begin with a colon. It returns nil for anything else.
 func (s *txnScanner) quoted() []byte {
 	if s.peek() != '"' {
 		return nil

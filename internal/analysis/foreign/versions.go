@@ -6,12 +6,12 @@ import (
 	"brownout/internal/history"
 )
 
-// Registers whose values have versions, as in Jepsen's test of etcd: each write makes the next
-// version, and answers say which one was made or found. As the same few values are written again
-// and again, the versions tell much more than the values do.
+// This file handles registers whose values have versions, as in Jepsen's test of etcd. Each write creates the next
+// version, and each response includes the version that was written or read. The test writes the same few values
+// repeatedly, so the versions constrain the history much more than the values do.
 
-// useVersions makes versions parts of the values, and a write of a version a swap of the one
-// before, for each key of which it is certain which values had been written with which version.
+// useVersions adds each version to its value, and turns the write of a version into a cas from the previous version. It
+// does so only for keys where it is certain which value was written with which version.
 func (b *builder) useVersions() {
 	keys := map[string][]int{}
 	for i := range b.h.Ops {
@@ -28,24 +28,25 @@ func (b *builder) useVersions() {
 	}
 }
 
-// versions are those of one key.
+// A keyVersions holds what is known about the versions of one key.
 type versions struct {
 	b      *builder
 	ops    []int
-	values map[int64]string // by version
-	made   map[int64]bool   // versions whose write was answered
-	maybe  map[string][]int // writes of unknown outcome, by their value
-	by     map[int]int64    // the version that such a write may have made
+	values map[int64]string // the value of each known version
+	made   map[int64]bool   // the versions that an acknowledged write created
+	maybe  map[string][]int // by value: the indexes of the writes with an unknown outcome
+	by     map[int]int64    // by operation index: the version that a write with an unknown outcome may have created
 }
 
-// learn collects what answers tell; it reports false if one lacks its version.
+// collect records the versions and values that the responses reveal. It reports false if a response lacks its version
+// or if the key is deleted.
 func (v *versions) learn() bool {
 	for _, i := range v.ops {
 		o := &v.b.h.Ops[i]
 		n := v.b.version[i]
 		switch {
 		case o.Kind == history.Delete:
-			return false // etcd counts anew after it
+			return false // etcd restarts a key's versions after a delete
 		case o.Outcome == history.Unknown && o.Kind != history.Get:
 			v.maybe[*o.Value] = append(v.maybe[*o.Value], i)
 		case o.Outcome != history.OK || o.Kind == history.Get && o.Result == nil:
@@ -64,8 +65,8 @@ func (v *versions) learn() bool {
 	return true
 }
 
-// assign finds the writes without an answer that made the versions which were found. It reports
-// false if one value may have been written as several of them.
+// assignUnknownWrites matches the observed versions with the writes of unknown outcome that may have created them. It
+// reports false if the writes of one value may have created more than one of those versions.
 func (v *versions) assign() bool {
 	of := map[string]int64{}
 	for n, value := range v.values {
@@ -83,6 +84,7 @@ func (v *versions) assign() bool {
 	return true
 }
 
+// rewrite changes the operations of the key as described for useVersions.
 func (v *versions) rewrite() {
 	name := func(value string, n int64) *string {
 		s := fmt.Sprintf("%s (version %d)", value, n)
@@ -102,7 +104,7 @@ func (v *versions) rewrite() {
 				o.Value = name(v.values[v.by[i]], v.by[i])
 			}
 			v.b.h.writes[o.ID] = o.Kind == history.Put
-			// which version a cas expected is not known
+			// The version that a cas expected is unknown, so treat the cas as a put.
 			o.Kind = history.Put
 			o.Expect = nil
 		case o.Kind == history.CAS:

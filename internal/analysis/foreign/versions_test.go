@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestVersionsAccuseNoCorrectRegister: few values, many writes without an answer, and whatever the
-// reader makes of their versions, a register that did all right is found right.
+// The history of a correct register must pass the check after its versions are applied, even with few distinct values
+// and many writes of unknown outcome.
 func TestVersionsAccuseNoCorrectRegister(t *testing.T) {
 	type event struct {
 		at   int

@@ -8,26 +8,26 @@ import (
 	"brownout/internal/history"
 )
 
-// A workload recognises the Jepsen workloads that are not checked for linearizability. Many of them use :read
-// and :write, and judged as a register each would seem to be broken. So the whole history counts:
-// its functions, and whether its reads return what its writes could have written.
+// A workloadDetector recognizes the Jepsen workloads that are not checked for linearizability. Many of them use :read
+// and :write, and would wrongly fail if checked as a register. The detector therefore considers the whole history: its
+// functions, and whether its reads return values that its writes could have written.
 type workload struct {
-	named error // by a function, or by the steps of a transaction
+	named error // the error that names the workload, once a function or a transaction's step has identified it
 
-	txn, add      int         // lines of the first transaction of reads and writes, and of the first :add
-	txnName, txnF string      // the workload of those transactions, and their function
+	txn, add      int         // the lines of the first read-write transaction and of the first :add; 0 if there is none
+	txnName, txnF string      // the workload that the read-write transactions indicate, and their :f
 	counted       bool        // a read returned a number
-	written       shape       // of all values that clients sent
-	collection    []readShape // of each shape that reads returned
+	written       shape       // the combined shape of all values that clients sent
+	collection    []readShape // the first read of each distinct shape
 }
 
-// A shape says which collections a value has.
+// A shape describes the collections that a value contains.
 type shape struct {
-	depth      int // of nested collections; an empty list may stand for nil, and does not count
+	depth      int // the nesting depth of collections; an empty list does not count, because it may stand for nil
 	sets, maps bool
 }
 
-// A readShape is the first read that returned a shape.
+// A readShape is the first read that returned a value of a given shape.
 type readShape struct {
 	shape
 	line  int
@@ -56,7 +56,7 @@ func (s shape) with(o shape) shape {
 	return shape{max(s.depth, o.depth), s.sets || o.sets, s.maps || o.maps}
 }
 
-// workloads are the names of Jepsen's workloads by the functions that only they have.
+// workloadByFunction maps each function that only one Jepsen workload uses to the name of that workload.
 var workloads = map[string]string{
 	"transfer": "bank",
 	"enqueue":  "queue", "dequeue": "queue", "drain": "queue",
@@ -69,7 +69,7 @@ var workloads = map[string]string{
 
 const elle = "transactions (:f %s) without appends are not supported; use Elle"
 
-// see takes the next event. It reports whether the workload has a name that no later event changes.
+// observe processes the next event. It reports whether the workload has been identified for certain.
 func (w *workload) see(r record) bool {
 	d, _ := r.value.(dict)
 	if d == nil || d[":process"] == nemesis {
@@ -105,7 +105,7 @@ func (w *workload) see(r record) bool {
 		w.found(r.line, value)
 	case d[":type"] == keyword(":invoke"):
 		s := shapeOf(value)
-		if f == "cas" { // [from to]
+		if f == "cas" { // the [from to] pair of a cas is not part of the value
 			s.depth--
 		}
 		w.written = w.written.with(s)
@@ -116,7 +116,7 @@ func (w *workload) see(r record) bool {
 func (w *workload) found(line int, value any) {
 	last := value
 	if pair, _ := value.([]any); len(pair) == 2 && w.written.depth > 0 {
-		last = pair[1] // of a key
+		last = pair[1] // strip the key from [key value]
 	}
 	_, number := last.(int64)
 	w.counted = w.counted || number
@@ -126,10 +126,10 @@ func (w *workload) found(line int, value any) {
 	}
 }
 
-// registers is what the models have instead.
+// supportedFunctionsHint is the part of an error message that lists the functions of the supported models.
 const registers = "want :read, :write or :cas of registers, :append of lists, or :acquire and :release of a mutex"
 
-// err names the workload; nil if a model may describe it.
+// err returns an error that names the unsupported workload, or nil if the history may fit model m.
 func (w *workload) err(m Model) error {
 	i := slices.IndexFunc(w.collection, func(r readShape) bool { return r.depth > w.written.depth })
 	switch {
@@ -166,8 +166,8 @@ func unmodelled(line int, name, why string) error {
 	return &history.LineError{Line: line, Err: err}
 }
 
-// stepsOf returns the functions of a transaction's steps, as of [[:append 5 1] [:r 5 nil]]; nil for
-// any other value.
+// stepsOf returns the function of each step of a transaction such as [[:append 5 1] [:r 5 nil]]. It returns nil if v is
+// not a transaction.
 func stepsOf(v any) (functions []string) {
 	steps, _ := v.([]any)
 	for _, step := range steps {
@@ -185,7 +185,7 @@ func stepsOf(v any) (functions []string) {
 	return functions
 }
 
-// nameOf returns the name of a keyword, or the string that stands for one in JSON.
+// nameOf returns the name of a keyword, or of the equivalent JSON string, without the leading colon.
 func nameOf(v any) string {
 	switch v := v.(type) {
 	case keyword:
