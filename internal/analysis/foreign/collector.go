@@ -39,7 +39,7 @@ type OwnCheck struct {
 
 // detectOwnCheckModel returns the model that the first events of a history indicate, if that model has a dedicated
 // check. Otherwise it returns "".
-func ownModel(first []record) (m Model) {
+func detectOwnCheckModel(first []record) (m Model) {
 	readsMaps := false
 	onlyReads := true
 	for _, r := range first {
@@ -60,7 +60,7 @@ func ownModel(first []record) (m Model) {
 			return Bank
 		case f == "add":
 			m = cmp.Or(m, setOrCounter)
-		case workloads[f] == "counter":
+		case workloadByFunction[f] == "counter":
 			return Counter
 		}
 		_, isMap := d[":value"].(dict)
@@ -74,7 +74,7 @@ func ownModel(first []record) (m Model) {
 }
 
 // A clientEvent is the invocation or the completion of a client's operation.
-type half struct {
+type clientEvent struct {
 	line    int
 	time    int64 // the event's :time in ns; -1 if it has none
 	process int64
@@ -83,14 +83,14 @@ type half struct {
 	steps   []txn.Step // the steps of a transaction; valid until the next event is read
 }
 
-func (h *half) errorf(format string, args ...any) error {
+func (h *clientEvent) errorf(format string, args ...any) error {
 	return &history.LineError{Line: h.line, Err: fmt.Errorf(format, args...)}
 }
 
 // A collectedOp is an invocation together with its outcome.
-type call struct {
+type collectedOp struct {
 	invariant.Op
-	half
+	clientEvent
 	result     any // the :value of the completion, if that is :ok
 	resultLine int
 }
@@ -99,17 +99,17 @@ type call struct {
 type collector struct {
 	*builder // provides the history and the events' timestamps
 	opt      Options
-	pending  map[int64]*call // operations in flight, by process
+	pending  map[int64]*collectedOp // operations in flight, by process
 	lastID   int64
 
 	completionsOnly bool // the history has no invocations, as in Elle's examples
 	oneProcess      bool // events name no process, so a completion belongs to the one open invocation
 	lists           *listAppend
-	calls           []*call // the finished operations, for every model except list-append
+	ops             []*collectedOp // the finished operations, for every model except list-append
 }
 
 func newCollector(b *builder, opt Options, first []record) *collector {
-	c := &collector{builder: b, opt: opt, pending: map[int64]*call{}}
+	c := &collector{builder: b, opt: opt, pending: map[int64]*collectedOp{}}
 	if b.h.Model == ListAppend {
 		c.completionsOnly = !slices.ContainsFunc(first, func(r record) bool {
 			d, _ := r.value.(dict)
@@ -125,8 +125,8 @@ func newCollector(b *builder, opt Options, first []record) *collector {
 }
 
 // parseEvent returns the client event in r, or nil if r is an event of the nemesis.
-func (c *collector) halfOf(r record) (*half, error) {
-	if h, scanned := r.value.(*half); scanned {
+func (c *collector) parseEvent(r record) (*clientEvent, error) {
+	if h, scanned := r.value.(*clientEvent); scanned {
 		h.line = r.line
 		return h, nil
 	}
@@ -141,7 +141,7 @@ func (c *collector) halfOf(r record) (*half, error) {
 	if e == nil {
 		return nil, err
 	}
-	h := &half{line: r.line, time: -1, process: d[":process"].(int64), typ: e.typ, f: e.f[1:]}
+	h := &clientEvent{line: r.line, time: -1, process: d[":process"].(int64), typ: e.typ, f: e.f[1:]}
 	if e.time != nil {
 		h.time = *e.time
 	}
@@ -157,8 +157,8 @@ func (c *collector) halfOf(r record) (*half, error) {
 }
 
 // addRecord opens an operation if r is an invocation, and finishes the operation if r is a completion.
-func (c *collector) take(r record) error {
-	h, err := c.halfOf(r)
+func (c *collector) addRecord(r record) error {
+	h, err := c.parseEvent(r)
 	if h == nil || err != nil {
 		return err
 	}
@@ -166,7 +166,7 @@ func (c *collector) take(r record) error {
 	if h.time >= 0 {
 		e.time = &h.time
 	}
-	now, err := c.at(&e)
+	now, err := c.eventTime(&e)
 	if err != nil {
 		return err
 	}
@@ -175,10 +175,10 @@ func (c *collector) take(r record) error {
 	case h.typ == "invoke" && op != nil:
 		return h.errorf("process %d invokes a :%s while its operation of line %d is in flight", h.process, h.f, op.line)
 	case h.typ == "invoke":
-		c.pending[h.process] = c.invoke(h, now)
+		c.pending[h.process] = c.newOp(h, now)
 		return nil
 	case op == nil && c.completionsOnly:
-		op = c.invoke(h, now)
+		op = c.newOp(h, now)
 	case op == nil:
 		return h.errorf("process %d completes a :%s that it did not invoke", h.process, h.f)
 	case op.f != h.f:
@@ -198,23 +198,23 @@ func (c *collector) take(r record) error {
 		op.result = h.value
 		op.resultLine = h.line
 	}
-	c.keep(op)
+	c.storeOp(op)
 	return nil
 }
 
 // newOp returns the operation that h invokes. Its ID is its line number, or the next free number if the line has
 // several operations.
-func (c *collector) invoke(h *half, now int64) *call {
+func (c *collector) newOp(h *clientEvent, now int64) *collectedOp {
 	c.lastID = max(int64(h.line), c.lastID+1)
-	op := &call{Op: invariant.Op{ID: c.lastID, Call: now, Return: now, Outcome: history.Unknown}, half: *h}
+	op := &collectedOp{Op: invariant.Op{ID: c.lastID, Call: now, Return: now, Outcome: history.Unknown}, clientEvent: *h}
 	op.steps = slices.Clone(h.steps)
 	return op
 }
 
 // storeOp passes op to the list-append checker, or saves it for the invariant check.
-func (c *collector) keep(op *call) {
+func (c *collector) storeOp(op *collectedOp) {
 	if c.lists == nil {
-		c.calls = append(c.calls, op)
+		c.ops = append(c.ops, op)
 		return
 	}
 	c.h.Lines = append(c.h.Lines, op.line)
@@ -226,7 +226,7 @@ func (c *collector) keep(op *call) {
 // finish stores the operations that never completed and sets [History.Own].
 func (c *collector) finish() error {
 	for _, process := range slices.Sorted(maps.Keys(c.pending)) {
-		c.keep(c.pending[process])
+		c.storeOp(c.pending[process])
 	}
 	if c.opt.Init != nil && *c.opt.Init != "nil" && c.h.Model != Bank {
 		return fmt.Errorf("--init: model %s starts empty", c.h.Model)
@@ -236,7 +236,7 @@ func (c *collector) finish() error {
 		return nil
 	}
 	finding, err := c.checkInvariant()
-	c.h.Own = &OwnCheck{Ops: len(c.calls), Findings: func(context.Context) ([]checker.Finding, error) {
+	c.h.Own = &OwnCheck{Ops: len(c.ops), Findings: func(context.Context) ([]checker.Finding, error) {
 		return []checker.Finding{finding}, nil
 	}}
 	return err

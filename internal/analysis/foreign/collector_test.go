@@ -11,7 +11,7 @@ import (
 )
 
 // ownCheckResult reads a history and returns its model and its first finding, or the error, as text.
-func ownResult(t testing.TB, in string, opt Options) string {
+func ownCheckResult(t testing.TB, in string, opt Options) string {
 	h, err := Read(strings.NewReader(in), opt)
 	if err != nil || h.Own == nil {
 		return fmt.Sprint(h.Model, " ", err)
@@ -23,11 +23,11 @@ func ownResult(t testing.TB, in string, opt Options) string {
 	return fmt.Sprintf("%s %s: %s", h.Model, found[0].Verdict, found[0].Why)
 }
 
-func TestModelsWithTheirOwnCheck(t *testing.T) {
-	same := func(f, v string) exchange { return exchange{f, v, v} }
-	read := func(v string) exchange { return exchange{"read", "null", v} }
+func TestModelsWithDedicatedChecks(t *testing.T) {
+	same := func(f, v string) testOp { return testOp{f, v, v} }
+	read := func(v string) testOp { return testOp{"read", "null", v} }
 	appendA := same("txn", `[["append",1,"a"]]`)
-	for want, in := range map[string][]exchange{
+	for want, in := range map[string][]testOp{
 		"list-append ok":                             {appendA, {"txn", `[["r",1,null]]`, `[["r",1,["a"]]]`}},
 		`no transaction appended "b"`:                {appendA, {"txn", `[["r",1,null]]`, `[["r",1,["b"]]]`}},
 		"must be unique":                             {appendA, appendA},
@@ -47,7 +47,7 @@ func TestModelsWithTheirOwnCheck(t *testing.T) {
 		"counter illegal":          {same("add", "[7,1]"), {"read", "[8,null]", "[8,1]"}},
 	} {
 		for syntax := range syntaxes {
-			if got := ownResult(t, written(syntax, in), Options{}); !strings.Contains(got, want) {
+			if got := ownCheckResult(t, formatHistory(syntax, in), Options{}); !strings.Contains(got, want) {
 				t.Errorf("%v as %s: %s; want %s", in, syntax, got, want)
 			}
 		}
@@ -65,7 +65,7 @@ func TestIncompleteTransactions(t *testing.T) {
 		read + "{:process 0 :type :fail}": "did not invoke",
 		"{:process 0 :type :ok :value [[:append :x 1]]} {:process 1 :type :ok :value [[:r :x []]]}": "undecided",
 	} {
-		if got := ownResult(t, in, Options{Isolation: "strict serializable"}); !strings.Contains(got, want) {
+		if got := ownCheckResult(t, in, Options{Isolation: "strict serializable"}); !strings.Contains(got, want) {
 			t.Errorf("%s: %s; want %s", in, got, want)
 		}
 	}
@@ -78,7 +78,7 @@ func serialHistory(syntax string, n int) string {
 	var generations [len(lists)]int
 	var b strings.Builder
 	for i := range n {
-		var asked, done [][]any
+		var invoked, completed [][]any
 		for range 1 + random.IntN(4) {
 			slot := random.IntN(len(lists))
 			if len(lists[slot]) == 32 {
@@ -87,31 +87,31 @@ func serialHistory(syntax string, n int) string {
 			}
 			key := generations[slot]*len(lists) + slot
 			if random.IntN(2) == 0 {
-				asked = append(asked, []any{"r", key, nil})
-				done = append(done, []any{"r", key, lists[slot]})
+				invoked = append(invoked, []any{"r", key, nil})
+				completed = append(completed, []any{"r", key, lists[slot]})
 				continue
 			}
 			lists[slot] = append(lists[slot], len(lists[slot])+1)
-			asked = append(asked, []any{"append", key, len(lists[slot])})
-			done = append(done, asked[len(asked)-1])
+			invoked = append(invoked, []any{"append", key, len(lists[slot])})
+			completed = append(completed, invoked[len(invoked)-1])
 		}
-		more := map[string]string{"edn": "%s, :time %d, :index %d", "json": `%s,"time":%d,"index":%d`}[syntax]
+		valueFormat := map[string]string{"edn": "%s, :time %d, :index %d", "json": `%s,"time":%d,"index":%d`}[syntax]
 		for j, typ := range []string{"invoke", "ok"} {
-			value, _ := json.Marshal([]any{asked, done}[j])
-			fmt.Fprintln(&b, syntaxes[syntax](i%10, typ, "txn", fmt.Sprintf(more, value, (2*i+j)*1e6, 2*i+j)))
+			value, _ := json.Marshal([]any{invoked, completed}[j])
+			fmt.Fprintln(&b, syntaxes[syntax](i%10, typ, "txn", fmt.Sprintf(valueFormat, value, (2*i+j)*1e6, 2*i+j)))
 		}
 	}
 	return b.String()
 }
 
-func TestTheFastPathKeepsLines(t *testing.T) {
+func TestTxnScannerKeepsLineNumbers(t *testing.T) {
 	for _, syntax := range []string{"edn", "json"} {
-		in := serialHistory(syntax, guessFrom)
-		if got := ownResult(t, in, Options{Isolation: "strict serializable"}); !strings.Contains(got, "append ok") {
+		in := serialHistory(syntax, modelGuessEvents)
+		if got := ownCheckResult(t, in, Options{Isolation: "strict serializable"}); !strings.Contains(got, "append ok") {
 			t.Errorf("%s: %s", syntax, got)
 		}
-		want := fmt.Sprintf("line %d: the file ends", 2*guessFrom)
-		if got := ownResult(t, in[:len(in)-3], Options{}); !strings.Contains(got, want) {
+		want := fmt.Sprintf("line %d: the file ends", 2*modelGuessEvents)
+		if got := ownCheckResult(t, in[:len(in)-3], Options{}); !strings.Contains(got, want) {
 			t.Errorf("%s: %s; want %s", syntax, got, want)
 		}
 	}
@@ -124,7 +124,7 @@ func FuzzScannerAgreesWithReader(f *testing.F) {
 		events := func(fast bool) (out string) {
 			c := newCollector(newBuilder(&History{Model: ListAppend}), Options{}, nil)
 			for r, err := range ednRecords(bufio.NewReader(bytes.NewReader(in)), json, &txnScanner{enabled: fast}) {
-				h, bad := c.halfOf(r)
+				h, bad := c.parseEvent(r)
 				out += fmt.Sprintln(h, bad, err)
 			}
 			return out
@@ -141,7 +141,7 @@ func BenchmarkListAppend(b *testing.B) {
 		b.Run(syntax, func(b *testing.B) {
 			in := serialHistory(syntax, n)
 			for b.Loop() {
-				if got := ownResult(b, in, Options{}); !strings.Contains(got, "append ok") {
+				if got := ownCheckResult(b, in, Options{}); !strings.Contains(got, "append ok") {
 					b.Fatal(got)
 				}
 			}
@@ -150,7 +150,7 @@ func BenchmarkListAppend(b *testing.B) {
 	}
 }
 
-func TestEllesShortFormsAreRead(t *testing.T) {
+func TestReadAcceptsElleShorthand(t *testing.T) {
 	for _, tt := range []struct{ in, want string }{
 		{
 			`{:type :invoke, :value [[:append 1 1] [:r 2 nil]]} {:type :ok, :value [[:append 1 1] [:r 2 [1]]]}
@@ -168,7 +168,7 @@ func TestEllesShortFormsAreRead(t *testing.T) {
 			"want [:append key value] or [:r key list]",
 		},
 	} {
-		if got := ownResult(t, tt.in, Options{}); !strings.Contains(got, tt.want) {
+		if got := ownCheckResult(t, tt.in, Options{}); !strings.Contains(got, tt.want) {
 			t.Errorf("%s: %s; want %s", tt.in, got, tt.want)
 		}
 	}

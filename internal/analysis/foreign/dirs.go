@@ -24,8 +24,8 @@ var jepsenFiles = []string{"history.edn", "history.json", "history.txt", "jepsen
 var jepsenBinaries = []string{"test.jepsen", "test.fressian"}
 
 const (
-	etcdFile = "operations.json"
-	deepest  = 3 // directory levels that Find descends: store/NAME/DATE, from the directory above store
+	etcdFile       = "operations.json"
+	maxSearchDepth = 3 // directory levels that Find descends: store/NAME/DATE, from the directory above store
 )
 
 // Find returns the histories at path, if path is output of Jepsen or of etcd's robustness tests: a test directory, a
@@ -36,7 +36,7 @@ func Find(path string, skip func(dir string) bool) ([]Source, error) {
 		path = filepath.Join(client, "..")
 	}
 	f := finder{skip: skip, seen: map[string]bool{}}
-	err := f.walk(path, deepest)
+	err := f.walk(path, maxSearchDepth)
 	return f.found, err
 }
 
@@ -46,13 +46,13 @@ func clientDir(path string) string {
 	if strings.TrimSuffix(filepath.Base(path), ".gz") == etcdFile {
 		path = filepath.Dir(path)
 	}
-	if !strings.HasPrefix(filepath.Base(absolute(path)), "client-") || file(path, etcdFile) == "" {
+	if !strings.HasPrefix(filepath.Base(absolutePath(path)), "client-") || firstExistingFile(path, etcdFile) == "" {
 		return ""
 	}
 	return path
 }
 
-func absolute(path string) string {
+func absolutePath(path string) string {
 	if abs, err := filepath.Abs(path); err == nil {
 		return abs
 	}
@@ -61,7 +61,7 @@ func absolute(path string) string {
 
 // firstExistingFile returns the path of the first name that is a regular file in dir, with or without the suffix .gz.
 // It returns "" if there is no such file.
-func file(dir string, names ...string) string {
+func firstExistingFile(dir string, names ...string) string {
 	for _, name := range names {
 		for _, path := range []string{filepath.Join(dir, name), filepath.Join(dir, name+".gz")} {
 			if st, err := os.Stat(path); err == nil && st.Mode().IsRegular() {
@@ -80,12 +80,12 @@ type finder struct {
 }
 
 func (f *finder) walk(dir string, depth int) error {
-	real, err := filepath.EvalSymlinks(absolute(dir))
-	if st, missing := os.Stat(dir); err != nil || missing != nil || !st.IsDir() || f.seen[real] || f.skip(dir) {
+	real, err := filepath.EvalSymlinks(absolutePath(dir))
+	if st, statErr := os.Stat(dir); err != nil || statErr != nil || !st.IsDir() || f.seen[real] || f.skip(dir) {
 		return nil
 	}
 	f.seen[real] = true
-	if path := file(dir, jepsenFiles...); path != "" { // this history includes the per-key histories below independent/
+	if path := firstExistingFile(dir, jepsenFiles...); path != "" { // this history includes the per-key histories below independent/
 		f.found = append(f.found, Source{Path: path})
 		return nil
 	}
@@ -95,7 +95,7 @@ func (f *finder) walk(dir string, depth int) error {
 	}
 	report := Source{Path: dir}
 	for _, e := range entries {
-		if path := file(filepath.Join(dir, e.Name()), etcdFile); path != "" && strings.HasPrefix(e.Name(), "client-") {
+		if path := firstExistingFile(filepath.Join(dir, e.Name()), etcdFile); path != "" && strings.HasPrefix(e.Name(), "client-") {
 			report.Clients = append(report.Clients, path)
 		}
 	}
@@ -107,7 +107,7 @@ func (f *finder) walk(dir string, depth int) error {
 	slices.SortStableFunc(entries, func(a, b os.DirEntry) int {
 		return int(a.Type()&os.ModeSymlink) - int(b.Type()&os.ModeSymlink)
 	})
-	had := len(f.found)
+	foundBefore := len(f.found)
 	for _, e := range entries {
 		if depth == 0 {
 			break
@@ -116,8 +116,8 @@ func (f *finder) walk(dir string, depth int) error {
 			return err
 		}
 	}
-	if path := file(dir, jepsenBinaries...); path != "" && len(f.found) == had {
-		err := fmt.Errorf("%s: only Jepsen reads this format: want %s in the same directory", path, list(jepsenFiles))
+	if path := firstExistingFile(dir, jepsenBinaries...); path != "" && len(f.found) == foundBefore {
+		err := fmt.Errorf("%s: only Jepsen reads this format: want %s in the same directory", path, joinWithOr(jepsenFiles))
 		f.found = append(f.found, Source{Path: path, Err: err})
 	}
 	return nil
@@ -131,7 +131,7 @@ func ReadClient(client string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	br, _, err := input(f)
+	br, _, err := decodeInput(f)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", client, err)
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // Each example in docs/automate/histories.md must be detected as the format that its section describes.
-func TestTheDocsExamplesCanBeRead(t *testing.T) {
+func TestDocExamplesParseAsTheirFormat(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/automate/histories.md")
 	if err != nil {
 		t.Fatal(err)

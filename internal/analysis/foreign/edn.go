@@ -19,11 +19,11 @@ import (
 // A parsed EDN value is a nil, bool, int64, ednString, keyword, symbol, []any, set or dict. A number that is not an
 // int64 is kept as a symbol.
 type (
-	str     string
-	keyword string
-	symbol  string
-	set     []any          // the elements, in any order
-	dict    map[string]any // an EDN map, indexed by the printed form of each key
+	ednString string
+	keyword   string
+	symbol    string
+	set       []any          // the elements, in any order
+	dict      map[string]any // an EDN map, indexed by the printed form of each key
 )
 
 // These limits keep a damaged file from exhausting the reader's memory.
@@ -34,25 +34,25 @@ const (
 
 // An ednReader parses a stream of EDN or JSON values.
 type ednReader struct {
-	br    *bufio.Reader
-	line  int
-	began int // the line on which the current event began
-	depth int
-	json  bool // the input is JSON instead of EDN
+	br        *bufio.Reader
+	line      int
+	eventLine int // the line on which the current event began
+	depth     int
+	json      bool // the input is JSON instead of EDN
 }
 
-var errClose = errors.New("closing bracket")
+var errClosingBracket = errors.New("closing bracket")
 
 func (r *ednReader) errorf(format string, args ...any) error {
 	return &history.LineError{Line: r.line, Err: fmt.Errorf(format, args...)}
 }
 
 // truncatedError returns the error for a file that ends in the middle of an event.
-func (r *ednReader) torn() error {
-	return &history.LineError{Line: r.began, Err: errors.New("the file ends in the middle of this event")}
+func (r *ednReader) truncatedError() error {
+	return &history.LineError{Line: r.eventLine, Err: errors.New("the file ends in the middle of this event")}
 }
 
-func (r *ednReader) byte() (byte, error) {
+func (r *ednReader) readByte() (byte, error) {
 	c, err := r.br.ReadByte()
 	if c == '\n' {
 		r.line++
@@ -70,13 +70,13 @@ func (r *ednReader) unread(c byte) {
 // next returns the next byte that is not white space, a comma or part of a comment.
 func (r *ednReader) next() (byte, error) {
 	for {
-		c, err := r.byte()
+		c, err := r.readByte()
 		switch {
 		case err != nil:
 			return 0, err
 		case c == ';':
 			for c != '\n' {
-				if c, err = r.byte(); err != nil {
+				if c, err = r.readByte(); err != nil {
 					return 0, err
 				}
 			}
@@ -89,12 +89,12 @@ func (r *ednReader) next() (byte, error) {
 
 // readValue reads the next value. It returns io.EOF at the end of the input, and errClosingBracket at the end of the
 // enclosing collection.
-func (r *ednReader) value() (any, error) {
+func (r *ednReader) readValue() (any, error) {
 	c, err := r.next()
 	for err == nil && c == '#' {
 		var v any
 		var skipped bool
-		if v, skipped, err = r.dispatch(); err == nil && !skipped {
+		if v, skipped, err = r.readDispatch(); err == nil && !skipped {
 			return v, nil
 		}
 		if err == nil {
@@ -107,38 +107,38 @@ func (r *ednReader) value() (any, error) {
 	switch c {
 	case ')', ']', '}':
 		r.unread(c)
-		return nil, errClose
+		return nil, errClosingBracket
 	case '(':
-		return r.sequence(')')
+		return r.readSequence(')')
 	case '[':
-		return r.sequence(']')
+		return r.readSequence(']')
 	case '{':
-		return r.dict()
+		return r.readDict()
 	case '"':
-		return r.text()
+		return r.readString()
 	case '\\':
-		return r.char()
+		return r.readChar()
 	}
-	word, err := r.word(c)
+	word, err := r.readToken(c)
 	if err != nil {
 		return nil, err
 	}
 	if r.json {
-		return r.jsonAtom(word)
+		return r.parseJSONAtom(word)
 	}
-	return r.atom(word)
+	return r.parseAtom(word)
 }
 
 // readRequiredValue is like readValue, but reports the end of the input as a truncated event.
-func (r *ednReader) inside() (any, error) {
-	v, err := r.value()
+func (r *ednReader) readRequiredValue() (any, error) {
+	v, err := r.readValue()
 	if err == io.EOF {
-		return nil, r.torn()
+		return nil, r.truncatedError()
 	}
 	return v, err
 }
 
-func (r *ednReader) sequence(end byte) ([]any, error) {
+func (r *ednReader) readSequence(end byte) ([]any, error) {
 	r.depth++
 	if r.depth > maxDepth {
 		return nil, r.errorf("nested deeper than %d", maxDepth)
@@ -147,9 +147,9 @@ func (r *ednReader) sequence(end byte) ([]any, error) {
 	start := r.line
 	out := []any{}
 	for {
-		v, err := r.inside()
-		if err == errClose {
-			return out, r.closed(end, start)
+		v, err := r.readRequiredValue()
+		if err == errClosingBracket {
+			return out, r.readClosingBracket(end, start)
 		}
 		if err != nil {
 			return nil, err
@@ -159,16 +159,16 @@ func (r *ednReader) sequence(end byte) ([]any, error) {
 }
 
 // readClosingBracket consumes the bracket end, which must close the collection opened on line start.
-func (r *ednReader) closed(end byte, start int) error {
-	if c, err := r.byte(); err != nil || c != end {
+func (r *ednReader) readClosingBracket(end byte, start int) error {
+	if c, err := r.readByte(); err != nil || c != end {
 		return r.errorf("%q closes what line %d opened; want %q", c, start, end)
 	}
 	return nil
 }
 
-func (r *ednReader) dict() (dict, error) {
+func (r *ednReader) readDict() (dict, error) {
 	start := r.line
-	items, err := r.sequence('}')
+	items, err := r.readSequence('}')
 	if err != nil {
 		return nil, err
 	}
@@ -177,8 +177,8 @@ func (r *ednReader) dict() (dict, error) {
 	}
 	d := make(dict, len(items)/2)
 	for i := 0; i < len(items); i += 2 {
-		k := show(items[i])
-		if _, twice := d[k]; twice {
+		k := formatEDN(items[i])
+		if _, duplicate := d[k]; duplicate {
 			return nil, &history.LineError{Line: start, Err: fmt.Errorf("duplicate key %s", k)}
 		}
 		d[k] = items[i+1]
@@ -186,21 +186,21 @@ func (r *ednReader) dict() (dict, error) {
 	return d, nil
 }
 
-func (r *ednReader) text() (any, error) {
+func (r *ednReader) readString() (any, error) {
 	var b []byte
 	for {
-		c, err := r.byte()
+		c, err := r.readByte()
 		if err != nil {
-			return nil, r.torn()
+			return nil, r.truncatedError()
 		}
 		switch c {
 		case '"':
 			if !utf8.Valid(b) {
 				return nil, r.errorf("text is not UTF-8")
 			}
-			return str(b), nil
+			return ednString(b), nil
 		case '\\':
-			if b, err = r.escape(b); err != nil {
+			if b, err = r.readEscape(b); err != nil {
 				return nil, err
 			}
 		default:
@@ -214,10 +214,10 @@ func (r *ednReader) text() (any, error) {
 
 var escapes = map[byte]byte{'n': '\n', 't': '\t', 'r': '\r', 'b': '\b', 'f': '\f', '"': '"', '\\': '\\'}
 
-func (r *ednReader) escape(b []byte) ([]byte, error) {
-	c, err := r.byte()
+func (r *ednReader) readEscape(b []byte) ([]byte, error) {
+	c, err := r.readByte()
 	if err != nil {
-		return nil, r.torn()
+		return nil, r.truncatedError()
 	}
 	if e, ok := escapes[c]; ok {
 		return append(b, e), nil
@@ -228,7 +228,7 @@ func (r *ednReader) escape(b []byte) ([]byte, error) {
 	if c != 'u' {
 		return nil, r.errorf(`\%c is not a valid escape`, c)
 	}
-	n, err := r.hex()
+	n, err := r.readHexDigits()
 	if err != nil {
 		return nil, err
 	}
@@ -240,7 +240,7 @@ func (r *ednReader) escape(b []byte) ([]byte, error) {
 		return nil, r.errorf(`\u%x is an unpaired surrogate`, n)
 	}
 	_, _ = r.br.Discard(2) // cannot fail, because the bytes were just peeked
-	low, err := r.hex()
+	low, err := r.readHexDigits()
 	if err != nil {
 		return nil, err
 	}
@@ -252,10 +252,10 @@ func (r *ednReader) escape(b []byte) ([]byte, error) {
 }
 
 // readHexDigits reads the four hexadecimal digits of a \u escape.
-func (r *ednReader) hex() (rune, error) {
+func (r *ednReader) readHexDigits() (rune, error) {
 	var hex [4]byte
 	if _, err := io.ReadFull(r.br, hex[:]); err != nil {
-		return 0, r.torn()
+		return 0, r.truncatedError()
 	}
 	n, err := strconv.ParseUint(string(hex[:]), 16, 16)
 	if err != nil {
@@ -265,33 +265,33 @@ func (r *ednReader) hex() (rune, error) {
 }
 
 // readDispatch reads the form that follows a #: a set, a value to skip, or a tagged value, whose tag is dropped.
-func (r *ednReader) dispatch() (v any, skipped bool, err error) {
-	c, err := r.byte()
+func (r *ednReader) readDispatch() (v any, skipped bool, err error) {
+	c, err := r.readByte()
 	if err != nil {
 		return nil, false, r.errorf("the file ends after #")
 	}
 	switch {
 	case c == '{':
 		var elems []any
-		elems, err = r.sequence('}')
+		elems, err = r.readSequence('}')
 		v = set(elems)
 	case c == '_':
-		_, err = r.tagged()
+		_, err = r.readTaggedValue()
 		return nil, true, err
 	case c == '#': // ##NaN, ##Inf
-		if c, err = r.byte(); err != nil {
+		if c, err = r.readByte(); err != nil {
 			return nil, false, r.errorf("the file ends after ##")
 		}
 		var w string
-		w, err = r.word(c)
+		w, err = r.readToken(c)
 		v = symbol("##" + w)
 	case c == '"': // a regular expression, as Clojure prints one
-		v, err = r.pattern()
+		v, err = r.readRegexp()
 	case c == '\'': // a Clojure var, such as #'a/b
-		v, err = r.tagged()
+		v, err = r.readTaggedValue()
 	case unicode.IsLetter(rune(c)) || c == ':': // #:ns{…} is a map whose keys share a namespace
-		if _, err = r.word(c); err == nil {
-			v, err = r.tagged()
+		if _, err = r.readToken(c); err == nil {
+			v, err = r.readTaggedValue()
 		}
 	default:
 		err = r.errorf("#%c is not valid EDN", c)
@@ -300,12 +300,12 @@ func (r *ednReader) dispatch() (v any, skipped bool, err error) {
 }
 
 // readRegexp reads a regular expression literal. Backslashes are kept as they are.
-func (r *ednReader) pattern() (any, error) {
+func (r *ednReader) readRegexp() (any, error) {
 	b := []byte(`#"`)
 	for escaped := false; len(b) <= maxToken; {
-		c, err := r.byte()
+		c, err := r.readByte()
 		if err != nil {
-			return nil, r.torn()
+			return nil, r.truncatedError()
 		}
 		b = append(b, c)
 		if c == '"' && !escaped {
@@ -317,33 +317,33 @@ func (r *ednReader) pattern() (any, error) {
 }
 
 // readTaggedValue reads the value that follows a tag or another # prefix.
-func (r *ednReader) tagged() (any, error) {
+func (r *ednReader) readTaggedValue() (any, error) {
 	r.depth++
 	if r.depth > maxDepth {
 		return nil, r.errorf("nested deeper than %d", maxDepth)
 	}
 	defer func() { r.depth-- }()
-	v, err := r.inside()
-	if err == errClose {
+	v, err := r.readRequiredValue()
+	if err == errClosingBracket {
 		err = r.errorf("a # without a value")
 	}
 	return v, err
 }
 
-func (r *ednReader) char() (any, error) {
-	c, err := r.byte()
+func (r *ednReader) readChar() (any, error) {
+	c, err := r.readByte()
 	if err != nil {
 		return nil, r.errorf("the file ends after \\")
 	}
-	w, err := r.word(c)
+	w, err := r.readToken(c)
 	return symbol(`\` + w), err
 }
 
 // readToken reads the token that starts with c, up to the next delimiter.
-func (r *ednReader) word(c byte) (string, error) {
+func (r *ednReader) readToken(c byte) (string, error) {
 	b := []byte{c}
 	for {
-		c, err := r.byte()
+		c, err := r.readByte()
 		if err == io.EOF {
 			break
 		}
@@ -366,7 +366,7 @@ func (r *ednReader) word(c byte) (string, error) {
 }
 
 // parseAtom parses the token w as nil, a boolean, a keyword, a number or a symbol.
-func (r *ednReader) atom(w string) (any, error) {
+func (r *ednReader) parseAtom(w string) (any, error) {
 	switch w {
 	case "nil":
 		return nil, nil
@@ -389,36 +389,36 @@ func (r *ednReader) atom(w string) (any, error) {
 	if c := w[0]; unicode.IsLetter(rune(c)) || strings.IndexByte("+-.*!_?$%&=<>/0123456789", c) >= 0 || c >= utf8.RuneSelf {
 		return symbol(w), nil
 	}
-	return nil, r.errorf("%q is not a value", short([]byte(w)))
+	return nil, r.errorf("%q is not a value", abbreviate([]byte(w)))
 }
 
 // formatEDN formats a value as canonical EDN, so that equal values give equal strings.
-func show(v any) string {
+func formatEDN(v any) string {
 	switch v := v.(type) {
 	case nil:
 		return "nil"
-	case str:
+	case ednString:
 		return strconv.Quote(string(v))
 	case []any:
-		return "[" + strings.Join(showAll(v), " ") + "]"
+		return "[" + strings.Join(formatEachEDN(v), " ") + "]"
 	case set:
-		words := showAll(v)
+		words := formatEachEDN(v)
 		slices.Sort(words)
 		return "#{" + strings.Join(words, " ") + "}"
 	case dict:
 		var words []string
 		for _, k := range slices.Sorted(maps.Keys(v)) {
-			words = append(words, k+" "+show(v[k]))
+			words = append(words, k+" "+formatEDN(v[k]))
 		}
 		return "{" + strings.Join(words, ", ") + "}"
 	}
 	return fmt.Sprint(v)
 }
 
-func showAll(vs []any) []string {
+func formatEachEDN(vs []any) []string {
 	words := make([]string, len(vs))
 	for i := range vs {
-		words[i] = show(vs[i])
+		words[i] = formatEDN(vs[i])
 	}
 	return words
 }

@@ -29,10 +29,10 @@ func recordsOf(read func(yield func(record) bool) error) records {
 // scanner may be nil.
 func ednRecords(br *bufio.Reader, json bool, scanner *txnScanner) records {
 	r := &ednReader{br: br, line: 1, json: json}
-	return recordsOf(func(yield func(record) bool) error { return r.events(scanner, yield) })
+	return recordsOf(func(yield func(record) bool) error { return r.readEvents(scanner, yield) })
 }
 
-func (r *ednReader) events(scanner *txnScanner, yield func(record) bool) error {
+func (r *ednReader) readEvents(scanner *txnScanner, yield func(record) bool) error {
 	c, err := r.next()
 	if err == io.EOF {
 		return nil
@@ -66,24 +66,24 @@ func (r *ednReader) events(scanner *txnScanner, yield func(record) bool) error {
 		}
 		r.unread(c)
 		line := r.line
-		r.began = line
+		r.eventLine = line
 		if h := scanner.next(r); h != nil {
 			if !yield(record{line, h}) {
 				return nil
 			}
 			continue
 		}
-		v, err := r.value()
+		v, err := r.readValue()
 		switch {
 		case err == io.EOF && end == 0: // the rest of the file was a value that #_ discards
 			return nil
-		case err == errClose:
+		case err == errClosingBracket:
 			if c, _ := r.next(); c == end && end != 0 {
-				return rest(r)
+				return expectEOF(r)
 			}
 			return r.errorf("unmatched closing bracket")
 		case err == io.EOF:
-			return r.torn()
+			return r.truncatedError()
 		case err != nil:
 			return err
 		}
@@ -94,11 +94,11 @@ func (r *ednReader) events(scanner *txnScanner, yield func(record) bool) error {
 			return nil
 		}
 	}
-	return rest(r)
+	return expectEOF(r)
 }
 
 // expectEOF returns an error if anything follows the list of events.
-func rest(r *ednReader) error {
+func expectEOF(r *ednReader) error {
 	if c, err := r.next(); err != io.EOF {
 		if err != nil {
 			return err
@@ -116,7 +116,7 @@ func eventHeader(line int, v any) (*event, error) {
 	e := &event{line: line}
 	d, ok := v.(dict)
 	if !ok {
-		return nil, e.errorf("%s is not an event: want a map of :process, :type, :f and :value", show(v))
+		return nil, e.errorf("%s is not an event: want a map of :process, :type, :f and :value", formatEDN(v))
 	}
 	for _, k := range []string{":process", ":type", ":f"} {
 		if _, ok := d[k]; !ok {
@@ -128,26 +128,26 @@ func eventHeader(line int, v any) (*event, error) {
 	}
 	// do not skip an unknown process: other processes may read its writes
 	if _, client := d[":process"].(int64); !client {
-		return nil, e.errorf(":process %s: want a number, or %s", show(d[":process"]), nemesis)
+		return nil, e.errorf(":process %s: want a number, or %s", formatEDN(d[":process"]), nemesis)
 	}
-	e.proc = show(d[":process"])
+	e.proc = formatEDN(d[":process"])
 	typ, _ := d[":type"].(keyword)
 	switch typ {
 	case ":invoke", ":ok", ":fail", ":info":
 		e.typ = string(typ[1:])
 	default:
-		return nil, e.errorf(":type %s: want :invoke, :ok, :fail or :info", show(d[":type"]))
+		return nil, e.errorf(":type %s: want :invoke, :ok, :fail or :info", formatEDN(d[":type"]))
 	}
 	if t, ok := d[":time"]; ok && t != nil {
 		n, ok := t.(int64)
 		if !ok || n < 0 || n > math.MaxInt64/2 {
-			return nil, e.errorf(":time %s: want ns from the start", show(t))
+			return nil, e.errorf(":time %s: want ns from the start", formatEDN(t))
 		}
 		e.time = &n
 	}
 	f, ok := d[":f"].(keyword)
 	if !ok {
-		return nil, e.errorf(":f %s: want a keyword", show(d[":f"]))
+		return nil, e.errorf(":f %s: want a keyword", formatEDN(d[":f"]))
 	}
 	e.f = string(f)
 	return e, nil
@@ -160,57 +160,57 @@ func ednEvent(h *History, line int, v any) (*event, error) {
 		return nil, err
 	}
 	d := v.(dict)
-	if v := d[":value"]; h.guessed && h.Model == Mutex && v != nil && !isList(v) && (e.typ == "invoke" || e.typ == "ok") {
+	if v := d[":value"]; h.modelGuessed && h.Model == Mutex && v != nil && !isList(v) && (e.typ == "invoke" || e.typ == "ok") {
 		return nil, e.errorf(":value %s: a reentrant lock, a semaphore or one of many locks? brownout models none of "+
-			"these; --model mutex ignores the value", short([]byte(show(v))))
+			"these; --model mutex ignores the value", abbreviate([]byte(formatEDN(v))))
 	}
-	if h.refused(d) {
+	if h.isCASMismatch(d) {
 		e.typ = "mismatch"
 	}
 	if e.typ == "fail" || e.typ == "info" {
 		return e, nil // the value of a :fail or :info event carries no information
 	}
 	if e.typ == "ok" && d[":value"] == nil && !isRead(d) {
-		e.silent = true
+		e.omitsValue = true
 		return e, nil
 	}
-	return e, e.operation(h, d)
+	return e, e.parseOperation(h, d)
 }
 
 // parseOperation fills in e.op from the key and the value of the event.
-func (e *event) operation(h *History, d dict) error {
+func (e *event) parseOperation(h *History, d dict) error {
 	value := d[":value"]
 	key := d[":key"]
-	if (h.Model == KV && h.Format != KVLog || h.pairs) && key == nil {
+	if (h.Model == KV && h.Format != KVLog || h.keyedLists) && key == nil {
 		pair, ok := value.([]any)
 		if !ok || len(pair) != 2 || pair[0] == nil {
-			return e.errorf(":value %s: model %s needs :key or [key value]", show(value), h.Model)
+			return e.errorf(":value %s: model %s needs :key or [key value]", formatEDN(value), h.Model)
 		}
 		key = pair[0]
 		value = pair[1]
 	}
 	if key != nil && (h.Model == CASRegister || h.Model == Mutex) {
-		return e.errorf(":key %s: a %s has no keys; --model kv reads registers by key", show(key), h.Model)
+		return e.errorf(":key %s: a %s has no keys; --model kv reads registers by key", formatEDN(key), h.Model)
 	}
 	if key != nil {
-		e.op.Key = plain(key, h.Format != KVLog)
+		e.op.Key = formatKey(key, h.Format != KVLog)
 	}
-	if h.versions && value != nil {
+	if h.hasVersions && value != nil {
 		pair, ok := value.([]any)
 		if !ok || len(pair) != 2 {
-			return e.errorf(":value %s: want [version value], as in the first operation", show(value))
+			return e.errorf(":value %s: want [version value], as in the first operation", formatEDN(value))
 		}
 		if e.version, ok = pair[0].(int64); !ok && pair[0] != nil || e.version < 0 {
-			return e.errorf(":value %s: want [version value], with a number as the version", show(value))
+			return e.errorf(":value %s: want [version value], with a number as the version", formatEDN(value))
 		}
 		value = pair[1]
 	}
-	return e.function(h, e.f, value)
+	return e.parseForModel(h, e.f, value)
 }
 
 // isCASMismatch reports whether d is a cas that failed because the register held another value than the expected one.
 // In a Jepsen log, that is a failed cas without an error.
-func (h *History) refused(d dict) bool {
+func (h *History) isCASMismatch(d dict) bool {
 	if h.Format != JepsenLog || d[":type"] != keyword(":fail") || d[":f"] != keyword(":cas") || d[":error"] != nil {
 		return false
 	}
@@ -219,5 +219,5 @@ func (h *History) refused(d dict) bool {
 		value = pair[1]
 	}
 	pair, ok := value.([]any)
-	return ok && len(pair) == 2 && !h.versions
+	return ok && len(pair) == 2 && !h.hasVersions
 }

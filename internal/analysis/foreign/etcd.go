@@ -23,17 +23,17 @@ type etcdVersion struct {
 
 // An etcdReader converts the requests of an etcd report to single-key operations.
 type etcdReader struct {
-	b      *builder
-	ops    []etcdOp
-	keys   []string                // all keys that the report names, sorted
-	values map[etcdVersion]*string // the value of a key at a revision, if a response reveals it
-	seenAt map[[2]string]int64     // by key and value: the revision at which a read found that value
-	puts   map[[2]string]int       // by key and value: the number of puts that wrote that value
-	writes map[string][]etcdWrite  // by key: the puts, and the deletes that removed the key
-	leased map[int64][]etcdWrite   // by lease ID: the puts with that lease
-	grants map[int64]int           // by lease ID: the number of times that the lease was granted
-	client map[int]int             // by client ID: the new number of a client that continued after an unknown outcome
-	next   int                     // the next unused client number
+	b                 *builder
+	ops               []etcdOp
+	keys              []string                // all keys that the report names, sorted
+	values            map[etcdVersion]*string // the value of a key at a revision, if a response reveals it
+	readRevisions     map[[2]string]int64     // by key and value: the revision at which a read found that value
+	putCounts         map[[2]string]int       // by key and value: the number of puts that wrote that value
+	writes            map[string][]etcdWrite  // by key: the puts, and the deletes that removed the key
+	putsByLease       map[int64][]etcdWrite   // by lease ID: the puts with that lease
+	grantCounts       map[int64]int           // by lease ID: the number of times that the lease was granted
+	renumberedClients map[int]int             // by client ID: the new number of a client that continued after an unknown outcome
+	nextClient        int                     // the next unused client number
 }
 
 func readEtcd(r io.Reader, b *builder) error {
@@ -42,29 +42,29 @@ func readEtcd(r io.Reader, b *builder) error {
 		return err
 	}
 	e := &etcdReader{
-		b: b, ops: ops, values: map[etcdVersion]*string{}, seenAt: map[[2]string]int64{}, puts: map[[2]string]int{},
-		writes: map[string][]etcdWrite{}, leased: map[int64][]etcdWrite{}, grants: map[int64]int{},
-		client: map[int]int{},
+		b: b, ops: ops, values: map[etcdVersion]*string{}, readRevisions: map[[2]string]int64{}, putCounts: map[[2]string]int{},
+		writes: map[string][]etcdWrite{}, putsByLease: map[int64][]etcdWrite{}, grantCounts: map[int64]int{},
+		renumberedClients: map[int]int{},
 	}
 	b.h.names = map[int64]string{}
-	e.learn()
-	if err := e.complete(); err != nil {
+	e.buildIndexes()
+	if err := e.rejectIncomplete(); err != nil {
 		return err
 	}
 	for i := range e.ops {
-		e.take(&e.ops[i])
+		e.addRequest(&e.ops[i])
 	}
 	return nil
 }
 
 // buildIndexes fills the tables that look up values by revision, puts by lease and keys by range.
-func (e *etcdReader) learn() {
+func (e *etcdReader) buildIndexes() {
 	keys := map[string]bool{}
 	for i := range e.ops {
 		o := &e.ops[i]
-		e.next = max(e.next, *o.ClientID+1)
+		e.nextClient = max(e.nextClient, *o.ClientID+1)
 		if o.Input.Type == "leaseGrant" && o.Input.LeaseGrant != nil {
-			e.grants[o.Input.LeaseGrant.LeaseID]++
+			e.grantCounts[o.Input.LeaseGrant.LeaseID]++
 		}
 		for n, s := range o.steps() {
 			switch found := o.result(n); {
@@ -74,13 +74,13 @@ func (e *etcdReader) learn() {
 				}
 			case s.Type == putKeyStep:
 				keys[s.Put.Key] = true
-				e.learnPut(etcdWrite{o, s.Put.Key, s.Put.Value.text()}, s.Put.LeaseID)
+				e.indexPut(etcdWrite{o, s.Put.Key, s.Put.Value.text()}, s.Put.LeaseID)
 			case found != nil:
 				for _, kv := range found.KVs {
 					keys[kv.Key] = true
 					if at := (etcdVersion{kv.Key, kv.ModRevision}); !s.Range.KeysOnly && at.rev > 0 {
 						e.values[at] = cmp.Or(e.values[at], kv.Value.text()) // prefer the value that a put recorded
-						e.seenAt[[2]string{kv.Key, *kv.Value.text()}] = at.rev
+						e.readRevisions[[2]string{kv.Key, *kv.Value.text()}] = at.rev
 					}
 				}
 				if s.Range.End == "" {
@@ -92,13 +92,13 @@ func (e *etcdReader) learn() {
 	e.keys = slices.Sorted(maps.Keys(keys))
 }
 
-func (e *etcdReader) learnPut(w etcdWrite, lease int64) {
-	e.puts[[2]string{w.key, *w.value}]++
+func (e *etcdReader) indexPut(w etcdWrite, lease int64) {
+	e.putCounts[[2]string{w.key, *w.value}]++
 	e.writes[w.key] = append(e.writes[w.key], w)
 	if lease != 0 {
-		e.leased[lease] = append(e.leased[lease], w)
+		e.putsByLease[lease] = append(e.putsByLease[lease], w)
 	}
-	if rev := w.op.Output.Revision; w.op.answered() && rev > 0 {
+	if rev := w.op.Output.Revision; w.op.hasResponse() && rev > 0 {
 		e.values[etcdVersion{w.key, rev}] = w.value
 	}
 }
@@ -106,15 +106,15 @@ func (e *etcdReader) learnPut(w etcdWrite, lease int64) {
 // rejectIncomplete returns an error if the report lacks the writes of values that its reads found, because the checker
 // would wrongly flag those reads. This happens with the file of a single client, and with a database that was not empty
 // at the start.
-func (e *etcdReader) complete() error {
+func (e *etcdReader) rejectIncomplete() error {
 	// start becomes an upper bound on the store's revision before the first operation.
-	alone := true
+	singleClient := true
 	start := int64(math.MaxInt64)
 	for i := range e.ops {
 		o := &e.ops[i]
 		// etcd's tests change a client's number only after an error.
-		alone = alone && (i == 0 || *o.ClientID == *e.ops[i-1].ClientID || !e.ops[i-1].answered())
-		if rev := o.Output.Revision; o.answered() && rev > 0 {
+		singleClient = singleClient && (i == 0 || *o.ClientID == *e.ops[i-1].ClientID || !e.ops[i-1].hasResponse())
+		if rev := o.Output.Revision; o.hasResponse() && rev > 0 {
 			if slices.ContainsFunc(o.steps(), func(s etcdStep) bool { return s.Type != rangeStep }) {
 				rev--
 			}
@@ -124,11 +124,11 @@ func (e *etcdReader) complete() error {
 	for i := range e.ops {
 		o := &e.ops[i]
 		for n, s := range o.steps() {
-			if s.Type != rangeStep || !o.answered() {
+			if s.Type != rangeStep || !o.hasResponse() {
 				continue
 			}
 			for _, kv := range o.result(n).KVs {
-				written := e.puts[[2]string{kv.Key, *kv.Value.text()}] > 0
+				written := e.putCounts[[2]string{kv.Key, *kv.Value.text()}] > 0
 				if s.Range.KeysOnly {
 					written = slices.ContainsFunc(e.writes[kv.Key], func(w etcdWrite) bool { return w.value != nil })
 				}
@@ -136,7 +136,7 @@ func (e *etcdReader) complete() error {
 				switch {
 				case written:
 					continue
-				case alone:
+				case singleClient:
 					why = "all operations are from one client: want the report's directory, " +
 						"with the files of all clients"
 				case kv.ModRevision > 1 && kv.ModRevision <= start && start < math.MaxInt64:
@@ -160,65 +160,65 @@ type keyOp struct {
 
 // observeNotEqual returns the observation that a key did not have a value. A nil value means that the key existed. The
 // observation is encoded for the checker as a cas that did not swap.
-func isNot(key string, value *string, name string) keyOp {
+func observeNotEqual(key string, value *string, name string) keyOp {
 	return keyOp{history.Op{Kind: history.CAS, Key: key, Expect: value, Value: new(string), Blind: true}, name}
 }
 
 // observeValue returns the observation that a key had the value found, or was absent if found is nil.
-func get(key string, found *string, name string) keyOp {
+func observeValue(key string, found *string, name string) keyOp {
 	return keyOp{history.Op{Kind: history.Get, Key: key, Result: found}, name}
 }
 
 // addRequest converts one etcd request to single-key operations and adds them to the history.
-func (e *etcdReader) take(o *etcdOp) {
+func (e *etcdReader) addRequest(o *etcdOp) {
 	ops, swapped := e.conditions(o)
-	if o.Input.Type == "leaseRevoke" && !o.refused() {
-		ops = e.revoke(o)
+	if o.Input.Type == "leaseRevoke" && !o.wasRejected() {
+		ops = e.revocationOps(o)
 	}
 	for n, s := range o.steps() {
 		switch found := o.result(n); {
 		case s.Type == putKeyStep && !swapped:
 			ops = append(ops, keyOp{Op: history.Op{Kind: history.Put, Key: s.Put.Key, Value: s.Put.Value.text()}})
 		case s.Type == deleteStep && found != nil && found.Deleted == 0:
-			ops = append(ops, get(s.Delete.Key, nil, "delete"))
+			ops = append(ops, observeValue(s.Delete.Key, nil, "delete"))
 		case s.Type == deleteStep:
 			ops = append(ops, keyOp{Op: history.Op{Kind: history.Delete, Key: s.Delete.Key}})
 			if found != nil {
-				ops = append(ops, isNot(s.Delete.Key, nil, "delete of an existing key"))
+				ops = append(ops, observeNotEqual(s.Delete.Key, nil, "delete of an existing key"))
 			}
 		case s.Type != rangeStep || found == nil:
 		case s.Range.Revision > 0:
 			e.b.h.Dropped++
 			e.b.h.OldReads++
 		default:
-			ops = append(ops, e.reads(&s.Range, found)...)
+			ops = append(ops, e.rangeReads(&s.Range, found)...)
 		}
 	}
 	for i := range ops {
-		e.add(o, ops[i], i == 0)
+		e.addKeyOp(o, ops[i], i == 0)
 	}
 }
 
 // addKeyOp adds op, a part of request o, to the history. The parts of a request are concurrent, so every part except
 // the first gets a new client number.
-func (e *etcdReader) add(o *etcdOp, op keyOp, first bool) {
+func (e *etcdReader) addKeyOp(o *etcdOp, op keyOp, first bool) {
 	op.Outcome = cmp.Or(op.Outcome, history.OK)
 	op.Call = *o.Call
 	op.Return = *o.Return
-	if !o.answered() {
+	if !o.hasResponse() {
 		op.Outcome = history.Unknown
 		op.Error = o.Output.Error
 	}
-	n, renamed := e.client[*o.ClientID]
+	n, renamed := e.renumberedClients[*o.ClientID]
 	if !renamed {
 		n = *o.ClientID
 	}
 	if !first {
-		n = e.next
-		e.next++
+		n = e.nextClient
+		e.nextClient++
 	} else if op.Outcome == history.Unknown {
-		e.client[*o.ClientID] = e.next
-		e.next++
+		e.renumberedClients[*o.ClientID] = e.nextClient
+		e.nextClient++
 	}
 	op.Client = n
 	e.b.add(op.Op, o.line)
@@ -229,28 +229,28 @@ func (e *etcdReader) add(o *etcdOp, op keyOp, first bool) {
 
 // observeRevision returns the observation that a key had revision rev. If the value at that revision is unknown, the
 // observation is only that the key existed.
-func (e *etcdReader) at(key string, rev int64, name string) keyOp {
+func (e *etcdReader) observeRevision(key string, rev int64, name string) keyOp {
 	if value, known := e.values[etcdVersion{key, rev}]; known {
-		return get(key, value, name)
+		return observeValue(key, value, name)
 	}
-	return isNot(key, nil, name)
+	return observeNotEqual(key, nil, name)
 }
 
 // rangeReads returns the observations of a range request: a read of each returned key, and the absence of every other
 // known key in the range.
-func (e *etcdReader) reads(r *etcdRange, found *etcdResult) (ops []keyOp) {
+func (e *etcdReader) rangeReads(r *etcdRange, found *etcdResult) (ops []keyOp) {
 	if r.CountOnly && found.Count > 0 {
 		if r.End != "" {
 			return nil // a count does not reveal which keys exist
 		}
-		return []keyOp{isNot(r.Start, nil, "count")}
+		return []keyOp{observeNotEqual(r.Start, nil, "count")}
 	}
-	there := map[string]keyOp{}
+	returned := map[string]keyOp{}
 	last := "" // the highest key in the response, which a limit may have cut short
 	for _, kv := range found.KVs {
-		there[kv.Key] = get(kv.Key, kv.Value.text(), "")
+		returned[kv.Key] = observeValue(kv.Key, kv.Value.text(), "")
 		if r.KeysOnly {
-			there[kv.Key] = e.at(kv.Key, kv.ModRevision, "keys-only range")
+			returned[kv.Key] = e.observeRevision(kv.Key, kv.ModRevision, "keys-only range")
 		}
 		last = max(last, kv.Key)
 	}
@@ -267,9 +267,9 @@ func (e *etcdReader) reads(r *etcdRange, found *etcdResult) (ops []keyOp) {
 		keys = e.keys[from:max(from, to)]
 	}
 	for _, k := range keys {
-		op, ok := there[k]
+		op, ok := returned[k]
 		if !ok {
-			op = get(k, nil, "")
+			op = observeValue(k, nil, "")
 		}
 		ops = append(ops, op)
 	}
@@ -280,17 +280,17 @@ func (e *etcdReader) reads(r *etcdRange, found *etcdResult) (ops []keyOp) {
 // only key that it compared, swapped is true, and the result is a cas that includes the put.
 func (e *etcdReader) conditions(o *etcdOp) (ops []keyOp, swapped bool) {
 	t := o.Input.Txn
-	if o.Input.Type != "txn" || !o.answered() {
+	if o.Input.Type != "txn" || !o.hasResponse() {
 		return nil, false
 	}
 	for _, c := range t.Conditions {
 		switch {
 		case c.ExpectedVersion > 0:
-			ops = append(ops, isNot(c.Key, nil, "condition"))
+			ops = append(ops, observeNotEqual(c.Key, nil, "condition"))
 		case c.ExpectedRevision == 0:
-			ops = append(ops, get(c.Key, nil, "condition"))
+			ops = append(ops, observeValue(c.Key, nil, "condition"))
 		default:
-			ops = append(ops, e.at(c.Key, c.ExpectedRevision, "condition"))
+			ops = append(ops, e.observeRevision(c.Key, c.ExpectedRevision, "condition"))
 		}
 	}
 	failed := o.Output.Txn.Failure
@@ -302,19 +302,19 @@ func (e *etcdReader) conditions(o *etcdOp) (ops []keyOp, swapped bool) {
 	}
 	key := ops[0].Key
 	expect := ops[0].Result
-	cas := isNot(key, expect, "failed condition")
-	then := t.OperationsOnSuccess
-	puts := len(then) == 1 && then[0].Type == putKeyStep && then[0].Put.Key == key
-	if puts {
-		cas.Value = then[0].Put.Value.text()
+	cas := observeNotEqual(key, expect, "failed condition")
+	onSuccess := t.OperationsOnSuccess
+	putsComparedKey := len(onSuccess) == 1 && onSuccess[0].Type == putKeyStep && onSuccess[0].Put.Key == key
+	if putsComparedKey {
+		cas.Value = onSuccess[0].Put.Value.text()
 		cas.name = ""
 	}
 	switch {
-	case failed && expect != nil && e.puts[[2]string{key, *expect}] != 1:
+	case failed && expect != nil && e.putCounts[[2]string{key, *expect}] != 1:
 		return nil, false // the key may have held the same value, rewritten at another revision
 	case failed:
 		return []keyOp{cas}, false
-	case puts:
+	case putsComparedKey:
 		cas.Blind = false
 		cas.Swapped = true
 		cas.Result = expect

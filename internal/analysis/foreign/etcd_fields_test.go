@@ -12,7 +12,7 @@ import (
 	"brownout/checker"
 )
 
-func (r *etcdReport) leased(key, value string, lease, rev int) *etcdReport {
+func (r *etcdReport) putWithLease(key, value string, lease, rev int) *etcdReport {
 	return r.op(1, txnOf("", leasedPut(key, value, lease)), fmt.Sprintf(`"Txn":{"Results":[{}]},"Revision":%d`, rev))
 }
 
@@ -28,10 +28,10 @@ func txnOf(conditions, steps string) string {
 	return `"Type":"txn","Txn":{"Conditions":[` + conditions + `],"OperationsOnSuccess":[` + steps + `]}`
 }
 
-func TestEtcdFieldsKeepTheirMeaning(t *testing.T) {
+func TestEtcdReportFieldsAreInterpretedOrRejected(t *testing.T) {
 	start := func() *etcdReport { return new(etcdReport) }
 	one := func() *etcdReport { return start().put("a", "1", 2) }
-	lease := func() *etcdReport { return start().leased("a", "1", 7, 2) }
+	lease := func() *etcdReport { return start().putWithLease("a", "1", 7, 2) }
 	const (
 		a, keys = `"Start":"a"`, `"Start":"a","End":"z","KeysOnly":true`
 		count   = `"Type":"range","Range":{"Start":"a","CountOnly":true}`
@@ -44,41 +44,41 @@ func TestEtcdFieldsKeepTheirMeaning(t *testing.T) {
 		in   *etcdReport
 		want checker.Verdict
 	}{
-		{"keys only", one().read(keys, "a", "", 2), ok},
-		{"keys only, of an old revision", one().put("a", "2", 3).read(keys, "a", "", 2), bad},
-		{"keys only, of a deleted key", one().del("a", 1).read(keys, "a", "", 2), bad},
-		{"keys only, without a key", one().read(keys), bad},
-		{"keys only, of a put without an answer", start().maybePut("a", "1").put("b", "2", 3).read(keys, "a", "", 2, "b", "", 3), ok},
-		{"keys only, of a key that was never put", one().read(keys, "a", "", 2, "b", "", 3), bad},
-		{"keys only, then a cas", one().read(keys, "a", "", 2).cas("a", 2, "2", true), ok},
-		{"a count", one().op(3, count, `"Range":{"Count":1}`), ok},
-		{"a count that misses a key", one().op(3, count, `"Range":{"Count":0}`), bad},
-		{"a compacted revision", one().op(3, `"Type":"range","Range":{"Start":"a","Revision":1}`, `"ClientError":"compacted"`), ok},
-		{"a compaction", one().op(3, `"Type":"compact","Compact":{"Revision":2}`, `"Compact":{},"Revision":-1`).read(a, "a", "1", 2), ok},
-		{"a member", one().op(3, `"Type":"defragment","Defragment":{}`, `"Defragment":{},"member-id":"8e9e"`), ok},
-		{"an unknown field that is not set", one().read(a+`,"Serializable":false`, "a", "1", 2), ok},
+		{"keys only", one().read(keys, "a", "", 2), linearizable},
+		{"keys only, of an old revision", one().put("a", "2", 3).read(keys, "a", "", 2), notLinearizable},
+		{"keys only, of a deleted key", one().del("a", 1).read(keys, "a", "", 2), notLinearizable},
+		{"keys only, without a key", one().read(keys), notLinearizable},
+		{"keys only, of a put without an answer", start().timedOutPut("a", "1").put("b", "2", 3).read(keys, "a", "", 2, "b", "", 3), linearizable},
+		{"keys only, of a key that was never put", one().read(keys, "a", "", 2, "b", "", 3), notLinearizable},
+		{"keys only, then a cas", one().read(keys, "a", "", 2).cas("a", 2, "2", true), linearizable},
+		{"a count", one().op(3, count, `"Range":{"Count":1}`), linearizable},
+		{"a count that misses a key", one().op(3, count, `"Range":{"Count":0}`), notLinearizable},
+		{"a compacted revision", one().op(3, `"Type":"range","Range":{"Start":"a","Revision":1}`, `"ClientError":"compacted"`), linearizable},
+		{"a compaction", one().op(3, `"Type":"compact","Compact":{"Revision":2}`, `"Compact":{},"Revision":-1`).read(a, "a", "1", 2), linearizable},
+		{"a member", one().op(3, `"Type":"defragment","Defragment":{}`, `"Defragment":{},"member-id":"8e9e"`), linearizable},
+		{"an unknown field that is not set", one().read(a+`,"Serializable":false`, "a", "1", 2), linearizable},
 		{"a long value in a txn", start().put("a", long, 2).op(3, `"Type":"range","Range":{`+a+`}`,
-			`"Range":{"KVs":[{"Key":"a","Value":{"Hash":2945867837},"ModRevision":2}],"Count":1}`), ok},
-		{"a delete if a key has a revision", one().op(2, txnOf(`{"Key":"a","ExpectedRevision":2}`, del), deleted), ok},
-		{"a delete if it has an old one", one().put("a", "2", 3).op(2, txnOf(`{"Key":"a","ExpectedRevision":2}`, del), deleted), bad},
-		{"a version of an absent key", start().op(2, txnOf(`{"Key":"a","ExpectedVersion":1}`, ""), `"Txn":{}`), bad},
-		{"a key deleted twice", one().del("a", 1).del("a", 1), bad},
-		{"a lease", lease().read(a, "a", "1", 2).revoke(7, `"Revision":3`).read(a), ok},
-		{"a key that outlives its lease", lease().revoke(7, `"Revision":3`).read(a, "a", "1", 2), bad},
-		{"a leased key that is lost", lease().read(a).revoke(7, `"Revision":3`), bad},
-		{"another lease", lease().revoke(8, `"Revision":2`).read(a), bad},
-		{"a put ends the lease of a key", lease().put("a", "2", 3).revoke(7, `"Revision":3`).read(a, "a", "2", 3), ok},
-		{"so its revocation deletes nothing", lease().put("a", "2", 3).revoke(7, `"Revision":3`).read(a), bad},
-		{"a revocation without an answer", lease().revoke(7, `"Error":"timeout"`).read(a, "a", "1", 2).read(a), ok},
-		{"a put may have ended the lease", lease().maybePut("a", "2").revoke(7, `"Revision":3`).read(a), ok},
-		{"but the leased value is gone", lease().maybePut("a", "2").revoke(7, `"Revision":3`).read(a, "a", "1", 2), bad},
+			`"Range":{"KVs":[{"Key":"a","Value":{"Hash":2945867837},"ModRevision":2}],"Count":1}`), linearizable},
+		{"a delete if a key has a revision", one().op(2, txnOf(`{"Key":"a","ExpectedRevision":2}`, del), deleted), linearizable},
+		{"a delete if it has an old one", one().put("a", "2", 3).op(2, txnOf(`{"Key":"a","ExpectedRevision":2}`, del), deleted), notLinearizable},
+		{"a version of an absent key", start().op(2, txnOf(`{"Key":"a","ExpectedVersion":1}`, ""), `"Txn":{}`), notLinearizable},
+		{"a key deleted twice", one().del("a", 1).del("a", 1), notLinearizable},
+		{"a lease", lease().read(a, "a", "1", 2).revoke(7, `"Revision":3`).read(a), linearizable},
+		{"a key that outlives its lease", lease().revoke(7, `"Revision":3`).read(a, "a", "1", 2), notLinearizable},
+		{"a leased key that is lost", lease().read(a).revoke(7, `"Revision":3`), notLinearizable},
+		{"another lease", lease().revoke(8, `"Revision":2`).read(a), notLinearizable},
+		{"a put ends the lease of a key", lease().put("a", "2", 3).revoke(7, `"Revision":3`).read(a, "a", "2", 3), linearizable},
+		{"so its revocation deletes nothing", lease().put("a", "2", 3).revoke(7, `"Revision":3`).read(a), notLinearizable},
+		{"a revocation without an answer", lease().revoke(7, `"Error":"timeout"`).read(a, "a", "1", 2).read(a), linearizable},
+		{"a put may have ended the lease", lease().timedOutPut("a", "2").revoke(7, `"Revision":3`).read(a), linearizable},
+		{"but the leased value is gone", lease().timedOutPut("a", "2").revoke(7, `"Revision":3`).read(a, "a", "1", 2), notLinearizable},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			h, err := Read(strings.NewReader(tt.in.String()), Options{})
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := verdict(t, h); got != tt.want {
+			if got := checkLinearizability(t, h); got != tt.want {
 				t.Errorf("%s, want %s\n%+v", got, tt.want, h.Ops)
 			}
 		})
@@ -110,7 +110,7 @@ type simulatedKey struct {
 }
 
 // randomRequest returns a random request, and a function that executes the request and returns the response.
-func (s *simulatedEtcd) request(rng *rand.Rand, value string) (input string, apply func() string) {
+func (s *simulatedEtcd) randomRequest(rng *rand.Rand, value string) (input string, apply func() string) {
 	key := string(rune('a' + rng.IntN(3)))
 	put := func(lease int) string {
 		s.rev++
@@ -157,14 +157,14 @@ func (s *simulatedEtcd) request(rng *rand.Rand, value string) (input string, app
 }
 
 // The simulated requests overlap, and a fifth of them time out, either with or without taking effect.
-func TestACorrectEtcdIsNeverAccused(t *testing.T) {
+func TestReportOfCorrectEtcdAlwaysPasses(t *testing.T) {
 	for seed := range uint64(150) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		s := simulatedEtcd{rev: 1, keys: map[string]simulatedKey{}, lease: 1}
 		var in strings.Builder
 		for i := range 30 {
 			at := 1000 + 100*i
-			input, apply := s.request(rng, fmt.Sprint(i))
+			input, apply := s.randomRequest(rng, fmt.Sprint(i))
 			output, end := `"Error":"timeout"`, at+rng.IntN(400)
 			call := at - rng.IntN(400)
 			switch rng.IntN(10) {
@@ -182,7 +182,7 @@ func TestACorrectEtcdIsNeverAccused(t *testing.T) {
 		if err != nil {
 			t.Fatalf("seed %d: %v\n%s", seed, err, &in)
 		}
-		if got := verdict(t, h); got != ok {
+		if got := checkLinearizability(t, h); got != linearizable {
 			t.Fatalf("seed %d: %s\n%s", seed, got, &in)
 		}
 	}
@@ -191,14 +191,14 @@ func TestACorrectEtcdIsNeverAccused(t *testing.T) {
 // For any input that Read accepts and that is a valid history, every operation has a line number and the checker
 // returns a verdict.
 func FuzzEtcd(f *testing.F) {
-	f.Add(new(etcdReport).leased("a", "1", 7, 2).maybePut("a", "2").revoke(7, `"Revision":3`).
+	f.Add(new(etcdReport).putWithLease("a", "1", 7, 2).timedOutPut("a", "2").revoke(7, `"Revision":3`).
 		read(`"Start":"a","End":"z","KeysOnly":true`, "a", "", 2).cas("a", 2, "3", false).del("a", 1).String())
 	f.Fuzz(func(t *testing.T, in string) {
 		h, err := Read(strings.NewReader(in), Options{Format: Etcd})
 		if err != nil || checker.Validate(h.Ops) != nil {
 			return
 		}
-		if verdict(t, h); len(h.Lines) != len(h.Ops) {
+		if checkLinearizability(t, h); len(h.Lines) != len(h.Ops) {
 			t.Errorf("%d lines of %d operations", len(h.Lines), len(h.Ops))
 		}
 	})

@@ -109,10 +109,10 @@ type etcdValue struct {
 
 // minHashedLength is the length from which a report holds a value's FNV-1a hash instead of the value. The puts of a
 // transaction are the exception: they hold the whole value, which is hashed here so that it matches the reads.
-const hashedFrom = 20
+const minHashedLength = 20
 
 func (v etcdValue) text() *string {
-	if v.Hash == 0 && len(v.Value) >= hashedFrom {
+	if v.Hash == 0 && len(v.Value) >= minHashedLength {
 		h := fnv.New32a()
 		_, _ = h.Write([]byte(v.Value)) // cannot fail
 		v.Hash = h.Sum32()
@@ -124,30 +124,30 @@ func (v etcdValue) text() *string {
 }
 
 // A lineTracker is a reader that records the offset of each newline, so that offsets can be mapped to line numbers.
-type newlines struct {
-	r    io.Reader
-	read int64
-	ends []int64
+type lineTracker struct {
+	r              io.Reader
+	bytesRead      int64
+	newlineOffsets []int64
 }
 
-func (n *newlines) Read(b []byte) (int, error) {
+func (n *lineTracker) Read(b []byte) (int, error) {
 	got, err := n.r.Read(b)
 	for i, c := range b[:got] {
 		if c == '\n' {
-			n.ends = append(n.ends, n.read+int64(i))
+			n.newlineOffsets = append(n.newlineOffsets, n.bytesRead+int64(i))
 		}
 	}
-	n.read += int64(got)
+	n.bytesRead += int64(got)
 	return got, err
 }
 
-func (n *newlines) line(offset int64) int {
-	return 1 + sort.Search(len(n.ends), func(i int) bool { return n.ends[i] >= offset })
+func (n *lineTracker) line(offset int64) int {
+	return 1 + sort.Search(len(n.newlineOffsets), func(i int) bool { return n.newlineOffsets[i] >= offset })
 }
 
 // decodeEtcd reads the operations of a report.
 func decodeEtcd(r io.Reader) (ops []etcdOp, err error) {
-	lines := &newlines{r: r}
+	lines := &lineTracker{r: r}
 	for d := json.NewDecoder(lines); ; {
 		d.More() // skips the white space before the next object
 		op := etcdOp{line: lines.line(d.InputOffset())}
@@ -180,16 +180,16 @@ func (o *etcdOp) decode(text []byte) error {
 	if err != nil {
 		return err
 	}
-	if err := o.check(); err != nil {
+	if err := o.validate(); err != nil {
 		return err
 	}
-	return unknownField(text)
+	return rejectUnknownFields(text)
 }
 
 // rejectUnknownFields returns an error if a request or a response has a non-zero field that the types in this file
 // lack. Such a field can change the meaning of other fields, as KeysOnly does for a value. Fields outside Input and
 // Output are ignored: they belong to porcupine, which checks only those two.
-func unknownField(text []byte) error {
+func rejectUnknownFields(text []byte) error {
 	var fields struct{ Input, Output any }
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
@@ -226,7 +226,7 @@ func dropZeros(v any) (zero bool) {
 	return v == nil || v == false || v == "" || v == json.Number("0")
 }
 
-func (o *etcdOp) check() error {
+func (o *etcdOp) validate() error {
 	for _, field := range []struct {
 		name  string
 		there bool
@@ -251,11 +251,11 @@ func (o *etcdOp) check() error {
 	out := o.Output
 	switch in.Type {
 	case "range":
-		if in.Range == nil || o.answered() && out.Range == nil {
+		if in.Range == nil || o.hasResponse() && out.Range == nil {
 			return errors.New("a range without its Range: want one in Input and, without an Error, in Output")
 		}
 	case "txn":
-		if in.Txn == nil || o.answered() && (out.Txn == nil || len(out.Txn.Results) != len(o.steps())) {
+		if in.Txn == nil || o.hasResponse() && (out.Txn == nil || len(out.Txn.Results) != len(o.steps())) {
 			return errors.New("a txn without its Txn, or without a result for each operation")
 		}
 		for _, s := range o.steps() {
@@ -274,24 +274,24 @@ func (o *etcdOp) check() error {
 	return nil
 }
 
-// refused reports whether the request certainly had no effect.
-func (o *etcdOp) refused() bool { return o.Output.ClientError != "" }
+// wasRejected reports whether the request certainly had no effect.
+func (o *etcdOp) wasRejected() bool { return o.Output.ClientError != "" }
 
 // hasResponse reports whether the client received the result of its request.
-func (o *etcdOp) answered() bool {
-	return o.Output.Error == "" && !o.Output.PartialResponse && !o.Output.Persisted && !o.refused()
+func (o *etcdOp) hasResponse() bool {
+	return o.Output.Error == "" && !o.Output.PartialResponse && !o.Output.Persisted && !o.wasRejected()
 }
 
 // steps returns the steps of a request that were executed, or may have been. A range request is one step.
 func (o *etcdOp) steps() []etcdStep {
 	switch t := o.Input.Txn; {
-	case o.refused():
+	case o.wasRejected():
 		return nil
 	case o.Input.Type == "range":
 		return []etcdStep{{Type: rangeStep, Range: *o.Input.Range}}
 	case o.Input.Type != "txn":
 		return nil
-	case !o.answered():
+	case !o.hasResponse():
 		return slices.Concat(t.OperationsOnSuccess, t.OperationsOnFailure)
 	case o.Output.Txn.Failure:
 		return t.OperationsOnFailure
@@ -303,7 +303,7 @@ func (o *etcdOp) steps() []etcdStep {
 // result returns the result of the step with the given index, or nil if the request got no response.
 func (o *etcdOp) result(step int) *etcdResult {
 	switch {
-	case !o.answered():
+	case !o.hasResponse():
 		return nil
 	case o.Input.Type == "range":
 		return o.Output.Range

@@ -26,7 +26,7 @@ func (r *etcdReport) put(key, value string, rev int) *etcdReport {
 	return r.op(1, `"Type":"txn","Txn":{"OperationsOnSuccess":[`+fmt.Sprintf(putStep, key, value)+`]}`, fmt.Sprintf(`"Txn":{"Results":[{}]},"Revision":%d`, rev))
 }
 
-func (r *etcdReport) maybePut(key, value string) *etcdReport {
+func (r *etcdReport) timedOutPut(key, value string) *etcdReport {
 	return r.op(1, `"Type":"txn","Txn":{"OperationsOnSuccess":[`+fmt.Sprintf(putStep, key, value)+`]}`, `"Error":"timed out"`)
 }
 
@@ -60,35 +60,35 @@ func TestEtcdReports(t *testing.T) {
 		in   *etcdReport
 		want checker.Verdict
 	}{
-		{"a read of what was put", start().put("a", "1", 2).read(a, "a", "1", 2), ok},
-		{"a stale read", start().put("a", "1", 2).put("a", "2", 3).read(a, "a", "1", 2), bad},
-		{"a value that no client wrote", start().put("a", "1", 2).read(a, "a", "7", 2), bad},
-		{"a lost key", start().put("a", "1", 2).read(a), bad},
-		{"a read of the past is left out", start().put("a", "1", 2).put("a", "2", 3).read(a+`,"Revision":2`, "a", "1", 2), ok},
-		{"a put that timed out may be there", start().maybePut("a", "1").put("b", "2", 3).read(a, "a", "1", 2), ok},
-		{"or come later", start().maybePut("a", "1").read(a).read(a, "a", "1", 2), ok},
-		{"a list of all", start().put("a", "1", 2).put("b", "2", 3).read(all, "a", "1", 2, "b", "2", 3), ok},
-		{"a list that lacks a key", start().put("a", "1", 2).put("b", "2", 3).read(all, "a", "1", 2), bad},
+		{"a read of what was put", start().put("a", "1", 2).read(a, "a", "1", 2), linearizable},
+		{"a stale read", start().put("a", "1", 2).put("a", "2", 3).read(a, "a", "1", 2), notLinearizable},
+		{"a value that no client wrote", start().put("a", "1", 2).read(a, "a", "7", 2), notLinearizable},
+		{"a lost key", start().put("a", "1", 2).read(a), notLinearizable},
+		{"a read of the past is left out", start().put("a", "1", 2).put("a", "2", 3).read(a+`,"Revision":2`, "a", "1", 2), linearizable},
+		{"a put that timed out may be there", start().timedOutPut("a", "1").put("b", "2", 3).read(a, "a", "1", 2), linearizable},
+		{"or come later", start().timedOutPut("a", "1").read(a).read(a, "a", "1", 2), linearizable},
+		{"a list of all", start().put("a", "1", 2).put("b", "2", 3).read(all, "a", "1", 2, "b", "2", 3), linearizable},
+		{"a list that lacks a key", start().put("a", "1", 2).put("b", "2", 3).read(all, "a", "1", 2), notLinearizable},
 		{"a list of only some", start().put("a", "1", 2).put("b", "2", 3).op(3, `"Type":"range","Range":{"Start":"a","End":"z","Limit":1}`,
-			`"Range":{"KVs":[{"Key":"a","Value":{"Value":"1"},"ModRevision":2}],"Count":2}`), ok},
-		{"a delete", start().put("a", "1", 2).del("a", 1).read(a), ok},
-		{"a delete that is not seen", start().put("a", "1", 2).del("a", 1).read(a, "a", "1", 2), bad},
-		{"a delete of what is there, which found nothing", start().put("a", "1", 2).del("a", 0), bad},
-		{"a swap", start().put("a", "1", 2).cas("a", 2, "2", true).read(a, "a", "2", 3), ok},
-		{"a swap of an old revision", start().put("a", "1", 2).put("a", "3", 3).cas("a", 2, "2", true), bad},
-		{"a refused swap", start().put("a", "1", 2).put("a", "3", 3).cas("a", 2, "2", false).read(a, "a", "3", 3), ok},
-		{"a refused match", start().put("a", "1", 2).cas("a", 2, "2", false), bad},
-		{"a refused match of a value written twice", start().put("a", "1", 2).put("a", "1", 3).cas("a", 2, "2", false), ok},
-		{"a swap of what is absent", start().put("a", "1", 2).cas("a", 0, "2", true), bad},
+			`"Range":{"KVs":[{"Key":"a","Value":{"Value":"1"},"ModRevision":2}],"Count":2}`), linearizable},
+		{"a delete", start().put("a", "1", 2).del("a", 1).read(a), linearizable},
+		{"a delete that is not seen", start().put("a", "1", 2).del("a", 1).read(a, "a", "1", 2), notLinearizable},
+		{"a delete of what is there, which found nothing", start().put("a", "1", 2).del("a", 0), notLinearizable},
+		{"a swap", start().put("a", "1", 2).cas("a", 2, "2", true).read(a, "a", "2", 3), linearizable},
+		{"a swap of an old revision", start().put("a", "1", 2).put("a", "3", 3).cas("a", 2, "2", true), notLinearizable},
+		{"a refused swap", start().put("a", "1", 2).put("a", "3", 3).cas("a", 2, "2", false).read(a, "a", "3", 3), linearizable},
+		{"a refused match", start().put("a", "1", 2).cas("a", 2, "2", false), notLinearizable},
+		{"a refused match of a value written twice", start().put("a", "1", 2).put("a", "1", 3).cas("a", 2, "2", false), linearizable},
+		{"a swap of what is absent", start().put("a", "1", 2).cas("a", 0, "2", true), notLinearizable},
 		{"a transaction of two puts, one lost", start().op(1, `"Type":"txn","Txn":{"OperationsOnSuccess":[`+fmt.Sprintf(putStep+","+putStep, "a", "1", "b", "2")+`]}`, `"Txn":{"Results":[{},{}]},"Revision":2`).
-			read(all, "a", "1", 2), bad},
+			read(all, "a", "1", 2), notLinearizable},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			h, err := Read(strings.NewReader(tt.in.String()), Options{})
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := verdict(t, h); got != tt.want || h.Format != Etcd {
+			if got := checkLinearizability(t, h); got != tt.want || h.Format != Etcd {
 				t.Errorf("%s of format %s, want %s of etcd\n%+v", got, h.Format, tt.want, h.Ops)
 			}
 		})

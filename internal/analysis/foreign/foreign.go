@@ -136,15 +136,15 @@ type History struct {
 	NilReads int // the number of dropped reads of nil; --init nil would keep them
 	OldReads int // the number of dropped reads of old etcd revisions
 
-	guessed  bool // Model was inferred from the events, not chosen by the user
-	pairs    bool // the values of an append-list history are [key value]
-	versions bool // register values are [version value]
+	modelGuessed bool // Model was inferred from the events, not chosen by the user
+	keyedLists   bool // the values of an append-list history are [key value]
+	hasVersions  bool // register values are [version value]
 	// by ID, for operations whose kind useVersions may have changed: true for a write, false for a cas
-	writes map[int64]bool
+	wasWrite map[int64]bool
 	// by ID: the names of operations that are part of a request or whose client was renumbered
-	names           map[int64]string
-	nilTellsNothing bool           // reads that return nil do not constrain the state
-	places          history.Places // gives the line numbers when Lines is empty
+	names          map[int64]string
+	ignoreNilReads bool           // reads that return nil do not constrain the state
+	places         history.Places // gives the line numbers when Lines is empty
 }
 
 // Line returns the line of operation index i.
@@ -161,12 +161,12 @@ func (h *History) Name(o *history.Op) string {
 		return name
 	}
 	w := h.words()
-	if write, ok := h.writes[o.ID]; ok { // use the kind in the file, which useVersions may have changed
+	if write, ok := h.wasWrite[o.ID]; ok { // use the kind in the file, which useVersions may have changed
 		kind := history.CAS
 		if write {
 			kind = history.Put
 		}
-		return w.Client(o.Client) + "'s " + functions[kind]
+		return w.Client(o.Client) + "'s " + jepsenFunctions[kind]
 	}
 	return w.Client(o.Client) + "'s " + w.Kind(o)
 }
@@ -183,17 +183,17 @@ func Read(r io.Reader, opt Options) (History, error) { return Stream(r, opt, nil
 // Stream is like [Read], but passes the operations of format brownout to take instead of collecting them in Ops,
 // because there may be millions. take must not retain its argument.
 func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
-	br, size, err := input(r)
+	br, size, err := decodeInput(r)
 	if err != nil {
 		return History{}, err
 	}
 	if opt.Format == "" {
-		if opt.Format, err = detect(br); err != nil {
+		if opt.Format, err = detectFormat(br); err != nil {
 			return History{}, err
 		}
 	}
 	if opt.Format == Brownout || opt.Format == JepsenLog {
-		if err := haveLines(br); err != nil {
+		if err := rejectCROnly(br); err != nil {
 			return History{}, err
 		}
 	}
@@ -203,7 +203,7 @@ func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 			return History{}, err
 		}
 		head = bytes.TrimLeft(head, " \t\r\n")
-		if isJSONList(head) || opt.Format == Brownout && !isFlat(head) {
+		if isJSONList(head) || opt.Format == Brownout && !isOneObjectPerLine(head) {
 			br = bufio.NewReaderSize(&flattener{br: br}, br.Size())
 			size = 0
 		}
@@ -219,13 +219,13 @@ func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 		return h, err
 	case KVLog, Etcd:
 		h.Model = cmp.Or(h.Model, KV)
-		err = only(h, KV)
+		err = requireModel(h, KV)
 	case EDN, JepsenJSON, JepsenLog:
 		if h.Model.IsWorkload() {
 			err = fmt.Errorf("model %q needs format brownout, but the file has format %s", h.Model, h.Format)
 		}
 	default:
-		err = fmt.Errorf("format %q: want %s", opt.Format, list(Formats))
+		err = fmt.Errorf("format %q: want %s", opt.Format, joinWithOr(Formats))
 	}
 	if err != nil {
 		return History{}, err
@@ -234,7 +234,7 @@ func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 	jepsen := &jepsenReader{b: b, opt: opt}
 	switch opt.Format {
 	case Etcd:
-		if err = b.begin(opt.Init); err == nil {
+		if err = b.addInitialState(opt.Init); err == nil {
 			err = readEtcd(br, b)
 		}
 	case JepsenLog:
@@ -252,14 +252,14 @@ func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 	return h, nil
 }
 
-func only(h History, m Model) error {
+func requireModel(h History, m Model) error {
 	if h.Model != m {
 		return fmt.Errorf("model %q: a %s has model %s", h.Model, h.Format, m)
 	}
 	return nil
 }
 
-func list[T ~string](words []T) string {
+func joinWithOr[T ~string](words []T) string {
 	var b strings.Builder
 	for i, w := range words {
 		switch {
@@ -274,22 +274,22 @@ func list[T ~string](words []T) string {
 }
 
 // ParseModel parses a model's name.
-func ParseModel(s string) (Model, error) { return parse(s, Models, "model") }
+func ParseModel(s string) (Model, error) { return parseName(s, Models, "model") }
 
 // ParseFormat parses a format's name.
-func ParseFormat(s string) (Format, error) { return parse(s, Formats, "format") }
+func ParseFormat(s string) (Format, error) { return parseName(s, Formats, "format") }
 
-func parse[T ~string](s string, all []T, what string) (T, error) {
+func parseName[T ~string](s string, all []T, what string) (T, error) {
 	for _, t := range all {
 		if string(t) == s || s == "" {
 			return T(s), nil
 		}
 	}
-	return "", fmt.Errorf("%s %q: want %s", what, s, list(all))
+	return "", fmt.Errorf("%s %q: want %s", what, s, joinWithOr(all))
 }
 
 // detectFormat infers the format from the beginning of the file without consuming any input.
-func detect(br *bufio.Reader) (Format, error) {
+func detectFormat(br *bufio.Reader) (Format, error) {
 	head, err := peek(br)
 	if err != nil {
 		return "", err
@@ -304,8 +304,8 @@ func detect(br *bufio.Reader) (Format, error) {
 	}
 	line, _, _ := bytes.Cut(rest, []byte("\n"))
 	var form logForm
-	bareOp, _ := form.operation(string(line))
-	_, byLogger := afterLogger(string(head))
+	bareOp, _ := form.parseOperation(string(line))
+	_, byLogger := cutLoggerPrefix(string(head))
 	json := isJSON(rest)
 	number := 1 + bytes.Count(head[:len(head)-len(rest)], []byte("\n"))
 	switch {
@@ -337,7 +337,7 @@ func detect(br *bufio.Reader) (Format, error) {
 	}
 	return "", &history.LineError{
 		Line: number,
-		Err:  fmt.Errorf("%q is not the start of a known history format: want %s", short(line), list(Formats)),
+		Err:  fmt.Errorf("%q is not the start of a known history format: want %s", abbreviate(line), joinWithOr(Formats)),
 	}
 }
 
@@ -350,23 +350,23 @@ func isJSON(head []byte) bool {
 
 // isKVLog reports whether an EDN history has string keys and values, as porcupine's key-value logs do.
 func isKVLog(head []byte) bool {
-	some := false
+	sawOp := false
 	for r, err := range ednRecords(bufio.NewReader(bytes.NewReader(head)), isJSON(head), nil) {
 		d, ok := r.value.(dict)
 		if err != nil || !ok { // the error is reported when the file is parsed
 			break
 		}
-		_, key := d[":key"].(str)
-		_, value := d[":value"].(str)
+		_, key := d[":key"].(ednString)
+		_, value := d[":value"].(ednString)
 		if !key || !slices.Contains([]any{keyword(":get"), keyword(":put"), keyword(":append")}, d[":f"]) || !value && d[":value"] != nil {
 			return false
 		}
-		some = true
+		sawOp = true
 		if value {
 			break
 		}
 	}
-	return some
+	return sawOp
 }
 
 var logLevel = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(?:.*\s)?(?:TRACE|DEBUG|INFO|WARN|ERROR|FATAL)\s`) })
@@ -379,7 +379,7 @@ var etcdField = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile
 var etcdWatchField = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"WithProgressNotify"\s*:`) })
 
 // abbreviate cuts b to 40 bytes for use in an error message.
-func short(b []byte) string {
+func abbreviate(b []byte) string {
 	if len(b) > 40 {
 		return string(b[:40]) + "…"
 	}
@@ -387,37 +387,37 @@ func short(b []byte) string {
 }
 
 // kindsByModel lists, separated by spaces, the kinds of operation that each model allows.
-var kinds = map[Model]string{KV: "get put cas append delete", CASRegister: "get put cas", AppendList: "get append"}
+var kindsByModel = map[Model]string{KV: "get put cas append delete", CASRegister: "get put cas", AppendList: "get append"}
 
 func readBrownout(r *bufio.Reader, size int64, h *History, take func(*history.Op)) error {
-	may, ok := kinds[h.Model]
+	allowedKinds, ok := kindsByModel[h.Model]
 	if !ok && !h.Model.IsWorkload() && h.Model != ListAppend {
 		return fmt.Errorf("model %q: a history of format brownout has model kv, cas-register, append-list, "+
 			"list-append, watch, lease, stream or queue", h.Model)
 	}
 	n := 0
-	odd := -1
+	firstInvalid := -1
 	kind := history.Kind("")
-	look := func(op *history.Op) {
-		if odd < 0 && ok && h.Model != KV && !strings.Contains(may, string(op.Kind)) {
-			odd = n
+	checkKind := func(op *history.Op) {
+		if firstInvalid < 0 && ok && h.Model != KV && !strings.Contains(allowedKinds, string(op.Kind)) {
+			firstInvalid = n
 			kind = op.Kind
 		}
 		n++
 	}
 	var err error
 	if take != nil {
-		h.places, err = history.Each(r, size, func(op *history.Op) { look(op); take(op) })
+		h.places, err = history.Each(r, size, func(op *history.Op) { checkKind(op); take(op) })
 	} else {
 		h.Ops, h.places, err = history.ReadAny(r, size)
 		for i := range h.Ops {
-			look(&h.Ops[i])
+			checkKind(&h.Ops[i])
 		}
 	}
-	if err == nil && odd >= 0 {
+	if err == nil && firstInvalid >= 0 {
 		err = &history.LineError{
-			Line: h.Line(odd),
-			Err:  fmt.Errorf("kind %q is not in model %s: want %s", kind, h.Model, list(strings.Fields(may))),
+			Line: h.Line(firstInvalid),
+			Err:  fmt.Errorf("kind %q is not in model %s: want %s", kind, h.Model, joinWithOr(strings.Fields(allowedKinds))),
 		}
 	}
 	return err

@@ -5,30 +5,30 @@ import "slices"
 // guessModel infers from the first events of a file the model, unless the user chose one, and whether values have
 // versions. The first unambiguous invocation by a client decides. Lists and mutexes are recognized by their function
 // names, and the default is cas-register.
-func (h *History) guess(first []record) {
-	h.guessed = h.Model == ""
+func (h *History) guessModel(first []record) {
+	h.modelGuessed = h.Model == ""
 	for _, r := range first {
 		d, _ := r.value.(dict)
 		if _, client := d[":process"].(int64); !client || d[":type"] != keyword(":invoke") {
 			continue
 		}
-		h.versions = h.versions || hasVersion(d)
+		h.hasVersions = h.hasVersions || hasVersion(d)
 		if h.Model == "" {
 			h.Model = h.modelOf(d)
 		}
-		if h.guessed && h.Model == AppendList && isWrite(d) { // a list has no writes, so :append concatenates strings
+		if h.modelGuessed && h.Model == AppendList && isWrite(d) { // a list has no writes, so :append concatenates strings
 			h.Model = KV
 		}
-		h.pairs = h.Model == AppendList && d[":f"] == keyword(":append") && d[":key"] == nil && isList(d[":value"])
+		h.keyedLists = h.Model == AppendList && d[":f"] == keyword(":append") && d[":key"] == nil && isList(d[":value"])
 		// keep looking after a read, whose invocation may have the value nil in any model
-		if h.Model != "" && !isRead(d) && (h.Model != AppendList || !isText(d)) {
+		if h.Model != "" && !isRead(d) && (h.Model != AppendList || !isKeyAndString(d)) {
 			break
 		}
 	}
 	if h.Model == "" {
 		h.Model = CASRegister
 	}
-	h.versions = h.versions && (h.Model == KV || h.Model == CASRegister)
+	h.hasVersions = h.hasVersions && (h.Model == KV || h.Model == CASRegister)
 }
 
 func isRead(d dict) bool {
@@ -41,12 +41,12 @@ func isWrite(d dict) bool {
 
 // isKeyAndString reports whether an operation's value is [key string]. Such a string may be appended either to another
 // string or to a list.
-func isText(d dict) bool {
+func isKeyAndString(d dict) bool {
 	pair, _ := d[":value"].([]any)
 	if len(pair) != 2 {
 		return false
 	}
-	_, is := pair[1].(str)
+	_, is := pair[1].(ednString)
 	return is
 }
 
@@ -98,5 +98,5 @@ func isList(v any) bool { _, is := v.([]any); return is }
 
 // startsAsZero reports whether the history is of a Knossos-style register, whose initial value is 0.
 func (h *History) startsAsZero() bool {
-	return (h.Format == EDN || h.Format == JepsenJSON) && h.Model == CASRegister && !h.versions
+	return (h.Format == EDN || h.Format == JepsenJSON) && h.Model == CASRegister && !h.hasVersions
 }

@@ -21,7 +21,7 @@ func (c *collector) checkInvariant() (checker.Finding, error) {
 	if err != nil {
 		return checker.Finding{}, err
 	}
-	if c.h.Model == Counter || c.h.Model == setOrCounter && c.counts() {
+	if c.h.Model == Counter || c.h.Model == setOrCounter && c.looksLikeCounter() {
 		c.h.Model = Counter
 		return c.checkCounter(keys)
 	}
@@ -31,9 +31,9 @@ func (c *collector) checkInvariant() (checker.Finding, error) {
 
 // looksLikeCounter reports whether the history is of a counter and not of a set. It is a counter if the first read
 // result is a number or, if there is no read result, if some number is added twice.
-func (c *collector) counts() (repeated bool) {
+func (c *collector) looksLikeCounter() (repeated bool) {
 	added := map[int64]bool{}
-	for _, op := range c.calls {
+	for _, op := range c.ops {
 		if op.isRead() && op.result != nil {
 			_, number := op.result.(int64)
 			return number
@@ -46,20 +46,20 @@ func (c *collector) counts() (repeated bool) {
 	return repeated
 }
 
-func (op *call) isRead() bool {
+func (op *collectedOp) isRead() bool {
 	return slices.Contains([]string{"read", "r", "get", "final-read"}, op.f)
 }
 
-func (op *call) badResult(want string) error {
-	err := fmt.Errorf("a read returns %s: want %s", short([]byte(show(op.result))), want)
+func (op *collectedOp) badResultError(want string) error {
+	err := fmt.Errorf("a read returns %s: want %s", abbreviate([]byte(formatEDN(op.result))), want)
 	return &history.LineError{Line: op.resultLine, Err: err}
 }
 
 // splitKeys returns the key of each operation and strips it from the operation's value, if reads are invoked with [key
 // nil] as in jepsen.independent. Otherwise all keys are empty.
 func (c *collector) splitKeys() ([]string, error) {
-	keys := make([]string, len(c.calls))
-	keyed := slices.ContainsFunc(c.calls, func(op *call) bool {
+	keys := make([]string, len(c.ops))
+	keyed := slices.ContainsFunc(c.ops, func(op *collectedOp) bool {
 		pair, _ := op.value.([]any)
 		return op.isRead() && len(pair) == 2 && pair[1] == nil
 	})
@@ -67,23 +67,23 @@ func (c *collector) splitKeys() ([]string, error) {
 		return keys, nil
 	}
 	// Some clients return a result without its key.
-	bare := slices.ContainsFunc(c.calls, func(op *call) bool {
+	bare := slices.ContainsFunc(c.ops, func(op *collectedOp) bool {
 		pair, _ := op.result.([]any)
 		return op.isRead() && op.result != nil && len(pair) != 2
 	})
-	for i, op := range c.calls {
+	for i, op := range c.ops {
 		pair, _ := op.value.([]any)
 		if len(pair) != 2 {
-			return nil, op.errorf(":value %s: want [key value], as the reads have", short([]byte(show(op.value))))
+			return nil, op.errorf(":value %s: want [key value], as the reads have", abbreviate([]byte(formatEDN(op.value))))
 		}
-		keys[i] = show(pair[0])
+		keys[i] = formatEDN(pair[0])
 		op.value = pair[1]
 		if bare || !op.isRead() || op.Outcome != history.OK {
 			continue
 		}
 		pair, _ = op.result.([]any)
-		if len(pair) != 2 || show(pair[0]) != keys[i] {
-			return nil, op.badResult("[" + keys[i] + " value]")
+		if len(pair) != 2 || formatEDN(pair[0]) != keys[i] {
+			return nil, op.badResultError("[" + keys[i] + " value]")
 		}
 		op.result = pair[1]
 	}
@@ -100,7 +100,7 @@ func (c *collector) checkBank() (f checker.Finding, err error) {
 		opt.Total = &total
 	}
 	var ops []invariant.BankOp
-	for _, op := range c.calls {
+	for _, op := range c.ops {
 		b := invariant.BankOp{Op: op.Op, Read: op.isRead()}
 		if !b.Read && op.f != "transfer" {
 			return f, op.errorf(":f :%s: model bank needs :transfer or :read", op.f)
@@ -116,7 +116,7 @@ func (c *collector) checkBank() (f checker.Finding, err error) {
 }
 
 // accounts parses the result of a read, which is a map or a list of balances.
-func (op *call) accounts() (all []invariant.Account, _ error) {
+func (op *collectedOp) accounts() (all []invariant.Account, _ error) {
 	const want = "a map of accounts to integer balances"
 	balances, _ := op.result.(dict)
 	if list, ok := op.result.([]any); ok {
@@ -126,12 +126,12 @@ func (op *call) accounts() (all []invariant.Account, _ error) {
 		}
 	}
 	if balances == nil {
-		return nil, op.badResult(want)
+		return nil, op.badResultError(want)
 	}
 	for _, name := range slices.Sorted(maps.Keys(balances)) {
 		n, ok := balances[name].(int64)
 		if !ok && balances[name] != nil {
-			return nil, op.badResult(want)
+			return nil, op.badResultError(want)
 		}
 		all = append(all, invariant.Account{Name: strings.Trim(name, `"`), Balance: n, Missing: !ok})
 	}
@@ -140,7 +140,7 @@ func (op *call) accounts() (all []invariant.Account, _ error) {
 
 func (c *collector) checkSet(keys []string) (f checker.Finding, _ error) {
 	var ops []invariant.SetOp
-	for i, op := range c.calls {
+	for i, op := range c.ops {
 		s := invariant.SetOp{Op: op.Op, Key: keys[i], Read: op.isRead()}
 		elements, ok := op.result.([]any)
 		if !ok {
@@ -152,9 +152,9 @@ func (c *collector) checkSet(keys []string) (f checker.Finding, _ error) {
 		case !s.Read:
 			return f, op.errorf(":f :%s: model set needs :add with a value, or :read", op.f)
 		case !ok && op.result != nil:
-			return f, op.badResult("a set or a list")
+			return f, op.badResultError("a set or a list")
 		}
-		s.Elements = showAll(elements)
+		s.Elements = formatEachEDN(elements)
 		op.result = nil
 		ops = append(ops, s)
 	}
@@ -163,15 +163,15 @@ func (c *collector) checkSet(keys []string) (f checker.Finding, _ error) {
 
 func (c *collector) checkCounter(keys []string) (f checker.Finding, _ error) {
 	var ops []invariant.CounterOp
-	for i, op := range c.calls {
+	for i, op := range c.ops {
 		n, ok := op.value.(int64)
 		switch {
 		case op.isRead():
 			n, ok = op.result.(int64)
 			if !ok && op.result != nil {
-				return f, op.badResult("a counter's integer")
+				return f, op.badResultError("a counter's integer")
 			}
-		case workloads[op.f] == "counter" && (ok || op.value == nil):
+		case workloadByFunction[op.f] == "counter" && (ok || op.value == nil):
 			if !ok {
 				n = 1
 			}

@@ -18,7 +18,7 @@ var jepsenField = sync.OnceValue(func() *regexp.Regexp {
 
 // parseJSONAtom parses the token w as null, a boolean or a number. 1.0 is parsed as the integer 1, because some
 // languages print integers that way.
-func (r *ednReader) jsonAtom(w string) (any, error) {
+func (r *ednReader) parseJSONAtom(w string) (any, error) {
 	switch w {
 	case "null":
 		return nil, nil
@@ -31,7 +31,7 @@ func (r *ednReader) jsonAtom(w string) (any, error) {
 	f, err := strconv.ParseFloat(w, 64)
 	switch {
 	case err != nil || math.IsNaN(f) || math.IsInf(f, 0):
-		return nil, r.errorf("%q is not a JSON value: want a number, a string, true, false or null", short([]byte(w)))
+		return nil, r.errorf("%q is not a JSON value: want a number, a string, true, false or null", abbreviate([]byte(w)))
 	case f == math.Trunc(f) && math.Abs(f) < 1<<53:
 		return int64(f), nil
 	}
@@ -53,7 +53,7 @@ func asEDN(v any) any {
 		if !ok {
 			continue
 		}
-		if s, text := v.(str); text && (name == "type" || name == "f" || name == "process" && nameOf(s) == "nemesis") {
+		if s, text := v.(ednString); text && (name == "type" || name == "f" || name == "process" && nameOf(s) == "nemesis") {
 			v = keyword(":" + nameOf(s))
 		}
 		d[":"+name] = v

@@ -29,7 +29,7 @@ import (
 var loggers = []string{"jepsen.print", "jepsen.util"}
 
 // runCompleteMessage is the message that Jepsen logs after the last operation of a test.
-const complete = "Run complete"
+const runCompleteMessage = "Run complete"
 
 // logRecords yields the operations of a log.
 func logRecords(r io.Reader) records {
@@ -38,35 +38,35 @@ func logRecords(r io.Reader) records {
 
 func readLog(r io.Reader, yield func(record) bool) error {
 	var form logForm
-	some := false
-	operations := false
-	ended := 0
+	sawText := false
+	sawOperation := false
+	completedLine := 0
 	for line, err := range history.Lines(r) {
 		if err != nil {
 			return err
 		}
-		some = some || len(bytes.TrimSpace(line.Text)) > 0
-		d, err := form.operation(logText(line.Text))
+		sawText = sawText || len(bytes.TrimSpace(line.Text)) > 0
+		d, err := form.parseOperation(logText(line.Text))
 		if err != nil {
 			return &history.LineError{Line: line.Number, Err: err}
 		}
 		if d == nil {
-			if bytes.Contains(line.Text, []byte(complete)) && bytes.Contains(line.Text, []byte("jepsen.core")) {
-				ended = line.Number
+			if bytes.Contains(line.Text, []byte(runCompleteMessage)) && bytes.Contains(line.Text, []byte("jepsen.core")) {
+				completedLine = line.Number
 			}
 			continue
 		}
-		if ended > 0 {
+		if completedLine > 0 {
 			err := fmt.Errorf("a second test begins after the first completed on line %d: want one test per file",
-				ended)
+				completedLine)
 			return &history.LineError{Line: line.Number, Err: err}
 		}
-		operations = true
+		sawOperation = true
 		if !yield(record{line.Number, d}) {
 			return nil
 		}
 	}
-	if some && !operations {
+	if sawText && !sawOperation {
 		return &history.LineError{Line: 1, Err: errors.New("this Jepsen log has no operations " +
 			"(… jepsen.print: PROCESS :TYPE :FUNCTION VALUE): use history.edn from the same directory")}
 	}
@@ -91,12 +91,12 @@ type logForm int
 
 const (
 	unknownForm logForm = iota
-	logged              // operations follow the name of one of the loggers
-	bare                // operations have no prefix, as in history.txt
+	loggerForm          // operations follow the name of one of the loggers
+	bareForm            // operations have no prefix, as in history.txt
 )
 
-// afterLogger returns the message of a line that one of the loggers wrote.
-func afterLogger(line string) (message string, ok bool) {
+// cutLoggerPrefix returns the message of a line that one of the loggers wrote.
+func cutLoggerPrefix(line string) (message string, ok bool) {
 	at := len(line)
 	for _, logger := range loggers {
 		if i := strings.Index(line, logger); i >= 0 && i < at {
@@ -110,13 +110,13 @@ func afterLogger(line string) (message string, ok bool) {
 }
 
 // parseOperation parses a log line. It returns nil if the line holds no operation.
-func (form *logForm) operation(line string) (dict, error) {
-	this := bare
-	if message, ok := afterLogger(line); ok && *form != bare {
-		this = logged
+func (form *logForm) parseOperation(line string) (dict, error) {
+	lineForm := bareForm
+	if message, ok := cutLoggerPrefix(line); ok && *form != bareForm {
+		lineForm = loggerForm
 		line = message
 	}
-	if *form != unknownForm && *form != this {
+	if *form != unknownForm && *form != lineForm {
 		return nil, nil
 	}
 	process, rest := cutWord(line)
@@ -127,7 +127,7 @@ func (form *logForm) operation(line string) (dict, error) {
 		return nil, nil
 	}
 	// A log begins with the test's options, one per line. A line such as " :workload :register" is not an operation.
-	if this == bare && *form == unknownForm &&
+	if lineForm == bareForm && *form == unknownForm &&
 		(f == "" || !slices.Contains([]string{":invoke", ":ok", ":fail", ":info"}, typ)) {
 		return nil, nil
 	}
@@ -135,35 +135,35 @@ func (form *logForm) operation(line string) (dict, error) {
 	if err == nil {
 		d[":process"] = number
 	}
-	*form = this
+	*form = lineForm
 	if d[":process"] == nemesis {
 		d[":f"] = nil
 		return d, nil
 	}
 	if !strings.HasPrefix(f, ":") {
-		return nil, fmt.Errorf("%q is not a Jepsen log line: want PROCESS :TYPE :FUNCTION VALUE", short([]byte(line)))
+		return nil, fmt.Errorf("%q is not a Jepsen log line: want PROCESS :TYPE :FUNCTION VALUE", abbreviate([]byte(line)))
 	}
 	d[":f"] = keyword(f)
-	return d, logValue(d, rest)
+	return d, parseLogValue(d, rest)
 }
 
 // parseLogValue parses the value at the start of text into d[":value"]. Any text after the value becomes d[":error"].
-func logValue(d dict, text string) error {
+func parseLogValue(d dict, text string) error {
 	r := &ednReader{br: bufio.NewReader(strings.NewReader(text)), line: 1}
-	v, err := r.value()
-	if done := d[":type"] == keyword(":ok") || d[":type"] == keyword(":invoke"); err != nil && err != io.EOF {
-		if done {
-			return fmt.Errorf("%s of %q, which is not a value", d[":f"], short([]byte(text)))
+	v, err := r.readValue()
+	if needsValue := d[":type"] == keyword(":ok") || d[":type"] == keyword(":invoke"); err != nil && err != io.EOF {
+		if needsValue {
+			return fmt.Errorf("%s of %q, which is not a value", d[":f"], abbreviate([]byte(text)))
 		}
-		d[":error"] = str(text)
+		d[":error"] = ednString(text)
 		return nil
 	}
-	if w, odd := v.(symbol); odd && !isNumber(string(w)) {
+	if w, isSymbol := v.(symbol); isSymbol && !isNumber(string(w)) {
 		return fmt.Errorf("%s of %q: want a number, a string or nil", d[":f"], string(w))
 	}
 	d[":value"] = v
 	if more, _ := io.ReadAll(r.br); len(bytes.TrimSpace(more)) > 0 {
-		d[":error"] = str(bytes.TrimSpace(more))
+		d[":error"] = ednString(bytes.TrimSpace(more))
 	}
 	return nil
 }

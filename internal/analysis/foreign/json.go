@@ -16,22 +16,22 @@ type flattener struct {
 	out []byte
 	err error
 
-	list    bool // inside the top-level list
-	depth   int  // the number of open brackets, not counting the top-level list
-	text    bool // inside a string
-	escaped bool // the previous byte was an escaping backslash in a string
-	used    bool // the current output line is not empty
-	owed    int  // newlines removed from the current object, to be written after it
-	lines   int  // the number of newlines read so far
+	inList          bool // inside the top-level list
+	depth           int  // the number of open brackets, not counting the top-level list
+	inString        bool // inside a string
+	escaped         bool // the previous byte was an escaping backslash in a string
+	lineHasText     bool // the current output line is not empty
+	pendingNewlines int  // newlines removed from the current object, to be written after it
+	lines           int  // the number of newlines read so far
 }
 
 // isOneObjectPerLine reports whether a file has one JSON object per line, given its beginning without leading white
 // space. An object spans several lines if the second line starts with a field or a closing brace.
-func isFlat(begin []byte) bool {
+func isOneObjectPerLine(begin []byte) bool {
 	line, next, _ := bytes.Cut(begin, []byte("\n"))
 	next = bytes.TrimLeft(next, " \t\r\n")
-	goesOn := len(next) > 0 && (next[0] == '"' || next[0] == '}')
-	return !isJSONList(begin) && (!goesOn || bytes.HasSuffix(bytes.TrimSpace(line), []byte("}")))
+	continues := len(next) > 0 && (next[0] == '"' || next[0] == '}')
+	return !isJSONList(begin) && (!continues || bytes.HasSuffix(bytes.TrimSpace(line), []byte("}")))
 }
 
 func isJSONList(begin []byte) bool { return bytes.HasPrefix(begin, []byte("[")) }
@@ -43,7 +43,7 @@ func (f *flattener) Read(b []byte) (int, error) {
 			c, err := f.br.ReadByte()
 			if err != nil {
 				f.err = err
-				if err == io.EOF && f.list && f.depth == 0 {
+				if err == io.EOF && f.inList && f.depth == 0 {
 					f.err = &history.LineError{
 						Line: max(f.lines, 1),
 						Err:  errors.New("the file ends before the list is closed"),
@@ -51,7 +51,7 @@ func (f *flattener) Read(b []byte) (int, error) {
 				}
 				break
 			}
-			f.take(c)
+			f.addByte(c)
 		}
 	}
 	n := copy(b, f.out)
@@ -62,56 +62,56 @@ func (f *flattener) Read(b []byte) (int, error) {
 	return 0, f.err
 }
 
-func (f *flattener) take(c byte) {
+func (f *flattener) addByte(c byte) {
 	if c == '\n' {
 		f.lines++
 	}
 	switch {
-	case f.text:
-		f.text = c != '"' || f.escaped
+	case f.inString:
+		f.inString = c != '"' || f.escaped
 		if c == '\n' {
 			c = '\t' // keep the line whole; a raw tab is as invalid in a JSON string as a newline
 		}
 		f.escaped = c == '\\' && !f.escaped
 	case f.depth == 0:
-		f.between(c)
+		f.addByteOutsideObject(c)
 		return
 	case c == '\n':
-		f.owed++
+		f.pendingNewlines++
 		c = ' '
 	case c == '"':
-		f.text = true
+		f.inString = true
 	case c == '{' || c == '[':
 		f.depth++
 	case c == '}' || c == ']':
 		f.depth--
 	}
 	f.out = append(f.out, c)
-	if f.depth == 0 && f.owed > 0 {
-		f.out = append(f.out, bytes.Repeat([]byte("\n"), f.owed)...)
-		f.owed = 0
-		f.used = false
+	if f.depth == 0 && f.pendingNewlines > 0 {
+		f.out = append(f.out, bytes.Repeat([]byte("\n"), f.pendingNewlines)...)
+		f.pendingNewlines = 0
+		f.lineHasText = false
 	}
 }
 
 // addByteOutsideObject processes a byte that is outside of any object.
-func (f *flattener) between(c byte) {
+func (f *flattener) addByteOutsideObject(c byte) {
 	switch {
 	case c == '\n':
-		f.used = false
-	case c == ' ' || c == '\t' || c == '\r' || c == ',' && f.list:
+		f.lineHasText = false
+	case c == ' ' || c == '\t' || c == '\r' || c == ',' && f.inList:
 		return
-	case c == '[' && !f.list || c == ']' && f.list:
-		f.list = !f.list
+	case c == '[' && !f.inList || c == ']' && f.inList:
+		f.inList = !f.inList
 		return
 	case c == '{':
 		f.depth = 1
 		fallthrough
 	default: // pass invalid input through, so that the JSON parser reports it
-		if f.used && c == '{' {
+		if f.lineHasText && c == '{' {
 			f.out = append(f.out, '\n')
 		}
-		f.used = true
+		f.lineHasText = true
 	}
 	f.out = append(f.out, c)
 }

@@ -19,12 +19,12 @@ type listAppend struct {
 }
 
 // minLiteralElement is the lowest integer element that is passed to the checker unchanged.
-const lowestPlain = math.MinInt64 / 2
+const minLiteralElement = math.MinInt64 / 2
 
 func newListAppend(level txn.Level, noRealTime bool) *listAppend {
 	l := &listAppend{numbers: map[string]int64{}}
 	levels := []txn.Level{cmp.Or(level, txn.Serializable)}
-	l.Checker = txn.New(txn.Options{Levels: levels, NoRealTime: noRealTime, Value: l.text})
+	l.Checker = txn.New(txn.Options{Levels: levels, NoRealTime: noRealTime, Value: l.formatElement})
 	return l
 }
 
@@ -36,11 +36,11 @@ func CheckOfTransactions(c *txn.Checker) *OwnCheck {
 	}}
 }
 
-func (l *listAppend) number(v any) int64 {
-	if n, ok := v.(int64); ok && n >= lowestPlain {
+func (l *listAppend) encodeElement(v any) int64 {
+	if n, ok := v.(int64); ok && n >= minLiteralElement {
 		return n
 	}
-	text := show(v)
+	text := formatEDN(v)
 	if l.numbers[text] == 0 {
 		l.numbers[text] = math.MinInt64 + int64(len(l.texts))
 		l.texts = append(l.texts, text)
@@ -48,19 +48,19 @@ func (l *listAppend) number(v any) int64 {
 	return l.numbers[text]
 }
 
-func (l *listAppend) text(n int64) string {
-	if n >= lowestPlain {
+func (l *listAppend) formatElement(n int64) string {
+	if n >= minLiteralElement {
 		return strconv.FormatInt(n, 10)
 	}
 	return l.texts[n-math.MinInt64]
 }
 
 // readSteps reads a value such as [[:append 5 1] [:r 5 [1]]]. An operation without a value, such as :init, has no steps.
-func (l *listAppend) readSteps(h *half, value any) error {
+func (l *listAppend) readSteps(h *clientEvent, value any) error {
 	const want = "want [:append key value] or [:r key list]"
 	steps, ok := value.([]any)
 	if !ok && (value != nil || h.f == "txn") {
-		return h.errorf(":value %s is not a list of steps: %s", short([]byte(show(value))), want)
+		return h.errorf(":value %s is not a list of steps: %s", abbreviate([]byte(formatEDN(value))), want)
 	}
 	for _, v := range steps {
 		parts, _ := v.([]any)
@@ -68,22 +68,22 @@ func (l *listAppend) readSteps(h *half, value any) error {
 			parts = []any{parts[0], parts[1], nil}
 		}
 		if len(parts) != 3 {
-			return h.errorf("step %s: %s", short([]byte(show(v))), want)
+			return h.errorf("step %s: %s", abbreviate([]byte(formatEDN(v))), want)
 		}
-		step := txn.Step{Key: plain(parts[1], true)}
+		step := txn.Step{Key: formatKey(parts[1], true)}
 		switch f := nameOf(parts[0]); {
 		case f == "append" && parts[2] != nil:
 			step.Append = true
-			step.Value = l.number(parts[2])
+			step.Value = l.encodeElement(parts[2])
 		case (f == "r" || f == "read") && (parts[2] == nil || isList(parts[2])):
 			list, _ := parts[2].([]any)
 			for _, element := range list {
-				step.List = append(step.List, l.number(element))
+				step.List = append(step.List, l.encodeElement(element))
 			}
 		case f == "w" || f == "write":
-			return unmodelled(h.line, "rw-register", want)
+			return unsupportedWorkloadError(h.line, "rw-register", want)
 		default:
-			return h.errorf("step %s: %s", short([]byte(show(v))), want)
+			return h.errorf("step %s: %s", abbreviate([]byte(formatEDN(v))), want)
 		}
 		h.steps = append(h.steps, step)
 	}

@@ -15,17 +15,19 @@ type Words struct {
 }
 
 // jepsenFunctions maps each kind of register or list operation to Jepsen's name for it.
-var functions = map[history.Kind]string{history.Get: "read", history.Put: "write", history.Delete: "write", history.CAS: "cas", history.Append: "append"}
+var jepsenFunctions = map[history.Kind]string{history.Get: "read", history.Put: "write", history.Delete: "write", history.CAS: "cas", history.Append: "append"}
 
 // usesBrownoutNames reports whether operations have brownout's names and values are plain strings.
-func (w Words) ours() bool { return w.Format != EDN && w.Format != JepsenJSON && w.Format != JepsenLog }
+func (w Words) usesBrownoutNames() bool {
+	return w.Format != EDN && w.Format != JepsenJSON && w.Format != JepsenLog
+}
 
 // Client returns a client's name; a negative number stands for the initial state.
 func (w Words) Client(n int) string {
 	switch {
 	case n < 0:
 		return "initial state"
-	case w.ours() && w.Format != KVLog:
+	case w.usesBrownoutNames() && w.Format != KVLog:
 		return fmt.Sprint("client ", n)
 	}
 	return fmt.Sprint("process ", n)
@@ -34,20 +36,20 @@ func (w Words) Client(n int) string {
 // Kind returns an operation's name.
 func (w Words) Kind(o *history.Op) string {
 	switch {
-	case w.ours():
+	case w.usesBrownoutNames():
 		return string(o.Kind)
-	case w.Model == Mutex && o.Expect != nil && *o.Expect == free:
+	case w.Model == Mutex && o.Expect != nil && *o.Expect == mutexFree:
 		return "acquire"
 	case w.Model == Mutex:
 		return "release"
 	}
-	return functions[o.Kind]
+	return jepsenFunctions[o.Kind]
 }
 
 // Value formats a written value, or a key's whole content. It returns "" if the default format applies.
 func (w Words) Value(v *string, whole bool) string {
 	switch {
-	case w.ours():
+	case w.usesBrownoutNames():
 		return ""
 	case w.Model == AppendList && whole && v == nil:
 		return "[]"

@@ -13,28 +13,28 @@ type txnScanner struct {
 	enabled, json bool
 
 	text   []byte
-	at     int
-	event  half
+	pos    int
+	event  clientEvent
 	values []int64
 	fields [][]byte
 }
 
 // next consumes the reader's next event and returns it, or consumes nothing and returns nil.
-func (s *txnScanner) next(r *ednReader) *half {
+func (s *txnScanner) next(r *ednReader) *clientEvent {
 	if s == nil || !s.enabled {
 		return nil
 	}
 	s.text, _ = r.br.Peek(r.br.Buffered()) // cannot fail, because it peeks only at buffered bytes
-	s.at = 0
+	s.pos = 0
 	s.json = r.json
-	s.event = half{time: -1, process: -1, f: "txn", steps: s.event.steps[:0]}
+	s.event = clientEvent{time: -1, process: -1, f: "txn", steps: s.event.steps[:0]}
 	s.values = s.values[:0]
 	s.fields = s.fields[:0]
-	if !s.skip('{') || !s.until('}', s.field) || s.event.process < 0 || s.event.typ == "" || len(s.event.steps) == 0 {
+	if !s.skip('{') || !s.readItemsUntil('}', s.field) || s.event.process < 0 || s.event.typ == "" || len(s.event.steps) == 0 {
 		return nil
 	}
-	r.line += bytes.Count(s.text[:s.at], []byte("\n"))
-	_, _ = r.br.Discard(s.at) // cannot fail, because the bytes were just peeked
+	r.line += bytes.Count(s.text[:s.pos], []byte("\n"))
+	_, _ = r.br.Discard(s.pos) // cannot fail, because the bytes were just peeked
 	return &s.event
 }
 
@@ -54,9 +54,9 @@ func (s *txnScanner) field() (ok bool) {
 	case "type":
 		s.event.typ, ok = eventTypes[string(s.name())]
 	case "value":
-		ok = s.skip('[') && s.until(']', s.step)
+		ok = s.skip('[') && s.readItemsUntil(']', s.step)
 	default:
-		ok = s.atom() || s.skip('[') && s.until(']', s.atom)
+		ok = s.atom() || s.skip('[') && s.readItemsUntil(']', s.atom)
 	}
 	return ok
 }
@@ -73,7 +73,7 @@ func (s *txnScanner) step() (ok bool) {
 		step.Value, ok = s.number()
 	} else if string(f) == "r" {
 		from := len(s.values)
-		ok = s.null() || s.skip('[') && s.until(']', s.element)
+		ok = s.null() || s.skip('[') && s.readItemsUntil(']', s.element)
 		step.List = s.values[from:]
 	}
 	s.event.steps = append(s.event.steps, step)
@@ -83,13 +83,13 @@ func (s *txnScanner) step() (ok bool) {
 // key reads a key and returns it as [formatKey] would format it. It returns "" if there is no key.
 func (s *txnScanner) key() string {
 	quoted := s.peek() == '"'
-	from := s.at
+	from := s.pos
 	if quoted {
 		if text := s.quoted(); text != nil {
-			return plain(str(text), true)
+			return formatKey(ednString(text), true)
 		}
 	} else if _, ok := s.number(); ok || s.name() != nil {
-		return string(s.text[from:s.at])
+		return string(s.text[from:s.pos])
 	}
 	return ""
 }
@@ -106,7 +106,7 @@ func (s *txnScanner) atom() bool {
 }
 
 // readItemsUntil calls item until it reaches the closing bracket end. It reports whether all calls succeeded.
-func (s *txnScanner) until(end byte, item func() bool) bool {
+func (s *txnScanner) readItemsUntil(end byte, item func() bool) bool {
 	for !s.skip(end) {
 		if !item() {
 			return false
@@ -117,8 +117,8 @@ func (s *txnScanner) until(end byte, item func() bool) bool {
 
 // peek skips separators and returns the next byte, or 0.
 func (s *txnScanner) peek() byte {
-	for ; s.at < len(s.text); s.at++ {
-		if c := s.text[s.at]; !isSeparator(c) && (c != ':' || !s.json) {
+	for ; s.pos < len(s.text); s.pos++ {
+		if c := s.text[s.pos]; !isSeparator(c) && (c != ':' || !s.json) {
 			return c
 		}
 	}
@@ -131,29 +131,29 @@ func (s *txnScanner) skip(c byte) bool {
 	if s.peek() != c {
 		return false
 	}
-	s.at++
+	s.pos++
 	return true
 }
 
 // endTokenAt advances to the offset end if a token ends there, and reports whether it advanced. The methods below use
 // it to consume either a whole token or nothing.
-func (s *txnScanner) endWord(end int) bool {
+func (s *txnScanner) endTokenAt(end int) bool {
 	if end >= len(s.text) || !isSeparator(s.text[end]) && s.text[end] != ']' && s.text[end] != '}' {
 		return false
 	}
-	s.at = end
+	s.pos = end
 	return true
 }
 
 // number reads up to 18 digits without a leading zero.
 func (s *txnScanner) number() (n int64, ok bool) {
 	first := s.peek()
-	end := s.at
+	end := s.pos
 	for ; end < len(s.text) && s.text[end]-'0' < 10; end++ {
 		n = 10*n + int64(s.text[end]-'0')
 	}
-	digits := end - s.at
-	return n, (digits == 1 || digits > 1 && digits <= 18 && first != '0') && s.endWord(end)
+	digits := end - s.pos
+	return n, (digits == 1 || digits > 1 && digits <= 18 && first != '0') && s.endTokenAt(end)
 }
 
 func (s *txnScanner) null() bool {
@@ -161,7 +161,7 @@ func (s *txnScanner) null() bool {
 	if s.json {
 		word = "null"
 	}
-	return s.peek() == 'n' && bytes.HasPrefix(s.text[s.at:], []byte(word)) && s.endWord(s.at+len(word))
+	return s.peek() == 'n' && bytes.HasPrefix(s.text[s.pos:], []byte(word)) && s.endTokenAt(s.pos+len(word))
 }
 
 // name reads an EDN keyword or, in JSON, the equivalent string.
@@ -172,12 +172,12 @@ func (s *txnScanner) name() []byte {
 	if s.peek() != ':' {
 		return nil
 	}
-	from := s.at + 1
+	from := s.pos + 1
 	end := from
 	for end < len(s.text) && (s.text[end]-'a' < 26 || s.text[end]-'0' < 10 || s.text[end] == '-') {
 		end++
 	}
-	if end == from || !s.endWord(end) {
+	if end == from || !s.endTokenAt(end) {
 		return nil
 	}
 	return s.text[from:end]
@@ -188,10 +188,10 @@ func (s *txnScanner) quoted() []byte {
 	if s.peek() != '"' {
 		return nil
 	}
-	from := s.at + 1
+	from := s.pos + 1
 	for end := from; end < len(s.text) && s.text[end] < 0x80 && s.text[end] != '\\' && s.text[from] != ':'; end++ {
 		if s.text[end] == '"' {
-			s.at = end + 1
+			s.pos = end + 1
 			return s.text[from:end]
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 // The history of a correct register must pass the check after its versions are applied, even with few distinct values
 // and many writes of unknown outcome.
-func TestVersionsAccuseNoCorrectRegister(t *testing.T) {
+func TestCorrectVersionedRegisterAlwaysPasses(t *testing.T) {
 	type event struct {
 		at   int
 		text string
@@ -68,7 +68,7 @@ func TestVersionsAccuseNoCorrectRegister(t *testing.T) {
 		if err != nil {
 			t.Fatalf("seed %d: %v\n%s", seed, err, in.String())
 		}
-		if got := verdict(t, h); got != ok {
+		if got := checkLinearizability(t, h); got != linearizable {
 			t.Fatalf("seed %d: %s\n%s", seed, got, in.String())
 		}
 	}

@@ -11,14 +11,14 @@ import (
 // A workloadDetector recognizes the Jepsen workloads that are not checked for linearizability. Many of them use :read
 // and :write, and would wrongly fail if checked as a register. The detector therefore considers the whole history: its
 // functions, and whether its reads return values that its writes could have written.
-type workload struct {
-	named error // the error that names the workload, once a function or a transaction's step has identified it
+type workloadDetector struct {
+	identifiedErr error // the error that names the workload, once a function or a transaction's step has identified it
 
-	txn, add      int         // the lines of the first read-write transaction and of the first :add; 0 if there is none
-	txnName, txnF string      // the workload that the read-write transactions indicate, and their :f
-	counted       bool        // a read returned a number
-	written       shape       // the combined shape of all values that clients sent
-	collection    []readShape // the first read of each distinct shape
+	txnLine, addLine int         // the lines of the first read-write transaction and of the first :add; 0 if there is none
+	txnName, txnF    string      // the workload that the read-write transactions indicate, and their :f
+	readNumber       bool        // a read returned a number
+	writtenShape     shape       // the combined shape of all values that clients sent
+	readShapes       []readShape // the first read of each distinct shape
 }
 
 // A shape describes the collections that a value contains.
@@ -46,18 +46,18 @@ func shapeOf(v any) (s shape) {
 		for _, x := range v {
 			below := shapeOf(x)
 			below.depth++
-			s = s.with(below)
+			s = s.union(below)
 		}
 	}
 	return s
 }
 
-func (s shape) with(o shape) shape {
+func (s shape) union(o shape) shape {
 	return shape{max(s.depth, o.depth), s.sets || o.sets, s.maps || o.maps}
 }
 
 // workloadByFunction maps each function that only one Jepsen workload uses to the name of that workload.
-var workloads = map[string]string{
+var workloadByFunction = map[string]string{
 	"transfer": "bank",
 	"enqueue":  "queue", "dequeue": "queue", "drain": "queue",
 	"inc": "counter", "incr": "counter", "increment": "counter",
@@ -67,10 +67,10 @@ var workloads = map[string]string{
 	"broadcast": "broadcast", "echo": "echo",
 }
 
-const elle = "transactions (:f %s) without appends are not supported; use Elle"
+const useElleFormat = "transactions (:f %s) without appends are not supported; use Elle"
 
 // observe processes the next event. It reports whether the workload has been identified for certain.
-func (w *workload) see(r record) bool {
+func (w *workloadDetector) observe(r record) bool {
 	d, _ := r.value.(dict)
 	if d == nil || d[":process"] == nemesis {
 		return false
@@ -79,15 +79,15 @@ func (w *workload) see(r record) bool {
 	value := d[":value"]
 	steps := stepsOf(value)
 	switch {
-	case workloads[f] != "":
-		w.named = unmodelled(r.line, workloads[f], ":f :"+f+": "+registers)
+	case workloadByFunction[f] != "":
+		w.identifiedErr = unsupportedWorkloadError(r.line, workloadByFunction[f], ":f :"+f+": "+supportedFunctionsHint)
 	case slices.Contains(steps, "send") || slices.Contains(steps, "poll"):
-		w.named = unmodelled(r.line, "kafka", registers)
+		w.identifiedErr = unsupportedWorkloadError(r.line, "kafka", supportedFunctionsHint)
 	case slices.Contains(steps, "append"):
-		w.named = unmodelled(r.line, "list-append", registers)
+		w.identifiedErr = unsupportedWorkloadError(r.line, "list-append", supportedFunctionsHint)
 	case f == "txn" || steps != nil:
-		if w.txn == 0 {
-			w.txn = r.line
+		if w.txnLine == 0 {
+			w.txnLine = r.line
 			w.txnF = ":txn"
 			w.txnName = "transaction"
 		}
@@ -98,64 +98,64 @@ func (w *workload) see(r record) bool {
 			w.txnName = "rw-register"
 		}
 	case f == "add":
-		if w.add == 0 {
-			w.add = r.line
+		if w.addLine == 0 {
+			w.addLine = r.line
 		}
 	case isRead(d) && d[":type"] == keyword(":ok"):
-		w.found(r.line, value)
+		w.observeRead(r.line, value)
 	case d[":type"] == keyword(":invoke"):
 		s := shapeOf(value)
 		if f == "cas" { // the [from to] pair of a cas is not part of the value
 			s.depth--
 		}
-		w.written = w.written.with(s)
+		w.writtenShape = w.writtenShape.union(s)
 	}
-	return w.named != nil
+	return w.identifiedErr != nil
 }
 
-func (w *workload) found(line int, value any) {
+func (w *workloadDetector) observeRead(line int, value any) {
 	last := value
-	if pair, _ := value.([]any); len(pair) == 2 && w.written.depth > 0 {
+	if pair, _ := value.([]any); len(pair) == 2 && w.writtenShape.depth > 0 {
 		last = pair[1] // strip the key from [key value]
 	}
 	_, number := last.(int64)
-	w.counted = w.counted || number
+	w.readNumber = w.readNumber || number
 	s := shapeOf(value)
-	if !slices.ContainsFunc(w.collection, func(r readShape) bool { return r.shape == s }) {
-		w.collection = append(w.collection, readShape{s, line, value})
+	if !slices.ContainsFunc(w.readShapes, func(r readShape) bool { return r.shape == s }) {
+		w.readShapes = append(w.readShapes, readShape{s, line, value})
 	}
 }
 
 // supportedFunctionsHint is the part of an error message that lists the functions of the supported models.
-const registers = "want :read, :write or :cas of registers, :append of lists, or :acquire and :release of a mutex"
+const supportedFunctionsHint = "want :read, :write or :cas of registers, :append of lists, or :acquire and :release of a mutex"
 
 // err returns an error that names the unsupported workload, or nil if the history may fit model m.
-func (w *workload) err(m Model) error {
-	i := slices.IndexFunc(w.collection, func(r readShape) bool { return r.depth > w.written.depth })
+func (w *workloadDetector) err(m Model) error {
+	i := slices.IndexFunc(w.readShapes, func(r readShape) bool { return r.depth > w.writtenShape.depth })
 	switch {
-	case w.named != nil:
-		return w.named
-	case w.txn > 0:
-		return unmodelled(w.txn, w.txnName, fmt.Sprintf(elle, w.txnF))
-	case w.add > 0 && w.counted:
-		return unmodelled(w.add, "counter", ":f :add: "+registers)
-	case w.add > 0 && i >= 0:
-		return unmodelled(w.add, "set", ":f :add: "+registers)
-	case w.add > 0:
-		return unmodelled(w.add, "set or counter", ":f :add: "+registers)
-	case i < 0 || m == AppendList && !w.collection[i].sets && !w.collection[i].maps:
+	case w.identifiedErr != nil:
+		return w.identifiedErr
+	case w.txnLine > 0:
+		return unsupportedWorkloadError(w.txnLine, w.txnName, fmt.Sprintf(useElleFormat, w.txnF))
+	case w.addLine > 0 && w.readNumber:
+		return unsupportedWorkloadError(w.addLine, "counter", ":f :add: "+supportedFunctionsHint)
+	case w.addLine > 0 && i >= 0:
+		return unsupportedWorkloadError(w.addLine, "set", ":f :add: "+supportedFunctionsHint)
+	case w.addLine > 0:
+		return unsupportedWorkloadError(w.addLine, "set or counter", ":f :add: "+supportedFunctionsHint)
+	case i < 0 || m == AppendList && !w.readShapes[i].sets && !w.readShapes[i].maps:
 		return nil
 	}
-	r := w.collection[i]
+	r := w.readShapes[i]
 	name := "set"
 	if r.maps {
 		name = "bank"
 	}
-	why := fmt.Sprintf("a read returns %s, and no operation writes such a collection", short([]byte(show(r.value))))
-	return unmodelled(r.line, name+" or similar", why)
+	why := fmt.Sprintf("a read returns %s, and no operation writes such a collection", abbreviate([]byte(formatEDN(r.value))))
+	return unsupportedWorkloadError(r.line, name+" or similar", why)
 }
 
-func unmodelled(line int, name, why string) error {
+func unsupportedWorkloadError(line int, name, why string) error {
 	err := fmt.Errorf("this is a history of a %s workload, which brownout does not model: %s", name, why)
 	if Model(name).hasOwnCheck() {
 		err = fmt.Errorf("this is a history of a %s workload: use --model %[1]s", name)
@@ -190,7 +190,7 @@ func nameOf(v any) string {
 	switch v := v.(type) {
 	case keyword:
 		return string(v[1:])
-	case str:
+	case ednString:
 		return strings.TrimPrefix(string(v), ":")
 	}
 	return ""
