@@ -7,8 +7,8 @@ import (
 	"brownout/internal/run"
 )
 
-// offered returns the operations a second that a load has on average, by kind and for "all". It
-// is nil if their number depends on the store or changes with time.
+// offeredRates returns a load's average operations per second, by operation kind and for "all". It returns nil if the
+// rate depends on the store or changes over time.
 func offered(l plan.Load) map[string]float64 {
 	if l.Closed || l.Rate == 0 || l.Retries > 0 || len(l.Thin) > 0 || l.Entries != nil {
 		return nil
@@ -20,12 +20,13 @@ func offered(l plan.Load) map[string]float64 {
 	return out
 }
 
-// mostChance is by how many standard deviations a number of arrivals can differ from the plan by chance.
+// maxArrivalSDs is the largest difference between actual and planned arrivals, in standard deviations, that counts as
+// random variation.
 const mostChance = 4
 
-// evenArrivals returns the factor that takes the chance of Poisson arrivals out of a phase's throughput.
-// Of 100 planned operations a tenth more or less arrive, which would hide a loss of 10 %. The throughput
-// follows the arrivals as long as the store keeps up, so the correction fades as the store falls behind.
+// arrivalCorrection returns the factor that removes the random variation of Poisson arrivals from a phase's throughput.
+// If 100 operations are planned, the arrivals vary by about 10 %, which would hide a 10 % loss of throughput.
+// Throughput follows the arrivals only while the store keeps up, so the correction fades as the store falls behind.
 func evenArrivals(p run.Phase, kind string, rate float64) float64 {
 	o := p.Ops[kind]
 	seconds := float64(p.End-p.Start) / 1e9

@@ -11,7 +11,7 @@ import (
 	"brownout/scenarios"
 )
 
-// narrow is the ratio of the lowest unsafe to the highest safe load at which a search ends.
+// targetLoadRatio is the ratio of the lowest unsafe load to the highest safe load at which bisection ends.
 const narrow = 1.08
 
 // asksForMap reports whether a limit asks for the boundary between recovery and metastable failure.
@@ -49,8 +49,8 @@ func (d *Design) planMap(limit scenarios.Words) error {
 	return nil
 }
 
-// unclassified returns why a run's recovery cannot go on a map; "" if it can. A collapsed store often makes the run as
-// a whole inconclusive, which does not put its class in doubt.
+// whyUnclassified returns why a run's recovery class cannot be used in a stability map, or "" if it can. A collapsed
+// store often makes the run as a whole inconclusive, but its recovery class is still valid.
 func unclassified(r run.Result) string {
 	switch {
 	case r.Interrupted:
@@ -89,7 +89,8 @@ type Cell struct {
 	safe, unsafe int
 }
 
-// A Boundary is the highest safe load for one trigger. Safe is 0 if no tested load was safe, Unsafe if none was unsafe.
+// A Boundary is the highest safe load for one trigger. Safe is 0 if no tested load was safe, and Unsafe is 0 if no
+// tested load was unsafe.
 type Boundary struct {
 	Curve  string            `json:"curve,omitempty"`
 	Legend string            `json:"-"` // readable form of Curve
@@ -97,19 +98,21 @@ type Boundary struct {
 	Unsafe float64           `json:"lowest_unsafe_load"`
 	Beyond run.RecoveryClass `json:"class_beyond,omitempty"` // the most frequent class at Unsafe
 	Runs   int               `json:"runs"`
-	Mixed  int               `json:"contradicting_runs"` // trials on the wrong side of the boundary
-	Cells  []Cell            `json:"cells"`              // by load
+	Mixed  int               `json:"contradicting_runs"` // number of trials on the wrong side of the boundary
+	Cells  []Cell            `json:"cells"`              // ordered by load
 
 	split int // index of the first unsafe cell
 }
 
-// A Map is the result of a sweep over load and trigger size. Loads are in the sweep's dose unit.
+// A Map is a stability map: the highest load at which the store recovers, for each trigger of a sweep. Loads are in the
+// unit of the sweep's load factor.
 type Map struct {
-	Safe       float64    `json:"highest_safe_load"` // for every trigger; 0 if there is none
+	Safe       float64    `json:"highest_safe_load"` // highest load that is safe for every trigger; 0 if there is none
 	Boundaries []Boundary `json:"boundaries"`
 }
 
-// boundary splits a curve's loads where the fewest trials are on the wrong side; of equal splits, at the lowest load.
+// boundary splits a curve's loads into safe and unsafe so that the fewest trials are on the wrong side. If several
+// splits are equally good, it chooses the one at the lowest load.
 func (d *Design) boundary(c Curve, trials []Trial) Boundary {
 	b := Boundary{Curve: d.Label(c.Setting), Legend: d.Legend(c.Setting), Cells: []Cell{}}
 	for _, s := range d.inOrder(c) {
@@ -179,10 +182,11 @@ func (d *Design) searchBoundary(c Curve, before []Trial) []Setting {
 	}
 	b := d.boundary(c, before)
 	if b.Runs >= 3*d.Sweep.Repeats.Most+len(d.Sweep.Factors[d.Dose].Levels)+bisections {
-		return nil // the outcome near the boundary is random over a wide range
+		return nil // Give up: the outcome is random over a wide range of loads near the boundary.
 	}
 	if b.Safe > 0 && b.Unsafe > narrow*b.Safe {
-		for _, part := range []float64{1.0 / 2, 1.0 / 3, 2.0 / 3} { // the middle may have no valid trial
+		// The midpoint may have no valid trial, so also try the thirds.
+		for _, part := range []float64{1.0 / 2, 1.0 / 3, 2.0 / 3} {
 			s, load := d.at(b.Cells[0].Setting, b.Safe*math.Pow(b.Unsafe/b.Safe, part))
 			if open := lacking(1, s); len(open) > 0 && b.Safe < load && load < b.Unsafe {
 				return open
@@ -196,7 +200,7 @@ func (d *Design) searchBoundary(c Curve, before []Trial) []Setting {
 	return lacking(d.Sweep.Repeats.Least, sides...)
 }
 
-// bisections narrow a range of 1 to 1000 down to [narrow].
+// maxBisections is the number of bisections that narrow a load ratio of 1000 down to [targetLoadRatio].
 const bisections = 7
 
 // MapLines describes a stability map in sentences, the highest safe load last.

@@ -16,8 +16,8 @@ limits: [recovers]
 search: true
 `
 
-// playMap runs a sweep on a store that becomes metastable above a load for each trigger. Each trial sees that load
-// with some noise.
+// simulateMapSweep simulates a sweep of a store that becomes metastable above the load that criticalLoads gives for
+// each trigger. That load varies randomly from trial to trial, by the relative amount noise.
 func playMap(t *testing.T, d *Design, from uint64, noise float64, edges map[string]float64) (done []Trial) {
 	t.Helper()
 	for next := d.Next(nil); len(next) > 0; next = d.Next(done) {

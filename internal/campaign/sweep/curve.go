@@ -15,22 +15,22 @@ type Point struct {
 	Mid       float64 // geometric mean, or arithmetic mean if the metric may be 0
 	Low, High float64 // 95 % confidence interval, or the range for counts
 
-	values []float64 // of its visits
-	sd     float64   // of their logarithms
+	values []float64 // the metric's value in each valid trial
+	sd     float64   // standard deviation of the logarithms of values
 }
 
 // A Curve is a group of settings that differ only in the dose, the numeric factor on the x axis.
 type Curve struct {
-	Setting // with "" for the dose
+	Setting // the levels that all settings in Doses share; the dose's level is ""
 	Doses   []Setting
 }
 
 const (
 	confidence = 0.95
-	nothing    = 1e-3 // stands for a figure of 0, which has no logarithm
+	nothing    = 1e-3 // replaces smaller metric values, because 0 has no logarithm
 )
 
-// pointOf returns the figure's point at a setting.
+// pointOf summarizes a metric over the valid trials of a setting.
 func pointOf(f Metric, s Setting, trials []Trial) Point {
 	var values []float64
 	for i := range trials {
@@ -44,7 +44,7 @@ func pointOf(f Metric, s Setting, trials []Trial) Point {
 	return Point{Setting: s}.with(f, values)
 }
 
-// with returns the point as these values of a figure make it.
+// withValues returns a point with p's setting and dose whose statistics are computed from the given values of f.
 func (p Point) with(f Metric, values []float64) Point {
 	p = Point{Setting: p.Setting, Dose: p.Dose, values: values}
 	p.N = len(values)
@@ -107,7 +107,7 @@ func (d *Design) Curves(trials []Trial) []Curve {
 	return out
 }
 
-// curves are those of the settings that the file lists.
+// listedCurves groups the settings that the sweep file lists into curves.
 func (d *Design) curves() (out []Curve) {
 	for _, s := range d.settings {
 		all := d.curveOf(s)
@@ -120,13 +120,13 @@ func (d *Design) curves() (out []Curve) {
 	return out
 }
 
-// curveOf is what the settings of a curve have in common.
+// curveOf returns the setting that identifies the curve of s: s without its dose.
 func (d *Design) curveOf(s Setting) Setting {
 	s.Levels = d.without(s)
 	return s
 }
 
-// without returns a setting's levels without the dose.
+// levelsWithoutDose returns a copy of a setting's levels in which the dose's level is "".
 func (d *Design) without(s Setting) []string {
 	out := slices.Clone(s.Levels)
 	if d.Dose >= 0 {

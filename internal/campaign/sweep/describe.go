@@ -31,7 +31,8 @@ func (d *Design) Label(s Setting) string {
 	return strings.Join(out, ", ")
 }
 
-// nameOf shortens the path of a factor, unless another one would then have the same name.
+// uniqueName returns a factor's path as shortened by short. If another factor has the same short name, it returns the
+// whole path without "timeline.".
 func (d *Design) nameOf(factor int, short func(path string) string) string {
 	path := d.Sweep.Factors[factor].Path
 	if slices.ContainsFunc(d.Sweep.Factors, func(f scenarios.Factor) bool { return f.Path != path && short(f.Path) == short(path) }) {
@@ -40,7 +41,7 @@ func (d *Design) nameOf(factor int, short func(path string) string) string {
 	return short(path)
 }
 
-// shortName is what a path ends with; of a field of a fault, all after the fault.
+// shortName returns the last element of a path or, for a field of a fault, the path relative to the fault.
 func shortName(path string) string {
 	if rest := inFault(path); rest != path {
 		return rest
@@ -48,7 +49,7 @@ func shortName(path string) string {
 	return path[strings.LastIndexByte(path, '.')+1:]
 }
 
-// inFault returns a path within its fault, or the path itself.
+// pathWithinFault returns a path relative to its fault, or the unchanged path if it is not a field of a fault.
 func inFault(path string) string {
 	if rest, ok := strings.CutPrefix(path, faultsPath); ok {
 		if _, field, ok := strings.Cut(rest, "]."); ok {
@@ -91,7 +92,8 @@ func (d *Design) Estimate(done []Trial) string {
 	return text
 }
 
-// each is how long a visit takes: as those before it, or by the plan.
+// trialDuration estimates how long a trial takes: the mean of the finished trials, or else the time that the scenario's
+// timeline implies.
 func (d *Design) each(done []Trial) time.Duration {
 	if len(done) > 0 {
 		sum := int64(0)
@@ -101,7 +103,7 @@ func (d *Design) each(done []Trial) time.Duration {
 		return time.Duration(sum / int64(len(done)))
 	}
 	sc, _, err := d.Sweep.Scenario(d.first())
-	if err != nil { // New has read it
+	if err != nil { // Not expected: New has already parsed this scenario.
 		return 0
 	}
 	if d.Sweep.Stairs > 0 {

@@ -29,7 +29,7 @@ func (s Setting) equal(o Setting) bool {
 type Design struct {
 	Sweep  *scenarios.Sweep
 	Metric Metric  // main metric
-	Within float64 // target relative half-width of its confidence interval; 0 for a fixed number of runs
+	Within float64 // target relative half-width of Metric's confidence interval; 0 for a fixed number of runs
 	Limits []Limit
 	Dose   int // index of the numeric factor on the x axis; -1 if there is none
 	Shard  Shard
@@ -37,16 +37,16 @@ type Design struct {
 
 	settings []Setting
 	controls []Setting
-	inFault  []bool // of each factor: it is a field of a fault
-	scale    scale  // of the dose
+	inFault  []bool // for each factor, whether its path is under one of triggerPaths
+	scale    scale  // parses and formats the levels of the dose factor
 
-	scopes []metric.Scope // of the settings
-	stored bool           // the sweep has run, so its metrics are not refused any more
+	scopes []metric.Scope // what the trials of the settings can measure
+	stored bool           // whether the sweep was loaded from its directory; its metrics are then not validated
 
-	operations map[int]string // see [Design.operation]
+	operations map[int]string // class of file operation by fault index; see [Design.operation]
 }
 
-// faultsPath is where a scenario has its faults.
+// faultsPath is the path of the list of faults in a scenario.
 const faultsPath = "timeline.faults"
 
 // triggerPaths are the fields that a control leaves out.
@@ -102,7 +102,8 @@ func (d *Design) Repeats() scenarios.Repeats {
 	return r
 }
 
-// expand lists the settings and their controls.
+// expandSettings fills in d.settings and d.controls. It returns an error if the sweep may need more than allowed runs
+// or has too many settings.
 func (d *Design) expand(allowed int) error {
 	s := d.Sweep
 	count := s.Settings()
@@ -153,7 +154,7 @@ func (d *Design) expand(allowed int) error {
 	return nil
 }
 
-// controlOf is the run without faults that a setting is compared with.
+// controlOf returns the fault-free setting that the setting with these levels is compared with.
 func (d *Design) controlOf(levels []string) Setting {
 	c := Setting{Levels: slices.Clone(levels), Control: true}
 	for i := range c.Levels {
@@ -164,7 +165,7 @@ func (d *Design) controlOf(levels []string) Setting {
 	return c
 }
 
-// first is the setting with the first value of each factor.
+// firstLevels returns the levels of the first setting: the first value of each factor.
 func (d *Design) first() []string {
 	if d.Sweep.Listed != nil {
 		return d.Sweep.Listed[0]
@@ -176,7 +177,8 @@ func (d *Design) first() []string {
 	return out
 }
 
-// whole fills in what a control has no value for, so that a scenario can be made of it.
+// completeLevels returns a setting's levels with a control's empty levels taken from the first setting, so that a
+// scenario can be built from them.
 func (d *Design) whole(s Setting) []string {
 	out := slices.Clone(s.Levels)
 	for i, first := range d.first() {
@@ -211,14 +213,14 @@ func (d *Design) Next(done []Trial) []Trial {
 	}
 }
 
-// missing returns the visits of a block that have to be made: of open settings, with a control. before are those of
-// the blocks before it.
+// missingTrials returns the trials of a block that still have to run: one for each pending setting and for its control.
+// before holds the trials of earlier blocks, and done holds all finished trials.
 func (d *Design) missing(block int, open []Setting, before, done []Trial) (out []Trial) {
 	all := slices.Clone(open)
 	for _, s := range open {
 		c := d.controlOf(s.Levels)
 		if d.Sweep.Standing && tallyOf(c, before).fit >= d.Sweep.Repeats.Most {
-			continue // each visit is compared with the calm before it
+			continue // No more controls are needed: each trial is compared with the fault-free period before it.
 		}
 		if slices.ContainsFunc(d.controls, c.equal) && !slices.ContainsFunc(all, c.equal) {
 			all = append(all, c)
@@ -231,16 +233,16 @@ func (d *Design) missing(block int, open []Setting, before, done []Trial) (out [
 			out = append(out, Trial{Setting: s, Block: block, Try: t.tries[block] + 1})
 		}
 	}
-	// What was inconclusive comes last, when a busy host may be busy no more.
+	// Retries of inconclusive trials come last, which gives a busy host time to become idle.
 	slices.SortStableFunc(out, func(a, b Trial) int { return cmp.Compare(a.Try, b.Try) })
 	return out
 }
 
-// A tally counts the visits of one setting.
+// A tally counts the valid and invalid trials of one setting.
 type tally struct {
 	fit, unfit int
-	blocks     []int       // that have one that counts
-	tries      map[int]int // by block
+	blocks     []int       // blocks that have a valid trial
+	tries      map[int]int // number of attempts by block
 }
 
 func tallyOf(s Setting, trials []Trial) tally {
@@ -260,7 +262,7 @@ func tallyOf(s Setting, trials []Trial) tally {
 	return t
 }
 
-// open returns the settings that have to run again after these visits.
+// pendingSettings returns the settings that need another trial after the trials in before.
 func (d *Design) open(before []Trial) (out []Setting) {
 	if d.Sweep.Search {
 		return d.searched(before)
@@ -277,8 +279,8 @@ func (d *Design) open(before []Trial) (out []Setting) {
 	return out
 }
 
-// known reports whether the figure's interval is as narrow as was asked for. A part of a
-// sweep counts on the others to have as many runs.
+// preciseEnough reports whether the main metric's confidence interval at a setting is as narrow as requested. A shard
+// assumes that the other shards contribute as many trials as it does.
 func (d *Design) known(s Setting, trials []Trial) bool {
 	if d.Within == 0 {
 		return true
@@ -307,7 +309,8 @@ func (d *Design) Runs(done []Trial) (least, most int) {
 		return 0, 0
 	}
 	least, most = count(d.Repeats().Least), count(d.Repeats().Most)
-	if d.Map && d.Sweep.Search && len(d.Limits) == 0 { // it runs each listed load once
+	// A search for the stability map runs each listed load only once.
+	if d.Map && d.Sweep.Search && len(d.Limits) == 0 {
 		least, most = count(1), count(1)+len(d.curves())*(bisections+2*d.Repeats().Least-2)
 	}
 	return max(least, 1), max(most, 1)

@@ -25,7 +25,7 @@ timeline:
 seed: 7
 `
 
-// load makes the design of a sweep: base with more lines.
+// loadDesign returns the design of the sweep file that consists of baseScenario followed by more.
 func load(t testing.TB, more string, shard Shard) (*Design, error) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "sweep.yaml")
@@ -48,17 +48,18 @@ func design(t testing.TB, more string) *Design {
 	return d
 }
 
-// A world is what a store does at a setting: the factor by which writes take longer, or less of
-// them is done, than in the baseline.
+// A fakeStore simulates the results of trials. Its slowdown function returns the factor by which a setting raises write
+// latency and lowers write throughput, relative to the baseline.
 type world struct {
 	slower func(levels []string, block int) float64
-	noise  float64 // standard deviation of its logarithm
-	stalls float64 // share of visits in which the host stalls, mostly during the fault
+	noise  float64 // standard deviation of the logarithm of the slowdown
+	stalls float64 // fraction of trials in which the host stalls, mostly during the fault
 	seed   uint64
 	unfit  func(v Trial) bool
 }
 
-// visit measures a setting. Its noise depends on the visit alone, whenever that is made.
+// runTrial fills in the simulated results of a trial. The noise depends only on the seed and the trial's name, not on
+// the order of trials.
 func (w world) visit(d *Design, v Trial) Trial {
 	r := seed.Stream(w.seed, v.name())
 	put := func(times float64) run.Phase {
@@ -80,7 +81,7 @@ func (w world) visit(d *Design, v Trial) Trial {
 	return v
 }
 
-// play makes all visits of a sweep.
+// runSweep simulates all trials of a sweep and returns them.
 func (w world) play(t testing.TB, d *Design) (done []Trial) {
 	t.Helper()
 	for next := d.Next(nil); len(next) > 0; next = d.Next(done) {
@@ -105,7 +106,7 @@ const doses = `vary:
 func TestBlocksHaveEverythingInAnOrderOfTheirOwn(t *testing.T) {
 	d := design(t, doses+"  target.nodes: [3, 5]\nrepeats: 4\n")
 	done := world{slower: steady(2)}.play(t, d)
-	if len(done) != 4*(3*2+2) { // a control for each number of nodes
+	if len(done) != 4*(3*2+2) { // 3 delays × 2 cluster sizes, and a control for each cluster size
 		t.Fatalf("%d visits, want 32", len(done))
 	}
 	var orders []string
@@ -142,7 +143,8 @@ func TestRepeatsUntilTheFigureIsKnown(t *testing.T) {
 	}
 }
 
-// TestIntervalsHoldThoughTheyEndTheRuns measures what it costs to look after each block.
+// TestIntervalsKeepTheirCoverageWithEarlyStopping measures how much coverage the confidence intervals lose because the
+// sweep evaluates its stopping rule after each block.
 func TestIntervalsHoldThoughTheyEndTheRuns(t *testing.T) {
 	d := design(t, "vary:\n  timeline.faults[0].disk.delay.add: [1ms]\nuntil: p50(put) / baseline ±10%\nrepeats: 5 to 40\n")
 	const sweeps = 400

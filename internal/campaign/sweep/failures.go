@@ -7,9 +7,10 @@ import (
 	"brownout/internal/run"
 )
 
+// failedOps returns the number of operations that failed or have an unknown outcome.
 func failed(o run.Ops) int64 { return o.Fail + o.Unknown }
 
-// failedShare returns the percentage of a figure's operations that did not succeed at a setting.
+// failedPercent returns the percentage of a metric's operations that did not succeed at a setting.
 func failedShare(f Metric, s Setting, trials []Trial) float64 {
 	var bad, all int64
 	for _, v := range trials {
@@ -28,7 +29,8 @@ func failedShare(f Metric, s Setting, trials []Trial) float64 {
 	return 100 * float64(bad) / float64(max(1, all))
 }
 
-// fewClients says that most errors in one of a trial's metrics come from brownout's lack of clients; empty if not.
+// whyTooFewClients returns a reason to exclude a trial if most errors in one of the metrics are operations that waited
+// for a free brownout client. Otherwise it returns "".
 func fewClients(v Trial, metrics []Metric) string {
 	for _, f := range metrics {
 		if m := v.Values[f.Query.String()]; f.Name == metric.Errors && 2*m.Queued > m.Value {

@@ -6,8 +6,9 @@ import (
 	"brownout/internal/stats"
 )
 
-// excess is by which share a value is beyond the limit, in terms of the time that an operation
-// takes: that grows in step with a delay, which a throughput does not.
+// excess returns the fraction by which v is beyond the limit; it is negative if v is short of the limit. A limit with
+// "<", as on throughput, uses the reciprocal of v, because the time per operation grows linearly with an added delay
+// and throughput does not.
 func (l Limit) excess(v float64) float64 {
 	if l.Cmp[0] == '<' {
 		return l.Value/v - 1
@@ -15,18 +16,20 @@ func (l Limit) excess(v float64) float64 {
 	return v/l.Value - 1
 }
 
-// A line is the excess over the dose, fitted to all visits of some points by weighted least squares.
+// A fittedLine is a weighted least-squares line of [Limit.excess] against the dose, fitted to all trials of some
+// points.
 type line struct {
-	x, y     float64 // means
+	x, y     float64 // weighted means of the dose and of the excess
 	slope    float64
-	weight   float64 // of all visits
-	spread   float64 // of the doses: their weighted sum of squares
-	variance float64 // of a visit around the line
-	t        float64 // Student's, for the intervals; 0 if there are too few visits for any
+	weight   float64 // total weight of the trials
+	spread   float64 // weighted sum of squared deviations of the doses from x
+	variance float64 // variance of one trial around the line
+	t        float64 // Student's t quantile for confidence intervals; 0 if there are too few trials
 }
 
+// fit fits a line to the limit's excess at the points.
 func (l Limit) fit(points []Point) (f line) {
-	// Noise is a share of the figure.
+	// Noise is proportional to the metric's value, so the weight falls with the square of that value.
 	weight := func(p Point) float64 { return float64(p.N) / square(1+l.excess(p.Mid)) }
 	trials := 0
 	for _, p := range points {
@@ -48,24 +51,24 @@ func (l Limit) fit(points []Point) (f line) {
 	for _, p := range points {
 		f.variance += weight(p)*square(l.excess(p.Mid)-f.y-f.slope*(p.Dose-f.x)) + float64(p.N-1)*square(p.sd)
 	}
-	// A few visits may lie on a line by chance, and would then promise more than the curve's repetitions hold.
+	// A few trials may lie on a line by chance, so the variance is at least that of the curve's repeated trials.
 	f.variance, f.t = max(f.variance/float64(trials-2), square(l.noise)), stats.StudentT(trials-2, (1+confidence)/2)
 	return f
 }
 
 func square(x float64) float64 { return x * x }
 
-// root is the dose at which the line meets the limit.
+// root returns the dose at which the line meets the limit.
 func (f line) root() float64 { return f.x - f.y/f.slope }
 
-// reach is the ratio of doses, to either side of the root, within which a curve counts as straight. It is
-// less for a steep one, which bends where the store begins to feel the fault.
+// linearRange returns the ratio of doses, on either side of the root, within which the curve is treated as straight.
+// The ratio is smaller for a steep curve, which bends where the fault begins to affect the store.
 func (f line) reach() float64 {
-	const figure = 0.1 // the share by which that may change
+	const figure = 0.1 // fraction by which the metric may change within the range
 	return min(max(1+figure/(f.slope*f.root()), 1.05), 1.5)
 }
 
-// doubt is the half width of the slope's interval, as a share of the slope.
+// slopeUncertainty returns the half-width of the slope's confidence interval, as a fraction of the slope.
 func (f line) doubt() float64 {
 	if f.t == 0 {
 		return math.Inf(1)
@@ -73,10 +76,10 @@ func (f line) doubt() float64 {
 	return f.t * math.Sqrt(f.variance/f.spread) / math.Abs(f.slope)
 }
 
-// interval returns the doses at which the line's confidence band holds the limit (Fieller's method).
+// interval returns the range of doses at which the line's confidence band contains the limit (Fieller's method).
 func (f line) interval() (low, high float64) {
 	g := square(f.doubt())
-	if g >= 1 { // the line may be flat
+	if g >= 1 { // The slope's confidence interval includes 0.
 		return 0, math.Inf(1)
 	}
 	off := f.root() - f.x
@@ -84,24 +87,25 @@ func (f line) interval() (low, high float64) {
 	return f.x + (off-half)/(1-g), f.x + (off+half)/(1-g)
 }
 
-// width is that of the interval.
+// intervalWidth returns the width of the root's confidence interval.
 func (f line) width() float64 {
 	low, high := f.interval()
 	return high - low
 }
 
 const (
-	// far is the ratio of a figure to the limit beyond which it says nothing of the limit's dose.
+	// maxRatioToLimit is the largest ratio between a point's value and the limit at which the point still helps to
+	// locate the threshold.
 	far = 1.4
-	// mostDoubt about its slope is left of a line, if more points help.
+	// maxSlopeUncertainty is the uncertainty of the slope above which a fit tries points outside its linear range.
 	mostDoubt = 0.35
 )
 
-// lineNear fits a line to the points before and at an index, and to their neighbours: those that
-// are within its reach, and more as long as noise hides the slope. Those count only if they make
-// the dose more exact: points from beyond a bend of the curve do not.
+// lineNear fits a line to points[at-1], points[at] and their neighbours. It adds the neighbours within the line's
+// linear range, and further ones while noise hides the slope. A further point is used only if it narrows the
+// threshold's confidence interval, which a point beyond a bend of the curve does not.
 func (l Limit) lineNear(points []Point, at int) line {
-	from, to := at-1, at // the first and the last
+	from, to := at-1, at // indexes of the first and the last point of the fit
 	best := l.fit(points[from : to+1])
 	centre := best.root()
 	away := func(i int) float64 {

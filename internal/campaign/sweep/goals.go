@@ -11,7 +11,7 @@ import (
 	"brownout/scenarios"
 )
 
-// goals returns the main metric and those of the limits.
+// goals returns the metrics that the sweep file asks for: the main metric and those of the limits.
 func (d *Design) goals() []Metric {
 	all := []Metric{d.Metric}
 	for _, l := range d.Limits {
@@ -34,7 +34,7 @@ func (d *Design) noteScope(sc *scenarios.Scenario) {
 	}
 }
 
-// readGoals reads until and limits.
+// readGoals parses the sweep file's until and limits fields into d.
 func (d *Design) readGoals() error {
 	var ops []string
 	for _, scope := range d.scopes {
@@ -77,7 +77,7 @@ func (d *Design) readUntil(ops []string) error {
 	d.Metric = relativeTo(p.Query, p.Reference)
 	d.Within = p.Within / 100
 	if p.FromHeal() || p.Period == metric.Phase("fixed") && !d.stored {
-		d.controls = nil // they have no heal and no fix
+		d.controls = nil // A control has no fault to heal and no fix, so it cannot have this metric.
 	}
 	return d.checkGoal(w, p.Query, func(s metric.Scope) []metric.Problem {
 		return append(p.Check(s), p.CheckRatio(p.Reference, s)...)
@@ -106,7 +106,8 @@ func (d *Design) checkGoal(w scenarios.Words, q metric.Query, check func(metric.
 	return nil
 }
 
-// unmeasurable returns the first setting's problems, unless some setting has none.
+// unmeasurable returns nil if check finds no problem in at least one setting. Otherwise it returns the problems of the
+// first setting.
 func (d *Design) unmeasurable(check func(metric.Scope) []metric.Problem) []metric.Problem {
 	if slices.ContainsFunc(d.scopes, func(s metric.Scope) bool { return check(s) == nil }) {
 		return nil

@@ -28,22 +28,22 @@ type Job struct {
 
 	Busy bool // whether to keep trials despite CPU use by other processes
 
-	mapped  bool           // see [Design.Map]
-	queries []metric.Query // see [Design.queries]
-	goals   []Metric       // see [Design.goals]
-	turns   []turn         // of a standing cluster: one for each visit
+	mapped  bool           // whether the run belongs to a stability map; see [Design.Map]
+	queries []metric.Query // the queries whose values each trial stores
+	goals   []Metric       // the main metric and those of the limits
+	turns   []turn         // one for each trial if the trials share a cluster; otherwise nil
 }
 
-// A turn is the time of one visit on a standing cluster.
+// A timeSlice is the period of one trial in a run that holds several trials. Times are in nanoseconds.
 type turn struct {
 	start, end int64
-	faults     []string // ids
-	baseline   [2]int64 // that it is compared with; if this is not given, so long before it:
+	faults     []string // IDs of the trial's faults
+	baseline   [2]int64 // start and end of the reference period; if zero, it is the baselineLength before the trial
 	before     int64
 }
 
-// Bounds of a run on a standing cluster: how many faults a plan has, and how much is lost if it
-// is killed.
+// Limits of one run on a long-running cluster. They bound the number of faults in a plan, and the work that is lost if
+// the run is killed.
 const (
 	maxFaults   = 100
 	longestTurn = 10 * time.Minute
@@ -52,7 +52,8 @@ const (
 // Job returns a run of the first trial or, on a long-running cluster, of as many as fit.
 func (d *Design) Job(next []Trial, version string) (Job, error) {
 	j, err := d.plan(next, version)
-	if err == nil && j.Plan.Target.Kind == "kvserver" { // its default disk depends on its settings and on the faults
+	// Use the same disk in every run: kvserver's default disk depends on its settings and on the faults.
+	if err == nil && j.Plan.Target.Kind == "kvserver" {
 		j.Plan.Target.Disk = cmp.Or(j.Plan.Target.Disk, plan.DiskSlowFS)
 	}
 	j.queries = d.queries()
@@ -74,19 +75,21 @@ func (d *Design) plan(next []Trial, version string) (Job, error) {
 		return Job{}, err
 	}
 	j := Job{Name: v.name(), Source: source, Trials: next[:1]}
-	from := sc.Seed + uint64(v.Block) // alike for all of a block, unless the seed varies
+	from := sc.Seed + uint64(v.Block) // All runs of a block share a seed, unless the seed is a factor.
 	j.Plan, err = scenarios.Resolve(sc, from, version)
 	if err != nil || !v.Control {
 		return j, err
 	}
 	hurts := j.Plan.HurtsDisks()
 	if j.Plan, err = withoutFaults(sc, from, version); err == nil && hurts {
-		j.Plan.Target.Disk = cmp.Or(j.Plan.Target.Disk, plan.DiskSlowFS) // as those that it is compared with
+		// A control uses the same disk as the runs that it is compared with.
+		j.Plan.Target.Disk = cmp.Or(j.Plan.Target.Disk, plan.DiskSlowFS)
 	}
 	return j, err
 }
 
-// name tells the runs of a sweep apart, in the order in which they were made or nearly so.
+// name returns a name that identifies the trial within its sweep. Names sort by block, so roughly in the order of
+// execution.
 func (v Trial) name() string {
 	word := strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' {
@@ -130,7 +133,8 @@ func withoutFaults(sc *scenarios.Scenario, seed uint64, version string) (*plan.P
 	return p, nil
 }
 
-// checkStanding says what cannot vary on a cluster that stands.
+// checkStanding returns an error if the rest field is invalid, or if the sweep asks for a long-running cluster
+// (standing: true) and its trials cannot share one.
 func (d *Design) checkStanding() error {
 	if r := d.Sweep.Rest; r != 0 && (!d.Sweep.Standing || r < leastRest) {
 		return d.Sweep.TooMuch(fmt.Sprintf("rest: %s needs standing: true and must be at least %s",
@@ -170,11 +174,11 @@ func (d *Design) checkStanding() error {
 	return nil
 }
 
-// leastRest is the shortest time between two visits: half of it is what a visit is compared with.
+// minRest is the shortest fault-free time between two trials. Its second half is the next trial's baseline.
 const leastRest = time.Second
 
-// rest returns how long a cluster stands without faults after a visit with such kinds, and the part of it, up to
-// the next visit, that this one is compared with.
+// restAfter returns how long a cluster runs without faults after a trial with the given fault kinds. baseline is the
+// length of the final part of that time, which the next trial is compared with.
 func (d *Design) rest(kinds []string) (whole, baseline time.Duration) {
 	if r := d.Sweep.Rest; r > 0 {
 		return r, min(r/2, turns.Stretch)
@@ -182,7 +186,8 @@ func (d *Design) rest(kinds []string) (whole, baseline time.Duration) {
 	return turns.Next(0, kinds...), turns.Stretch
 }
 
-// standing lays visits out in turn: before each a calm time, which it is compared with.
+// standingJob returns a job that runs trials in sequence on one long-running cluster. Each trial is preceded by a
+// fault-free period, which is its baseline.
 func (d *Design) standing(next []Trial, version string) (Job, error) {
 	var j Job
 	var all scenarios.Scenario
@@ -199,7 +204,7 @@ func (d *Design) standing(next []Trial, version string) (Job, error) {
 			all.Timeline.Faults = nil
 			all.Expect = nil
 			all.Timeline.Baseline = max(all.Timeline.Baseline, turns.Calm)
-			// it has others, too
+			// The run is named after its first trial, and marked as holding several.
 			j.Name = strings.Replace(v.name(), "-", "-standing-from-", 1)
 			j.Source = source
 		} else if len(all.Timeline.Faults)+len(faults) > maxFaults || at+length > longestTurn {
@@ -225,7 +230,8 @@ func (d *Design) standing(next []Trial, version string) (Job, error) {
 		j.turns[i].start += zero
 		j.turns[i].end += zero
 	}
-	all.Timeline.Recovery = max(all.Timeline.Recovery, time.Duration(j.turns[len(j.turns)-1].end-zero)-all.Timeline.Faulty()) // a control may be the last
+	// If the last trial is a control, extend the run to cover it.
+	all.Timeline.Recovery = max(all.Timeline.Recovery, time.Duration(j.turns[len(j.turns)-1].end-zero)-all.Timeline.Faulty())
 	var err error
 	j.Plan, err = scenarios.Resolve(&all, d.Sweep.Seed+uint64(next[0].Block), version)
 	return j, err
@@ -281,8 +287,8 @@ func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Durat
 	return out, rec.Close()
 }
 
-// unfit says why the numbers of a run cannot be used; empty if they can. A store that fails an
-// expectation or breaks a promise has numbers as good as any.
+// whyInvalid returns why a run's measurements cannot be used, or "" if they can. A failed expectation or a violated
+// guarantee does not invalidate them.
 func unfit(r run.Result) string {
 	switch {
 	case r.Verdict == run.Inconclusive && !onlyRead(r):
@@ -293,22 +299,23 @@ func unfit(r run.Result) string {
 		return "interrupted"
 	}
 	for _, f := range r.Faults {
-		if why := unverified(f); why != "" && onlyRead(r) { // the verdict has the first of its reasons alone
+		// The verdict gives only its first reason, which may hide an unverified fault.
+		if why := unverified(f); why != "" && onlyRead(r) {
 			return why
 		}
 	}
 	return ""
 }
 
-// onlyRead reports whether a run is inconclusive since its clients read and never wrote. That shows nothing of
-// consistency, but their times are as good as any.
+// inconclusiveBecauseReadOnly reports whether a run is inconclusive because its clients read and never wrote. Such a
+// run shows nothing about consistency, but its latencies are valid.
 func onlyRead(r run.Result) bool {
 	return r.Reason == run.NothingSeen && slices.ContainsFunc(r.Phases, func(p run.Phase) bool {
 		return p.Ops["get"].OK > 0 && p.Ops["get"].Response.N == p.Ops["all"].Response.N
 	})
 }
 
-// unverified says why a fault's time is no measurement; empty if it bit.
+// whyUnverified returns why a fault is not known to have taken effect, or "" if it was verified.
 func unverified(f run.Fault) string {
 	if f.Bit == run.BitYes {
 		return ""
@@ -316,11 +323,11 @@ func unverified(f run.Fault) string {
 	return fmt.Sprintf("%s was not verified: %s (verified: %s)", f.Kind, f.Why, f.Bit)
 }
 
-// maxForeign is the share of the host's CPU time that others may take while a figure is measured.
+// maxForeignCPU is the largest fraction of the host's CPU time that other processes may use during a valid trial.
 const maxForeign = 0.3
 
-// hostBusy notes how much of the host others had in the times that figures are of, and says
-// so if it was too much.
+// hostBusy sets v.Foreign to the highest CPU share of other processes in the baseline and fault phases. It returns a
+// reason to exclude the trial if that share is too high and j.Busy is false, and otherwise "".
 func (j Job) hostBusy(v *Trial, others turns.Others) string {
 	when := ""
 	for _, p := range v.Phases {
@@ -336,12 +343,13 @@ func (j Job) hostBusy(v *Trial, others turns.Others) string {
 		100*v.Foreign, when, 100*maxForeign)
 }
 
-// Reasons for which a run on a standing cluster is inconclusive though most of its visits are not.
+// perTrialReasons are the reasons for an inconclusive run on a shared cluster that do not invalidate all of its trials.
 var single = []run.Reason{run.HostBusy, run.FaultNotSeen, run.FaultUnmeasured, run.FaultNotMet, run.FaultNotHealed, run.FaultNotFired, run.Unsteady, run.LoadNotSent}
 
-// restless is how many times slower than usual the calm before a visit may be.
+// maxBaselineRatio is the largest ratio of a valid trial's baseline latency to the median baseline latency of its run.
 const restless = 1.5
 
+// measureSlices fills in the phases, values and exclusion reasons of trials that share one run.
 func (j Job) measureTurns(rec *judge.Recording, res run.Result, others turns.Others, trials []Trial) {
 	ops := rec.Scheduled()
 	deadline := judge.NewDeadline(ops, j.Plan)
@@ -374,7 +382,8 @@ func (j Job) measureTurns(rec *judge.Recording, res run.Result, others turns.Oth
 	}
 }
 
-// activeSpan returns when a turn's faults were in force, and why it is no measurement if it is none.
+// activeSpan returns the period in which the time slice's faults were active. why is the reason to exclude the trial,
+// or "" if all of its faults were active and verified.
 func (t turn) activeSpan(res run.Result) (start, end int64, why string) {
 	start, end = t.start, t.end
 	for i, id := range t.faults {

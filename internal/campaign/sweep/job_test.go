@@ -12,7 +12,7 @@ import (
 	"brownout/scenarios"
 )
 
-// A run without faults must differ from those with one in nothing else.
+// A control must differ from the runs that it is compared with only in having no fault.
 func TestAControlHasTheDiskOfTheOthers(t *testing.T) {
 	for _, tt := range []struct{ name, vary, want string }{
 		{"faults of disks", "timeline.faults[0].disk.delay.add: [1ms, 10ms]", plan.DiskSlowFS},
@@ -31,7 +31,8 @@ func TestAControlHasTheDiskOfTheOthers(t *testing.T) {
 	}
 }
 
-// TestListedSettingsNameWhatTheyNeed: stores have settings that others lack.
+// TestListedSettingsMaySetDifferentFields covers sweeps over several stores, where one store has configuration fields
+// that another lacks.
 func TestListedSettingsNameWhatTheyNeed(t *testing.T) {
 	d := design(t, "vary:\n  - {target.kind: etcd, target.config.version: \"3.6\"}\n  - {target.config.reads: lease, seed: 100}\n")
 	for _, v := range d.Next(nil) {

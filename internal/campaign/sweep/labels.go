@@ -15,7 +15,7 @@ import (
 
 // Readable names are derived from a field's path by rule. These tables hold only the exceptions.
 var (
-	// fieldNames has the scenario fields, and the parameters of fault kinds, whose own words would mislead.
+	// fieldNames holds readable names for the scenario fields and fault parameters whose derived names would mislead.
 	fieldNames = map[string]string{
 		"workload.load.rate": "offered load", "workload.value": "value size", "workload.keys.count": "number of keys",
 		"workload.load.clients": "number of clients", "workload.timeout": "client timeout",
@@ -28,21 +28,22 @@ var (
 		"disk.error.percent": "{op} error rate", "disk.hang.each": "{op} hang time",
 		"memory.pressure.limit": "memory headroom",
 	}
-	// terms expands the abbreviations and short words in paths. A word that adds nothing to a unit is dropped.
+	// terms expands the abbreviations and short words in paths. Words that map to "" add no information and are
+	// dropped.
 	terms = map[string]string{
 		"net": "network", "cpu": "CPU", "cpus": "CPUs", "gc": "GC", "gogc": "GOGC", "iops": "IOPS", "rpc": "RPC",
 		"udp": "UDP", "oom": "OOM", "op": "operation", "dist": "distribution", "corr": "correlation",
 		"alloc": "allocation rate", "every": "interval", "for": "duration", "at": "start time",
 		"restart": "restart delay", "add": "", "percent": "", "config": "", "params": "",
 	}
-	// selectorNames has the parameters that choose nodes, in any fault kind.
+	// selectorNames holds readable names for the parameters that select nodes, in any fault kind.
 	selectorNames = map[string]string{"on": "fault location", "from": "fault source", "to": "fault destination"}
 
 	faultField = regexp.MustCompile(`^timeline\.(faults|fixes)(?:\[(\d+)\])?\.?(.*)$`)
 	faultTimes = regexp.MustCompile(`\b(at|for): *[^,}]+,?`)
 )
 
-// humanize joins the words of a path, without repeating one.
+// humanize turns a path into words separated by spaces. It expands abbreviations and drops repeated words.
 func humanize(path string) string {
 	var out []string
 	for _, word := range strings.FieldsFunc(path, func(r rune) bool { return strings.ContainsRune("._[]", r) }) {
@@ -90,7 +91,7 @@ func (d *Design) fieldName(path string) (name, id string) {
 		return selector, id
 	case noun == "fault" && fieldNames[field] != "":
 		return strings.Replace(fieldNames[field], "{op}", d.operation(index), 1), id
-	case len(words) < 3: // the entry itself, or a field of every kind
+	case len(words) < 3: // The path names a whole fault or fix, or a field that all kinds have, such as "for".
 		return humanize(noun + "." + field), id
 	}
 	return humanize(field), id
@@ -141,8 +142,8 @@ func levelName(level string) string {
 	return strings.Join(strings.Fields(plain.Replace(faultTimes.ReplaceAllString(level, ""))), " ")
 }
 
-// Categories returns the name of the x axis of a sweep without a numeric factor, and a function that names a setting
-// on it.
+// Categories returns the name of the x axis of a sweep without a numeric factor, and a function that returns a
+// setting's label on that axis.
 func (d *Design) Categories() (axis string, name func(Setting) string) {
 	if len(d.Sweep.Factors) != 1 {
 		return "setting", func(s Setting) string { return cmp.Or(d.Legend(s), "As in the scenario") }

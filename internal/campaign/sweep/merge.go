@@ -39,7 +39,8 @@ func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error)
 		if left := len(own.Next(some)); left > 0 {
 			notes = append(notes, fmt.Sprintf("%s is incomplete; brownout sweep resumes it", dir))
 		}
-		for rest := some; len(rest) > 0; { // older versions did not charge failures
+		// Upgrade the trials run by run: older versions did not count failed operations as timeouts.
+		for rest := some; len(rest) > 0; {
 			n := 1
 			for n < len(rest) && rest[n].dir == rest[0].dir {
 				n++
@@ -56,7 +57,7 @@ func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error)
 	return d, trials, append(notes, set.Missing...), nil
 }
 
-// parts returns the directories of sweeps among dirs and in them.
+// findSweepDirs returns the sweep directories among dirs and their subdirectories.
 func parts(dirs []string) ([]string, error) {
 	found, none, err := shard.Find(dirs, StateFile)
 	if len(none) > 0 {
@@ -67,14 +68,15 @@ func parts(dirs []string) ([]string, error) {
 
 // RunDirs returns the run directories of the sweep in dir or of the sweeps below it, or none if there is no sweep.
 func RunDirs(dir string) (runs []string, err error) {
-	found, _ := parts([]string{dir}) // the error says that there is no sweep
+	found, _ := parts([]string{dir}) // An error means that dir has no sweep, which is not an error here.
 	for _, part := range found {
 		trials, err := Trials(part)
 		if err != nil {
 			return nil, err
 		}
 		for _, v := range trials {
-			if len(v.Phases) > 0 && !slices.Contains(runs, v.dir) { // a run that could not be judged has no rows
+			// A run that could not be judged has no phases, and so no rows in the tables.
+			if len(v.Phases) > 0 && !slices.Contains(runs, v.dir) {
 				runs = append(runs, v.dir)
 			}
 		}
@@ -101,7 +103,7 @@ func (d *Design) Mixed(trials []Trial) (how string, err error) {
 		return "", nil
 	}
 	baseline := d.Metric
-	if baseline.MayBeZero() { // the hosts are described by a geometric mean
+	if baseline.MayBeZero() { // The hosts are compared by a geometric mean, which needs a positive metric.
 		baseline = Metric{Query: metric.Of("p50", metric.All, metric.Period{})}
 	}
 	baseline.Relative = false

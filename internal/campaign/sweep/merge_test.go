@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// part writes what one machine made of a sweep.
+// writeShard simulates one shard of a sweep on a host and stores it in folder/name. slower multiplies the host's median
+// put latency.
 func part(t *testing.T, folder, name, more string, shard Shard, host string, slower float64) {
 	t.Helper()
 	d, err := load(t, more, shard)
@@ -41,8 +42,8 @@ func TestMerge(t *testing.T) {
 	const absolute, relative = doses + "repeats: 4\nuntil: p50(put) ±50%\n", doses + "repeats: 4\nuntil: p50(put) / baseline ±50%\n"
 	for _, tt := range []struct {
 		name, more string
-		second     string  // host of the second part
-		slower     float64 // by how much it is
+		second     string  // host of the second shard
+		slower     float64 // latency of the second host, as a multiple of the first host's
 		err        string
 		how        string
 	}{
@@ -85,7 +86,8 @@ func TestMergeSaysWhatIsMissing(t *testing.T) {
 	}
 }
 
-// TestMergeGoesByMostParts: whichever comes first in a folder.
+// TestMergeKeepsTheSweepWithMostShards checks that the number of shards decides which sweep is merged, not the order of
+// the directories.
 func TestMergeGoesByMostParts(t *testing.T) {
 	dir := t.TempDir()
 	part(t, dir, "1", doses+"repeats: 1\n", Shard{}, "a", 1)

@@ -7,12 +7,12 @@ import (
 	"brownout/internal/run"
 )
 
-// A Metric is a query as a sweep plots it.
+// A Metric is a quantity that a sweep measures and plots: a query, optionally as a ratio or a percentage.
 type Metric struct {
 	metric.Query
-	Relative bool // whether it is divided by the trial's own baseline
-	ToFault  bool // with Relative: by its fault phase instead
-	Percent  bool // whether outcomes are a share of the operations
+	Relative bool // whether the value is divided by its value in the trial's baseline phase
+	ToFault  bool // whether a Relative value is divided by the fault phase's value instead
+	Percent  bool // whether a count of outcomes is given as a percentage of the operations
 }
 
 // relativeTo returns the metric that divides a query by its value in a phase; "" for none.
@@ -52,7 +52,8 @@ func (f Metric) Unit() string {
 	return f.Query.Unit()
 }
 
-// counts reports whether the metric counts events, often none.
+// countsEvents reports whether the metric is a count of events (operation outcomes or leader changes), which is often
+// 0.
 func (f Metric) counts() bool { return f.IsOutcome() || f.Name == metric.LeaderChanges }
 
 // Of returns the metric's value in a trial, and whether the trial has it.
@@ -66,6 +67,7 @@ func (f Metric) Of(v Trial) (float64, bool) {
 	return value / was, ok && known && was > 0
 }
 
+// absolute returns the metric's value in a trial without dividing it by a reference, and whether the trial has it.
 func (f Metric) absolute(v Trial) (float64, bool) {
 	m, ok := v.Values[f.Query.String()]
 	if !ok {
@@ -77,7 +79,7 @@ func (f Metric) absolute(v Trial) (float64, bool) {
 	return m.Value, m.Problem == ""
 }
 
-// evened is absolute, with [evenArrivals] applied to the throughput of a whole phase.
+// arrivalCorrected is like absolute, but applies [arrivalCorrection] to the throughput of a whole phase.
 func (f Metric) evened(v Trial) (float64, bool) {
 	value, ok := f.absolute(v)
 	if p, whole := f.phase(v); whole && f.Name == metric.Throughput && f.Shard == "" {
@@ -88,7 +90,8 @@ func (f Metric) evened(v Trial) (float64, bool) {
 
 func (f Metric) kind() string { return cmp.Or(f.Op, metric.All) }
 
-// phase returns the phase of a visit that the figure is of.
+// phase returns the trial's phase that the metric is measured in. The default is the fault phase, or the baseline if
+// the trial has no fault phase.
 func (f Metric) phase(v Trial) (run.Phase, bool) {
 	p, ok := v.phase(cmp.Or(f.Period.Name, "fault"))
 	if !ok && f.Period.Name == "" {
@@ -104,7 +107,7 @@ type Limit struct {
 	Value  float64
 	Cmp    string
 
-	noise float64 // of the curve that it is laid against, see [noise]
+	noise float64 // noise of the curve that the limit is applied to; see [estimateNoise]
 }
 
 func limitOf(text string, c metric.Condition) Limit {

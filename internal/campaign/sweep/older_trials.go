@@ -12,10 +12,10 @@ import (
 
 // Older versions stored no [Trial.Values]. Their metrics come from the statistics of the trial's phases.
 
-// fromPhases returns the metric of such a trial, without dividing it by a reference.
+// fromPhases returns the metric's absolute value in a trial that has no stored value for it.
 func (f Metric) fromPhases(v Trial) (float64, bool) {
 	if f.IsSeries() || f.FromHeal() || f.Percent || f.Shard != "" {
-		return 0, false // those versions refused them
+		return 0, false // Older versions did not support these metrics.
 	}
 	if f.Name == metric.LeaderChanges {
 		return float64(v.LeaderChanges), true
@@ -25,8 +25,9 @@ func (f Metric) fromPhases(v Trial) (float64, bool) {
 	return value, ok && known
 }
 
+// fromPhase returns the metric's value from the statistics of one phase, and whether the value is known.
 func (f Metric) in(v Trial, p run.Phase) (float64, bool) {
-	// a kind is missing if the store completed none of it
+	// An operation kind is missing from Ops if the store completed no operation of that kind.
 	o := p.Ops[f.kind()]
 	ok := len(p.Ops) > 0
 	q, timed := v.latency(p, f.kind(), f.Service)
@@ -50,28 +51,29 @@ func (f Metric) in(v Trial, p run.Phase) (float64, bool) {
 	case "errors":
 		return float64(o.Errors()), ok
 	}
-	if timed && q.N == 0 { // a closed loop that hung for the whole phase
+	if timed && q.N == 0 { // A closed-loop load hung for the whole phase.
 		return float64(q.Max), true
 	}
 	ns, ok := v.Latencies[f.Subject()+" in "+p.Name]
 	return ns, ok
 }
 
-// latency returns the quantiles of a kind of operation in a phase; false if they are not known.
+// latency returns the latency quantiles of an operation kind in a phase, and whether they are known.
 func (v Trial) latency(p run.Phase, kind string, service bool) (run.Quantiles, bool) {
 	o, charged := v.Charged[p.Name][kind]
 	if !charged {
 		o = p.Ops[kind]
 	}
 	if all, ok := p.Ops["all"]; ok && all == (run.Ops{}) && v.Offered == nil && p.End > p.Start {
-		d := p.End - p.Start // every client of a closed loop waited through the whole phase
+		d := p.End - p.Start // Every client of a closed-loop load waited for the whole phase.
 		return run.Quantiles{P50: d, P90: d, P99: d, P999: d, Max: d}, true
 	}
 	q := o.Response
 	if service {
 		q = o.Service
 	}
-	return q, q.N > 0 && (charged || o.Fail <= o.OK+o.Unknown) // without its history, refusals cannot be charged
+	// If most operations failed, the quantiles are valid only if failures were counted as timeouts.
+	return q, q.N > 0 && (charged || o.Fail <= o.OK+o.Unknown)
 }
 
 // upgrade measures the latencies of one run's trials again, if they are from a version that did not count failures as

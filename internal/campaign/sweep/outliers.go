@@ -7,15 +7,16 @@ import (
 	"brownout/internal/stats"
 )
 
-// An outlier differs from the median of the visits around it by more than both of these.
+// A trial is an outlier if it differs from the median of the nearby trials by more than both of these limits.
 const (
 	outlierRatio = 1.1
-	outlierSDs   = 4 // of the curve's noise
+	outlierSDs   = 4 // in standard deviations of the curve's noise
 )
 
-// withoutOutliers returns a curve without the visits that are far from the others at their dose and beside it, as after
-// a stall of the host (Hampel's filter), and the points that had such visits. One of them would tilt a line that is
-// fitted to few. A curve that only rises or falls has none, however steeply. What is counted, such as an election, is none.
+// withoutOutliers applies a Hampel filter: kept is the curve without the trials that are far from the others at the
+// same and neighbouring doses, as after a stall of the host. suspect lists the points that had such trials. One outlier
+// would tilt a line that is fitted to few trials. A monotonic curve has no outliers, however steep it is. Metrics that
+// may be 0, such as a count of elections, are not filtered.
 func withoutOutliers(f Metric, points []Point) (kept, doubted []Point) {
 	if f.MayBeZero() {
 		return points, nil
@@ -25,13 +26,14 @@ func withoutOutliers(f Metric, points []Point) (kept, doubted []Point) {
 		usual := stats.Median(around(points, i))
 		values := slices.DeleteFunc(slices.Clone(p.values), func(v float64) bool { return apart(v, usual) > most })
 		if p.N > 1 && apart(slices.Min(p.values), slices.Max(p.values)) <= most {
-			values = p.values // they confirm each other
+			values = p.values // The point's trials agree with each other, so keep them all.
 		}
 		if len(values) < p.N || p.N == 2 && apart(p.values[0], p.values[1]) > most {
 			doubted = append(doubted, p)
 		}
 		switch {
-		case p.N > 1 && len(values) == 0: // it cannot be told which are wrong
+		case p.N > 1 && len(values) == 0:
+			// All trials look like outliers and the wrong ones cannot be identified, so keep the point.
 			kept = append(kept, p)
 		case len(values) > 0:
 			kept = append(kept, p.with(f, values))
@@ -40,7 +42,8 @@ func withoutOutliers(f Metric, points []Point) (kept, doubted []Point) {
 	return kept, doubted
 }
 
-// around returns the values of a point; if these are too few to outvote one, with those of up to two points on either side.
+// nearbyValues returns the values of points[at]. If they are too few to outvote an outlier, it adds the medians of up
+// to two points on either side.
 func around(points []Point, at int) []float64 {
 	values := slices.Clone(points[at].values)
 	if len(values) > 2 {
@@ -52,10 +55,11 @@ func around(points []Point, at int) []float64 {
 	return values
 }
 
-// noise estimates the standard deviation of the logarithms of a curve's visits from the median difference between two of
-// the same dose, which outliers do not move. It is 0 if there are too few.
+// estimateNoise estimates the standard deviation of the logarithms of a curve's values. It uses the median difference
+// between two trials of the same dose, which is robust to outliers. It returns 0 if there are too few such pairs.
 func noise(points []Point) float64 {
-	const least, medianSDs = 5, 0.954 // between two values of a normal distribution
+	// Two samples of a normal distribution differ by a median of 0.954 standard deviations.
+	const least, medianSDs = 5, 0.954
 	var steps []float64
 	for _, p := range points {
 		for i := 1; i < p.N; i++ {

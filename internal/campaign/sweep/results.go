@@ -31,7 +31,7 @@ type Results struct {
 	Settings   []Measured `json:"settings"`
 	Zones      []Zone     `json:"zones"`
 	Map        *Map       `json:"stability,omitempty"`
-	Notes      []string   `json:"notes,omitempty"` // about values that are missing or only bounded
+	Notes      []string   `json:"notes,omitempty"` // notes about values that are missing or known only as a bound
 }
 
 // LeftOut counts the trials that were excluded for one kind of reason.
@@ -46,9 +46,9 @@ type Measured struct {
 	Legend  string  `json:"-"` // readable form of Setting
 	N       int     `json:"n"`
 	Mean    float64 `json:"mean"`
-	Low     float64 `json:"low,omitempty"` // 95 % confidence interval; needs two trials
+	Low     float64 `json:"low,omitempty"` // lower end of the 95 % confidence interval; 0 with fewer than two trials
 	High    float64 `json:"high,omitempty"`
-	Failed  float64 `json:"failed_pct,omitempty"` // operations that failed or have an unknown outcome
+	Failed  float64 `json:"failed_pct,omitempty"` // percentage of operations that failed or have an unknown outcome
 }
 
 // Interval formats the confidence interval and the number of trials.
@@ -93,7 +93,7 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 			r.Counted++
 			continue
 		}
-		// Reasons that differ only in their numbers and details are one.
+		// Group the reasons that differ only in their numbers or in the details after the colon.
 		why, _, _ := strings.Cut(v.Excluded, ": ")
 		i := slices.IndexFunc(r.LeftOut, func(l LeftOut) bool { return withoutDigits(l.Why) == withoutDigits(why) })
 		if i < 0 {
@@ -130,15 +130,15 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 	return r
 }
 
-// Greatest ratios of the two tested values beside a limit at which a line through them is trusted. A search
-// has tested that its curve is straight there, and ends with a ratio of 1.66 at most.
+// Largest ratios between the two tested doses around a threshold at which a line through them is trusted. A search
+// allows a larger ratio, because it has tested that the curve is straight there. It ends with a ratio of at most 1.66.
 const (
 	nearInGrid   = 1.25
 	nearInSearch = 1.7
 )
 
-// crossing returns what can be reported of a limit: the range between two tested values, unless they are near
-// enough for a line.
+// crossing returns a limit's threshold as it is reported: the fitted dose if the tested doses on both sides are close
+// enough for a line, and otherwise only the range between them.
 func (d *Design) crossing(l Limit, points []Point) Crossing {
 	c := Cross(l, points)
 	if !c.Found {
@@ -168,7 +168,7 @@ func (d *Design) Narrow(z Zone) string {
 	switch mid := d.scale.value(d.scale.round(math.Sqrt(z.Low * z.High))); {
 	case mid <= z.Low || mid >= z.High:
 		return ""
-	case d.Sweep.Stairs > 0: // they cannot search
+	case d.Sweep.Stairs > 0: // Stairs cannot be combined with a search.
 		return "list loads between the two to narrow the range"
 	}
 	return "add search: true to narrow the range"
@@ -194,7 +194,7 @@ func (d *Design) Metrics() (out []Metric) {
 // FormatDose formats a value of the factor on the x axis.
 func (d *Design) FormatDose(v float64) string { return d.scale.print(v) }
 
-// inOrder returns a curve's settings by their dose.
+// sortedByDose returns a curve's settings in ascending order of dose.
 func (d *Design) inOrder(c Curve) []Setting {
 	out := slices.Clone(c.Doses)
 	if d.Dose >= 0 {
@@ -214,8 +214,8 @@ func withoutDigits(s string) string {
 	}, s)
 }
 
-// WriteTables writes runs.parquet and runs.csv: a row for each phase of each visit, with the
-// setting in columns of its own.
+// WriteTables writes runs.parquet and runs.csv. They have a row for each phase of each trial, and a column for each
+// factor.
 func (d *Design) WriteTables(dir string, trials []Trial) error {
 	var more []export.Column
 	var scales []*scale
@@ -223,7 +223,7 @@ func (d *Design) WriteTables(dir string, trials []Trial) error {
 		name := strings.NewReplacer(".", "_", "[", "_", "]", "").Replace(d.nameOf(i, inFault))
 		levels := f.Levels
 		if i == d.Dose {
-			levels = levels[:1] // a search adds others of the same kind
+			levels = levels[:1] // The first level determines the unit; a search adds levels with the same unit.
 		}
 		sc, isNumber := scaleOf(levels)
 		if !isNumber {
@@ -240,7 +240,7 @@ func (d *Design) WriteTables(dir string, trials []Trial) error {
 	var rows []export.Marked
 	for _, v := range trials {
 		m := export.Marked{Result: run.Result{Scenario: d.Sweep.Name}}
-		if res, err := run.ReadResult(run.FS(v.dir)); err == nil { // one that could not be judged has none
+		if res, err := run.ReadResult(run.FS(v.dir)); err == nil { // A run that could not be judged has no result.
 			m.Result = res
 		}
 		m.Result.Run = cmp.Or(m.Result.Run, v.Run)

@@ -18,7 +18,7 @@ import (
 	"brownout/scenarios"
 )
 
-// varying makes the design of a sweep of a disk's delay, or returns why it is refused.
+// loadDiskDelayDesign returns the design of a sweep file that consists of a disk delay scenario followed by rest.
 func varying(t *testing.T, rest string, allowed int) (*Design, error) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "sweep.yaml")
@@ -40,7 +40,7 @@ func TestAThresholdBetweenTestedValuesIsTheirRange(t *testing.T) {
 	for _, tt := range []struct {
 		name, values string
 		rate         func(ms float64) float64
-		low, high    float64 // 0: a line is fitted
+		low, high    float64 // expected range; both 0 if a fitted line is expected instead
 	}{
 		{"a leap", "[3ms, 10ms, 30ms]", func(ms float64) float64 { return min(100, 1000/ms) }, 10e6, 30e6},
 		{"a gentle slope", "[3ms, 10ms, 30ms]", func(ms float64) float64 { return 100 - ms/2 }, 10e6, 30e6},
@@ -143,7 +143,7 @@ func TestAHugeSweepIsRefusedWithItsSize(t *testing.T) {
 		values = append(values, fmt.Sprint(i+1))
 	}
 	list := "[" + strings.Join(values, ", ") + "]\n"
-	// Values after the first are not read: most of these node counts would be errors.
+	// Only the first value of each factor is parsed; most of these node counts would be errors.
 	_, err := varying(t, "vary:\n  seed: "+list+"  target.nodes: "+list+"  workload.keys.count: "+list, 1<<62)
 	if err == nil || !strings.Contains(err.Error(), "2000000000 runs and ") ||
 		!strings.Contains(err.Error(), " years; the limit is") {

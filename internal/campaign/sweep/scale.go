@@ -8,14 +8,14 @@ import (
 	"brownout/internal/quantity"
 )
 
-// A scale reads and writes the values of a factor that are numbers of one kind.
+// A scale parses and formats the levels of a numeric factor, which all have the same unit.
 type scale struct {
 	Unit  string // ns, bytes, bits_per_s, bytes_per_s, per_s, percent; "" for a count
 	parse func(string) (float64, error)
 	print func(float64) string
 }
 
-// scales are the kinds of numbers that a scenario has.
+// scales has a scale for each kind of number that a scenario can contain.
 var scales = []scale{
 	{"", parseNumber, func(v float64) string { return strconv.FormatInt(int64(math.Round(v)), 10) }},
 	number("ns", quantity.ParseDuration, quantity.Duration),
@@ -40,7 +40,7 @@ func number[T ~int64 | ~float64](unit string, parse func(string) (T, error), pri
 	return scale{unit, func(s string) (float64, error) { v, err := parse(s); return float64(v), err }, func(v float64) string { return print(T(v)) }}
 }
 
-// scaleOf returns how to read values; false if they are not all positive numbers of one kind.
+// scaleOf returns the first scale that parses all levels as positive numbers, and false if there is none.
 func scaleOf(levels []string) (scale, bool) {
 	for _, sc := range scales {
 		fits := true
@@ -56,7 +56,7 @@ func scaleOf(levels []string) (scale, bool) {
 	return scale{}, false
 }
 
-// cached remembers the results of parse: a search reads the same levels again for every block.
+// cached returns parse with a cache of its results, because a search parses the same levels again for every block.
 func cached(parse func(string) (float64, error)) func(string) (float64, error) {
 	var known sync.Map
 	return func(level string) (float64, error) {
@@ -71,7 +71,7 @@ func cached(parse func(string) (float64, error)) func(string) (float64, error) {
 	}
 }
 
-// round writes a value with three digits.
+// round formats v as a level, rounded to three significant digits.
 func (s scale) round(v float64) string {
 	short, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64)
 	return s.print(short)

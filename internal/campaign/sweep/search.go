@@ -5,14 +5,15 @@ import (
 	"slices"
 )
 
-// Ratios of doses by which a search goes.
+// Ratios between doses that steer a search.
 const (
-	wide      = 2.5  // of the two beside a limit: another is tried between them
-	closeLeap = 1.12 // the same, where the figure leaps
-	exact     = 1.05 // to either end of the interval of a dose that is known well enough
+	// If the two doses around a threshold differ by more than this ratio, a dose between them is tried.
+	wide      = 2.5
+	closeLeap = 1.12 // replaces maxBracketRatio where the metric jumps
+	exact     = 1.05 // A threshold is precise enough if its confidence interval extends by this ratio on each side.
 )
 
-// searched returns the settings that a search has to run next.
+// nextSearchSettings returns the settings that a search has to run next.
 func (d *Design) searched(before []Trial) (open []Setting) {
 	for i, c := range d.Curves(before) {
 		if !d.Shard.Has(i) {
@@ -30,6 +31,7 @@ func (d *Design) searched(before []Trial) (open []Setting) {
 	return open
 }
 
+// searchCurve returns the settings of one curve that need another trial to locate the thresholds of the limits.
 func (d *Design) searchCurve(c Curve, before []Trial) (open []Setting) {
 	add := func(settings []Setting, repeats int) {
 		for _, s := range settings {
@@ -43,16 +45,17 @@ func (d *Design) searchCurve(c Curve, before []Trial) (open []Setting) {
 		points := d.Points(c, l.Metric, before)
 		crossing := Cross(l, points)
 		add(d.informative(l, crossing, points), d.Sweep.Repeats.Most)
-		for _, p := range crossing.doubted { // an outlier, or a curve that turns back?
+		// Repeat the point, to distinguish an outlier from a curve that is not monotonic.
+		for _, p := range crossing.doubted {
 			add([]Setting{p.Setting}, min(3, d.Sweep.Repeats.Most))
 		}
 	}
 	return open
 }
 
-// informative returns the settings whose next runs tell most about a limit's dose; none if it is known.
-// The range is cut down until a line can be drawn through it. Then the runs go to both flanks of where
-// that line meets the limit, and all of them make it more exact.
+// informativeSettings returns the settings whose next trials best locate a limit's threshold, or none if it is known
+// precisely enough. The search first narrows the range until a line can be fitted through it. It then tests doses on
+// both sides of the point where that line meets the limit, and all of those trials improve the estimate.
 func (d *Design) informative(l Limit, c Crossing, points []Point) (out []Setting) {
 	if c.Found {
 		a, b := c.beside[0], c.beside[1]
@@ -65,7 +68,8 @@ func (d *Design) informative(l Limit, c Crossing, points []Point) (out []Setting
 			return d.flanks(c, points)
 		}
 	}
-	for _, p := range c.beside { // nothing lies between them: make sure of their sides
+	// There is no dose to try in between, so repeat each point until it is clear on which side of the limit it lies.
+	for _, p := range c.beside {
 		if !l.sure(p) {
 			out = append(out, p.Setting)
 		}
@@ -73,8 +77,9 @@ func (d *Design) informative(l Limit, c Crossing, points []Point) (out []Setting
 	return out
 }
 
-// aim returns a dose between the two beside a crossing: where a line would meet the limit, but so
-// near their middle that each step cuts off a third of the range, whatever the curve is like.
+// nextDose returns a dose to try between the two that bracket a crossing. It aims at the point where a line meets the
+// limit, but stays so close to the middle that each step removes at least a third of the logarithmic range, whatever
+// the curve's shape.
 func (l Limit) aim(c Crossing) float64 {
 	a, b := c.beside[0].Dose, c.beside[1].Dose
 	if l.Metric.MayBeZero() || c.UpTo || b/a <= wide {
@@ -84,10 +89,11 @@ func (l Limit) aim(c Crossing) float64 {
 	return min(max(l.fit(c.beside).root(), a*third), b/third)
 }
 
-// flanks returns the settings to either side of a crossing that is not known well enough yet.
+// flankingSettings returns a setting on each side of a crossing, or none if the crossing is precise enough or has used
+// up its trials.
 func (d *Design) flanks(c Crossing, points []Point) (out []Setting) {
 	flank := math.Sqrt(c.reach)
-	alike := math.Sqrt(flank) // a dose that was run serves for one so near
+	alike := math.Sqrt(flank) // A tested dose within this ratio of a wanted dose is used in its place.
 	spent := 0
 	for _, p := range points {
 		if apart(p.Dose, c.Dose) <= square(c.reach) {
@@ -110,10 +116,11 @@ func (d *Design) flanks(c Crossing, points []Point) (out []Setting) {
 	return out
 }
 
-// apart is the ratio of the greater of two numbers to the lesser.
+// maxRatio returns the ratio of the larger of two positive numbers to the smaller.
 func apart(a, b float64) float64 { return max(a/b, b/a) }
 
-// at returns a setting like another, with a dose near the one that is wanted.
+// withDose returns a setting with the levels of like and the dose want, rounded to three digits. It also returns the
+// rounded dose.
 func (d *Design) at(like Setting, want float64) (s Setting, dose float64) {
 	s.Levels = slices.Clone(like.Levels)
 	s.Levels[d.Dose] = d.scale.round(want)

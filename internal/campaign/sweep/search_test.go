@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// slowdowns are curves as stores have them: what a dose in ms does to writes.
+// slowdowns are typical response curves of stores. Each maps a dose in milliseconds to the factor by which writes slow
+// down.
 var slowdowns = map[string]func(ms float64) float64{
 	"from the first on": func(ms float64) float64 { return 1 + ms/8 },
 	"a threshold":       func(ms float64) float64 { return 1 + math.Max(0, ms-6)/10 },
@@ -18,7 +19,7 @@ var slowdowns = map[string]func(ms float64) float64{
 
 const zone = "limits: [throughput(put) < 90% of baseline, throughput(put) < 50% of baseline]\n"
 
-// of has doses do what a curve says.
+// withCurve returns a copy of the fake store whose slowdown is the given function of the dose in milliseconds.
 func (w world) of(slowdown func(ms float64) float64, d *Design) world {
 	w.slower = func(levels []string, _ int) float64 { return slowdown(d.scale.value(levels[0]) / 1e6) }
 	return w
@@ -35,7 +36,8 @@ func find(t *testing.T, w world, more string, slowdown func(float64) float64) (f
 	return found, len(done)
 }
 
-// TestSearchFindsTheDoses of 10 % and 50 % loss, with many seeds and an eighth of the runs of a grid that is as exact.
+// TestSearchFindsTheThresholds checks, with many seeds, that a search finds the doses at which throughput falls by 10 %
+// and by 50 %. It may use an eighth of the runs that an equally precise grid needs.
 func TestSearchFindsTheDoses(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
@@ -90,8 +92,8 @@ func TestASearchGoesOnWithoutADoseThatNeverCounts(t *testing.T) {
 	}
 }
 
-// TestASearchMakesSureOfItsEnds: at the least dose the figure is near the limit, so that a few noisy visits may well
-// lie beyond it.
+// In TestSearchRepeatsLowestDoseNearTheLimit, the metric at the lowest dose is so close to the limit that a few noisy
+// trials can fall on the wrong side.
 func TestASearchMakesSureOfItsEnds(t *testing.T) {
 	d := design(t, "vary:\n  timeline.faults[0].disk.delay.add: [1ms, 100ms]\nsearch: true\nrepeats: 2 to 8\nlimits: [throughput(put) < 90% of baseline]\n")
 	done := world{noise: 0.05, seed: 1}.of(func(ms float64) float64 { return 1.11 + ms/1000 }, d).play(t, d)
@@ -139,7 +141,8 @@ func TestAVisitsLineHasTheFigureOfTheLimits(t *testing.T) {
 	}
 }
 
-// A store keeps up with an open load up to some dose. The flat part before it must not pull the zone's start down.
+// A store keeps up with an open-loop load up to some dose. The flat part of the curve below that dose must not lower
+// the estimated threshold.
 func TestTheFlatPartOfACurveIsLeftOutOfItsLine(t *testing.T) {
 	l := design(t, doses+zone).Limits[0]
 	var points []Point
@@ -151,7 +154,8 @@ func TestTheFlatPartOfACurveIsLeftOutOfItsLine(t *testing.T) {
 	}
 }
 
-// TestAnIntervalIsNoNarrowerThanRepetitionsAllow: four single visits that lie on a line by chance.
+// TestConfidenceIntervalIncludesNoiseOfRepeatedTrials uses four single trials that lie on a line by chance. The
+// interval must still reflect the noise of the repeated trials at another dose.
 func TestAnIntervalIsNoNarrowerThanRepetitionsAllow(t *testing.T) {
 	l := design(t, doses+"limits: [throughput < 90% of baseline]\n").Limits[0]
 	curve := func(repeated ...float64) (out []Point) {

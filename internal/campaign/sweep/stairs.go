@@ -9,22 +9,24 @@ import (
 	"brownout/scenarios"
 )
 
-// Stairs visit loads one after the other in one run, up and down again. A store that answers more
-// slowly on the way down than on the way up does not come back by itself when the load does.
+// A sweep with stairs steps through its loads in one run, first up and then down. If a store responds more slowly on
+// the way down than on the way up, it does not recover by itself when the load drops.
 
 // loadPath is the field that stairs vary.
 const loadPath = "workload.load.rate"
 
-// Ways of stairs.
+// Directions of a load ramp, the values of [Setting.Way].
 const (
 	up   = "up"
 	down = "down"
 )
 
-// startStep is how much of a step is left out: what is due then still waits behind the step before.
+// stepSettleTime is the time at the start of each load step that is not measured, because operations then still queue
+// behind those of the previous step.
 const startStep = time.Second
 
-// checkStairs says what does not go with stairs, and has each load visited on both ways.
+// prepareStairs returns an error if the sweep's other fields conflict with stairs. Otherwise it replaces each setting
+// with one for each direction of the ramp; the highest load is tested only once.
 func (d *Design) checkStairs() error {
 	s := d.Sweep
 	if s.Stairs == 0 {
@@ -52,7 +54,7 @@ func (d *Design) checkStairs() error {
 	return nil
 }
 
-// greatest is the highest dose that the file lists.
+// maxDose returns the highest dose that the sweep file lists.
 func (d *Design) greatest() (most float64) {
 	for _, l := range d.Sweep.Factors[d.Dose].Levels {
 		most = max(most, d.scale.value(l))
@@ -60,7 +62,8 @@ func (d *Design) greatest() (most float64) {
 	return most
 }
 
-// stairs makes a run of all loads for those visits that differ from the first in these alone.
+// stairsJob returns a job that steps through all loads in one run. It measures those trials in next that differ from
+// the first only in load and direction.
 func (d *Design) stairs(next []Trial, version string) (Job, error) {
 	top := slices.Clone(next[0].Levels)
 	levels := slices.Clone(d.Sweep.Factors[d.Dose].Levels)
@@ -85,7 +88,7 @@ func (d *Design) stairs(next []Trial, version string) (Job, error) {
 		at := sc.Timeline.Warmup + time.Duration(i)*d.Sweep.Stairs
 		from := at
 		if i == 0 {
-			from = 0 // the warm-up is the first step's
+			from = 0 // The warm-up runs at the first step's load.
 		}
 		j.Plan.Load.Thin = append(j.Plan.Load.Thin, plan.Thin{At: from, To: d.scale.value(level) / d.greatest()})
 		way := up

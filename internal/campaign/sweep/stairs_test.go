@@ -57,7 +57,7 @@ func TestVisitsOfAStandingClusterAreInTurn(t *testing.T) {
 	if len(j.Trials) != 4 || len(j.Plan.Faults) != 3 {
 		t.Fatalf("%d visits with %d faults, want 4 and 3", len(j.Trials), len(j.Plan.Faults))
 	}
-	last := j.turns[0].start - 5e9 // of which 4.2 s are calm
+	last := j.turns[0].start - 5e9 // The first trial follows 4.2 s of fault-free baseline.
 	for i, turn := range j.turns {
 		if turn.start < last+4e9 || turn.end != turn.start+4e9 {
 			t.Errorf("turn %d is at %+v, after one that ended at %d", i, turn, last)

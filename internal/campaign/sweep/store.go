@@ -145,7 +145,7 @@ func (s *Store) Run(ctx context.Context, d *Design, make Runner, version string)
 			return done, err
 		}
 		dir := filepath.Join(s.Dir, RunsDir, job.Name)
-		if err := os.RemoveAll(dir); err != nil { // of a run that was killed
+		if err := os.RemoveAll(dir); err != nil { // Remove anything that a killed run left behind.
 			return done, err
 		}
 		trials, err := make(ctx, job, dir)
@@ -161,7 +161,8 @@ func (s *Store) Run(ctx context.Context, d *Design, make Runner, version string)
 	}
 }
 
-// machine is a word for this host that containers on it have in common; after a boot it is another.
+// hostID returns an identifier of this host that all containers on it share. It changes at each boot. Without a boot
+// ID, it is the host name.
 func machine() string {
 	if id, err := os.ReadFile("/proc/sys/kernel/random/boot_id"); err == nil && len(id) > 8 {
 		return string(id[:8])

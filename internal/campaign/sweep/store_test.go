@@ -15,7 +15,7 @@ import (
 	"brownout/scenarios"
 )
 
-// TestAKilledSweepEndsWithTheSameTable kills a sweep at ten random moments and starts it again.
+// TestKilledSweepResumesToTheSameTable kills a sweep at ten random moments and restarts it each time.
 func TestAKilledSweepEndsWithTheSameTable(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
@@ -45,12 +45,13 @@ func TestAKilledSweepEndsWithTheSameTable(t *testing.T) {
 	r, kills := seed.Stream(uint64(time.Now().UnixNano()), "kills"), 0
 	for kills < 10 {
 		cmd := begin(killed)
-		time.Sleep(time.Duration(20+r.IntN(60)) * time.Millisecond) // the moment is what is tested
+		// The test needs to kill the sweep at a random moment.
+		time.Sleep(time.Duration(20+r.IntN(60)) * time.Millisecond)
 		if err := cmd.Process.Kill(); err != nil {
 			t.Fatal(err)
 		}
 		if cmd.Wait() == nil {
-			break // it was done before
+			break // The sweep finished before the kill.
 		}
 		kills++
 	}
@@ -83,7 +84,8 @@ func table(t *testing.T, dir string) string {
 	return string(b)
 }
 
-// sweepSlowly is a sweep whose runs write their files bit by bit.
+// sweepSlowly runs a simulated sweep whose runs write their result files in several steps, so that a kill can leave a
+// partial file.
 func sweepSlowly(t *testing.T, dir string) {
 	s, err := scenarios.LoadSweep(filepath.Join(dir, "file.yaml"), nil)
 	if err != nil {

@@ -23,10 +23,10 @@ type Crossing struct {
 	// Between is set if only a range is known: Low and High are adjacent tested values and Dose is a guess.
 	Between bool `json:"between,omitempty"`
 
-	doubted []Point // those with outliers
-	beside  []Point // the two on either side of the dose, or the one at the curve's end that is nearest to it
-	leap    bool    // no line can be drawn between the two
-	reach   float64 // else see [line.reach]
+	doubted []Point // points that had outliers
+	beside  []Point // the points on both sides of the threshold, or the nearest end point if none was found
+	leap    bool    // whether the metric jumps between the bracket's points, so that no line can be fitted
+	reach   float64 // see [fittedLine.linearRange]; set only if a line was fitted
 }
 
 // Cross finds where a curve crosses a limit. points must be ordered by dose.
@@ -42,12 +42,13 @@ func Cross(l Limit, points []Point) Crossing {
 	return c
 }
 
+// cross finds the threshold on a curve without outliers, whether the limit holds above or below it.
 func (l Limit) cross(points []Point) Crossing {
 	c := l.rising(points)
 	if !c.Always || l.holds(points[len(points)-1].Mid) {
 		return c
 	}
-	// Less is worse: the same holds of the doses' reciprocals.
+	// The limit holds at low doses only, as for a quota. Search again on the reciprocals of the doses.
 	m := l.rising(mirrored(points))
 	if !m.Found {
 		return c
@@ -62,6 +63,7 @@ func (l Limit) cross(points []Point) Crossing {
 	return m
 }
 
+// mirrored returns the points in reverse order, with each dose replaced by its reciprocal.
 func mirrored(points []Point) (out []Point) {
 	for _, p := range slices.Backward(points) {
 		p.Dose = 1 / p.Dose
@@ -70,7 +72,7 @@ func mirrored(points []Point) (out []Point) {
 	return out
 }
 
-// rising finds from which dose on a limit holds.
+// crossRising finds the dose above which the limit holds.
 func (l Limit) rising(points []Point) Crossing {
 	c := Crossing{Limit: l.Text}
 	at := l.split(points)
@@ -95,7 +97,8 @@ func (l Limit) rising(points []Point) Crossing {
 	most := points[len(points)-1].Dose
 	line := l.lineNear(points, at)
 	low, high := line.interval()
-	if low < least || high > most { // the line is too flat for its noise, but points far from the limit still bound the dose
+	// The line is too flat for its noise, but points far from the limit still bound the threshold.
+	if low < least || high > most {
 		below, above := l.bounds(points, at)
 		low, high = max(low, below), min(high, above)
 	}
@@ -105,8 +108,8 @@ func (l Limit) rising(points []Point) Crossing {
 	return c
 }
 
-// bounds returns the doses nearest to a crossing at which the figure is on its side of the limit by more
-// than three times its noise; 0 and infinity if there is none.
+// doseBounds returns the nearest doses below and above a crossing at which the metric is on the expected side of the
+// limit by at least three standard errors. They are 0 and infinity if there is no such dose.
 func (l Limit) bounds(points []Point, at int) (below, above float64) {
 	above = math.Inf(1)
 	for i, p := range points {
@@ -122,13 +125,13 @@ func (l Limit) bounds(points []Point, at int) (below, above float64) {
 	return below, above
 }
 
-// bend is the least ratio of a dose to the ends of its interval. No curve is quite straight, which a line through
-// two doses cannot show.
+// minIntervalRatio is the smallest ratio between a threshold and each end of its confidence interval. It allows for
+// curvature, which a line through two doses cannot show.
 const bend = 1.025
 
-// split returns the first point of the zone, or len(points) if there is none. Near the limit, noise
-// puts points on the wrong side: it is the place that leaves the least on the wrong side, up to the first
-// point that is surely beyond the limit.
+// splitIndex returns the index of the first point above the threshold, or len(points) if the limit holds nowhere. Near
+// the limit, noise puts points on the wrong side, so it chooses the split that minimizes their weighted excess. The
+// split is no later than the first point that is clearly beyond the limit.
 func (l Limit) split(points []Point) (at int) {
 	first := slices.IndexFunc(points, func(p Point) bool { return l.holds(p.Mid) })
 	if first < 0 {
@@ -139,7 +142,7 @@ func (l Limit) split(points []Point) (at int) {
 		return first
 	}
 	at = first
-	// compared with a split at first
+	// wrong is the weighted excess on the wrong side of the split, relative to a split at first.
 	wrong := 0.0
 	least := 0.0
 	for i := first; i < end; i++ {
@@ -157,16 +160,17 @@ func (l Limit) split(points []Point) (at int) {
 	return at
 }
 
-// sure reports whether the limit lies outside a point's interval.
+// sideIsCertain reports whether the limit lies outside a point's confidence interval.
 func (l Limit) sure(p Point) bool { return p.N > 1 && l.holds(p.Low) == l.holds(p.High) }
 
-// beyond reports whether the limit holds at a point, and noise is not the reason. What is counted,
-// such as an election, did happen.
+// clearlyHolds reports whether the limit holds at a point and noise cannot be the reason. A counted event, such as an
+// election, is never treated as noise.
 func (l Limit) beyond(p Point) bool {
 	return l.holds(p.Mid) && (l.sure(p) || l.Metric.counts() || apart(p.Mid, l.Value) > leap)
 }
 
-// leap is by how much a figure may change between two points that a line is drawn through.
+// maxSmoothRatio is the largest ratio between the values of two points through which a line is fitted.
 const leap = 2
 
+// jumps reports whether no line can be fitted between two values, because they differ too much or the metric may be 0.
 func (l Limit) leaps(a, b float64) bool { return l.Metric.MayBeZero() || apart(a, b) > leap }

@@ -17,26 +17,28 @@ type Trial struct {
 	Run   string `json:"run,omitempty"`  // name of the run's directory
 	Host  string `json:"host,omitempty"` // unique id of the machine
 
-	Excluded      string      `json:"unfit,omitempty"` // why the trial is invalid; empty if it is valid
-	Verdict       run.Verdict `json:"verdict"`
-	Phases        []run.Phase `json:"phases"`
-	Foreign       float64     `json:"foreign_cpu"` // host CPU share of other processes, 0..1: the maximum of baseline and fault
-	LeaderChanges int         `json:"leader_changes"`
-	Took          int64       `json:"took_ns"` // duration, including setup and judging
+	Excluded string      `json:"unfit,omitempty"` // why the trial is invalid; empty if it is valid
+	Verdict  run.Verdict `json:"verdict"`
+	Phases   []run.Phase `json:"phases"`
+	// highest CPU share of other processes on the host in the baseline or fault phase, 0 to 1
+	Foreign       float64 `json:"foreign_cpu"`
+	LeaderChanges int     `json:"leader_changes"`
+	Took          int64   `json:"took_ns"` // duration, including setup and judging
 
 	Recovery run.RecoveryClass `json:"recovery,omitempty"`
 
-	Offered map[string]float64 `json:"offered_per_s,omitempty"` // see [offered]
+	// planned operations per second by kind; see [offeredRates]
+	Offered map[string]float64 `json:"offered_per_s,omitempty"`
 
 	// Values holds the measurements by query, such as "p95(put) in baseline".
 	Values map[string]metric.Measurement `json:"values,omitempty"`
 
-	// Only older trials have these: statistics by phase and operation that count failures as timeouts, and the
-	// latencies that Phases lacks.
+	// Only trials stored by older versions have Charged and Latencies. Charged holds statistics, by phase and operation
+	// kind, that count failures as timeouts. Latencies holds the latency metrics that Phases lacks.
 	Charged   map[string]map[string]run.Ops `json:"failures_as_timeouts,omitempty"`
 	Latencies map[string]float64            `json:"latencies_ns,omitempty"`
 
-	dir string // of its run
+	dir string // directory of the trial's run; set when the trial is read from disk
 }
 
 // Dir returns the run's directory, if the trial was read from disk.
@@ -50,8 +52,8 @@ func (v Trial) phase(name string) (run.Phase, bool) {
 	return v.Phases[i], true
 }
 
-// suspects returns those of a run of several visits that belong to this one: most of their time lies in
-// its fault phase.
+// suspects returns those suspects of a run with several trials that belong to this trial, because more than half of
+// their duration lies in its fault phase.
 func (v Trial) suspects(all []run.Suspect) (own []run.Suspect) {
 	p, _ := v.phase("fault")
 	for _, s := range all {
@@ -62,14 +64,15 @@ func (v Trial) suspects(all []run.Suspect) (own []run.Suspect) {
 	return own
 }
 
-// overhead is what a run takes beside its phases, until one has told: nodes that start, final
-// reads, the judgement.
+// runOverhead estimates the time that a run takes outside its phases: starting nodes, final reads and judging. It is
+// used until a finished run provides a measured duration.
 const overhead = 10 * time.Second
 
 // FormatDuration formats an approximate duration.
 func FormatDuration(ns float64) string {
 	const day, year = 24 * time.Hour, 365 * 24 * time.Hour
-	in := func(unit time.Duration) float64 { return ns / float64(unit) } // a Duration ends at 292 years
+	// Use floats, because a Duration overflows at 292 years.
+	in := func(unit time.Duration) float64 { return ns / float64(unit) }
 	switch {
 	case in(time.Minute) < 2:
 		return fmt.Sprintf("%.0f s", in(time.Second))
@@ -83,7 +86,7 @@ func FormatDuration(ns float64) string {
 	return many(in(year)) + " years"
 }
 
-// many prints a count that may exceed every integer.
+// formatCount formats a count that may be too large for any integer type.
 func many(n float64) string {
 	if n >= 1e15 {
 		return "more than 10^15"

@@ -9,8 +9,8 @@ import (
 	"brownout/internal/run"
 )
 
-// queries returns what each trial stores: the plotted metrics and their references. The baseline is always among them,
-// for merge --relative.
+// queries returns the queries whose values each trial stores: the plotted metrics and their references. Their baseline
+// values are always included, for merge --relative.
 func (d *Design) queries() (all []metric.Query) {
 	add := func(q metric.Query) {
 		if !slices.Contains(all, q) {
@@ -28,14 +28,14 @@ func (d *Design) queries() (all []metric.Query) {
 	return all
 }
 
-// errors returns the query of the errors among the metric's operations.
+// errorsQuery returns the query that counts the errors among the metric's operations.
 func (f Metric) errors() metric.Query {
 	q := metric.Of(metric.Errors, f.kind(), f.Period)
 	q.Shard = f.Shard
 	return q
 }
 
-// measure sets the trial's values. src has only the trial's own faults.
+// measure sets v.Values. src must contain only the trial's own faults.
 func (v *Trial) measure(src metric.Source, queries []metric.Query) {
 	src.Phases = v.Phases
 	v.Values = map[string]metric.Measurement{}
@@ -53,7 +53,7 @@ func (v *Trial) measure(src metric.Source, queries []metric.Query) {
 	}
 }
 
-// resolve returns a query with the period that it means in this trial.
+// resolvePeriod returns q with its period replaced by the one that applies to this trial's phases.
 func (v *Trial) resolve(q metric.Query) metric.Query {
 	_, faulty := v.phase("fault")
 	_, recovers := v.phase("recovery")
@@ -61,7 +61,8 @@ func (v *Trial) resolve(q metric.Query) metric.Query {
 	case v.Control && q.Period.Place == metric.DuringFault:
 		return q.In("fault")
 	case q.Period.Name != "" || q.FromHeal():
-	case q.Name == metric.LeaderChanges && recovers: // an election may end after the heal
+	case q.Name == metric.LeaderChanges && recovers:
+		// Count over the whole run, because an election may end after the fault has healed.
 		return q.In("run")
 	case !faulty:
 		return q.In("baseline")
@@ -69,13 +70,13 @@ func (v *Trial) resolve(q metric.Query) metric.Query {
 	return q
 }
 
-// hung reports whether every client of a closed loop waited through all of spans.
+// allClientsHung reports whether every client of a closed-loop load waited for the whole of spans.
 func hung(src metric.Source, spans []metric.Span) bool {
 	all := metric.Ops{Kind: metric.All}
 	return !src.Load.Scheduled && src.Count(all, spans).All() == 0 && src.Completed(all, spans) == 0
 }
 
-// own returns src with only the turn's faults, under the ids that the sweep's file gives them.
+// withOwnFaults returns src with only the time slice's faults, renumbered to the IDs that they have in the sweep file.
 func (t turn) own(src metric.Source) metric.Source {
 	all := src.Faults
 	src.Faults = nil
@@ -88,7 +89,7 @@ func (t turn) own(src metric.Source) metric.Source {
 	return src
 }
 
-// notes reports the valid trials in which a goal has no value, or only bounds.
+// notes returns notes on the valid trials in which the main metric or a limit's metric has no value, or only bounds.
 func (d *Design) notes(trials []Trial) (notes []string) {
 	trials = slices.DeleteFunc(slices.Clone(trials), func(v Trial) bool {
 		return v.Excluded != "" || v.Control || v.Values == nil

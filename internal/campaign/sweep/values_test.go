@@ -19,7 +19,7 @@ func TestEveryKindOfMetricIsMeasuredAndStored(t *testing.T) {
 		t.Fatal(err)
 	}
 	d := design(t, doses)
-	for _, text := range []string{ // each holds in that run
+	for _, text := range []string{ // Each of these conditions holds in the recorded run.
 		"p95(put) during f1 > 20ms", "trimmed_mean(put) of shard 0 < 30ms", "mean(put) > 3x baseline",
 		"p50(put) in recovery < 0.5x fault", "errors < 1%", "leader_changes = 0", "time_to_recover(f1) < 5s",
 	} {
