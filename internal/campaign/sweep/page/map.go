@@ -46,7 +46,8 @@ func mapOf(d *sweep.Design, r sweep.Results) (plot.Chart, bool) {
 		c.Names = append(c.Names, cmp.Or(b.Legend, "as in the scenario"))
 		for _, cell := range b.Cells {
 			for k, class := range classes {
-				for n := range cell.Classes[class] { // repeats stand side by side, safe ones on the left
+				// Draw repeated trials side by side, with the safe ones on the left.
+				for n := range cell.Classes[class] {
 					offset := 0.05 * float64(min(n, 7)+1)
 					if k < 2 {
 						offset = -offset

@@ -13,12 +13,13 @@ import (
 	"brownout/internal/run"
 )
 
-// round keeps three digits of a dose that was not given but found.
+// round rounds an estimated dose to three significant digits.
 func round(v float64) float64 {
 	if v <= 0 || math.IsInf(v, 0) {
 		return v
 	}
-	short, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64) // arithmetic would leave 13.600000000000001
+	// Round through a string, because arithmetic can give 13.600000000000001.
+	short, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64)
 	return short
 }
 
@@ -33,7 +34,7 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 		}
 		m, err := run.ReadManifest(run.FS(v.Dir()))
 		if err != nil {
-			continue // a run that was not begun has none
+			continue // A run that never started has no manifest.
 		}
 		seen[v.Dir()] = true
 		if t := strings.TrimSpace(m.Target.Kind + " " + m.Target.Version); !slices.Contains(targets, t) {
@@ -108,7 +109,7 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 
 func firstWord(s string) string { w, _, _ := strings.Cut(s, " "); return w }
 
-// counts says how many visits each setting has.
+// formatTrialCounts formats the number of valid trials per setting, as a range if the settings differ.
 func counts(r sweep.Results) string {
 	if len(r.Settings) == 0 {
 		return "0"

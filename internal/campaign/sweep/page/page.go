@@ -48,7 +48,7 @@ func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 	var drawn [][2]template.HTML
 	draw := func(name string, chart plot.Chart) error {
 		svg := chart.SVG()
-		narrow := chart // for phones, where scaling the wide one down would make its text too small
+		narrow := chart // A narrow version for phones, where a scaled-down wide chart would have too small text.
 		narrow.Width = 360
 		drawn = append(drawn, [2]template.HTML{template.HTML(svg), template.HTML(narrow.SVG())})
 		var pdf bytes.Buffer
@@ -88,7 +88,7 @@ func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 	return run.WriteFile(filepath.Join(dir, File), []byte(b.String()))
 }
 
-// fileName keeps of a figure's name what every system takes in a file's.
+// fileName turns a metric's name into a portable file name of lower-case letters, digits and hyphens.
 func fileName(name string) string {
 	return strings.Join(strings.FieldsFunc(name, func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') }), "-")
 }
@@ -139,7 +139,7 @@ func Zones(d *sweep.Design, r sweep.Results) (out []string) {
 	return slices.Concat(out, r.Notes, d.MapLines(r.Map))
 }
 
-// A row of the page is one trial.
+// A row is one trial in the page's table of runs.
 type row struct {
 	sweep.Trial
 	Legend, Link, Value string

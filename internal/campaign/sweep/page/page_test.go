@@ -32,7 +32,8 @@ limits: [p50 > 3x baseline, leader_changes > 0]
 repeats: 3
 `
 
-// written returns the directory of a finished sweep in which only the delay of a leader affects clients.
+// writeSweepPage simulates a sweep in which only the leader's delay affects clients, writes its page and returns the
+// directory.
 func written(t *testing.T, file string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -78,7 +79,7 @@ func TestPage(t *testing.T) {
 		"p50 &gt; 3x baseline (Fault location: one follower) holds at no tested value", "a &lt;busy&gt; host",
 		"20 of 21 trials valid",
 		">Added fsync latency (ms)</text>", ">p99 latency (× baseline)</text>", ">Fault location: one follower</text>",
-		">100</text>", // a tick in ms
+		">100</text>", // an axis tick, in milliseconds
 	} {
 		if !strings.Contains(string(b), want) {
 			t.Errorf("the page has no %q", want)
