@@ -9,7 +9,7 @@ import (
 
 // offeredRates returns a load's average operations per second, by operation kind and for "all". It returns nil if the
 // rate depends on the store or changes over time.
-func offered(l plan.Load) map[string]float64 {
+func offeredRates(l plan.Load) map[string]float64 {
 	if l.Closed || l.Rate == 0 || l.Retries > 0 || len(l.Thin) > 0 || l.Entries != nil {
 		return nil
 	}
@@ -22,17 +22,17 @@ func offered(l plan.Load) map[string]float64 {
 
 // maxArrivalSDs is the largest difference between actual and planned arrivals, in standard deviations, that counts as
 // random variation.
-const mostChance = 4
+const maxArrivalSDs = 4
 
 // arrivalCorrection returns the factor that removes the random variation of Poisson arrivals from a phase's throughput.
 // If 100 operations are planned, the arrivals vary by about 10 %, which would hide a 10 % loss of throughput.
 // Throughput follows the arrivals only while the store keeps up, so the correction fades as the store falls behind.
-func evenArrivals(p run.Phase, kind string, rate float64) float64 {
+func arrivalCorrection(p run.Phase, kind string, rate float64) float64 {
 	o := p.Ops[kind]
 	seconds := float64(p.End-p.Start) / 1e9
 	planned := rate * seconds
 	due := float64(o.All())
-	if due == 0 || math.Abs(due-planned) > mostChance*math.Sqrt(planned) {
+	if due == 0 || math.Abs(due-planned) > maxArrivalSDs*math.Sqrt(planned) {
 		return 1
 	}
 	served := min(max((o.Rate*seconds+float64(o.Aborts))/due, 0.5), 1)

@@ -9,13 +9,13 @@ import (
 	"brownout/internal/run"
 )
 
-func TestChanceOfArrivalsIsNoLossOfThroughput(t *testing.T) {
-	second := func(name string, due int64, done float64) run.Phase {
+func TestRelativeThroughputCorrectsForRandomArrivals(t *testing.T) {
+	oneSecondPhase := func(name string, due int64, done float64) run.Phase {
 		return run.Phase{Name: name, End: 1e9, Ops: map[string]run.Ops{"put": {OK: due, Rate: done}}}
 	}
 	mix := []plan.Share{{Kind: "put", P: 0.5}, {Kind: "get", P: 0.5}}
 	open := plan.Load{Rate: 200, Mix: mix}
-	figure := Metric{Query: metric.Query{Metric: metric.Metric{Name: "throughput", Op: "put"}}, Relative: true}
+	throughput := Metric{Query: metric.Query{Metric: metric.Metric{Name: "throughput", Op: "put"}}, Relative: true}
 	for _, tt := range []struct {
 		name       string
 		load       plan.Load
@@ -31,10 +31,10 @@ func TestChanceOfArrivalsIsNoLossOfThroughput(t *testing.T) {
 		{"retries", plan.Load{Rate: 200, Mix: mix, Retries: 1}, 88, 88, 0.8},
 	} {
 		v := Trial{
-			Offered: offered(tt.load),
-			Phases:  []run.Phase{second("baseline", 110, 110), second("fault", tt.due, tt.done)},
+			Offered: offeredRates(tt.load),
+			Phases:  []run.Phase{oneSecondPhase("baseline", 110, 110), oneSecondPhase("fault", tt.due, tt.done)},
 		}
-		if got, ok := figure.Of(v); !ok || !(math.Abs(got-tt.want) < 1e-9) {
+		if got, ok := throughput.Of(v); !ok || !(math.Abs(got-tt.want) < 1e-9) {
 			t.Errorf("%s: %v, %v; want %v", tt.name, got, ok, tt.want)
 		}
 	}

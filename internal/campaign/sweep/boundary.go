@@ -12,7 +12,7 @@ import (
 )
 
 // targetLoadRatio is the ratio of the lowest unsafe load to the highest safe load at which bisection ends.
-const narrow = 1.08
+const targetLoadRatio = 1.08
 
 // asksForMap reports whether a limit asks for the boundary between recovery and metastable failure.
 func asksForMap(limit string) bool {
@@ -35,7 +35,7 @@ func (d *Design) planMap(limit scenarios.Words) error {
 		return s.Mistake(limit, "a metastable failure would affect the later trials on the same cluster",
 			"remove standing and stairs")
 	}
-	first, _, err := s.Scenario(d.first())
+	first, _, err := s.Scenario(d.firstLevels())
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (d *Design) planMap(limit scenarios.Words) error {
 
 // whyUnclassified returns why a run's recovery class cannot be used in a stability map, or "" if it can. A collapsed
 // store often makes the run as a whole inconclusive, but its recovery class is still valid.
-func unclassified(r run.Result) string {
+func whyUnclassified(r run.Result) string {
 	switch {
 	case r.Interrupted:
 		return "interrupted"
@@ -63,7 +63,7 @@ func unclassified(r run.Result) string {
 		return ""
 	}
 	for _, f := range r.Faults {
-		if why := unverified(f); why != "" {
+		if why := whyUnverified(f); why != "" {
 			return why
 		}
 	}
@@ -115,7 +115,7 @@ type Map struct {
 // splits are equally good, it chooses the one at the lowest load.
 func (d *Design) boundary(c Curve, trials []Trial) Boundary {
 	b := Boundary{Curve: d.Label(c.Setting), Legend: d.Legend(c.Setting), Cells: []Cell{}}
-	for _, s := range d.inOrder(c) {
+	for _, s := range d.sortedByDose(c) {
 		cell := Cell{Setting: s, Load: d.scale.value(s.Levels[d.Dose]), Classes: map[run.RecoveryClass]int{}}
 		for _, v := range trials {
 			if v.Excluded != "" || !v.equal(s) {
@@ -171,25 +171,25 @@ func (d *Design) stabilityMap(trials []Trial) *Map {
 // searchBoundary returns the next settings of a curve: its listed loads once, then a bisection, and then repeats on
 // both sides of the boundary. A repeat that contradicts the first trial moves the boundary, and the bisection resumes.
 func (d *Design) searchBoundary(c Curve, before []Trial) []Setting {
-	lacking := func(trials int, settings ...Setting) []Setting {
+	needingTrials := func(trials int, settings ...Setting) []Setting {
 		return slices.DeleteFunc(slices.Clone(settings), func(s Setting) bool {
 			t := tallyOf(s, before)
-			return t.fit >= trials || t.unfit > d.Sweep.Retries
+			return t.valid >= trials || t.invalid > d.Sweep.Retries
 		})
 	}
-	if open := lacking(1, c.Doses...); len(open) > 0 {
-		return open
+	if pending := needingTrials(1, c.Doses...); len(pending) > 0 {
+		return pending
 	}
 	b := d.boundary(c, before)
-	if b.Runs >= 3*d.Sweep.Repeats.Most+len(d.Sweep.Factors[d.Dose].Levels)+bisections {
+	if b.Runs >= 3*d.Sweep.Repeats.Most+len(d.Sweep.Factors[d.Dose].Levels)+maxBisections {
 		return nil // Give up: the outcome is random over a wide range of loads near the boundary.
 	}
-	if b.Safe > 0 && b.Unsafe > narrow*b.Safe {
+	if b.Safe > 0 && b.Unsafe > targetLoadRatio*b.Safe {
 		// The midpoint may have no valid trial, so also try the thirds.
 		for _, part := range []float64{1.0 / 2, 1.0 / 3, 2.0 / 3} {
-			s, load := d.at(b.Cells[0].Setting, b.Safe*math.Pow(b.Unsafe/b.Safe, part))
-			if open := lacking(1, s); len(open) > 0 && b.Safe < load && load < b.Unsafe {
-				return open
+			s, load := d.withDose(b.Cells[0].Setting, b.Safe*math.Pow(b.Unsafe/b.Safe, part))
+			if pending := needingTrials(1, s); len(pending) > 0 && b.Safe < load && load < b.Unsafe {
+				return pending
 			}
 		}
 	}
@@ -197,11 +197,11 @@ func (d *Design) searchBoundary(c Curve, before []Trial) []Setting {
 	for _, cell := range b.Cells[max(b.split-1, 0):min(b.split+1, len(b.Cells))] {
 		sides = append(sides, cell.Setting)
 	}
-	return lacking(d.Sweep.Repeats.Least, sides...)
+	return needingTrials(d.Sweep.Repeats.Least, sides...)
 }
 
 // maxBisections is the number of bisections that narrow a load ratio of 1000 down to [targetLoadRatio].
-const bisections = 7
+const maxBisections = 7
 
 // MapLines describes a stability map in sentences, the highest safe load last.
 func (d *Design) MapLines(m *Map) (out []string) {
@@ -225,7 +225,7 @@ func (d *Design) MapLines(m *Map) (out []string) {
 		if b.Mixed > 0 {
 			text += fmt.Sprintf(", %d on the other side", b.Mixed)
 		}
-		if !d.Sweep.Search && b.Safe > 0 && b.Unsafe > narrow*b.Safe {
+		if !d.Sweep.Search && b.Safe > 0 && b.Unsafe > targetLoadRatio*b.Safe {
 			text += "; add search: true to narrow the range"
 		}
 		if b.Legend != "" {

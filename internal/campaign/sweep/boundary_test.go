@@ -18,12 +18,12 @@ search: true
 
 // simulateMapSweep simulates a sweep of a store that becomes metastable above the load that criticalLoads gives for
 // each trigger. That load varies randomly from trial to trial, by the relative amount noise.
-func playMap(t *testing.T, d *Design, from uint64, noise float64, edges map[string]float64) (done []Trial) {
+func simulateMapSweep(t *testing.T, d *Design, noiseSeed uint64, noise float64, criticalLoads map[string]float64) (done []Trial) {
 	t.Helper()
 	for next := d.Next(nil); len(next) > 0; next = d.Next(done) {
 		for _, v := range next {
 			v.Recovery = run.Recovered
-			if d.scale.value(v.Levels[1]) > edges[v.Levels[0]]*math.Exp(noise*seed.Stream(from, v.name()).NormFloat64()) {
+			if d.scale.value(v.Levels[1]) > criticalLoads[v.Levels[0]]*math.Exp(noise*seed.Stream(noiseSeed, v.name()).NormFloat64()) {
 				v.Recovery = run.Metastable
 			}
 			done = append(done, v)
@@ -36,12 +36,12 @@ func playMap(t *testing.T, d *Design, from uint64, noise float64, edges map[stri
 }
 
 func TestSearchFindsTheHighestSafeLoad(t *testing.T) {
-	d := design(t, loadsAndTriggers)
+	d := mustDesign(t, loadsAndTriggers)
 	edges := map[string]float64{"100ms": 700, "1s": 260}
 	const seeds = 20
 	near, runs := 0, 0
 	for from := range uint64(seeds) {
-		done := playMap(t, d, from, 0.03, edges)
+		done := simulateMapSweep(t, d, from, 0.03, edges)
 		m := d.Results(done, "").Map
 		if runs += len(done); math.Abs(m.Safe/260-1) <= 0.1 && math.Abs(m.Boundaries[0].Safe/700-1) <= 0.1 {
 			near++
@@ -52,21 +52,21 @@ func TestSearchFindsTheHighestSafeLoad(t *testing.T) {
 	}
 }
 
-func TestAMapNamesABoundaryOutsideTheTestedLoads(t *testing.T) {
-	d := design(t, loadsAndTriggers)
+func TestMapReportsBoundaryOutsideTestedLoads(t *testing.T) {
+	d := mustDesign(t, loadsAndTriggers)
 	for _, tt := range []struct {
 		edge float64
 		want string
 	}{{10, "metastable even at the lowest load"}, {5000, "highest safe load: at least 1600/s"}} {
-		done := playMap(t, d, 1, 0, map[string]float64{"100ms": 5000, "1s": tt.edge})
+		done := simulateMapSweep(t, d, 1, 0, map[string]float64{"100ms": 5000, "1s": tt.edge})
 		if got := strings.Join(d.MapLines(d.Results(done, "").Map), "\n"); !strings.Contains(got, tt.want) {
 			t.Errorf("boundary at %v:\n%s\nwant %q", tt.edge, got, tt.want)
 		}
 	}
 }
 
-func TestAMapNeedsARangeOfLoads(t *testing.T) {
-	if _, err := load(t, doses+"limits: [recovers]\n", Shard{}); err == nil || !strings.Contains(err.Error(), loadPath) {
+func TestMapRequiresLoadFactor(t *testing.T) {
+	if _, err := loadDesign(t, varyThreeDelays+"limits: [recovers]\n", Shard{}); err == nil || !strings.Contains(err.Error(), loadPath) {
 		t.Errorf("error %v, want one that names %s", err, loadPath)
 	}
 }

@@ -26,8 +26,8 @@ type Curve struct {
 }
 
 const (
-	confidence = 0.95
-	nothing    = 1e-3 // replaces smaller metric values, because 0 has no logarithm
+	confidence       = 0.95
+	minPositiveValue = 1e-3 // replaces smaller metric values, because 0 has no logarithm
 )
 
 // pointOf summarizes a metric over the valid trials of a setting.
@@ -41,11 +41,11 @@ func pointOf(f Metric, s Setting, trials []Trial) Point {
 			values = append(values, x)
 		}
 	}
-	return Point{Setting: s}.with(f, values)
+	return Point{Setting: s}.withValues(f, values)
 }
 
 // withValues returns a point with p's setting and dose whose statistics are computed from the given values of f.
-func (p Point) with(f Metric, values []float64) Point {
+func (p Point) withValues(f Metric, values []float64) Point {
 	p = Point{Setting: p.Setting, Dose: p.Dose, values: values}
 	p.N = len(values)
 	if p.N == 0 {
@@ -56,7 +56,7 @@ func (p Point) with(f Metric, values []float64) Point {
 			p.Mid += x / float64(p.N)
 		}
 		p.Low, p.High = slices.Min(values), slices.Max(values)
-		if !f.counts() && p.N > 1 {
+		if !f.countsEvents() && p.N > 1 {
 			half := stats.NewMean(values).HalfWidth(p.N, confidence)
 			p.Low, p.High = p.Mid-half, p.Mid+half
 			if slices.Min(values) >= 0 {
@@ -66,7 +66,7 @@ func (p Point) with(f Metric, values []float64) Point {
 		return p
 	}
 	for i := range values {
-		values[i] = max(values[i], nothing)
+		values[i] = max(values[i], minPositiveValue)
 	}
 	g := stats.NewGeometric(values)
 	p.Mid = g.Mean
@@ -92,7 +92,7 @@ func (d *Design) Points(c Curve, f Metric, trials []Trial) (out []Point) {
 
 // Curves returns the curves of all planned and tested settings.
 func (d *Design) Curves(trials []Trial) []Curve {
-	out := d.curves()
+	out := d.listedCurves()
 	for _, v := range trials {
 		if v.Control {
 			continue
@@ -108,12 +108,12 @@ func (d *Design) Curves(trials []Trial) []Curve {
 }
 
 // listedCurves groups the settings that the sweep file lists into curves.
-func (d *Design) curves() (out []Curve) {
+func (d *Design) listedCurves() (out []Curve) {
 	for _, s := range d.settings {
-		all := d.curveOf(s)
-		i := slices.IndexFunc(out, func(c Curve) bool { return c.equal(all) })
+		shared := d.curveOf(s)
+		i := slices.IndexFunc(out, func(c Curve) bool { return c.equal(shared) })
 		if i < 0 {
-			out, i = append(out, Curve{Setting: all}), len(out)
+			out, i = append(out, Curve{Setting: shared}), len(out)
 		}
 		out[i].Doses = append(out[i].Doses, s)
 	}
@@ -122,12 +122,12 @@ func (d *Design) curves() (out []Curve) {
 
 // curveOf returns the setting that identifies the curve of s: s without its dose.
 func (d *Design) curveOf(s Setting) Setting {
-	s.Levels = d.without(s)
+	s.Levels = d.levelsWithoutDose(s)
 	return s
 }
 
 // levelsWithoutDose returns a copy of a setting's levels in which the dose's level is "".
-func (d *Design) without(s Setting) []string {
+func (d *Design) levelsWithoutDose(s Setting) []string {
 	out := slices.Clone(s.Levels)
 	if d.Dose >= 0 {
 		out[d.Dose] = ""

@@ -19,7 +19,7 @@ func (d *Design) Label(s Setting) string {
 	var out []string
 	for i, l := range s.Levels {
 		if l != "" && l != scenarios.AsWritten {
-			out = append(out, d.nameOf(i, shortName)+" "+l)
+			out = append(out, d.uniqueName(i, shortName)+" "+l)
 		}
 	}
 	if s.Control {
@@ -33,7 +33,7 @@ func (d *Design) Label(s Setting) string {
 
 // uniqueName returns a factor's path as shortened by short. If another factor has the same short name, it returns the
 // whole path without "timeline.".
-func (d *Design) nameOf(factor int, short func(path string) string) string {
+func (d *Design) uniqueName(factor int, short func(path string) string) string {
 	path := d.Sweep.Factors[factor].Path
 	if slices.ContainsFunc(d.Sweep.Factors, func(f scenarios.Factor) bool { return f.Path != path && short(f.Path) == short(path) }) {
 		return strings.TrimPrefix(path, "timeline.")
@@ -43,14 +43,14 @@ func (d *Design) nameOf(factor int, short func(path string) string) string {
 
 // shortName returns the last element of a path or, for a field of a fault, the path relative to the fault.
 func shortName(path string) string {
-	if rest := inFault(path); rest != path {
+	if rest := pathWithinFault(path); rest != path {
 		return rest
 	}
 	return path[strings.LastIndexByte(path, '.')+1:]
 }
 
 // pathWithinFault returns a path relative to its fault, or the unchanged path if it is not a field of a fault.
-func inFault(path string) string {
+func pathWithinFault(path string) string {
 	if rest, ok := strings.CutPrefix(path, faultsPath); ok {
 		if _, field, ok := strings.Cut(rest, "]."); ok {
 			return field
@@ -61,25 +61,25 @@ func inFault(path string) string {
 
 // Estimate describes the remaining runs and their duration.
 func (d *Design) Estimate(done []Trial) string {
-	least, most := d.Runs(done)
-	if most == 0 {
+	minRuns, maxRuns := d.Runs(done)
+	if maxRuns == 0 {
 		return fmt.Sprintf("%s: all %d runs are done", d.Sweep.Name, len(done))
 	}
-	each := float64(d.each(done))
-	what := "runs"
-	times := fmt.Sprintf("%d", least)
-	long := FormatDuration(float64(least) * each)
-	if most > least {
-		times = fmt.Sprintf("%d to %d", least, most)
-		long = long + " to " + FormatDuration(float64(most)*each)
+	perTrial := float64(d.trialDuration(done))
+	noun := "runs"
+	count := fmt.Sprintf("%d", minRuns)
+	duration := FormatDuration(float64(minRuns) * perTrial)
+	if maxRuns > minRuns {
+		count = fmt.Sprintf("%d to %d", minRuns, maxRuns)
+		duration = duration + " to " + FormatDuration(float64(maxRuns)*perTrial)
 	}
 	switch {
 	case d.Sweep.Standing:
-		what = "trials on long-running clusters"
+		noun = "trials on long-running clusters"
 	case d.Sweep.Stairs > 0:
-		what = "load steps"
+		noun = "load steps"
 	}
-	text := fmt.Sprintf("%s: %s %s remaining, about %s", d.Sweep.Name, times, what, long)
+	text := fmt.Sprintf("%s: %s %s remaining, about %s", d.Sweep.Name, count, noun, duration)
 	if d.Sweep.Search && len(d.Limits) > 0 {
 		text += ", plus runs at the values that the search selects"
 	}
@@ -94,7 +94,7 @@ func (d *Design) Estimate(done []Trial) string {
 
 // trialDuration estimates how long a trial takes: the mean of the finished trials, or else the time that the scenario's
 // timeline implies.
-func (d *Design) each(done []Trial) time.Duration {
+func (d *Design) trialDuration(done []Trial) time.Duration {
 	if len(done) > 0 {
 		sum := int64(0)
 		for _, v := range done {
@@ -102,18 +102,18 @@ func (d *Design) each(done []Trial) time.Duration {
 		}
 		return time.Duration(sum / int64(len(done)))
 	}
-	sc, _, err := d.Sweep.Scenario(d.first())
+	sc, _, err := d.Sweep.Scenario(d.firstLevels())
 	if err != nil { // Not expected: New has already parsed this scenario.
 		return 0
 	}
 	if d.Sweep.Stairs > 0 {
-		return d.Sweep.Stairs + (sc.Timeline.Warmup+sc.Timeline.Recovery+overhead)/time.Duration(len(d.Sweep.Factors[d.Dose].Levels))
+		return d.Sweep.Stairs + (sc.Timeline.Warmup+sc.Timeline.Recovery+runOverhead)/time.Duration(len(d.Sweep.Factors[d.Dose].Levels))
 	}
 	if !d.Sweep.Standing {
-		return sc.Timeline.Length() + overhead
+		return sc.Timeline.Length() + runOverhead
 	}
-	rest, _ := d.rest([]string{sc.Timeline.Faults[0].Kind})
-	return sc.Timeline.Faulty() + rest + (sc.Timeline.Length()+overhead)/time.Duration(len(d.settings)+len(d.controls))
+	rest, _ := d.restAfter([]string{sc.Timeline.Faults[0].Kind})
+	return sc.Timeline.Faulty() + rest + (sc.Timeline.Length()+runOverhead)/time.Duration(len(d.settings)+len(d.controls))
 }
 
 // Describe prints the design and the first block.
@@ -162,7 +162,7 @@ type Outline struct {
 
 // Outline returns the work that remains after the trials in done.
 func (d *Design) Outline(done []Trial) Outline {
-	o := Outline{Name: d.Sweep.Name, Settings: len(d.settings), Controls: len(d.controls), Each: int64(d.each(done)), Shard: d.Shard, NextBlock: []string{}}
+	o := Outline{Name: d.Sweep.Name, Settings: len(d.settings), Controls: len(d.controls), Each: int64(d.trialDuration(done)), Shard: d.Shard, NextBlock: []string{}}
 	o.Least, o.Most = d.Runs(done)
 	for _, v := range d.Next(done) {
 		o.NextBlock = append(o.NextBlock, d.Label(v.Setting))

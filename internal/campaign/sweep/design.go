@@ -35,10 +35,10 @@ type Design struct {
 	Shard  Shard
 	Map    bool // whether the sweep finds the boundary of metastable failure
 
-	settings []Setting
-	controls []Setting
-	inFault  []bool // for each factor, whether its path is under one of triggerPaths
-	scale    scale  // parses and formats the levels of the dose factor
+	settings     []Setting
+	controls     []Setting
+	isFaultField []bool // for each factor, whether its path is under one of triggerPaths
+	scale        scale  // parses and formats the levels of the dose factor
 
 	scopes []metric.Scope // what the trials of the settings can measure
 	stored bool           // whether the sweep was loaded from its directory; its metrics are then not validated
@@ -60,7 +60,7 @@ func New(s *scenarios.Sweep, shard Shard, allowed int) (*Design, error) {
 func newDesign(s *scenarios.Sweep, shard Shard, allowed int, stored bool) (*Design, error) {
 	d := &Design{Sweep: s, Dose: -1, Shard: shard, stored: stored, operations: map[int]string{}}
 	for i, f := range s.Factors {
-		d.inFault = append(d.inFault, slices.ContainsFunc(triggerPaths, func(path string) bool {
+		d.isFaultField = append(d.isFaultField, slices.ContainsFunc(triggerPaths, func(path string) bool {
 			return strings.HasPrefix(f.Path, path)
 		}))
 		if sc, ok := scaleOf(f.Levels); ok && d.Dose < 0 {
@@ -73,7 +73,7 @@ func newDesign(s *scenarios.Sweep, shard Shard, allowed int, stored bool) (*Desi
 			return nil, err
 		}
 	}
-	if err := d.expand(allowed); err != nil {
+	if err := d.expandSettings(allowed); err != nil {
 		return nil, err
 	}
 	if err := d.readGoals(); err != nil {
@@ -83,11 +83,11 @@ func newDesign(s *scenarios.Sweep, shard Shard, allowed int, stored bool) (*Desi
 		return nil, s.TooMuch("search needs a numeric field and at least one limit",
 			"for example, limits: [throughput < 90% of baseline]")
 	}
-	if s.Search && shard.Of > len(d.curves()) {
+	if s.Search && shard.Of > len(d.listedCurves()) {
 		return nil, s.TooMuch(fmt.Sprintf("a search cannot be split into %d shards: each curve is searched "+
-			"sequentially, and there are %d curves", shard.Of, len(d.curves())), "")
+			"sequentially, and there are %d curves", shard.Of, len(d.listedCurves())), "")
 	}
-	if err := d.checkStairs(); err != nil {
+	if err := d.prepareStairs(); err != nil {
 		return nil, err
 	}
 	return d, d.checkStanding()
@@ -104,12 +104,12 @@ func (d *Design) Repeats() scenarios.Repeats {
 
 // expandSettings fills in d.settings and d.controls. It returns an error if the sweep may need more than allowed runs
 // or has too many settings.
-func (d *Design) expand(allowed int) error {
+func (d *Design) expandSettings(allowed int) error {
 	s := d.Sweep
 	count := s.Settings()
 	rows := s.Listed
 	if runs := count * float64(d.Repeats().Most); runs > float64(allowed) || count > scenarios.MaxSettings {
-		sc, _, err := s.Scenario(d.first())
+		sc, _, err := s.Scenario(d.firstLevels())
 		if err != nil {
 			return err
 		}
@@ -120,8 +120,8 @@ func (d *Design) expand(allowed int) error {
 			hint = "list fewer values"
 		}
 		return s.TooMuch(fmt.Sprintf("%s settings, each repeated up to %d times, need %s runs and %s; the limit is %s",
-			many(count),
-			d.Repeats().Most, many(runs), FormatDuration(runs*float64(sc.Timeline.Length()+overhead)), limit), hint)
+			formatCount(count),
+			d.Repeats().Most, formatCount(runs), FormatDuration(runs*float64(sc.Timeline.Length()+runOverhead)), limit), hint)
 	}
 	if rows == nil {
 		rows = [][]string{{}}
@@ -158,7 +158,7 @@ func (d *Design) expand(allowed int) error {
 func (d *Design) controlOf(levels []string) Setting {
 	c := Setting{Levels: slices.Clone(levels), Control: true}
 	for i := range c.Levels {
-		if d.inFault[i] {
+		if d.isFaultField[i] {
 			c.Levels[i] = ""
 		}
 	}
@@ -166,7 +166,7 @@ func (d *Design) controlOf(levels []string) Setting {
 }
 
 // firstLevels returns the levels of the first setting: the first value of each factor.
-func (d *Design) first() []string {
+func (d *Design) firstLevels() []string {
 	if d.Sweep.Listed != nil {
 		return d.Sweep.Listed[0]
 	}
@@ -179,9 +179,9 @@ func (d *Design) first() []string {
 
 // completeLevels returns a setting's levels with a control's empty levels taken from the first setting, so that a
 // scenario can be built from them.
-func (d *Design) whole(s Setting) []string {
+func (d *Design) completeLevels(s Setting) []string {
 	out := slices.Clone(s.Levels)
-	for i, first := range d.first() {
+	for i, first := range d.firstLevels() {
 		out[i] = cmp.Or(out[i], first)
 	}
 	return out
@@ -203,11 +203,11 @@ func (d *Design) Next(done []Trial) []Trial {
 				before = append(before, v)
 			}
 		}
-		open := d.open(before)
-		if len(open) == 0 {
+		pending := d.pendingSettings(before)
+		if len(pending) == 0 {
 			return nil
 		}
-		if missing := d.missing(block, open, before, done); len(missing) > 0 {
+		if missing := d.missingTrials(block, pending, before, done); len(missing) > 0 {
 			return missing
 		}
 	}
@@ -215,11 +215,11 @@ func (d *Design) Next(done []Trial) []Trial {
 
 // missingTrials returns the trials of a block that still have to run: one for each pending setting and for its control.
 // before holds the trials of earlier blocks, and done holds all finished trials.
-func (d *Design) missing(block int, open []Setting, before, done []Trial) (out []Trial) {
-	all := slices.Clone(open)
-	for _, s := range open {
+func (d *Design) missingTrials(block int, pending []Setting, before, done []Trial) (out []Trial) {
+	all := slices.Clone(pending)
+	for _, s := range pending {
 		c := d.controlOf(s.Levels)
-		if d.Sweep.Standing && tallyOf(c, before).fit >= d.Sweep.Repeats.Most {
+		if d.Sweep.Standing && tallyOf(c, before).valid >= d.Sweep.Repeats.Most {
 			continue // No more controls are needed: each trial is compared with the fault-free period before it.
 		}
 		if slices.ContainsFunc(d.controls, c.equal) && !slices.ContainsFunc(all, c.equal) {
@@ -229,7 +229,7 @@ func (d *Design) missing(block int, open []Setting, before, done []Trial) (out [
 	seed.Stream(d.Sweep.Seed, fmt.Sprintf("block %d of a sweep", block)).Shuffle(len(all), func(i, k int) { all[i], all[k] = all[k], all[i] })
 	for _, s := range all {
 		t := tallyOf(s, done)
-		if !slices.Contains(t.blocks, block) && t.unfit <= d.Sweep.Retries {
+		if !slices.Contains(t.blocks, block) && t.invalid <= d.Sweep.Retries {
 			out = append(out, Trial{Setting: s, Block: block, Try: t.tries[block] + 1})
 		}
 	}
@@ -240,9 +240,9 @@ func (d *Design) missing(block int, open []Setting, before, done []Trial) (out [
 
 // A tally counts the valid and invalid trials of one setting.
 type tally struct {
-	fit, unfit int
-	blocks     []int       // blocks that have a valid trial
-	tries      map[int]int // number of attempts by block
+	valid, invalid int
+	blocks         []int       // blocks that have a valid trial
+	tries          map[int]int // number of attempts by block
 }
 
 func tallyOf(s Setting, trials []Trial) tally {
@@ -253,25 +253,25 @@ func tallyOf(s Setting, trials []Trial) tally {
 		}
 		t.tries[v.Block]++
 		if v.Excluded != "" {
-			t.unfit++
+			t.invalid++
 			continue
 		}
-		t.fit++
+		t.valid++
 		t.blocks = append(t.blocks, v.Block)
 	}
 	return t
 }
 
 // pendingSettings returns the settings that need another trial after the trials in before.
-func (d *Design) open(before []Trial) (out []Setting) {
+func (d *Design) pendingSettings(before []Trial) (out []Setting) {
 	if d.Sweep.Search {
-		return d.searched(before)
+		return d.nextSearchSettings(before)
 	}
-	least := d.Shard.Share(d.Sweep.Repeats.Least)
-	most := d.Shard.Share(d.Sweep.Repeats.Most)
+	minRepeats := d.Shard.Share(d.Sweep.Repeats.Least)
+	maxRepeats := d.Shard.Share(d.Sweep.Repeats.Most)
 	for _, s := range d.settings {
 		t := tallyOf(s, before)
-		if t.unfit > d.Sweep.Retries || t.fit >= most || t.fit >= least && d.known(s, before) {
+		if t.invalid > d.Sweep.Retries || t.valid >= maxRepeats || t.valid >= minRepeats && d.preciseEnough(s, before) {
 			continue
 		}
 		out = append(out, s)
@@ -281,7 +281,7 @@ func (d *Design) open(before []Trial) (out []Setting) {
 
 // preciseEnough reports whether the main metric's confidence interval at a setting is as narrow as requested. A shard
 // assumes that the other shards contribute as many trials as it does.
-func (d *Design) known(s Setting, trials []Trial) bool {
+func (d *Design) preciseEnough(s Setting, trials []Trial) bool {
 	if d.Within == 0 {
 		return true
 	}
@@ -297,21 +297,21 @@ func (d *Design) known(s Setting, trials []Trial) bool {
 }
 
 // Runs returns the minimum and maximum number of remaining trials.
-func (d *Design) Runs(done []Trial) (least, most int) {
+func (d *Design) Runs(done []Trial) (minRuns, maxRuns int) {
 	count := func(repeats int) (n int) {
 		for _, s := range append(slices.Clone(d.settings), d.controls...) {
 			t := tallyOf(s, done)
-			n += max(0, d.Shard.Share(repeats)-t.fit)
+			n += max(0, d.Shard.Share(repeats)-t.valid)
 		}
 		return n
 	}
 	if len(d.Next(done)) == 0 {
 		return 0, 0
 	}
-	least, most = count(d.Repeats().Least), count(d.Repeats().Most)
+	minRuns, maxRuns = count(d.Repeats().Least), count(d.Repeats().Most)
 	// A search for the stability map runs each listed load only once.
 	if d.Map && d.Sweep.Search && len(d.Limits) == 0 {
-		least, most = count(1), count(1)+len(d.curves())*(bisections+2*d.Repeats().Least-2)
+		minRuns, maxRuns = count(1), count(1)+len(d.listedCurves())*(maxBisections+2*d.Repeats().Least-2)
 	}
-	return max(least, 1), max(most, 1)
+	return max(minRuns, 1), max(maxRuns, 1)
 }

@@ -13,7 +13,7 @@ import (
 	"brownout/scenarios"
 )
 
-const base = `version: 1
+const baseScenario = `version: 1
 name: zone
 workload: {load: {rate: 200/s}}
 timeline:
@@ -26,10 +26,10 @@ seed: 7
 `
 
 // loadDesign returns the design of the sweep file that consists of baseScenario followed by more.
-func load(t testing.TB, more string, shard Shard) (*Design, error) {
+func loadDesign(t testing.TB, more string, shard Shard) (*Design, error) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "sweep.yaml")
-	if err := os.WriteFile(file, []byte(base+more), 0o644); err != nil {
+	if err := os.WriteFile(file, []byte(baseScenario+more), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	s, err := scenarios.LoadSweep(file, nil)
@@ -39,9 +39,9 @@ func load(t testing.TB, more string, shard Shard) (*Design, error) {
 	return New(s, shard, 2000)
 }
 
-func design(t testing.TB, more string) *Design {
+func mustDesign(t testing.TB, more string) *Design {
 	t.Helper()
-	d, err := load(t, more, Shard{})
+	d, err := loadDesign(t, more, Shard{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,43 +50,43 @@ func design(t testing.TB, more string) *Design {
 
 // A fakeStore simulates the results of trials. Its slowdown function returns the factor by which a setting raises write
 // latency and lowers write throughput, relative to the baseline.
-type world struct {
-	slower func(levels []string, block int) float64
-	noise  float64 // standard deviation of the logarithm of the slowdown
-	stalls float64 // fraction of trials in which the host stalls, mostly during the fault
-	seed   uint64
-	unfit  func(v Trial) bool
+type fakeStore struct {
+	slowdown  func(levels []string, block int) float64
+	noise     float64 // standard deviation of the logarithm of the slowdown
+	stallRate float64 // fraction of trials in which the host stalls, mostly during the fault
+	seed      uint64
+	isInvalid func(v Trial) bool
 }
 
 // runTrial fills in the simulated results of a trial. The noise depends only on the seed and the trial's name, not on
 // the order of trials.
-func (w world) visit(d *Design, v Trial) Trial {
+func (w fakeStore) runTrial(d *Design, v Trial) Trial {
 	r := seed.Stream(w.seed, v.name())
 	put := func(times float64) run.Phase {
 		return run.Phase{Ops: map[string]run.Ops{"put": {Rate: 1000 / times, Response: run.Quantiles{P50: int64(1e6 * times), N: 100}}, "all": {Rate: 1000 / times}}}
 	}
 	times := 1.0
 	if !v.Control {
-		times = w.slower(v.Levels, v.Block)
+		times = w.slowdown(v.Levels, v.Block)
 	}
-	if w.stalls > 0 && r.Float64() < w.stalls {
+	if w.stallRate > 0 && r.Float64() < w.stallRate {
 		times *= []float64{0.75, 1.3, 1.6, 3}[r.IntN(4)]
 	}
 	b, f := put(math.Exp(w.noise*r.NormFloat64()/2)), put(times*math.Exp(w.noise*r.NormFloat64()/2))
 	b.Name, f.Name = "baseline", "fault"
 	v.Phases, v.Verdict, v.Run = []run.Phase{b, f}, run.Pass, v.name()
-	if w.unfit != nil && w.unfit(v) {
+	if w.isInvalid != nil && w.isInvalid(v) {
 		v.Excluded = "a busy host"
 	}
 	return v
 }
 
 // runSweep simulates all trials of a sweep and returns them.
-func (w world) play(t testing.TB, d *Design) (done []Trial) {
+func (w fakeStore) runSweep(t testing.TB, d *Design) (done []Trial) {
 	t.Helper()
 	for next := d.Next(nil); len(next) > 0; next = d.Next(done) {
 		for _, v := range next {
-			done = append(done, w.visit(d, v))
+			done = append(done, w.runTrial(d, v))
 		}
 		if len(done) > 5000 {
 			t.Fatal("the sweep does not end")
@@ -95,17 +95,17 @@ func (w world) play(t testing.TB, d *Design) (done []Trial) {
 	return done
 }
 
-func steady(times float64) func([]string, int) float64 {
+func constantSlowdown(times float64) func([]string, int) float64 {
 	return func([]string, int) float64 { return times }
 }
 
-const doses = `vary:
+const varyThreeDelays = `vary:
   timeline.faults[0].disk.delay.add: [1ms, 10ms, 100ms]
 `
 
-func TestBlocksHaveEverythingInAnOrderOfTheirOwn(t *testing.T) {
-	d := design(t, doses+"  target.nodes: [3, 5]\nrepeats: 4\n")
-	done := world{slower: steady(2)}.play(t, d)
+func TestEachBlockRunsAllSettingsInItsOwnSeededOrder(t *testing.T) {
+	d := mustDesign(t, varyThreeDelays+"  target.nodes: [3, 5]\nrepeats: 4\n")
+	done := fakeStore{slowdown: constantSlowdown(2)}.runSweep(t, d)
 	if len(done) != 4*(3*2+2) { // 3 delays × 2 cluster sizes, and a control for each cluster size
 		t.Fatalf("%d visits, want 32", len(done))
 	}
@@ -126,15 +126,15 @@ func TestBlocksHaveEverythingInAnOrderOfTheirOwn(t *testing.T) {
 	if slices.Sort(orders); len(slices.Compact(orders)) != 4 {
 		t.Errorf("blocks have the same order: %q", orders)
 	}
-	again := world{slower: steady(2)}.play(t, d)
+	again := fakeStore{slowdown: constantSlowdown(2)}.runSweep(t, d)
 	if !slices.EqualFunc(done, again, func(a, b Trial) bool { return a.Run == b.Run }) {
 		t.Error("the same seed gave another order")
 	}
 }
 
-func TestRepeatsUntilTheFigureIsKnown(t *testing.T) {
-	d := design(t, doses+"until: p50(put) / baseline ±5%\nrepeats: 3 to 40\n")
-	done := world{noise: 0.08, slower: func(levels []string, block int) float64 { return 2 }}.play(t, d)
+func TestSettingRepeatsUntilRequestedPrecision(t *testing.T) {
+	d := mustDesign(t, varyThreeDelays+"until: p50(put) / baseline ±5%\nrepeats: 3 to 40\n")
+	done := fakeStore{noise: 0.08, slowdown: func(levels []string, block int) float64 { return 2 }}.runSweep(t, d)
 	for _, s := range d.settings {
 		p := pointOf(d.Metric, s, done)
 		if width := math.Log(p.High / p.Low); width > 2*math.Log(1.05)+1e-9 || p.N < 4 || p.N > 30 {
@@ -145,12 +145,12 @@ func TestRepeatsUntilTheFigureIsKnown(t *testing.T) {
 
 // TestIntervalsKeepTheirCoverageWithEarlyStopping measures how much coverage the confidence intervals lose because the
 // sweep evaluates its stopping rule after each block.
-func TestIntervalsHoldThoughTheyEndTheRuns(t *testing.T) {
-	d := design(t, "vary:\n  timeline.faults[0].disk.delay.add: [1ms]\nuntil: p50(put) / baseline ±10%\nrepeats: 5 to 40\n")
+func TestIntervalsKeepTheirCoverageWithEarlyStopping(t *testing.T) {
+	d := mustDesign(t, "vary:\n  timeline.faults[0].disk.delay.add: [1ms]\nuntil: p50(put) / baseline ±10%\nrepeats: 5 to 40\n")
 	const sweeps = 400
 	hit := 0
 	for i := range sweeps {
-		p := pointOf(d.Metric, d.settings[0], world{noise: 0.15, seed: uint64(i), slower: steady(3)}.play(t, d))
+		p := pointOf(d.Metric, d.settings[0], fakeStore{noise: 0.15, seed: uint64(i), slowdown: constantSlowdown(3)}.runSweep(t, d))
 		if p.Low <= 3 && 3 <= p.High {
 			hit++
 		}
@@ -162,26 +162,26 @@ func TestIntervalsHoldThoughTheyEndTheRuns(t *testing.T) {
 	}
 }
 
-func TestInconclusiveRunsAreDoneAgainAtMostSoOften(t *testing.T) {
-	d := design(t, doses+"repeats: 3\nretries: 2\n")
-	done := world{slower: steady(2), unfit: func(v Trial) bool {
+func TestInconclusiveTrialsAreRetriedUpToTheLimit(t *testing.T) {
+	d := mustDesign(t, varyThreeDelays+"repeats: 3\nretries: 2\n")
+	done := fakeStore{slowdown: constantSlowdown(2), isInvalid: func(v Trial) bool {
 		return !v.Control && (v.Levels[0] == "100ms" || v.Levels[0] == "10ms" && v.Block == 1 && v.Try == 1)
-	}}.play(t, d)
-	for level, want := range map[string]tally{"1ms": {fit: 3}, "10ms": {fit: 3, unfit: 1}, "100ms": {unfit: 3}} {
-		if got := tallyOf(Setting{Levels: []string{level}}, done); got.fit != want.fit || got.unfit != want.unfit {
-			t.Errorf("%s: %d that count and %d others, want %d and %d", level, got.fit, got.unfit, want.fit, want.unfit)
+	}}.runSweep(t, d)
+	for level, want := range map[string]tally{"1ms": {valid: 3}, "10ms": {valid: 3, invalid: 1}, "100ms": {invalid: 3}} {
+		if got := tallyOf(Setting{Levels: []string{level}}, done); got.valid != want.valid || got.invalid != want.invalid {
+			t.Errorf("%s: %d that count and %d others, want %d and %d", level, got.valid, got.invalid, want.valid, want.invalid)
 		}
 	}
 }
 
-func TestPartsTogetherAreTheWhole(t *testing.T) {
+func TestShardsTogetherRunEveryBlock(t *testing.T) {
 	blocks := map[int]int{}
 	for i := range 3 {
-		d, err := load(t, doses+"repeats: 6\n", Shard{I: i + 1, Of: 3})
+		d, err := loadDesign(t, varyThreeDelays+"repeats: 6\n", Shard{I: i + 1, Of: 3})
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, v := range (world{slower: steady(2)}).play(t, d) {
+		for _, v := range (fakeStore{slowdown: constantSlowdown(2)}).runSweep(t, d) {
 			blocks[v.Block]++
 		}
 	}
@@ -196,7 +196,7 @@ func TestPartsTogetherAreTheWhole(t *testing.T) {
 	}
 }
 
-func TestWhatIsWrongHasItsPlace(t *testing.T) {
+func TestInvalidSweepFileErrorsGivePosition(t *testing.T) {
 	for _, tt := range []struct{ name, more, want string }{
 		{"no such field", "vary:\n  timeline.faults[0].disk.delay.at: [1ms]\n", `:12:3  timeline.faults[0].disk.delay has no field "at"`},
 		{"no such fault", "vary:\n  timeline.faults[1].disk.delay.add: [1ms]\n", ":12:3  timeline.faults[1] does not exist"},
@@ -208,31 +208,31 @@ func TestWhatIsWrongHasItsPlace(t *testing.T) {
 		},
 		{"twice", "vary:\n  target.nodes: [3, 3]\n", ":12:21  3 is listed twice"},
 		{"no list", "vary:\n  target.nodes: 3\n", ":12:17  target.nodes needs a list of values"},
-		{"no such figure", doses + "until: pp(put) ±5%\n", ":13:8  "},
-		{"no precision", doses + "until: p50(put)\n", ":13:8  until needs the width of the confidence interval"},
+		{"no such figure", varyThreeDelays + "until: pp(put) ±5%\n", ":13:8  "},
+		{"no precision", varyThreeDelays + "until: p50(put)\n", ":13:8  until needs the width of the confidence interval"},
 		{
-			"recovery on one cluster", doses + "limits: [time_to_recover(disk.delay) < 3s]\nstanding: true\n",
+			"recovery on one cluster", varyThreeDelays + "limits: [time_to_recover(disk.delay) < 3s]\nstanding: true\n",
 			":13:10  trials on one cluster",
 		},
-		{"nothing to look for", doses + "search: true\n", "search needs a numeric field and at least one limit"},
+		{"nothing to look for", varyThreeDelays + "search: true\n", "search needs a numeric field and at least one limit"},
 		{
 			"nodes of a cluster that stands", "vary: {target.nodes: [3, 5]}\nstanding: true\n",
 			"target.nodes cannot change on a running cluster",
 		},
 		{
-			"a rest that is too short", doses + "standing: true\nrest: 500ms\n",
+			"a rest that is too short", varyThreeDelays + "standing: true\nrest: 500ms\n",
 			"rest: 500ms needs standing: true and must be at least 1s",
 		},
-		{"a rest of clusters that end", doses + "rest: 2s\n", "rest: 2s needs standing: true"},
-		{"repeats", doses + "repeats: 5 to 3\n", ":13:10  5 to 3 runs is out of range"},
+		{"a rest of clusters that end", varyThreeDelays + "rest: 2s\n", "rest: 2s needs standing: true"},
+		{"repeats", varyThreeDelays + "repeats: 5 to 3\n", ":13:10  5 to 3 runs is out of range"},
 		{"another kind of fault", "vary:\n  timeline.faults[0].net.delay.add: [1ms]\n", ":12:3  timeline.faults[0] is disk.delay, not net.delay"},
-		{"a figure of no operation", doses + "until: p50(cas) ±5%\n", ":13:8  the workload has no cas"},
-		{"a limit of no operation", doses + "limits: [p50(cas) > 2x baseline]\n", ":13:10  the workload has no cas"},
+		{"a figure of no operation", varyThreeDelays + "until: p50(cas) ±5%\n", ":13:8  the workload has no cas"},
+		{"a limit of no operation", varyThreeDelays + "limits: [p50(cas) > 2x baseline]\n", ":13:10  the workload has no cas"},
 		{"wrong together", "vary:\n  target.nodes: [5, 3]\n  timeline.faults[0].disk.delay.on: [n5]\n", "13:38  there is no n5: the cluster has 3 nodes"},
-		{"a misspelt field", doses + "repeat: 3\n", `unknown field "repeat"`},
+		{"a misspelt field", varyThreeDelays + "repeat: 3\n", `unknown field "repeat"`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if _, err := load(t, tt.more, Shard{}); err == nil || !strings.Contains(err.Error(), tt.want) {
+			if _, err := loadDesign(t, tt.more, Shard{}); err == nil || !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("%v\nwant %q", err, tt.want)
 			}
 		})

@@ -8,22 +8,22 @@ import (
 )
 
 // failedOps returns the number of operations that failed or have an unknown outcome.
-func failed(o run.Ops) int64 { return o.Fail + o.Unknown }
+func failedOps(o run.Ops) int64 { return o.Fail + o.Unknown }
 
 // failedPercent returns the percentage of a metric's operations that did not succeed at a setting.
-func failedShare(f Metric, s Setting, trials []Trial) float64 {
+func failedPercent(f Metric, s Setting, trials []Trial) float64 {
 	var bad, all int64
 	for _, v := range trials {
 		if v.Excluded != "" || !v.equal(s) {
 			continue
 		}
-		if m, ok := v.Values[f.errors().String()]; ok {
+		if m, ok := v.Values[f.errorsQuery().String()]; ok {
 			bad += int64(m.Value)
 			all += m.N
 		} else if p, ok := f.phase(v); ok {
-			o := p.Ops[f.kind()]
+			o := p.Ops[f.opKind()]
 			bad += o.Errors()
-			all += failed(o) + o.OK + o.Aborts
+			all += failedOps(o) + o.OK + o.Aborts
 		}
 	}
 	return 100 * float64(bad) / float64(max(1, all))
@@ -31,7 +31,7 @@ func failedShare(f Metric, s Setting, trials []Trial) float64 {
 
 // whyTooFewClients returns a reason to exclude a trial if most errors in one of the metrics are operations that waited
 // for a free brownout client. Otherwise it returns "".
-func fewClients(v Trial, metrics []Metric) string {
+func whyTooFewClients(v Trial, metrics []Metric) string {
 	for _, f := range metrics {
 		if m := v.Values[f.Query.String()]; f.Name == metric.Errors && 2*m.Queued > m.Value {
 			return fmt.Sprintf("%.0f of %.0f errors are operations that waited for a free client: "+

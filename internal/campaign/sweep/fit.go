@@ -18,17 +18,17 @@ func (l Limit) excess(v float64) float64 {
 
 // A fittedLine is a weighted least-squares line of [Limit.excess] against the dose, fitted to all trials of some
 // points.
-type line struct {
-	x, y     float64 // weighted means of the dose and of the excess
-	slope    float64
-	weight   float64 // total weight of the trials
-	spread   float64 // weighted sum of squared deviations of the doses from x
-	variance float64 // variance of one trial around the line
-	t        float64 // Student's t quantile for confidence intervals; 0 if there are too few trials
+type fittedLine struct {
+	x, y       float64 // weighted means of the dose and of the excess
+	slope      float64
+	weight     float64 // total weight of the trials
+	sumSquares float64 // weighted sum of squared deviations of the doses from x
+	variance   float64 // variance of one trial around the line
+	t          float64 // Student's t quantile for confidence intervals; 0 if there are too few trials
 }
 
 // fit fits a line to the limit's excess at the points.
-func (l Limit) fit(points []Point) (f line) {
+func (l Limit) fit(points []Point) (f fittedLine) {
 	// Noise is proportional to the metric's value, so the weight falls with the square of that value.
 	weight := func(p Point) float64 { return float64(p.N) / square(1+l.excess(p.Mid)) }
 	trials := 0
@@ -41,10 +41,10 @@ func (l Limit) fit(points []Point) (f line) {
 	}
 	f.x, f.y = f.x/f.weight, f.y/f.weight
 	for _, p := range points {
-		f.spread += weight(p) * square(p.Dose-f.x)
+		f.sumSquares += weight(p) * square(p.Dose-f.x)
 		f.slope += weight(p) * (p.Dose - f.x) * (l.excess(p.Mid) - f.y)
 	}
-	f.slope /= f.spread
+	f.slope /= f.sumSquares
 	if trials <= 2 {
 		return f
 	}
@@ -59,36 +59,36 @@ func (l Limit) fit(points []Point) (f line) {
 func square(x float64) float64 { return x * x }
 
 // root returns the dose at which the line meets the limit.
-func (f line) root() float64 { return f.x - f.y/f.slope }
+func (f fittedLine) root() float64 { return f.x - f.y/f.slope }
 
 // linearRange returns the ratio of doses, on either side of the root, within which the curve is treated as straight.
 // The ratio is smaller for a steep curve, which bends where the fault begins to affect the store.
-func (f line) reach() float64 {
-	const figure = 0.1 // fraction by which the metric may change within the range
-	return min(max(1+figure/(f.slope*f.root()), 1.05), 1.5)
+func (f fittedLine) linearRange() float64 {
+	const maxChange = 0.1 // fraction by which the metric may change within the range
+	return min(max(1+maxChange/(f.slope*f.root()), 1.05), 1.5)
 }
 
 // slopeUncertainty returns the half-width of the slope's confidence interval, as a fraction of the slope.
-func (f line) doubt() float64 {
+func (f fittedLine) slopeUncertainty() float64 {
 	if f.t == 0 {
 		return math.Inf(1)
 	}
-	return f.t * math.Sqrt(f.variance/f.spread) / math.Abs(f.slope)
+	return f.t * math.Sqrt(f.variance/f.sumSquares) / math.Abs(f.slope)
 }
 
 // interval returns the range of doses at which the line's confidence band contains the limit (Fieller's method).
-func (f line) interval() (low, high float64) {
-	g := square(f.doubt())
+func (f fittedLine) interval() (low, high float64) {
+	g := square(f.slopeUncertainty())
 	if g >= 1 { // The slope's confidence interval includes 0.
 		return 0, math.Inf(1)
 	}
 	off := f.root() - f.x
-	half := math.Sqrt(g * (square(off) + (1-g)*f.spread/f.weight))
+	half := math.Sqrt(g * (square(off) + (1-g)*f.sumSquares/f.weight))
 	return f.x + (off-half)/(1-g), f.x + (off+half)/(1-g)
 }
 
 // intervalWidth returns the width of the root's confidence interval.
-func (f line) width() float64 {
+func (f fittedLine) intervalWidth() float64 {
 	low, high := f.interval()
 	return high - low
 }
@@ -96,29 +96,29 @@ func (f line) width() float64 {
 const (
 	// maxRatioToLimit is the largest ratio between a point's value and the limit at which the point still helps to
 	// locate the threshold.
-	far = 1.4
+	maxRatioToLimit = 1.4
 	// maxSlopeUncertainty is the uncertainty of the slope above which a fit tries points outside its linear range.
-	mostDoubt = 0.35
+	maxSlopeUncertainty = 0.35
 )
 
 // lineNear fits a line to points[at-1], points[at] and their neighbours. It adds the neighbours within the line's
 // linear range, and further ones while noise hides the slope. A further point is used only if it narrows the
 // threshold's confidence interval, which a point beyond a bend of the curve does not.
-func (l Limit) lineNear(points []Point, at int) line {
+func (l Limit) lineNear(points []Point, at int) fittedLine {
 	from, to := at-1, at // indexes of the first and the last point of the fit
 	best := l.fit(points[from : to+1])
 	centre := best.root()
-	away := func(i int) float64 {
-		if i < 0 || i == len(points) || apart(points[i].Mid, l.Value) > far {
+	distance := func(i int) float64 {
+		if i < 0 || i == len(points) || maxRatio(points[i].Mid, l.Value) > maxRatioToLimit {
 			return math.Inf(1)
 		}
-		return apart(points[i].Dose, centre)
+		return maxRatio(points[i].Dose, centre)
 	}
 	for {
-		below := away(from - 1)
-		above := away(to + 1)
+		below := distance(from - 1)
+		above := distance(to + 1)
 		next := min(below, above)
-		if math.IsInf(next, 1) || next > best.reach() && best.doubt() <= mostDoubt {
+		if math.IsInf(next, 1) || next > best.linearRange() && best.slopeUncertainty() <= maxSlopeUncertainty {
 			return best
 		}
 		if below < above {
@@ -128,7 +128,7 @@ func (l Limit) lineNear(points []Point, at int) line {
 		}
 		f := l.fit(points[from : to+1])
 		meets := f.slope > 0 && points[from].Dose <= f.root() && f.root() <= points[to].Dose
-		if meets && (next <= best.reach() || f.width() < best.width()) {
+		if meets && (next <= best.linearRange() || f.intervalWidth() < best.intervalWidth()) {
 			best = f
 		}
 	}

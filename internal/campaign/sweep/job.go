@@ -28,60 +28,60 @@ type Job struct {
 
 	Busy bool // whether to keep trials despite CPU use by other processes
 
-	mapped  bool           // whether the run belongs to a stability map; see [Design.Map]
-	queries []metric.Query // the queries whose values each trial stores
-	goals   []Metric       // the main metric and those of the limits
-	turns   []turn         // one for each trial if the trials share a cluster; otherwise nil
+	forMap     bool           // whether the run belongs to a stability map; see [Design.Map]
+	queries    []metric.Query // the queries whose values each trial stores
+	goals      []Metric       // the main metric and those of the limits
+	timeSlices []timeSlice    // one for each trial if the trials share a cluster; otherwise nil
 }
 
 // A timeSlice is the period of one trial in a run that holds several trials. Times are in nanoseconds.
-type turn struct {
-	start, end int64
-	faults     []string // IDs of the trial's faults
-	baseline   [2]int64 // start and end of the reference period; if zero, it is the baselineLength before the trial
-	before     int64
+type timeSlice struct {
+	start, end     int64
+	faults         []string // IDs of the trial's faults
+	baseline       [2]int64 // start and end of the reference period; if zero, it is the baselineLength before the trial
+	baselineLength int64
 }
 
 // Limits of one run on a long-running cluster. They bound the number of faults in a plan, and the work that is lost if
 // the run is killed.
 const (
-	maxFaults   = 100
-	longestTurn = 10 * time.Minute
+	maxFaults          = 100
+	maxSharedRunLength = 10 * time.Minute
 )
 
 // Job returns a run of the first trial or, on a long-running cluster, of as many as fit.
 func (d *Design) Job(next []Trial, version string) (Job, error) {
-	j, err := d.plan(next, version)
+	j, err := d.planJob(next, version)
 	// Use the same disk in every run: kvserver's default disk depends on its settings and on the faults.
 	if err == nil && j.Plan.Target.Kind == "kvserver" {
 		j.Plan.Target.Disk = cmp.Or(j.Plan.Target.Disk, plan.DiskSlowFS)
 	}
 	j.queries = d.queries()
-	j.mapped = d.Map
+	j.forMap = d.Map
 	j.goals = d.goals()
 	return j, err
 }
 
-func (d *Design) plan(next []Trial, version string) (Job, error) {
+func (d *Design) planJob(next []Trial, version string) (Job, error) {
 	if d.Sweep.Stairs > 0 {
-		return d.stairs(next, version)
+		return d.stairsJob(next, version)
 	}
 	if d.Sweep.Standing {
-		return d.standing(next, version)
+		return d.standingJob(next, version)
 	}
 	v := next[0]
-	sc, source, err := d.Sweep.Scenario(d.whole(v.Setting))
+	sc, source, err := d.Sweep.Scenario(d.completeLevels(v.Setting))
 	if err != nil {
 		return Job{}, err
 	}
 	j := Job{Name: v.name(), Source: source, Trials: next[:1]}
-	from := sc.Seed + uint64(v.Block) // All runs of a block share a seed, unless the seed is a factor.
-	j.Plan, err = scenarios.Resolve(sc, from, version)
+	runSeed := sc.Seed + uint64(v.Block) // All runs of a block share a seed, unless the seed is a factor.
+	j.Plan, err = scenarios.Resolve(sc, runSeed, version)
 	if err != nil || !v.Control {
 		return j, err
 	}
-	hurts := j.Plan.HurtsDisks()
-	if j.Plan, err = withoutFaults(sc, from, version); err == nil && hurts {
+	hasDiskFaults := j.Plan.HurtsDisks()
+	if j.Plan, err = withoutFaults(sc, runSeed, version); err == nil && hasDiskFaults {
 		// A control uses the same disk as the runs that it is compared with.
 		j.Plan.Target.Disk = cmp.Or(j.Plan.Target.Disk, plan.DiskSlowFS)
 	}
@@ -136,15 +136,15 @@ func withoutFaults(sc *scenarios.Scenario, seed uint64, version string) (*plan.P
 // checkStanding returns an error if the rest field is invalid, or if the sweep asks for a long-running cluster
 // (standing: true) and its trials cannot share one.
 func (d *Design) checkStanding() error {
-	if r := d.Sweep.Rest; r != 0 && (!d.Sweep.Standing || r < leastRest) {
+	if r := d.Sweep.Rest; r != 0 && (!d.Sweep.Standing || r < minRest) {
 		return d.Sweep.TooMuch(fmt.Sprintf("rest: %s needs standing: true and must be at least %s",
-			quantity.Duration(r), quantity.Duration(leastRest)), "for example, rest: 2s")
+			quantity.Duration(r), quantity.Duration(minRest)), "for example, rest: 2s")
 	}
 	if !d.Sweep.Standing {
 		return nil
 	}
-	for i, in := range d.inFault {
-		if !in {
+	for i, isFaultField := range d.isFaultField {
+		if !isFaultField {
 			return d.Sweep.TooMuch("standing: "+d.Sweep.Factors[i].Path+" cannot change on a running cluster",
 				"vary only fields of faults, or remove standing: true")
 		}
@@ -175,11 +175,11 @@ func (d *Design) checkStanding() error {
 }
 
 // minRest is the shortest fault-free time between two trials. Its second half is the next trial's baseline.
-const leastRest = time.Second
+const minRest = time.Second
 
 // restAfter returns how long a cluster runs without faults after a trial with the given fault kinds. baseline is the
 // length of the final part of that time, which the next trial is compared with.
-func (d *Design) rest(kinds []string) (whole, baseline time.Duration) {
+func (d *Design) restAfter(kinds []string) (total, baseline time.Duration) {
 	if r := d.Sweep.Rest; r > 0 {
 		return r, min(r/2, turns.Stretch)
 	}
@@ -188,52 +188,52 @@ func (d *Design) rest(kinds []string) (whole, baseline time.Duration) {
 
 // standingJob returns a job that runs trials in sequence on one long-running cluster. Each trial is preceded by a
 // fault-free period, which is its baseline.
-func (d *Design) standing(next []Trial, version string) (Job, error) {
+func (d *Design) standingJob(next []Trial, version string) (Job, error) {
 	var j Job
-	var all scenarios.Scenario
+	var combined scenarios.Scenario
 	at := time.Duration(0)
-	_, baseline := d.rest(nil)
+	_, baseline := d.restAfter(nil)
 	for _, v := range next {
-		sc, source, err := d.Sweep.Scenario(d.whole(v.Setting))
+		sc, source, err := d.Sweep.Scenario(d.completeLevels(v.Setting))
 		if err != nil {
 			return j, err
 		}
 		faults, length := sc.Timeline.Faults, sc.Timeline.Faulty()
 		if j.Trials == nil {
-			all = *sc
-			all.Timeline.Faults = nil
-			all.Expect = nil
-			all.Timeline.Baseline = max(all.Timeline.Baseline, turns.Calm)
+			combined = *sc
+			combined.Timeline.Faults = nil
+			combined.Expect = nil
+			combined.Timeline.Baseline = max(combined.Timeline.Baseline, turns.Calm)
 			// The run is named after its first trial, and marked as holding several.
 			j.Name = strings.Replace(v.name(), "-", "-standing-from-", 1)
 			j.Source = source
-		} else if len(all.Timeline.Faults)+len(faults) > maxFaults || at+length > longestTurn {
+		} else if len(combined.Timeline.Faults)+len(faults) > maxFaults || at+length > maxSharedRunLength {
 			break
 		}
-		t := turn{start: int64(at), end: int64(at + length), before: int64(baseline)}
+		t := timeSlice{start: int64(at), end: int64(at + length), baselineLength: int64(baseline)}
 		var kinds []string
 		if !v.Control {
 			for _, f := range faults {
 				f.At += at
-				all.Timeline.Faults = append(all.Timeline.Faults, f)
+				combined.Timeline.Faults = append(combined.Timeline.Faults, f)
 				kinds = append(kinds, f.Kind)
-				t.faults = append(t.faults, fmt.Sprintf("f%d", len(all.Timeline.Faults)))
+				t.faults = append(t.faults, fmt.Sprintf("f%d", len(combined.Timeline.Faults)))
 			}
 		}
 		j.Trials = append(j.Trials, v)
-		j.turns = append(j.turns, t)
-		rest, _ := d.rest(kinds)
+		j.timeSlices = append(j.timeSlices, t)
+		rest, _ := d.restAfter(kinds)
 		at += length + rest
 	}
-	zero := int64(all.Timeline.Warmup + all.Timeline.Baseline)
-	for i := range j.turns {
-		j.turns[i].start += zero
-		j.turns[i].end += zero
+	faultsStart := int64(combined.Timeline.Warmup + combined.Timeline.Baseline)
+	for i := range j.timeSlices {
+		j.timeSlices[i].start += faultsStart
+		j.timeSlices[i].end += faultsStart
 	}
 	// If the last trial is a control, extend the run to cover it.
-	all.Timeline.Recovery = max(all.Timeline.Recovery, time.Duration(j.turns[len(j.turns)-1].end-zero)-all.Timeline.Faulty())
+	combined.Timeline.Recovery = max(combined.Timeline.Recovery, time.Duration(j.timeSlices[len(j.timeSlices)-1].end-faultsStart)-combined.Timeline.Faulty())
 	var err error
-	j.Plan, err = scenarios.Resolve(&all, d.Sweep.Seed+uint64(next[0].Block), version)
+	j.Plan, err = scenarios.Resolve(&combined, d.Sweep.Seed+uint64(next[0].Block), version)
 	return j, err
 }
 
@@ -245,7 +245,7 @@ func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Durat
 		v.Run = j.Name
 		v.Verdict = res.Verdict
 		v.Took = int64(took) / int64(len(out))
-		v.Offered = offered(j.Plan.Load)
+		v.Offered = offeredRates(j.Plan.Load)
 		if unjudged != nil {
 			v.Verdict = run.Inconclusive
 			v.Excluded = unjudged.Error()
@@ -266,32 +266,32 @@ func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Durat
 	if err != nil {
 		return nil, err
 	}
-	if j.turns == nil {
+	if j.timeSlices == nil {
 		out[0].Phases = res.Phases
 		out[0].LeaderChanges = res.LeaderChanges
 		out[0].measure(rec.Source, j.queries)
-		invalid := unfit
-		if j.mapped {
-			invalid = unclassified
+		invalid := whyInvalid
+		if j.forMap {
+			invalid = whyUnclassified
 		}
 		out[0].Excluded = cmp.Or(invalid(res), j.hostBusy(&out[0], others))
 		if res.Recovery != nil {
 			out[0].Recovery = res.Recovery.Class
 		}
 	} else {
-		j.measureTurns(rec, res, others, out)
+		j.measureSlices(rec, res, others, out)
 	}
 	for i, v := range out {
-		out[i].Excluded = cmp.Or(v.Excluded, fewClients(v, j.goals))
+		out[i].Excluded = cmp.Or(v.Excluded, whyTooFewClients(v, j.goals))
 	}
 	return out, rec.Close()
 }
 
 // whyInvalid returns why a run's measurements cannot be used, or "" if they can. A failed expectation or a violated
 // guarantee does not invalidate them.
-func unfit(r run.Result) string {
+func whyInvalid(r run.Result) string {
 	switch {
-	case r.Verdict == run.Inconclusive && !onlyRead(r):
+	case r.Verdict == run.Inconclusive && !inconclusiveBecauseReadOnly(r):
 		return r.Why
 	case r.Load.Verdict == "starved":
 		return r.Load.Why
@@ -300,7 +300,7 @@ func unfit(r run.Result) string {
 	}
 	for _, f := range r.Faults {
 		// The verdict gives only its first reason, which may hide an unverified fault.
-		if why := unverified(f); why != "" && onlyRead(r) {
+		if why := whyUnverified(f); why != "" && inconclusiveBecauseReadOnly(r) {
 			return why
 		}
 	}
@@ -309,14 +309,14 @@ func unfit(r run.Result) string {
 
 // inconclusiveBecauseReadOnly reports whether a run is inconclusive because its clients read and never wrote. Such a
 // run shows nothing about consistency, but its latencies are valid.
-func onlyRead(r run.Result) bool {
+func inconclusiveBecauseReadOnly(r run.Result) bool {
 	return r.Reason == run.NothingSeen && slices.ContainsFunc(r.Phases, func(p run.Phase) bool {
 		return p.Ops["get"].OK > 0 && p.Ops["get"].Response.N == p.Ops["all"].Response.N
 	})
 }
 
 // whyUnverified returns why a fault is not known to have taken effect, or "" if it was verified.
-func unverified(f run.Fault) string {
+func whyUnverified(f run.Fault) string {
 	if f.Bit == run.BitYes {
 		return ""
 	}
@@ -324,7 +324,7 @@ func unverified(f run.Fault) string {
 }
 
 // maxForeignCPU is the largest fraction of the host's CPU time that other processes may use during a valid trial.
-const maxForeign = 0.3
+const maxForeignCPU = 0.3
 
 // hostBusy sets v.Foreign to the highest CPU share of other processes in the baseline and fault phases. It returns a
 // reason to exclude the trial if that share is too high and j.Busy is false, and otherwise "".
@@ -336,55 +336,55 @@ func (j Job) hostBusy(v *Trial, others turns.Others) string {
 			when = p.Name
 		}
 	}
-	if v.Foreign <= maxForeign || j.Busy {
+	if v.Foreign <= maxForeignCPU || j.Busy {
 		return ""
 	}
 	return fmt.Sprintf("other processes used %.0f %% of the host's CPU time in the %s phase (limit %.0f %%)",
-		100*v.Foreign, when, 100*maxForeign)
+		100*v.Foreign, when, 100*maxForeignCPU)
 }
 
 // perTrialReasons are the reasons for an inconclusive run on a shared cluster that do not invalidate all of its trials.
-var single = []run.Reason{run.HostBusy, run.FaultNotSeen, run.FaultUnmeasured, run.FaultNotMet, run.FaultNotHealed, run.FaultNotFired, run.Unsteady, run.LoadNotSent}
+var perTrialReasons = []run.Reason{run.HostBusy, run.FaultNotSeen, run.FaultUnmeasured, run.FaultNotMet, run.FaultNotHealed, run.FaultNotFired, run.Unsteady, run.LoadNotSent}
 
 // maxBaselineRatio is the largest ratio of a valid trial's baseline latency to the median baseline latency of its run.
-const restless = 1.5
+const maxBaselineRatio = 1.5
 
 // measureSlices fills in the phases, values and exclusion reasons of trials that share one run.
-func (j Job) measureTurns(rec *judge.Recording, res run.Result, others turns.Others, trials []Trial) {
+func (j Job) measureSlices(rec *judge.Recording, res run.Result, others turns.Others, trials []Trial) {
 	ops := rec.Scheduled()
 	deadline := judge.NewDeadline(ops, j.Plan)
 	var baseline []float64
 	for i := range trials {
 		v := &trials[i]
-		start, end, why := j.turns[i].activeSpan(res)
-		before := j.turns[i].baseline
+		start, end, why := j.timeSlices[i].activeSpan(res)
+		before := j.timeSlices[i].baseline
 		if before[1] == 0 {
-			before = [2]int64{start - j.turns[i].before, start}
+			before = [2]int64{start - j.timeSlices[i].baselineLength, start}
 		}
 		for _, p := range []run.Phase{{Name: "baseline", Start: before[0], End: before[1]}, {Name: "fault", Start: start, End: end}} {
 			p.Ops, _ = judge.Numbers(ops, deadline, 1, p.Start, p.End)
 			v.Phases = append(v.Phases, p)
 		}
-		if res.Verdict == run.Inconclusive && !slices.Contains(single, res.Reason) && !onlyRead(res) {
+		if res.Verdict == run.Inconclusive && !slices.Contains(perTrialReasons, res.Reason) && !inconclusiveBecauseReadOnly(res) {
 			why = res.Why
 		}
 		v.Excluded = cmp.Or(why, j.hostBusy(v, others))
 		baseline = append(baseline, float64(v.Phases[0].Ops["all"].Response.P50))
 		v.LeaderChanges = rec.LeaderChanges("", []metric.Span{{Start: start, End: end}})
-		v.measure(j.turns[i].own(rec.Source), j.queries)
+		v.measure(j.timeSlices[i].withOwnFaults(rec.Source), j.queries)
 	}
-	usual := stats.Median(baseline)
+	median := stats.Median(baseline)
 	for i := range trials {
-		if trials[i].Excluded == "" && baseline[i] > restless*usual {
+		if trials[i].Excluded == "" && baseline[i] > maxBaselineRatio*median {
 			trials[i].Excluded = fmt.Sprintf("unstable baseline: its latency was %.1f times that of the other trials",
-				baseline[i]/usual)
+				baseline[i]/median)
 		}
 	}
 }
 
 // activeSpan returns the period in which the time slice's faults were active. why is the reason to exclude the trial,
 // or "" if all of its faults were active and verified.
-func (t turn) activeSpan(res run.Result) (start, end int64, why string) {
+func (t timeSlice) activeSpan(res run.Result) (start, end int64, why string) {
 	start, end = t.start, t.end
 	for i, id := range t.faults {
 		k := slices.IndexFunc(res.Faults, func(f run.Fault) bool { return f.ID == id })
@@ -392,7 +392,7 @@ func (t turn) activeSpan(res run.Result) (start, end int64, why string) {
 			return start, end, "a fault was never active: " + id
 		}
 		f := res.Faults[k]
-		why = cmp.Or(unverified(f), why)
+		why = cmp.Or(whyUnverified(f), why)
 		if i == 0 {
 			start, end = f.Start, f.End
 		}

@@ -13,12 +13,12 @@ import (
 )
 
 // A control must differ from the runs that it is compared with only in having no fault.
-func TestAControlHasTheDiskOfTheOthers(t *testing.T) {
+func TestControlUsesSameDiskAsFaultyRuns(t *testing.T) {
 	for _, tt := range []struct{ name, vary, want string }{
 		{"faults of disks", "timeline.faults[0].disk.delay.add: [1ms, 10ms]", plan.DiskSlowFS},
 		{"as the scenario says", "timeline.faults[0].disk.delay.add: [1ms, 10ms]\n  target.disk: [plain]", plan.DiskPlain},
 	} {
-		d := design(t, "vary:\n  "+tt.vary+"\nrepeats: 1\n")
+		d := mustDesign(t, "vary:\n  "+tt.vary+"\nrepeats: 1\n")
 		for _, v := range d.Next(nil) {
 			j, err := d.Job([]Trial{v}, "v")
 			if err != nil {
@@ -33,8 +33,8 @@ func TestAControlHasTheDiskOfTheOthers(t *testing.T) {
 
 // TestListedSettingsMaySetDifferentFields covers sweeps over several stores, where one store has configuration fields
 // that another lacks.
-func TestListedSettingsNameWhatTheyNeed(t *testing.T) {
-	d := design(t, "vary:\n  - {target.kind: etcd, target.config.version: \"3.6\"}\n  - {target.config.reads: lease, seed: 100}\n")
+func TestListedSettingsMaySetDifferentFields(t *testing.T) {
+	d := mustDesign(t, "vary:\n  - {target.kind: etcd, target.config.version: \"3.6\"}\n  - {target.config.reads: lease, seed: 100}\n")
 	for _, v := range d.Next(nil) {
 		j, err := d.Job([]Trial{v}, "test")
 		if err != nil {
@@ -48,7 +48,7 @@ func TestListedSettingsNameWhatTheyNeed(t *testing.T) {
 	}
 }
 
-func TestTheSameFieldOfTwoFaultsHasTwoColumns(t *testing.T) {
+func TestSameFieldOfTwoFaultsGetsTwoColumns(t *testing.T) {
 	two := "[{at: 0s, for: 1s, disk.delay: {on: n1, add: 1ms}}, {at: 0s, for: 1s, disk.delay: {on: n2, add: 1ms}}]"
 	file := filepath.Join(t.TempDir(), "sweep.yaml")
 	text := "version: 1\nname: two\ntimeline: {faults: " + two + "}\nvary:\n  timeline.faults[0].disk.delay.add: [1ms]\n  timeline.faults[1].disk.delay.add: [2ms]\n"
@@ -72,7 +72,7 @@ func TestTheSameFieldOfTwoFaultsHasTwoColumns(t *testing.T) {
 	}
 }
 
-func TestRunsThatOnlyReadCount(t *testing.T) {
+func TestReadOnlyRunsAreValidTrials(t *testing.T) {
 	ops := func(ok, all int64) []run.Phase {
 		return []run.Phase{{Ops: map[string]run.Ops{"get": {OK: ok, Response: run.Quantiles{N: 10}}, "all": {OK: ok, Response: run.Quantiles{N: all}}}}}
 	}
@@ -88,7 +88,7 @@ func TestRunsThatOnlyReadCount(t *testing.T) {
 		{"all writes were refused", ops(10, 20), run.BitYes, "nothing observed"},
 	} {
 		r := run.Result{Verdict: run.Inconclusive, Reason: run.NothingSeen, Why: "nothing observed", Phases: tt.phases, Faults: []run.Fault{{Kind: "net.delay", Bit: tt.bit}}}
-		if got := unfit(r); !strings.HasPrefix(got, tt.want) || (got == "") != (tt.want == "") {
+		if got := whyInvalid(r); !strings.HasPrefix(got, tt.want) || (got == "") != (tt.want == "") {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}
 	}

@@ -171,7 +171,7 @@ func (f Metric) Title() string {
 		metric.Mean: "mean" + latency, metric.TrimmedMean: "trimmed mean" + latency,
 	}[f.Name]
 	name = cmp.Or(name, f.Name+latency)
-	if f.kind() != "all" {
+	if f.opKind() != "all" {
 		name += " of " + f.Op
 	}
 	if f.Shard != "" {

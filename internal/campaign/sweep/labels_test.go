@@ -9,7 +9,7 @@ import (
 )
 
 func TestFieldNames(t *testing.T) {
-	d := design(t, doses)
+	d := mustDesign(t, varyThreeDelays)
 	for path, want := range map[string]string{
 		"timeline.faults[0].disk.delay.add":      "added fsync latency",
 		"timeline.faults[1].disk.delay.add":      "added disk latency",
@@ -39,7 +39,7 @@ func TestFieldNames(t *testing.T) {
 			}
 		}
 	}
-	d = design(t, doses+"  timeline.faults[0].disk.delay.op: [fsync, write]\n")
+	d = mustDesign(t, varyThreeDelays+"  timeline.faults[0].disk.delay.op: [fsync, write]\n")
 	got := d.Legend(Setting{Levels: []string{"1ms", "write"}})
 	if want := "Added disk latency: 1ms, disk delay operation: write"; got != want {
 		t.Errorf("with two classes of operation: %q, want %q", got, want)

@@ -13,7 +13,7 @@ import (
 
 // Merge reads a sweep's shards from dirs or their subdirectories. notes lists skipped and missing shards.
 func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error) {
-	found, err := parts(dirs)
+	found, err := findSweepDirs(dirs)
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -27,20 +27,20 @@ func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error)
 	notes = set.Skipped
 	for _, part := range set.Parts {
 		dir := part.Dir
-		own, _, err := Load(dir)
+		shardDesign, _, err := Load(dir)
 		if err != nil {
 			return nil, nil, nil, err
 		}
-		d = own
-		some, err := Trials(dir)
+		d = shardDesign
+		shardTrials, err := Trials(dir)
 		if err != nil {
 			return nil, nil, nil, err
 		}
-		if left := len(own.Next(some)); left > 0 {
+		if left := len(shardDesign.Next(shardTrials)); left > 0 {
 			notes = append(notes, fmt.Sprintf("%s is incomplete; brownout sweep resumes it", dir))
 		}
 		// Upgrade the trials run by run: older versions did not count failed operations as timeouts.
-		for rest := some; len(rest) > 0; {
+		for rest := shardTrials; len(rest) > 0; {
 			n := 1
 			for n < len(rest) && rest[n].dir == rest[0].dir {
 				n++
@@ -51,14 +51,14 @@ func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error)
 			}
 			rest = rest[n:]
 		}
-		trials = append(trials, some...)
+		trials = append(trials, shardTrials...)
 	}
 	d.Shard = Shard{}
 	return d, trials, append(notes, set.Missing...), nil
 }
 
 // findSweepDirs returns the sweep directories among dirs and their subdirectories.
-func parts(dirs []string) ([]string, error) {
+func findSweepDirs(dirs []string) ([]string, error) {
 	found, none, err := shard.Find(dirs, StateFile)
 	if len(none) > 0 {
 		return nil, fmt.Errorf("%s: not a sweep: no %s in it or in its subdirectories", none[0], StateFile)
@@ -68,7 +68,7 @@ func parts(dirs []string) ([]string, error) {
 
 // RunDirs returns the run directories of the sweep in dir or of the sweeps below it, or none if there is no sweep.
 func RunDirs(dir string) (runs []string, err error) {
-	found, _ := parts([]string{dir}) // An error means that dir has no sweep, which is not an error here.
+	found, _ := findSweepDirs([]string{dir}) // An error means that dir has no sweep, which is not an error here.
 	for _, part := range found {
 		trials, err := Trials(part)
 		if err != nil {
@@ -132,7 +132,7 @@ func (d *Design) Mixed(trials []Trial) (how string, err error) {
 			return how, fmt.Errorf("%s cannot be merged across hosts, and has no ratio to a baseline: %s; "+
 				"merge the directories of one host", f, how)
 		}
-		if !f.Relative && !f.counts() {
+		if !f.Relative && !f.countsEvents() {
 			return how, fmt.Errorf("%s cannot be merged across hosts, only its ratio to each host's baseline: %s; "+
 				"merge the directories of one host, or use --relative", f, how)
 		}

@@ -9,9 +9,9 @@ import (
 
 // writeShard simulates one shard of a sweep on a host and stores it in folder/name. slower multiplies the host's median
 // put latency.
-func part(t *testing.T, folder, name, more string, shard Shard, host string, slower float64) {
+func writeShard(t *testing.T, folder, name, more string, shard Shard, host string, slower float64) {
 	t.Helper()
-	d, err := load(t, more, shard)
+	d, err := loadDesign(t, more, shard)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -21,7 +21,7 @@ func part(t *testing.T, folder, name, more string, shard Shard, host string, slo
 		t.Fatal(err)
 	}
 	defer s.Close()
-	for _, v := range (world{noise: 0.02, slower: steady(2)}).play(t, d) {
+	for _, v := range (fakeStore{noise: 0.02, slowdown: constantSlowdown(2)}).runSweep(t, d) {
 		v.Host = host
 		for _, p := range v.Phases {
 			put := p.Ops["put"]
@@ -39,7 +39,7 @@ func part(t *testing.T, folder, name, more string, shard Shard, host string, slo
 }
 
 func TestMerge(t *testing.T) {
-	const absolute, relative = doses + "repeats: 4\nuntil: p50(put) ±50%\n", doses + "repeats: 4\nuntil: p50(put) / baseline ±50%\n"
+	const absolute, relative = varyThreeDelays + "repeats: 4\nuntil: p50(put) ±50%\n", varyThreeDelays + "repeats: 4\nuntil: p50(put) / baseline ±50%\n"
 	for _, tt := range []struct {
 		name, more string
 		second     string  // host of the second shard
@@ -53,10 +53,10 @@ func TestMerge(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
-			part(t, dir, "1", tt.more, Shard{I: 1, Of: 2}, "a", 1)
-			part(t, dir, "2", tt.more, Shard{I: 2, Of: 2}, tt.second, tt.slower)
-			part(t, dir, "3", tt.more, Shard{I: 2, Of: 2}, "a", 1)
-			part(t, dir, "4", doses+"repeats: 1\n", Shard{}, "a", 1)
+			writeShard(t, dir, "1", tt.more, Shard{I: 1, Of: 2}, "a", 1)
+			writeShard(t, dir, "2", tt.more, Shard{I: 2, Of: 2}, tt.second, tt.slower)
+			writeShard(t, dir, "3", tt.more, Shard{I: 2, Of: 2}, "a", 1)
+			writeShard(t, dir, "4", varyThreeDelays+"repeats: 1\n", Shard{}, "a", 1)
 			d, trials, notes, err := Merge([]string{dir})
 			if err != nil || len(trials) != 16 {
 				t.Fatalf("%d visits, %v; want 16", len(trials), err)
@@ -73,10 +73,10 @@ func TestMerge(t *testing.T) {
 	}
 }
 
-func TestMergeSaysWhatIsMissing(t *testing.T) {
+func TestMergeReportsMissingShards(t *testing.T) {
 	dir := t.TempDir()
-	part(t, dir, "1", doses, Shard{I: 1, Of: 3}, "a", 1)
-	part(t, dir, "3", doses, Shard{I: 3, Of: 3}, "a", 1)
+	writeShard(t, dir, "1", varyThreeDelays, Shard{I: 1, Of: 3}, "a", 1)
+	writeShard(t, dir, "3", varyThreeDelays, Shard{I: 3, Of: 3}, "a", 1)
 	if _, _, notes, err := Merge([]string{filepath.Join(dir, "1"), filepath.Join(dir, "3")}); err != nil ||
 		strings.Join(notes, "") != "shard 2 of 3 is missing" {
 		t.Errorf("%q, %v", notes, err)
@@ -88,12 +88,12 @@ func TestMergeSaysWhatIsMissing(t *testing.T) {
 
 // TestMergeKeepsTheSweepWithMostShards checks that the number of shards decides which sweep is merged, not the order of
 // the directories.
-func TestMergeGoesByMostParts(t *testing.T) {
+func TestMergeKeepsTheSweepWithMostShards(t *testing.T) {
 	dir := t.TempDir()
-	part(t, dir, "1", doses+"repeats: 1\n", Shard{}, "a", 1)
-	part(t, dir, "2", doses, Shard{I: 1, Of: 3}, "a", 1)
-	part(t, dir, "3", doses, Shard{I: 1, Of: 2}, "a", 1)
-	part(t, dir, "4", doses, Shard{I: 2, Of: 2}, "a", 1)
+	writeShard(t, dir, "1", varyThreeDelays+"repeats: 1\n", Shard{}, "a", 1)
+	writeShard(t, dir, "2", varyThreeDelays, Shard{I: 1, Of: 3}, "a", 1)
+	writeShard(t, dir, "3", varyThreeDelays, Shard{I: 1, Of: 2}, "a", 1)
+	writeShard(t, dir, "4", varyThreeDelays, Shard{I: 2, Of: 2}, "a", 1)
 	_, _, notes, err := Merge([]string{dir})
 	want := "skipped 1: its file or its --set overrides differ\nskipped 2: it is shard 1/3, but the others belong to " +
 		"a split into 2"

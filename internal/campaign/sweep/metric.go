@@ -54,17 +54,17 @@ func (f Metric) Unit() string {
 
 // countsEvents reports whether the metric is a count of events (operation outcomes or leader changes), which is often
 // 0.
-func (f Metric) counts() bool { return f.IsOutcome() || f.Name == metric.LeaderChanges }
+func (f Metric) countsEvents() bool { return f.IsOutcome() || f.Name == metric.LeaderChanges }
 
 // Of returns the metric's value in a trial, and whether the trial has it.
 func (f Metric) Of(v Trial) (float64, bool) {
 	if !f.Relative {
 		return f.absolute(v)
 	}
-	value, ok := f.evened(v)
+	value, ok := f.arrivalCorrected(v)
 	f.Query = f.In(f.Reference())
-	was, known := f.evened(v)
-	return value / was, ok && known && was > 0
+	reference, known := f.arrivalCorrected(v)
+	return value / reference, ok && known && reference > 0
 }
 
 // absolute returns the metric's value in a trial without dividing it by a reference, and whether the trial has it.
@@ -80,15 +80,15 @@ func (f Metric) absolute(v Trial) (float64, bool) {
 }
 
 // arrivalCorrected is like absolute, but applies [arrivalCorrection] to the throughput of a whole phase.
-func (f Metric) evened(v Trial) (float64, bool) {
+func (f Metric) arrivalCorrected(v Trial) (float64, bool) {
 	value, ok := f.absolute(v)
 	if p, whole := f.phase(v); whole && f.Name == metric.Throughput && f.Shard == "" {
-		value *= evenArrivals(p, f.kind(), v.Offered[f.kind()])
+		value *= arrivalCorrection(p, f.opKind(), v.Offered[f.opKind()])
 	}
 	return value, ok
 }
 
-func (f Metric) kind() string { return cmp.Or(f.Op, metric.All) }
+func (f Metric) opKind() string { return cmp.Or(f.Op, metric.All) }
 
 // phase returns the trial's phase that the metric is measured in. The default is the fault phase, or the baseline if
 // the trial has no fault phase.

@@ -21,16 +21,16 @@ func (f Metric) fromPhases(v Trial) (float64, bool) {
 		return float64(v.LeaderChanges), true
 	}
 	p, ok := f.phase(v)
-	value, known := f.in(v, p)
+	value, known := f.fromPhase(v, p)
 	return value, ok && known
 }
 
 // fromPhase returns the metric's value from the statistics of one phase, and whether the value is known.
-func (f Metric) in(v Trial, p run.Phase) (float64, bool) {
+func (f Metric) fromPhase(v Trial, p run.Phase) (float64, bool) {
 	// An operation kind is missing from Ops if the store completed no operation of that kind.
-	o := p.Ops[f.kind()]
+	o := p.Ops[f.opKind()]
 	ok := len(p.Ops) > 0
-	q, timed := v.latency(p, f.kind(), f.Service)
+	q, timed := v.latency(p, f.opKind(), f.Service)
 	switch f.Name {
 	case "p50":
 		return float64(q.P50), timed
@@ -81,7 +81,7 @@ func (v Trial) latency(p run.Phase, kind string, service bool) (run.Quantiles, b
 func (d *Design) upgrade(fsys fs.FS, trials []Trial) error {
 	uncharged := func(v Trial) bool {
 		return v.Values == nil && v.Charged == nil &&
-			slices.ContainsFunc(v.Phases, func(p run.Phase) bool { return failed(p.Ops[metric.All]) > 0 })
+			slices.ContainsFunc(v.Phases, func(p run.Phase) bool { return failedOps(p.Ops[metric.All]) > 0 })
 	}
 	if !slices.ContainsFunc(trials, uncharged) {
 		return nil

@@ -17,34 +17,34 @@ const (
 // same and neighbouring doses, as after a stall of the host. suspect lists the points that had such trials. One outlier
 // would tilt a line that is fitted to few trials. A monotonic curve has no outliers, however steep it is. Metrics that
 // may be 0, such as a count of elections, are not filtered.
-func withoutOutliers(f Metric, points []Point) (kept, doubted []Point) {
+func withoutOutliers(f Metric, points []Point) (kept, suspect []Point) {
 	if f.MayBeZero() {
 		return points, nil
 	}
-	most := max(outlierRatio, math.Exp(outlierSDs*noise(points)))
+	maxDeviation := max(outlierRatio, math.Exp(outlierSDs*estimateNoise(points)))
 	for i, p := range points {
-		usual := stats.Median(around(points, i))
-		values := slices.DeleteFunc(slices.Clone(p.values), func(v float64) bool { return apart(v, usual) > most })
-		if p.N > 1 && apart(slices.Min(p.values), slices.Max(p.values)) <= most {
+		median := stats.Median(nearbyValues(points, i))
+		values := slices.DeleteFunc(slices.Clone(p.values), func(v float64) bool { return maxRatio(v, median) > maxDeviation })
+		if p.N > 1 && maxRatio(slices.Min(p.values), slices.Max(p.values)) <= maxDeviation {
 			values = p.values // The point's trials agree with each other, so keep them all.
 		}
-		if len(values) < p.N || p.N == 2 && apart(p.values[0], p.values[1]) > most {
-			doubted = append(doubted, p)
+		if len(values) < p.N || p.N == 2 && maxRatio(p.values[0], p.values[1]) > maxDeviation {
+			suspect = append(suspect, p)
 		}
 		switch {
 		case p.N > 1 && len(values) == 0:
 			// All trials look like outliers and the wrong ones cannot be identified, so keep the point.
 			kept = append(kept, p)
 		case len(values) > 0:
-			kept = append(kept, p.with(f, values))
+			kept = append(kept, p.withValues(f, values))
 		}
 	}
-	return kept, doubted
+	return kept, suspect
 }
 
 // nearbyValues returns the values of points[at]. If they are too few to outvote an outlier, it adds the medians of up
 // to two points on either side.
-func around(points []Point, at int) []float64 {
+func nearbyValues(points []Point, at int) []float64 {
 	values := slices.Clone(points[at].values)
 	if len(values) > 2 {
 		return values
@@ -57,22 +57,22 @@ func around(points []Point, at int) []float64 {
 
 // estimateNoise estimates the standard deviation of the logarithms of a curve's values. It uses the median difference
 // between two trials of the same dose, which is robust to outliers. It returns 0 if there are too few such pairs.
-func noise(points []Point) float64 {
+func estimateNoise(points []Point) float64 {
 	// Two samples of a normal distribution differ by a median of 0.954 standard deviations.
-	const least, medianSDs = 5, 0.954
+	const minPairs, medianSDs = 5, 0.954
 	var steps []float64
 	for _, p := range points {
 		for i := 1; i < p.N; i++ {
-			steps = append(steps, math.Log(apart(p.values[i-1], p.values[i])))
+			steps = append(steps, math.Log(maxRatio(p.values[i-1], p.values[i])))
 		}
 	}
-	if len(steps) < least {
+	if len(steps) < minPairs {
 		return 0
 	}
 	return stats.Median(steps) / medianSDs
 }
 
-func trialsOf(points []Point) (n int) {
+func countTrials(points []Point) (n int) {
 	for _, p := range points {
 		n += p.N
 	}

@@ -3,7 +3,7 @@ package sweep
 import "testing"
 
 func TestOutliers(t *testing.T) {
-	l := design(t, doses+zone).Limits[0]
+	l := mustDesign(t, varyThreeDelays+throughputLimits).Limits[0]
 	for _, tt := range []struct {
 		name             string
 		curve            [][]float64
@@ -18,11 +18,11 @@ func TestOutliers(t *testing.T) {
 	} {
 		var points []Point
 		for i, values := range tt.curve {
-			points = append(points, Point{Dose: float64(i + 1)}.with(l.Metric, values))
+			points = append(points, Point{Dose: float64(i + 1)}.withValues(l.Metric, values))
 		}
-		if c := Cross(l, points); c.Outliers != tt.outliers || len(c.doubted) != tt.doubts ||
-			c.Runs != trialsOf(points) {
-			t.Errorf("%s: %d outliers of %d runs, %d doses to repeat; want %d and %d", tt.name, c.Outliers, c.Runs, len(c.doubted), tt.outliers, tt.doubts)
+		if c := Cross(l, points); c.Outliers != tt.outliers || len(c.suspect) != tt.doubts ||
+			c.Runs != countTrials(points) {
+			t.Errorf("%s: %d outliers of %d runs, %d doses to repeat; want %d and %d", tt.name, c.Outliers, c.Runs, len(c.suspect), tt.outliers, tt.doubts)
 		}
 	}
 }

@@ -108,14 +108,14 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 			return
 		}
 		m := Measured{Setting: d.Label(s), Legend: d.Legend(s), N: p.N, Mean: p.Mid}
-		m.Failed = failedShare(d.Metric, s, trials)
+		m.Failed = failedPercent(d.Metric, s, trials)
 		if p.N > 1 {
 			m.Low, m.High = p.Low, p.High
 		}
 		r.Settings = append(r.Settings, m)
 	}
 	for _, c := range d.Curves(trials) {
-		for _, s := range d.inOrder(c) {
+		for _, s := range d.sortedByDose(c) {
 			measure(s)
 		}
 		for _, l := range d.Limits {
@@ -133,8 +133,8 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 // Largest ratios between the two tested doses around a threshold at which a line through them is trusted. A search
 // allows a larger ratio, because it has tested that the curve is straight there. It ends with a ratio of at most 1.66.
 const (
-	nearInGrid   = 1.25
-	nearInSearch = 1.7
+	maxFitRatioInGrid   = 1.25
+	maxFitRatioInSearch = 1.7
 )
 
 // crossing returns a limit's threshold as it is reported: the fitted dose if the tested doses on both sides are close
@@ -144,18 +144,18 @@ func (d *Design) crossing(l Limit, points []Point) Crossing {
 	if !c.Found {
 		return c
 	}
-	near := nearInGrid
+	maxFitRatio := maxFitRatioInGrid
 	if d.Sweep.Search {
-		near = nearInSearch
+		maxFitRatio = maxFitRatioInSearch
 	}
-	a, b := c.beside[0], c.beside[1]
+	a, b := c.bracket[0], c.bracket[1]
 	low, high := d.scale.value(a.Levels[d.Dose]), d.scale.value(b.Levels[d.Dose])
-	if c.leap || high/low > near {
+	if c.jumps || high/low > maxFitRatio {
 		c.Between = true
 		c.Low = low
 		c.High = high
 		c.Dose = min(max(c.Dose, low), high)
-		c.Sure = l.sure(a) && l.sure(b)
+		c.Sure = l.sideIsCertain(a) && l.sideIsCertain(b)
 	}
 	return c
 }
@@ -179,7 +179,7 @@ func (d *Design) Metrics() (out []Metric) {
 	all := d.goals()
 	for _, name := range []string{"throughput", "p50", "p99"} {
 		all = append(all, Metric{
-			Query:    metric.Of(name, d.Metric.kind(), metric.Period{}),
+			Query:    metric.Of(name, d.Metric.opKind(), metric.Period{}),
 			Relative: d.Metric.Relative,
 		})
 	}
@@ -195,7 +195,7 @@ func (d *Design) Metrics() (out []Metric) {
 func (d *Design) FormatDose(v float64) string { return d.scale.print(v) }
 
 // sortedByDose returns a curve's settings in ascending order of dose.
-func (d *Design) inOrder(c Curve) []Setting {
+func (d *Design) sortedByDose(c Curve) []Setting {
 	out := slices.Clone(c.Doses)
 	if d.Dose >= 0 {
 		slices.SortStableFunc(out, func(a, b Setting) int {
@@ -220,7 +220,7 @@ func (d *Design) WriteTables(dir string, trials []Trial) error {
 	var more []export.Column
 	var scales []*scale
 	for i, f := range d.Sweep.Factors {
-		name := strings.NewReplacer(".", "_", "[", "_", "]", "").Replace(d.nameOf(i, inFault))
+		name := strings.NewReplacer(".", "_", "[", "_", "]", "").Replace(d.uniqueName(i, pathWithinFault))
 		levels := f.Levels
 		if i == d.Dose {
 			levels = levels[:1] // The first level determines the unit; a search adds levels with the same unit.

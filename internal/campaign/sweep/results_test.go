@@ -19,7 +19,7 @@ import (
 )
 
 // loadDiskDelayDesign returns the design of a sweep file that consists of a disk delay scenario followed by rest.
-func varying(t *testing.T, rest string, allowed int) (*Design, error) {
+func loadDiskDelayDesign(t *testing.T, rest string, allowed int) (*Design, error) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "sweep.yaml")
 	const scenario = "version: 1\nname: s\ntimeline:\n  baseline: 2s\n" +
@@ -34,9 +34,9 @@ func varying(t *testing.T, rest string, allowed int) (*Design, error) {
 	return New(s, Shard{}, allowed)
 }
 
-const delays = "vary:\n  timeline.faults[0].disk.delay.add: "
+const varyDelayPrefix = "vary:\n  timeline.faults[0].disk.delay.add: "
 
-func TestAThresholdBetweenTestedValuesIsTheirRange(t *testing.T) {
+func TestThresholdBetweenDistantValuesIsReportedAsRange(t *testing.T) {
 	for _, tt := range []struct {
 		name, values string
 		rate         func(ms float64) float64
@@ -47,7 +47,7 @@ func TestAThresholdBetweenTestedValuesIsTheirRange(t *testing.T) {
 		{"less is worse", "[3ms, 10ms, 30ms]", func(ms float64) float64 { return 70 + ms }, 10e6, 30e6},
 		{"values near the limit", "[18ms, 19ms, 21ms, 22ms]", func(ms float64) float64 { return 100 - ms/2 }, 0, 0},
 	} {
-		d, err := varying(t, delays+tt.values+"\nlimits: [throughput < 90/s]\n", 100)
+		d, err := loadDiskDelayDesign(t, varyDelayPrefix+tt.values+"\nlimits: [throughput < 90/s]\n", 100)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -65,8 +65,8 @@ func TestAThresholdBetweenTestedValuesIsTheirRange(t *testing.T) {
 	}
 }
 
-func TestTheTableHasTheRunsIDAndEachTrialsCulprit(t *testing.T) {
-	d, err := varying(t, delays+"[3ms, 30ms]\nstanding: true\n", 100)
+func TestTableHasRunIDAndCulpritOfEachTrial(t *testing.T) {
+	d, err := loadDiskDelayDesign(t, varyDelayPrefix+"[3ms, 30ms]\nstanding: true\n", 100)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +105,7 @@ func TestTheTableHasTheRunsIDAndEachTrialsCulprit(t *testing.T) {
 	}
 }
 
-func TestRefusalsAreNotLowLatency(t *testing.T) {
+func TestRefusedOperationsCountAsTimeoutsInLatency(t *testing.T) {
 	p, err := json.Marshal(plan.Plan{Load: plan.Load{Timeout: time.Second}})
 	if err != nil {
 		t.Fatal(err)
@@ -137,14 +137,14 @@ func TestRefusalsAreNotLowLatency(t *testing.T) {
 	}
 }
 
-func TestAHugeSweepIsRefusedWithItsSize(t *testing.T) {
+func TestHugeSweepErrorGivesRunCountAndDuration(t *testing.T) {
 	var values []string
 	for i := range 1000 {
 		values = append(values, fmt.Sprint(i+1))
 	}
 	list := "[" + strings.Join(values, ", ") + "]\n"
 	// Only the first value of each factor is parsed; most of these node counts would be errors.
-	_, err := varying(t, "vary:\n  seed: "+list+"  target.nodes: "+list+"  workload.keys.count: "+list, 1<<62)
+	_, err := loadDiskDelayDesign(t, "vary:\n  seed: "+list+"  target.nodes: "+list+"  workload.keys.count: "+list, 1<<62)
 	if err == nil || !strings.Contains(err.Error(), "2000000000 runs and ") ||
 		!strings.Contains(err.Error(), " years; the limit is") {
 		t.Errorf("%v", err)
@@ -154,7 +154,7 @@ func TestAHugeSweepIsRefusedWithItsSize(t *testing.T) {
 	}
 }
 
-func TestRunDirsAreThoseOfTheTable(t *testing.T) {
+func TestRunDirsListsOnlyMeasuredRuns(t *testing.T) {
 	folder := t.TempDir()
 	dir := filepath.Join(folder, "s")
 	measured := []Trial{{Phases: []run.Phase{{Name: "fault"}}}, {Phases: []run.Phase{{Name: "fault"}}}}

@@ -18,11 +18,11 @@ type scale struct {
 // scales has a scale for each kind of number that a scenario can contain.
 var scales = []scale{
 	{"", parseNumber, func(v float64) string { return strconv.FormatInt(int64(math.Round(v)), 10) }},
-	number("ns", quantity.ParseDuration, quantity.Duration),
-	number("bytes", quantity.ParseSize, quantity.Size),
-	number("bits_per_s", quantity.ParseBitRate, quantity.BitRate),
-	number("bytes_per_s", quantity.ParseByteRate, quantity.ByteRate),
-	number("percent", quantity.ParsePercent, quantity.Percent),
+	newScale("ns", quantity.ParseDuration, quantity.Duration),
+	newScale("bytes", quantity.ParseSize, quantity.Size),
+	newScale("bits_per_s", quantity.ParseBitRate, quantity.BitRate),
+	newScale("bytes_per_s", quantity.ParseByteRate, quantity.ByteRate),
+	newScale("percent", quantity.ParsePercent, quantity.Percent),
 	{"per_s", func(s string) (float64, error) { r, err := quantity.ParseRate(s); return r.PerS, err }, quantity.PerSecond},
 	{"percent_of_max", func(s string) (float64, error) { r, err := quantity.ParseRate(s); return r.OfMax, err }, func(v float64) string { return quantity.Rate{OfMax: v}.String() }},
 	{"factor", quantity.ParseFactor, func(v float64) string { return quantity.Digits(v) + "x" }},
@@ -36,7 +36,7 @@ func parseNumber(s string) (float64, error) {
 	return strconv.ParseFloat(s, 64)
 }
 
-func number[T ~int64 | ~float64](unit string, parse func(string) (T, error), print func(T) string) scale {
+func newScale[T ~int64 | ~float64](unit string, parse func(string) (T, error), print func(T) string) scale {
 	return scale{unit, func(s string) (float64, error) { v, err := parse(s); return float64(v), err }, func(v float64) string { return print(T(v)) }}
 }
 

@@ -17,18 +17,18 @@ var slowdowns = map[string]func(ms float64) float64{
 	"slowly":            func(ms float64) float64 { return math.Pow(1+ms/3, 0.7) },
 }
 
-const zone = "limits: [throughput(put) < 90% of baseline, throughput(put) < 50% of baseline]\n"
+const throughputLimits = "limits: [throughput(put) < 90% of baseline, throughput(put) < 50% of baseline]\n"
 
 // withCurve returns a copy of the fake store whose slowdown is the given function of the dose in milliseconds.
-func (w world) of(slowdown func(ms float64) float64, d *Design) world {
-	w.slower = func(levels []string, _ int) float64 { return slowdown(d.scale.value(levels[0]) / 1e6) }
+func (w fakeStore) withCurve(slowdown func(ms float64) float64, d *Design) fakeStore {
+	w.slowdown = func(levels []string, _ int) float64 { return slowdown(d.scale.value(levels[0]) / 1e6) }
 	return w
 }
 
-func find(t *testing.T, w world, more string, slowdown func(float64) float64) (found []Crossing, runs int) {
+func findCrossings(t *testing.T, w fakeStore, more string, slowdown func(float64) float64) (found []Crossing, runs int) {
 	t.Helper()
-	d := design(t, more)
-	done := w.of(slowdown, d).play(t, d)
+	d := mustDesign(t, more)
+	done := w.withCurve(slowdown, d).runSweep(t, d)
 	c := d.Curves(done)[0]
 	for _, l := range d.Limits {
 		found = append(found, Cross(l, d.Points(c, l.Metric, done)))
@@ -38,7 +38,7 @@ func find(t *testing.T, w world, more string, slowdown func(float64) float64) (f
 
 // TestSearchFindsTheThresholds checks, with many seeds, that a search finds the doses at which throughput falls by 10 %
 // and by 50 %. It may use an eighth of the runs that an equally precise grid needs.
-func TestSearchFindsTheDoses(t *testing.T) {
+func TestSearchFindsTheThresholds(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -46,21 +46,21 @@ func TestSearchFindsTheDoses(t *testing.T) {
 	const seeds = 25
 	for _, tt := range []struct {
 		name, doses, repeats string
-		world
+		fakeStore
 		grid int
 	}{
-		{"noise", "100us, 3ms, 100ms", "2 to 10", world{noise: 0.03}, 610},
-		{"few visits", "200us, 10ms, 100ms", "1 to 3", world{noise: 0.01}, 280},
-		{"stalls", "200us, 10ms, 100ms", "1 to 5", world{noise: 0.01, stalls: 0.05}, 400},
+		{"noise", "100us, 3ms, 100ms", "2 to 10", fakeStore{noise: 0.03}, 610},
+		{"few visits", "200us, 10ms, 100ms", "1 to 3", fakeStore{noise: 0.01}, 280},
+		{"stalls", "200us, 10ms, 100ms", "1 to 5", fakeStore{noise: 0.01, stallRate: 0.05}, 400},
 	} {
-		d := design(t, "vary:\n  timeline.faults[0].disk.delay.add: ["+tt.doses+"]\nsearch: true\nrepeats: "+tt.repeats+"\n"+zone)
+		d := mustDesign(t, "vary:\n  timeline.faults[0].disk.delay.add: ["+tt.doses+"]\nsearch: true\nrepeats: "+tt.repeats+"\n"+throughputLimits)
 		for name, slowdown := range slowdowns {
 			t.Run(tt.name+", "+name, func(t *testing.T) {
 				t.Parallel()
-				w := tt.world
+				w := tt.fakeStore
 				var near, held, runs int
 				for w.seed = range uint64(seeds) {
-					done := w.of(slowdown, d).play(t, d)
+					done := w.withCurve(slowdown, d).runSweep(t, d)
 					runs += len(done)
 					for i, z := range d.Results(done, "").Zones {
 						crosses := func(a, b float64) bool {
@@ -83,10 +83,10 @@ func TestSearchFindsTheDoses(t *testing.T) {
 	}
 }
 
-func TestASearchGoesOnWithoutADoseThatNeverCounts(t *testing.T) {
-	d := design(t, "vary:\n  timeline.faults[0].disk.delay.add: [1ms, 100ms]\nsearch: true\nretries: 1\n"+zone)
-	w := world{unfit: func(v Trial) bool { return !v.Control && v.Levels[0] != "1ms" && v.Levels[0] != "100ms" }}
-	done := w.of(slowdowns["a threshold"], d).play(t, d)
+func TestSearchContinuesWhenADoseIsAlwaysInconclusive(t *testing.T) {
+	d := mustDesign(t, "vary:\n  timeline.faults[0].disk.delay.add: [1ms, 100ms]\nsearch: true\nretries: 1\n"+throughputLimits)
+	w := fakeStore{isInvalid: func(v Trial) bool { return !v.Control && v.Levels[0] != "1ms" && v.Levels[0] != "100ms" }}
+	done := w.withCurve(slowdowns["a threshold"], d).runSweep(t, d)
 	if r := d.Results(done, ""); r.Trials-r.Counted != 2*len(d.Limits) || !r.Zones[0].Found {
 		t.Errorf("%+v; want two visits of the dose that each limit asks for, and a zone by the others", r)
 	}
@@ -94,11 +94,11 @@ func TestASearchGoesOnWithoutADoseThatNeverCounts(t *testing.T) {
 
 // In TestSearchRepeatsLowestDoseNearTheLimit, the metric at the lowest dose is so close to the limit that a few noisy
 // trials can fall on the wrong side.
-func TestASearchMakesSureOfItsEnds(t *testing.T) {
-	d := design(t, "vary:\n  timeline.faults[0].disk.delay.add: [1ms, 100ms]\nsearch: true\nrepeats: 2 to 8\nlimits: [throughput(put) < 90% of baseline]\n")
-	done := world{noise: 0.05, seed: 1}.of(func(ms float64) float64 { return 1.11 + ms/1000 }, d).play(t, d)
-	if got := tallyOf(Setting{Levels: []string{"1ms"}}, done); got.fit < 3 {
-		t.Errorf("%d visits of the least dose, want more than the fewest", got.fit)
+func TestSearchRepeatsLowestDoseNearTheLimit(t *testing.T) {
+	d := mustDesign(t, "vary:\n  timeline.faults[0].disk.delay.add: [1ms, 100ms]\nsearch: true\nrepeats: 2 to 8\nlimits: [throughput(put) < 90% of baseline]\n")
+	done := fakeStore{noise: 0.05, seed: 1}.withCurve(func(ms float64) float64 { return 1.11 + ms/1000 }, d).runSweep(t, d)
+	if got := tallyOf(Setting{Levels: []string{"1ms"}}, done); got.valid < 3 {
+		t.Errorf("%d visits of the least dose, want more than the fewest", got.valid)
 	}
 }
 
@@ -125,16 +125,16 @@ func TestCrossings(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			more := "vary:\n  timeline.faults[0].disk.delay.add: [100us, 300us, 1ms, 2ms, 5ms, 10ms, 30ms, 100ms, 300ms]\nrepeats: 5\nlimits: ['" + tt.limit + "']\n"
-			if found, _ := find(t, world{noise: 0.02}, more, tt.slowdown); !tt.check(found[0]) {
+			if found, _ := findCrossings(t, fakeStore{noise: 0.02}, more, tt.slowdown); !tt.check(found[0]) {
 				t.Errorf("%+v", found[0])
 			}
 		})
 	}
 }
 
-func TestAVisitsLineHasTheFigureOfTheLimits(t *testing.T) {
-	d := design(t, "vary:\n  timeline.faults[0].disk.delay.add: [8ms]\nuntil: p50(put) ±5%\n"+zone)
-	for _, v := range (world{}).of(slowdowns["from the first on"], d).play(t, d) {
+func TestProgressLineShowsLimitMetricOnce(t *testing.T) {
+	d := mustDesign(t, "vary:\n  timeline.faults[0].disk.delay.add: [8ms]\nuntil: p50(put) ±5%\n"+throughputLimits)
+	for _, v := range (fakeStore{}).withCurve(slowdowns["from the first on"], d).runSweep(t, d) {
 		if line := d.Line(v); !v.Control && strings.Count(line, "throughput(put) / baseline 0.5x") != 1 {
 			t.Errorf("%q; want the throughput once", line)
 		}
@@ -143,11 +143,11 @@ func TestAVisitsLineHasTheFigureOfTheLimits(t *testing.T) {
 
 // A store keeps up with an open-loop load up to some dose. The flat part of the curve below that dose must not lower
 // the estimated threshold.
-func TestTheFlatPartOfACurveIsLeftOutOfItsLine(t *testing.T) {
-	l := design(t, doses+zone).Limits[0]
+func TestLineFitExcludesFlatPartOfCurve(t *testing.T) {
+	l := mustDesign(t, varyThreeDelays+throughputLimits).Limits[0]
 	var points []Point
 	for _, p := range [][2]float64{{1, 1}, {10, 0.971}, {21.5, 0.564}, {100, 0.117}} {
-		points = append(points, Point{Dose: p[0]}.with(l.Metric, p[1:]))
+		points = append(points, Point{Dose: p[0]}.withValues(l.Metric, p[1:]))
 	}
 	if c := Cross(l, points); c.Dose < 10 || c.Dose > 21.5 {
 		t.Errorf("a loss of 10 %% from %.3g on, want between 10 and 21.5", c.Dose)
@@ -156,11 +156,11 @@ func TestTheFlatPartOfACurveIsLeftOutOfItsLine(t *testing.T) {
 
 // TestConfidenceIntervalIncludesNoiseOfRepeatedTrials uses four single trials that lie on a line by chance. The
 // interval must still reflect the noise of the repeated trials at another dose.
-func TestAnIntervalIsNoNarrowerThanRepetitionsAllow(t *testing.T) {
-	l := design(t, doses+"limits: [throughput < 90% of baseline]\n").Limits[0]
+func TestConfidenceIntervalIncludesNoiseOfRepeatedTrials(t *testing.T) {
+	l := mustDesign(t, varyThreeDelays+"limits: [throughput < 90% of baseline]\n").Limits[0]
 	curve := func(repeated ...float64) (out []Point) {
 		for i, values := range [][]float64{{1.6}, {1.02}, {0.922}, {0.865}, {0.74}, repeated, {0.1}} {
-			out = append(out, Point{Dose: []float64{0.1, 1.92, 2.72, 3.23, 4.64, 10, 100}[i]}.with(l.Metric, values))
+			out = append(out, Point{Dose: []float64{0.1, 1.92, 2.72, 3.23, 4.64, 10, 100}[i]}.withValues(l.Metric, values))
 		}
 		return out
 	}

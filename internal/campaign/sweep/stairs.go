@@ -17,17 +17,17 @@ const loadPath = "workload.load.rate"
 
 // Directions of a load ramp, the values of [Setting.Way].
 const (
-	up   = "up"
-	down = "down"
+	rampUp   = "up"
+	rampDown = "down"
 )
 
 // stepSettleTime is the time at the start of each load step that is not measured, because operations then still queue
 // behind those of the previous step.
-const startStep = time.Second
+const stepSettleTime = time.Second
 
 // prepareStairs returns an error if the sweep's other fields conflict with stairs. Otherwise it replaces each setting
 // with one for each direction of the ramp; the highest load is tested only once.
-func (d *Design) checkStairs() error {
+func (d *Design) prepareStairs() error {
 	s := d.Sweep
 	if s.Stairs == 0 {
 		return nil
@@ -38,16 +38,16 @@ func (d *Design) checkStairs() error {
 			"for example, "+loadPath+": [500/s, 1000/s, 2000/s]")
 	case s.Search || s.Standing || len(d.controls) > 0:
 		return s.TooMuch("stairs cannot be combined with faults, search or standing", "remove them")
-	case s.Stairs <= 2*startStep:
+	case s.Stairs <= 2*stepSettleTime:
 		return s.TooMuch("stairs: a step must be longer than 2s", "for example, stairs: 5s")
 	}
 	var both []Setting
-	for _, one := range d.settings {
-		one.Way = up
-		both = append(both, one)
-		if d.scale.value(one.Levels[d.Dose]) < d.greatest() {
-			one.Way = down
-			both = append(both, one)
+	for _, setting := range d.settings {
+		setting.Way = rampUp
+		both = append(both, setting)
+		if d.scale.value(setting.Levels[d.Dose]) < d.maxDose() {
+			setting.Way = rampDown
+			both = append(both, setting)
 		}
 	}
 	d.settings = both
@@ -55,16 +55,16 @@ func (d *Design) checkStairs() error {
 }
 
 // maxDose returns the highest dose that the sweep file lists.
-func (d *Design) greatest() (most float64) {
+func (d *Design) maxDose() (highest float64) {
 	for _, l := range d.Sweep.Factors[d.Dose].Levels {
-		most = max(most, d.scale.value(l))
+		highest = max(highest, d.scale.value(l))
 	}
-	return most
+	return highest
 }
 
 // stairsJob returns a job that steps through all loads in one run. It measures those trials in next that differ from
 // the first only in load and direction.
-func (d *Design) stairs(next []Trial, version string) (Job, error) {
+func (d *Design) stairsJob(next []Trial, version string) (Job, error) {
 	top := slices.Clone(next[0].Levels)
 	levels := slices.Clone(d.Sweep.Factors[d.Dose].Levels)
 	slices.SortFunc(levels, func(a, b string) int { return int(d.scale.value(a) - d.scale.value(b)) })
@@ -90,16 +90,16 @@ func (d *Design) stairs(next []Trial, version string) (Job, error) {
 		if i == 0 {
 			from = 0 // The warm-up runs at the first step's load.
 		}
-		j.Plan.Load.Thin = append(j.Plan.Load.Thin, plan.Thin{At: from, To: d.scale.value(level) / d.greatest()})
-		way := up
+		j.Plan.Load.Thin = append(j.Plan.Load.Thin, plan.Thin{At: from, To: d.scale.value(level) / d.maxDose()})
+		way := rampUp
 		if i >= len(levels) {
-			way = down
+			way = rampDown
 		}
 		for _, v := range next {
-			if v.Way == way && v.Levels[d.Dose] == level && slices.Equal(d.without(v.Setting), d.without(next[0].Setting)) {
+			if v.Way == way && v.Levels[d.Dose] == level && slices.Equal(d.levelsWithoutDose(v.Setting), d.levelsWithoutDose(next[0].Setting)) {
 				j.Trials = append(j.Trials, v)
-				j.turns = append(j.turns, turn{
-					start: int64(at + startStep), end: int64(at + d.Sweep.Stairs),
+				j.timeSlices = append(j.timeSlices, timeSlice{
+					start: int64(at + stepSettleTime), end: int64(at + d.Sweep.Stairs),
 					baseline: [2]int64{int64(sc.Timeline.Warmup), int64(sc.Timeline.Warmup + d.Sweep.Stairs)},
 				})
 			}

@@ -127,7 +127,7 @@ func Trials(dir string) (all []Trial, err error) {
 type Runner func(ctx context.Context, j Job, dir string) ([]Trial, error)
 
 // Run executes the missing runs in sequence. A run is complete once its trials are written.
-func (s *Store) Run(ctx context.Context, d *Design, make Runner, version string) ([]Trial, error) {
+func (s *Store) Run(ctx context.Context, d *Design, runner Runner, version string) ([]Trial, error) {
 	for {
 		done, err := Trials(s.Dir)
 		if err != nil {
@@ -148,12 +148,12 @@ func (s *Store) Run(ctx context.Context, d *Design, make Runner, version string)
 		if err := os.RemoveAll(dir); err != nil { // Remove anything that a killed run left behind.
 			return done, err
 		}
-		trials, err := make(ctx, job, dir)
+		trials, err := runner(ctx, job, dir)
 		if err != nil {
 			return done, err
 		}
 		for i := range trials {
-			trials[i].Host = machine()
+			trials[i].Host = hostID()
 		}
 		if err := errors.Join(owner.MkdirAll(dir, 0o755), writeJSON(filepath.Join(dir, TrialsFile), trials)); err != nil {
 			return done, err
@@ -163,7 +163,7 @@ func (s *Store) Run(ctx context.Context, d *Design, make Runner, version string)
 
 // hostID returns an identifier of this host that all containers on it share. It changes at each boot. Without a boot
 // ID, it is the host name.
-func machine() string {
+func hostID() string {
 	if id, err := os.ReadFile("/proc/sys/kernel/random/boot_id"); err == nil && len(id) > 8 {
 		return string(id[:8])
 	}

@@ -27,7 +27,7 @@ func TestAKilledSweepEndsWithTheSameTable(t *testing.T) {
 	t.Parallel()
 	whole, killed := t.TempDir(), t.TempDir()
 	for _, dir := range []string{whole, killed} {
-		if err := os.WriteFile(filepath.Join(dir, "file.yaml"), []byte(base+doses+"repeats: 4\nuntil: p50(put) ±5%\n"), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, "file.yaml"), []byte(baseScenario+varyThreeDelays+"repeats: 4\nuntil: p50(put) ±5%\n"), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -59,12 +59,12 @@ func TestAKilledSweepEndsWithTheSameTable(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Logf("killed %d times", kills)
-	if want, got := table(t, whole), table(t, killed); got != want || len(strings.Split(want, "\n")) != 2*16+2 {
+	if want, got := runsCSV(t, whole), runsCSV(t, killed); got != want || len(strings.Split(want, "\n")) != 2*16+2 {
 		t.Errorf("after %d kills:\n%s\nwant:\n%s", kills, got, want)
 	}
 }
 
-func table(t *testing.T, dir string) string {
+func runsCSV(t *testing.T, dir string) string {
 	t.Helper()
 	d, _, err := Load(filepath.Join(dir, "out"))
 	if err != nil {
@@ -100,9 +100,9 @@ func sweepSlowly(t *testing.T, dir string) {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	w := world{noise: 0.1, slower: steady(2)}
+	w := fakeStore{noise: 0.1, slowdown: constantSlowdown(2)}
 	if _, err := store.Run(t.Context(), d, func(_ context.Context, j Job, dir string) ([]Trial, error) {
-		v := w.visit(d, j.Trials[0])
+		v := w.runTrial(d, j.Trials[0])
 		b, err := json.Marshal(run.Result{Schema: run.ResultSchema, Run: j.Name, Phases: v.Phases})
 		if err == nil {
 			err = os.Mkdir(dir, 0o755)
@@ -120,7 +120,7 @@ func sweepSlowly(t *testing.T, dir string) {
 	}
 }
 
-func TestADirectoryIsOfOneSweep(t *testing.T) {
+func TestOpenRejectsLockedDirectoryOrDifferentSweep(t *testing.T) {
 	dir := t.TempDir()
 	state := State{Name: "a", Hash: "1", Version: "v1"}
 	s, err := Open(dir, state, nil)

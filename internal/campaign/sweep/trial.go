@@ -66,7 +66,7 @@ func (v Trial) suspects(all []run.Suspect) (own []run.Suspect) {
 
 // runOverhead estimates the time that a run takes outside its phases: starting nodes, final reads and judging. It is
 // used until a finished run provides a measured duration.
-const overhead = 10 * time.Second
+const runOverhead = 10 * time.Second
 
 // FormatDuration formats an approximate duration.
 func FormatDuration(ns float64) string {
@@ -83,11 +83,11 @@ func FormatDuration(ns float64) string {
 	case in(year) < 2:
 		return fmt.Sprintf("%.0f days", in(day))
 	}
-	return many(in(year)) + " years"
+	return formatCount(in(year)) + " years"
 }
 
 // formatCount formats a count that may be too large for any integer type.
-func many(n float64) string {
+func formatCount(n float64) string {
 	if n >= 1e15 {
 		return "more than 10^15"
 	}

@@ -24,13 +24,13 @@ func (d *Design) queries() (all []metric.Query) {
 			add(f.In(cmp.Or(f.Reference(), "baseline")))
 		}
 	}
-	add(d.Metric.errors())
+	add(d.Metric.errorsQuery())
 	return all
 }
 
 // errorsQuery returns the query that counts the errors among the metric's operations.
-func (f Metric) errors() metric.Query {
-	q := metric.Of(metric.Errors, f.kind(), f.Period)
+func (f Metric) errorsQuery() metric.Query {
+	q := metric.Of(metric.Errors, f.opKind(), f.Period)
 	q.Shard = f.Shard
 	return q
 }
@@ -40,9 +40,9 @@ func (v *Trial) measure(src metric.Source, queries []metric.Query) {
 	src.Phases = v.Phases
 	v.Values = map[string]metric.Measurement{}
 	for _, written := range queries {
-		q := v.resolve(written)
+		q := v.resolvePeriod(written)
 		m := q.Measure(src, metric.Policy{})
-		if spans, _ := q.Spans(src); m.Reason == run.TooLittle && spans != nil && hung(src, spans) {
+		if spans, _ := q.Spans(src); m.Reason == run.TooLittle && spans != nil && allClientsHung(src, spans) {
 			if q.IsLatency() {
 				m = metric.Measurement{Value: float64(metric.Total(spans))}
 			} else if q.IsOutcome() {
@@ -54,7 +54,7 @@ func (v *Trial) measure(src metric.Source, queries []metric.Query) {
 }
 
 // resolvePeriod returns q with its period replaced by the one that applies to this trial's phases.
-func (v *Trial) resolve(q metric.Query) metric.Query {
+func (v *Trial) resolvePeriod(q metric.Query) metric.Query {
 	_, faulty := v.phase("fault")
 	_, recovers := v.phase("recovery")
 	switch {
@@ -71,13 +71,13 @@ func (v *Trial) resolve(q metric.Query) metric.Query {
 }
 
 // allClientsHung reports whether every client of a closed-loop load waited for the whole of spans.
-func hung(src metric.Source, spans []metric.Span) bool {
+func allClientsHung(src metric.Source, spans []metric.Span) bool {
 	all := metric.Ops{Kind: metric.All}
 	return !src.Load.Scheduled && src.Count(all, spans).All() == 0 && src.Completed(all, spans) == 0
 }
 
 // withOwnFaults returns src with only the time slice's faults, renumbered to the IDs that they have in the sweep file.
-func (t turn) own(src metric.Source) metric.Source {
+func (t timeSlice) withOwnFaults(src metric.Source) metric.Source {
 	all := src.Faults
 	src.Faults = nil
 	for _, f := range all {
@@ -94,11 +94,11 @@ func (d *Design) notes(trials []Trial) (notes []string) {
 	trials = slices.DeleteFunc(slices.Clone(trials), func(v Trial) bool {
 		return v.Excluded != "" || v.Control || v.Values == nil
 	})
-	add := func(subject string, doubt func(Trial) string) {
+	add := func(subject string, reason func(Trial) string) {
 		n := 0
 		first := ""
 		for _, v := range trials {
-			if why := doubt(v); why != "" {
+			if why := reason(v); why != "" {
 				first = cmp.Or(first, why)
 				n++
 			}

@@ -18,7 +18,7 @@ func TestEveryKindOfMetricIsMeasuredAndStored(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := design(t, doses)
+	d := mustDesign(t, varyThreeDelays)
 	for _, text := range []string{ // Each of these conditions holds in the recorded run.
 		"p95(put) during f1 > 20ms", "trimmed_mean(put) of shard 0 < 30ms", "mean(put) > 3x baseline",
 		"p50(put) in recovery < 0.5x fault", "errors < 1%", "leader_changes = 0", "time_to_recover(f1) < 5s",
@@ -54,9 +54,9 @@ func TestEveryKindOfMetricIsMeasuredAndStored(t *testing.T) {
 	}
 }
 
-func TestATrialOnASharedClusterSeesOnlyItsFaults(t *testing.T) {
+func TestTrialOnSharedClusterSeesOnlyItsOwnFaults(t *testing.T) {
 	src := metric.Source{Faults: []metric.Fault{{Fault: run.Fault{ID: "f1"}}, {Fault: run.Fault{ID: "f2", Start: 7}}}}
-	if got := (turn{faults: []string{"f2"}}).own(src).Faults; len(got) != 1 || got[0].ID != "f1" || got[0].Start != 7 {
+	if got := (timeSlice{faults: []string{"f2"}}).withOwnFaults(src).Faults; len(got) != 1 || got[0].ID != "f1" || got[0].Start != 7 {
 		t.Errorf("%+v, want the second fault as f1", got)
 	}
 }
