@@ -60,7 +60,7 @@ func chartOf(d *sweep.Design, f sweep.Metric, trials []sweep.Trial, r sweep.Resu
 			}
 			where := "at " + d.FormatDose(round(z.Dose))
 			if z.Between {
-				where = between(d, z)
+				where = formatRange(d, z)
 			}
 			text := "Crosses " + sweep.Format(limit.Value, f.Unit()) + " " + where
 			if z.Legend != "" {

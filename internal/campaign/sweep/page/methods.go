@@ -49,9 +49,9 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 		}
 	}
 	slices.Sort(targets)
-	what := "each on a new cluster"
+	clusterText := "each on a new cluster"
 	if d.Sweep.Standing {
-		what = "in sequence on long-running clusters, each compared with the fault-free period before it"
+		clusterText = "in sequence on long-running clusters, each compared with the fault-free period before it"
 	}
 	s := d.Sweep
 	var b strings.Builder
@@ -61,25 +61,25 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 		factors = append(factors, fmt.Sprintf("%s (%s = %s)", d.FactorName(i), f.Path, strings.Join(f.Shown(), ", ")))
 	}
 	fmt.Fprintf(&b, "We varied %s. Trials ran in randomized blocks with fault-free controls, %s. ",
-		strings.Join(factors, " and "), what)
+		strings.Join(factors, " and "), clusterText)
 	fmt.Fprintf(&b, "%d of %d trials were valid. ", r.Counted, r.Trials)
 	for _, l := range r.LeftOut {
 		fmt.Fprintf(&b, "We excluded %d for the reason “%s”. ", l.N, l.Why)
 	}
-	most := 0.0
+	maxForeignCPU := 0.0
 	for _, v := range trials {
 		if v.Excluded == "" {
-			most = max(most, v.Foreign)
+			maxForeignCPU = max(maxForeignCPU, v.Foreign)
 		}
 	}
-	fmt.Fprintf(&b, "During valid trials, other processes used up to %.0f %% of the host's CPU time. ", 100*most)
+	fmt.Fprintf(&b, "During valid trials, other processes used up to %.0f %% of the host's CPU time. ", 100*maxForeignCPU)
 	summary := "geometric means with 95 % confidence intervals (Student's t on logarithms"
 	if d.Metric.IsOutcome() || d.Metric.Name == metric.LeaderChanges {
 		summary = "arithmetic means with their range (lowest to highest trial"
 	} else if d.Metric.MayBeZero() {
 		summary = "arithmetic means with 95 % confidence intervals (Student's t"
 	}
-	fmt.Fprintf(&b, "Values are %s, n = %s). ", summary, counts(r))
+	fmt.Fprintf(&b, "Values are %s, n = %s). ", summary, formatTrialCounts(r))
 	if slices.ContainsFunc(r.Settings, func(m sweep.Measured) bool { return m.Failed > 0 }) {
 		b.WriteString("A failed operation counts with a latency of at least the client timeout. ")
 	}
@@ -110,18 +110,18 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 func firstWord(s string) string { w, _, _ := strings.Cut(s, " "); return w }
 
 // formatTrialCounts formats the number of valid trials per setting, as a range if the settings differ.
-func counts(r sweep.Results) string {
+func formatTrialCounts(r sweep.Results) string {
 	if len(r.Settings) == 0 {
 		return "0"
 	}
-	least := math.MaxInt
-	most := 0
+	minN := math.MaxInt
+	maxN := 0
 	for _, m := range r.Settings {
-		least = min(least, m.N)
-		most = max(most, m.N)
+		minN = min(minN, m.N)
+		maxN = max(maxN, m.N)
 	}
-	if least == most {
-		return fmt.Sprint(least)
+	if minN == maxN {
+		return fmt.Sprint(minN)
 	}
-	return fmt.Sprintf("%d to %d", least, most)
+	return fmt.Sprintf("%d to %d", minN, maxN)
 }

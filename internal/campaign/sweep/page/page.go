@@ -29,7 +29,7 @@ const (
 //go:embed page.html
 var files embed.FS
 
-var page = template.Must(template.New("page.html").Funcs(template.FuncMap{"show": sweep.Format}).ParseFS(files,
+var pageTemplate = template.Must(template.New("page.html").Funcs(template.FuncMap{"show": sweep.Format}).ParseFS(files,
 	"page.html"))
 
 // Write writes the page, the charts and the methods paragraph into dir.
@@ -45,12 +45,12 @@ func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 	if err := owner.MkdirAll(filepath.Join(dir, FiguresDir), 0o755); err != nil {
 		return err
 	}
-	var drawn [][2]template.HTML
+	var charts [][2]template.HTML
 	draw := func(name string, chart plot.Chart) error {
 		svg := chart.SVG()
 		narrow := chart // A narrow version for phones, where a scaled-down wide chart would have too small text.
 		narrow.Width = 360
-		drawn = append(drawn, [2]template.HTML{template.HTML(svg), template.HTML(narrow.SVG())})
+		charts = append(charts, [2]template.HTML{template.HTML(svg), template.HTML(narrow.SVG())})
 		var pdf bytes.Buffer
 		if err := chart.PDF(&pdf); err != nil {
 			return fmt.Errorf("draw %s: %w", name, err)
@@ -79,10 +79,10 @@ func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 		title += ", relative to " + d.Metric.Reference()
 	}
 	data := map[string]any{
-		"Results": results, "Metric": title, "Charts": drawn, "Methods": methods, "Zones": Zones(d, results),
-		"Runs": runs(dir, d, trials),
+		"Results": results, "Metric": title, "Charts": charts, "Methods": methods, "Zones": Zones(d, results),
+		"Runs": trialRows(dir, d, trials),
 	}
-	if err := page.Execute(&b, data); err != nil {
+	if err := pageTemplate.Execute(&b, data); err != nil {
 		return fmt.Errorf("render %s: %w", File, err)
 	}
 	return run.WriteFile(filepath.Join(dir, File), []byte(b.String()))
@@ -93,7 +93,7 @@ func fileName(name string) string {
 	return strings.Join(strings.FieldsFunc(name, func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') }), "-")
 }
 
-func between(d *sweep.Design, z sweep.Zone) string {
+func formatRange(d *sweep.Design, z sweep.Zone) string {
 	return fmt.Sprintf("between %s and %s", d.FormatDose(z.Low), d.FormatDose(z.High))
 }
 
@@ -106,9 +106,9 @@ func Zones(d *sweep.Design, r sweep.Results) (out []string) {
 		}
 		switch {
 		case z.Between && z.UpTo:
-			text += " ends " + between(d, z)
+			text += " ends " + formatRange(d, z)
 		case z.Between:
-			text += " begins " + between(d, z)
+			text += " begins " + formatRange(d, z)
 		case z.Found:
 			side := "holds from " + d.FormatDose(round(z.Dose))
 			if z.UpTo {
@@ -145,7 +145,7 @@ type row struct {
 	Legend, Link, Value string
 }
 
-func runs(dir string, d *sweep.Design, trials []sweep.Trial) (out []row) {
+func trialRows(dir string, d *sweep.Design, trials []sweep.Trial) (out []row) {
 	for _, v := range trials {
 		r := row{Trial: v, Legend: d.Legend(v.Setting)}
 		if value, ok := d.Metric.Of(v); ok {

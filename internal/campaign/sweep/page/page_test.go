@@ -19,7 +19,7 @@ import (
 	"brownout/scenarios"
 )
 
-const file = `version: 1
+const sweepFile = `version: 1
 name: zone
 timeline:
   baseline: 4s
@@ -34,7 +34,7 @@ repeats: 3
 
 // writeSweepPage simulates a sweep in which only the leader's delay affects clients, writes its page and returns the
 // directory.
-func written(t *testing.T, file string) string {
+func writeSweepPage(t *testing.T, file string) string {
 	t.Helper()
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "sweep.yaml"), []byte(file), 0o644); err != nil {
@@ -69,7 +69,7 @@ func written(t *testing.T, file string) string {
 }
 
 func TestPage(t *testing.T) {
-	dir := written(t, file)
+	dir := writeSweepPage(t, sweepFile)
 	b, err := os.ReadFile(filepath.Join(dir, File))
 	if err != nil {
 		t.Fatal(err)
@@ -115,9 +115,9 @@ func TestExternalPagesInABrowser(t *testing.T) {
 	const web = "../../../report/html/web"
 	needs.Host(t, needs.Browser(web))
 	chromium, _ := exec.LookPath("chromium")
-	scenario, _, _ := strings.Cut(file, "vary:")
+	scenario, _, _ := strings.Cut(sweepFile, "vary:")
 	args := []string{web + "/test/static.js", chromium}
-	for i, text := range []string{file, scenario + `vary:
+	for i, text := range []string{sweepFile, scenario + `vary:
   timeline.faults[0]:
     - '{at: 0s, for: 4s, cpu.quota: {on: one follower, percent: 5%}}'
     - '{at: 0s, for: 4s, cpu.contend: {on: one follower, burners: 2, weight: 1600}}'
@@ -125,7 +125,7 @@ func TestExternalPagesInABrowser(t *testing.T) {
     - '{at: 0s, for: 4s, net.delay: {from: one follower, add: 40ms, plane: both}}'
 repeats: 2
 `} {
-		dir := written(t, text)
+		dir := writeSweepPage(t, text)
 		args = append(args, filepath.Join(dir, fmt.Sprint("sweep", i, ".html")))
 		if err := os.Rename(filepath.Join(dir, File), args[len(args)-1]); err != nil {
 			t.Fatal(err)
