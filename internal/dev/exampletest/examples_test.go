@@ -22,14 +22,14 @@ type example struct {
 	command string      // default: run
 	flags   []string    // more arguments of the command
 	want    run.Verdict // default: pass. Commands other than run are judged by this verdict's exit code.
-	reason  run.Reason  // of a verdict that is not a pass
+	reason  run.Reason  // expected reason, if the verdict is not a pass
 }
 
-// kvserver is the software of the examples that need only brownout.
+// kvserver is the value of example.software for the examples that need only brownout.
 const kvserver = "kvserver"
 
 var (
-	// The budgets show that a command works on the example. They are too small to find a rare bug.
+	// These time budgets suffice to show that a command works on the example. They are too small to find a rare bug.
 	searchBudget = []string{"--for", "10s", "--jobs", "1", "--seed", "1", "--shrink", "0"}
 	whatifBudget = []string{"--for", "15s"}
 )
@@ -92,7 +92,7 @@ var examples = []example{
 	{file: "sweep/zones.yaml", uses: kvserver, command: "sweep"},
 	{file: "sweep/zones-grid.yaml", uses: kvserver, command: "sweep"},
 
-	// At least one built-in scenario for each store of a third party.
+	// There is at least one built-in scenario for each third-party store.
 	{file: "etcd-replace-member", uses: "etcd"},
 	{file: "galera-unsynced-copy", uses: "galera", want: run.Fail, reason: run.NodeEnded},
 	{file: "mariadb-failed-update", uses: "mariadb", want: run.Violation, reason: run.WriteLost},

@@ -45,7 +45,7 @@ func buildStore(t *testing.T, dir string) {
 	}
 }
 
-// saveEtcdImage stands in for docker save: it packs the build's etcd under the name that compose.yaml has.
+// saveEtcdImage replaces "docker save": it packs the build's etcd into an image with the name that compose.yaml uses.
 func saveEtcdImage(t *testing.T, b build, dir string) {
 	binary := filepath.Join(b.dir, "etcd")
 	if b.source == built {

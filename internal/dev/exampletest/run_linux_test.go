@@ -23,7 +23,7 @@ import (
 
 const (
 	commandTimeout  = 6 * time.Minute
-	cleanupTimeout  = time.Minute // after the interrupt
+	cleanupTimeout  = time.Minute // time that brownout gets to clean up after an interrupt
 	exitUnsupported = 5           // the host or the store's version cannot run the scenario
 )
 
@@ -82,7 +82,7 @@ func status(t *testing.T) string {
 
 func runExample(t *testing.T, e example, b build) {
 	out := inRepo(t, "runs", "examples", b.source, e.name())
-	if err := os.RemoveAll(out); err != nil { // a campaign would resume
+	if err := os.RemoveAll(out); err != nil { // a sweep or search would resume from old output
 		t.Fatal(err)
 	}
 	command := cmp.Or(e.command, "run")
@@ -91,7 +91,7 @@ func runExample(t *testing.T, e example, b build) {
 	if command == "sweep" {
 		args = append(args, "--busy-host")
 	} else if b.source == condaForge && isExec(t, scenario) {
-		args = append(args, set("target.env.PATH="+b.dir)...) // as the examples' first lines advise
+		args = append(args, set("target.env.PATH="+b.dir)...) // the comments at the top of the examples advise this
 	}
 
 	output, code := brownout(t, b, args)
@@ -112,8 +112,8 @@ func runExample(t *testing.T, e example, b build) {
 // checkSearch verifies that a search which found nothing has tested something.
 func checkSearch(t *testing.T, reportFile, output string) {
 	var report struct {
-		Points int `json:"points_tested"` // of a crashtest
-		Plans  int `json:"plans"`         // of a hunt
+		Points int `json:"points_tested"` // set by a crashtest
+		Plans  int `json:"plans"`         // set by a hunt
 	}
 	if err := json.Unmarshal(readFile(t, reportFile), &report); err != nil {
 		t.Fatal(err)
@@ -180,7 +180,7 @@ func checkProgram(t *testing.T, runDir string, b build, name string) {
 	}
 	file := filepath.Join(b.dir, name)
 	if _, err := os.Stat(file); os.IsNotExist(err) {
-		return // the example brings its own server, and the build only runs the client
+		return // the example has its own server, and the build only runs the client
 	}
 	if want := fmt.Sprintf("%x", sha256.Sum256(readFile(t, file))); manifest.Binaries[name] != want {
 		t.Errorf("the nodes ran another %s than %s", name, file)

@@ -6,11 +6,11 @@ import (
 	"testing"
 )
 
-// The sources of software.
+// The sources from which software is installed.
 const (
 	debian     = "debian"
 	condaForge = "conda-forge"
-	built      = "built" // brownout's own store, and those of `brownout target build`
+	built      = "built" // kvserver, and the stores that `brownout target build` builds
 )
 
 // installedEnv names the file in which .ci/test-examples lists what it installed, one build on each line.
@@ -19,7 +19,7 @@ const installedEnv = "BROWNOUT_EXAMPLES"
 // A build is one version of some software, from one source.
 type build struct {
 	source, software, version string
-	dir                       string // has its programs
+	dir                       string // directory that holds the programs
 }
 
 func readBuilds(t *testing.T, file string) (builds []build) {
