@@ -12,19 +12,19 @@ import (
 // Suites are the servers that can be scored: targets of "brownout up", then those that run without brownout.
 var Suites = []string{"etcd", "zookeeper", "redis", "plain-redis", "plain-postgres"}
 
-// Options of a measurement.
+// Options configure [Run].
 type Options struct {
 	Brownout string // path of the binary
 	Suites   []string
 	Seed     uint64
-	For      time.Duration // of each diagnosis
-	Out      io.Writer     // gets one line for each case
+	For      time.Duration // observation time of each diagnosis
+	Out      io.Writer     // receives the result of each case
 	Keep     string        // directory for the diagnoses; "" for none
 }
 
-// A Score counts cases.
+// A Score counts the cases by their outcome.
 type Score struct {
-	Faulty, Right    int // with a cause; of those, with the right culprit and node
-	Healthy, Accused int // without a cause; of those, with a culprit
-	Unverified       int // left out, because the fault had no verified effect
+	Faulty, Right    int // cases with a cause of slowness, and those diagnosed with the right culprit and node
+	Healthy, Accused int // cases without a cause, and those whose diagnosis still reported a problem
+	Unverified       int // cases not scored, because the fault had no verified effect
 }

@@ -16,13 +16,14 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A plainServer runs without brownout. Its fields are shell commands, run in its directory and network namespace.
+// A plainServer describes a server that runs without brownout. Its fields are shell commands, which run in the server's
+// directory and network namespace.
 type plainServer struct {
 	start, prepare string // prepare is repeated until it succeeds
 	light          string // a load far below the server's capacity
-	reads, writes  string // closed loops
-	large          string // a closed loop with large responses
-	costly         string // requests that only compute
+	reads, writes  string // closed-loop loads of reads and of writes
+	large          string // a closed-loop load with large responses
+	costly         string // CPU-bound requests
 	waiting        string // healthy clients that wait for events
 	locked         string // clients that contend for a lock; "" if the server has none
 	uncached       string // reads of more data than the memory limit; "" if the server keeps no data in files
@@ -58,10 +59,11 @@ var plainServers = map[string]plainServer{
 	},
 }
 
-// settle is the time between the start of a load and its diagnosis.
+// settleTime is the time between the start of a load and its diagnosis.
 const settle = 700 * time.Millisecond
 
-// plain scores a server under the kernel's own limits, by its pid and by its cgroup in turn.
+// scorePlainServer scores the diagnosis of a server under the kernel's own limits. The cases alternate between --pid
+// and --cgroup.
 func (t *trial) plain(ctx context.Context, s plainServer) (err error) {
 	host, err := cgroup.Discover()
 	if err != nil {
@@ -89,7 +91,7 @@ func (t *trial) plain(ctx context.Context, s plainServer) (err error) {
 		return err
 	}
 	enter := "nsenter --net --target " + strconv.Itoa(pid)
-	inside := func(script string) error { // never before the server has its namespace
+	inside := func(script string) error { // call this only once the server has its network namespace
 		return exec.CommandContext(ctx, "sh", "-c", enter+` sh -c "$0"`, script).Run()
 	}
 	for tries := 0; ; tries++ {
@@ -154,7 +156,7 @@ func (t *trial) plain(ctx context.Context, s plainServer) (err error) {
 		if err != nil {
 			return err
 		}
-		_ = inside("tc qdisc del dev lo root") // fails if there is none
+		_ = inside("tc qdisc del dev lo root") // fails harmlessly if no qdisc was added
 		if err := errors.Join(
 			t.score(c.name, c.culprit, "", d), others.Kill(), server.ClearCPUQuota(), server.ClearCPUs(),
 			server.SetCPUShares(1024), server.SetIOLimit(dir.Dev, cgroup.IOLimit{}),
@@ -165,7 +167,8 @@ func (t *trial) plain(ctx context.Context, s plainServer) (err error) {
 	return nil
 }
 
-// start runs a script in a cgroup, through a command that changes its namespaces.
+// start runs a script in a cgroup. wrapper is a command prefix, such as unshare or nsenter, that sets the script's
+// namespaces.
 func (t *trial) start(group *cgroup.Group, through, script string) (pid int, err error) {
 	cmd := exec.Command("sh", "-c", "read _; exec "+through+` sh -c "$0"`, script)
 	cmd.Dir = t.dir

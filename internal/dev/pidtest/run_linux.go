@@ -19,7 +19,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A trial is a measurement in progress.
+// A scorer holds the state of one call of [Run].
 type trial struct {
 	Options
 	Score
@@ -53,7 +53,7 @@ func Run(ctx context.Context, opt Options) (Score, error) {
 	return t.Score, nil
 }
 
-// between draws a whole number, both bounds included.
+// randomBetween returns a random integer from low to high, inclusive.
 func (t *trial) between(low, high int) int { return low + t.rand.IntN(high-low+1) }
 
 // brownout runs a command, and decodes its JSON into result unless that is nil.
@@ -82,7 +82,8 @@ func (t *trial) diagnose(ctx context.Context, args ...string) (d run.Diagnosis, 
 	return d, err
 }
 
-// score counts a case. culprit is "" for a healthy server, and node is a part of the name of the right node.
+// score counts and prints the outcome of one case. culprit is "" for a healthy server. node is a substring of the name
+// of the node that the diagnosis should blame.
 func (t *trial) score(name, culprit, node string, d run.Diagnosis) error {
 	b := d.Bottleneck
 	verdict := "right"
@@ -111,7 +112,7 @@ func (t *trial) score(name, culprit, node string, d run.Diagnosis) error {
 	return os.WriteFile(filepath.Join(t.Keep, fmt.Sprintf("%s-%d.json", t.suite, t.Faulty+t.Healthy)), text, 0o644)
 }
 
-// cluster injects faults into the nodes of "brownout up", and gives the diagnosis only their pids.
+// scoreCluster injects faults into the nodes of "brownout up", and scores a diagnosis that is given only their pids.
 func (t *trial) cluster(ctx context.Context) (err error) {
 	var info standing.Info
 	if err := t.brownout(ctx, &info, "up", "--target", t.suite, "--out", filepath.Join(t.dir, "up")); err != nil {
@@ -145,7 +146,7 @@ func (t *trial) cluster(ctx context.Context) (err error) {
 		{run.CulpritNetwork, leader, "net.rate from=%s to=all limit=%dkbit/s", t.between(8, 24)},
 		{run.CulpritMemory, leader, "memory.pressure on=%s limit=%dMiB", t.between(4, 16)},
 		{run.CulpritThrottling, anyNode(), "cpu.quota on=%s percent=%d%% period=1s", 1},
-		{run.CulpritMemory, leader, "memory.stall on=%s length=%ds every=3s", 2}, // last: it can end the node
+		{run.CulpritMemory, leader, "memory.stall on=%s length=%ds every=3s", 2}, // last, because it can kill the node
 	} {
 		var fault string
 		if c.culprit != "" {

@@ -7,5 +7,5 @@ import (
 	"errors"
 )
 
-// Run needs Linux.
+// Run returns [errors.ErrUnsupported], because it needs Linux.
 func Run(context.Context, Options) (Score, error) { return Score{}, errors.ErrUnsupported }
