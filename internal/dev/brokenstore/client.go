@@ -46,7 +46,7 @@ func refusal(why string) reply { return reply{Outcome: "fail", Error: why} }
 
 func milliseconds(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 
-// relay is the client program.
+// runClient is the client program. It sends each request from in to the server, and writes the reply to out.
 func relay(in io.Reader, out io.Writer) error {
 	requests := json.NewDecoder(in)
 	replies := json.NewEncoder(out)

@@ -14,13 +14,13 @@ type forwarder struct {
 	*switches
 	shards    []string // addresses of the stores; each has the keys that hash to it
 	restarted bool
-	entries   sync.Map // by key: *entry
+	entries   sync.Map // maps each key to its *cacheEntry
 }
 
-// An entry is what a forwarder remembers of a key.
+// A cacheEntry is a forwarder's cached state for one key.
 type entry struct {
 	sync.Mutex        // held during a request for the key, if the forwarder caches
-	value      *reply // nil if unknown
+	value      *reply // the cached reply to a get; nil until a put has succeeded
 	uncertain  bool   // a write of unknown outcome may still take effect
 }
 
@@ -65,7 +65,8 @@ func (f *forwarder) answer(upstream *client, req request) reply {
 	return upstream.call(req)
 }
 
-// cached is a write-through cache. It is correct as long as all writes pass through it and the store loses none.
+// answerWithCache serves a request through a write-through cache. The cache is correct as long as all writes pass
+// through it and the store loses none.
 func (f *forwarder) cached(upstream *client, req request) reply {
 	stored, _ := f.entries.LoadOrStore(req.Key, new(entry))
 	e := stored.(*entry)

@@ -16,7 +16,7 @@ import (
 type record struct {
 	Op    string // put, delete, publish, enqueue, ack or lease
 	Key   string
-	Value string        // of a lease: the holder, or empty after a release
+	Value string        // for a lease, the holder, or empty after a release
 	TTL   time.Duration `json:",omitempty"`
 	Token int           `json:",omitempty"`
 	More  bool          `json:",omitempty"` // the next record belongs to the same transaction
@@ -26,14 +26,14 @@ type record struct {
 	timedOut bool // the writer got no reply
 }
 
-// open replays the journal, and cuts off a batch that a crash left incomplete.
+// open replays the journal, and truncates a last batch that a crash left incomplete.
 func (s *store) open(dir string) error {
 	file, err := os.OpenFile(filepath.Join(dir, "journal"), os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o644)
 	if err != nil {
 		return err
 	}
 	s.journal = file
-	content, err := io.ReadAll(file) // first, so that a failed read does not look like an incomplete batch
+	content, err := io.ReadAll(file) // read it all first, so that a failed read does not look like an incomplete batch
 	if err != nil {
 		return err
 	}
@@ -80,11 +80,11 @@ func (s *store) replay(records []record) {
 	}
 }
 
-// withoutOne removes one of the first n records that is the last of its key. It takes the one that came longest after
-// the key's previous write, because the loss of one of two concurrent writes is no violation.
+// withoutOne removes one of the first n records that is the last write to its key. It picks the record with the longest
+// time since the key's previous write, because losing one of two concurrent writes is not a violation.
 func withoutOne(records []record, n int) []record {
 	last := map[string]int{}
-	gaps := make([]time.Duration, len(records)) // 0 for a record that cannot be taken
+	gaps := make([]time.Duration, len(records)) // 0 for a record that must not be removed
 	for i, r := range records {
 		previous, found := last[r.Key]
 		if found {
@@ -109,7 +109,8 @@ func withHalfTheLastTransaction(records []record) []record {
 	return records
 }
 
-// commit applies a record. The reply that shows it waits for sync.
+// commit applies a record in memory and queues it for the journal. Any reply that reveals the record is sent only after
+// sync.
 func (s *store) commit(r record) {
 	r.Time = time.Now()
 	s.unsynced = append(s.unsynced, r)

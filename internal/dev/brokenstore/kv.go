@@ -19,7 +19,8 @@ func (s *store) lookup(key string) (record, bool) {
 	return record{}, false
 }
 
-// revised acknowledges a request. Revisions are optional, since they reveal a loss that no read has seen.
+// successWithRevision acknowledges a request. It includes data and the revision only with the switch "revisions", since
+// revisions would reveal a lost write that no read has seen.
 func (s *store) revised(data fields) reply {
 	if !s.on("revisions") {
 		return success(nil)
@@ -41,7 +42,7 @@ func (s *store) get(req request) reply {
 	return r
 }
 
-// write is a put, or a delete if the request has no value.
+// write executes a put, or a delete if the request has no value.
 func (s *store) write(c *session, req request) reply {
 	op := "put"
 	if req.Value == "" {

@@ -8,7 +8,7 @@ import (
 // A job is a message in a queue. Its value is also its id.
 type job struct {
 	record
-	heldUntil time.Time // zero if no consumer has it; a restart forgets it
+	heldUntil time.Time // end of the ack timeout; zero if no consumer holds the job; not persisted
 }
 
 func (s *store) enqueue(req request) reply {
@@ -34,7 +34,7 @@ func (s *store) dequeue(req request) reply {
 	return success(data)
 }
 
-// jobs hands out the next batch.
+// deliverJobs returns the next batch of a queue's jobs, and marks them as held by a consumer.
 func (s *store) jobs(req request) []fields {
 	batch := []fields{}
 	queue := slices.Clone(s.queues[req.Key])

@@ -10,26 +10,26 @@ import (
 )
 
 const (
-	onset          = 2 * time.Second // a store that stalls or wedges works for this long after its first write
-	lag            = 3 * time.Second // of watchers and consumers, with the switch "lags"
-	maxConnections = 6               // with the switch "few-connections"
+	onset          = 2 * time.Second // a store that stalls or hangs does so this long after its first write
+	lag            = 3 * time.Second // how late watchers and consumers see a record, with the switch "lags"
+	maxConnections = 6               // connection limit, with the switch "few-connections"
 )
 
 // A store executes one request at a time. Without switches, it syncs each change before any client can see it.
 type store struct {
 	*switches
 	connections atomic.Int64
-	committed   atomic.Int64 // records since the start
+	committed   atomic.Int64 // number of records committed since the process started
 
 	syncing sync.Mutex // guards journal and synced; taken before mu
 	journal *os.File
 	synced  int64
 
-	mu         sync.Mutex // guards all below
+	mu         sync.Mutex // guards the fields below
 	unsynced   []record
 	firstWrite time.Time
-	refused    map[string]bool     // values
-	changes    []record            // of all keys; the revision of changes[i] is i+1
+	refused    map[string]bool     // values whose writes the store always refuses
+	changes    []record            // puts and deletes of all keys; the revision of changes[i] is i+1
 	versions   map[string][]record // the changes by key
 	streams    map[string][]record // a message's offset is its index
 	queues     map[string][]*job   // the unacknowledged messages
@@ -42,7 +42,7 @@ type store struct {
 // A session is the state of one connection.
 type session struct {
 	watch         *watch
-	earlyConsumer bool // the consumer started before the onset
+	earlyConsumer bool // the consumer started before onsetDelay had passed
 	late          bool // the reply to the current request is sent after the client's timeout
 }
 
@@ -127,7 +127,8 @@ func (s *store) answer(c *session, req request) reply {
 	return r
 }
 
-// lateEvery makes a few replies a second late, at the default rate of the operation.
+// lateReplyInterval returns n such that delaying every nth reply delays a few replies per second, at the operation's
+// default rate.
 func lateEvery(op string) int {
 	if op == "renew" {
 		return 5
@@ -175,17 +176,18 @@ func (s *store) execute(c *session, req request) reply {
 	return refusal("unknown operation " + req.Op)
 }
 
-// aged reports whether the onset has passed.
+// pastOnset reports whether onsetDelay has passed since the first write.
 func (s *store) aged() bool { return !s.firstWrite.IsZero() && time.Since(s.firstWrite) > onset }
 
-// sleep lets other requests run meanwhile.
+// sleep releases s.mu while it sleeps, so that other requests can run.
 func (s *store) sleep(d time.Duration) {
 	s.mu.Unlock()
 	defer s.mu.Lock()
 	time.Sleep(d)
 }
 
-// await returns the next batch for a watcher or a consumer, or nothing after the request's waiting time.
+// await polls next until it returns a batch for a watcher or a consumer. It returns an empty batch once the request's
+// wait time has passed.
 func (s *store) await(req request, next func() []fields) []fields {
 	deadline := time.Now().Add(milliseconds(req.Data.WaitMS))
 	for {

@@ -34,8 +34,8 @@ timeline:
   recovery: 5s
 `
 
-// hostReasons are the reasons for which a busy host makes a run inconclusive. None accuses the store, and a violation
-// takes precedence over each.
+// hostReasons are the reasons for which a busy host makes a run inconclusive. None of them indicates a defect of the
+// store, and a violation takes precedence over each.
 var hostReasons = []string{
 	"host_busy", "testbed_starved", "nodes_stood_still",
 	"fault_not_fired", "fault_not_seen", "fault_not_measured", "fault_not_healed",
@@ -65,7 +65,8 @@ func binaries(t *testing.T) string {
 	return binDir
 }
 
-// slots bounds the clusters of all tests. A run mostly waits, so more fit on a host than t.Parallel would start.
+// clusterSlots is a semaphore that limits how many clusters all tests run at once. A run mostly waits, so more clusters
+// fit on a host than t.Parallel would start.
 var slots = make(chan struct{}, 4)
 
 // TestBrokenStores runs a sample of the variants, and with BROWNOUT_BUGS all of them with three seeds.

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// tookEffect is the log line that proves to the test that a switch changed the store's behaviour.
+// tookEffectFormat is the log line that proves to the test that a switch changed the store's behaviour.
 const tookEffect = "switch %s took effect\n"
 
 // switches are the enabled deviations from a plain, correct store.
@@ -22,10 +22,10 @@ func newSwitches(names []string) *switches {
 	return s
 }
 
-// on reports whether a switch is enabled. It logs that the switch took effect, so it comes last in a condition.
+// on reports whether a switch is enabled. It logs that the switch took effect, so call it last in a condition.
 func (s *switches) on(name string) bool { return s.every(1, name) }
 
-// every is like on, but true only at each nth call.
+// everyNth is like on, but returns true only on every nth call.
 func (s *switches) every(n int, name string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

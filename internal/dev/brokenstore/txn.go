@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// stepTime makes transactions overlap.
+// stepTime is how long each step of a transaction sleeps, so that transactions overlap.
 const stepTime = 2 * time.Millisecond
 
 // A step reads a list, or appends to it. A list is the values of all versions of its key.
@@ -20,7 +20,7 @@ type step struct {
 func (s *store) transact(req request) reply {
 	readOnly := req.Op == "query"
 	snapshot := len(s.changes)
-	// Final reads have one step, and stay current.
+	// Final reads have only one step, and must not be stale.
 	if readOnly && len(req.Data.Steps) > 1 && s.on("stale-snapshots") {
 		snapshot = s.beforeCommit
 	}
@@ -80,7 +80,8 @@ func (s *store) conflicts(steps []step, snapshot int) bool {
 	})
 }
 
-// commitAppends is atomic, also on disk: the journal takes all unsynced records as one batch.
+// commitAppends commits a transaction's appends atomically. This also holds on disk, because the journal writes all
+// unsynced records as one batch.
 func (s *store) commitAppends(appends []step) {
 	s.beforeCommit = len(s.changes)
 	for i, st := range appends {

@@ -7,7 +7,7 @@ const (
 	powerLoss = "power.loss: {on: n1, restart: 300ms}"
 )
 
-// Overrides, for the variants that the default load or guarantees cannot express.
+// Scenario overrides for the variants that need another load or other guarantees than the default.
 var (
 	withCAS       = []string{"workload.mix={get: 40%, put: 20%, cas: 40%}"}
 	declaredStale = []string{"target.guarantees.consistency=stale_reads", "expect=[no acknowledged write is lost]"}
@@ -17,14 +17,14 @@ var (
 	oneClient     = []string{"workload.load={rate: 20/s, clients: 1}"}
 )
 
-// A variant is a store and the verdict that it must get.
+// A variant is a combination of switches and a fault, with the verdict that its run must get.
 type variant struct {
 	switches string
 	fault    string
 	verdict  string
 	reason   string // a regular expression for the verdict's reason
 	set      []string
-	gate     bool // part of the sample that make test runs
+	gate     bool // true if the variant is in the sample that make test runs
 }
 
 // variants lists the stores for each workload. The defects come from the workloads' guarantees and from public bug

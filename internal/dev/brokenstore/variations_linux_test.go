@@ -16,15 +16,15 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// A defect is a broken store and its correct twin, which differ in one switch.
+// A defect describes a broken store and its correct twin, which differ in one switch.
 type defect struct {
-	name       string // the switch
-	both       string // switches that the twin has too
+	name       string // the switch that breaks the store
+	both       string // switches that both the broken store and its twin have
 	workload   string
 	fault      string
-	onFollower bool     // only the readers of the last follower can see it
-	planted    bool     // name is a bug of kvserver, whose shards brownout's own clients route to
-	commands   []string // those that are certain to inject the fault that it needs
+	onFollower bool     // only clients that read from the last follower can observe the defect
+	planted    bool     // name is a planted bug of kvserver; brownout's own clients route to its shards
+	commands   []string // the commands that are certain to inject the fault that exposes the defect
 }
 
 var defects = []defect{
@@ -40,18 +40,18 @@ var defects = []defect{
 	{name: "cas-ignores-expected", planted: true, workload: "kv", fault: delay, commands: []string{"run", "hunt"}},
 }
 
-// A setup is a defect in circumstances that must not change its verdict.
+// A setup combines a defect with a command, a load and a topology, none of which may change the verdict.
 type setup struct {
 	*defect
 	command   string
-	clients   int    // 0 for the default
-	endpoints string // a routing, or what is in front of the store: proxy or cache
+	clients   int    // number of clients; 0 for the default
+	endpoints string // a routing policy, or a node in front of the store: proxy or cache
 	nodes     int
 	shards    int
-	password  string // a word of the scenario, or ""
+	password  string // value of DB_PASSWORD: a word that also occurs in the scenario, or ""
 }
 
-// coordinates returns the values that a setup combines.
+// parameters returns the setup's value for each of the varied parameters.
 func (s setup) coordinates() []string {
 	return []string{
 		s.name, s.command, fmt.Sprint("clients=", s.clients), s.endpoints, fmt.Sprint("nodes=", s.nodes),
@@ -65,8 +65,8 @@ func (s setup) observable() bool {
 	return !s.onFollower || (spread && s.nodes == 3)
 }
 
-// possible reports whether the store can be set up that way. brokenstore has shards only behind its proxy, and no
-// transaction spans two of them. kvserver has neither a proxy nor an environment.
+// possible reports whether the setup can be built. brokenstore has shards only behind its proxy, and no transaction
+// spans two of them. kvserver has neither a proxy nor environment variables.
 func (s setup) possible() bool {
 	if s.planted {
 		return s.endpoints != "proxy" && s.endpoints != "cache" && s.password == ""
@@ -93,7 +93,8 @@ func allSetups() (all []setup) {
 	return slices.DeleteFunc(all, func(s setup) bool { return !s.observable() || !s.possible() })
 }
 
-// pairwise returns few setups that cover every pair of coordinates, in an order that depends only on the seed.
+// pairwise returns a small set of setups that covers every pair of parameter values, in an order that depends only on
+// the seed.
 func pairwise(all []setup, seed uint64) (sample []setup) {
 	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	covered := map[[2]string]bool{}
@@ -212,14 +213,15 @@ func (s setup) run(t *testing.T, bin string, broken bool) (int, []byte) {
 	return cmd.ProcessState.ExitCode(), printed
 }
 
-// TestVerdictsDoNotDependOnTheSetup runs one setup, and with BROWNOUT_BUGS enough to cover every pair of coordinates.
+// TestVerdictsDoNotDependOnTheSetup runs one setup. With BROWNOUT_BUGS it runs enough setups to cover every pair of
+// parameter values.
 func TestVerdictsDoNotDependOnTheSetup(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	bin := binaries(t)
 	all := os.Getenv("BROWNOUT_BUGS") != ""
 	setups := pairwise(allSetups(), 1)
-	if !all { // a search takes too long
+	if !all { // skip hunt and crashtest, which take too long
 		i := slices.IndexFunc(setups, func(s setup) bool { return s.command == "run" && s.endpoints == "cache" })
 		setups = setups[i : i+1]
 	}

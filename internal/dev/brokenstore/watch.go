@@ -41,7 +41,7 @@ func (s *store) poll(c *session, req request) reply {
 	return success(fields{"events": s.garble(events)})
 }
 
-// events advances a watch.
+// nextEvents returns the events that a watch has not yet delivered, and advances the watch past them.
 func (s *store) events(w *watch) []fields {
 	var events []fields
 	for ; w.next <= len(s.changes) && !s.withheld(s.changes[w.next-1]); w.next++ {
@@ -59,7 +59,7 @@ func (s *store) events(w *watch) []fields {
 	return events
 }
 
-// garble applies the defects of delivery to a batch of events or messages.
+// garble applies the enabled delivery defects to a batch of events or messages.
 func (s *store) garble(batch []fields) []fields {
 	switch {
 	case len(batch) < 2:
