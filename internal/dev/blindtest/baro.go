@@ -10,7 +10,7 @@ import (
 	"brownout/internal/stats"
 )
 
-// A series is one number of one node over time; of a counter, how fast it grew.
+// A series is one metric of one node over time. For a counter, the values are rates per second.
 type series struct {
 	t []int64
 	v []float64
@@ -68,7 +68,8 @@ func (r Rival) Names(start, end int64) (culprit, node string) {
 		}
 		sorted := slices.Sorted(slices.Values(before))
 		spread := sorted[len(sorted)*3/4] - sorted[len(sorted)/4]
-		if spread == 0 { // as the published program does, whose numbers have no such small units
+		// The published program divides by 1 here, but its metrics are not in units as small as ns or bytes.
+		if spread == 0 {
 			spread = unit(k)
 		}
 		if score := (slices.Max(now) - stats.Median(before)) / spread; score > highest {
@@ -80,7 +81,7 @@ func (r Rival) Names(start, end int64) (culprit, node string) {
 	return culprit, node
 }
 
-// unit has times in seconds and sizes in MiB.
+// unitScale returns the size of one second or one MiB in a metric's own unit, and 1 for other metrics.
 func unit(k seriesKey) float64 {
 	switch {
 	case strings.HasSuffix(k.name, "_ns"):
@@ -91,7 +92,7 @@ func unit(k seriesKey) float64 {
 	return 1
 }
 
-// culpritOfMetric is what a reader would take a number for who knows nothing but its name.
+// culpritOfMetric returns the culprit that a metric's node, source and name suggest, or "" if they suggest none.
 func culpritOfMetric(k seriesKey) string {
 	if k.node == "cache" {
 		return run.CulpritDownstream

@@ -13,21 +13,23 @@ type Cause struct {
 	Culprit string `json:"culprit"`
 	// After is a culprit that precedes the cause, as a stopped node precedes its recovery. It may be named first.
 	After string `json:"after,omitempty"`
-	// Throughout says that the store is slow from the start, so the bottleneck is scored and not a slowdown.
+	// Throughout is true if the store is slow from the start. Then the diagnosed bottleneck is scored instead of a
+	// slowdown.
 	Throughout bool `json:"throughout,omitempty"`
 }
 
-// CauseFile holds a run's [Cause]. A diagnosis cannot read it.
+// CauseFile is the file that holds a run's [Cause]. A diagnosis cannot read it.
 const CauseFile = "cause.json"
 
-// A setup draws the scenario of one cause.
+// A causeSetup generates the scenario for one cause.
 type setup struct {
 	Cause
-	targets []string // nil for all
+	targets []string // the targets to which the cause applies; nil for all
 	apply   func(d dice, s *draft)
 }
 
-// setups are the causes that nobody injects, and the configurations that are slow from the start.
+// causeSetups lists the causes of slowness other than injected faults, including configurations that are slow from the
+// start.
 var setups = []setup{
 	{Cause{Name: "burst", Culprit: run.CulpritOverload}, Targets, func(d dice, s *draft) {
 		s.load = fmt.Sprintf("{at: 0s, for: 3s, rate: %d/s}", tooMuch(d, s))
@@ -71,7 +73,7 @@ var setups = []setup{
 	{Cause{Name: "leader moves", Culprit: run.CulpritElection}, []string{kvserver, etcd}, func(d dice, s *draft) {
 		s.rate = 400
 		s.action = "leader.move: {}"
-		s.resources = "{disk: {latency: " + d.ms(1, 10) + "}}" // a new term is written to disk
+		s.resources = "{disk: {latency: " + d.ms(1, 10) + "}}" // an election writes the new term to disk
 	}},
 	{
 		Cause{Name: "log replay", Culprit: run.CulpritRecovery, After: run.CulpritDown},
@@ -136,7 +138,8 @@ var setups = []setup{
 	},
 }
 
-// tooMuch returns a rate above what the target serves on two CPUs. On a faster host the case has no client impact.
+// overloadRate returns a request rate above what the target serves on two CPUs, and caps the value size. On a faster
+// host the case has no client impact.
 func tooMuch(d dice, s *draft) int {
 	s.value = min(s.value, 512)
 	return int(d.between(1, 1.5) * map[string]float64{kvserver: 35000, etcd: 7000, postgres: 5000}[s.target])

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Targets with their own treatment. postgres is PostgreSQL as an exec target, with a synchronous standby.
+// Targets that the generator handles specially. postgres is PostgreSQL as an exec target, with a synchronous standby.
 const (
 	kvserver = "kvserver"
 	etcd     = "etcd"
@@ -48,7 +48,7 @@ const postgresTarget = `  kind: exec
 const postgresStandbys = `    standby: {nodes: %d, after: primary, init: "pg_basebackup -h {primary.ip} -D {data}/pg -R -c fast --no-sync"}
 `
 
-// A draft is a scenario while it is drawn. Its texts are YAML.
+// A scenarioDraft is a scenario that is being generated. Its string fields hold YAML fragments.
 type draft struct {
 	name, target       string
 	seed               uint64

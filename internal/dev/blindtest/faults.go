@@ -10,29 +10,30 @@ import (
 	"brownout/internal/run"
 )
 
-// A template draws one kind of fault. Its intensities range from no client impact to a nearly stopped node.
+// A template generates random faults of one kind. Their intensities range from no client impact to a nearly stopped
+// node.
 type template struct {
 	kind     string
 	culprits []string // the correct answers, the usual one first; none if the fault should have no client impact
 	params   func(d dice) string
-	on       string // the only place where it has an effect; "" for any node
-	shared   bool   // it degrades a resource of the host, so every node is a correct answer
-	last     bool   // a store may not survive it, so it ends its run
+	on       string // the only place where the fault has an effect, such as "cache"; "" for any node
+	shared   bool   // the fault degrades a resource of the host, so every node is a correct answer
+	last     bool   // a store may not survive the fault, so it must be the last of its run
 }
 
-// dice draw the parameters of one case. All parameters of a case have the same severity.
+// A paramSource generates the random parameters of one case. All parameters of a case have the same severity.
 type dice struct {
 	*rand.Rand
-	severity float64 // 0..1
+	severity float64 // from 0 (mild) to 1 (severe)
 	written  float64 // bytes per second that the clients' writes add to the log
 }
 
-// between returns a number from mild to severe, on a logarithmic scale.
+// between interpolates from mild to severe by the severity, on a logarithmic scale.
 func (d dice) between(mild, severe float64) float64 { return mild * math.Pow(severe/mild, d.severity) }
 
 func (d dice) count(mild, severe float64) int { return int(d.between(mild, severe)) }
 
-// ms is between for a duration in milliseconds.
+// ms is like between for durations in milliseconds. It returns the duration in scenario syntax.
 func (d dice) ms(mild, severe float64) string {
 	return fmt.Sprintf("%dus", d.count(mild*1000, severe*1000))
 }
@@ -43,7 +44,8 @@ func (d dice) percent(mild, severe float64) string {
 
 func (d dice) pick(of ...string) string { return of[d.IntN(len(of))] }
 
-// periodic returns the parameters of a pause that repeats.
+// periodic returns a generator for the parameters of a repeating pause, whose length is from mild to severe
+// milliseconds.
 func periodic(mild, severe float64) func(dice) string {
 	return func(d dice) string {
 		return fmt.Sprintf("length: %s, every: %dms", d.ms(mild, severe), 500+d.IntN(1000))
@@ -65,7 +67,7 @@ var (
 	locks      = []string{run.CulpritLocks}
 	down       = []string{run.CulpritDown}
 	downstream = []string{run.CulpritDownstream}
-	// A store answers a failing disk by refusing writes or by exiting.
+	// A store reacts to a failing disk by refusing writes or by exiting.
 	failingDisk = []string{run.CulpritDisk, run.CulpritRefused, run.CulpritDown}
 )
 
@@ -125,7 +127,7 @@ var templates = []template{
 	}},
 	{kind: "memory.oom", culprits: []string{run.CulpritDown, run.CulpritMemory}, params: fixed("")},
 	{kind: "memory.stall", culprits: memory, last: true, params: periodic(10, 300)}, // it can fail writes to files
-	// Only kvserver has a real pause. Other targets are frozen.
+	// Only kvserver has a real GC pause. Other targets are frozen instead.
 	{kind: "gc.pause", culprits: []string{run.CulpritGC}, params: periodic(3, 300)},
 	{kind: "gc.storm", culprits: []string{run.CulpritGC}, params: func(d dice) string {
 		return fmt.Sprintf("heap: %dMiB, gogc: %d, alloc: %dMiB/s", d.count(4, 128), d.count(100, 5), d.count(8, 512))
@@ -153,7 +155,7 @@ var templates = []template{
 	}},
 }
 
-// templateOf returns the template that drew a fault, with the culprits that are correct for the target.
+// templateOf returns the template that generated a fault, with the culprits that are correct for the target.
 func templateOf(f plan.Fault, target string) (template, bool) {
 	atCache := slices.Contains([]string{f.On, f.From, f.To}, "cache")
 	i := slices.IndexFunc(templates, func(w template) bool { return w.kind == f.Kind && (w.on == "cache") == atCache })

@@ -23,13 +23,13 @@ type Trial struct {
 	Busy   float64 // constant CPU load outside the cluster, in CPUs; 0 for none
 }
 
-// Options say what to draw.
+// Options configure which trials [Draw] generates.
 type Options struct {
 	Seed    uint64
-	Faults  int     // cases with injected faults
-	PerRun  int     // at most this many of them in one run
-	Pairs   float64 // share of them with two faults at once
-	Causes  int     // runs with another cause
+	Faults  int     // number of cases with injected faults
+	PerRun  int     // maximum number of those cases in one run
+	Pairs   float64 // share of those cases that have two faults at once
+	Causes  int     // number of runs with a cause other than a fault
 	Targets []string
 }
 
@@ -56,7 +56,8 @@ func Draw(o Options) (out []Trial) {
 	return out
 }
 
-// A bag deals its items in random order, and is refilled only when no item fits, so every item is used.
+// A shuffleBag returns its items in random order. It is refilled only when no remaining item fits, so every item is
+// used.
 type bag[T any] struct{ all, left []T }
 
 func (b *bag[T]) next(r *rand.Rand, fits func(T) bool) T {
@@ -71,7 +72,7 @@ func (b *bag[T]) next(r *rand.Rand, fits func(T) bool) T {
 	return item
 }
 
-// newDraft draws a healthy cluster and its load.
+// newDraft returns a scenario with a healthy cluster of the named target and a random load.
 func newDraft(r *rand.Rand, name string) *draft {
 	d := dice{Rand: r}
 	s := &draft{
@@ -95,7 +96,7 @@ func newDraft(r *rand.Rand, name string) *draft {
 	return s
 }
 
-// A placed setup is one on a target.
+// A targetSetup is a causeSetup applied to one target.
 type placed struct {
 	setup
 	target string

@@ -13,12 +13,12 @@ import (
 	"brownout/internal/stats"
 )
 
-// clients are a run's operations, and their baseline.
+// A clientStats holds a run's operations and their metrics in the baseline intervals. It measures client impact.
 type clients struct {
-	ops      []history.Op // by the time they were due
+	ops      []history.Op // sorted by the time at which they were due
 	baseline [][2]int64
-	of       []map[string]float64 // the numbers of each baseline period
-	spread   map[string]float64   // the noise of each number, as a factor
+	of       []map[string]float64 // the metrics of each baseline interval
+	spread   map[string]float64   // the noise of each metric, as a factor
 }
 
 func newClients(all []history.Op, baseline [][2]int64) *clients {
@@ -44,8 +44,8 @@ func newClients(all []history.Op, baseline [][2]int64) *clients {
 	return c
 }
 
-// near returns the baseline periods that a time is compared with: the last ones before it, and
-// the next ones after it.
+// nearbyBaselines returns the metrics of the baseline intervals to compare with at time t: the last few before t, and
+// the first few after it. It leaves out the interval with the index skip.
 func (c *clients) near(t int64, but int) (before, after []map[string]float64) {
 	for i := len(c.baseline) - 1; i >= 0 && len(before) < few; i-- {
 		if i != but && c.baseline[i][1] <= t {
@@ -60,8 +60,8 @@ func (c *clients) near(t int64, but int) (before, after []map[string]float64) {
 	return before, after
 }
 
-// worseAt returns how many times worse the numbers of a time are than in the baseline before it
-// and after it, whichever is less: a host gets slower and faster by itself, too.
+// degradationAt returns the factor by which each metric at time t is worse than in the baseline. It compares with the
+// baseline before t and after t and takes the smaller factor, because the host's own speed drifts too.
 func (c *clients) worseAt(now map[string]float64, t int64, but int) map[string]float64 {
 	before, after := c.near(t, but)
 	out := worse(now, before)
@@ -73,7 +73,8 @@ func (c *clients) worseAt(now map[string]float64, t int64, but int) map[string]f
 	return out
 }
 
-// numbers are what clients measured of the operations that were due in a time.
+// metrics returns the latency quantiles and the throughput of the operations that were due in an interval. The
+// throughput is the share of these operations that succeeded in time.
 func (c *clients) numbers(start, end int64) map[string]float64 {
 	hists := map[string]*stats.Hist{reads: {}, writes: {}}
 	due := 0
@@ -101,7 +102,7 @@ func (c *clients) numbers(start, end int64) map[string]float64 {
 	return out
 }
 
-// worse returns how many times worse numbers are than the median of others.
+// degradation returns the factor by which each metric is worse than its median in the given baseline intervals.
 func worse(now map[string]float64, before []map[string]float64) map[string]float64 {
 	out := map[string]float64{}
 	for name, v := range now {
@@ -122,7 +123,7 @@ func worse(now map[string]float64, before []map[string]float64) map[string]float
 	return out
 }
 
-// effect compares a time with the baseline around it.
+// effect measures the client impact in an interval by comparing it with the nearby baseline intervals.
 func (c *clients) effect(start, end int64) Effect {
 	e := Effect{Lost: map[string]float64{}}
 	i := slices.IndexFunc(c.baseline, func(s [2]int64) bool { return s[0] == start && s[1] == end })
@@ -138,7 +139,7 @@ func (c *clients) effect(start, end int64) Effect {
 		by := times[name]
 		limit := max(least, c.spread[name])
 		if name == "throughput" {
-			limit = max(1/(2-least), c.spread[name]) // 30 % less
+			limit = max(1/(2-least), c.spread[name]) // 30 % less throughput
 		} else {
 			e.Slow = max(e.Slow, by)
 		}
@@ -151,8 +152,9 @@ func (c *clients) effect(start, end int64) Effect {
 	return e
 }
 
-// stalled reports whether the mean latency of some second of a time was [stall] times that of the baseline's median
-// second. It needs no other interval to compare with, and a stall cannot hide in the spread that it causes itself.
+// stalled reports whether the mean latency of some second of an interval exceeded [stallFactor] times that of the
+// baseline's median second. Unlike effect, it needs no other interval to compare with, and it does not use the spread,
+// which a stall itself would inflate.
 func (c *clients) stalled(start, end int64) bool {
 	var usual []float64
 	for _, s := range c.baseline {
@@ -174,7 +176,7 @@ func (c *clients) meansBySecond(start, end int64) (means []float64) {
 	return means
 }
 
-// due returns the operations that were due in a time.
+// opsDueIn returns the operations that were due in an interval.
 func (c *clients) due(start, end int64) []history.Op {
 	before := func(t int64) int { return sort.Search(len(c.ops), func(i int) bool { return c.ops[i].Due >= t }) }
 	return c.ops[before(start):before(max(start, end))]
@@ -187,8 +189,8 @@ type CauseCase struct {
 	Impact     string
 }
 
-// causeCase returns nil if the client impact is too small to tell from noise. A short run has no spread to compare
-// with, so the limits are fixed: several times a healthy cluster's latency.
+// causeCase returns the case for a cause, or nil if its client impact is too small to distinguish from noise. A short
+// run has no spread to compare with, so the limits are fixed at several times a healthy cluster's latency.
 func (c *clients) causeCase(cause Cause, start, end int64) *CauseCase {
 	if !cause.Throughout {
 		e := c.effect(start, end)

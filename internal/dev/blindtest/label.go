@@ -17,15 +17,16 @@ import (
 
 // A Truth is one injected fault, as recorded in the run's events.
 type Truth struct {
-	Fault    string
-	Kind     string
-	Culprit  string
-	Also     []string // other correct culprits
-	Role     string   // leader, follower or cache
-	Nodes    []string // nodes that are correct to blame; for several links, their common nodes; nil for any
+	Fault   string
+	Kind    string
+	Culprit string
+	Also    []string // other correct culprits
+	Role    string   // leader, follower or cache
+	Nodes   []string // nodes that are correct to blame; for several links, their common nodes; nil for any
+	// Dose holds the fault's requested parameters.
 	Dose     map[string]any
 	Severity string // fault intensity, as text
-	Start    int64  // ns, as all times here
+	Start    int64  // in ns, like all times in this package
 	End      int64
 	Effect   Effect // client impact while no other fault was active
 }
@@ -48,6 +49,7 @@ type Clean struct {
 // An Effect is the client impact in an interval.
 type Effect struct {
 	Known bool // the interval was long enough to measure
+	// Felt is true if the interval had client impact.
 	Felt  bool
 	What  string             // metric that changed most, if there was impact
 	Times float64            // factor by which that metric was worse than in the nearby baseline
@@ -60,7 +62,7 @@ type Labels struct {
 	Dir    string
 	Target string
 	Nodes  int
-	Cause  *CauseCase // of a run without faults to score, if it had client impact
+	Cause  *CauseCase // set for a run with a cause other than a fault, if it had client impact
 	Cases  []Case
 	Clean  []Clean
 	Spread map[string]float64 // variation of each metric over clean intervals, as a factor
@@ -71,14 +73,14 @@ type Labels struct {
 const (
 	second   = int64(1e9)
 	stretch  = int64(turns.Stretch)
-	after    = 2 * second     // a fault's echo
-	shortest = 3 * second / 2 // in which an effect can be told
-	least    = 1.3            // a change that counts
-	sigmas   = 3              // of the usual spread, that a change has to exceed as well
-	widest   = 10             // a change that counts, whatever the spread
-	stall    = 5              // a change of one second's mean latency that counts
-	few      = 3              // calm stretches that a time is compared with
-	normal   = 1.4826         // a median absolute deviation in standard deviations
+	after    = 2 * second     // how long a fault may still affect clients after it has healed
+	shortest = 3 * second / 2 // shortest interval in which client impact can be measured
+	least    = 1.3            // smallest factor of degradation that counts as client impact
+	sigmas   = 3              // standard deviations of the baseline that a change must also exceed
+	widest   = 10             // factor of degradation that counts as impact, however large the spread is
+	stall    = 5              // factor on one second's mean latency that counts as a stall
+	few      = 3              // number of baseline intervals on each side that an interval is compared with
+	normal   = 1.4826         // converts a median absolute deviation to a standard deviation
 	reads    = "get"
 	writes   = "put"
 )
@@ -150,6 +152,7 @@ func Label(fsys fs.FS, dir string) (Labels, error) {
 	return l, nil
 }
 
+// phaseStart returns the start of the named phase, or 0 if there is no such phase.
 func window(phases []plan.Phase, name string) int64 {
 	for _, p := range phases {
 		if p.Name == name {
@@ -159,7 +162,8 @@ func window(phases []plan.Phase, name string) int64 {
 	return 0
 }
 
-// truthsOf returns the faults that were in force, in the order of their start.
+// truthsOf returns the faults that were active, sorted by start time, and the reasons for excluding some from scoring.
+// An excluded fault, or the downtime of a node that exited unexpectedly, is returned as a Truth without a culprit.
 func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
 	leader := leaderAt(events)
 	for _, f := range p.Faults {
@@ -193,7 +197,7 @@ func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
 		switch {
 		case t.Start == 0 || t.End == 0:
 			no = append(no, fmt.Sprintf("%s %s: %s", f.ID, f.Kind, "was not active"))
-			if t.Start > 0 { // until the end, by all that is known
+			if t.Start > 0 { // the fault never healed, so assume that it lasted until the run ended
 				t.End = int64(p.Phases[len(p.Phases)-1].End)
 				t.Culprit = ""
 				out = append(out, t)
@@ -228,7 +232,7 @@ func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
 	return out, no
 }
 
-// back is when a node that ended serves again: never means the run's end.
+// nextReadyTime returns the time at which the node next became ready, or end if it never did.
 func back(events []run.Event, node string, end int64) int64 {
 	for _, e := range events {
 		if e.Type == run.NodeReady && e.Node == node {
@@ -238,7 +242,7 @@ func back(events []run.Event, node string, end int64) int64 {
 	return end
 }
 
-// words has a dose as people read it.
+// formatParams formats a fault's parameters for people to read.
 func words(p plan.Params) string {
 	var b []string
 	for _, name := range p.Names() {
@@ -256,8 +260,9 @@ func words(p plan.Params) string {
 	return strings.Join(b, ", ")
 }
 
-// blamed are the nodes that a fault's places mean: themselves, or the ends that all of
-// its links have in common. The one link between two nodes is as much the one's as the other's.
+// nodesToBlame returns the nodes that a diagnosis may blame for a fault, given the nodes or links ("from>to") that the
+// fault affected. For links, these are the nodes that all links have in common, so either end of a single link is
+// correct.
 func blamed(places []string) []string {
 	count := map[string]int{}
 	links := 0
@@ -289,11 +294,12 @@ func roleOf(nodes []string, leader string) string {
 	return "follower"
 }
 
-// leaderAt returns which node led at a time.
+// leaderAt returns a function that returns the leader at a given time.
 func leaderAt(events []run.Event) func(int64) string {
 	return func(t int64) (name string) {
 		for _, e := range events {
-			if e.Type == run.LeaderChanged && e.T <= t && e.Node != "" { // one that does not answer for a moment still leads
+			// a leader that briefly does not respond remains the leader
+			if e.Type == run.LeaderChanged && e.T <= t && e.Node != "" {
 				name = e.Node
 			}
 		}
@@ -301,7 +307,8 @@ func leaderAt(events []run.Event) func(int64) string {
 	}
 }
 
-// calmOf cuts the time without faults into stretches, as many as fit before each fault.
+// cleanIntervals divides the fault-free time between start and end into intervals of cleanLength. It fits as many as
+// possible before each fault, counting back from the fault's start.
 func calmOf(truths []Truth, start, end int64) (out [][2]int64) {
 	free := start
 	cut := func(until int64) {
@@ -321,7 +328,8 @@ func calmOf(truths []Truth, start, end int64) (out [][2]int64) {
 	return out
 }
 
-// casesOf joins faults that were in force at once.
+// casesOf groups overlapping faults into cases, and measures their client impact. It drops a case that includes a Truth
+// without a culprit.
 func casesOf(dir string, truths []Truth, c *clients) (out []Case) {
 	for i := 0; i < len(truths); {
 		one := Case{Dir: dir, Start: truths[i].Start, End: truths[i].End}

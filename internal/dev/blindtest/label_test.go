@@ -10,7 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// traffic is 250 operations a second for a minute, of which some take longer, or never end.
+// generateOps returns one minute of operations at 250 per second. slower returns the factor on each operation's
+// latency. An operation that takes a second or more has an unknown outcome.
 func traffic(slower func(due int64, kind history.Kind) float64) (ops []history.Op) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for due := int64(0); due < 60*second; due += 4e6 {
@@ -33,7 +34,7 @@ func TestEffectsAreFelt(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		slower func(due int64, kind history.Kind) float64
-		want   string // the number that tells, "" if nothing does
+		want   string // the metric that shows the impact; "" for no impact
 	}{
 		{"nothing", func(int64, history.Kind) float64 { return 1 }, ""},
 		{"a tenth", func(due int64, _ history.Kind) float64 { return 1 + 0.1*float64(btoi(fault(due))) }, ""},
@@ -86,8 +87,8 @@ func TestEachOfTwoFaultsIsFeltAlone(t *testing.T) {
 	}
 }
 
-// TestTimeWithoutANodeIsNoCase: a node that ended by itself is missing until it serves again, which no fault
-// that is drawn explains.
+// A node that exited unexpectedly is missing until it serves again. No generated fault explains that time, so it must
+// be excluded from scoring.
 func TestTimeWithoutANodeIsNoCase(t *testing.T) {
 	p := &plan.Plan{Phases: []plan.Phase{{Name: "baseline", End: 60e9}}}
 	ended := func(expected bool) run.Event {
@@ -97,7 +98,7 @@ func TestTimeWithoutANodeIsNoCase(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		events []run.Event
-		until  int64 // 0: nothing is left out
+		until  int64 // end of the excluded time; 0 if nothing is excluded
 	}{
 		{"killed by a fault", []run.Event{ended(true), ready}, 0},
 		{"ended by itself", []run.Event{ended(false), ready}, 30 * second},

@@ -23,7 +23,7 @@ func (s *Score) Print(out io.Writer, title string) {
 	}
 	rows = append(rows, rowUnfelt, rowClean)
 	columns := append(slices.Clone(run.Culprits), answerOther, answerNone, answerHidden, answerUnclear)
-	columns = slices.DeleteFunc(columns, func(c string) bool { // those that nobody gave
+	columns = slices.DeleteFunc(columns, func(c string) bool { // drop the answers that were never given
 		return !slices.ContainsFunc(rows, func(r string) bool { return s.Matrix[r][c] > 0 })
 	})
 	fmt.Fprintf(w, "was \\ named\t%s\n", strings.Join(columns, "\t"))

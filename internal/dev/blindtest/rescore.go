@@ -15,7 +15,8 @@ import (
 // Diagnose diagnoses a run from its files. With blackbox it ignores the target's own metrics and traces.
 type Diagnose func(fsys fs.FS, blackbox bool) (run.Diagnosis, error)
 
-// Files in a run's directory that hold the diagnoses, written before the plan is read.
+// Files in a run's directory that hold the diagnoses, written before the plan is read. GlassFile holds the diagnosis
+// with all signals, and BlackFile the black-box diagnosis.
 const (
 	GlassFile = "diagnosis.json"
 	BlackFile = "diagnosis-blackbox.json"
@@ -52,6 +53,7 @@ func Again(out io.Writer, dirs []string, diagnose Diagnose) error {
 	return errors.Join(errs...)
 }
 
+// scoreRun diagnoses the run in dir, writes the diagnoses there, and adds the run to the three scores.
 func one(dir string, diagnose Diagnose, glass, black, rival *Score) (Labels, error) {
 	fsys := os.DirFS(dir)
 	said := map[string]run.Diagnosis{}
@@ -72,7 +74,7 @@ func one(dir string, diagnose Diagnose, glass, black, rival *Score) (Labels, err
 		}
 		said[name] = d
 	}
-	l, err := Label(fsys, dir) // not before
+	l, err := Label(fsys, dir) // read the ground truth only after the diagnoses are written
 	if err != nil {
 		return l, err
 	}
@@ -84,7 +86,7 @@ func one(dir string, diagnose Diagnose, glass, black, rival *Score) (Labels, err
 	if err != nil {
 		return l, err
 	}
-	injected := l // BARO needs a fault's time
+	injected := l // BARO needs a fault's start time, so it is not scored on other causes
 	injected.Cause = nil
 	rival.Add(injected, r.Diagnosis(l))
 	return l, nil

@@ -10,31 +10,31 @@ import (
 	"brownout/internal/stats"
 )
 
-// Answers beside the culprits, in the columns of the confusion matrix.
+// Columns of the confusion matrix for the answers that are not culprits.
 const (
-	answerOther   = "other" // of a rival: a number that speaks for no culprit
+	answerOther   = "other" // the rival blamed a metric that suggests no culprit
 	answerNone    = string(run.None)
 	answerHidden  = string(run.Hidden)
 	answerUnclear = string(run.Unclear)
 )
 
-// Rows of the matrix beside the culprits.
+// Rows of the confusion matrix for the cases without a culprit.
 const (
 	rowClean  = "clean"
-	rowUnfelt = "unfelt" // a fault that clients did not feel
+	rowUnfelt = "unfelt" // a fault without client impact
 )
 
-// early is how long before a fault a slow time may begin that is taken for its: the width of
-// what a diagnosis compares.
+// onsetTolerance is how long before a fault a slowdown may begin and still be attributed to the fault. It is the width
+// of the time windows that a diagnosis compares.
 const early = second
 
 // A Score is the accuracy of the diagnoses of some runs.
 type Score struct {
-	Matrix map[string]map[string]int // single faults with impact, by culprit; and rowUnfelt, rowClean
+	Matrix map[string]map[string]int // confusion matrix: number of cases by ground truth (row) and answer (column)
 	Single Tally                     // all single faults with impact
-	Groups map[string]*Tally         // the same by target
+	Groups map[string]*Tally         // single faults with impact, by target
 	Causes stats.Ratio               // causes that were not injected, and stores that are slow from the start
-	Misled stats.Ratio               // cases of both sorts in which a wrong answer is stated as certain
+	Misled stats.Ratio               // single faults and other causes for which a wrong answer is stated as certain
 	Beside stats.Ratio               // single faults with impact for which another culprit was named
 	Pairs  stats.Ratio               // pairs with both faults found, where each had impact alone
 	Either stats.Ratio               // pairs with at least one fault found
@@ -67,8 +67,10 @@ func (s *Score) Add(l Labels, d run.Diagnosis) {
 	}
 	for _, c := range l.Clean {
 		slow := within(d, c.Start, c.End)
-		slow = slices.DeleteFunc(slow, func(t run.SlowTime) bool { // the end of what was before it
-			return t.Start < c.Start && t.End < c.Start+second || t.End > c.End && t.Start > c.End-second // or the beginning of what follows
+		// Ignore a slowdown that only spills over from before the interval, or that begins in its last second and
+		// continues after it.
+		slow = slices.DeleteFunc(slow, func(t run.SlowTime) bool {
+			return t.Start < c.Start && t.End < c.Start+second || t.End > c.End && t.Start > c.End-second
 		})
 		a := answerOf(slow)
 		if c.Effect.Felt {
@@ -106,7 +108,7 @@ func (s *Score) addCase(l Labels, c Case, slow []run.SlowTime) {
 	a := answerOf(slow)
 	felt := slices.DeleteFunc(slices.Clone(c.Truths), func(t Truth) bool { return !t.Effect.Felt })
 	switch {
-	case len(c.Truths) > 1 && len(felt) < 2: // not both can be found
+	case len(c.Truths) > 1 && len(felt) < 2: // a fault without client impact cannot be found, so the pair is not scored
 		return
 	case len(c.Truths) > 1:
 		found := 0
@@ -161,8 +163,9 @@ func (s *Score) addCase(l Labels, c Case, slow []run.SlowTime) {
 	}
 }
 
-// partsOf are the parts that faults have in what typical operations lost, of the kind that lost most, by the times
-// in which each was alone; nil if there was no such time for one of them, or they lost nothing.
+// impactShares returns each fault's share of the added median latency, measured while the fault was the only active
+// one. It uses reads or writes, whichever slowed down more. It returns nil if a fault was not alone for long enough, or
+// if no latency was added.
 func partsOf(faults []Truth) []float64 {
 	sum := map[string]float64{}
 	for _, t := range faults {
@@ -187,7 +190,8 @@ func partsOf(faults []Truth) []float64 {
 	return out
 }
 
-// calibrate counts an answer that names a culprit with a confidence.
+// countByConfidence records whether an answer was right under its confidence level, if it names a culprit with a
+// confidence.
 func (s *Score) calibrate(a answer, right bool) {
 	if first := a.first(); first.Culprit == a.word && first.Confidence > 0 {
 		level := s.Levels[first.Confidence]
@@ -228,12 +232,12 @@ func (t Truth) accepts(culprit string) bool {
 	return culprit == t.Culprit || slices.Contains(t.Also, culprit)
 }
 
-// is reports whether a suspect is this fault.
+// matches reports whether a suspect names a correct culprit and node for this fault.
 func (t Truth) is(s run.Suspect) bool {
 	return t.accepts(s.Culprit) && (t.Nodes == nil || slices.Contains(t.Nodes, s.Node))
 }
 
-// within returns the slow times that overlap with a time, the one with most of it first.
+// slowdownsOverlapping returns the diagnosed slowdowns that overlap an interval, with the largest overlap first.
 func within(d run.Diagnosis, start, end int64) (out []run.SlowTime) {
 	overlap := func(t run.SlowTime) int64 { return min(t.End, end) - max(t.Start, start) }
 	for _, t := range d.Slow {
@@ -245,10 +249,10 @@ func within(d run.Diagnosis, start, end int64) (out []run.SlowTime) {
 	return out
 }
 
-// An answer is what a diagnosis says of one case.
+// An answer is the result of a diagnosis for one case.
 type answer struct {
-	word     string        // a culprit, or none, hidden, unclear
-	suspects []run.Suspect // of all slow times in it
+	word     string        // the first suspect's culprit, or "none", "hidden" or "unclear"
+	suspects []run.Suspect // the suspects of all slowdowns that overlap the case
 }
 
 func (a answer) first() run.Suspect {
@@ -272,7 +276,8 @@ func answerOf(slow []run.SlowTime) answer {
 	return a
 }
 
-// certain reports whether the answer names a culprit without doubt: with a high confidence, or with none at all.
+// certain reports whether the answer names a culprit as certain: with a confidence of at least 0.9, or without stating
+// a confidence.
 func (a answer) certain() bool {
 	s := a.first()
 	return s.Culprit == a.word && (s.Confidence >= 0.9 || s.Confidence == 0)

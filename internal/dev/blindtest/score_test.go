@@ -25,7 +25,7 @@ func TestLinksAreToBlameOnTheNodeTheyShare(t *testing.T) {
 	}
 }
 
-// said is a diagnosis with one slow time.
+// diagnosisOf returns a diagnosis with one slowdown from start to end, in seconds.
 func said(start, end float64, answer run.Answer, suspects ...run.Suspect) run.Diagnosis {
 	return run.Diagnosis{Slow: []run.SlowTime{{Start: int64(start * 1e9), End: int64(end * 1e9), Answer: answer, Suspects: suspects}}}
 }
