@@ -41,8 +41,8 @@ var faults = []variant{
 
 const (
 	step     = 100 * time.Millisecond
-	window   = 5  // steps in which the throughput must be back
-	deadline = 20 // steps after which the throughput is reported
+	window   = 5  // number of consecutive steps over which the throughput must have recovered
+	deadline = 20 // number of steps after the injection from which the throughput is reported
 )
 
 func main() {
@@ -126,7 +126,8 @@ func measure(binary, dir string, sets ...string) (string, error) {
 	return summarize(completed, baseline.Ops["all"].Rate*step.Seconds(), r.LeaderChanges), err
 }
 
-// summarize formats a cell from the successful operations in each step of the fault, and in a step of the baseline.
+// summarize formats one cell of the table. completed holds the number of successful operations in each step of the
+// fault, and baseline is that number for one step of the baseline.
 func summarize(completed []float64, baseline float64, leaderChanges int) string {
 	share := func(steps []float64) (sum float64) {
 		for _, n := range steps {
@@ -136,7 +137,8 @@ func summarize(completed []float64, baseline float64, leaderChanges int) string 
 	}
 	back := "never"
 	for i := 0; i+window <= len(completed); i++ {
-		// The first step must be good too, so that the backlog's burst does not hide an outage before it.
+		// The first step must reach the threshold too, so that a burst of backlogged operations does not hide an outage
+		// before it.
 		if share(completed[i:i+1]) >= 0.9 && share(completed[i:i+window]) >= 0.9 && share(completed[i:]) >= 0.8 {
 			back = fmt.Sprintf("%.1f s", (time.Duration(i) * step).Seconds())
 			break
