@@ -18,7 +18,7 @@ var baseTools = []string{
 	"awk", "bash", "getent", "ldd", "setpriv", "sh", "sleep", "tar", "true",
 }
 
-// Interpreters, from the oldest version that the examples and their libraries support.
+// Needs for interpreters, with the oldest version that the examples and their libraries support.
 var (
 	Node   = ProgramVersion("node", "20")
 	Python = ProgramVersion("python3", "3.10")

@@ -23,7 +23,7 @@ func TestThirdPartyProgramsRequireTheExternalPrefix(t *testing.T) {
 	}
 }
 
-// A renamed test reports another name.
+// A renamedTB is a testing.TB whose Name method returns the given name.
 type renamed struct {
 	testing.TB
 	name string

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// A recorder notes how a test would have ended.
+// An outcomeRecorder is a testing.TB that records whether a test skipped or failed, without affecting the real test.
 type recorder struct {
 	testing.TB
 	ended string
@@ -22,6 +22,7 @@ func (r *recorder) Skipf(string, ...any)  { r.end("skipped") }
 func (r *recorder) Fatal(...any)          { r.end("failed") }
 func (r *recorder) Fatalf(string, ...any) { r.end("failed") }
 
+// outcome runs test and returns "ran", "skipped" or "failed".
 func outcome(t *testing.T, test func(testing.TB)) string {
 	r := &recorder{TB: t, ended: "ran"}
 	done := make(chan struct{})
