@@ -12,7 +12,8 @@ import (
 	"testing"
 )
 
-// Generated fails the test unless the named part of a page is text. Under BROWNOUT_GENERATE it writes the part.
+// Generated fails the test unless the named part of a page equals text. If BROWNOUT_GENERATE is set, it writes text to
+// that part instead.
 func Generated(t *testing.T, page, name, text string) {
 	t.Helper()
 	content, err := os.ReadFile(page)

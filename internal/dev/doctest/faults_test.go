@@ -13,7 +13,7 @@ const faultsPage = docs + "reference/faults.md"
 
 func TestGeneratedFaults(t *testing.T) {
 	var b strings.Builder
-	first := map[string]string{} // a parameter's description → the first fault that has it
+	first := map[string]string{} // maps a parameter's description to the first fault that has it
 	for _, k := range plan.Kinds {
 		mechanism := k.Mechanism
 		for note, short := range plan.SharedNotes {
@@ -49,7 +49,8 @@ func faultLink(name string) string {
 	return "[" + name + "](#" + strings.ReplaceAll(name, ".", "") + ")"
 }
 
-// faultParameters lists the parameters of a fault. Those that an earlier fault has too only link to it.
+// faultParameters lists the parameters of a fault. For a parameter that an earlier fault also has, it only links to
+// that fault.
 func faultParameters(k plan.Kind, first map[string]string) (list string) {
 	if k.Where == plan.Cut {
 		list = Item("split", "groups between which no packet passes, as in `\"n1 | n2,n3\"`; others keep their links")

@@ -44,7 +44,7 @@ func (s *schema) fields() map[string]schema {
 	return all
 }
 
-// about returns the description with the allowed words.
+// describe returns the schema's description, followed by its allowed values.
 func (s *schema) about() string {
 	var words []string
 	for _, form := range append([]schema{*s}, s.AnyOf...) {
@@ -55,7 +55,7 @@ func (s *schema) about() string {
 			}
 		}
 	}
-	if slices.Contains(words, "yes") { // a boolean
+	if slices.Contains(words, "yes") { // a boolean, whose values need no list
 		return s.Description
 	}
 	return withValues(s.Description, words)
@@ -69,7 +69,8 @@ func withValues(description string, words []string) string {
 	return description
 }
 
-// fieldList describes fields as a nested list. Those that are in seen, or at an outer level, are only named.
+// fieldList describes fields as a nested list. seen maps each field that has been described to the path of its section.
+// For such a field, the list only refers to that section.
 func fieldList(fields map[string]schema, path, indent string, seen map[string]string) (list string) {
 	var fresh []string
 	repeated := map[string][]string{}
@@ -93,7 +94,7 @@ func fieldList(fields map[string]schema, path, indent string, seen map[string]st
 	for _, name := range fresh {
 		field := fields[name]
 		list += indent + Item(name, field.about())
-		if name != "config" && name != "mix" { // the pages of the targets and the workloads have these
+		if name != "config" && name != "mix" { // the pages on targets and workloads describe their fields
 			list += fieldList(field.fields(), path+"."+name, indent+"  ", seen)
 		}
 	}

@@ -28,7 +28,7 @@ var sources = []struct{ name, about string }{
 }
 
 func TestGeneratedMetrics(t *testing.T) {
-	lists := map[string]map[string]string{} // by source and kind
+	lists := map[string]map[string]string{} // Markdown lists of metrics, by source and kind
 	for _, s := range sources {
 		lists[s.name] = map[string]string{}
 	}

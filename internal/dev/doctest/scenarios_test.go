@@ -40,7 +40,7 @@ func loadSweep(file string) error {
 func TestScenariosInPagesAreValid(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "sweep.yaml")
 	for _, page := range append(find(t, docs, ".md"), repo+"README.md") {
-		if page == docs+"automate/ci.md" { // workflows, which the tests of cmd/brownout run
+		if page == docs+"automate/ci.md" { // its YAML blocks are CI workflows, which the tests of cmd/brownout run
 			continue
 		}
 		for _, m := range yamlBlock.FindAllStringSubmatch(read(t, page), -1) {
