@@ -76,7 +76,7 @@ func mustRun(b *testing.B, dir, program string, args ...string) {
 	}
 }
 
-// require is [needs.Host] that prints why it skips, which go test does for a benchmark only with -v.
+// require is like [needs.Host], but also prints why it skips. go test prints that for a benchmark only with -v.
 func require(b *testing.B, all ...needs.Need) {
 	b.Helper()
 	for _, n := range all {
@@ -87,7 +87,7 @@ func require(b *testing.B, all ...needs.Need) {
 	needs.Host(b, all...)
 }
 
-// duration returns the length of one search or load.
+// duration returns the length of one search or load: BROWNOUT_BENCH_FOR if it is set, and otherwise fallback.
 func duration(b *testing.B, usual time.Duration) time.Duration {
 	b.Helper()
 	d, err := time.ParseDuration(cmp.Or(os.Getenv("BROWNOUT_BENCH_FOR"), usual.String()))
@@ -107,11 +107,11 @@ func (x build) newOut(b *testing.B) string {
 	return filepath.Join(parent, fmt.Sprint(x.name, "-", time.Now().UnixMilli()))
 }
 
-// A cost is what a process took, with the descendants that it waited for.
+// A cost is the wall and CPU time of a process, including the descendants that it waited for.
 type cost struct{ wall, cpu time.Duration }
 
-// invoke runs a command and decodes a file of its output directory into report. The exit code is ignored: it also
-// reports findings and inconclusive runs.
+// invoke runs a command and decodes a file of its output directory into report. It ignores the exit code, which is also
+// nonzero for findings and inconclusive runs.
 func (x build) invoke(b *testing.B, args []string, out, file string, report any) cost {
 	b.Helper()
 	cmd := exec.CommandContext(b.Context(), x.path, args...)

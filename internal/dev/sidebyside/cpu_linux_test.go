@@ -9,8 +9,9 @@ import (
 	"brownout/internal/run"
 )
 
-// BenchmarkTestbedCPU compares the CPUs that the testbed uses during the load of an ordinary run, as each build
-// records them. process-ratio does not depend on that accounting: it covers the whole command, with the nodes.
+// BenchmarkTestbedCPU compares the CPU time that the testbed uses during the load of an ordinary run, as each build
+// records it. The metric process-ratio does not depend on that accounting: it covers the whole command, including the
+// nodes.
 func BenchmarkTestbedCPU(b *testing.B) {
 	baseline, current := builds(b)
 	load := "timeline.baseline=" + duration(b, 10*time.Second).String()
@@ -26,7 +27,7 @@ func BenchmarkTestbedCPU(b *testing.B) {
 	} {
 		b.Run(tt.name, func(b *testing.B) {
 			require(b, tt.needs...)
-			file, slowfs := strings.CutSuffix(tt.name, "_slowfs") // the baseline uses it by default
+			file, slowfs := strings.CutSuffix(tt.name, "_slowfs") // the baseline build uses slowfs by default
 			args := []string{"run", "testdata/" + file + ".yaml", "--set", load}
 			if slowfs {
 				args = append(args, "--set", "target.disk=slowfs")

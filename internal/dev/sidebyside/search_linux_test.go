@@ -10,7 +10,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// A search has the fields of crashtest.json and hunt.json that the benchmarks use.
+// A searchReport has the fields of crashtest.json and hunt.json that the benchmarks use.
 type search struct {
 	cost
 
@@ -52,7 +52,8 @@ func (x build) search(b *testing.B, limit time.Duration, args ...string) (s sear
 	return s
 }
 
-// reportTrials reports the cost of each of a search's trials. Runs overlap, so the parts exceed the wall time.
+// reportTrials reports a search's cost per trial. unit names the kind of trial in the metrics. Runs overlap, so the
+// times of the parts add up to more than the wall time.
 func (s search) reportTrials(b *testing.B, trials int, trial string) {
 	b.ReportMetric(s.wall.Seconds(), "wall-s")
 	b.ReportMetric(float64(len(s.Found)+len(s.Stuck)), "findings")
@@ -68,9 +69,9 @@ func (s search) reportTrials(b *testing.B, trials int, trial string) {
 
 func perMinute(n int, d time.Duration) float64 { return float64(n) / d.Minutes() }
 
-// BenchmarkCrashPoints compares the distinct crash points that a crashtest tries in a minute of wall time, with its
-// recording run and the reproduction of its findings. executed-ratio leaves out the points that were skipped for an
-// identical disk state, and search-ratio the time of reproductions.
+// BenchmarkCrashPoints compares how many distinct crash points a crashtest tries per minute of wall time, including its
+// recording run and the reproduction of its findings. The metric executed-ratio excludes the points that were skipped
+// for an identical disk state, and search-ratio excludes the time spent on reproductions.
 func BenchmarkCrashPoints(b *testing.B) {
 	baseline, current := builds(b)
 	limit := duration(b, 70*time.Second)
@@ -79,11 +80,12 @@ func BenchmarkCrashPoints(b *testing.B) {
 		for b.Loop() {
 			was := baseline.search(b, limit, args...)
 			now := current.search(b, limit, args...)
-			// Spare time repeats points. A build that had much of it is timed on a complete search instead.
+			// A search with time to spare repeats points. If the repeats exceed 10 %, time one complete search instead.
 			if repeats := now.Tested - now.Coverage.Tried; repeats > now.Coverage.Tried/10 {
 				now = current.search(b, 0, args...)
 			}
-			// The baseline can overrun its limit by a minute in a control run, which a long search has only once.
+			// Cap the baseline's time at the limit. A control run can overrun the limit by a minute, but a long search
+			// pays for that only once.
 			before := perMinute(was.Coverage.Tried, min(was.wall, limit))
 			c := now.Coverage
 			compare(b, "points/min", "ratio", before, perMinute(c.Tried, now.wall))
