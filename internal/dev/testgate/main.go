@@ -19,7 +19,7 @@ import (
 	"sync/atomic"
 )
 
-// Exit codes, as brownout's own.
+// Exit codes, which match brownout's.
 const (
 	exitPassed = 0
 	exitFailed = 1
@@ -75,7 +75,7 @@ func goTest(out io.Writer, flags []string, calls []call) (summary, error) {
 	return sum, err
 }
 
-// exitCode returns the gate's verdict on a run of tests.
+// exitCode returns testgate's exit code for a summary of tests. It prints err, if there is one.
 func exitCode(sum summary, err error) int {
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "testgate:", err)

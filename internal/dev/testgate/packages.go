@@ -15,12 +15,12 @@ import (
 // A testedPackage is a package that has tests.
 type testedPackage struct {
 	path         string
-	concurrent   bool // the race detector can find something in it
+	concurrent   bool // the package uses goroutines or locks, so the race detector is useful
 	hasExternal  bool // a test's name has [needs.ExternalPrefix]
 	hasExclusive bool // a test's name has [needs.ExclusivePrefix]
 }
 
-// concurrency matches Go source that starts goroutines or locks against them.
+// concurrency matches Go source that starts goroutines, or uses mutexes or atomics.
 var concurrency = regexp.MustCompile(`(?m)^\s*go \w|\.Go\(|sync\.(RW)?Mutex|"sync/atomic"`)
 
 // listTested returns the packages that match the patterns and have tests.

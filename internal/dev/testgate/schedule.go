@@ -14,18 +14,19 @@ type suite int
 
 const (
 	ownSuite    suite = iota // make test: the tests that need no third-party program
-	storesSuite              // make test-stores: the tests that need one
+	storesSuite              // make test-stores: the tests that need a third-party program
 	raceSuite                // make race: the short tests of concurrent packages
 )
 
 // A call holds the arguments of one `go test`.
 type call []string
 
-// clusterPackages each run several clusters at once. They run apart from the others, whose tests their nodes would
-// starve. The suite of broken stores fits into the time in which cmd/brownout runs its sequential tests.
+// clusterPackages each run several clusters at once. They run apart from the other packages, whose tests their nodes
+// would starve of CPU time. The tests of brokenstore fit into the time in which cmd/brownout runs its sequential tests.
 var clusterPackages = []string{"brownout/cmd/brownout", "brownout/internal/dev/brokenstore"}
 
-// probesPackage tests the probes that verify faults. Saturated CPUs distort what they measure, so all of it runs alone.
+// probesPackage tests the probes that verify faults. Saturated CPUs distort what they measure, so the whole package
+// runs alone.
 const probesPackage = "brownout/faults"
 
 // schedule returns the calls that run each test of a suite once, in order.
@@ -68,6 +69,6 @@ func schedule(packages []testedPackage, s suite) []call {
 	)
 }
 
-// ordinaryJobs is the number of ordinary packages that run at once. Many of their tests wait, so it exceeds the
-// CPUs of a small host.
+// ordinaryJobs returns the number of ordinary packages that run at once. Many of their tests mostly wait, so the number
+// exceeds the CPU count of a small host.
 func ordinaryJobs() int { return max(4, runtime.GOMAXPROCS(0)/2) }

@@ -9,6 +9,7 @@ import (
 	"strings"
 )
 
+// A testEvent is one line of the output of `go test -json`.
 type event struct {
 	Action  string
 	Package string
@@ -17,21 +18,20 @@ type event struct {
 	Elapsed float64
 }
 
-// slowSeconds is the duration from which a test is listed, since the gate has a time budget.
+// slowSeconds is the duration from which a test is listed as slow, since the test suite has a time budget.
 const slowSeconds = 8
 
 type key struct{ pkg, test string }
 
-// A summary is what came out of a stream of `go test -json`.
+// A summary holds the totals of a `go test -json` stream.
 type summary struct {
 	passed, skipped int
 	failures        []string // package and name of each failed test
 	broken          bool     // a package, a build or go itself failed
 }
 
-// summarize prints what a person wants of a stream: failures whole, a line per
-// package, and every skip with its reason, because a skip that nobody reads is a
-// hole in the gate.
+// summarize reads a `go test -json` stream. It prints the full output of each failure, a line per package, and every
+// skip with its reason, so that skipped tests do not go unnoticed.
 func summarize(in io.Reader, out io.Writer) (sum summary, err error) {
 	output := map[key][]string{}
 	var skips []string
@@ -40,7 +40,7 @@ func summarize(in io.Reader, out io.Writer) (sum summary, err error) {
 	for sc.Scan() {
 		var e event
 		if err := json.Unmarshal(sc.Bytes(), &e); err != nil {
-			fmt.Fprintln(out, sc.Text()) // a build error, or go itself
+			fmt.Fprintln(out, sc.Text()) // a build error, or a message of the go command
 			sum.broken = true
 			continue
 		}
@@ -59,7 +59,7 @@ func summarize(in io.Reader, out io.Writer) (sum summary, err error) {
 				sum.failures = append(sum.failures, e.Package+" "+e.Test)
 			} else {
 				sum.broken = true
-				for other, lines := range output { // tests that never ended
+				for other, lines := range output { // print the output of tests that never finished
 					if other.pkg == e.Package {
 						fmt.Fprint(out, strings.Join(lines, ""))
 						delete(output, other)
@@ -99,7 +99,7 @@ func summarize(in io.Reader, out io.Writer) (sum summary, err error) {
 	return sum, nil
 }
 
-// reason picks the line that t.Skip wrote: "    file.go:12: needs root: ...".
+// skipReason returns the message from the line that t.Skip wrote, such as "file.go:12: needs root: ...".
 func reason(lines []string) string {
 	for _, l := range slices.Backward(lines) {
 		l = strings.TrimSpace(l)
