@@ -72,7 +72,7 @@ func diagnoseRun(fsys fs.FS, blackbox bool) (run.Diagnosis, error) {
 	return diagnose.Run(fsys, diagnose.Options{BlackBox: blackbox})
 }
 
-// blindRecord runs the generated cases and returns the run directories.
+// recordBlindRuns runs the generated cases and returns the run directories.
 func blindRecord(ctx context.Context, opt blindOptions) (dirs []string, err error) {
 	for _, name := range opt.Targets {
 		if _, ok := target.Lookup(name); !slices.Contains(blindtest.Targets, name) && (!ok || name == program.Kind.Name) {

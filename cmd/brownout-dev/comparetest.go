@@ -26,7 +26,7 @@ type trialOptions struct {
 	log   string
 }
 
-// comparetestCommand is what make comparetest calls: it says how often compare is right.
+// comparetestCommand returns the command behind "make comparetest", which measures how often compare is right.
 func comparetestCommand() *cobra.Command {
 	var opt trialOptions
 	cmd := &cobra.Command{
@@ -76,7 +76,7 @@ func (opt trialOptions) run(ctx context.Context, scenario string) error {
 	return err
 }
 
-// record makes the pairs that the log lacks, and returns all.
+// record runs pairs until the log holds opt.times of them, and returns all pairs in the log.
 func (opt trialOptions) record(ctx context.Context, talk io.Writer, scenario string) (logged []compare.Pair,
 	err error,
 ) {
@@ -132,8 +132,8 @@ func (opt trialOptions) record(ctx context.Context, talk io.Writer, scenario str
 	return logged, nil
 }
 
-// count makes comparisons of pairs, each of the next ones that no other has used, and
-// prints how often each answer was given.
+// printAnswerRates splits the logged pairs into consecutive comparisons that share no pair, and prints how often each
+// answer was given.
 func (opt trialOptions) count(w io.Writer, scenario string, logged []compare.Pair) error {
 	var all [][]compare.Answer
 	used := 0
