@@ -18,7 +18,8 @@ import (
 	"brownout/internal/run"
 )
 
-// inGuest is the need of the tests that run in the virtual machine, as its user. They change its settings freely.
+// inGuest is required by the tests that run in the virtual machine, as its ordinary user. These tests may change the
+// machine's settings freely.
 var inGuest = needs.Need{Name: "vmtest", Check: func() string {
 	if os.Getenv("BROWNOUT_VMTEST") == "" {
 		return "runs in the virtual machine of make vmtest"
@@ -26,13 +27,15 @@ var inGuest = needs.Need{Name: "vmtest", Check: func() string {
 	return ""
 }}
 
-// A guest is the user's shell in one test. Its working directory is below the user's home, and holds testdata.
+// A guest runs shell commands as the virtual machine's user for one test. Its working directory is below the user's
+// home, and holds a copy of testdata.
 type guest struct {
 	t   *testing.T
 	dir string
 }
 
-// newGuest returns a shell in a new directory. When the test ends, the machine must be as it was before.
+// newGuest returns a guest with a new working directory. When the test ends, it checks that no resources were left
+// behind on the machine.
 func newGuest(t *testing.T) guest {
 	g := guest{t, filepath.Join(os.Getenv("HOME"), "work", t.Name())}
 	if err := os.CopyFS(g.dir, os.DirFS("testdata")); err != nil {
@@ -69,7 +72,7 @@ func (g guest) run(command string) (stdout string, code int) {
 	cmd.Dir = g.dir
 	cmd.Stdout = &out
 	cmd.Stderr = g.t.Output()
-	if strings.Contains(command, "~/brownout") { // its verdict explains a failure
+	if strings.Contains(command, "~/brownout") { // brownout's verdict helps to explain a failure
 		cmd.Stdout = io.MultiWriter(&out, cmd.Stderr)
 	}
 	if err := cmd.Run(); err != nil && !errors.As(err, new(*exec.ExitError)) {
@@ -111,7 +114,7 @@ func (g guest) checkOwners() {
 	}
 }
 
-// result reads the result of the run in the directory out.
+// result reads the result of the run in the directory "out".
 func (g guest) result() run.Result {
 	g.t.Helper()
 	r, err := run.ReadResult(os.DirFS(filepath.Join(g.dir, "out")))
@@ -121,8 +124,8 @@ func (g guest) result() run.Result {
 	return r
 }
 
-// mustPass runs a command that writes a run to the directory out. The run must pass both checks, and inject, verify
-// and heal one fault with each of the providers.
+// mustPass runs a command that writes a run to the directory "out". The run must pass the consistency and durability
+// checks, and must inject, verify and heal one fault with each of the providers.
 func (g guest) mustPass(command string, providers ...string) {
 	g.t.Helper()
 	_, code := g.run(command)
@@ -156,7 +159,8 @@ const runScenario = "sudo ~/brownout run --no-stacks --out out "
 const inContainer = "sudo sh container.sh "
 
 // unloadModules unloads the modules that brownout uses, so that the kernel has to load them on demand. Some are built
-// in. The device nodes that trigger the loading go with their modules, so it creates them again, as a boot does.
+// in. The device nodes that trigger the loading disappear with their modules, so the command creates them again, as a
+// boot does.
 const unloadModules = `sudo sh -c '
 	modprobe -qra dm_delay dm_flakey dm_mod loop fuse tun sch_netem tcp_diag udp_diag overlay veth bridge 2>/dev/null
 	systemd-tmpfiles --create --boot /run/tmpfiles.d/static-nodes.conf

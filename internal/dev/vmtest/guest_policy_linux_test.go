@@ -26,8 +26,8 @@ func (g guest) setSysctl(setting string) {
 	g.change("sudo sysctl -q "+setting, "sudo sysctl -q "+name+"="+before)
 }
 
-// mustBlamePolicy runs a command that writes a run to the directory out. The run must be inconclusive because of the
-// host's policy, and name it.
+// mustBlamePolicy runs a command that writes a run to the directory "out". The run must be inconclusive because of a
+// security policy of the host, and its explanation must contain the string policy.
 func (g guest) mustBlamePolicy(command, policy string) {
 	g.t.Helper()
 	_, code := g.run(command)
@@ -67,7 +67,7 @@ func TestGuestAppArmor(t *testing.T) {
 		g.confine("/usr/bin/tac")
 		g.mustRun(`echo "checks: ['tac exec.yaml && true']" >>exec.yaml`)
 		g.mustBlamePolicy(runScenario+"exec.yaml", "profile vmtest")
-		g.mustRun("sudo apparmor_parser -R profile") // the remedy
+		g.mustRun("sudo apparmor_parser -R profile") // removing the profile fixes the run
 		g.mustPass(runScenario+"exec.yaml", "signal")
 	})
 	t.Run("kill -9", func(t *testing.T) {
@@ -101,7 +101,7 @@ func TestGuestPolicies(t *testing.T) {
 	})
 	t.Run("umask", func(t *testing.T) {
 		g := newGuest(t)
-		g.change("chmod 700 ~/brownout", "chmod 755 ~/brownout") // as built under that umask
+		g.change("chmod 700 ~/brownout", "chmod 755 ~/brownout") // the mode of a binary built under umask 077
 		g.mustPass("umask 077; "+runScenario+"dm-delay.yaml", "dm-delay")
 		g.mustPass("umask 077; rm -r out; sh images.sh; "+runScenario+"compose.yaml", "fuse")
 	})

@@ -13,11 +13,12 @@ import (
 )
 
 const (
-	user     = "sre" // see image.sh
-	homeSize = "2G"  // of a sparse file
+	user     = "sre" // the ordinary user that image.sh creates
+	homeSize = "2G"  // size of the home disk, which is a sparse file
 )
 
-// fillHome creates the machine's /home at tree: tmp, and the user's directory with brownout and the suites.
+// fillHome builds the contents of the machine's /home in the directory tree: a tmp directory, and the user's directory
+// with brownout and the suites' test binaries.
 func fillHome(ctx context.Context, tree string, suites []suite) error {
 	home := filepath.Join(tree, user)
 	tmp := filepath.Join(tree, "tmp")

@@ -16,9 +16,9 @@ import (
 // A machine names the files of one virtual machine.
 type machine struct {
 	kernel  string
-	root    string // the system's disk, which stays unchanged
-	home    string // the disk at /home; see writeHome
-	console string // receives the kernel's log
+	root    string // image of the system disk, which a run does not modify
+	home    string // image of the disk mounted at /home; see writeHome
+	console string // file that receives the kernel's log
 }
 
 // cpuModel omits features that an emulator has to do in software: fast string instructions and five-level page tables.
@@ -31,9 +31,9 @@ const virtualTime = "shift=1,sleep=off"
 
 var kernelParameters = []string{
 	"root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet systemd.show_status=error",
-	// A panic, a reboot or a CPU that spins for good ends QEMU.
+	// A panic, a reboot or a soft lockup makes QEMU exit.
 	"panic=-1 reboot=t softlockup_panic=1",
-	// Less work for the emulator.
+	// These settings reduce the emulator's work.
 	"mitigations=off init_on_alloc=0 transparent_hugepage=madvise cryptomgr.notests",
 	"modprobe.blacklist=kvm_amd,ata_piix,ata_generic,aesni_intel,sha1_ssse3,sha256_ssse3,sha512_ssse3," +
 		"ghash_clmulni_intel,crct10dif_pclmul,crc32_pclmul,evdev,button,serio_raw,qemu_fw_cfg,dax_pmem",
@@ -98,10 +98,11 @@ func (m machine) run(ctx context.Context, out io.Writer) error {
 	return nil
 }
 
-// longestSilence ends a machine that locked up with interrupts off, which its own kernel cannot detect.
+// silenceTimeout is how long the machine may print nothing before it is killed. This catches a lockup with interrupts
+// disabled, which the guest's kernel cannot detect.
 var longestSilence = 10 * time.Minute
 
-// A listener counts the bytes written to it, and restarts its watchdog with each.
+// An outputMonitor counts the bytes written to it, and resets its watchdog timer on each write.
 type listener struct {
 	bytes    int
 	watchdog *time.Timer
@@ -113,16 +114,16 @@ func (l *listener) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Marks of the guest's report, each a line of its own before and after what a
-// suite prints.
+// Markers in the guest's output, each on a line of its own. markBegin and markEnd enclose the output of one suite, and
+// markAllDone follows the last suite.
 const (
 	markBegin = "\x01begin "
 	markEnd   = "\x01end "
 	markOver  = "\x01over"
 )
 
-// report reads the guest's report to its end. It says whether it had one, and
-// which suites failed.
+// convertOutput reads the guest's output until EOF, and writes it to out as the events of `go test -json`. It returns
+// whether the output contained markAllDone, and the suites that failed.
 func report(ctx context.Context, said io.Reader, out io.Writer) (ended bool, failed []string, err error) {
 	in := bufio.NewReader(said)
 	var (
@@ -136,7 +137,7 @@ func report(ctx context.Context, said io.Reader, out io.Writer) (ended bool, fai
 		}
 		if !ok {
 			failed = append(failed, pkg)
-			fmt.Fprint(to, "\n\x16FAIL\n") // a suite that died did not say so
+			fmt.Fprint(to, "\n\x16FAIL\n") // a suite that crashed has not printed FAIL itself
 		}
 		err := errors.Join(to.Close(), conv.Wait())
 		conv = nil
@@ -179,7 +180,7 @@ func report(ctx context.Context, said io.Reader, out io.Writer) (ended bool, fai
 	}
 }
 
-// tail is the end of a file, for an error.
+// tail returns the last 40 lines of a file, for an error message.
 func tail(path string) string {
 	b, err := os.ReadFile(path)
 	if err != nil {

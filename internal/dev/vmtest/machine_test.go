@@ -21,7 +21,7 @@ func TestReport(t *testing.T) {
 		name, said string
 		ended      bool
 		failed     []string
-		verdict    string // of the last suite
+		verdict    string // the verdict of the last suite
 	}{
 		{"a suite that passes", markBegin + "p\r\n" + pass + markEnd + "ok\r\n" + markOver + "\r\n", true, nil, "pass"},
 		{"a suite that fails without a word", markBegin + "p\n" + markEnd + "fail\n" + markOver + "\n", true, []string{"p"}, "fail"},
@@ -52,7 +52,7 @@ func TestReport(t *testing.T) {
 	}
 }
 
-// A hang must end in time and be a failure that shows the console.
+// A machine that hangs must be stopped at the timeout, with an error that includes its console output.
 func TestHangIsAFailure(t *testing.T) {
 	dir := t.TempDir()
 	console := filepath.Join(dir, "console")

@@ -1,5 +1,5 @@
-// Command vmtest tests brownout on a host like the users': Debian with systemd, udev, AppArmor and cgroup v2 alone, in
-// QEMU. It needs no KVM. .ci/vmtest calls it with the system that image.sh has built.
+// Command vmtest tests brownout on a typical user's host, emulated by QEMU: Debian with systemd, udev, AppArmor and
+// only cgroup v2. It needs no KVM. .ci/vmtest calls it with the system image that image.sh has built.
 //
 // For each kernel, it writes brownout and the test binaries to the home directory of an ordinary user, boots the
 // system, and prints what `go test -json` would have printed.

@@ -10,7 +10,8 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// TestAMachineThatNeverStartsFailsTheGate runs the gate's scripts on a PATH without QEMU, podman or apt.
+// TestScriptsFailWithoutQEMUOnlyIfRequired runs .ci/vmtest and .ci/container on a PATH without QEMU, podman or apt.
+// They must report a skip, and fail if BROWNOUT_REQUIRE is set to root.
 func TestAMachineThatNeverStartsFailsTheGate(t *testing.T) {
 	needs.Host(t, needs.Program("bash"))
 	bin := t.TempDir()

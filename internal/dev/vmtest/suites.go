@@ -8,14 +8,15 @@ import (
 
 const module = "brownout/"
 
-// A suite is some tests of one package.
+// A suite selects the tests of one package that run in the virtual machine.
 type suite struct {
 	pkg       string // import path
 	run, skip string // patterns of test names
-	asUser    bool   // the tests call sudo themselves
+	asUser    bool   // true if the tests run as the ordinary user and call sudo themselves
 }
 
-// kernelSuites need mechanisms that developers' hosts often lack: netem, the device mapper and cgroup v2 alone.
+// kernelSuites need mechanisms that developers' hosts often lack: netem, the device mapper and a pure cgroup v2
+// hierarchy.
 var kernelSuites = []suite{
 	{pkg: module + "internal/sys/cgroup", run: "."},
 	{pkg: module + "internal/sys/link", run: "."},
@@ -23,8 +24,8 @@ var kernelSuites = []suite{
 	{pkg: module + "internal/sys/dm", run: "."},
 	{pkg: module + "internal/sys/tracepoint", run: "Verifier"},
 	{pkg: module + "cluster", run: "World|KilledNode|Trains|FindsItsCgroup"},
-	// Burners keep the probe from starting on an emulated CPU, pinning needs two CPUs, and the freezer's quota is the
-	// same on every host. TestGuestScenarios covers the io controller.
+	// The subtest "cpu" is skipped: CPU burners keep the probe from starting on an emulated CPU, pinning needs two
+	// CPUs, and the freezer-based quota behaves the same on every host. TestGuestScenarios covers the io controller.
 	{
 		pkg:  module + "faults",
 		run:  "^TestNetem|^TestBlockProviders|CPUFaultsConform|MemoryFaultsConform",
@@ -32,7 +33,7 @@ var kernelSuites = []suite{
 	},
 }
 
-// A selection is the flags that choose tests.
+// A selection holds the command-line flags that choose the tests to run.
 type selection struct {
 	only, run   string
 	runs, quick bool
@@ -63,7 +64,8 @@ func (sel selection) suites() []suite {
 // dir returns the directory of the suite's binary and testdata, relative to the user's home.
 func (s suite) dir() string { return "tests/" + path.Base(s.pkg) }
 
-// command returns the shell command that runs the suite. Tests must not skip what the machine is for.
+// command returns the shell command that runs the suite. BROWNOUT_REQUIRE makes a test fail instead of skip if a
+// capability that the machine should provide is missing.
 func (s suite) command() string {
 	env := "env TMPDIR=/home/tmp BROWNOUT_VMTEST=1 BROWNOUT_REQUIRE=root,netem,dm,cgroup2,vmtest"
 	if !s.asUser {
@@ -87,7 +89,7 @@ func userScript(kernel, text string) string {
 	return marked("script@"+kernel, "sh -c "+quote(text)+"; false") + "sync; echo " + quote(markOver) + "\n"
 }
 
-// marked returns shell code that runs a command between the marks that [report] reads.
+// withMarkers returns shell code that runs a command between the markers that [convertOutput] reads.
 func marked(name, command string) string {
 	return fmt.Sprintf("echo %s\nif (%s); then result=ok; else result=fail; fi\necho\necho %s$result\n",
 		quote(markBegin+name), command, quote(markEnd))
