@@ -32,12 +32,13 @@ import (
 const (
 	keys      = 10_000
 	valueSize = 256
-	maxConns  = 16 // of one load, unless its clients have connections of their own
+	maxConns  = 16 // connections per load, unless each client has its own
 )
 
 func main() {
 	if filepath.Base(os.Args[0]) == "etcd" {
-		runtime.GOMAXPROCS((runtime.NumCPU() + 2) / 3) // its share, as brownout's nodes take theirs; it is faster so
+		// Use a third of the CPUs, as each of brownout's three nodes does. This makes etcd faster.
+		runtime.GOMAXPROCS((runtime.NumCPU() + 2) / 3)
 		etcdmain.Main(os.Args)
 		return
 	}
@@ -50,14 +51,14 @@ func main() {
 	}
 }
 
-// A point is one thing that is measured.
+// A benchCase is one load under which all systems are measured: an operation and a number of clients.
 type point struct {
 	name       string
 	read       bool
 	clients    int
-	own        bool               // a connection for each client
-	atLeast    map[string]float64 // the goals: throughput as a multiple of that system's
-	p99NoWorse string             // than that system's
+	own        bool               // true if each client has its own connection
+	atLeast    map[string]float64 // by system: the goal for brownout's throughput, as a multiple of that system's
+	p99NoWorse string             // name of a system whose p99 latency brownout must not exceed, or ""
 }
 
 var points = []point{
@@ -72,13 +73,13 @@ var points = []point{
 	{name: "linearizable read, own connections", read: true, clients: 100, own: true},
 }
 
-// A sample is what one system did at one point in one round.
+// A sample is the measurement of one system in one case and one round.
 type sample struct {
 	kvload.Result
-	cpu float64 // µs an operation, all its servers together
+	cpu float64 // CPU time per operation in µs, summed over the system's servers
 }
 
-// A system is one that is compared.
+// A system is a running store that is part of the comparison.
 type system interface {
 	name() string
 	load(ctx context.Context, p point, warm, d time.Duration) (kvload.Result, error)
@@ -177,20 +178,21 @@ type meter struct {
 	dir        string
 	warm, time time.Duration
 
-	got       map[string][]sample // by point and system
-	floor     []time.Duration     // fdatasync
-	foreign   []float64           // share of the CPUs that others used
-	again     int                 // points measured again because the disk stalled
-	disturbed int                 // ... and kept nevertheless
+	got       map[string][]sample // samples by the key of their case and system
+	floor     []time.Duration     // median fdatasync latencies, measured between the loads
+	foreign   []float64           // for each load, the share of CPU time that other processes used
+	again     int                 // number of attempts that were repeated because the disk stalled
+	disturbed int                 // number of measurements kept although the disk stalled in every attempt
 }
 
-// How often a point is measured until the disk keeps still, and what that is.
+// Limits for repeating a measurement during which the disk stalled.
 const (
 	attempts = 4
-	still    = 4 // the slowest fdatasync beside it is no more than so many times the fastest
+	still    = 4 // largest allowed ratio of the slowest to the fastest fdatasync latency
 )
 
-// measure takes one sample of each system at one point: all of them are good, or all are taken again.
+// measure takes one sample of each system in one case. If the disk stalled or a system completed no operation, it takes
+// all samples again, up to maxAttempts times in total.
 func (m *meter) measure(ctx context.Context, round int, p point) error {
 	for attempt := 1; ; attempt++ {
 		samples, floor, err := m.once(ctx, round, p)
@@ -218,6 +220,8 @@ func (m *meter) measure(ctx context.Context, round int, p point) error {
 	}
 }
 
+// measureOnce loads each system in turn, and measures the fdatasync latency before and after each load. The order of
+// the systems rotates with the round.
 func (m *meter) once(ctx context.Context, round int, p point) (samples map[string]sample, floor []time.Duration, err error) {
 	samples = map[string]sample{}
 	for i := range len(m.systems) + 1 {
@@ -231,7 +235,7 @@ func (m *meter) once(ctx context.Context, round int, p point) (samples map[strin
 		}
 		s := m.systems[(i+round)%len(m.systems)]
 		if p.own && s.name() == "etcd" {
-			continue // its client library multiplexes
+			continue // etcd's client library multiplexes requests over shared connections
 		}
 		if err := ctx.Err(); err != nil {
 			return nil, nil, err
@@ -262,7 +266,7 @@ func (m *meter) once(ctx context.Context, round int, p point) (samples map[strin
 	return samples, floor, nil
 }
 
-// ownCPU is what we and all systems have used.
+// ownCPU returns the CPU time that this process and all systems have used so far.
 func (m *meter) ownCPU() (all time.Duration) {
 	for _, s := range m.systems {
 		all += cpuOf(s)
@@ -347,6 +351,7 @@ func (m *meter) report() error {
 	return nil
 }
 
+// verdict returns the word for a goal that was reached or missed, and counts a miss in *missed.
 func verdict(ok bool, missed *int) string {
 	if ok {
 		return "reached"
@@ -355,7 +360,7 @@ func verdict(ok bool, missed *int) string {
 	return "MISSED"
 }
 
-// pairs are the ratios of what was measured in the same round.
+// ratiosByRound returns the ratio between the samples of a and b for each round.
 func pairs(a, b []sample, ratio func(a, b sample) float64) []float64 {
 	var x []float64
 	for i := range min(len(a), len(b)) {
@@ -379,7 +384,7 @@ func times(x []float64) string {
 	return fmt.Sprintf("%.2fx (%.2f–%.2f)", median(x), slices.Min(x), slices.Max(x))
 }
 
-// spread is the median and the extremes.
+// formatMedianAndRange formats the median, minimum and maximum of one metric of the samples.
 func spread(g []sample, format string, of func(sample) float64) string {
 	var x []float64
 	for _, s := range g {
@@ -388,7 +393,7 @@ func spread(g []sample, format string, of func(sample) float64) string {
 	return fmt.Sprintf(format+" ("+format+"–"+format+")", median(x), slices.Min(x), slices.Max(x))
 }
 
-// fsyncP50 measures what one durable append costs here and now.
+// fsyncP50 returns the median time of appending 512 bytes to a file in dir and calling fdatasync.
 func fsyncP50(dir string) (time.Duration, error) {
 	f, err := os.CreateTemp(dir, "floor")
 	if err != nil {

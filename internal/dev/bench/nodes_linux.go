@@ -61,7 +61,7 @@ func newNet(ctx context.Context, nodes int) (n *network, err error) {
 	return n, nil
 }
 
-// close ends all processes and the network.
+// close kills all started processes and removes the network.
 func (n *network) close() error {
 	close(n.ended)
 	n.wg.Wait()
@@ -71,8 +71,9 @@ func (n *network) close() error {
 	return n.sw.Close()
 }
 
-// start runs a program in a node's namespace until the network is closed. It
-// dies with us: the thread that starts it lives as long.
+// start runs a program in a node's namespace until the network is closed. Pdeathsig kills the program if this process
+// dies. That signal is tied to the thread that started the program, so the thread stays alive until the network is
+// closed.
 func (n *network) start(node int, dir, name string, argv ...string) (pid int, err error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return 0, err
@@ -90,7 +91,7 @@ func (n *network) start(node int, dir, name string, argv ...string) (pid int, er
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	started := make(chan error, 1)
 	n.wg.Go(func() {
-		runtime.LockOSThread() // and never unlocked: the thread ends with this function
+		runtime.LockOSThread() // never unlocked, so the thread exits when this function returns
 		if err := unix.Setns(int(n.nodes[node].Fd()), unix.CLONE_NEWNET); err != nil {
 			started <- fmt.Errorf("enter namespace: %w", err)
 			return
@@ -115,7 +116,7 @@ func (n *network) dial(ctx context.Context, addr string) (net.Conn, error) {
 	return netns.Dial(ctx, n.client, "tcp", addr)
 }
 
-// eventually tries until it works.
+// eventually calls try until it succeeds, for at most 30 seconds.
 func eventually(ctx context.Context, what string, try func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()

@@ -22,14 +22,14 @@ import (
 	"brownout/kvserver/kvload"
 )
 
-// errAbsent says that a system is not on this machine.
+// errNotInstalled means that a system is not installed on this machine.
 var errAbsent = errors.New("not installed")
 
 var value = strings.Repeat("v", valueSize)
 
 func key(i int64) string { return "key:" + strconv.FormatInt(i*7919%keys, 10) }
 
-// A resp is a system that speaks the Redis protocol.
+// A respSystem is a system that speaks RESP, the Redis protocol.
 type resp struct {
 	n      *network
 	title  string
@@ -83,7 +83,7 @@ func (s *resp) fill(ctx context.Context) error {
 	return err
 }
 
-// ask sends one command and returns the first line of the answer.
+// command sends one command and returns the first line of the reply.
 func (s *resp) ask(ctx context.Context, addr string, words ...string) (string, error) {
 	conn, err := s.n.dial(ctx, addr)
 	if err != nil {
@@ -100,7 +100,7 @@ func (s *resp) ask(ctx context.Context, addr string, words ...string) (string, e
 	return line, err
 }
 
-// startBrownout starts a cluster under a name, with its ports so far above the usual ones.
+// startBrownout starts a kvserver cluster under the given name. portOffset is added to the default ports.
 func startBrownout(ctx context.Context, n *network, name, binary, dir string, above int) (system, error) {
 	binary, err := filepath.Abs(binary)
 	if err != nil {
@@ -150,7 +150,7 @@ func startBrownout(ctx context.Context, n *network, name, binary, dir string, ab
 }
 
 func startRedis(ctx context.Context, n *network, dir string) (system, error) {
-	// Debian's redis-tools brings the server too, under the name of its checker.
+	// Debian's redis-tools package also contains the server, under the name redis-check-rdb.
 	binary, err := exec.LookPath("redis-server")
 	if err != nil {
 		if binary, err = exec.LookPath("redis-check-rdb"); err != nil {
@@ -177,7 +177,7 @@ func startRedis(ctx context.Context, n *network, dir string) (system, error) {
 	return s, s.fill(ctx)
 }
 
-// etcd, driven by its own client library.
+// etcd is an etcd cluster, which is loaded through etcd's own client library.
 type etcd struct {
 	n     *network
 	procs []int
@@ -211,7 +211,7 @@ func startEtcd(ctx context.Context, n *network, dir string) (system, error) {
 		e.procs = append(e.procs, pid)
 		e.addrs = append(e.addrs, a.String()+":2379")
 	}
-	// Fill it: fewer at once than it would refuse.
+	// Write all keys, with few enough concurrent requests that etcd refuses none.
 	return e, eventually(ctx, "wait for etcd", func() error {
 		ask, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
@@ -235,7 +235,7 @@ func startEtcd(ctx context.Context, n *network, dir string) (system, error) {
 	})
 }
 
-// clients connects n clients with the leader.
+// clients connects n clients to the leader.
 func (e *etcd) clients(ctx context.Context, n int) (all []*clientv3.Client, err error) {
 	at := ""
 	for _, a := range e.addrs {
