@@ -8,7 +8,7 @@ import (
 
 var goals = slices.Concat(network(), disk(), checking(), overhead, sideBySide)
 
-// sideBySide are the goals against the baseline build of package sidebyside.
+// sideBySideGoals compare this build with the baseline build of package sidebyside.
 var sideBySide = []goal{
 	{"crash points a minute ÷ the baseline's, one PostgreSQL node", "CrashPoints/postgresql", "ratio", atLeast, 10, ""},
 	{"crash points a minute ÷ the baseline's, one Redis node", "CrashPoints/redis", "ratio", atLeast, 10, ""},
@@ -25,7 +25,7 @@ var sideBySide = []goal{
 	{"the same, on slowfs", "TestbedCPU/kvserver_3000_slowfs", "testbed/nodes", atMost, 0.4, ""},
 }
 
-// overhead are the goals of the testbed's own cost.
+// overheadGoals limit the testbed's own cost.
 var overhead = []goal{
 	{"the testbed's CPU time ÷ the nodes'", "Overhead", "testbed/nodes", atMost, 0.4, ""},
 	{"throughput of a saturated Redis lost to request tracing", "Tracing/redis-server", "%lost", atMost, 3, ""},
@@ -39,7 +39,7 @@ var overhead = []goal{
 	{"load generator's CPU time for each operation ÷ redis-benchmark's", "LoadGenerator", "cpu-ratio", atMost, 1.5, ""},
 }
 
-// disk are the goals of what stands between a node and its disk.
+// diskGoals returns the goals for the layers between a node and its disk.
 func disk() (all []goal) {
 	for _, idle := range []string{"slowfs", "passthrough"} {
 		all = append(all,
@@ -55,7 +55,7 @@ func disk() (all []goal) {
 	return append(all, goal{"a trapped call without a fault, p50", "Trap", "trap-p50-ns", atMost, 20_000, ""})
 }
 
-// checking are the goals of the checker, in CPU time of one core.
+// checkerGoals returns the goals for the history checker. Times are CPU time on one core.
 func checking() (all []goal) {
 	for _, of := range []string{"50 clients, 5% unknown", "50 clients, all known", "50 clients, 10% unknown", "5 clients, 5% unknown", "500 clients, 5% unknown"} {
 		all = append(all, goal{"check a million operations, " + of, bench("Check/1M operations, 1 key, " + of), "cpu-ms", atMost, 300, ""})
@@ -75,10 +75,10 @@ func checking() (all []goal) {
 	return all
 }
 
-// bench is the name that go test gives to one of this name.
+// benchmarkName returns a sub-benchmark's name as go test prints it, with underscores for spaces.
 func bench(name string) string { return strings.ReplaceAll(name, " ", "_") }
 
-// network are the goals of the network family.
+// networkGoals returns the goals for the network faults.
 func network() (all []goal) {
 	for _, d := range []string{"1ms", "5ms", "10ms", "50ms", "100ms"} {
 		for _, g := range []struct {

@@ -1,6 +1,6 @@
 // Command benchgoals passes the output of `go test -bench` through and appends a table of goals and measured values. A
-// missed goal is no failure, because host noise affects every number. The table shows the host's own share where the
-// benchmark measured it.
+// missed goal does not fail the command, because host noise affects every number. If a benchmark also measured the bare
+// host, the table shows that value too.
 package main
 
 import (
@@ -21,7 +21,7 @@ type goal struct {
 	bench, unit string
 	bound       bound
 	limit       float64
-	beside      string // a metric of the same benchmark that says what the host itself gives, if any
+	beside      string // unit of the benchmark's metric for the bare host, or ""
 }
 
 type bound int
@@ -29,11 +29,10 @@ type bound int
 const (
 	atMost bound = iota
 	atLeast
-	within // on either side of zero
+	within // the limit applies to the absolute value
 )
 
-// results are metrics by benchmark and unit. Of a benchmark that ran more than
-// once, the last counts.
+// results holds metric values by benchmark and unit. If a benchmark ran more than once, its last run counts.
 type results map[string]map[string]float64
 
 func main() {
@@ -52,7 +51,8 @@ var (
 	noise = regexp.MustCompile(`^(PASS$|\?|ok .*no test files)`)
 )
 
-// read copies in to out, but for lines that say nothing, and keeps what was measured.
+// parseResults returns the metrics in the benchmark output. It copies in to out, except for "PASS" and the lines about
+// packages without tests.
 func read(in io.Reader, out io.Writer) (results, error) {
 	got := results{}
 	sc := bufio.NewScanner(in)
@@ -70,7 +70,7 @@ func read(in io.Reader, out io.Writer) (results, error) {
 		}
 		name := procs.ReplaceAllString(strings.TrimPrefix(f[0], "Benchmark"), "")
 		metrics := map[string]float64{}
-		for i := 2; i+1 < len(f); i += 2 { // behind the name and the number of turns
+		for i := 2; i+1 < len(f); i += 2 { // skip the name and the iteration count
 			if v, err := strconv.ParseFloat(f[i], 64); err == nil {
 				metrics[f[i+1]] = v
 			}
@@ -80,7 +80,7 @@ func read(in io.Reader, out io.Writer) (results, error) {
 	return got, sc.Err()
 }
 
-// table prints the goals of which something was measured.
+// printTable prints a row for each goal whose metric was measured.
 func table(out io.Writer, goals []goal, got results) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	rows := 0
@@ -120,7 +120,7 @@ func table(out io.Writer, goals []goal, got results) error {
 	return w.Flush()
 }
 
-// number prints four digits that count, and large numbers whole.
+// formatNumber formats v with four significant digits, or as an integer from 1000 on.
 func number(v float64) string {
 	if math.Abs(v) >= 1000 {
 		return strconv.FormatFloat(math.Round(v), 'f', 0, 64)
