@@ -15,7 +15,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// A job stands in for a job on GitHub's runner, which is an ordinary user.
+// A job simulates a job on a GitHub Actions runner, which runs as an ordinary user.
 type job struct {
 	*host
 	action  string            // directory of the action
@@ -25,7 +25,8 @@ type job struct {
 	cacheKeys []string // keys that the action saved
 }
 
-// newJob prepares a job that uses owner/brownout@ref, and serves the directory server as GitHub.
+// newJob prepares a job that uses the action owner/brownout@ref. An HTTP server for the directory server takes the
+// place of GitHub.
 func newJob(t *testing.T, ref, server string) *job {
 	j := &job{host: newHost(t), action: "_actions/owner/brownout/" + ref}
 	j.context = map[string]string{"runner.arch": "X64", "strategy.job-index": "0", "strategy.job-total": "1"}
@@ -51,7 +52,7 @@ func (j *job) expand(text string) string {
 	})
 }
 
-// holds evaluates a step's condition. failed is whether an earlier step has failed.
+// conditionHolds evaluates a step's "if" condition. failed is true if an earlier step has failed.
 func (j *job) holds(condition string, failed bool) bool {
 	condition, always := strings.CutPrefix(condition, "always() && ")
 	if condition == "" || (failed && !always) {
@@ -75,7 +76,7 @@ type step struct {
 	MayFail           bool `yaml:"continue-on-error"`
 }
 
-// use runs the steps of action.yml.
+// runAction runs the steps of action.yml with the given inputs.
 func (j *job) use(inputs map[string]string) (log string, ok bool) {
 	var action struct {
 		Inputs map[string]struct{ Default string }
@@ -238,8 +239,8 @@ func TestActionNamesArtifactsUniquely(t *testing.T) {
 	for _, tt := range []struct {
 		name, artifact, jobs string
 		uses                 int
-		taken                []string // by other jobs
-		want                 string   // a pattern for all names
+		taken                []string // artifact names that other jobs have uploaded
+		want                 string   // a regular expression for all names, joined by spaces
 	}{
 		{"twice in a job", "brownout", "1", 2, nil, "brownout brownout-2"},
 		{"matrix", "brownout", "3", 1, nil, "brownout-chaos-0"},

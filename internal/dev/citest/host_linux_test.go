@@ -15,12 +15,14 @@ const (
 	repo   = "../../../"
 	nobody = 65534
 
-	// The copies of the repository require a Go that does not exist, so that no script picks one of this host.
+	// The copies of the repository require a Go version that does not exist, so that no script picks a Go installed on
+	// this host.
 	neededGo = "1.999.1"
 )
 
-// fakeGo stands in for the go command, after a line that sets version. It writes to the directories that Go writes to,
-// if they are the test's. What it builds is fakeBrownout.
+// fakeGo is the body of a shell script that replaces the go command. A preceding line must set $version. The script
+// writes to Go's cache and configuration directories, if they are inside the test's directory. Its "build" command
+// writes fakeBrownout.
 const fakeGo = `
 [ "$GOTOOLCHAIN" != auto ] || version=${SWITCHES_TO:-$version}
 case $version:$GOFLAGS in 1.19*:*gcflags*) echo 'go: parsing $GOFLAGS: non-flag' >&2; exit 1 ;; esac
@@ -38,7 +40,8 @@ build)
 esac
 `
 
-// fakeBrownout follows a line that sets about to its version, architecture and Go.
+// fakeBrownout is the body of a shell script that replaces brownout. A preceding line must set $about to its version,
+// architecture and Go version.
 const fakeBrownout = `
 case $1 in
 version) echo "$about" ;;
@@ -47,14 +50,15 @@ test) for out; do :; done; mkdir -p "$out" ;;
 esac
 `
 
-// fakeSudo changes no user, and keeps /usr/local/bin inside the test's directory.
+// fakeSudo is the body of a shell script that replaces sudo. It does not change the user, and redirects installs to
+// /usr/local/bin into the test's directory.
 const fakeSudo = `
 [ "$1" != -V ] || exec echo "Value to override user's \$PATH with: $SECURE_PATH"
 [ "$1" != install ] || exec install -m 755 "$4" "$HOST$5"
 AS_ROOT=yes exec "$@"
 `
 
-// A host is a directory with an ordinary user's home, and with stand-ins for programs in usr/local/bin.
+// A host simulates a machine in a directory, with an ordinary user's home and with fake programs in usr/local/bin.
 type host struct {
 	t   *testing.T
 	dir string
@@ -83,8 +87,8 @@ func (h *host) must(err error) {
 
 func (h *host) path(name string) string { return filepath.Join(h.dir, name) }
 
-// write creates an executable file. The lock keeps a parallel test's child process from inheriting the open file,
-// which would make it "busy".
+// write creates an executable file. The lock keeps a parallel test's child process from inheriting the open file, which
+// would make executing the file fail with ETXTBSY.
 func (h *host) write(name, content string) {
 	h.t.Helper()
 	syscall.ForkLock.RLock()
@@ -93,7 +97,7 @@ func (h *host) write(name, content string) {
 	h.must(os.WriteFile(h.path(name), []byte(content), 0o755))
 }
 
-// read returns a file's content, or nothing if it does not exist.
+// read returns a file's content, or "" if the file does not exist.
 func (h *host) read(name string) string {
 	h.t.Helper()
 	content, err := os.ReadFile(h.path(name))
@@ -130,7 +134,7 @@ func repoFile(t *testing.T, name string) string {
 	return string(content)
 }
 
-// files lists what is below dir, with each owner's id.
+// fileOwners returns the owner's user ID for each path below dir.
 func (h *host) files(dir string) map[string]uint32 {
 	owners := map[string]uint32{}
 	h.must(filepath.Walk(h.path(dir), func(path string, info fs.FileInfo, err error) error {
@@ -142,7 +146,7 @@ func (h *host) files(dir string) map[string]uint32 {
 	return owners
 }
 
-// giveToUser makes all files the ordinary user's. If the test is not root, they already are.
+// giveToUser makes the ordinary user the owner of all files. It does nothing unless the test runs as root.
 func (h *host) giveToUser() {
 	if os.Geteuid() != 0 {
 		return

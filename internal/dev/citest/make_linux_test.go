@@ -71,7 +71,7 @@ func TestMakeChoosesGo(t *testing.T) {
 	}
 }
 
-// `sudo -E` keeps the user's HOME and Go variables.
+// The test runs make as `sudo -E` does: as root, but with the user's HOME and Go variables.
 func TestMakeAsRootLeavesNoFilesOfRoots(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
@@ -80,7 +80,7 @@ func TestMakeAsRootLeavesNoFilesOfRoots(t *testing.T) {
 	h.installGo("home/sdk/go1/bin", neededGo)
 	h.giveToUser()
 	const commit = `cd home/clone; git init -q; git add .; git -c user.name=a -c user.email=a@b commit -qm a
-		git tag v1.2.3; touch -d 2020-01-01 Makefile` // so that git rewrites its index
+		git tag v1.2.3; touch -d 2020-01-01 Makefile` // touch makes git rewrite its index
 	if output, ok := h.runAsUser(commit); !ok {
 		t.Fatal(output)
 	}
