@@ -90,8 +90,8 @@ func (g guest) mustRun(command string) string {
 	return out
 }
 
-// change runs a command now, and another that reverts it when the test ends.
-func (g guest) change(apply, revert string) {
+// applyUntilCleanup runs a command now, and another that reverts it when the test ends.
+func (g guest) applyUntilCleanup(apply, revert string) {
 	g.t.Helper()
 	g.t.Cleanup(func() { g.mustRun(revert) })
 	g.mustRun(apply)

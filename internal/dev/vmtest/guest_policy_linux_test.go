@@ -15,7 +15,7 @@ import (
 func (g guest) confine(program string) {
 	g.t.Helper()
 	g.mustRun(fmt.Sprintf(`printf 'profile vmtest %%s {\n /usr/** rm,\n}\n' $(realpath %s) >profile`, program))
-	g.change("sudo apparmor_parser -r profile", "sudo apparmor_parser -R profile 2>/dev/null || true")
+	g.applyUntilCleanup("sudo apparmor_parser -r profile", "sudo apparmor_parser -R profile 2>/dev/null || true")
 }
 
 // setSysctl changes a sysctl until the test ends.
@@ -23,7 +23,7 @@ func (g guest) setSysctl(setting string) {
 	g.t.Helper()
 	name, _, _ := strings.Cut(setting, "=")
 	before := strings.TrimSpace(g.mustRun("sudo sysctl -n " + name))
-	g.change("sudo sysctl -q "+setting, "sudo sysctl -q "+name+"="+before)
+	g.applyUntilCleanup("sudo sysctl -q "+setting, "sudo sysctl -q "+name+"="+before)
 }
 
 // mustBlamePolicy runs a command that writes a run to the directory "out". The run must be inconclusive because of a
@@ -89,19 +89,19 @@ func TestGuestPolicies(t *testing.T) {
 	t.Run("reports in a sticky directory", func(t *testing.T) {
 		g := newGuest(t)
 		const files = "/tmp/junit.xml /tmp/summary.md /tmp/s.yaml /tmp/brownout.schema.json /tmp/r.html"
-		g.change("touch "+files, "rm "+files)
+		g.applyUntilCleanup("touch "+files, "rm "+files)
 		g.mustRun(`
 			sudo GITHUB_STEP_SUMMARY=/tmp/summary.md ~/brownout test exec.yaml --out out --junit /tmp/junit.xml --github
 			sudo ~/brownout init --force /tmp/s.yaml
 			sudo ~/brownout report "$(dirname "$(find out -name result.json)")" --out /tmp/r.html
 			for file in ` + files + `; do test -s $file -a -O $file; done`)
 		// Another user's file stays protected.
-		g.change("sudo -u nobody touch /tmp/planted.yaml", "sudo rm /tmp/planted.yaml")
+		g.applyUntilCleanup("sudo -u nobody touch /tmp/planted.yaml", "sudo rm /tmp/planted.yaml")
 		g.mustRun(`sudo ~/brownout init --force /tmp/planted.yaml 2>&1 | grep fs.protected; test ! -s /tmp/planted.yaml`)
 	})
 	t.Run("umask", func(t *testing.T) {
 		g := newGuest(t)
-		g.change("chmod 700 ~/brownout", "chmod 755 ~/brownout") // the mode of a binary built under umask 077
+		g.applyUntilCleanup("chmod 700 ~/brownout", "chmod 755 ~/brownout") // the mode of a binary built under umask 077
 		g.mustPass("umask 077; "+runScenario+"dm-delay.yaml", "dm-delay")
 		g.mustPass("umask 077; rm -r out; sh images.sh; "+runScenario+"compose.yaml", "fuse")
 	})
@@ -115,7 +115,7 @@ func TestGuestPolicies(t *testing.T) {
 	t.Run("noexec", func(t *testing.T) {
 		g := newGuest(t)
 		g.mustRun("sh images.sh; mkdir out")
-		g.change("sudo mount -t tmpfs -o noexec,nosuid,nodev tmpfs /tmp", "sudo umount /tmp")
+		g.applyUntilCleanup("sudo mount -t tmpfs -o noexec,nosuid,nodev tmpfs /tmp", "sudo umount /tmp")
 		g.mustPass(`sudo XDG_CACHE_HOME=/tmp/cache ~/brownout run --no-stacks --out /tmp/out compose.yaml
 			cp /tmp/out/result.json out`, "fuse")
 		g.mustRun(`rm -r out; cp start.sh /tmp; sed -i 's|^  command: .*|  command: /tmp/start.sh|' exec.yaml`)
@@ -133,7 +133,7 @@ func TestGuestPolicies(t *testing.T) {
 	// This comes last, because Yama's setting cannot be reverted.
 	t.Run("hardened sysctls", func(t *testing.T) {
 		g := newGuest(t)
-		g.change("sudo modprobe br_netfilter", "sudo modprobe -r br_netfilter")
+		g.applyUntilCleanup("sudo modprobe br_netfilter", "sudo modprobe -r br_netfilter")
 		for _, setting := range []string{
 			"fs.protected_fifos=2", "user.max_user_namespaces=0", "kernel.perf_event_paranoid=3",
 			"kernel.kptr_restrict=2", "kernel.dmesg_restrict=1", "net.core.bpf_jit_harden=2",

@@ -65,10 +65,10 @@ func (m machine) qemuArgs() []string {
 func (m machine) run(ctx context.Context, out io.Writer) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	heard := listener{watchdog: time.AfterFunc(longestSilence, func() {
-		cancel(fmt.Errorf("printed nothing for %v", longestSilence))
+	monitor := outputMonitor{watchdog: time.AfterFunc(silenceTimeout, func() {
+		cancel(fmt.Errorf("printed nothing for %v", silenceTimeout))
 	})}
-	defer heard.watchdog.Stop()
+	defer monitor.watchdog.Stop()
 	cmd := exec.CommandContext(ctx, "qemu-system-x86_64", m.qemuArgs()...)
 	cmd.Stderr = os.Stderr
 	serial, err := cmd.StdoutPipe()
@@ -78,7 +78,7 @@ func (m machine) run(ctx context.Context, out io.Writer) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	ended, failed, parseErr := report(ctx, io.TeeReader(serial, &heard), out)
+	ended, failed, parseErr := convertOutput(ctx, io.TeeReader(serial, &monitor), out)
 	if parseErr != nil {
 		cancel(parseErr)
 	}
@@ -86,7 +86,7 @@ func (m machine) run(ctx context.Context, out io.Writer) error {
 	switch {
 	case parseErr != nil:
 		return parseErr
-	case heard.bytes == 0:
+	case monitor.bytes == 0:
 		return fmt.Errorf("the machine never started (%v); its console:\n%s", err, tail(m.console))
 	case context.Cause(ctx) != nil && !ended:
 		return fmt.Errorf("the machine did not end in time (%v); its console:\n%s", context.Cause(ctx), tail(m.console))
@@ -100,36 +100,36 @@ func (m machine) run(ctx context.Context, out io.Writer) error {
 
 // silenceTimeout is how long the machine may print nothing before it is killed. This catches a lockup with interrupts
 // disabled, which the guest's kernel cannot detect.
-var longestSilence = 10 * time.Minute
+var silenceTimeout = 10 * time.Minute
 
 // An outputMonitor counts the bytes written to it, and resets its watchdog timer on each write.
-type listener struct {
+type outputMonitor struct {
 	bytes    int
 	watchdog *time.Timer
 }
 
-func (l *listener) Write(b []byte) (int, error) {
+func (l *outputMonitor) Write(b []byte) (int, error) {
 	l.bytes += len(b)
-	l.watchdog.Reset(longestSilence)
+	l.watchdog.Reset(silenceTimeout)
 	return len(b), nil
 }
 
 // Markers in the guest's output, each on a line of its own. markBegin and markEnd enclose the output of one suite, and
 // markAllDone follows the last suite.
 const (
-	markBegin = "\x01begin "
-	markEnd   = "\x01end "
-	markOver  = "\x01over"
+	markBegin   = "\x01begin "
+	markEnd     = "\x01end "
+	markAllDone = "\x01over"
 )
 
 // convertOutput reads the guest's output until EOF, and writes it to out as the events of `go test -json`. It returns
 // whether the output contained markAllDone, and the suites that failed.
-func report(ctx context.Context, said io.Reader, out io.Writer) (ended bool, failed []string, err error) {
-	in := bufio.NewReader(said)
+func convertOutput(ctx context.Context, guestOutput io.Reader, out io.Writer) (ended bool, failed []string, err error) {
+	in := bufio.NewReader(guestOutput)
 	var (
-		pkg  string
-		conv *exec.Cmd
-		to   io.WriteCloser
+		pkg       string
+		conv      *exec.Cmd
+		convInput io.WriteCloser
 	)
 	finish := func(ok bool) error {
 		if conv == nil {
@@ -137,9 +137,9 @@ func report(ctx context.Context, said io.Reader, out io.Writer) (ended bool, fai
 		}
 		if !ok {
 			failed = append(failed, pkg)
-			fmt.Fprint(to, "\n\x16FAIL\n") // a suite that crashed has not printed FAIL itself
+			fmt.Fprint(convInput, "\n\x16FAIL\n") // a suite that crashed has not printed FAIL itself
 		}
-		err := errors.Join(to.Close(), conv.Wait())
+		err := errors.Join(convInput.Close(), conv.Wait())
 		conv = nil
 		return err
 	}
@@ -152,7 +152,7 @@ func report(ctx context.Context, said io.Reader, out io.Writer) (ended bool, fai
 			conv = exec.Command("go", "tool", "test2json", "-t", "-p", pkg)
 			conv.Stdout = out
 			conv.Stderr = os.Stderr
-			if to, err = conv.StdinPipe(); err != nil {
+			if convInput, err = conv.StdinPipe(); err != nil {
 				return false, failed, err
 			}
 			if err := conv.Start(); err != nil {
@@ -162,16 +162,16 @@ func report(ctx context.Context, said io.Reader, out io.Writer) (ended bool, fai
 			if err := finish(strings.TrimSpace(line[len(markEnd):]) == "ok"); err != nil {
 				return false, failed, err
 			}
-		case strings.HasPrefix(line, markOver):
+		case strings.HasPrefix(line, markAllDone):
 			ended = true
 		case conv != nil:
-			if _, err := io.WriteString(to, line); err != nil {
+			if _, err := io.WriteString(convInput, line); err != nil {
 				return false, failed, err
 			}
 		}
 		if rerr != nil {
 			if conv != nil {
-				fmt.Fprintf(to, "\nvmtest: the machine ended in the middle of %s (%v)\n", pkg, context.Cause(ctx))
+				fmt.Fprintf(convInput, "\nvmtest: the machine ended in the middle of %s (%v)\n", pkg, context.Cause(ctx))
 				err := finish(false)
 				return false, failed, err
 			}

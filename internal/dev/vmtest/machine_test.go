@@ -14,24 +14,24 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-func TestReport(t *testing.T) {
+func TestConvertOutput(t *testing.T) {
 	needs.Host(t, needs.Program("go"))
 	pass := "\x16=== RUN   TestA\r\n\x16--- PASS: TestA (0.00s)\r\n\x16PASS\r\n"
 	for _, tt := range []struct {
-		name, said string
-		ended      bool
-		failed     []string
-		verdict    string // the verdict of the last suite
+		name, guestOutput string
+		ended             bool
+		failed            []string
+		verdict           string // the verdict of the last suite
 	}{
-		{"a suite that passes", markBegin + "p\r\n" + pass + markEnd + "ok\r\n" + markOver + "\r\n", true, nil, "pass"},
-		{"a suite that fails without a word", markBegin + "p\n" + markEnd + "fail\n" + markOver + "\n", true, []string{"p"}, "fail"},
+		{"a suite that passes", markBegin + "p\r\n" + pass + markEnd + "ok\r\n" + markAllDone + "\r\n", true, nil, "pass"},
+		{"a suite that fails without a word", markBegin + "p\n" + markEnd + "fail\n" + markAllDone + "\n", true, []string{"p"}, "fail"},
 		{"a machine that dies in a suite", markBegin + "p\n\x16=== RUN   TestA\n", false, []string{"p"}, "fail"},
 		{"a machine that dies between suites", markBegin + "p\n" + pass + markEnd + "ok\n", false, nil, "pass"},
 		{"nothing at all", "", false, nil, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var out bytes.Buffer
-			ended, failed, err := report(t.Context(), strings.NewReader(tt.said), &out)
+			ended, failed, err := convertOutput(t.Context(), strings.NewReader(tt.guestOutput), &out)
 			if err != nil || ended != tt.ended || !slices.Equal(failed, tt.failed) {
 				t.Errorf("ended %v, failed %q, %v; want %v, %q", ended, failed, err, tt.ended, tt.failed)
 			}
@@ -53,7 +53,7 @@ func TestReport(t *testing.T) {
 }
 
 // A machine that hangs must be stopped at the timeout, with an error that includes its console output.
-func TestHangIsAFailure(t *testing.T) {
+func TestHungMachineFailsWithConsoleOutput(t *testing.T) {
 	dir := t.TempDir()
 	console := filepath.Join(dir, "console")
 	if err := os.WriteFile(console, []byte("Kernel panic"), 0o600); err != nil {
@@ -69,23 +69,23 @@ func TestHangIsAFailure(t *testing.T) {
 	}
 }
 
-func TestASilentMachineIsEndedEarly(t *testing.T) {
+func TestSilentMachineIsKilledBeforeTheTimeout(t *testing.T) {
 	dir := t.TempDir()
 	script := "#!/bin/sh\necho booted\nexec sleep 60\n"
 	if err := os.WriteFile(filepath.Join(dir, "qemu-system-x86_64"), []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
-	defer func(usual time.Duration) { longestSilence = usual }(longestSilence)
-	longestSilence = time.Second
+	defer func(usual time.Duration) { silenceTimeout = usual }(silenceTimeout)
+	silenceTimeout = time.Second
 	err := bootFor(t, 30*time.Second, filepath.Join(dir, "console"))
 	if err == nil || !strings.Contains(err.Error(), "printed nothing for 1s") {
 		t.Errorf("boot = %v, want an error about the silence", err)
 	}
 }
 
-func bootFor(t *testing.T, within time.Duration, console string) error {
-	ctx, cancel := context.WithTimeout(t.Context(), within)
+func bootFor(t *testing.T, timeout time.Duration, console string) error {
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	return machine{console: console}.run(ctx, new(bytes.Buffer))
 }

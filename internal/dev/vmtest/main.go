@@ -21,7 +21,7 @@ import (
 type options struct {
 	image   string
 	kernels string
-	keep    string
+	keepDir string
 	script  string
 	timeout time.Duration
 	selection
@@ -31,12 +31,12 @@ func main() {
 	var opt options
 	flag.StringVar(&opt.image, "image", "", "directory that image.sh has written")
 	flag.StringVar(&opt.kernels, "kernels", "6.1,6.12", "kernel versions to boot")
-	flag.StringVar(&opt.keep, "keep", "", "directory in which to keep the home disks and the kernels' logs")
+	flag.StringVar(&opt.keepDir, "keep", "", "directory in which to keep the home disks and the kernels' logs")
 	flag.StringVar(&opt.script, "script", "", "shell script to run in the machine, in place of the tests")
 	flag.DurationVar(&opt.timeout, "within", time.Hour, "time limit of each machine")
-	flag.StringVar(&opt.only, "only", "", "part of the import paths of the packages to test")
+	flag.StringVar(&opt.pkgFilter, "only", "", "part of the import paths of the packages to test")
 	flag.StringVar(&opt.run, "run", "", "pattern of the tests to run, in place of each package's own")
-	flag.BoolVar(&opt.runs, "runs", true, "include whole runs of brownout, which take minutes")
+	flag.BoolVar(&opt.fullRuns, "runs", true, "include whole runs of brownout, which take minutes")
 	flag.BoolVar(&opt.quick, "quick", false, "the gate's subset: the first kernel, and one whole run")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -51,21 +51,21 @@ func main() {
 func testKernels(ctx context.Context, opt options) error {
 	chosen := opt.suites()
 	if len(chosen) == 0 {
-		return fmt.Errorf("no package's import path contains %q", opt.only)
+		return fmt.Errorf("no package's import path contains %q", opt.pkgFilter)
 	}
 	work, err := os.MkdirTemp("", "bo-vmtest-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(work)
-	if opt.keep == "" {
-		opt.keep = work
+	if opt.keepDir == "" {
+		opt.keepDir = work
 	}
 	if opt.script != "" {
 		chosen = nil
 	}
 	tree := filepath.Join(work, "home")
-	if err := errors.Join(os.MkdirAll(opt.keep, 0o755), fillHome(ctx, tree, chosen)); err != nil {
+	if err := errors.Join(os.MkdirAll(opt.keepDir, 0o755), fillHome(ctx, tree, chosen)); err != nil {
 		return err
 	}
 	kernels := strings.Split(opt.kernels, ",")
@@ -88,8 +88,8 @@ func testKernel(ctx context.Context, opt options, kernel, tree string, chosen []
 	m := machine{
 		kernel:  filepath.Join(opt.image, "vmlinuz-"+kernel),
 		root:    filepath.Join(opt.image, "root.ext4"),
-		home:    filepath.Join(opt.keep, "home-"+kernel+".ext4"),
-		console: filepath.Join(opt.keep, "console-"+kernel),
+		home:    filepath.Join(opt.keepDir, "home-"+kernel+".ext4"),
+		console: filepath.Join(opt.keepDir, "console-"+kernel),
 	}
 	if _, err := os.Stat(m.kernel); err != nil {
 		return err

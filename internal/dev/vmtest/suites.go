@@ -35,15 +35,15 @@ var kernelSuites = []suite{
 
 // A selection holds the command-line flags that choose the tests to run.
 type selection struct {
-	only, run   string
-	runs, quick bool
+	pkgFilter, run  string
+	fullRuns, quick bool
 }
 
 // suites returns the selected tests. Those of this package, in guest_*_test.go, run brownout as a user would.
 func (sel selection) suites() []suite {
 	guest := suite{pkg: module + "internal/dev/vmtest", run: "^TestGuest", asUser: true}
 	switch {
-	case !sel.runs:
+	case !sel.fullRuns:
 		guest.run = "^TestGuestDoctor"
 	case sel.quick:
 		guest.run = "^TestGuestDoctor|^TestGuestScenarios$/^readme$"
@@ -54,7 +54,7 @@ func (sel selection) suites() []suite {
 			s.run = sel.run
 			s.skip = ""
 		}
-		if strings.Contains(s.pkg, sel.only) {
+		if strings.Contains(s.pkg, sel.pkgFilter) {
 			chosen = append(chosen, s)
 		}
 	}
@@ -79,18 +79,18 @@ func (s suite) command() string {
 func testScript(kernel string, suites []suite) string {
 	var script strings.Builder
 	for _, s := range suites {
-		script.WriteString(marked(s.pkg+"@"+kernel, s.command()))
+		script.WriteString(withMarkers(s.pkg+"@"+kernel, s.command()))
 	}
-	return script.String() + "sync; echo " + quote(markOver) + "\n"
+	return script.String() + "sync; echo " + quote(markAllDone) + "\n"
 }
 
 // userScript returns a shell script that runs text and then reports a failure, so that the summary prints the output.
 func userScript(kernel, text string) string {
-	return marked("script@"+kernel, "sh -c "+quote(text)+"; false") + "sync; echo " + quote(markOver) + "\n"
+	return withMarkers("script@"+kernel, "sh -c "+quote(text)+"; false") + "sync; echo " + quote(markAllDone) + "\n"
 }
 
 // withMarkers returns shell code that runs a command between the markers that [convertOutput] reads.
-func marked(name, command string) string {
+func withMarkers(name, command string) string {
 	return fmt.Sprintf("echo %s\nif (%s); then result=ok; else result=fail; fi\necho\necho %s$result\n",
 		quote(markBegin+name), command, quote(markEnd))
 }

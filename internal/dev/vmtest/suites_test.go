@@ -11,7 +11,7 @@ import (
 
 // A test that is renamed must not drop out of the machine's suites unnoticed.
 func TestEveryPatternMatchesATest(t *testing.T) {
-	all := slices.Concat(selection{}.suites(), selection{runs: true, quick: true}.suites()[:1])
+	all := slices.Concat(selection{}.suites(), selection{fullRuns: true, quick: true}.suites()[:1])
 	for _, s := range all {
 		names := testNames(t, filepath.Join("../../..", strings.TrimPrefix(s.pkg, module)))
 		for pattern := range strings.SplitSeq(s.run+"|"+s.skip, "|") {
