@@ -30,7 +30,7 @@ import (
 )
 
 const (
-	keys      = 10_000
+	numKeys   = 10_000
 	valueSize = 256
 	maxConns  = 16 // connections per load, unless each client has its own
 )
@@ -52,25 +52,25 @@ func main() {
 }
 
 // A benchCase is one load under which all systems are measured: an operation and a number of clients.
-type point struct {
-	name       string
-	read       bool
-	clients    int
-	own        bool               // true if each client has its own connection
-	atLeast    map[string]float64 // by system: the goal for brownout's throughput, as a multiple of that system's
-	p99NoWorse string             // name of a system whose p99 latency brownout must not exceed, or ""
+type benchCase struct {
+	name          string
+	read          bool
+	clients       int
+	connPerClient bool               // true if each client has its own connection
+	minSpeedup    map[string]float64 // by system: the goal for brownout's throughput, as a multiple of that system's
+	p99Reference  string             // name of a system whose p99 latency brownout must not exceed, or ""
 }
 
-var points = []point{
-	{name: "put", clients: 1, atLeast: map[string]float64{"etcd": 1.1}},
-	{name: "put", clients: 100, atLeast: map[string]float64{"etcd": 3}, p99NoWorse: "etcd"},
-	{name: "put, own connections", clients: 100, own: true},
-	{name: "put", clients: 500, atLeast: map[string]float64{"etcd": 5}},
+var benchCases = []benchCase{
+	{name: "put", clients: 1, minSpeedup: map[string]float64{"etcd": 1.1}},
+	{name: "put", clients: 100, minSpeedup: map[string]float64{"etcd": 3}, p99Reference: "etcd"},
+	{name: "put, own connections", clients: 100, connPerClient: true},
+	{name: "put", clients: 500, minSpeedup: map[string]float64{"etcd": 5}},
 	// Redis' own benchmark (redis-benchmark -c 500) gives each client a connection.
-	{name: "put, own connections", clients: 500, own: true, atLeast: map[string]float64{"redis": 0.6}},
+	{name: "put, own connections", clients: 500, connPerClient: true, minSpeedup: map[string]float64{"redis": 0.6}},
 	{name: "linearizable read", read: true, clients: 1},
-	{name: "linearizable read", read: true, clients: 100, atLeast: map[string]float64{"etcd": 5}},
-	{name: "linearizable read, own connections", read: true, clients: 100, own: true},
+	{name: "linearizable read", read: true, clients: 100, minSpeedup: map[string]float64{"etcd": 5}},
+	{name: "linearizable read, own connections", read: true, clients: 100, connPerClient: true},
 }
 
 // A sample is the measurement of one system in one case and one round.
@@ -82,7 +82,7 @@ type sample struct {
 // A system is a running store that is part of the comparison.
 type system interface {
 	name() string
-	load(ctx context.Context, p point, warm, d time.Duration) (kvload.Result, error)
+	load(ctx context.Context, p benchCase, warm, d time.Duration) (kvload.Result, error)
 	pids() []int
 }
 
@@ -149,7 +149,7 @@ func bench(ctx context.Context) (err error) {
 			continue
 		}
 		s, err := candidate.start(ctx)
-		if errors.Is(err, errAbsent) {
+		if errors.Is(err, errNotInstalled) {
 			fmt.Fprintf(os.Stderr, "=== SKIPPED: %v ===\n", err)
 			continue
 		}
@@ -158,9 +158,9 @@ func bench(ctx context.Context) (err error) {
 		}
 		systems = append(systems, s)
 	}
-	m := &meter{systems: systems, dir: *dir, warm: *warm, time: *d, got: map[string][]sample{}}
+	m := &meter{systems: systems, dir: *dir, warmup: *warm, duration: *d, samples: map[string][]sample{}}
 	for r := range *rounds {
-		for _, p := range points {
+		for _, p := range benchCases {
 			if !wanted.MatchString(fmt.Sprintf("%s/%d", p.name, p.clients)) {
 				continue
 			}
@@ -174,46 +174,46 @@ func bench(ctx context.Context) (err error) {
 
 // A meter loads the systems and collects the measurements.
 type meter struct {
-	systems    []system
-	dir        string
-	warm, time time.Duration
+	systems          []system
+	dir              string
+	warmup, duration time.Duration
 
-	got       map[string][]sample // samples by the key of their case and system
-	floor     []time.Duration     // median fdatasync latencies, measured between the loads
-	foreign   []float64           // for each load, the share of CPU time that other processes used
-	again     int                 // number of attempts that were repeated because the disk stalled
-	disturbed int                 // number of measurements kept although the disk stalled in every attempt
+	samples        map[string][]sample // samples by the key of their case and system
+	fsyncLatencies []time.Duration     // median fdatasync latencies, measured between the loads
+	externalCPU    []float64           // for each load, the share of CPU time that other processes used
+	repeated       int                 // number of attempts that were repeated because the disk stalled
+	disturbed      int                 // number of measurements kept although the disk stalled in every attempt
 }
 
 // Limits for repeating a measurement during which the disk stalled.
 const (
-	attempts = 4
-	still    = 4 // largest allowed ratio of the slowest to the fastest fdatasync latency
+	maxAttempts    = 4
+	maxFsyncSpread = 4 // largest allowed ratio of the slowest to the fastest fdatasync latency
 )
 
 // measure takes one sample of each system in one case. If the disk stalled or a system completed no operation, it takes
 // all samples again, up to maxAttempts times in total.
-func (m *meter) measure(ctx context.Context, round int, p point) error {
+func (m *meter) measure(ctx context.Context, round int, p benchCase) error {
 	for attempt := 1; ; attempt++ {
-		samples, floor, err := m.once(ctx, round, p)
+		samples, fsyncLatencies, err := m.measureOnce(ctx, round, p)
 		if err != nil {
 			return err
 		}
-		disturbed := slices.Max(floor) > still*slices.Min(floor)
+		disturbed := slices.Max(fsyncLatencies) > maxFsyncSpread*slices.Min(fsyncLatencies)
 		for _, s := range samples {
 			disturbed = disturbed || s.Ops == 0
 		}
-		if disturbed && attempt < attempts {
-			m.again++
+		if disturbed && attempt < maxAttempts {
+			m.repeated++
 			continue
 		}
 		if disturbed {
 			m.disturbed++
 		}
-		m.floor = append(m.floor, floor...)
+		m.fsyncLatencies = append(m.fsyncLatencies, fsyncLatencies...)
 		for _, i := range slices.Sorted(maps.Keys(samples)) {
 			s := samples[i]
-			m.got[i] = append(m.got[i], s)
+			m.samples[i] = append(m.samples[i], s)
 			fmt.Fprintf(os.Stderr, "round %d: %-50s %8.0f/s  p50 %v\n", round+1, i, s.PerSecond(), s.Quantile(0.5).Round(time.Microsecond))
 		}
 		return nil
@@ -222,19 +222,19 @@ func (m *meter) measure(ctx context.Context, round int, p point) error {
 
 // measureOnce loads each system in turn, and measures the fdatasync latency before and after each load. The order of
 // the systems rotates with the round.
-func (m *meter) once(ctx context.Context, round int, p point) (samples map[string]sample, floor []time.Duration, err error) {
+func (m *meter) measureOnce(ctx context.Context, round int, p benchCase) (samples map[string]sample, fsyncLatencies []time.Duration, err error) {
 	samples = map[string]sample{}
 	for i := range len(m.systems) + 1 {
 		f, err := fsyncP50(m.dir)
 		if err != nil {
 			return nil, nil, err
 		}
-		floor = append(floor, f)
+		fsyncLatencies = append(fsyncLatencies, f)
 		if i == len(m.systems) {
 			break
 		}
 		s := m.systems[(i+round)%len(m.systems)]
-		if p.own && s.name() == "etcd" {
+		if p.connPerClient && s.name() == "etcd" {
 			continue // etcd's client library multiplexes requests over shared connections
 		}
 		if err := ctx.Err(); err != nil {
@@ -246,7 +246,7 @@ func (m *meter) once(ctx context.Context, round int, p point) (samples map[strin
 		}
 		all := m.ownCPU()
 		own := cpuOf(s)
-		res, err := s.load(ctx, p, m.warm, m.time)
+		res, err := s.load(ctx, p, m.warmup, m.duration)
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s, %s by %d clients: %w", s.name(), p.name, p.clients, err)
 		}
@@ -256,14 +256,14 @@ func (m *meter) once(ctx context.Context, round int, p point) (samples map[strin
 			return nil, nil, err
 		}
 		spent := after.CPU.Sub(host.CPU)
-		m.foreign = append(m.foreign, max(0, (spent.Busy()-m.ownCPU()+all).Seconds()/spent.Total().Seconds()))
+		m.externalCPU = append(m.externalCPU, max(0, (spent.Busy()-m.ownCPU()+all).Seconds()/spent.Total().Seconds()))
 		x := sample{Result: res}
 		if res.Ops > 0 {
-			x.cpu = own.Seconds() * 1e6 / float64(res.Ops) * m.time.Seconds() / (m.warm + m.time).Seconds()
+			x.cpu = own.Seconds() * 1e6 / float64(res.Ops) * m.duration.Seconds() / (m.warmup + m.duration).Seconds()
 		}
 		samples[p.key(s)] = x
 	}
-	return samples, floor, nil
+	return samples, fsyncLatencies, nil
 }
 
 // ownCPU returns the CPU time that this process and all systems have used so far.
@@ -277,7 +277,7 @@ func (m *meter) ownCPU() (all time.Duration) {
 	return all
 }
 
-func (p point) key(s system) string { return fmt.Sprint(p.name, "/", p.clients, "/", s.name()) }
+func (p benchCase) key(s system) string { return fmt.Sprint(p.name, "/", p.clients, "/", s.name()) }
 
 func cpuOf(s system) (all time.Duration) {
 	for _, pid := range s.pids() {
@@ -291,12 +291,12 @@ func cpuOf(s system) (all time.Duration) {
 // report prints the table, and whether the goals were reached.
 func (m *meter) report() error {
 	systems := m.systems
-	got := m.got
-	floor := m.floor
+	got := m.samples
+	fsyncLatencies := m.fsyncLatencies
 	w := tabwriter.NewWriter(os.Stdout, 0, 8, 2, ' ', 0)
 	fmt.Fprintln(w, "operation\tclients\tsystem\tper second\tp50 µs\tp99 µs\tserver CPU µs\tbrownout is\tp99 is\tgoal")
 	missed := 0
-	for _, p := range points {
+	for _, p := range benchCases {
 		ours := got[p.key(systems[0])]
 		for _, s := range systems {
 			g := got[p.key(s)]
@@ -304,46 +304,46 @@ func (m *meter) report() error {
 				continue
 			}
 			us := func(q float64) string {
-				return spread(g, "%.0f", func(s sample) float64 { return float64(s.Quantile(q).Nanoseconds()) / 1e3 })
+				return formatMedianAndRange(g, "%.0f", func(s sample) float64 { return float64(s.Quantile(q).Nanoseconds()) / 1e3 })
 			}
 			fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\t%s\t", p.name, p.clients, s.name(),
-				spread(g, "%.0f", func(s sample) float64 { return s.PerSecond() }), us(0.5), us(0.99),
-				spread(g, "%.1f", func(s sample) float64 { return s.cpu }))
+				formatMedianAndRange(g, "%.0f", func(s sample) float64 { return s.PerSecond() }), us(0.5), us(0.99),
+				formatMedianAndRange(g, "%.1f", func(s sample) float64 { return s.cpu }))
 			if s.name() == systems[0].name() {
 				fmt.Fprintln(w, "\t\t")
 				continue
 			}
-			faster := pairs(ours, g, func(a, b sample) float64 { return a.PerSecond() / b.PerSecond() })
-			tail := pairs(ours, g, func(a, b sample) float64 { return float64(a.Quantile(0.99)) / float64(b.Quantile(0.99)) })
+			faster := ratiosByRound(ours, g, func(a, b sample) float64 { return a.PerSecond() / b.PerSecond() })
+			tail := ratiosByRound(ours, g, func(a, b sample) float64 { return float64(a.Quantile(0.99)) / float64(b.Quantile(0.99)) })
 			goal := ""
-			if want, ok := p.atLeast[s.name()]; ok {
+			if want, ok := p.minSpeedup[s.name()]; ok {
 				goal = fmt.Sprintf("≥ %gx: ", want) + verdict(median(faster) >= want, &missed)
 			}
-			if p.p99NoWorse == s.name() {
+			if p.p99Reference == s.name() {
 				goal += ", p99 no worse: " + verdict(median(tail) <= 1, &missed)
 			}
-			fmt.Fprintf(w, "%s\t%s\t%s\n", times(faster), times(tail), goal)
+			fmt.Fprintf(w, "%s\t%s\t%s\n", formatRatios(faster), formatRatios(tail), goal)
 		}
 	}
 	if err := w.Flush(); err != nil {
 		return err
 	}
-	slices.Sort(floor)
-	if len(floor) > 0 {
-		f := floor[len(floor)/2]
+	slices.Sort(fsyncLatencies)
+	if len(fsyncLatencies) > 0 {
+		f := fsyncLatencies[len(fsyncLatencies)/2]
 		fmt.Printf("\nfdatasync of 512 appended bytes: p50 %v (median of %d readings between the measurements, %v to %v)\n",
-			f.Round(time.Microsecond), len(floor), floor[0].Round(time.Microsecond), floor[len(floor)-1].Round(time.Microsecond))
-		if g := got[points[0].key(systems[0])]; len(g) > 0 {
+			f.Round(time.Microsecond), len(fsyncLatencies), fsyncLatencies[0].Round(time.Microsecond), fsyncLatencies[len(fsyncLatencies)-1].Round(time.Microsecond))
+		if g := got[benchCases[0].key(systems[0])]; len(g) > 0 {
 			x := make([]float64, len(g))
 			for i := range g {
 				x[i] = float64(g[i].Quantile(0.5)) / float64(2*f+100*time.Microsecond)
 			}
-			fmt.Printf("one client's put p50 is %s (2 fdatasync p50 + 100 µs); goal ≤ 1.3x: %s\n", times(x), verdict(median(x) <= 1.3, &missed))
+			fmt.Printf("one client's put p50 is %s (2 fdatasync p50 + 100 µs); goal ≤ 1.3x: %s\n", formatRatios(x), verdict(median(x) <= 1.3, &missed))
 		}
 	}
-	if len(m.foreign) > 0 {
+	if len(m.externalCPU) > 0 {
 		fmt.Printf("others used %.0f %% of the CPUs (median; at most %.0f %%); %d points were measured again because the disk stalled, %d were kept although it did\n",
-			100*median(m.foreign), 100*slices.Max(m.foreign), m.again, m.disturbed)
+			100*median(m.externalCPU), 100*slices.Max(m.externalCPU), m.repeated, m.disturbed)
 	}
 	if missed > 0 {
 		return fmt.Errorf("%d goals were missed", missed)
@@ -361,7 +361,7 @@ func verdict(ok bool, missed *int) string {
 }
 
 // ratiosByRound returns the ratio between the samples of a and b for each round.
-func pairs(a, b []sample, ratio func(a, b sample) float64) []float64 {
+func ratiosByRound(a, b []sample, ratio func(a, b sample) float64) []float64 {
 	var x []float64
 	for i := range min(len(a), len(b)) {
 		x = append(x, ratio(a[i], b[i]))
@@ -377,7 +377,7 @@ func median(x []float64) float64 {
 	return x[len(x)/2]
 }
 
-func times(x []float64) string {
+func formatRatios(x []float64) string {
 	if len(x) == 0 {
 		return ""
 	}
@@ -385,10 +385,10 @@ func times(x []float64) string {
 }
 
 // formatMedianAndRange formats the median, minimum and maximum of one metric of the samples.
-func spread(g []sample, format string, of func(sample) float64) string {
+func formatMedianAndRange(g []sample, format string, metric func(sample) float64) string {
 	var x []float64
 	for _, s := range g {
-		x = append(x, of(s))
+		x = append(x, metric(s))
 	}
 	return fmt.Sprintf(format+" ("+format+"–"+format+")", median(x), slices.Min(x), slices.Max(x))
 }

@@ -27,12 +27,12 @@ type network struct {
 	nodes  []*os.File
 	addrs  []netip.Addr
 	client *os.File
-	ended  chan struct{}
+	closed chan struct{}
 	wg     sync.WaitGroup
 }
 
 func newNet(ctx context.Context, nodes int) (n *network, err error) {
-	n = &network{ended: make(chan struct{})}
+	n = &network{closed: make(chan struct{})}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, n.close())
@@ -63,7 +63,7 @@ func newNet(ctx context.Context, nodes int) (n *network, err error) {
 
 // close kills all started processes and removes the network.
 func (n *network) close() error {
-	close(n.ended)
+	close(n.closed)
 	n.wg.Wait()
 	if n.sw == nil {
 		return nil
@@ -101,7 +101,7 @@ func (n *network) start(node int, dir, name string, argv ...string) (pid int, er
 		if err != nil {
 			return
 		}
-		<-n.ended
+		<-n.closed
 		cmd.Process.Kill()
 		cmd.Wait()
 	})

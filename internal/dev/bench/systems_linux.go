@@ -23,30 +23,30 @@ import (
 )
 
 // errNotInstalled means that a system is not installed on this machine.
-var errAbsent = errors.New("not installed")
+var errNotInstalled = errors.New("not installed")
 
 var value = strings.Repeat("v", valueSize)
 
-func key(i int64) string { return "key:" + strconv.FormatInt(i*7919%keys, 10) }
+func key(i int64) string { return "key:" + strconv.FormatInt(i*7919%numKeys, 10) }
 
 // A respSystem is a system that speaks RESP, the Redis protocol.
-type resp struct {
+type respSystem struct {
 	n      *network
 	title  string
 	procs  []int
 	leader func(ctx context.Context) (addr string, err error)
 }
 
-func (s *resp) name() string { return s.title }
-func (s *resp) pids() []int  { return s.procs }
+func (s *respSystem) name() string { return s.title }
+func (s *respSystem) pids() []int  { return s.procs }
 
-func (s *resp) load(ctx context.Context, p point, warm, d time.Duration) (kvload.Result, error) {
+func (s *respSystem) load(ctx context.Context, p benchCase, warm, d time.Duration) (kvload.Result, error) {
 	addr, err := s.leader(ctx)
 	if err != nil {
 		return kvload.Result{}, err
 	}
 	n := min(p.clients, maxConns)
-	if p.own {
+	if p.connPerClient {
 		n = p.clients
 	}
 	conns, err := kvload.Dial(n, func() (net.Conn, error) { return s.n.dial(ctx, addr) })
@@ -66,7 +66,7 @@ func (s *resp) load(ctx context.Context, p point, warm, d time.Duration) (kvload
 }
 
 // fill sets all keys.
-func (s *resp) fill(ctx context.Context) error {
+func (s *respSystem) fill(ctx context.Context) error {
 	addr, err := s.leader(ctx)
 	if err != nil {
 		return err
@@ -77,21 +77,21 @@ func (s *resp) fill(ctx context.Context) error {
 	}
 	defer conn.Close()
 	_, err = kvload.Run(kvload.Spec{
-		Conns: []net.Conn{conn}, Clients: 64, Count: keys, Want: "+OK",
+		Conns: []net.Conn{conn}, Clients: 64, Count: numKeys, Want: "+OK",
 		Command: func(b []byte, i int64) []byte { return kvload.Append(b, "SET", key(i), value) },
 	})
 	return err
 }
 
 // command sends one command and returns the first line of the reply.
-func (s *resp) ask(ctx context.Context, addr string, words ...string) (string, error) {
+func (s *respSystem) command(ctx context.Context, addr string, args ...string) (string, error) {
 	conn, err := s.n.dial(ctx, addr)
 	if err != nil {
 		return "", err
 	}
 	defer conn.Close()
 	conn.SetDeadline(time.Now().Add(time.Second))
-	if _, err := conn.Write(kvload.Append(nil, words...)); err != nil {
+	if _, err := conn.Write(kvload.Append(nil, args...)); err != nil {
 		return "", err
 	}
 	b := make([]byte, 4096)
@@ -101,15 +101,15 @@ func (s *resp) ask(ctx context.Context, addr string, words ...string) (string, e
 }
 
 // startBrownout starts a kvserver cluster under the given name. portOffset is added to the default ports.
-func startBrownout(ctx context.Context, n *network, name, binary, dir string, above int) (system, error) {
+func startBrownout(ctx context.Context, n *network, name, binary, dir string, portOffset int) (system, error) {
 	binary, err := filepath.Abs(binary)
 	if err != nil {
 		return nil, err
 	}
-	s := &resp{n: n, title: name}
+	s := &respSystem{n: n, title: name}
 	var peers []kvserver.Peer
 	for i, a := range n.addrs {
-		peers = append(peers, kvserver.Peer{ID: fmt.Sprint("n", i+1), Raft: fmt.Sprint(a, ":", 7000+above), Client: fmt.Sprint(a, ":", 6379+above)})
+		peers = append(peers, kvserver.Peer{ID: fmt.Sprint("n", i+1), Raft: fmt.Sprint(a, ":", 7000+portOffset), Client: fmt.Sprint(a, ":", 6379+portOffset)})
 	}
 	for i, p := range peers {
 		home := filepath.Join(dir, name, p.ID)
@@ -135,7 +135,7 @@ func startBrownout(ctx context.Context, n *network, name, binary, dir string, ab
 	at := peers[0].Client
 	s.leader = func(ctx context.Context) (string, error) {
 		err := eventually(ctx, "find brownout's leader", func() error {
-			line, err := s.ask(ctx, at, "EXISTS", "x")
+			line, err := s.command(ctx, at, "EXISTS", "x")
 			if f := strings.Fields(line); len(f) == 3 && f[0] == "-MOVED" { // MOVED slot host:port
 				at = f[2]
 			}
@@ -154,7 +154,7 @@ func startRedis(ctx context.Context, n *network, dir string) (system, error) {
 	binary, err := exec.LookPath("redis-server")
 	if err != nil {
 		if binary, err = exec.LookPath("redis-check-rdb"); err != nil {
-			return nil, fmt.Errorf("redis: %w (apt install redis-server)", errAbsent)
+			return nil, fmt.Errorf("redis: %w (apt install redis-server)", errNotInstalled)
 		}
 	}
 	addr := n.addrs[0].String()
@@ -164,10 +164,10 @@ func startRedis(ctx context.Context, n *network, dir string) (system, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &resp{n: n, title: "redis", procs: []int{pid}}
+	s := &respSystem{n: n, title: "redis", procs: []int{pid}}
 	s.leader = func(ctx context.Context) (string, error) {
 		return addr + ":6390", eventually(ctx, "wait for redis", func() error {
-			line, err := s.ask(ctx, addr+":6390", "PING")
+			line, err := s.command(ctx, addr+":6390", "PING")
 			if err == nil && line != "+PONG" {
 				err = errors.New(line)
 			}
@@ -213,9 +213,9 @@ func startEtcd(ctx context.Context, n *network, dir string) (system, error) {
 	}
 	// Write all keys, with few enough concurrent requests that etcd refuses none.
 	return e, eventually(ctx, "wait for etcd", func() error {
-		ask, cancel := context.WithTimeout(ctx, 10*time.Second)
+		fillCtx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
-		clients, err := e.clients(ask, maxConns)
+		clients, err := e.clients(fillCtx, maxConns)
 		if err != nil {
 			return err
 		}
@@ -225,8 +225,8 @@ func startEtcd(ctx context.Context, n *network, dir string) (system, error) {
 		errs := make([]error, 64)
 		for w := range errs {
 			wg.Go(func() {
-				for i := next.Add(1) - 1; i < keys && errs[w] == nil; i = next.Add(1) - 1 {
-					_, errs[w] = clients[w%len(clients)].Put(ask, key(i), value)
+				for i := next.Add(1) - 1; i < numKeys && errs[w] == nil; i = next.Add(1) - 1 {
+					_, errs[w] = clients[w%len(clients)].Put(fillCtx, key(i), value)
 				}
 			})
 		}
@@ -276,7 +276,7 @@ func closeClients(all []*clientv3.Client) {
 	}
 }
 
-func (e *etcd) load(ctx context.Context, p point, warm, d time.Duration) (kvload.Result, error) {
+func (e *etcd) load(ctx context.Context, p benchCase, warm, d time.Duration) (kvload.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, warm+d+20*time.Second)
 	defer cancel()
 	clients, err := e.clients(ctx, min(p.clients, maxConns))
