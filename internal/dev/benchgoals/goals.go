@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-var goals = slices.Concat(network(), disk(), checking(), overhead, sideBySide)
+var goals = slices.Concat(networkGoals(), diskGoals(), checkerGoals(), overheadGoals, sideBySideGoals)
 
 // sideBySideGoals compare this build with the baseline build of package sidebyside.
-var sideBySide = []goal{
+var sideBySideGoals = []goal{
 	{"crash points a minute ÷ the baseline's, one PostgreSQL node", "CrashPoints/postgresql", "ratio", atLeast, 10, ""},
 	{"crash points a minute ÷ the baseline's, one Redis node", "CrashPoints/redis", "ratio", atLeast, 10, ""},
 	{"crash points a minute ÷ the baseline's, three etcd nodes", "CrashPoints/etcd", "ratio", atLeast, 4, ""},
@@ -26,7 +26,7 @@ var sideBySide = []goal{
 }
 
 // overheadGoals limit the testbed's own cost.
-var overhead = []goal{
+var overheadGoals = []goal{
 	{"the testbed's CPU time ÷ the nodes'", "Overhead", "testbed/nodes", atMost, 0.4, ""},
 	{"throughput of a saturated Redis lost to request tracing", "Tracing/redis-server", "%lost", atMost, 3, ""},
 	{"the same, PostgreSQL", "Tracing/postgres", "%lost", atMost, 3, ""},
@@ -40,7 +40,7 @@ var overhead = []goal{
 }
 
 // diskGoals returns the goals for the layers between a node and its disk.
-func disk() (all []goal) {
+func diskGoals() (all []goal) {
 	for _, idle := range []string{"slowfs", "passthrough"} {
 		all = append(all,
 			goal{idle + " without rules, append and fdatasync, of native", "IdleByTurns", idle + "-ratio", atMost, 1.4, ""},
@@ -56,12 +56,12 @@ func disk() (all []goal) {
 }
 
 // checkerGoals returns the goals for the history checker. Times are CPU time on one core.
-func checking() (all []goal) {
-	for _, of := range []string{"50 clients, 5% unknown", "50 clients, all known", "50 clients, 10% unknown", "5 clients, 5% unknown", "500 clients, 5% unknown"} {
-		all = append(all, goal{"check a million operations, " + of, bench("Check/1M operations, 1 key, " + of), "cpu-ms", atMost, 300, ""})
+func checkerGoals() (all []goal) {
+	for _, workload := range []string{"50 clients, 5% unknown", "50 clients, all known", "50 clients, 10% unknown", "5 clients, 5% unknown", "500 clients, 5% unknown"} {
+		all = append(all, goal{"check a million operations, " + workload, benchmarkName("Check/1M operations, 1 key, " + workload), "cpu-ms", atMost, 300, ""})
 	}
-	all = append(all, goal{"the same with a stale read, and that explained", bench("Check/1M operations, 1 key, 50 clients, 5% unknown, a stale read"), "cpu-ms", atMost, 300 + 1000, ""})
-	ten := bench("Check/10M operations, 1 key, 50 clients, 5% unknown")
+	all = append(all, goal{"the same with a stale read, and that explained", benchmarkName("Check/1M operations, 1 key, 50 clients, 5% unknown, a stale read"), "cpu-ms", atMost, 300 + 1000, ""})
+	ten := benchmarkName("Check/10M operations, 1 key, 50 clients, 5% unknown")
 	all = append(all,
 		goal{"check ten million", ten, "cpu-ms", atMost, 3000, ""},
 		goal{"the same, memory beside the history", ten, "MB-more", atMost, 1200, ""},
@@ -69,17 +69,17 @@ func checking() (all []goal) {
 		goal{"a million from history.bin", "CheckFiles/history.bin", "cpu-ms", atMost, 1000, ""})
 	for _, keys := range []string{"1 keys", "1000 keys", "30000 keys"} {
 		all = append(all,
-			goal{"check while it runs, 20 000 operations/s, " + keys, bench("Online/" + keys), "core-%", atMost, 5, ""},
-			goal{"the same, memory", bench("Online/" + keys), "MB-held", atMost, 64, ""})
+			goal{"check while it runs, 20 000 operations/s, " + keys, benchmarkName("Online/" + keys), "core-%", atMost, 5, ""},
+			goal{"the same, memory", benchmarkName("Online/" + keys), "MB-held", atMost, 64, ""})
 	}
 	return all
 }
 
 // benchmarkName returns a sub-benchmark's name as go test prints it, with underscores for spaces.
-func bench(name string) string { return strings.ReplaceAll(name, " ", "_") }
+func benchmarkName(name string) string { return strings.ReplaceAll(name, " ", "_") }
 
 // networkGoals returns the goals for the network faults.
-func network() (all []goal) {
+func networkGoals() (all []goal) {
 	for _, d := range []string{"1ms", "5ms", "10ms", "50ms", "100ms"} {
 		for _, g := range []struct {
 			q     string
@@ -97,7 +97,7 @@ func network() (all []goal) {
 			})
 	}
 	for _, mbit := range []int{1, 10, 100} {
-		all = append(all, goal{fmt.Sprintf("rate of %d Mbit/s, UDP", mbit), fmt.Sprintf("UDPRate/%dMbit", mbit), "error-%", within, 1, ""})
+		all = append(all, goal{fmt.Sprintf("rate of %d Mbit/s, UDP", mbit), fmt.Sprintf("UDPRate/%dMbit", mbit), "error-%", absAtMost, 1, ""})
 	}
 	for _, mbit := range []int{10, 100} {
 		all = append(all, goal{fmt.Sprintf("rate of %d Mbit/s, TCP goodput", mbit), fmt.Sprintf("TCP/rate-%dMbit", mbit), "goodput-%", atLeast, 93, ""})

@@ -17,11 +17,11 @@ import (
 
 // A goal is a bound on one metric of one benchmark.
 type goal struct {
-	what        string
+	description string
 	bench, unit string
 	bound       bound
 	limit       float64
-	beside      string // unit of the benchmark's metric for the bare host, or ""
+	hostUnit    string // unit of the benchmark's metric for the bare host, or ""
 }
 
 type bound int
@@ -29,16 +29,16 @@ type bound int
 const (
 	atMost bound = iota
 	atLeast
-	within // the limit applies to the absolute value
+	absAtMost // the limit applies to the absolute value
 )
 
 // results holds metric values by benchmark and unit. If a benchmark ran more than once, its last run counts.
 type results map[string]map[string]float64
 
 func main() {
-	got, err := read(os.Stdin, os.Stdout)
+	got, err := parseResults(os.Stdin, os.Stdout)
 	if err == nil {
-		err = table(os.Stdout, goals, got)
+		err = printTable(os.Stdout, goals, got)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "benchgoals:", err)
@@ -47,18 +47,18 @@ func main() {
 }
 
 var (
-	procs = regexp.MustCompile(`-\d+$`)
-	noise = regexp.MustCompile(`^(PASS$|\?|ok .*no test files)`)
+	procsSuffix = regexp.MustCompile(`-\d+$`)
+	ignoredLine = regexp.MustCompile(`^(PASS$|\?|ok .*no test files)`)
 )
 
 // parseResults returns the metrics in the benchmark output. It copies in to out, except for "PASS" and the lines about
 // packages without tests.
-func read(in io.Reader, out io.Writer) (results, error) {
+func parseResults(in io.Reader, out io.Writer) (results, error) {
 	got := results{}
 	sc := bufio.NewScanner(in)
 	for sc.Scan() {
 		line := sc.Text()
-		if noise.MatchString(line) {
+		if ignoredLine.MatchString(line) {
 			continue
 		}
 		if _, err := fmt.Fprintln(out, line); err != nil {
@@ -68,7 +68,7 @@ func read(in io.Reader, out io.Writer) (results, error) {
 		if len(f) < 4 || !strings.HasPrefix(f[0], "Benchmark") {
 			continue
 		}
-		name := procs.ReplaceAllString(strings.TrimPrefix(f[0], "Benchmark"), "")
+		name := procsSuffix.ReplaceAllString(strings.TrimPrefix(f[0], "Benchmark"), "")
 		metrics := map[string]float64{}
 		for i := 2; i+1 < len(f); i += 2 { // skip the name and the iteration count
 			if v, err := strconv.ParseFloat(f[i], 64); err == nil {
@@ -81,7 +81,7 @@ func read(in io.Reader, out io.Writer) (results, error) {
 }
 
 // printTable prints a row for each goal whose metric was measured.
-func table(out io.Writer, goals []goal, got results) error {
+func printTable(out io.Writer, goals []goal, got results) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	rows := 0
 	for _, g := range goals {
@@ -99,7 +99,7 @@ func table(out io.Writer, goals []goal, got results) error {
 		case atLeast:
 			sign = "≥"
 			met = v >= g.limit
-		case within:
+		case absAtMost:
 			sign = "±"
 			met = math.Abs(v) <= g.limit
 		}
@@ -108,20 +108,20 @@ func table(out io.Writer, goals []goal, got results) error {
 			word = "missed"
 		}
 		host := ""
-		if b, ok := got[g.bench][g.beside]; ok {
-			host = number(b)
+		if b, ok := got[g.bench][g.hostUnit]; ok {
+			host = formatNumber(b)
 		}
 		unit := g.unit
 		for _, prefix := range []string{"p50-", "p99-", "max-"} {
 			unit = strings.TrimPrefix(unit, prefix)
 		}
-		fmt.Fprintf(w, "%s\t%s %s\t%s\t%s\t%s\t%s\n", g.what, sign, number(g.limit), number(v), unit, word, host)
+		fmt.Fprintf(w, "%s\t%s %s\t%s\t%s\t%s\t%s\n", g.description, sign, formatNumber(g.limit), formatNumber(v), unit, word, host)
 	}
 	return w.Flush()
 }
 
 // formatNumber formats v with four significant digits, or as an integer from 1000 on.
-func number(v float64) string {
+func formatNumber(v float64) string {
 	if math.Abs(v) >= 1000 {
 		return strconv.FormatFloat(math.Round(v), 'f', 0, 64)
 	}

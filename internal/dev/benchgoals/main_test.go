@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestGoalsBesideWhatWasMeasured(t *testing.T) {
+func TestTableComparesGoalsWithMeasuredValues(t *testing.T) {
 	in := `goos: linux
 BenchmarkSlow/a-1-2   	 5	 100 ns/op	 250.5 p99-µs	 1000 host-p99-µs
 BenchmarkFast         	 5	 100 ns/op	 -1.5 error-%	 -1.5 added-µs	 400000 frames/s
@@ -13,7 +13,7 @@ PASS
 ?   	brownout	[no test files]
 `
 	var out strings.Builder
-	got, err := read(strings.NewReader(in), &out)
+	got, err := parseResults(strings.NewReader(in), &out)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -21,9 +21,9 @@ PASS
 		t.Errorf("passed on:\n%s", out.String())
 	}
 	out.Reset()
-	err = table(&out, []goal{
+	err = printTable(&out, []goal{
 		{"slow", "Slow/a-1", "p99-µs", atMost, 250, "host-p99-µs"},
-		{"error", "Fast", "error-%", within, 1, ""},
+		{"error", "Fast", "error-%", absAtMost, 1, ""},
 		{"added", "Fast", "added-µs", atMost, 1, ""},
 		{"fast", "Fast", "frames/s", atLeast, 300_000, ""},
 		{"absent", "Absent", "ns/op", atMost, 1, ""},
