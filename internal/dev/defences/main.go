@@ -40,9 +40,9 @@ var faults = []variant{
 }
 
 const (
-	step     = 100 * time.Millisecond
-	window   = 5  // number of consecutive steps over which the throughput must have recovered
-	deadline = 20 // number of steps after the injection from which the throughput is reported
+	step           = 100 * time.Millisecond
+	recoverySteps  = 5  // number of consecutive steps over which the throughput must have recovered
+	reportFromStep = 20 // number of steps after the injection from which the throughput is reported
 )
 
 func main() {
@@ -135,14 +135,14 @@ func summarize(completed []float64, baseline float64, leaderChanges int) string 
 		}
 		return sum / float64(len(steps)) / baseline
 	}
-	back := "never"
-	for i := 0; i+window <= len(completed); i++ {
+	recoveryTime := "never"
+	for i := 0; i+recoverySteps <= len(completed); i++ {
 		// The first step must reach the threshold too, so that a burst of backlogged operations does not hide an outage
 		// before it.
-		if share(completed[i:i+1]) >= 0.9 && share(completed[i:i+window]) >= 0.9 && share(completed[i:]) >= 0.8 {
-			back = fmt.Sprintf("%.1f s", (time.Duration(i) * step).Seconds())
+		if share(completed[i:i+1]) >= 0.9 && share(completed[i:i+recoverySteps]) >= 0.9 && share(completed[i:]) >= 0.8 {
+			recoveryTime = fmt.Sprintf("%.1f s", (time.Duration(i) * step).Seconds())
 			break
 		}
 	}
-	return fmt.Sprintf("%.0f %%, %s, %d", 100*share(completed[deadline:]), back, leaderChanges)
+	return fmt.Sprintf("%.0f %%, %s, %d", 100*share(completed[reportFromStep:]), recoveryTime, leaderChanges)
 }
