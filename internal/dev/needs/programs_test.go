@@ -16,7 +16,7 @@ func TestThirdPartyProgramsRequireTheExternalPrefix(t *testing.T) {
 		{"TestExternalRestart/leader", "no-such-store", "skipped"},
 		{"BenchmarkRestart", "no-such-store", "skipped"},
 	} {
-		got := outcome(t, func(tb testing.TB) { Host(renamed{tb, tt.test}, Program(tt.program)) })
+		got := outcome(t, func(tb testing.TB) { Host(renamedTB{tb, tt.test}, Program(tt.program)) })
 		if got != tt.want {
 			t.Errorf("%s needs %s: the test %s, want %s", tt.test, tt.program, got, tt.want)
 		}
@@ -24,12 +24,12 @@ func TestThirdPartyProgramsRequireTheExternalPrefix(t *testing.T) {
 }
 
 // A renamedTB is a testing.TB whose Name method returns the given name.
-type renamed struct {
+type renamedTB struct {
 	testing.TB
 	name string
 }
 
-func (r renamed) Name() string { return r.name }
+func (r renamedTB) Name() string { return r.name }
 
 func TestProgramVersionNamesAnUnsupportedVersion(t *testing.T) {
 	for _, tt := range []struct{ prints, minVersion, want string }{

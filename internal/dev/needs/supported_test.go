@@ -8,30 +8,30 @@ import (
 )
 
 // An outcomeRecorder is a testing.TB that records whether a test skipped or failed, without affecting the real test.
-type recorder struct {
+type outcomeRecorder struct {
 	testing.TB
-	ended string
+	outcome string
 }
 
-func (r *recorder) end(how string) {
-	r.ended = how
+func (r *outcomeRecorder) end(how string) {
+	r.outcome = how
 	runtime.Goexit()
 }
 
-func (r *recorder) Skipf(string, ...any)  { r.end("skipped") }
-func (r *recorder) Fatal(...any)          { r.end("failed") }
-func (r *recorder) Fatalf(string, ...any) { r.end("failed") }
+func (r *outcomeRecorder) Skipf(string, ...any)  { r.end("skipped") }
+func (r *outcomeRecorder) Fatal(...any)          { r.end("failed") }
+func (r *outcomeRecorder) Fatalf(string, ...any) { r.end("failed") }
 
 // outcome runs test and returns "ran", "skipped" or "failed".
 func outcome(t *testing.T, test func(testing.TB)) string {
-	r := &recorder{TB: t, ended: "ran"}
+	r := &outcomeRecorder{TB: t, outcome: "ran"}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		test(r)
 	}()
 	<-done
-	return r.ended
+	return r.outcome
 }
 
 func TestOnlyAMissingCapabilitySkips(t *testing.T) {
