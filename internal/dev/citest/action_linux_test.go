@@ -53,7 +53,7 @@ func (j *job) expand(text string) string {
 }
 
 // conditionHolds evaluates a step's "if" condition. failed is true if an earlier step has failed.
-func (j *job) holds(condition string, failed bool) bool {
+func (j *job) conditionHolds(condition string, failed bool) bool {
 	condition, always := strings.CutPrefix(condition, "always() && ")
 	if condition == "" || (failed && !always) {
 		return !failed
@@ -77,7 +77,7 @@ type step struct {
 }
 
 // runAction runs the steps of action.yml with the given inputs.
-func (j *job) use(inputs map[string]string) (log string, ok bool) {
+func (j *job) runAction(inputs map[string]string) (log string, ok bool) {
 	var action struct {
 		Inputs map[string]struct{ Default string }
 		Runs   struct{ Steps []step }
@@ -93,7 +93,7 @@ func (j *job) use(inputs map[string]string) (log string, ok bool) {
 	j.giveToUser()
 	failed := false
 	for _, s := range action.Runs.Steps {
-		if !j.holds(s.If, failed) {
+		if !j.conditionHolds(s.If, failed) {
 			continue
 		}
 		output, ok := j.runStep(s)
@@ -141,16 +141,16 @@ func (j *job) runScript(s step) (output string, ok bool) {
 	return output, ok
 }
 
-func (j *job) mustUse(inputs map[string]string) {
+func (j *job) mustRunAction(inputs map[string]string) {
 	j.t.Helper()
-	if log, ok := j.use(inputs); !ok {
+	if log, ok := j.runAction(inputs); !ok {
 		j.t.Fatalf("the action failed:\n%s", log)
 	}
 }
 
-// publish returns a directory with the releases that `make package` builds, and with a download of Go.
+// publishReleases returns a directory with the releases that `make package` builds, and with a download of Go.
 // Release v1.0.1 has a corrupt archive, and v1.0.2 has only checksums.
-func publish(t *testing.T) string {
+func publishReleases(t *testing.T) string {
 	h := newHost(t)
 	h.clone("clone")
 	h.installGo("usr/local/bin", "2.0.0")
@@ -174,7 +174,7 @@ func publish(t *testing.T) string {
 func TestExternalActionDownloadsOrBuilds(t *testing.T) {
 	needs.Host(t, needs.Program("curl"), needs.Program("tar"), needs.Program("gzip"))
 	t.Parallel()
-	server := publish(t)
+	server := publishReleases(t)
 	const commit = "0123456789abcdef0123456789abcdef01234567"
 	for _, tt := range []struct {
 		name, ref, arch, jobsGo string
@@ -197,7 +197,7 @@ func TestExternalActionDownloadsOrBuilds(t *testing.T) {
 			j := newJob(t, tt.ref, server)
 			j.context["runner.arch"] = tt.arch
 			j.installGo("usr/local/bin", tt.jobsGo)
-			log, ok := j.use(nil)
+			log, ok := j.runAction(nil)
 			wantOutput(t, log, tt.wantLog)
 			version, _ := j.runAsUser("[ ! -e usr/local/bin/brownout ] || usr/local/bin/brownout version")
 			if ok != (tt.wantVersion != "") || strings.TrimSpace(version) != tt.wantVersion {
@@ -207,7 +207,7 @@ func TestExternalActionDownloadsOrBuilds(t *testing.T) {
 	}
 }
 
-func TestActionLeavesTheJobAsItWas(t *testing.T) {
+func TestActionDoesNotModifyTheJobEnvironment(t *testing.T) {
 	t.Parallel()
 	j := newJob(t, "main", t.TempDir())
 	j.installGo("usr/local/bin", "1.22.0")
@@ -215,11 +215,11 @@ func TestActionLeavesTheJobAsItWas(t *testing.T) {
 	j.giveToUser()
 	before := map[string]map[string]uint32{}
 	for _, dir := range []string{"home", "workspace", j.action} {
-		before[dir] = j.files(dir)
+		before[dir] = j.fileOwners(dir)
 	}
-	j.mustUse(map[string]string{"stores": "etcd@3.6\nnats"})
+	j.mustRunAction(map[string]string{"stores": "etcd@3.6\nnats"})
 	for dir, files := range before {
-		if after := j.files(dir); !maps.Equal(after, files) {
+		if after := j.fileOwners(dir); !maps.Equal(after, files) {
 			t.Errorf("%s changed from %v to %v", dir, files, after)
 		}
 	}
@@ -255,7 +255,7 @@ func TestActionNamesArtifactsUniquely(t *testing.T) {
 			j.context["strategy.job-total"] = tt.jobs
 			j.uploaded = tt.taken
 			for range tt.uses {
-				j.mustUse(map[string]string{"scenarios": "quickstart", "artifact": tt.artifact})
+				j.mustRunAction(map[string]string{"scenarios": "quickstart", "artifact": tt.artifact})
 			}
 			if got := strings.Join(j.uploaded, " "); !regexp.MustCompile("^" + tt.want + "$").MatchString(got) {
 				t.Errorf("artifacts %q, want %q", got, tt.want)

@@ -135,7 +135,7 @@ func repoFile(t *testing.T, name string) string {
 }
 
 // fileOwners returns the owner's user ID for each path below dir.
-func (h *host) files(dir string) map[string]uint32 {
+func (h *host) fileOwners(dir string) map[string]uint32 {
 	owners := map[string]uint32{}
 	h.must(filepath.Walk(h.path(dir), func(path string, info fs.FileInfo, err error) error {
 		if err == nil {
@@ -151,7 +151,7 @@ func (h *host) giveToUser() {
 	if os.Geteuid() != 0 {
 		return
 	}
-	for path := range h.files(".") {
+	for path := range h.fileOwners(".") {
 		h.must(os.Lchown(path, nobody, nobody))
 	}
 }

@@ -72,7 +72,7 @@ func TestMakeChoosesGo(t *testing.T) {
 }
 
 // The test runs make as `sudo -E` does: as root, but with the user's HOME and Go variables.
-func TestMakeAsRootLeavesNoFilesOfRoots(t *testing.T) {
+func TestMakeAsRootLeavesNoRootOwnedFiles(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	h := newHost(t)
@@ -90,14 +90,14 @@ func TestMakeAsRootLeavesNoFilesOfRoots(t *testing.T) {
 	if output, ok := h.run(`make -C home/clone --eval 'fail: ; mkdir dist && touch dist/a && false' fail`); ok {
 		t.Errorf("a recipe's failure was lost:\n%s", output)
 	}
-	for path, uid := range h.files("home") {
+	for path, uid := range h.fileOwners("home") {
 		if uid != nobody {
 			t.Errorf("%s belongs to user %d", path, uid)
 		}
 	}
 }
 
-func TestInstallReportsWhatSudoWillNotFind(t *testing.T) {
+func TestInstallWarnsIfBinaryIsNotOnSudoPath(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
 	h.clone("clone")
