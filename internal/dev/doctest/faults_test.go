@@ -39,7 +39,7 @@ func TestGeneratedFaultIndex(t *testing.T) {
 		families[family] = append(families[family], faultLink(k.Name))
 	}
 	list := ""
-	for _, family := range keys(families) {
+	for _, family := range sortedKeys(families) {
 		list += "- " + strings.Join(families[family], ", ") + "\n"
 	}
 	Generated(t, faultsPage, "index", list)
@@ -57,7 +57,7 @@ func faultParameters(k plan.Kind, first map[string]string) (list string) {
 	}
 	shared := map[string][]string{}
 	for _, p := range k.Params {
-		item := parameter(p)
+		item := formatParameter(p)
 		if earlier := first[item]; earlier != "" {
 			shared[earlier] = append(shared[earlier], p.Name)
 			continue
@@ -65,13 +65,13 @@ func faultParameters(k plan.Kind, first map[string]string) (list string) {
 		first[item] = k.Name
 		list += item
 	}
-	for _, earlier := range keys(shared) {
+	for _, earlier := range sortedKeys(shared) {
 		list += fmt.Sprintf("- %s: as for %s\n", Code(shared[earlier]...), faultLink(earlier))
 	}
 	return list
 }
 
-func parameter(p plan.Param) string {
+func formatParameter(p plan.Param) string {
 	values := string(p.Type)
 	switch {
 	case p.Words != nil:
@@ -105,7 +105,7 @@ func TestGeneratedRefusals(t *testing.T) {
 		}
 	}
 	list := ""
-	for _, provider := range keys(reasons) {
+	for _, provider := range sortedKeys(reasons) {
 		list += Item(provider, strings.Join(reasons[provider], "; "))
 	}
 	Generated(t, faultsPage, "refusals", list)
@@ -123,7 +123,7 @@ func TestGeneratedFixes(t *testing.T) {
 		}
 		list += Item(k.Name+": "+k.Example, about)
 		for _, p := range k.Params {
-			list += "  " + parameter(p)
+			list += "  " + formatParameter(p)
 		}
 	}
 	Generated(t, faultsPage, "fixes", list)
@@ -157,7 +157,7 @@ func TestGeneratedNeeds(t *testing.T) {
 		kinds[need] = append(kinds[need], k.Name)
 	}
 	table := Header("faults", "need")
-	for _, need := range keys(kinds) {
+	for _, need := range sortedKeys(kinds) {
 		table += Row(Code(kinds[need]...), need)
 	}
 	Generated(t, docs+"start/install.md", "needs", table)

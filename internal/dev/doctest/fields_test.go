@@ -45,7 +45,7 @@ func (s *schema) fields() map[string]schema {
 }
 
 // describe returns the schema's description, followed by its allowed values.
-func (s *schema) about() string {
+func (s *schema) describe() string {
 	var words []string
 	for _, form := range append([]schema{*s}, s.AnyOf...) {
 		for _, value := range form.Enum {
@@ -74,7 +74,7 @@ func withValues(description string, words []string) string {
 func fieldList(fields map[string]schema, path, indent string, seen map[string]string) (list string) {
 	var fresh []string
 	repeated := map[string][]string{}
-	for _, name := range keys(fields) {
+	for _, name := range sortedKeys(fields) {
 		id := name + fields[name].Description
 		switch {
 		case strings.Contains(name, "."): // a fault or an action, which has its own page
@@ -93,12 +93,12 @@ func fieldList(fields map[string]schema, path, indent string, seen map[string]st
 	}
 	for _, name := range fresh {
 		field := fields[name]
-		list += indent + Item(name, field.about())
+		list += indent + Item(name, field.describe())
 		if name != "config" && name != "mix" { // the pages on targets and workloads describe their fields
 			list += fieldList(field.fields(), path+"."+name, indent+"  ", seen)
 		}
 	}
-	for _, earlier := range keys(repeated) {
+	for _, earlier := range sortedKeys(repeated) {
 		list += indent + "- " + Code(repeated[earlier]...) + ": as in " + Code(earlier) + "\n"
 	}
 	return list

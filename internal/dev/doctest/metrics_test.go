@@ -50,7 +50,7 @@ func TestGeneratedMetrics(t *testing.T) {
 	}
 	for _, s := range sources {
 		fmt.Fprintf(&b, "\n## %s\n\n%s\n", s.name, s.about)
-		for _, kind := range keys(lists[s.name]) {
+		for _, kind := range sortedKeys(lists[s.name]) {
 			fmt.Fprintf(&b, "\nIts %ss:\n\n%s", kind, lists[s.name][kind])
 		}
 	}

@@ -26,10 +26,10 @@ func read(t *testing.T, file string) string {
 	return string(b)
 }
 
-func keys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
+func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
-// find returns the files below dir that have one of the extensions.
-func find(t *testing.T, dir string, extensions ...string) (files []string) {
+// findFiles returns the files below dir that have one of the extensions.
+func findFiles(t *testing.T, dir string, extensions ...string) (files []string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(file string, _ fs.DirEntry, err error) error {
 		if path.Base(file) == "node_modules" {
@@ -51,7 +51,7 @@ func TestTheManualStaysShort(t *testing.T) {
 		maxPages = 35
 		maxWords = 50_000
 	)
-	pages := append(find(t, docs, ".md"), repo+"README.md")
+	pages := append(findFiles(t, docs, ".md"), repo+"README.md")
 	words := 0
 	for _, page := range pages {
 		words += len(strings.Fields(read(t, page)))
@@ -63,7 +63,7 @@ func TestTheManualStaysShort(t *testing.T) {
 
 func TestTheIndexListsEveryPage(t *testing.T) {
 	index := read(t, docs+"README.md")
-	for _, page := range find(t, docs, ".md") {
+	for _, page := range findFiles(t, docs, ".md") {
 		name := strings.TrimPrefix(page, docs)
 		if name != "README.md" && !strings.Contains(index, "("+name+")") {
 			t.Errorf("docs/README.md does not list %s", name)
@@ -72,15 +72,15 @@ func TestTheIndexListsEveryPage(t *testing.T) {
 }
 
 var (
-	fence   = regexp.MustCompile("(?ms)^```.*?^```$")
-	link    = regexp.MustCompile(`\]\(([^):#]*)(?:#([^)]*))?\)`)
-	heading = regexp.MustCompile(`(?m)^#+ (.*)$`)
-	notSlug = regexp.MustCompile(`[^\pL\pN_ -]`)
-	mention = regexp.MustCompile(`(docs/[\w/-]+\.(?:md|yaml))(?:#([\w-]+))?`)
+	fence           = regexp.MustCompile("(?ms)^```.*?^```$")
+	link            = regexp.MustCompile(`\]\(([^):#]*)(?:#([^)]*))?\)`)
+	heading         = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	nonSlugChar     = regexp.MustCompile(`[^\pL\pN_ -]`)
+	docsPathMention = regexp.MustCompile(`(docs/[\w/-]+\.(?:md|yaml))(?:#([\w-]+))?`)
 )
 
-// wantTarget fails the test unless file exists and has the anchor, if there is one.
-func wantTarget(t *testing.T, from, file, anchor string) {
+// checkLinkTarget fails the test unless file exists and has the anchor, if there is one.
+func checkLinkTarget(t *testing.T, from, file, anchor string) {
 	t.Helper()
 	if _, err := os.Stat(file); err != nil {
 		t.Errorf("%s: %v", from, err)
@@ -90,7 +90,7 @@ func wantTarget(t *testing.T, from, file, anchor string) {
 		return
 	}
 	for _, h := range heading.FindAllStringSubmatch(fence.ReplaceAllString(read(t, file), ""), -1) {
-		if strings.ReplaceAll(notSlug.ReplaceAllString(strings.ToLower(h[1]), ""), " ", "-") == anchor {
+		if strings.ReplaceAll(nonSlugChar.ReplaceAllString(strings.ToLower(h[1]), ""), " ", "-") == anchor {
 			return
 		}
 	}
@@ -99,13 +99,13 @@ func wantTarget(t *testing.T, from, file, anchor string) {
 
 func TestLinksResolve(t *testing.T) {
 	pages := []string{repo + "README.md", repo + "ARCHITECTURE.md", repo + "CONTRIBUTING.md"}
-	for _, page := range slices.Concat(pages, find(t, docs, ".md"), find(t, repo+"kvserver", ".md")) {
+	for _, page := range slices.Concat(pages, findFiles(t, docs, ".md"), findFiles(t, repo+"kvserver", ".md")) {
 		for _, m := range link.FindAllStringSubmatch(fence.ReplaceAllString(read(t, page), ""), -1) {
 			file := page
 			if m[1] != "" {
 				file = path.Join(path.Dir(page), m[1])
 			}
-			wantTarget(t, page, file, m[2])
+			checkLinkTarget(t, page, file, m[2])
 		}
 	}
 }
@@ -114,11 +114,11 @@ func TestLinksResolve(t *testing.T) {
 func TestMentionedPagesExist(t *testing.T) {
 	files := []string{repo + "Makefile", repo + "Containerfile", repo + "action.yml"}
 	for _, dir := range strings.Fields("checker cluster cmd docs faults internal kvserver scenarios") {
-		files = append(files, find(t, repo+dir, ".go", ".md", ".sh", ".tmpl", ".yaml", ".yml")...)
+		files = append(files, findFiles(t, repo+dir, ".go", ".md", ".sh", ".tmpl", ".yaml", ".yml")...)
 	}
 	for _, file := range files {
-		for _, m := range mention.FindAllStringSubmatch(read(t, file), -1) {
-			wantTarget(t, file, repo+m[1], m[2])
+		for _, m := range docsPathMention.FindAllStringSubmatch(read(t, file), -1) {
+			checkLinkTarget(t, file, repo+m[1], m[2])
 		}
 	}
 }

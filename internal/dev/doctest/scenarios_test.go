@@ -13,8 +13,8 @@ import (
 
 var yamlBlock = regexp.MustCompile("(?ms)^```yaml\n(.*?)^```$")
 
-// complete adds the required fields that an excerpt of a scenario leaves out.
-func complete(excerpt string) string {
+// completeScenario adds the required fields that an excerpt of a scenario leaves out.
+func completeScenario(excerpt string) string {
 	for _, field := range []string{
 		"version: 1",
 		"name: example",
@@ -39,12 +39,12 @@ func loadSweep(file string) error {
 
 func TestScenariosInPagesAreValid(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "sweep.yaml")
-	for _, page := range append(find(t, docs, ".md"), repo+"README.md") {
+	for _, page := range append(findFiles(t, docs, ".md"), repo+"README.md") {
 		if page == docs+"automate/ci.md" { // its YAML blocks are CI workflows, which the tests of cmd/brownout run
 			continue
 		}
 		for _, m := range yamlBlock.FindAllStringSubmatch(read(t, page), -1) {
-			source := []byte(complete(m[1]))
+			source := []byte(completeScenario(m[1]))
 			_, err := scenarios.Parse(source, "example")
 			if strings.Contains("\n"+m[1], "\nvary:") {
 				if err := os.WriteFile(file, source, 0o644); err != nil {
@@ -60,7 +60,7 @@ func TestScenariosInPagesAreValid(t *testing.T) {
 }
 
 func TestSweepFilesAreValid(t *testing.T) {
-	for _, file := range find(t, docs+"sweep", ".yaml") {
+	for _, file := range findFiles(t, docs+"sweep", ".yaml") {
 		if filepath.Base(file) == "kubernetes.yaml" {
 			continue
 		}
