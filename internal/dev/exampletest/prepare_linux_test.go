@@ -48,7 +48,7 @@ func buildStore(t *testing.T, dir string) {
 // saveEtcdImage replaces "docker save": it packs the build's etcd into an image with the name that compose.yaml uses.
 func saveEtcdImage(t *testing.T, b build, dir string) {
 	binary := filepath.Join(b.dir, "etcd")
-	if b.source == built {
+	if b.source == builtFromSource {
 		binary += "-" + b.version
 	}
 	libraries, err := program.Inspect(binary)

@@ -36,7 +36,7 @@ func TestExamples(t *testing.T) {
 	summary := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	defer summary.Flush()
 	selected := 0
-	for _, source := range []string{debian, condaForge, built} {
+	for _, source := range []string{debian, condaForge, builtFromSource} {
 		if !slices.ContainsFunc(builds, func(b build) bool { return b.source == source }) {
 			t.Run(source, func(t *testing.T) {
 				selected++
@@ -45,8 +45,8 @@ func TestExamples(t *testing.T) {
 			continue
 		}
 		for _, e := range examples {
-			i := slices.IndexFunc(builds, func(b build) bool { return b.source == source && b.software == e.uses })
-			if i < 0 && (source == built || e.uses == kvserver) {
+			i := slices.IndexFunc(builds, func(b build) bool { return b.source == source && b.software == e.software })
+			if i < 0 && (source == builtFromSource || e.software == kvserver) {
 				continue // no such build is expected
 			}
 			t.Run(source+"/"+e.name(), func(t *testing.T) {
@@ -55,10 +55,10 @@ func TestExamples(t *testing.T) {
 				start := time.Now()
 				defer func() {
 					fmt.Fprintf(summary, "%s\t%s\t%s\t%s %s\t%.0f s\n",
-						status(t), source, e.name(), e.uses, version, time.Since(start).Seconds())
+						status(t), source, e.name(), e.software, version, time.Since(start).Seconds())
 				}()
 				if i < 0 {
-					t.Skipf("%s has no package of %s", source, e.uses)
+					t.Skipf("%s has no package of %s", source, e.software)
 				}
 				version = builds[i].version
 				runExample(t, e, builds[i])
@@ -91,7 +91,7 @@ func runExample(t *testing.T, e example, b build) {
 	if command == "sweep" {
 		args = append(args, "--busy-host")
 	} else if b.source == condaForge && isExec(t, scenario) {
-		args = append(args, set("target.env.PATH="+b.dir)...) // the comments at the top of the examples advise this
+		args = append(args, setFlags("target.env.PATH="+b.dir)...) // the comments at the top of the examples advise this
 	}
 
 	output, code := brownout(t, b, args)

@@ -8,9 +8,9 @@ import (
 
 // The sources from which software is installed.
 const (
-	debian     = "debian"
-	condaForge = "conda-forge"
-	built      = "built" // kvserver, and the stores that `brownout target build` builds
+	debian          = "debian"
+	condaForge      = "conda-forge"
+	builtFromSource = "built" // kvserver, and the stores that `brownout target build` builds
 )
 
 // installedEnv names the file in which .ci/test-examples lists what it installed, one build on each line.
