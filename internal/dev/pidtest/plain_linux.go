@@ -20,13 +20,13 @@ import (
 // directory and network namespace.
 type plainServer struct {
 	start, prepare string // prepare is repeated until it succeeds
-	light          string // a load far below the server's capacity
+	lightLoad      string // a load far below the server's capacity
 	reads, writes  string // closed-loop loads of reads and of writes
-	large          string // a closed-loop load with large responses
-	costly         string // CPU-bound requests
-	waiting        string // healthy clients that wait for events
-	locked         string // clients that contend for a lock; "" if the server has none
-	uncached       string // reads of more data than the memory limit; "" if the server keeps no data in files
+	largeResponses string // a closed-loop load with large responses
+	costlyRequests string // CPU-bound requests
+	waitingClients string // healthy clients that wait for events
+	lockContention string // clients that contend for a lock; "" if the server has none
+	uncachedReads  string // reads of more data than the memory limit; "" if the server keeps no data in files
 }
 
 const (
@@ -37,34 +37,34 @@ const (
 
 var plainServers = map[string]plainServer{
 	"plain-redis": {
-		start:   "exec redis-server --save '' --appendonly yes --appendfsync always",
-		prepare: "redis-cli setrange large 20000 x",
-		light:   "redis-cli -r -1 -i 0.01 set key value",
-		waiting: "redis-cli -r -1 blpop none 0.3 & redis-cli -r -1 blpop jobs 0 & redis-cli -r -1 -i 0.1 lpush jobs x",
-		reads:   redisLoad + "get key", writes: redisLoad + "set key value",
-		large: redisLoad + "get large", costly: redisLoad + "eval 'for i = 1, 300000 do end' 0",
+		start:          "exec redis-server --save '' --appendonly yes --appendfsync always",
+		prepare:        "redis-cli setrange large 20000 x",
+		lightLoad:      "redis-cli -r -1 -i 0.01 set key value",
+		waitingClients: "redis-cli -r -1 blpop none 0.3 & redis-cli -r -1 blpop jobs 0 & redis-cli -r -1 -i 0.1 lpush jobs x",
+		reads:          redisLoad + "get key", writes: redisLoad + "set key value",
+		largeResponses: redisLoad + "get large", costlyRequests: redisLoad + "eval 'for i = 1, 300000 do end' 0",
 	},
 	"plain-postgres": {
 		start: "PATH=$(pg_config --bindir):$PATH; " + postgresUser + "initdb -N -U bo data && exec " + postgresUser +
 			"postgres -D data -k '' -c shared_buffers=8MB -c autovacuum=off",
 		prepare: "pgbench -h 127.0.0.1 -U bo -i -I dtGp -s 5 postgres && " +
 			"psql -h 127.0.0.1 -U bo -c checkpoint postgres",
-		light: pgbench + "-c 2 -R 50 postgres",
-		reads: pgbench + "-c 2 -S postgres", writes: pgbench + "-c 4 -N postgres",
-		large:  `echo "select repeat('x', 20000)" | ` + pgbench + "-c 2 -f - postgres",
-		costly: "echo 'select count(*) from generate_series(1, 50000)' | " + pgbench + "-c 1 -f - postgres",
-		locked: `printf '%s\n' 'begin;' 'lock pgbench_tellers;' '\sleep 20 ms' 'end;' | ` +
+		lightLoad: pgbench + "-c 2 -R 50 postgres",
+		reads:     pgbench + "-c 2 -S postgres", writes: pgbench + "-c 4 -N postgres",
+		largeResponses: `echo "select repeat('x', 20000)" | ` + pgbench + "-c 2 -f - postgres",
+		costlyRequests: "echo 'select count(*) from generate_series(1, 50000)' | " + pgbench + "-c 1 -f - postgres",
+		lockContention: `printf '%s\n' 'begin;' 'lock pgbench_tellers;' '\sleep 20 ms' 'end;' | ` +
 			pgbench + "-c 6 -f - postgres",
-		uncached: pgbench + "-c 2 -S postgres",
+		uncachedReads: pgbench + "-c 2 -S postgres",
 	},
 }
 
 // settleTime is the time between the start of a load and its diagnosis.
-const settle = 700 * time.Millisecond
+const settleTime = 700 * time.Millisecond
 
 // scorePlainServer scores the diagnosis of a server under the kernel's own limits. The cases alternate between --pid
 // and --cgroup.
-func (t *trial) plain(ctx context.Context, s plainServer) (err error) {
+func (t *scorer) scorePlainServer(ctx context.Context, s plainServer) (err error) {
 	host, err := cgroup.Discover()
 	if err != nil {
 		return err
@@ -91,25 +91,25 @@ func (t *trial) plain(ctx context.Context, s plainServer) (err error) {
 		return err
 	}
 	enter := "nsenter --net --target " + strconv.Itoa(pid)
-	inside := func(script string) error { // call this only once the server has its network namespace
+	runInNamespace := func(script string) error { // call this only once the server has its network namespace
 		return exec.CommandContext(ctx, "sh", "-c", enter+` sh -c "$0"`, script).Run()
 	}
 	for tries := 0; ; tries++ {
-		if err := pause(ctx, settle); err != nil {
+		if err := pause(ctx, settleTime); err != nil {
 			return err
 		}
 		theirs, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/net", pid))
 		if ours, _ := os.Readlink("/proc/self/ns/net"); err != nil || tries > 60 {
 			return errors.Join(errors.New("the server did not start: is it installed?"), err)
-		} else if ours != theirs && inside(s.prepare) == nil {
+		} else if ours != theirs && runInNamespace(s.prepare) == nil {
 			break
 		}
 	}
 
-	quota := t.between(5, 25)
-	iops := t.between(20, 80)
-	rate := t.between(2, 20)
-	burners := t.between(2, 6)
+	quota := t.randomBetween(5, 25)
+	iops := t.randomBetween(20, 80)
+	rate := t.randomBetween(2, 20)
+	burners := t.randomBetween(2, 6)
 	cpu := strconv.Itoa(proc.AllowedCPUs()[0])
 	contended := fmt.Sprintf("for i in $(seq %d); do taskset -c %s sh -c 'while :; do :; done' & done; %s",
 		burners, cpu, s.reads)
@@ -118,24 +118,24 @@ func (t *trial) plain(ctx context.Context, s plainServer) (err error) {
 		limit               func() error
 	}{
 		{"idle", "", "true", nil},
-		{"light load", "", s.light, nil},
-		{"waiting clients", "", s.waiting, nil},
-		{"a contended lock", run.CulpritLocks, s.locked, nil},
+		{"light load", "", s.lightLoad, nil},
+		{"waiting clients", "", s.waitingClients, nil},
+		{"a contended lock", run.CulpritLocks, s.lockContention, nil},
 		{fmt.Sprintf("quota of %d %%", quota), run.CulpritThrottling, s.reads, func() error {
 			return server.SetCPUQuota(float64(quota), cgroup.DefaultPeriod)
 		}},
 		{fmt.Sprintf("%d writes a second", iops), run.CulpritDisk, s.writes, func() error {
 			return server.SetIOLimit(dir.Dev, cgroup.IOLimit{WriteOps: int64(iops)})
 		}},
-		{fmt.Sprintf("%d Mbit/s", rate), run.CulpritNetwork, s.large, func() error {
-			return inside(fmt.Sprintf("tc qdisc add dev lo root tbf rate %dmbit burst 4kb latency 200ms", rate))
+		{fmt.Sprintf("%d Mbit/s", rate), run.CulpritNetwork, s.largeResponses, func() error {
+			return runInNamespace(fmt.Sprintf("tc qdisc add dev lo root tbf rate %dmbit burst 4kb latency 200ms", rate))
 		}},
-		{"costly requests", run.CulpritCPU, s.costly, nil},
+		{"costly requests", run.CulpritCPU, s.costlyRequests, nil},
 		{fmt.Sprintf("%d burners on its CPU", burners), run.CulpritCPU, contended, func() error {
 			return errors.Join(server.SetCPUs(cpu), server.SetCPUShares(256))
 		}},
-		{"memory limit", run.CulpritMemory, s.uncached, func() error {
-			return server.SetMemoryLimit(int64(t.between(24, 40)) << 20)
+		{"memory limit", run.CulpritMemory, s.uncachedReads, func() error {
+			return server.SetMemoryLimit(int64(t.randomBetween(24, 40)) << 20)
 		}},
 	} {
 		if c.load == "" {
@@ -149,14 +149,14 @@ func (t *trial) plain(ctx context.Context, s plainServer) (err error) {
 		if _, err := t.start(others, enter, c.load); err != nil {
 			return err
 		}
-		if err := pause(ctx, settle); err != nil {
+		if err := pause(ctx, settleTime); err != nil {
 			return err
 		}
 		d, err := t.diagnose(ctx, [][]string{{"--pid", strconv.Itoa(pid)}, {"--cgroup", server.Name()}}[i%2]...)
 		if err != nil {
 			return err
 		}
-		_ = inside("tc qdisc del dev lo root") // fails harmlessly if no qdisc was added
+		_ = runInNamespace("tc qdisc del dev lo root") // fails harmlessly if no qdisc was added
 		if err := errors.Join(
 			t.score(c.name, c.culprit, "", d), others.Kill(), server.ClearCPUQuota(), server.ClearCPUs(),
 			server.SetCPUShares(1024), server.SetIOLimit(dir.Dev, cgroup.IOLimit{}),
@@ -169,8 +169,8 @@ func (t *trial) plain(ctx context.Context, s plainServer) (err error) {
 
 // start runs a script in a cgroup. wrapper is a command prefix, such as unshare or nsenter, that sets the script's
 // namespaces.
-func (t *trial) start(group *cgroup.Group, through, script string) (pid int, err error) {
-	cmd := exec.Command("sh", "-c", "read _; exec "+through+` sh -c "$0"`, script)
+func (t *scorer) start(group *cgroup.Group, wrapper, script string) (pid int, err error) {
+	cmd := exec.Command("sh", "-c", "read _; exec "+wrapper+` sh -c "$0"`, script)
 	cmd.Dir = t.dir
 	release, err := cmd.StdinPipe()
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 )
 
 // A scorer holds the state of one call of [Run].
-type trial struct {
+type scorer struct {
 	Options
 	Score
 	rand  *rand.Rand
@@ -30,7 +30,7 @@ type trial struct {
 
 // Run scores the suites. It needs root.
 func Run(ctx context.Context, opt Options) (Score, error) {
-	t := &trial{Options: opt}
+	t := &scorer{Options: opt}
 	for _, t.suite = range opt.Suites {
 		number := slices.Index(Suites, t.suite)
 		if number < 0 {
@@ -42,9 +42,9 @@ func Run(ctx context.Context, opt Options) (Score, error) {
 			return t.Score, err
 		}
 		if server, ok := plainServers[t.suite]; ok {
-			err = t.plain(ctx, server)
+			err = t.scorePlainServer(ctx, server)
 		} else {
-			err = t.cluster(ctx)
+			err = t.scoreCluster(ctx)
 		}
 		if err = errors.Join(err, os.RemoveAll(t.dir)); err != nil {
 			return t.Score, fmt.Errorf("%s: %w", t.suite, err)
@@ -54,10 +54,10 @@ func Run(ctx context.Context, opt Options) (Score, error) {
 }
 
 // randomBetween returns a random integer from low to high, inclusive.
-func (t *trial) between(low, high int) int { return low + t.rand.IntN(high-low+1) }
+func (t *scorer) randomBetween(low, high int) int { return low + t.rand.IntN(high-low+1) }
 
 // brownout runs a command, and decodes its JSON into result unless that is nil.
-func (t *trial) brownout(ctx context.Context, result any, args ...string) error {
+func (t *scorer) brownout(ctx context.Context, result any, args ...string) error {
 	if result != nil {
 		args = append(args, "-o", "json")
 	}
@@ -74,7 +74,7 @@ func (t *trial) brownout(ctx context.Context, result any, args ...string) error 
 	return json.Unmarshal(out, result)
 }
 
-func (t *trial) diagnose(ctx context.Context, args ...string) (d run.Diagnosis, err error) {
+func (t *scorer) diagnose(ctx context.Context, args ...string) (d run.Diagnosis, err error) {
 	err = t.brownout(ctx, &d, append([]string{"diagnose", "--for", t.For.String()}, args...)...)
 	if err == nil && d.Bottleneck == nil {
 		err = errors.New("the diagnosis has no bottleneck")
@@ -84,7 +84,7 @@ func (t *trial) diagnose(ctx context.Context, args ...string) (d run.Diagnosis, 
 
 // score counts and prints the outcome of one case. culprit is "" for a healthy server. node is a substring of the name
 // of the node that the diagnosis should blame.
-func (t *trial) score(name, culprit, node string, d run.Diagnosis) error {
+func (t *scorer) score(name, culprit, node string, d run.Diagnosis) error {
 	b := d.Bottleneck
 	verdict := "right"
 	switch {
@@ -113,7 +113,7 @@ func (t *trial) score(name, culprit, node string, d run.Diagnosis) error {
 }
 
 // scoreCluster injects faults into the nodes of "brownout up", and scores a diagnosis that is given only their pids.
-func (t *trial) cluster(ctx context.Context) (err error) {
+func (t *scorer) scoreCluster(ctx context.Context) (err error) {
 	var info standing.Info
 	if err := t.brownout(ctx, &info, "up", "--target", t.suite, "--out", filepath.Join(t.dir, "up")); err != nil {
 		return err
@@ -138,13 +138,13 @@ func (t *trial) cluster(ctx context.Context) (err error) {
 		intensity            int
 	}{
 		{},
-		{run.CulpritDisk, anyNode(), "disk.delay on=%s op=fsync add=%dms", t.between(8, 60)},
-		{run.CulpritNetwork, anyNode(), "net.delay from=%s to=all add=%dms", t.between(3, 30)},
-		{run.CulpritNetwork, leader, "net.delay from=%s plane=client add=%dms", t.between(3, 30)},
-		{run.CulpritNetwork, leader, "net.loss from=%s to=all percent=%d%%", t.between(5, 20)},
-		{run.CulpritCPU, leader, "cpu.contend on=%s burners=%d weight=20480", t.between(4, 16)},
-		{run.CulpritNetwork, leader, "net.rate from=%s to=all limit=%dkbit/s", t.between(8, 24)},
-		{run.CulpritMemory, leader, "memory.pressure on=%s limit=%dMiB", t.between(4, 16)},
+		{run.CulpritDisk, anyNode(), "disk.delay on=%s op=fsync add=%dms", t.randomBetween(8, 60)},
+		{run.CulpritNetwork, anyNode(), "net.delay from=%s to=all add=%dms", t.randomBetween(3, 30)},
+		{run.CulpritNetwork, leader, "net.delay from=%s plane=client add=%dms", t.randomBetween(3, 30)},
+		{run.CulpritNetwork, leader, "net.loss from=%s to=all percent=%d%%", t.randomBetween(5, 20)},
+		{run.CulpritCPU, leader, "cpu.contend on=%s burners=%d weight=20480", t.randomBetween(4, 16)},
+		{run.CulpritNetwork, leader, "net.rate from=%s to=all limit=%dkbit/s", t.randomBetween(8, 24)},
+		{run.CulpritMemory, leader, "memory.pressure on=%s limit=%dMiB", t.randomBetween(4, 16)},
 		{run.CulpritThrottling, anyNode(), "cpu.quota on=%s percent=%d%% period=1s", 1},
 		{run.CulpritMemory, leader, "memory.stall on=%s length=%ds every=3s", 2}, // last, because it can kill the node
 	} {
@@ -187,7 +187,7 @@ func exited(pid string) bool {
 }
 
 // heal removes the faults of a cluster, and reports whether all were verified.
-func (t *trial) heal(ctx context.Context, cluster string) (verified bool, err error) {
+func (t *scorer) heal(ctx context.Context, cluster string) (verified bool, err error) {
 	var faults []standing.FaultState
 	err = t.brownout(ctx, &faults, "fault", "ls", "-c", cluster)
 	verified = true
