@@ -88,9 +88,9 @@ func require(b *testing.B, all ...needs.Need) {
 }
 
 // duration returns the length of one search or load: BROWNOUT_BENCH_FOR if it is set, and otherwise fallback.
-func duration(b *testing.B, usual time.Duration) time.Duration {
+func duration(b *testing.B, fallback time.Duration) time.Duration {
 	b.Helper()
-	d, err := time.ParseDuration(cmp.Or(os.Getenv("BROWNOUT_BENCH_FOR"), usual.String()))
+	d, err := time.ParseDuration(cmp.Or(os.Getenv("BROWNOUT_BENCH_FOR"), fallback.String()))
 	if err != nil {
 		b.Fatalf("BROWNOUT_BENCH_FOR: %v", err)
 	}
@@ -127,8 +127,8 @@ func (x build) invoke(b *testing.B, args []string, out, file string, report any)
 	return cost{wall, cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()}
 }
 
-// compare reports a metric of both builds, and current ÷ baseline as the metric named ratio.
-func compare(b *testing.B, unit, ratio string, baseline, current float64) {
+// reportComparison reports a metric of both builds, and current ÷ baseline as the metric named ratio.
+func reportComparison(b *testing.B, unit, ratio string, baseline, current float64) {
 	b.Helper()
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(baseline, "baseline-"+unit)

@@ -36,8 +36,8 @@ func BenchmarkTestbedCPU(b *testing.B) {
 			for b.Loop() {
 				was, wasCost := baseline.overhead(b, args)
 				now, nowCost := current.overhead(b, args)
-				compare(b, "cpus", "ratio", cpus(was), cpus(now))
-				compare(b, "process-cpu-s", "process-ratio", wasCost.cpu.Seconds(), nowCost.cpu.Seconds())
+				reportComparison(b, "cpus", "ratio", cpus(was), cpus(now))
+				reportComparison(b, "process-cpu-s", "process-ratio", wasCost.cpu.Seconds(), nowCost.cpu.Seconds())
 				b.ReportMetric(was.Ratio, "baseline-testbed/nodes")
 				b.ReportMetric(now.Ratio, "testbed/nodes")
 			}

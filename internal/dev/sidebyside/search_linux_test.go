@@ -11,7 +11,7 @@ import (
 )
 
 // A searchReport has the fields of crashtest.json and hunt.json that the benchmarks use.
-type search struct {
+type searchReport struct {
 	cost
 
 	Took     time.Duration `json:"took_ns"`
@@ -30,7 +30,7 @@ type search struct {
 
 // search runs a crashtest or a hunt; a limit of 0 is the command's default. It resumes a search that gives up early,
 // as the baseline does while it learns a store's recovery time.
-func (x build) search(b *testing.B, limit time.Duration, args ...string) (s search) {
+func (x build) search(b *testing.B, limit time.Duration, args ...string) (s searchReport) {
 	b.Helper()
 	const attempts = 3
 	out := x.newOut(b)
@@ -54,16 +54,16 @@ func (x build) search(b *testing.B, limit time.Duration, args ...string) (s sear
 
 // reportTrials reports a search's cost per trial. unit names the kind of trial in the metrics. Runs overlap, so the
 // times of the parts add up to more than the wall time.
-func (s search) reportTrials(b *testing.B, trials int, trial string) {
+func (s searchReport) reportTrials(b *testing.B, trials int, unit string) {
 	b.ReportMetric(s.wall.Seconds(), "wall-s")
 	b.ReportMetric(float64(len(s.Found)+len(s.Stuck)), "findings")
 	if trials == 0 {
 		return
 	}
 	each := func(d time.Duration) float64 { return d.Seconds() * 1e3 / float64(trials) }
-	b.ReportMetric(each(s.cpu), "cpu-ms/"+trial)
+	b.ReportMetric(each(s.cpu), "cpu-ms/"+unit)
 	for part, d := range s.Time {
-		b.ReportMetric(each(d), strings.TrimSuffix(part, "_ns")+"-ms/"+trial)
+		b.ReportMetric(each(d), strings.TrimSuffix(part, "_ns")+"-ms/"+unit)
 	}
 }
 
@@ -88,7 +88,7 @@ func BenchmarkCrashPoints(b *testing.B) {
 			// pays for that only once.
 			before := perMinute(was.Coverage.Tried, min(was.wall, limit))
 			c := now.Coverage
-			compare(b, "points/min", "ratio", before, perMinute(c.Tried, now.wall))
+			reportComparison(b, "points/min", "ratio", before, perMinute(c.Tried, now.wall))
 			if before > 0 {
 				b.ReportMetric(perMinute(c.Tried-c.Identical, now.wall)/before, "executed-ratio")
 				b.ReportMetric(perMinute(c.Tried, now.Took)/before, "search-ratio")
@@ -108,18 +108,18 @@ func BenchmarkCrashPoints(b *testing.B) {
 		require(b, needs.Program("redis-server"))
 		measure(b, "--target", "redis", "--nodes", "1", "--set", "target.config.appendfsync=always")
 	})
-	b.Run("etcd", func(b *testing.B) { measure(b, etcd(b, current)...) })
+	b.Run("etcd", func(b *testing.B) { measure(b, etcdFlags(b, current)...) })
 }
 
 // BenchmarkHuntPlans compares the plans that a hunt on three etcd nodes judges in a minute of wall time.
 func BenchmarkHuntPlans(b *testing.B) {
 	baseline, current := builds(b)
 	limit := duration(b, time.Minute)
-	args := append([]string{"hunt", "--collect", "--seed", "1"}, etcd(b, current)...)
+	args := append([]string{"hunt", "--collect", "--seed", "1"}, etcdFlags(b, current)...)
 	for b.Loop() {
 		was := baseline.search(b, limit, args...)
 		now := current.search(b, limit, args...)
-		compare(b, "plans/min", "ratio", perMinute(was.Plans, was.wall), perMinute(now.Plans, now.wall))
+		reportComparison(b, "plans/min", "ratio", perMinute(was.Plans, was.wall), perMinute(now.Plans, now.wall))
 		if was.Plans > 0 {
 			b.ReportMetric(perMinute(now.Plans, now.Took)/perMinute(was.Plans, was.Took), "search-ratio")
 		}
@@ -127,8 +127,8 @@ func BenchmarkHuntPlans(b *testing.B) {
 	}
 }
 
-// etcd builds one version of etcd for both builds, and returns the flags for three nodes of it.
-func etcd(b *testing.B, x build) []string {
+// etcdFlags builds one version of etcd for both builds, and returns the flags for three nodes of it.
+func etcdFlags(b *testing.B, x build) []string {
 	b.Helper()
 	const version = "3.7.4"
 	mustRun(b, ".", x.path, "target", "build", "etcd@"+version)
