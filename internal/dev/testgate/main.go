@@ -34,7 +34,7 @@ func main() {
 		os.Exit(exitCode(summarize(os.Stdin, os.Stdout)))
 	}
 	flags := []string{"test", "-count=1", "-vet=off", "-timeout", "20m", "-json"} // make lint runs vet
-	selected := ownSuite
+	selected := defaultSuite
 	switch {
 	case *race:
 		selected = raceSuite
@@ -56,7 +56,7 @@ func goCommand(args []string) *exec.Cmd {
 }
 
 // goTest runs go once for each of the calls, in order, and summarizes all their output.
-func goTest(out io.Writer, flags []string, calls []call) (summary, error) {
+func goTest(out io.Writer, flags []string, calls []goTestCall) (summary, error) {
 	stream, w := io.Pipe()
 	defer stream.Close()
 	var failed atomic.Bool

@@ -13,13 +13,13 @@ import (
 type suite int
 
 const (
-	ownSuite    suite = iota // make test: the tests that need no third-party program
-	storesSuite              // make test-stores: the tests that need a third-party program
-	raceSuite                // make race: the short tests of concurrent packages
+	defaultSuite suite = iota // make test: the tests that need no third-party program
+	storesSuite               // make test-stores: the tests that need a third-party program
+	raceSuite                 // make race: the short tests of concurrent packages
 )
 
-// A call holds the arguments of one `go test`.
-type call []string
+// A goTestCall holds the arguments of one `go test`.
+type goTestCall []string
 
 // clusterPackages each run several clusters at once. They run apart from the other packages, whose tests their nodes
 // would starve of CPU time. The tests of brokenstore fit into the time in which cmd/brownout runs its sequential tests.
@@ -30,13 +30,13 @@ var clusterPackages = []string{"brownout/cmd/brownout", "brownout/internal/dev/b
 const probesPackage = "brownout/faults"
 
 // schedule returns the calls that run each test of a suite once, in order.
-func schedule(packages []testedPackage, s suite) []call {
+func schedule(packages []testedPackage, s suite) []goTestCall {
 	// Top-level packages have the longest tests, so they start first.
 	packages = slices.SortedStableFunc(slices.Values(packages), func(a, b testedPackage) int {
 		return strings.Count(a.path, "/") - strings.Count(b.path, "/")
 	})
 	// calls returns the call for the packages that match, or none if no package does.
-	calls := func(match func(testedPackage) bool, flags ...string) []call {
+	calls := func(match func(testedPackage) bool, flags ...string) []goTestCall {
 		args := slices.Clone(flags)
 		for _, p := range packages {
 			if match(p) {
@@ -46,7 +46,7 @@ func schedule(packages []testedPackage, s suite) []call {
 		if len(args) == len(flags) {
 			return nil
 		}
-		return []call{args}
+		return []goTestCall{args}
 	}
 	external, exclusive := "^"+needs.ExternalPrefix, "^"+needs.ExclusivePrefix
 	switch s {

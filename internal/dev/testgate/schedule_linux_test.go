@@ -23,17 +23,17 @@ func TestSchedule(t *testing.T) {
 		name     string
 		packages []testedPackage
 		suite    suite
-		want     []call
+		want     []goTestCall
 	}{
-		{"exclusive tests run last and alone", all, ownSuite, []call{
+		{"exclusive tests run last and alone", all, defaultSuite, []goTestCall{
 			{"-p", jobs, "-skip", special, seed, etcd},
 			{"-p", "2", "-skip", special, command},
 			{"-skip", "^TestExternal", faults},
 			{"-p", "1", "-run", "^TestExclusive", command},
 		}},
-		{"no call without packages", all[1:2], ownSuite, []call{{"-p", jobs, "-skip", special, seed}}},
-		{"only packages with external tests", all[:3], storesSuite, []call{{"-p", "3", "-run", "^TestExternal", etcd}}},
-		{"the race detector skips sequential packages", all[1:3], raceSuite, []call{
+		{"no call without packages", all[1:2], defaultSuite, []goTestCall{{"-p", jobs, "-skip", special, seed}}},
+		{"only packages with external tests", all[:3], storesSuite, []goTestCall{{"-p", "3", "-run", "^TestExternal", etcd}}},
+		{"the race detector skips sequential packages", all[1:3], raceSuite, []goTestCall{
 			{"-race", "-short", "-skip", "^TestExternal", etcd},
 		}},
 	} {

@@ -10,7 +10,7 @@ import (
 )
 
 // A testEvent is one line of the output of `go test -json`.
-type event struct {
+type testEvent struct {
 	Action  string
 	Package string
 	Test    string
@@ -21,7 +21,7 @@ type event struct {
 // slowSeconds is the duration from which a test is listed as slow, since the test suite has a time budget.
 const slowSeconds = 8
 
-type key struct{ pkg, test string }
+type testKey struct{ pkg, test string }
 
 // A summary holds the totals of a `go test -json` stream.
 type summary struct {
@@ -33,18 +33,18 @@ type summary struct {
 // summarize reads a `go test -json` stream. It prints the full output of each failure, a line per package, and every
 // skip with its reason, so that skipped tests do not go unnoticed.
 func summarize(in io.Reader, out io.Writer) (sum summary, err error) {
-	output := map[key][]string{}
+	output := map[testKey][]string{}
 	var skips []string
 	sc := bufio.NewScanner(in)
 	sc.Buffer(nil, 16<<20)
 	for sc.Scan() {
-		var e event
+		var e testEvent
 		if err := json.Unmarshal(sc.Bytes(), &e); err != nil {
 			fmt.Fprintln(out, sc.Text()) // a build error, or a message of the go command
 			sum.broken = true
 			continue
 		}
-		k := key{e.Package, e.Test}
+		k := testKey{e.Package, e.Test}
 		switch e.Action {
 		case "build-output":
 			fmt.Fprint(out, e.Output)
@@ -80,7 +80,7 @@ func summarize(in io.Reader, out io.Writer) (sum summary, err error) {
 		case "skip":
 			if e.Test != "" {
 				sum.skipped++
-				skips = append(skips, fmt.Sprintf("%s %s: %s", e.Package, e.Test, reason(output[k])))
+				skips = append(skips, fmt.Sprintf("%s %s: %s", e.Package, e.Test, skipReason(output[k])))
 			}
 			delete(output, k)
 		}
@@ -100,7 +100,7 @@ func summarize(in io.Reader, out io.Writer) (sum summary, err error) {
 }
 
 // skipReason returns the message from the line that t.Skip wrote, such as "file.go:12: needs root: ...".
-func reason(lines []string) string {
+func skipReason(lines []string) string {
 	for _, l := range slices.Backward(lines) {
 		l = strings.TrimSpace(l)
 		if l != "" && !strings.HasPrefix(l, "--- SKIP") && !strings.HasPrefix(l, "=== ") {
