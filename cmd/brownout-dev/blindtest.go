@@ -25,10 +25,10 @@ import (
 
 type blindOptions struct {
 	blindtest.Options
-	out    string
-	runs   []int
-	record bool
-	again  []string
+	out         string
+	runs        []int
+	record      bool
+	rescoreDirs []string
 }
 
 func blindtestCommand() *cobra.Command {
@@ -36,21 +36,21 @@ func blindtestCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "blindtest", Short: "Score the diagnosis on random faults and other causes (root)",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 0 && len(opt.again) == 0 {
+			if len(args) > 0 && len(opt.rescoreDirs) == 0 {
 				return fmt.Errorf("%s: only --again takes directories", args[0])
 			}
-			opt.again = append(opt.again, args...)
+			opt.rescoreDirs = append(opt.rescoreDirs, args...)
 			if !cmd.Flags().Changed("seed") {
 				opt.Seed = uint64(time.Now().UnixNano()) % 1e9
 			}
-			if opt.record || len(opt.again) == 0 {
-				dirs, err := blindRecord(cmd.Context(), opt)
+			if opt.record || len(opt.rescoreDirs) == 0 {
+				dirs, err := recordBlindRuns(cmd.Context(), opt)
 				if len(dirs) == 0 || opt.record {
 					return err
 				}
 				return errors.Join(err, blindtest.Again(stdout, dirs, diagnoseRun))
 			}
-			return blindtest.Again(stdout, opt.again, diagnoseRun)
+			return blindtest.Again(stdout, opt.rescoreDirs, diagnoseRun)
 		},
 	}
 	f := cmd.Flags()
@@ -63,7 +63,7 @@ func blindtestCommand() *cobra.Command {
 	f.StringVar(&opt.out, "out", "out/blindtest", "directory of the runs")
 	f.IntSliceVar(&opt.runs, "run", nil, "numbers of the only runs to execute")
 	f.BoolVar(&opt.record, "record", false, "record the runs without scoring them")
-	f.StringArrayVar(&opt.again, "again", nil, "recorded run to diagnose and score again; more may follow")
+	f.StringArrayVar(&opt.rescoreDirs, "again", nil, "recorded run to diagnose and score again; more may follow")
 	return cmd
 }
 
@@ -73,7 +73,7 @@ func diagnoseRun(fsys fs.FS, blackbox bool) (run.Diagnosis, error) {
 }
 
 // recordBlindRuns runs the generated cases and returns the run directories.
-func blindRecord(ctx context.Context, opt blindOptions) (dirs []string, err error) {
+func recordBlindRuns(ctx context.Context, opt blindOptions) (dirs []string, err error) {
 	for _, name := range opt.Targets {
 		if _, ok := target.Lookup(name); !slices.Contains(blindtest.Targets, name) && (!ok || name == program.Kind.Name) {
 			return nil, fmt.Errorf("--target %s: want postgresql or a built-in target, such as etcd", name)
@@ -90,7 +90,7 @@ func blindRecord(ctx context.Context, opt blindOptions) (dirs []string, err erro
 		}
 		dir := filepath.Join(opt.out, fmt.Sprintf("%d-%d", opt.Seed, i+1))
 		fmt.Fprintf(stdout, "run %d: %s, in %s\n", i+1, s.Target, dir)
-		if err := blindRun(ctx, s, dir); err != nil {
+		if err := runBlindTrial(ctx, s, dir); err != nil {
 			errs = append(errs, err)
 		} else {
 			dirs = append(dirs, dir)
@@ -102,7 +102,7 @@ func blindRecord(ctx context.Context, opt blindOptions) (dirs []string, err erro
 	return dirs, errors.Join(errs...)
 }
 
-func blindRun(ctx context.Context, s blindtest.Trial, dir string) error {
+func runBlindTrial(ctx context.Context, s blindtest.Trial, dir string) error {
 	scenario, err := scenarios.Parse(s.Source, filepath.Join(blindtest.ExampleDir, "blindtest.yaml"))
 	if err != nil {
 		return err

@@ -20,7 +20,7 @@ import (
 	"brownout/scenarios"
 )
 
-type trialOptions struct {
+type comparetestOptions struct {
 	pairs.Options
 	times int
 	log   string
@@ -28,7 +28,7 @@ type trialOptions struct {
 
 // comparetestCommand returns the command behind "make comparetest", which measures how often compare is right.
 func comparetestCommand() *cobra.Command {
-	var opt trialOptions
+	var opt comparetestOptions
 	cmd := &cobra.Command{
 		Use: "comparetest [SCENARIO]", Short: "Run many pairs and measure the error rate of comparisons (root)",
 		Args: cobra.MaximumNArgs(1),
@@ -51,12 +51,12 @@ func comparetestCommand() *cobra.Command {
 	return cmd
 }
 
-func (opt trialOptions) run(ctx context.Context, scenario string) error {
+func (opt comparetestOptions) run(ctx context.Context, scenario string) error {
 	logged, err := opt.record(ctx, stderr, scenario)
 	if len(logged) > 1 {
-		e, wrong := opt.Experiment(scenario)
-		if wrong != nil {
-			return wrong
+		e, experimentErr := opt.Experiment(scenario)
+		if experimentErr != nil {
+			return experimentErr
 		}
 		e.Pairs = logged
 		e.End()
@@ -71,13 +71,13 @@ func (opt trialOptions) run(ctx context.Context, scenario string) error {
 	}
 	for _, size := range sizes {
 		opt.Pairs = size
-		err = errors.Join(err, opt.count(stdout, scenario, logged))
+		err = errors.Join(err, opt.printAnswerRates(stdout, scenario, logged))
 	}
 	return err
 }
 
 // record runs pairs until the log holds opt.times of them, and returns all pairs in the log.
-func (opt trialOptions) record(ctx context.Context, talk io.Writer, scenario string) (logged []compare.Pair,
+func (opt comparetestOptions) record(ctx context.Context, progress io.Writer, scenario string) (logged []compare.Pair,
 	err error,
 ) {
 	if err := os.MkdirAll(filepath.Dir(opt.log), 0o755); err != nil {
@@ -103,28 +103,28 @@ func (opt trialOptions) record(ctx context.Context, talk io.Writer, scenario str
 	if err := runner.NeedRoot("comparetest"); err != nil {
 		return logged, err
 	}
-	folder, err := os.MkdirTemp("", "brownout-compare-")
+	dir, err := os.MkdirTemp("", "brownout-compare-")
 	if err != nil {
 		return logged, err
 	}
-	defer os.RemoveAll(folder)
+	defer os.RemoveAll(dir)
 	for len(logged) < opt.times {
 		e, err := opt.Experiment(scenario)
 		if err != nil {
 			return logged, err
 		}
 		e.Pairs = logged
-		p, err := opt.Run(ctx, talk, e, scenario, folder)
+		p, err := opt.Run(ctx, progress, e, scenario, dir)
 		if err != nil {
 			return logged, err
 		}
 		for _, arm := range []compare.Arm{p.A, p.B} {
-			if err := os.RemoveAll(filepath.Join(folder, arm.Dir)); err != nil {
+			if err := os.RemoveAll(filepath.Join(dir, arm.Dir)); err != nil {
 				return logged, err
 			}
 		}
 		logged, e.Pairs = append(logged, p), append(logged, p)
-		fmt.Fprintf(talk, "%d of %d: %s\n", len(logged), opt.times, e.Latest())
+		fmt.Fprintf(progress, "%d of %d: %s\n", len(logged), opt.times, e.Latest())
 		if err := json.NewEncoder(log).Encode(p); err != nil {
 			return logged, err
 		}
@@ -134,7 +134,7 @@ func (opt trialOptions) record(ctx context.Context, talk io.Writer, scenario str
 
 // printAnswerRates splits the logged pairs into consecutive comparisons that share no pair, and prints how often each
 // answer was given.
-func (opt trialOptions) count(w io.Writer, scenario string, logged []compare.Pair) error {
+func (opt comparetestOptions) printAnswerRates(w io.Writer, scenario string, logged []compare.Pair) error {
 	var all [][]compare.Answer
 	used := 0
 	for left := logged; ; {
@@ -163,8 +163,8 @@ func (opt trialOptions) count(w io.Writer, scenario string, logged []compare.Pai
 		fmt.Fprintf(w, "  %s:", q.Question)
 		for _, f := range []compare.Finding{compare.More, compare.Less, compare.Same, compare.Unclear, compare.Kept, compare.Broken} {
 			var n stats.Ratio
-			for _, one := range all {
-				n.Add(one[i].Finding == f)
+			for _, answers := range all {
+				n.Add(answers[i].Finding == f)
 			}
 			if n.Hits > 0 {
 				fmt.Fprintf(w, "  %s %s", f, n)
@@ -173,8 +173,8 @@ func (opt trialOptions) count(w io.Writer, scenario string, logged []compare.Pai
 		fmt.Fprintln(w)
 	}
 	var found stats.Ratio
-	for _, one := range all {
-		found.Add(slices.ContainsFunc(one, func(a compare.Answer) bool {
+	for _, answers := range all {
+		found.Add(slices.ContainsFunc(answers, func(a compare.Answer) bool {
 			return slices.Contains([]compare.Finding{compare.More, compare.Less, compare.Broken}, a.Finding)
 		}))
 	}
