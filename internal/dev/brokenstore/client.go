@@ -47,7 +47,7 @@ func refusal(why string) reply { return reply{Outcome: "fail", Error: why} }
 func milliseconds(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 
 // runClient is the client program. It sends each request from in to the server, and writes the reply to out.
-func relay(in io.Reader, out io.Writer) error {
+func runClient(in io.Reader, out io.Writer) error {
 	requests := json.NewDecoder(in)
 	replies := json.NewEncoder(out)
 	var c client

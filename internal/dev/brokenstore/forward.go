@@ -18,7 +18,7 @@ type forwarder struct {
 }
 
 // A cacheEntry is a forwarder's cached state for one key.
-type entry struct {
+type cacheEntry struct {
 	sync.Mutex        // held during a request for the key, if the forwarder caches
 	value      *reply // the cached reply to a get; nil until a put has succeeded
 	uncertain  bool   // a write of unknown outcome may still take effect
@@ -60,16 +60,16 @@ func (f *forwarder) answer(upstream *client, req request) reply {
 	case req.Op == "get" && f.restarted && f.on("empty-after-restart"), req.Op == "get" && f.on("empty-follower"):
 		return success(nil)
 	case (req.Op == "get" || req.Op == "put") && f.on("caches"):
-		return f.cached(upstream, req)
+		return f.answerWithCache(upstream, req)
 	}
 	return upstream.call(req)
 }
 
 // answerWithCache serves a request through a write-through cache. The cache is correct as long as all writes pass
 // through it and the store loses none.
-func (f *forwarder) cached(upstream *client, req request) reply {
-	stored, _ := f.entries.LoadOrStore(req.Key, new(entry))
-	e := stored.(*entry)
+func (f *forwarder) answerWithCache(upstream *client, req request) reply {
+	stored, _ := f.entries.LoadOrStore(req.Key, new(cacheEntry))
+	e := stored.(*cacheEntry)
 	e.Lock()
 	defer e.Unlock()
 	if req.Op == "get" && e.value != nil && !e.uncertain {

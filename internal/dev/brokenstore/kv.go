@@ -21,7 +21,7 @@ func (s *store) lookup(key string) (record, bool) {
 
 // successWithRevision acknowledges a request. It includes data and the revision only with the switch "revisions", since
 // revisions would reveal a lost write that no read has seen.
-func (s *store) revised(data fields) reply {
+func (s *store) successWithRevision(data fields) reply {
 	if !s.on("revisions") {
 		return success(nil)
 	}
@@ -32,12 +32,12 @@ func (s *store) revised(data fields) reply {
 func (s *store) get(req request) reply {
 	current, found := s.lookup(req.Key)
 	if !found {
-		return s.revised(fields{})
+		return s.successWithRevision(fields{})
 	}
-	if s.every(200, "wrong-key") {
+	if s.everyNth(200, "wrong-key") {
 		current = s.changes[len(s.changes)-1]
 	}
-	r := s.revised(fields{"mod_revision": current.revision})
+	r := s.successWithRevision(fields{"mod_revision": current.revision})
 	r.Result = &current.Value
 	return r
 }
@@ -48,11 +48,11 @@ func (s *store) write(c *session, req request) reply {
 	if req.Value == "" {
 		op = "delete"
 		if _, found := s.lookup(req.Key); !found {
-			return s.revised(fields{"absent": true})
+			return s.successWithRevision(fields{"absent": true})
 		}
 	}
-	s.commit(record{Op: op, Key: req.Key, Value: req.Value, timedOut: c.late})
-	return s.revised(fields{})
+	s.commit(record{Op: op, Key: req.Key, Value: req.Value, timedOut: c.replyLate})
+	return s.successWithRevision(fields{})
 }
 
 func (s *store) swap(c *session, req request) reply {
@@ -61,7 +61,7 @@ func (s *store) swap(c *session, req request) reply {
 	if swapped && s.on("racy-cas") {
 		s.sleep(20 * time.Millisecond)
 	}
-	r := s.revised(fields{})
+	r := s.successWithRevision(fields{})
 	if swapped {
 		r = s.write(c, req)
 	}

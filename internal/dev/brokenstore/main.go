@@ -20,7 +20,7 @@ func main() {
 	var err error
 	switch args := os.Args[1:]; {
 	case len(args) == 1 && args[0] == "client":
-		err = relay(os.Stdin, os.Stdout)
+		err = runClient(os.Stdin, os.Stdout)
 	case len(args) >= 3 && args[0] == "serve":
 		err = serve(args[1], args[2], newSwitches(args[3:]))
 	case len(args) >= 4 && args[0] == "forward":

@@ -13,7 +13,7 @@ type job struct {
 
 func (s *store) enqueue(req request) reply {
 	message := record{Op: "enqueue", Key: req.Key, Value: req.Value}
-	if s.every(200, "misroutes") {
+	if s.everyNth(200, "misroutes") {
 		s.commit(record{Op: "enqueue", Key: "k0", Value: req.Value})
 		message.Key = "k1"
 	}
@@ -27,7 +27,7 @@ func (s *store) enqueue(req request) reply {
 func (s *store) remove(key, value string) { s.commit(record{Op: "ack", Key: key, Value: value}) }
 
 func (s *store) dequeue(req request) reply {
-	data := fields{"messages": s.await(req, func() []fields { return s.jobs(req) })}
+	data := fields{"messages": s.await(req, func() []fields { return s.deliverJobs(req) })}
 	if !s.on("cannot-count") {
 		data["empty"] = len(s.queues[req.Key]) == 0
 	}
@@ -35,14 +35,14 @@ func (s *store) dequeue(req request) reply {
 }
 
 // deliverJobs returns the next batch of a queue's jobs, and marks them as held by a consumer.
-func (s *store) jobs(req request) []fields {
+func (s *store) deliverJobs(req request) []fields {
 	batch := []fields{}
 	queue := slices.Clone(s.queues[req.Key])
 	if len(queue) > 1 && s.on("newest-first") {
 		slices.Reverse(queue)
 	}
 	for _, j := range queue {
-		if len(batch) == req.Data.Max || s.aged() && s.on("delivery-wedges") {
+		if len(batch) == req.Data.Max || s.pastOnset() && s.on("delivery-wedges") {
 			break
 		}
 		if time.Now().Before(j.heldUntil) || s.withheld(j.record) {
@@ -57,10 +57,10 @@ func (s *store) jobs(req request) []fields {
 			s.remove(req.Key, j.Value)
 		}
 		value := j.Value
-		if s.every(300, "truncates") {
+		if s.everyNth(300, "truncates") {
 			value = value[:len(value)-1]
 		}
-		if !s.every(100, "loses-deliveries") {
+		if !s.everyNth(100, "loses-deliveries") {
 			batch = append(batch, fields{"id": j.Value, "value": value})
 		}
 	}
@@ -69,7 +69,7 @@ func (s *store) jobs(req request) []fields {
 
 func (s *store) ack(req request) reply {
 	for _, id := range req.Data.IDs {
-		if !s.every(20, "forgets-acks") {
+		if !s.everyNth(20, "forgets-acks") {
 			s.remove(req.Key, id)
 		}
 	}

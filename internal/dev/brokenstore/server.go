@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	onset          = 2 * time.Second // a store that stalls or hangs does so this long after its first write
-	lag            = 3 * time.Second // how late watchers and consumers see a record, with the switch "lags"
+	onsetDelay     = 2 * time.Second // a store that stalls or hangs does so this long after its first write
+	deliveryLag    = 3 * time.Second // how late watchers and consumers see a record, with the switch "lags"
 	maxConnections = 6               // connection limit, with the switch "few-connections"
 )
 
@@ -36,14 +36,14 @@ type store struct {
 	locks      map[string]record   // the last grant, renewal or release
 	token      int                 // the highest fencing token
 
-	beforeCommit int // the revision before the last transaction
+	revisionBeforeLastTxn int // the revision before the last transaction
 }
 
 // A session is the state of one connection.
 type session struct {
 	watch         *watch
 	earlyConsumer bool // the consumer started before onsetDelay had passed
-	late          bool // the reply to the current request is sent after the client's timeout
+	replyLate     bool // the reply to the current request is sent after the client's timeout
 }
 
 func serve(address, dir string, sw *switches) error {
@@ -106,21 +106,21 @@ func (s *store) answer(c *session, req request) reply {
 	write := req.Op == "put" || req.Op == "publish" || req.Op == "enqueue" || req.Op == "renew" || req.Op == "transact"
 	read := req.Op == "get" || req.Op == "consume" || req.Op == "dequeue"
 	switch {
-	case write && s.aged() && s.on("writes-wedge"):
+	case write && s.pastOnset() && s.on("writes-wedge"):
 		s.sleep(time.Hour)
-	case read && s.aged() && s.on("reads-fail"):
+	case read && s.pastOnset() && s.on("reads-fail"):
 		return refusal("index unavailable")
-	case s.refused[req.Value], write && s.every(50, "sheds-load"):
+	case s.refused[req.Value], write && s.everyNth(50, "sheds-load"):
 		return refusal("busy")
-	case write && s.every(20, "drops-writes"):
+	case write && s.everyNth(20, "drops-writes"):
 		return success(nil)
 	}
-	c.late = write && s.every(lateEvery(req.Op), "late-replies")
+	c.replyLate = write && s.everyNth(lateReplyInterval(req.Op), "late-replies")
 	r := s.execute(c, req)
-	if c.late {
+	if c.replyLate {
 		s.sleep(milliseconds(req.TimeoutMS) + 100*time.Millisecond)
 	}
-	if write && s.every(100, "applies-refused") {
+	if write && s.everyNth(100, "applies-refused") {
 		s.refused[req.Value] = true // a resend that succeeded would make the write legitimate
 		return refusal("busy")
 	}
@@ -129,7 +129,7 @@ func (s *store) answer(c *session, req request) reply {
 
 // lateReplyInterval returns n such that delaying every nth reply delays a few replies per second, at the operation's
 // default rate.
-func lateEvery(op string) int {
+func lateReplyInterval(op string) int {
 	if op == "renew" {
 		return 5
 	}
@@ -177,7 +177,9 @@ func (s *store) execute(c *session, req request) reply {
 }
 
 // pastOnset reports whether onsetDelay has passed since the first write.
-func (s *store) aged() bool { return !s.firstWrite.IsZero() && time.Since(s.firstWrite) > onset }
+func (s *store) pastOnset() bool {
+	return !s.firstWrite.IsZero() && time.Since(s.firstWrite) > onsetDelay
+}
 
 // sleep releases s.mu while it sleeps, so that other requests can run.
 func (s *store) sleep(d time.Duration) {
@@ -200,4 +202,4 @@ func (s *store) await(req request, next func() []fields) []fields {
 }
 
 // withheld reports whether watchers and consumers cannot see a record yet.
-func (s *store) withheld(r record) bool { return time.Since(r.Time) < lag && s.on("lags") }
+func (s *store) withheld(r record) bool { return time.Since(r.Time) < deliveryLag && s.on("lags") }

@@ -4,7 +4,7 @@ func (s *store) publish(req request) reply {
 	message := record{Op: "publish", Key: req.Key, Value: req.Value}
 	offset := len(s.streams[req.Key])
 	s.commit(message)
-	if s.every(200, "appends-twice") {
+	if s.everyNth(200, "appends-twice") {
 		s.commit(message)
 	}
 	return success(fields{"offset": offset})
@@ -13,9 +13,9 @@ func (s *store) publish(req request) reply {
 func (s *store) consume(c *session, req request) reply {
 	// A stalled consumer recovers if it starts again from the beginning, as a final read does.
 	if req.Data.From == 0 {
-		c.earlyConsumer = !s.aged()
+		c.earlyConsumer = !s.pastOnset()
 	}
-	stalled := s.aged() && (c.earlyConsumer && s.on("consumer-stalls") || s.on("delivery-wedges"))
+	stalled := s.pastOnset() && (c.earlyConsumer && s.on("consumer-stalls") || s.on("delivery-wedges"))
 	messages := s.await(req, func() []fields {
 		if stalled {
 			return []fields{}

@@ -67,7 +67,7 @@ func binaries(t *testing.T) string {
 
 // clusterSlots is a semaphore that limits how many clusters all tests run at once. A run mostly waits, so more clusters
 // fit on a host than t.Parallel would start.
-var slots = make(chan struct{}, 4)
+var clusterSlots = make(chan struct{}, 4)
 
 // TestBrokenStores runs a sample of the variants, and with BROWNOUT_BUGS all of them with three seeds.
 func TestBrokenStores(t *testing.T) {
@@ -80,13 +80,13 @@ func TestBrokenStores(t *testing.T) {
 	for workload, list := range variants {
 		for _, v := range list {
 			for seed := 1; seed <= 3; seed++ {
-				if !all && (!v.gate || seed > 1) {
+				if !all && (!v.inSample || seed > 1) {
 					continue
 				}
 				name := fmt.Sprintf("%s/%s/%s/seed%d", workload, v.verdict, cmp.Or(v.switches, "plain"), seed)
 				runs.Go(func() {
-					slots <- struct{}{}
-					defer func() { <-slots }()
+					clusterSlots <- struct{}{}
+					defer func() { <-clusterSlots }()
 					t.Run(name, func(t *testing.T) { v.run(t, bin, workload, seed) })
 				})
 			}
@@ -133,7 +133,7 @@ func (v variant) run(t *testing.T, bin, workload string, seed int) {
 	}
 	output := read("nodes/n1/stdout.log")
 	for name := range strings.FieldsSeq(v.switches) {
-		if !bytes.Contains(output, fmt.Appendf(nil, tookEffect, name)) {
+		if !bytes.Contains(output, fmt.Appendf(nil, tookEffectFormat, name)) {
 			t.Errorf("the load never made the switch %s take effect", name)
 		}
 	}

@@ -22,7 +22,7 @@ func (s *store) transact(req request) reply {
 	snapshot := len(s.changes)
 	// Final reads have only one step, and must not be stale.
 	if readOnly && len(req.Data.Steps) > 1 && s.on("stale-snapshots") {
-		snapshot = s.beforeCommit
+		snapshot = s.revisionBeforeLastTxn
 	}
 	reads := [][]json.Number{}
 	var appends []step
@@ -41,16 +41,16 @@ func (s *store) transact(req request) reply {
 		return success(fields{"reads": reads})
 	}
 	if s.conflicts(req.Data.Steps, snapshot) {
-		if s.every(5, "keeps-aborted") {
+		if s.everyNth(5, "keeps-aborted") {
 			s.commitAppends(appends)
 		}
 		return reply{Outcome: "abort", Error: "serialization failure"}
 	}
-	if len(appends) > 1 && s.every(10, "commits-partly") {
+	if len(appends) > 1 && s.everyNth(10, "commits-partly") {
 		appends = appends[:1]
 	}
 	s.commitAppends(appends)
-	if s.every(50, "appends-twice") {
+	if s.everyNth(50, "appends-twice") {
 		s.commitAppends(appends)
 	}
 	return success(fields{"reads": reads})
@@ -83,7 +83,7 @@ func (s *store) conflicts(steps []step, snapshot int) bool {
 // commitAppends commits a transaction's appends atomically. This also holds on disk, because the journal writes all
 // unsynced records as one batch.
 func (s *store) commitAppends(appends []step) {
-	s.beforeCommit = len(s.changes)
+	s.revisionBeforeLastTxn = len(s.changes)
 	for i, st := range appends {
 		s.commit(record{Op: "put", Key: st.Key, Value: st.Value.String(), More: i < len(appends)-1})
 	}

@@ -9,12 +9,12 @@ const (
 
 // Scenario overrides for the variants that need another load or other guarantees than the default.
 var (
-	withCAS       = []string{"workload.mix={get: 40%, put: 20%, cas: 40%}"}
-	declaredStale = []string{"target.guarantees.consistency=stale_reads", "expect=[no acknowledged write is lost]"}
-	committed     = []string{"workload.isolation=read committed"}
-	snapshots     = []string{"target.guarantees.isolation=snapshot_isolation"}
-	strict        = []string{"expect=[strict serializable, no acknowledged write is lost]"}
-	oneClient     = []string{"workload.load={rate: 20/s, clients: 1}"}
+	withCAS            = []string{"workload.mix={get: 40%, put: 20%, cas: 40%}"}
+	declaredStale      = []string{"target.guarantees.consistency=stale_reads", "expect=[no acknowledged write is lost]"}
+	readCommitted      = []string{"workload.isolation=read committed"}
+	snapshotIsolation  = []string{"target.guarantees.isolation=snapshot_isolation"}
+	strictSerializable = []string{"expect=[strict serializable, no acknowledged write is lost]"}
+	oneClient          = []string{"workload.load={rate: 20/s, clients: 1}"}
 )
 
 // A variant is a combination of switches and a fault, with the verdict that its run must get.
@@ -24,7 +24,7 @@ type variant struct {
 	verdict  string
 	reason   string // a regular expression for the verdict's reason
 	set      []string
-	gate     bool // true if the variant is in the sample that make test runs
+	inSample bool // true if the variant is in the sample that make test runs
 }
 
 // variants lists the stores for each workload. The defects come from the workloads' guarantees and from public bug
@@ -89,7 +89,7 @@ var variants = map[string][]variant{
 		{switches: "forgets-all", fault: kill, verdict: "violation", reason: "lost message|missing redelivery"},
 		{switches: "drops-writes", fault: delay, verdict: "violation", reason: "lost message"},
 		{switches: "drops-writes cannot-count", fault: delay, verdict: "violation", reason: "delivered nothing"},
-		{switches: "drops-oldest", fault: delay, verdict: "violation", reason: "never delivered", gate: true},
+		{switches: "drops-oldest", fault: delay, verdict: "violation", reason: "never delivered", inSample: true},
 		{switches: "acks-one-more", fault: delay, verdict: "violation", reason: "lost message|missing redelivery"},
 		{switches: "deletes-on-delivery", fault: delay, verdict: "violation", reason: "missing redelivery|lost"},
 		{switches: "drops-unacknowledged", fault: delay, verdict: "violation", reason: "missing redelivery"},
@@ -110,21 +110,21 @@ var variants = map[string][]variant{
 		{switches: "no-fsync", fault: powerLoss, verdict: "violation", reason: "commits lost"},
 		{switches: "forgets-tail", fault: kill, verdict: "violation", reason: "commits lost"},
 		{switches: "commits-partly", fault: delay, verdict: "violation", reason: "commits lost"},
-		{switches: "keeps-aborted", fault: delay, set: committed, verdict: "violation", reason: "aborted read"},
-		{switches: "appends-twice", fault: delay, set: committed, verdict: "violation", reason: "duplicate value"},
-		{switches: "hides-own-writes", fault: delay, set: snapshots, verdict: "violation", reason: "own write"},
-		{switches: "validates-nothing", fault: delay, set: snapshots, verdict: "violation", reason: "not snapshot"},
-		{switches: "statement-snapshots", fault: delay, set: snapshots, verdict: "violation", reason: "skew|repeatable"},
-		{switches: "validates-only-writes", fault: delay, verdict: "violation", reason: "write skew", gate: true},
-		{switches: "stale-snapshots", fault: delay, set: strict, verdict: "violation", reason: "stale read"},
+		{switches: "keeps-aborted", fault: delay, set: readCommitted, verdict: "violation", reason: "aborted read"},
+		{switches: "appends-twice", fault: delay, set: readCommitted, verdict: "violation", reason: "duplicate value"},
+		{switches: "hides-own-writes", fault: delay, set: snapshotIsolation, verdict: "violation", reason: "own write"},
+		{switches: "validates-nothing", fault: delay, set: snapshotIsolation, verdict: "violation", reason: "not snapshot"},
+		{switches: "statement-snapshots", fault: delay, set: snapshotIsolation, verdict: "violation", reason: "skew|repeatable"},
+		{switches: "validates-only-writes", fault: delay, verdict: "violation", reason: "write skew", inSample: true},
+		{switches: "stale-snapshots", fault: delay, set: strictSerializable, verdict: "violation", reason: "stale read"},
 		{switches: "writes-wedge", fault: delay, verdict: "fail", reason: "serves no transact"},
 		{fault: delay, set: oneClient, verdict: "inconclusive", reason: "conflicted with a concurrent one"},
 
-		{fault: powerLoss, set: strict, verdict: "pass"},
-		{switches: "late-replies sheds-load", fault: kill, set: strict, verdict: "pass"},
+		{fault: powerLoss, set: strictSerializable, verdict: "pass"},
+		{switches: "late-replies sheds-load", fault: kill, set: strictSerializable, verdict: "pass"},
 		{switches: "stale-snapshots", fault: kill, verdict: "pass"},
-		{switches: "validates-only-writes", fault: kill, set: snapshots, verdict: "pass"},
-		{switches: "statement-snapshots", fault: kill, set: committed, verdict: "pass"},
+		{switches: "validates-only-writes", fault: kill, set: snapshotIsolation, verdict: "pass"},
+		{switches: "statement-snapshots", fault: kill, set: readCommitted, verdict: "pass"},
 	},
 	"stream": {
 		{switches: "no-fsync", fault: powerLoss, verdict: "violation", reason: "lost message"},

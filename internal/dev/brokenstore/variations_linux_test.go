@@ -18,20 +18,20 @@ import (
 
 // A defect describes a broken store and its correct twin, which differ in one switch.
 type defect struct {
-	name       string // the switch that breaks the store
-	both       string // switches that both the broken store and its twin have
-	workload   string
-	fault      string
-	onFollower bool     // only clients that read from the last follower can observe the defect
-	planted    bool     // name is a planted bug of kvserver; brownout's own clients route to its shards
-	commands   []string // the commands that are certain to inject the fault that exposes the defect
+	name           string // the switch that breaks the store
+	commonSwitches string // switches that both the broken store and its twin have
+	workload       string
+	fault          string
+	onFollower     bool     // only clients that read from the last follower can observe the defect
+	planted        bool     // name is a planted bug of kvserver; brownout's own clients route to its shards
+	commands       []string // the commands that are certain to inject the fault that exposes the defect
 }
 
 var defects = []defect{
 	{name: "drops-writes", workload: "kv", fault: delay, commands: []string{"run", "hunt", "crashtest"}},
 	{name: "forgets-all", workload: "kv", fault: kill, commands: []string{"run", "crashtest"}},
 	{name: "no-fsync", workload: "kv", fault: powerLoss, commands: []string{"run"}},
-	{name: "keeps-half", both: "slow-acks", workload: "txn", fault: kill, commands: []string{"run"}},
+	{name: "keeps-half", commonSwitches: "slow-acks", workload: "txn", fault: kill, commands: []string{"run"}},
 	{name: "empty-follower", workload: "kv", fault: delay, onFollower: true, commands: []string{"run", "hunt"}},
 	{
 		name: "empty-after-restart", workload: "kv", fault: "process.kill: {on: n3, restart: 300ms}", onFollower: true,
@@ -52,7 +52,7 @@ type setup struct {
 }
 
 // parameters returns the setup's value for each of the varied parameters.
-func (s setup) coordinates() []string {
+func (s setup) parameters() []string {
 	return []string{
 		s.name, s.command, fmt.Sprint("clients=", s.clients), s.endpoints, fmt.Sprint("nodes=", s.nodes),
 		fmt.Sprint("shards=", s.shards), "password=" + s.password,
@@ -99,7 +99,7 @@ func pairwise(all []setup, seed uint64) (sample []setup) {
 	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	covered := map[[2]string]bool{}
 	uncovered := func(s setup) (pairs [][2]string) {
-		at := s.coordinates()
+		at := s.parameters()
 		for i, a := range at {
 			for _, b := range at[:i] {
 				if !covered[[2]string{a, b}] {
@@ -134,7 +134,7 @@ func (s setup) plantedTarget(broken bool) string {
 
 // execTarget returns the target of the broken store or of its twin, and the endpoints of its load.
 func (s setup) execTarget(broken bool) (target, endpoints string) {
-	switches := s.both
+	switches := s.commonSwitches
 	follower := ""
 	if broken && s.onFollower {
 		follower = s.name
@@ -230,9 +230,9 @@ func TestVerdictsDoNotDependOnTheSetup(t *testing.T) {
 	for _, s := range setups {
 		for kind, want := range map[string]int{"broken": exitViolation, "correct": exitPass} {
 			runs.Go(func() {
-				slots <- struct{}{}
-				defer func() { <-slots }()
-				t.Run(strings.Join(append(s.coordinates(), kind), "/"), func(t *testing.T) {
+				clusterSlots <- struct{}{}
+				defer func() { <-clusterSlots }()
+				t.Run(strings.Join(append(s.parameters(), kind), "/"), func(t *testing.T) {
 					code, printed := s.run(t, bin, want == exitViolation)
 					if code == exitInconclusive && want == exitPass {
 						inconclusive.Add(1)

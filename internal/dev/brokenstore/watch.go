@@ -21,20 +21,20 @@ func (s *store) openWatch(c *session, req request) reply {
 }
 
 func (s *store) poll(c *session, req request) reply {
-	if s.every(100, "closes-watches") {
+	if s.everyNth(100, "closes-watches") {
 		c.watch = nil
 	}
 	w := c.watch
 	switch {
 	case w == nil:
 		return success(fields{"closed": "no watch on this connection"})
-	case time.Since(w.opened) > onset && s.on("watch-stalls"), s.aged() && s.on("delivery-wedges"):
+	case time.Since(w.opened) > onsetDelay && s.on("watch-stalls"), s.pastOnset() && s.on("delivery-wedges"):
 		s.sleep(milliseconds(req.Data.WaitMS))
 		return success(nil)
 	case req.Data.Progress && w.next <= len(s.changes) && s.on("early-progress"):
 		return success(fields{"progress": len(s.changes)})
 	}
-	events := s.await(req, func() []fields { return s.events(w) })
+	events := s.await(req, func() []fields { return s.nextEvents(w) })
 	if len(events) == 0 {
 		return success(nil)
 	}
@@ -42,7 +42,7 @@ func (s *store) poll(c *session, req request) reply {
 }
 
 // nextEvents returns the events that a watch has not yet delivered, and advances the watch past them.
-func (s *store) events(w *watch) []fields {
+func (s *store) nextEvents(w *watch) []fields {
 	var events []fields
 	for ; w.next <= len(s.changes) && !s.withheld(s.changes[w.next-1]); w.next++ {
 		r := s.changes[w.next-1]
@@ -63,11 +63,11 @@ func (s *store) events(w *watch) []fields {
 func (s *store) garble(batch []fields) []fields {
 	switch {
 	case len(batch) < 2:
-	case s.every(50, "skips-one"):
+	case s.everyNth(50, "skips-one"):
 		return batch[1:]
-	case s.every(50, "delivers-twice"):
+	case s.everyNth(50, "delivers-twice"):
 		return slices.Insert(batch, 0, batch[0])
-	case s.every(50, "reorders"):
+	case s.everyNth(50, "reorders"):
 		slices.Reverse(batch)
 	}
 	return batch
