@@ -49,7 +49,7 @@ func NewRival(fsys fs.FS) (Rival, error) {
 	return r, nil
 }
 
-func (s *series) in(start, end int64) []float64 {
+func (s *series) valuesIn(start, end int64) []float64 {
 	from, _ := slices.BinarySearch(s.t, start)
 	to, _ := slices.BinarySearch(s.t, end)
 	return s.v[from:max(from, to)]
@@ -61,8 +61,8 @@ func (r Rival) Names(start, end int64) (culprit, node string) {
 	for _, k := range slices.SortedFunc(maps.Keys(r), func(a, b seriesKey) int {
 		return strings.Compare(a.node+" "+a.source+" "+a.name, b.node+" "+b.source+" "+b.name)
 	}) {
-		before := r[k].in(start-stretch, start)
-		now := r[k].in(start, end)
+		before := r[k].valuesIn(start-cleanLength, start)
+		now := r[k].valuesIn(start, end)
 		if len(before) < 4 || len(now) == 0 || k.node == "host" {
 			continue
 		}
@@ -70,7 +70,7 @@ func (r Rival) Names(start, end int64) (culprit, node string) {
 		spread := sorted[len(sorted)*3/4] - sorted[len(sorted)/4]
 		// The published program divides by 1 here, but its metrics are not in units as small as ns or bytes.
 		if spread == 0 {
-			spread = unit(k)
+			spread = unitScale(k)
 		}
 		if score := (slices.Max(now) - stats.Median(before)) / spread; score > highest {
 			highest = score
@@ -82,7 +82,7 @@ func (r Rival) Names(start, end int64) (culprit, node string) {
 }
 
 // unitScale returns the size of one second or one MiB in a metric's own unit, and 1 for other metrics.
-func unit(k seriesKey) float64 {
+func unitScale(k seriesKey) float64 {
 	switch {
 	case strings.HasSuffix(k.name, "_ns"):
 		return 1e9

@@ -22,30 +22,30 @@ type Cause struct {
 const CauseFile = "cause.json"
 
 // A causeSetup generates the scenario for one cause.
-type setup struct {
+type causeSetup struct {
 	Cause
 	targets []string // the targets to which the cause applies; nil for all
-	apply   func(d dice, s *draft)
+	apply   func(d paramSource, s *scenarioDraft)
 }
 
 // causeSetups lists the causes of slowness other than injected faults, including configurations that are slow from the
 // start.
-var setups = []setup{
-	{Cause{Name: "burst", Culprit: run.CulpritOverload}, Targets, func(d dice, s *draft) {
-		s.load = fmt.Sprintf("{at: 0s, for: 3s, rate: %d/s}", tooMuch(d, s))
+var causeSetups = []causeSetup{
+	{Cause{Name: "burst", Culprit: run.CulpritOverload}, Targets, func(d paramSource, s *scenarioDraft) {
+		s.load = fmt.Sprintf("{at: 0s, for: 3s, rate: %d/s}", overloadRate(d, s))
 	}},
-	{Cause{Name: "hot row", Culprit: run.CulpritHotKey}, []string{postgres}, func(d dice, s *draft) {
+	{Cause{Name: "hot row", Culprit: run.CulpritHotKey}, []string{postgres}, func(d paramSource, s *scenarioDraft) {
 		s.resources = "{disk: {latency: 3ms}}"
 		s.rate = 250
 		s.reads = 20
 		s.clients = 16
 		s.load = fmt.Sprintf("{at: 0s, for: 4s, keys: {hot: %d%%}}", d.count(70, 99))
 	}},
-	{Cause{Name: "larger values", Culprit: run.CulpritLargeValues}, nil, func(d dice, s *draft) {
+	{Cause{Name: "larger values", Culprit: run.CulpritLargeValues}, nil, func(d paramSource, s *scenarioDraft) {
 		s.rate = 150
 		s.load = fmt.Sprintf("{at: 0s, for: 4s, value: %dKiB}", d.count(64, 512))
 	}},
-	{Cause{Name: "maintenance", Culprit: run.CulpritBackground}, Targets, func(d dice, s *draft) {
+	{Cause{Name: "maintenance", Culprit: run.CulpritBackground}, Targets, func(d paramSource, s *scenarioDraft) {
 		s.keys = d.count(1500, 3000)
 		s.value = 32 << 10
 		s.preload = true
@@ -59,7 +59,7 @@ var setups = []setup{
 	{
 		Cause{Name: "frequent snapshots", Culprit: run.CulpritBackground, Throughout: true},
 		[]string{kvserver},
-		func(d dice, s *draft) {
+		func(d paramSource, s *scenarioDraft) {
 			s.keys = d.count(2000, 4000)
 			s.value = 32 << 10
 			s.preload = true
@@ -70,7 +70,7 @@ var setups = []setup{
 			s.baseline = 10 * time.Second
 		},
 	},
-	{Cause{Name: "leader moves", Culprit: run.CulpritElection}, []string{kvserver, etcd}, func(d dice, s *draft) {
+	{Cause{Name: "leader moves", Culprit: run.CulpritElection}, []string{kvserver, etcd}, func(d paramSource, s *scenarioDraft) {
 		s.rate = 400
 		s.action = "leader.move: {}"
 		s.resources = "{disk: {latency: " + d.ms(1, 10) + "}}" // an election writes the new term to disk
@@ -78,7 +78,7 @@ var setups = []setup{
 	{
 		Cause{Name: "log replay", Culprit: run.CulpritRecovery, After: run.CulpritDown},
 		Targets,
-		func(d dice, s *draft) {
+		func(d paramSource, s *scenarioDraft) {
 			s.nodes = 1
 			s.keys = d.count(2000, 4000)
 			s.value = 32 << 10
@@ -87,32 +87,32 @@ var setups = []setup{
 			s.faults = []string{"{at: 0s, for: 3s, process.kill: {on: leader, restart: 1ms}}"}
 		},
 	},
-	{Cause{Name: "quota", Culprit: run.CulpritRefused, Throughout: true}, []string{etcd}, func(d dice, s *draft) {
+	{Cause{Name: "quota", Culprit: run.CulpritRefused, Throughout: true}, []string{etcd}, func(d paramSource, s *scenarioDraft) {
 		s.config["quota"] = fmt.Sprintf("%dMiB", d.count(6, 2))
 		s.value = 16 << 10
 		s.reads = 30
 		s.rate = 200
 	}},
-	{Cause{Name: "read-only", Culprit: run.CulpritRefused}, []string{postgres}, func(_ dice, s *draft) {
+	{Cause{Name: "read-only", Culprit: run.CulpritRefused}, []string{postgres}, func(_ paramSource, s *scenarioDraft) {
 		s.action = `exec: {command: "psql -c 'alter system set default_transaction_read_only = on' -c 'select pg_reload_conf()'"}`
 	}},
 
-	{Cause{Name: "distant nodes", Culprit: run.CulpritNetwork, Throughout: true}, nil, func(d dice, s *draft) {
+	{Cause{Name: "distant nodes", Culprit: run.CulpritNetwork, Throughout: true}, nil, func(d paramSource, s *scenarioDraft) {
 		s.network = "{delays: [{between: all, delay: " + d.ms(3, 50) + "}]}"
 	}},
-	{Cause{Name: "distant clients", Culprit: run.CulpritNetwork, Throughout: true}, nil, func(d dice, s *draft) {
+	{Cause{Name: "distant clients", Culprit: run.CulpritNetwork, Throughout: true}, nil, func(d paramSource, s *scenarioDraft) {
 		s.network = "{delays: [{between: [client, all], delay: " + d.ms(3, 30) + "}]}"
 	}},
-	{Cause{Name: "slow volume", Culprit: run.CulpritDisk, Throughout: true}, nil, func(d dice, s *draft) {
+	{Cause{Name: "slow volume", Culprit: run.CulpritDisk, Throughout: true}, nil, func(d paramSource, s *scenarioDraft) {
 		s.resources = "{disk: {latency: " + d.ms(4, 30) + "}}"
 	}},
-	{Cause{Name: "few IOPS", Culprit: run.CulpritDisk, Throughout: true}, []string{kvserver, etcd}, func(d dice, s *draft) {
+	{Cause{Name: "few IOPS", Culprit: run.CulpritDisk, Throughout: true}, []string{kvserver, etcd}, func(d paramSource, s *scenarioDraft) {
 		s.resources = fmt.Sprintf("{disk: {iops: %d}}", d.count(200, 60))
 	}},
 	{
 		Cause{Name: "CPU limit", Culprit: run.CulpritThrottling, Throughout: true},
 		[]string{kvserver, etcd},
-		func(d dice, s *draft) {
+		func(d paramSource, s *scenarioDraft) {
 			s.rate = 500
 			s.resources = fmt.Sprintf("{cpu: %dm}", d.count(120, 60))
 		},
@@ -120,9 +120,9 @@ var setups = []setup{
 	{
 		Cause{Name: "too much load", Culprit: run.CulpritOverload, Throughout: true},
 		Targets,
-		func(d dice, s *draft) { s.rate = tooMuch(d, s) },
+		func(d paramSource, s *scenarioDraft) { s.rate = overloadRate(d, s) },
 	},
-	{Cause{Name: "large values", Culprit: run.CulpritLargeValues, Throughout: true}, nil, func(d dice, s *draft) {
+	{Cause{Name: "large values", Culprit: run.CulpritLargeValues, Throughout: true}, nil, func(d paramSource, s *scenarioDraft) {
 		s.keys = 100
 		s.rate = 100
 		s.value = d.count(256, 768) << 10
@@ -130,7 +130,7 @@ var setups = []setup{
 	{
 		Cause{Name: "verbose codec", Culprit: run.CulpritSerialization, Throughout: true},
 		[]string{kvserver},
-		func(d dice, s *draft) {
+		func(d paramSource, s *scenarioDraft) {
 			s.rate = 300
 			s.config["codec"] = "xml"
 			s.config["codec_fields"] = fmt.Sprint(d.count(80, 200))
@@ -140,7 +140,7 @@ var setups = []setup{
 
 // overloadRate returns a request rate above what the target serves on two CPUs, and caps the value size. On a faster
 // host the case has no client impact.
-func tooMuch(d dice, s *draft) int {
+func overloadRate(d paramSource, s *scenarioDraft) int {
 	s.value = min(s.value, 512)
 	return int(d.between(1, 1.5) * map[string]float64{kvserver: 35000, etcd: 7000, postgres: 5000}[s.target])
 }

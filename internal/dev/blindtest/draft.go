@@ -49,7 +49,7 @@ const postgresStandbys = `    standby: {nodes: %d, after: primary, init: "pg_bas
 `
 
 // A scenarioDraft is a scenario that is being generated. Its string fields hold YAML fragments.
-type draft struct {
+type scenarioDraft struct {
 	name, target       string
 	seed               uint64
 	nodes              int
@@ -68,7 +68,7 @@ type draft struct {
 }
 
 // source returns the scenario file.
-func (s *draft) source() []byte {
+func (s *scenarioDraft) source() []byte {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	line("version: 1\nname: %s\nseed: %d\ntarget:", s.name, s.seed)

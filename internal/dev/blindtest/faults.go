@@ -13,144 +13,148 @@ import (
 // A template generates random faults of one kind. Their intensities range from no client impact to a nearly stopped
 // node.
 type template struct {
-	kind     string
-	culprits []string // the correct answers, the usual one first; none if the fault should have no client impact
-	params   func(d dice) string
-	on       string // the only place where the fault has an effect, such as "cache"; "" for any node
-	shared   bool   // the fault degrades a resource of the host, so every node is a correct answer
-	last     bool   // a store may not survive the fault, so it must be the last of its run
+	kind       string
+	culprits   []string // the correct answers, the usual one first; none if the fault should have no client impact
+	params     func(d paramSource) string
+	onlyOn     string // the only place where the fault has an effect, such as "cache"; "" for any node
+	hostWide   bool   // the fault degrades a resource of the host, so every node is a correct answer
+	mustBeLast bool   // a store may not survive the fault, so it must be the last of its run
 }
 
 // A paramSource generates the random parameters of one case. All parameters of a case have the same severity.
-type dice struct {
+type paramSource struct {
 	*rand.Rand
-	severity float64 // from 0 (mild) to 1 (severe)
-	written  float64 // bytes per second that the clients' writes add to the log
+	severity  float64 // from 0 (mild) to 1 (severe)
+	writeRate float64 // bytes per second that the clients' writes add to the log
 }
 
 // between interpolates from mild to severe by the severity, on a logarithmic scale.
-func (d dice) between(mild, severe float64) float64 { return mild * math.Pow(severe/mild, d.severity) }
+func (d paramSource) between(mild, severe float64) float64 {
+	return mild * math.Pow(severe/mild, d.severity)
+}
 
-func (d dice) count(mild, severe float64) int { return int(d.between(mild, severe)) }
+func (d paramSource) count(mild, severe float64) int { return int(d.between(mild, severe)) }
 
 // ms is like between for durations in milliseconds. It returns the duration in scenario syntax.
-func (d dice) ms(mild, severe float64) string {
+func (d paramSource) ms(mild, severe float64) string {
 	return fmt.Sprintf("%dus", d.count(mild*1000, severe*1000))
 }
 
-func (d dice) percent(mild, severe float64) string {
+func (d paramSource) percent(mild, severe float64) string {
 	return fmt.Sprintf("%.1f%%", d.between(mild, severe))
 }
 
-func (d dice) pick(of ...string) string { return of[d.IntN(len(of))] }
+func (d paramSource) pick(choices ...string) string { return choices[d.IntN(len(choices))] }
 
 // periodic returns a generator for the parameters of a repeating pause, whose length is from mild to severe
 // milliseconds.
-func periodic(mild, severe float64) func(dice) string {
-	return func(d dice) string {
+func periodic(mild, severe float64) func(paramSource) string {
+	return func(d paramSource) string {
 		return fmt.Sprintf("length: %s, every: %dms", d.ms(mild, severe), 500+d.IntN(1000))
 	}
 }
 
-func fixed(params string) func(dice) string { return func(dice) string { return params } }
+func fixedParams(params string) func(paramSource) string {
+	return func(paramSource) string { return params }
+}
 
-func delay(d dice) string {
+func delayParams(d paramSource) string {
 	add := d.count(200, 100e3)
 	return fmt.Sprintf("add: %dus", add) + d.pick("", "", fmt.Sprintf(", jitter: %dus", add/2))
 }
 
 var (
-	network    = []string{run.CulpritNetwork}
-	cpu        = []string{run.CulpritCPU}
-	disk       = []string{run.CulpritDisk}
-	memory     = []string{run.CulpritMemory}
-	locks      = []string{run.CulpritLocks}
-	down       = []string{run.CulpritDown}
-	downstream = []string{run.CulpritDownstream}
+	networkCulprits    = []string{run.CulpritNetwork}
+	cpuCulprits        = []string{run.CulpritCPU}
+	diskCulprits       = []string{run.CulpritDisk}
+	memoryCulprits     = []string{run.CulpritMemory}
+	locks              = []string{run.CulpritLocks}
+	downCulprits       = []string{run.CulpritDown}
+	downstreamCulprits = []string{run.CulpritDownstream}
 	// A store reacts to a failing disk by refusing writes or by exiting.
-	failingDisk = []string{run.CulpritDisk, run.CulpritRefused, run.CulpritDown}
+	failingDiskCulprits = []string{run.CulpritDisk, run.CulpritRefused, run.CulpritDown}
 )
 
 // templates has every kind of fault at least once.
 var templates = []template{
-	{kind: "net.delay", culprits: network, params: delay},
-	{kind: "net.delay", culprits: network, on: "client", params: delay},
-	{kind: "net.delay", culprits: downstream, on: "cache", params: delay},
-	{kind: "net.loss", culprits: network, params: func(d dice) string {
+	{kind: "net.delay", culprits: networkCulprits, params: delayParams},
+	{kind: "net.delay", culprits: networkCulprits, onlyOn: "client", params: delayParams},
+	{kind: "net.delay", culprits: downstreamCulprits, onlyOn: "cache", params: delayParams},
+	{kind: "net.loss", culprits: networkCulprits, params: func(d paramSource) string {
 		return "percent: " + d.percent(0.5, 20) + d.pick("", ", burst: 3")
 	}},
-	{kind: "net.duplicate", culprits: network, params: func(d dice) string { return "percent: " + d.percent(10, 100) }},
-	{kind: "net.reorder", culprits: network, params: func(d dice) string { return "percent: 25%, add: " + d.ms(1, 50) }},
-	{kind: "net.corrupt", culprits: network, params: func(d dice) string { return "percent: " + d.percent(0.5, 20) }},
-	{kind: "net.rate", culprits: network, params: func(d dice) string {
-		return fmt.Sprintf("limit: %dkbit/s, queue: 128KiB", int(8*d.written*d.between(20, 1.2)/1000))
+	{kind: "net.duplicate", culprits: networkCulprits, params: func(d paramSource) string { return "percent: " + d.percent(10, 100) }},
+	{kind: "net.reorder", culprits: networkCulprits, params: func(d paramSource) string { return "percent: 25%, add: " + d.ms(1, 50) }},
+	{kind: "net.corrupt", culprits: networkCulprits, params: func(d paramSource) string { return "percent: " + d.percent(0.5, 20) }},
+	{kind: "net.rate", culprits: networkCulprits, params: func(d paramSource) string {
+		return fmt.Sprintf("limit: %dkbit/s, queue: 128KiB", int(8*d.writeRate*d.between(20, 1.2)/1000))
 	}},
-	{kind: "net.partition", culprits: network, params: fixed("")},
-	{kind: "net.reset", culprits: network, params: func(d dice) string { return "every: " + d.ms(2000, 200) }},
-	{kind: "net.mtu", culprits: network, params: fixed("size: 576B")},
-	{kind: "net.halfopen", culprits: network, params: fixed("")},
-	{kind: "net.flood", culprits: network, params: func(d dice) string {
+	{kind: "net.partition", culprits: networkCulprits, params: fixedParams("")},
+	{kind: "net.reset", culprits: networkCulprits, params: func(d paramSource) string { return "every: " + d.ms(2000, 200) }},
+	{kind: "net.mtu", culprits: networkCulprits, params: fixedParams("size: 576B")},
+	{kind: "net.halfopen", culprits: networkCulprits, params: fixedParams("")},
+	{kind: "net.flood", culprits: networkCulprits, params: func(d paramSource) string {
 		return fmt.Sprintf("limit: %dMbit/s, flows: 8", d.count(200, 4000))
 	}},
-	{kind: "cpu.quota", culprits: []string{run.CulpritThrottling}, params: func(d dice) string {
+	{kind: "cpu.quota", culprits: []string{run.CulpritThrottling}, params: func(d paramSource) string {
 		return "of_demand: " + d.percent(190, 75) + ", period: " + d.pick("20ms", "100ms", "200ms")
 	}},
-	{kind: "cpu.contend", culprits: cpu, params: func(d dice) string {
+	{kind: "cpu.contend", culprits: cpuCulprits, params: func(d paramSource) string {
 		return fmt.Sprintf("burners: %d, weight: %d", 1+d.IntN(6), d.count(256, 10240))
 	}},
-	{kind: "cpu.steal", culprits: cpu, params: func(d dice) string {
+	{kind: "cpu.steal", culprits: cpuCulprits, params: func(d paramSource) string {
 		return "percent: " + d.percent(8, 90) + ", burst: " + d.pick("5ms", "10ms", "30ms")
 	}},
-	{kind: "cpu.pin", culprits: cpu, params: fixed("cpus: 0")},
-	{kind: "disk.delay", culprits: disk, params: delay},
-	{kind: "disk.hang", culprits: disk, params: func(d dice) string { return "each: " + d.ms(50, 3000) }},
-	{kind: "disk.rate", culprits: disk, params: func(d dice) string {
-		return fmt.Sprintf("op: write, limit: %dKiB/s", max(4, int(2*d.written*d.between(20, 1.2))>>10))
+	{kind: "cpu.pin", culprits: cpuCulprits, params: fixedParams("cpus: 0")},
+	{kind: "disk.delay", culprits: diskCulprits, params: delayParams},
+	{kind: "disk.hang", culprits: diskCulprits, params: func(d paramSource) string { return "each: " + d.ms(50, 3000) }},
+	{kind: "disk.rate", culprits: diskCulprits, params: func(d paramSource) string {
+		return fmt.Sprintf("op: write, limit: %dKiB/s", max(4, int(2*d.writeRate*d.between(20, 1.2))>>10))
 	}},
-	{kind: "disk.iops", culprits: disk, params: func(d dice) string {
+	{kind: "disk.iops", culprits: diskCulprits, params: func(d paramSource) string {
 		return fmt.Sprintf("op: fsync, limit: %d", d.count(500, 20))
 	}},
-	{kind: "disk.error", culprits: failingDisk, last: true, params: fixed("op: fsync, percent: 50%")},
-	{kind: "disk.full", culprits: failingDisk, last: true, params: fixed("")},
-	{kind: "disk.torn", culprits: down, last: true, params: fixed("")},
-	{kind: "disk.damage", culprits: down, last: true, params: fixed("")},
-	{kind: "disk.corrupt", culprits: failingDisk, last: true, params: fixed("percent: 50%")},
-	{kind: "disk.contend", culprits: disk, shared: true, params: func(d dice) string {
+	{kind: "disk.error", culprits: failingDiskCulprits, mustBeLast: true, params: fixedParams("op: fsync, percent: 50%")},
+	{kind: "disk.full", culprits: failingDiskCulprits, mustBeLast: true, params: fixedParams("")},
+	{kind: "disk.torn", culprits: downCulprits, mustBeLast: true, params: fixedParams("")},
+	{kind: "disk.damage", culprits: downCulprits, mustBeLast: true, params: fixedParams("")},
+	{kind: "disk.corrupt", culprits: failingDiskCulprits, mustBeLast: true, params: fixedParams("percent: 50%")},
+	{kind: "disk.contend", culprits: diskCulprits, hostWide: true, params: func(d paramSource) string {
 		return fmt.Sprintf("rate: %d, size: 2MiB, workers: 8", d.count(40, 200))
 	}},
-	{kind: "power.loss", culprits: down, params: fixed("")},
-	{kind: "memory.limit", culprits: []string{run.CulpritMemory, run.CulpritDown}, last: true, params: func(d dice) string {
+	{kind: "power.loss", culprits: downCulprits, params: fixedParams("")},
+	{kind: "memory.limit", culprits: []string{run.CulpritMemory, run.CulpritDown}, mustBeLast: true, params: func(d paramSource) string {
 		return fmt.Sprintf("limit: %dMiB", d.count(128, 40))
 	}},
-	{kind: "memory.pressure", culprits: memory, params: func(d dice) string {
+	{kind: "memory.pressure", culprits: memoryCulprits, params: func(d paramSource) string {
 		return fmt.Sprintf("limit: %dMiB, rate: %dMiB/s", d.count(64, 4), d.count(16, 512))
 	}},
-	{kind: "memory.oom", culprits: []string{run.CulpritDown, run.CulpritMemory}, params: fixed("")},
-	{kind: "memory.stall", culprits: memory, last: true, params: periodic(10, 300)}, // it can fail writes to files
+	{kind: "memory.oom", culprits: []string{run.CulpritDown, run.CulpritMemory}, params: fixedParams("")},
+	{kind: "memory.stall", culprits: memoryCulprits, mustBeLast: true, params: periodic(10, 300)}, // it can fail writes to files
 	// Only kvserver has a real GC pause. Other targets are frozen instead.
 	{kind: "gc.pause", culprits: []string{run.CulpritGC}, params: periodic(3, 300)},
-	{kind: "gc.storm", culprits: []string{run.CulpritGC}, params: func(d dice) string {
+	{kind: "gc.storm", culprits: []string{run.CulpritGC}, params: func(d paramSource) string {
 		return fmt.Sprintf("heap: %dMiB, gogc: %d, alloc: %dMiB/s", d.count(4, 128), d.count(100, 5), d.count(8, 512))
 	}},
 	{kind: "process.pause", culprits: []string{run.CulpritPause}, params: periodic(3, 400)},
-	{kind: "process.pause", culprits: downstream, on: "cache", params: periodic(5, 400)},
-	{kind: "process.kill", culprits: down, params: fixed("")},
-	{kind: "process.term", culprits: down, params: fixed("grace: 1s")},
-	{kind: "process.restart", culprits: down, params: fixed("down: 3s")},
-	{kind: "process.crashloop", culprits: down, params: func(d dice) string { return "every: " + d.ms(2000, 500) }},
-	{kind: "clock.offset", culprits: down, params: fixed("add: 1h")}, // it restarts the node
-	{kind: "clock.skew", params: fixed("add: 100ms")},
-	{kind: "lock.hold", culprits: locks, params: func(d dice) string {
+	{kind: "process.pause", culprits: downstreamCulprits, onlyOn: "cache", params: periodic(5, 400)},
+	{kind: "process.kill", culprits: downCulprits, params: fixedParams("")},
+	{kind: "process.term", culprits: downCulprits, params: fixedParams("grace: 1s")},
+	{kind: "process.restart", culprits: downCulprits, params: fixedParams("down: 3s")},
+	{kind: "process.crashloop", culprits: downCulprits, params: func(d paramSource) string { return "every: " + d.ms(2000, 500) }},
+	{kind: "clock.offset", culprits: downCulprits, params: fixedParams("add: 1h")}, // it restarts the node
+	{kind: "clock.skew", params: fixedParams("add: 100ms")},
+	{kind: "lock.hold", culprits: locks, params: func(d paramSource) string {
 		return "add: " + d.ms(0.2, 50) + d.pick("", "", ", which: both") + d.pick("", "", ", busy: true")
 	}},
-	{kind: "lock.convoy", culprits: locks, params: func(d dice) string {
+	{kind: "lock.convoy", culprits: locks, params: func(d paramSource) string {
 		return fmt.Sprintf("hold: %s, contenders: %d, period: 400ms", d.ms(1, 80), d.IntN(4)) + d.pick("", "", ", busy: true")
 	}},
-	{kind: "codec.switch", culprits: []string{run.CulpritSerialization}, on: "leader", params: func(d dice) string {
+	{kind: "codec.switch", culprits: []string{run.CulpritSerialization}, onlyOn: "leader", params: func(d paramSource) string {
 		return fmt.Sprintf("codec: %s, fields: %d", d.pick("same", "json", "xml", "gob", "msgpack", "avro", "protobuf"),
 			d.count(2, 400)) + d.pick("", fmt.Sprintf(", bloat: %dB", d.count(128, 64<<10)))
 	}},
-	{kind: "neighbour.noisy", culprits: cpu, shared: true, params: func(d dice) string {
+	{kind: "neighbour.noisy", culprits: cpuCulprits, hostWide: true, params: func(d paramSource) string {
 		return "cpu: " + d.percent(60, 130)
 	}},
 }
@@ -158,7 +162,7 @@ var templates = []template{
 // templateOf returns the template that generated a fault, with the culprits that are correct for the target.
 func templateOf(f plan.Fault, target string) (template, bool) {
 	atCache := slices.Contains([]string{f.On, f.From, f.To}, "cache")
-	i := slices.IndexFunc(templates, func(w template) bool { return w.kind == f.Kind && (w.on == "cache") == atCache })
+	i := slices.IndexFunc(templates, func(w template) bool { return w.kind == f.Kind && (w.onlyOn == "cache") == atCache })
 	if i < 0 {
 		return template{}, false
 	}

@@ -34,23 +34,23 @@ type Options struct {
 }
 
 const (
-	mildest = 0.35                    // severity from which most faults of a leader have client impact
-	alone   = 2300 * time.Millisecond // how long each fault of a pair is active without the other
+	minSeverity = 0.35                    // severity from which most faults of a leader have client impact
+	pairOffset  = 2300 * time.Millisecond // how long each fault of a pair is active without the other
 )
 
 // Draw generates the trials. Runs alternate between the targets, and those with other causes are spread among those
 // with faults, so every prefix is a fair sample. The same options give the same trials.
 func Draw(o Options) (out []Trial) {
 	r := seed.Stream(o.Seed, "blindtest")
-	faults := bag[template]{all: templates}
-	causes := bag[placed]{all: placedSetups(o.Targets)}
+	faults := shuffleBag[template]{all: templates}
+	causes := shuffleBag[targetSetup]{all: targetSetups(o.Targets)}
 	runs := max(1, (o.Faults+o.PerRun-1)/o.PerRun)
 	for i := range runs {
 		if n := (i+1)*o.Faults/runs - i*o.Faults/runs; n > 0 {
 			out = append(out, drawFaults(r, &faults, o.Targets[i%len(o.Targets)], n, o.Pairs))
 		}
 		for range (i+1)*o.Causes/runs - i*o.Causes/runs {
-			out = append(out, drawCause(r, causes.next(r, func(placed) bool { return true })))
+			out = append(out, drawCause(r, causes.next(r, func(targetSetup) bool { return true })))
 		}
 	}
 	return out
@@ -58,9 +58,9 @@ func Draw(o Options) (out []Trial) {
 
 // A shuffleBag returns its items in random order. It is refilled only when no remaining item fits, so every item is
 // used.
-type bag[T any] struct{ all, left []T }
+type shuffleBag[T any] struct{ all, left []T }
 
-func (b *bag[T]) next(r *rand.Rand, fits func(T) bool) T {
+func (b *shuffleBag[T]) next(r *rand.Rand, fits func(T) bool) T {
 	if !slices.ContainsFunc(b.left, fits) {
 		more := slices.Clone(b.all)
 		r.Shuffle(len(more), func(i, j int) { more[i], more[j] = more[j], more[i] })
@@ -73,9 +73,9 @@ func (b *bag[T]) next(r *rand.Rand, fits func(T) bool) T {
 }
 
 // newDraft returns a scenario with a healthy cluster of the named target and a random load.
-func newDraft(r *rand.Rand, name string) *draft {
-	d := dice{Rand: r}
-	s := &draft{
+func newDraft(r *rand.Rand, name string) *scenarioDraft {
+	d := paramSource{Rand: r}
+	s := &scenarioDraft{
 		name: "blindtest", target: name, seed: r.Uint64() >> 12, nodes: 3, config: map[string]string{},
 		keys: 100 + r.IntN(900), dist: d.pick("uniform", "zipf"), value: int(64 * math.Pow(64, r.Float64())),
 		reads: 20 + r.IntN(60), rate: int(100 * math.Pow(4, r.Float64())), clients: 64, warmup: 2 * time.Second,
@@ -97,23 +97,23 @@ func newDraft(r *rand.Rand, name string) *draft {
 }
 
 // A targetSetup is a causeSetup applied to one target.
-type placed struct {
-	setup
+type targetSetup struct {
+	causeSetup
 	target string
 }
 
-func placedSetups(targets []string) (out []placed) {
+func targetSetups(targets []string) (out []targetSetup) {
 	for _, name := range targets {
-		for _, s := range setups {
+		for _, s := range causeSetups {
 			if s.targets == nil || slices.Contains(s.targets, name) {
-				out = append(out, placed{s, name})
+				out = append(out, targetSetup{s, name})
 			}
 		}
 	}
 	return out
 }
 
-func drawCause(r *rand.Rand, p placed) Trial {
+func drawCause(r *rand.Rand, p targetSetup) Trial {
 	s := newDraft(r, p.target)
 	s.dist = "uniform"
 	s.warmup = time.Second
@@ -121,11 +121,11 @@ func drawCause(r *rand.Rand, p placed) Trial {
 	if !p.Throughout {
 		s.recovery = 3 * time.Second
 	}
-	p.apply(dice{Rand: r, severity: r.Float64()}, s)
+	p.apply(paramSource{Rand: r, severity: r.Float64()}, s)
 	return Trial{Target: p.target, Source: s.source(), Cause: &p.Cause}
 }
 
-func drawFaults(r *rand.Rand, b *bag[template], name string, cases int, pairs float64) Trial {
+func drawFaults(r *rand.Rand, b *shuffleBag[template], name string, cases int, pairs float64) Trial {
 	s := newDraft(r, name)
 	t := Trial{Target: name}
 	s.baseline = 2 * turns.Calm
@@ -143,7 +143,7 @@ func drawFaults(r *rand.Rand, b *bag[template], name string, cases int, pairs fl
 	for i := range cases {
 		fits := func(w template) bool {
 			f, _ := plan.KindNamed(w.kind)
-			return (!w.last || i == cases-1) && (w.on != "cache" || s.cache) && (f.Asks == "" || k.Serves(f.Asks))
+			return (!w.mustBeLast || i == cases-1) && (w.onlyOn != "cache" || s.cache) && (f.Asks == "" || k.Serves(f.Asks))
 		}
 		drawn := []template{b.next(r, fits)}
 		if r.Float64() < pairs && pairable(drawn[0]) {
@@ -155,7 +155,7 @@ func drawFaults(r *rand.Rand, b *bag[template], name string, cases int, pairs fl
 		length := time.Duration(4000+r.IntN(1000)) * time.Millisecond
 		var kinds []string
 		for j, w := range drawn {
-			at += time.Duration(j) * alone
+			at += time.Duration(j) * pairOffset
 			s.faults = append(s.faults, fmt.Sprintf("{at: %dms, for: %dms, %s}", at.Milliseconds(), length.Milliseconds(),
 				drawFault(r, s, w)))
 			kinds = append(kinds, w.kind)
@@ -168,23 +168,23 @@ func drawFaults(r *rand.Rand, b *bag[template], name string, cases int, pairs fl
 
 // pairable reports whether a fault can be verified and told apart while another is active.
 func pairable(w template) bool {
-	return len(w.culprits) == 1 && !w.last && !slices.Equal(w.culprits, down) && w.kind != "net.partition"
+	return len(w.culprits) == 1 && !w.mustBeLast && !slices.Equal(w.culprits, downCulprits) && w.kind != "net.partition"
 }
 
 // drawFault returns a fault's kind, place and parameters. It prefers the leader, because a quorum masks most faults of
 // one follower.
-func drawFault(r *rand.Rand, s *draft, w template) string {
-	d := dice{r, mildest + (1-mildest)*r.Float64(), float64((100-s.reads)*s.rate*(s.value+200)) / 100}
+func drawFault(r *rand.Rand, s *scenarioDraft, w template) string {
+	d := paramSource{r, minSeverity + (1-minSeverity)*r.Float64(), float64((100-s.reads)*s.rate*(s.value+200)) / 100}
 	role := d.pick("leader", "leader", "leader", "follower")
 	k, _ := plan.KindNamed(w.kind)
 	var place string
 	switch {
-	case k.Where == plan.OnNodes && w.on != "":
-		place = "on: " + w.on
+	case k.Where == plan.OnNodes && w.onlyOn != "":
+		place = "on: " + w.onlyOn
 	case k.Where == plan.OnNodes:
 		place = "on: " + role
-	case w.on != "":
-		place = "from: leader, to: " + w.on
+	case w.onlyOn != "":
+		place = "from: leader, to: " + w.onlyOn
 	case w.kind == "net.partition":
 		place = "isolate: " + role
 	default:

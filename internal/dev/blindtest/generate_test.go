@@ -10,8 +10,8 @@ import (
 	"brownout/scenarios"
 )
 
-func TestDrawnTrialsAreValidAndCoverEveryFaultAndCause(t *testing.T) {
-	o := Options{Seed: 1, Faults: 280, PerRun: 8, Pairs: 0.1, Causes: len(placedSetups(Targets)), Targets: Targets}
+func TestGeneratesValidTrialsForEveryFaultAndCause(t *testing.T) {
+	o := Options{Seed: 1, Faults: 280, PerRun: 8, Pairs: 0.1, Causes: len(targetSetups(Targets)), Targets: Targets}
 	trials := Draw(o)
 	if !reflect.DeepEqual(trials, Draw(o)) {
 		t.Error("the same seed drew different trials")
@@ -40,7 +40,7 @@ func TestDrawnTrialsAreValidAndCoverEveryFaultAndCause(t *testing.T) {
 			t.Errorf("the fault %s was never drawn; add it to templates", k.Name)
 		}
 	}
-	for _, s := range setups {
+	for _, s := range causeSetups {
 		if !drawn[s.Name] {
 			t.Errorf("the cause %q was never drawn", s.Name)
 		}

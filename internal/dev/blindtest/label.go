@@ -71,18 +71,18 @@ type Labels struct {
 }
 
 const (
-	second   = int64(1e9)
-	stretch  = int64(turns.Stretch)
-	after    = 2 * second     // how long a fault may still affect clients after it has healed
-	shortest = 3 * second / 2 // shortest interval in which client impact can be measured
-	least    = 1.3            // smallest factor of degradation that counts as client impact
-	sigmas   = 3              // standard deviations of the baseline that a change must also exceed
-	widest   = 10             // factor of degradation that counts as impact, however large the spread is
-	stall    = 5              // factor on one second's mean latency that counts as a stall
-	few      = 3              // number of baseline intervals on each side that an interval is compared with
-	normal   = 1.4826         // converts a median absolute deviation to a standard deviation
-	reads    = "get"
-	writes   = "put"
+	second            = int64(1e9)
+	cleanLength       = int64(turns.Stretch)
+	recoveryMargin    = 2 * second     // how long a fault may still affect clients after it has healed
+	minImpactInterval = 3 * second / 2 // shortest interval in which client impact can be measured
+	minImpactFactor   = 1.3            // smallest factor of degradation that counts as client impact
+	minSigmas         = 3              // standard deviations of the baseline that a change must also exceed
+	maxSpread         = 10             // factor of degradation that counts as impact, however large the spread is
+	stallFactor       = 5              // factor on one second's mean latency that counts as a stall
+	nearbyIntervals   = 3              // number of baseline intervals on each side that an interval is compared with
+	madToStdDev       = 1.4826         // converts a median absolute deviation to a standard deviation
+	reads             = "get"
+	writes            = "put"
 )
 
 // Label reads a run's plan, events and history. It must be called after the diagnosis.
@@ -110,21 +110,21 @@ func Label(fsys fs.FS, dir string) (Labels, error) {
 	if err := run.ReadJSON(fsys, CauseFile, &cause); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return l, err
 	}
-	w := window(p.Phases, "baseline")
+	baselineStart := phaseStart(p.Phases, "baseline")
 	end := int64(p.Phases[len(p.Phases)-1].End)
 	var truths []Truth
 	switch {
 	case cause.Throughout:
-		truths = []Truth{{Start: w, End: end}}
+		truths = []Truth{{Start: baselineStart, End: end}}
 	case cause.Name != "":
-		truths = []Truth{{Start: window(p.Phases, "fault"), End: end}}
+		truths = []Truth{{Start: phaseStart(p.Phases, "fault"), End: end}}
 	default:
 		truths, l.No = truthsOf(&p, events)
 	}
-	c := newClients(ops, calmOf(truths, w, end))
+	c := newClientStats(ops, cleanIntervals(truths, baselineStart, end))
 	l.Spread = c.spread
 	if cause.Name != "" {
-		l.Cause = c.causeCase(cause, truths[0].Start, cmp.Or(window(p.Phases, "recovery"), end))
+		l.Cause = c.causeCase(cause, truths[0].Start, cmp.Or(phaseStart(p.Phases, "recovery"), end))
 		if l.Cause == nil {
 			l.No = append(l.No, cause.Name+": too little client impact")
 		}
@@ -142,18 +142,18 @@ func Label(fsys fs.FS, dir string) (Labels, error) {
 		effect.Felt = effect.Felt || c.stalled(s[0], s[1])
 		l.Clean = append(l.Clean, Clean{dir, s[0], s[1], effect})
 	}
-	for _, one := range casesOf(dir, truths, c) {
-		if busy.Busy(one.Start, one.End) {
+	for _, faultCase := range casesOf(dir, truths, c) {
+		if busy.Busy(faultCase.Start, faultCase.End) {
 			l.Busy++
 			continue
 		}
-		l.Cases = append(l.Cases, one)
+		l.Cases = append(l.Cases, faultCase)
 	}
 	return l, nil
 }
 
 // phaseStart returns the start of the named phase, or 0 if there is no such phase.
-func window(phases []plan.Phase, name string) int64 {
+func phaseStart(phases []plan.Phase, name string) int64 {
 	for _, p := range phases {
 		if p.Name == name {
 			return int64(p.Start)
@@ -164,16 +164,16 @@ func window(phases []plan.Phase, name string) int64 {
 
 // truthsOf returns the faults that were active, sorted by start time, and the reasons for excluding some from scoring.
 // An excluded fault, or the downtime of a node that exited unexpectedly, is returned as a Truth without a culprit.
-func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
+func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, excluded []string) {
 	leader := leaderAt(events)
 	for _, f := range p.Faults {
-		t := Truth{Fault: f.ID, Kind: f.Kind, Dose: f.Params, Severity: words(f.Params)}
+		t := Truth{Fault: f.ID, Kind: f.Kind, Dose: f.Params, Severity: formatParams(f.Params)}
 		w, _ := templateOf(f, p.Target.Kind)
 		if len(w.culprits) > 0 {
 			t.Culprit = w.culprits[0]
 			t.Also = w.culprits[1:]
 		}
-		bit := run.BitUnmeasured
+		verified := run.BitUnmeasured
 		why := "it was never injected"
 		for _, e := range events {
 			if e.Fault != f.ID {
@@ -182,13 +182,13 @@ func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
 			switch e.Type {
 			case run.FaultFired:
 				t.Start = e.T
-				t.Nodes = blamed(e.Nodes)
+				t.Nodes = nodesToBlame(e.Nodes)
 				t.Role = roleOf(t.Nodes, leader(e.T))
-				if w.shared || t.Role == "cache" { // the cache's delay shows at the cache or at its caller
+				if w.hostWide || t.Role == "cache" { // the cache's delay shows at the cache or at its caller
 					t.Nodes = nil
 				}
 			case run.FaultMeasured:
-				bit = e.Bit
+				verified = e.Bit
 				why = e.Text
 			case run.FaultHealed:
 				t.End = e.T
@@ -196,7 +196,7 @@ func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
 		}
 		switch {
 		case t.Start == 0 || t.End == 0:
-			no = append(no, fmt.Sprintf("%s %s: %s", f.ID, f.Kind, "was not active"))
+			excluded = append(excluded, fmt.Sprintf("%s %s: %s", f.ID, f.Kind, "was not active"))
 			if t.Start > 0 { // the fault never healed, so assume that it lasted until the run ended
 				t.End = int64(p.Phases[len(p.Phases)-1].End)
 				t.Culprit = ""
@@ -204,9 +204,9 @@ func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
 			}
 			continue
 		case t.Culprit == "":
-			no = append(no, fmt.Sprintf("%s %s: the blind test knows no culprit for it", f.ID, f.Kind))
-		case bit != run.BitYes:
-			no = append(no, fmt.Sprintf("%s %s (%s): verified %s: %s", f.ID, f.Kind, t.Severity, bit, why))
+			excluded = append(excluded, fmt.Sprintf("%s %s: the blind test knows no culprit for it", f.ID, f.Kind))
+		case verified != run.BitYes:
+			excluded = append(excluded, fmt.Sprintf("%s %s (%s): verified %s: %s", f.ID, f.Kind, t.Severity, verified, why))
 			t.Culprit = ""
 		}
 		out = append(out, t)
@@ -215,9 +215,9 @@ func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
 		if e.Type != run.NodeExited {
 			continue
 		}
-		until := back(events[i:], e.Node, int64(p.Phases[len(p.Phases)-1].End))
+		until := nextReadyTime(events[i:], e.Node, int64(p.Phases[len(p.Phases)-1].End))
 		if j := slices.IndexFunc(out, func(t Truth) bool {
-			return t.Start-early <= e.T && e.T <= t.End && t.accepts(run.CulpritDown)
+			return t.Start-onsetTolerance <= e.T && e.T <= t.End && t.accepts(run.CulpritDown)
 		}); j >= 0 { // the fault lasts until its node serves again
 			out[j].End = max(out[j].End, until)
 			continue
@@ -225,15 +225,15 @@ func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
 		if d, err := run.Unpack[run.ExitData](e); err != nil || d.Expected {
 			continue
 		}
-		no = append(no, e.Node+" ended by itself")
+		excluded = append(excluded, e.Node+" ended by itself")
 		out = append(out, Truth{Start: e.T, End: until})
 	}
 	slices.SortStableFunc(out, func(a, b Truth) int { return cmp.Compare(a.Start, b.Start) })
-	return out, no
+	return out, excluded
 }
 
 // nextReadyTime returns the time at which the node next became ready, or end if it never did.
-func back(events []run.Event, node string, end int64) int64 {
+func nextReadyTime(events []run.Event, node string, end int64) int64 {
 	for _, e := range events {
 		if e.Type == run.NodeReady && e.Node == node {
 			return e.T
@@ -243,7 +243,7 @@ func back(events []run.Event, node string, end int64) int64 {
 }
 
 // formatParams formats a fault's parameters for people to read.
-func words(p plan.Params) string {
+func formatParams(p plan.Params) string {
 	var b []string
 	for _, name := range p.Names() {
 		v := p[name]
@@ -263,7 +263,7 @@ func words(p plan.Params) string {
 // nodesToBlame returns the nodes that a diagnosis may blame for a fault, given the nodes or links ("from>to") that the
 // fault affected. For links, these are the nodes that all links have in common, so either end of a single link is
 // correct.
-func blamed(places []string) []string {
+func nodesToBlame(places []string) []string {
 	count := map[string]int{}
 	links := 0
 	for _, place := range places {
@@ -309,20 +309,20 @@ func leaderAt(events []run.Event) func(int64) string {
 
 // cleanIntervals divides the fault-free time between start and end into intervals of cleanLength. It fits as many as
 // possible before each fault, counting back from the fault's start.
-func calmOf(truths []Truth, start, end int64) (out [][2]int64) {
+func cleanIntervals(truths []Truth, start, end int64) (out [][2]int64) {
 	free := start
 	cut := func(until int64) {
 		var some [][2]int64
-		for until-stretch >= free {
-			some = append(some, [2]int64{until - stretch, until})
-			until -= stretch
+		for until-cleanLength >= free {
+			some = append(some, [2]int64{until - cleanLength, until})
+			until -= cleanLength
 		}
 		slices.Reverse(some)
 		out = append(out, some...)
 	}
 	for _, t := range truths {
 		cut(t.Start)
-		free = max(free, t.End+after)
+		free = max(free, t.End+recoveryMargin)
 	}
 	cut(end)
 	return out
@@ -330,21 +330,21 @@ func calmOf(truths []Truth, start, end int64) (out [][2]int64) {
 
 // casesOf groups overlapping faults into cases, and measures their client impact. It drops a case that includes a Truth
 // without a culprit.
-func casesOf(dir string, truths []Truth, c *clients) (out []Case) {
+func casesOf(dir string, truths []Truth, c *clientStats) (out []Case) {
 	for i := 0; i < len(truths); {
-		one := Case{Dir: dir, Start: truths[i].Start, End: truths[i].End}
-		for ; i < len(truths) && truths[i].Start < one.End; i++ {
-			one.End = max(one.End, truths[i].End)
-			one.Truths = append(one.Truths, truths[i])
+		group := Case{Dir: dir, Start: truths[i].Start, End: truths[i].End}
+		for ; i < len(truths) && truths[i].Start < group.End; i++ {
+			group.End = max(group.End, truths[i].End)
+			group.Truths = append(group.Truths, truths[i])
 		}
-		if slices.ContainsFunc(one.Truths, func(t Truth) bool { return t.Culprit == "" }) {
+		if slices.ContainsFunc(group.Truths, func(t Truth) bool { return t.Culprit == "" }) {
 			continue
 		}
-		one.Effect = c.effect(one.Start, one.End)
-		for j := range one.Truths {
-			t := &one.Truths[j]
+		group.Effect = c.effect(group.Start, group.End)
+		for j := range group.Truths {
+			t := &group.Truths[j]
 			from, to := t.Start, t.End
-			for k, o := range one.Truths {
+			for k, o := range group.Truths {
 				switch {
 				case k == j:
 				case o.Start > t.Start:
@@ -353,11 +353,11 @@ func casesOf(dir string, truths []Truth, c *clients) (out []Case) {
 					from = max(from, o.End)
 				}
 			}
-			if to-from >= shortest {
+			if to-from >= minImpactInterval {
 				t.Effect = c.effect(from, to)
 			}
 		}
-		out = append(out, one)
+		out = append(out, group)
 	}
 	return out
 }

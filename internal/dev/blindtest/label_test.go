@@ -12,7 +12,7 @@ import (
 
 // generateOps returns one minute of operations at 250 per second. slower returns the factor on each operation's
 // latency. An operation that takes a second or more has an unknown outcome.
-func traffic(slower func(due int64, kind history.Kind) float64) (ops []history.Op) {
+func generateOps(slower func(due int64, kind history.Kind) float64) (ops []history.Op) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for due := int64(0); due < 60*second; due += 4e6 {
 		kind := history.Put
@@ -29,7 +29,7 @@ func traffic(slower func(due int64, kind history.Kind) float64) (ops []history.O
 	return ops
 }
 
-func TestEffectsAreFelt(t *testing.T) {
+func TestEffectDetectsClientImpact(t *testing.T) {
 	fault := func(due int64) bool { return due >= 40*second && due < 45*second }
 	for _, tt := range []struct {
 		name   string
@@ -49,17 +49,17 @@ func TestEffectsAreFelt(t *testing.T) {
 		}, ""},
 		{"slow all the time is usual", func(int64, history.Kind) float64 { return 20 }, ""},
 	} {
-		calm := calmOf([]Truth{{Start: 40 * second, End: 45 * second}}, 4*second, 60*second)
-		got := newClients(traffic(tt.slower), calm).effect(40*second, 45*second)
+		calm := cleanIntervals([]Truth{{Start: 40 * second, End: 45 * second}}, 4*second, 60*second)
+		got := newClientStats(generateOps(tt.slower), calm).effect(40*second, 45*second)
 		if !got.Known || got.Felt != (tt.want != "") || tt.want != "" && got.What != tt.want {
 			t.Errorf("%s: %+v, want %q", tt.name, got, tt.want)
 		}
 	}
 }
 
-func TestAStallInTheOnlyCleanInterval(t *testing.T) {
+func TestStallIsDetectedInTheOnlyCleanInterval(t *testing.T) {
 	for factor, want := range map[float64]bool{1: false, 3: false, 100: true} {
-		c := newClients(traffic(func(due int64, _ history.Kind) float64 {
+		c := newClientStats(generateOps(func(due int64, _ history.Kind) float64 {
 			return 1 + (factor-1)*float64(btoi(due >= 3*second && due < 3*second+second/2))
 		}), [][2]int64{{2 * second, 6 * second}})
 		if got := c.stalled(2*second, 6*second); got != want {
@@ -68,20 +68,20 @@ func TestAStallInTheOnlyCleanInterval(t *testing.T) {
 	}
 }
 
-func TestCalmIsWhereNoFaultIs(t *testing.T) {
-	got := calmOf([]Truth{{Start: 14 * second, End: 19 * second}, {Start: 16 * second, End: 21 * second}, {Start: 26 * second, End: 30 * second}}, 4*second, 41*second)
+func TestCleanIntervalsExcludeFaults(t *testing.T) {
+	got := cleanIntervals([]Truth{{Start: 14 * second, End: 19 * second}, {Start: 16 * second, End: 21 * second}, {Start: 26 * second, End: 30 * second}}, 4*second, 41*second)
 	want := [][2]int64{{6 * second, 10 * second}, {10 * second, 14 * second}, {33 * second, 37 * second}, {37 * second, 41 * second}}
 	if !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
 }
 
-func TestEachOfTwoFaultsIsFeltAlone(t *testing.T) {
+func TestImpactOfOverlappingFaultsIsMeasuredSeparately(t *testing.T) {
 	slower := func(due int64, _ history.Kind) float64 {
 		return 1 + 9*float64(btoi(due >= 40*second && due < 45*second))
 	}
 	truths := []Truth{{Culprit: "disk", Start: 40 * second, End: 45 * second}, {Culprit: "cpu", Start: 42 * second, End: 47 * second}}
-	cases := casesOf("", truths, newClients(traffic(slower), calmOf(truths, 4*second, 60*second)))
+	cases := casesOf("", truths, newClientStats(generateOps(slower), cleanIntervals(truths, 4*second, 60*second)))
 	if len(cases) != 1 || !cases[0].Effect.Felt || !cases[0].Truths[0].Effect.Felt || cases[0].Truths[1].Effect.Felt || !cases[0].Truths[1].Effect.Known {
 		t.Errorf("%+v; want one case in which only the first fault is felt", cases)
 	}
@@ -89,7 +89,7 @@ func TestEachOfTwoFaultsIsFeltAlone(t *testing.T) {
 
 // A node that exited unexpectedly is missing until it serves again. No generated fault explains that time, so it must
 // be excluded from scoring.
-func TestTimeWithoutANodeIsNoCase(t *testing.T) {
+func TestUnexpectedNodeDowntimeIsExcludedFromScoring(t *testing.T) {
 	p := &plan.Plan{Phases: []plan.Phase{{Name: "baseline", End: 60e9}}}
 	ended := func(expected bool) run.Event {
 		return run.Event{T: 20 * second, Type: run.NodeExited, Node: "n3", Data: run.Pack(run.ExitData{Expected: expected, Code: 2})}

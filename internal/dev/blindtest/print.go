@@ -18,10 +18,10 @@ func (s *Score) Print(out io.Writer, title string) {
 	fmt.Fprintf(out, "\n%s\n", title)
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	rows := slices.Clone(run.Culprits)
-	for _, c := range setups {
+	for _, c := range causeSetups {
 		rows = append(rows, c.Name)
 	}
-	rows = append(rows, rowUnfelt, rowClean)
+	rows = append(rows, rowNoImpact, rowClean)
 	columns := append(slices.Clone(run.Culprits), answerOther, answerNone, answerHidden, answerUnclear)
 	columns = slices.DeleteFunc(columns, func(c string) bool { // drop the answers that were never given
 		return !slices.ContainsFunc(rows, func(r string) bool { return s.Matrix[r][c] > 0 })
@@ -57,12 +57,12 @@ func (s *Score) Print(out io.Writer, title string) {
 	line("another culprit named, instead or in addition", s.Beside)
 	line("onset, median error", fmt.Sprintf("%.2f s (n=%d)", stats.Median(s.Onsets), len(s.Onsets)))
 	if len(s.Shares) > 0 {
-		most := stats.Ratio{N: len(s.Shares)}
+		mostlyExplained := stats.Ratio{N: len(s.Shares)}
 		for _, share := range s.Shares {
-			most.Hits += btoi(share >= 0.9)
+			mostlyExplained.Hits += btoi(share >= 0.9)
 		}
 		line("share of the slowdown explained, median", fmt.Sprintf("%.0f %%", 100*stats.Median(s.Shares)))
-		line("  90 % or more", most)
+		line("  90 % or more", mostlyExplained)
 	}
 	line("pairs, both found", s.Pairs)
 	line("pairs, at least one found", s.Either)
@@ -97,14 +97,14 @@ func PrintDoses(out io.Writer, all []Labels) {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "CULPRIT\tFAULT\tROLE\tNODES\tIMPACT\tSLOWDOWN\tINTENSITY\tRUN")
 	for _, d := range doses {
-		felt := "no"
+		impact := "no"
 		switch {
 		case !d.Effect.Known:
-			felt = "?"
+			impact = "?"
 		case d.Effect.Felt:
-			felt = d.Effect.What
+			impact = d.Effect.What
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%.1fx\t%s\t%s %s\n", d.Culprit, d.Kind, d.Role, d.nodes, felt, d.Effect.Slow, d.Severity, d.dir, d.Fault)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%.1fx\t%s\t%s %s\n", d.Culprit, d.Kind, d.Role, d.nodes, impact, d.Effect.Slow, d.Severity, d.dir, d.Fault)
 	}
 	_ = w.Flush()
 	for _, l := range all {

@@ -29,7 +29,7 @@ func Again(out io.Writer, dirs []string, diagnose Diagnose) error {
 	var all []Labels
 	var errs []error
 	for _, dir := range dirs {
-		l, err := one(dir, diagnose, &glass, &black, &rival)
+		l, err := scoreRun(dir, diagnose, &glass, &black, &rival)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", dir, err))
 			continue
@@ -54,9 +54,9 @@ func Again(out io.Writer, dirs []string, diagnose Diagnose) error {
 }
 
 // scoreRun diagnoses the run in dir, writes the diagnoses there, and adds the run to the three scores.
-func one(dir string, diagnose Diagnose, glass, black, rival *Score) (Labels, error) {
+func scoreRun(dir string, diagnose Diagnose, glass, black, rival *Score) (Labels, error) {
 	fsys := os.DirFS(dir)
-	said := map[string]run.Diagnosis{}
+	diagnoses := map[string]run.Diagnosis{}
 	for _, name := range []string{GlassFile, BlackFile} {
 		if diagnose == nil {
 			break
@@ -72,15 +72,15 @@ func one(dir string, diagnose Diagnose, glass, black, rival *Score) (Labels, err
 		if err := os.WriteFile(filepath.Join(dir, name), append(b, '\n'), 0o644); err != nil {
 			return Labels{}, err
 		}
-		said[name] = d
+		diagnoses[name] = d
 	}
 	l, err := Label(fsys, dir) // read the ground truth only after the diagnoses are written
 	if err != nil {
 		return l, err
 	}
 	if diagnose != nil {
-		glass.Add(l, said[GlassFile])
-		black.Add(l, said[BlackFile])
+		glass.Add(l, diagnoses[GlassFile])
+		black.Add(l, diagnoses[BlackFile])
 	}
 	r, err := NewRival(fsys)
 	if err != nil {

@@ -20,13 +20,13 @@ const (
 
 // Rows of the confusion matrix for the cases without a culprit.
 const (
-	rowClean  = "clean"
-	rowUnfelt = "unfelt" // a fault without client impact
+	rowClean    = "clean"
+	rowNoImpact = "unfelt" // a fault without client impact
 )
 
 // onsetTolerance is how long before a fault a slowdown may begin and still be attributed to the fault. It is the width
 // of the time windows that a diagnosis compares.
-const early = second
+const onsetTolerance = second
 
 // A Score is the accuracy of the diagnoses of some runs.
 type Score struct {
@@ -63,25 +63,25 @@ func (s *Score) Add(l Labels, d run.Diagnosis) {
 		s.addCause(l, d)
 	}
 	for _, c := range l.Cases {
-		s.addCase(l, c, within(d, c.Start-early, c.End))
+		s.addCase(l, c, slowdownsOverlapping(d, c.Start-onsetTolerance, c.End))
 	}
 	for _, c := range l.Clean {
-		slow := within(d, c.Start, c.End)
+		slowdowns := slowdownsOverlapping(d, c.Start, c.End)
 		// Ignore a slowdown that only spills over from before the interval, or that begins in its last second and
 		// continues after it.
-		slow = slices.DeleteFunc(slow, func(t run.SlowTime) bool {
+		slowdowns = slices.DeleteFunc(slowdowns, func(t run.SlowTime) bool {
 			return t.Start < c.Start && t.End < c.Start+second || t.End > c.End && t.Start > c.End-second
 		})
-		a := answerOf(slow)
+		a := answerOf(slowdowns)
 		if c.Effect.Felt {
 			s.Other.Add(a.suspects != nil)
 			continue
 		}
-		s.Blamed.Add(a.word != answerNone)
-		s.count(rowClean, a.word)
-		s.calibrate(a, false)
-		if a.word != answerNone {
-			s.wrong(l.Dir, c.Start, c.End, "clean", a)
+		s.Blamed.Add(a.label != answerNone)
+		s.count(rowClean, a.label)
+		s.countByConfidence(a, false)
+		if a.label != answerNone {
+			s.addWrong(l.Dir, c.Start, c.End, "clean", a)
 		}
 	}
 }
@@ -89,32 +89,32 @@ func (s *Score) Add(l Labels, d run.Diagnosis) {
 // addCause scores the bottleneck of a store that is slow from the start, and otherwise the slowdown.
 func (s *Score) addCause(l Labels, d run.Diagnosis) {
 	c := l.Cause
-	a := answerOf(within(d, c.Start-early, c.End))
+	a := answerOf(slowdownsOverlapping(d, c.Start-onsetTolerance, c.End))
 	if c.Throughout {
 		a = bottleneckOf(d)
 	}
-	ok := a.word == c.Culprit ||
-		a.word == c.After && slices.ContainsFunc(a.suspects, func(x run.Suspect) bool { return x.Culprit == c.Culprit })
-	s.count(c.Name, a.word)
+	ok := a.label == c.Culprit ||
+		a.label == c.After && slices.ContainsFunc(a.suspects, func(x run.Suspect) bool { return x.Culprit == c.Culprit })
+	s.count(c.Name, a.label)
 	s.Causes.Add(ok)
-	s.calibrate(a, ok)
-	s.Misled.Add(!ok && a.word != c.After && a.certain())
+	s.countByConfidence(a, ok)
+	s.Misled.Add(!ok && a.label != c.After && a.certain())
 	if !ok {
-		s.wrong(l.Dir, c.Start, c.End, fmt.Sprintf("%s by %s on %s: %s", c.Culprit, c.Name, l.Target, c.Impact), a)
+		s.addWrong(l.Dir, c.Start, c.End, fmt.Sprintf("%s by %s on %s: %s", c.Culprit, c.Name, l.Target, c.Impact), a)
 	}
 }
 
 func (s *Score) addCase(l Labels, c Case, slow []run.SlowTime) {
 	a := answerOf(slow)
-	felt := slices.DeleteFunc(slices.Clone(c.Truths), func(t Truth) bool { return !t.Effect.Felt })
+	withImpact := slices.DeleteFunc(slices.Clone(c.Truths), func(t Truth) bool { return !t.Effect.Felt })
 	switch {
-	case len(c.Truths) > 1 && len(felt) < 2: // a fault without client impact cannot be found, so the pair is not scored
+	case len(c.Truths) > 1 && len(withImpact) < 2: // a fault without client impact cannot be found, so the pair is not scored
 		return
 	case len(c.Truths) > 1:
 		found := 0
-		parts := partsOf(c.Truths)
+		parts := impactShares(c.Truths)
 		for j, t := range c.Truths {
-			i := slices.IndexFunc(a.suspects, t.is)
+			i := slices.IndexFunc(a.suspects, t.matches)
 			if i < 0 {
 				continue
 			}
@@ -126,25 +126,25 @@ func (s *Score) addCase(l Labels, c Case, slow []run.SlowTime) {
 		s.Pairs.Add(found == len(c.Truths))
 		s.Either.Add(found > 0)
 		if found < len(c.Truths) {
-			s.wrong(l.Dir, c.Start, c.End, c.String(), a)
+			s.addWrong(l.Dir, c.Start, c.End, c.String(), a)
 		}
 		return
 	case !c.Effect.Felt:
-		ok := a.word == answerNone || a.word == answerHidden
+		ok := a.label == answerNone || a.label == answerHidden
 		s.Unfelt.Add(ok)
-		s.count(rowUnfelt, a.word)
-		if !ok && !c.Truths[0].is(a.first()) {
-			s.wrong(l.Dir, c.Start, c.End, c.String(), a)
+		s.count(rowNoImpact, a.label)
+		if !ok && !c.Truths[0].matches(a.firstSuspect()) {
+			s.addWrong(l.Dir, c.Start, c.End, c.String(), a)
 		}
 		return
 	}
 	t := c.Truths[0]
-	s.count(t.Culprit, a.word)
-	culprit := t.accepts(a.word)
-	node := culprit && t.is(a.first())
+	s.count(t.Culprit, a.label)
+	culprit := t.accepts(a.label)
+	node := culprit && t.matches(a.firstSuspect())
 	group := l.Target
 	s.Misled.Add(!node && a.certain())
-	s.calibrate(a, node)
+	s.countByConfidence(a, node)
 	if s.Groups[group] == nil {
 		s.Groups[group] = &Tally{}
 	}
@@ -152,21 +152,21 @@ func (s *Score) addCase(l Labels, c Case, slow []run.SlowTime) {
 		of.Culprit.Add(culprit)
 		of.Node.Add(node)
 	}
-	s.Beside.Add(slices.ContainsFunc(a.suspects, func(x run.Suspect) bool { return !t.is(x) }))
+	s.Beside.Add(slices.ContainsFunc(a.suspects, func(x run.Suspect) bool { return !t.matches(x) }))
 	if node {
-		s.Onsets = append(s.Onsets, math.Abs(float64(a.first().Onset-t.Start))/1e9)
-		if share := a.first().Share; share != nil && len(a.suspects) == 1 {
+		s.Onsets = append(s.Onsets, math.Abs(float64(a.firstSuspect().Onset-t.Start))/1e9)
+		if share := a.firstSuspect().Share; share != nil && len(a.suspects) == 1 {
 			s.Shares = append(s.Shares, *share)
 		}
 	} else {
-		s.wrong(l.Dir, c.Start, c.End, c.String(), a)
+		s.addWrong(l.Dir, c.Start, c.End, c.String(), a)
 	}
 }
 
 // impactShares returns each fault's share of the added median latency, measured while the fault was the only active
 // one. It uses reads or writes, whichever slowed down more. It returns nil if a fault was not alone for long enough, or
 // if no latency was added.
-func partsOf(faults []Truth) []float64 {
+func impactShares(faults []Truth) []float64 {
 	sum := map[string]float64{}
 	for _, t := range faults {
 		if !t.Effect.Known {
@@ -192,8 +192,8 @@ func partsOf(faults []Truth) []float64 {
 
 // countByConfidence records whether an answer was right under its confidence level, if it names a culprit with a
 // confidence.
-func (s *Score) calibrate(a answer, right bool) {
-	if first := a.first(); first.Culprit == a.word && first.Confidence > 0 {
+func (s *Score) countByConfidence(a answer, right bool) {
+	if first := a.firstSuspect(); first.Culprit == a.label && first.Confidence > 0 {
 		level := s.Levels[first.Confidence]
 		level.Add(right)
 		s.Levels[first.Confidence] = level
@@ -207,8 +207,8 @@ func (s *Score) count(row, column string) {
 	s.Matrix[row][column]++
 }
 
-func (s *Score) wrong(dir string, start, end int64, truth string, a answer) {
-	text := fmt.Sprintf("%s at %.1f to %.1f s\n    is    %s\n    said  %s", dir, float64(start)/1e9, float64(end)/1e9, truth, a.word)
+func (s *Score) addWrong(dir string, start, end int64, truth string, a answer) {
+	text := fmt.Sprintf("%s at %.1f to %.1f s\n    is    %s\n    said  %s", dir, float64(start)/1e9, float64(end)/1e9, truth, a.label)
 	for i, p := range a.suspects {
 		text += fmt.Sprintf("\n          %d. %s@%s since %.1f s, confidence %.2f: %s", i+1, p.Culprit, p.Node, float64(p.Onset)/1e9, p.Confidence, strings.Join(p.Evidence, "; "))
 	}
@@ -233,12 +233,12 @@ func (t Truth) accepts(culprit string) bool {
 }
 
 // matches reports whether a suspect names a correct culprit and node for this fault.
-func (t Truth) is(s run.Suspect) bool {
+func (t Truth) matches(s run.Suspect) bool {
 	return t.accepts(s.Culprit) && (t.Nodes == nil || slices.Contains(t.Nodes, s.Node))
 }
 
 // slowdownsOverlapping returns the diagnosed slowdowns that overlap an interval, with the largest overlap first.
-func within(d run.Diagnosis, start, end int64) (out []run.SlowTime) {
+func slowdownsOverlapping(d run.Diagnosis, start, end int64) (out []run.SlowTime) {
 	overlap := func(t run.SlowTime) int64 { return min(t.End, end) - max(t.Start, start) }
 	for _, t := range d.Slow {
 		if overlap(t) > 0 {
@@ -251,11 +251,11 @@ func within(d run.Diagnosis, start, end int64) (out []run.SlowTime) {
 
 // An answer is the result of a diagnosis for one case.
 type answer struct {
-	word     string        // the first suspect's culprit, or "none", "hidden" or "unclear"
+	label    string        // the first suspect's culprit, or "none", "hidden" or "unclear"
 	suspects []run.Suspect // the suspects of all slowdowns that overlap the case
 }
 
-func (a answer) first() run.Suspect {
+func (a answer) firstSuspect() run.Suspect {
 	if len(a.suspects) == 0 {
 		return run.Suspect{}
 	}
@@ -264,14 +264,14 @@ func (a answer) first() run.Suspect {
 
 func answerOf(slow []run.SlowTime) answer {
 	if len(slow) == 0 {
-		return answer{word: answerNone}
+		return answer{label: answerNone}
 	}
-	a := answer{word: string(slow[0].Answer)}
+	a := answer{label: string(slow[0].Answer)}
 	for _, t := range slow {
 		a.suspects = append(a.suspects, t.Suspects...)
 	}
 	if w := slow[0].Answer; (w == run.Named || w == run.Several) && len(slow[0].Suspects) > 0 {
-		a.word = slow[0].Suspects[0].Culprit
+		a.label = slow[0].Suspects[0].Culprit
 	}
 	return a
 }
@@ -279,14 +279,14 @@ func answerOf(slow []run.SlowTime) answer {
 // certain reports whether the answer names a culprit as certain: with a confidence of at least 0.9, or without stating
 // a confidence.
 func (a answer) certain() bool {
-	s := a.first()
-	return s.Culprit == a.word && (s.Confidence >= 0.9 || s.Confidence == 0)
+	s := a.firstSuspect()
+	return s.Culprit == a.label && (s.Confidence >= 0.9 || s.Confidence == 0)
 }
 
 func bottleneckOf(d run.Diagnosis) answer {
 	b := d.Bottleneck
 	if b == nil || b.Culprit == run.CulpritUnknown {
-		return answer{word: answerUnclear}
+		return answer{label: answerUnclear}
 	}
 	return answer{b.Culprit, []run.Suspect{{Culprit: b.Culprit, Node: b.Node, Evidence: b.Evidence}}}
 }

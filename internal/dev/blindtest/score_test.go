@@ -10,7 +10,7 @@ import (
 	"brownout/internal/stats"
 )
 
-func TestLinksAreToBlameOnTheNodeTheyShare(t *testing.T) {
+func TestLinkFaultsAreBlamedOnTheirCommonNode(t *testing.T) {
 	for _, tt := range []struct{ places, want []string }{
 		{[]string{"n2"}, []string{"n2"}},
 		{[]string{"n1>n2", "n1>n3"}, []string{"n1"}},
@@ -19,14 +19,14 @@ func TestLinksAreToBlameOnTheNodeTheyShare(t *testing.T) {
 		{[]string{"n1>client"}, []string{"n1"}},
 		{[]string{"n1>cache"}, []string{"cache", "n1"}},
 	} {
-		if got := blamed(tt.places); !slices.Equal(got, tt.want) {
+		if got := nodesToBlame(tt.places); !slices.Equal(got, tt.want) {
 			t.Errorf("blamed(%v) = %v, want %v", tt.places, got, tt.want)
 		}
 	}
 }
 
 // diagnosisOf returns a diagnosis with one slowdown from start to end, in seconds.
-func said(start, end float64, answer run.Answer, suspects ...run.Suspect) run.Diagnosis {
+func diagnosisOf(start, end float64, answer run.Answer, suspects ...run.Suspect) run.Diagnosis {
 	return run.Diagnosis{Slow: []run.SlowTime{{Start: int64(start * 1e9), End: int64(end * 1e9), Answer: answer, Suspects: suspects}}}
 }
 
@@ -35,17 +35,17 @@ func suspect(culprit, node string) run.Suspect {
 }
 
 func TestAnswersAreScored(t *testing.T) {
-	felt := Effect{Known: true, Felt: true, What: "p50(put)", Times: 3}
-	disk := Truth{Culprit: "disk", Role: "leader", Nodes: []string{"n1"}, Start: 20e9, End: 25e9, Effect: felt}
-	cpu := Truth{Culprit: "cpu", Role: "follower", Nodes: []string{"n2"}, Start: 22e9, End: 27e9, Effect: felt}
+	impact := Effect{Known: true, Felt: true, What: "p50(put)", Times: 3}
+	disk := Truth{Culprit: "disk", Role: "leader", Nodes: []string{"n1"}, Start: 20e9, End: 25e9, Effect: impact}
+	cpu := Truth{Culprit: "cpu", Role: "follower", Nodes: []string{"n2"}, Start: 22e9, End: 27e9, Effect: impact}
 	weak := cpu
 	weak.Effect = Effect{Known: true}
-	one := Labels{Nodes: 3, Cases: []Case{{Start: 20e9, End: 25e9, Truths: []Truth{disk}, Effect: felt}}}
-	unfelt := Labels{Nodes: 3, Cases: []Case{{Start: 20e9, End: 25e9, Truths: []Truth{weak}, Effect: weak.Effect}}}
-	pair := Labels{Nodes: 3, Cases: []Case{{Start: 20e9, End: 27e9, Truths: []Truth{disk, cpu}, Effect: felt}}}
-	half := Labels{Nodes: 3, Cases: []Case{{Start: 20e9, End: 27e9, Truths: []Truth{disk, weak}, Effect: felt}}}
+	one := Labels{Nodes: 3, Cases: []Case{{Start: 20e9, End: 25e9, Truths: []Truth{disk}, Effect: impact}}}
+	noImpact := Labels{Nodes: 3, Cases: []Case{{Start: 20e9, End: 25e9, Truths: []Truth{weak}, Effect: weak.Effect}}}
+	pair := Labels{Nodes: 3, Cases: []Case{{Start: 20e9, End: 27e9, Truths: []Truth{disk, cpu}, Effect: impact}}}
+	half := Labels{Nodes: 3, Cases: []Case{{Start: 20e9, End: 27e9, Truths: []Truth{disk, weak}, Effect: impact}}}
 	clean := Labels{Clean: []Clean{{Start: 10e9, End: 14e9}}}
-	shaken := Labels{Clean: []Clean{{Start: 10e9, End: 14e9, Effect: felt}}}
+	disturbed := Labels{Clean: []Clean{{Start: 10e9, End: 14e9, Effect: impact}}}
 	slow := Labels{Cause: &CauseCase{Cause: Cause{Culprit: "disk", Throughout: true}}}
 	replay := Labels{Cause: &CauseCase{Cause: Cause{Culprit: "recovery", After: "down"}, Start: 5e9, End: 8e9}}
 	bottleneck := func(culprit string) run.Diagnosis {
@@ -54,101 +54,101 @@ func TestAnswersAreScored(t *testing.T) {
 	causes := func(s *Score) stats.Ratio { return s.Causes }
 	misled := func(s *Score) stats.Ratio { return s.Misled }
 	for _, tt := range []struct {
-		name string
-		is   Labels
-		said run.Diagnosis
-		want func(*Score) stats.Ratio
-		hit  int
-		of   int
+		name      string
+		labels    Labels
+		diagnosis run.Diagnosis
+		want      func(*Score) stats.Ratio
+		hit       int
+		total     int
 	}{
 		{
-			"the right culprit and node", one, said(20, 25, run.Named, suspect("disk", "n1")),
+			"the right culprit and node", one, diagnosisOf(20, 25, run.Named, suspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Single.Node }, 1, 1,
 		},
 		{
-			"another node", one, said(20, 25, run.Named, suspect("disk", "n2")),
+			"another node", one, diagnosisOf(20, 25, run.Named, suspect("disk", "n2")),
 			func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1,
 		},
 		{
-			"another node, but the culprit is right", one, said(20, 25, run.Named, suspect("disk", "n2")),
+			"another node, but the culprit is right", one, diagnosisOf(20, 25, run.Named, suspect("disk", "n2")),
 			func(s *Score) stats.Ratio { return s.Single.Culprit }, 1, 1,
 		},
-		{"right in the second place is wrong", one, said(20, 25, run.Named, suspect("cpu", "n1"),
+		{"right in the second place is wrong", one, diagnosisOf(20, 25, run.Named, suspect("cpu", "n1"),
 			suspect("disk", "n1")), func(s *Score) stats.Ratio { return s.Single.Culprit }, 0, 1},
 		{
-			"hidden where clients felt it", one, said(20, 25, run.Hidden, suspect("disk", "n1")),
+			"hidden where clients felt it", one, diagnosisOf(20, 25, run.Hidden, suspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1,
 		},
 		{"nothing said", one, run.Diagnosis{}, func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1},
 		{
-			"at another time", one, said(30, 35, run.Named, suspect("disk", "n1")),
+			"at another time", one, diagnosisOf(30, 35, run.Named, suspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Single.Node }, 0, 1,
 		},
 		{
-			"hidden where nobody felt it", unfelt, said(20, 25, run.Hidden, suspect("cpu", "n2")),
+			"hidden where nobody felt it", noImpact, diagnosisOf(20, 25, run.Hidden, suspect("cpu", "n2")),
 			func(s *Score) stats.Ratio { return s.Unfelt }, 1, 1,
 		},
 		{
-			"named where nobody felt it", unfelt, said(20, 25, run.Named, suspect("cpu", "n2")),
+			"named where nobody felt it", noImpact, diagnosisOf(20, 25, run.Named, suspect("cpu", "n2")),
 			func(s *Score) stats.Ratio { return s.Unfelt }, 0, 1,
 		},
 		{
-			"both of a pair", pair, said(20, 27, run.Several, suspect("cpu", "n2"), suspect("disk", "n1")),
+			"both of a pair", pair, diagnosisOf(20, 27, run.Several, suspect("cpu", "n2"), suspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Pairs }, 1, 1,
 		},
 		{
-			"one of a pair", pair, said(20, 27, run.Named, suspect("disk", "n1")),
+			"one of a pair", pair, diagnosisOf(20, 27, run.Named, suspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Pairs }, 0, 1,
 		},
 		{
-			"half a pair cannot be found", half, said(20, 27, run.Named, suspect("disk", "n1")),
+			"half a pair cannot be found", half, diagnosisOf(20, 27, run.Named, suspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Pairs }, 0, 0,
 		},
 		{
-			"blame in a calm time", clean, said(11, 12, run.Named, suspect("disk", "n1")),
+			"blame in a calm time", clean, diagnosisOf(11, 12, run.Named, suspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Blamed }, 1, 1,
 		},
 		{
-			"hidden blame is blame", clean, said(11, 12, run.Hidden, suspect("disk", "n1")),
+			"hidden blame is blame", clean, diagnosisOf(11, 12, run.Hidden, suspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Blamed }, 1, 1,
 		},
 		{
-			"an unexplained slowdown is a false positive", clean, said(11, 12, run.Unclear),
+			"an unexplained slowdown is a false positive", clean, diagnosisOf(11, 12, run.Unclear),
 			func(s *Score) stats.Ratio { return s.Blamed }, 1, 1,
 		},
-		{"a wrong culprit misleads", one, said(20, 25, run.Named, suspect("cpu", "n1")), misled, 1, 1},
-		{"an unclear answer does not", one, said(20, 25, run.Unclear), misled, 0, 1},
+		{"a wrong culprit misleads", one, diagnosisOf(20, 25, run.Named, suspect("cpu", "n1")), misled, 1, 1},
+		{"an unclear answer does not", one, diagnosisOf(20, 25, run.Unclear), misled, 0, 1},
 		{"the bottleneck of a slow store", slow, bottleneck("disk"), causes, 1, 1},
 		{"another bottleneck", slow, bottleneck("cpu"), causes, 0, 1},
 		{"an unknown bottleneck misleads nobody", slow, bottleneck(run.CulpritUnknown), misled, 0, 1},
-		{"down, then recovery", replay, said(5, 8, run.Several, suspect("down", "n1"), suspect("recovery", "n1")), causes, 1, 1},
-		{"down alone", replay, said(5, 8, run.Named, suspect("down", "n1")), causes, 0, 1},
+		{"down, then recovery", replay, diagnosisOf(5, 8, run.Several, suspect("down", "n1"), suspect("recovery", "n1")), causes, 1, 1},
+		{"down alone", replay, diagnosisOf(5, 8, run.Named, suspect("down", "n1")), causes, 0, 1},
 		{
-			"the end of what was before", clean, said(5, 10.5, run.Named, suspect("disk", "n1")),
+			"the end of what was before", clean, diagnosisOf(5, 10.5, run.Named, suspect("disk", "n1")),
 			func(s *Score) stats.Ratio { return s.Blamed }, 0, 1,
 		},
 		{
-			"slow for another reason is no clean case", shaken, said(11, 12, run.Named, suspect("cpu", "n1")),
+			"slow for another reason is no clean case", disturbed, diagnosisOf(11, 12, run.Named, suspect("cpu", "n1")),
 			func(s *Score) stats.Ratio { return s.Blamed }, 0, 0,
 		},
 	} {
 		var s Score
-		s.Add(tt.is, tt.said)
-		if got := tt.want(&s); got != (stats.Ratio{Hits: tt.hit, N: tt.of}) {
-			t.Errorf("%s: %d of %d, want %d of %d", tt.name, got.Hits, got.N, tt.hit, tt.of)
+		s.Add(tt.labels, tt.diagnosis)
+		if got := tt.want(&s); got != (stats.Ratio{Hits: tt.hit, N: tt.total}) {
+			t.Errorf("%s: %d of %d, want %d of %d", tt.name, got.Hits, got.N, tt.hit, tt.total)
 		}
 	}
 	var s Score
 	disk.Effect.Lost, cpu.Effect.Lost = map[string]float64{"put": 3e6}, map[string]float64{"put": 1e6, "get": 2e6}
 	a, b := suspect("disk", "n1"), suspect("cpu", "n2")
 	a.Share, b.Share = new(0.5), new(0.25)
-	s.Add(Labels{Nodes: 3, Cases: []Case{{Start: 20e9, End: 27e9, Truths: []Truth{disk, cpu}, Effect: felt}}}, said(20, 27, run.Several, a, b))
+	s.Add(Labels{Nodes: 3, Cases: []Case{{Start: 20e9, End: 27e9, Truths: []Truth{disk, cpu}, Effect: impact}}}, diagnosisOf(20, 27, run.Several, a, b))
 	if !slices.Equal(s.Parts, []float64{0.25, 0}) {
 		t.Errorf("shares of a pair are off by %v, want 0.25 and 0", s.Parts)
 	}
 	s = Score{}
-	s.Add(one, said(20, 25, run.Named, suspect("disk", "n1")))
-	s.Add(one, said(20, 25, run.Named, suspect("gc", "n1")))
+	s.Add(one, diagnosisOf(20, 25, run.Named, suspect("disk", "n1")))
+	s.Add(one, diagnosisOf(20, 25, run.Named, suspect("gc", "n1")))
 	if len(s.Onsets) != 1 || math.Abs(s.Onsets[0]-0.3) > 1e-9 || s.Matrix["disk"]["gc"] != 1 || len(s.Wrong) != 1 || !strings.Contains(s.Wrong[0], "gc@n1") {
 		t.Errorf("onsets %v, matrix %v, wrong %q", s.Onsets, s.Matrix, s.Wrong)
 	}
