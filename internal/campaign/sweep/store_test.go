@@ -16,7 +16,7 @@ import (
 )
 
 // TestKilledSweepResumesToTheSameTable kills a sweep at ten random moments and restarts it each time.
-func TestAKilledSweepEndsWithTheSameTable(t *testing.T) {
+func TestSweepResumesAfterKillToTheSameTable(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
