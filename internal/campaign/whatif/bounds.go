@@ -6,8 +6,9 @@ import (
 	"brownout/internal/run"
 )
 
-// An added delay can push a busy resource into queueing, so its response overstates what a faster resource would gain.
-// Two measurements bound a share that rests on such a response alone.
+// An added delay can push a busy resource into queueing, so the response to the delay overstates what a faster resource
+// would gain. This file bounds such extrapolated shares with two direct measurements: CPU time, and the effect of
+// removing another resource's cost.
 
 // boundByCPUTime limits the share of a CPU to the time that its nodes ran during a request: the request's own CPU time,
 // and that of the other requests meanwhile. A closed loop's time per operation already includes those.
@@ -22,7 +23,7 @@ func (r *record) boundByCPUTime(out *Resource, t trials, m goal, baseline float6
 	}
 	most := float64(*out.Cost) * requests / length
 	if m.Name != throughput {
-		// The metric's operations may cause all of the CPU time.
+		// In the worst case, the metric's operations cause all of the CPU time.
 		most += float64(*out.Cost) / m.shareOf(&r.plan) / baseline
 	}
 	out.boundBy(most, "the CPU time that it uses meanwhile")
@@ -39,20 +40,21 @@ func boundByRemovals(all []Resource) {
 	}
 }
 
-// A bound is an upper limit of a share. The zero bound is none.
+// A shareBound is an upper limit on a resource's share, with the reason for it. The zero value means no limit.
 type bound struct {
 	most float64
 	why  string
 }
 
+// boundBy records an upper limit on the resource's share, unless it already has a lower one.
 func (r *Resource) boundBy(most float64, why string) {
 	if r.bound.why == "" || most < r.bound.most {
 		r.bound = bound{unit(most), why}
 	}
 }
 
-// applyBound lowers the interval of an extrapolated share to its bound. A response above the bound says little about
-// the share, which is then the middle of that interval.
+// applyBound caps the confidence interval of an extrapolated share at its bound. An estimate above the bound is
+// unreliable, so it is replaced by the middle of the capped interval.
 func (r *Resource) applyBound() {
 	most := r.bound.most
 	if r.bound.why == "" || r.Share == nil || r.Removed != nil || r.Interval.High <= most {

@@ -8,8 +8,8 @@ import (
 	"brownout/internal/stats"
 )
 
-// sampleLate is how long after a slice a sample still ends it. Counters are sampled every 200 ms, and the shortest
-// slice must have two samples even if the ticks fall on its ends.
+// sampleGrace is how long after the end of a slice a sample still counts as its last one. Counters are sampled every
+// 200 ms, and the shortest slice must have two samples even if the ticks fall on its ends.
 const sampleLate = 20 * time.Millisecond
 
 // cost returns what a resource cost in some slices, in nanoseconds, as the telemetry measured it: the latency of an
@@ -46,7 +46,7 @@ func (r *record) linkLatency(from, to string, in []*slice) (float64, bool) {
 	var all []float64
 	for _, s := range in {
 		for _, p := range r.samples(seriesKey{from, run.LinkSource, run.MetricName(run.LinkTime, to)}, s.from, s.to) {
-			// A sample has the probe of the previous tick, which may be from the previous slice.
+			// A sample reports the probe of the previous tick, which may have been sent in the previous slice.
 			if p.t-int64(p.v) >= s.from+int64(settle)/2 {
 				all = append(all, p.v)
 			}
@@ -55,8 +55,9 @@ func (r *record) linkLatency(from, to string, in []*slice) (float64, bool) {
 	return stats.Median(all), len(all) > 0
 }
 
-// fsyncLatency is the median over the slices of the mean in each. Tracepoints time the whole call. slowfs is the
-// fallback: it does not see the time in which the kernel flushes pages to it and wakes the caller.
+// fsyncLatency returns the median, over the slices, of a node's mean fsync latency in each. It prefers kernel
+// tracepoints, which time the whole call. The fallback is slowfs, which does not see the time in which the kernel
+// flushes pages to it and wakes the caller.
 func (r *record) fsyncLatency(node string, in []*slice) (float64, bool) {
 	calls := seriesKey{node, run.KernelSource, run.KernelSyncs}
 	total := seriesKey{node, run.KernelSource, run.KernelSync}
@@ -75,6 +76,7 @@ func (r *record) fsyncLatency(node string, in []*slice) (float64, bool) {
 	return stats.Median(all), len(all) > 0
 }
 
+// perRequest returns the increase of a node's cgroup counter in the slices, divided by the completed requests.
 func (r *record) perRequest(node, counter string, in []*slice) (float64, bool) {
 	sum := 0.0
 	requests := 0
@@ -86,7 +88,8 @@ func (r *record) perRequest(node, counter string, in []*slice) (float64, bool) {
 	return sum / float64(max(requests, 1)), requests > 0
 }
 
-// increase returns that of a counter from its first sample in a slice to its last, and their times.
+// counterIncrease returns the increase of a counter from its first sample in a slice to its last, and the times of
+// those two samples.
 func (r *record) increase(key seriesKey, s *slice) (by float64, from, to int64) {
 	all := r.samples(key, s.from-int64(settle), s.to+int64(sampleLate))
 	if len(all) == 0 {

@@ -21,9 +21,9 @@ import (
 // Options are the settings of an experiment. A zero field has its default.
 type Options struct {
 	Metric string
-	During string        // id or kind of the fault whose time is examined, or "baseline"
-	Slice  time.Duration // default: from the scenario's rate and delays
-	Length time.Duration // of all slices together; default [DefaultLength]
+	During string        // ID or kind of the fault during which to measure, or "baseline"
+	Slice  time.Duration // length of one time slice; the default depends on the scenario's rate and delays
+	Length time.Duration // total length of all slices; the default is [DefaultLength]
 }
 
 // DefaultLength is the default of [Options.Length].
@@ -32,14 +32,15 @@ const DefaultLength = 45 * time.Second
 const (
 	leastRounds = 4
 	leastSlice  = 400 * time.Millisecond
-	mostLength  = 64 * time.Second // bounds the default slice
+	mostLength  = 64 * time.Second // caps the default slice so that minRounds rounds fit into this time
 	leastWarmup = 2 * time.Second
-	probeBase   = time.Second             // before held faults: their probes need a baseline
-	leadIn      = 3200 * time.Millisecond // two measurements of their probes
-	leadOut     = 200 * time.Millisecond  // from the last slice to the end of the load
+	probeBase   = time.Second // fault-free time before held faults, which their probes need as a baseline
+	// time from the start of held faults to the first slice, enough for two probe measurements
+	leadIn  = 3200 * time.Millisecond
+	leadOut = 200 * time.Millisecond // time from the last slice to the end of the load
 )
 
-// Design returns the plan of the experiment on a scenario's plan. It is a pure function.
+// Design derives the plan of a what-if experiment from a scenario's plan. It is a pure function.
 func Design(of *plan.Plan, opt Options) (*plan.Plan, error) {
 	p := *of
 	w := &plan.WhatIf{}
@@ -90,7 +91,8 @@ func Design(of *plan.Plan, opt Options) (*plan.Plan, error) {
 	return &p, nil
 }
 
-// omitted rewords the refusal of a metric that the scenario has, but its experiment has not.
+// explainOmittedMetric replaces err with an explanation if the scenario can measure the metric but the experiment
+// cannot, because the experiment omits load entries and actions. Otherwise it returns err.
 func omitted(err error, text string, scenario *plan.Plan) error {
 	if _, _, also := goalFor(text, scenario); also != nil {
 		return err
@@ -124,7 +126,8 @@ func schedule(p *plan.Plan) {
 	}
 }
 
-// sliceFor returns a slice that is long enough for the latency that the plan implies, and for the metric.
+// sliceFor returns a slice length that suits the latency that the plan implies and yields enough operations for the
+// metric.
 func sliceFor(p *plan.Plan, m goal) time.Duration {
 	link := p.Network.Delay
 	disk := time.Duration(0)
@@ -150,7 +153,7 @@ func sliceFor(p *plan.Plan, m goal) time.Duration {
 	return max(leastSlice, settle+slice)
 }
 
-// steady reports whether a fault causes a state that can be held.
+// isSteady reports whether a fault has a constant effect, so that it can stay active for the whole experiment.
 func steady(f plan.Fault) bool {
 	kind, _ := plan.KindNamed(f.Kind)
 	pauses := f.Params.Duration("every") > 0 && f.Params.Duration("length") > 0
@@ -158,7 +161,8 @@ func steady(f plan.Fault) bool {
 	return (!kind.Instant || pauses) && !varies && f.Profile == nil && f.When == nil
 }
 
-// heldFaults returns the steady faults that are active in the middle of the one that during names, or of the longest.
+// heldFaults returns the faults that stay active for the whole experiment: the steady faults that are active at the
+// midpoint of the fault named by during. If during is empty, the longest steady fault is used.
 func heldFaults(all []plan.Fault, during string) ([]plan.Fault, error) {
 	held := []plan.Fault{}
 	if during == "baseline" {
@@ -187,7 +191,7 @@ func heldFaults(all []plan.Fault, during string) ([]plan.Fault, error) {
 	return held, nil
 }
 
-// differences describes what the experiment does with the scenario's timeline.
+// timelineNotes returns notes on which parts of the scenario's timeline the experiment keeps and which it omits.
 func differences(p *plan.Plan, held []plan.Fault) (notes []string) {
 	var kept, left []string
 	for _, f := range p.Faults {

@@ -62,7 +62,7 @@ func TestResources(t *testing.T) {
 			"disk@n1 cpu@n1 disk@n2 cpu@n2 disk@n3 cpu@n3 disk@all cpu@all network@all* network@a,b* network@client",
 		},
 	} {
-		var got []string // * marks those that are relieved
+		var got []string // A * marks a resource whose emulated cost the experiment removes.
 		for _, r := range mustDesign(t, steadyTimeline+tt.scenario, Options{}).WhatIf.Resources {
 			got = append(got, r.Culprit+"@"+r.Node+strings.Repeat("*", min(len(r.Lift), 1)))
 		}

@@ -16,24 +16,25 @@ import (
 const (
 	confidence  = 0.95
 	leastTrials = 3
-	noiseMost   = 0.5 // an interval from 0 to this share is no answer
-	priorWeight = 4   // degrees of freedom of the baselines' variance in each interval
+	noiseMost   = 0.5 // a confidence interval that spans from 0 to this share is too noisy to report
+	priorWeight = 4   // degrees of freedom that the baseline slices' variance contributes to each confidence interval
 
-	// restMost bounds one trial's extrapolation, as a multiple of the time that is left. Above 1, so that noise around a
-	// share of 100 % does not bias it.
+	// maxExtrapolation bounds one trial's extrapolated share, as a multiple of the time that remains after the removal.
+	// It is above 1 so that clamping does not bias noisy values around a share of 100 %.
 	restMost = 1.25
 )
 
-// trials are the usable trials of one resource. Element i of each list belongs to trial i; a list is empty if the
-// resource has no such slice.
+// A trialSet holds the usable trials of one resource. Element i of each list belongs to trial i. A relieved slice has
+// the resource's emulated cost removed, and a delayed slice has a delay added; the list is empty if the resource has no
+// such slice.
 type trials struct {
 	before, relieved, delayed, after []*slice
 
 	base []float64 // the metric's baseline at the time of the trial
 }
 
-// trialsOf returns the trials of a resource that lie between two times and have a value in each slice. The error is
-// set if they are too few.
+// trialsOf returns the trials of a resource that lie between from and to and have a value in each slice. It returns an
+// error if there are too few.
 func (r *record) trialsOf(resource int, m goal, from, to int64) (t trials, err error) {
 	n := len(r.plan.WhatIf.Resources[resource].Treatments())
 	why := "the experiment ended early"
@@ -53,7 +54,7 @@ func (r *record) trialsOf(resource int, m goal, from, to int64) (t trials, err e
 		default:
 			t.before = append(t.before, &all[0])
 			t.after = append(t.after, &all[n])
-			// Two baselines on each side: one that a stall of the host hit does not move the median.
+			// Use two baseline slices on each side, so that a stall of the host in one does not move the median.
 			earlier := r.baselines(from, all[0].to)
 			later := r.baselines(all[n].from, to)
 			near := slices.Concat(earlier[max(len(earlier)-2, 0):], later[:min(len(later), 2)])
@@ -76,7 +77,8 @@ func (r *record) trialsOf(resource int, m goal, from, to int64) (t trials, err e
 
 func (t trials) baselines() []*slice { return slices.Concat(t.before, t.after) }
 
-// changed returns what the relieved slices removed. It is empty if the resource's faults are on other nodes.
+// removedCosts returns the IDs of the faults and the names of the device limits that the relieved slices removed. It is
+// empty if the resource's faults are on other nodes.
 func (t trials) changed() []string {
 	if len(t.relieved) == 0 {
 		return nil
@@ -104,7 +106,8 @@ func (r *record) estimate(out *Resource, of plan.Subject, t trials, noise float6
 	}
 	var shares, gains, lefts []float64
 	for i, base := range t.base {
-		// shares of the baseline
+		// All three are fractions of the baseline: what remains after the removal, what the removal gained, and what is
+		// extrapolated from the delay.
 		left := 1.0
 		gain := 0.0
 		rest := 0.0
@@ -121,7 +124,7 @@ func (r *record) estimate(out *Resource, of plan.Subject, t trials, noise float6
 		gains = append(gains, gain)
 		lefts = append(lefts, left)
 	}
-	weight := scale // of the slice that the delayed one is compared with
+	weight := scale // weight is the factor by which the noise of the undelayed slice enters the share.
 	if credited {
 		weight++
 	}
@@ -142,10 +145,11 @@ func (r *record) estimate(out *Resource, of plan.Subject, t trials, noise float6
 	return nil
 }
 
-// unit limits a share to 0..1 and rounds it.
+// clampShare limits a share to the range 0 to 1 and rounds it to three decimals.
 func unit(v float64) float64 { return math.Round(1000*min(max(v, 0), 1)) / 1000 }
 
-// verifyRelief checks that the emulated cost was there in the baseline, and gone in the relieved slices.
+// verifyRelief returns an error unless the emulated cost was present in the baseline slices and absent in the relieved
+// slices. On success it adds the evidence to out.
 func (r *record) verifyRelief(out *Resource, of plan.Subject, t trials) error {
 	for _, id := range t.changed() {
 		if e := r.faults[id]; slices.Contains(of.Faults, id) && e.Bit != run.BitYes {
@@ -175,8 +179,8 @@ func (r *record) verifyRelief(out *Resource, of plan.Subject, t trials) error {
 	return nil
 }
 
-// verifyDelay checks that the added delay raised the resource's cost. It returns the cost without the delay as a
-// multiple of the delay.
+// verifyDelay returns an error unless the added delay raised the resource's cost. scale is the cost without the delay,
+// as a multiple of the delay.
 func (r *record) verifyDelay(out *Resource, of plan.Subject, t trials) (scale float64, err error) {
 	var added, latencies []float64
 	for _, s := range t.delayed {
@@ -200,7 +204,9 @@ func (r *record) verifyDelay(out *Resource, of plan.Subject, t trials) (scale fl
 	}
 	requested, least := "+"+nanos(stats.Median(added)), stats.Median(added)/2
 	scale = before / (after - before)
-	if of.Delay == plan.DeviceCPU { // a slower node makes larger batches, which is part of the response
+	// Use the requested slowdown, not the measured one: a slower node makes larger batches, which is part of the
+	// response.
+	if of.Delay == plan.DeviceCPU {
 		requested = fmt.Sprintf("+%.0f %%", 100*plan.CPUSlowdown)
 		least = before * plan.CPUSlowdown / 4
 		scale = 1 / plan.CPUSlowdown
@@ -246,7 +252,7 @@ func costName(of plan.Subject) string {
 	return "CPU time per request"
 }
 
-// places returns the nodes and links of a resource, as events name them.
+// nodesAndLinks returns the nodes and links of a resource, as events name them.
 func places(of plan.Subject) []string {
 	all := slices.Clone(of.Nodes)
 	for _, l := range of.Links {

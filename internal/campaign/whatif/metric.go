@@ -13,14 +13,14 @@ import (
 
 const (
 	throughput = metric.Throughput
-	leastOps   = 5 // in a slice
+	leastOps   = 5 // fewest operations that give a slice a value
 )
 
-// A goal is the metric that the resources are ranked by.
+// A rankingMetric is the metric that the resources are ranked by.
 type goal struct{ metric.Metric }
 
-// goalFor parses and validates a metric, and returns the fault or phase that it names. The default is throughput for a
-// closed loop, and else the median of the most frequent write.
+// parseRankingMetric parses and validates a metric, and returns the fault or phase that it names. The default is
+// throughput for a closed loop, and otherwise the median latency of the most frequent write.
 func goalFor(text string, p *plan.Plan) (m goal, during string, err error) {
 	text = cmp.Or(text, defaultMetric(p.Load))
 	q, err := metric.Parse(text, metric.Operations(p.Load)...)
@@ -34,7 +34,7 @@ func goalFor(text string, p *plan.Plan) (m goal, during string, err error) {
 }
 
 func defaultMetric(l plan.Load) string {
-	if !l.Source().Adjustable { // a tool's loop may be open
+	if !l.Source().Adjustable { // An external load tool may run an open loop, whose throughput is fixed.
 		return "p50"
 	}
 	if l.Closed {
@@ -70,7 +70,7 @@ func (m goal) shareOf(p *plan.Plan) (share float64) {
 	return share
 }
 
-// needs returns the number of operations that a slice must have.
+// requiredOps returns the number of operations that a slice needs to measure the metric.
 func (m goal) needs() int {
 	if q, ok := m.Quantile(); ok && q < 1 {
 		return max(leastOps, int(math.Round(1/(1-q))))

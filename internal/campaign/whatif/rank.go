@@ -29,38 +29,42 @@ type Ranking struct {
 	Baseline float64 `json:"baseline"` // the metric in the baseline slices: ns, or operations per second
 	Leader   string  `json:"leader,omitempty"`
 
-	Resources []Resource `json:"resources"`        // the largest share first, unknown shares last
-	Groups    []Resource `json:"groups,omitempty"` // sets of resources that add nothing to their largest member
+	Resources []Resource `json:"resources"` // the largest share first, unknown shares last
+	// groups of resources whose share does not clearly exceed that of one member
+	Groups []Resource `json:"groups,omitempty"`
 
 	LeaderChanges int      `json:"leader_changes"`
 	Notes         []string `json:"notes,omitempty"`
-	Violation     string   `json:"violation,omitempty"` // of consistency or durability, during the experiment
-	ExitCode      int      `json:"exit_code"`
-	Dir           string   `json:"dir,omitempty"`
+	// description of a consistency or durability violation during the experiment, if any
+	Violation string `json:"violation,omitempty"`
+	ExitCode  int    `json:"exit_code"`
+	Dir       string `json:"dir,omitempty"`
 }
 
 // A Resource is one line of a [Ranking].
 type Resource struct {
-	Culprit  string    `json:"culprit"`
-	Node     string    `json:"node"`
-	Role     string    `json:"role,omitempty"`
-	Name     string    `json:"name"`
-	Share    *float64  `json:"share"`                   // of the metric, from 0 to 1; nil if it is unknown
-	Interval *Interval `json:"interval"`                // 95 % confidence
+	Culprit string `json:"culprit"`
+	Node    string `json:"node"`
+	Role    string `json:"role,omitempty"`
+	Name    string `json:"name"`
+	// fraction of the metric that the resource accounts for, from 0 to 1; nil if unknown
+	Share    *float64  `json:"share"`
+	Interval *Interval `json:"interval"`                // 95 % confidence interval of Share
 	Removed  *float64  `json:"removed_share,omitempty"` // the part of Share that was measured by removing a cost
-	Cost     *int64    `json:"cost_ns,omitempty"`       // in the baseline
-	Trials   int       `json:"trials"`
-	Why      string    `json:"why,omitempty"` // the share is unknown
-	Evidence []string  `json:"evidence,omitempty"`
-	Forecast string    `json:"forecast,omitempty"`
-	Remedy   string    `json:"remedy,omitempty"`
-	Command  string    `json:"command,omitempty"`
+	// the resource's cost in the baseline slices, such as its fsync latency
+	Cost     *int64   `json:"cost_ns,omitempty"`
+	Trials   int      `json:"trials"`
+	Why      string   `json:"why,omitempty"` // reason why the share is unknown
+	Evidence []string `json:"evidence,omitempty"`
+	Forecast string   `json:"forecast,omitempty"`
+	Remedy   string   `json:"remedy,omitempty"`
+	Command  string   `json:"command,omitempty"`
 
 	subject plan.Subject
 	trials  trials
 	bound   bound
 	rank    float64 // Share before it was limited to 0..1
-	limit   bool    // a removed limit or fault, not a delay, is most of the share
+	limit   bool    // whether most of the share comes from removing a limit or a fault, not a delay
 }
 
 // An Interval is a confidence interval.
@@ -70,9 +74,9 @@ type Interval struct {
 }
 
 const (
-	groupGain = 0.1  // by which a group's share must exceed that of its largest member to be ranked
-	stolen    = 0.1  // share of the CPU time that the hypervisor withheld that gets a note
-	noisy     = 0.25 // relative standard deviation of the baseline slices that gets a note
+	groupGain = 0.1  // A group is ranked only if its share exceeds that of its largest member by this much.
+	stolen    = 0.1  // The ranking gets a note if the hypervisor withheld more than this fraction of the CPU time.
+	noisy     = 0.25 // The ranking gets a note if the relative standard deviation of the baseline slices is above this.
 )
 
 // Analyze ranks the resources of the experiment in a run directory. metricText may be empty for the plan's metric.
@@ -114,7 +118,7 @@ func Analyze(fsys fs.FS, metricText string) (*Ranking, error) {
 			return nil, err
 		}
 	}
-	res, _ := run.ReadResult(fsys) // a run that was killed has none
+	res, _ := run.ReadResult(fsys) // A run that was killed has no result.
 	if r.steal > stolen {
 		out.Notes = append(out.Notes, fmt.Sprintf("the hypervisor withheld %.0f %% of the CPU time, which inflates "+
 			"every latency; repeat the experiment on a quieter host", 100*r.steal))
@@ -167,7 +171,7 @@ func (r *record) rank(m goal) *Ranking {
 		one := Resource{Culprit: of.Culprit, Node: of.Node, Name: of.Name, subject: of}
 		t, err := r.trialsOf(i, m, from, to)
 		if err == nil && of.Culprit == run.CulpritThrottling && len(t.changed()) == 0 {
-			continue // the quota is on other nodes
+			continue // The CPU quota applies to other nodes.
 		}
 		if err == nil {
 			err = r.estimate(&one, of, t, noise)
@@ -201,13 +205,15 @@ func (r *record) rank(m goal) *Ranking {
 	return out
 }
 
-// scatter returns the relative standard deviation of consecutive values. It ignores drift and single outliers.
+// relativeNoise estimates the relative standard deviation of a series from the differences between consecutive values,
+// so that drift and single outliers do not affect it.
 func scatter(values []float64) float64 {
 	var steps []float64
 	for i := 1; i < len(values); i++ {
 		steps = append(steps, math.Abs(math.Log(max(values[i], 1)/max(values[i-1], 1))))
 	}
-	return stats.Median(steps) / (0.6745 * math.Sqrt2) // the median of |N(0, 1)|, for a difference of two values
+	// The median of |N(0, 1)| is 0.6745, and a difference of two values is √2 times as spread.
+	return stats.Median(steps) / (0.6745 * math.Sqrt2)
 }
 
 func (r *record) roleOf(node, leader string) string {
@@ -223,6 +229,7 @@ func (r *record) roleOf(node, leader string) string {
 	return ""
 }
 
+// knownOrder is a sort key: 1 if the resource's share is known, and otherwise 0.
 func known(r Resource) int {
 	if r.Share == nil {
 		return 0
@@ -243,7 +250,8 @@ func (r Resource) explainedBy(member Resource) bool {
 	return r.Share != nil && (*r.Share <= *member.Share+groupGain || r.Interval.Low <= *member.Share)
 }
 
-// describe sets the node of a resource that a fault decides, and the sentences about a significant share.
+// describe sets the resource's node if that depends on where a fault was injected. For a significant share it also sets
+// the forecast, the remedy and the command.
 func (r *Resource) describe(m goal) {
 	t := r.trials
 	if len(t.changed()) > 0 && !r.subject.Aside {
@@ -261,7 +269,8 @@ func (r *Resource) describe(m goal) {
 	}
 }
 
-// commonNode returns the first node that is in all places, as a node or as an end of a link, or [plan.AllNodes].
+// commonNode returns the first node that occurs in every one of places, as a node or as an end of a link. It returns
+// [plan.AllNodes] if there is none.
 func commonNode(places []string) string {
 	if len(places) > 0 {
 		for node := range strings.SplitSeq(places[0], ">") {
@@ -274,7 +283,8 @@ func commonNode(places []string) string {
 	return plan.AllNodes
 }
 
-// forecast says what halving a delay would gain, or removing a limit or a fault, which cannot be halved.
+// forecast returns a sentence on the gain from halving the resource's delay. For a limit or a fault, which cannot be
+// halved, it gives the gain from removing it.
 func (r *Resource) forecast(t trials, m goal) string {
 	change := "halving " + r.Name
 	part := 0.5
@@ -296,7 +306,7 @@ func (r *Resource) forecast(t trials, m goal) string {
 		percent(r.Interval.Low), percent(r.Interval.High))
 }
 
-// removed names what the relieved slices of a resource removed.
+// describeRemoval returns a phrase for the faults and limits that a resource's relieved slices removed.
 func removed(of plan.Subject, t trials) string {
 	names := slices.Clone(t.changed())
 	if i := slices.Index(names, string(of.Lift)); i >= 0 {

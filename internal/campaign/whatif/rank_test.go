@@ -17,10 +17,10 @@ import (
 
 // A model is a store of two nodes whose latency is a known function of its resources' costs.
 type model struct {
-	costs    map[string]float64 // ms by "disk n1", "cpu n2" or "network n1>n2"; default 0.1
+	costs    map[string]float64 // cost in ms, by keys such as "disk n1", "cpu n2" or "network n1>n2"; default 0.1
 	emulated map[string]float64 // the part of a cost that a relieved slice removes
 	latency  func(cost func(string) float64) float64
-	broken   plan.Device // its delays have no effect
+	broken   plan.Device // a device on which added delays have no effect
 	election int         // the slice in which n2 takes over and latency triples; 0 for none
 }
 

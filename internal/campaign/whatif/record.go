@@ -16,29 +16,29 @@ import (
 	"brownout/internal/stats"
 )
 
-// settle is the start of a slice that does not count: earlier requests are still in flight.
+// settleTime is the time at the start of a slice that is not measured, because earlier requests are still in flight.
 const settle = 80 * time.Millisecond
 
-// A record is what a run recorded of its experiment.
+// A record holds the plan, operations, events and telemetry of an experiment's run.
 type record struct {
 	plan    plan.Plan
-	ops     *judge.Recording     // nil if no slice ended
-	slices  []slice              // those that ended
-	leaders []run.Event          // in order
-	faults  map[string]run.Event // by id: the verdict of its probe
-	limits  []run.Event          // the verdicts on the scenario's resources and delays
+	ops     *judge.Recording     // the recorded operations; nil if no slice ended
+	slices  []slice              // the slices that ended, in order
+	leaders []run.Event          // leader change events, in order
+	faults  map[string]run.Event // the result of each fault's probe, by fault ID
+	limits  []run.Event          // the probe results for the scenario's resource limits and delays
 	series  map[seriesKey][]point
-	steal   float64 // share of the demanded CPU time, in the phase of the slices
+	steal   float64 // largest fraction of the demanded CPU time that the hypervisor withheld while the slices ran
 }
 
-// A slice is one time slice as it happened.
+// A slice is one time slice of the experiment, as the run recorded it.
 type slice struct {
 	plan.TimeSlice
 	run.SliceData
-	from, to  int64    // the part that counts: from the change plus [settle] until the next change
-	suspended []string // where
+	from, to  int64    // the measured period: from [settleTime] after the slice's change until the next change
+	suspended []string // nodes and links on which faults were suspended
 	failure   string
-	value     float64 // of the metric; see [slice.measure]
+	value     float64 // the metric in this slice; see [record.measure]
 	measured  bool
 	typical   float64 // the median latency, unless the metric is throughput
 }
@@ -97,7 +97,8 @@ func (r *record) readTelemetry(fsys fs.FS) error {
 		run.KernelSyncs, run.KernelSync, run.DeviceSyncs, run.DeviceSync, run.CgroupCPU, run.CgroupThrottledTime,
 	}
 	for _, s := range r.plan.WhatIf.Resources {
-		if s.Node == selector.Client { // these links reach every endpoint
+		// The clients' links reach every endpoint, so they yield the names of all link metrics.
+		if s.Node == selector.Client {
 			for _, l := range s.Links {
 				names = append(names, run.MetricName(run.LinkTime, l[1]))
 			}
@@ -112,7 +113,7 @@ func (r *record) readTelemetry(fsys fs.FS) error {
 	})
 }
 
-// samples returns those of a series that lie between two times.
+// samples returns the samples of a series in the period [from, to).
 func (r *record) samples(key seriesKey, from, to int64) []point {
 	all := r.series[key]
 	at := func(t int64) int { return sort.Search(len(all), func(i int) bool { return all[i].t >= t }) }
@@ -140,7 +141,8 @@ func (r *record) measure(s *slice, m goal) (v float64, ok bool) {
 		n := over(s.to).N
 		return float64(s.to-s.from) / float64(max(n, 1)), int(n) >= m.needs()
 	}
-	// Operations that begin too late end in the next slice. Choosing by their own end would favour fast ones.
+	// Omit operations that begin so late that they would end in the next slice. Filtering by each operation's own end
+	// would favour fast ones.
 	middle := (s.from + s.to) / 2
 	until := max(middle, s.to-median(middle))
 	s.typical = float64(median(until))
@@ -148,7 +150,8 @@ func (r *record) measure(s *slice, m goal) (v float64, ok bool) {
 	return got.Value, int(got.N) >= m.needs()
 }
 
-// latencies selects service times by their send time: under a backlog, an operation was due in an earlier slice.
+// latencies returns the latencies of the operations that start within spans. For service times, the start is the send
+// time, because under a backlog an operation was due in an earlier slice.
 func (r *record) latencies(ops metric.Ops, service bool, spans []metric.Span) iter.Seq[int64] {
 	return func(yield func(int64) bool) {
 		for _, s := range spans {

@@ -16,7 +16,7 @@ import (
 
 func TestMain(m *testing.M) { scenariotest.Main(m) }
 
-// The clients' link costs 30 ms of each request, and the node far less.
+// The clients' link adds 30 ms to each request, and the node takes far less, so the link must get most of the share.
 func TestARealExperiment(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()

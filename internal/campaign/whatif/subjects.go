@@ -20,13 +20,13 @@ var (
 	}
 )
 
-// ownCulprits are the culprits of the faults that are resources of their own, by kind or family.
+// standaloneCulprits maps the fault kinds and families that are ranked as resources of their own to their culprits.
 var ownCulprits = map[string]string{
 	"neighbour": run.CulpritCPU, "memory": run.CulpritMemory, "gc": run.CulpritGC, "lock": run.CulpritLocks,
 	"codec": run.CulpritSerialization, "process.pause": run.CulpritPause,
 }
 
-// subjects returns the resources of a plan.
+// subjects returns the resources of a plan that the experiment measures.
 func subjects(p *plan.Plan) (all []plan.Subject) {
 	groups := map[string]plan.Group{}
 	for _, g := range p.Target.NodeGroups() {
@@ -44,7 +44,7 @@ func subjects(p *plan.Plan) (all []plan.Subject) {
 		}
 		all = append(all, ofNodes(p, groups, n.Name, n.Name, e)...)
 	}
-	if len(replicas) > 1 { // a quorum hides a delay on one follower
+	if len(replicas) > 1 { // Also measure all replicas together, because a quorum hides a delay on one follower.
 		all = append(all, ofNodes(p, groups, plan.AllNodes, "all nodes", replicas...)...)
 	}
 	all = append(all, linkClasses(p, nodes, replicas)...)
@@ -57,7 +57,7 @@ func subjects(p *plan.Plan) (all []plan.Subject) {
 	return all
 }
 
-// ofNodes returns the disk, the CPU and the CPU limit of some nodes.
+// nodeSubjects returns the disk and the CPU of the given nodes, and their CPU limit if they have one.
 func ofNodes(p *plan.Plan, groups map[string]plan.Group, node, name string, nodes ...plan.Endpoint) []plan.Subject {
 	disk := plan.Subject{
 		Culprit: run.CulpritDisk, Name: "the fsync latency of " + name, Delay: plan.DeviceDisk,
@@ -83,7 +83,8 @@ func ofNodes(p *plan.Plan, groups map[string]plan.Group, node, name string, node
 		}
 	}
 	limited := limit.Lift != "" || limit.Faults != nil
-	if limited && cpu.Faults == nil { // a slower CPU under a quota would show the quota again
+	// Lift the quota while slowing the CPU, or the result would count the quota's effect a second time.
+	if limited && cpu.Faults == nil {
 		cpu.Lift = limit.Lift
 		cpu.Faults = limit.Faults
 		cpu.Aside = true
@@ -99,8 +100,8 @@ func ofNodes(p *plan.Plan, groups map[string]plan.Group, node, name string, node
 	return all
 }
 
-// linkClasses returns the links between replicas, those of each entry of network.delays among them, those of each
-// auxiliary group, and the clients'.
+// linkClasses returns a resource for each class of links: all links between replicas, the subset for each entry of
+// network.delays, the links of each auxiliary group, and the clients' links.
 func linkClasses(p *plan.Plan, nodes, replicas []plan.Endpoint) (all []plan.Subject) {
 	client := plan.Endpoint{Name: selector.Client}
 	ends := append(slices.Clip(nodes), client)
@@ -154,7 +155,7 @@ func linkClasses(p *plan.Plan, nodes, replicas []plan.Endpoint) (all []plan.Subj
 	return all
 }
 
-// faultsOf returns the ids of a plan's faults of some kinds.
+// faultsOf returns the IDs of the plan's faults that have one of the given kinds.
 func faultsOf(p *plan.Plan, kinds ...string) (ids []string) {
 	for _, f := range p.Faults {
 		if slices.Contains(kinds, f.Kind) {

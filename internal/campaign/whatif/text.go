@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-// forecasts is the number of resources that get a sentence.
+// maxForecasts is the number of top-ranked resources whose forecast is printed.
 const forecasts = 3
 
 // Text prints the ranking. With details, it adds the evidence of each resource.
@@ -41,7 +41,7 @@ func (r *Ranking) Text(w io.Writer, details bool) error {
 			}
 		}
 	}
-	_ = table.Flush() // into memory
+	_ = table.Flush() // Writing to a strings.Builder cannot fail.
 	b.WriteString("\n")
 	for _, one := range r.Resources[:min(forecasts, len(r.Resources))] {
 		if one.Forecast != "" {
