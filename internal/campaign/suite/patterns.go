@@ -42,7 +42,7 @@ func matches(pattern string) ([]string, error) {
 	if _, ok := scenarios.Get(pattern); ok {
 		return []string{pattern}, nil
 	}
-	pattern = strings.Replace(pattern, "…", "...", 1) // as some keyboards have it
+	pattern = strings.Replace(pattern, "…", "...", 1) // Some keyboards replace three dots with an ellipsis.
 	if dir, ok := strings.CutSuffix(pattern, "..."); ok && (dir == "" || strings.HasSuffix(dir, "/")) {
 		return scenarioFiles(path.Clean(dir), true)
 	}
@@ -54,12 +54,13 @@ func matches(pattern string) ([]string, error) {
 	}
 	switch {
 	case !strings.ContainsAny(pattern, "*?["):
-		return []string{pattern}, nil // reading it says what is wrong
-	case strings.ContainsAny(pattern, "./"): // no built-in name has these
+		return []string{pattern}, nil // Treat it as a file name; loading the file reports the error.
+	case strings.ContainsAny(pattern, "./"): // No built-in name contains a dot or a slash.
 		return filepath.Glob(pattern)
 	}
 	all := append(scenarios.List(), scenarios.ListLessons()...)
-	if strings.HasPrefix(pattern, "bug-") { // they violate on purpose: no other pattern means them
+	// The bug scenarios cause violations on purpose, so only a pattern with this prefix selects them.
+	if strings.HasPrefix(pattern, "bug-") {
 		all = scenarios.ListBugs()
 	}
 	var names []string
@@ -75,9 +76,9 @@ func matches(pattern string) ([]string, error) {
 	return names, nil
 }
 
-// scenarioFiles returns the scenario files in a directory, or also those below it. As the go
-// command does, it leaves out directories called testdata and those that begin with . or _; and
-// directories of runs, which have copies of their scenarios.
+// scenarioFiles returns the scenario files in a directory and, if recursive is set, in its subdirectories. Like the go
+// command, it skips directories that are named testdata or begin with . or _. It also skips run directories, which hold
+// copies of their scenarios.
 func scenarioFiles(dir string, below bool) (files []string, err error) {
 	if _, err := os.Stat(dir); err != nil {
 		return nil, fmt.Errorf("look for scenarios: %w", err)
@@ -118,12 +119,12 @@ var (
 	sweepLine    = regexp.MustCompile(`(?m)^vary:`)
 )
 
-// looksLikeScenario tells a scenario from the many other files in YAML, and from a sweep. One with mistakes is
-// still one: whoever reads it says what is wrong.
+// looksLikeScenario reports whether a YAML file is a scenario, as opposed to a sweep or an unrelated file. An invalid
+// scenario still counts, so that loading it reports its errors.
 func looksLikeScenario(file string) (bool, error) {
 	f, err := os.Open(file)
 	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil // a symbolic link to nothing
+		return false, nil // a dangling symbolic link
 	}
 	if err != nil {
 		return false, err

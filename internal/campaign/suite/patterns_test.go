@@ -53,7 +53,7 @@ func TestMatching(t *testing.T) {
 		{"nothing-*", nil, "nothing-*: no scenario matches"},
 		{"nowhere/...", nil, "nowhere: no such file or directory"},
 		{"net-[", nil, "syntax error in pattern"},
-		{"nowhere.yaml", []string{"nowhere.yaml"}, ""}, // reading it says what is wrong
+		{"nowhere.yaml", []string{"nowhere.yaml"}, ""}, // Loading the file reports the error.
 	} {
 		t.Run(tt.patterns, func(t *testing.T) {
 			got, err := Match(strings.Fields(tt.patterns))

@@ -26,14 +26,14 @@ type Run struct {
 	Scenario string        `json:"scenario"`
 	File     string        `json:"file,omitempty"`
 	Seed     uint64        `json:"seed"`
-	Dir      string        `json:"dir"` // name inside the suite's directory
+	Dir      string        `json:"dir"` // name of the run's directory inside the suite's directory
 	Code     int           `json:"exit_code"`
 	Error    string        `json:"error,omitempty"` // why the run has no result
 	Took     time.Duration `json:"took_ns"`
 	Retried  bool          `json:"retried,omitempty"`
 }
 
-// Save writes the state of a suite that has made the runs in done.
+// Save writes a suite's [State] into dir. done holds the finished runs.
 func Save(dir string, id shard.Identity, done []text.Outcome, notStarted int) error {
 	s := State{Campaign: id, Runs: []Run{}, NotStarted: notStarted}
 	for _, o := range done {
@@ -55,7 +55,7 @@ func Read(dir string) (s State, _ shard.Identity, err error) {
 }
 
 // Merge returns the runs of all shards. A missing or incomplete shard counts as one inconclusive run, so that JUnit
-// shows it. So does a run whose result is gone, unless it had failed.
+// shows it. A run whose result is missing is also inconclusive, unless it had failed.
 func Merge(set shard.Set[State]) (all []text.Outcome) {
 	inconclusive := run.Inconclusive.ExitCode()
 	numbers := map[string]int{}
