@@ -13,9 +13,9 @@ import (
 // An Identity names the campaign that a directory belongs to, and its shard.
 type Identity struct {
 	Name    string  `json:"name"`
-	Hash    string  `json:"hash"`           // of the scenarios with their overrides
+	Hash    string  `json:"hash"`           // hash of the scenarios and their overrides
 	Version string  `json:"version"`        // brownout's version
-	Seed    *uint64 `json:"seed,omitempty"` // nil if any seed will do
+	Seed    *uint64 `json:"seed,omitempty"` // the campaign's seed; nil matches any seed
 	Shard   Shard   `json:"shard,omitzero"`
 }
 
@@ -41,7 +41,8 @@ func (id Identity) Differs(o Identity) string {
 	return ""
 }
 
-// apart returns why a shard does not belong to the campaign of another one, or "" if it does.
+// campaignDiffers returns why id does not belong to the same campaign as o, or "" if it does. Unlike Differs, it
+// ignores the shard's index.
 func (id Identity) apart(o Identity) string {
 	of := max(1, o.Shard.Of)
 	o.Shard = id.Shard
@@ -51,7 +52,8 @@ func (id Identity) apart(o Identity) string {
 	return fmt.Sprintf("it is shard %s, but the others belong to a split into %d", id.Shard, of)
 }
 
-// Find returns the directories that contain a file, among dirs and their subdirectories. none lists the dirs without.
+// Find returns the directories, among dirs and their direct subdirectories, that contain the named file. none lists the
+// elements of dirs in which no such directory was found.
 func Find(dirs []string, file string) (found, none []string, err error) {
 	has := func(dir string) bool {
 		_, err := os.Lstat(filepath.Join(dir, file))
@@ -123,7 +125,7 @@ func Gather[T any](dirs []string, read func(dir string) (T, Identity, error)) (s
 	return set, nil
 }
 
-// commonest returns the first identity of the campaign with the most distinct shards.
+// majorityCampaign returns the first identity of the campaign with the most distinct shards.
 func commonest(ids []Identity) (best Identity) {
 	most := 0
 	for _, id := range ids {

@@ -15,13 +15,13 @@ type Shard struct {
 
 func (s Shard) String() string { return fmt.Sprintf("%d/%d", max(1, s.I), max(1, s.Of)) }
 
-// Share returns the size of the largest shard of so many items.
+// Share returns the number of items in the largest shard when the given number of items is split.
 func (s Shard) Share(items int) int { return (items + max(1, s.Of) - 1) / max(1, s.Of) }
 
 // Has reports whether an item, counted from 0, belongs to the shard.
 func (s Shard) Has(item int) bool { return s.Of <= 1 || item%s.Of == s.I-1 }
 
-// Item returns the number in the whole campaign of the shard's nth item, both from 0.
+// Item returns the index in the whole campaign of the shard's nth item. Both count from 0.
 func (s Shard) Item(n int) int { return n*max(1, s.Of) + max(0, s.I-1) }
 
 // Dir returns the shard's variant of a campaign's default directory.
@@ -32,17 +32,19 @@ func (s Shard) Dir(whole string) string {
 	return fmt.Sprintf("%s-%dof%d", whole, s.I, s.Of)
 }
 
-// engines say in their environment which part a job is, and of how many. Kubernetes does not
-// tell a job's pods their number, and GitHub tells only the workflow's file.
+// schedulers lists the environment variables in which job schedulers give a job's shard index and the number of shards.
+// Kubernetes does not pass the number to a job's pods, and GitHub exposes these values only to the workflow file, so
+// they need brownout's own variables.
 var engines = []struct {
 	index, count string
-	least        string // the variable that has the first index
-	first        int    // the first index, where it is always the same
+	least        string // the variable that holds the first index, if there is one
+	first        int    // the first index, if it is constant
 }{
 	{index: "JOB_COMPLETION_INDEX", count: "BROWNOUT_SHARDS"},                                      // Kubernetes
 	{index: "SLURM_ARRAY_TASK_ID", count: "SLURM_ARRAY_TASK_COUNT", least: "SLURM_ARRAY_TASK_MIN"}, // Slurm
 	{index: "CI_NODE_INDEX", count: "CI_NODE_TOTAL", first: 1},                                     // GitLab
-	{index: "BROWNOUT_SHARD_INDEX", count: "BROWNOUT_SHARDS"},                                      // any other
+	// any other scheduler
+	{index: "BROWNOUT_SHARD_INDEX", count: "BROWNOUT_SHARDS"},
 }
 
 // Of parses "2/4" or, if text is empty, reads the job scheduler's environment.
