@@ -1,4 +1,4 @@
-// Package pairs makes the pairs of runs that package compare evaluates.
+// Package pairs executes the paired runs of two targets that package compare evaluates.
 package pairs
 
 import (
@@ -27,14 +27,14 @@ import (
 type Options struct {
 	Set, A, B    []string // PATH=VALUE overrides for both targets, for a, and for b
 	Gates        []string
-	Within, Risk string // percentages
+	Within, Risk string // effect size to detect and risk of a false alarm, as percentages such as "10%"
 	Pairs        int    // maximum number of pairs; 0 if a time limit decides
 	Slice        time.Duration
 	Seed         *uint64 // seed of the first pair; nil for the scenario's
 	Version      string  // brownout's version
 }
 
-// arms returns the plans of a pair, which have one seed.
+// arms returns the run options of targets a and b for the pair with the given index. Both use the same seed.
 func (opt Options) arms(scenario string, pair int) (arms [2]runner.Options, err error) {
 	for i, set := range [][]string{opt.A, opt.B} {
 		sc, source, err := scenarios.Load(scenario, slices.Concat(opt.Set, set))
@@ -47,13 +47,14 @@ func (opt Options) arms(scenario string, pair int) (arms [2]runner.Options, err 
 		arms[i].Source = source
 		arms[i].Locate = scenarios.Locate
 	}
-	if a, b := arms[0].Plan, arms[1].Plan; a.HurtsDisks() != b.HurtsDisks() { // else one might do without the file system that the other needs
+	// Use slowfs on both sides, or only the side with a disk fault would run on it.
+	if a, b := arms[0].Plan, arms[1].Plan; a.HurtsDisks() != b.HurtsDisks() {
 		a.Target.Disk, b.Target.Disk = cmp.Or(a.Target.Disk, plan.DiskSlowFS), cmp.Or(b.Target.Disk, plan.DiskSlowFS)
 	}
 	return arms, compare.CheckPlans(arms[0].Plan, arms[1].Plan)
 }
 
-// setBy names the flag by which a field was set, in errors that know only of --set.
+// attributeToFlag rewrites the errors that blame --set for one of the overrides in set, so that they name flag instead.
 func setBy(err error, set []string, flag string) error {
 	if errs, ok := errors.AsType[scenarios.Errors](err); ok {
 		for _, e := range errs {
@@ -97,7 +98,7 @@ func (opt Options) Experiment(scenario string) (*compare.Experiment, error) {
 	return e, nil
 }
 
-// gates reads the gates, which both plans must be able to measure.
+// gates parses the gates, and returns an error unless both plans can measure each of them.
 func (opt Options) gates(a, b *plan.Plan) (gates []metric.Gate, err error) {
 	for _, text := range opt.Gates {
 		g, err := metric.ParseGate(text, metric.Operations(a.Load)...)
