@@ -8,8 +8,8 @@ import (
 // Others is a time series of the share of host CPU time that processes outside the testbed used.
 type Others []run.HostPart
 
-// leastMore is how much more than usual of all CPU time other programs have to take for what
-// was measured meanwhile to be theirs as well.
+// busyMargin is the share of host CPU time by which other processes must exceed their median share before they are
+// assumed to have affected a measurement.
 const leastMore = 0.08
 
 // ReadOthers reads the series from a run's events.

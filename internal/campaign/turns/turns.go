@@ -14,8 +14,8 @@ const (
 	Stretch = 4 * time.Second
 )
 
-// lasting are faults, or families of them, that leave something behind: backlogs, reclaimed
-// pages, a large heap, a node that catches up.
+// slowToSettle lists the fault kinds, or their prefixes, whose effects outlast the fault: backlogs, reclaimed pages, a
+// large heap, or a node that has to catch up.
 var lasting = []string{"net.rate", "cpu.quota", "disk.", "gc.storm", "codec.switch", "memory.", "process.kill"}
 
 // Settle returns how long the effects of a fault kind may last after it ends.
@@ -28,7 +28,7 @@ func Settle(kind string) time.Duration {
 	return 2 * time.Second
 }
 
-// Next returns the earliest start of a fault after faults of these kinds that end at end.
+// Next returns the earliest time at which a fault may start, if faults of the given kinds end at the time end.
 func Next(end time.Duration, kinds ...string) time.Duration {
 	settle := time.Duration(0)
 	for _, k := range kinds {
