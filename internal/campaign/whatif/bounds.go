@@ -12,8 +12,8 @@ import (
 
 // boundByCPUTime limits the share of a CPU to the time that its nodes ran during a request: the request's own CPU time,
 // and that of the other requests meanwhile. A closed loop's time per operation already includes those.
-func (r *record) boundByCPUTime(out *Resource, t trials, m goal, baseline float64) {
-	if out.Culprit != run.CulpritCPU || out.Cost == nil || len(t.changed()) > 0 || m.shareOf(&r.plan) == 0 {
+func (r *record) boundByCPUTime(out *Resource, t trialSet, m rankingMetric, baseline float64) {
+	if out.Culprit != run.CulpritCPU || out.Cost == nil || len(t.removedCosts()) > 0 || m.shareOf(&r.plan) == 0 {
 		return
 	}
 	var requests, length float64
@@ -21,12 +21,12 @@ func (r *record) boundByCPUTime(out *Resource, t trials, m goal, baseline float6
 		requests = requests + float64(r.completed(s.from, s.to))
 		length += float64(s.to - s.from)
 	}
-	most := float64(*out.Cost) * requests / length
+	maxShare := float64(*out.Cost) * requests / length
 	if m.Name != throughput {
 		// In the worst case, the metric's operations cause all of the CPU time.
-		most += float64(*out.Cost) / m.shareOf(&r.plan) / baseline
+		maxShare += float64(*out.Cost) / m.shareOf(&r.plan) / baseline
 	}
-	out.boundBy(most, "the CPU time that it uses meanwhile")
+	out.boundBy(maxShare, "the CPU time that it uses meanwhile")
 }
 
 // boundByRemovals limits each share to what remains once the emulated cost of another culprit is removed.
@@ -41,31 +41,31 @@ func boundByRemovals(all []Resource) {
 }
 
 // A shareBound is an upper limit on a resource's share, with the reason for it. The zero value means no limit.
-type bound struct {
-	most float64
-	why  string
+type shareBound struct {
+	maxShare float64
+	why      string
 }
 
 // boundBy records an upper limit on the resource's share, unless it already has a lower one.
-func (r *Resource) boundBy(most float64, why string) {
-	if r.bound.why == "" || most < r.bound.most {
-		r.bound = bound{unit(most), why}
+func (r *Resource) boundBy(maxShare float64, why string) {
+	if r.bound.why == "" || maxShare < r.bound.maxShare {
+		r.bound = shareBound{clampShare(maxShare), why}
 	}
 }
 
 // applyBound caps the confidence interval of an extrapolated share at its bound. An estimate above the bound is
 // unreliable, so it is replaced by the middle of the capped interval.
 func (r *Resource) applyBound() {
-	most := r.bound.most
-	if r.bound.why == "" || r.Share == nil || r.Removed != nil || r.Interval.High <= most {
+	maxShare := r.bound.maxShare
+	if r.bound.why == "" || r.Share == nil || r.Removed != nil || r.Interval.High <= maxShare {
 		return
 	}
-	if *r.Share > most {
+	if *r.Share > maxShare {
 		r.Evidence = append(r.Evidence, fmt.Sprintf("the response suggests %.0f %%, which is more than %s (%.0f %%)",
-			100**r.Share, r.bound.why, 100*most))
-		r.Interval.Low = unit(r.Interval.Low * most / *r.Share)
-		r.rank = unit((r.Interval.Low + most) / 2)
+			100**r.Share, r.bound.why, 100*maxShare))
+		r.Interval.Low = clampShare(r.Interval.Low * maxShare / *r.Share)
+		r.rank = clampShare((r.Interval.Low + maxShare) / 2)
 		r.Share = new(r.rank)
 	}
-	r.Interval.High = most
+	r.Interval.High = maxShare
 }

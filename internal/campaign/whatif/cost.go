@@ -10,44 +10,44 @@ import (
 
 // sampleGrace is how long after the end of a slice a sample still counts as its last one. Counters are sampled every
 // 200 ms, and the shortest slice must have two samples even if the ticks fall on its ends.
-const sampleLate = 20 * time.Millisecond
+const sampleGrace = 20 * time.Millisecond
 
 // cost returns what a resource cost in some slices, in nanoseconds, as the telemetry measured it: the latency of an
 // fsync, the one-way latency of a link, or the CPU time or the throttled time for each request. ok is false if there
 // was nothing to measure.
-func (r *record) cost(of plan.Subject, in []*slice) (ns float64, ok bool) {
-	var each []float64
+func (r *record) cost(subject plan.Subject, timeSlices []*slice) (ns float64, ok bool) {
+	var costs []float64
 	add := func(v float64, ok bool) {
 		if ok {
-			each = append(each, v)
+			costs = append(costs, v)
 		}
 	}
-	for _, l := range of.Links {
-		add(r.linkLatency(l[0], l[1], in))
+	for _, l := range subject.Links {
+		add(r.linkLatency(l[0], l[1], timeSlices))
 	}
-	for _, node := range of.Nodes {
-		switch of.Culprit {
+	for _, node := range subject.Nodes {
+		switch subject.Culprit {
 		case run.CulpritDisk:
-			add(r.fsyncLatency(node, in))
+			add(r.fsyncLatency(node, timeSlices))
 		case run.CulpritCPU:
-			add(r.perRequest(node, run.CgroupCPU, in))
+			add(r.perRequest(node, run.CgroupCPU, timeSlices))
 		case run.CulpritThrottling:
-			add(r.perRequest(node, run.CgroupThrottledTime, in))
+			add(r.perRequest(node, run.CgroupThrottledTime, timeSlices))
 		}
 	}
-	mean := stats.NewMean(each)
-	if of.Delay == plan.DeviceDisk || of.Delay == plan.DeviceNetwork {
+	mean := stats.NewMean(costs)
+	if subject.Delay == plan.DeviceDisk || subject.Delay == plan.DeviceNetwork {
 		return mean.Mean, mean.N > 0
 	}
 	return mean.Mean * float64(mean.N), mean.N > 0
 }
 
-func (r *record) linkLatency(from, to string, in []*slice) (float64, bool) {
+func (r *record) linkLatency(from, to string, timeSlices []*slice) (float64, bool) {
 	var all []float64
-	for _, s := range in {
+	for _, s := range timeSlices {
 		for _, p := range r.samples(seriesKey{from, run.LinkSource, run.MetricName(run.LinkTime, to)}, s.from, s.to) {
 			// A sample reports the probe of the previous tick, which may have been sent in the previous slice.
-			if p.t-int64(p.v) >= s.from+int64(settle)/2 {
+			if p.t-int64(p.v) >= s.from+int64(settleTime)/2 {
 				all = append(all, p.v)
 			}
 		}
@@ -58,7 +58,7 @@ func (r *record) linkLatency(from, to string, in []*slice) (float64, bool) {
 // fsyncLatency returns the median, over the slices, of a node's mean fsync latency in each. It prefers kernel
 // tracepoints, which time the whole call. The fallback is slowfs, which does not see the time in which the kernel
 // flushes pages to it and wakes the caller.
-func (r *record) fsyncLatency(node string, in []*slice) (float64, bool) {
+func (r *record) fsyncLatency(node string, timeSlices []*slice) (float64, bool) {
 	calls := seriesKey{node, run.KernelSource, run.KernelSyncs}
 	total := seriesKey{node, run.KernelSource, run.KernelSync}
 	if all := r.series[calls]; len(all) == 0 || all[len(all)-1].v == 0 {
@@ -66,9 +66,9 @@ func (r *record) fsyncLatency(node string, in []*slice) (float64, bool) {
 		total = seriesKey{node, run.DeviceSource, run.DeviceSync}
 	}
 	var all []float64
-	for _, s := range in {
-		n, _, _ := r.increase(calls, s)
-		took, _, _ := r.increase(total, s)
+	for _, s := range timeSlices {
+		n, _, _ := r.counterIncrease(calls, s)
+		took, _, _ := r.counterIncrease(total, s)
 		if n > 0 {
 			all = append(all, took/n)
 		}
@@ -77,11 +77,11 @@ func (r *record) fsyncLatency(node string, in []*slice) (float64, bool) {
 }
 
 // perRequest returns the increase of a node's cgroup counter in the slices, divided by the completed requests.
-func (r *record) perRequest(node, counter string, in []*slice) (float64, bool) {
+func (r *record) perRequest(node, counter string, timeSlices []*slice) (float64, bool) {
 	sum := 0.0
 	requests := 0
-	for _, s := range in {
-		used, from, to := r.increase(seriesKey{node, run.CgroupSource, counter}, s)
+	for _, s := range timeSlices {
+		used, from, to := r.counterIncrease(seriesKey{node, run.CgroupSource, counter}, s)
 		sum += used
 		requests = requests + int(r.completed(from, to))
 	}
@@ -90,8 +90,8 @@ func (r *record) perRequest(node, counter string, in []*slice) (float64, bool) {
 
 // counterIncrease returns the increase of a counter from its first sample in a slice to its last, and the times of
 // those two samples.
-func (r *record) increase(key seriesKey, s *slice) (by float64, from, to int64) {
-	all := r.samples(key, s.from-int64(settle), s.to+int64(sampleLate))
+func (r *record) counterIncrease(key seriesKey, s *slice) (delta float64, from, to int64) {
+	all := r.samples(key, s.from-int64(settleTime), s.to+int64(sampleGrace))
 	if len(all) == 0 {
 		return 0, 0, 0
 	}

@@ -30,19 +30,19 @@ type Options struct {
 const DefaultLength = 45 * time.Second
 
 const (
-	leastRounds = 4
-	leastSlice  = 400 * time.Millisecond
-	mostLength  = 64 * time.Second // caps the default slice so that minRounds rounds fit into this time
-	leastWarmup = 2 * time.Second
-	probeBase   = time.Second // fault-free time before held faults, which their probes need as a baseline
+	minRounds        = 4
+	minSlice         = 400 * time.Millisecond
+	maxDefaultLength = 64 * time.Second // caps the default slice so that minRounds rounds fit into this time
+	minWarmup        = 2 * time.Second
+	probeBaseline    = time.Second // fault-free time before held faults, which their probes need as a baseline
 	// time from the start of held faults to the first slice, enough for two probe measurements
 	leadIn  = 3200 * time.Millisecond
 	leadOut = 200 * time.Millisecond // time from the last slice to the end of the load
 )
 
 // Design derives the plan of a what-if experiment from a scenario's plan. It is a pure function.
-func Design(of *plan.Plan, opt Options) (*plan.Plan, error) {
-	p := *of
+func Design(original *plan.Plan, opt Options) (*plan.Plan, error) {
+	p := *original
 	w := &plan.WhatIf{}
 	p.WhatIf = w
 	p.Actions = nil
@@ -59,18 +59,18 @@ func Design(of *plan.Plan, opt Options) (*plan.Plan, error) {
 		p.Load.Tool = &plan.Tool{Command: t.Command, Env: t.Env, Output: plan.Output{Format: plan.OutputIgnored}}
 		w.Notes = append(w.Notes, "the load tool prints only summaries, so its requests are timed on the clients' link")
 	}
-	m, during, err := goalFor(opt.Metric, &p)
+	m, during, err := parseRankingMetric(opt.Metric, &p)
 	if err != nil {
-		return nil, omitted(err, opt.Metric, of)
+		return nil, explainOmittedMetric(err, opt.Metric, original)
 	}
 	if during != "" && opt.During != "" && during != opt.During {
 		return nil, fmt.Errorf("--metric %q and --during %q name different periods; remove one", opt.Metric, opt.During)
 	}
-	if p.Faults, err = heldFaults(of.Faults, cmp.Or(during, opt.During)); err != nil {
+	if p.Faults, err = heldFaults(original.Faults, cmp.Or(during, opt.During)); err != nil {
 		return nil, err
 	}
 	w.Metric = m.String()
-	w.Notes = append(differences(of, p.Faults), w.Notes...)
+	w.Notes = append(timelineNotes(original, p.Faults), w.Notes...)
 	if !p.HurtsDisks() {
 		p.Target.Disk = cmp.Or(p.Target.Disk, plan.DiskSlowFS)
 	}
@@ -79,10 +79,10 @@ func Design(of *plan.Plan, opt Options) (*plan.Plan, error) {
 	for _, r := range w.Resources {
 		perRound += len(r.Treatments())
 	}
-	longest := max(leastSlice, mostLength/time.Duration(leastRounds*perRound))
+	longest := max(minSlice, maxDefaultLength/time.Duration(minRounds*perRound))
 	w.Slice = cmp.Or(opt.Slice, min(sliceFor(&p, m), longest).Truncate(100*time.Millisecond))
 	round := time.Duration(perRound) * w.Slice
-	w.Rounds = max(leastRounds, int((cmp.Or(opt.Length, DefaultLength)+round/2)/round))
+	w.Rounds = max(minRounds, int((cmp.Or(opt.Length, DefaultLength)+round/2)/round))
 	rng := seed.Stream(p.Seed, "whatif")
 	for range w.Rounds {
 		w.Order = append(w.Order, rng.Perm(len(w.Resources))...)
@@ -93,8 +93,8 @@ func Design(of *plan.Plan, opt Options) (*plan.Plan, error) {
 
 // explainOmittedMetric replaces err with an explanation if the scenario can measure the metric but the experiment
 // cannot, because the experiment omits load entries and actions. Otherwise it returns err.
-func omitted(err error, text string, scenario *plan.Plan) error {
-	if _, _, also := goalFor(text, scenario); also != nil {
+func explainOmittedMetric(err error, text string, scenario *plan.Plan) error {
+	if _, _, scenarioErr := parseRankingMetric(text, scenario); scenarioErr != nil {
 		return err
 	}
 	return fmt.Errorf("--metric %q: whatif measures one steady state, so it leaves out load entries and actions; "+
@@ -104,23 +104,23 @@ func omitted(err error, text string, scenario *plan.Plan) error {
 // schedule sets the phases, and makes the faults last until the last slice has ended.
 func schedule(p *plan.Plan) {
 	w := p.WhatIf
-	warmup := leastWarmup
+	warmup := minWarmup
 	if len(p.Phases) > 0 && p.Phases[0].Name == "warmup" {
 		warmup = max(warmup, p.Phases[0].End)
 	}
 	w.Start = warmup
 	if len(p.Faults) > 0 {
-		w.Start += probeBase + leadIn
+		w.Start += probeBaseline + leadIn
 	}
 	end := w.Start + time.Duration(len(w.Slices()))*w.Slice + leadOut
 	p.Phases = []plan.Phase{{Name: "warmup", End: warmup}, {Name: "baseline", Start: warmup, End: end}}
 	if len(p.Faults) > 0 {
-		p.Phases[1].End = warmup + probeBase
-		p.Phases = append(p.Phases, plan.Phase{Name: "fault", Start: warmup + probeBase, End: end})
+		p.Phases[1].End = warmup + probeBaseline
+		p.Phases = append(p.Phases, plan.Phase{Name: "fault", Start: warmup + probeBaseline, End: end})
 	}
 	for i := range p.Faults {
 		f := &p.Faults[i]
-		f.Start = warmup + probeBase
+		f.Start = warmup + probeBaseline
 		f.End = end
 		f.Follow = ""
 	}
@@ -128,7 +128,7 @@ func schedule(p *plan.Plan) {
 
 // sliceFor returns a slice length that suits the latency that the plan implies and yields enough operations for the
 // metric.
-func sliceFor(p *plan.Plan, m goal) time.Duration {
+func sliceFor(p *plan.Plan, m rankingMetric) time.Duration {
 	link := p.Network.Delay
 	disk := time.Duration(0)
 	if t := p.Network.Topology; t != nil {
@@ -148,13 +148,13 @@ func sliceFor(p *plan.Plan, m goal) time.Duration {
 	}
 	slice := 4 * (4*link + 3*disk) // a write takes two round trips and up to three fsyncs
 	if rate := p.Load.Rate * m.shareOf(p); rate > 0 {
-		slice = max(slice, time.Duration(3*float64(m.needs())/rate*float64(time.Second)))
+		slice = max(slice, time.Duration(3*float64(m.requiredOps())/rate*float64(time.Second)))
 	}
-	return max(leastSlice, settle+slice)
+	return max(minSlice, settleTime+slice)
 }
 
 // isSteady reports whether a fault has a constant effect, so that it can stay active for the whole experiment.
-func steady(f plan.Fault) bool {
+func isSteady(f plan.Fault) bool {
 	kind, _ := plan.KindNamed(f.Kind)
 	pauses := f.Params.Duration("every") > 0 && f.Params.Duration("length") > 0
 	varies := f.Params.Has("idle_ns") || f.Kind == "net.rate" && f.Params.Has("trace")
@@ -168,23 +168,23 @@ func heldFaults(all []plan.Fault, during string) ([]plan.Fault, error) {
 	if during == "baseline" {
 		return held, nil
 	}
-	var at *plan.Fault
+	var chosen *plan.Fault
 	choices := []string{"baseline"}
 	for _, f := range all {
-		if !steady(f) {
+		if !isSteady(f) {
 			continue
 		}
 		choices = append(choices, f.ID)
-		if (during == "" || during == f.ID || during == f.Kind) && (at == nil || f.End-f.Start > at.End-at.Start) {
-			at = &f
+		if (during == "" || during == f.ID || during == f.Kind) && (chosen == nil || f.End-f.Start > chosen.End-chosen.Start) {
+			chosen = &f
 		}
 	}
-	if at == nil && during != "" {
+	if chosen == nil && during != "" {
 		return nil, fmt.Errorf("--during %q: the scenario has no such fault of constant intensity; choose from %s",
 			during, strings.Join(choices, ", "))
 	}
 	for _, f := range all {
-		if at != nil && steady(f) && 2*f.Start <= at.Start+at.End && at.Start+at.End < 2*f.End {
+		if chosen != nil && isSteady(f) && 2*f.Start <= chosen.Start+chosen.End && chosen.Start+chosen.End < 2*f.End {
 			held = append(held, f)
 		}
 	}
@@ -192,14 +192,14 @@ func heldFaults(all []plan.Fault, during string) ([]plan.Fault, error) {
 }
 
 // timelineNotes returns notes on which parts of the scenario's timeline the experiment keeps and which it omits.
-func differences(p *plan.Plan, held []plan.Fault) (notes []string) {
-	var kept, left []string
+func timelineNotes(p *plan.Plan, held []plan.Fault) (notes []string) {
+	var kept, omitted []string
 	for _, f := range p.Faults {
 		name := f.ID + " " + f.Kind
 		if slices.ContainsFunc(held, func(h plan.Fault) bool { return h.ID == f.ID }) {
 			kept = append(kept, name)
 		} else {
-			left = append(left, name)
+			omitted = append(omitted, name)
 		}
 	}
 	for _, part := range []struct {
@@ -209,14 +209,14 @@ func differences(p *plan.Plan, held []plan.Fault) (notes []string) {
 		{"load entries", len(p.Load.Entries)}, {"actions", len(p.Actions)}, {"fixes", len(p.Fixes)}, {"checks", len(p.Checks)},
 	} {
 		if part.n > 0 {
-			left = append(left, "the "+part.name)
+			omitted = append(omitted, "the "+part.name)
 		}
 	}
 	if kept != nil {
 		notes = append(notes, "active for the whole experiment: "+strings.Join(slices.Compact(kept), ", "))
 	}
-	if left != nil {
-		notes = append(notes, "left out of the experiment: "+strings.Join(slices.Compact(left), ", "))
+	if omitted != nil {
+		notes = append(notes, "left out of the experiment: "+strings.Join(slices.Compact(omitted), ", "))
 	}
 	return notes
 }

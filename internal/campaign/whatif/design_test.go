@@ -35,7 +35,7 @@ func mustDesign(t *testing.T, text string, opt Options) *plan.Plan {
 	return p
 }
 
-func TestTheSeedDecidesTheOrder(t *testing.T) {
+func TestSeedDeterminesTrialOrder(t *testing.T) {
 	a, b := mustDesign(t, steadyTimeline, Options{}), mustDesign(t, steadyTimeline, Options{})
 	if !bytes.Equal(plan.Encode(a), plan.Encode(b)) {
 		t.Error("one seed gave two plans")
@@ -45,7 +45,7 @@ func TestTheSeedDecidesTheOrder(t *testing.T) {
 	}
 }
 
-func TestResources(t *testing.T) {
+func TestDesignListsResources(t *testing.T) {
 	for _, tt := range []struct{ name, scenario, want string }{
 		{"one node", "target: {nodes: 1}", "disk@n1 cpu@n1 network@client"},
 		{
@@ -72,7 +72,7 @@ func TestResources(t *testing.T) {
 	}
 }
 
-func TestFaultsAreHeldOrLeftOut(t *testing.T) {
+func TestDesignHoldsSteadyFaultsAndOmitsOthers(t *testing.T) {
 	const scenario = `
 timeline:
   baseline: 2s
@@ -98,7 +98,7 @@ timeline:
 	}
 }
 
-func TestMetrics(t *testing.T) {
+func TestDesignChoosesAndValidatesMetric(t *testing.T) {
 	const reads = "{kind: http, requests: [{name: list, path: /, weight: 9}"
 	const app = "]}\ntarget: {kind: exec, command: ./app, port: 8080}"
 	for _, tt := range []struct{ workload, metric, want string }{

@@ -14,20 +14,20 @@ import (
 )
 
 const (
-	confidence  = 0.95
-	leastTrials = 3
-	noiseMost   = 0.5 // a confidence interval that spans from 0 to this share is too noisy to report
-	priorWeight = 4   // degrees of freedom that the baseline slices' variance contributes to each confidence interval
+	confidence    = 0.95
+	minTrials     = 3
+	maxNoisyShare = 0.5 // a confidence interval that spans from 0 to this share is too noisy to report
+	priorWeight   = 4   // degrees of freedom that the baseline slices' variance contributes to each confidence interval
 
 	// maxExtrapolation bounds one trial's extrapolated share, as a multiple of the time that remains after the removal.
 	// It is above 1 so that clamping does not bias noisy values around a share of 100 %.
-	restMost = 1.25
+	maxExtrapolation = 1.25
 )
 
 // A trialSet holds the usable trials of one resource. Element i of each list belongs to trial i. A relieved slice has
 // the resource's emulated cost removed, and a delayed slice has a delay added; the list is empty if the resource has no
 // such slice.
-type trials struct {
+type trialSet struct {
 	before, relieved, delayed, after []*slice
 
 	base []float64 // the metric's baseline at the time of the trial
@@ -35,7 +35,7 @@ type trials struct {
 
 // trialsOf returns the trials of a resource that lie between from and to and have a value in each slice. It returns an
 // error if there are too few.
-func (r *record) trialsOf(resource int, m goal, from, to int64) (t trials, err error) {
+func (r *record) trialsOf(resource int, m rankingMetric, from, to int64) (t trialSet, err error) {
 	n := len(r.plan.WhatIf.Resources[resource].Treatments())
 	why := "the experiment ended early"
 	for i := 0; i+n < len(r.slices); i++ {
@@ -50,7 +50,7 @@ func (r *record) trialsOf(resource int, m goal, from, to int64) (t trials, err e
 		case all[0].from < from || all[n].to > to:
 			why = "the leader changed"
 		case slices.ContainsFunc(all, func(s slice) bool { return !s.measured }):
-			why = fmt.Sprintf("a slice had fewer than %d operations; use a longer --slice", m.needs())
+			why = fmt.Sprintf("a slice had fewer than %d operations; use a longer --slice", m.requiredOps())
 		default:
 			t.before = append(t.before, &all[0])
 			t.after = append(t.after, &all[n])
@@ -69,17 +69,17 @@ func (r *record) trialsOf(resource int, m goal, from, to int64) (t trials, err e
 			}
 		}
 	}
-	if len(t.before) < leastTrials {
+	if len(t.before) < minTrials {
 		return t, fmt.Errorf("too few usable trials (%d): %s", len(t.before), why)
 	}
 	return t, nil
 }
 
-func (t trials) baselines() []*slice { return slices.Concat(t.before, t.after) }
+func (t trialSet) baselines() []*slice { return slices.Concat(t.before, t.after) }
 
 // removedCosts returns the IDs of the faults and the names of the device limits that the relieved slices removed. It is
 // empty if the resource's faults are on other nodes.
-func (t trials) changed() []string {
+func (t trialSet) removedCosts() []string {
 	if len(t.relieved) == 0 {
 		return nil
 	}
@@ -88,134 +88,134 @@ func (t trials) changed() []string {
 
 // estimate fills in the share of a resource, or returns why it is unknown. noise is the relative standard deviation of
 // the baseline slices.
-func (r *record) estimate(out *Resource, of plan.Subject, t trials, noise float64) error {
+func (r *record) estimate(out *Resource, subject plan.Subject, t trialSet, noise float64) error {
 	out.Trials = len(t.before)
-	if cost, ok := r.cost(of, t.baselines()); ok {
+	if cost, ok := r.cost(subject, t.baselines()); ok {
 		out.Cost = new(int64(cost))
 	}
-	credited := len(t.changed()) > 0 && !of.Aside
+	credited := len(t.removedCosts()) > 0 && !subject.Aside
 	if credited {
-		if err := r.verifyRelief(out, of, t); err != nil {
+		if err := r.verifyRelief(out, subject, t); err != nil {
 			return err
 		}
 	}
 	var scale float64
-	var undelayed error
-	if of.Delay != "" {
-		scale, undelayed = r.verifyDelay(out, of, t)
+	var delayErr error
+	if subject.Delay != "" {
+		scale, delayErr = r.verifyDelay(out, subject, t)
 	}
-	var shares, gains, lefts []float64
+	var shares, gains, remainders []float64
 	for i, base := range t.base {
 		// All three are fractions of the baseline: what remains after the removal, what the removal gained, and what is
 		// extrapolated from the delay.
-		left := 1.0
+		remaining := 1.0
 		gain := 0.0
-		rest := 0.0
-		if len(t.changed()) > 0 {
-			left = t.relieved[i].value / base
+		extrapolated := 0.0
+		if len(t.removedCosts()) > 0 {
+			remaining = t.relieved[i].value / base
 		}
 		if credited {
-			gain = 1 - left
+			gain = 1 - remaining
 		}
-		if of.Delay != "" {
-			rest = min(max(scale*(t.delayed[i].value/base-left), -restMost*left), restMost*left)
+		if subject.Delay != "" {
+			extrapolated = min(max(scale*(t.delayed[i].value/base-remaining), -maxExtrapolation*remaining), maxExtrapolation*remaining)
 		}
-		shares = append(shares, gain+rest)
+		shares = append(shares, gain+extrapolated)
 		gains = append(gains, gain)
-		lefts = append(lefts, left)
+		remainders = append(remainders, remaining)
 	}
 	weight := scale // weight is the factor by which the noise of the undelayed slice enters the share.
 	if credited {
 		weight++
 	}
-	share, half := trimmedMean(shares, noise*stats.Median(lefts)*math.Hypot(scale, weight))
-	if undelayed != nil {
+	share, half := trimmedMean(shares, noise*stats.Median(remainders)*math.Hypot(scale, weight))
+	if delayErr != nil {
 		if share-half <= 0 || !credited {
-			return undelayed
+			return delayErr
 		}
-		out.Evidence = append(out.Evidence, "the share covers only the removed cost: "+undelayed.Error())
+		out.Evidence = append(out.Evidence, "the share covers only the removed cost: "+delayErr.Error())
 	}
-	if share-half <= 0 && share+half >= noiseMost {
+	if share-half <= 0 && share+half >= maxNoisyShare {
 		return fmt.Errorf("too noisy: the share is between 0 and %.0f %%; use a longer --for", 100*min(share+half, 1))
 	}
-	out.rank, out.Share, out.Interval = share, new(unit(share)), &Interval{unit(share - half), unit(share + half)}
+	out.rank, out.Share, out.Interval = share, new(clampShare(share)), &Interval{clampShare(share - half), clampShare(share + half)}
 	if gain, _ := trimmedMean(gains, 0); credited {
-		out.Removed = new(unit(gain))
+		out.Removed = new(clampShare(gain))
 	}
 	return nil
 }
 
 // clampShare limits a share to the range 0 to 1 and rounds it to three decimals.
-func unit(v float64) float64 { return math.Round(1000*min(max(v, 0), 1)) / 1000 }
+func clampShare(v float64) float64 { return math.Round(1000*min(max(v, 0), 1)) / 1000 }
 
 // verifyRelief returns an error unless the emulated cost was present in the baseline slices and absent in the relieved
 // slices. On success it adds the evidence to out.
-func (r *record) verifyRelief(out *Resource, of plan.Subject, t trials) error {
-	for _, id := range t.changed() {
-		if e := r.faults[id]; slices.Contains(of.Faults, id) && e.Bit != run.BitYes {
+func (r *record) verifyRelief(out *Resource, subject plan.Subject, t trialSet) error {
+	for _, id := range t.removedCosts() {
+		if e := r.faults[id]; slices.Contains(subject.Faults, id) && e.Bit != run.BitYes {
 			return fmt.Errorf("%s was not verified: %s", id, e.Text)
 		}
 	}
 	for _, e := range r.limits {
 		device, _, _ := strings.Cut(e.Kind, ".")
-		if device == string(of.Lift) && e.Bit != run.BitYes && overlap(e.Nodes, places(of)) {
+		if device == string(subject.Lift) && e.Bit != run.BitYes && overlap(e.Nodes, nodesAndLinks(subject)) {
 			return fmt.Errorf("the scenario's %s was not verified: %s", e.Kind, e.Text)
 		}
 	}
-	what := "without " + removed(of, t)
-	before, ok := r.cost(of, t.baselines())
-	after, measured := r.cost(of, t.relieved)
-	least := float64(t.relieved[0].Removed) / 2
-	if of.Culprit == run.CulpritThrottling {
-		least = before / 2
+	evidence := "without " + describeRemoval(subject, t)
+	before, ok := r.cost(subject, t.baselines())
+	after, measured := r.cost(subject, t.relieved)
+	minDrop := float64(t.relieved[0].Removed) / 2
+	if subject.Culprit == run.CulpritThrottling {
+		minDrop = before / 2
 	}
 	if ok && measured {
-		what += fmt.Sprintf(": %s %s → %s", costName(of), nanos(before), nanos(after))
+		evidence += fmt.Sprintf(": %s %s → %s", costName(subject), formatNanos(before), formatNanos(after))
 	}
-	if least > 0 && (!ok || !measured || before-after < least) {
-		return errors.New("the removal was not verified; " + what)
+	if minDrop > 0 && (!ok || !measured || before-after < minDrop) {
+		return errors.New("the removal was not verified; " + evidence)
 	}
-	out.Evidence = append(out.Evidence, what)
+	out.Evidence = append(out.Evidence, evidence)
 	return nil
 }
 
 // verifyDelay returns an error unless the added delay raised the resource's cost. scale is the cost without the delay,
 // as a multiple of the delay.
-func (r *record) verifyDelay(out *Resource, of plan.Subject, t trials) (scale float64, err error) {
+func (r *record) verifyDelay(out *Resource, subject plan.Subject, t trialSet) (scale float64, err error) {
 	var added, latencies []float64
 	for _, s := range t.delayed {
 		added = append(added, float64(s.Added))
-		latencies = append(latencies, s.typical)
+		latencies = append(latencies, s.medianLatency)
 	}
 	if took := stats.Median(latencies); took > float64(r.plan.WhatIf.Slice)/2 {
-		return 0, fmt.Errorf("requests take %s, more than half of a slice; use a longer --slice", nanos(took))
+		return 0, fmt.Errorf("requests take %s, more than half of a slice; use a longer --slice", formatNanos(took))
 	}
-	without := t.baselines()
-	if len(t.changed()) > 0 {
-		without = t.relieved
+	undelayed := t.baselines()
+	if len(t.removedCosts()) > 0 {
+		undelayed = t.relieved
 	}
-	before, ok := r.cost(of, without)
-	after, measured := r.cost(of, t.delayed)
+	before, ok := r.cost(subject, undelayed)
+	after, measured := r.cost(subject, t.delayed)
 	if !ok || !measured {
-		if of.Delay == plan.DeviceDisk {
+		if subject.Delay == plan.DeviceDisk {
 			return 0, errors.New("the delay was not verified: no fsync happened in its slices")
 		}
-		return 0, fmt.Errorf("the delay was not verified: no samples of the %s", costName(of))
+		return 0, fmt.Errorf("the delay was not verified: no samples of the %s", costName(subject))
 	}
-	requested, least := "+"+nanos(stats.Median(added)), stats.Median(added)/2
+	requested, minRise := "+"+formatNanos(stats.Median(added)), stats.Median(added)/2
 	scale = before / (after - before)
 	// Use the requested slowdown, not the measured one: a slower node makes larger batches, which is part of the
 	// response.
-	if of.Delay == plan.DeviceCPU {
+	if subject.Delay == plan.DeviceCPU {
 		requested = fmt.Sprintf("+%.0f %%", 100*plan.CPUSlowdown)
-		least = before * plan.CPUSlowdown / 4
+		minRise = before * plan.CPUSlowdown / 4
 		scale = 1 / plan.CPUSlowdown
 	}
-	what := fmt.Sprintf("%s %s → %s (requested %s)", costName(of), nanos(before), nanos(after), requested)
-	if after-before <= least {
-		return 0, errors.New("the delay was not verified: " + what)
+	evidence := fmt.Sprintf("%s %s → %s (requested %s)", costName(subject), formatNanos(before), formatNanos(after), requested)
+	if after-before <= minRise {
+		return 0, errors.New("the delay was not verified: " + evidence)
 	}
-	out.Evidence = append(out.Evidence, "with the delay: "+what)
+	out.Evidence = append(out.Evidence, "with the delay: "+evidence)
 	return scale, nil
 }
 
@@ -240,22 +240,22 @@ func trimmedMean(values []float64, sd float64) (mean, half float64) {
 	return mean, stats.StudentT(len(kept)-1+priorWeight, 1-(1-confidence)/2) * se
 }
 
-func costName(of plan.Subject) string {
+func costName(subject plan.Subject) string {
 	switch {
-	case of.Links != nil:
+	case subject.Links != nil:
 		return "one-way latency"
-	case of.Culprit == run.CulpritDisk:
+	case subject.Culprit == run.CulpritDisk:
 		return "fsync latency"
-	case of.Culprit == run.CulpritThrottling:
+	case subject.Culprit == run.CulpritThrottling:
 		return "throttled time per request"
 	}
 	return "CPU time per request"
 }
 
 // nodesAndLinks returns the nodes and links of a resource, as events name them.
-func places(of plan.Subject) []string {
-	all := slices.Clone(of.Nodes)
-	for _, l := range of.Links {
+func nodesAndLinks(subject plan.Subject) []string {
+	all := slices.Clone(subject.Nodes)
+	for _, l := range subject.Links {
 		all = append(all, l[0]+">"+l[1])
 	}
 	return all
@@ -265,4 +265,4 @@ func overlap(a, b []string) bool {
 	return slices.ContainsFunc(a, func(s string) bool { return slices.Contains(b, s) })
 }
 
-func nanos(v float64) string { return quantity.Time(int64(v)) }
+func formatNanos(v float64) string { return quantity.Time(int64(v)) }

@@ -12,16 +12,16 @@ import (
 )
 
 const (
-	throughput = metric.Throughput
-	leastOps   = 5 // fewest operations that give a slice a value
+	throughput     = metric.Throughput
+	minOpsPerSlice = 5 // fewest operations that give a slice a value
 )
 
 // A rankingMetric is the metric that the resources are ranked by.
-type goal struct{ metric.Metric }
+type rankingMetric struct{ metric.Metric }
 
 // parseRankingMetric parses and validates a metric, and returns the fault or phase that it names. The default is
 // throughput for a closed loop, and otherwise the median latency of the most frequent write.
-func goalFor(text string, p *plan.Plan) (m goal, during string, err error) {
+func parseRankingMetric(text string, p *plan.Plan) (m rankingMetric, during string, err error) {
 	text = cmp.Or(text, defaultMetric(p.Load))
 	q, err := metric.Parse(text, metric.Operations(p.Load)...)
 	if err == nil {
@@ -30,7 +30,7 @@ func goalFor(text string, p *plan.Plan) (m goal, during string, err error) {
 	if err != nil {
 		return m, "", fmt.Errorf("--metric %q: %w", text, err)
 	}
-	return goal{q.Metric}, q.Period.Name, nil
+	return rankingMetric{q.Metric}, q.Period.Name, nil
 }
 
 func defaultMetric(l plan.Load) string {
@@ -58,7 +58,7 @@ func isWrite(l plan.Load, op string) bool {
 }
 
 // shareOf returns the share of a plan's scheduled operations that the metric covers; 0 for background operations.
-func (m goal) shareOf(p *plan.Plan) (share float64) {
+func (m rankingMetric) shareOf(p *plan.Plan) (share float64) {
 	for _, s := range p.Load.Mix {
 		if m.Op == metric.All || m.Op == s.Kind {
 			share += s.P
@@ -71,9 +71,9 @@ func (m goal) shareOf(p *plan.Plan) (share float64) {
 }
 
 // requiredOps returns the number of operations that a slice needs to measure the metric.
-func (m goal) needs() int {
+func (m rankingMetric) requiredOps() int {
 	if q, ok := m.Quantile(); ok && q < 1 {
-		return max(leastOps, int(math.Round(1/(1-q))))
+		return max(minOpsPerSlice, int(math.Round(1/(1-q))))
 	}
-	return leastOps
+	return minOpsPerSlice
 }

@@ -60,11 +60,11 @@ type Resource struct {
 	Remedy   string   `json:"remedy,omitempty"`
 	Command  string   `json:"command,omitempty"`
 
-	subject plan.Subject
-	trials  trials
-	bound   bound
-	rank    float64 // Share before it was limited to 0..1
-	limit   bool    // whether most of the share comes from removing a limit or a fault, not a delay
+	subject   plan.Subject
+	trials    trialSet
+	bound     shareBound
+	rank      float64 // Share before it was limited to 0..1
+	fromLimit bool    // whether most of the share comes from removing a limit or a fault, not a delay
 }
 
 // An Interval is a confidence interval.
@@ -74,9 +74,9 @@ type Interval struct {
 }
 
 const (
-	groupGain = 0.1  // A group is ranked only if its share exceeds that of its largest member by this much.
-	stolen    = 0.1  // The ranking gets a note if the hypervisor withheld more than this fraction of the CPU time.
-	noisy     = 0.25 // The ranking gets a note if the relative standard deviation of the baseline slices is above this.
+	minGroupGain       = 0.1  // A group is ranked only if its share exceeds that of its largest member by this much.
+	stealNoteThreshold = 0.1  // The ranking gets a note if the hypervisor withheld more than this fraction of the CPU time.
+	noiseNoteThreshold = 0.25 // The ranking gets a note if the relative standard deviation of the baseline slices is above this.
 )
 
 // Analyze ranks the resources of the experiment in a run directory. metricText may be empty for the plan's metric.
@@ -92,7 +92,7 @@ func Analyze(fsys fs.FS, metricText string) (*Ranking, error) {
 	if slices.ContainsFunc(w.Order, func(i int) bool { return i < 0 || i >= len(w.Resources) }) {
 		return nil, fmt.Errorf("%s: whatif.order names a resource that does not exist", run.PlanFile)
 	}
-	m, during, err := goalFor(cmp.Or(metricText, w.Metric), &r.plan)
+	m, during, err := parseRankingMetric(cmp.Or(metricText, w.Metric), &r.plan)
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +119,7 @@ func Analyze(fsys fs.FS, metricText string) (*Ranking, error) {
 		}
 	}
 	res, _ := run.ReadResult(fsys) // A run that was killed has no result.
-	if r.steal > stolen {
+	if r.steal > stealNoteThreshold {
 		out.Notes = append(out.Notes, fmt.Sprintf("the hypervisor withheld %.0f %% of the CPU time, which inflates "+
 			"every latency; repeat the experiment on a quieter host", 100*r.steal))
 	}
@@ -134,7 +134,7 @@ func Analyze(fsys fs.FS, metricText string) (*Ranking, error) {
 	return out, nil
 }
 
-func (r *record) rank(m goal) *Ranking {
+func (r *record) rank(m rankingMetric) *Ranking {
 	w := r.plan.WhatIf
 	out := &Ranking{
 		Schema: Schema, Scenario: r.plan.Scenario, Seed: r.plan.Seed, Notes: slices.Clone(w.Notes),
@@ -157,31 +157,31 @@ func (r *record) rank(m goal) *Ranking {
 	if m.Name == throughput && out.Baseline > 0 {
 		out.Baseline = 1e9 / out.Baseline
 	}
-	noise := scatter(baselines)
-	if noise > noisy {
+	noise := relativeNoise(baselines)
+	if noise > noiseNoteThreshold {
 		out.Notes = append(out.Notes, fmt.Sprintf("the baseline slices vary by %.0f %%; a quieter host, a higher rate "+
 			"or a longer --slice narrows the intervals", 100*noise))
 	}
 	if changes > 0 {
 		out.Notes = append(out.Notes, fmt.Sprintf("leader changes: %d; only the longest term counts, from %s to %s",
-			changes, nanos(float64(from)), nanos(float64(to))))
+			changes, formatNanos(float64(from)), formatNanos(float64(to))))
 	}
 	var all []Resource
-	for i, of := range w.Resources {
-		one := Resource{Culprit: of.Culprit, Node: of.Node, Name: of.Name, subject: of}
+	for i, subject := range w.Resources {
+		resource := Resource{Culprit: subject.Culprit, Node: subject.Node, Name: subject.Name, subject: subject}
 		t, err := r.trialsOf(i, m, from, to)
-		if err == nil && of.Culprit == run.CulpritThrottling && len(t.changed()) == 0 {
+		if err == nil && subject.Culprit == run.CulpritThrottling && len(t.removedCosts()) == 0 {
 			continue // The CPU quota applies to other nodes.
 		}
 		if err == nil {
-			err = r.estimate(&one, of, t, noise)
-			r.boundByCPUTime(&one, t, m, stats.Median(baselines))
+			err = r.estimate(&resource, subject, t, noise)
+			r.boundByCPUTime(&resource, t, m, stats.Median(baselines))
 		}
 		if err != nil {
-			one.Why = err.Error()
+			resource.Why = err.Error()
 		}
-		one.trials = t
-		all = append(all, one)
+		resource.trials = t
+		all = append(all, resource)
 	}
 	boundByRemovals(all)
 	for i := range all {
@@ -190,13 +190,13 @@ func (r *record) rank(m goal) *Ranking {
 		all[i].Role = r.roleOf(all[i].Node, out.Leader)
 	}
 	slices.SortStableFunc(all, func(a, b Resource) int {
-		return cmp.Or(cmp.Compare(known(b), known(a)), cmp.Compare(b.rank, a.rank))
+		return cmp.Or(cmp.Compare(knownOrder(b), knownOrder(a)), cmp.Compare(b.rank, a.rank))
 	})
-	for _, one := range all {
-		if slices.ContainsFunc(all, one.explainedBy) {
-			out.Groups = append(out.Groups, one)
+	for _, resource := range all {
+		if slices.ContainsFunc(all, resource.explainedBy) {
+			out.Groups = append(out.Groups, resource)
 		} else {
-			out.Resources = append(out.Resources, one)
+			out.Resources = append(out.Resources, resource)
 		}
 	}
 	if len(out.Resources) == 0 || !out.Resources[0].significant() {
@@ -207,7 +207,7 @@ func (r *record) rank(m goal) *Ranking {
 
 // relativeNoise estimates the relative standard deviation of a series from the differences between consecutive values,
 // so that drift and single outliers do not affect it.
-func scatter(values []float64) float64 {
+func relativeNoise(values []float64) float64 {
 	var steps []float64
 	for i := 1; i < len(values); i++ {
 		steps = append(steps, math.Abs(math.Log(max(values[i], 1)/max(values[i-1], 1))))
@@ -230,7 +230,7 @@ func (r *record) roleOf(node, leader string) string {
 }
 
 // knownOrder is a sort key: 1 if the resource's share is known, and otherwise 0.
-func known(r Resource) int {
+func knownOrder(r Resource) int {
 	if r.Share == nil {
 		return 0
 	}
@@ -241,22 +241,22 @@ func (r Resource) significant() bool { return r.Share != nil && r.Interval.Low >
 
 // explainedBy reports whether r is a group, and one of its members has about the same share.
 func (r Resource) explainedBy(member Resource) bool {
-	mine := places(r.subject)
-	theirs := places(member.subject)
+	mine := nodesAndLinks(r.subject)
+	theirs := nodesAndLinks(member.subject)
 	if r.Culprit != member.Culprit || len(theirs) == 0 || len(theirs) >= len(mine) || !member.significant() ||
 		slices.ContainsFunc(theirs, func(s string) bool { return !slices.Contains(mine, s) }) {
 		return false
 	}
-	return r.Share != nil && (*r.Share <= *member.Share+groupGain || r.Interval.Low <= *member.Share)
+	return r.Share != nil && (*r.Share <= *member.Share+minGroupGain || r.Interval.Low <= *member.Share)
 }
 
 // describe sets the resource's node if that depends on where a fault was injected. For a significant share it also sets
 // the forecast, the remedy and the command.
-func (r *Resource) describe(m goal) {
+func (r *Resource) describe(m rankingMetric) {
 	t := r.trials
-	if len(t.changed()) > 0 && !r.subject.Aside {
+	if len(t.removedCosts()) > 0 && !r.subject.Aside {
 		first := t.relieved[0]
-		r.limit = first.Removed == 0 && r.Removed != nil && *r.Removed > *r.Share/2
+		r.fromLimit = first.Removed == 0 && r.Removed != nil && *r.Removed > *r.Share/2
 		if r.subject.Node == "" || r.subject.Node == plan.AllNodes && r.subject.Lift == "" && r.subject.Links != nil {
 			r.Node = commonNode(first.suspended)
 		}
@@ -285,14 +285,14 @@ func commonNode(places []string) string {
 
 // forecast returns a sentence on the gain from halving the resource's delay. For a limit or a fault, which cannot be
 // halved, it gives the gain from removing it.
-func (r *Resource) forecast(t trials, m goal) string {
+func (r *Resource) forecast(t trialSet, m rankingMetric) string {
 	change := "halving " + r.Name
 	part := 0.5
-	if r.limit {
+	if r.fromLimit {
 		change = "removing " + r.Name
 		part = 1
 		if r.subject.Delay != "" {
-			change = "removing " + removed(r.subject, t) + " from " + cmp.Or(
+			change = "removing " + describeRemoval(r.subject, t) + " from " + cmp.Or(
 				strings.Join(r.subject.Nodes, ", "), "the links"+strings.TrimPrefix(r.Name, "the delay"))
 		}
 	}
@@ -307,10 +307,10 @@ func (r *Resource) forecast(t trials, m goal) string {
 }
 
 // describeRemoval returns a phrase for the faults and limits that a resource's relieved slices removed.
-func removed(of plan.Subject, t trials) string {
-	names := slices.Clone(t.changed())
-	if i := slices.Index(names, string(of.Lift)); i >= 0 {
-		names[i] = "the scenario's " + string(of.Lift) + " settings"
+func describeRemoval(subject plan.Subject, t trialSet) string {
+	names := slices.Clone(t.removedCosts())
+	if i := slices.Index(names, string(subject.Lift)); i >= 0 {
+		names[i] = "the scenario's " + string(subject.Lift) + " settings"
 	}
 	return strings.Join(names, " and ")
 }

@@ -40,21 +40,21 @@ func (m model) record(t *testing.T, scenario string) fstest.MapFS {
 	lead(0, "n1")
 	counters, factor, id := map[string]float64{}, 1.0, int64(0)
 	for i, s := range append(all, plan.TimeSlice{Treatment: plan.Unchanged}) {
-		start, of := int64(w.Start+time.Duration(i)*w.Slice), w.Resources[s.Resource]
+		start, subject := int64(w.Start+time.Duration(i)*w.Slice), w.Resources[s.Resource]
 		if i == m.election && i > 0 {
 			lead(start, "n2")
 			factor = 3
 		}
 		data := run.SliceData{Index: i, Began: start}
-		if s.Treatment != plan.Unchanged && of.Lift != "" {
-			data.Relieved = []string{string(of.Lift)}
-			data.Removed = int64(1e6 * m.emulated[of.Culprit+" "+places(of)[0]])
+		if s.Treatment != plan.Unchanged && subject.Lift != "" {
+			data.Relieved = []string{string(subject.Lift)}
+			data.Removed = int64(1e6 * m.emulated[subject.Culprit+" "+nodesAndLinks(subject)[0]])
 		}
 		if s.Treatment == plan.Delayed {
 			data.Added = 500_000
 		}
 		write(&events, run.Event{T: start, Type: run.SliceStarted, Data: run.Pack(data)})
-		cost := func(name string) float64 { return m.cost(name, of, s.Treatment) }
+		cost := func(name string) float64 { return m.cost(name, subject, s.Treatment) }
 		for at := start; at < start+int64(w.Slice); at += 20e6 {
 			id++
 			took := int64(1e6 * factor * m.latency(cost) * (1 + 0.002*math.Sin(float64(i))))
@@ -88,20 +88,20 @@ func (m model) record(t *testing.T, scenario string) fstest.MapFS {
 	}
 }
 
-func (m model) cost(name string, of plan.Subject, treatment plan.Treatment) float64 {
+func (m model) cost(name string, subject plan.Subject, treatment plan.Treatment) float64 {
 	cost, ok := m.costs[name]
 	if !ok {
 		cost = 0.1
 	}
 	culprit, place, _ := strings.Cut(name, " ")
-	if treatment == plan.Unchanged || culprit != of.Culprit || !slices.Contains(places(of), place) {
+	if treatment == plan.Unchanged || culprit != subject.Culprit || !slices.Contains(nodesAndLinks(subject), place) {
 		return cost
 	}
 	cost -= m.emulated[name]
 	switch {
-	case treatment == plan.Relieved || of.Delay == m.broken:
+	case treatment == plan.Relieved || subject.Delay == m.broken:
 		return cost
-	case of.Delay == plan.DeviceCPU:
+	case subject.Delay == plan.DeviceCPU:
 		return cost * (1 + plan.CPUSlowdown)
 	}
 	return cost + 0.5
@@ -171,16 +171,16 @@ func TestRanking(t *testing.T) {
 				r.ExitCode != 0 || !strings.Contains(text.String(), tt.says) {
 				t.Errorf("want %s first with %v, and %q:\n%s", tt.first, tt.share, tt.says, &text)
 			}
-			for _, one := range r.Resources {
-				if (one.Share == nil) != (one.subject.Delay == tt.model.broken) {
-					t.Errorf("%s: share %v, %s", one.Name, one.Share, one.Why)
+			for _, resource := range r.Resources {
+				if (resource.Share == nil) != (resource.subject.Delay == tt.model.broken) {
+					t.Errorf("%s: share %v, %s", resource.Name, resource.Share, resource.Why)
 				}
 			}
 		})
 	}
 }
 
-func TestARunThatEndedEarlyIsInconclusive(t *testing.T) {
+func TestRunThatEndedEarlyIsInconclusive(t *testing.T) {
 	for _, lines := range []int{1, 2, 30} {
 		dir := model{latency: func(c func(string) float64) float64 { return c("disk n1") }}.record(t, "")
 		events := dir[run.EventsFile]
@@ -192,7 +192,7 @@ func TestARunThatEndedEarlyIsInconclusive(t *testing.T) {
 	}
 }
 
-func TestTheFsyncLatencyIsThatOfTheWholeCall(t *testing.T) {
+func TestFsyncLatencyPrefersKernelTracepoints(t *testing.T) {
 	for traced, want := range map[float64]float64{0: 200, 1: 300} {
 		counter := func(by float64) []point { return []point{{1e9, 0}, {2e9, by}} }
 		r := record{series: map[seriesKey][]point{
@@ -207,7 +207,7 @@ func TestTheFsyncLatencyIsThatOfTheWholeCall(t *testing.T) {
 	}
 }
 
-func TestOneStallDoesNotDecideAShare(t *testing.T) {
+func TestTrimmedMeanIgnoresOneOutlier(t *testing.T) {
 	mean, half := trimmedMean([]float64{0.31, 0.29, 7, 0.30, 0.32, 0.28}, 0.02)
 	if math.Abs(mean-0.305) > 1e-9 || half < 0.01 || half > 0.05 {
 		t.Errorf("%v ± %v", mean, half)

@@ -17,7 +17,7 @@ import (
 )
 
 // settleTime is the time at the start of a slice that is not measured, because earlier requests are still in flight.
-const settle = 80 * time.Millisecond
+const settleTime = 80 * time.Millisecond
 
 // A record holds the plan, operations, events and telemetry of an experiment's run.
 type record struct {
@@ -35,12 +35,12 @@ type record struct {
 type slice struct {
 	plan.TimeSlice
 	run.SliceData
-	from, to  int64    // the measured period: from [settleTime] after the slice's change until the next change
-	suspended []string // nodes and links on which faults were suspended
-	failure   string
-	value     float64 // the metric in this slice; see [record.measure]
-	measured  bool
-	typical   float64 // the median latency, unless the metric is throughput
+	from, to      int64    // the measured period: from [settleTime] after the slice's change until the next change
+	suspended     []string // nodes and links on which faults were suspended
+	failure       string
+	value         float64 // the metric in this slice; see [record.measure]
+	measured      bool
+	medianLatency float64 // the median latency, unless the metric is throughput
 }
 
 type seriesKey struct{ node, source, name string }
@@ -77,7 +77,7 @@ func (r *record) readEvents(fsys fs.FS) error {
 			if d.Index != len(r.slices) || d.Index > len(planned) {
 				return fmt.Errorf("%s: slice %d is out of order", run.EventsFile, d.Index)
 			}
-			s := slice{SliceData: d, from: e.T + int64(settle), suspended: e.Nodes, failure: e.Text}
+			s := slice{SliceData: d, from: e.T + int64(settleTime), suspended: e.Nodes, failure: e.Text}
 			if d.Index < len(planned) {
 				s.TimeSlice = planned[d.Index]
 			}
@@ -127,7 +127,7 @@ func (r *record) completed(from, to int64) int64 {
 
 // measure returns the metric of a slice in nanoseconds; for throughput, the time for each operation. ok is false if
 // the slice has too few operations.
-func (r *record) measure(s *slice, m goal) (v float64, ok bool) {
+func (r *record) measure(s *slice, m rankingMetric) (v float64, ok bool) {
 	src := r.ops.Source
 	src.Latencies = r.latencies
 	spans := func(until int64) []metric.Span { return []metric.Span{{Start: s.from, End: until}} }
@@ -139,15 +139,15 @@ func (r *record) measure(s *slice, m goal) (v float64, ok bool) {
 	}
 	if m.Name == throughput {
 		n := over(s.to).N
-		return float64(s.to-s.from) / float64(max(n, 1)), int(n) >= m.needs()
+		return float64(s.to-s.from) / float64(max(n, 1)), int(n) >= m.requiredOps()
 	}
 	// Omit operations that begin so late that they would end in the next slice. Filtering by each operation's own end
 	// would favour fast ones.
 	middle := (s.from + s.to) / 2
 	until := max(middle, s.to-median(middle))
-	s.typical = float64(median(until))
+	s.medianLatency = float64(median(until))
 	got := over(until)
-	return got.Value, int(got.N) >= m.needs()
+	return got.Value, int(got.N) >= m.requiredOps()
 }
 
 // latencies returns the latencies of the operations that start within spans. For service times, the start is the send
@@ -184,7 +184,7 @@ func (r *record) backlogged() bool {
 			}
 		}
 	}
-	return waits.N() > 0 && waits.Quantile(0.75) > int64(settle)
+	return waits.N() > 0 && waits.Quantile(0.75) > int64(settleTime)
 }
 
 // stableLeader returns the longest span of the experiment without a leader change, and the number of changes.

@@ -17,7 +17,7 @@ import (
 func TestMain(m *testing.M) { scenariotest.Main(m) }
 
 // The clients' link adds 30 ms to each request, and the node takes far less, so the link must get most of the share.
-func TestARealExperiment(t *testing.T) {
+func TestRealExperimentAttributesLatencyToClientLink(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	p := mustDesign(t, "target: {nodes: 1}\nnetwork: {delay: 15ms}\nworkload: {load: {rate: 300/s, clients: 64}}\n"+

@@ -21,7 +21,7 @@ var (
 )
 
 // standaloneCulprits maps the fault kinds and families that are ranked as resources of their own to their culprits.
-var ownCulprits = map[string]string{
+var standaloneCulprits = map[string]string{
 	"neighbour": run.CulpritCPU, "memory": run.CulpritMemory, "gc": run.CulpritGC, "lock": run.CulpritLocks,
 	"codec": run.CulpritSerialization, "process.pause": run.CulpritPause,
 }
@@ -42,15 +42,15 @@ func subjects(p *plan.Plan) (all []plan.Subject) {
 		if !n.Auxiliary {
 			replicas = append(replicas, e)
 		}
-		all = append(all, ofNodes(p, groups, n.Name, n.Name, e)...)
+		all = append(all, nodeSubjects(p, groups, n.Name, n.Name, e)...)
 	}
 	if len(replicas) > 1 { // Also measure all replicas together, because a quorum hides a delay on one follower.
-		all = append(all, ofNodes(p, groups, plan.AllNodes, "all nodes", replicas...)...)
+		all = append(all, nodeSubjects(p, groups, plan.AllNodes, "all nodes", replicas...)...)
 	}
 	all = append(all, linkClasses(p, nodes, replicas)...)
 	for _, f := range p.Faults {
 		family, _, _ := strings.Cut(f.Kind, ".")
-		if culprit := cmp.Or(ownCulprits[f.Kind], ownCulprits[family]); culprit != "" {
+		if culprit := cmp.Or(standaloneCulprits[f.Kind], standaloneCulprits[family]); culprit != "" {
 			all = append(all, plan.Subject{Culprit: culprit, Name: f.ID + " " + f.Kind, Faults: []string{f.ID}})
 		}
 	}
@@ -58,7 +58,7 @@ func subjects(p *plan.Plan) (all []plan.Subject) {
 }
 
 // nodeSubjects returns the disk and the CPU of the given nodes, and their CPU limit if they have one.
-func ofNodes(p *plan.Plan, groups map[string]plan.Group, node, name string, nodes ...plan.Endpoint) []plan.Subject {
+func nodeSubjects(p *plan.Plan, groups map[string]plan.Group, node, name string, nodes ...plan.Endpoint) []plan.Subject {
 	disk := plan.Subject{
 		Culprit: run.CulpritDisk, Name: "the fsync latency of " + name, Delay: plan.DeviceDisk,
 		Faults: faultsOf(p, diskFaults...),

@@ -13,16 +13,16 @@ import (
 )
 
 // maxForecasts is the number of top-ranked resources whose forecast is printed.
-const forecasts = 3
+const maxForecasts = 3
 
 // Text prints the ranking. With details, it adds the evidence of each resource.
 func (r *Ranking) Text(w io.Writer, details bool) error {
 	var b strings.Builder
-	baseline := nanos(r.Baseline)
-	of := r.Metric
+	baseline := formatNanos(r.Baseline)
+	shareOf := r.Metric
 	if strings.HasPrefix(r.Metric, throughput) {
 		baseline = quantity.Digits(r.Baseline) + "/s"
-		of = "the time per operation"
+		shareOf = "the time per operation"
 	}
 	if r.Baseline == 0 {
 		baseline = "unknown"
@@ -31,11 +31,11 @@ func (r *Ranking) Text(w io.Writer, details bool) error {
 	for _, note := range r.Notes {
 		fmt.Fprintf(&b, "Note       %s\n", note)
 	}
-	fmt.Fprintf(&b, "\nShare of %s, with its 95 %% confidence interval:\n", of)
+	fmt.Fprintf(&b, "\nShare of %s, with its 95 %% confidence interval:\n", shareOf)
 	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	for _, one := range r.Resources {
-		fmt.Fprintf(table, "  %s\t%s\t%s\n", one.Culprit, one.where(), one.summary())
-		for _, line := range one.Evidence {
+	for _, resource := range r.Resources {
+		fmt.Fprintf(table, "  %s\t%s\t%s\n", resource.Culprit, resource.location(), resource.summary())
+		for _, line := range resource.Evidence {
 			if details {
 				fmt.Fprintf(table, "\t\t\t\t%s\n", line)
 			}
@@ -43,9 +43,9 @@ func (r *Ranking) Text(w io.Writer, details bool) error {
 	}
 	_ = table.Flush() // Writing to a strings.Builder cannot fail.
 	b.WriteString("\n")
-	for _, one := range r.Resources[:min(forecasts, len(r.Resources))] {
-		if one.Forecast != "" {
-			fmt.Fprintf(&b, "  %s\n", one.Forecast)
+	for _, resource := range r.Resources[:min(maxForecasts, len(r.Resources))] {
+		if resource.Forecast != "" {
+			fmt.Fprintf(&b, "  %s\n", resource.Forecast)
 		}
 	}
 	if len(r.Resources) > 0 && r.Resources[0].significant() {
@@ -61,7 +61,7 @@ func (r *Ranking) Text(w io.Writer, details bool) error {
 	return err
 }
 
-func (r Resource) where() string {
+func (r Resource) location() string {
 	switch {
 	case r.subject.Links != nil:
 		return strings.TrimPrefix(r.Name, "the delay ")
