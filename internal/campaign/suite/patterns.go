@@ -21,14 +21,14 @@ import (
 func Match(patterns []string) (found []string, err error) {
 	seen := map[string]bool{}
 	for _, p := range patterns {
-		some, err := matches(p)
-		if err == nil && len(some) == 0 {
+		matched, err := matchPattern(p)
+		if err == nil && len(matched) == 0 {
 			err = fmt.Errorf("%s: no scenario matches (brownout list shows the built-in scenarios)", p)
 		}
 		if err != nil {
 			return nil, err
 		}
-		for _, s := range some {
+		for _, s := range matched {
 			if key := filepath.Clean(s); !seen[key] {
 				seen[key] = true
 				found = append(found, s)
@@ -38,7 +38,7 @@ func Match(patterns []string) (found []string, err error) {
 	return found, nil
 }
 
-func matches(pattern string) ([]string, error) {
+func matchPattern(pattern string) ([]string, error) {
 	if _, ok := scenarios.Get(pattern); ok {
 		return []string{pattern}, nil
 	}
@@ -79,23 +79,23 @@ func matches(pattern string) ([]string, error) {
 // scenarioFiles returns the scenario files in a directory and, if recursive is set, in its subdirectories. Like the go
 // command, it skips directories that are named testdata or begin with . or _. It also skips run directories, which hold
 // copies of their scenarios.
-func scenarioFiles(dir string, below bool) (files []string, err error) {
+func scenarioFiles(dir string, recursive bool) (files []string, err error) {
 	if _, err := os.Stat(dir); err != nil {
 		return nil, fmt.Errorf("look for scenarios: %w", err)
 	}
-	err = fs.WalkDir(os.DirFS(dir), ".", func(at string, d fs.DirEntry, err error) error {
+	err = fs.WalkDir(os.DirFS(dir), ".", func(rel string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return fmt.Errorf("look for scenarios: %w", err)
 		}
-		file := filepath.Join(dir, at)
+		file := filepath.Join(dir, rel)
 		if d.IsDir() {
 			hidden := strings.HasPrefix(d.Name(), ".") || strings.HasPrefix(d.Name(), "_") || d.Name() == "testdata"
-			if at != "." && (!below || hidden || exist(filepath.Join(file, run.PlanFile))) {
+			if rel != "." && (!recursive || hidden || exists(filepath.Join(file, run.PlanFile))) {
 				return fs.SkipDir
 			}
 			return nil
 		}
-		if ext := path.Ext(at); ext != ".yaml" && ext != ".yml" {
+		if ext := path.Ext(rel); ext != ".yaml" && ext != ".yml" {
 			return nil
 		}
 		ok, err := looksLikeScenario(file)
@@ -107,7 +107,7 @@ func scenarioFiles(dir string, below bool) (files []string, err error) {
 	return files, err
 }
 
-func exist(file string) bool {
+func exists(file string) bool {
 	_, err := os.Stat(file)
 	return err == nil
 }
@@ -134,6 +134,6 @@ func looksLikeScenario(file string) (bool, error) {
 		return false, err
 	}
 	text, err := io.ReadAll(io.LimitReader(f, 1<<20))
-	own := versionLine.Match(text) && scenarioLine.Match(text)
-	return (own || extendsLine.Match(text)) && !sweepLine.Match(text), err
+	standalone := versionLine.Match(text) && scenarioLine.Match(text)
+	return (standalone || extendsLine.Match(text)) && !sweepLine.Match(text), err
 }
