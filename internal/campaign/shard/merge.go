@@ -43,7 +43,7 @@ func (id Identity) Differs(o Identity) string {
 
 // campaignDiffers returns why id does not belong to the same campaign as o, or "" if it does. Unlike Differs, it
 // ignores the shard's index.
-func (id Identity) apart(o Identity) string {
+func (id Identity) campaignDiffers(o Identity) string {
 	of := max(1, o.Shard.Of)
 	o.Shard = id.Shard
 	if why := id.Differs(o); why != "" || max(1, id.Shard.Of) == of {
@@ -103,10 +103,10 @@ func Gather[T any](dirs []string, read func(dir string) (T, Identity, error)) (s
 			return set, err
 		}
 	}
-	wanted := commonest(ids)
+	wanted := majorityCampaign(ids)
 	taken := map[Shard]string{}
 	for i, dir := range dirs {
-		why := ids[i].apart(wanted)
+		why := ids[i].campaignDiffers(wanted)
 		if other, twice := taken[ids[i].Shard]; why == "" && twice {
 			why = fmt.Sprintf("shard %s was already read from %s", ids[i].Shard, other)
 		}
@@ -126,18 +126,18 @@ func Gather[T any](dirs []string, read func(dir string) (T, Identity, error)) (s
 }
 
 // majorityCampaign returns the first identity of the campaign with the most distinct shards.
-func commonest(ids []Identity) (best Identity) {
-	most := 0
+func majorityCampaign(ids []Identity) (best Identity) {
+	maxShards := 0
 	for _, id := range ids {
-		with := map[Shard]bool{}
+		shards := map[Shard]bool{}
 		for _, other := range ids {
-			if other.apart(id) == "" {
-				with[other.Shard] = true
+			if other.campaignDiffers(id) == "" {
+				shards[other.Shard] = true
 			}
 		}
-		if len(with) > most {
+		if len(shards) > maxShards {
 			best = id
-			most = len(with)
+			maxShards = len(shards)
 		}
 	}
 	return best

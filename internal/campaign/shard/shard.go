@@ -35,7 +35,7 @@ func (s Shard) Dir(whole string) string {
 // schedulers lists the environment variables in which job schedulers give a job's shard index and the number of shards.
 // Kubernetes does not pass the number to a job's pods, and GitHub exposes these values only to the workflow file, so
 // they need brownout's own variables.
-var engines = []struct {
+var schedulers = []struct {
 	index, count string
 	least        string // the variable that holds the first index, if there is one
 	first        int    // the first index, if it is constant
@@ -53,7 +53,7 @@ func Of(text string, env func(string) string) (Shard, error) {
 		i, of, _ := strings.Cut(text, "/")
 		return parse("--shard "+text, i, of, 1)
 	}
-	for _, e := range engines {
+	for _, e := range schedulers {
 		i := env(e.index)
 		of := env(e.count)
 		if i == "" {
@@ -72,12 +72,12 @@ func Of(text string, env func(string) string) (Shard, error) {
 	return Shard{}, nil
 }
 
-func parse(said, index, count string, first int) (Shard, error) {
+func parse(source, index, count string, first int) (Shard, error) {
 	i, e1 := strconv.Atoi(index)
 	of, e2 := strconv.Atoi(count)
 	i += 1 - first
 	if e1 != nil || e2 != nil || i < 1 || i > of {
-		return Shard{}, fmt.Errorf("%s: want a shard from 1 to the number of shards, such as 2/4", said)
+		return Shard{}, fmt.Errorf("%s: want a shard from 1 to the number of shards, such as 2/4", source)
 	}
 	if of == 1 {
 		return Shard{}, nil

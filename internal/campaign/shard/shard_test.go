@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestOf(t *testing.T) {
+func TestShardFromFlagOrEnvironment(t *testing.T) {
 	for _, tt := range []struct {
 		flag string
 		env  map[string]string
