@@ -42,7 +42,7 @@ func (opt Options) arms(scenario string, pair int) (arms [2]runner.Options, err 
 			arms[i].Plan, err = scenarios.Resolve(sc, *cmp.Or(opt.Seed, &sc.Seed)+uint64(pair), opt.Version)
 		}
 		if err != nil {
-			return arms, setBy(err, set, [...]string{"--a", "--b"}[i])
+			return arms, attributeToFlag(err, set, [...]string{"--a", "--b"}[i])
 		}
 		arms[i].Source = source
 		arms[i].Locate = scenarios.Locate
@@ -55,7 +55,7 @@ func (opt Options) arms(scenario string, pair int) (arms [2]runner.Options, err 
 }
 
 // attributeToFlag rewrites the errors that blame --set for one of the overrides in set, so that they name flag instead.
-func setBy(err error, set []string, flag string) error {
+func attributeToFlag(err error, set []string, flag string) error {
 	if errs, ok := errors.AsType[scenarios.Errors](err); ok {
 		for _, e := range errs {
 			if text, ok := strings.CutPrefix(e.File, "--set "); ok && slices.Contains(set, text) {
