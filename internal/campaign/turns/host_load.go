@@ -10,7 +10,7 @@ type Others []run.HostPart
 
 // busyMargin is the share of host CPU time by which other processes must exceed their median share before they are
 // assumed to have affected a measurement.
-const leastMore = 0.08
+const busyMargin = 0.08
 
 // ReadOthers reads the series from a run's events.
 func ReadOthers(events []run.Event) (out Others, err error) {
@@ -33,7 +33,7 @@ func (o Others) Busy(start, end int64) bool {
 	for _, p := range o {
 		all = append(all, p.ForeignCPU)
 	}
-	return o.Share(start, end) > stats.Median(all)+leastMore
+	return o.Share(start, end) > stats.Median(all)+busyMargin
 }
 
 // Share returns the share of CPU time that other processes used in an interval, from 0 to 1.

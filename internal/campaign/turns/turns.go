@@ -16,11 +16,11 @@ const (
 
 // slowToSettle lists the fault kinds, or their prefixes, whose effects outlast the fault: backlogs, reclaimed pages, a
 // large heap, or a node that has to catch up.
-var lasting = []string{"net.rate", "cpu.quota", "disk.", "gc.storm", "codec.switch", "memory.", "process.kill"}
+var slowToSettle = []string{"net.rate", "cpu.quota", "disk.", "gc.storm", "codec.switch", "memory.", "process.kill"}
 
 // Settle returns how long the effects of a fault kind may last after it ends.
 func Settle(kind string) time.Duration {
-	for _, l := range lasting {
+	for _, l := range slowToSettle {
 		if strings.HasPrefix(kind, l) {
 			return 4 * time.Second
 		}
