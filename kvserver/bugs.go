@@ -14,36 +14,37 @@ import (
 	"brownout/kvserver/internal/logstore"
 )
 
-// Planted bugs, to see whether a testbed finds them. A node has one only if
-// Config.AllowBugs says so as well.
+// Planted bugs, which show whether a testbed can find them. Config.Bug selects one and requires Config.AllowBugs.
 const (
-	bugFollowerRead  = "stale-follower-read"  // a follower answers reads from its own state
-	bugUnguarded     = "unguarded-lease"      // a lease does not end with time, but when another leader is heard of (reads: lease)
-	bugDirtyRead     = "dirty-read"           // a deposed leader answers reads, with writes that it could not commit
-	bugEarlyAck      = "ack-before-quorum"    // a write is acknowledged when it is proposed
-	bugUnsynced      = "ack-before-fsync"     // entries are written, and synced once in a while (log: wal)
-	bugDoubleApply   = "double-apply"         // an entry that takes long is proposed again
-	bugLostAppend    = "append-lost"          // an append during a snapshot is acknowledged, and not done
-	bugBlindCAS      = "cas-ignores-expected" // a cas swaps whatever is there
-	bugResurrection  = "delete-resurrects"    // what was deleted comes back
-	bugReordered     = "reordered-apply"      // the last node applies the writes of an entry from back to front
-	bugShortSnapshot = "short-snapshot"       // a snapshot lacks the last writes
-	bugSnapshotNames = "snapshot-names"       // the names of a snapshot's files are not synced, as hashicorp/raft#744 tells of the library
-	bugHang          = "hang-after-election"  // a leader that follows another stores nothing
-	bugVote          = "vote-not-stored"      // a node that restarts has forgotten its term and its vote
-	bugOffByOne      = "snapshot-off-by-one"  // a snapshot lacks the last entry that it says it holds
-	bugStaleTerm     = "stale-term-accepted"  // a follower takes entries from a leader of an earlier term
+	bugFollowerRead = "stale-follower-read" // a follower serves reads from its own state
+	// With reads: lease, a lease never times out; it ends only when the node learns of another leader.
+	bugUnguardedLease   = "unguarded-lease"
+	bugDirtyRead        = "dirty-read"           // a deposed leader serves reads that include its uncommitted writes
+	bugEarlyAck         = "ack-before-quorum"    // a write is acknowledged when it is proposed
+	bugAckBeforeFsync   = "ack-before-fsync"     // with log: wal, entries are synced only periodically
+	bugDoubleApply      = "double-apply"         // an entry that is slow to commit is proposed again
+	bugLostAppend       = "append-lost"          // an APPEND during a snapshot is acknowledged but not applied
+	bugBlindCAS         = "cas-ignores-expected" // CAS swaps without comparing the current value
+	bugDeleteResurrects = "delete-resurrects"    // deleted keys reappear
+	bugReorderedApply   = "reordered-apply"      // the last node applies the writes of an entry in reverse order
+	bugShortSnapshot    = "short-snapshot"       // a snapshot lacks the last writes
+	// The directory entries of a snapshot's files are not synced, as hashicorp/raft#744 reports for the library.
+	bugSnapshotNames     = "snapshot-names"
+	bugHangAfterElection = "hang-after-election" // the log of any leader but the first hangs
+	bugVoteNotStored     = "vote-not-stored"     // a node loses its term and its vote when it restarts
+	bugSnapshotOffByOne  = "snapshot-off-by-one" // a snapshot lacks the last entry that it claims to hold
+	bugStaleTerm         = "stale-term-accepted" // a follower accepts entries from a leader of an earlier term
 )
 
-const noBug = "none" // to say so
+const noBug = "none" // the value of Config.Bug that explicitly selects no bug
 
 // Bugs lists the planted bugs.
 var Bugs = []string{
-	bugFollowerRead, bugUnguarded, bugDirtyRead, bugEarlyAck, bugUnsynced, bugDoubleApply, bugLostAppend, bugBlindCAS,
-	bugResurrection, bugReordered, bugShortSnapshot, bugSnapshotNames, bugHang, bugVote, bugOffByOne, bugStaleTerm,
+	bugFollowerRead, bugUnguardedLease, bugDirtyRead, bugEarlyAck, bugAckBeforeFsync, bugDoubleApply, bugLostAppend, bugBlindCAS,
+	bugDeleteResurrects, bugReorderedApply, bugShortSnapshot, bugSnapshotNames, bugHangAfterElection, bugVoteNotStored, bugSnapshotOffByOne, bugStaleTerm,
 }
 
-// checkBug says what is wrong with the bug of a configuration.
+// checkBug returns an error if c.Bug is unknown, or is set without c.AllowBugs.
 func (c Config) checkBug() error {
 	switch {
 	case c.Bug == "" || c.Bug == noBug:
@@ -56,12 +57,12 @@ func (c Config) checkBug() error {
 	return nil
 }
 
-// retryAfter is how long an entry may take before bugDoubleApply proposes it again.
-const retryAfter = 100 * time.Millisecond
+// doubleApplyDelay is how long an entry may take before bugDoubleApply proposes it again.
+const doubleApplyDelay = 100 * time.Millisecond
 
-// proposed plants the bugs of an entry under way. The caller ends them when the
-// entry's fate is known.
-func (p *proposer) proposed(batch []slot, ops []op, entry []byte) (end func()) {
+// injectProposalBugs triggers the planted bugs that affect an entry in flight. The caller calls end when the entry's
+// outcome is known.
+func (p *proposer) injectProposalBugs(batch []pendingOp, ops []op, entry []byte) (end func()) {
 	switch p.limits.Bug {
 	case bugEarlyAck:
 		for i, s := range batch {
@@ -69,42 +70,42 @@ func (p *proposer) proposed(batch []slot, ops []op, entry []byte) (end func()) {
 			case opSet:
 				s.answer(okResult)
 			case opAppend:
-				s.answer(number(0))
+				s.answer(intResult(0))
 			}
 		}
 	case bugDoubleApply:
-		t := time.AfterFunc(retryAfter, func() { p.raft.Apply(entry, time.Second) })
+		t := time.AfterFunc(doubleApplyDelay, func() { p.raft.Apply(entry, time.Second) })
 		return func() { t.Stop() }
 	}
 	return func() {}
 }
 
-// buggy reports whether a node that does not lead answers reads all the same.
-func (f *confirmer) buggy() bool {
+// servesReadsAsNonLeader reports whether a planted bug makes this node serve reads although it is not the leader.
+func (f *readConfirmer) servesReadsAsNonLeader() bool {
 	switch f.c.Bug {
 	case bugFollowerRead:
 		return true
 	case bugDirtyRead:
-		return f.currentTerm() > 0 // it led once
-	case bugUnguarded:
+		return f.currentTerm() > 0 // this node has been the leader before
+	case bugUnguardedLease:
 		return f.currentTerm() == f.raft.CurrentTerm()
 	}
 	return false
 }
 
-// A dirtyState is what a leader was asked to write.
-type dirtyState struct{ m sync.Map } // key → value
+// A dirtyState holds the SETs submitted to a leader, committed or not, for bugDirtyRead.
+type dirtyState struct{ values sync.Map } // key → value
 
-func (d *dirtyState) note(ops []op) {
+func (d *dirtyState) recordSets(ops []op) {
 	for i := range ops {
 		if ops[i].kind == opSet {
-			d.m.Store(string(ops[i].args[0]), string(ops[i].args[1]))
+			d.values.Store(string(ops[i].args[0]), string(ops[i].args[1]))
 		}
 	}
 }
 
-// readDirty overlays what a node that does not lead has read with what it was
-// asked to write when it did.
+// readDirty implements bugDirtyRead. On a node that is not the leader, it replaces the results of GETs with the values
+// that were submitted while the node was the leader.
 func (p *proposer) readDirty(ops []op, res []result) {
 	if p.raft.State() == raft.Leader {
 		return
@@ -113,116 +114,118 @@ func (p *proposer) readDirty(ops []op, res []result) {
 		if ops[i].kind != opGet {
 			continue
 		}
-		if v, ok := p.dirty.m.Load(string(ops[i].args[0])); ok {
-			res[i] = bulk(v.(string))
+		if v, ok := p.dirty.values.Load(string(ops[i].args[0])); ok {
+			res[i] = bulkResult(v.(string))
 		}
 	}
 }
 
-// fsmBugs are the bugs of a state machine.
+// fsmBugs holds the state of the bugs planted in the state machine.
 type fsmBugs struct {
-	bug  string
-	last bool // this is the last of the nodes
+	bug        string
+	isLastNode bool // this node is the last one in Config.Peers
 
-	deleted []deletion // in the order of their time
-	done    int        // commands
-	recent  []before   // the state before the last writes
+	deleted      []deletion      // deletes that bugDeleteResurrects will revert, oldest first
+	commandCount int             // number of commands applied so far
+	recentWrites []previousValue // the values that the most recent writes replaced
 }
 
+// A deletion is a deleted key with its last value, and the value of fsmBugs.commandCount when it was deleted.
 type deletion struct {
-	key, value string
-	done       int
+	key, value   string
+	commandCount int
 }
 
-type before struct {
+// A previousValue is the state of a key before a write.
+type previousValue struct {
 	key, value string
-	there      bool
+	existed    bool
 }
 
 const (
-	resurrectAfter = 200 // commands
-	shortBy        = 16  // writes
+	resurrectAfter      = 200 // number of commands after which bugDeleteResurrects restores a deleted key
+	shortSnapshotWrites = 16  // number of writes that bugShortSnapshot leaves out of a snapshot
 )
 
 func newFSMBugs(c Config) fsmBugs {
-	return fsmBugs{bug: c.Bug, last: c.Peers[len(c.Peers)-1].ID == c.ID}
+	return fsmBugs{bug: c.Bug, isLastNode: c.Peers[len(c.Peers)-1].ID == c.ID}
 }
 
-// place says which of the n commands of an entry is the i-th to be applied.
-func (b *fsmBugs) place(i, n int) int {
-	if b.bug == bugReordered && b.last {
+// applyOrder returns the index of the command to apply in position i, for an entry of n commands.
+func (b *fsmBugs) applyOrder(i, n int) int {
+	if b.bug == bugReorderedApply && b.isLastNode {
 		return n - 1 - i
 	}
 	return i
 }
 
-// buggy plants bugs before a command is applied. It reports whether the
-// command is to be forgotten.
-func (f *fsm) buggy(o *op) (r result, forget bool) {
+// injectApplyBugs triggers the planted bugs before a command is applied. If skip is true, the caller must return r
+// without applying the command.
+func (f *fsm) injectApplyBugs(o *op) (r result, skip bool) {
 	b := &f.bugs
-	b.done++
+	b.commandCount++
 	switch b.bug {
 	case bugLostAppend:
-		if o.kind == opAppend && f.open > 0 {
+		if o.kind == opAppend && f.openViews > 0 {
 			old, _ := f.keys.Get(o.args[0])
-			return number(len(old) + len(o.args[1])), true
+			return intResult(len(old) + len(o.args[1])), true
 		}
-	case bugResurrection:
+	case bugDeleteResurrects:
 		f.resurrect(o)
 	case bugShortSnapshot:
-		f.remember(o)
-		b.recent = b.recent[max(0, len(b.recent)-shortBy):]
-	case bugOffByOne:
-		f.remember(o)
+		f.recordPreviousValue(o)
+		b.recentWrites = b.recentWrites[max(0, len(b.recentWrites)-shortSnapshotWrites):]
+	case bugSnapshotOffByOne:
+		f.recordPreviousValue(o)
 	}
 	return result{}, false
 }
 
-// remember notes what a write is about to change.
-func (f *fsm) remember(o *op) {
+// recordPreviousValue records the value that a write is about to replace.
+func (f *fsm) recordPreviousValue(o *op) {
 	if !o.kind.isRead() && len(o.args) > 0 {
-		v, there := f.keys.Get(o.args[0])
-		f.bugs.recent = append(f.bugs.recent, before{string(o.args[0]), v, there})
+		v, exists := f.keys.Get(o.args[0])
+		f.bugs.recentWrites = append(f.bugs.recentWrites, previousValue{string(o.args[0]), v, exists})
 	}
 }
 
-// entry begins another entry.
-func (b *fsmBugs) entry() {
-	if b.bug == bugOffByOne {
-		b.recent = b.recent[:0]
+// beginEntry is called before the commands of each entry are applied.
+func (b *fsmBugs) beginEntry() {
+	if b.bug == bugSnapshotOffByOne {
+		b.recentWrites = b.recentWrites[:0]
 	}
 }
 
-// resurrect notes deletes, of which one may be a SET of a tombstone, and undoes
-// those of long ago.
+// resurrect implements bugDeleteResurrects. It records o if o is a DEL or the SET of a tombstone, and reverts the
+// deletes that are more than resurrectAfter commands old.
 func (f *fsm) resurrect(o *op) {
 	b := &f.bugs
 	tombstone := func(v string) bool { return strings.HasPrefix(v, "x") }
 	if o.kind == opDel || o.kind == opSet && tombstone(string(o.args[1])) {
-		if v, there := f.keys.Get(o.args[0]); there && !tombstone(v) {
-			b.deleted = append(b.deleted, deletion{string(o.args[0]), v, b.done})
+		if v, exists := f.keys.Get(o.args[0]); exists && !tombstone(v) {
+			b.deleted = append(b.deleted, deletion{string(o.args[0]), v, b.commandCount})
 		}
 	}
-	for len(b.deleted) > 0 && b.deleted[0].done+resurrectAfter < b.done {
+	for len(b.deleted) > 0 && b.deleted[0].commandCount+resurrectAfter < b.commandCount {
 		d := b.deleted[0]
 		b.deleted = b.deleted[1:]
-		if v, there := f.keys.Get([]byte(d.key)); !there || tombstone(v) {
+		if v, exists := f.keys.Get([]byte(d.key)); !exists || tombstone(v) {
 			f.keys.Set([]byte(d.key), d.value)
 		}
 	}
 }
 
-// shorten takes the last writes out of a view.
-func (f *fsm) shorten(v *view) *view {
-	if f.bugs.bug != bugShortSnapshot && f.bugs.bug != bugOffByOne {
+// dropRecentWrites returns v without the most recent writes if a snapshot bug is planted, and otherwise v itself.
+func (f *fsm) dropRecentWrites(v *stateView) *stateView {
+	if f.bugs.bug != bugShortSnapshot && f.bugs.bug != bugSnapshotOffByOne {
 		return v
 	}
-	fresh := f.empty()
+	fresh := f.newEmpty()
 	for k, val := range v.keys.All() {
 		fresh.keys.Set([]byte(k), val)
 	}
-	for _, b := range slices.Backward(f.bugs.recent) {
-		if b.there {
+	for _, b := range slices.Backward(f.bugs.recentWrites) {
+		if b.existed {
 			fresh.keys.Set([]byte(b.key), b.value)
 		} else {
 			fresh.keys.Delete([]byte(b.key))
@@ -230,43 +233,45 @@ func (f *fsm) shorten(v *view) *view {
 	}
 	v.release()
 	fresh.keys.Publish()
-	return &view{keys: fresh.keys.Freeze(), sessions: v.sessions, applied: v.applied, release: func() {}}
+	return &stateView{keys: fresh.keys.Freeze(), sessions: v.sessions, applied: v.applied, release: func() {}}
 }
 
-// voting returns where a node keeps its term and its vote.
-func voting(c Config, store raft.StableStore) raft.StableStore {
-	if c.Bug == bugVote {
+// stableStoreFor returns the store for a node's term and vote: store, or a volatile one under bugVoteNotStored.
+func stableStoreFor(c Config, store raft.StableStore) raft.StableStore {
+	if c.Bug == bugVoteNotStored {
 		return raft.NewInmemStore()
 	}
 	return store
 }
 
-// syncEvery is how often bugUnsynced makes the disk durable.
-const syncEvery = time.Second
+// lazySyncInterval is how often the log is synced under bugAckBeforeFsync.
+const lazySyncInterval = time.Second
 
-// A hangingLog is a log that may store nothing more, until a channel is closed.
+// A hangingLog is a log store whose appends can be blocked, for bugHangAfterElection.
 type hangingLog struct {
 	raft.LogStore
-	hung atomic.Value // of that channel
+	blockedUntil atomic.Value // holds a <-chan struct{}; once it is set, appends block until the channel is closed
 }
 
-func plantInLog(c Config, store raft.LogStore) raft.LogStore {
-	if c.Bug != bugHang {
+// plantLogBug wraps store in a hangingLog if bugHangAfterElection is planted.
+func plantLogBug(c Config, store raft.LogStore) raft.LogStore {
+	if c.Bug != bugHangAfterElection {
 		return store
 	}
 	return &hangingLog{LogStore: store}
 }
 
-// elected makes a leader hang that is not the first, until ctx ends.
-func (g *group) elected(ctx context.Context) {
+// injectElectionBug is called when this node becomes the leader. Under bugHangAfterElection it blocks the log until ctx
+// ends, unless the log is so short that this is the cluster's first leader.
+func (g *group) injectElectionBug(ctx context.Context) {
 	if h, ok := g.store.meter.LogStore.(*hangingLog); ok && g.raft.LastIndex() > 20 {
-		h.hung.Store(ctx.Done())
+		h.blockedUntil.Store(ctx.Done())
 	}
 }
 
 // StoreLogs implements [raft.LogStore].
 func (h *hangingLog) StoreLogs(logs []*raft.Log) error {
-	if until, ok := h.hung.Load().(<-chan struct{}); ok {
+	if until, ok := h.blockedUntil.Load().(<-chan struct{}); ok {
 		<-until
 	}
 	return h.LogStore.StoreLogs(logs)

@@ -17,28 +17,28 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// The programs in clients/ use libraries for Redis with their defaults:
+// The programs in clients/ use Redis client libraries with their default settings:
 //
 //	PROGRAM library single|cluster|once host:port,...
 //
-// Each prints "used" when it has done everything once. In a cluster it then goes on,
-// whatever fails, until it has read a line: that there is a leader. Once all works
-// again, it prints "back" and ends. With "once" it uses a cluster and ends.
+// Each program prints "used" after it has run all its commands once. In mode "cluster" it then keeps sending commands
+// and ignores failures until it reads a line from stdin, which signals that there is a leader. When all commands
+// succeed again, it prints "back" and exits. In mode "once" it runs its commands against a cluster and exits.
 
-// A redisLibrary is one that a program in clients/ uses.
+// A redisLibrary is a Redis client library, with the program in clients/ that uses it.
 type redisLibrary struct {
-	name string
-	argv []string // of the program, without its arguments
-	once bool     // it does not survive the end of a cluster's node, whatever the server
+	name       string
+	argv       []string // the program's command line, without the library, mode and addresses
+	noFailover bool     // the library cannot recover from the loss of a cluster node, with any server
 }
 
-// redisLibraries returns those that this host has. For each that it lacks a test is
-// skipped that says how to get it, or fails with BROWNOUT_REQUIRE=clients.
+// redisLibraries returns the libraries installed on this host. For each missing library it adds a subtest that is
+// skipped with installation instructions, or that fails with BROWNOUT_REQUIRE=clients.
 func redisLibraries(t *testing.T) (all []redisLibrary) {
 	t.Helper()
-	missing := func(name, cure string) {
+	missing := func(name, remedy string) {
 		t.Run(name, func(t *testing.T) {
-			needs.Host(t, needs.Need{Name: "clients", External: true, Check: func() string { return cure }})
+			needs.Host(t, needs.Need{Name: "clients", External: true, Check: func() string { return remedy }})
 		})
 	}
 	program := filepath.Join(t.TempDir(), "clients")
@@ -59,11 +59,11 @@ func redisLibraries(t *testing.T) (all []redisLibrary) {
 	} else {
 		all = append(all, redisLibrary{"ioredis", []string{node, "clients/client.js"}, false}, redisLibrary{"node-redis", []string{node, "clients/client.js"}, false})
 	}
-	const python = "/usr/bin/python3" // Debian's own, for which its packages are
+	const python = "/usr/bin/python3" // Debian's python3-* packages are installed for this interpreter
 	if version, err := exec.CommandContext(t.Context(), python, "-c", "import redis; print(redis.__version__)").Output(); err != nil {
 		missing("redis-py", "apt install python3-redis")
 	} else {
-		// Version 4 cannot ask for a cluster's form again when a node has gone: it fails to copy its own settings.
+		// redis-py 4 cannot refresh the cluster topology after a node is lost: it fails to copy its own settings.
 		old := strings.HasPrefix(string(version), "4.")
 		all = append(all, redisLibrary{"redis-py", []string{python, "clients/client.py"}, old})
 	}
@@ -75,9 +75,9 @@ func redisLibraries(t *testing.T) (all []redisLibrary) {
 	return all
 }
 
-// TestExternalRedisLibraries has libraries use a store as a single server and as a cluster, of
-// one shard and of several. One shard's leader is killed: they are to be back when it
-// has a successor. That takes node-redis 5 s, after which it asks for a cluster's form.
+// TestExternalRedisLibraries runs each library against kvserver as a single server and as a cluster, with one shard and
+// with several. With one shard it kills the leader, and the libraries must recover once there is a new one. node-redis
+// needs 5 s for that, after which it refreshes the cluster topology.
 func TestExternalRedisLibraries(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds programs, and waits for elections")
@@ -90,40 +90,40 @@ func TestExternalRedisLibraries(t *testing.T) {
 	for _, shards := range []int{1, 3} {
 		t.Run(fmt.Sprintf("shards=%d", shards), func(t *testing.T) {
 			k := startProcesses(t, 3, func(c *Config) { c.Shards, c.Log = shards, "memory"; c.Kick = c.Kick || shards > 1 })
-			k.procLeaders(shards)
-			lead := k.procLeader()
-			redisTools(t, k.conf[lead].Client, shards)
+			k.waitForShardLeaders(shards)
+			lead := k.leaderProcess()
+			runRedisTools(t, k.conf[lead].Client, shards)
 			var addrs []string
 			for _, p := range k.conf[0].Peers {
 				addrs = append(addrs, p.Client)
 			}
-			slices.Reverse(addrs) // clients ask the first one first: a follower
+			slices.Reverse(addrs) // clients contact the first address first, so make that a follower
 			var used, users sync.WaitGroup
-			led := make(chan struct{})
+			leaderElected := make(chan struct{})
 			for _, l := range libraries {
-				if shards == 1 { // one node leads all
-					used.Go(func() { useOnce(t, l, "single", k.conf[lead].Client) })
+				if shards == 1 { // one node leads all keys, so a single-server client works
+					used.Go(func() { runLibraryOnce(t, l, "single", k.conf[lead].Client) })
 				}
-				if l.once || shards > 1 {
-					used.Go(func() { useOnce(t, l, "once", strings.Join(addrs, ",")) })
+				if l.noFailover || shards > 1 {
+					used.Go(func() { runLibraryOnce(t, l, "once", strings.Join(addrs, ",")) })
 					continue
 				}
 				used.Add(1)
-				users.Go(func() { useCluster(t, l, addrs, used.Done, led) })
+				users.Go(func() { runLibraryThroughFailover(t, l, addrs, used.Done, leaderElected) })
 			}
 			used.Wait()
 			if shards == 1 {
 				k.kill(lead)
-				k.procLeaders(shards)
+				k.waitForShardLeaders(shards)
 			}
-			close(led)
+			close(leaderElected)
 			users.Wait()
 		})
 	}
 }
 
-// procLeaders waits until all shards have leaders that serve.
-func (k *testCluster) procLeaders(shards int) {
+// waitForShardLeaders waits until each shard has a leader process that serves reads.
+func (k *testCluster) waitForShardLeaders(shards int) {
 	k.tb.Helper()
 	eventually(k.tb, "a leader of each shard", func() bool {
 		led := map[int]bool{}
@@ -145,18 +145,19 @@ func (k *testCluster) procLeaders(shards int) {
 	})
 }
 
-func useOnce(t *testing.T, l redisLibrary, mode, addrs string) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+// runLibraryOnce runs the library's program to its end in the given mode, and fails the test if the program fails.
+func runLibraryOnce(t *testing.T, l redisLibrary, mode, addrs string) {
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	if out, err := exec.CommandContext(ctx, l.argv[0], append(l.argv[1:], l.name, mode, addrs)...).CombinedOutput(); err != nil {
 		t.Errorf("%s, %s: %v\n%s", l.name, mode, err, out)
 	}
 }
 
-// useCluster calls used when the library has done everything once, and waits until
-// it is back behind led.
-func useCluster(t *testing.T, l redisLibrary, addrs []string, used func(), led <-chan struct{}) {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+// runLibraryThroughFailover runs the library's program in mode "cluster". It calls used when the program has run all
+// its commands once. After leaderElected is closed, it waits until the program has recovered.
+func runLibraryThroughFailover(t *testing.T, l redisLibrary, addrs []string, used func(), leaderElected <-chan struct{}) {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*testTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, l.argv[0], append(l.argv[1:], l.name, "cluster", strings.Join(addrs, ","))...)
 	var errs strings.Builder
@@ -169,28 +170,28 @@ func useCluster(t *testing.T, l redisLibrary, addrs []string, used func(), led <
 		return
 	}
 	lines := bufio.NewScanner(out)
-	first := lines.Scan() && lines.Text() == "used"
+	ok := lines.Scan() && lines.Text() == "used"
 	used()
 	var took time.Duration
-	if first {
-		<-led
+	if ok {
+		<-leaderElected
 		began := time.Now()
 		io.WriteString(in, "led\n")
-		first = lines.Scan() && lines.Text() == "back"
+		ok = lines.Scan() && lines.Text() == "back"
 		took = time.Since(began)
 	}
-	if err := cmd.Wait(); err != nil || !first {
+	if err := cmd.Wait(); err != nil || !ok {
 		t.Errorf("%s with a cluster: %v\n%s", l.name, err, errs.String())
 	}
 	t.Logf("%s was back after %v", l.name, took.Round(time.Millisecond))
 }
 
-// redisTools has Redis' own tools look at a cluster, if they are there.
-func redisTools(t *testing.T, addr string, leaders int) {
+// runRedisTools runs redis-cli and redis-benchmark against a cluster, if they are installed.
+func runRedisTools(t *testing.T, addr string, leaders int) {
 	t.Helper()
 	host, port, _ := strings.Cut(addr, ":")
 	benchmark := []string{"redis-benchmark", "-h", host, "-p", port, "-t", "set,get", "-n", "200", "-q"}
-	if leaders > 1 { // it refuses a cluster with one master, whatever the server
+	if leaders > 1 { // redis-benchmark --cluster refuses a cluster with one master, with any server
 		benchmark = append(benchmark, "--cluster")
 	}
 	for _, tt := range []struct {
@@ -201,9 +202,9 @@ func redisTools(t *testing.T, addr string, leaders int) {
 		{benchmark, "GET: "},
 	} {
 		if _, err := exec.LookPath(tt.argv[0]); err != nil {
-			continue // redisLibraries has said so
+			continue // redisLibraries has already reported the missing tool
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 		out, err := exec.CommandContext(ctx, tt.argv[0], tt.argv[1:]...).CombinedOutput()
 		if cancel(); err != nil || !strings.Contains(string(out), tt.want) {
 			t.Errorf("%q: %v, want %q in\n%s", tt.argv, err, tt.want, out)

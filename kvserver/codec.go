@@ -14,18 +14,17 @@ import (
 	"brownout/kvserver/internal/binfmt"
 )
 
-// A codec is a form of entries: what stands behind an entry's first byte, which
-// is the codec's id. So every node can read what any node has written, whatever
-// codec is its own. Numbers of codecs are on disks: they never change.
+// A codec is an encoding of log entries. An entry's first byte is the id of the codec that encoded the rest, so every
+// node can read what any node has written, whichever codec it uses itself. Ids are stored on disk and must never
+// change.
 //
-// A leader encodes a batch of commands once; these bytes are in its log, in the
-// messages to its followers, and in theirs. Every node decodes them when it
-// applies them. Snapshots and the frames around entries are always binary.
+// A leader encodes a batch of commands once; the same bytes go to its log, to its followers and to their logs. Every
+// node decodes them when it applies the entry. Snapshots and the frames around entries are always binary.
 type codec struct {
 	name   string
 	id     byte
-	encode func(b []byte, ops []op, x *extras) ([]byte, error) // appends
-	decode func(b []byte, ops []op) ([]op, error)              // appends to ops, which may point into b
+	encode func(b []byte, ops []op, x *commandExtras) ([]byte, error) // appends the encoded ops to b
+	decode func(b []byte, ops []op) ([]op, error)                     // appends to ops, which may point into b
 }
 
 var codecs = [...]codec{
@@ -40,9 +39,9 @@ var codecs = [...]codec{
 
 const codecBinary = "binary"
 
-// Bounds of what is added to each command.
+// Limits on the padding and the unused fields added to each command.
 const (
-	maxBloat  = 1 << 20 // bytes
+	maxBloat  = 1 << 20 // bytes of padding
 	maxFields = 1000
 )
 
@@ -53,7 +52,7 @@ func codecNames() (names []string) {
 	return names
 }
 
-func codecCalled(name string) (*codec, error) {
+func codecByName(name string) (*codec, error) {
 	i := slices.IndexFunc(codecs[:], func(c codec) bool { return c.name == name })
 	if i < 0 {
 		return nil, fmt.Errorf("%q is not one of %s", name, strings.Join(codecNames(), ", "))
@@ -61,7 +60,7 @@ func codecCalled(name string) (*codec, error) {
 	return &codecs[i], nil
 }
 
-// codecOf is the codec that an entry was written with.
+// codecOf returns the codec that an entry was encoded with.
 func codecOf(entry []byte) (*codec, error) {
 	if len(entry) == 0 {
 		return nil, binfmt.ErrShort
@@ -73,7 +72,7 @@ func codecOf(entry []byte) (*codec, error) {
 		entry[0], codecs[0].name, codecs[len(codecs)-1].id, codecs[len(codecs)-1].name)
 }
 
-// decodeEntry appends the commands of an entry to ops. They may point into b.
+// decodeEntry appends the commands of the entry b to ops. The appended commands may point into b.
 func decodeEntry(b []byte, ops []op) ([]op, error) {
 	c, err := codecOf(b)
 	if err != nil {
@@ -85,21 +84,22 @@ func decodeEntry(b []byte, ops []op) ([]op, error) {
 	return ops, nil
 }
 
-// Extras are carried by every command and mean nothing, as much does that
-// verbose interfaces carry. Whoever decodes a command reads and forgets them.
-type extras struct {
+// commandExtras is meaningless data added to every command, to imitate verbose interfaces. Decoders read and discard
+// it.
+type commandExtras struct {
 	fields  []field
 	padding string
-	size    int // about what they add to a command
+	size    int // approximate number of bytes that fields and padding add to a command
 }
 
+// A field is an unused name and value that is added to a command; see Config.CodecFields.
 type field struct {
 	Name  string `json:"name" xml:"name,attr" codec:"name" avro:"name"`
 	Value string `json:"value" xml:",chardata" codec:"value" avro:"value"`
 }
 
-func newExtras(bloat, fields int) *extras {
-	x := &extras{padding: strings.Repeat("x", bloat), size: bloat}
+func newExtras(bloat, fields int) *commandExtras {
+	x := &commandExtras{padding: strings.Repeat("x", bloat), size: bloat}
 	for i := range fields {
 		f := field{fmt.Sprintf("attribute_%d", i+1), fmt.Sprintf("the value of attribute %d", i+1)}
 		x.fields = append(x.fields, f)
@@ -108,19 +108,19 @@ func newExtras(bloat, fields int) *extras {
 	return x
 }
 
-func (x *extras) empty() bool { return x.size == 0 }
+func (x *commandExtras) empty() bool { return x.size == 0 }
 
-// A coding is how a node encodes now.
-type coding struct {
+// An entryEncoder is a codec together with the padding and unused fields that it adds to each command.
+type entryEncoder struct {
 	codec         *codec
 	bloat, fields int
-	extras        *extras
-	labels        context.Context // of CPU profiles
+	extras        *commandExtras
+	labels        context.Context // carries the pprof labels for CPU profiles
 }
 
-// newCoding needs a known codec.
-func newCoding(name string, bloat, fields int) (*coding, error) {
-	c, err := codecCalled(cmp.Or(name, codecBinary))
+// newEntryEncoder returns an encoder for the named codec, or an error if the codec is unknown or a limit is exceeded.
+func newEntryEncoder(name string, bloat, fields int) (*entryEncoder, error) {
+	c, err := codecByName(cmp.Or(name, codecBinary))
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("codec: %w", err)
@@ -129,14 +129,14 @@ func newCoding(name string, bloat, fields int) (*coding, error) {
 	case fields < 0 || fields > maxFields:
 		return nil, fmt.Errorf("codec_fields: %d is not in 0..%d", fields, maxFields)
 	}
-	return &coding{c, bloat, fields, newExtras(bloat, fields), profiled("encode", c.name)}, nil
+	return &entryEncoder{c, bloat, fields, newExtras(bloat, fields), profileLabels("encode", c.name)}, nil
 }
 
-// weight bounds what a command takes of an entry, before the codec makes it longer.
-func (c *coding) weight(o *op) int { return o.size() + c.extras.size }
+// sizeEstimate returns an upper bound of a command's size in an entry, not counting the codec's own overhead.
+func (c *entryEncoder) sizeEstimate(o *op) int { return o.size() + c.extras.size }
 
-// encode makes an entry of commands, size bytes long at least.
-func (c *coding) encode(ops []op, size int) ([]byte, error) {
+// encode encodes ops as one entry; size is the initial capacity of the buffer.
+func (c *entryEncoder) encode(ops []op, size int) ([]byte, error) {
 	b := append(make([]byte, 0, size), c.codec.id)
 	b, err := c.codec.encode(b, ops, c.extras)
 	if err != nil {
@@ -145,51 +145,51 @@ func (c *coding) encode(ops []op, size int) ([]byte, error) {
 	return b, nil
 }
 
-// profiled are the labels that CPU profiles tell coding by.
-func profiled(stage, codec string) context.Context {
+// profileLabels returns a context with the pprof labels that identify encoding or decoding in CPU profiles.
+func profileLabels(stage, codec string) context.Context {
 	return pprof.WithLabels(context.Background(), pprof.Labels("stage", stage, "codec", codec))
 }
 
 var decodeLabels = func() (all [len(codecs) + 1]context.Context) {
 	for i := range codecs {
-		all[codecs[i].id] = profiled("decode", codecs[i].name)
+		all[codecs[i].id] = profileLabels("decode", codecs[i].name)
 	}
 	return all
 }()
 
-// A codecState is how a node's groups encode, and what coding cost all of them.
+// A codecState holds the encoder that all groups of a node use, and their total cost of encoding and decoding.
 type codecState struct {
-	own atomic.Pointer[coding] // as configured, or set since
-	now atomic.Pointer[coding] // in force
+	configured atomic.Pointer[entryEncoder] // from the configuration or POST /codec
+	active     atomic.Pointer[entryEncoder] // the encoder in use: configured with fault applied
 
-	mu    sync.Mutex   // of changes
-	fault CodecRequest // on top of own
+	mu    sync.Mutex   // serializes changes of the encoders and guards fault
+	fault CodecRequest // the active codec fault; zero if there is none
 
 	encoded, decoded codingMeter
 }
 
 func newCodecState(c Config) (*codecState, error) {
-	own, err := newCoding(c.Codec, c.CodecBloat, c.CodecFields)
+	own, err := newEntryEncoder(c.Codec, c.CodecBloat, c.CodecFields)
 	if err != nil {
 		return nil, err
 	}
 	s := &codecState{}
-	s.own.Store(own)
-	s.now.Store(own)
+	s.configured.Store(own)
+	s.active.Store(own)
 	return s, nil
 }
 
-// encode makes an entry of commands as c says, in the caller's goroutine.
-func (s *codecState) encode(c *coding, ops []op, size int) (entry []byte, err error) {
+// encode encodes ops as one entry with c, in the caller's goroutine, and records the cost.
+func (s *codecState) encode(c *entryEncoder, ops []op, size int) (entry []byte, err error) {
 	start := time.Now()
 	pprof.SetGoroutineLabels(c.labels)
 	entry, err = c.encode(ops, size)
 	pprof.SetGoroutineLabels(context.Background())
-	s.encoded.count(time.Since(start), len(ops), len(entry))
+	s.encoded.record(time.Since(start), len(ops), len(entry))
 	return entry, err
 }
 
-// decode is decodeEntry, measured.
+// decode calls decodeEntry and records the cost.
 func (s *codecState) decode(entry []byte, ops []op) ([]op, error) {
 	start := time.Now()
 	had := len(ops)
@@ -199,28 +199,28 @@ func (s *codecState) decode(entry []byte, ops []op) ([]op, error) {
 	}
 	ops, err := decodeEntry(entry, ops)
 	if err == nil {
-		s.decoded.count(time.Since(start), len(ops)-had, len(entry))
+		s.decoded.record(time.Since(start), len(ops)-had, len(entry))
 	}
 	return ops, err
 }
 
-// A codingMeter counts what encoding costs, or decoding. An entry is one event.
+// A codingMeter accumulates the cost of encoding or of decoding. Each entry is one latency sample.
 type codingMeter struct {
-	took            histogram
+	latency         histogram
 	commands, bytes atomic.Uint64
 }
 
-func (m *codingMeter) count(took time.Duration, commands, bytes int) {
-	m.took.record(took)
+func (m *codingMeter) record(took time.Duration, commands, bytes int) {
+	m.latency.record(took)
 	m.commands.Add(uint64(commands))
 	m.bytes.Add(uint64(bytes))
 }
 
 func (m *codingMeter) summary() Coding {
-	return Coding{m.took.summary(), m.commands.Load(), m.bytes.Load()}
+	return Coding{m.latency.summary(), m.commands.Load(), m.bytes.Load()}
 }
 
 func (s *codecState) summary() Codec {
-	now := s.now.Load()
-	return Codec{now.codec.name, now.bloat, now.fields, s.encoded.summary(), s.decoded.summary()}
+	active := s.active.Load()
+	return Codec{active.codec.name, active.bloat, active.fields, s.encoded.summary(), s.decoded.summary()}
 }

@@ -15,36 +15,38 @@ import (
 	msgcodec "github.com/hashicorp/go-msgpack/v2/codec"
 )
 
-// An entryForm is an entry as the codecs see it that work by reflection. Bytes
-// are base64 where the form is text.
+// An entryForm is the struct that the reflection-based codecs encode an entry from. Text formats encode bytes as
+// base64.
 type entryForm struct {
 	Commands []commandForm `json:"commands" codec:"commands" avro:"commands"`
 }
 
+// A commandForm is one command of an entryForm.
 type commandForm struct {
 	Command string     `json:"command" codec:"command" avro:"command"`
 	Args    [][]byte   `json:"args" codec:"args" avro:"args"`
-	Once    []onceForm `json:"once,omitempty" codec:"once" avro:"once"` // one at most
+	Once    []onceForm `json:"once,omitempty" codec:"once" avro:"once"` // at most one element
 	Fields  []field    `json:"fields,omitempty" codec:"fields" avro:"fields"`
 	Padding string     `json:"padding,omitempty" codec:"padding" avro:"padding"`
 }
 
+// An onceForm is the session and sequence number of a command sent with ONCE.
 type onceForm struct {
 	Session []byte `json:"session" codec:"session" avro:"session"`
-	Seq     int64  `json:"seq" codec:"seq" avro:"seq"` // the bits of an unsigned number
+	Seq     int64  `json:"seq" codec:"seq" avro:"seq"` // a uint64 converted to int64
 }
 
-// kindWords are the names of commands on disks: they never change.
-var kindWords = [opEnd]string{
+// opKindNames are the names of commands in encoded entries. They are stored on disk and must never change.
+var opKindNames = [opEnd]string{
 	opSet: "set", opSetNX: "setnx", opSetXX: "setxx", opDel: "del", opAppend: "append", opCAS: "cas", opMSet: "mset",
 	opSession: "session", opGet: "get", opMGet: "mget", opExists: "exists", opStrlen: "strlen", opDBSize: "dbsize",
 }
 
-func formOf(ops []op, x *extras) *entryForm {
+func newEntryForm(ops []op, x *commandExtras) *entryForm {
 	f := &entryForm{Commands: make([]commandForm, len(ops))}
 	for i := range ops {
 		c := &f.Commands[i]
-		*c = commandForm{Command: kindWords[ops[i].kind], Args: ops[i].args, Fields: x.fields, Padding: x.padding}
+		*c = commandForm{Command: opKindNames[ops[i].kind], Args: ops[i].args, Fields: x.fields, Padding: x.padding}
 		if ops[i].session != nil {
 			c.Once = []onceForm{{ops[i].session, int64(ops[i].seq)}}
 		}
@@ -52,8 +54,8 @@ func formOf(ops []op, x *extras) *entryForm {
 	return f
 }
 
-// ops appends the form's commands to ops.
-func (f *entryForm) ops(ops []op) ([]op, error) {
+// appendOps appends the entry's commands to ops.
+func (f *entryForm) appendOps(ops []op) ([]op, error) {
 	for i := range f.Commands {
 		c := &f.Commands[i]
 		o := op{args: c.Args}
@@ -61,10 +63,10 @@ func (f *entryForm) ops(ops []op) ([]op, error) {
 			return nil, errors.New("command has two sessions")
 		}
 		if len(c.Once) == 1 {
-			o.session = present(c.Once[0].Session)
+			o.session = nonNil(c.Once[0].Session)
 			o.seq = uint64(c.Once[0].Seq)
 		}
-		if err := o.called(c.Command); err != nil {
+		if err := o.setKindByName(c.Command); err != nil {
 			return nil, err
 		}
 		ops = append(ops, o)
@@ -72,26 +74,27 @@ func (f *entryForm) ops(ops []op) ([]op, error) {
 	return ops, nil
 }
 
-// called gives o the kind that is called so, if it can have o's arguments.
-func (o *op) called(name string) error {
-	kind := slices.Index(kindWords[1:], name) + 1
+// setKindByName sets o's kind to the named one. It returns an error if the name is unknown or o has the wrong number of
+// arguments for it.
+func (o *op) setKindByName(name string) error {
+	kind := slices.Index(opKindNames[1:], name) + 1
 	o.kind = opKind(kind)
-	if !o.kind.takes(len(o.args)) {
+	if !o.kind.acceptsArgCount(len(o.args)) {
 		return fmt.Errorf("command %.20q with %d arguments is unknown", name, len(o.args))
 	}
 	return nil
 }
 
-// present makes what is empty something that is there.
-func present(b []byte) []byte {
+// nonNil returns b, or an empty slice if b is nil.
+func nonNil(b []byte) []byte {
 	if b == nil {
 		return []byte{}
 	}
 	return b
 }
 
-func encodeJSON(b []byte, ops []op, x *extras) ([]byte, error) {
-	out, err := json.Marshal(formOf(ops, x))
+func encodeJSON(b []byte, ops []op, x *commandExtras) ([]byte, error) {
+	out, err := json.Marshal(newEntryForm(ops, x))
 	return append(b, out...), err
 }
 
@@ -100,12 +103,13 @@ func decodeJSON(b []byte, ops []op) ([]op, error) {
 	if err := json.Unmarshal(b, &f); err != nil {
 		return nil, err
 	}
-	return f.ops(ops)
+	return f.appendOps(ops)
 }
 
-func encodeGob(b []byte, ops []op, x *extras) ([]byte, error) {
+func encodeGob(b []byte, ops []op, x *commandExtras) ([]byte, error) {
 	buf := bytes.NewBuffer(b)
-	err := gob.NewEncoder(buf).Encode(formOf(ops, x)) // types and all: an entry must stand for itself
+	// A new encoder repeats the type definitions, so that each entry can be decoded on its own.
+	err := gob.NewEncoder(buf).Encode(newEntryForm(ops, x))
 	return buf.Bytes(), err
 }
 
@@ -118,14 +122,14 @@ func decodeGob(b []byte, ops []op) ([]op, error) {
 	if r.Len() > 0 {
 		return nil, fmt.Errorf("entry has %d trailing bytes", r.Len())
 	}
-	return f.ops(ops)
+	return f.appendOps(ops)
 }
 
-var msgpack = &msgcodec.MsgpackHandle{WriteExt: true} // tells bytes from text
+var msgpack = &msgcodec.MsgpackHandle{WriteExt: true} // WriteExt distinguishes bytes from strings
 
-func encodeMsgpack(b []byte, ops []op, x *extras) ([]byte, error) {
+func encodeMsgpack(b []byte, ops []op, x *commandExtras) ([]byte, error) {
 	var out []byte
-	err := msgcodec.NewEncoderBytes(&out, msgpack).Encode(formOf(ops, x))
+	err := msgcodec.NewEncoderBytes(&out, msgpack).Encode(newEntryForm(ops, x))
 	return append(b, out...), err
 }
 
@@ -138,10 +142,10 @@ func decodeMsgpack(b []byte, ops []op) ([]op, error) {
 	if left := len(b) - d.NumBytesRead(); left > 0 {
 		return nil, fmt.Errorf("entry has %d trailing bytes", left)
 	}
-	return f.ops(ops)
+	return f.appendOps(ops)
 }
 
-// avroSchema is on disks, though not in them: a new one needs a new codec.
+// avroSchema is not stored in entries, but entries on disk depend on it: a new schema needs a new codec.
 var avroSchema = avro.MustParse(`{"type": "record", "name": "entry", "fields": [{"name": "commands", "type": {"type": "array", "items":
 	{"type": "record", "name": "command", "fields": [
 		{"name": "command", "type": "string"},
@@ -152,9 +156,9 @@ var avroSchema = avro.MustParse(`{"type": "record", "name": "entry", "fields": [
 			{"name": "name", "type": "string"}, {"name": "value", "type": "string"}]}}},
 		{"name": "padding", "type": "string"}]}}}]}`)
 
-// avroAPIs bound what lengths in an entry may claim by the entry's own: neither
-// arrays nor bytes have more items than it has bytes. The library has such
-// bounds, but keeps what it compiles with them, so there are a few.
+// avroAPIs limit the lengths that an entry may claim according to the entry's size: no array or byte string has more
+// items than the entry has bytes. The library caches compiled decoders for each configuration of limits, so there are
+// only a few size classes.
 var avroAPIs = func() (all []avroAPI) {
 	for n := 1 << 10; n <= 1<<26; n <<= 4 {
 		all = append(all, avroAPI{n, avro.Config{MaxByteSliceSize: n, MaxSliceAllocSize: n}.Freeze()})
@@ -163,22 +167,22 @@ var avroAPIs = func() (all []avroAPI) {
 }()
 
 type avroAPI struct {
-	most int // bytes of an entry
+	maxEntryBytes int // size in bytes of the largest entry that this API decodes
 	avro.API
 }
 
-func encodeAvro(b []byte, ops []op, x *extras) ([]byte, error) {
-	out, err := avroAPIs[0].Marshal(avroSchema, formOf(ops, x))
+func encodeAvro(b []byte, ops []op, x *commandExtras) ([]byte, error) {
+	out, err := avroAPIs[0].Marshal(avroSchema, newEntryForm(ops, x))
 	return append(b, out...), err
 }
 
 func decodeAvro(b []byte, ops []op) (_ []op, err error) {
-	i := slices.IndexFunc(avroAPIs, func(a avroAPI) bool { return len(b) <= a.most })
+	i := slices.IndexFunc(avroAPIs, func(a avroAPI) bool { return len(b) <= a.maxEntryBytes })
 	if i < 0 {
-		return nil, fmt.Errorf("entry has %d bytes, more than %d", len(b), avroAPIs[len(avroAPIs)-1].most)
+		return nil, fmt.Errorf("entry has %d bytes, more than %d", len(b), avroAPIs[len(avroAPIs)-1].maxEntryBytes)
 	}
 	defer func() {
-		if p := recover(); p != nil { // a negative length
+		if p := recover(); p != nil { // the library panics on a negative length
 			err = fmt.Errorf("malformed: %v", p)
 		}
 	}()
@@ -192,10 +196,10 @@ func decodeAvro(b []byte, ops []op) (_ []op, err error) {
 	if !errors.Is(r.Error, io.EOF) {
 		return nil, errors.New("entry has trailing bytes")
 	}
-	return f.ops(ops)
+	return f.appendOps(ops)
 }
 
-// xmlEntry is an entryForm for XML, which has no bytes.
+// xmlEntry is the equivalent of entryForm for XML, which cannot hold raw bytes.
 type xmlEntry struct {
 	XMLName  xml.Name     `xml:"entry"`
 	Commands []xmlCommand `xml:"command"`
@@ -214,7 +218,7 @@ type xmlOnce struct {
 	Seq     uint64   `xml:"seq"`
 }
 
-// xmlBytes is base64 in XML.
+// xmlBytes is a byte slice that is encoded as base64 in XML.
 type xmlBytes []byte
 
 func (x xmlBytes) MarshalText() ([]byte, error) {
@@ -226,11 +230,11 @@ func (x *xmlBytes) UnmarshalText(b []byte) (err error) {
 	return err
 }
 
-func encodeXML(b []byte, ops []op, x *extras) ([]byte, error) {
+func encodeXML(b []byte, ops []op, x *commandExtras) ([]byte, error) {
 	e := xmlEntry{Commands: make([]xmlCommand, len(ops))}
 	for i := range ops {
 		c := &e.Commands[i]
-		*c = xmlCommand{Name: kindWords[ops[i].kind], Args: make([]xmlBytes, len(ops[i].args)), Fields: x.fields, Padding: x.padding}
+		*c = xmlCommand{Name: opKindNames[ops[i].kind], Args: make([]xmlBytes, len(ops[i].args)), Fields: x.fields, Padding: x.padding}
 		for j, a := range ops[i].args {
 			c.Args[j] = a
 		}
@@ -259,10 +263,10 @@ func decodeXML(b []byte, ops []op) ([]op, error) {
 			o.args[j] = a
 		}
 		if c.Once != nil {
-			o.session = present(c.Once.Session)
+			o.session = nonNil(c.Once.Session)
 			o.seq = c.Once.Seq
 		}
-		if err := o.called(c.Name); err != nil {
+		if err := o.setKindByName(c.Name); err != nil {
 			return nil, err
 		}
 		ops = append(ops, o)

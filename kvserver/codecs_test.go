@@ -22,16 +22,16 @@ import (
 
 var updateGolden = flag.Bool("update", false, "write testdata anew")
 
-// sameOps compares commands: an argument that is empty is one whether it is nil or not, a session is not.
+// sameOps compares commands. A nil argument equals an empty one, but a nil session differs from an empty one.
 var sameOps = cmp.Options{cmpopts.EquateEmpty(), cmp.Comparer(func(a, b op) bool {
 	return a.kind == b.kind && slices.EqualFunc(a.args, b.args, bytes.Equal) && a.seq == b.seq &&
 		(a.session == nil) == (b.session == nil) && bytes.Equal(a.session, b.session)
 })}
 
-// entryAs encodes with a codec.
-func entryAs(tb testing.TB, codec string, ops []op, bloat, fields int) []byte {
+// encodeWithCodec returns ops encoded as one entry with the named codec.
+func encodeWithCodec(tb testing.TB, codec string, ops []op, bloat, fields int) []byte {
 	tb.Helper()
-	c, err := newCoding(codec, bloat, fields)
+	c, err := newEntryEncoder(codec, bloat, fields)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -42,20 +42,20 @@ func entryAs(tb testing.TB, codec string, ops []op, bloat, fields int) []byte {
 	return b
 }
 
-// sampleOps are commands of all kinds, with all bytes.
+// sampleOps returns commands of every kind, whose arguments contain every byte value.
 func sampleOps() []op {
 	all := make([]byte, 256)
 	for i := range all {
 		all[i] = byte(i)
 	}
 	return []op{
-		words(opSet, "k", "v"),
+		makeOp(opSet, "k", "v"),
 		{kind: opSetNX, args: [][]byte{all, {}}},
-		words(opSetXX, "<&>", "]]>\"'\r\n"),
+		makeOp(opSetXX, "<&>", "]]>\"'\r\n"),
 		{kind: opAppend, args: [][]byte{{}, {0}}, session: []byte("s"), seq: math.MaxUint64},
 		{kind: opCAS, args: [][]byte{[]byte("k"), all, nil}, session: []byte{}, seq: 0},
-		words(opDel, "a", "b", "c"), words(opMSet, "a", "1", "b", "2"), words(opSession, "s"),
-		words(opGet, "k"), words(opMGet, "k", "l"), words(opExists, "k"), words(opStrlen, "é\xff"), words(opDBSize),
+		makeOp(opDel, "a", "b", "c"), makeOp(opMSet, "a", "1", "b", "2"), makeOp(opSession, "s"),
+		makeOp(opGet, "k"), makeOp(opMGet, "k", "l"), makeOp(opExists, "k"), makeOp(opStrlen, "é\xff"), makeOp(opDBSize),
 	}
 }
 
@@ -70,16 +70,16 @@ func TestCodecsRoundTrip(t *testing.T) {
 			bloat, fields int
 		}{
 			{"no command", nil, 0, 0},
-			{"one command", []op{words(opSet, "k", "v")}, 0, 0},
+			{"one command", []op{makeOp(opSet, "k", "v")}, 0, 0},
 			{"all commands", sampleOps(), 0, 0},
 			{"padding", sampleOps(), 4096, 0},
 			{"fields", sampleOps(), 0, 20},
 			{"padding and fields", sampleOps(), 1, 1},
-			{"a large value", []op{{kind: opSet, args: [][]byte{[]byte("k"), bytes.Repeat([]byte{0xfe}, maxValue)}}}, 0, 0},
+			{"a large value", []op{{kind: opSet, args: [][]byte{[]byte("k"), bytes.Repeat([]byte{0xfe}, maxValueBytes)}}}, 0, 0},
 		} {
 			t.Run(name+"/"+tt.what, func(t *testing.T) {
-				b := entryAs(t, name, tt.ops, tt.bloat, tt.fields)
-				before := []op{words(opGet, "x")}
+				b := encodeWithCodec(t, name, tt.ops, tt.bloat, tt.fields)
+				before := []op{makeOp(opGet, "x")}
 				got, err := decodeEntry(b, before)
 				if err != nil {
 					t.Fatal(err)
@@ -87,8 +87,8 @@ func TestCodecsRoundTrip(t *testing.T) {
 				if diff := cmp.Diff(append(before, tt.ops...), got, sameOps); diff != "" {
 					t.Errorf("round trip (-want +got):\n%s", diff)
 				}
-				if least := len(tt.ops) * tt.bloat; len(b) < least {
-					t.Errorf("entry has %d bytes, its padding %d", len(b), least)
+				if minBytes := len(tt.ops) * tt.bloat; len(b) < minBytes {
+					t.Errorf("entry has %d bytes, its padding %d", len(b), minBytes)
 				}
 				if c, err := codecOf(b); err != nil || c.name != name {
 					t.Errorf("codec by the first byte: %v, %v", c, err)
@@ -98,17 +98,16 @@ func TestCodecsRoundTrip(t *testing.T) {
 	}
 }
 
-// TestEntriesOnDisksStayReadable holds every codec to what earlier versions
-// wrote. What they write may change only in ways that these versions read: if
-// it does, add to the file and do not replace.
+// TestEntriesOnDisksStayReadable checks every codec against entries that earlier versions wrote. An encoding may change
+// only in ways that those versions can read. If it does change, add to the golden file and keep the old entries.
 func TestEntriesOnDisksStayReadable(t *testing.T) {
 	const path = "testdata/entries.golden"
-	golden := []op{words(opSet, "key1", "value1"), {kind: opAppend, args: [][]byte{[]byte("k"), {0, 255}}, session: []byte("s"), seq: 7}, words(opDel, "a", "b")}
+	golden := []op{makeOp(opSet, "key1", "value1"), {kind: opAppend, args: [][]byte{[]byte("k"), {0, 255}}, session: []byte("s"), seq: 7}, makeOp(opDel, "a", "b")}
 	if *updateGolden {
 		var out []byte
 		for _, name := range codecNames() {
 			for _, n := range []int{0, 2} {
-				out = fmt.Appendf(out, "%s %d %s\n", name, n, strconv.QuoteToASCII(string(entryAs(t, name, golden, 3*n, n))))
+				out = fmt.Appendf(out, "%s %d %s\n", name, n, strconv.QuoteToASCII(string(encodeWithCodec(t, name, golden, 3*n, n))))
 			}
 		}
 		if err := os.WriteFile(path, out, 0o644); err != nil {
@@ -135,7 +134,8 @@ func TestEntriesOnDisksStayReadable(t *testing.T) {
 		} else if diff := cmp.Diff(golden, got, sameOps); diff != "" {
 			t.Errorf("%s, %d fields (-want +got):\n%s", parts[0], n, diff)
 		}
-		if now := entryAs(t, parts[0], golden, 3*n, n); parts[0] != "gob" && string(now) != entry { // gob numbers its types as they come
+		// gob is exempt from this comparison, because its type ids depend on the order of first use.
+		if now := encodeWithCodec(t, parts[0], golden, 3*n, n); parts[0] != "gob" && string(now) != entry {
 			t.Errorf("%s, %d fields, is written differently now:\n%q, was\n%q", parts[0], n, now, entry)
 		}
 	}
@@ -146,7 +146,7 @@ func TestEntriesOnDisksStayReadable(t *testing.T) {
 	}
 }
 
-func TestEntriesThatCannotBeReadSayWhy(t *testing.T) {
+func TestDecodeEntryErrors(t *testing.T) {
 	for _, tt := range []struct {
 		name, entry, want string
 	}{
@@ -168,22 +168,21 @@ func TestEntriesThatCannotBeReadSayWhy(t *testing.T) {
 	}
 }
 
-// TestDamagedEntriesAreReadInBounds cuts and changes entries of all codecs
-// everywhere: no panic, and no more memory than a bound that does not depend on
-// lengths that an entry claims.
-func TestDamagedEntriesAreReadInBounds(t *testing.T) {
+// TestDecodingDamagedEntriesUsesBoundedMemory truncates and corrupts entries of every codec at many offsets. Decoding
+// must not panic, and must stay within a memory limit that does not depend on the lengths that an entry claims.
+func TestDecodingDamagedEntriesUsesBoundedMemory(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
-	const most = 192 << 20 // in all; gob takes steps of 10 MiB
+	const maxAlloc = 192 << 20 // bytes allocated by one decode; gob allocates in steps of 10 MiB
 	for _, name := range codecNames() {
 		t.Run(name, func(t *testing.T) {
-			b := entryAs(t, name, sampleOps()[:6], 10, 2)
+			b := encodeWithCodec(t, name, sampleOps()[:6], 10, 2)
 			var peak uint64
 			var before, after runtime.MemStats
 			try := func(b []byte) {
 				runtime.ReadMemStats(&before)
-				decodeEntry(b, nil) // any answer will do
+				decodeEntry(b, nil) // only panics and memory use matter, not the result
 				runtime.ReadMemStats(&after)
 				peak = max(peak, after.TotalAlloc-before.TotalAlloc)
 			}
@@ -197,17 +196,17 @@ func TestDamagedEntriesAreReadInBounds(t *testing.T) {
 				bad := append(bytes.Clone(b[:i]), 0xff, 0xff, 0xff, 0xff, 0x07, 0xff, 0xff, 0xff, 0xff, 0x01)
 				try(append(bad, b[i:]...))
 			}
-			if peak > most {
-				t.Errorf("decoding %d bytes took %d bytes of memory, more than %d", len(b), peak, most)
+			if peak > maxAlloc {
+				t.Errorf("decoding %d bytes took %d bytes of memory, more than %d", len(b), peak, maxAlloc)
 			}
 			t.Logf("at most %d KiB for %d bytes", peak>>10, len(b))
 		})
 	}
 }
 
-// TestACodecIsANodesOwn runs nodes with different codecs, hands leadership round,
-// restarts all of them with yet others, and looks for everything in everybody.
-func TestACodecIsANodesOwn(t *testing.T) {
+// TestNodesWithDifferentCodecsInteroperate runs nodes with different codecs, makes each the leader in turn, restarts
+// all of them with other codecs, and checks that every node has every write.
+func TestNodesWithDifferentCodecsInteroperate(t *testing.T) {
 	if testing.Short() {
 		t.Skip("restarts nodes and transfers leadership")
 	}
@@ -235,18 +234,18 @@ func TestACodecIsANodesOwn(t *testing.T) {
 		t.Helper()
 		for i := range k.nodes {
 			c := k.dial(i)
-			c.must("OK", "READONLY")
+			c.mustReply("OK", "READONLY")
 			last := wrote - 1
 			eventually(t, "node that caught up", func() bool { return c.do("GET", fmt.Sprint("k", last)) == fmt.Sprintf("%q", fmt.Sprint("v", last)) })
 			for n := range wrote {
-				c.must(strconv.Quote(fmt.Sprint("v", n)), "GET", fmt.Sprint("k", n))
+				c.mustReply(strconv.Quote(fmt.Sprint("v", n)), "GET", fmt.Sprint("k", n))
 			}
 		}
 	}
 	for i := range k.nodes {
 		var m Metrics
 		eventually(t, k.conf[i].ID+" that leads", func() bool {
-			if lead := k.leader(); lead != i { // on a busy host somebody else may be elected right after a transfer
+			if lead := k.leader(); lead != i { // on a busy host another node may be elected right after a transfer
 				var out any
 				k.admin(lead, "POST", "/transfer", fmt.Sprintf(`{"to":%q}`, k.conf[i].ID), &out)
 			}
@@ -255,7 +254,7 @@ func TestACodecIsANodesOwn(t *testing.T) {
 			}
 			write()
 			k.admin(i, "GET", "/metrics", "", &m)
-			return m.Codec.Encode.Commands >= 20 // fewer if it lost the leadership during the writes
+			return m.Codec.Encode.Commands >= 20 // fewer if the node lost its leadership during the writes
 		})
 		if m.Codec.Name != k.conf[i].Codec || m.Codec.Encode.Commands < 20 || m.Codec.Decode.Commands < m.Codec.Encode.Commands || m.Codec.Decode.Bytes == 0 {
 			t.Errorf("%s's account: %+v", k.conf[i].ID, m.Codec)
@@ -273,7 +272,7 @@ func TestACodecIsANodesOwn(t *testing.T) {
 	check()
 }
 
-func TestBatchesOfFatCommandsStayInBounds(t *testing.T) {
+func TestPaddingCountsTowardMaxBatchBytes(t *testing.T) {
 	t.Parallel()
 	k := startCluster(t, 1, func(c *Config) {
 		c.Codec, c.CodecBloat, c.MaxBatchBytes = "json", 64<<10, 256<<10
@@ -291,15 +290,15 @@ func TestBatchesOfFatCommandsStayInBounds(t *testing.T) {
 	}
 }
 
-// TestProfilesTellCodecs looks at a goroutine's labels, which are those of CPU
-// profiles, while it encodes.
-func TestProfilesTellCodecs(t *testing.T) {
+// TestEncodingSetsProfileLabels checks the pprof labels of a goroutine while it encodes. CPU profiles use the same
+// labels.
+func TestEncodingSetsProfileLabels(t *testing.T) {
 	var seen strings.Builder
-	look := &codec{name: "look", encode: func(b []byte, _ []op, _ *extras) ([]byte, error) {
+	spy := &codec{name: "look", encode: func(b []byte, _ []op, _ *commandExtras) ([]byte, error) {
 		return b, pprof.Lookup("goroutine").WriteTo(&seen, 1)
 	}}
 	s := &codecState{}
-	if _, err := s.encode(&coding{codec: look, extras: &extras{}, labels: profiled("encode", look.name)}, nil, 0); err != nil {
+	if _, err := s.encode(&entryEncoder{codec: spy, extras: &commandExtras{}, labels: profileLabels("encode", spy.name)}, nil, 0); err != nil {
 		t.Fatal(err)
 	}
 	const labels = `{"codec":"look", "stage":"encode"}`
@@ -312,28 +311,27 @@ func TestProfilesTellCodecs(t *testing.T) {
 	}
 }
 
-// BenchmarkCodec is what an entry costs in each codec: 256-byte values, one
-// command and 64 in an entry.
+// BenchmarkCodec measures the cost of an entry in each codec, with 256-byte values and 1 or 64 commands per entry.
 func BenchmarkCodec(b *testing.B) {
 	for _, n := range []int{1, 64} {
 		ops := make([]op, n)
 		for i := range ops {
-			ops[i] = op{kind: opSet, args: [][]byte{[]byte(benchKey(int64(i))), bytes.Repeat([]byte{'v'}, benchValue)}}
+			ops[i] = op{kind: opSet, args: [][]byte{[]byte(benchKey(int64(i))), bytes.Repeat([]byte{'v'}, benchValueBytes)}}
 		}
 		for _, name := range codecNames() {
-			c, err := newCoding(name, 0, 0)
+			c, err := newEntryEncoder(name, 0, 0)
 			if err != nil {
 				b.Fatal(err)
 			}
-			entry := entryAs(b, name, ops, 0, 0)
-			size := 8 + n*c.weight(&ops[n-1])
+			entry := encodeWithCodec(b, name, ops, 0, 0)
+			size := 8 + n*c.sizeEstimate(&ops[n-1])
 			s := &codecState{}
 			b.Run(fmt.Sprintf("%s/batch=%d/encode", name, n), func(b *testing.B) {
 				b.ReportAllocs()
 				for b.Loop() {
 					s.encode(c, ops, size)
 				}
-				perCommand(b, n, len(entry))
+				reportPerCommand(b, n, len(entry))
 			})
 			b.Run(fmt.Sprintf("%s/batch=%d/decode", name, n), func(b *testing.B) {
 				b.ReportAllocs()
@@ -341,27 +339,27 @@ func BenchmarkCodec(b *testing.B) {
 				for b.Loop() {
 					to, _ = s.decode(entry, to[:0])
 				}
-				perCommand(b, n, len(entry))
+				reportPerCommand(b, n, len(entry))
 			})
 		}
 	}
 }
 
-func perCommand(b *testing.B, n, bytes int) {
+func reportPerCommand(b *testing.B, n, bytes int) {
 	b.ReportMetric(float64(bytes)/float64(n), "bytes/command")
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*n), "ns/command")
 }
 
 func fuzzSeeds(f *testing.F) {
 	for _, name := range codecNames() {
-		f.Add(entryAs(f, name, nil, 0, 0))
-		f.Add(entryAs(f, name, sampleOps(), 0, 0))
-		f.Add(entryAs(f, name, sampleOps()[:2], 3, 2))
+		f.Add(encodeWithCodec(f, name, nil, 0, 0))
+		f.Add(encodeWithCodec(f, name, sampleOps(), 0, 0))
+		f.Add(encodeWithCodec(f, name, sampleOps()[:2], 3, 2))
 	}
 }
 
-// FuzzEntry reads anything as an entry. What is one can be applied, and written
-// by every codec so that it reads the same.
+// FuzzEntry decodes arbitrary bytes as an entry. An entry that decodes must be safe to apply, and must survive a round
+// trip through every codec.
 func FuzzEntry(f *testing.F) {
 	fuzzSeeds(f)
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -370,7 +368,7 @@ func FuzzEntry(f *testing.F) {
 			return
 		}
 		for _, name := range codecNames() {
-			again, err := decodeEntry(entryAs(t, name, ops, 0, 0), nil)
+			again, err := decodeEntry(encodeWithCodec(t, name, ops, 0, 0), nil)
 			if err != nil {
 				t.Fatalf("what was decoded does not decode again as %s: %v", name, err)
 			}
@@ -382,9 +380,9 @@ func FuzzEntry(f *testing.F) {
 	})
 }
 
-// TestACodecIsSwitchedLive switches the leader's codec and back, and reads what
-// comes into everybody's log from the files.
-func TestACodecIsSwitchedLive(t *testing.T) {
+// TestCodecFaultChangesEntriesInEveryLog switches the leader's codec and back, and checks the new entries in every
+// node's log files.
+func TestCodecFaultChangesEntriesInEveryLog(t *testing.T) {
 	k := startCluster(t, 3, func(c *Config) { c.CodecFields = 1 }, nil)
 	lead := k.leader()
 	c := k.dial(lead)
@@ -402,7 +400,7 @@ func TestACodecIsSwitchedLive(t *testing.T) {
 		}
 		var last []byte
 		for n := range 10 {
-			c.must("OK", "SET", fmt.Sprint("k", i), fmt.Sprint("v", n))
+			c.mustReply("OK", "SET", fmt.Sprint("k", i), fmt.Sprint("v", n))
 		}
 		for n, tail := range tails {
 			eventually(t, "the last write in "+k.conf[n].ID+"'s log", func() bool {
@@ -439,7 +437,7 @@ func TestLogTailSeesEveryEntryOnce(t *testing.T) {
 	value := strings.Repeat("v", 100<<10)
 	seen := map[string]int{}
 	for i := range 40 {
-		c.must("OK", "SET", fmt.Sprint("k", i), value)
+		c.mustReply("OK", "SET", fmt.Sprint("k", i), value)
 		err := tail.Next(func(entry []byte) {
 			ops, err := decodeEntry(entry, nil)
 			if err != nil {
@@ -451,8 +449,8 @@ func TestLogTailSeesEveryEntryOnce(t *testing.T) {
 			t.Fatalf("after write %d: %v, %d keys were seen", i, err, len(seen))
 		}
 	}
-	if len(tail.read) < 4 {
-		t.Errorf("%d segments: the test has not tried hard", len(tail.read))
+	if len(tail.offsets) < 4 {
+		t.Errorf("%d segments: the test has not tried hard", len(tail.offsets))
 	}
 	if err := TailLog(t.TempDir()).Next(nil); !errors.Is(err, ErrNoLog) {
 		t.Errorf("an empty directory: %v", err)

@@ -13,48 +13,47 @@ import (
 	"brownout/kvserver/slots"
 )
 
-// clusterCommand answers what clients of Redis Cluster ask to find their way:
-// where the slots are, as this node knows it. A node is a master of the shards
-// that it leads, and if it leads none, a replica of the first shard's leader. A
-// cluster of one shard is one, too: its followers redirect to the leader.
-func clusterCommand(f *front, w *resp.Writer, _ *client, args [][]byte) {
+// clusterCommand answers CLUSTER, which Redis Cluster clients use to find the node of each slot. The reply is this
+// node's view. A node is a master of the shards that it leads; if it leads none, it is a replica of the first shard's
+// leader. A cluster with one shard is presented the same way: its followers redirect to the leader.
+func clusterCommand(f *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
 	switch sub := args[1]; {
-	case is(sub, "slots") && len(args) == 2:
+	case equalsAnyFold(sub, "slots") && len(args) == 2:
 		f.clusterSlots(w)
-	case is(sub, "shards") && len(args) == 2:
+	case equalsAnyFold(sub, "shards") && len(args) == 2:
 		f.clusterShards(w)
-	case is(sub, "nodes") && len(args) == 2:
+	case equalsAnyFold(sub, "nodes") && len(args) == 2:
 		w.Text(f.clusterNodes())
-	case is(sub, "info") && len(args) == 2:
+	case equalsAnyFold(sub, "info") && len(args) == 2:
 		w.Text(f.clusterInfo())
-	case is(sub, "myid") && len(args) == 2:
+	case equalsAnyFold(sub, "myid") && len(args) == 2:
 		w.Bulk(nodeID(f.c.ID))
-	case is(sub, "keyslot") && len(args) == 3:
+	case equalsAnyFold(sub, "keyslot") && len(args) == 3:
 		w.Number(int64(slots.Of(args[2])))
 	default:
 		w.Fail("ERR unknown subcommand or wrong number of arguments for 'cluster' command")
 	}
 }
 
-// nodeID is a node's name in Redis' form, 40 hexadecimal digits.
+// nodeID returns a node's name in the format of Redis node ids: 40 hexadecimal digits.
 func nodeID(id string) string {
 	sum := sha1.Sum([]byte(id))
 	return hex.EncodeToString(sum[:])
 }
 
-// address splits a peer's address for clients.
-func (p Peer) address() (host string, port int) {
+// clientHostPort splits a peer's client address into host and port.
+func (p Peer) clientHostPort() (host string, port int) {
 	host, text, err := net.SplitHostPort(p.Client)
 	if err != nil {
 		return p.Client, 0
 	}
-	port, _ = strconv.Atoi(text) // a name of a port is of no use to these clients
+	port, _ = strconv.Atoi(text) // 0 for a named port, which Redis clients cannot use
 	return host, port
 }
 
-// clusterSlots lists ranges of slots: first, last, the leader, the others.
-func (f *front) clusterSlots(w *resp.Writer) {
-	peers, owners := f.owners()
+// clusterSlots answers CLUSTER SLOTS. Each range has its first and last slot, its leader, and then the other nodes.
+func (f *frontEnd) clusterSlots(w *resp.Writer) {
+	peers, owners := f.shardOwners()
 	w.Array(len(owners))
 	for i, lead := range owners {
 		first, last := slots.Range(i, len(owners))
@@ -63,7 +62,7 @@ func (f *front) clusterSlots(w *resp.Writer) {
 		w.Number(int64(last))
 		others := slices.Delete(slices.Clone(peers), lead, lead+1)
 		for _, p := range append([]Peer{peers[lead]}, others...) {
-			host, port := p.address()
+			host, port := p.clientHostPort()
 			w.Array(3)
 			w.Bulk(host)
 			w.Number(int64(port))
@@ -72,9 +71,9 @@ func (f *front) clusterSlots(w *resp.Writer) {
 	}
 }
 
-// clusterShards lists the shards in the words of Redis 7.
-func (f *front) clusterShards(w *resp.Writer) {
-	peers, owners := f.owners()
+// clusterShards answers CLUSTER SHARDS in the format of Redis 7.
+func (f *frontEnd) clusterShards(w *resp.Writer) {
+	peers, owners := f.shardOwners()
 	w.Array(len(owners))
 	for i, lead := range owners {
 		first, last := slots.Range(i, len(owners))
@@ -86,7 +85,7 @@ func (f *front) clusterShards(w *resp.Writer) {
 		w.Bulk("nodes")
 		w.Array(len(peers))
 		for j, p := range peers {
-			host, port := p.address()
+			host, port := p.clientHostPort()
 			role := "replica"
 			if j == lead {
 				role = "master"
@@ -106,27 +105,26 @@ func (f *front) clusterShards(w *resp.Writer) {
 	}
 }
 
-// owners returns the nodes, and for each shard the index of the node that clients should
-// take for its leader. Where none is known, this node stands in: it does answer, and
-// will say where the leader is as soon as there is one. A shard that were missing
-// would be missing to a client until it asks again, which may take a minute.
-func (f *front) owners() (peers []Peer, owners []int) {
+// shardOwners returns the nodes, and for each shard the index of the node that clients should treat as its leader. If
+// no leader is known, this node names itself, because it is reachable and will redirect clients as soon as there is a
+// leader. If the shard were left out, a client would miss it until its next topology refresh, which may take a minute.
+func (f *frontEnd) shardOwners() (peers []Peer, owners []int) {
 	peers = f.groups[0].voters()
 	for _, g := range f.groups {
-		p := g.contact()
-		if indexOf(peers, p.ID) < 0 {
+		p := g.redirectTarget()
+		if peerIndex(peers, p.ID) < 0 {
 			peers = append(peers, p)
 		}
-		owners = append(owners, indexOf(peers, p.ID))
+		owners = append(owners, peerIndex(peers, p.ID))
 	}
 	return peers, owners
 }
 
-// clusterNodes has a line for each node:
+// clusterNodes returns the reply to CLUSTER NODES, with one line for each node:
 //
 //	id host:port@port flags master-id ping pong epoch link-state slots...
-func (f *front) clusterNodes() string {
-	peers, owners := f.owners()
+func (f *frontEnd) clusterNodes() string {
+	peers, owners := f.shardOwners()
 	var b strings.Builder
 	for i, p := range peers {
 		flags := "slave"
@@ -148,14 +146,14 @@ func (f *front) clusterNodes() string {
 		if p.ID == f.c.ID {
 			flags = "myself," + flags
 		}
-		host, port := p.address()
+		host, port := p.clientHostPort()
 		_, peerPort, _ := net.SplitHostPort(p.Raft)
 		fmt.Fprintf(&b, "%s %s:%d@%s %s %s 0 0 %d connected%s\n", nodeID(p.ID), host, port, peerPort, flags, master, i+1, ranges)
 	}
 	return b.String()
 }
 
-func (f *front) clusterInfo() string {
+func (f *frontEnd) clusterInfo() string {
 	state := "ok"
 	led := 0
 	sizes := map[string]bool{}

@@ -9,10 +9,10 @@ import (
 	"brownout/kvserver/internal/resp"
 )
 
-// info answers INFO.
-func info(f *front, w *resp.Writer, _ *client, args [][]byte) {
+// infoCommand answers INFO.
+func infoCommand(f *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
 	all := f.info()
-	if len(args) > 1 && !is(args[1], "all", "everything", "default") {
+	if len(args) > 1 && !equalsAnyFold(args[1], "all", "everything", "default") {
 		var some strings.Builder
 		for _, section := range strings.SplitAfter(all, "\r\n\r\n") {
 			name, _, _ := strings.Cut(strings.TrimPrefix(section, "# "), "\r\n")
@@ -27,65 +27,65 @@ func info(f *front, w *resp.Writer, _ *client, args [][]byte) {
 	w.Text(all)
 }
 
-// command answers COMMAND: libraries ask where a command's keys are, redis-cli for its hints.
-func command(f *front, w *resp.Writer, _ *client, args [][]byte) {
-	names := slices.DeleteFunc(sortedKeys(f.table), func(name string) bool { return f.table[name].frames })
+// commandCommand answers COMMAND. Libraries use it to find a command's keys, and redis-cli uses it for hints.
+func commandCommand(f *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
+	names := slices.DeleteFunc(sortedKeys(f.table), func(name string) bool { return f.table[name].txnControl })
 	if len(args) == 1 {
 		w.Array(len(names))
 		for _, name := range names {
-			f.table[name].describe(w)
+			f.table[name].writeInfo(w)
 		}
 		return
 	}
 	sub := args[1]
 	rest := args[2:]
 	switch {
-	case is(sub, "count") && len(rest) == 0:
+	case equalsAnyFold(sub, "count") && len(rest) == 0:
 		w.Number(int64(len(names)))
-	case is(sub, "list") && len(rest) == 0:
+	case equalsAnyFold(sub, "list") && len(rest) == 0:
 		w.Array(len(names))
 		for _, name := range names {
 			w.Bulk(name)
 		}
-	case is(sub, "info"):
+	case equalsAnyFold(sub, "info"):
 		if len(rest) == 0 {
-			command(f, w, nil, args[:1])
+			commandCommand(f, w, nil, args[:1])
 			return
 		}
 		w.Array(len(rest))
 		for _, name := range rest {
-			if s := f.table[strings.ToLower(string(name))]; s != nil && !s.frames {
-				s.describe(w)
+			if s := f.table[strings.ToLower(string(name))]; s != nil && !s.txnControl {
+				s.writeInfo(w)
 			} else {
 				w.NullArray()
 			}
 		}
-	case is(sub, "docs"):
+	case equalsAnyFold(sub, "docs"):
 		if len(rest) > 0 {
 			names = slices.DeleteFunc(names, func(name string) bool {
-				return !slices.ContainsFunc(rest, func(want []byte) bool { return is(want, name) })
+				return !slices.ContainsFunc(rest, func(want []byte) bool { return equalsAnyFold(want, name) })
 			})
 		}
 		w.Pairs(len(names))
 		for _, name := range names {
 			w.Bulk(name)
-			f.table[name].explain(w)
+			f.table[name].writeDocs(w)
 		}
-	case is(sub, "getkeys") && len(rest) > 0:
+	case equalsAnyFold(sub, "getkeys") && len(rest) > 0:
 		f.getKeys(w, rest)
-	case is(sub, "count", "list", "getkeys"):
+	case equalsAnyFold(sub, "count", "list", "getkeys"):
 		w.Fail("ERR wrong number of arguments for 'command|" + strings.ToLower(string(sub)) + "' command")
 	default:
 		w.Fail(fmt.Sprintf("ERR unknown subcommand '%.128s'. Try COMMAND HELP.", sub))
 	}
 }
 
-// describe tells libraries of a command in the form of Redis 7.
-func (s *spec) describe(w *resp.Writer) {
+// writeInfo writes the command's entry of COMMAND INFO, in the format of Redis 7.
+func (s *commandSpec) writeInfo(w *resp.Writer) {
 	w.Array(10) // name, arity, flags, first key, last key, step, categories, tips, keys, subcommands
 	w.Bulk(s.name)
 	w.Number(int64(s.arity))
-	first, last, step := s.places()
+	first, last, step := s.keyPositions()
 	switch {
 	case first == 0:
 		w.Set(0)
@@ -104,8 +104,8 @@ func (s *spec) describe(w *resp.Writer) {
 	}
 }
 
-// explain tells people of a command.
-func (s *spec) explain(w *resp.Writer) {
+// writeDocs writes the command's entry of COMMAND DOCS.
+func (s *commandSpec) writeDocs(w *resp.Writer) {
 	w.Pairs(4)
 	for _, word := range []string{"summary", s.summary, "since", "1.0.0", "group", s.group, "arguments"} {
 		w.Bulk(word)
@@ -122,15 +122,15 @@ func (s *spec) explain(w *resp.Writer) {
 }
 
 // getKeys answers COMMAND GETKEYS.
-func (f *front) getKeys(w *resp.Writer, words [][]byte) {
+func (f *frontEnd) getKeys(w *resp.Writer, words [][]byte) {
 	s := f.table.parse(words)
 	var keys [][]byte
 	switch {
-	case s.bad != "" || s.spec == httpHead:
+	case s.errReply != "" || s.spec == httpRequestSpec:
 		w.Fail("ERR Invalid command specified")
 		return
 	case s.op.kind != 0:
-		s.op.keys(func(key []byte) { keys = append(keys, key) })
+		s.op.forEachKey(func(key []byte) { keys = append(keys, key) })
 	}
 	if len(keys) == 0 {
 		w.Fail("ERR The command has no key arguments")
@@ -142,8 +142,8 @@ func (f *front) getKeys(w *resp.Writer, words [][]byte) {
 	}
 }
 
-// places says which of a command's words are keys, as clients of Redis Cluster ask.
-func (s *spec) places() (first, last, step int64) {
+// keyPositions returns the positions of the keys among a command's arguments, as Redis Cluster clients expect them.
+func (s *commandSpec) keyPositions() (first, last, step int64) {
 	switch {
 	case s.local != nil || s.kind == opDBSize:
 		return 0, 0, 0
@@ -155,9 +155,9 @@ func (s *spec) places() (first, last, step int64) {
 	return 1, 1, 1
 }
 
-// config answers what redis-benchmark asks before it starts.
-func config(f *front, w *resp.Writer, _ *client, args [][]byte) {
-	if !is(args[1], "get") || len(args) < 3 {
+// configCommand answers CONFIG GET for the settings that tools such as redis-benchmark request when they start.
+func configCommand(f *frontEnd, w *resp.Writer, _ *client, args [][]byte) {
+	if !equalsAnyFold(args[1], "get") || len(args) < 3 {
 		w.Fail("ERR only CONFIG GET is supported")
 		return
 	}

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// What clients of Redis may ask for and do not get, by what they are told.
-var refusals = map[string]string{
+// unsupportedByHint maps each hint to the space-separated names of the unsupported Redis commands that get it.
+var unsupportedByHint = map[string]string{
 	"values do not expire":                  "expire pexpire expireat pexpireat expiretime pexpiretime persist setex psetex getex",
 	"GET the value, then CAS":               "incr incrby incrbyfloat decr decrby getset setrange",
 	"GET, then DEL, which is not one step":  "getdel",
@@ -21,10 +21,10 @@ var refusals = map[string]string{
 	"values are strings": "lpush rpush lpop rpop lrange llen blpop brpop hset hget hmget hgetall hdel hincrby sadd srem smembers sismember zadd zrem zrange zscore xadd xread xrange setbit getbit bitcount pfadd pfcount geoadd",
 }
 
-// refused holds why a command is not there, or what to use instead, by its name.
-var refused = sync.OnceValue(func() map[string]string {
+// unsupportedHints returns a map from the name of an unsupported command to the reason, or to what to use instead.
+var unsupportedHints = sync.OnceValue(func() map[string]string {
 	out := map[string]string{}
-	for why, names := range refusals {
+	for why, names := range unsupportedByHint {
 		for name := range strings.FieldsSeq(names) {
 			out[name] = why
 		}

@@ -64,62 +64,62 @@ func (d Downstream) check() (errs []error) {
 	return errs
 }
 
-// A downMeter counts what all of a node's groups wrote through.
-type downMeter struct {
-	writes, failed, retried, dropped, late atomic.Uint64
-	took, wait                             histogram
+// A downstreamMeter counts the write-through traffic of all groups of a node.
+type downstreamMeter struct {
+	writes, failed, retried, dropped, timedOut atomic.Uint64
+	attemptLatency, wait                       histogram
 }
 
-// A through is one group's write-through queue.
-type through struct {
+// A writeThrough is one group's queue of updates for the downstream cache, with the worker that sends them.
+type writeThrough struct {
 	Downstream
-	most  int           // commands that may wait
-	limit time.Duration // for an answer
-	read  func(ops []op, res []result)
-	meter *downMeter
-	notes *stages.Recorder
-	group uint8
-	wake  chan struct{}
-	ctx   context.Context // ends with abandon
-	end   context.CancelFunc
+	maxQueued    int           // maximum number of queued commands
+	replyTimeout time.Duration // how long a client's command may wait for its reply
+	read         func(ops []op, res []result)
+	meter        *downstreamMeter
+	tracer       *stages.Recorder
+	group        uint8
+	wake         chan struct{}
+	ctx          context.Context // canceled by abandon
+	cancel       context.CancelFunc
 
 	mu      sync.Mutex
-	waiting []delivery // those under way first
-	queued  int        // commands of them
+	waiting []delivery // queued deliveries, starting with those being sent
+	queued  int        // total number of commands in waiting
 
-	// The worker's own.
-	conn net.Conn // nil: none; closes with ctx
-	in   *bufio.Reader
-	stop func() bool
+	// Only the worker goroutine uses the following fields.
+	conn              net.Conn // nil while not connected; closed when ctx ends
+	in                *bufio.Reader
+	stopCloseOnCancel func() bool
 }
 
-// A delivery is what one entry changed.
+// A delivery holds the cache updates that result from one log entry.
 type delivery struct {
-	commands []byte // encoded
-	n        int
-	applied  time.Time
-	slots    []slot // that wait for it
-	res      []result
-	at       passage
+	commands     []byte // SET and DEL commands, encoded in the Redis protocol
+	commandCount int
+	appliedAt    time.Time
+	waiters      []pendingOp // the client commands whose replies wait for this delivery
+	res          []result
+	times        stageTimes
 }
 
-func newThrough(c Config, read func([]op, []result), meter *downMeter) *through {
-	t := &through{
-		Downstream: *c.Downstream, most: c.MaxQueue, limit: time.Duration(c.Timeout),
+func newWriteThrough(c Config, read func([]op, []result), meter *downstreamMeter) *writeThrough {
+	t := &writeThrough{
+		Downstream: *c.Downstream, maxQueued: c.MaxQueue, replyTimeout: time.Duration(c.Timeout),
 		read: read, meter: meter, wake: make(chan struct{}, 1),
 	}
-	t.ctx, t.end = context.WithCancel(context.Background())
+	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t
 }
 
-// deliver takes over a batch of commands that have been applied, and answers
-// those that nobody needs to wait for. It keeps nothing of what it is given.
-func (t *through) deliver(batch []slot, ops []op, res []result, at passage) {
-	d := delivery{applied: time.Now(), at: at}
+// deliver queues the cache updates for a batch of applied commands, and at once answers the commands that need not wait
+// for the cache. It does not retain the slices that it is given.
+func (t *writeThrough) deliver(batch []pendingOp, ops []op, res []result, at stageTimes) {
+	d := delivery{appliedAt: time.Now(), times: at}
 	var gets []op
-	var free []int // who need not wait
+	var free []int // indexes of the commands that need not wait for the cache
 	for i := range ops {
-		keys := changed(&ops[i], &res[i])
+		keys := changedKeys(&ops[i], &res[i])
 		for _, k := range keys {
 			gets = append(gets, op{kind: opGet, args: [][]byte{k}})
 		}
@@ -127,19 +127,20 @@ func (t *through) deliver(batch []slot, ops []op, res []result, at passage) {
 			free = append(free, i)
 			continue
 		}
-		d.slots = append(d.slots, batch[i])
+		d.waiters = append(d.waiters, batch[i])
 		d.res = append(d.res, res[i])
 	}
-	defer func() { // with its answer, a client's command may be overwritten
+	defer func() { // answer last, because a client's command may be overwritten once it has its reply
 		for _, i := range free {
-			batch[i].pass(res[i], at)
+			batch[i].answerWithTimes(res[i], at)
 		}
 	}()
-	d.n = len(gets)
-	if d.n == 0 {
+	d.commandCount = len(gets)
+	if d.commandCount == 0 {
 		return
 	}
-	// What else this entry, or a later one of another leader, made of a key is as good.
+	// Send the keys' current values. It does no harm if they include later writes, from this entry or from another
+	// leader's.
 	values := make([]result, len(gets))
 	t.read(gets, values)
 	for i := range gets {
@@ -150,22 +151,22 @@ func (t *through) deliver(batch []slot, ops []op, res []result, at passage) {
 		}
 	}
 	t.mu.Lock()
-	full := t.queued+d.n > t.most && t.queued > 0
+	full := t.queued+d.commandCount > t.maxQueued && t.queued > 0
 	if !full {
 		t.waiting = append(t.waiting, d)
-		t.queued += d.n
+		t.queued += d.commandCount
 	}
 	t.mu.Unlock()
 	if full {
-		t.meter.dropped.Add(uint64(d.n))
-		t.answer(&d, errors.New("too many writes wait for it (max_queue)"))
+		t.meter.dropped.Add(uint64(d.commandCount))
+		t.finishDelivery(&d, errors.New("too many writes wait for it (max_queue)"))
 		return
 	}
-	nudge(t.wake)
+	trySignal(t.wake)
 }
 
-// changed returns the keys that a command has changed.
-func changed(o *op, r *result) (keys [][]byte) {
+// changedKeys returns the keys that a command has changed.
+func changedKeys(o *op, r *result) (keys [][]byte) {
 	switch {
 	case r.code == resFail || r.code == resNil:
 		return nil
@@ -192,26 +193,26 @@ func appendRequest(b []byte, words ...[]byte) []byte {
 	return b
 }
 
-// answer tells the clients of a delivery what came of it.
-func (t *through) answer(d *delivery, err error) {
-	t.meter.wait.record(time.Since(d.applied))
+// finishDelivery records the outcome of a delivery and answers the commands that waited for it.
+func (t *writeThrough) finishDelivery(d *delivery, err error) {
+	t.meter.wait.record(time.Since(d.appliedAt))
 	if err != nil {
-		t.meter.failed.Add(uint64(d.n))
+		t.meter.failed.Add(uint64(d.commandCount))
 	} else {
-		t.meter.writes.Add(uint64(d.n))
+		t.meter.writes.Add(uint64(d.commandCount))
 	}
-	for i, s := range d.slots {
+	for i, s := range d.waiters {
 		if err != nil && t.OnError == "fail" {
-			s.pass(failure("UNKNOWN downstream "+t.Addr+": "+err.Error()), d.at)
+			s.answerWithTimes(errorResult("UNKNOWN downstream "+t.Addr+": "+err.Error()), d.times)
 		} else {
-			s.pass(d.res[i], d.at)
+			s.answerWithTimes(d.res[i], d.times)
 		}
 	}
 }
 
-// run delivers until abandon.
-func (t *through) run() error {
-	defer t.hangUp()
+// run sends queued deliveries to the cache until abandon is called.
+func (t *writeThrough) run() error {
+	defer t.disconnect()
 	for {
 		select {
 		case <-t.ctx.Done():
@@ -219,49 +220,49 @@ func (t *through) run() error {
 		case <-t.wake:
 		}
 		for {
-			ds := t.take()
+			ds := t.peekBatch()
 			if len(ds) == 0 {
 				break
 			}
-			begun := t.notes.Now()
-			err := t.tryHard(ds)
+			begun := t.tracer.Now()
+			err := t.sendWithRetries(ds)
 			if t.ctx.Err() != nil {
-				return nil // abandon answers
+				return nil // abandon answers the waiting commands
 			}
-			t.notes.Note(&stages.Record{
-				Kind: stages.Through, Group: t.group, Peer: stages.NoPeer, A: ds[0].at.index, B: ds[len(ds)-1].at.index,
-				T: [9]int64{stages.ThroughBegun: begun, stages.ThroughDone: t.notes.Now()},
+			t.tracer.Note(&stages.Record{
+				Kind: stages.Through, Group: t.group, Peer: stages.NoPeer, A: ds[0].times.index, B: ds[len(ds)-1].times.index,
+				T: [9]int64{stages.ThroughBegun: begun, stages.ThroughDone: t.tracer.Now()},
 			})
 			// Free the queue first, so that a client that has its answer finds room for its next write.
 			t.dequeue(ds)
 			for i := range ds {
-				t.answer(&ds[i], err)
+				t.finishDelivery(&ds[i], err)
 			}
 		}
 	}
 }
 
-// dequeue removes the deliveries that take returned from the head of the queue.
-func (t *through) dequeue(ds []delivery) {
+// dequeue removes the deliveries that peekBatch returned from the head of the queue.
+func (t *writeThrough) dequeue(ds []delivery) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for i := range ds {
-		t.queued -= ds[i].n
+		t.queued -= ds[i].commandCount
 	}
 	t.waiting = slices.Delete(t.waiting, 0, len(ds))
 }
 
-// together is how many commands go downstream at once, unless one delivery is larger.
-const together = 1 << 12
+// maxPipelineCommands is the most commands sent to the cache in one pipeline, unless a single delivery is larger.
+const maxPipelineCommands = 1 << 12
 
-// take returns the deliveries at the head of the queue, and leaves them there.
-func (t *through) take() (ds []delivery) {
+// peekBatch returns the deliveries at the head of the queue without removing them.
+func (t *writeThrough) peekBatch() (ds []delivery) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := 0
 	for i := range t.waiting {
-		n += t.waiting[i].n
-		if n > together && i > 0 {
+		n += t.waiting[i].commandCount
+		if n > maxPipelineCommands && i > 0 {
 			break
 		}
 		ds = append(ds, t.waiting[i])
@@ -269,15 +270,15 @@ func (t *through) take() (ds []delivery) {
 	return ds
 }
 
-// tryHard delivers, and tries again as often as it may.
-func (t *through) tryHard(ds []delivery) error {
+// sendWithRetries sends the deliveries, and retries up to t.Retries times with exponential backoff.
+func (t *writeThrough) sendWithRetries(ds []delivery) error {
 	pause := time.Duration(t.Backoff)
 	for try := 0; ; try++ {
 		began := time.Now()
-		err := t.try(ds, began.Add(time.Duration(t.Timeout)))
-		t.meter.took.record(time.Since(began))
-		if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() { // of dialing, too
-			t.meter.late.Add(1)
+		err := t.sendOnce(ds, began.Add(time.Duration(t.Timeout)))
+		t.meter.attemptLatency.record(time.Since(began))
+		if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() { // includes dial timeouts
+			t.meter.timedOut.Add(1)
 		}
 		if err == nil || try == t.Retries || t.ctx.Err() != nil {
 			return err
@@ -293,11 +294,11 @@ func (t *through) tryHard(ds []delivery) error {
 	}
 }
 
-// try writes all commands and reads their answers. After an error the connection is of no use.
-func (t *through) try(ds []delivery, until time.Time) (err error) {
+// sendOnce writes all commands and reads their replies. It closes the connection after an error.
+func (t *writeThrough) sendOnce(ds []delivery, until time.Time) (err error) {
 	defer func() {
 		if err != nil {
-			t.hangUp()
+			t.disconnect()
 		}
 	}()
 	if t.conn == nil {
@@ -306,7 +307,7 @@ func (t *through) try(ds []delivery, until time.Time) (err error) {
 		if err != nil {
 			return err
 		}
-		t.conn, t.in, t.stop = conn, bufio.NewReader(conn), context.AfterFunc(t.ctx, func() { conn.Close() })
+		t.conn, t.in, t.stopCloseOnCancel = conn, bufio.NewReader(conn), context.AfterFunc(t.ctx, func() { conn.Close() })
 	}
 	if err := t.conn.SetDeadline(until); err != nil {
 		return err
@@ -315,7 +316,7 @@ func (t *through) try(ds []delivery, until time.Time) (err error) {
 	var out net.Buffers
 	for i := range ds {
 		out = append(out, ds[i].commands)
-		n += ds[i].n
+		n += ds[i].commandCount
 	}
 	if _, err := out.WriteTo(t.conn); err != nil {
 		return err
@@ -332,42 +333,42 @@ func (t *through) try(ds []delivery, until time.Time) (err error) {
 	return nil
 }
 
-func (t *through) hangUp() {
+func (t *writeThrough) disconnect() {
 	if t.conn != nil {
-		t.stop()
+		t.stopCloseOnCancel()
 		t.conn.Close()
 		t.conn = nil
 	}
 }
 
-// expire answers commands that have waited too long; they go on downstream.
-func (t *through) expire(now time.Time) {
+// expire answers the client commands that have waited too long with UNKNOWN. Their cache updates stay queued.
+func (t *writeThrough) expire(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	limit := now.Add(-t.limit)
+	limit := now.Add(-t.replyTimeout)
 	for i := range t.waiting {
-		for _, s := range t.waiting[i].slots {
-			if s.at.Before(limit) {
-				s.answer(failure("UNKNOWN downstream " + t.Addr + ": no answer within " + t.limit.String()))
+		for _, s := range t.waiting[i].waiters {
+			if s.queuedAt.Before(limit) {
+				s.answer(errorResult("UNKNOWN downstream " + t.Addr + ": no answer within " + t.replyTimeout.String()))
 			}
 		}
 	}
 }
 
-// abandon ends the work and answers what is left.
-func (t *through) abandon() {
-	t.end()
+// abandon stops the worker and answers all waiting client commands with UNKNOWN.
+func (t *writeThrough) abandon() {
+	t.cancel()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for i := range t.waiting {
-		for _, s := range t.waiting[i].slots {
-			s.answer(failure("UNKNOWN server shut down before downstream " + t.Addr + " answered"))
+		for _, s := range t.waiting[i].waiters {
+			s.answer(errorResult("UNKNOWN server shut down before downstream " + t.Addr + " answered"))
 		}
 	}
 }
 
-// behind is how many commands wait.
-func (t *through) behind() int {
+// queueLength returns the number of cache commands that are queued or in flight.
+func (t *writeThrough) queueLength() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.queued

@@ -14,28 +14,28 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// A front serves the Redis protocol. Each connection has a reader goroutine, which parses commands, serves reads and
+// A frontEnd serves the Redis protocol. Each connection has a reader goroutine, which parses commands, serves reads and
 // starts writes, and a writer goroutine, which replies to finished writes. So a shared connection can have several
 // batches of writes in flight. Reads that arrive during one batch form the next.
-type front struct {
+type frontEnd struct {
 	c      Config
-	table  table
+	table  commandTable
 	groups []*group
 	info   func() string
 	clock  *wallClock
-	notes  *stages.Recorder
+	tracer *stages.Recorder
 	cache  *readCache // nil if reads never miss
 
 	clients, accepted, rejected atomic.Int64
-	pending                     atomic.Int64 // runs begun and not answered
+	pending                     atomic.Int64 // number of command runs that have begun and are not yet answered
 	commands, failures          atomic.Uint64
 
-	mu    sync.Mutex // guards conns, and what connections say of themselves
+	mu    sync.Mutex // guards conns and each connection's identity
 	conns map[*client]struct{}
 }
 
 // serve answers clients on ln until ctx ends, and then waits for their connections to end.
-func (f *front) serve(ctx context.Context, ln net.Listener) error {
+func (f *frontEnd) serve(ctx context.Context, ln net.Listener) error {
 	stop := context.AfterFunc(ctx, func() {
 		ln.Close()
 		f.mu.Lock()
@@ -45,7 +45,7 @@ func (f *front) serve(ctx context.Context, ln net.Listener) error {
 		}
 	})
 	defer stop()
-	var wg sync.WaitGroup // readers and writers
+	var wg sync.WaitGroup // counts the reader and writer goroutines of all connections
 	defer wg.Wait()
 	for {
 		conn, err := transport.Accept(ctx, ln)
@@ -60,12 +60,12 @@ func (f *front) serve(ctx context.Context, ln net.Listener) error {
 		}
 		f.accept(&wg, conn)
 		if ctx.Err() != nil {
-			conn.Close() // it may have come too late for stop
+			conn.Close() // the AfterFunc above may have run before conn was registered
 		}
 	}
 }
 
-func (f *front) accept(wg *sync.WaitGroup, conn net.Conn) {
+func (f *frontEnd) accept(wg *sync.WaitGroup, conn net.Conn) {
 	if f.clients.Load() >= int64(f.c.MaxClients) {
 		f.rejected.Add(1)
 		io.WriteString(conn, "-ERR max number of clients reached\r\n")
@@ -74,87 +74,89 @@ func (f *front) accept(wg *sync.WaitGroup, conn net.Conn) {
 	}
 	f.clients.Add(1)
 	cl := &client{
-		id: f.accepted.Add(1), conn: conn, since: time.Now(), in: resp.NewReader(conn), w: resp.NewWriter(conn),
-		finished: make(chan struct{}, 1), room: make(chan struct{}, 1), over: make(chan struct{}),
+		id: f.accepted.Add(1), conn: conn, connectedAt: time.Now(), in: resp.NewReader(conn), w: resp.NewWriter(conn),
+		runFinished: make(chan struct{}, 1), pendingShrank: make(chan struct{}, 1), readerDone: make(chan struct{}),
 	}
-	cl.own.call = newCall(make(chan struct{}, 1))
-	cl.own.call.turns = uint(cl.id) // many short connections are like a long one
+	cl.readerRun.call = newCall(make(chan struct{}, 1))
+	// Stagger the sampling of lock times, so that many short connections are sampled at the same rate as a long one.
+	cl.readerRun.call.readBatches = uint(cl.id)
 	f.mu.Lock()
 	f.conns[cl] = struct{}{}
 	f.mu.Unlock()
-	wg.Go(func() { f.read(cl) })
-	wg.Go(func() { f.write(cl) })
+	wg.Go(func() { f.readLoop(cl) })
+	wg.Go(func() { f.writeLoop(cl) })
 }
 
-// What one connection may have waiting for answers: runs of writes, and their bytes.
+// Limits on one connection's unanswered writes: the number of command runs, and their total size in bytes.
 const (
 	maxPending      = 64
 	maxPendingBytes = 2 * resp.MaxRequest
 )
 
-// maxBurst is how many commands of a pipeline are executed together.
+// maxBurst is the largest number of pipelined commands that are executed together.
 const maxBurst = 512
 
 // A client is one connection's state.
 type client struct {
-	id    int64
-	conn  net.Conn
-	since time.Time
+	id          int64
+	conn        net.Conn
+	connectedAt time.Time
 	identity
 
-	// The reader's own.
-	in     *resp.Reader
-	stale  bool // READONLY: reads are local
-	multi  bool // between MULTI and EXEC
-	quit   bool
-	closed bool // by the client
-	own    run  // what needs no writer
-	plan   []step
-	// When what the reader has last read came in, and was understood.
+	// The following fields belong to the reader goroutine.
+	in         *resp.Reader
+	staleReads bool // set by READONLY: reads are served from the local state
+	inMulti    bool // the connection is between MULTI and EXEC
+	quit       bool
+	closed     bool       // the client has closed the connection
+	readerRun  commandRun // reused for the command runs that the reader answers itself
+	cmds       []parsedCommand
+	// Trace timestamps: when the latest input was received, and when it was parsed.
 	received, parsed int64
 
-	wmu   sync.Mutex // guards w and notes
-	w     *resp.Writer
-	notes []stages.Record // of requests whose answers wait for the next flush
+	wmu          sync.Mutex // guards w and traceRecords
+	w            *resp.Writer
+	traceRecords []stages.Record // records of the requests whose replies wait for the next flush
 
-	mu      sync.Mutex // guards what follows
-	pending []*run     // writes, in the order of arrival
-	bytes   int        // what they hold
-	free    []*run
+	mu           sync.Mutex    // guards the following fields
+	pending      []*commandRun // unanswered runs of writes, in the order of arrival
+	pendingBytes int           // total size of the arguments in pending
+	freeRuns     []*commandRun
 
-	finished chan struct{} // something in pending may have become answerable
-	room     chan struct{} // pending has become shorter
-	over     chan struct{} // closed by the reader when all is answered
+	runFinished   chan struct{} // signaled when a run in pending may have finished
+	pendingShrank chan struct{} // signaled when pending has become shorter
+	readerDone    chan struct{} // closed by the reader when all commands are answered
 }
 
-// A run is a part of a pipeline that is done together.
-type run struct {
-	class class
-	group *group // of its reads or writes; of the first of reads on several shards
-	plan  []step
+// A commandRun is a sequence of consecutive commands of a pipeline that are executed together.
+type commandRun struct {
+	class runClass
+	group *group // the group of the run's commands; for reads on several shards, that of the first read
+	cmds  []parsedCommand
 	call  *call
-	bytes int // of the arguments
+	bytes int // total size of the commands' arguments
 
-	refused []string // why reads cannot be done, by shard; "" if they can
+	refused []string // by shard, the error reply to the run's reads; "" if they may proceed
 
-	received, parsed int64 // as the client's then
+	received, parsed int64 // the client's timestamps of the same names when the run began
 }
 
-type class uint8
+// A runClass determines how a commandRun is executed.
+type runClass uint8
 
 const (
-	classLocal class = iota // needs no other node
+	classLocal runClass = iota // commands that need no other node
 	classRead
-	classWrite // writes; reads between them are answered out of the log
+	classWrite // writes, and any reads between them, which also go through the log
 )
 
-// read reads commands until the connection ends, then waits for their answers.
-func (f *front) read(cl *client) {
+// readLoop reads commands until the connection ends, then waits for their replies.
+func (f *frontEnd) readLoop(cl *client) {
 	for err := error(nil); err == nil && !cl.quit; {
 		err = cl.in.Fill()
 		cl.closed = err != nil
 		if !cl.closed {
-			cl.received = f.notes.Now()
+			cl.received = f.tracer.Now()
 			err = f.serveBuffered(cl)
 		}
 		f.flush(cl)
@@ -164,7 +166,7 @@ func (f *front) read(cl *client) {
 	}
 	cl.drain(0, 0)
 	f.flush(cl)
-	close(cl.over)
+	close(cl.readerDone)
 	cl.conn.Close()
 	f.mu.Lock()
 	delete(f.conns, cl)
@@ -172,36 +174,36 @@ func (f *front) read(cl *client) {
 	f.clients.Add(-1)
 }
 
-// serveBuffered does all commands that have been read in full.
-func (f *front) serveBuffered(cl *client) error {
+// serveBuffered executes all complete commands in the connection's input buffer.
+func (f *frontEnd) serveBuffered(cl *client) error {
 	for !cl.quit {
 		var err error
-		cl.plan = cl.plan[:0]
-		for len(cl.plan) < maxBurst && err == nil {
+		cl.cmds = cl.cmds[:0]
+		for len(cl.cmds) < maxBurst && err == nil {
 			var args [][]byte
 			args, err = cl.in.Next()
 			if args == nil {
 				break
 			}
 			s := f.table.parse(args)
-			if cl.multi || s.spec != nil && s.spec.frames {
-				s = cl.transact(s)
+			if cl.inMulti || s.spec != nil && s.spec.txnControl {
+				s = cl.trackTransaction(s)
 			}
 			if len(f.groups) > 1 {
 				s.route(len(f.groups))
 			}
-			cl.plan = append(cl.plan, s)
+			cl.cmds = append(cl.cmds, s)
 		}
-		cl.parsed = f.notes.Now()
-		f.commands.Add(uint64(len(cl.plan)))
+		cl.parsed = f.tracer.Now()
+		f.commands.Add(uint64(len(cl.cmds)))
 		if resp.IsProtocolError(err) {
-			cl.plan = append(cl.plan, step{bad: "ERR " + err.Error()})
+			cl.cmds = append(cl.cmds, parsedCommand{errReply: "ERR " + err.Error()})
 		}
-		for plan := cl.plan; len(plan) > 0 && !cl.quit; {
-			plan = plan[f.begin(cl, plan):]
+		for cmds := cl.cmds; len(cmds) > 0 && !cl.quit; {
+			cmds = cmds[f.executeRun(cl, cmds):]
 		}
-		more := len(cl.plan) >= maxBurst
-		clear(cl.plan)
+		more := len(cl.cmds) >= maxBurst
+		clear(cl.cmds)
 		if !more || err != nil {
 			return err
 		}
@@ -209,82 +211,81 @@ func (f *front) serveBuffered(cl *client) error {
 	return nil
 }
 
-// begin does the reads or starts the writes at the head of plan that belong
-// together, and returns how many commands that were.
+// executeRun serves the reads, or starts the writes, of the first command run in cmds. It returns the number of
+// commands in that run.
 //
-// Commands of one connection take effect in their order, those on one shard at
-// least: writes keep it by their place in the log, and anything else waits for
-// the writes before it.
-func (f *front) begin(cl *client, plan []step) (n int) {
-	local := cl.stale || f.c.Reads == "local"
-	n, class, shard := cut(plan, local)
+// The commands of one connection take effect in order, at least within a shard: writes are ordered by their position in
+// the log, and any other command waits for the writes before it.
+func (f *frontEnd) executeRun(cl *client, cmds []parsedCommand) (n int) {
+	local := cl.staleReads || f.c.Reads == "local"
+	n, class, shard := firstRun(cmds, local)
 	if class == classWrite {
 		cl.drain(maxPending-1, maxPendingBytes)
-		f.start(cl, f.groups[shard], plan[:n])
+		f.submitWrites(cl, f.groups[shard], cmds[:n])
 		return n
 	}
 	cl.drain(0, 0)
-	r := &cl.own
+	r := &cl.readerRun
 	r.class = class
 	r.group = f.groups[shard]
 	r.refused = r.refused[:0]
-	r.plan = plan[:n]
+	r.cmds = cmds[:n]
 	r.received = cl.received
 	r.parsed = cl.parsed
-	r.call.fill(r.plan)
-	r.call.at = passage{queued: f.notes.Now()}
+	r.call.fill(r.cmds)
+	r.call.times = stageTimes{queued: f.tracer.Now()}
 	if class == classRead && f.cache != nil {
-		f.load(r)
+		f.awaitReadCache(r)
 	}
 	if class == classRead && !local {
 		f.pending.Add(1)
 		defer f.pending.Add(-1)
-		f.confirm(r)
-		r.call.at.proposed = f.notes.Now()
+		f.confirmReads(r)
+		r.call.times.proposed = f.tracer.Now()
 	}
 	cl.wmu.Lock()
 	defer cl.wmu.Unlock()
-	f.answer(cl, r)
+	f.writeReplies(cl, r)
 	return n
 }
 
-// start proposes a run of writes. The writer will answer it.
-func (f *front) start(cl *client, g *group, plan []step) {
-	r := cl.next()
+// submitWrites submits a run of writes to the proposer. The writer goroutine sends the replies.
+func (f *frontEnd) submitWrites(cl *client, g *group, cmds []parsedCommand) {
+	r := cl.allocRun()
 	r.class = classWrite
 	r.group = g
-	r.plan = append(r.plan[:0], plan...)
+	r.cmds = append(r.cmds[:0], cmds...)
 	r.bytes = 0
 	r.received = cl.received
 	r.parsed = cl.parsed
-	for i := range plan {
-		r.bytes += plan[i].bytes
+	for i := range cmds {
+		r.bytes += cmds[i].bytes
 	}
 	cl.in.Pin()
-	r.call.fill(r.plan)
+	r.call.fill(r.cmds)
 	if refused := r.group.writes.submit(r.call); refused != "" {
 		r.call.fail(refused)
 	}
 	f.pending.Add(1)
 	cl.mu.Lock()
 	cl.pending = append(cl.pending, r)
-	cl.bytes += r.bytes
+	cl.pendingBytes += r.bytes
 	cl.mu.Unlock()
-	if r.call.finished.Load() { // perhaps before it was pending
-		nudge(cl.finished)
+	if r.call.finished.Load() { // the call may have finished before the run was added to pending
+		trySignal(cl.runFinished)
 	}
 }
 
-// cut returns how many commands at the head of plan make a run, its class and its
-// shard, the first of reads on several.
-func cut(plan []step, local bool) (n int, c class, shard int) {
-	several := false // reads on several shards, which no write can join
-	for i := range plan {
-		s := &plan[i]
+// firstRun returns the length, class and shard of the command run at the head of cmds. For reads on several shards,
+// shard is that of the first read.
+func firstRun(cmds []parsedCommand, local bool) (n int, c runClass, shard int) {
+	several := false // the run has reads on several shards, so no write can join it
+	for i := range cmds {
+		s := &cmds[i]
 		switch {
-		case s.bad != "":
+		case s.errReply != "":
 		case s.spec.barrier:
-			return max(n, 1), c, shard // with n 0, c is classLocal
+			return max(n, 1), c, shard // a barrier at the head is a run of its own, of classLocal
 		case s.op.kind == 0:
 		case c == classRead && s.op.kind.isRead():
 			several = several || s.shard != shard
@@ -304,14 +305,14 @@ func cut(plan []step, local bool) (n int, c class, shard int) {
 	return n, c, shard
 }
 
-// fill gives the call the operations of plan.
-func (c *call) fill(plan []step) {
+// fill resets the call and gives it the operations of cmds.
+func (c *call) fill(cmds []parsedCommand) {
 	c.ops = c.ops[:0]
 	c.shards = c.shards[:0]
 	c.finished.Store(false)
-	for i := range plan {
-		if s := &plan[i]; s.bad == "" && s.op.kind != 0 {
-			s.at = len(c.ops)
+	for i := range cmds {
+		if s := &cmds[i]; s.errReply == "" && s.op.kind != 0 {
+			s.opIndex = len(c.ops)
 			c.ops = append(c.ops, s.op)
 			c.shards = append(c.shards, uint8(s.shard))
 		}
@@ -321,70 +322,70 @@ func (c *call) fill(plan []step) {
 	}
 }
 
-// fail answers all of a call that nobody else knows.
+// fail sets every result of the call to the error text. No other goroutine may have the call.
 func (c *call) fail(text string) {
 	for i := range c.ops {
-		c.res[i] = failure(text)
+		c.res[i] = errorResult(text)
 	}
 	c.finished.Store(true)
 }
 
-// write answers finished runs, in order, until the reader is done.
-func (f *front) write(cl *client) {
+// writeLoop writes the replies of finished runs, in order, until the reader is done.
+func (f *frontEnd) writeLoop(cl *client) {
 	for {
 		select {
-		case <-cl.finished:
-		case <-cl.over:
+		case <-cl.runFinished:
+		case <-cl.readerDone:
 			return
 		}
 		cl.wmu.Lock()
-		for r := cl.head(); r != nil && r.call.finished.Load(); r = cl.head() {
-			f.answer(cl, r)
+		for r := cl.oldestPending(); r != nil && r.call.finished.Load(); r = cl.oldestPending() {
+			f.writeReplies(cl, r)
 			cl.mu.Lock()
 			cl.pending = append(cl.pending[:0], cl.pending[1:]...)
-			cl.bytes -= r.bytes
+			cl.pendingBytes -= r.bytes
 			cl.mu.Unlock()
 			cl.recycle(r)
 			f.pending.Add(-1)
 		}
-		f.send(cl)
+		f.flushLocked(cl)
 		cl.wmu.Unlock()
-		nudge(cl.room)
+		trySignal(cl.pendingShrank)
 	}
 }
 
-// answer writes the replies of a finished run. The caller holds wmu.
-func (f *front) answer(cl *client, r *run) {
+// writeReplies writes the replies of a finished run. The caller holds wmu.
+func (f *frontEnd) writeReplies(cl *client, r *commandRun) {
 	c := r.call
 	if r.class == classRead {
-		f.look(r)
+		f.executeReads(r)
 	}
-	f.note(cl, r)
-	for i := range r.plan {
-		switch s := &r.plan[i]; {
-		case s.bad != "":
+	f.traceRun(cl, r)
+	for i := range r.cmds {
+		switch s := &r.cmds[i]; {
+		case s.errReply != "":
 			f.failures.Add(1)
-			cl.w.Fail(s.bad)
+			cl.w.Fail(s.errReply)
 		case s.op.kind == 0:
 			s.spec.local(f, cl.w, cl, s.args)
 		default:
-			res := &c.res[s.at]
+			res := &c.res[s.opIndex]
 			if res.code == resFail {
 				res.s = withSlot(res.s, &s.op)
 			}
-			if s.spec.answer != nil && res.code != resFail {
-				s.spec.answer(cl.w, res)
+			if s.spec.writeReply != nil && res.code != resFail {
+				s.spec.writeReply(cl.w, res)
 			} else {
-				f.reply(cl.w, res)
+				f.writeResult(cl.w, res)
 			}
-			c.res[s.at] = result{}
+			c.res[s.opIndex] = result{}
 		}
 	}
-	clear(r.plan)
+	clear(r.cmds)
 	clear(c.ops)
 }
 
-func (f *front) reply(w *resp.Writer, r *result) {
+func (f *frontEnd) writeResult(w *resp.Writer, r *result) {
 	switch r.code {
 	case resOK:
 		w.Word("OK")
@@ -397,7 +398,7 @@ func (f *front) reply(w *resp.Writer, r *result) {
 	case resList:
 		w.Array(len(r.list))
 		for i := range r.list {
-			f.reply(w, &r.list[i])
+			f.writeResult(w, &r.list[i])
 		}
 	default:
 		f.failures.Add(1)
@@ -405,28 +406,28 @@ func (f *front) reply(w *resp.Writer, r *result) {
 	}
 }
 
-// next returns a run to use.
-func (cl *client) next() *run {
+// allocRun returns a recycled command run, or a new one.
+func (cl *client) allocRun() *commandRun {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
-	if n := len(cl.free); n > 0 {
-		r := cl.free[n-1]
-		cl.free = cl.free[:n-1]
+	if n := len(cl.freeRuns); n > 0 {
+		r := cl.freeRuns[n-1]
+		cl.freeRuns = cl.freeRuns[:n-1]
 		return r
 	}
-	return &run{call: newCall(cl.finished)}
+	return &commandRun{call: newCall(cl.runFinished)}
 }
 
-func (cl *client) recycle(r *run) {
-	if cap(r.plan) > maxBurst/8 {
-		return // one long pipeline must not cost its memory for ever
+func (cl *client) recycle(r *commandRun) {
+	if cap(r.cmds) > maxBurst/8 {
+		return // do not keep the memory of one long pipeline for the life of the connection
 	}
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
-	cl.free = append(cl.free, r)
+	cl.freeRuns = append(cl.freeRuns, r)
 }
 
-func (cl *client) head() *run {
+func (cl *client) oldestPending() *commandRun {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
 	if len(cl.pending) == 0 {
@@ -435,51 +436,50 @@ func (cl *client) head() *run {
 	return cl.pending[0]
 }
 
-// drain waits until at most n runs of writes are under way, and hold no more
-// than so many bytes. The proposer answers everything within Config.Timeout, so
-// it does end.
+// drain waits until at most n runs of writes are pending and they hold at most the given number of bytes. It always
+// returns, because the proposer answers every write within Config.Timeout.
 func (cl *client) drain(n, bytes int) {
 	for {
 		cl.mu.Lock()
-		enough := len(cl.pending) <= n && cl.bytes <= bytes
+		enough := len(cl.pending) <= n && cl.pendingBytes <= bytes
 		cl.mu.Unlock()
 		if enough {
 			return
 		}
-		<-cl.room
+		<-cl.pendingShrank
 	}
 }
 
-// flush sends what the reader has answered itself.
-func (f *front) flush(cl *client) {
+// flush sends the replies that the reader goroutine has written.
+func (f *frontEnd) flush(cl *client) {
 	cl.wmu.Lock()
 	defer cl.wmu.Unlock()
-	f.send(cl)
+	f.flushLocked(cl)
 }
 
-// send gives what has been answered to the socket. The caller holds wmu.
-func (f *front) send(cl *client) {
+// flushLocked sends the buffered replies to the socket and emits their trace records. The caller holds wmu.
+func (f *frontEnd) flushLocked(cl *client) {
 	cl.w.Flush()
-	if len(cl.notes) == 0 {
+	if len(cl.traceRecords) == 0 {
 		return
 	}
-	now := f.notes.Now()
-	for i := range cl.notes {
-		cl.notes[i].T[stages.Sent] = now
-		f.notes.Note(&cl.notes[i])
+	now := f.tracer.Now()
+	for i := range cl.traceRecords {
+		cl.traceRecords[i].T[stages.Sent] = now
+		f.tracer.Note(&cl.traceRecords[i])
 	}
-	cl.notes = cl.notes[:0]
+	cl.traceRecords = cl.traceRecords[:0]
 }
 
-// note keeps when the commands of a run passed their stages, until they are
-// sent. The caller holds wmu.
-func (f *front) note(cl *client, r *run) {
-	if len(r.call.ops) == 0 || f.notes == nil {
+// traceRun creates trace records with the stage times of a run's commands, and keeps them until the replies are sent.
+// The caller holds wmu.
+func (f *frontEnd) traceRun(cl *client, r *commandRun) {
+	if len(r.call.ops) == 0 || f.tracer == nil {
 		return
 	}
-	at := &r.call.at
-	now := f.notes.Now()
-	keep, slow := f.notes.Wants(now-r.received, len(r.call.ops))
+	at := &r.call.times
+	now := f.tracer.Now()
+	keep, slow := f.tracer.Wants(now-r.received, len(r.call.ops))
 	if !keep {
 		return
 	}
@@ -495,9 +495,9 @@ func (f *front) note(cl *client, r *run) {
 			value = o.args[len(o.args)-1]
 		case opGet, opDel:
 		default:
-			continue // not of a history's kinds
+			continue // histories do not contain this kind of command
 		}
-		cl.notes = append(cl.notes, stages.Record{
+		cl.traceRecords = append(cl.traceRecords, stages.Record{
 			Kind: stages.Request, Group: r.call.shards[i], Code: uint8(o.kind) | mark, Peer: stages.NoPeer, N: uint32(cl.id),
 			A: stages.Hash(o.args[0], value), B: at.index,
 			T: [...]int64{
@@ -508,21 +508,22 @@ func (f *front) note(cl *client, r *run) {
 	}
 }
 
-func nudge(c chan struct{}) {
+// trySignal sends a token on c unless that would block.
+func trySignal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
 	}
 }
 
-// redisMode is how clients should see any number of nodes and shards, in Redis'
-// words. Those that know one server only are served by the leader all the same.
+// redisMode is the mode reported to clients for any number of nodes and shards. Clients for a single server still work
+// with the leader.
 const redisMode = "cluster"
 
-// role is this node's in Redis' words: it is a master if it leads any group.
-func (f *front) role() string {
+// role returns this node's role in Redis terms: it is a master if it leads any group.
+func (f *frontEnd) role() string {
 	for _, g := range f.groups {
-		if _, leader := g.reads.leads(); leader {
+		if _, leader := g.reads.leaderTerm(); leader {
 			return "master"
 		}
 	}

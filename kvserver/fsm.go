@@ -15,7 +15,7 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// A result is what a command came to, on its way back to the client.
+// A result is the outcome of a command, before it is encoded as a reply.
 type result struct {
 	code resultCode
 	n    int64
@@ -26,12 +26,12 @@ type result struct {
 type resultCode uint8
 
 const (
-	resOK   resultCode = 1 + iota // +OK
-	resNil                        // null
-	resInt                        // n
-	resBulk                       // s
-	resList                       // list
-	resFail                       // s is the whole error, its word first
+	resOK   resultCode = 1 + iota // the reply is +OK
+	resNil                        // the reply is null
+	resInt                        // the reply is the integer result.n
+	resBulk                       // the reply is the string result.s
+	resList                       // the reply is the array result.list
+	resFail                       // the reply is the error result.s, which includes its prefix, such as ERR
 )
 
 var (
@@ -39,32 +39,32 @@ var (
 	nilResult = result{code: resNil}
 )
 
-func number(n int) result        { return result{code: resInt, n: int64(n)} }
-func bulk(s string) result       { return result{code: resBulk, s: s} }
-func failure(text string) result { return result{code: resFail, s: text} }
+func intResult(n int) result         { return result{code: resInt, n: int64(n)} }
+func bulkResult(s string) result     { return result{code: resBulk, s: s} }
+func errorResult(text string) result { return result{code: resFail, s: text} }
 
 // An fsm is the replicated state. Raft calls Apply, ApplyBatch, Snapshot and
 // Restore from one goroutine; reads come from many.
 type fsm struct {
 	keys  keyspace.Map
-	locks *locks // of keys, between who applies and who reads
+	locks *locks // protect keys between the applying goroutine and readers
 
-	mu       sync.Mutex // the state is being changed, or looked at as a whole
-	sessions sessions
-	applied  uint64 // index of the last entry that reached this machine
-	open     int    // views
+	mu        sync.Mutex // held while the state is changed, or while a view of it is taken or released
+	sessions  sessions
+	applied   uint64 // index of the last entry that this state machine has applied
+	openViews int    // number of views that have not been released
 
-	ops   []op  // scratch of Raft's goroutine
-	ends  []int // the same: where in ops each entry's end
-	codec *codecState
-	notes *stages.Recorder
-	group uint8 // for notes
-	bugs  fsmBugs
+	ops       []op  // scratch space of Raft's goroutine: the commands of the current batch
+	entryEnds []int // scratch space: for each entry of the batch, the index in ops at which it ends
+	codec     *codecState
+	tracer    *stages.Recorder
+	group     uint8 // the shard number, for trace records
+	bugs      fsmBugs
 }
 
 var _ raft.BatchingFSM = (*fsm)(nil)
 
-// newFSM needs Lock and LockShards of a node's configuration.
+// newFSM returns an empty state machine. It uses only c.Lock and c.LockShards.
 func newFSM(c Config) *fsm {
 	f := &fsm{locks: newLocks(c), sessions: newSessions(), codec: &codecState{}}
 	if seed := maphash.MakeSeed(); c.Lock == lockFree {
@@ -78,47 +78,46 @@ func newFSM(c Config) *fsm {
 // Apply implements [raft.FSM].
 func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 
-// ApplyBatch implements [raft.BatchingFSM]. The response to a command entry is
-// its []result. An entry that cannot be read is a broken log or a newer
-// version's: the only safe answer is to stop.
+// ApplyBatch implements [raft.BatchingFSM]. The response to a command entry is its []result. It panics on an entry that
+// cannot be decoded: the log is then corrupt or from a newer version, and the only safe action is to stop.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	out := make([]any, len(logs))
-	begun := f.notes.Now()
-	f.decode(logs) // under no lock
-	decoded := f.notes.Now()
+	begun := f.tracer.Now()
+	f.decode(logs) // before taking any lock, so that a slow codec causes no lock waits
+	decoded := f.tracer.Now()
 	t := f.locks.beginApply(&f.mu)
 	defer f.mu.Unlock()
 	defer func() {
 		f.keys.Publish()
 		f.locks.end(&t)
-		f.notes.Note(&stages.Record{
+		f.tracer.Note(&stages.Record{
 			Kind: stages.Apply, Group: f.group, Peer: stages.NoPeer, A: logs[0].Index, B: logs[len(logs)-1].Index,
-			T: [9]int64{stages.ApplyBegun: begun, stages.ApplyDecoded: decoded, stages.ApplyLocked: decoded + t.waited, stages.ApplyDone: f.notes.Now()},
+			T: [9]int64{stages.ApplyBegun: begun, stages.ApplyDecoded: decoded, stages.ApplyLocked: decoded + t.waited, stages.ApplyDone: f.tracer.Now()},
 		})
 	}()
 	first := 0
 	for i, l := range logs {
 		if l.Type == raft.LogCommand {
-			ops := f.ops[first:f.ends[i]]
-			first = f.ends[i]
-			f.bugs.entry()
+			ops := f.ops[first:f.entryEnds[i]]
+			first = f.entryEnds[i]
+			f.bugs.beginEntry()
 			res := make([]result, len(ops))
 			for j := range ops {
-				k := f.bugs.place(j, len(ops))
-				res[k] = f.turn(&t, &ops[k])
+				k := f.bugs.applyOrder(j, len(ops))
+				res[k] = f.applyInSection(&t, &ops[k])
 			}
 			out[i] = res
 		}
 		f.applied = l.Index
 	}
-	clear(f.ops) // do not hold the entries' bytes
+	clear(f.ops) // do not keep the entries' bytes alive
 	return out
 }
 
 // decode puts the commands of all entries into f.ops.
 func (f *fsm) decode(logs []*raft.Log) {
 	f.ops = f.ops[:0]
-	f.ends = f.ends[:0]
+	f.entryEnds = f.entryEnds[:0]
 	for _, l := range logs {
 		if l.Type == raft.LogCommand {
 			ops, err := f.codec.decode(l.Data, f.ops)
@@ -127,12 +126,13 @@ func (f *fsm) decode(logs []*raft.Log) {
 			}
 			f.ops = ops
 		}
-		f.ends = append(f.ends, len(f.ops))
+		f.entryEnds = append(f.entryEnds, len(f.ops))
 	}
 }
 
-// turn applies a command of a turn.
-func (f *fsm) turn(t *turn, o *op) result {
+// applyInSection applies one command within a critical section. In mode sharded it takes the locks of the command's
+// keys.
+func (f *fsm) applyInSection(t *criticalSection, o *op) result {
 	if f.locks.mode != lockSharded {
 		r := f.apply(o)
 		f.keys.Done()
@@ -140,7 +140,7 @@ func (f *fsm) turn(t *turn, o *op) result {
 	}
 	set := f.lockSet(o)
 	if f.bugs.bug != "" {
-		set = f.locks.all() // it may do anything
+		set = f.locks.all() // a planted bug may touch any key
 	}
 	f.locks.lock(t, set)
 	defer f.locks.unlock(t, set)
@@ -162,31 +162,32 @@ func (f *fsm) lockSet(o *op) (set lockSet) {
 		step = len(o.args)
 	}
 	for i := 0; i < len(o.args); i += step {
-		set.add(f.keys.Place(o.args[i]), len(f.locks.some))
+		set.add(f.keys.Place(o.args[i]), len(f.locks.shards))
 	}
 	return set
 }
 
+// apply applies one command, with session deduplication and planted bugs.
 func (f *fsm) apply(o *op) result {
 	if f.bugs.bug != "" {
-		if r, forget := f.buggy(o); forget {
+		if r, skip := f.injectApplyBugs(o); skip {
 			return r
 		}
 	}
 	if o.session != nil {
-		return f.sessions.once(o.session, o.seq, func() result { return f.do(o) })
+		return f.sessions.once(o.session, o.seq, func() result { return f.execute(o) })
 	}
-	return f.do(o)
+	return f.execute(o)
 }
 
-// do runs one command. It must depend on nothing but the state and the command.
-func (f *fsm) do(o *op) result {
+// execute runs one command. Its effect must depend only on the state and the command.
+func (f *fsm) execute(o *op) result {
 	switch a := o.args; o.kind {
 	case opSet:
 		f.keys.Set(a[0], string(a[1]))
 		return okResult
 	case opSetNX, opSetXX:
-		if _, there := f.keys.Get(a[0]); there != (o.kind == opSetXX) {
+		if _, exists := f.keys.Get(a[0]); exists != (o.kind == opSetXX) {
 			return nilResult
 		}
 		f.keys.Set(a[0], string(a[1]))
@@ -198,71 +199,71 @@ func (f *fsm) do(o *op) result {
 				n++
 			}
 		}
-		return number(n)
+		return intResult(n)
 	case opAppend:
 		old, _ := f.keys.Get(a[0])
-		if len(old)+len(a[1]) > maxValue {
-			return failure(fmt.Sprintf("ERR string exceeds maximum allowed size (%d bytes)", maxValue))
+		if len(old)+len(a[1]) > maxValueBytes {
+			return errorResult(fmt.Sprintf("ERR string exceeds maximum allowed size (%d bytes)", maxValueBytes))
 		}
 		f.keys.Set(a[0], old+string(a[1]))
-		return number(len(old) + len(a[1]))
+		return intResult(len(old) + len(a[1]))
 	case opCAS:
-		old, there := f.keys.Get(a[0])
+		old, exists := f.keys.Get(a[0])
 		switch {
-		case !there:
-			return result{code: resList, list: []result{number(0), nilResult}}
+		case !exists:
+			return result{code: resList, list: []result{intResult(0), nilResult}}
 		case old != string(a[1]) && f.bugs.bug != bugBlindCAS:
-			return result{code: resList, list: []result{number(0), bulk(old)}}
+			return result{code: resList, list: []result{intResult(0), bulkResult(old)}}
 		}
 		f.keys.Set(a[0], string(a[2]))
-		return result{code: resList, list: []result{number(1), bulk(old)}}
+		return result{code: resList, list: []result{intResult(1), bulkResult(old)}}
 	case opMSet:
 		for i := 0; i < len(a); i += 2 {
 			f.keys.Set(a[i], string(a[i+1]))
 		}
 		return okResult
 	case opSession:
-		return number(int(f.sessions.open(string(a[0]))))
+		return intResult(int(f.sessions.open(string(a[0]))))
 	}
 	return query(f.keys, o)
 }
 
-// query answers a read from what the caller may look at.
+// query returns the result of a read command. The caller holds the locks needed to read from.
 func query(from keyspace.Reader, o *op) result {
 	switch o.kind {
 	case opGet:
-		if v, there := from.Get(o.args[0]); there {
-			return bulk(v)
+		if v, exists := from.Get(o.args[0]); exists {
+			return bulkResult(v)
 		}
 		return nilResult
 	case opMGet:
 		list := make([]result, len(o.args))
 		for i, k := range o.args {
 			list[i] = nilResult
-			if v, there := from.Get(k); there {
-				list[i] = bulk(v)
+			if v, exists := from.Get(k); exists {
+				list[i] = bulkResult(v)
 			}
 		}
 		return result{code: resList, list: list}
 	case opExists:
 		n := 0
 		for _, k := range o.args {
-			if _, there := from.Get(k); there {
+			if _, exists := from.Get(k); exists {
 				n++
 			}
 		}
-		return number(n)
+		return intResult(n)
 	case opStrlen:
 		v, _ := from.Get(o.args[0])
-		return number(len(v))
+		return intResult(len(v))
 	case opDBSize:
-		return number(from.Size())
+		return intResult(from.Size())
 	}
 	panic(fmt.Sprintf("kvserver: unknown command kind %d", o.kind))
 }
 
-// read answers reads from the state as it is here and now, and says how long it
-// had to wait for that, in ns. One in sampled should be timed.
+// read serves reads from the current local state, and returns how long it waited for locks, in ns. The caller should
+// set timed in one of every readSampleRate calls.
 func (f *fsm) read(ops []op, res []result, timed bool) (waited int64) {
 	t := f.locks.beginRead(timed)
 	defer func() { f.locks.end(&t); waited = t.waited }()
@@ -282,31 +283,31 @@ func (f *fsm) read(ops []op, res []result, timed bool) (waited int64) {
 	return
 }
 
-// A view is the state at one instant. It must be released.
-type view struct {
+// A stateView is an immutable view of the state at one instant. It must be released.
+type stateView struct {
 	keys     keyspace.Frozen
 	sessions []session
 	applied  uint64
 	release  func()
 }
 
-func (f *fsm) view() *view {
+func (f *fsm) view() *stateView {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.keys.Publish()
-	v := &view{keys: f.keys.Freeze(), sessions: f.sessions.copy(), applied: f.applied}
-	f.open++
+	v := &stateView{keys: f.keys.Freeze(), sessions: f.sessions.copy(), applied: f.applied}
+	f.openViews++
 	v.release = sync.OnceFunc(func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		v.keys.Release()
-		f.open--
+		f.openViews--
 	})
 	return v
 }
 
 // hash returns a digest of the state that is equal on replicas which applied the same entries.
-func (v *view) hash() (digest [sha256.Size]byte) {
+func (v *stateView) hash() (digest [sha256.Size]byte) {
 	h := sha256.New()
 	keys := make([]string, 0, v.keys.Size())
 	values := make(map[string]string, v.keys.Size())
@@ -328,12 +329,12 @@ func (v *view) hash() (digest [sha256.Size]byte) {
 }
 
 // Snapshot implements [raft.FSM].
-func (f *fsm) Snapshot() (raft.FSMSnapshot, error) { return f.shorten(f.view()), nil }
+func (f *fsm) Snapshot() (raft.FSMSnapshot, error) { return f.dropRecentWrites(f.view()), nil }
 
-// Restore implements [raft.FSM]. On error the state is as it was.
+// Restore implements [raft.FSM]. On error the state is unchanged.
 func (f *fsm) Restore(from io.ReadCloser) error {
 	defer from.Close()
-	fresh := f.empty()
+	fresh := f.newEmpty()
 	if err := fresh.load(from); err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
@@ -349,7 +350,7 @@ func (f *fsm) Restore(from io.ReadCloser) error {
 	return nil
 }
 
-// empty returns a state without anything in it, for this one to take over.
-func (f *fsm) empty() *fsm {
+// newEmpty returns an empty state of the same kind as f, whose contents can later replace f's.
+func (f *fsm) newEmpty() *fsm {
 	return &fsm{keys: f.keys.Empty(), locks: f.locks, sessions: newSessions()}
 }

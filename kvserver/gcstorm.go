@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// A gcStorm keeps the collector at work: ballast that has to be followed pointer
-// by pointer, a low GOGC, a memory limit, garbage at a rate.
+// A gcStorm is a fault that keeps the garbage collector busy, with a pointer-heavy heap ballast, a low GOGC, a memory
+// limit and a steady rate of garbage.
 type gcStorm struct {
-	mu      sync.Mutex
-	end     context.CancelFunc // of the one that is on; nil if none is
-	over    chan struct{}
-	percent int // GOGC before
-	limit   int64
+	mu               sync.Mutex
+	cancel           context.CancelFunc // cancels the active storm; nil if there is none
+	done             chan struct{}
+	savedGOGC        int // the GOGC to restore when the storm ends
+	savedMemoryLimit int64
 }
 
 // StormRequest starts a GC storm; a heap size of 0 ends it.
@@ -30,9 +30,10 @@ type StormRequest struct {
 
 const (
 	maxBallast = 64 << 30
-	gcOff      = -1 // as a GOGC
+	gcOff      = -1 // the GOGC value that disables the garbage collector
 )
 
+// serve handles POST /fault/gcstorm.
 func (g *gcStorm) serve(_ context.Context, in json.RawMessage) (any, error) {
 	var req StormRequest
 	if err := json.Unmarshal(in, &req); err != nil {
@@ -49,63 +50,63 @@ func (g *gcStorm) serve(_ context.Context, in json.RawMessage) (any, error) {
 	if req.HeapBytes > 0 {
 		g.start(req)
 	}
-	return done, nil
+	return okReply, nil
 }
 
-// start returns at once; the ballast grows meanwhile. The caller holds mu.
+// start starts a storm and returns at once; the ballast grows in the background. The caller holds mu.
 func (g *gcStorm) start(req StormRequest) {
 	ctx, cancel := context.WithCancel(context.Background())
-	g.end = cancel
-	g.over = make(chan struct{})
-	// Under the storm's GOGC, the collector would scan the growing ballast again and again.
-	g.percent = debug.SetGCPercent(gcOff)
-	g.limit = debug.SetMemoryLimit(-1)
+	g.cancel = cancel
+	g.done = make(chan struct{})
+	// Disable the GC while the ballast grows; with the storm's GOGC it would scan the ballast repeatedly.
+	g.savedGOGC = debug.SetGCPercent(gcOff)
+	g.savedMemoryLimit = debug.SetMemoryLimit(-1)
 	if req.LimitBytes > 0 {
 		debug.SetMemoryLimit(req.LimitBytes)
 	}
 	go func() {
-		defer close(g.over)
+		defer close(g.done)
 		ballast := growBallast(ctx, req.HeapBytes)
 		if meanwhile := debug.SetGCPercent(int(req.GOGC)); meanwhile != gcOff {
-			debug.SetGCPercent(meanwhile) // an operator's setting wins
+			debug.SetGCPercent(meanwhile) // keep a GOGC that an operator set while the ballast grew
 		}
 		makeGarbage(ctx, req.AllocPerS)
-		ballast.touch()
+		ballast.keepAlive()
 	}()
 }
 
-// stop ends the one that is on, and gives its memory back. The caller holds mu.
+// stop ends the active storm, if any, and releases its memory. The caller holds mu.
 func (g *gcStorm) stop() {
-	if g.end == nil {
+	if g.cancel == nil {
 		return
 	}
-	g.end()
-	<-g.over
-	g.end = nil
-	debug.SetGCPercent(g.percent)
-	debug.SetMemoryLimit(g.limit)
-	go debug.FreeOSMemory() // a collection, for which nobody needs to wait
+	g.cancel()
+	<-g.done
+	g.cancel = nil
+	debug.SetGCPercent(g.savedGOGC)
+	debug.SetMemoryLimit(g.savedMemoryLimit)
+	go debug.FreeOSMemory() // runs a collection, which the caller need not wait for
 }
 
-// A pebble of ballast holds nothing but pointers to others: 64 bytes, all of
-// which the collector has to look at.
-type pebble struct{ to [8]*pebble }
+// A ballastNode is 64 bytes of pointers, all of which the garbage collector has to scan.
+type ballastNode struct{ pointers [8]*ballastNode }
 
-const pebbleBytes = 64
+const ballastNodeBytes = 64
 
-type ballast []*pebble
+// A ballast holds the heads of the linked lists that keep a storm's heap live.
+type ballast []*ballastNode
 
-// growBallast makes pebbles in chains of chains until there are enough.
+// growBallast allocates linked lists of nodes until they total size bytes or ctx ends.
 func growBallast(ctx context.Context, size int64) ballast {
 	const chain = 4096
 	var b ballast
-	var last *pebble
-	for n := size / pebbleBytes; n > 0 && ctx.Err() == nil; n -= chain {
-		var head *pebble
+	var last *ballastNode
+	for n := size / ballastNodeBytes; n > 0 && ctx.Err() == nil; n -= chain {
+		var head *ballastNode
 		for range min(n, chain) {
-			head = &pebble{[8]*pebble{head, last}}
-			if head.to[0] == nil {
-				head.to[0] = head
+			head = &ballastNode{[8]*ballastNode{head, last}}
+			if head.pointers[0] == nil {
+				head.pointers[0] = head
 			}
 		}
 		b = append(b, head)
@@ -114,26 +115,26 @@ func growBallast(ctx context.Context, size int64) ballast {
 	return b
 }
 
-// touch keeps the ballast alive to here.
-func (b ballast) touch() {
+// keepAlive keeps the ballast reachable until this call.
+func (b ballast) keepAlive() {
 	for _, p := range b {
-		p.to[7] = p
+		p.pointers[7] = p
 	}
 }
 
-// garbageTick is how often garbage is made.
-const garbageTick = time.Millisecond
+// garbageInterval is the time between two bursts of garbage allocation.
+const garbageInterval = time.Millisecond
 
-// A grain of garbage is as large as a pebble and holds no pointers, so that what
-// the collector follows for them is the ballast, however much is made meanwhile.
-type grain [pebbleBytes]byte
+// A garbageObject is as large as a ballastNode but holds no pointers, so the garbage collector scans only the ballast,
+// however much garbage is allocated.
+type garbageObject [ballastNodeBytes]byte
 
-// makeGarbage allocates at a rate until ctx ends. What it does not get to in
-// time, because it has to help the collector, it does not make up for.
+// makeGarbage allocates perS bytes per second until ctx ends. If GC assists delay it, it catches up on at most 0.1 s of
+// allocations.
 func makeGarbage(ctx context.Context, perS int64) {
-	tick := time.NewTicker(garbageTick)
+	tick := time.NewTicker(garbageInterval)
 	defer tick.Stop()
-	var keep [64]*grain
+	var keep [64]*garbageObject
 	last := time.Now()
 	owed := 0.0
 	for {
@@ -141,10 +142,10 @@ func makeGarbage(ctx context.Context, perS int64) {
 		case <-ctx.Done():
 			return
 		case now := <-tick.C:
-			owed += math.Min(now.Sub(last).Seconds(), 0.1) * float64(perS) / pebbleBytes
+			owed += math.Min(now.Sub(last).Seconds(), 0.1) * float64(perS) / ballastNodeBytes
 			last = now
 			for ; owed >= 1; owed-- {
-				keep[int(owed)%len(keep)] = &grain{}
+				keep[int(owed)%len(keep)] = &garbageObject{}
 			}
 		}
 	}

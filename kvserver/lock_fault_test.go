@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// quickest is the least time that n commands took.
-func quickest(c *testClient, n int, words ...string) time.Duration {
-	least := time.Hour
+// minLatency sends a command n times and returns the lowest latency.
+func minLatency(c *testClient, n int, words ...string) time.Duration {
+	fastest := time.Hour
 	for range n {
 		start := time.Now()
 		c.do(words...)
-		least = min(least, time.Since(start))
+		fastest = min(fastest, time.Since(start))
 	}
-	return least
+	return fastest
 }
 
 func (k *testCluster) lockFault(r LockRequest) (status int, why string) {
@@ -30,18 +30,18 @@ func (k *testCluster) lockFault(r LockRequest) (status int, why string) {
 	return status, e.Error
 }
 
-// TestHeldLocksCostWhatWasAsked: no write, and no read, is quicker than what its
-// turn must hold the lock for, and all are quicker once that is over.
-func TestHeldLocksCostWhatWasAsked(t *testing.T) {
+// TestLockHoldAddsRequestedLatency checks that no affected write or read is faster than the added hold time, and that
+// commands are faster again after the fault ends.
+func TestLockHoldAddsRequestedLatency(t *testing.T) {
 	const add = 20 * time.Millisecond
 	for _, mode := range lockModes {
 		k := startCluster(t, 1, func(c *Config) { c.Log, c.Lock = "memory", mode }, nil)
 		c := k.dial(0)
-		c.must("OK", "SET", "k", "v")
+		c.mustReply("OK", "SET", "k", "v")
 		for _, tt := range []struct {
 			which       string
 			busy        bool
-			write, read bool // wait
+			write, read bool // whether writes and reads are delayed
 		}{{"apply", false, true, false}, {"apply", true, true, false}, {"read", false, false, true}, {"both", false, true, true}} {
 			t.Run(fmt.Sprint(mode, " ", tt.which, " ", tt.busy), func(t *testing.T) {
 				status, why := k.lockFault(LockRequest{Holds: []LockHold{{AddNS: int64(add), Which: tt.which, Share: 100, Busy: tt.busy}}})
@@ -58,8 +58,8 @@ func TestHeldLocksCostWhatWasAsked(t *testing.T) {
 				wantHeld := func(held bool, words ...string) {
 					t.Helper()
 					if !held {
-						eventually(t, words[0]+" without a hold", func() bool { return quickest(c, 3, words...) < add })
-					} else if got := quickest(c, 3, words...); got < add {
+						eventually(t, words[0]+" without a hold", func() bool { return minLatency(c, 3, words...) < add })
+					} else if got := minLatency(c, 3, words...); got < add {
 						t.Errorf("%s took only %v", words[0], got)
 					}
 				}
@@ -79,15 +79,15 @@ func TestHeldLocksCostWhatWasAsked(t *testing.T) {
 	}
 }
 
-func TestAShareOfTurnsIsHeld(t *testing.T) {
+func TestLockHoldExtendsRequestedShareOfSections(t *testing.T) {
 	for _, share := range []float64{1, 10, 33, 50, 100} {
-		h := holding{LockHold: LockHold{Which: "read", Share: share}}
+		h := activeHold{LockHold: LockHold{Which: "read", Share: share}}
 		n := 0
 		for range 1000 {
-			if h.wants(true) {
+			if h.shouldExtend(true) {
 				t.Error("a turn of applying is to be held")
 			}
-			if h.wants(false) {
+			if h.shouldExtend(false) {
 				n++
 			}
 		}
@@ -97,16 +97,16 @@ func TestAShareOfTurnsIsHeld(t *testing.T) {
 	}
 }
 
-// TestTheAccountHasEveryHeldTurn: of turns that a fault holds none is left out of
-// the account, so that the share of them is seen in a few requests.
-func TestTheAccountHasEveryHeldTurn(t *testing.T) {
+// TestLockHoldFaultDisablesReadSampling checks that every critical section is timed while a hold fault is active, so
+// that a few requests are enough to show the fraction that is extended.
+func TestLockHoldFaultDisablesReadSampling(t *testing.T) {
 	const n, add = 10, 5 * time.Millisecond
 	l := newLocks(Config{Lock: lockRW})
 	l.faults.set(LockRequest{Holds: []LockHold{{AddNS: int64(add), Which: "read", Share: 50}}}, nil)
 	defer l.faults.close()
 	for range n {
-		turn := l.beginRead(false)
-		l.end(&turn)
+		section := l.beginRead(false)
+		l.end(&section)
 	}
 	got := l.meter.readHold.summary()
 	if got.Count != n || time.Duration(got.SumNS) < n/2*add {
@@ -114,8 +114,9 @@ func TestTheAccountHasEveryHeldTurn(t *testing.T) {
 	}
 }
 
-// TestAConvoyIsWaitedFor: a write that arrives during a convoy waits for its tasks, and the server counts that.
-func TestAConvoyIsWaitedFor(t *testing.T) {
+// TestLockConvoyDelaysWrites checks that a write that arrives during a convoy waits for its tasks, and that the server
+// counts the wait.
+func TestLockConvoyDelaysWrites(t *testing.T) {
 	const hold, others = 10 * time.Millisecond, 3
 	for _, mode := range lockModes {
 		t.Run(mode, func(t *testing.T) {
@@ -141,7 +142,7 @@ func TestAConvoyIsWaitedFor(t *testing.T) {
 			worst := time.Duration(0)
 			eventually(t, "long wait", func() bool {
 				start := time.Now()
-				c.must("OK", write...)
+				c.mustReply("OK", write...)
 				worst = max(worst, time.Since(start))
 				return worst >= want && time.Duration(k.nodes[0].s.locks.applyWait.summary().MaxNS) >= want
 			})
@@ -151,7 +152,7 @@ func TestAConvoyIsWaitedFor(t *testing.T) {
 			eventually(t, "period without a convoy", func() bool {
 				before := k.nodes[0].s.locks.applyWait.summary()
 				for began := time.Now(); time.Since(began) < 100*time.Millisecond; {
-					c.must("OK", write...)
+					c.mustReply("OK", write...)
 				}
 				return k.nodes[0].s.locks.applyWait.summary().SumNS-before.SumNS < int64(hold)
 			})

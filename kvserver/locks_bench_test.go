@@ -12,20 +12,19 @@ import (
 	"brownout/kvserver/kvload"
 )
 
-// A lockLoad is one row of MEASUREMENTS.md's table.
+// A lockLoad is the workload of one row of the lock table in MEASUREMENTS.md.
 type lockLoad struct {
-	reads   int64 // of 20 commands
-	clients int
-	add     time.Duration // that applying holds the lock longer
+	reads     int64 // number of reads in every 20 commands
+	clients   int
+	extraHold time.Duration // extra time for which applying holds the lock
 }
 
 func (l lockLoad) String() string {
-	return fmt.Sprintf("reads=%d%%/clients=%d/hold=%v", 5*l.reads, l.clients, l.add)
+	return fmt.Sprintf("reads=%d%%/clients=%d/hold=%v", 5*l.reads, l.clients, l.extraHold)
 }
 
-// BenchmarkLocks compares the lock modes, turn by turn in one run, where a lock's
-// part is largest: one node in a process of its own, its log in memory. No mode is
-// better everywhere.
+// BenchmarkLocks compares the lock modes in alternating time slices of one run. It uses the setup in which locks matter
+// most: one node in its own process, with its log in memory. No mode is best for every workload.
 func BenchmarkLocks(b *testing.B) {
 	for _, reads := range []int64{19, 1} {
 		for _, clients := range []int{1, 100} {
@@ -37,15 +36,15 @@ func BenchmarkLocks(b *testing.B) {
 	}
 }
 
-// Bounds of one turn.
+// The number and length of the time slices in which a lock mode is measured.
 const (
-	lockTurns = 4 // of each mode
-	lockWarm  = 100 * time.Millisecond
-	lockTurn  = 400 * time.Millisecond
+	lockSlices      = 4 // time slices per mode
+	lockWarmup      = 100 * time.Millisecond
+	lockSliceLength = 400 * time.Millisecond
 )
 
 func compareLocks(b *testing.B, load lockLoad) {
-	value := strings.Repeat("v", benchValue)
+	value := strings.Repeat("v", benchValueBytes)
 	command := func(b []byte, i int64) []byte {
 		if i%20 < load.reads {
 			return kvload.Append(b, "GET", benchKey(i))
@@ -56,30 +55,30 @@ func compareLocks(b *testing.B, load lockLoad) {
 	sums := make([]struct{ rate, p50, p99 float64 }, len(lockModes))
 	for i, mode := range lockModes {
 		k := startProcesses(b, 1, func(c *Config) { c.Log, c.Lock = "memory", mode })
-		if load.add > 0 {
-			if status, why := k.lockFault(LockRequest{Holds: []LockHold{{AddNS: int64(load.add), Which: "apply", Share: 100}}}); status != 200 {
+		if load.extraHold > 0 {
+			if status, why := k.lockFault(LockRequest{Holds: []LockHold{{AddNS: int64(load.extraHold), Which: "apply", Share: 100}}}); status != 200 {
 				b.Fatal(why)
 			}
 		}
-		conns[i] = k.lines(b, min(load.clients, benchConns))
+		conns[i] = k.dialLeader(b, min(load.clients, benchConns))
 	}
-	for turn := range lockTurns {
+	for slice := range lockSlices {
 		for i := range lockModes {
-			if turn%2 == 1 { // a drift of the host hits all alike
+			if slice%2 == 1 { // reverse the order, so that drift in the host's speed affects all modes equally
 				i = len(lockModes) - 1 - i
 			}
-			got, err := kvload.Run(kvload.Spec{Conns: conns[i], Clients: load.clients, Warm: lockWarm, Time: lockTurn, Command: command})
+			got, err := kvload.Run(kvload.Spec{Conns: conns[i], Clients: load.clients, Warm: lockWarmup, Time: lockSliceLength, Command: command})
 			if err != nil {
 				b.Fatal(err)
 			}
-			sums[i].rate += got.PerSecond() / lockTurns
-			sums[i].p50 += got.Quantile(0.5).Seconds() * 1e6 / lockTurns
-			sums[i].p99 += got.Quantile(0.99).Seconds() * 1e6 / lockTurns
+			sums[i].rate += got.PerSecond() / lockSlices
+			sums[i].p50 += got.Quantile(0.5).Seconds() * 1e6 / lockSlices
+			sums[i].p99 += got.Quantile(0.99).Seconds() * 1e6 / lockSlices
 		}
 	}
 	for i, mode := range lockModes {
 		b.Run(mode, func(b *testing.B) {
-			// It has been measured: the modes have taken turns.
+			// The measurement was done above; this sub-benchmark only reports it.
 			b.ReportMetric(sums[i].rate, "ops/s")
 			b.ReportMetric(sums[i].p50, "p50-µs")
 			b.ReportMetric(sums[i].p99, "p99-µs")
@@ -88,14 +87,13 @@ func compareLocks(b *testing.B, load lockLoad) {
 	}
 }
 
-// BenchmarkReadTurn is what a read costs in each mode where nobody is in its way,
-// its share of timed turns included; bare is the readers-writer lock without what
-// counts waits and holds, and asks for faults.
+// BenchmarkReadTurn measures an uncontended read in each lock mode, including the cost of sampling. "bare" is the
+// readers-writer lock alone, without metrics and fault checks.
 func BenchmarkReadTurn(b *testing.B) {
-	ops, res := []op{words(opGet, "a")}, make([]result, 1)
+	ops, res := []op{makeOp(opGet, "a")}, make([]result, 1)
 	filled := func(c Config) *fsm {
 		f := newFSM(c)
-		f.ApplyBatch([]*raft.Log{entryOf(1, words(opSet, "a", "1"))})
+		f.ApplyBatch([]*raft.Log{entryOf(1, makeOp(opSet, "a", "1"))})
 		return f
 	}
 	b.Run("bare", func(b *testing.B) {
@@ -110,7 +108,7 @@ func BenchmarkReadTurn(b *testing.B) {
 		b.Run(mode, func(b *testing.B) {
 			f := filled(Config{Lock: mode, LockShards: 16})
 			for i := 0; b.Loop(); i++ {
-				f.read(ops, res, i%sampled == 0)
+				f.read(ops, res, i%readSampleRate == 0)
 			}
 		})
 	}

@@ -18,12 +18,12 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// lockConfigs are the modes that tests go through.
+// lockConfigs are the lock configurations that the tests cover.
 var lockConfigs = []Config{{Lock: lockGlobal}, {Lock: lockRW}, {Lock: lockSharded, LockShards: 1}, {Lock: lockSharded, LockShards: 16}, {Lock: lockSharded, LockShards: 256}, {Lock: lockFree}}
 
 func lockName(c Config) string { return fmt.Sprint(c.Lock, c.LockShards) }
 
-func words(kind opKind, args ...string) op {
+func makeOp(kind opKind, args ...string) op {
 	o := op{kind: kind}
 	for _, a := range args {
 		o.args = append(o.args, []byte(a))
@@ -32,15 +32,15 @@ func words(kind opKind, args ...string) op {
 }
 
 func entryOf(index uint64, ops ...op) *raft.Log {
-	b, err := appendCommands([]byte{entryVersion}, ops, &extras{})
+	b, err := appendCommands([]byte{entryVersion}, ops, &commandExtras{})
 	if err != nil {
 		panic(err)
 	}
 	return &raft.Log{Index: index, Type: raft.LogCommand, Data: b}
 }
 
-// TestLockModesAgree has state machines of all modes do the same, with many keys
-// and few, deletes, sessions and snapshots on the way: they must end in one state.
+// TestLockModesAgree applies the same random entries, with single-key and multi-key commands, deletes, sessions and
+// snapshots, to state machines of all lock modes. All must end in the same state.
 func TestLockModesAgree(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(3, 9))
@@ -51,21 +51,21 @@ func TestLockModesAgree(t *testing.T) {
 		for range 1 + rng.IntN(20) {
 			switch rng.IntN(9) {
 			case 0:
-				ops = append(ops, words(opDel, key(), key(), key()))
+				ops = append(ops, makeOp(opDel, key(), key(), key()))
 			case 1:
-				ops = append(ops, words(opMSet, key(), "a", key(), "b"))
+				ops = append(ops, makeOp(opMSet, key(), "a", key(), "b"))
 			case 2:
-				ops = append(ops, words(opAppend, key(), "x"))
+				ops = append(ops, makeOp(opAppend, key(), "x"))
 			case 3:
-				ops = append(ops, words(opCAS, key(), "a", "c"))
+				ops = append(ops, makeOp(opCAS, key(), "a", "c"))
 			case 4:
-				ops = append(ops, words(opMGet, key(), key()), words(opDBSize), words(opExists, key(), key()))
+				ops = append(ops, makeOp(opMGet, key(), key()), makeOp(opDBSize), makeOp(opExists, key(), key()))
 			case 5:
-				o := words(opSetNX, key(), "n")
+				o := makeOp(opSetNX, key(), "n")
 				o.session, o.seq = []byte("s"), uint64(rng.IntN(50))
-				ops = append(ops, words(opSession, "s"), o)
+				ops = append(ops, makeOp(opSession, "s"), o)
 			default:
-				ops = append(ops, words(opSet, key(), strconv.Itoa(int(i))))
+				ops = append(ops, makeOp(opSet, key(), strconv.Itoa(int(i))))
 			}
 		}
 		entries = append(entries, entryOf(i+1, ops...))
@@ -83,7 +83,7 @@ func TestLockModesAgree(t *testing.T) {
 			t.Errorf("%s: a view was disturbed", lockName(c))
 		}
 		v.release()
-		g := newFSM(lockConfigs[(i+1)%len(lockConfigs)]) // what one mode wrote, another reads
+		g := newFSM(lockConfigs[(i+1)%len(lockConfigs)]) // restore the snapshot in a different lock mode
 		g.ApplyBatch(entries[:7])
 		if err := g.Restore(io.NopCloser(bytes.NewReader(half))); err != nil {
 			t.Fatal(err)
@@ -104,32 +104,32 @@ func TestLockModesAgree(t *testing.T) {
 	}
 }
 
-// TestReadersSeeWholeCommands: one applies, many read. A command of two keys is
-// seen whole or not at all, what was answered is seen by who asks after it, and
-// time does not go back. There is one writer, so this is all that linearizability asks.
-func TestReadersSeeWholeCommands(t *testing.T) {
+// TestConcurrentReadsSeeCommandsAtomically runs one writer and many readers. A two-key command must be visible entirely or not at
+// all, a read must see every write acknowledged before it, and reads must never go back to an older state. With a
+// single writer, this is all that linearizability requires.
+func TestConcurrentReadsSeeCommandsAtomically(t *testing.T) {
 	const rounds = 900
 	for _, c := range lockConfigs {
 		t.Run(lockName(c), func(t *testing.T) {
 			t.Parallel()
 			f := newFSM(c)
-			f.ApplyBatch([]*raft.Log{entryOf(1, words(opMSet, "a", "0", "b", "0"))})
+			f.ApplyBatch([]*raft.Log{entryOf(1, makeOp(opMSet, "a", "0", "b", "0"))})
 			var begun, answered, seen atomic.Int64
 			var stop atomic.Bool
 			var wg sync.WaitGroup
 			for r := range 4 {
 				wg.Go(func() {
-					ops := []op{words(opMGet, "a", "b"), words(opDBSize), words(opGet, "b"), words(opExists, "x", "y")}
+					ops := []op{makeOp(opMGet, "a", "b"), makeOp(opDBSize), makeOp(opGet, "b"), makeOp(opExists, "x", "y")}
 					res := make([]result, len(ops))
 					for n := 0; !stop.Load(); n++ {
-						least := max(answered.Load(), seen.Load())
+						minValue := max(answered.Load(), seen.Load())
 						f.read(ops, res, true)
-						most := begun.Load()
+						maxValue := begun.Load()
 						a, b := res[0].list[0].s, res[0].list[1].s
 						got, _ := strconv.ParseInt(a, 10, 64)
 						later, _ := strconv.ParseInt(res[2].s, 10, 64)
-						if a != b || got < least || later < got || later > most || res[1].n%2 != 0 || res[3].n%2 != 0 {
-							t.Errorf("reader %d: a %s, b %s, then b %d, %d keys, %d of x and y; %d was answered, %d begun", r, a, b, later, res[1].n, res[3].n, least, most)
+						if a != b || got < minValue || later < got || later > maxValue || res[1].n%2 != 0 || res[3].n%2 != 0 {
+							t.Errorf("reader %d: a %s, b %s, then b %d, %d keys, %d of x and y; %d was answered, %d begun", r, a, b, later, res[1].n, res[3].n, minValue, maxValue)
 							return
 						}
 						for old := seen.Load(); old < later && !seen.CompareAndSwap(old, later); old = seen.Load() {
@@ -137,7 +137,7 @@ func TestReadersSeeWholeCommands(t *testing.T) {
 					}
 				})
 			}
-			wg.Go(func() { // who looks at the whole
+			wg.Go(func() { // this goroutine checks views of the whole state
 				for !stop.Load() {
 					v := f.view()
 					a := map[string]string{}
@@ -152,13 +152,13 @@ func TestReadersSeeWholeCommands(t *testing.T) {
 			for i := range int64(rounds) {
 				begun.Store(i + 1)
 				n := strconv.FormatInt(i+1, 10)
-				other := words(opDel, "x", "y")
+				other := makeOp(opDel, "x", "y")
 				if i%2 == 0 {
-					other = words(opMSet, "x", n, "y", n)
+					other = makeOp(opMSet, "x", n, "y", n)
 				}
-				f.ApplyBatch([]*raft.Log{entryOf(uint64(i)+2, words(opMSet, "a", n, "b", n), other)})
+				f.ApplyBatch([]*raft.Log{entryOf(uint64(i)+2, makeOp(opMSet, "a", n, "b", n), other)})
 				answered.Store(i + 1)
-				if i%500 == 499 { // a snapshot of this very state is installed
+				if i%500 == 499 { // restore a snapshot of the current state while the readers run
 					if err := f.Restore(io.NopCloser(bytes.NewReader(snapshotOf(t, f)))); err != nil {
 						t.Error(err)
 					}
@@ -172,13 +172,13 @@ func TestReadersSeeWholeCommands(t *testing.T) {
 
 var blockedReader = regexp.MustCompile(`\[sync\.\w*Mutex.*\n(.+\n)*.*TestWaitsAndHoldsAreCounted`)
 
-// TestWaitsAndHoldsAreCounted holds a reader up behind one who applies.
+// TestWaitsAndHoldsAreCounted blocks a reader behind the apply lock, and checks the recorded wait and hold times.
 func TestWaitsAndHoldsAreCounted(t *testing.T) {
 	for _, c := range lockConfigs[:4] {
 		t.Run(lockName(c), func(t *testing.T) {
 			f := newFSM(c)
-			f.ApplyBatch([]*raft.Log{entryOf(1, words(opSet, "a", "1"))})
-			o := words(opGet, "a")
+			f.ApplyBatch([]*raft.Log{entryOf(1, makeOp(opSet, "a", "1"))})
+			o := makeOp(opGet, "a")
 			mine := f.locks.beginApply(&f.mu)
 			f.locks.lock(&mine, f.locks.all())
 			waits := make(chan int64)
@@ -191,7 +191,7 @@ func TestWaitsAndHoldsAreCounted(t *testing.T) {
 				return blockedReader.Match(stacks[:runtime.Stack(stacks, true)])
 			})
 			const pause = 20 * time.Millisecond
-			time.Sleep(pause) // how long it is held is what is tested
+			time.Sleep(pause) // the hold time that the meter must record
 			f.locks.unlock(&mine, f.locks.all())
 			f.locks.end(&mine)
 			f.mu.Unlock()
@@ -207,15 +207,15 @@ func TestWaitsAndHoldsAreCounted(t *testing.T) {
 	}
 }
 
-// TestReadsAllocateNothing: locks and what counts them are on every read's way.
+// TestReadsAllocateNothing checks that locking and its metrics do not allocate, since every read goes through them.
 func TestReadsAllocateNothing(t *testing.T) {
-	if underRace {
+	if raceEnabled {
 		t.Skip("the race detector allocates")
 	}
 	for _, c := range lockConfigs {
 		f := newFSM(c)
-		f.ApplyBatch([]*raft.Log{entryOf(1, words(opSet, "a", "1"))})
-		ops, res := []op{words(opGet, "a")}, make([]result, 1)
+		f.ApplyBatch([]*raft.Log{entryOf(1, makeOp(opSet, "a", "1"))})
+		ops, res := []op{makeOp(opGet, "a")}, make([]result, 1)
 		if n := testing.AllocsPerRun(1000, func() { f.read(ops, res, true) }); n != 0 {
 			t.Errorf("%s: a read allocates %v times", lockName(c), n)
 		}

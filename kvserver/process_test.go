@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// TestMain lets the test binary be a node: nodes that shall be killed must be processes.
+// TestMain runs the test binary as a node if KVSERVER_TEST_NODE is set. Tests that kill nodes need them as processes.
 func TestMain(m *testing.M) {
 	if path := os.Getenv("KVSERVER_TEST_NODE"); path != "" {
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
@@ -40,7 +40,7 @@ func startProcesses(tb testing.TB, n int, tune func(*Config)) *testCluster {
 	for i := range k.conf {
 		k.spawn(i)
 	}
-	k.procLeader()
+	k.leaderProcess()
 	return k
 }
 
@@ -77,13 +77,13 @@ func (k *testCluster) spawn(i int) {
 func (k *testCluster) kill(i int) {
 	if cmd := k.procs[i]; cmd != nil {
 		cmd.Process.Kill()
-		cmd.Wait() // its error is the kill
+		cmd.Wait() // the error only reports the kill
 		k.procs[i] = nil
 	}
 }
 
-// procLeader waits for a process that leads and can serve reads.
-func (k *testCluster) procLeader() int {
+// leaderProcess waits for a process that leads and can serve reads.
+func (k *testCluster) leaderProcess() int {
 	k.tb.Helper()
 	found := -1
 	eventually(k.tb, "a leader", func() bool {

@@ -14,96 +14,97 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// A call carries a batch of commands through the proposer or the confirmer. It completes as a whole and is reused.
+// A call carries a batch of commands through the proposer or the readConfirmer. It completes as a whole and is reused.
 type call struct {
 	ops    []op
-	shards []uint8 // of each
+	shards []uint8 // the shard of each op
 	res    []result
 
-	finished atomic.Bool   // every op has its result
-	notify   chan struct{} // gets a token then
-	turns    uint          // of reading
+	finished    atomic.Bool   // set when every op has its result
+	notify      chan struct{} // signaled when finished is set
+	readBatches uint          // counts batches of reads, to choose those whose lock times are sampled
 
 	abandoned atomic.Bool // the client has closed its connection; see Config.DropAbandoned
 
-	// Guarded by mu, which orders an answer that comes too late with the next use.
-	mu   sync.Mutex
-	gen  uint64
-	left int
-	at   passage
+	// mu guards the following fields. gen counts the uses of the call, so that a late result of an earlier use is
+	// ignored.
+	mu        sync.Mutex
+	gen       uint64
+	remaining int
+	times     stageTimes
 }
 
-// A passage is when a call passed the stages that the front cannot see, for
-// [stages.Record]; all 0 where nothing is noted.
-type passage struct {
+// stageTimes holds the times at which a call passed the stages that the front end cannot observe, for [stages.Record].
+// The times are 0 if tracing is off.
+type stageTimes struct {
 	queued, proposed, locking, locked, answered int64
-	index                                       uint64 // of the entry
+	index                                       uint64 // index of the log entry that holds the call's commands
 }
 
 func newCall(notify chan struct{}) *call { return &call{notify: notify} }
 
-// begin makes the call ready for n results.
+// begin prepares the call for n results, and returns the generation that its pendingOps must carry.
 func (c *call) begin(n int) (gen uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.gen++
-	c.left = n
+	c.remaining = n
 	clear(c.res[:n])
 	return c.gen
 }
 
-// A slot is one command of a call, waiting.
-type slot struct {
-	c   *call
-	gen uint64
-	i   int
-	at  time.Time
+// A pendingOp is a command that waits for its result: op i of call c in generation gen, queued at time queuedAt.
+type pendingOp struct {
+	c        *call
+	gen      uint64
+	i        int
+	queuedAt time.Time
 }
 
-// answer gives the command its result, unless it has one.
-func (s slot) answer(r result) { s.pass(r, passage{}) }
+// answer sets the command's result, unless it already has one.
+func (s pendingOp) answer(r result) { s.answerWithTimes(r, stageTimes{}) }
 
-// pass is answer for a command that has gone all the way.
-func (s slot) pass(r result, at passage) {
+// answerWithTimes is like answer, and also records the stage times of a command that was applied.
+func (s pendingOp) answerWithTimes(r result, at stageTimes) {
 	s.c.mu.Lock()
 	defer s.c.mu.Unlock()
-	if s.c.gen != s.gen || s.c.left == 0 || s.c.res[s.i].code != 0 {
+	if s.c.gen != s.gen || s.c.remaining == 0 || s.c.res[s.i].code != 0 {
 		return
 	}
 	s.c.res[s.i] = r
-	at.queued = s.c.at.queued
-	s.c.at = at
-	s.c.left--
-	if s.c.left == 0 {
+	at.queued = s.c.times.queued
+	s.c.times = at
+	s.c.remaining--
+	if s.c.remaining == 0 {
 		s.c.finished.Store(true)
-		nudge(s.c.notify)
+		trySignal(s.c.notify)
 	}
 }
 
 // A proposer batches the writes of all connections into Raft entries: writes that queue up during one entry form the
 // next. Only one entry is in flight, since more make batches smaller and lower the throughput.
 type proposer struct {
-	raft     *raft.Raft
-	limits   Config
-	redirect func() string // why this node cannot take a write: MOVED or UNAVAIL and the rest
-	leads    func() (term uint64, ok bool)
-	notes    *stages.Recorder
-	group    uint8 // for notes
-	codec    *codecState
-	wake     chan struct{}
-	busy     chan struct{} // holds a token while an entry is in flight, or while writes are suspended
-	dirty    dirtyState
-	through  *through // downstream; nil: nowhere
+	raft         *raft.Raft
+	limits       Config
+	redirect     func() string // returns the MOVED or UNAVAIL reply of a node that is not the leader
+	leaderTerm   func() (term uint64, ok bool)
+	tracer       *stages.Recorder
+	group        uint8 // the shard number, for trace records
+	codec        *codecState
+	wake         chan struct{}
+	busy         chan struct{} // holds a token while an entry is in flight, or while writes are suspended
+	dirty        dirtyState
+	writeThrough *writeThrough // the queue for the downstream cache; nil if there is no cache
 
-	mu       sync.Mutex
-	closed   bool
-	queue    []slot
-	bytes    int
-	inflight []slot
+	mu          sync.Mutex
+	closed      bool
+	queue       []pendingOp
+	queuedBytes int
+	inflight    []pendingOp
 
 	entries, commands atomic.Uint64
-	commit            histogram
-	dropped           shedding
+	commitLatency     histogram
+	dropped           shedCounters
 }
 
 func newProposer(r *raft.Raft, limits Config, codec *codecState, redirect func() string) *proposer {
@@ -123,8 +124,8 @@ func (p *proposer) suspend(ctx context.Context) (resume func(), err error) {
 	}
 }
 
-// submit queues c.ops, all or none. If it returns "", the call will be answered;
-// else nothing was done, and the text says why.
+// submit queues all of c.ops or none. If it returns "", the call will be answered. Otherwise nothing was queued, and
+// refused is the error reply.
 func (p *proposer) submit(c *call) (refused string) {
 	size := 0
 	for i := range c.ops {
@@ -132,33 +133,33 @@ func (p *proposer) submit(c *call) (refused string) {
 	}
 	now := time.Now()
 	p.mu.Lock()
-	switch _, leads := p.leads(); { // under mu, so that release sees every accepted write
+	switch _, leads := p.leaderTerm(); { // checked under mu, so that failAfterResign sees every accepted write
 	case !leads:
 		p.mu.Unlock()
 		return p.redirect()
 	case p.closed:
 		p.mu.Unlock()
-		return shuttingDown
-	case len(p.queue)+len(c.ops) > p.limits.MaxQueue, p.bytes+size > p.limits.MaxQueueBytes && len(p.queue) > 0:
+		return replyShuttingDown
+	case len(p.queue)+len(c.ops) > p.limits.MaxQueue, p.queuedBytes+size > p.limits.MaxQueueBytes && len(p.queue) > 0:
 		p.mu.Unlock()
 		return "UNAVAIL too many writes are waiting (max_queue, max_queue_bytes)"
 	}
 	if p.limits.Bug == bugDirtyRead {
-		p.dirty.note(c.ops)
+		p.dirty.recordSets(c.ops)
 	}
 	gen := c.begin(len(c.ops))
-	c.at = passage{queued: p.notes.At(now)}
+	c.times = stageTimes{queued: p.tracer.At(now)}
 	for i := range c.ops {
-		p.queue = append(p.queue, slot{c, gen, i, now})
+		p.queue = append(p.queue, pendingOp{c, gen, i, now})
 	}
-	p.bytes += size
+	p.queuedBytes += size
 	p.mu.Unlock()
-	nudge(p.wake)
+	trySignal(p.wake)
 	return ""
 }
 
-// run proposes until ctx ends. It returns only when Raft has answered for the
-// entry in flight; server.stop deals with what is left.
+// run proposes queued writes until ctx ends. It returns only after Raft has returned the outcome of the entry in
+// flight; server.stop answers the remaining writes.
 func (p *proposer) run(ctx context.Context) {
 	var entry []op
 	for {
@@ -167,19 +168,21 @@ func (p *proposer) run(ctx context.Context) {
 			return
 		case <-p.wake:
 		}
-		for ctx.Err() == nil { // what is taken must be proposed: the next take forgets it
-			coding := p.codec.now.Load()
-			batch := p.take(&entry, coding)
+		// Check ctx before takeBatch: a batch that was taken must be proposed, because the next takeBatch discards it.
+		for ctx.Err() == nil {
+			encoder := p.codec.active.Load()
+			batch := p.takeBatch(&entry, encoder)
 			if len(batch) == 0 {
 				break
 			}
-			p.propose(batch, entry, coding)
+			p.propose(batch, entry, encoder)
 		}
 	}
 }
 
-// take moves the head of the queue to the batch in flight.
-func (p *proposer) take(entry *[]op, coding *coding) []slot {
+// takeBatch moves commands from the head of the queue to the batch in flight, up to the batch limits. It returns that
+// batch and stores its ops in entry.
+func (p *proposer) takeBatch(entry *[]op, encoder *entryEncoder) []pendingOp {
 	clear(*entry)
 	*entry = (*entry)[:0]
 	p.mu.Lock()
@@ -188,18 +191,18 @@ func (p *proposer) take(entry *[]op, coding *coding) []slot {
 	p.inflight = p.inflight[:0]
 	p.shed(time.Now())
 	bytes := 0
-	whole := 0
+	batchBytes := 0
 	n := 0
 	for _, s := range p.queue {
-		if len(p.inflight) >= p.limits.MaxBatch || whole >= p.limits.MaxBatchBytes {
+		if len(p.inflight) >= p.limits.MaxBatch || batchBytes >= p.limits.MaxBatchBytes {
 			break
 		}
-		weight := coding.weight(&s.c.ops[s.i])
-		if whole+weight > p.limits.MaxBatchBytes && len(p.inflight) > 0 {
+		weight := encoder.sizeEstimate(&s.c.ops[s.i])
+		if batchBytes+weight > p.limits.MaxBatchBytes && len(p.inflight) > 0 {
 			break
 		}
 		n++
-		whole += weight
+		batchBytes += weight
 		bytes += s.c.ops[s.i].size()
 		p.inflight = append(p.inflight, s)
 		*entry = append(*entry, s.c.ops[s.i])
@@ -207,12 +210,12 @@ func (p *proposer) take(entry *[]op, coding *coding) []slot {
 	rest := copy(p.queue, p.queue[n:])
 	clear(p.queue[rest:])
 	p.queue = p.queue[:rest]
-	p.bytes -= bytes
+	p.queuedBytes -= bytes
 	return p.inflight
 }
 
-// propose makes one entry of ops and waits for its fate.
-func (p *proposer) propose(batch []slot, ops []op, coding *coding) {
+// propose encodes ops as one entry, waits for its outcome, and answers the batch.
+func (p *proposer) propose(batch []pendingOp, ops []op, encoder *entryEncoder) {
 	select {
 	case p.busy <- struct{}{}:
 		defer func() { <-p.busy }()
@@ -223,73 +226,71 @@ func (p *proposer) propose(batch []slot, ops []op, coding *coding) {
 	start := time.Now()
 	size := 8
 	for i := range ops {
-		size += coding.weight(&ops[i])
+		size += encoder.sizeEstimate(&ops[i])
 	}
-	// The buffer lives on in Raft's log cache: it is never used again here.
-	entry, err := p.codec.encode(coding, ops, size)
+	// Raft's log cache keeps the buffer, so it must not be reused here.
+	entry, err := p.codec.encode(encoder, ops, size)
 	if err != nil {
 		p.refuse(batch, "ERR "+err.Error())
 		return
 	}
-	encoded := p.notes.Now()
+	encoded := p.tracer.Now()
 	f := p.raft.Apply(entry, time.Duration(p.limits.Timeout))
-	end := p.proposed(batch, ops, entry)
+	end := p.injectProposalBugs(batch, ops, entry)
 	err = f.Error()
 	end()
 	if err == nil {
 		res := f.Response().([]result)
-		p.commit.record(time.Since(start))
+		p.commitLatency.record(time.Since(start))
 		p.entries.Add(1)
 		p.commands.Add(uint64(len(res)))
-		at := passage{proposed: p.notes.At(start), answered: p.notes.Now(), index: f.Index()}
-		p.notes.Note(&stages.Record{
+		at := stageTimes{proposed: p.tracer.At(start), answered: p.tracer.Now(), index: f.Index()}
+		p.tracer.Note(&stages.Record{
 			Kind: stages.Encode, Group: p.group, Peer: stages.NoPeer, N: uint32(len(entry)), A: f.Index(), B: f.Index(),
 			T: [9]int64{stages.EncodeBegun: at.proposed, stages.EncodeDone: encoded},
 		})
-		if p.through != nil {
-			p.through.deliver(batch, ops, res, at)
+		if p.writeThrough != nil {
+			p.writeThrough.deliver(batch, ops, res, at)
 			return
 		}
 		p.mu.Lock()
 		for i, s := range batch {
-			s.pass(res[i], at)
+			s.answerWithTimes(res[i], at)
 		}
 		p.mu.Unlock()
 		return
 	}
-	p.refuse(batch, p.fate(err))
+	p.refuse(batch, p.replyForApplyError(err))
 }
 
-func (p *proposer) refuse(batch []slot, text string) {
+func (p *proposer) refuse(batch []pendingOp, text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, s := range batch {
-		s.answer(failure(text))
+		s.answer(errorResult(text))
 	}
 }
 
-// fate says what an error of [raft.Raft.Apply] means for the commands in the
-// entry. Everything is unknown but these two, which Raft v1.8.0 returns
-// before it has touched the log:
+// replyForApplyError returns the reply to the commands of an entry for which [raft.Raft.Apply] failed with err. The
+// outcome is unknown for every error except these two, which Raft v1.8.0 returns before it has touched the log:
 //
-//   - ErrEnqueueTimeout: api.go ApplyLog. One select either hands the future to
-//     applyCh or takes the timer; applyCh is unbuffered (BatchApplyCh is false),
-//     so on the timer's branch nobody has the future.
-//   - ErrNotLeader: raft.go answers a future from applyCh with it in runFollower,
-//     runCandidate, and leaderLoop while it is removing itself. In all three the
-//     future is only held by that select case and goes nowhere else. The other
-//     uses of ErrNotLeader answer futures of other kinds (verify, restore,
-//     configuration, transfer). A future that has reached dispatchLogs, the one
-//     place that appends, is in leaderState.inflight and is answered by
-//     ErrLeadershipLost when runLeader ends, never by ErrNotLeader.
+//   - ErrEnqueueTimeout: in api.go ApplyLog, one select either sends the future to applyCh or times out. applyCh is
+//     unbuffered (BatchApplyCh is false), so after the timeout Raft does not have the future.
+//   - ErrNotLeader: raft.go answers a future from applyCh with it in runFollower, runCandidate, and leaderLoop while
+//     the leader is removing itself. In all three, only that select case holds the future. The other uses of
+//     ErrNotLeader answer futures of other kinds (verify, restore, configuration, transfer). A future that has reached
+//     dispatchLogs, the one place that appends, is in leaderState.inflight and gets ErrLeadershipLost when runLeader
+//     ends, never ErrNotLeader.
 //
-// ErrLeadershipLost (runLeader's cleanup): the entry is in our log and perhaps
-// in others; the next leader may commit it. ErrAbortedByRestore
-// (restoreUserSnapshot): in flight. ErrRaftShutdown: ApplyLog returns it before
-// handing over, but processLogs returns the same for an entry that is already
-// committed. Any other error is StoreLogs' own (dispatchLogs): the disk may
-// well hold the entry, and a restart would find it.
-func (p *proposer) fate(err error) string {
+// After the other errors the entry may still be applied:
+//
+//   - ErrLeadershipLost (runLeader's cleanup): the entry is in this node's log and perhaps in others, so the next
+//     leader may commit it.
+//   - ErrAbortedByRestore (restoreUserSnapshot): the entry was in flight.
+//   - ErrRaftShutdown: ApplyLog returns it before enqueuing the entry, but processLogs also returns it for an entry
+//     that is already committed.
+//   - Any other error comes from StoreLogs (dispatchLogs): the entry may be on disk, where a restart would find it.
+func (p *proposer) replyForApplyError(err error) string {
 	switch {
 	case errors.Is(err, raft.ErrEnqueueTimeout):
 		return "UNAVAIL raft took no entry for " + p.limits.Timeout.String()
@@ -299,19 +300,19 @@ func (p *proposer) fate(err error) string {
 	return "UNKNOWN " + err.Error()
 }
 
-// expire answers what has waited too long: commands still queued are certainly
-// not done and are withdrawn, commands in flight are unknown.
+// expire answers the commands that have waited longer than Config.Timeout. Queued commands are withdrawn and certainly
+// not executed; commands in flight have an unknown outcome.
 func (p *proposer) expire(now time.Time) {
 	limit := now.Add(-time.Duration(p.limits.Timeout))
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, s := range p.inflight {
-		if s.at.Before(limit) {
-			s.answer(failure("UNKNOWN no answer from a quorum within " + p.limits.Timeout.String()))
+		if s.queuedAt.Before(limit) {
+			s.answer(errorResult("UNKNOWN no answer from a quorum within " + p.limits.Timeout.String()))
 		}
 	}
 	n := 0
-	for ; n < len(p.queue) && p.queue[n].at.Before(limit); n++ {
+	for ; n < len(p.queue) && p.queue[n].queuedAt.Before(limit); n++ {
 		p.withdraw(p.queue[n], "UNAVAIL waited "+p.limits.Timeout.String()+" behind other writes and was withdrawn")
 	}
 	p.queue = slices.Delete(p.queue, 0, n)
@@ -319,34 +320,34 @@ func (p *proposer) expire(now time.Time) {
 }
 
 // withdraw refuses a queued write. The caller holds mu and removes the write from the queue.
-func (p *proposer) withdraw(s slot, reply string) {
-	p.bytes -= s.c.ops[s.i].size() // before the reply, after which the call is reused
-	s.answer(failure(reply))
+func (p *proposer) withdraw(s pendingOp, reply string) {
+	p.queuedBytes -= s.c.ops[s.i].size() // before the reply, after which the call is reused
+	s.answer(errorResult(reply))
 }
 
-// waiting is how many commands are in the queue.
-func (p *proposer) waiting() int {
+// queueLength returns the number of queued commands.
+func (p *proposer) queueLength() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.queue)
 }
 
-// shut refuses what waits and all that comes.
-func (p *proposer) shut() {
+// shutdown refuses all queued and future writes.
+func (p *proposer) shutdown() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed = true
-	p.refuseQueue(shuttingDown)
+	p.refuseQueue(replyShuttingDown)
 }
 
-// release answers all writes of a leader that has resigned, without waiting for Raft.
-func (p *proposer) release() {
+// failAfterResign answers all writes of a leader that has resigned, without waiting for Raft.
+func (p *proposer) failAfterResign() {
 	redirect := p.redirect()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.refuseQueue(redirect)
 	for _, s := range p.inflight {
-		s.answer(failure("UNKNOWN the leader stepped down before the write was committed"))
+		s.answer(errorResult("UNKNOWN the leader stepped down before the write was committed"))
 	}
 }
 
@@ -358,11 +359,11 @@ func (p *proposer) refuseQueue(reply string) {
 	p.queue = slices.Delete(p.queue, 0, len(p.queue))
 }
 
-// abandon answers what is still in flight after shut and the grace period.
+// abandon answers the writes that are still in flight after shutdown and the grace period with UNKNOWN.
 func (p *proposer) abandon() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, s := range p.inflight {
-		s.answer(failure("UNKNOWN server shut down before a quorum answered"))
+		s.answer(errorResult("UNKNOWN server shut down before a quorum answered"))
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// nap keeps its thread asleep for d, or until a signal comes.
-func nap(d time.Duration) {
+// threadSleep blocks the calling thread for d, or until a signal arrives.
+func threadSleep(d time.Duration) {
 	ts := unix.NsecToTimespec(int64(d))
 	_ = unix.Nanosleep(&ts, nil)
 }

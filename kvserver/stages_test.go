@@ -15,18 +15,18 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// TestARequestsStagesAreNoted follows one write and one read by the notes of
-// all nodes: every stage is there, in its order.
-func TestARequestsStagesAreNoted(t *testing.T) {
+// TestTraceRecordsEveryStageInOrder follows one write and one read through the trace records of all nodes. Every stage
+// must be present, in order.
+func TestTraceRecordsEveryStageInOrder(t *testing.T) {
 	dir := t.TempDir()
 	file := func(id string) string { return filepath.Join(dir, id, "stages.bin") }
 	k := startCluster(t, 3, func(c *Config) { c.Stages = file(c.ID) }, nil)
 	lead := k.leader()
 	c := k.dial(lead)
 	for i := range 20 {
-		c.must("OK", "SET", fmt.Sprint("k", i), fmt.Sprint("v", i))
+		c.mustReply("OK", "SET", fmt.Sprint("k", i), fmt.Sprint("v", i))
 	}
-	c.must(`"v19"`, "GET", "k19")
+	c.mustReply(`"v19"`, "GET", "k19")
 	notes := map[string][]stages.Record{}
 	read := func(id string) {
 		f, err := os.Open(file(id))
@@ -129,16 +129,15 @@ func TestARequestsStagesAreNoted(t *testing.T) {
 	}
 }
 
-// BenchmarkNotes compares writes of nodes that note stages with those of nodes that
-// do not, turn by turn in one run, and reports what notes cost: the median over pairs
-// of fresh clusters, for one cluster is a few percent faster than the next for no reason,
-// and between which values that median lies with 95 % confidence. It takes some 20
-// pairs (-benchtime 24x) to tell 2 %.
+// BenchmarkNotes measures the overhead of trace records on writes. It compares clusters with and without tracing in
+// alternating time slices of one run. One cluster can be a few percent faster than the next by chance, so it reports
+// the median over pairs of fresh clusters, with its 95 % confidence interval. Detecting a 2 % difference takes about 20
+// pairs (-benchtime 24x).
 func BenchmarkNotes(b *testing.B) {
-	const noteTurn = 10_000 // commands of a turn
-	value := strings.Repeat("v", benchValue)
+	const sliceCommands = 10_000 // number of commands in one time slice
+	value := strings.Repeat("v", benchValueBytes)
 	put := func(b []byte, i int64) []byte { return kvload.Append(b, "SET", benchKey(i), value) }
-	turn := func(k *testCluster, lines []net.Conn, count int64) (cpu, elapsed time.Duration) {
+	runSlice := func(k *testCluster, lines []net.Conn, count int64) (cpu, elapsed time.Duration) {
 		before := k.cpuTimes()
 		start := time.Now()
 		if _, err := kvload.Run(kvload.Spec{Conns: lines, Clients: 100, Count: count, Command: put, Want: "+OK"}); err != nil {
@@ -152,24 +151,25 @@ func BenchmarkNotes(b *testing.B) {
 	}
 	var cpus, times []float64
 	for pair := 0; b.Loop(); pair++ {
-		var used, took [2]time.Duration // without notes, with notes
+		var used, took [2]time.Duration // index 0 is the cluster without tracing, index 1 the one with tracing
 		var k [2]*testCluster
 		var conns [2][]net.Conn
 		for i := range 2 {
-			noted := (pair + i) % 2 // neither is always the older one
+			traced := (pair + i) % 2 // alternate which cluster starts first
 			dir := b.TempDir()
-			k[noted] = startProcesses(b, 3, func(c *Config) {
-				if noted == 1 {
+			k[traced] = startProcesses(b, 3, func(c *Config) {
+				if traced == 1 {
 					c.Stages = filepath.Join(dir, c.ID)
 				}
 			})
-			conns[noted] = k[noted].lines(b, benchConns)
-			turn(k[noted], conns[noted], noteTurn)
+			conns[traced] = k[traced].dialLeader(b, benchConns)
+			runSlice(k[traced], conns[traced], sliceCommands)
 		}
-		for _, noted := range []int{0, 1, 1, 0, 0, 1, 1, 0} { // a drift of the host hits both alike
-			cpu, elapsed := turn(k[noted], conns[noted], noteTurn)
-			used[noted] += cpu
-			took[noted] += elapsed
+		// In this order, drift in the host's speed affects both clusters equally.
+		for _, traced := range []int{0, 1, 1, 0, 0, 1, 1, 0} {
+			cpu, elapsed := runSlice(k[traced], conns[traced], sliceCommands)
+			used[traced] += cpu
+			took[traced] += elapsed
 		}
 		cpus = append(cpus, 100*(float64(used[1])/float64(used[0])-1))
 		times = append(times, 100*(float64(took[1])/float64(took[0])-1))
@@ -184,7 +184,7 @@ func BenchmarkNotes(b *testing.B) {
 		unit string
 		x    []float64
 	}{{"cpu-%", cpus}, {"time-%", times}} {
-		low, mid, high := medianWithin(m.x)
+		low, mid, high := medianWithConfidenceInterval(m.x)
 		b.ReportMetric(mid, m.unit)
 		b.ReportMetric(low, m.unit+"-from")
 		b.ReportMetric(high, m.unit+"-to")
@@ -192,13 +192,13 @@ func BenchmarkNotes(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// medianWithin sorts x, and returns its median between the bounds of its 95 %
-// confidence interval: the order statistics that the sign test gives, the extremes
-// where there are too few.
-func medianWithin(x []float64) (low, mid, high float64) {
+// medianWithConfidenceInterval sorts x, and returns its median and the bounds of its 95 % confidence interval. The
+// bounds are the order statistics that the sign test gives, or the extremes if there are too few values.
+func medianWithConfidenceInterval(x []float64) (low, mid, high float64) {
 	slices.Sort(x)
 	n := len(x)
-	below, tail := 0, math.Pow(0.5, float64(n)) // the chance that no more than below values are less than the median
+	// tail is the probability that at most `below` values are less than the true median.
+	below, tail := 0, math.Pow(0.5, float64(n))
 	for p := tail; ; below++ {
 		p *= float64(n-below) / float64(below+1)
 		if tail+p > 0.025 {
@@ -209,12 +209,12 @@ func medianWithin(x []float64) (low, mid, high float64) {
 	return x[below], x[n/2], x[n-1-below]
 }
 
-// lines opens connections to the leader.
-func (k *testCluster) lines(b *testing.B, n int) []net.Conn {
-	addr := k.conf[k.procLeader()].Client
-	lines, err := kvload.Dial(n, func() (net.Conn, error) { return net.Dial("tcp", addr) })
+// dialLeader opens n connections to the leader.
+func (k *testCluster) dialLeader(b *testing.B, n int) []net.Conn {
+	addr := k.conf[k.leaderProcess()].Client
+	conns, err := kvload.Dial(n, func() (net.Conn, error) { return net.Dial("tcp", addr) })
 	if err != nil {
 		b.Fatal(err)
 	}
-	return lines
+	return conns
 }

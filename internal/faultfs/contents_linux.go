@@ -11,40 +11,40 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// An unsynced is a file with bytes that are not durable.
+// A dirtyFile is the journal's record of a file with bytes that are not durable.
 //
-// mu guards the fields below it, and is held from saving the old bytes until the change is made. So undoing gens, newest
-// first, always restores the durable contents. The journal may release a record before a caller gets its lock: a caller
-// that finds it closed looks the file up again.
-type unsynced struct {
-	own bool // of the node's own programs
+// mu guards the fields below it, and is held from saving the old bytes until the change is made. So undoing gens,
+// newest first, always restores the durable contents. The journal may release a record before a caller gets its lock: a
+// caller that finds it closed looks the file up again.
+type dirtyFile struct {
+	nodeOwned bool // the file belongs to the node's programs, not to a probe
 
 	mu     sync.Mutex
-	fd     int // to read and write
+	fd     int // the backing file, open for reading and writing
 	closed bool
 	gens   []*generation
-	last   *lastWrite // for a torn write; nil if it is durable
+	last   *lastWrite // the write that a power loss can tear; nil if the last write is durable
 }
 
-// A generation is a series of changes that become durable together. It ends when an fsync begins,
-// or after [writeBackEvery].
+// A generation is a series of changes to a file that become durable together. It ends when an fsync begins, or after
+// [writeBackInterval].
 type generation struct {
-	began     time.Duration
-	size      int64 // of the file before
-	images    []image
-	sealed    bool // an fsync covers it
-	allocated bool // it changed the file's size or blocks, so even an fdatasync commits
+	began        time.Duration
+	size         int64 // size of the file before the generation's first change
+	images       []beforeImage
+	sealed       bool // an fsync has begun that covers the generation, so it takes no more changes
+	allocChanged bool // the file's size or blocks changed, so even an fdatasync commits the journal
 }
 
-// An image is what a part of a file was before; images do not overlap and are
-// in order.
-type image struct {
+// A beforeImage holds the contents of a byte range of a file before a change. The images of a generation are sorted by
+// offset and do not overlap.
+type beforeImage struct {
 	off, end int64
 	data     []byte // nil for a hole
 }
 
 // restore writes the image back.
-func (m image) restore(fd int) error {
+func (m beforeImage) restore(fd int) error {
 	if m.data != nil {
 		return writeFull(fd, m.data, m.off)
 	}
@@ -54,64 +54,68 @@ func (m image) restore(fd int) error {
 	return writeFull(fd, make([]byte, m.end-m.off), m.off)
 }
 
-// longestImage bounds a read that does not look for holes. A store may truncate a large preallocated log at each start.
-const longestImage = 1 << 20
+// maxDenseImageSize is the size of the largest range that is read without looking for holes. A store may truncate a
+// large preallocated log at each start.
+const maxDenseImageSize = 1 << 20
 
-// readImage returns the first part of a file from off to end.
-func readImage(fd int, off, end int64) (image, error) {
-	if end-off > longestImage {
+// readImage returns an image of the range from off to end. For a large range it may return only the first hole or the
+// first run of data.
+func readImage(fd int, off, end int64) (beforeImage, error) {
+	if end-off > maxDenseImageSize {
 		// Preallocated blocks count as data while they are in the page cache.
 		_ = unix.Fadvise(fd, off, end-off, unix.FADV_DONTNEED)
 		_ = unix.Fadvise(fd, 0, 0, unix.FADV_RANDOM)
 		data, err := unix.Seek(fd, off, unix.SEEK_DATA)
 		switch {
 		case errors.Is(err, unix.ENXIO):
-			return image{off: off, end: end}, nil
+			return beforeImage{off: off, end: end}, nil
 		case err == nil && data > off:
-			return image{off: off, end: min(data, end)}, nil
+			return beforeImage{off: off, end: min(data, end)}, nil
 		}
 		if hole, err := unix.Seek(fd, off, unix.SEEK_HOLE); err == nil && hole > off {
 			end = min(hole, end)
 		}
 	}
-	m := image{off, end, make([]byte, end-off)}
+	m := beforeImage{off, end, make([]byte, end-off)}
 	_, err := readFull(fd, m.data, off)
 	return m, err
 }
 
+// A lastWrite records the latest write to a file, so that a power loss can tear it.
 type lastWrite struct {
 	gen      *generation
 	off, end int64
-	before   []byte // from off on, as far as the file went
-	size     int64  // of the file without this write
+	before   []byte // the overwritten bytes, from off up to end or the former end of the file
+	size     int64  // size of the file without this write
 }
 
-// A change alters the bytes of a file from off to end, and perhaps its size.
+// A change describes a modification of a file's bytes from off to end, and perhaps of its size.
 type change struct {
-	ino      uint64
-	path     string // by which the file can be opened
-	own      bool
-	off, end int64 // a negative end is the file's
-	write    bool  // a write can be torn; a truncate or fallocate cannot
-	durable  bool  // at once, with the file's earlier changes
+	ino       uint64
+	path      string // a path by which the file can be opened
+	nodeOwned bool
+	off, end  int64 // a negative end means the end of the file
+	isWrite   bool  // true for a write, which can be torn; false for truncate and fallocate
+	durable   bool  // the change is durable at once, together with the file's earlier changes
 }
 
 const (
-	sector = 512
-	block  = 4096
+	sectorSize = 512
+	blockSize  = 4096
 )
 
-// change lets f make a change. For a write, f returns how many bytes it wrote.
-func (j *journal) change(c change, f func() (int, error)) (int, error) {
-	j.tick()
-	u, err := j.file(c)
+// applyChange saves the bytes that c will overwrite, and calls f to make the change. For a write, f returns how many
+// bytes it wrote.
+func (j *journal) applyChange(c change, f func() (int, error)) (int, error) {
+	j.expireIfDue()
+	u, err := j.lockFile(c)
 	if err != nil {
 		return 0, fmt.Errorf("journal the old contents: %w", err)
 	}
 	defer u.mu.Unlock()
 	if c.durable {
-		j.durable.Add(1)
-		j.drop(u, len(u.gens))
+		j.durableEvents.Add(1)
+		j.dropGenerations(u, len(u.gens))
 		return f()
 	}
 	var st unix.Stat_t
@@ -121,23 +125,23 @@ func (j *journal) change(c change, f func() (int, error)) (int, error) {
 	if c.end < 0 {
 		c.end = st.Size
 	}
-	if u.own && j.held.Load() > mostHeld {
+	if u.nodeOwned && j.imageBytes.Load() > maxImageBytes {
 		n, err := j.writeBack(u)
 		if err != nil {
 			return 0, err
 		}
-		j.written.Add(uint64(n))
+		j.writtenBackBytes.Add(uint64(n))
 	}
-	g := u.current(time.Since(j.epoch), st.Size)
-	g.allocated = g.allocated || !c.write || c.end > st.Size
+	g := u.currentGeneration(time.Since(j.epoch), st.Size)
+	g.allocChanged = g.allocChanged || !c.isWrite || c.end > st.Size
 	held, err := g.save(u.fd, c.off, min(c.end, st.Size, g.size))
-	j.held.Add(held)
+	j.imageBytes.Add(held)
 	switch {
 	case err != nil:
 		return 0, err
-	case !j.torn:
+	case !j.tracksTornWrites:
 		return f()
-	case !c.write:
+	case !c.isWrite:
 		return u.resize(c, f)
 	}
 	before := make([]byte, max(min(c.end, st.Size)-c.off, 0))
@@ -151,8 +155,8 @@ func (j *journal) change(c change, f func() (int, error)) (int, error) {
 	return n, err
 }
 
-// file returns the record of a file, locked.
-func (j *journal) file(c change) (*unsynced, error) {
+// lockFile returns the locked record of the file that c changes, and creates the record if there is none.
+func (j *journal) lockFile(c change) (*dirtyFile, error) {
 	for {
 		j.mu.Lock()
 		u := j.files[c.ino]
@@ -162,7 +166,7 @@ func (j *journal) file(c change) (*unsynced, error) {
 				j.mu.Unlock()
 				return nil, err
 			}
-			u = &unsynced{fd: fd, own: c.own}
+			u = &dirtyFile{fd: fd, nodeOwned: c.nodeOwned}
 			j.files[c.ino] = u
 		}
 		j.mu.Unlock()
@@ -174,35 +178,36 @@ func (j *journal) file(c change) (*unsynced, error) {
 	}
 }
 
-// release forgets a file. The caller holds j and the file.
-func (j *journal) release(ino uint64, u *unsynced) {
-	j.drop(u, len(u.gens))
+// release closes and removes the record of a file. The caller holds j.mu and u.mu.
+func (j *journal) release(ino uint64, u *dirtyFile) {
+	j.dropGenerations(u, len(u.gens))
 	u.closed = true
 	unix.Close(u.fd)
 	delete(j.files, ino)
 }
 
-// writeBack makes a file durable and returns the bytes that this frees. The caller holds the file.
-func (j *journal) writeBack(u *unsynced) (freed int64, err error) {
+// writeBack makes a file durable and returns how many bytes of before-images that frees. The caller holds u.mu.
+func (j *journal) writeBack(u *dirtyFile) (freed int64, err error) {
 	if len(u.gens) == 0 {
 		return 0, nil
 	}
 	if err := j.flush(u); err != nil {
 		return 0, err
 	}
-	return j.drop(u, len(u.gens)), nil
+	return j.dropGenerations(u, len(u.gens)), nil
 }
 
-// flush syncs a backing file.
-func (j *journal) flush(u *unsynced) error {
+// flush syncs a backing file, unless the server is lean.
+func (j *journal) flush(u *dirtyFile) error {
 	if j.lean {
 		return nil
 	}
 	return unix.Fdatasync(u.fd)
 }
 
-// drop forgets the oldest n generations and returns their bytes. The caller holds the file.
-func (j *journal) drop(u *unsynced, n int) (freed int64) {
+// dropGenerations discards a file's oldest n generations, which makes them durable, and returns the number of bytes
+// freed. The caller holds u.mu.
+func (j *journal) dropGenerations(u *dirtyFile, n int) (freed int64) {
 	for _, g := range u.gens[:n] {
 		for _, m := range g.images {
 			freed += int64(len(m.data))
@@ -211,22 +216,22 @@ func (j *journal) drop(u *unsynced, n int) (freed int64) {
 			u.last = nil
 		}
 	}
-	if u.own && n > 0 {
-		j.durable.Add(1)
+	if u.nodeOwned && n > 0 {
+		j.durableEvents.Add(1)
 	}
-	j.held.Add(-freed)
+	j.imageBytes.Add(-freed)
 	u.gens = slices.Delete(u.gens, 0, n)
 	return freed
 }
 
-// waits is how many files of the node's own have a last write that is not durable.
-func (j *journal) waits() (n int) {
-	j.tick()
+// countTearableFiles returns how many of the node's files have a last write that is not durable.
+func (j *journal) countTearableFiles() (n int) {
+	j.expireIfDue()
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for _, u := range j.files {
 		u.mu.Lock()
-		if u.own && u.last != nil {
+		if u.nodeOwned && u.last != nil {
 			n++
 		}
 		u.mu.Unlock()
@@ -234,35 +239,36 @@ func (j *journal) waits() (n int) {
 	return n
 }
 
-// current returns the generation that a change belongs to now.
-func (u *unsynced) current(now time.Duration, size int64) *generation {
+// currentGeneration returns the generation that a new change belongs to, and starts a generation if necessary.
+func (u *dirtyFile) currentGeneration(now time.Duration, size int64) *generation {
 	n := len(u.gens)
 	// A probe's generations never expire, so they end only with an fsync.
-	if n == 0 || u.gens[n-1].sealed || u.own && now-u.gens[n-1].began >= writeBackEvery {
+	if n == 0 || u.gens[n-1].sealed || u.nodeOwned && now-u.gens[n-1].began >= writeBackInterval {
 		u.gens = append(u.gens, &generation{began: now, size: size})
 	}
 	return u.gens[len(u.gens)-1]
 }
 
-// seal ends the newest generation for an fsync and returns it; nil if the file is durable.
-func (u *unsynced) seal() (newest *generation, allocated bool) {
+// seal ends the newest generation for an fsync and returns it, or nil if the file is durable. allocated reports whether
+// any generation changed the file's size or blocks.
+func (u *dirtyFile) seal() (newest *generation, allocated bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for _, g := range u.gens {
-		g.sealed, newest, allocated = true, g, allocated || g.allocated
+		g.sealed, newest, allocated = true, g, allocated || g.allocChanged
 	}
 	return newest, allocated
 }
 
-// nameless reports whether the file is in no directory, not even the Trash.
-func (u *unsynced) nameless() bool {
+// isUnlinked reports whether the file is in no directory, not even the Trash.
+func (u *dirtyFile) isUnlinked() bool {
 	var st unix.Stat_t
 	return unix.Fstat(u.fd, &st) == nil && st.Nlink == 0
 }
 
-// resize lets f truncate or allocate. That survives a torn write, so the last write can still be
-// torn only if f leaves its bytes alone, and then not by cutting the file below its new size.
-func (u *unsynced) resize(c change, f func() (int, error)) (int, error) {
+// resize calls f to truncate the file or allocate space in it. Such a change survives a torn write. So the last write
+// can still be torn only if f leaves its bytes alone, and tearing it must not shrink the file below the new size.
+func (u *dirtyFile) resize(c change, f func() (int, error)) (int, error) {
 	n, err := f()
 	var st unix.Stat_t
 	switch w := u.last; {
@@ -275,8 +281,8 @@ func (u *unsynced) resize(c change, f func() (int, error)) (int, error) {
 	return n, err
 }
 
-// lose takes all generations back.
-func (u *unsynced) lose() (lost int64, err error) {
+// undoAll rolls back all generations and returns the number of bytes lost.
+func (u *dirtyFile) undoAll() (lost int64, err error) {
 	var st unix.Stat_t
 	if err := unix.Fstat(u.fd, &st); err != nil {
 		return 0, err
@@ -295,29 +301,30 @@ func (u *unsynced) lose() (lost int64, err error) {
 	return lost + max(st.Size-u.gens[0].size, 0), nil
 }
 
-// tear takes back the end of the last write: a share of it survives, up to a sector's boundary.
-func (u *unsynced) tear(share float64) (lost int64, err error) {
+// tear rolls back the end of the last write. The given share of the write survives, rounded down to a sector boundary.
+func (u *dirtyFile) tear(share float64) (lost int64, err error) {
 	w := u.last
-	cut := max((w.off+int64(share*float64(w.end-w.off)))/sector*sector, w.off)
+	cut := max((w.off+int64(share*float64(w.end-w.off)))/sectorSize*sectorSize, w.off)
 	size := w.size
 	if cut > w.off {
 		size = max(size, cut)
 	}
-	old := make([]byte, w.end-w.off) // zeros beyond the file's former end
+	old := make([]byte, w.end-w.off) // bytes past the file's former end stay zero
 	copy(old, w.before)
 	return w.end - cut, errors.Join(writeFull(u.fd, old[cut-w.off:], cut), unix.Ftruncate(u.fd, size))
 }
 
-// save keeps what is from off to end, as far as it is not kept yet.
+// save stores before-images for the parts of the range from off to end that have none yet. It returns the number of
+// bytes that it copied into memory.
 func (g *generation) save(fd int, off, end int64) (held int64, err error) {
 	for off < end {
-		i, _ := slices.BinarySearchFunc(g.images, off, func(m image, off int64) int {
+		i, _ := slices.BinarySearchFunc(g.images, off, func(m beforeImage, off int64) int {
 			if m.end <= off {
 				return -1
 			}
 			return 1
 		})
-		// images[i] is the first that ends after off.
+		// images[i] is the first image that ends after off.
 		to := end
 		if i < len(g.images) {
 			if g.images[i].off <= off {
@@ -330,7 +337,7 @@ func (g *generation) save(fd int, off, end int64) (held int64, err error) {
 		if err != nil {
 			return held, err
 		}
-		g.allocated = g.allocated || m.data == nil || hasHole(m.data, off)
+		g.allocChanged = g.allocChanged || m.data == nil || hasHole(m.data, off)
 		g.images = slices.Insert(g.images, i, m)
 		held += int64(len(m.data))
 		off = m.end
@@ -338,11 +345,11 @@ func (g *generation) save(fd int, off, end int64) (held int64, err error) {
 	return held, nil
 }
 
-// hasHole reports whether data from an offset has only zeros in one of its blocks. Such a block
+// hasHole reports whether data, which starts at the file offset off, has only zeros in one of its blocks. Such a block
 // may be a hole or preallocated, and writing to it then changes the file's extents.
 func hasHole(data []byte, off int64) bool {
 	for len(data) > 0 {
-		n := min(block-int(off%block), len(data))
+		n := min(blockSize-int(off%blockSize), len(data))
 		if len(bytes.TrimLeft(data[:n], "\x00")) == 0 {
 			return true
 		}
@@ -361,7 +368,7 @@ func readFull(fd int, b []byte, off int64) (n int, err error) {
 		if err != nil {
 			return n, err
 		}
-		if m == 0 { // a hole's end
+		if m == 0 { // end of file
 			return n, nil
 		}
 		n += m

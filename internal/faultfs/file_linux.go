@@ -12,49 +12,48 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A file is an open file.
+// A file is the FUSE handle of an open file.
 type file struct {
-	*fs.LoopbackFile // Lseek, Getattr, Setattr; locks are not asked for
+	*fs.LoopbackFile // provides Lseek, Getattr and Setattr; the kernel sends no lock requests
 	n                *node
 	fd               int // valid until Release, which the kernel sends after the last operation
-	passes           bool
-	direct           bool // past the kernel's cache
-	own              bool // it is of the node's own programs, not of a probe
-	script           bool // a shell opened it; see byScript
+	passthrough      bool
+	direct           bool // opened with O_DIRECT, which bypasses the kernel's page cache
+	nodeOwned        bool // the file belongs to the node's programs, not to a probe
+	openedByShell    bool // a shell opened the file during provisioning; see isShellWrite
 	exempt           Parts
-	opened           string // its path then
+	openedPath       string // the file's path when it was opened
 
-	mu    sync.Mutex
-	ahead failedRead
-	calls map[uint32]syscallID // the last one of each thread
+	mu             sync.Mutex
+	lastFailedRead failedRead
+	calls          map[uint32]syscallID // the latest system call of each thread, by thread ID
 }
 
-// A failedRead is one that failed by the rules of an engine. A program's read that the
-// kernel's cache does not have comes here as reading ahead first. If that fails the
-// kernel keeps it to itself and asks once more, and only then the program is told: by
-// two draws a share of 30% would be one of 9%.
+// A failedRead records a read that failed because of a rule, so that the kernel's retry fails too. A read that misses
+// the page cache first arrives as readahead. If that fails, the kernel hides the error and retries once, and only the
+// retry's error reaches the program. With two independent decisions, a failure rate of 30% would become 9%.
 type failedRead struct {
 	e        *Engine
 	from, to int64
 	errno    syscall.Errno
 }
 
-// again returns the error of the read that the kernel asks for once more, 0 if it is another.
-func (h *file) again(off int64) syscall.Errno {
+// takeRetryError returns the recorded error if a read at off is the kernel's retry of a failed read, and 0 otherwise.
+func (h *file) takeRetryError(off int64) syscall.Errno {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	f := h.ahead
+	f := h.lastFailedRead
 	if f.errno == 0 || off < f.from || off >= f.to || f.e != h.n.s.engine.Load() {
 		return 0
 	}
-	h.ahead = failedRead{}
+	h.lastFailedRead = failedRead{}
 	return f.errno
 }
 
-func (h *file) failed(f failedRead) {
+func (h *file) recordFailedRead(f failedRead) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.ahead = f
+	h.lastFailedRead = f
 }
 
 var (
@@ -69,13 +68,14 @@ var (
 	_ fs.FilePassthroughFder = (*file)(nil)
 )
 
-// file makes a handle of f, which is named by its path below the root: a node that is being created has none yet.
-func (n *node) file(f *os.File) *file {
-	h := &file{LoopbackFile: fs.NewLoopbackFileFromOS(f), n: n, fd: int(f.Fd()), own: ofNode(f.Name())}
-	h.exempt = exemptions(f.Name())
-	h.opened = f.Name()
+// newFile returns a handle for f. The name of f must be its path below the root, because a node that is being created
+// has no path yet.
+func (n *node) newFile(f *os.File) *file {
+	h := &file{LoopbackFile: fs.NewLoopbackFileFromOS(f), n: n, fd: int(f.Fd()), nodeOwned: isNodeFile(f.Name())}
+	h.exempt = exemptVolumeParts(f.Name())
+	h.openedPath = f.Name()
 	n.mu.Lock()
-	n.open = append(n.open, h)
+	n.openFiles = append(n.openFiles, h)
 	n.mu.Unlock()
 	return h
 }
@@ -84,31 +84,31 @@ func (h *file) PassthroughFd() (int, bool) {
 	if !h.n.s.opt.Passthrough || h.n.s.armed.Load() {
 		return -1, false
 	}
-	if !h.passes {
-		h.passes = true
+	if !h.passthrough {
+		h.passthrough = true
 		h.n.s.passthrough.Add(1)
 	}
 	return h.fd, true
 }
 
 func (h *file) Read(ctx context.Context, buf []byte, off int64) (res fuse.ReadResult, errno syscall.Errno) {
-	if errno := h.again(off); errno != 0 {
+	if errno := h.takeRetryError(off); errno != 0 {
 		return nil, errno
 	}
 	e := h.n.s.engine.Load()
 	begun := false
-	errno = h.n.s.transfer(ctx, h.call(ctx, Read, len(buf)), func(d Decision) (int, syscall.Errno) {
+	errno = h.n.s.handleCall(ctx, h.newCall(ctx, Read, len(buf)), func(d Decision) (int, syscall.Errno) {
 		begun = true
-		// Into a buffer, not by splice, which would happen after we return and count.
+		// Read into a buffer. A splice would happen only after this handler has returned and been counted.
 		n, err := unix.Pread(h.fd, buf, off)
 		if err != nil {
 			return 0, fs.ToErrno(err)
 		}
-		res = fuse.ReadResultData(flipped(buf[:n], d.Flip))
+		res = fuse.ReadResultData(flipBits(buf[:n], d.Flip))
 		return n, 0
 	})
-	if errno != 0 && errno != syscall.EINTR && !begun && !h.direct { // EINTR: its caller was killed
-		h.failed(failedRead{e, off, off + int64(len(buf)), errno})
+	if errno != 0 && errno != syscall.EINTR && !begun && !h.direct { // EINTR means that the caller was killed
+		h.recordFailedRead(failedRead{e, off, off + int64(len(buf)), errno})
 	}
 	return res, errno
 }
@@ -126,15 +126,15 @@ func (h *file) Writev(ctx context.Context, data [][]byte, off int64) (uint32, sy
 }
 
 func (h *file) write(ctx context.Context, off int64, bytes int, f func() (int, error)) (n uint32, errno syscall.Errno) {
-	call := h.call(ctx, Write, bytes)
-	errno = h.n.s.transfer(ctx, call, func(Decision) (int, syscall.Errno) {
-		if errno := h.n.s.grow(call, h.fd, off+int64(bytes)); errno != 0 {
+	call := h.newCall(ctx, Write, bytes)
+	errno = h.n.s.handleCall(ctx, call, func(Decision) (int, syscall.Errno) {
+		if errno := h.n.s.reserveSpace(call, h.fd, off+int64(bytes)); errno != 0 {
 			return 0, errno
 		}
 		var w int
 		var err error
 		if j := h.n.s.journal; j != nil {
-			w, err = j.change(h.change(off, off+int64(bytes), true), f)
+			w, err = j.applyChange(h.newChange(off, off+int64(bytes), true), f)
 		} else {
 			w, err = f()
 		}
@@ -144,22 +144,23 @@ func (h *file) write(ctx context.Context, off int64, bytes int, f func() (int, e
 	return n, errno
 }
 
-func (h *file) change(off, end int64, write bool) change {
-	durable := h.script && h.n.s.provisioning.Load() || h.n.s.provisions(h.opened)
-	return change{ino: h.n.ino(), path: procFD(h.fd), own: h.own, durable: durable, off: off, end: end, write: write}
+func (h *file) newChange(off, end int64, write bool) change {
+	durable := h.openedByShell && h.n.s.provisioning.Load() || h.n.s.isLayerProvisioning(h.openedPath)
+	return change{ino: h.n.ino(), path: procFD(h.fd), nodeOwned: h.nodeOwned, durable: durable, off: off, end: end, isWrite: write}
 }
 
-// grow takes what a file needs to have a size from what is free.
-func (s *Server) grow(call Call, fd int, size int64) syscall.Errno {
+// reserveSpace deducts from the simulated free space what a file needs to grow to size. It returns ENOSPC if there is
+// not enough.
+func (s *Server) reserveSpace(call Call, fd int, size int64) syscall.Errno {
 	e := s.engine.Load()
-	if !e.anyFor(call, func(e *Engine) bool { return e.full != nil }) {
+	if !e.anyEngineFor(call, func(e *Engine) bool { return e.spaceLimits != nil }) {
 		return 0
 	}
 	var st unix.Stat_t
 	if err := unix.Fstat(fd, &st); err != nil {
 		return fs.ToErrno(err)
 	}
-	if more := size - st.Size; more > 0 && e.anyFor(call, func(e *Engine) bool { return !e.Take(more) }) {
+	if more := size - st.Size; more > 0 && e.anyEngineFor(call, func(e *Engine) bool { return !e.Take(more) }) {
 		return syscall.ENOSPC
 	}
 	return 0
@@ -168,7 +169,7 @@ func (s *Server) grow(call Call, fd int, size int64) syscall.Errno {
 func (h *file) Fsync(ctx context.Context, flags uint32) syscall.Errno {
 	dataOnly := flags&1 != 0 // FUSE_FSYNC_FDATASYNC; go-fuse's own loopback ignores it
 	h.n.endCall(ctx)
-	return h.n.sync(ctx, h.own, h.exempt, dataOnly, func() syscall.Errno {
+	return h.n.sync(ctx, h.nodeOwned, h.exempt, dataOnly, func() syscall.Errno {
 		if dataOnly {
 			return fs.ToErrno(unix.Fdatasync(h.fd))
 		}
@@ -176,10 +177,10 @@ func (h *file) Fsync(ctx context.Context, flags uint32) syscall.Errno {
 	})
 }
 
-// sync lets f make the node durable.
+// sync runs an fsync of the node through the rules and the journal. f syncs the backing file.
 func (n *node) sync(ctx context.Context, own bool, exempt Parts, dataOnly bool, f func() syscall.Errno) syscall.Errno {
 	call := Call{Op: Fsync, Name: "fsync", File: n.s.pathOf(n), Own: own, exempt: exempt}
-	return n.s.transfer(ctx, call, func(Decision) (int, syscall.Errno) {
+	return n.s.handleCall(ctx, call, func(Decision) (int, syscall.Errno) {
 		if j := n.s.journal; j != nil {
 			return 0, j.sync(n.ino(), own, dataOnly, func(dirty bool) syscall.Errno { return n.s.flush(dirty, f) })
 		}
@@ -187,29 +188,29 @@ func (n *node) sync(ctx context.Context, own bool, exempt Parts, dataOnly bool, 
 	})
 }
 
-// Flush is not needed, and after the first ENOSYS not asked for: it comes with
-// every close(2) and has nothing to say where data is written through.
+// Flush returns ENOSYS, after which the kernel stops sending the request. It would come with every close(2), and has
+// nothing to do because writes are not buffered.
 func (h *file) Flush(context.Context) syscall.Errno { return syscall.ENOSYS }
 
 func (h *file) Allocate(ctx context.Context, off, size uint64, mode uint32) syscall.Errno {
-	call := Call{Op: Meta, Name: "fallocate", File: h.n.s.pathOf(h.n), Own: h.own}
-	return h.n.s.do(ctx, call, func() (int, syscall.Errno) {
+	call := Call{Op: Meta, Name: "fallocate", File: h.n.s.pathOf(h.n), Own: h.nodeOwned}
+	return h.n.s.handleMetadataCall(ctx, call, func() (int, syscall.Errno) {
 		if mode == 0 || mode == unix.FALLOC_FL_KEEP_SIZE {
-			if errno := h.n.s.grow(call, h.fd, int64(off+size)); errno != 0 {
+			if errno := h.n.s.reserveSpace(call, h.fd, int64(off+size)); errno != 0 {
 				return 0, errno
 			}
 		}
 		allocate := func() (int, error) { return 0, unix.Fallocate(h.fd, mode, int64(off), int64(size)) }
 		if j := h.n.s.journal; j != nil {
-			c := h.change(int64(off), int64(off+size), false)
+			c := h.newChange(int64(off), int64(off+size), false)
 			switch {
-			case mode&^unix.FALLOC_FL_KEEP_SIZE == 0: // no byte changes
+			case mode&^unix.FALLOC_FL_KEEP_SIZE == 0: // this mode changes no bytes
 				c.off = 0
 				c.end = 0
 			case mode&(unix.FALLOC_FL_COLLAPSE_RANGE|unix.FALLOC_FL_INSERT_RANGE) != 0:
 				c.end = -1
 			}
-			_, err := j.change(c, allocate)
+			_, err := j.applyChange(c, allocate)
 			return 0, fsErrno(err)
 		}
 		_, err := allocate()
@@ -217,22 +218,22 @@ func (h *file) Allocate(ctx context.Context, off, size uint64, mode uint32) sysc
 	})
 }
 
-// Ioctl is not offered: it would be done with our rights, not the caller's.
+// Ioctl is not supported, because it would run with the server's privileges, not the caller's.
 func (h *file) Ioctl(context.Context, uint32, uint64, []byte, []byte) (int32, syscall.Errno) {
 	return 0, syscall.ENOTTY
 }
 
 func (h *file) Release(ctx context.Context) syscall.Errno {
 	h.n.mu.Lock()
-	h.n.open = slices.DeleteFunc(h.n.open, func(o *file) bool { return o == h })
+	h.n.openFiles = slices.DeleteFunc(h.n.openFiles, func(o *file) bool { return o == h })
 	h.n.mu.Unlock()
-	if h.passes {
+	if h.passthrough {
 		h.n.s.passthrough.Add(-1)
 	}
 	return h.LoopbackFile.Release(ctx)
 }
 
-// dirStream is what go-fuse's loopback directory can do.
+// dirStream is the set of interfaces that go-fuse's loopback directory handle implements.
 type dirStream interface {
 	fs.FileReaddirenter
 	fs.FileSeekdirer
@@ -247,8 +248,8 @@ type dir struct {
 }
 
 func (d *dir) Fsyncdir(ctx context.Context, flags uint32) syscall.Errno {
-	path := d.n.below("")
-	return d.n.sync(ctx, ofNode(path), exemptions(path), false, func() syscall.Errno {
+	path := d.n.childPath("")
+	return d.n.sync(ctx, isNodeFile(path), exemptVolumeParts(path), false, func() syscall.Errno {
 		return d.dirStream.Fsyncdir(ctx, flags)
 	})
 }
@@ -262,7 +263,7 @@ func (d *dir) Readdirent(ctx context.Context) (*fuse.DirEntry, syscall.Errno) {
 		if errno != 0 || e == nil || !d.n.IsRoot() {
 			return e, errno
 		}
-		if e.Name != Trash && (ofNode(e.Name) || caller == nil || caller.Uid == 0) {
+		if e.Name != Trash && (isNodeFile(e.Name) || caller == nil || caller.Uid == 0) {
 			return e, 0
 		}
 	}

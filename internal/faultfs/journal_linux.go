@@ -17,55 +17,55 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A journal records what is not durable yet, and how to take it back.
+// A journal records the changes that are not durable yet, and how to roll them back.
 //
-// A file's bytes and size are durable when an fsync or fdatasync of the file that began after
-// the change has returned, or when the kernel would have written them back (contents_linux.go).
+// A file's bytes and size are durable when an fsync or fdatasync of the file that began after the change has returned,
+// or when the kernel would have written them back (contents_linux.go).
 //
-// Names (create, link, unlink, rename, mkdir, rmdir) follow the journals of ext4 and xfs: a
-// commit makes all earlier changes durable, in every directory. An fsync commits if its file or
-// directory has changed; an fdatasync that covers only overwrites does not. A timer commits, too.
-// A strict journal can also lose names as POSIX allows (names_linux.go).
+// In the default model, names (create, link, unlink, rename, mkdir, rmdir) follow the journals of ext4 and xfs: a
+// commit makes all earlier changes durable, in every directory. An fsync commits if its file or directory has changed;
+// an fdatasync that covers only overwrites does not. A timer commits, too. The strict model can also lose names as
+// POSIX allows (names_linux.go).
 //
-// Modes, owners and times are never taken back. The names of probes are always durable, and a
-// probe's fsync covers only the probe's own bytes: measuring must not change what a node loses.
+// Modes, owners and times are never rolled back. The names of probe files are always durable, and a probe's fsync
+// covers only the probe's own bytes: measuring must not change what a node loses.
 type journal struct {
-	root   int // backing directory
-	torn   bool
-	strict bool
-	zeros  bool // the power loss in progress shortens no file
-	lean   bool // see [Options.Lean]
-	epoch  time.Time
+	root             int // descriptor of the backing directory
+	tracksTornWrites bool
+	strict           bool
+	zeroFill         bool // the power loss in progress keeps file sizes, so lost appends read as zeros
+	lean             bool // see [Options.Lean]
+	epoch            time.Time
 
-	aged    atomic.Int64  // when age last ran, since epoch
-	held    atomic.Int64  // bytes of all before-images
-	durable atomic.Uint64 // counts the times that changes of the node became durable
-	written atomic.Uint64 // bytes made durable to stay within a bound
+	lastExpiry       atomic.Int64  // when expire last ran, in nanoseconds since epoch
+	imageBytes       atomic.Int64  // total size of the before-images in memory
+	durableEvents    atomic.Uint64 // incremented whenever changes of the node become durable
+	writtenBackBytes atomic.Uint64 // bytes made durable early to keep the journal within its bounds
 
-	mu        sync.Mutex // of the fields below; taken before a file's
-	names     []*naming  // in order
-	seq       uint64     // of the latest change of metadata
-	committed uint64     // changes up to this one are durable in the default model
-	asides    uint64
-	trashed   int64                // bytes in the Trash
-	touched   map[uint64]uint64    // by inode: the latest change of its names, if that is not committed
-	stamped   map[uint64]uint64    // the same for its mode, owner and times, which an fdatasync ignores
-	files     map[uint64]*unsynced // by inode
+	mu            sync.Mutex    // guards the fields below; acquired before dirtyFile.mu
+	nameChanges   []*nameChange // name changes that can still be rolled back, oldest first
+	seq           uint64        // sequence number of the latest metadata change
+	committedSeq  uint64        // changes up to this sequence number are durable in the default model
+	lastTrashID   uint64
+	trashBytes    int64                 // total size of the files in the Trash
+	nameChangeSeq map[uint64]uint64     // by inode: sequence number of its latest uncommitted name change
+	attrChangeSeq map[uint64]uint64     // like nameChangeSeq, for mode, owner and times, which an fdatasync ignores
+	files         map[uint64]*dirtyFile // files with unsynced changes, by inode
 }
 
-// Linux makes changes durable without an fsync, too. These are its defaults.
+// Linux also makes changes durable without an fsync. These are its default timings.
 const (
-	commitAfter    = 30 * time.Second // xfs and btrfs; ext4 commits after 5 s
-	expireAfter    = 30 * time.Second // vm.dirty_expire_centisecs
-	writeBackEvery = 5 * time.Second  // vm.dirty_writeback_centisecs
+	commitAfter       = 30 * time.Second // as on xfs and btrfs; ext4 commits after 5 s
+	expireAfter       = 30 * time.Second // vm.dirty_expire_centisecs
+	writeBackInterval = 5 * time.Second  // vm.dirty_writeback_centisecs
 )
 
-// Bounds of a journal. What is beyond them is made durable, as by a kernel that is short of
-// memory; [Loss.WrittenBack] counts the bytes.
+// Size limits of a journal. Changes beyond them are made durable, as by a kernel that is short of memory;
+// [Loss.WrittenBack] counts the bytes.
 const (
-	mostHeld    = 128 << 20 // before-images, in memory
-	mostTrashed = 1 << 30   // removed files that only the strict model would bring back
-	mostNames   = 1 << 14   // changes that only the strict model would take back
+	maxImageBytes  = 128 << 20 // before-images held in memory
+	maxTrashBytes  = 1 << 30   // removed files that only the strict model would restore
+	maxNameChanges = 1 << 14   // name changes that only the strict model would roll back
 )
 
 // A Loss summarises what a power loss discarded.
@@ -89,8 +89,8 @@ type Loss struct {
 
 func newJournal(root int, k Keep) (*journal, error) {
 	j := &journal{
-		root: root, torn: k.Torn, strict: k.Names, epoch: time.Now(),
-		touched: map[uint64]uint64{}, stamped: map[uint64]uint64{}, files: map[uint64]*unsynced{},
+		root: root, tracksTornWrites: k.Torn, strict: k.Names, epoch: time.Now(),
+		nameChangeSeq: map[uint64]uint64{}, attrChangeSeq: map[uint64]uint64{}, files: map[uint64]*dirtyFile{},
 	}
 	if err := os.RemoveAll(j.path(Trash)); err != nil {
 		return nil, err
@@ -101,33 +101,34 @@ func newJournal(root int, k Keep) (*journal, error) {
 	return j, nil
 }
 
-// keep keeps more from now on.
-func (j *journal) keep(k Keep) {
+// enable adds support for the kinds of power loss in k, from now on.
+func (j *journal) enable(k Keep) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.torn = j.torn || k.Torn
+	j.tracksTornWrites = j.tracksTornWrites || k.Torn
 	j.strict = j.strict || k.Names
 }
 
-// sync lets f make a file or directory durable. A probe's sync (not own) commits no names.
+// sync calls f to sync a file or directory, and then marks the changes that this covers as durable. own is false for a
+// probe's sync, which commits no names.
 func (j *journal) sync(ino uint64, own, dataOnly bool, f func(dirty bool) syscall.Errno) syscall.Errno {
 	j.mu.Lock()
 	u := j.files[ino]
 	seq := j.seq
-	commits := j.touched[ino] > j.committed || !dataOnly && j.stamped[ino] > j.committed
+	commits := j.nameChangeSeq[ino] > j.committedSeq || !dataOnly && j.attrChangeSeq[ino] > j.committedSeq
 	j.mu.Unlock()
-	var upTo *generation // the newest that f covers
+	var upTo *generation // the newest generation that f covers
 	if u != nil {
 		var allocated bool
 		upTo, allocated = u.seal()
 		commits = commits || allocated || upTo != nil && !dataOnly // a write changes the file's mtime
 	}
 	if errno := f(upTo != nil || commits); errno != 0 {
-		return errno // what it covers stays as it was: not durable
+		return errno // the sync failed, so its changes are still not durable
 	}
 	if upTo != nil {
 		u.mu.Lock()
-		j.drop(u, slices.Index(u.gens, upTo)+1)
+		j.dropGenerations(u, slices.Index(u.gens, upTo)+1)
 		u.mu.Unlock()
 	}
 	if !own {
@@ -138,12 +139,12 @@ func (j *journal) sync(ino uint64, own, dataOnly bool, f func(dirty bool) syscal
 	if commits {
 		j.commit(seq)
 	}
-	if dataOnly && (commits || upTo != nil) { // the file's times may still wait for a commit
+	if dataOnly && (commits || upTo != nil) { // after an fdatasync, the file's times may still be uncommitted
 		j.seq++
-		j.stamped[ino] = j.seq
+		j.attrChangeSeq[ino] = j.seq
 	}
 	if j.strict && u == nil {
-		j.syncedDir(ino, seq)
+		j.applyDirSync(ino, seq)
 	}
 	return 0
 }
@@ -155,7 +156,7 @@ func (j *journal) syncAll() error {
 	seq := j.seq
 	j.mu.Unlock()
 	for _, u := range files {
-		if !u.own {
+		if !u.nodeOwned {
 			continue
 		}
 		u.mu.Lock()
@@ -168,85 +169,87 @@ func (j *journal) syncAll() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.commit(seq)
-	j.settle(seq)
+	j.makeNamesDurable(seq)
 	return nil
 }
 
-// stamp notes a change of an inode's mode, owner or times: its next fsync commits.
-func (j *journal) stamp(ino uint64) {
+// recordAttrChange records a change of an inode's mode, owner or times, so that its next fsync commits.
+func (j *journal) recordAttrChange(ino uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.durable.Add(1) // it is never taken back
+	j.durableEvents.Add(1) // attribute changes are never rolled back
 	j.seq++
-	j.stamped[ino] = j.seq
+	j.attrChangeSeq[ino] = j.seq
 }
 
-// commit makes the changes up to seq durable in the default model. The caller holds j.
+// commit makes the changes up to seq durable in the default model. The caller holds j.mu.
 func (j *journal) commit(seq uint64) {
-	if seq <= j.committed {
+	if seq <= j.committedSeq {
 		return
 	}
-	j.committed = seq
-	j.durable.Add(1)
+	j.committedSeq = seq
+	j.durableEvents.Add(1)
 	done := func(_, at uint64) bool { return at <= seq }
-	maps.DeleteFunc(j.touched, done)
-	maps.DeleteFunc(j.stamped, done)
+	maps.DeleteFunc(j.nameChangeSeq, done)
+	maps.DeleteFunc(j.attrChangeSeq, done)
 	if !j.strict {
-		j.settle(seq)
+		j.makeNamesDurable(seq)
 	}
 }
 
-// tick ages the journal once a second, so that it stays small.
-func (j *journal) tick() {
+// expireIfDue calls expire at most once a second, so that the journal stays small.
+func (j *journal) expireIfDue() {
 	now := int64(time.Since(j.epoch))
-	last := j.aged.Load()
-	if now-last > int64(time.Second) && j.aged.CompareAndSwap(last, now) {
-		j.age()
+	last := j.lastExpiry.Load()
+	if now-last > int64(time.Second) && j.lastExpiry.CompareAndSwap(last, now) {
+		j.expire()
 	}
 }
 
-// age makes durable what Linux would have written by now, and closes files with nothing to lose.
-func (j *journal) age() {
+// expire marks as durable the changes that Linux would have written back by now, and closes the files that have no
+// unsynced changes left.
+func (j *journal) expire() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	now := time.Since(j.epoch)
-	for _, o := range slices.Backward(j.names) {
+	for _, o := range slices.Backward(j.nameChanges) {
 		if now-o.at >= commitAfter {
 			j.commit(o.seq)
 			break
 		}
 	}
-	for (len(j.names) > mostNames || j.trashed > mostTrashed) && j.names[0].seq <= j.committed {
-		j.written.Add(uint64(j.names[0].bytes))
-		j.settle(j.names[0].seq)
+	for (len(j.nameChanges) > maxNameChanges || j.trashBytes > maxTrashBytes) && j.nameChanges[0].seq <= j.committedSeq {
+		j.writtenBackBytes.Add(uint64(j.nameChanges[0].trashBytes))
+		j.makeNamesDurable(j.nameChanges[0].seq)
 	}
 	for ino, u := range j.files {
 		u.mu.Lock()
-		// A probe verifies the fault by bytes that it never syncs, however long the fault takes to start.
-		for u.own && len(u.gens) > 0 && now-u.gens[0].began >= expireAfter+writeBackEvery {
-			j.drop(u, 1)
+		// A probe's bytes never expire. The probe verifies the fault with bytes that it never syncs, however long the
+		// fault takes to start.
+		for u.nodeOwned && len(u.gens) > 0 && now-u.gens[0].began >= expireAfter+writeBackInterval {
+			j.dropGenerations(u, 1)
 		}
-		if len(u.gens) == 0 || !u.own && u.nameless() {
+		if len(u.gens) == 0 || !u.nodeOwned && u.isUnlinked() {
 			j.release(ino, u)
 		}
 		u.mu.Unlock()
 	}
 }
 
-// lose takes everything back that is not durable. The files must not be in use, and the journal
-// cannot be used afterwards.
-func (j *journal) lose(strict bool) (loss Loss, err error) {
-	j.age()
+// losePower rolls back everything that is not durable. The files must not be in use, and the journal cannot be used
+// afterwards.
+func (j *journal) losePower(strict bool) (loss Loss, err error) {
+	j.expire()
 	var errs []error
 	for _, u := range j.files {
-		if len(u.gens) == 0 || u.nameless() {
+		if len(u.gens) == 0 || u.isUnlinked() {
 			continue
 		}
-		lost, err := j.rollBack(u, &loss, u.lose)
+		lost, err := j.rollBack(u, &loss, u.undoAll)
 		errs = append(errs, err)
 		loss.Files++
 		loss.Bytes += uint64(lost)
-		if lost > 0 && u.own {
+		if lost > 0 && u.nodeOwned {
 			loss.Own++
 			if name, ok := j.nameOf(u); ok {
 				loss.Unsynced = append(loss.Unsynced, name)
@@ -254,20 +257,21 @@ func (j *journal) lose(strict bool) (loss Loss, err error) {
 		}
 	}
 	slices.Sort(loss.Unsynced)
-	n := j.upTo(j.committed)
-	undone := j.names[n:]
-	loss.Default = loss.Own + len(changed(undone))
+	n := j.countUpTo(j.committedSeq)
+	undone := j.nameChanges[n:]
+	loss.Default = loss.Own + len(changedPaths(undone))
 	if strict {
-		undone, loss.StrictOnly = j.names, changed(j.names[:n])
+		undone, loss.StrictOnly = j.nameChanges, changedPaths(j.nameChanges[:n])
 	}
 	loss.Names = len(undone)
 	loss.Own += len(undone)
-	return j.end(loss, append(errs, j.undo(undone)))
+	return j.finishLoss(loss, append(errs, j.undo(undone)))
 }
 
-// tear cuts the last write of each file that is not durable to a share; everything else survives.
+// tear simulates a power loss that keeps only the given share of each file's last write, if that write is not durable.
+// Everything else survives.
 func (j *journal) tear(share float64) (loss Loss, err error) {
-	j.age()
+	j.expire()
 	var errs []error
 	for _, u := range j.files {
 		if u.last == nil {
@@ -278,17 +282,18 @@ func (j *journal) tear(share float64) (loss Loss, err error) {
 		loss.Files++
 		loss.Torn++
 		loss.Bytes += uint64(lost)
-		if u.own {
+		if u.nodeOwned {
 			loss.Own++
 		}
 	}
-	return j.end(loss, errs)
+	return j.finishLoss(loss, errs)
 }
 
-// rollBack calls undo. With j.zeros, it extends a file that undo has shortened to its former size.
-func (j *journal) rollBack(u *unsynced, loss *Loss, undo func() (int64, error)) (lost int64, err error) {
+// rollBack calls undo and syncs the file. If j.zeroFill is set and undo has shortened the file, rollBack extends it to
+// its former size.
+func (j *journal) rollBack(u *dirtyFile, loss *Loss, undo func() (int64, error)) (lost int64, err error) {
 	defer func() { err = errors.Join(err, j.flush(u)) }()
-	if !j.zeros {
+	if !j.zeroFill {
 		return undo()
 	}
 	var before, after unix.Stat_t
@@ -299,15 +304,16 @@ func (j *journal) rollBack(u *unsynced, loss *Loss, undo func() (int64, error)) 
 	if err := errors.Join(err, unix.Fstat(u.fd, &after)); err != nil || after.Size >= before.Size {
 		return lost, err
 	}
-	if name, ok := j.nameOf(u); ok && u.own {
+	if name, ok := j.nameOf(u); ok && u.nodeOwned {
 		loss.Zeroed = append(loss.Zeroed, name)
 	}
 	return lost, unix.Ftruncate(u.fd, before.Size)
 }
 
-func (j *journal) end(loss Loss, errs []error) (Loss, error) {
+// finishLoss completes the summary of a power loss, closes the journal's files and removes the Trash.
+func (j *journal) finishLoss(loss Loss, errs []error) (Loss, error) {
 	slices.Sort(loss.Zeroed)
-	loss.WrittenBack = j.written.Load()
+	loss.WrittenBack = j.writtenBackBytes.Load()
 	for _, u := range j.files {
 		unix.Close(u.fd)
 	}
@@ -315,15 +321,15 @@ func (j *journal) end(loss Loss, errs []error) (Loss, error) {
 	return loss, errors.Join(append(errs, os.RemoveAll(j.path(Trash)))...)
 }
 
-// nameOf returns the path of a file below the root; false if it was removed.
-func (j *journal) nameOf(u *unsynced) (string, bool) {
+// nameOf returns the path of a file below the root, or false if the file was removed.
+func (j *journal) nameOf(u *dirtyFile) (string, bool) {
 	root, _ := os.Readlink(procFD(j.root))
 	name, _ := os.Readlink(procFD(u.fd))
 	name, ok := strings.CutPrefix(name, root+"/")
 	return name, ok && !strings.HasPrefix(name, Trash) && !strings.HasSuffix(name, " (deleted)")
 }
 
-// path is a name below the root as this process sees it.
+// path converts a name below the root to a path that this process can open.
 func (j *journal) path(name string) string { return path.Join(procFD(j.root), name) }
 
 func procFD(fd int) string { return "/proc/self/fd/" + strconv.Itoa(fd) }

@@ -18,7 +18,7 @@ type Stats struct {
 	Panics      uint64         `json:"panics"`      // handlers that failed after a power loss
 	Unsynced    int            `json:"unsynced"`    // files of the node whose last write could be torn
 
-	// What has passed the limits of [Scoped] rules.
+	// FilteredOps and FilteredBytes count the operations and bytes that have passed through a limit in [Scoped] rules.
 	FilteredOps   uint64 `json:"filtered_ops,omitempty"`
 	FilteredBytes uint64 `json:"filtered_bytes,omitempty"`
 }
@@ -26,7 +26,7 @@ type Stats struct {
 // OpStats are the counters of one operation class.
 type OpStats struct {
 	N          uint64        `json:"n"`      // operations; during a fault, the parts of one call count once
-	Errors     uint64        `json:"errors"` // errors of the backing file system
+	Errors     uint64        `json:"errors"` // injected errors and those of the backing file system
 	Bytes      uint64        `json:"bytes"`  // bytes read or written
 	Delayed    uint64        `json:"delayed"`
 	Delay      time.Duration `json:"delay_ns"` // total injected delay, as measured
@@ -41,7 +41,7 @@ type OpStats struct {
 
 	OwnTooks Histogram `json:"own_tooks,omitempty"` // latency of the node's completed operations; only for Fsync
 
-	Total Own `json:"total,omitzero"` // Own, plus that of the earlier mounts in [Options.Earlier]
+	Total Own `json:"total,omitzero"` // Own plus the counts of earlier mounts, from [Options.Earlier]
 }
 
 // Own counts the node's own operations of a class, which shows whether a fault affected the node. It leaves out the
@@ -51,7 +51,7 @@ type Own struct {
 	Held    uint64 `json:"held,omitempty"`     // operations that hung or were delayed
 	Bound   uint64 `json:"bound,omitempty"`    // operations throttled by a limit that the node alone had reached
 	Failed  uint64 `json:"failed,omitempty"`   // operations that failed, for any reason
-	NoSpace uint64 `json:"no_space,omitempty"` // those that failed because the disk was full
+	NoSpace uint64 `json:"no_space,omitempty"` // failed operations whose cause was a full disk
 	Flipped uint64 `json:"flipped,omitempty"`  // corrupted reads
 }
 
@@ -75,7 +75,7 @@ type Bucket struct {
 	N     uint64        `json:"n"`
 }
 
-// Sub returns what was added since an earlier reading.
+// Sub returns the counts that were added since an earlier reading.
 func (h Histogram) Sub(earlier Histogram) Histogram {
 	before := map[time.Duration]uint64{}
 	for _, b := range earlier {
@@ -109,11 +109,12 @@ func (h Histogram) Quantile(q float64) time.Duration {
 	return h[len(h)-1].Below
 }
 
-// What is shorter than 1 µs is in the first bucket, longer than 18 minutes in the last.
+// Range of the histogram buckets, as powers of two in nanoseconds. Durations under 1 µs fall into the first bucket, and
+// those over 18 minutes into the last.
 const (
-	minExp  = 10
-	maxExp  = 40
-	buckets = 1 + (maxExp-minExp)*8 + 1
+	minExp     = 10
+	maxExp     = 40
+	numBuckets = 1 + (maxExp-minExp)*8 + 1
 )
 
 func bucketOf(d time.Duration) int {
@@ -122,13 +123,13 @@ func bucketOf(d time.Duration) int {
 	}
 	e := bits.Len64(uint64(d)) - 1
 	if e >= maxExp {
-		return buckets - 1
+		return numBuckets - 1
 	}
 	return 1 + (e-minExp)*8 + int(d>>(e-3))&7
 }
 
-// below is the exclusive upper bound of a bucket.
-func below(i int) time.Duration {
+// bucketUpperBound returns the exclusive upper bound of bucket i.
+func bucketUpperBound(i int) time.Duration {
 	if i == 0 {
 		return 1 << minExp
 	}
@@ -138,16 +139,16 @@ func below(i int) time.Duration {
 	return time.Duration(8+sub+1) << (e - 3)
 }
 
-// An account is a histogram with sum and maximum, written by many.
-type account struct {
+// An atomicHistogram is a histogram of durations with their sum and maximum. It is safe for concurrent use.
+type atomicHistogram struct {
 	n, sum, max atomic.Int64
-	in          [buckets]atomic.Uint64
+	counts      [numBuckets]atomic.Uint64
 }
 
-func (a *account) add(d time.Duration) {
+func (a *atomicHistogram) add(d time.Duration) {
 	a.n.Add(1)
 	a.sum.Add(int64(d))
-	a.in[bucketOf(d)].Add(1)
+	a.counts[bucketOf(d)].Add(1)
 	for {
 		m := a.max.Load()
 		if int64(d) <= m || a.max.CompareAndSwap(m, int64(d)) {
@@ -156,50 +157,50 @@ func (a *account) add(d time.Duration) {
 	}
 }
 
-func (a *account) histogram() Histogram {
+func (a *atomicHistogram) histogram() Histogram {
 	if a.n.Load() == 0 {
 		return nil
 	}
 	var h Histogram
-	for i := range a.in {
-		if n := a.in[i].Load(); n > 0 {
-			h = append(h, Bucket{below(i), n})
+	for i := range a.counts {
+		if n := a.counts[i].Load(); n > 0 {
+			h = append(h, Bucket{bucketUpperBound(i), n})
 		}
 	}
 	return h
 }
 
-// counters are the operations of one class, written by many.
+// counters holds the statistics of one class of operations. It is safe for concurrent use.
 type counters struct {
-	n, errors, bytes atomic.Uint64
-	delays, backings account
-	own              OwnCounts
-	ownTook          stopwatch
-	ownTooks         account
+	n, errors, bytes     atomic.Uint64
+	delays, backingTimes atomicHistogram
+	own                  OwnCounts
+	ownTotalTime         stopwatch
+	ownLatencies         atomicHistogram
 }
 
-// A stopwatch adds up how long things take that go on at the same time. It goes on
-// while one of them does, so that one that hangs is seen before its end.
+// A stopwatch sums the durations of concurrent operations. The total includes operations in progress, so a hung
+// operation shows up before it ends.
 type stopwatch struct {
-	mu  sync.Mutex
-	on  int64
-	sum time.Duration // without the time at which those began that go on
+	mu         sync.Mutex
+	inProgress int64
+	sum        time.Duration // durations of the finished operations, minus the start times of those in progress
 }
 
-func (w *stopwatch) begin(at time.Duration) { w.change(1, -at) }
-func (w *stopwatch) end(at time.Duration)   { w.change(-1, at) }
+func (w *stopwatch) begin(at time.Duration) { w.adjust(1, -at) }
+func (w *stopwatch) end(at time.Duration)   { w.adjust(-1, at) }
 
-func (w *stopwatch) change(on int64, by time.Duration) {
+func (w *stopwatch) adjust(countDelta int64, sumDelta time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.on += on
-	w.sum += by
+	w.inProgress += countDelta
+	w.sum += sumDelta
 }
 
 func (w *stopwatch) total(at time.Duration) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.sum + time.Duration(w.on)*at
+	return w.sum + time.Duration(w.inProgress)*at
 }
 
 // OwnCounts accumulate [Own]. They are safe for concurrent use.
@@ -221,7 +222,7 @@ func (c *OwnCounts) Begin(call Call, d Decision) {
 // End counts an operation's result.
 func (c *OwnCounts) End(d Decision, errno syscall.Errno) {
 	switch {
-	case errno == syscall.EINTR: // its caller was killed
+	case errno == syscall.EINTR: // the caller was killed, which is not a failure
 	case errno != 0:
 		c.failed.Add(1)
 		if errno == syscall.ENOSPC && d.Errno == 0 {
@@ -244,8 +245,8 @@ func (c *counters) stats(now time.Duration) OpStats {
 	return OpStats{
 		N: c.n.Load(), Errors: c.errors.Load(), Bytes: c.bytes.Load(),
 		Delayed: uint64(c.delays.n.Load()), Delay: time.Duration(c.delays.sum.Load()), MaxDelay: time.Duration(c.delays.max.Load()),
-		Backing: time.Duration(c.backings.sum.Load()), MaxBacking: time.Duration(c.backings.max.Load()),
-		Delays: c.delays.histogram(), Backings: c.backings.histogram(), Own: c.own.Stats(),
-		OwnTook: c.ownTook.total(now), OwnTooks: c.ownTooks.histogram(),
+		Backing: time.Duration(c.backingTimes.sum.Load()), MaxBacking: time.Duration(c.backingTimes.max.Load()),
+		Delays: c.delays.histogram(), Backings: c.backingTimes.histogram(), Own: c.own.Stats(),
+		OwnTook: c.ownTotalTime.total(now), OwnTooks: c.ownLatencies.histogram(),
 	}
 }

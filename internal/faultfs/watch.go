@@ -15,24 +15,25 @@ const maxWatched = 20_000
 // A Watcher counts the calls of a node's programs by kind, and holds those that triggers select. It outlasts mounts.
 // The zero value is ready to use.
 type Watcher struct {
-	mu        sync.Mutex
-	raw       clock.Clock // [clock.Raw] without its system calls
-	start     int
-	suspended bool
-	files     map[string]*watched
-	kinds     map[Kind]*Tally
-	triggers  map[int]*armed
+	mu         sync.Mutex
+	rawClock   clock.Clock // gives the time of [clock.Raw] without its system calls
+	startCount int
+	suspended  bool
+	files      map[string]*watchedFile
+	kinds      map[Kind]*Tally
+	triggers   map[int]*armedTrigger
 }
 
-// watched is the state of a file since the node's start.
-type watched struct{ glob, previous string }
+// A watchedFile holds a file's masked path, and the name of the last call on it since the node started.
+type watchedFile struct{ glob, previous string }
 
-// A Kind of call is the same in every run: its file names are globs with * for numbers and random words.
+// A Kind identifies a group of calls in a way that is the same in every run: its file names are globs, with * for
+// numbers and random words.
 type Kind struct {
-	Start    int // of the node, from 1
+	Start    int // which start of the node made the call, counted from 1
 	Name     string
 	File, To string
-	Previous string // name of the call before it on the same file, or "none"
+	Previous string // name of the previous call on the same file, or "none"
 }
 
 // A Tally counts the calls of one kind.
@@ -40,21 +41,21 @@ type Tally struct {
 	Kind
 	Example     string
 	Count       int64
-	First, Last int64     // by [clock.Raw]
-	Again       []int64   // the first later calls, at least againAfter apart
+	First, Last int64     // times of the first and the last call, by [clock.Raw]
+	Again       []int64   // times of up to maxRepeats later calls, at least minRepeatGap apart
 	Durable     [2]uint64 // version of the durable state before and after the first call; 0 if unknown
 }
 
-// Bounds of [Tally.Again].
+// Limits of [Tally.Again]: its length, and the spacing of its entries in nanoseconds.
 const (
-	againMost  = 16
-	againAfter = int64(500e6)
+	maxRepeats   = 16
+	minRepeatGap = int64(500e6)
 )
 
 func (t *Tally) add(now int64) {
 	t.Count++
 	t.Last = now
-	if n := len(t.Again); n < againMost && now-t.First >= againAfter && (n == 0 || now-t.Again[n-1] >= againAfter) {
+	if n := len(t.Again); n < maxRepeats && now-t.First >= minRepeatGap && (n == 0 || now-t.Again[n-1] >= minRepeatGap) {
 		t.Again = append(t.Again, now)
 	}
 }
@@ -62,22 +63,23 @@ func (t *Tally) add(now int64) {
 // A Trigger selects one call.
 type Trigger struct {
 	Filter
-	Previous string // see [Kind]; "" for any
+	Previous string // required [Kind.Previous]; "" matches any
 	Nth      int
 	After    bool // hold the call after it has taken effect
 }
 
-// armed is a trigger from [Watcher.Arm] to [Watcher.Release].
-type armed struct {
+// An armedTrigger is the state of a trigger between [Watcher.Arm] and [Watcher.Release].
+type armedTrigger struct {
 	Trigger
 	fire    func(Call)
 	release chan struct{}
 
-	seen   int
-	thread uint32 // of the selected call
+	matched int
+	thread  uint32 // ID of the thread that made the selected call
 
-	// msync and asynchronous direct I/O send the requests of one call concurrently.
-	written atomic.Int64 // by its requests so far
+	// The fields below are atomic, because msync and asynchronous direct I/O send the requests of one call
+	// concurrently.
+	written atomic.Int64 // bytes that the selected call's requests have written so far
 	fired   atomic.Bool
 }
 
@@ -88,28 +90,29 @@ func (w *Watcher) Suspend() {
 	w.suspended = true
 }
 
-// Started begins the record of the node's next start.
+// Started records that the node has started again, and ends a [Watcher.Suspend].
 func (w *Watcher) Started() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.start++
+	w.startCount++
 	w.suspended = false
 	if len(w.files) > maxWatched/2 {
 		clear(w.files)
 	}
-	for _, f := range w.files { // a recovery opens the same files, and their globs are expensive
+	for _, f := range w.files { // keep the entries: a recovery opens the same files, and globs are expensive to compute
 		f.previous = "none"
 	}
 }
 
-// Arm waits for a call, passes it to fire, and holds it until [Watcher.Release] or the death of its caller.
+// Arm installs a trigger. The call that it selects is passed to fire, and held until [Watcher.Release] or until its
+// caller dies.
 func (w *Watcher) Arm(id int, t Trigger, fire func(Call)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.triggers == nil {
-		w.triggers = map[int]*armed{}
+		w.triggers = map[int]*armedTrigger{}
 	}
-	w.triggers[id] = &armed{Trigger: t, fire: fire, release: make(chan struct{})}
+	w.triggers[id] = &armedTrigger{Trigger: t, fire: fire, release: make(chan struct{})}
 }
 
 // Release disarms a trigger and lets its call continue. It returns the number of calls that matched.
@@ -122,7 +125,7 @@ func (w *Watcher) Release(id int) (matched int) {
 	}
 	close(t.release)
 	delete(w.triggers, id)
-	return t.seen
+	return t.matched
 }
 
 // Tallies returns all kinds of call in the order of their first occurrence.
@@ -136,8 +139,9 @@ func (w *Watcher) Tallies() (all []Tally) {
 	return all
 }
 
-// see counts a call of a thread and returns the triggers that select it, and its tally if it is the first there.
-func (w *Watcher) see(c Call, thread uint32) (selected []*armed, first *Tally) {
+// observe counts a thread's call and returns the triggers that select it. If the call is the first of its kind, observe
+// also returns the new tally.
+func (w *Watcher) observe(c Call, thread uint32) (selected []*armedTrigger, first *Tally) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	previous := ""
@@ -152,8 +156,8 @@ func (w *Watcher) see(c Call, thread uint32) (selected []*armed, first *Tally) {
 			selected = append(selected, t)
 		}
 		if !c.Part && t.matches(c) && cmp.Or(t.Previous, previous) == previous {
-			t.seen++
-			if t.seen == t.Nth {
+			t.matched++
+			if t.matched == t.Nth {
 				t.thread, selected = thread, append(selected, t)
 			}
 		}
@@ -168,8 +172,8 @@ func (w *Watcher) setDurable(t *Tally, before, after uint64) {
 	t.Durable = [2]uint64{before, after}
 }
 
-// report passes the selected call on, once for all of its requests.
-func (t *armed) report(c Call) {
+// fireOnce passes the selected call to fire, only for the first of the call's requests.
+func (t *armedTrigger) fireOnce(c Call) {
 	if !t.fired.Swap(true) {
 		t.fire(c)
 	}
@@ -178,8 +182,8 @@ func (t *armed) report(c Call) {
 // count adds a call to its tally, and returns the name of the call before it on the same file.
 func (w *Watcher) count(c Call) (previous string, first *Tally) {
 	if w.kinds == nil {
-		w.files = map[string]*watched{}
-		w.raw = clock.At(0)
+		w.files = map[string]*watchedFile{}
+		w.rawClock = clock.At(0)
 		w.kinds = map[Kind]*Tally{}
 	}
 	f := w.files[c.File]
@@ -187,19 +191,19 @@ func (w *Watcher) count(c Call) (previous string, first *Tally) {
 		if len(w.files) >= maxWatched {
 			clear(w.files)
 		}
-		f = &watched{masked(c.File), "none"}
+		f = &watchedFile{maskPath(c.File), "none"}
 		w.files[c.File] = f
 	}
-	k := Kind{Start: w.start, Name: c.Name, File: f.glob, To: masked(c.To), Previous: f.previous}
+	k := Kind{Start: w.startCount, Name: c.Name, File: f.glob, To: maskPath(c.To), Previous: f.previous}
 	f.previous = c.Name
 	switch c.Name {
 	case "rename":
-		w.files[c.To] = &watched{k.To, c.Name}
+		w.files[c.To] = &watchedFile{k.To, c.Name}
 		fallthrough
 	case "unlink", "rmdir":
 		delete(w.files, c.File)
 	}
-	now := int64(w.raw.Now())
+	now := int64(w.rawClock.Now())
 	t := w.kinds[k]
 	if t == nil && len(w.kinds) < maxWatched {
 		t = &Tally{Kind: k, Example: c.File, First: now}

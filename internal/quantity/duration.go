@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-var durations = []unit{
+var durationUnits = []unit{
 	{"ns", 1},
 	{"us", int64(time.Microsecond)},
 	{"ms", int64(time.Millisecond)},
@@ -19,8 +19,9 @@ var durations = []unit{
 	{"d", int64(24 * time.Hour)},
 }
 
-// durationNames are the other names of each of durations. All may end in a plural s.
-var durationNames = [][]string{
+// durationAliases lists the alternative names of each unit in durationUnits, in the same order. Each may end in a
+// plural s.
+var durationAliases = [][]string{
 	{"nsec", "nanosecond"},
 	{"usec", "microsecond"},
 	{"msec", "milli", "millisecond"},
@@ -30,35 +31,35 @@ var durationNames = [][]string{
 	{"day"},
 }
 
-// ParseDuration parses a duration that is not negative: "20ms", "1m30s", "200us" (or µs), ".5s", "2 min", "0". Several
-// parts go from the larger unit to the smaller.
+// ParseDuration parses a non-negative duration, such as "20ms", "1m30s", "200us" (or µs), ".5s", "2 min" or "0". The
+// parts of a compound duration must go from the largest unit to the smallest.
 func ParseDuration(s string) (time.Duration, error) {
 	var sum int64
-	least := len(durations)
+	prevUnit := len(durationUnits)
 	for rest := s; ; {
-		num, after, err := split(rest, "duration", "20ms")
+		num, after, err := splitNumber(rest, "duration", "20ms")
 		if err != nil {
 			return 0, err
 		}
 		end := strings.IndexAny(after+"0", "0123456789.")
 		name := strings.TrimSpace(after[:end])
-		first := least == len(durations)
+		first := prevUnit == len(durationUnits)
 		u, i := durationUnit(name)
 		switch {
 		case after == "" && first && isZero(num):
 			return 0, nil
 		case after == "" && first:
-			return 0, noUnit(num, "ms", "s")
+			return 0, noUnitError(num, "ms", "s")
 		case after == "":
-			return 0, noUnit(s, durations[max(least-1, 0)].name)
+			return 0, noUnitError(s, durationUnits[max(prevUnit-1, 0)].name)
 		case after == "M" && first:
-			return 0, ambiguous(s, num+"m for minutes", "a number of days for months, such as 30d")
+			return 0, ambiguousError(s, num+"m for minutes", "a number of days for months, such as 30d")
 		case i < 0:
-			return 0, fmt.Errorf("%q is not a duration: unknown unit %q, want one of %s", s, name, names(durations))
-		case i >= least:
+			return 0, fmt.Errorf("%q is not a duration: unknown unit %q, want one of %s", s, name, unitNames(durationUnits))
+		case i >= prevUnit:
 			return 0, fmt.Errorf("%q is not a duration: %s after a smaller unit or itself", s, name)
 		}
-		v, err := whole(num, u, "duration")
+		v, err := toBaseUnits(num, u, "duration")
 		if err != nil {
 			return 0, err
 		}
@@ -66,7 +67,7 @@ func ParseDuration(s string) (time.Duration, error) {
 		if sum < 0 {
 			return 0, fmt.Errorf("%s is too large for a duration", s)
 		}
-		least = i
+		prevUnit = i
 		rest = after[end:]
 		if rest == "" {
 			return time.Duration(sum), nil
@@ -74,18 +75,18 @@ func ParseDuration(s string) (time.Duration, error) {
 	}
 }
 
-// durationUnit returns the unit called name and its index in durations, or -1.
+// durationUnit returns the unit called name and its index in durationUnits. The index is -1 if there is no such unit.
 func durationUnit(name string) (unit, int) {
 	name = strings.NewReplacer("µ", "u", "μ", "u").Replace(strings.ToLower(name))
-	for i, u := range durations {
-		if u.name == name || slices.Contains(durationNames[i], strings.TrimSuffix(name, "s")) {
+	for i, u := range durationUnits {
+		if u.name == name || slices.Contains(durationAliases[i], strings.TrimSuffix(name, "s")) {
 			return u, i
 		}
 	}
 	return unit{}, -1
 }
 
-// Near adapts the choices for a duration to a field whose values are usually about typical. In a field of several
+// Near adjusts the suggested units for a duration, given the typical value of its field. If that value is several
 // seconds, 4 can only mean 4s, while 500 may still mean 500ms.
 func (e *UnitError) Near(typical time.Duration) {
 	v, err := strconv.ParseFloat(e.Number, 64)
@@ -98,8 +99,8 @@ func (e *UnitError) Near(typical time.Duration) {
 	}
 }
 
-// Duration prints d, which must not be negative, as [ParseDuration] reads it:
-// exactly, in the unit a person would choose.
+// Duration formats d exactly, in the most natural unit and in a form that [ParseDuration] accepts. d must not be
+// negative.
 func Duration(d time.Duration) string {
 	switch {
 	case d == 0:
@@ -107,25 +108,25 @@ func Duration(d time.Duration) string {
 	case d < time.Microsecond:
 		return fmt.Sprintf("%dns", d)
 	case d < time.Millisecond:
-		return decimal(int64(d), int64(time.Microsecond)) + "us"
+		return formatDecimal(int64(d), int64(time.Microsecond)) + "us"
 	case d < time.Second:
-		return decimal(int64(d), int64(time.Millisecond)) + "ms"
+		return formatDecimal(int64(d), int64(time.Millisecond)) + "ms"
 	}
 	var b strings.Builder
-	for _, u := range []unit{durations[5], durations[4]} {
+	for _, u := range []unit{durationUnits[5], durationUnits[4]} {
 		if n := int64(d) / u.size; n > 0 {
 			fmt.Fprintf(&b, "%d%s", n, u.name)
 			d -= time.Duration(n * u.size)
 		}
 	}
 	if d > 0 {
-		b.WriteString(decimal(int64(d), int64(time.Second)) + "s")
+		b.WriteString(formatDecimal(int64(d), int64(time.Second)) + "s")
 	}
 	return b.String()
 }
 
-// decimal prints v/per, where per is a power of ten, without trailing zeros.
-func decimal(v, per int64) string {
+// formatDecimal formats v/per without trailing zeros. per must be a power of ten.
+func formatDecimal(v, per int64) string {
 	s := fmt.Sprint(v / per)
 	if v%per == 0 {
 		return s
@@ -145,7 +146,7 @@ func ParseSpread(s string) (Spread, error) {
 		return Spread{Mean: m}, err
 	}
 	d, err := ParseDuration(dev)
-	if e, ok := errors.AsType[*UnitError](err); ok { // a choice must be a whole value
+	if e, ok := errors.AsType[*UnitError](err); ok { // Each suggestion must be a complete value, so add the mean to it.
 		for i, c := range e.Choices {
 			e.Choices[i] = Duration(m) + " ± " + c
 		}

@@ -16,10 +16,10 @@ import (
 	"sync"
 )
 
-// longest is the length of the longest text that is looked at.
-const longest = 64
+// maxTextLen is the length, in bytes, of the longest text that the parsers accept.
+const maxTextLen = 64
 
-// A unit is a word and how many base units it is.
+// A unit is a unit of measurement, with its name and its size in base units.
 type unit struct {
 	name string
 	size int64
@@ -37,14 +37,14 @@ func (e *UnitError) Error() string {
 		strings.TrimPrefix(strings.Join(e.Choices[:last], ", ")+" or "+e.Choices[last], " or ")
 }
 
-// Keep removes the choices that are not valid, unless none is.
+// Keep removes the choices for which valid returns false. If no choice is valid, it keeps them all.
 func (e *UnitError) Keep(valid func(choice string) bool) {
 	if kept := slices.DeleteFunc(slices.Clone(e.Choices), func(c string) bool { return !valid(c) }); len(kept) > 0 {
 		e.Choices = kept
 	}
 }
 
-func noUnit(num string, units ...string) *UnitError {
+func noUnitError(num string, units ...string) *UnitError {
 	e := &UnitError{Number: num}
 	for _, u := range units {
 		e.Choices = append(e.Choices, num+u)
@@ -52,24 +52,24 @@ func noUnit(num string, units ...string) *UnitError {
 	return e
 }
 
-func ambiguous(text, one, other string) error {
+func ambiguousError(text, one, other string) error {
 	return fmt.Errorf("%s is ambiguous; write %s or %s", text, one, other)
 }
 
-// pattern compiles a regular expression on first use.
-func pattern(expr string) func() *regexp.Regexp {
+// lazyRegexp returns a function that compiles a regular expression on first use.
+func lazyRegexp(expr string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
 }
 
 var (
-	leadingNumber = pattern(`^\+?((?:[0-9]+(?:[_,][0-9]+)*\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]{1,2})?)([^.]|$)`)
-	thousands     = pattern(`^[1-9][0-9]{0,2}(,[0-9]{3})+(\.[0-9]*)?$`)
+	leadingNumber    = lazyRegexp(`^\+?((?:[0-9]+(?:[_,][0-9]+)*\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]{1,2})?)([^.]|$)`)
+	thousandsPattern = lazyRegexp(`^[1-9][0-9]{0,2}(,[0-9]{3})+(\.[0-9]*)?$`)
 )
 
-// split returns the number at the start of s, in a form that strconv reads, and the text after it without outer
-// spaces. what names the quantity in errors, and example is a valid one.
-func split(s, what, example string) (num, rest string, err error) {
-	if len(s) > longest {
+// splitNumber returns the number at the start of s, in a form that strconv accepts, and the remaining text with spaces
+// trimmed. what names the quantity in errors, and example is a valid value to suggest.
+func splitNumber(s, what, example string) (num, rest string, err error) {
+	if len(s) > maxTextLen {
 		return "", "", fmt.Errorf("%q... is not a %s: %d characters", s[:20], what, len(s))
 	}
 	s = strings.TrimSpace(s)
@@ -82,19 +82,19 @@ func split(s, what, example string) (num, rest string, err error) {
 	}
 	grouped := strings.ReplaceAll(num, ",", "")
 	decimal := strings.Replace(num, ",", ".", 1)
-	_, notDecimal := strconv.ParseFloat(decimal, 64)
-	switch isGrouped := thousands().MatchString(num); {
-	case isGrouped && notDecimal == nil:
-		return "", "", ambiguous(s, grouped+rest, strings.TrimSuffix(strings.TrimRight(decimal, "0"), ".")+rest)
+	_, decimalErr := strconv.ParseFloat(decimal, 64)
+	switch isGrouped := thousandsPattern().MatchString(num); {
+	case isGrouped && decimalErr == nil:
+		return "", "", ambiguousError(s, grouped+rest, strings.TrimSuffix(strings.TrimRight(decimal, "0"), ".")+rest)
 	case isGrouped:
 		return grouped, rest, nil
-	case notDecimal != nil || strings.ContainsAny(rest[:min(1, len(rest))], "0123456789,_"):
+	case decimalErr != nil || strings.ContainsAny(rest[:min(1, len(rest))], "0123456789,_"):
 		return "", "", fmt.Errorf("%q is not a %s; write it as %s", s, what, example)
 	}
 	return decimal, rest, nil
 }
 
-// scaled returns num, which split has returned, times size.
+// scaled returns num times size. num must be a result of splitNumber.
 func scaled(num string, size int64) *big.Rat {
 	r, _ := new(big.Rat).SetString(num)
 	return r.Mul(r, new(big.Rat).SetInt64(size))
@@ -102,8 +102,9 @@ func scaled(num string, size int64) *big.Rat {
 
 func isZero(num string) bool { return scaled(num, 1).Sign() == 0 }
 
-// whole returns num units as a whole number of base units.
-func whole(num string, u unit, what string) (int64, error) {
+// toBaseUnits converts num units of u to base units. It returns an error unless the result is a whole number that fits
+// in an int64.
+func toBaseUnits(num string, u unit, what string) (int64, error) {
 	r := scaled(num, u.size)
 	if !r.IsInt() {
 		return 0, fmt.Errorf("%s%s is below the resolution of a %s", num, u.name, what)
@@ -114,21 +115,22 @@ func whole(num string, u unit, what string) (int64, error) {
 	return r.Num().Int64(), nil
 }
 
-// float returns the float64 that is nearest to r, if plain prints it short enough to be parsed again.
-func float(r *big.Rat) (float64, error) {
+// ratToFloat returns the float64 nearest to r. It returns an error if the formatted value would be too long to parse
+// again.
+func ratToFloat(r *big.Rat) (float64, error) {
 	v, _ := r.Float64()
-	if len(plain(v))+len("/s") > longest {
+	if len(formatFloat(v))+len("/s") > maxTextLen {
 		return 0, fmt.Errorf("%g is out of range", v)
 	}
 	return v, nil
 }
 
-func plain(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
+func formatFloat(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
-// folded returns s in lower case without spaces.
-func folded(s string) string { return strings.Join(strings.Fields(strings.ToLower(s)), "") }
+// normalize returns s in lower case and without spaces.
+func normalize(s string) string { return strings.Join(strings.Fields(strings.ToLower(s)), "") }
 
-func names(units []unit) string {
+func unitNames(units []unit) string {
 	words := make([]string, len(units))
 	for i, u := range units {
 		words[i] = u.name
@@ -136,8 +138,8 @@ func names(units []unit) string {
 	return strings.Join(words, ", ")
 }
 
-// format prints v in the largest of the first n units that divides it.
-func format(v int64, units []unit) string {
+// formatExact formats v in the largest of the units that divides it.
+func formatExact(v int64, units []unit) string {
 	for i := len(units) - 1; i > 0; i-- {
 		if v != 0 && v%units[i].size == 0 {
 			return fmt.Sprintf("%d%s", v/units[i].size, units[i].name)

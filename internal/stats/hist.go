@@ -12,13 +12,13 @@ import (
 	hdr "github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// exact is how many values a Hist keeps as they are; beyond, it becomes a
-// histogram with three significant digits (error below 0.1 %).
-const exact = 4096
+// maxExactValues is how many values a Hist stores exactly. With more, it becomes a histogram with three significant
+// digits (an error below 0.1 %).
+const maxExactValues = 4096
 
-// longest is the largest value of a histogram, in ns; larger ones count as it,
-// but Max stays exact.
-const longest = int64(24 * 3600 * 1e9)
+// maxHistValue is the largest value that a histogram can record, in nanoseconds. Larger values are clamped to it, but
+// Max stays exact.
+const maxHistValue = int64(24 * 3600 * 1e9)
 
 // A Hist is a distribution of times in ns. The zero value is empty.
 type Hist struct {
@@ -33,22 +33,23 @@ func (h *Hist) Record(v int64) {
 	v = max(v, 0)
 	h.n++
 	h.max = max(h.max, v)
-	if h.hdr == nil && len(h.raw) < exact {
+	if h.hdr == nil && len(h.raw) < maxExactValues {
 		h.raw = append(h.raw, v)
 		h.sorted = false
 		return
 	}
-	h.spill()
-	_ = h.hdr.RecordValue(min(v, longest)) // cannot be out of range
+	h.convertToHDR()
+	_ = h.hdr.RecordValue(min(v, maxHistValue)) // cannot fail, because the value is clamped to the histogram's range
 }
 
-func (h *Hist) spill() {
+// convertToHDR moves the exact values into an HDR histogram, unless h already has one.
+func (h *Hist) convertToHDR() {
 	if h.hdr != nil {
 		return
 	}
-	h.hdr = hdr.New(1, longest, 3)
+	h.hdr = hdr.New(1, maxHistValue, 3)
 	for _, v := range h.raw {
-		_ = h.hdr.RecordValue(min(v, longest))
+		_ = h.hdr.RecordValue(min(v, maxHistValue))
 	}
 	h.raw = nil
 }
@@ -61,7 +62,7 @@ func (h *Hist) Merge(other *Hist) {
 		}
 		return
 	}
-	h.spill()
+	h.convertToHDR()
 	h.hdr.Merge(other.hdr)
 	h.n += other.n
 	h.max = max(h.max, other.max)
@@ -73,8 +74,8 @@ func (h *Hist) N() int64 { return h.n }
 // Max returns the exact largest value, or 0 if there is none.
 func (h *Hist) Max() int64 { return h.max }
 
-// Quantile returns the smallest value that at least the share q of all values
-// do not exceed (nearest rank); 0 if there is none. q beyond 0..1 is clamped.
+// Quantile returns the q-quantile by nearest rank: the smallest value that is at least as large as the fraction q of
+// all values. It returns 0 if h is empty. q is clamped to the range 0 to 1.
 func (h *Hist) Quantile(q float64) int64 {
 	if h.n == 0 {
 		return 0
@@ -90,13 +91,14 @@ func (h *Hist) Quantile(q float64) int64 {
 	if q == 1 {
 		return h.max
 	}
-	// The library rounds ranks to the nearest; by asking for an exact rank ours are kept.
+	// The library rounds to the nearest rank. Pass the percentile of an exact rank, so that the result agrees with
+	// Rank.
 	k := float64(Rank(q, int(h.n)) + 1)
 	return min(h.hdr.ValueAtPercentile(k/float64(h.n)*100), h.max)
 }
 
-// Rank returns the index of quantile q among n sorted values, by nearest rank. The
-// small subtraction keeps 0.99 × 100 from becoming 100.
+// Rank returns the index of quantile q among n sorted values, by nearest rank. It subtracts a small epsilon so that a
+// floating-point error does not round a product such as 0.99 × 100 up to the next rank.
 func Rank(q float64, n int) int {
 	return min(max(int(math.Ceil(q*float64(n)-1e-9))-1, 0), n-1)
 }

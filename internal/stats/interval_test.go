@@ -31,8 +31,9 @@ func TestIntervalOfFewValues(t *testing.T) {
 	}
 }
 
-// TestIntervalMissesAsOftenAsStated is what a bootstrap of few values does not pass.
-func TestIntervalMissesAsOftenAsStated(t *testing.T) {
+// TestIntervalCoverageMatchesConfidenceLevel checks that about 5 % of the 95 % intervals miss the true mean. A
+// bootstrap interval of so few values would fail this test.
+func TestIntervalCoverageMatchesConfidenceLevel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	const tries = 4000
 	for _, n := range []int{3, 10} {

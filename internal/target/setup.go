@@ -22,19 +22,20 @@ func Setup(t plan.Target) (steps []cluster.Step) {
 	return steps
 }
 
-// stepsOn returns t's setup steps. Those that cannot run on g have no command, so that g need not have their programs.
-func stepsOn(t plan.Target, g plan.Group) []plan.Step {
+// setupStepsForGroup returns a copy of t's setup steps. It clears the command of each step that cannot run on g, so
+// that g does not need that step's program.
+func setupStepsForGroup(t plan.Target, g plan.Group) []plan.Step {
 	steps := slices.Clone(t.Setup)
 	nodes := t.Layout()
 	for i, s := range steps {
-		if !selects(s.On, g, nodes) {
+		if !canSelectGroup(s.On, g, nodes) {
 			steps[i].Command = nil
 		}
 	}
 	return steps
 }
 
-// selects reports whether a selector can pick a node of g. The empty selector picks the first replica.
-func selects(on string, g plan.Group, nodes plan.Layout) bool {
+// canSelectGroup reports whether the selector on can pick a node of g. The empty selector picks the first replica.
+func canSelectGroup(on string, g plan.Group, nodes plan.Layout) bool {
 	return nodes.Candidates(selector.Parse(cmp.Or(on, nodes.Example(0)))).InGroup(g.Name) != nil
 }

@@ -5,17 +5,18 @@ import (
 	"sync"
 )
 
-// onDescriptor marks calls that files and sockets have in common.
-const onDescriptor = "?"
+// dependsOnFD marks system calls, such as read, whose metric depends on whether the descriptor is a file or a socket.
+const dependsOnFD = "?"
 
-// callsAreTold says whether the kernel tells in what call a thread waits, and we know the calls.
-var callsAreTold = sync.OnceValue(func() bool {
+// canReadThreadSyscalls reports whether the kernel exposes the system call that a thread waits in, and the call numbers
+// of this architecture are known.
+var canReadThreadSyscalls = sync.OnceValue(func() bool {
 	_, err := os.ReadFile("/proc/self/syscall")
 	return err == nil && len(calls) > 0
 })
 
-// table makes one table of lists of calls.
-func table(lists map[string][]int) map[int]string {
+// indexBySyscall inverts lists of system call numbers by metric into a map from number to metric.
+func indexBySyscall(lists map[string][]int) map[int]string {
 	all := map[int]string{}
 	for what, nrs := range lists {
 		for _, nr := range nrs {

@@ -24,12 +24,12 @@ import (
 )
 
 const (
-	costNodes = 3
-	costFor   = 10 * time.Second
+	costNodes    = 3
+	costDuration = 10 * time.Second
 )
 
-// calm is a run in which nothing goes wrong.
-const calm = `
+// faultFreeScenario is the format string of a scenario without faults.
+const faultFreeScenario = `
 version: 1
 name: calm
 target: {kind: kvserver, nodes: %d}
@@ -42,16 +42,19 @@ workload:
 timeline: {warmup: 2s, baseline: %v}
 `
 
-// BenchmarkWatchingARun is what it costs to watch the nodes while a run goes on, in per
-// cent of a core for each node: the CPU time of brownout's supervisor, and what the node's
-// program spends on answering it and on watching itself, by a profile of the leader; and the time
-// in the supervisor's BPF programs, for whichever process they ran.
+// BenchmarkWatchingARun measures the cost of observing the nodes during a run, in percent of a core per node. The cost
+// has three parts:
+//   - the CPU time of brownout's supervisor
+//   - the time that a node spends answering the supervisor and watching itself, from a profile of the leader
+//   - the time in the supervisor's BPF programs, whichever process they ran for
+//
+// Run it with:
 //
 //	go test ./internal/telemetry -run '^$' -bench WatchingARun -count 3
 func BenchmarkWatchingARun(b *testing.B) {
-	binary, dir := build(b), b.TempDir()
+	binary, dir := brownoutBinary(b), b.TempDir()
 	scenario, out := filepath.Join(dir, "calm.yaml"), filepath.Join(dir, "run")
-	if err := os.WriteFile(scenario, fmt.Appendf(nil, calm, costNodes, costFor+6*time.Second), 0o644); err != nil {
+	if err := os.WriteFile(scenario, fmt.Appendf(nil, faultFreeScenario, costNodes, costDuration+6*time.Second), 0o644); err != nil {
 		b.Fatal(err)
 	}
 	measureBPF(b)
@@ -76,9 +79,9 @@ func BenchmarkWatchingARun(b *testing.B) {
 		profileLeader(b, supervisor.Process.Pid, filepath.Join(dir, "cpu.pprof"))
 		used, took := telemetry.CPUTime(supervisor.Process.Pid)-before, time.Since(began)
 		inBPF += bpfTime(supervisor.Process.Pid)
-		answering, watching := spent(b, dir, `kvserver\.\(\*server\)\.answer`), spent(b, dir, `stages\.\(\*Recorder\)\.watchStill`)
+		answering, watching := profiledCPUPercent(b, dir, `kvserver\.\(\*server\)\.answer`), profiledCPUPercent(b, dir, `stages\.\(\*Recorder\)\.watchStill`)
 		if err := <-ended; err != nil {
-			b.Logf("the run: %v", err) // a busy host may fail it, and then the numbers are high, too
+			b.Logf("the run: %v", err) // a busy host can fail the run, and also inflates the measurements
 		}
 		if err := os.RemoveAll(out); err != nil {
 			b.Fatal(err)
@@ -109,7 +112,7 @@ func measureBPF(b *testing.B) {
 func bpfTime(pid int) (sum time.Duration) {
 	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fdinfo/*", pid))
 	for _, file := range files {
-		text, _ := os.ReadFile(file) // it may have been closed
+		text, _ := os.ReadFile(file) // the descriptor may have been closed
 		_, rest, _ := strings.Cut(string(text), "run_time_ns:")
 		var ns time.Duration
 		if _, err := fmt.Sscan(rest, &ns); err == nil &&
@@ -129,13 +132,13 @@ func profileLeader(b *testing.B, supervisor int, file string) {
 		if slices.Contains(strings.Split(string(words), "\x00"), "kvserver") {
 			node = queue[0]
 		}
-		children, _ := proc.Children(queue[0]) // it may have ended
+		children, _ := proc.Children(queue[0]) // the process may have exited
 		queue = append(queue, children...)
 	}
 	client := http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", fmt.Sprintf("/proc/%d/root/run/admin.sock", node))
 	}}}
-	resp, err := client.Get(fmt.Sprintf("http://node/debug/pprof/profile?seconds=%d", int(costFor.Seconds())))
+	resp, err := client.Get(fmt.Sprintf("http://node/debug/pprof/profile?seconds=%d", int(costDuration.Seconds())))
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -149,23 +152,23 @@ func profileLeader(b *testing.B, supervisor int, file string) {
 	}
 }
 
-// spent is how much of a core the profiled node spent in a function and what it called.
-func spent(b *testing.B, dir, function string) float64 {
+// profiledCPUPercent returns the percentage of a core that the profiled node spent in a function and its callees.
+func profiledCPUPercent(b *testing.B, dir, function string) float64 {
 	b.Helper()
 	text, err := exec.CommandContext(b.Context(), "go", "tool", "pprof", "-top", "-cum", "-unit=ms", "-nodefraction=0", "-focus="+function, filepath.Join(dir, "cpu.pprof")).Output()
 	if err != nil {
 		b.Fatal(err)
 	}
 	for line := range strings.Lines(string(text)) {
-		// "Showing nodes accounting for 120ms, 5.1% of 2350ms total"
+		// Parse a line such as "Showing nodes accounting for 120ms, 5.1% of 2350ms total".
 		if rest, ok := strings.CutPrefix(line, "Showing nodes accounting for "); ok {
 			number, _, _ := strings.Cut(rest, ",")
 			ms, err := strconv.ParseFloat(strings.TrimSuffix(number, "ms"), 64)
 			if err != nil {
 				b.Fatalf("read profile: %q", line)
 			}
-			return ms / float64(costFor.Milliseconds()) * 100
+			return ms / float64(costDuration.Milliseconds()) * 100
 		}
 	}
-	return 0 // nothing was seen there
+	return 0 // the profile has no samples in the function
 }

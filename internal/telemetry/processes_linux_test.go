@@ -18,10 +18,10 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// TestWhatThreadsWaitFor has threads of this very process wait in calls of each kind.
-func TestWhatThreadsWaitFor(t *testing.T) {
+// Threads of the test process block in system calls of different kinds.
+func TestThreadsAreClassifiedByBlockingSyscall(t *testing.T) {
 	needs.Host(t, needs.Root)
-	if !callsAreTold() {
+	if !canReadThreadSyscalls() {
 		t.Skip("this kernel has no /proc/PID/syscall")
 	}
 	var pair, pipe [2]int
@@ -58,43 +58,43 @@ func TestWhatThreadsWaitFor(t *testing.T) {
 		}()
 		id := <-tid
 		awaitSystemCall(t, id, unix.SYS_READ, unix.SYS_PPOLL)
-		p := newProcesses(nil, thisProcess, nil)
+		p := newProcessPoller(nil, selfPids, nil)
 		p.pids = []int{os.Getpid()}
 		if err := p.listThreads(); err != nil {
 			t.Fatal(err)
 		}
-		p.census = map[string]float64{}
+		p.stateCounts = map[string]float64{}
 		for _, th := range p.threads {
 			if th.tid == id {
-				p.doing(th)
-				for _, what := range th.does {
-					p.census[what]++
+				p.classify(th)
+				for _, what := range th.states {
+					p.stateCounts[what]++
 				}
 			}
 		}
-		if len(p.census) > 1 || tt.what != "" && p.census[tt.what] != 1 || tt.what == "" && len(p.census) > 0 {
-			t.Errorf("a thread that waits for %q counts as %v", tt.what, p.census)
+		if len(p.stateCounts) > 1 || tt.what != "" && p.stateCounts[tt.what] != 1 || tt.what == "" && len(p.stateCounts) > 0 {
+			t.Errorf("a thread that waits for %q counts as %v", tt.what, p.stateCounts)
 		}
 		tt.wake()
 		<-done
 	}
 }
 
-func TestThreadsOfAStoppedProgram(t *testing.T) {
+func TestThreadsOfFrozenOrStoppedProcessCountAsStopped(t *testing.T) {
 	cmd := exec.Command("sleep", "60")
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
 	frozen := false
-	p := newProcesses(nil, func() ([]int, error) { return []int{cmd.Process.Pid}, nil }, func() bool { return frozen })
+	p := newProcessPoller(nil, func() ([]int, error) { return []int{cmd.Process.Pid}, nil }, func() bool { return frozen })
 	want := func(stopped float64) {
 		t.Helper()
-		if err := p.look(); err != nil {
+		if err := p.poll(); err != nil {
 			t.Fatal(err)
 		}
-		if p.census[run.Threads] != 1 || p.census[run.ThreadsStopped] != stopped {
-			t.Errorf("threads are %v, want %g stopped", p.census, stopped)
+		if p.stateCounts[run.Threads] != 1 || p.stateCounts[run.ThreadsStopped] != stopped {
+			t.Errorf("threads are %v, want %g stopped", p.stateCounts, stopped)
 		}
 	}
 	want(0)
@@ -112,13 +112,13 @@ func TestThreadsOfAStoppedProgram(t *testing.T) {
 	want(1)
 }
 
-// TestTimeOfThreadsOnlyGrows has threads use a CPU, be looked at, and end.
-func TestTimeOfThreadsOnlyGrows(t *testing.T) {
-	p := newProcesses(nil, thisProcess, nil)
+// Threads use CPU time, are polled, and exit. The total run time must never decrease.
+func TestRunTimeDoesNotDecreaseWhenThreadsExit(t *testing.T) {
+	p := newProcessPoller(nil, selfPids, nil)
 	var last float64
-	look := func() {
+	poll := func() {
 		t.Helper()
-		if err := p.look(); err != nil {
+		if err := p.poll(); err != nil {
 			t.Fatal(err)
 		}
 		if now := p.sched[run.SchedRun]; now < last {
@@ -136,18 +136,19 @@ func TestTimeOfThreadsOnlyGrows(t *testing.T) {
 			<-end
 		}()
 		tid := <-busy
-		look()
+		poll()
 		close(end)
-		for err := error(nil); err == nil && tid != os.Getpid(); { // until the kernel has forgotten it; a process keeps its first thread
+		// wait until the thread is gone; the main thread never exits
+		for err := error(nil); err == nil && tid != os.Getpid(); {
 			_, err = os.Stat(fmt.Sprintf("/proc/self/task/%d", tid))
 		}
-		look()
+		poll()
 	}
 }
 
-func TestOfManyThreadsSomeAreLookedAt(t *testing.T) {
+func TestThreadsPolledPerRoundAreBounded(t *testing.T) {
 	var waiting []chan struct{}
-	for range lookAtMost + 20 {
+	for range maxThreadsPerRound + 20 {
 		started, end := make(chan struct{}), make(chan struct{})
 		waiting = append(waiting, end)
 		go func() {
@@ -163,8 +164,8 @@ func TestOfManyThreadsSomeAreLookedAt(t *testing.T) {
 			close(end)
 		}
 	}()
-	p := newProcesses(nil, thisProcess, nil)
-	if err := p.look(); err != nil {
+	p := newProcessPoller(nil, selfPids, nil)
+	if err := p.poll(); err != nil {
 		t.Fatal(err)
 	}
 	seen := 0
@@ -175,14 +176,14 @@ func TestOfManyThreadsSomeAreLookedAt(t *testing.T) {
 	}
 	n := len(p.threads)
 	ofRuntime := n - len(waiting) // on a busy host, the newest of these may not have had a time slice yet
-	if ofRuntime < 0 || seen > lookAtMost || seen < lookAtMost-ofRuntime ||
-		(callsAreTold() && p.census[run.ThreadsInFutex] < float64(len(waiting))*0.8) {
-		t.Errorf("of %d threads %d were looked at, want %d; they are %v", n, seen, lookAtMost, p.census)
+	if ofRuntime < 0 || seen > maxThreadsPerRound || seen < maxThreadsPerRound-ofRuntime ||
+		(canReadThreadSyscalls() && p.stateCounts[run.ThreadsInFutex] < float64(len(waiting))*0.8) {
+		t.Errorf("of %d threads %d were looked at, want %d; they are %v", n, seen, maxThreadsPerRound, p.stateCounts)
 	}
 }
 
-// awaitSystemCall waits until a thread of this process sleeps in one of some calls. Before that, Go's scheduler may
-// have put it to sleep on a futex.
+// awaitSystemCall waits until a thread of this process sleeps in one of the given system calls. Before that, Go's
+// scheduler may have put it to sleep on a futex.
 func awaitSystemCall(t *testing.T, tid int, calls ...int) {
 	t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(time.Millisecond) {

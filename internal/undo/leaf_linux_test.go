@@ -15,9 +15,9 @@ import (
 	"brownout/internal/sys/cgroup/cgrouptest"
 )
 
-// TestContainersProcessesGoBack: a run that was killed before it made its own group left
-// the container's processes in the leaf.
-func TestContainersProcessesGoBack(t *testing.T) {
+// TestRevertMovesContainerProcessesOutOfLeafCgroup simulates a run in a container that was killed before it created its
+// own cgroup, and so left the container's processes in the leaf cgroup.
+func TestRevertMovesContainerProcessesOutOfLeafCgroup(t *testing.T) {
 	if os.Getenv("UNDO_TEST_CONTAINER") != "" {
 		const top = "/sys/fs/cgroup"
 		leaf := filepath.Join(top, cgroup.Leaf)

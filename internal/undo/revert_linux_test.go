@@ -35,8 +35,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// sleeper starts a process of no importance.
-func sleeper(t *testing.T) *exec.Cmd {
+// startSleepProcess starts a process that sleeps, and kills it when the test ends.
+func startSleepProcess(t *testing.T) *exec.Cmd {
 	t.Helper()
 	cmd := exec.Command("sleep", "60")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -48,8 +48,8 @@ func sleeper(t *testing.T) *exec.Cmd {
 }
 
 func TestRevertKillsTheRecordedProcessOnly(t *testing.T) {
-	cmd := sleeper(t)
-	born, ok := lives(cmd.Process.Pid)
+	cmd := startSleepProcess(t)
+	born, ok := liveStartTime(cmd.Process.Pid)
 	if !ok {
 		t.Fatal("it does not live")
 	}
@@ -57,7 +57,7 @@ func TestRevertKillsTheRecordedProcessOnly(t *testing.T) {
 	if err := Revert(Record{Kind: Process, Name: pid, Born: born + 1}); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("another life of the pid: %v, want that it is gone", err)
 	}
-	if _, ok := lives(cmd.Process.Pid); !ok {
+	if _, ok := liveStartTime(cmd.Process.Pid); !ok {
 		t.Fatal("a process that was not recorded was killed")
 	}
 	if err := Revert(Record{Kind: Process, Name: pid, Born: born}); err != nil {
@@ -73,7 +73,7 @@ func TestRevertKillsTheRecordedProcessOnly(t *testing.T) {
 	}
 }
 
-func TestRevertRefusesWhatIsNotOurs(t *testing.T) {
+func TestRevertRefusesResourcesThatBrownoutDidNotCreate(t *testing.T) {
 	for _, r := range []Record{
 		{Kind: Cgroup, Name: "system.slice"},
 		{Kind: Cgroup, Name: "bo-x/../system.slice"},
@@ -97,7 +97,7 @@ func TestRevertRefusesWhatIsNotOurs(t *testing.T) {
 	}
 }
 
-func TestRevertRemovesCgroupsWithAllInThem(t *testing.T) {
+func TestRevertRemovesCgroupsAndKillsTheirProcesses(t *testing.T) {
 	needs.Host(t, needs.Root)
 	host, err := cgroup.Discover()
 	if err != nil {
@@ -117,7 +117,7 @@ func TestRevertRemovesCgroupsWithAllInThem(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := sleeper(t)
+	cmd := startSleepProcess(t)
 	if err := child.Add(cmd.Process.Pid); err != nil {
 		t.Fatal(err)
 	}
@@ -151,18 +151,19 @@ func TestRevertRemovesCgroupsWithAllInThem(t *testing.T) {
 	}
 }
 
-func TestFindTellsOrphansByArgumentsAndEnvironment(t *testing.T) {
+func TestFindIdentifiesOrphansByArgumentsAndEnvironment(t *testing.T) {
 	needs.Host(t, needs.Root)
-	// A process that lived a moment ago, and whose pid may be anybody's now.
+	// An owner that has exited, and whose pid now belongs to another process.
 	dead := Owner{ID: "gone", PID: os.Getpid(), Born: 1}
 	self, err := Self("here")
 	if err != nil {
 		t.Fatal(err)
 	}
 	env := func(o fmt.Stringer) []string { return []string{RunEnv + "=" + o.String()} }
-	// A shell stands in, waiting for input, whose first argument is a script's name.
+	// The fake helpers are shells that wait for input. Their first argument is the name of a script.
 	dir := t.TempDir()
-	for _, script := range []string{"_init", "_target"} { // once: a shell may be about to read it
+	// write the scripts only once, because a shell may be about to read them
+	for _, script := range []string{"_init", "_target"} {
 		if err := os.WriteFile(filepath.Join(dir, script), []byte("read x\n"), 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -170,8 +171,8 @@ func TestFindTellsOrphansByArgumentsAndEnvironment(t *testing.T) {
 	helper := func(arg string, env []string) int {
 		cmd := exec.Command("/bin/sh", arg)
 		cmd.Env, cmd.Dir = env, dir
-		// It ends with us, as its input does. (A signal at the parent's death would come
-		// when the thread that started it ends, which in Go may be any time.)
+		// The shell exits with the test, when its stdin closes. A parent death signal would fire when the starting
+		// thread exits, which in Go can happen at any time.
 		if _, err := cmd.StdinPipe(); err != nil {
 			t.Fatal(err)
 		}
@@ -207,7 +208,7 @@ func TestFindTellsOrphansByArgumentsAndEnvironment(t *testing.T) {
 	}
 }
 
-func TestRevertDeletesLinksOfOurs(t *testing.T) {
+func TestRevertDeletesBrownoutLinks(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ns, err := netns.New()
 	if err != nil {
@@ -236,7 +237,8 @@ func TestRevertDeletesLinksOfOurs(t *testing.T) {
 	}
 }
 
-// mountAndRevert runs in a mount namespace of its own.
+// mountAndRevert creates one brownout mount and one unrelated mount, tries to revert both, and prints the results. It
+// must run in its own mount namespace.
 func mountAndRevert(dir string) error {
 	if err := mount.Private(); err != nil {
 		return err
@@ -262,7 +264,7 @@ func mountAndRevert(dir string) error {
 	return nil
 }
 
-func TestRevertUnmountsWhatIsOurs(t *testing.T) {
+func TestRevertUnmountsOnlyBrownoutMounts(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()

@@ -10,8 +10,8 @@ import (
 	"brownout/internal/seed"
 )
 
-// Counters count packets of one directed pair. A super-packet that is passed
-// whole counts once in all of them.
+// Counters count the packets of one directed pair of ports. A super-packet (a GSO packet that stands for several
+// segments) that is forwarded unsplit counts as one packet.
 type Counters struct {
 	Seen         uint64 `json:"seen"`
 	Delayed      uint64 `json:"delayed"`       // packets with any delay
@@ -22,7 +22,7 @@ type Counters struct {
 	Reordered    uint64 `json:"reordered"`
 	Corrupted    uint64 `json:"corrupted"`
 	Unsplit      uint64 `json:"unsplit"` // super-packets of an unknown kind, impaired as one packet
-	Bytes        uint64 `json:"bytes"`   // bytes seen, counted as without offloads
+	Bytes        uint64 `json:"bytes"`   // bytes seen, counted as if super-packets had been segmented
 }
 
 // A Frame is an outgoing frame. The caller returns its Data with [Engine.Free].
@@ -33,77 +33,78 @@ type Frame struct {
 	Data     []byte
 	Held     bool // whether the frame was delayed
 
-	stage uint8         // that holds it
-	ahead uint8         // the filters whose stages it has yet to pass, as a mask
-	left  time.Duration // the rate's queue
-	seq   uint64
+	stage          uint8         // the stage whose impairment delays the frame
+	pendingFilters uint8         // bit mask of the matched filters whose stages the frame has yet to pass
+	dequeueTime    time.Duration // when the frame leaves the rate limit's queue
+	seq            uint64
 }
 
 // An Engine decides whether and when each frame between two ports is forwarded. All times must come from one clock. It
 // is not safe for concurrent use.
 type Engine struct {
-	seed  uint64
-	pairs [MaxPorts * MaxPorts]*pair
-	all   []*pair // pairs and their stages
-	held  queue
-	seq   uint64
-	bytes int64 // of the buffers held
-	limit int64
-	tmp   []byte
-	pool  pool
+	seed         uint64
+	pairs        [MaxPorts * MaxPorts]*linkStage
+	stages       []*linkStage // all stages of all pairs
+	held         frameHeap
+	seq          uint64
+	heldBytes    int64 // total capacity of the buffers of the frames in flight
+	maxHeldBytes int64
+	tmp          []byte
+	pool         bufferPool
 
 	minHold time.Duration // see MinHold
 }
 
-// A pair is one stage of a directed link. Every frame passes stage 0, and then stage i+1 of each filter i that it
-// matched. So all frames that a rate limit applies to share its queue.
-type pair struct {
+// A linkStage is one stage of a directed link. Every frame passes stage 0, and then stage i+1 for each filter i that it
+// matched. All frames that a rate limit applies to therefore share its queue.
+type linkStage struct {
 	src, dst int
 	stage    uint8
-	filters  [MaxFilters]*pair // of stage 0
+	filters  [MaxFilters]*linkStage // the stages of the link's filters; set only in stage 0
 
-	imp      Impairment
-	rng      *rand.Rand
-	trace    []time.Duration
-	at       int     // of the trace
-	every    int64   // packets since the last that LossEvery took
-	first    int64   // packets that LossFirst has taken
-	bad      bool    // Gilbert-Elliott's state
-	ar       float64 // last normal deviate of the jitter
-	nextFree time.Duration
-	lastDue  time.Duration
+	imp           Impairment
+	rng           *rand.Rand
+	trace         []time.Duration
+	traceIndex    int     // index of the next delay in trace, modulo its length
+	sinceLastLoss int64   // packets since LossEvery last dropped one
+	firstLosses   int64   // packets that LossFirst has dropped
+	inBadState    bool    // whether the Gilbert-Elliott model is in its bad state
+	lastDeviate   float64 // the jitter's previous normal deviate, for autocorrelation
+	nextFree      time.Duration
+	lastDue       time.Duration
 	Counters
 }
 
 // New returns an engine without impairments that buffers at most limit bytes. Each pair has its own random stream, so
 // traffic on one never changes what happens to packets on another.
 func New(seed uint64, limit int64) *Engine {
-	return &Engine{seed: seed, limit: limit, tmp: make([]byte, maxFrame)}
+	return &Engine{seed: seed, maxHeldBytes: limit, tmp: make([]byte, maxFrame)}
 }
 
-func (e *Engine) pair(src, dst int) *pair {
+func (e *Engine) pair(src, dst int) *linkStage {
 	p := &e.pairs[src*MaxPorts+dst]
 	if *p == nil {
-		*p = &pair{src: src, dst: dst, rng: seed.Stream(e.seed, fmt.Sprintf("wire/%d>%d", src, dst))}
-		e.all = append(e.all, *p)
+		*p = &linkStage{src: src, dst: dst, rng: seed.Stream(e.seed, fmt.Sprintf("wire/%d>%d", src, dst))}
+		e.stages = append(e.stages, *p)
 	}
 	return *p
 }
 
-func (e *Engine) stage(src, dst, stage int) *pair {
+func (e *Engine) stage(src, dst, stage int) *linkStage {
 	if stage == 0 {
 		return e.pair(src, dst)
 	}
 	p := &e.pair(src, dst).filters[stage-1]
 	if *p == nil {
 		rng := seed.Stream(e.seed, fmt.Sprintf("wire/%d>%d/%d", src, dst, stage))
-		*p = &pair{src: src, dst: dst, stage: uint8(stage), rng: rng}
-		e.all = append(e.all, *p)
+		*p = &linkStage{src: src, dst: dst, stage: uint8(stage), rng: rng}
+		e.stages = append(e.stages, *p)
 	}
 	return *p
 }
 
-func (p *pair) holds(f *Frame) bool { return f.Src == p.src && f.Dst == p.dst && f.stage == p.stage }
+// has reports whether f is waiting in this stage.
+func (p *linkStage) has(f *Frame) bool { return f.Src == p.src && f.Dst == p.dst && f.stage == p.stage }
 
 // Set changes the impairment of a pair for frames that arrive from now on. Frames in flight keep their order and their
 // random outcome, except that:
@@ -119,19 +120,19 @@ func (e *Engine) Set(src, dst int, imp Impairment, now time.Duration) {
 func (e *Engine) SetStage(src, dst, stage int, imp Impairment, now time.Duration) {
 	p := e.stage(src, dst, stage)
 	if imp.LossEvery != p.imp.LossEvery {
-		p.every = 0
+		p.sinceLastLoss = 0
 	}
 	if imp.LossFirst != p.imp.LossFirst {
-		p.first = 0
+		p.firstLosses = 0
 	}
 	if imp.Trace != p.imp.Trace {
-		p.trace, _ = imp.trace() // Validate has seen it
-		p.at = 0
+		p.trace, _ = imp.parseTrace() // Validate has already checked the trace
+		p.traceIndex = 0
 	}
-	was := p.imp.RateBitsPerSec
+	oldRate := p.imp.RateBitsPerSec
 	p.imp = imp
 	e.minHold = 0
-	for _, q := range e.all {
+	for _, q := range e.stages {
 		if q.imp != (Impairment{}) {
 			if hold := q.imp.minHold(); e.minHold == 0 || hold < e.minHold {
 				e.minHold = hold
@@ -142,39 +143,41 @@ func (e *Engine) SetStage(src, dst, stage int, imp Impairment, now time.Duration
 		}
 	}
 	if imp.Partition {
-		p.Dropped += uint64(e.remove(p))
+		p.Dropped += uint64(e.dropHeld(p))
 		p.nextFree = 0
 		p.lastDue = 0
 		return
 	}
-	leaves := func(t time.Duration) time.Duration { return t } // the rate's queue, from now on
-	if was > 0 && was != imp.RateBitsPerSec {
-		leaves = func(t time.Duration) time.Duration {
+	// maps a frame's departure time from the rate limit's queue to its time at the new rate
+	rescale := func(t time.Duration) time.Duration { return t }
+	if oldRate > 0 && oldRate != imp.RateBitsPerSec {
+		rescale = func(t time.Duration) time.Duration {
 			if t <= now || imp.RateBitsPerSec == 0 {
 				return min(t, now)
 			}
-			return now + time.Duration(float64(t-now)*float64(was)/float64(imp.RateBitsPerSec))
+			return now + time.Duration(float64(t-now)*float64(oldRate)/float64(imp.RateBitsPerSec))
 		}
 	}
-	steady := imp.Jitter == 0 && imp.Trace == ""
-	p.nextFree = leaves(p.nextFree)
+	constantDelay := imp.Jitter == 0 && imp.Trace == ""
+	p.nextFree = rescale(p.nextFree)
 	p.lastDue = 0
-	e.held.change(p, func(f *Frame) {
-		left := leaves(f.left)
-		f.Due += left - f.left
-		f.left = left
-		if steady {
-			f.Due = min(f.Due, max(left, now)+imp.Delay)
+	e.held.updateStage(p, func(f *Frame) {
+		dequeueTime := rescale(f.dequeueTime)
+		f.Due += dequeueTime - f.dequeueTime
+		f.dequeueTime = dequeueTime
+		if constantDelay {
+			f.Due = min(f.Due, max(dequeueTime, now)+imp.Delay)
 		}
 		p.lastDue = max(p.lastDue, f.Due)
 	})
 }
 
-func (e *Engine) remove(p *pair) (n int) {
+// dropHeld discards the frames that wait in stage p and returns their number.
+func (e *Engine) dropHeld(p *linkStage) (n int) {
 	kept := e.held[:0]
 	for _, f := range e.held {
-		if p.holds(&f) {
-			e.bytes -= int64(cap(f.Data))
+		if p.has(&f) {
+			e.heldBytes -= int64(cap(f.Data))
 			e.pool.put(f.Data)
 			n++
 			continue
@@ -190,25 +193,26 @@ func (e *Engine) remove(p *pair) (n int) {
 // Counters returns the counters of a pair.
 func (e *Engine) Counters(src, dst int) Counters { return e.pair(src, dst).Counters }
 
-// MinHold returns the shortest delay that any impaired pair applies from now on, or 0 if no pair is impaired.
+// MinHold returns the shortest delay that any currently impaired pair applies, or 0 if no pair is impaired.
 func (e *Engine) MinHold() time.Duration { return e.minHold }
 
 // Held returns the number of frames in flight.
 func (e *Engine) Held() int { return len(e.held) }
 
-// Push adds a frame that arrived at arrival. It takes ownership of b, which must come from Alloc.
+// Push adds a frame with the given arrival time. It takes ownership of b, which must come from Alloc.
 func (e *Engine) Push(src, dst int, b []byte, arrival time.Duration) {
 	e.PushMatched(src, dst, 0, b, arrival)
 }
 
 // PushMatched is [Engine.Push] for a frame that matched the filters in a mask.
 func (e *Engine) PushMatched(src, dst int, matched uint8, b []byte, arrival time.Duration) {
-	e.enter(e.pair(src, dst), matched, b, arrival)
+	e.enterStage(e.pair(src, dst), matched, b, arrival)
 }
 
-// reject queues the ICMP reply to a frame that is too big, and reports whether the frame gets one.
-func (e *Engine) reject(p *pair, b []byte, arrival time.Duration) bool {
-	reply := tooBig(e.tmp, b, p.imp.TooBig)
+// rejectTooBig queues the ICMP reply to a frame that exceeds the MTU. It returns false if a router would fragment the
+// frame instead.
+func (e *Engine) rejectTooBig(p *linkStage, b []byte, arrival time.Duration) bool {
+	reply := icmpTooBig(e.tmp, b, p.imp.TooBig)
 	if reply == nil {
 		return false
 	}
@@ -217,26 +221,27 @@ func (e *Engine) reject(p *pair, b []byte, arrival time.Duration) bool {
 	return true
 }
 
-// enter passes a frame to a stage. ahead is the mask of the filters that follow.
-func (e *Engine) enter(p *pair, ahead uint8, b []byte, arrival time.Duration) {
-	if p.imp.Partition && (p.imp.TooBig == 0 || e.reject(p, b, arrival)) {
+// enterStage passes a frame to stage p, and splits a super-packet if the impairment requires it. pendingFilters is the
+// mask of the filters whose stages follow.
+func (e *Engine) enterStage(p *linkStage, pendingFilters uint8, b []byte, arrival time.Duration) {
+	if p.imp.Partition && (p.imp.TooBig == 0 || e.rejectTooBig(p, b, arrival)) {
 		p.Seen++
-		p.Bytes += uint64(onWire(b))
+		p.Bytes += uint64(segmentedSize(b))
 		p.Dropped++
 		e.pool.put(b)
 		return
 	}
 	if b[1] != gsoNone {
-		s, known := superOf(b)
-		perPacket := p.imp.perPacket()
-		// Below some length a burst at line speed is what a real link's own
-		// offloads would show.
-		const burst = 100 * time.Microsecond
-		if known && (perPacket || p.imp.RateBitsPerSec > 0 && serialise(onWire(b), p.imp.RateBitsPerSec) > burst) {
-			split(b, s, e.tmp, func(seg []byte) {
+		s, known := parseGSOLayout(b)
+		perPacket := p.imp.actsPerPacket()
+		// A super-packet that takes at most this long at the rate limit stays whole, because a real link's offloads
+		// send such bursts too.
+		const maxBurst = 100 * time.Microsecond
+		if known && (perPacket || p.imp.RateBitsPerSec > 0 && transmitTime(segmentedSize(b), p.imp.RateBitsPerSec) > maxBurst) {
+			splitSuperPacket(b, s, e.tmp, func(seg []byte) {
 				c := e.Alloc(len(seg))
 				copy(c, seg)
-				e.packet(p, ahead, c, arrival)
+				e.impairPacket(p, pendingFilters, c, arrival)
 			})
 			e.pool.put(b)
 			return
@@ -245,15 +250,15 @@ func (e *Engine) enter(p *pair, ahead uint8, b []byte, arrival time.Duration) {
 			p.Unsplit++
 		}
 	}
-	e.packet(p, ahead, b, arrival)
+	e.impairPacket(p, pendingFilters, b, arrival)
 }
 
-// packet decides the fate of one packet, or of a super-packet that stays whole.
-func (e *Engine) packet(p *pair, ahead uint8, b []byte, arrival time.Duration) {
-	size := onWire(b)
+// impairPacket applies loss and duplication to one packet or unsplit super-packet, and forwards the remaining copies.
+func (e *Engine) impairPacket(p *linkStage, pendingFilters uint8, b []byte, arrival time.Duration) {
+	size := segmentedSize(b)
 	p.Seen++
 	p.Bytes += uint64(size)
-	if p.lost() {
+	if p.drawLoss() {
 		p.Dropped++
 		e.pool.put(b)
 		return
@@ -262,42 +267,42 @@ func (e *Engine) packet(p *pair, ahead uint8, b []byte, arrival time.Duration) {
 		p.Duplicated++
 		c := e.Alloc(len(b))
 		copy(c, b)
-		e.forward(p, ahead, c, size, arrival)
+		e.forward(p, pendingFilters, c, size, arrival)
 	}
-	e.forward(p, ahead, b, size, arrival)
+	e.forward(p, pendingFilters, b, size, arrival)
 }
 
-// forward queues, delays and corrupts one copy.
-func (e *Engine) forward(p *pair, ahead uint8, b []byte, size int64, arrival time.Duration) {
+// forward applies the rate limit, delay, reordering and corruption to one copy of a packet, and queues it.
+func (e *Engine) forward(p *linkStage, pendingFilters uint8, b []byte, size int64, arrival time.Duration) {
 	imp := &p.imp
 	due := arrival
 	if imp.RateBitsPerSec > 0 {
 		start := max(arrival, p.nextFree)
 		backlog := int64(float64(start-arrival) * float64(imp.RateBitsPerSec) / 8e9)
-		if backlog+size > imp.queue() {
+		if backlog+size > imp.queueCapacity() {
 			p.QueueDropped++
 			e.pool.put(b)
 			return
 		}
-		p.nextFree = start + serialise(size, imp.RateBitsPerSec)
+		p.nextFree = start + transmitTime(size, imp.RateBitsPerSec)
 		due = p.nextFree
 	}
-	left := due
-	due += p.delay()
+	dequeueTime := due
+	due += p.drawDelay()
 	if p.happens(imp.Reorder) {
 		p.Reordered++
-		due = max(left, due-imp.ahead())
+		due = max(dequeueTime, due-imp.reorderSkip())
 	} else if imp.Jitter == 0 && imp.Trace == "" || imp.Ordered {
 		due = max(due, p.lastDue)
 		p.lastDue = due
 	}
 	if p.happens(imp.Corrupt) {
 		p.Corrupted++
-		finishCsum(b)
-		bit := p.below((len(b) - vnetLen - etherLen) * 8)
+		finishChecksum(b)
+		bit := p.intN((len(b) - vnetLen - etherLen) * 8)
 		b[vnetLen+etherLen+bit/8] ^= 1 << (bit % 8)
 	}
-	if e.bytes+int64(cap(b)) > e.limit {
+	if e.heldBytes+int64(cap(b)) > e.maxHeldBytes {
 		p.Overflowed++
 		e.pool.put(b)
 		return
@@ -306,39 +311,40 @@ func (e *Engine) forward(p *pair, ahead uint8, b []byte, size int64, arrival tim
 	if held {
 		p.Delayed++
 	}
-	e.bytes += int64(cap(b))
+	e.heldBytes += int64(cap(b))
 	e.seq++
 	e.held.push(Frame{
 		Due: due, Arrival: arrival, Src: p.src, Dst: p.dst, Data: b, Held: held,
-		stage: p.stage, ahead: ahead, left: left, seq: e.seq,
+		stage: p.stage, pendingFilters: pendingFilters, dequeueTime: dequeueTime, seq: e.seq,
 	})
 }
 
-// serialise returns how long size bytes take at a rate.
-func serialise(size, bitsPerSec int64) time.Duration {
+// transmitTime returns how long it takes to send size bytes at the given rate.
+func transmitTime(size, bitsPerSec int64) time.Duration {
 	return time.Duration(math.Round(float64(size) * 8e9 / float64(bitsPerSec)))
 }
 
-func (p *pair) lost() bool {
+// drawLoss advances all loss models by one packet, and reports whether any of them drops it.
+func (p *linkStage) drawLoss() bool {
 	lost := false
-	if p.first < p.imp.LossFirst {
-		p.first++
+	if p.firstLosses < p.imp.LossFirst {
+		p.firstLosses++
 		lost = true
 	}
 	if p.imp.LossEvery > 0 {
-		p.every++
-		if p.every >= p.imp.LossEvery {
-			p.every = 0
+		p.sinceLastLoss++
+		if p.sinceLastLoss >= p.imp.LossEvery {
+			p.sinceLastLoss = 0
 			lost = true
 		}
 	}
 	if g := p.imp.GE; g != (GE{}) {
-		if p.bad {
-			p.bad = !p.happens(g.ToGood)
+		if p.inBadState {
+			p.inBadState = !p.happens(g.ToGood)
 		} else {
-			p.bad = p.happens(g.ToBad)
+			p.inBadState = p.happens(g.ToBad)
 		}
-		if p.bad {
+		if p.inBadState {
 			lost = p.happens(g.LossBad) || lost
 		} else {
 			lost = p.happens(g.LossGood) || lost
@@ -347,28 +353,28 @@ func (p *pair) lost() bool {
 	return p.happens(p.imp.Loss) || lost
 }
 
-// delay draws the delay of one packet.
-func (p *pair) delay() time.Duration {
+// drawDelay returns the delay of the next packet, including its jitter and trace delay.
+func (p *linkStage) drawDelay() time.Duration {
 	imp := &p.imp
 	recorded := time.Duration(0)
 	if len(p.trace) > 0 {
-		recorded = p.trace[p.at%len(p.trace)]
-		p.at++
+		recorded = p.trace[p.traceIndex%len(p.trace)]
+		p.traceIndex++
 	}
 	if imp.Jitter == 0 {
 		return imp.Delay + recorded
 	}
 	z := math.Sqrt2 * math.Erfinv(2*p.uniform()-1)
 	if imp.Corr > 0 {
-		z = imp.Corr*p.ar + math.Sqrt(1-imp.Corr*imp.Corr)*z
-		p.ar = z
+		z = imp.Corr*p.lastDeviate + math.Sqrt(1-imp.Corr*imp.Corr)*z
+		p.lastDeviate = z
 	}
 	var spread float64
 	switch imp.Dist {
 	case Normal:
 		spread = z
 	case Pareto:
-		// Shape 3 and scale 1: mean 3/2, standard deviation sqrt(3)/2.
+		// A Pareto distribution with shape 3 and scale 1 has mean 3/2 and standard deviation sqrt(3)/2.
 		above := max(0.5*math.Erfc(z/math.Sqrt2), 1e-12)
 		spread = (math.Cbrt(1/above) - 1.5) / (math.Sqrt(3) / 2)
 	default:
@@ -377,17 +383,17 @@ func (p *pair) delay() time.Duration {
 	return max(0, imp.Delay+recorded+time.Duration(math.Round(spread*float64(imp.Jitter))))
 }
 
-// uniform draws from the open interval 0..1. We draw through helpers of our own
-// because Go does not promise that those of math/rand/v2 keep their values.
-func (p *pair) uniform() float64 { return (float64(p.rng.Uint64()>>11) + 0.5) / (1 << 53) }
+// uniform returns a random number in the open interval (0, 1). It does not use the helpers of math/rand/v2, because Go
+// does not guarantee that their values stay the same across releases.
+func (p *linkStage) uniform() float64 { return (float64(p.rng.Uint64()>>11) + 0.5) / (1 << 53) }
 
-// happens draws only for a probability above 0, so that a fault that is off does
-// not use up the stream of one that is on.
-func (p *pair) happens(probability float64) bool {
+// happens returns true with the given probability. It consumes no random number if the probability is 0, so that a
+// disabled impairment does not change the random sequence of an enabled one.
+func (p *linkStage) happens(probability float64) bool {
 	return probability > 0 && p.uniform() < probability
 }
 
-func (p *pair) below(n int) int { return min(int(p.uniform()*float64(n)), n-1) }
+func (p *linkStage) intN(n int) int { return min(int(p.uniform()*float64(n)), n-1) }
 
 // Next returns when the next frame is due.
 func (e *Engine) Next() (due time.Duration, ok bool) {
@@ -401,11 +407,11 @@ func (e *Engine) Next() (due time.Duration, ok bool) {
 func (e *Engine) Pop(now time.Duration) (Frame, bool) {
 	for len(e.held) > 0 && e.held[0].Due <= now {
 		f := e.held.pop()
-		e.bytes -= int64(cap(f.Data))
-		if f.ahead == 0 {
+		e.heldBytes -= int64(cap(f.Data))
+		if f.pendingFilters == 0 {
 			return f, true
 		}
-		e.enter(e.stage(f.Src, f.Dst, bits.TrailingZeros8(f.ahead)+1), f.ahead&(f.ahead-1), f.Data, f.Due)
+		e.enterStage(e.stage(f.Src, f.Dst, bits.TrailingZeros8(f.pendingFilters)+1), f.pendingFilters&(f.pendingFilters-1), f.Data, f.Due)
 	}
 	return Frame{}, false
 }
@@ -417,16 +423,16 @@ func (e *Engine) Alloc(n int) []byte { return e.pool.get(n) }
 func (e *Engine) Free(b []byte) { e.pool.put(b) }
 
 const (
-	tinyFrame  = 256  // room for what has no data, or little
-	smallFrame = 2048 // and for a frame of an MTU of up to 1978 bytes
+	tinyFrame  = 256  // buffer size for frames with little or no payload
+	smallFrame = 2048 // buffer size for frames with an MTU of up to 1978 bytes
 )
 
-// A pool keeps buffers of three sizes for ever: the process that uses it runs
-// without garbage collection. Frames that are tiny lie close together, since
-// thousands of them in room for 2 KiB each would share a few lines of a cache.
-type pool struct{ tiny, small, large [][]byte }
+// A bufferPool reuses buffers of three sizes and never releases them, because the link emulator runs without garbage
+// collection. Tiny frames have their own size so that they lie close together in memory. Thousands of them in 2 KiB
+// buffers would compete for a few CPU cache lines.
+type bufferPool struct{ tiny, small, large [][]byte }
 
-func (p *pool) get(n int) []byte {
+func (p *bufferPool) get(n int) []byte {
 	free := &p.tiny
 	size := tinyFrame
 	switch {
@@ -445,7 +451,7 @@ func (p *pool) get(n int) []byte {
 	return make([]byte, n, size)
 }
 
-func (p *pool) put(b []byte) {
+func (p *bufferPool) put(b []byte) {
 	switch cap(b) {
 	case tinyFrame:
 		p.tiny = append(p.tiny, b)
@@ -456,14 +462,14 @@ func (p *pool) put(b []byte) {
 	}
 }
 
-// A queue is a heap of frames by due time, then by arrival order.
-type queue []Frame
+// A frameHeap is a min-heap of frames, ordered by due time and then by arrival order.
+type frameHeap []Frame
 
-func (q queue) less(i, j int) bool {
+func (q frameHeap) less(i, j int) bool {
 	return q[i].Due < q[j].Due || q[i].Due == q[j].Due && q[i].seq < q[j].seq
 }
 
-func (q *queue) push(f Frame) {
+func (q *frameHeap) push(f Frame) {
 	*q = append(*q, f)
 	a := *q
 	for i := len(a) - 1; i > 0; {
@@ -476,7 +482,7 @@ func (q *queue) push(f Frame) {
 	}
 }
 
-func (q *queue) pop() Frame {
+func (q *frameHeap) pop() Frame {
 	a := *q
 	top := a[0]
 	n := len(a) - 1
@@ -487,7 +493,7 @@ func (q *queue) pop() Frame {
 	return top
 }
 
-func (q queue) down(i int) {
+func (q frameHeap) down(i int) {
 	for {
 		c := 2*i + 1
 		if c >= len(q) {
@@ -504,23 +510,23 @@ func (q queue) down(i int) {
 	}
 }
 
-func (q queue) init() {
+func (q frameHeap) init() {
 	for i := len(q)/2 - 1; i >= 0; i-- {
 		q.down(i)
 	}
 }
 
-// change changes frames of a pair. Those that become due at the same time leave
-// by their place in the line.
-func (q queue) change(p *pair, f func(*Frame)) {
-	any := false
+// updateStage calls f for each frame that waits in stage p, and then restores the heap order. Frames that become due at
+// the same time keep their arrival order.
+func (q frameHeap) updateStage(p *linkStage, f func(*Frame)) {
+	changed := false
 	for i := range q {
-		if p.holds(&q[i]) {
+		if p.has(&q[i]) {
 			f(&q[i])
-			any = true
+			changed = true
 		}
 	}
-	if any {
+	if changed {
 		q.init()
 	}
 }

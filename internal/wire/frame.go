@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// A frame is what a TAP with IFF_VNET_HDR gives and takes: a virtio-net header
-// in native order, then Ethernet. (Virtual I/O Device 1.2, section 5.1.6.)
+// A frame, as read from and written to a TAP device with IFF_VNET_HDR, is a virtio-net header in native byte order
+// followed by an Ethernet frame (Virtual I/O Device 1.2, section 5.1.6).
 const (
 	vnetLen  = 10
 	etherLen = 14
 	// maxFrame is the largest frame: a TCP super-packet of 64 KiB and its headers.
 	maxFrame = vnetLen + etherLen + 64<<10 + 64
 
-	// maxSegments bounds what one read can become. The kernel's own bound is
-	// 64 KiB of segments of 48 bytes.
+	// maxSegments limits the number of segments into which a super-packet is split. The kernel's own limit is 64 KiB
+	// divided into segments of 48 bytes.
 	maxSegments = 2048
 
 	needsCsum = 1 // VIRTIO_NET_HDR_F_NEEDS_CSUM
@@ -23,17 +23,16 @@ const (
 	gsoECN                            = 0x80
 )
 
-var native = binary.NativeEndian
+var nativeEndian = binary.NativeEndian
 
-// The switch's eBPF program puts a mark over both MAC addresses, which say
-// nothing but two port numbers anyway: destination and source (port+1), the mask
-// of the matched filters, a byte of nothing, and when the frame came in, by CLOCK_MONOTONIC.
-// NB: internal/sys/bpf writes it.
+// The switch's eBPF program overwrites both MAC addresses, which only encode port numbers, with a mark. The mark holds
+// the destination port + 1, the source port + 1, the mask of the matched filters, one unused byte, and the frame's
+// arrival time by CLOCK_MONOTONIC. NB: internal/sys/bpf writes the mark.
 
-// markMatched is the offset of that mask in a frame.
-const markMatched = vnetLen + 2
+// markFilterOffset is the offset in a frame of the mark's mask of matched filters.
+const markFilterOffset = vnetLen + 2
 
-// readMark returns the ports and the arrival of a frame, or false if it is none of ours.
+// readMark returns the ports and the arrival time of a frame. ok is false if the frame has no valid mark.
 func readMark(b []byte) (src, dst int, arrival time.Duration, ok bool) {
 	if len(b) < vnetLen+etherLen {
 		return 0, 0, 0, false
@@ -41,11 +40,11 @@ func readMark(b []byte) (src, dst int, arrival time.Duration, ok bool) {
 	m := b[vnetLen:]
 	dst = int(m[0]) - 1
 	src = int(m[1]) - 1
-	arrival = time.Duration(native.Uint64(m[4:12]))
+	arrival = time.Duration(nativeEndian.Uint64(m[4:12]))
 	return src, dst, arrival, src >= 0 && src < MaxPorts && dst >= 0 && dst < MaxPorts
 }
 
-// restoreMAC undoes the mark.
+// restoreMAC replaces the mark with the MAC addresses of the two ports.
 func restoreMAC(b []byte, src, dst int) {
 	m := b[vnetLen:]
 	m[0] = 0x02
@@ -62,24 +61,25 @@ func restoreMAC(b []byte, src, dst int) {
 	m[11] = byte(src + 1)
 }
 
-// A super is a super-packet taken apart: its headers end where its payload begins.
-type super struct {
-	transport int // offset of TCP or UDP from the Ethernet header
-	header    int // length of all headers with Ethernet's
-	size      int // payload of each segment but the last
-	segments  int
-	tcp, v6   bool
+// A gsoLayout describes the headers and segments of a super-packet, which is a GSO packet that stands for several TCP
+// or UDP segments.
+type gsoLayout struct {
+	transportOffset int // offset of the TCP or UDP header from the start of the Ethernet header
+	headerLen       int // total length of the Ethernet, IP and transport headers
+	segmentSize     int // payload size of each segment except the last
+	segments        int
+	tcp, v6         bool
 }
 
-// superOf returns the shape of a super-packet, or false if b is a plain frame
-// or of a kind that cannot be split.
-func superOf(b []byte) (s super, ok bool) {
+// parseGSOLayout returns the layout of a super-packet. ok is false if b is a plain frame or of a kind that cannot be
+// split.
+func parseGSOLayout(b []byte) (s gsoLayout, ok bool) {
 	kind := b[1] &^ gsoECN
 	if kind == gsoNone || b[0]&needsCsum == 0 {
 		return s, false
 	}
 	p := b[vnetLen:]
-	s.size, s.transport = int(native.Uint16(b[4:])), int(native.Uint16(b[6:]))
+	s.segmentSize, s.transportOffset = int(nativeEndian.Uint16(b[4:])), int(nativeEndian.Uint16(b[6:]))
 	switch binary.BigEndian.Uint16(p[12:]) {
 	case 0x0800:
 	case 0x86dd:
@@ -87,78 +87,78 @@ func superOf(b []byte) (s super, ok bool) {
 	default:
 		return s, false
 	}
-	if s.size == 0 || s.transport < etherLen+20 || s.transport+8 > len(p) || s.v6 && s.transport < etherLen+40 {
+	if s.segmentSize == 0 || s.transportOffset < etherLen+20 || s.transportOffset+8 > len(p) || s.v6 && s.transportOffset < etherLen+40 {
 		return s, false
 	}
 	switch kind {
 	case gsoTCP4, gsoTCP6:
-		if s.transport+20 > len(p) {
+		if s.transportOffset+20 > len(p) {
 			return s, false
 		}
 		s.tcp = true
-		s.header = s.transport + int(p[s.transport+12]>>4)*4
+		s.headerLen = s.transportOffset + int(p[s.transportOffset+12]>>4)*4
 	case gsoUDP:
-		s.header = s.transport + 8
+		s.headerLen = s.transportOffset + 8
 	default:
 		return s, false
 	}
-	if s.header >= len(p) {
+	if s.headerLen >= len(p) {
 		return s, false
 	}
-	s.segments = (len(p) - s.header + s.size - 1) / s.size
+	s.segments = (len(p) - s.headerLen + s.segmentSize - 1) / s.segmentSize
 	return s, s.segments <= maxSegments
 }
 
-// onWire returns how many bytes b is on a network without offloads.
-func onWire(b []byte) int64 {
+// segmentedSize returns the number of bytes that b takes on a network without offloads, where each segment has its own
+// headers.
+func segmentedSize(b []byte) int64 {
 	n := len(b) - vnetLen
 	if b[1] == gsoNone {
 		return int64(n)
 	}
-	if s, ok := superOf(b); ok {
-		n += (s.segments - 1) * s.header
+	if s, ok := parseGSOLayout(b); ok {
+		n += (s.segments - 1) * s.headerLen
 	}
 	return int64(n)
 }
 
-// split calls emit with each segment of a super-packet in turn, in buf, as TCP
-// and UDP segmentation of the kernel make them (RFC 9293 on sequence numbers,
-// RFC 3168 section 6.1.2 on CWR): checksums are left unfinished, with the sum of
-// the pseudo-header renewed.
-func split(b []byte, s super, buf []byte, emit func([]byte)) {
+// splitSuperPacket builds each segment of a super-packet in buf and calls emit with it. It segments as the kernel does
+// (see RFC 9293 for sequence numbers and RFC 3168 section 6.1.2 for CWR). The transport checksum is left partial: it
+// holds only the sum of the segment's pseudo-header.
+func splitSuperPacket(b []byte, s gsoLayout, buf []byte, emit func([]byte)) {
 	p := b[vnetLen:]
-	payload := p[s.header:]
-	transportLen := s.header - s.transport
+	payload := p[s.headerLen:]
+	transportLen := s.headerLen - s.transportOffset
 	for i := range s.segments {
-		n := min(s.size, len(payload))
+		n := min(s.segmentSize, len(payload))
 		last := i == s.segments-1
-		o := buf[:vnetLen+s.header+n]
+		o := buf[:vnetLen+s.headerLen+n]
 		clear(o[:vnetLen])
-		copy(o[vnetLen:], p[:s.header])
-		copy(o[vnetLen+s.header:], payload[:n])
+		copy(o[vnetLen:], p[:s.headerLen])
+		copy(o[vnetLen+s.headerLen:], payload[:n])
 		payload = payload[n:]
 
 		q := o[vnetLen:]
 		var pseudo uint64
 		if s.v6 {
-			binary.BigEndian.PutUint16(q[etherLen+4:], uint16(s.header-etherLen-40+n))
-			pseudo = sum(q[etherLen+8:etherLen+40], 0)
+			binary.BigEndian.PutUint16(q[etherLen+4:], uint16(s.headerLen-etherLen-40+n))
+			pseudo = checksumAdd(q[etherLen+8:etherLen+40], 0)
 		} else {
-			ip := q[etherLen:s.transport]
-			binary.BigEndian.PutUint16(ip[2:], uint16(s.header-etherLen+n))
+			ip := q[etherLen:s.transportOffset]
+			binary.BigEndian.PutUint16(ip[2:], uint16(s.headerLen-etherLen+n))
 			binary.BigEndian.PutUint16(ip[4:], binary.BigEndian.Uint16(ip[4:])+uint16(i))
 			ip[10] = 0
 			ip[11] = 0
-			binary.BigEndian.PutUint16(ip[10:], ^fold(sum(ip, 0)))
-			pseudo = sum(ip[12:20], 0)
+			binary.BigEndian.PutUint16(ip[10:], ^checksumFold(checksumAdd(ip, 0)))
+			pseudo = checksumAdd(ip[12:20], 0)
 		}
-		t := q[s.transport:]
+		t := q[s.transportOffset:]
 		pseudo += uint64(transportLen + n)
-		check := 6 // of the checksum in UDP
+		csumOffset := 6 // offset of the checksum in a UDP header
 		if s.tcp {
-			check = 16
+			csumOffset = 16
 			pseudo += 6
-			binary.BigEndian.PutUint32(t[4:], binary.BigEndian.Uint32(t[4:])+uint32(i*s.size))
+			binary.BigEndian.PutUint32(t[4:], binary.BigEndian.Uint32(t[4:])+uint32(i*s.segmentSize))
 			const fin, psh, cwr = 0x01, 0x08, 0x80
 			if !last {
 				t[13] &^= fin | psh
@@ -170,24 +170,24 @@ func split(b []byte, s super, buf []byte, emit func([]byte)) {
 			pseudo += 17
 			binary.BigEndian.PutUint16(t[4:], uint16(transportLen+n))
 		}
-		binary.BigEndian.PutUint16(t[check:], fold(pseudo))
+		binary.BigEndian.PutUint16(t[csumOffset:], checksumFold(pseudo))
 		o[0] = needsCsum
-		native.PutUint16(o[6:], uint16(s.transport))
-		native.PutUint16(o[8:], uint16(check))
+		nativeEndian.PutUint16(o[6:], uint16(s.transportOffset))
+		nativeEndian.PutUint16(o[8:], uint16(csumOffset))
 		emit(o)
 	}
 }
 
-// finishCsum completes an unfinished checksum, so that a later bit flip is
-// noticed instead of being signed.
-func finishCsum(b []byte) {
+// finishChecksum completes a partial checksum, so that the receiver detects a later bit flip. Otherwise the checksum
+// would be computed over the corrupted data.
+func finishChecksum(b []byte) {
 	if b[0]&needsCsum != 0 {
-		start, off := int(native.Uint16(b[6:])), int(native.Uint16(b[8:]))
+		start, off := int(nativeEndian.Uint16(b[6:])), int(nativeEndian.Uint16(b[8:]))
 		p := b[vnetLen:]
 		if start+off+2 <= len(p) {
-			c := ^fold(sum(p[start:], 0))
+			c := ^checksumFold(checksumAdd(p[start:], 0))
 			if c == 0 {
-				c = 0xffff // 0 means none in UDP
+				c = 0xffff // in UDP, 0 means that there is no checksum
 			}
 			binary.BigEndian.PutUint16(p[start+off:], c)
 		}
@@ -195,8 +195,8 @@ func finishCsum(b []byte) {
 	clear(b[:vnetLen])
 }
 
-// sum adds up 16-bit words as the Internet checksum does (RFC 1071).
-func sum(b []byte, s uint64) uint64 {
+// checksumAdd adds the 16-bit words of b to the running Internet checksum s (RFC 1071).
+func checksumAdd(b []byte, s uint64) uint64 {
 	for len(b) >= 4 {
 		s += uint64(binary.BigEndian.Uint32(b))
 		b = b[4:]
@@ -211,7 +211,8 @@ func sum(b []byte, s uint64) uint64 {
 	return s
 }
 
-func fold(s uint64) uint16 {
+// checksumFold reduces a running Internet checksum to 16 bits.
+func checksumFold(s uint64) uint16 {
 	for s > 0xffff {
 		s = s>>16 + s&0xffff
 	}

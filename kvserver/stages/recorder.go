@@ -13,48 +13,48 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// Bounds of a recorder. Of the requests between two drains the first perDrain are
-// noted, and as many more that took longer than 99 of 100 did lately: thousands
-// a second tell all that there is to tell, and cost little.
+// These constants limit a Recorder. Between two drains it records the first requestsPerDrain requests, and at most as
+// many again that were slower than the 99th percentile of the previous interval. A few thousand records per second are
+// a sufficient sample, and cost little.
 const (
-	drainEvery = 50 * time.Millisecond
-	perDrain   = 200
-	packedSize = 25        // typical bytes of a record
-	room       = 1 << 15   // records
-	maxFile    = 512 << 20 // bytes: then the file becomes the old one, and the old one is gone
+	drainInterval      = 50 * time.Millisecond
+	requestsPerDrain   = 200
+	packedSize         = 25        // typical size of a packed record in bytes
+	maxBufferedRecords = 1 << 15   // records beyond this number are dropped and counted as lost
+	maxFileSize        = 512 << 20 // size in bytes above which the file is rotated, replacing the previous old file
 )
 
 // A Recorder buffers trace records and writes them to a file. It is safe for concurrent use, and a nil Recorder
 // discards everything.
 type Recorder struct {
-	base    time.Time // carries a monotonic reading
-	zero    int64     // the host's monotonic clock then
-	path    string
-	head    []byte // the header's line
-	file    *os.File
-	size    int64  // of the file
-	most    int64  // that it may have
-	records int64  // in the file
-	old     int64  // records in the old file
-	out     []byte // encoded, not written yet
-	held    uint64 // so many records are in out or are told there to be lost
-	pending int64  // records in out
-	once    sync.Once
-	stop    chan struct{}
-	done    chan struct{}
-	err     error
+	base            time.Time // reference time, with a monotonic reading
+	baseHostTime    int64     // the host's monotonic clock at base, in nanoseconds
+	path            string
+	header          []byte // the encoded header line
+	file            *os.File
+	size            int64  // current size of the file in bytes
+	maxSize         int64  // size in bytes above which the file is rotated
+	records         int64  // number of records in the file
+	oldRecords      int64  // number of records in the previous, rotated file
+	out             []byte // encoded records that have not been written yet
+	unwrittenOrLost uint64 // number of records that out either holds or reports as lost
+	pending         int64  // number of records that out holds
+	once            sync.Once
+	stop            chan struct{}
+	done            chan struct{}
+	err             error
 
-	watched chan struct{} // closed when the watch for times without a CPU has ended
+	watcherDone chan struct{} // closed when watchStalls has returned
 
-	mu     sync.Mutex
-	buf    []Record
-	spare  []Record
-	quota  int // Requests that may be noted until the next drain
-	slow   int // the same, of slow ones
-	from   int64
-	took   durations
-	lost   uint64
-	failed bool
+	mu            sync.Mutex
+	buf           []Record
+	spare         []Record
+	quota         int // number of Request records that may still be recorded before the next drain
+	slowQuota     int // number of additional slow Request records that may still be recorded before the next drain
+	slowThreshold int64
+	latencies     latencyHistogram
+	lost          uint64
+	failed        bool
 }
 
 // Open creates or appends to a file. The caller sets h.Node and h.Members.
@@ -63,14 +63,14 @@ func Open(path string, h Header) (*Recorder, error) {
 		return nil, err
 	}
 	r := &Recorder{
-		base: time.Now(), path: path, most: maxFile, stop: make(chan struct{}), done: make(chan struct{}), watched: make(chan struct{}),
-		quota: perDrain, slow: perDrain, from: math.MaxInt64, buf: make([]Record, 0, 1024),
+		base: time.Now(), path: path, maxSize: maxFileSize, stop: make(chan struct{}), done: make(chan struct{}), watcherDone: make(chan struct{}),
+		quota: requestsPerDrain, slowQuota: requestsPerDrain, slowThreshold: math.MaxInt64, buf: make([]Record, 0, 1024),
 	}
 	offset, err := clockOffset()
 	if err != nil {
 		return nil, err
 	}
-	r.zero = hostTime(r.base) - offset
+	r.baseHostTime = monotonicAt(r.base) - offset
 	h.Format = stagefile.Packed
 	h.Offset = offset
 	line, err := json.Marshal(h)
@@ -80,22 +80,22 @@ func Open(path string, h Header) (*Recorder, error) {
 	if r.file, err = os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o644); err != nil {
 		return nil, err
 	}
-	r.head = append(line, '\n')
-	if err := r.begin(); err != nil {
+	r.header = append(line, '\n')
+	if err := r.writeHeader(); err != nil {
 		r.file.Close()
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	go r.drain()
 	go func() {
-		defer close(r.watched)
-		_ = r.watchStill() // where the kernel does not tell, notes have no such times
+		defer close(r.watcherDone)
+		_ = r.watchStalls() // fails if the kernel has no schedstat; the trace then has no stall records
 	}()
 	return r, nil
 }
 
-// hostTime is the process's monotonic clock at a time. Of several readings it
-// takes that which was interrupted least: nodes' times are compared to the microsecond.
-func hostTime(at time.Time) (ns int64) {
+// monotonicAt returns the value of the process's monotonic clock at the given time. It takes several readings and uses
+// the one that was interrupted least, because the times of different nodes are compared to the microsecond.
+func monotonicAt(at time.Time) (ns int64) {
 	best := int64(math.MaxInt64)
 	for range 8 {
 		before := monotonic()
@@ -109,8 +109,9 @@ func hostTime(at time.Time) (ns int64) {
 	return ns
 }
 
-// begin writes a header behind the last whole record: a killed node may have left half of one.
-func (r *Recorder) begin() error {
+// writeHeader truncates the file after its last complete record and appends a header. A killed node may have left a
+// partial record.
+func (r *Recorder) writeHeader() error {
 	end, err := stagefile.ValidLength(r.file)
 	if err != nil {
 		return err
@@ -120,13 +121,14 @@ func (r *Recorder) begin() error {
 	}
 	r.size = end
 	r.records = end / packedSize
-	return r.write(r.head)
+	return r.write(r.header)
 }
 
-// turn makes room: the file becomes the old one, and that one's records are gone.
-func (r *Recorder) turn() error {
-	lost := r.old
-	r.old = r.records
+// rotate renames the file to its [Old] name and starts a new file. The records of the previous old file are reported as
+// lost.
+func (r *Recorder) rotate() error {
+	lost := r.oldRecords
+	r.oldRecords = r.records
 	if err := r.file.Close(); err != nil {
 		return err
 	}
@@ -137,16 +139,16 @@ func (r *Recorder) turn() error {
 	if r.file, err = os.OpenFile(r.path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o644); err != nil {
 		return err
 	}
-	if err := r.begin(); err != nil || lost == 0 {
+	if err := r.writeHeader(); err != nil || lost == 0 {
 		return err
 	}
 	return r.write((&Record{Kind: Lost, Peer: NoPeer, A: uint64(lost)}).Append(nil))
 }
 
-// write appends b, or nothing.
+// write appends b to the file. If it fails, it removes any part of b that was written.
 func (r *Recorder) write(b []byte) error {
 	if _, err := r.file.WriteAt(b, r.size); err != nil {
-		_ = r.file.Truncate(r.size) // the next write may be shorter
+		_ = r.file.Truncate(r.size) // the next write may be too short to overwrite the partial data
 		return err
 	}
 	r.size += int64(len(b))
@@ -158,7 +160,7 @@ func (r *Recorder) Now() int64 {
 	if r == nil {
 		return 0
 	}
-	return r.zero + int64(time.Since(r.base))
+	return r.baseHostTime + int64(time.Since(r.base))
 }
 
 // At converts a [time.Time] with a monotonic reading to a record timestamp.
@@ -166,24 +168,24 @@ func (r *Recorder) At(t time.Time) int64 {
 	if r == nil {
 		return 0
 	}
-	return r.zero + int64(t.Sub(r.base))
+	return r.baseHostTime + int64(t.Sub(r.base))
 }
 
-// Wants reports whether the caller must record n Requests that lasted took ns, and whether only because they were slow,
-// in which case they are not part of the random sample.
+// Wants reports whether the caller should record n Requests that took the given number of nanoseconds. slow is true if
+// they are kept only because they were slow, and so are not part of the random sample.
 func (r *Recorder) Wants(took int64, n int) (keep, slow bool) {
 	if r == nil {
 		return false, false
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.took.add(took)
+	r.latencies.add(took)
 	switch {
 	case r.quota > 0:
 		r.quota -= n
 		return true, false
-	case took >= r.from && r.slow > 0:
-		r.slow -= n
+	case took >= r.slowThreshold && r.slowQuota > 0:
+		r.slowQuota -= n
 		return true, true
 	}
 	return false, false
@@ -196,30 +198,30 @@ func (r *Recorder) Note(rec *Record) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.buf) >= room || r.failed {
+	if len(r.buf) >= maxBufferedRecords || r.failed {
 		r.lost++
 		return
 	}
 	r.buf = append(r.buf, *rec)
 }
 
-// drain writes what was noted, now and then: never on a request's way.
+// drain periodically writes the buffered records to the file, so that no request waits for a write.
 func (r *Recorder) drain() {
 	defer close(r.done)
-	tick := time.NewTicker(drainEvery)
+	tick := time.NewTicker(drainInterval)
 	defer tick.Stop()
 	for last := false; !last; {
 		select {
 		case <-tick.C:
 		case <-r.stop:
-			<-r.watched // it may have something to note
+			<-r.watcherDone // watchStalls may still add a record
 			last = true
 		}
 		r.mu.Lock()
 		r.buf, r.spare = r.spare[:0], r.buf
-		r.quota = perDrain
-		r.slow = perDrain
-		r.from = r.took.slowest()
+		r.quota = requestsPerDrain
+		r.slowQuota = requestsPerDrain
+		r.slowThreshold = r.latencies.takeSlowThreshold()
 		lost := r.lost
 		r.lost = 0
 		r.mu.Unlock()
@@ -229,33 +231,33 @@ func (r *Recorder) drain() {
 	}
 }
 
-// flush writes the spare buffer and what could not be written before, and reports whether it is worth going
-// on: a node without memory cannot write now, but later.
+// flush writes the records in r.spare and any data left from a failed write. It reports whether recording can continue.
+// A failed write does not stop recording, because a node that is out of memory may be able to write later.
 func (r *Recorder) flush(lost uint64) bool {
 	r.out = stagefile.AppendBlock(r.out, r.spare...)
 	if lost > 0 {
 		r.out = (&Record{Kind: Lost, Peer: NoPeer, A: lost}).Append(r.out)
 	}
-	r.held = r.held + uint64(len(r.spare)) + lost
+	r.unwrittenOrLost = r.unwrittenOrLost + uint64(len(r.spare)) + lost
 	r.pending += int64(len(r.spare))
 	if len(r.out) == 0 {
 		return true
 	}
 	if r.err = r.write(r.out); r.err != nil {
-		if r.pending > room {
-			r.out = (&Record{Kind: Lost, Peer: NoPeer, A: r.held}).Append(r.out[:0])
+		if r.pending > maxBufferedRecords {
+			r.out = (&Record{Kind: Lost, Peer: NoPeer, A: r.unwrittenOrLost}).Append(r.out[:0])
 			r.pending = 0
 		}
 		return true
 	}
 	r.out = r.out[:0]
-	r.held = 0
+	r.unwrittenOrLost = 0
 	r.records += r.pending
 	r.pending = 0
-	if r.size <= r.most {
+	if r.size <= r.maxSize {
 		return true
 	}
-	if r.err = r.turn(); r.err != nil {
+	if r.err = r.rotate(); r.err != nil {
 		r.mu.Lock()
 		r.failed = true
 		r.mu.Unlock()
@@ -269,7 +271,7 @@ func (r *Recorder) Close() error {
 		return nil
 	}
 	r.once.Do(func() { close(r.stop) })
-	<-r.watched
+	<-r.watcherDone
 	<-r.done
 	if err := r.file.Close(); r.err == nil && !errors.Is(err, os.ErrClosed) {
 		r.err = err

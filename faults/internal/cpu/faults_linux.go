@@ -16,13 +16,14 @@ import (
 // A Bench holds the state of CPU faults on one cluster.
 type Bench struct {
 	*fault.Bench
-	quotas  fault.Ledger[string, quota]
-	pins    fault.Ledger[string, pin]
-	weights fault.Ledger[string, bool] // of the whole run, under no name
-	weight  int                        // the run's own, while it has another
-	demand  demand
+	quotas         fault.Ledger[string, quota]
+	pins           fault.Ledger[string, pin]
+	weights        fault.Ledger[string, bool] // requests to raise the CPU weight of the run's cgroup, all under the key ""
+	originalWeight int                        // the run's original weight while it is raised; otherwise 0
+	usageHistory   usageHistory
 }
 
+// At returns the state of CPU faults for a bench, and creates it on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(at *fault.Bench) *Bench {
@@ -51,8 +52,8 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("cgroup1", newContend(1)),
 		},
 		Trial: fault.Trial[Bench]{
-			Hold: 2 * time.Second, Print: printTaken,
-			Doses: []fault.Dose{contention(4, 128), contention(4, 512), contention(4, 1024), contention(4, 4096), contention(1, 16384)},
+			Hold: 2 * time.Second, Print: printCPULoss,
+			Doses: []fault.Dose{contendDose(4, 128), contendDose(4, 512), contendDose(4, 1024), contendDose(4, 4096), contendDose(1, 16384)},
 		},
 	},
 	{
@@ -61,7 +62,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("cgroup2", newSteal(2)),
 			fault.By("cgroup1", newSteal(1)),
 		},
-		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Percents(10, 30, 50, 70, 90), Print: printTaken},
+		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Percents(10, 30, 50, 70, 90), Print: printCPULoss},
 	},
 	{
 		Kind: "cpu.pin", Meter: meterPin,
@@ -70,16 +71,16 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("cgroup1", newPin("cgroup1")),
 			fault.By("affinity", newPin("affinity")),
 		},
-		Trial: fault.Trial[Bench]{Hold: time.Second, Doses: pins(), Print: printPin},
+		Trial: fault.Trial[Bench]{Hold: time.Second, Doses: singleCPUDoses(), Print: printPin},
 	},
 })
 
-func contention(burners, weight int64) fault.Dose {
+func contendDose(burners, weight int64) fault.Dose {
 	return fault.Dose{"burners": burners, "weight": weight}
 }
 
-// pins are all single CPUs, at most five.
-func pins() (out []fault.Dose) {
+// singleCPUDoses returns one cpu.pin dose for each usable CPU, at most five.
+func singleCPUDoses() (out []fault.Dose) {
 	for _, c := range tenant.UsableCPUs() {
 		if len(out) < 5 {
 			out = append(out, fault.Dose{"cpus": strconv.Itoa(c)})
@@ -88,7 +89,7 @@ func pins() (out []fault.Dose) {
 	return out
 }
 
-func printTaken(r *fault.Row, _, v fault.Dose) {
+func printCPULoss(r *fault.Row, _, v fault.Dose) {
 	r.Compare(v.Float("asked_percent"), v.Float("percent"), fault.Unit("%", 1))
 }
 
@@ -101,7 +102,7 @@ func printPin(r *fault.Row, d, v fault.Dose) {
 func keepBusy(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 	target, ok := n.Target().(cluster.Pinger)
 	if !ok {
-		return func() {} // it stays idle, as below
+		return func() {} // the node stays idle, and the meter reports that it never reached the quota
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -109,7 +110,7 @@ func keepBusy(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 		wg.Go(func() {
 			conn, err := netns.Dial(ctx, b.Cluster.ClientNetNS(), "tcp", b.ClientAddr(n))
 			if err != nil {
-				return // the node stays idle, and the meter says that the quota never bound
+				return // the node stays idle, and the meter reports that it never reached the quota
 			}
 			defer conn.Close()
 			defer context.AfterFunc(ctx, func() { conn.Close() })()

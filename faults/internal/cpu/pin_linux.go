@@ -13,8 +13,8 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-// cpuList reads the CPUs that a dose names, or says which there are.
-func cpuList(list string) ([]int, error) {
+// parseUsableCPUs parses a list of CPUs. It returns an error that names the usable CPUs if the list has any other.
+func parseUsableCPUs(list string) ([]int, error) {
 	cpus, err := tenant.ParseCPUs(list)
 	if err != nil {
 		return nil, err
@@ -28,19 +28,19 @@ func cpuList(list string) ([]int, error) {
 	return cpus, nil
 }
 
-// places says on which CPUs each of the nodes is to be, for faults that take
-// the CPU from one node and not from others.
-func (b *Bench) places(nodes []string, list string) (map[string]string, error) {
+// assignCPUs returns the list of CPUs for each node, for faults that take CPU time from some nodes only. All nodes get
+// list if it is not empty. Otherwise each node gets a single CPU.
+func (b *Bench) assignCPUs(nodes []string, list string) (map[string]string, error) {
 	out := map[string]string{}
 	if list != "" {
-		cpus, err := cpuList(list)
+		cpus, err := parseUsableCPUs(list)
 		for _, n := range nodes {
 			out[n] = tenant.FormatCPUs(cpus)
 		}
 		return out, err
 	}
 	have := tenant.UsableCPUs()
-	for i, n := range nodes { // from the last: the first CPU has the host's own work
+	for i, n := range nodes { // start at the last CPU, because the host's own work runs on the first
 		out[n] = strconv.Itoa(have[len(have)-1-i%len(have)])
 		if node, err := b.Node(n); err == nil && node.OwnCPUs() > 0 {
 			out[n] = strconv.Itoa(slices.Max(node.CPUs()))
@@ -49,17 +49,17 @@ func (b *Bench) places(nodes []string, list string) (map[string]string, error) {
 	return out, nil
 }
 
-// leavesOut says whether a list leaves any CPU out.
-func leavesOut(list string) bool { return list != tenant.FormatCPUs(tenant.UsableCPUs()) }
+// excludesSomeCPU reports whether a list omits at least one usable CPU.
+func excludesSomeCPU(list string) bool { return list != tenant.FormatCPUs(tenant.UsableCPUs()) }
 
-// A pinFault lets nodes run on some CPUs only.
+// A pinFault provides cpu.pin, which restricts nodes to some CPUs.
 type pinFault struct {
-	b   *Bench
-	how string
+	b         *Bench
+	mechanism string
 }
 
-func newPin(how string) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &pinFault{b, how} }
+func newPin(mechanism string) func(*Bench) fault.Provider {
+	return func(b *Bench) fault.Provider { return &pinFault{b, mechanism} }
 }
 
 func (f *pinFault) Probe(context.Context) error {
@@ -67,16 +67,16 @@ func (f *pinFault) Probe(context.Context) error {
 		return &fault.Unsupported{What: "cpu.pin", Why: "this host has one CPU", Cure: "use a host with at least two " +
 			"CPUs"}
 	}
-	if f.how == "affinity" {
-		return nil // whoever can start a node can move its threads
+	if f.mechanism == "affinity" {
+		return nil // a process that can start a node may also set the affinity of its threads
 	}
 	version := 2
 	other := "cgroup1"
-	if f.how == other {
+	if f.mechanism == other {
 		version = 1
 		other = "cgroup2"
 	}
-	h, err := tenant.Controller("cpuset", version, "cpu.pin by "+f.how, other)
+	h, err := tenant.Controller("cpuset", version, "cpu.pin by "+f.mechanism, other)
 	if err != nil {
 		return err
 	}
@@ -86,35 +86,36 @@ func (f *pinFault) Probe(context.Context) error {
 }
 
 func (f *pinFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return f.b.pins.Inject(ctx, site.Nodes, d, f.ask)
+	return f.b.pins.Inject(ctx, site.Nodes, d, f.pinOf)
 }
 
-func (f *pinFault) ask(d fault.Dose) (pin, error) {
-	cpus, err := cpuList(d.String("cpus"))
-	if err == nil && !leavesOut(tenant.FormatCPUs(cpus)) {
+// pinOf returns the pin that a dose requests, or an error if its list of CPUs is invalid or excludes no CPU.
+func (f *pinFault) pinOf(d fault.Dose) (pin, error) {
+	cpus, err := parseUsableCPUs(d.String("cpus"))
+	if err == nil && !excludesSomeCPU(tenant.FormatCPUs(cpus)) {
 		err = fmt.Errorf("cpus %s: the list has all of the host's CPUs; leave at least one out", d.String("cpus"))
 	}
-	return pin{tenant.FormatCPUs(cpus), f.how}, err
+	return pin{tenant.FormatCPUs(cpus), f.mechanism}, err
 }
 
-func (f *pinFault) Bound(d fault.Dose) error { _, err := f.ask(d); return err }
+func (f *pinFault) Bound(d fault.Dose) error { _, err := f.pinOf(d); return err }
 
-// A pin is a list of CPUs and the way in which a node is bound to them.
-type pin struct{ cpus, how string }
+// A pin is a list of CPUs and the mechanism that binds a node to them: "cgroup1", "cgroup2" or "affinity".
+type pin struct{ cpus, mechanism string }
 
-// setPin binds a node to the CPUs of the latest pin, or to none. A pinned node
-// that is started again stays where it was if its cgroup is what binds it.
-func (b *Bench) setPin(_ context.Context, n *cluster.Node, asked []pin) error {
-	if len(asked) == 0 {
+// setPin binds a node to the CPUs of the latest pin, or unpins it if there is none. A pin survives a restart of the
+// node if it uses the node's cgroup.
+func (b *Bench) setPin(_ context.Context, n *cluster.Node, requested []pin) error {
+	if len(requested) == 0 {
 		if err := n.Group().ClearCPUs(); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 			return err
 		}
 		return tenant.SetAffinity(n, n.CPUs())
 	}
-	p := asked[len(asked)-1]
-	if p.how != "affinity" {
+	p := requested[len(requested)-1]
+	if p.mechanism != "affinity" {
 		if err := n.Group().SetCPUs(p.cpus); err != nil || n.OwnCPUs() == 0 {
-			return err // else the node's own affinity would narrow the cpuset
+			return err // a node with CPUs of its own also needs a new affinity, or the old one would narrow the cpuset
 		}
 	}
 	cpus, err := tenant.ParseCPUs(p.cpus)
@@ -124,8 +125,8 @@ func (b *Bench) setPin(_ context.Context, n *cluster.Node, asked []pin) error {
 	return tenant.SetAffinity(n, cpus)
 }
 
-// pinner is how this host binds a node to CPUs.
-func pinner(g *cgroup.Group) string {
+// pinMechanism returns how this host binds a node to CPUs: "cgroup1", "cgroup2" or "affinity".
+func pinMechanism(g *cgroup.Group) string {
 	if _, version, err := g.Dir("cpuset"); err == nil {
 		return fmt.Sprintf("cgroup%d", version)
 	}

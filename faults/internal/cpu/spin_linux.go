@@ -54,7 +54,7 @@ func SpinMain(args []string) int {
 	for range *threads {
 		wg.Go(func() {
 			for ctx.Err() == nil {
-				for range 10_000 { // some microseconds
+				for range 10_000 { // spins for a few microseconds
 				}
 			}
 		})
@@ -68,20 +68,19 @@ func SpinMain(args []string) int {
 	return 0
 }
 
-// spinReady is what a spinner says when all that is left to do is to spin.
+// spinReady is the line that a spinner prints when it has started up and waits for the signal to spin.
 const spinReady = "ready\n"
 
 // A spinner is a helper process that spins inside a node's cgroup.
 type spinner struct {
 	cmd *exec.Cmd
 	in  io.WriteCloser
-	out io.ReadCloser // a line, when it spins
+	out io.ReadCloser // the spinner's stdout, on which it prints a line when it starts to spin
 }
 
-// startSpin puts a spinner into a node's cgroup; begin lets it go. The caller
-// must stay on its OS thread until end: the death signal is the thread's. It gets
-// ready outside: a program's start takes 40 ms of CPU time, which is seconds in a
-// group that gets a hundredth of a CPU.
+// startSpin starts a spinner and moves it into a node's cgroup, where it waits for [spinner.begin]. The caller must
+// stay on its OS thread until [spinner.end], because Pdeathsig is tied to that thread. The spinner starts up outside
+// the cgroup: startup takes 40 ms of CPU time, which would be seconds under a quota of 1% of a CPU.
 func startSpin(exe string, n *cluster.Node, threads int, length time.Duration) (*spinner, error) {
 	cmd := exec.Command(exe, "_spin", "-threads", strconv.Itoa(threads), "-for", length.String())
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
@@ -101,105 +100,109 @@ func startSpin(exe string, n *cluster.Node, threads int, length time.Duration) (
 		s.end()
 		return nil, fmt.Errorf("start spin probe: %w", err)
 	}
-	if err := errors.Join(n.Group().Add(cmd.Process.Pid), joinCPUs(cmd.Process.Pid, n)); err != nil {
+	if err := errors.Join(n.Group().Add(cmd.Process.Pid), copyNodeAffinity(cmd.Process.Pid, n)); err != nil {
 		s.end()
 		return nil, err
 	}
 	return s, nil
 }
 
+// begin signals the spinner to start its busy loop.
 func (s *spinner) begin() error { _, err := s.in.Write([]byte("\n")); return err }
 
-// begun returns when it spins. It ends by itself, at the latest when it is killed.
-func (s *spinner) begun() error { _, err := s.out.Read(make([]byte, 1)); return err }
+// waitUntilSpinning blocks until the spinner has started its busy loop, or until it exits or is killed.
+func (s *spinner) waitUntilSpinning() error { _, err := s.out.Read(make([]byte, 1)); return err }
 
+// end kills the spinner and waits for its exit.
 func (s *spinner) end() {
 	s.in.Close()
 	_ = s.cmd.Process.Kill()
-	_ = s.cmd.Wait() // killed: what it says is known
+	_ = s.cmd.Wait() // the error only reports the kill
 }
 
-// A spinSample is what a node's cgroup got while a spinner wanted everything.
+// A spinSample is the CPU time that a node's cgroup got while a spinner ran in it.
 type spinSample struct {
-	percent   float64 // of one CPU, of the whole group
-	wall      time.Duration
-	periods   uint64
-	throttled uint64
-	beside    time.Duration // what others used in the same time, if that was asked
-	usage     time.Duration // and the group
-	stolen    float64       // of each CPU by the hypervisor, in percent: nobody here had it
+	percent         float64 // CPU usage of the whole cgroup, in percent of one CPU
+	wall            time.Duration
+	periods         uint64
+	throttled       uint64
+	competitorUsage time.Duration // CPU time of the competing processes in the same interval, if requested
+	usage           time.Duration // CPU time of the cgroup
+	stealPercent    float64       // hypervisor steal, in percent of each CPU; no process on this host got that time
 }
 
-// spinSlack is what a look may take beyond its length on a busy CPU.
+// spinSlack is how much longer than requested a measurement may take on a busy CPU.
 const spinSlack = 50 * time.Millisecond
 
-// spin lets a spinner run for about length and measures between the ends of two
-// enforcement periods, because the group gets its share in lumps: one at the
-// begin of each period. If what others used is to be compared with it, their
-// clock is beside, and the look begins when the spinner has spun for settle; it is
-// shorter, down to a half, if the spinner took long to begin.
+// spin runs a spinner in a node's cgroup for about length, and measures the cgroup's CPU usage. It measures between two
+// quota period boundaries, because a throttled cgroup gets its CPU time in a burst at the start of each period.
+//
+// If competitorUsage is not nil, it returns the cumulative CPU time of the competing processes, which is measured too.
+// The measurement then starts after the spinner has run for settle. If the spinner was slow to start, the measurement
+// is shortened to meet ctx's deadline, to no less than half of length.
 func spin(
 	ctx context.Context, exe string, n *cluster.Node, threads int, length time.Duration,
-	beside func() (time.Duration, error), settle time.Duration,
-) (look spinSample, err error) {
+	competitorUsage func() (time.Duration, error), settle time.Duration,
+) (sample spinSample, err error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	s, err := startSpin(exe, n, threads, settle+length+time.Second)
 	if err != nil {
-		return look, err
+		return sample, err
 	}
 	defer s.end()
 	if err := s.begin(); err != nil {
-		return look, fmt.Errorf("start spin probe: %w", err)
+		return sample, fmt.Errorf("start spin probe: %w", err)
 	}
-	type at struct {
-		when      time.Time
-		usage     time.Duration
-		periods   uint64
-		throttled uint64
-		beside    time.Duration
-		stolen    time.Duration
+	type reading struct {
+		when            time.Time
+		usage           time.Duration
+		periods         uint64
+		throttled       uint64
+		competitorUsage time.Duration
+		stolen          time.Duration
 	}
 	cpus := cpusOf(n)
-	read := func() (a at, err error) {
+	read := func() (a reading, err error) {
 		st, err := n.Group().Stat()
 		if err == nil && !st.Has.CPU {
 			err = errors.New("the cgroup has no CPU accounting")
 		}
-		a = at{when: time.Now(), usage: st.Usage, periods: st.Periods, throttled: st.Throttled}
-		if err == nil && beside != nil {
-			a.beside, err = beside()
+		a = reading{when: time.Now(), usage: st.Usage, periods: st.Periods, throttled: st.Throttled}
+		if err == nil && competitorUsage != nil {
+			a.competitorUsage, err = competitorUsage()
 		}
 		return a, err
 	}
-	if beside != nil {
-		if err := s.begun(); err != nil {
-			return look, fmt.Errorf("start spin probe: %w", err)
+	if competitorUsage != nil {
+		if err := s.waitUntilSpinning(); err != nil {
+			return sample, fmt.Errorf("start spin probe: %w", err)
 		}
-		if end, ok := ctx.Deadline(); ok && settle > 0 { // on a CPU that others want to begin takes a while
+		if end, ok := ctx.Deadline(); ok && settle > 0 { // starting takes a while on a contended CPU
 			length = max(length/2, min(length, time.Until(end)-settle-spinSlack))
 		}
 		if !fault.Sleep(ctx, settle) {
-			return look, ctx.Err()
+			return sample, ctx.Err()
 		}
 	}
 	begin, err := read()
 	if err != nil {
-		return look, err
+		return sample, err
 	}
-	begin.stolen = stolen(cpus)
-	var first, last at // right after a period's begin; the first two repay what was overrun before
+	begin.stolen = hypervisorSteal(cpus)
+	// readings just after a period starts; the first two periods are skipped, as they repay earlier overruns
+	var first, last reading
 	before := begin
 	for time.Since(begin.when) < length {
 		if !fault.Sleep(ctx, time.Millisecond) {
-			return look, ctx.Err()
+			return sample, ctx.Err()
 		}
 		now, err := read()
 		if err != nil {
-			return look, err
+			return sample, err
 		}
 		if now.periods > before.periods {
-			now.stolen = stolen(cpus)
+			now.stolen = hypervisorSteal(cpus)
 			if first.when.IsZero() && now.periods >= begin.periods+2 {
 				first = now
 			}
@@ -207,24 +210,24 @@ func spin(
 		}
 		before = now
 	}
-	before.stolen = stolen(cpus)
-	look.periods = before.periods - begin.periods
-	look.throttled = before.throttled - begin.throttled
-	if first.when.IsZero() || last.periods < first.periods+2 { // nothing enforces: the whole length will do
+	before.stolen = hypervisorSteal(cpus)
+	sample.periods = before.periods - begin.periods
+	sample.throttled = before.throttled - begin.throttled
+	if first.when.IsZero() || last.periods < first.periods+2 { // no quota is enforced, so measure the whole length
 		first, last = begin, before
 	}
-	look.wall = last.when.Sub(first.when)
-	look.usage = last.usage - first.usage
-	look.beside = last.beside - first.beside
-	if look.wall <= 0 {
-		return look, errors.New("too short to measure: no time was left for the probe")
+	sample.wall = last.when.Sub(first.when)
+	sample.usage = last.usage - first.usage
+	sample.competitorUsage = last.competitorUsage - first.competitorUsage
+	if sample.wall <= 0 {
+		return sample, errors.New("too short to measure: no time was left for the probe")
 	}
-	look.percent = percentOf(look.usage, look.wall)
-	look.stolen = min(100, percentOf(last.stolen-first.stolen, look.wall)/float64(max(len(cpus), 1)))
-	return look, nil
+	sample.percent = percentOf(sample.usage, sample.wall)
+	sample.stealPercent = min(100, percentOf(last.stolen-first.stolen, sample.wall)/float64(max(len(cpus), 1)))
+	return sample, nil
 }
 
-// cpusOf are those that a node may use; none if nobody knows.
+// cpusOf returns the CPUs that a node may use, or nil if they cannot be read.
 func cpusOf(n *cluster.Node) []int {
 	list, err := AllowedCPUs(n)
 	if err != nil {
@@ -234,8 +237,8 @@ func cpusOf(n *cluster.Node) []int {
 	return cpus
 }
 
-// stolen is what the hypervisor has withheld from some CPUs so far, to a tick.
-func stolen(cpus []int) (sum time.Duration) {
+// hypervisorSteal returns the cumulative steal time of the CPUs, accurate to one timer tick.
+func hypervisorSteal(cpus []int) (sum time.Duration) {
 	h, err := proc.ReadHost()
 	if err != nil {
 		return 0

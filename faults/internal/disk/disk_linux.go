@@ -14,7 +14,7 @@ import (
 	"brownout/internal/sys/seccomp"
 )
 
-// diskDelayOf is the delay that a dose asks for.
+// diskDelayOf returns the delay that a dose requests.
 func diskDelayOf(d fault.Dose) (faultfs.Delay, error) {
 	delay := faultfs.Delay{Add: d.Duration("add"), Jitter: d.Duration("jitter")}
 	if delay.Jitter > 0 {
@@ -33,7 +33,7 @@ func diskDelayOf(d fault.Dose) (faultfs.Delay, error) {
 	return delay, nil
 }
 
-// diskOp is the operation, or the class of operations, that a dose is about.
+// diskOp returns the operation, or class of operations, that a dose selects. The default is fsync.
 func diskOp(d fault.Dose) faultfs.Op {
 	if op := d.String("op"); op != "" {
 		return faultfs.Op(op)
@@ -43,8 +43,8 @@ func diskOp(d fault.Dose) faultfs.Op {
 
 var errnos = map[string]syscall.Errno{"EIO": syscall.EIO, "ENOSPC": syscall.ENOSPC, "EROFS": syscall.EROFS}
 
-// diskFault returns the rules that a fault alone asks for. The id tells it from others.
-func diskFault(kind string, id int, d fault.Dose) (r faultfs.Rules, err error) {
+// rulesOfFault returns the faultfs rules of one fault. id distinguishes them from the rules of other faults.
+func rulesOfFault(kind string, id int, d fault.Dose) (r faultfs.Rules, err error) {
 	op := diskOp(d)
 	if slices.Contains(plan.FileOps, string(op)) {
 		op = faultfs.ClassOf(string(op))
@@ -82,23 +82,23 @@ func diskFault(kind string, id int, d fault.Dose) (r faultfs.Rules, err error) {
 		err = r.Validate()
 	}
 	if plan.Selects(kind, d) != "" {
-		only := faultfs.Scoped{ID: id, Filter: faultfs.Filter{File: d.String("file")}, Rules: r}
+		scoped := faultfs.Scoped{ID: id, Filter: faultfs.Filter{File: d.String("file")}, Rules: r}
 		if op != diskOp(d) {
-			only.Filter.Name = string(diskOp(d))
+			scoped.Filter.Name = string(diskOp(d))
 		}
 		if r.Error == nil && r.Corrupt == nil && d.Float("percent") < 100 {
-			only.Share = d.Float("percent") / 100
+			scoped.Share = d.Float("percent") / 100
 		}
-		r = faultfs.Rules{Scoped: []faultfs.Scoped{only}}
+		r = faultfs.Rules{Scoped: []faultfs.Scoped{scoped}}
 	}
 	return r, err
 }
 
-// diskRules are several faults together: delays add up, the lowest limit and
-// the first error win. When nothing is left, what still waits is let go.
-func diskRules(asked []faultfs.Rules) faultfs.Rules {
-	r := faultfs.Rules{Delay: map[faultfs.Op][]faultfs.Delay{}, Release: len(asked) == 0}
-	for _, a := range asked {
+// combineRules merges the rules of several faults: delays add up, and the lowest limit and the first error win. If no
+// fault is left, the result releases all operations that are still waiting.
+func combineRules(requested []faultfs.Rules) faultfs.Rules {
+	r := faultfs.Rules{Delay: map[faultfs.Op][]faultfs.Delay{}, Release: len(requested) == 0}
+	for _, a := range requested {
 		for _, op := range faultfs.Ops {
 			r.Delay[op] = slices.Concat(r.Delay[op], a.Delay[op], a.Delay[faultfs.All])
 		}
@@ -113,40 +113,40 @@ func diskRules(asked []faultfs.Rules) faultfs.Rules {
 	return r
 }
 
-// A slowDisk is our own file system over the node's data directory.
-type slowDisk struct {
+// A slowfsFault provides a disk fault through slowfs, brownout's FUSE file system over the node's data directory.
+type slowfsFault struct {
 	b    *Bench
 	kind string
 }
 
-func newSlowDisk(kind string) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &slowDisk{b, kind} }
+func newSlowfsFault(kind string) func(*Bench) fault.Provider {
+	return func(b *Bench) fault.Provider { return &slowfsFault{b, kind} }
 }
 
-func (f *slowDisk) Probe(ctx context.Context) error {
+func (f *slowfsFault) Probe(ctx context.Context) error {
 	if err := faultfs.Probe(); err != nil || f.b.Bench == nil {
 		return err
 	}
 	for _, n := range f.b.Cluster.Nodes() {
-		if _, err := n.DiskStats(ctx); err != nil { // whether it is there
+		if _, err := n.DiskStats(ctx); err != nil { // fails if the node has no slowfs
 			return err
 		}
 	}
 	return nil
 }
 
-func (f *slowDisk) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+func (f *slowfsFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	id := int(tenant.Probes.Add(1))
-	return f.b.disks.Inject(ctx, site.Nodes, d, func(d fault.Dose) (faultfs.Rules, error) { return diskFault(f.kind, id, d) })
+	return f.b.disks.Inject(ctx, site.Nodes, d, func(d fault.Dose) (faultfs.Rules, error) { return rulesOfFault(f.kind, id, d) })
 }
 
-func (b *Bench) setDisk(ctx context.Context, n *cluster.Node, asked []faultfs.Rules) error {
-	r := diskRules(asked)
+func (b *Bench) setDisk(ctx context.Context, n *cluster.Node, requested []faultfs.Rules) error {
+	r := combineRules(requested)
 	r.Seed = b.Seed
 	return n.SetDisk(ctx, r)
 }
 
-// A trapFault meets the target's own system calls, on whatever disk they are.
+// A trapFault provides a disk fault by intercepting the target's system calls with seccomp, so it works on any disk.
 type trapFault struct {
 	b    *Bench
 	kind string
@@ -156,7 +156,8 @@ func newTrap(kind string) func(*Bench) fault.Provider {
 	return func(b *Bench) fault.Provider { return &trapFault{b, kind} }
 }
 
-// Probe: on a cluster that was started without a trap it cannot be had.
+// Probe checks that the host supports seccomp, and that the nodes were started with the filter, which cannot be added
+// later.
 func (f *trapFault) Probe(ctx context.Context) error {
 	if err := seccomp.Probe(); err != nil || f.b.Bench == nil {
 		return err
@@ -185,12 +186,12 @@ func (f *trapFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (
 					n.Name(), n.Trapped(), op)
 			}
 		}
-		return diskFault(f.kind, id, d)
+		return rulesOfFault(f.kind, id, d)
 	})
 }
 
-func (b *Bench) setTrap(ctx context.Context, n *cluster.Node, asked []faultfs.Rules) error {
-	r := diskRules(asked)
+func (b *Bench) setTrap(ctx context.Context, n *cluster.Node, requested []faultfs.Rules) error {
+	r := combineRules(requested)
 	r.Seed = b.Seed
 	return n.SetTrap(ctx, r)
 }

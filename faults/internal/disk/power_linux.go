@@ -26,25 +26,25 @@ import (
 	"brownout/internal/run"
 )
 
-// A powerLoss kills a node and takes from its disk what is not durable; torn
-// leaves all of it but the end of each file's last write.
+// A powerLoss kills a node and discards the data on its disk that is not durable. If torn is set, all data survives
+// except the end of each file's last write.
 type powerLoss struct {
 	b    *Bench
 	torn bool
-	own  bool // the file system is the node's own and is shut down
+	ext4 bool // the node has its own ext4 file system, which is shut down
 }
 
 func newPowerLoss(torn bool) func(*Bench) fault.Provider {
 	return func(b *Bench) fault.Provider { return &powerLoss{b: b, torn: torn} }
 }
 
-func newShutdown(b *Bench) fault.Provider { return &powerLoss{b: b, own: true} }
+func newExt4Shutdown(b *Bench) fault.Provider { return &powerLoss{b: b, ext4: true} }
 
-// Probe starts the journals of disks that did not begin with one (see [KeepFor]): what is on
-// such a disk by then counts as durable. For the other disks it ends provisioning.
+// Probe starts the journals of disks that did not begin with one (see [KeepFor]); everything on such a disk by then
+// counts as durable. For the other disks it ends provisioning.
 func (f *powerLoss) Probe(ctx context.Context) error {
-	if f.own {
-		return f.probeOwn()
+	if f.ext4 {
+		return f.probeExt4()
 	}
 	if err := faultfs.Probe(); err != nil || f.b.Bench == nil {
 		return err
@@ -57,7 +57,7 @@ func (f *powerLoss) Probe(ctx context.Context) error {
 	return nil
 }
 
-func (f *powerLoss) probeOwn() error {
+func (f *powerLoss) probeExt4() error {
 	if err := cluster.ProbeLoop(); err != nil || f.b.Bench == nil {
 		return err
 	}
@@ -73,19 +73,19 @@ func (f *powerLoss) probeOwn() error {
 	return nil
 }
 
-// Bound refuses to lose what a kernel's own file system keeps.
+// Bound rejects doses that ask ext4 to lose data that it keeps.
 func (f *powerLoss) Bound(d fault.Dose) error {
-	if f.own && strict(d) {
+	if f.ext4 && losesUnsyncedNames(d) {
 		return errors.New("names: synced: ext4 itself decides which file names survive; use provider: fuse")
 	}
-	if f.own {
+	if f.ext4 {
 		return fault.Cannot("power.loss", "ext4", d)
 	}
 	return nil
 }
 
-// strict says whether names are to be lost whose directory was not synced.
-func strict(d fault.Dose) bool { return d.String("names") == "synced" }
+// losesUnsyncedNames reports whether a dose discards file names whose directory was not synced.
+func losesUnsyncedNames(d fault.Dose) bool { return d.String("names") == "synced" }
 
 // KeepFor returns what slowfs must journal from the nodes' first start on for these faults;
 // nil if none of them cuts the power.
@@ -94,15 +94,15 @@ func KeepFor(fs []plan.Fault) (k *faultfs.Keep) {
 		if f.Kind == "disk.torn" || f.Kind == "power.loss" && f.Provider != "ext4" {
 			k = cmp.Or(k, new(faultfs.Keep))
 			k.Torn = k.Torn || f.Kind == "disk.torn"
-			k.Names = k.Names || strict(f.Params)
+			k.Names = k.Names || losesUnsyncedNames(f.Params)
 		}
 	}
 	return k
 }
 
-// Prepare has the disks keep what a dose needs beyond what they do for any.
+// Prepare makes the disks journal file names too, if the dose needs that.
 func (f *powerLoss) Prepare(ctx context.Context, d fault.Dose) error {
-	if f.own || !strict(d) {
+	if f.ext4 || !losesUnsyncedNames(d) {
 		return nil
 	}
 	for _, n := range f.b.Cluster.Boxes() {
@@ -113,19 +113,19 @@ func (f *powerLoss) Prepare(ctx context.Context, d fault.Dose) error {
 	return nil
 }
 
-// lose is the power loss of one node's disk.
-func (f *powerLoss) lose(ctx context.Context, n *cluster.Node, d fault.Dose) (err error) {
+// loseData applies the power loss to one node's disk.
+func (f *powerLoss) loseData(ctx context.Context, n *cluster.Node, d fault.Dose) (err error) {
 	var loss faultfs.Loss
 	switch {
-	case f.own:
+	case f.ext4:
 		return n.ShutdownDisk(ctx)
-	case zeros(d) && f.torn:
+	case zeroesTail(d) && f.torn:
 		loss, err = n.LoseToZeros(ctx, d.Float("prefix")/100, false)
-	case zeros(d):
-		loss, err = n.LoseToZeros(ctx, -1, strict(d))
+	case zeroesTail(d):
+		loss, err = n.LoseToZeros(ctx, -1, losesUnsyncedNames(d))
 	case f.torn:
 		loss, err = n.LoseDisk(ctx, d.Float("prefix")/100)
-	case strict(d):
+	case losesUnsyncedNames(d):
 		loss, err = n.LoseNames(ctx)
 	default:
 		loss, err = n.LoseDisk(ctx, -1)
@@ -134,20 +134,20 @@ func (f *powerLoss) lose(ctx context.Context, n *cluster.Node, d fault.Dose) (er
 	return err
 }
 
-// midWriteWithin is how long a torn write is waited for: a node that writes at all does so within that.
-const midWriteWithin = 500 * time.Millisecond
+// midWriteTimeout is how long holdMidWrite waits for a write to tear. A node that writes at all does so within this
+// time.
+const midWriteTimeout = 500 * time.Millisecond
 
-// midWrite brings nodes into the middle of a write: no fsync comes to its end, until
-// each has written something that is not durable. Without it power would mostly fail
-// between two writes, where there is nothing to tear.
-func (f *powerLoss) midWrite(ctx context.Context, nodes []string) (fault.Injection, error) {
+// holdMidWrite blocks the nodes' fsyncs, and waits until each node has written data that is not durable. Otherwise the
+// power would mostly fail between two writes, when there is nothing to tear.
+func (f *powerLoss) holdMidWrite(ctx context.Context, nodes []string) (fault.Injection, error) {
 	hold, err := f.b.disks.Inject(ctx, nodes, fault.Dose{}, func(fault.Dose) (faultfs.Rules, error) {
 		return faultfs.Rules{Hang: []faultfs.Op{faultfs.Fsync}}, nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, midWriteWithin)
+	ctx, cancel := context.WithTimeout(ctx, midWriteTimeout)
 	defer cancel()
 	for _, name := range nodes {
 		for {
@@ -155,7 +155,7 @@ func (f *powerLoss) midWrite(ctx context.Context, nodes []string) (fault.Injecti
 			if err != nil {
 				return hold, err
 			}
-			// One that cannot be asked has nothing to tear, as the meter will see.
+			// A disk whose statistics cannot be read has nothing to tear, which the meter will report.
 			if st, err := n.DiskStats(ctx); err != nil || st.Unsynced > 0 || !fault.Sleep(ctx, time.Millisecond) {
 				break
 			}
@@ -166,7 +166,7 @@ func (f *powerLoss) midWrite(ctx context.Context, nodes []string) (fault.Injecti
 
 func (f *powerLoss) Inject(ctx context.Context, site fault.Site, d fault.Dose) (_ fault.Injection, err error) {
 	if f.torn && f.b.Played {
-		hold, err := f.midWrite(ctx, site.Nodes)
+		hold, err := f.holdMidWrite(ctx, site.Nodes)
 		if hold != nil {
 			defer func() { err = errors.Join(err, hold.Heal(context.WithoutCancel(ctx))) }()
 		}
@@ -183,7 +183,7 @@ func (f *powerLoss) Inject(ctx context.Context, site fault.Site, d fault.Dose) (
 	for _, name := range site.Nodes {
 		n, err := f.b.Node(name)
 		if err == nil {
-			err = f.lose(context.WithoutCancel(ctx), n, d) // nothing is half lost
+			err = f.loseData(context.WithoutCancel(ctx), n, d) // not cancellable, so the loss is never left half applied
 		}
 		if err == nil {
 			err = process.At(f.b.Bench).Readdress(ctx, name, d)
@@ -198,43 +198,43 @@ func (f *powerLoss) Inject(ctx context.Context, site fault.Site, d fault.Dose) (
 	return process.At(f.b.Bench).ComeBack(ctx, site.Nodes, dead, died, d.Duration("restart")), nil
 }
 
-// A powerMeter is a killMeter that also has canaries on the nodes' disks, written
-// until the power goes: a log of records, each synced, none of which may be missing;
-// and blocks written again and again over synced ones, never synced themselves, of
-// which nothing may be left. With a torn write, the last of the blocks must be there
-// up to where it was cut, and the one before it from there on.
+// A powerMeter is a [process.KillMeter] that also writes canary files on the nodes' disks until the power fails. One is
+// a log of fsynced records, all of which must survive. The other is an fsynced block that is overwritten repeatedly
+// without an fsync, and none of those writes may survive. After a torn write, the block must hold the last version up
+// to the cut, and the previous version after it.
 type powerMeter struct {
 	*process.KillMeter
-	torn     bool
-	share    float64
-	canaries []*canary
+	torn           bool
+	prefixFraction float64
+	canaries       []*canary
 }
 
 // A canary is a pair of files of known content on a node's disk. It must not make the node's data durable, so it syncs
 // no directory and only overwrites, which commits no file system journal.
 type canary struct {
 	n          *cluster.Node
-	log, block string // paths; the log is a ring
-	tail       string // path of a third file, for tail: zeros
-	base       []byte // what the block holds durably
+	log, block string // paths of the two files; the log is a ring buffer
+	tail       string // path of a third file, used only with "tail: zeros"
+	base       []byte // the durable contents of the block file
 
-	mu     sync.Mutex
-	synced int64 // records whose fsync has returned
-	begun  int64 // records written, the last perhaps not synced
-	blocks int64 // blocks written, the last perhaps only begun
-	failed error
+	mu          sync.Mutex
+	synced      int64 // number of records whose fsync has returned
+	written     int64 // number of records written; the last may not be synced
+	blockWrites int64 // number of block writes; the last may be incomplete
+	failed      error
 
-	resumes atomic.Bool // after a power loss: its own fault still waits for a trigger
+	resumes atomic.Bool // continue after a power loss, because the measured fault still waits for its trigger
 	stop    context.CancelFunc
 	done    chan struct{}
 }
 
 const (
-	canaryRecord = 256
-	canaryRing   = cluster.ProbeFileBytes/canaryRecord - 1 // records; one more shows that the disk is healed
-	canaryBlock  = 32 << 10
-	canaryPace   = 20 * time.Millisecond
-	sector       = 512
+	canaryRecordBytes = 256
+	// records in the ring; one more slot is used to check the disk after the heal
+	canaryRingRecords   = cluster.ProbeFileBytes/canaryRecordBytes - 1
+	canaryBlockBytes    = 32 << 10
+	canaryWriteInterval = 20 * time.Millisecond
+	sectorBytes         = 512
 )
 
 func meterPower(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -246,10 +246,10 @@ func meterPower(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &powerMeter{KillMeter: kill.(*process.KillMeter), torn: d.Has("prefix"), share: d.Float("prefix") / 100}
+	m := &powerMeter{KillMeter: kill.(*process.KillMeter), torn: d.Has("prefix"), prefixFraction: d.Float("prefix") / 100}
 	for _, n := range nodes {
 		w := b.newCanary(n)
-		if zeros(d) {
+		if zeroesTail(d) {
 			w.tail = w.log + "-tail"
 		}
 		m.canaries = append(m.canaries, w)
@@ -267,19 +267,20 @@ func (b *Bench) newCanary(n *cluster.Node) *canary {
 	return &canary{n: n, log: name + "-log", block: name + "-block"}
 }
 
+// record returns the contents of the i-th log record.
 func (w *canary) record(i int64) []byte {
-	b := bytes.Repeat([]byte{byte(i%255 + 1)}, canaryRecord)
+	b := bytes.Repeat([]byte{byte(i%255 + 1)}, canaryRecordBytes)
 	binary.BigEndian.PutUint64(b, uint64(i))
 	return b
 }
 
-// version is the i-th content of the block: every sector of it says so.
-func (w *canary) version(i int64) []byte {
-	b := make([]byte, canaryBlock)
+// blockVersion returns the i-th contents of the block file. Every sector starts with i.
+func (w *canary) blockVersion(i int64) []byte {
+	b := make([]byte, canaryBlockBytes)
 	for at := range b {
-		b[at] = byte(i) ^ byte(at/sector)
+		b[at] = byte(i) ^ byte(at/sectorBytes)
 	}
-	for at := 0; at < len(b); at += sector {
+	for at := 0; at < len(b); at += sectorBytes {
 		binary.BigEndian.PutUint64(b[at:], uint64(i))
 	}
 	return b
@@ -287,7 +288,7 @@ func (w *canary) version(i int64) []byte {
 
 // start makes the canary durable and keeps writing to it.
 func (w *canary) start() error {
-	w.base = w.version(0)
+	w.base = w.blockVersion(0)
 	mount := w.n.Remounts()
 	log, block, err := w.open(make([]byte, cluster.ProbeFileBytes))
 	if err != nil {
@@ -301,24 +302,25 @@ func (w *canary) start() error {
 		for {
 			for err == nil && ctx.Err() == nil {
 				if err = w.write(log, block); err == nil {
-					fault.Sleep(ctx, canaryPace)
+					fault.Sleep(ctx, canaryWriteInterval)
 				}
 			}
-			if err == nil && w.n.Remounts() != mount { // the downtime was shorter than the pause
+			if err == nil && w.n.Remounts() != mount { // the whole power loss happened between two writes
 				err = w.write(log, block)
 			}
 			log.Close()
 			block.Close()
-			if err == nil || !w.resumes.Load() || w.n.Remounts() == mount { // the power is gone, or the disk is not well
+			// the canary was stopped, the power has failed, or the disk has an error
+			if err == nil || !w.resumes.Load() || w.n.Remounts() == mount {
 				w.mu.Lock()
 				w.failed = err
 				w.mu.Unlock()
 				return
 			}
-			mount = settled(ctx, w.n.Remounts)
+			mount = waitForRemount(ctx, w.n.Remounts)
 			w.mu.Lock()
-			w.begun = w.synced
-			w.blocks = 0
+			w.written = w.synced
+			w.blockWrites = 0
 			w.mu.Unlock()
 			log, block, err = w.open(nil)
 		}
@@ -326,7 +328,7 @@ func (w *canary) start() error {
 	return nil
 }
 
-// open opens both files, and durably writes the start of the log and the block's base.
+// open opens both files, and durably writes start to the log and the base contents to the block file.
 func (w *canary) open(start []byte) (log, block *os.File, err error) {
 	if err := w.writeTail(); err != nil {
 		return nil, nil, err
@@ -340,31 +342,32 @@ func (w *canary) open(start []byte) (log, block *os.File, err error) {
 	return log, block, nil
 }
 
+// write appends one fsynced record to the log, and then overwrites the block file without an fsync.
 func (w *canary) write(log, block *os.File) error {
 	w.mu.Lock()
-	i := w.begun
-	w.begun++
+	i := w.written
+	w.written++
 	w.mu.Unlock()
-	if err := writeSynced(log, w.record(i), i%canaryRing*canaryRecord); err != nil {
+	if err := writeSynced(log, w.record(i), i%canaryRingRecords*canaryRecordBytes); err != nil {
 		return err
 	}
 	w.mu.Lock()
-	w.blocks++
-	k := w.blocks
+	w.blockWrites++
+	k := w.blockWrites
 	w.mu.Unlock()
-	if _, err := block.WriteAt(w.version(k), 0); err != nil {
+	if _, err := block.WriteAt(w.blockVersion(k), 0); err != nil {
 		return err
 	}
-	// Only now: an fsync that is on while ext4 is shut down may return well and
-	// have done nothing (seen with Linux 6.18); but no write goes well after that.
+	// Count the record as synced only after this write. An fsync that is in progress while ext4 shuts down may succeed
+	// without effect (seen with Linux 6.18), but no write succeeds after the shutdown.
 	w.mu.Lock()
 	w.synced++
 	w.mu.Unlock()
 	return nil
 }
 
-// unwritten reports whether the canary has yet to write both synced and unsynced data.
-func (w *canary) unwritten() bool {
+// awaitsFirstWrite reports whether the canary has yet to write both synced and unsynced data.
+func (w *canary) awaitsFirstWrite() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.synced == 0 && w.failed == nil
@@ -393,17 +396,18 @@ func writeSynced(f *os.File, b []byte, off int64) error {
 	}
 }
 
-// A remnant is what is left of a canary.
-type remnant struct {
-	lost   int64 // bytes that were synced
-	kept   int64 // bytes that were not
-	prefix int64 // bytes of the last block that are there
-	cut    int64 // where it should have been cut
-	torn   bool  // it is exactly the last block before, the one before it behind
-	synced int64
+// A canaryResult describes which of a canary's data survived a power loss.
+type canaryResult struct {
+	syncedLost   int64 // bytes that were fsynced but are missing
+	unsyncedKept int64 // bytes that were not fsynced but survived
+	prefix       int64 // bytes of the last block write that survived
+	cut          int64 // offset at which the last block write should have been cut
+	torn         bool  // the block holds exactly the last version up to prefix, and the previous one after it
+	synced       int64
 }
 
-func (w *canary) look(share float64) (r remnant, err error) {
+// inspect reads the canary's files after a power loss. share is the fraction of a torn write that should survive.
+func (w *canary) inspect(share float64) (r canaryResult, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	log, err := os.ReadFile(w.log)
@@ -414,34 +418,34 @@ func (w *canary) look(share float64) (r remnant, err error) {
 	if err != nil {
 		return r, err
 	}
-	for i := max(w.begun-canaryRing, 0); i < w.synced; i++ {
+	for i := max(w.written-canaryRingRecords, 0); i < w.synced; i++ {
 		r.synced++
-		if have := log[min(i%canaryRing*canaryRecord, int64(len(log))):]; !bytes.HasPrefix(have, w.record(i)) {
-			r.lost += canaryRecord
+		if have := log[min(i%canaryRingRecords*canaryRecordBytes, int64(len(log))):]; !bytes.HasPrefix(have, w.record(i)) {
+			r.syncedLost += canaryRecordBytes
 		}
 	}
-	if len(block) < canaryBlock {
-		r.lost += int64(canaryBlock - len(block))
+	if len(block) < canaryBlockBytes {
+		r.syncedLost += int64(canaryBlockBytes - len(block))
 		return r, nil
 	}
-	for at := 0; at < canaryBlock; at += sector {
-		if !bytes.Equal(block[at:at+sector], w.base[at:at+sector]) {
-			r.kept += sector
+	for at := 0; at < canaryBlockBytes; at += sectorBytes {
+		if !bytes.Equal(block[at:at+sectorBytes], w.base[at:at+sectorBytes]) {
+			r.unsyncedKept += sectorBytes
 		}
 	}
-	r.cut = int64(share*canaryBlock) / sector * sector
-	// The last one may not have got so far as to be written at all.
-	for _, k := range []int64{w.blocks, w.blocks - 1} {
+	r.cut = int64(share*canaryBlockBytes) / sectorBytes * sectorBytes
+	// The last block write may not have reached the disk at all, so also try the one before.
+	for _, k := range []int64{w.blockWrites, w.blockWrites - 1} {
 		if k < 1 {
 			break
 		}
-		last := w.version(k)
-		before := w.version(k - 1)
+		last := w.blockVersion(k)
+		before := w.blockVersion(k - 1)
 		n := 0
-		for n < canaryBlock && bytes.Equal(block[n:n+sector], last[n:n+sector]) {
-			n += sector
+		for n < canaryBlockBytes && bytes.Equal(block[n:n+sectorBytes], last[n:n+sectorBytes]) {
+			n += sectorBytes
 		}
-		if bytes.Equal(block[n:canaryBlock], before[n:]) && n < canaryBlock {
+		if bytes.Equal(block[n:canaryBlockBytes], before[n:]) && n < canaryBlockBytes {
 			r.prefix = int64(n)
 			r.torn = true
 			if r.prefix == r.cut {
@@ -462,7 +466,7 @@ func (m *powerMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 			return fault.Reading{}, err
 		}
 	}
-	fault.Observe(ctx, diskBase, func() bool { return !slices.ContainsFunc(m.canaries, (*canary).unwritten) })
+	fault.Observe(ctx, baselineLength, func() bool { return !slices.ContainsFunc(m.canaries, (*canary).awaitsFirstWrite) })
 	n := int64(0)
 	for _, w := range m.canaries {
 		w.mu.Lock()
@@ -476,7 +480,7 @@ func (m *powerMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	return fault.Reading{Values: map[string]any{"synced_n": n}}, ctx.Err()
 }
 
-// Fires ends the time in which the canaries resume after a power loss.
+// Fires stops the canaries from resuming after a power loss, because the next one is the measured fault.
 func (m *powerMeter) Fires() {
 	for _, w := range m.canaries {
 		w.resumes.Store(false)
@@ -489,7 +493,7 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	if err != nil {
 		return killed, dead, err
 	}
-	reading, bad, err := m.look()
+	reading, bad, err := m.inspectCanaries()
 	if err != nil {
 		return reading, fault.Answer{}, err
 	}
@@ -503,7 +507,7 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		bad = append(bad, dead.Why)
 	}
 	v := fault.Dose(reading.Values)
-	all, spared := m.lost()
+	all, unaffected := m.nodeLosses()
 	reading.Values["node_lost_n"] = all.Own
 	if !m.torn {
 		reading.Values["default_lost_n"] = all.Default
@@ -513,7 +517,7 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		reading.Values["strict_only"] = firstFew(all.StrictOnly)
 	}
 	if m.torn && m.B.Played {
-		bad = append(bad, spared...)
+		bad = append(bad, unaffected...)
 	}
 	if len(bad) == 1 && killed.Values[run.OnlyLate] == true {
 		reading.Values[run.OnlyLate] = true
@@ -532,7 +536,7 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		reading.Values["unsynced_files"] = firstFew(all.Unsynced)
 		why += " (unsynced data of " + firstFew(all.Unsynced) + ")"
 	}
-	if zeros(d) {
+	if zeroesTail(d) {
 		reading.Values["zeroed_n"] = len(all.Zeroed)
 		why += "; zeros at the end of " + cmp.Or(firstFew(all.Zeroed), "a canary file only: no node lost an append")
 	}
@@ -546,7 +550,7 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	return reading, fault.Answer{Yes: true, Why: why + "; " + dead.Why}, nil
 }
 
-// firstFew lists the first names, and counts the others.
+// firstFew joins the first three names, and adds the number of the remaining ones.
 func firstFew(names []string) string {
 	const few = 3
 	if len(names) <= few {
@@ -555,8 +559,8 @@ func firstFew(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:few], ", "), len(names)-few)
 }
 
-// lost sums up what the nodes themselves lost, and says which nodes lost nothing.
-func (m *powerMeter) lost() (all faultfs.Loss, spared []string) {
+// nodeLosses sums up the data that the nodes themselves lost, and returns a message for each node that lost nothing.
+func (m *powerMeter) nodeLosses() (all faultfs.Loss, unaffected []string) {
 	for _, w := range m.canaries {
 		v, _ := At(m.B.Bench).losses.Load(w.n.Name())
 		loss, _ := v.(faultfs.Loss)
@@ -573,26 +577,26 @@ func (m *powerMeter) lost() (all faultfs.Loss, spared []string) {
 		}
 		all.Own += loss.Own
 		if loss.Own == 0 {
-			spared = append(spared, w.n.Name()+" was not affected: it was not writing when its power failed")
+			unaffected = append(unaffected, w.n.Name()+" was not affected: it was not writing when its power failed")
 		}
 	}
-	return all, spared
+	return all, unaffected
 }
 
-// look reads what is left of all canaries and says what should not be so.
-func (m *powerMeter) look() (fault.Reading, []string, error) {
+// inspectCanaries stops all canaries and reads their files. It returns the totals, and a message for each problem.
+func (m *powerMeter) inspectCanaries() (fault.Reading, []string, error) {
 	var bad []string
-	var all remnant
+	var all canaryResult
 	for _, w := range m.canaries {
 		w.stop()
 		<-w.done
-		r, err := w.look(m.share)
+		r, err := w.inspect(m.prefixFraction)
 		if err != nil {
 			return fault.Reading{}, nil, fmt.Errorf("read a canary file on %s's disk: %w", w.n.Name(), err)
 		}
 		all.synced += r.synced
-		all.lost += r.lost
-		all.kept += r.kept
+		all.syncedLost += r.syncedLost
+		all.unsyncedKept += r.unsyncedKept
 		all.prefix = r.prefix
 		all.cut = r.cut
 		name := w.n.Name()
@@ -605,35 +609,36 @@ func (m *powerMeter) look() (fault.Reading, []string, error) {
 		switch {
 		case failed == nil:
 			bad = append(bad, fmt.Sprintf("%s: its disk never stopped accepting writes", name))
-		case r.lost > 0:
-			bad = append(bad, fmt.Sprintf("%s: %d fsynced bytes were lost", name, r.lost))
+		case r.syncedLost > 0:
+			bad = append(bad, fmt.Sprintf("%s: %d fsynced bytes were lost", name, r.syncedLost))
 		case m.torn && !r.torn:
 			bad = append(bad, fmt.Sprintf("%s: the last write was not torn", name))
 		case m.torn && r.prefix != r.cut:
 			bad = append(bad, fmt.Sprintf("%s: %d bytes of the last write survived (requested %d)", name, r.prefix,
 				r.cut))
-		case !m.torn && r.kept > 0 && !w.n.OwnDisk(): // a kernel writes back when it likes, slowfs does not
-			bad = append(bad, fmt.Sprintf("%s: %d unsynced bytes survived", name, r.kept))
+		case !m.torn && r.unsyncedKept > 0 && !w.n.OwnDisk():
+			// the kernel may write unsynced data back at any time, but slowfs does not
+			bad = append(bad, fmt.Sprintf("%s: %d unsynced bytes survived", name, r.unsyncedKept))
 		}
 	}
-	values := map[string]any{"synced_bytes": all.synced*canaryRecord +
-		canaryBlock*int64(len(m.canaries)), "synced_lost_bytes": all.lost}
+	values := map[string]any{"synced_bytes": all.synced*canaryRecordBytes +
+		canaryBlockBytes*int64(len(m.canaries)), "synced_lost_bytes": all.syncedLost}
 	if m.torn {
-		values["percent"] = 100 * float64(all.prefix) / canaryBlock
-		values["asked_percent"] = 100 * math.Floor(m.share*canaryBlock/sector) * sector / canaryBlock
+		values["percent"] = 100 * float64(all.prefix) / canaryBlockBytes
+		values["asked_percent"] = 100 * math.Floor(m.prefixFraction*canaryBlockBytes/sectorBytes) * sectorBytes / canaryBlockBytes
 	} else {
-		values["unsynced_kept_bytes"] = all.kept
+		values["unsynced_kept_bytes"] = all.unsyncedKept
 	}
 	return fault.Reading{Values: values}, bad, nil
 }
 
-// Healed: the nodes serve again, what they had synced is still there, and their
-// disks take and keep writes.
+// Healed checks that the nodes are ready, that no fsynced canary data was lost, and that the disks accept synced
+// writes.
 func (m *powerMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	if m.StaysDown {
 		return m.StillDown()
 	}
-	reading, _, err := m.look()
+	reading, _, err := m.inspectCanaries()
 	if err != nil {
 		return reading, fault.Answer{}, err
 	}
@@ -649,7 +654,7 @@ func (m *powerMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		if !ready[w.n.Name()] {
 			bad = append(bad, w.n.Name()+" is not ready")
 		}
-		f, err := overwrite(w.log, w.record(0), canaryRing*canaryRecord)
+		f, err := overwrite(w.log, w.record(0), canaryRingRecords*canaryRecordBytes)
 		if err == nil {
 			err = f.Close()
 		}
@@ -674,10 +679,10 @@ func (m *powerMeter) Close() error {
 		case <-w.done:
 			if !w.n.OwnDisk() {
 				for _, name := range []string{w.log, w.block, w.tail} {
-					_ = os.Remove(name) // the node's data goes with the run
+					_ = os.Remove(name) // a leftover file is removed with the node's data after the run
 				}
 			}
-		case <-time.After(closeWithin): // in an operation that hangs
+		case <-time.After(closeTimeout): // the canary is blocked in an operation
 		}
 	}
 	return m.KillMeter.Close()

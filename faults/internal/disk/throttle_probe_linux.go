@@ -16,25 +16,26 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-// A groupCount is what a cgroup has had of a device, by the kernel's account.
-type groupCount struct {
+// An ioSample is a cgroup's cumulative I/O on a device at one time, from the kernel's counters.
+type ioSample struct {
 	at time.Time
-	n  int64 // operations, or bytes; or [rested]
+	n  int64 // operations or bytes, or [restMarker]
 }
 
-// rested says that a turn begins: before it, less than what is allowed may have been asked for.
-const rested = -1
+// restMarker replaces the count at the start of a busy phase. During the rest before it, the cgroup may have requested
+// less than the limit.
+const restMarker = -1
 
-// An account is where that is to be read.
-type account struct {
-	file  string
-	dev   uint64
-	op    faultfs.Op
-	bytes bool
-	asked bool // it counts what is asked for, not what is had
+// An ioCounter identifies one of a cgroup's I/O counters: its file, the device, the direction and the unit.
+type ioCounter struct {
+	file            string
+	dev             uint64
+	op              faultfs.Op
+	bytes           bool
+	countsSubmitted bool // the counter counts submitted I/O, not completed I/O
 }
 
-func (a account) read() (int64, error) {
+func (a ioCounter) read() (int64, error) {
 	b, err := os.ReadFile(a.file)
 	if err != nil {
 		return 0, err
@@ -54,64 +55,63 @@ func (a account) read() (int64, error) {
 	return cgroup.Account(string(b), a.dev, word, key)
 }
 
-// had is what the group has had by now, when an operation of own size was served
-// before which so much had been asked for.
-func (a account) had(before, own int64) (int64, error) {
-	if a.asked {
+// completed returns the cgroup's completed I/O just after a probe operation of size own has finished. before is the
+// value of the counter when that operation was submitted.
+func (a ioCounter) completed(before, own int64) (int64, error) {
+	if a.countsSubmitted {
 		return before + own, nil
 	}
 	return a.read()
 }
 
-// workInTurns reads or writes some files at once, past the cache, and tells how
-// each operation ended, and what the cgroup has had at the begin of each lump.
+// runThrottleProbe reads or writes several files concurrently with direct I/O, in busy phases. It reports the result of
+// each operation, and the cgroup's completed I/O at the start of each batch.
 //
-// Where the account counts what is asked for, that is what it was when the probe's
-// operation was asked for, and this one: the kernel serves them in their order
-// (blk-throttle, a queue for each group and direction), so that all before it have
-// had their turn, and none after it. A node's megabyte that waits is not yet had.
-func workInTurns(op faultfs.Op, file string, all account, size int, busy, rest time.Duration, tell func(fileEvent)) int {
+// If the counter counts submitted I/O, the completed I/O is the counter's value when the probe's operation was
+// submitted, plus that operation. blk-throttle has one FIFO queue for each cgroup and direction, so all earlier
+// operations have completed and no later one has. I/O of the node that is still queued is therefore not counted.
+func runThrottleProbe(op faultfs.Op, file string, counter ioCounter, size int, busy, rest time.Duration, emit func(fileEvent)) int {
 	start := time.Now()
-	var last atomic.Int64 // when an operation ended
+	var last atomic.Int64 // when the latest operation ended
 	own := int64(1)
-	if all.bytes {
+	if counter.bytes {
 		own = int64(size)
 	}
-	lump := func(now, before int64) {
-		if now-last.Swap(now) < int64(throttleWait) {
+	reportBatch := func(now, before int64) {
+		if now-last.Swap(now) < int64(batchGap) {
 			return
 		}
-		if n, err := all.had(before, own); err == nil { // else the meter does without
-			tell(fileEvent{fileCounted, now, n})
+		if n, err := counter.completed(before, own); err == nil { // on failure, the meter does without this sample
+			emit(fileEvent{fileCounted, now, n})
 		}
 	}
 	var wg sync.WaitGroup
-	errs := make([]error, throttleDepth)
-	for i := range throttleDepth {
-		p := &diskProber{node: "this", path: file, op: op, size: size, train: 1, bare: true, direct: true}
+	errs := make([]error, throttleQueueDepth)
+	for i := range throttleQueueDepth {
+		p := &diskProber{node: "this", path: file, op: op, size: size, burstOps: 1, skipSetup: true, direct: true}
 		if i > 0 {
 			p.path += "-" + strconv.Itoa(i)
 		}
 		var before int64
-		p.begin = func() {
+		p.beforeOp = func() {
 			if at := time.Since(start) % (busy + rest); at > busy {
 				fault.Sleep(context.Background(), busy+rest-at)
-				tell(fileEvent{fileCounted, fault.Monotonic(), rested})
+				emit(fileEvent{fileCounted, fault.Monotonic(), restMarker})
 			}
-			if all.asked {
-				before, _ = all.read() // it could be read when the helper began
+			if counter.countsSubmitted {
+				before, _ = counter.read() // the counter was readable when the helper started
 			}
 		}
 		p.judge = func(_ []byte, err error) any {
 			errno, _ := errors.AsType[syscall.Errno](err)
 			now := fault.Monotonic()
-			lump(now, before)
-			tell(fileEvent{fileEnded, now, int64(errno)})
+			reportBatch(now, before)
+			emit(fileEvent{fileEnded, now, int64(errno)})
 			return nil
 		}
 		wg.Go(func() { errs[i] = p.run(context.Background()) })
 	}
 	wg.Wait()
-	fmt.Fprintln(os.Stderr, "_fileprobe:", errors.Join(errs...)) // they end for nothing else
+	fmt.Fprintln(os.Stderr, "_fileprobe:", errors.Join(errs...)) // the probers return only on an error
 	return 1
 }

@@ -22,7 +22,7 @@ type probe struct {
 	reader sync.WaitGroup
 
 	mu      sync.Mutex // guards the fields below
-	lookups []lookup   // with consecutive ids
+	lookups []lookup   // oldest first; their query ids count up from firstID
 	firstID uint16
 }
 
@@ -32,7 +32,7 @@ func openProbe(ctx context.Context, n *cluster.Node) (*probe, error) {
 		return nil, err
 	}
 	p := &probe{conn: conn}
-	p.reader.Go(p.read)
+	p.reader.Go(p.readReplies)
 	return p, nil
 }
 
@@ -54,7 +54,8 @@ func (p *probe) send(l lookup) error {
 	return err
 }
 
-func (p *probe) read() {
+// readReplies stores each reply in its lookup, until the connection is closed.
+func (p *probe) readReplies() {
 	b := make([]byte, 4096)
 	for {
 		size, _, err := p.conn.ReadFrom(b)
@@ -67,7 +68,7 @@ func (p *probe) read() {
 		i := int(reply.ID - p.firstID)
 		if err == nil && i < len(p.lookups) {
 			p.lookups[i].reply = &reply
-			p.lookups[i].took = now.Sub(p.lookups[i].sent)
+			p.lookups[i].latency = now.Sub(p.lookups[i].sent)
 		}
 		p.mu.Unlock()
 	}

@@ -1,5 +1,5 @@
-// Package liveness samples a sign of life of each node and records the gaps in it. All signs but [Pings] come from the
-// kernel: they work for any program and send it nothing.
+// Package liveness samples a liveness signal of each node and records the gaps in it. All signals except [Pings] come
+// from the kernel, so they work for any program and send it no requests.
 package liveness
 
 import (
@@ -14,26 +14,26 @@ import (
 	"brownout/internal/stats"
 )
 
-// A Signal is a sign of life.
+// A Signal is a way to observe that a node is alive.
 type Signal struct {
-	Absent string // predicate for a node without it, as in "n1 was stopped"
-	Gap    string // noun for a time without it
+	Absent string // phrase for a node without the signal, such as "was stopped" in "n1 was stopped"
+	Gap    string // noun for a period without the signal, such as "outage"
 
 	watch func(context.Context, *cluster.Cluster, *cluster.Node, *Monitor) // samples until the context ends
 }
 
 // A Monitor records the gaps in one node's signal.
 type Monitor struct {
-	every time.Duration
-	least time.Duration // gaps shorter than this are only counted
+	interval time.Duration
+	minGap   time.Duration // shorter gaps only go into the usualGaps histogram
 
 	cancel context.CancelFunc
 	done   chan struct{}
 
-	mu    sync.Mutex
-	last  time.Time // of the signal
-	usual stats.Hist
-	gaps  []gap
+	mu        sync.Mutex
+	lastSeen  time.Time // when the signal was last seen
+	usualGaps stats.Hist
+	gaps      []gap
 }
 
 // A gap is a time without the signal.
@@ -52,45 +52,46 @@ func Lengths(gaps []gap) (out []time.Duration) {
 // Longest returns the length of the longest gap, or 0.
 func Longest(gaps []gap) time.Duration { return stats.Quantile(Lengths(gaps), 1) }
 
-// maxGaps bounds the memory of a monitor; later gaps push out earlier ones.
+// maxGaps bounds the memory of a monitor. When it is reached, the older half of the gaps is dropped.
 const maxGaps = 1 << 14
 
 // poll samples alive until ctx ends. A sample that comes late, as on a busy host, is not a gap.
 func (p *Monitor) poll(ctx context.Context, alive func() bool) {
 	for absent := false; ; {
 		began := time.Now()
-		now := alive()
-		if now && absent { // a sample takes time, and a gap must not seem shorter than it was
+		present := alive()
+		if present && absent { // use the end of the sample, so that the gap does not seem shorter than it was
 			p.record(time.Now(), true)
-		} else if now {
+		} else if present {
 			p.record(began, false)
 		}
-		absent = !now
-		if !fault.Sleep(ctx, max(p.every, min(time.Since(began), 4*p.every))) { // a sample of many threads is expensive
+		absent = !present
+		// back off when sampling is slow, as with many threads
+		if !fault.Sleep(ctx, max(p.interval, min(time.Since(began), 4*p.interval))) {
 			return
 		}
 	}
 }
 
-// record notes the signal. missed is whether it may have been absent since the previous call.
+// record notes that the signal was seen at now. missed is true if it may have been absent since the previous call.
 func (p *Monitor) record(now time.Time, missed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	switch d := now.Sub(p.last); {
-	case p.last.IsZero():
-	case d < p.least:
-		p.usual.Record(int64(d))
+	switch d := now.Sub(p.lastSeen); {
+	case p.lastSeen.IsZero():
+	case d < p.minGap:
+		p.usualGaps.Record(int64(d))
 	case missed:
 		if len(p.gaps) == maxGaps {
 			p.gaps = append(p.gaps[:0], p.gaps[maxGaps/2:]...)
 		}
-		p.gaps = append(p.gaps, gap{p.last, now})
+		p.gaps = append(p.gaps, gap{p.lastSeen, now})
 	}
-	p.last = now
+	p.lastSeen = now
 }
 
-// State returns the gaps of at least p.least that ended after since, the
-// usual gap, and the time of the last signal.
+// State returns the gaps of at least p.minGap that ended after since, the median time between two signals, and the time
+// of the last signal.
 func (p *Monitor) State(since time.Time) (gaps []gap, usual time.Duration, last time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -99,10 +100,10 @@ func (p *Monitor) State(since time.Time) (gaps []gap, usual time.Duration, last 
 			gaps = append(gaps, g)
 		}
 	}
-	return gaps, time.Duration(p.usual.Quantile(0.5)), p.last
+	return gaps, time.Duration(p.usualGaps.Quantile(0.5)), p.lastSeen
 }
 
-// Settled waits a little for the first signal after a pause that has just ended.
+// Settled waits up to about 25 ms for the first signal after a pause that finished at end.
 func (p *Monitor) Settled(ctx context.Context, end time.Time) {
 	for range 25 {
 		if _, _, last := p.State(end); !last.Before(end) || !fault.Sleep(ctx, time.Millisecond) {
@@ -115,34 +116,34 @@ func (p *Monitor) Settled(ctx context.Context, end time.Time) {
 type Monitors struct {
 	Signal Signal
 	Nodes  []*cluster.Node
-	Of     []*Monitor // by index in Nodes
+	Of     []*Monitor // one monitor for each of Nodes, in the same order
 }
 
-// baseline is how long the usual gap is measured.
-const baseline = 350 * time.Millisecond
+// baselineLength is how long the usual time between two signals is measured.
+const baselineLength = 350 * time.Millisecond
 
-// Start samples the nodes at an interval and keeps gaps of least or longer. It returns after the baseline.
-func (g *Monitors) Start(ctx context.Context, b *fault.Bench, names []string, every, least time.Duration) error {
+// Start samples the nodes at an interval and keeps gaps of at least minGap. It returns after the baseline.
+func (g *Monitors) Start(ctx context.Context, b *fault.Bench, names []string, interval, minGap time.Duration) error {
 	var err error
 	if g.Nodes, err = b.Nodes(names); err != nil {
 		return err
 	}
 	for _, n := range g.Nodes {
 		own, cancel := context.WithCancel(context.WithoutCancel(ctx))
-		p := &Monitor{every: every, least: least, cancel: cancel, done: make(chan struct{})}
+		p := &Monitor{interval: interval, minGap: minGap, cancel: cancel, done: make(chan struct{})}
 		g.Of = append(g.Of, p)
 		go func() {
 			defer close(p.done)
 			g.Signal.watch(own, b.Cluster, n, p)
 		}()
 	}
-	if !fault.Observe(ctx, baseline, func() bool { return g.sampled(time.Time{}) }) {
+	if !fault.Observe(ctx, baselineLength, func() bool { return g.allSeenSince(time.Time{}) }) {
 		return ctx.Err()
 	}
 	var errs []error
 	for i, p := range g.Of {
 		if _, _, last := p.State(time.Time{}); last.IsZero() && fault.Triggered(ctx) {
-			p.record(time.Now(), false) // a gap counts from here
+			p.record(time.Now(), false) // a gap is measured from this moment
 		} else if last.IsZero() {
 			errs = append(errs, fmt.Errorf("%s %s before the fault", g.Nodes[i].Name(), g.Signal.Absent))
 		}
@@ -150,8 +151,8 @@ func (g *Monitors) Start(ctx context.Context, b *fault.Bench, names []string, ev
 	return errors.Join(errs...)
 }
 
-// sampled reports whether each running node has had the signal after a time.
-func (g *Monitors) sampled(since time.Time) bool {
+// allSeenSince reports whether the signal of each running node was seen after since.
+func (g *Monitors) allSeenSince(since time.Time) bool {
 	for i, p := range g.Of {
 		if _, _, last := p.State(since); !last.After(since) && g.Nodes[i].Running() {
 			return false
@@ -169,12 +170,12 @@ func (g *Monitors) Stop() {
 	g.Of = nil
 }
 
-// Silent returns the start of the first gap after since that was least or longer.
-func (g *Monitors) Silent(since time.Time, least time.Duration) (at time.Time, ok bool) {
+// Silent returns the start of the first gap that ended after since and lasted at least minGap.
+func (g *Monitors) Silent(since time.Time, minGap time.Duration) (at time.Time, ok bool) {
 	for _, p := range g.Of {
 		gaps, _, _ := p.State(since)
 		for _, x := range gaps {
-			if x.To.Sub(x.From) >= least && (!ok || x.From.Before(at)) {
+			if x.To.Sub(x.From) >= minGap && (!ok || x.From.Before(at)) {
 				at = x.From
 				ok = true
 			}
@@ -183,20 +184,22 @@ func (g *Monitors) Silent(since time.Time, least time.Duration) (at time.Time, o
 	return at, ok
 }
 
-// Again waits for one period of a recurring pause and describes a gap of about this length, or returns "".
-func (g *Monitors) Again(ctx context.Context, length, every time.Duration) string {
-	if every <= 0 {
+// Again checks that a recurring pause has stopped. It waits for one period, and returns a description of any gap of
+// about this length, or "".
+func (g *Monitors) Again(ctx context.Context, length, interval time.Duration) string {
+	if interval <= 0 {
 		return ""
 	}
 	since := time.Now()
-	least := max(length-fault.Tolerance(length, PauseEarlyShare, PauseEarlyLeast), 5*PauseEarlyLeast)
-	if !fault.Sleep(ctx, min(every+length, fault.RelapseWithin)) {
+	minGap := max(length-fault.Tolerance(length, PauseEarlyShare, PauseEarlyLeast), 5*PauseEarlyLeast)
+	if !fault.Sleep(ctx, min(interval+length, fault.RelapseWithin)) {
 		return ""
 	}
 	for i, p := range g.Of {
 		gaps, usual, last := p.State(since)
-		for _, x := range append(gaps, gap{last, time.Now()}) { // on a busy host a pause is late, and may not be over
-			if d := x.To.Sub(x.From) - usual; d >= least {
+		// include the ongoing gap: on a busy host a pause starts late, and may not be over yet
+		for _, x := range append(gaps, gap{last, time.Now()}) {
+			if d := x.To.Sub(x.From) - usual; d >= minGap {
 				return fmt.Sprintf("%s %s for %s, %s after the heal", g.Nodes[i].Name(), g.Signal.Absent,
 					fault.Short(d), fault.Short(x.From.Sub(since)))
 			}
@@ -208,14 +211,14 @@ func (g *Monitors) Again(ctx context.Context, length, every time.Duration) strin
 // Alive checks that all nodes have the signal, without a gap longer than limit.
 func (g *Monitors) Alive(ctx context.Context, limit time.Duration) (fault.Reading, fault.Answer, error) {
 	since := time.Now()
-	fault.Observe(ctx, HealedPause, func() bool { return g.sampled(since) })
+	fault.Observe(ctx, HealedPause, func() bool { return g.allSeenSince(since) })
 	now := time.Now()
 	var worst time.Duration
 	node := ""
 	for i, p := range g.Of {
 		gaps, _, last := p.State(since)
 		longest := now.Sub(last)
-		if !last.After(since) { // limit may be longer than this look
+		if !last.After(since) { // no signal at all is a failure, even if limit is longer than the observation
 			return fault.No(map[string]any{"max_ns": int64(longest)}, "%s %s for %s",
 				g.Nodes[i].Name(), g.Signal.Absent, fault.Short(longest))
 		}
@@ -246,5 +249,5 @@ const (
 	PauseLateShare  = 0.15
 	PauseLateLeast  = 20 * time.Millisecond
 	HealedPause     = 200 * time.Millisecond // observation time after a heal
-	Interval        = 2 * time.Millisecond   // between samples, unless a fault needs another
+	Interval        = 2 * time.Millisecond   // default time between two samples
 )

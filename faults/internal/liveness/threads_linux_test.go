@@ -11,8 +11,9 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A node counts as stopped only while all of its processes are, idle and busy ones alike, in its cgroup or not.
-func TestThreadsAreAbsentOnlyWhileEveryProcessIsStopped(t *testing.T) {
+// A node counts as stopped only while all of its processes are stopped, whether idle or busy, and even if they left its
+// cgroup.
+func TestThreadWatchReportsStoppedOnlyWhileEveryProcessIsStopped(t *testing.T) {
 	var pids []int
 	for _, script := range []string{"exec sleep 60", "while :; do :; done"} {
 		cmd := exec.Command("sh", "-c", script)
@@ -45,22 +46,22 @@ func TestThreadsAreAbsentOnlyWhileEveryProcessIsStopped(t *testing.T) {
 		}
 		for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
 			state, _ := proc.State(step.pid)
-			if (state == 'T') == (step.signal == syscall.SIGSTOP) && w.runs() == step.runs {
+			if (state == 'T') == (step.signal == syscall.SIGSTOP) && w.canRun() == step.runs {
 				break
 			} else if time.Now().After(deadline) {
 				t.Fatalf("%s: runs = %t", step.name, !step.runs)
 			}
 		}
 		for range 20 {
-			if w.runs() != step.runs {
+			if w.canRun() != step.runs {
 				t.Fatalf("%s: runs changed to %t", step.name, !step.runs)
 			}
 		}
 	}
 }
 
-// awaitSleep waits until a process is inside the program sleep. While it loads that program it may wait for the disk,
-// which looks like a frozen thread.
+// awaitSleep waits until a process is running the sleep command and is asleep. While it loads the binary it may wait
+// for the disk, which looks like a frozen thread.
 func awaitSleep(t *testing.T, pid int) {
 	t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {

@@ -14,14 +14,15 @@ import (
 // A Bench holds the state of memory faults on one cluster.
 type Bench struct {
 	*fault.Bench
-	memory fault.Ledger[string, memoryRequest]
+	requests fault.Ledger[string, memoryRequest]
 }
 
+// At returns the state of memory faults for a bench, and creates it on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(at *fault.Bench) *Bench {
 	b := &Bench{Bench: at}
-	b.memory.Apply = fault.PerNode(at, b.setMemory)
+	b.requests.Apply = fault.PerNode(at, b.setMemory)
 	return b
 }
 
@@ -31,14 +32,14 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		Kind: "memory.limit", Meter: meterLimit,
 		Sources: fault.ViaCgroup(probeLimit("memory.limit"), (*Bench).injectLimit, fault.Valid(limitOf)),
 		Trial: fault.Trial[Bench]{
-			Hold: 1500 * time.Millisecond, Doses: sizes("limit", 64, 96, 128, 192, 256),
+			Hold: 1500 * time.Millisecond, Doses: sizeDoses("limit", 64, 96, 128, 192, 256),
 			Busy: KeepHungry, Print: printLimit,
 		},
 	},
 	{
 		Kind: "memory.pressure", Meter: meterPressure,
-		Sources: fault.ViaCgroup(probeLimit("memory.pressure"), (*Bench).injectPressure, fault.Valid(roomOf)),
-		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: sizes("limit", 8, 16, 32, 64, 96), Print: printLimit},
+		Sources: fault.ViaCgroup(probeLimit("memory.pressure"), (*Bench).injectPressure, fault.Valid(headroomOf)),
+		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: sizeDoses("limit", 8, 16, 32, 64, 96), Print: printLimit},
 	},
 	{
 		Kind: "memory.oom", Meter: meterOOM,
@@ -54,28 +55,30 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		},
 		Trial: fault.Trial[Bench]{
 			Hold: 2 * time.Second, Doses: fault.Times("length", 50, 100, 200, 300, 500), Busy: KeepGrowing,
-			Other: map[string]fault.Trial[Bench]{ // see canStall
-				"cgroup2": {Hold: 3 * highSleep, Doses: []fault.Dose{{"length_ns": int64(highSleep)}, {"length_ns": int64(2 * highSleep)}}, Busy: KeepGrowing},
+			Other: map[string]fault.Trial[Bench]{ // cgroup v2 supports only some lengths; see checkStallLength
+				"cgroup2": {Hold: 3 * memoryHighSleep, Doses: []fault.Dose{{"length_ns": int64(memoryHighSleep)}, {"length_ns": int64(2 * memoryHighSleep)}}, Busy: KeepGrowing},
 			},
 		},
 	},
 })
 
-func sizes(name string, mib ...int64) (out []fault.Dose) {
+// sizeDoses returns one dose for each size in MiB, as the parameter called name.
+func sizeDoses(name string, mib ...int64) (out []fault.Dose) {
 	for _, m := range mib {
 		out = append(out, fault.Dose{name + "_bytes": m << 20, "rate_bytes_per_s": int64(64 << 20)})
 	}
 	return out
 }
 
-// What a node must want for faults that are felt only by those who want more.
+// The functions below create demand for memory during calibration, because memory faults affect only a node that needs
+// more memory.
 
 // KeepHungry reads a large file in a node's cgroup until stop is called.
 func KeepHungry(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 	const size = 256 << 20
 	f, err := tenant.ScratchFile(b.Bench, n, size)
 	if err != nil {
-		return func() {} // nobody is hungry, and the meter says that the limit never bound
+		return func() {} // without this load, the meter reports that the limit was never reached
 	}
 	t, err := tenant.StartTenant(b.Bench, n.Group(), tenant.Load{Churn: size, Pace: size}, nil, f)
 	if err != nil || t.Begin() != nil {
@@ -83,7 +86,7 @@ func KeepHungry(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 		return func() {}
 	}
 	end := context.AfterFunc(ctx, t.End)
-	return func() { // whoever was first has ended it
+	return func() { // end the load process unless the end of ctx has already done so
 		if end() {
 			t.End()
 		}
@@ -97,12 +100,12 @@ func KeepGrowing(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 	d := fault.Dose{"heap_bytes": int64(4 << 20), "gogc": int64(50), "alloc_bytes_per_s": int64(64 << 20), "limit_bytes": int64(1 << 20)}
 	storm, err := server.At(b.Bench).Storms.Inject(ctx, []string{n.Name()}, d, server.StormOf)
 	if err != nil {
-		return func() {} // it needs none, and the meter says so
+		return func() {} // the node then allocates nothing, and the meter reports that
 	}
 	return func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.ApplyWithin)
 		defer cancel()
-		_ = storm.Heal(ctx) // it ends with the cluster at the latest
+		_ = storm.Heal(ctx) // at the latest, the storm ends with the cluster
 	}
 }
 

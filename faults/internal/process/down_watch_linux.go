@@ -11,35 +11,33 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A downWatch times how long a node is without its program: from the end of
-// the last of its processes, told by their pidfds, to the birth of another
-// child of the box's init in the node's cgroup. Both times are the kernel's,
-// not the provider's. How long the new program then takes to serve is the
-// program's own matter, which its listening socket shows.
+// A downWatch measures a node's downtime: from the exit of its last process, seen through pidfds, until the sandbox's
+// init has a new child in the node's cgroup. Both events are observed in the kernel, independently of the provider. The
+// time that the new process needs to start serving is not included; its listening socket shows that.
 type downWatch struct {
-	n     *cluster.Node
-	old   []*proc.Pidfd
-	lives int // of the node when old was opened
+	n      *cluster.Node
+	old    []*proc.Pidfd
+	starts int // how often the node had been started when old was opened
 
-	mu         sync.Mutex
-	died, born time.Time     // zero until it is so
-	late       time.Duration // by which died may be late: on a busy host, the watch waits for a CPU
+	mu                    sync.Mutex
+	exitedAt, restartedAt time.Time     // when the last old process exited and a new one appeared; zero until then
+	exitUncertainty       time.Duration // by how much exitedAt may be late, as when the watch waits for a CPU
 }
 
-// bornPoll is how often one looks for a new process. It is the error of a downtime.
-const bornPoll = time.Millisecond
+// newProcessPollInterval is how often the watch looks for a new process. It limits the precision of a downtime.
+const newProcessPollInterval = time.Millisecond
 
-// alivePoll is how often the watch notes that a process is still alive.
-const alivePoll = 5 * time.Millisecond
+// alivePollInterval is how often the watch records that a process is still alive.
+const alivePollInterval = 5 * time.Millisecond
 
-// run returns when a new process was seen, or with the end of ctx.
+// run watches the node until it has a new process or ctx ends.
 func (w *downWatch) run(ctx context.Context) {
-	alive := time.Now() // the last time that a process was known to be
+	alive := time.Now() // the last time that a process was known to be alive
 	for _, fd := range w.old {
 		for now := time.Now(); !fd.Ended(); now = time.Now() {
 			alive = now
-			wait, cancel := context.WithTimeout(ctx, alivePoll)
-			_ = fd.Wait(wait) // Ended tells
+			wait, cancel := context.WithTimeout(ctx, alivePollInterval)
+			_ = fd.Wait(wait) // the loop condition checks whether the process has exited
 			cancel()
 			if ctx.Err() != nil {
 				return
@@ -47,26 +45,26 @@ func (w *downWatch) run(ctx context.Context) {
 		}
 	}
 	w.mu.Lock()
-	w.died = time.Now()
-	w.late = w.died.Sub(alive)
+	w.exitedAt = time.Now()
+	w.exitUncertainty = w.exitedAt.Sub(alive)
 	w.mu.Unlock()
-	// Before the start, a new child of init is an orphan that the old program forked late.
-	for !w.restarted() || !w.another() {
-		if !fault.Sleep(ctx, bornPoll) {
+	// Until the node is restarted, a new child of init can only be an orphan that the old program forked late.
+	for !w.restarted() || !w.hasNewProcess() {
+		if !fault.Sleep(ctx, newProcessPollInterval) {
 			return
 		}
 	}
 	w.mu.Lock()
-	w.born = time.Now()
+	w.restartedAt = time.Now()
 	w.mu.Unlock()
 }
 
 // restarted reports whether a start of the node has begun.
-func (w *downWatch) restarted() bool { return w.n.Lives() > w.lives }
+func (w *downWatch) restarted() bool { return w.n.Lives() > w.starts }
 
-// another says whether the node has a process that the box's init started
-// since. Others may be in its cgroup: a tenant that takes its memory, a probe.
-func (w *downWatch) another() bool {
+// hasNewProcess reports whether the node's cgroup has a new child of the sandbox's init. Other processes in the cgroup,
+// such as load processes and probes, do not count.
+func (w *downWatch) hasNewProcess() bool {
 	pids, err := w.n.Pids()
 	if err != nil {
 		return false
@@ -80,23 +78,22 @@ func (w *downWatch) another() bool {
 	})
 }
 
-// down is how long the node has been, or was, without its program, and whether
-// that is over.
-func (w *downWatch) down() (d time.Duration, over bool) {
+// downtime returns how long the node has been without a process so far, and whether the downtime is over.
+func (w *downWatch) downtime() (d time.Duration, over bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
-	case w.died.IsZero():
+	case w.exitedAt.IsZero():
 		return 0, false
-	case w.born.IsZero():
-		return time.Since(w.died), false
+	case w.restartedAt.IsZero():
+		return time.Since(w.exitedAt), false
 	}
-	return w.born.Sub(w.died), true
+	return w.restartedAt.Sub(w.exitedAt), true
 }
 
-// uncertainty is by how much the downtime may have been longer than measured.
+// uncertainty returns how much longer than measured the downtime may have been.
 func (w *downWatch) uncertainty() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.late
+	return w.exitUncertainty
 }

@@ -13,9 +13,9 @@ import (
 
 // Values that take the place of a signal in [Downs].
 const (
-	// DyingAnyway means that something else takes the node down: it must not be started meanwhile.
+	// DyingAnyway sends no signal. It only keeps the node from being started while some other mechanism takes it down.
 	DyingAnyway = syscall.Signal(0)
-	// PowerCut is SIGKILL for a node that sends nothing from before the signal until its restart.
+	// PowerCut is SIGKILL, and also silences the node's network from before the signal until its restart.
 	PowerCut = syscall.Signal(-1)
 )
 
@@ -24,10 +24,10 @@ const (
 // same time, and a node that is slow to exit or to start delays no other.
 type Downs struct {
 	b       *fault.Bench
-	ledgers sync.Map // by node
+	ledgers sync.Map // by node name: a *fault.Ledger of the requested signals
 
-	mu     sync.Mutex
-	doomed []*cluster.Node // by faults with restart: never
+	mu             sync.Mutex
+	neverRestarted []*cluster.Node // nodes that faults with "restart: never" have taken down for good
 }
 
 // Inject takes nodes down with the signal that value returns. It returns when the last of
@@ -46,7 +46,7 @@ func (s *Downs) Inject(
 // Asked reports whether a fault keeps a node down. It waits for a kill or a start in progress.
 func (s *Downs) Asked(node string) bool { return s.ledger(node).Asked(node) }
 
-// signal is Inject for one node.
+// signal calls Inject for one node and a fixed signal.
 func (s *Downs) signal(ctx context.Context, node string, sig syscall.Signal) (fault.Injection, error) {
 	return s.Inject(ctx, []string{node}, nil, func(fault.Dose) (syscall.Signal, error) { return sig, nil })
 }
@@ -56,13 +56,13 @@ func (s *Downs) ledger(node string) *fault.Ledger[string, syscall.Signal] {
 	return l.(*fault.Ledger[string, syscall.Signal])
 }
 
-// apply ends a node's program with the latest signal that was requested, or starts it again.
-func (s *Downs) apply(ctx context.Context, node string, asked []syscall.Signal) error {
+// apply kills a node with the most recently requested signal, or starts it again if no request is left.
+func (s *Downs) apply(ctx context.Context, node string, requested []syscall.Signal) error {
 	n, err := s.b.Node(node)
 	if err != nil {
 		return err
 	}
-	if len(asked) == 0 {
+	if len(requested) == 0 {
 		if n.Membership() == cluster.Down {
 			return nil
 		}
@@ -71,7 +71,7 @@ func (s *Downs) apply(ctx context.Context, node string, asked []syscall.Signal) 
 		}
 		return admin.Launch(ctx, s.b, n)
 	}
-	sig := asked[len(asked)-1]
+	sig := requested[len(requested)-1]
 	switch sig {
 	case DyingAnyway:
 		return nil
@@ -87,13 +87,13 @@ func (s *Downs) apply(ctx context.Context, node string, asked []syscall.Signal) 
 	return nil
 }
 
-// perNode is a fault that has one injection for each node.
-type perNode []fault.Injection
+// perNodeInjections is a fault that consists of one injection for each node.
+type perNodeInjections []fault.Injection
 
 // injectEach injects on all nodes at the same time. If one fails, it heals the others.
-func injectEach(ctx context.Context, nodes []string, inject func(string) (fault.Injection, error)) (perNode, error) {
-	all := make(perNode, len(nodes))
-	err := atOnce(len(nodes), func(i int) error {
+func injectEach(ctx context.Context, nodes []string, inject func(string) (fault.Injection, error)) (perNodeInjections, error) {
+	all := make(perNodeInjections, len(nodes))
+	err := runConcurrently(len(nodes), func(i int) error {
 		inj, err := inject(nodes[i])
 		if err == nil {
 			all[i] = inj
@@ -107,11 +107,11 @@ func injectEach(ctx context.Context, nodes []string, inject func(string) (fault.
 }
 
 // Set changes nothing: a node is down or it is not.
-func (perNode) Set(context.Context, fault.Dose) error { return nil }
+func (perNodeInjections) Set(context.Context, fault.Dose) error { return nil }
 
 // Heal heals all nodes at the same time.
-func (all perNode) Heal(ctx context.Context) error {
-	return atOnce(len(all), func(i int) error {
+func (all perNodeInjections) Heal(ctx context.Context) error {
+	return runConcurrently(len(all), func(i int) error {
 		if all[i] == nil {
 			return nil
 		}
@@ -119,8 +119,8 @@ func (all perNode) Heal(ctx context.Context) error {
 	})
 }
 
-// atOnce calls f concurrently for 0..n-1 and joins the errors.
-func atOnce(n int, f func(i int) error) error {
+// runConcurrently calls f concurrently for 0..n-1 and joins the errors.
+func runConcurrently(n int, f func(i int) error) error {
 	errs := make([]error, n)
 	var wg sync.WaitGroup
 	for i := range n {

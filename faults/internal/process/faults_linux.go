@@ -14,26 +14,28 @@ import (
 // A Bench holds the state of process faults on one cluster.
 type Bench struct {
 	*fault.Bench
-	Frozen map[string]*fault.Ledger[string, bool] // active freezes by provider; each request is true
-	Downs  Downs
-	stuck  sync.Map // by node: the threads that its latest freeze did not reach, in words
+	Frozen       map[string]*fault.Ledger[string, bool] // active freezes by provider; each request is true
+	Downs        Downs
+	stuckThreads sync.Map // by node: a description of the threads that its latest freeze did not reach
 
 	emulated sync.Map // by node: whether its latest gc.pause was emulated
 
-	stops   fault.Ledger[string, string] // by node: the names of its paused processes
-	stopped map[*cluster.Node][]int      // their pids; guarded by stops
+	namedPauses fault.Ledger[string, string] // by node: the names of its paused processes
+	// by node: the pids of the processes paused by name; guarded by the mutex of namedPauses
+	stoppedPids map[*cluster.Node][]int
 }
 
+// At returns the state of process faults for a bench, and creates it on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(at *fault.Bench) *Bench {
 	b := &Bench{Bench: at, Frozen: map[string]*fault.Ledger[string, bool]{}}
 	b.Downs.b = at
-	b.stops.Apply = fault.PerNode(at, b.stopNamed)
-	b.stopped = map[*cluster.Node][]int{}
-	for _, how := range pauseNames {
-		b.Frozen[how] = &fault.Ledger[string, bool]{Apply: func(ctx context.Context, node string, asked []bool) error {
-			return b.setFrozen(ctx, how, node, len(asked) > 0)
+	b.namedPauses.Apply = fault.PerNode(at, b.stopNamed)
+	b.stoppedPids = map[*cluster.Node][]int{}
+	for _, provider := range pauseProviders {
+		b.Frozen[provider] = &fault.Ledger[string, bool]{Apply: func(ctx context.Context, node string, requested []bool) error {
+			return b.setFrozen(ctx, provider, node, len(requested) > 0)
 		}}
 	}
 	return b
@@ -46,18 +48,19 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		Sources: []fault.Source[Bench]{
 			fault.By("freezer2", NewPause("freezer2")),
 			fault.By("sigstop", NewPause("sigstop")),
-			fault.By("freezer1", NewPause("freezer1")), // last, since a process that it holds ignores kill -9
+			// last choice, since a process that it has frozen ignores SIGKILL
+			fault.By("freezer1", NewPause("freezer1")),
 		},
 		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Times("length", 20, 50, 100, 200, 500)},
 	},
 	{
-		Kind: "process.kill", Meter: orNamed(MeterKill),
+		Kind: "process.kill", Meter: withNamedMeter(MeterKill),
 		Sources: []fault.Source[Bench]{fault.By("signal", newKill(syscall.SIGKILL))},
 		Trial: fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750,
 			1000), Print: fault.PrintDowntime},
 	},
 	{
-		Kind: "process.term", Meter: orNamed(meterTerm),
+		Kind: "process.term", Meter: withNamedMeter(meterTerm),
 		Sources: []fault.Source[Bench]{fault.By("signal", newKill(syscall.SIGTERM))},
 		Trial: fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750,
 			1000), Print: fault.PrintDowntime},

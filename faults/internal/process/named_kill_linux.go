@@ -11,25 +11,25 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// replacedWithin is how long a heal waits for the process before it restarts the whole node.
-const replacedWithin = time.Second
+// respawnTimeout is how long a heal waits for the node to replace a killed process before it restarts the whole node.
+const respawnTimeout = time.Second
 
-// A namedKill is a node that has lost the processes with a name.
+// A namedKill is an active kill of only those processes of a node that have a given name.
 type namedKill struct {
 	b       *Bench
 	n       *cluster.Node
 	name    string
-	lives   int // of the node before the kill
+	starts  int // how often the node had been started before the kill
 	release func()
 }
 
-// killNamed signals the processes with a name, and returns when they have exited.
+// killNamed signals the processes that the dose selects by name, and returns when they have exited.
 func (f *killFault) killNamed(ctx context.Context, node string, d fault.Dose) (fault.Injection, error) {
 	n, err := f.b.Node(node)
 	if err != nil {
 		return nil, err
 	}
-	k := &namedKill{b: f.b, n: n, name: d.String("process"), lives: n.Lives()}
+	k := &namedKill{b: f.b, n: n, name: d.String("process"), starts: n.Lives()}
 	victims, err := openNamed(n, k.name)
 	defer victims.close()
 	if err = cmp.Or(ctx.Err(), err); err != nil {
@@ -38,8 +38,8 @@ func (f *killFault) killNamed(ctx context.Context, node string, d fault.Dose) (f
 	if k.release, err = n.KeepSurvivors(); err != nil {
 		return nil, err
 	}
-	if err = victims.end(ctx, f.sig, graceOf(d)); err != nil {
-		err = victims.end(context.WithoutCancel(ctx), syscall.SIGKILL, fault.ApplyWithin)
+	if err = victims.signalAndWait(ctx, f.sig, graceOf(d)); err != nil {
+		err = victims.signalAndWait(context.WithoutCancel(ctx), syscall.SIGKILL, fault.ApplyWithin)
 	}
 	if err != nil {
 		return nil, fault.Abort(ctx, fmt.Errorf("kill %s on %s: %w", k.name, node, err), k)
@@ -47,12 +47,12 @@ func (f *killFault) killNamed(ctx context.Context, node string, d fault.Dose) (f
 	return k, nil
 }
 
-// end sends a signal and waits for the exits.
-func (all pidfds) end(ctx context.Context, sig syscall.Signal, within time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, within)
+// signalAndWait sends a signal to all processes and waits for them to exit.
+func (all pidfds) signalAndWait(ctx context.Context, sig syscall.Signal, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for _, fd := range all {
-		_ = fd.Signal(sig) // it may have exited
+		_ = fd.Signal(sig) // the process may have exited already
 	}
 	for _, fd := range all {
 		if err := fd.Wait(ctx); err != nil {
@@ -65,14 +65,14 @@ func (all pidfds) end(ctx context.Context, sig syscall.Signal, within time.Durat
 // Set changes nothing: the processes are gone.
 func (k *namedKill) Set(context.Context, fault.Dose) error { return nil }
 
-// Heal brings the processes back, unless the node has done so itself.
+// Heal waits for the node to replace the killed processes, and restarts the node if it does not.
 func (k *namedKill) Heal(ctx context.Context) error {
 	defer k.release()
-	for late := time.Now().Add(replacedWithin); k.n.Running() && time.Now().Before(late); {
-		if _, err := named(k.n, k.name); err == nil || k.n.Lives() != k.lives {
+	for deadline := time.Now().Add(respawnTimeout); k.n.Running() && time.Now().Before(deadline); {
+		if _, err := pidsByName(k.n, k.name); err == nil || k.n.Lives() != k.starts {
 			return nil
 		}
-		if k.n.Outlived() { // not sooner: the exit of the first process may not have been reported yet
+		if k.n.Outlived() { // do not release earlier: the exit of the first process may not have been reported yet
 			k.release()
 		}
 		if !fault.Sleep(ctx, 5*time.Millisecond) {

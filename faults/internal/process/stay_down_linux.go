@@ -10,20 +10,21 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// A stayingDown is a fault with restart: never.
-type stayingDown struct {
+// A permanentKill is an active fault with "restart: never".
+type permanentKill struct {
 	fault.Injection // keeps the nodes down until it is healed
 	nodes           []*cluster.Node
 }
 
-// StayDown returns the injection of nodes that dead keeps down, and that its end does not start again.
+// StayDown wraps dead, an injection that keeps nodes down, so that healing it does not restart them. It returns an
+// error if no replica would be left.
 func (b *Bench) StayDown(ctx context.Context, names []string, dead fault.Injection) (fault.Injection, error) {
 	nodes, err := b.Nodes(names)
 	b.Downs.mu.Lock()
-	doomed := slices.Concat(b.Downs.doomed, nodes)
+	doomed := slices.Concat(b.Downs.neverRestarted, nodes)
 	survives := func(n *cluster.Node) bool { return !slices.Contains(doomed, n) }
 	if slices.ContainsFunc(b.Cluster.Nodes(), survives) {
-		b.Downs.doomed = doomed
+		b.Downs.neverRestarted = doomed
 	} else {
 		err = errors.New("restart: never would leave no replica to judge")
 	}
@@ -31,14 +32,14 @@ func (b *Bench) StayDown(ctx context.Context, names []string, dead fault.Injecti
 	if err != nil {
 		return nil, fault.Abort(ctx, err, dead)
 	}
-	return stayingDown{dead, nodes}, nil
+	return permanentKill{dead, nodes}, nil
 }
 
 // Set changes nothing: a node is down or it is not.
-func (stayingDown) Set(context.Context, fault.Dose) error { return nil }
+func (permanentKill) Set(context.Context, fault.Dose) error { return nil }
 
-// Heal takes the nodes out of the run. One that an action has removed or added meanwhile keeps that state.
-func (s stayingDown) Heal(ctx context.Context) error {
+// Heal takes the nodes out of the run. A node that an action has removed or added meanwhile keeps that membership.
+func (s permanentKill) Heal(ctx context.Context) error {
 	for _, n := range s.nodes {
 		if m := n.Membership(); m == cluster.Member || m == cluster.Leaving {
 			n.ChangeMembership(cluster.Down)
@@ -47,7 +48,7 @@ func (s stayingDown) Heal(ctx context.Context) error {
 	return s.Injection.Heal(ctx)
 }
 
-// StillDown verifies the end of a fault with restart: never: no node has a process.
+// StillDown verifies the end of a fault with "restart: never": none of its nodes may have a process.
 func (m *KillMeter) StillDown() (fault.Reading, fault.Answer, error) {
 	for _, n := range m.Nodes {
 		if pids, err := n.Pids(); err != nil || len(pids) > 0 && n.Membership() == cluster.Down {

@@ -34,9 +34,9 @@ func SetAffinity(n *cluster.Node, cpus []int) error {
 
 // StrayCPUs returns the affinity of a node's thread that may run outside want, or "" if there is none.
 func StrayCPUs(n *cluster.Node, want []int) string {
-	pids, _ := n.Pids() // it may have no process just now
+	pids, _ := n.Pids() // an error means that the node has no process at the moment
 	for _, pid := range pids {
-		if pid == n.InitPid() || !InBox(n, pid) { // who starts it, or a probe of another fault
+		if pid == n.InitPid() || !InBox(n, pid) { // skip the node's init and the probes of other faults
 			continue
 		}
 		tids, _ := proc.Threads(pid)
@@ -52,7 +52,7 @@ func StrayCPUs(n *cluster.Node, want []int) string {
 
 // InBox reports whether a process is in a node's PID namespace, unlike probes, which only share its cgroup.
 func InBox(n *cluster.Node, pid int) bool {
-	own, err1 := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", n.InitPid()))
-	its, err2 := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", pid))
-	return err1 == nil && err2 == nil && own == its
+	nodeNS, err1 := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", n.InitPid()))
+	processNS, err2 := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", pid))
+	return err1 == nil && err2 == nil && nodeNS == processNS
 }

@@ -9,26 +9,27 @@ import (
 	"brownout/internal/run"
 )
 
-// A place is where in its program a node's threads were.
-type place struct {
+// A codeLocation is the place in a node's program that a stack sample shows.
+type codeLocation struct {
 	node     string
-	kind     string // as "on.gc" and "off.fsync"
-	function string // the one that an engineer would look up; "" if the stack has none
+	kind     string // "on." or "off." (CPU) followed by the stack's kind, as in "on.gc" and "off.fsync"
+	function string // the function that an engineer would look up; "" if the stack has none
 }
 
-func (p place) onCPU() bool { return strings.HasPrefix(p.kind, "on.") }
+func (p codeLocation) onCPU() bool { return strings.HasPrefix(p.kind, "on.") }
 
-// ownMeters are the kinds of sleep that keep their kind while a thread holds a request.
-var ownMeters = []string{"off.lock", "off.gc", "off.fsync", "off.file"}
+// kindsWithOwnMeter are the kinds of off-CPU stack that are not relabelled "off.request" when the thread holds a
+// request.
+var kindsWithOwnMeter = []string{"off.lock", "off.gc", "off.fsync", "off.file"}
 
-// placeOf reads a stack. Of a collector or a codec it names the function by which it was entered, of all else the
-// program's innermost own one: what asked for the lock or the fsync, or did the work.
-func placeOf(frames string, on bool) place {
+// locationOf classifies a stack. For GC or a codec, it names the outermost function of that work. Otherwise it names
+// the program's innermost own function, which took the lock, called fsync or did the work.
+func locationOf(frames string, on bool) codeLocation {
 	kind := run.StackKind(frames, on)
-	p := place{kind: "off." + kind}
+	p := codeLocation{kind: "off." + kind}
 	if on {
 		p.kind = "on." + kind
-	} else if strings.HasPrefix(frames, run.RequestFrame) && !slices.Contains(ownMeters, p.kind) {
+	} else if strings.HasPrefix(frames, run.RequestFrame) && !slices.Contains(kindsWithOwnMeter, p.kind) {
 		p.kind = "off.request"
 	} else if kind == run.StackIdle || kind == run.StackNetwork {
 		return p
@@ -42,22 +43,23 @@ func placeOf(frames string, on bool) place {
 			p.function = name
 			break
 		}
-		if own(name) {
+		if isProgramFunction(name) {
 			p.function = name
 		}
 	}
-	path, _, _ := strings.Cut(p.function, "(") // Go's packages are known by the end of their paths
+	path, _, _ := strings.Cut(p.function, "(") // keep only the last element of a Go package path
 	p.function = p.function[strings.LastIndexByte(path, '/')+1:]
 	return p
 }
 
-// entersKernel reports whether a function is one by which system calls and interrupts begin.
+// entersKernel reports whether a function is an entry point of system calls or interrupts.
 func entersKernel(name string) bool {
 	return strings.Contains(name, "_sys_") || strings.HasPrefix(name, "ksys_") || strings.HasPrefix(name, "asm_") || strings.HasPrefix(name, "el0")
 }
 
-// own reports whether a function is likely one of the program, not of its language's runtime or the C library.
-func own(name string) bool {
+// isProgramFunction reports whether a function probably belongs to the program, and not to its language runtime or the
+// C library.
+func isProgramFunction(name string) bool {
 	name += ";"
 	return !slices.ContainsFunc([]string{
 		"[", "_", "runtime.", "syscall.", "os.", "time.", "sync.", "internal/", "golang.org/x/sys/", "std::", "core::", "pthread_", "clock_", "futex",
@@ -66,8 +68,8 @@ func own(name string) bool {
 	}, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
-// shownBy are the kinds of stacks that show where in a program a culprit is at work.
-var shownBy = map[run.State][]string{
+// stackKindsByState lists, for each state, the kinds of stack that show where in the program that time is spent.
+var stackKindsByState = map[run.State][]string{
 	run.InGC:    {"on.gc", "off.gc"},
 	run.InCodec: {"on.serialization"},
 	run.OnLocks: {"on.lock", "off.lock", "off.request", "on.other"},
@@ -76,18 +78,19 @@ var shownBy = map[run.State][]string{
 	run.OnCPU:   {"on.other", "on.lock"},
 }
 
-// A rise is how much more a node's threads were in one place, in thread-seconds per second.
-type rise struct {
-	place
+// A locationIncrease is the thread time at one location in the baseline and now, in thread-seconds per second.
+type locationIncrease struct {
+	codeLocation
 	before, now float64
 }
 
-// risen returns the place of a node, among those that are wanted, in which its threads were most of all more than in
-// the baseline; false if none rose by more than chance.
-func (o *Observed) risen(node string, s span, baselines []span, wanted func(place) bool) (best rise, ok bool) {
-	samples := func(spans ...span) (n float64) { // a place has no sample while no thread is there
+// largestIncrease returns the node's location whose thread time rose most over the baselines, among those that wanted
+// accepts. ok is false if none rose by more than sampling noise.
+func (o *Observed) largestIncrease(node string, s span, baselines []span, wanted func(codeLocation) bool) (best locationIncrease, ok bool) {
+	// count the samples of "on.gc", which is always recorded; a location is recorded only while a thread is there
+	samples := func(spans ...span) (n float64) {
 		for _, s := range spans {
-			n += float64(len(o.nodes[node]["on.gc"].within(s.from, s.to)))
+			n += float64(len(o.nodes[node]["on.gc"].valuesIn(s.from, s.to)))
 		}
 		return n
 	}
@@ -96,19 +99,19 @@ func (o *Observed) risen(node string, s span, baselines []span, wanted func(plac
 	if now == 0 || before == 0 && len(baselines) > 0 {
 		return best, false
 	}
-	for p, line := range o.places {
+	for p, line := range o.locations {
 		if p.node != node || !wanted(p) {
 			continue
 		}
-		r := rise{place: p, now: total(line.within(s.from, s.to)) / now}
+		r := locationIncrease{codeLocation: p, now: total(line.valuesIn(s.from, s.to)) / now}
 		for _, c := range baselines {
-			r.before += total(line.within(c.from, c.to)) / before
+			r.before += total(line.valuesIn(c.from, c.to)) / before
 		}
-		looks := now * countsPerSecond
+		numSamples := now * threadCountsPerSecond
 		if p.onCPU() {
-			looks = now * stacksPerSecond
+			numSamples = now * stacksPerSecond
 		}
-		if r.now-r.before <= 2*math.Sqrt(r.now/looks) || r.now < 2*r.before {
+		if r.now-r.before <= 2*math.Sqrt(r.now/numSamples) || r.now < 2*r.before {
 			continue
 		}
 		if !ok || cmp.Or(cmp.Compare(r.now-r.before, best.now-best.before), cmp.Compare(best.function, r.function)) > 0 {
@@ -119,9 +122,10 @@ func (o *Observed) risen(node string, s span, baselines []span, wanted func(plac
 	return best, ok
 }
 
-// where names the function in which a suspect shows most; false if the stacks have none.
-func (o *Observed) where(c cause, s span, baselines []span) (run.Signal, bool) {
-	r, ok := o.risen(c.node, s, baselines, func(p place) bool { return slices.Contains(shownBy[c.state], p.kind) })
+// functionSignal returns a signal that names the function in which a cause shows most. It returns false if the stacks
+// show no such function.
+func (o *Observed) functionSignal(c cause, s span, baselines []span) (run.Signal, bool) {
+	r, ok := o.largestIncrease(c.node, s, baselines, func(p codeLocation) bool { return slices.Contains(stackKindsByState[c.state], p.kind) })
 	sig := run.Signal{
 		Name: "threads blocked in " + r.function, Node: c.node, Before: r.before, Now: r.now,
 		Unit: "count", Why: "the function with the largest increase in stack samples",

@@ -16,36 +16,37 @@ import (
 
 // Observed holds the inputs of a diagnosis.
 type Observed struct {
-	ops       []op // by the time they were due
-	nodes     map[string]numbers
-	places    map[place]*series          // how much threads were in functions
-	leaders   []run.Event                // that say which node leads from then on
-	stood     map[string][]run.StoodData // times in which a node was stopped, frozen or cut off
-	auxiliary map[string]string          // the group of each non-replica
-	requests  []run.RequestSample
-	missing   []string
-	table     *history.Table   // all operations, with fsys
-	fsys      fs.FS            // what may be read, for the trace records; nil: none
-	causes    *causes.Evidence // nil in a live diagnosis
+	ops         []op // sorted by due time
+	nodes       map[string]nodeMetrics
+	locations   map[codeLocation]*series   // thread time at each code location, from the stack samples
+	leaders     []run.Event                // leader change events, in time order
+	stalls      map[string][]run.StoodData // periods in which each node was down, stopped, frozen or unreachable
+	nonReplicas map[string]string          // the group of each node that is not a replica, by node name
+	requests    []run.RequestSample
+	missing     []string
+	table       *history.Table   // all measured operations; set together with fsys
+	fsys        fs.FS            // the run's files, for reading trace records; nil in a live diagnosis
+	causes      *causes.Evidence // nil in a live diagnosis
 
-	start, end int64 // of the load
-	loadEnded  int64 // time of that event, or else of the last one
-	resolution int64 // see [series]
+	start, end int64 // the time range of the load that is diagnosed
+	loadEnded  int64 // time of the LoadEnded event, or of the last event if there is none
+	resolution int64 // minimum distance between kept samples in ns; see [series]
 	blackbox   bool
 
-	// Caches.
-	nodeNames []string
-	probes    []probe
-	measured  map[span]measured
-	slowest   int64      // highest latency
-	scratch   [2][]int64 // see latencies
+	// The remaining fields are caches.
+	nodeNames  []string
+	probes     []probePath
+	statsCache map[span]clientStats
+	maxLatency int64      // highest latency of any operation, in ns
+	scratch    [2][]int64 // buffers that the latencies method reuses
 }
 
-// numbers are the series of one node by "source.name".
-type numbers map[string]*series
+// nodeMetrics holds the series of one node by "source.name".
+type nodeMetrics map[string]*series
 
-// used are the metrics that a diagnosis reads, besides those of links. Others are not kept in memory.
-var used = strings.Fields(`cgroup.cpu_ns cgroup.frozen cgroup.memory_some_ns cgroup.periods cgroup.throttled
+// usedMetrics lists the metrics that a diagnosis reads, apart from those of links. Other metrics are not kept in
+// memory.
+var usedMetrics = strings.Fields(`cgroup.cpu_ns cgroup.frozen cgroup.memory_some_ns cgroup.periods cgroup.throttled
 	cgroup.frozen_ns cgroup.throttled_ns device.fsync_count device.fsync_ns host.busy_ns host.fsync_ns
 	kernel.behind_idle_ns kernel.behind_nodes_ns kernel.behind_others_ns kernel.behind_own_ns kernel.disk_blocked_ns
 	kernel.fault_ns kernel.file_other_ns kernel.file_read_ns kernel.file_write_ns kernel.fsync_count kernel.fsync_ns
@@ -60,45 +61,46 @@ var used = strings.Fields(`cgroup.cpu_ns cgroup.frozen cgroup.memory_some_ns cgr
 	tcp.peer_conns tcp.peer_lost tcp.peer_opened tcp.peer_received_bytes tcp.peer_sent_bytes
 	host.outer_throttled_ns threads.in_fault threads.in_file threads.in_fsync`)
 
-// seriesOf returns the series for a metric; nil for one that is not used, or that is of the testbed.
+// seriesOf returns the series for a metric, and creates it if needed. It returns nil for a metric that is unused or
+// that only the testbed could know.
 func (o *Observed) seriesOf(id run.Series) *series {
 	m, ok := run.MetricNamed(id.Source, id.Name)
 	if !ok || m.Origin == run.FromTestbed {
 		return nil
 	}
 	if o.nodes[id.Node] == nil {
-		o.nodes[id.Node] = numbers{}
+		o.nodes[id.Node] = nodeMetrics{}
 	}
 	n := o.nodes[id.Node]
 	name := id.Source + "." + id.Name
 	perPeer := strings.HasPrefix(name, "tcp.to_") &&
 		(strings.HasSuffix(name, "_retrans") || strings.HasSuffix(name, "_segments"))
-	if n[name] == nil && (id.Source == run.LinkSource || perPeer || slices.Contains(used, name)) {
-		_, way := wayTo(name)
-		n[name] = &series{counter: m.Kind == run.Counter, way: way, resolution: o.resolution}
+	if n[name] == nil && (id.Source == run.LinkSource || perPeer || slices.Contains(usedMetrics, name)) {
+		_, isDelay := probeDestination(name)
+		n[name] = &series{counter: m.Kind == run.Counter, isProbeDelay: isDelay, resolution: o.resolution}
 	}
 	return n[name]
 }
 
-// read reads a whole run whose operations were due in load. Gaps in its files are listed in the diagnosis.
-func read(fsys fs.FS, table *history.Table, load span) *Observed {
-	o := &Observed{nodes: map[string]numbers{}, fsys: fsys, table: table, start: load.from, end: load.to}
-	if load.length() > 8*begins {
-		o.start += begins
+// readRun reads a whole run whose operations were due in load. Missing or damaged files are listed in the diagnosis.
+func readRun(fsys fs.FS, table *history.Table, load span) *Observed {
+	o := &Observed{nodes: map[string]nodeMetrics{}, fsys: fsys, table: table, start: load.from, end: load.to}
+	if load.length() > 8*warmUpTime {
+		o.start += warmUpTime
 	}
 	o.ops = make([]op, 0, table.Len())
 	o.addOps(table, span{load.from, load.to + 1})
 	o.causes = causes.Read(fsys, table)
 	if err := o.readTelemetry(fsys); err != nil {
-		o.miss("telemetry", err)
+		o.addMissing("telemetry", err)
 	}
-	known := map[sampled]place{}
+	known := map[stackKey]codeLocation{}
 	for s := range o.stacksOf(fsys) {
 		o.addStacks(s, known)
 	}
 	o.requests = slices.Collect(o.requestsOf(fsys))
 	if err := o.readEvents(fsys); err != nil {
-		o.miss("events", err)
+		o.addMissing("events", err)
 	}
 	return o
 }
@@ -112,7 +114,7 @@ func (o *Observed) readTelemetry(fsys fs.FS) error {
 	})
 }
 
-// addOps appends the operations that were due in a span, which follows those of o.
+// addOps appends the operations that were due in s, which must lie after the operations already in o.
 func (o *Observed) addOps(table *history.Table, s span) {
 	n := len(o.ops)
 	var packer opPacker
@@ -124,22 +126,22 @@ func (o *Observed) addOps(table *history.Table, s span) {
 	sortByDue(o.ops[n:])
 }
 
-// fresh returns the same data without what an earlier diagnosis has cached.
-func (o *Observed) fresh() *Observed {
+// withoutCaches returns a shallow copy of o's data, without the caches of an earlier diagnosis.
+func (o *Observed) withoutCaches() *Observed {
 	return &Observed{
-		ops: o.ops, nodes: o.nodes, places: o.places, requests: o.requests, leaders: o.leaders,
+		ops: o.ops, nodes: o.nodes, locations: o.locations, requests: o.requests, leaders: o.leaders,
 		start: o.start, end: o.end,
 	}
 }
 
-// readEvents reads when nodes stood still, and which one led.
+// readEvents reads the nodes' stalls, their leader changes and the end of the load.
 func (o *Observed) readEvents(fsys fs.FS) error {
 	events, err := run.ReadEvents(fsys)
 	if err != nil {
 		return err
 	}
-	o.stood = restarts(events)
-	o.auxiliary = map[string]string{}
+	o.stalls = restartPeriods(events)
+	o.nonReplicas = map[string]string{}
 	members := memberships(events)
 	ended := false
 	for _, e := range events {
@@ -148,9 +150,10 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 			ended = e.Type == run.LoadEnded
 		}
 		if e.Type == run.NonReplica {
-			o.auxiliary[e.Node] = e.Group
+			o.nonReplicas[e.Node] = e.Group
 		}
-		if e.Type == run.LeaderChanged && e.Node != "" { // one that does not answer for a moment still leads
+		// ignore events without a leader: a leader that briefly fails to respond still leads
+		if e.Type == run.LeaderChanged && e.Node != "" {
 			o.leaders = append(o.leaders, e)
 		}
 		if e.Type != run.NodeStood {
@@ -161,21 +164,22 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 			return err
 		}
 		if d.How != run.NodeDown || len(members) == 0 || e.Node == "" {
-			o.stood[e.Node] = append(o.stood[e.Node], d)
+			o.stalls[e.Node] = append(o.stalls[e.Node], d)
 			continue
 		}
-		for _, m := range members[e.Node] { // a spare or a removed node is not down
-			if part := d; m.common(span{d.Start, d.End}) > 0 {
+		for _, m := range members[e.Node] { // a spare or removed node is not a member, so it does not count as down
+			if part := d; m.overlap(span{d.Start, d.End}) > 0 {
 				part.Start, part.End = max(d.Start, m.from), min(d.End, m.to)
-				o.stood[e.Node] = append(o.stood[e.Node], part)
+				o.stalls[e.Node] = append(o.stalls[e.Node], part)
 			}
 		}
 	}
 	return nil
 }
 
-// restarts returns for each node the times from a restart until it was ready, in which it still counts as down.
-func restarts(events []run.Event) map[string][]run.StoodData {
+// restartPeriods returns, for each node, the periods from a restart until it was ready. The node still counts as down
+// in them.
+func restartPeriods(events []run.Event) map[string][]run.StoodData {
 	out := map[string][]run.StoodData{}
 	since := map[string]int64{}
 	served := map[string]bool{}
@@ -196,7 +200,7 @@ func restarts(events []run.Event) map[string][]run.StoodData {
 	return out
 }
 
-// memberships returns for each node the times from its start until it left the cluster.
+// memberships returns, for each node, the periods from its start until it left the cluster.
 func memberships(events []run.Event) map[string][]span {
 	const never = math.MaxInt64
 	members := map[string][]span{}
@@ -213,25 +217,25 @@ func memberships(events []run.Event) map[string][]span {
 	return members
 }
 
-// begins is how long the first requests of a load take longer for being the first, in ns.
-const begins = int64(1e9)
+// warmUpTime is the time at the start of a load in which requests are slower because they are the first, in ns.
+const warmUpTime = int64(1e9)
 
-// miss remembers that something could not be read, or not to its end.
-func (o *Observed) miss(what string, err error) {
+// addMissing records that the named data could not be read, or could be read only in part.
+func (o *Observed) addMissing(what string, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		err = errors.New("not recorded in this run")
 	}
 	o.missing = append(o.missing, fmt.Sprintf("%s: %v", what, err))
 }
 
-// Sources of telemetry that are no node of the store.
+// Names that appear as nodes in the telemetry but are not nodes of the store.
 const (
 	host  = "host"
 	cache = "cache" // the downstream store
 )
 
-// names returns the nodes of the store, in order. The caller must not change them.
-func (o *Observed) names() []string {
+// storeNodes returns the sorted names of the store's nodes. The caller must not modify the result.
+func (o *Observed) storeNodes() []string {
 	if o.nodeNames == nil {
 		o.nodeNames = slices.Clip(slices.DeleteFunc(slices.Sorted(maps.Keys(o.nodes)), func(n string) bool {
 			return n == host || !isPeer(n)

@@ -8,17 +8,17 @@ import (
 	"brownout/internal/run"
 )
 
-// A reading is a meter's result in a window. The zero reading is unknown.
+// A reading is the result of one meter for one node and period. The zero value means unknown.
 type reading struct {
 	known   bool
-	sampled bool    // estimated from stacks or thread states, which can miss the state
-	value   float64 // in the meter's unit
-	busy    float64 // thread-seconds per second
+	sampled bool    // whether it is estimated from sampled stacks or thread states, which can miss the state
+	value   float64 // the measured value, in the meter's unit
+	busy    float64 // time in the state, in thread-seconds per second
 	load    float64 // utilization of the resource, 0..1
-	wait    float64 // ns that it adds to a request that needs the node, without queueing
+	wait    float64 // ns that the state adds to a request that needs the node, without queueing
 }
 
-// A window is one node in one period.
+// A window selects one node in one period. It is the input of a meter.
 type window struct {
 	*period
 	node string
@@ -32,57 +32,59 @@ func (w window) series(name string) *series {
 	return w.o.nodes[w.node][name]
 }
 
-// share reads a counter of time.
+// share reads a counter of time as a fraction of the period.
 func (w window) share(name string) reading {
 	busy, ok := w.series(name).rate(w.from, w.to)
 	return reading{known: ok, value: busy, busy: busy, load: min(busy, 1)}
 }
 
-// There are three ways in which a state delays a request: work, visit and stall.
+// A state delays a request in one of three ways, which are modelled by workPerRequest, timedCalls and stall.
 
-// work is for time that requests cause, and each one has its part of.
-func (w window) work(busy float64) float64 { return busy / w.rate }
+// workPerRequest divides busy time evenly among the requests. It models work that the requests themselves cause.
+func (w window) workPerRequest(busy float64) float64 { return busy / w.rate }
 
 func (r reading) perRequest(w window) reading {
-	r.wait = w.work(r.busy)
+	r.wait = w.workPerRequest(r.busy)
 	return r
 }
 
-// visit is for timed calls, counted in name_ns and name_count. A request waits for one call if there is a call for
-// each request, or if a call starts within its latency, as with group commit. Rarer calls are background work.
-func (w window) visit(name string) reading {
+// timedCalls reads calls that are counted in name_ns and name_count. A request waits for one call if there is a call
+// for each request, or if a call starts within its latency, as with group commit. Rarer calls are background work.
+func (w window) timedCalls(name string) reading {
 	r := w.share(name + "_ns")
 	calls, ok := w.series(name+"_count").rate(w.from, w.to)
 	if !r.known || !ok {
 		return reading{}
 	}
-	calls = max(calls, 1/float64(w.length())) // a call that hangs is never counted
+	calls = max(calls, 1/float64(w.length())) // assume at least one call, because a call that hangs is never counted
 	r.value = r.busy / calls
 	r.wait = r.value * min(1, calls/w.classRate+calls*max(w.service, r.value))
 	return r
 }
 
-// stall is for time in which the node serves nothing. A request that arrives in a stall waits for half of it.
+// stall reads a counter of time in which the node serves nothing. On average, a request that arrives during a stall
+// waits for half of it.
 func (w window) stall(name string) reading {
 	r := w.share(name)
-	r.wait = r.load * w.series(name).burst(w.from, w.to) / max(r.busy, 1) / 2
+	r.wait = r.load * w.series(name).typicalStallLength(w.from, w.to) / max(r.busy, 1) / 2
 	return r
 }
 
-// stallOf is the wait for stalls of unknown length. It assumes half of the interval of the samples.
-func stallOf(busy float64) float64 { return min(busy, 1) * float64(sampleEvery) / 4 }
+// stallWait returns the mean wait caused by stalls of unknown length. It assumes that each lasts half a sample
+// interval.
+func stallWait(busy float64) float64 { return min(busy, 1) * float64(sampleInterval) / 4 }
 
-// sampleEvery is the usual interval of telemetry, in ns.
-const sampleEvery = int64(100e6)
+// sampleInterval is the usual interval between telemetry samples, in ns.
+const sampleInterval = int64(100e6)
 
-// stood reads the stalls that the supervisor timed.
-func (w window) stood(how ...run.Standstill) reading {
-	r := reading{known: w.o.stood != nil}
-	for _, d := range w.o.stood[w.node] {
+// recordedStalls reads the stalls of the given kinds that the supervisor timed.
+func (w window) recordedStalls(how ...run.Standstill) reading {
+	r := reading{known: w.o.stalls != nil}
+	for _, d := range w.o.stalls[w.node] {
 		if slices.Contains(how, d.How) {
-			ns := float64(w.common(span{d.Start, d.End}))
+			ns := float64(w.overlap(span{d.Start, d.End}))
 			r.busy += ns / float64(w.length())
-			r.wait += ns / float64(w.length()) * min(float64(d.End-d.Start), longestGap) / 2
+			r.wait += ns / float64(w.length()) * min(float64(d.End-d.Start), maxSampleGap) / 2
 		}
 	}
 	r.busy = min(r.busy, 1)
@@ -91,35 +93,37 @@ func (w window) stood(how ...run.Standstill) reading {
 	return r
 }
 
-// sampled reads a gauge that counts threads.
-func (w window) sampled(name string) reading {
-	v := w.series(name).within(w.from, w.to)
+// sampledThreads reads a gauge that counts the threads in some state.
+func (w window) sampledThreads(name string) reading {
+	v := w.series(name).valuesIn(w.from, w.to)
 	if len(v) == 0 {
 		return reading{}
 	}
-	return estimate(total(v)/float64(len(v)), float64(len(v)), stallOf)
+	return estimate(total(v)/float64(len(v)), float64(len(v)), stallWait)
 }
 
-// stacks reads a kind of stacks. They are recorded once a second.
+// stacks reads the thread time in one kind of stack. Stacks are recorded once a second.
 func (w window) stacks(kind string, wait func(busy float64) float64) reading {
-	v := w.series(kind).within(w.from-lookFor, w.to+lookFor)
+	v := w.series(kind).valuesIn(w.from-scanWindow, w.to+scanWindow)
 	if len(v) == 0 {
 		return reading{}
 	}
-	perSecond := countsPerSecond
+	perSecond := threadCountsPerSecond
 	if strings.HasPrefix(kind, "on.") {
 		perSecond = stacksPerSecond
 	}
 	return estimate(total(v)/float64(len(v)), float64(len(v)*perSecond), wait)
 }
 
-// estimate is the reading of a mean of n random samples. Its wait is a lower bound, so that noise makes no suspect.
+// estimate returns the reading for a mean of n random samples. Its wait is based on a lower confidence bound, so that
+// noise does not produce a suspect.
 func estimate(mean, n float64, wait func(busy float64) float64) reading {
-	sure := max(0, mean-2*math.Sqrt(mean/n))
-	return reading{known: true, sampled: true, value: mean, busy: mean, load: min(sure, 1), wait: wait(sure)}
+	lowerBound := max(0, mean-2*math.Sqrt(mean/n))
+	return reading{known: true, sampled: true, value: mean, busy: mean, load: min(lowerBound, 1), wait: wait(lowerBound)}
 }
 
-func first(all ...reading) reading {
+// coalesce returns the first known reading, or an unknown reading if there is none.
+func coalesce(all ...reading) reading {
 	for _, r := range all {
 		if r.known {
 			return r
@@ -128,16 +132,17 @@ func first(all ...reading) reading {
 	return reading{}
 }
 
-func largest(all ...reading) (most reading) {
+// largestWait returns the known reading with the largest wait.
+func largestWait(all ...reading) (best reading) {
 	for _, r := range all {
-		if r.known && (!most.known || r.wait > most.wait) {
-			most = r
+		if r.known && (!best.known || r.wait > best.wait) {
+			best = r
 		}
 	}
-	return most
+	return best
 }
 
-func sum(a, b reading) reading {
+func addReadings(a, b reading) reading {
 	a.known = a.known || b.known
 	a.sampled = a.sampled || b.sampled
 	a.load = max(a.load, b.load)

@@ -6,30 +6,30 @@ import (
 	"brownout/internal/stats"
 )
 
-// A series is one number of one node over time. Counters are kept as what was added since
-// the first sample, so that a program's restart takes nothing back.
+// A series holds one metric of one node over time. A counter is stored as its growth since the first sample, so it
+// never decreases when a program restarts.
 type series struct {
-	counter    bool
-	way        bool    // how long packets were under way, told when they arrive
-	last       float64 // as sampled
-	resolution int64   // a sample that follows another one sooner replaces it; 0 keeps all
-	t          []int64
-	v          []float64
+	counter      bool
+	isProbeDelay bool    // whether the values are the one-way delays of probe packets, sampled when the packets arrive
+	last         float64 // the latest raw value of a counter
+	resolution   int64   // minimum distance between kept samples in ns, enforced by replacing the latest; 0 keeps all
+	t            []int64
+	v            []float64
 }
 
-// wayEvery is how often a packet is sent to find out how long it is under way, in ns.
-const wayEvery = int64(100e6)
+// probeInterval is the interval between the probe packets that measure a link's delay, in ns.
+const probeInterval = int64(100e6)
 
 func (s *series) add(t int64, v float64) {
 	if n := len(s.t); n > 0 && t <= s.t[n-1] {
-		return // two samples of one instant
+		return // ignore a duplicate or out-of-order sample
 	}
 	if s.counter {
 		grown := 0.0
 		if len(s.v) > 0 {
 			grown = v - s.last
 			if grown < 0 {
-				grown = v // it began anew
+				grown = v // the counter was reset
 			}
 			grown += s.v[len(s.v)-1]
 		}
@@ -40,9 +40,9 @@ func (s *series) add(t int64, v float64) {
 		s.t = s.t[:n-1]
 		s.v = s.v[:n-1]
 	}
-	// No packet arrived since the last sample, but this one was under way.
-	if n := len(s.t); s.way && n > 0 && s.resolution == 0 {
-		for at := max(s.t[n-1]+wayEvery, t-int64(v)); at+wayEvery/2 < t; at += wayEvery {
+	// A delayed probe leaves a gap in the samples. Fill the time in which it was in flight with its delay.
+	if n := len(s.t); s.isProbeDelay && n > 0 && s.resolution == 0 {
+		for at := max(s.t[n-1]+probeInterval, t-int64(v)); at+probeInterval/2 < t; at += probeInterval {
 			s.t = append(s.t, at)
 			s.v = append(s.v, v)
 		}
@@ -51,10 +51,11 @@ func (s *series) add(t int64, v float64) {
 	s.v = append(s.v, v)
 }
 
-// longestGap is how far two samples may be apart for what is between them to be known.
-const longestGap = 3e9
+// maxSampleGap is the largest distance between two samples across which values are interpolated, in ns.
+const maxSampleGap = 3e9
 
-// at is a counter's value at t, between two samples by the line through them.
+// at returns a counter's value at t, interpolated linearly between two samples. It returns false if the value is
+// unknown.
 func (s *series) at(t int64) (float64, bool) {
 	i := sort.Search(len(s.t), func(i int) bool { return s.t[i] >= t })
 	switch {
@@ -62,21 +63,21 @@ func (s *series) at(t int64) (float64, bool) {
 		return 0, false
 	case s.t[i] == t:
 		return s.v[i], true
-	case i == 0 || s.t[i]-s.t[i-1] > longestGap+s.resolution:
+	case i == 0 || s.t[i]-s.t[i-1] > maxSampleGap+s.resolution:
 		return 0, false
 	}
 	share := float64(t-s.t[i-1]) / float64(s.t[i]-s.t[i-1])
 	return s.v[i-1] + share*(s.v[i]-s.v[i-1]), true
 }
 
-// grown is by how much a counter grew between two times; the last sample counts for the
-// end if it is less than a gap before it.
-func (s *series) grown(from, to int64) (float64, bool) {
+// growth returns how much a counter grew between two times. If to is less than maxSampleGap after the last sample, the
+// last sample is used.
+func (s *series) growth(from, to int64) (float64, bool) {
 	if s == nil || len(s.t) == 0 {
 		return 0, false
 	}
 	end := s.t[len(s.t)-1]
-	if to > end && to-end < longestGap && end > from {
+	if to > end && to-end < maxSampleGap && end > from {
 		to = end
 	}
 	from = max(from, s.t[0])
@@ -85,9 +86,10 @@ func (s *series) grown(from, to int64) (float64, bool) {
 	return b - a, ok && ok2 && to > from
 }
 
-// burst is the typical growth of a counter of time without a pause, weighted by that growth: the length of the stall
-// that a random instant of a stall lies in. Stalls within one interval of the samples count as one.
-func (s *series) burst(from, to int64) float64 {
+// typicalStallLength returns, for a counter of stalled time, the mean length of an uninterrupted stall weighted by that
+// length. This is the expected length of the stall around a random stalled instant. Stalls within one sample interval
+// count as one.
+func (s *series) typicalStallLength(from, to int64) float64 {
 	if s == nil {
 		return 0
 	}
@@ -102,21 +104,21 @@ func (s *series) burst(from, to int64) float64 {
 			burst = 0
 		}
 	}
-	return min(squares/max(sum, 1), longestGap)
+	return min(squares/max(sum, 1), maxSampleGap)
 }
 
-// rate is how fast a counter grew, per ns.
+// rate returns a counter's growth per ns between two times.
 func (s *series) rate(from, to int64) (float64, bool) {
 	if s == nil || len(s.t) == 0 {
 		return 0, false
 	}
 	from, to = max(from, s.t[0]), min(to, s.t[len(s.t)-1])
-	g, ok := s.grown(from, to)
+	g, ok := s.growth(from, to)
 	return g / float64(max(to-from, 1)), ok
 }
 
-// within returns the samples of a gauge from one time until before another.
-func (s *series) within(from, to int64) []float64 {
+// valuesIn returns the samples of a gauge in [from, to).
+func (s *series) valuesIn(from, to int64) []float64 {
 	if s == nil {
 		return nil
 	}
@@ -126,7 +128,7 @@ func (s *series) within(from, to int64) []float64 {
 }
 
 func (s *series) mean(from, to int64) (float64, bool) {
-	v := s.within(from, to)
+	v := s.valuesIn(from, to)
 	if len(v) == 0 {
 		return 0, false
 	}
@@ -140,7 +142,7 @@ func total(v []float64) (sum float64) {
 	return sum
 }
 
-// median is 0 without values.
+// median returns the median of v, or 0 if v is empty.
 func median(v []float64) float64 {
 	if len(v) == 0 {
 		return 0

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-// stacksOf yields the stack samples of a run, and records in o if they are missing or damaged.
+// stacksOf yields the stack samples of a run. If the file is missing or damaged, it records that in o.missing.
 func (o *Observed) stacksOf(fsys fs.FS) iter.Seq[run.StackSample] {
 	return func(yield func(run.StackSample) bool) {
 		lacks := errors.New("not sampled in this run; brownout doctor reports whether this host allows sampling")
@@ -22,43 +22,43 @@ func (o *Observed) stacksOf(fsys fs.FS) iter.Seq[run.StackSample] {
 			}
 		}
 		if lacks != nil {
-			o.miss("stacks", lacks)
+			o.addMissing("stacks", lacks)
 		}
 	}
 }
 
-// mostKnown bounds the stacks whose meaning is remembered.
-const mostKnown = 4096
+// maxCachedStacks bounds the number of stacks whose code location is cached.
+const maxCachedStacks = 4096
 
-// sampled is a stack on a CPU or off it.
-type sampled struct {
+// A stackKey identifies a stack by its frames and by whether it was sampled on a CPU.
+type stackKey struct {
 	on     bool
 	frames string
 }
 
-// addStacks adds to the series of what a node's threads did, in thread-seconds per second: by kind of stack, as
-// "on.gc" and "off.fsync", and by function. A sample counts for the middle of its time. known remembers
-// what stacks mean.
-func (o *Observed) addStacks(s run.StackSample, known map[sampled]place) {
+// addStacks adds a stack sample to the node's series of thread time, in thread-seconds per second. There is a series
+// for each kind of stack, such as "on.gc", and for each function. The sample is dated to the middle of its interval.
+// known caches the location of each stack.
+func (o *Observed) addStacks(s run.StackSample, known map[stackKey]codeLocation) {
 	n := o.nodes[s.Node]
 	if n == nil || s.For <= 0 {
 		return
 	}
-	if len(known) > mostKnown {
+	if len(known) > maxCachedStacks {
 		clear(known)
 	}
 	kinds := map[string]float64{"on.gc": 0, "on.serialization": 0, "on.lock": 0, "off.lock": 0, "off.gc": 0}
-	places := map[place]float64{}
+	places := map[codeLocation]float64{}
 	for _, on := range []bool{true, false} {
 		stacks := s.Off
 		if on {
 			stacks = s.On
 		}
 		for _, st := range stacks {
-			p, ok := known[sampled{on, st.Frames}]
+			p, ok := known[stackKey{on, st.Frames}]
 			if !ok {
-				p = placeOf(st.Frames, on)
-				known[sampled{on, st.Frames}] = p
+				p = locationOf(st.Frames, on)
+				known[stackKey{on, st.Frames}] = p
 			}
 			if _, wanted := kinds[p.kind]; wanted {
 				kinds[p.kind] += float64(st.NS)
@@ -75,19 +75,19 @@ func (o *Observed) addStacks(s run.StackSample, known map[sampled]place) {
 		}
 		n[name].add(s.T-s.For/2, ns/float64(s.For))
 	}
-	if o.places == nil {
-		o.places = map[place]*series{}
+	if o.locations == nil {
+		o.locations = map[codeLocation]*series{}
 	}
 	for p, ns := range places {
-		if o.places[p] == nil {
-			o.places[p] = &series{}
+		if o.locations[p] == nil {
+			o.locations[p] = &series{}
 		}
-		o.places[p].add(s.T-s.For/2, ns/float64(s.For))
+		o.locations[p].add(s.T-s.For/2, ns/float64(s.For))
 	}
 }
 
-// How often stacks are looked at on each CPU, and threads that wait are counted.
+// Sampling rates: how often each CPU's stack is sampled, and how often the waiting threads are counted.
 const (
-	stacksPerSecond = 49
-	countsPerSecond = 5
+	stacksPerSecond       = 49
+	threadCountsPerSecond = 5
 )

@@ -13,14 +13,14 @@ import (
 	"brownout/internal/run"
 )
 
-// A stageAccount is what the target's trace records say about an account's requests.
+// A stageAccount holds the breakdown of an account's requests according to the target's trace records.
 type stageAccount struct {
 	trace.Path
 	quorum map[string]trace.Closed
 }
 
-// stageStates map a part of a stage's name to its state. The first row that fits counts. Other stages are work on a
-// CPU, or queues.
+// stageStates maps a substring of a stage's name to its state. The first matching row applies. Stages without a match
+// are CPU work or queues.
 var stageStates = []struct {
 	stage string
 	state run.State
@@ -41,6 +41,7 @@ var stageStates = []struct {
 	{"downstream", run.OnDependent},
 }
 
+// stateOf returns the state that a trace stage counts toward, or "" if there is none.
 func stateOf(stage string) run.State {
 	for _, row := range stageStates {
 		if strings.Contains(stage, row.stage) && stage != "apply queue" {
@@ -50,14 +51,14 @@ func stateOf(stage string) run.State {
 	return ""
 }
 
-// staged are the states that stages time completely. A node notices only its longer stalls, and has queues
-// without a cause, so for the other states the stages are a lower bound.
-var staged = []run.State{run.InDisk, run.OnLink, run.OnDependent}
+// fullyTracedStates are the states whose time the trace stages cover completely. For other states the stages are a
+// lower bound, because a node notices only its longer stalls and does not record the cause of its queues.
+var fullyTracedStates = []run.State{run.InDisk, run.OnLink, run.OnDependent}
 
-// Bounds of the use of trace records.
+// Limits on the use of trace records.
 const (
-	mostTraced   = 40 // slowdowns
-	fewestTraced = 20 // requests of an account, and log entries for a share of the quorums
+	maxTracedSlowdowns = 40 // maximum number of slowdowns for which trace records are read
+	minTraceSamples    = 20 // minimum number of traced requests for a breakdown, and of log entries for a quorum share
 )
 
 // addStages adds the trace records to the accounts of the worst slowdowns and of the whole run, in one pass.
@@ -66,10 +67,10 @@ func (o *Observed) addStages(slow []*finding, whole *finding) {
 		return
 	}
 	slow = slices.Clone(slow)
-	slices.SortStableFunc(slow, func(a, b *finding) int { return cmp.Compare(b.harm(), a.harm()) })
-	accounts := []*account{whole.now}
+	slices.SortStableFunc(slow, func(a, b *finding) int { return cmp.Compare(b.severity(), a.severity()) })
+	accounts := []*timeAccount{whole.now}
 	spans := []trace.Span{{Start: whole.from, End: whole.to}}
-	for _, f := range slow[:min(len(slow), mostTraced)] {
+	for _, f := range slow[:min(len(slow), maxTracedSlowdowns)] {
 		accounts = append(accounts, f.now)
 		spans = append(spans, trace.Span{Start: f.now.from, End: f.now.to})
 		if f.before != nil {
@@ -85,22 +86,24 @@ func (o *Observed) addStages(slow []*finding, whole *finding) {
 		}
 	}
 	if err != nil {
-		o.miss("request traces", err)
+		o.addMissing("request traces", err)
 		return
 	}
 	for i, a := range accounts {
-		if path := all[i].Classes[[]trace.Class{trace.Reads, trace.Writes}[a.class]]; path.N >= fewestTraced {
+		if path := all[i].Classes[[]trace.Class{trace.Reads, trace.Writes}[a.class]]; path.N >= minTraceSamples {
 			a.stages = &stageAccount{path, all[i].Quorum}
 		}
 	}
 }
 
-// stageRise returns how much longer than in base the stages of a state took, in all and in the stage that rose most.
-func (a *account) stageRise(state run.State, base *account) (sum float64, stage string, most float64, ok bool) {
+// stageRise returns how much longer the stages of a state took than in base: the total, and the name and increase of
+// the stage that rose most. ok is false without trace records.
+func (a *timeAccount) stageRise(state run.State, base *timeAccount) (sum float64, stage string, maxRise float64, ok bool) {
 	if a.stages == nil || base != nil && base.stages == nil {
 		return 0, "", 0, false
 	}
-	rise := map[string]float64{} // over all nodes, since another one may lead or complete the quorum now
+	// sum over all nodes, because a different node may lead or complete the quorum than in base
+	rise := map[string]float64{}
 	for step, ns := range a.stages.Stages {
 		rise[step.Stage] += ns
 	}
@@ -112,24 +115,25 @@ func (a *account) stageRise(state run.State, base *account) (sum float64, stage 
 	for _, name := range slices.Sorted(maps.Keys(rise)) {
 		if ns := rise[name]; stateOf(name) == state {
 			sum += ns
-			if ns > most {
+			if ns > maxRise {
 				stage = name
-				most = ns
+				maxRise = ns
 			}
 		}
 	}
-	return sum, stage, most, true
+	return sum, stage, maxRise, true
 }
 
-// withStages replaces estimated waits by measured ones. A stage also takes longer if its node is late, so it counts
-// only as far as the state's own meter allows.
-func (a *account) withStages(all []wait, base *account) []wait {
+// withStages replaces estimated waits with the times in the trace records. A stage also takes longer if its node is
+// delayed for another reason, so its time is capped according to the state's own meter.
+func (a *timeAccount) withStages(all []wait, base *timeAccount) []wait {
 	for i, w := range all {
 		ns, _, _, ok := a.stageRise(w.state, base)
-		ns = min(max(ns, 0), 2*w.direct/w.idle()) // its own wait, and that of the batch ahead
+		// cap at twice the metered wait: the request's own, and that of the batch ahead
+		ns = min(max(ns, 0), 2*w.direct/w.idleShare())
 		switch {
-		case !ok || !a.fits(w.direct) || w.floods:
-		case slices.Contains(staged, w.state):
+		case !ok || !a.fitsInLatency(w.direct) || w.loadsHost:
+		case slices.Contains(fullyTracedStates, w.state):
 			all[i].ns = ns
 			all[i].measured = true
 		default:
@@ -139,16 +143,17 @@ func (a *account) withStages(all []wait, base *account) []wait {
 	return all
 }
 
-// stageEvidence names the stage in which requests spent a wait, or says that the quorum formed without its node.
-func (a *account) stageEvidence(w wait, base *account) []string {
+// stageEvidence names the stage in which requests spent the wait w, or reports that most quorums formed without w's
+// node.
+func (a *timeAccount) stageEvidence(w wait, base *timeAccount) []string {
 	_, stage, ns, ok := a.stageRise(w.state, base)
 	switch {
 	case !ok:
 		return nil
-	case ns >= leastShare*w.ns && a.fits(w.direct) && base == nil:
+	case ns >= minShare*w.ns && a.fitsInLatency(w.direct) && base == nil:
 		return []string{fmt.Sprintf("traced requests spent %s of %s in %q, queueing included",
 			quantity.Time(int64(ns)), quantity.Time(int64(a.stages.Latency)), trace.Label(stage))}
-	case ns >= leastShare*w.ns && a.fits(w.direct):
+	case ns >= minShare*w.ns && a.fitsInLatency(w.direct):
 		return []string{fmt.Sprintf("traced requests took %s longer, with %s more in %q, queueing included",
 			quantity.Time(int64(a.stages.Latency-base.stages.Latency)), quantity.Time(int64(ns)), trace.Label(stage))}
 	case base == nil:
@@ -156,7 +161,7 @@ func (a *account) stageEvidence(w wait, base *account) []string {
 	}
 	was := base.stages.quorum[w.node]
 	is := a.stages.quorum[w.node]
-	if min(was.Of, is.Of) < fewestTraced || is.Share > was.Share/2 {
+	if min(was.Of, is.Of) < minTraceSamples || is.Share > was.Share/2 {
 		return nil
 	}
 	return []string{fmt.Sprintf("%s: share of quorums completed %s → %s; most writes did not wait for it",

@@ -11,8 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// TestTheViewHoldsOnlyWhatAnOperatorCouldSee lists and reads all that there is in it.
-func TestTheViewHoldsOnlyWhatAnOperatorCouldSee(t *testing.T) {
+// TestViewExposesOnlyWhatAnOperatorCouldSee lists every file in the view, and tries to read every file of the run.
+func TestViewExposesOnlyWhatAnOperatorCouldSee(t *testing.T) {
 	files := fstest.MapFS{}
 	for _, name := range []string{
 		run.ManifestFile, run.ScenarioFile, run.PlanFile, run.HistoryFile, run.SpoolFile, run.TelemetryFile, run.StacksFile,

@@ -13,7 +13,7 @@ import (
 	"brownout/internal/history"
 )
 
-// Models of Jepsen's workloads that have a check of their own in place of linearizability.
+// These models are Jepsen workloads that have a dedicated check instead of a linearizability check.
 const (
 	ListAppend Model = "list-append"
 	Bank       Model = "bank"
@@ -21,21 +21,25 @@ const (
 	Counter    Model = "counter"
 )
 
-// setOrCounter stands for one of the two until a read shows which.
+// setOrCounter is the provisional model of a history with :add operations, until a read shows whether it is a set or a
+// counter.
 const setOrCounter Model = "set or counter"
 
+// hasOwnCheck reports whether m has a dedicated check instead of a linearizability check.
 func (m Model) hasOwnCheck() bool {
 	return slices.Contains([]Model{ListAppend, Bank, Set, Counter, setOrCounter}, m)
 }
 
-// An OwnCheck holds a history of such a model.
+// An OwnCheck is the dedicated check of a history whose model is not checked for linearizability. Ops and Keys are the
+// size of the history, and Findings runs the check.
 type OwnCheck struct {
 	Ops, Keys int
 	Findings  func(context.Context) ([]checker.Finding, error)
 }
 
-// ownModel returns such a model if the first events of a history show one.
-func ownModel(first []record) (m Model) {
+// detectOwnCheckModel returns the model that the first events of a history indicate, if that model has a dedicated
+// check. Otherwise it returns "".
+func detectOwnCheckModel(first []record) (m Model) {
 	readsMaps := false
 	onlyReads := true
 	for _, r := range first {
@@ -50,13 +54,13 @@ func ownModel(first []record) (m Model) {
 			return ListAppend
 		case slices.Contains(steps, "w"), slices.Contains(steps, "write"):
 			return ""
-		case steps != nil && shapeOf(d[":value"]).depth > 2: // a step read a list
+		case steps != nil && shapeOf(d[":value"]).depth > 2: // a step of the transaction read a list
 			m = ListAppend
 		case f == "transfer":
 			return Bank
 		case f == "add":
 			m = cmp.Or(m, setOrCounter)
-		case workloads[f] == "counter":
+		case workloadByFunction[f] == "counter":
 			return Counter
 		}
 		_, isMap := d[":value"].(dict)
@@ -69,43 +73,43 @@ func ownModel(first []record) (m Model) {
 	return m
 }
 
-// A half is an invocation or a completion.
-type half struct {
+// A clientEvent is the invocation or the completion of a client's operation.
+type clientEvent struct {
 	line    int
-	time    int64 // -1 for none
+	time    int64 // the event's :time in ns; -1 if it has none
 	process int64
 	typ, f  string
-	value   any        // unless it is a transaction
-	steps   []txn.Step // of a transaction; valid until the next event
+	value   any        // the event's :value; nil for a transaction
+	steps   []txn.Step // the steps of a transaction; valid until the next event is read
 }
 
-func (h *half) errorf(format string, args ...any) error {
+func (h *clientEvent) errorf(format string, args ...any) error {
 	return &history.LineError{Line: h.line, Err: fmt.Errorf(format, args...)}
 }
 
-// A call is an invocation with its outcome.
-type call struct {
+// A collectedOp is an invocation together with its outcome.
+type collectedOp struct {
 	invariant.Op
-	half
-	result     any // of an ok completion
+	clientEvent
+	result     any // the :value of the completion, if that is :ok
 	resultLine int
 }
 
-// A collector joins the events of a model that has its own check.
+// A collector pairs invocations with completions for a model that has a dedicated check.
 type collector struct {
-	*builder // for the history and its clock
+	*builder // provides the history and the events' timestamps
 	opt      Options
-	pending  map[int64]*call // by process
+	pending  map[int64]*collectedOp // operations in flight, by process
 	lastID   int64
 
-	completionsOnly bool // as in Elle's examples
+	completionsOnly bool // the history has no invocations, as in Elle's examples
 	oneProcess      bool // events name no process, so a completion belongs to the one open invocation
 	lists           *listAppend
-	calls           []*call // of the other models
+	ops             []*collectedOp // the finished operations, for every model except list-append
 }
 
 func newCollector(b *builder, opt Options, first []record) *collector {
-	c := &collector{builder: b, opt: opt, pending: map[int64]*call{}}
+	c := &collector{builder: b, opt: opt, pending: map[int64]*collectedOp{}}
 	if b.h.Model == ListAppend {
 		c.completionsOnly = !slices.ContainsFunc(first, func(r record) bool {
 			d, _ := r.value.(dict)
@@ -120,9 +124,9 @@ func newCollector(b *builder, opt Options, first []record) *collector {
 	return c
 }
 
-// halfOf returns a client's event, or nil.
-func (c *collector) halfOf(r record) (*half, error) {
-	if h, scanned := r.value.(*half); scanned {
+// parseEvent returns the client event in r, or nil if r is an event of the nemesis.
+func (c *collector) parseEvent(r record) (*clientEvent, error) {
+	if h, scanned := r.value.(*clientEvent); scanned {
 		h.line = r.line
 		return h, nil
 	}
@@ -137,7 +141,7 @@ func (c *collector) halfOf(r record) (*half, error) {
 	if e == nil {
 		return nil, err
 	}
-	h := &half{line: r.line, time: -1, process: d[":process"].(int64), typ: e.typ, f: e.f[1:]}
+	h := &clientEvent{line: r.line, time: -1, process: d[":process"].(int64), typ: e.typ, f: e.f[1:]}
 	if e.time != nil {
 		h.time = *e.time
 	}
@@ -152,8 +156,9 @@ func (c *collector) halfOf(r record) (*half, error) {
 	return h, err
 }
 
-func (c *collector) take(r record) error {
-	h, err := c.halfOf(r)
+// addRecord opens an operation if r is an invocation, and finishes the operation if r is a completion.
+func (c *collector) addRecord(r record) error {
+	h, err := c.parseEvent(r)
 	if h == nil || err != nil {
 		return err
 	}
@@ -161,7 +166,7 @@ func (c *collector) take(r record) error {
 	if h.time >= 0 {
 		e.time = &h.time
 	}
-	now, err := c.at(&e)
+	now, err := c.eventTime(&e)
 	if err != nil {
 		return err
 	}
@@ -170,10 +175,10 @@ func (c *collector) take(r record) error {
 	case h.typ == "invoke" && op != nil:
 		return h.errorf("process %d invokes a :%s while its operation of line %d is in flight", h.process, h.f, op.line)
 	case h.typ == "invoke":
-		c.pending[h.process] = c.invoke(h, now)
+		c.pending[h.process] = c.newOp(h, now)
 		return nil
 	case op == nil && c.completionsOnly:
-		op = c.invoke(h, now)
+		op = c.newOp(h, now)
 	case op == nil:
 		return h.errorf("process %d completes a :%s that it did not invoke", h.process, h.f)
 	case op.f != h.f:
@@ -193,21 +198,23 @@ func (c *collector) take(r record) error {
 		op.result = h.value
 		op.resultLine = h.line
 	}
-	c.keep(op)
+	c.storeOp(op)
 	return nil
 }
 
-// invoke names an operation after its line, or after the next free number if a line has several.
-func (c *collector) invoke(h *half, now int64) *call {
+// newOp returns the operation that h invokes. Its ID is its line number, or the next free number if the line has
+// several operations.
+func (c *collector) newOp(h *clientEvent, now int64) *collectedOp {
 	c.lastID = max(int64(h.line), c.lastID+1)
-	op := &call{Op: invariant.Op{ID: c.lastID, Call: now, Return: now, Outcome: history.Unknown}, half: *h}
+	op := &collectedOp{Op: invariant.Op{ID: c.lastID, Call: now, Return: now, Outcome: history.Unknown}, clientEvent: *h}
 	op.steps = slices.Clone(h.steps)
 	return op
 }
 
-func (c *collector) keep(op *call) {
+// storeOp passes op to the list-append checker, or saves it for the invariant check.
+func (c *collector) storeOp(op *collectedOp) {
 	if c.lists == nil {
-		c.calls = append(c.calls, op)
+		c.ops = append(c.ops, op)
 		return
 	}
 	c.h.Lines = append(c.h.Lines, op.line)
@@ -216,10 +223,10 @@ func (c *collector) keep(op *call) {
 	})
 }
 
-// finish sets the history's check.
+// finish stores the operations that never completed and sets [History.Own].
 func (c *collector) finish() error {
 	for _, process := range slices.Sorted(maps.Keys(c.pending)) {
-		c.keep(c.pending[process])
+		c.storeOp(c.pending[process])
 	}
 	if c.opt.Init != nil && *c.opt.Init != "nil" && c.h.Model != Bank {
 		return fmt.Errorf("--init: model %s starts empty", c.h.Model)
@@ -229,7 +236,7 @@ func (c *collector) finish() error {
 		return nil
 	}
 	finding, err := c.checkInvariant()
-	c.h.Own = &OwnCheck{Ops: len(c.calls), Findings: func(context.Context) ([]checker.Finding, error) {
+	c.h.Own = &OwnCheck{Ops: len(c.ops), Findings: func(context.Context) ([]checker.Finding, error) {
 		return []checker.Finding{finding}, nil
 	}}
 	return err

@@ -14,52 +14,54 @@ import (
 type Source struct {
 	Path    string   // a file, or the directory of an etcd report
 	Clients []string // client files of an etcd report, which are checked together
-	Err     error    // why the test has no readable history
+	Err     error    // set if the test's directory has no readable history
 }
 
-// jepsenFiles have the history of a Jepsen test; the first has the most.
+// jepsenFiles are the files that hold the history of a Jepsen test, the most detailed one first.
 var jepsenFiles = []string{"history.edn", "history.json", "history.txt", "jepsen.log"}
 
-// jepsenBinaries have it, too, in formats that only Jepsen reads.
+// jepsenBinaries are the files that hold the history in binary formats, which only Jepsen can read.
 var jepsenBinaries = []string{"test.jepsen", "test.fressian"}
 
 const (
-	etcdFile = "operations.json"
-	deepest  = 3 // levels below a directory: store/NAME/DATE, and one above
+	etcdFile       = "operations.json"
+	maxSearchDepth = 3 // directory levels that Find descends: store/NAME/DATE, from the directory above store
 )
 
-// Find returns the histories at path, if it is output of Jepsen or etcd's robustness tests: a test directory, a
-// directory of those, or one client of an etcd report, which is checked with the others. For any other path it returns
-// none. skip selects directories to ignore.
+// Find returns the histories at path, if path is output of Jepsen or of etcd's robustness tests: a test directory, a
+// directory of test directories, or one client of an etcd report, which is checked together with the other clients. For
+// any other path it returns no sources. skip selects directories to ignore.
 func Find(path string, skip func(dir string) bool) ([]Source, error) {
 	if client := clientDir(path); client != "" {
 		path = filepath.Join(client, "..")
 	}
 	f := finder{skip: skip, seen: map[string]bool{}}
-	err := f.walk(path, deepest)
+	err := f.walk(path, maxSearchDepth)
 	return f.found, err
 }
 
-// clientDir returns the directory of an etcd report's client, if path is one or its operations.
+// clientDir returns the directory of a client in an etcd report, if path is that directory or its operations file.
+// Otherwise it returns "".
 func clientDir(path string) string {
 	if strings.TrimSuffix(filepath.Base(path), ".gz") == etcdFile {
 		path = filepath.Dir(path)
 	}
-	if !strings.HasPrefix(filepath.Base(absolute(path)), "client-") || file(path, etcdFile) == "" {
+	if !strings.HasPrefix(filepath.Base(absolutePath(path)), "client-") || firstExistingFile(path, etcdFile) == "" {
 		return ""
 	}
 	return path
 }
 
-func absolute(path string) string {
+func absolutePath(path string) string {
 	if abs, err := filepath.Abs(path); err == nil {
 		return abs
 	}
 	return path
 }
 
-// file returns the first of some names that is a file in dir, maybe compressed by gzip; "" if none is.
-func file(dir string, names ...string) string {
+// firstExistingFile returns the path of the first name that is a regular file in dir, with or without the suffix .gz.
+// It returns "" if there is no such file.
+func firstExistingFile(dir string, names ...string) string {
 	for _, name := range names {
 		for _, path := range []string{filepath.Join(dir, name), filepath.Join(dir, name+".gz")} {
 			if st, err := os.Stat(path); err == nil && st.Mode().IsRegular() {
@@ -71,18 +73,19 @@ func file(dir string, names ...string) string {
 }
 
 type finder struct {
-	skip  func(dir string) bool
-	seen  map[string]bool // latest and current are links to tests that are found anyway
+	skip func(dir string) bool
+	// directories already visited; Jepsen's symlinks latest and current lead to tests that are found anyway
+	seen  map[string]bool
 	found []Source
 }
 
 func (f *finder) walk(dir string, depth int) error {
-	real, err := filepath.EvalSymlinks(absolute(dir))
-	if st, missing := os.Stat(dir); err != nil || missing != nil || !st.IsDir() || f.seen[real] || f.skip(dir) {
+	real, err := filepath.EvalSymlinks(absolutePath(dir))
+	if st, statErr := os.Stat(dir); err != nil || statErr != nil || !st.IsDir() || f.seen[real] || f.skip(dir) {
 		return nil
 	}
 	f.seen[real] = true
-	if path := file(dir, jepsenFiles...); path != "" { // includes the keys below independent/
+	if path := firstExistingFile(dir, jepsenFiles...); path != "" { // this history includes the per-key histories below independent/
 		f.found = append(f.found, Source{Path: path})
 		return nil
 	}
@@ -92,7 +95,7 @@ func (f *finder) walk(dir string, depth int) error {
 	}
 	report := Source{Path: dir}
 	for _, e := range entries {
-		if path := file(filepath.Join(dir, e.Name()), etcdFile); path != "" && strings.HasPrefix(e.Name(), "client-") {
+		if path := firstExistingFile(filepath.Join(dir, e.Name()), etcdFile); path != "" && strings.HasPrefix(e.Name(), "client-") {
 			report.Clients = append(report.Clients, path)
 		}
 	}
@@ -100,11 +103,11 @@ func (f *finder) walk(dir string, depth int) error {
 		f.found = append(f.found, report)
 		return nil
 	}
-	// Links come last, so that a test has the name of its directory.
+	// Visit symlinks last, so that a test is reported under the name of its real directory.
 	slices.SortStableFunc(entries, func(a, b os.DirEntry) int {
 		return int(a.Type()&os.ModeSymlink) - int(b.Type()&os.ModeSymlink)
 	})
-	had := len(f.found)
+	foundBefore := len(f.found)
 	for _, e := range entries {
 		if depth == 0 {
 			break
@@ -113,8 +116,8 @@ func (f *finder) walk(dir string, depth int) error {
 			return err
 		}
 	}
-	if path := file(dir, jepsenBinaries...); path != "" && len(f.found) == had {
-		err := fmt.Errorf("%s: only Jepsen reads this format: want %s in the same directory", path, list(jepsenFiles))
+	if path := firstExistingFile(dir, jepsenBinaries...); path != "" && len(f.found) == foundBefore {
+		err := fmt.Errorf("%s: only Jepsen reads this format: want %s in the same directory", path, joinWithOr(jepsenFiles))
 		f.found = append(f.found, Source{Path: path, Err: err})
 	}
 	return nil
@@ -128,7 +131,7 @@ func ReadClient(client string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	br, _, err := input(f)
+	br, _, err := decodeInput(f)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", client, err)
 	}

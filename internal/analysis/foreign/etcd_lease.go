@@ -2,39 +2,39 @@ package foreign
 
 import "brownout/internal/history"
 
-// Revoking a lease deletes the keys whose last put had that lease. Leases do not expire: the tests
-// grant them for two hours, and etcd's own model assumes the same.
+// Revoking a lease deletes the keys whose last put had that lease. Leases are assumed never to expire: etcd's tests
+// grant them for two hours, and etcd's own model makes the same assumption.
 
-// An etcdWrite is a put of a key, or a delete if it has no value.
+// An etcdWrite is a put of a key, or a delete if value is nil.
 type etcdWrite struct {
 	op    *etcdOp
 	key   string
 	value *string
 }
 
-// revision returns that of the store after a write; 0 if it is unknown.
-func (e *etcdReader) revision(w etcdWrite) int64 {
+// revisionAfter returns the store's revision after the write w, or 0 if that revision is unknown.
+func (e *etcdReader) revisionAfter(w etcdWrite) int64 {
 	switch {
-	case w.op.answered():
+	case w.op.hasResponse():
 		return w.op.Output.Revision
-	case w.value != nil && e.puts[[2]string{w.key, *w.value}] == 1:
-		return e.seenAt[[2]string{w.key, *w.value}]
+	case w.value != nil && e.putCounts[[2]string{w.key, *w.value}] == 1:
+		return e.readRevisions[[2]string{w.key, *w.value}]
 	}
 	return 0
 }
 
-// before reports whether a certainly came before b, if both took effect. The store has revision
-// revA after a, and revB after b.
-func before(a *etcdOp, revA int64, b *etcdOp, revB int64) bool {
-	return a.answered() && *a.Return < *b.Call || revA > 0 && revA < revB
+// happenedBefore reports whether a certainly came before b, assuming that both took effect. revA and revB are the
+// store's revisions after a and after b.
+func happenedBefore(a *etcdOp, revA int64, b *etcdOp, revB int64) bool {
+	return a.hasResponse() && *a.Return < *b.Call || revA > 0 && revA < revB
 }
 
-// revoke returns what the end of a lease did to its keys.
-func (e *etcdReader) revoke(o *etcdOp) (ops []keyOp) {
+// revocationOps returns the effects of the lease revocation o on the keys of the lease.
+func (e *etcdReader) revocationOps(o *etcdOp) (ops []keyOp) {
 	const name = "lease revocation"
 	lease := o.Input.LeaseRevoke.LeaseID
-	for _, put := range e.leased[lease] {
-		overwritten, certain := e.fate(put, o)
+	for _, put := range e.putsByLease[lease] {
+		overwritten, certain := e.revocationEffect(put, o)
 		if overwritten {
 			continue
 		}
@@ -45,34 +45,36 @@ func (e *etcdReader) revoke(o *etcdOp) (ops []keyOp) {
 		}
 		del.Outcome = history.Unknown
 		ops = append(ops, del)
-		if o.answered() && e.puts[[2]string{put.key, *put.value}] == 1 && e.grants[lease] <= 1 {
-			ops = append(ops, isNot(put.key, put.value, name)) // deleted or overwritten: the value is gone
+		if o.hasResponse() && e.putCounts[[2]string{put.key, *put.value}] == 1 && e.grantCounts[lease] <= 1 {
+			// whether the key was deleted or overwritten, the leased value is gone
+			ops = append(ops, observeNotEqual(put.key, put.value, name))
 		}
 	}
 	return ops
 }
 
-// fate says what a revocation did to a put with its lease. overwritten: nothing, as the put had been
-// replaced or came later. certain: the key is absent after the revocation. Else it may be either.
-func (e *etcdReader) fate(put etcdWrite, revoke *etcdOp) (overwritten, certain bool) {
-	from, to := e.revision(put), int64(0)
-	if revoke.answered() {
+// revocationEffect determines how a revocation affected a put with the revoked lease. overwritten means that it had no
+// effect, because the put had been replaced or came later. certain means that the key is absent after the revocation.
+// If both are false, either may be the case.
+func (e *etcdReader) revocationEffect(put etcdWrite, revoke *etcdOp) (overwritten, certain bool) {
+	from, to := e.revisionAfter(put), int64(0)
+	if revoke.hasResponse() {
 		to = revoke.Output.Revision
 	}
-	// A revocation that deletes nothing has the revision of the write before it.
-	precedes := func(w etcdWrite, rev int64) bool { return before(w.op, rev, revoke, to+min(to, 1)) }
-	if before(revoke, to, put.op, from) {
+	// A revocation that deletes nothing has the same revision as the preceding write.
+	precedes := func(w etcdWrite, rev int64) bool { return happenedBefore(w.op, rev, revoke, to+min(to, 1)) }
+	if happenedBefore(revoke, to, put.op, from) {
 		return true, false
 	}
-	certain = revoke.answered() && precedes(put, from) && e.grants[revoke.Input.LeaseRevoke.LeaseID] <= 1
+	certain = revoke.hasResponse() && precedes(put, from) && e.grantCounts[revoke.Input.LeaseRevoke.LeaseID] <= 1
 	for _, w := range e.writes[put.key] {
-		rev := e.revision(w)
+		rev := e.revisionAfter(w)
 		switch {
 		case w.op == put.op:
-		case (rev > 0 || w.op.answered()) && before(put.op, from, w.op, rev) && precedes(w, rev):
+		case (rev > 0 || w.op.hasResponse()) && happenedBefore(put.op, from, w.op, rev) && precedes(w, rev):
 			return true, false
-		case w.value != nil && !before(w.op, rev, put.op, from) && !before(revoke, to, w.op, rev):
-			certain = false // this put may have come between the two
+		case w.value != nil && !happenedBefore(w.op, rev, put.op, from) && !happenedBefore(revoke, to, w.op, rev):
+			certain = false // w may have come between the leased put and the revocation
 		}
 	}
 	return false, certain

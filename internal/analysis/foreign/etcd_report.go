@@ -16,9 +16,9 @@ import (
 	"brownout/internal/history"
 )
 
-// etcd's robustness tests write for each client what it asked and was answered, as one JSON object
-// after the other. The types here have every field of those objects, also fields that are not
-// judged: a field that they lack is one whose meaning is unknown.
+// etcd's robustness tests write each client's requests and responses as a sequence of JSON objects. The types below
+// declare every known field of those objects, including fields that are not checked, so that an undeclared field can be
+// rejected as having an unknown meaning.
 
 type etcdOp struct {
 	ClientID *int `json:"ClientId"`
@@ -41,8 +41,7 @@ type etcdRequest struct {
 	Compact                 *struct{ Revision int64 }
 }
 
-// An etcdCondition compares a key's version, or else the revision of its last change. Both are 0
-// for an absent key.
+// An etcdCondition compares either a key's version or the revision of its last change. Both are 0 for an absent key.
 type etcdCondition struct {
 	Key              string
 	ExpectedRevision int64
@@ -66,7 +65,7 @@ type etcdStep struct {
 	Delete struct{ Key string }
 }
 
-// Types of steps.
+// These are the values of etcdStep.Type.
 const (
 	rangeStep  = "range-operation"
 	putKeyStep = "put-operation"
@@ -81,11 +80,11 @@ type etcdResponse struct {
 	Range       *etcdResult
 	LeaseGrant  *struct{ LeaseID int64 }
 	Revision    int64
-	Error       string // the outcome is unknown
-	ClientError string // etcd refused the request
+	Error       string // if set, the outcome of the request is unknown
+	ClientError string // if set, etcd rejected the request
 
-	PartialResponse   bool // the write took effect, but its client was not told
-	Persisted         bool // the same in newer reports
+	PartialResponse   bool // the write took effect, but the client got no response
+	Persisted         bool // replaces PartialResponse in newer reports
 	PersistedRevision int64
 
 	Member    json.RawMessage `json:"member-id"`
@@ -102,18 +101,18 @@ type etcdResult struct {
 	Deleted int64
 }
 
-// An etcdValue is a text or, of a long one, its hash.
+// An etcdValue holds a value or, if the value is long, its hash.
 type etcdValue struct {
 	Value string
 	Hash  uint32
 }
 
-// hashedFrom is the length from which a report has a value's FNV-1a hash. The puts of a transaction
-// are the exception: they have the whole value, which is hashed here to match the reads.
-const hashedFrom = 20
+// minHashedLength is the length from which a report holds a value's FNV-1a hash instead of the value. The puts of a
+// transaction are the exception: they hold the whole value, which is hashed here so that it matches the reads.
+const minHashedLength = 20
 
 func (v etcdValue) text() *string {
-	if v.Hash == 0 && len(v.Value) >= hashedFrom {
+	if v.Hash == 0 && len(v.Value) >= minHashedLength {
 		h := fnv.New32a()
 		_, _ = h.Write([]byte(v.Value)) // cannot fail
 		v.Hash = h.Sum32()
@@ -124,33 +123,33 @@ func (v etcdValue) text() *string {
 	return &v.Value
 }
 
-// newlines notes where the lines of what is read begin.
-type newlines struct {
-	r    io.Reader
-	read int64
-	ends []int64
+// A lineTracker is a reader that records the offset of each newline, so that offsets can be mapped to line numbers.
+type lineTracker struct {
+	r              io.Reader
+	bytesRead      int64
+	newlineOffsets []int64
 }
 
-func (n *newlines) Read(b []byte) (int, error) {
+func (n *lineTracker) Read(b []byte) (int, error) {
 	got, err := n.r.Read(b)
 	for i, c := range b[:got] {
 		if c == '\n' {
-			n.ends = append(n.ends, n.read+int64(i))
+			n.newlineOffsets = append(n.newlineOffsets, n.bytesRead+int64(i))
 		}
 	}
-	n.read += int64(got)
+	n.bytesRead += int64(got)
 	return got, err
 }
 
-func (n *newlines) line(offset int64) int {
-	return 1 + sort.Search(len(n.ends), func(i int) bool { return n.ends[i] >= offset })
+func (n *lineTracker) line(offset int64) int {
+	return 1 + sort.Search(len(n.newlineOffsets), func(i int) bool { return n.newlineOffsets[i] >= offset })
 }
 
 // decodeEtcd reads the operations of a report.
 func decodeEtcd(r io.Reader) (ops []etcdOp, err error) {
-	lines := &newlines{r: r}
+	lines := &lineTracker{r: r}
 	for d := json.NewDecoder(lines); ; {
-		d.More() // skips the space before the next object
+		d.More() // skips the white space before the next object
 		op := etcdOp{line: lines.line(d.InputOffset())}
 		var text json.RawMessage
 		err := d.Decode(&text)
@@ -181,16 +180,16 @@ func (o *etcdOp) decode(text []byte) error {
 	if err != nil {
 		return err
 	}
-	if err := o.check(); err != nil {
+	if err := o.validate(); err != nil {
 		return err
 	}
-	return unknownField(text)
+	return rejectUnknownFields(text)
 }
 
-// unknownField refuses a request or a response with a field that is set and that the types lack. Such a
-// field can change what the others mean, as KeysOnly does for a value. Fields beside Input and Output
-// are porcupine's, which judges by these two alone.
-func unknownField(text []byte) error {
+// rejectUnknownFields returns an error if a request or a response has a non-zero field that the types in this file
+// lack. Such a field can change the meaning of other fields, as KeysOnly does for a value. Fields outside Input and
+// Output are ignored: they belong to porcupine, which checks only those two.
+func rejectUnknownFields(text []byte) error {
 	var fields struct{ Input, Output any }
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
@@ -227,7 +226,7 @@ func dropZeros(v any) (zero bool) {
 	return v == nil || v == false || v == "" || v == json.Number("0")
 }
 
-func (o *etcdOp) check() error {
+func (o *etcdOp) validate() error {
 	for _, field := range []struct {
 		name  string
 		there bool
@@ -252,11 +251,11 @@ func (o *etcdOp) check() error {
 	out := o.Output
 	switch in.Type {
 	case "range":
-		if in.Range == nil || o.answered() && out.Range == nil {
+		if in.Range == nil || o.hasResponse() && out.Range == nil {
 			return errors.New("a range without its Range: want one in Input and, without an Error, in Output")
 		}
 	case "txn":
-		if in.Txn == nil || o.answered() && (out.Txn == nil || len(out.Txn.Results) != len(o.steps())) {
+		if in.Txn == nil || o.hasResponse() && (out.Txn == nil || len(out.Txn.Results) != len(o.steps())) {
 			return errors.New("a txn without its Txn, or without a result for each operation")
 		}
 		for _, s := range o.steps() {
@@ -268,31 +267,31 @@ func (o *etcdOp) check() error {
 		if in.LeaseRevoke == nil {
 			return errors.New("a leaseRevoke deletes the keys of its lease: want LeaseRevoke with the LeaseID")
 		}
-	case "defragment", "compact", "leaseGrant": // these change no key
+	case "defragment", "compact", "leaseGrant": // these requests change no key
 	default:
 		return fmt.Errorf("the Type is %q: want range, txn, leaseGrant, leaseRevoke, defragment or compact", in.Type)
 	}
 	return nil
 }
 
-// refused reports whether the request certainly had no effect.
-func (o *etcdOp) refused() bool { return o.Output.ClientError != "" }
+// wasRejected reports whether the request certainly had no effect.
+func (o *etcdOp) wasRejected() bool { return o.Output.ClientError != "" }
 
-// answered reports whether the client has the result of its request.
-func (o *etcdOp) answered() bool {
-	return o.Output.Error == "" && !o.Output.PartialResponse && !o.Output.Persisted && !o.refused()
+// hasResponse reports whether the client received the result of its request.
+func (o *etcdOp) hasResponse() bool {
+	return o.Output.Error == "" && !o.Output.PartialResponse && !o.Output.Persisted && !o.wasRejected()
 }
 
-// steps are the operations of a request that were carried out, or may have been. A range is one step.
+// steps returns the steps of a request that were executed, or may have been. A range request is one step.
 func (o *etcdOp) steps() []etcdStep {
 	switch t := o.Input.Txn; {
-	case o.refused():
+	case o.wasRejected():
 		return nil
 	case o.Input.Type == "range":
 		return []etcdStep{{Type: rangeStep, Range: *o.Input.Range}}
 	case o.Input.Type != "txn":
 		return nil
-	case !o.answered():
+	case !o.hasResponse():
 		return slices.Concat(t.OperationsOnSuccess, t.OperationsOnFailure)
 	case o.Output.Txn.Failure:
 		return t.OperationsOnFailure
@@ -301,10 +300,10 @@ func (o *etcdOp) steps() []etcdStep {
 	}
 }
 
-// result returns that of a step; nil without an answer.
+// result returns the result of the step with the given index, or nil if the request got no response.
 func (o *etcdOp) result(step int) *etcdResult {
 	switch {
-	case !o.answered():
+	case !o.hasResponse():
 		return nil
 	case o.Input.Type == "range":
 		return o.Output.Range

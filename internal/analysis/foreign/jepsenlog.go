@@ -14,21 +14,22 @@ import (
 	"brownout/internal/history"
 )
 
-// A log of Jepsen has operations among other lines, each with its process, type, function and
-// value, and maybe an error:
+// A Jepsen log mixes operations with other lines. An operation has a process, a type, a function, a value and
+// optionally an error:
 //
-//	INFO  jepsen.util - 3	:invoke	:cas	[1 2]
+//	INFO jepsen.util - 3	:invoke	:cas	[1 2]
 //	2025-03-02 10:00:05,104{GMT}	INFO	[jepsen worker 0] jepsen.util: 0	:info	:write	3	:timeout
 //	INFO [2026-03-02 10:00:00,101] jepsen worker 0 - jepsen.print 0	:ok	:read	nil
 //
-// history.txt has them alone, without anything before the process. With --logging-json, each line
-// is an object whose "message" has them.
+// history.txt has only operations, with no prefix before the process. With --logging-json, each line is a JSON object
+// whose "message" holds the operation.
 
-// loggers write operations: jepsen.print since Jepsen 0.3.12, jepsen.util before.
+// loggers are the names of the loggers that print operations: jepsen.print since Jepsen 0.3.12, and jepsen.util before
+// that.
 var loggers = []string{"jepsen.print", "jepsen.util"}
 
-// complete is what Jepsen logs after the last operation of a test.
-const complete = "Run complete"
+// runCompleteMessage is the message that Jepsen logs after the last operation of a test.
+const runCompleteMessage = "Run complete"
 
 // logRecords yields the operations of a log.
 func logRecords(r io.Reader) records {
@@ -37,42 +38,42 @@ func logRecords(r io.Reader) records {
 
 func readLog(r io.Reader, yield func(record) bool) error {
 	var form logForm
-	some := false
-	operations := false
-	ended := 0
+	sawText := false
+	sawOperation := false
+	completedLine := 0
 	for line, err := range history.Lines(r) {
 		if err != nil {
 			return err
 		}
-		some = some || len(bytes.TrimSpace(line.Text)) > 0
-		d, err := form.operation(logText(line.Text))
+		sawText = sawText || len(bytes.TrimSpace(line.Text)) > 0
+		d, err := form.parseOperation(logText(line.Text))
 		if err != nil {
 			return &history.LineError{Line: line.Number, Err: err}
 		}
 		if d == nil {
-			if bytes.Contains(line.Text, []byte(complete)) && bytes.Contains(line.Text, []byte("jepsen.core")) {
-				ended = line.Number
+			if bytes.Contains(line.Text, []byte(runCompleteMessage)) && bytes.Contains(line.Text, []byte("jepsen.core")) {
+				completedLine = line.Number
 			}
 			continue
 		}
-		if ended > 0 {
+		if completedLine > 0 {
 			err := fmt.Errorf("a second test begins after the first completed on line %d: want one test per file",
-				ended)
+				completedLine)
 			return &history.LineError{Line: line.Number, Err: err}
 		}
-		operations = true
+		sawOperation = true
 		if !yield(record{line.Number, d}) {
 			return nil
 		}
 	}
-	if some && !operations {
+	if sawText && !sawOperation {
 		return &history.LineError{Line: 1, Err: errors.New("this Jepsen log has no operations " +
 			"(… jepsen.print: PROCESS :TYPE :FUNCTION VALUE): use history.edn from the same directory")}
 	}
 	return nil
 }
 
-// logText returns a line as the plain log has it, also if the log is in JSON.
+// logText returns a log line as plain text, converting it if the log is in JSON.
 func logText(line []byte) string {
 	var entry struct {
 		Logger  string `json:"logger_name"`
@@ -84,18 +85,18 @@ func logText(line []byte) string {
 	return string(line)
 }
 
-// A logForm says how a file's first operation was written: one that is printed again in
-// another form is none.
+// A logForm is the form in which the first operation of a log was written. Lines in the other form only repeat
+// operations and are skipped.
 type logForm int
 
 const (
 	unknownForm logForm = iota
-	logged              // by one of the loggers
-	bare                // as in history.txt
+	loggerForm          // operations follow the name of one of the loggers
+	bareForm            // operations have no prefix, as in history.txt
 )
 
-// afterLogger returns the message of a line that one of the loggers wrote.
-func afterLogger(line string) (message string, ok bool) {
+// cutLoggerPrefix returns the message of a line that one of the loggers wrote.
+func cutLoggerPrefix(line string) (message string, ok bool) {
 	at := len(line)
 	for _, logger := range loggers {
 		if i := strings.Index(line, logger); i >= 0 && i < at {
@@ -108,14 +109,14 @@ func afterLogger(line string) (message string, ok bool) {
 	return message, ok
 }
 
-// operation takes a line apart; nil if it has no operation.
-func (form *logForm) operation(line string) (dict, error) {
-	this := bare
-	if message, ok := afterLogger(line); ok && *form != bare {
-		this = logged
+// parseOperation parses a log line. It returns nil if the line holds no operation.
+func (form *logForm) parseOperation(line string) (dict, error) {
+	lineForm := bareForm
+	if message, ok := cutLoggerPrefix(line); ok && *form != bareForm {
+		lineForm = loggerForm
 		line = message
 	}
-	if *form != unknownForm && *form != this {
+	if *form != unknownForm && *form != lineForm {
 		return nil, nil
 	}
 	process, rest := cutWord(line)
@@ -125,8 +126,8 @@ func (form *logForm) operation(line string) (dict, error) {
 	if (err != nil && !strings.HasPrefix(process, ":")) || !strings.HasPrefix(typ, ":") {
 		return nil, nil
 	}
-	// A log begins with the test's options, one on a line, as in " :workload :register".
-	if this == bare && *form == unknownForm &&
+	// A log begins with the test's options, one per line. A line such as " :workload :register" is not an operation.
+	if lineForm == bareForm && *form == unknownForm &&
 		(f == "" || !slices.Contains([]string{":invoke", ":ok", ":fail", ":info"}, typ)) {
 		return nil, nil
 	}
@@ -134,40 +135,40 @@ func (form *logForm) operation(line string) (dict, error) {
 	if err == nil {
 		d[":process"] = number
 	}
-	*form = this
+	*form = lineForm
 	if d[":process"] == nemesis {
 		d[":f"] = nil
 		return d, nil
 	}
 	if !strings.HasPrefix(f, ":") {
-		return nil, fmt.Errorf("%q is not a Jepsen log line: want PROCESS :TYPE :FUNCTION VALUE", short([]byte(line)))
+		return nil, fmt.Errorf("%q is not a Jepsen log line: want PROCESS :TYPE :FUNCTION VALUE", abbreviate([]byte(line)))
 	}
 	d[":f"] = keyword(f)
-	return d, logValue(d, rest)
+	return d, parseLogValue(d, rest)
 }
 
-// logValue reads what was asked or answered; more words are the error.
-func logValue(d dict, text string) error {
+// parseLogValue parses the value at the start of text into d[":value"]. Any text after the value becomes d[":error"].
+func parseLogValue(d dict, text string) error {
 	r := &ednReader{br: bufio.NewReader(strings.NewReader(text)), line: 1}
-	v, err := r.value()
-	if done := d[":type"] == keyword(":ok") || d[":type"] == keyword(":invoke"); err != nil && err != io.EOF {
-		if done {
-			return fmt.Errorf("%s of %q, which is not a value", d[":f"], short([]byte(text)))
+	v, err := r.readValue()
+	if needsValue := d[":type"] == keyword(":ok") || d[":type"] == keyword(":invoke"); err != nil && err != io.EOF {
+		if needsValue {
+			return fmt.Errorf("%s of %q, which is not a value", d[":f"], abbreviate([]byte(text)))
 		}
-		d[":error"] = str(text)
+		d[":error"] = ednString(text)
 		return nil
 	}
-	if w, odd := v.(symbol); odd && !isNumber(string(w)) {
+	if w, isSymbol := v.(symbol); isSymbol && !isNumber(string(w)) {
 		return fmt.Errorf("%s of %q: want a number, a string or nil", d[":f"], string(w))
 	}
 	d[":value"] = v
 	if more, _ := io.ReadAll(r.br); len(bytes.TrimSpace(more)) > 0 {
-		d[":error"] = str(bytes.TrimSpace(more))
+		d[":error"] = ednString(bytes.TrimSpace(more))
 	}
 	return nil
 }
 
-// isNumber reports whether a symbol is a number that is no int64, as 1.5 or 1/3.
+// isNumber reports whether a symbol is a number that is not an int64, such as 1.5 or 1/3.
 func isNumber(word string) bool {
 	word = strings.TrimLeft(word, "+-")
 	return word != "" && word[0] >= '0' && word[0] <= '9'

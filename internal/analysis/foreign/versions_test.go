@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// TestVersionsAccuseNoCorrectRegister: few values, many writes without an answer, and whatever the
-// reader makes of their versions, a register that did all right is found right.
-func TestVersionsAccuseNoCorrectRegister(t *testing.T) {
+// The history of a correct register must pass the check after its versions are applied, even with few distinct values
+// and many writes of unknown outcome.
+func TestCorrectVersionedRegisterAlwaysPasses(t *testing.T) {
 	type event struct {
 		at   int
 		text string
@@ -68,7 +68,7 @@ func TestVersionsAccuseNoCorrectRegister(t *testing.T) {
 		if err != nil {
 			t.Fatalf("seed %d: %v\n%s", seed, err, in.String())
 		}
-		if got := verdict(t, h); got != ok {
+		if got := checkLinearizability(t, h); got != linearizable {
 			t.Fatalf("seed %d: %s\n%s", seed, got, in.String())
 		}
 	}

@@ -10,21 +10,21 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// A Span is the interval [Start, End) in ns since the run's zero.
+// A Span is the time interval [Start, End), in ns since the run's time zero.
 type Span struct{ Start, End int64 }
 
-func (s Span) has(t int64) bool { return s.Start <= t && t < s.End }
+func (s Span) contains(t int64) bool { return s.Start <= t && t < s.End }
 
-// A Breakdown says where the successful operations of one span spent their time.
+// A Breakdown shows in which stages the successful operations of one span spent their time.
 type Breakdown struct {
 	Classes map[Class]Path    // a class is left out if no operation of it was traced
-	Quorum  map[string]Closed // by node
+	Quorum  map[string]Closed // how often each node completed the quorum, by node name
 }
 
 // A Path is the mean critical path of a random sample of operations.
 type Path struct {
-	N       int     // traced operations in the sample
-	Latency float64 // their mean latency in ns, which the stages sum to
+	N       int     // number of traced operations in the sample
+	Latency float64 // mean latency of the sampled operations in ns; the values of Stages sum to it
 	Stages  map[Step]float64
 }
 
@@ -35,19 +35,20 @@ type Path struct {
 // attributed to what that entry waited for, and a late send during a stall of the node to that stall.
 type Step struct{ Stage, Node string }
 
-// Closed reports how often a node completed the quorum in one span: its acknowledgement, or a leader's own log write,
-// was the last one that a commit waited for.
+// Closed describes how often a node completed the quorum in one span. A node completes the quorum if its
+// acknowledgement, or its own log write as the leader, is the last one that a commit waited for.
 type Closed struct {
-	Share  float64 // share of the committed entries, 0..1
+	Share  float64 // fraction of the committed entries whose quorum the node completed, 0..1
 	Waited float64 // median time that the rest of the quorum waited for the node, in ns
 	Of     int     // number of committed entries examined
 }
 
-// Sizes of the samples for [Breakdowns]: of all spans together, and of one span and class.
+// Sample sizes for [Breakdowns], in operations. totalPathSamples is divided among all spans and classes, and the other
+// two constants bound the sample of one span and class.
 const (
-	allPaths   = 8000
-	mostPaths  = 500
-	leastPaths = 100
+	totalPathSamples = 8000
+	maxPathSamples   = 500
+	minPathSamples   = 100
 )
 
 // Breakdowns returns the breakdown of each span; ops are the run's measured operations. It reads the history and the
@@ -61,8 +62,8 @@ func Breakdowns(fsys fs.FS, ops *history.Table, spans ...Span) ([]Breakdown, err
 	if err != nil {
 		return nil, err
 	}
-	q := newQuorums(spans)
-	n.each = q.add
+	q := newQuorumTracker(spans)
+	n.onRecord = q.add
 	if err := n.readNodes(fsys, zero); err != nil {
 		return nil, err
 	}
@@ -70,7 +71,7 @@ func Breakdowns(fsys fs.FS, ops *history.Table, spans ...Span) ([]Breakdown, err
 		return nil, err
 	}
 	out := make([]Breakdown, len(spans))
-	for i, closed := range q.closed() {
+	for i, closed := range q.completions() {
 		out[i] = Breakdown{map[Class]Path{}, closed}
 		for _, c := range classes {
 			if p := n.meanPath(samples[group{c, i}]); p.N > 0 {
@@ -81,17 +82,18 @@ func Breakdowns(fsys fs.FS, ops *history.Table, spans ...Span) ([]Breakdown, err
 	return out, nil
 }
 
-// sampleSpans reads a random sample of each span and class into n.Ops, and returns their indexes there.
+// sampleSpans reads a random sample of the operations of each span and class into n.Ops. It returns the indexes into
+// n.Ops for each group.
 func (n *Notes) sampleSpans(fsys fs.FS, table *history.Table, spans []Span) (map[group][]int, error) {
-	size := min(max(allPaths/max(len(classes)*len(spans), 1), leastPaths), mostPaths)
+	size := min(max(totalPathSamples/max(len(classes)*len(spans), 1), minPathSamples), maxPathSamples)
 	samples := map[group]*sample{}
 	for i, s := range spans {
 		for _, c := range classes {
 			samples[group{c, i}] = newSample(size)
 		}
 		for op := range table.During(s.Start, s.End) {
-			if s.has(op.Due) && summarized(op) {
-				samples[group{ClassOf(op.Kind), i}].add(candidate{op: history.Op{ID: op.ID}, rank: lot(op)})
+			if s.contains(op.Due) && isSummarized(op) {
+				samples[group{ClassOf(op.Kind), i}].add(candidate{op: history.Op{ID: op.ID}, rank: sampleRank(op)})
 			}
 		}
 	}
@@ -104,7 +106,7 @@ func (n *Notes) sampleSpans(fsys fs.FS, table *history.Table, spans []Span) (map
 	}
 	out := map[group][]int{}
 	return out, eachOp(fsys, func(op *history.Op) {
-		if groups := wanted[op.ID]; groups != nil && summarized(op) {
+		if groups := wanted[op.ID]; groups != nil && isSummarized(op) {
 			for _, g := range groups {
 				out[g] = append(out[g], len(n.Ops))
 			}
@@ -114,7 +116,8 @@ func (n *Notes) sampleSpans(fsys fs.FS, table *history.Table, spans []Span) (map
 	})
 }
 
-// meanPath averages the operations at some indexes of n.Ops, without those that were recorded only for being slow.
+// meanPath averages the critical paths of the operations at the given indexes of n.Ops. It skips operations that were
+// recorded only because they were slow.
 func (n *Notes) meanPath(ops []int) Path {
 	out := Path{Stages: map[Step]float64{}}
 	for _, i := range ops {
@@ -123,9 +126,9 @@ func (n *Notes) meanPath(ops []int) Path {
 			continue
 		}
 		out.N++
-		out.Latency += float64(s.response())
+		out.Latency += float64(s.latency())
 		follower := ""
-		for _, st := range n.causes(s) {
+		for _, st := range n.attributedStages(s) {
 			out.Stages[st.step(s, follower)] += float64(st.Length())
 			if strings.HasPrefix(st.Name, "follower: ") && st.Node != s.Node {
 				follower = st.Node
@@ -139,9 +142,10 @@ func (n *Notes) meanPath(ops []int) Path {
 	return out
 }
 
-// step names a stage for a [Path]. follower is the one that the stages before it were of.
+// step returns the [Step] under which a [Path] counts the stage. follower is the node of the preceding follower stages,
+// if any.
 func (st Stage) step(s *Story, follower string) Step {
-	p := Step{st.general(s), st.Node}
+	p := Step{st.genericName(s), st.Node}
 	switch p.Stage {
 	case "network from the client", "network to the client":
 		p.Node = s.Node
@@ -151,33 +155,34 @@ func (st Stage) step(s *Story, follower string) Step {
 	return p
 }
 
-// causes are a story's stages, with those of the entry before it for the time in which the
-// request waited for that: one entry of a group is on its way at a time. And where a client sent it late,
-// since it had no answer to an earlier one, that is the node's doing as far as it could not run.
-func (n *Notes) causes(s *Story) []Stage {
-	all := n.queued(s)
+// attributedStages returns a story's stages with queueing time attributed to its cause. Time in the proposal queue is
+// attributed as in [Notes.expandProposalQueue]. A client sends a request late when an earlier request has no response
+// yet, so the part of that delay in which the node was stalled is attributed to the stall.
+func (n *Notes) attributedStages(s *Story) []Stage {
+	all := n.expandProposalQueue(s)
 	if len(all) == 0 || all[0].Name != "waits in the client" {
 		return all
 	}
 	late := all[0]
-	waits := n.still("", s.Node, late.Start, late.End)
+	waits := n.stallsDuring("", s.Node, late.Start, late.End)
 	if len(waits) == 0 {
 		return all
 	}
-	t := &pathBuilder{at: late.Start}
+	t := &pathBuilder{cursor: late.Start}
 	end := late.End
 	for _, w := range waits {
 		end -= w.Length()
 	}
 	t.add(late.Name, late.Node, end)
 	for _, w := range waits {
-		t.add(w.Name, w.Node, t.at+w.Length())
+		t.add(w.Name, w.Node, t.cursor+w.Length())
 	}
 	return append(t.stages, all[1:]...)
 }
 
-// queued are a story's stages, with what the entry before it waited for.
-func (n *Notes) queued(s *Story) []Stage {
+// expandProposalQueue returns a story's stages with the proposal queue replaced by the stages of the previous log
+// entry. A Raft group replicates one entry at a time, so a queued request waits for that entry.
+func (n *Notes) expandProposalQueue(s *Story) []Stage {
 	i := slices.IndexFunc(s.Stages, func(st Stage) bool { return st.Name == "proposal queue" })
 	if i < 0 {
 		return s.Stages
@@ -192,9 +197,9 @@ func (n *Notes) queued(s *Story) []Stage {
 	r := &request{leader, stagefile.Record{Group: at.group, B: at.index}}
 	r.T[stagefile.Proposed] = before.T[stagefile.EncodeBegun]
 	r.T[stagefile.Answered] = queue.End
-	t := &pathBuilder{of: n, at: before.T[stagefile.EncodeBegun]}
-	n.replicate(&Story{Node: s.Node}, r, t)
-	t.to("wake", s.Node, queue.End)
+	t := &pathBuilder{notes: n, cursor: before.T[stagefile.EncodeBegun]}
+	n.addReplication(&Story{Node: s.Node}, r, t)
+	t.extendTo("wake", s.Node, queue.End)
 	out := append(make([]Stage, 0, len(s.Stages)+len(t.stages)), s.Stages[:i]...)
 	if t.stages == nil || t.stages[0].Start > queue.Start {
 		end := queue.End

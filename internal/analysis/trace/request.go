@@ -17,7 +17,7 @@ type Stage struct {
 	End   int64  `json:"end_ns"`
 }
 
-// Unseen is the name of time that no record covers.
+// Unseen is the stage name for time that no record covers.
 const Unseen = "not seen"
 
 // Length returns the stage's duration in ns.
@@ -31,7 +31,7 @@ type Copy struct {
 	Quorum bool    `json:"quorum"`             // whether the commit waited for this follower
 }
 
-// A Story is the trace of one operation.
+// A Story is the trace of one operation: its critical path and, for a write, the replication of its log entry.
 type Story struct {
 	Op      history.Op `json:"-"`
 	Node    string     `json:"node"`                   // node that responded
@@ -65,26 +65,26 @@ func (n *Notes) Story(op *history.Op) *Story {
 		return nil
 	}
 	s := &Story{Op: *op, Node: r.node.name, Shard: int(r.Group), Index: r.B, Slow: r.Code&stagefile.Slow != 0}
-	t := &pathBuilder{of: n, at: op.Due, stages: make([]Stage, 0, 8+16*min(r.B, 1))}
-	t.to("waits in the client", "client", op.Call)
-	t.to("network to "+s.Node, "client", r.T[stagefile.Received])
-	t.to("decode", s.Node, r.T[stagefile.Parsed])
+	t := &pathBuilder{notes: n, cursor: op.Due, stages: make([]Stage, 0, 8+16*min(r.B, 1))}
+	t.extendTo("waits in the client", "client", op.Call)
+	t.extendTo("network to "+s.Node, "client", r.T[stagefile.Received])
+	t.extendTo("decode", s.Node, r.T[stagefile.Parsed])
 	if r.B == 0 {
-		t.to("hand over", s.Node, r.T[stagefile.Queued])
-		t.to("confirm leadership", s.Node, r.T[stagefile.Proposed])
-		t.to("wake", s.Node, r.T[stagefile.Locking])
-		t.to("lock wait", s.Node, r.T[stagefile.Locked])
-		t.to("read", s.Node, r.T[stagefile.Answered])
+		t.extendTo("hand over", s.Node, r.T[stagefile.Queued])
+		t.extendTo("confirm leadership", s.Node, r.T[stagefile.Proposed])
+		t.extendTo("wake", s.Node, r.T[stagefile.Locking])
+		t.extendTo("lock wait", s.Node, r.T[stagefile.Locked])
+		t.extendTo("read", s.Node, r.T[stagefile.Answered])
 	} else {
-		t.to("hand over", s.Node, r.T[stagefile.Queued])
-		t.to("proposal queue", s.Node, r.T[stagefile.Proposed])
-		n.replicate(s, r, t)
-		t.to("wake", s.Node, r.T[stagefile.Answered])
-		n.through(s, r, t)
+		t.extendTo("hand over", s.Node, r.T[stagefile.Queued])
+		t.extendTo("proposal queue", s.Node, r.T[stagefile.Proposed])
+		n.addReplication(s, r, t)
+		t.extendTo("wake", s.Node, r.T[stagefile.Answered])
+		n.addWriteThrough(s, r, t)
 	}
-	t.to("answer queue", s.Node, r.T[stagefile.Encoding])
-	t.to("encode and send", s.Node, earlier(r.T[stagefile.Sent], op.Return))
-	t.to("network to the client", "client", op.Return)
+	t.extendTo("answer queue", s.Node, r.T[stagefile.Encoding])
+	t.extendTo("encode and send", s.Node, earlier(r.T[stagefile.Sent], op.Return))
+	t.extendTo("network to the client", "client", op.Return)
 	s.Stages = t.stages
 	if r.B != 0 {
 		s.Term = n.term(r.node, position{r.Group, r.B}, op.Return)
@@ -92,49 +92,52 @@ func (n *Notes) Story(op *history.Op) *Story {
 	return s
 }
 
-// through tells how what an entry changed went downstream before the answer.
-func (n *Notes) through(s *Story, r *request, t *pathBuilder) {
+// addWriteThrough appends the stages in which the entry's changes were written downstream, if the response waited for
+// them.
+func (n *Notes) addWriteThrough(s *Story, r *request, t *pathBuilder) {
 	from := r.T[stagefile.Answered]
 	until := r.T[stagefile.Encoding]
-	down := find(r.node.through, position{r.Group, r.B}, from, until, func(d *stagefile.Record) bool {
-		return d.T[stagefile.ThroughDone] <= until // else nobody waited for it
+	down := find(r.node.writeThrough, position{r.Group, r.B}, from, until, func(d *stagefile.Record) bool {
+		return d.T[stagefile.ThroughDone] <= until // otherwise the response did not wait for the write
 	})
 	if down == nil {
 		return
 	}
-	t.to("downstream queue", s.Node, down.T[stagefile.ThroughBegun])
-	t.to("downstream", s.Node, down.T[stagefile.ThroughDone])
+	t.extendTo("downstream queue", s.Node, down.T[stagefile.ThroughBegun])
+	t.extendTo("downstream", s.Node, down.T[stagefile.ThroughDone])
 }
 
-// A pathBuilder appends stages to a request's critical path. A stage whose end is not known is merged into
-// the next that is, under the name Unseen.
+// A pathBuilder appends stages to a request's critical path. A stage whose end is unknown is merged into the next stage
+// with a known end, and the result is named Unseen.
 type pathBuilder struct {
-	of     *Notes // to tell when nodes could not run; nil: stages are whole
-	at     int64
+	notes  *Notes // source of the stalls to split off each stage; if nil, stages are not split
+	cursor int64
 	gap    bool
 	stages []Stage
 }
 
-func (p *pathBuilder) to(name, node string, end int64) {
+// extendTo appends a stage that lasts until end, and splits off the time in which the node was stalled. An end of 0
+// means that the end is unknown.
+func (p *pathBuilder) extendTo(name, node string, end int64) {
 	if end == 0 {
 		p.gap = true
 		return
 	}
-	end = max(end, p.at) // two threads may note the same instant the other way round
+	end = max(end, p.cursor) // two threads may timestamp the same instant in reverse order
 	if p.gap {
 		name = Unseen
 		p.gap = false
 	}
-	if end > p.at && p.of != nil && name != Unseen {
-		// What it was about first, then that the node could not run: one stage for each reason,
-		// however often it happened.
-		waits := p.of.still(name, node, p.at, end)
+	if end > p.cursor && p.notes != nil && name != Unseen {
+		// Add the stage's own time first, then one stage for each reason for a stall, however many stalls had that
+		// reason.
+		waits := p.notes.stallsDuring(name, node, p.cursor, end)
 		for _, w := range waits {
 			end -= w.Length()
 		}
 		p.add(name, node, end)
 		for _, w := range waits {
-			p.add(w.Name, w.Node, p.at+w.Length())
+			p.add(w.Name, w.Node, p.cursor+w.Length())
 		}
 		return
 	}
@@ -142,52 +145,52 @@ func (p *pathBuilder) to(name, node string, end int64) {
 }
 
 func (p *pathBuilder) add(name, node string, end int64) {
-	if end <= p.at {
+	if end <= p.cursor {
 		return
 	}
 	if k := len(p.stages) - 1; k >= 0 && p.stages[k].Name == name && p.stages[k].Node == node {
-		p.stages[k].End = end // as of a node that could not run for several stages
+		p.stages[k].End = end // merge, as when one stall spans several stages
 	} else {
 		if p.stages == nil {
 			p.stages = make([]Stage, 0, 6)
 		}
-		p.stages = append(p.stages, Stage{Name: name, Node: node, Start: p.at, End: end})
+		p.stages = append(p.stages, Stage{Name: name, Node: node, Start: p.cursor, End: end})
 	}
-	p.at = end
+	p.cursor = end
 }
 
-// replicate tells how an entry came into the logs of a quorum and into the
-// state, and takes the path along what the commit waited for.
-func (n *Notes) replicate(s *Story, r *request, t *pathBuilder) {
+// addReplication fills in how the request's entry was replicated to a quorum and applied. It extends t along the stages
+// that the commit waited for.
+func (n *Notes) addReplication(s *Story, r *request, t *pathBuilder) {
 	leader := r.node
 	at := position{r.Group, r.B}
 	from := r.T[stagefile.Proposed]
 	until := r.T[stagefile.Answered]
 	s.Quorum = len(leader.members)/2 + 1
 	if e := find(leader.encode, at, from, until, nil); e != nil {
-		t.to("encode commands", leader.name, e.T[stagefile.EncodeDone])
+		t.extendTo("encode commands", leader.name, e.T[stagefile.EncodeDone])
 	}
 	own := find(leader.store, at, from, until, nil)
 	if own == nil {
 		t.gap = true
 		return
 	}
-	s.Log = n.store(leader.name, own)
-	s.Beside = n.entries[entry{leader.name, at}] - 1
+	s.Log = n.storeStages(leader.name, own)
+	s.Beside = n.requestsPerEntry[entry{leader.name, at}] - 1
 	for i, name := range leader.members {
 		if name != leader.name {
-			s.Copies = append(s.Copies, n.copy(leader, uint8(i), name, at, from))
+			s.Copies = append(s.Copies, n.replicationTo(leader, uint8(i), name, at, from))
 		}
 	}
 	slices.SortStableFunc(s.Copies, func(a, b Copy) int {
 		if (a.Acked == 0) != (b.Acked == 0) {
-			return cmp.Compare(b.Acked, a.Acked) // those that never answered last
+			return cmp.Compare(b.Acked, a.Acked) // followers that never acknowledged sort last
 		}
 		return cmp.Compare(a.Acked, b.Acked)
 	})
 	applied := find(leader.apply, at, own.T[stagefile.StoreBegun], until, nil)
-	// The leader's main loop writes its own log before it looks at answers: the
-	// commit waits for that, and for the slowest follower of the fastest quorum.
+	// The leader's main loop writes its own log before it processes acknowledgements. The commit therefore waits for
+	// that write, and for the slowest follower of the fastest quorum.
 	s.Commit = own.T[stagefile.StoreDone]
 	var last *Copy
 	for i := range min(s.Quorum-1, len(s.Copies)) {
@@ -201,40 +204,40 @@ func (n *Notes) replicate(s *Story, r *request, t *pathBuilder) {
 	}
 	begun := own.T[stagefile.StoreBegun]
 	if last == nil {
-		t.to("raft takes it", leader.name, begun)
-		t.follow("leader's log: ", s.Log)
+		t.extendTo("raft takes it", leader.name, begun)
+		t.appendStages("leader's log: ", s.Log)
 	} else {
 		sent := last.Stages[0].Start
-		t.to("raft takes it", leader.name, min(begun, sent))
-		if sent > own.T[stagefile.StoreDone] { // first its own disk, then the others'
-			t.follow("leader's log: ", s.Log)
-			t.to("to the senders", leader.name, sent)
+		t.extendTo("raft takes it", leader.name, min(begun, sent))
+		if sent > own.T[stagefile.StoreDone] { // the leader finished its own log write before sending the entry
+			t.appendStages("leader's log: ", s.Log)
+			t.extendTo("to the senders", leader.name, sent)
 		} else {
-			t.to("to the senders", leader.name, sent)
+			t.extendTo("to the senders", leader.name, sent)
 		}
-		t.follow("follower: ", last.Stages)
+		t.appendStages("follower: ", last.Stages)
 	}
 	if applied == nil {
 		t.gap = true
 		return
 	}
-	if voters := 1 + quorum(s.Copies); voters < s.Quorum {
-		t.gap = true // who else made the quorum, nobody noted
+	if voters := 1 + countInQuorum(s.Copies); voters < s.Quorum {
+		t.gap = true // the records do not show which other nodes formed the quorum
 	} else {
-		t.to("commit", leader.name, s.Commit)
+		t.extendTo("commit", leader.name, s.Commit)
 	}
-	t.to("apply queue", leader.name, applied.T[stagefile.ApplyBegun])
-	p := pathBuilder{of: n, at: applied.T[stagefile.ApplyBegun]}
-	if decoded := applied.T[stagefile.ApplyDecoded]; decoded != 0 { // else its node knew no such stage
-		p.to("decode commands", leader.name, decoded)
+	t.extendTo("apply queue", leader.name, applied.T[stagefile.ApplyBegun])
+	p := pathBuilder{notes: n, cursor: applied.T[stagefile.ApplyBegun]}
+	if decoded := applied.T[stagefile.ApplyDecoded]; decoded != 0 { // zero if the node does not record this stage
+		p.extendTo("decode commands", leader.name, decoded)
 	}
-	p.to("lock wait", leader.name, applied.T[stagefile.ApplyLocked])
-	p.to("apply", leader.name, applied.T[stagefile.ApplyDone])
+	p.extendTo("lock wait", leader.name, applied.T[stagefile.ApplyLocked])
+	p.extendTo("apply", leader.name, applied.T[stagefile.ApplyDone])
 	s.Applied = p.stages
-	t.follow("", s.Applied)
+	t.appendStages("", s.Applied)
 }
 
-func quorum(copies []Copy) (n int) {
+func countInQuorum(copies []Copy) (n int) {
 	for _, c := range copies {
 		if c.Quorum {
 			n++
@@ -243,32 +246,32 @@ func quorum(copies []Copy) (n int) {
 	return n
 }
 
-// follow appends stages that are known.
-func (p *pathBuilder) follow(prefix string, stages []Stage) {
-	of := p.of
-	p.of = nil // they are split already
+// appendStages appends stages that were already built, and adds prefix to their names.
+func (p *pathBuilder) appendStages(prefix string, stages []Stage) {
+	notes := p.notes
+	p.notes = nil // stalls were already split off these stages
 	for _, st := range stages {
-		p.to(prefix+st.Name, st.Node, st.End)
+		p.extendTo(prefix+st.Name, st.Node, st.End)
 	}
-	p.of = of
+	p.notes = notes
 }
 
-// store are the stages of entries on their way into a node's log.
-func (n *Notes) store(name string, r *stagefile.Record) []Stage {
-	p := pathBuilder{of: n, at: r.T[stagefile.StoreBegun]}
-	if r.T[stagefile.StoreSynced] == 0 { // a store that does not tell more
-		p.to("write and sync", name, r.T[stagefile.StoreDone])
-		return p.whole("write and sync")
+// storeStages returns the stages of the log write that r records on the named node.
+func (n *Notes) storeStages(name string, r *stagefile.Record) []Stage {
+	p := pathBuilder{notes: n, cursor: r.T[stagefile.StoreBegun]}
+	if r.T[stagefile.StoreSynced] == 0 { // this log store does not record the individual steps
+		p.extendTo("write and sync", name, r.T[stagefile.StoreDone])
+		return p.nonEmptyStages("write and sync")
 	}
-	p.to("encode", name, r.T[stagefile.StoreCoded])
-	p.to("write", name, r.T[stagefile.StoreWritten])
-	p.to("fsync", name, r.T[stagefile.StoreSynced])
-	p.to("index", name, r.T[stagefile.StoreDone])
-	return p.whole("index")
+	p.extendTo("encode", name, r.T[stagefile.StoreCoded])
+	p.extendTo("write", name, r.T[stagefile.StoreWritten])
+	p.extendTo("fsync", name, r.T[stagefile.StoreSynced])
+	p.extendTo("index", name, r.T[stagefile.StoreDone])
+	return p.nonEmptyStages("index")
 }
 
-// copy tells what became of an entry at a follower.
-func (n *Notes) copy(leader *node, peer uint8, name string, at position, from int64) Copy {
+// replicationTo returns the replication of the entry at a log position to one follower.
+func (n *Notes) replicationTo(leader *node, peer uint8, name string, at position, from int64) Copy {
 	c := Copy{Node: name}
 	const never = int64(1) << 62
 	sent := find(leader.send, at, from, never,
@@ -277,36 +280,37 @@ func (n *Notes) copy(leader *node, peer uint8, name string, at position, from in
 		return c
 	}
 	c.Acked = sent.T[stagefile.SendAcked]
-	p := pathBuilder{of: n, at: sent.T[stagefile.SendBegun]}
+	p := pathBuilder{notes: n, cursor: sent.T[stagefile.SendBegun]}
 	f := n.nodes[name]
-	var got, kept *stagefile.Record
+	var received, stored *stagefile.Record
 	if f != nil {
-		// It may arrive before the sender has noted that it is gone.
-		got = find(f.receive, at, sent.T[stagefile.SendBegun], c.Acked, nil)
-		if got != nil {
-			kept = find(f.store, at, got.T[stagefile.ReceiveBegun], c.Acked, nil)
+		// Search from the start of the send, because the entry may arrive before the sender records the end of the
+		// send.
+		received = find(f.receive, at, sent.T[stagefile.SendBegun], c.Acked, nil)
+		if received != nil {
+			stored = find(f.store, at, received.T[stagefile.ReceiveBegun], c.Acked, nil)
 		}
 	}
-	if got == nil {
-		p.to("not seen at "+name, name, c.Acked)
-		c.Stages = p.whole("send")
+	if received == nil {
+		p.extendTo("not seen at "+name, name, c.Acked)
+		c.Stages = p.nonEmptyStages("send")
 		return c
 	}
-	p.to("send", leader.name, earlier(sent.T[stagefile.SendDone], got.T[stagefile.ReceiveBegun]))
-	p.to("network to "+name, name, got.T[stagefile.ReceiveBegun])
-	p.to("decode", name, got.T[stagefile.ReceiveDecoded])
-	if kept != nil {
-		p.to("raft takes it", name, kept.T[stagefile.StoreBegun])
-		p.follow("", n.store(name, kept))
+	p.extendTo("send", leader.name, earlier(sent.T[stagefile.SendDone], received.T[stagefile.ReceiveBegun]))
+	p.extendTo("network to "+name, name, received.T[stagefile.ReceiveBegun])
+	p.extendTo("decode", name, received.T[stagefile.ReceiveDecoded])
+	if stored != nil {
+		p.extendTo("raft takes it", name, stored.T[stagefile.StoreBegun])
+		p.appendStages("", n.storeStages(name, stored))
 	}
-	// Whoever writes may note it only after the other side has read it.
-	p.to("answer", name, earlier(got.T[stagefile.ReceiveAnswered], c.Acked))
-	p.to("network to "+leader.name, leader.name, c.Acked)
-	c.Stages = p.whole("send")
+	// The follower may timestamp its response only after the leader has read it.
+	p.extendTo("answer", name, earlier(received.T[stagefile.ReceiveAnswered], c.Acked))
+	p.extendTo("network to "+leader.name, leader.name, c.Acked)
+	c.Stages = p.nonEmptyStages("send")
 	return c
 }
 
-// earlier is a, but no later than b; 0 if a is not known.
+// earlier returns the earlier of two times, where 0 means unknown. It returns a if either time is unknown.
 func earlier(a, b int64) int64 {
 	if a > b && b != 0 {
 		return b
@@ -314,10 +318,11 @@ func earlier(a, b int64) int64 {
 	return a
 }
 
-// whole returns the stages; if their times contradict each other so that there is none, one of no length.
-func (p *pathBuilder) whole(name string) []Stage {
+// nonEmptyStages returns the stages built so far. If contradictory timestamps left none, it returns one zero-length
+// stage with the given name.
+func (p *pathBuilder) nonEmptyStages(name string) []Stage {
 	if p.stages == nil {
-		return []Stage{{Name: name, Start: p.at, End: p.at}}
+		return []Stage{{Name: name, Start: p.cursor, End: p.cursor}}
 	}
 	return p.stages
 }

@@ -41,16 +41,16 @@ type Mean struct {
 type Summary struct {
 	Class     Class   `json:"class"`
 	Phase     string  `json:"phase"`
-	N         int     `json:"n"`                // traced operations in the random sample
-	Of        int     `json:"of"`               // successful operations
+	N         int     `json:"n"`                // number of traced operations in the random sample
+	Of        int     `json:"of"`               // number of successful operations of this class and phase
 	Sample    int     `json:"sample,omitempty"` // size of the sample; 0 if all were examined
 	Response  float64 `json:"response_ns"`      // mean latency of the operations around the median
 	Stages    []Mean  `json:"stages"`
-	Explained float64 `json:"explained"` // share of Response in recorded stages, 0..1
+	Explained float64 `json:"explained"` // fraction of Response that recorded stages cover, 0..1
 
 	Increase *Increase `json:"increase,omitempty"` // increase over the baseline; nil if it is within noise
 
-	causes map[string]float64 // as Stages, see [Notes.causes]
+	attributed map[string]float64 // mean duration in ns by stage name, from [Notes.attributedStages]
 }
 
 // An Increase is the rise of the median latency over the baseline, by stage. Decreases are negative, so the stages sum
@@ -58,20 +58,20 @@ type Summary struct {
 type Increase struct {
 	NS        float64 `json:"ns"`
 	Stages    []Mean  `json:"stages"`           // increase of each stage, largest first
-	Explained float64 `json:"explained"`        // share of NS in recorded stages, 0..1
+	Explained float64 `json:"explained"`        // fraction of NS that recorded stages cover, 0..1
 	Shared    string  `json:"shared,omitempty"` // a message, if the disks of all nodes slowed down at once
 }
 
-// leastIncrease is the smallest share of the baseline's response time that is
-// called an increase: less is the host's noise.
-const leastIncrease = 0.2
+// minIncrease is the smallest rise in latency, as a fraction of the baseline's, that is reported. Smaller rises are
+// noise from the host.
+const minIncrease = 0.2
 
 const baseline = "baseline"
 
-// Around the median: the operations from this share to that.
+// The operations around the median are those whose latency lies between these two quantiles.
 const (
-	bandFrom = 0.40
-	bandTo   = 0.60
+	medianBandLow  = 0.40
+	medianBandHigh = 0.60
 )
 
 // Summarize returns the breakdown of each class and phase. Each fault is a phase too, as in "fault f1 disk.delay",
@@ -79,9 +79,9 @@ const (
 func (n *Notes) Summarize() []Summary {
 	var out []Summary
 	before := map[Class]Summary{}
-	var usual Period
+	var baselinePeriod Period
 	for i, r := range n.rows {
-		p := Period{r.name, r.periods[0].Start, r.periods[0].End}
+		p := Period{r.name, r.spanSet[0].Start, r.spanSet[0].End}
 		for _, c := range classes {
 			s, ok := n.summary(group{c, i})
 			if !ok {
@@ -89,11 +89,11 @@ func (n *Notes) Summarize() []Summary {
 			}
 			if p.Name == baseline {
 				before[c] = s
-				usual = p
+				baselinePeriod = p
 			} else if b, ok := before[c]; ok {
-				s.Increase = s.over(b)
+				s.Increase = s.increaseOver(b)
 				if s.Increase != nil && c == Writes {
-					s.Increase.Shared = n.everywhere(p, usual)
+					s.Increase.Shared = n.sharedDiskMessage(p, baselinePeriod)
 				}
 			}
 			out = append(out, s)
@@ -102,14 +102,14 @@ func (n *Notes) Summarize() []Summary {
 	return out
 }
 
-// over compares s with the baseline.
-func (s Summary) over(before Summary) *Increase {
+// increaseOver returns the increase of s over the baseline summary, or nil if it is within noise.
+func (s Summary) increaseOver(before Summary) *Increase {
 	inc := &Increase{NS: s.Response - before.Response}
-	if inc.NS < leastIncrease*before.Response {
+	if inc.NS < minIncrease*before.Response {
 		return nil
 	}
-	grown := maps.Clone(s.causes)
-	for name, ns := range before.causes {
+	grown := maps.Clone(s.attributed)
+	for name, ns := range before.attributed {
 		grown[name] -= ns
 	}
 	for name, ns := range grown {
@@ -126,14 +126,14 @@ type Period struct {
 	Start, End int64
 }
 
-// A row is a phase, or a fault with its repetitions.
-type row struct {
+// A summaryRow is a phase, or a fault together with its repetitions.
+type summaryRow struct {
 	name string
-	periods
+	spanSet
 }
 
-// entryName returns the name of a period without the repetition's number: f1.2 repeats f1.
-func entryName(name string) string {
+// withoutRepetition removes the repetition number from a period's name, so that fault f1.2 is grouped with f1.
+func withoutRepetition(name string) string {
 	words := strings.Fields(name)
 	if len(words) > 1 {
 		words[1], _, _ = strings.Cut(words[1], ".")
@@ -141,8 +141,8 @@ func entryName(name string) string {
 	return strings.Join(words, " ")
 }
 
-// setPeriods finds the run's phases, and the faults that were in force. The last end when
-// the last operation did.
+// setPeriods finds the run's phases and the periods in which faults were active. A period without an end event ends at
+// last, the time of the last operation's return.
 func (n *Notes) setPeriods(last int64) {
 	var out []Period
 	events := slices.Clone(n.Events)
@@ -167,27 +167,27 @@ func (n *Notes) setPeriods(last int64) {
 	}
 	n.periods = out
 	n.rows = nil
-	n.named = map[string]periods{}
+	n.spansByName = map[string]spanSet{}
 	for _, p := range out {
-		name := entryName(p.Name)
+		name := withoutRepetition(p.Name)
 		s := Span{p.Start, max(p.End, p.Start)}
-		i := slices.IndexFunc(n.rows, func(r row) bool { return r.name == name })
+		i := slices.IndexFunc(n.rows, func(r summaryRow) bool { return r.name == name })
 		if i < 0 {
 			i = len(n.rows)
-			n.rows = append(n.rows, row{name: name})
+			n.rows = append(n.rows, summaryRow{name: name})
 		}
-		n.rows[i].periods = n.rows[i].with(s)
+		n.rows[i].spanSet = n.rows[i].with(s)
 		for _, word := range append(strings.Fields(p.Name+" "+name), p.Name) {
-			n.named[word] = n.named[word].with(s)
+			n.spansByName[word] = n.spansByName[word].with(s)
 		}
 	}
 }
 
-// summarized reports whether summaries are of such operations.
-func summarized(op *history.Op) bool { return op.Outcome == history.OK && op.Phase == "" }
+// isSummarized reports whether summaries include op: it succeeded, and it is part of the regular load.
+func isSummarized(op *history.Op) bool { return op.Outcome == history.OK && op.Phase == "" }
 
 func (n *Notes) summary(g group) (Summary, bool) {
-	sample := n.chosen.groups[g]
+	sample := n.selection.groups[g]
 	if sample == nil {
 		return Summary{}, false
 	}
@@ -195,7 +195,7 @@ func (n *Notes) summary(g group) (Summary, bool) {
 	var all []*history.Op
 	for i := range n.Ops {
 		op := &n.Ops[i]
-		if !summarized(op) || ClassOf(op.Kind) != g.class || !p.has(op.Due) || lot(op) > sample.worst {
+		if !isSummarized(op) || ClassOf(op.Kind) != g.class || !p.contains(op.Due) || sampleRank(op) > sample.maxRank {
 			continue
 		}
 		if r := n.request(op); r != nil && r.Code&stagefile.Slow == 0 {
@@ -205,31 +205,31 @@ func (n *Notes) summary(g group) (Summary, bool) {
 	if len(all) == 0 {
 		return Summary{}, false
 	}
-	slices.SortFunc(all, func(a, b *history.Op) int { return cmp.Compare(response(a), response(b)) })
+	slices.SortFunc(all, func(a, b *history.Op) int { return cmp.Compare(opLatency(a), opLatency(b)) })
 	out := Summary{Class: g.class, Phase: p.name, N: len(all), Of: sample.seen}
-	if !sample.all() {
-		out.Sample = sample.keep
+	if !sample.keptAll() {
+		out.Sample = sample.limit
 	}
 	var band []*Story
-	for _, op := range all[int(float64(len(all))*bandFrom) : int(float64(len(all))*bandTo)+1] {
+	for _, op := range all[int(float64(len(all))*medianBandLow) : int(float64(len(all))*medianBandHigh)+1] {
 		band = append(band, n.Story(op))
 	}
 	for _, s := range band {
-		out.Response += float64(s.response()) / float64(len(band))
+		out.Response += float64(s.latency()) / float64(len(band))
 	}
 	sums := map[string]float64{}
-	out.causes = map[string]float64{}
+	out.attributed = map[string]float64{}
 	for _, s := range band {
-		for _, st := range n.causes(s) {
-			out.causes[st.general(s)] += float64(st.Length()) / float64(len(band))
+		for _, st := range n.attributedStages(s) {
+			out.attributed[st.genericName(s)] += float64(st.Length()) / float64(len(band))
 		}
 		for _, st := range s.Stages {
-			name := st.general(s)
+			name := st.genericName(s)
 			sums[name] += float64(st.Length()) / float64(len(band))
 		}
 	}
 	names := slices.Collect(maps.Keys(sums))
-	slices.SortFunc(names, func(a, b string) int { return cmp.Or(cmp.Compare(place(a), place(b)), cmp.Compare(a, b)) })
+	slices.SortFunc(names, func(a, b string) int { return cmp.Or(cmp.Compare(stageRank(a), stageRank(b)), cmp.Compare(a, b)) })
 	for _, name := range names {
 		out.Stages = append(out.Stages, Mean{name, sums[name]})
 	}
@@ -237,8 +237,8 @@ func (n *Notes) summary(g group) (Summary, bool) {
 	return out, true
 }
 
-// order is that of the stages on a request's way.
-var order = []string{
+// stageOrder lists the stages in the order in which a request passes through them.
+var stageOrder = []string{
 	"waits in the client", "network from the client", "decode", "hand over",
 	"confirm leadership", "proposal queue", "encode commands", "raft takes it",
 	"leader's log: write and sync", "leader's log: encode", "leader's log: write", "leader's log: fsync", "leader's log: index", "to the senders",
@@ -249,16 +249,16 @@ var order = []string{
 	"follower: " + WaitsForCPU, "follower: " + Throttled, "follower: " + Stopped, "follower: " + Collecting, "follower: " + WaitsForGo,
 }
 
-// place is a stage's in order; what is not there comes last.
-func place(stage string) int {
-	if i := slices.Index(order, stage); i >= 0 {
+// stageRank returns the index of a stage in stageOrder. Unknown stages rank last.
+func stageRank(stage string) int {
+	if i := slices.Index(stageOrder, stage); i >= 0 {
 		return i
 	}
-	return len(order)
+	return len(stageOrder)
 }
 
-// general is a stage's name without a node's, which differs from one story to the next.
-func (st Stage) general(s *Story) string {
+// genericName returns the stage's name without node names, so that the stages of different stories can be aggregated.
+func (st Stage) genericName(s *Story) string {
 	if node, ok := strings.CutPrefix(st.Name, "network to "); ok && node == s.Node {
 		return "network from the client"
 	}
@@ -271,31 +271,31 @@ func (st Stage) general(s *Story) string {
 		return Unseen
 	}
 	if i := strings.LastIndexByte(st.Name, ':'); i >= 0 && st.Node == s.Node {
-		switch still := st.Name[min(i+2, len(st.Name)):]; still {
+		switch reason := st.Name[min(i+2, len(st.Name)):]; reason {
 		case WaitsForCPU, Throttled, Stopped, Collecting, WaitsForGo:
-			return still // whatever the leader did meanwhile
+			return reason // a stall of the leader has one name, whichever stage it interrupted
 		}
 	}
 	return st.Name
 }
 
-func (s *Story) response() int64 { return response(&s.Op) }
+func (s *Story) latency() int64 { return opLatency(&s.Op) }
 
-func response(op *history.Op) int64 { return op.Return - op.Due }
+func opLatency(op *history.Op) int64 { return op.Return - op.Due }
 
-// A Pick selects traced operations. Final reads are selected only by number.
+// A Pick selects traced operations. The final reads after the load can be selected only by operation number.
 type Pick struct {
 	Op      int64  // operation number; negative for any
-	Slowest int    // number of slowest operations; 0 for the median one
+	Slowest int    // how many of the slowest operations to select; 0 selects the median operation
 	Kind    string // kind of operation; "" for all
-	Phase   string // phase or fault ("f1", "disk.delay") in which it was due; "" for all
+	Phase   string // phase or fault ("f1", "disk.delay") in which the operation was due; "" for all
 }
 
 // Select returns the stories that a pick selects, slowest first; without Op and Slowest, the one with the median
 // latency. [Read] must have been called with that pick.
 func (n *Notes) Select(p Pick) []*Story {
-	ops := n.noted(p)
-	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(response(b), response(a)) })
+	ops := n.tracedOps(p)
+	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(opLatency(b), opLatency(a)) })
 	switch {
 	case p.Op >= 0 || len(ops) == 0:
 	case p.Slowest > 0:
@@ -310,10 +310,11 @@ func (n *Notes) Select(p Pick) []*Story {
 	return out
 }
 
-// Fair returns the stories of a random sample, slowest first. [Read] must have had a pick without Op and Slowest.
+// Fair returns the stories of an unbiased random sample, slowest first. [Read] must have been called with a pick that
+// sets neither Op nor Slowest.
 func (n *Notes) Fair() []*Story {
-	ops := n.noted(Pick{Op: -1})
-	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(response(b), response(a)) })
+	ops := n.tracedOps(Pick{Op: -1})
+	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(opLatency(b), opLatency(a)) })
 	out := make([]*Story, len(ops))
 	for i, op := range ops {
 		out[i] = n.Story(op)
@@ -321,26 +322,26 @@ func (n *Notes) Fair() []*Story {
 	return out
 }
 
-// noted returns the operations that a pick may take and a node has noted.
-func (n *Notes) noted(p Pick) (out []*history.Op) {
+// tracedOps returns the sampled operations that match p and that a node recorded.
+func (n *Notes) tracedOps(p Pick) (out []*history.Op) {
 	for i := range n.Ops {
 		op := &n.Ops[i]
-		if n.asked(op, p) && (p.Slowest > 0 || lot(op) <= n.chosen.picked.worst) && n.request(op) != nil {
+		if n.matchesPick(op, p) && (p.Slowest > 0 || sampleRank(op) <= n.selection.picked.maxRank) && n.request(op) != nil {
 			out = append(out, op)
 		}
 	}
 	return out
 }
 
-// asked reports whether a pick may take an operation.
-func (n *Notes) asked(op *history.Op, p Pick) bool {
+// matchesPick reports whether op passes the filters of p.
+func (n *Notes) matchesPick(op *history.Op, p Pick) bool {
 	switch {
 	case p.Op >= 0 && op.ID != p.Op:
 		return false
-	case p.Op < 0 && !summarized(op):
+	case p.Op < 0 && !isSummarized(op):
 		return false
 	case p.Kind != "" && string(op.Kind) != p.Kind:
 		return false
 	}
-	return p.Phase == "" || n.named[p.Phase].has(op.Due)
+	return p.Phase == "" || n.spansByName[p.Phase].contains(op.Due)
 }

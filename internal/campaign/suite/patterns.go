@@ -21,14 +21,14 @@ import (
 func Match(patterns []string) (found []string, err error) {
 	seen := map[string]bool{}
 	for _, p := range patterns {
-		some, err := matches(p)
-		if err == nil && len(some) == 0 {
+		matched, err := matchPattern(p)
+		if err == nil && len(matched) == 0 {
 			err = fmt.Errorf("%s: no scenario matches (brownout list shows the built-in scenarios)", p)
 		}
 		if err != nil {
 			return nil, err
 		}
-		for _, s := range some {
+		for _, s := range matched {
 			if key := filepath.Clean(s); !seen[key] {
 				seen[key] = true
 				found = append(found, s)
@@ -38,11 +38,11 @@ func Match(patterns []string) (found []string, err error) {
 	return found, nil
 }
 
-func matches(pattern string) ([]string, error) {
+func matchPattern(pattern string) ([]string, error) {
 	if _, ok := scenarios.Get(pattern); ok {
 		return []string{pattern}, nil
 	}
-	pattern = strings.Replace(pattern, "…", "...", 1) // as some keyboards have it
+	pattern = strings.Replace(pattern, "…", "...", 1) // Some keyboards replace three dots with an ellipsis.
 	if dir, ok := strings.CutSuffix(pattern, "..."); ok && (dir == "" || strings.HasSuffix(dir, "/")) {
 		return scenarioFiles(path.Clean(dir), true)
 	}
@@ -54,12 +54,13 @@ func matches(pattern string) ([]string, error) {
 	}
 	switch {
 	case !strings.ContainsAny(pattern, "*?["):
-		return []string{pattern}, nil // reading it says what is wrong
-	case strings.ContainsAny(pattern, "./"): // no built-in name has these
+		return []string{pattern}, nil // Treat it as a file name; loading the file reports the error.
+	case strings.ContainsAny(pattern, "./"): // No built-in name contains a dot or a slash.
 		return filepath.Glob(pattern)
 	}
 	all := append(scenarios.List(), scenarios.ListLessons()...)
-	if strings.HasPrefix(pattern, "bug-") { // they violate on purpose: no other pattern means them
+	// The bug scenarios cause violations on purpose, so only a pattern with this prefix selects them.
+	if strings.HasPrefix(pattern, "bug-") {
 		all = scenarios.ListBugs()
 	}
 	var names []string
@@ -75,26 +76,26 @@ func matches(pattern string) ([]string, error) {
 	return names, nil
 }
 
-// scenarioFiles returns the scenario files in a directory, or also those below it. As the go
-// command does, it leaves out directories called testdata and those that begin with . or _; and
-// directories of runs, which have copies of their scenarios.
-func scenarioFiles(dir string, below bool) (files []string, err error) {
+// scenarioFiles returns the scenario files in a directory and, if recursive is set, in its subdirectories. Like the go
+// command, it skips directories that are named testdata or begin with . or _. It also skips run directories, which hold
+// copies of their scenarios.
+func scenarioFiles(dir string, recursive bool) (files []string, err error) {
 	if _, err := os.Stat(dir); err != nil {
 		return nil, fmt.Errorf("look for scenarios: %w", err)
 	}
-	err = fs.WalkDir(os.DirFS(dir), ".", func(at string, d fs.DirEntry, err error) error {
+	err = fs.WalkDir(os.DirFS(dir), ".", func(rel string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return fmt.Errorf("look for scenarios: %w", err)
 		}
-		file := filepath.Join(dir, at)
+		file := filepath.Join(dir, rel)
 		if d.IsDir() {
 			hidden := strings.HasPrefix(d.Name(), ".") || strings.HasPrefix(d.Name(), "_") || d.Name() == "testdata"
-			if at != "." && (!below || hidden || exist(filepath.Join(file, run.PlanFile))) {
+			if rel != "." && (!recursive || hidden || exists(filepath.Join(file, run.PlanFile))) {
 				return fs.SkipDir
 			}
 			return nil
 		}
-		if ext := path.Ext(at); ext != ".yaml" && ext != ".yml" {
+		if ext := path.Ext(rel); ext != ".yaml" && ext != ".yml" {
 			return nil
 		}
 		ok, err := looksLikeScenario(file)
@@ -106,7 +107,7 @@ func scenarioFiles(dir string, below bool) (files []string, err error) {
 	return files, err
 }
 
-func exist(file string) bool {
+func exists(file string) bool {
 	_, err := os.Stat(file)
 	return err == nil
 }
@@ -118,12 +119,12 @@ var (
 	sweepLine    = regexp.MustCompile(`(?m)^vary:`)
 )
 
-// looksLikeScenario tells a scenario from the many other files in YAML, and from a sweep. One with mistakes is
-// still one: whoever reads it says what is wrong.
+// looksLikeScenario reports whether a YAML file is a scenario, as opposed to a sweep or an unrelated file. An invalid
+// scenario still counts, so that loading it reports its errors.
 func looksLikeScenario(file string) (bool, error) {
 	f, err := os.Open(file)
 	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil // a symbolic link to nothing
+		return false, nil // a dangling symbolic link
 	}
 	if err != nil {
 		return false, err
@@ -133,6 +134,6 @@ func looksLikeScenario(file string) (bool, error) {
 		return false, err
 	}
 	text, err := io.ReadAll(io.LimitReader(f, 1<<20))
-	own := versionLine.Match(text) && scenarioLine.Match(text)
-	return (own || extendsLine.Match(text)) && !sweepLine.Match(text), err
+	standalone := versionLine.Match(text) && scenarioLine.Match(text)
+	return (standalone || extendsLine.Match(text)) && !sweepLine.Match(text), err
 }

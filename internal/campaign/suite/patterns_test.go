@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestMatching(t *testing.T) {
+func TestMatch(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const scenario = "version: 1\nname: a\ntimeline: {}\n"
 	for file, text := range map[string]string{
@@ -53,7 +53,7 @@ func TestMatching(t *testing.T) {
 		{"nothing-*", nil, "nothing-*: no scenario matches"},
 		{"nowhere/...", nil, "nowhere: no such file or directory"},
 		{"net-[", nil, "syntax error in pattern"},
-		{"nowhere.yaml", []string{"nowhere.yaml"}, ""}, // reading it says what is wrong
+		{"nowhere.yaml", []string{"nowhere.yaml"}, ""}, // Loading the file reports the error.
 	} {
 		t.Run(tt.patterns, func(t *testing.T) {
 			got, err := Match(strings.Fields(tt.patterns))

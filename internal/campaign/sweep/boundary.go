@@ -11,8 +11,8 @@ import (
 	"brownout/scenarios"
 )
 
-// narrow is the ratio of the lowest unsafe to the highest safe load at which a search ends.
-const narrow = 1.08
+// targetLoadRatio is the ratio of the lowest unsafe load to the highest safe load at which bisection ends.
+const targetLoadRatio = 1.08
 
 // asksForMap reports whether a limit asks for the boundary between recovery and metastable failure.
 func asksForMap(limit string) bool {
@@ -35,7 +35,7 @@ func (d *Design) planMap(limit scenarios.Words) error {
 		return s.Mistake(limit, "a metastable failure would affect the later trials on the same cluster",
 			"remove standing and stairs")
 	}
-	first, _, err := s.Scenario(d.first())
+	first, _, err := s.Scenario(d.firstLevels())
 	if err != nil {
 		return err
 	}
@@ -49,9 +49,9 @@ func (d *Design) planMap(limit scenarios.Words) error {
 	return nil
 }
 
-// unclassified returns why a run's recovery cannot go on a map; "" if it can. A collapsed store often makes the run as
-// a whole inconclusive, which does not put its class in doubt.
-func unclassified(r run.Result) string {
+// whyUnclassified returns why a run's recovery class cannot be used in a stability map, or "" if it can. A collapsed
+// store often makes the run as a whole inconclusive, but its recovery class is still valid.
+func whyUnclassified(r run.Result) string {
 	switch {
 	case r.Interrupted:
 		return "interrupted"
@@ -63,7 +63,7 @@ func unclassified(r run.Result) string {
 		return ""
 	}
 	for _, f := range r.Faults {
-		if why := unverified(f); why != "" {
+		if why := whyUnverified(f); why != "" {
 			return why
 		}
 	}
@@ -89,7 +89,8 @@ type Cell struct {
 	safe, unsafe int
 }
 
-// A Boundary is the highest safe load for one trigger. Safe is 0 if no tested load was safe, Unsafe if none was unsafe.
+// A Boundary is the highest safe load for one trigger. Safe is 0 if no tested load was safe, and Unsafe is 0 if no
+// tested load was unsafe.
 type Boundary struct {
 	Curve  string            `json:"curve,omitempty"`
 	Legend string            `json:"-"` // readable form of Curve
@@ -97,22 +98,24 @@ type Boundary struct {
 	Unsafe float64           `json:"lowest_unsafe_load"`
 	Beyond run.RecoveryClass `json:"class_beyond,omitempty"` // the most frequent class at Unsafe
 	Runs   int               `json:"runs"`
-	Mixed  int               `json:"contradicting_runs"` // trials on the wrong side of the boundary
-	Cells  []Cell            `json:"cells"`              // by load
+	Mixed  int               `json:"contradicting_runs"` // number of trials on the wrong side of the boundary
+	Cells  []Cell            `json:"cells"`              // ordered by load
 
 	split int // index of the first unsafe cell
 }
 
-// A Map is the result of a sweep over load and trigger size. Loads are in the sweep's dose unit.
+// A Map is a stability map: the highest load at which the store recovers, for each trigger of a sweep. Loads are in the
+// unit of the sweep's load factor.
 type Map struct {
-	Safe       float64    `json:"highest_safe_load"` // for every trigger; 0 if there is none
+	Safe       float64    `json:"highest_safe_load"` // highest load that is safe for every trigger; 0 if there is none
 	Boundaries []Boundary `json:"boundaries"`
 }
 
-// boundary splits a curve's loads where the fewest trials are on the wrong side; of equal splits, at the lowest load.
+// boundary splits a curve's loads into safe and unsafe so that the fewest trials are on the wrong side. If several
+// splits are equally good, it chooses the one at the lowest load.
 func (d *Design) boundary(c Curve, trials []Trial) Boundary {
 	b := Boundary{Curve: d.Label(c.Setting), Legend: d.Legend(c.Setting), Cells: []Cell{}}
-	for _, s := range d.inOrder(c) {
+	for _, s := range d.sortedByDose(c) {
 		cell := Cell{Setting: s, Load: d.scale.value(s.Levels[d.Dose]), Classes: map[run.RecoveryClass]int{}}
 		for _, v := range trials {
 			if v.Excluded != "" || !v.equal(s) {
@@ -168,24 +171,25 @@ func (d *Design) stabilityMap(trials []Trial) *Map {
 // searchBoundary returns the next settings of a curve: its listed loads once, then a bisection, and then repeats on
 // both sides of the boundary. A repeat that contradicts the first trial moves the boundary, and the bisection resumes.
 func (d *Design) searchBoundary(c Curve, before []Trial) []Setting {
-	lacking := func(trials int, settings ...Setting) []Setting {
+	needingTrials := func(trials int, settings ...Setting) []Setting {
 		return slices.DeleteFunc(slices.Clone(settings), func(s Setting) bool {
 			t := tallyOf(s, before)
-			return t.fit >= trials || t.unfit > d.Sweep.Retries
+			return t.valid >= trials || t.invalid > d.Sweep.Retries
 		})
 	}
-	if open := lacking(1, c.Doses...); len(open) > 0 {
-		return open
+	if pending := needingTrials(1, c.Doses...); len(pending) > 0 {
+		return pending
 	}
 	b := d.boundary(c, before)
-	if b.Runs >= 3*d.Sweep.Repeats.Most+len(d.Sweep.Factors[d.Dose].Levels)+bisections {
-		return nil // the outcome near the boundary is random over a wide range
+	if b.Runs >= 3*d.Sweep.Repeats.Most+len(d.Sweep.Factors[d.Dose].Levels)+maxBisections {
+		return nil // Give up: the outcome is random over a wide range of loads near the boundary.
 	}
-	if b.Safe > 0 && b.Unsafe > narrow*b.Safe {
-		for _, part := range []float64{1.0 / 2, 1.0 / 3, 2.0 / 3} { // the middle may have no valid trial
-			s, load := d.at(b.Cells[0].Setting, b.Safe*math.Pow(b.Unsafe/b.Safe, part))
-			if open := lacking(1, s); len(open) > 0 && b.Safe < load && load < b.Unsafe {
-				return open
+	if b.Safe > 0 && b.Unsafe > targetLoadRatio*b.Safe {
+		// The midpoint may have no valid trial, so also try the thirds.
+		for _, part := range []float64{1.0 / 2, 1.0 / 3, 2.0 / 3} {
+			s, load := d.withDose(b.Cells[0].Setting, b.Safe*math.Pow(b.Unsafe/b.Safe, part))
+			if pending := needingTrials(1, s); len(pending) > 0 && b.Safe < load && load < b.Unsafe {
+				return pending
 			}
 		}
 	}
@@ -193,11 +197,11 @@ func (d *Design) searchBoundary(c Curve, before []Trial) []Setting {
 	for _, cell := range b.Cells[max(b.split-1, 0):min(b.split+1, len(b.Cells))] {
 		sides = append(sides, cell.Setting)
 	}
-	return lacking(d.Sweep.Repeats.Least, sides...)
+	return needingTrials(d.Sweep.Repeats.Least, sides...)
 }
 
-// bisections narrow a range of 1 to 1000 down to [narrow].
-const bisections = 7
+// maxBisections is the number of bisections that narrow a load ratio of 1000 down to [targetLoadRatio].
+const maxBisections = 7
 
 // MapLines describes a stability map in sentences, the highest safe load last.
 func (d *Design) MapLines(m *Map) (out []string) {
@@ -221,7 +225,7 @@ func (d *Design) MapLines(m *Map) (out []string) {
 		if b.Mixed > 0 {
 			text += fmt.Sprintf(", %d on the other side", b.Mixed)
 		}
-		if !d.Sweep.Search && b.Safe > 0 && b.Unsafe > narrow*b.Safe {
+		if !d.Sweep.Search && b.Safe > 0 && b.Unsafe > targetLoadRatio*b.Safe {
 			text += "; add search: true to narrow the range"
 		}
 		if b.Legend != "" {

@@ -15,22 +15,22 @@ type Point struct {
 	Mid       float64 // geometric mean, or arithmetic mean if the metric may be 0
 	Low, High float64 // 95 % confidence interval, or the range for counts
 
-	values []float64 // of its visits
-	sd     float64   // of their logarithms
+	values []float64 // the metric's value in each valid trial
+	sd     float64   // standard deviation of the logarithms of values
 }
 
 // A Curve is a group of settings that differ only in the dose, the numeric factor on the x axis.
 type Curve struct {
-	Setting // with "" for the dose
+	Setting // the levels that all settings in Doses share; the dose's level is ""
 	Doses   []Setting
 }
 
 const (
-	confidence = 0.95
-	nothing    = 1e-3 // stands for a figure of 0, which has no logarithm
+	confidence       = 0.95
+	minPositiveValue = 1e-3 // replaces smaller metric values, because 0 has no logarithm
 )
 
-// pointOf returns the figure's point at a setting.
+// pointOf summarizes a metric over the valid trials of a setting.
 func pointOf(f Metric, s Setting, trials []Trial) Point {
 	var values []float64
 	for i := range trials {
@@ -41,11 +41,11 @@ func pointOf(f Metric, s Setting, trials []Trial) Point {
 			values = append(values, x)
 		}
 	}
-	return Point{Setting: s}.with(f, values)
+	return Point{Setting: s}.withValues(f, values)
 }
 
-// with returns the point as these values of a figure make it.
-func (p Point) with(f Metric, values []float64) Point {
+// withValues returns a point with p's setting and dose whose statistics are computed from the given values of f.
+func (p Point) withValues(f Metric, values []float64) Point {
 	p = Point{Setting: p.Setting, Dose: p.Dose, values: values}
 	p.N = len(values)
 	if p.N == 0 {
@@ -56,7 +56,7 @@ func (p Point) with(f Metric, values []float64) Point {
 			p.Mid += x / float64(p.N)
 		}
 		p.Low, p.High = slices.Min(values), slices.Max(values)
-		if !f.counts() && p.N > 1 {
+		if !f.countsEvents() && p.N > 1 {
 			half := stats.NewMean(values).HalfWidth(p.N, confidence)
 			p.Low, p.High = p.Mid-half, p.Mid+half
 			if slices.Min(values) >= 0 {
@@ -66,7 +66,7 @@ func (p Point) with(f Metric, values []float64) Point {
 		return p
 	}
 	for i := range values {
-		values[i] = max(values[i], nothing)
+		values[i] = max(values[i], minPositiveValue)
 	}
 	g := stats.NewGeometric(values)
 	p.Mid = g.Mean
@@ -92,7 +92,7 @@ func (d *Design) Points(c Curve, f Metric, trials []Trial) (out []Point) {
 
 // Curves returns the curves of all planned and tested settings.
 func (d *Design) Curves(trials []Trial) []Curve {
-	out := d.curves()
+	out := d.listedCurves()
 	for _, v := range trials {
 		if v.Control {
 			continue
@@ -107,27 +107,27 @@ func (d *Design) Curves(trials []Trial) []Curve {
 	return out
 }
 
-// curves are those of the settings that the file lists.
-func (d *Design) curves() (out []Curve) {
+// listedCurves groups the settings that the sweep file lists into curves.
+func (d *Design) listedCurves() (out []Curve) {
 	for _, s := range d.settings {
-		all := d.curveOf(s)
-		i := slices.IndexFunc(out, func(c Curve) bool { return c.equal(all) })
+		shared := d.curveOf(s)
+		i := slices.IndexFunc(out, func(c Curve) bool { return c.equal(shared) })
 		if i < 0 {
-			out, i = append(out, Curve{Setting: all}), len(out)
+			out, i = append(out, Curve{Setting: shared}), len(out)
 		}
 		out[i].Doses = append(out[i].Doses, s)
 	}
 	return out
 }
 
-// curveOf is what the settings of a curve have in common.
+// curveOf returns the setting that identifies the curve of s: s without its dose.
 func (d *Design) curveOf(s Setting) Setting {
-	s.Levels = d.without(s)
+	s.Levels = d.levelsWithoutDose(s)
 	return s
 }
 
-// without returns a setting's levels without the dose.
-func (d *Design) without(s Setting) []string {
+// levelsWithoutDose returns a copy of a setting's levels in which the dose's level is "".
+func (d *Design) levelsWithoutDose(s Setting) []string {
 	out := slices.Clone(s.Levels)
 	if d.Dose >= 0 {
 		out[d.Dose] = ""

@@ -28,65 +28,68 @@ type Job struct {
 
 	Busy bool // whether to keep trials despite CPU use by other processes
 
-	mapped  bool           // see [Design.Map]
-	queries []metric.Query // see [Design.queries]
-	goals   []Metric       // see [Design.goals]
-	turns   []turn         // of a standing cluster: one for each visit
+	forMap     bool           // whether the run belongs to a stability map; see [Design.Map]
+	queries    []metric.Query // the queries whose values each trial stores
+	goals      []Metric       // the main metric and those of the limits
+	timeSlices []timeSlice    // one for each trial if the trials share a cluster; otherwise nil
 }
 
-// A turn is the time of one visit on a standing cluster.
-type turn struct {
-	start, end int64
-	faults     []string // ids
-	baseline   [2]int64 // that it is compared with; if this is not given, so long before it:
-	before     int64
+// A timeSlice is the period of one trial in a run that holds several trials. Times are in nanoseconds.
+type timeSlice struct {
+	start, end     int64
+	faults         []string // IDs of the trial's faults
+	baseline       [2]int64 // start and end of the reference period; if zero, it is the baselineLength before the trial
+	baselineLength int64
 }
 
-// Bounds of a run on a standing cluster: how many faults a plan has, and how much is lost if it
-// is killed.
+// Limits of one run on a long-running cluster. They bound the number of faults in a plan, and the work that is lost if
+// the run is killed.
 const (
-	maxFaults   = 100
-	longestTurn = 10 * time.Minute
+	maxFaults          = 100
+	maxSharedRunLength = 10 * time.Minute
 )
 
 // Job returns a run of the first trial or, on a long-running cluster, of as many as fit.
 func (d *Design) Job(next []Trial, version string) (Job, error) {
-	j, err := d.plan(next, version)
-	if err == nil && j.Plan.Target.Kind == "kvserver" { // its default disk depends on its settings and on the faults
+	j, err := d.planJob(next, version)
+	// Use the same disk in every run: kvserver's default disk depends on its settings and on the faults.
+	if err == nil && j.Plan.Target.Kind == "kvserver" {
 		j.Plan.Target.Disk = cmp.Or(j.Plan.Target.Disk, plan.DiskSlowFS)
 	}
 	j.queries = d.queries()
-	j.mapped = d.Map
+	j.forMap = d.Map
 	j.goals = d.goals()
 	return j, err
 }
 
-func (d *Design) plan(next []Trial, version string) (Job, error) {
+func (d *Design) planJob(next []Trial, version string) (Job, error) {
 	if d.Sweep.Stairs > 0 {
-		return d.stairs(next, version)
+		return d.stairsJob(next, version)
 	}
 	if d.Sweep.Standing {
-		return d.standing(next, version)
+		return d.standingJob(next, version)
 	}
 	v := next[0]
-	sc, source, err := d.Sweep.Scenario(d.whole(v.Setting))
+	sc, source, err := d.Sweep.Scenario(d.completeLevels(v.Setting))
 	if err != nil {
 		return Job{}, err
 	}
 	j := Job{Name: v.name(), Source: source, Trials: next[:1]}
-	from := sc.Seed + uint64(v.Block) // alike for all of a block, unless the seed varies
-	j.Plan, err = scenarios.Resolve(sc, from, version)
+	runSeed := sc.Seed + uint64(v.Block) // All runs of a block share a seed, unless the seed is a factor.
+	j.Plan, err = scenarios.Resolve(sc, runSeed, version)
 	if err != nil || !v.Control {
 		return j, err
 	}
-	hurts := j.Plan.HurtsDisks()
-	if j.Plan, err = withoutFaults(sc, from, version); err == nil && hurts {
-		j.Plan.Target.Disk = cmp.Or(j.Plan.Target.Disk, plan.DiskSlowFS) // as those that it is compared with
+	hasDiskFaults := j.Plan.HurtsDisks()
+	if j.Plan, err = withoutFaults(sc, runSeed, version); err == nil && hasDiskFaults {
+		// A control uses the same disk as the runs that it is compared with.
+		j.Plan.Target.Disk = cmp.Or(j.Plan.Target.Disk, plan.DiskSlowFS)
 	}
 	return j, err
 }
 
-// name tells the runs of a sweep apart, in the order in which they were made or nearly so.
+// name returns a name that identifies the trial within its sweep. Names sort by block, so roughly in the order of
+// execution.
 func (v Trial) name() string {
 	word := strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' {
@@ -130,17 +133,18 @@ func withoutFaults(sc *scenarios.Scenario, seed uint64, version string) (*plan.P
 	return p, nil
 }
 
-// checkStanding says what cannot vary on a cluster that stands.
+// checkStanding returns an error if the rest field is invalid, or if the sweep asks for a long-running cluster
+// (standing: true) and its trials cannot share one.
 func (d *Design) checkStanding() error {
-	if r := d.Sweep.Rest; r != 0 && (!d.Sweep.Standing || r < leastRest) {
+	if r := d.Sweep.Rest; r != 0 && (!d.Sweep.Standing || r < minRest) {
 		return d.Sweep.TooMuch(fmt.Sprintf("rest: %s needs standing: true and must be at least %s",
-			quantity.Duration(r), quantity.Duration(leastRest)), "for example, rest: 2s")
+			quantity.Duration(r), quantity.Duration(minRest)), "for example, rest: 2s")
 	}
 	if !d.Sweep.Standing {
 		return nil
 	}
-	for i, in := range d.inFault {
-		if !in {
+	for i, isFaultField := range d.isFaultField {
+		if !isFaultField {
 			return d.Sweep.TooMuch("standing: "+d.Sweep.Factors[i].Path+" cannot change on a running cluster",
 				"vary only fields of faults, or remove standing: true")
 		}
@@ -170,64 +174,66 @@ func (d *Design) checkStanding() error {
 	return nil
 }
 
-// leastRest is the shortest time between two visits: half of it is what a visit is compared with.
-const leastRest = time.Second
+// minRest is the shortest fault-free time between two trials. Its second half is the next trial's baseline.
+const minRest = time.Second
 
-// rest returns how long a cluster stands without faults after a visit with such kinds, and the part of it, up to
-// the next visit, that this one is compared with.
-func (d *Design) rest(kinds []string) (whole, baseline time.Duration) {
+// restAfter returns how long a cluster runs without faults after a trial with the given fault kinds. baseline is the
+// length of the final part of that time, which the next trial is compared with.
+func (d *Design) restAfter(kinds []string) (total, baseline time.Duration) {
 	if r := d.Sweep.Rest; r > 0 {
 		return r, min(r/2, turns.Stretch)
 	}
 	return turns.Next(0, kinds...), turns.Stretch
 }
 
-// standing lays visits out in turn: before each a calm time, which it is compared with.
-func (d *Design) standing(next []Trial, version string) (Job, error) {
+// standingJob returns a job that runs trials in sequence on one long-running cluster. Each trial is preceded by a
+// fault-free period, which is its baseline.
+func (d *Design) standingJob(next []Trial, version string) (Job, error) {
 	var j Job
-	var all scenarios.Scenario
+	var combined scenarios.Scenario
 	at := time.Duration(0)
-	_, baseline := d.rest(nil)
+	_, baseline := d.restAfter(nil)
 	for _, v := range next {
-		sc, source, err := d.Sweep.Scenario(d.whole(v.Setting))
+		sc, source, err := d.Sweep.Scenario(d.completeLevels(v.Setting))
 		if err != nil {
 			return j, err
 		}
 		faults, length := sc.Timeline.Faults, sc.Timeline.Faulty()
 		if j.Trials == nil {
-			all = *sc
-			all.Timeline.Faults = nil
-			all.Expect = nil
-			all.Timeline.Baseline = max(all.Timeline.Baseline, turns.Calm)
-			// it has others, too
+			combined = *sc
+			combined.Timeline.Faults = nil
+			combined.Expect = nil
+			combined.Timeline.Baseline = max(combined.Timeline.Baseline, turns.Calm)
+			// The run is named after its first trial, and marked as holding several.
 			j.Name = strings.Replace(v.name(), "-", "-standing-from-", 1)
 			j.Source = source
-		} else if len(all.Timeline.Faults)+len(faults) > maxFaults || at+length > longestTurn {
+		} else if len(combined.Timeline.Faults)+len(faults) > maxFaults || at+length > maxSharedRunLength {
 			break
 		}
-		t := turn{start: int64(at), end: int64(at + length), before: int64(baseline)}
+		t := timeSlice{start: int64(at), end: int64(at + length), baselineLength: int64(baseline)}
 		var kinds []string
 		if !v.Control {
 			for _, f := range faults {
 				f.At += at
-				all.Timeline.Faults = append(all.Timeline.Faults, f)
+				combined.Timeline.Faults = append(combined.Timeline.Faults, f)
 				kinds = append(kinds, f.Kind)
-				t.faults = append(t.faults, fmt.Sprintf("f%d", len(all.Timeline.Faults)))
+				t.faults = append(t.faults, fmt.Sprintf("f%d", len(combined.Timeline.Faults)))
 			}
 		}
 		j.Trials = append(j.Trials, v)
-		j.turns = append(j.turns, t)
-		rest, _ := d.rest(kinds)
+		j.timeSlices = append(j.timeSlices, t)
+		rest, _ := d.restAfter(kinds)
 		at += length + rest
 	}
-	zero := int64(all.Timeline.Warmup + all.Timeline.Baseline)
-	for i := range j.turns {
-		j.turns[i].start += zero
-		j.turns[i].end += zero
+	faultsStart := int64(combined.Timeline.Warmup + combined.Timeline.Baseline)
+	for i := range j.timeSlices {
+		j.timeSlices[i].start += faultsStart
+		j.timeSlices[i].end += faultsStart
 	}
-	all.Timeline.Recovery = max(all.Timeline.Recovery, time.Duration(j.turns[len(j.turns)-1].end-zero)-all.Timeline.Faulty()) // a control may be the last
+	// If the last trial is a control, extend the run to cover it.
+	combined.Timeline.Recovery = max(combined.Timeline.Recovery, time.Duration(j.timeSlices[len(j.timeSlices)-1].end-faultsStart)-combined.Timeline.Faulty())
 	var err error
-	j.Plan, err = scenarios.Resolve(&all, d.Sweep.Seed+uint64(next[0].Block), version)
+	j.Plan, err = scenarios.Resolve(&combined, d.Sweep.Seed+uint64(next[0].Block), version)
 	return j, err
 }
 
@@ -239,7 +245,7 @@ func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Durat
 		v.Run = j.Name
 		v.Verdict = res.Verdict
 		v.Took = int64(took) / int64(len(out))
-		v.Offered = offered(j.Plan.Load)
+		v.Offered = offeredRates(j.Plan.Load)
 		if unjudged != nil {
 			v.Verdict = run.Inconclusive
 			v.Excluded = unjudged.Error()
@@ -260,32 +266,32 @@ func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Durat
 	if err != nil {
 		return nil, err
 	}
-	if j.turns == nil {
+	if j.timeSlices == nil {
 		out[0].Phases = res.Phases
 		out[0].LeaderChanges = res.LeaderChanges
 		out[0].measure(rec.Source, j.queries)
-		invalid := unfit
-		if j.mapped {
-			invalid = unclassified
+		invalid := whyInvalid
+		if j.forMap {
+			invalid = whyUnclassified
 		}
 		out[0].Excluded = cmp.Or(invalid(res), j.hostBusy(&out[0], others))
 		if res.Recovery != nil {
 			out[0].Recovery = res.Recovery.Class
 		}
 	} else {
-		j.measureTurns(rec, res, others, out)
+		j.measureSlices(rec, res, others, out)
 	}
 	for i, v := range out {
-		out[i].Excluded = cmp.Or(v.Excluded, fewClients(v, j.goals))
+		out[i].Excluded = cmp.Or(v.Excluded, whyTooFewClients(v, j.goals))
 	}
 	return out, rec.Close()
 }
 
-// unfit says why the numbers of a run cannot be used; empty if they can. A store that fails an
-// expectation or breaks a promise has numbers as good as any.
-func unfit(r run.Result) string {
+// whyInvalid returns why a run's measurements cannot be used, or "" if they can. A failed expectation or a violated
+// guarantee does not invalidate them.
+func whyInvalid(r run.Result) string {
 	switch {
-	case r.Verdict == run.Inconclusive && !onlyRead(r):
+	case r.Verdict == run.Inconclusive && !inconclusiveBecauseReadOnly(r):
 		return r.Why
 	case r.Load.Verdict == "starved":
 		return r.Load.Why
@@ -293,34 +299,35 @@ func unfit(r run.Result) string {
 		return "interrupted"
 	}
 	for _, f := range r.Faults {
-		if why := unverified(f); why != "" && onlyRead(r) { // the verdict has the first of its reasons alone
+		// The verdict gives only its first reason, which may hide an unverified fault.
+		if why := whyUnverified(f); why != "" && inconclusiveBecauseReadOnly(r) {
 			return why
 		}
 	}
 	return ""
 }
 
-// onlyRead reports whether a run is inconclusive since its clients read and never wrote. That shows nothing of
-// consistency, but their times are as good as any.
-func onlyRead(r run.Result) bool {
+// inconclusiveBecauseReadOnly reports whether a run is inconclusive because its clients read and never wrote. Such a
+// run shows nothing about consistency, but its latencies are valid.
+func inconclusiveBecauseReadOnly(r run.Result) bool {
 	return r.Reason == run.NothingSeen && slices.ContainsFunc(r.Phases, func(p run.Phase) bool {
 		return p.Ops["get"].OK > 0 && p.Ops["get"].Response.N == p.Ops["all"].Response.N
 	})
 }
 
-// unverified says why a fault's time is no measurement; empty if it bit.
-func unverified(f run.Fault) string {
+// whyUnverified returns why a fault is not known to have taken effect, or "" if it was verified.
+func whyUnverified(f run.Fault) string {
 	if f.Bit == run.BitYes {
 		return ""
 	}
 	return fmt.Sprintf("%s was not verified: %s (verified: %s)", f.Kind, f.Why, f.Bit)
 }
 
-// maxForeign is the share of the host's CPU time that others may take while a figure is measured.
-const maxForeign = 0.3
+// maxForeignCPU is the largest fraction of the host's CPU time that other processes may use during a valid trial.
+const maxForeignCPU = 0.3
 
-// hostBusy notes how much of the host others had in the times that figures are of, and says
-// so if it was too much.
+// hostBusy sets v.Foreign to the highest CPU share of other processes in the baseline and fault phases. It returns a
+// reason to exclude the trial if that share is too high and j.Busy is false, and otherwise "".
 func (j Job) hostBusy(v *Trial, others turns.Others) string {
 	when := ""
 	for _, p := range v.Phases {
@@ -329,53 +336,55 @@ func (j Job) hostBusy(v *Trial, others turns.Others) string {
 			when = p.Name
 		}
 	}
-	if v.Foreign <= maxForeign || j.Busy {
+	if v.Foreign <= maxForeignCPU || j.Busy {
 		return ""
 	}
 	return fmt.Sprintf("other processes used %.0f %% of the host's CPU time in the %s phase (limit %.0f %%)",
-		100*v.Foreign, when, 100*maxForeign)
+		100*v.Foreign, when, 100*maxForeignCPU)
 }
 
-// Reasons for which a run on a standing cluster is inconclusive though most of its visits are not.
-var single = []run.Reason{run.HostBusy, run.FaultNotSeen, run.FaultUnmeasured, run.FaultNotMet, run.FaultNotHealed, run.FaultNotFired, run.Unsteady, run.LoadNotSent}
+// perTrialReasons are the reasons for an inconclusive run on a shared cluster that do not invalidate all of its trials.
+var perTrialReasons = []run.Reason{run.HostBusy, run.FaultNotSeen, run.FaultUnmeasured, run.FaultNotMet, run.FaultNotHealed, run.FaultNotFired, run.Unsteady, run.LoadNotSent}
 
-// restless is how many times slower than usual the calm before a visit may be.
-const restless = 1.5
+// maxBaselineRatio is the largest ratio of a valid trial's baseline latency to the median baseline latency of its run.
+const maxBaselineRatio = 1.5
 
-func (j Job) measureTurns(rec *judge.Recording, res run.Result, others turns.Others, trials []Trial) {
+// measureSlices fills in the phases, values and exclusion reasons of trials that share one run.
+func (j Job) measureSlices(rec *judge.Recording, res run.Result, others turns.Others, trials []Trial) {
 	ops := rec.Scheduled()
 	deadline := judge.NewDeadline(ops, j.Plan)
 	var baseline []float64
 	for i := range trials {
 		v := &trials[i]
-		start, end, why := j.turns[i].activeSpan(res)
-		before := j.turns[i].baseline
+		start, end, why := j.timeSlices[i].activeSpan(res)
+		before := j.timeSlices[i].baseline
 		if before[1] == 0 {
-			before = [2]int64{start - j.turns[i].before, start}
+			before = [2]int64{start - j.timeSlices[i].baselineLength, start}
 		}
 		for _, p := range []run.Phase{{Name: "baseline", Start: before[0], End: before[1]}, {Name: "fault", Start: start, End: end}} {
 			p.Ops, _ = judge.Numbers(ops, deadline, 1, p.Start, p.End)
 			v.Phases = append(v.Phases, p)
 		}
-		if res.Verdict == run.Inconclusive && !slices.Contains(single, res.Reason) && !onlyRead(res) {
+		if res.Verdict == run.Inconclusive && !slices.Contains(perTrialReasons, res.Reason) && !inconclusiveBecauseReadOnly(res) {
 			why = res.Why
 		}
 		v.Excluded = cmp.Or(why, j.hostBusy(v, others))
 		baseline = append(baseline, float64(v.Phases[0].Ops["all"].Response.P50))
 		v.LeaderChanges = rec.LeaderChanges("", []metric.Span{{Start: start, End: end}})
-		v.measure(j.turns[i].own(rec.Source), j.queries)
+		v.measure(j.timeSlices[i].withOwnFaults(rec.Source), j.queries)
 	}
-	usual := stats.Median(baseline)
+	median := stats.Median(baseline)
 	for i := range trials {
-		if trials[i].Excluded == "" && baseline[i] > restless*usual {
+		if trials[i].Excluded == "" && baseline[i] > maxBaselineRatio*median {
 			trials[i].Excluded = fmt.Sprintf("unstable baseline: its latency was %.1f times that of the other trials",
-				baseline[i]/usual)
+				baseline[i]/median)
 		}
 	}
 }
 
-// activeSpan returns when a turn's faults were in force, and why it is no measurement if it is none.
-func (t turn) activeSpan(res run.Result) (start, end int64, why string) {
+// activeSpan returns the period in which the time slice's faults were active. why is the reason to exclude the trial,
+// or "" if all of its faults were active and verified.
+func (t timeSlice) activeSpan(res run.Result) (start, end int64, why string) {
 	start, end = t.start, t.end
 	for i, id := range t.faults {
 		k := slices.IndexFunc(res.Faults, func(f run.Fault) bool { return f.ID == id })
@@ -383,7 +392,7 @@ func (t turn) activeSpan(res run.Result) (start, end int64, why string) {
 			return start, end, "a fault was never active: " + id
 		}
 		f := res.Faults[k]
-		why = cmp.Or(unverified(f), why)
+		why = cmp.Or(whyUnverified(f), why)
 		if i == 0 {
 			start, end = f.Start, f.End
 		}

@@ -8,21 +8,21 @@ import (
 	"brownout/internal/quantity"
 )
 
-// A scale reads and writes the values of a factor that are numbers of one kind.
+// A scale parses and formats the levels of a numeric factor, which all have the same unit.
 type scale struct {
 	Unit  string // ns, bytes, bits_per_s, bytes_per_s, per_s, percent; "" for a count
 	parse func(string) (float64, error)
 	print func(float64) string
 }
 
-// scales are the kinds of numbers that a scenario has.
+// scales has a scale for each kind of number that a scenario can contain.
 var scales = []scale{
 	{"", parseNumber, func(v float64) string { return strconv.FormatInt(int64(math.Round(v)), 10) }},
-	number("ns", quantity.ParseDuration, quantity.Duration),
-	number("bytes", quantity.ParseSize, quantity.Size),
-	number("bits_per_s", quantity.ParseBitRate, quantity.BitRate),
-	number("bytes_per_s", quantity.ParseByteRate, quantity.ByteRate),
-	number("percent", quantity.ParsePercent, quantity.Percent),
+	newScale("ns", quantity.ParseDuration, quantity.Duration),
+	newScale("bytes", quantity.ParseSize, quantity.Size),
+	newScale("bits_per_s", quantity.ParseBitRate, quantity.BitRate),
+	newScale("bytes_per_s", quantity.ParseByteRate, quantity.ByteRate),
+	newScale("percent", quantity.ParsePercent, quantity.Percent),
 	{"per_s", func(s string) (float64, error) { r, err := quantity.ParseRate(s); return r.PerS, err }, quantity.PerSecond},
 	{"percent_of_max", func(s string) (float64, error) { r, err := quantity.ParseRate(s); return r.OfMax, err }, func(v float64) string { return quantity.Rate{OfMax: v}.String() }},
 	{"factor", quantity.ParseFactor, func(v float64) string { return quantity.Digits(v) + "x" }},
@@ -36,11 +36,11 @@ func parseNumber(s string) (float64, error) {
 	return strconv.ParseFloat(s, 64)
 }
 
-func number[T ~int64 | ~float64](unit string, parse func(string) (T, error), print func(T) string) scale {
+func newScale[T ~int64 | ~float64](unit string, parse func(string) (T, error), print func(T) string) scale {
 	return scale{unit, func(s string) (float64, error) { v, err := parse(s); return float64(v), err }, func(v float64) string { return print(T(v)) }}
 }
 
-// scaleOf returns how to read values; false if they are not all positive numbers of one kind.
+// scaleOf returns the first scale that parses all levels as positive numbers, and false if there is none.
 func scaleOf(levels []string) (scale, bool) {
 	for _, sc := range scales {
 		fits := true
@@ -56,7 +56,7 @@ func scaleOf(levels []string) (scale, bool) {
 	return scale{}, false
 }
 
-// cached remembers the results of parse: a search reads the same levels again for every block.
+// cached returns parse with a cache of its results, because a search parses the same levels again for every block.
 func cached(parse func(string) (float64, error)) func(string) (float64, error) {
 	var known sync.Map
 	return func(level string) (float64, error) {
@@ -71,7 +71,7 @@ func cached(parse func(string) (float64, error)) func(string) (float64, error) {
 	}
 }
 
-// round writes a value with three digits.
+// round formats v as a level, rounded to three significant digits.
 func (s scale) round(v float64) string {
 	short, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64)
 	return s.print(short)

@@ -9,8 +9,8 @@ import (
 	"brownout/internal/run"
 )
 
-// queries returns what each trial stores: the plotted metrics and their references. The baseline is always among them,
-// for merge --relative.
+// queries returns the queries whose values each trial stores: the plotted metrics and their references. Their baseline
+// values are always included, for merge --relative.
 func (d *Design) queries() (all []metric.Query) {
 	add := func(q metric.Query) {
 		if !slices.Contains(all, q) {
@@ -24,25 +24,25 @@ func (d *Design) queries() (all []metric.Query) {
 			add(f.In(cmp.Or(f.Reference(), "baseline")))
 		}
 	}
-	add(d.Metric.errors())
+	add(d.Metric.errorsQuery())
 	return all
 }
 
-// errors returns the query of the errors among the metric's operations.
-func (f Metric) errors() metric.Query {
-	q := metric.Of(metric.Errors, f.kind(), f.Period)
+// errorsQuery returns the query that counts the errors among the metric's operations.
+func (f Metric) errorsQuery() metric.Query {
+	q := metric.Of(metric.Errors, f.opKind(), f.Period)
 	q.Shard = f.Shard
 	return q
 }
 
-// measure sets the trial's values. src has only the trial's own faults.
+// measure sets v.Values. src must contain only the trial's own faults.
 func (v *Trial) measure(src metric.Source, queries []metric.Query) {
 	src.Phases = v.Phases
 	v.Values = map[string]metric.Measurement{}
 	for _, written := range queries {
-		q := v.resolve(written)
+		q := v.resolvePeriod(written)
 		m := q.Measure(src, metric.Policy{})
-		if spans, _ := q.Spans(src); m.Reason == run.TooLittle && spans != nil && hung(src, spans) {
+		if spans, _ := q.Spans(src); m.Reason == run.TooLittle && spans != nil && allClientsHung(src, spans) {
 			if q.IsLatency() {
 				m = metric.Measurement{Value: float64(metric.Total(spans))}
 			} else if q.IsOutcome() {
@@ -53,15 +53,16 @@ func (v *Trial) measure(src metric.Source, queries []metric.Query) {
 	}
 }
 
-// resolve returns a query with the period that it means in this trial.
-func (v *Trial) resolve(q metric.Query) metric.Query {
+// resolvePeriod returns q with its period replaced by the one that applies to this trial's phases.
+func (v *Trial) resolvePeriod(q metric.Query) metric.Query {
 	_, faulty := v.phase("fault")
 	_, recovers := v.phase("recovery")
 	switch {
 	case v.Control && q.Period.Place == metric.DuringFault:
 		return q.In("fault")
 	case q.Period.Name != "" || q.FromHeal():
-	case q.Name == metric.LeaderChanges && recovers: // an election may end after the heal
+	case q.Name == metric.LeaderChanges && recovers:
+		// Count over the whole run, because an election may end after the fault has healed.
 		return q.In("run")
 	case !faulty:
 		return q.In("baseline")
@@ -69,14 +70,14 @@ func (v *Trial) resolve(q metric.Query) metric.Query {
 	return q
 }
 
-// hung reports whether every client of a closed loop waited through all of spans.
-func hung(src metric.Source, spans []metric.Span) bool {
+// allClientsHung reports whether every client of a closed-loop load waited for the whole of spans.
+func allClientsHung(src metric.Source, spans []metric.Span) bool {
 	all := metric.Ops{Kind: metric.All}
 	return !src.Load.Scheduled && src.Count(all, spans).All() == 0 && src.Completed(all, spans) == 0
 }
 
-// own returns src with only the turn's faults, under the ids that the sweep's file gives them.
-func (t turn) own(src metric.Source) metric.Source {
+// withOwnFaults returns src with only the time slice's faults, renumbered to the IDs that they have in the sweep file.
+func (t timeSlice) withOwnFaults(src metric.Source) metric.Source {
 	all := src.Faults
 	src.Faults = nil
 	for _, f := range all {
@@ -88,16 +89,16 @@ func (t turn) own(src metric.Source) metric.Source {
 	return src
 }
 
-// notes reports the valid trials in which a goal has no value, or only bounds.
+// notes returns notes on the valid trials in which the main metric or a limit's metric has no value, or only bounds.
 func (d *Design) notes(trials []Trial) (notes []string) {
 	trials = slices.DeleteFunc(slices.Clone(trials), func(v Trial) bool {
 		return v.Excluded != "" || v.Control || v.Values == nil
 	})
-	add := func(subject string, doubt func(Trial) string) {
+	add := func(subject string, reason func(Trial) string) {
 		n := 0
 		first := ""
 		for _, v := range trials {
-			if why := doubt(v); why != "" {
+			if why := reason(v); why != "" {
 				first = cmp.Or(first, why)
 				n++
 			}

@@ -8,9 +8,9 @@ import (
 // Others is a time series of the share of host CPU time that processes outside the testbed used.
 type Others []run.HostPart
 
-// leastMore is how much more than usual of all CPU time other programs have to take for what
-// was measured meanwhile to be theirs as well.
-const leastMore = 0.08
+// busyMargin is the share of host CPU time by which other processes must exceed their median share before they are
+// assumed to have affected a measurement.
+const busyMargin = 0.08
 
 // ReadOthers reads the series from a run's events.
 func ReadOthers(events []run.Event) (out Others, err error) {
@@ -33,7 +33,7 @@ func (o Others) Busy(start, end int64) bool {
 	for _, p := range o {
 		all = append(all, p.ForeignCPU)
 	}
-	return o.Share(start, end) > stats.Median(all)+leastMore
+	return o.Share(start, end) > stats.Median(all)+busyMargin
 }
 
 // Share returns the share of CPU time that other processes used in an interval, from 0 to 1.

@@ -29,38 +29,42 @@ type Ranking struct {
 	Baseline float64 `json:"baseline"` // the metric in the baseline slices: ns, or operations per second
 	Leader   string  `json:"leader,omitempty"`
 
-	Resources []Resource `json:"resources"`        // the largest share first, unknown shares last
-	Groups    []Resource `json:"groups,omitempty"` // sets of resources that add nothing to their largest member
+	Resources []Resource `json:"resources"` // the largest share first, unknown shares last
+	// groups of resources whose share does not clearly exceed that of one member
+	Groups []Resource `json:"groups,omitempty"`
 
 	LeaderChanges int      `json:"leader_changes"`
 	Notes         []string `json:"notes,omitempty"`
-	Violation     string   `json:"violation,omitempty"` // of consistency or durability, during the experiment
-	ExitCode      int      `json:"exit_code"`
-	Dir           string   `json:"dir,omitempty"`
+	// description of a consistency or durability violation during the experiment, if any
+	Violation string `json:"violation,omitempty"`
+	ExitCode  int    `json:"exit_code"`
+	Dir       string `json:"dir,omitempty"`
 }
 
 // A Resource is one line of a [Ranking].
 type Resource struct {
-	Culprit  string    `json:"culprit"`
-	Node     string    `json:"node"`
-	Role     string    `json:"role,omitempty"`
-	Name     string    `json:"name"`
-	Share    *float64  `json:"share"`                   // of the metric, from 0 to 1; nil if it is unknown
-	Interval *Interval `json:"interval"`                // 95 % confidence
+	Culprit string `json:"culprit"`
+	Node    string `json:"node"`
+	Role    string `json:"role,omitempty"`
+	Name    string `json:"name"`
+	// fraction of the metric that the resource accounts for, from 0 to 1; nil if unknown
+	Share    *float64  `json:"share"`
+	Interval *Interval `json:"interval"`                // 95 % confidence interval of Share
 	Removed  *float64  `json:"removed_share,omitempty"` // the part of Share that was measured by removing a cost
-	Cost     *int64    `json:"cost_ns,omitempty"`       // in the baseline
-	Trials   int       `json:"trials"`
-	Why      string    `json:"why,omitempty"` // the share is unknown
-	Evidence []string  `json:"evidence,omitempty"`
-	Forecast string    `json:"forecast,omitempty"`
-	Remedy   string    `json:"remedy,omitempty"`
-	Command  string    `json:"command,omitempty"`
+	// the resource's cost in the baseline slices, such as its fsync latency
+	Cost     *int64   `json:"cost_ns,omitempty"`
+	Trials   int      `json:"trials"`
+	Why      string   `json:"why,omitempty"` // reason why the share is unknown
+	Evidence []string `json:"evidence,omitempty"`
+	Forecast string   `json:"forecast,omitempty"`
+	Remedy   string   `json:"remedy,omitempty"`
+	Command  string   `json:"command,omitempty"`
 
-	subject plan.Subject
-	trials  trials
-	bound   bound
-	rank    float64 // Share before it was limited to 0..1
-	limit   bool    // a removed limit or fault, not a delay, is most of the share
+	subject   plan.Subject
+	trials    trialSet
+	bound     shareBound
+	rank      float64 // Share before it was limited to 0..1
+	fromLimit bool    // whether most of the share comes from removing a limit or a fault, not a delay
 }
 
 // An Interval is a confidence interval.
@@ -70,9 +74,9 @@ type Interval struct {
 }
 
 const (
-	groupGain = 0.1  // by which a group's share must exceed that of its largest member to be ranked
-	stolen    = 0.1  // share of the CPU time that the hypervisor withheld that gets a note
-	noisy     = 0.25 // relative standard deviation of the baseline slices that gets a note
+	minGroupGain       = 0.1  // A group is ranked only if its share exceeds that of its largest member by this much.
+	stealNoteThreshold = 0.1  // The ranking gets a note if the hypervisor withheld more than this fraction of the CPU time.
+	noiseNoteThreshold = 0.25 // The ranking gets a note if the relative standard deviation of the baseline slices is above this.
 )
 
 // Analyze ranks the resources of the experiment in a run directory. metricText may be empty for the plan's metric.
@@ -88,7 +92,7 @@ func Analyze(fsys fs.FS, metricText string) (*Ranking, error) {
 	if slices.ContainsFunc(w.Order, func(i int) bool { return i < 0 || i >= len(w.Resources) }) {
 		return nil, fmt.Errorf("%s: whatif.order names a resource that does not exist", run.PlanFile)
 	}
-	m, during, err := goalFor(cmp.Or(metricText, w.Metric), &r.plan)
+	m, during, err := parseRankingMetric(cmp.Or(metricText, w.Metric), &r.plan)
 	if err != nil {
 		return nil, err
 	}
@@ -114,8 +118,8 @@ func Analyze(fsys fs.FS, metricText string) (*Ranking, error) {
 			return nil, err
 		}
 	}
-	res, _ := run.ReadResult(fsys) // a run that was killed has none
-	if r.steal > stolen {
+	res, _ := run.ReadResult(fsys) // A run that was killed has no result.
+	if r.steal > stealNoteThreshold {
 		out.Notes = append(out.Notes, fmt.Sprintf("the hypervisor withheld %.0f %% of the CPU time, which inflates "+
 			"every latency; repeat the experiment on a quieter host", 100*r.steal))
 	}
@@ -133,7 +137,7 @@ func Analyze(fsys fs.FS, metricText string) (*Ranking, error) {
 	return out, nil
 }
 
-func (r *record) rank(m goal) *Ranking {
+func (r *record) rank(m rankingMetric) *Ranking {
 	w := r.plan.WhatIf
 	out := &Ranking{
 		Schema: Schema, Scenario: r.plan.Scenario, Seed: r.plan.Seed, Notes: slices.Clone(w.Notes),
@@ -156,31 +160,31 @@ func (r *record) rank(m goal) *Ranking {
 	if m.Name == throughput && out.Baseline > 0 {
 		out.Baseline = 1e9 / out.Baseline
 	}
-	noise := scatter(baselines)
-	if noise > noisy {
+	noise := relativeNoise(baselines)
+	if noise > noiseNoteThreshold {
 		out.Notes = append(out.Notes, fmt.Sprintf("the baseline slices vary by %.0f %%; a quieter host, a higher rate "+
 			"or a longer --slice narrows the intervals", 100*noise))
 	}
 	if changes > 0 {
 		out.Notes = append(out.Notes, fmt.Sprintf("leader changes: %d; only the longest term counts, from %s to %s",
-			changes, nanos(float64(from)), nanos(float64(to))))
+			changes, formatNanos(float64(from)), formatNanos(float64(to))))
 	}
 	var all []Resource
-	for i, of := range w.Resources {
-		one := Resource{Culprit: of.Culprit, Node: of.Node, Name: of.Name, subject: of}
+	for i, subject := range w.Resources {
+		resource := Resource{Culprit: subject.Culprit, Node: subject.Node, Name: subject.Name, subject: subject}
 		t, err := r.trialsOf(i, m, from, to)
-		if err == nil && of.Culprit == run.CulpritThrottling && len(t.changed()) == 0 {
-			continue // the quota is on other nodes
+		if err == nil && subject.Culprit == run.CulpritThrottling && len(t.removedCosts()) == 0 {
+			continue // The CPU quota applies to other nodes.
 		}
 		if err == nil {
-			err = r.estimate(&one, of, t, noise)
-			r.boundByCPUTime(&one, t, m, stats.Median(baselines))
+			err = r.estimate(&resource, subject, t, noise)
+			r.boundByCPUTime(&resource, t, m, stats.Median(baselines))
 		}
 		if err != nil {
-			one.Why = err.Error()
+			resource.Why = err.Error()
 		}
-		one.trials = t
-		all = append(all, one)
+		resource.trials = t
+		all = append(all, resource)
 	}
 	boundByRemovals(all)
 	for i := range all {
@@ -189,13 +193,13 @@ func (r *record) rank(m goal) *Ranking {
 		all[i].Role = r.roleOf(all[i].Node, out.Leader)
 	}
 	slices.SortStableFunc(all, func(a, b Resource) int {
-		return cmp.Or(cmp.Compare(known(b), known(a)), cmp.Compare(b.rank, a.rank))
+		return cmp.Or(cmp.Compare(knownOrder(b), knownOrder(a)), cmp.Compare(b.rank, a.rank))
 	})
-	for _, one := range all {
-		if slices.ContainsFunc(all, one.explainedBy) {
-			out.Groups = append(out.Groups, one)
+	for _, resource := range all {
+		if slices.ContainsFunc(all, resource.explainedBy) {
+			out.Groups = append(out.Groups, resource)
 		} else {
-			out.Resources = append(out.Resources, one)
+			out.Resources = append(out.Resources, resource)
 		}
 	}
 	if len(out.Resources) == 0 || !out.Resources[0].significant() {
@@ -204,13 +208,15 @@ func (r *record) rank(m goal) *Ranking {
 	return out
 }
 
-// scatter returns the relative standard deviation of consecutive values. It ignores drift and single outliers.
-func scatter(values []float64) float64 {
+// relativeNoise estimates the relative standard deviation of a series from the differences between consecutive values,
+// so that drift and single outliers do not affect it.
+func relativeNoise(values []float64) float64 {
 	var steps []float64
 	for i := 1; i < len(values); i++ {
 		steps = append(steps, math.Abs(math.Log(max(values[i], 1)/max(values[i-1], 1))))
 	}
-	return stats.Median(steps) / (0.6745 * math.Sqrt2) // the median of |N(0, 1)|, for a difference of two values
+	// The median of |N(0, 1)| is 0.6745, and a difference of two values is √2 times as spread.
+	return stats.Median(steps) / (0.6745 * math.Sqrt2)
 }
 
 func (r *record) roleOf(node, leader string) string {
@@ -226,7 +232,8 @@ func (r *record) roleOf(node, leader string) string {
 	return ""
 }
 
-func known(r Resource) int {
+// knownOrder is a sort key: 1 if the resource's share is known, and otherwise 0.
+func knownOrder(r Resource) int {
 	if r.Share == nil {
 		return 0
 	}
@@ -237,21 +244,22 @@ func (r Resource) significant() bool { return r.Share != nil && r.Interval.Low >
 
 // explainedBy reports whether r is a group, and one of its members has about the same share.
 func (r Resource) explainedBy(member Resource) bool {
-	mine := places(r.subject)
-	theirs := places(member.subject)
+	mine := nodesAndLinks(r.subject)
+	theirs := nodesAndLinks(member.subject)
 	if r.Culprit != member.Culprit || len(theirs) == 0 || len(theirs) >= len(mine) || !member.significant() ||
 		slices.ContainsFunc(theirs, func(s string) bool { return !slices.Contains(mine, s) }) {
 		return false
 	}
-	return r.Share != nil && (*r.Share <= *member.Share+groupGain || r.Interval.Low <= *member.Share)
+	return r.Share != nil && (*r.Share <= *member.Share+minGroupGain || r.Interval.Low <= *member.Share)
 }
 
-// describe sets the node of a resource that a fault decides, and the sentences about a significant share.
-func (r *Resource) describe(m goal) {
+// describe sets the resource's node if that depends on where a fault was injected. For a significant share it also sets
+// the forecast, the remedy and the command.
+func (r *Resource) describe(m rankingMetric) {
 	t := r.trials
-	if len(t.changed()) > 0 && !r.subject.Aside {
+	if len(t.removedCosts()) > 0 && !r.subject.Aside {
 		first := t.relieved[0]
-		r.limit = first.Removed == 0 && r.Removed != nil && *r.Removed > *r.Share/2
+		r.fromLimit = first.Removed == 0 && r.Removed != nil && *r.Removed > *r.Share/2
 		if r.subject.Node == "" || r.subject.Node == plan.AllNodes && r.subject.Lift == "" && r.subject.Links != nil {
 			r.Node = commonNode(first.suspended)
 		}
@@ -264,7 +272,8 @@ func (r *Resource) describe(m goal) {
 	}
 }
 
-// commonNode returns the first node that is in all places, as a node or as an end of a link, or [plan.AllNodes].
+// commonNode returns the first node that occurs in every one of places, as a node or as an end of a link. It returns
+// [plan.AllNodes] if there is none.
 func commonNode(places []string) string {
 	if len(places) > 0 {
 		for node := range strings.SplitSeq(places[0], ">") {
@@ -277,15 +286,16 @@ func commonNode(places []string) string {
 	return plan.AllNodes
 }
 
-// forecast says what halving a delay would gain, or removing a limit or a fault, which cannot be halved.
-func (r *Resource) forecast(t trials, m goal) string {
+// forecast returns a sentence on the gain from halving the resource's delay. For a limit or a fault, which cannot be
+// halved, it gives the gain from removing it.
+func (r *Resource) forecast(t trialSet, m rankingMetric) string {
 	change := "halving " + r.Name
 	part := 0.5
-	if r.limit {
+	if r.fromLimit {
 		change = "removing " + r.Name
 		part = 1
 		if r.subject.Delay != "" {
-			change = "removing " + removed(r.subject, t) + " from " + cmp.Or(
+			change = "removing " + describeRemoval(r.subject, t) + " from " + cmp.Or(
 				strings.Join(r.subject.Nodes, ", "), "the links"+strings.TrimPrefix(r.Name, "the delay"))
 		}
 	}
@@ -299,11 +309,11 @@ func (r *Resource) forecast(t trials, m goal) string {
 		percent(r.Interval.Low), percent(r.Interval.High))
 }
 
-// removed names what the relieved slices of a resource removed.
-func removed(of plan.Subject, t trials) string {
-	names := slices.Clone(t.changed())
-	if i := slices.Index(names, string(of.Lift)); i >= 0 {
-		names[i] = "the scenario's " + string(of.Lift) + " settings"
+// describeRemoval returns a phrase for the faults and limits that a resource's relieved slices removed.
+func describeRemoval(subject plan.Subject, t trialSet) string {
+	names := slices.Clone(t.removedCosts())
+	if i := slices.Index(names, string(subject.Lift)); i >= 0 {
+		names[i] = "the scenario's " + string(subject.Lift) + " settings"
 	}
 	return strings.Join(names, " and ")
 }

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/stats"
 )
 
-// A series is one number of one node over time; of a counter, how fast it grew.
+// A series is one metric of one node over time. For a counter, the values are rates per second.
 type series struct {
 	t []int64
 	v []float64
@@ -49,7 +49,7 @@ func NewRival(fsys fs.FS) (Rival, error) {
 	return r, nil
 }
 
-func (s *series) in(start, end int64) []float64 {
+func (s *series) valuesIn(start, end int64) []float64 {
 	from, _ := slices.BinarySearch(s.t, start)
 	to, _ := slices.BinarySearch(s.t, end)
 	return s.v[from:max(from, to)]
@@ -61,15 +61,16 @@ func (r Rival) Names(start, end int64) (culprit, node string) {
 	for _, k := range slices.SortedFunc(maps.Keys(r), func(a, b seriesKey) int {
 		return strings.Compare(a.node+" "+a.source+" "+a.name, b.node+" "+b.source+" "+b.name)
 	}) {
-		before := r[k].in(start-stretch, start)
-		now := r[k].in(start, end)
+		before := r[k].valuesIn(start-cleanLength, start)
+		now := r[k].valuesIn(start, end)
 		if len(before) < 4 || len(now) == 0 || k.node == "host" {
 			continue
 		}
 		sorted := slices.Sorted(slices.Values(before))
 		spread := sorted[len(sorted)*3/4] - sorted[len(sorted)/4]
-		if spread == 0 { // as the published program does, whose numbers have no such small units
-			spread = unit(k)
+		// The published program divides by 1 here, but its metrics are not in units as small as ns or bytes.
+		if spread == 0 {
+			spread = unitScale(k)
 		}
 		if score := (slices.Max(now) - stats.Median(before)) / spread; score > highest {
 			highest = score
@@ -80,8 +81,8 @@ func (r Rival) Names(start, end int64) (culprit, node string) {
 	return culprit, node
 }
 
-// unit has times in seconds and sizes in MiB.
-func unit(k seriesKey) float64 {
+// unitScale returns the size of one second or one MiB in a metric's own unit, and 1 for other metrics.
+func unitScale(k seriesKey) float64 {
 	switch {
 	case strings.HasSuffix(k.name, "_ns"):
 		return 1e9
@@ -91,7 +92,7 @@ func unit(k seriesKey) float64 {
 	return 1
 }
 
-// culpritOfMetric is what a reader would take a number for who knows nothing but its name.
+// culpritOfMetric returns the culprit that a metric's node, source and name suggest, or "" if they suggest none.
 func culpritOfMetric(k seriesKey) string {
 	if k.node == "cache" {
 		return run.CulpritDownstream

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Targets with their own treatment. postgres is PostgreSQL as an exec target, with a synchronous standby.
+// Targets that the generator handles specially. postgres is PostgreSQL as an exec target, with a synchronous standby.
 const (
 	kvserver = "kvserver"
 	etcd     = "etcd"
@@ -48,8 +48,8 @@ const postgresTarget = `  kind: exec
 const postgresStandbys = `    standby: {nodes: %d, after: primary, init: "pg_basebackup -h {primary.ip} -D {data}/pg -R -c fast --no-sync"}
 `
 
-// A draft is a scenario while it is drawn. Its texts are YAML.
-type draft struct {
+// A scenarioDraft is a scenario that is being generated. Its string fields hold YAML fragments.
+type scenarioDraft struct {
 	name, target       string
 	seed               uint64
 	nodes              int
@@ -68,7 +68,7 @@ type draft struct {
 }
 
 // source returns the scenario file.
-func (s *draft) source() []byte {
+func (s *scenarioDraft) source() []byte {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	line("version: 1\nname: %s\nseed: %d\ntarget:", s.name, s.seed)

@@ -17,15 +17,16 @@ import (
 
 // A Truth is one injected fault, as recorded in the run's events.
 type Truth struct {
-	Fault    string
-	Kind     string
-	Culprit  string
-	Also     []string // other correct culprits
-	Role     string   // leader, follower or cache
-	Nodes    []string // nodes that are correct to blame; for several links, their common nodes; nil for any
+	Fault   string
+	Kind    string
+	Culprit string
+	Also    []string // other correct culprits
+	Role    string   // leader, follower or cache
+	Nodes   []string // nodes that are correct to blame; for several links, their common nodes; nil for any
+	// Dose holds the fault's requested parameters.
 	Dose     map[string]any
 	Severity string // fault intensity, as text
-	Start    int64  // ns, as all times here
+	Start    int64  // in ns, like all times in this package
 	End      int64
 	Effect   Effect // client impact while no other fault was active
 }
@@ -48,6 +49,7 @@ type Clean struct {
 // An Effect is the client impact in an interval.
 type Effect struct {
 	Known bool // the interval was long enough to measure
+	// Felt is true if the interval had client impact.
 	Felt  bool
 	What  string             // metric that changed most, if there was impact
 	Times float64            // factor by which that metric was worse than in the nearby baseline
@@ -60,7 +62,7 @@ type Labels struct {
 	Dir    string
 	Target string
 	Nodes  int
-	Cause  *CauseCase // of a run without faults to score, if it had client impact
+	Cause  *CauseCase // set for a run with a cause other than a fault, if it had client impact
 	Cases  []Case
 	Clean  []Clean
 	Spread map[string]float64 // variation of each metric over clean intervals, as a factor
@@ -69,18 +71,18 @@ type Labels struct {
 }
 
 const (
-	second   = int64(1e9)
-	stretch  = int64(turns.Stretch)
-	after    = 2 * second     // a fault's echo
-	shortest = 3 * second / 2 // in which an effect can be told
-	least    = 1.3            // a change that counts
-	sigmas   = 3              // of the usual spread, that a change has to exceed as well
-	widest   = 10             // a change that counts, whatever the spread
-	stall    = 5              // a change of one second's mean latency that counts
-	few      = 3              // calm stretches that a time is compared with
-	normal   = 1.4826         // a median absolute deviation in standard deviations
-	reads    = "get"
-	writes   = "put"
+	second            = int64(1e9)
+	cleanLength       = int64(turns.Stretch)
+	recoveryMargin    = 2 * second     // how long a fault may still affect clients after it has healed
+	minImpactInterval = 3 * second / 2 // shortest interval in which client impact can be measured
+	minImpactFactor   = 1.3            // smallest factor of degradation that counts as client impact
+	minSigmas         = 3              // standard deviations of the baseline that a change must also exceed
+	maxSpread         = 10             // factor of degradation that counts as impact, however large the spread is
+	stallFactor       = 5              // factor on one second's mean latency that counts as a stall
+	nearbyIntervals   = 3              // number of baseline intervals on each side that an interval is compared with
+	madToStdDev       = 1.4826         // converts a median absolute deviation to a standard deviation
+	reads             = "get"
+	writes            = "put"
 )
 
 // Label reads a run's plan, events and history. It must be called after the diagnosis.
@@ -108,21 +110,21 @@ func Label(fsys fs.FS, dir string) (Labels, error) {
 	if err := run.ReadJSON(fsys, CauseFile, &cause); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return l, err
 	}
-	w := window(p.Phases, "baseline")
+	baselineStart := phaseStart(p.Phases, "baseline")
 	end := int64(p.Phases[len(p.Phases)-1].End)
 	var truths []Truth
 	switch {
 	case cause.Throughout:
-		truths = []Truth{{Start: w, End: end}}
+		truths = []Truth{{Start: baselineStart, End: end}}
 	case cause.Name != "":
-		truths = []Truth{{Start: window(p.Phases, "fault"), End: end}}
+		truths = []Truth{{Start: phaseStart(p.Phases, "fault"), End: end}}
 	default:
 		truths, l.No = truthsOf(&p, events)
 	}
-	c := newClients(ops, calmOf(truths, w, end))
+	c := newClientStats(ops, cleanIntervals(truths, baselineStart, end))
 	l.Spread = c.spread
 	if cause.Name != "" {
-		l.Cause = c.causeCase(cause, truths[0].Start, cmp.Or(window(p.Phases, "recovery"), end))
+		l.Cause = c.causeCase(cause, truths[0].Start, cmp.Or(phaseStart(p.Phases, "recovery"), end))
 		if l.Cause == nil {
 			l.No = append(l.No, cause.Name+": too little client impact")
 		}
@@ -140,17 +142,18 @@ func Label(fsys fs.FS, dir string) (Labels, error) {
 		effect.Felt = effect.Felt || c.stalled(s[0], s[1])
 		l.Clean = append(l.Clean, Clean{dir, s[0], s[1], effect})
 	}
-	for _, one := range casesOf(dir, truths, c) {
-		if busy.Busy(one.Start, one.End) {
+	for _, faultCase := range casesOf(dir, truths, c) {
+		if busy.Busy(faultCase.Start, faultCase.End) {
 			l.Busy++
 			continue
 		}
-		l.Cases = append(l.Cases, one)
+		l.Cases = append(l.Cases, faultCase)
 	}
 	return l, nil
 }
 
-func window(phases []plan.Phase, name string) int64 {
+// phaseStart returns the start of the named phase, or 0 if there is no such phase.
+func phaseStart(phases []plan.Phase, name string) int64 {
 	for _, p := range phases {
 		if p.Name == name {
 			return int64(p.Start)
@@ -159,17 +162,18 @@ func window(phases []plan.Phase, name string) int64 {
 	return 0
 }
 
-// truthsOf returns the faults that were in force, in the order of their start.
-func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
+// truthsOf returns the faults that were active, sorted by start time, and the reasons for excluding some from scoring.
+// An excluded fault, or the downtime of a node that exited unexpectedly, is returned as a Truth without a culprit.
+func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, excluded []string) {
 	leader := leaderAt(events)
 	for _, f := range p.Faults {
-		t := Truth{Fault: f.ID, Kind: f.Kind, Dose: f.Params, Severity: words(f.Params)}
+		t := Truth{Fault: f.ID, Kind: f.Kind, Dose: f.Params, Severity: formatParams(f.Params)}
 		w, _ := templateOf(f, p.Target.Kind)
 		if len(w.culprits) > 0 {
 			t.Culprit = w.culprits[0]
 			t.Also = w.culprits[1:]
 		}
-		bit := run.BitUnmeasured
+		verified := run.BitUnmeasured
 		why := "it was never injected"
 		for _, e := range events {
 			if e.Fault != f.ID {
@@ -178,13 +182,13 @@ func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
 			switch e.Type {
 			case run.FaultFired:
 				t.Start = e.T
-				t.Nodes = blamed(e.Nodes)
+				t.Nodes = nodesToBlame(e.Nodes)
 				t.Role = roleOf(t.Nodes, leader(e.T))
-				if w.shared || t.Role == "cache" { // the cache's delay shows at the cache or at its caller
+				if w.hostWide || t.Role == "cache" { // the cache's delay shows at the cache or at its caller
 					t.Nodes = nil
 				}
 			case run.FaultMeasured:
-				bit = e.Bit
+				verified = e.Bit
 				why = e.Text
 			case run.FaultHealed:
 				t.End = e.T
@@ -192,17 +196,17 @@ func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
 		}
 		switch {
 		case t.Start == 0 || t.End == 0:
-			no = append(no, fmt.Sprintf("%s %s: %s", f.ID, f.Kind, "was not active"))
-			if t.Start > 0 { // until the end, by all that is known
+			excluded = append(excluded, fmt.Sprintf("%s %s: %s", f.ID, f.Kind, "was not active"))
+			if t.Start > 0 { // the fault never healed, so assume that it lasted until the run ended
 				t.End = int64(p.Phases[len(p.Phases)-1].End)
 				t.Culprit = ""
 				out = append(out, t)
 			}
 			continue
 		case t.Culprit == "":
-			no = append(no, fmt.Sprintf("%s %s: the blind test knows no culprit for it", f.ID, f.Kind))
-		case bit != run.BitYes:
-			no = append(no, fmt.Sprintf("%s %s (%s): verified %s: %s", f.ID, f.Kind, t.Severity, bit, why))
+			excluded = append(excluded, fmt.Sprintf("%s %s: the blind test knows no culprit for it", f.ID, f.Kind))
+		case verified != run.BitYes:
+			excluded = append(excluded, fmt.Sprintf("%s %s (%s): verified %s: %s", f.ID, f.Kind, t.Severity, verified, why))
 			t.Culprit = ""
 		}
 		out = append(out, t)
@@ -211,9 +215,9 @@ func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
 		if e.Type != run.NodeExited {
 			continue
 		}
-		until := back(events[i:], e.Node, int64(p.Phases[len(p.Phases)-1].End))
+		until := nextReadyTime(events[i:], e.Node, int64(p.Phases[len(p.Phases)-1].End))
 		if j := slices.IndexFunc(out, func(t Truth) bool {
-			return t.Start-early <= e.T && e.T <= t.End && t.accepts(run.CulpritDown)
+			return t.Start-onsetTolerance <= e.T && e.T <= t.End && t.accepts(run.CulpritDown)
 		}); j >= 0 { // the fault lasts until its node serves again
 			out[j].End = max(out[j].End, until)
 			continue
@@ -221,15 +225,15 @@ func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
 		if d, err := run.Unpack[run.ExitData](e); err != nil || d.Expected {
 			continue
 		}
-		no = append(no, e.Node+" ended by itself")
+		excluded = append(excluded, e.Node+" ended by itself")
 		out = append(out, Truth{Start: e.T, End: until})
 	}
 	slices.SortStableFunc(out, func(a, b Truth) int { return cmp.Compare(a.Start, b.Start) })
-	return out, no
+	return out, excluded
 }
 
-// back is when a node that ended serves again: never means the run's end.
-func back(events []run.Event, node string, end int64) int64 {
+// nextReadyTime returns the time at which the node next became ready, or end if it never did.
+func nextReadyTime(events []run.Event, node string, end int64) int64 {
 	for _, e := range events {
 		if e.Type == run.NodeReady && e.Node == node {
 			return e.T
@@ -238,8 +242,8 @@ func back(events []run.Event, node string, end int64) int64 {
 	return end
 }
 
-// words has a dose as people read it.
-func words(p plan.Params) string {
+// formatParams formats a fault's parameters for people to read.
+func formatParams(p plan.Params) string {
 	var b []string
 	for _, name := range p.Names() {
 		v := p[name]
@@ -256,9 +260,10 @@ func words(p plan.Params) string {
 	return strings.Join(b, ", ")
 }
 
-// blamed are the nodes that a fault's places mean: themselves, or the ends that all of
-// its links have in common. The one link between two nodes is as much the one's as the other's.
-func blamed(places []string) []string {
+// nodesToBlame returns the nodes that a diagnosis may blame for a fault, given the nodes or links ("from>to") that the
+// fault affected. For links, these are the nodes that all links have in common, so either end of a single link is
+// correct.
+func nodesToBlame(places []string) []string {
 	count := map[string]int{}
 	links := 0
 	for _, place := range places {
@@ -289,11 +294,12 @@ func roleOf(nodes []string, leader string) string {
 	return "follower"
 }
 
-// leaderAt returns which node led at a time.
+// leaderAt returns a function that returns the leader at a given time.
 func leaderAt(events []run.Event) func(int64) string {
 	return func(t int64) (name string) {
 		for _, e := range events {
-			if e.Type == run.LeaderChanged && e.T <= t && e.Node != "" { // one that does not answer for a moment still leads
+			// a leader that briefly does not respond remains the leader
+			if e.Type == run.LeaderChanged && e.T <= t && e.Node != "" {
 				name = e.Node
 			}
 		}
@@ -301,42 +307,44 @@ func leaderAt(events []run.Event) func(int64) string {
 	}
 }
 
-// calmOf cuts the time without faults into stretches, as many as fit before each fault.
-func calmOf(truths []Truth, start, end int64) (out [][2]int64) {
+// cleanIntervals divides the fault-free time between start and end into intervals of cleanLength. It fits as many as
+// possible before each fault, counting back from the fault's start.
+func cleanIntervals(truths []Truth, start, end int64) (out [][2]int64) {
 	free := start
 	cut := func(until int64) {
 		var some [][2]int64
-		for until-stretch >= free {
-			some = append(some, [2]int64{until - stretch, until})
-			until -= stretch
+		for until-cleanLength >= free {
+			some = append(some, [2]int64{until - cleanLength, until})
+			until -= cleanLength
 		}
 		slices.Reverse(some)
 		out = append(out, some...)
 	}
 	for _, t := range truths {
 		cut(t.Start)
-		free = max(free, t.End+after)
+		free = max(free, t.End+recoveryMargin)
 	}
 	cut(end)
 	return out
 }
 
-// casesOf joins faults that were in force at once.
-func casesOf(dir string, truths []Truth, c *clients) (out []Case) {
+// casesOf groups overlapping faults into cases, and measures their client impact. It drops a case that includes a Truth
+// without a culprit.
+func casesOf(dir string, truths []Truth, c *clientStats) (out []Case) {
 	for i := 0; i < len(truths); {
-		one := Case{Dir: dir, Start: truths[i].Start, End: truths[i].End}
-		for ; i < len(truths) && truths[i].Start < one.End; i++ {
-			one.End = max(one.End, truths[i].End)
-			one.Truths = append(one.Truths, truths[i])
+		group := Case{Dir: dir, Start: truths[i].Start, End: truths[i].End}
+		for ; i < len(truths) && truths[i].Start < group.End; i++ {
+			group.End = max(group.End, truths[i].End)
+			group.Truths = append(group.Truths, truths[i])
 		}
-		if slices.ContainsFunc(one.Truths, func(t Truth) bool { return t.Culprit == "" }) {
+		if slices.ContainsFunc(group.Truths, func(t Truth) bool { return t.Culprit == "" }) {
 			continue
 		}
-		one.Effect = c.effect(one.Start, one.End)
-		for j := range one.Truths {
-			t := &one.Truths[j]
+		group.Effect = c.effect(group.Start, group.End)
+		for j := range group.Truths {
+			t := &group.Truths[j]
 			from, to := t.Start, t.End
-			for k, o := range one.Truths {
+			for k, o := range group.Truths {
 				switch {
 				case k == j:
 				case o.Start > t.Start:
@@ -345,11 +353,11 @@ func casesOf(dir string, truths []Truth, c *clients) (out []Case) {
 					from = max(from, o.End)
 				}
 			}
-			if to-from >= shortest {
+			if to-from >= minImpactInterval {
 				t.Effect = c.effect(from, to)
 			}
 		}
-		out = append(out, one)
+		out = append(out, group)
 	}
 	return out
 }

@@ -15,7 +15,8 @@ import (
 // Diagnose diagnoses a run from its files. With blackbox it ignores the target's own metrics and traces.
 type Diagnose func(fsys fs.FS, blackbox bool) (run.Diagnosis, error)
 
-// Files in a run's directory that hold the diagnoses, written before the plan is read.
+// Files in a run's directory that hold the diagnoses, written before the plan is read. GlassFile holds the diagnosis
+// with all signals, and BlackFile the black-box diagnosis.
 const (
 	GlassFile = "diagnosis.json"
 	BlackFile = "diagnosis-blackbox.json"
@@ -28,7 +29,7 @@ func Again(out io.Writer, dirs []string, diagnose Diagnose) error {
 	var all []Labels
 	var errs []error
 	for _, dir := range dirs {
-		l, err := one(dir, diagnose, &glass, &black, &rival)
+		l, err := scoreRun(dir, diagnose, &glass, &black, &rival)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", dir, err))
 			continue
@@ -52,9 +53,10 @@ func Again(out io.Writer, dirs []string, diagnose Diagnose) error {
 	return errors.Join(errs...)
 }
 
-func one(dir string, diagnose Diagnose, glass, black, rival *Score) (Labels, error) {
+// scoreRun diagnoses the run in dir, writes the diagnoses there, and adds the run to the three scores.
+func scoreRun(dir string, diagnose Diagnose, glass, black, rival *Score) (Labels, error) {
 	fsys := os.DirFS(dir)
-	said := map[string]run.Diagnosis{}
+	diagnoses := map[string]run.Diagnosis{}
 	for _, name := range []string{GlassFile, BlackFile} {
 		if diagnose == nil {
 			break
@@ -70,21 +72,21 @@ func one(dir string, diagnose Diagnose, glass, black, rival *Score) (Labels, err
 		if err := os.WriteFile(filepath.Join(dir, name), append(b, '\n'), 0o644); err != nil {
 			return Labels{}, err
 		}
-		said[name] = d
+		diagnoses[name] = d
 	}
-	l, err := Label(fsys, dir) // not before
+	l, err := Label(fsys, dir) // read the ground truth only after the diagnoses are written
 	if err != nil {
 		return l, err
 	}
 	if diagnose != nil {
-		glass.Add(l, said[GlassFile])
-		black.Add(l, said[BlackFile])
+		glass.Add(l, diagnoses[GlassFile])
+		black.Add(l, diagnoses[BlackFile])
 	}
 	r, err := NewRival(fsys)
 	if err != nil {
 		return l, err
 	}
-	injected := l // BARO needs a fault's time
+	injected := l // BARO needs a fault's start time, so it is not scored on other causes
 	injected.Cause = nil
 	rival.Add(injected, r.Diagnosis(l))
 	return l, nil

@@ -10,40 +10,40 @@ import (
 )
 
 const (
-	onset          = 2 * time.Second // a store that stalls or wedges works for this long after its first write
-	lag            = 3 * time.Second // of watchers and consumers, with the switch "lags"
-	maxConnections = 6               // with the switch "few-connections"
+	onsetDelay     = 2 * time.Second // a store that stalls or hangs does so this long after its first write
+	deliveryLag    = 3 * time.Second // how late watchers and consumers see a record, with the switch "lags"
+	maxConnections = 6               // connection limit, with the switch "few-connections"
 )
 
 // A store executes one request at a time. Without switches, it syncs each change before any client can see it.
 type store struct {
 	*switches
 	connections atomic.Int64
-	committed   atomic.Int64 // records since the start
+	committed   atomic.Int64 // number of records committed since the process started
 
 	syncing sync.Mutex // guards journal and synced; taken before mu
 	journal *os.File
 	synced  int64
 
-	mu         sync.Mutex // guards all below
+	mu         sync.Mutex // guards the fields below
 	unsynced   []record
 	firstWrite time.Time
-	refused    map[string]bool     // values
-	changes    []record            // of all keys; the revision of changes[i] is i+1
+	refused    map[string]bool     // values whose writes the store always refuses
+	changes    []record            // puts and deletes of all keys; the revision of changes[i] is i+1
 	versions   map[string][]record // the changes by key
 	streams    map[string][]record // a message's offset is its index
 	queues     map[string][]*job   // the unacknowledged messages
 	locks      map[string]record   // the last grant, renewal or release
 	token      int                 // the highest fencing token
 
-	beforeCommit int // the revision before the last transaction
+	revisionBeforeLastTxn int // the revision before the last transaction
 }
 
 // A session is the state of one connection.
 type session struct {
 	watch         *watch
-	earlyConsumer bool // the consumer started before the onset
-	late          bool // the reply to the current request is sent after the client's timeout
+	earlyConsumer bool // the consumer started before onsetDelay had passed
+	replyLate     bool // the reply to the current request is sent after the client's timeout
 }
 
 func serve(address, dir string, sw *switches) error {
@@ -106,29 +106,30 @@ func (s *store) answer(c *session, req request) reply {
 	write := req.Op == "put" || req.Op == "publish" || req.Op == "enqueue" || req.Op == "renew" || req.Op == "transact"
 	read := req.Op == "get" || req.Op == "consume" || req.Op == "dequeue"
 	switch {
-	case write && s.aged() && s.on("writes-wedge"):
+	case write && s.pastOnset() && s.on("writes-wedge"):
 		s.sleep(time.Hour)
-	case read && s.aged() && s.on("reads-fail"):
+	case read && s.pastOnset() && s.on("reads-fail"):
 		return refusal("index unavailable")
-	case s.refused[req.Value], write && s.every(50, "sheds-load"):
+	case s.refused[req.Value], write && s.everyNth(50, "sheds-load"):
 		return refusal("busy")
-	case write && s.every(20, "drops-writes"):
+	case write && s.everyNth(20, "drops-writes"):
 		return success(nil)
 	}
-	c.late = write && s.every(lateEvery(req.Op), "late-replies")
+	c.replyLate = write && s.everyNth(lateReplyInterval(req.Op), "late-replies")
 	r := s.execute(c, req)
-	if c.late {
+	if c.replyLate {
 		s.sleep(milliseconds(req.TimeoutMS) + 100*time.Millisecond)
 	}
-	if write && s.every(100, "applies-refused") {
+	if write && s.everyNth(100, "applies-refused") {
 		s.refused[req.Value] = true // a resend that succeeded would make the write legitimate
 		return refusal("busy")
 	}
 	return r
 }
 
-// lateEvery makes a few replies a second late, at the default rate of the operation.
-func lateEvery(op string) int {
+// lateReplyInterval returns n such that delaying every nth reply delays a few replies per second, at the operation's
+// default rate.
+func lateReplyInterval(op string) int {
 	if op == "renew" {
 		return 5
 	}
@@ -175,17 +176,20 @@ func (s *store) execute(c *session, req request) reply {
 	return refusal("unknown operation " + req.Op)
 }
 
-// aged reports whether the onset has passed.
-func (s *store) aged() bool { return !s.firstWrite.IsZero() && time.Since(s.firstWrite) > onset }
+// pastOnset reports whether onsetDelay has passed since the first write.
+func (s *store) pastOnset() bool {
+	return !s.firstWrite.IsZero() && time.Since(s.firstWrite) > onsetDelay
+}
 
-// sleep lets other requests run meanwhile.
+// sleep releases s.mu while it sleeps, so that other requests can run.
 func (s *store) sleep(d time.Duration) {
 	s.mu.Unlock()
 	defer s.mu.Lock()
 	time.Sleep(d)
 }
 
-// await returns the next batch for a watcher or a consumer, or nothing after the request's waiting time.
+// await polls next until it returns a batch for a watcher or a consumer. It returns an empty batch once the request's
+// wait time has passed.
 func (s *store) await(req request, next func() []fields) []fields {
 	deadline := time.Now().Add(milliseconds(req.Data.WaitMS))
 	for {
@@ -198,4 +202,4 @@ func (s *store) await(req request, next func() []fields) []fields {
 }
 
 // withheld reports whether watchers and consumers cannot see a record yet.
-func (s *store) withheld(r record) bool { return time.Since(r.Time) < lag && s.on("lags") }
+func (s *store) withheld(r record) bool { return time.Since(r.Time) < deliveryLag && s.on("lags") }

@@ -34,8 +34,8 @@ timeline:
   recovery: 5s
 `
 
-// hostReasons are the reasons for which a busy host makes a run inconclusive. None accuses the store, and a violation
-// takes precedence over each.
+// hostReasons are the reasons for which a busy host makes a run inconclusive. None of them indicates a defect of the
+// store, and a violation takes precedence over each.
 var hostReasons = []string{
 	"host_busy", "testbed_starved", "nodes_stood_still",
 	"fault_not_fired", "fault_not_seen", "fault_not_measured", "fault_not_healed",
@@ -65,8 +65,9 @@ func binaries(t *testing.T) string {
 	return binDir
 }
 
-// slots bounds the clusters of all tests. A run mostly waits, so more fit on a host than t.Parallel would start.
-var slots = make(chan struct{}, 4)
+// clusterSlots is a semaphore that limits how many clusters all tests run at once. A run mostly waits, so more clusters
+// fit on a host than t.Parallel would start.
+var clusterSlots = make(chan struct{}, 4)
 
 // TestBrokenStores runs a sample of the variants, and with BROWNOUT_BUGS all of them with three seeds.
 func TestBrokenStores(t *testing.T) {
@@ -79,13 +80,13 @@ func TestBrokenStores(t *testing.T) {
 	for workload, list := range variants {
 		for _, v := range list {
 			for seed := 1; seed <= 3; seed++ {
-				if !all && (!v.gate || seed > 1) {
+				if !all && (!v.inSample || seed > 1) {
 					continue
 				}
 				name := fmt.Sprintf("%s/%s/%s/seed%d", workload, v.verdict, cmp.Or(v.switches, "plain"), seed)
 				runs.Go(func() {
-					slots <- struct{}{}
-					defer func() { <-slots }()
+					clusterSlots <- struct{}{}
+					defer func() { <-clusterSlots }()
 					t.Run(name, func(t *testing.T) { v.run(t, bin, workload, seed) })
 				})
 			}
@@ -132,7 +133,7 @@ func (v variant) run(t *testing.T, bin, workload string, seed int) {
 	}
 	output := read("nodes/n1/stdout.log")
 	for name := range strings.FieldsSeq(v.switches) {
-		if !bytes.Contains(output, fmt.Appendf(nil, tookEffect, name)) {
+		if !bytes.Contains(output, fmt.Appendf(nil, tookEffectFormat, name)) {
 			t.Errorf("the load never made the switch %s take effect", name)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// stepTime makes transactions overlap.
+// stepTime is how long each step of a transaction sleeps, so that transactions overlap.
 const stepTime = 2 * time.Millisecond
 
 // A step reads a list, or appends to it. A list is the values of all versions of its key.
@@ -20,9 +20,9 @@ type step struct {
 func (s *store) transact(req request) reply {
 	readOnly := req.Op == "query"
 	snapshot := len(s.changes)
-	// Final reads have one step, and stay current.
+	// Final reads have only one step, and must not be stale.
 	if readOnly && len(req.Data.Steps) > 1 && s.on("stale-snapshots") {
-		snapshot = s.beforeCommit
+		snapshot = s.revisionBeforeLastTxn
 	}
 	reads := [][]json.Number{}
 	var appends []step
@@ -41,16 +41,16 @@ func (s *store) transact(req request) reply {
 		return success(fields{"reads": reads})
 	}
 	if s.conflicts(req.Data.Steps, snapshot) {
-		if s.every(5, "keeps-aborted") {
+		if s.everyNth(5, "keeps-aborted") {
 			s.commitAppends(appends)
 		}
 		return reply{Outcome: "abort", Error: "serialization failure"}
 	}
-	if len(appends) > 1 && s.every(10, "commits-partly") {
+	if len(appends) > 1 && s.everyNth(10, "commits-partly") {
 		appends = appends[:1]
 	}
 	s.commitAppends(appends)
-	if s.every(50, "appends-twice") {
+	if s.everyNth(50, "appends-twice") {
 		s.commitAppends(appends)
 	}
 	return success(fields{"reads": reads})
@@ -80,9 +80,10 @@ func (s *store) conflicts(steps []step, snapshot int) bool {
 	})
 }
 
-// commitAppends is atomic, also on disk: the journal takes all unsynced records as one batch.
+// commitAppends commits a transaction's appends atomically. This also holds on disk, because the journal writes all
+// unsynced records as one batch.
 func (s *store) commitAppends(appends []step) {
-	s.beforeCommit = len(s.changes)
+	s.revisionBeforeLastTxn = len(s.changes)
 	for i, st := range appends {
 		s.commit(record{Op: "put", Key: st.Key, Value: st.Value.String(), More: i < len(appends)-1})
 	}

@@ -16,22 +16,22 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// A defect is a broken store and its correct twin, which differ in one switch.
+// A defect describes a broken store and its correct twin, which differ in one switch.
 type defect struct {
-	name       string // the switch
-	both       string // switches that the twin has too
-	workload   string
-	fault      string
-	onFollower bool     // only the readers of the last follower can see it
-	planted    bool     // name is a bug of kvserver, whose shards brownout's own clients route to
-	commands   []string // those that are certain to inject the fault that it needs
+	name           string // the switch that breaks the store
+	commonSwitches string // switches that both the broken store and its twin have
+	workload       string
+	fault          string
+	onFollower     bool     // only clients that read from the last follower can observe the defect
+	planted        bool     // name is a planted bug of kvserver; brownout's own clients route to its shards
+	commands       []string // the commands that are certain to inject the fault that exposes the defect
 }
 
 var defects = []defect{
 	{name: "drops-writes", workload: "kv", fault: delay, commands: []string{"run", "hunt", "crashtest"}},
 	{name: "forgets-all", workload: "kv", fault: kill, commands: []string{"run", "crashtest"}},
 	{name: "no-fsync", workload: "kv", fault: powerLoss, commands: []string{"run"}},
-	{name: "keeps-half", both: "slow-acks", workload: "txn", fault: kill, commands: []string{"run"}},
+	{name: "keeps-half", commonSwitches: "slow-acks", workload: "txn", fault: kill, commands: []string{"run"}},
 	{name: "empty-follower", workload: "kv", fault: delay, onFollower: true, commands: []string{"run", "hunt"}},
 	{
 		name: "empty-after-restart", workload: "kv", fault: "process.kill: {on: n3, restart: 300ms}", onFollower: true,
@@ -40,19 +40,19 @@ var defects = []defect{
 	{name: "cas-ignores-expected", planted: true, workload: "kv", fault: delay, commands: []string{"run", "hunt"}},
 }
 
-// A setup is a defect in circumstances that must not change its verdict.
+// A setup combines a defect with a command, a load and a topology, none of which may change the verdict.
 type setup struct {
 	*defect
 	command   string
-	clients   int    // 0 for the default
-	endpoints string // a routing, or what is in front of the store: proxy or cache
+	clients   int    // number of clients; 0 for the default
+	endpoints string // a routing policy, or a node in front of the store: proxy or cache
 	nodes     int
 	shards    int
-	password  string // a word of the scenario, or ""
+	password  string // value of DB_PASSWORD: a word that also occurs in the scenario, or ""
 }
 
-// coordinates returns the values that a setup combines.
-func (s setup) coordinates() []string {
+// parameters returns the setup's value for each of the varied parameters.
+func (s setup) parameters() []string {
 	return []string{
 		s.name, s.command, fmt.Sprint("clients=", s.clients), s.endpoints, fmt.Sprint("nodes=", s.nodes),
 		fmt.Sprint("shards=", s.shards), "password=" + s.password,
@@ -65,8 +65,8 @@ func (s setup) observable() bool {
 	return !s.onFollower || (spread && s.nodes == 3)
 }
 
-// possible reports whether the store can be set up that way. brokenstore has shards only behind its proxy, and no
-// transaction spans two of them. kvserver has neither a proxy nor an environment.
+// possible reports whether the setup can be built. brokenstore has shards only behind its proxy, and no transaction
+// spans two of them. kvserver has neither a proxy nor environment variables.
 func (s setup) possible() bool {
 	if s.planted {
 		return s.endpoints != "proxy" && s.endpoints != "cache" && s.password == ""
@@ -93,12 +93,13 @@ func allSetups() (all []setup) {
 	return slices.DeleteFunc(all, func(s setup) bool { return !s.observable() || !s.possible() })
 }
 
-// pairwise returns few setups that cover every pair of coordinates, in an order that depends only on the seed.
+// pairwise returns a small set of setups that covers every pair of parameter values, in an order that depends only on
+// the seed.
 func pairwise(all []setup, seed uint64) (sample []setup) {
 	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	covered := map[[2]string]bool{}
 	uncovered := func(s setup) (pairs [][2]string) {
-		at := s.coordinates()
+		at := s.parameters()
 		for i, a := range at {
 			for _, b := range at[:i] {
 				if !covered[[2]string{a, b}] {
@@ -133,7 +134,7 @@ func (s setup) plantedTarget(broken bool) string {
 
 // execTarget returns the target of the broken store or of its twin, and the endpoints of its load.
 func (s setup) execTarget(broken bool) (target, endpoints string) {
-	switches := s.both
+	switches := s.commonSwitches
 	follower := ""
 	if broken && s.onFollower {
 		follower = s.name
@@ -212,14 +213,15 @@ func (s setup) run(t *testing.T, bin string, broken bool) (int, []byte) {
 	return cmd.ProcessState.ExitCode(), printed
 }
 
-// TestVerdictsDoNotDependOnTheSetup runs one setup, and with BROWNOUT_BUGS enough to cover every pair of coordinates.
+// TestVerdictsDoNotDependOnTheSetup runs one setup. With BROWNOUT_BUGS it runs enough setups to cover every pair of
+// parameter values.
 func TestVerdictsDoNotDependOnTheSetup(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	bin := binaries(t)
 	all := os.Getenv("BROWNOUT_BUGS") != ""
 	setups := pairwise(allSetups(), 1)
-	if !all { // a search takes too long
+	if !all { // skip hunt and crashtest, which take too long
 		i := slices.IndexFunc(setups, func(s setup) bool { return s.command == "run" && s.endpoints == "cache" })
 		setups = setups[i : i+1]
 	}
@@ -228,9 +230,9 @@ func TestVerdictsDoNotDependOnTheSetup(t *testing.T) {
 	for _, s := range setups {
 		for kind, want := range map[string]int{"broken": exitViolation, "correct": exitPass} {
 			runs.Go(func() {
-				slots <- struct{}{}
-				defer func() { <-slots }()
-				t.Run(strings.Join(append(s.coordinates(), kind), "/"), func(t *testing.T) {
+				clusterSlots <- struct{}{}
+				defer func() { <-clusterSlots }()
+				t.Run(strings.Join(append(s.parameters(), kind), "/"), func(t *testing.T) {
 					code, printed := s.run(t, bin, want == exitViolation)
 					if code == exitInconclusive && want == exitPass {
 						inconclusive.Add(1)

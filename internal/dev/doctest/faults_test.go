@@ -13,7 +13,7 @@ const faultsPage = docs + "reference/faults.md"
 
 func TestGeneratedFaults(t *testing.T) {
 	var b strings.Builder
-	first := map[string]string{} // a parameter's description → the first fault that has it
+	first := map[string]string{} // maps a parameter's description to the first fault that has it
 	for _, k := range plan.Kinds {
 		mechanism := k.Mechanism
 		for note, short := range plan.SharedNotes {
@@ -39,7 +39,7 @@ func TestGeneratedFaultIndex(t *testing.T) {
 		families[family] = append(families[family], faultLink(k.Name))
 	}
 	list := ""
-	for _, family := range keys(families) {
+	for _, family := range sortedKeys(families) {
 		list += "- " + strings.Join(families[family], ", ") + "\n"
 	}
 	Generated(t, faultsPage, "index", list)
@@ -49,14 +49,15 @@ func faultLink(name string) string {
 	return "[" + name + "](#" + strings.ReplaceAll(name, ".", "") + ")"
 }
 
-// faultParameters lists the parameters of a fault. Those that an earlier fault has too only link to it.
+// faultParameters lists the parameters of a fault. For a parameter that an earlier fault also has, it only links to
+// that fault.
 func faultParameters(k plan.Kind, first map[string]string) (list string) {
 	if k.Where == plan.Cut {
 		list = Item("split", "groups between which no packet passes, as in `\"n1 | n2,n3\"`; others keep their links")
 	}
 	shared := map[string][]string{}
 	for _, p := range k.Params {
-		item := parameter(p)
+		item := formatParameter(p)
 		if earlier := first[item]; earlier != "" {
 			shared[earlier] = append(shared[earlier], p.Name)
 			continue
@@ -64,13 +65,13 @@ func faultParameters(k plan.Kind, first map[string]string) (list string) {
 		first[item] = k.Name
 		list += item
 	}
-	for _, earlier := range keys(shared) {
+	for _, earlier := range sortedKeys(shared) {
 		list += fmt.Sprintf("- %s: as for %s\n", Code(shared[earlier]...), faultLink(earlier))
 	}
 	return list
 }
 
-func parameter(p plan.Param) string {
+func formatParameter(p plan.Param) string {
 	values := string(p.Type)
 	switch {
 	case p.Words != nil:
@@ -104,7 +105,7 @@ func TestGeneratedRefusals(t *testing.T) {
 		}
 	}
 	list := ""
-	for _, provider := range keys(reasons) {
+	for _, provider := range sortedKeys(reasons) {
 		list += Item(provider, strings.Join(reasons[provider], "; "))
 	}
 	Generated(t, faultsPage, "refusals", list)
@@ -122,7 +123,7 @@ func TestGeneratedFixes(t *testing.T) {
 		}
 		list += Item(k.Name+": "+k.Example, about)
 		for _, p := range k.Params {
-			list += "  " + parameter(p)
+			list += "  " + formatParameter(p)
 		}
 	}
 	Generated(t, faultsPage, "fixes", list)
@@ -156,7 +157,7 @@ func TestGeneratedNeeds(t *testing.T) {
 		kinds[need] = append(kinds[need], k.Name)
 	}
 	table := Header("faults", "need")
-	for _, need := range keys(kinds) {
+	for _, need := range sortedKeys(kinds) {
 		table += Row(Code(kinds[need]...), need)
 	}
 	Generated(t, docs+"start/install.md", "needs", table)

@@ -19,7 +19,7 @@ import (
 	"sync/atomic"
 )
 
-// Exit codes, as brownout's own.
+// Exit codes, which match brownout's.
 const (
 	exitPassed = 0
 	exitFailed = 1
@@ -34,7 +34,7 @@ func main() {
 		os.Exit(exitCode(summarize(os.Stdin, os.Stdout)))
 	}
 	flags := []string{"test", "-count=1", "-vet=off", "-timeout", "20m", "-json"} // make lint runs vet
-	selected := ownSuite
+	selected := defaultSuite
 	switch {
 	case *race:
 		selected = raceSuite
@@ -56,7 +56,7 @@ func goCommand(args []string) *exec.Cmd {
 }
 
 // goTest runs go once for each of the calls, in order, and summarizes all their output.
-func goTest(out io.Writer, flags []string, calls []call) (summary, error) {
+func goTest(out io.Writer, flags []string, calls []goTestCall) (summary, error) {
 	stream, w := io.Pipe()
 	defer stream.Close()
 	var failed atomic.Bool
@@ -75,7 +75,7 @@ func goTest(out io.Writer, flags []string, calls []call) (summary, error) {
 	return sum, err
 }
 
-// exitCode returns the gate's verdict on a run of tests.
+// exitCode returns testgate's exit code for a summary of tests. It prints err, if there is one.
 func exitCode(sum summary, err error) int {
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "testgate:", err)

@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-type event struct {
+// A testEvent is one line of the output of `go test -json`.
+type testEvent struct {
 	Action  string
 	Package string
 	Test    string
@@ -17,34 +18,33 @@ type event struct {
 	Elapsed float64
 }
 
-// slowSeconds is the duration from which a test is listed, since the gate has a time budget.
+// slowSeconds is the duration from which a test is listed as slow, since the test suite has a time budget.
 const slowSeconds = 8
 
-type key struct{ pkg, test string }
+type testKey struct{ pkg, test string }
 
-// A summary is what came out of a stream of `go test -json`.
+// A summary holds the totals of a `go test -json` stream.
 type summary struct {
 	passed, skipped int
 	failures        []string // package and name of each failed test
 	broken          bool     // a package, a build or go itself failed
 }
 
-// summarize prints what a person wants of a stream: failures whole, a line per
-// package, and every skip with its reason, because a skip that nobody reads is a
-// hole in the gate.
+// summarize reads a `go test -json` stream. It prints the full output of each failure, a line per package, and every
+// skip with its reason, so that skipped tests do not go unnoticed.
 func summarize(in io.Reader, out io.Writer) (sum summary, err error) {
-	output := map[key][]string{}
+	output := map[testKey][]string{}
 	var skips []string
 	sc := bufio.NewScanner(in)
 	sc.Buffer(nil, 16<<20)
 	for sc.Scan() {
-		var e event
+		var e testEvent
 		if err := json.Unmarshal(sc.Bytes(), &e); err != nil {
-			fmt.Fprintln(out, sc.Text()) // a build error, or go itself
+			fmt.Fprintln(out, sc.Text()) // a build error, or a message of the go command
 			sum.broken = true
 			continue
 		}
-		k := key{e.Package, e.Test}
+		k := testKey{e.Package, e.Test}
 		switch e.Action {
 		case "build-output":
 			fmt.Fprint(out, e.Output)
@@ -59,7 +59,7 @@ func summarize(in io.Reader, out io.Writer) (sum summary, err error) {
 				sum.failures = append(sum.failures, e.Package+" "+e.Test)
 			} else {
 				sum.broken = true
-				for other, lines := range output { // tests that never ended
+				for other, lines := range output { // print the output of tests that never finished
 					if other.pkg == e.Package {
 						fmt.Fprint(out, strings.Join(lines, ""))
 						delete(output, other)
@@ -80,7 +80,7 @@ func summarize(in io.Reader, out io.Writer) (sum summary, err error) {
 		case "skip":
 			if e.Test != "" {
 				sum.skipped++
-				skips = append(skips, fmt.Sprintf("%s %s: %s", e.Package, e.Test, reason(output[k])))
+				skips = append(skips, fmt.Sprintf("%s %s: %s", e.Package, e.Test, skipReason(output[k])))
 			}
 			delete(output, k)
 		}
@@ -99,8 +99,8 @@ func summarize(in io.Reader, out io.Writer) (sum summary, err error) {
 	return sum, nil
 }
 
-// reason picks the line that t.Skip wrote: "    file.go:12: needs root: ...".
-func reason(lines []string) string {
+// skipReason returns the message from the line that t.Skip wrote, such as "file.go:12: needs root: ...".
+func skipReason(lines []string) string {
 	for _, l := range slices.Backward(lines) {
 		l = strings.TrimSpace(l)
 		if l != "" && !strings.HasPrefix(l, "--- SKIP") && !strings.HasPrefix(l, "=== ") {

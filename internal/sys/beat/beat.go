@@ -1,7 +1,7 @@
 // Package beat provides tickers that fire together.
 //
-// Waking a sleeping process costs more than most of the work that follows. Ten tickers of package time wake it ten
-// times; these wake it once.
+// Waking a sleeping process costs more than most of the work that follows. Ten tickers of package time wake the process
+// ten times; ten tickers of this package wake it once.
 package beat
 
 import (
@@ -12,68 +12,69 @@ import (
 
 // A Ticker is like a [time.Ticker], but fires at multiples of its period, plus a phase, on a process-wide time line.
 type Ticker struct {
-	C            <-chan time.Time // the scheduled time of each tick
-	c            chan time.Time
-	every, phase time.Duration
-	due          time.Duration // since zero
-	late         time.Duration // at most, since it was asked for; negative if it did not go off
+	C             <-chan time.Time // the scheduled time of each tick
+	c             chan time.Time
+	period, phase time.Duration
+	due           time.Duration // time of the next tick, relative to epoch
+	// longest wake-up delay since the last call of Late; negative if the ticker has not fired since
+	maxDelay time.Duration
 }
 
 // An alarm wakes one goroutine.
 type alarm interface {
-	set(d time.Duration) // again, if it is set already
+	set(d time.Duration) // schedules the alarm to fire after d, replacing any earlier setting
 	wait() error
 	close()
 }
 
 var (
-	zero    = time.Now()
-	mu      sync.Mutex
-	tickers []*Ticker
-	next    alarm // nil while nobody waits for it
+	epoch       = time.Now()
+	mu          sync.Mutex
+	tickers     []*Ticker
+	sharedAlarm alarm // shared by all tickers; nil while the dispatchTicks goroutine is not running
 )
 
 // New returns a ticker that fires phase after each multiple of its period. Stop it when it is no longer needed.
-func New(every, phase time.Duration) *Ticker {
-	if every <= 0 {
+func New(period, phase time.Duration) *Ticker {
+	if period <= 0 {
 		panic("beat: non-positive period")
 	}
 	mu.Lock()
 	defer mu.Unlock()
 	c := make(chan time.Time, 1)
-	t := &Ticker{C: c, c: c, every: every, phase: phase % every, late: -1}
-	t.from(time.Since(zero))
+	t := &Ticker{C: c, c: c, period: period, phase: phase % period, maxDelay: -1}
+	t.scheduleAfter(time.Since(epoch))
 	tickers = append(tickers, t)
-	if next == nil {
-		next = newAlarm()
-		go run(next)
+	if sharedAlarm == nil {
+		sharedAlarm = newAlarm()
+		go dispatchTicks(sharedAlarm)
 	}
-	arm()
+	armAlarm()
 	return t
 }
 
-// Stop ends a ticker.
+// Stop turns off the ticker.
 func (t *Ticker) Stop() {
 	mu.Lock()
 	defer mu.Unlock()
 	if i := slices.Index(tickers, t); i >= 0 {
 		tickers = slices.Delete(tickers, i, i+1)
-		arm()
+		armAlarm()
 	}
 }
 
-// Ticks is [New] as a channel and a stop function.
-func Ticks(every, phase time.Duration) (c <-chan time.Time, stop func()) {
-	t := New(every, phase)
+// Ticks is like [New], but returns the ticker's channel and its Stop method.
+func Ticks(period, phase time.Duration) (c <-chan time.Time, stop func()) {
+	t := New(period, phase)
 	return t.C, t.Stop
 }
 
-// Number returns the number of a tick. Tickers with the same period and phase agree on it.
-func (t *Ticker) Number(tick time.Time) int64 { return int64(tick.Sub(zero) / t.every) }
+// Number returns the sequence number of a tick. Tickers with the same period and phase return the same number.
+func (t *Ticker) Number(tick time.Time) int64 { return int64(tick.Sub(epoch) / t.period) }
 
-// from sets the first due time after now.
-func (t *Ticker) from(now time.Duration) {
-	t.due = (now-t.phase+t.every)/t.every*t.every + t.phase
+// scheduleAfter sets t.due to the first tick time after now.
+func (t *Ticker) scheduleAfter(now time.Duration) {
+	t.due = (now-t.phase+t.period)/t.period*t.period + t.phase
 }
 
 // Late returns the longest wake-up delay since the last call, whether or not the ticks were received. ok is false if
@@ -81,58 +82,59 @@ func (t *Ticker) from(now time.Duration) {
 func (t *Ticker) Late() (d time.Duration, ok bool) {
 	mu.Lock()
 	defer mu.Unlock()
-	d = t.late
-	t.late = -1
+	d = t.maxDelay
+	t.maxDelay = -1
 	return max(d, 0), d >= 0
 }
 
-// arm sets the alarm to the first ticker; without any, to now, so that run ends.
-func arm() {
+// armAlarm sets the alarm to the earliest due time. If there are no tickers, it fires the alarm immediately, so that
+// dispatchTicks returns.
+func armAlarm() {
 	first := time.Duration(0)
 	if len(tickers) > 0 {
 		first = slices.MinFunc(tickers, func(a, b *Ticker) int { return int(a.due - b.due) }).due
 	}
-	next.set(max(first-time.Since(zero), 1))
+	sharedAlarm.set(max(first-time.Since(epoch), 1))
 }
 
-// run tells tickers until there are none.
-func run(a alarm) {
+// dispatchTicks waits for the alarm and sends ticks to the tickers that are due, until no tickers remain.
+func dispatchTicks(a alarm) {
 	for {
 		err := a.wait()
 		mu.Lock()
 		if len(tickers) == 0 {
 			a.close()
-			next = nil
+			sharedAlarm = nil
 			mu.Unlock()
 			return
 		}
-		if err != nil { // cannot happen
+		if err != nil { // should not happen; fall back to a runtime timer
 			a.close()
-			a = newTimer()
-			next = a
+			a = newRuntimeAlarm()
+			sharedAlarm = a
 		}
-		now := time.Since(zero)
+		now := time.Since(epoch)
 		for _, t := range tickers {
 			if t.due > now {
 				continue
 			}
-			t.late = max(t.late, now-t.due)
+			t.maxDelay = max(t.maxDelay, now-t.due)
 			select {
-			case t.c <- zero.Add(t.due):
-			default: // it is late, and misses one
+			case t.c <- epoch.Add(t.due):
+			default: // the receiver is behind, so drop this tick
 			}
-			t.from(now)
+			t.scheduleAfter(now)
 		}
-		arm()
+		armAlarm()
 		mu.Unlock()
 	}
 }
 
-// A timer is an alarm for any system.
-type timer struct{ *time.Timer }
+// A runtimeAlarm is a portable alarm backed by a [time.Timer].
+type runtimeAlarm struct{ *time.Timer }
 
-func newTimer() alarm { return timer{time.NewTimer(time.Hour)} }
+func newRuntimeAlarm() alarm { return runtimeAlarm{time.NewTimer(time.Hour)} }
 
-func (t timer) set(d time.Duration) { t.Reset(d) }
-func (t timer) wait() error         { <-t.C; return nil }
-func (t timer) close()              { t.Stop() }
+func (t runtimeAlarm) set(d time.Duration) { t.Reset(d) }
+func (t runtimeAlarm) wait() error         { <-t.C; return nil }
+func (t runtimeAlarm) close()              { t.Stop() }

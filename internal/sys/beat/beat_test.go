@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-func TestTickersGoOffTogether(t *testing.T) {
+func TestTickersFireAtMultiplesOfThePeriod(t *testing.T) {
 	const period = 30 * time.Millisecond
 	first := New(period, 0)
 	defer first.Stop()
-	time.Sleep(3 * time.Millisecond) // an ordinary ticker would keep this distance
+	time.Sleep(3 * time.Millisecond) // a time.Ticker would keep this offset from the first ticker
 	second := New(period, 0)
 	defer second.Stop()
 	for _, k := range []*Ticker{first, second, first, second} {
@@ -17,21 +17,21 @@ func TestTickersGoOffTogether(t *testing.T) {
 		if d := time.Since(due); d < 0 {
 			t.Errorf("%v early", -d)
 		}
-		if at := due.Sub(zero); at%period != 0 {
+		if at := due.Sub(epoch); at%period != 0 {
 			t.Errorf("due at %v, which is no multiple of %v", at, period)
 		}
 	}
 }
 
-func TestAfterTheLastTickerNothingRuns(t *testing.T) {
-	for range 20 { // of which some begin while the last one's end is on its way
+func TestAlarmIsClosedAfterLastTickerStops(t *testing.T) {
+	for range 20 { // some tickers start while dispatchTicks is about to return
 		k := New(time.Millisecond, 0)
 		<-k.C
 		k.Stop()
 	}
 	for until := time.Now().Add(5 * time.Second); ; time.Sleep(time.Millisecond) {
 		mu.Lock()
-		ended := next == nil
+		ended := sharedAlarm == nil
 		mu.Unlock()
 		if ended {
 			return
@@ -42,12 +42,12 @@ func TestAfterTheLastTickerNothingRuns(t *testing.T) {
 	}
 }
 
-func TestATickerThatIsLateMissesTicks(t *testing.T) {
+func TestTickerDropsTicksForSlowReceiver(t *testing.T) {
 	k := New(5*time.Millisecond, 0)
 	defer k.Stop()
 	time.Sleep(40 * time.Millisecond)
 	resumed := time.Now()
-	for range 3 { // one is buffered, one may be on its way, and one may be overdue
+	for range 3 { // one tick is buffered, one may be in flight, and one may be overdue
 		<-k.C
 	}
 	if due := <-k.C; due.Before(resumed) {
@@ -55,7 +55,7 @@ func TestATickerThatIsLateMissesTicks(t *testing.T) {
 	}
 }
 
-func TestPhaseAndLateness(t *testing.T) {
+func TestTickerHonorsPhaseAndReportsDelay(t *testing.T) {
 	k := New(20*time.Millisecond, 25*time.Millisecond)
 	defer k.Stop()
 	idle := New(time.Hour, 0)
@@ -64,7 +64,7 @@ func TestPhaseAndLateness(t *testing.T) {
 		t.Error("late before it went off")
 	}
 	for range 3 {
-		if at := (<-k.C).Sub(zero) % (20 * time.Millisecond); at != 5*time.Millisecond {
+		if at := (<-k.C).Sub(epoch) % (20 * time.Millisecond); at != 5*time.Millisecond {
 			t.Errorf("due %v after a multiple of 20ms, want 5ms", at)
 		}
 	}
@@ -73,8 +73,8 @@ func TestPhaseAndLateness(t *testing.T) {
 	}
 }
 
-// TestNoTickIsTheLast has the alarm go off while it is being waited for, and before.
-func TestNoTickIsTheLast(t *testing.T) {
+// TestTickerKeepsFiring checks that no wake-up is lost, whether the alarm fires before or during the wait for it.
+func TestTickerKeepsFiring(t *testing.T) {
 	k := New(50*time.Microsecond, 0)
 	defer k.Stop()
 	for i := range 5000 {

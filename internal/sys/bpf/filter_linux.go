@@ -14,31 +14,34 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// Slots is the number of filters of a directed pair. A set of them is a mask, with bit i for slot i.
+// Slots is the number of filter slots of a directed pair of ports. A set of slots is a mask, with bit i for slot i.
 const Slots = 8
 
 // A Slot is a packet filter and its action. The zero value is a free slot.
 type Slot struct {
-	Ports    []uint16 // source or destination; none for all
+	Ports    []uint16 // source or destination ports to match; empty matches all ports
 	Protocol uint8    // TCP, UDP, or 0 for all
-	Above    int      // the IP packet has more bytes than this
+	Above    int      // match only IP packets larger than this many bytes
 	Action   Rule     // Drop, Wire or Device
 }
 
-// Device is the action that sends a packet out of the device for all such slots that it matches.
+// Device is the action that redirects a packet to a network device. The device is chosen by the set of all Device slots
+// that the packet matches; see [Filters.Set].
 const Device = Wire + 1
 
 // Filters is a variant of the pair program that also classifies packets. Only ports with filters run it. It finds the
 // slots that accept a packet's size, its protocol and its ports, and intersects the three masks. It is not safe for
 // concurrent use.
 type Filters struct {
-	pairs  *ebpf.Map // pair → pairMasks
-	values *ebpf.Map // pair and port → mask; pair, deviceKey and mask → device
-	counts *ebpf.Map // pair → packets by slot
-	prog   *ebpf.Program
-	keys   map[uint32]map[uint32]uint32 // contents of values, by pair
+	pairs        *ebpf.Map // pair → pairMasks
+	values       *ebpf.Map // (pair, port) → slot mask, and (pair, deviceKey, slot mask) → device index
+	counts       *ebpf.Map // pair → number of matched packets for each slot
+	prog         *ebpf.Program
+	valuesByPair map[uint32]map[uint32]uint32 // a copy of the entries in values, indexed by pair
 }
 
+// pairMasks is the map value that describes the filters of one pair. Above holds the size threshold of each slot. Every
+// other field is a mask of the slots that accept that protocol or any port, or that have that action.
 type pairMasks struct {
 	Above                    [Slots]uint32
 	TCP, UDP, Other, AnyPort uint32
@@ -48,13 +51,13 @@ type pairMasks struct {
 const (
 	pairShift  = 17
 	deviceKey  = 1 << 16
-	skbGSOSize = 176 // Linux 5.7
-	wireMask   = -28 // stack offset of the matched slots that the wire serves
+	skbGSOSize = 176 // offset of gso_size in struct __sk_buff (Linux 5.7)
+	wireMask   = -28 // stack offset of the mask of matched slots whose action is Wire
 )
 
-// LoadFilters loads the program; it is attached nowhere yet.
+// LoadFilters loads the filter program without attaching it.
 func (s *Steering) LoadFilters() (_ *Filters, err error) {
-	f := &Filters{keys: map[uint32]map[uint32]uint32{}}
+	f := &Filters{valuesByPair: map[uint32]map[uint32]uint32{}}
 	hash := func(name string, size uintptr, entries uint32) (m *ebpf.Map) {
 		if err == nil {
 			m, err = ebpf.NewMap(&ebpf.MapSpec{
@@ -64,11 +67,11 @@ func (s *Steering) LoadFilters() (_ *Filters, err error) {
 		}
 		return m
 	}
-	f.pairs = hash("bo_filters", unsafe.Sizeof(pairMasks{}), pairs)
-	f.values = hash("bo_values", 4, 32*pairs)
-	f.counts = hash("bo_matched", 8*Slots, pairs)
+	f.pairs = hash("bo_filters", unsafe.Sizeof(pairMasks{}), maxPairs)
+	f.values = hash("bo_values", 4, 32*maxPairs)
+	f.counts = hash("bo_matched", 8*Slots, maxPairs)
 	if err == nil {
-		f.prog, err = program("bo_pair", s.pairCode(f.classify()))
+		f.prog, err = loadProgram("bo_pair", s.pairCode(f.classify()))
 	}
 	if err == nil {
 		return f, nil
@@ -77,7 +80,7 @@ func (s *Steering) LoadFilters() (_ *Filters, err error) {
 	if _, rejected := errors.AsType[*ebpf.VerifierError](err); rejected {
 		return nil, &unsupported.Error{What: "packet filter", Why: err.Error(), Cure: "a kernel of 5.7 or later"}
 	}
-	return nil, explain(err)
+	return nil, asUnsupported(err)
 }
 
 // Close releases the program and its maps. It stays active where it is attached.
@@ -93,10 +96,10 @@ func (f *Filters) Attach(c *link.Conn, index int) error {
 	return c.ReplaceProgram(index, f.prog.FD(), "bo_pair")
 }
 
-// Set replaces the filters of a pair. devices has a device index for each set of [Device] slots. A slot that does not
-// change applies to every packet meanwhile.
+// Set replaces the filters of a pair. devices maps each mask of [Device] slots to a device index. A slot that does not
+// change keeps applying to every packet during the update.
 func (f *Filters) Set(src, dst int, slots [Slots]Slot, devices map[uint8]int) error {
-	pair := key(src, dst)
+	pair := pairKey(src, dst)
 	values := map[uint32]uint32{}
 	for mask, index := range devices {
 		values[pair<<pairShift|deviceKey|uint32(mask)] = uint32(index)
@@ -106,8 +109,8 @@ func (f *Filters) Set(src, dst int, slots [Slots]Slot, devices map[uint8]int) er
 		if s.Action == Pass {
 			continue
 		}
-		include := func(mask *uint32, is bool) {
-			if is {
+		include := func(mask *uint32, matches bool) {
+			if matches {
 				*mask |= 1 << i
 			}
 		}
@@ -124,28 +127,28 @@ func (f *Filters) Set(src, dst int, slots [Slots]Slot, devices map[uint8]int) er
 		}
 	}
 	var errs []error
-	if f.keys[pair] == nil {
+	if f.valuesByPair[pair] == nil {
 		errs = append(errs, f.counts.Put(pair, [Slots]uint64{}))
 	}
 	for k, v := range values {
 		errs = append(errs, f.values.Put(k, v))
 	}
 	errs = append(errs, f.pairs.Put(pair, &m))
-	for k := range f.keys[pair] {
+	for k := range f.valuesByPair[pair] {
 		if _, stays := values[k]; !stays {
-			_ = f.values.Delete(k) // it fails only if an earlier Put did
+			_ = f.values.Delete(k) // Delete fails only if an earlier Put failed
 		}
 	}
-	f.keys[pair] = values
+	f.valuesByPair[pair] = values
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("set filters of %d to %d: %w", src, dst, err)
 	}
 	return nil
 }
 
-// Matched returns how many packets have ever matched each slot of a pair, without link probes.
+// Matched returns the total number of packets that have matched each slot of a pair, excluding link probes.
 func (f *Filters) Matched(src, dst int) (packets [Slots]uint64) {
-	_ = f.counts.Lookup(key(src, dst), &packets) // none for a pair that never had a filter
+	_ = f.counts.Lookup(pairKey(src, dst), &packets) // a pair that never had a filter has no entry
 	return packets
 }
 
@@ -156,12 +159,12 @@ const (
 	valueKey                               = -72
 )
 
-// label is a place to jump to. It clobbers R0.
+// label returns a named jump target. It clobbers R0.
 func label(name string) asm.Instruction { return asm.Mov.Imm(asm.R0, 0).WithSymbol(name) }
 
-// parse leaves the IP protocol in R9, the packet's size on a wire in R1, and ports and TTL on the stack. Later
-// fragments have no ports.
-func parse(notIP string) asm.Instructions {
+// parseHeaders returns code that leaves the IP protocol in R9, the packet's on-wire size in R1, and the ports and TTL
+// on the stack. Fragments after the first have no ports. The code jumps to notIP for a non-IP frame.
+func parseHeaders(notIP string) asm.Instructions {
 	const ip = 14
 	return asm.Instructions{
 		asm.StoreImm(asm.RFP, sourcePort, 0, asm.Word),
@@ -216,8 +219,9 @@ func parse(notIP string) asm.Instructions {
 	}
 }
 
-// value looks up the pair's entry for R1 in values, and leaves it in R0.
-func (f *Filters) value(missing string) asm.Instructions {
+// lookupValue returns code that looks up the pair's entry for R1 in f.values and leaves it in R0. The code jumps to
+// missing if there is no entry.
+func (f *Filters) lookupValue(missing string) asm.Instructions {
 	return asm.Instructions{
 		asm.LoadMem(asm.R2, asm.RFP, -4, asm.Word),
 		asm.LSh.Imm(asm.R2, pairShift),
@@ -232,42 +236,43 @@ func (f *Filters) value(missing string) asm.Instructions {
 	}
 }
 
-// maskAt loads a field of the pairMasks that R8 points to.
-func maskAt(to asm.Register, offset uintptr) asm.Instruction {
+// loadMask loads a field of the pairMasks that R8 points to.
+func loadMask(to asm.Register, offset uintptr) asm.Instruction {
 	return asm.LoadMem(to, asm.R8, int16(offset), asm.Word)
 }
 
-// match follows parse, and leaves the matching slots in R7.
-func (f *Filters) match() asm.Instructions {
+// matchSlots returns code that leaves the mask of matching slots in R7. The code must follow that of parseHeaders.
+func (f *Filters) matchSlots() asm.Instructions {
 	var m pairMasks
 	code := asm.Instructions{asm.Mov.Imm(asm.R7, 0)}
-	for i := range int32(Slots) { // by the sign of the difference: branches would multiply the verifier's work
+	// compare sizes by the sign of their difference, since branches would multiply the verifier's work
+	for i := range int32(Slots) {
 		code = append(code,
-			maskAt(asm.R2, uintptr(4*i)),
+			loadMask(asm.R2, uintptr(4*i)),
 			asm.Sub.Reg(asm.R2, asm.R1),
 			asm.RSh.Imm(asm.R2, 63),
 			asm.LSh.Imm(asm.R2, i),
 			asm.Or.Reg(asm.R7, asm.R2))
 	}
 	code = append(code,
-		maskAt(asm.R2, unsafe.Offsetof(m.TCP)),
+		loadMask(asm.R2, unsafe.Offsetof(m.TCP)),
 		asm.JEq.Imm(asm.R9, unix.IPPROTO_TCP, "protocol"),
-		maskAt(asm.R2, unsafe.Offsetof(m.UDP)),
+		loadMask(asm.R2, unsafe.Offsetof(m.UDP)),
 		asm.JEq.Imm(asm.R9, unix.IPPROTO_UDP, "protocol"),
-		maskAt(asm.R2, unsafe.Offsetof(m.Other)),
+		loadMask(asm.R2, unsafe.Offsetof(m.Other)),
 		asm.And.Reg(asm.R7, asm.R2).WithSymbol("protocol"),
-		maskAt(asm.R9, unsafe.Offsetof(m.AnyPort)))
+		loadMask(asm.R9, unsafe.Offsetof(m.AnyPort)))
 	for _, port := range []int16{sourcePort, destinationPort} {
 		unlisted := fmt.Sprint("unlisted", port)
 		code = append(code, asm.LoadMem(asm.R1, asm.RFP, port, asm.Word))
-		code = append(code, f.value(unlisted)...)
+		code = append(code, f.lookupValue(unlisted)...)
 		code = append(code, asm.Or.Reg(asm.R9, asm.R0), label(unlisted))
 	}
 	return append(code, asm.And.Reg(asm.R7, asm.R9))
 }
 
-// count adds the packet to the counters of the slots in R7, unless it is a probe.
-func (f *Filters) count() asm.Instructions {
+// countMatches returns code that adds the packet to the counters of the slots in R7, unless the packet is a probe.
+func (f *Filters) countMatches() asm.Instructions {
 	code := append(asm.Instructions{
 		asm.LoadMem(asm.R1, asm.RFP, ttl, asm.Word),
 		asm.JEq.Imm(asm.R1, netns.ProbeTTL, "counted"),
@@ -285,10 +290,11 @@ func (f *Filters) count() asm.Instructions {
 	return append(code, label("counted"))
 }
 
-// classify follows [Steering.pairOf]. It replaces the rule in R9 by that of the matching slots, and sets wireMask.
+// classify returns code that replaces the rule in R9 by that of the matching slots, and sets wireMask. The code must
+// follow that of [Steering.lookupPair].
 func (f *Filters) classify() asm.Instructions {
 	var m pairMasks
-	return join(
+	return concatCode(
 		asm.Instructions{asm.StoreImm(asm.RFP, wireMask, 0, asm.Word)},
 		lookup(f.pairs, "classified"),
 		asm.Instructions{
@@ -297,26 +303,26 @@ func (f *Filters) classify() asm.Instructions {
 			asm.StoreMem(asm.RFP, savedRule, asm.R9, asm.DWord),
 			asm.Mov.Reg(asm.R8, asm.R0),
 		},
-		parse("unmatched"),
-		f.match(),
+		parseHeaders("unmatched"),
+		f.matchSlots(),
 		asm.Instructions{asm.JEq.Imm(asm.R7, 0, "unmatched")},
-		f.count(),
+		f.countMatches(),
 		asm.Instructions{
 			asm.LoadMem(asm.R9, asm.RFP, savedRule, asm.DWord),
 			asm.JEq.Imm(asm.R9, int32(Drop), "restore"),
 			asm.Mov.Imm(asm.R9, int32(Drop)),
-			maskAt(asm.R1, unsafe.Offsetof(m.Drop)),
+			loadMask(asm.R1, unsafe.Offsetof(m.Drop)),
 			asm.JSet.Reg(asm.R1, asm.R7, "restore"),
 			asm.Mov.Imm(asm.R9, int32(Wire)),
-			maskAt(asm.R1, unsafe.Offsetof(m.Wire)),
+			loadMask(asm.R1, unsafe.Offsetof(m.Wire)),
 			asm.And.Reg(asm.R1, asm.R7),
 			asm.StoreMem(asm.RFP, wireMask, asm.R1, asm.Word),
 			asm.JNE.Imm(asm.R1, 0, "restore"),
-			maskAt(asm.R1, unsafe.Offsetof(m.Device)),
+			loadMask(asm.R1, unsafe.Offsetof(m.Device)),
 			asm.And.Reg(asm.R1, asm.R7),
 			asm.Or.Imm(asm.R1, deviceKey),
 		},
-		f.value("unmatched"),
+		f.lookupValue("unmatched"),
 		asm.Instructions{
 			asm.Mov.Reg(asm.R9, asm.R0),
 			asm.Ja.Label("restore"),

@@ -13,42 +13,43 @@ import (
 	"brownout/internal/sys/link"
 )
 
-// A Flow is one direction of a TCP connection. With a port of 0, it matches the SYN packets that have any port there.
+// A Flow is one direction of a TCP connection. A port of 0 is a wildcard, and a flow with a wildcard matches only SYN
+// packets.
 type Flow struct{ Src, Dst netip.AddrPort }
 
 // Flows drops the packets of single TCP connections at the ports of a switch,
 // before [Steering] sees them. It is safe for concurrent use.
 type Flows struct {
-	cut  *ebpf.Map // flow → packets dropped
-	prog *ebpf.Program
+	cutFlows *ebpf.Map // flow → packets dropped
+	prog     *ebpf.Program
 }
 
 const (
-	flowKeySize = 40 // source, destination (16 bytes each, an IPv4 address in the first four), ports, nothing
+	flowKeySize = 40 // source and destination (16 bytes each, IPv4 in the first four), two ports, and padding
 	maxFlows    = 1 << 16
 )
 
-// LoadFlows loads the program; it is attached nowhere yet.
+// LoadFlows loads the flow program without attaching it.
 func LoadFlows() (_ *Flows, err error) {
 	f := &Flows{}
 	defer func() {
 		if err != nil {
 			f.Close()
-			err = explain(err)
+			err = asUnsupported(err)
 		}
 	}()
-	f.cut, err = ebpf.NewMap(&ebpf.MapSpec{Name: "bo_flows", Type: ebpf.Hash, KeySize: flowKeySize, ValueSize: 8, MaxEntries: maxFlows})
+	f.cutFlows, err = ebpf.NewMap(&ebpf.MapSpec{Name: "bo_flows", Type: ebpf.Hash, KeySize: flowKeySize, ValueSize: 8, MaxEntries: maxFlows})
 	if err != nil {
 		return nil, fmt.Errorf("make map bo_flows: %w", err)
 	}
-	f.prog, err = program("bo_flow", f.code())
+	f.prog, err = loadProgram("bo_flow", f.code())
 	return f, err
 }
 
 // Close releases the program and its map. Where the program is attached, it keeps dropping the flows that were cut.
 func (f *Flows) Close() {
-	if f.cut != nil {
-		f.cut.Close()
+	if f.cutFlows != nil {
+		f.cutFlows.Close()
 	}
 	if f.prog != nil {
 		f.prog.Close()
@@ -58,7 +59,7 @@ func (f *Flows) Close() {
 // Attach runs the program on the ingress of device index in c's namespace, before that of [Steering.AttachPort].
 func (f *Flows) Attach(c *link.Conn, index int) error {
 	if err := c.FirstProgram(index, f.prog.FD(), "bo_flow"); err != nil {
-		return explain(err)
+		return asUnsupported(err)
 	}
 	return nil
 }
@@ -68,15 +69,15 @@ func (f *Flows) Detach(c *link.Conn, index int) error { return c.RemoveFirst(ind
 
 // Cut drops the packets of a flow from now on.
 func (f *Flows) Cut(flow Flow) error {
-	if err := f.cut.Update(flowKey(flow), uint64(0), ebpf.UpdateNoExist); err != nil && !errors.Is(err, ebpf.ErrKeyExist) {
+	if err := f.cutFlows.Update(flowKey(flow), uint64(0), ebpf.UpdateNoExist); err != nil && !errors.Is(err, ebpf.ErrKeyExist) {
 		return fmt.Errorf("cut flow %s to %s: %w", flow.Src, flow.Dst, err)
 	}
 	return nil
 }
 
-// Heal lets a flow pass again; one that passes is no error.
+// Heal stops dropping the packets of a flow. Healing a flow that is not cut is not an error.
 func (f *Flows) Heal(flow Flow) error {
-	if err := f.cut.Delete(flowKey(flow)); err != nil && !errors.Is(err, ebpf.ErrKeyNotExist) {
+	if err := f.cutFlows.Delete(flowKey(flow)); err != nil && !errors.Is(err, ebpf.ErrKeyNotExist) {
 		return fmt.Errorf("heal flow %s to %s: %w", flow.Src, flow.Dst, err)
 	}
 	return nil
@@ -84,7 +85,7 @@ func (f *Flows) Heal(flow Flow) error {
 
 // Dropped returns the number of packets dropped since a flow was cut; ok is false if it is not cut.
 func (f *Flows) Dropped(flow Flow) (n uint64, ok bool) {
-	err := f.cut.Lookup(flowKey(flow), &n)
+	err := f.cutFlows.Lookup(flowKey(flow), &n)
 	return n, err == nil
 }
 
@@ -106,27 +107,27 @@ func flowKey(f Flow) (k [flowKeySize]byte) {
 	return k
 }
 
-// code looks the frame's flow up, whose key it builds behind FP-40. LoadAbs and
-// LoadInd give numbers in the host's byte order; they are turned back.
+// code returns the program, which builds the key of the frame's flow at FP-40 and looks it up. LoadAbs and LoadInd
+// return numbers in host byte order, so the program converts them back to network byte order.
 func (f *Flows) code() asm.Instructions {
 	const key = -flowKeySize
 	store := func(offset int32, at int16, size asm.Size) asm.Instructions {
 		ins := asm.Instructions{asm.LoadAbs(offset, size)}
 		return append(ins, asm.HostTo(asm.BE, asm.R0, size), asm.StoreMem(asm.RFP, key+at, asm.R0, size))
 	}
-	words := func(offset int32, at int16, n int) (ins asm.Instructions) {
+	storeWords := func(offset int32, at int16, n int) (ins asm.Instructions) {
 		for i := range n {
 			ins = append(ins, store(offset+int32(4*i), at+int16(4*i), asm.Word)...)
 		}
 		return ins
 	}
-	look := func(ports int32) asm.Instructions { // with these bits of the ports in R8
+	lookupFlow := func(portMask int32) asm.Instructions { // looks up the flow with the two ports in R8 masked by portMask
 		return asm.Instructions{
 			asm.Mov.Reg(asm.R0, asm.R8),
-			asm.And.Imm(asm.R0, ports),
+			asm.And.Imm(asm.R0, portMask),
 			asm.HostTo(asm.BE, asm.R0, asm.Word),
 			asm.StoreMem(asm.RFP, key+32, asm.R0, asm.Word),
-			asm.LoadMapPtr(asm.R1, f.cut.FD()),
+			asm.LoadMapPtr(asm.R1, f.cutFlows.FD()),
 			asm.Mov.Reg(asm.R2, asm.RFP),
 			asm.Add.Imm(asm.R2, key),
 			asm.FnMapLookupElem.Call(),
@@ -134,7 +135,7 @@ func (f *Flows) code() asm.Instructions {
 		}
 	}
 	const etherLen, tcp, fragment, syn = 14, unix.IPPROTO_TCP, 0x1fff, 2
-	return join(
+	return concatCode(
 		asm.Instructions{
 			asm.Mov.Reg(asm.R6, asm.R1),
 			asm.Mov.Imm(asm.R0, 0),
@@ -150,33 +151,33 @@ func (f *Flows) code() asm.Instructions {
 			asm.JNE.Imm(asm.R0, tcp, "pass"),
 			asm.LoadAbs(etherLen+6, asm.Half),
 			asm.And.Imm(asm.R0, fragment),
-			asm.JNE.Imm(asm.R0, 0, "pass"), // a later fragment has no ports
+			asm.JNE.Imm(asm.R0, 0, "pass"), // a fragment after the first has no ports
 			asm.LoadAbs(etherLen, asm.Byte),
 			asm.And.Imm(asm.R0, 0xf),
 			asm.LSh.Imm(asm.R0, 2),
 			asm.Mov.Reg(asm.R7, asm.R0),
 		},
-		words(etherLen+12, 0, 1),
-		words(etherLen+16, 16, 1),
+		storeWords(etherLen+12, 0, 1),
+		storeWords(etherLen+16, 16, 1),
 		asm.Instructions{asm.Ja.Label("ports")},
 		asm.Instructions{
 			asm.LoadAbs(etherLen+6, asm.Byte).WithSymbol("six"),
 			asm.JNE.Imm(asm.R0, tcp, "pass"),
 			asm.Mov.Imm(asm.R7, 40),
 		},
-		words(etherLen+8, 0, 4),
-		words(etherLen+24, 16, 4),
+		storeWords(etherLen+8, 0, 4),
+		storeWords(etherLen+24, 16, 4),
 		asm.Instructions{
-			asm.LoadInd(asm.R0, asm.R7, etherLen, asm.Word).WithSymbol("ports"), // both
+			asm.LoadInd(asm.R0, asm.R7, etherLen, asm.Word).WithSymbol("ports"), // loads both ports at once
 			asm.Mov.Reg(asm.R8, asm.R0),
 			asm.LoadInd(asm.R0, asm.R7, etherLen+13, asm.Byte),
 			asm.JSet.Imm(asm.R0, syn, "new"),
 		},
-		look(-1),
+		lookupFlow(-1),
 		asm.Instructions{asm.Ja.Label("pass"), label("new")},
-		look(0),
-		look(0xffff),
-		look(^0xffff),
+		lookupFlow(0),
+		lookupFlow(0xffff),
+		lookupFlow(^0xffff),
 		asm.Instructions{
 			asm.Ja.Label("pass"),
 			asm.Mov.Imm(asm.R1, 1).WithSymbol("cut"),

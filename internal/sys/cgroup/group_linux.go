@@ -23,39 +23,38 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// A Group is one name in every hierarchy that can be written to.
+// A Group is a cgroup that has the same name in every writable hierarchy.
 //
-// On v2 a group that has children must hold no processes itself (the rule of
-// "no internal processes"): put processes into leaves only. The same layout
-// works on v1.
+// On v2 a group that has children must hold no processes itself (the "no internal processes" rule), so put processes
+// into leaves only. The same layout works on v1.
 //
 // Methods may be called concurrently; the kernel orders them.
 type Group struct {
-	host   *Host
-	parent *Group // whose Child it is; nil if it is nobody's
-	name   string
-	dirs   []dir
-	lib    cgroup1.Cgroup   // the v1 hierarchies that containerd/cgroups can find; nil if there are none
-	uni    *cgroup2.Manager // the v2 hierarchy; nil if there is none
+	host      *Host
+	parent    *Group // the group whose Child method created this one; nil otherwise
+	name      string
+	dirs      []groupDir
+	v1Manager cgroup1.Cgroup   // the v1 hierarchies that containerd/cgroups can find; nil if there are none
+	v2Manager *cgroup2.Manager // the v2 hierarchy; nil if there is none
 
-	change  sync.Mutex // held while a setting is changed
-	changes int
+	changeMu   sync.Mutex // held while a setting is changed; guards numChanges
+	numChanges int
 
 	baseQuota  Quota // see SetBaseline; zero without one
 	baseMemory int64
 }
 
-// A dir is the group in one hierarchy.
-type dir struct {
-	path string
-	h    *hierarchy
-	lib  bool // containerd/cgroups does this one
+// A groupDir is a group's directory in one hierarchy.
+type groupDir struct {
+	path          string
+	hierarchy     *hierarchy
+	viaContainerd bool // containerd/cgroups manages this directory
 }
 
 // Create creates a group named "bo-<id>", or "bo-<id>/n1" with its parents. The error matches [os.ErrExist] if the
 // group exists. On error the last element of name is removed again.
 func (h *Host) Create(name string) (*Group, error) {
-	g, err := h.group(name)
+	g, err := h.newGroup(name)
 	if err != nil {
 		return nil, err
 	}
@@ -64,24 +63,25 @@ func (h *Host) Create(name string) (*Group, error) {
 			return nil, fmt.Errorf("create cgroup %s: %w", d.path, os.ErrExist)
 		}
 	}
-	if err := g.createInOrder(); err != nil {
+	if err := g.createOrRollBack(); err != nil {
 		return nil, fmt.Errorf("create cgroup %s: %w", name, err)
 	}
 	return g, nil
 }
 
-// createInOrder makes the group, and room for it if it is a run's. On error nothing is left.
-func (g *Group) createInOrder() error {
+// createOrRollBack creates the group. For a top-level group in a container on v2, it first moves the container's
+// processes to [Leaf]. On error it undoes its changes.
+func (g *Group) createOrRollBack() error {
 	var top *hierarchy
-	if g.atTop() {
+	if g.isTopLevel() {
 		t, unlock, err := g.host.lockTop()
 		if err != nil {
 			return err
 		}
 		defer unlock()
 		top = t
-		if top != nil && len(top.handed()) > 0 {
-			if err := top.makeRoom(); err != nil {
+		if top != nil && len(top.delegatedControllers()) > 0 {
+			if err := top.moveToLeaf(); err != nil {
 				return err
 			}
 		}
@@ -99,46 +99,46 @@ func (g *Group) createInOrder() error {
 	return err
 }
 
-// atTop says whether the group is a run's, not one below it.
-func (g *Group) atTop() bool { return !strings.Contains(g.name, "/") }
+// isTopLevel reports whether the group is a run's top-level group rather than a descendant of one.
+func (g *Group) isTopLevel() bool { return !strings.Contains(g.name, "/") }
 
 // Open returns a group that exists in at least one hierarchy, or an error
 // matching [os.ErrNotExist].
 func (h *Host) Open(name string) (*Group, error) {
-	g, err := h.group(name)
+	g, err := h.newGroup(name)
 	if err != nil {
 		return nil, err
 	}
-	if !slices.ContainsFunc(g.dirs, func(d dir) bool { _, err := os.Lstat(d.path); return err == nil }) {
+	if !slices.ContainsFunc(g.dirs, func(d groupDir) bool { _, err := os.Lstat(d.path); return err == nil }) {
 		return nil, fmt.Errorf("open cgroup %s: %w", name, os.ErrNotExist)
 	}
-	if slices.ContainsFunc(g.dirs, func(d dir) bool { return d.lib }) {
+	if slices.ContainsFunc(g.dirs, func(d groupDir) bool { return d.viaContainerd }) {
 		lib, err := cgroup1.Load(cgroup1.StaticPath("/"+name), cgroup1.WithHierarchy(g.subsystems))
 		if err != nil && !errors.Is(err, cgroup1.ErrCgroupDeleted) {
 			return nil, fmt.Errorf("open cgroup %s: %w", name, err)
 		}
 		if err == nil {
-			g.lib = lib
+			g.v1Manager = lib
 		}
 	}
-	if v2 := h.v2(); v2 != nil && v2.writable {
-		if g.uni, err = cgroup2.Load("/"+name, cgroup2.WithMountpoint(v2.dir)); err != nil {
+	if v2 := h.v2Hierarchy(); v2 != nil && v2.writable {
+		if g.v2Manager, err = cgroup2.Load("/"+name, cgroup2.WithMountpoint(v2.dir)); err != nil {
 			return nil, fmt.Errorf("open cgroup %s: %w", name, err)
 		}
 	}
 	return g, nil
 }
 
-// group names the group's directories.
-func (h *Host) group(name string) (*Group, error) {
+// newGroup returns a Group with its directory paths filled in. It does not create the directories.
+func (h *Host) newGroup(name string) (*Group, error) {
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
 	g := &Group{host: h, name: name}
-	for i := range h.hs {
-		hi := &h.hs[i]
+	for i := range h.hierarchies {
+		hi := &h.hierarchies[i]
 		if hi.writable {
-			g.dirs = append(g.dirs, dir{path: filepath.Join(hi.dir, name), h: hi, lib: hi.version == 1 && standard(hi)})
+			g.dirs = append(g.dirs, groupDir{path: filepath.Join(hi.dir, name), hierarchy: hi, viaContainerd: hi.version == 1 && hasStandardLayout(hi)})
 		}
 	}
 	if len(g.dirs) == 0 {
@@ -151,33 +151,33 @@ func (h *Host) group(name string) (*Group, error) {
 	return g, nil
 }
 
-// standard says whether containerd/cgroups finds the hierarchy: it takes all v1
-// controllers to be below one directory, each by its own name.
-func standard(h *hierarchy) bool {
-	at, err := os.Stat(h.dir)
+// hasStandardLayout reports whether containerd/cgroups can find the hierarchy. That library assumes that all v1
+// controllers are mounted below one directory, each under its own name.
+func hasStandardLayout(h *hierarchy) bool {
+	mounted, err := os.Stat(h.dir)
 	if err != nil {
 		return false
 	}
 	for _, c := range h.controllers {
-		by, err := os.Stat(filepath.Join(filepath.Dir(h.dir), c))
-		if err != nil || !os.SameFile(at, by) {
+		byName, err := os.Stat(filepath.Join(filepath.Dir(h.dir), c))
+		if err != nil || !os.SameFile(mounted, byName) {
 			return false
 		}
 	}
 	return true
 }
 
-// subsystems are the controllers that containerd/cgroups shall use. By itself
-// it would take all it finds below the first cgroup mount, whichever that is,
-// and create parents in all of them (cgroup1.Default).
+// subsystems returns the controllers that containerd/cgroups should use. By default (cgroup1.Default), the library
+// would use every controller that it finds below the first cgroup mount, whichever that is, and create parent groups in
+// all of them.
 func (g *Group) subsystems() ([]cgroup1.Subsystem, error) {
 	var ss []cgroup1.Subsystem
 	for _, d := range g.dirs {
-		if !d.lib {
+		if !d.viaContainerd {
 			continue
 		}
-		root := filepath.Dir(d.h.dir)
-		for _, c := range d.h.controllers {
+		root := filepath.Dir(d.hierarchy.dir)
+		for _, c := range d.hierarchy.controllers {
 			switch c {
 			case "cpu":
 				ss = append(ss, cgroup1.NewCpu(root))
@@ -191,7 +191,7 @@ func (g *Group) subsystems() ([]cgroup1.Subsystem, error) {
 				ss = append(ss, cgroup1.NewPids(root))
 			case "blkio":
 				ss = append(ss, cgroup1.NewBlkio(root))
-			case "cpuset": // takes CPUs and memory nodes over from the parent, without which nobody can enter
+			case "cpuset": // copies the parent's CPUs and memory nodes, without which no process can join
 				ss = append(ss, cgroup1.NewCpuset(root))
 			}
 		}
@@ -200,20 +200,20 @@ func (g *Group) subsystems() ([]cgroup1.Subsystem, error) {
 }
 
 func (g *Group) create() (err error) {
-	if slices.ContainsFunc(g.dirs, func(d dir) bool { return d.lib }) {
-		g.lib, err = cgroup1.New(cgroup1.StaticPath("/"+g.name), &specs.LinuxResources{}, cgroup1.WithHierarchy(g.subsystems))
+	if slices.ContainsFunc(g.dirs, func(d groupDir) bool { return d.viaContainerd }) {
+		g.v1Manager, err = cgroup1.New(cgroup1.StaticPath("/"+g.name), &specs.LinuxResources{}, cgroup1.WithHierarchy(g.subsystems))
 		if err != nil {
 			return err
 		}
 	}
 	for _, d := range g.dirs {
 		switch {
-		case d.lib:
-		case d.h.version == 1: // mounted where containerd/cgroups does not look
+		case d.viaContainerd:
+		case d.hierarchy.version == 1: // the hierarchy is mounted where containerd/cgroups cannot find it
 			if err := os.MkdirAll(d.path, 0o755); err != nil {
 				return err
 			}
-			if slices.Contains(d.h.controllers, "cpuset") {
+			if slices.Contains(d.hierarchy.controllers, "cpuset") {
 				if err := inheritCPUs(d); err != nil {
 					return err
 				}
@@ -224,29 +224,29 @@ func (g *Group) create() (err error) {
 			}
 		}
 	}
-	for _, d := range g.dirs { // read back: a directory can be made anywhere
-		if v := g.host.k.version(d.path); v != d.h.version {
-			return fmt.Errorf("%s is not in a cgroup v%d file system", d.path, d.h.version)
+	for _, d := range g.dirs { // verify the file system type, since mkdir also succeeds outside of a cgroup file system
+		if v := g.host.kernel.version(d.path); v != d.hierarchy.version {
+			return fmt.Errorf("%s is not in a cgroup v%d file system", d.path, d.hierarchy.version)
 		}
 	}
 	return nil
 }
 
-// inheritCPUs gives a v1 cpuset and those above it, up to the hierarchy's root,
-// what their parents have: nobody can enter one that is empty.
-func inheritCPUs(d dir) error {
-	rel, err := filepath.Rel(d.h.dir, d.path)
+// inheritCPUs fills a v1 cpuset, and each ancestor up to the hierarchy's root, with its parent's CPUs and memory nodes
+// if it has none. No process can join an empty cpuset.
+func inheritCPUs(d groupDir) error {
+	rel, err := filepath.Rel(d.hierarchy.dir, d.path)
 	if err != nil {
 		return err
 	}
-	at := d.h.dir
+	parent := d.hierarchy.dir
 	for part := range strings.SplitSeq(rel, "/") {
 		for _, file := range []string{"cpuset.cpus", "cpuset.mems"} {
-			b, err := proc.ReadFile(filepath.Join(at, file))
+			b, err := proc.ReadFile(filepath.Join(parent, file))
 			if err != nil {
 				return err
 			}
-			own := filepath.Join(at, part, file)
+			own := filepath.Join(parent, part, file)
 			if has, err := proc.ReadFile(own); err != nil || len(strings.TrimSpace(string(has))) > 0 {
 				if err != nil {
 					return err
@@ -257,27 +257,26 @@ func inheritCPUs(d dir) error {
 				return err
 			}
 		}
-		at = filepath.Join(at, part)
+		parent = filepath.Join(parent, part)
 	}
 	return nil
 }
 
-// createUnified makes the group in the v2 hierarchy with those of our
-// controllers that are there. On hybrid hosts that is none of them, and
-// cgroup2's NewManager would fail with ENOENT when asked for any, so it makes
-// the directory only and the controllers are chosen here.
-func (g *Group) createUnified(d dir) (err error) {
-	if g.uni, err = cgroup2.NewManager(d.h.dir, "/"+g.name, &cgroup2.Resources{}); err != nil {
-		return enableError(d.h.dir, err)
+// createUnified creates the group in the v2 hierarchy and enables those of usedControllers that the hierarchy offers.
+// Hybrid hosts offer none of them, and cgroup2.NewManager would fail with ENOENT if any were requested. NewManager
+// therefore only creates the directory, and the controllers are chosen here.
+func (g *Group) createUnified(d groupDir) (err error) {
+	if g.v2Manager, err = cgroup2.NewManager(d.hierarchy.dir, "/"+g.name, &cgroup2.Resources{}); err != nil {
+		return enableError(d.hierarchy.dir, err)
 	}
-	want := d.h.handed()
+	want := d.hierarchy.delegatedControllers()
 	if len(want) == 0 {
 		return nil
 	}
-	if err := g.uni.ToggleControllers(want, cgroup2.Enable); err != nil {
+	if err := g.v2Manager.ToggleControllers(want, cgroup2.Enable); err != nil {
 		return enableError(filepath.Dir(d.path), err)
 	}
-	got, err := g.uni.Controllers()
+	got, err := g.v2Manager.Controllers()
 	if err != nil {
 		return err
 	}
@@ -286,23 +285,22 @@ func (g *Group) createUnified(d dir) (err error) {
 			return &unsupported.Error{
 				What: c + " controller",
 				Why:  fmt.Sprintf("%s was enabled for %s, but is not listed there", c, d.path),
-				Cure: "run it again: another program has just changed " + d.h.dir + "/cgroup.subtree_control",
+				Cure: "run it again: another program has just changed " + d.hierarchy.dir + "/cgroup.subtree_control",
 			}
 		}
 	}
 	return nil
 }
 
-// enableError says what can be done when controllers cannot be handed on to
-// children. The kernel refuses with EBUSY while processes live in the parent,
-// unless that is the root of all.
+// enableError adds a remedy to an error from enabling controllers for the children of parent. The kernel returns EBUSY
+// while parent contains processes, unless parent is the host's root cgroup.
 func enableError(parent string, err error) error {
 	switch {
 	case errors.Is(err, syscall.EBUSY):
 		return &unsupported.Error{
 			What: "cgroup v2 controllers",
 			Why:  fmt.Sprintf("%s contains processes, so it cannot delegate controllers (%v)", parent, err),
-			Cure: ownContainer,
+			Cure: ownContainerRemedy,
 		}
 	case errors.Is(err, syscall.EOPNOTSUPP):
 		return &unsupported.Error{
@@ -320,7 +318,7 @@ func enableError(parent string, err error) error {
 	return err
 }
 
-// Child makes a group below this one.
+// Child creates a group below this one.
 func (g *Group) Child(name string) (*Group, error) {
 	c, err := g.host.Create(g.name + "/" + name)
 	if err != nil {
@@ -330,10 +328,10 @@ func (g *Group) Child(name string) (*Group, error) {
 	return c, nil
 }
 
-// Parent returns the group of which this one was made by [Group.Child], nil for none.
+// Parent returns the group whose [Group.Child] method created g, or nil.
 func (g *Group) Parent() *Group { return g.parent }
 
-// Name returns the group's name, with those of its parents.
+// Name returns the group's full name, which includes the names of its parents.
 func (g *Group) Name() string { return g.name }
 
 // Paths returns the group's directories, v1 and v2.
@@ -354,20 +352,20 @@ func (g *Group) Dir(controller string) (path string, version int, err error) {
 	return filepath.Join(c.Dir, g.name), c.Version, nil
 }
 
-// v2 returns the group's directory in the unified hierarchy, "" if there is none.
-func (g *Group) v2() string {
+// v2Path returns the group's directory in the unified hierarchy, or "" if there is none.
+func (g *Group) v2Path() string {
 	for _, d := range g.dirs {
-		if d.h.version == 2 {
+		if d.hierarchy.version == 2 {
 			return d.path
 		}
 	}
 	return ""
 }
 
-// v1 returns the group's directory of a v1 controller, "" if there is none.
-func (g *Group) v1(controller string) string {
+// v1Path returns the group's directory for a v1 controller, or "" if there is none.
+func (g *Group) v1Path(controller string) string {
 	for _, d := range g.dirs {
-		if d.h.version == 1 && slices.Contains(d.h.controllers, controller) {
+		if d.hierarchy.version == 1 && slices.Contains(d.hierarchy.controllers, controller) {
 			return d.path
 		}
 	}
@@ -377,20 +375,19 @@ func (g *Group) v1(controller string) string {
 // ProcsFiles opens cgroup.procs of every hierarchy for writing. A process that
 // holds them moves itself into the group by writing "0" to each.
 func (g *Group) ProcsFiles() ([]*os.File, error) {
-	return g.open("cgroup.procs", func(dir) bool { return true })
+	return g.openInHierarchies("cgroup.procs", func(groupDir) bool { return true })
 }
 
-// TasksFiles opens the tasks file of every v1 hierarchy for writing. A thread
-// that writes "0" to each is in the group alone, without the rest of its
-// process, and so are the processes that it starts. For v2, see V2Dir.
+// TasksFiles opens the tasks file of every v1 hierarchy for writing. A thread that writes "0" to each joins the group
+// without the rest of its process. The processes that the thread then starts are in the group too. For v2, see V2Dir.
 func (g *Group) TasksFiles() ([]*os.File, error) {
-	return g.open("tasks", func(d dir) bool { return d.h.version == 1 })
+	return g.openInHierarchies("tasks", func(d groupDir) bool { return d.hierarchy.version == 1 })
 }
 
-func (g *Group) open(name string, which func(dir) bool) ([]*os.File, error) {
+func (g *Group) openInHierarchies(name string, include func(groupDir) bool) ([]*os.File, error) {
 	var fs []*os.File
 	for _, d := range g.dirs {
-		if !which(d) {
+		if !include(d) {
 			continue
 		}
 		f, err := os.OpenFile(filepath.Join(d.path, name), os.O_WRONLY, 0)
@@ -405,11 +402,10 @@ func (g *Group) open(name string, which func(dir) bool) ([]*os.File, error) {
 	return fs, nil
 }
 
-// V2Dir opens the group's directory in the v2 hierarchy, for
-// [syscall.SysProcAttr].CgroupFD: a process can be born in it. It returns nil
-// and no error on hosts without one.
+// V2Dir opens the group's directory in the v2 hierarchy, for use as [syscall.SysProcAttr].CgroupFD to start a process
+// in the group. It returns nil and no error on hosts without a v2 hierarchy.
 func (g *Group) V2Dir() (*os.File, error) {
-	p := g.v2()
+	p := g.v2Path()
 	if p == "" {
 		return nil, nil
 	}
@@ -430,8 +426,8 @@ func (g *Group) Add(pid int) error {
 func (g *Group) Pids() ([]int, error) {
 	var all []int
 	for _, d := range g.dirs {
-		for _, sub := range tree(d.path) {
-			ps, err := pids(nil, filepath.Join(sub, "cgroup.procs"))
+		for _, sub := range subtreeDirs(d.path) {
+			ps, err := readPids(nil, filepath.Join(sub, "cgroup.procs"))
 			if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, syscall.ENODEV) {
 				return nil, fmt.Errorf("list group %s: %w", g.name, err)
 			}
@@ -444,12 +440,12 @@ func (g *Group) Pids() ([]int, error) {
 
 // PidsBy is [Group.Pids] for frequent polling. It reads one hierarchy, so all must hold the same processes.
 func (g *Group) PidsBy(files *proc.Reader) ([]int, error) {
-	dir := cmp.Or(g.v2(), g.dirs[0].path)
+	dir := cmp.Or(g.v2Path(), g.dirs[0].path)
 	var st unix.Stat_t
 	if err := unix.Stat(dir, &st); err != nil || st.Nlink != 2 {
-		return g.Pids() // there are groups below it
+		return g.Pids() // the group has child groups
 	}
-	ps, err := pids(files, filepath.Join(dir, "cgroup.procs"))
+	ps, err := readPids(files, filepath.Join(dir, "cgroup.procs"))
 	if err != nil {
 		return g.Pids()
 	}
@@ -457,12 +453,12 @@ func (g *Group) PidsBy(files *proc.Reader) ([]int, error) {
 	return ps, nil
 }
 
-// tree returns dir and all groups below it, parents first. What vanishes
-// meanwhile is left out.
-func tree(dir string) []string {
+// subtreeDirs returns dir and the directories of all groups below it, parents first. It omits groups that are removed
+// during the walk.
+func subtreeDirs(dir string) []string {
 	var st unix.Stat_t
 	if err := unix.Stat(dir, &st); err == nil && st.Nlink == 2 {
-		return []string{dir} // each group below it would be one more link
+		return []string{dir} // no child groups: each would add one to the link count
 	}
 	var ds []string
 	_ = filepath.WalkDir(dir, func(p string, e fs.DirEntry, err error) error {
@@ -474,77 +470,74 @@ func tree(dir string) []string {
 	return ds
 }
 
-// Kill sends SIGKILL to every process in the group and below it, also to those
-// that they start meanwhile. A process that a v1 freezer holds dies when it is
-// thawed. It does not wait.
+// Kill sends SIGKILL to every process in the group and below it, including those that are started meanwhile. A process
+// frozen by the v1 freezer dies when it is thawed. Kill does not wait for the processes to exit.
 //
-// NB: cgroup.kill would do it at once, but is not used: in a group that it was
-// ever written to, every process that is born there later by CLONE_INTO_CGROUP
-// is killed at its birth (seen on Linux 6.18; the kernel compares the group's
-// count of kills with that of the parent's group), so a node could not be
-// started again.
+// NB: cgroup.kill would do this in one step, but is not used. Once it has been written, every process that is later
+// started in the group with CLONE_INTO_CGROUP is killed immediately (seen on Linux 6.18; the kernel compares the
+// group's kill count with that of the parent process's group), so a node could not be restarted.
 func (g *Group) Kill() error {
-	if in, err := g.holds(os.Getpid()); err != nil || in {
+	if in, err := g.contains(os.Getpid()); err != nil || in {
 		return fmt.Errorf("kill group %s: this process is in it: %w", g.name, cmp.Or(err, error(syscall.EDEADLK)))
 	}
 	var errs []error
 	seen := map[int]bool{}
-	for range 100 { // who forks faster than that is for Delete
+	for range 100 { // bounded; Delete retries if processes fork faster than they are killed
 		ps, err := g.Pids()
 		if err != nil {
 			return err
 		}
-		fresh := false
+		foundNew := false
 		for _, pid := range ps {
 			if seen[pid] {
 				continue
 			}
 			seen[pid] = true
-			fresh = true
-			if err := g.kill(pid); err != nil && !errors.Is(err, os.ErrNotExist) {
+			foundNew = true
+			if err := g.killIfMember(pid); err != nil && !errors.Is(err, os.ErrNotExist) {
 				errs = append(errs, err)
 			}
 		}
-		if !fresh {
+		if !foundNew {
 			break
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// kill kills a process if it is in the group still: by the time it is opened
-// its number may be that of another.
-func (g *Group) kill(pid int) error {
+// killIfMember kills a process if it is still in the group. By the time the process is opened, its PID may have been
+// reused.
+func (g *Group) killIfMember(pid int) error {
 	p, err := proc.Open(pid)
-	if errors.Is(err, syscall.EINVAL) { // what older kernels return for a process that is being reaped
+	if errors.Is(err, syscall.EINVAL) { // older kernels return EINVAL for a process that is being reaped
 		err = os.ErrNotExist
 	}
 	if err != nil {
 		return err
 	}
 	defer p.Close()
-	in, err := g.holds(pid)
+	in, err := g.contains(pid)
 	if err != nil || !in {
 		return err
 	}
 	return p.Signal(syscall.SIGKILL)
 }
 
-// holds says whether a process is in the group or below it, in any hierarchy.
-func (g *Group) holds(pid int) (bool, error) {
+// contains reports whether a process is in the group or below it, in any hierarchy.
+func (g *Group) contains(pid int) (bool, error) {
 	b, err := proc.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
-	if errors.Is(err, syscall.ESRCH) { // it was reaped after the file's lookup
+	if errors.Is(err, syscall.ESRCH) { // the process was reaped after the file was looked up
 		err = os.ErrNotExist
 	}
 	if err != nil {
 		return false, err
 	}
-	own, err := parseOwn(string(b))
+	own, err := parseProcCgroup(string(b))
 	if err != nil {
 		return false, err
 	}
 	for _, p := range own {
-		// The start of the path depends on where the hierarchy is mounted; our name does not.
+		// Match the group's name anywhere in the path, since the prefix depends on where the hierarchy is mounted.
 		if strings.Contains(p+"/", "/"+g.name+"/") {
 			return true, nil
 		}
@@ -552,7 +545,7 @@ func (g *Group) holds(pid int) (bool, error) {
 	return false, nil
 }
 
-// DeleteWithin bounds [Group.Delete] when its context does not.
+// DeleteWithin is the timeout of [Group.Delete], unless its context ends earlier.
 const DeleteWithin = 5 * time.Second
 
 // Delete kills the group's processes and removes it with its descendants. It thaws them first, since processes frozen
@@ -562,37 +555,37 @@ func (g *Group) Delete(ctx context.Context) error {
 	defer cancel()
 	var last error
 	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
-		left, err := g.remove()
+		left, err := g.removeDirs()
 		if left == 0 {
 			return g.restoreTop()
 		}
 		last = err
-		g.release()
+		g.unblockProcesses()
 		if err := g.Kill(); err != nil {
 			last = errors.Join(last, err)
 		}
-		if err := wait(ctx, pause); err != nil {
+		if err := sleepContext(ctx, pause); err != nil {
 			return fmt.Errorf("delete group %s: %w (%w)", g.name, last, err)
 		}
 	}
 }
 
-// restoreTop undoes what was done to make room for the run's group, if it was the last.
+// restoreTop moves a container's processes back from [Leaf] if g was the last top-level group.
 func (g *Group) restoreTop() error {
-	if !g.atTop() {
+	if !g.isTopLevel() {
 		return nil
 	}
-	if err := g.host.Restore(); err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, errShared) {
+	if err := g.host.Restore(); err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, errControllersInUse) {
 		return fmt.Errorf("delete group %s: %w", g.name, err)
 	}
 	return nil
 }
 
-// remove tries to remove every directory, deepest first.
-func (g *Group) remove() (left int, err error) {
+// removeDirs tries to remove every directory, deepest first.
+func (g *Group) removeDirs() (left int, err error) {
 	var errs []error
 	for _, d := range g.dirs {
-		for _, sub := range slices.Backward(tree(d.path)) {
+		for _, sub := range slices.Backward(subtreeDirs(d.path)) {
 			// rmdir(2) itself: os.Remove would try unlink first, os.RemoveAll the files inside.
 			if err := unix.Rmdir(sub); err != nil && !errors.Is(err, unix.ENOENT) {
 				errs = append(errs, &os.PathError{Op: "remove", Path: sub, Err: err})
@@ -602,27 +595,28 @@ func (g *Group) remove() (left int, err error) {
 	return len(errs), errors.Join(errs...)
 }
 
-// release lets go of everybody that is held by the group itself.
-func (g *Group) release() {
+// unblockProcesses removes the I/O limits, the freeze and the OOM pause of the group and its descendants, so that
+// killed processes can exit.
+func (g *Group) unblockProcesses() {
 	for _, d := range g.dirs {
-		for _, sub := range tree(d.path) {
-			unthrottle(sub) // who waits for a slow device dies when it has had its turn
-			if d.h.version == 2 {
+		for _, sub := range subtreeDirs(d.path) {
+			clearIOLimits(sub) // a process that waits for throttled I/O dies only once that I/O completes
+			if d.hierarchy.version == 2 {
 				_ = write(filepath.Join(sub, "cgroup.freeze"), "0")
 				continue
 			}
-			if slices.Contains(d.h.controllers, "freezer") {
+			if slices.Contains(d.hierarchy.controllers, "freezer") {
 				_ = write(filepath.Join(sub, "freezer.state"), "THAWED")
 			}
-			if slices.Contains(d.h.controllers, "memory") {
-				_ = write(filepath.Join(sub, "memory.oom_control"), "0") // wakes who waits for memory
+			if slices.Contains(d.hierarchy.controllers, "memory") {
+				_ = write(filepath.Join(sub, "memory.oom_control"), "0") // wakes processes that wait for memory
 			}
 		}
 	}
 }
 
-// wait returns after d, or earlier with ctx's error.
-func wait(ctx context.Context, d time.Duration) error {
+// sleepContext returns after d, or earlier with ctx's error.
+func sleepContext(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
@@ -633,8 +627,8 @@ func wait(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// write writes a value to a cgroup file in one call. Unlike [os.WriteFile] it
-// does not create: in a directory that is not a cgroup that would succeed.
+// write writes a value to a cgroup file in one call. Unlike [os.WriteFile], it does not create the file, because that
+// would succeed silently in a directory that is not a cgroup.
 func write(file, value string) error {
 	f, err := os.OpenFile(file, os.O_WRONLY, 0)
 	if err != nil {

@@ -24,24 +24,24 @@ import (
 // created, and back after the last one is deleted.
 const Leaf = Prefix + "init"
 
-// ownContainer is the remedy for a top cgroup whose processes brownout cannot move to [Leaf].
-const ownContainer = "run brownout on the host, or in a container with its own cgroup namespace (--cgroupns=private)"
+// ownContainerRemedy is the remedy for a top cgroup whose processes brownout cannot move to [Leaf].
+const ownContainerRemedy = "run brownout on the host, or in a container with its own cgroup namespace (--cgroupns=private)"
 
-// moveWithin bounds the wait until a group is empty: its processes may start others while they are moved.
-const moveWithin = 2 * time.Second
+// moveTimeout bounds the wait for a group to become empty, since its processes may fork while they are being moved.
+const moveTimeout = 2 * time.Second
 
-// errShared keeps the leaf where it is, which does no harm.
-var errShared = errors.New("sibling cgroups that brownout did not create use controllers")
+// errControllersInUse means that the processes must stay in [Leaf], which is harmless.
+var errControllersInUse = errors.New("sibling cgroups that brownout did not create use controllers")
 
-// lockTop keeps others from changing what is at the top of the v2 hierarchy until unlock is
-// called. At the root of the host, and on v1, there is nothing to keep in order: ok is false.
+// lockTop takes an exclusive file lock on the top cgroup of the v2 hierarchy, until unlock is called. top is nil if no
+// lock is needed: at the host's root cgroup, or without a writable v2 hierarchy.
 func (h *Host) lockTop() (top *hierarchy, unlock func(), err error) {
-	top = h.v2()
+	top = h.v2Hierarchy()
 	if top == nil || !top.writable {
 		return nil, func() {}, nil
 	}
 	if _, err := os.Stat(filepath.Join(top.dir, "cgroup.type")); errors.Is(err, os.ErrNotExist) {
-		return nil, func() {}, nil // only the root of the host has no type
+		return nil, func() {}, nil // only the host's root cgroup has no cgroup.type file
 	}
 	f, err := os.Open(top.dir)
 	if err != nil {
@@ -59,16 +59,17 @@ func (h *Host) lockTop() (top *hierarchy, unlock func(), err error) {
 	return top, func() { f.Close() }, nil
 }
 
-// makeRoom empties the group at the top, so that it can hand controllers on. The top must be locked.
-func (h *hierarchy) makeRoom() error {
+// moveToLeaf moves the processes of the top cgroup to [Leaf], so that the top cgroup can delegate controllers. The
+// caller must hold the lock of lockTop.
+func (h *hierarchy) moveToLeaf() error {
 	if ps, err := members(h.dir); err != nil || len(ps) == 0 {
 		return err
 	}
-	if why := h.foreign(); why != "" {
+	if why := h.whyNotMovable(); why != "" {
 		return &unsupported.Error{
 			What: "cgroup v2 controllers",
 			Why:  fmt.Sprintf("%s contains processes, so it cannot delegate controllers, and %s", h.dir, why),
-			Cure: ownContainer,
+			Cure: ownContainerRemedy,
 		}
 	}
 	leaf := filepath.Join(h.dir, Leaf)
@@ -85,22 +86,22 @@ func (h *hierarchy) makeRoom() error {
 	return nil
 }
 
-// foreign says why the processes at the top are not ours to move; "" if they are.
-func (h *hierarchy) foreign() string {
-	if !h.inside {
+// whyNotMovable returns the reason why brownout must not move the processes of the top cgroup, or "" if it may.
+func (h *hierarchy) whyNotMovable() string {
+	if !h.containsThisProcess {
 		return "this process is outside of it"
 	}
 	name, _ := os.ReadFile("/proc/1/comm")
 	own, _ := os.ReadFile("/proc/1/cgroup")
-	paths, err := parseOwn(string(own))
-	if err == nil && strings.TrimSpace(string(name)) == "systemd" && below(paths[""], h.root) {
+	paths, err := parseProcCgroup(string(own))
+	if err == nil && strings.TrimSpace(string(name)) == "systemd" && isAtOrBelow(paths[""], h.root) {
 		return "systemd manages it"
 	}
 	return ""
 }
 
-// restore moves processes back from the leaf to the top, if no run's group is left
-// there. The top must be locked.
+// restore moves the processes back from [Leaf] to the top cgroup, unless a run's group still exists. The caller must
+// hold the lock of lockTop.
 func (h *hierarchy) restore() error {
 	leaf := filepath.Join(h.dir, Leaf)
 	if _, err := os.Stat(leaf); errors.Is(err, os.ErrNotExist) {
@@ -112,21 +113,21 @@ func (h *hierarchy) restore() error {
 	}
 	for _, e := range es {
 		if e.IsDir() && e.Name() != Leaf && checkName(e.Name()) == nil {
-			return nil // the last one does it
+			return nil // deleting the last run's group will move the processes back
 		}
 	}
-	// None was handed on before there was the leaf: processes were at the top.
+	// Disable all controllers. None was delegated before the leaf existed, because the top cgroup held processes.
 	file := filepath.Join(h.dir, "cgroup.subtree_control")
-	on, err := proc.ReadFile(file)
+	enabled, err := proc.ReadFile(file)
 	if err != nil {
 		return err
 	}
-	if cs := strings.Fields(string(on)); len(cs) > 0 {
+	if cs := strings.Fields(string(enabled)); len(cs) > 0 {
 		if err := write(file, "-"+strings.Join(cs, " -")); err != nil {
-			return fmt.Errorf("move processes back from %s: %w (%w)", leaf, errShared, err)
+			return fmt.Errorf("move processes back from %s: %w (%w)", leaf, errControllersInUse, err)
 		}
 	}
-	for deadline := time.Now().Add(moveWithin); ; {
+	for deadline := time.Now().Add(moveTimeout); ; {
 		if err := moveAll(leaf, h.dir); err != nil {
 			return err
 		}
@@ -140,10 +141,10 @@ func (h *hierarchy) restore() error {
 	}
 }
 
-// moveAll moves processes from one group to another until the first is empty: those that
+// moveAll moves processes from one group to another. It repeats until the first group is empty, because processes that
 // fork meanwhile leave children behind.
 func moveAll(from, to string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), moveWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), moveTimeout)
 	defer cancel()
 	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
 		ps, err := members(from)
@@ -153,7 +154,7 @@ func moveAll(from, to string) error {
 		var stuck error
 		for _, pid := range ps {
 			if pid == 0 {
-				// As are those that a container's runtime starts for "exec", for a moment.
+				// This is briefly the case for a process that a container runtime starts for "exec".
 				stuck = errors.New("it contains a process of another PID namespace")
 				continue
 			}
@@ -161,19 +162,19 @@ func moveAll(from, to string) error {
 				stuck = fmt.Errorf("move process %d to %s: %w", pid, to, err)
 			}
 		}
-		if stuck == nil { // but some may have been born meanwhile
+		if stuck == nil { // all were moved, but new processes may have started meanwhile
 			if ctx.Err() != nil {
 				return fmt.Errorf("processes fork faster than they can be moved to %s", to)
 			}
 			continue
 		}
-		if wait(ctx, pause) != nil {
+		if sleepContext(ctx, pause) != nil {
 			return stuck
 		}
 	}
 }
 
-// members lists the processes in a group itself, 0 for those that this PID namespace does not show.
+// members lists the processes directly in a group. A process that is invisible in this PID namespace is listed as 0.
 func members(dir string) ([]int, error) {
 	b, err := os.ReadFile(filepath.Join(dir, "cgroup.procs"))
 	if err != nil {
@@ -190,9 +191,9 @@ func members(dir string) ([]int, error) {
 	return ps, nil
 }
 
-// Restore moves a container's processes back from [Leaf], as deleting the last run's
-// group does, for when a run was killed before it had one. It returns
-// [os.ErrNotExist] if there is no leaf, and does nothing while there are runs.
+// Restore moves a container's processes back from [Leaf], as deleting the last run's group does. It is needed when a
+// run was killed before it created its group. It returns [os.ErrNotExist] if there is no leaf, and does nothing while a
+// run's group exists.
 func (h *Host) Restore() error {
 	top, unlock, err := h.lockTop()
 	if err != nil {

@@ -4,14 +4,14 @@ import "brownout/internal/sys/proc"
 
 // An OOM holds the counters that distinguish a kill at a group's own limit from one by the host or an outer group.
 type OOM struct {
-	Kills   uint64 // of the group's processes, by any OOM killer
+	Kills   uint64 // number of the group's processes killed by any OOM killer
 	AtLimit uint64 // allocations that the group's own limit refused; v1 includes those that reclaim then satisfied
-	Limit   int64  // or [NoLimit]
+	Limit   int64  // the group's own memory limit in bytes, or [NoLimit]
 }
 
 // OOM reads the group's counters.
 func (g *Group) OOM(files *proc.Reader) (o OOM, err error) {
-	dir, version, err := g.memory()
+	dir, version, err := g.memoryDir()
 	if err != nil {
 		return o, err
 	}
@@ -19,13 +19,13 @@ func (g *Group) OOM(files *proc.Reader) (o OOM, err error) {
 		return o, err
 	}
 	if version == 2 {
-		kv, err := flat(files, dir+"/memory.events")
+		kv, err := readFlatFile(files, dir+"/memory.events")
 		return OOM{kv["oom_kill"], kv["oom"], o.Limit}, err
 	}
-	kv, err := flat(files, dir+"/memory.oom_control")
+	kv, err := readFlatFile(files, dir+"/memory.oom_control")
 	if err != nil {
 		return o, err
 	}
-	hits, err := readIntBy(files, dir+"/memory.failcnt")
+	hits, err := readIntWith(files, dir+"/memory.failcnt")
 	return OOM{kv["oom_kill"], uint64(hits), o.Limit}, err
 }

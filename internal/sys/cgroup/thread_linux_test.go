@@ -7,13 +7,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// onThread runs f on a thread that ends with it and is not the process's first.
-func onThread(f func() error) error {
+// onSpareThread runs f on a thread that is not the main thread and that exits afterwards.
+func onSpareThread(f func() error) error {
 	done := make(chan error)
 	go func() {
 		runtime.LockOSThread()
 		if unix.Gettid() == os.Getpid() {
-			done <- onThread(f)
+			done <- onSpareThread(f)
 			runtime.UnlockOSThread()
 			return
 		}

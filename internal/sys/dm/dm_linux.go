@@ -18,7 +18,7 @@ import (
 // A Table is a device-mapper table with one target for all sectors.
 type Table struct {
 	Sectors uint64 // size in 512-byte sectors
-	Target  string // linear, delay, flakey
+	Target  string // target type: linear, delay or flakey
 	Args    string
 }
 
@@ -40,54 +40,54 @@ const (
 	cmdLoad     = 9
 	cmdStatus   = 12
 	cmdVersions = 13
-	cmdVersion  = 17 // of one target; Linux 5.4
+	cmdVersion  = 17 // gets the version of one target; requires Linux 5.4
 
 	flagSuspend     = 1 << 1
 	flagStatusTable = 1 << 4
-	flagFull        = 1 << 8 // the answer did not fit
+	flagBufferFull  = 1 << 8 // the reply did not fit in the buffer
 	flagSkipLockFS  = 1 << 10
 	flagDeferred    = 1 << 17
 
-	headSize   = 312
-	bufferSize = 16 << 10
-	request    = 0xc138fd00 // _IOWR(0xfd, cmd, struct dm_ioctl)
+	headerSize       = 312
+	bufferSize       = 16 << 10
+	ioctlRequestBase = 0xc138fd00 // _IOWR(0xfd, cmd, struct dm_ioctl)
 )
 
-var le = binary.NativeEndian
+var nativeEndian = binary.NativeEndian
 
-const control = "/dev/mapper/control"
+const controlPath = "/dev/mapper/control"
 
-// ioctl gives one command and returns the answer's head and what follows it.
+// ioctl issues one device-mapper command and returns the reply's header and the data that follows it.
 func ioctl(cmd uintptr, name string, flags uint32, payload []byte) (head, data []byte, err error) {
-	if len(name) >= 128 || headSize+len(payload) > bufferSize {
+	if len(name) >= 128 || headerSize+len(payload) > bufferSize {
 		return nil, nil, fmt.Errorf("name of %d bytes, table of %d: too long", len(name), len(payload))
 	}
-	fd, err := unix.Open(control, unix.O_RDWR|unix.O_CLOEXEC, 0)
+	fd, err := unix.Open(controlPath, unix.O_RDWR|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return nil, nil, fmt.Errorf("open %s: %w", control, err)
+		return nil, nil, fmt.Errorf("open %s: %w", controlPath, err)
 	}
 	defer unix.Close(fd)
 	b := make([]byte, bufferSize)
-	le.PutUint32(b[0:], 4) // version of the interface
-	le.PutUint32(b[12:], bufferSize)
-	le.PutUint32(b[16:], headSize)
+	nativeEndian.PutUint32(b[0:], 4) // major version of the ioctl interface
+	nativeEndian.PutUint32(b[12:], bufferSize)
+	nativeEndian.PutUint32(b[16:], headerSize)
 	if payload != nil {
-		le.PutUint32(b[20:], 1)
+		nativeEndian.PutUint32(b[20:], 1)
 	}
-	le.PutUint32(b[28:], flags)
+	nativeEndian.PutUint32(b[28:], flags)
 	copy(b[48:], name)
-	copy(b[headSize:], payload)
-	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), request|cmd, uintptr(unsafe.Pointer(&b[0]))); errno != 0 {
+	copy(b[headerSize:], payload)
+	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), ioctlRequestBase|cmd, uintptr(unsafe.Pointer(&b[0]))); errno != 0 {
 		return nil, nil, errno
 	}
-	if le.Uint32(b[28:])&flagFull != 0 {
+	if nativeEndian.Uint32(b[28:])&flagBufferFull != 0 {
 		return nil, nil, fmt.Errorf("reply exceeds %d bytes", bufferSize)
 	}
-	start := min(le.Uint32(b[16:]), bufferSize)
-	return b[:headSize], b[start:], nil
+	start := min(nativeEndian.Uint32(b[16:]), bufferSize)
+	return b[:headerSize], b[start:], nil
 }
 
-// Create makes a device that is ready for use.
+// Create creates a device and activates the table t on it.
 func Create(name string, t Table) (Device, error) {
 	head, _, err := ioctl(cmdCreate, name, 0, nil)
 	if errors.Is(err, unix.EBUSY) {
@@ -96,7 +96,7 @@ func Create(name string, t Table) (Device, error) {
 	if err != nil {
 		return Device{}, fmt.Errorf("create dm device %s: %w", name, err)
 	}
-	dev := le.Uint64(head[40:])
+	dev := nativeEndian.Uint64(head[40:])
 	d := Device{Name: name, Major: unix.Major(dev), Minor: unix.Minor(dev)}
 	if err := d.Load(t); err != nil {
 		return Device{}, errors.Join(err, d.Remove())
@@ -108,14 +108,14 @@ func Create(name string, t Table) (Device, error) {
 func (d Device) Load(t Table) error {
 	const specSize = 40
 	spec := make([]byte, (specSize+len(t.Args)+1+7)&^7)
-	le.PutUint64(spec[8:], t.Sectors)
-	le.PutUint32(spec[20:], uint32(len(spec)))
+	nativeEndian.PutUint64(spec[8:], t.Sectors)
+	nativeEndian.PutUint32(spec[20:], uint32(len(spec)))
 	copy(spec[24:40], t.Target)
 	copy(spec[specSize:], t.Args)
 	if _, _, err := ioctl(cmdLoad, d.Name, 0, spec); err != nil {
 		return fmt.Errorf("load table %q of dm device %s: %w", t.Target+" "+t.Args, d.Name, err)
 	}
-	// The file system on top need not write everything down first.
+	// Suspend without freezing the file system on top, which would flush all of its data first.
 	if _, _, err := ioctl(cmdSuspend, d.Name, flagSuspend|flagSkipLockFS, nil); err != nil {
 		return fmt.Errorf("suspend dm device %s: %w", d.Name, err)
 	}
@@ -135,7 +135,7 @@ func (d Device) Table() (Table, error) {
 	if len(b) < specSize {
 		return Table{}, fmt.Errorf("read table of dm device %s: %d bytes", d.Name, len(b))
 	}
-	return Table{Sectors: le.Uint64(b[8:]), Target: text(b[24:40]), Args: strings.TrimSpace(text(b[specSize:]))}, nil
+	return Table{Sectors: nativeEndian.Uint64(b[8:]), Target: cString(b[24:40]), Args: strings.TrimSpace(cString(b[specSize:]))}, nil
 }
 
 // Remove removes the device once its last user has closed it. The error matches [os.ErrNotExist] if it is gone.
@@ -150,7 +150,7 @@ func (d Device) Remove() error {
 	return nil
 }
 
-// List returns the names of all devices; none where there is no device mapper.
+// List returns the names of all devices. The list is empty if the device mapper is unavailable.
 func List() ([]string, error) {
 	_, b, err := ioctl(cmdList, "", 0, nil)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENODEV) || errors.Is(err, fs.ErrPermission) {
@@ -159,19 +159,20 @@ func List() ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list dm devices: %w", err)
 	}
-	const nameAt = 12 // after the number of the device, and where the next one is
-	return entries(b, 8, nameAt), nil
+	const nameOffset = 12 // the name follows the device number and the offset of the next entry
+	return parseNameList(b, 8, nameOffset), nil
 }
 
-// entries reads a list in which each entry says how far the next one is.
-func entries(b []byte, nextAt, nameAt int) (names []string) {
-	for len(b) > nameAt {
-		name := text(b[nameAt:])
+// parseNameList returns the names in a list of variable-length entries. Each entry holds the distance to the next entry
+// at nextOffset, and a NUL-terminated name at nameOffset.
+func parseNameList(b []byte, nextOffset, nameOffset int) (names []string) {
+	for len(b) > nameOffset {
+		name := cString(b[nameOffset:])
 		if name == "" {
 			return names
 		}
 		names = append(names, name)
-		next := int(le.Uint32(b[nextAt:]))
+		next := int(nativeEndian.Uint32(b[nextOffset:]))
 		if next <= 0 || next > len(b) {
 			return names
 		}
@@ -180,24 +181,25 @@ func entries(b []byte, nextAt, nameAt int) (names []string) {
 	return names
 }
 
-func text(b []byte) string {
+func cString(b []byte) string {
 	if i := slices.Index(b, 0); i >= 0 {
 		b = b[:i]
 	}
 	return string(b)
 }
 
-// Probe checks that the kernel has the targets; [errors.ErrUnsupported] names the first missing one.
+// Probe checks that the kernel has the targets. If one is missing, the error names it and matches
+// [errors.ErrUnsupported].
 func Probe(targets ...string) error {
 	for _, t := range targets {
-		_, _, _ = ioctl(cmdVersion, t, 0, nil) // loads the target's module; the list below shows whether it did
+		_, _, _ = ioctl(cmdVersion, t, 0, nil) // loads the target's module; the list below shows whether that worked
 	}
 	_, b, err := ioctl(cmdVersions, "", 0, nil)
 	if err != nil {
 		return &unsupported.Error{What: "device mapper", Why: err.Error(), Cure: "modprobe dm-mod (CONFIG_BLK_DEV_DM), as root"}
 	}
-	const nameAt = 16 // after where the next one is, and three numbers of a version
-	have := entries(b, 0, nameAt)
+	const nameOffset = 16 // the name follows the offset of the next entry and a three-part version
+	have := parseNameList(b, 0, nameOffset)
 	for _, t := range targets {
 		if !slices.Contains(have, t) {
 			return &unsupported.Error{

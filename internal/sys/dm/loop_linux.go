@@ -13,19 +13,19 @@ import (
 // A Loop is a loop device. It is detached when its last user closes it; an open Loop counts as a user.
 type Loop struct{ f *os.File }
 
-// Attach makes a file a block device.
+// Attach creates a loop device that is backed by file.
 func Attach(file string) (*Loop, error) {
-	back, err := os.OpenFile(file, os.O_RDWR, 0)
+	backing, err := os.OpenFile(file, os.O_RDWR, 0)
 	if err != nil {
 		return nil, err
 	}
-	defer back.Close()
+	defer backing.Close()
 	ctl, err := os.OpenFile("/dev/loop-control", os.O_RDWR, 0)
 	if err != nil {
 		return nil, &unsupported.Error{What: "loop device", Why: err.Error(), Cure: "modprobe loop (CONFIG_BLK_DEV_LOOP); in a container: --privileged"}
 	}
 	defer ctl.Close()
-	const tries = 20 // others take free ones, too
+	const tries = 20 // another process may claim a free device first
 	for range tries {
 		n, err := unix.IoctlRetInt(int(ctl.Fd()), unix.LOOP_CTL_GET_FREE)
 		if err != nil {
@@ -35,7 +35,7 @@ func Attach(file string) (*Loop, error) {
 		if err != nil {
 			return nil, &unsupported.Error{What: "loop device", Why: err.Error(), Cure: "in a container: --privileged, with the host's /dev"}
 		}
-		cfg := unix.LoopConfig{Fd: uint32(back.Fd())}
+		cfg := unix.LoopConfig{Fd: uint32(backing.Fd())}
 		cfg.Info.Flags = unix.LO_FLAGS_AUTOCLEAR
 		copy(cfg.Info.File_name[:len(cfg.Info.File_name)-1], file)
 		err = unix.IoctlLoopConfigure(int(f.Fd()), &cfg)
@@ -50,11 +50,11 @@ func Attach(file string) (*Loop, error) {
 	return nil, fmt.Errorf("attach %s: no loop device stayed free in %d tries", file, tries)
 }
 
-// Path of the device.
+// Path returns the path of the device node.
 func (l *Loop) Path() string { return l.f.Name() }
 
 // Source returns a path to the device that is valid in any mount namespace of this process.
 func (l *Loop) Source() string { return fmt.Sprintf("/proc/self/fd/%d", l.f.Fd()) }
 
-// Close ends this use of the device.
+// Close releases this reference to the device.
 func (l *Loop) Close() error { return l.f.Close() }

@@ -17,32 +17,34 @@ const ProbeMark = 0x626f
 // OwnMark is the SO_MARK of connections from [Dial]. It distinguishes them from those of a load tool.
 const OwnMark = 0x626e
 
-// ProbeTTL is the IPv4 TTL of link probes. The switch recognizes them by it, since a mark does not leave its namespace.
+// ProbeTTL is the IPv4 TTL of link probes. The switch recognizes probes by their TTL, since a socket mark does not
+// leave its namespace.
 const ProbeTTL = 211
 
-// CraftedTTL is the same for probes whose destination address does not exist, so that no namespace forwards them.
+// CraftedTTL is the TTL of probes whose destination address does not exist. It is 1, so that no namespace forwards
+// them.
 const CraftedTTL = 1
 
 // MarkProbe gives a socket the [ProbeMark] and the [ProbeTTL]. It is a Control function of package net.
 func MarkProbe(_, _ string, c syscall.RawConn) error {
-	var set error
-	err := c.Control(func(fd uintptr) { set = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_TTL, ProbeTTL) })
-	return cmp.Or(err, set, setMark(c, ProbeMark))
+	var setErr error
+	err := c.Control(func(fd uintptr) { setErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_TTL, ProbeTTL) })
+	return cmp.Or(err, setErr, setMark(c, ProbeMark))
 }
 
-func markOwn(_, _ string, c syscall.RawConn) error { return setMark(c, OwnMark) }
+func setOwnMark(_, _ string, c syscall.RawConn) error { return setMark(c, OwnMark) }
 
 func setMark(c syscall.RawConn, mark int) error {
-	var set error
-	err := c.Control(func(fd uintptr) { set = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_MARK, mark) })
-	return cmp.Or(err, set)
+	var setErr error
+	err := c.Control(func(fd uintptr) { setErr = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_MARK, mark) })
+	return cmp.Or(err, setErr)
 }
 
 // ListenProbe is [Listen] with the [ProbeMark], which accepted connections inherit.
 func ListenProbe(ctx context.Context, ns *os.File, network, address string) (l net.Listener, err error) {
 	err = Do(ns, func() error {
 		lc := net.ListenConfig{Control: MarkProbe}
-		lc.SetMultipathTCP(false) // its subflows would not have the mark on all kernels
+		lc.SetMultipathTCP(false) // MPTCP subflows do not inherit the mark on all kernels
 		l, err = lc.Listen(ctx, network, address)
 		return err
 	})
@@ -55,16 +57,16 @@ func DialProbe(ctx context.Context, ns *os.File, network, address string) (net.C
 }
 
 // DialProbeFrom is [DialProbe] for TCP over IPv4 from a local port, even one on which a server listens. The server is
-// not affected, and can bind the port again with SO_REUSEADDR. Port 0 is any.
+// not affected, and can bind the port again with SO_REUSEADDR. Port 0 means any port.
 func DialProbeFrom(ctx context.Context, ns *os.File, port uint16, address string) (net.Conn, error) {
 	if port == 0 {
 		return DialProbe(ctx, ns, "tcp4", address)
 	}
 	return dialWith(ctx, ns, "tcp4", address, func(_, _ string, c syscall.RawConn) error {
-		var bound error
+		var bindErr error
 		err := c.Control(func(socket uintptr) {
 			fd := int(socket)
-			bound = cmp.Or(
+			bindErr = cmp.Or(
 				unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_REPAIR, 1), // bind ignores conflicts in this mode
 				unix.Bind(fd, &unix.SockaddrInet4{Port: int(port)}),
 				unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_REPAIR, 0),
@@ -72,7 +74,7 @@ func DialProbeFrom(ctx context.Context, ns *os.File, port uint16, address string
 				unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1}), // no TIME_WAIT
 			)
 		})
-		return cmp.Or(err, bound, MarkProbe("", "", c))
+		return cmp.Or(err, bindErr, MarkProbe("", "", c))
 	})
 }
 

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// blocks takes a file apart, by the lengths at both ends of each block.
-func blocks(t *testing.T, b []byte) (kinds []uint32, bodies [][]byte) {
+// splitBlocks splits a pcapng file into its blocks, and checks that the lengths at both ends of each block agree.
+func splitBlocks(t *testing.T, b []byte) (kinds []uint32, bodies [][]byte) {
 	t.Helper()
 	le := binary.LittleEndian
 	for len(b) > 0 {
@@ -25,14 +25,14 @@ func blocks(t *testing.T, b []byte) (kinds []uint32, bodies [][]byte) {
 	return kinds, bodies
 }
 
-func TestFileIsBlocksOfTheFormat(t *testing.T) {
+func TestWriterProducesValidBlocks(t *testing.T) {
 	var file bytes.Buffer
 	w, err := NewWriter(&file, "test", "n1", "n2")
 	if err != nil {
 		t.Fatal(err)
 	}
 	at := 1_700_000_000*time.Second + 123456789
-	for n := range 5 { // all paddings
+	for n := range 5 { // covers every amount of padding
 		if err := w.Write(Packet{Interface: n % 2, At: at, Direction: Out, Data: bytes.Repeat([]byte{7}, 60+n), Length: 1500}); err != nil {
 			t.Fatal(err)
 		}
@@ -43,8 +43,8 @@ func TestFileIsBlocksOfTheFormat(t *testing.T) {
 	if err := w.Write(Packet{Interface: 2}); err == nil {
 		t.Error("a packet of an interface that there is not was written")
 	}
-	kinds, bodies := blocks(t, file.Bytes())
-	want := []uint32{sectionHeader, interfaceBlock, interfaceBlock, packet, packet, packet, packet, packet, statistics}
+	kinds, bodies := splitBlocks(t, file.Bytes())
+	want := []uint32{sectionHeaderBlock, interfaceBlock, interfaceBlock, packetBlock, packetBlock, packetBlock, packetBlock, packetBlock, statisticsBlock}
 	if len(kinds) != len(want) {
 		t.Fatalf("blocks %x, want %x", kinds, want)
 	}

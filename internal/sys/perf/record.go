@@ -8,7 +8,7 @@ type Kind uint8
 // Kinds of records.
 const (
 	Running Kind = iota + 1 // a thread was on a CPU
-	Leaving                 // a thread leaves its CPU
+	Leaving                 // a thread is being switched off its CPU
 	Lost                    // the buffer was full; N records are missing
 )
 
@@ -16,19 +16,19 @@ const (
 type Record struct {
 	Kind     Kind
 	PID, TID int
-	N        uint64 // number of events that it represents; for Lost, of missing records
+	N        uint64 // number of events that the record represents; for Lost, number of missing records
 	Stack    Stack  // valid until the next record is read
 }
 
 // A Stack is a raw call chain, innermost first: addresses, with a marker before the kernel part and the user part.
 type Stack []byte
 
-// Marks in stacks, include/uapi/linux/perf_event.h: PERF_CONTEXT_*. All numbers
-// from markLeast on are marks.
+// Context markers in stacks (PERF_CONTEXT_* in include/uapi/linux/perf_event.h). Every value of at least
+// minContextMarker is a marker rather than an address.
 const (
-	markKernel = ^uint64(128) + 1
-	markUser   = ^uint64(512) + 1
-	markLeast  = ^uint64(4095) + 1
+	kernelContextMarker = ^uint64(128) + 1
+	userContextMarker   = ^uint64(512) + 1
+	minContextMarker    = ^uint64(4095) + 1
 )
 
 // Each calls f with each address, the innermost first.
@@ -36,8 +36,8 @@ func (s Stack) Each(f func(addr uint64, kernel bool)) {
 	kernel := false
 	for ; len(s) >= 8; s = s[8:] {
 		a := binary.NativeEndian.Uint64(s)
-		if a >= markLeast {
-			kernel = a == markKernel
+		if a >= minContextMarker {
+			kernel = a == kernelContextMarker
 			continue
 		}
 		f(a, kernel)
@@ -50,16 +50,16 @@ const (
 	recordSample = 9
 )
 
-// decode reads one record, header included, and returns false for those that tell
-// us nothing. running has the identifiers of events that look at running threads.
-func decode(b []byte, running map[uint64]bool) (r Record, ok bool) {
+// decodeRecord decodes one record, including its header. ok is false for a truncated record or one of an unused type.
+// onCPUEvents holds the identifiers of the events that sample running threads.
+func decodeRecord(b []byte, onCPUEvents map[uint64]bool) (r Record, ok bool) {
 	u64 := binary.NativeEndian.Uint64
 	u32 := binary.NativeEndian.Uint32
 	if len(b) < 24 {
 		return r, false
 	}
 	switch u32(b) {
-	case recordSample: // identifier, pid and tid, period, number of addresses, addresses
+	case recordSample: // layout: identifier, pid and tid, period, number of addresses, addresses
 		if len(b) < 40 {
 			return r, false
 		}
@@ -68,13 +68,13 @@ func decode(b []byte, running map[uint64]bool) (r Record, ok bool) {
 			return r, false
 		}
 		r = Record{Kind: Leaving, PID: int(int32(u32(b[16:]))), TID: int(int32(u32(b[20:]))), N: u64(b[24:]), Stack: b[40 : 40+8*n]}
-		if running[u64(b[8:])] {
-			// its period is a time
+		if onCPUEvents[u64(b[8:])] {
+			// The period of this event is a duration rather than an event count.
 			r.Kind = Running
 			r.N = 1
 		}
 		return r, true
-	case recordLost: // identifier, number
+	case recordLost: // layout: identifier, number of lost records
 		return Record{Kind: Lost, N: u64(b[16:])}, true
 	}
 	return r, false

@@ -14,15 +14,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func read[T any](parse func([]byte) (T, error), path string) (T, error) {
-	return readBy(nil, parse, path)
+func parseFile[T any](parse func([]byte) (T, error), path string) (T, error) {
+	return parseWith(nil, parse, path)
 }
 
-func readBy[T any](r *Reader, parse func([]byte) (T, error), path string) (T, error) {
+func parseWith[T any](r *Reader, parse func([]byte) (T, error), path string) (T, error) {
 	b, err := r.Read(path)
 	if err != nil {
 		var none T
-		return none, gone(err)
+		return none, wrapESRCH(err)
 	}
 	return parse(b)
 }
@@ -53,44 +53,42 @@ func ReadFile(path string) ([]byte, error) {
 	}
 }
 
-// gone makes a process that ended while it was read look like one that is not
-// there: the kernel says ESRCH when the file was opened before the end.
-func gone(err error) error {
+// wrapESRCH makes ESRCH match [os.ErrNotExist]. The kernel returns ESRCH if a process exits after its file was opened.
+func wrapESRCH(err error) error {
 	if errors.Is(err, syscall.ESRCH) {
 		return fmt.Errorf("%w: %w", os.ErrNotExist, err)
 	}
 	return err
 }
 
-func file(pid int, name string) string { return "/proc/" + number(pid) + "/" + name }
+func pidPath(pid int, name string) string { return "/proc/" + pidString(pid) + "/" + name }
 
-func number(pid int) string { return strconv.Itoa(pid) }
+func pidString(pid int) string { return strconv.Itoa(pid) }
 
-// ReadStat reads /proc/PID/stat. All readers of a process return
-// [os.ErrNotExist] if there is none.
-func ReadStat(pid int) (Stat, error) { return read(ParseStat, file(pid, "stat")) }
+// ReadStat reads /proc/PID/stat. Like all functions that read a process's files, it returns [os.ErrNotExist] if the
+// process does not exist.
+func ReadStat(pid int) (Stat, error) { return parseFile(ParseStat, pidPath(pid, "stat")) }
 
 // State reads only the state of a process, for frequent polling; see [Stat].State.
-func State(pid int) (byte, error) { return read(parseState, file(pid, "stat")) }
+func State(pid int) (byte, error) { return parseFile(parseState, pidPath(pid, "stat")) }
 
-// ClockOffset reads /proc/PID/timens_offsets: by how much the process's
-// monotonic clock is ahead of the host's.
+// ClockOffset reads /proc/PID/timens_offsets and returns how far the process's monotonic clock is ahead of the host's.
 func ClockOffset(pid int) (time.Duration, error) {
-	return read(ParseClockOffset, file(pid, "timens_offsets"))
+	return parseFile(ParseClockOffset, pidPath(pid, "timens_offsets"))
 }
 
 // ReadIO reads /proc/PID/io.
-func ReadIO(pid int) (IO, error) { return read(ParseIO, file(pid, "io")) }
+func ReadIO(pid int) (IO, error) { return parseFile(ParseIO, pidPath(pid, "io")) }
 
 // ReadSchedStats sums the schedstat of a process's current threads. The sum can decrease when threads exit.
 func ReadSchedStats(pid int) (SchedStat, error) {
-	tasks, err := os.ReadDir(file(pid, "task"))
+	tasks, err := os.ReadDir(pidPath(pid, "task"))
 	if err != nil {
-		return SchedStat{}, gone(err)
+		return SchedStat{}, wrapESRCH(err)
 	}
 	var sum SchedStat
 	for _, t := range tasks {
-		s, err := read(ParseSchedStat, file(pid, "task/"+t.Name()+"/schedstat"))
+		s, err := parseFile(ParseSchedStat, pidPath(pid, "task/"+t.Name()+"/schedstat"))
 		if errors.Is(err, os.ErrNotExist) {
 			continue
 		}
@@ -109,7 +107,7 @@ type Task struct {
 	TID     int
 	Name    string
 	State   byte
-	Waiting string // the kernel function it sleeps in; "" if it does not, or the kernel does not say
+	Waiting string // the kernel function in which the thread sleeps (wchan); "" if it is running or unknown
 }
 
 // Tasks returns all threads of a process.
@@ -129,11 +127,11 @@ func Tasks(pid int) ([]Task, error) {
 	return out, err
 }
 
-// Threads returns the numbers of all threads of a process.
+// Threads returns the thread IDs of a process.
 func Threads(pid int) ([]int, error) {
-	tasks, err := os.ReadDir(file(pid, "task"))
+	tasks, err := os.ReadDir(pidPath(pid, "task"))
 	if err != nil {
-		return nil, gone(err)
+		return nil, wrapESRCH(err)
 	}
 	var tids []int
 	for _, t := range tasks {
@@ -144,20 +142,20 @@ func Threads(pid int) ([]int, error) {
 	return tids, nil
 }
 
-// ReadStatus reads /proc/PID/status. PID may be a thread's.
-func ReadStatus(pid int) (Status, error) { return read(ParseStatus, file(pid, "status")) }
+// ReadStatus reads /proc/PID/status. pid may be a thread ID.
+func ReadStatus(pid int) (Status, error) { return parseFile(ParseStatus, pidPath(pid, "status")) }
 
 // ReadMemInfo reads /proc/meminfo.
-func ReadMemInfo() (MemInfo, error) { return read(ParseMemInfo, "/proc/meminfo") }
+func ReadMemInfo() (MemInfo, error) { return parseFile(ParseMemInfo, "/proc/meminfo") }
 
 // ReadHost reads /proc/stat.
-func ReadHost() (Host, error) { return read(ParseHost, "/proc/stat") }
+func ReadHost() (Host, error) { return parseFile(ParseHost, "/proc/stat") }
 
 // ReadPressure reads a pressure stall file, for example /proc/pressure/io or a cgroup's io.pressure.
-func ReadPressure(path string) (Pressure, error) { return read(ParsePressure, path) }
+func ReadPressure(path string) (Pressure, error) { return parseFile(ParsePressure, path) }
 
-// StartTime returns the time a process was started at in ticks since boot,
-// which together with its pid names it for as long as the host is up.
+// StartTime returns the start time of a process in ticks since boot. Together with the pid, it identifies the process
+// until the host reboots.
 func StartTime(pid int) (uint64, error) {
 	s, err := ReadStat(pid)
 	return s.Start, err
@@ -165,15 +163,15 @@ func StartTime(pid int) (uint64, error) {
 
 // Children returns the pids of a process's children, ascending.
 func Children(pid int) ([]int, error) {
-	tasks, err := os.ReadDir(file(pid, "task"))
+	tasks, err := os.ReadDir(pidPath(pid, "task"))
 	if err != nil {
-		return nil, gone(err)
+		return nil, wrapESRCH(err)
 	}
 	var pids []int
 	for _, t := range tasks {
-		b, err := os.ReadFile(file(pid, "task/"+t.Name()+"/children"))
+		b, err := os.ReadFile(pidPath(pid, "task/"+t.Name()+"/children"))
 		if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ESRCH) {
-			if _, err := os.Stat(file(pid, "task/"+t.Name())); err == nil {
+			if _, err := os.Stat(pidPath(pid, "task/"+t.Name())); err == nil {
 				return childrenByParent(pid) // kernel without CONFIG_PROC_CHILDREN
 			}
 			continue // the thread ended
@@ -193,7 +191,7 @@ func Children(pid int) ([]int, error) {
 	return pids, nil
 }
 
-// childrenByParent looks through all processes.
+// childrenByParent finds the children of pid by reading the parent pid of every process.
 func childrenByParent(pid int) ([]int, error) {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
@@ -219,14 +217,14 @@ type Pidfd struct {
 	pid int
 }
 
-// Open returns a pidfd of a process, pidfd_open(2). The process need not be a
-// child. [os.ErrNotExist] means that there is none.
+// Open returns a pidfd of a process; see pidfd_open(2). The process need not be a child. The error matches
+// [os.ErrNotExist] if the process does not exist.
 func Open(pid int) (*Pidfd, error) {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
-		return nil, fmt.Errorf("open pidfd of %d: %w", pid, gone(err))
+		return nil, fmt.Errorf("open pidfd of %d: %w", pid, wrapESRCH(err))
 	}
-	if err := unix.SetNonblock(fd, true); err != nil { // for the runtime's poller
+	if err := unix.SetNonblock(fd, true); err != nil { // the runtime's poller needs a non-blocking file
 		unix.Close(fd)
 		return nil, fmt.Errorf("open pidfd of %d: %w", pid, err)
 	}
@@ -240,21 +238,21 @@ func (p *Pidfd) PID() int { return p.pid }
 func (p *Pidfd) Signal(sig syscall.Signal) error {
 	return p.control(func(fd int) error {
 		if err := unix.PidfdSendSignal(fd, sig, nil, 0); err != nil {
-			return fmt.Errorf("signal %d: %w", p.pid, gone(err))
+			return fmt.Errorf("signal %d: %w", p.pid, wrapESRCH(err))
 		}
 		return nil
 	})
 }
 
-// Ended reports whether the process has exited; a zombie has.
+// Ended reports whether the process has exited. A zombie counts as exited.
 func (p *Pidfd) Ended() bool {
 	ended := false
-	_ = p.control(func(fd int) error { ended = readable(fd); return nil })
+	_ = p.control(func(fd int) error { ended = isReadable(fd); return nil })
 	return ended
 }
 
-// Wait returns when the process has ended, or with ctx's error. It does not
-// reap: a child has to be waited for by its parent as always. One Wait at a time.
+// Wait returns when the process has exited, or with ctx's error. It does not reap the process, so the parent must still
+// wait for it. Calls must not be concurrent.
 func (p *Pidfd) Wait(ctx context.Context) error {
 	c, err := p.f.SyscallConn()
 	if err != nil {
@@ -263,14 +261,14 @@ func (p *Pidfd) Wait(ctx context.Context) error {
 	if err := p.f.SetReadDeadline(time.Time{}); err != nil {
 		return fmt.Errorf("wait for %d: %w", p.pid, err)
 	}
-	late := make(chan struct{})
-	stop := context.AfterFunc(ctx, func() { defer close(late); _ = p.f.SetReadDeadline(time.Unix(1, 0)) })
+	deadlineSet := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() { defer close(deadlineSet); _ = p.f.SetReadDeadline(time.Unix(1, 0)) })
 	defer func() {
 		if !stop() {
-			<-late // else it could disturb the next Wait
+			<-deadlineSet // wait for the callback, or its deadline could interrupt the next Wait
 		}
 	}()
-	if err := c.Read(func(fd uintptr) bool { return readable(int(fd)) }); err != nil {
+	if err := c.Read(func(fd uintptr) bool { return isReadable(int(fd)) }); err != nil {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -294,7 +292,7 @@ func (p *Pidfd) control(f func(fd int) error) error {
 	return ferr
 }
 
-func readable(fd int) bool {
+func isReadable(fd int) bool {
 	fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
 	for {
 		n, err := unix.Poll(fds, 0)

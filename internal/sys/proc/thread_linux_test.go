@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// What a target's timers are worth must not depend on which thread started it.
-func TestAProcessStartsWithTheUsualSlack(t *testing.T) {
+// The precision of a target's timers must not depend on which thread started the target.
+func TestUsualSlackGivesChildTheDefaultTimerSlack(t *testing.T) {
 	var got string
 	OnSpareThread(func() {
 		_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(5*time.Millisecond), 0, 0, 0)

@@ -10,16 +10,16 @@ import (
 )
 
 // A Path gives the argument positions of a path in a system call.
-type Path struct{ arg, dir int }
+type Path struct{ pathArg, dirArg int }
 
-// Syncs, Writes and Reads begin with a file descriptor.
+// Syncs, Writes and Reads list system calls whose first argument is a file descriptor.
 var (
 	Syncs  = []int{unix.SYS_FSYNC, unix.SYS_FDATASYNC, unix.SYS_SYNC_FILE_RANGE}
 	Writes = []int{unix.SYS_PWRITE64, unix.SYS_WRITE, unix.SYS_WRITEV, unix.SYS_PWRITEV, unix.SYS_PWRITEV2}
 	Reads  = []int{unix.SYS_PREAD64, unix.SYS_READ, unix.SYS_READV, unix.SYS_PREADV, unix.SYS_PREADV2}
 )
 
-// Syncfs are the calls that sync whole file systems. sync(2) has no arguments, so no [Call.Where].
+// Syncfs lists the calls that sync whole file systems. sync(2) has no arguments, so [Call.Where] does not apply to it.
 var Syncfs = []int{unix.SYS_SYNCFS, unix.SYS_SYNC}
 
 // Where returns the path of a call's file as the caller sees it, or a name such as "pipe:[7]". The caller can change
@@ -32,13 +32,13 @@ func (c Call) Where() (string, error) {
 	if !ok {
 		return os.Readlink(fmt.Sprintf("/proc/%d/fd/%d", c.TID, int32(c.Args[0])))
 	}
-	path, err := c.text(c.Args[p.arg])
+	path, err := c.readString(c.Args[p.pathArg])
 	if err != nil || filepath.IsAbs(path) {
 		return filepath.Clean(path), err
 	}
 	dir := fmt.Sprintf("/proc/%d/cwd", c.TID)
-	if p.dir >= 0 && int32(c.Args[p.dir]) != unix.AT_FDCWD {
-		dir = fmt.Sprintf("/proc/%d/fd/%d", c.TID, int32(c.Args[p.dir]))
+	if p.dirArg >= 0 && int32(c.Args[p.dirArg]) != unix.AT_FDCWD {
+		dir = fmt.Sprintf("/proc/%d/fd/%d", c.TID, int32(c.Args[p.dirArg]))
 	}
 	if dir, err = os.Readlink(dir); err != nil {
 		return "", err
@@ -46,8 +46,8 @@ func (c Call) Where() (string, error) {
 	return filepath.Join(dir, path), nil
 }
 
-// text reads a string of the caller.
-func (c Call) text(at uint64) (string, error) {
+// readString reads a NUL-terminated string from the caller's memory.
+func (c Call) readString(addr uint64) (string, error) {
 	mem, err := os.Open(fmt.Sprintf("/proc/%d/mem", c.TID))
 	if err != nil {
 		return "", err
@@ -55,8 +55,8 @@ func (c Call) text(at uint64) (string, error) {
 	defer mem.Close()
 	var out []byte
 	for len(out) < unix.PathMax {
-		chunk := make([]byte, 256-at%256) // never beyond a page that need not be there
-		n, err := mem.ReadAt(chunk, int64(at))
+		chunk := make([]byte, 256-addr%256) // stay within one page, since the next may be unmapped
+		n, err := mem.ReadAt(chunk, int64(addr))
 		if i := bytes.IndexByte(chunk[:n], 0); i >= 0 {
 			return string(append(out, chunk[:i]...)), nil
 		}
@@ -64,7 +64,7 @@ func (c Call) text(at uint64) (string, error) {
 			return "", err
 		}
 		out = append(out, chunk[:n]...)
-		at += uint64(n)
+		addr += uint64(n)
 	}
 	return "", unix.ENAMETOOLONG
 }

@@ -9,9 +9,10 @@ import (
 	"strings"
 )
 
-// Programs finds the files that processes run, and reads each once. The zero value is ready for one goroutine.
+// Programs finds the executables and libraries that processes have mapped, and reads each file once. The zero value is
+// ready for use. It is not safe for concurrent use.
 type Programs struct {
-	byID map[string]*Program // nil for those that cannot be read
+	byID map[string]*Program // by device and inode; nil for a file that cannot be read
 }
 
 // A Program is an executable or a library. It keeps the file open, so it outlasts the processes that ran it.
@@ -20,10 +21,10 @@ type Program struct {
 	file *os.File
 
 	goFunctions []goFunction
-	goErr       error // why its Go functions are unknown
+	goErr       error // the error from reading goFunctions, if any
 }
 
-// An Entry is the place in a file at which each call of a function passes once.
+// An Entry is the file offset of an instruction that each call of a function executes exactly once.
 type Entry struct {
 	Name   string
 	Offset uint64
@@ -73,17 +74,17 @@ func (p *Program) Names() iter.Seq[string] {
 	}
 }
 
-func (p *Program) nameOf(e entry) string {
-	name := p.functions.names[e.from:e.to]
+func (p *Program) nameOf(e tableEntry) string {
+	name := p.functions.names[e.nameStart:e.nameEnd]
 	if strings.HasPrefix(name, "_Z") || strings.HasPrefix(name, "_R") {
-		return demangled(name)
+		return demangleName(name)
 	}
 	return name
 }
 
-// Entries returns the functions whose names end with suffix, from the start of a word on. The parentheses and the
-// star of a Go method's receiver are optional, and type arguments are ignored. It returns an error if the entries would
-// miss some calls.
+// Entries returns the entries of the functions whose names end with suffix. The suffix must be the whole name, or
+// follow a ".", "/" or ":". The parentheses and the star of a Go method's receiver are optional, and type arguments are
+// ignored. It returns an error if the entries would miss some calls.
 func (p *Program) Entries(suffix string) (out []Entry, err error) {
 	suffix = plainName(suffix)
 	word := suffix[strings.LastIndexAny(suffix, ".:")+1:]
@@ -99,8 +100,8 @@ func (p *Program) Entries(suffix string) (out []Entry, err error) {
 		return nil, err
 	}
 	for _, e := range p.functions.entries {
-		raw := p.functions.names[e.from:e.to]
-		// A compiler moves the rare branches of a function to NAME.cold.
+		raw := p.functions.names[e.nameStart:e.nameEnd]
+		// Skip NAME.cold: the compiler moves the rare branches of a function there, so it is not an entry.
 		if strings.Contains(raw, word) && !strings.Contains(raw, ".cold") && matches(p.nameOf(e)) && !p.isGo(e.start) {
 			found = append(found, function{start: e.start, name: p.nameOf(e)})
 		}
@@ -109,7 +110,7 @@ func (p *Program) Entries(suffix string) (out []Entry, err error) {
 		return nil, fmt.Errorf("the program is not supported: %w; use a trigger on a file or a log line", p.goErr)
 	}
 	for _, fn := range found {
-		for _, l := range p.loads {
+		for _, l := range p.execSegments {
 			at := fn.start - l.Vaddr + l.Off
 			if fn.start-l.Vaddr < l.Filesz && !slices.ContainsFunc(out, func(o Entry) bool { return o.Offset == at }) {
 				out = append(out, Entry{fn.name, at})
@@ -128,7 +129,7 @@ func plainName(name string) string {
 	if from, to := strings.Index(name, "["), strings.LastIndex(name, "]"); from >= 0 && to > from+1 {
 		name = name[:from] + name[to+1:]
 	}
-	return receiverMarks.Replace(name)
+	return receiverPunctuation.Replace(name)
 }
 
-var receiverMarks = strings.NewReplacer("(", "", "*", "", ")", "")
+var receiverPunctuation = strings.NewReplacer("(", "", "*", "", ")", "")

@@ -13,7 +13,7 @@ import (
 	"brownout/internal/sys/uprobe"
 )
 
-func TestExternalEachCallPassesOneEntryOnce(t *testing.T) {
+func TestExternalUprobesAtEntriesCountEachCallOnce(t *testing.T) {
 	needs.Host(t, needs.Root, needs.Program("go"), needs.Program("gcc"))
 	needs.Supported(t, uprobe.Probe())
 	for name, flags := range map[string][]string{
@@ -83,7 +83,7 @@ func countCalls(t *testing.T, file string, inlines bool) {
 	wg.Wait()
 }
 
-// FuzzGoTable: no table puts a probe outside its function.
+// FuzzGoTable checks that no table, however damaged, places a probe outside of its function.
 func FuzzGoTable(f *testing.F) {
 	for _, version := range []byte{0xfb, 0xfa, 0xf0, 0xf1} {
 		f.Add(append([]byte{version, 0xff, 0xff, 0xff, 0, 0, 1, 8, 2}, make([]byte, 120)...))
@@ -98,7 +98,7 @@ func FuzzGoTable(f *testing.F) {
 			table.readInlined(all, data)
 		}
 		for _, fn := range all {
-			if fn.once != fn.start && fn.once >= fn.end {
+			if fn.probeAddr != fn.start && fn.probeAddr >= fn.end {
 				t.Errorf("%+v", fn)
 			}
 		}

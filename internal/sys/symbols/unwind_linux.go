@@ -7,26 +7,26 @@ import (
 )
 
 // Unwind returns the functions on the stack of a sleeping thread, the innermost first. It reads the stack without
-// stopping the thread, so the result is void if the thread wakes meanwhile.
+// stopping the thread, so the result is invalid if the thread wakes meanwhile.
 func (p *Process) Unwind(sp, pc uint64, depth int) (names []string) {
 	mem, err := os.Open(p.dir + "/mem")
 	if err != nil {
 		return nil
 	}
 	defer mem.Close()
-	page := make(memory, 4096)
+	page := make(byteView, 4096)
 	var loaded uint64
 	word := func(addr uint64) uint64 {
 		if start := addr &^ 4095; start != loaded {
 			loaded = start
-			clear(page) // if it cannot be read, a zero ends the stack
+			clear(page) // an unreadable page then yields zeros, which end the unwinding
 			_, _ = mem.ReadAt(page, int64(start))
 		}
 		return page.uint(addr-loaded, 8)
 	}
-	var bp uint64 // unknown until a function has saved it
+	var bp uint64 // the frame pointer; 0 until it is recovered from a frame that saved it
 	for pc != 0 && len(names) < depth {
-		pc-- // into the call, which may be its function's last instruction
+		pc-- // step back into the call instruction, which may be the last one of its function
 		names = append(names, p.Function(pc))
 		rule, found := p.rule(pc)
 		var caller uint64
@@ -35,7 +35,7 @@ func (p *Process) Unwind(sp, pc uint64, depth int) (names []string) {
 			caller = sp + rule.offset
 		case registerBP:
 			if bp == 0 && found {
-				bp = p.findFrame(sp, word)
+				bp = p.guessFramePointer(sp, word)
 			}
 			caller = bp + rule.offset
 		}
@@ -51,9 +51,10 @@ func (p *Process) Unwind(sp, pc uint64, depth int) (names []string) {
 	return names
 }
 
-// findFrame returns the frame pointer of the function at sp, which /proc does not show; or 0. It is the first place that
-// begins a chain of saved frame pointers and return addresses. One that an earlier call left there adds a wrong frame.
-func (p *Process) findFrame(sp uint64, word func(uint64) uint64) uint64 {
+// guessFramePointer returns the frame pointer of the function at sp, which /proc does not show, or 0. It picks the
+// first stack slot that begins a chain of saved frame pointers and return addresses. A stale chain left by an earlier
+// call adds a wrong frame.
+func (p *Process) guessFramePointer(sp uint64, word func(uint64) uint64) uint64 {
 	const maxFrame, maxStack = 2 << 10, 1 << 20
 	for at := sp; at < sp+maxFrame; at += 16 {
 		next := word(at)
@@ -64,7 +65,8 @@ func (p *Process) findFrame(sp uint64, word func(uint64) uint64) uint64 {
 	return 0
 }
 
-// rule returns the rule of an address. Code without one, such as a JIT compiler's, is taken to keep frame pointers.
+// rule returns the frame rule at an address. Code without a rule, such as JIT-compiled code, is assumed to keep frame
+// pointers.
 func (p *Process) rule(addr uint64) (_ frameRule, found bool) {
 	m := p.mapping(addr)
 	if m == nil {
@@ -75,23 +77,23 @@ func (p *Process) rule(addr uint64) (_ frameRule, found bool) {
 		if b.frames == nil {
 			b.frames = new(p.readFrames(m))
 		}
-		own, _ := b.address(addr - m.start + m.offset)
-		if rule, found := b.frames.rule(own); found {
+		linkAddr, _ := b.linkAddress(addr - m.start + m.offset)
+		if rule, found := b.frames.rule(linkAddr); found {
 			return rule, true
 		}
 	}
 	return frameRule{register: registerBP, offset: 16, savedBP: 16}, false
 }
 
-func (p *Process) readFrames(m *mapping) frames {
-	for _, path := range p.paths(m) {
+func (p *Process) readFrames(m *mapping) frameTable {
+	for _, path := range p.filePaths(m) {
 		f, err := elf.Open(path)
 		if err != nil {
 			continue
 		}
 		defer f.Close()
 		if s := f.Section(".eh_frame"); s != nil && f.Machine == elf.EM_X86_64 {
-			return parseFrames(load(f, s), s.Addr)
+			return parseFrames(loadSection(f, s), s.Addr)
 		}
 	}
 	return nil

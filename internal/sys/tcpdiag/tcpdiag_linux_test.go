@@ -14,8 +14,9 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// pair makes a connection in a namespace of its own and sends some bytes over it.
-func pair(t testing.TB, conns int) (*os.File, netip.AddrPort) {
+// newConnections opens conns loopback connections in a new namespace, and sends a few bytes over each. It returns the
+// namespace and the server's address.
+func newConnections(t testing.TB, conns int) (*os.File, netip.AddrPort) {
 	t.Helper()
 	needs.Host(t, needs.Root)
 	ns, err := netns.New()
@@ -57,14 +58,14 @@ func pair(t testing.TB, conns int) (*os.File, netip.AddrPort) {
 	return ns, netip.MustParseAddrPort(l.Addr().(*net.TCPAddr).String())
 }
 
-func TestConnsOfANamespace(t *testing.T) {
-	ns, server := pair(t, 1)
+func TestConnsReportsBothEndsOfLocalConnection(t *testing.T) {
+	ns, server := newConnections(t, 1)
 	s, err := Open(ns)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	for range 3 { // the same socket can be asked again
+	for range 3 { // the socket can be queried repeatedly
 		conns, err := s.Conns()
 		if err != nil {
 			t.Fatal(err)
@@ -95,8 +96,8 @@ func TestConnsOfANamespace(t *testing.T) {
 	}
 }
 
-func TestAWatchSeesWhatAListSees(t *testing.T) {
-	ns, server := pair(t, batch) // both ends: more than one batch
+func TestWatchReturnsSameConnsAsFullListing(t *testing.T) {
+	ns, server := newConnections(t, batchSize) // each connection has two ends, so this exceeds one batch
 	s, err := Open(ns)
 	if err != nil {
 		t.Fatal(err)
@@ -107,15 +108,15 @@ func TestAWatchSeesWhatAListSees(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer w.Close()
-	same := func(when string, conns int) {
+	checkSame := func(when string, conns int) {
 		t.Helper()
-		for i := range 3 { // the first may list, the next ask for each
-			asked := w.asked
+		for i := range 3 { // the first call may list all connections; later calls must only look up the known ones
+			polls := w.pollsSinceListing
 			got, err := w.Conns()
 			if err != nil {
 				t.Fatal(err)
 			}
-			if i > 0 && w.asked != asked+1 {
+			if i > 0 && w.pollsSinceListing != polls+1 {
 				t.Errorf("%s: listed without need", when)
 			}
 			want, err := s.Conns()
@@ -126,7 +127,7 @@ func TestAWatchSeesWhatAListSees(t *testing.T) {
 				t.Fatalf("%s: the watch has %d connections and a list %d, want %d", when, len(got), len(want), conns)
 			}
 			for _, conns := range [][]Conn{got, want} {
-				for i := range conns { // ages grow between the two readings
+				for i := range conns { // these times grow between the two readings
 					conns[i].LastSent = 0
 					conns[i].LastReceived = 0
 					conns[i].LastAck = 0
@@ -143,16 +144,16 @@ func TestAWatchSeesWhatAListSees(t *testing.T) {
 			}
 		}
 	}
-	same("at first", 2*batch)
+	checkSame("at first", 2*batchSize)
 	more, err := netns.Dial(t.Context(), ns, "tcp4", server.String())
 	if err != nil {
 		t.Fatal(err)
 	}
-	same("with one more", 2*batch+2)
+	checkSame("with one more", 2*batchSize+2)
 	if _, err := io.WriteString(more, "hello"); err != nil {
 		t.Fatal(err)
 	}
-	same("after some bytes", 2*batch+2)
+	checkSame("after some bytes", 2*batchSize+2)
 	all, err := s.Conns()
 	if err != nil {
 		t.Fatal(err)
@@ -163,7 +164,7 @@ func TestAWatchSeesWhatAListSees(t *testing.T) {
 		}
 	}
 	more.Close()
-	same("with one less", 2*batch)
+	checkSame("with one less", 2*batchSize)
 }
 
 func FuzzParseConn(f *testing.F) {
@@ -180,7 +181,7 @@ func FuzzParseConn(f *testing.F) {
 }
 
 func BenchmarkConns(b *testing.B) {
-	ns, _ := pair(b, 35)
+	ns, _ := newConnections(b, 35)
 	s, err := Open(ns)
 	if err != nil {
 		b.Fatal(err)

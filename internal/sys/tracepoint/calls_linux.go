@@ -1,17 +1,17 @@
 package tracepoint
 
-// A class is a kind of system call, as in c/task.h.
-type class uint8
+// A syscallClass is a kind of system call, as in c/task.h.
+type syscallClass uint8
 
 const (
-	syncCall class = iota + 1
-	readCall       // of a file, a socket or a pipe
+	syncCall syscallClass = iota + 1
+	readCall              // reads from a file, a socket or a pipe
 	writeCall
 	fileCall
 	futexCall
 	lockCall
 
-	// [Threads] ignores the rest.
+	// [Threads] ignores the classes from here on.
 	metadataCall
 	fcntlCall // sleeps only for a record lock
 	epollCall
@@ -23,9 +23,9 @@ const (
 	sendmsgCall
 )
 
-// classes returns the class of each system call.
-func classes() (table [512]class) {
-	for _, list := range []map[class][]int{calls, oldCalls} {
+// syscallClassTable returns the class of each system call, indexed by its number.
+func syscallClassTable() (table [512]syscallClass) {
+	for _, list := range []map[syscallClass][]int{syscallsByClass, legacySyscalls} {
 		for c, numbers := range list {
 			for _, nr := range numbers {
 				table[nr] = c

@@ -14,25 +14,27 @@ import (
 // The budget of events bounds the cost of tracing, whatever the load and the number of CPUs.
 const (
 	eventsPerSecond = 10_000
-	burst           = 16_000 // the ring buffer has room for this and for the events that follow a pause
-	leastWindow     = 2_400  // a pause lasts until so many are available
+	maxEventBudget  = 16_000 // the largest budget; the ring buffer holds this many events and those that follow a pause
+	minResumeBudget = 2_400  // a pause lasts until the budget has grown to this many events
 )
 
-// Events reports what the threads and sockets of groups of processes do. Only one goroutine may use it.
+// Events reports the scheduler and socket events of groups of processes. Only one goroutine may use it.
 type Events struct {
-	*attached
-	consumer, producer []byte // the ring buffer's positions; the data follow the producer's page, twice
+	*attachedObject
+	// Mappings of the ring buffer's consumer and producer positions. The data follows the producer's page, and is
+	// mapped twice in a row.
+	consumer, producer []byte
 
 	tracing        bool
-	limit, dropped uint64 // as in c/events.c
-	granted        int64  // when limit was raised
+	limit, dropped uint64 // copies of the variables of the same names in c/events.c
+	lastRefill     int64  // when limit was last raised, on CLOCK_MONOTONIC in ns
 }
 
 // OpenEvents attaches the programs, paused until the first [Events.Renew]. The error matches [errors.ErrUnsupported].
 func OpenEvents() (*Events, error) {
 	e, err := openEvents()
 	if err != nil {
-		return nil, refused("request tracing", "6.3", err)
+		return nil, asUnsupported("request tracing", "6.3", err)
 	}
 	return e, nil
 }
@@ -42,13 +44,13 @@ func openEvents() (*Events, error) {
 	if err := unix.Stat("/proc/self/ns/pid", &ns); err != nil {
 		return nil, fmt.Errorf("find the PID namespace: %w", err)
 	}
-	a, err := attach(loadEvents, func(spec *ebpf.CollectionSpec) error {
+	a, err := loadAndAttach(loadEvents, func(spec *ebpf.CollectionSpec) error {
 		return spec.Variables["pid_namespace"].Set(uint32(ns.Ino))
 	})
 	if err != nil {
 		return nil, err
 	}
-	e := &Events{attached: a, limit: burst, granted: monotonic()}
+	e := &Events{attachedObject: a, limit: maxEventBudget, lastRefill: monotonicNanos()}
 	ring := a.Maps["bo_events"]
 	page := os.Getpagesize()
 	e.consumer, err = a.mmap(ring, 0, page, unix.PROT_READ|unix.PROT_WRITE)
@@ -67,31 +69,32 @@ func (e *Events) Close() error { return e.close() }
 // Add is like [Threads.Add].
 func (e *Events) Add(group, pid int) error { return addProcess(e.Maps["bo_tasks"], group, pid) }
 
-// Renew is [Events.Drain], and then adds to the budget and ends a pause if it can. Call it several times a second.
+// Renew calls [Events.Drain], then refills the event budget and ends a pause if the budget is large enough. Call it
+// several times a second.
 func (e *Events) Renew(f func(*Event)) error {
 	e.Drain(f)
 	var spent, dropped uint64
 	if err := errors.Join(e.Variables["spent"].Get(&spent), e.Variables["dropped"].Get(&dropped)); err != nil {
 		return err
 	}
-	now := monotonic()
+	now := monotonicNanos()
 	if dropped != e.dropped {
 		e.dropped = dropped
-		e.tracing = false // the Paused event may be among them
+		e.tracing = false // the Paused event may be among the dropped events
 		f(&Event{Kind: Dropped, Time: now})
 	}
-	e.limit = min(e.limit+uint64(now-e.granted)*eventsPerSecond/1e9, spent+burst)
-	e.granted = now
+	e.limit = min(e.limit+uint64(now-e.lastRefill)*eventsPerSecond/1e9, spent+maxEventBudget)
+	e.lastRefill = now
 	err := e.Variables["limit"].Set(e.limit)
-	if err != nil || e.tracing || e.limit < spent+leastWindow {
+	if err != nil || e.tracing || e.limit < spent+minResumeBudget {
 		return err
 	}
 	if e.Resting() {
-		if err := e.link(); err != nil {
+		if err := e.attachPrograms(); err != nil {
 			return err
 		}
-		e.Drain(func(*Event) {}) // from only some of the programs
-		now = monotonic()
+		e.Drain(func(*Event) {}) // discard the events from the time when only some programs were attached
+		now = monotonicNanos()
 		f(&Event{Kind: Dropped, Time: now})
 	}
 	e.tracing = true
@@ -99,17 +102,17 @@ func (e *Events) Renew(f func(*Event)) error {
 	return e.Variables["tracing"].Set(uint64(1))
 }
 
-// Rest detaches the frequent programs until the current pause ends. Even when they report nothing, they cost a busy
-// server a few percent.
+// Rest detaches the frequently run programs until the current pause ends. Even when they report nothing, they slow down
+// a busy server by a few percent.
 func (e *Events) Rest(f func(*Event)) error {
 	if e.tracing || e.Resting() {
 		return nil
 	}
-	f(&Event{Kind: Dropped, Time: monotonic()})
-	return e.unlink("bo_switch", "bo_waking", "bo_arrive", "bo_read", "bo_write", "bo_segment")
+	f(&Event{Kind: Dropped, Time: monotonicNanos()})
+	return e.detachPrograms("bo_switch", "bo_waking", "bo_arrive", "bo_read", "bo_write", "bo_segment")
 }
 
-// Resting reports whether programs are detached.
+// Resting reports whether [Events.Rest] has detached some programs.
 func (e *Events) Resting() bool { return len(e.links) < len(e.Programs) }
 
 // Drain calls f with each new event, which is valid only during the call. It reads the ring buffer in place: the

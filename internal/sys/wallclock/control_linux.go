@@ -17,15 +17,15 @@ import (
 // A Request makes the tracer follow some processes and their descendants, in addition to those that it follows already.
 type Request struct {
 	Roots []int
-	Skew  *Skew // for all of them; nil keeps the current one
+	Skew  *Skew // the skew for all traced processes; nil keeps the current skew
 	Read  bool
 
 	// Restore lets processes without a skew use the kernel's functions again; see [CanRestore].
 	Restore bool
 }
 
-// CanRestore reports whether the kernel's vDSO reads this host's clock without a system call. Otherwise the stub has to
-// stay, because the filter would stop each of those calls.
+// CanRestore reports whether the kernel's vDSO reads this host's clock without a system call. Otherwise the injected
+// stub has to stay in use, because the seccomp filter would stop each of the vDSO's system calls.
 func CanRestore() bool {
 	raw, _ := os.ReadFile("/sys/devices/system/clocksource/clocksource0/current_clocksource")
 	return strings.Contains(string(raw), "tsc")
@@ -43,7 +43,8 @@ type Tracer struct {
 	out *json.Decoder
 }
 
-// Start starts cmd, which must call [Main]. The caller reaps it. It exits when the caller does.
+// Start starts a tracer process with cmd, which must call [Main]. The caller must reap the process. The tracer exits
+// when the calling process does.
 func Start(cmd *exec.Cmd) (*Tracer, error) {
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -59,7 +60,8 @@ func Start(cmd *exec.Cmd) (*Tracer, error) {
 	return &Tracer{in: json.NewEncoder(in), out: json.NewDecoder(out)}, nil
 }
 
-// Do returns when the request is in effect.
+// Do sends a request to the tracer and returns when it is in effect. If req.Read is set, it returns a reading of each
+// traced process's clock.
 func (t *Tracer) Do(req Request) ([]Reading, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -76,14 +78,14 @@ func (t *Tracer) Do(req Request) ([]Reading, error) {
 // Main is the tracer process. It serves the requests on stdin until that is closed.
 func Main() int {
 	runtime.LockOSThread()
-	const mostThreads = 1 << 16
+	const maxThreads = 1 << 16
 	t := &tracer{
 		threads: map[int]*thread{}, processes: map[int]*process{},
-		events: make(chan event, mostThreads), seized: make(chan struct{}, 1),
+		events: make(chan event, maxThreads), seized: make(chan struct{}, 1),
 	}
-	go t.wait()
+	go t.collectEvents()
 	requests := make(chan Request)
-	go decode(os.Stdin, requests)
+	go decodeRequests(os.Stdin, requests)
 	for {
 		select {
 		case e := <-t.events:
@@ -96,7 +98,7 @@ func Main() int {
 			if err := t.apply(req); err != nil {
 				r.Error = err.Error()
 			} else if req.Read {
-				r.Readings = t.read()
+				r.Readings = t.readClocks()
 			}
 			if json.NewEncoder(os.Stdout).Encode(r) != nil {
 				return 1
@@ -105,7 +107,7 @@ func Main() int {
 	}
 }
 
-func decode(from io.Reader, to chan<- Request) {
+func decodeRequests(from io.Reader, to chan<- Request) {
 	defer close(to)
 	for in := json.NewDecoder(from); ; {
 		var req Request
@@ -121,7 +123,7 @@ func (t *tracer) apply(req Request) error {
 		return errors.New("it is implemented only for x86-64, and this host is " + runtime.GOARCH)
 	}
 	if t.vdso == nil {
-		v, err := ownVDSO()
+		v, err := readOwnVDSO()
 		if err != nil {
 			return err
 		}

@@ -12,7 +12,7 @@ import (
 var wallClocks = []int{unix.CLOCK_REALTIME, unix.CLOCK_REALTIME_COARSE, unix.CLOCK_REALTIME_ALARM, unix.CLOCK_TAI}
 
 const (
-	futexLockPI   = 6 // its deadline is always a time of day
+	futexLockPI   = 6 // FUTEX_LOCK_PI, whose deadline is always a time of day
 	futexPrivate  = 128
 	futexRealtime = 256
 
@@ -21,9 +21,10 @@ const (
 	restartFromKernel    = -516 // ERESTART_RESTARTBLOCK
 )
 
-// filter stops the system calls that may return or take a time of day.
-var filter = func() []unix.SockFilter {
-	const next, allow, stop = 0, 254, 255 // other targets count the instructions to skip
+// seccompFilter stops, for the tracer, the system calls that may return or take a time of day.
+var seccompFilter = func() []unix.SockFilter {
+	// allow and stop are placeholders; other jump targets count instructions to skip
+	const next, allow, stop = 0, 254, 255
 	load := func(offset uint32) unix.SockFilter {
 		return unix.SockFilter{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: offset}
 	}
@@ -40,9 +41,9 @@ var filter = func() []unix.SockFilter {
 	}
 	rule(unix.SYS_FUTEX, arg(3), is(0, allow, next), arg(1), has(futexRealtime, stop, next),
 		is(futexLockPI, stop, next), is(futexLockPI|futexPrivate, stop, allow))
-	rule(unix.SYS_CLOCK_GETTIME, arg(5), is(bypass, allow, next), arg(0), is(unix.CLOCK_REALTIME, stop, next),
+	rule(unix.SYS_CLOCK_GETTIME, arg(5), is(bypassMarker, allow, next), arg(0), is(unix.CLOCK_REALTIME, stop, next),
 		is(unix.CLOCK_REALTIME_COARSE, stop, next), is(unix.CLOCK_TAI, stop, allow))
-	rule(unix.SYS_GETTIMEOFDAY, arg(5), is(bypass, allow, stop))
+	rule(unix.SYS_GETTIMEOFDAY, arg(5), is(bypassMarker, allow, stop))
 	rule(unix.SYS_CLOCK_NANOSLEEP, arg(0), is(unix.CLOCK_MONOTONIC, allow, next),
 		arg(1), has(unix.TIMER_ABSTIME, stop, allow))
 	rule(unix.SYS_TIMERFD_SETTIME, arg(1), has(unix.TIMER_ABSTIME, stop, allow))
@@ -62,39 +63,41 @@ var filter = func() []unix.SockFilter {
 		unix.SockFilter{Code: unix.BPF_RET, K: unix.SECCOMP_RET_TRACE})
 }()
 
-// deadlineOf reports whether a system call has a time of day as its deadline. The argument then points to that many
-// words, of which the deadline is the last two.
-func deadlineOf(tid int, r *registers) (arg, words int, ok bool) {
+// wallClockDeadline reports whether a system call has a time of day as its deadline. If so, the argument at index arg
+// points to a struct of the returned number of 64-bit words, whose last two are the deadline.
+func wallClockDeadline(tid int, r *registers) (arg, words int, ok bool) {
 	id := int(int32(r.rdi))
 	absolute := func(clock int) bool { return r.rsi&unix.TIMER_ABSTIME != 0 && slices.Contains(wallClocks, clock) }
-	switch r.call {
+	switch r.syscallNr {
 	case unix.SYS_FUTEX:
 		return 3, 2, r.rsi&futexRealtime != 0 || uint32(r.rsi)&^futexPrivate == futexLockPI
 	case unix.SYS_CLOCK_NANOSLEEP:
 		return 2, 2, absolute(id)
 	case unix.SYS_TIMERFD_SETTIME:
-		return 2, 4, absolute(procNumber(tid, fmt.Sprint("fdinfo/", id), "clockid:"))
+		return 2, 4, absolute(readProcInt(tid, fmt.Sprint("fdinfo/", id), "clockid:"))
 	case unix.SYS_TIMER_SETTIME:
-		return 2, 4, absolute(procNumber(tid, "timers", fmt.Sprintf("ID: %d\n", id), "ClockID:"))
+		return 2, 4, absolute(readProcInt(tid, "timers", fmt.Sprintf("ID: %d\n", id), "ClockID:"))
 	case unix.SYS_MQ_TIMEDSEND, unix.SYS_MQ_TIMEDRECEIVE:
 		return 4, 2, true
 	}
 	return 0, 0, false
 }
 
-// rearm makes an interrupted wait pass the filter again, so that a step of the clock moves its deadline.
-func rearm(tid int, r *registers) {
+// restartThroughFilter makes an interrupted wait pass through the filter again, so that a step of the clock moves its
+// deadline.
+func restartThroughFilter(tid int, r *registers) {
 	if r.result != restartFromKernel {
 		return
 	}
-	if _, _, ok := deadlineOf(tid, r); ok {
+	if _, _, ok := wallClockDeadline(tid, r); ok {
 		r.result = restartFromArguments
 	}
 }
 
-// convert applies the skew to a system call that the filter has stopped. It returns the work for its exit, or nil.
+// convert applies the skew to a system call that the filter has stopped. It returns a function to run at the call's
+// exit, or nil.
 func (s Skew) convert(tid int, r *registers) func(*registers) {
-	switch r.call {
+	switch r.syscallNr {
 	case unix.SYS_CLOCK_GETTIME:
 		return s.convertResult(tid, r.rsi, time.Nanosecond)
 	case unix.SYS_GETTIMEOFDAY:
@@ -104,7 +107,7 @@ func (s Skew) convert(tid int, r *registers) func(*registers) {
 			if r.result > 0 {
 				now := time.Now()
 				r.result = now.Add(s.At(now.UnixNano())).Unix()
-				poke(tid, r.rdi, r.result) // the pointer may be null
+				poke(tid, r.rdi, r.result) // ignore a failure, since the pointer may be null
 			}
 		}
 	}
@@ -121,9 +124,10 @@ func (s Skew) convertResult(tid int, addr uint64, unit time.Duration) func(*regi
 	}
 }
 
-// convertDeadline passes the kernel a converted copy, since other threads may read the original.
+// convertDeadline converts a system call's deadline to host time. It passes the kernel a copy, since other threads may
+// read the original.
 func (s Skew) convertDeadline(tid int, r *registers) func(*registers) {
-	arg, words, ok := deadlineOf(tid, r)
+	arg, words, ok := wallClockDeadline(tid, r)
 	if !ok {
 		return nil
 	}
@@ -134,13 +138,14 @@ func (s Skew) convertDeadline(tid int, r *registers) func(*registers) {
 	}
 	sec := value[words-2]
 	nsec := value[words-1]
-	if sec <= 0 || sec >= farFuture/1e9 || nsec < 0 || nsec >= 1e9 { // disarmed, never, or invalid
+	// the deadline disarms a timer, means "never", or is invalid
+	if sec <= 0 || sec >= farFuture/1e9 || nsec < 0 || nsec >= 1e9 {
 		return nil
 	}
 	t := s.hostTime(sec*1e9 + nsec)
-	if !poke(tid, r.scratch(), append(value[:words-2], t/1e9, t%1e9)...) {
+	if !poke(tid, r.scratchAddr(), append(value[:words-2], t/1e9, t%1e9)...) {
 		return nil
 	}
-	*r.arg(arg) = r.scratch()
+	*r.arg(arg) = r.scratchAddr()
 	return func(r *registers) { *r.arg(arg) = original }
 }

@@ -15,29 +15,31 @@ import (
 	"brownout/internal/workload"
 )
 
-// heartbeat lets the broker drop the connection of a consumer that a partition has cut off, within a drain's patience.
-const heartbeat = 10 * time.Second
+// heartbeatInterval is short enough for the broker to drop the connection of a partitioned consumer before the drain
+// times out.
+const heartbeatInterval = 10 * time.Second
 
-// A connection belongs to one goroutine. Only its socket may be closed from another.
+// A connection is a logged-in connection to a broker. It belongs to one goroutine, but another goroutine may close its
+// socket.
 type connection struct {
-	alarm atomic.Pointer[amqp091.Blocking] // the latest connection.blocked or connection.unblocked
+	blockedNotice atomic.Pointer[amqp091.Blocking] // the latest connection.blocked or connection.unblocked notification
 
 	addr      string
 	queueType string
 	socket    net.Conn
 	broker    *amqp091.Connection
 
-	channel *amqp091.Channel // for publishes, of which at most one is unconfirmed
+	channel *amqp091.Channel // used for publishing; at most one publish is unconfirmed at a time
 	returns chan amqp091.Return
 	closed  chan *amqp091.Error
 
 	declared      map[string]bool
-	subscriptions map[string]*subscription // by queue
+	subscriptions map[string]*subscription // keyed by queue name
 }
 
-// connect logs in to a broker. ctx has a deadline.
+// connect opens a connection to a broker and logs in. ctx must have a deadline.
 func connect(ctx context.Context, to workload.Cluster, addr string) (*connection, error) {
-	// A node that does not answer must leave time for the others.
+	// Dial for only half of the remaining time, so that an unresponsive node leaves time to try the others.
 	deadline, _ := ctx.Deadline()
 	dial, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
 	defer cancel()
@@ -49,9 +51,9 @@ func connect(ctx context.Context, to workload.Cluster, addr string) (*connection
 		addr: addr, socket: socket, queueType: cmp.Or(to.Settings["queue_type"], "quorum"),
 		declared: map[string]bool{}, subscriptions: map[string]*subscription{},
 	}
-	keep := c.cutAt(ctx)
+	stop := c.closeWhenDone(ctx)
 	err = c.handshake(to)
-	if !keep() {
+	if !stop() {
 		err = ctx.Err()
 	}
 	if err != nil {
@@ -63,14 +65,14 @@ func connect(ctx context.Context, to workload.Cluster, addr string) (*connection
 
 func (c *connection) handshake(to workload.Cluster) (err error) {
 	c.broker, err = amqp091.Open(c.socket, amqp091.Config{
-		SASL: mechanisms(to.Access), Vhost: virtualHost(to), Heartbeat: heartbeat, Locale: "en_US",
+		SASL: saslMechanisms(to.Access), Vhost: virtualHost(to), Heartbeat: heartbeatInterval, Locale: "en_US",
 	})
 	if err != nil {
 		return err
 	}
-	go func(notices chan amqp091.Blocking) { // the library closes the channel with the connection
+	go func(notices chan amqp091.Blocking) { // The library closes notices when the connection closes.
 		for notice := range notices {
-			c.alarm.Store(&notice)
+			c.blockedNotice.Store(&notice)
 		}
 	}(c.broker.NotifyBlocked(make(chan amqp091.Blocking, 1)))
 	if c.channel, err = c.broker.Channel(); err != nil {
@@ -81,27 +83,29 @@ func (c *connection) handshake(to workload.Cluster) (err error) {
 	return c.channel.Confirm(false)
 }
 
-// cutAt closes the socket when ctx ends, because the library's calls have no deadline. keep prevents that, and
-// reports whether it came in time.
-func (c *connection) cutAt(ctx context.Context) (keep func() bool) {
+// closeWhenDone closes the socket when ctx ends, because the library's calls have no deadline. Calling stop cancels the
+// close, and returns false if ctx has already triggered it.
+func (c *connection) closeWhenDone(ctx context.Context) (stop func() bool) {
 	return context.AfterFunc(ctx, func() { c.socket.Close() })
 }
 
-// declare creates a durable queue unless it exists. One that the user has created keeps its type and arguments.
+// declare creates a durable queue unless it exists. A queue that the user has created keeps its type and arguments.
 func (c *connection) declare(queue string) error {
 	if c.declared[queue] {
 		return nil
 	}
-	err := c.onSpareChannel(func(ch *amqp091.Channel) error {
+	err := c.onTemporaryChannel(func(ch *amqp091.Channel) error {
 		_, err := ch.QueueDeclarePassive(queue, true, false, false, false, nil)
 		return err
 	})
-	if codeOf(err) == amqp091.NotFound {
+	if replyCode(err) == amqp091.NotFound {
 		args := amqp091.Table{amqp091.QueueTypeArg: c.queueType}
-		if c.queueType == "quorum" { // RabbitMQ 4 drops a message after 20 deliveries, and 3 does not know -1
+		// RabbitMQ 4 drops a message after 20 deliveries by default. RabbitMQ 3 does not support -1 for "no limit", so
+		// set a very high limit.
+		if c.queueType == "quorum" {
 			args["x-delivery-limit"] = int32(1 << 30)
 		}
-		err = c.onSpareChannel(func(ch *amqp091.Channel) error {
+		err = c.onTemporaryChannel(func(ch *amqp091.Channel) error {
 			_, err := ch.QueueDeclare(queue, true, false, false, false, args)
 			return err
 		})
@@ -110,8 +114,9 @@ func (c *connection) declare(queue string) error {
 	return err
 }
 
-// onSpareChannel runs a request whose refusal closes its channel.
-func (c *connection) onSpareChannel(request func(*amqp091.Channel) error) error {
+// onTemporaryChannel runs a request on a channel of its own, because the broker closes the channel if it refuses the
+// request.
+func (c *connection) onTemporaryChannel(request func(*amqp091.Channel) error) error {
 	ch, err := c.broker.Channel()
 	if err != nil {
 		return err
@@ -120,8 +125,8 @@ func (c *connection) onSpareChannel(request func(*amqp091.Channel) error) error 
 	return request(ch)
 }
 
-// codeOf returns the reply code of an error, or 0.
-func codeOf(err error) int {
+// replyCode returns the AMQP reply code of an error, or 0 if it has none.
+func replyCode(err error) int {
 	if e, ok := errors.AsType[*amqp091.Error](err); ok {
 		return e.Code
 	}

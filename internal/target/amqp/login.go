@@ -12,14 +12,14 @@ import (
 	"brownout/internal/workload"
 )
 
-// OptionVirtualHost tells clients the virtual host; "" stands for /.
+// OptionVirtualHost is the client option that holds the virtual host. An empty value means "/".
 const OptionVirtualHost = "vhost"
 
-// defaultLogin is the user and the password of a new RabbitMQ.
+// defaultLogin is both the user name and the password of a fresh RabbitMQ installation.
 const defaultLogin = "guest"
 
-// mechanisms returns the ways to log in, in the order of preference.
-func mechanisms(a *access.Access) []amqp091.Authentication {
+// saslMechanisms returns the authentication mechanisms to offer, in order of preference.
+func saslMechanisms(a *access.Access) []amqp091.Authentication {
 	login := a.Login()
 	plain := &amqp091.PlainAuth{
 		Username: cmp.Or(login.User, defaultLogin), Password: cmp.Or(login.Password, login.Token, defaultLogin),
@@ -32,20 +32,20 @@ func mechanisms(a *access.Access) []amqp091.Authentication {
 
 func virtualHost(to workload.Cluster) string { return cmp.Or(to.Options[OptionVirtualHost], "/") }
 
-// Admit implements [client.Admitter]. RabbitMQ refuses a login by closing the connection, which during the load may
-// also be a crash, so only this method reports it as a refusal.
+// Admit implements [client.Admitter]. RabbitMQ refuses a login by closing the connection. During the load, a closed
+// connection may also mean a crash, so only this method reports it as a refusal.
 func (c *caller) Admit(ctx context.Context, addr, _ string) error {
 	deadline, _ := ctx.Deadline()
 	err := c.Open(ctx, addr, deadline)
 	switch {
 	case err == nil || ctx.Err() != nil || access.Refused(err):
 		return err
-	case errors.Is(err, amqp091.ErrVhost), codeOf(err) == amqp091.NotAllowed:
+	case errors.Is(err, amqp091.ErrVhost), replyCode(err) == amqp091.NotAllowed:
 		return &access.RefusedError{
 			What:   fmt.Sprintf("%s refuses the virtual host %q (%v)", addr, virtualHost(c.to), errors.Unwrap(err)),
 			Remedy: "set target.database to a virtual host that the user may access",
 		}
-	case codeOf(err) == amqp091.AccessRefused:
+	case replyCode(err) == amqp091.AccessRefused:
 		return c.to.Access.LoginRefused(addr, errors.Unwrap(err).Error())
 	}
 	return cmp.Or(c.to.Access.MissingTLS(ctx, c.to.Connect, addr), err)

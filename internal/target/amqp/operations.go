@@ -15,24 +15,25 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// deliveryIDs numbers the deliveries of this process. Delivery tags would repeat on a new channel.
+// deliveryIDs generates a unique ID for each delivery in this process. Delivery tags are unsuitable, because they
+// repeat on a new channel.
 var deliveryIDs atomic.Int64
 
 // A subscription is the channel on which a client receives the messages of one queue.
 type subscription struct {
-	channel    *amqp091.Channel
-	deliveries <-chan amqp091.Delivery // nil if the channel has no consumer
-	held       map[string]uint64       // delivery tags by id
-	probing    bool                    // the drain has found nothing, and has cancelled the consumer
+	channel         *amqp091.Channel
+	deliveries      <-chan amqp091.Delivery // nil if the channel has no consumer
+	unacked         map[string]uint64       // delivery tags of the unacknowledged messages, by delivery ID
+	pollingForEmpty bool                    // the drain found no message and has cancelled the consumer
 }
 
-func answered(data history.Data) client.Attempt {
+func successAttempt(data history.Data) client.Attempt {
 	return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: data}}
 }
 
 func (c *connection) send(req history.Request) client.Attempt {
 	if req.Kind == history.Ack || req.Kind == history.Nack {
-		return c.answer(req)
+		return c.sendAckOrNack(req)
 	}
 	if err := c.declare(req.Key); err != nil {
 		return client.NoReply(false, fmt.Errorf("declare the queue: %w", err))
@@ -41,19 +42,20 @@ func (c *connection) send(req history.Request) client.Attempt {
 		if err := c.publish(req); err != nil {
 			return client.NoReply(true, err)
 		}
-		return answered("")
+		return successAttempt("")
 	}
 	batch, err := c.dequeue(req.Key, catalog.PullOf(req))
 	if err != nil {
 		return client.NoReply(true, err)
 	}
-	return answered(catalog.Encode(batch))
+	return successAttempt(catalog.Encode(batch))
 }
 
-// publish waits for the confirm. After any error the outcome is unknown: a broker may deliver what it has nacked, and
-// the library reports a lost connection as a nack.
+// publish sends a message and waits for the broker's confirm. After any error the outcome is unknown, because a broker
+// may deliver a message that it has nacked, and the library reports a lost connection as a nack.
 func (c *connection) publish(req history.Request) error {
-	const mandatory = true // a message without a queue is confirmed too, but first returned
+	// The broker confirms even an unroutable message. With this flag, it returns the message first.
+	const mandatory = true
 	message := amqp091.Publishing{DeliveryMode: amqp091.Persistent, Body: []byte(req.Value)}
 	confirm, err := c.channel.PublishWithDeferredConfirm("", req.Key, mandatory, false, message)
 	if err != nil {
@@ -78,20 +80,20 @@ func (c *connection) dequeue(queue string, p payload.Pull) (batch payload.Pulled
 			return batch, err
 		}
 	}
-	if s.probing && p.Drain {
-		return s.probe(queue)
+	if s.pollingForEmpty && p.Drain {
+		return s.pollForEmpty(queue)
 	}
 	batch.Messages, err = s.receive(queue, p)
 	if err != nil || len(batch.Messages) > 0 || !p.Drain {
 		return batch, err
 	}
-	if err := s.channel.Close(); err != nil { // which requeues the messages that are on their way
+	if err := s.channel.Close(); err != nil { // Closing the channel requeues the messages that are in flight.
 		return batch, err
 	}
 	if s, err = c.newSubscription(queue); err != nil {
 		return batch, err
 	}
-	return s.probe(queue)
+	return s.pollForEmpty(queue)
 }
 
 func (c *connection) newSubscription(queue string) (*subscription, error) {
@@ -99,20 +101,21 @@ func (c *connection) newSubscription(queue string) (*subscription, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.subscriptions[queue] = &subscription{channel: ch, held: map[string]uint64{}}
+	c.subscriptions[queue] = &subscription{channel: ch, unacked: map[string]uint64{}}
 	return c.subscriptions[queue], nil
 }
 
-// Waits of a consumer.
+// How long a consumer waits for messages.
 const (
-	nextWithin  = 200 * time.Microsecond // for the library to pass on a message that it has buffered
-	drainWithin = 250 * time.Millisecond // at least, in the drain: an ack must reach the queue before more arrive
+	nextMessageTimeout = 200 * time.Microsecond // time for the library to pass on a message that it has already buffered
+	// minimum wait during the drain, since an ack must reach the queue before more messages arrive
+	minDrainWait = 250 * time.Millisecond
 )
 
-// receive waits for a first message, and adds those that have arrived with it.
+// receive waits for the first message, and returns it together with the messages that arrived at the same time.
 func (s *subscription) receive(queue string, p payload.Pull) (items []payload.Item, err error) {
 	if s.deliveries == nil {
-		s.probing = false
+		s.pollingForEmpty = false
 		if err := s.channel.Qos(p.Max, 0, false); err != nil {
 			return nil, err
 		}
@@ -122,7 +125,7 @@ func (s *subscription) receive(queue string, p payload.Pull) (items []payload.It
 	}
 	wait := time.Duration(p.WaitMS) * time.Millisecond
 	if p.Drain {
-		wait = max(wait, drainWithin)
+		wait = max(wait, minDrainWait)
 	}
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
@@ -133,8 +136,8 @@ func (s *subscription) receive(queue string, p payload.Pull) (items []payload.It
 			if !open {
 				return nil, errors.New("the connection was lost, or the broker cancelled the consumer")
 			}
-			items = append(items, s.hold(d))
-			timer.Reset(nextWithin)
+			items = append(items, s.trackDelivery(d))
+			timer.Reset(nextMessageTimeout)
 		case <-timer.C:
 			return items, nil
 		}
@@ -142,47 +145,49 @@ func (s *subscription) receive(queue string, p payload.Pull) (items []payload.It
 	return items, nil
 }
 
-// probe finds out whether a queue is empty. AMQP does not count unacknowledged messages, but a queue without consumers
-// has none. The counts alone prove nothing: RabbitMQ reports zeros for a quorum queue whose leader does not answer.
-func (s *subscription) probe(queue string) (payload.Pulled, error) {
+// pollForEmpty fetches one message, or else determines whether the queue is empty. AMQP does not count unacknowledged
+// messages, but a queue without consumers has none. The counts alone prove nothing, because RabbitMQ reports zeros for
+// a quorum queue whose leader does not respond.
+func (s *subscription) pollForEmpty(queue string) (payload.Pulled, error) {
 	state, err := s.channel.QueueDeclarePassive(queue, true, false, false, false, nil)
 	if err != nil {
 		return payload.Pulled{}, err
 	}
 	d, found, err := s.channel.Get(queue, false)
-	s.probing = !found
+	s.pollingForEmpty = !found
 	if found {
-		return payload.Pulled{Messages: []payload.Item{s.hold(d)}}, nil
+		return payload.Pulled{Messages: []payload.Item{s.trackDelivery(d)}}, nil
 	}
 	return payload.Pulled{Messages: []payload.Item{}, Empty: new(state.Messages+state.Consumers == 0)}, err
 }
 
-func (s *subscription) hold(d amqp091.Delivery) payload.Item {
+// trackDelivery records a delivery as unacknowledged, and returns it as an item with a new ID.
+func (s *subscription) trackDelivery(d amqp091.Delivery) payload.Item {
 	id := strconv.FormatInt(deliveryIDs.Add(1), 10)
-	s.held[id] = d.DeliveryTag
+	s.unacked[id] = d.DeliveryTag
 	return payload.Item{ID: id, Value: string(d.Body)}
 }
 
-// answer sends an ack or nack for each delivery. The broker confirms neither.
-func (c *connection) answer(req history.Request) client.Attempt {
+// sendAckOrNack sends an ack or a nack for each delivery that req lists. The broker confirms neither.
+func (c *connection) sendAckOrNack(req history.Request) client.Attempt {
 	s := c.subscriptions[req.Key]
 	ids := catalog.IDsOf(req)
 	for _, id := range ids {
-		if s == nil || s.held[id] == 0 {
+		if s == nil || s.unacked[id] == 0 {
 			return client.Attempt{Result: client.Refused, Err: errors.New("the channel of the delivery is closed")}
 		}
 	}
 	for _, id := range ids {
 		var err error
 		if req.Kind == history.Ack {
-			err = s.channel.Ack(s.held[id], false)
+			err = s.channel.Ack(s.unacked[id], false)
 		} else {
-			err = s.channel.Reject(s.held[id], true)
+			err = s.channel.Reject(s.unacked[id], true)
 		}
 		if err != nil {
 			return client.NoReply(true, err)
 		}
-		delete(s.held, id)
+		delete(s.unacked, id)
 	}
-	return answered("")
+	return successAttempt("")
 }

@@ -15,7 +15,7 @@ import (
 // A Caller sends operations to the nodes of one kind of target, with at most one connection
 // to each. It is used by one goroutine at a time.
 type Caller interface {
-	// Call sends an operation once and returns by the deadline. addr is an endpoint's.
+	// Call sends an operation once and returns by the deadline. addr is the address of one of the endpoints.
 	Call(ctx context.Context, addr string, deadline time.Time, req history.Request) Attempt
 	Close() error
 }
@@ -24,33 +24,33 @@ type Caller interface {
 type Opener interface {
 	// IsOpen reports whether there is a usable connection to a node.
 	IsOpen(addr string) bool
-	// Open connects to a node, and sends no operation.
+	// Open connects to a node without sending an operation.
 	Open(ctx context.Context, addr string, deadline time.Time) error
 }
 
 // An Asker is a [Caller] that can ask a node for the leader.
 type Asker interface {
 	Caller
-	// Leaders returns the address of each shard's leader as the node at addr reports it, "" for
-	// none. A node that does not lead may leave the leader unnamed.
+	// Leaders returns the address of each shard's leader as the node at addr reports it, or "" for a shard without one.
+	// A follower may return "" even if a leader exists.
 	Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error)
 }
 
-// A Starter is a [Caller] that must start up before its first operation.
+// A Starter is a [Caller] that must be initialized before its first operation.
 type Starter interface {
-	// Start returns when the caller has talked to the node at addr. An error ends the run.
+	// Start returns once the caller has communicated with the node at addr. An error ends the run.
 	Start(ctx context.Context, addr string) error
 }
 
-// A Spreader is a [Caller] whose settings send some operations to replicas.
+// A Spreader is a [Caller] that can be configured to send some operations to replicas instead of the leader.
 type Spreader interface {
-	// Spreads reports whether Call chooses a replica itself, so that no leader is needed.
+	// Spreads reports whether Call chooses a replica for req itself, so that no leader is needed.
 	Spreads(req history.Request) bool
 }
 
 // A Sharder is a [Caller] whose store has several shards.
 type Sharder interface {
-	// ShardOf returns a key's shard, which is below shards.
+	// ShardOf returns the index of a key's shard, in the range [0, shards).
 	ShardOf(key string, shards int) int
 }
 
@@ -63,83 +63,83 @@ type Extender interface {
 // An Attempt is the result of sending an operation once.
 type Attempt struct {
 	Result  Result
-	Reply   history.Reply // set if Answered; the client fills in its node
-	Err     error         // set for every other result
-	To      string        // for Moved: the address to try next, "" if unknown
-	From    string        // the address that replied, if not the requested one, as for a replica read
-	Broken  bool          // the node did not reply at all; try another next
-	Elected bool          // the answer shows that there was an election
+	Reply   history.Reply // set if Result is Answered; the Client fills in Reply.Node
+	Err     error         // set unless Result is Answered
+	To      string        // for Moved, the address to try next, or "" if it is unknown
+	From    string        // the address that replied, if it differs from the requested one, as for a replica read
+	Broken  bool          // the node did not reply at all, so the next attempt should use another node
+	Elected bool          // the reply shows that a leader election has taken place
 }
 
 // A Result classifies an attempt.
 type Result int
 
-// Results of an attempt.
+// The possible results of an attempt. Answered means that the node returned the operation's result.
 const (
 	Answered Result = iota
-	Never           // not applied and never will be; safe to retry
-	Moved           // like Never, and another node serves it
-	Refused         // like Never, but a retry is pointless
-	Maybe           // unknown outcome: it may have been applied, or may still be
+	Never           // the operation was not applied and never will be, so a retry is safe
+	Moved           // not applied; the node redirected the client to another node
+	Refused         // not applied, and a retry is pointless
+	Maybe           // unknown outcome: the operation may have been applied, or may be applied later
 )
 
-// maxRedirects bounds how often one operation follows a redirect without a
-// pause in between: during an election two nodes may point at each other.
+// maxRedirects limits how many redirects one operation follows without a backoff. During an election, two nodes may
+// redirect to each other.
 const maxRedirects = 3
 
-// Bounds of the pause before an operation that certainly did not happen is tried again.
+// The limits of the exponential backoff before the client retries an operation that certainly was not applied.
 const (
 	minBackoff = 5 * time.Millisecond
 	maxBackoff = 100 * time.Millisecond
 )
 
-// connectWithin bounds each step by which a client connects before the load.
-const connectWithin = 2 * time.Second
+// warmupStepTimeout limits each leader lookup and each connection attempt before the load starts.
+const warmupStepTimeout = 2 * time.Second
 
 // A Client implements [workload.Client] for any target.
 type Client struct {
-	call      Caller
-	opener    Opener // call, if it is one
-	shared    *shared
-	release   func()     // of shared
-	discovery *discovery // nil: the leader is guessed
-	endpoints []workload.Endpoint
-	roster    roster
-	direct    direct
-	shardOf   func(key string) int
+	caller        Caller
+	opener        Opener // caller as an Opener, or nil if it is not one
+	shared        *sharedState
+	releaseShared func()     // drops this client's reference to shared
+	discovery     *discovery // nil if the leader cannot be queried and must be guessed
+	endpoints     []workload.Endpoint
+	membership    membership
+	direct        directClient
+	shardOf       func(key string) int
 
-	home      int  // endpoint to ask first
-	rotates   bool // endpoints: round_robin
-	sticky    bool // endpoints: leader
-	driven    bool // endpoints: client
-	fixed     bool // never leave home but by redirect
-	redirects bool // followers serve nothing, and name the leader
-	recheck   bool // see recheckEvery
-	lingers   bool // stays for one more timeout with a replaced leader that still claims to lead
-	lingering bool // and does so now
+	homeIndex            int  // index of the endpoint to try first
+	roundRobin           bool // set for "endpoints: round_robin"
+	followsLeader        bool // set for "endpoints: leader"
+	callerRoutes         bool // set for "endpoints: client", where the caller chooses the node
+	pinned               bool // the client leaves its home endpoint only to follow a redirect
+	followersRedirect    bool // followers serve no operations and redirect to the leader
+	recheckRoles         bool // the client queries the nodes' roles every recheckInterval
+	mayStayWithOldLeader bool // the client stays for one more timeout with a replaced leader that still claims to lead
+	stayingWithOldLeader bool // the client is currently staying with a replaced leader
 
-	redirected bool        // for a client that rotates: the latest attempt ended in a redirect
-	failed     []time.Time // by endpoint: when it last did not reply; nil until one does not
+	redirected bool        // the latest attempt ended in a redirect; used only for round-robin routing
+	failedAt   []time.Time // for each endpoint, when it last failed to reply; nil until the first such failure
 
-	leaders  []string  // by shard: the address in use, "" for none
-	suspects []suspect // by shard: the leader that failed last
-	wrote    string    // address of the last acknowledged write
+	leaders       []string  // for each shard, the leader address in use, or "" if there is none
+	suspects      []suspect // for each shard, the leader that most recently failed an attempt
+	lastWriteAddr string    // address of the node that acknowledged the latest write
 }
 
 // Close implements [workload.Client].
 func (c *Client) Close() error {
-	c.release()
-	return c.call.Close()
+	c.releaseShared()
+	return c.caller.Close()
 }
 
 // Pin implements [workload.Pinner].
 func (c *Client) Pin(node string) {
 	if i := slices.IndexFunc(c.endpoints, func(e workload.Endpoint) bool { return e.Node == node }); i >= 0 {
-		c.home = i
-		c.fixed = true
-		c.sticky = false
-		c.rotates = false
-		c.roster.place = -1
+		c.homeIndex = i
+		c.pinned = true
+		c.followsLeader = false
+		c.roundRobin = false
+		c.membership.clientIndex = -1
 	}
 }
 
@@ -151,111 +151,112 @@ func (c *Client) ShardOf(key string) int { return c.shardOf(key) }
 func (c *Client) Warm(ctx context.Context) error {
 	c.followMembers()
 	var addrs []string
-	if !c.sticky {
-		addrs = append(addrs, c.endpoints[c.home].Addr)
+	if !c.followsLeader {
+		addrs = append(addrs, c.endpoints[c.homeIndex].Addr)
 	}
-	for i := 0; c.rotates && i < len(c.endpoints); i++ {
-		if c.roster.has(i) {
+	for i := 0; c.roundRobin && i < len(c.endpoints); i++ {
+		if c.membership.isMember(i) {
 			addrs = append(addrs, c.endpoints[i].Addr)
 		}
 	}
 	for shard := range c.leaders {
 		switch {
-		case c.discovery != nil && (c.sticky || c.redirects):
-			addr, err := c.discovery.find(ctx, time.Now().Add(connectWithin), shard, suspect{})
+		case c.discovery != nil && (c.followsLeader || c.followersRedirect):
+			addr, err := c.discovery.findLeader(ctx, time.Now().Add(warmupStepTimeout), shard, suspect{})
 			if errors.Is(err, ErrNoRoles) {
-				addr = c.endpoints[c.home].Addr
+				addr = c.endpoints[c.homeIndex].Addr
 			}
 			if addr != "" {
 				c.leaders[shard] = addr
 				addrs = append(addrs, addr)
 			}
-		case c.sticky:
-			addrs = append(addrs, c.guess(shard, history.Request{Kind: history.Get}))
+		case c.followsLeader:
+			addrs = append(addrs, c.guessLeader(shard, history.Request{Kind: history.Get}))
 		}
 	}
-	if s, ok := c.call.(Starter); ok && len(addrs) > 0 {
+	if s, ok := c.caller.(Starter); ok && len(addrs) > 0 {
 		return s.Start(ctx, addrs[0])
 	}
 	for _, addr := range addrs {
-		_ = c.open(ctx, addr, time.Now().Add(connectWithin))
+		_ = c.open(ctx, addr, time.Now().Add(warmupStepTimeout))
 	}
 	return nil
 }
 
-// Do implements [workload.Client]. It tries again for as long as ctx allows,
-// but only while it is certain that no earlier attempt happened.
+// Do implements [workload.Client]. It retries for as long as ctx allows, but only while it is certain that no earlier
+// attempt was applied.
 func (c *Client) Do(ctx context.Context, req history.Request) history.Reply {
-	if e, ok := c.call.(Extender); !req.Kind.KeyValue() && (!ok || !e.Supports(req.Kind)) {
-		return failed(Refused, "", fmt.Errorf("this target's client does not support the operation %q", req.Kind))
+	if e, ok := c.caller.(Extender); !req.Kind.KeyValue() && (!ok || !e.Supports(req.Kind)) {
+		return failureReply(Refused, "", fmt.Errorf("this target's client does not support the operation %q", req.Kind))
 	}
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		deadline = time.Now().Add(10 * time.Second)
 	}
-	if c.driven {
-		return c.delegate(ctx, deadline, req)
+	if c.callerRoutes {
+		return c.sendUnrouted(ctx, deadline, req)
 	}
-	var tries history.Reply
-	reply := c.repeat(ctx, deadline, req, &tries)
-	if tries.Refusal != nil {
-		reply.Sends = tries.Sends
-		reply.Refusal = tries.Refusal
-		reply.RefusedAt = tries.RefusedAt
+	var retryStats history.Reply
+	reply := c.sendWithRetries(ctx, deadline, req, &retryStats)
+	if retryStats.Refusal != nil {
+		reply.Sends = retryStats.Sends
+		reply.Refusal = retryStats.Refusal
+		reply.RefusedAt = retryStats.RefusedAt
 	}
 	return reply
 }
 
-// repeat sends a request until the outcome is final. It notes the sends and the first refusal in tries.
-func (c *Client) repeat(
-	ctx context.Context, deadline time.Time, req history.Request, tries *history.Reply,
+// sendWithRetries sends a request until the outcome is final. It records the number of sends and the first refusal in
+// retryStats.
+func (c *Client) sendWithRetries(
+	ctx context.Context, deadline time.Time, req history.Request, retryStats *history.Reply,
 ) history.Reply {
 	shard := c.shardOf(req.Key)
 	var last Attempt
 	for pause := minBackoff; ; {
-		hurried := last.Err != nil && time.Until(deadline) < pause
-		a, err := c.try(ctx, deadline, shard, req)
-		if err != nil { // the error of a node that was asked says more than that there is no leader
-			return failed(Never, c.node(last.From), cmp.Or(last.Err, err))
+		nearDeadline := last.Err != nil && time.Until(deadline) < pause
+		a, err := c.routeAndSend(ctx, deadline, shard, req)
+		if err != nil { // Prefer the error of an earlier attempt, which is more informative than the lack of a leader.
+			return failureReply(Never, c.nodeName(last.From), cmp.Or(last.Err, err))
 		}
-		tries.Sends++
+		retryStats.Sends++
 		if a.Result == Answered {
-			a.Reply.Node = c.node(a.From)
+			a.Reply.Node = c.nodeName(a.From)
 			return a.Reply
 		}
-		if hurried && a.Result == Never && errors.Is(a.Err, context.DeadlineExceeded) {
-			a = last // a retry that had no time to connect says less than the attempt before it
+		if nearDeadline && a.Result == Never && errors.Is(a.Err, context.DeadlineExceeded) {
+			a = last // This retry had no time to connect, so report the more informative previous attempt.
 		}
 		last = a
 		answered := time.Now()
-		if a.Result != Never || !wait(ctx, deadline, &pause) {
-			return failed(a.Result, c.node(a.From), a.Err)
+		if a.Result != Never || !backOff(ctx, deadline, &pause) {
+			return failureReply(a.Result, c.nodeName(a.From), a.Err)
 		}
-		if tries.Refusal == nil {
-			tries.Refusal = a.Err
-			tries.RefusedAt = answered
+		if retryStats.Refusal == nil {
+			retryStats.Refusal = a.Err
+			retryStats.RefusedAt = answered
 		}
 	}
 }
 
-// delegate sends an operation once, through a caller that chooses the node and names it in its reply.
-func (c *Client) delegate(ctx context.Context, deadline time.Time, req history.Request) history.Reply {
-	a := c.call.Call(ctx, c.endpoints[0].Addr, deadline, req)
+// sendUnrouted sends an operation once, through a caller that chooses the node itself and names it in the reply.
+func (c *Client) sendUnrouted(ctx context.Context, deadline time.Time, req history.Request) history.Reply {
+	a := c.caller.Call(ctx, c.endpoints[0].Addr, deadline, req)
 	if a.Result == Answered {
 		return a.Reply
 	}
-	reply := failed(a.Result, cmp.Or(a.Reply.Node, "the client program"), a.Err)
+	reply := failureReply(a.Result, cmp.Or(a.Reply.Node, "the client program"), a.Err)
 	reply.Node = a.Reply.Node
 	return reply
 }
 
-// try routes an operation, sends it and follows redirects. It sets the attempt's From. An error
-// means that there was no node to send it to.
-func (c *Client) try(ctx context.Context, deadline time.Time, shard int, req history.Request) (Attempt, error) {
+// routeAndSend chooses a node, sends the operation and follows redirects. It sets the attempt's From field. An error
+// means that there was no node to send the operation to.
+func (c *Client) routeAndSend(ctx context.Context, deadline time.Time, shard int, req history.Request) (Attempt, error) {
 	c.followMembers()
-	if s, ok := c.call.(Spreader); ok && s.Spreads(req) {
-		addr := cmp.Or(c.leaders[shard], c.suspects[shard].addr, c.endpoints[c.next()].Addr)
-		a := c.call.Call(ctx, addr, deadline, req)
+	if s, ok := c.caller.(Spreader); ok && s.Spreads(req) {
+		addr := cmp.Or(c.leaders[shard], c.suspects[shard].addr, c.endpoints[c.nextEndpoint()].Addr)
+		a := c.caller.Call(ctx, addr, deadline, req)
 		a.From = cmp.Or(a.From, addr)
 		if a.Result == Moved {
 			a.Result = Never
@@ -263,9 +264,9 @@ func (c *Client) try(ctx context.Context, deadline time.Time, shard int, req his
 		return a, nil
 	}
 	addr := c.direct.addr
-	sent := c.direct.resumed
+	sent := c.direct.resumedSentAt
 	resumed := !sent.IsZero()
-	c.direct.resumed = (time.Time{})
+	c.direct.resumedSentAt = (time.Time{})
 	if !resumed {
 		var err error
 		routed := req
@@ -281,19 +282,19 @@ func (c *Client) try(ctx context.Context, deadline time.Time, shard int, req his
 		if !resumed || redirects > 0 {
 			sent = time.Now()
 			err = c.open(ctx, addr, deadline)
-			if held := workload.BeforeSend(ctx, c.node(addr)); held != nil {
-				return Attempt{Result: Refused, Err: held, From: addr}, nil
+			if vetoErr := workload.BeforeSend(ctx, c.nodeName(addr)); vetoErr != nil {
+				return Attempt{Result: Refused, Err: vetoErr, From: addr}, nil
 			}
 		}
 		a := Attempt{Result: Never, Err: err, Broken: true}
 		if err == nil {
-			a = c.call.Call(ctx, addr, deadline, req)
+			a = c.caller.Call(ctx, addr, deadline, req)
 		}
-		// Only known nodes are followed: anything else would be a damaged answer.
-		if a.Result == Moved && (c.node(a.To) == "" || redirects == maxRedirects) {
+		// Follow redirects only to known nodes. Any other address means that the reply is corrupt.
+		if a.Result == Moved && (c.nodeName(a.To) == "" || redirects == maxRedirects) {
 			a.Result = Never
 		}
-		c.learn(shard, addr, sent, req, a)
+		c.updateRouting(shard, addr, sent, req, a)
 		a.From = cmp.Or(a.From, addr)
 		if a.Result != Moved {
 			return a, nil
@@ -302,7 +303,7 @@ func (c *Client) try(ctx context.Context, deadline time.Time, shard int, req his
 	}
 }
 
-// open connects to a node unless the client is connected.
+// open connects to a node unless the client is already connected to it.
 func (c *Client) open(ctx context.Context, addr string, deadline time.Time) error {
 	if c.opener == nil || c.opener.IsOpen(addr) {
 		return nil
@@ -310,20 +311,20 @@ func (c *Client) open(ctx context.Context, addr string, deadline time.Time) erro
 	return c.shared.open(ctx, c.opener, addr, deadline)
 }
 
-func failed(r Result, node string, err error) history.Reply {
+func failureReply(r Result, node string, err error) history.Reply {
 	outcome := history.Fail
 	if r == Maybe {
 		outcome = history.Unknown
 	}
-	var silent *NoAnswerError
-	if errors.As(err, &silent) {
-		err = fmt.Errorf("no answer from %s: %w", node, silent.Err)
+	var noAnswer *NoAnswerError
+	if errors.As(err, &noAnswer) {
+		err = fmt.Errorf("no answer from %s: %w", node, noAnswer.Err)
 	}
 	return history.Reply{Outcome: outcome, Node: node, Err: err}
 }
 
-// node is the name of the node at an address, "" if there is none.
-func (c *Client) node(addr string) string {
+// nodeName returns the name of the node at addr, or "" if there is none.
+func (c *Client) nodeName(addr string) string {
 	for _, e := range c.endpoints {
 		if e.Addr == addr {
 			return e.Node
@@ -332,8 +333,9 @@ func (c *Client) node(addr string) string {
 	return ""
 }
 
-// wait pauses before the next try; it reports whether there is time for one.
-func wait(ctx context.Context, deadline time.Time, pause *time.Duration) bool {
+// backOff sleeps for *pause before a retry, and doubles *pause up to maxBackoff. It returns false if ctx ends or if the
+// deadline leaves no time for the retry.
+func backOff(ctx context.Context, deadline time.Time, pause *time.Duration) bool {
 	if time.Until(deadline) <= *pause {
 		return false
 	}
@@ -348,7 +350,7 @@ func wait(ctx context.Context, deadline time.Time, pause *time.Duration) bool {
 	}
 }
 
-// unknownNode is the error of a preference that names no node.
-func unknownNode(prefer string) error {
+// unknownNodeError returns the error for an endpoints setting that is neither a routing mode nor a node name.
+func unknownNodeError(prefer string) error {
 	return fmt.Errorf("endpoints: %q is not leader, any, round_robin, nearest or a node", prefer)
 }

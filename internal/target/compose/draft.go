@@ -12,16 +12,16 @@ import (
 	"brownout/internal/plan"
 )
 
-// A Draft holds the choices of a first scenario for a compose project.
+// A Draft holds the choices for generating a starter scenario for a compose project.
 type Draft struct {
 	Spec    Spec
 	Roles   []Role   // the services that need an entry in target.services
-	Victims []Victim // the services that get faults; the first is a replica
-	Client  string   // built-in protocol of the replicas; "" for none
-	Front   *Front   // nil if no service is known to speak HTTP
-	SQL     bool     // Client runs transactions
+	Victims []Victim // the services to inject faults into; the first is a replica
+	Client  string   // the built-in client protocol for the replicas, or "" if there is none
+	Front   *Front   // the HTTP entry point; nil if no service is known to serve HTTP
+	SQL     bool     // Client is an SQL protocol, so the workload runs transactions
 	Supply  []string // shell commands that produce the missing images
-	Notes   []string // choices that the user should know of, as sentences
+	Notes   []string // sentences that explain choices to the user
 }
 
 // A Role is an entry of target.services.
@@ -29,56 +29,59 @@ type Role struct {
 	Service               string
 	Replica, Job, LeftOut bool
 	Port                  int
-	ReadyPath             string // of an HTTP readiness probe
+	ReadyPath             string // path of an HTTP readiness probe; may be empty
 }
 
-// A Victim is a stateful service.
+// A Victim is a stateful service that the generated scenario injects faults into.
 type Victim struct {
-	On       string // selector
-	Syncs    bool   // it is known to fsync files on its node's disk
-	Volatile bool   // by its configuration, a crash loses acknowledged writes
+	On       string // selector for the node that gets the faults
+	Syncs    bool   // the service is known to fsync files on its node's disk
+	Volatile bool   // the service is configured so that a crash loses acknowledged writes
 }
 
-// maxVictims bounds the length of the timeline.
+// maxVictims limits the number of victims, which keeps the generated timeline short.
 const maxVictims = 3
 
-// NewDraft chooses the replicas, the faults' targets and the load of a project whose images may still be missing.
+// NewDraft chooses the replicas, the fault targets and the load for a compose project. The project's images may still
+// be missing.
 func NewDraft(spec Spec, dir string) (Draft, error) {
-	p := &project{spec: spec, draft: true}
+	p := &project{spec: spec, isDraft: true}
 	if !p.resolve(dir) {
 		return Draft{}, errors.New(p.errors[0].String())
 	}
 	sets := p.replicaSets()
-	d := Draft{Front: p.front(sets)}
-	if d.Front == nil { // only a built-in client can produce a real load
+	d := Draft{Front: p.findFront(sets)}
+	// Without an HTTP entry point, only a built-in client can produce a real load, so prefer a store that has one.
+	if d.Front == nil {
 		i := slices.IndexFunc(sets, func(set []*service) bool {
-			return set[0].store().builtIn() || set[0].store().speaksSQL() || set[0].store().protocol == "amqp"
+			return set[0].store().hasKVClient() || set[0].store().speaksSQL() || set[0].store().protocol == "amqp"
 		})
 		if i > 0 {
 			sets = slices.Concat(sets[i:i+1], sets[:i], sets[i+1:])
 		}
 	}
 	if sets == nil {
-		replicas := guessReplicas(prefer(p.services, func(s *service) bool { return p.draftPort(s) != 0 }), 0)
-		if len(replicas) == 0 || p.draftPort(replicas[0]) == 0 && p.supply == nil {
+		replicas := guessReplicas(filterOrAll(p.services, func(s *service) bool { return p.draftPort(s) != 0 }), 0)
+		if len(replicas) == 0 || p.draftPort(replicas[0]) == 0 && p.supplyCmds == nil {
 			return Draft{}, fmt.Errorf("no service of %s is a known store or declares a port; "+
 				"add expose: [PORT] to the one that clients use", p.files[0].name)
 		}
 		sets = append(sets, replicas)
 	}
 	first := sets[0][0]
-	d.SQL = first.store().speaksSQL() && d.Front == nil // an application's own requests reach all its stores
+	// Prefer HTTP to SQL, because an application's own requests reach all of its stores.
+	d.SQL = first.store().speaksSQL() && d.Front == nil
 	broker := first.store().protocol == "amqp"
-	if first.store().builtIn() || d.SQL || broker && d.Front == nil {
+	if first.store().hasKVClient() || d.SQL || broker && d.Front == nil {
 		d.Client = first.store().protocol
 	}
-	if d.Client != "" || d.Front == nil { // the load reaches no other store
+	if d.Client != "" || d.Front == nil { // The load reaches only the first store.
 		sets = sets[:1]
 	}
 	for _, set := range sets[:min(len(sets), maxVictims)] {
-		d.Victims = append(d.Victims, p.victim(set[0]))
+		d.Victims = append(d.Victims, p.newVictim(set[0]))
 	}
-	if d.Client == "etcd" || d.SQL && nodes(sets[0]) > 1 {
+	if d.Client == "etcd" || d.SQL && countNodes(sets[0]) > 1 {
 		d.Victims[0].On = "leader"
 	}
 	d.Roles = p.draftRoles(sets, d.Front)
@@ -97,31 +100,31 @@ func NewDraft(spec Spec, dir string) (Draft, error) {
 		p.note("%s accepts only TLS: add target.tls.", first.Name)
 	}
 	d.Spec = p.spec
-	d.Supply = p.supply
+	d.Supply = p.supplyCmds
 	d.Notes = p.notes
 	return d, nil
 }
 
 func (p *project) note(format string, a ...any) { p.notes = append(p.notes, fmt.Sprintf(format, a...)) }
 
-func (st store) builtIn() bool { return st.protocol == "redis" || st.protocol == "etcd" }
+func (st store) hasKVClient() bool { return st.protocol == "redis" || st.protocol == "etcd" }
 
 func (st store) speaksSQL() bool { return plan.ProtocolOf(st.protocol).SQL }
 
-// replicaSets returns the stores in the order of [stores], each with its primary first. Two services of one kind, such
-// as a cache and a queue, are separate stores unless their configuration connects them.
+// replicaSets groups the services into replica sets, in the order of [knownStores] and each with its primary first. Two
+// services of the same kind, such as a cache and a queue, form separate sets unless their configuration connects them.
 func (p *project) replicaSets() (sets [][]*service) {
 	byStore := map[store][]*service{}
 	for _, s := range p.services {
 		st := s.store()
 		byStore[st] = append(byStore[st], s)
 	}
-	for _, st := range stores {
+	for _, st := range knownStores {
 		for rest := byStore[st]; len(rest) > 0; {
-			set := []*service{prefer(rest, func(s *service) bool { return p.primaryOf(s) == "" })[0]}
+			set := []*service{filterOrAll(rest, func(s *service) bool { return p.primaryOf(s) == "" })[0]}
 			for i := 0; i < len(set); i++ {
 				for _, s := range rest {
-					if !slices.Contains(set, s) && (p.joins(s, set[i]) || p.joins(set[i], s)) {
+					if !slices.Contains(set, s) && (p.inSameStore(s, set[i]) || p.inSameStore(set[i], s)) {
 						set = append(set, s)
 					}
 				}
@@ -133,14 +136,14 @@ func (p *project) replicaSets() (sets [][]*service) {
 	return sets
 }
 
-// primaryOf returns the host that a Redis service replicates; "" for none.
+// primaryOf returns the host that a Redis service replicates from, or "" if there is none.
 func (p *project) primaryOf(s *service) string {
 	host, _, _ := strings.Cut(p.setting(s, "replicaof|slaveof"), " ")
 	return cmp.Or(host, s.env["REDIS_MASTER_HOST"], s.env["VALKEY_PRIMARY_HOST"])
 }
 
-// joins reports whether s is configured as a member of the same store as o.
-func (p *project) joins(s, o *service) bool {
+// inSameStore reports whether s is configured as a member of the same store as o.
+func (p *project) inSameStore(s, o *service) bool {
 	if s.store().protocol != "redis" {
 		const number = "-_0123456789"
 		return p.refersTo(s, o) || strings.TrimRight(s.Name, number) == strings.TrimRight(o.Name, number)
@@ -149,9 +152,9 @@ func (p *project) joins(s, o *service) bool {
 	return sharded(s) && sharded(o) || slices.Contains(o.hostNames(), p.primaryOf(s))
 }
 
-// refersTo reports whether the settings or variables of s have a name or an address of o.
+// refersTo reports whether the settings or variables of s contain a host name or an address of o.
 func (p *project) refersTo(s, o *service) bool {
-	text := p.settings(s) + " " + strings.Join(slices.Collect(maps.Values(s.env)), " ")
+	text := p.settingsText(s) + " " + strings.Join(slices.Collect(maps.Values(s.env)), " ")
 	names := o.hostNames()
 	return slices.ContainsFunc(regexp.MustCompile(`[\w.-]+`).FindAllString(text, -1), func(word string) bool {
 		return slices.Contains(names, word)
@@ -170,7 +173,7 @@ func (s *service) hostNames() []string {
 	return names
 }
 
-func (p *project) victim(s *service) Victim {
+func (p *project) newVictim(s *service) Victim {
 	v := Victim{On: s.group}
 	if s.count > 1 {
 		v.On += "-1"
@@ -187,7 +190,7 @@ func (p *project) victim(s *service) Victim {
 	return v
 }
 
-// draftPort returns the port on which clients reach a service; 0 if it is unknown.
+// draftPort returns the port on which clients reach a service, or 0 if it is unknown.
 func (p *project) draftPort(s *service) int {
 	if st := s.store(); st.port != 0 {
 		return cmp.Or(p.configuredPort(s), st.port)
@@ -202,11 +205,12 @@ func (p *project) draftRoles(sets [][]*service, front *Front) (roles []Role) {
 		case slices.Contains(slices.Concat(sets...), s):
 			r.Port = p.draftPort(s)
 		case front != nil && front.Group == s.group:
-			if sets[0][0].store().builtIn() { // the load does not use it
+			// The load uses a built-in client, so it does not use the HTTP entry point.
+			if sets[0][0].store().hasKVClient() {
 				continue
 			}
 			r.Port = front.Port
-			if s.health == nil { // a proxy listens before its application does
+			if s.health == nil { // Probe with HTTP, because a proxy listens before the application behind it does.
 				r.ReadyPath = front.Path
 			}
 		case p.runsTests(s):

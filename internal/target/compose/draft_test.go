@@ -9,8 +9,9 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestDraft(t *testing.T) {
-	for _, c := range [][2]string{ // * marks a replica, ! a job, - a service that is left out
+func TestNewDraftChoosesRolesVictimsAndClient(t *testing.T) {
+	// In the expected text, * marks a replica, ! a job, and - a service that is left out.
+	for _, c := range [][2]string{
 		{`cache: {image: redis}, t: {image: python, command: python3 -m unittest}`, "cache*6379 t-0 on cache redis"},
 		{
 			`a: {image: redis, command: redis-server --port 7002 --replicaof b 7001},
@@ -43,15 +44,15 @@ func TestDraft(t *testing.T) {
 		{`es: {image: elasticsearch}`, "es*9200 on es es:9200/"},
 		{`a: {image: tool}`, "declares a port"},
 	} {
-		resolved(t, "services: {"+strings.Join(strings.Fields(c[0]), " ")+"}", nil)
+		resolveProject(t, "services: {"+strings.Join(strings.Fields(c[0]), " ")+"}", nil)
 		d, err := NewDraft(Spec{Files: []string{"compose.yaml"}, Images: []string{"images.tar"}}, ".")
-		if got := choices(d); got != c[1] && !strings.Contains(fmt.Sprint(err), c[1]) {
+		if got := formatDraft(d); got != c[1] && !strings.Contains(fmt.Sprint(err), c[1]) {
 			t.Errorf("%s: %s (%v), want %s", c[0], got, err, c[1])
 		}
 	}
 }
 
-func choices(d Draft) (text string) {
+func formatDraft(d Draft) (text string) {
 	mark := func(set bool, sign string) string { return map[bool]string{true: sign}[set] }
 	for _, r := range d.Roles {
 		text += fmt.Sprint(r.Service, mark(r.Replica, "*"), mark(r.Job, "!"), mark(r.LeftOut, "-"), r.Port, " ")
@@ -66,7 +67,7 @@ func choices(d Draft) (text string) {
 }
 
 func TestDraftReplacesMissingEnvFiles(t *testing.T) {
-	resolved(t, `services: {db: {image: "db:${VERSION_HERE}", env_file: [.env, gone.env]}}`, nil,
+	resolveProject(t, `services: {db: {image: "db:${VERSION_HERE}", env_file: [.env, gone.env]}}`, nil,
 		".env.example", "VERSION_HERE=1")
 	d, err := NewDraft(Spec{Files: []string{"compose.yaml"}, Images: []string{"images.tar"}}, ".")
 	if got := fmt.Sprint(d.Spec.EnvFallback); err != nil || got != "[.env=.env.example gone.env]" || len(d.Notes) != 2 {
@@ -77,7 +78,8 @@ func TestDraftReplacesMissingEnvFiles(t *testing.T) {
 	}
 }
 
-// FuzzSettings: whatever a command is, a later flag overrides it, and a health check gives a path or no port.
+// FuzzSettings checks two properties for any shell script: a later flag overrides the script's settings, and healthURL
+// returns either an absolute path or no port.
 func FuzzSettings(f *testing.F) {
 	f.Add(`x --port "${A:-1}" $(cat /a) a.conf`, uint16(7))
 	f.Add("wget -qO- http://localhost:99999/a?b", uint16(0))

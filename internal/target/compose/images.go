@@ -10,24 +10,25 @@ import (
 	"brownout/internal/target/compose/image"
 )
 
-// DefaultArchive is the name of the archive in remedies and in generated scenarios.
+// DefaultArchive is the path of the image archive that error hints and generated scenarios use.
 const DefaultArchive = "./images.tar"
 
-// findImages sets each service's image. All missing images make one error, with the commands that supply them.
+// findImages sets each service's image. It reports all missing images in a single error, which includes the commands
+// that supply them.
 func (p *project) findImages(services []*service) {
 	all := p.listImages()
 	var missing []*service
 	var first error
 	for _, s := range services {
 		img, exact, err := image.Find(all, s.Image)
-		if err != nil && s.unnamed { // Compose 1 joined project and service with an underscore
+		if err != nil && s.imageUnnamed { // Compose v1 joined the project and service names with an underscore.
 			if old, _, e := image.Find(all, p.Name+"_"+s.Name); e == nil {
 				img = old
 				exact = true
 				err = nil
 			}
 		}
-		if guess, entry := p.pinnedEntry(all, s); err != nil && p.draft && entry != "" {
+		if guess, entry := p.pinnedEntry(all, s); err != nil && p.isDraft && entry != "" {
 			img = guess
 			err = nil
 			if !slices.Contains(p.spec.Images, entry) {
@@ -46,16 +47,16 @@ func (p *project) findImages(services []*service) {
 			p.fail(s.Name, "image", "", "service %s: %v", s.Name, err)
 		} else if !exact && slices.Contains(img.Names, s.Image) {
 			p.warn(s.Name, "image", "the image is matched by its name in target.images",
-				"%s has no digest to verify", p.portable(img.Source))
+				"%s has no digest to verify", p.portablePath(img.Source))
 		} else if !exact {
-			p.warn(s.Name, "image", "the image is matched by its tag", "%s records no digests", p.portable(img.Source))
+			p.warn(s.Name, "image", "the image is matched by its tag", "%s records no digests", p.portablePath(img.Source))
 		}
 	}
 	if missing == nil || p.errors != nil {
 		return
 	}
-	p.supply = p.commands(services, missing)
-	if p.draft {
+	p.supplyCmds = p.supplyCommands(services, missing)
+	if p.isDraft {
 		return
 	}
 	key := "image"
@@ -74,11 +75,11 @@ func (p *project) findImages(services []*service) {
 		msg += " (found: " + strings.Join(names[:min(len(names), 8)], ", ") + ")"
 	}
 	for _, entry := range p.spec.Images {
-		if _, path := SplitEntry(entry); p.absent(path) {
+		if _, path := SplitEntry(entry); p.isMissing(path) {
 			msg += "; " + path + " does not exist"
 		}
 	}
-	hint := "run: " + strings.Join(p.supply, " && ")
+	hint := "run: " + strings.Join(p.supplyCmds, " && ")
 	if len(p.spec.Images) == 0 {
 		hint += "; then write images: [" + DefaultArchive + "]"
 	}
@@ -90,7 +91,8 @@ func (p *project) findImages(services []*service) {
 	p.fail(missing[0].Name, key, hint, "service %s: %s", missing[0].Name, msg)
 }
 
-// listImages returns the images of all archives. An absent archive has none: its remedy is that of a missing image.
+// listImages returns the images of all archives. It skips a missing archive, because the error for the missing images
+// has the same remedy.
 func (p *project) listImages() (all []image.Image) {
 	cache, err := image.DefaultCache()
 	if err != nil {
@@ -98,10 +100,10 @@ func (p *project) listImages() (all []image.Image) {
 	}
 	for _, entry := range p.spec.Images {
 		name, path := SplitEntry(entry)
-		if p.absent(path) {
+		if p.isMissing(path) {
 			continue
 		}
-		images, err := cache.List(within(p.dir, path))
+		images, err := cache.List(resolvePath(p.dir, path))
 		if err != nil {
 			p.failField("images", "", "%s: %v", path, err)
 		}
@@ -119,12 +121,12 @@ func (p *project) listImages() (all []image.Image) {
 	return all
 }
 
-func (p *project) absent(path string) bool {
-	_, err := os.Stat(within(p.dir, path))
+func (p *project) isMissing(path string) bool {
+	_, err := os.Stat(resolvePath(p.dir, path))
 	return errors.Is(err, os.ErrNotExist)
 }
 
-// SplitEntry splits an entry of target.images, PATH or NAME=PATH.
+// SplitEntry splits an entry of target.images, which has the form PATH or NAME=PATH.
 func SplitEntry(entry string) (name, path string) {
 	if name, path, ok := strings.Cut(entry, "="); ok && !strings.HasPrefix(name, ".") && !strings.HasPrefix(name, "/") {
 		return name, path
@@ -132,11 +134,12 @@ func SplitEntry(entry string) (name, path string) {
 	return "", entry
 }
 
-// commands returns the shell commands, for the working directory, that save the images of all services.
-func (p *project) commands(services, missing []*service) (commands []string) {
+// supplyCommands returns the shell commands that pull or build the missing images and save them to an archive. Paths in
+// the commands are relative to the working directory.
+func (p *project) supplyCommands(services, missing []*service) (commands []string) {
 	var build, names []string
 	for _, s := range missing {
-		pull := fmt.Sprintf("docker pull --platform %s %s", image.Platform, quote(s.Image))
+		pull := fmt.Sprintf("docker pull --platform %s %s", image.Platform, shellQuote(s.Image))
 		if s.Build != nil {
 			build = append(build, s.Name)
 		} else if !slices.Contains(commands, pull) {
@@ -146,31 +149,32 @@ func (p *project) commands(services, missing []*service) (commands []string) {
 	if build != nil {
 		command := "docker compose -p " + p.Name
 		for _, f := range p.files {
-			command += " -f " + quote(f.name)
+			command += " -f " + shellQuote(f.name)
 		}
 		commands = append(commands, command+" build "+strings.Join(build, " "))
 	}
 	archive := DefaultArchive
 	for _, entry := range slices.Backward(p.spec.Images) {
 		_, path := SplitEntry(entry)
-		if st, err := os.Stat(within(p.dir, path)); err != nil {
+		if st, err := os.Stat(resolvePath(p.dir, path)); err != nil {
 			archive = path
 			break
 		} else if !st.IsDir() {
 			archive = path
 		}
 	}
-	for _, s := range services { // docker save replaces the archive, so it must keep the images that it has
-		keep := slices.Contains(missing, s) || s.image.Source == within(p.dir, archive)
-		if keep && !slices.Contains(names, quote(s.Image)) {
-			names = append(names, quote(s.Image))
+	// docker save replaces the archive, so also list the images that the archive already holds.
+	for _, s := range services {
+		keep := slices.Contains(missing, s) || s.image.Source == resolvePath(p.dir, archive)
+		if keep && !slices.Contains(names, shellQuote(s.Image)) {
+			names = append(names, shellQuote(s.Image))
 		}
 	}
-	return append(commands, "docker save -o "+quote(within(p.shownDir, archive))+" "+strings.Join(names, " "))
+	return append(commands, "docker save -o "+shellQuote(resolvePath(p.displayDir, archive))+" "+strings.Join(names, " "))
 }
 
-// quote returns a word for a shell.
-func quote(word string) string {
+// shellQuote quotes a word for the shell, if necessary.
+func shellQuote(word string) string {
 	if strings.ContainsAny(word, " \t\n'\"\\$`&|;<>()*?[]{}!#~") {
 		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 	}

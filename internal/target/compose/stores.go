@@ -12,16 +12,17 @@ import (
 	"brownout/internal/plan"
 )
 
-// A store is a well-known stateful server.
+// A store describes a well-known stateful server, such as PostgreSQL or Redis.
 type store struct {
-	names    string // of its images and programs
+	names    string // space-separated names of the store's images and programs
 	port     int
 	protocol string // redis, etcd, http, postgres, mysql or amqp; "" for any other
-	portVars string // variables that set its port
+	portVars string // space-separated environment variables that set the store's port
 }
 
-// stores has databases before the caches, queues and coordinators that run beside them.
-var stores = []store{
+// knownStores lists the well-known stores. Databases come before the caches, queues and coordinators that accompany
+// them.
+var knownStores = []store{
 	{
 		"postgres postgresql postgis pgvector timescaledb citus patroni spilo", 5432, "postgres",
 		"PGPORT POSTGRESQL_PORT_NUMBER",
@@ -49,12 +50,12 @@ var stores = []store{
 	{"memcached", 11211, "", ""},
 }
 
-// variantWords may accompany a store's name in that of an image or a service. Any other word, as in mongo-express,
-// makes it another program.
+// variantWords lists the words that may accompany a store's name in the name of an image or a service. Any other word,
+// as in mongo-express, indicates a different program.
 var variantWords = strings.Fields(`server db database cache stack cluster ha repmgr galera xtradb alpine cp oss docker
 	community enterprise node master primary slave replica standby secondary`)
 
-// storeNamed returns the store that a name stands for, or the zero store.
+// storeNamed returns the store that an image, program or service name refers to, or the zero store.
 func storeNamed(name string) store {
 	var words []string
 	for _, w := range strings.FieldsFunc(strings.ToLower(name), func(r rune) bool { return r == '-' || r == '_' }) {
@@ -63,7 +64,7 @@ func storeNamed(name string) store {
 			words = append(words, w)
 		}
 	}
-	for _, st := range stores {
+	for _, st := range knownStores {
 		if len(words) == 1 && slices.Contains(strings.Fields(st.names), words[0]) {
 			return st
 		}
@@ -71,12 +72,13 @@ func storeNamed(name string) store {
 	return store{}
 }
 
-// store returns the store that the service runs, or the zero store. A store's image also runs its tools.
+// store returns the store that the service runs, or the zero store. It also inspects the command, because a store's
+// image can run the store's client tools too.
 func (s *service) store() store {
 	command := strings.Join(s.argv, " ")
-	server := find(`\b((?:redis|valkey|keydb)-server|mongod|mysqld|mariadbd)\b`, command)
-	tool := find(`\b(\w+-cli|\w+-benchmark|psql|pgbench|pg_dump|mysqldump|etcdctl|mongosh|mongoimport|mongorestore|`+
-		`kafka-topics)\b`, command) != "" && find(`(exec postgres|entrypoint\.sh postgres)\b`, command) == ""
+	server := findLast(`\b((?:redis|valkey|keydb)-server|mongod|mysqld|mariadbd)\b`, command)
+	tool := findLast(`\b(\w+-cli|\w+-benchmark|psql|pgbench|pg_dump|mysqldump|etcdctl|mongosh|mongoimport|mongorestore|`+
+		`kafka-topics)\b`, command) != "" && findLast(`(exec postgres|entrypoint\.sh postgres)\b`, command) == ""
 	sentinel := strings.Contains(command, "-sentinel")
 	if s.job || s.idles() || sentinel || tool && server == "" || hasWord(auxiliaryWords, s.program()) {
 		return store{}
@@ -86,20 +88,20 @@ func (s *service) store() store {
 	}
 	program, _, _ := strings.Cut(s.program(), " ")
 	image := path.Base(strings.TrimSuffix(s.repository(), "/server"))
-	if s.unnamed {
+	if s.imageUnnamed {
 		image = ""
 	}
 	if st := cmp.Or(storeNamed(server), storeNamed(program), storeNamed(image), storeNamed(s.Name)); st.port != 0 {
-		// These images have no subcommands, so any other command is another program.
+		// The Redis and PostgreSQL images have no subcommands, so any other command is a different program.
 		direct := st.protocol == "redis" || st.protocol == "postgres"
 		own := strings.Join(slices.Concat(s.Entrypoint, s.Command), " ")
-		starts := hasWord(strings.Fields(st.names), own) || find(`(\.sh|\.conf|entrypoint)`, own) != ""
+		starts := hasWord(strings.Fields(st.names), own) || findLast(`(\.sh|\.conf|entrypoint)`, own) != ""
 		if direct && program != "" && !starts {
 			return store{}
 		}
 		return st
 	}
-	for _, st := range stores { // any image, by a port that nothing else uses
+	for _, st := range knownStores { // Recognize any other image by a port that only one store uses.
 		if st.protocol != "http" && cmp.Or(s.ports()...) == st.port && !hasWord(auxiliaryWords, s.Name, image) {
 			return st
 		}
@@ -107,8 +109,9 @@ func (s *service) store() store {
 	return store{}
 }
 
-// find returns the first group that is not empty in the last match: a later setting overrides an earlier one.
-func find(expr, text string) string {
+// findLast returns the first non-empty group of the last match of expr in text. It uses the last match because a later
+// setting overrides an earlier one.
+func findLast(expr, text string) string {
 	all := regexp.MustCompile(expr).FindAllStringSubmatch(text, -1)
 	if all == nil {
 		return ""
@@ -116,27 +119,28 @@ func find(expr, text string) string {
 	return cmp.Or(all[len(all)-1][1:]...)
 }
 
-// mounted returns the content of a file that the compose file mounts into the service; "" if there is none.
-func (p *project) mounted(s *service, file string) string {
-	file = within(s.container.Dir, file)
+// readMounted returns the content of a file that the compose file mounts into the service, or "" if there is none.
+func (p *project) readMounted(s *service, file string) string {
+	file = resolvePath(s.container.Dir, file)
 	for _, m := range slices.Backward(s.container.Mounts) {
-		if !inside(file, m.Target) || m.Kind != plan.MountBind && m.Kind != plan.MountFile {
+		if !isUnder(file, m.Target) || m.Kind != plan.MountBind && m.Kind != plan.MountFile {
 			continue
 		}
 		if m.Source == "" {
 			return m.Content
 		}
-		text, _ := readFile(path.Join(within(p.dir, m.Source), m.Subpath, file[len(m.Target):]), maxFile)
-		return string(text) // a job may create the file later
+		text, _ := readFile(path.Join(resolvePath(p.dir, m.Source), m.Subpath, file[len(m.Target):]), maxFileBytes)
+		return string(text) // Ignore a read error, because a job may create the file later.
 	}
 	return ""
 }
 
-// settings returns the configuration files that the service's command names, and then the command, one flag a line.
-func (p *project) settings(s *service) string {
+// settingsText returns the content of the configuration files that the service's command names, followed by the command
+// with one flag per line.
+func (p *project) settingsText(s *service) string {
 	var files, flags strings.Builder
 	for i, arg := range s.argv {
-		script := i > 0 && find(`^(-[a-z]*c)$`, s.argv[i-1]) != ""
+		script := i > 0 && findLast(`^(-[a-z]*c)$`, s.argv[i-1]) != ""
 		if script {
 			arg = p.expandScript(s, arg)
 		} else if strings.ContainsAny(arg, " ;&|'\"") && !strings.HasPrefix(arg, "--") || arg == "" {
@@ -150,12 +154,13 @@ func (p *project) settings(s *service) string {
 		}
 	}
 	for _, file := range regexp.MustCompile(`[\w./-]+\.(conf|cnf|cfg)\b`).FindAllString(flags.String(), 8) {
-		files.WriteString(p.mounted(s, file) + "\n")
+		files.WriteString(p.readMounted(s, file) + "\n")
 	}
 	return files.String() + strings.NewReplacer(" --", "\n", " -c ", "\n").Replace(flags.String())
 }
 
-// expandScript replaces the variables of a shell script, and $(cat FILE) of a mounted file.
+// expandScript substitutes the variables in a shell script, and replaces $(cat FILE) with the content of a mounted
+// file.
 func (p *project) expandScript(s *service, script string) string {
 	script = os.Expand(script, func(name string) string {
 		name, rest, _ := strings.Cut(name, ":")
@@ -166,20 +171,21 @@ func (p *project) expandScript(s *service, script string) string {
 	})
 	cat := regexp.MustCompile(`\$\(cat "?([\w./-]+)"?\)`)
 	return cat.ReplaceAllStringFunc(script, func(call string) string {
-		return strings.TrimSpace(p.mounted(s, cat.FindStringSubmatch(call)[1]))
+		return strings.TrimSpace(p.readMounted(s, cat.FindStringSubmatch(call)[1]))
 	})
 }
 
-// setting returns the value of a flag, or of a line in a configuration file; "" if it is not set.
+// setting returns the value of a command-line flag or of a line in a configuration file, or "" if it is not set. name
+// is a regular expression.
 func (p *project) setting(s *service, name string) string {
-	value := find(`(?m)^[ \t]*(?:`+name+`)[ \t=:]+(?:("(?:[^"\\]|\\.)*")|'([^']*)'|(\S+))`, p.settings(s))
+	value := findLast(`(?m)^[ \t]*(?:`+name+`)[ \t=:]+(?:("(?:[^"\\]|\\.)*")|'([^']*)'|(\S+))`, p.settingsText(s))
 	if text, err := strconv.Unquote(value); err == nil {
 		return text
 	}
 	return value
 }
 
-// configuredPort returns the port that a store's command, files or variables set; 0 if they set none.
+// configuredPort returns the port that a store's command, files or variables set, or 0 if they set none.
 func (p *project) configuredPort(s *service) int {
 	st := s.store()
 	text := p.setting(s, "port")
@@ -187,20 +193,20 @@ func (p *project) configuredPort(s *service) int {
 	case st.port == 0:
 		return 0
 	case st.protocol == "etcd":
-		text = find(`:(\d+)`, cmp.Or(p.setting(s, "listen-client-urls"), s.env["ETCD_LISTEN_CLIENT_URLS"]))
+		text = findLast(`:(\d+)`, cmp.Or(p.setting(s, "listen-client-urls"), s.env["ETCD_LISTEN_CLIENT_URLS"]))
 	case st.protocol == "postgres":
-		text = cmp.Or(text, find(`(?:postgres|\.sh) -p ?(\d+)`, strings.Join(s.argv, " ")))
+		text = cmp.Or(text, findLast(`(?:postgres|\.sh) -p ?(\d+)`, strings.Join(s.argv, " ")))
 	case text == "0":
 		text = p.setting(s, "tls-port")
 	}
 	for name := range strings.FieldsSeq(st.portVars) {
 		text = cmp.Or(text, s.env[name])
 	}
-	return portOf(text)
+	return parsePort(text)
 }
 
-// portOf parses a port; 0 if text is none.
-func portOf(text string) int {
+// parsePort parses a port number. It returns 0 if text is not a valid port.
+func parsePort(text string) int {
 	port, err := strconv.ParseUint(text, 10, 16)
 	if err != nil {
 		return 0
@@ -208,12 +214,12 @@ func portOf(text string) int {
 	return int(port)
 }
 
-// redisPassword returns the password that a Redis service requires; "" if none is known.
+// redisPassword returns the password that a Redis service requires, or "" if none is known.
 func (p *project) redisPassword(s *service) string {
 	password := p.setting(s, "requirepass")
-	if !strings.Contains(s.repository(), "bitnami") { // other images ignore these variables
+	if !strings.Contains(s.repository(), "bitnami") { // Only Bitnami's images read the variables below.
 		return password
 	}
 	return cmp.Or(password, s.env["REDIS_PASSWORD"], s.env["VALKEY_PASSWORD"],
-		strings.TrimSpace(p.mounted(s, s.env["REDIS_PASSWORD_FILE"])))
+		strings.TrimSpace(p.readMounted(s, s.env["REDIS_PASSWORD_FILE"])))
 }

@@ -15,10 +15,11 @@ import (
 	"brownout/internal/target/program"
 )
 
-// A target runs one service. Probes and clients are those of exec.
+// A target runs one compose service. It reuses the probes and clients of the exec target.
 type target struct {
 	*program.Target
-	// Program hides the method of [cluster.Installed]: the plan has the image's ID, and no file of the host runs.
+	// Program is the service's program. The field also shadows the embedded Program method of [cluster.Installed],
+	// which does not apply: the plan holds the image's ID, and no host executable runs.
 	Program   plan.Program
 	home      string
 	furniture cluster.Furniture
@@ -42,11 +43,11 @@ func Open(spec plan.Target, dir string) (cluster.Target, error) {
 	if err != nil {
 		return nil, err
 	}
-	root, err := cache.Unpack(within(dir, c.Archive), c.ImageID, cluster.ContainerIDBase)
+	root, err := cache.Unpack(resolvePath(dir, c.Archive), c.ImageID, cluster.ContainerIDBase)
 	if err != nil {
 		return nil, &kind.FieldError{Field: "images", Err: fmt.Errorf("image %s: %w", c.Image, err)}
 	}
-	passwd, _ := image.ReadFile(root, "/etc/passwd") // optional: a numeric user needs neither file
+	passwd, _ := image.ReadFile(root, "/etc/passwd") // Both files are optional, because a numeric user needs neither.
 	group, _ := image.ReadFile(root, "/etc/group")
 	user, err := lookupUser(c.User, c.GroupAdd, string(passwd), string(group))
 	if err != nil {
@@ -61,7 +62,8 @@ func Open(spec plan.Target, dir string) (cluster.Target, error) {
 		Container: &cluster.Container{
 			Root: root, UID: user.uid, GID: user.gid, Groups: user.groups, Dir: c.Dir, Mounts: mounts,
 			ReadOnly: c.ReadOnly, Ulimits: c.Ulimits, Instances: c.Instances,
-			Omit: []string{realPath(within(dir, c.Archive))}, // it often is in a project that mounts itself
+			// The archive is often inside a project directory that the service mounts.
+			Omit: []string{realPath(resolvePath(dir, c.Archive))},
 		},
 		ShmBytes: c.ShmBytes, Hostname: c.Hostname, Aliases: c.Aliases, ExtraHosts: c.ExtraHosts,
 		Limits: cluster.Limits{CPUs: c.CPUs, MemoryBytes: c.MemoryBytes, Pids: c.Pids},
@@ -72,18 +74,18 @@ func Open(spec plan.Target, dir string) (cluster.Target, error) {
 // hostMounts resolves the mounts' host paths, and reads secrets and configs.
 func hostMounts(mounts []plan.Mount, dir string) (out []cluster.Mount, err error) {
 	for _, m := range mounts {
-		made := cluster.Mount{
+		mount := cluster.Mount{
 			Kind: cluster.MountKind(m.Kind), Target: m.Target, Source: m.Source, ReadOnly: m.ReadOnly, NoCopy: m.NoCopy,
 			Bytes: m.Bytes, Content: []byte(m.Content), Mode: fs.FileMode(m.Mode), Subpath: m.Subpath, Shared: m.Shared,
 		}
 		if m.Kind == plan.MountBind {
-			made.Source = within(dir, m.Source)
+			mount.Source = resolvePath(dir, m.Source)
 		} else if m.Kind == plan.MountFile && m.Source != "" {
-			if made.Content, err = os.ReadFile(within(dir, m.Source)); err != nil {
+			if mount.Content, err = os.ReadFile(resolvePath(dir, m.Source)); err != nil {
 				return nil, err
 			}
 		}
-		out = append(out, made)
+		out = append(out, mount)
 	}
 	return out, nil
 }
@@ -102,8 +104,8 @@ func (t *target) Command(n *cluster.Node) cluster.Command {
 	}
 	cmd.Restart = cluster.RestartPolicy(c.Restart)
 	cmd.MaxRestarts = c.MaxRestarts
-	cmd.StopSignal, _ = signalOf(c.StopSignal) // validated with the scenario
-	// Nothing in a compose file marks a job that no service waits for, so any auxiliary service may finish.
+	cmd.StopSignal, _ = signalOf(c.StopSignal) // The signal was validated with the scenario.
+	// A compose file cannot mark a job that no service waits for, so any auxiliary service is allowed to exit.
 	cmd.OneShot = !n.Serves() && cmd.Restart != cluster.RestartAlways
 	return cmd
 }

@@ -18,8 +18,9 @@ import (
 	"brownout/cluster"
 )
 
-// rejection returns a [*cluster.Rejection] for an error with which etcd refuses an operator's request for good.
-func rejection(err error) error {
+// asRejection converts an error with which etcd permanently refuses an administrative request to a
+// [*cluster.Rejection]. A transient failure becomes an ordinary error.
+func asRejection(err error) error {
 	s, _ := status.FromError(err)
 	switch text := s.Message(); {
 	case err == nil:
@@ -34,7 +35,8 @@ func rejection(err error) error {
 	return errors.New(s.Message())
 }
 
-// memberList returns the members as n has them, and the one at the address of subject; nil if there is none.
+// memberList asks n for the member list. It returns the connection to n, all members, and the member that has subject's
+// address, or nil if there is no such member.
 func (t *Server) memberList(ctx context.Context, n, subject *cluster.Node) (*conn, []*pb.Member, *pb.Member, error) {
 	c, err := t.conn(n)
 	if err != nil {
@@ -42,11 +44,12 @@ func (t *Server) memberList(ctx context.Context, n, subject *cluster.Node) (*con
 	}
 	list, err := pb.NewClusterClient(c.ClientConn).MemberList(ctx, &pb.MemberListRequest{})
 	if err != nil {
-		return nil, nil, nil, plain(err)
+		return nil, nil, nil, normalizeTimeout(err)
 	}
 	return c, list.GetMembers(), memberAt(list.GetMembers(), subject), nil
 }
 
+// memberAt returns the member that has n's peer URL, or nil.
 func memberAt(all []*pb.Member, n *cluster.Node) *pb.Member {
 	i := slices.IndexFunc(all, func(m *pb.Member) bool { return slices.Contains(m.GetPeerURLs(), peerURL(n)) })
 	if i < 0 {
@@ -66,7 +69,7 @@ func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, s
 	if err == nil {
 		_, err = pb.NewMaintenanceClient(c.ClientConn).MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: m.GetID()})
 	}
-	return rejection(err)
+	return asRejection(err)
 }
 
 // AddMember implements [cluster.Reconfigurable]. The node joins as a learner, which does not count towards the quorum,
@@ -80,13 +83,13 @@ func (t *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func
 	if m == nil {
 		added, err := api.MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: []string{peerURL(n)}, IsLearner: true})
 		if err != nil {
-			return rejection(err)
+			return asRejection(err)
 		}
 		all = added.GetMembers()
 		m = added.GetMember()
 	}
 	if !n.Running() {
-		t.known(ctx, n, m.GetID())
+		t.waitUntilPeersKnow(ctx, n, m.GetID())
 		t.mu.Lock()
 		t.joining[n.Name()] = initialCluster(all, n)
 		t.mu.Unlock()
@@ -95,10 +98,11 @@ func (t *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func
 		return err
 	}
 	_, err = api.MemberPromote(ctx, &pb.MemberPromoteRequest{ID: m.GetID()})
-	return rejection(err)
+	return asRejection(err)
 }
 
-// initialCluster returns members as --initial-cluster has them. A member has no name in etcd until it has started.
+// initialCluster formats the members as a value for --initial-cluster. It uses the nodes' names, because a member has
+// no name in etcd until it has started.
 func initialCluster(all []*pb.Member, n *cluster.Node) string {
 	var entries []string
 	for _, p := range n.Replicas() {
@@ -116,10 +120,10 @@ func (t *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 		return err
 	}
 	_, err = pb.NewClusterClient(c.ClientConn).MemberRemove(ctx, &pb.MemberRemoveRequest{ID: m.GetID()})
-	if status.Code(err) == codes.NotFound { // an earlier request has succeeded meanwhile
+	if status.Code(err) == codes.NotFound { // an earlier request has already removed the member
 		return nil
 	}
-	return rejection(err)
+	return asRejection(err)
 }
 
 // MemberNames implements [cluster.Reconfigurable]. Learners are omitted.
@@ -151,7 +155,7 @@ func (t *Server) Maintain(ctx context.Context, n *cluster.Node, op cluster.Maint
 			_, err = c.Compact(ctx, &pb.CompactionRequest{Revision: st.GetHeader().GetRevision(), Physical: true})
 		}
 	}
-	return rejection(err)
+	return asRejection(err)
 }
 
 // readSnapshot reads a backup as etcdctl snapshot save does, checks it against the SHA-256 at its end and discards it.
@@ -178,7 +182,7 @@ func readSnapshot(ctx context.Context, api pb.MaintenanceClient) error {
 	return nil
 }
 
-// markers are the series of /metrics that show a maintenance operation.
+// markers maps each maintenance operation to the series in /metrics that shows that the operation ran.
 var markers = map[cluster.Maintenance]struct{ name, series string }{
 	cluster.Snapshot:   {"snapshots", "etcd_disk_backend_snapshot_duration_seconds_count"},
 	cluster.Compact:    {"compact_revision", "etcd_debugging_mvcc_compact_revision"},
@@ -187,7 +191,7 @@ var markers = map[cluster.Maintenance]struct{ name, series string }{
 
 // Marker implements [cluster.Maintained].
 func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Maintenance) (cluster.Marker, error) {
-	text, err := t.http.Get(ctx, n, url(n.IP4(), clientPort)+"/metrics")
+	text, err := t.http.Get(ctx, n, httpURL(n.IP4(), clientPort)+"/metrics")
 	if err != nil {
 		return cluster.Marker{}, err
 	}
@@ -200,13 +204,14 @@ func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Mainten
 	return cluster.Marker{Name: markers[op].name, Value: uint64(max(v, 0))}, nil
 }
 
-// InForce implements [cluster.Resettable]. etcd reports its version, and the kernel the flags of its process.
+// InForce implements [cluster.Resettable]. It returns the node's active settings. The version comes from etcd, and the
+// flags are checked against the command line of the process.
 func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
-	st, _, err := t.ask(ctx, n)
+	st, _, err := t.queryStatus(ctx, n)
 	if err != nil {
 		return nil, err
 	}
 	config := t.Nodes.Started(n.Name(), t.Config)
 	config["version"] = st.GetVersion()
-	return config, n.RunsWith(flags(config)...)
+	return config, n.RunsWith(settingsFlags(config)...)
 }

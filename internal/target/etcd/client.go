@@ -23,15 +23,15 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// optionReads tells clients how to read: the setting reads.
+// optionReads is the client option that selects linearizable or serializable reads. It is also the name of the setting.
 const optionReads = "reads"
 
 // NewDialer returns the dialer for etcd. Its nodes forward requests to the leader instead of redirecting clients.
 func NewDialer() *client.Dialer {
 	return &client.Dialer{New: func(to workload.Cluster) (client.Caller, error) {
 		stale := to.Options[optionReads] == serializable
-		c := &caller{connect: to.Connect, access: to.Access, stale: stale, conns: map[string]*conn{}}
-		c.locks.election = kind.Duration(to.Options, optionElection)
+		c := &caller{connect: to.Connect, access: to.Access, staleReads: stale, conns: map[string]*conn{}}
+		c.locks.electionTimeout = kind.Duration(to.Options, optionElection)
 		if to.Workload == "watch" {
 			c.options = watchWindows
 		}
@@ -41,14 +41,14 @@ func NewDialer() *client.Dialer {
 
 // A caller sends operations to etcd's nodes.
 type caller struct {
-	connect access.DialFunc
-	access  *access.Access
-	stale   bool // reads are answered by any node from what it has
-	conns   map[string]*conn
-	term    uint64 // the highest in an answer
-	options []grpc.DialOption
-	watch   *watchStream // nil if it has none
-	locks   locker
+	connect    access.DialFunc
+	access     *access.Access
+	staleReads bool // reads are serializable: any node serves them from its local state
+	conns      map[string]*conn
+	term       uint64 // the highest Raft term seen in a response
+	options    []grpc.DialOption
+	watch      *watchStream // nil if no watch is open
+	locks      locker
 }
 
 // Close implements [client.Caller].
@@ -62,14 +62,14 @@ func (c *caller) Close() error {
 	return errors.Join(errs...)
 }
 
-// minDial is the least time that a connection gets.
-const minDial = 20 * time.Millisecond
+// minDialTimeout is the minimum time that Open waits for a connection.
+const minDialTimeout = 20 * time.Millisecond
 
-// IsOpen implements [client.Opener]. A connection outlives a timeout unless the node's kernel is
-// silent too: gRPC handshakes are expensive, and a slow node would get one from every client.
+// IsOpen implements [client.Opener]. A connection is kept after a request times out, unless TCP is retransmitting too.
+// gRPC handshakes are expensive, and otherwise every client would start a new one with a slow node.
 func (c *caller) IsOpen(addr string) bool {
 	if c.watch != nil && c.watch.addr == addr {
-		return true // a poll reports that the connection broke
+		return true // if the connection is broken, the next poll reports it
 	}
 	conn := c.conns[addr]
 	if conn == nil || conn.GetState() != connectivity.Ready {
@@ -96,17 +96,17 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 		}
 		c.conns[addr] = conn
 	}
-	// Half of the time left: a node that does not answer must leave some for the others.
-	ctx, cancel := context.WithTimeout(ctx, max(time.Until(deadline)/2, minDial))
+	// Use half of the remaining time, so that other nodes can still be tried if this node does not respond.
+	ctx, cancel := context.WithTimeout(ctx, max(time.Until(deadline)/2, minDialTimeout))
 	defer cancel()
-	err := conn.ready(ctx)
+	err := conn.waitReady(ctx)
 	if err != nil && !conn.handshaking() {
 		c.drop(addr)
 	}
 	return err
 }
 
-// Leaders implements [client.Asker]. A follower's leader is left unnamed.
+// Leaders implements [client.Asker]. It returns addr if that node is the leader, and no address otherwise.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
 	if err := c.Open(ctx, addr, deadline); err != nil {
 		return nil, err
@@ -122,6 +122,7 @@ func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) (
 	return []string{addr}, nil
 }
 
+// drop closes the connection to addr and any watch that uses it.
 func (c *caller) drop(addr string) {
 	if c.watch != nil && c.watch.addr == addr {
 		c.closeWatch()
@@ -132,8 +133,8 @@ func (c *caller) drop(addr string) {
 	}
 }
 
-// wantLeader has a node refuse at once what it could not do for want of a leader.
-var wantLeader = metadata.Pairs(rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
+// requireLeader is the request metadata that makes a node without a leader reject a request immediately.
+var requireLeader = metadata.Pairs(rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
 
 // Supports implements [client.Extender].
 func (*caller) Supports(kind history.Kind) bool {
@@ -148,7 +149,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	if req.Kind == catalog.Poll {
 		return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: c.poll(ctx, catalog.QueryOf(req)).Data()}}
 	}
-	ctx, cancel := context.WithDeadline(metadata.NewOutgoingContext(ctx, wantLeader), deadline)
+	ctx, cancel := context.WithDeadline(metadata.NewOutgoingContext(ctx, requireLeader), deadline)
 	defer cancel()
 	if err := c.Open(ctx, addr, deadline); err != nil {
 		return client.Attempt{Result: client.Never, Err: err, Broken: true}
@@ -167,7 +168,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 		return client.Attempt{Reply: reply, Elected: elected}
 	}
 	a := client.Attempt{Err: err}
-	a.Result, a.Broken = meaning(err, req.Kind.IsRead())
+	a.Result, a.Broken = classifyError(err, req.Kind.IsRead())
 	if a.Broken {
 		a.Err = &client.NoAnswerError{Err: err}
 		if !conn.timedOut {
@@ -177,8 +178,8 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	return a
 }
 
-// do sends an operation, and fills in its answer but for the revision. Its error is that of the one request which
-// decides the outcome.
+// do sends an operation and fills in a, except for its revision. If the operation takes several requests, the error is
+// that of the request that decides the outcome.
 func (c *caller) do(ctx context.Context, addr string, req history.Request, a *catalog.Answer) (
 	reply history.Reply, h *pb.ResponseHeader, err error,
 ) {
@@ -190,14 +191,15 @@ func (c *caller) do(ctx context.Context, addr string, req history.Request, a *ca
 	}
 	switch {
 	case req.Kind == history.Get:
-		r, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(req.Key), Serializable: c.stale})
-		reply.Found = value(r.GetKvs())
-		a.Stale = c.stale
+		r, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(req.Key), Serializable: c.staleReads})
+		reply.Found = firstValue(r.GetKvs())
+		a.Stale = c.staleReads
 		for _, found := range r.GetKvs() {
 			a.ModRevision = found.GetModRevision()
 		}
 		return reply, r.GetHeader(), err
-	case req.Kind == history.Put, req.Kind == history.Delete && req.Value != "": // a tombstone is a value like others
+	case req.Kind == history.Put, req.Kind == history.Delete && req.Value != "":
+		// a delete with a tombstone value is an ordinary put
 		r, err := kv.Put(ctx, &pb.PutRequest{Key: []byte(req.Key), Value: []byte(req.Value)})
 		return reply, r.GetHeader(), err
 	case req.Kind == history.Delete:
@@ -213,21 +215,21 @@ func (c *caller) do(ctx context.Context, addr string, req history.Request, a *ca
 		if reply.Swapped {
 			reply.Found = &req.Expect
 		} else {
-			reply.Found = value(found(r))
+			reply.Found = firstValue(failureBranchKVs(r))
 		}
 		return reply, r.GetHeader(), nil
 	case req.Kind == history.Append:
-		h, err = add(ctx, kv, req.Key, req.Value)
+		h, err = appendValue(ctx, kv, req.Key, req.Value)
 	case req.Kind == catalog.Range:
 		h, err = c.readRange(ctx, kv, req, a)
 	case req.Kind == catalog.Txn:
-		h, err = writeAll(ctx, kv, req, a)
+		h, err = runWatchTxn(ctx, kv, req, a)
 	case req.Kind == history.Transact, req.Kind == history.Query:
 		reply.Data, h, err = c.transact(ctx, kv, req)
 	case req.Kind == catalog.Compact:
 		h, err = compact(ctx, kv, a)
 	case req.Kind == catalog.Revision:
-		h, err = current(ctx, kv)
+		h, err = currentHeader(ctx, kv)
 	case req.Kind == catalog.Watch:
 		h, err = c.openWatch(ctx, addr, req)
 	default:
@@ -236,24 +238,26 @@ func (c *caller) do(ctx context.Context, addr string, req history.Request, a *ca
 	return reply, h, err
 }
 
-// add puts a text behind a key's value: it reads, and writes if the key was not written since.
-// What did not write certainly did not happen, and tells what to begin with next.
-func add(ctx context.Context, kv pb.KVClient, key, text string) (*pb.ResponseHeader, error) {
-	r, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(key), Serializable: true}) // a stale value costs a round, no more
+// appendValue appends text to a key's value. It reads the key, and then writes it in a transaction that requires the
+// key to be unchanged. A transaction that fails this condition writes nothing and returns the current value for the
+// next attempt.
+func appendValue(ctx context.Context, kv pb.KVClient, key, text string) (*pb.ResponseHeader, error) {
+	// A serializable read is enough, because a stale value only costs one more attempt.
+	r, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(key), Serializable: true})
 	kvs := r.GetKvs()
 	for err == nil {
-		var revision int64 // of an absent key
-		whole := text
+		var revision int64 // 0 if the key is absent
+		newValue := text
 		if len(kvs) > 0 {
 			revision = kvs[0].GetModRevision()
-			whole = string(kvs[0].GetValue()) + text
+			newValue = string(kvs[0].GetValue()) + text
 		}
 		var t *pb.TxnResponse
-		t, err = kv.Txn(ctx, putIf(revisionIs(key, revision), key, whole))
+		t, err = kv.Txn(ctx, putIf(revisionIs(key, revision), key, newValue))
 		if t.GetSucceeded() {
 			return t.GetHeader(), nil
 		}
-		kvs = found(t)
+		kvs = failureBranchKVs(t)
 	}
 	return nil, err
 }

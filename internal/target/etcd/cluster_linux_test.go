@@ -18,10 +18,10 @@ import (
 
 func TestMain(m *testing.M) { targettest.Main(m, Kind.Name, NewDialer()) }
 
-// up starts three nodes.
-func up(tb testing.TB, cfg cluster.Config) (*cluster.Cluster, *Server) {
+// startCluster starts a cluster of three etcd nodes.
+func startCluster(tb testing.TB, cfg cluster.Config) (*cluster.Cluster, *Server) {
 	tb.Helper()
-	needs.Host(tb, needs.Root, program)
+	needs.Host(tb, needs.Root, etcdBinary)
 	target, err := Open(plan.Target{}, "")
 	if err != nil {
 		tb.Fatal(err)
@@ -29,7 +29,7 @@ func up(tb testing.TB, cfg cluster.Config) (*cluster.Cluster, *Server) {
 	return targettest.Up(tb, target, cfg), target.(*Server)
 }
 
-// leaderOf returns the node that leads.
+// leaderOf returns the cluster's leader.
 func leaderOf(t *testing.T, ctx context.Context, c *cluster.Cluster) *cluster.Node {
 	t.Helper()
 	for _, st := range c.Statuses(ctx) {
@@ -41,10 +41,10 @@ func leaderOf(t *testing.T, ctx context.Context, c *cluster.Cluster) *cluster.No
 	return nil
 }
 
-// A leader is killed under load. What clients saw must be linearizable, and all replicas equal.
-func TestExternalClusterLosesItsLeader(t *testing.T) {
+// The leader is killed under load. The clients' history must be linearizable, and all replicas must be equal.
+func TestExternalClusterStaysConsistentWhenLeaderIsKilled(t *testing.T) {
 	t.Parallel()
-	c, target := up(t, cluster.Config{})
+	c, target := startCluster(t, cluster.Config{})
 	targettest.Conform(t, c)
 	for _, n := range c.Nodes() {
 		v, err := target.Metrics(t.Context(), n)
@@ -59,12 +59,12 @@ func TestExternalClusterLosesItsLeader(t *testing.T) {
 	}
 }
 
-// A follower whose disk is gone comes back as a new member, and gets all that the others have.
-func TestExternalNodeLosesItsData(t *testing.T) {
+// A follower whose data directory was deleted rejoins as a new member and receives all data from the others.
+func TestExternalFollowerRejoinsAfterLosingItsData(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 	defer cancel()
-	c, target := up(t, cluster.Config{})
+	c, target := startCluster(t, cluster.Config{})
 	leader := leaderOf(t, ctx, c)
 	n := c.Nodes()[0]
 	if n == leader {

@@ -24,44 +24,45 @@ import (
 type conn struct {
 	*grpc.ClientConn
 	pb.KVClient
-	refused  atomic.Pointer[error]    // why it could not be connected
-	socket   atomic.Pointer[net.Conn] // the latest
-	timedOut bool                     // the latest request did
+	dialErr  atomic.Pointer[error]    // the error of the latest dial; nil if it succeeded
+	socket   atomic.Pointer[net.Conn] // the most recently dialed connection; nil before the first
+	timedOut bool                     // whether the latest request timed out
 }
 
-// flowWindow is the size to which gRPC would grow a window. To find the size by itself, it pings after each response.
+// flowWindow is a fixed flow-control window of the size that gRPC would grow it to. With a dynamic window, gRPC would
+// send a ping after each response to estimate the size.
 const flowWindow = 16 << 20
 
-// newConn makes a connection without connecting it yet. gRPC connects again after a pause when
-// it breaks, but sends no request twice that a node may have seen. within bounds each attempt to
-// connect: etcd listens before it serves, and never answers a client that connects in between.
+// newConn creates a gRPC client for addr without connecting yet. gRPC reconnects with backoff when the connection
+// breaks, but never resends a request that a node may have received. connectTimeout bounds each attempt to connect:
+// etcd listens before it serves, and never responds to a client that connects in between.
 func newConn(
-	addr string, a *access.Access, by access.DialFunc, within time.Duration, more ...grpc.DialOption,
+	addr string, a *access.Access, connect access.DialFunc, connectTimeout time.Duration, options ...grpc.DialOption,
 ) (*conn, error) {
-	by = a.Dial(by, "h2")
+	connect = a.Dial(connect, "h2")
 	l := loginFor(a, addr)
 	c := &conn{}
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
-		conn, err := by(ctx, "tcp", addr)
+		conn, err := connect(ctx, "tcp", addr)
 		if err != nil {
-			c.refused.Store(&err)
+			c.dialErr.Store(&err)
 		} else {
 			c.socket.Store(&conn)
-			c.refused.Store(nil)
+			c.dialErr.Store(nil)
 		}
 		return client.Fast(conn), err
 	}
 	cc, err := grpc.NewClient("passthrough:///"+addr, append([]grpc.DialOption{
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(dial), grpc.WithUnaryInterceptor(l.unary), grpc.WithStreamInterceptor(l.stream),
+		grpc.WithContextDialer(dial), grpc.WithUnaryInterceptor(l.interceptUnary), grpc.WithStreamInterceptor(l.interceptStream),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)), // a reply may exceed the default of 4 MiB
 		grpc.WithDisableRetry(), grpc.WithDisableServiceConfig(), grpc.WithIdleTimeout(0),
 		grpc.WithStaticStreamWindowSize(flowWindow), grpc.WithStaticConnWindowSize(flowWindow),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: 20 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 100 * time.Millisecond},
-			MinConnectTimeout: within,
+			MinConnectTimeout: connectTimeout,
 		}),
-	}, more...)...)
+	}, options...)...)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", addr, err)
 	}
@@ -71,7 +72,7 @@ func newConn(
 
 // refusal returns the [access.RefusedError] of the latest attempt to connect, or nil.
 func (c *conn) refusal() error {
-	if err := c.refused.Load(); err != nil && access.Refused(*err) {
+	if err := c.dialErr.Load(); err != nil && access.Refused(*err) {
 		return *err
 	}
 	if socket := c.socket.Load(); socket != nil {
@@ -80,20 +81,20 @@ func (c *conn) refusal() error {
 	return nil
 }
 
-// handshaking reports whether the node has accepted the TCP connection and not yet greeted.
+// handshaking reports whether the node has accepted the TCP connection but has not completed the gRPC handshake.
 func (c *conn) handshaking() bool {
 	return c.socket.Load() != nil && c.GetState() == connectivity.Connecting
 }
 
-// ready waits until the node has taken the connection: until then nothing was sent.
-func (c *conn) ready(ctx context.Context) error {
+// waitReady waits until the gRPC connection is established. No request is sent before then.
+func (c *conn) waitReady(ctx context.Context) error {
 	c.Connect()
 	for {
 		switch s := c.GetState(); s {
 		case connectivity.Ready:
 			return nil
 		case connectivity.TransientFailure, connectivity.Shutdown:
-			if err := c.refused.Load(); err != nil {
+			if err := c.dialErr.Load(); err != nil {
 				return *err
 			}
 			return cmp.Or(c.refusal(), errors.New("the node does not speak gRPC yet"))

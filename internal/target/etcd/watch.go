@@ -13,7 +13,8 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// watchWindows keep gRPC from growing its buffers, so that a slow watcher slows the node's stream.
+// watchWindows are small fixed flow-control windows. They keep gRPC from growing its buffers, so that a slow watcher
+// slows the node's stream.
 var watchWindows = []grpc.DialOption{grpc.WithStaticStreamWindowSize(64 << 10), grpc.WithStaticConnWindowSize(1 << 20)}
 
 // A watchStream is a gRPC stream with one watch. It does not require a leader, so it stays on a partitioned node.
@@ -28,16 +29,16 @@ type watchStream struct {
 // openWatch replaces the client's watch, and waits until the node confirms the new one.
 func (c *caller) openWatch(ctx context.Context, addr string, req history.Request) (*pb.ResponseHeader, error) {
 	c.closeWatch()
-	life, cancel := context.WithCancel(context.Background())
+	watchCtx, cancel := context.WithCancel(context.Background())
 	defer context.AfterFunc(ctx, cancel)()
 	w := &watchStream{addr: addr, responses: make(chan *pb.WatchResponse), cancel: cancel}
-	created, err := w.create(life, c.conns[addr], req)
+	created, err := w.create(watchCtx, c.conns[addr], req)
 	if err != nil {
 		cancel()
 		return nil, err
 	}
 	c.watch = w
-	go w.receive(life)
+	go w.receive(watchCtx)
 	return created.GetHeader(), nil
 }
 
@@ -48,7 +49,8 @@ func (w *watchStream) create(ctx context.Context, conn *conn, req history.Reques
 	end := []byte(req.Key)
 	end[len(end)-1]++
 	create := &pb.WatchCreateRequest{Key: []byte(req.Key), RangeEnd: end, StartRevision: catalog.QueryOf(req).From}
-	_ = w.stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}) // see Recv
+	// If Send fails, the Recv below reports the error.
+	_ = w.stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}})
 	if r, err = w.stream.Recv(); err == nil && (r.GetCanceled() || !r.GetCreated()) {
 		err = errors.New("the watch was not created: " + r.GetCancelReason())
 	}
@@ -78,7 +80,7 @@ func (c *caller) closeWatch() {
 	}
 }
 
-// poll returns the next response of the client's watch, or none after the query's wait.
+// poll returns the next response of the client's watch, or an empty answer if none arrives within q.WaitMS.
 func (c *caller) poll(ctx context.Context, q catalog.Query) (a catalog.Answer) {
 	w := c.watch
 	if w == nil {
@@ -107,7 +109,7 @@ func (c *caller) poll(ctx context.Context, q catalog.Query) (a catalog.Answer) {
 
 func watchAnswer(r *pb.WatchResponse) (a catalog.Answer) {
 	for _, e := range r.GetEvents() {
-		event := entry(e.GetKv())
+		event := toEntry(e.GetKv())
 		event.Deleted = e.GetType() == mvccpb.Event_DELETE
 		a.Events = append(a.Events, event)
 	}

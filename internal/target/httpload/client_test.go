@@ -43,8 +43,9 @@ func dial(t *testing.T, to workload.Cluster) func(key string) history.Reply {
 	}
 }
 
-// Each request follows a success, so it uses an idle connection, on which http.Transport would send a GET again.
-func TestEachOperationIsOneRequest(t *testing.T) {
+// Each tested request follows a successful one, so it uses an idle connection. On such a connection, http.Transport
+// would resend a failed GET.
+func TestEachOperationSendsExactlyOneHTTPRequest(t *testing.T) {
 	seen := make(chan string, 100)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		seen <- r.URL.Path
@@ -117,7 +118,7 @@ func TestPlaceholdersAndHeadersReachTheServer(t *testing.T) {
 	}
 }
 
-func TestAdmitNamesTheField(t *testing.T) {
+func TestAdmitErrorNamesMisconfiguredField(t *testing.T) {
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer right" {
 			w.WriteHeader(http.StatusUnauthorized)
@@ -152,7 +153,7 @@ func TestAdmitNamesTheField(t *testing.T) {
 	}
 }
 
-// A valid request is exactly one request on the wire, with its body.
+// FuzzRequest checks that every valid request is serialized as exactly one HTTP request with the expected body.
 func FuzzRequest(f *testing.F) {
 	f.Add("POST", "/a/{key}?b={id}", "X-A", "{value}", `{"a":{id}}`)
 	f.Add("GET", "/a b", "Content-Length", "1\r\n", "")

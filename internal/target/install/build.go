@@ -14,11 +14,11 @@ import (
 	"time"
 )
 
-// Build compiles a version, or version prefix, from the Go module proxy into [Dir], unless it is already there.
-// Progress messages go to talk.
-func (r Recipe) Build(ctx context.Context, version string, talk io.Writer) (Program, error) {
+// Build downloads a version of the program from the Go module proxy and compiles it into [Dir], unless it is already
+// there. version may be a prefix of a known version. Build writes progress messages to progress.
+func (r Recipe) Build(ctx context.Context, version string, progress io.Writer) (Program, error) {
 	name := r.Name
-	version, err := r.resolve(version)
+	version, err := r.resolveVersion(version)
 	if err != nil {
 		return Program{}, err
 	}
@@ -28,7 +28,7 @@ func (r Recipe) Build(ctx context.Context, version string, talk io.Writer) (Prog
 	}
 	p := Program{name, version, filepath.Join(dir, name+"-"+version)}
 	if _, err := os.Stat(p.Path); err == nil {
-		return p, runs(p.Path)
+		return p, checkArchitecture(p.Path)
 	}
 	env := goEnv()
 	tool, err := findGo(ctx, goCandidates(), env)
@@ -38,14 +38,15 @@ func (r Recipe) Build(ctx context.Context, version string, talk io.Writer) (Prog
 	if err := mkdirAll(dir); err != nil {
 		return Program{}, err
 	}
-	work, err := os.MkdirTemp(dir, ".build-") // beside the result, so that it can be renamed into place
+	// Build in the destination directory, so that the result can be renamed into place.
+	work, err := os.MkdirTemp(dir, ".build-")
 	if err != nil {
 		return Program{}, err
 	}
 	defer os.RemoveAll(work)
-	inheritOwner(work) // so that the user can remove it if brownout is killed
+	inheritOwner(work) // The user must be able to remove the directory if brownout is killed.
 	g := goTool{toolchain: tool, dir: work, env: env}
-	fmt.Fprintf(talk, "building %s %s from %s: one to three minutes the first time\n", name, version, r.Package)
+	fmt.Fprintf(progress, "building %s %s from %s: one to three minutes the first time\n", name, version, r.Package)
 	if err := os.WriteFile(filepath.Join(work, "go.mod"), []byte("module target\n"), 0o644); err != nil {
 		return Program{}, err
 	}
@@ -60,15 +61,16 @@ func (r Recipe) Build(ctx context.Context, version string, talk io.Writer) (Prog
 	return p, errors.Join(os.Chmod(made, 0o755), os.Rename(made, p.Path))
 }
 
-// goEnv returns the environment of the go command. The module is brownout's own, so the user's settings for other
-// modules and installations do not apply. A program without cgo runs with any C library.
+// goEnv returns the environment for the go command. brownout builds in a temporary module of its own, so it overrides
+// the settings that the user has for other modules and Go installations. It disables cgo, so that the program runs with
+// any C library.
 func goEnv() []string {
-	return append(withRootsCaches(os.Environ()),
+	return append(withRootCaches(os.Environ()),
 		"GOFLAGS=-mod=mod -buildvcs=false", "GOWORK=off", "GOROOT=",
 		"CGO_ENABLED=0", "GOOS=linux", "GOARCH="+runtime.GOARCH)
 }
 
-// A goTool is the go command in the directory of a module.
+// A goTool runs the go command in the directory of a module.
 type goTool struct {
 	toolchain
 	dir string
@@ -79,56 +81,60 @@ func (g goTool) run(ctx context.Context, args ...string) error {
 	cmd := exec.CommandContext(ctx, g.path, args...)
 	cmd.Dir = g.dir
 	cmd.Env = g.env
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // so that it ends its compilers
+	// Interrupt the go command instead of killing it, so that it stops its compiler processes.
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = 5 * time.Second
 	out, err := cmd.CombinedOutput()
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if err != nil && says(string(out), "requires go >=", "toolchain not available", "download go1") {
+	if err != nil && containsAny(string(out), "requires go >=", "toolchain not available", "download go1") {
 		return fmt.Errorf("%w: %v, which is too old and did not switch to a newer Go (%s): %s",
-			errors.ErrUnsupported, g.toolchain, reason(string(out)), goRemedy)
+			errors.ErrUnsupported, g.toolchain, summarizeOutput(string(out)), goRemedy)
 	}
 	if err != nil {
-		return &goError{reason(string(out)), err}
+		return &goError{summarizeOutput(string(out)), err}
 	}
 	return nil
 }
 
-// A goError is what the go command said of its failure.
+// A goError is a failure of the go command, with the relevant part of its output.
 type goError struct {
-	said string
-	err  error
+	output string
+	err    error
 }
 
 func (e *goError) Error() string {
 	switch {
-	case e.said == "":
+	case e.output == "":
 		return e.err.Error()
-	case e.unreached():
-		return "the module proxy cannot be reached: " + e.said
-	case says(e.said, "unknown revision", "404 Not Found", "410 Gone", "403 Forbidden"):
-		return "the module proxy has no such version: " + e.said
+	case e.proxyUnreachable():
+		return "the module proxy cannot be reached: " + e.output
+	case containsAny(e.output, "unknown revision", "404 Not Found", "410 Gone", "403 Forbidden"):
+		return "the module proxy has no such version: " + e.output
 	}
-	return e.said
+	return e.output
 }
 
 func (e *goError) Unwrap() error { return e.err }
 
-// Is makes a host without a module proxy match [errors.ErrUnsupported].
-func (e *goError) Is(target error) bool { return target == errors.ErrUnsupported && e.unreached() }
-
-func (e *goError) unreached() bool {
-	return says(e.said, "dial tcp", "proxyconnect", "GOPROXY=off", "i/o timeout", "TLS handshake", "connection reset")
+// Is makes the error match [errors.ErrUnsupported] if the module proxy is unreachable.
+func (e *goError) Is(target error) bool {
+	return target == errors.ErrUnsupported && e.proxyUnreachable()
 }
 
-// says reports whether a text has one of some signs.
-func says(text string, signs ...string) bool {
+func (e *goError) proxyUnreachable() bool {
+	return containsAny(e.output, "dial tcp", "proxyconnect", "GOPROXY=off", "i/o timeout", "TLS handshake", "connection reset")
+}
+
+// containsAny reports whether text contains any of the substrings.
+func containsAny(text string, signs ...string) bool {
 	return slices.ContainsFunc(signs, func(sign string) bool { return strings.Contains(text, sign) })
 }
 
-// reason takes what matters out of the go command's output, which tells each download, too.
-func reason(out string) string {
+// summarizeOutput returns up to 10 lines of the go command's output, joined into one. It omits progress messages, such
+// as those about downloads.
+func summarizeOutput(out string) string {
 	var lines []string
 	for line := range strings.Lines(out) {
 		line = strings.TrimSpace(line)

@@ -32,9 +32,9 @@ func Dir() (string, error) {
 	return filepath.Join(cache, "brownout", "targets"), nil
 }
 
-// dirs are the directories in which built programs are looked for. A program is built by a user and
-// run by root: with sudo, the user's directory counts, too.
-func dirs() (all []string) {
+// searchDirs returns the directories to search for built programs. A program is usually built by an ordinary user and
+// run by root, so under sudo the result includes the invoking user's directory.
+func searchDirs() (all []string) {
 	if dir, err := Dir(); err == nil {
 		all = append(all, dir)
 	}
@@ -55,18 +55,18 @@ type Program struct {
 	Path    string `json:"path"`
 }
 
-// Built returns the programs of a recipe that were built, oldest version first.
+// Built returns the built programs of the recipe called name, oldest version first.
 func Built(name string) (all []Program) {
-	for _, dir := range dirs() {
-		files, _ := os.ReadDir(dir) // it need not be there
+	for _, dir := range searchDirs() {
+		files, _ := os.ReadDir(dir) // The directory may not exist.
 		for _, f := range files {
 			version, ok := strings.CutPrefix(f.Name(), name+"-")
-			if ok && full.MatchString(version) && f.Type().IsRegular() {
+			if ok && fullVersionPattern.MatchString(version) && f.Type().IsRegular() {
 				all = append(all, Program{name, version, filepath.Join(dir, f.Name())})
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b Program) int { return compare(a.Version, b.Version) })
+	slices.SortStableFunc(all, func(a, b Program) int { return compareVersions(a.Version, b.Version) })
 	return all
 }
 
@@ -78,14 +78,14 @@ func (r Recipe) Find(version string) (path, found string, err error) {
 	}
 	var others []string
 	for _, p := range slices.Backward(Built(r.Name)) {
-		if means(version, p.Version) {
-			return p.Path, p.Version, runs(p.Path)
+		if versionMatches(version, p.Version) {
+			return p.Path, p.Version, checkArchitecture(p.Path)
 		}
 		others = append(others, p.Version)
 	}
 	if path, err = exec.LookPath(r.Program); err == nil {
-		found, err = r.version(path)
-		if err == nil && means(version, found) {
+		found, err = r.queryVersion(path)
+		if err == nil && versionMatches(version, found) {
 			return path, found, nil
 		}
 		if err == nil {
@@ -108,15 +108,15 @@ func (r Recipe) Find(version string) (path, found string, err error) {
 	return "", "", kind.Missing("%s: brownout target build %s", what, build)
 }
 
-// askWithin bounds the question to a program which version it is.
-const askWithin = 10 * time.Second
+// versionQueryTimeout limits how long a program may take to print its version.
+const versionQueryTimeout = 10 * time.Second
 
-// version asks an installed program which one it is.
-func (r Recipe) version(path string) (string, error) {
-	if err := runs(path); err != nil {
+// queryVersion runs an installed program with --version and returns the version that it prints.
+func (r Recipe) queryVersion(path string) (string, error) {
+	if err := checkArchitecture(path); err != nil {
 		return "", err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), askWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), versionQueryTimeout)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, path, "--version").CombinedOutput()
 	if v := versionInText.FindString(string(out)); v != "" {
@@ -128,14 +128,15 @@ func (r Recipe) version(path string) (string, error) {
 	return "", fmt.Errorf("%s --version: no version in its output", path)
 }
 
-// machines are the names that programs have for Go's architectures.
-var machines = map[string]elf.Machine{
+// elfMachines maps each GOARCH value to its ELF machine type.
+var elfMachines = map[string]elf.Machine{
 	"386": elf.EM_386, "amd64": elf.EM_X86_64, "arm": elf.EM_ARM, "arm64": elf.EM_AARCH64,
 	"loong64": elf.EM_LOONGARCH, "ppc64le": elf.EM_PPC64, "riscv64": elf.EM_RISCV, "s390x": elf.EM_S390,
 }
 
-// runs says why this host's processor cannot run a program. What is no ELF file may be a script.
-func runs(path string) error {
+// checkArchitecture returns an error if a program cannot be opened or was built for another processor architecture. It
+// accepts a file that is not ELF, which may be a script.
+func checkArchitecture(path string) error {
 	file, err := os.Open(path)
 	if err != nil {
 		return err
@@ -145,7 +146,7 @@ func runs(path string) error {
 	if err != nil {
 		return nil
 	}
-	if want, ok := machines[runtime.GOARCH]; ok && f.Machine != want {
+	if want, ok := elfMachines[runtime.GOARCH]; ok && f.Machine != want {
 		return kind.Missing("%s is built for %v, but this host is %s: remove it and build it here",
 			path, f.Machine, runtime.GOARCH)
 	}

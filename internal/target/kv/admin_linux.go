@@ -13,13 +13,15 @@ import (
 	"brownout/cluster"
 )
 
-// get makes an occasional request to an admin socket; frequent ones use an asker.
-func get(ctx context.Context, socket, path string, into any) error {
-	return request(ctx, socket, http.MethodGet, path, nil, into)
+// adminGet sends a GET request to an admin socket on a new connection. Frequent requests use a [kvserver.Asker]
+// instead.
+func adminGet(ctx context.Context, socket, path string, into any) error {
+	return adminRequest(ctx, socket, http.MethodGet, path, nil, into)
 }
 
-// post sends an operator's request. A request that the node finds invalid returns a [cluster.Rejection].
-func post(ctx context.Context, socket, path string, body any) error {
+// adminPost sends an operator's request to an admin socket. It returns a [cluster.Rejection] if the node rejects the
+// request as invalid or unsupported.
+func adminPost(ctx context.Context, socket, path string, body any) error {
 	b, err := json.Marshal(body)
 	if err != nil {
 		return err
@@ -27,10 +29,10 @@ func post(ctx context.Context, socket, path string, body any) error {
 	if deadline, ok := ctx.Deadline(); ok {
 		path += fmt.Sprintf("?timeout=%dms", time.Until(deadline).Milliseconds())
 	}
-	return request(ctx, socket, http.MethodPost, path, b, new(struct{}))
+	return adminRequest(ctx, socket, http.MethodPost, path, b, new(struct{}))
 }
 
-func request(ctx context.Context, socket, method, path string, body []byte, into any) error {
+func adminRequest(ctx context.Context, socket, method, path string, body []byte, into any) error {
 	req, err := http.NewRequestWithContext(ctx, method, "http://kvserver"+path, bytes.NewReader(body))
 	if err != nil {
 		return err
@@ -51,7 +53,7 @@ func request(ctx context.Context, socket, method, path string, body []byte, into
 		return nil
 	}
 	failure := struct{ Error string }{resp.Status}
-	_ = reply.Decode(&failure) // without a message, the status is the message
+	_ = reply.Decode(&failure) // If the body has no message, the HTTP status serves as the message.
 	if resp.StatusCode == http.StatusBadRequest || resp.StatusCode == http.StatusNotImplemented {
 		return &cluster.Rejection{Message: failure.Error}
 	}

@@ -22,26 +22,27 @@ func NewDialer() *client.Dialer {
 	return &client.Dialer{
 		New: func(to workload.Cluster) (client.Caller, error) {
 			local := to.Options[optionReads] == readsLocal
-			return &caller{Conns: client.Conns{Connect: to.Connect}, to: to, local: local}, nil
+			return &caller{Conns: client.Conns{Connect: to.Connect}, to: to, localReads: local}, nil
 		},
 		Redirects: func(to workload.Cluster) bool { return to.Options[optionReads] != readsLocal },
 	}
 }
 
-// How nodes answer reads, as clients are told, and that with which each answers by itself.
+// optionReads is the client option that holds the nodes' read mode. readsLocal is the mode in which each node serves
+// reads from its own state.
 const (
 	optionReads = "reads"
 	readsLocal  = "local"
 )
 
-// Leaders implements [client.Asker]. In CLUSTER SLOTS a node stands in for a leader that it
-// does not know. Where nodes answer reads by themselves, CLUSTER INFO must rule that out.
+// Leaders implements [client.Asker]. A node that does not know a shard's leader lists itself in CLUSTER SLOTS. With
+// local reads, Leaders also sends CLUSTER INFO to rule out that case.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
 	var before, list, after resp.Reply
 	info := resp.AppendCommand(nil, "CLUSTER", "INFO")
 	ask := resp.AppendCommand(nil, "CLUSTER", "SLOTS")
 	answers := []*resp.Reply{&list}
-	if c.local {
+	if c.localReads {
 		ask = slices.Concat(info, ask, info)
 		answers = []*resp.Reply{&before, &list, &after}
 	}
@@ -56,16 +57,16 @@ func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) (
 	case strings.Contains(before.Text+after.Text, "cluster_state:fail"):
 		return nil, errors.New("a shard has no leader")
 	}
-	leaders := leadersOf(list)
+	leaders := parseLeaders(list)
 	for shard, named := range leaders {
 		leaders[shard] = c.to.EndpointAt(named)
 	}
 	return leaders, nil
 }
 
-// leadersOf reads an answer to CLUSTER SLOTS: a range for each shard, with its first slot, its last,
-// and its nodes, the leader first.
-func leadersOf(r resp.Reply) (out []string) {
+// parseLeaders returns each shard's leader address from a CLUSTER SLOTS reply. The reply has one entry per shard, which
+// holds the first slot, the last slot and the nodes, with the leader first.
+func parseLeaders(r resp.Reply) (out []string) {
 	for _, shard := range r.List {
 		if len(shard.List) < 3 || len(shard.List[2].List) < 2 {
 			return nil
@@ -79,9 +80,9 @@ func leadersOf(r resp.Reply) (out []string) {
 // A caller sends operations to kvserver's nodes.
 type caller struct {
 	client.Conns
-	to    workload.Cluster
-	local bool // nodes answer reads by themselves
-	out   []byte
+	to         workload.Cluster
+	localReads bool // each node serves reads from its own state
+	out        []byte
 }
 
 // Encode implements [client.Simple].
@@ -106,19 +107,21 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	if err == nil {
 		return client.Attempt{Reply: rep}
 	}
-	a := client.Attempt{Result: errorOf(r), Err: err}
-	if a.Result == client.Maybe && r.Kind != '-' { // an answer to another question: those that follow would be, too
+	a := client.Attempt{Result: classifyFailure(r), Err: err}
+	// The reply belongs to another request, so all later replies would be mismatched too.
+	if a.Result == client.Maybe && r.Kind != '-' {
 		c.Drop(addr)
 	}
-	if f := strings.Fields(r.Text); a.Result == client.Moved && len(f) == 3 { // MOVED slot host:port
+	// The reply has the form "MOVED slot host:port".
+	if f := strings.Fields(r.Text); a.Result == client.Moved && len(f) == 3 {
 		a.To = c.to.EndpointAt(f[2])
 	}
 	return a
 }
 
-// errorOf says what an answer that is none means for its operation; see
-// package kvserver for the meaning of the words.
-func errorOf(r resp.Reply) client.Result {
+// classifyFailure returns the attempt result for a reply that is not a success. Package kvserver defines the error
+// codes.
+func classifyFailure(r resp.Reply) client.Result {
 	if r.Kind != '-' {
 		return client.Maybe
 	}
@@ -130,7 +133,7 @@ func errorOf(r resp.Reply) client.Result {
 	case "ERR", "NOSESSION", "NOPROTO":
 		return client.Refused
 	}
-	return client.Maybe // UNKNOWN, and words that we do not know
+	return client.Maybe // This covers UNKNOWN and any unrecognized error code.
 }
 
 // ShardOf implements [client.Sharder].

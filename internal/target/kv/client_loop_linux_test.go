@@ -17,8 +17,9 @@ import (
 	"brownout/internal/workload"
 )
 
-// The generator's event loop hands every unusual reply to the client, which must neither resend nor misreport.
-func TestEventLoopKeepsOutcomes(t *testing.T) {
+// The load generator's event loop hands every unusual reply to the client. The client must not resend an operation that
+// may have been applied, or report a wrong outcome.
+func TestEventLoopReportsCorrectOutcomeForUnusualReplies(t *testing.T) {
 	t.Parallel()
 	answers := map[int64]struct {
 		text  string
@@ -33,10 +34,11 @@ func TestEventLoopKeepsOutcomes(t *testing.T) {
 		6: {"+O", history.Unknown, 1},
 		7: {"+OK\r\n+OK\r\n", history.OK, 1},
 	}
-	const every = 40 // tens of operations, so that most run in the loop
+	// The unusual replies repeat after this many tens of operations, so most operations stay in the event loop.
+	const every = 40
 	s, sends := newFake(t), map[int64]int{}
 	s.mu.Lock()
-	s.decide = func(args []string) (string, bool) {
+	s.intercept = func(args []string) (string, bool) {
 		id, _ := strconv.ParseInt(strings.TrimPrefix(args[len(args)-1], "v"), 10, 64)
 		sends[id]++
 		if a, ok := answers[id/10%every]; ok && id%10 == 0 && sends[id] == 1 {

@@ -17,19 +17,19 @@ import (
 	"brownout/kvserver"
 )
 
-// TestEveryLockModeIsLinearizable has clients at work on three nodes of each
-// mode, with snapshots on the way, and judges their history.
+// TestEveryLockModeIsLinearizable runs concurrent clients against three nodes in each lock mode, with frequent
+// snapshots, and checks the history.
 func TestEveryLockModeIsLinearizable(t *testing.T) {
 	t.Parallel()
 	for i, mode := range []string{"global", "rw", "sharded", "lockfree-read"} {
 		t.Run(mode, func(t *testing.T) {
 			net := fmt.Sprintf("127.%d.%d", 32+os.Getpid()%32, 1+i)
 			var peers []kvserver.Peer
-			var ends []workload.Endpoint
+			var endpoints []workload.Endpoint
 			for n := range 3 {
 				ip := fmt.Sprintf("%s.%d", net, n+1)
 				peers = append(peers, kvserver.Peer{ID: fmt.Sprint("n", n+1), Raft: ip + ":7000", Client: ip + ":6379"})
-				ends = append(ends, workload.Endpoint{Node: peers[n].ID, Addr: peers[n].Client})
+				endpoints = append(endpoints, workload.Endpoint{Node: peers[n].ID, Addr: peers[n].Client})
 			}
 			ctx, stop := context.WithCancel(t.Context())
 			dir := t.TempDir()
@@ -47,7 +47,7 @@ func TestEveryLockModeIsLinearizable(t *testing.T) {
 					}
 				})
 			}
-			ops := work(t, ends)
+			ops := runClients(t, endpoints)
 			res, err := checker.Check(t.Context(), ops, checker.Options{})
 			if err != nil {
 				t.Fatal(err)
@@ -66,8 +66,8 @@ func TestEveryLockModeIsLinearizable(t *testing.T) {
 	}
 }
 
-// work has clients do operations on few keys.
-func work(t *testing.T, ends []workload.Endpoint) (ops []history.Op) {
+// runClients runs concurrent clients that send random operations on a few keys, and returns their history.
+func runClients(t *testing.T, endpoints []workload.Endpoint) (ops []history.Op) {
 	const clients, each, keys = 8, 400, 5
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -75,7 +75,7 @@ func work(t *testing.T, ends []workload.Endpoint) (ops []history.Op) {
 	start := time.Now()
 	for n := range clients {
 		wg.Go(func() {
-			c, err := d.Dial(t.Context(), workload.Cluster{Endpoints: ends, Prefer: "leader"})
+			c, err := d.Dial(t.Context(), workload.Cluster{Endpoints: endpoints, Prefer: "leader"})
 			if err != nil {
 				t.Error(err)
 				return

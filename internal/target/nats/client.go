@@ -16,15 +16,15 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// Names of the bucket, of the stream that holds it, and of the subjects of its keys, as NATS'
-// own libraries choose them.
+// The name of the bucket, the name of the stream that holds it, and the subject prefix of its keys. They follow the
+// conventions of the NATS client libraries.
 const (
-	bucket = "brownout"
-	stream = "KV_" + bucket
-	keys   = "$KV." + bucket + "."
+	bucket    = "brownout"
+	stream    = "KV_" + bucket
+	keyPrefix = "$KV." + bucket + "."
 )
 
-// Subjects of JetStream's own requests.
+// Subjects of JetStream API requests.
 const (
 	apiGet    = "$JS.API.STREAM.MSG.GET." + stream
 	apiDirect = "$JS.API.DIRECT.GET." + stream + "."
@@ -32,14 +32,14 @@ const (
 	apiCreate = "$JS.API.STREAM.CREATE." + stream
 )
 
-// Fields of headers.
+// Names of message header fields.
 const (
-	expected  = "Nats-Expected-Last-Subject-Sequence"
-	operation = "KV-Operation" // DEL or PURGE of a key that was deleted
+	headerExpectedSequence = "Nats-Expected-Last-Subject-Sequence"
+	headerOperation        = "KV-Operation" // is DEL or PURGE if the message marks a deleted key
 )
 
-// clients counts those of this process: each has an inbox of its own.
-var clients atomic.Int64
+// clientCount counts the clients and watches of this process, to give each a unique inbox.
+var clientCount atomic.Int64
 
 // NewDialer returns the dialer for the bucket. Any node forwards requests to the bucket's leader.
 func NewDialer() *client.Dialer {
@@ -49,29 +49,29 @@ func NewDialer() *client.Dialer {
 // A caller reads and writes the bucket.
 type caller struct {
 	*conn
-	direct bool // any replica may answer reads
-	nodes  []workload.Endpoint
-	watch  *watch // nil if it has none
-	cursor cursor
+	directReads bool // any replica may answer reads
+	nodes       []workload.Endpoint
+	watch       *watch // nil if no watch is open
+	cursor      cursor
 
 	durables map[string]bool // the queues whose consumer is known to exist
 }
 
 func newCaller(to workload.Cluster) *caller {
-	inbox := "c" + strconv.FormatInt(clients.Add(1), 10)
+	inbox := "c" + strconv.FormatInt(clientCount.Add(1), 10)
 	c := &caller{conn: newConn(inbox, to.Access, to.Connect), nodes: to.Endpoints, durables: map[string]bool{}}
-	c.direct = to.Options[setReads] == fromAny && !to.Final
+	c.directReads = to.Options[settingReads] == readsFromAnyReplica && !to.Final
 	return c
 }
 
-// Leaders implements [client.Asker]: the bucket's leader answers the question, through any node.
+// Leaders implements [client.Asker]. It requests the stream info, which any node forwards to the bucket's leader.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
 	m, _, err := c.request(ctx, addr, deadline, apiInfo, "", nil)
 	if err != nil {
 		return nil, err
 	}
 	if m.status == noResponders {
-		return nil, errNobody
+		return nil, errNoLeader
 	}
 	var info struct {
 		Error   *apiError `json:"error"`
@@ -100,7 +100,7 @@ func (*caller) Supports(kind history.Kind) bool {
 
 // Call implements [client.Caller].
 func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
-	at := place{ctx, addr, deadline}
+	at := callScope{ctx, addr, deadline}
 	switch {
 	case isWatch(req.Kind):
 		return c.callWatch(at, req)
@@ -113,7 +113,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 		a.Reply.Data = catalog.Encode(catalog.Message{Offset: int64(offset)})
 		return a
 	case req.Kind == history.Get:
-		e, failed := c.get(at, req.Key, c.direct)
+		e, failed := c.get(at, req.Key, c.directReads)
 		if failed != nil {
 			return *failed
 		}
@@ -121,54 +121,56 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	case req.Kind == history.CAS || req.Kind == history.Append:
 		return c.update(at, req)
 	case req.Kind == history.Delete && req.Value == "":
-		a, _ := c.put(at, req.Key, operation+": DEL", "")
+		a, _ := c.put(at, req.Key, headerOperation+": DEL", "")
 		return a
 	}
-	a, _ := c.put(at, req.Key, "", req.Value) // a tombstone is a value like others, so that reads can name the delete they saw
+	// A tombstone is written as an ordinary value, so that a read shows which delete it observed.
+	a, _ := c.put(at, req.Key, "", req.Value)
 	return a
 }
 
-// A place is whom to ask, and until when.
-type place struct {
+// A callScope holds the context, the server address and the deadline of one call.
+type callScope struct {
 	ctx      context.Context
 	addr     string
 	deadline time.Time
 }
 
-// An entry is what a key has.
+// An entry is a key's value and revision.
 type entry struct {
-	value    *string // nil if it is absent
-	revision uint64  // 0 if it never was there
+	value    *string // nil if the key is absent
+	revision uint64  // 0 if the key was never written
 }
 
-// update changes a key if nobody else does meanwhile, and tries again if somebody does.
-func (c *caller) update(at place, req history.Request) client.Attempt {
+// update runs a compare-and-swap or an append. It reads the key and writes it on condition that its revision is
+// unchanged, and retries after a concurrent write.
+func (c *caller) update(at callScope, req history.Request) client.Attempt {
 	for {
-		was, failed := c.get(at, req.Key, false)
+		current, failed := c.get(at, req.Key, false)
 		if failed != nil {
 			failed.Result = client.Never // nothing was written yet
 			return *failed
 		}
 		value := req.Value
-		if req.Kind == history.CAS && (was.value == nil || *was.value != req.Expect) {
-			return client.Attempt{Reply: history.Reply{Outcome: history.OK, Found: was.value}}
+		if req.Kind == history.CAS && (current.value == nil || *current.value != req.Expect) {
+			return client.Attempt{Reply: history.Reply{Outcome: history.OK, Found: current.value}}
 		}
-		if req.Kind == history.Append && was.value != nil {
-			value = *was.value + value
+		if req.Kind == history.Append && current.value != nil {
+			value = *current.value + value
 		}
-		a, changed := c.put(at, req.Key, expected+": "+strconv.FormatUint(was.revision, 10), value)
-		if changed && time.Until(at.deadline) > 0 && at.ctx.Err() == nil {
+		a, conflict := c.put(at, req.Key, headerExpectedSequence+": "+strconv.FormatUint(current.revision, 10), value)
+		if conflict && time.Until(at.deadline) > 0 && at.ctx.Err() == nil {
 			continue
 		}
 		if a.Result == client.Answered && req.Kind == history.CAS {
-			a.Reply.Found = was.value
+			a.Reply.Found = current.value
 			a.Reply.Swapped = true
 		}
 		return a
 	}
 }
 
-// An apiError is JetStream's own.
+// An apiError is an error in a JetStream API response.
 type apiError struct {
 	Code        int    `json:"code"`
 	ErrCode     int    `json:"err_code"`
@@ -178,24 +180,24 @@ type apiError struct {
 func (e *apiError) Error() string { return fmt.Sprintf("%s (%d)", e.Description, e.ErrCode) }
 
 // get reads a key from the bucket's leader, or from any replica.
-func (c *caller) get(at place, key string, direct bool) (e entry, failed *client.Attempt) {
-	subject := apiDirect + keys + key
-	question := []byte(nil)
+func (c *caller) get(at callScope, key string, direct bool) (e entry, failed *client.Attempt) {
+	subject := apiDirect + keyPrefix + key
+	body := []byte(nil)
 	if !direct {
 		subject = apiGet
-		question = fmt.Appendf(nil, `{"last_by_subj":%q}`, keys+key)
+		body = fmt.Appendf(nil, `{"last_by_subj":%q}`, keyPrefix+key)
 	}
-	m, sent, err := c.request(at.ctx, at.addr, at.deadline, subject, "", question)
+	m, sent, err := c.request(at.ctx, at.addr, at.deadline, subject, "", body)
 	if err != nil {
 		a := client.NoReply(sent, err)
 		return e, &a
 	}
 	if m.status == noResponders {
-		return e, &client.Attempt{Result: client.Never, Err: errNobody}
+		return e, &client.Attempt{Result: client.Never, Err: errNoLeader}
 	}
 	if direct {
 		switch value := string(m.data); {
-		case m.status == 404 || m.field(operation) != "":
+		case m.status == 404 || m.headerField(headerOperation) != "":
 			return e, nil
 		case m.status != 0:
 			return e, &client.Attempt{Result: client.Never, Err: fmt.Errorf("direct get: status %d", m.status)}
@@ -216,7 +218,7 @@ func (c *caller) get(at place, key string, direct bool) (e entry, failed *client
 	case err != nil:
 		c.Drop(at.addr)
 		return e, &client.Attempt{Result: client.Maybe, Err: fmt.Errorf("%w to get: %w", history.ErrUnreadable, err)}
-	case answer.Error != nil && answer.Error.ErrCode == noMessage:
+	case answer.Error != nil && answer.Error.ErrCode == codeNoMessage:
 		return e, nil
 	case answer.Error != nil:
 		return e, &client.Attempt{Result: client.Never, Err: answer.Error} // a read has no effect
@@ -224,27 +226,27 @@ func (c *caller) get(at place, key string, direct bool) (e entry, failed *client
 		return e, &client.Attempt{Result: client.Maybe, Err: fmt.Errorf("%w to get: %.100q", history.ErrUnreadable, m.data)}
 	}
 	e.revision = answer.Message.Seq
-	if (message{header: string(answer.Message.Hdrs)}).field(operation) == "" {
+	if (message{header: string(answer.Message.Hdrs)}).headerField(headerOperation) == "" {
 		value := string(answer.Message.Data)
 		e.value = &value
 	}
 	return e, nil
 }
 
-// put writes a key. changed says that it was not written since its revision is not the expected one.
-func (c *caller) put(at place, key, header, value string) (a client.Attempt, changed bool) {
-	_, a, changed = c.publish(at, key, header, value)
-	return a, changed
+// put writes a key. conflict is true if the write was rejected because the key's revision is not the expected one.
+func (c *caller) put(at callScope, key, header, value string) (a client.Attempt, conflict bool) {
+	_, a, conflict = c.publish(at, key, header, value)
+	return a, conflict
 }
 
-// publish is put that also returns the message's sequence number.
-func (c *caller) publish(at place, key, header, value string) (seq uint64, a client.Attempt, changed bool) {
-	m, sent, err := c.request(at.ctx, at.addr, at.deadline, keys+key, header, []byte(value))
+// publish is like put, but also returns the message's sequence number.
+func (c *caller) publish(at callScope, key, header, value string) (seq uint64, a client.Attempt, conflict bool) {
+	m, sent, err := c.request(at.ctx, at.addr, at.deadline, keyPrefix+key, header, []byte(value))
 	if err != nil {
 		return 0, client.NoReply(sent, err), false
 	}
 	if m.status == noResponders {
-		return 0, client.Attempt{Result: client.Never, Err: errNobody}, false
+		return 0, client.Attempt{Result: client.Never, Err: errNoLeader}, false
 	}
 	var ack struct {
 		Error *apiError `json:"error"`
@@ -254,14 +256,14 @@ func (c *caller) publish(at place, key, header, value string) (seq uint64, a cli
 		return 0, client.Attempt{Result: client.Maybe, Err: fmt.Errorf("%w to put: %w", history.ErrUnreadable, err)}, false
 	}
 	if ack.Error != nil {
-		result, changed := outcome(ack.Error.ErrCode)
-		return 0, client.Attempt{Result: result, Err: ack.Error}, changed
+		result, conflict := classifyWriteError(ack.Error.ErrCode)
+		return 0, client.Attempt{Result: result, Err: ack.Error}, conflict
 	}
 	if ack.Seq == 0 {
 		err := fmt.Errorf("%w to put: %.100q", history.ErrUnreadable, m.data)
 		return 0, client.Attempt{Result: client.Maybe, Err: err}, false
 	}
-	return ack.Seq, client.Attempt{Reply: written(ack.Seq)}, false
+	return ack.Seq, client.Attempt{Reply: writeReply(ack.Seq)}, false
 }
 
-var errNobody = errors.New("the bucket has no leader")
+var errNoLeader = errors.New("the bucket has no leader")

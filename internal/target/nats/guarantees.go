@@ -7,22 +7,22 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// guarantees follows the JetStream documentation: writes are linearizable, reads are not. A get at the leader asks
-// no quorum and holds no lease, so a leader that is cut off answers until it notices.
+// guarantees returns what the JetStream documentation promises: writes are linearizable, but reads are not. The leader
+// serves a get without a quorum or a lease, so a partitioned leader keeps serving reads until it detects the partition.
 func guarantees(config map[string]string, _ int) run.Guarantees {
 	g := run.Guarantees{
 		Consistency: kind.NotPromised("NATS guarantees linearizable writes but not linearizable reads, " +
 			"even from the leader: a partitioned leader still serves them"),
 		Durability: kind.Promised("NATS with sync_interval: always guarantees linearizable, durable writes"),
 	}
-	if config[setReads] == fromAny {
+	if config[settingReads] == readsFromAnyReplica {
 		g.Consistency = kind.NotPromised("NATS guarantees linearizable writes but not linearizable reads: " +
 			"any replica answers a direct get")
 	}
 	switch {
-	case strings.Contains(config[setConf], setSync):
+	case strings.Contains(config[settingConf], settingSync):
 		g.Durability = kind.Undeclared("conf sets sync_interval, which determines NATS's durability guarantee")
-	case config[setSync] != always:
+	case config[settingSync] != syncAlways:
 		g.Durability = kind.Promised("NATS guarantees linearizable writes, but without sync_interval: always "+
 			"it may lose acknowledged ones when even one node loses power", kind.PowerCuts...)
 	}

@@ -15,40 +15,41 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// A watch is an ordered consumer of the bucket, as in NATS' own libraries: ephemeral, with one replica in memory and
-// no acknowledgements. Its messages arrive at most once, so a hole in their numbers ends the watch.
+// A watch is an ordered consumer of the bucket, as in the NATS client libraries: ephemeral, with one replica in memory
+// and no acknowledgements. Its messages arrive at most once, so a gap in their sequence numbers ends the watch.
 type watch struct {
 	conn    *conn
 	from    int64
-	answers chan catalog.Answer // the last one is Closed
+	answers chan catalog.Answer // receives each event; the final answer has Closed set
 	closed  chan struct{}
 }
 
 const (
-	watchHeartbeat = 500 * time.Millisecond
-	watchSilence   = 4 * watchHeartbeat // ends a watch
-	watchInactive  = 5 * time.Second    // after which the server removes an abandoned consumer
-	control        = 100                // the status of heartbeats and flow control
+	watchHeartbeat       = 500 * time.Millisecond
+	watchReadTimeout     = 4 * watchHeartbeat // a watch ends if it receives nothing for this long
+	watchInactiveTimeout = 5 * time.Second    // the server removes an abandoned consumer after this long
+	statusControl        = 100                // the status of heartbeats and flow control
 )
 
 func isWatch(kind history.Kind) bool {
 	return kind == catalog.Revision || kind == catalog.Watch || kind == catalog.Poll
 }
 
-// written returns the reply to a write. Its revision is its sequence number in the bucket's stream.
-func written(sequence uint64) history.Reply {
+// writeReply returns the reply to a successful write. The write's revision is its sequence number in the bucket's
+// stream.
+func writeReply(sequence uint64) history.Reply {
 	return history.Reply{Outcome: history.OK, Data: catalog.Answer{Revision: int64(sequence)}.Data()}
 }
 
-// callWatch sends an operation of a watcher.
-func (c *caller) callWatch(at place, req history.Request) client.Attempt {
+// callWatch runs a Revision, Watch or Poll operation.
+func (c *caller) callWatch(at callScope, req history.Request) client.Attempt {
 	var a catalog.Answer
 	var err error
 	switch req.Kind {
 	case catalog.Revision:
 		a, err = c.lastSequence(at)
 	case catalog.Watch:
-		// the bucket keeps one value of a key
+		// The bucket keeps only the latest value of a key, so a watch may skip earlier writes.
 		a.Coalesces = true
 		err = c.openWatch(at, catalog.QueryOf(req).From)
 	default:
@@ -60,14 +61,14 @@ func (c *caller) callWatch(at place, req history.Request) client.Attempt {
 	return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: a.Data()}}
 }
 
-// askAPI sends a request to JetStream's API and decodes the answer into result.
-func (c *conn) askAPI(at place, subject string, body []byte, result any) error {
+// callAPI sends a request to JetStream's API and decodes the response into result.
+func (c *conn) callAPI(at callScope, subject string, body []byte, result any) error {
 	m, _, err := c.request(at.ctx, at.addr, at.deadline, subject, "", body)
 	if err != nil {
 		return err
 	}
 	if m.status == noResponders {
-		return errNobody
+		return errNoLeader
 	}
 	var answer struct {
 		Error *apiError `json:"error"`
@@ -82,20 +83,20 @@ func (c *conn) askAPI(at place, subject string, body []byte, result any) error {
 }
 
 // lastSequence returns the bucket's revision. A partitioned leader may answer with an old one.
-func (c *caller) lastSequence(at place) (catalog.Answer, error) {
+func (c *caller) lastSequence(at callScope) (catalog.Answer, error) {
 	var info struct {
 		State struct {
 			Last int64 `json:"last_seq"`
 		} `json:"state"`
 	}
-	err := c.askAPI(at, apiInfo, nil, &info)
+	err := c.callAPI(at, apiInfo, nil, &info)
 	return catalog.Answer{Revision: info.State.Last, Stale: true}, err
 }
 
 // openWatch replaces the client's watch. It subscribes on a connection of its own before it creates the consumer.
-func (c *caller) openWatch(at place, from int64) error {
+func (c *caller) openWatch(at callScope, from int64) error {
 	c.closeWatch()
-	name := "w" + strconv.FormatInt(clients.Add(1), 10)
+	name := "w" + strconv.FormatInt(clientCount.Add(1), 10)
 	w := &watch{from: from, answers: make(chan catalog.Answer), closed: make(chan struct{})}
 	w.conn = newConn(name, c.access, c.Connect)
 	subject := "_INBOX." + name // a consumer delivers only to a subscription without wildcards
@@ -106,11 +107,11 @@ func (c *caller) openWatch(at place, from int64) error {
 	if err == nil {
 		_, err = c.createConsumer(at, from, map[string]any{
 			"deliver_subject": subject, "max_deliver": 1, "flow_control": true,
-			"idle_heartbeat": watchHeartbeat, "inactive_threshold": watchInactive,
+			"idle_heartbeat": watchHeartbeat, "inactive_threshold": watchInactiveTimeout,
 		})
 	}
 	if err != nil {
-		_ = w.conn.Close() // it was not used
+		_ = w.conn.Close() // the setup error is the one to report
 		return err
 	}
 	c.watch = w
@@ -121,7 +122,7 @@ func (c *caller) openWatch(at place, from int64) error {
 func (c *caller) closeWatch() {
 	if w := c.watch; w != nil {
 		close(w.closed)
-		_ = w.conn.Close() // which ends receive
+		_ = w.conn.Close() // this makes the receive goroutine return
 		c.watch = nil
 	}
 }
@@ -132,7 +133,7 @@ func (c *caller) Close() error {
 	return c.conn.Close()
 }
 
-// IsOpen implements [client.Opener]. A poll needs no connection but that of its watch.
+// IsOpen implements [client.Opener]. The watch's own connection counts as open, because a poll needs no other.
 func (c *caller) IsOpen(addr string) bool {
 	return c.watch != nil && c.watch.conn.To(addr) != nil || c.conn.IsOpen(addr)
 }
@@ -163,7 +164,7 @@ func (w *watch) receive(conn *client.Conn) {
 		} else if e.Revision >= w.from {
 			a.Events = []catalog.Entry{e}
 		} else {
-			continue // NATS starts a consumer of a future sequence at the end of the stream
+			continue // skip older events: if w.from is beyond the stream's end, NATS starts the consumer at the end
 		}
 		select {
 		case w.answers <- a:
@@ -176,11 +177,11 @@ func (w *watch) receive(conn *client.Conn) {
 	}
 }
 
-// nextEvent reads until the consumer's next message, and answers pings and flow control. delivered counts the
-// consumer's messages.
+// nextEvent returns the consumer's next message as an event, and answers pings and flow control while it waits.
+// delivered counts the consumer's messages.
 func nextEvent(conn *client.Conn, delivered *int64) (e catalog.Entry, err error) {
 	for {
-		if err := conn.SetDeadline(time.Now().Add(watchSilence)); err != nil {
+		if err := conn.SetDeadline(time.Now().Add(watchReadTimeout)); err != nil {
 			return e, err
 		}
 		line, err := conn.In.ReadString('\n')
@@ -198,7 +199,7 @@ func nextEvent(conn *client.Conn, delivered *int64) (e catalog.Entry, err error)
 				return e, err
 			}
 			if m.status == 0 {
-				return event(m, delivered)
+				return decodeEvent(m, delivered)
 			}
 			err = answerControl(conn, m, *delivered)
 		}
@@ -210,8 +211,9 @@ func nextEvent(conn *client.Conn, delivered *int64) (e catalog.Entry, err error)
 
 var errDropped = errors.New("messages of the consumer were dropped on the way")
 
-// event decodes a message.
-func event(m message, delivered *int64) (e catalog.Entry, err error) {
+// decodeEvent converts a consumer's message to an event and increments delivered. It returns errDropped if the
+// consumer's sequence number has a gap.
+func decodeEvent(m message, delivered *int64) (e catalog.Entry, err error) {
 	_, revision, number := m.delivery()
 	if revision == 0 {
 		return e, fmt.Errorf("%w: the reply subject %.100q", errProtocol, m.reply)
@@ -220,18 +222,20 @@ func event(m message, delivered *int64) (e catalog.Entry, err error) {
 	if number != *delivered {
 		return e, errDropped
 	}
-	key := strings.TrimPrefix(m.subject, keys)
-	return catalog.Entry{Key: key, Value: string(m.data), Revision: revision, Deleted: m.field(operation) != ""}, nil
+	key := strings.TrimPrefix(m.subject, keyPrefix)
+	return catalog.Entry{Key: key, Value: string(m.data), Revision: revision, Deleted: m.headerField(headerOperation) != ""}, nil
 }
 
+// answerControl replies to a heartbeat or flow-control message. It returns errDropped if the message shows that the
+// consumer sent a different number of messages than were delivered.
 func answerControl(conn io.Writer, m message, delivered int64) (err error) {
-	if m.status != control {
+	if m.status != statusControl {
 		return fmt.Errorf("the consumer ended with status %d", m.status)
 	}
-	if last := m.field("Nats-Last-Consumer"); last != "" && last != strconv.FormatInt(delivered, 10) {
+	if last := m.headerField("Nats-Last-Consumer"); last != "" && last != strconv.FormatInt(delivered, 10) {
 		return errDropped
 	}
-	for _, subject := range []string{m.reply, m.field("Nats-Consumer-Stalled")} {
+	for _, subject := range []string{m.reply, m.headerField("Nats-Consumer-Stalled")} {
 		if subject != "" && err == nil {
 			_, err = fmt.Fprintf(conn, "PUB %s 0\r\n\r\n", subject)
 		}

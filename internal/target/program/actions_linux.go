@@ -10,25 +10,26 @@ import (
 	"brownout/cluster"
 )
 
-// An override is what an action changed in a node's program.
+// An override holds the changes that actions made to a node's command and environment.
 type override struct {
 	command []string
 	env     map[string]string
 }
 
 type overrides struct {
-	mu sync.Mutex
-	of map[string]override // by node
+	mu     sync.Mutex
+	byNode map[string]override // keyed by node name
 }
 
+// swap replaces a node's override with the result of next, and returns the previous override.
 func (o *overrides) swap(node string, next func(override) override) override {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.of == nil {
-		o.of = map[string]override{}
+	if o.byNode == nil {
+		o.byNode = map[string]override{}
 	}
-	before := o.of[node]
-	o.of[node] = next(before)
+	before := o.byNode[node]
+	o.byNode[node] = next(before)
 	return before
 }
 
@@ -47,8 +48,8 @@ func (t *Target) Override(n *cluster.Node, command []string, env map[string]stri
 	return func() { t.overrides.swap(n.Name(), func(override) override { return before }) }
 }
 
-// overridden returns c with the changes that actions made to n.
-func (t *Target) overridden(c cluster.Command, n *cluster.Node) cluster.Command {
+// applyOverride returns c with the changes that actions made to n.
+func (t *Target) applyOverride(c cluster.Command, n *cluster.Node) cluster.Command {
 	o := t.overrides.swap(n.Name(), func(o override) override { return o })
 	if o.command != nil {
 		c.Argv = ActionArgv(o.command, n, n)
@@ -60,27 +61,29 @@ func (t *Target) overridden(c cluster.Command, n *cluster.Node) cluster.Command 
 	return c
 }
 
-// Bring mounts the host's files that the commands of an action need. A container has only those of its image.
+// Bring resolves the commands of an action on the host, and adds the files that they need to the nodes' mounts. It does
+// nothing for a container, which sees only its image.
 func (t *Target) Bring(commands ...[]string) error {
 	for _, argv := range commands {
-		if len(argv) == 0 || t.p.Container != nil {
+		if len(argv) == 0 || t.spec.Container != nil {
 			continue
 		}
-		found, _, err := t.bring(t.dir, argv, false)
+		found, _, err := t.resolveCommand(t.dir, argv, false)
 		if err != nil {
 			return err
 		}
-		t.steps[fmt.Sprintf("%q", argv)] = found
-		if t.p.Image == "" {
+		t.resolvedCommands[fmt.Sprintf("%q", argv)] = found
+		if t.spec.Image == "" {
 			show, _ := Dependencies(found...)
-			t.show = append(t.show, show...)
+			t.mounts = append(t.mounts, show...)
 		}
 	}
-	t.show = slices.Compact(slices.Sorted(slices.Values(t.show)))
+	t.mounts = slices.Compact(slices.Sorted(slices.Values(t.mounts)))
 	return nil
 }
 
-// ActionArgv returns an action's command for the node on. {node.name} and the like refer to subject.
+// ActionArgv expands an action's command to run on the node on. The placeholders {node.name}, {node.ip} and so on refer
+// to the node subject.
 func ActionArgv(argv []string, on, subject *cluster.Node) []string {
 	if t, ok := on.Target().(interface{ step([]string) []string }); ok {
 		argv = t.step(argv)

@@ -9,16 +9,16 @@ import (
 	"brownout/internal/sys/sched"
 )
 
-// own has a client program end with the load generator.
-func own(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }
+// killOnExit makes the kernel kill a client program when the load generator exits.
+func killOnExit(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }
 
-// niceness of client programs: that of the load generator's own clients.
-const niceness = -10
+// clientNiceness is the nice value of client programs. It is the same as for the load generator's built-in clients.
+const clientNiceness = -10
 
-// ordinary takes from a client program the real-time priority that the load generator may have:
-// one that computed for long would stop the nodes.
-func ordinary(pid int) {
-	if err := sched.Ordinary(pid, niceness); err != nil {
+// dropRealtimePriority removes the real-time priority that a client program may inherit from the load generator. With
+// that priority, a CPU-bound client would starve the nodes.
+func dropRealtimePriority(pid int) {
+	if err := sched.Ordinary(pid, clientNiceness); err != nil {
 		fmt.Fprintln(os.Stderr, "load: cannot reset the client's priority:", err)
 	}
 }

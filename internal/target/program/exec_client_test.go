@@ -14,7 +14,7 @@ import (
 	"brownout/internal/workload"
 )
 
-// dialShell makes a client that is a shell script.
+// dialShell returns a client whose program is a shell script.
 func dialShell(t *testing.T, script string) workload.Client {
 	t.Helper()
 	needs.Host(t, needs.Program("sh"))
@@ -33,13 +33,13 @@ func dialShell(t *testing.T, script string) workload.Client {
 	return c
 }
 
-func TestWhatAClientProgramSays(t *testing.T) {
+func TestClientProgramOutputDeterminesOutcome(t *testing.T) {
 	const hello = `read x; echo '{"outcome":"ok"}'; `
 	v7 := "v7"
 	for _, tt := range []struct {
 		name, script string
 		want         history.Reply
-		why          string // in the error
+		why          string // a part of the expected error message
 	}{
 		{"an answer", `while read x; do echo '{"outcome":"ok","result":"v7"}'; done`, history.Reply{Outcome: history.OK, Found: &v7, Node: "n1"}, ""},
 		{"unknown", `while read x; do echo '{"outcome":"unknown","error":"lost it"}'; done`, history.Reply{Outcome: history.Unknown, Node: "n1"}, "lost it"},
@@ -80,7 +80,7 @@ func TestWhatAClientProgramSays(t *testing.T) {
 	}
 }
 
-func TestDataPassesThrough(t *testing.T) {
+func TestClientProgramReceivesAndReturnsData(t *testing.T) {
 	c := dialShell(t, `while read x; do echo '{"outcome":"ok","data": '"$x"'}'; done`)
 	got := c.Do(t.Context(), history.Request{Kind: "add", Key: "k", Data: `{"element":7}`})
 	if want := `{"op":"add","key":"k","data":{"element":7},`; !strings.HasPrefix(string(got.Data), want) {
@@ -88,8 +88,8 @@ func TestDataPassesThrough(t *testing.T) {
 	}
 }
 
-// TestAnAnswerThatComesLateIsNotTakenForTheNext: the second request's answer is the second line.
-func TestAnAnswerThatComesLateIsNotTakenForTheNext(t *testing.T) {
+// After a request times out, the client must discard its late reply and not return it for the next request.
+func TestLateReplyIsNotReturnedForNextRequest(t *testing.T) {
 	release := filepath.Join(t.TempDir(), "release")
 	c := dialShell(t, `n=0; while read x; do n=$((n+1))
 		while [ $n = 2 ] && [ ! -e `+release+` ]; do sleep 0.01; done
@@ -97,8 +97,8 @@ func TestAnAnswerThatComesLateIsNotTakenForTheNext(t *testing.T) {
 	if err := c.(workload.Warmer).Warm(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	get := func(within time.Duration) history.Reply {
-		ctx, cancel := context.WithTimeout(t.Context(), within)
+	get := func(timeout time.Duration) history.Reply {
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
 		return c.Do(ctx, history.Request{Kind: history.Get, Key: "k"})
 	}
@@ -113,7 +113,7 @@ func TestAnAnswerThatComesLateIsNotTakenForTheNext(t *testing.T) {
 	}
 }
 
-func TestAProgramThatSaysNothingFailsTheStart(t *testing.T) {
+func TestWarmupFailsIfClientProgramExitsWithoutReply(t *testing.T) {
 	c := dialShell(t, `exec 1>&-; echo 'I need a terminal' >&2; exit 1`)
 	err := c.(workload.Warmer).Warm(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "I need a terminal; its first request") {
@@ -121,7 +121,7 @@ func TestAProgramThatSaysNothingFailsTheStart(t *testing.T) {
 	}
 }
 
-func TestTheClientProgramChoosesTheNode(t *testing.T) {
+func TestClientProgramCanChooseTheNode(t *testing.T) {
 	needs.Host(t, needs.Program("sh"))
 	argv, _ := json.Marshal([]string{"sh", "-c", `while read x; do case "$BROWNOUT_ADDRS $x" in
 		*'"put"'*) echo '{"outcome":"fail","leader":"n2","node":"n1"}';;

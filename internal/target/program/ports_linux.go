@@ -12,19 +12,19 @@ import (
 	"brownout/internal/sys/tcpdiag"
 )
 
-// ports explains why a node refuses connections. Nodes are polled hundreds of times a second, so it caches the
-// kernel's list of listening sockets.
-type ports struct {
+// A portDiagnoser explains why a node refuses connections. Nodes are polled hundreds of times per second, so it caches
+// the kernel's list of listening sockets.
+type portDiagnoser struct {
 	mu        sync.Mutex
-	listeners map[string]listeners // by node
-	accepted  map[nodePort]bool    // the port has accepted a connection, so the scenario has it right
+	listeners map[string]listenerSnapshot // the cached listening sockets, keyed by node name
+	accepted  map[nodePort]bool           // ports that have accepted a connection, and so are configured correctly
 }
 
 const listenersMaxAge = 500 * time.Millisecond
 
-type listeners struct {
-	addrs []netip.AddrPort
-	at    time.Time
+type listenerSnapshot struct {
+	addrs   []netip.AddrPort
+	takenAt time.Time
 }
 
 type nodePort struct {
@@ -32,8 +32,8 @@ type nodePort struct {
 	port int
 }
 
-// connected records that a node has accepted a connection.
-func (p *ports) connected(node string, port int) {
+// recordAccepted records that a node has accepted a connection on port.
+func (p *portDiagnoser) recordAccepted(node string, port int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.accepted == nil {
@@ -42,30 +42,31 @@ func (p *ports) connected(node string, port int) {
 	p.accepted[nodePort{node, port}] = true
 }
 
-// explain adds where the node listens instead to the error of a connection to a port.
-func (p *ports) explain(err error, n *cluster.Node, port int) error {
+// explain adds the addresses on which the node listens to the error of a failed connection. It returns err unchanged if
+// the port has ever accepted a connection.
+func (p *portDiagnoser) explain(err error, n *cluster.Node, port int) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.accepted[nodePort{n.Name(), port}] {
 		return err
 	}
 	l := p.listeners[n.Name()]
-	if time.Since(l.at) >= listenersMaxAge {
-		l = listeners{at: time.Now()}
+	if time.Since(l.takenAt) >= listenersMaxAge {
+		l = listenerSnapshot{takenAt: time.Now()}
 		if s, err := tcpdiag.Open(n.NetNS()); err == nil { // the explanation is optional
 			l.addrs, _ = s.Listening()
 			_ = s.Close()
 		}
 		if p.listeners == nil {
-			p.listeners = map[string]listeners{}
+			p.listeners = map[string]listenerSnapshot{}
 		}
 		p.listeners[n.Name()] = l
 	}
-	return elsewhere(err, l.addrs, port)
+	return withListenHint(err, l.addrs, port)
 }
 
-// elsewhere adds the addresses at which a program listens to err, and a hint in case it has finished starting.
-func elsewhere(err error, addrs []netip.AddrPort, port int) error {
+// withListenHint adds the addresses on which a program listens to err, with a hint on how to correct the scenario.
+func withListenHint(err error, addrs []netip.AddrPort, port int) error {
 	if len(addrs) == 0 {
 		return err
 	}

@@ -10,24 +10,24 @@ import (
 	"brownout/cluster"
 )
 
-// shell runs a script and stops at the first command that fails.
-var shell = []string{"/bin/sh", "-ec"}
+// shellArgv is the command prefix that runs a script and stops at the first command that fails.
+var shellArgv = []string{"/bin/sh", "-ec"}
 
-// shellWords begin a command that only a shell can run.
+// shellWords are the keywords and built-ins that need a shell if a command starts with them.
 var shellWords = strings.Fields("! . : { case cd eval exec exit export for if set ulimit umask unset until while")
 
-// Script returns the command for a text in shell syntax. A text that is only words and quotes is split instead, so
-// that it needs no shell in the node.
+// Script returns the arguments that run text, which is in shell syntax. A text that consists only of words and quotes
+// is split into arguments instead, so that the node needs no shell.
 func Script(text string) ([]string, error) {
 	text = strings.TrimSpace(text)
 	if needsShell(text) {
-		return append(slices.Clone(shell), text), nil
+		return append(slices.Clone(shellArgv), text), nil
 	}
 	return Split(text)
 }
 
 func needsShell(text string) bool {
-	text = placeholder().ReplaceAllStringFunc(text, func(m string) string {
+	text = placeholderPattern().ReplaceAllStringFunc(text, func(m string) string {
 		if m[0] == '$' {
 			return m
 		}
@@ -55,7 +55,7 @@ func needsShell(text string) bool {
 	return false
 }
 
-func isScript(argv []string) bool { return len(argv) == 3 && slices.Equal(argv[:2], shell) }
+func isScript(argv []string) bool { return len(argv) == 3 && slices.Equal(argv[:2], shellArgv) }
 
 // scriptPath matches a relative path in a script, with the character before it.
 var scriptPath = regexp.MustCompile(`(^|[\s<=(;&|@"'])\.\.?/[^\s;&|<>()'"]+`)

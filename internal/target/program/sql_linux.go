@@ -16,14 +16,15 @@ import (
 	"brownout/internal/target/sqldb"
 )
 
-// loginGrace is how long a node may refuse the login: the user or the database may still be on its way to a replica.
+// loginGrace is how long a node may refuse the login before that counts as an error. The user or the database may not
+// have been replicated to the node yet.
 const loginGrace = 2 * time.Second
 
 // An sqlProbe asks the nodes of an SQL database for their readiness and roles.
 type sqlProbe struct {
 	sqldb.Probe
-	answered sync.Map // whether the latest question for the role was, by node
-	refused  sync.Map // the time of the first refusal in a row, by node
+	lastQueryOK  sync.Map // by node name: whether the latest role query succeeded
+	refusedSince sync.Map // by node name: when the current streak of refused logins began
 }
 
 // newSQLProbe returns nil if the program has no SQL client.
@@ -41,11 +42,11 @@ func newSQLProbe(p plan.Program) *sqlProbe {
 }
 
 func (t *Target) sqlRole(ctx context.Context, n *cluster.Node) (sqldb.Role, error) {
-	role, err := t.sql.Role(ctx, inside.Dialer(n), n.Access(), n.Addr(t.p.Port))
+	role, err := t.sql.Role(ctx, inside.Dialer(n), n.Access(), n.Addr(t.spec.Port))
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		err = t.ports.explain(fmt.Errorf("client port %d: %w", t.p.Port, err), n, t.p.Port)
+		err = t.ports.explain(fmt.Errorf("client port %d: %w", t.spec.Port, err), n, t.spec.Port)
 	} else if err == nil {
-		t.ports.connected(n.Name(), t.p.Port)
+		t.ports.recordAccepted(n.Name(), t.spec.Port)
 	}
 	return role, err
 }
@@ -53,8 +54,8 @@ func (t *Target) sqlRole(ctx context.Context, n *cluster.Node) (sqldb.Role, erro
 // sqlReady replaces the TCP probe: PostgreSQL listens during its recovery, and MySQL blocks a host that connects
 // without logging in. A refused login counts as ready, since a setup step may create the user.
 func (t *Target) sqlReady(ctx context.Context, n *cluster.Node, fresh bool) error {
-	if answered, _ := t.sql.answered.Load(n.Name()); answered == true && !fresh {
-		return nil // sqlStatus follows
+	if answered, _ := t.sql.lastQueryOK.Load(n.Name()); answered == true && !fresh {
+		return nil // the caller runs sqlStatus next, which connects anyway
 	}
 	if _, err := t.sqlRole(ctx, n); !access.Refused(err) {
 		return err
@@ -62,16 +63,16 @@ func (t *Target) sqlReady(ctx context.Context, n *cluster.Node, fresh bool) erro
 	return nil
 }
 
-// sqlStatus asks a server whether it is writable. It sets a's question and error.
+// sqlStatus queries whether a server is writable. It sets a.Asked and a.Err.
 func (t *Target) sqlStatus(ctx context.Context, n *cluster.Node, a *Answer) (st cluster.Status, response []byte) {
 	role, err := t.sqlRole(ctx, n)
 	a.Asked = "SQL: is the node writable?"
 	a.Err = err
-	t.sql.answered.Store(n.Name(), err == nil)
+	t.sql.lastQueryOK.Store(n.Name(), err == nil)
 	if !access.Refused(err) {
-		t.sql.refused.Delete(n.Name())
-	} else if first, _ := t.sql.refused.LoadOrStore(n.Name(), time.Now()); time.Since(first.(time.Time)) < loginGrace {
-		a.Err = errors.New(err.Error()) // not a refusal yet, which would end the run
+		t.sql.refusedSince.Delete(n.Name())
+	} else if first, _ := t.sql.refusedSince.LoadOrStore(n.Name(), time.Now()); time.Since(first.(time.Time)) < loginGrace {
+		a.Err = errors.New(err.Error()) // during the grace period, hide the refusal, which would end the run
 	}
 	st = cluster.Status{Node: n.Name(), Ready: true, Role: cluster.RoleFollower, RoleOnly: true}
 	if role.Leads {

@@ -16,13 +16,14 @@ import (
 	"brownout/kvserver/slots"
 )
 
-// OptionSlots tells clients the [plan.Slots] of a Redis Cluster. Their slot map has two levels: package client knows
-// the primary of each shard, and the caller the single slots that a MOVED has placed elsewhere.
+// OptionSlots is the client option that holds the [plan.Slots] of a Redis Cluster. Clients route on two levels: package
+// client tracks the primary of each shard, and the caller tracks individual slots that a MOVED reply has redirected.
 const OptionSlots = "slots"
 
-// slotsOf returns nil for servers that are no cluster.
+// slotsOf returns the slot ranges in the client options, or nil if the servers are not a Redis Cluster.
 func slotsOf(to workload.Cluster) (s plan.Slots) {
-	_ = json.Unmarshal([]byte(to.Options[OptionSlots]), &s) // it is absent, or from Slots.String
+	// the option is either absent or valid JSON from Slots.String
+	_ = json.Unmarshal([]byte(to.Options[OptionSlots]), &s)
 	return s
 }
 
@@ -31,32 +32,32 @@ func (c *caller) ShardOf(key string, _ int) int { return c.layout.Shard(slots.Of
 
 // movedTo returns the node to which a key's slot has moved, or "".
 func (c *caller) movedTo(key string) string {
-	if len(c.moved) == 0 {
+	if len(c.movedSlots) == 0 {
 		return ""
 	}
-	return c.moved[slots.Of(key)]
+	return c.movedSlots[slots.Of(key)]
 }
 
 // callCluster sends an operation to the owner of its slot, and follows ASK.
 func (c *caller) callCluster(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
 	slot := slots.Of(req.Key)
-	if to := c.moved[slot]; to != "" {
+	if to := c.movedSlots[slot]; to != "" {
 		addr = to
 	}
 	a := c.send(ctx, addr, deadline, req)
 	a.From = addr
-	a.To = c.endpoint(a.To, addr)
+	a.To = c.redirectEndpoint(a.To, addr)
 	switch {
 	case a.Result == client.Answered:
 	case a.To == "":
-		delete(c.moved, slot)
+		delete(c.movedSlots, slot)
 	case a.Result == client.Moved:
-		c.moved[slot] = a.To
-	default: // ASK: only this key has migrated so far
+		c.movedSlots[slot] = a.To
+	default: // an ASK redirect: the slot is migrating, and it applies only to this key
 		to := a.To
 		a = c.exchange(ctx, to, deadline, req, true)
 		a.From = to
-		a.Broken = false // the slot's owner has answered
+		a.Broken = false // addr did respond, so it must not be marked as broken
 		if a.Result == client.Moved {
 			a.Result = client.Never
 		}
@@ -64,8 +65,9 @@ func (c *caller) callCluster(ctx context.Context, addr string, deadline time.Tim
 	return a
 }
 
-// endpoint returns the endpoint that a redirect from a node names, or "". It may have a host name, or no host.
-func (c *caller) endpoint(named, from string) string {
+// redirectEndpoint returns the endpoint that a redirect names, or "" if there is none. The redirect may use a host
+// name. If its host is empty, it refers to the node that sent it, which is from.
+func (c *caller) redirectEndpoint(named, from string) string {
 	host, _, err := net.SplitHostPort(named)
 	if err == nil && host == "" {
 		return from

@@ -19,22 +19,22 @@ import (
 	"brownout/internal/workload"
 )
 
-// The load that both generators offer: a closed loop of half writes and half reads.
+// Parameters of the load that both generators run: a closed loop of half writes and half reads.
 const (
-	benchClients = 64
-	benchKeys    = 1000
-	benchValue   = 256
+	benchClients   = 64
+	benchKeys      = 1000
+	benchValueSize = 256
 )
 
-// BenchmarkLoadGenerator compares the CPU time of the load generator's process for each operation, history.jsonl
-// included, with that of redis-benchmark. They take turns on one server.
+// BenchmarkLoadGenerator compares the load generator's CPU time per operation, including the writing of history.jsonl,
+// with that of redis-benchmark. The two run alternately against one server.
 func BenchmarkLoadGenerator(b *testing.B) {
-	needs.Host(b, installed(flavours[Kind.Name]), needs.Program("redis-benchmark"))
+	needs.Host(b, needFlavour(flavours[Kind.Name]), needs.Program("redis-benchmark"))
 	port := serveOnLoopback(b)
 	var ours, theirs, ratios []float64
 	for b.Loop() {
 		for range 5 {
-			own, other := perOperation(b, port, generate), perOperation(b, port, redisBenchmark)
+			own, other := cpuPerOperation(b, port, runLoadGenerator), cpuPerOperation(b, port, runRedisBenchmark)
 			ours, theirs, ratios = append(ours, own), append(theirs, other), append(ratios, own/other)
 		}
 	}
@@ -43,18 +43,18 @@ func BenchmarkLoadGenerator(b *testing.B) {
 	b.ReportMetric(stats.Median(ratios), "cpu-ratio")
 }
 
-// perOperation returns the CPU time in ns that the child process of offer used for each operation.
-func perOperation(b *testing.B, port string, offer func(b *testing.B, port string) (ops int64, err error)) float64 {
+// cpuPerOperation calls runLoad, and returns the CPU time per operation of its child process, in nanoseconds.
+func cpuPerOperation(b *testing.B, port string, runLoad func(b *testing.B, port string) (ops int64, err error)) float64 {
 	var before, after syscall.Rusage
 	err1 := syscall.Getrusage(syscall.RUSAGE_CHILDREN, &before)
-	ops, err2 := offer(b, port)
+	ops, err2 := runLoad(b, port)
 	if err := errors.Join(err1, err2, syscall.Getrusage(syscall.RUSAGE_CHILDREN, &after)); err != nil || ops == 0 {
 		b.Fatalf("%d operations: %v", ops, err)
 	}
 	return float64(after.Utime.Nano()+after.Stime.Nano()-before.Utime.Nano()-before.Stime.Nano()) / float64(ops)
 }
 
-func generate(b *testing.B, port string) (int64, error) {
+func runLoadGenerator(b *testing.B, port string) (int64, error) {
 	ctx, dir := b.Context(), b.TempDir()
 	g, err := workload.Start(ctx, "/proc/self/exe", nil, filepath.Join(dir, run.LoadLogFile), "bench")
 	if err != nil {
@@ -62,7 +62,7 @@ func generate(b *testing.B, port string) (int64, error) {
 	}
 	spec := workload.Spec{
 		Load: plan.Load{
-			Keys: benchKeys, Dist: "uniform", ValueSize: benchValue, Compression: 1, Timeout: time.Second,
+			Keys: benchKeys, Dist: "uniform", ValueSize: benchValueSize, Compression: 1, Timeout: time.Second,
 			Mix: []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.5}}, Closed: true, Clients: benchClients,
 		},
 		Target: Protocol, Endpoints: []workload.Endpoint{{Node: "n1", Addr: "127.0.0.1:" + port}}, End: time.Second,
@@ -76,10 +76,10 @@ func generate(b *testing.B, port string) (int64, error) {
 	return rep.OK, errors.Join(err, g.Finish(ctx))
 }
 
-func redisBenchmark(b *testing.B, port string) (int64, error) {
+func runRedisBenchmark(b *testing.B, port string) (int64, error) {
 	const each = 50_000
 	return 2 * each, exec.CommandContext(b.Context(), "redis-benchmark", "-h", "127.0.0.1", "-p", port, "-q",
-		"-t", "set,get", "-n", strconv.Itoa(each), "-c", strconv.Itoa(benchClients), "-d", strconv.Itoa(benchValue),
+		"-t", "set,get", "-n", strconv.Itoa(each), "-c", strconv.Itoa(benchClients), "-d", strconv.Itoa(benchValueSize),
 		"-r", strconv.Itoa(benchKeys)).Run()
 }
 
@@ -97,7 +97,7 @@ func serveOnLoopback(b *testing.B) (port string) {
 	if err := server.Start(); err != nil {
 		b.Fatal(err)
 	}
-	b.Cleanup(func() { _ = server.Wait() }) // the context has killed it
+	b.Cleanup(func() { _ = server.Wait() }) // the end of the context has already killed the server
 	ctx, cancel := context.WithTimeout(b.Context(), 10*time.Second)
 	defer cancel()
 	for ; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {

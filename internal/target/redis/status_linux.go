@@ -14,42 +14,41 @@ import (
 // Status implements [cluster.Target].
 func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
 	if t.Shards() > 1 {
-		st, _, err := t.asked.ClusterStatus(ctx, n, serverPort)
+		st, _, err := t.probe.ClusterStatus(ctx, n, serverPort)
 		return st, err
 	}
-	server, err := t.asked.ask(ctx, n, serverPort, []string{"PING"}, []string{"ROLE"})
+	server, err := t.probe.query(ctx, n, serverPort, []string{"PING"}, []string{"ROLE"})
 	if err != nil {
 		return cluster.Status{}, err
 	}
-	sentinel, err := t.asked.ask(ctx, n, sentinelPort, []string{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", groupName}, []string{"SENTINEL", "MASTER", groupName})
+	sentinel, err := t.probe.query(ctx, n, sentinelPort, []string{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", groupName}, []string{"SENTINEL", "MASTER", groupName})
 	if err != nil {
 		return cluster.Status{}, fmt.Errorf("query Sentinel: %w", err)
 	}
-	st, err := status(n, server[0], server[1], sentinel[0], sentinel[1])
+	st, err := statusFromReplies(n, server[0], server[1], sentinel[0], sentinel[1])
 	if err == nil && st.Ready {
-		st.Ready, err = t.setDownAfterOnce(ctx, n, pairs(sentinel[1]))
+		st.Ready, err = t.setDownAfterOnce(ctx, n, fieldMap(sentinel[1]))
 	}
 	return st, err
 }
 
-// setDownAfterOnce gives a sentinel the limit after which it takes a server for down, as soon as the
-// primary has answered it once, and reports whether it has that limit. A sentinel sends its first
-// question after a second and counts from its own start: with a short limit from the beginning,
-// it would have replaced a healthy primary.
-func (t *Server) setDownAfterOnce(ctx context.Context, n *cluster.Node, said map[string]string) (bool, error) {
-	limit := strconv.FormatInt(kind.Duration(t.Nodes.Started(n.Name(), t.Config), setDownAfter).Milliseconds(), 10)
-	if said["down-after-milliseconds"] == limit {
+// setDownAfterOnce sets a Sentinel's down-after-milliseconds as soon as the primary has answered the Sentinel once, and
+// reports whether the value is set. A Sentinel sends its first ping after a second, but counts from its own start. With
+// a short timeout from the beginning, it would replace a healthy primary.
+func (t *Server) setDownAfterOnce(ctx context.Context, n *cluster.Node, details map[string]string) (bool, error) {
+	limit := strconv.FormatInt(kind.Duration(t.Nodes.Started(n.Name(), t.Config), settingDownAfter).Milliseconds(), 10)
+	if details["down-after-milliseconds"] == limit {
 		return true, nil
 	}
-	// A single server has no failover, so its start need not wait a second for the sentinel's next connection.
-	unset := said["down-after-milliseconds"] == "30000" // Sentinel's default
-	if unset && len(n.Replicas()) == 1 && limit == strconv.FormatInt(t.duration(setDownAfter).Milliseconds(), 10) {
+	// A single server has no failover, so its start need not wait a second for the Sentinel to reconnect.
+	unset := details["down-after-milliseconds"] == "30000" // Sentinel's default
+	if unset && len(n.Replicas()) == 1 && limit == strconv.FormatInt(t.durationSetting(settingDownAfter).Milliseconds(), 10) {
 		return true, nil
 	}
-	if said["last-ping-sent"] != "0" { // not answered yet
+	if details["last-ping-sent"] != "0" { // the primary has not answered the Sentinel's ping yet
 		return false, nil
 	}
-	r, err := t.asked.ask(ctx, n, sentinelPort, []string{"SENTINEL", "SET", groupName, "down-after-milliseconds", limit})
+	r, err := t.probe.query(ctx, n, sentinelPort, []string{"SENTINEL", "SET", groupName, "down-after-milliseconds", limit})
 	if err == nil && r[0].Kind == '-' {
 		err = errors.New(r[0].Text)
 	}
@@ -59,15 +58,14 @@ func (t *Server) setDownAfterOnce(ctx context.Context, n *cluster.Node, said map
 	return true, nil
 }
 
-// status puts together what a node's server and its sentinel say. The sentinel knows who leads
-// and since which epoch; a server that was the primary, and has not heard that it is no longer,
-// knows neither. Its details name a new primary only when the failover is over, and its epoch
-// before that.
-func status(n *cluster.Node, ping, role, leader, details resp.Reply) (cluster.Status, error) {
-	if ping.Kind == '-' { // it loads its data
+// statusFromReplies combines the replies of a node's server and its Sentinel. The leader and the epoch come from the
+// Sentinel, because a replaced primary may know neither. details (SENTINEL MASTER) supplies only the epoch: it shows
+// the new epoch during a failover, but the new primary only after the failover has ended.
+func statusFromReplies(n *cluster.Node, ping, role, leader, details resp.Reply) (cluster.Status, error) {
+	if ping.Kind == '-' { // the server is still loading its data
 		return cluster.Status{}, errors.New(ping.Text)
 	}
-	epoch, err := strconv.ParseUint(pairs(details)["config-epoch"], 10, 64)
+	epoch, err := strconv.ParseUint(fieldMap(details)["config-epoch"], 10, 64)
 	if err != nil || len(leader.List) != 2 {
 		return cluster.Status{}, fmt.Errorf("unexpected Sentinel replies %.100s, %.100s", leader, details)
 	}
@@ -75,7 +73,7 @@ func status(n *cluster.Node, ping, role, leader, details resp.Reply) (cluster.St
 	switch l := role.List; {
 	case len(l) >= 2 && l[0].Text == "master":
 		st.Applied = uint64(max(0, l[1].N))
-		st.Role = cluster.RoleCandidate // by its own word alone
+		st.Role = cluster.RoleCandidate // the server claims to be the primary, but the Sentinel must confirm it
 		if st.Leader == n.Name() {
 			st.Role = cluster.RoleLeader
 			st.Ready = true
@@ -90,8 +88,8 @@ func status(n *cluster.Node, ping, role, leader, details resp.Reply) (cluster.St
 	return st, nil
 }
 
-// pairs are the fields of a list of names and values.
-func pairs(r resp.Reply) map[string]string {
+// fieldMap converts a reply that lists alternating names and values to a map.
+func fieldMap(r resp.Reply) map[string]string {
 	m := map[string]string{}
 	for i := 0; i+1 < len(r.List); i += 2 {
 		m[r.List[i].Text] = r.List[i+1].Text

@@ -11,22 +11,23 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// Documented returns the isolation that a database documents for the SQL level that a load asks for.
+// Documented returns the isolation guarantee that a database documents for the SQL isolation level that the load
+// requests.
 func Documented(protocol string, l plan.Load, replicas plan.Layout) (history.Isolation, run.Claim) {
-	asked := l.Settings[catalog.Isolation]
-	// Neither a standby nor a second writable node shares the locks and the snapshots of the first.
-	spread := len(replicas) > 1 && (l.Endpoints != "leader" || replicas[0].Leaders != selector.OneLeader)
+	requested := l.Settings[catalog.Isolation]
+	// A standby or a second writable node does not share the first node's locks and snapshots.
+	multiNode := len(replicas) > 1 && (l.Endpoints != "leader" || replicas[0].Leaders != selector.OneLeader)
 	level := history.ReadCommitted
 	switch {
-	case protocol == MySQL && asked == catalog.ReadUncommitted:
+	case protocol == MySQL && requested == catalog.ReadUncommitted:
 		level = history.ReadUncommitted
-	case asked == catalog.Serializable && (protocol == Postgres || !spread):
+	case requested == catalog.Serializable && (protocol == Postgres || !multiNode):
 		level = history.Serializable
-	case asked == catalog.RepeatableRead && protocol == Postgres && !spread:
+	case requested == catalog.RepeatableRead && protocol == Postgres && !multiNode:
 		level = history.SnapshotIsolation
 	}
 	name := map[string]string{Postgres: "PostgreSQL", MySQL: "InnoDB"}[protocol]
-	text := fmt.Sprintf("%s documents the guarantee %q for its SQL level %s", name, level, asked)
+	text := fmt.Sprintf("%s documents the guarantee %q for its SQL level %s", name, level, requested)
 	if len(replicas) > 1 {
 		return level, kind.Undeclared(text + "; whether that survives a failover depends on the replication")
 	}

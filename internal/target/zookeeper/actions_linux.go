@@ -16,63 +16,64 @@ import (
 )
 
 const (
-	typeReconfig   = 16
-	typeClose      = -11
-	configNode     = "/zookeeper/config"
-	reconfigWithin = 3 * time.Second
+	typeReconfig    = 16
+	typeClose       = -11
+	configNode      = "/zookeeper/config"
+	reconfigTimeout = 3 * time.Second
 )
 
-// Errors of a reconfiguration.
+// Error codes of a reconfiguration.
 const (
-	codeBadArguments code = -8
-	codeNoQuorum     code = -13
-	codeDisabled     code = -123
+	codeBadArguments replyCode = -8
+	codeNoQuorum     replyCode = -13
+	codeDisabled     replyCode = -123
 )
 
-// keepConfig precedes [start] in a cluster whose members change. ZooKeeper rewrites its configuration file to name the
-// file with the members, so it gets a copy on the data disk that keeps this name across restarts.
-const keepConfig = `members=$(grep -s ^dynamicConfigFile /data/zoo.cfg); ` +
+// persistConfigScript runs before [startScript] in a cluster whose membership changes. ZooKeeper rewrites its
+// configuration file to point to the dynamic file that lists the members. The script therefore copies the configuration
+// to the data disk, and preserves that pointer across restarts.
+const persistConfigScript = `members=$(grep -s ^dynamicConfigFile /data/zoo.cfg); ` +
 	`{ if [ -n "$members" ]; then grep -v '^server\.' /` + configFile + `; echo "$members"; else cat /` + configFile +
 	`; fi; } >/data/zoo.new && sync /data/zoo.new && mv /data/zoo.new /data/zoo.cfg; `
 
 // AllowMemberChanges enables dynamic reconfiguration.
 func (t *Target) AllowMemberChanges() { t.reconfigurable = true }
 
-// serverLine describes a node in zoo.cfg and in a reconfiguration.
+// serverLine returns a node's "server.N=" entry, for zoo.cfg or for a reconfiguration.
 func serverLine(n *cluster.Node) string {
 	return fmt.Sprintf("server.%d=%s:%d:%d", n.Index()+1, n.Host(), quorumPort, electionPort)
 }
 
-// operate sends one request to n in a session of its own, and returns the buffer that the answer begins with.
-func operate(ctx context.Context, n *cluster.Node, kind int32, body func(*frame)) (string, code, error) {
-	ctx, cancel := context.WithTimeout(ctx, reconfigWithin)
+// adminRequest sends one request to n in a new session. It returns the first buffer of the reply, and the reply's code.
+func adminRequest(ctx context.Context, n *cluster.Node, kind int32, body func(*frame)) (string, replyCode, error) {
+	ctx, cancel := context.WithTimeout(ctx, reconfigTimeout)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
-	c := withSession(workload.Cluster{Access: n.Access(), Connect: inside.Dialer(n)}, 0)
+	c := newSessionCaller(workload.Cluster{Access: n.Access(), Connect: inside.Dialer(n)}, 0)
 	defer c.Close()
-	f := c.begin(kind)
+	f := c.beginRequest(kind)
 	body(&f)
-	c.out = f.end()
-	f = c.begin(typeClose)
+	c.sendBuf = f.finish()
+	f = c.beginRequest(typeClose)
 	var m message
-	var answer code
-	_, err := c.conns.Ask(ctx, n.Addr(clientPort), deadline, f.end(), func(in *bufio.Reader) (err error) {
-		m, answer, err = c.answer(in, c.xid-1)
+	var answer replyCode
+	_, err := c.conns.Ask(ctx, n.Addr(clientPort), deadline, f.finish(), func(in *bufio.Reader) (err error) {
+		m, answer, err = c.readReply(in, c.xid-1)
 		return err
 	})
-	if data := m.data(); err == nil && data != nil {
+	if data := m.readBuffer(); err == nil && data != nil {
 		return *data, answer, nil
 	}
 	return "", answer, err
 }
 
-// reconfigure adds or removes servers; either may be nil.
+// reconfigure adds the joining servers and removes the leaving ones. Either argument may be nil.
 func reconfigure(ctx context.Context, via *cluster.Node, joining, leaving *string) error {
-	_, answer, err := operate(ctx, via, typeReconfig, func(f *frame) {
-		f.data(joining)
-		f.data(leaving)
-		f.data(nil)
-		f.long(-1) // whatever the current version is
+	_, answer, err := adminRequest(ctx, via, typeReconfig, func(f *frame) {
+		f.writeBuffer(joining)
+		f.writeBuffer(leaving)
+		f.writeBuffer(nil)
+		f.writeLong(-1) // accept any current configuration version
 	})
 	switch {
 	case err != nil:
@@ -87,7 +88,7 @@ func reconfigure(ctx context.Context, via *cluster.Node, joining, leaving *strin
 	return asError(answer)
 }
 
-// AddMember implements [cluster.Reconfigurable]. The node first follows without a vote.
+// AddMember implements [cluster.Reconfigurable]. The node first joins as a non-voting follower.
 func (t *Target) AddMember(ctx context.Context, via, n *cluster.Node, start func(context.Context) error) error {
 	if err := start(ctx); err != nil {
 		return err
@@ -98,16 +99,16 @@ func (t *Target) AddMember(ctx context.Context, via, n *cluster.Node, start func
 	return reconfigure(ctx, via, new(fmt.Sprintf("%s;%d", serverLine(n), clientPort)), nil)
 }
 
-// RemoveMember implements [cluster.Reconfigurable]. The node goes on as a follower without a vote.
+// RemoveMember implements [cluster.Reconfigurable]. The node keeps running as a non-voting follower.
 func (t *Target) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 	return reconfigure(ctx, via, nil, new(strconv.Itoa(n.Index()+1)))
 }
 
 // MemberNames implements [cluster.Reconfigurable].
 func (t *Target) MemberNames(ctx context.Context, n *cluster.Node) (names []string, err error) {
-	config, answer, err := operate(ctx, n, typeGetData, func(f *frame) {
-		f.string(configNode)
-		f.bool(false) // no watch
+	config, answer, err := adminRequest(ctx, n, typeGetData, func(f *frame) {
+		f.writeString(configNode)
+		f.writeBool(false) // do not set a watch
 	})
 	for _, p := range n.Replicas() {
 		if strings.Contains(config, serverLine(p)+":participant") {
@@ -117,35 +118,36 @@ func (t *Target) MemberNames(ctx context.Context, n *cluster.Node) (names []stri
 	return names, errors.Join(err, asError(answer))
 }
 
-// Prepare implements [cluster.Upgradable]: another home is another version.
+// Prepare implements [cluster.Upgradable]. The "home" setting selects another installation, and so another version.
 func (t *Target) Prepare(settings map[string]string) (err error) {
 	if home, ok := settings["home"]; ok {
-		t.homes[home], err = find(home)
+		t.homes[home], err = findInstallation(home)
 	}
 	return err
 }
 
 // Reset implements [cluster.Resettable].
 func (t *Target) Reset(n *cluster.Node, settings map[string]string) (map[string]string, error) {
-	t.own.Set(n.Name(), settings)
+	t.nodeSettings.Set(n.Name(), settings)
 	return settings, nil
 }
 
-// InForce implements [cluster.Resettable]. ZooKeeper reports its ticks, and the kernel the options of its JVM.
+// InForce implements [cluster.Resettable]. It returns the node's active settings. ZooKeeper reports tickTime and
+// syncLimit, and the JVM options are checked against the command line of the process.
 func (t *Target) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
-	config := t.own.Started(n.Name(), t.config)
-	text, err := ask(ctx, n, "conf")
+	config := t.nodeSettings.Started(n.Name(), t.config)
+	text, err := queryNode(ctx, n, "conf")
 	if err != nil {
 		return nil, err
 	}
 	for line := range strings.Lines(text) {
 		switch name, v, _ := strings.Cut(strings.TrimSpace(line), "="); name {
 		case "tickTime":
-			ms, _ := strconv.Atoi(v) // 0 differs from every setting
+			ms, _ := strconv.Atoi(v) // a parse error yields 0, which matches no valid setting
 			config["tick_time"] = quantity.Duration(time.Duration(ms) * time.Millisecond)
 		case "syncLimit":
 			config["sync_limit"] = v
 		}
 	}
-	return Kind.WithDefaults(config), n.RunsWith(t.options(config, n.Lives())...)
+	return Kind.WithDefaults(config), n.RunsWith(t.jvmOptions(config, n.Lives())...)
 }

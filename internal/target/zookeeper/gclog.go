@@ -9,68 +9,69 @@ import (
 	"brownout/internal/stats"
 )
 
-// A gcLog adds up what a Java virtual machine writes of its collector with
-// -Xlog:gc*,safepoint, while it is being written.
+// A gcLog accumulates statistics from the log that a JVM writes with -Xlog:gc*,safepoint. The log can be fed to it
+// incrementally.
 type gcLog struct {
-	rest []byte // a line that is not complete yet
+	partialLine []byte // the last line, while it is incomplete
 
-	collector, others stops            // of the whole program, for the collector and for anything else
-	kinds             map[string]*stop // pauses by what the collector did, see pauseKind
-	stalls            stop             // threads that had to wait for memory, one by one
-	collections       int64
-	before, after     int64 // bytes in use at the last one
-	allocated         int64 // between collections, in all
+	gcPauses, otherPauses pauseStats             // stop-the-world pauses for GC, and for any other reason
+	pausesByKind          map[string]*pauseTotal // GC pauses by kind; see pauseKind
+	allocationStalls      pauseTotal             // waits of individual threads for free memory
+	collections           int64
+	heapBefore, heapAfter int64 // heap bytes in use before and after the latest collection
+	allocated             int64 // the total bytes allocated between collections
 }
 
-// A stop is how often something stood still, and for how long in all.
-type stop struct{ count, ns int64 }
+// A pauseTotal holds the number of pauses and their total duration in nanoseconds.
+type pauseTotal struct{ count, ns int64 }
 
-func (s *stop) add(ns int64) {
+func (s *pauseTotal) add(ns int64) {
 	s.count++
 	s.ns += ns
 }
 
-// stops are those of which the longest matter, too.
-type stops struct {
-	stop
+// A pauseStats is a pauseTotal with a histogram of the pauses' lengths.
+type pauseStats struct {
+	pauseTotal
 	lengths stats.Hist
 }
 
-// longestLine is more than any line of such a log.
-const longestLine = 64 << 10
+// maxLogLineBytes limits how much of an incomplete line is buffered. Real lines are far shorter.
+const maxLogLineBytes = 64 << 10
 
-// Write takes what was added to the log.
+// Write parses the next part of the log. b need not end at a line boundary.
 func (l *gcLog) Write(b []byte) (int, error) {
 	n := len(b)
 	for {
 		line, more, whole := bytes.Cut(b, []byte("\n"))
 		if !whole {
-			if len(l.rest)+len(b) <= longestLine { // else it is no log
-				l.rest = append(l.rest, b...)
+			if len(l.partialLine)+len(b) <= maxLogLineBytes { // a longer line cannot be from a GC log, so drop the excess
+				l.partialLine = append(l.partialLine, b...)
 			}
 			return n, nil
 		}
-		if len(l.rest) > 0 {
-			line = append(l.rest, line...)
+		if len(l.partialLine) > 0 {
+			line = append(l.partialLine, line...)
 		}
-		l.line(string(line))
-		l.rest = l.rest[:0]
+		l.parseLine(string(line))
+		l.partialLine = l.partialLine[:0]
 		b = more
 	}
 }
 
-// Forms of lines, without what stands in brackets before them.
+// Patterns of log lines, without their leading decorations in brackets.
 var (
 	safepointLine = regexp.MustCompile(`^Safepoint "(\w+)", .*Total: +(\d+) ns`)
 	pauseLine     = regexp.MustCompile(`^GC\(\d+\) Pause (.*?)(?: \d+[KMG]->\d+[KMG]\(\d+[KMG]\))? (\d+\.\d+)ms$`)
 	heapLine      = regexp.MustCompile(`^GC\(\d+\) (Pause Young|Pause Full|Garbage Collection|Major Collection|Minor Collection) .*?(\d+)([KMG])(?:\(\d+%\))?->(\d+)([KMG])\(`)
 	stallLine     = regexp.MustCompile(`^(?:GC\(\d+\) )?Allocation Stall \(.*\) (\d+\.\d+)ms$`)
-	collectorStop = regexp.MustCompile(`^(G1|[XZ][A-Z]|Shenandoah)|Collect|GC`) // operations of the machine
+	// gcOperationPattern matches the names of the JVM's safepoint operations that belong to the garbage collector.
+	gcOperationPattern = regexp.MustCompile(`^(G1|[XZ][A-Z]|Shenandoah)|Collect|GC`)
 )
 
-// line takes one line.
-func (l *gcLog) line(line string) {
-	head, text, ok := cutHead(line)
+// parseLine adds one line of the log to the statistics.
+func (l *gcLog) parseLine(line string) {
+	head, text, ok := cutDecorations(line)
 	if !ok {
 		return
 	}
@@ -79,9 +80,9 @@ func (l *gcLog) line(line string) {
 		if err != nil {
 			return
 		}
-		to := &l.others
-		if collectorStop.MatchString(m[1]) {
-			to = &l.collector
+		to := &l.otherPauses
+		if gcOperationPattern.MatchString(m[1]) {
+			to = &l.gcPauses
 		}
 		to.add(ns)
 		to.lengths.Record(ns)
@@ -91,31 +92,31 @@ func (l *gcLog) line(line string) {
 		return
 	}
 	if m := stallLine.FindStringSubmatch(text); m != nil {
-		l.stalls.add(milliseconds(m[1]))
+		l.allocationStalls.add(millisToNanos(m[1]))
 		return
 	}
 	if m := pauseLine.FindStringSubmatch(text); m != nil {
 		kind := pauseKind(m[1])
-		if l.kinds == nil {
-			l.kinds = map[string]*stop{}
+		if l.pausesByKind == nil {
+			l.pausesByKind = map[string]*pauseTotal{}
 		}
-		if l.kinds[kind] == nil {
-			l.kinds[kind] = &stop{}
+		if l.pausesByKind[kind] == nil {
+			l.pausesByKind[kind] = &pauseTotal{}
 		}
-		l.kinds[kind].add(milliseconds(m[2]))
+		l.pausesByKind[kind].add(millisToNanos(m[2]))
 	}
 	if m := heapLine.FindStringSubmatch(text); m != nil {
-		before := memory(m[2], m[3])
-		after := memory(m[4], m[5])
-		l.allocated += max(0, before-l.after)
-		l.before = before
-		l.after = after
+		before := parseHeapSize(m[2], m[3])
+		after := parseHeapSize(m[4], m[5])
+		l.allocated += max(0, before-l.heapAfter)
+		l.heapBefore = before
+		l.heapAfter = after
 		l.collections++
 	}
 }
 
-// cutHead parts a line from its decorations: [1.234s][gc,phases ] text.
-func cutHead(line string) (head, text string, ok bool) {
+// cutDecorations splits a line such as "[1.234s][gc,phases ] text" into its bracketed prefix and its text.
+func cutDecorations(line string) (head, text string, ok bool) {
 	rest := line
 	for strings.HasPrefix(rest, "[") {
 		_, after, closed := strings.Cut(rest, "]")
@@ -127,14 +128,14 @@ func cutHead(line string) (head, text string, ok bool) {
 	return line[:len(line)-len(rest)], strings.TrimSpace(rest), len(rest) < len(line)
 }
 
-// Kinds of pauses, as parts of names of metrics.
+// Kinds of GC pauses, as they appear in metric names.
 const (
 	pauseYoung = "gc_young"
 	pauseFull  = "gc_full"
 	pauseMark  = "gc_mark"
 )
 
-// pauseKind says what the collector did in a pause, by the log's words for it.
+// pauseKind returns the kind of a GC pause, given the log's description of it.
 func pauseKind(words string) string {
 	switch {
 	case strings.HasPrefix(words, "Young"):
@@ -142,10 +143,12 @@ func pauseKind(words string) string {
 	case strings.HasPrefix(words, "Full"):
 		return pauseFull
 	}
-	return pauseMark // Remark, Cleanup, Mark Start, Mark End, Relocate Start
+	return pauseMark // all other pauses: Remark, Cleanup, Mark Start, Mark End and Relocate Start
 }
 
-func milliseconds(text string) int64 {
+// millisToNanos parses a decimal number of milliseconds and returns nanoseconds. It returns 0 for an invalid or
+// implausibly large number.
+func millisToNanos(text string) int64 {
 	ms, err := strconv.ParseFloat(text, 64)
 	if err != nil || ms > 1e9 {
 		return 0
@@ -153,8 +156,8 @@ func milliseconds(text string) int64 {
 	return int64(ms * 1e6)
 }
 
-// memory is 44M in bytes.
-func memory(number, unit string) int64 {
+// parseHeapSize converts a size such as 44M, given as number and unit, to bytes.
+func parseHeapSize(number, unit string) int64 {
 	n, err := strconv.ParseInt(number, 10, 64)
 	if err != nil || n > 1<<30 {
 		return 0

@@ -12,53 +12,54 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// A program is a ZooKeeper of this host with the Java that runs it.
-type program struct {
-	java    string // path
-	classes string // class path
-	jar     string // of ZooKeeper itself
-	version string
+// An installation is a ZooKeeper on this host, together with the Java that runs it.
+type installation struct {
+	java      string // the path of the java binary
+	classPath string // the Java class path
+	jar       string // the path of ZooKeeper's own jar
+	version   string
 }
 
-// leastJava is the oldest Java that has all that jvm/Garbage.java uses.
-const leastJava = 17
+// minJavaVersion is the oldest Java that has every feature that jvm/Garbage.java uses.
+const minJavaVersion = 17
 
-// packageJars is where Debian's packages have what is written in Java.
-const packageJars = "/usr/share/java"
+// debianJarDir is where Debian's packages install their jars.
+const debianJarDir = "/usr/share/java"
 
-func missing(what, remedy string) error { return kind.Missing("%s: %s", what, remedy) }
+func missingError(what, remedy string) error { return kind.Missing("%s: %s", what, remedy) }
 
-// find looks for a ZooKeeper in a directory, or for the host's package if that is "".
-func find(home string) (program, error) {
-	var p program
+// findInstallation finds ZooKeeper in the directory home, or the host's package if home is "".
+func findInstallation(home string) (installation, error) {
+	var p installation
 	var err error
 	if p.java, err = findJava(); err != nil {
 		return p, err
 	}
-	dir := packageJars
-	classes := packageJars + "/zookeeper.jar:" + packageJars + "/slf4j-simple.jar:" +
-		packageJars + "/netty-codec.jar:" + packageJars + "/netty-transport-native-unix-common.jar" // for TLS
+	dir := debianJarDir
+	classes := debianJarDir + "/zookeeper.jar:" + debianJarDir + "/slf4j-simple.jar:" +
+		// Netty is needed for TLS
+		debianJarDir + "/netty-codec.jar:" + debianJarDir + "/netty-transport-native-unix-common.jar"
 	if home != "" {
-		if !shown(home) {
-			return p, missing("nodes cannot access "+home, "move it under /opt")
+		if !visibleToNodes(home) {
+			return p, missingError("nodes cannot access "+home, "move it under /opt")
 		}
 		dir = filepath.Join(home, "lib")
 		classes = filepath.Join(home, "lib", "*")
 	}
-	jars, _ := filepath.Glob(filepath.Join(dir, "zookeeper-[0-9]*.jar")) // the pattern is good
+	jars, _ := filepath.Glob(filepath.Join(dir, "zookeeper-[0-9]*.jar")) // Glob fails only for a malformed pattern
 	switch {
 	case len(jars) != 1 && home != "":
-		return p, missing(fmt.Sprintf("%s has %d files zookeeper-VERSION.jar, not one", dir, len(jars)),
+		return p, missingError(fmt.Sprintf("%s has %d files zookeeper-VERSION.jar, not one", dir, len(jars)),
 			"set home to an unpacked apache-zookeeper-VERSION-bin archive")
 	case len(jars) == 0:
-		return p, missing("ZooKeeper is not installed",
+		return p, missingError("ZooKeeper is not installed",
 			"apt-get install zookeeper, or unpack Apache's archive under /opt and set target.config.home")
 	}
 	p.jar = jars[len(jars)-1]
-	p.classes = classes
+	p.classPath = classes
 	p.version = versionOf(p.jar)
-	if major, minor := numbers(p.version); major < 3 || major == 3 && minor < 8 {
-		return p, missing("ZooKeeper "+p.version+" is too old", "3.8 or later is required")
+	if major, minor := majorMinor(p.version); major < 3 || major == 3 && minor < 8 {
+		return p, missingError("ZooKeeper "+p.version+" is too old", "3.8 or later is required")
 	}
 	return p, nil
 }
@@ -68,33 +69,33 @@ func findJava() (string, error) {
 	const install = "apt-get install default-jre-headless"
 	path, err := exec.LookPath("java")
 	if err != nil {
-		return "", missing("ZooKeeper needs Java, which is not installed", install)
+		return "", missingError("ZooKeeper needs Java, which is not installed", install)
 	}
 	if path, err = filepath.EvalSymlinks(path); err != nil {
 		return "", fmt.Errorf("find Java: %w", err)
 	}
-	if !shown(path) {
-		return "", missing("nodes cannot access "+path, "put a java under /usr or /opt first in the PATH")
+	if !visibleToNodes(path) {
+		return "", missingError("nodes cannot access "+path, "put a java under /usr or /opt first in the PATH")
 	}
 	release, err := os.ReadFile(filepath.Join(filepath.Dir(path), "../release"))
 	if err != nil {
-		return "", missing(path+" has no release file with its version", install)
+		return "", missingError(path+" has no release file with its version", install)
 	}
 	version := javaVersion(string(release))
-	if major, _ := numbers(version); major < leastJava {
-		return "", missing(fmt.Sprintf("Java %s is too old, %d is needed", version, leastJava), install)
+	if major, _ := majorMinor(version); major < minJavaVersion {
+		return "", missingError(fmt.Sprintf("Java %s is too old, %d is needed", version, minJavaVersion), install)
 	}
 	return path, nil
 }
 
-// shown says whether nodes see a path of the host.
-func shown(path string) bool {
+// visibleToNodes reports whether a host path is accessible from inside the nodes.
+func visibleToNodes(path string) bool {
 	return strings.HasPrefix(path, "/usr/") || strings.HasPrefix(path, "/opt/") || strings.HasPrefix(path, "/nix/")
 }
 
 var javaRelease = regexp.MustCompile(`(?m)^JAVA_VERSION="([^"]+)"`)
 
-// javaVersion reads it from the file release of a Java; "" if it is not there.
+// javaVersion returns the version in the text of a Java installation's "release" file, or "" if it has none.
 func javaVersion(release string) string {
 	if m := javaRelease.FindStringSubmatch(release); m != nil {
 		return m[1]
@@ -102,13 +103,13 @@ func javaVersion(release string) string {
 	return ""
 }
 
-// versionOf is 3.8.0 of /usr/share/java/zookeeper-3.8.0.jar.
+// versionOf returns the version in a jar's name, such as 3.8.0 for /usr/share/java/zookeeper-3.8.0.jar.
 func versionOf(jar string) string {
 	return strings.TrimSuffix(strings.TrimPrefix(filepath.Base(jar), "zookeeper-"), ".jar")
 }
 
-// numbers are the first two of a version; 0 for what is none.
-func numbers(version string) (major, minor int) {
+// majorMinor returns the first two numbers of a version. A missing or invalid number is 0.
+func majorMinor(version string) (major, minor int) {
 	parts := strings.SplitN(version, ".", 3)
 	major, _ = strconv.Atoi(parts[0])
 	if len(parts) > 1 {

@@ -6,22 +6,22 @@ import (
 	"brownout/internal/target/client"
 )
 
-// A code is what ZooKeeper answers to a request: 0, or an error.
-type code int32
+// A replyCode is the status in a ZooKeeper reply: 0 for success, or a negative error code.
+type replyCode int32
 
-// Codes that a client of ours meets.
+// Reply codes that the client handles specially.
 const (
-	codeOK             code = 0
-	codeNoNode         code = -101
-	codeBadVersion     code = -103
-	codeNodeExists     code = -110
-	codeSessionExpired code = -112
+	codeOK             replyCode = 0
+	codeNoNode         replyCode = -101
+	codeBadVersion     replyCode = -103
+	codeNodeExists     replyCode = -110
+	codeSessionExpired replyCode = -112
 )
 
-// errorCodes say what each error means for a request that changes something. Only those are
-// here that ZooKeeper gives before the request gets a transaction, or in place of one: the
-// request certainly changed nothing, and never will. All others may hide that it did.
-var errorCodes = map[code]struct {
+// errorCodes maps error codes to their text and to the result of a write. It lists only errors that ZooKeeper returns
+// before or instead of a transaction, so the write certainly had no effect and never will. After any other error, the
+// write may have been applied.
+var errorCodes = map[replyCode]struct {
 	text   string
 	result client.Result
 }{
@@ -40,18 +40,18 @@ var errorCodes = map[code]struct {
 	-127:               {"the node is overloaded and dropped the request", client.Never},
 }
 
-// A codeError is an error that a node answered.
-type codeError code
+// A codeError is an error code that a node returned.
+type codeError replyCode
 
 func (e codeError) Error() string {
-	if known, ok := errorCodes[code(e)]; ok {
+	if known, ok := errorCodes[replyCode(e)]; ok {
 		return fmt.Sprintf("%s (%d)", known.text, int32(e))
 	}
 	return fmt.Sprintf("ZooKeeper error %d", int32(e))
 }
 
-// resultOf says what an error means for a request that changes something.
-func resultOf(c code) client.Result {
+// resultOf returns the result of a write that failed with the code c.
+func resultOf(c replyCode) client.Result {
 	if known, ok := errorCodes[c]; ok {
 		return known.result
 	}

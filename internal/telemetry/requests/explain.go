@@ -7,15 +7,15 @@ import (
 	"brownout/internal/sys/tracepoint"
 )
 
-// A step is a stretch of a request's time.
+// A step is a part of a request's duration in which the request stays in one state.
 type step = run.RequestStep
 
 const (
 	// A request's first steps are exact. The rest of its time is sampled, which bounds the work for a request that
 	// waits while an event loop serves thousands of others.
-	exactSteps   = 32
-	sampledSteps = 32
-	maxChain     = 16 // of wakers
+	exactSteps    = 32
+	sampledSteps  = 32
+	maxWakerChain = 16 // longest chain of wakers that is followed
 )
 
 var waitNames = [tracepoint.InStop + 1]string{
@@ -23,19 +23,19 @@ var waitNames = [tracepoint.InStop + 1]string{
 	tracepoint.InSleep: "sleep", tracepoint.InChild: "child", tracepoint.InPipe: "pipe", tracepoint.InReceive: "socket",
 }
 
-// explain divides a part of a request's time into steps. They are valid until the next call.
+// explain divides the time of a request between from and to into steps. The result is valid until the next call.
 func (k *Tracker) explain(r *request, from, to int64) []step {
 	k.steps = k.steps[:0]
 	for i := 0; from < to; i++ {
 		q := query{at: from, until: to}
 		var ns int64
 		if i < exactSteps {
-			q.request(r)
+			q.findState(r)
 			ns = q.until - from
 		} else {
 			ns = max((to-from)/int64(exactSteps+sampledSteps-i), 1)
-			q.at += ns * int64(i*618%1000) / 1000 // by the golden ratio, so as not to beat with a loop
-			q.request(r)
+			q.at += ns * int64(i*618%1000) / 1000 // golden-ratio offsets avoid aliasing with a periodic loop
+			q.findState(r)
 		}
 		if n := len(k.steps); n == 0 || k.steps[n-1].RequestWait != q.RequestWait {
 			k.steps = append(k.steps, step{Start: from - k.zero, RequestPart: q.RequestPart})
@@ -46,15 +46,16 @@ func (k *Tracker) explain(r *request, from, to int64) []step {
 	return k.steps
 }
 
-// A query finds the state of a request at one time, and until when that state lasts at least.
+// A query finds the state of a request at the time at. It lowers until to a time up to which that state is certain to
+// last.
 type query struct {
-	at, until int64
-	woke      *socket // ended the sleep at the end of the chain
-	parked    bool    // that sleep is a loop's wait for work, so its waker holds no lock
+	at, until    int64
+	wakingSocket *socket // the socket whose data ended the sleep at the end of the waker chain
+	loopIdle     bool    // that sleep is an event loop's wait for work, so its waker holds no lock
 	run.RequestPart
 }
 
-// before reports whether the query's time is before t. The state may then change at t.
+// before reports whether the query's time is before t. If so, it lowers q.until to t, since the state may change then.
 func (q *query) before(t int64) bool {
 	if q.at < t {
 		q.until = min(q.until, t)
@@ -62,61 +63,63 @@ func (q *query) before(t int64) bool {
 	return q.at < t
 }
 
-func (q *query) within(w window) bool { return !q.before(w.from) && q.before(w.to) }
+func (q *query) inWindow(w window) bool { return !q.before(w.from) && q.before(w.to) }
 
-func (q *query) request(r *request) {
-	if q.before(r.read) {
+// findState sets the query's result to the state of r at the query's time.
+func (q *query) findState(r *request) {
+	if q.before(r.firstRead) {
 		q.State = run.StateUnread
-		if r.early {
+		if r.inAcceptQueue {
 			q.Why = run.WhyAccept
 		}
-		q.behind(r.reader, r.read)
-		if q.woke == r.socket { // the reader was waiting for this request
+		q.followWakers(r.reader, r.firstRead)
+		if q.wakingSocket == r.socket { // the reader was waiting for this request
 			q.RequestPart = run.RequestPart{RequestWait: run.RequestWait{State: q.State, Why: q.Why}}
 		}
 		return
 	}
-	unsent := q.within(r.unsent)
+	unsent := q.inWindow(r.unsent)
 	next := sort.Search(len(r.holds), func(i int) bool { return r.holds[i].to > q.at })
 	var holder *thread
 	own := &span{}
-	if next < len(r.holds) && q.within(r.holds[next].window) && (r.end == 0 || q.before(r.end)) {
+	if next < len(r.holds) && q.inWindow(r.holds[next].window) && (r.end == 0 || q.before(r.end)) {
 		holder = r.holds[next].thread
-		own = q.span(holder)
+		own = q.spanOf(holder)
 	}
 	busy := own.state == running || own.in == tracepoint.InSleep || own.in >= tracepoint.InFile
-	c, following := q.call(r)
+	c, following := q.findCalls(r)
 	switch {
 	case busy:
-		q.State, q.Why = q.state(own)
+		q.State, q.Why = q.describeSpan(own)
 	case c != nil:
-		q.calling(c)
+		q.explainCall(c)
 	case unsent:
 		q.State = run.StateUnsent
 		q.Why = r.unsentWhy
 	case holder != nil:
-		q.held(r, holder, own)
+		q.explainHeld(r, holder, own)
 	case following != nil && (next == len(r.holds) || following.start < r.holds[next].from):
-		q.queued(following.caller, following.start)
+		q.explainQueued(following.caller, following.start)
 	case next < len(r.holds):
-		q.queued(r.holds[next].thread, r.holds[next].from)
+		q.explainQueued(r.holds[next].thread, r.holds[next].from)
 	default:
-		q.queued(r.reader, never)
+		q.explainQueued(r.reader, never)
 	}
 }
 
-// span returns what a thread did.
-func (q *query) span(t *thread) *span {
-	i := t.index(q.at)
-	q.before(t.end(i))
+// spanOf returns the span of t's timeline at the query's time, or an empty span if the timeline starts later.
+func (q *query) spanOf(t *thread) *span {
+	i := t.spanIndexAt(q.at)
+	q.before(t.spanEnd(i))
 	if i < 0 {
 		return &span{}
 	}
 	return &t.spans[i]
 }
 
-// call returns the call that r waited for, and its next one. Of parallel calls, that is the one that ended last.
-func (q *query) call(r *request) (during, following *call) {
+// findCalls returns the call that r was waiting for at the query's time, and r's next call. Among parallel calls, r
+// waits for the one that ends last.
+func (q *query) findCalls(r *request) (during, following *call) {
 	const parallel = 32
 	next := sort.Search(len(r.calls), func(i int) bool { return r.calls[i].start > q.at })
 	if next < len(r.calls) && q.before(r.calls[next].start) && r.calls[next].parent == r {
@@ -128,8 +131,9 @@ func (q *query) call(r *request) (during, following *call) {
 		if end == 0 {
 			end = never
 		}
-		// A request that is answered before its call has not waited for it. One whose client gave up has.
-		awaited := (r.failed || end-apart <= r.finish()) && (c.end != 0 || c.socket.protocol != tracepoint.OverUDP)
+		// A request that was answered before its call ended did not wait for the call. A request whose client gave up
+		// did.
+		awaited := (r.failed || end-minMessageGap <= r.finishTime()) && (c.end != 0 || c.socket.protocol != tracepoint.OverUDP)
 		if c.parent == r && !c.lost && !c.socket.stream() && awaited && q.before(end) && end > latest {
 			during = c
 			latest = end
@@ -138,11 +142,12 @@ func (q *query) call(r *request) (during, following *call) {
 	return during, following
 }
 
-func (q *query) calling(c *call) {
+// explainCall sets the query's result for a request that waits for the call c.
+func (q *query) explainCall(c *call) {
 	q.State = run.StatePeer
 	q.Peer = c.socket.peer
 	switch {
-	case q.within(c.unsent):
+	case q.inWindow(c.unsent):
 		q.State = run.StateUnsent
 		q.Why = c.unsentWhy
 	case c.connect:
@@ -152,19 +157,20 @@ func (q *query) calling(c *call) {
 	}
 }
 
-// held explains a span of the thread that holds r.
-func (q *query) held(r *request, t *thread, s *span) {
-	q.State, q.Why = q.state(s)
+// explainHeld sets the query's result from the span s of the thread t, which holds r.
+func (q *query) explainHeld(r *request, t *thread, s *span) {
+	q.State, q.Why = q.describeSpan(s)
 	if q.State != run.StateBlocked || !s.waitsForThread() {
 		return
 	}
 	waker := s.waker
-	q.behind(waker, t.end(t.index(q.at)))
-	if waker.born < r.read || waker.pid == t.pid || s.cause == byRequest {
+	q.followWakers(waker, t.spanEnd(t.spanIndexAt(q.at)))
+	if waker.forkTime < r.firstRead || waker.pid == t.pid || s.cause == byRequest {
 		return
 	}
 	q.Why = run.WhyChild
-	if q.Behind != "" && q.Behind != run.StateBlocked { // what a child does, it does for the request
+	// a child process works for the request, so its state becomes the request's
+	if q.Behind != "" && q.Behind != run.StateBlocked {
 		q.RequestWait = run.RequestWait{State: q.Behind, Why: q.BehindWhy, Peer: q.Peer, By: q.By}
 		if q.State == run.StateCPU {
 			q.Why = run.WhyChild
@@ -172,36 +178,38 @@ func (q *query) held(r *request, t *thread, s *span) {
 	}
 }
 
-// queued explains a time in which no thread held the request; t continues it at resumed.
-func (q *query) queued(t *thread, resumed int64) {
+// explainQueued sets the query's result for a time in which no thread held the request. t continues the request at the
+// time resumed.
+func (q *query) explainQueued(t *thread, resumed int64) {
 	q.State = run.StateQueued
-	q.behind(t, resumed)
+	q.followWakers(t, resumed)
 	if q.Behind == "" {
 		q.RequestPart = run.RequestPart{RequestWait: run.RequestWait{State: run.StateUnattributed}}
 	}
 }
 
-// behind follows the chain of wakers from t, which did what was waited for at the time done.
-func (q *query) behind(t *thread, done int64) {
-	for range maxChain {
-		if t.parent != nil && q.before(t.born) {
-			done = t.born
+// followWakers follows the chain of wakers from t to find the cause of a wait, and stores it in q.Behind. t ended the
+// wait at the time done.
+func (q *query) followWakers(t *thread, done int64) {
+	for range maxWakerChain {
+		if t.parent != nil && q.before(t.forkTime) {
+			done = t.forkTime
 			t = t.parent
 			continue
 		}
-		s := q.span(t)
+		s := q.spanOf(t)
 		if s.state == unknown {
 			return
 		}
-		s, done = t.decisive(t.index(q.at), done)
-		if s.in == tracepoint.InSleep && done-s.from < recheck { // it polls, as Go's monitor thread does
+		s, done = t.relevantSpan(t.spanIndexAt(q.at), done)
+		if s.in == tracepoint.InSleep && done-s.from < maxRecheckTime { // the thread only polls, as Go's monitor thread does
 			q.Behind = ""
 			q.BehindWhy = ""
 			return
 		}
-		q.parked = t.shared && t.loops && t.parks(s)
-		q.Behind, q.BehindWhy = q.state(s)
-		q.woke = s.socket
+		q.loopIdle = t.multiplexes && t.usesEpoll && t.mayBeIdle(s)
+		q.Behind, q.BehindWhy = q.describeSpan(s)
+		q.wakingSocket = s.socket
 		if q.Behind != run.StateBlocked || !s.waitsForThread() {
 			return
 		}
@@ -209,28 +217,29 @@ func (q *query) behind(t *thread, done int64) {
 	}
 }
 
-// decisive returns the span that explains span i to one who waits until done, and its end. An event loop wakes for many
-// requests. Only its last wake-up before done was for this one, and small jobs before that have not delayed it.
-func (t *thread) decisive(i int, done int64) (*span, int64) {
+// relevantSpan returns the span of t that explains span i to a request that waits until done, and that span's end. An
+// event loop wakes up for many requests. Only its last wake-up before done was for this request, and small jobs before
+// that did not delay it.
+func (t *thread) relevantSpan(i int, done int64) (*span, int64) {
 	s := &t.spans[i]
 	idle := func(s *span) bool { return s.in == tracepoint.InEpoll || s.in == tracepoint.InFutex && t.handsOff }
-	small := s.state == runnable || s.state == running && t.end(i)-s.from < apart
+	small := s.state == runnable || s.state == running && t.spanEnd(i)-s.from < minMessageGap
 	switch {
-	case !t.shared:
-	case done == never && t.parks(s):
+	case !t.multiplexes:
+	case done == never && t.mayBeIdle(s):
 		return &span{state: asleep, in: s.in}, never
-	case done != never && t.loops && (idle(s) || small):
-		if j := t.sleepBefore(t.index(done) + 1); j > i && idle(&t.spans[j]) {
+	case done != never && t.usesEpoll && (idle(s) || small):
+		if j := t.sleepBefore(t.spanIndexAt(done) + 1); j > i && idle(&t.spans[j]) {
 			i = j
 		}
 	}
-	return &t.spans[i], t.end(i)
+	return &t.spans[i], t.spanEnd(i)
 }
 
 func (s *span) waitsForThread() bool { return s.waker != nil && s.in < tracepoint.InReceive }
 
-// state names a span, and notes its details in q.
-func (q *query) state(s *span) (run.RequestState, string) {
+// describeSpan returns the request state and reason that a span stands for, and stores the span's details in q.
+func (q *query) describeSpan(s *span) (run.RequestState, string) {
 	switch s.state {
 	case unknown:
 		return run.StateUnattributed, ""
@@ -259,7 +268,7 @@ func (q *query) state(s *span) (run.RequestState, string) {
 	if s.cause >= byReply && s.cause <= byRelay {
 		return run.StatePeer, causeNames[s.cause]
 	}
-	if q.parked && s.waker != nil {
+	if q.loopIdle && s.waker != nil {
 		return run.StateBlocked, ""
 	}
 	if q.In == "" {

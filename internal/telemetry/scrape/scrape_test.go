@@ -33,7 +33,7 @@ gc_seconds{quantile="0.99"} NaN
 up 0
 # EOF`
 
-func TestFirstSample(t *testing.T) {
+func TestFirstSampleHasAllKeptSeries(t *testing.T) {
 	histogram := values{
 		`wait_seconds_bucket{le="0.5"}`: 1, `wait_seconds_bucket{le="+Inf"}`: 2,
 		"wait_seconds_sum": 1.25, "wait_seconds_count": 2,
@@ -54,7 +54,7 @@ func TestFirstSample(t *testing.T) {
 	}
 }
 
-func TestAReaderFillsInUnchangedSeries(t *testing.T) {
+func TestUnchangedSeriesAreOmittedAndFilledInOnRead(t *testing.T) {
 	var r Recorder
 	var file strings.Builder
 	stored := 0
@@ -136,7 +136,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// FuzzUpdate checks that parsing only the changed lines gives what parsing all of them gives.
+// FuzzUpdate checks that parsing only the changed lines gives the same values as parsing all lines.
 func FuzzUpdate(f *testing.F) {
 	f.Add("a 1\nb{c=\"d e\"} 2\n", "a 1\nb{c=\"d e\"} 3\n")
 	f.Add("a 1\nb 2\n", "a NaN\nb 2\n")
@@ -154,12 +154,12 @@ func FuzzUpdate(f *testing.F) {
 			one, _, _ := alone.parse([]byte(line))
 			for name := range one {
 				if seen[name] {
-					return // the format forbids a series twice
+					return // the format does not allow duplicate series
 				}
 				seen[name] = true
 			}
 		}
-		if diff := cmp.Diff(alone.last, both.last); (err == nil) != (want == nil) || err == nil && diff != "" {
+		if diff := cmp.Diff(alone.lastValues, both.lastValues); (err == nil) != (want == nil) || err == nil && diff != "" {
 			t.Errorf("%v, want %v\n%s", err, want, diff)
 		}
 	})

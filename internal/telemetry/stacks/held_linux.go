@@ -5,13 +5,15 @@ import (
 	"strings"
 )
 
-// maxUnwinds bounds the stacks that one look unwinds. Further threads get the last stack that sleeps in the same place.
+// maxUnwinds bounds the number of stacks unwound in one poll. Further threads reuse the last stack that was unwound for
+// the same kernel function.
 const maxUnwinds = 16
 
-// heldWait returns the wait of a thread that sleeps in the kernel's function in, and holds a request.
-func (s *Sampler) heldWait(p *process, t *watched, in string) wait {
-	same := place{p.node, in}
-	if w, ok := s.unwound[same]; ok && s.unwinds >= maxUnwinds {
+// requestWait returns the wait of a thread that holds a request and sleeps in the kernel function fn. It unwinds the
+// thread's user stack.
+func (s *Sampler) requestWait(p *process, t *polledThread, fn string) wait {
+	site := sleepSite{p.node, fn}
+	if w, ok := s.unwound[site]; ok && s.unwinds >= maxUnwinds {
 		return w
 	}
 	s.unwinds++
@@ -19,32 +21,32 @@ func (s *Sampler) heldWait(p *process, t *watched, in string) wait {
 		b, _ := s.files[p.node].Read(path) // empty if the thread has ended
 		return string(b)
 	}
-	w := wait{in: in, held: true}
-	call := read(t.call)
+	w := wait{kernel: fn, holdsRequest: true}
+	call := read(t.syscall)
 	words := strings.Fields(call) // the last two are the stack pointer and the program counter
 	if len(words) < 3 {
 		return w
 	}
 	sp, _ := strconv.ParseUint(words[len(words)-2], 0, 64)
 	pc, _ := strconv.ParseUint(words[len(words)-1], 0, 64)
-	user := p.symbols.Unwind(sp, pc, 2*depth)
+	user := p.symbols.Unwind(sp, pc, 2*maxStackDepth)
 	kernel := kernelStack(read(t.stack))
-	if kernel == "" || read(t.call) != call {
+	if kernel == "" || read(t.syscall) != call {
 		return w
 	}
-	w.in = kernel
-	if len(user) > 2 { // else the stacks that the kernel has recorded say more
-		w.user = join(user)
+	w.kernel = kernel
+	if len(user) > 2 { // with fewer frames, the stacks that the kernel sampled are more informative
+		w.user = joinFrames(user)
 	}
-	if onFutex(in) && !p.inGo {
+	if isFutexWait(fn) && !p.isGo {
 		w.purpose = futexPurpose(call)
 	}
-	s.unwound[same] = w
+	s.unwound[site] = w
 	return w
 }
 
-// A place is a function of the kernel in which a node's threads sleep.
-type place struct {
+// A sleepSite is a kernel function in which a node's threads sleep.
+type sleepSite struct {
 	node int
-	in   string
+	fn   string
 }

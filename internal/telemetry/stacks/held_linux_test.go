@@ -12,12 +12,12 @@ import (
 	"brownout/internal/run"
 )
 
-func TestASleepIsIdleOnlyWithoutARequest(t *testing.T) {
+func TestSleepCountsAsIdleOnlyWithoutARequest(t *testing.T) {
 	needs.Host(t, needs.Root, needs.Program("sleep"))
 	ctx, stop := context.WithTimeout(t.Context(), 30*time.Second)
 	defer stop()
 	var nodes []Node
-	missing := map[string]int{} // pids, by the outermost frame that they must have
+	missing := map[string]int{} // PIDs not sampled yet, by the outermost frame that their stack must have
 	for _, frame := range []string{run.RequestFrame, "[idle]"} {
 		cmd := exec.CommandContext(t.Context(), "sleep", "60")
 		if err := cmd.Start(); err != nil {

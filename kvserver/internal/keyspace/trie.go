@@ -8,55 +8,54 @@ import (
 	"sync/atomic"
 )
 
-// A Trie is a keyspace whose readers take no lock: they look at the last state
-// that was published, which nobody changes any more. Who writes copies the nodes on
-// the way to a key (a hash array mapped trie, Bagwell 2001), once in each run of
-// entries: what was made since the last publishing is nobody else's yet and is
-// changed in place.
+// A Trie is a Map whose readers take no lock: they read the last published state, which is immutable. It is a hash
+// array mapped trie (Bagwell 2001). The writer copies the nodes on the path to a key at most once per batch of entries.
+// Nodes created since the last Publish are not yet visible to readers, so the writer changes them in place.
 type Trie struct {
 	seed      maphash.Seed
 	published atomic.Pointer[trieState]
-	now       trieState // what the next publishing will show
-	batch     uint64    // numbers the publishings, from 1
+	working   trieState // the writer's state, which the next Publish makes visible
+	batch     uint64    // number of the current batch, from 1; Publish increments it
 }
 
+// A trieState is one version of a Trie's contents.
 type trieState struct {
 	seed maphash.Seed
-	root *trieNode // nil: no keys
+	root *trieNode // nil if the trie is empty
 	keys int
 }
 
-// Each level of nodes decides by so many bits of a key's hash.
+// trieBits is the number of bits of a key's hash that each level of the trie consumes.
 const trieBits = 5
 
-// A trieNode has a slot for each bit of used, in order.
+// A trieNode is an inner node of a Trie. It has one slot for each bit that is set in used, in bit order.
 type trieNode struct {
-	batch uint64 // before whose publishing it was made
+	batch uint64 // the value of Trie.batch when the node was created
 	used  uint32
 	slots []trieSlot
 }
 
-// A trieSlot is one of both.
+// A trieSlot holds either a leaf or a child node.
 type trieSlot struct {
 	leaf *trieLeaf
 	node *trieNode
 }
 
-// A trieLeaf never changes.
+// A trieLeaf holds one key and its value. It is immutable.
 type trieLeaf struct {
 	hash       uint64
 	key, value string
-	next       *trieLeaf // another key of the same hash
+	next       *trieLeaf // the next leaf whose key has the same hash, or nil
 }
 
 func NewTrie(seed maphash.Seed) *Trie {
-	t := &Trie{seed: seed, now: trieState{seed: seed}}
+	t := &Trie{seed: seed, working: trieState{seed: seed}}
 	t.Publish()
 	return t
 }
 
-func (t *Trie) Get(key []byte) (string, bool) { return t.now.Get(key) }
-func (t *Trie) Size() int                     { return t.now.keys }
+func (t *Trie) Get(key []byte) (string, bool) { return t.working.Get(key) }
+func (t *Trie) Size() int                     { return t.working.keys }
 func (t *Trie) Reader() Reader                { return t.published.Load() }
 func (t *Trie) Empty() Map                    { return NewTrie(t.seed) }
 func (t *Trie) Place([]byte) uint8            { return 0 }
@@ -64,57 +63,58 @@ func (t *Trie) Done()                         {}
 func (t *Trie) Freeze() Frozen                { return t.published.Load() }
 
 func (t *Trie) Publish() {
-	state := t.now
+	state := t.working
 	t.published.Store(&state)
 	t.batch++
 }
 
 func (t *Trie) Replace(with Map) {
 	w := with.(*Trie)
-	t.now = w.now
+	t.working = w.working
 	t.batch = max(t.batch, w.batch) + 1 // none of its nodes is to be changed in place
 	t.Publish()
 }
 
 func (t *Trie) Set(key []byte, value string) {
 	leaf := &trieLeaf{hash: maphash.Bytes(t.seed, key), key: string(key), value: value}
-	if t.now.root == nil {
-		t.now.root = &trieNode{batch: t.batch}
+	if t.working.root == nil {
+		t.working.root = &trieNode{batch: t.batch}
 	}
-	var fresh bool
-	t.now.root, fresh = t.put(t.now.root, leaf, 0)
-	if fresh {
-		t.now.keys++
+	var added bool
+	t.working.root, added = t.put(t.working.root, leaf, 0)
+	if added {
+		t.working.keys++
 	}
 }
 
 func (t *Trie) Delete(key []byte) bool {
-	if _, there := t.Get(key); !there {
+	if _, found := t.Get(key); !found {
 		return false
 	}
-	t.now.root = t.cut(t.now.root, key, maphash.Bytes(t.seed, key), 0)
-	t.now.keys--
+	t.working.root = t.remove(t.working.root, key, maphash.Bytes(t.seed, key), 0)
+	t.working.keys--
 	return true
 }
 
-// find returns the bit of a hash in a node at shift and its slot's place.
+// find returns the bit of n.used that stands for hash at the level given by shift, and the index of that bit's slot.
 func (n *trieNode) find(hash uint64, shift uint) (bit uint32, at int) {
 	bit = 1 << (hash >> shift & (1<<trieBits - 1))
 	return bit, bits.OnesCount32(n.used & (bit - 1))
 }
 
-// own returns a node that may be changed.
-func (t *Trie) own(n *trieNode) *trieNode {
+// writableNode returns n if n was created in the current batch, and a copy of n otherwise.
+func (t *Trie) writableNode(n *trieNode) *trieNode {
 	if n.batch == t.batch {
 		return n
 	}
 	return &trieNode{batch: t.batch, used: n.used, slots: slices.Clone(n.slots)}
 }
 
-// put returns the node with leaf in the place of any that has its key.
-func (t *Trie) put(n *trieNode, leaf *trieLeaf, shift uint) (_ *trieNode, fresh bool) {
+// put inserts leaf below n, replacing any leaf with the same key, and returns the updated node. added reports whether
+// the key is new.
+func (t *Trie) put(n *trieNode, leaf *trieLeaf, shift uint) (_ *trieNode, added bool) {
 	bit, at := n.find(leaf.hash, shift)
-	n = t.own(n)
+	n = t.writableNode(n)
 	if n.used&bit == 0 {
 		n.used |= bit
 		n.slots = slices.Insert(n.slots, at, trieSlot{leaf: leaf})
@@ -123,43 +123,44 @@ func (t *Trie) put(n *trieNode, leaf *trieLeaf, shift uint) (_ *trieNode, fresh 
 	s := &n.slots[at]
 	switch {
 	case s.node != nil:
-		s.node, fresh = t.put(s.node, leaf, shift+trieBits)
+		s.node, added = t.put(s.node, leaf, shift+trieBits)
 	case s.leaf.hash == leaf.hash:
-		rest, there := s.leaf.without(leaf.key)
+		rest, found := s.leaf.without(leaf.key)
 		leaf.next = rest
-		fresh = !there
+		added = !found
 		s.leaf = leaf
-	default: // both go one level down
-		below := &trieNode{batch: t.batch}
-		below, _ = t.put(below, s.leaf, shift+trieBits)
-		below, fresh = t.put(below, leaf, shift+trieBits)
-		*s = trieSlot{node: below}
+	default: // the hashes differ, so move both leaves into a new child node
+		child := &trieNode{batch: t.batch}
+		child, _ = t.put(child, s.leaf, shift+trieBits)
+		child, added = t.put(child, leaf, shift+trieBits)
+		*s = trieSlot{node: child}
 	}
-	return n, fresh
+	return n, added
 }
 
-// without returns the leaves of one hash but that of key.
-func (l *trieLeaf) without(key string) (rest *trieLeaf, there bool) {
+// without returns the list of leaves that starts at l, minus the leaf for key. found reports whether key was in the
+// list.
+func (l *trieLeaf) without(key string) (rest *trieLeaf, found bool) {
 	switch {
 	case l == nil:
 		return nil, false
 	case l.key == key:
 		return l.next, true
 	}
-	below, there := l.next.without(key)
-	if !there {
+	tail, found := l.next.without(key)
+	if !found {
 		return l, false
 	}
-	return &trieLeaf{hash: l.hash, key: l.key, value: l.value, next: below}, true
+	return &trieLeaf{hash: l.hash, key: l.key, value: l.value, next: tail}, true
 }
 
-// cut returns the node without key, nil if nothing is left. The key is there.
-func (t *Trie) cut(n *trieNode, key []byte, hash uint64, shift uint) *trieNode {
+// remove deletes key below n and returns the updated node, or nil if the node becomes empty. The key must exist.
+func (t *Trie) remove(n *trieNode, key []byte, hash uint64, shift uint) *trieNode {
 	bit, at := n.find(hash, shift)
-	n = t.own(n)
+	n = t.writableNode(n)
 	s := &n.slots[at]
 	if s.node != nil {
-		s.node = t.cut(s.node, key, hash, shift+trieBits)
+		s.node = t.remove(s.node, key, hash, shift+trieBits)
 	} else {
 		s.leaf, _ = s.leaf.without(string(key))
 	}

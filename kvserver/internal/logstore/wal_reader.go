@@ -12,20 +12,21 @@ import (
 	"brownout/kvserver/internal/binfmt"
 )
 
-// The form of raft-wal's segments, see segment/format.go there: a header, then
-// frames of multiples of 8 bytes. A commit's number is the checksum of all from
-// the end of the commit before it, or the file's start.
+// These constants describe raft-wal's segment format (see segment/format.go there). A segment is a header followed by
+// frames that are padded to multiples of 8 bytes. A commit frame holds the checksum of all bytes since the previous
+// commit, or since the start of the file.
 const (
-	segmentMagic  = 0x58eb6b0d
-	segmentHeader = 32
-	frameSize     = 8
+	segmentMagic      = 0x58eb6b0d
+	segmentHeaderSize = 32
+	frameHeaderSize   = 8
 
 	frameEntry  = 1
 	frameIndex  = 2
 	frameCommit = 3
 )
 
-// ReadSegment calls each for the commands of all complete commits after an offset, and returns the new offset.
+// ReadSegment calls each for every command in the complete commits after offset from, and returns the offset at which
+// the last of these commits ends.
 func ReadSegment(name string, from int64, each func([]byte)) (end int64, err error) {
 	f, err := os.Open(name)
 	if err != nil {
@@ -36,42 +37,42 @@ func ReadSegment(name string, from int64, each func([]byte)) (end int64, err err
 	if err != nil {
 		return from, err
 	}
-	return readCommits(f, from, info.Size(), func(entry []byte) error { return commandsOf(entry, each) })
+	return readCommits(f, from, info.Size(), func(entry []byte) error { return decodeCommand(entry, each) })
 }
 
-// readCommits calls each for the entries of all whole commits between an offset,
-// where one must begin, and the file's size. It returns where the last one ends:
-// what follows is not written yet, or was being written when the machine lost power.
+// readCommits calls each for every entry in the complete commits between the offsets from and size. from must be the
+// start of a commit. It returns the offset at which the last complete commit ends. The bytes after that offset are
+// either not written yet or were being written when the machine lost power.
 func readCommits(f io.ReaderAt, from, size int64, each func(entry []byte) error) (end int64, err error) {
 	in := bufio.NewReaderSize(io.NewSectionReader(f, from, size-from), 256<<10)
 	var batch []byte
-	var failed error
+	var readErr error
 	take := func(n int) (ok bool) {
 		at := len(batch)
 		batch = append(batch, make([]byte, n)...)
 		_, err := io.ReadFull(in, batch[at:])
 		if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
-			failed = err // not to be mistaken for the end
+			readErr = err // an I/O error must not be mistaken for the end of the log
 		}
 		return err == nil
 	}
-	if from == 0 && (!take(segmentHeader) || binary.LittleEndian.Uint32(batch) != segmentMagic) {
-		return 0, failed // nothing is written yet
+	if from == 0 && (!take(segmentHeaderSize) || binary.LittleEndian.Uint32(batch) != segmentMagic) {
+		return 0, readErr // nothing is written yet
 	}
-	var entries [][2]int // in batch
+	var entries [][2]int // start and end offsets of the entries in batch
 	for {
 		at := len(batch)
-		if !take(frameSize) {
-			return from, failed
+		if !take(frameHeaderSize) {
+			return from, readErr
 		}
 		kind, number := batch[at], binary.LittleEndian.Uint32(batch[at+4:])
 		switch kind {
 		case frameEntry, frameIndex:
 			if int64(number) > size-from || !take(int(number+7)&^7) {
-				return from, failed
+				return from, readErr
 			}
 			if kind == frameEntry {
-				entries = append(entries, [2]int{at + frameSize, at + frameSize + int(number)})
+				entries = append(entries, [2]int{at + frameHeaderSize, at + frameHeaderSize + int(number)})
 			}
 		case frameCommit:
 			if crc32.Checksum(batch[:at], castagnoli) != number {
@@ -91,8 +92,8 @@ func readCommits(f io.ReaderAt, from, size int64, each func(entry []byte) error)
 	}
 }
 
-// commandsOf takes raft-wal's record of an entry apart.
-func commandsOf(record []byte, each func([]byte)) error {
+// decodeCommand decodes raft-wal's record of an entry and, if the entry is a command, passes its data to each.
+func decodeCommand(record []byte, each func([]byte)) error {
 	r := binfmt.Reader{Rest: record}
 	r.Uvarint() // index
 	r.Uvarint() // term

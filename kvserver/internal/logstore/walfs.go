@@ -15,51 +15,51 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// A walFS makes the wal's files cheap to sync.
+// A walFS is a file system for the WAL that makes segments cheap to sync.
 //
-// The wal preallocates its files with fallocate, whose extents are marked
-// unwritten: the first write into each makes the next fsync commit the file
-// system's journal, which costs as much again as the data. So this file system
-// writes zeros a little ahead of the wal, which reads the same as before, unless
-// one write is larger than they are: so at most half of what reaches the disk is
-// zeros. And it uses fdatasync, since neither size nor any time of the file matters.
+// The WAL preallocates its segments with fallocate, which marks the extents as unwritten. The first write to such an
+// extent makes the next fsync commit the file system's journal, which doubles the cost. A walFS therefore writes zeros
+// a little ahead of the WAL's writes, which does not change what a reader sees. It skips the zeros after a write that
+// is larger than they would be, so at most half of the bytes that reach the disk are zeros. It also uses fdatasync,
+// since neither the file's size nor its timestamps matter.
 type walFS struct {
 	*fs.FS
-	times     *DiskTimes
-	syncDir   func(dir string) error // nil: the function of that name
-	syncEvery time.Duration          // see Options.SyncEvery
-	inject    func() error           // if not nil, what a write or a sync says before it is done
+	times        *DiskTimes
+	syncDir      func(dir string) error // replaces the package's syncDir function if not nil
+	syncInterval time.Duration          // see Options.SyncEvery
+	// fault injection hook; if not nil, it is called before each create, write and sync
+	inject func() error
 }
 
-// syncNames makes the names in a directory durable.
-func (w walFS) syncNames(dir string) error {
+// syncDirEntries makes the entries of a directory durable.
+func (w walFS) syncDirEntries(dir string) error {
 	if w.syncDir == nil {
 		return syncDir(dir)
 	}
 	return w.syncDir(dir)
 }
 
-func (w walFS) injected() error {
+// injectedError returns the error that the fault injection hook wants the next operation to fail with, if any.
+func (w walFS) injectedError() error {
 	if w.inject == nil {
 		return nil
 	}
 	return w.inject()
 }
 
-// Zeros reach so far ahead: for several large writes further, for their journal is
-// dearer, but no further than must be, for whoever writes next waits for them too.
+// These constants bound how many bytes are zeroed ahead of a write. Large writes zero further ahead, because their
+// journal commits cost more. The upper bound is kept low, because the next writer also waits for the zeros.
 const (
-	leastAhead = 256 << 10
-	mostAhead  = 512 << 10
+	minZeroAhead = 256 << 10
+	maxZeroAhead = 512 << 10
 )
 
-var zeros [mostAhead]byte
+var zeros [maxZeroAhead]byte
 
-// Create implements [types.VFS]. The wal makes a file after it has noted that there
-// is one, and writes nothing to it before it is made. So one that is there already
-// is what an attempt has left that failed, and holds nothing.
+// Create implements [types.VFS]. The WAL creates a segment file after adding it to the metadata, and writes to it only
+// after it has been created. An existing file is therefore the empty leftover of a failed attempt, and is removed.
 func (w walFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
-	if err := w.injected(); err != nil {
+	if err := w.injectedError(); err != nil {
 		return nil, err
 	}
 	path := filepath.Join(dir, name)
@@ -68,7 +68,7 @@ func (w walFS) Create(dir, name string, size uint64) (types.WritableFile, error)
 	}
 	f, err := w.FS.Create(dir, name, size)
 	if err != nil {
-		_ = os.Remove(path) // it may have taken the last free blocks
+		_ = os.Remove(path) // the partial file may have taken the last free blocks
 		return nil, err
 	}
 	file, ok := f.(*fs.File)
@@ -78,7 +78,7 @@ func (w walFS) Create(dir, name string, size uint64) (types.WritableFile, error)
 	return &walFile{walFS: w, File: &file.File, dir: dir, size: int64(size)}, nil
 }
 
-// OpenWriter implements [types.VFS]. The wal opens the file that it wrote to last.
+// OpenWriter implements [types.VFS]. The WAL calls it for the segment that it wrote to last.
 func (w walFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 	f, err := w.FS.OpenWriter(dir, name)
 	if err != nil {
@@ -88,21 +88,20 @@ func (w walFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 	if !ok {
 		return f, nil
 	}
-	size, err := w.endAtCommit(file)
+	size, err := w.zeroAfterLastCommit(file)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("truncate after the last commit: %w", err), file.Close())
 	}
 	return &walFile{walFS: w, File: file, dir: dir, size: size}, nil
 }
 
-// endAtCommit overwrites with zeros whatever follows the last whole commit: it was
-// being written when the machine lost power, and was never acknowledged. The wal
-// would take an index among it for the file's, though it is not whole
-// (raft-wal@v0.4.1 segment/writer.go:139), and could then find no entry by it.
+// zeroAfterLastCommit overwrites everything after the last complete commit with zeros. Those bytes were being written
+// when the machine lost power, and were never acknowledged. If they held a partial index frame, the WAL would use it as
+// the segment's index (raft-wal@v0.4.1 segment/writer.go:139) and could then not find the entries.
 //
-// It also syncs the commits. The last may be in the page cache only, after a kill or a failed fsync, and the wal does
-// not sync a file again that it finds sealed.
-func (w walFS) endAtCommit(f *os.File) (size int64, err error) {
+// It also syncs the commits. After a kill or a failed fsync, the last commit may be only in the page cache, and the WAL
+// does not sync a segment that it finds sealed.
+func (w walFS) zeroAfterLastCommit(f *os.File) (size int64, err error) {
 	info, err := f.Stat()
 	if err != nil {
 		return 0, err
@@ -121,7 +120,7 @@ func (w walFS) endAtCommit(f *os.File) (size int64, err error) {
 		if bytes.Equal(b, zeros[:len(b)]) {
 			continue
 		}
-		if err := w.injected(); err != nil {
+		if err := w.injectedError(); err != nil {
 			return size, err
 		}
 		if _, err := f.WriteAt(zeros[:len(b)], end); err != nil {
@@ -134,83 +133,85 @@ func (w walFS) endAtCommit(f *os.File) (size int64, err error) {
 // A walFile is one segment, which the WAL writes sequentially.
 type walFile struct {
 	*os.File
-	walFS  walFS
-	dir    string
-	mu     sync.Mutex
-	named  bool // its name in the directory is durable, by the first sync of this process
-	size   int64
-	synced time.Time
-	zeroed int64 // everything from here to size has never been written by this process
+	walFS      walFS
+	dir        string
+	mu         sync.Mutex
+	dirSynced  bool // whether the file's directory entry is durable; set by the first Sync
+	size       int64
+	lastSync   time.Time
+	zeroedUpTo int64 // this process has written neither data nor zeros at or after this offset
 }
 
 // WriteAt implements [io.WriterAt].
 func (f *walFile) WriteAt(p []byte, off int64) (int, error) {
-	f.walFS.times.write(time.Now())
+	f.walFS.times.recordWrite(time.Now())
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err := f.walFS.injected(); err != nil {
+	if err := f.walFS.injectedError(); err != nil {
 		return 0, err
 	}
 	n, err := writeRetrying(f.File, p, off)
 	end := off + int64(len(p))
-	if err != nil || end <= f.zeroed {
+	if err != nil || end <= f.zeroedUpTo {
 		return n, err
 	}
-	// What lies behind the end is not the wal's yet, so it may be overwritten.
-	ahead := min(max(leastAhead, 8*int64(len(p))), mostAhead, f.size-end)
-	if ahead > 0 && len(p) < mostAhead {
+	// The WAL has not yet written past end, so that range can be zeroed.
+	ahead := min(max(minZeroAhead, 8*int64(len(p))), maxZeroAhead, f.size-end)
+	if ahead > 0 && len(p) < maxZeroAhead {
 		if _, err := writeRetrying(f.File, zeros[:ahead], end); err != nil {
 			return n, err
 		}
 		end += ahead
 	}
-	f.zeroed = end
+	f.zeroedUpTo = end
 	return n, nil
 }
 
-// A write that finds no memory is tried again for so long: the kernel fails it at once where it has
-// a program that touches new memory wait, and a leader whose log cannot be written steps down.
+// A write that fails with ENOMEM is retried for enomemRetryTimeout. Under memory pressure the kernel fails a write
+// immediately, whereas a page fault would wait, and a leader that cannot write its log steps down.
 const (
-	memoryWithin = time.Second
-	memoryAgain  = time.Millisecond
+	enomemRetryTimeout  = time.Second
+	enomemRetryInterval = time.Millisecond
 )
 
+// writeRetrying writes p at offset off, and retries on ENOMEM until enomemRetryTimeout has passed.
 func writeRetrying(f io.WriterAt, p []byte, off int64) (n int, err error) {
-	var again *time.Ticker
-	for began := time.Now(); ; <-again.C {
+	var retry *time.Ticker
+	for began := time.Now(); ; <-retry.C {
 		more, err := f.WriteAt(p[n:], off+int64(n))
 		n += more
-		if !errors.Is(err, syscall.ENOMEM) || time.Since(began) > memoryWithin {
+		if !errors.Is(err, syscall.ENOMEM) || time.Since(began) > enomemRetryTimeout {
 			return n, err
 		}
-		if again == nil {
-			again = time.NewTicker(memoryAgain)
-			defer again.Stop()
+		if retry == nil {
+			retry = time.NewTicker(enomemRetryInterval)
+			defer retry.Stop()
 		}
 	}
 }
 
 // Sync implements [types.WritableFile].
 func (f *walFile) Sync() error {
-	asked := time.Now()
-	defer func() { f.walFS.times.sync(asked, time.Now()) }()
-	if err := f.walFS.injected(); err != nil {
+	start := time.Now()
+	defer func() { f.walFS.times.recordSync(start, time.Now()) }()
+	if err := f.walFS.injectedError(); err != nil {
 		return err
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !f.named {
-		// Also if the file was there: the process that made it may have ended before it came to this.
-		if err := errors.Join(f.File.Sync(), f.walFS.syncNames(f.dir)); err != nil {
+	if !f.dirSynced {
+		// Sync the directory even if the file already existed: the process that created it may have exited before doing
+		// so.
+		if err := errors.Join(f.File.Sync(), f.walFS.syncDirEntries(f.dir)); err != nil {
 			return err
 		}
-		f.named = true
-		f.synced = asked
+		f.dirSynced = true
+		f.lastSync = start
 		return nil
 	}
-	if asked.Sub(f.synced) < f.walFS.syncEvery && f.walFS.syncEvery > 0 {
+	if start.Sub(f.lastSync) < f.walFS.syncInterval && f.walFS.syncInterval > 0 {
 		return nil
 	}
-	f.synced = asked
+	f.lastSync = start
 	return datasync(f.File)
 }

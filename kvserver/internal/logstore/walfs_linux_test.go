@@ -14,9 +14,9 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// TestOpeningASegmentSkipsWhatWasNeverWritten: a node waits for it when it starts, and when a new
-// leader cuts off the end of its log.
-func TestOpeningASegmentSkipsWhatWasNeverWritten(t *testing.T) {
+// TestOpenWriterSkipsUnwrittenPartOfSegment checks that opening a segment does not read its preallocated space. A node
+// waits for the open at startup, and when a new leader truncates its log.
+func TestOpenWriterSkipsUnwrittenPartOfSegment(t *testing.T) {
 	const size = 256 << 20
 	dir, files := t.TempDir(), walFS{FS: fs.New()}
 	f, err := files.FS.Create(dir, "segment", size)
@@ -27,7 +27,7 @@ func TestOpeningASegmentSkipsWhatWasNeverWritten(t *testing.T) {
 	if _, err := f.WriteAt(zeros[:], 0); err != nil {
 		t.Fatal(err)
 	}
-	// The kernel reads ahead only what it has not cached.
+	// Drop the file from the page cache, because the kernel reads ahead only for uncached pages.
 	if err := errors.Join(f.Sync(), unix.Fadvise(int(f.(*fs.File).Fd()), 0, 0, unix.FADV_DONTNEED)); err != nil {
 		t.Fatal(err)
 	}
@@ -44,23 +44,23 @@ func TestOpeningASegmentSkipsWhatWasNeverWritten(t *testing.T) {
 		return bytes
 	}
 	before := read()
-	again, err := files.OpenWriter(dir, "segment")
+	reopened, err := files.OpenWriter(dir, "segment")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer again.Close()
+	defer reopened.Close()
 	if got := read() - before; got > size/4 {
 		t.Errorf("%d KiB were read of a file to which %d KiB were written", got>>10, len(zeros)>>10)
 	}
 }
 
-// TestOpeningASegmentSyncsItsCommits asks the kernel for the file's dirty pages: a kill can leave a whole commit in the
-// page cache only.
-func TestOpeningASegmentSyncsItsCommits(t *testing.T) {
-	dir, disk := t.TempDir(), &troubledDisk{}
+// TestOpenWriterSyncsSegment checks that a segment has no dirty pages after it is opened. A kill can leave a complete
+// commit only in the page cache.
+func TestOpenWriterSyncsSegment(t *testing.T) {
+	dir, disk := t.TempDir(), &faultyDisk{}
 	disk.heal()
-	s := openTroubled(t, dir, disk)
-	if err := errors.Join(s.StoreLogs(logsOf(1, 10, 1)), s.Close()); err != nil {
+	s := openOnFaultyDisk(t, dir, disk)
+	if err := errors.Join(s.StoreLogs(makeLogs(1, 10, 1)), s.Close()); err != nil {
 		t.Fatal(err)
 	}
 	segments, err := filepath.Glob(filepath.Join(dir, "*.wal"))
@@ -76,19 +76,20 @@ func TestOpeningASegmentSyncsItsCommits(t *testing.T) {
 	if _, err := f.ReadAt(page, 0); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.WriteAt(page, 0); err != nil { // the same commit, not synced
+	if _, err := f.WriteAt(page, 0); err != nil { // rewrite the first page to make it dirty
 		t.Fatal(err)
 	}
 	var pages unix.Cachestat_t
-	needs.Supported(t, unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{}, &pages, 0)) // since Linux 6.5
+	// cachestat needs Linux 6.5 or later
+	needs.Supported(t, unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{}, &pages, 0))
 	if pages.Dirty == 0 {
 		t.Skip("needs a file system with writeback")
 	}
-	again, err := walFS{FS: fs.New()}.OpenWriter(dir, filepath.Base(f.Name()))
+	reopened, err := walFS{FS: fs.New()}.OpenWriter(dir, filepath.Base(f.Name()))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer again.Close()
+	defer reopened.Close()
 	if err := unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{}, &pages, 0); err != nil || pages.Dirty > 0 {
 		t.Errorf("%d dirty pages after the segment was opened, %v; want 0", pages.Dirty, err)
 	}

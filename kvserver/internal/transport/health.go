@@ -23,18 +23,18 @@ type HealthRequest struct {
 	Probe Probe
 }
 
-// Health is a node's report on itself.
+// Health is a node's report of its own disk, network and CPU performance.
 type Health struct {
 	Appends    uint64        // completed log appends of all shards
-	AppendTime time.Duration // their total latency
+	AppendTime time.Duration // total latency of the completed appends
 	Appending  time.Duration // age of the oldest append in progress
 	Probed     time.Duration // result of the probe: fsync latency, round trip to a quorum, or CPU time per second
 	Took       time.Duration // time between request and reply
-	HandedOver time.Duration // time since the node last left its leadership as a defence; 0 for never
+	HandedOver time.Duration // time since the node last gave up leadership because it was degraded; 0 if it never has
 	Shards     []ShardHealth
 }
 
-// ShardHealth is one shard's part of [Health].
+// ShardHealth is the state of one shard in a [Health] report.
 type ShardHealth struct {
 	LastIndex uint64
 	Leads     bool
@@ -45,9 +45,9 @@ func (l *Mux) ServeHealth(report func(Probe) Health) { l.health.Store(&report) }
 
 // Health asks a peer for its report.
 func (l *Mux) Health(addr raft.ServerAddress, p Probe) (h Health, err error) {
-	err = l.lane(addr, urgent).call(0, kindHealth, &HealthRequest{p}, &h)
+	err = l.lane(addr, urgentLane).call(0, kindHealth, &HealthRequest{p}, &h)
 	if err == nil && len(h.Shards) != len(l.Groups) {
-		err = errFrame
+		err = errMalformedMessage
 	}
 	return h, err
 }
@@ -61,17 +61,17 @@ func (l *Mux) reportHealth(m *HealthRequest) raft.RPCResponse {
 }
 
 func (c *coder) health(h *Health) {
-	num(c, &h.Appends)
+	codeUvarint(c, &h.Appends)
 	for _, d := range []*time.Duration{&h.AppendTime, &h.Appending, &h.Probed, &h.Took, &h.HandedOver} {
-		num(c, d)
+		codeUvarint(c, d)
 	}
 	n := uint8(len(h.Shards))
-	num(c, &n)
+	codeUvarint(c, &n)
 	if !c.writing {
 		h.Shards = make([]ShardHealth, n)
 	}
 	for i := range h.Shards {
-		num(c, &h.Shards[i].LastIndex)
+		codeUvarint(c, &h.Shards[i].LastIndex)
 		c.flag(&h.Shards[i].Leads)
 	}
 }

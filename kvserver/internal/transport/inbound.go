@@ -13,23 +13,23 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// serve accepts connections from peers until the link is closed.
+// serve accepts connections from peers until the Mux is closed.
 func (l *Mux) serve() {
 	for {
 		conn, err := Accept(l.ctx, l.ln)
 		if err != nil {
 			if l.ctx.Err() == nil {
 				l.log.Error("accept peer", "error", err)
-				l.end()
+				l.shutdown()
 			}
 			return
 		}
-		if !l.keep(conn) {
+		if !l.trackConn(conn) {
 			conn.Close()
 			return
 		}
 		l.wg.Go(func() {
-			defer l.forget(conn)
+			defer l.closeConn(conn)
 			if err := l.serveConn(conn); err != nil && l.ctx.Err() == nil && !errors.Is(err, io.EOF) {
 				l.log.Warn("peer connection", "from", conn.RemoteAddr(), "error", err)
 			}
@@ -37,36 +37,37 @@ func (l *Mux) serve() {
 	}
 }
 
-// An inbound connection. Requests of a group are handed to Raft in the order in
-// which they come, each when the one before has been answered: entries build on
-// each other. Only votes and the like do not wait, so that heartbeats which share
-// the connection are not held up by a main loop that waits for its disk.
+// An inbound is a connection that a peer has dialed. A group's requests are passed to Raft in arrival order, each after
+// the previous one has been answered, because entries depend on their predecessors. Control requests such as votes are
+// handled concurrently, so that a main loop that is blocked on its disk does not delay the heartbeats on the same
+// connection.
 //
-// Where there are several groups, each has a goroutine, so that none waits for
-// another one's disk; a single group is served by the one that reads.
+// With several groups, each group has its own goroutine, so that no group waits for another group's disk. A single
+// group is served by the goroutine that reads the connection.
 type inbound struct {
-	l    *Mux
+	mux  *Mux
 	r    *bufio.Reader
 	conn net.Conn
 	wg   sync.WaitGroup
-	work []chan incoming // by group, nil before its first; none if there is one group
+	// one queue per group, created on its first request; the slice is nil if there is only one group
+	queues []chan queuedAppend
 
 	mu  sync.Mutex
 	out []byte
 }
 
-// An incoming message waits for its group.
-type incoming struct {
+// A queuedAppend is a decoded AppendEntries request that waits for its group's goroutine.
+type queuedAppend struct {
 	f              frame
 	m              any
-	begun, decoded int64 // for notes
+	begun, decoded int64 // trace timestamps: when the first byte was read, and when decoding ended
 }
 
-// maxWaiting bounds the requests of a group that wait for the one before.
-const maxWaiting = 16
+// maxQueuedAppends is the capacity of each group's queue of AppendEntries requests.
+const maxQueuedAppends = 16
 
 func (l *Mux) serveConn(conn net.Conn) error {
-	in := &inbound{l: l, r: bufio.NewReaderSize(conn, firstReadSize), conn: conn}
+	in := &inbound{mux: l, r: bufio.NewReaderSize(conn, firstReadSize), conn: conn}
 	defer in.wg.Wait()
 	defer conn.Close()
 	magic := make([]byte, len(peerMagic)+1)
@@ -75,59 +76,59 @@ func (l *Mux) serveConn(conn net.Conn) error {
 	}
 	switch groups := int(magic[len(peerMagic)]); {
 	case string(magic[:len(peerMagic)]) != peerMagic:
-		return errFrame
+		return errMalformedMessage
 	case groups != len(l.Groups):
 		return fmt.Errorf("the peer is configured with %d shards, this node with %d", groups, len(l.Groups))
 	}
 	if len(l.Groups) > 1 {
-		in.work = make([]chan incoming, len(l.Groups))
-		defer in.dismiss()
+		in.queues = make([]chan queuedAppend, len(l.Groups))
+		defer in.closeQueues()
 	}
 	respond := make(chan raft.RPCResponse, 1)
 	for {
 		if _, err := in.r.Peek(1); err != nil {
 			return err
 		}
-		begun := l.notes.Now()
+		begun := l.recorder.Now()
 		f, err := readFrame(in.r)
 		if err != nil {
 			return err
 		}
 		if int(f.group) >= len(l.Groups) {
-			return fmt.Errorf("%w: group %d of %d", errFrame, f.group, len(l.Groups))
+			return fmt.Errorf("%w: group %d of %d", errMalformedMessage, f.group, len(l.Groups))
 		}
-		m, err := f.request()
+		m, err := f.decodeRequest()
 		if err != nil {
 			return err
 		}
 		switch m := m.(type) {
 		case *raft.AppendEntriesRequest:
-			q := incoming{f, m, begun, l.notes.Now()}
-			if in.work == nil {
-				err = in.append(q, respond)
+			q := queuedAppend{f, m, begun, l.recorder.Now()}
+			if in.queues == nil {
+				err = in.handleAppend(q, respond)
 			} else {
 				in.enqueue(q)
 			}
 		case *raft.InstallSnapshotRequest:
 			if m.Size < 0 {
-				return errFrame
+				return errMalformedMessage
 			}
 			data := &io.LimitedReader{R: in.r, N: m.Size}
-			old, oerr := l.Groups[f.group].outdated(m, data)
+			skipReply, oerr := l.Groups[f.group].skipOutdatedSnapshot(m, data)
 			switch {
 			case oerr != nil:
 				err = oerr
-			case old != nil:
-				err = in.send(f, raft.RPCResponse{Response: old})
+			case skipReply != nil:
+				err = in.send(f, raft.RPCResponse{Response: skipReply})
 			default:
 				err = in.handle(f, raft.RPC{Command: m, RespChan: respond, Reader: data}, respond)
 			}
 			if err == nil && data.N > 0 {
-				return nil // refused before all was read: nothing else can follow
+				return nil // Raft rejected the snapshot without reading all of it, so the stream cannot continue
 			}
 		default:
 			in.wg.Go(func() {
-				if in.control(f, m) != nil {
+				if in.handleControl(f, m) != nil {
 					conn.Close()
 				}
 			})
@@ -138,34 +139,34 @@ func (l *Mux) serveConn(conn net.Conn) error {
 	}
 }
 
-// control answers a request that carries no entries.
-func (in *inbound) control(f frame, m any) error {
-	g := in.l.Groups[f.group]
+// handleControl replies to a request other than AppendEntries and InstallSnapshot.
+func (in *inbound) handleControl(f frame, m any) error {
+	g := in.mux.Groups[f.group]
 	respond := make(chan raft.RPCResponse, 1)
 	switch m := m.(type) {
 	case *HealthRequest:
-		return in.send(f, in.l.reportHealth(m))
+		return in.send(f, in.mux.reportHealth(m))
 	case *HandOverRequest:
 		if err := g.acceptHandOver(m, respond); err != nil {
 			return in.send(f, raft.RPCResponse{Error: err})
 		}
-		return in.await(f, respond)
+		return in.awaitAndReply(f, respond)
 	case *raft.TimeoutNowRequest:
-		g.handOver.invited.Store(0)
+		g.handOver.acceptedTerm.Store(0)
 	}
-	if no := g.refusal(m); no != nil {
-		return in.send(f, raft.RPCResponse{Response: no})
+	if rejection := g.refuseVoteDuringEmbargo(m); rejection != nil {
+		return in.send(f, raft.RPCResponse{Response: rejection})
 	}
 	return in.handle(f, raft.RPC{Command: m, RespChan: respond}, respond)
 }
 
-// enqueue leaves a request to its group's goroutine. It waits while too many do:
-// a leader has no more than maxInFlight under way.
-func (in *inbound) enqueue(q incoming) {
-	queue := in.work[q.f.group]
+// enqueue passes a request to its group's goroutine, which it starts if necessary. It blocks while the queue is full; a
+// leader has at most maxInFlight requests outstanding.
+func (in *inbound) enqueue(q queuedAppend) {
+	queue := in.queues[q.f.group]
 	if queue == nil {
-		queue = make(chan incoming, maxWaiting)
-		in.work[q.f.group] = queue
+		queue = make(chan queuedAppend, maxQueuedAppends)
+		in.queues[q.f.group] = queue
 		in.wg.Go(func() {
 			var err error
 			respond := make(chan raft.RPCResponse, 1)
@@ -173,8 +174,8 @@ func (in *inbound) enqueue(q incoming) {
 				if err != nil {
 					continue
 				}
-				if err = in.append(q, respond); err != nil {
-					in.conn.Close() // the reader finds out
+				if err = in.handleAppend(q, respond); err != nil {
+					in.conn.Close() // makes the next read in serveConn fail
 				}
 			}
 		})
@@ -182,53 +183,53 @@ func (in *inbound) enqueue(q incoming) {
 	queue <- q
 }
 
-// dismiss lets the groups' goroutines end.
-func (in *inbound) dismiss() {
-	for _, queue := range in.work {
+// closeQueues closes the groups' queues, which ends their goroutines.
+func (in *inbound) closeQueues() {
+	for _, queue := range in.queues {
 		if queue != nil {
 			close(queue)
 		}
 	}
 }
 
-// append has Raft answer a request with entries, or a heartbeat.
-func (in *inbound) append(q incoming, respond chan raft.RPCResponse) error {
+// handleAppend replies to an AppendEntries request, which may be a heartbeat.
+func (in *inbound) handleAppend(q queuedAppend, respond chan raft.RPCResponse) error {
 	m := q.m.(*raft.AppendEntriesRequest)
-	in.l.Groups[q.f.group].handOver.see(m.Term)
+	in.mux.Groups[q.f.group].handOver.observeLeaderTerm(m.Term)
 	if isHeartbeat(m) {
-		return in.heartbeat(q.f, m, respond)
+		return in.handleHeartbeat(q.f, m, respond)
 	}
-	if g := in.l.Groups[q.f.group]; !g.acceptsStale(m) {
-		g.settle(m)
+	if g := in.mux.Groups[q.f.group]; !g.adoptStaleAppend(m) {
+		g.normalizeAppend(m)
 	}
 	err := in.handle(q.f, raft.RPC{Command: m, RespChan: respond}, respond)
 	if n := len(m.Entries); n > 0 && err == nil {
-		in.l.notes.Note(&stages.Record{
-			Kind: stages.Receive, Group: q.f.group, Peer: in.l.member(raft.ServerAddress(m.Addr)),
+		in.mux.recorder.Note(&stages.Record{
+			Kind: stages.Receive, Group: q.f.group, Peer: in.mux.memberIndex(raft.ServerAddress(m.Addr)),
 			A: m.Entries[0].Index, B: m.Entries[n-1].Index,
-			T: [9]int64{stages.ReceiveBegun: q.begun, stages.ReceiveDecoded: q.decoded, stages.ReceiveAnswered: in.l.notes.Now()},
+			T: [9]int64{stages.ReceiveBegun: q.begun, stages.ReceiveDecoded: q.decoded, stages.ReceiveAnswered: in.mux.recorder.Now()},
 		})
 	}
 	return err
 }
 
-// handle has Raft's main loop answer a request, and sends the answer.
+// handle passes a request to Raft's main loop and sends the reply.
 func (in *inbound) handle(f frame, rpc raft.RPC, respond <-chan raft.RPCResponse) error {
 	select {
-	case in.l.Groups[f.group].consume <- rpc:
-		return in.await(f, respond)
-	case <-in.l.ctx.Done():
+	case in.mux.Groups[f.group].rpcCh <- rpc:
+		return in.awaitAndReply(f, respond)
+	case <-in.mux.ctx.Done():
 		return raft.ErrTransportShutdown
 	}
 }
 
-// await sends the answer to a request that the main loop has taken.
-func (in *inbound) await(f frame, respond <-chan raft.RPCResponse) error {
+// awaitAndReply waits for the main loop's response to a request that it has received, and sends that response.
+func (in *inbound) awaitAndReply(f frame, respond <-chan raft.RPCResponse) error {
 	select {
 	case resp := <-respond:
-		in.l.Groups[f.group].withholdLease(resp.Response)
+		in.mux.Groups[f.group].withholdLease(resp.Response)
 		return in.send(f, resp)
-	case <-in.l.ctx.Done():
+	case <-in.mux.ctx.Done():
 		return raft.ErrTransportShutdown
 	}
 }
@@ -244,7 +245,7 @@ func (in *inbound) send(f frame, resp raft.RPCResponse) error {
 	if m == nil && text == "" {
 		return errors.New("empty response to a request")
 	}
-	f.kind |= answerBit
+	f.kind |= replyBit
 	in.out = appendFrame(in.out[:0], f, text, m)
 	_, err := in.conn.Write(in.out)
 	return err

@@ -9,12 +9,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// giveUpAfter sets TCP_USER_TIMEOUT (tcp(7)) on new connections.
-func giveUpAfter(patience time.Duration) func(context.Context, string, string, syscall.RawConn) error {
+// withTCPUserTimeout returns a dialer control function that sets TCP_USER_TIMEOUT (tcp(7)) on new connections.
+func withTCPUserTimeout(timeout time.Duration) func(context.Context, string, string, syscall.RawConn) error {
 	return func(_ context.Context, _, _ string, raw syscall.RawConn) error {
 		var err error
 		ctl := raw.Control(func(fd uintptr) {
-			err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(patience.Milliseconds()))
+			err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(timeout.Milliseconds()))
 		})
 		if ctl != nil {
 			return ctl
@@ -23,23 +23,23 @@ func giveUpAfter(patience time.Duration) func(context.Context, string, string, s
 	}
 }
 
-// tryWriter returns a function that writes as much to conn as can be written without waiting.
-func tryWriter(conn net.Conn) func([]byte) (int, error) {
+// nonblockingWriter returns a function that writes as much to conn as is possible without blocking.
+func nonblockingWriter(conn net.Conn) func([]byte) (int, error) {
 	raw, err := conn.(*net.TCPConn).SyscallConn()
 	if err != nil {
 		return func([]byte) (int, error) { return 0, err }
 	}
 	var b []byte
 	var n int
-	var failed error
+	var writeErr error
 	attempt := func(fd uintptr) bool {
 		for {
-			n, failed = unix.Write(int(fd), b)
-			switch failed {
+			n, writeErr = unix.Write(int(fd), b)
+			switch writeErr {
 			case unix.EINTR:
 				continue
 			case unix.EAGAIN:
-				failed = nil
+				writeErr = nil
 			}
 			n = max(n, 0)
 			return true
@@ -50,7 +50,7 @@ func tryWriter(conn net.Conn) func([]byte) (int, error) {
 		err := raw.Write(attempt)
 		b = nil
 		if err == nil {
-			err = failed
+			err = writeErr
 		}
 		return n, err
 	}

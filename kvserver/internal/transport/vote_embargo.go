@@ -6,24 +6,22 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Votes after a restart, where leases are in use.
+// A voteEmbargo keeps a restarted node from voting while a leader may still hold a lease.
 //
-// A follower that has accepted a message promises not to vote for another node as
-// long as the lease which its leader has of that. A process that starts does not
-// know what the one before it has promised, so it keeps any such promise: for the
-// length of a lease, it refuses its vote. Its own candidacy comes later than that
-// anyway. Only a node that has never run before has nothing to keep.
+// A follower that accepts a leader's message guarantees not to vote for another node until the resulting lease expires.
+// A new process does not know which guarantees its predecessor gave, so it refuses to vote for the length of one lease.
+// Its own election timeout is longer than that anyway. Only a node that has never run before is exempt.
 type voteEmbargo struct {
-	until time.Time
-	known chan struct{} // closed as soon as it is known whether the node has run before
+	until           time.Time
+	firstStartKnown chan struct{} // closed by SetFirstStart, once it is known whether the node has run before
 }
 
-// newVoteEmbargo returns nil where there are no leases.
+// newVoteEmbargo returns an embargo that lasts one lease, or nil if leases are not in use.
 func newVoteEmbargo(c Config) *voteEmbargo {
 	if c.Lease == 0 {
 		return nil
 	}
-	return &voteEmbargo{until: time.Now().Add(c.Lease), known: make(chan struct{})}
+	return &voteEmbargo{until: time.Now().Add(c.Lease), firstStartKnown: make(chan struct{})}
 }
 
 // SetFirstStart sets whether the group runs on this node for the first time. Vote requests wait for this call.
@@ -32,18 +30,19 @@ func (l *Group) SetFirstStart(fresh bool) {
 		if fresh {
 			a.until = time.Time{}
 		}
-		close(a.known)
+		close(a.firstStartKnown)
 	}
 }
 
-// refusal answers a candidate if the node must not vote yet, else it returns nil.
-func (l *Group) refusal(m any) any {
+// refuseVoteDuringEmbargo returns a rejection if m is a vote or pre-vote request and the embargo is active. Otherwise
+// it returns nil.
+func (l *Group) refuseVoteDuringEmbargo(m any) any {
 	a := l.embargo
 	if a == nil {
 		return nil
 	}
 	select {
-	case <-a.known:
+	case <-a.firstStartKnown:
 	case <-l.ctx.Done():
 	}
 	if time.Now().After(a.until) {

@@ -10,13 +10,13 @@ import (
 // Packed is the version of a file that may have blocks of packed records, which take a quarter of the space.
 const Packed = "brownout.stages/2"
 
-// A block is blockMark, the length of its records in 4 bytes, and the records. Each has Kind, Code, Peer and Group as
-// bytes, and then varints: N, A, B, a mask of the times that are set, and those times. Indexes and times are
-// differences to the previous one in the block. The A of a Request is a hash, and takes 8 bytes.
+// A block consists of blockMark, the length of its records in 4 bytes, and the records. Each record has Kind, Code,
+// Peer and Group as bytes, and then varints: N, A, B, a mask of the times that are set, and those times. Each index and
+// time is stored as the difference from the previous one in the block. The A of a Request is a hash, and takes 8 bytes.
 const (
-	blockMark = 0xb2
-	blockHead = 5
-	maxBlock  = 64 << 20
+	blockMark       = 0xb2
+	blockHeaderSize = 5
+	maxBlockSize    = 64 << 20
 )
 
 // AppendBlock appends records as one block.
@@ -59,7 +59,7 @@ func AppendBlock(b []byte, records ...Record) []byte {
 	return b
 }
 
-var errBlock = errors.New("damaged block")
+var errDamagedBlock = errors.New("damaged block")
 
 // An unpacker reads varints. Past the end of its input it returns zeros and sets short.
 type unpacker struct {
@@ -86,7 +86,7 @@ func (u *unpacker) varint() int64 {
 	return int64(v>>1) ^ -int64(v&1)
 }
 
-// unpack calls each for the records of a block, which it decodes into r.
+// unpack decodes the records of a block into r, one at a time, and calls each after every record.
 func unpack(block []byte, r *Record, each func()) error {
 	u := unpacker{b: block}
 	var index uint64
@@ -94,10 +94,10 @@ func unpack(block []byte, r *Record, each func()) error {
 	for u.i < len(block) {
 		head := block[u.i:]
 		if len(head) < 4 {
-			return errBlock
+			return errDamagedBlock
 		}
 		*r = Record{Kind: Kind(head[0]), Code: head[1], Peer: head[2], Group: head[3]}
-		if r.Kind == 0 || r.Kind >= kinds {
+		if r.Kind == 0 || r.Kind >= kindLimit {
 			return fmt.Errorf("unknown record kind %d", head[0])
 		}
 		u.i += 4
@@ -115,14 +115,14 @@ func unpack(block []byte, r *Record, each func()) error {
 		r.B = index
 		set := u.uvarint()
 		if set>>len(r.T) != 0 {
-			return errBlock
+			return errDamagedBlock
 		}
 		for ; set != 0; set &= set - 1 {
 			at += u.varint()
 			r.T[bits.TrailingZeros64(set)] = at
 		}
 		if u.short {
-			return errBlock
+			return errDamagedBlock
 		}
 		each()
 	}

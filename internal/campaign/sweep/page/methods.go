@@ -13,12 +13,13 @@ import (
 	"brownout/internal/run"
 )
 
-// round keeps three digits of a dose that was not given but found.
+// round rounds an estimated dose to three significant digits.
 func round(v float64) float64 {
 	if v <= 0 || math.IsInf(v, 0) {
 		return v
 	}
-	short, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64) // arithmetic would leave 13.600000000000001
+	// Round through a string, because arithmetic can give 13.600000000000001.
+	short, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64)
 	return short
 }
 
@@ -33,7 +34,7 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 		}
 		m, err := run.ReadManifest(run.FS(v.Dir()))
 		if err != nil {
-			continue // a run that was not begun has none
+			continue // A run that never started has no manifest.
 		}
 		seen[v.Dir()] = true
 		if t := strings.TrimSpace(m.Target.Kind + " " + m.Target.Version); !slices.Contains(targets, t) {
@@ -48,9 +49,9 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 		}
 	}
 	slices.Sort(targets)
-	what := "each on a new cluster"
+	clusterText := "each on a new cluster"
 	if d.Sweep.Standing {
-		what = "in sequence on long-running clusters, each compared with the fault-free period before it"
+		clusterText = "in sequence on long-running clusters, each compared with the fault-free period before it"
 	}
 	s := d.Sweep
 	var b strings.Builder
@@ -60,25 +61,25 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 		factors = append(factors, fmt.Sprintf("%s (%s = %s)", d.FactorName(i), f.Path, strings.Join(f.Shown(), ", ")))
 	}
 	fmt.Fprintf(&b, "We varied %s. Trials ran in randomized blocks with fault-free controls, %s. ",
-		strings.Join(factors, " and "), what)
+		strings.Join(factors, " and "), clusterText)
 	fmt.Fprintf(&b, "%d of %d trials were valid. ", r.Counted, r.Trials)
 	for _, l := range r.LeftOut {
 		fmt.Fprintf(&b, "We excluded %d for the reason “%s”. ", l.N, l.Why)
 	}
-	most := 0.0
+	maxForeignCPU := 0.0
 	for _, v := range trials {
 		if v.Excluded == "" {
-			most = max(most, v.Foreign)
+			maxForeignCPU = max(maxForeignCPU, v.Foreign)
 		}
 	}
-	fmt.Fprintf(&b, "During valid trials, other processes used up to %.0f %% of the host's CPU time. ", 100*most)
+	fmt.Fprintf(&b, "During valid trials, other processes used up to %.0f %% of the host's CPU time. ", 100*maxForeignCPU)
 	summary := "geometric means with 95 % confidence intervals (Student's t on logarithms"
 	if d.Metric.IsOutcome() || d.Metric.Name == metric.LeaderChanges {
 		summary = "arithmetic means with their range (lowest to highest trial"
 	} else if d.Metric.MayBeZero() {
 		summary = "arithmetic means with 95 % confidence intervals (Student's t"
 	}
-	fmt.Fprintf(&b, "Values are %s, n = %s). ", summary, counts(r))
+	fmt.Fprintf(&b, "Values are %s, n = %s). ", summary, formatTrialCounts(r))
 	if slices.ContainsFunc(r.Settings, func(m sweep.Measured) bool { return m.Failed > 0 }) {
 		b.WriteString("A failed operation counts with a latency of at least the client timeout. ")
 	}
@@ -108,19 +109,19 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 
 func firstWord(s string) string { w, _, _ := strings.Cut(s, " "); return w }
 
-// counts says how many visits each setting has.
-func counts(r sweep.Results) string {
+// formatTrialCounts formats the number of valid trials per setting, as a range if the settings differ.
+func formatTrialCounts(r sweep.Results) string {
 	if len(r.Settings) == 0 {
 		return "0"
 	}
-	least := math.MaxInt
-	most := 0
+	minN := math.MaxInt
+	maxN := 0
 	for _, m := range r.Settings {
-		least = min(least, m.N)
-		most = max(most, m.N)
+		minN = min(minN, m.N)
+		maxN = max(maxN, m.N)
 	}
-	if least == most {
-		return fmt.Sprint(least)
+	if minN == maxN {
+		return fmt.Sprint(minN)
 	}
-	return fmt.Sprintf("%d to %d", least, most)
+	return fmt.Sprintf("%d to %d", minN, maxN)
 }

@@ -19,7 +19,7 @@ import (
 	"brownout/scenarios"
 )
 
-const file = `version: 1
+const sweepFile = `version: 1
 name: zone
 timeline:
   baseline: 4s
@@ -32,8 +32,9 @@ limits: [p50 > 3x baseline, leader_changes > 0]
 repeats: 3
 `
 
-// written returns the directory of a finished sweep in which only the delay of a leader affects clients.
-func written(t *testing.T, file string) string {
+// writeSweepPage simulates a sweep in which only the leader's delay affects clients, writes its page and returns the
+// directory.
+func writeSweepPage(t *testing.T, file string) string {
 	t.Helper()
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "sweep.yaml"), []byte(file), 0o644); err != nil {
@@ -68,7 +69,7 @@ func written(t *testing.T, file string) string {
 }
 
 func TestPage(t *testing.T) {
-	dir := written(t, file)
+	dir := writeSweepPage(t, sweepFile)
 	b, err := os.ReadFile(filepath.Join(dir, File))
 	if err != nil {
 		t.Fatal(err)
@@ -78,7 +79,7 @@ func TestPage(t *testing.T) {
 		"p50 &gt; 3x baseline (Fault location: one follower) holds at no tested value", "a &lt;busy&gt; host",
 		"20 of 21 trials valid",
 		">Added fsync latency (ms)</text>", ">p99 latency (× baseline)</text>", ">Fault location: one follower</text>",
-		">100</text>", // a tick in ms
+		">100</text>", // an axis tick, in milliseconds
 	} {
 		if !strings.Contains(string(b), want) {
 			t.Errorf("the page has no %q", want)
@@ -114,9 +115,9 @@ func TestExternalPagesInABrowser(t *testing.T) {
 	const web = "../../../report/html/web"
 	needs.Host(t, needs.Browser(web))
 	chromium, _ := exec.LookPath("chromium")
-	scenario, _, _ := strings.Cut(file, "vary:")
+	scenario, _, _ := strings.Cut(sweepFile, "vary:")
 	args := []string{web + "/test/static.js", chromium}
-	for i, text := range []string{file, scenario + `vary:
+	for i, text := range []string{sweepFile, scenario + `vary:
   timeline.faults[0]:
     - '{at: 0s, for: 4s, cpu.quota: {on: one follower, percent: 5%}}'
     - '{at: 0s, for: 4s, cpu.contend: {on: one follower, burners: 2, weight: 1600}}'
@@ -124,7 +125,7 @@ func TestExternalPagesInABrowser(t *testing.T) {
     - '{at: 0s, for: 4s, net.delay: {from: one follower, add: 40ms, plane: both}}'
 repeats: 2
 `} {
-		dir := written(t, text)
+		dir := writeSweepPage(t, text)
 		args = append(args, filepath.Join(dir, fmt.Sprint("sweep", i, ".html")))
 		if err := os.Rename(filepath.Join(dir, File), args[len(args)-1]); err != nil {
 			t.Fatal(err)

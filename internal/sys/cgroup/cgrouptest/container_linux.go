@@ -1,5 +1,5 @@
-// Package cgrouptest starts processes as container runtimes do on hosts with cgroup v2
-// alone, for tests: in a group that they see as the root of all.
+// Package cgrouptest starts processes for tests as container runtimes do on hosts that have only cgroup v2: in a group
+// that the processes see as the root cgroup.
 package cgrouptest
 
 import (
@@ -16,13 +16,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// inside is argv[0] of a process that is about to become a container's.
-const inside = "cgrouptest-inside"
+// containerArgv0 is argv[0] of a process that is about to set up a container and execute the command in it.
+const containerArgv0 = "cgrouptest-inside"
 
-// Container makes the group dir, which must be right below the root of the v2 hierarchy,
-// and returns a command that runs argv in it, with PID, mount and cgroup namespaces of
-// its own and the group's files at /sys/fs/cgroup. The caller removes dir. The program
-// that calls this must call [Main] first of all when it starts.
+// Container creates the group dir, which must be directly below the root of the v2 hierarchy, and returns a command
+// that runs argv in it. The command has its own PID, mount and cgroup namespaces, and the group's files at
+// /sys/fs/cgroup. The caller removes dir. The calling program must call [Main] first when it starts.
 func Container(ctx context.Context, dir string, argv ...string) (*exec.Cmd, error) {
 	top := filepath.Dir(dir)
 	all, err := os.ReadFile(filepath.Join(top, "cgroup.controllers"))
@@ -38,34 +37,35 @@ func Container(ctx context.Context, dir string, argv ...string) (*exec.Cmd, erro
 		return nil, err
 	}
 	cmd := exec.CommandContext(ctx, "/proc/self/exe")
-	cmd.Args = append([]string{inside, dir}, argv...)
+	cmd.Args = append([]string{containerArgv0, dir}, argv...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWPID | unix.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	return cmd, nil
 }
 
 // Main returns at once, unless [Container] started this process: then it executes the requested command.
 func Main() {
-	if os.Args[0] != inside {
+	if os.Args[0] != containerArgv0 {
 		return
 	}
-	fmt.Fprintln(os.Stderr, "start a container:", become(os.Args[1], os.Args[2:]))
+	fmt.Fprintln(os.Stderr, "start a container:", execInContainer(os.Args[1], os.Args[2:]))
 	os.Exit(125)
 }
 
-func become(dir string, argv []string) error {
+func execInContainer(dir string, argv []string) error {
 	if len(argv) == 0 {
 		return errors.New("no command given")
 	}
 	if err := os.WriteFile(filepath.Join(dir, "cgroup.procs"), []byte("0"), 0); err != nil {
 		return err
 	}
-	runtime.LockOSThread() // a namespace is its thread's until that calls exec
+	runtime.LockOSThread() // the new namespace applies only to this thread, which must also call exec
 	if err := unix.Unshare(unix.CLONE_NEWCGROUP); err != nil {
 		return fmt.Errorf("unshare: %w", err)
 	}
 	const groups = "/sys/fs/cgroup"
 	if err := errors.Join(
-		unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""), // what follows is for this process alone
+		// keep the following mounts from propagating to the host
+		unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""),
 		unix.Mount("proc", "/proc", "proc", 0, ""),
 		unix.Unmount(groups, unix.MNT_DETACH),
 		unix.Mount("cgroup2", groups, "cgroup2", 0, ""),

@@ -14,38 +14,39 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 )
 
-// Bounds on the manifests of one archive.
+// Limits on the manifests of one archive.
 const (
-	maxDocuments = 64 << 20 // bytes of all documents read
-	maxManifests = 2000
-	maxLayers    = 256
+	maxTotalDocumentBytes = 64 << 20 // maximum total size of the manifests and configurations that are read
+	maxManifests          = 2000
+	maxLayers             = 256
 )
 
 // Annotations that name an image in an OCI index.
 const (
-	fullName = "io.containerd.image.name"
-	refName  = "org.opencontainers.image.ref.name" // a full name, or only a tag
+	fullNameAnnotation = "io.containerd.image.name"
+	refNameAnnotation  = "org.opencontainers.image.ref.name" // holds either a full name or only a tag
 )
 
 // A lister collects the images of one archive.
 type lister struct {
 	*archive
-	base      string // the archive's file name without extensions: the repository of images without one
+	base      string // the archive's file name without extensions, used as the repository of images that have none
 	images    []Image
 	manifests int
 	bytes     int
 }
 
-// list returns the images of an OCI layout or a docker save archive. Since Docker 25, an archive is both.
-func list(a *archive, base string) ([]Image, error) {
+// listImages returns the images of an OCI layout or a docker save archive. Since Docker 25, an archive has both
+// formats.
+func listImages(a *archive, base string) ([]Image, error) {
 	l := &lister{archive: a, base: base}
 	var index v1.IndexManifest
-	_, noIndex := l.decode("index.json", &index)
-	if noIndex != nil && !errors.Is(noIndex, fs.ErrNotExist) {
-		return nil, noIndex
+	_, indexErr := l.decode("index.json", &index)
+	if indexErr != nil && !errors.Is(indexErr, fs.ErrNotExist) {
+		return nil, indexErr
 	}
 	for _, d := range index.Manifests {
-		if err := l.descend(d, l.names(d), nil); err != nil {
+		if err := l.addFromDescriptor(d, l.names(d), nil); err != nil {
 			return nil, err
 		}
 	}
@@ -54,7 +55,7 @@ func list(a *archive, base string) ([]Image, error) {
 		RepoTags, Layers []string
 	}
 	_, err := l.decode("manifest.json", &saved)
-	if errors.Is(err, fs.ErrNotExist) && noIndex != nil {
+	if errors.Is(err, fs.ErrNotExist) && indexErr != nil {
 		return nil, errors.New("neither manifest.json nor index.json found; create the archive with docker save, " +
 			"not docker export")
 	}
@@ -71,10 +72,10 @@ func list(a *archive, base string) ([]Image, error) {
 
 // names returns the tags of an entry of index.json.
 func (l *lister) names(d v1.Descriptor) []string {
-	ref := d.Annotations[refName]
+	ref := d.Annotations[refNameAnnotation]
 	switch {
-	case d.Annotations[fullName] != "":
-		return []string{d.Annotations[fullName]}
+	case d.Annotations[fullNameAnnotation] != "":
+		return []string{d.Annotations[fullNameAnnotation]}
 	case ref == "":
 		return []string{l.base}
 	case strings.ContainsAny(ref, ":/"):
@@ -83,57 +84,58 @@ func (l *lister) names(d v1.Descriptor) []string {
 	return []string{l.base + ":" + ref, ref}
 }
 
-// descend adds the images below a descriptor. Absent blobs are no error: an archive holds only the pulled platforms.
-func (l *lister) descend(d v1.Descriptor, names, digests []string) error {
+// addFromDescriptor adds the images below a descriptor. A missing blob is not an error, because an archive holds only
+// the platforms that were pulled.
+func (l *lister) addFromDescriptor(d v1.Descriptor, names, digests []string) error {
 	l.manifests++
 	if l.manifests > maxManifests {
 		return fmt.Errorf("more than %d manifests", maxManifests)
 	}
-	if d.Platform != nil && d.Platform.OS == "unknown" { // an attestation
+	if d.Platform != nil && d.Platform.OS == "unknown" { // Skip attestations, which have the platform "unknown".
 		return nil
 	}
 	var doc struct {
 		Manifests, Layers []v1.Descriptor
 		Config            v1.Descriptor
 	}
-	digest, err := l.decode(blob(d), &doc)
+	digest, err := l.decode(blobPath(d), &doc)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err == nil {
-		err = verify(blob(d), digest, d.Digest.String())
+		err = verifyDigest(blobPath(d), digest, d.Digest.String())
 	}
 	if err != nil {
 		return err
 	}
 	digests = append(slices.Clip(digests), digest)
 	for _, child := range doc.Manifests {
-		if err := l.descend(child, names, digests); err != nil {
+		if err := l.addFromDescriptor(child, names, digests); err != nil {
 			return err
 		}
 	}
 	if kind := doc.Config.MediaType; doc.Config.Digest.Hex == "" || kind != "" && !kind.IsConfig() {
-		return nil // an index, a signature or another artifact
+		return nil // The document is an index, a signature or another artifact, and not an image.
 	}
 	var layers []string
 	for _, layer := range doc.Layers {
-		layers = append(layers, blob(layer))
+		layers = append(layers, blobPath(layer))
 	}
-	err = l.add(blob(doc.Config), doc.Config.Digest.String(), layers, names, digests)
+	err = l.add(blobPath(doc.Config), doc.Config.Digest.String(), layers, names, digests)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	return err
 }
 
-// add records an image. want is the digest of its configuration, if known.
+// add records an image. want is the expected digest of its configuration, or "" if that is unknown.
 func (l *lister) add(config, want string, layers, names, digests []string) error {
-	var file struct { // not v1.ConfigFile: some builders write dates that it rejects
+	var file struct { // Do not use v1.ConfigFile, because some builders write dates that it rejects.
 		OS, Architecture string
 		Config           v1.Config
 		RootFS           v1.RootFS
 	}
-	var extra struct { // what v1.Config lacks
+	var extra struct { // extra holds the field that v1.Config lacks.
 		Config struct {
 			Healthcheck struct{ StartInterval time.Duration }
 		}
@@ -143,7 +145,7 @@ func (l *lister) add(config, want string, layers, names, digests []string) error
 		_, err = l.decode(config, &extra)
 	}
 	if err == nil && want != "" {
-		err = verify(config, id, want)
+		err = verifyDigest(config, id, want)
 	}
 	if err != nil {
 		return err
@@ -175,8 +177,8 @@ func (l *lister) decode(name string, into any) (digest string, err error) {
 		return "", err
 	}
 	l.bytes += len(b)
-	if l.bytes > maxDocuments {
-		return "", fmt.Errorf("manifests of more than %d bytes", maxDocuments)
+	if l.bytes > maxTotalDocumentBytes {
+		return "", fmt.Errorf("manifests of more than %d bytes", maxTotalDocumentBytes)
 	}
 	if err := json.Unmarshal(b, into); err != nil {
 		return "", fmt.Errorf("%s: %w", name, err)
@@ -184,9 +186,9 @@ func (l *lister) decode(name string, into any) (digest string, err error) {
 	return fmt.Sprintf("sha256:%x", sha256.Sum256(b)), nil
 }
 
-func blob(d v1.Descriptor) string { return path.Join("blobs", d.Digest.Algorithm, d.Digest.Hex) }
+func blobPath(d v1.Descriptor) string { return path.Join("blobs", d.Digest.Algorithm, d.Digest.Hex) }
 
-func verify(name, got, want string) error {
+func verifyDigest(name, got, want string) error {
 	if got != want {
 		return fmt.Errorf("%s has digest %s, want %s; the archive is damaged, save it again", name, got, want)
 	}
