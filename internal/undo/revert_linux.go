@@ -132,11 +132,13 @@ func (m mountLine) createdByBrownout() bool {
 }
 
 func revertMount(point string) error {
-	i := slices.IndexFunc(readMounts(), func(m mountLine) bool { return m.point == point })
+	mounts := readMounts()
+	slices.Reverse(mounts) // an unmount removes the last of several mounts at one point
+	i := slices.IndexFunc(mounts, func(m mountLine) bool { return m.point == point })
 	if i < 0 {
 		return os.ErrNotExist
 	}
-	if m := readMounts()[i]; !m.createdByBrownout() {
+	if m := mounts[i]; !m.createdByBrownout() {
 		return fmt.Errorf("%s is a mount of %s (%s), which brownout did not create", point, m.source, m.fstype)
 	}
 	return unix.Unmount(point, unix.MNT_DETACH)
