@@ -91,8 +91,8 @@ generate: ## regenerate every part of the manual that comes from the code
 screenshots: build ## record the tutorial's run again, for the manual's results and screenshot (root, chromium, a quiet host)
 	@.ci/screenshots && $(MAKE) --no-print-directory generate
 
-mutants: ## mutation test of the checker (30 min)
-	@BROWNOUT_MUTANTS=1 $(GO) test ./checker -run TestMutantsAreKilled -v -count=1 -timeout 5h
+mutants: ## mutation test of verdicts and diagnoses: SAMPLE (300) mutants from SEED, only in the lines changed SINCE a commit, or in PATHS
+	@GO="$(GO)" $(GO) run ./internal/dev/mutants $(if $(SAMPLE),-sample $(SAMPLE)) $(if $(SEED),-seed $(SEED)) $(if $(SINCE),-since $(SINCE)) $(PATHS)
 
 fuzz: ## every fuzz target for FUZZTIME each (default 20s), and a million random histories
 	@GO="$(GO)" .ci/fuzz

@@ -1,0 +1,198 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"log"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"brownout/internal/dev/needs"
+)
+
+// A mutant can loop or allocate for ever. A test that exceeds these limits has killed it.
+const (
+	minTimeout    = 5 * time.Second
+	timeoutFactor = 5       // of the test's time without a mutant
+	maxMemoryKiB  = 8 << 20 // of address space
+)
+
+// A testCase is one top-level test in a test binary.
+type testCase struct {
+	binary, dir, name string
+	took              time.Duration // without a mutant
+	reaches           map[int]bool  // ids of mutants
+}
+
+// A survivor is a mutant that no test noticed.
+type survivor struct {
+	mutant
+	reached bool // some test executes it
+}
+
+func (s survivor) String() string {
+	if !s.reached {
+		return s.mutant.String() + "  (no test reaches it)"
+	}
+	return s.mutant.String()
+}
+
+// test returns the mutants that survive. A mutant's id is its index plus one.
+func test(mutants []mutant) (survivors []survivor, err error) {
+	scratch, err := os.MkdirTemp("", "mutants")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(scratch)
+	tests, err := build(mutants, scratch)
+	if err != nil {
+		return nil, err
+	}
+	log.Printf("running %d tests without a mutant", len(tests))
+	err = inParallel(len(tests), func(i int) error {
+		return tests[i].trace(filepath.Join(scratch, fmt.Sprint("reached-", i)))
+	})
+	if err != nil {
+		return nil, err
+	}
+	slices.SortFunc(tests, func(a, b testCase) int { return cmp.Compare(a.took, b.took) })
+	log.Printf("testing %d mutants", len(mutants))
+	reached := make([]bool, len(mutants))
+	killed := make([]bool, len(mutants))
+	_ = inParallel(len(mutants), func(i int) error { // no call fails
+		for _, t := range tests {
+			if t.reaches[i+1] && !killed[i] {
+				reached[i] = true
+				killed[i] = t.kills(i + 1)
+			}
+		}
+		return nil
+	})
+	for i, m := range mutants {
+		if !killed[i] {
+			survivors = append(survivors, survivor{m, reached[i]})
+		}
+	}
+	return survivors, nil
+}
+
+func inParallel(n int, do func(i int) error) error {
+	var group errgroup.Group
+	group.SetLimit(runtime.GOMAXPROCS(0))
+	for i := range n {
+		group.Go(func() error { return do(i) })
+	}
+	return group.Wait()
+}
+
+// build compiles the tests with all mutants into scratch, and lists them.
+func build(mutants []mutant, scratch string) (tests []testCase, err error) {
+	overlay, err := writeOverlay(mutants, scratch)
+	if err != nil {
+		return nil, err
+	}
+	const dirWithTests = "{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}"
+	dirs, err := goTool(append([]string{"list", "-f", dirWithTests}, testedPackages...)...)
+	if err != nil {
+		return nil, err
+	}
+	log.Printf("compiling %d mutants", len(mutants))
+	args := append([]string{"test", "-c", "-vet=off", "-overlay", overlay, "-o", scratch + "/"}, testedPackages...)
+	if _, err := goTool(args...); err != nil {
+		return nil, err
+	}
+	for _, dir := range strings.FieldsFunc(dirs, func(r rune) bool { return r == '\n' }) {
+		binary := filepath.Join(scratch, filepath.Base(dir)+".test")
+		names, err := exec.Command(binary, "-test.list", "^(Test|Example|Fuzz)").Output()
+		if err != nil {
+			return nil, fmt.Errorf("list the tests of %s: %w", dir, err)
+		}
+		for name := range strings.FieldsSeq(string(names)) {
+			if !strings.HasPrefix(name, needs.ExternalPrefix) && !strings.HasPrefix(name, needs.ExclusivePrefix) {
+				tests = append(tests, testCase{binary: binary, dir: dir, name: name})
+			}
+		}
+	}
+	return tests, nil
+}
+
+func goTool(args ...string) (string, error) {
+	cmd := exec.Command(cmp.Or(os.Getenv("GO"), "go"), args...)
+	cmd.Stderr = os.Stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("go %s: %w", args[0], err)
+	}
+	return string(out), nil
+}
+
+// writeOverlay writes the instrumented files, and returns the argument of go build -overlay for them.
+func writeOverlay(mutants []mutant, scratch string) (path string, err error) {
+	byFile := map[string]map[int]mutant{}
+	for i, m := range mutants {
+		if byFile[m.file] == nil {
+			byFile[m.file] = map[int]mutant{}
+		}
+		byFile[m.file][i+1] = m
+	}
+	files := map[string][]byte{switchPackage + "/switch.go": []byte(switchSource)}
+	for file, inFile := range byFile {
+		source, err := os.ReadFile(file)
+		if err != nil {
+			return "", err
+		}
+		files[file] = instrument(source, inFile)
+	}
+	replace := map[string]string{}
+	for file, content := range files {
+		replace[file] = filepath.Join(scratch, fmt.Sprint(len(replace), ".go"))
+		if err := os.WriteFile(replace[file], content, 0o600); err != nil {
+			return "", err
+		}
+	}
+	overlay, _ := json.Marshal(map[string]any{"Replace": replace}) // strings always encode
+	path = filepath.Join(scratch, "overlay.json")
+	return path, os.WriteFile(path, overlay, 0o600)
+}
+
+// command returns the command that runs the test with one more environment variable.
+func (t *testCase) command(ctx context.Context, env string) *exec.Cmd {
+	limited := fmt.Sprintf(`ulimit -v %d; exec "$@"`, maxMemoryKiB)
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", limited, "sh", t.binary, "-test.failfast", "-test.run", "^"+t.name+"$")
+	cmd.Dir = t.dir
+	cmd.Env = append(os.Environ(), env)
+	return cmd
+}
+
+// trace runs the test without a mutant, and notes its time and the mutants that it reaches.
+func (t *testCase) trace(file string) error {
+	began := time.Now()
+	if out, err := t.command(context.Background(), "BROWNOUT_REACHED="+file).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s in %s fails without a mutant: %w\n%s", t.name, t.dir, err, out)
+	}
+	t.took = time.Since(began)
+	ids, _ := os.ReadFile(file) // a binary without mutants writes none
+	t.reaches = map[int]bool{}
+	for word := range strings.FieldsSeq(string(ids)) {
+		id, _ := strconv.Atoi(word)
+		t.reaches[id] = true
+	}
+	return nil
+}
+
+// kills reports whether the test fails with a mutant.
+func (t *testCase) kills(id int) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), max(minTimeout, timeoutFactor*t.took))
+	defer cancel()
+	return t.command(ctx, fmt.Sprint("BROWNOUT_MUTANT=", id)).Run() != nil
+}
