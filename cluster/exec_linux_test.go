@@ -130,7 +130,7 @@ func TestRestartPolicy(t *testing.T) {
 	for _, e := range ev.of(run.NodeExited) {
 		d, err := run.Unpack[run.ExitData](e)
 		must(t, err)
-		got = append(got, d)
+		got = append(got, run.ExitData{Expected: d.Expected, Code: d.Code, Signal: d.Signal, Restarted: d.Restarted})
 	}
 	want := []run.ExitData{
 		{Expected: true, Code: 1, Restarted: true},
