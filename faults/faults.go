@@ -30,7 +30,18 @@ type (
 	// Unsupported is the error for a fault that this host cannot inject, with the reason and a remedy.
 	Unsupported = fault.Unsupported
 
-	// A Nemesis runs faults: it selects their nodes, and injects, verifies and heals each of them.
+	// A Nemesis runs faults: it selects their nodes, and injects, verifies and heals each of them. It reports each step
+	// to Bed.Emit. It is an alias, so go doc does not list its methods. The main ones are:
+	//
+	//	Prepare(ctx, faults) (providers, error)  chooses a provider for each fault, and injects nothing
+	//	Play(ctx, faults) error                  runs the faults at their planned times, until all are healed
+	//	Add(ctx, fault) (id, error)              starts one fault now
+	//	Remove(ctx, id) error                    heals a fault now
+	//	List() []State                           returns the status of each fault
+	//	HealNow()                                ends all active faults
+	//	Close(ctx) error                         heals what is left, and releases the probes
+	//
+	// scenarios.ParseFault makes a fault from the words of a command line.
 	Nemesis = nemesis.Nemesis
 	// A Step is a part of a timeline that [Nemesis.StartStep] has started.
 	Step = nemesis.Step

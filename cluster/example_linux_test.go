@@ -1,0 +1,45 @@
+package cluster_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+
+	"brownout/cluster"
+)
+
+// sleeper is a target whose nodes only sleep. It cannot be queried, so a node is ready while it runs.
+type sleeper struct{}
+
+func (sleeper) Command(*cluster.Node) cluster.Command {
+	return cluster.Command{Argv: []string{"/bin/sleep", "3600"}}
+}
+
+func (sleeper) Status(context.Context, *cluster.Node) (cluster.Status, error) {
+	return cluster.Status{}, errors.ErrUnsupported
+}
+
+// This program starts three nodes, each in namespaces of its own, and removes them again. It needs root.
+func Example() {
+	// A cluster executes this binary again, for each node's init process and for its cleanup process.
+	if len(os.Args) > 1 && os.Args[1] == "_init" {
+		os.Exit(cluster.InitMain(os.Args[2:]))
+	}
+	if len(os.Args) > 1 && os.Args[1] == "_reaper" {
+		os.Exit(cluster.ReaperMain(os.Args[2:]))
+	}
+
+	ctx := context.Background()
+	c, err := cluster.Up(ctx, cluster.Config{ID: "example", Dir: "/var/tmp/example", Nodes: 3, Target: sleeper{}})
+	if err != nil {
+		log.Fatal(err)
+	}
+	for _, n := range c.Nodes() {
+		fmt.Println(n.Name(), "is running:", n.Running())
+	}
+	if err := c.Down(ctx); err != nil {
+		log.Fatal(err)
+	}
+}
