@@ -27,7 +27,7 @@ import (
 type Options struct {
 	Set, A, B    []string // PATH=VALUE overrides for both targets, for a, and for b
 	Gates        []string
-	Within, Risk string // effect size to detect and risk of a false alarm, as percentages such as "10%"
+	Within, Risk string // equivalence margin and allowed probability of a false answer, as percentages
 	Pairs        int    // maximum number of pairs; 0 if a time limit decides
 	Slice        time.Duration
 	Seed         *uint64 // seed of the first pair; nil for the scenario's
