@@ -37,12 +37,12 @@ func (s Shard) Dir(whole string) string {
 // they need brownout's own variables.
 var schedulers = []struct {
 	index, count string
-	least        string // the variable that holds the first index, if there is one
+	firstVar     string // the variable that holds the first index, if there is one
 	first        int    // the first index, if it is constant
 }{
-	{index: "JOB_COMPLETION_INDEX", count: "BROWNOUT_SHARDS"},                                      // Kubernetes
-	{index: "SLURM_ARRAY_TASK_ID", count: "SLURM_ARRAY_TASK_COUNT", least: "SLURM_ARRAY_TASK_MIN"}, // Slurm
-	{index: "CI_NODE_INDEX", count: "CI_NODE_TOTAL", first: 1},                                     // GitLab
+	{index: "JOB_COMPLETION_INDEX", count: "BROWNOUT_SHARDS"},                                         // Kubernetes
+	{index: "SLURM_ARRAY_TASK_ID", count: "SLURM_ARRAY_TASK_COUNT", firstVar: "SLURM_ARRAY_TASK_MIN"}, // Slurm
+	{index: "CI_NODE_INDEX", count: "CI_NODE_TOTAL", first: 1},                                        // GitLab
 	// any other scheduler
 	{index: "BROWNOUT_SHARD_INDEX", count: "BROWNOUT_SHARDS"},
 }
@@ -64,8 +64,8 @@ func Of(text string, env func(string) string) (Shard, error) {
 				"or use --shard 1/1 to run all of it", e.index, i, e.count)
 		}
 		first := e.first
-		if e.least != "" {
-			first, _ = strconv.Atoi(env(e.least))
+		if e.firstVar != "" {
+			first, _ = strconv.Atoi(env(e.firstVar))
 		}
 		return parse(fmt.Sprintf("%s=%s, %s=%s", e.index, i, e.count, of), i, of, first)
 	}
