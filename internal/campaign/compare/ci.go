@@ -11,8 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// JUnit writes one test case for each answer and one for the verdict. As for a run, a failed gate is a failure and an
-// inconclusive answer is an error. The metrics of two stored runs are skipped cases.
+// JUnit writes one test case for each answer and one for the verdict. As in a single run's report, a failed gate is a
+// failure and an inconclusive answer is an error. In a comparison of two stored runs, each metric is a skipped case.
 func (r *Report) JUnit(w io.Writer) error {
 	type outcome struct {
 		XMLName xml.Name
@@ -92,8 +92,8 @@ func (r *Report) GitHub(w io.Writer) error {
 // maxSummary is the size above which GitHub drops a step summary.
 const maxSummary = 1 << 20
 
-// StepSummary writes the report as Markdown for a GitHub Actions step summary that already has before bytes.
-// It leaves out the tables, or everything, if they do not fit.
+// StepSummary writes the report as Markdown for a GitHub Actions step summary. before is the summary's current size in
+// bytes. If the report would exceed GitHub's size limit, it omits the tables, or writes nothing.
 func (r *Report) StepSummary(w io.Writer, before int64) error {
 	var b strings.Builder
 	md := escape.Markdown
@@ -134,7 +134,7 @@ func (r *Report) StepSummary(w io.Writer, before int64) error {
 	return nil
 }
 
-// repeats reports whether the verdict c only restates an answer, which has its own annotation.
+// restates reports whether the verdict c only repeats an answer, which has its own annotation.
 func (c check) repeats(answer check) bool {
 	return answer.verdict == c.verdict && c.text == answer.name+": "+answer.text
 }

@@ -15,8 +15,7 @@ type Look struct {
 	Risk  float64 `json:"risk"`
 }
 
-// fewestPairs is the least that an experiment can end with: Student's factors are
-// enormous for fewer.
+// minPairs is the smallest number of pairs for an early look. With fewer pairs, Student's t quantiles are very large.
 const fewestPairs = 4
 
 // Looks plans the interim analyses of an experiment in advance, since stopping at will inflates false positives: at the
@@ -36,16 +35,17 @@ func Looks(pairs int, risk float64) []Look {
 	return looks
 }
 
-// A Finding is the conclusion about one question.
+// A Finding is the conclusion about one question: a metric, with or without a gate, that is compared between a and b.
 type Finding string
 
-// Findings. A gate is Kept or Broken, any other question is More, Less or Same; both can be Unclear.
+// Findings. A gate is Kept or Broken. A question without a gate is More, Less or Same, which describes b relative to a.
+// Either can be Unclear.
 const (
 	More    Finding = "more"
 	Less    Finding = "less"
 	Same    Finding = "same"    // equivalent within the margin
 	Kept    Finding = "kept"    // the gate passed
-	Broken  Finding = "broken"  // the gate passed
+	Broken  Finding = "broken"  // the gate failed
 	Unclear Finding = "unclear" // inconclusive
 )
 
@@ -63,20 +63,23 @@ type Answer struct {
 	Pairs    int      `json:"pairs"`                // number of usable pairs
 	Needed   int      `json:"more_pairs,omitempty"` // estimated further pairs needed, if Unclear
 	Why      string   `json:"why,omitempty"`        // why some pairs were unusable
-	Withheld string   `json:"withheld,omitempty"`   // why failed operations make it Unclear despite the interval
+	// why the finding is Unclear whatever the interval shows, such as failed operations
+	Withheld string `json:"withheld,omitempty"`
 
-	Unit     Unit     `json:"unit,omitempty"`
-	Absolute bool     `json:"absolute,omitempty"`         // changes and deviations are in Unit, not in percent
-	Higher   bool     `json:"higher_is_better,omitempty"` // as the gate on a telemetry series implies
-	SummaryA *Summary `json:"a_summary,omitempty"`        // nil without a usable pair
+	Unit Unit `json:"unit,omitempty"`
+	// whether changes and deviations are in Unit instead of percent
+	Absolute bool `json:"absolute,omitempty"`
+	// whether higher values are better, as the gate on a telemetry series implies
+	Higher   bool     `json:"higher_is_better,omitempty"`
+	SummaryA *Summary `json:"a_summary,omitempty"` // nil without a usable pair
 	SummaryB *Summary `json:"b_summary,omitempty"`
 }
 
-// mostNeeded bounds what is told of further pairs.
+// maxExtraPairs is the upper limit of [Answer.Needed].
 const mostNeeded = 1000
 
-// decide answers a question by the figures of a and b in each pair. within is the change, in
-// percent, below which a difference does not matter; it is for questions without a limit.
+// decide answers a question from the measurements of a and b in each pair. within is the equivalence margin in percent,
+// which applies to questions without a gate.
 func decide(q metric.Gate, a, b []metric.Measurement, risk, within float64) Answer {
 	a, b = slices.Clone(a), slices.Clone(b)
 	var s stalls
@@ -89,7 +92,7 @@ func decide(q metric.Gate, a, b []metric.Measurement, risk, within float64) Answ
 	return out
 }
 
-// estimate answers a question by the pairs that have both figures.
+// estimate answers a question from the pairs in which both a and b have a value.
 func estimate(q metric.Gate, a, b []metric.Measurement, risk, within float64) Answer {
 	out := Answer{Question: q.String(), Finding: Unclear, Risk: risk, Unit: unitOf(q.Query)}
 	out.Higher = q.IsSeries() && q.Cmp == ">"
@@ -134,8 +137,8 @@ func estimate(q metric.Gate, a, b []metric.Measurement, risk, within float64) An
 	out.Low, out.High = percent(m.Mean-half), percent(m.Mean+half)
 	limit := scale.from(q.Limit)
 	if out.Absolute && q.Amount == "" {
-		// A value of 0 has no ratio, so the percentage is tested as b minus what it allows. If every value is 0,
-		// that difference is too, and the change is 0 %.
+		// A value of 0 has no ratio, so test the difference between b and the value that the gate's percentage allows.
+		// If every value is 0, that difference is 0 too, and the change counts as 0 %.
 		m = meanOf(as, bs, func(a, b float64) float64 { return b - a - math.Abs(a)*q.Limit/100 })
 		half = m.HalfWidth(m.N, 1-risk)
 		if slices.ContainsFunc(slices.Concat(as, bs), func(v float64) bool { return v != 0 }) {
@@ -165,7 +168,8 @@ func estimate(q metric.Gate, a, b []metric.Measurement, risk, within float64) An
 	if out.Finding != Unclear {
 		return out
 	}
-	// The mean may turn out a standard error to the wrong side.
+	// Estimate how many more pairs are needed, allowing for the mean to move by one standard error in the unfavourable
+	// direction.
 	more := sort.Search(mostNeeded, func(i int) bool {
 		n := m.N + 1 + i
 		return find(m.HalfWidth(n, 1-risk)+m.SD/math.Sqrt(float64(n))) != Unclear
@@ -176,7 +180,7 @@ func estimate(q metric.Gate, a, b []metric.Measurement, risk, within float64) An
 	return out
 }
 
-// meanOf returns the mean of a function of each pair.
+// meanChange returns the mean of change over all pairs.
 func meanOf(as, bs []float64, change func(a, b float64) float64) stats.Mean {
 	changes := make([]float64, len(as))
 	for i := range as {
@@ -185,7 +189,8 @@ func meanOf(as, bs []float64, change func(a, b float64) float64) stats.Mean {
 	return stats.NewMean(changes)
 }
 
-// A scale is how a change is measured where intervals are made.
+// A scale defines how the change from a to b is expressed for computing confidence intervals, and converts such a
+// change to and from percent.
 type scale struct {
 	change  func(a, b float64) float64
 	percent func(change float64) float64

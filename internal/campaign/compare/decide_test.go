@@ -12,7 +12,7 @@ import (
 
 var put = metric.Gate{Query: metric.Of("p50", "put", metric.Phase("baseline"))}
 
-// values makes the figures of pairs whose ratios are given.
+// pairsWithRatios returns the measurements of pairs in which b is the given multiple of a.
 func values(ratios ...float64) (a, b []metric.Measurement) {
 	for _, r := range ratios {
 		a, b = append(a, metric.Measurement{Value: 1e6, N: 500}), append(b, metric.Measurement{Value: 1e6 * r, N: 500})
@@ -116,8 +116,8 @@ func TestAPairWithoutAFigureIsLeftOutAndNamed(t *testing.T) {
 	}
 }
 
-// trial makes an experiment of pairs whose ratios have a spread, a tenth of them disturbed
-// threefold, as a host does that others use.
+// simulateExperiment runs an experiment on simulated pairs whose ratio is 1+change, with log-normal noise of size sd.
+// In a tenth of the pairs the noise is three times as large, as on a shared host.
 func trial(rng *rand.Rand, pairs int, risk, change, sd float64) *Experiment {
 	e := &Experiment{Risk: risk, Within: 10, questions: []metric.Gate{put}}
 	e.Plan(pairs)
@@ -148,7 +148,7 @@ func TestFalseAlarmsAreAsRareAsStated(t *testing.T) {
 				found++
 			}
 		}
-		if share := float64(alarms) / tries; share > 0.077 { // 5 % and three standard errors of so many tries
+		if share := float64(alarms) / tries; share > 0.077 { // 5 % plus three standard errors for this number of tries
 			t.Errorf("%d pairs: %.1f %% false alarms, want at most 5 %%", pairs, 100*share)
 		}
 		if share := float64(found) / tries; share < 0.95 {

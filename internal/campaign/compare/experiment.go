@@ -23,41 +23,42 @@ const Schema = "brownout.comparison/1"
 type Experiment struct {
 	Schema   string   `json:"schema"`
 	Scenario string   `json:"scenario"`
-	A        []string `json:"a"` // overrides of a and b
+	A        []string `json:"a"` // the overrides of target a; B holds those of target b
 	B        []string `json:"b"`
 	Risk     float64  `json:"risk"`       // allowed probability of any false answer
 	Within   float64  `json:"within_pct"` // equivalence margin
 	Looks    []Look   `json:"looks"`      // interim analyses; the last one ends the experiment
 	Pairs    []Pair   `json:"pairs"`
 	Answers  []Answer `json:"answers"`
-	Details  []Answer `json:"details"` // other metrics at 95 %, not corrected for multiple comparisons
+	Details  []Answer `json:"details"` // secondary metrics at 95 % confidence, not corrected for multiple comparisons
 
 	Verdict  run.Verdict `json:"verdict"`
 	ExitCode int         `json:"exit_code"`
 	Why      string      `json:"why"`
 
 	questions, details []metric.Gate
-	faults             bool // the plan has some
+	faults             bool // whether the plan has a fault phase
 }
 
 // A Pair is two concurrent runs whose loads alternate.
 type Pair struct {
-	First string `json:"first"` // the side whose load started: a or b
+	First string `json:"first"` // the side whose load started first: "a" or "b"
 	A     Arm    `json:"a"`
 	B     Arm    `json:"b"`
 }
 
 // An Arm is one run of a pair.
 type Arm struct {
-	Dir     string               `json:"dir"` // relative to the experiment's directory
-	Verdict run.Verdict          `json:"verdict"`
-	Reason  run.Reason           `json:"reason,omitempty"`
-	Why     string               `json:"why"`
-	Figures []metric.Measurement `json:"figures"` // values for the answers, then for the details
+	Dir     string      `json:"dir"` // relative to the experiment's directory
+	Verdict run.Verdict `json:"verdict"`
+	Reason  run.Reason  `json:"reason,omitempty"`
+	Why     string      `json:"why"`
+	// the run's measurements for the Answers, followed by those for the Details
+	Figures []metric.Measurement `json:"figures"`
 }
 
-// storeFailed reports whether the run failed for a crash, a hang or a failed recovery. A missed expectation does not
-// count, since the gates take the place of the scenario's expectations.
+// storeFailed reports whether the run failed because of a crash, a hang or a failed recovery. A missed expectation does
+// not count, since the gates replace the scenario's expectations.
 func (a Arm) storeFailed() bool {
 	failures := []run.Reason{run.NodeEnded, run.MemoryExceeded, run.Hang, run.NotRecovered, run.NeverReady}
 	return a.Verdict == run.Fail && slices.Contains(failures, a.Reason)
@@ -82,7 +83,7 @@ func New(p *plan.Plan, gates []metric.Gate, risk, within float64) *Experiment {
 	return e
 }
 
-// frequent is the share of a load from which on a kind of operation is asked about.
+// minOpShare is the share of the load that an operation kind needs to get its own default questions.
 const frequent = 0.2
 
 // Questions returns a plan's default questions and its secondary metrics.
@@ -125,7 +126,8 @@ func (e *Experiment) Measure(dir string, arm *Arm) error {
 // Plan sets the maximum number of pairs and the interim analyses.
 func (e *Experiment) Plan(pairs int) { e.Looks = Looks(pairs, e.Risk/float64(len(e.questions))) }
 
-// Look runs an interim analysis if one is due, and reports whether the experiment is done. Earlier findings stay.
+// Look runs an interim analysis if one is due, and reports whether the experiment is done. It does not change the
+// findings that earlier looks decided.
 func (e *Experiment) Look() (done bool) {
 	n := slices.IndexFunc(e.Looks, func(l Look) bool { return l.Pairs == len(e.Pairs) })
 	if n < 0 {
@@ -150,6 +152,7 @@ func (e *Experiment) End() {
 
 func unclear(a Answer) bool { return a.Finding == Unclear }
 
+// updateAnswers decides, at the given risk, each question that is still undecided.
 func (e *Experiment) answer(risk float64) {
 	if e.Answers == nil {
 		e.Answers = make([]Answer, len(e.questions))
@@ -171,9 +174,11 @@ func (e *Experiment) detail() {
 	}
 }
 
+// measurements returns element i of [Arm.Figures] from each pair, for a and for b.
 func (e *Experiment) figures(i int) (a, b []metric.Measurement) {
 	for _, p := range e.Pairs {
-		if i >= min(len(p.A.Figures), len(p.B.Figures)) { // logged when fewer details were measured
+		// The pair was logged by a version that measured fewer details.
+		if i >= min(len(p.A.Figures), len(p.B.Figures)) {
 			continue
 		}
 		a, b = append(a, p.A.Figures[i]), append(b, p.B.Figures[i])
@@ -181,8 +186,8 @@ func (e *Experiment) figures(i int) (a, b []metric.Measurement) {
 	return a, b
 }
 
-// conclude says what the answers come to. A pair in which a target broke its promises
-// counts more than how fast it was.
+// conclude sets the verdict from the answers and from the runs' verdicts. A violated guarantee in any run outranks the
+// performance results.
 func (e *Experiment) conclude() {
 	const alike = "no significant difference"
 	verdict := run.Pass
@@ -201,7 +206,8 @@ func (e *Experiment) conclude() {
 		case Unclear:
 			note(run.Inconclusive, text)
 		case More, Less:
-			if verdict == run.Pass && !regressed { // an improvement must not hide a regression
+			// Keep a regression as the reason, so that a later improvement does not hide it.
+			if verdict == run.Pass && !regressed {
 				why = text
 				regressed = a.direction() == regression
 			}
@@ -274,7 +280,8 @@ func (e *Experiment) Latest() string {
 	return strings.Join(parts, "; ")
 }
 
-// show prints the figure of one run of a pair; empty if the run says nothing about the question.
+// showMeasurement formats the measurement f of one run of a pair, whose other run measured other. It returns "" if the
+// run has no usable value.
 func show(q metric.Gate, f, other metric.Measurement) string {
 	switch {
 	case stalled(f, other):

@@ -11,25 +11,27 @@ import (
 	"brownout/internal/stats"
 )
 
-// A target that refuses work, or stops, must not look as good as one that does the work. The rules here
-// only take answers back, to "cannot tell". That is never a false answer, so they spend none of the risk.
+// A target that refuses work or stalls must not look as good as one that does the work. The rules in this file only
+// change findings to Unclear. That is never a false answer, so they do not add to the experiment's error rate.
 
-// Shares of operations that failed or have an unknown outcome, in percentage points.
+// Thresholds on the share of operations that failed or have an unknown outcome, in percentage points.
 const (
-	tolerated = 1  // more than the other side has, unless a gate on errors allows more
-	obvious   = 10 // on top of that in the mean, however much the pairs scatter
-	most      = 50 // on top of that in a single pair; also the share beyond which a latency is that of failures
+	tolerated = 1  // tolerated excess over the other side, unless a gate on errors allows more
+	obvious   = 10 // A mean excess this far above the tolerance counts, however much the pairs vary.
+	// An excess this far above the tolerance counts even in a single pair. Above this error rate, a latency mostly
+	// measures failed operations.
+	most = 50
 )
 
-// errorsOf is the question about the errors of some operations.
+// errorsOf returns the question about the error rate of an operation kind in a period.
 func errorsOf(op string, during metric.Period) metric.Gate {
 	return metric.Gate{Query: metric.Of(metric.Errors, cmp.Or(op, metric.All), during)}
 }
 
 var wholeRun = metric.Phase("run")
 
-// guards returns the errors to measure beside those of each phase: of the operations and the period of
-// each question, and of each kind of operation.
+// guardQuestions returns the error rates to measure in addition to those of each phase: for the operations and the
+// period of each question, and for each operation kind over the whole run.
 func guards(p *plan.Plan, questions []metric.Gate) (out []metric.Gate) {
 	for _, q := range questions {
 		out = append(out, errorsOf(q.Metric.Op, q.Period), errorsOf("all", q.Period))
@@ -52,7 +54,8 @@ func (e *Experiment) errorShares(i int) (as, bs []float64) {
 	return as, bs
 }
 
-// failsMore says where one side, a or b, has clearly more errors than the other; empty if nowhere.
+// higherErrorRate describes the operations and period in which side, "a" or "b", has clearly more errors than the other
+// side. It returns "" if there are none.
 func (e *Experiment) failsMore(side string) (why string) {
 	worst := 0.0
 	for i, q := range e.details {
@@ -76,14 +79,15 @@ func (e *Experiment) failsMore(side string) (why string) {
 	return why
 }
 
-// clearly reports whether differences of error shares exceed a tolerance by more than chance explains.
+// clearlyExceeds reports whether the pairs' differences in error rate exceed a tolerance by more than chance explains.
 func clearly(more []float64, tolerance float64) bool {
 	m := stats.NewMean(more)
 	return m.Mean > tolerance+obvious || slices.Max(more) > tolerance+most ||
 		m.Mean > tolerance && m.N > 1 && m.Mean > m.HalfWidth(m.N, 0.95)
 }
 
-// tolerance returns by how much some errors may differ: as much as a gate that covers them allows.
+// tolerance returns by how many percentage points an error rate may differ between a and b: the default, or more if a
+// gate that covers those errors allows it.
 func (e *Experiment) tolerance(errors metric.Gate) float64 {
 	points := float64(tolerated)
 	for _, g := range e.questions {
@@ -98,7 +102,7 @@ func (e *Experiment) tolerance(errors metric.Gate) float64 {
 	return points
 }
 
-// phaseOf returns the phase that a period is, or lies in.
+// phaseOf returns the name of the phase that contains a period.
 func (e *Experiment) phaseOf(p metric.Period) string {
 	switch {
 	case p.Place == metric.DuringFault || p.Name == "" && e.faults:
@@ -109,7 +113,8 @@ func (e *Experiment) phaseOf(p metric.Period) string {
 	return p.Name
 }
 
-// mostlyFailed says which side failed most of the operations whose latency q compares; empty if neither did.
+// mostlyFailed returns a reason to withhold q if one side failed most of the operations whose latency q compares, and
+// otherwise "".
 func (e *Experiment) mostlyFailed(q metric.Gate) string {
 	errors := errorsOf(q.Metric.Op, q.Period)
 	i := slices.Index(e.details, errors)
@@ -126,7 +131,8 @@ func (e *Experiment) mostlyFailed(q metric.Gate) string {
 	return ""
 }
 
-// withhold takes back each answer that calls b as good as a, if failures say otherwise.
+// withhold changes answers to Unclear if errors make them unreliable: those that a lack of clients may explain, and
+// those that rate b as good as a although b has more errors or most operations failed.
 func (e *Experiment) withhold() {
 	bFails := e.failsMore("b")
 	for i, q := range e.questions {
@@ -152,14 +158,14 @@ func (a *Answer) withhold(why string) {
 	a.Needed = 0
 }
 
-// stalled reports whether a run lacks a figure because its target completed nothing, or far less than
-// the target of the other run. Such a pair says much about the target, so it must not be left out.
+// stalled reports whether a run has no value because its target completed nothing, or far less than the other run's
+// target. Such a pair is strong evidence about the target, so it must not be ignored.
 func stalled(f, other metric.Measurement) bool {
 	return f.Idle || f.TooFew && other.Problem == "" && 2*f.N < other.N
 }
 
-// idle returns the throughput of a run that completed nothing beside one that did: that of half an
-// operation, as a ratio of 0 has no logarithm.
+// idleThroughput returns the throughput to use for a run that completed nothing while the other run made progress. It
+// counts half an operation, because a ratio of 0 has no logarithm.
 func idle(other metric.Measurement) metric.Measurement {
 	return metric.Measurement{Value: other.Value / float64(2*max(1, other.N))}
 }
@@ -167,7 +173,8 @@ func idle(other metric.Measurement) metric.Measurement {
 // stalls counts the pairs in which each side stalled.
 type stalls struct{ a, b, pairs int }
 
-// count notes a pair, and returns its figures with a throughput for a side that stalled.
+// count records the stalls of a pair and returns its measurements. For throughput, a stalled side gets [idleThroughput]
+// as its value.
 func (s *stalls) count(q metric.Gate, a, b metric.Measurement) (metric.Measurement, metric.Measurement) {
 	s.pairs++
 	rate := q.Metric.Name == "throughput"
@@ -188,7 +195,7 @@ func (s *stalls) count(q metric.Gate, a, b metric.Measurement) (metric.Measureme
 	return a, b
 }
 
-// limit withholds an answer unless it says that the side which stalled is the worse one.
+// withholdIfInconsistent withholds an answer if a side stalled, unless the answer finds that side to be the worse one.
 func (s stalls) limit(q metric.Gate, out *Answer) {
 	if s.a+s.b == 0 {
 		return

@@ -13,15 +13,15 @@ import (
 	"brownout/internal/run"
 )
 
-// A store says what happens to an operation in a pair: its outcome and latency. Without a latency, the
-// operation is never sent, as in a closed loop that hangs.
+// A fakeStore returns the outcome and the latency of an operation in a pair. A latency of 0 means that the operation is
+// never sent, as in a closed loop that hangs.
 type store func(pair int, kind history.Kind, rng *rand.Rand) (history.Outcome, time.Duration)
 
 func healthy(_ int, _ history.Kind, rng *rand.Rand) (history.Outcome, time.Duration) {
 	return history.OK, time.Millisecond + time.Duration(rng.IntN(100_000))
 }
 
-// refusing refuses a share of puts at once.
+// refusingStore returns a store that immediately refuses the given fraction of puts.
 func refusing(share float64) store {
 	return func(pair int, kind history.Kind, rng *rand.Rand) (history.Outcome, time.Duration) {
 		if kind == history.Put && rng.Float64() < share {
@@ -31,7 +31,7 @@ func refusing(share float64) store {
 	}
 }
 
-// hanging completes nothing in every n-th pair.
+// hangingStore returns a store that completes nothing in every nth pair.
 func hanging(n int) store {
 	return func(pair int, kind history.Kind, rng *rand.Rand) (history.Outcome, time.Duration) {
 		if pair%n == 0 {

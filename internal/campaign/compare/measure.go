@@ -1,7 +1,7 @@
 // Package compare estimates the difference between two targets from the files of paired runs.
 //
 // The runs of a pair share a host and alternate their load, so that host noise affects both equally. Two clusters of
-// the same program still differ by a few percent for their whole life. So each pair is one sample, however many
+// the same program still differ by a few percent for as long as they run. So each pair is one sample, however many
 // operations it has, and the confidence interval comes from the variation between pairs.
 package compare
 
@@ -14,8 +14,8 @@ import (
 	"brownout/internal/run"
 )
 
-// policy asks for ten operations beyond a percentile: with fewer, single operations decide it. The errors of the whole
-// run guard every answer, so they are measured even if a fault was not verified.
+// policy requires ten operations above a percentile, because with fewer, single operations determine it. Every answer
+// depends on the whole run's error rate, so that rate is measured even if a fault was not verified.
 var policy = metric.Policy{Latencies: 20, Tail: 10, Outcomes: 20, UnverifiedRun: true}
 
 // Figures returns the value of each question's metric in the judged run in fsys.
@@ -55,7 +55,7 @@ func measure(fsys fs.FS, res run.Result, questions []metric.Gate) (all []metric.
 	return all, rec.Close()
 }
 
-// showValue prints a value that [Figures] returned.
+// showValue formats a value that [Figures] returned.
 func showValue(q metric.Gate, v float64) string {
 	if q.IsOutcome() {
 		return metric.Show(v, "%")

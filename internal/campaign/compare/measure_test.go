@@ -14,8 +14,8 @@ import (
 	"brownout/internal/run"
 )
 
-// TestOnlyOwnTurnsCount has one operation every 10 ms; those of the load's own turns take
-// 1 ms, and those of their first 50 ms, and of the other's turns, a second.
+// TestMeasureCountsOnlyOwnTimeSlices issues one operation every 10 ms. Operations in the load's own time slices take 1
+// ms. Those in the first 50 ms of a slice, and in the other run's slices, take a second and must not count.
 func TestOnlyOwnTurnsCount(t *testing.T) {
 	turns := &plan.Turns{Slice: 500 * time.Millisecond, Second: true}
 	var ops []history.Op
@@ -38,7 +38,7 @@ func TestOnlyOwnTurnsCount(t *testing.T) {
 	}
 }
 
-// measured returns the values of gates in a run that has only a baseline, until end.
+// measureOps returns the values of gates in a run of ops whose only phase is a baseline that lasts until end.
 func measured(t *testing.T, load plan.Load, end int64, ops []history.Op, gates []metric.Gate) []metric.Measurement {
 	t.Helper()
 	var lines []byte

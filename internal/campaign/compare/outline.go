@@ -18,9 +18,9 @@ type Outline struct {
 	Scenario  string        `json:"scenario"`
 	A         []string      `json:"a"`
 	B         []string      `json:"b"`
-	Same      bool          `json:"same"` // nothing differs between a and b
+	Same      bool          `json:"same"` // whether the plans of a and b are identical
 	Questions []string      `json:"questions"`
-	Load      time.Duration `json:"load_ns"` // of one pair, without setup and judging
+	Load      time.Duration `json:"load_ns"` // duration of one pair's load, without setup and judging
 }
 
 // Outline describes the experiment, whose first pair has the plans a and b.
@@ -35,7 +35,8 @@ func (e *Experiment) Outline(a, b *plan.Plan) Outline {
 	return o
 }
 
-// settings encodes a plan without the hash of its file, which an override changes even if it sets a default.
+// encodeSettings encodes a plan without the hash of its file, because an override changes the hash even if it sets a
+// default value.
 func settings(p plan.Plan) []byte {
 	p.SHA256 = ""
 	return plan.Encode(&p)

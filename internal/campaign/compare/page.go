@@ -46,7 +46,7 @@ func link(dir, runDir string) string {
 func (r *Report) HTML(w io.Writer, dir string) error {
 	tables := slices.Concat(r.tables, []table{r.runs})
 	if r.verdict == "" {
-		tables[0], tables[1] = tables[1], tables[0] // metrics first
+		tables[0], tables[1] = tables[1], tables[0] // For two stored runs, show the metrics before the settings.
 	}
 	return pageTemplate().Execute(w, map[string]any{
 		"Name": r.name, "Verdict": string(r.verdict), "Class": classOf(r.verdict), "Why": r.why, "Sides": r.sides,

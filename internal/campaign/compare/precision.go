@@ -18,7 +18,8 @@ func requirePrecision(q metric.Gate, a, b []metric.Measurement, within float64, 
 	if out.Finding != Kept && out.Finding != Broken {
 		return
 	}
-	// The finding says that one side is low enough. Raise that side and lower the other.
+	// The finding claims that one side is low enough. Test the worst case: that side at its upper bound, and the other
+	// at its lower bound.
 	a, b = slices.Clone(a), slices.Clone(b)
 	lower, higher := a, b
 	side := "a"

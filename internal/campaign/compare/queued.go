@@ -6,10 +6,11 @@ import (
 	"brownout/internal/quantity"
 )
 
-// queued says that brownout's own lack of clients may explain the answer to question i, which is about errors; empty if
-// it cannot.
+// whyClientsBusy returns a reason to withhold the answer to question i, an error rate, if operations that waited for a
+// free brownout client could change it. Otherwise it returns "".
 func (e *Experiment) queued(i int) string {
-	var inA, inB, more float64 // means, in percentage points
+	// mean queueing errors of a and of b, and the mean of b's errors minus a's, in percentage points
+	var inA, inB, more float64
 	a, b := e.figures(i)
 	for k := range a {
 		inA += a[k].Queued / float64(len(a))

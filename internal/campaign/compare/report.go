@@ -22,7 +22,7 @@ type Report struct {
 	notes   []string
 	tables  []table
 	checks  []check
-	runs    table // one row for each pair; on the page only
+	runs    table // one row for each run; shown only on the HTML page
 }
 
 // A table has a title, column headings and a legend.
@@ -46,8 +46,8 @@ type bar struct{ Low, Mid, High float64 }
 // A check is one test case for CI systems.
 type check struct {
 	name, text string
-	verdict    run.Verdict // run.NotChecked if it decides nothing
-	warn       bool        // whether it deserves an annotation although it does not fail
+	verdict    run.Verdict // run.NotChecked if the case is only informational
+	warn       bool        // whether to emit a warning annotation although the case does not fail
 }
 
 // Report prepares the experiment, which is stored in dir, for printing.
@@ -69,7 +69,7 @@ func (e *Experiment) Report(dir string) *Report {
 		case Unclear:
 			c.verdict = run.Inconclusive
 		case Kept:
-			c.warn = false // the gate allows it
+			c.warn = false // A regression within the gate's limit needs no warning.
 		}
 		r.checks = append(r.checks, c)
 		if a.Absolute {
@@ -128,7 +128,7 @@ func (a Answer) row(result string) row {
 	return r
 }
 
-// maxListed is how many runs without a pass, or differing settings, the summary names.
+// maxListedRuns is the most runs without a pass that get a note of their own.
 const maxListed = 5
 
 // addPairs adds each run's values, and a note about the runs that did not pass.
@@ -242,7 +242,7 @@ func (t RunComparison) cells(m Row) []string {
 	for i, res := range []run.Result{t.A.Result, t.B.Result} {
 		ran := func(o run.Ops) float64 { return float64(o.OK) }
 		if values[i] == nil && u.Unit == Percent && number(res, m.Phase, m.Op, ran) != nil {
-			values[i] = new(float64) // a Row has no value for 0
+			values[i] = new(float64) // A Row holds an error rate of 0 as nil.
 		}
 		if values[i] != nil {
 			cells[1+i] = u.format(*values[i])

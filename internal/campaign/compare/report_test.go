@@ -41,7 +41,7 @@ func readCell(t *testing.T, cell string) (v, rounding float64) {
 	return v * unit, math.Pow(10, -float64(len(decimals))) / 2
 }
 
-// TestTheNumbersAgreeWithThePercentage draws skewed samples of any magnitude, with unusable pairs among them.
+// TestPrintedValuesAgreeWithPrintedChange uses random skewed samples of any magnitude, which include unusable pairs.
 func TestTheNumbersAgreeWithThePercentage(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	shown := 0
@@ -70,7 +70,7 @@ func TestTheNumbersAgreeWithThePercentage(t *testing.T) {
 		x, _ := readCell(t, cells[1])
 		y, _ := readCell(t, cells[2])
 		change, rounding := readCell(t, cells[3])
-		want, slack := 100*(y/x-1), 0.1*y/x // four digits of each
+		want, slack := 100*(y/x-1), 0.1*y/x // The slack allows for a and b being printed with four digits.
 		if q.IsOutcome() {
 			want, slack = y-x, 0.01
 		}
@@ -172,7 +172,7 @@ func TestReportsForCI(t *testing.T) {
 	}
 }
 
-// TestAnOlderComparisonGetsItsSummaries includes an answer of an early look, and a side that stalled.
+// TestReadRestoresSummariesOfOlderComparison includes an answer that an early look decided, and a side that stalled.
 func TestAnOlderComparisonGetsItsSummaries(t *testing.T) {
 	e := compared(t, healthy, func(pair int, kind history.Kind, rng *rand.Rand) (history.Outcome, time.Duration) {
 		if pair == 6 {

@@ -19,7 +19,7 @@ type StoredRun struct {
 	Dir      string       `json:"dir"`
 	Verdict  run.Verdict  `json:"verdict"`
 	Why      string       `json:"why"`
-	Missing  []string     `json:"missing,omitempty"` // information lost with missing or damaged files
+	Missing  []string     `json:"missing,omitempty"` // a message for each file that is missing or damaged
 	Manifest run.Manifest `json:"-"`
 	Plan     plan.Plan    `json:"-"`
 	Result   run.Result   `json:"-"`
@@ -59,15 +59,15 @@ type Difference struct {
 type Row struct {
 	Phase string   `json:"phase"`
 	Op    string   `json:"op"`
-	Name  string   `json:"name"` // p50, p90, p99, throughput; errors, in percent, if there were any
+	Name  string   `json:"name"` // p50, p90, p99 or throughput; or errors, in percent, if there were any
 	A     *float64 `json:"a"`    // nil if the run has no value
 	B     *float64 `json:"b"`
 	Ratio *float64 `json:"ratio,omitempty"` // b divided by a
 	Usual float64  `json:"usual"`           // run-to-run variation: the factor that covers two of three repeats
 }
 
-// spreads are the standard deviations of the logarithms of each number over ten runs of
-// built-in scenarios on quiet hosts.
+// defaultSpreads holds the standard deviation of the logarithm of each metric, measured over ten runs of built-in
+// scenarios on quiet hosts.
 var spreads = map[string]float64{"p50": 0.18, "p90": 0.5, "p99": 1.15, "throughput": 0.02}
 
 var numbers = []struct {
@@ -80,7 +80,8 @@ var numbers = []struct {
 	{"throughput", func(o run.Ops) float64 { return o.Rate }},
 }
 
-// served returns the latency of operations; none if most of them were refused, which is quick.
+// servedLatency returns the latency quantiles of operations. It returns zero quantiles if most operations were refused,
+// because quick refusals would look like low latency.
 func served(o run.Ops) run.Quantiles {
 	if o.Fail > o.OK+o.Unknown {
 		return run.Quantiles{}
@@ -88,7 +89,7 @@ func served(o run.Ops) run.Quantiles {
 	return o.Response
 }
 
-// errorRow compares the shares of operations that did not succeed; false if all did.
+// errorRow returns a row with the percentages of operations that did not succeed, and false if all succeeded.
 func errorRow(a, b run.Result, phase, kind string) (Row, bool) {
 	share := func(o run.Ops) float64 {
 		return 100 * float64(o.Errors()) / float64(max(1, o.All()))
@@ -141,6 +142,8 @@ func Runs(a, b StoredRun, repeats [][]run.Result) RunComparison {
 	return out
 }
 
+// phaseValue returns a metric of an operation kind in a phase, or nil if the phase is missing or the value is not
+// positive.
 func number(res run.Result, phase, kind string, of func(run.Ops) float64) *float64 {
 	for _, p := range res.Phases {
 		if v := of(p.Ops[kind]); p.Name == phase && v > 0 {
@@ -150,8 +153,8 @@ func number(res run.Result, phase, kind string, of func(run.Ops) float64) *float
 	return nil
 }
 
-// spread is the standard deviation of a number's logarithm over repeated runs, or what is
-// usual if there are too few.
+// pooledSpread returns the standard deviation of a metric's logarithm, pooled over groups of repeated runs. It returns
+// fallback if no group has enough runs.
 func spread(groups [][]run.Result, value func(run.Result) *float64, usual float64) float64 {
 	squares := 0.0
 	freedom := 0
@@ -193,8 +196,8 @@ func Repeats(f StoredRun) (out []run.Result) {
 	return out
 }
 
-// differences names every setting of plan, target and host that is not the same. Of two
-// scenarios it leaves out what makes them two.
+// differences returns every setting of the plan, target and host that differs between two runs. If the runs have
+// different scenarios, it omits the scenario's name, seed and timeline.
 func differences(a, b StoredRun) []Difference {
 	out := []Difference{}
 	flat := func(f StoredRun) map[string]string {
@@ -232,9 +235,9 @@ func differences(a, b StoredRun) []Difference {
 	return out
 }
 
-// flatten puts each value of v into all, by its path in v's JSON.
+// flatten stores each leaf value of v's JSON form in all, keyed by its path.
 func flatten(all map[string]string, path string, v any) {
-	b, _ := json.Marshal(v) // plain types
+	b, _ := json.Marshal(v) // Marshaling these plain types cannot fail.
 	var tree any
 	_ = json.Unmarshal(b, &tree)
 	var walk func(path string, v any)

@@ -22,8 +22,9 @@ const (
 	Count           Unit = "count"
 	Bytes           Unit = "bytes"
 	BytesPerSecond  Unit = "bytes_per_s"
-	EventsPerSecond Unit = "events_per_s" // of a telemetry series: unlike throughput, more need not be better
-	Share           Unit = "%"            // of a telemetry series: its changes are ratios
+	EventsPerSecond Unit = "events_per_s" // rate of a telemetry series; unlike for throughput, more need not be better
+	// percentage from a telemetry series; unlike for Percent, its changes are ratios
+	Share Unit = "%"
 )
 
 func unitOf(q metric.Query) Unit {
@@ -40,12 +41,12 @@ func unitOf(q metric.Query) Unit {
 // A notation summarizes and prints the values and changes of one metric.
 type notation struct {
 	Unit
-	absolute bool // see [Answer.Absolute]
+	absolute bool // whether changes are in Unit instead of percent
 }
 
 func (a Answer) notation() notation { return notation{a.Unit, a.Absolute} }
 
-// differences reports whether changes are differences and not ratios.
+// usesDifferences reports whether changes are differences and not ratios.
 func (u notation) differences() bool { return u.absolute || u.Unit == Percent }
 
 // A Summary describes one side's values over the usable pairs. The change of an [Answer] is the change between the
@@ -73,7 +74,7 @@ func (u Unit) round(v float64) float64 {
 	return v
 }
 
-// format prints a value with its unit.
+// format formats a value with its unit.
 func (u Unit) format(v float64) string {
 	v = u.round(v)
 	if u == Percent {
@@ -112,7 +113,7 @@ func (u notation) change(a, b float64) float64 {
 	return 100 * (b/a - 1)
 }
 
-// signed prints a change.
+// signed formats a change with its sign.
 func (u notation) signed(v float64) string {
 	layout := "%+.1f%%"
 	switch {
@@ -128,10 +129,10 @@ func (u notation) signed(v float64) string {
 	if text := fmt.Sprintf(layout, v); strings.ContainsAny(text, "123456789") {
 		return text
 	}
-	return fmt.Sprintf(layout, 0.0) // not -0.0
+	return fmt.Sprintf(layout, 0.0) // Avoid printing -0.0.
 }
 
-// bound prints an end of a confidence interval, which is enormous with few pairs. nil is infinite.
+// formatBound formats an end of a confidence interval, which can be very large with few pairs. nil means infinite.
 func (u notation) bound(v *float64) string {
 	if v == nil || *v > 9999 && !u.absolute {
 		return ">+9999%"
@@ -139,7 +140,7 @@ func (u notation) bound(v *float64) string {
 	return u.signed(*v)
 }
 
-// spread prints a summary of n runs.
+// formatSummary formats the mean and the standard deviation of n runs.
 func (u notation) spread(s *Summary, n int) string {
 	switch {
 	case s == nil:
@@ -154,7 +155,7 @@ func (u notation) spread(s *Summary, n int) string {
 	return fmt.Sprintf("%s ± %.0f%%", u.format(s.Mean), s.SD)
 }
 
-// confidence prints the confidence level of an error rate, rounded down.
+// formatConfidence formats the confidence level that corresponds to risk, rounded down.
 func confidence(risk float64) string {
 	scale := math.Pow(10, max(0, math.Ceil(-math.Log10(100*risk)))+1)
 	return strconv.FormatFloat(math.Floor((100-100*risk)*scale+1e-6)/scale, 'f', -1, 64) + "%"
@@ -213,7 +214,7 @@ func (a Answer) result(within float64) string {
 	return strings.TrimPrefix(a.direction()+", "+text, ", ")
 }
 
-// doubt explains an inconclusive answer.
+// whyInconclusive returns the explanation of an inconclusive answer.
 func (a Answer) doubt() string {
 	switch {
 	case a.Withheld != "":
@@ -252,11 +253,12 @@ func (e *Experiment) restoreSummaries() {
 		out.Unit = unitOf(q.Query)
 		a, b := e.figures(i)
 		for _, side := range [][]metric.Measurement{a, b} {
-			for k, f := range side { // those versions had only these fixed texts for it
+			for k, f := range side { // Older versions marked an idle run only by this text.
 				side[k].Idle = strings.HasPrefix(f.Problem, "no operation completed")
 			}
 		}
-		for n := max(out.Pairs, 1); n <= len(a); n++ { // an early look used only the first pairs
+		// Find the number of pairs that the answer used, since an early look used only the first ones.
+		for n := max(out.Pairs, 1); n <= len(a); n++ {
 			if again := decide(q, a[:n], b[:n], 0.05, e.Within); again.Pairs == out.Pairs {
 				out.SummaryA = again.SummaryA
 				out.SummaryB = again.SummaryB

@@ -16,7 +16,7 @@ func (r *Report) Text(w io.Writer, footer ...string) error {
 	fmt.Fprintf(&b, "a: %s\nb: %s\n", escape.Line(r.sides[0]), escape.Line(r.sides[1]))
 	tables := slices.Clone(r.tables)
 	if r.verdict != "" {
-		slices.Reverse(tables) // the main table stays on the screen
+		slices.Reverse(tables) // Print the main table last, so that it stays on the screen.
 	}
 	for _, t := range tables {
 		if len(t.Rows) > 0 {
@@ -69,7 +69,7 @@ func (t table) text(b *strings.Builder) {
 	}
 }
 
-// Numeric reports whether a column holds numbers: all between the first and the last one of a table of metrics.
+// Numeric reports whether a column holds numbers. In a table of metrics, all columns but the first and the last do.
 func (t table) Numeric(column int) bool {
 	return t.Columns[0] == "metric" && column > 0 && column < len(t.Columns)-1
 }
