@@ -40,13 +40,13 @@ func (r *Report) JUnit(w io.Writer) error {
 	s.Name = "brownout.compare." + escape.Line(r.name)
 	s.Tests = len(r.checks)
 	for _, c := range r.checks {
-		one := testCase{Class: s.Name, Name: escape.Line(c.name), Out: escape.Visible(c.text)}
+		tc := testCase{Class: s.Name, Name: escape.Line(c.name), Out: escape.Visible(c.text)}
 		seen[c.name]++
 		if seen[c.name] > 1 { // CI systems keep only one of two cases with the same name
-			one.Name += fmt.Sprintf(" (%d)", seen[c.name])
+			tc.Name += fmt.Sprintf(" (%d)", seen[c.name])
 		}
 		mark := func(element string, count *int) {
-			one.Outcome = &outcome{xml.Name{Local: element}, one.Out}
+			tc.Outcome = &outcome{xml.Name{Local: element}, tc.Out}
 			*count++
 		}
 		switch c.verdict {
@@ -58,7 +58,7 @@ func (r *Report) JUnit(w io.Writer) error {
 		default:
 			mark("failure", &s.Failures)
 		}
-		s.Cases = append(s.Cases, one)
+		s.Cases = append(s.Cases, tc)
 	}
 	b, err := xml.MarshalIndent(all, "", "  ")
 	if err == nil {
@@ -75,7 +75,7 @@ func (r *Report) GitHub(w io.Writer) error {
 		command := "warning"
 		text := c.name + ": " + c.text
 		switch {
-		case c.name == "verdict" && slices.ContainsFunc(r.checks, c.repeats):
+		case c.name == "verdict" && slices.ContainsFunc(r.checks, c.restates):
 			continue
 		case c.verdict == run.Fail, c.verdict == run.Violation:
 			command = "error"
@@ -135,6 +135,6 @@ func (r *Report) StepSummary(w io.Writer, before int64) error {
 }
 
 // restates reports whether the verdict c only repeats an answer, which has its own annotation.
-func (c check) repeats(answer check) bool {
+func (c check) restates(answer check) bool {
 	return answer.verdict == c.verdict && c.text == answer.name+": "+answer.text
 }

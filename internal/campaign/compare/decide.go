@@ -16,14 +16,14 @@ type Look struct {
 }
 
 // minPairs is the smallest number of pairs for an early look. With fewer pairs, Student's t quantiles are very large.
-const fewestPairs = 4
+const minPairs = 4
 
 // Looks plans the interim analyses of an experiment in advance, since stopping at will inflates false positives: at the
 // maximum number of pairs, at half of it, at a quarter, and so on. The last look gets half of risk and the others share
 // the rest, so that the total error rate is at most risk (Bonferroni).
 func Looks(pairs int, risk float64) []Look {
 	looks := []Look{{pairs, risk}}
-	for n := (pairs + 1) / 2; n >= fewestPairs && n < looks[0].Pairs; n = (n + 1) / 2 {
+	for n := (pairs + 1) / 2; n >= minPairs && n < looks[0].Pairs; n = (n + 1) / 2 {
 		looks = append([]Look{{Pairs: n}}, looks...)
 	}
 	if early := len(looks) - 1; early > 0 {
@@ -76,18 +76,18 @@ type Answer struct {
 }
 
 // maxExtraPairs is the upper limit of [Answer.Needed].
-const mostNeeded = 1000
+const maxExtraPairs = 1000
 
 // decide answers a question from the measurements of a and b in each pair. within is the equivalence margin in percent,
 // which applies to questions without a gate.
 func decide(q metric.Gate, a, b []metric.Measurement, risk, within float64) Answer {
 	a, b = slices.Clone(a), slices.Clone(b)
-	var s stalls
+	var s stallCounts
 	for i := range a {
 		a[i], b[i] = s.count(q, a[i], b[i])
 	}
 	out := estimate(q, a, b, risk, within)
-	s.limit(q, &out)
+	s.withholdIfInconsistent(q, &out)
 	requirePrecision(q, a, b, within, &out)
 	return out
 }
@@ -110,11 +110,11 @@ func estimate(q metric.Gate, a, b []metric.Measurement, risk, within float64) An
 	}
 	noRatio := slices.ContainsFunc(slices.Concat(as, bs), func(v float64) bool { return v <= 0 })
 	out.Absolute = q.Amount != "" || noRatio && !q.IsOutcome()
-	scale := ratios
+	scale := ratioScale
 	if q.IsOutcome() || out.Absolute {
-		scale = shares
+		scale = differenceScale
 	}
-	m := meanOf(as, bs, scale.change)
+	m := meanChange(as, bs, scale.change)
 	out.Pairs = m.N
 	if m.N == 0 {
 		return out
@@ -123,7 +123,7 @@ func estimate(q metric.Gate, a, b []metric.Measurement, risk, within float64) An
 	out.SummaryA = out.notation().summarize(as)
 	out.SummaryB = out.notation().summarize(bs)
 	percent := func(v float64) *float64 {
-		v = scale.percent(v)
+		v = scale.toPercent(v)
 		if math.IsInf(v, 0) {
 			return nil
 		}
@@ -135,11 +135,11 @@ func estimate(q metric.Gate, a, b []metric.Measurement, risk, within float64) An
 	}
 	half := m.HalfWidth(m.N, 1-risk)
 	out.Low, out.High = percent(m.Mean-half), percent(m.Mean+half)
-	limit := scale.from(q.Limit)
+	limit := scale.fromPercent(q.Limit)
 	if out.Absolute && q.Amount == "" {
 		// A value of 0 has no ratio, so test the difference between b and the value that the gate's percentage allows.
 		// If every value is 0, that difference is 0 too, and the change counts as 0 %.
-		m = meanOf(as, bs, func(a, b float64) float64 { return b - a - math.Abs(a)*q.Limit/100 })
+		m = meanChange(as, bs, func(a, b float64) float64 { return b - a - math.Abs(a)*q.Limit/100 })
 		half = m.HalfWidth(m.N, 1-risk)
 		if slices.ContainsFunc(slices.Concat(as, bs), func(v float64) bool { return v != 0 }) {
 			limit = 0
@@ -147,7 +147,7 @@ func estimate(q metric.Gate, a, b []metric.Measurement, risk, within float64) An
 	}
 	find := func(half float64) Finding {
 		low, high := m.Mean-half, m.Mean+half
-		most := scale.from(within)
+		margin := scale.fromPercent(within)
 		switch {
 		case q.Cmp == "<" && high < limit, q.Cmp == ">" && low > limit:
 			return Kept
@@ -159,7 +159,7 @@ func estimate(q metric.Gate, a, b []metric.Measurement, risk, within float64) An
 			return More
 		case high < 0:
 			return Less
-		case low >= -most && high <= most:
+		case low >= -margin && high <= margin:
 			return Same
 		}
 		return Unclear
@@ -170,18 +170,18 @@ func estimate(q metric.Gate, a, b []metric.Measurement, risk, within float64) An
 	}
 	// Estimate how many more pairs are needed, allowing for the mean to move by one standard error in the unfavourable
 	// direction.
-	more := sort.Search(mostNeeded, func(i int) bool {
+	more := sort.Search(maxExtraPairs, func(i int) bool {
 		n := m.N + 1 + i
 		return find(m.HalfWidth(n, 1-risk)+m.SD/math.Sqrt(float64(n))) != Unclear
 	})
-	if more < mostNeeded {
+	if more < maxExtraPairs {
 		out.Needed = 1 + more
 	}
 	return out
 }
 
 // meanChange returns the mean of change over all pairs.
-func meanOf(as, bs []float64, change func(a, b float64) float64) stats.Mean {
+func meanChange(as, bs []float64, change func(a, b float64) float64) stats.Mean {
 	changes := make([]float64, len(as))
 	for i := range as {
 		changes[i] = change(as[i], bs[i])
@@ -192,18 +192,18 @@ func meanOf(as, bs []float64, change func(a, b float64) float64) stats.Mean {
 // A scale defines how the change from a to b is expressed for computing confidence intervals, and converts such a
 // change to and from percent.
 type scale struct {
-	change  func(a, b float64) float64
-	percent func(change float64) float64
-	from    func(percent float64) float64
+	change      func(a, b float64) float64
+	toPercent   func(change float64) float64
+	fromPercent func(toPercent float64) float64
 }
 
 var (
-	ratios = scale{
+	ratioScale = scale{
 		func(a, b float64) float64 { return math.Log(b / a) },
 		func(c float64) float64 { return 100 * math.Expm1(c) },
 		func(p float64) float64 { return math.Log1p(p / 100) },
 	}
-	shares = scale{
+	differenceScale = scale{
 		func(a, b float64) float64 { return b - a },
 		func(c float64) float64 { return c },
 		func(p float64) float64 { return p },

@@ -10,17 +10,17 @@ import (
 	"brownout/internal/plan"
 )
 
-var put = metric.Gate{Query: metric.Of("p50", "put", metric.Phase("baseline"))}
+var putMedian = metric.Gate{Query: metric.Of("p50", "put", metric.Phase("baseline"))}
 
 // pairsWithRatios returns the measurements of pairs in which b is the given multiple of a.
-func values(ratios ...float64) (a, b []metric.Measurement) {
+func pairsWithRatios(ratios ...float64) (a, b []metric.Measurement) {
 	for _, r := range ratios {
 		a, b = append(a, metric.Measurement{Value: 1e6, N: 500}), append(b, metric.Measurement{Value: 1e6 * r, N: 500})
 	}
 	return a, b
 }
 
-func TestLooksSpendTheRiskOnce(t *testing.T) {
+func TestInterimAnalysesRisksSumToTotal(t *testing.T) {
 	for _, tt := range []struct {
 		pairs int
 		at    []int
@@ -40,7 +40,7 @@ func TestLooksSpendTheRiskOnce(t *testing.T) {
 	}
 }
 
-func TestAnswers(t *testing.T) {
+func TestDecideFindingsAndTexts(t *testing.T) {
 	gate := func(text string) metric.Gate {
 		q, err := metric.ParseGate(text)
 		if err != nil {
@@ -55,17 +55,17 @@ func TestAnswers(t *testing.T) {
 		want   Finding
 		text   string
 	}{
-		{"slower", put, []float64{1.2, 1.22, 1.18, 1.21, 1.19}, More, "regression (+20.0%, 99% CI [+16.8%, +23.3%])"},
-		{"faster", put, []float64{0.8, 0.81, 0.79, 0.8, 0.8}, Less, "improvement (-20.0%, 99% CI [-21.4%, -18.5%])"},
+		{"slower", putMedian, []float64{1.2, 1.22, 1.18, 1.21, 1.19}, More, "regression (+20.0%, 99% CI [+16.8%, +23.3%])"},
+		{"faster", putMedian, []float64{0.8, 0.81, 0.79, 0.8, 0.8}, Less, "improvement (-20.0%, 99% CI [-21.4%, -18.5%])"},
 		{
-			"alike", put,
+			"alike", putMedian,
 			[]float64{1.01, 0.99, 1, 1.02, 0.98},
 			Same,
 			"equivalent within ±10% (+0.0%, 99% CI [-3.2%, +3.3%])",
 		},
-		{"scattered", put, []float64{1.5, 0.8, 1.3, 0.9, 1.1}, Unclear, "more pairs"},
-		{"one pair", put, []float64{3}, Unclear, "one pair gives no confidence interval"},
-		{"no pair", put, nil, Unclear, "inconclusive"},
+		{"scattered", putMedian, []float64{1.5, 0.8, 1.3, 0.9, 1.1}, Unclear, "more pairs"},
+		{"one pair", putMedian, []float64{3}, Unclear, "one pair gives no confidence interval"},
+		{"no pair", putMedian, nil, Unclear, "inconclusive"},
 		{"gate held", gate("p50(put) < +10%"), []float64{1.01, 0.99, 1, 1.02, 0.98}, Kept, "gate passed (+0.0%"},
 		{
 			"gate missed", gate("p50(put) < +10%"),
@@ -87,7 +87,7 @@ func TestAnswers(t *testing.T) {
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			a, b := values(tt.ratios...)
+			a, b := pairsWithRatios(tt.ratios...)
 			got := decide(tt.q, a, b, 0.01, 10)
 			if text := got.Text(10); got.Finding != tt.want || !strings.Contains(text, tt.text) {
 				t.Errorf("%s, %q; want %s, %q", got.Finding, text, tt.want, tt.text)
@@ -96,7 +96,7 @@ func TestAnswers(t *testing.T) {
 	}
 }
 
-func TestSharesAreComparedByTheirDifference(t *testing.T) {
+func TestErrorRatesAreComparedByDifference(t *testing.T) {
 	q, err := metric.ParseGate("errors < +1%")
 	if err != nil {
 		t.Fatal(err)
@@ -108,31 +108,31 @@ func TestSharesAreComparedByTheirDifference(t *testing.T) {
 	}
 }
 
-func TestAPairWithoutAFigureIsLeftOutAndNamed(t *testing.T) {
-	a, b := values(1.2, 1.22, 1.18, 1.21, 9)
+func TestPairWithoutValueIsExcludedWithReason(t *testing.T) {
+	a, b := pairsWithRatios(1.2, 1.22, 1.18, 1.21, 9)
 	b[4] = metric.Measurement{Problem: "f1 disk.delay did not bite"}
-	if got := decide(put, a, b, 0.01, 10); got.Finding != More || got.Pairs != 4 || got.Why != "b: f1 disk.delay did not bite" {
+	if got := decide(putMedian, a, b, 0.01, 10); got.Finding != More || got.Pairs != 4 || got.Why != "b: f1 disk.delay did not bite" {
 		t.Errorf("%+v", got)
 	}
 }
 
 // simulateExperiment runs an experiment on simulated pairs whose ratio is 1+change, with log-normal noise of size sd.
 // In a tenth of the pairs the noise is three times as large, as on a shared host.
-func trial(rng *rand.Rand, pairs int, risk, change, sd float64) *Experiment {
-	e := &Experiment{Risk: risk, Within: 10, questions: []metric.Gate{put}}
+func simulateExperiment(rng *rand.Rand, pairs int, risk, change, sd float64) *Experiment {
+	e := &Experiment{Risk: risk, Within: 10, questions: []metric.Gate{putMedian}}
 	e.Plan(pairs)
 	for done := false; !done; done = e.Look() {
 		noise := sd * rng.NormFloat64()
 		if rng.IntN(10) == 0 {
 			noise *= 3
 		}
-		a, b := values((1 + change) * math.Exp(noise))
+		a, b := pairsWithRatios((1 + change) * math.Exp(noise))
 		e.Pairs = append(e.Pairs, Pair{A: Arm{Figures: a}, B: Arm{Figures: b}})
 	}
 	return e
 }
 
-func TestFalseAlarmsAreAsRareAsStated(t *testing.T) {
+func TestFalseAlarmRateStaysWithinRisk(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -141,10 +141,10 @@ func TestFalseAlarmsAreAsRareAsStated(t *testing.T) {
 	for _, pairs := range []int{10, 20} {
 		alarms, found := 0, 0
 		for range tries {
-			if f := trial(rng, pairs, 0.05, 0, 0.1).Answers[0].Finding; f == More || f == Less {
+			if f := simulateExperiment(rng, pairs, 0.05, 0, 0.1).Answers[0].Finding; f == More || f == Less {
 				alarms++
 			}
-			if trial(rng, pairs, 0.01, 0.2, 0.05).Answers[0].Finding == More {
+			if simulateExperiment(rng, pairs, 0.01, 0.2, 0.05).Answers[0].Finding == More {
 				found++
 			}
 		}
@@ -157,7 +157,7 @@ func TestFalseAlarmsAreAsRareAsStated(t *testing.T) {
 	}
 }
 
-func TestUsualQuestions(t *testing.T) {
+func TestDefaultQuestions(t *testing.T) {
 	p := &plan.Plan{
 		Phases: []plan.Phase{{Name: "warmup"}, {Name: "baseline"}, {Name: "fault"}, {Name: "recovery"}},
 		Load:   plan.Load{Closed: true, Mix: []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.45}, {Kind: "cas", P: 0.05}}},

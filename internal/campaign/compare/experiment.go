@@ -37,7 +37,7 @@ type Experiment struct {
 	Why      string      `json:"why"`
 
 	questions, details []metric.Gate
-	faults             bool // whether the plan has a fault phase
+	hasFaultPhase      bool // whether the plan has a fault phase
 }
 
 // A Pair is two concurrent runs whose loads alternate.
@@ -66,16 +66,16 @@ func (a Arm) storeFailed() bool {
 
 // New starts an experiment on gates, or on the plan's default questions if there are none.
 func New(p *plan.Plan, gates []metric.Gate, risk, within float64) *Experiment {
-	usual, details := Questions(p)
+	defaults, details := Questions(p)
 	if len(gates) > 0 {
-		details = append(usual, details...)
+		details = append(defaults, details...)
 	} else {
-		gates = usual
+		gates = defaults
 	}
 	e := &Experiment{Schema: Schema, Scenario: p.Scenario, Risk: risk, Within: within, Pairs: []Pair{}}
 	e.questions = gates
-	e.faults = slices.ContainsFunc(p.Phases, func(ph plan.Phase) bool { return ph.Name == "fault" })
-	for _, q := range append(details, guards(p, gates)...) {
+	e.hasFaultPhase = slices.ContainsFunc(p.Phases, func(ph plan.Phase) bool { return ph.Name == "fault" })
+	for _, q := range append(details, guardQuestions(p, gates)...) {
 		if !slices.Contains(gates, q) && !slices.Contains(e.details, q) {
 			e.details = append(e.details, q)
 		}
@@ -84,7 +84,7 @@ func New(p *plan.Plan, gates []metric.Gate, risk, within float64) *Experiment {
 }
 
 // minOpShare is the share of the load that an operation kind needs to get its own default questions.
-const frequent = 0.2
+const minOpShare = 0.2
 
 // Questions returns a plan's default questions and its secondary metrics.
 func Questions(p *plan.Plan) (asked, details []metric.Gate) {
@@ -92,7 +92,7 @@ func Questions(p *plan.Plan) (asked, details []metric.Gate) {
 		if phase.Name == "warmup" {
 			continue
 		}
-		about := func(name, op string) metric.Gate {
+		question := func(name, op string) metric.Gate {
 			return metric.Gate{Query: metric.Of(name, op, metric.Phase(phase.Name))}
 		}
 		to := &details
@@ -100,18 +100,18 @@ func Questions(p *plan.Plan) (asked, details []metric.Gate) {
 			to = &asked
 		}
 		for _, kind := range p.Load.Mix {
-			if kind.P >= frequent {
-				*to = append(*to, about("p50", kind.Kind))
-				details = append(details, about(metric.TrimmedMean, kind.Kind), about("p99", kind.Kind))
+			if kind.P >= minOpShare {
+				*to = append(*to, question("p50", kind.Kind))
+				details = append(details, question(metric.TrimmedMean, kind.Kind), question("p99", kind.Kind))
 			}
 		}
-		if !slices.ContainsFunc(p.Load.Mix, func(s plan.Share) bool { return s.P >= frequent }) {
-			*to = append(*to, about("p50", metric.All))
+		if !slices.ContainsFunc(p.Load.Mix, func(s plan.Share) bool { return s.P >= minOpShare }) {
+			*to = append(*to, question("p50", metric.All))
 		}
 		if p.Load.Closed {
-			*to = append(*to, about("throughput", "all"))
+			*to = append(*to, question("throughput", "all"))
 		}
-		details = append(details, about("errors", "all"))
+		details = append(details, question("errors", "all"))
 	}
 	return asked, details
 }
@@ -133,7 +133,7 @@ func (e *Experiment) Look() (done bool) {
 	if n < 0 {
 		return false
 	}
-	e.answer(e.Looks[n].Risk)
+	e.updateAnswers(e.Looks[n].Risk)
 	return n == len(e.Looks)-1 || !slices.ContainsFunc(e.Answers, func(a Answer) bool { return a.Finding == Unclear })
 }
 
@@ -142,40 +142,40 @@ func (e *Experiment) End() {
 	if len(e.Looks) == 0 {
 		e.Plan(max(1, len(e.Pairs)))
 	}
-	if last := e.Looks[len(e.Looks)-1]; len(e.Pairs) < last.Pairs && slices.ContainsFunc(e.Answers, unclear) || e.Answers == nil {
-		e.answer(last.Risk)
+	if last := e.Looks[len(e.Looks)-1]; len(e.Pairs) < last.Pairs && slices.ContainsFunc(e.Answers, isUnclear) || e.Answers == nil {
+		e.updateAnswers(last.Risk)
 	}
 	e.withhold()
-	e.detail()
+	e.computeDetails()
 	e.conclude()
 }
 
-func unclear(a Answer) bool { return a.Finding == Unclear }
+func isUnclear(a Answer) bool { return a.Finding == Unclear }
 
 // updateAnswers decides, at the given risk, each question that is still undecided.
-func (e *Experiment) answer(risk float64) {
+func (e *Experiment) updateAnswers(risk float64) {
 	if e.Answers == nil {
 		e.Answers = make([]Answer, len(e.questions))
 	}
 	for i, q := range e.questions {
 		if e.Answers[i].Finding == "" || e.Answers[i].Finding == Unclear {
-			a, b := e.figures(i)
+			a, b := e.measurements(i)
 			e.Answers[i] = decide(q, a, b, risk, e.Within)
 		}
 	}
 	e.withhold()
 }
 
-func (e *Experiment) detail() {
+func (e *Experiment) computeDetails() {
 	e.Details = make([]Answer, len(e.details))
 	for i, q := range e.details {
-		a, b := e.figures(len(e.questions) + i)
+		a, b := e.measurements(len(e.questions) + i)
 		e.Details[i] = decide(q, a, b, 0.05, e.Within)
 	}
 }
 
 // measurements returns element i of [Arm.Figures] from each pair, for a and for b.
-func (e *Experiment) figures(i int) (a, b []metric.Measurement) {
+func (e *Experiment) measurements(i int) (a, b []metric.Measurement) {
 	for _, p := range e.Pairs {
 		// The pair was logged by a version that measured fewer details.
 		if i >= min(len(p.A.Figures), len(p.B.Figures)) {
@@ -189,9 +189,9 @@ func (e *Experiment) figures(i int) (a, b []metric.Measurement) {
 // conclude sets the verdict from the answers and from the runs' verdicts. A violated guarantee in any run outranks the
 // performance results.
 func (e *Experiment) conclude() {
-	const alike = "no significant difference"
+	const noDifference = "no significant difference"
 	verdict := run.Pass
-	why := alike
+	why := noDifference
 	regressed := false
 	note := func(v run.Verdict, text string) {
 		if run.Worst(verdict, v) != verdict {
@@ -217,12 +217,12 @@ func (e *Experiment) conclude() {
 			}
 		}
 	}
-	if text := e.failsMore("b"); text != "" {
+	if text := e.higherErrorRate("b"); text != "" {
 		note(run.Inconclusive, text)
 		if !strings.Contains(why, text) {
 			why += "; " + text
 		}
-	} else if text := e.failsMore("a"); text != "" && why == alike {
+	} else if text := e.higherErrorRate("a"); text != "" && why == noDifference {
 		why = text
 	}
 	for i, p := range e.Pairs {
@@ -273,7 +273,7 @@ func (e *Experiment) Latest() string {
 	var parts []string
 	for i, q := range e.questions {
 		a, b := p.A.Figures[i], p.B.Figures[i]
-		if sa, sb := show(q, a, b), show(q, b, a); sa != "" && sb != "" {
+		if sa, sb := showMeasurement(q, a, b), showMeasurement(q, b, a); sa != "" && sb != "" {
 			parts = append(parts, fmt.Sprintf("%s %s, %s", q, sa, sb))
 		}
 	}
@@ -282,7 +282,7 @@ func (e *Experiment) Latest() string {
 
 // showMeasurement formats the measurement f of one run of a pair, whose other run measured other. It returns "" if the
 // run has no usable value.
-func show(q metric.Gate, f, other metric.Measurement) string {
+func showMeasurement(q metric.Gate, f, other metric.Measurement) string {
 	switch {
 	case stalled(f, other):
 		return "stalled"

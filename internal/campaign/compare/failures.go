@@ -16,11 +16,11 @@ import (
 
 // Thresholds on the share of operations that failed or have an unknown outcome, in percentage points.
 const (
-	tolerated = 1  // tolerated excess over the other side, unless a gate on errors allows more
-	obvious   = 10 // A mean excess this far above the tolerance counts, however much the pairs vary.
+	errorTolerance  = 1  // tolerated excess over the other side, unless a gate on errors allows more
+	meanErrorMargin = 10 // A mean excess this far above the tolerance counts, however much the pairs vary.
 	// An excess this far above the tolerance counts even in a single pair. Above this error rate, a latency mostly
 	// measures failed operations.
-	most = 50
+	severeErrorRate = 50
 )
 
 // errorsOf returns the question about the error rate of an operation kind in a period.
@@ -32,7 +32,7 @@ var wholeRun = metric.Phase("run")
 
 // guardQuestions returns the error rates to measure in addition to those of each phase: for the operations and the
 // period of each question, and for each operation kind over the whole run.
-func guards(p *plan.Plan, questions []metric.Gate) (out []metric.Gate) {
+func guardQuestions(p *plan.Plan, questions []metric.Gate) (out []metric.Gate) {
 	for _, q := range questions {
 		out = append(out, errorsOf(q.Metric.Op, q.Period), errorsOf("all", q.Period))
 	}
@@ -44,7 +44,7 @@ func guards(p *plan.Plan, questions []metric.Gate) (out []metric.Gate) {
 
 // errorShares returns the values of detail i in the pairs that have them.
 func (e *Experiment) errorShares(i int) (as, bs []float64) {
-	a, b := e.figures(len(e.questions) + i)
+	a, b := e.measurements(len(e.questions) + i)
 	for i := range a {
 		if a[i].Problem == "" && b[i].Problem == "" {
 			as = append(as, a[i].Value)
@@ -56,21 +56,21 @@ func (e *Experiment) errorShares(i int) (as, bs []float64) {
 
 // higherErrorRate describes the operations and period in which side, "a" or "b", has clearly more errors than the other
 // side. It returns "" if there are none.
-func (e *Experiment) failsMore(side string) (why string) {
+func (e *Experiment) higherErrorRate(side string) (why string) {
 	worst := 0.0
 	for i, q := range e.details {
 		if q.Metric.Name != "errors" {
 			continue
 		}
 		as, bs := e.errorShares(i)
-		more := make([]float64, len(as))
+		excess := make([]float64, len(as))
 		for i := range as {
-			more[i] = bs[i] - as[i]
+			excess[i] = bs[i] - as[i]
 			if side == "a" {
-				more[i] = -more[i]
+				excess[i] = -excess[i]
 			}
 		}
-		if m := stats.NewMean(more); m.Mean > worst && clearly(more, e.tolerance(q)) {
+		if m := stats.NewMean(excess); m.Mean > worst && clearlyExceeds(excess, e.tolerance(q)) {
 			worst = m.Mean
 			why = fmt.Sprintf("%s has a higher error rate: %s are %s in a and %s in b", side, q,
 				showValue(q, stats.NewMean(as).Mean), showValue(q, stats.NewMean(bs).Mean))
@@ -80,16 +80,16 @@ func (e *Experiment) failsMore(side string) (why string) {
 }
 
 // clearlyExceeds reports whether the pairs' differences in error rate exceed a tolerance by more than chance explains.
-func clearly(more []float64, tolerance float64) bool {
-	m := stats.NewMean(more)
-	return m.Mean > tolerance+obvious || slices.Max(more) > tolerance+most ||
+func clearlyExceeds(excess []float64, tolerance float64) bool {
+	m := stats.NewMean(excess)
+	return m.Mean > tolerance+meanErrorMargin || slices.Max(excess) > tolerance+severeErrorRate ||
 		m.Mean > tolerance && m.N > 1 && m.Mean > m.HalfWidth(m.N, 0.95)
 }
 
 // tolerance returns by how many percentage points an error rate may differ between a and b: the default, or more if a
 // gate that covers those errors allows it.
 func (e *Experiment) tolerance(errors metric.Gate) float64 {
-	points := float64(tolerated)
+	points := float64(errorTolerance)
 	for _, g := range e.questions {
 		ops := g.Metric.Op == errors.Metric.Op || g.Metric.Op == "all" || errors.Metric.Op == "all"
 		allowed := e.phaseOf(g.Period)
@@ -105,7 +105,7 @@ func (e *Experiment) tolerance(errors metric.Gate) float64 {
 // phaseOf returns the name of the phase that contains a period.
 func (e *Experiment) phaseOf(p metric.Period) string {
 	switch {
-	case p.Place == metric.DuringFault || p.Name == "" && e.faults:
+	case p.Place == metric.DuringFault || p.Name == "" && e.hasFaultPhase:
 		return "fault"
 	case p.Name == "":
 		return wholeRun.Name
@@ -123,7 +123,7 @@ func (e *Experiment) mostlyFailed(q metric.Gate) string {
 	}
 	as, bs := e.errorShares(i)
 	for i, shares := range [][]float64{as, bs} {
-		if share := stats.NewMean(shares).Mean; share > most {
+		if share := stats.NewMean(shares).Mean; share > severeErrorRate {
 			return fmt.Sprintf("%s are %s %% in %c, so the latency mostly measures failed operations",
 				errors, quantity.Digits(share), 'a'+i)
 		}
@@ -134,10 +134,10 @@ func (e *Experiment) mostlyFailed(q metric.Gate) string {
 // withhold changes answers to Unclear if errors make them unreliable: those that a lack of clients may explain, and
 // those that rate b as good as a although b has more errors or most operations failed.
 func (e *Experiment) withhold() {
-	bFails := e.failsMore("b")
+	bFails := e.higherErrorRate("b")
 	for i, q := range e.questions {
 		a := &e.Answers[i]
-		if why := e.queued(i); why != "" {
+		if why := e.whyClientsBusy(i); why != "" {
 			a.withhold(why)
 			continue
 		}
@@ -166,16 +166,16 @@ func stalled(f, other metric.Measurement) bool {
 
 // idleThroughput returns the throughput to use for a run that completed nothing while the other run made progress. It
 // counts half an operation, because a ratio of 0 has no logarithm.
-func idle(other metric.Measurement) metric.Measurement {
+func idleThroughput(other metric.Measurement) metric.Measurement {
 	return metric.Measurement{Value: other.Value / float64(2*max(1, other.N))}
 }
 
-// stalls counts the pairs in which each side stalled.
-type stalls struct{ a, b, pairs int }
+// stallCounts counts the pairs in which each side stalled.
+type stallCounts struct{ a, b, pairs int }
 
 // count records the stalls of a pair and returns its measurements. For throughput, a stalled side gets [idleThroughput]
 // as its value.
-func (s *stalls) count(q metric.Gate, a, b metric.Measurement) (metric.Measurement, metric.Measurement) {
+func (s *stallCounts) count(q metric.Gate, a, b metric.Measurement) (metric.Measurement, metric.Measurement) {
 	s.pairs++
 	rate := q.Metric.Name == "throughput"
 	aStalled := stalled(a, b)
@@ -183,20 +183,20 @@ func (s *stalls) count(q metric.Gate, a, b metric.Measurement) (metric.Measureme
 	if aStalled {
 		s.a++
 		if rate && b.Problem == "" {
-			a = idle(b)
+			a = idleThroughput(b)
 		}
 	}
 	if bStalled {
 		s.b++
 		if rate && a.Problem == "" {
-			b = idle(a)
+			b = idleThroughput(a)
 		}
 	}
 	return a, b
 }
 
 // withholdIfInconsistent withholds an answer if a side stalled, unless the answer finds that side to be the worse one.
-func (s stalls) limit(q metric.Gate, out *Answer) {
+func (s stallCounts) withholdIfInconsistent(q metric.Gate, out *Answer) {
 	if s.a+s.b == 0 {
 		return
 	}

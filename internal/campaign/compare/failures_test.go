@@ -17,31 +17,31 @@ import (
 // never sent, as in a closed loop that hangs.
 type store func(pair int, kind history.Kind, rng *rand.Rand) (history.Outcome, time.Duration)
 
-func healthy(_ int, _ history.Kind, rng *rand.Rand) (history.Outcome, time.Duration) {
+func healthyStore(_ int, _ history.Kind, rng *rand.Rand) (history.Outcome, time.Duration) {
 	return history.OK, time.Millisecond + time.Duration(rng.IntN(100_000))
 }
 
 // refusingStore returns a store that immediately refuses the given fraction of puts.
-func refusing(share float64) store {
+func refusingStore(share float64) store {
 	return func(pair int, kind history.Kind, rng *rand.Rand) (history.Outcome, time.Duration) {
 		if kind == history.Put && rng.Float64() < share {
 			return history.Fail, 100 * time.Microsecond
 		}
-		return healthy(pair, kind, rng)
+		return healthyStore(pair, kind, rng)
 	}
 }
 
 // hangingStore returns a store that completes nothing in every nth pair.
-func hanging(n int) store {
+func hangingStore(n int) store {
 	return func(pair int, kind history.Kind, rng *rand.Rand) (history.Outcome, time.Duration) {
 		if pair%n == 0 {
 			return history.Unknown, 0
 		}
-		return healthy(pair, kind, rng)
+		return healthyStore(pair, kind, rng)
 	}
 }
 
-func compared(t *testing.T, a, b store, texts ...string) *Experiment {
+func compareStores(t *testing.T, a, b store, texts ...string) *Experiment {
 	t.Helper()
 	var gates []metric.Gate
 	for _, text := range texts {
@@ -65,7 +65,7 @@ func compared(t *testing.T, a, b store, texts ...string) *Experiment {
 				ops = append(ops, history.Op{Kind: kind, Outcome: outcome, Due: at, Call: at, Return: at + int64(took)})
 			}
 		}
-		out.Figures = measured(t, plan.Load{Timeout: time.Second}, 2e9, ops, slices.Concat(e.questions, e.details))
+		out.Figures = measureOps(t, plan.Load{Timeout: time.Second}, 2e9, ops, slices.Concat(e.questions, e.details))
 		return out
 	}
 	for done := false; !done; done = e.Look() {
@@ -75,7 +75,7 @@ func compared(t *testing.T, a, b store, texts ...string) *Experiment {
 	return e
 }
 
-func TestATargetDoesNotWinByFailing(t *testing.T) {
+func TestTargetWithFailingOperationsDoesNotPass(t *testing.T) {
 	const puts, gets, rate = "p50(put) in baseline < +10%", "p50(get) in baseline < +10%", "throughput > -5%"
 	for _, tt := range []struct {
 		name  string
@@ -84,45 +84,45 @@ func TestATargetDoesNotWinByFailing(t *testing.T) {
 		want  run.Verdict
 		why   string
 	}{
-		{"both are healthy", healthy, healthy, []string{puts, rate}, run.Pass, "all gates passed"},
-		{"b refuses every put", healthy, refusing(1), []string{puts}, run.Fail, "b has a higher error rate"},
-		{"b refuses some puts", healthy, refusing(0.05), []string{puts}, run.Inconclusive, "b has a higher error rate"},
-		{"the gate is about gets", healthy, refusing(1), []string{gets}, run.Inconclusive, "0 % in a and 100 % in b"},
+		{"both are healthy", healthyStore, healthyStore, []string{puts, rate}, run.Pass, "all gates passed"},
+		{"b refuses every put", healthyStore, refusingStore(1), []string{puts}, run.Fail, "b has a higher error rate"},
+		{"b refuses some puts", healthyStore, refusingStore(0.05), []string{puts}, run.Inconclusive, "b has a higher error rate"},
+		{"the gate is about gets", healthyStore, refusingStore(1), []string{gets}, run.Inconclusive, "0 % in a and 100 % in b"},
 		{
-			"the gate is about timeouts", healthy, refusing(1),
+			"the gate is about timeouts", healthyStore, refusingStore(1),
 			[]string{"unknown < +1%"},
 			run.Inconclusive,
 			"b has a higher error rate",
 		},
-		{"there is no gate", healthy, refusing(1), nil, run.Inconclusive, "b has a higher error rate"},
+		{"there is no gate", healthyStore, refusingStore(1), nil, run.Inconclusive, "b has a higher error rate"},
 		{
-			"a gate allows the errors", healthy, refusing(0.05),
+			"a gate allows the errors", healthyStore, refusingStore(0.05),
 			[]string{puts, "errors(put) < +10%"},
 			run.Pass,
 			"all gates passed",
 		},
-		{"both refuse a few", refusing(0.05), refusing(0.05), []string{puts}, run.Pass, "all gates passed"},
+		{"both refuse a few", refusingStore(0.05), refusingStore(0.05), []string{puts}, run.Pass, "all gates passed"},
 		{
-			"both refuse all", refusing(1), refusing(1),
+			"both refuse all", refusingStore(1), refusingStore(1),
 			[]string{puts},
 			run.Inconclusive,
 			"the latency mostly measures failed operations",
 		},
-		{"b refuses fewer", refusing(0.2), healthy, []string{puts}, run.Pass, "all gates passed"},
-		{"b always hangs", healthy, hanging(1), []string{rate}, run.Fail, "gate failed (-100.0%"},
-		{"b hangs in every second pair", healthy, hanging(2), []string{rate}, run.Inconclusive, "in 4 of 8 pairs"},
-		{"and the gate is about latency", healthy, hanging(2), []string{puts}, run.Inconclusive, "in 4 of 8 pairs"},
-		{"both hang in the same pairs", hanging(2), hanging(2), []string{rate}, run.Inconclusive, "in 4 of 8 pairs"},
+		{"b refuses fewer", refusingStore(0.2), healthyStore, []string{puts}, run.Pass, "all gates passed"},
+		{"b always hangs", healthyStore, hangingStore(1), []string{rate}, run.Fail, "gate failed (-100.0%"},
+		{"b hangs in every second pair", healthyStore, hangingStore(2), []string{rate}, run.Inconclusive, "in 4 of 8 pairs"},
+		{"and the gate is about latency", healthyStore, hangingStore(2), []string{puts}, run.Inconclusive, "in 4 of 8 pairs"},
+		{"both hang in the same pairs", hangingStore(2), hangingStore(2), []string{rate}, run.Inconclusive, "in 4 of 8 pairs"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if e := compared(t, tt.a, tt.b, tt.gates...); e.Verdict != tt.want || !strings.Contains(e.Why, tt.why) {
+			if e := compareStores(t, tt.a, tt.b, tt.gates...); e.Verdict != tt.want || !strings.Contains(e.Why, tt.why) {
 				t.Errorf("%s: %s; want %s with %q", e.Verdict, e.Why, tt.want, tt.why)
 			}
 		})
 	}
 }
 
-func TestTwoRunsShowRefusalsAndNotTheirLatency(t *testing.T) {
+func TestStoredRunsShowRefusalsAsErrorsNotLatency(t *testing.T) {
 	finished := func(o run.Ops) StoredRun {
 		return StoredRun{Result: run.Result{Phases: []run.Phase{{Name: "baseline", Ops: map[string]run.Ops{"put": o}}}}}
 	}
@@ -134,7 +134,7 @@ func TestTwoRunsShowRefusalsAndNotTheirLatency(t *testing.T) {
 	}
 }
 
-func TestAComparisonFailsIfOnlyTheStoreOfBFailed(t *testing.T) {
+func TestComparisonFailsIfOnlyStoreBFailed(t *testing.T) {
 	passed := Arm{Verdict: run.Pass}
 	crashed := Arm{Verdict: run.Fail, Reason: run.NodeEnded}
 	for _, tt := range []struct {

@@ -47,8 +47,8 @@ func measure(fsys fs.FS, res run.Result, questions []metric.Gate) (all []metric.
 		case q.IsLatency():
 			m.Value = max(m.Value, 1) // 0 has no logarithm
 		case q.Name == metric.Throughput && m.N == 0:
-			_, words := q.Spans(rec.Source)
-			m = metric.Measurement{Idle: true, Problem: "no operation completed " + words}
+			_, period := q.Spans(rec.Source)
+			m = metric.Measurement{Idle: true, Problem: "no operation completed " + period}
 		}
 		all = append(all, m)
 	}

@@ -16,7 +16,7 @@ import (
 
 // TestMeasureCountsOnlyOwnTimeSlices issues one operation every 10 ms. Operations in the load's own time slices take 1
 // ms. Those in the first 50 ms of a slice, and in the other run's slices, take a second and must not count.
-func TestOnlyOwnTurnsCount(t *testing.T) {
+func TestMeasureCountsOnlyOwnTimeSlices(t *testing.T) {
 	turns := &plan.Turns{Slice: 500 * time.Millisecond, Second: true}
 	var ops []history.Op
 	for at := time.Duration(0); at < 4*time.Second; at += 10 * time.Millisecond {
@@ -28,18 +28,18 @@ func TestOnlyOwnTurnsCount(t *testing.T) {
 	}
 	for name, want := range map[string]float64{metric.Max: 1e6, metric.TrimmedMean: 1e6, metric.Errors: 0} {
 		gates := []metric.Gate{{Query: metric.Of(name, metric.All, metric.Period{})}}
-		if got := measured(t, plan.Load{Turns: turns}, 4e9, ops, gates)[0]; got.Value != want || got.N != 4*45 {
+		if got := measureOps(t, plan.Load{Turns: turns}, 4e9, ops, gates)[0]; got.Value != want || got.N != 4*45 {
 			t.Errorf("%s: %+v, want %v of 180 operations", name, got, want)
 		}
 	}
 	gates := []metric.Gate{{Query: metric.Of(metric.Throughput, metric.All, metric.Period{})}}
-	if got := measured(t, plan.Load{Turns: turns}, 9e8, ops, gates)[0]; got.N != 35 || math.Round(got.Value) != 100 {
+	if got := measureOps(t, plan.Load{Turns: turns}, 9e8, ops, gates)[0]; got.N != 35 || math.Round(got.Value) != 100 {
 		t.Errorf("throughput in a part of a slice: %+v, want 35 operations at 100/s", got)
 	}
 }
 
 // measureOps returns the values of gates in a run of ops whose only phase is a baseline that lasts until end.
-func measured(t *testing.T, load plan.Load, end int64, ops []history.Op, gates []metric.Gate) []metric.Measurement {
+func measureOps(t *testing.T, load plan.Load, end int64, ops []history.Op, gates []metric.Gate) []metric.Measurement {
 	t.Helper()
 	var lines []byte
 	for i, o := range ops {
@@ -59,7 +59,7 @@ func measured(t *testing.T, load plan.Load, end int64, ops []history.Op, gates [
 	return all
 }
 
-func TestFiguresOfARecordedRun(t *testing.T) {
+func TestMetricsOfRecordedRun(t *testing.T) {
 	var questions []metric.Gate
 	for _, gate := range []string{"p50(put) during f1 < +10%", "throughput in baseline > -5%", "p99(put) < +10%", "p50(put) during f2 < +10%", "errors < +1%"} {
 		q, err := metric.ParseGate(gate)

@@ -25,7 +25,7 @@ type Outline struct {
 
 // Outline describes the experiment, whose first pair has the plans a and b.
 func (e *Experiment) Outline(a, b *plan.Plan) Outline {
-	o := Outline{Scenario: e.Scenario, A: e.A, B: e.B, Same: bytes.Equal(settings(*a), settings(*b))}
+	o := Outline{Scenario: e.Scenario, A: e.A, B: e.B, Same: bytes.Equal(encodeSettings(*a), encodeSettings(*b))}
 	for _, q := range e.questions {
 		o.Questions = append(o.Questions, q.String())
 	}
@@ -37,7 +37,7 @@ func (e *Experiment) Outline(a, b *plan.Plan) Outline {
 
 // encodeSettings encodes a plan without the hash of its file, because an override changes the hash even if it sets a
 // default value.
-func settings(p plan.Plan) []byte {
+func encodeSettings(p plan.Plan) []byte {
 	p.SHA256 = ""
 	return plan.Encode(&p)
 }

@@ -8,10 +8,10 @@ import (
 
 // whyClientsBusy returns a reason to withhold the answer to question i, an error rate, if operations that waited for a
 // free brownout client could change it. Otherwise it returns "".
-func (e *Experiment) queued(i int) string {
+func (e *Experiment) whyClientsBusy(i int) string {
 	// mean queueing errors of a and of b, and the mean of b's errors minus a's, in percentage points
 	var inA, inB, more float64
-	a, b := e.figures(i)
+	a, b := e.measurements(i)
 	for k := range a {
 		inA += a[k].Queued / float64(len(a))
 		inB += b[k].Queued / float64(len(a))

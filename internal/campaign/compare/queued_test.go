@@ -6,7 +6,7 @@ import (
 	"brownout/internal/analysis/metric"
 )
 
-func TestBusyClientsWithholdAnAnswerThatTheyCouldChange(t *testing.T) {
+func TestAnswerIsWithheldIfBusyClientsCouldChangeIt(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		a, b     metric.Measurement
@@ -22,7 +22,7 @@ func TestBusyClientsWithholdAnAnswerThatTheyCouldChange(t *testing.T) {
 			questions: []metric.Gate{{Limit: 5}},
 			Pairs:     []Pair{{A: Arm{Figures: []metric.Measurement{tt.a}}, B: Arm{Figures: []metric.Measurement{tt.b}}}},
 		}
-		if why := e.queued(0); (why != "") != tt.withheld {
+		if why := e.whyClientsBusy(0); (why != "") != tt.withheld {
 			t.Errorf("%s: %q, want withheld = %v", tt.name, why, tt.withheld)
 		}
 	}

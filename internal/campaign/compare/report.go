@@ -59,7 +59,7 @@ func (e *Experiment) Report(dir string) *Report {
 	main := table{Title: "Result", Columns: []string{"metric", "a", "b", "b vs a", "CI", "n", "result"}}
 	main.Legend = "a, b: geometric mean ± standard deviation between runs (error rates: arithmetic mean). " +
 		"n: pairs of runs.\n~: no significant difference. CI: confidence interval of the change; " +
-		"all of them hold together with " + confidence(e.Risk) + " confidence."
+		"all of them hold together with " + formatConfidence(e.Risk) + " confidence."
 	for _, a := range e.Answers {
 		main.Rows = append(main.Rows, a.row(a.result(e.Within)))
 		c := check{name: a.Question, text: a.Text(e.Within), verdict: run.Pass, warn: a.direction() == regression}
@@ -90,7 +90,7 @@ func (e *Experiment) Report(dir string) *Report {
 		}
 		result := a.direction()
 		if a.Withheld != "" || a.Pairs == 0 {
-			result = a.doubt()
+			result = a.whyInconclusive()
 		}
 		other.Rows = append(other.Rows, a.row(result))
 	}
@@ -106,7 +106,7 @@ func (a Answer) row(result string) row {
 		change = a.change()
 	}
 	r := row{Cells: []string{
-		a.Question, a.notation().spread(a.SummaryA, a.Pairs), a.notation().spread(a.SummaryB, a.Pairs),
+		a.Question, a.notation().formatSummary(a.SummaryA, a.Pairs), a.notation().formatSummary(a.SummaryB, a.Pairs),
 		change, a.interval(), strconv.Itoa(a.Pairs), result,
 	}}
 	switch {
@@ -129,7 +129,7 @@ func (a Answer) row(result string) row {
 }
 
 // maxListedRuns is the most runs without a pass that get a note of their own.
-const maxListed = 5
+const maxListedRuns = 5
 
 // addPairs adds each run's values, and a note about the runs that did not pass.
 func (r *Report) addPairs(e *Experiment, dir string) {
@@ -141,7 +141,7 @@ func (r *Report) addPairs(e *Experiment, dir string) {
 	failed := 0
 	for _, p := range e.Pairs {
 		for _, arm := range []Arm{p.A, p.B} {
-			one := row{Cells: []string{arm.Dir}, Dirs: map[int]string{0: filepath.Join(dir, arm.Dir)}}
+			runRow := row{Cells: []string{arm.Dir}, Dirs: map[int]string{0: filepath.Join(dir, arm.Dir)}}
 			for i, a := range e.Answers {
 				value := "-"
 				if i < len(arm.Figures) && arm.Figures[i].Problem == "" {
@@ -150,22 +150,22 @@ func (r *Report) addPairs(e *Experiment, dir string) {
 						value = "over " + value
 					}
 				}
-				one.Cells = append(one.Cells, value)
+				runRow.Cells = append(runRow.Cells, value)
 			}
 			verdict := string(arm.Verdict)
 			if arm.Verdict != run.Pass {
 				verdict = verdict + ": " + arm.Why
-				one.Class = classOf(arm.Verdict)
+				runRow.Class = classOf(arm.Verdict)
 				failed++
-				if failed <= maxListed {
+				if failed <= maxListedRuns {
 					r.notes = append(r.notes, "run "+arm.Dir+": "+verdict)
 				}
 			}
-			one.Cells = append(one.Cells, verdict)
-			r.runs.Rows = append(r.runs.Rows, one)
+			runRow.Cells = append(runRow.Cells, verdict)
+			r.runs.Rows = append(r.runs.Rows, runRow)
 		}
 	}
-	if failed > maxListed {
+	if failed > maxListedRuns {
 		r.notes = append(r.notes, fmt.Sprintf("in total, %d of %d runs did not pass", failed, 2*len(e.Pairs)))
 	}
 }
@@ -241,7 +241,7 @@ func (t RunComparison) cells(m Row) []string {
 	values := [2]*float64{m.A, m.B}
 	for i, res := range []run.Result{t.A.Result, t.B.Result} {
 		ran := func(o run.Ops) float64 { return float64(o.OK) }
-		if values[i] == nil && u.Unit == Percent && number(res, m.Phase, m.Op, ran) != nil {
+		if values[i] == nil && u.Unit == Percent && phaseValue(res, m.Phase, m.Op, ran) != nil {
 			values[i] = new(float64) // A Row holds an error rate of 0 as nil.
 		}
 		if values[i] != nil {

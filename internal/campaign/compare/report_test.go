@@ -26,12 +26,12 @@ import (
 	"brownout/internal/run"
 )
 
-var printed = regexp.MustCompile(`^([-+]?[0-9.]+)(ns|µs|ms|s|/s|%|pp)`)
+var printedNumber = regexp.MustCompile(`^([-+]?[0-9.]+)(ns|µs|ms|s|/s|%|pp)`)
 
 // readCell returns the number at the start of a cell, in ns for a time, and half the size of its last digit.
 func readCell(t *testing.T, cell string) (v, rounding float64) {
 	t.Helper()
-	m := printed.FindStringSubmatch(cell)
+	m := printedNumber.FindStringSubmatch(cell)
 	if m == nil {
 		t.Fatalf("%q is no number", cell)
 	}
@@ -42,7 +42,7 @@ func readCell(t *testing.T, cell string) (v, rounding float64) {
 }
 
 // TestPrintedValuesAgreeWithPrintedChange uses random skewed samples of any magnitude, which include unusable pairs.
-func TestTheNumbersAgreeWithThePercentage(t *testing.T) {
+func TestPrintedValuesAgreeWithPrintedChange(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	shown := 0
 	for i := range 600 {
@@ -91,21 +91,21 @@ func TestTheNumbersAgreeWithThePercentage(t *testing.T) {
 
 func TestConfidenceIsNeverRoundedUp(t *testing.T) {
 	for risk, want := range map[float64]string{0.05: "95%", 0.002: "99.8%", 0.00025: "99.975%", 0.002 / 6: "99.966%"} {
-		if got := confidence(risk); got != want {
+		if got := formatConfidence(risk); got != want {
 			t.Errorf("confidence(%v) = %s, want %s", risk, got, want)
 		}
 	}
 }
 
-func slower(pair int, kind history.Kind, rng *rand.Rand) (history.Outcome, time.Duration) {
-	outcome, took := healthy(pair, kind, rng)
+func slowPutStore(pair int, kind history.Kind, rng *rand.Rand) (history.Outcome, time.Duration) {
+	outcome, took := healthyStore(pair, kind, rng)
 	if kind == history.Put {
 		took = took * 3 / 2
 	}
 	return outcome, took
 }
 
-const hostile = "</td><img src=x onerror=alert(1)>\x1b[2J\n::error::|`"
+const injectionText = "</td><img src=x onerror=alert(1)>\x1b[2J\n::error::|`"
 
 func TestReportsForCI(t *testing.T) {
 	const puts, gets = "p50(put) in baseline < +10%", "p50(get) in baseline < +10%"
@@ -116,16 +116,16 @@ func TestReportsForCI(t *testing.T) {
 		failures, errors   int
 		annotations, table string
 	}{
-		{"gates pass", healthy, healthy, []string{gets, gets}, 0, 0, "", "gate passed"},
-		{"a gate fails", healthy, slower, []string{puts, gets}, 2, 0, "::error", "regression, gate failed"},
-		{"a regression without a gate", healthy, slower, nil, 0, 0, "::warning", "regression"},
-		{"an improvement", slower, healthy, nil, 0, 0, "", "improvement"},
-		{"inconclusive", healthy, refusing(0.05), []string{puts}, 0, 2, "::warning", "inconclusive"},
+		{"gates pass", healthyStore, healthyStore, []string{gets, gets}, 0, 0, "", "gate passed"},
+		{"a gate fails", healthyStore, slowPutStore, []string{puts, gets}, 2, 0, "::error", "regression, gate failed"},
+		{"a regression without a gate", healthyStore, slowPutStore, nil, 0, 0, "::warning", "regression"},
+		{"an improvement", slowPutStore, healthyStore, nil, 0, 0, "", "improvement"},
+		{"inconclusive", healthyStore, refusingStore(0.05), []string{puts}, 0, 2, "::warning", "inconclusive"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			e := compared(t, tt.a, tt.b, tt.gates...)
-			e.Scenario, e.B = hostile, []string{hostile}
+			e := compareStores(t, tt.a, tt.b, tt.gates...)
+			e.Scenario, e.B = injectionText, []string{injectionText}
 			r := e.Report("")
 			var text, junit, github, summary bytes.Buffer
 			if err := errors.Join(r.Text(&text), r.JUnit(&junit), r.GitHub(&github),
@@ -173,12 +173,12 @@ func TestReportsForCI(t *testing.T) {
 }
 
 // TestReadRestoresSummariesOfOlderComparison includes an answer that an early look decided, and a side that stalled.
-func TestAnOlderComparisonGetsItsSummaries(t *testing.T) {
-	e := compared(t, healthy, func(pair int, kind history.Kind, rng *rand.Rand) (history.Outcome, time.Duration) {
+func TestReadRestoresSummariesOfOlderComparison(t *testing.T) {
+	e := compareStores(t, healthyStore, func(pair int, kind history.Kind, rng *rand.Rand) (history.Outcome, time.Duration) {
 		if pair == 6 {
 			return history.Unknown, 0
 		}
-		return slower(pair, kind, rng)
+		return slowPutStore(pair, kind, rng)
 	}, "p50(put) in baseline < +10%", "throughput > -0.001%", "p50(get) in baseline < +0%")
 	if e.Answers[0].Pairs != 4 || len(e.Pairs) != 8 {
 		t.Fatalf("%d of %d pairs", e.Answers[0].Pairs, len(e.Pairs))
@@ -205,11 +205,11 @@ func TestExternalPagesInABrowser(t *testing.T) {
 	const web = "../../report/html/web"
 	needs.Host(t, needs.Browser(web))
 	chromium, _ := exec.LookPath("chromium")
-	e := compared(t, healthy, slower)
-	e.Scenario, e.B, e.Pairs[0].A.Why = hostile, []string{hostile, strings.Repeat("x", 200)}, hostile
+	e := compareStores(t, healthyStore, slowPutStore)
+	e.Scenario, e.B, e.Pairs[0].A.Why = injectionText, []string{injectionText, strings.Repeat("x", 200)}, injectionText
 	e.Pairs[0].A.Verdict = run.Fail
-	stored := StoredRun{Dir: hostile, Why: hostile, Result: run.Result{Phases: []run.Phase{
-		{Name: hostile, Ops: map[string]run.Ops{"put": {OK: 9, Response: run.Quantiles{P50: 5e6}}}},
+	stored := StoredRun{Dir: injectionText, Why: injectionText, Result: run.Result{Phases: []run.Phase{
+		{Name: injectionText, Ops: map[string]run.Ops{"put": {OK: 9, Response: run.Quantiles{P50: 5e6}}}},
 	}}}
 	args := []string{web + "/test/static.js", chromium}
 	for _, r := range []*Report{e.Report(""), Runs(stored, stored, nil).Report()} {

@@ -68,21 +68,21 @@ type Row struct {
 
 // defaultSpreads holds the standard deviation of the logarithm of each metric, measured over ten runs of built-in
 // scenarios on quiet hosts.
-var spreads = map[string]float64{"p50": 0.18, "p90": 0.5, "p99": 1.15, "throughput": 0.02}
+var defaultSpreads = map[string]float64{"p50": 0.18, "p90": 0.5, "p99": 1.15, "throughput": 0.02}
 
-var numbers = []struct {
+var storedRunMetrics = []struct {
 	name string
 	of   func(run.Ops) float64
 }{
-	{"p50", func(o run.Ops) float64 { return float64(served(o).P50) }},
-	{"p90", func(o run.Ops) float64 { return float64(served(o).P90) }},
-	{"p99", func(o run.Ops) float64 { return float64(served(o).P99) }},
+	{"p50", func(o run.Ops) float64 { return float64(servedLatency(o).P50) }},
+	{"p90", func(o run.Ops) float64 { return float64(servedLatency(o).P90) }},
+	{"p99", func(o run.Ops) float64 { return float64(servedLatency(o).P99) }},
 	{"throughput", func(o run.Ops) float64 { return o.Rate }},
 }
 
 // servedLatency returns the latency quantiles of operations. It returns zero quantiles if most operations were refused,
 // because quick refusals would look like low latency.
-func served(o run.Ops) run.Quantiles {
+func servedLatency(o run.Ops) run.Quantiles {
 	if o.Fail > o.OK+o.Unknown {
 		return run.Quantiles{}
 	}
@@ -95,7 +95,7 @@ func errorRow(a, b run.Result, phase, kind string) (Row, bool) {
 		return 100 * float64(o.Errors()) / float64(max(1, o.All()))
 	}
 	row := Row{Phase: phase, Op: kind, Name: "errors"}
-	row.A, row.B = number(a, phase, kind, share), number(b, phase, kind, share)
+	row.A, row.B = phaseValue(a, phase, kind, share), phaseValue(b, phase, kind, share)
 	return row, row.A != nil || row.B != nil
 }
 
@@ -124,17 +124,17 @@ func Runs(a, b StoredRun, repeats [][]run.Result) RunComparison {
 			if !kinds[kind] {
 				continue
 			}
-			for _, n := range numbers {
-				value := func(res run.Result) *float64 { return number(res, phase, kind, n.of) }
+			for _, n := range storedRunMetrics {
+				value := func(res run.Result) *float64 { return phaseValue(res, phase, kind, n.of) }
 				row := Row{Phase: phase, Op: kind, Name: n.name, A: value(a.Result), B: value(b.Result)}
 				if row.A != nil && row.B != nil {
 					ratio := *row.B / *row.A
 					row.Ratio = &ratio
 				}
-				row.Usual = math.Exp(math.Sqrt2 * spread(repeats, value, spreads[n.name]))
+				row.Usual = math.Exp(math.Sqrt2 * pooledSpread(repeats, value, defaultSpreads[n.name]))
 				out.Rows = append(out.Rows, row)
 			}
-			if row, some := errorRow(a.Result, b.Result, phase, kind); some {
+			if row, hasErrors := errorRow(a.Result, b.Result, phase, kind); hasErrors {
 				out.Rows = append(out.Rows, row)
 			}
 		}
@@ -144,7 +144,7 @@ func Runs(a, b StoredRun, repeats [][]run.Result) RunComparison {
 
 // phaseValue returns a metric of an operation kind in a phase, or nil if the phase is missing or the value is not
 // positive.
-func number(res run.Result, phase, kind string, of func(run.Ops) float64) *float64 {
+func phaseValue(res run.Result, phase, kind string, of func(run.Ops) float64) *float64 {
 	for _, p := range res.Phases {
 		if v := of(p.Ops[kind]); p.Name == phase && v > 0 {
 			return &v
@@ -155,7 +155,7 @@ func number(res run.Result, phase, kind string, of func(run.Ops) float64) *float
 
 // pooledSpread returns the standard deviation of a metric's logarithm, pooled over groups of repeated runs. It returns
 // fallback if no group has enough runs.
-func spread(groups [][]run.Result, value func(run.Result) *float64, usual float64) float64 {
+func pooledSpread(groups [][]run.Result, value func(run.Result) *float64, fallback float64) float64 {
 	squares := 0.0
 	freedom := 0
 	for _, group := range groups {
@@ -172,7 +172,7 @@ func spread(groups [][]run.Result, value func(run.Result) *float64, usual float6
 		}
 	}
 	if freedom == 0 {
-		return usual
+		return fallback
 	}
 	return math.Sqrt(squares / float64(freedom))
 }
@@ -244,12 +244,12 @@ func flatten(all map[string]string, path string, v any) {
 	walk = func(path string, v any) {
 		switch v := v.(type) {
 		case map[string]any:
-			for name, below := range v {
-				walk(strings.TrimPrefix(path+"."+name, "."), below)
+			for name, child := range v {
+				walk(strings.TrimPrefix(path+"."+name, "."), child)
 			}
 		case []any:
-			for i, below := range v {
-				walk(fmt.Sprintf("%s[%d]", path, i), below)
+			for i, child := range v {
+				walk(fmt.Sprintf("%s[%d]", path, i), child)
 			}
 		case nil, string:
 			all[path] = fmt.Sprint(v)

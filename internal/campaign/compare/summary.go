@@ -47,7 +47,7 @@ type notation struct {
 func (a Answer) notation() notation { return notation{a.Unit, a.Absolute} }
 
 // usesDifferences reports whether changes are differences and not ratios.
-func (u notation) differences() bool { return u.absolute || u.Unit == Percent }
+func (u notation) usesDifferences() bool { return u.absolute || u.Unit == Percent }
 
 // A Summary describes one side's values over the usable pairs. The change of an [Answer] is the change between the
 // means of its two summaries.
@@ -57,7 +57,7 @@ type Summary struct {
 }
 
 func (u notation) summarize(values []float64) *Summary {
-	if u.differences() {
+	if u.usesDifferences() {
 		m := stats.NewMean(values)
 		return &Summary{m.Mean, m.SD}
 	}
@@ -107,7 +107,7 @@ func (u Unit) format(v float64) string {
 // change returns the change from a to b between their printed values, so that a reader can recompute it.
 func (u notation) change(a, b float64) float64 {
 	a, b = u.round(a), u.round(b)
-	if u.differences() {
+	if u.usesDifferences() {
 		return b - a
 	}
 	return 100 * (b/a - 1)
@@ -133,7 +133,7 @@ func (u notation) signed(v float64) string {
 }
 
 // formatBound formats an end of a confidence interval, which can be very large with few pairs. nil means infinite.
-func (u notation) bound(v *float64) string {
+func (u notation) formatBound(v *float64) string {
 	if v == nil || *v > 9999 && !u.absolute {
 		return ">+9999%"
 	}
@@ -141,7 +141,7 @@ func (u notation) bound(v *float64) string {
 }
 
 // formatSummary formats the mean and the standard deviation of n runs.
-func (u notation) spread(s *Summary, n int) string {
+func (u notation) formatSummary(s *Summary, n int) string {
 	switch {
 	case s == nil:
 		return "-"
@@ -156,7 +156,7 @@ func (u notation) spread(s *Summary, n int) string {
 }
 
 // formatConfidence formats the confidence level that corresponds to risk, rounded down.
-func confidence(risk float64) string {
+func formatConfidence(risk float64) string {
 	scale := math.Pow(10, max(0, math.Ceil(-math.Log10(100*risk)))+1)
 	return strconv.FormatFloat(math.Floor((100-100*risk)*scale+1e-6)/scale, 'f', -1, 64) + "%"
 }
@@ -194,12 +194,12 @@ func (a Answer) interval() string {
 	if a.Low == nil {
 		return "-"
 	}
-	return "[" + a.notation().bound(a.Low) + ", " + a.notation().bound(a.High) + "]"
+	return "[" + a.notation().formatBound(a.Low) + ", " + a.notation().formatBound(a.High) + "]"
 }
 
 // result returns the answer's conclusion in a few words. within is the equivalence margin.
 func (a Answer) result(within float64) string {
-	text := "inconclusive: " + a.doubt()
+	text := "inconclusive: " + a.whyInconclusive()
 	switch a.Finding {
 	case More, Less:
 		return a.direction()
@@ -215,7 +215,7 @@ func (a Answer) result(within float64) string {
 }
 
 // whyInconclusive returns the explanation of an inconclusive answer.
-func (a Answer) doubt() string {
+func (a Answer) whyInconclusive() string {
 	switch {
 	case a.Withheld != "":
 		return a.Withheld
@@ -224,7 +224,7 @@ func (a Answer) doubt() string {
 	case a.Low == nil:
 		return "one pair gives no confidence interval"
 	case a.Needed == 0:
-		return fmt.Sprintf("too close to the limit for %d more pairs to decide", mostNeeded)
+		return fmt.Sprintf("too close to the limit for %d more pairs to decide", maxExtraPairs)
 	case a.Needed == 1:
 		return "needs about 1 more pair"
 	}
@@ -236,7 +236,7 @@ func (a Answer) Text(within float64) string {
 	if a.Low == nil || a.Withheld != "" {
 		return a.result(within)
 	}
-	return fmt.Sprintf("%s (%s, %s CI %s)", a.result(within), a.change(), confidence(a.Risk), a.interval())
+	return fmt.Sprintf("%s (%s, %s CI %s)", a.result(within), a.change(), formatConfidence(a.Risk), a.interval())
 }
 
 // restoreSummaries computes the summaries of a stored experiment whose version did not write them.
@@ -251,7 +251,7 @@ func (e *Experiment) restoreSummaries() {
 			continue
 		}
 		out.Unit = unitOf(q.Query)
-		a, b := e.figures(i)
+		a, b := e.measurements(i)
 		for _, side := range [][]metric.Measurement{a, b} {
 			for k, f := range side { // Older versions marked an idle run only by this text.
 				side[k].Idle = strings.HasPrefix(f.Problem, "no operation completed")
