@@ -19,7 +19,7 @@ var ChecksOf = map[string][]string{
 	"queue": {"complete", "authentic"},
 }
 
-// checkNames returns the checks of all workloads, each once.
+// checkNames returns the sorted names of the checks of all workloads, without duplicates.
 func checkNames() (names []string) {
 	for _, checks := range ChecksOf {
 		names = append(names, checks...)
@@ -28,7 +28,8 @@ func checkNames() (names []string) {
 	return slices.Compact(names)
 }
 
-// named = a workload's check | "check" name. The name of a command may have several words.
+// parseNamedCheck parses the name of a workload's check, or the word "check" followed by a name. The name of a check
+// command may have several words.
 func (p *parser) named() (Sentence, error) {
 	name := p.Take().Text
 	if name == "check" {
@@ -47,8 +48,9 @@ func (p *parser) named() (Sentence, error) {
 	return Sentence{Check: Named, Name: name}, nil
 }
 
-// CheckName returns the check that the sentence names in a workload, or "". Leases and streams have no registers, so
-// there the sentences about registers stand for the nearest check of their own.
+// CheckName returns the name of the check that the expectation refers to in the given workload, or "". In workloads
+// without registers, such as lease and stream, the expectations about linearizability and durability refer to the
+// workload's closest check.
 func (s Sentence) CheckName(workload string) string {
 	switch {
 	case workload == "lease" && (s.Check == Linearizable || s.Check == Durable):

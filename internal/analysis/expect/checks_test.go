@@ -19,7 +19,7 @@ func TestANamedCheckPassesOnlyWithEvidence(t *testing.T) {
 		"check exclusive": run.Pass,
 		"expires":         run.Inconclusive,
 		"fenced":          run.Inconclusive,
-		"linearizable":    run.Pass, // stands for exclusive
+		"linearizable":    run.Pass, // in the lease workload, this refers to the check exclusive
 		"available":       run.Fail,
 		"check Row count": run.Fail,
 	} {

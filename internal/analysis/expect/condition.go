@@ -13,19 +13,20 @@ import (
 	"brownout/internal/run"
 )
 
-// fewest is how many operations any statement about latency or throughput needs.
+// minOps is the number of operations needed to evaluate an expectation about latency or throughput.
 const fewest = 20
 
 var policy = metric.Policy{Latencies: fewest, Tail: 1, Due: fewest}
 
-// compare evaluates a condition on a metric.
+// evalCondition evaluates a condition on a metric.
 func (e *evaluation) compare() {
 	if r, why := e.s.Unproven(e.n); why != "" {
 		e.unclear(r, "%s", why)
 		return
 	}
 	if _, faulty := e.n.Phase("fault"); !faulty && e.s.Check == Compare && e.s.Period.Name == "" && !e.s.FromHeal() {
-		e.unclear(run.TooLittle, "the run has no such period (during faults)") // the query would take the whole run
+		// otherwise the query would measure the whole run
+		e.unclear(run.TooLittle, "the run has no such period (during faults)")
 		return
 	}
 	switch m := e.s.Measure(e.n, policy); {
@@ -47,16 +48,17 @@ func (e *evaluation) compare() {
 		return
 	}
 	for _, f := range e.s.Faults(e.n) {
-		if f.RoleMoved != "" && f.ID == plan.EntryID(f.ID) { // repetitions would make the line endless
+		// skip repetitions of a fault, which would make the message too long
+		if f.RoleMoved != "" && f.ID == plan.EntryID(f.ID) {
 			e.out.Why += fmt.Sprintf(" (%s: %s)", f.ID, f.RoleMoved)
 		}
 	}
 }
 
-// reference is the phase that other phases are compared with.
+// referencePhase returns the name of the phase that a relative limit refers to.
 func (e *evaluation) reference() string { return cmp.Or(e.s.Reference(), "baseline") }
 
-// relative compares the ratio of m to the value in the reference phase.
+// compareRatio compares the limit with the ratio of m to the value in the reference phase.
 func (e *evaluation) relative(m metric.Measurement) {
 	base := e.base()
 	if base.Problem != "" {
@@ -75,7 +77,8 @@ func (e *evaluation) relative(m metric.Measurement) {
 	e.requirePrecision(low/baseHigh*scale, high/max(baseLow, math.SmallestNonzeroFloat64)*scale)
 }
 
-// base measures the reference phase. The result has a problem unless it can divide.
+// measureReference measures the metric in the reference phase. The result's Problem is set if the value cannot be used
+// as a divisor.
 func (e *evaluation) base() metric.Measurement {
 	phase := e.reference()
 	span, ok := e.n.Phase(phase)
@@ -83,7 +86,7 @@ func (e *evaluation) base() metric.Measurement {
 		return metric.Measurement{Problem: "the run has no " + phase}
 	}
 	lenient := policy
-	lenient.Due = 0 // a fault may leave nothing
+	lenient.Due = 0 // the reference may be a fault phase with few scheduled operations
 	m := e.s.Over(e.n, lenient, []metric.Span{span}, "in "+phase)
 	switch {
 	case e.s.Metric.Name == metric.Throughput && phase == "baseline" && m.N < fewest:
@@ -97,7 +100,7 @@ func (e *evaluation) base() metric.Measurement {
 	return m
 }
 
-// requirePrecision withdraws the verdict unless every value from low to high gives the same one.
+// requirePrecision makes the verdict inconclusive unless every value from low to high gives the same verdict.
 func (e *evaluation) requirePrecision(low, high float64) {
 	limit := *e.out.Limit
 	coarse := high >= 2*low
@@ -116,7 +119,7 @@ func (e *evaluation) requirePrecision(low, high float64) {
 	e.unclear(run.TooLittle, "%s; but the data show only that it is %s", e.out.Why, known)
 }
 
-// notRecovered judges a time to recover of which only a lower bound is known.
+// judgeUnrecovered judges a time to recover for which only a lower bound is known.
 func (e *evaluation) notRecovered(m metric.Measurement) {
 	if m.Value < e.s.Threshold() {
 		e.unclear(run.TooLittle, "%s; the limit is %s", m.Text, e.s.Limit)
@@ -127,7 +130,7 @@ func (e *evaluation) notRecovered(m metric.Measurement) {
 	e.out.Unit = "ns"
 }
 
-// judge compares, and says both numbers.
+// compareWithLimit sets the verdict by comparing observed with limit, and puts both numbers into the explanation.
 func (e *evaluation) judge(observed, limit float64, unit, show string) {
 	e.out.Observed = new(observed)
 	e.out.Limit = new(limit)

@@ -8,8 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-// diagnosis compares what the sentence names with what the diagnosis found in the
-// sentence's time.
+// evalDiagnosis compares the expected root cause with the one that the diagnosis found in the expectation's period.
 func (e *evaluation) diagnosis() {
 	if r, why := e.s.Unproven(e.n); why != "" {
 		e.unclear(r, "%s", why)
@@ -50,7 +49,7 @@ func (e *evaluation) diagnosis() {
 	e.verdict(false, "diagnosis: %s", t.Text)
 }
 
-// suspect is one as sentences name it, with its role.
+// formatSuspect formats a suspect as culprit@node, followed by the node's role if it has one.
 func suspect(s run.Suspect) string {
 	name := s.Culprit + "@" + s.Node
 	if s.Role != "" {
@@ -59,8 +58,8 @@ func suspect(s run.Suspect) string {
 	return name
 }
 
-// slowIn returns the slow time that has most in common with spans. One that only touches
-// them, as what was slow before, does not count.
+// bestOverlappingSlowTime returns the slow period that overlaps spans the most. The overlap must exceed half of the
+// period or a quarter of spans, so that the tail of an earlier slow period does not count.
 func slowIn(slow []run.SlowTime, spans []metric.Span) (best run.SlowTime, ok bool) {
 	most := int64(0)
 	for _, t := range slow {

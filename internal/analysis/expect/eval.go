@@ -30,6 +30,7 @@ func Eval(s Sentence, n metric.Source) run.Expectation {
 	return out
 }
 
+// An evaluation holds one expectation, the measurements that it is evaluated against, and the result.
 type evaluation struct {
 	s   Sentence
 	n   metric.Source
@@ -87,7 +88,7 @@ func (e *evaluation) durable() {
 	}
 }
 
-// verdict passes or fails.
+// passIf sets the verdict to pass if ok is true, and to fail otherwise.
 func (e *evaluation) verdict(ok bool, format string, a ...any) {
 	v := run.Fail
 	if ok {
@@ -96,7 +97,8 @@ func (e *evaluation) verdict(ok bool, format string, a ...any) {
 	e.say(v, format, a...)
 }
 
-// first returns the first of some findings, and counts the others. texts may list fewer than all.
+// summarizeFindings returns the first finding and the number of the others, or fallback if texts is empty. total is the
+// number of findings, which may exceed len(texts).
 func first(texts []string, all int, none string) string {
 	all = max(all, len(texts))
 	switch {

@@ -17,8 +17,8 @@ const sec = int64(1e9)
 
 func repeated(v, n int64) iter.Seq[int64] { return slices.Values(slices.Repeat([]int64{v}, int(n))) }
 
-// numbers are of a run whose fault f1 lasts from 10s to 20s. Latencies are
-// 2ms in the baseline and 22ms while it lasts; every op counts 100 a second.
+// fakeSource returns the measurements of a run whose fault f1 lasts from 10s to 20s. Latency is 2ms in the baseline and
+// 22ms in the fault phase. Each kind of operation runs 100 times a second.
 func numbers() metric.Source {
 	phases := []run.Phase{
 		{Name: "warmup", Start: 0, End: 2 * sec},
@@ -162,8 +162,8 @@ func TestEvalGivesBothNumbers(t *testing.T) {
 	}
 }
 
-// TestNothingKnownIsNeverAPass: for each way in which a run can fail to show
-// something, every sentence that rests on it is inconclusive.
+// If a fault was not injected, had no effect or was not measured, every expectation that depends on it must be
+// inconclusive, and the others must still pass.
 func TestNothingKnownIsNeverAPass(t *testing.T) {
 	about := []string{
 		"p99 during f1 < 1h", "p99 < 1h", "errors during disk.delay < 100%", "errors < 100%", "throughput > 0/s",
@@ -296,7 +296,8 @@ func TestUnion(t *testing.T) {
 	}
 }
 
-// diagnosed puts a slow time of some seconds beside the first fault's start, or further away.
+// withDiagnosis returns a function that sets a source's diagnosis. The diagnosis has one slow period of 3s, which
+// begins after ns later than the first fault.
 func diagnosed(after int64, answer run.Answer, suspects ...run.Suspect) func(*metric.Source) {
 	return func(n *metric.Source) {
 		from := n.Faults[0].Start + after

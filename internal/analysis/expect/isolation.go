@@ -8,10 +8,10 @@ import (
 	"brownout/internal/plan"
 )
 
-// Levels returns the isolation levels that a plan's expectations name, each once.
+// Levels returns the isolation levels that a plan's expectations name, without duplicates.
 func Levels(p *plan.Plan) (levels []history.Isolation) {
 	for _, e := range p.Expect {
-		s, _ := Parse(e.Text) // a sentence with an error names no check
+		s, _ := Parse(e.Text) // an expectation that does not parse names no check
 		level := history.Isolation(s.CheckName(p.Load.Kind))
 		if p.Load.Kind == "txn" && slices.Contains(history.Isolations, level) && !slices.Contains(levels, level) {
 			levels = append(levels, level)
@@ -20,13 +20,13 @@ func Levels(p *plan.Plan) (levels []history.Isolation) {
 	return levels
 }
 
-// startsLevel reports whether a word is the first of an isolation level that has two.
+// startsIsolationLevel reports whether word begins a two-word name of an isolation level.
 func startsLevel(word string) bool {
 	first, _, _ := strings.Cut(word, "-")
 	return slices.Contains([]string{"read", "repeatable", "snapshot", "strict"}, first)
 }
 
-// level = the name of an isolation level, with a space or a hyphen.
+// parseIsolationLevel parses the name of an isolation level, whose words are joined by a space or a hyphen.
 func (p *parser) level() (Sentence, error) {
 	first := p.Take()
 	last := first

@@ -12,10 +12,10 @@ import (
 
 var culprits = slices.Clip(append(slices.Clone(run.Culprits), "none"))
 
-// A parser adds the sentences about checks, recovery and the diagnosis to the grammar of metrics.
+// A parser extends the grammar of metrics with expectations about checks, recovery and the diagnosis.
 type parser struct{ *metric.Parser }
 
-// Parse reads one sentence. ops are the load's [metric.Operations]. Its errors are all [*metric.Error].
+// Parse parses one expectation. ops are the load's [metric.Operations]. Every error is a [*metric.Error].
 func Parse(text string, ops ...string) (Sentence, error) {
 	words, err := metric.NewParser("expectation", text, ops)
 	if err != nil {
@@ -29,7 +29,7 @@ func Parse(text string, ops ...string) (Sentence, error) {
 	return s, nil
 }
 
-// Of parses an expectation of a result, which has the names of the load's operations.
+// Of parses the expectation e of a finished run. It takes the names of the load's operations from the run's result.
 func Of(e run.Expectation, res run.Result) (Sentence, error) {
 	var ops []string
 	for _, phase := range res.Phases {
@@ -63,7 +63,9 @@ func (p *parser) sentence() (Sentence, error) {
 	return Sentence{}, p.Wrong(first, metric.OneOf(starts), slices.Concat(starts, checkNames())...)
 }
 
-// diagnosis = "diagnosis" [period] "is" ( culprit [ "@" role|node ] | "none" ).
+// parseDiagnosis parses this rule:
+//
+//	"diagnosis" [period] "is" ( culprit [ "@" role|node ] | "none" )
 func (p *parser) diagnosis() (Sentence, error) {
 	s := Sentence{Check: Diagnosis}
 	p.Take()

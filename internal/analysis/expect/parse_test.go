@@ -147,8 +147,8 @@ func TestMistakesPointAtTheWord(t *testing.T) {
 	}
 }
 
-// FuzzParse: no input panics; what parses prints to something that parses to
-// the same; a mistake lies within the sentence or directly behind it.
+// FuzzParse checks that no input panics, that a parsed expectation survives printing and parsing again, and that an
+// error's position is within the input or directly after it.
 func FuzzParse(f *testing.F) {
 	f.Add(`rate(rpc_total{code!="OK"}) of n1,n2 during burst < 5/s`)
 	f.Add("time_to_catch_up(n3) after f2 < 10s")

@@ -2,7 +2,7 @@ package expect
 
 import "brownout/internal/analysis/metric"
 
-// recovered is for how long a system must be as in the baseline to count as recovered.
+// recoveryWindowNanos is how long a system must perform as in the baseline to count as recovered.
 const recovered = int64(1e9)
 
 // Periods returns the time spans that decide an expectation: its own period and, for a relative limit, the reference

@@ -7,10 +7,12 @@ import (
 	"brownout/internal/run"
 )
 
-// Recovery is the check of what the service did after the last trigger ended.
+// Recovery is the type of an expectation about how the service behaved after the last fault, load entry or action
+// ended.
 const Recovery Check = "recovery"
 
-// A RecoveryClaim is the content of a sentence whose check is [Recovery].
+// A RecoveryClaim is the recovery class that a [Recovery] expectation requires. With BeforeFix, the class applies to
+// the time before the fix.
 type RecoveryClaim struct {
 	Class     run.RecoveryClass
 	BeforeFix bool
@@ -26,7 +28,9 @@ func (c RecoveryClaim) text() string {
 	return "recovery is " + string(c.Class)
 }
 
-// recovery = "recovers" | "recovery" [ "before" "the" "fix" ] "is" class.
+// parseRecovery parses this rule:
+//
+//	"recovers" | "recovery" [ "before" "the" "fix" ] "is" class
 func (p *parser) recovery() (Sentence, error) {
 	s := Sentence{Check: Recovery, RecoveryClaim: RecoveryClaim{Class: run.Recovered}}
 	if p.Take().Text == "recovers" {

@@ -14,7 +14,7 @@ import (
 // A Check is the type of an expectation.
 type Check string
 
-// Checks.
+// These are the types of expectations.
 const (
 	Compare      Check = "compare"
 	Telemetry    Check = "telemetry" // a comparison of a telemetry series
@@ -37,7 +37,7 @@ type Sentence struct {
 	RecoveryClaim // set for Recovery
 }
 
-// String prints the sentence as [Parse] reads it.
+// String formats the expectation in the syntax that [Parse] accepts.
 func (s Sentence) String() string {
 	switch s.Check {
 	case Compare, Telemetry:
@@ -56,7 +56,7 @@ func (s Sentence) String() string {
 	return string(s.Check)
 }
 
-// NeedsFault reports whether the sentence can only be judged if faults fired.
+// NeedsFault reports whether the expectation can be evaluated only if faults were injected.
 func (s Sentence) NeedsFault() bool {
 	switch s.Check {
 	case Compare, Diagnosis, Recovery, Telemetry:
