@@ -39,7 +39,7 @@ type Error struct {
 
 func (e *Error) Error() string { return fmt.Sprintf("%s:%d: %s", e.File, e.Line, e.Msg) }
 
-// A line is one that is neither empty nor a comment.
+// A line is a line of input that is neither empty nor a comment, with its line number.
 type line struct {
 	n    int
 	text string
@@ -72,7 +72,8 @@ func (t *Trace) add(d time.Duration, line int) {
 	t.Lines = append(t.Lines, line)
 }
 
-// linesOf decodes UTF-8, UTF-16 with a byte order mark, or else Latin-1, with any kind of line end.
+// contentLines returns the lines of data without comments and empty lines. It accepts any line ending, and decodes
+// UTF-8, UTF-16 with a byte order mark, or else Latin-1.
 func linesOf(data []byte) (out []line) {
 	var text string
 	switch {
@@ -103,7 +104,7 @@ func linesOf(data []byte) (out []line) {
 
 var (
 	comment      = regexp.MustCompile(`^\s*"?//|^"#|(^|\s)#`)
-	missingValue = regexp.MustCompile(`^[\s"]*#(N/A|[A-Z/0]+[!?])`) // of a spreadsheet, as in #DIV/0!
+	missingValue = regexp.MustCompile(`^[\s"]*#(N/A|[A-Z/0]+[!?])`) // a spreadsheet's error value, such as #DIV/0!
 )
 
 func fromUTF16(data []byte, order binary.ByteOrder) string {
@@ -114,13 +115,13 @@ func fromUTF16(data []byte, order binary.ByteOrder) string {
 	return string(utf16.Decode(units))
 }
 
-// pingReply matches a reply in the output of ping on Linux, BSD, macOS and Windows, whose word for "time" is
-// translated.
+// pingReply matches a reply in the output of ping on Linux, BSD, macOS and Windows. It accepts any word in place of
+// "time", which Windows translates.
 var pingReply = regexp.MustCompile(
 	`(?:[ _]seq=[0-9]+(?: (?:ttl|hlim)=[0-9]+)?|(?i:bytes?|octets)=[0-9]+|^Reply from \S+)` +
 		` \pL+([=<])([0-9]+(?:[.,][0-9]+)?) ?ms\b`)
 
-// readPing takes the round trips of the replies. Lost and duplicate replies have no part in it.
+// readPing returns the round-trip times in the output of ping. It ignores lost and duplicate replies.
 func readPing(lines []line) (Trace, *Error) {
 	t := Trace{Source: "round trips of ping"}
 	for _, l := range lines {

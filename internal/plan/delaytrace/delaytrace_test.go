@@ -28,7 +28,7 @@ const windowsPing = "Ping wird ausgef\xfchrt f\xfcr 10.0.0.7 mit 32 Bytes Daten:
 var readable = []struct {
 	name, text string
 	o          Options
-	want       string // the delays; "" for 1.5ms and 20ms
+	want       string // the expected delays; "" means 1.5ms and 20ms
 }{
 	{name: "one on each line", text: "1.5ms\n20ms\n"},
 	{name: "one line", text: "1.5ms, 20ms"},
@@ -74,7 +74,7 @@ func TestRead(t *testing.T) {
 	}
 }
 
-// Each error has its line, and the options that its hint names make the file readable.
+// Each error must name its line, and the options that its hint suggests must make the file readable.
 func TestErrorsHaveALineAndARemedy(t *testing.T) {
 	for _, tt := range []struct {
 		name, text string
@@ -121,7 +121,8 @@ func TestErrorsHaveALineAndARemedy(t *testing.T) {
 	}
 }
 
-// An error names a line of the file. What is read has no negative delay, and reads the same as a plain list.
+// FuzzRead checks that an error names a line of the file, and that a parsed trace has no negative delay and parses the
+// same when written as a plain list.
 func FuzzRead(f *testing.F) {
 	for _, tt := range readable {
 		f.Add(tt.name, tt.text, tt.o.Column, uint8(0))
@@ -138,7 +139,7 @@ func FuzzRead(f *testing.F) {
 		if len(got.Delays) == 0 || len(got.Lines) != len(got.Delays) || slices.Min(got.Delays) < 0 {
 			t.Fatalf("%q: %+v, %v", text, got, err)
 		}
-		if slices.Max(got.Delays) > time.Hour { // beyond that, floats round
+		if slices.Max(got.Delays) > time.Hour { // longer delays lose precision as floats
 			return
 		}
 		plain := strings.ReplaceAll(strings.Trim(fmt.Sprint(got.Delays), "[]"), " ", "\n")

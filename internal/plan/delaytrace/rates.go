@@ -16,7 +16,7 @@ import (
 
 const wantRates = "write a time and a rate on each line, as in 3s,10Mbit/s"
 
-// Bounds that keep the arithmetic on a trace from overflowing.
+// These limits keep the arithmetic on a trace from overflowing.
 const (
 	longestTrace = 366 * 24 * time.Hour
 	highestRate  = 1e15
@@ -44,12 +44,14 @@ func ReadRates(name string, data []byte, o Options) (t plan.RateTrace, source st
 	return t, source, nil
 }
 
-// readMahimahi reads the millisecond of each opportunity to send a packet of 1500 bytes. The last one ends the trace.
+// readMahimahi reads a Mahimahi trace, in which each line is the time in ms of an opportunity to send one packet of
+// 1500 bytes. The last time is the end of the trace.
 func readMahimahi(lines []line) (plan.RateTrace, *Error) {
 	const hint = "a single column is read as Mahimahi's packet times in ms; for rates, " + wantRates
 	times := make([]int64, len(lines))
 	for i, l := range lines {
-		times[i], _ = strconv.ParseInt(strings.TrimSpace(l.text), 10, 64) // the maximum if it is out of range
+		// ParseInt returns the maximum on overflow, which is rejected below
+		times[i], _ = strconv.ParseInt(strings.TrimSpace(l.text), 10, 64)
 		switch {
 		case i > 0 && times[i] < times[i-1]:
 			return nil, &Error{Line: l.n, Msg: "the time is before that of the line above", Hint: hint}
@@ -79,8 +81,8 @@ var (
 		`(?i)(?:^|\PL)(([kmgt]i?)?(bits?|bytes?|b)(?:ps|(?: ?/ ?|[_ ]per[_ ]|_)s(?:ec(?:ond)?)?)|[kmgt]bit)[)\]）]?$`)
 )
 
-// cutRateUnit returns a text without its unit of bandwidth, and that unit in bit/s. The unit is 0 if there is none, or
-// if it may be bits as well as bytes.
+// cutRateUnit removes a bandwidth unit from the end of text, and returns the unit's value in bit/s. The value is 0 if
+// there is no unit, or if the unit could mean either bits or bytes.
 func cutRateUnit(text string) (rest string, bits float64) {
 	m := rateUnit.FindStringSubmatch(text)
 	if m == nil {
@@ -97,7 +99,7 @@ func cutRateUnit(text string) (rest string, bits float64) {
 	return strings.TrimSpace(text[:strings.LastIndex(text, m[1])]), float64(unit)
 }
 
-// isRateUnit reports whether a cell has nothing but a unit of bandwidth.
+// isRateUnit reports whether a cell holds only a bandwidth unit.
 func isRateUnit(text string) bool {
 	rest, bits := cutRateUnit(text)
 	return bits > 0 && strings.Trim(rest, "([") == ""
@@ -153,7 +155,8 @@ func readRateTable(lines []line, o Options) (_ plan.RateTrace, source string, _ 
 	return trace, fmt.Sprintf("column %.40s%s", name, assumed), nil
 }
 
-// averaged joins rows until each step lasts [plan.RateStepLeast], at their mean rate.
+// averageIntoSteps merges rows until each step lasts at least [plan.RateStepLeast]. A step has the time-weighted mean
+// rate of its rows.
 func averaged(times []time.Duration, rates []float64) (t plan.RateTrace) {
 	n := len(times)
 	end := plan.RateStepLeast
@@ -174,7 +177,8 @@ func averaged(times []time.Duration, rates []float64) (t plan.RateTrace) {
 	return t
 }
 
-// clockLayouts are the accepted dates and times of day. Others do not show the order of day and month.
+// clockLayouts are the accepted formats of dates and times of day. Formats in which the order of day and month is
+// ambiguous are left out.
 var clockLayouts = []string{
 	time.RFC3339, "2006-01-02T15:04:05", time.DateTime, "2006-01-02 15:04:05Z07:00", "2006-01-02 15:04",
 	"2006/01/02 15:04:05", time.TimeOnly,
@@ -189,13 +193,14 @@ func parseClock(text string) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// unixUnits are the units of Unix times of this century, by their number of digits.
+// unixUnits maps the number of digits of a Unix timestamp in this century to its unit.
 var unixUnits = map[int]string{13: "ms", 16: "us", 19: "ns"}
 
-// serialDate matches the days since 1900 by which spreadsheets store the dates of these decades.
+// serialDate matches a present-day date as spreadsheets store it: as the number of days since 1900.
 var serialDate = regexp.MustCompile(`^[3-5][0-9]{4}([.,][0-9]+)?$`)
 
-// times returns a column's times since its first row. If the file does not name their unit, assumed does.
+// times returns the times in a column, relative to its first row. If the file does not name their unit, assumed
+// describes the unit that was used.
 func (t table) times(column int, o Options) (times []time.Duration, assumed string, _ *Error) {
 	cells := t.cellsOf(column)
 	mark, err := decimalMark(cells, t.delimiter, o.Decimal)

@@ -13,7 +13,7 @@ const twoRates = "0s 10Mbit/s, 3s 500kbit/s"
 var rateFiles = []struct {
 	text string
 	o    Options
-	want string // the trace, or the start of the error
+	want string // the expected trace, or a prefix of the expected error
 }{
 	{"time (s),bandwidth (Mbit/s)\n0,10\n3,0.5\n", Options{}, twoRates},
 	{"Link A\nMbps;time_ms\n10;1000\n0,5;4000\n", Options{}, twoRates},

@@ -18,7 +18,7 @@ type cell struct {
 	text string
 }
 
-// A row is the cells of a line, without empty ones at its end.
+// A row holds the cells of a line, without trailing empty cells.
 type row struct {
 	line  int
 	cells []string
@@ -31,7 +31,7 @@ func (r row) at(column int) string {
 	return ""
 }
 
-// hasOnlyUnits reports whether the row is one of units, as some tables have below their header.
+// hasOnlyUnits reports whether the row holds only units. Some tables have such a row below their header.
 func (r row) hasOnlyUnits() bool {
 	return !slices.ContainsFunc(r.cells, func(c string) bool {
 		return c != "" && !isRateUnit(c) && unitNamed(strings.Trim(c, "()[]")) == 0
@@ -40,9 +40,9 @@ func (r row) hasOnlyUnits() bool {
 
 var summaryLabel = regexp.MustCompile(`(?i)^((grand |sub)?totals?|sum|summe|average|avg|mean|median|min|max):?$`)
 
-// A table is a file's rows of values, and the last row of names above them.
+// A table holds a file's data rows and its header, which is the last row of names above the data.
 type table struct {
-	delimiter string // "" for white space
+	delimiter string // "" if the columns are separated by white space
 	header    row
 	rows      []row
 }
@@ -64,7 +64,7 @@ func readTable(name string, lines []line, o Options) (Trace, *Error) {
 				Hint: "write decimal: comma for one number, or column: 2 for the second column, beside trace",
 			}
 		}
-		t = tableOf(lines, "") // the header names one column
+		t = tableOf(lines, "") // the header names a single column, so the commas are decimal commas
 	}
 	var out Trace
 	if err := t.summary("delay"); err != nil {
@@ -104,7 +104,8 @@ func readTable(name string, lines []line, o Options) (Trace, *Error) {
 
 var quotedText = regexp.MustCompile(`"[^"]*"`)
 
-// delimiterOf returns the first delimiter that at least half of the lines with digits have outside of quotes.
+// detectDelimiter returns the first delimiter that occurs outside of quotes in at least half of the lines with digits,
+// or "" if there is none.
 func delimiterOf(lines []line, o Options) string {
 	for _, d := range []string{"\t", ";", "|", ","} {
 		with := 0
@@ -126,7 +127,7 @@ func delimiterOf(lines []line, o Options) string {
 	return ""
 }
 
-// tableOf splits the lines. Rows above the first one with a value are titles, and the last of them is the header.
+// parseTable splits the lines into cells. Rows above the first data row are titles, and the last title is the header.
 func tableOf(lines []line, delimiter string) table {
 	t := table{delimiter: delimiter}
 	for _, l := range lines {
@@ -148,7 +149,8 @@ func tableOf(lines []line, delimiter string) table {
 	return t
 }
 
-// hasValues tells a row of values from a title. Among words, a number does not make a line a row.
+// hasValues reports whether r is a data row and not a title. A number in the middle of a line of words does not make it
+// a data row.
 func (t table) hasValues(r row, text string) bool {
 	if t.delimiter == "" || !strings.Contains(text, t.delimiter) {
 		return startsAsValue.MatchString(r.at(0)) || len(r.cells) == 2 && number.MatchString(r.at(1)) &&
@@ -157,8 +159,8 @@ func (t table) hasValues(r row, text string) bool {
 	return slices.ContainsFunc(r.cells, startsAsValue.MatchString)
 }
 
-// split returns the cells of a line. A unit that stands alone after a number, or a word in brackets after a name,
-// belongs to the cell before it.
+// splitCells returns the cells of a line. A separate unit after a number, or a word in brackets after a name, is joined
+// to the preceding cell.
 func split(text, delimiter string) (cells []string) {
 	if delimiter == "" {
 		text = strings.Trim(strings.ReplaceAll(text, "\t", " "), " ")
@@ -193,7 +195,7 @@ var (
 	fraction = regexp.MustCompile(`^[0-9]+ ?\pL*$`)
 )
 
-// splitsNumbers reports whether each comma between two cells may as well be a decimal comma.
+// commasMayBeDecimal reports whether every comma between two cells could also be a decimal comma.
 func (t table) splitsNumbers() bool {
 	if t.delimiter != "," || len(t.header.cells) > 1 {
 		return false
@@ -210,7 +212,8 @@ func (t table) splitsNumbers() bool {
 	return pairs > 0
 }
 
-// isFio reports whether the table starts as fio's logs do: time, value, direction, block size and perhaps more.
+// isFio reports whether the first row has the columns of a fio log: time, value, direction, block size and possibly
+// more.
 func (t table) isFio() bool {
 	if t.delimiter != "," || len(t.header.cells) > 1 {
 		return false
@@ -221,7 +224,8 @@ func (t table) isFio() bool {
 		slices.Contains([]string{"0", "1", "2", "3"}, c[2])
 }
 
-// checkFioName tells fio's latency logs from its others, which differ only in their names.
+// checkFioName returns an error unless the file name identifies a fio latency log. The name is all that distinguishes
+// such a log from fio's other logs.
 func checkFioName(name string, line int) *Error {
 	has := func(words ...string) bool {
 		return slices.ContainsFunc(wordsOf(filepath.Base(name)),
@@ -244,10 +248,10 @@ func checkFioName(name string, line int) *Error {
 
 var delayWord = regexp.MustCompile(`^([cs]?lat|laten.*|delays?|rtt|duration|elapsed|took|await|response)$`)
 
-// isDelay reports whether a column's name says that it has delays.
+// isDelayColumn reports whether a column's name indicates that it holds delays.
 func isDelay(name string) bool { return slices.ContainsFunc(wordsOf(name), delayWord.MatchString) }
 
-// cells returns the cells that hold the delays, the name of their column, and their [Trace.Source].
+// delayCells returns the cells that hold the delays, the name of their column, and their [Trace.Source].
 func (t table) cells(want string) (cells []cell, title, source string, err *Error) {
 	if want == "all" || want == "" && len(t.rows) == 1 && len(t.header.cells) <= 1 {
 		for _, r := range t.rows {
@@ -286,8 +290,8 @@ func (t table) cellsOf(column int) (cells []cell) {
 	return cells
 }
 
-// usedColumns returns the columns that are not empty throughout, and drops a header that is only a title. hint extends
-// the remedy for a row with too many columns.
+// usedColumns returns the indexes of the non-empty columns, and drops a header that is only a title. hint is appended
+// to the hint of the error for a row with too many columns.
 func (t *table) usedColumns(hint string) (used []int, _ *Error) {
 	width := len(t.rows[0].cells)
 	if len(t.header.cells) > 1 {
@@ -307,13 +311,13 @@ func (t *table) usedColumns(hint string) (used []int, _ *Error) {
 			used = append(used, i)
 		}
 	}
-	if len(used) > 1 && len(t.header.cells) == 1 { // a title
+	if len(used) > 1 && len(t.header.cells) == 1 { // a single name above several columns is a title
 		t.header.cells = nil
 	}
 	return used, nil
 }
 
-// summary returns an error if a row sums up the others.
+// rejectSummaryRows returns an error if a row summarizes the others, such as a total or a mean.
 func (t table) summary(noun string) *Error {
 	for _, r := range t.rows {
 		if i := slices.IndexFunc(r.cells, summaryLabel.MatchString); i >= 0 {
@@ -333,8 +337,8 @@ func (t table) contradicts(title, unit string) *Error {
 	}
 }
 
-// column returns the index of the wanted column; if none is wanted, of the only one, or of the only one that is named
-// as the noun.
+// selectColumn returns the index of the column that want names or numbers. If want is empty, it returns the only used
+// column, or else the only one whose name satisfies matches. noun describes the column in errors.
 func (t table) column(want string, used []int, noun string, is func(name string) bool) (int, *Error) {
 	var found []int
 	var names []string

@@ -10,7 +10,7 @@ import (
 	"unicode"
 )
 
-// units are the names of units of time, in lower case and singular.
+// units maps the names of time units, in lower case and singular, to their durations.
 var units = map[string]time.Duration{
 	"ns": time.Nanosecond, "nsec": time.Nanosecond, "nanosecond": time.Nanosecond, "nano": time.Nanosecond,
 	"us": time.Microsecond, "µs": time.Microsecond, "μs": time.Microsecond, "usec": time.Microsecond,
@@ -30,7 +30,7 @@ func unitNamed(name string) time.Duration {
 
 var camel = regexp.MustCompile(`(\p{Ll})(\p{Lu})`)
 
-// wordsOf splits a column's name: "p99Latency_ms" has p99, latency and ms.
+// wordsOf splits a column's name into lower-case words: "p99Latency_ms" becomes p99, latency and ms.
 func wordsOf(name string) []string {
 	return strings.FieldsFunc(strings.ToLower(camel.ReplaceAllString(name, "$1 $2")), func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '/' && r != '\''
@@ -46,23 +46,24 @@ func unitOfColumn(name string) time.Duration {
 }
 
 var (
-	// number splits a cell into its number and its unit. Narrow spaces and apostrophes group thousands.
+	// numberWithUnit captures a cell's number and its unit. Spaces and apostrophes may separate thousands.
 	number = regexp.MustCompile(`^([+-]?[.,]?[0-9](?:[0-9.,]|['’ \x{a0}\x{202f}][0-9]{3})*(?:[eE][+-]?[0-9]+)?)` +
 		`[ \x{a0}\x{202f}]*(\pL*)$`)
 	grouping = strings.NewReplacer("'", "", "’", "", " ", "", "\u00a0", "", "\u202f", "")
-	// Numbers whose commas, or points, can all be separators of thousands.
+	// groupedBy holds, for the comma and for the point, a pattern of the numbers in which that character can be the
+	// thousands separator.
 	groupedBy = map[string]*regexp.Regexp{
 		",": regexp.MustCompile(`^[+-]?[1-9][0-9]{0,2}(,[0-9]{3})+(\.[0-9]*)?$`),
 		".": regexp.MustCompile(`^[+-]?[1-9][0-9]{0,2}(\.[0-9]{3})+(,[0-9]*)?$`),
 	}
 	otherMark = map[string]string{",": ".", ".": ","}
-	// startsAsValue matches a cell that is meant as a value, whether or not it is a valid one.
+	// startsAsValue matches a cell that is meant to be a value, even if the value is invalid.
 	startsAsValue = regexp.MustCompile(`^[-+−<>~]?[.,]?[0-9]|^#[A-Z]|^(?i:nan|n/a|null|inf)$`)
 )
 
-// decimalMark returns the decimal mark of a column, "." or ",". A number such as 1,234 does not show it; the first such
-// cell is an error if no other cell does. A point is taken as the mark unless the file has semicolons between its
-// columns, as it has where 1.234 is a thousand and more.
+// decimalMark returns the decimal mark of a column, "." or ",". A number such as 1,234 is ambiguous, and the first such
+// cell is an error unless another cell reveals the mark. 1.234 counts as ambiguous only in files delimited by
+// semicolons, which come from locales where the point separates thousands.
 func decimalMark(cells []cell, delimiter, option string) (string, *Error) {
 	switch option {
 	case "comma":
@@ -99,7 +100,7 @@ func decimalMark(cells []cell, delimiter, option string) (string, *Error) {
 	return ".", nil
 }
 
-// parseCell reads a delay. A bare number has the given unit, which may be 0 for none.
+// parseCell parses a delay. unit applies to a bare number; it is 0 if no unit is known.
 func parseCell(c cell, mark string, unit time.Duration) (time.Duration, *Error) {
 	fail := func(hint, format string, args ...any) (time.Duration, *Error) {
 		return 0, &Error{Line: c.line, Msg: fmt.Sprintf(format, args...), Hint: hint}
@@ -131,7 +132,7 @@ func parseCell(c cell, mark string, unit time.Duration) (time.Duration, *Error) 
 	return d, nil
 }
 
-// withPoint returns the number of a cell with a decimal point and without separators of thousands.
+// normalizeNumber rewrites the digits of a cell with a decimal point and without thousands separators.
 func withPoint(c cell, digits, mark string) (string, *Error) {
 	digits = grouping.Replace(digits)
 	if other := otherMark[mark]; groupedBy[other].MatchString(digits) {
@@ -145,7 +146,7 @@ func withPoint(c cell, digits, mark string) (string, *Error) {
 	return strings.Replace(digits, ",", ".", 1), nil
 }
 
-// inUnit converts a number with a decimal point.
+// parseInUnit converts a decimal number in the given unit to a duration.
 func inUnit(digits string, unit time.Duration) (time.Duration, error) {
 	v, err := strconv.ParseFloat(digits, 64)
 	v *= float64(unit)
