@@ -6,18 +6,19 @@ import (
 	"brownout/internal/history"
 )
 
-// A Drain decides whether the final dequeues of one queue prove that no message is left. Consumers and the checker
-// share it, so that a drain lasts as long as its proof needs. The order of the dequeues does not matter.
+// A Drain decides whether the final dequeues of one queue prove that no message is left. Consumers and the checker use
+// the same type, so that consumers keep dequeuing for as long as the checker's proof requires. The dequeues may be
+// added in any order.
 type Drain struct {
-	quiet      bool  // a dequeue found nothing, and the store did not deny that the queue was empty
-	first      int64 // call of the first such dequeue
-	last       int64 // call of the last one
-	stated     bool  // the last one said that the queue was empty
-	busy       int64 // latest return of a dequeue that had, or may have had, messages
+	quiet      bool  // some dequeue returned no messages, and the store did not report a non-empty queue
+	first      int64 // call time of the first dequeue that returned no messages
+	last       int64 // call time of the last dequeue that returned no messages
+	stated     bool  // in that last dequeue, the store reported that the queue was empty
+	busy       int64 // latest return time of a dequeue that returned, or may have returned, messages
 	ackTimeout time.Duration
 }
 
-// Add takes a dequeue of the drain. It reports whether that is the latest one to find nothing.
+// Add records a dequeue of the drain. It reports whether op is the latest dequeue so far that returned no messages.
 func (d *Drain) Add(op *history.Op) bool {
 	timeout := Raw(op.Data).Field("request").Field("ack_timeout_ms").Number(0)
 	d.ackTimeout = max(d.ackTimeout, time.Duration(timeout)*time.Millisecond)
@@ -42,11 +43,12 @@ func (d *Drain) Add(op *history.Op) bool {
 	return true
 }
 
-// Stated reports whether the proof rests on the store's word that the queue is empty, and not only on its silence.
+// Stated reports whether the store explicitly reported that the queue is empty, as opposed to only returning no
+// messages.
 func (d *Drain) Stated() bool { return d.stated }
 
-// Wait returns for how long dequeues must find nothing. Even a store that says it is empty gets the time to redeliver,
-// because its count may lag.
+// Wait returns how long dequeues must keep returning no messages. Even a store that reports an empty queue is given
+// time to redeliver, because its message count may lag.
 func (d *Drain) Wait() time.Duration {
 	if d.stated {
 		return d.ackTimeout * 3 / 2
@@ -54,7 +56,8 @@ func (d *Drain) Wait() time.Duration {
 	return d.ackTimeout + StallAfter
 }
 
-// Covers reports whether the drain would have received any message that the queue has held since a time.
+// Covers reports whether the drain lasted long enough to receive every message that has been in the queue since the
+// given time.
 func (d *Drain) Covers(since int64) bool {
 	return d.quiet && d.last-max(d.first, d.busy, since) >= int64(d.Wait())
 }

@@ -2,7 +2,7 @@ package payload
 
 import "time"
 
-// A LeaseRequest names a lease. Each acquire has a new name.
+// A LeaseRequest identifies a lease by its holder. Each acquire uses a new holder name.
 type LeaseRequest struct {
 	Holder string `json:"holder"`
 	TTLMS  int64  `json:"ttl_ms"`
@@ -13,8 +13,8 @@ type Acquisition struct {
 	Acquired bool  `json:"acquired"`
 	Token    int64 `json:"token,omitempty"`  // the fencing token
 	TTLMS    int64 `json:"ttl_ms,omitempty"` // the granted TTL, if it may differ from the requested one
-	// SlackMS is how far the store's timers may be off: it may end a lease this much later, and a deposed leader may
-	// acknowledge renewals for twice as long.
+	// SlackMS is the tolerance of the store's timers, in ms. The store may end a lease this much later, and a deposed
+	// leader may acknowledge renewals for twice as long.
 	SlackMS int64 `json:"slack_ms,omitempty"`
 }
 

@@ -17,8 +17,8 @@ func Encode(v any) history.Data {
 	return history.Data(b)
 }
 
-// A Raw is a compact JSON value; "" is a missing one. Checkers read payloads through it, because encoding/json would
-// take most of their time.
+// A Raw is a compact JSON value, or "" for a missing value. Checkers read payloads through Raw because encoding/json
+// would dominate their run time.
 type Raw string
 
 // Items yields the elements of an array, or the names and values of an object in turn.
@@ -70,10 +70,10 @@ func (r Raw) Field(name string) Raw {
 	return ""
 }
 
-// Text returns a string without its quotes; escapes stay.
+// Text returns a JSON string without its quotes. Escapes are not decoded.
 func (r Raw) Text() string { return strings.TrimSuffix(strings.TrimPrefix(string(r), `"`), `"`) }
 
-// Number returns an integer, which may be quoted, or else the value otherwise.
+// Number parses r as an integer, which may be quoted. It returns fallback if r is not an integer.
 func (r Raw) Number(otherwise int64) int64 {
 	if r == "" {
 		return otherwise

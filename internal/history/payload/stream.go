@@ -7,7 +7,7 @@ type Fetch struct {
 	WaitMS int64 `json:"wait_ms"` // how long the store may wait for a first message
 }
 
-// A Batch is the reply to a [Fetch]. It may be shorter than possible, or empty.
+// A Batch is the reply to a [Fetch]. It may hold fewer messages than are available, or none.
 type Batch struct {
 	Messages []Message `json:"messages"`
 }

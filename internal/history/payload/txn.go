@@ -6,14 +6,14 @@ type Transaction struct {
 	Steps []Step `json:"steps"`
 }
 
-// A Step reads a key's list, or appends a value that is appended to this key only once in a history.
+// A Step reads a key's list or appends a value to it. In one history, each value is appended to a key at most once.
 type Step struct {
 	Op    string `json:"op"` // StepRead or StepAppend
 	Key   string `json:"key"`
 	Value int64  `json:"value,omitempty"`
 }
 
-// Operations of a [Step].
+// These are the values of [Step.Op].
 const (
 	StepRead   = "read"
 	StepAppend = "append"

@@ -6,53 +6,56 @@ import (
 
 // A Query is the request payload of the operations of a store with revisions.
 type Query struct {
-	End   string `json:"end,omitempty"`   // range: the first key that it excludes
-	Limit int    `json:"limit,omitempty"` // range: the most keys
+	End   string `json:"end,omitempty"`   // for a range: the exclusive end key
+	Limit int    `json:"limit,omitempty"` // for a range: the maximum number of keys
 
-	Put    []string `json:"put,omitempty"`    // txn: more keys that get the operation's value
-	Delete string   `json:"delete,omitempty"` // txn
+	Put    []string `json:"put,omitempty"`    // for a txn: further keys that are set to the operation's value
+	Delete string   `json:"delete,omitempty"` // for a txn: a key to delete
 
-	From    int64  `json:"from,omitempty"`    // watch: the first revision
-	Watcher string `json:"watcher,omitempty"` // watch: the watcher's role
+	From    int64  `json:"from,omitempty"`    // for a watch: the first revision to deliver
+	Watcher string `json:"watcher,omitempty"` // for a watch: the watcher's [Role]
 
-	WaitMS   int64 `json:"wait_ms,omitempty"`  // poll: how long to wait for a response
-	Progress bool  `json:"progress,omitempty"` // poll: request a progress notification first
+	WaitMS   int64 `json:"wait_ms,omitempty"`  // for a poll: how long to wait for a response
+	Progress bool  `json:"progress,omitempty"` // for a poll: request a progress notification first
 }
 
-// An Answer is their reply payload, and that of key-value operations on such a store.
+// An Answer is the reply payload of the operations of a store with revisions, including its key-value operations.
 type Answer struct {
-	Revision    int64 `json:"revision,omitempty"`     // of the store, after the operation
-	ModRevision int64 `json:"mod_revision,omitempty"` // get: of the key's last write
+	Revision    int64 `json:"revision,omitempty"`     // the store's revision after the operation
+	ModRevision int64 `json:"mod_revision,omitempty"` // for a get: the revision of the key's last write
 	Stale       bool  `json:"stale,omitempty"`        // the read need not see the latest write
-	Absent      bool  `json:"absent,omitempty"`       // delete, txn: the key to delete was absent
+	Absent      bool  `json:"absent,omitempty"`       // for a delete or txn: the key to delete was absent
 
-	Keys []Entry `json:"keys,omitempty"` // range: in key order
+	Keys []Entry `json:"keys,omitempty"` // for a range: the entries found, in key order
 
-	Coalesces bool    `json:"coalesces,omitempty"` // watch: the store may skip an event once its key is written again
-	Events    []Entry `json:"events,omitempty"`    // poll
-	Progress  int64   `json:"progress,omitempty"`  // poll: all events up to this revision were delivered
-	Compacted int64   `json:"compacted,omitempty"` // poll, compact: the oldest revision that can be watched
-	Closed    string  `json:"closed,omitempty"`    // poll: why the watch has ended
+	// for a watch: the store may skip an event once its key is written again
+	Coalesces bool    `json:"coalesces,omitempty"`
+	Events    []Entry `json:"events,omitempty"`    // for a poll: the delivered events
+	Progress  int64   `json:"progress,omitempty"`  // for a poll: all events up to this revision were delivered
+	Compacted int64   `json:"compacted,omitempty"` // for a poll or compact: the oldest revision that can be watched
+	Closed    string  `json:"closed,omitempty"`    // for a poll: the reason why the watch ended
 }
 
-// An Entry is a key in a range, or an event.
+// An Entry is a key returned by a range, or an event delivered by a watch.
 type Entry struct {
 	Key      string `json:"key"`
 	Value    string `json:"value,omitempty"`
-	Revision int64  `json:"revision"` // of the write
+	Revision int64  `json:"revision"` // the revision at which the key was written
 	Deleted  bool   `json:"deleted,omitempty"`
 }
 
-// Data returns the payload.
+// Data encodes q as a payload.
 func (q Query) Data() history.Data { return Encode(q) }
 
-// Data returns the payload.
+// Data encodes a as a payload.
 func (a Answer) Data() history.Data { return Encode(a) }
 
 // A Role is the behaviour of a watcher.
 type Role string
 
-// Roles.
+// These are the roles of watchers. A Live watcher follows the latest revision, and a Resuming watcher periodically
+// resumes on the next node. Past and Future watchers start before and after the current revision. A Slow watcher falls
+// behind and then catches up.
 const (
 	Live     Role = "live"
 	Resuming Role = "resuming"
