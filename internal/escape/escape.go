@@ -81,7 +81,8 @@ var (
 		"<", "&lt;", "&", "&amp;",
 		"://", `\://`, "www.", `www\.`, // GitHub links these without brackets
 	)
-	// An underscore inside a word is not emphasis. It stays bare, so that a search finds a run's id.
+	// escapedUnderscoreInWord matches an escaped underscore inside a word. Such an underscore is not emphasis, so it is
+	// left unescaped, and a text search still finds a run's ID.
 	inWord = regexp.MustCompile(`([\pL\pN])\\_([\pL\pN])`)
 	// blockStart matches the start of a quote, a list, a rule or a workflow command.
 	blockStart = regexp.MustCompile(`^(?:[>:]|[-+=]+(?: |$)|\d+[.)](?: |$))`)

@@ -97,7 +97,7 @@ func FuzzEscape(f *testing.F) {
 			return
 		}
 		doc, _ := json.Marshal(s)
-		for _, text := range []string{Terminal(string(doc)), EDN(s)} { // these EDN escapes are JSON's too
+		for _, text := range []string{Terminal(string(doc)), EDN(s)} { // the escapes that EDN uses are also valid JSON
 			if err := json.Unmarshal([]byte(text), &back); err != nil || back != s {
 				t.Errorf("%s reads as %q, %v; want %q", text, back, err, s)
 			}

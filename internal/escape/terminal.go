@@ -14,12 +14,12 @@ func Terminal(s string) string {
 	return string(g.append(nil, Visible(s)))
 }
 
-// A guard breaks up the commands of CI runners. GitHub reads "::" at the start of a line, also
-// after blanks, and "##[" anywhere in a line. Azure Pipelines reads "##vso[".
+// A commandEscaper disables the commands of CI runners in a stream of text. GitHub recognizes "::" at the start of a
+// line, even after blanks, and "##[" anywhere in a line. Azure Pipelines recognizes "##vso[".
 type guard struct {
-	inLine bool // the line can no longer start with "::"
-	colon  bool // the line is blanks and one colon so far
-	hashes int  // 2 after "##" and any letters
+	inLine bool // the line has a non-blank character, so a later "::" is not a command
+	colon  bool // the line so far consists of blanks and one colon
+	hashes int  // the number of consecutive '#', at most 2; letters after "##" do not reset it
 }
 
 // append appends s to b. It escapes the character that would complete a command's prefix, so it
@@ -35,7 +35,7 @@ func (g *guard) append(b []byte, s string) []byte {
 		case r == '\n':
 			*g = guard{}
 			continue
-		case unicode.IsMark(r): // the runner's string comparison can ignore these
+		case unicode.IsMark(r): // the runner's string comparison may ignore combining marks
 			continue
 		case r == '#':
 			g.hashes = min(g.hashes+1, 2)
