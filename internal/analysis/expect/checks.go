@@ -30,7 +30,7 @@ func checkNames() (names []string) {
 
 // parseNamedCheck parses the name of a workload's check, or the word "check" followed by a name. The name of a check
 // command may have several words.
-func (p *parser) named() (Sentence, error) {
+func (p *parser) parseNamedCheck() (Sentence, error) {
 	name := p.Take().Text
 	if name == "check" {
 		first := p.Peek()

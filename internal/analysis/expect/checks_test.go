@@ -6,7 +6,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestANamedCheckPassesOnlyWithEvidence(t *testing.T) {
+func TestNamedCheckPassesOnlyWithEvidence(t *testing.T) {
 	checks := []run.Check{
 		{Name: "exclusive", Verdict: run.Pass},
 		{Name: "expires", Verdict: run.NotChecked},

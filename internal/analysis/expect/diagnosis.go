@@ -9,48 +9,48 @@ import (
 )
 
 // evalDiagnosis compares the expected root cause with the one that the diagnosis found in the expectation's period.
-func (e *evaluation) diagnosis() {
-	if r, why := e.s.Unproven(e.n); why != "" {
-		e.unclear(r, "%s", why)
+func (e *evaluation) evalDiagnosis() {
+	if r, why := e.sentence.Unproven(e.source); why != "" {
+		e.setInconclusive(r, "%s", why)
 		return
 	}
-	if e.n.Diagnosis.Answer == "" || e.n.Diagnosis.Answer == run.NotChecked {
-		why := "no diagnosis was made: " + strings.Join(e.n.Diagnosis.Missing, "; ")
-		e.unclear(run.TooLittle, "%s", strings.TrimSuffix(why, ": "))
+	if e.source.Diagnosis.Answer == "" || e.source.Diagnosis.Answer == run.NotChecked {
+		why := "no diagnosis was made: " + strings.Join(e.source.Diagnosis.Missing, "; ")
+		e.setInconclusive(run.TooLittle, "%s", strings.TrimSuffix(why, ": "))
 		return
 	}
-	spans, words := e.s.Spans(e.n)
+	spans, periodText := e.sentence.Spans(e.source)
 	if len(spans) == 0 {
-		all, _ := e.n.Phase("run")
+		all, _ := e.source.Phase("run")
 		spans = []metric.Span{all}
 	}
-	t, ok := slowIn(e.n.Diagnosis.Slow, spans)
+	t, ok := bestOverlappingSlowTime(e.source.Diagnosis.Slow, spans)
 	if !ok {
-		if b := e.n.Diagnosis.Bottleneck; b != nil && b.NoBaseline && e.s.Culprit != "none" {
-			words += ", or no baseline to show it; the bottleneck is " + b.Text
+		if b := e.source.Diagnosis.Bottleneck; b != nil && b.NoBaseline && e.sentence.Culprit != "none" {
+			periodText += ", or no baseline to show it; the bottleneck is " + b.Text
 		}
-		e.verdict(e.s.Culprit == "none", "no client impact %s", words)
+		e.passIf(e.sentence.Culprit == "none", "no client impact %s", periodText)
 		return
 	}
-	if e.s.Culprit == "none" {
-		e.verdict(t.Answer == run.Hidden, "diagnosis: %s", t.Text)
+	if e.sentence.Culprit == "none" {
+		e.passIf(t.Answer == run.Hidden, "diagnosis: %s", t.Text)
 		return
 	}
 	for _, s := range t.Suspects {
-		if s.Culprit == e.s.Culprit && (e.s.At == "" || e.s.At == s.Role || strings.EqualFold(e.s.At, s.Node)) {
-			e.verdict(true, "the diagnosis names %s, confidence %.2f", suspect(s), s.Confidence)
+		if s.Culprit == e.sentence.Culprit && (e.sentence.At == "" || e.sentence.At == s.Role || strings.EqualFold(e.sentence.At, s.Node)) {
+			e.passIf(true, "the diagnosis names %s, confidence %.2f", formatSuspect(s), s.Confidence)
 			return
 		}
 	}
-	if missing := e.n.Diagnosis.Missing; t.Answer == run.Unclear && len(missing) > 0 {
-		e.unclear(run.TooLittle, "the diagnosis lacked %s", strings.Join(missing, "; "))
+	if missing := e.source.Diagnosis.Missing; t.Answer == run.Unclear && len(missing) > 0 {
+		e.setInconclusive(run.TooLittle, "the diagnosis lacked %s", strings.Join(missing, "; "))
 		return
 	}
-	e.verdict(false, "diagnosis: %s", t.Text)
+	e.passIf(false, "diagnosis: %s", t.Text)
 }
 
 // formatSuspect formats a suspect as culprit@node, followed by the node's role if it has one.
-func suspect(s run.Suspect) string {
+func formatSuspect(s run.Suspect) string {
 	name := s.Culprit + "@" + s.Node
 	if s.Role != "" {
 		name += fmt.Sprintf(" (%s)", s.Role)
@@ -60,16 +60,16 @@ func suspect(s run.Suspect) string {
 
 // bestOverlappingSlowTime returns the slow period that overlaps spans the most. The overlap must exceed half of the
 // period or a quarter of spans, so that the tail of an earlier slow period does not count.
-func slowIn(slow []run.SlowTime, spans []metric.Span) (best run.SlowTime, ok bool) {
-	most := int64(0)
+func bestOverlappingSlowTime(slow []run.SlowTime, spans []metric.Span) (best run.SlowTime, ok bool) {
+	maxOverlap := int64(0)
 	for _, t := range slow {
-		common := int64(0)
+		overlap := int64(0)
 		for _, s := range spans {
-			common += max(0, min(s.End, t.End)-max(s.Start, t.Start))
+			overlap += max(0, min(s.End, t.End)-max(s.Start, t.Start))
 		}
-		if common > most && (2*common > t.End-t.Start || 4*common > metric.Total(spans)) {
+		if overlap > maxOverlap && (2*overlap > t.End-t.Start || 4*overlap > metric.Total(spans)) {
 			best = t
-			most = common
+			maxOverlap = overlap
 			ok = true
 		}
 	}

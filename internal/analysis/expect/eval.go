@@ -10,102 +10,102 @@ import (
 
 // Eval evaluates one expectation. The verdict is pass, fail or inconclusive, and Why explains it with the observed
 // values. Text is the canonical form; the caller sets file and line.
-func Eval(s Sentence, n metric.Source) run.Expectation {
+func Eval(s Sentence, source metric.Source) run.Expectation {
 	out := run.Expectation{Text: s.String()}
-	e := evaluation{s, n, &out}
+	e := evaluation{s, source, &out}
 	switch s.Check {
 	case Linearizable:
-		e.linearizable()
+		e.evalLinearizable()
 	case Durable:
-		e.durable()
+		e.evalDurable()
 	case Recovery:
-		e.recoveryClass()
+		e.evalRecovery()
 	case Diagnosis:
-		e.diagnosis()
+		e.evalDiagnosis()
 	case Compare, Telemetry:
-		e.compare()
+		e.evalCondition()
 	default:
-		e.unclear(run.NotUnderstood, "invalid expectation")
+		e.setInconclusive(run.NotUnderstood, "invalid expectation")
 	}
 	return out
 }
 
 // An evaluation holds one expectation, the measurements that it is evaluated against, and the result.
 type evaluation struct {
-	s   Sentence
-	n   metric.Source
-	out *run.Expectation
+	sentence Sentence
+	source   metric.Source
+	result   *run.Expectation
 }
 
-func (e *evaluation) say(v run.Verdict, format string, a ...any) {
-	e.out.Verdict = v
-	e.out.Why = fmt.Sprintf(format, a...)
+func (e *evaluation) setVerdict(v run.Verdict, format string, a ...any) {
+	e.result.Verdict = v
+	e.result.Why = fmt.Sprintf(format, a...)
 }
 
-func (e *evaluation) unclear(r run.Reason, format string, a ...any) {
-	e.say(run.Inconclusive, format, a...)
-	e.out.Reason = r
+func (e *evaluation) setInconclusive(r run.Reason, format string, a ...any) {
+	e.setVerdict(run.Inconclusive, format, a...)
+	e.result.Reason = r
 }
 
-func (e *evaluation) linearizable() {
-	switch c := e.n.Consistency; {
+func (e *evaluation) evalLinearizable() {
+	switch c := e.source.Consistency; {
 	case c.Verdict == "illegal":
 		texts := make([]string, 0, len(c.Violations))
 		for _, v := range c.Violations {
 			texts = append(texts, fmt.Sprintf("%s of %s", v.Label, v.Key))
 		}
-		e.say(run.Fail, "not linearizable: %s", first(texts, c.Conflicts, "see consistency"))
+		e.setVerdict(run.Fail, "not linearizable: %s", summarizeFindings(texts, c.Conflicts, "see consistency"))
 	case c.Verdict == run.NotChecked:
-		e.unclear(run.NothingSeen, "%s", c.Why)
+		e.setInconclusive(run.NothingSeen, "%s", c.Why)
 	case c.Verdict != "ok":
-		e.unclear(run.Undecided, "the checker is undecided: %s", cmp.Or(c.Why, "it returned no result"))
+		e.setInconclusive(run.Undecided, "the checker is undecided: %s", cmp.Or(c.Why, "it returned no result"))
 	case c.Ops == 0:
-		e.unclear(run.NothingSeen, "no operation was checked")
+		e.setInconclusive(run.NothingSeen, "no operation was checked")
 	default:
-		e.say(run.Pass, "%d operations on %d keys", c.Ops, c.Keys)
+		e.setVerdict(run.Pass, "%d operations on %d keys", c.Ops, c.Keys)
 	}
 }
 
-func (e *evaluation) durable() {
-	switch d := e.n.Durability; {
+func (e *evaluation) evalDurable() {
+	switch d := e.source.Durability; {
 	case d.Verdict == "lost":
 		texts := make([]string, 0, len(d.Lost))
 		for _, l := range d.Lost {
 			texts = append(texts, l.Text)
 		}
-		e.say(run.Fail, "%d of %d acknowledged writes are lost: %s", len(d.Lost)+d.Unlisted, d.Acknowledged,
-			first(texts, len(d.Lost)+d.Unlisted, "see durability"))
+		e.setVerdict(run.Fail, "%d of %d acknowledged writes are lost: %s", len(d.Lost)+d.Unlisted, d.Acknowledged,
+			summarizeFindings(texts, len(d.Lost)+d.Unlisted, "see durability"))
 	case d.Verdict == run.NotChecked:
-		e.unclear(run.NothingSeen, "%s", d.Why)
+		e.setInconclusive(run.NothingSeen, "%s", d.Why)
 	case d.Verdict != "ok":
-		e.unclear(run.Undecided, "durability is unknown: %s", cmp.Or(d.Why, "the final reads got no response"))
+		e.setInconclusive(run.Undecided, "durability is unknown: %s", cmp.Or(d.Why, "the final reads got no response"))
 	case d.Acknowledged == 0:
-		e.unclear(run.NothingSeen, "no write was acknowledged")
+		e.setInconclusive(run.NothingSeen, "no write was acknowledged")
 	case d.Why != "":
-		e.say(run.Pass, "of %d acknowledged writes, %s", d.Acknowledged, d.Why)
+		e.setVerdict(run.Pass, "of %d acknowledged writes, %s", d.Acknowledged, d.Why)
 	default:
-		e.say(run.Pass, "all %d acknowledged writes are present", d.Acknowledged)
+		e.setVerdict(run.Pass, "all %d acknowledged writes are present", d.Acknowledged)
 	}
 }
 
 // passIf sets the verdict to pass if ok is true, and to fail otherwise.
-func (e *evaluation) verdict(ok bool, format string, a ...any) {
+func (e *evaluation) passIf(ok bool, format string, a ...any) {
 	v := run.Fail
 	if ok {
 		v = run.Pass
 	}
-	e.say(v, format, a...)
+	e.setVerdict(v, format, a...)
 }
 
 // summarizeFindings returns the first finding and the number of the others, or fallback if texts is empty. total is the
 // number of findings, which may exceed len(texts).
-func first(texts []string, all int, none string) string {
-	all = max(all, len(texts))
+func summarizeFindings(texts []string, total int, fallback string) string {
+	total = max(total, len(texts))
 	switch {
 	case len(texts) == 0:
-		return none
-	case all == 1:
+		return fallback
+	case total == 1:
 		return texts[0]
 	}
-	return fmt.Sprintf("%s, and %d more", texts[0], all-1)
+	return fmt.Sprintf("%s, and %d more", texts[0], total-1)
 }

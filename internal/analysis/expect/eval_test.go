@@ -19,7 +19,7 @@ func repeated(v, n int64) iter.Seq[int64] { return slices.Values(slices.Repeat([
 
 // fakeSource returns the measurements of a run whose fault f1 lasts from 10s to 20s. Latency is 2ms in the baseline and
 // 22ms in the fault phase. Each kind of operation runs 100 times a second.
-func numbers() metric.Source {
+func fakeSource() metric.Source {
 	phases := []run.Phase{
 		{Name: "warmup", Start: 0, End: 2 * sec},
 		{Name: "baseline", Start: 2 * sec, End: 10 * sec},
@@ -127,14 +127,14 @@ func TestEval(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := Eval(s, numbers())
+		got := Eval(s, fakeSource())
 		if got.Verdict != tt.want || !strings.Contains(got.Why, tt.why) || got.Text != s.String() {
 			t.Errorf("%s: %s, %s\nwant %s, %s", tt.in, got.Verdict, got.Why, tt.want, tt.why)
 		}
 	}
 }
 
-func TestEvalGivesBothNumbers(t *testing.T) {
+func TestEvalSetsObservedValueAndLimit(t *testing.T) {
 	for _, tt := range []struct {
 		in              string
 		observed, limit float64
@@ -151,7 +151,7 @@ func TestEvalGivesBothNumbers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := Eval(s, numbers())
+		got := Eval(s, fakeSource())
 		if got.Observed == nil || got.Limit == nil {
 			t.Errorf("%s: %+v", tt.in, got)
 			continue
@@ -164,12 +164,12 @@ func TestEvalGivesBothNumbers(t *testing.T) {
 
 // If a fault was not injected, had no effect or was not measured, every expectation that depends on it must be
 // inconclusive, and the others must still pass.
-func TestNothingKnownIsNeverAPass(t *testing.T) {
-	about := []string{
+func TestUnverifiedFaultMakesDependentExpectationsInconclusive(t *testing.T) {
+	dependent := []string{
 		"p99 during f1 < 1h", "p99 < 1h", "errors during disk.delay < 100%", "errors < 100%", "throughput > 0/s",
 		"leader_changes < 100", "time_to_recover(f1) < 1h", "p99 in recovery < 1h", "errors in run < 100%", "diagnosis is disk",
 	}
-	untouched := []string{"p99 in baseline < 1h", "errors in warmup < 100%", "linearizable", "no acknowledged write is lost"}
+	independent := []string{"p99 in baseline < 1h", "errors in warmup < 100%", "linearizable", "no acknowledged write is lost"}
 	for _, tt := range []struct {
 		name   string
 		change func(*metric.Fault)
@@ -185,10 +185,10 @@ func TestNothingKnownIsNeverAPass(t *testing.T) {
 		},
 		{"not measured", func(f *metric.Fault) { f.Bit = run.BitUnmeasured }, "f1 disk.delay was not measured"},
 	} {
-		n := numbers()
-		diagnosed(1e9, run.Named, run.Suspect{Culprit: "disk"})(&n)
+		n := fakeSource()
+		withDiagnosis(1e9, run.Named, run.Suspect{Culprit: "disk"})(&n)
 		tt.change(&n.Faults[0])
-		for _, in := range about {
+		for _, in := range dependent {
 			s, err := Parse(in)
 			if err != nil {
 				t.Fatal(err)
@@ -197,7 +197,7 @@ func TestNothingKnownIsNeverAPass(t *testing.T) {
 				t.Errorf("%s, %s: %s, %s; want inconclusive, %s", tt.name, in, got.Verdict, got.Why, tt.why)
 			}
 		}
-		for _, in := range untouched {
+		for _, in := range independent {
 			s, err := Parse(in)
 			if err != nil {
 				t.Fatal(err)
@@ -209,7 +209,7 @@ func TestNothingKnownIsNeverAPass(t *testing.T) {
 	}
 }
 
-func TestEvalOfRunsThatLackSomething(t *testing.T) {
+func TestEvalOnIncompleteAndFailedRuns(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(*metric.Source)
@@ -252,13 +252,13 @@ func TestEvalOfRunsThatLackSomething(t *testing.T) {
 			run.Inconclusive, "was not verified as healed",
 		},
 		{"not healed, then", func(n *metric.Source) { n.Faults[0].Healed = run.HealedNo }, "p99 during f1 < 20s", run.Pass, ""},
-		{"diagnosed", diagnosed(1e9, run.Named, run.Suspect{Culprit: "disk", Node: "n2", Role: "leader", Confidence: 0.9}), "diagnosis is disk@leader", run.Pass, "names disk@n2 (leader), confidence 0.90"},
-		{"diagnosed by node", diagnosed(1e9, run.Named, run.Suspect{Culprit: "disk", Node: "n2"}), "diagnosis is disk@n2", run.Pass, ""},
+		{"diagnosed", withDiagnosis(1e9, run.Named, run.Suspect{Culprit: "disk", Node: "n2", Role: "leader", Confidence: 0.9}), "diagnosis is disk@leader", run.Pass, "names disk@n2 (leader), confidence 0.90"},
+		{"diagnosed by node", withDiagnosis(1e9, run.Named, run.Suspect{Culprit: "disk", Node: "n2"}), "diagnosis is disk@n2", run.Pass, ""},
 		{
-			"diagnosed wrongly", diagnosed(1e9, run.Named, run.Suspect{Culprit: "cpu", Node: "n2"}), "diagnosis is disk",
+			"diagnosed wrongly", withDiagnosis(1e9, run.Named, run.Suspect{Culprit: "cpu", Node: "n2"}), "diagnosis is disk",
 			run.Fail, "diagnosis: it was cpu",
 		},
-		{"the second of two", diagnosed(1e9, run.Several, run.Suspect{Culprit: "cpu", Node: "n2"}, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is disk@n3", run.Pass, "names disk@n3"},
+		{"the second of two", withDiagnosis(1e9, run.Several, run.Suspect{Culprit: "cpu", Node: "n2"}, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is disk@n3", run.Pass, "names disk@n3"},
 		{
 			"diagnosed nothing", func(n *metric.Source) { n.Diagnosis.Answer = run.None }, "diagnosis is none", run.Pass,
 			"no client impact",
@@ -267,15 +267,15 @@ func TestEvalOfRunsThatLackSomething(t *testing.T) {
 			"missed", func(n *metric.Source) { n.Diagnosis.Answer = run.None }, "diagnosis is disk", run.Fail,
 			"no client impact",
 		},
-		{"slow without a name", diagnosed(1e9, run.Unclear), "diagnosis is none", run.Fail, "diagnosis: it was"},
-		{"hidden by the quorum", diagnosed(1e9, run.Hidden, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is none", run.Pass, ""},
-		{"hidden, and named", diagnosed(1e9, run.Hidden, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is disk@n3", run.Pass, ""},
+		{"slow without a name", withDiagnosis(1e9, run.Unclear), "diagnosis is none", run.Fail, "diagnosis: it was"},
+		{"hidden by the quorum", withDiagnosis(1e9, run.Hidden, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is none", run.Pass, ""},
+		{"hidden, and named", withDiagnosis(1e9, run.Hidden, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is disk@n3", run.Pass, ""},
 		{
-			"at another time", diagnosed(60e9, run.Named, run.Suspect{Culprit: "disk", Node: "n3"}),
+			"at another time", withDiagnosis(60e9, run.Named, run.Suspect{Culprit: "disk", Node: "n3"}),
 			"diagnosis during f1 is none", run.Pass, "no client impact",
 		},
 	} {
-		n := numbers()
+		n := fakeSource()
 		tt.change(&n)
 		s, err := Parse(tt.in)
 		if err != nil {
@@ -298,7 +298,7 @@ func TestUnion(t *testing.T) {
 
 // withDiagnosis returns a function that sets a source's diagnosis. The diagnosis has one slow period of 3s, which
 // begins after ns later than the first fault.
-func diagnosed(after int64, answer run.Answer, suspects ...run.Suspect) func(*metric.Source) {
+func withDiagnosis(after int64, answer run.Answer, suspects ...run.Suspect) func(*metric.Source) {
 	return func(n *metric.Source) {
 		from := n.Faults[0].Start + after
 		text := "it was"
@@ -311,8 +311,8 @@ func diagnosed(after int64, answer run.Answer, suspects ...run.Suspect) func(*me
 	}
 }
 
-func TestAnExpectationAboutFaultsDoesNotPassWithoutAny(t *testing.T) {
-	n := numbers()
+func TestFaultExpectationIsInconclusiveWithoutFaults(t *testing.T) {
+	n := fakeSource()
 	n.Faults = nil
 	n.Phases = n.Phases[:2]
 	s, err := Parse("p50 < 1s")

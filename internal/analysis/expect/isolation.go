@@ -21,13 +21,13 @@ func Levels(p *plan.Plan) (levels []history.Isolation) {
 }
 
 // startsIsolationLevel reports whether word begins a two-word name of an isolation level.
-func startsLevel(word string) bool {
+func startsIsolationLevel(word string) bool {
 	first, _, _ := strings.Cut(word, "-")
 	return slices.Contains([]string{"read", "repeatable", "snapshot", "strict"}, first)
 }
 
 // parseIsolationLevel parses the name of an isolation level, whose words are joined by a space or a hyphen.
-func (p *parser) level() (Sentence, error) {
+func (p *parser) parseIsolationLevel() (Sentence, error) {
 	first := p.Take()
 	last := first
 	name := strings.Replace(first.Text, "-", " ", 1)

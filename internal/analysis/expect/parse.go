@@ -22,7 +22,7 @@ func Parse(text string, ops ...string) (Sentence, error) {
 		return Sentence{}, err
 	}
 	p := &parser{words}
-	s, err := p.sentence()
+	s, err := p.parseSentence()
 	if err := cmp.Or(err, p.End()); err != nil {
 		return Sentence{}, err
 	}
@@ -38,19 +38,19 @@ func Of(e run.Expectation, res run.Result) (Sentence, error) {
 	return Parse(e.Text, ops...)
 }
 
-func (p *parser) sentence() (Sentence, error) {
+func (p *parser) parseSentence() (Sentence, error) {
 	first := p.Peek()
 	switch {
 	case first.Text == "check" || slices.Contains(checkNames(), first.Text):
-		return p.named()
-	case startsLevel(first.Text):
-		return p.level()
+		return p.parseNamedCheck()
+	case startsIsolationLevel(first.Text):
+		return p.parseIsolationLevel()
 	case first.Text == "no":
 		return Sentence{Check: Durable}, p.Phrase("no", "acknowledged", "write", "is", "lost")
 	case first.Text == "recovers" || first.Text == "recovery":
-		return p.recovery()
+		return p.parseRecovery()
 	case first.Text == "diagnosis":
-		return p.diagnosis()
+		return p.parseDiagnosis()
 	case p.AtQuery():
 		c, err := p.Condition()
 		if c.IsSeries() {
@@ -66,7 +66,7 @@ func (p *parser) sentence() (Sentence, error) {
 // parseDiagnosis parses this rule:
 //
 //	"diagnosis" [period] "is" ( culprit [ "@" role|node ] | "none" )
-func (p *parser) diagnosis() (Sentence, error) {
+func (p *parser) parseDiagnosis() (Sentence, error) {
 	s := Sentence{Check: Diagnosis}
 	p.Take()
 	period, err := p.Period("is")

@@ -65,7 +65,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-func TestSpellingsOfMetrics(t *testing.T) {
+func TestParseAcceptsAlternativeMetricSpellings(t *testing.T) {
 	for in, want := range map[string]string{
 		"P95(PUT) During F1 < 3X Baseline": "p95(put) during f1 < 3x baseline",
 		"median < 1 sec":                   "p50 < 1s",
@@ -85,7 +85,7 @@ func TestSpellingsOfMetrics(t *testing.T) {
 	}
 }
 
-func TestMistakesPointAtTheWord(t *testing.T) {
+func TestParseErrorsPointAtTheInvalidWord(t *testing.T) {
 	for _, tt := range []struct{ in, at, msg, hint string }{
 		{"p99(put) durign disk.delay < 3x baseline", "durign", "expected during, in or", "during"},
 		{"p99(putt) < 5ms", "putt", "expected get, put", "put"},

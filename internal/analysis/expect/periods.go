@@ -3,34 +3,34 @@ package expect
 import "brownout/internal/analysis/metric"
 
 // recoveryWindowNanos is how long a system must perform as in the baseline to count as recovered.
-const recovered = int64(1e9)
+const recoveryWindowNanos = int64(1e9)
 
 // Periods returns the time spans that decide an expectation: its own period and, for a relative limit, the reference
 // phase. Both are empty for a check of the history and for a period that the run does not have.
-func Periods(s Sentence, n metric.Source) (own, reference []metric.Span) {
+func Periods(s Sentence, source metric.Source) (own, reference []metric.Span) {
 	if s.Check != Compare && s.Check != Telemetry {
 		return nil, nil
 	}
-	e := evaluation{s: s, n: n}
-	if sp, ok := e.n.Phase(e.reference()); ok && (s.NeedsBaseline() || s.Reference() != "") {
+	e := evaluation{sentence: s, source: source}
+	if sp, ok := e.source.Phase(e.referencePhase()); ok && (s.NeedsBaseline() || s.Reference() != "") {
 		reference = []metric.Span{sp}
 	}
 	if s.Series.Stat == metric.CatchUp {
-		all, _ := e.n.Phase("run")
-		for _, f := range e.s.Faults(e.n) {
+		all, _ := e.source.Phase("run")
+		for _, f := range e.sentence.Faults(e.source) {
 			own = append(own, metric.Span{Start: f.End, End: max(f.End, all.End)})
 		}
 		return metric.Union(own), nil
 	}
 	if s.Metric.Name != "time_to_recover" {
-		own, _ = e.s.Spans(e.n)
+		own, _ = e.sentence.Spans(e.source)
 		return own, reference
 	}
-	all, _ := e.n.Phase("run")
-	for _, f := range e.s.Faults(e.n) {
+	all, _ := e.source.Phase("run")
+	for _, f := range e.sentence.Faults(e.source) {
 		until := all.End
 		if f.Recovery >= 0 {
-			until = min(until, f.End+f.Recovery+recovered)
+			until = min(until, f.End+f.Recovery+recoveryWindowNanos)
 		}
 		if until > f.End {
 			own = append(own, metric.Span{Start: f.End, End: until})

@@ -31,7 +31,7 @@ func (c RecoveryClaim) text() string {
 // parseRecovery parses this rule:
 //
 //	"recovers" | "recovery" [ "before" "the" "fix" ] "is" class
-func (p *parser) recovery() (Sentence, error) {
+func (p *parser) parseRecovery() (Sentence, error) {
 	s := Sentence{Check: Recovery, RecoveryClaim: RecoveryClaim{Class: run.Recovered}}
 	if p.Take().Text == "recovers" {
 		return s, nil
@@ -54,27 +54,27 @@ func (p *parser) recovery() (Sentence, error) {
 	return s, nil
 }
 
-func (e *evaluation) recoveryClass() {
-	if reason, why := e.s.Unproven(e.n); why != "" {
-		e.unclear(reason, "%s", why)
+func (e *evaluation) evalRecovery() {
+	if reason, why := e.sentence.Unproven(e.source); why != "" {
+		e.setInconclusive(reason, "%s", why)
 		return
 	}
-	r := e.n.Recovery
-	if r != nil && e.s.BeforeFix {
+	r := e.source.Recovery
+	if r != nil && e.sentence.BeforeFix {
 		r = r.BeforeFix
 		if r == nil {
-			e.unclear(run.FixNotSeen, "no fix was applied after the last trigger had ended")
+			e.setInconclusive(run.FixNotSeen, "no fix was applied after the last trigger had ended")
 			return
 		}
 	}
 	switch {
 	case r == nil:
-		e.unclear(run.TooLittle, "the run has no recovery phase after a fault, load entry or action")
+		e.setInconclusive(run.TooLittle, "the run has no recovery phase after a fault, load entry or action")
 	case r.Class == run.RecoveryUnknown || r.Class == run.Overloaded:
-		e.unclear(run.TooLittle, "%s", r.Why)
-	case r.Class == run.Draining && e.s.Class == run.Recovered:
-		e.unclear(run.TooLittle, "draining: %s; lengthen timeline.recovery", r.Why)
+		e.setInconclusive(run.TooLittle, "%s", r.Why)
+	case r.Class == run.Draining && e.sentence.Class == run.Recovered:
+		e.setInconclusive(run.TooLittle, "draining: %s; lengthen timeline.recovery", r.Why)
 	default:
-		e.verdict(r.Class == e.s.Class, "%s: %s", r.Class, r.Why)
+		e.passIf(r.Class == e.sentence.Class, "%s: %s", r.Class, r.Why)
 	}
 }
