@@ -47,12 +47,12 @@ type line struct {
 
 // Read reads the contents of the file called name. Its error is an [*Error].
 func Read(name string, data []byte, o Options) (Trace, error) {
-	lines := linesOf(data)
+	lines := contentLines(data)
 	var t Trace
 	var err *Error
 	switch {
 	case len(lines) == 0:
-		err = &Error{Line: 1, Msg: "the file has no delays", Hint: wantFormat}
+		err = &Error{Line: 1, Msg: "the file has no delays", Hint: delayFormatHint}
 	case slices.ContainsFunc(lines, func(l line) bool { return pingReply.MatchString(l.text) }):
 		t, err = readPing(lines)
 	default:
@@ -65,7 +65,7 @@ func Read(name string, data []byte, o Options) (Trace, error) {
 	return t, nil
 }
 
-const wantFormat = "write one duration with its unit on each line, as in 5ms"
+const delayFormatHint = "write one duration with its unit on each line, as in 5ms"
 
 func (t *Trace) add(d time.Duration, line int) {
 	t.Delays = append(t.Delays, d)
@@ -74,7 +74,7 @@ func (t *Trace) add(d time.Duration, line int) {
 
 // contentLines returns the lines of data without comments and empty lines. It accepts any line ending, and decodes
 // UTF-8, UTF-16 with a byte order mark, or else Latin-1.
-func linesOf(data []byte) (out []line) {
+func contentLines(data []byte) (out []line) {
 	var text string
 	switch {
 	case bytes.HasPrefix(data, []byte("\xff\xfe")):
@@ -92,7 +92,7 @@ func linesOf(data []byte) (out []line) {
 	}
 	text = strings.NewReplacer("\r\n", "\n", "\r", "\n", "\ufeff", "", "\x1a", "").Replace(text)
 	for i, s := range strings.Split(text, "\n") {
-		if at := comment.FindStringIndex(s); at != nil && !missingValue.MatchString(s[at[0]:]) {
+		if at := commentStart.FindStringIndex(s); at != nil && !missingValue.MatchString(s[at[0]:]) {
 			s = s[:at[0]]
 		}
 		if strings.Trim(s, " \t\u00a0,;\"") != "" && !strings.HasPrefix(s, "sep=") {
@@ -103,7 +103,7 @@ func linesOf(data []byte) (out []line) {
 }
 
 var (
-	comment      = regexp.MustCompile(`^\s*"?//|^"#|(^|\s)#`)
+	commentStart = regexp.MustCompile(`^\s*"?//|^"#|(^|\s)#`)
 	missingValue = regexp.MustCompile(`^[\s"]*#(N/A|[A-Z/0]+[!?])`) // a spreadsheet's error value, such as #DIV/0!
 )
 
@@ -135,7 +135,7 @@ func readPing(lines []line) (Trace, *Error) {
 				Hint: "record with a ping that prints fractions of a millisecond, or remove such lines",
 			}
 		}
-		d, err := inUnit(strings.Replace(m[2], ",", ".", 1), time.Millisecond)
+		d, err := parseInUnit(strings.Replace(m[2], ",", ".", 1), time.Millisecond)
 		if err != nil {
 			return t, &Error{Line: l.n, Msg: err.Error()}
 		}

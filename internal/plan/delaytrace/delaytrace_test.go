@@ -25,7 +25,7 @@ const windowsPing = "Ping wird ausgef\xfchrt f\xfcr 10.0.0.7 mit 32 Bytes Daten:
 	"Antwort von 10.0.0.7: Bytes=32 Zeit=20ms TTL=64\r\n\r\n" +
 	"Ca. Zeitangaben in Millisek.:\r\n    Minimum = 2ms, Maximum = 20ms, Mittelwert = 11ms\r\n"
 
-var readable = []struct {
+var validFiles = []struct {
 	name, text string
 	o          Options
 	want       string // the expected delays; "" means 1.5ms and 20ms
@@ -63,7 +63,7 @@ var readable = []struct {
 }
 
 func TestRead(t *testing.T) {
-	for _, tt := range readable {
+	for _, tt := range validFiles {
 		got, err := Read(tt.name, []byte(tt.text), tt.o)
 		if tt.want == "" {
 			tt.want = "[1.5ms 20ms]"
@@ -75,7 +75,7 @@ func TestRead(t *testing.T) {
 }
 
 // Each error must name its line, and the options that its hint suggests must make the file readable.
-func TestErrorsHaveALineAndARemedy(t *testing.T) {
+func TestReadErrorsNameLineAndRemedy(t *testing.T) {
 	for _, tt := range []struct {
 		name, text string
 		o          Options
@@ -124,7 +124,7 @@ func TestErrorsHaveALineAndARemedy(t *testing.T) {
 // FuzzRead checks that an error names a line of the file, and that a parsed trace has no negative delay and parses the
 // same when written as a plain list.
 func FuzzRead(f *testing.F) {
-	for _, tt := range readable {
+	for _, tt := range validFiles {
 		f.Add(tt.name, tt.text, tt.o.Column, uint8(0))
 	}
 	f.Fuzz(func(t *testing.T, name, text, column string, pick uint8) {

@@ -14,24 +14,24 @@ import (
 	"brownout/internal/quantity"
 )
 
-const wantRates = "write a time and a rate on each line, as in 3s,10Mbit/s"
+const rateFormatHint = "write a time and a rate on each line, as in 3s,10Mbit/s"
 
 // These limits keep the arithmetic on a trace from overflowing.
 const (
-	longestTrace = 366 * 24 * time.Hour
-	highestRate  = 1e15
+	maxTraceLength   = 366 * 24 * time.Hour
+	maxBitsPerSecond = 1e15
 )
 
 // ReadRates reads a recorded bandwidth: rows of time and rate, or Mahimahi's format. source describes what was read.
 // Its error is an [*Error].
 func ReadRates(name string, data []byte, o Options) (t plan.RateTrace, source string, _ error) {
-	lines := linesOf(data)
-	other := func(l line) bool { return !integer.MatchString(strings.TrimSpace(l.text)) }
+	lines := contentLines(data)
+	notInteger := func(l line) bool { return !integerPattern.MatchString(strings.TrimSpace(l.text)) }
 	var err *Error
 	switch {
 	case len(lines) == 0:
-		err = &Error{Line: 1, Msg: "the file has no rates", Hint: wantRates}
-	case o == Options{} && !slices.ContainsFunc(lines, other):
+		err = &Error{Line: 1, Msg: "the file has no rates", Hint: rateFormatHint}
+	case o == Options{} && !slices.ContainsFunc(lines, notInteger):
 		source = "Mahimahi packet times"
 		t, err = readMahimahi(lines)
 	default:
@@ -47,7 +47,7 @@ func ReadRates(name string, data []byte, o Options) (t plan.RateTrace, source st
 // readMahimahi reads a Mahimahi trace, in which each line is the time in ms of an opportunity to send one packet of
 // 1500 bytes. The last time is the end of the trace.
 func readMahimahi(lines []line) (plan.RateTrace, *Error) {
-	const hint = "a single column is read as Mahimahi's packet times in ms; for rates, " + wantRates
+	const hint = "a single column is read as Mahimahi's packet times in ms; for rates, " + rateFormatHint
 	times := make([]int64, len(lines))
 	for i, l := range lines {
 		// ParseInt returns the maximum on overflow, which is rejected below
@@ -55,7 +55,7 @@ func readMahimahi(lines []line) (plan.RateTrace, *Error) {
 		switch {
 		case i > 0 && times[i] < times[i-1]:
 			return nil, &Error{Line: l.n, Msg: "the time is before that of the line above", Hint: hint}
-		case times[i] > longestTrace.Milliseconds() || i == len(lines)-1 && times[i] == 0:
+		case times[i] > maxTraceLength.Milliseconds() || i == len(lines)-1 && times[i] == 0:
 			return nil, &Error{Line: l.n, Msg: "the trace must last between 1ms and a year", Hint: hint}
 		}
 	}
@@ -105,21 +105,21 @@ func isRateUnit(text string) bool {
 	return bits > 0 && strings.Trim(rest, "([") == ""
 }
 
-func isRate(name string) bool {
+func isRateColumn(name string) bool {
 	return rateUnit.MatchString(name) || slices.ContainsFunc(wordsOf(name), rateWord.MatchString)
 }
 
-func isTime(name string) bool {
-	return !isRate(name) && (unitOfColumn(name) != 0 || slices.ContainsFunc(wordsOf(name), timeWord.MatchString))
+func isTimeColumn(name string) bool {
+	return !isRateColumn(name) && (unitOfColumn(name) != 0 || slices.ContainsFunc(wordsOf(name), timeWord.MatchString))
 }
 
 func readRateTable(lines []line, o Options) (_ plan.RateTrace, source string, _ *Error) {
-	t := tableOf(lines, delimiterOf(lines, o))
+	t := parseTable(lines, detectDelimiter(lines, o))
 	if len(t.rows) == 0 {
 		msg := fmt.Sprintf("%.40q is not a time and a rate", lines[0].text)
-		return nil, "", &Error{Line: lines[0].n, Msg: msg, Hint: wantRates}
+		return nil, "", &Error{Line: lines[0].n, Msg: msg, Hint: rateFormatHint}
 	}
-	if err := t.summary("rate"); err != nil {
+	if err := t.rejectSummaryRows("rate"); err != nil {
 		return nil, "", err
 	}
 	used, err := t.usedColumns("")
@@ -127,11 +127,11 @@ func readRateTable(lines []line, o Options) (_ plan.RateTrace, source string, _ 
 		return nil, "", err
 	}
 	if len(used) < 2 {
-		return nil, "", &Error{Line: t.rows[0].line, Msg: "the file has only one column", Hint: wantRates}
+		return nil, "", &Error{Line: t.rows[0].line, Msg: "the file has only one column", Hint: rateFormatHint}
 	}
-	at := max(slices.IndexFunc(used, func(i int) bool { return isTime(t.header.at(i)) }), 0)
+	at := max(slices.IndexFunc(used, func(i int) bool { return isTimeColumn(t.header.at(i)) }), 0)
 	timeColumn := used[at]
-	rateColumn, err := t.column(o.Column, slices.Delete(used, at, at+1), "rate", isRate)
+	rateColumn, err := t.selectColumn(o.Column, slices.Delete(used, at, at+1), "rate", isRateColumn)
 	if err != nil {
 		return nil, "", err
 	}
@@ -143,7 +143,7 @@ func readRateTable(lines []line, o Options) (_ plan.RateTrace, source string, _ 
 	if err != nil {
 		return nil, "", err
 	}
-	trace := averaged(times, rates)
+	trace := averageIntoSteps(times, rates)
 	if len(trace) > plan.MostDurations {
 		line := t.rows[slices.Index(times, trace[plan.MostDurations].At)].line
 		return nil, "", &Error{
@@ -157,7 +157,7 @@ func readRateTable(lines []line, o Options) (_ plan.RateTrace, source string, _ 
 
 // averageIntoSteps merges rows until each step lasts at least [plan.RateStepLeast]. A step has the time-weighted mean
 // rate of its rows.
-func averaged(times []time.Duration, rates []float64) (t plan.RateTrace) {
+func averageIntoSteps(times []time.Duration, rates []float64) (t plan.RateTrace) {
 	n := len(times)
 	end := plan.RateStepLeast
 	if n > 1 {
@@ -208,7 +208,7 @@ func (t table) times(column int, o Options) (times []time.Duration, assumed stri
 		return nil, "", err
 	}
 	unit := unitOfColumn(t.header.at(column))
-	if m := number.FindStringSubmatch(cells[len(cells)-1].text); unit == 0 && m != nil && m[2] == "" {
+	if m := numberWithUnit.FindStringSubmatch(cells[len(cells)-1].text); unit == 0 && m != nil && m[2] == "" {
 		whole, _, _ := strings.Cut(m[1], mark)
 		if serialDate.MatchString(cells[0].text) && serialDate.MatchString(m[1]) && whole != m[1] {
 			return nil, "", &Error{
@@ -217,7 +217,7 @@ func (t table) times(column int, o Options) (times []time.Duration, assumed stri
 			}
 		}
 		name := "s"
-		if integer.MatchString(whole) {
+		if integerPattern.MatchString(whole) {
 			name = cmp.Or(unixUnits[len(whole)], name)
 		}
 		unit = unitNamed(name)
@@ -238,7 +238,7 @@ func (t table) times(column int, o Options) (times []time.Duration, assumed stri
 			first = at
 		}
 		since := at.Sub(first).Round(time.Microsecond)
-		if i > 0 && since <= times[i-1] || since > longestTrace {
+		if i > 0 && since <= times[i-1] || since > maxTraceLength {
 			return nil, "", &Error{
 				Line: c.line, Msg: fmt.Sprintf("the time %.40q does not follow %.40q", c.text, cells[i-1].text),
 				Hint: "sort the rows by time, keep one for each time, and name the column as in time (ms)",
@@ -254,7 +254,7 @@ func (t table) rates(column int, o Options) ([]float64, *Error) {
 	_, named := cutRateUnit(t.header.at(column))
 	_, option := cutRateUnit(o.Unit)
 	if named != 0 && option != 0 && named != option {
-		return nil, t.contradicts(t.header.at(column), o.Unit)
+		return nil, t.unitConflictError(t.header.at(column), o.Unit)
 	}
 	cells := t.cellsOf(column)
 	rates := make([]float64, len(cells))
@@ -266,26 +266,26 @@ func (t table) rates(column int, o Options) ([]float64, *Error) {
 		return nil, err
 	}
 	for i, c := range cells {
-		invalid := &Error{Line: c.line, Msg: fmt.Sprintf("%.40q is not a rate", t.rows[i].at(column)), Hint: wantRates}
-		m := number.FindStringSubmatch(c.text)
+		invalid := &Error{Line: c.line, Msg: fmt.Sprintf("%.40q is not a rate", t.rows[i].at(column)), Hint: rateFormatHint}
+		m := numberWithUnit.FindStringSubmatch(c.text)
 		if c.text == "" {
 			return nil, &Error{Line: c.line, Msg: "the rate is missing", Hint: "fill it in, or remove the line"}
 		} else if m == nil || m[2] != "" {
 			return nil, invalid
 		}
-		digits, err := withPoint(c, m[1], mark)
+		digits, err := normalizeNumber(c, m[1], mark)
 		if err != nil {
 			return nil, err
 		}
 		v, errNumber := strconv.ParseFloat(digits, 64)
 		rates[i] = v * cmp.Or(rates[i], named, option)
 		switch {
-		case errNumber != nil || v < 0 || rates[i] > highestRate:
+		case errNumber != nil || v < 0 || rates[i] > maxBitsPerSecond:
 			return nil, invalid
 		case v > 0 && rates[i] == 0:
 			return nil, &Error{
 				Line: c.line, Msg: fmt.Sprintf("%.40q has no unit", c.text),
-				Hint: "write unit: Mbit/s (or bit/s, kbit/s, Byte/s) beside trace, or " + wantRates,
+				Hint: "write unit: Mbit/s (or bit/s, kbit/s, Byte/s) beside trace, or " + rateFormatHint,
 			}
 		}
 	}

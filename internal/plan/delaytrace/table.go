@@ -49,25 +49,25 @@ type table struct {
 
 // readTable reads one column of a table, or a list on one line.
 func readTable(name string, lines []line, o Options) (Trace, *Error) {
-	t := tableOf(lines, delimiterOf(lines, o))
+	t := parseTable(lines, detectDelimiter(lines, o))
 	if len(t.rows) == 0 {
 		return Trace{}, &Error{
 			Line: lines[0].n, Msg: fmt.Sprintf("%.40q is not a duration", lines[0].text),
-			Hint: wantFormat,
+			Hint: delayFormatHint,
 		}
 	}
-	if t.splitsNumbers() && o.Column == "" && o.Decimal == "" {
-		if len(t.header.cells) != 1 || !isDelay(t.header.cells[0]) && unitOfColumn(t.header.cells[0]) == 0 {
+	if t.commasMayBeDecimal() && o.Column == "" && o.Decimal == "" {
+		if len(t.header.cells) != 1 || !isDelayColumn(t.header.cells[0]) && unitOfColumn(t.header.cells[0]) == 0 {
 			r := t.rows[slices.IndexFunc(t.rows, func(r row) bool { return len(r.cells) > 1 })]
 			return Trace{}, &Error{
 				Line: r.line, Msg: fmt.Sprintf("%.40q may be one number or two columns", strings.Join(r.cells, ",")),
 				Hint: "write decimal: comma for one number, or column: 2 for the second column, beside trace",
 			}
 		}
-		t = tableOf(lines, "") // the header names a single column, so the commas are decimal commas
+		t = parseTable(lines, "") // the header names a single column, so the commas are decimal commas
 	}
 	var out Trace
-	if err := t.summary("delay"); err != nil {
+	if err := t.rejectSummaryRows("delay"); err != nil {
 		return out, err
 	}
 	unit := unitNamed(o.Unit)
@@ -79,21 +79,21 @@ func readTable(name string, lines []line, o Options) (Trace, *Error) {
 		unit = cmp.Or(unit, time.Nanosecond)
 		out.Source = "latencies of fio"
 	}
-	cells, title, source, err := t.cells(o.Column)
+	cells, title, source, err := t.delayCells(o.Column)
 	if err != nil {
 		return out, err
 	}
 	out.Source = cmp.Or(out.Source, source)
-	own := unitOfColumn(title)
-	if own != 0 && unit != 0 && own != unit {
-		return out, t.contradicts(title, o.Unit)
+	headerUnit := unitOfColumn(title)
+	if headerUnit != 0 && unit != 0 && headerUnit != unit {
+		return out, t.unitConflictError(title, o.Unit)
 	}
 	mark, err := decimalMark(cells, t.delimiter, o.Decimal)
 	if err != nil {
 		return out, err
 	}
 	for _, c := range cells {
-		d, err := parseCell(c, mark, cmp.Or(own, unit))
+		d, err := parseCell(c, mark, cmp.Or(headerUnit, unit))
 		if err != nil {
 			return out, err
 		}
@@ -106,20 +106,20 @@ var quotedText = regexp.MustCompile(`"[^"]*"`)
 
 // detectDelimiter returns the first delimiter that occurs outside of quotes in at least half of the lines with digits,
 // or "" if there is none.
-func delimiterOf(lines []line, o Options) string {
+func detectDelimiter(lines []line, o Options) string {
 	for _, d := range []string{"\t", ";", "|", ","} {
-		with := 0
-		all := 0
+		withDelimiter := 0
+		withDigits := 0
 		for _, l := range lines {
 			if !strings.ContainsAny(l.text, "0123456789") {
 				continue
 			}
-			all++
+			withDigits++
 			if strings.Contains(quotedText.ReplaceAllString(strings.Trim(l.text, " \t"), "x"), d) {
-				with++
+				withDelimiter++
 			}
 		}
-		if with > 0 && 2*with >= all && (d != "," || o.Decimal != "comma" ||
+		if withDelimiter > 0 && 2*withDelimiter >= withDigits && (d != "," || o.Decimal != "comma" ||
 			quotedText.MatchString(lines[len(lines)-1].text)) {
 			return d
 		}
@@ -128,10 +128,10 @@ func delimiterOf(lines []line, o Options) string {
 }
 
 // parseTable splits the lines into cells. Rows above the first data row are titles, and the last title is the header.
-func tableOf(lines []line, delimiter string) table {
+func parseTable(lines []line, delimiter string) table {
 	t := table{delimiter: delimiter}
 	for _, l := range lines {
-		r := row{l.n, split(l.text, delimiter)}
+		r := row{l.n, splitCells(l.text, delimiter)}
 		switch {
 		case len(t.rows) > 0 || t.hasValues(r, l.text):
 			t.rows = append(t.rows, r)
@@ -153,7 +153,7 @@ func tableOf(lines []line, delimiter string) table {
 // a data row.
 func (t table) hasValues(r row, text string) bool {
 	if t.delimiter == "" || !strings.Contains(text, t.delimiter) {
-		return startsAsValue.MatchString(r.at(0)) || len(r.cells) == 2 && number.MatchString(r.at(1)) &&
+		return startsAsValue.MatchString(r.at(0)) || len(r.cells) == 2 && numberWithUnit.MatchString(r.at(1)) &&
 			unitOfColumn(strings.TrimLeft(r.at(1), "0123456789.,")) != 0
 	}
 	return slices.ContainsFunc(r.cells, startsAsValue.MatchString)
@@ -161,7 +161,7 @@ func (t table) hasValues(r row, text string) bool {
 
 // splitCells returns the cells of a line. A separate unit after a number, or a word in brackets after a name, is joined
 // to the preceding cell.
-func split(text, delimiter string) (cells []string) {
+func splitCells(text, delimiter string) (cells []string) {
 	if delimiter == "" {
 		text = strings.Trim(strings.ReplaceAll(text, "\t", " "), " ")
 	}
@@ -176,8 +176,8 @@ func split(text, delimiter string) (cells []string) {
 	for _, f := range fields {
 		f = strings.TrimSpace(f)
 		last := len(cells) - 1
-		afterNumber := last >= 0 && unitNamed(f) != 0 && number.MatchString(cells[last]+f) ||
-			last >= 0 && isRateUnit(f) && number.MatchString(cells[last])
+		afterNumber := last >= 0 && unitNamed(f) != 0 && numberWithUnit.MatchString(cells[last]+f) ||
+			last >= 0 && isRateUnit(f) && numberWithUnit.MatchString(cells[last])
 		if afterNumber || last >= 0 && delimiter == "" && strings.IndexAny(f, "([") == 0 {
 			cells[last] += " " + f
 		} else {
@@ -191,19 +191,19 @@ func split(text, delimiter string) (cells []string) {
 }
 
 var (
-	integer  = regexp.MustCompile(`^[0-9]+$`)
-	fraction = regexp.MustCompile(`^[0-9]+ ?\pL*$`)
+	integerPattern  = regexp.MustCompile(`^[0-9]+$`)
+	fractionPattern = regexp.MustCompile(`^[0-9]+ ?\pL*$`)
 )
 
 // commasMayBeDecimal reports whether every comma between two cells could also be a decimal comma.
-func (t table) splitsNumbers() bool {
+func (t table) commasMayBeDecimal() bool {
 	if t.delimiter != "," || len(t.header.cells) > 1 {
 		return false
 	}
 	pairs := 0
 	for _, r := range t.rows {
 		switch {
-		case len(r.cells) == 2 && integer.MatchString(r.cells[0]) && fraction.MatchString(r.cells[1]):
+		case len(r.cells) == 2 && integerPattern.MatchString(r.cells[0]) && fractionPattern.MatchString(r.cells[1]):
 			pairs++
 		case len(r.cells) > 1:
 			return false
@@ -220,7 +220,7 @@ func (t table) isFio() bool {
 	}
 	c := t.rows[0].cells
 	return len(c) >= 4 && len(c) <= 7 && !slices.ContainsFunc(c[:4],
-		func(s string) bool { return !integer.MatchString(s) }) &&
+		func(s string) bool { return !integerPattern.MatchString(s) }) &&
 		slices.Contains([]string{"0", "1", "2", "3"}, c[2])
 }
 
@@ -249,10 +249,12 @@ func checkFioName(name string, line int) *Error {
 var delayWord = regexp.MustCompile(`^([cs]?lat|laten.*|delays?|rtt|duration|elapsed|took|await|response)$`)
 
 // isDelayColumn reports whether a column's name indicates that it holds delays.
-func isDelay(name string) bool { return slices.ContainsFunc(wordsOf(name), delayWord.MatchString) }
+func isDelayColumn(name string) bool {
+	return slices.ContainsFunc(wordsOf(name), delayWord.MatchString)
+}
 
 // delayCells returns the cells that hold the delays, the name of their column, and their [Trace.Source].
-func (t table) cells(want string) (cells []cell, title, source string, err *Error) {
+func (t table) delayCells(want string) (cells []cell, title, source string, err *Error) {
 	if want == "all" || want == "" && len(t.rows) == 1 && len(t.header.cells) <= 1 {
 		for _, r := range t.rows {
 			for _, text := range r.cells {
@@ -270,7 +272,7 @@ func (t table) cells(want string) (cells []cell, title, source string, err *Erro
 	if err != nil {
 		return nil, "", "", err
 	}
-	i, err := t.column(want, used, "delay", isDelay)
+	i, err := t.selectColumn(want, used, "delay", isDelayColumn)
 	if err != nil {
 		if want == "" && t.header.cells == nil {
 			err.Hint += ", or column: all for a list over several lines"
@@ -318,7 +320,7 @@ func (t *table) usedColumns(hint string) (used []int, _ *Error) {
 }
 
 // rejectSummaryRows returns an error if a row summarizes the others, such as a total or a mean.
-func (t table) summary(noun string) *Error {
+func (t table) rejectSummaryRows(noun string) *Error {
 	for _, r := range t.rows {
 		if i := slices.IndexFunc(r.cells, summaryLabel.MatchString); i >= 0 {
 			return &Error{
@@ -330,7 +332,7 @@ func (t table) summary(noun string) *Error {
 	return nil
 }
 
-func (t table) contradicts(title, unit string) *Error {
+func (t table) unitConflictError(title, unit string) *Error {
 	return &Error{
 		Line: t.header.line, Msg: fmt.Sprintf("the header %.40q contradicts unit: %s", title, unit),
 		Hint: "remove unit, or correct the header",
@@ -339,12 +341,12 @@ func (t table) contradicts(title, unit string) *Error {
 
 // selectColumn returns the index of the column that want names or numbers. If want is empty, it returns the only used
 // column, or else the only one whose name satisfies matches. noun describes the column in errors.
-func (t table) column(want string, used []int, noun string, is func(name string) bool) (int, *Error) {
+func (t table) selectColumn(want string, used []int, noun string, matches func(name string) bool) (int, *Error) {
 	var found []int
 	var names []string
 	for _, i := range used {
 		name := t.header.at(i)
-		if want == "" && (len(used) == 1 || is(name)) || want == strconv.Itoa(i+1) ||
+		if want == "" && (len(used) == 1 || matches(name)) || want == strconv.Itoa(i+1) ||
 			want != "" && strings.EqualFold(want, name) {
 			found = append(found, i)
 		}

@@ -28,11 +28,11 @@ func unitNamed(name string) time.Duration {
 	return units[strings.TrimSuffix(name, "s")]
 }
 
-var camel = regexp.MustCompile(`(\p{Ll})(\p{Lu})`)
+var camelCaseBoundary = regexp.MustCompile(`(\p{Ll})(\p{Lu})`)
 
 // wordsOf splits a column's name into lower-case words: "p99Latency_ms" becomes p99, latency and ms.
 func wordsOf(name string) []string {
-	return strings.FieldsFunc(strings.ToLower(camel.ReplaceAllString(name, "$1 $2")), func(r rune) bool {
+	return strings.FieldsFunc(strings.ToLower(camelCaseBoundary.ReplaceAllString(name, "$1 $2")), func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '/' && r != '\''
 	})
 }
@@ -47,9 +47,9 @@ func unitOfColumn(name string) time.Duration {
 
 var (
 	// numberWithUnit captures a cell's number and its unit. Spaces and apostrophes may separate thousands.
-	number = regexp.MustCompile(`^([+-]?[.,]?[0-9](?:[0-9.,]|['’ \x{a0}\x{202f}][0-9]{3})*(?:[eE][+-]?[0-9]+)?)` +
+	numberWithUnit = regexp.MustCompile(`^([+-]?[.,]?[0-9](?:[0-9.,]|['’ \x{a0}\x{202f}][0-9]{3})*(?:[eE][+-]?[0-9]+)?)` +
 		`[ \x{a0}\x{202f}]*(\pL*)$`)
-	grouping = strings.NewReplacer("'", "", "’", "", " ", "", "\u00a0", "", "\u202f", "")
+	digitGroupRemover = strings.NewReplacer("'", "", "’", "", " ", "", "\u00a0", "", "\u202f", "")
 	// groupedBy holds, for the comma and for the point, a pattern of the numbers in which that character can be the
 	// thousands separator.
 	groupedBy = map[string]*regexp.Regexp{
@@ -71,13 +71,13 @@ func decimalMark(cells []cell, delimiter, option string) (string, *Error) {
 	case "point":
 		return ".", nil
 	}
-	var open *cell
+	var ambiguous *cell
 	for _, c := range cells {
-		m := number.FindStringSubmatch(c.text)
+		m := numberWithUnit.FindStringSubmatch(c.text)
 		if m == nil {
 			continue
 		}
-		digits := grouping.Replace(m[1])
+		digits := digitGroupRemover.Replace(m[1])
 		at := strings.LastIndexAny(digits, ".,")
 		if at < 0 {
 			continue
@@ -87,13 +87,13 @@ func decimalMark(cells []cell, delimiter, option string) (string, *Error) {
 			return otherMark[mark], nil
 		case !groupedBy[mark].MatchString(digits):
 			return mark, nil
-		case open == nil && (mark == "," || delimiter == ";"):
-			open = &c
+		case ambiguous == nil && (mark == "," || delimiter == ";"):
+			ambiguous = &c
 		}
 	}
-	if open != nil {
+	if ambiguous != nil {
 		return "", &Error{
-			Line: open.line, Msg: fmt.Sprintf("%.40q may have a decimal mark or a separator of thousands", open.text),
+			Line: ambiguous.line, Msg: fmt.Sprintf("%.40q may have a decimal mark or a separator of thousands", ambiguous.text),
 			Hint: "write decimal: point or decimal: comma beside trace",
 		}
 	}
@@ -108,14 +108,14 @@ func parseCell(c cell, mark string, unit time.Duration) (time.Duration, *Error) 
 	if c.text == "" {
 		return fail("fill it in, or remove the line", "the delay is missing")
 	}
-	m := number.FindStringSubmatch(c.text)
+	m := numberWithUnit.FindStringSubmatch(c.text)
 	if m == nil || m[2] != "" && unitNamed(m[2]) == 0 {
 		if d, err := time.ParseDuration(c.text); err == nil && d >= 0 && mark == "." { // as in 1m0.5s
 			return d, nil
 		}
-		return fail(wantFormat+"; a comment starts with #", "%.40q is not a duration", c.text)
+		return fail(delayFormatHint+"; a comment starts with #", "%.40q is not a duration", c.text)
 	}
-	digits, mixed := withPoint(c, m[1], mark)
+	digits, mixed := normalizeNumber(c, m[1], mark)
 	if mixed != nil {
 		return 0, mixed
 	}
@@ -123,9 +123,9 @@ func parseCell(c cell, mark string, unit time.Duration) (time.Duration, *Error) 
 		unit = unitNamed(m[2])
 	}
 	if unit == 0 && digits != "0" {
-		return fail("write unit: ms (or ns, us, s) beside trace, or "+wantFormat, "%.40q has no unit", c.text)
+		return fail("write unit: ms (or ns, us, s) beside trace, or "+delayFormatHint, "%.40q has no unit", c.text)
 	}
-	d, err := inUnit(digits, unit)
+	d, err := parseInUnit(digits, unit)
 	if err != nil {
 		return fail("", "%v", err)
 	}
@@ -133,8 +133,8 @@ func parseCell(c cell, mark string, unit time.Duration) (time.Duration, *Error) 
 }
 
 // normalizeNumber rewrites the digits of a cell with a decimal point and without thousands separators.
-func withPoint(c cell, digits, mark string) (string, *Error) {
-	digits = grouping.Replace(digits)
+func normalizeNumber(c cell, digits, mark string) (string, *Error) {
+	digits = digitGroupRemover.Replace(digits)
 	if other := otherMark[mark]; groupedBy[other].MatchString(digits) {
 		digits = strings.ReplaceAll(digits, other, "")
 	} else if strings.Contains(digits, other) {
@@ -147,7 +147,7 @@ func withPoint(c cell, digits, mark string) (string, *Error) {
 }
 
 // parseInUnit converts a decimal number in the given unit to a duration.
-func inUnit(digits string, unit time.Duration) (time.Duration, error) {
+func parseInUnit(digits string, unit time.Duration) (time.Duration, error) {
 	v, err := strconv.ParseFloat(digits, 64)
 	v *= float64(unit)
 	switch {
