@@ -10,12 +10,12 @@ import (
 // the same type, so that consumers keep dequeuing for as long as the checker's proof requires. The dequeues may be
 // added in any order.
 type Drain struct {
-	quiet      bool  // some dequeue returned no messages, and the store did not report a non-empty queue
-	first      int64 // call time of the first dequeue that returned no messages
-	last       int64 // call time of the last dequeue that returned no messages
-	stated     bool  // in that last dequeue, the store reported that the queue was empty
-	busy       int64 // latest return time of a dequeue that returned, or may have returned, messages
-	ackTimeout time.Duration
+	sawEmpty       bool  // some dequeue returned no messages, and the store did not report a non-empty queue
+	firstEmptyCall int64 // call time of the first dequeue that returned no messages
+	lastEmptyCall  int64 // call time of the last dequeue that returned no messages
+	reportedEmpty  bool  // in that last dequeue, the store reported that the queue was empty
+	lastBusyReturn int64 // latest return time of a dequeue that returned, or may have returned, messages
+	ackTimeout     time.Duration
 }
 
 // Add records a dequeue of the drain. It reports whether op is the latest dequeue so far that returned no messages.
@@ -23,34 +23,34 @@ func (d *Drain) Add(op *history.Op) bool {
 	timeout := Raw(op.Data).Field("request").Field("ack_timeout_ms").Number(0)
 	d.ackTimeout = max(d.ackTimeout, time.Duration(timeout)*time.Millisecond)
 	reply := Raw(op.Data).Field("reply")
-	none := reply.Field("messages") == "[]" || reply.Field("messages") == "null"
+	noMessages := reply.Field("messages") == "[]" || reply.Field("messages") == "null"
 	if op.Outcome == history.Fail {
 		return false
 	}
-	if op.Outcome != history.OK || !none || reply.Field("empty") == "false" {
-		d.busy = max(d.busy, op.Return)
+	if op.Outcome != history.OK || !noMessages || reply.Field("empty") == "false" {
+		d.lastBusyReturn = max(d.lastBusyReturn, op.Return)
 		return false
 	}
-	if !d.quiet || op.Call < d.first {
-		d.first = op.Call
+	if !d.sawEmpty || op.Call < d.firstEmptyCall {
+		d.firstEmptyCall = op.Call
 	}
-	d.quiet = true
-	if op.Call < d.last {
+	d.sawEmpty = true
+	if op.Call < d.lastEmptyCall {
 		return false
 	}
-	d.last = op.Call
-	d.stated = reply.Field("empty") == "true"
+	d.lastEmptyCall = op.Call
+	d.reportedEmpty = reply.Field("empty") == "true"
 	return true
 }
 
 // Stated reports whether the store explicitly reported that the queue is empty, as opposed to only returning no
 // messages.
-func (d *Drain) Stated() bool { return d.stated }
+func (d *Drain) Stated() bool { return d.reportedEmpty }
 
 // Wait returns how long dequeues must keep returning no messages. Even a store that reports an empty queue is given
 // time to redeliver, because its message count may lag.
 func (d *Drain) Wait() time.Duration {
-	if d.stated {
+	if d.reportedEmpty {
 		return d.ackTimeout * 3 / 2
 	}
 	return d.ackTimeout + StallAfter
@@ -59,5 +59,5 @@ func (d *Drain) Wait() time.Duration {
 // Covers reports whether the drain lasted long enough to receive every message that has been in the queue since the
 // given time.
 func (d *Drain) Covers(since int64) bool {
-	return d.quiet && d.last-max(d.first, d.busy, since) >= int64(d.Wait())
+	return d.sawEmpty && d.lastEmptyCall-max(d.firstEmptyCall, d.lastBusyReturn, since) >= int64(d.Wait())
 }

@@ -74,12 +74,12 @@ func (r Raw) Field(name string) Raw {
 func (r Raw) Text() string { return strings.TrimSuffix(strings.TrimPrefix(string(r), `"`), `"`) }
 
 // Number parses r as an integer, which may be quoted. It returns fallback if r is not an integer.
-func (r Raw) Number(otherwise int64) int64 {
+func (r Raw) Number(fallback int64) int64 {
 	if r == "" {
-		return otherwise
+		return fallback
 	}
 	if n, err := strconv.ParseInt(r.Text(), 10, 64); err == nil {
 		return n
 	}
-	return otherwise
+	return fallback
 }
