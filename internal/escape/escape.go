@@ -59,39 +59,39 @@ func appendRune(b []byte, r rune) []byte {
 	return b
 }
 
-var oneLine = strings.NewReplacer("\n", `\n`, "\t", " ")
+var lineEscaper = strings.NewReplacer("\n", `\n`, "\t", " ")
 
 // Line escapes a field that is part of one line on a terminal: it cannot start another line.
-func Line(s string) string { return oneLine.Replace(Visible(s)) }
+func Line(s string) string { return lineEscaper.Replace(Visible(s)) }
 
 var (
-	message  = strings.NewReplacer("%", "%25", "\n", "%0A")
-	property = strings.NewReplacer("%", "%25", "\n", "%0A", ":", "%3A", ",", "%2C")
+	githubMessageEscaper  = strings.NewReplacer("%", "%25", "\n", "%0A")
+	githubPropertyEscaper = strings.NewReplacer("%", "%25", "\n", "%0A", ":", "%3A", ",", "%2C")
 )
 
 // GitHub escapes the message of a GitHub Actions workflow command.
-func GitHub(s string) string { return message.Replace(Terminal(s)) }
+func GitHub(s string) string { return githubMessageEscaper.Replace(Terminal(s)) }
 
 // GitHubProperty escapes a property of a workflow command, such as its file or title.
-func GitHubProperty(s string) string { return property.Replace(Terminal(s)) }
+func GitHubProperty(s string) string { return githubPropertyEscaper.Replace(Terminal(s)) }
 
 var (
-	inline = strings.NewReplacer(
+	markdownInlineEscaper = strings.NewReplacer(
 		`\`, `\\`, "`", "\\`", "*", `\*`, "_", `\_`, "~", `\~`, "[", `\[`, "]", `\]`, "|", `\|`, "#", `\#`, "$", `\$`,
 		"<", "&lt;", "&", "&amp;",
 		"://", `\://`, "www.", `www\.`, // GitHub links these without brackets
 	)
 	// escapedUnderscoreInWord matches an escaped underscore inside a word. Such an underscore is not emphasis, so it is
 	// left unescaped, and a text search still finds a run's ID.
-	inWord = regexp.MustCompile(`([\pL\pN])\\_([\pL\pN])`)
+	escapedUnderscoreInWord = regexp.MustCompile(`([\pL\pN])\\_([\pL\pN])`)
 	// blockStart matches the start of a quote, a list, a rule or a workflow command.
 	blockStart = regexp.MustCompile(`^(?:[>:]|[-+=]+(?: |$)|\d+[.)](?: |$))`)
 )
 
 // Markdown escapes text for a paragraph, a heading, a list item or a table cell. The result is one line.
 func Markdown(s string) string {
-	s = inline.Replace(Visible(strings.Join(strings.Fields(s), " ")))
-	s = inWord.ReplaceAllString(s, "${1}_${2}")
+	s = markdownInlineEscaper.Replace(Visible(strings.Join(strings.Fields(s), " ")))
+	s = escapedUnderscoreInWord.ReplaceAllString(s, "${1}_${2}")
 	if !blockStart.MatchString(s) {
 		return s
 	}
@@ -119,25 +119,25 @@ func MarkdownBlock(s string) string {
 func HTML(s string) string { return html.EscapeString(Visible(s)) }
 
 var (
-	oneRow = strings.NewReplacer("\n", `\n`, "\t", `\t`)
-	number = regexp.MustCompile(`^[-+]?(?:\d+\.?\d*|\.\d+)(?:[eE][-+]?\d+)?$`)
+	csvCellEscaper = strings.NewReplacer("\n", `\n`, "\t", `\t`)
+	decimalNumber  = regexp.MustCompile(`^[-+]?(?:\d+\.?\d*|\.\d+)(?:[eE][-+]?\d+)?$`)
 )
 
 // CSV escapes a text cell before encoding/csv quotes it. A cell that a spreadsheet would evaluate
 // gets a leading apostrophe. A decimal number stays as it is.
 func CSV(s string) string {
-	s = oneRow.Replace(Visible(s))
+	s = csvCellEscaper.Replace(Visible(s))
 	first, _ := utf8.DecodeRuneInString(strings.TrimSpace(s))
-	if strings.ContainsRune("=+-@＝＋－＠", first) && !number.MatchString(s) {
+	if strings.ContainsRune("=+-@＝＋－＠", first) && !decimalNumber.MatchString(s) {
 		return "'" + s
 	}
 	return s
 }
 
-var label = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
+var labelEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 
 // OpenMetrics escapes a label value or a help text.
-func OpenMetrics(s string) string { return label.Replace(Visible(s)) }
+func OpenMetrics(s string) string { return labelEscaper.Replace(Visible(s)) }
 
 // MetricName replaces each character that an OpenMetrics name cannot have with an underscore.
 func MetricName(s string) string {

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 )
 
-func TestEachFormat(t *testing.T) {
+func TestEscapingForEachOutputFormat(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		escape   func(string) string
@@ -50,7 +50,7 @@ func TestEachFormat(t *testing.T) {
 	}
 }
 
-func TestRawBypassesTheWriter(t *testing.T) {
+func TestRawWriterBypassesEscaping(t *testing.T) {
 	var b strings.Builder
 	w := NewWriter(&b)
 	io.WriteString(w, "a")
@@ -61,7 +61,7 @@ func TestRawBypassesTheWriter(t *testing.T) {
 	}
 }
 
-var command = regexp.MustCompile(`(?m)^[\s\pZ]*::|##\[`)
+var runnerCommand = regexp.MustCompile(`(?m)^[\s\pZ]*::|##\[`)
 
 func FuzzEscape(f *testing.F) {
 	seeds := []string{"::error::a", "é\n  ::a\r::b", "##[a]\x1b[0m", "\xe2\x82", "\U000e0001\u2028<&\x7f", ":::"}
@@ -71,7 +71,7 @@ func FuzzEscape(f *testing.F) {
 	f.Fuzz(func(t *testing.T, s string, split uint8) {
 		got := Terminal(s)
 		control := func(r rune) bool { return unicode.IsControl(r) && r != '\n' && r != '\t' }
-		if command.MatchString(got) || strings.ContainsFunc(got, control) || !utf8.ValidString(got) {
+		if runnerCommand.MatchString(got) || strings.ContainsFunc(got, control) || !utf8.ValidString(got) {
 			t.Errorf("Terminal(%q) = %q, which has a command or a control character", s, got)
 		}
 		if again := Terminal(got); again != got {

@@ -10,30 +10,30 @@ import (
 // Terminal escapes lines for a terminal or a CI log. The result has no control characters except
 // line feeds and tabs, and no command of a CI runner. Valid JSON stays valid and keeps its value.
 func Terminal(s string) string {
-	var g guard
+	var g commandEscaper
 	return string(g.append(nil, Visible(s)))
 }
 
 // A commandEscaper disables the commands of CI runners in a stream of text. GitHub recognizes "::" at the start of a
 // line, even after blanks, and "##[" anywhere in a line. Azure Pipelines recognizes "##vso[".
-type guard struct {
-	inLine bool // the line has a non-blank character, so a later "::" is not a command
-	colon  bool // the line so far consists of blanks and one colon
-	hashes int  // the number of consecutive '#', at most 2; letters after "##" do not reset it
+type commandEscaper struct {
+	pastLineStart     bool // the line has a non-blank character, so a later "::" is not a command
+	afterLeadingColon bool // the line so far consists of blanks and one colon
+	hashes            int  // the number of consecutive '#', at most 2; letters after "##" do not reset it
 }
 
 // append appends s to b. It escapes the character that would complete a command's prefix, so it
 // never has to hold text back.
-func (g *guard) append(b []byte, s string) []byte {
+func (g *commandEscaper) append(b []byte, s string) []byte {
 	for _, r := range s {
-		if r == ':' && g.colon || r == '[' && g.hashes == 2 {
+		if r == ':' && g.afterLeadingColon || r == '[' && g.hashes == 2 {
 			b = appendRune(b, r)
 		} else {
 			b = utf8.AppendRune(b, r)
 		}
 		switch {
 		case r == '\n':
-			*g = guard{}
+			*g = commandEscaper{}
 			continue
 		case unicode.IsMark(r): // the runner's string comparison may ignore combining marks
 			continue
@@ -42,8 +42,8 @@ func (g *guard) append(b []byte, s string) []byte {
 		case g.hashes < 2 || !unicode.IsLetter(r):
 			g.hashes = 0
 		}
-		g.colon = r == ':' && !g.inLine
-		g.inLine = g.inLine || !unicode.IsSpace(r)
+		g.afterLeadingColon = r == ':' && !g.pastLineStart
+		g.pastLineStart = g.pastLineStart || !unicode.IsSpace(r)
 	}
 	return b
 }
@@ -52,13 +52,13 @@ func (g *guard) append(b []byte, s string) []byte {
 // concurrent use.
 type Writer struct {
 	mu      sync.Mutex
-	to      io.Writer
-	guard   guard
+	out     io.Writer
+	escaper commandEscaper
 	partial []byte // the first bytes of a character that the next write completes
 }
 
 // NewWriter returns a Writer that writes to w.
-func NewWriter(w io.Writer) *Writer { return &Writer{to: w} }
+func NewWriter(w io.Writer) *Writer { return &Writer{out: w} }
 
 func (w *Writer) Write(p []byte) (int, error) {
 	w.mu.Lock()
@@ -72,7 +72,7 @@ func (w *Writer) Write(p []byte) (int, error) {
 		}
 	}
 	w.partial = append(w.partial[:0], s[end:]...)
-	if _, err := w.to.Write(w.guard.append(nil, Visible(s[:end]))); err != nil {
+	if _, err := w.out.Write(w.escaper.append(nil, Visible(s[:end]))); err != nil {
 		return 0, err
 	}
 	return len(p), nil
@@ -82,16 +82,16 @@ func (w *Writer) Write(p []byte) (int, error) {
 // for brownout's own colours, workflow commands and binary data. The caller escapes the rest.
 func Raw(w io.Writer) io.Writer {
 	if e, ok := w.(*Writer); ok {
-		return raw{e}
+		return rawWriter{e}
 	}
 	return w
 }
 
-type raw struct{ w *Writer }
+type rawWriter struct{ w *Writer }
 
-func (r raw) Write(p []byte) (int, error) {
+func (r rawWriter) Write(p []byte) (int, error) {
 	r.w.mu.Lock()
 	defer r.w.mu.Unlock()
-	r.w.guard = guard{} // raw text may have ended the line
-	return r.w.to.Write(p)
+	r.w.escaper = commandEscaper{} // raw text may have ended the line
+	return r.w.out.Write(p)
 }
