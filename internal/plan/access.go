@@ -9,7 +9,7 @@ type Auth struct {
 
 // TLS names the PEM files of brownout's clients and probes, relative to the scenario's directory.
 type TLS struct {
-	CA         string `json:"ca,omitempty"` // "" for the host's roots
+	CA         string `json:"ca,omitempty"` // the CA certificates; "" means the host's root certificates
 	Cert       string `json:"cert,omitempty"`
 	Key        string `json:"key,omitempty"`
 	ServerName string `json:"server_name,omitempty"` // name that the nodes' certificates must have; "" for any

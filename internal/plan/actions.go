@@ -11,7 +11,7 @@ import (
 // a [Fix], but needs no active fault and starts no phase.
 type Action = Fix
 
-// Kinds of actions.
+// These are the kinds of actions.
 const (
 	LeaderMove      = "leader.move"
 	NodeRestart     = "node.restart"
@@ -23,7 +23,7 @@ const (
 	Exec            = "exec"
 )
 
-// ActionLength is the default of an action's `for`.
+// ActionLength is the default value of an action's `for` field.
 const ActionLength = time.Second
 
 // Commands are the user's commands for an action. They may hold placeholders.
@@ -35,7 +35,7 @@ type Commands struct {
 	Node []string          `json:"node,omitempty"`
 	Env  map[string]string `json:"env,omitempty"`
 
-	StartFirst bool `json:"start_first,omitempty"` // member.add starts the node before Run
+	StartFirst bool `json:"start_first,omitempty"` // member.add starts the node before it executes Run
 }
 
 // ActionKinds lists the kinds that both timeline.actions and timeline.fixes accept.
@@ -114,7 +114,8 @@ func (p *Plan) ChangesMembers() bool {
 	return slices.ContainsFunc(p.Operations(), func(f Fix) bool { return f.Kind == MemberAdd || f.Kind == MemberRemove })
 }
 
-// Requested returns what an action or fix asks for, as events and results show it.
+// Requested returns the parameters, settings and commands of an action or fix, in the form in which events and results
+// show them.
 func (f Fix) Requested() map[string]any {
 	all := map[string]any{}
 	for name, value := range f.Params {

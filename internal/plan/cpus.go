@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// maxCPU is the highest number of a CPU that a list may hold.
+// maxCPU is the highest CPU number that a list may hold.
 const maxCPU = 8191
 
 // ParseCPUs parses a CPU list in the kernel's format, such as "0-2,4", and returns the CPUs in ascending order.

@@ -32,8 +32,8 @@ func ParseDurations(list string) ([]time.Duration, error) {
 	return out, nil
 }
 
-// traceOptions are the parameters that go with a list of [Durations]. All but the name are used up when the scenario is
-// read, and are not in the plan.
+// traceOptions are the parameters that accompany a parameter of type [Durations]. All except trace_name are consumed
+// when the scenario is read, and do not appear in the plan.
 var traceOptions = []Param{
 	{
 		Name: "unit", Type: Word, With: []string{"trace"}, Words: []string{"ns", "us", "ms", "s"},
@@ -53,7 +53,7 @@ var traceOptions = []Param{
 	},
 }
 
-// rateOptions replace the first traceOptions for [Rates].
+// rateOptions replace the first entries of traceOptions for a parameter of type [Rates].
 var rateOptions = []Param{
 	{
 		Name: "unit", Type: Word, With: []string{"trace"}, Doc: "unit of the bare rates in a trace",

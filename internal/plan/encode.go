@@ -26,7 +26,7 @@ func Encode(p *Plan) []byte {
 	}
 	rows.WriteString("\n    ]")
 	const empty = `"rows": []`
-	at := bytes.LastIndex(b, []byte(empty)) // ops is the last field, rows its last
+	at := bytes.LastIndex(b, []byte(empty)) // ops is the plan's last field, and rows is the last field of ops
 	return slices.Concat(b[:at], rows.Bytes(), b[at+len(empty):])
 }
 

@@ -16,12 +16,12 @@ type Fix struct {
 	Config map[string]string `json:"config,omitempty"` // target-specific settings
 	Line   int               `json:"line"`             // line in the scenario file
 
-	For      time.Duration `json:"for_ns,omitempty"` // of an action: the least length of its period
+	For      time.Duration `json:"for_ns,omitempty"` // for an action: the minimum length of its period
 	Commands *Commands     `json:"commands,omitempty"`
 }
 
-// A FixKind describes a fix that a scenario can name. Package faults implements it, unless the nemesis or the load
-// generator does.
+// A FixKind describes a fix that a scenario can name. Most kinds are implemented in package faults; the others are
+// implemented by the nemesis or the load generator.
 type FixKind struct {
 	Name      string
 	Doc       string
@@ -39,7 +39,7 @@ type FixKind struct {
 // A Change is the effect of a fix on an active fault.
 type Change string
 
-// Changes.
+// These are the values of [Change].
 const (
 	NoFault    Change = ""      // changes no fault
 	EndsFault  Change = "ends"  // heals a fault of any kind
@@ -96,7 +96,7 @@ var mitigations = []FixKind{
 	},
 }
 
-// Settings of a Go program's collector.
+// These parameters set GOGC and GOMEMLIMIT of a Go program's garbage collector.
 var (
 	gogc = Param{Name: "gogc", Type: Count, Min: "1", Max: "10k", Doc: "GOGC: the heap growth, in percent, " +
 		"that triggers the next GC cycle"}
@@ -113,7 +113,7 @@ func FixNamed(name string) (FixKind, bool) {
 	return FixKinds[i], true
 }
 
-// limits are the parameters of faults that a fix can raise.
+// limitParams maps each kind of fault whose limit a fix can raise to the parameter that holds the limit.
 var limits = map[string]string{"cpu.quota": "percent", "net.rate": "limit", "disk.rate": "limit", "disk.iops": "limit", "memory.limit": "limit"}
 
 // LimitOf returns the parameter that holds the limit of a kind of fault, and whether the kind has one.
@@ -136,7 +136,7 @@ func Limits() (names []string) {
 	return names
 }
 
-// A Thin reduces the offered load from a time on.
+// A Thin is the load shedding of a load.thin fix: it reduces the offered load from the time At onwards.
 type Thin struct {
 	At time.Duration `json:"at_ns"`
 	To float64       `json:"to"` // remaining share of the load, 0..1

@@ -12,8 +12,8 @@ type HealthSchedule struct {
 	StartInterval time.Duration `json:"start_interval_ns"` // replaces Interval during StartPeriod
 	Retries       int           `json:"retries"`           // failures after StartPeriod that Docker tolerates
 
-	// Awaited is set if another service starts when this one is healthy. The check then keeps the schedule until it
-	// first passes. Otherwise it is polled.
+	// Awaited is set if another service waits for this one to become healthy. The health check then follows the
+	// schedule until it first passes. Otherwise the health check is polled.
 	Awaited bool `json:"awaited,omitempty"`
 }
 
@@ -29,7 +29,8 @@ func (h *HealthSchedule) Pause(age time.Duration) time.Duration {
 	return h.Interval
 }
 
-// allowance returns how long Docker lets the container take to become healthy, without the run time of its checks.
+// maxTimeToHealthy returns how long Docker lets the container take to become healthy, not counting the run time of its
+// health checks.
 func (h *HealthSchedule) allowance() time.Duration {
 	total := float64(h.StartPeriod)
 	if h.Awaited {
@@ -41,8 +42,8 @@ func (h *HealthSchedule) allowance() time.Duration {
 	return time.Duration(min(total, float64(maxHealthWait)))
 }
 
-// HealthAllowance returns the time that health checks add to StartTimeout at the cluster's start: that of the longest
-// chain of groups that wait for each other.
+// HealthAllowance returns the time that health checks add to StartTimeout when the cluster starts. It is the total for
+// the longest chain of groups that wait for each other.
 func (t Target) HealthAllowance() (longest time.Duration) {
 	chains := map[string]time.Duration{}
 	var chain func(name string) time.Duration
@@ -51,7 +52,7 @@ func (t Target) HealthAllowance() (longest time.Duration) {
 		if d, known := chains[name]; known || i < 0 {
 			return d
 		}
-		chains[name] = 0 // ends a cycle
+		chains[name] = 0 // stops the recursion if the groups form a cycle
 		var d time.Duration
 		for _, after := range t.Groups[i].After {
 			d = max(d, chain(after.Group))

@@ -12,7 +12,7 @@ type HTTPLoad struct {
 
 // An HTTPRequest is one operation of an HTTP load. Its path, header values and body may hold placeholders.
 type HTTPRequest struct {
-	Name    string            `json:"name"` // the kind of its operations
+	Name    string            `json:"name"` // recorded as the kind of this request's operations in the history
 	Method  string            `json:"method"`
 	Path    string            `json:"path"`
 	Headers map[string]string `json:"headers,omitempty"`

@@ -5,7 +5,8 @@ import "slices"
 // A Type determines how a parameter is written in a scenario and stored in [Params].
 type Type string
 
-// Parameter types. A stored key is the parameter's name plus the type's suffix.
+// These are the parameter types. A parameter's key in [Params] is its name plus the type's suffix. Each comment shows a
+// value as written, the key, and the stored Go type.
 const (
 	Duration Type = "duration" // "20ms"        → name_ns, int64
 	Percent  Type = "percent"  // "30%"         → name, float64, 30 means 30 %
@@ -27,14 +28,14 @@ const (
 	Limit Type = "limit"
 )
 
-// Worse is the direction in which a parameter makes a fault more severe. A [Profile] scales every parameter that has
-// one.
+// Worse is the direction in which a parameter's value makes a fault more severe. A [Profile] scales every parameter
+// that has such a direction.
 type Worse string
 
-// Directions.
+// These are the values of [Worse].
 const (
-	Higher Worse = "higher" // severity 50% halves it
-	Lower  Worse = "lower"  // severity 50% doubles it, as for a limit
+	Higher Worse = "higher" // higher values are worse, so severity 50% halves the value
+	Lower  Worse = "lower"  // lower values are worse, as for a limit, so severity 50% doubles the value
 )
 
 // A Param is one parameter of a fault kind.
@@ -42,21 +43,21 @@ type Param struct {
 	Name     string
 	Type     Type
 	Required bool
-	Default  string   // as written in a scenario; "" for none
+	Default  string   // the default value as written in a scenario; "" if there is none
 	Words    []string // allowed values of a Word; nil means any
-	Min, Max string   // inclusive bounds as written; "" for none
-	With     []string // parameters of which one must be set with this one
-	Needs    string   // parameter that must be set with this one
-	Unless   string   // alternative parameter; if that is set, this one has no default
-	Worse    Worse    // direction in which a profile scales it; "" if none does
-	Never    bool     // a Duration that may be the word never, which is stored under its bare name
+	Min, Max string   // the inclusive bounds as written in a scenario; "" if there is no bound
+	With     []string // this parameter may be set only together with one of these parameters
+	Needs    string   // a parameter that must also be set if this one is
+	Unless   string   // an alternative parameter; if the alternative is set, Default does not apply
+	Worse    Worse    // the direction in which a profile scales the value; "" if it is not scaled
+	Never    bool     // the Duration may also be "never", which is stored under the name without _ns
 	Doc      string
 }
 
 // Where is the set of selectors that a kind of fault accepts.
 type Where string
 
-// Sets of selectors.
+// These are the values of [Where].
 const (
 	OnNodes Where = "on"      // on: SELECTOR
 	Links   Where = "from,to" // from: SELECTOR, to: SELECTOR
@@ -71,7 +72,7 @@ type Kind struct {
 	Providers []string // values of `provider`, in order of preference
 	Mechanism string   // how it is implemented; for the docs
 	Probe     string   // how it is verified, independently of the mechanism; for the docs
-	Met       string   // condition under which it affects a node, if any; for the docs
+	Met       string   // the condition under which the fault affects the target, if any; for the docs
 	Asks      string   // path that the admin socket must serve, if the target injects the fault itself
 	Instead   string   // closest alternative for targets that do not serve Asks
 	Emulated  bool     // targets that do not serve Asks get the fault from another provider

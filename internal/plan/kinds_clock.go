@@ -1,6 +1,6 @@
 package plan
 
-// clockKinds are the faults of clocks.
+// clockKinds are the faults that shift a node's clocks.
 var clockKinds = []Kind{
 	{
 		Name: "clock.offset", Doc: "restart a node with its monotonic and boot clocks shifted, as after a reboot or on a restored machine",

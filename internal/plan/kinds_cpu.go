@@ -1,6 +1,6 @@
 package plan
 
-// cpuKinds are the faults of processor time.
+// cpuKinds are the faults that limit or take away a node's CPU time.
 var cpuKinds = []Kind{
 	{
 		Name: "cpu.quota", Doc: "throttle a node's CPU: after using its quota, " +

@@ -30,7 +30,7 @@ var diskOps = slices.Concat(FileOps, []string{"all"})
 // DiskDamage is the kind of fault that damages a node's files at rest.
 const DiskDamage = "disk.damage"
 
-// Parameters that restrict a disk fault to some calls.
+// These parameters restrict a disk fault to some files or to a share of the calls.
 var (
 	onlyFile = Param{Name: "file", Type: Text, Doc: "glob for the name of the affected files or, with a slash, " +
 		"their path in the data directory; default: all. A second probe checks that other files are unaffected"}
@@ -40,7 +40,8 @@ var (
 	}
 )
 
-// Selects returns the parameter with which a disk fault selects calls more finely than by their class, or "".
+// Selects returns the name of the parameter with which a disk fault selects calls more finely than by their class, such
+// as file. It returns "" if the fault has no such parameter.
 func Selects(kind string, p Params) string {
 	switch {
 	case !strings.HasPrefix(kind, "disk.") || kind == DiskDamage:
@@ -55,7 +56,7 @@ func Selects(kind string, p Params) string {
 	return ""
 }
 
-// diskKinds are the faults of storage.
+// diskKinds are the storage faults.
 var diskKinds = []Kind{
 	{
 		Name: "disk.delay", Doc: "add latency to a node's file operations",
@@ -274,7 +275,8 @@ var diskKinds = []Kind{
 	},
 }
 
-// lostTail has no Default, so that plans without it keep their hash.
+// tailParam selects what happens to lost appends. It has no Default, so that plans without the parameter keep their
+// hash.
 var lostTail = Param{
 	Name: "tail", Type: Word, Words: []string{"cut", "zeros"},
 	Doc: "what becomes of lost appends. cut (the default): the file is shorter. zeros: the file keeps its new size " +

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Kinds of DNS faults.
+// These are the kinds of DNS faults.
 const (
 	DNSDelay = "dns.delay"
 	DNSError = "dns.error"
@@ -22,7 +22,7 @@ var dnsName = Param{
 	Name: "name", Type: Text, Doc: "host name that is affected, in which `*` stands for any text; default: all names",
 }
 
-// dnsKinds are the faults of name resolution. Their nodes are those that ask.
+// dnsKinds are the name resolution faults. They apply to the nodes that send the queries.
 var dnsKinds = []Kind{
 	{
 		Name: DNSDelay, Doc: "delay the answers to a node's DNS queries",
@@ -66,7 +66,8 @@ var dnsKinds = []Kind{
 	},
 }
 
-// withAddress adds the parameter address to the faults that restart a node as a scheduler would.
+// withAddressParam adds the parameter address to the faults that restart a node, so that the node can return with a new
+// IP address, as it would under a container scheduler.
 func withAddress(kinds []Kind) []Kind {
 	for i, k := range kinds {
 		if slices.Contains([]string{"process.kill", "process.term", "process.restart", "power.loss"}, k.Name) {

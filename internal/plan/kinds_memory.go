@@ -1,6 +1,6 @@
 package plan
 
-// memoryKinds are the faults of memory.
+// memoryKinds are the faults that limit or exhaust a node's memory.
 var memoryKinds = []Kind{
 	{
 		Name: "memory.limit", Doc: "limit a node's memory, page cache included; the node cannot swap",

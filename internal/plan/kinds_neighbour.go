@@ -1,6 +1,6 @@
 package plan
 
-// neighbourKinds are the faults of tenants beside the node.
+// neighbourKinds are the faults that run a noisy neighbour on the node's host.
 var neighbourKinds = []Kind{
 	{
 		Name: "neighbour.noisy", Doc: "run a noisy neighbour: processes that use the host's CPU, disk, " +

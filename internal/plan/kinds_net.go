@@ -1,9 +1,9 @@
 package plan
 
-// orNetem is the other mechanism of what the wire does.
+// netemNote is the part of [Kind.Mechanism] that describes netem, the alternative to the userspace link emulator.
 const orNetem = "; or `provider: netem`, the kernel's network emulator, on a device for each link: before Linux 6.7 it takes no seed, and while it does more than delay packets, the sender's segmentation offload (GSO) is off"
 
-// netKinds are the faults of the network.
+// netKinds are the network faults that act on packets.
 var netKinds = []Kind{
 	{
 		Name: "net.delay", Doc: "add latency to every packet of a directed link",

@@ -5,7 +5,7 @@ var idleParam = Param{
 	Doc: "only connections, old or new, that carry no packet for this long during the fault; keepalives count",
 }
 
-// netTCPKinds are the faults of single connections, and of flows that share a link.
+// netTCPKinds are the faults that break TCP connections or add competing flows to a link.
 var netTCPKinds = []Kind{
 	{
 		Name: "net.reset", Doc: "reset the established TCP connections of a link",

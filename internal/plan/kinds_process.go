@@ -1,6 +1,6 @@
 package plan
 
-// processKinds are the faults of processes and the runtime inside them.
+// processKinds are the faults that act on a node's processes or on their garbage collector.
 var processKinds = []Kind{
 	{
 		Name: "gc.pause", Doc: "cause a stop-the-world GC pause of a given duration: a real one in kvserver's Go " +

@@ -1,6 +1,6 @@
 package plan
 
-// serverKinds are the faults of what a target does inside: its locks and codecs.
+// serverKinds are the faults that a target injects into its own locks and codecs.
 var serverKinds = []Kind{
 	{
 		Name: "lock.hold", Doc: "make a target hold its state lock longer, as slow code in a critical section does",

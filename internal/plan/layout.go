@@ -8,13 +8,14 @@ import (
 	"brownout/internal/selector"
 )
 
-// A Node is a node that a target will have.
+// A Node describes one planned node of a target.
 type Node = selector.Member
 
 // A Layout lists a target's nodes. This file is the only place that names nodes.
 type Layout = selector.Layout
 
-// layoutLimit bounds a group in the layout of a target that is not validated yet.
+// maxLayoutGroupSize limits the number of nodes per group in a layout, because the target may not have been validated
+// yet.
 const layoutLimit = 100
 
 // NodeName returns the name of numbered node i, counted from 0: n1, n2, ...
@@ -39,7 +40,8 @@ func (t Target) Layout() (nodes Layout) {
 	return nodes
 }
 
-// Spare returns the next new node of the group, which must have a node in the layout.
+// Spare returns the node that would be added to the group next, under an unused name. The group must already have a
+// node in the layout.
 func (g Group) Spare(nodes Layout) Node {
 	n := nodes.InGroup(g.Name)[0]
 	n.Spare = true
@@ -52,8 +54,8 @@ func (g Group) Spare(nodes Layout) Node {
 	return n
 }
 
-// NewMember returns the node that a member.add on a name creates; ok is false if the name is not that of a group's
-// next node. Without a name, the node joins the last group of replicas.
+// NewMember returns the node that a member.add action for name creates. ok is false if name is not the name of any
+// group's next node. If name is empty, the node joins the last group of replicas.
 func (t Target) NewMember(nodes Layout, name string) (_ Node, ok bool) {
 	for _, g := range slices.Backward(t.NodeGroups()) {
 		if !g.Serves || g.Count < 1 {
@@ -81,12 +83,12 @@ func (p *Plan) Layout() Layout {
 	return nodes
 }
 
-// Cluster returns what selectors are validated against before the load starts.
+// Cluster returns the nodes and shards against which selectors are validated before the load starts.
 func (t Target) Cluster() selector.Cluster {
 	return selector.Cluster{Nodes: t.Layout(), Shards: t.Shards()}
 }
 
-// Cluster returns what the selectors of the timeline and of metrics are validated against.
+// Cluster returns the nodes and shards against which the selectors of the timeline and of metrics are validated.
 func (p *Plan) Cluster() selector.Cluster {
 	return selector.Cluster{Nodes: p.Layout(), Shards: p.Target.Shards()}
 }

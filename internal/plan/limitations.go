@@ -12,15 +12,15 @@ type Refusal struct {
 	Cure  string // remedy: alternative settings, separated by ", or "
 }
 
-// A limitation is a value that a provider cannot take.
+// A limitation describes parameter values that a provider does not support.
 type limitation struct {
 	Refusal
 	holds func(Params) bool
 }
 
-// limitations are what providers cannot give, by kind and provider. A file that
-// pins such a provider is refused when it is read; the providers themselves ask
-// here when a fault is put on a live cluster.
+// limitations lists the unsupported parameter values by fault kind and provider. A scenario that pins a provider and
+// uses such a value is rejected when it is read. The providers also consult this table when a fault is injected into a
+// running cluster.
 var limitations = map[string]map[string][]limitation{
 	"disk.rate": {"io.max": deviceLimits, "blkio.throttle": deviceLimits},
 	"disk.iops": {"io.max": slices.Concat(deviceLimits, deviceOps), "blkio.throttle": slices.Concat(deviceLimits, deviceOps)},
@@ -98,7 +98,8 @@ const FreezerPeriod = 4 * time.Millisecond
 // kernel's mm/memcontrol.c). Only a fatal signal ends it sooner.
 const HighSleep = 2 * time.Second
 
-// HighStall reports whether memory.high can cause a stall of this length, within the meter's tolerance.
+// HighStall reports whether cgroup v2's memory.high can cause a stall of this length, within the tolerance of the
+// fault's probe.
 func HighStall(length time.Duration) bool {
 	over := (HighSleep - length%HighSleep) % HighSleep
 	return over <= max(length*15/100, 20*time.Millisecond)
@@ -109,7 +110,8 @@ const (
 	otherNet  = "provider: wire"
 )
 
-// A device has a limit for each direction, and knows nothing of other operations.
+// These are the limitations of block device throttling, which has one limit for reads, one for writes, and none for
+// other operations.
 var (
 	deviceLimits = []limitation{{
 		Refusal{
@@ -118,7 +120,7 @@ var (
 		},
 		func(p Params) bool { return p.String("op") != "read" && p.String("op") != "write" },
 	}}
-	// io.max refuses 1.
+	// io.max rejects a limit of 1 operation per second.
 	deviceOps = []limitation{{Refusal{
 		"limit", "the lowest limit of a device is 2 operations per second",
 		"limit: 2, or provider: fuse",

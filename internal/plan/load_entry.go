@@ -11,7 +11,8 @@ import (
 	"brownout/internal/quantity"
 )
 
-// LoadKind selects all load entries in an expectation, as a kind selects faults.
+// LoadKind is the name by which an expectation selects all load entries, just as a fault kind selects all faults of
+// that kind.
 const LoadKind = "load"
 
 // HotDist is the key distribution that sends a share of the operations to [HotKey], and the rest uniformly to the
@@ -26,7 +27,8 @@ type LoadEntry struct {
 	Start time.Duration `json:"start_ns"`
 	End   time.Duration `json:"end_ns"`
 	LoadChange
-	Profile *Profile `json:"profile,omitempty"` // from the load without the entry (0) to the entry (1)
+	// severity over time: 0 is the load without the entry, 1 is the full entry
+	Profile *Profile `json:"profile,omitempty"`
 	Line    int      `json:"line"`
 }
 
@@ -35,13 +37,13 @@ type LoadChange struct {
 	Factor    float64 `json:"rate_factor,omitempty"`
 	Rate      float64 `json:"rate_per_s,omitempty"`
 	OfMax     float64 `json:"rate_of_max,omitempty"` // fraction of the calibrated maximum; may exceed 1
-	Idle      bool    `json:"idle,omitempty"`        // a rate of 0
+	Idle      bool    `json:"idle,omitempty"`        // sets the rate to 0
 	Mix       []Share `json:"mix,omitempty"`
 	ValueSize int     `json:"value_bytes,omitempty"`
-	Keys      int     `json:"keys,omitempty"` // use only the first keys
+	Keys      int     `json:"keys,omitempty"` // if set, the load uses only the first Keys keys
 	Dist      string  `json:"dist,omitempty"`
 	Zipf      float64 `json:"zipf,omitempty"`
-	Hot       float64 `json:"hot,omitempty"` // share of [HotKey], 0..1
+	Hot       float64 `json:"hot,omitempty"` // the share of operations that go to [HotKey], 0..1
 }
 
 // String describes the change, as in "rate 10x, put 100%".
@@ -80,8 +82,8 @@ func (l Load) NeedsMax() bool {
 	return l.OfMax > 0 || slices.ContainsFunc(l.Entries, func(e LoadEntry) bool { return e.OfMax > 0 })
 }
 
-// Calibrated returns a load with entries in which every share of the maximum has become a rate. A load without
-// entries is returned unchanged.
+// Calibrated returns the load with every share of the maximum throughput, maxPerS, converted to an absolute rate. A
+// load without entries is returned unchanged.
 func (l Load) Calibrated(maxPerS float64) Load {
 	if l.Entries == nil || maxPerS <= 0 {
 		return l
@@ -140,8 +142,8 @@ type Layer struct {
 	Severity float64
 }
 
-// A Schedule cuts a calibrated open loop into consecutive slots. The load generator offers them, and the verification
-// compares the history with them.
+// A Schedule divides a calibrated open-loop load into consecutive slots. The load generator sends operations according
+// to the slots, and verification compares the history with them.
 type Schedule struct {
 	load    Load
 	at      time.Duration
@@ -149,13 +151,13 @@ type Schedule struct {
 	active  []Layer
 }
 
-// Schedule returns the slots of the load from a time on.
+// Schedule returns the slots of the load, starting at the time from.
 func (l Load) Schedule(from time.Duration) *Schedule {
 	return &Schedule{load: l, at: from, waiting: l.Entries}
 }
 
-// Next returns the next slot. Products are converted explicitly, which forbids fused operations: a plan is the same on
-// every processor.
+// Next returns the next slot. Its products have explicit float64 conversions, which prevent fused multiply-add, so that
+// a plan is the same on every processor.
 func (s *Schedule) Next() Slot {
 	for ; len(s.waiting) > 0 && s.waiting[0].Start <= s.at; s.waiting = s.waiting[1:] {
 		s.active = append(s.active, Layer{LoadEntry: &s.waiting[0]})
@@ -193,8 +195,8 @@ func (s *Schedule) Next() Slot {
 	return slot
 }
 
-// severity returns the entry's severity in the slot that starts at a time, and when it next jumps. Unlike those of a
-// fault, ramps and sine waves change with every slot.
+// severity returns the entry's severity in the slot that starts at the given time, and the time of its next step
+// change. Ramps and sine waves change with every slot here, whereas a fault's profile changes in coarser steps.
 func (e *LoadEntry) severity(at time.Duration) (severity float64, until time.Duration) {
 	p := e.Profile
 	mid := float64(at - e.Start + slotLength/2)

@@ -19,7 +19,8 @@ type Network struct {
 	Topology *Topology `json:"topology,omitempty"` // delays of particular links, in place of Delay and Jitter
 }
 
-// A Topology gives links delays of their own. Its names are those of nodes, groups and regions, "client" and "all".
+// A Topology sets the delays of individual links. It refers to endpoints by the name of a node, a group or a region, or
+// as "client" or "all".
 type Topology struct {
 	Regions map[string][]string `json:"regions,omitempty"` // members by the region's name
 	Delays  []LinkDelay         `json:"delays,omitempty"`  // the last entry that covers a link applies
@@ -37,7 +38,7 @@ type LinkDelay struct {
 // An Endpoint is one end of a link: a node and its group, or the clients.
 type Endpoint struct{ Name, Group string }
 
-// Includes reports whether a name stands for an endpoint. "all" is the nodes, without the clients.
+// Includes reports whether name refers to the endpoint e. "all" includes all nodes, but not the clients.
 func (t *Topology) Includes(name string, e Endpoint) bool {
 	is := func(name string) bool {
 		return name == e.Name || e.Group != "" && (name == e.Group || name == AllNodes)

@@ -36,7 +36,8 @@ func ParsePorts(list string) (ports []uint16, err error) {
 	return ports, nil
 }
 
-// withFilter adds port and protocol to the kinds that act on a link's traffic. net.flood only adds traffic of its own.
+// withPacketFilterParams adds the parameters port and protocol to the kinds that act on a link's traffic. It skips
+// net.flood, which only adds traffic of its own.
 func withFilter(kinds []Kind, protocols ...string) []Kind {
 	kinds = slices.Clone(kinds)
 	for i, k := range kinds {
@@ -49,6 +50,6 @@ func withFilter(kinds []Kind, protocols ...string) []Kind {
 	return kinds
 }
 
-// InstantWith reports whether a fault with these parameters is instantaneous. One that waits for idle connections is
-// not.
+// InstantWith reports whether a fault with these parameters is instantaneous. A fault that waits for idle connections
+// is not.
 func (k Kind) InstantWith(p Params) bool { return k.Instant && !p.Has("idle_ns") }

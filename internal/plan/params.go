@@ -13,7 +13,7 @@ type Params map[string]any
 // Duration returns the parameter name+"_ns", or 0.
 func (p Params) Duration(name string) time.Duration { return time.Duration(p.Float(name + "_ns")) }
 
-// Float returns a number, or 0.
+// Float returns the numeric parameter name, or 0 if it is not set.
 func (p Params) Float(name string) float64 {
 	switch v := p[name].(type) {
 	case float64:
@@ -28,10 +28,10 @@ func (p Params) Float(name string) float64 {
 	return 0
 }
 
-// String returns a string, or "".
+// String returns the string parameter name, or "" if it is not set.
 func (p Params) String(name string) string { s, _ := p[name].(string); return s }
 
-// Bool returns a flag, or false.
+// Bool returns the boolean parameter name, or false if it is not set.
 func (p Params) Bool(name string) bool { b, _ := p[name].(bool); return b }
 
 // Has reports whether the parameter was given or defaulted.

@@ -18,27 +18,28 @@ const Schema = "brownout.plan/1"
 
 // A Plan is everything that a run will do. Times are relative to the start of the warm-up unless noted.
 type Plan struct {
-	Schema      string        `json:"schema"`
-	Scenario    string        `json:"scenario"`
-	Description string        `json:"description,omitempty"`
-	Tags        []string      `json:"tags,omitempty"`
-	File        string        `json:"file"`          // as the user named it; "builtin:NAME" for embedded ones
-	SHA256      string        `json:"scenario_hash"` // hash of the scenario file after --set
-	Seed        uint64        `json:"seed"`
-	Version     string        `json:"version"` // brownout's version
-	Target      Target        `json:"target"`
-	Network     Network       `json:"network"`
-	Load        Load          `json:"load"`
-	Phases      []Phase       `json:"phases"` // warmup, baseline, fault, fixed, recovery, in order, without gaps
-	Faults      []Fault       `json:"faults"`
-	Actions     []Action      `json:"actions,omitempty"`
-	Fixes       []Fix         `json:"fixes,omitempty"`
-	Repeat      *Repeat       `json:"repeat,omitempty"`
-	WhatIf      *WhatIf       `json:"whatif,omitempty"`
-	Search      *Search       `json:"search,omitempty"`
-	Expect      []Expectation `json:"expect"`
-	Checks      []Check       `json:"checks,omitempty"`
-	Ops         Ops           `json:"ops"`
+	Schema      string   `json:"schema"`
+	Scenario    string   `json:"scenario"`
+	Description string   `json:"description,omitempty"`
+	Tags        []string `json:"tags,omitempty"`
+	// the scenario's path as the user gave it; "builtin:NAME" for embedded scenarios
+	File    string        `json:"file"`
+	SHA256  string        `json:"scenario_hash"` // hash of the scenario file after --set
+	Seed    uint64        `json:"seed"`
+	Version string        `json:"version"` // brownout's version
+	Target  Target        `json:"target"`
+	Network Network       `json:"network"`
+	Load    Load          `json:"load"`
+	Phases  []Phase       `json:"phases"` // warmup, baseline, fault, fixed, recovery, in order, without gaps
+	Faults  []Fault       `json:"faults"`
+	Actions []Action      `json:"actions,omitempty"`
+	Fixes   []Fix         `json:"fixes,omitempty"`
+	Repeat  *Repeat       `json:"repeat,omitempty"`
+	WhatIf  *WhatIf       `json:"whatif,omitempty"`
+	Search  *Search       `json:"search,omitempty"`
+	Expect  []Expectation `json:"expect"`
+	Checks  []Check       `json:"checks,omitempty"`
+	Ops     Ops           `json:"ops"`
 }
 
 // Target describes the system under test.
@@ -69,8 +70,8 @@ type Target struct {
 
 	Auth    *Auth    `json:"auth,omitempty"`
 	TLS     *TLS     `json:"tls,omitempty"`
-	Restart *Restart `json:"restart,omitempty"` // of the groups that have none, except jobs
-	Slots   Slots    `json:"slots,omitempty"`   // of a Redis Cluster that the scenario's commands form
+	Restart *Restart `json:"restart,omitempty"` // the restart policy of groups that have none of their own, except jobs
+	Slots   Slots    `json:"slots,omitempty"`   // the shards of a Redis Cluster that the scenario's commands set up
 }
 
 // A Step is a command that runs once, when all nodes are ready.
@@ -91,12 +92,14 @@ type Group struct {
 
 	Metrics *Scrape  `json:"metrics,omitempty"` // see [Target.ScrapeOf]
 	Set     string   `json:"set,omitempty"`     // its replica set, if the scenario declares one; see [Target.Layout]
-	Restart *Restart `json:"restart,omitempty"` // replaces the target's
+	Restart *Restart `json:"restart,omitempty"` // overrides the target's restart policy
 
-	Kind         string        `json:"kind,omitempty"` // replaces the target's kind and settings; not if it serves
-	After        []After       `json:"after,omitempty"`
-	Job          bool          `json:"job,omitempty"`              // its nodes are ready when they have exited with 0
-	StartTimeout time.Duration `json:"start_timeout_ns,omitempty"` // from its start, in addition to the target's
+	// overrides the target's kind and settings; only for groups that do not serve
+	Kind  string  `json:"kind,omitempty"`
+	After []After `json:"after,omitempty"`
+	Job   bool    `json:"job,omitempty"` // its nodes are ready when they have exited with 0
+	// counted from the group's start, in addition to the target's timeout
+	StartTimeout time.Duration `json:"start_timeout_ns,omitempty"`
 }
 
 // An After delays a group's start until all nodes of another group have reached a state.
@@ -109,7 +112,7 @@ type After struct {
 const (
 	UntilStarted   = "started"
 	UntilReady     = "ready"
-	UntilCompleted = "completed" // of a job
+	UntilCompleted = "completed" // the nodes of a job have exited with 0
 )
 
 // Names of the groups that a target's Nodes and Downstream are shorthand for.
@@ -149,7 +152,7 @@ func (t Target) Of(g Group) Target {
 // ExecKind is the kind of target that runs a [Program].
 const ExecKind = "exec"
 
-// HurtsDisks reports whether the plan has a disk fault, a power loss or resources that limit a disk.
+// HurtsDisks reports whether the plan has a disk fault, a power loss, or resources that limit a disk.
 func (p *Plan) HurtsDisks() bool {
 	return p.Target.Resources.LimitsDisk() || slices.ContainsFunc(p.Faults, func(f Fault) bool {
 		return strings.HasPrefix(f.Kind, "disk.") || f.Kind == "power.loss"
@@ -175,11 +178,12 @@ type Program struct {
 	Show    []string          `json:"show,omitempty"`  // extra host files and directories to mount
 	Image   string            `json:"image,omitempty"` // root directory of an unpacked container image
 
-	Leaders selector.Leadership `json:"leaders,omitempty"` // of its replica set; "" for what Leader implies
+	// how many leaders its replica set has; "" infers that from Leader
+	Leaders selector.Leadership `json:"leaders,omitempty"`
 
-	Database string `json:"database,omitempty"` // of an SQL client; "" for the client's default
+	Database string `json:"database,omitempty"` // the database that an SQL client uses; "" for the client's default
 
-	// Guarantees are those that the scenario declares: consistency, durability.
+	// Guarantees holds the consistency and durability guarantees that the scenario declares.
 	Guarantees map[string]string `json:"guarantees,omitempty"`
 
 	Init     []string `json:"init,omitempty"`      // runs before Command whenever the node's disk is empty
@@ -190,28 +194,31 @@ type Program struct {
 	Container *Container `json:"container,omitempty"`
 }
 
-// A Question is a probe of a node. At most one of HTTP, Command, TCP, Log and Node is set.
+// A Question is a query that determines whether a node is ready or which node is the leader. At most one of HTTP,
+// Command, TCP, Log and Node is set.
 type Question struct {
-	HTTP    string   `json:"http,omitempty"`  // :PORT/PATH
-	Field   string   `json:"field,omitempty"` // path in the JSON response, such as status.leader; "" for all
+	HTTP string `json:"http,omitempty"` // the endpoint to query, as :PORT/PATH
+	// path in the JSON response, such as status.leader; "" for the whole response
+	Field   string   `json:"field,omitempty"`
 	Command []string `json:"command,omitempty"`
 	Match   string   `json:"match,omitempty"` // regular expression for the response; its first group is the answer
-	TCP     int      `json:"tcp,omitempty"`   // readiness: a port that accepts connections
-	Log     string   `json:"log,omitempty"`   // readiness: regular expression for a line of the process's output
-	Node    string   `json:"node,omitempty"`  // leader: the fixed primaries, nodes or groups
+	TCP     int      `json:"tcp,omitempty"`   // for readiness: a port that must accept connections
+	Log     string   `json:"log,omitempty"`   // for readiness: a regular expression for a line of the process's output
+	Node    string   `json:"node,omitempty"`  // for the leader: the nodes or groups that are fixed primaries
 
-	Timeout  time.Duration `json:"timeout_ns,omitempty"`  // of one run of Command; 0 for the default
-	Interval time.Duration `json:"interval_ns,omitempty"` // between two runs; 0 adapts to how long one takes
+	Timeout time.Duration `json:"timeout_ns,omitempty"` // the timeout of one run of Command; 0 for the default
+	// the time between two runs; 0 adapts it to the duration of a run
+	Interval time.Duration `json:"interval_ns,omitempty"`
 
-	Health *HealthSchedule `json:"health,omitempty"` // if Command is a container's health check; nil in older plans
+	Health *HealthSchedule `json:"health,omitempty"` // set if Command is a container's health check; nil in older plans
 }
 
-// Asked reports whether the probe is set.
+// Asked reports whether q defines a query, that is, whether HTTP, Command, TCP, Log or Node is set.
 func (q Question) Asked() bool {
 	return q.HTTP != "" || q.Command != nil || q.TCP != 0 || q.Log != "" || q.Node != ""
 }
 
-// Shards returns the number of shards: that of Slots, the setting shards, or 1.
+// Shards returns the number of shards. It is the length of Slots if that is set, or else the setting shards, or else 1.
 func (t Target) Shards() int {
 	if len(t.Slots) > 0 {
 		return len(t.Slots)
@@ -223,24 +230,25 @@ func (t Target) Shards() int {
 	return n
 }
 
-// Load is the operation stream and how it is offered.
+// Load describes the stream of operations and how it is sent to the target.
 type Load struct {
-	Kind      string        `json:"kind,omitempty"` // workload's name; empty means kv
-	Keys      int           `json:"keys"`
-	Dist      string        `json:"dist"` // uniform, zipf, sequential, hot
-	Zipf      float64       `json:"zipf,omitempty"`
-	ValueSize int           `json:"value_bytes"`
-	Mix       []Share       `json:"mix"` // sums to 1
-	Closed    bool          `json:"closed,omitempty"`
-	Rate      float64       `json:"rate_per_s,omitempty"`  // open loop, absolute
-	OfMax     float64       `json:"rate_of_max,omitempty"` // open loop, fraction of the calibrated maximum, 0..1
-	Clients   int           `json:"clients"`               // connections (open loop) or concurrent callers (closed loop)
-	Endpoints string        `json:"endpoints"`             // leader, any, round_robin, nearest, or a node's name
-	Timeout   time.Duration `json:"timeout_ns"`            // timeout of one operation, from its call
-	Retries   int           `json:"retries,omitempty"`     // retries of a failed operation
-	Backoff   time.Duration `json:"backoff_ns,omitempty"`  // delay before the first retry; doubles after each
-	Thin      []Thin        `json:"thin,omitempty"`        // load reductions by fixes, in order
-	Turns     *Turns        `json:"turns,omitempty"`       // time slices shared with another load; nil for a continuous load
+	Kind      string  `json:"kind,omitempty"` // workload's name; empty means kv
+	Keys      int     `json:"keys"`
+	Dist      string  `json:"dist"` // uniform, zipf, sequential, hot
+	Zipf      float64 `json:"zipf,omitempty"`
+	ValueSize int     `json:"value_bytes"`
+	Mix       []Share `json:"mix"` // the probability of each kind of operation; the probabilities sum to 1
+	Closed    bool    `json:"closed,omitempty"`
+	Rate      float64 `json:"rate_per_s,omitempty"` // the absolute rate of an open loop
+	// the rate of an open loop as a fraction of the calibrated maximum, 0..1
+	OfMax     float64       `json:"rate_of_max,omitempty"`
+	Clients   int           `json:"clients"`              // connections (open loop) or concurrent callers (closed loop)
+	Endpoints string        `json:"endpoints"`            // leader, any, round_robin, nearest, or a node's name
+	Timeout   time.Duration `json:"timeout_ns"`           // timeout of one operation, from its call
+	Retries   int           `json:"retries,omitempty"`    // retries of a failed operation
+	Backoff   time.Duration `json:"backoff_ns,omitempty"` // delay before the first retry; doubles after each
+	Thin      []Thin        `json:"thin,omitempty"`       // load reductions by fixes, in order
+	Turns     *Turns        `json:"turns,omitempty"`      // time slices shared with another load; nil for a continuous load
 
 	// MaxClients is the size to which an open loop's pool grows when all clients are busy; 0 for a fixed pool.
 	MaxClients int `json:"max_clients,omitempty"`
@@ -261,16 +269,17 @@ type Load struct {
 	// with one repeated character.
 	Compression float64 `json:"value_compression,omitempty"`
 
-	Hot     float64     `json:"hot,omitempty"`     // share of [HotKey] in [HotDist], 0..1
+	Hot     float64     `json:"hot,omitempty"`     // the share of operations that go to [HotKey] under [HotDist], 0..1
 	Entries []LoadEntry `json:"entries,omitempty"` // timeline.load, in the order of their starts
 
-	Settings map[string]string `json:"settings,omitempty"` // of the workload's kind, with defaults
+	// the settings specific to the workload, with defaults filled in
+	Settings map[string]string `json:"settings,omitempty"`
 }
 
-// PoolSize returns the most clients that the load can have.
+// PoolSize returns the maximum number of clients that the load can have.
 func (l Load) PoolSize() int { return max(l.Clients, l.MaxClients) }
 
-// Routings that spread a load over all nodes.
+// These values of [Load.Endpoints] spread a load over all nodes.
 const (
 	RouteAny        = "any"         // each client has a node of its own
 	RouteRoundRobin = "round_robin" // each request goes to the next node
@@ -298,14 +307,14 @@ type Fault struct {
 	On       string        `json:"on,omitempty"` // selector; resolved when the fault fires
 	From     string        `json:"from,omitempty"`
 	To       string        `json:"to,omitempty"`
-	Split    string        `json:"split,omitempty"` // "n1 | n2,n3"
-	Plane    string        `json:"plane,omitempty"` // peer, client, both
+	Split    string        `json:"split,omitempty"` // the groups of a partition, such as "n1 | n2,n3"
+	Plane    string        `json:"plane,omitempty"` // the affected traffic: peer, client or both
 	Follow   string        `json:"follow,omitempty"`
 	Provider string        `json:"provider,omitempty"` // pinned provider; empty means chosen by probing
 	Profile  *Profile      `json:"profile,omitempty"`  // intensity over time; nil for constant
 	Params   Params        `json:"params"`
-	Line     int           `json:"line"`           // in the scenario file
-	When     *Trigger      `json:"when,omitempty"` // nil: injected at Start
+	Line     int           `json:"line"`           // the line in the scenario file
+	When     *Trigger      `json:"when,omitempty"` // the event that triggers the fault; nil if it is injected at Start
 }
 
 // Expectation is one entry of expect, as text; package expect parses it.
@@ -315,10 +324,11 @@ type Expectation struct {
 	Col  int    `json:"col"`
 }
 
-// Ops describes the operation stream, an endless pure function of Load and Seed. Rows is its beginning. SHA256 covers
-// the first Hashed operations (one JSON row per line), so that two plans can be compared.
+// Ops describes the operation stream, which is endless and is a pure function of Load and Seed. Rows holds the first
+// operations. SHA256 covers the first Hashed operations (one JSON row per line), so that two plans can be compared.
 type Ops struct {
-	Unit   string `json:"unit"` // "ns", or "gaps": due times in units of the mean gap, where the rate comes from calibration
+	// the unit of due times: "ns", or "gaps" (mean gaps between operations) if calibration sets the rate
+	Unit   string `json:"unit"`
 	Hashed int    `json:"hashed"`
 	SHA256 string `json:"sha256"`
 	Rows   []Row  `json:"rows"`
@@ -326,10 +336,11 @@ type Ops struct {
 
 // Row is one planned operation.
 type Row struct {
-	Op    int64   `json:"op"`
-	Due   float64 `json:"due"` // in Ops.Unit; 0 for a closed loop
-	Kind  string  `json:"kind"`
-	Key   string  `json:"key"`
-	Value string  `json:"value,omitempty"` // of put, append and delete (its tombstone), and cas's new value
-	Data  string  `json:"data,omitempty"`  // JSON payload of an operation that is not key-value
+	Op   int64   `json:"op"`
+	Due  float64 `json:"due"` // the scheduled send time in Ops.Unit; 0 for a closed loop
+	Kind string  `json:"kind"`
+	Key  string  `json:"key"`
+	// the value of a put or append, the new value of a cas, or a delete's tombstone
+	Value string `json:"value,omitempty"`
+	Data  string `json:"data,omitempty"` // JSON payload of an operation that is not key-value
 }

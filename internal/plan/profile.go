@@ -18,7 +18,7 @@ type Profile struct {
 	Trace []Point       `json:"trace,omitempty"`    // recorded severities; the last one persists
 }
 
-// A Point of a trace sets the severity from a time on, counted from the fault's start.
+// A Point of a trace sets the severity from the time At onwards. At is relative to the fault's start.
 type Point struct {
 	At       time.Duration `json:"at_ns"`
 	Severity float64       `json:"severity"`
@@ -39,8 +39,7 @@ func (p *Profile) String() string {
 	return fmt.Sprintf("trace of %d points", len(p.Trace))
 }
 
-// grain is how finely what changes without a break is cut: a ramp has so many
-// levels, half a sine too.
+// profileLevels is the number of discrete steps that approximate a ramp, or half a period of a sine wave.
 const grain = 20
 
 // At returns the severity at a time since the fault's start, and the time of the next change, or 0 if there is none.
@@ -75,7 +74,7 @@ func (p *Profile) At(t time.Duration) (severity float64, until time.Duration) {
 	return severity, 0
 }
 
-// Steady returns the time until which the severity stays constant, but no later than most.
+// Steady returns the time until which the severity at t stays unchanged, but no later than limit.
 func (p *Profile) Steady(t, most time.Duration) time.Duration {
 	severity, until := p.At(t)
 	for until > 0 && until < most {
@@ -88,6 +87,8 @@ func (p *Profile) Steady(t, most time.Duration) time.Duration {
 	return most
 }
 
+// stepSeverity returns the severity at t of a profile that rises to 1 in equal steps, and the time of the next step, or
+// 0 after the last.
 func climb(t, level time.Duration, levels int) (float64, time.Duration) {
 	i := int(t/max(level, 1)) + 1
 	if i >= levels {

@@ -12,7 +12,7 @@ func TestProfileCourse(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		profile *Profile
-		want    string // severities and when they begin, in the first 4 s
+		want    string // each severity in the first 4s, with its start time
 		peak    float64
 		onOff   bool
 	}{

@@ -3,10 +3,11 @@ package plan
 // A Protocol is a built-in client that a program or a service of a compose file can name in its field client.
 type Protocol struct {
 	Name  string
-	Port  int  // the usual one
+	Port  int  // the protocol's default port
 	Roles bool // brownout can ask a node for its role
 	SQL   bool // the client has a database, and may log in without a password
-	// Workloads are all that the client supports; nil for those of the built-in target with the protocol's name.
+	// Workloads lists the workloads that the client supports. nil means the workloads of the built-in target that has
+	// the protocol's name.
 	Workloads []string
 }
 
@@ -19,7 +20,8 @@ var Protocols = []Protocol{
 	{Name: "amqp", Port: 5672, Workloads: []string{"queue"}},
 }
 
-// ProtocolOf returns the row that a client field names; the zero row for a client program, or for no client.
+// ProtocolOf returns the protocol that a client field names. It returns the zero value if the field names a client
+// program or is empty.
 func ProtocolOf(client ...string) Protocol {
 	for _, p := range Protocols {
 		if len(client) == 1 && p.Name == client[0] {

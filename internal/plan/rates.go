@@ -12,10 +12,10 @@ import (
 // RateStepLeast is the shortest step of a [RateTrace]. Finer recordings are averaged.
 const RateStepLeast = 100 * time.Millisecond
 
-// A RateStep is a link's bandwidth from a time on.
+// A RateStep is a link's bandwidth from the time At onwards.
 type RateStep struct {
 	At   time.Duration
-	Bits int64 // per second
+	Bits int64 // the bandwidth in bits per second
 }
 
 // A RateTrace is a bandwidth over time. It starts at 0s, its last step is as long as the one before, and it repeats.
@@ -67,7 +67,7 @@ func (t RateTrace) Peak() (bits int64) {
 // At returns the step that is active at a time of the replay, and its end. Both count from the start of the replay.
 func (t RateTrace) At(at time.Duration) (s RateStep, end time.Duration) {
 	at = max(at, 0)
-	period := time.Hour // of a constant rate
+	period := time.Hour // a trace of one step is constant, so any period will do
 	if n := len(t); n > 1 {
 		period = 2*t[n-1].At - t[n-2].At
 	}

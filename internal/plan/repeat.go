@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Repeat records that the plan's faults, load entries and actions are repetitions of the scenario's. The plan lists
-// every repetition: the first has the entry's id, such as f1, and later ones f1.2, f1.3, ...
+// Repeat records that the scenario's faults, load entries and actions are repeated. The plan lists every repetition:
+// the first has the entry's id, such as f1, and later ones have the ids f1.2, f1.3, ...
 type Repeat struct {
 	Times int           `json:"times"`
 	Every time.Duration `json:"every_ns"`

@@ -7,12 +7,12 @@ import (
 	"brownout/internal/selector"
 )
 
-// assignSets gives each replica its replica set and that set's number of leaders.
+// assignReplicaSets sets each replica's replica set, and the number of leaders of that set.
 func (t Target) assignSets(nodes Layout) {
 	groups := slices.DeleteFunc(t.NodeGroups(), func(g Group) bool { return !g.Serves })
 	sets := t.setsOf(groups, nodes)
 	order := []selector.Leadership{selector.NoLeader, selector.OneLeader, selector.ManyLeaders}
-	most := map[string]int{} // by set: one group that reports roles is enough
+	most := map[string]int{} // by replica set: the highest index into order among the set's groups
 	for _, g := range groups {
 		set := sets[g.Name]
 		most[set] = max(most[set], slices.Index(order, t.leadership(g, nodes)))
@@ -25,12 +25,12 @@ func (t Target) assignSets(nodes Layout) {
 	}
 }
 
-// setsOf returns the replica set of each group, or nothing if all form one set without a name. A group that declares
-// no set is in that of its fixed primary. The remaining groups form one set. A set that is not declared has the name of
-// its primary's group, or of its first group.
+// replicaSetsByGroup returns the replica set of each group, or nil if all groups form one unnamed set. A group that
+// declares no set joins the set of its fixed primary. The remaining groups form one set. An undeclared set is named
+// after its primary's group, or else after its first group.
 func (t Target) setsOf(groups []Group, nodes Layout) map[string]string {
 	sets := map[string]string{}
-	primaries := map[string]string{} // the group of the fixed primary, by group
+	primaries := map[string]string{} // by group: the group of its fixed primary
 	var leading []string
 	for _, g := range groups {
 		if g.Set != "" {

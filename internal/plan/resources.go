@@ -5,17 +5,18 @@ import (
 	"time"
 )
 
-// Resources are what a node has without any fault, as a pod or a cloud volume does. A zero field is no limit.
+// Resources are the limits that a node has without any fault, like those of a pod or a cloud volume. A zero field means
+// no limit.
 type Resources struct {
 	CPU         float64       `json:"cpu_percent,omitempty"` // 100 is one CPU
 	MemoryBytes int64         `json:"memory_bytes,omitempty"`
 	Latency     time.Duration `json:"disk_latency_ns,omitempty"` // added to each fsync and each uncached read
 	IOPS        int64         `json:"disk_iops,omitempty"`
 	Bandwidth   int64         `json:"disk_bytes_per_s,omitempty"`
-	Files       int64         `json:"files,omitempty"` // open file descriptors of each process
+	Files       int64         `json:"files,omitempty"` // the maximum number of open file descriptors of each process
 }
 
-// LimitsDisk reports whether r needs slowfs.
+// LimitsDisk reports whether r sets a disk limit, which requires slowfs.
 func (r Resources) LimitsDisk() bool { return r.Latency > 0 || r.IOPS > 0 || r.Bandwidth > 0 }
 
 // Over returns r with its zero fields taken from base.
@@ -33,7 +34,8 @@ type ResourceMap map[string]Resources
 // AllNodes is the name that stands for every node.
 const AllNodes = "all"
 
-// Of returns the resources of a node: field by field its own, else its group's, else those of all nodes.
+// Of returns the resources of a node. Each field comes from the node's own entry, or else from its group's, or else
+// from that of [AllNodes].
 func (m ResourceMap) Of(node, group string) Resources {
 	return m[node].Over(m[group]).Over(m[AllNodes])
 }

@@ -9,8 +9,8 @@ import (
 // A Scrape names a Prometheus endpoint of each node.
 type Scrape struct {
 	Port  int           `json:"port"`
-	Path  string        `json:"path"`               // with its query, if any
-	Every time.Duration `json:"every_ns,omitempty"` // 0 for [ScrapeEvery]
+	Path  string        `json:"path"`               // the URL path, including any query string
+	Every time.Duration `json:"every_ns,omitempty"` // the interval between scrapes; 0 for [ScrapeEvery]
 	Keep  []string      `json:"keep,omitempty"`     // metric names, in which * matches any text; nil keeps all
 }
 

@@ -9,7 +9,7 @@ import (
 // SlotCount is the number of hash slots, in Redis Cluster and in kvserver.
 const SlotCount = 16384
 
-// Slots divide the hash slots into shards. They are the first slot of each, ascending from 0.
+// Slots divides the hash slots into shards. It holds the first slot of each shard, in ascending order from 0.
 type Slots []int
 
 // Shard returns the shard that has a slot.
@@ -26,7 +26,7 @@ func (s Slots) Range(shard int) (first, last int) {
 	return s[shard], SlotCount - 1
 }
 
-// String returns the list as a scenario has it, which is also JSON.
+// String formats the list in scenario syntax, which is also valid JSON.
 func (s Slots) String() string {
 	var words []string
 	for _, first := range s {
@@ -35,7 +35,8 @@ func (s Slots) String() string {
 	return "[" + strings.Join(words, ", ") + "]"
 }
 
-// ShardSlots returns the slot ranges of the target's shards. Those of the setting shards have equal sizes.
+// ShardSlots returns the slot ranges of the target's shards. If the shards come from the setting shards, the ranges
+// have equal sizes.
 func (t Target) ShardSlots() Slots {
 	if len(t.Slots) > 0 {
 		return t.Slots

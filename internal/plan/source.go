@@ -11,7 +11,7 @@ type Source struct {
 	Scheduled  bool // operations have due times, so the load has a rate
 	Keyed      bool // the history has keys and values, so consistency and durability can be checked
 	Adjustable bool // brownout generates the operations, so mix, keys, retries, load entries and load.thin apply
-	PerRequest bool // each request is timed; for a load tool, run.Load.PerRequest has the final answer
+	PerRequest bool // each request is timed; for a load tool, run.Load.PerRequest confirms this after the run
 }
 
 // Source returns the properties of the load.

@@ -18,19 +18,19 @@ type Space struct {
 	Guessed   bool // the rate is unknown before the run, so the estimate is a lower bound
 }
 
-// Sizes in bytes, from runs of three nodes at 400 to 3000 operations a second.
+// These sizes are in bytes. They were measured in runs of three nodes at 400 to 3000 operations per second.
 const (
 	historyPerOp     = 185
-	telemetryPerNode = 45e3 // each second; requests take 10e3 to 27e3 of it
-	tracePerOp       = 15   // on each node
+	telemetryPerNode = 45e3 // per second, of which requests.jsonl takes 10e3 to 27e3
+	tracePerOp       = 15   // per operation on each node
 	maxTraces        = 1 << 30
-	entryOverhead    = 100      // of a write in a node's log or state, beside its value
+	entryOverhead    = 100      // the size of a write in a node's log or state, excluding its value
 	spareSpace       = 32 << 20 // reports, logs and the reserves for a full disk
 	defaultSegment   = 64 << 20
 )
 
-// guessedMax is the throughput assumed before it is measured, in operations a second, and guessedPerClient that of one
-// client. Both are low, so that no run is refused for a rate that it would not reach.
+// guessedMax is the maximum throughput assumed before it is measured, in operations per second, and guessedPerClient is
+// the assumed throughput of one client. Both are low, so that no run is rejected for a rate that it would not reach.
 const guessedMax, guessedPerClient = 1000, 50
 
 // Space estimates the disk space of the plan's run.
@@ -52,7 +52,7 @@ func (p *Plan) Space() Space {
 		written += loaded
 		s.Ops += keys
 	}
-	s.History = (s.Ops + keys) * historyPerOp // with the final reads
+	s.History = (s.Ops + keys) * historyPerOp // includes one final read per key
 	boxes := 0
 	for _, g := range p.Target.NodeGroups() {
 		boxes += g.Count
@@ -66,7 +66,8 @@ func (p *Plan) Space() Space {
 	return s
 }
 
-// volume returns the operations and writes of a load, and the bytes that the writes take in a log.
+// estimateVolume returns the number of operations and of writes that the load sends within length, and the bytes that
+// the writes take in a log.
 func (l Load) volume(length time.Duration) (ops, writes, written float64, guessed bool) {
 	guessed = !l.Source().Scheduled || l.NeedsMax()
 	if !l.Source().Scheduled {
@@ -116,16 +117,16 @@ func (t Target) Segment() int64 {
 	return defaultSegment / int64(t.Shards())
 }
 
-// dataOf estimates one node's files from the size of its state and of all writes.
+// estimateNodeData estimates the size of one node's files from the size of its state and the total size of all writes.
 func (t Target) dataOf(state, written float64) float64 {
 	first := float64(t.Segment()) * float64(t.Shards())
 	switch t.Kind {
-	case "zookeeper": // it purges no log
+	case "zookeeper": // ZooKeeper never purges its log here
 		return first + state + written
-	case "etcd": // five log files, and every revision up to the quota
+	case "etcd": // etcd keeps five log files, and every revision up to its quota
 		return first + min(written, 5*defaultSegment) + min(written, 2<<30)
 	}
-	return first + min(written, 2*max(state, defaultSegment)) + state // a log that snapshots truncate
+	return first + min(written, 2*max(state, defaultSegment)) + state // assume that snapshots truncate the log
 }
 
 // Total returns the whole estimate.

@@ -11,7 +11,7 @@ func TestSpace(t *testing.T) {
 	for _, tt := range []struct {
 		name        string
 		change      func(*Plan)
-		least, most float64 // MiB
+		least, most float64 // bounds of the expected total, in MiB
 		remedy      string
 	}{
 		{"a minute", func(*Plan) {}, 250, 400, "target.nodes"},

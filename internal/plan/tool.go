@@ -9,9 +9,9 @@ import (
 // ToolKind is the [Load.Kind] of a load tool.
 const ToolKind = "command"
 
-// A Tool is a load tool of the user's, which runs in place of the built-in load generator.
+// A Tool is a user-supplied load tool, which runs in place of the built-in load generator.
 type Tool struct {
-	Command []string          `json:"command"` // with placeholders
+	Command []string          `json:"command"` // the command line, which may hold placeholders
 	Env     map[string]string `json:"env,omitempty"`
 	Output  Output            `json:"output,omitzero"`
 }
@@ -20,8 +20,8 @@ type Tool struct {
 type Output struct {
 	Format string            `json:"format,omitempty"` // [OutputJSON], [OutputIgnored], a key of [OutputPresets] or ""
 	Regex  string            `json:"regex,omitempty"`  // its named groups are the measurements
-	Keys   map[string]string `json:"json,omitempty"`   // path in a JSON line, by measurement
-	Where  map[string]string `json:"where,omitempty"`  // value that a JSON line must have, by path
+	Keys   map[string]string `json:"json,omitempty"`   // for each measurement, its path in a JSON line
+	Where  map[string]string `json:"where,omitempty"`  // only JSON lines with these values at these paths are used
 }
 
 // Values of [Output.Format].
@@ -30,7 +30,7 @@ const (
 	OutputIgnored = "ignore" // only the clients' link is measured
 )
 
-// Expected reports whether the scenario says that the tool prints measurements.
+// Expected reports whether the scenario declares that the tool prints measurements.
 func (o Output) Expected() bool {
 	return o.Format != "" && o.Format != OutputIgnored || o.Regex != "" || len(o.Keys) > 0
 }
@@ -38,7 +38,7 @@ func (o Output) Expected() bool {
 // An OutputPreset describes the output of a well-known tool.
 type OutputPreset struct {
 	Output
-	Needs string // the option that makes the tool print it
+	Needs string // the command-line option that makes the tool print this output
 }
 
 // OutputPresets are the tools that [Output.Format] can name.
@@ -47,7 +47,7 @@ var OutputPresets = map[string]OutputPreset{
 		Regex: `progress: (?P<elapsed_s>[\d.]+) s, (?P<rate>[\d.]+) tps, lat (?P<latency_ms>\S+) ms stddev [^,]+` +
 			`(?:, (?P<errors>\d+) failed)?(?:.*, (?P<skipped>\d+) skipped)?`,
 	}},
-	// Its only latency is a percentile.
+	// sysbench reports latency only as a percentile, so latency is not captured.
 	"sysbench": {Needs: "--report-interval=1", Output: Output{
 		Regex: `\[ *(?P<elapsed_s>[\d.]+)s \] thds: \d+ [te]ps: (?P<rate>[\d.]+)(?:.* err/s:? (?P<error_rate>[\d.]+))?`,
 	}},
@@ -60,7 +60,7 @@ var OutputPresets = map[string]OutputPreset{
 	}},
 }
 
-// Resolved returns the description that a tool's name stands for, or else o itself.
+// Resolved returns the preset that o.Format names, or o itself if Format is not the name of a preset.
 func (o Output) Resolved() Output {
 	if preset, ok := OutputPresets[o.Format]; ok {
 		return preset.Output
@@ -68,7 +68,7 @@ func (o Output) Resolved() Output {
 	return o
 }
 
-// Summaries reports whether each line of the output covers an interval.
+// Summaries reports whether each line of the output summarizes an interval, as opposed to describing one request.
 func (o Output) Summaries() bool {
 	o = o.Resolved()
 	return slices.ContainsFunc([]string{"rate", "count"}, func(name string) bool {

@@ -9,33 +9,38 @@ import (
 // Search holds the limits by which a run of a hunt or a crashtest is judged. In such a run, a node may also exit after
 // a disk.error.
 type Search struct {
-	Recover  time.Duration `json:"recover_ns"`   // a shorter time without an acknowledged write is no hang
-	MaxStall time.Duration `json:"max_stall_ns"` // a longer one fails the run, even if a node was not ready
+	// a shorter time without an acknowledged write does not count as a hang
+	Recover time.Duration `json:"recover_ns"`
+	// a longer time without an acknowledged write fails the run, even if a node was not ready
+	MaxStall time.Duration `json:"max_stall_ns"`
 }
 
-// Trials divides a timeline into parts that a run starts on evidence, not at their planned times: each as soon as the
-// store has recovered from the one before. The run ends after the last, or after one without a recovery.
+// Trials divides a timeline into parts, called trials. A run starts each trial as soon as the store has recovered from
+// the previous one, instead of at its planned time. The run ends after the last trial, or after a trial from which the
+// store does not recover.
 type Trials struct {
-	Starts  []time.Duration // ascending plan times; a trial has the entries from its start to the next one
-	Recover time.Duration   // recovery timeout after each trial
+	// the planned start times, ascending; a trial has the entries from its start to the next start
+	Starts  []time.Duration
+	Recover time.Duration // recovery timeout after each trial
 
-	// Hurry leaves no time for baselines of latency, and none for a trigger that has already fired.
+	// Hurry makes the run skip the time for latency baselines, and the rest of the wait for a trigger that has already
+	// fired.
 	Hurry bool
-	// Heal is how long a hurried fault waits for the nodes that it restarts.
+	// Heal is how long a fault waits for the nodes that it restarts, if Hurry is set.
 	Heal time.Duration
-	// Begin is asked before each trial, and skips it by returning false.
+	// Begin is called before each trial. If it returns false, the trial is skipped.
 	Begin func(trial int) bool
 }
 
-// A TrialStep is a part of a trial whose entries keep their distances in time.
+// A TrialStep is a part of a trial whose entries keep their timing relative to each other.
 type TrialStep struct {
 	Start   time.Duration
 	Faults  []Fault
 	Actions []Action
 }
 
-// Steps returns a trial of p. With [Trials.Hurry], a new step begins at an entry that waits for a triggered fault's end.
-// A run skips that step if the trigger expires.
+// Steps returns the steps of the given trial of p. With [Trials.Hurry], a new step begins at each entry that is planned
+// after the latest possible end of a triggered fault. A run skips that step if the trigger expires.
 func (t *Trials) Steps(p *Plan, trial int) []TrialStep {
 	inTrial := func(at time.Duration) bool {
 		return at >= t.Starts[trial] && (trial == len(t.Starts)-1 || at < t.Starts[trial+1])
@@ -68,7 +73,7 @@ func (t *Trials) Steps(p *Plan, trial int) []TrialStep {
 	return steps
 }
 
-// At returns the step with another start.
+// At returns a copy of the step that is moved to begin at start.
 func (s TrialStep) At(start time.Duration) TrialStep {
 	moved := (&Plan{Faults: s.Faults, Actions: s.Actions}).PutOff(s.Start, start-s.Start)
 	return TrialStep{start, moved.Faults, moved.Actions}

@@ -12,17 +12,19 @@ import (
 type Trigger struct {
 	On string `json:"on"` // selector of the nodes to watch
 
-	Op       string `json:"op,omitempty"`       // one of [FileOps]; "" for any
-	File     string `json:"file,omitempty"`     // glob for the name or, with a slash, the path in the data
-	Previous string `json:"previous,omitempty"` // the operation before it on the same file, or [NoOp]; "" for any
-	Hold     string `json:"hold,omitempty"`     // [HoldBefore], the default, or [HoldAfter] the call takes effect
+	Op   string `json:"op,omitempty"`   // one of [FileOps]; "" for any
+	File string `json:"file,omitempty"` // glob for the name or, with a slash, the path in the data
+	// the required previous operation on the same file, or [NoOp]; "" for any
+	Previous string `json:"previous,omitempty"`
+	Hold     string `json:"hold,omitempty"` // [HoldBefore], the default, or [HoldAfter] the call takes effect
 
 	Log      string `json:"log,omitempty"`      // text or regular expression in a line of stdout or stderr
-	Function string `json:"function,omitempty"` // the end of a function's name
+	Function string `json:"function,omitempty"` // a suffix of the function's name
 
-	Nth    int           `json:"nth,omitempty"`       // the occurrence on one node that fires; default 1
+	// which occurrence of the event on one node fires the trigger; default 1
+	Nth    int           `json:"nth,omitempty"`
 	After  string        `json:"after,omitempty"`     // id of a fault that is injected before the trigger is armed
-	Within time.Duration `json:"within_ns,omitempty"` // time from Start until it expires
+	Within time.Duration `json:"within_ns,omitempty"` // the time from the fault's Start until the trigger expires
 }
 
 // Values of [Trigger.Hold].

@@ -2,14 +2,14 @@ package plan
 
 import "time"
 
-// Turns are the time slices of a load that shares the host with another one. Equal slices alternate in the order ABBA,
-// so that a drift of the host affects both loads alike.
+// Turns describes the time slices of a load that shares the host with another load. Equal slices alternate in the order
+// ABBA, so that a drift in the host's performance affects both loads equally. Second is set for load B.
 type Turns struct {
 	Slice  time.Duration `json:"slice_ns"`
 	Second bool          `json:"second,omitempty"`
 }
 
-// own returns which two of every four slices are the load's.
+// ownSlices returns the indexes of this load's two slices in each cycle of four.
 func (t Turns) own() [2]time.Duration {
 	if t.Second {
 		return [2]time.Duration{1, 2}
@@ -17,7 +17,7 @@ func (t Turns) own() [2]time.Duration {
 	return [2]time.Duration{0, 3}
 }
 
-// Has reports whether the load is offered at a time since its start.
+// Has reports whether the time at, relative to the load's start, falls into one of the load's slices.
 func (t Turns) Has(at time.Duration) bool {
 	own := t.own()
 	n := at / t.Slice % 4

@@ -9,22 +9,24 @@ type WhatIf struct {
 	Rounds    int           `json:"rounds"`
 	Metric    string        `json:"metric"` // such as p50(put) or throughput
 	Resources []Subject     `json:"resources"`
-	Order     []int         `json:"order"`           // the resource of each trial; every round has each resource once
-	Notes     []string      `json:"notes,omitempty"` // differences from the scenario
+	// the index in Resources of each trial's resource; every round has each resource once
+	Order []int    `json:"order"`
+	Notes []string `json:"notes,omitempty"` // differences from the scenario
 }
 
-// A Subject is one resource of a [WhatIf], and how its trials change it. One without nodes and links is a fault.
+// A Subject is one resource of a [WhatIf] experiment, and describes how its trials change the resource. A Subject
+// without nodes and links stands for a fault.
 type Subject struct {
 	Culprit string      `json:"culprit"`
 	Node    string      `json:"node,omitempty"` // a node, a group, "client" or [AllNodes]
-	Name    string      `json:"name"`           // a noun phrase for sentences
+	Name    string      `json:"name"`           // the resource's name in reports, as a noun phrase
 	Nodes   []string    `json:"nodes,omitempty"`
-	Links   [][2]string `json:"links,omitempty"` // from, to
+	Links   [][2]string `json:"links,omitempty"` // directed links, each as {from, to}
 
-	Lift   Device   `json:"lift,omitempty"`   // the limits and delays of the scenario that [Relieved] removes
+	Lift   Device   `json:"lift,omitempty"`   // the device whose limits and delays in the scenario [Relieved] removes
 	Faults []string `json:"faults,omitempty"` // the faults that [Relieved] suspends
-	Aside  bool     `json:"aside,omitempty"`  // the gain of [Relieved] belongs to another resource
-	Delay  Device   `json:"delay,omitempty"`  // what [Delayed] slows down
+	Aside  bool     `json:"aside,omitempty"`  // the gain measured under [Relieved] is credited to another resource
+	Delay  Device   `json:"delay,omitempty"`  // the device that [Delayed] slows down
 }
 
 // A Device is a kind of hardware that can be slowed down.
@@ -43,8 +45,8 @@ type Treatment string
 // Values of [Treatment], in the order of a trial.
 const (
 	Unchanged Treatment = "baseline"
-	Relieved  Treatment = "relieved" // without the cost that brownout emulates
-	Delayed   Treatment = "delayed"  // relieved, and with a small delay
+	Relieved  Treatment = "relieved" // the limits, delays and faults that brownout emulates are removed
+	Delayed   Treatment = "delayed"  // like Relieved, but with a small added delay
 )
 
 // CPUSlowdown is the share by which [Delayed] raises CPU time.
@@ -53,10 +55,11 @@ const CPUSlowdown = 0.5
 // A TimeSlice is one slice of a [WhatIf].
 type TimeSlice struct {
 	Treatment Treatment
-	Resource  int // index; for [Unchanged], that of the next trial
+	Resource  int // the index in WhatIf.Resources; for [Unchanged], that of the trial that follows
 }
 
-// Treatments returns the slices of one trial. The next trial begins with the baseline that ends this one.
+// Treatments returns the treatment of each slice of one trial. The baseline that begins the next trial also serves as
+// the closing baseline of this one.
 func (s Subject) Treatments() []Treatment {
 	all := []Treatment{Unchanged}
 	if s.Lift != "" || len(s.Faults) > 0 {
