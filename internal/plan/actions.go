@@ -54,7 +54,7 @@ var ActionKinds = []FixKind{
 		Mechanism: "SIGTERM, then a start with the same data and the new settings, which last until the run ends",
 		Probe:     "a new process that is ready and has caught up, and the settings that it reports",
 		Example:   `{on: all, config: {version: "3.7"}}`, On: "all", Config: true, Params: []Param{
-			gogc, memory,
+			gogcParam, goMemLimitParam,
 			{Name: "grace", Type: Duration, Min: "1ms", Max: "10m", Doc: "time from SIGTERM to SIGKILL (default 10s)"},
 			{Name: "pause", Type: Duration, Min: "0s", Max: "1h", Doc: "time between two nodes (default 0s)"},
 		},

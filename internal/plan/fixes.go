@@ -81,7 +81,7 @@ var mitigations = []FixKind{
 		Name: "collector.set", Asks: "/collector", Doc: "change the nodes' GC settings, without a restart",
 		Mechanism: "the target sets GOGC and GOMEMLIMIT of its own runtime",
 		Probe:     "the settings that each node's runtime reports",
-		Example:   "{on: leader, gogc: 400}", On: "all", Params: []Param{gogc, memory}, AnyOf: []string{"gogc", "memory"},
+		Example:   "{on: leader, gogc: 400}", On: "all", Params: []Param{gogcParam, goMemLimitParam}, AnyOf: []string{"gogc", "memory"},
 	},
 	{
 		Name: "load.thin", Doc: "shed load for the rest of the run",
@@ -98,9 +98,9 @@ var mitigations = []FixKind{
 
 // These parameters set GOGC and GOMEMLIMIT of a Go program's garbage collector.
 var (
-	gogc = Param{Name: "gogc", Type: Count, Min: "1", Max: "10k", Doc: "GOGC: the heap growth, in percent, " +
+	gogcParam = Param{Name: "gogc", Type: Count, Min: "1", Max: "10k", Doc: "GOGC: the heap growth, in percent, " +
 		"that triggers the next GC cycle"}
-	memory = Param{Name: "memory", Type: ByteSize, Min: "1MiB", Max: "64TiB", Doc: "GOMEMLIMIT: " +
+	goMemLimitParam = Param{Name: "memory", Type: ByteSize, Min: "1MiB", Max: "64TiB", Doc: "GOMEMLIMIT: " +
 		"the memory use above which the GC runs more often"}
 )
 
@@ -114,12 +114,12 @@ func FixNamed(name string) (FixKind, bool) {
 }
 
 // limitParams maps each kind of fault whose limit a fix can raise to the parameter that holds the limit.
-var limits = map[string]string{"cpu.quota": "percent", "net.rate": "limit", "disk.rate": "limit", "disk.iops": "limit", "memory.limit": "limit"}
+var limitParams = map[string]string{"cpu.quota": "percent", "net.rate": "limit", "disk.rate": "limit", "disk.iops": "limit", "memory.limit": "limit"}
 
 // LimitOf returns the parameter that holds the limit of a kind of fault, and whether the kind has one.
 func LimitOf(kind string) (Param, bool) {
 	k, _ := KindNamed(kind)
-	i := slices.IndexFunc(k.Params, func(p Param) bool { return p.Name == limits[kind] })
+	i := slices.IndexFunc(k.Params, func(p Param) bool { return p.Name == limitParams[kind] })
 	if i < 0 {
 		return Param{}, false
 	}
@@ -129,7 +129,7 @@ func LimitOf(kind string) (Param, bool) {
 // Limits returns the kinds of faults that set a limit, in the order of [Kinds].
 func Limits() (names []string) {
 	for _, k := range Kinds {
-		if _, ok := limits[k.Name]; ok {
+		if _, ok := limitParams[k.Name]; ok {
 			names = append(names, k.Name)
 		}
 	}

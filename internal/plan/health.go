@@ -31,7 +31,7 @@ func (h *HealthSchedule) Pause(age time.Duration) time.Duration {
 
 // maxTimeToHealthy returns how long Docker lets the container take to become healthy, not counting the run time of its
 // health checks.
-func (h *HealthSchedule) allowance() time.Duration {
+func (h *HealthSchedule) maxTimeToHealthy() time.Duration {
 	total := float64(h.StartPeriod)
 	if h.Awaited {
 		total += float64(h.Retries) * float64(h.Interval)
@@ -58,7 +58,7 @@ func (t Target) HealthAllowance() (longest time.Duration) {
 			d = max(d, chain(after.Group))
 		}
 		if p := t.Groups[i].Program; p != nil && p.Ready.Health != nil {
-			d += p.Ready.Health.allowance()
+			d += p.Ready.Health.maxTimeToHealthy()
 		}
 		chains[name] = d
 		return d

@@ -84,8 +84,8 @@ type Kind struct {
 }
 
 // Kinds lists all faults, one file per family. The parser, the schema, the docs and doctor are derived from it.
-var Kinds = withAddress(withTraceOptions(slices.Concat(
-	withFilter(netKinds, "tcp", "udp"), withFilter(netTCPKinds, "tcp"),
+var Kinds = withAddressParam(withTraceOptions(slices.Concat(
+	withPacketFilterParams(netKinds, "tcp", "udp"), withPacketFilterParams(netTCPKinds, "tcp"),
 	cpuKinds, diskKinds, memoryKinds, processKinds, clockKinds, serverKinds, neighbourKinds,
 	dnsKinds,
 )))

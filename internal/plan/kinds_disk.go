@@ -6,16 +6,16 @@ import (
 )
 
 const (
-	slowfs  = "slowfs, a FUSE file system over the node's data, mounted in the node's mount namespace"
-	orTrap  = "; or `provider: seccomp`, which intercepts the target's system calls, for targets that run without slowfs"
-	orDelay = "; or `provider: dm-delay`, the device mapper below a dedicated file system: for fsync or read, " +
+	slowfsNote  = "slowfs, a FUSE file system over the node's data, mounted in the node's mount namespace"
+	seccompNote = "; or `provider: seccomp`, which intercepts the target's system calls, for targets that run without slowfs"
+	dmDelayNote = "; or `provider: dm-delay`, the device mapper below a dedicated file system: for fsync or read, " +
 		"in whole milliseconds. Its delays overshoot by up to one kernel tick, or by up to an eighth above 63 ticks"
-	orFlakey = "; or `provider: dm-flakey`, the device mapper: all writes to the node's device fail with EIO, which fsync returns"
-	orBlock  = "; or `provider: io.max` (cgroup v2) or `blkio.throttle` (v1), for op: read or op: write, on a " +
+	dmFlakeyNote      = "; or `provider: dm-flakey`, the device mapper: all writes to the node's device fail with EIO, which fsync returns"
+	blockThrottleNote = "; or `provider: io.max` (cgroup v2) or `blkio.throttle` (v1), for op: read or op: write, on a " +
 		"dedicated ext4 on a loop device. These limit the I/O that the node's processes submit to the device, " +
 		"in steps of 100 ms. On v1 that covers direct I/O and writeback by fsync, but not background writeback"
-	perCall = ". With slowfs and seccomp, each read or write call of a program counts as one operation, however many requests the kernel splits it into. For mmap and io_uring, and with all other providers, each request counts"
-	silent  = ". The node sends nothing from before the kill until it is restarted: no FIN, no RST, " +
+	perCallNote = ". With slowfs and seccomp, each read or write call of a program counts as one operation, however many requests the kernel splits it into. For mmap and io_uring, and with all other providers, each request counts"
+	silenceNote = ". The node sends nothing from before the kill until it is restarted: no FIN, no RST, " +
 		"no reply to a new connection. Afterwards it resets its old connections, as a rebooted machine does"
 	silenceProbe = "; connection attempts from the clients' namespace, which must get no reply while the node is down" +
 		"; and the time until the node has a new process"
@@ -32,9 +32,9 @@ const DiskDamage = "disk.damage"
 
 // These parameters restrict a disk fault to some files or to a share of the calls.
 var (
-	onlyFile = Param{Name: "file", Type: Text, Doc: "glob for the name of the affected files or, with a slash, " +
+	fileParam = Param{Name: "file", Type: Text, Doc: "glob for the name of the affected files or, with a slash, " +
 		"their path in the data directory; default: all. A second probe checks that other files are unaffected"}
-	onlySome = Param{
+	percentParam = Param{
 		Name: "percent", Type: Percent, Min: "1%", Max: "100%",
 		Doc: "probability that an operation is affected; default: 100%",
 	}
@@ -61,7 +61,7 @@ var diskKinds = []Kind{
 	{
 		Name: "disk.delay", Doc: "add latency to a node's file operations",
 		Providers: []string{"fuse", "seccomp", "dm-delay"},
-		Mechanism: slowfs + orTrap + orDelay + perCall,
+		Mechanism: slowfsNote + seccompNote + dmDelayNote + perCallNote,
 		Probe:     "the same operation " + diskProbe,
 		Met:       "the target performs such an operation during the fault",
 		Where:     OnNodes, OneOf: []string{"add", "trace"}, Params: []Param{
@@ -80,13 +80,13 @@ var diskKinds = []Kind{
 			{Name: "dist", With: []string{"jitter"}, Type: Word, Default: "uniform", Words: []string{"uniform", "normal", "pareto"}, Doc: "distribution of the jitter. uniform: add ± jitter; normal: jitter is the standard deviation; pareto: a heavy tail that only adds, 0.6 times jitter at the median and twice on average"},
 			{Name: "trace", Type: Durations, Min: "100us", Max: "60s", Doc: "recorded delays instead of add, one per " +
 				"operation, replayed in a loop; @FILE reads them from a file"},
-			onlyFile, onlySome,
+			fileParam, percentParam,
 		},
 	},
 	{
 		Name: "disk.hang", Doc: "make a node's file operations hang",
 		Providers: []string{"fuse", "seccomp"},
-		Mechanism: slowfs + orTrap + perCall,
+		Mechanism: slowfsNote + seccompNote + perCallNote,
 		Probe: "an operation " + diskProbe +
 			", which must block, while an operation of another class, or one on the underlying disk, must return",
 		Met:   "the target performs such an operation during the fault",
@@ -99,26 +99,26 @@ var diskKinds = []Kind{
 				Name: "each", Type: Duration, Min: "10ms", Max: "60s",
 				Doc: "duration of each hang; default: until the fault ends",
 			},
-			onlyFile, onlySome,
+			fileParam, percentParam,
 		},
 	},
 	{
 		Name: "disk.rate", Doc: "limit a node's disk throughput",
 		Providers: []string{"fuse", "io.max", "blkio.throttle"},
-		Mechanism: slowfs + ": operations queue and are released at the limit" + orBlock,
+		Mechanism: slowfsNote + ": operations queue and are released at the limit" + blockThrottleNote,
 		Probe: "bursts of operations " + diskProbe +
 			"; with io.max and blkio.throttle the probe runs in the node's cgroup and bypasses the page cache",
 		Met:   "the target itself reaches the limit (with slowfs)",
 		Where: OnNodes, Params: []Param{
 			{Name: "limit", Type: ByteRate, Required: true, Min: "4KiB/s", Max: "1GiB/s", Worse: Lower, Doc: "bytes per second"},
 			{Name: "op", Type: Word, Default: "all", Words: []string{"read", "write", "all"}, Doc: "operations that count; all: reads and writes share one limit"},
-			onlyFile,
+			fileParam,
 		},
 	},
 	{
 		Name: "disk.iops", Doc: "limit a node's IOPS",
 		Providers: []string{"fuse", "io.max", "blkio.throttle"},
-		Mechanism: slowfs + ": operations queue and are released at the limit" + orBlock + perCall,
+		Mechanism: slowfsNote + ": operations queue and are released at the limit" + blockThrottleNote + perCallNote,
 		Probe: "bursts of operations " + diskProbe +
 			"; with io.max and blkio.throttle the probe runs in the node's cgroup and bypasses the page cache",
 		Met:   "the target itself reaches the limit (with slowfs)",
@@ -128,13 +128,13 @@ var diskKinds = []Kind{
 				Name: "op", Type: Word, Default: "all", Words: []string{"fsync", "write", "read", "all"},
 				Doc: "operation class that counts; all: all classes share one limit",
 			},
-			onlyFile,
+			fileParam,
 		},
 	},
 	{
 		Name: "disk.error", Doc: "make a node's file operations fail",
 		Providers: []string{"fuse", "seccomp", "dm-flakey"},
-		Mechanism: slowfs + orTrap + "; the failed operation has no effect" + orFlakey + perCall + ". A program that reads a file through mmap, as the library for kvserver's log does, gets SIGBUS instead of an error when a read fails (op: read or all), and crashes",
+		Mechanism: slowfsNote + seccompNote + "; the failed operation has no effect" + dmFlakeyNote + perCallNote + ". A program that reads a file through mmap, as the library for kvserver's log does, gets SIGBUS instead of an error when a read fails (op: read or all), and crashes",
 		Probe:     "the share of operations that fail with this error, " + diskProbe,
 		Met:       "an operation of the target fails",
 		Where:     OnNodes, OneOf: []string{"percent", "after"}, Params: []Param{
@@ -145,13 +145,13 @@ var diskKinds = []Kind{
 			{Name: "errno", Type: Word, Default: "EIO", Words: []string{"EIO", "ENOSPC", "EROFS"}, Doc: "error that the operations return"},
 			{Name: "percent", Type: Percent, Min: "1%", Max: "100%", Worse: Higher, Doc: "probability that an operation fails"},
 			{Name: "after", Type: Count, Min: "0", Max: "1M", Doc: "number of operations that succeed before all later ones fail; the probe's operations count, too"},
-			onlyFile,
+			fileParam,
 		},
 	},
 	{
 		Name: "disk.full", Doc: "fill a node's disk: operations that grow a file fail with ENOSPC",
 		Providers: []string{"fuse"},
-		Mechanism: slowfs,
+		Mechanism: slowfsNote,
 		Probe: "appends to a small file in the node's data directory; " +
 			"above 32KiB, the free space that statfs reports",
 		Met: "the target allocates new space. kvserver preallocates each log segment " +
@@ -161,27 +161,27 @@ var diskKinds = []Kind{
 				Name: "free", Type: ByteSize, Default: "0B", Max: "1TiB",
 				Doc: "remaining free space; the probe's bytes count, too",
 			},
-			onlyFile,
+			fileParam,
 		},
 	},
 	{
 		Name: "disk.torn", Doc: "tear a write by a power failure: only a prefix of each file's last write survives, " +
 			"unless it was fsynced; earlier writes survive whole",
 		Providers: []string{"fuse"},
-		Mechanism: slowfs + ", which journals unsynced writes as for power.loss; the node is killed and its disk is " +
-			"mounted again. All file names survive. A write that a later truncation cut into is not torn" + silent,
+		Mechanism: slowfsNote + ", which journals unsynced writes as for power.loss; the node is killed and its disk is " +
+			"mounted again. All file names survive. A write that a later truncation cut into is not torn" + silenceNote,
 		Probe: "a canary file in the node's data directory, read back afterwards" + silenceProbe,
 		Met:   "the target has written data that it has not fsynced",
 		Where: OnNodes, Instant: true, Params: []Param{
 			{Name: "prefix", Type: Percent, Default: "50%", Min: "0%", Max: "99%", Doc: "share of the last write that survives, in whole sectors of 512 bytes"},
-			lostTail,
+			tailParam,
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartDoc},
 		},
 	},
 	{
 		Name: "disk.corrupt", Doc: "flip bits in the data that a node reads; the data on the disk stays intact",
 		Providers: []string{"fuse"},
-		Mechanism: slowfs + "; the page cache of the node's files is dropped, so that the node reads them again",
+		Mechanism: slowfsNote + "; the page cache of the node's files is dropped, so that the node reads them again",
 		Probe:     "repeated uncached reads of a canary file in the node's data directory",
 		Met:       "the target reads from its disk. kvserver does so when it starts: add a process.restart",
 		Where:     OnNodes, Params: []Param{
@@ -193,7 +193,7 @@ var diskKinds = []Kind{
 				Name: "bits", Type: Count, Default: "1", Min: "1", Max: "1k",
 				Doc: "bits flipped in each corrupted read, at random offsets",
 			},
-			onlyFile,
+			fileParam,
 		},
 	},
 	{
@@ -222,8 +222,8 @@ var diskKinds = []Kind{
 	{
 		Name: "power.loss", Doc: "cut a node's power: the node is killed, and its disk loses what is not durable yet",
 		Providers: []string{"fuse", "ext4"},
-		Mechanism: slowfs + ", which journals unsynced changes from the node's first start on (fuse); or a forced " +
-			"shutdown of the node's own ext4 on a loop device (ext4). The disk is then mounted again" + silent + ".\n" +
+		Mechanism: slowfsNote + ", which journals unsynced changes from the node's first start on (fuse); or a forced " +
+			"shutdown of the node's own ext4 on a loop device (ext4). The disk is then mounted again" + silenceNote + ".\n" +
 			"- **Data** (fuse): a file's bytes and size return to what they were at its last fsync, fdatasync, " +
 			"msync(MS_SYNC), write with O_SYNC, O_DSYNC or RWF_DSYNC, or at the node's last syncfs or sync. " +
 			"Each of these covers the whole file, even where Linux syncs only a range. close, O_DIRECT, " +
@@ -254,7 +254,7 @@ var diskKinds = []Kind{
 			{Name: "names", Type: Word, Default: "ordered", Words: []string{"ordered", "synced"}, Doc: "which new, " +
 				"renamed and removed file names survive. ordered: those that ext4 and xfs keep. " +
 				"synced: only those that POSIX guarantees (provider: fuse only)"},
-			lostTail,
+			tailParam,
 		},
 	},
 	{
@@ -277,7 +277,7 @@ var diskKinds = []Kind{
 
 // tailParam selects what happens to lost appends. It has no Default, so that plans without the parameter keep their
 // hash.
-var lostTail = Param{
+var tailParam = Param{
 	Name: "tail", Type: Word, Words: []string{"cut", "zeros"},
 	Doc: "what becomes of lost appends. cut (the default): the file is shorter. zeros: the file keeps its new size " +
 		"and ends in zeros, as if the size had reached the disk before the data. Fsynced bytes never change",

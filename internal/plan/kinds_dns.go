@@ -13,12 +13,12 @@ const (
 )
 
 const (
-	dnsServer = "the testbed's DNS server, which each node reaches at 127.0.0.11, "
-	dnsProbe  = "queries from the node's network namespace: "
-	dnsMet    = "the node looks up a matching name during the fault; most programs do so only when they connect"
+	dnsServer          = "the testbed's DNS server, which each node reaches at 127.0.0.11, "
+	dnsProbe           = "queries from the node's network namespace: "
+	dnsEffectCondition = "the node looks up a matching name during the fault; most programs do so only when they connect"
 )
 
-var dnsName = Param{
+var dnsNameParam = Param{
 	Name: "name", Type: Text, Doc: "host name that is affected, in which `*` stands for any text; default: all names",
 }
 
@@ -29,13 +29,13 @@ var dnsKinds = []Kind{
 		Providers: []string{"nameserver"},
 		Mechanism: dnsServer + "holds each answer back",
 		Probe:     dnsProbe + "their median latency, also for a name that does not match",
-		Met:       dnsMet,
+		Met:       dnsEffectCondition,
 		Where:     OnNodes, Params: []Param{
 			{
 				Name: "add", Type: Duration, Required: true, Min: "5ms", Max: "1m", Worse: Higher,
 				Doc: "delay of each answer; most resolvers time out after 5s",
 			},
-			dnsName,
+			dnsNameParam,
 		},
 	},
 	{
@@ -43,7 +43,7 @@ var dnsKinds = []Kind{
 		Providers: []string{"nameserver"},
 		Mechanism: dnsServer + "returns an error or drops the query",
 		Probe:     dnsProbe + "the share that fails with this error, and none for a name that does not match",
-		Met:       dnsMet,
+		Met:       dnsEffectCondition,
 		Where:     OnNodes, Params: []Param{
 			{
 				Name: "error", Type: Word, Default: "servfail", Words: []string{"servfail", "nxdomain", "timeout"},
@@ -53,7 +53,7 @@ var dnsKinds = []Kind{
 				Name: "percent", Type: Percent, Default: "100%", Min: "1%", Max: "100%", Worse: Higher,
 				Doc: "share of the queries that fail; resolvers retry after servfail and timeout",
 			},
-			dnsName,
+			dnsNameParam,
 		},
 	},
 	{
@@ -62,13 +62,13 @@ var dnsKinds = []Kind{
 		Mechanism: dnsServer + "answers from a copy of its records",
 		Probe:     dnsProbe + "a name whose address has changed must still resolve to the old one",
 		Met:       "a restart with `address: new` changes an address during the fault, and the node then looks it up",
-		Where:     OnNodes, Params: []Param{dnsName},
+		Where:     OnNodes, Params: []Param{dnsNameParam},
 	},
 }
 
 // withAddressParam adds the parameter address to the faults that restart a node, so that the node can return with a new
 // IP address, as it would under a container scheduler.
-func withAddress(kinds []Kind) []Kind {
+func withAddressParam(kinds []Kind) []Kind {
 	for i, k := range kinds {
 		if slices.Contains([]string{"process.kill", "process.term", "process.restart", "power.loss"}, k.Name) {
 			kinds[i].Params = append(slices.Clip(k.Params), Param{

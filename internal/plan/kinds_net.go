@@ -1,7 +1,7 @@
 package plan
 
 // netemNote is the part of [Kind.Mechanism] that describes netem, the alternative to the userspace link emulator.
-const orNetem = "; or `provider: netem`, the kernel's network emulator, on a device for each link: before Linux 6.7 it takes no seed, and while it does more than delay packets, the sender's segmentation offload (GSO) is off"
+const netemNote = "; or `provider: netem`, the kernel's network emulator, on a device for each link: before Linux 6.7 it takes no seed, and while it does more than delay packets, the sender's segmentation offload (GSO) is off"
 
 // netKinds are the network faults that act on packets.
 var netKinds = []Kind{
@@ -9,7 +9,7 @@ var netKinds = []Kind{
 		Name: "net.delay", Doc: "add latency to every packet of a directed link",
 		Providers: []string{"wire", "netem"},
 		Mechanism: "an eBPF program redirects the link's frames to the wire, a userspace link emulator, " +
-			"which holds each frame until it is due" + orNetem,
+			"which holds each frame until it is due" + netemNote,
 		Probe: "one-way latency of UDP probes between the link's network namespaces (kernel receive timestamps), " +
 			"compared with the baseline",
 		Where: Links, OneOf: []string{"add", "trace"}, Params: []Param{
@@ -31,7 +31,7 @@ var netKinds = []Kind{
 	{
 		Name: "net.loss", Doc: "drop packets on a directed link",
 		Providers: []string{"wire", "netem"},
-		Mechanism: "the wire drops packets, segment by segment; each link has its own random stream" + orNetem,
+		Mechanism: "the wire drops packets, segment by segment; each link has its own random stream" + netemNote,
 		Probe:     "loss rate of UDP probe bursts between the link's network namespaces",
 		Where:     Links, OneOf: []string{"percent", "to_bad", "every", "first"}, Params: []Param{
 			{
@@ -56,7 +56,7 @@ var netKinds = []Kind{
 	{
 		Name: "net.duplicate", Doc: "duplicate packets on a directed link",
 		Providers: []string{"wire", "netem"},
-		Mechanism: "the wire sends a copy directly after the packet" + orNetem,
+		Mechanism: "the wire sends a copy directly after the packet" + netemNote,
 		Probe:     "duplication rate of UDP probe bursts between the link's network namespaces",
 		Where:     Links, Params: []Param{
 			{Name: "percent", Type: Percent, Required: true, Min: "0.01%", Max: "100%", Worse: Higher, Doc: "share of packets duplicated"},
@@ -65,7 +65,7 @@ var netKinds = []Kind{
 	{
 		Name: "net.reorder", Doc: "reorder packets on a directed link",
 		Providers: []string{"wire", "netem"},
-		Mechanism: "the wire delays packets by add, but lets a share of them pass at once" + orNetem,
+		Mechanism: "the wire delays packets by add, but lets a share of them pass at once" + netemNote,
 		Probe:     "reordering rate of UDP probe bursts between the link's network namespaces",
 		Where:     Links, Params: []Param{
 			{
@@ -79,7 +79,7 @@ var netKinds = []Kind{
 		Name: "net.corrupt", Doc: "corrupt packets on a directed link",
 		Providers: []string{"wire", "netem"},
 		Mechanism: "the wire computes a packet's checksums and then flips one bit, " +
-			"so that the receiver's kernel discards it" + orNetem,
+			"so that the receiver's kernel discards it" + netemNote,
 		Probe: "loss rate of UDP probe bursts, and the checksum errors that the receivers' kernels count",
 		Where: Links, Params: []Param{
 			{
@@ -91,7 +91,7 @@ var netKinds = []Kind{
 	{
 		Name: "net.rate", Doc: "limit a directed link's bandwidth; packets wait in a bounded queue",
 		Providers: []string{"wire", "netem"},
-		Mechanism: "a tail-drop queue in the wire, which drains at the limit" + orNetem +
+		Mechanism: "a tail-drop queue in the wire, which drains at the limit" + netemNote +
 			"; netem's queue is counted in full-size packets",
 		Probe: "the dispersion of UDP packet trains",
 		Where: Links, OneOf: []string{"limit", "trace"}, Params: []Param{

@@ -87,7 +87,7 @@ var processKinds = []Kind{
 		Probe:     "the processes' pidfds, and the times until the node has a new process and listens again",
 		Where:     OnNodes, Instant: true, Params: []Param{
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartOrNeverDoc, Never: true},
-			onlyProcess,
+			processParam,
 		},
 	},
 	{
@@ -99,7 +99,7 @@ var processKinds = []Kind{
 		Probe: "the processes' pidfds, and the times until the node has a new process and listens again",
 		Where: OnNodes, Instant: true, Params: []Param{
 			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartOrNeverDoc, Never: true},
-			onlyProcess,
+			processParam,
 			{
 				Name: "grace", Type: Duration, Min: "10ms", Max: "10m",
 				Doc: "time from SIGTERM to SIGKILL; default: 10s",
@@ -130,7 +130,7 @@ var processKinds = []Kind{
 	},
 }
 
-var onlyProcess = Param{
+var processParam = Param{
 	Name: "process", Type: Text,
 	Doc: "signal only the processes with this name, as in process.pause. The others run on, and may replace them. " +
 		"At the restart, the node's command runs again beside them if it has exited. " +

@@ -2,7 +2,7 @@ package plan
 
 import "testing"
 
-func TestFixesAreWhole(t *testing.T) {
+func TestFixKindsAreUniqueAndDocumented(t *testing.T) {
 	seen := map[string]bool{}
 	for _, k := range FixKinds {
 		if _, fault := KindNamed(k.Name); fault || seen[k.Name] || k.Doc == "" || k.Mechanism == "" || k.Probe == "" || k.Example == "" {
@@ -10,14 +10,14 @@ func TestFixesAreWhole(t *testing.T) {
 		}
 		seen[k.Name] = true
 	}
-	for kind := range limits {
+	for kind := range limitParams {
 		if p, ok := LimitOf(kind); !ok || p.Worse != Lower {
 			t.Errorf("%s has no limit that a fix could raise", kind)
 		}
 	}
 }
 
-func TestKindsAreWhole(t *testing.T) {
+func TestFaultKindsAreUniqueAndDocumented(t *testing.T) {
 	seen := map[string]bool{}
 	for _, k := range Kinds {
 		if k.Doc == "" || k.Mechanism == "" || k.Probe == "" || seen[k.Name] {
@@ -38,7 +38,7 @@ func TestKindsAreWhole(t *testing.T) {
 	}
 }
 
-func TestParamsReadBackWhatJSONMadeOfThem(t *testing.T) {
+func TestParamsAccessorsAcceptIntegersAndJSONFloats(t *testing.T) {
 	p := Params{"add_ns": int64(20e6), "percent": 12.5, "op": "fsync", "one_way": true}
 	q := Params{"add_ns": 20e6, "percent": 12.5, "op": "fsync", "one_way": true}
 	for _, x := range []Params{p, q} {

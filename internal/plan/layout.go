@@ -16,7 +16,7 @@ type Layout = selector.Layout
 
 // maxLayoutGroupSize limits the number of nodes per group in a layout, because the target may not have been validated
 // yet.
-const layoutLimit = 100
+const maxLayoutGroupSize = 100
 
 // NodeName returns the name of numbered node i, counted from 0: n1, n2, ...
 func NodeName(i int) string { return "n" + strconv.Itoa(i+1) }
@@ -25,7 +25,7 @@ func NodeName(i int) string { return "n" + strconv.Itoa(i+1) }
 func (t Target) Layout() (nodes Layout) {
 	numbered := 0
 	for i, g := range t.NodeGroups() {
-		for k := range min(g.Count, layoutLimit) {
+		for k := range min(g.Count, maxLayoutGroupSize) {
 			n := Node{Name: g.Hostname, Group: g.Name, Serves: g.Serves, Job: g.Job, Shorthand: i >= len(t.Groups)}
 			if g.Hostname == "" {
 				n.Name = NodeName(numbered)
@@ -36,7 +36,7 @@ func (t Target) Layout() (nodes Layout) {
 			nodes = append(nodes, n)
 		}
 	}
-	t.assignSets(nodes)
+	t.assignReplicaSets(nodes)
 	return nodes
 }
 

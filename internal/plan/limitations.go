@@ -15,18 +15,18 @@ type Refusal struct {
 // A limitation describes parameter values that a provider does not support.
 type limitation struct {
 	Refusal
-	holds func(Params) bool
+	applies func(Params) bool
 }
 
 // limitations lists the unsupported parameter values by fault kind and provider. A scenario that pins a provider and
 // uses such a value is rejected when it is read. The providers also consult this table when a fault is injected into a
 // running cluster.
 var limitations = map[string]map[string][]limitation{
-	"disk.rate": {"io.max": deviceLimits, "blkio.throttle": deviceLimits},
-	"disk.iops": {"io.max": slices.Concat(deviceLimits, deviceOps), "blkio.throttle": slices.Concat(deviceLimits, deviceOps)},
+	"disk.rate": {"io.max": blockDeviceLimitations, "blkio.throttle": blockDeviceLimitations},
+	"disk.iops": {"io.max": slices.Concat(blockDeviceLimitations, blockIOPSLimitations), "blkio.throttle": slices.Concat(blockDeviceLimitations, blockIOPSLimitations)},
 	"disk.delay": {"dm-delay": {
-		{Refusal{"trace", "dm-delay has one constant delay", otherDisk}, func(p Params) bool { return p.Has("trace") }},
-		{Refusal{"jitter", "dm-delay has one constant delay", otherDisk}, func(p Params) bool { return p.Duration("jitter") > 0 }},
+		{Refusal{"trace", "dm-delay has one constant delay", useFuseRemedy}, func(p Params) bool { return p.Has("trace") }},
+		{Refusal{"jitter", "dm-delay has one constant delay", useFuseRemedy}, func(p Params) bool { return p.Duration("jitter") > 0 }},
 		{
 			Refusal{"add", "dm-delay delays by whole milliseconds", "add: 1ms, or provider: fuse"},
 			func(p Params) bool { return p.Duration("add")%time.Millisecond != 0 },
@@ -55,9 +55,9 @@ var limitations = map[string]map[string][]limitation{
 		},
 	}},
 	"power.loss": {"ext4": {{
-		Refusal{"tail", "ext4 itself decides the size of a file", otherDisk}, notIn("tail", "", "cut"),
+		Refusal{"tail", "ext4 itself decides the size of a file", useFuseRemedy}, notIn("tail", "", "cut"),
 	}}},
-	"process.pause": {"freezer2": wholeNode, "freezer1": wholeNode},
+	"process.pause": {"freezer2": freezerLimitations, "freezer1": freezerLimitations},
 	"memory.stall": {"cgroup2": {
 		{
 			Refusal{"length", "cgroup v2 can only stall in steps of 2s (memory.high)", "length: 2s, or provider: cgroup1"},
@@ -65,27 +65,27 @@ var limitations = map[string]map[string][]limitation{
 		},
 	}},
 	"net.delay": {"netem": {
-		{Refusal{"trace", "netem draws random delays and cannot replay recorded ones", otherNet}, func(p Params) bool { return p.Has("trace") }},
+		{Refusal{"trace", "netem draws random delays and cannot replay recorded ones", useWireRemedy}, func(p Params) bool { return p.Has("trace") }},
 		{
 			Refusal{"order", "netem reorders packets when their delay varies", "order: free, or provider: wire"},
 			func(p Params) bool { return p.String("order") == "keep" && p.Duration("jitter") > 0 },
 		},
 		{Refusal{
 			"corr", "netem's correlated delays vary less than requested (Jurgelionis et al., ICCCN 2011)",
-			otherNet,
+			useWireRemedy,
 		}, func(p Params) bool { return p.Float("corr") > 0 }},
 	}},
 	"net.rate": {"netem": {{
-		Refusal{"trace", "netem cannot change the rate of packets that are already queued", otherNet},
+		Refusal{"trace", "netem cannot change the rate of packets that are already queued", useWireRemedy},
 		func(p Params) bool { return p.Has("trace") },
 	}}},
 	"net.loss": {"netem": {
 		{
-			Refusal{"every", "netem drops packets at random and does not count them", otherNet},
+			Refusal{"every", "netem drops packets at random and does not count them", useWireRemedy},
 			func(p Params) bool { return p.Float("every") > 0 },
 		},
 		{
-			Refusal{"first", "netem drops packets at random and does not count them", otherNet},
+			Refusal{"first", "netem drops packets at random and does not count them", useWireRemedy},
 			func(p Params) bool { return p.Float("first") > 0 },
 		},
 	}},
@@ -101,19 +101,19 @@ const HighSleep = 2 * time.Second
 // HighStall reports whether cgroup v2's memory.high can cause a stall of this length, within the tolerance of the
 // fault's probe.
 func HighStall(length time.Duration) bool {
-	over := (HighSleep - length%HighSleep) % HighSleep
-	return over <= max(length*15/100, 20*time.Millisecond)
+	overshoot := (HighSleep - length%HighSleep) % HighSleep
+	return overshoot <= max(length*15/100, 20*time.Millisecond)
 }
 
 const (
-	otherDisk = "provider: fuse"
-	otherNet  = "provider: wire"
+	useFuseRemedy = "provider: fuse"
+	useWireRemedy = "provider: wire"
 )
 
 // These are the limitations of block device throttling, which has one limit for reads, one for writes, and none for
 // other operations.
 var (
-	deviceLimits = []limitation{{
+	blockDeviceLimitations = []limitation{{
 		Refusal{
 			"op", "a block device has separate read and write limits, and none for other operations",
 			"op: read, or op: write, or provider: fuse",
@@ -121,13 +121,13 @@ var (
 		func(p Params) bool { return p.String("op") != "read" && p.String("op") != "write" },
 	}}
 	// io.max rejects a limit of 1 operation per second.
-	deviceOps = []limitation{{Refusal{
+	blockIOPSLimitations = []limitation{{Refusal{
 		"limit", "the lowest limit of a device is 2 operations per second",
 		"limit: 2, or provider: fuse",
 	}, func(p Params) bool { return p.Float("limit") < 2 }}}
 )
 
-var wholeNode = []limitation{{
+var freezerLimitations = []limitation{{
 	Refusal{"process", "a freezer stops all of a node's processes", "provider: sigstop"},
 	func(p Params) bool { return p.Has("process") },
 }}
@@ -135,10 +135,10 @@ var wholeNode = []limitation{{
 // Cannot returns why a provider does not support these parameters, or nil if it does.
 func Cannot(kind, provider string, p Params) *Refusal {
 	if name := Selects(kind, p); name != "" && provider != "" && provider != "fuse" {
-		return &Refusal{name, "only slowfs can select files, a share of the calls, or this operation", otherDisk}
+		return &Refusal{name, "only slowfs can select files, a share of the calls, or this operation", useFuseRemedy}
 	}
 	for _, l := range limitations[kind][provider] {
-		if l.holds(p) {
+		if l.applies(p) {
 			r := l.Refusal
 			return &r
 		}

@@ -147,25 +147,25 @@ type Layer struct {
 type Schedule struct {
 	load    Load
 	at      time.Duration
-	waiting []LoadEntry
+	pending []LoadEntry
 	active  []Layer
 }
 
 // Schedule returns the slots of the load, starting at the time from.
 func (l Load) Schedule(from time.Duration) *Schedule {
-	return &Schedule{load: l, at: from, waiting: l.Entries}
+	return &Schedule{load: l, at: from, pending: l.Entries}
 }
 
 // Next returns the next slot. Its products have explicit float64 conversions, which prevent fused multiply-add, so that
 // a plan is the same on every processor.
 func (s *Schedule) Next() Slot {
-	for ; len(s.waiting) > 0 && s.waiting[0].Start <= s.at; s.waiting = s.waiting[1:] {
-		s.active = append(s.active, Layer{LoadEntry: &s.waiting[0]})
+	for ; len(s.pending) > 0 && s.pending[0].Start <= s.at; s.pending = s.pending[1:] {
+		s.active = append(s.active, Layer{LoadEntry: &s.pending[0]})
 	}
 	s.active = slices.DeleteFunc(s.active, func(l Layer) bool { return l.End <= s.at })
 	slot := Slot{Start: s.at, End: (s.at/slotLength + 1) * slotLength, Rate: s.load.Rate, Layers: s.active}
-	if len(s.waiting) > 0 {
-		slot.End = min(slot.End, s.waiting[0].Start)
+	if len(s.pending) > 0 {
+		slot.End = min(slot.End, s.pending[0].Start)
 	}
 	for i := range s.active {
 		l := &s.active[i]

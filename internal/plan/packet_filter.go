@@ -38,7 +38,7 @@ func ParsePorts(list string) (ports []uint16, err error) {
 
 // withPacketFilterParams adds the parameters port and protocol to the kinds that act on a link's traffic. It skips
 // net.flood, which only adds traffic of its own.
-func withFilter(kinds []Kind, protocols ...string) []Kind {
+func withPacketFilterParams(kinds []Kind, protocols ...string) []Kind {
 	kinds = slices.Clone(kinds)
 	for i, k := range kinds {
 		if k.Name != "net.flood" {

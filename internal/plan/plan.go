@@ -132,21 +132,21 @@ func (t Target) NodeGroups() []Group {
 
 // Of returns the kind, program and settings that the nodes of g run.
 func (t Target) Of(g Group) Target {
-	of := Target{Kind: t.Kind, Nodes: t.Nodes, Program: cmp.Or(g.Program, t.Program), Config: map[string]string{}}
+	resolved := Target{Kind: t.Kind, Nodes: t.Nodes, Program: cmp.Or(g.Program, t.Program), Config: map[string]string{}}
 	switch {
 	case g.Kind != "" && g.Kind != t.Kind:
-		of.Kind = g.Kind
-		of.Program = g.Program
+		resolved.Kind = g.Kind
+		resolved.Program = g.Program
 	case g.Program != nil && g.Program.Container == nil && t.Kind != ExecKind:
-		of.Kind = ExecKind
+		resolved.Kind = ExecKind
 	default:
-		maps.Copy(of.Config, t.Config)
+		maps.Copy(resolved.Config, t.Config)
 	}
-	maps.Copy(of.Config, g.Config)
+	maps.Copy(resolved.Config, g.Config)
 	if !g.Serves {
-		of.Nodes = g.Count
+		resolved.Nodes = g.Count
 	}
-	return of
+	return resolved
 }
 
 // ExecKind is the kind of target that runs a [Program].

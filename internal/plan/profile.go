@@ -40,7 +40,7 @@ func (p *Profile) String() string {
 }
 
 // profileLevels is the number of discrete steps that approximate a ramp, or half a period of a sine wave.
-const grain = 20
+const profileLevels = 20
 
 // At returns the severity at a time since the fault's start, and the time of the next change, or 0 if there is none.
 func (p *Profile) At(t time.Duration) (severity float64, until time.Duration) {
@@ -48,22 +48,22 @@ func (p *Profile) At(t time.Duration) (severity float64, until time.Duration) {
 	case p == nil:
 		return 1, 0
 	case p.Ramp > 0:
-		return climb(t, p.Ramp/grain, grain)
+		return stepSeverity(t, p.Ramp/profileLevels, profileLevels)
 	case p.Step > 0:
-		return climb(t, p.Every, p.Step)
+		return stepSeverity(t, p.Every, p.Step)
 	case p.Sine > 0:
-		cell := max(p.Sine/(2*grain), 1)
+		cell := max(p.Sine/(2*profileLevels), 1)
 		i := t / cell
 		mid := float64(i*cell+cell/2) / float64(p.Sine)
 		level := (1 - math.Cos(2*math.Pi*mid)) / 2
-		return math.Round(level*grain) / grain, (i + 1) * cell
+		return math.Round(level*profileLevels) / profileLevels, (i + 1) * cell
 	case p.Flap > 0:
-		begun := t / p.Flap * p.Flap
+		periodStart := t / p.Flap * p.Flap
 		on := time.Duration(p.Duty * float64(p.Flap))
-		if t < begun+on {
-			return 1, begun + on
+		if t < periodStart+on {
+			return 1, periodStart + on
 		}
-		return 0, begun + p.Flap
+		return 0, periodStart + p.Flap
 	}
 	for _, point := range p.Trace {
 		if point.At > t {
@@ -75,26 +75,26 @@ func (p *Profile) At(t time.Duration) (severity float64, until time.Duration) {
 }
 
 // Steady returns the time until which the severity at t stays unchanged, but no later than limit.
-func (p *Profile) Steady(t, most time.Duration) time.Duration {
+func (p *Profile) Steady(t, limit time.Duration) time.Duration {
 	severity, until := p.At(t)
-	for until > 0 && until < most {
-		now, then := p.At(until)
-		if now != severity {
+	for until > 0 && until < limit {
+		nextSeverity, nextChange := p.At(until)
+		if nextSeverity != severity {
 			return until
 		}
-		until = then
+		until = nextChange
 	}
-	return most
+	return limit
 }
 
 // stepSeverity returns the severity at t of a profile that rises to 1 in equal steps, and the time of the next step, or
 // 0 after the last.
-func climb(t, level time.Duration, levels int) (float64, time.Duration) {
-	i := int(t/max(level, 1)) + 1
+func stepSeverity(t, stepLength time.Duration, levels int) (float64, time.Duration) {
+	i := int(t/max(stepLength, 1)) + 1
 	if i >= levels {
 		return 1, 0
 	}
-	return float64(i) / float64(levels), time.Duration(i) * level
+	return float64(i) / float64(levels), time.Duration(i) * stepLength
 }
 
 // Peak returns the highest severity, at which the fault is measured.

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestProfileCourse(t *testing.T) {
+func TestProfileSeverityOverTime(t *testing.T) {
 	const s = time.Second
 	for _, tt := range []struct {
 		name    string
@@ -48,7 +48,7 @@ func TestProfileCourse(t *testing.T) {
 	}
 }
 
-func TestASeverityIsSteadyPastLevelsThatAreTheSame(t *testing.T) {
+func TestProfileSteadySkipsStepsOfEqualSeverity(t *testing.T) {
 	const s = time.Second
 	for _, tt := range []struct {
 		profile  *Profile
@@ -66,7 +66,7 @@ func TestASeverityIsSteadyPastLevelsThatAreTheSame(t *testing.T) {
 	}
 }
 
-func TestRampAndSineReachTheirPeakByLevels(t *testing.T) {
+func TestRampAndSineReachFullSeverityInSteps(t *testing.T) {
 	ramp := &Profile{Ramp: 2 * time.Second}
 	last := 0.0
 	changes := 0
@@ -81,7 +81,7 @@ func TestRampAndSineReachTheirPeakByLevels(t *testing.T) {
 		}
 		at = until
 	}
-	if last != 1 || changes != grain-1 {
+	if last != 1 || changes != profileLevels-1 {
 		t.Errorf("the ramp ends at %v after %d changes", last, changes)
 	}
 	sine := &Profile{Sine: 4 * time.Second}
@@ -100,7 +100,7 @@ func TestRampAndSineReachTheirPeakByLevels(t *testing.T) {
 	}
 }
 
-func TestKindAtSeverity(t *testing.T) {
+func TestKindAtScalesParamsBySeverity(t *testing.T) {
 	k := Kind{Params: []Param{
 		{Name: "add", Type: Duration, Worse: Higher},
 		{Name: "limit", Type: BitRate, Worse: Lower},

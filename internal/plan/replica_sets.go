@@ -8,19 +8,19 @@ import (
 )
 
 // assignReplicaSets sets each replica's replica set, and the number of leaders of that set.
-func (t Target) assignSets(nodes Layout) {
+func (t Target) assignReplicaSets(nodes Layout) {
 	groups := slices.DeleteFunc(t.NodeGroups(), func(g Group) bool { return !g.Serves })
-	sets := t.setsOf(groups, nodes)
+	sets := t.replicaSetsByGroup(groups, nodes)
 	order := []selector.Leadership{selector.NoLeader, selector.OneLeader, selector.ManyLeaders}
-	most := map[string]int{} // by replica set: the highest index into order among the set's groups
+	maxRank := map[string]int{} // by replica set: the highest index into order among the set's groups
 	for _, g := range groups {
 		set := sets[g.Name]
-		most[set] = max(most[set], slices.Index(order, t.leadership(g, nodes)))
+		maxRank[set] = max(maxRank[set], slices.Index(order, t.leadership(g, nodes)))
 	}
 	for i, n := range nodes {
 		if n.Serves {
 			nodes[i].Set = sets[n.Group]
-			nodes[i].Leaders = order[most[sets[n.Group]]]
+			nodes[i].Leaders = order[maxRank[sets[n.Group]]]
 		}
 	}
 }
@@ -28,20 +28,20 @@ func (t Target) assignSets(nodes Layout) {
 // replicaSetsByGroup returns the replica set of each group, or nil if all groups form one unnamed set. A group that
 // declares no set joins the set of its fixed primary. The remaining groups form one set. An undeclared set is named
 // after its primary's group, or else after its first group.
-func (t Target) setsOf(groups []Group, nodes Layout) map[string]string {
+func (t Target) replicaSetsByGroup(groups []Group, nodes Layout) map[string]string {
 	sets := map[string]string{}
 	primaries := map[string]string{} // by group: the group of its fixed primary
-	var leading []string
+	var primaryGroups []string
 	for _, g := range groups {
 		if g.Set != "" {
 			sets[g.Name] = g.Set
 		}
 		if fixed := t.FixedLeaders(g, nodes); fixed != nil {
 			primaries[g.Name] = fixed[0].Group
-			leading = append(leading, fixed[0].Group)
+			primaryGroups = append(primaryGroups, fixed[0].Group)
 		}
 	}
-	if len(sets) == 0 && len(slices.Compact(leading)) < 2 {
+	if len(sets) == 0 && len(slices.Compact(primaryGroups)) < 2 {
 		return nil
 	}
 	rest := ""
@@ -50,7 +50,7 @@ func (t Target) setsOf(groups []Group, nodes Layout) map[string]string {
 		case g.Set != "":
 		case primary != "":
 			sets[g.Name] = cmp.Or(sets[primary], primary)
-		case slices.Contains(leading, g.Name):
+		case slices.Contains(primaryGroups, g.Name):
 			sets[g.Name] = g.Name
 		default:
 			rest = cmp.Or(rest, g.Name)

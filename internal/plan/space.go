@@ -42,7 +42,7 @@ func (p *Plan) Space() Space {
 	}
 	l := p.Load
 	var writes, written float64
-	s.Ops, writes, written, s.Guessed = l.volume(length)
+	s.Ops, writes, written, s.Guessed = l.estimateVolume(length)
 	keys := min(float64(l.Keys), writes)
 	state := keys * written / max(writes, 1)
 	if l.Preload {
@@ -53,22 +53,22 @@ func (p *Plan) Space() Space {
 		s.Ops += keys
 	}
 	s.History = (s.Ops + keys) * historyPerOp // includes one final read per key
-	boxes := 0
+	sandboxes := 0
 	for _, g := range p.Target.NodeGroups() {
-		boxes += g.Count
+		sandboxes += g.Count
 	}
-	s.Telemetry = float64(boxes) * length.Seconds() * telemetryPerNode
+	s.Telemetry = float64(sandboxes) * length.Seconds() * telemetryPerNode
 	nodes := float64(p.Target.Nodes)
 	if p.Target.Kind == "kvserver" {
 		s.Traces = nodes * min(s.Ops*tracePerOp, maxTraces)
 	}
-	s.Data = nodes * p.Target.dataOf(state, written)
+	s.Data = nodes * p.Target.estimateNodeData(state, written)
 	return s
 }
 
 // estimateVolume returns the number of operations and of writes that the load sends within length, and the bytes that
 // the writes take in a log.
-func (l Load) volume(length time.Duration) (ops, writes, written float64, guessed bool) {
+func (l Load) estimateVolume(length time.Duration) (ops, writes, written float64, guessed bool) {
 	guessed = !l.Source().Scheduled || l.NeedsMax()
 	if !l.Source().Scheduled {
 		l.Rate = min(guessedMax, float64(max(l.Clients, 1)*guessedPerClient))
@@ -118,15 +118,15 @@ func (t Target) Segment() int64 {
 }
 
 // estimateNodeData estimates the size of one node's files from the size of its state and the total size of all writes.
-func (t Target) dataOf(state, written float64) float64 {
-	first := float64(t.Segment()) * float64(t.Shards())
+func (t Target) estimateNodeData(state, written float64) float64 {
+	preallocated := float64(t.Segment()) * float64(t.Shards())
 	switch t.Kind {
 	case "zookeeper": // ZooKeeper never purges its log here
-		return first + state + written
+		return preallocated + state + written
 	case "etcd": // etcd keeps five log files, and every revision up to its quota
-		return first + min(written, 5*defaultSegment) + min(written, 2<<30)
+		return preallocated + min(written, 5*defaultSegment) + min(written, 2<<30)
 	}
-	return first + min(written, 2*max(state, defaultSegment)) + state // assume that snapshots truncate the log
+	return preallocated + min(written, 2*max(state, defaultSegment)) + state // assume that snapshots truncate the log
 }
 
 // Total returns the whole estimate.

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestSpace(t *testing.T) {
+func TestDiskSpaceEstimate(t *testing.T) {
 	const mib = 1 << 20
 	for _, tt := range []struct {
 		name        string

@@ -10,7 +10,7 @@ type Turns struct {
 }
 
 // ownSlices returns the indexes of this load's two slices in each cycle of four.
-func (t Turns) own() [2]time.Duration {
+func (t Turns) ownSlices() [2]time.Duration {
 	if t.Second {
 		return [2]time.Duration{1, 2}
 	}
@@ -19,7 +19,7 @@ func (t Turns) own() [2]time.Duration {
 
 // Has reports whether the time at, relative to the load's start, falls into one of the load's slices.
 func (t Turns) Has(at time.Duration) bool {
-	own := t.own()
+	own := t.ownSlices()
 	n := at / t.Slice % 4
 	return n == own[0] || n == own[1]
 }
@@ -27,14 +27,14 @@ func (t Turns) Has(at time.Duration) bool {
 // When converts time spent in the load's own slices to time since its start.
 func (t Turns) When(offered time.Duration) time.Duration {
 	n := offered / t.Slice
-	return (4*(n/2)+t.own()[n%2])*t.Slice + offered%t.Slice
+	return (4*(n/2)+t.ownSlices()[n%2])*t.Slice + offered%t.Slice
 }
 
 // Offered converts time since the load's start to time spent in its own slices.
 func (t Turns) Offered(at time.Duration) time.Duration {
 	at = max(at, 0)
 	sum := at / (4 * t.Slice) * 2 * t.Slice
-	for _, n := range t.own() {
+	for _, n := range t.ownSlices() {
 		sum += min(max(at%(4*t.Slice)-n*t.Slice, 0), t.Slice)
 	}
 	return sum

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestTurns(t *testing.T) {
+func TestTurnsConvertBetweenOfferedAndElapsedTime(t *testing.T) {
 	const slice = 500 * time.Millisecond
 	for _, tt := range []struct {
 		second        bool
