@@ -7,8 +7,8 @@ import (
 
 const abortText = "transaction aborted"
 
-// ErrAborted marks a transaction that the store rolled back because of a conflict with another. The outcome is [Fail].
-// A client wraps it at the start of its error, so that [Op.Error] begins with its text.
+// ErrAborted marks a transaction that the store rolled back because of a conflict with another transaction. The outcome
+// is [Fail]. A client must put it at the start of its error, so that [Op.Error] begins with its text.
 var ErrAborted = errors.New(abortText)
 
 // Aborted reports whether the operation ended with [ErrAborted].
@@ -16,5 +16,6 @@ func (o *Op) Aborted() bool {
 	return strings.HasPrefix(o.Error, abortText) && o.Outcome != Unknown
 }
 
-// Served reports whether the store did its job: the operation succeeded, or was aborted.
+// Served reports whether the store handled the operation normally: it either succeeded or was aborted because of a
+// conflict.
 func (o *Op) Served() bool { return o.Outcome == OK || o.Aborted() }

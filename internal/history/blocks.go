@@ -9,27 +9,26 @@ import (
 	"unsafe"
 )
 
-// Files of lines are decoded in blocks of whole lines, several at a time: decoding takes longer
-// than reading.
+// JSON lines files are decoded in parallel, in blocks of whole lines, because decoding is slower than reading.
 
-// blockSize is how much a block holds, if no line is longer.
+// blockSize is the target size of a block in bytes. A block grows beyond it to hold a longer line.
 const blockSize = 64 << 10
 
-// A lineBlock is some whole lines of a file, and what was decoded from them.
+// A lineBlock holds a sequence of whole lines of a file, and the operations decoded from them.
 type lineBlock struct {
 	text []byte
 	ops  []Op
-	at   []int32 // line of each, from 0
-	n    int32   // lines
+	at   []int32 // for each operation, the index of its line in the block
+	n    int32   // the number of lines decoded
 
-	err  error    // of the line after ops
-	read error    // of reading the next lines
-	lent []string // what the values of ops point at, if texts are lent
+	err  error    // the error from decoding the line after the last operation in ops
+	read error    // the error from reading the input after this block
+	lent []string // reused storage for the value pointers in ops, if strings are borrowed
 	done chan struct{}
 }
 
-// decoded yields the blocks of a file in their order, decoded. What is in a block is valid until
-// the next one.
+// decodeBlocks yields the decoded blocks of a file in order. A block's contents are valid until the next block is
+// yielded. If borrow is set, the operations' strings point into the block instead of being copied.
 func decoded(r io.Reader, lend bool) iter.Seq[*lineBlock] {
 	return func(yield func(*lineBlock) bool) {
 		workers := runtime.GOMAXPROCS(0)
@@ -40,7 +39,7 @@ func decoded(r io.Reader, lend bool) iter.Seq[*lineBlock] {
 		todo := make(chan *lineBlock, cap(free))
 		ordered := make(chan *lineBlock, cap(free))
 		stop := make(chan struct{})
-		defer close(stop) // nothing waits for a reader that may never return
+		defer close(stop) // do not wait for the reading goroutine, whose Read may block forever
 		go func() {
 			defer close(ordered)
 			defer close(todo)
@@ -80,10 +79,10 @@ func decoded(r io.Reader, lend bool) iter.Seq[*lineBlock] {
 // A splitter cuts a file into blocks of whole lines.
 type splitter struct {
 	r    io.Reader
-	rest []byte // the beginning of a line
+	rest []byte // the incomplete line at the end of the previous read
 }
 
-// next fills a block; it reports false if it is the last one.
+// next fills b with the next lines. It reports false if b is the last block.
 func (s *splitter) next(b *lineBlock) (more bool) {
 	b.err = nil
 	b.read = nil
@@ -111,19 +110,20 @@ func (s *splitter) next(b *lineBlock) (more bool) {
 			return true
 		}
 		if len(b.text) > MaxLine {
-			return false // decode says that this line is too long
+			return false // decode will report that this line is too long
 		}
 	}
 }
 
-// decode takes a block's lines apart, up to the first error.
+// decode parses the block's lines, up to the first error.
 func (b *lineBlock) decode(d *decoder) {
 	b.ops = b.ops[:0]
 	b.at = b.at[:0]
 	b.n = 0
 	if d.text.lend {
 		if b.lent == nil {
-			b.lent = make([]string, blockSize/32) // a line is longer, and has two values at most times
+			// enough for most blocks: a line is longer than 32 bytes and rarely has more than two values
+			b.lent = make([]string, blockSize/32)
 		}
 		d.text.free = b.lent
 	}
@@ -138,7 +138,7 @@ func (b *lineBlock) decode(d *decoder) {
 			continue
 		}
 		b.ops = append(b.ops, Op{})
-		// No text of the operation is a part of the block, unless it is lent.
+		// unsafe.String is safe here: the decoder copies every string that it keeps, unless strings are borrowed.
 		if err := d.into(&b.ops[len(b.ops)-1], unsafe.String(&line[0], len(line))); err != nil {
 			b.ops = b.ops[:len(b.ops)-1]
 			b.err = tornLine(err, line, !whole)

@@ -5,23 +5,25 @@ import (
 	"strings"
 )
 
-// A ClientFailure is an error of an operation that the client caused. It is no evidence for or against the store.
-// Its value is the phrase that marks it in [Op.Error]. Stored histories contain these phrases, so they never change.
+// A ClientFailure is an error of an operation that the client caused, so it is not evidence for or against the store.
+// Its value is the phrase that marks it in [Op.Error]. Stored histories contain these phrases, so they must not change.
 type ClientFailure string
 
-// Client failures.
+// These are the values of [ClientFailure].
 const (
 	NoClientFailure ClientFailure = ""
 
-	ClientExited    ClientFailure = "the client program exited"
-	ClientGarbled   ClientFailure = "the client program replied" // with something that its protocol does not allow
-	ClientSilent    ClientFailure = "the client program did not reply"
-	ClientLate      ClientFailure = "no answer from the client program" // which chooses the node itself
+	ClientExited  ClientFailure = "the client program exited"
+	ClientGarbled ClientFailure = "the client program replied" // the reply violated the client program's protocol
+	ClientSilent  ClientFailure = "the client program did not reply"
+	// for a client program that chooses the node itself
+	ClientLate      ClientFailure = "no answer from the client program"
 	ClientUnstarted ClientFailure = "start the client program"
 	ReplyUnreadable ClientFailure = "brownout cannot represent the reply"
 )
 
-// ErrUnreadable is wrapped by a built-in client that cannot decode a reply, or that has a limit which the reply exceeds.
+// ErrUnreadable is wrapped by a built-in client that cannot decode a reply, or that receives a reply beyond one of its
+// limits.
 var ErrUnreadable = errors.New(string(ReplyUnreadable))
 
 var clientFailures = []ClientFailure{
@@ -44,8 +46,8 @@ func ClientFailureOf(opError string) ClientFailure {
 // ClientFailure returns the client failure that ended the operation.
 func (o *Op) ClientFailure() ClientFailure { return ClientFailureOf(o.Error) }
 
-// Certain reports whether the client failed whatever the store did. A client that is only silent or late may be
-// waiting for the store.
+// Certain reports whether the client is certainly at fault, regardless of the store's behaviour. A client that is only
+// silent or late may be waiting for the store.
 func (f ClientFailure) Certain() bool {
 	return f == ClientExited || f == ClientGarbled || f == ReplyUnreadable
 }

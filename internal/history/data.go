@@ -38,7 +38,7 @@ func Payload(kind Kind, request, reply Data) Data {
 	case kind.KeyValue():
 		return ""
 	}
-	return "{}" // tells the reader that the kind is not a typo
+	return "{}" // readers accept an unknown kind only if the operation has data
 }
 
 // Decode unmarshals the two parts of a [Payload] into pointers. A part that is missing leaves its pointer unchanged.

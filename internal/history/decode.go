@@ -10,22 +10,22 @@ import (
 	"unicode/utf8"
 )
 
-// Decode parses one line of history.jsonl. It takes only what [AppendJSON]
-// writes, in any order of fields and with any JSON white space, and null and false for
-// fields that have no meaning.
+// Decode parses one line of history.jsonl. It accepts only the fields that [AppendJSON] writes, in any order and with
+// any JSON white space. Fields that do not apply to the operation may be present as null or false.
 func Decode(line []byte) (Op, error) {
 	d := decoder{}
 	return d.parse(string(line))
 }
 
-// DecodeCore parses an operation of a conflict in a result. Beyond [Decode], it accepts the initial state (a write of
-// client -1) and a rejected cas without the value that it found.
+// DecodeCore parses one of the operations that a run's result lists for a consistency violation. In addition to what
+// [Decode] accepts, it accepts the initial state (a write by client -1) and a rejected cas without the value that it
+// found.
 func DecodeCore(line []byte) (Op, error) {
 	d := decoder{core: true}
 	return d.parse(string(line))
 }
 
-// Fields of a line; bits tell which were seen.
+// These bits identify the fields of a line in a bit set.
 const (
 	fOp = 1 << iota
 	fClient
@@ -46,13 +46,13 @@ const (
 	fData
 )
 
-// fieldNames is in the order of the bits.
+// fieldNames holds the JSON name of each field, in the order of the field bits.
 var fieldNames = []string{
 	"op", "client", "key", "kind", "value", "expect", "result", "swapped", "outcome",
 	"due_ns", "call_ns", "return_ns", "node", "phase", "error", "resent", "data",
 }
 
-// fieldHeads are how the fields of a line begin that [AppendJSON] wrote.
+// fieldPrefixes holds the text that precedes each field's value in the output of [AppendJSON], such as `,"key":`.
 var fieldHeads = func() (heads []string) {
 	for _, name := range fieldNames {
 		heads = append(heads, `,"`+name+`":`)
@@ -65,7 +65,7 @@ type decoder struct {
 	in   string
 	pos  int
 	text texts
-	core bool // the state at the start is an operation, too
+	core bool // also accept the operations described for DecodeCore
 }
 
 func (d *decoder) parse(line string) (op Op, err error) {
@@ -73,7 +73,7 @@ func (d *decoder) parse(line string) (op Op, err error) {
 	return op, err
 }
 
-// into decodes a line into op, which must be the zero value.
+// decodeInto decodes a line into op, which must be the zero value.
 func (d *decoder) into(op *Op, line string) error {
 	d.in = line
 	d.pos = 0
@@ -121,7 +121,8 @@ func (d *decoder) into(op *Op, line string) error {
 	return validate(op, seen)
 }
 
-// usualField returns the field from number next on that follows as [AppendJSON] writes it, or -1.
+// matchCanonicalField is the fast path for lines that [AppendJSON] wrote. It returns the index, at least next, of the
+// field whose prefix starts the remaining input, or -1.
 func (d *decoder) usualField(next int) int {
 	rest := d.in[d.pos:]
 	for i := next; i < len(fieldHeads) && len(rest) > 2; i++ {
@@ -132,7 +133,7 @@ func (d *decoder) usualField(next int) int {
 	return -1
 }
 
-// fieldName reads a field's name, the comma before it and the colon behind it.
+// fieldName reads a field's name with the comma before it and the colon after it, and returns the field's index.
 func (d *decoder) fieldName(first bool) (int, error) {
 	if !first {
 		if err := d.want(','); err != nil {
@@ -257,9 +258,9 @@ func excerpt(b string) string {
 	return b
 }
 
-// token reads a string, which may be a part of the input.
+// readString reads a JSON string. The result may point into the input.
 func (d *decoder) token() (string, error) {
-	if rest := d.in[d.pos:]; rest != "" && rest[0] == '"' { // plain ASCII needs no other check
+	if rest := d.in[d.pos:]; rest != "" && rest[0] == '"' { // fast path for ASCII without escapes
 		n := 1
 		for n < len(rest) && rest[n]-' ' < utf8.RuneSelf-' ' && rest[n] != '"' && rest[n] != '\\' {
 			n++
@@ -307,14 +308,14 @@ func (d *decoder) token() (string, error) {
 	return "", d.unexpected("the end of the string")
 }
 
-// half reports an escaped half of a character without the other one: all such halves would
-// read as the same character.
+// hasUnpairedSurrogate reports whether raw has a \u escape of an unpaired surrogate. All of those decode to U+FFFD, so
+// different strings would compare equal.
 func half(raw string) bool {
 	at := func(i int) rune {
 		if i+6 > len(raw) || raw[i] != '\\' || raw[i+1] != 'u' {
 			return 0
 		}
-		n, _ := strconv.ParseUint(raw[i+2:i+6], 16, 16) // it has been read as JSON
+		n, _ := strconv.ParseUint(raw[i+2:i+6], 16, 16) // cannot fail, because raw was already parsed as JSON
 		return rune(n)
 	}
 	for i := 0; i < len(raw); i++ {
@@ -327,7 +328,7 @@ func half(raw string) bool {
 			}
 			i += 6
 		}
-		i++ // past what is escaped
+		i++ // skip the escaped character
 	}
 	return false
 }

@@ -9,14 +9,14 @@ import (
 	"io/fs"
 )
 
-// Scan streams a history, in either format, from the first of the named files that exists, and returns that name.
-// take must not retain the operation or any of its texts. Errors name the file and, for JSON, the line. They match
-// [fs.ErrNotExist] if no file exists.
+// Scan streams a history, as JSON lines or as a spool, from the first of the named files that exists, and returns that
+// file's name. take must not retain the operation or any of its strings. Errors name the file and, for JSON, the line.
+// They match [fs.ErrNotExist] if no file exists.
 func Scan(fsys fs.FS, take func(*Op), names ...string) (from string, err error) {
 	return scan(fsys, true, take, names)
 }
 
-// ReadFiles is [Scan] into a slice, which takes about 200 bytes an operation.
+// ReadFiles is like [Scan], but collects the operations in a slice, which takes about 200 bytes per operation.
 func ReadFiles(fsys fs.FS, names ...string) (ops []Op, from string, err error) {
 	var p pile
 	if from, err = scan(fsys, false, p.add, names); err != nil {
@@ -33,7 +33,7 @@ func scan(fsys fs.FS, lend bool, take func(*Op), names []string) (from string, e
 			missing = errors.Join(missing, err)
 			continue
 		}
-		if err == nil && len(places) > 0 { // brownout writes none
+		if err == nil && len(places) > 0 { // brownout never writes blank lines
 			err = fmt.Errorf("%s:%d: a blank line", name, places[0].op+1)
 		}
 		return name, err
@@ -41,8 +41,8 @@ func scan(fsys fs.FS, lend bool, take func(*Op), names []string) (from string, e
 	return "", missing
 }
 
-// EachInFile calls take for each operation of a file in either form. take may keep a copy of the operation. Errors
-// name the file, and the line if there is one.
+// EachInFile calls take for each operation of a file of JSON lines or a spool. take may keep a copy of the operation.
+// Errors name the file, and the line if there is one.
 func EachInFile(fsys fs.FS, name string, take func(*Op)) error {
 	_, err := eachInFile(fsys, name, false, take)
 	return err
@@ -59,7 +59,7 @@ func eachInFile(fsys fs.FS, name string, lend bool, take func(*Op)) (places Plac
 		size = st.Size()
 	}
 	in := bufio.NewReaderSize(f, 1<<16)
-	head, _ := in.Peek(len(spoolMagic)) // each reports the error
+	head, _ := in.Peek(len(spoolMagic)) // readEach reports any read error
 	if at, ok := f.(io.ReaderAt); ok && size > 0 && IsSpool(head) {
 		err = eachSpooled(at, size, take)
 	} else {
@@ -95,7 +95,8 @@ func ReadAny(in *bufio.Reader, size int64) ([]Op, Places, error) {
 	return p.ops(), places, nil
 }
 
-// Each is a streaming [ReadAny]. take must not retain its argument.
+// Each is like [ReadAny], but passes each operation to take instead of collecting them. take must not retain its
+// argument.
 func Each(in *bufio.Reader, size int64, take func(*Op)) (Places, error) {
 	return each(in, size, true, take)
 }
@@ -108,7 +109,7 @@ func each(in *bufio.Reader, size int64, lend bool, take func(*Op)) (Places, erro
 	if !IsSpool(head) {
 		return eachOp(in, lend, take)
 	}
-	var all bytes.Buffer // some 18 bytes an operation
+	var all bytes.Buffer // a spool takes only about 18 bytes per operation, so read all of it
 	all.Grow(int(min(size, maxSpool)) + bytes.MinRead)
 	if _, err := all.ReadFrom(in); err != nil {
 		return nil, err
@@ -116,7 +117,8 @@ func each(in *bufio.Reader, size int64, lend bool, take func(*Op)) (Places, erro
 	return nil, eachSpooled(bytes.NewReader(all.Bytes()), int64(all.Len()), take)
 }
 
-// eachSpooled decodes a spool beside take, which costs as much.
+// eachSpooled calls take for each operation of a spool. It decodes in a separate goroutine, because decoding costs
+// about as much as take.
 func eachSpooled(r io.ReaderAt, size int64, take func(*Op)) error {
 	end := make([]byte, len(endMark))
 	if n, err := r.ReadAt(end, max(size-int64(len(end)), 0)); n < len(end) && err != io.EOF {
@@ -157,17 +159,17 @@ func eachSpooled(r io.ReaderAt, size int64, take func(*Op)) error {
 	return failed
 }
 
-// maxSpool bounds the room for a spool before it is read, as a file may say that it is longer
-// than it is.
+// maxPreallocatedBytes limits the buffer that is allocated before a spool is read, because a file's reported size may
+// exceed its real size.
 const maxSpool = 1 << 30
 
-// maxRoom bounds how many operations there is room for before one is read: a file may say that
-// it is longer than it is.
+// maxPreallocatedOps limits the capacity that is allocated before any operation is read, because a file's reported size
+// may exceed its real size.
 const maxRoom = 1 << 24
 
-// operations guesses how many there are in so many bytes, by the length of the first ones.
+// estimateOpCount estimates the number of operations in size bytes from the length of the first lines.
 func operations(in *bufio.Reader, size int64) int {
-	head, _ := in.Peek(in.Size()) // what is wrong will be seen when it is read
+	head, _ := in.Peek(in.Size()) // a read error recurs when the file is decoded
 	lines := bytes.Count(head, []byte("\n"))
 	if lines == 0 {
 		return 0

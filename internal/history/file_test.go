@@ -58,8 +58,8 @@ func TestReadFilesReadsEitherForm(t *testing.T) {
 	}
 }
 
-// TestReadingCopiesLittle: a slice that grows as it may takes five times the room of what is
-// in it, and as many page faults.
+// Reading must not collect operations in a slice that grows by append, which would allocate five times the size of its
+// contents and cause as many more page faults.
 func TestReadingCopiesLittle(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // each worker has its own buffers
 	const n = 100_000
@@ -76,7 +76,7 @@ func TestReadingCopiesLittle(t *testing.T) {
 	size := int64(lines.Len())
 	for name, tt := range map[string]struct {
 		size int64
-		most float64 // times the operations' own room
+		most float64 // the limit on allocated bytes, as a multiple of the operations' own size
 	}{
 		"of known size":       {size, 1.25},
 		"of unknown size":     {0, 2.3},

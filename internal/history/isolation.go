@@ -1,10 +1,10 @@
 package history
 
-// An Isolation is a level by which transactions are judged. SQL's names mean different levels in different databases:
-// PostgreSQL's repeatable read is snapshot isolation, and MySQL's is not.
+// An Isolation is an isolation level against which transactions are checked. SQL's names mean different levels in
+// different databases: PostgreSQL's repeatable read is snapshot isolation, and MySQL's is not.
 type Isolation string
 
-// Isolation levels.
+// These are the supported isolation levels.
 const (
 	ReadUncommitted    Isolation = "read uncommitted"
 	ReadCommitted      Isolation = "read committed"
@@ -13,5 +13,6 @@ const (
 	StrictSerializable Isolation = "strict serializable"
 )
 
-// Isolations lists the levels. Each forbids all that the earlier ones forbid.
+// Isolations lists the levels from weakest to strongest. Each level forbids every anomaly that the earlier levels
+// forbid.
 var Isolations = []Isolation{ReadUncommitted, ReadCommitted, SnapshotIsolation, Serializable, StrictSerializable}

@@ -14,24 +14,23 @@ import (
 	"unicode/utf8"
 )
 
-// MaxLine is the longest line that readers accept, in bytes. A longer one is an
-// error, so that a damaged file cannot take the reader's memory.
+// MaxLine is the longest line that readers accept, in bytes. A longer line is an error, so that a damaged file cannot
+// exhaust the reader's memory.
 const MaxLine = 16 << 20
 
 var errTooLong = fmt.Errorf("longer than %d MiB", MaxLine>>20)
 
 // A LineError reports a malformed line of a history.
 type LineError struct {
-	Line int // from 1
+	Line int // the line number, counted from 1
 	Err  error
 }
 
 func (e *LineError) Error() string { return fmt.Sprintf("line %d: %v", e.Line, e.Err) }
 func (e *LineError) Unwrap() error { return e.Err }
 
-// AppendJSON appends op as one line of history.jsonl, without the newline.
-// Fields that have no meaning for the kind and outcome are left out, whatever
-// op holds. Text that is not UTF-8 is written as encoding/json does, with U+FFFD.
+// AppendJSON appends op as one line of history.jsonl, without the newline. Fields that do not apply to the operation's
+// kind and outcome are omitted, even if they are set. Invalid UTF-8 is replaced with U+FFFD, as in encoding/json.
 func AppendJSON(b []byte, op *Op) []byte {
 	b = append(b, `{"op":`...)
 	b = strconv.AppendInt(b, op.ID, 10)
@@ -73,7 +72,7 @@ func AppendJSON(b []byte, op *Op) []byte {
 	return append(b, '}')
 }
 
-// hasResult reports whether a line must say what was found.
+// hasResult reports whether an operation of this kind and outcome must record the value that it found.
 func hasResult(k Kind, o Outcome) bool { return o == OK && (k == Get || k == CAS) }
 
 func appendNullable(b []byte, s *string) []byte {
@@ -113,10 +112,10 @@ func (w *Writer) Write(op *Op) error {
 	return err
 }
 
-// Flush writes what is buffered.
+// Flush writes the buffered operations to the underlying writer.
 func (w *Writer) Flush() error { return w.w.Flush() }
 
-// tornLine says of a last line that is not whole that it is.
+// annotateTruncation adds to err that the file is truncated, if the line lacks both its newline and its closing brace.
 func tornLine(err error, text []byte, torn bool) error {
 	if torn && !bytes.HasSuffix(bytes.TrimSpace(text), []byte("}")) {
 		return fmt.Errorf("the file is truncated in this line: %w", err)
@@ -124,8 +123,8 @@ func tornLine(err error, text []byte, torn bool) error {
 	return err
 }
 
-// eachOp decodes a whole history and says where its blank lines are. Texts that are lent are only
-// valid until take returns.
+// eachJSONLine calls take for each operation of a JSON lines history, and returns the positions of the blank lines. If
+// borrow is set, an operation's strings are valid only until take returns.
 func eachOp(r io.Reader, lend bool, take func(*Op)) (Places, error) {
 	var places Places
 	line := 0
@@ -154,7 +153,8 @@ func eachOp(r io.Reader, lend bool, take func(*Op)) (Places, error) {
 // Places map operations to line numbers in a file that may have blank lines.
 type Places []place
 
-// A place is how many blank lines there are before an operation and those after it.
+// A lineShift records the total number of blank lines before the operation with index op. The count also applies to the
+// following operations, up to the next lineShift.
 type place struct{ op, blank int }
 
 // Line returns the line number of the operation with index i.
@@ -166,9 +166,9 @@ func (p Places) Line(i int) int {
 	return i + 1 + p[n-1].blank
 }
 
-// A pile collects operations of which nobody knows how many there will be. One slice
-// that grows would be copied whole again and again, hundreds of megabytes at a time,
-// and the garbage collector burns as much in waiting for each copy to end.
+// An opCollector collects an unknown number of operations in chunks. A single growing slice would be copied repeatedly,
+// hundreds of megabytes at a time, and the garbage collector would use as much CPU time again while it waits for each
+// copy to finish.
 type pile struct{ layers [][]Op }
 
 func (p *pile) add(op *Op) {
@@ -199,12 +199,12 @@ func (p *pile) ops() []Op {
 
 // A Line is one line of a file. Text is valid until the next one is read.
 type Line struct {
-	Number int // from 1
+	Number int // the line number, counted from 1
 	Text   []byte
-	Torn   bool // the last line, without its newline
+	Torn   bool // this is the last line, and it lacks its newline
 }
 
-// Lines splits a file of lines; none may be longer than [MaxLine].
+// Lines yields the lines of r. A line longer than [MaxLine] is an error.
 func Lines(r io.Reader) iter.Seq2[Line, error] {
 	return func(yield func(Line, error) bool) {
 		br := bufio.NewReaderSize(r, 1<<18)

@@ -15,7 +15,7 @@ import (
 
 func text(s string) *string { return &s }
 
-// reference is a line of history.jsonl as encoding/json writes it.
+// encodeWithStdlib returns op as a line of history.jsonl, encoded by encoding/json.
 func reference(t testing.TB, op Op) string {
 	type line struct {
 		Op      int64           `json:"op"`
@@ -189,8 +189,7 @@ func TestDecodeRefuses(t *testing.T) {
 	}
 }
 
-// TestDecodeTakesWhatSaysNothing: who writes each field on each line writes null or false
-// where it has no meaning.
+// Tools that write every field on every line use null or false for fields that do not apply.
 func TestDecodeTakesWhatSaysNothing(t *testing.T) {
 	for line, want := range map[string]Op{
 		`{"op":1,"client":2,"key":"k","kind":"get","value":null,"expect":null,"result":"a","swapped":false,"outcome":"ok","due_ns":1,"call_ns":2,"return_ns":3,"node":""}`:       {Kind: Get, Result: text("a"), Outcome: OK},

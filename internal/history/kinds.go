@@ -2,9 +2,9 @@ package history
 
 import "slices"
 
-// Operations of stores with revisions. docs/write/workloads.md has their payloads.
+// These are the operations of stores with revisions. docs/write/workloads.md describes their payloads.
 const (
-	Range    Kind = "range"    // reads the keys from its own up to payload.Query.End
+	Range    Kind = "range"    // reads the keys from Op.Key up to payload.Query.End
 	Txn      Kind = "txn"      // writes several keys in one revision
 	Compact  Kind = "compact"  // discards the history before the current revision
 	Revision Kind = "revision" // returns the current revision
@@ -12,12 +12,12 @@ const (
 	Poll     Kind = "poll"     // takes the next response from the client's watch
 )
 
-// Operations of the lease workload. All but Inspect have a payload.LeaseRequest.
+// These are the operations of the lease workload. All except Inspect have a payload.LeaseRequest.
 const (
-	Acquire Kind = "acquire" // takes the lock if it is free; the reply is an payload.Acquisition
+	Acquire Kind = "acquire" // takes the lock if it is free; the reply is a payload.Acquisition
 	Renew   Kind = "renew"   // restarts the lease's TTL; the reply is a payload.Renewal
 	Release Kind = "release" // ends the lease
-	Inspect Kind = "inspect" // reads the lock linearizably; the reply is an payload.Inspection
+	Inspect Kind = "inspect" // reads the lock linearizably; the reply is a payload.Inspection
 )
 
 // Operations of the stream workload.
@@ -39,18 +39,20 @@ const (
 	Ack     Kind = "ack"     // removes the messages of a payload.Receipt
 	Nack    Kind = "nack"    // returns the messages of a payload.Receipt to the queue
 
-	// Redelivery is derived, and takes no time: a message arrived again although no consumer had returned it.
+	// Redelivery is not a request but is derived from the history, and has no duration. It records that a message
+	// arrived again although no consumer had returned it to the queue.
 	Redelivery Kind = "redelivery"
 )
 
-// Delivery is the derived latency from the call of a write to its arrival at a watcher or consumer.
+// Delivery is not a request but is derived from the history. Its latency is the time from the call of a write to the
+// write's arrival at a watcher or consumer.
 const Delivery Kind = "delivery"
 
-// A KindRow describes a kind of operation. A name means the same in every workload.
+// A KindRow describes a kind of operation. A kind has the same meaning in every workload.
 type KindRow struct {
 	Kind      Kind
 	Workloads []string
-	Read      bool // it changes nothing in the store
+	Read      bool // the operation changes nothing in the store
 	// Background operations are not scheduled. Expectations can name them, but "all", the throughput and the diagnosis
 	// do not count them.
 	Background bool

@@ -3,32 +3,32 @@ package history
 
 import "time"
 
-// An Outcome says what a client knows about its operation.
+// An Outcome is the result of an operation as far as its client knows.
 type Outcome string
 
-// Outcomes, as Jepsen's ok, fail and info.
+// These outcomes correspond to Jepsen's ok, fail and info.
 const (
 	OK      Outcome = "ok"
 	Fail    Outcome = "fail"    // certainly did not happen
 	Unknown Outcome = "unknown" // may have happened, or may happen later
 )
 
-// A Kind is what an operation does to its key.
+// A Kind is the type of an operation.
 type Kind string
 
-// Kinds of operation.
+// These are the kinds of key-value operations.
 const (
 	Get    Kind = "get"
 	Put    Kind = "put"
-	CAS    Kind = "cas"    // Expect → Value; completes also when it does not swap
-	Append Kind = "append" // concatenates Value to the present value (absent = empty)
+	CAS    Kind = "cas"    // replaces Expect with Value; the outcome is also OK if it does not swap
+	Append Kind = "append" // concatenates Value to the current value; an absent key counts as empty
 	Delete Kind = "delete" // writes the unique tombstone Value, or removes the key if Value is nil
 )
 
 // KeyValue reports whether k is one of the kinds above. Operations of other kinds have [Op.Data].
 func (k Kind) KeyValue() bool { return k == Get || k == Put || k == CAS || k == Append || k == Delete }
 
-// Kinds of a load tool's operations.
+// These are the kinds of a load tool's operations.
 const (
 	ToolRequest Kind = "request"
 	// IntervalMean stands for one request of an interval summary. Its latency is the interval's mean, and its
@@ -36,20 +36,21 @@ const (
 	IntervalMean Kind = "interval_mean"
 )
 
-// An Op is one operation of one client. Times are ns since the run's zero.
+// An Op is one operation of one client. Times are nanoseconds since the start of the run.
 //
-// Values are unique over a key's whole life, so that every read identifies its write. After an unknown outcome, a
-// client continues under a new number.
+// A value is written to a key at most once, so that every read identifies its write. After an unknown outcome, a client
+// continues under a new number.
 type Op struct {
 	ID      int64
 	Client  int
 	Key     string
 	Kind    Kind
-	Value   *string // put, append, cas (new value), delete (tombstone)
-	Expect  *string // cas; nil means absent
-	Result  *string // ok get and ok cas: the value found; nil means absent
-	Swapped bool    // ok cas
-	Blind   bool    // ok cas that did not swap and did not return the value found; in other tools' histories
+	Value   *string // the value of a put or append, the new value of a cas, or a delete's tombstone
+	Expect  *string // the value that a cas expects; nil means absent
+	Result  *string // the value that a successful get or cas found; nil means absent
+	Swapped bool    // set if a cas with outcome OK replaced the value
+	// set if a cas with outcome OK neither swapped nor returned the value found; only in other tools' histories
+	Blind   bool
 	Outcome Outcome
 	Due     int64  // scheduled send time; latency counts from here
 	Call    int64  // actual send time; service time and linearizability count from here
@@ -62,15 +63,15 @@ type Op struct {
 	Resent *Resent `json:",omitempty"` // nil unless the request was refused and sent again
 }
 
-// Resent describes a request that a client repeated within its timeout, because it certainly had no effect. A redirect
-// is no repetition.
+// Resent describes a request that a client sent again within its timeout, because the earlier attempt certainly had no
+// effect. Following a redirect does not count as sending again.
 type Resent struct {
 	Sends       int    `json:"sends"`
 	FirstAnswer int64  `json:"first_answer_ns"` // when the first refusal arrived
 	FirstError  string `json:"first_error"`
 }
 
-// FirstAnswer returns when the client first had a reply or an error, or else the time of the timeout.
+// FirstAnswer returns the time at which the client first received a reply or an error, or else the time of the timeout.
 func (o *Op) FirstAnswer() int64 {
 	if o.Resent != nil {
 		return o.Resent.FirstAnswer
@@ -78,35 +79,36 @@ func (o *Op) FirstAnswer() int64 {
 	return o.Return
 }
 
-// Phases of operations that the checks know and no metric counts.
+// These are the values of [Op.Phase]. Operations with a phase are checked, but do not count in any metric.
 const (
-	Preload = "preload" // writes before the run's zero, whose times may be negative
+	Preload = "preload" // writes before the start of the run, whose times may be negative
 	Final   = "final"   // reads after healing
 	Audit   = "audit"   // reads of a key before its first write after a crash or a failover
 
-	// Background operations are those of clients with state, such as watchers. Such a client keeps its number after
-	// an unknown outcome.
+	// Background marks the operations of stateful clients, such as watchers. Such a client keeps its number after an
+	// unknown outcome.
 	Background = "background"
 )
 
-// BackgroundIDs is the id after which those of background operations begin.
+// BackgroundIDs is the base of the IDs of background operations, which are all greater.
 const BackgroundIDs = 100_000_000_000
 
-// AuditIDs is the id after which those of audit reads begin.
+// AuditIDs is the base of the IDs of audit reads, which are all greater.
 const AuditIDs = 200_000_000_000
 
-// Preloaded is the id of the preload write of the first key.
+// Preloaded is the ID of the preload write of the first key.
 const Preloaded = 500_000_000_000
 
-// Again is the id offset between attempts: the second retry of operation 17 is operation 2000000000017. Each attempt
-// has its own value, since an earlier one may still take effect. All share the first one's due time.
+// Again is added to an operation's ID for each retry: the second retry of operation 17 is operation 2000000000017. Each
+// attempt has its own value, since an earlier attempt may still take effect. All attempts have the due time of the
+// first.
 const Again = 1_000_000_000_000
 
 // A Request is an operation for a client to send.
 type Request struct {
 	Kind   Kind
 	Key    string
-	Value  string // as put on the wire
+	Value  string // the value as it is sent to the store, including padding
 	Expect string
 	Data   Data `json:",omitempty"`
 }
@@ -120,7 +122,8 @@ type Reply struct {
 	Node    string
 	Err     error // set if Outcome is not OK
 
-	// For a request that was refused and sent again: the number of sends, and the first refusal with its time.
+	// If the request was refused and sent again, Sends is the number of sends, and Refusal and RefusedAt are the first
+	// refusal and its time.
 	Sends     int
 	Refusal   error
 	RefusedAt time.Time

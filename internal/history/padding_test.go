@@ -9,7 +9,7 @@ import (
 )
 
 func TestPaddingCompressesByTheRequestedRatio(t *testing.T) {
-	const entropy = 8.0 / 6 // what DEFLATE's Huffman coder gains on 64 symbols
+	const entropy = 8.0 / 6 // the ratio that DEFLATE's Huffman coder achieves on 64 distinct symbols
 	for _, tt := range []struct {
 		padding     Padding
 		least, most float64
@@ -24,7 +24,7 @@ func TestPaddingCompressesByTheRequestedRatio(t *testing.T) {
 		w, _ := flate.NewWriter(&packed, flate.DefaultCompression) // the level is valid
 		const values = 100
 		for i := range values {
-			_, _ = w.Write([]byte(tt.padding.Pad("v" + strconv.Itoa(i+1)))) // a buffer takes all
+			_, _ = w.Write([]byte(tt.padding.Pad("v" + strconv.Itoa(i+1)))) // writing to a bytes.Buffer cannot fail
 		}
 		_ = w.Close()
 		if got := float64(values*tt.padding.Size) / float64(packed.Len()); got < tt.least || got > tt.most {

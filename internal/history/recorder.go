@@ -9,17 +9,17 @@ import (
 	"sync/atomic"
 )
 
-// A Recorder records operations without disturbing their latency. Each client appends to its own [Log] without a lock.
-// [Recorder.Flush] writes the completed records, so a killed run loses only its last moments and memory holds only
-// unflushed records.
+// A Recorder records operations without adding to their latency. Each client appends to its own [Log] without a lock.
+// [Recorder.Flush] writes the completed records, so a killed run loses only the records since the last flush, and
+// memory holds only unflushed records.
 type Recorder struct {
-	mu      sync.Mutex // of logs, and one flush at a time
+	mu      sync.Mutex // protects logs and serializes flushes
 	w       io.Writer
 	logs    []*Log
 	started bool
 	buf     []byte
 	bytes   int64
-	err     error // of the first write that went wrong
+	err     error // the first write error, which every later flush returns
 }
 
 // NewRecorder returns a recorder that writes a spool to w.
@@ -28,22 +28,22 @@ func NewRecorder(w io.Writer) *Recorder { return &Recorder{w: w} }
 // chunkSize is small because each of up to 10 000 clients holds a chunk.
 const chunkSize = 1 << 10
 
-// A chunk is filled by one goroutine and read by another: bytes below n are
-// never written again, and n never goes back.
+// A chunk is a buffer that one goroutine fills while another reads it. The bytes below n are never written again, and n
+// never decreases.
 type chunk struct {
 	data []byte
 	n    atomic.Int64
 	next atomic.Pointer[chunk]
 }
 
-// A Log takes the operations of one goroutine, in order of their calls.
+// A Log records the operations of one goroutine, in the order of their calls.
 type Log struct {
 	number  uint64
 	delta   delta
 	scratch []byte
-	tail    *chunk // the owner's
+	tail    *chunk // the chunk being filled; used only by the goroutine that owns the log
 
-	head *chunk // the flusher's
+	head *chunk // the oldest chunk that is not fully flushed; used only by Flush
 	done int64  // bytes of head that were flushed
 }
 
@@ -98,7 +98,7 @@ func (r *Recorder) Flush() error {
 	return r.err
 }
 
-// endMark is an empty block, which a reader skips: nothing comes after it.
+// endMark is the empty block that ends a complete spool. It holds no records, so decoding skips it.
 var endMark = func() []byte {
 	b := []byte{0, 0}
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
@@ -127,10 +127,10 @@ func (r *Recorder) Bytes() int64 {
 	return r.bytes
 }
 
-// drain appends what l holds as blocks.
+// drain appends the log's unflushed records to b as spool blocks.
 func (l *Log) drain(b []byte) []byte {
 	for {
-		next := l.head.next.Load() // before n: once there is a next chunk, n is final
+		next := l.head.next.Load() // load next before n, because n is final once a next chunk exists
 		n := l.head.n.Load()
 		if n > l.done {
 			start := len(b)

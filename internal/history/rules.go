@@ -7,9 +7,8 @@ import (
 	"math/bits"
 )
 
-// check says which rule an operation breaks, whichever form of history it was read from. A
-// damaged operation must never be judged: one without an outcome, taken for unknown, would let
-// a stale read pass.
+// validate returns an error if the operation is malformed. It applies to both file formats. A malformed operation must
+// never reach a checker: if a missing outcome were treated as unknown, a stale read could pass.
 func (op *Op) check() error {
 	if err := op.checkEnums(); err != nil {
 		return err
@@ -41,7 +40,8 @@ func (op *Op) checkEnums() error {
 
 func (op *Op) times() error {
 	switch {
-	case op.Call < 0 && op.Phase != Preload: // Due may be: an operation that is due before the start is called then
+	case op.Call < 0 && op.Phase != Preload:
+		// Due may be negative, because an operation that is due before the start is called at the start
 		return fmt.Errorf("call_ns %d is negative", op.Call)
 	case op.Return < op.Call:
 		return fmt.Errorf("return_ns %d before call_ns %d", op.Return, op.Call)
@@ -51,8 +51,8 @@ func (op *Op) times() error {
 	return nil
 }
 
-// trim clears the fields that have no meaning for the operation's kind and outcome, as
-// [AppendJSON] leaves them out.
+// clearUnusedFields clears the fields that do not apply to the operation's kind and outcome, which are the fields that
+// [AppendJSON] omits.
 func (op *Op) trim() {
 	if op.Kind == Get {
 		op.Value = nil
@@ -68,13 +68,14 @@ func (op *Op) trim() {
 	}
 }
 
-// Fields that every line has, and those that any line may have.
+// requiredFields are the fields that every line must have, and optionalFields are those that any line may have.
 const (
 	always   = fOp | fClient | fKey | fKind | fOutcome | fDue | fCall | fReturn | fNode
 	optional = fPhase | fError | fResent | fData
 )
 
-// validate says what a line lacks or has too much; seen are its fields.
+// validateFields returns an error if a line lacks a field, has a field that is not allowed, or holds a malformed
+// operation. seen is the set of the line's fields.
 func validate(op *Op, seen int) error {
 	if lacks := always &^ seen; lacks != 0 {
 		return missing(lacks)
@@ -105,15 +106,15 @@ func validate(op *Op, seen int) error {
 	if more := said(op, seen) &^ (must | may); more != 0 {
 		return fmt.Errorf("field %q is not allowed in a %s with outcome %s", firstField(more), op.Kind, op.Outcome)
 	}
-	// encoding/json has no way to say "absent" for an optional word but to leave it out.
+	// An empty optional string has only one valid encoding, which is to omit the field as encoding/json does.
 	if seen&fPhase != 0 && op.Phase == "" || seen&fError != 0 && op.Error == "" {
 		return errors.New("phase and error must be omitted when empty")
 	}
 	return op.check()
 }
 
-// said leaves out the fields that say nothing: others write null or false where a field has no
-// meaning.
+// nonNullFields returns seen without the fields that are null or false. Other tools write those values for fields that
+// do not apply.
 func said(op *Op, seen int) int {
 	if op.Value == nil {
 		seen &^= fValue

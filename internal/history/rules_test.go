@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// spooled is an operation written to a spool and read again.
+// spoolRoundTrip writes an operation to a spool and reads it back.
 func spooled(t testing.TB, op *Op) (Op, error) {
 	var out bytes.Buffer
 	r := NewRecorder(&out)
@@ -53,8 +53,8 @@ func TestADamagedOperationIsRefusedInEitherForm(t *testing.T) {
 	}
 }
 
-// FuzzForms holds the two forms of a history against each other: what one refuses the other
-// refuses, and what they take is the same operation and keeps the rules that judging relies on.
+// FuzzForms compares JSON lines with the spool format. Both must reject the same operations, and an accepted operation
+// must decode identically and obey the rules that the checkers rely on.
 func FuzzForms(f *testing.F) {
 	f.Add(int64(1), 1, "k1", "put", "v1", "", byte(1), "ok", "", int64(5), int64(5), int64(9), "n1")
 	f.Add(int64(2), 1, "k1", "cas", "v2", "v1", byte(7), "ok", "final", int64(5), int64(6), int64(9), "")

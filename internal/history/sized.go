@@ -12,8 +12,8 @@ const sizeMark = 's'
 // maxSized bounds the size that a token can name. A damaged value must not cause a huge allocation.
 const maxSized = 16 << 20
 
-// Sized returns the token of a put or cas whose value has another size than the rest of the load's. Other tokens are
-// returned unchanged.
+// Sized appends size to the token of a put or cas, for a value whose size differs from the load's default. Other tokens
+// are returned unchanged.
 func Sized(kind Kind, token string, size int) string {
 	if kind != Put && kind != CAS || token == "" {
 		return token
@@ -21,7 +21,7 @@ func Sized(kind Kind, token string, size int) string {
 	return token + string(sizeMark) + strconv.Itoa(size)
 }
 
-// SizeOf returns the size that a token of [Sized] names.
+// SizeOf returns the size that [Sized] appended to a token.
 func SizeOf(token string) (size int, ok bool) {
 	i := strings.IndexByte(token, sizeMark)
 	if i < 0 || !isToken(token[:i], "v") || !isToken(token[i:], string(sizeMark)) {

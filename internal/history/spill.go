@@ -8,21 +8,23 @@ import (
 	"sync/atomic"
 )
 
-// spillAfter is the number of bytes that a spill keeps in memory.
+// maxInMemoryBytes is the number of bytes that a spillBuffer keeps in memory before it writes to a file.
 const spillAfter = 2 << 20
 
-// A spill stores pieces of bytes: the first in memory, the rest in an unlinked temporary file. If that file cannot be
-// written, as on a full disk, the pieces stay in memory. Reads may run concurrently, but not beside put.
+// A spillBuffer stores byte slices: the first ones in memory, and the rest in an unlinked temporary file. If that file
+// cannot be written, as on a full disk, the slices stay in memory. Calls of get may run concurrently with each other,
+// but not with put.
 type spill struct {
 	memory  [][]byte
-	held    int // bytes in memory
+	held    int // the total size of the slices in memory
 	file    *os.File
 	size    int64
 	refused bool // the file could not be created or written
 	failed  atomic.Pointer[error]
 }
 
-// An extent locates a piece: at an offset of the file, or at index ^at in memory.
+// An extent locates n stored bytes. If at is not negative, it is an offset in the file. Otherwise ^at is an index into
+// spillBuffer.memory.
 type extent struct {
 	at int64
 	n  int
@@ -45,7 +47,8 @@ func (s *spill) put(b []byte) extent {
 	return extent{^int64(len(s.memory) - 1), len(b)}
 }
 
-// unlinkedFile prefers /var/tmp to /tmp, which is often in memory. It returns nil if neither is writable.
+// createUnlinkedFile creates a temporary file and removes its name. It prefers $TMPDIR or /var/tmp to /tmp, which is
+// often in memory. It returns nil if no directory is writable.
 func unlinkedFile() *os.File {
 	for _, dir := range []string{cmp.Or(os.Getenv("TMPDIR"), "/var/tmp"), "/tmp"} {
 		if f, err := os.CreateTemp(dir, "brownout-"); err == nil {
@@ -56,7 +59,8 @@ func unlinkedFile() *os.File {
 	return nil
 }
 
-// get returns a piece, which nobody changes afterwards; nil after an error, which err then returns.
+// get returns the bytes of an extent, which never change afterwards. If the read fails, get returns nil, and the method
+// err returns the error.
 func (s *spill) get(e extent) []byte {
 	if e.at < 0 {
 		return s.memory[^e.at]
@@ -78,6 +82,6 @@ func (s *spill) err() error {
 
 // close releases the file and returns the error of a read that failed.
 func (s *spill) close() error {
-	_ = s.file.Close() // it may be nil, and its content is no longer needed
+	_ = s.file.Close() // the file may be nil, and its content is not needed any more
 	return s.err()
 }

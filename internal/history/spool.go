@@ -8,25 +8,24 @@ import (
 	"strconv"
 )
 
-// The spool (history.bin) is the compact form of a history, written while the
-// run goes on: about 18 bytes an operation instead of 200. It is a magic line
-// and then blocks, each some whole records of one [Log]:
+// spoolMagic is the first line of a spool. A spool (history.bin) is the compact form of a history, written during the
+// run: about 18 bytes per operation instead of 200. The magic line is followed by blocks, each of which holds whole
+// records of one [Log]:
 //
 //	uvarint log, uvarint length, length bytes, CRC-32C of all that (4 bytes, little endian)
 //
-// A record is a head (kind, outcome and which fields follow), then varints,
-// each a difference to the log's previous record or to another field.
-// Values made of tokens (v17, x17, +a17; one or many) are kept as differences
-// to the operation's number, which is how they were made. An empty block is the
-// end. A file cut off anywhere is good up to its last whole block.
+// A record starts with a head, which holds the kind, the outcome and flags for the fields that follow. The fields are
+// varints, each relative to the log's previous record or to another field. Values that consist of tokens (v17, x17,
+// +a17) are stored relative to the operation's ID, because tokens are generated from IDs. An empty block ends the
+// spool. A truncated file is valid up to its last whole block.
 const spoolMagic = "brownout.spool/1\n"
 
-// maxBlock bounds what a reader takes into memory at once.
+// maxBlock is the size in bytes of the largest block that a reader loads into memory.
 const maxBlock = 64 << 20
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Bits of a record's head. Kind and outcome are indexes into the tables below.
+// These constants describe the bits of a record's head. Kind and outcome are indexes into the tables below.
 const (
 	kindBits     = 7
 	outcomeShift = 3
@@ -38,7 +37,7 @@ const (
 	hasError     = 1 << 9
 	newError     = 1 << 10
 	hasValue     = 1 << 11
-	oddValue     = 1 << 12 // not the value that goes with kind and number
+	oddValue     = 1 << 12 // the value is stored, because it is not the token that follows from kind and ID
 	hasExpect    = 1 << 13
 	hasFound     = 1 << 14
 	hasData      = 1 << 15
@@ -51,7 +50,7 @@ var (
 	spoolOutcomes = [...]Outcome{OK, Fail, Unknown}
 )
 
-// What values are made of: written values, tombstones, appended elements.
+// spoolTokens are the prefixes of the tokens that make up values: written values, tombstones and appended elements.
 var spoolTokens = [...]string{"v", "x", "+a"}
 
 func tokenOf(k Kind) int {
@@ -64,7 +63,7 @@ func tokenOf(k Kind) int {
 	return 0
 }
 
-// A delta is what one log's records are differences to.
+// A deltaState holds the fields of a log's previous record, relative to which the next record is encoded.
 type delta struct {
 	id, due int64
 	client  int
@@ -73,7 +72,7 @@ type delta struct {
 	err     string
 }
 
-// append encodes op. Kinds and outcomes outside of the tables are kept as text.
+// append appends the record for op to b. Kinds and outcomes that are not in the tables are stored as text.
 func (d *delta) append(b []byte, op *Op) []byte {
 	kind := slices.Index(spoolKinds[:], op.Kind)
 	outcome := slices.Index(spoolOutcomes[:], op.Outcome)
@@ -156,13 +155,14 @@ func (d *delta) append(b []byte, op *Op) []byte {
 	return b
 }
 
-// isPlanned says whether a value is the token of its operation.
+// isDefaultValue reports whether value is the token that follows from the operation's kind and ID.
 func isPlanned(value string, op *Op) bool {
 	token, n, rest := cutToken(value)
 	return rest == "" && token == tokenOf(op.Kind) && n == op.ID
 }
 
-// cutToken splits the first token off s; token is literal if there is none.
+// cutToken splits the first token off s, and returns its index in spoolTokens and its number. The index is notInTable
+// if s does not start with a token.
 func cutToken(s string) (token int, n int64, rest string) {
 	i := 1
 	switch {
@@ -189,7 +189,7 @@ func cutToken(s string) (token int, n int64, rest string) {
 	return token, n, s[i:]
 }
 
-// appendKey keeps k17 as a number and any other key as text.
+// appendKey encodes a key such as k17 as a number, and any other key as text.
 func appendKey(b []byte, key string) []byte {
 	if len(key) >= 2 && len(key) <= 18 && key[0] == 'k' && (key[1] != '0' || len(key) == 2) {
 		n := uint64(0)
@@ -206,7 +206,7 @@ func appendKey(b []byte, key string) []byte {
 	return append(b, key...)
 }
 
-// appendValue keeps a chain of tokens as differences to id, anything else as text.
+// appendValue encodes a sequence of tokens relative to id, and any other value as text.
 func appendValue(b []byte, value string, id int64) []byte {
 	count := uint64(0)
 	for rest := value; rest != ""; count++ {
@@ -236,13 +236,14 @@ type spoolReader struct {
 	delta
 	in   []byte
 	bad  bool
-	skim bool              // leave texts and values empty
-	low  []string          // of keys that are low numbers
-	keys map[uint64]string // of other keys that are numbers
+	skim bool              // skip allocating strings and values, and leave them empty
+	low  []string          // cache of the keys whose number is below smallKeyLimit
+	keys map[uint64]string // cache of the other numbered keys
 	own  texts
 }
 
-// maxKeys bounds how many keys a reader keeps to save allocations; lowKeys are found without a map.
+// maxCachedKeys limits the number of keys that a reader caches to save allocations. Keys with a number below
+// smallKeyLimit are cached in a slice instead of the map.
 const (
 	maxKeys = 1 << 16
 	lowKeys = 1 << 10
@@ -341,7 +342,7 @@ func (r *spoolReader) value(id int64) *string {
 	return r.own.keep(r.own.copy(b))
 }
 
-// next decodes one record into op, which must be the zero value; it reports false if the bytes are none.
+// next decodes one record into op, which must be the zero value. It reports false if the input is not a valid record.
 func (r *spoolReader) next(op *Op) bool {
 	head := r.uvarint()
 	if k := head & kindBits; k < uint64(len(spoolKinds)) {

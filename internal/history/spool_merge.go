@@ -14,24 +14,25 @@ import (
 	"strconv"
 )
 
-// ErrTorn reports a truncated spool, as after its writer was killed. The earlier blocks are valid, but their reads may
-// have observed missing writes.
+// ErrTorn reports a truncated spool, such as one whose writer was killed. The earlier blocks are valid, but their reads
+// may have observed writes that are missing from the spool.
 var ErrTorn = errors.New("the spool is truncated: it has no end marker; check its run directory, " +
 	"which treats missing operations as unknown")
 
 var errBadRecord = errors.New("a spool block holds an invalid record")
 
-// segmentSize is about how many bytes of a spool are merged at a time.
+// segmentSize is the approximate number of bytes of a spool that are merged at a time.
 const segmentSize = 256 << 10
 
-// A segment is a run of consecutive blocks.
+// A segment is a sequence of consecutive blocks.
 type segment struct {
 	blocks int
-	later  int64 // the earliest call in all later segments
+	later  int64 // the earliest call time in all later segments
 }
 
 // ReadSpool decodes a spool of size bytes and yields its operations in call order. It reads the spool twice, and keeps
-// only the blocks that overlap in time. [ErrTorn] comes after all valid operations; any other error stops it at once.
+// in memory only the blocks that overlap in time. It yields [ErrTorn] after all valid operations; any other error ends
+// the iteration at once.
 func ReadSpool(r io.ReaderAt, size int64) iter.Seq2[Op, error] {
 	return func(yield func(Op, error) bool) {
 		segments, err := surveySpool(r, size)
@@ -71,7 +72,7 @@ func surveySpool(r io.ReaderAt, size int64) (segments []segment, err error) {
 			if !dec.next(&op) {
 				return nil, errBadRecord
 			}
-			s.later = min(s.later, op.Call) // its own earliest call, until the loop below
+			s.later = min(s.later, op.Call) // holds the segment's own earliest call until the loop below
 		}
 		deltas[log] = dec.delta
 	}
@@ -85,9 +86,9 @@ func surveySpool(r io.ReaderAt, size int64) (segments []segment, err error) {
 	return segments, err
 }
 
-// A merger merges logs. Each log is in call order, so that sorts all operations.
+// A merger merges the logs of a spool. Each log is in call order, so the merged operations are in call order too.
 type merger struct {
-	dec   spoolReader // serves all logs, which share its strings
+	dec   spoolReader // shared by all logs, so that they share its cached strings
 	logs  map[uint64]*logReader
 	heads []*logReader // a heap of the logs that have a next operation
 }
@@ -97,7 +98,7 @@ type logReader struct {
 	delta delta
 	in    []byte
 	op    Op
-	more  bool // op is the next operation
+	more  bool // op holds a decoded operation that has not been yielded yet
 }
 
 // merge yields the operations of the segments, and reports whether yield wants more.
@@ -172,7 +173,7 @@ func (m *merger) advance(l *logReader) error {
 	return nil
 }
 
-// sink restores the heap below i.
+// siftDown restores the heap order below index i.
 func (m *merger) sink(i int) {
 	for heap := m.heads; ; {
 		least := i
@@ -226,7 +227,7 @@ func (b *blockReader) next() (log uint64, records []byte, err error) {
 	}
 	if crc32.Checksum(b.buf[:end], castagnoli) != binary.LittleEndian.Uint32(b.buf[end:]) {
 		if b.at+int64(len(b.buf)) == b.size {
-			return 0, nil, ErrTorn // the last block: its pages did not all reach the disk
+			return 0, nil, ErrTorn // a bad checksum in the last block means a torn write
 		}
 		return 0, nil, fmt.Errorf("spool block at %d: the checksum does not match", b.at)
 	}

@@ -57,7 +57,7 @@ func TestSpoolCutAnywhereIsGoodUpToItsLastBlock(t *testing.T) {
 	var out bytes.Buffer
 	r := NewRecorder(&out)
 	l := r.Log()
-	ends := map[int]int{len(spoolMagic): 0} // size → operations
+	ends := map[int]int{len(spoolMagic): 0} // maps the spool's size after each flush to its number of operations
 	for i, op := range spoolOps {
 		l.Add(&op)
 		if err := r.Flush(); err != nil {
@@ -212,7 +212,7 @@ func FuzzSpoolRoundTrip(f *testing.F) {
 	})
 }
 
-// FuzzReadSpool: what is read from any bytes is written and read the same.
+// FuzzReadSpool checks that the operations read from any input survive being written and read again.
 func FuzzReadSpool(f *testing.F) {
 	var out bytes.Buffer
 	r := NewRecorder(&out)
@@ -241,7 +241,7 @@ func FuzzReadSpool(f *testing.F) {
 	})
 }
 
-// benchOps is what one of 64 clients sees at 2000 operations a second.
+// benchOps returns the operations of one of 64 clients in a load of 2000 operations per second.
 func benchOps() []Op {
 	ops := make([]Op, 4096)
 	for i := range ops {
@@ -270,7 +270,7 @@ func BenchmarkRecorder(b *testing.B) {
 	i := 0
 	for b.Loop() {
 		l.Add(&ops[i%len(ops)])
-		if i++; i%500 == 0 { // a quarter of a second
+		if i++; i%500 == 0 { // flush every quarter of a second at 2000 operations per second
 			_ = r.Flush()
 		}
 	}

@@ -10,8 +10,9 @@ import (
 	"strings"
 )
 
-// A Store divides a history by key, in constant memory: operations go by the hash of their key into parts, which spill
-// to a temporary file at about 25 bytes an operation. The zero value is empty.
+// A Store groups the operations of a history by key, in constant memory. Each operation goes to a part chosen by the
+// hash of its key, and the parts spill to a temporary file at about 25 bytes per operation. The zero value is an empty
+// store.
 type Store struct {
 	spill spill
 	top   partition
@@ -26,22 +27,22 @@ type partition struct {
 }
 
 const (
-	fanOut    = 256     // parts of a partition
-	pieceSize = 8 << 10 // bytes that a part buffers
+	fanOut    = 256     // the number of parts in a partition
+	pieceSize = 8 << 10 // the number of bytes that a part buffers before it spills them
 )
 
-// A Part holds all operations of some keys, in the history's order. Its records are those of a spool, each behind the
-// distance of its position in the history from the one before.
+// A Part holds all operations of some keys, in the history's order. Each operation is a spool record, preceded by the
+// distance in the history from the part's previous operation.
 type Part struct {
 	spill  *spill
 	n      int
-	key    string // the first
-	mixed  bool   // there are others
-	latest int64  // call
-	lag    int64  // the most by which a call precedes that of an earlier record
+	key    string // the key of the first operation
+	mixed  bool   // the part also has operations on other keys
+	latest int64  // the latest call time so far
+	lag    int64  // the longest time by which a call precedes the call of an earlier record
 	pieces []extent
-	tail   []byte // records after the pieces
-	last   int    // position
+	tail   []byte // the records that have not been spilled yet
+	last   int    // the position in the history of the last operation
 	delta  delta
 }
 
@@ -68,7 +69,7 @@ func (t *partition) add(to *spill, op *Op, position int) {
 	p.latest, p.lag = max(p.latest, op.Call), max(p.lag, p.latest-op.Call)
 	was := p.delta
 	p.tail = p.delta.append(binary.AppendUvarint(p.tail, uint64(position-p.last)), op)
-	// The delta must not keep texts that are lent.
+	// Copy the strings that the delta state retains, because op's strings may be borrowed.
 	if p.delta.node != was.node {
 		p.delta.node = t.text.shared(op.Node)
 	}
@@ -83,8 +84,8 @@ func (t *partition) add(to *spill, op *Op, position int) {
 	p.mixed = p.mixed || op.Key != p.key
 }
 
-// Parts returns the parts, the smallest first. A part of more than most operations has a single key. No operation may
-// be added afterwards.
+// Parts returns the parts, the smallest first. It splits parts until each has at most maxOps operations or a single
+// key. No operation may be added afterwards.
 func (s *Store) Parts(most int) []*Part {
 	var out []*Part
 	for todo := slices.Clone(s.top.parts); len(todo) > 0; {
@@ -126,20 +127,21 @@ func (s *Store) All() []Op {
 	return ops
 }
 
-// Err returns an error if a read missed operations, which makes its result void.
+// Err returns an error if a read of the temporary file failed. The read then missed operations, so its result is
+// invalid.
 func (s *Store) Err() error { return s.spill.err() }
 
 // Close releases the temporary file.
-func (s *Store) Close() { _ = s.spill.close() } // see Err
+func (s *Store) Close() { _ = s.spill.close() } // Err returns the read error
 
 // Len returns the number of operations.
 func (p *Part) Len() int { return p.n }
 
-// Key returns one of the keys.
+// Key returns the key of the part's first operation.
 func (p *Part) Key() string { return p.key }
 
-// Ops yields the operations, each with a time before which no later one was called: math.MaxInt64 for the last. The
-// next one overwrites it: keep a copy, not the pointer.
+// Ops yields each operation with a lower bound on the call times of all later operations, which is math.MaxInt64 for
+// the last one. The operation is overwritten by the next one, so keep a copy and not the pointer.
 func (p *Part) Ops() iter.Seq2[*Op, int64] {
 	return func(yield func(*Op, int64) bool) {
 		horizon := int64(math.MinInt64)

@@ -9,13 +9,13 @@ import (
 	"unsafe"
 )
 
-// A Table holds the envelopes of operations for repeated passes in constant memory: every field of [Op] except Value,
+// A Table holds the metadata of operations for repeated passes in constant memory: every field of [Op] except Value,
 // Expect, Result, Blind and Data. It is indexed by time, so a pass over a period reads only that period.
 //
-// A table serves the analysis of latency and availability, so an aborted transaction has the outcome [OK] in it: the
-// store did its job. [Op.Aborted] still distinguishes it from a commit.
+// A table is for the analysis of latency and availability, so it stores an aborted transaction with the outcome [OK]:
+// the store handled the request normally. [Op.Aborted] still distinguishes it from a commit.
 //
-// The zero value is empty. Passes may nest and run concurrently, but not beside [Table.Add].
+// The zero value is an empty table. Passes may nest and run concurrently with each other, but not with [Table.Add].
 type Table struct {
 	spill  spill
 	blocks []tableBlock
@@ -27,22 +27,22 @@ type Table struct {
 	n int
 }
 
-// A tableBlock is a run of records and the time that they cover.
+// A tableBlock is a sequence of records and the period that they cover.
 type tableBlock struct {
 	extent
 	from, to int64
-	call     int64 // of the first record
+	call     int64 // the call time of the first record
 }
 
-// tableBlockSize is the size in bytes from which a block is full: about 500 operations.
+// tableBlockSize is the size in bytes at which a block is full, which is about 500 operations.
 const tableBlockSize = 16 << 10
 
-// Bits of a record's head, above those of kind and outcome.
+// These are the bits of a record's head above the bits of kind and outcome.
 const (
 	rowSwapped = 1 << 5
 	rowWide    = 1 << 6 // numbers take 8 bytes, not 4
-	rowNotes   = 1 << 7 // phase and error follow
-	rowNone    = 0xff   // no record yet
+	rowNotes   = 1 << 7 // the phase, the error and Resent follow
+	rowNone    = 0xff   // the value of rowReader.head before the first record
 )
 
 // NewTable returns a table of ops.
@@ -73,7 +73,7 @@ func ReadTable(fsys fs.FS, names ...string) (*Table, error) {
 func (t *Table) Add(op *Op) {
 	if len(t.open) >= tableBlockSize {
 		t.blocks[len(t.blocks)-1].extent = t.spill.put(t.open)
-		t.open = make([]byte, 0, cap(t.open)) // a pass may have lent texts of the old one
+		t.open = make([]byte, 0, cap(t.open)) // strings from an earlier pass may still point into the old buffer
 	}
 	if len(t.open) == 0 {
 		t.blocks = append(t.blocks, tableBlock{from: math.MaxInt64, to: math.MinInt64, call: op.Call})
@@ -136,11 +136,11 @@ func (t *Table) Add(op *Op) {
 // Len returns the number of operations.
 func (t *Table) Len() int { return t.n }
 
-// All yields every operation in the order of [Table.Add]. The next one overwrites it: keep a copy, not the pointer.
-// A text that is kept holds its block of 16 KiB in memory, so clone those that stay for long.
+// All yields every operation in the order of [Table.Add]. The operation is overwritten by the next one, so keep a copy
+// and not the pointer. A retained string keeps its 16 KiB block in memory, so clone long-lived strings.
 func (t *Table) All() iter.Seq[*Op] { return t.During(math.MinInt64, math.MaxInt64) }
 
-// During is [Table.All] for the operations that were due or in flight at some time of [from, to].
+// During is like [Table.All], but yields only the operations that were due or in flight at some time in [from, to].
 func (t *Table) During(from, to int64) iter.Seq[*Op] {
 	return func(yield func(*Op) bool) {
 		var op Op
@@ -163,9 +163,9 @@ func (t *Table) During(from, to int64) iter.Seq[*Op] {
 	}
 }
 
-// Cuts returns ascending times between from and to, with some 30 000 operations from one to the next.
+// Cuts returns ascending times that divide the period between from and to into parts of about 30 000 operations.
 func (t *Table) Cuts(from, to int64) (cuts []int64) {
-	const every = 64 // blocks
+	const every = 64 // about 30 000 operations
 	for i := every; i < len(t.blocks); i += every {
 		if at := t.blocks[i].call; at > from && at < to {
 			cuts = append(cuts, at)
@@ -175,19 +175,19 @@ func (t *Table) Cuts(from, to int64) (cuts []int64) {
 	return slices.Compact(cuts)
 }
 
-// Close releases the temporary file. An error means that a pass missed operations, so its result is void.
+// Close releases the temporary file. An error means that a pass missed operations, so its result is invalid.
 func (t *Table) Close() error { return t.spill.close() }
 
 // A rowReader decodes one block of a table.
 type rowReader struct {
 	in   []byte
 	at   int
-	head byte // of the previous record
+	head byte // the head of the previous record
 	err  string
 }
 
-// next decodes a record into op, which holds the previous one. Texts that rarely change are not assigned again:
-// storing a pointer is slow while the GC runs.
+// next decodes a record into op, which must hold the previous record. Strings that rarely change are assigned only when
+// they do, because storing a pointer is slow while the GC runs.
 func (r *rowReader) next(op *Op) {
 	head := r.in[r.at]
 	var id, client, due, wait, took int64
@@ -263,8 +263,8 @@ func (r *rowReader) resent() *Resent {
 
 func narrow(b []byte) int64 { return int64(int32(binary.LittleEndian.Uint32(b))) }
 
-// text points into the block, whose bytes never change. A text is its length in bytes of 255 and a last, smaller one,
-// then its content.
+// text reads a string that points into the block, whose bytes never change. The string's length precedes its content,
+// as a sum of bytes that ends with the first byte below 255.
 func (r *rowReader) text() string {
 	n := 0
 	for ; r.in[r.at] == 255; r.at++ {

@@ -40,7 +40,7 @@ func TestTableAndStoreReturnWhatWasAdded(t *testing.T) {
 		var table Table
 		var store Store
 		if diskFull {
-			table.spill.file, _ = os.Open(os.DevNull) // refuses writes
+			table.spill.file, _ = os.Open(os.DevNull) // opened read-only, so every write fails
 			store.spill.file = table.spill.file
 		}
 		table.spill.held, store.spill.held = spillAfter-1, spillAfter-1

@@ -2,23 +2,23 @@ package history
 
 import "strings"
 
-// Texts keep what was read of a history's texts. The zero value copies them; those that lend
-// point into the input, for readers that are done with an operation before the input goes.
+// A stringPool allocates the strings of decoded operations. The zero value copies them. If borrow is set, the strings
+// point into the input instead, which suits readers that are done with an operation before the input is reused.
 type texts struct {
 	lend bool
-	seen map[string]string // keys, nodes and errors, of which there are few different ones
-	free []string          // to point at: one allocation for many values
-	some int               // how many were allocated last
-	room strings.Builder   // for short texts: one allocation for many
+	seen map[string]string // interned keys, nodes and errors, which have few distinct values
+	free []string          // unused slots for pointerTo, allocated in batches
+	some int               // the size of the last batch of slots
+	room strings.Builder   // shared backing memory for short strings
 }
 
-// Bounds of what is kept to save allocations.
+// These constants limit the memory that a stringPool keeps to save allocations.
 const (
 	maxShared = 1 << 20
-	strides   = 256 // values
+	strides   = 256 // the maximum number of slots allocated at once
 )
 
-// shared returns a text of which there are few different ones.
+// intern returns a shared copy of s, or s itself if strings are borrowed. It is for fields with few distinct values.
 func (t *texts) shared(s string) string {
 	if t.lend || s == "" {
 		return s
@@ -36,7 +36,7 @@ func (t *texts) shared(s string) string {
 	return own
 }
 
-// copy returns a text of its own.
+// copy returns a copy of b as a string. Short strings share one allocation.
 func (t *texts) copy(b []byte) string {
 	const most, room = 64, 4 << 10
 	if len(b) > most {
@@ -44,7 +44,7 @@ func (t *texts) copy(b []byte) string {
 	}
 	if t.room.Cap()-t.room.Len() < len(b) {
 		grow := min(2*t.room.Cap()+len(b), room)
-		t.room = strings.Builder{} // the texts in the old one keep it
+		t.room = strings.Builder{} // strings returned earlier keep the old buffer alive
 		t.room.Grow(grow)
 	}
 	start := t.room.Len()
@@ -52,7 +52,7 @@ func (t *texts) copy(b []byte) string {
 	return t.room.String()[start:]
 }
 
-// keep returns a pointer to s.
+// pointerTo returns a pointer to a copy of s.
 func (t *texts) keep(s string) *string {
 	if len(t.free) == 0 {
 		t.some = min(2*t.some+2, strides)

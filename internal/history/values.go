@@ -5,22 +5,24 @@ import (
 	"strings"
 )
 
-// filler ends a token on the wire and is the compressible part of its padding. No token holds it.
+// filler ends the token in a padded value, and makes up the compressible part of the padding. No token contains it.
 const filler = '~'
 
-// symbols make up random padding. URLs, JSON, SQL and shells need no escape for them. A symbol
-// holds 6 bits: an entropy coder shrinks random padding to 3/4, and LZ4 or Snappy not at all.
+// paddingAlphabet holds the characters of random padding. None needs escaping in URLs, JSON, SQL or shells. Each
+// carries 6 bits, so an entropy coder shrinks random padding to 3/4, and LZ4 and Snappy do not shrink it at all.
 const symbols = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 
 // maxElement bounds the size of one appended element: appends grow a value, so
 // padding each to the full size would test the network, not the store.
 const maxElement = 16
 
-// A Padding turns the tokens of a history into the values on the wire, and back.
+// A Padding converts between the short tokens that a history records, such as v17, and the padded values that are sent
+// to the store.
 //
-// Stored runs are traced by a hash of the padded value, so the bytes of a padding never change.
+// The traces of stored runs identify a value by the hash of its padded form, so the bytes of a padding must never
+// change.
 type Padding struct {
-	Size int // of a value on the wire, in bytes
+	Size int // the size of a padded value, in bytes
 	// Compression is the ratio by which padding compresses: 1/Compression of it is random, the
 	// rest is filler. 0 means filler alone, as in plans that do not have the setting.
 	Compression float64
@@ -46,7 +48,7 @@ func (p Padding) Pad(token string) string {
 	return b.String()
 }
 
-// OnWire returns a planned value as it is sent.
+// OnWire returns the padded value that is sent to the store for the token of an operation of the given kind.
 func (p Padding) OnWire(kind Kind, token string) string {
 	if kind == Append {
 		p.Size = min(p.Size, maxElement)
@@ -54,8 +56,9 @@ func (p Padding) OnWire(kind Kind, token string) string {
 	return p.Pad(token)
 }
 
-// Short is the inverse of [Padding.OnWire], also for a padded base followed by padded elements. A value that does not
-// match its own padding exactly is corrupt: it is returned whole, and marked if it could be mistaken for a token.
+// Short returns the tokens of a padded value, which may be a base value followed by appended elements. It is the
+// inverse of [Padding.OnWire]. A value that does not match its own padding exactly is corrupt: it is returned whole,
+// with a prefix if it could be mistaken for a token.
 func (p Padding) Short(raw string) string {
 	base := raw
 	rest := ""
@@ -101,7 +104,8 @@ func (p Padding) ShortData(d Data) Data {
 		if !found {
 			return Data(b.String())
 		}
-		// A padded value has no escape. One that has is damaged, and is marked by its first part.
+		// A padded value contains no escapes. A value with an escape is damaged, so passing the text before the escape
+		// to Short is enough to mark it.
 		end := max(strings.IndexAny(after, `"\`), 0)
 		b.WriteString(field)
 		b.WriteString(p.Short(after[:end]))
@@ -115,7 +119,7 @@ func writeRandom(b *strings.Builder, token string, n int) {
 	for _, c := range []byte(token) {
 		state = (state ^ uint64(c)) * 1099511628211
 	}
-	const perDraw = 10 // symbols of 6 bits in 64
+	const perDraw = 10 // a 64-bit number yields ten 6-bit symbols
 	var chunk [16 * perDraw]byte
 	for ; n > 0; n -= len(chunk) {
 		part := min(n, len(chunk))
@@ -133,6 +137,7 @@ func writeRandom(b *strings.Builder, token string, n int) {
 	}
 }
 
+// markDamaged returns a corrupt value in a form that cannot be mistaken for a token.
 func damaged(raw string) string {
 	if strings.IndexByte(raw, filler) >= 0 {
 		return raw
@@ -140,7 +145,7 @@ func damaged(raw string) string {
 	return "damaged:" + raw
 }
 
-// isToken says whether s is one of letters followed by an operation's number.
+// isToken reports whether s is one of the given letters followed by an operation's ID.
 func isToken(s, letters string) bool {
 	if len(s) < 2 || !strings.Contains(letters, s[:1]) || s[1] == '0' {
 		return false

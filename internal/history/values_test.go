@@ -38,8 +38,8 @@ func TestShortGivesBackOnlyWhatPaddingMade(t *testing.T) {
 	}
 }
 
-// FuzzShort: whatever comes from the wire either is exactly the padded form of
-// what Short returns, or Short's answer is no token.
+// FuzzShort checks that, for any input, either the input is exactly the padded form of Short's result, or the result is
+// not a token.
 func FuzzShort(f *testing.F) {
 	f.Add("v1~~~~~~", 8, uint8(0))
 	f.Add("v1~~~~~~+a22~~~~+a23~~~~", 8, uint8(0))
