@@ -16,20 +16,20 @@ const blockSize = 64 << 10
 
 // A lineBlock holds a sequence of whole lines of a file, and the operations decoded from them.
 type lineBlock struct {
-	text []byte
-	ops  []Op
-	at   []int32 // for each operation, the index of its line in the block
-	n    int32   // the number of lines decoded
+	text      []byte
+	ops       []Op
+	opLines   []int32 // for each operation, the index of its line in the block
+	lineCount int32   // the number of lines decoded
 
-	err  error    // the error from decoding the line after the last operation in ops
-	read error    // the error from reading the input after this block
-	lent []string // reused storage for the value pointers in ops, if strings are borrowed
-	done chan struct{}
+	decodeErr  error    // the error from decoding the line after the last operation in ops
+	readErr    error    // the error from reading the input after this block
+	valueSlots []string // reused storage for the value pointers in ops, if strings are borrowed
+	done       chan struct{}
 }
 
 // decodeBlocks yields the decoded blocks of a file in order. A block's contents are valid until the next block is
 // yielded. If borrow is set, the operations' strings point into the block instead of being copied.
-func decoded(r io.Reader, lend bool) iter.Seq[*lineBlock] {
+func decodeBlocks(r io.Reader, borrow bool) iter.Seq[*lineBlock] {
 	return func(yield func(*lineBlock) bool) {
 		workers := runtime.GOMAXPROCS(0)
 		free := make(chan *lineBlock, workers+1)
@@ -59,7 +59,7 @@ func decoded(r io.Reader, lend bool) iter.Seq[*lineBlock] {
 		}()
 		for range workers {
 			go func() {
-				d := decoder{text: texts{lend: lend}}
+				d := decoder{pool: stringPool{borrow: borrow}}
 				for b := range todo {
 					b.decode(&d)
 					close(b.done)
@@ -84,8 +84,8 @@ type splitter struct {
 
 // next fills b with the next lines. It reports false if b is the last block.
 func (s *splitter) next(b *lineBlock) (more bool) {
-	b.err = nil
-	b.read = nil
+	b.decodeErr = nil
+	b.readErr = nil
 	b.text = append(b.text[:0], s.rest...)
 	s.rest = s.rest[:0]
 	for {
@@ -99,7 +99,7 @@ func (s *splitter) next(b *lineBlock) (more bool) {
 		case err == io.EOF:
 			return false
 		case err != nil:
-			b.read = fmt.Errorf("read: %w", err)
+			b.readErr = fmt.Errorf("read: %w", err)
 			return false
 		case len(b.text) < blockSize:
 			continue
@@ -118,20 +118,20 @@ func (s *splitter) next(b *lineBlock) (more bool) {
 // decode parses the block's lines, up to the first error.
 func (b *lineBlock) decode(d *decoder) {
 	b.ops = b.ops[:0]
-	b.at = b.at[:0]
-	b.n = 0
-	if d.text.lend {
-		if b.lent == nil {
+	b.opLines = b.opLines[:0]
+	b.lineCount = 0
+	if d.pool.borrow {
+		if b.valueSlots == nil {
 			// enough for most blocks: a line is longer than 32 bytes and rarely has more than two values
-			b.lent = make([]string, blockSize/32)
+			b.valueSlots = make([]string, blockSize/32)
 		}
-		d.text.free = b.lent
+		d.pool.freeSlots = b.valueSlots
 	}
-	for text := b.text; len(text) > 0; b.n++ {
+	for text := b.text; len(text) > 0; b.lineCount++ {
 		line, rest, whole := bytes.Cut(text, []byte("\n"))
 		text = rest
 		if len(line) > MaxLine {
-			b.err = errTooLong
+			b.decodeErr = errTooLong
 			return
 		}
 		if len(bytes.TrimSpace(line)) == 0 {
@@ -139,11 +139,11 @@ func (b *lineBlock) decode(d *decoder) {
 		}
 		b.ops = append(b.ops, Op{})
 		// unsafe.String is safe here: the decoder copies every string that it keeps, unless strings are borrowed.
-		if err := d.into(&b.ops[len(b.ops)-1], unsafe.String(&line[0], len(line))); err != nil {
+		if err := d.decodeInto(&b.ops[len(b.ops)-1], unsafe.String(&line[0], len(line))); err != nil {
 			b.ops = b.ops[:len(b.ops)-1]
-			b.err = tornLine(err, line, !whole)
+			b.decodeErr = annotateTruncation(err, line, !whole)
 			return
 		}
-		b.at = append(b.at, b.n)
+		b.opLines = append(b.opLines, b.lineCount)
 	}
 }

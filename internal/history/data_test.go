@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestData(t *testing.T) {
+func TestDataDecodesAndSurvivesStorage(t *testing.T) {
 	const envelope = `"outcome":"ok","due_ns":1,"call_ns":2,"return_ns":3,"node":"n1"}`
 	for _, tt := range []struct {
 		fields string

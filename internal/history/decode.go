@@ -21,29 +21,29 @@ func Decode(line []byte) (Op, error) {
 // [Decode] accepts, it accepts the initial state (a write by client -1) and a rejected cas without the value that it
 // found.
 func DecodeCore(line []byte) (Op, error) {
-	d := decoder{core: true}
+	d := decoder{lenient: true}
 	return d.parse(string(line))
 }
 
 // These bits identify the fields of a line in a bit set.
 const (
-	fOp = 1 << iota
-	fClient
-	fKey
-	fKind
-	fValue
-	fExpect
-	fResult
-	fSwapped
-	fOutcome
-	fDue
-	fCall
-	fReturn
-	fNode
-	fPhase
-	fError
-	fResent
-	fData
+	fieldOp = 1 << iota
+	fieldClient
+	fieldKey
+	fieldKind
+	fieldValue
+	fieldExpect
+	fieldResult
+	fieldSwapped
+	fieldOutcome
+	fieldDue
+	fieldCall
+	fieldReturn
+	fieldNode
+	fieldPhase
+	fieldError
+	fieldResent
+	fieldData
 )
 
 // fieldNames holds the JSON name of each field, in the order of the field bits.
@@ -53,7 +53,7 @@ var fieldNames = []string{
 }
 
 // fieldPrefixes holds the text that precedes each field's value in the output of [AppendJSON], such as `,"key":`.
-var fieldHeads = func() (heads []string) {
+var fieldPrefixes = func() (heads []string) {
 	for _, name := range fieldNames {
 		heads = append(heads, `,"`+name+`":`)
 	}
@@ -62,30 +62,30 @@ var fieldHeads = func() (heads []string) {
 
 // A decoder parses flat JSON objects.
 type decoder struct {
-	in   string
-	pos  int
-	text texts
-	core bool // also accept the operations described for DecodeCore
+	in      string
+	pos     int
+	pool    stringPool
+	lenient bool // also accept the operations described for DecodeCore
 }
 
 func (d *decoder) parse(line string) (op Op, err error) {
-	err = d.into(&op, line)
+	err = d.decodeInto(&op, line)
 	return op, err
 }
 
 // decodeInto decodes a line into op, which must be the zero value.
-func (d *decoder) into(op *Op, line string) error {
+func (d *decoder) decodeInto(op *Op, line string) error {
 	d.in = line
 	d.pos = 0
 	seen := 0
 	next := 0
-	if err := d.want('{'); err != nil {
+	if err := d.expectByte('{'); err != nil {
 		return err
 	}
 	for first := true; ; first = false {
-		field := d.usualField(next)
+		field := d.matchCanonicalField(next)
 		if field < 0 || first {
-			d.space()
+			d.skipSpace()
 			if d.peek() == '}' {
 				d.pos++
 				break
@@ -95,7 +95,7 @@ func (d *decoder) into(op *Op, line string) error {
 				return err
 			}
 		} else {
-			d.pos += len(fieldHeads[field])
+			d.pos += len(fieldPrefixes[field])
 		}
 		bit := 1 << field
 		if seen&bit != 0 {
@@ -107,26 +107,26 @@ func (d *decoder) into(op *Op, line string) error {
 			return fmt.Errorf("%s: %w", fieldNames[field], err)
 		}
 	}
-	d.space()
+	d.skipSpace()
 	if d.pos != len(d.in) {
 		return fmt.Errorf("column %d: %q after the operation", d.pos+1, excerpt(d.in[d.pos:]))
 	}
-	if d.core && op.Client == -1 && op.Return < 0 {
+	if d.lenient && op.Client == -1 && op.Return < 0 {
 		return nil
 	}
-	if d.core && op.Kind == CAS && op.Outcome == OK && !op.Swapped && seen&fResult == 0 {
+	if d.lenient && op.Kind == CAS && op.Outcome == OK && !op.Swapped && seen&fieldResult == 0 {
 		op.Blind = true
-		seen = seen | fResult
+		seen = seen | fieldResult
 	}
-	return validate(op, seen)
+	return validateFields(op, seen)
 }
 
 // matchCanonicalField is the fast path for lines that [AppendJSON] wrote. It returns the index, at least next, of the
 // field whose prefix starts the remaining input, or -1.
-func (d *decoder) usualField(next int) int {
+func (d *decoder) matchCanonicalField(next int) int {
 	rest := d.in[d.pos:]
-	for i := next; i < len(fieldHeads) && len(rest) > 2; i++ {
-		if head := fieldHeads[i]; rest[2] == head[2] && strings.HasPrefix(rest, head) {
+	for i := next; i < len(fieldPrefixes) && len(rest) > 2; i++ {
+		if head := fieldPrefixes[i]; rest[2] == head[2] && strings.HasPrefix(rest, head) {
 			return i
 		}
 	}
@@ -136,11 +136,11 @@ func (d *decoder) usualField(next int) int {
 // fieldName reads a field's name with the comma before it and the colon after it, and returns the field's index.
 func (d *decoder) fieldName(first bool) (int, error) {
 	if !first {
-		if err := d.want(','); err != nil {
+		if err := d.expectByte(','); err != nil {
 			return 0, err
 		}
 	}
-	name, err := d.token()
+	name, err := d.readString()
 	if err != nil {
 		return 0, err
 	}
@@ -148,59 +148,59 @@ func (d *decoder) fieldName(first bool) (int, error) {
 	if i < 0 {
 		return 0, fmt.Errorf("unknown field %q", name)
 	}
-	return i, d.want(':')
+	return i, d.expectByte(':')
 }
 
 // field reads the value of one field into op.
 func (d *decoder) field(op *Op, bit int) (err error) {
 	var w string
 	switch bit {
-	case fOp:
-		op.ID, err = d.int()
-	case fClient:
+	case fieldOp:
+		op.ID, err = d.readInt()
+	case fieldClient:
 		var n int64
-		n, err = d.int()
+		n, err = d.readInt()
 		op.Client = int(n)
-	case fKey:
-		w, err = d.token()
-		op.Key = d.text.shared(w)
-	case fKind:
-		w, err = d.token()
+	case fieldKey:
+		w, err = d.readString()
+		op.Key = d.pool.intern(w)
+	case fieldKind:
+		w, err = d.readString()
 		op.Kind = intern(spoolKinds[:], w)
-	case fValue:
-		op.Value, err = d.nullable()
-	case fExpect:
-		op.Expect, err = d.nullable()
-	case fResult:
-		op.Result, err = d.nullable()
-	case fSwapped:
-		op.Swapped, err = d.bool()
-	case fOutcome:
-		w, err = d.token()
+	case fieldValue:
+		op.Value, err = d.readNullableString()
+	case fieldExpect:
+		op.Expect, err = d.readNullableString()
+	case fieldResult:
+		op.Result, err = d.readNullableString()
+	case fieldSwapped:
+		op.Swapped, err = d.readBool()
+	case fieldOutcome:
+		w, err = d.readString()
 		op.Outcome = intern(spoolOutcomes[:], w)
-	case fDue:
-		op.Due, err = d.int()
-	case fCall:
-		op.Call, err = d.int()
-	case fReturn:
-		op.Return, err = d.int()
-	case fNode:
-		w, err = d.token()
-		op.Node = d.text.shared(w)
-	case fPhase:
-		w, err = d.token()
-		op.Phase = d.text.shared(w)
-	case fError:
-		w, err = d.token()
-		op.Error = d.text.shared(w)
-	case fResent:
+	case fieldDue:
+		op.Due, err = d.readInt()
+	case fieldCall:
+		op.Call, err = d.readInt()
+	case fieldReturn:
+		op.Return, err = d.readInt()
+	case fieldNode:
+		w, err = d.readString()
+		op.Node = d.pool.intern(w)
+	case fieldPhase:
+		w, err = d.readString()
+		op.Phase = d.pool.intern(w)
+	case fieldError:
+		w, err = d.readString()
+		op.Error = d.pool.intern(w)
+	case fieldResent:
 		var resent *Resent
 		in := json.NewDecoder(strings.NewReader(d.in[d.pos:]))
 		in.DisallowUnknownFields()
 		err = in.Decode(&resent)
 		op.Resent = resent
 		d.pos += int(in.InputOffset())
-	case fData:
+	case fieldData:
 		var data Data // decoding into op would move every operation to the heap
 		in := json.NewDecoder(strings.NewReader(d.in[d.pos:]))
 		err = in.Decode(&data)
@@ -218,7 +218,7 @@ func intern[T ~string](known []T, w string) T {
 	return T(strings.Clone(w))
 }
 
-func (d *decoder) space() {
+func (d *decoder) skipSpace() {
 	for d.pos < len(d.in) {
 		if c := d.in[d.pos]; c > ' ' || c != ' ' && c != '\t' && c != '\r' && c != '\n' {
 			return
@@ -235,8 +235,8 @@ func (d *decoder) peek() byte {
 	return 0
 }
 
-func (d *decoder) want(c byte) error {
-	d.space()
+func (d *decoder) expectByte(c byte) error {
+	d.skipSpace()
 	if d.peek() != c || d.pos >= len(d.in) {
 		return d.unexpected(fmt.Sprintf("%q", c))
 	}
@@ -259,7 +259,7 @@ func excerpt(b string) string {
 }
 
 // readString reads a JSON string. The result may point into the input.
-func (d *decoder) token() (string, error) {
+func (d *decoder) readString() (string, error) {
 	if rest := d.in[d.pos:]; rest != "" && rest[0] == '"' { // fast path for ASCII without escapes
 		n := 1
 		for n < len(rest) && rest[n]-' ' < utf8.RuneSelf-' ' && rest[n] != '"' && rest[n] != '\\' {
@@ -270,7 +270,7 @@ func (d *decoder) token() (string, error) {
 			return rest[1:n], nil
 		}
 	}
-	if err := d.want('"'); err != nil {
+	if err := d.expectByte('"'); err != nil {
 		return "", err
 	}
 	start := d.pos
@@ -291,7 +291,7 @@ func (d *decoder) token() (string, error) {
 			if err := json.Unmarshal([]byte(d.in[start-1:d.pos]), &s); err != nil {
 				return "", fmt.Errorf("column %d: %w", start, err)
 			}
-			if half(raw) {
+			if hasUnpairedSurrogate(raw) {
 				return "", fmt.Errorf("column %d: unpaired surrogate in a string", start+1)
 			}
 			return s, nil
@@ -310,7 +310,7 @@ func (d *decoder) token() (string, error) {
 
 // hasUnpairedSurrogate reports whether raw has a \u escape of an unpaired surrogate. All of those decode to U+FFFD, so
 // different strings would compare equal.
-func half(raw string) bool {
+func hasUnpairedSurrogate(raw string) bool {
 	at := func(i int) rune {
 		if i+6 > len(raw) || raw[i] != '\\' || raw[i+1] != 'u' {
 			return 0
@@ -333,8 +333,8 @@ func half(raw string) bool {
 	return false
 }
 
-func (d *decoder) word(w string) bool {
-	d.space()
+func (d *decoder) acceptWord(w string) bool {
+	d.skipSpace()
 	if strings.HasPrefix(d.in[d.pos:], w) {
 		d.pos += len(w)
 		return true
@@ -342,32 +342,32 @@ func (d *decoder) word(w string) bool {
 	return false
 }
 
-func (d *decoder) nullable() (*string, error) {
-	if d.word("null") {
+func (d *decoder) readNullableString() (*string, error) {
+	if d.acceptWord("null") {
 		return nil, nil
 	}
-	s, err := d.token()
+	s, err := d.readString()
 	if err != nil {
 		return nil, err
 	}
-	if !d.text.lend {
+	if !d.pool.borrow {
 		s = strings.Clone(s)
 	}
-	return d.text.keep(s), nil
+	return d.pool.pointerTo(s), nil
 }
 
-func (d *decoder) bool() (bool, error) {
-	if d.word("true") {
+func (d *decoder) readBool() (bool, error) {
+	if d.acceptWord("true") {
 		return true, nil
 	}
-	if d.word("false") {
+	if d.acceptWord("false") {
 		return false, nil
 	}
 	return false, d.unexpected("true or false")
 }
 
-func (d *decoder) int() (int64, error) {
-	d.space()
+func (d *decoder) readInt() (int64, error) {
+	d.skipSpace()
 	start := d.pos
 	if d.peek() == '-' {
 		d.pos++

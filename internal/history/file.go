@@ -18,17 +18,17 @@ func Scan(fsys fs.FS, take func(*Op), names ...string) (from string, err error) 
 
 // ReadFiles is like [Scan], but collects the operations in a slice, which takes about 200 bytes per operation.
 func ReadFiles(fsys fs.FS, names ...string) (ops []Op, from string, err error) {
-	var p pile
+	var p opCollector
 	if from, err = scan(fsys, false, p.add, names); err != nil {
 		return nil, from, err
 	}
 	return p.ops(), from, nil
 }
 
-func scan(fsys fs.FS, lend bool, take func(*Op), names []string) (from string, err error) {
+func scan(fsys fs.FS, borrow bool, take func(*Op), names []string) (from string, err error) {
 	var missing error
 	for _, name := range names {
-		places, err := eachInFile(fsys, name, lend, take)
+		places, err := eachInFile(fsys, name, borrow, take)
 		if errors.Is(err, fs.ErrNotExist) {
 			missing = errors.Join(missing, err)
 			continue
@@ -48,7 +48,7 @@ func EachInFile(fsys fs.FS, name string, take func(*Op)) error {
 	return err
 }
 
-func eachInFile(fsys fs.FS, name string, lend bool, take func(*Op)) (places Places, err error) {
+func eachInFile(fsys fs.FS, name string, borrow bool, take func(*Op)) (places Places, err error) {
 	f, err := fsys.Open(name)
 	if err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func eachInFile(fsys fs.FS, name string, lend bool, take func(*Op)) (places Plac
 	if at, ok := f.(io.ReaderAt); ok && size > 0 && IsSpool(head) {
 		err = eachSpooled(at, size, take)
 	} else {
-		places, err = each(in, size, lend, take)
+		places, err = readEach(in, size, borrow, take)
 	}
 	if line, ok := errors.AsType[*LineError](err); ok {
 		return nil, fmt.Errorf("%s:%d: %w", name, line.Line, line.Err)
@@ -82,13 +82,13 @@ func ReadAll(r io.Reader) ([]Op, error) {
 // ReadAny reads a history as JSON lines or as a spool; pass 0 if the size is unknown. A truncated spool is an error.
 // Blank lines are skipped.
 func ReadAny(in *bufio.Reader, size int64) ([]Op, Places, error) {
-	var p pile
+	var p opCollector
 	if head, err := in.Peek(len(spoolMagic)); err != nil && err != io.EOF {
 		return nil, nil, err
 	} else if !IsSpool(head) {
-		p.layers = [][]Op{make([]Op, 0, operations(in, size))}
+		p.chunks = [][]Op{make([]Op, 0, estimateOpCount(in, size))}
 	}
-	places, err := each(in, size, false, p.add)
+	places, err := readEach(in, size, false, p.add)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -98,19 +98,19 @@ func ReadAny(in *bufio.Reader, size int64) ([]Op, Places, error) {
 // Each is like [ReadAny], but passes each operation to take instead of collecting them. take must not retain its
 // argument.
 func Each(in *bufio.Reader, size int64, take func(*Op)) (Places, error) {
-	return each(in, size, true, take)
+	return readEach(in, size, true, take)
 }
 
-func each(in *bufio.Reader, size int64, lend bool, take func(*Op)) (Places, error) {
+func readEach(in *bufio.Reader, size int64, borrow bool, take func(*Op)) (Places, error) {
 	head, err := in.Peek(len(spoolMagic))
 	if err != nil && err != io.EOF {
 		return nil, err
 	}
 	if !IsSpool(head) {
-		return eachOp(in, lend, take)
+		return eachJSONLine(in, borrow, take)
 	}
 	var all bytes.Buffer // a spool takes only about 18 bytes per operation, so read all of it
-	all.Grow(int(min(size, maxSpool)) + bytes.MinRead)
+	all.Grow(int(min(size, maxPreallocatedBytes)) + bytes.MinRead)
 	if _, err := all.ReadFrom(in); err != nil {
 		return nil, err
 	}
@@ -127,11 +127,11 @@ func eachSpooled(r io.ReaderAt, size int64, take func(*Op)) error {
 	if !bytes.Equal(end, endMark) {
 		return ErrTorn
 	}
-	const some = 512
+	const batchSize = 512
 	full := make(chan []Op, 2)
 	free := make(chan []Op, 4)
 	for range cap(free) {
-		free <- make([]Op, 0, some)
+		free <- make([]Op, 0, batchSize)
 	}
 	var failed error
 	go func() {
@@ -143,7 +143,7 @@ func eachSpooled(r io.ReaderAt, size int64, take func(*Op)) error {
 				return
 			}
 			ops = append(ops, op)
-			if len(ops) == some {
+			if len(ops) == batchSize {
 				full <- ops
 				ops = <-free
 			}
@@ -161,18 +161,18 @@ func eachSpooled(r io.ReaderAt, size int64, take func(*Op)) error {
 
 // maxPreallocatedBytes limits the buffer that is allocated before a spool is read, because a file's reported size may
 // exceed its real size.
-const maxSpool = 1 << 30
+const maxPreallocatedBytes = 1 << 30
 
 // maxPreallocatedOps limits the capacity that is allocated before any operation is read, because a file's reported size
 // may exceed its real size.
-const maxRoom = 1 << 24
+const maxPreallocatedOps = 1 << 24
 
 // estimateOpCount estimates the number of operations in size bytes from the length of the first lines.
-func operations(in *bufio.Reader, size int64) int {
+func estimateOpCount(in *bufio.Reader, size int64) int {
 	head, _ := in.Peek(in.Size()) // a read error recurs when the file is decoded
 	lines := bytes.Count(head, []byte("\n"))
 	if lines == 0 {
 		return 0
 	}
-	return int(min(1.03*float64(size)/float64(len(head))*float64(lines), maxRoom))
+	return int(min(1.03*float64(size)/float64(len(head))*float64(lines), maxPreallocatedOps))
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestReadFilesReadsEitherForm(t *testing.T) {
+func TestReadFilesReadsJSONLinesAndSpools(t *testing.T) {
 	var ops []Op
 	var lines, spool bytes.Buffer
 	w, rec := NewWriter(&lines), NewRecorder(&spool)
@@ -60,7 +60,7 @@ func TestReadFilesReadsEitherForm(t *testing.T) {
 
 // Reading must not collect operations in a slice that grows by append, which would allocate five times the size of its
 // contents and cause as many more page faults.
-func TestReadingCopiesLittle(t *testing.T) {
+func TestReadAnyBoundsAllocatedMemory(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // each worker has its own buffers
 	const n = 100_000
 	var lines bytes.Buffer
@@ -96,7 +96,7 @@ func TestReadingCopiesLittle(t *testing.T) {
 			}
 		})
 	}
-	if room := operations(bufio.NewReader(bytes.NewReader(lines.Bytes())), 1<<60); room != maxRoom {
-		t.Errorf("room for %d operations in a file that says it is endless, want %d", room, maxRoom)
+	if room := estimateOpCount(bufio.NewReader(bytes.NewReader(lines.Bytes())), 1<<60); room != maxPreallocatedOps {
+		t.Errorf("room for %d operations in a file that says it is endless, want %d", room, maxPreallocatedOps)
 	}
 }

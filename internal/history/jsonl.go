@@ -116,7 +116,7 @@ func (w *Writer) Write(op *Op) error {
 func (w *Writer) Flush() error { return w.w.Flush() }
 
 // annotateTruncation adds to err that the file is truncated, if the line lacks both its newline and its closing brace.
-func tornLine(err error, text []byte, torn bool) error {
+func annotateTruncation(err error, text []byte, torn bool) error {
 	if torn && !bytes.HasSuffix(bytes.TrimSpace(text), []byte("}")) {
 		return fmt.Errorf("the file is truncated in this line: %w", err)
 	}
@@ -125,74 +125,74 @@ func tornLine(err error, text []byte, torn bool) error {
 
 // eachJSONLine calls take for each operation of a JSON lines history, and returns the positions of the blank lines. If
 // borrow is set, an operation's strings are valid only until take returns.
-func eachOp(r io.Reader, lend bool, take func(*Op)) (Places, error) {
+func eachJSONLine(r io.Reader, borrow bool, take func(*Op)) (Places, error) {
 	var places Places
 	line := 0
 	n := 0
 	shift := 0
-	for b := range decoded(r, lend) {
+	for b := range decodeBlocks(r, borrow) {
 		for i := range b.ops {
 			take(&b.ops[i])
 			n++
-			if line+int(b.at[i])+1-n != shift {
-				shift = line + int(b.at[i]) + 1 - n
-				places = append(places, place{n - 1, shift})
+			if line+int(b.opLines[i])+1-n != shift {
+				shift = line + int(b.opLines[i]) + 1 - n
+				places = append(places, lineShift{n - 1, shift})
 			}
 		}
-		if b.err != nil {
-			return nil, &LineError{line + int(b.n) + 1, b.err}
+		if b.decodeErr != nil {
+			return nil, &LineError{line + int(b.lineCount) + 1, b.decodeErr}
 		}
-		if b.read != nil {
-			return nil, b.read
+		if b.readErr != nil {
+			return nil, b.readErr
 		}
-		line += int(b.n)
+		line += int(b.lineCount)
 	}
 	return places, nil
 }
 
 // Places map operations to line numbers in a file that may have blank lines.
-type Places []place
+type Places []lineShift
 
 // A lineShift records the total number of blank lines before the operation with index op. The count also applies to the
 // following operations, up to the next lineShift.
-type place struct{ op, blank int }
+type lineShift struct{ op, blankLines int }
 
 // Line returns the line number of the operation with index i.
 func (p Places) Line(i int) int {
-	n, _ := slices.BinarySearchFunc(p, i+1, func(p place, i int) int { return cmp.Compare(p.op, i) })
+	n, _ := slices.BinarySearchFunc(p, i+1, func(p lineShift, i int) int { return cmp.Compare(p.op, i) })
 	if n == 0 {
 		return i + 1
 	}
-	return i + 1 + p[n-1].blank
+	return i + 1 + p[n-1].blankLines
 }
 
 // An opCollector collects an unknown number of operations in chunks. A single growing slice would be copied repeatedly,
 // hundreds of megabytes at a time, and the garbage collector would use as much CPU time again while it waits for each
 // copy to finish.
-type pile struct{ layers [][]Op }
+type opCollector struct{ chunks [][]Op }
 
-func (p *pile) add(op *Op) {
-	const most = 1 << 13
-	n := len(p.layers) - 1
-	if n < 0 || len(p.layers[n]) == cap(p.layers[n]) {
+func (p *opCollector) add(op *Op) {
+	const maxChunkLen = 1 << 13
+	n := len(p.chunks) - 1
+	if n < 0 || len(p.chunks[n]) == cap(p.chunks[n]) {
 		n++
-		p.layers = append(p.layers, make([]Op, 0, min(16<<(2*n), most)))
+		p.chunks = append(p.chunks, make([]Op, 0, min(16<<(2*n), maxChunkLen)))
 	}
-	p.layers[n] = append(p.layers[n], *op)
+	p.chunks[n] = append(p.chunks[n], *op)
 }
 
-func (p *pile) ops() []Op {
-	if len(p.layers) == 1 {
-		return p.layers[0]
+func (p *opCollector) ops() []Op {
+	if len(p.chunks) == 1 {
+		return p.chunks[0]
 	}
 	n := 0
-	for _, l := range p.layers {
+	for _, l := range p.chunks {
 		n += len(l)
 	}
 	all := make([]Op, 0, n)
-	for i, l := range p.layers {
+	for i, l := range p.chunks {
 		all = append(all, l...)
-		p.layers[i] = nil
+		p.chunks[i] = nil
 	}
 	return all
 }

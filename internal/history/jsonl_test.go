@@ -13,10 +13,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func text(s string) *string { return &s }
+func stringPtr(s string) *string { return &s }
 
 // encodeWithStdlib returns op as a line of history.jsonl, encoded by encoding/json.
-func reference(t testing.TB, op Op) string {
+func encodeWithStdlib(t testing.TB, op Op) string {
 	type line struct {
 		Op      int64           `json:"op"`
 		Client  int             `json:"client"`
@@ -74,7 +74,7 @@ func randomOp(rng *rand.Rand) Op {
 		if rng.IntN(4) == 0 {
 			return nil
 		}
-		return text(randomText(rng))
+		return stringPtr(randomText(rng))
 	}
 	op := Op{
 		ID: rng.Int64N(1e12) - 10, Client: rng.IntN(1000), Key: randomText(rng),
@@ -85,11 +85,11 @@ func randomOp(rng *rand.Rand) Op {
 	}
 	switch op.Kind {
 	case Put, Append:
-		op.Value = text(randomText(rng))
+		op.Value = stringPtr(randomText(rng))
 	case Delete:
 		op.Value = maybe()
 	case CAS:
-		op.Value, op.Expect = text(randomText(rng)), maybe()
+		op.Value, op.Expect = stringPtr(randomText(rng)), maybe()
 	}
 	if op.Outcome == OK && (op.Kind == Get || op.Kind == CAS) {
 		op.Result = maybe()
@@ -98,12 +98,12 @@ func randomOp(rng *rand.Rand) Op {
 	return op
 }
 
-func TestTheEncoderWritesWhatEncodingJSONWrites(t *testing.T) {
+func TestAppendJSONMatchesEncodingJSON(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 20_000 {
 		op := randomOp(rng)
 		got := AppendJSON(nil, &op)
-		if want := reference(t, op); string(got) != want {
+		if want := encodeWithStdlib(t, op); string(got) != want {
 			t.Fatalf("AppendJSON = %s\nwant         %s", got, want)
 		}
 		back, err := Decode(got)
@@ -115,12 +115,12 @@ func TestTheEncoderWritesWhatEncodingJSONWrites(t *testing.T) {
 		}
 	}
 	bad := Op{Key: "a\xffb", Kind: Get, Outcome: Unknown}
-	if got, want := string(AppendJSON(nil, &bad)), reference(t, bad); got != want {
+	if got, want := string(AppendJSON(nil, &bad)), encodeWithStdlib(t, bad); got != want {
 		t.Errorf("AppendJSON = %s, want %s", got, want)
 	}
 }
 
-func TestDecodeRefuses(t *testing.T) {
+func TestDecodeRejectsMalformedLines(t *testing.T) {
 	const good = `{"op":1,"client":2,"key":"k","kind":"get","result":null,"outcome":"ok","due_ns":1,"call_ns":2,"return_ns":3,"node":"n1"}`
 	if _, err := Decode([]byte(good)); err != nil {
 		t.Fatal(err)
@@ -190,12 +190,12 @@ func TestDecodeRefuses(t *testing.T) {
 }
 
 // Tools that write every field on every line use null or false for fields that do not apply.
-func TestDecodeTakesWhatSaysNothing(t *testing.T) {
+func TestDecodeAcceptsNullInUnusedFields(t *testing.T) {
 	for line, want := range map[string]Op{
-		`{"op":1,"client":2,"key":"k","kind":"get","value":null,"expect":null,"result":"a","swapped":false,"outcome":"ok","due_ns":1,"call_ns":2,"return_ns":3,"node":""}`:       {Kind: Get, Result: text("a"), Outcome: OK},
-		`{"op":1,"client":2,"key":"k","kind":"put","value":"a","expect":null,"result":null,"swapped":false,"outcome":"ok","due_ns":1,"call_ns":2,"return_ns":3,"node":""}`:       {Kind: Put, Value: text("a"), Outcome: OK},
+		`{"op":1,"client":2,"key":"k","kind":"get","value":null,"expect":null,"result":"a","swapped":false,"outcome":"ok","due_ns":1,"call_ns":2,"return_ns":3,"node":""}`:       {Kind: Get, Result: stringPtr("a"), Outcome: OK},
+		`{"op":1,"client":2,"key":"k","kind":"put","value":"a","expect":null,"result":null,"swapped":false,"outcome":"ok","due_ns":1,"call_ns":2,"return_ns":3,"node":""}`:       {Kind: Put, Value: stringPtr("a"), Outcome: OK},
 		`{"op":1,"client":2,"key":"k","kind":"delete","value":null,"expect":null,"result":null,"swapped":false,"outcome":"fail","due_ns":1,"call_ns":2,"return_ns":3,"node":""}`: {Kind: Delete, Outcome: Fail},
-		`{"op":1,"client":2,"key":"k","kind":"cas","value":"a","expect":null,"result":null,"swapped":false,"outcome":"unknown","due_ns":1,"call_ns":2,"return_ns":3,"node":""}`:  {Kind: CAS, Value: text("a"), Outcome: Unknown},
+		`{"op":1,"client":2,"key":"k","kind":"cas","value":"a","expect":null,"result":null,"swapped":false,"outcome":"unknown","due_ns":1,"call_ns":2,"return_ns":3,"node":""}`:  {Kind: CAS, Value: stringPtr("a"), Outcome: Unknown},
 	} {
 		want.ID, want.Client, want.Key, want.Due, want.Call, want.Return = 1, 2, "k", 1, 2, 3
 		got, err := Decode([]byte(line))
@@ -205,8 +205,8 @@ func TestDecodeTakesWhatSaysNothing(t *testing.T) {
 	}
 }
 
-func TestReadNamesTheLine(t *testing.T) {
-	op := Op{ID: 1, Key: "k", Kind: Put, Value: text("v"), Outcome: OK, Node: "n1"}
+func TestReadErrorsIncludeLineNumber(t *testing.T) {
+	op := Op{ID: 1, Key: "k", Kind: Put, Value: stringPtr("v"), Outcome: OK, Node: "n1"}
 	good := string(AppendJSON(nil, &op)) + "\n"
 	for _, tt := range []struct {
 		name, in string
@@ -236,8 +236,8 @@ func TestReadNamesTheLine(t *testing.T) {
 	}
 }
 
-func TestALongLineIsReadWhole(t *testing.T) {
-	op := Op{ID: 1, Key: "k", Kind: Put, Value: text(strings.Repeat("v", 3<<20)), Outcome: OK, Node: "n1"}
+func TestReadAllReadsLinesLongerThanABlock(t *testing.T) {
+	op := Op{ID: 1, Key: "k", Kind: Put, Value: stringPtr(strings.Repeat("v", 3<<20)), Outcome: OK, Node: "n1"}
 	var b bytes.Buffer
 	w := NewWriter(&b)
 	for range 3 {
@@ -277,7 +277,7 @@ func FuzzDecode(f *testing.F) {
 }
 
 func BenchmarkAppendJSON(b *testing.B) {
-	op := Op{ID: 123456, Client: 17, Key: "k0042", Kind: CAS, Value: text(strings.Repeat("v", 64)), Expect: text(strings.Repeat("e", 64)), Result: text(strings.Repeat("e", 64)), Swapped: true, Outcome: OK, Due: 12345678901, Call: 12345678999, Return: 12345999999, Node: "n3"}
+	op := Op{ID: 123456, Client: 17, Key: "k0042", Kind: CAS, Value: stringPtr(strings.Repeat("v", 64)), Expect: stringPtr(strings.Repeat("e", 64)), Result: stringPtr(strings.Repeat("e", 64)), Swapped: true, Outcome: OK, Due: 12345678901, Call: 12345678999, Return: 12345999999, Node: "n3"}
 	buf := AppendJSON(nil, &op)
 	b.SetBytes(int64(len(buf)))
 	b.ReportAllocs()
@@ -302,7 +302,7 @@ func BenchmarkRead(b *testing.B) {
 	}
 }
 
-func TestARunsHistoryHasNoBlankLines(t *testing.T) {
+func TestReadFilesRejectsBlankLines(t *testing.T) {
 	line := string(AppendJSON(nil, &Op{Key: "k", Kind: Get, Outcome: OK}))
 	_, _, err := ReadFiles(fstest.MapFS{"h": {Data: []byte(line + "\n\n" + line)}}, "h")
 	if err == nil || err.Error() != "h:2: a blank line" {

@@ -33,7 +33,7 @@ func TestPaddingCompressesByTheRequestedRatio(t *testing.T) {
 	}
 }
 
-func TestPaddingNeverChanges(t *testing.T) {
+func TestPaddingMatchesGoldenValues(t *testing.T) {
 	for p, want := range map[Padding]string{
 		{24, 0}: "v17~~~~~~~~~~~~~~~~~~~~~",
 		{24, 1}: "v17~8WstGYKyI23UgSEODLgM",

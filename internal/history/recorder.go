@@ -39,12 +39,12 @@ type chunk struct {
 // A Log records the operations of one goroutine, in the order of their calls.
 type Log struct {
 	number  uint64
-	delta   delta
+	delta   deltaState
 	scratch []byte
 	tail    *chunk // the chunk being filled; used only by the goroutine that owns the log
 
-	head *chunk // the oldest chunk that is not fully flushed; used only by Flush
-	done int64  // bytes of head that were flushed
+	head    *chunk // the oldest chunk that is not fully flushed; used only by Flush
+	flushed int64  // bytes of head that were flushed
 }
 
 // Log returns a new log.
@@ -132,18 +132,18 @@ func (l *Log) drain(b []byte) []byte {
 	for {
 		next := l.head.next.Load() // load next before n, because n is final once a next chunk exists
 		n := l.head.n.Load()
-		if n > l.done {
+		if n > l.flushed {
 			start := len(b)
 			b = binary.AppendUvarint(b, l.number)
-			b = binary.AppendUvarint(b, uint64(n-l.done))
-			b = append(b, l.head.data[l.done:n]...)
+			b = binary.AppendUvarint(b, uint64(n-l.flushed))
+			b = append(b, l.head.data[l.flushed:n]...)
 			b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(b[start:], castagnoli))
-			l.done = n
+			l.flushed = n
 		}
 		if next == nil {
 			return b
 		}
 		l.head = next
-		l.done = 0
+		l.flushed = 0
 	}
 }

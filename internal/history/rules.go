@@ -9,7 +9,7 @@ import (
 
 // validate returns an error if the operation is malformed. It applies to both file formats. A malformed operation must
 // never reach a checker: if a missing outcome were treated as unknown, a stale read could pass.
-func (op *Op) check() error {
+func (op *Op) validate() error {
 	if err := op.checkEnums(); err != nil {
 		return err
 	}
@@ -19,7 +19,7 @@ func (op *Op) check() error {
 	if op.Client < 0 {
 		return fmt.Errorf("client: %d is negative", op.Client)
 	}
-	return op.times()
+	return op.checkTimes()
 }
 
 // checkEnums checks the fields that have a fixed set of values.
@@ -38,7 +38,7 @@ func (op *Op) checkEnums() error {
 	return nil
 }
 
-func (op *Op) times() error {
+func (op *Op) checkTimes() error {
 	switch {
 	case op.Call < 0 && op.Phase != Preload:
 		// Due may be negative, because an operation that is due before the start is called at the start
@@ -53,7 +53,7 @@ func (op *Op) times() error {
 
 // clearUnusedFields clears the fields that do not apply to the operation's kind and outcome, which are the fields that
 // [AppendJSON] omits.
-func (op *Op) trim() {
+func (op *Op) clearUnusedFields() {
 	if op.Kind == Get {
 		op.Value = nil
 	}
@@ -70,67 +70,69 @@ func (op *Op) trim() {
 
 // requiredFields are the fields that every line must have, and optionalFields are those that any line may have.
 const (
-	always   = fOp | fClient | fKey | fKind | fOutcome | fDue | fCall | fReturn | fNode
-	optional = fPhase | fError | fResent | fData
+	requiredFields = fieldOp | fieldClient | fieldKey | fieldKind | fieldOutcome | fieldDue | fieldCall | fieldReturn | fieldNode
+	optionalFields = fieldPhase | fieldError | fieldResent | fieldData
 )
 
 // validateFields returns an error if a line lacks a field, has a field that is not allowed, or holds a malformed
 // operation. seen is the set of the line's fields.
-func validate(op *Op, seen int) error {
-	if lacks := always &^ seen; lacks != 0 {
-		return missing(lacks)
+func validateFields(op *Op, seen int) error {
+	if lacks := requiredFields &^ seen; lacks != 0 {
+		return missingFieldError(lacks)
 	}
 	if err := op.checkEnums(); err != nil {
 		return err
 	}
-	must := always
-	may := optional
+	required := requiredFields
+	allowed := optionalFields
 	switch op.Kind {
 	case Put, Append:
-		must |= fValue
+		required |= fieldValue
 	case CAS:
-		must |= fValue | fExpect
+		required |= fieldValue | fieldExpect
 	case Get:
 	default:
-		may |= fValue
+		allowed |= fieldValue
 	}
 	if hasResult(op.Kind, op.Outcome) {
-		must |= fResult
+		required |= fieldResult
 		if op.Kind == CAS {
-			must |= fSwapped
+			required |= fieldSwapped
 		}
 	}
-	if lacks := must &^ seen; lacks != 0 {
-		return missing(lacks)
+	if lacks := required &^ seen; lacks != 0 {
+		return missingFieldError(lacks)
 	}
-	if more := said(op, seen) &^ (must | may); more != 0 {
-		return fmt.Errorf("field %q is not allowed in a %s with outcome %s", firstField(more), op.Kind, op.Outcome)
+	if extra := nonNullFields(op, seen) &^ (required | allowed); extra != 0 {
+		return fmt.Errorf("field %q is not allowed in a %s with outcome %s", firstField(extra), op.Kind, op.Outcome)
 	}
 	// An empty optional string has only one valid encoding, which is to omit the field as encoding/json does.
-	if seen&fPhase != 0 && op.Phase == "" || seen&fError != 0 && op.Error == "" {
+	if seen&fieldPhase != 0 && op.Phase == "" || seen&fieldError != 0 && op.Error == "" {
 		return errors.New("phase and error must be omitted when empty")
 	}
-	return op.check()
+	return op.validate()
 }
 
 // nonNullFields returns seen without the fields that are null or false. Other tools write those values for fields that
 // do not apply.
-func said(op *Op, seen int) int {
+func nonNullFields(op *Op, seen int) int {
 	if op.Value == nil {
-		seen &^= fValue
+		seen &^= fieldValue
 	}
 	if op.Expect == nil {
-		seen &^= fExpect
+		seen &^= fieldExpect
 	}
 	if op.Result == nil {
-		seen &^= fResult
+		seen &^= fieldResult
 	}
 	if !op.Swapped {
-		seen &^= fSwapped
+		seen &^= fieldSwapped
 	}
 	return seen
 }
 
-func missing(fields int) error { return fmt.Errorf("field %q is missing", firstField(fields)) }
+func missingFieldError(fields int) error {
+	return fmt.Errorf("field %q is missing", firstField(fields))
+}
 
 func firstField(fields int) string { return fieldNames[bits.TrailingZeros(uint(fields))] }

@@ -10,7 +10,7 @@ import (
 )
 
 // spoolRoundTrip writes an operation to a spool and reads it back.
-func spooled(t testing.TB, op *Op) (Op, error) {
+func spoolRoundTrip(t testing.TB, op *Op) (Op, error) {
 	var out bytes.Buffer
 	r := NewRecorder(&out)
 	r.Log().Add(op)
@@ -24,7 +24,7 @@ func spooled(t testing.TB, op *Op) (Op, error) {
 	return Op{}, nil
 }
 
-func TestADamagedOperationIsRefusedInEitherForm(t *testing.T) {
+func TestMalformedOpIsRejectedInJSONAndSpool(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		damage func(*Op)
@@ -41,10 +41,10 @@ func TestADamagedOperationIsRefusedInEitherForm(t *testing.T) {
 		{"returned before it was called", func(o *Op) { o.Return = 1 }, "return_ns 1 before call_ns 2"},
 		{"answered at the end of time", func(o *Op) { o.Return = math.MaxInt64 }, "never"},
 	} {
-		op := Op{ID: 7, Client: 1, Key: "k", Kind: Put, Value: text("v7"), Outcome: OK, Due: 1, Call: 2, Return: 3, Node: "n1"}
+		op := Op{ID: 7, Client: 1, Key: "k", Kind: Put, Value: stringPtr("v7"), Outcome: OK, Due: 1, Call: 2, Return: 3, Node: "n1"}
 		tt.damage(&op)
 		_, line := Decode(AppendJSON(nil, &op))
-		_, spool := spooled(t, &op)
+		_, spool := spoolRoundTrip(t, &op)
 		for form, err := range map[string]error{"line": line, "spool": spool} {
 			if (err != nil) != (tt.want != "") || err != nil && !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("%s, as a %s: %v, want %q", tt.name, form, err, tt.want)
@@ -73,7 +73,7 @@ func FuzzForms(f *testing.F) {
 			op.Expect = &expect
 		}
 		line, lineErr := Decode(AppendJSON(nil, &op))
-		spool, spoolErr := spooled(t, &op)
+		spool, spoolErr := spoolRoundTrip(t, &op)
 		if (lineErr == nil) != (spoolErr == nil) {
 			t.Fatalf("%+v: as a line %v, in a spool %v", op, lineErr, spoolErr)
 		}

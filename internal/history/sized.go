@@ -9,8 +9,8 @@ import (
 // reader can check the padding without knowing when the value was written.
 const sizeMark = 's'
 
-// maxSized bounds the size that a token can name. A damaged value must not cause a huge allocation.
-const maxSized = 16 << 20
+// maxPaddedSize bounds the size that a token can name. A damaged value must not cause a huge allocation.
+const maxPaddedSize = 16 << 20
 
 // Sized appends size to the token of a put or cas, for a value whose size differs from the load's default. Other tokens
 // are returned unchanged.
@@ -28,7 +28,7 @@ func SizeOf(token string) (size int, ok bool) {
 		return 0, false
 	}
 	size, err := strconv.Atoi(token[i+1:])
-	return size, err == nil && size <= maxSized
+	return size, err == nil && size <= maxPaddedSize
 }
 
 func isSized(token string) bool {

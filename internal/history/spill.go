@@ -9,18 +9,18 @@ import (
 )
 
 // maxInMemoryBytes is the number of bytes that a spillBuffer keeps in memory before it writes to a file.
-const spillAfter = 2 << 20
+const maxInMemoryBytes = 2 << 20
 
 // A spillBuffer stores byte slices: the first ones in memory, and the rest in an unlinked temporary file. If that file
 // cannot be written, as on a full disk, the slices stay in memory. Calls of get may run concurrently with each other,
 // but not with put.
-type spill struct {
-	memory  [][]byte
-	held    int // the total size of the slices in memory
-	file    *os.File
-	size    int64
-	refused bool // the file could not be created or written
-	failed  atomic.Pointer[error]
+type spillBuffer struct {
+	memory       [][]byte
+	memoryBytes  int // the total size of the slices in memory
+	file         *os.File
+	size         int64
+	fileUnusable bool // the file could not be created or written
+	readErr      atomic.Pointer[error]
 }
 
 // An extent locates n stored bytes. If at is not negative, it is an offset in the file. Otherwise ^at is an index into
@@ -31,25 +31,25 @@ type extent struct {
 }
 
 // put stores a copy of b.
-func (s *spill) put(b []byte) extent {
-	if s.held >= spillAfter && !s.refused {
+func (s *spillBuffer) put(b []byte) extent {
+	if s.memoryBytes >= maxInMemoryBytes && !s.fileUnusable {
 		if s.file == nil {
-			s.file = unlinkedFile()
+			s.file = createUnlinkedFile()
 		}
 		if _, err := s.file.WriteAt(b, s.size); err == nil { // a nil file returns an error
 			s.size += int64(len(b))
 			return extent{s.size - int64(len(b)), len(b)}
 		}
-		s.refused = true
+		s.fileUnusable = true
 	}
 	s.memory = append(s.memory, slices.Clone(b))
-	s.held += len(b)
+	s.memoryBytes += len(b)
 	return extent{^int64(len(s.memory) - 1), len(b)}
 }
 
 // createUnlinkedFile creates a temporary file and removes its name. It prefers $TMPDIR or /var/tmp to /tmp, which is
 // often in memory. It returns nil if no directory is writable.
-func unlinkedFile() *os.File {
+func createUnlinkedFile() *os.File {
 	for _, dir := range []string{cmp.Or(os.Getenv("TMPDIR"), "/var/tmp"), "/tmp"} {
 		if f, err := os.CreateTemp(dir, "brownout-"); err == nil {
 			_ = os.Remove(f.Name()) // the directory was writable a moment ago
@@ -61,27 +61,27 @@ func unlinkedFile() *os.File {
 
 // get returns the bytes of an extent, which never change afterwards. If the read fails, get returns nil, and the method
 // err returns the error.
-func (s *spill) get(e extent) []byte {
+func (s *spillBuffer) get(e extent) []byte {
 	if e.at < 0 {
 		return s.memory[^e.at]
 	}
 	b := make([]byte, e.n)
 	if _, err := s.file.ReadAt(b, e.at); err != nil {
-		s.failed.Store(new(fmt.Errorf("read a temporary copy of the history: %w", err)))
+		s.readErr.Store(new(fmt.Errorf("read a temporary copy of the history: %w", err)))
 		return nil
 	}
 	return b
 }
 
-func (s *spill) err() error {
-	if err := s.failed.Load(); err != nil {
+func (s *spillBuffer) err() error {
+	if err := s.readErr.Load(); err != nil {
 		return *err
 	}
 	return nil
 }
 
 // close releases the file and returns the error of a read that failed.
-func (s *spill) close() error {
+func (s *spillBuffer) close() error {
 	_ = s.file.Close() // the file may be nil, and its content is not needed any more
 	return s.err()
 }

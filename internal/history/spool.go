@@ -27,22 +27,22 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // These constants describe the bits of a record's head. Kind and outcome are indexes into the tables below.
 const (
-	kindBits     = 7
-	outcomeShift = 3
-	outcomeBits  = 3 << outcomeShift
-	hasSwapped   = 1 << 5
-	newClient    = 1 << 6
-	newNode      = 1 << 7
-	newPhase     = 1 << 8
-	hasError     = 1 << 9
-	newError     = 1 << 10
-	hasValue     = 1 << 11
-	oddValue     = 1 << 12 // the value is stored, because it is not the token that follows from kind and ID
-	hasExpect    = 1 << 13
-	hasFound     = 1 << 14
-	hasData      = 1 << 15
-	hasResent    = 1 << 16
-	literal      = -1
+	kindBits      = 7
+	outcomeShift  = 3
+	outcomeBits   = 3 << outcomeShift
+	hasSwapped    = 1 << 5
+	newClient     = 1 << 6
+	newNode       = 1 << 7
+	newPhase      = 1 << 8
+	hasError      = 1 << 9
+	newError      = 1 << 10
+	hasValue      = 1 << 11
+	explicitValue = 1 << 12 // the value is stored, because it is not the token that follows from kind and ID
+	hasExpect     = 1 << 13
+	hasFound      = 1 << 14
+	hasData       = 1 << 15
+	hasResent     = 1 << 16
+	notInTable    = -1
 )
 
 var (
@@ -64,7 +64,7 @@ func tokenOf(k Kind) int {
 }
 
 // A deltaState holds the fields of a log's previous record, relative to which the next record is encoded.
-type delta struct {
+type deltaState struct {
 	id, due int64
 	client  int
 	node    string
@@ -73,16 +73,16 @@ type delta struct {
 }
 
 // append appends the record for op to b. Kinds and outcomes that are not in the tables are stored as text.
-func (d *delta) append(b []byte, op *Op) []byte {
+func (d *deltaState) append(b []byte, op *Op) []byte {
 	kind := slices.Index(spoolKinds[:], op.Kind)
 	outcome := slices.Index(spoolOutcomes[:], op.Outcome)
 	head := uint64(0)
-	if kind == literal {
+	if kind == notInTable {
 		head |= kindBits
 	} else {
 		head |= uint64(kind)
 	}
-	if outcome == literal {
+	if outcome == notInTable {
 		head |= outcomeBits
 	} else {
 		head |= uint64(outcome) << outcomeShift
@@ -99,17 +99,17 @@ func (d *delta) append(b []byte, op *Op) []byte {
 	set(op.Error != "", hasError)
 	set(op.Error != "" && op.Error != d.err, newError)
 	set(op.Value != nil, hasValue)
-	set(op.Value != nil && !isPlanned(*op.Value, op), oddValue)
+	set(op.Value != nil && !isDefaultValue(*op.Value, op), explicitValue)
 	set(op.Expect != nil, hasExpect)
 	set(op.Result != nil, hasFound)
 	set(op.Data != "", hasData)
 	set(op.Resent != nil, hasResent)
 
 	b = binary.AppendUvarint(b, head)
-	if kind == literal {
+	if kind == notInTable {
 		b = appendText(b, string(op.Kind))
 	}
-	if outcome == literal {
+	if outcome == notInTable {
 		b = appendText(b, string(op.Outcome))
 	}
 	b = binary.AppendVarint(b, op.ID-d.id)
@@ -135,7 +135,7 @@ func (d *delta) append(b []byte, op *Op) []byte {
 		b = appendText(b, op.Error)
 		d.err = op.Error
 	}
-	if head&oddValue != 0 {
+	if head&explicitValue != 0 {
 		b = appendValue(b, *op.Value, op.ID)
 	}
 	if head&hasExpect != 0 {
@@ -156,7 +156,7 @@ func (d *delta) append(b []byte, op *Op) []byte {
 }
 
 // isDefaultValue reports whether value is the token that follows from the operation's kind and ID.
-func isPlanned(value string, op *Op) bool {
+func isDefaultValue(value string, op *Op) bool {
 	token, n, rest := cutToken(value)
 	return rest == "" && token == tokenOf(op.Kind) && n == op.ID
 }
@@ -174,15 +174,15 @@ func cutToken(s string) (token int, n int64, rest string) {
 		token = 2
 		i = 2
 	default:
-		return literal, 0, s
+		return notInTable, 0, s
 	}
 	if s[i] < '1' || s[i] > '9' {
-		return literal, 0, s
+		return notInTable, 0, s
 	}
 	start := i
 	for ; i < len(s) && s[i] >= '0' && s[i] <= '9'; i++ {
 		if i-start >= 18 {
-			return literal, 0, s
+			return notInTable, 0, s
 		}
 		n = n*10 + int64(s[i]-'0')
 	}
@@ -211,7 +211,7 @@ func appendValue(b []byte, value string, id int64) []byte {
 	count := uint64(0)
 	for rest := value; rest != ""; count++ {
 		token, _, next := cutToken(rest)
-		if token == literal {
+		if token == notInTable {
 			b = binary.AppendUvarint(b, uint64(len(value))<<1|1)
 			return append(b, value...)
 		}
@@ -233,26 +233,26 @@ func appendText(b []byte, s string) []byte {
 
 // A spoolReader decodes the records of one log.
 type spoolReader struct {
-	delta
-	in   []byte
-	bad  bool
-	skim bool              // skip allocating strings and values, and leave them empty
-	low  []string          // cache of the keys whose number is below smallKeyLimit
-	keys map[uint64]string // cache of the other numbered keys
-	own  texts
+	deltaState
+	in          []byte
+	malformed   bool
+	skipStrings bool              // skip allocating strings and values, and leave them empty
+	smallKeys   []string          // cache of the keys whose number is below smallKeyLimit
+	keys        map[uint64]string // cache of the other numbered keys
+	pool        stringPool
 }
 
 // maxCachedKeys limits the number of keys that a reader caches to save allocations. Keys with a number below
 // smallKeyLimit are cached in a slice instead of the map.
 const (
-	maxKeys = 1 << 16
-	lowKeys = 1 << 10
+	maxCachedKeys = 1 << 16
+	smallKeyLimit = 1 << 10
 )
 
 func (r *spoolReader) uvarint() uint64 {
 	n, size := binary.Uvarint(r.in)
 	if size <= 0 {
-		r.bad = true
+		r.malformed = true
 		r.in = nil
 		return 0
 	}
@@ -263,7 +263,7 @@ func (r *spoolReader) uvarint() uint64 {
 func (r *spoolReader) varint() int64 {
 	n, size := binary.Varint(r.in)
 	if size <= 0 {
-		r.bad = true
+		r.malformed = true
 		r.in = nil
 		return 0
 	}
@@ -273,13 +273,13 @@ func (r *spoolReader) varint() int64 {
 
 func (r *spoolReader) bytes(n uint64) string {
 	if n > uint64(len(r.in)) {
-		r.bad = true
+		r.malformed = true
 		r.in = nil
 		return ""
 	}
 	b := r.in[:n]
 	r.in = r.in[n:]
-	if r.skim {
+	if r.skipStrings {
 		return ""
 	}
 	return string(b)
@@ -292,18 +292,18 @@ func (r *spoolReader) key() string {
 	if n&1 != 0 {
 		return r.bytes(n >> 1)
 	}
-	if r.skim {
+	if r.skipStrings {
 		return ""
 	}
 	n >>= 1
-	if n < lowKeys {
-		if r.low == nil {
-			r.low = make([]string, lowKeys)
+	if n < smallKeyLimit {
+		if r.smallKeys == nil {
+			r.smallKeys = make([]string, smallKeyLimit)
 		}
-		if r.low[n] == "" {
-			r.low[n] = "k" + strconv.FormatUint(n, 10)
+		if r.smallKeys[n] == "" {
+			r.smallKeys[n] = "k" + strconv.FormatUint(n, 10)
 		}
-		return r.low[n]
+		return r.smallKeys[n]
 	}
 	if key, ok := r.keys[n]; ok {
 		return key
@@ -312,7 +312,7 @@ func (r *spoolReader) key() string {
 	if r.keys == nil {
 		r.keys = map[uint64]string{}
 	}
-	if len(r.keys) < maxKeys {
+	if len(r.keys) < maxCachedKeys {
 		r.keys[n] = key
 	}
 	return key
@@ -321,25 +321,25 @@ func (r *spoolReader) key() string {
 func (r *spoolReader) value(id int64) *string {
 	n := r.uvarint()
 	if n&1 != 0 {
-		return r.own.keep(r.bytes(n >> 1))
+		return r.pool.pointerTo(r.bytes(n >> 1))
 	}
-	var most [64]byte
-	b := most[:0]
+	var buf [64]byte
+	b := buf[:0]
 	for range n >> 1 {
 		token := r.uvarint()
 		number := id - r.varint()
-		if r.bad || token >= uint64(len(spoolTokens)) {
-			r.bad = true
+		if r.malformed || token >= uint64(len(spoolTokens)) {
+			r.malformed = true
 			return nil
 		}
-		if !r.skim {
+		if !r.skipStrings {
 			b = strconv.AppendInt(append(b, spoolTokens[token]...), number, 10)
 		}
 	}
-	if r.skim {
+	if r.skipStrings {
 		return nil
 	}
-	return r.own.keep(r.own.copy(b))
+	return r.pool.pointerTo(r.pool.copy(b))
 }
 
 // next decodes one record into op, which must be the zero value. It reports false if the input is not a valid record.
@@ -382,11 +382,11 @@ func (r *spoolReader) next(op *Op) bool {
 		op.Error = r.err
 	}
 	switch {
-	case head&oddValue != 0:
+	case head&explicitValue != 0:
 		op.Value = r.value(op.ID)
-	case head&hasValue != 0 && !r.skim:
-		var most [32]byte
-		op.Value = r.own.keep(r.own.copy(strconv.AppendInt(append(most[:0], spoolTokens[tokenOf(op.Kind)]...), op.ID, 10)))
+	case head&hasValue != 0 && !r.skipStrings:
+		var buf [32]byte
+		op.Value = r.pool.pointerTo(r.pool.copy(strconv.AppendInt(append(buf[:0], spoolTokens[tokenOf(op.Kind)]...), op.ID, 10)))
 	}
 	if head&hasExpect != 0 {
 		op.Expect = r.value(op.ID)
@@ -400,7 +400,7 @@ func (r *spoolReader) next(op *Op) bool {
 	if head&hasResent != 0 {
 		op.Resent = &Resent{Sends: int(r.varint()), FirstAnswer: op.Call + r.varint(), FirstError: r.text()}
 	}
-	return !r.bad
+	return !r.malformed
 }
 
 // IsSpool reports whether head is the start of a spool (history.bin).

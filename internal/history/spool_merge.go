@@ -26,8 +26,8 @@ const segmentSize = 256 << 10
 
 // A segment is a sequence of consecutive blocks.
 type segment struct {
-	blocks int
-	later  int64 // the earliest call time in all later segments
+	blocks       int
+	minLaterCall int64 // the earliest call time in all later segments
 }
 
 // ReadSpool decodes a spool of size bytes and yields its operations in call order. It reads the spool twice, and keeps
@@ -35,7 +35,7 @@ type segment struct {
 // the iteration at once.
 func ReadSpool(r io.ReaderAt, size int64) iter.Seq2[Op, error] {
 	return func(yield func(Op, error) bool) {
-		segments, err := surveySpool(r, size)
+		segments, err := scanSegments(r, size)
 		if err == nil || errors.Is(err, ErrTorn) {
 			m := merger{logs: map[uint64]*logReader{}}
 			more, bad := m.merge(newBlockReader(r, size), segments, yield)
@@ -50,11 +50,11 @@ func ReadSpool(r io.ReaderAt, size int64) iter.Seq2[Op, error] {
 	}
 }
 
-// surveySpool divides the valid blocks into segments.
-func surveySpool(r io.ReaderAt, size int64) (segments []segment, err error) {
+// scanSegments divides the valid blocks into segments.
+func scanSegments(r io.ReaderAt, size int64) (segments []segment, err error) {
 	in := newBlockReader(r, size)
-	deltas := map[uint64]delta{}
-	dec := spoolReader{skim: true}
+	deltas := map[uint64]deltaState{}
+	dec := spoolReader{skipStrings: true}
 	var start int64
 	var op Op
 	for {
@@ -62,23 +62,23 @@ func surveySpool(r io.ReaderAt, size int64) (segments []segment, err error) {
 		if log, dec.in, err = in.next(); err != nil {
 			break
 		}
-		if segments == nil || in.at-start > segmentSize {
-			segments = append(segments, segment{later: math.MaxInt64})
-			start = in.at
+		if segments == nil || in.offset-start > segmentSize {
+			segments = append(segments, segment{minLaterCall: math.MaxInt64})
+			start = in.offset
 		}
 		s := &segments[len(segments)-1]
 		s.blocks++
-		for dec.delta = deltas[log]; len(dec.in) > 0; {
+		for dec.deltaState = deltas[log]; len(dec.in) > 0; {
 			if !dec.next(&op) {
 				return nil, errBadRecord
 			}
-			s.later = min(s.later, op.Call) // holds the segment's own earliest call until the loop below
+			s.minLaterCall = min(s.minLaterCall, op.Call) // holds the segment's own earliest call until the loop below
 		}
-		deltas[log] = dec.delta
+		deltas[log] = dec.deltaState
 	}
 	later := int64(math.MaxInt64)
 	for i := range slices.Backward(segments) {
-		segments[i].later, later = later, min(later, segments[i].later)
+		segments[i].minLaterCall, later = later, min(later, segments[i].minLaterCall)
 	}
 	if err == io.EOF {
 		err = nil
@@ -95,10 +95,10 @@ type merger struct {
 
 // A logReader is the unread part of one log.
 type logReader struct {
-	delta delta
+	delta deltaState
 	in    []byte
 	op    Op
-	more  bool // op holds a decoded operation that has not been yielded yet
+	hasOp bool // op holds a decoded operation that has not been yielded yet
 }
 
 // merge yields the operations of the segments, and reports whether yield wants more.
@@ -110,9 +110,9 @@ func (m *merger) merge(in *blockReader, segments []segment, yield func(Op, error
 			}
 		}
 		for i := len(m.heads)/2 - 1; i >= 0; i-- {
-			m.sink(i)
+			m.siftDown(i)
 		}
-		for len(m.heads) > 0 && m.heads[0].op.Call <= s.later {
+		for len(m.heads) > 0 && m.heads[0].op.Call <= s.minLaterCall {
 			first := m.heads[0]
 			if !yield(first.op, nil) {
 				return false, nil
@@ -120,10 +120,10 @@ func (m *merger) merge(in *blockReader, segments []segment, yield func(Op, error
 			if err := m.advance(first); err != nil {
 				return true, err
 			}
-			if last := len(m.heads) - 1; !first.more {
+			if last := len(m.heads) - 1; !first.hasOp {
 				m.heads[0], m.heads = m.heads[last], m.heads[:last]
 			}
-			m.sink(0)
+			m.siftDown(0)
 		}
 	}
 	return true, nil
@@ -141,11 +141,11 @@ func (m *merger) load(in *blockReader) error {
 		m.logs[log] = l
 	}
 	l.in = append(l.in, records...)
-	if l.more {
+	if l.hasOp {
 		return nil
 	}
 	err = m.advance(l)
-	if l.more {
+	if l.hasOp {
 		m.heads = append(m.heads, l)
 	}
 	return err
@@ -154,47 +154,47 @@ func (m *merger) load(in *blockReader) error {
 // advance decodes a log's next operation, if there is one.
 func (m *merger) advance(l *logReader) error {
 	l.op = (Op{})
-	l.more = len(l.in) > 0
-	if !l.more {
+	l.hasOp = len(l.in) > 0
+	if !l.hasOp {
 		l.in = nil
 		return nil
 	}
-	m.dec.delta = l.delta
+	m.dec.deltaState = l.delta
 	m.dec.in = l.in
 	if !m.dec.next(&l.op) {
 		return errBadRecord
 	}
-	l.delta = m.dec.delta
+	l.delta = m.dec.deltaState
 	l.in = m.dec.in
-	l.op.trim()
-	if err := l.op.check(); err != nil {
+	l.op.clearUnusedFields()
+	if err := l.op.validate(); err != nil {
 		return fmt.Errorf("operation %d: %w", l.op.ID, err)
 	}
 	return nil
 }
 
 // siftDown restores the heap order below index i.
-func (m *merger) sink(i int) {
+func (m *merger) siftDown(i int) {
 	for heap := m.heads; ; {
-		least := i
+		smallest := i
 		for child := 2*i + 1; child <= 2*i+2 && child < len(heap); child++ {
-			if a, b := &heap[child].op, &heap[least].op; a.Call < b.Call || a.Call == b.Call && a.ID < b.ID {
-				least = child
+			if a, b := &heap[child].op, &heap[smallest].op; a.Call < b.Call || a.Call == b.Call && a.ID < b.ID {
+				smallest = child
 			}
 		}
-		if least == i {
+		if smallest == i {
 			return
 		}
-		heap[i], heap[least] = heap[least], heap[i]
-		i = least
+		heap[i], heap[smallest] = heap[smallest], heap[i]
+		i = smallest
 	}
 }
 
 // A blockReader reads and verifies the blocks of a spool in order.
 type blockReader struct {
-	in       *bufio.Reader
-	at, size int64
-	buf      []byte
+	in           *bufio.Reader
+	offset, size int64
+	buf          []byte
 }
 
 func newBlockReader(r io.ReaderAt, size int64) *blockReader {
@@ -203,39 +203,39 @@ func newBlockReader(r io.ReaderAt, size int64) *blockReader {
 
 // next returns the records of the next block, valid until the next call, or [io.EOF].
 func (b *blockReader) next() (log uint64, records []byte, err error) {
-	if b.at == 0 {
-		if err := b.magic(); err != nil {
+	if b.offset == 0 {
+		if err := b.readMagic(); err != nil {
 			return 0, nil, err
 		}
 	}
 	if _, err := b.in.Peek(1); err == io.EOF {
 		return 0, nil, err
 	} else if err != nil {
-		return 0, nil, fmt.Errorf("read spool at %d: %w", b.at, err)
+		return 0, nil, fmt.Errorf("read spool at %d: %w", b.offset, err)
 	}
 	log, err1 := binary.ReadUvarint(b.in)
 	length, err2 := binary.ReadUvarint(b.in)
 	b.buf = binary.AppendUvarint(binary.AppendUvarint(b.buf[:0], log), length)
 	header := len(b.buf)
-	if err1 != nil || err2 != nil || length > maxBlock || b.at+int64(header)+int64(length)+4 > b.size {
+	if err1 != nil || err2 != nil || length > maxBlock || b.offset+int64(header)+int64(length)+4 > b.size {
 		return 0, nil, ErrTorn
 	}
 	end := header + int(length)
 	b.buf = slices.Grow(b.buf, int(length)+4)[:end+4]
 	if _, err := io.ReadFull(b.in, b.buf[header:]); err != nil {
-		return 0, nil, fmt.Errorf("read spool at %d: %w", b.at, err)
+		return 0, nil, fmt.Errorf("read spool at %d: %w", b.offset, err)
 	}
 	if crc32.Checksum(b.buf[:end], castagnoli) != binary.LittleEndian.Uint32(b.buf[end:]) {
-		if b.at+int64(len(b.buf)) == b.size {
+		if b.offset+int64(len(b.buf)) == b.size {
 			return 0, nil, ErrTorn // a bad checksum in the last block means a torn write
 		}
-		return 0, nil, fmt.Errorf("spool block at %d: the checksum does not match", b.at)
+		return 0, nil, fmt.Errorf("spool block at %d: the checksum does not match", b.offset)
 	}
-	b.at += int64(len(b.buf))
+	b.offset += int64(len(b.buf))
 	return log, b.buf[header:end], nil
 }
 
-func (b *blockReader) magic() error {
+func (b *blockReader) readMagic() error {
 	magic := make([]byte, len(spoolMagic))
 	_, err := io.ReadFull(b.in, magic)
 	switch {
@@ -244,6 +244,6 @@ func (b *blockReader) magic() error {
 	case err != nil || string(magic) != spoolMagic:
 		return cmp.Or(err, errors.New("not a spool: the first line is not "+strconv.Quote(spoolMagic)))
 	}
-	b.at = int64(len(magic))
+	b.offset = int64(len(magic))
 	return nil
 }

@@ -26,15 +26,15 @@ func readSpool(t *testing.T, data []byte) ([]Op, error) {
 }
 
 var spoolOps = []Op{
-	{ID: 1, Client: 0, Key: "k7", Kind: Put, Value: text("v1"), Outcome: OK, Due: 100, Call: 110, Return: 900, Node: "n1"},
-	{ID: 65, Client: 0, Key: "k0", Kind: Get, Result: text("v1+a2+a3"), Outcome: OK, Due: 2000, Call: 2001, Return: 2900, Node: "n2"},
+	{ID: 1, Client: 0, Key: "k7", Kind: Put, Value: stringPtr("v1"), Outcome: OK, Due: 100, Call: 110, Return: 900, Node: "n1"},
+	{ID: 65, Client: 0, Key: "k0", Kind: Get, Result: stringPtr("v1+a2+a3"), Outcome: OK, Due: 2000, Call: 2001, Return: 2900, Node: "n2"},
 	{ID: 66, Client: 0, Key: "other", Kind: Get, Outcome: OK, Due: 2001, Call: 2950, Return: 3000, Node: "n2"},
-	{ID: 99, Client: 64, Key: "k00", Kind: CAS, Value: text("v99"), Expect: text("x4"), Result: text("v1~~~ damaged\x00"), Swapped: true, Outcome: OK, Due: 4000, Call: 4000, Return: 4500, Node: "n2"},
-	{ID: 120, Client: 64, Key: "k1", Kind: Append, Value: text("+a120"), Outcome: Unknown, Due: 5000, Call: 5100, Return: 1e9, Node: "n2", Error: "timeout"},
-	{ID: 121, Client: 128, Key: "k1", Kind: Delete, Value: text("x121"), Outcome: Fail, Due: 6000, Call: 2e9, Return: 2e9 + 1, Node: "n2", Error: "timeout"},
+	{ID: 99, Client: 64, Key: "k00", Kind: CAS, Value: stringPtr("v99"), Expect: stringPtr("x4"), Result: stringPtr("v1~~~ damaged\x00"), Swapped: true, Outcome: OK, Due: 4000, Call: 4000, Return: 4500, Node: "n2"},
+	{ID: 120, Client: 64, Key: "k1", Kind: Append, Value: stringPtr("+a120"), Outcome: Unknown, Due: 5000, Call: 5100, Return: 1e9, Node: "n2", Error: "timeout"},
+	{ID: 121, Client: 128, Key: "k1", Kind: Delete, Value: stringPtr("x121"), Outcome: Fail, Due: 6000, Call: 2e9, Return: 2e9 + 1, Node: "n2", Error: "timeout"},
 	{ID: 122, Client: 128, Key: "k", Kind: Delete, Outcome: Unknown, Due: 6001, Call: 2e9 + 5, Return: 2e9 + 6, Error: "connection refused"},
-	{ID: 123, Client: 128, Key: "k1", Kind: Put, Value: text(""), Outcome: OK, Due: 6001, Call: 2e9 + 7, Return: 2e9 + 7, Node: "n3", Phase: "final"},
-	{ID: 124, Client: 1, Key: "k99999999999999999999", Kind: CAS, Value: text("+a7v8x9"), Expect: text("v007"), Result: text(""), Outcome: OK, Due: 5, Call: 2e9 + 9, Return: 1 << 62, Phase: "final"},
+	{ID: 123, Client: 128, Key: "k1", Kind: Put, Value: stringPtr(""), Outcome: OK, Due: 6001, Call: 2e9 + 7, Return: 2e9 + 7, Node: "n3", Phase: "final"},
+	{ID: 124, Client: 1, Key: "k99999999999999999999", Kind: CAS, Value: stringPtr("+a7v8x9"), Expect: stringPtr("v007"), Result: stringPtr(""), Outcome: OK, Due: 5, Call: 2e9 + 9, Return: 1 << 62, Phase: "final"},
 }
 
 func TestSpoolKeepsEveryField(t *testing.T) {
@@ -53,7 +53,7 @@ func TestSpoolKeepsEveryField(t *testing.T) {
 	}
 }
 
-func TestSpoolCutAnywhereIsGoodUpToItsLastBlock(t *testing.T) {
+func TestTruncatedSpoolIsValidUpToLastWholeBlock(t *testing.T) {
 	var out bytes.Buffer
 	r := NewRecorder(&out)
 	l := r.Log()
@@ -200,7 +200,7 @@ func FuzzSpoolRoundTrip(f *testing.F) {
 		if bits&8 != 0 {
 			op.Result = &result
 		}
-		var enc delta
+		var enc deltaState
 		buf := enc.append(enc.append(nil, &spoolOps[0]), &op)
 		dec := spoolReader{in: buf}
 		for _, want := range []Op{spoolOps[0], op} {
@@ -251,13 +251,13 @@ func benchOps() []Op {
 		*op = Op{ID: id, Client: 5, Key: fmt.Sprintf("k%d", id*7919%1000), Outcome: OK, Due: due, Call: due + 60_000 + id%9000, Return: due + 1_900_000 + id%700_000, Node: "n1"}
 		switch i % 10 {
 		case 0, 1, 2, 3, 4:
-			op.Kind, op.Result = Get, text(fmt.Sprintf("v%d", max(1, id-id%20_000)))
+			op.Kind, op.Result = Get, stringPtr(fmt.Sprintf("v%d", max(1, id-id%20_000)))
 		case 9:
-			op.Kind, op.Value, op.Expect, op.Result, op.Swapped = CAS, text(fmt.Sprintf("v%d", id)), text(fmt.Sprintf("v%d", max(1, id-900))), text(fmt.Sprintf("v%d+a%d", max(1, id-900), id-10)), false
+			op.Kind, op.Value, op.Expect, op.Result, op.Swapped = CAS, stringPtr(fmt.Sprintf("v%d", id)), stringPtr(fmt.Sprintf("v%d", max(1, id-900))), stringPtr(fmt.Sprintf("v%d+a%d", max(1, id-900), id-10)), false
 		case 8:
-			op.Kind, op.Value = Append, text(fmt.Sprintf("+a%d", id))
+			op.Kind, op.Value = Append, stringPtr(fmt.Sprintf("+a%d", id))
 		default:
-			op.Kind, op.Value = Put, text(fmt.Sprintf("v%d", id))
+			op.Kind, op.Value = Put, stringPtr(fmt.Sprintf("v%d", id))
 		}
 	}
 	return ops

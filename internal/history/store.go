@@ -14,8 +14,8 @@ import (
 // hash of its key, and the parts spill to a temporary file at about 25 bytes per operation. The zero value is an empty
 // store.
 type Store struct {
-	spill spill
-	top   partition
+	spill spillBuffer
+	root  partition
 	n     int
 }
 
@@ -23,7 +23,7 @@ type Store struct {
 type partition struct {
 	seed  maphash.Seed
 	parts []*Part
-	text  texts
+	pool  stringPool
 }
 
 const (
@@ -34,66 +34,66 @@ const (
 // A Part holds all operations of some keys, in the history's order. Each operation is a spool record, preceded by the
 // distance in the history from the part's previous operation.
 type Part struct {
-	spill  *spill
-	n      int
-	key    string // the key of the first operation
-	mixed  bool   // the part also has operations on other keys
-	latest int64  // the latest call time so far
-	lag    int64  // the longest time by which a call precedes the call of an earlier record
-	pieces []extent
-	tail   []byte // the records that have not been spilled yet
-	last   int    // the position in the history of the last operation
-	delta  delta
+	spill          *spillBuffer
+	n              int
+	key            string // the key of the first operation
+	hasSeveralKeys bool   // the part also has operations on other keys
+	latestCall     int64  // the latest call time so far
+	maxCallLag     int64  // the longest time by which a call precedes the call of an earlier record
+	pieces         []extent
+	tail           []byte // the records that have not been spilled yet
+	lastPosition   int    // the position in the history of the last operation
+	delta          deltaState
 }
 
 // Add stores the next operation. It does not retain op.
 func (s *Store) Add(op *Op) {
-	s.top.add(&s.spill, op, s.n)
+	s.root.add(&s.spill, op, s.n)
 	s.n++
 }
 
-func (t *partition) add(to *spill, op *Op, position int) {
+func (t *partition) add(to *spillBuffer, op *Op, position int) {
 	if t.parts == nil {
 		t.seed = maphash.MakeSeed()
 		t.parts = make([]*Part, fanOut)
 	}
 	slot := &t.parts[maphash.String(t.seed, op.Key)%fanOut]
 	if *slot == nil {
-		*slot = &Part{spill: to, key: strings.Clone(op.Key), latest: op.Call}
+		*slot = &Part{spill: to, key: strings.Clone(op.Key), latestCall: op.Call}
 	}
 	p := *slot
 	if len(p.tail) >= pieceSize {
 		p.pieces = append(p.pieces, to.put(p.tail))
 		p.tail = p.tail[:0]
 	}
-	p.latest, p.lag = max(p.latest, op.Call), max(p.lag, p.latest-op.Call)
+	p.latestCall, p.maxCallLag = max(p.latestCall, op.Call), max(p.maxCallLag, p.latestCall-op.Call)
 	was := p.delta
-	p.tail = p.delta.append(binary.AppendUvarint(p.tail, uint64(position-p.last)), op)
+	p.tail = p.delta.append(binary.AppendUvarint(p.tail, uint64(position-p.lastPosition)), op)
 	// Copy the strings that the delta state retains, because op's strings may be borrowed.
 	if p.delta.node != was.node {
-		p.delta.node = t.text.shared(op.Node)
+		p.delta.node = t.pool.intern(op.Node)
 	}
 	if p.delta.phase != was.phase {
-		p.delta.phase = t.text.shared(op.Phase)
+		p.delta.phase = t.pool.intern(op.Phase)
 	}
 	if p.delta.err != was.err {
 		p.delta.err = strings.Clone(op.Error)
 	}
 	p.n++
-	p.last = position
-	p.mixed = p.mixed || op.Key != p.key
+	p.lastPosition = position
+	p.hasSeveralKeys = p.hasSeveralKeys || op.Key != p.key
 }
 
 // Parts returns the parts, the smallest first. It splits parts until each has at most maxOps operations or a single
 // key. No operation may be added afterwards.
-func (s *Store) Parts(most int) []*Part {
+func (s *Store) Parts(maxOps int) []*Part {
 	var out []*Part
-	for todo := slices.Clone(s.top.parts); len(todo) > 0; {
+	for todo := slices.Clone(s.root.parts); len(todo) > 0; {
 		p := todo[len(todo)-1]
 		todo = todo[:len(todo)-1]
 		switch {
 		case p == nil:
-		case p.n > most && p.mixed:
+		case p.n > maxOps && p.hasSeveralKeys:
 			var finer partition
 			for op, position := range p.records {
 				finer.add(&s.spill, op, position)
@@ -110,14 +110,14 @@ func (s *Store) Parts(most int) []*Part {
 		}
 	}
 	slices.SortFunc(out, func(a, b *Part) int { return cmp.Compare(a.n, b.n) })
-	s.top.parts = out
+	s.root.parts = out
 	return out
 }
 
 // All returns the whole history in its order.
 func (s *Store) All() []Op {
 	ops := make([]Op, s.n)
-	for _, p := range s.top.parts {
+	for _, p := range s.root.parts {
 		if p != nil {
 			for op, position := range p.records {
 				ops[position] = *op
@@ -146,8 +146,8 @@ func (p *Part) Ops() iter.Seq2[*Op, int64] {
 	return func(yield func(*Op, int64) bool) {
 		horizon := int64(math.MinInt64)
 		for op, position := range p.records {
-			horizon = max(horizon, op.Call-p.lag)
-			if position == p.last {
+			horizon = max(horizon, op.Call-p.maxCallLag)
+			if position == p.lastPosition {
 				horizon = math.MaxInt64
 			}
 			if !yield(op, horizon) {

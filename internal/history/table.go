@@ -17,10 +17,10 @@ import (
 //
 // The zero value is an empty table. Passes may nest and run concurrently with each other, but not with [Table.Add].
 type Table struct {
-	spill  spill
-	blocks []tableBlock
-	open   []byte // the records of the last block
-	last   struct {
+	spill     spillBuffer
+	blocks    []tableBlock
+	openBlock []byte // the records of the last block
+	last      struct {
 		id, due int64
 		err     []byte
 	}
@@ -30,8 +30,8 @@ type Table struct {
 // A tableBlock is a sequence of records and the period that they cover.
 type tableBlock struct {
 	extent
-	from, to int64
-	call     int64 // the call time of the first record
+	from, to  int64
+	firstCall int64 // the call time of the first record
 }
 
 // tableBlockSize is the size in bytes at which a block is full, which is about 500 operations.
@@ -41,7 +41,7 @@ const tableBlockSize = 16 << 10
 const (
 	rowSwapped = 1 << 5
 	rowWide    = 1 << 6 // numbers take 8 bytes, not 4
-	rowNotes   = 1 << 7 // the phase, the error and Resent follow
+	rowExtras  = 1 << 7 // the phase, the error and Resent follow
 	rowNone    = 0xff   // the value of rowReader.head before the first record
 )
 
@@ -71,12 +71,12 @@ func ReadTable(fsys fs.FS, names ...string) (*Table, error) {
 
 // Add appends an operation. It does not retain op.
 func (t *Table) Add(op *Op) {
-	if len(t.open) >= tableBlockSize {
-		t.blocks[len(t.blocks)-1].extent = t.spill.put(t.open)
-		t.open = make([]byte, 0, cap(t.open)) // strings from an earlier pass may still point into the old buffer
+	if len(t.openBlock) >= tableBlockSize {
+		t.blocks[len(t.blocks)-1].extent = t.spill.put(t.openBlock)
+		t.openBlock = make([]byte, 0, cap(t.openBlock)) // strings from an earlier pass may still point into the old buffer
 	}
-	if len(t.open) == 0 {
-		t.blocks = append(t.blocks, tableBlock{from: math.MaxInt64, to: math.MinInt64, call: op.Call})
+	if len(t.openBlock) == 0 {
+		t.blocks = append(t.blocks, tableBlock{from: math.MaxInt64, to: math.MinInt64, firstCall: op.Call})
 		t.last.id = 0
 		t.last.due = 0
 		t.last.err = t.last.err[:0]
@@ -102,9 +102,9 @@ func (t *Table) Add(op *Op) {
 		head |= rowWide
 	}
 	if op.Phase != "" || op.Error != "" || op.Resent != nil {
-		head |= rowNotes
+		head |= rowExtras
 	}
-	b := append(t.open, head)
+	b := append(t.openBlock, head)
 	for _, n := range numbers {
 		if head&rowWide != 0 {
 			b = binary.LittleEndian.AppendUint64(b, uint64(n))
@@ -113,13 +113,13 @@ func (t *Table) Add(op *Op) {
 		}
 	}
 	b = appendRowText(appendRowText(b, op.Key), op.Node)
-	if kind == literal {
+	if kind == notInTable {
 		b = appendRowText(b, string(op.Kind))
 	}
-	if outcome == literal {
+	if outcome == notInTable {
 		b = appendRowText(b, string(op.Outcome))
 	}
-	if head&rowNotes != 0 {
+	if head&rowExtras != 0 {
 		b = appendRowText(b, op.Phase)
 		if op.Error == string(t.last.err) {
 			b = append(b, 0)
@@ -129,7 +129,7 @@ func (t *Table) Add(op *Op) {
 		}
 		b = appendRowResent(b, op.Resent)
 	}
-	t.open = b
+	t.openBlock = b
 	t.n++
 }
 
@@ -149,11 +149,11 @@ func (t *Table) During(from, to int64) iter.Seq[*Op] {
 			if block.to < from || block.from > to {
 				continue
 			}
-			r := rowReader{in: t.open, head: rowNone}
+			r := rowReader{in: t.openBlock, head: rowNone}
 			if i < len(t.blocks)-1 {
 				r.in = t.spill.get(block.extent)
 			}
-			for op = (Op{}); r.at < len(r.in); {
+			for op = (Op{}); r.pos < len(r.in); {
 				r.next(&op)
 				if max(op.Due, op.Return) >= from && min(op.Due, op.Call) <= to && !yield(&op) {
 					return
@@ -165,9 +165,9 @@ func (t *Table) During(from, to int64) iter.Seq[*Op] {
 
 // Cuts returns ascending times that divide the period between from and to into parts of about 30 000 operations.
 func (t *Table) Cuts(from, to int64) (cuts []int64) {
-	const every = 64 // about 30 000 operations
-	for i := every; i < len(t.blocks); i += every {
-		if at := t.blocks[i].call; at > from && at < to {
+	const blocksPerCut = 64 // about 30 000 operations
+	for i := blocksPerCut; i < len(t.blocks); i += blocksPerCut {
+		if at := t.blocks[i].firstCall; at > from && at < to {
 			cuts = append(cuts, at)
 		}
 	}
@@ -181,7 +181,7 @@ func (t *Table) Close() error { return t.spill.close() }
 // A rowReader decodes one block of a table.
 type rowReader struct {
 	in   []byte
-	at   int
+	pos  int
 	head byte // the head of the previous record
 	err  string
 }
@@ -189,21 +189,21 @@ type rowReader struct {
 // next decodes a record into op, which must hold the previous record. Strings that rarely change are assigned only when
 // they do, because storing a pointer is slow while the GC runs.
 func (r *rowReader) next(op *Op) {
-	head := r.in[r.at]
+	head := r.in[r.pos]
 	var id, client, due, wait, took int64
 	if le := binary.LittleEndian; head&rowWide != 0 {
-		b := (*[40]byte)(r.in[r.at+1:])
+		b := (*[40]byte)(r.in[r.pos+1:])
 		id, client, due = int64(le.Uint64(b[0:])), int64(le.Uint64(b[8:])), int64(le.Uint64(b[16:]))
 		wait, took = int64(le.Uint64(b[24:])), int64(le.Uint64(b[32:]))
-		r.at += 1 + len(b)
+		r.pos += 1 + len(b)
 	} else {
-		b := (*[20]byte)(r.in[r.at+1:])
-		id = narrow(b[0:])
-		client = narrow(b[4:])
-		due = narrow(b[8:])
-		wait = narrow(b[12:])
-		took = narrow(b[16:])
-		r.at += 1 + len(b)
+		b := (*[20]byte)(r.in[r.pos+1:])
+		id = decodeInt32(b[0:])
+		client = decodeInt32(b[4:])
+		due = decodeInt32(b[8:])
+		wait = decodeInt32(b[12:])
+		took = decodeInt32(b[16:])
+		r.pos += 1 + len(b)
 	}
 	op.ID += id
 	op.Client = int(client)
@@ -225,15 +225,15 @@ func (r *rowReader) next(op *Op) {
 		op.Outcome = spoolOutcomes[o]
 	}
 	r.head = head
-	if head&rowNotes != 0 {
+	if head&rowExtras != 0 {
 		op.Phase = r.text()
-		r.at++
-		if r.in[r.at-1] != 0 {
+		r.pos++
+		if r.in[r.pos-1] != 0 {
 			r.err = r.text()
 		}
 		op.Error = r.err
 		op.Resent = r.resent()
-	} else if changed&rowNotes != 0 {
+	} else if changed&rowExtras != 0 {
 		op.Phase = ""
 		op.Error = ""
 		op.Resent = nil
@@ -251,28 +251,28 @@ func appendRowResent(b []byte, r *Resent) []byte {
 }
 
 func (r *rowReader) resent() *Resent {
-	r.at++
-	if r.in[r.at-1] == 0 {
+	r.pos++
+	if r.in[r.pos-1] == 0 {
 		return nil
 	}
-	sends := binary.LittleEndian.Uint64(r.in[r.at:])
-	first := binary.LittleEndian.Uint64(r.in[r.at+8:])
-	r.at += 16
+	sends := binary.LittleEndian.Uint64(r.in[r.pos:])
+	first := binary.LittleEndian.Uint64(r.in[r.pos+8:])
+	r.pos += 16
 	return &Resent{Sends: int(sends), FirstAnswer: int64(first), FirstError: r.text()}
 }
 
-func narrow(b []byte) int64 { return int64(int32(binary.LittleEndian.Uint32(b))) }
+func decodeInt32(b []byte) int64 { return int64(int32(binary.LittleEndian.Uint32(b))) }
 
 // text reads a string that points into the block, whose bytes never change. The string's length precedes its content,
 // as a sum of bytes that ends with the first byte below 255.
 func (r *rowReader) text() string {
 	n := 0
-	for ; r.in[r.at] == 255; r.at++ {
+	for ; r.in[r.pos] == 255; r.pos++ {
 		n += 255
 	}
-	n += int(r.in[r.at])
-	r.at += 1 + n
-	return unsafe.String(unsafe.SliceData(r.in), len(r.in))[r.at-n : r.at]
+	n += int(r.in[r.pos])
+	r.pos += 1 + n
+	return unsafe.String(unsafe.SliceData(r.in), len(r.in))[r.pos-n : r.pos]
 }
 
 func appendRowText(b []byte, s string) []byte {

@@ -34,7 +34,7 @@ func manyOps() []Op {
 	return ops
 }
 
-func TestTableAndStoreReturnWhatWasAdded(t *testing.T) {
+func TestTableAndStoreRoundTripOperations(t *testing.T) {
 	ops := manyOps()
 	for _, diskFull := range []bool{false, true} {
 		var table Table
@@ -43,7 +43,7 @@ func TestTableAndStoreReturnWhatWasAdded(t *testing.T) {
 			table.spill.file, _ = os.Open(os.DevNull) // opened read-only, so every write fails
 			store.spill.file = table.spill.file
 		}
-		table.spill.held, store.spill.held = spillAfter-1, spillAfter-1
+		table.spill.memoryBytes, store.spill.memoryBytes = maxInMemoryBytes-1, maxInMemoryBytes-1
 		for i := range ops {
 			table.Add(&ops[i])
 			store.Add(&ops[i])
@@ -71,13 +71,13 @@ func TestTableAndStoreReturnWhatWasAdded(t *testing.T) {
 	}
 }
 
-func checkParts(t *testing.T, parts []*Part, most int) {
+func checkParts(t *testing.T, parts []*Part, maxOps int) {
 	t.Helper()
 	owner := map[string]*Part{}
 	for _, p := range parts {
 		horizon := int64(math.MinInt64)
 		for o, next := range p.Ops() {
-			if was := owner[o.Key]; was != nil && was != p || p.Len() > most && o.Key != p.Key() || o.Call < horizon {
+			if was := owner[o.Key]; was != nil && was != p || p.Len() > maxOps && o.Key != p.Key() || o.Call < horizon {
 				t.Fatalf("%+v is in the wrong part (%d operations), or before the horizon %d", o, p.Len(), horizon)
 			}
 			owner[o.Key], horizon = p, next
@@ -85,9 +85,9 @@ func checkParts(t *testing.T, parts []*Part, most int) {
 	}
 }
 
-func TestAFailedReadVoidsATable(t *testing.T) {
+func TestTableCloseReportsFailedRead(t *testing.T) {
 	var table Table
-	table.spill.held = spillAfter
+	table.spill.memoryBytes = maxInMemoryBytes
 	for range 2000 {
 		table.Add(&Op{Kind: Get, Outcome: OK})
 	}

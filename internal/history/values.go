@@ -10,7 +10,7 @@ const filler = '~'
 
 // paddingAlphabet holds the characters of random padding. None needs escaping in URLs, JSON, SQL or shells. Each
 // carries 6 bits, so an entropy coder shrinks random padding to 3/4, and LZ4 and Snappy do not shrink it at all.
-const symbols = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+const paddingAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 
 // maxElement bounds the size of one appended element: appends grow a value, so
 // padding each to the full size would test the network, not the store.
@@ -68,7 +68,7 @@ func (p Padding) Short(raw string) string {
 	}
 	short, _, _ := strings.Cut(base, string(filler))
 	if raw == "" || base != "" && (!isToken(short, "vx") && !isSized(short) || p.Pad(short) != base) {
-		return damaged(raw)
+		return markDamaged(raw)
 	}
 	if rest == "" {
 		return short
@@ -83,7 +83,7 @@ func (p Padding) Short(raw string) string {
 		rest = rest[len(element):]
 		token, _, _ := strings.Cut(element, string(filler))
 		if !isToken(token[1:], "a") || p.OnWire(Append, token) != element {
-			return damaged(raw)
+			return markDamaged(raw)
 		}
 		b.WriteString(token)
 	}
@@ -129,7 +129,7 @@ func writeRandom(b *strings.Builder, token string, n int) {
 			x = (x ^ x>>27) * 0x94d049bb133111eb
 			x ^= x >> 31
 			for i := range perDraw {
-				chunk[at+i] = symbols[x&63]
+				chunk[at+i] = paddingAlphabet[x&63]
 				x >>= 6
 			}
 		}
@@ -138,7 +138,7 @@ func writeRandom(b *strings.Builder, token string, n int) {
 }
 
 // markDamaged returns a corrupt value in a form that cannot be mistaken for a token.
-func damaged(raw string) string {
+func markDamaged(raw string) string {
 	if strings.IndexByte(raw, filler) >= 0 {
 		return raw
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestShortGivesBackOnlyWhatPaddingMade(t *testing.T) {
+func TestShortStripsOnlyIntactPadding(t *testing.T) {
 	pad := strings.Repeat
 	for _, tt := range []struct {
 		name string
