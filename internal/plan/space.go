@@ -121,7 +121,7 @@ func (t Target) Segment() int64 {
 func (t Target) estimateNodeData(state, written float64) float64 {
 	preallocated := float64(t.Segment()) * float64(t.Shards())
 	switch t.Kind {
-	case "zookeeper": // ZooKeeper never purges its log here
+	case "zookeeper": // ZooKeeper does not purge its log
 		return preallocated + state + written
 	case "etcd": // etcd keeps five log files, and every revision up to its quota
 		return preallocated + min(written, 5*defaultSegment) + min(written, 2<<30)
