@@ -122,7 +122,8 @@ func (b *lineBlock) decode(d *decoder) {
 	b.lineCount = 0
 	if d.pool.borrow {
 		if b.valueSlots == nil {
-			// enough for most blocks: a line is longer than 32 bytes and rarely has more than two values
+			// Two slots per 64 bytes are usually enough: a line is longer than that, and rarely has more than two
+			// values.
 			b.valueSlots = make([]string, blockSize/32)
 		}
 		d.pool.freeSlots = b.valueSlots
