@@ -13,11 +13,11 @@ import (
 	"brownout/internal/plan"
 )
 
-// A fileTrigger waits in the node's slowfs.
+// A fileTrigger waits for a file operation in the node's slowfs.
 type fileTrigger struct {
 	n       *cluster.Node
 	want    *plan.Trigger
-	before  []faultfs.Tally // when it was armed
+	before  []faultfs.Tally // the node's file operation counts when the trigger was armed
 	release func(context.Context) int
 	matched int
 }
@@ -32,7 +32,7 @@ func armFile(ctx context.Context, n *cluster.Node, want *plan.Trigger, fire func
 		return nil, err
 	}
 	if !fault.Hurried(ctx) {
-		t.before, _ = n.FileOps(ctx) // without them, all calls count as similar ones in the wait
+		t.before, _ = n.FileOps(ctx) // on error, Similar counts all calls as made after the trigger was armed
 	}
 	return t, nil
 }
@@ -50,11 +50,12 @@ func (t *fileTrigger) Similar(ctx context.Context) []string {
 	if fault.Hurried(ctx) {
 		return tooFew(t.matched, t.want.Nth)
 	}
-	now, _ := t.n.FileOps(ctx) // a sandbox that does not answer is reported elsewhere
+	now, _ := t.n.FileOps(ctx) // an unresponsive sandbox is reported elsewhere
 	return append(tooFew(t.matched, t.want.Nth), similarCalls(t.want, t.before, now)...)
 }
 
-// similarCalls describes the kinds of call in now, the closest to want first. before has those from before the wait.
+// similarCalls describes the kinds of call in the counts now, with the most similar to want first. before holds the
+// counts from when the trigger was armed.
 func similarCalls(want *plan.Trigger, before, now []faultfs.Tally) (out []string) {
 	count := map[faultfs.Kind]int64{}
 	var kinds []faultfs.Kind

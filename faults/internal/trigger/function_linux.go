@@ -14,7 +14,7 @@ import (
 	"brownout/internal/sys/uprobe"
 )
 
-// mostFunctions bounds the functions that one name may match: each takes 0.1 s to detach.
+// maxFunctions bounds the number of functions that one name may match, because each takes 0.1 s to detach.
 const mostFunctions = 16
 
 // A functionTrigger stops the node's process at the entry of a function.
@@ -24,11 +24,12 @@ type functionTrigger struct {
 	programs []*symbols.Program
 	names    []string
 	trap     *uprobe.Trap
-	pauses   bool // the fault sends SIGSTOP itself, and its heal continues the process
+	pauses   bool // true if the fault sends SIGSTOP itself, so that its heal resumes the process
 	calls    int
 }
 
-// prepareFunctions reads the nodes' programs while they run: a trigger may be armed on a node that is down.
+// prepareFunctions reads the symbols of the nodes' programs while they are running, because a trigger may later be
+// armed on a node that is down.
 func (ts *Triggers) prepareFunctions() error {
 	if err := uprobe.Probe(); err != nil {
 		return err
@@ -43,7 +44,7 @@ func (ts *Triggers) prepareFunctions() error {
 func (ts *Triggers) programsOf(n *cluster.Node) []*symbols.Program {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()
-	pids, _ := n.Pids() // none while it is down
+	pids, _ := n.Pids() // no pids while the node is down
 	for _, pid := range pids {
 		for _, p := range ts.programs.Of(pid) {
 			if !slices.Contains(ts.files[n.Name()], p) {
@@ -85,7 +86,7 @@ func (t *functionTrigger) Release(context.Context) {
 		before := t.calls
 		t.calls = count()
 		if before < t.want.Nth && t.calls >= t.want.Nth && !t.pauses {
-			pids, _ := t.n.Pids() // the fault may have killed them
+			pids, _ := t.n.Pids() // the fault may have killed the processes
 			for _, pid := range pids {
 				_ = syscall.Kill(pid, syscall.SIGCONT)
 			}
@@ -100,7 +101,8 @@ func (t *functionTrigger) Similar(context.Context) []string {
 	return append([]string{t.names[0] + " exists, but was not called"}, t.others()...)
 }
 
-// others returns the functions whose names are closest to the requested one.
+// similarFunctions describes the other functions whose names are similar to the requested one, with the most similar
+// first.
 func (t *functionTrigger) others() (out []string) {
 	type scored struct {
 		name  string

@@ -19,12 +19,12 @@ import (
 
 const (
 	logPoll     = 2 * time.Millisecond
-	longestLine = 64 << 10 // the rest of a line counts as another
+	longestLine = 64 << 10 // a longer line is split, and its rest counts as a new line
 	shownBytes  = 200
-	recentLog   = 4 << 20 // of each file, in which similar lines are sought
+	recentLog   = 4 << 20 // size of the end of each log file that is searched for similar lines
 )
 
-// A logTrigger follows a node's stdout and stderr. It does not hold the node.
+// A logTrigger follows a node's stdout and stderr. Unlike the other triggers, it does not block the node when it fires.
 type logTrigger struct {
 	want    *plan.Trigger
 	pattern *regexp.Regexp
@@ -34,13 +34,13 @@ type logTrigger struct {
 	matched int
 }
 
-// A logFile is read as it grows.
+// A logFile is a log file that is read as it grows.
 type logFile struct {
 	path    string
-	from    int64 // its size when the trigger was armed
+	from    int64 // the file's size when the trigger was armed
 	file    *os.File
 	reader  *bufio.Reader
-	partial []byte // a line without its end
+	partial []byte // the part of an unfinished line that has been read so far
 }
 
 func armLog(n *cluster.Node, want *plan.Trigger, fire func(string)) (fault.Armed, error) {
@@ -59,7 +59,7 @@ func followLogs(want *plan.Trigger, fire func(string), paths ...string) (_ fault
 			t.close()
 			return nil, err
 		}
-		l.from, _ = l.file.Seek(0, io.SeekEnd) // a regular file
+		l.from, _ = l.file.Seek(0, io.SeekEnd) // seeking in a regular file does not fail
 		l.reader, t.logs = bufio.NewReaderSize(l.file, longestLine), append(t.logs, l)
 	}
 	ctx, stop := context.WithCancel(context.Background())
@@ -102,7 +102,7 @@ func (t *logTrigger) scan(ctx context.Context, fire func(string)) bool {
 	return false
 }
 
-// excerpt shortens a line, and keeps the bytes before end.
+// excerpt shortens a line to about maxExcerptBytes, and keeps the part just before the offset end.
 func excerpt(line string, end int) string {
 	if from := end - shownBytes*3/4; len(line) > shownBytes && from > 0 {
 		line = "…" + line[from:]
@@ -120,7 +120,8 @@ func (t *logTrigger) Release(context.Context) {
 
 var digits = regexp.MustCompile(`[[:xdigit:]]*\d[[:xdigit:]]*`)
 
-// Similar returns one line of each form, by how much of the text its best part has.
+// Similar returns log lines that resemble the requested text, with the most similar first. Lines that differ only in
+// numbers are reported once.
 func (t *logTrigger) Similar(context.Context) []string {
 	type form struct {
 		line         string
@@ -157,7 +158,7 @@ func (t *logTrigger) Similar(context.Context) []string {
 	return out
 }
 
-// bestPart returns the highest [likeness] of a short part of a line, and the end of that part.
+// bestMatch returns the highest [similarity] between want and a short part of line, and the end offset of that part.
 func bestPart(want, line string) (score float64, end int) {
 	for from := 0; from < len(line); from += len(want) {
 		to := min(from+2*len(want), len(line))
@@ -169,14 +170,14 @@ func bestPart(want, line string) (score float64, end int) {
 	return score, end
 }
 
-// tail returns the last [recentLog] bytes of a file and their offset; nothing if it cannot be read.
+// tail returns the last [logTailBytes] bytes of a file and their offset. It returns "" if the file cannot be read.
 func tail(path string) (text string, from int64) {
 	f, err := os.Open(path)
 	if err != nil {
 		return "", 0
 	}
 	defer f.Close()
-	from, _ = f.Seek(-recentLog, io.SeekEnd) // fails in a shorter file
+	from, _ = f.Seek(-recentLog, io.SeekEnd) // fails for a shorter file, which is then read from its start
 	b, _ := io.ReadAll(io.LimitReader(f, recentLog))
 	return string(b), from
 }

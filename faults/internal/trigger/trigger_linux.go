@@ -21,7 +21,7 @@ type Triggers struct {
 
 	mu       sync.Mutex
 	programs symbols.Programs
-	files    map[string][]*symbols.Program // by node: those that it has run
+	files    map[string][]*symbols.Program // by node name: the programs that the node has been seen to run
 }
 
 // New returns the triggers of a cluster.
@@ -29,7 +29,8 @@ func New(c *cluster.Cluster) *Triggers {
 	return &Triggers{cluster: c, files: map[string][]*symbols.Program{}}
 }
 
-// PrepareTrigger returns why a trigger cannot work on this host, or nil.
+// PrepareTrigger returns an error if a trigger cannot work on this host or cluster. For a function trigger, it also
+// reads the symbols of the nodes' programs.
 func (ts *Triggers) PrepareTrigger(t *plan.Trigger) error {
 	if t.Function != "" {
 		return ts.prepareFunctions()
@@ -57,12 +58,12 @@ func (ts *Triggers) Arm(ctx context.Context, f plan.Fault, node string, fire fun
 	return armFile(ctx, n, f.When, fire)
 }
 
-// closest sorts events by their score, highest first.
+// sortByScore sorts events by their score, highest first.
 func closest[T any](events []T, score func(T) float64) {
 	slices.SortStableFunc(events, func(a, b T) int { return cmp.Compare(score(b), score(a)) })
 }
 
-// likeness returns the share of the pairs of letters in want that text has too, in any letter case.
+// similarity returns the share of the bigrams of want that also occur in text, ignoring case.
 func likeness(want, text string) float64 {
 	want = strings.ToLower(want)
 	text = strings.ToLower(text)
@@ -75,7 +76,8 @@ func likeness(want, text string) float64 {
 	return float64(found) / float64(max(len(want)-1, 1))
 }
 
-// tooFew describes an event that occurred less often than a trigger requires; nil if it never did.
+// describeTooFew describes an event that occurred fewer times than a trigger requires. It returns nil if the event
+// never occurred.
 func tooFew(seen, nth int) []string {
 	if seen == 0 {
 		return nil
