@@ -1,3 +1,3 @@
-// Package trials changes one resource at a time, in the time slices of brownout whatif. It only acts and records what
-// it did: the telemetry verifies each change afterwards.
+// Package trials changes one resource at a time, in the time slices of brownout whatif. It only makes the changes and
+// records them; they are verified afterwards from the telemetry.
 package trials

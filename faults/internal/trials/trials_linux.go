@@ -19,22 +19,23 @@ import (
 	"brownout/internal/sys/bpf"
 )
 
-// The delays are added to a relieved resource, whose cost is that of the host.
+// Delays that a slice adds to a resource. They are added after the resource's faults and limits have been lifted, so
+// its remaining latency is the host's own.
 const (
 	linkDelay = 250 * time.Microsecond // well above the latency of the link emulator itself
-	diskLeast = 500 * time.Microsecond // a slower disk gets half of its fsync latency
+	diskLeast = 500 * time.Microsecond // minimum; a slower disk gets half of its fsync latency
 )
 
-// A player runs the slices of one experiment.
+// A sliceRunner runs the time slices of one experiment.
 type player struct {
 	b       *fault.Bench
 	held    []*nemesis.Held
 	slow    *bpf.Slowdown
-	slowErr error // why there is no slowdown
+	slowErr error // the error from creating the CPU slowdown, if any
 
-	undo []func(context.Context) error // of the current trial, in the order of the changes
+	undo []func(context.Context) error // functions that revert the current trial's changes, in the order of the changes
 	data run.SliceData
-	gone []string // where faults are suspended
+	gone []string // the nodes and links on which faults are suspended
 }
 
 // Play runs all slices and undoes every change, even if ctx ends. A change that fails is recorded in its slice's event.
@@ -43,8 +44,8 @@ func Play(ctx context.Context, n *nemesis.Nemesis, w *plan.WhatIf) (err error) {
 	b, emit := nemesis.Parts(n)
 	p := &player{b: b}
 	line := n.Line()
-	_ = b.Cluster.Switch().Prepare(ctx) // saves time in the first slice, which reports the same error
-	// The timers run in the baseline slices too, so that their overhead cancels out.
+	_ = b.Cluster.Switch().Prepare(ctx) // saves time in the first slice, which would report the same error
+	// The slowdown's timers run in the baseline slices too, so that their overhead cancels out.
 	if p.slow, p.slowErr = bpf.NewSlowdown(cpus(b.Cluster), plan.CPUSlowdown); p.slowErr == nil {
 		defer p.slow.Close()
 	}
@@ -130,7 +131,7 @@ func (p *player) relieve(ctx context.Context, r plan.Subject) error {
 	return nil
 }
 
-// requestedDelay returns what a fault adds to each fsync or packet.
+// requestedDelay returns the delay that a fault adds to each fsync or packet, or 0 for other faults.
 func requestedDelay(f plan.Fault) time.Duration {
 	op := faultfs.Op(f.Params.String("op"))
 	if f.Kind == "net.delay" || f.Kind == "disk.delay" && (op == faultfs.Fsync || op == faultfs.All) {
@@ -163,7 +164,8 @@ func (p *player) delay(ctx context.Context, r plan.Subject) (err error) {
 	return err
 }
 
-// diskDelay returns a delay in proportion to the fsync latency of the device below the nodes.
+// diskDelay returns the delay to add to the nodes' disks: half of the highest mean fsync latency of their backing
+// devices, and at least minDiskDelay.
 func diskDelay(ctx context.Context, nodes []*cluster.Node) (time.Duration, error) {
 	add := diskLeast
 	for _, n := range nodes {
