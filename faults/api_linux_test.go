@@ -8,8 +8,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// What other programs use of package faults: they must go on compiling, wherever the
-// types behind these names are. It has no test to run.
+// This file uses the API of package faults as another program would. It has no test to run: it only has to keep
+// compiling, whichever internal package defines the types behind these names.
 
 type ownProvider struct{}
 

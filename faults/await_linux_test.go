@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run/runtest"
 )
 
-// patience ends a wait that would otherwise hang.
+// waitTimeout bounds a wait that would otherwise hang.
 const patience = time.Minute
 
 // A reading is the result of Meter.Measure for a dose.
@@ -27,7 +27,8 @@ func (r reading) decided() bool { return r.err == nil }
 
 func (r reading) verified() bool { return r.err == nil && r.Yes }
 
-// tookEffect is the condition for a fault that occurs once, which more samples cannot verify.
+// tookEffect reports whether the fault was verified, or was measured as longer than requested. It is the condition for
+// a fault that occurs only once, which more samples cannot verify.
 func (r reading) tookEffect() bool {
 	return r.err == nil && (r.Yes || runtest.Overshot(r.dose, r.Values))
 }
@@ -54,7 +55,7 @@ func awaitReading(t *testing.T, m faults.Meter, d faults.Dose, window time.Durat
 	return r
 }
 
-// awaitHealed waits until a meter sees that its fault is gone.
+// awaitHealed waits until a meter reports that its fault has healed.
 func awaitHealed(t *testing.T, m faults.Meter) {
 	t.Helper()
 	ctx, stop := context.WithTimeout(t.Context(), patience)
@@ -71,7 +72,7 @@ func awaitHealed(t *testing.T, m faults.Meter) {
 	}
 }
 
-// tookEffect is [reading.tookEffect] for the event of a measurement.
+// tookEffect is like [reading.tookEffect] for a [run.FaultMeasured] event.
 func tookEffect(e run.Event, requested plan.Params) bool {
 	return e.Bit == run.BitYes || runtest.Overshot(requested, e.Measured)
 }

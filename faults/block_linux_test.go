@@ -13,7 +13,7 @@ import (
 
 var hasBlock = needs.Need{Name: "dm", Probe: func() error { return cluster.ProbeBlock("delay", "flakey") }}
 
-// slowReady is for emulated machines on busy hosts.
+// slowReadyTimeout is the time that a node gets to become ready, long enough for an emulated machine on a busy host.
 const slowReady = 90 * time.Second
 
 func TestBlockProvidersConform(t *testing.T) {
@@ -66,7 +66,7 @@ func TestBlockProvidersConform(t *testing.T) {
 	}
 }
 
-// Nodes without devices of their own cannot have them hurt, which is said.
+// The device-mapper providers must report that they are unsupported if the nodes have no block devices of their own.
 func TestBlockProvidersNeedDevices(t *testing.T) {
 	needs.Host(t, needs.Root, hasBlock)
 	bench := faults.NewBench(faults.Bed{Cluster: upWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Ready = slowReady })})

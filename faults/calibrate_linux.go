@@ -20,7 +20,7 @@ import (
 	"brownout/internal/undo"
 )
 
-// rowsOf returns the table's rows of families or whole kinds, all if none is named.
+// mechanismsNamed returns the mechanisms of the named families or kinds of fault, or all mechanisms if names is empty.
 func rowsOf(names []string) (rows []fault.Mechanism[fault.Bench], err error) {
 	var known []string
 	for _, r := range table {
@@ -69,7 +69,7 @@ func Calibrate(ctx context.Context, exe string, families []string) (_ []fault.Ro
 			switch {
 			case ctx.Err() != nil || errors.Is(err, errStays):
 				return rows, fmt.Errorf("calibrate %s: %w", k.Kind, err)
-			case err != nil: // the others can be measured all the same
+			case err != nil: // record the error in the row, and go on to the other intensities
 				r = fault.Row{Kind: k.Kind, Provider: cand.Name, Requested: doseWords(d), Verdict: fault.RowOff, Why: err.Error()}
 			}
 			rows = append(rows, r)
@@ -78,10 +78,11 @@ func Calibrate(ctx context.Context, exe string, families []string) (_ []fault.Ro
 	return rows, nil
 }
 
-// calmTries is how often a dose is measured at most; see [fault.CalmPct].
+// maxCalibrationAttempts is how often one intensity is measured at most; see [fault.CalmPct].
 const calmTries = 2
 
-// calmly calibrates a dose, and returns the row in which the hypervisor took least.
+// calibrateWithLeastSteal calibrates one intensity, and repeats that if the hypervisor's CPU steal exceeded
+// [fault.CalmPct]. It returns the row of the attempt with the least steal.
 func calmly(ctx context.Context, b *fault.Bench, k fault.Mechanism[fault.Bench], cand fault.Candidate, d fault.Dose, hold time.Duration) (best fault.Row, err error) {
 	for try := range calmTries {
 		before, err1 := proc.ReadHost()
@@ -107,7 +108,7 @@ func calmly(ctx context.Context, b *fault.Bench, k fault.Mechanism[fault.Bench],
 	return best, nil
 }
 
-// trialOf is how a kind is calibrated that a provider gives.
+// trialOf returns the calibration settings for a mechanism with the given provider.
 func trialOf(k fault.Mechanism[fault.Bench], provider string) fault.Trial[fault.Bench] {
 	if other, ok := k.Trial.Other[provider]; ok {
 		return other
@@ -115,12 +116,13 @@ func trialOf(k fault.Mechanism[fault.Bench], provider string) fault.Trial[fault.
 	return k.Trial
 }
 
-// shareMost bounds the time of one row: a share so small that it is not seen well
-// by then is told as such.
+// maxSamplingTime bounds the time of one row. If a probability is too small to measure accurately in that time, the row
+// reports its uncertainty.
 const shareMost = 25 * time.Second
 
-// shareHold is for how long a share has to be counted until chance is no larger
-// than the goal; 0 of what is no share.
+// samplingTime returns how long a probabilistic fault must be measured until the sampling error is within the accuracy
+// goal, up to maxSamplingTime. share returns the fault's probability, a factor on its standard error, and the samples
+// per second. The result is 0 for a fault that is not probabilistic.
 func shareHold(share func(fault.Dose) (p, stretch, perSecond float64), d fault.Dose) time.Duration {
 	if share == nil {
 		return 0
@@ -132,8 +134,8 @@ func shareHold(share func(fault.Dose) (p, stretch, perSecond float64), d fault.D
 	return min(time.Duration(stretch*stretch*sampleFor(p)/rate*float64(time.Second)), shareMost)
 }
 
-// sampleFor is how many have to be counted to see a share p: twice the standard
-// error is then the goal.
+// sampleSizeFor returns the number of samples at which twice the relative standard error of a measured probability p
+// equals [fault.GoalPct].
 func sampleFor(p float64) float64 {
 	if p <= 0 {
 		return 0
@@ -142,10 +144,10 @@ func sampleFor(p float64) float64 {
 	return n * n * (1 - p) / p
 }
 
-// errStays marks a fault that could not be healed: after it nothing can be measured.
+// errNotHealed marks a fault that could not be healed, after which no other fault can be measured.
 var errStays = errors.New("the fault was not healed")
 
-// doseWords is a dose that was not measured.
+// formatDose formats a dose's parameters, for a row whose measurement failed.
 func doseWords(d fault.Dose) string {
 	var out []string
 	for k, v := range d {
@@ -159,14 +161,13 @@ func doseWords(d fault.Dose) string {
 	return strings.Join(out, ", ")
 }
 
-// quick are the kinds that stand for their mechanisms in a quick look, in the
-// order of what is asked for most.
+// quickKinds are the kinds of fault that represent their mechanisms in [Quick], with the most commonly used first.
 var quick = []string{"net.delay", "disk.delay", "cpu.quota", "process.pause", "gc.pause", "net.partition", "disk.error", "cpu.steal", "clock.skew", "net.loss"}
 
-// Bounds of a quick look.
+// Time limits of [Quick].
 const (
-	quickHold  = 800 * time.Millisecond  // of one dose
-	quickStart = 7500 * time.Millisecond // after which no other is begun
+	quickHold  = 800 * time.Millisecond  // how long each fault is measured
+	quickStart = 7500 * time.Millisecond // time after which no further fault is started
 )
 
 // Quick is a ten-second [Calibrate]: it injects a few kinds of faults at one intensity each.
@@ -185,11 +186,11 @@ func Quick(ctx context.Context, exe string) (_ []fault.Row, err error) {
 		i := slices.IndexFunc(table, func(m fault.Mechanism[fault.Bench]) bool { return m.Kind == kind })
 		cand, _, err := nemesis.Choose(ctx, kind, "", b.Candidates(kind))
 		if err != nil {
-			continue // the survey says why
+			continue // [Survey] reports why the kind is unavailable
 		}
 		doses := table[i].Trial.Doses
 		hold := quickHold
-		if kind == "cpu.quota" { // a share of time takes some periods to be seen
+		if kind == "cpu.quota" { // measuring a CPU quota takes several periods
 			hold *= 2
 		}
 		r, err := calibrate(ctx, b, table[i], cand, doses[len(doses)/2], hold)
@@ -204,7 +205,7 @@ func Quick(ctx context.Context, exe string) (_ []fault.Row, err error) {
 	return rows, nil
 }
 
-// throwAway brings a cluster up that nobody else uses, and nobody loads.
+// startTempCluster starts a temporary three-node kvserver cluster without any load. down stops and removes it.
 func throwAway(ctx context.Context, exe string) (b *fault.Bench, down func() error, err error) {
 	dir, err := os.MkdirTemp("", "bo-calibrate-")
 	if err != nil {
@@ -235,7 +236,8 @@ func throwAway(ctx context.Context, exe string) (b *fault.Bench, down func() err
 	}, nil
 }
 
-// calibrate measures one dose, for so long, on the last node, or on the first link to it.
+// calibrate injects one intensity of a fault, measures it for the duration hold, and heals it. The fault affects the
+// last node, unless the mechanism's calibration settings select the leader or links.
 func calibrate(ctx context.Context, b *fault.Bench, k fault.Mechanism[fault.Bench], by fault.Candidate, d fault.Dose, hold time.Duration) (r fault.Row, err error) {
 	nodes := b.Cluster.Nodes()
 	victim := nodes[len(nodes)-1]
@@ -295,7 +297,7 @@ func calibrate(ctx context.Context, b *fault.Bench, k fault.Mechanism[fault.Benc
 	return r, err
 }
 
-// leader returns the node that leads now.
+// leader returns the current leader.
 func leader(ctx context.Context, b *fault.Bench) (*cluster.Node, error) {
 	for _, st := range b.Statuses(ctx) {
 		if st.Role == "leader" && st.Ready {
@@ -305,7 +307,7 @@ func leader(ctx context.Context, b *fault.Bench) (*cluster.Node, error) {
 	return nil, errors.New("no node is the leader")
 }
 
-// calibrated puts a reading into a row.
+// calibrationRow converts a meter's reading and answer to a row.
 func calibrated(kind, provider string, print func(*fault.Row, fault.Dose, fault.Dose), d fault.Dose, got fault.Reading, answer fault.Answer) fault.Row {
 	r := fault.Row{Kind: kind, Provider: provider, Verdict: fault.RowOff, Why: answer.Why}
 	if answer.Yes {

@@ -42,7 +42,7 @@ func TestCalibratedRows(t *testing.T) {
 	}
 }
 
-// TestSharesAreJudgedBySampleSize: what chance explains is no miss, and no hit either.
+// An error that sampling noise can explain counts neither as a missed goal nor as a met one.
 func TestSharesAreJudgedBySampleSize(t *testing.T) {
 	for _, tt := range []struct {
 		name           string

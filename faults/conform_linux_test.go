@@ -29,7 +29,7 @@ import (
 	"brownout/kvserver"
 )
 
-// TestMain lets the test binary be started again as brownout's helpers.
+// TestMain lets the test binary be re-executed as each of brownout's helper processes.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 {
 		switch args := os.Args[2:]; os.Args[1] {
@@ -59,7 +59,7 @@ func TestMain(m *testing.M) {
 			os.Exit(0)
 		}
 	}
-	// Tests that run side by side mostly wait, each with a cluster of its own.
+	// Parallel tests mostly wait, each on a cluster of its own, so run more of them than there are CPUs.
 	if err := flag.Set("test.parallel", "10"); err != nil {
 		panic(err)
 	}
@@ -68,13 +68,14 @@ func TestMain(m *testing.M) {
 
 var clusters atomic.Int64
 
-// up brings a small cluster of kvserver up, and down at the test's end.
+// startCluster starts a kvserver cluster, and stops it when the test ends.
 func up(t *testing.T, nodes int) *cluster.Cluster {
 	t.Helper()
 	return upWith(t, nodes, nil)
 }
 
-// upWith has settings for the target, and may change the cluster's.
+// startClusterWith is like startCluster, with settings for kvserver and with functions that modify the cluster's
+// configuration.
 func upWith(t *testing.T, nodes int, settings map[string]string, change ...func(*cluster.Config)) *cluster.Cluster {
 	t.Helper()
 	needs.Host(t, needs.Root)
@@ -106,12 +107,12 @@ func upWith(t *testing.T, nodes int, settings map[string]string, change ...func(
 	return c
 }
 
-// busy gives a node something to do: clients that ping as fast as they can.
+// startPingLoad keeps a node busy with clients that send PING as fast as they can, until the test ends.
 func busy(t *testing.T, c *cluster.Cluster, node string) {
 	askOften(t, c, node, 4, "*1\r\n$4\r\nPING\r\n")
 }
 
-// askOften has clients send a node one command again and again until the test's end.
+// startCommandLoad starts clients that repeatedly send one command to a node, until the test ends.
 func askOften(t *testing.T, c *cluster.Cluster, node string, clients int, command string) {
 	n, _ := c.Node(node)
 	ctx, cancel := context.WithCancel(context.Background())
@@ -140,7 +141,7 @@ func askOften(t *testing.T, c *cluster.Cluster, node string, clients int, comman
 
 const ms = int64(time.Millisecond)
 
-// Providers of faults that mostly wait are tried side by side, each family on a cluster of its own.
+// The conformance tests of faults that mostly wait run in parallel, each on a cluster of its own.
 
 func TestNetworkProvidersConform(t *testing.T) { t.Parallel(); providersConform(t, "net.") }
 
@@ -153,9 +154,12 @@ func TestProcessProvidersConform(t *testing.T) {
 	t.Parallel()
 	providersConform(t, "process.", "disk.")
 }
-func TestExclusiveNeighbourProvidersConform(t *testing.T) { providersConform(t, "neighbour.") } // measures CPU time
 
-// providersConform tries the providers of all kinds that begin with one of the prefixes.
+// exclusive, because its meter measures CPU time
+func TestExclusiveNeighbourProvidersConform(t *testing.T) { providersConform(t, "neighbour.") }
+
+// providersConform runs the conformance test on the providers of all kinds of fault that begin with one of the
+// prefixes.
 func providersConform(t *testing.T, families ...string) {
 	c := up(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -175,7 +179,7 @@ func providersConform(t *testing.T, families ...string) {
 		}
 		return ""
 	}
-	none := func() string { return "" } // that a file of the host would tell of
+	none := func() string { return "" } // for faults that leave no state on the host to inspect
 	for _, s := range []struct {
 		kind, provider string
 		dose, changed  faults.Dose
@@ -236,7 +240,7 @@ func providersConform(t *testing.T, families ...string) {
 				t.Skip("the target is built with the race detector")
 			}
 			site, nowhere := nodes, faults.Site{Nodes: []string{"n9"}}
-			if s.kind == "codec.switch" { // who leads encodes
+			if s.kind == "codec.switch" { // only the leader encodes, so inject on all nodes
 				site = faults.Site{Nodes: []string{"n1", "n2", "n3"}}
 			}
 			if strings.HasPrefix(s.kind, "net.") {
@@ -251,7 +255,7 @@ func providersConform(t *testing.T, families ...string) {
 	}
 }
 
-// TestExclusiveCPUFaultsConform is apart from the others for kernels whose cgroups differ.
+// TestExclusiveCPUFaultsConform is a separate test so that vmtest can run it on kernels with another cgroup setup.
 func TestExclusiveCPUFaultsConform(t *testing.T) {
 	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -279,8 +283,8 @@ func TestExclusiveCPUFaultsConform(t *testing.T) {
 	})
 }
 
-// TestNemesisPlaysOnARealCluster plays faults of all families, overlapping
-// where they do not disturb each other.
+// TestNemesisInjectsVerifiesAndHealsOnARealCluster runs network, disk, GC and process faults. They overlap where they
+// do not disturb each other.
 func TestNemesisPlaysOnARealCluster(t *testing.T) {
 	t.Parallel()
 	c := up(t, 3)
@@ -288,11 +292,11 @@ func TestNemesisPlaysOnARealCluster(t *testing.T) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel()
-	wg.Go(func() { // a slow disk bites only if its node writes
+	wg.Go(func() { // a disk delay takes effect only if its node writes
 		for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 			for _, n := range c.Nodes() {
 				once, stop := context.WithTimeout(ctx, 200*time.Millisecond)
-				done, _ := write(once, c, n, "k", "v") // only who leads takes it
+				done, _ := write(once, c, n, "k", "v") // only the leader accepts the write
 				if stop(); done {
 					break
 				}
@@ -315,7 +319,7 @@ func TestNemesisPlaysOnARealCluster(t *testing.T) {
 	}
 }
 
-// play returns which faults were not seen biting and healed.
+// runFaults runs faults on a cluster, and returns a description of each fault that did not take effect or did not heal.
 func play(t *testing.T, c *cluster.Cluster, fs []plan.Fault) (doubts []string) {
 	t.Helper()
 	var mu sync.Mutex

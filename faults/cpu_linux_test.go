@@ -22,7 +22,8 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-// conformCPU tests the faults of the CPU that need no busy node.
+// conformCPU runs the conformance test on the providers of cpu.steal, cpu.contend and cpu.pin, and on the freezer-based
+// cpu.quota.
 func conformCPU(t *testing.T, bench faults.Bench, node *cluster.Node) {
 	site, nowhere := faults.Site{Nodes: []string{node.Name()}}, faults.Site{Nodes: []string{"n9"}}
 	before, err := faults.AllowedCPUs(node)
@@ -59,7 +60,8 @@ func conformCPU(t *testing.T, bench faults.Bench, node *cluster.Node) {
 	}
 }
 
-// supported returns the first of several providers that works here.
+// supportedProvider returns the first of the space-separated providers that works on this host. It skips the test if
+// none does.
 func supported(t *testing.T, bench faults.Bench, kind, names string) faults.Provider {
 	t.Helper()
 	var why error
@@ -163,7 +165,7 @@ func TestDosesThatCannotBeGivenAreRefusedWithTheirRange(t *testing.T) {
 	}
 }
 
-// cpuVersion names the provider of this host's cpu controller.
+// cpuCgroupProvider returns "cgroup1" or "cgroup2", depending on the version of this host's cpu controller.
 func cpuVersion(t *testing.T) string {
 	h, err := cgroup.Discover()
 	if err != nil {
@@ -174,8 +176,8 @@ func cpuVersion(t *testing.T) string {
 	return fmt.Sprintf("cgroup%d", c.Version)
 }
 
-// wantTaken checks the share of a CPU that a meter attributes to its fault. Other processes can only lower that share,
-// while the CPU time of another fault, wrongly added or subtracted, would double or cancel it.
+// checkCPUShareTaken checks the share of a CPU that a meter attributes to its fault. Other processes can only lower
+// that share, while the CPU time of another fault, wrongly added or subtracted, would double or cancel it.
 func wantTaken(t *testing.T, m faults.Meter, dose faults.Dose, percent float64) {
 	t.Helper()
 	r := awaitReading(t, m, dose, time.Second, reading.decided)
@@ -184,8 +186,8 @@ func wantTaken(t *testing.T, m faults.Meter, dose faults.Dose, percent float64) 
 	}
 }
 
-// TestExclusiveStealOutlastsANeighbour: what a tenant of another fault used
-// before is no part of what is taken, nor missing from it once that is gone.
+// The meter of cpu.steal takes its baseline while a noisy neighbour is active. The neighbour's CPU time must be neither
+// added to the measured steal, nor subtracted from it after the neighbour has healed.
 func TestExclusiveStealOutlastsANeighbour(t *testing.T) {
 	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -211,8 +213,8 @@ func TestExclusiveStealOutlastsANeighbour(t *testing.T) {
 	}
 }
 
-// TestAProbeGoesWhereItsNodeIs: not where some other process in the node's cgroup is,
-// though that has the lowest pid, as after the kernel began anew with small ones.
+// The meter of cpu.pin must use the affinity of the node's own process. Another process in the node's cgroup must not
+// mislead it, even if that process has the lowest pid, as can happen after pids wrap around.
 func TestAProbeGoesWhereItsNodeIs(t *testing.T) {
 	t.Parallel()
 	if runtime.NumCPU() < 2 {
@@ -235,7 +237,7 @@ func TestAProbeGoesWhereItsNodeIs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// As one that came later: nobody has bound it.
+	// Unpin the other process, as if it had joined the cgroup after the injection.
 	var all unix.CPUSet
 	for i := range runtime.NumCPU() {
 		all.Set(i)
@@ -249,8 +251,8 @@ func TestAProbeGoesWhereItsNodeIs(t *testing.T) {
 	}
 }
 
-// TestExclusiveBurnerOnAnotherCPUIsNotCounted: of several nodes each loses what is taken
-// on its own CPU, whoever gives it.
+// For each node, a meter must count only the CPU time taken on that node's own CPU, whichever fault runs burners
+// elsewhere.
 func TestExclusiveBurnerOnAnotherCPUIsNotCounted(t *testing.T) {
 	if faults.Usable() < 2 {
 		t.Skip("one CPU")
@@ -286,7 +288,8 @@ func TestExclusiveBurnerOnAnotherCPUIsNotCounted(t *testing.T) {
 	}
 }
 
-// TestExclusiveStealOutlastsAnotherSteal is what it was asked to be, not less by the other.
+// The meter takes its baseline while another cpu.steal is active. After that fault has healed, the meter must measure
+// the requested share without subtracting the other fault's.
 func TestExclusiveStealOutlastsAnotherSteal(t *testing.T) {
 	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -312,8 +315,8 @@ func TestExclusiveStealOutlastsAnotherSteal(t *testing.T) {
 	}
 }
 
-// TestExclusiveBurnersDoNotStarveKernelThreads: those of one node's CPU must not hold up what all
-// others of the host need, as the threads that write file systems' journals.
+// CPU burners must not starve kernel threads that the whole host depends on, such as those that write file system
+// journals.
 func TestExclusiveBurnersDoNotStarveKernelThreads(t *testing.T) {
 	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -349,13 +352,13 @@ func TestExclusiveBurnersDoNotStarveKernelThreads(t *testing.T) {
 		t.Error(err)
 	}
 	t.Logf("%d fsyncs in %v, %d beside burners on all CPUs", before, long, during)
-	if during < before/500 { // journals that waited for burners took seconds each
+	if during < before/500 { // an fsync takes seconds if the journal thread waits for the burners
 		t.Errorf("%d fsyncs beside the burners, %d before", during, before)
 	}
 }
 
-// TestATenantThatHasLeftIsNoReading: a host so busy that the fault is healed before
-// its meter looks again says nothing of the dose.
+// On a very busy host, a fault can heal before its meter samples again. Measure must then return an error instead of a
+// verdict on the intensity.
 func TestATenantThatHasLeftIsNoReading(t *testing.T) {
 	t.Parallel()
 	c := up(t, 1)

@@ -21,8 +21,8 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// diskDoses are a dose of each kind, and what its meter says of a fault that
-// does nothing.
+// diskDoses lists doses for the kinds of disk fault. whyNotVerified is a part of the reason that the meter gives if the
+// fault is not injected; "|" separates alternatives.
 var diskDoses = []struct {
 	kind    string
 	dose    faults.Dose
@@ -82,7 +82,7 @@ func conformDisk(t *testing.T, bench faults.Bench, kind string, dose, changed fa
 	})
 }
 
-// TestTrapsConform: faults at the targets' own calls, on their plain disk.
+// TestSeccompDiskProvidersConform tests the disk faults that intercept the target's system calls, on a plain disk.
 func TestTrapsConform(t *testing.T) {
 	t.Parallel()
 	c := upWith(t, 3, nil, func(cfg *cluster.Config) {
@@ -119,8 +119,7 @@ func TestTrapsConform(t *testing.T) {
 	}
 }
 
-// TestDiskMetersSeeThroughFaultsThatDoNothing: no fault is in force, and every
-// meter says so.
+// No fault is injected, so every meter must report that its fault is not verified.
 func TestDiskMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
 	t.Parallel()
 	c := up(t, 1)
@@ -133,7 +132,7 @@ func TestDiskMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
 	}
 }
 
-// TestOwnDiskConforms: a power loss by the shutdown of a node's own file system.
+// TestExt4PowerLossConforms tests a power loss that is injected by shutting down the node's own ext4 file system.
 func TestOwnDiskConforms(t *testing.T) {
 	t.Parallel()
 	needs.Supported(t, cluster.ProbeLoop())
@@ -148,8 +147,7 @@ func TestOwnDiskConforms(t *testing.T) {
 	})
 }
 
-// TestAHungNodeDies: a node whose every operation hangs is killed, its disk
-// healed, and it serves again.
+// A node on which every disk operation hangs must be killable, and must restart once its disk has healed.
 func TestAHungNodeDies(t *testing.T) {
 	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -175,7 +173,7 @@ func TestAHungNodeDies(t *testing.T) {
 	}
 }
 
-// awaitWaiting returns once an operation of a node's disk waits for a fault of it.
+// awaitBlockedDiskOp returns once a disk fault is blocking an operation of the node.
 func awaitWaiting(ctx context.Context, t *testing.T, n *cluster.Node) {
 	t.Helper()
 	for {
@@ -189,12 +187,13 @@ func awaitWaiting(ctx context.Context, t *testing.T, n *cluster.Node) {
 	}
 }
 
-// write sets a key and says whether that was acknowledged.
+// setKey sets a key on a node and reports whether the write was acknowledged.
 func write(ctx context.Context, c *cluster.Cluster, n *cluster.Node, key, value string) (bool, error) {
 	reply, err := command(ctx, c, n, "SET", key, value)
 	return err == nil && strings.HasPrefix(reply, "+"), err
 }
 
+// sendCommand sends one command to a node on a new connection, and returns the reply.
 func command(ctx context.Context, c *cluster.Cluster, n *cluster.Node, words ...string) (string, error) {
 	conn, err := netns.Dial(ctx, c.ClientNetNS(), "tcp", net.JoinHostPort(n.IP4().String(), "6379"))
 	if err != nil {
@@ -205,6 +204,8 @@ func command(ctx context.Context, c *cluster.Cluster, n *cluster.Node, words ...
 	return ask(conn, bufio.NewReader(conn), words...)
 }
 
+// roundTrip writes one RESP command to conn. It returns the reply's first line or, for a bulk string, the line with its
+// value.
 func ask(conn net.Conn, r *bufio.Reader, words ...string) (string, error) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "*%d\r\n", len(words))
@@ -221,16 +222,15 @@ func ask(conn net.Conn, r *bufio.Reader, words ...string) (string, error) {
 	return r.ReadString('\n')
 }
 
-// TestPowerLossOfAStore cuts the power of a node that is written to, and looks
-// for every write that it acknowledged. A store that keeps nothing, and one
-// whose fsync lies, must be found out.
+// This test cuts the power of a node under write load, and then reads back every write that the node acknowledged.
+// Writes must be lost only if the store keeps its log in memory, or if its fsync has no effect.
 func TestPowerLossOfAStore(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		log, provider string
 		lie           bool
 		lose          bool
-		names         string // of the dose; synced: of a node that makes snapshots all the time
+		names         string // the dose's "names" parameter; with "synced" the node also takes frequent snapshots
 	}{
 		{"wal", "fuse", false, false, ""},
 		{"wal", "fuse", false, false, "synced"},
@@ -246,7 +246,7 @@ func TestPowerLossOfAStore(t *testing.T) {
 				needs.Host(t, hasLoop)
 			}
 			config := map[string]string{"log": tt.log}
-			if tt.names != "" { // what a snapshot replaces is removed from the log
+			if tt.names != "" { // frequent snapshots make the node remove old entries from its log
 				maps.Copy(config, map[string]string{"snapshot_threshold": "10", "snapshot_interval": "5ms", "trailing_logs": "1"})
 			}
 			c := upWith(t, 1, config, func(cfg *cluster.Config) {
@@ -286,8 +286,8 @@ func TestPowerLossOfAStore(t *testing.T) {
 	}
 }
 
-// writeUntilCut writes by several clients until the power is cut, and returns
-// when the node is back.
+// writeUntilPowerLoss writes with several clients and then cuts the node's power. It returns the acknowledged writes
+// once the node has restarted.
 func writeUntilCut(t *testing.T, c *cluster.Cluster, n *cluster.Node, p faults.Provider, d faults.Dose, round int) map[string]string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
@@ -331,7 +331,7 @@ func writeUntilCut(t *testing.T, c *cluster.Cluster, n *cluster.Node, p faults.P
 	if err != nil {
 		t.Fatal(err)
 	}
-	hangUp() // a node without power closes no connection
+	hangUp() // a node without power does not close its connections
 	wg.Wait()
 	if err := inj.Heal(ctx); err != nil {
 		t.Fatal(err)
@@ -339,6 +339,7 @@ func writeUntilCut(t *testing.T, c *cluster.Cluster, n *cluster.Node, p faults.P
 	return acked
 }
 
+// countLostWrites returns how many of the acknowledged writes cannot be read back from the node.
 func missing(t *testing.T, c *cluster.Cluster, n *cluster.Node, acked map[string]string) (lost int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
@@ -362,7 +363,7 @@ func missing(t *testing.T, c *cluster.Cluster, n *cluster.Node, acked map[string
 	return lost
 }
 
-// TestDosesOutOfRangeAreRefused: also where no scenario's parser stands before.
+// Providers must validate doses themselves, because not every dose comes through the scenario parser.
 func TestDosesOutOfRangeAreRefused(t *testing.T) {
 	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -392,8 +393,8 @@ func TestDosesOutOfRangeAreRefused(t *testing.T) {
 	}
 }
 
-// TestAFaultOfADiskOutlivesAPowerLoss: the disk is mounted again by us, with the
-// fault in force, which is not somebody else who undid it.
+// After a power loss, brownout remounts the disk with the disk fault still active. The meter must not mistake that for
+// an external removal of the fault.
 func TestAFaultOfADiskOutlivesAPowerLoss(t *testing.T) {
 	t.Parallel()
 	c := up(t, 1)

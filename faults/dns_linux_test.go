@@ -35,7 +35,7 @@ func injectAt(t *testing.T, b faults.Bench, kind string, site faults.Site, d fau
 	}
 }
 
-// queryAsNode sends a query that counts as the node's own.
+// queryAsNode sends a DNS query from the node's network namespace, so that it counts as the node's own.
 func queryAsNode(t *testing.T, n *cluster.Node, name string) {
 	t.Helper()
 	conn, err := netns.Dial(t.Context(), n.NetNS(), "udp4", nameserver.Addr)
@@ -51,7 +51,7 @@ func queryAsNode(t *testing.T, n *cluster.Node, name string) {
 
 func isYes(r reading) bool { return r.Yes }
 
-// awaitNotCalled waits until a meter reports that the node did not meet the fault.
+// awaitNotCalled waits until a meter reports, with the reason why, that the node made no query that the fault affects.
 func awaitNotCalled(t *testing.T, m faults.Meter, d faults.Dose, why string) {
 	t.Helper()
 	r := awaitReading(t, m, d, dnsWindow, func(r reading) bool { return r.Yes || strings.Contains(r.Why, why) })

@@ -20,11 +20,12 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// This file adds a fault, as CONTRIBUTING.md explains it: process.nice, which has the
-// kernel prefer every other program to a node's. In the product its words are a row of
-// plan.Kinds, and the rest is a row of its family.
+// This file adds a fault in the way that CONTRIBUTING.md explains: process.nice, which lowers the scheduling priority
+// of a node's threads. For a real fault, niceKind would be a row of plan.Kinds, and niceMechanism a row of its family's
+// table.
 
-// Its words: scenarios, their checks, the schema, the docs and doctor are made from them.
+// niceKind declares the fault's name and parameters. Scenario validation, the schema, the docs and doctor are derived
+// from such a declaration.
 var niceWords = plan.Kind{
 	Name: "process.nice", Doc: "have the kernel prefer other programs to a node's",
 	Providers: []string{"setpriority"},
@@ -35,18 +36,17 @@ var niceWords = plan.Kind{
 	},
 }
 
-// Its mechanism: what gives it, what measures it, and the doses at which `brownout
-// calibrate` tries it.
+// niceMechanism names the fault's provider, its meter, and the intensities at which `brownout calibrate` measures it.
 var niceFault = fault.Mechanism[fault.Bench]{
 	Kind: "process.nice", Meter: newNiceMeter,
 	Sources: []fault.Source[fault.Bench]{fault.By("setpriority", func(b *fault.Bench) faults.Provider { return &nice{b} })},
 	Trial:   fault.Trial[fault.Bench]{Hold: time.Second, Doses: []faults.Dose{{"by": int64(5)}, {"by": int64(19)}}},
 }
 
-// A nice gives it.
+// A niceProvider injects process.nice.
 type nice struct{ b *fault.Bench }
 
-// Probe reports whether this host can do it; who is root may always be less nice again.
+// Probe reports whether this host supports the fault. Healing lowers the nice value again, which requires root.
 func (*nice) Probe(context.Context) error {
 	if unix.Geteuid() != 0 {
 		return &faults.Unsupported{What: "process.nice", Why: "only root may take a nice value back", Cure: "run as root"}
@@ -54,7 +54,7 @@ func (*nice) Probe(context.Context) error {
 	return nil
 }
 
-// Inject applies it to all nodes of a site, or to none.
+// Inject applies the fault to all nodes of a site, or to none.
 func (p *nice) Inject(ctx context.Context, site faults.Site, d faults.Dose) (faults.Injection, error) {
 	nodes, err := p.b.Nodes(site.Nodes)
 	if err != nil {
@@ -67,7 +67,7 @@ func (p *nice) Inject(ctx context.Context, site faults.Site, d faults.Dose) (fau
 	return all, nil
 }
 
-// niceNodes are the nodes while the fault is in force.
+// A niceInjection is an active process.nice fault. It holds the affected nodes.
 type niceNodes []*cluster.Node
 
 func (ns niceNodes) Set(_ context.Context, d faults.Dose) error { return ns.prefer(int(d.Float("by"))) }
@@ -77,7 +77,7 @@ func (ns niceNodes) prefer(level int) error {
 	return eachThread(ns, func(tid int) error { return unix.Setpriority(unix.PRIO_PROCESS, tid, level) })
 }
 
-// A niceMeter measures it, and believes the provider nothing.
+// A niceMeter measures process.nice independently of the provider.
 type niceMeter struct{ nodes []*cluster.Node }
 
 func newNiceMeter(b *fault.Bench, site faults.Site, _ faults.Dose) (faults.Meter, error) {
@@ -94,11 +94,11 @@ func (m *niceMeter) Measure(_ context.Context, d faults.Dose) (faults.Reading, f
 func (m *niceMeter) Healed(context.Context) (faults.Reading, faults.Answer, error) { return m.look(0) }
 func (m *niceMeter) Close() error                                                  { return nil }
 
-// look compares what the kernel says of every thread with what was asked for.
+// checkNiceValues compares the nice value of every thread, as the kernel reports it, with want.
 func (m *niceMeter) look(want int) (faults.Reading, faults.Answer, error) {
 	n, off := 0, 0
 	err := eachThread(m.nodes, func(tid int) error {
-		got, err := unix.Getpriority(unix.PRIO_PROCESS, tid) // the system call returns 20 less the value
+		got, err := unix.Getpriority(unix.PRIO_PROCESS, tid) // the system call returns 20 minus the nice value
 		if n++; err == nil && 20-got != want {
 			off++
 		}
@@ -115,7 +115,7 @@ func eachThread(nodes []*cluster.Node, do func(tid int) error) error {
 			return err
 		}
 		for _, pid := range pids {
-			tids, _ := proc.Threads(pid) // none if it has just ended
+			tids, _ := proc.Threads(pid) // no threads if the process has just exited
 			for _, tid := range tids {
 				if err := do(tid); err != nil && !errors.Is(err, unix.ESRCH) {
 					return fmt.Errorf("%s, thread %d: %w", n.Name(), tid, err)
@@ -126,8 +126,7 @@ func eachThread(nodes []*cluster.Node, do func(tid int) error) error {
 	return nil
 }
 
-// TestAFaultIsOneRowOfWordsAndOneOfMechanism: nothing else has to know a new fault for
-// it to be aimed, injected, measured, changed by a profile, healed and verified.
+// No other code has to know about a new fault for the nemesis to place, inject, measure, heal and verify it.
 func TestAFaultIsOneRowOfWordsAndOneOfMechanism(t *testing.T) {
 	words := plan.Kinds
 	plan.Kinds = append(slices.Clone(words), niceWords)

@@ -12,15 +12,15 @@ import (
 	"brownout/internal/wire"
 )
 
-// What the conformance tests need, which is in another package so that the
-// suite can import this one.
+// This file exports internals to the conformance tests. They are in package faults_test, because they use faultstest,
+// which imports this package.
 
-// A Bench gives tests the table with a cluster behind it.
+// A Bench gives tests access to the providers and meters of all faults on one cluster.
 type Bench struct{ *fault.Bench }
 
 func NewBench(b fault.Bed) Bench { return Bench{fault.NewBench(b, table)} }
 
-// Source returns the provider called name of a kind.
+// Source returns the named provider for a kind of fault, or nil.
 func (b Bench) Source(kind, name string) fault.Provider {
 	for _, c := range b.Candidates(kind) {
 		if c.Name == name {
@@ -34,24 +34,26 @@ func (b Bench) Meter(kind string, s fault.Site, d fault.Dose) (fault.Meter, erro
 	return b.Bench.Meter(kind, s, d)
 }
 
+// Applied returns the impairment that the userspace link emulator or eBPF applies to a link.
 func (b Bench) Applied(l fault.Link) wire.Impairment {
 	from, _ := b.Cluster.Index(l.From)
 	to, _ := b.Cluster.Index(l.To)
 	return b.Cluster.Switch().Impairment(from, to)
 }
 
+// Emulated returns the impairment that netem applies to a link.
 func (b Bench) Emulated(l fault.Link) wire.Impairment {
 	from, _ := b.Cluster.Index(l.From)
 	to, _ := b.Cluster.Index(l.To)
 	return b.Cluster.Switch().Emulated(from, to)
 }
 
-// ShareMeters are those of faults that hit a share of the packets, whoever gives them.
+// ShareMeters holds the constructors of the meters for faults that affect a share of the packets, with any provider.
 var ShareMeters = map[string]func(*net.Bench, fault.Site, fault.Dose) (fault.Meter, error){
 	"net.loss": net.MeterLoss, "net.duplicate": net.MeterDuplicate, "net.reorder": net.MeterReorder, "net.corrupt": net.MeterCorrupt,
 }
 
-// MeterBy makes one of them.
+// MeterBy creates a meter with one of the constructors in ShareMeters.
 func (b Bench) MeterBy(m func(*net.Bench, fault.Site, fault.Dose) (fault.Meter, error), s fault.Site, d fault.Dose) (fault.Meter, error) {
 	return m(net.At(b.Bench), s, d)
 }
@@ -62,21 +64,21 @@ var (
 	Usable      = cpu.Usable
 )
 
-// Watch notes what the nodes use until ctx ends.
+// Watch records the nodes' CPU usage until ctx ends.
 func (b Bench) Watch(ctx context.Context) { cpu.At(b.Bench).WatchDemand(ctx) }
 
-// KeepHungry has a node want page cache until the test ends.
+// KeepHungry reads a large file in a node's cgroup until the test ends, which creates demand for page cache.
 func (b Bench) KeepHungry(ctx context.Context, cleanup func(func()), n *cluster.Node) {
 	cleanup(memory.KeepHungry(ctx, memory.At(b.Bench), n))
 }
 
-// KeepGrowing has a node need new memory until the test ends.
+// KeepGrowing makes a node allocate memory continuously until the test ends.
 func (b Bench) KeepGrowing(ctx context.Context, cleanup func(func()), n *cluster.Node) {
 	cleanup(memory.KeepGrowing(ctx, memory.At(b.Bench), n))
 }
 
-// DeviceOf is the block device below a node's data.
+// DeviceOf returns the block device that holds a node's data.
 func DeviceOf(n *cluster.Node) (uint64, error) { return disk.DeviceOf(n) }
 
-// Table is what a test may add a fault to.
+// Table is the table of all faults, which a test can copy and extend.
 var Table = table

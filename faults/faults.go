@@ -41,18 +41,19 @@ type (
 
 	// A Row reports whether this host supports a kind of fault, or how accurately it injected it.
 	Row = fault.Row
-	// Names are a list that is never null in JSON.
+	// Names is a list of names that is never encoded as null in JSON.
 	Names = fault.Names
 )
 
-// Verdicts of a [Row].
+// Verdicts of a [Row]. RowOff means that the fault was not verified at the requested intensity.
 const (
 	RowOK          = fault.RowOK
 	RowOff         = fault.RowOff
 	RowUnavailable = fault.RowUnavailable
 )
 
-// Accuracy goals of calibration; see [fault.GoalPct].
+// Accuracy goals of calibration, and the CPU steal above which it repeats a row; see [fault.GoalPct] and
+// [fault.CalmPct].
 const (
 	GoalPct       = fault.GoalPct
 	GoalTime      = fault.GoalTime
@@ -62,7 +63,7 @@ const (
 	CalmPct       = fault.CalmPct
 )
 
-// Planes of a partition.
+// Planes select which traffic a partition affects: between nodes, between clients and nodes, or both.
 const (
 	PlanePeer   = nemesis.PlanePeer
 	PlaneClient = nemesis.PlaneClient

@@ -20,7 +20,8 @@ import (
 )
 
 type (
-	// A Bed is the cluster and the run on which a [Nemesis] injects faults.
+	// A Bed is the environment in which a [Nemesis] injects faults: the cluster, and the run's clock, seed and event
+	// sink.
 	Bed = fault.Bed
 
 	// A Place is an endpoint of a measured path.
@@ -34,8 +35,8 @@ type (
 )
 
 // NewNemesis returns a nemesis for a running cluster and applies the baseline network profile. It verifies the nodes'
-// resources and the links' own delays, and emits the verdicts. Faults from [Nemesis.Add] end with ctx; the caller must
-// still call [Nemesis.Close].
+// resource limits and the configured link delays, and emits the verdicts. Faults from [Nemesis.Add] end with ctx; the
+// caller must still call [Nemesis.Close].
 func NewNemesis(ctx context.Context, bed Bed) (*Nemesis, error) {
 	bed.Emit = serialized(bed.Emit)
 	b := fault.NewBench(bed, table).WithFixes(fix.All)
@@ -93,7 +94,8 @@ func NeedsOnPlain(fs []plan.Fault) cluster.Disk {
 // use plain disks.
 func DiskCost(ctx context.Context, c *cluster.Cluster) (string, error) { return disk.DiskCost(ctx, c) }
 
-// Helper processes: this program, started again under another name.
+// The functions below are the entry points of helper processes, for which brownout re-executes itself with a hidden
+// subcommand.
 
 // SpinMain is "brownout _spin", a busy loop that probes available CPU time.
 func SpinMain(args []string) int { return cpu.SpinMain(args) }

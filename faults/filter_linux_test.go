@@ -19,7 +19,8 @@ import (
 	"brownout/internal/wire"
 )
 
-// A filtered fault has a reason that its meter gives if nothing is injected.
+// A filteredFault is a network fault that may select its traffic by a filter. whyNotVerified is a part of the reason
+// that its meter gives if the fault is not verified.
 type filtered struct {
 	kind, provider string
 	dose           faults.Dose
@@ -44,7 +45,8 @@ func (f filtered) inject(t *testing.T, bench faults.Bench, site faults.Site, met
 	}
 }
 
-// verifyTogether injects faults at one site, and has each verified during all of them and after the heal.
+// verifyTogether injects several faults at one site. It checks that each fault is verified while all are active, and
+// that each heals.
 func verifyTogether(t *testing.T, bench faults.Bench, site faults.Site, all ...filtered) {
 	var meters []faults.Meter
 	var heals []func()
@@ -68,7 +70,8 @@ func verifyTogether(t *testing.T, bench faults.Bench, site faults.Site, all ...f
 	}
 }
 
-// onOwnLinks returns a function that starts a subtest on a link of its own, and one that waits for all of them.
+// onOwnLinks returns start, which runs a subtest concurrently on a link that no other subtest is using, and wait, which
+// waits for all these subtests.
 func onOwnLinks(t *testing.T, c *cluster.Cluster) (start func(string, func(*testing.T, faults.Site)), wait func()) {
 	free := make(chan faults.Link, len(c.Nodes())*len(c.Nodes()))
 	for i, to := range c.Nodes() {
@@ -87,7 +90,7 @@ func onOwnLinks(t *testing.T, c *cluster.Cluster) (start func(string, func(*test
 	}, running.Wait
 }
 
-// The nodes listen on port 6379, so the probes have to share it.
+// The nodes listen on port 6379, so the probes of faults that filter on that port have to share it with them.
 func TestFilteredFaultsAreVerifiedOnlyIfInjected(t *testing.T) {
 	t.Parallel()
 	c := up(t, 4)
@@ -119,7 +122,8 @@ func TestFilteredFaultsAreVerifiedOnlyIfInjected(t *testing.T) {
 	}
 }
 
-// A step of the trace during which the host was busy is measured wrong for good, so no other test runs meanwhile.
+// If the host is busy during a step of the trace, later samples cannot correct that step's measurement. No other test
+// may therefore run at the same time.
 func TestExclusiveBandwidthTraceIsVerifiedOnlyIfInjected(t *testing.T) {
 	bench := faults.NewBench(faults.Bed{Cluster: up(t, 1)})
 	site := faults.Site{Links: []faults.Link{{From: cluster.ClientName, To: "n1"}}}
@@ -142,7 +146,8 @@ func TestAFilterMustSelectTheRightTraffic(t *testing.T) {
 		{"net.reset", "sock_diag", faults.Dose{"port": "81"}, "had no TCP connection on port 81"},
 	} {
 		start("nothing of the target", func(t *testing.T, site faults.Site) {
-			readyMeter(t.Context(), t, bench, "net.partition", site, nil) // its probes are not the target's
+			// this meter's probes must not count as the target's traffic
+			readyMeter(t.Context(), t, bench, "net.partition", site, nil)
 			m := readyMeter(t.Context(), t, bench, f.kind, site, f.dose)
 			defer f.inject(t, bench, site, nil)()
 			r := awaitReading(t, m, f.dose, 400*time.Millisecond, func(r reading) bool {
@@ -166,7 +171,8 @@ func TestAFilterMustSelectTheRightTraffic(t *testing.T) {
 	})
 }
 
-// Real TCP sends offloaded segments, over both versions of IP, and adapts them to ICMP.
+// Unlike the probes, real TCP sends offloaded segments and reduces their size on an ICMP error. The test covers IPv4
+// and IPv6.
 func TestTCPCrossesASmallMTUWithICMP(t *testing.T) {
 	t.Parallel()
 	c := up(t, 1)
@@ -174,7 +180,7 @@ func TestTCPCrossesASmallMTUWithICMP(t *testing.T) {
 	n := c.Nodes()[0]
 	client, _ := c.Index(cluster.ClientName)
 	site := faults.Site{Links: []faults.Link{{From: cluster.ClientName, To: n.Name()}}}
-	addrs := []netip.Addr{n.IP4(), n.IP4()} // twice, since the sender must forget the MTU
+	addrs := []netip.Addr{n.IP4(), n.IP4()} // twice, to check that the sender forgets the path MTU after the heal
 	if cluster.HasIP6() {
 		addrs = append(addrs, n.IP6())
 	}

@@ -79,7 +79,7 @@ func injectHalfIntensity(t *testing.T, families ...string) {
 					bench.KeepHungry(t.Context(), t.Cleanup, n1)
 				}
 				here := faults.Site{Nodes: []string{"n1"}}
-				if tt.kind == "codec.switch" { // who leads encodes
+				if tt.kind == "codec.switch" { // only the leader encodes, so inject on all nodes
 					here.Nodes = []string{"n1", "n2", "n3"}
 				}
 				p := supported(t, bench, tt.kind, tt.providers)

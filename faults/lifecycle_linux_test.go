@@ -21,8 +21,8 @@ import (
 	"brownout/internal/target/kv"
 )
 
-// A forking target is kvserver below a shell that has idle workers. onTerm is what the
-// shell of each node does on SIGTERM.
+// A forkingTarget runs kvserver as the child of a shell that also has idle worker processes. onTerm holds, for each
+// node, the command that its shell runs on SIGTERM.
 type forking struct {
 	*kv.Server
 	onTerm []string
@@ -43,7 +43,7 @@ func upForking(t *testing.T, onTerm ...string) *cluster.Cluster {
 	})
 }
 
-// TestTermIsActiveFromTheSignal: three nodes exit at once, late and never.
+// On SIGTERM, the first node exits at once, the second exits late, and the third does not exit.
 func TestTermIsActiveFromTheSignal(t *testing.T) {
 	t.Parallel()
 	const grace, restart = 2 * time.Second, 300 * time.Millisecond

@@ -75,7 +75,7 @@ func TestMemoryFaultsConform(t *testing.T) {
 	})
 }
 
-// TestAStallThatComesOnceIsSeen, though it is over in the moment in which its meter looks.
+// The meter must count a single stall, even though the stall has ended by the time the meter samples.
 func TestAStallThatComesOnceIsSeen(t *testing.T) {
 	t.Parallel()
 	c := up(t, 1)
@@ -92,7 +92,7 @@ func TestAStallThatComesOnceIsSeen(t *testing.T) {
 	}
 }
 
-// seeOnce injects a fault that is over by itself, and measures it until then.
+// measureOneShotFault injects a fault that ends by itself, and measures it until it has ended.
 func seeOnce(t *testing.T, bench faults.Bench, kind string, p faults.Provider, site faults.Site, dose faults.Dose) (faults.Reading, faults.Answer) {
 	t.Helper()
 	m := readyMeter(t.Context(), t, bench, kind, site, dose)

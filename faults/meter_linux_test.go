@@ -12,8 +12,8 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// TestMetersSeeThroughFaultsThatDoNothing is what makes a run inconclusive
-// whose faults never bit.
+// No fault is injected, so no meter may verify its fault. This is what makes a run inconclusive if its faults had no
+// effect.
 func TestMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
 	t.Parallel()
 	c := up(t, 3)
@@ -21,7 +21,7 @@ func TestMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
 	for _, tt := range []struct {
 		kind string
 		dose faults.Dose
-		want string // part of the reason
+		want string // part of the meter's reason
 	}{
 		{"net.delay", faults.Dose{"add_ns": 5 * ms}, "tolerance"},
 		{"net.rate", faults.Dose{"limit_bits_per_s": int64(10e6)}, "tolerance"},
@@ -46,15 +46,16 @@ func TestMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
 	}
 }
 
-// TestAWrongMechanismIsSeen: a freeze is no GC pause, a GC pause is no freeze.
+// A meter must not verify its fault if another fault with a similar effect is injected, such as a freeze instead of a
+// GC pause.
 func TestAWrongMechanismIsSeen(t *testing.T) {
 	t.Parallel()
 	c := up(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	pause := faults.Dose{"length_ns": 200 * ms}
 	for _, tt := range []struct {
-		name, kind, provider string // what is done
-		meter                string // of what
+		name, kind, provider string // the case's name, and the fault that is injected
+		meter                string // the kind of fault whose meter is used
 		dose                 faults.Dose
 		want                 string
 	}{
@@ -98,7 +99,7 @@ func TestAWrongMechanismIsSeen(t *testing.T) {
 			if err := inj.Heal(t.Context()); err != nil {
 				t.Error(err)
 			}
-			// A pause that the host prolonged is rejected for its length first.
+			// If the host prolonged a pause, the meter rejects it for its length before it checks the mechanism.
 			if r.Yes || !strings.Contains(r.Why, tt.want) && !r.tookEffect() {
 				t.Errorf("Measure = %v, %q; want no, because of %q", r.Yes, r.Why, tt.want)
 			}
@@ -106,8 +107,7 @@ func TestAWrongMechanismIsSeen(t *testing.T) {
 	}
 }
 
-// TestACacheIsReachedByName: the box beside the nodes is none of them, and can
-// be hurt as they can.
+// The cache runs in a sandbox that does not count as a node, but faults can address it by name like a node.
 func TestACacheIsReachedByName(t *testing.T) {
 	t.Parallel()
 	c := upWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Cache = true })
@@ -139,7 +139,7 @@ func TestACacheIsReachedByName(t *testing.T) {
 	}
 }
 
-// TestAnInterruptedPauseThaws cancels in the middle of a pause.
+// This test cancels the injection's context in the middle of a pause. The node must resume.
 func TestAnInterruptedPauseThaws(t *testing.T) {
 	t.Parallel()
 	c := up(t, 1)
@@ -179,7 +179,7 @@ func TestQuickMeasuresWhatStandsForOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	measured := map[string]bool{}
-	for _, r := range rows { // a busy host may be off, which is what it says then
+	for _, r := range rows { // ignore the verdict, since a busy host may make a row inaccurate
 		measured[r.Kind] = r.Provider != "" && r.Requested != "" && r.N > 0
 	}
 	for _, kind := range []string{"net.delay", "disk.delay"} {
@@ -190,7 +190,7 @@ func TestQuickMeasuresWhatStandsForOthers(t *testing.T) {
 }
 
 func TestCalibrate(t *testing.T) {
-	up(t, 1) // skips where there can be no cluster
+	up(t, 1) // skips the test if this host cannot run a cluster
 	rows, err := faults.Calibrate(t.Context(), "/proc/self/exe", []string{"clock.offset"})
 	if err != nil {
 		t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// awaitProgram returns the pid of a node's process with that name.
+// awaitProgram waits until the node has a process with the given name, and returns its pid.
 func awaitProgram(t *testing.T, n *cluster.Node, name string) (pid int) {
 	t.Helper()
 	waitUntil(t, name, func() bool {

@@ -20,7 +20,7 @@ func TestDisksAreWhatTheFaultsNeed(t *testing.T) {
 	for _, tt := range []struct {
 		name          string
 		faults        []plan.Fault
-		with, without cluster.Disk // FUSE
+		with, without cluster.Disk // the expected disks on a host with and without FUSE
 	}{
 		{
 			"none of disks",

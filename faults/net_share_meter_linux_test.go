@@ -9,8 +9,8 @@ import (
 	"brownout/internal/wire"
 )
 
-// TestShareMetersSeeWhatTheWireDoes has the switch impair a link behind the
-// meters' back, as asked and otherwise.
+// This test impairs a link directly on the switch, at another rate or in another way than requested. The meter must not
+// verify its fault.
 func TestShareMetersSeeWhatTheWireDoes(t *testing.T) {
 	t.Parallel()
 	c := up(t, 2)

@@ -32,7 +32,7 @@ func TestNetemProvidersConform(t *testing.T) {
 			filtered{"net.loss", "netem", faults.Dose{"percent": 30.0, "port": "6379", "protocol": "tcp"}, ""},
 			filtered{"net.delay", "netem", faults.Dose{"add_ns": 200 * ms, "port": "6379"}, ""})
 	})
-	// Doses are large: where this can run, it is mostly an emulated machine.
+	// The intensities are large, because this test usually runs in an emulated machine.
 	for _, s := range []struct {
 		kind          string
 		dose, changed faults.Dose
@@ -66,8 +66,8 @@ func TestNetemProvidersConform(t *testing.T) {
 	}
 }
 
-// A partition goes before netem, netem and the wire exclude each other, and
-// healing one leaves the other.
+// On one pair of endpoints, a partition takes precedence over netem, and healing the partition leaves netem in place.
+// netem and the userspace link emulator exclude each other.
 func TestNetemBesideOthersOnOnePair(t *testing.T) {
 	needs.Host(t, needs.Root, hasNetem)
 	c := upWith(t, 2, nil, func(cfg *cluster.Config) { cfg.Ready = slowReady })
@@ -84,7 +84,7 @@ func TestNetemBesideOthersOnOnePair(t *testing.T) {
 	if err := s.Impair(ctx, 0, 1, wire.Impairment{Loss: 0.5}); err == nil {
 		t.Error("the wire took a pair that netem has")
 	}
-	must(s.Impair(ctx, 1, 0, delay)) // another pair
+	must(s.Impair(ctx, 1, 0, delay)) // the opposite direction is a separate pair
 	if err := s.Emulate(ctx, 1, 0, delay); err == nil {
 		t.Error("netem took a pair that the wire has")
 	}

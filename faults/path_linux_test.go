@@ -37,8 +37,7 @@ func TestProbePathSeesOneDirection(t *testing.T) {
 	}
 }
 
-// TestProbePathOfALinkThatCarriesNothing: that nothing passes is what who asks
-// wants to know, and no reason to tell nothing.
+// If a link drops all packets, ProbePath must report that as its result instead of returning an error.
 func TestProbePathOfALinkThatCarriesNothing(t *testing.T) {
 	t.Parallel()
 	c := up(t, 2)

@@ -34,8 +34,8 @@ func TestOnlyPowerFaultsStartTheJournal(t *testing.T) {
 	}
 }
 
-// TestPowerProbeSavesNoNameOfTheNode: a file in the node's own directory, synced without that
-// directory, is lost although the probe syncs beside it all the time.
+// The test syncs a new file in the node's data directory, but not the directory itself. A power loss must lose the
+// file, although the meter's probe keeps syncing its own files next to it.
 func TestPowerProbeSavesNoNameOfTheNode(t *testing.T) {
 	t.Parallel()
 	c := upWith(t, 1, map[string]string{"log": "memory"}, func(cfg *cluster.Config) {

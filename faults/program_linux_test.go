@@ -15,7 +15,7 @@ import (
 	"brownout/kvserver"
 )
 
-// adminGet gets from a node's admin socket.
+// adminGet sends a GET request to a node's admin socket, and decodes the JSON response into out.
 func adminGet(t *testing.T, n *cluster.Node, path string, out any) {
 	t.Helper()
 	c := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -32,7 +32,8 @@ func adminGet(t *testing.T, n *cluster.Node, path string, out any) {
 	}
 }
 
-// TestWhatAProgramIsAskedOutlivesIt: who kills a node heals no other fault of it.
+// Killing a node must not heal the faults that were injected through its admin socket: they must also apply to the
+// restarted process.
 func TestWhatAProgramIsAskedOutlivesIt(t *testing.T) {
 	c := up(t, 1)
 	n := c.Nodes()[0]
@@ -88,7 +89,7 @@ func TestWhatAProgramIsAskedOutlivesIt(t *testing.T) {
 	}
 }
 
-// TestAProgramThatIsBackAtOnceWasAway, though it is not ready when its meter looks.
+// The meter must verify a very short downtime, even though the restarted node is not yet ready when the meter samples.
 func TestAProgramThatIsBackAtOnceWasAway(t *testing.T) {
 	t.Parallel()
 	c := up(t, 1)
@@ -101,7 +102,8 @@ func TestAProgramThatIsBackAtOnceWasAway(t *testing.T) {
 	}
 }
 
-// TestAClockThatIsFastByTurnsIsMeasuredInEach: what passes between them is not gained.
+// The time between two injections, in which the clock runs at its normal rate, must not count towards the measured
+// rate.
 func TestAClockThatIsFastByTurnsIsMeasuredInEach(t *testing.T) {
 	t.Parallel()
 	c := up(t, 1)
@@ -121,7 +123,8 @@ func TestAClockThatIsFastByTurnsIsMeasuredInEach(t *testing.T) {
 	}
 }
 
-// TestAClockIsMeasuredBeforeAnotherFaultSetsItToo, which ends the look.
+// A second fault changes the same clock just before the measurement ends. The meter must still verify the first fault
+// from its earlier samples.
 func TestAClockIsMeasuredBeforeAnotherFaultSetsItToo(t *testing.T) {
 	t.Parallel()
 	c := up(t, 1)
@@ -143,7 +146,7 @@ func TestAClockIsMeasuredBeforeAnotherFaultSetsItToo(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		set(faults.Dose{"add_ns": 7000 * ms})
 	}()
-	for range 2 { // the second has no time
+	for range 2 { // in the second call, ctx has already ended
 		if _, answer, err := m.Measure(ctx, dose); err != nil || !answer.Yes {
 			t.Errorf("Measure = %s, %v", answer.Why, err)
 		}

@@ -2,6 +2,6 @@
 
 package faults_test
 
-// A program built with the race detector has preemption points that others do
-// not, so that its world does stop in time: gc.pause does not bite it.
+// raceEnabled is true under the race detector. Such a build has additional preemption points, so its stop-the-world
+// phases are not delayed and gc.pause has no effect.
 const raced = true

@@ -21,15 +21,15 @@ import (
 )
 
 const (
-	resourceTries  = 3               // with a new baseline each, because host noise can spoil one
-	resourceWithin = 3 * time.Minute // bounds one try; a link may have a delay of a minute
-	resourceLooks  = 8               // measurements of one try while the probe has too few samples
-	resourceEvery  = time.Second     // between two checks that a resource is still active
-	resourceMisses = 3               // consecutive failed checks; a restart can fail one
-	resourceAtOnce = 3               // disks or sets of links that are probed concurrently
+	resourceTries  = 3               // each attempt takes a new baseline, because host noise can spoil one
+	resourceWithin = 3 * time.Minute // bounds one attempt; a link may have a delay of a minute
+	resourceLooks  = 8               // measurements per attempt, repeated while the probe has too few samples
+	resourceEvery  = time.Second     // time between two checks that a resource limit is still active
+	resourceMisses = 3               // consecutive failed checks that revoke a verdict; a restart can fail one check
+	resourceAtOnce = 3               // number of disks or sets of links that are probed concurrently
 )
 
-// A resourceCheck is the verification of one resource.
+// A resourceCheck holds the state of verifying one resource limit or link delay.
 type resourceCheck struct {
 	fault.Resource
 	meter  fault.Meter
@@ -37,8 +37,8 @@ type resourceCheck struct {
 	misses int
 }
 
-// verifyResources probes every resource and emits the verdicts. The function that it returns keeps checking the
-// kernel's state until its context ends, and revokes the verdict on a resource that is gone.
+// verifyResources probes every resource limit and link delay, and emits the verdicts. The returned function keeps
+// checking the kernel's state until its context ends, and revokes the verdict on a limit that is no longer enforced.
 func verifyResources(ctx context.Context, b *fault.Bench) (watch func(context.Context), err error) {
 	var all []*resourceCheck
 	check := func(n *cluster.Node, rs ...fault.Resource) (out []*resourceCheck) {
@@ -51,10 +51,10 @@ func verifyResources(ctx context.Context, b *fault.Bench) (watch func(context.Co
 		all = append(all, out...)
 		return out
 	}
-	var alone []*resourceCheck   // their probes need the host's CPUs and memory
-	var lanes [][]*resourceCheck // each runs in order, and beside the others
+	var alone []*resourceCheck   // checks that run one at a time, because their probes need the host's CPUs and memory
+	var lanes [][]*resourceCheck // groups of checks; each group runs in order, concurrently with other groups
 	for _, n := range b.Cluster.Boxes() {
-		if n.Running() { // a job has completed
+		if n.Running() { // skip a job that has completed
 			alone = append(alone, check(n, slices.Concat(cpu.At(b).Resources(n), memory.At(b).Resources(n))...)...)
 			alone = append(alone, check(n, process.Resources(n)...)...)
 			lanes = append(lanes, check(n, disk.At(b).Resources(n)...))
@@ -171,7 +171,7 @@ func note(b *fault.Bench, format string, args ...any) {
 	b.Emit(run.Event{Type: run.Note, Text: "resources  " + fmt.Sprintf(format, args...)})
 }
 
-// serialized lets several goroutines call emit.
+// serialized wraps emit in a mutex, so that several goroutines can call it.
 func serialized(emit func(run.Event)) func(run.Event) {
 	var mu sync.Mutex
 	return func(e run.Event) {

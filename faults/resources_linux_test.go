@@ -15,7 +15,7 @@ import (
 	"brownout/internal/run"
 )
 
-// TestResourcesAreVerifiedAfterARestart also removes one limit behind brownout's back, which must be noticed.
+// This test also removes one limit directly in the cgroup, which the nemesis must notice.
 func TestResourcesAreVerifiedAfterARestart(t *testing.T) {
 	t.Parallel()
 	c := upWith(t, 1, nil, func(cfg *cluster.Config) {

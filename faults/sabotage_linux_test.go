@@ -11,8 +11,8 @@ import (
 	"brownout/faults"
 )
 
-// notFooled fails the test unless a meter says that no fault is in force, and
-// why: by one of some reasons, with | between them.
+// checkNotVerified measures a fault that has not been injected. It fails the test unless the meter rejects the fault
+// with a reason that contains why, in which "|" separates alternatives.
 func notFooled(t *testing.T, bench faults.Bench, kind string, site faults.Site, dose faults.Dose, look time.Duration, why string) {
 	t.Helper()
 	m := readyMeter(t.Context(), t, bench, kind, site, dose)
@@ -25,9 +25,8 @@ func notFooled(t *testing.T, bench faults.Bench, kind string, site faults.Site, 
 	}
 }
 
-// TestSystemMetersSeeThroughFaultsThatDoNothing: in place of each mechanism
-// there is none, and no meter may be content with that. What half a dose does not
-// satisfy, see TestHalfADoseIsNotTheWhole, is not satisfied with none either.
+// No fault is injected, so no meter may verify its fault. The table leaves out the kinds in TestHalfADoseIsNotTheWhole,
+// since a meter that rejects half of the intensity also rejects none.
 func TestSystemMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
 	t.Parallel()
 	c := up(t, 1)
@@ -35,7 +34,7 @@ func TestSystemMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
 	for _, tt := range []struct {
 		kind string
 		dose faults.Dose
-		want string // part of the reason
+		want string // part of the meter's reason
 	}{
 		{"cpu.pin", faults.Dose{"cpus": "0"}, "n1 may run on CPUs"},
 		{"memory.limit", faults.Dose{"limit_bytes": int64(64 << 20)}, "tolerance"},
@@ -54,8 +53,7 @@ func TestSystemMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
 	}
 }
 
-// TestACrashLoopThatSparesANodeIsSeen: in a few turns two nodes crash nearly as often
-// as three should.
+// The meter must count crashes per node: over a few rounds, two nodes crash nearly as often in total as three should.
 func TestACrashLoopThatSparesANodeIsSeen(t *testing.T) {
 	t.Parallel()
 	bench := faults.NewBench(faults.Bed{Cluster: up(t, 3)})

@@ -11,9 +11,8 @@ import (
 	"brownout/internal/run/runtest"
 )
 
-// TestAPauseBesideAHungDisk: a thread that waits for a disk which hangs cannot
-// be frozen. The node stands still all the same, as long as was asked for, the
-// thread is named, and the node goes on after that.
+// A thread that is blocked on a hung disk cannot be frozen. The pause must still stall the node for the requested time,
+// the meter must name the blocked thread, and the node must resume afterwards.
 func TestAPauseBesideAHungDisk(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"freezer2", "sigstop", "freezer1"} {
@@ -43,7 +42,7 @@ func TestAPauseBesideAHungDisk(t *testing.T) {
 				t.Fatalf("pause a node whose disk hangs: %v", err)
 			}
 			r := awaitReading(t, m, dose, time.Second, reading.tookEffect)
-			// v1's freezer reaches a thread in the kernel where that allows for it.
+			// The cgroup v1 freezer can freeze a thread inside the kernel, so only v2 must name the thread.
 			if r.Yes && how == "freezer2" && !strings.Contains(r.Why, "in uninterruptible sleep") {
 				t.Errorf("%q does not name the thread in uninterruptible sleep", r.Why)
 			}
@@ -61,8 +60,8 @@ func TestAPauseBesideAHungDisk(t *testing.T) {
 	}
 }
 
-// TestAPauseThatOutlastsALook: who looks while a node stands still has its answer when
-// it goes on, and that is when the pause has been seen.
+// The measurement's context ends while the node is still paused. The meter must wait for the node to resume, and then
+// report the whole pause.
 func TestAPauseThatOutlastsALook(t *testing.T) {
 	t.Parallel()
 	c := up(t, 1)
@@ -83,7 +82,7 @@ func TestAPauseThatOutlastsALook(t *testing.T) {
 	}
 }
 
-// readyMeter is a meter that has its baseline.
+// readyMeter returns a meter that has measured its baseline. The meter is closed when the test ends.
 func readyMeter(ctx context.Context, t *testing.T, bench faults.Bench, kind string, site faults.Site, dose faults.Dose) faults.Meter {
 	t.Helper()
 	m, err := bench.Meter(kind, site, dose)

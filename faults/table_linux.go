@@ -21,8 +21,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// The table of all faults, in the order of their words. Adding a fault is adding a row
-// to its family; doctor, calibrate and the nemesis are loops over it.
+// table holds the mechanisms of all faults, in the order of [plan.Kinds]. To add a fault, add a row to its family;
+// doctor, calibrate and the nemesis iterate over this table.
 var table = inOrder(slices.Concat(
 	net.Faults, disk.Faults, cpu.Faults, memory.Faults, process.Faults, clock.Faults, server.Faults, neighbour.Faults,
 	dns.Faults,
@@ -45,7 +45,8 @@ func Survey(ctx context.Context) []fault.Row {
 		row := fault.Row{Kind: m.Kind, Verdict: fault.RowUnavailable}
 		if base == nil {
 			row = nemesis.Survey(ctx, m.Kind, fault.CandidatesOf(m, nil))
-		} else if u, ok := errors.AsType[*fault.Unsupported](base); ok { // no nodes, no faults
+		} else if u, ok := errors.AsType[*fault.Unsupported](base); ok {
+			// no fault is available if this host cannot run nodes
 			row.Why = u.What + ": " + u.Why
 			row.Cure = u.Cure
 		} else {

@@ -37,7 +37,7 @@ func TestTheTableHasARowForEveryKind(t *testing.T) {
 	}
 }
 
-// TestEveryProviderHasATrial, also where it can give other doses only.
+// This includes the providers that support only other intensities than their mechanism's default ones.
 func TestEveryProviderHasATrial(t *testing.T) {
 	for _, m := range table {
 		for _, s := range m.Sources {

@@ -21,8 +21,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// An okTarget is a TCP server that does not help with its verification: it has no health check,
-// no roles, no settings and no admin socket.
+// An okTarget is a TCP server that replies "ok" to each line. It offers nothing that helps to verify a fault: no health
+// check, no roles, no settings and no admin socket.
 type okTarget struct{}
 
 const okPort = 7007
@@ -37,7 +37,7 @@ func (okTarget) Status(context.Context, *cluster.Node) (cluster.Status, error) {
 
 func (okTarget) ClientPort() int { return okPort }
 
-// An idleTarget is three processes without a port that only sleep.
+// An idleTarget runs three processes that only sleep, and listens on no port.
 type idleTarget struct{}
 
 func (idleTarget) Command(*cluster.Node) cluster.Command {
@@ -48,7 +48,7 @@ func (idleTarget) Status(context.Context, *cluster.Node) (cluster.Status, error)
 	return cluster.Status{}, errors.ErrUnsupported
 }
 
-// okMain is the program on its nodes.
+// okMain is the main function of an okTarget's nodes.
 func okMain() int {
 	l, err := net.Listen("tcp", fmt.Sprint(":", okPort))
 	for err == nil {
@@ -66,7 +66,8 @@ func okMain() int {
 	return 1
 }
 
-// TestAnyTargetCanBeHurt: what needs more than the target has is refused, and says so.
+// Generic faults must work on a target that does not cooperate. A fault that needs an admin socket must be refused with
+// that reason.
 func TestAnyTargetCanBeHurt(t *testing.T) {
 	t.Parallel()
 	c := upWith(t, 5, nil, func(cfg *cluster.Config) { cfg.Target = okTarget{} })
@@ -106,7 +107,7 @@ func TestAnyTargetCanBeHurt(t *testing.T) {
 	})
 }
 
-// An idle program looks much like a frozen one, and a program without a port like a dead one.
+// An idle program is hard to distinguish from a frozen one, and a program without a port from a dead one.
 func TestAnIdleProgramWithoutAPortIsVerified(t *testing.T) {
 	t.Parallel()
 	c := upWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Target = idleTarget{} })
@@ -115,7 +116,7 @@ func TestAnIdleProgramWithoutAPortIsVerified(t *testing.T) {
 	notFooled(t, bench, "process.pause", site, pause, 300*time.Millisecond, "no full stop")
 	notFooled(t, bench, "process.kill", site, faults.Dose{}, 100*time.Millisecond, "still alive")
 
-	// The fault reaches one of the node's processes.
+	// A signal to only one of the node's processes must not be verified as a fault of the node.
 	for _, half := range []struct {
 		kind   string
 		signal syscall.Signal
@@ -150,7 +151,7 @@ func TestAnIdleProgramWithoutAPortIsVerified(t *testing.T) {
 		{"process.kill", "signal", "exited", faults.Dose{"restart_ns": 100 * ms}},
 	} {
 		p := bench.Source(tt.kind, tt.provider)
-		if errors.Is(p.Probe(t.Context()), errors.ErrUnsupported) { // hosts have one freezer or both
+		if errors.Is(p.Probe(t.Context()), errors.ErrUnsupported) { // a host may lack one of the freezers
 			continue
 		}
 		m := readyMeter(t.Context(), t, bench, tt.kind, site, tt.dose)

@@ -16,7 +16,8 @@ import (
 
 var hasLoop = needs.Need{Name: "loop", Probe: func() error { return cluster.ProbeLoop() }}
 
-// throttles are the providers that limit devices; a host has one of them.
+// throttleProviders maps the version of the io controller to the provider that throttles block devices. A host has only
+// one of them.
 var throttles = map[int]string{1: "blkio.throttle", 2: "io.max"}
 
 func TestBlockThrottleConforms(t *testing.T) {
@@ -43,7 +44,7 @@ func TestBlockThrottleConforms(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(s.kind, " ", s.dose["op"]), func(t *testing.T) {
 			if s.kind == "disk.rate" && s.dose["op"] == "write" {
-				writes(t, c, node) // more than the limit, and in large pieces
+				writes(t, c, node) // large writes that exceed the limit
 			}
 			faultstest.Conform(t, faultstest.Subject{
 				Provider: bench.Source(s.kind, provider), Site: faults.Site{Nodes: []string{node}},
@@ -77,13 +78,14 @@ func TestBlockThrottleConforms(t *testing.T) {
 	}
 }
 
-// writes has clients write large values at a node, as fast as it takes them.
+// startLargeWriteLoad starts clients that write large values to a node as fast as it accepts them.
 func writes(t *testing.T, c *cluster.Cluster, node string) {
 	value := strings.Repeat("x", 32<<10)
 	askOften(t, c, node, 4, fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", len(value), value))
 }
 
-// Nodes whose data are on no device of their own, as in memory, cannot have one limited.
+// Block throttling must be unsupported if the nodes' data is not on a block device of their own, for example if it is
+// in memory.
 func TestBlockThrottleNeedsDevices(t *testing.T) {
 	needs.Host(t, needs.Root)
 	bench := faults.NewBench(faults.Bed{Cluster: upWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Ready = slowReady })})

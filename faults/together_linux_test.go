@@ -10,8 +10,8 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// TestFaultsThatBeginTogetherAreMeasuredEach, on one link; one of them that does
-// nothing is found out, whatever the others do.
+// Several faults start together on one link, and each meter must verify its own fault. A fault that is not injected
+// must not be verified, whatever the others do.
 func TestFaultsThatBeginTogetherAreMeasuredEach(t *testing.T) {
 	t.Parallel()
 	c := up(t, 2)
@@ -19,7 +19,7 @@ func TestFaultsThatBeginTogetherAreMeasuredEach(t *testing.T) {
 	type fault struct {
 		kind    string
 		dose    faults.Dose
-		nothing bool // is never injected
+		nothing bool // true if the fault is measured but never injected
 	}
 	for _, tt := range []struct {
 		name   string
@@ -76,7 +76,7 @@ func TestFaultsThatBeginTogetherAreMeasuredEach(t *testing.T) {
 						awaitReading(t, meters[i], f.dose, 3*time.Second, reading.verified)
 						return
 					}
-					// What a fault looks like beside one that is not there, is not known.
+					// If one fault is missing, the verdicts on the others are unspecified. Check only the missing one.
 					r := awaitReading(t, meters[i], f.dose, 3*time.Second, func(reading) bool { return true })
 					if f.nothing && r.Yes {
 						t.Errorf("%s %v is verified: %s", f.kind, f.dose, r.Why)
@@ -87,7 +87,7 @@ func TestFaultsThatBeginTogetherAreMeasuredEach(t *testing.T) {
 	}
 }
 
-// TestConnectionsOfASlowLinkAreCut, whose last bytes arrive long after that.
+// The faults must be verified even though the delay makes a connection's last bytes arrive long after it was cut.
 func TestConnectionsOfASlowLinkAreCut(t *testing.T) {
 	t.Parallel()
 	c := up(t, 2)

@@ -22,7 +22,8 @@ import (
 	"brownout/internal/sys/uprobe"
 )
 
-// A stepTarget repeats the same file operations, so its files show exactly how far it got. Each start has a directory.
+// A stepTarget repeats the same file operations, so its files show exactly how far it got. Each start of its process
+// uses a new directory.
 type stepTarget struct{ idleTarget }
 
 func (stepTarget) Command(n *cluster.Node) cluster.Command {
@@ -52,7 +53,8 @@ func publishStep(name string) error {
 	return os.Rename(string(append(append(frame[:0], name...), ".tmp"...)), name+".snap")
 }
 
-// stepsDone counts the operations of a start that have taken effect: a write, a create and a rename in each step.
+// opsCompleted counts the file operations that have taken effect since the given start of the node's process. Each step
+// has a write, a create and a rename.
 func stepsDone(n *cluster.Node, start int) float64 {
 	dir := filepath.Join(n.Dir(), "data", fmt.Sprint(start))
 	log, err := os.Stat(dir + "/log")
@@ -70,8 +72,8 @@ func upSteps(t *testing.T) (*cluster.Cluster, *cluster.Node) {
 	return c, c.Nodes()[0]
 }
 
-// TestAFileTriggerHoldsThatVeryCall arms each trigger while the one before holds the program, so that the program's
-// position is known, and compares it with the files below slowfs.
+// This test arms each trigger while the previous one still blocks the program, so that the program's position is known.
+// It then compares the expected position with the files in the backing directory of slowfs.
 func TestAFileTriggerHoldsThatVeryCall(t *testing.T) {
 	t.Parallel()
 	_, n := upSteps(t)
@@ -89,7 +91,7 @@ func TestAFileTriggerHoldsThatVeryCall(t *testing.T) {
 		}
 		release(t.Context())
 		call := <-held
-		time.Sleep(5 * time.Millisecond) // a program that is not held gets further
+		time.Sleep(5 * time.Millisecond) // gives a program that is wrongly not blocked time to advance
 		if release = next; try == 0 {
 			begun = int(stepsDone(n, 1)) + 1
 			continue
@@ -106,7 +108,8 @@ func TestAFileTriggerHoldsThatVeryCall(t *testing.T) {
 	}
 }
 
-// playTriggers plays faults and returns their last events of each type, by id and type.
+// runTriggeredFaults runs faults on n1, and returns their last event of each type. The keys have the form "f1
+// fault.measured".
 func playTriggers(t *testing.T, c *cluster.Cluster, fs ...plan.Fault) map[string]run.Event {
 	t.Helper()
 	var mu sync.Mutex
