@@ -21,12 +21,12 @@ type Subject struct {
 	Site     faults.Site
 	Dose     faults.Dose
 	Changed  faults.Dose   // replaces Dose while the fault is active; nil if it cannot change
-	Nowhere  faults.Site   // site where injection must fail
+	Nowhere  faults.Site   // a nonexistent site, at which injection must fail
 	Hold     time.Duration // time that the meter needs for a reading
 	Residue  func() string // describes leftovers after the heal; "" for none
 }
 
-// healWithin bounds a heal and the proof of it.
+// healTimeout bounds a heal, and separately the meter's confirmation of it.
 const healWithin = 20 * time.Second
 
 // Conform tests a provider. It takes a few times Hold.
@@ -43,7 +43,7 @@ func Conform(t *testing.T, s Subject) {
 
 	first := open(ctx, t, s, s.Dose)
 	second := faults.Meter(nil)
-	if s.Changed != nil { // before the injection: its baseline must be healthy
+	if s.Changed != nil { // create this meter before the injection, so that its baseline is fault-free
 		second = open(ctx, t, s, s.Changed)
 	}
 	begun := time.Now()
@@ -71,7 +71,7 @@ func Conform(t *testing.T, s Subject) {
 	healed = true
 	left(t, s, "a heal")
 
-	// One whose context has ended must not stay behind unseen.
+	// An Inject with a canceled context must either return an injection that can be healed, or leave nothing behind.
 	over, stop := context.WithCancel(ctx)
 	stop()
 	if inj, err := s.Provider.Inject(over, s.Site, s.Dose); err == nil {
@@ -81,6 +81,7 @@ func Conform(t *testing.T, s Subject) {
 	left(t, s, "an interrupted Inject")
 }
 
+// newMeterWithBaseline returns a meter for a dose that has measured its baseline. It is closed when the test ends.
 func open(ctx context.Context, t *testing.T, s Subject, d faults.Dose) faults.Meter {
 	t.Helper()
 	m, err := s.Meter(s.Site, d)
@@ -96,7 +97,7 @@ func open(ctx context.Context, t *testing.T, s Subject, d faults.Dose) faults.Me
 	return m
 }
 
-// verifyWithin is the time that a meter gets on top of a few times Hold.
+// verifyTimeout is the time that a meter gets to verify a fault, in addition to a few times Hold.
 const verifyWithin = 45 * time.Second
 
 // awaitVerified lets the meter accumulate samples of one injection until it verifies the fault, as a run does. A crash
