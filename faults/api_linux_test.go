@@ -11,39 +11,39 @@ import (
 // This file uses the API of package faults as another program would. It has no test to run: it only has to keep
 // compiling, whichever internal package defines the types behind these names.
 
-type ownProvider struct{}
+type externalProvider struct{}
 
-func (ownProvider) Probe(context.Context) error {
+func (externalProvider) Probe(context.Context) error {
 	return &faults.Unsupported{What: "own", Why: "an example", Cure: "none"}
 }
 
-func (ownProvider) Inject(context.Context, faults.Site, faults.Dose) (faults.Injection, error) {
-	return ownInjection{}, nil
+func (externalProvider) Inject(context.Context, faults.Site, faults.Dose) (faults.Injection, error) {
+	return externalInjection{}, nil
 }
 
-type ownInjection struct{}
+type externalInjection struct{}
 
-func (ownInjection) Set(context.Context, faults.Dose) error { return nil }
-func (ownInjection) Heal(context.Context) error             { return nil }
+func (externalInjection) Set(context.Context, faults.Dose) error { return nil }
+func (externalInjection) Heal(context.Context) error             { return nil }
 
-type ownMeter struct{}
+type externalMeter struct{}
 
-func (ownMeter) Baseline(context.Context) (faults.Reading, error) {
+func (externalMeter) Baseline(context.Context) (faults.Reading, error) {
 	return faults.Reading{Values: map[string]any{"n": 1}}, nil
 }
 
-func (ownMeter) Measure(context.Context, faults.Dose) (faults.Reading, faults.Answer, error) {
+func (externalMeter) Measure(context.Context, faults.Dose) (faults.Reading, faults.Answer, error) {
 	return faults.Reading{}, faults.Answer{Yes: true, Why: "seen"}, nil
 }
 
-func (ownMeter) Healed(context.Context) (faults.Reading, faults.Answer, error) {
+func (externalMeter) Healed(context.Context) (faults.Reading, faults.Answer, error) {
 	return faults.Reading{}, faults.Answer{Yes: true}, nil
 }
-func (ownMeter) Close() error { return nil }
+func (externalMeter) Close() error { return nil }
 
 var (
-	_ faults.Provider = ownProvider{}
-	_ faults.Meter    = ownMeter{}
+	_ faults.Provider = externalProvider{}
+	_ faults.Meter    = externalMeter{}
 
 	_ func(context.Context, faults.Bed) (*faults.Nemesis, error)                                      = faults.NewNemesis
 	_ func(context.Context) []faults.Row                                                              = faults.Survey

@@ -12,7 +12,7 @@ import (
 )
 
 // waitTimeout bounds a wait that would otherwise hang.
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 // A reading is the result of Meter.Measure for a dose.
 type reading struct {
@@ -35,30 +35,30 @@ func (r reading) tookEffect() bool {
 
 // awaitReading lets a meter accumulate samples in growing windows until its reading meets a condition. The test fails
 // if that never happens.
-func awaitReading(t *testing.T, m faults.Meter, d faults.Dose, window time.Duration, met func(reading) bool) reading {
+func awaitReading(t *testing.T, m faults.Meter, d faults.Dose, window time.Duration, accept func(reading) bool) reading {
 	t.Helper()
-	ctx, stop := context.WithTimeout(t.Context(), patience)
+	ctx, stop := context.WithTimeout(t.Context(), waitTimeout)
 	defer stop()
 	r := reading{dose: d}
 	for ; ctx.Err() == nil; window *= 2 {
-		look, cancel := context.WithTimeout(ctx, window)
-		r.Reading, r.Answer, r.err = m.Measure(look, d)
+		windowCtx, cancel := context.WithTimeout(ctx, window)
+		r.Reading, r.Answer, r.err = m.Measure(windowCtx, d)
 		t.Log(r.Values, r.Why, r.err)
-		if met(r) {
+		if accept(r) {
 			cancel()
 			return r
 		}
-		<-look.Done()
+		<-windowCtx.Done()
 		cancel()
 	}
-	t.Errorf("%v: not the expected reading within %v: verified %t, %q, %v", d, patience, r.Yes, r.Why, r.err)
+	t.Errorf("%v: not the expected reading within %v: verified %t, %q, %v", d, waitTimeout, r.Yes, r.Why, r.err)
 	return r
 }
 
 // awaitHealed waits until a meter reports that its fault has healed.
 func awaitHealed(t *testing.T, m faults.Meter) {
 	t.Helper()
-	ctx, stop := context.WithTimeout(t.Context(), patience)
+	ctx, stop := context.WithTimeout(t.Context(), waitTimeout)
 	defer stop()
 	for ; ; time.Sleep(10 * time.Millisecond) {
 		_, answer, err := m.Healed(ctx)

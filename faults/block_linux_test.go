@@ -14,7 +14,7 @@ import (
 var hasBlock = needs.Need{Name: "dm", Probe: func() error { return cluster.ProbeBlock("delay", "flakey") }}
 
 // slowReadyTimeout is the time that a node gets to become ready, long enough for an emulated machine on a busy host.
-const slowReady = 90 * time.Second
+const slowReadyTimeout = 90 * time.Second
 
 func TestBlockProvidersConform(t *testing.T) {
 	t.Parallel()
@@ -28,7 +28,7 @@ func TestBlockProvidersConform(t *testing.T) {
 		{"disk.error", "dm-flakey", cluster.BlockBare, faults.Dose{"op": "fsync", "errno": "EIO", "percent": 100.0}, nil},
 	} {
 		t.Run(s.provider, func(t *testing.T) {
-			c := upWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Block, cfg.Ready = s.block, slowReady })
+			c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Block, cfg.Ready = s.block, slowReadyTimeout })
 			bench := faults.NewBench(faults.Bed{Cluster: c})
 			n, _ := c.Node(node)
 			faultstest.Conform(t, faultstest.Subject{
@@ -45,7 +45,7 @@ func TestBlockProvidersConform(t *testing.T) {
 			})
 		})
 	}
-	bench := faults.NewBench(faults.Bed{Cluster: upWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Block, cfg.Ready = cluster.BlockExt4, slowReady })})
+	bench := faults.NewBench(faults.Bed{Cluster: startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Block, cfg.Ready = cluster.BlockExt4, slowReadyTimeout })})
 	if err := bench.Source("disk.error", "dm-flakey").Probe(t.Context()); !errors.Is(err, errors.ErrUnsupported) {
 		t.Errorf("Probe of dm-flakey with a journal = %v, want unsupported", err)
 	}
@@ -69,7 +69,7 @@ func TestBlockProvidersConform(t *testing.T) {
 // The device-mapper providers must report that they are unsupported if the nodes have no block devices of their own.
 func TestBlockProvidersNeedDevices(t *testing.T) {
 	needs.Host(t, needs.Root, hasBlock)
-	bench := faults.NewBench(faults.Bed{Cluster: upWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Ready = slowReady })})
+	bench := faults.NewBench(faults.Bed{Cluster: startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Ready = slowReadyTimeout })})
 	for kind, provider := range map[string]string{"disk.delay": "dm-delay", "disk.error": "dm-flakey"} {
 		if err := bench.Source(kind, provider).Probe(t.Context()); !errors.Is(err, errors.ErrUnsupported) {
 			t.Errorf("Probe of %s = %v, want unsupported", provider, err)

@@ -21,7 +21,7 @@ import (
 )
 
 // mechanismsNamed returns the mechanisms of the named families or kinds of fault, or all mechanisms if names is empty.
-func rowsOf(names []string) (rows []fault.Mechanism[fault.Bench], err error) {
+func mechanismsNamed(names []string) (rows []fault.Mechanism[fault.Bench], err error) {
 	var known []string
 	for _, r := range table {
 		family, _, _ := strings.Cut(r.Kind, ".")
@@ -44,11 +44,11 @@ func rowsOf(names []string) (rows []fault.Mechanism[fault.Bench], err error) {
 // Calibrate injects each kind of fault at several intensities on a small temporary cluster, and reports the requested
 // and measured values. Families are "net", "disk", ... or single kinds; none means all. exe is this binary.
 func Calibrate(ctx context.Context, exe string, families []string) (_ []fault.Row, err error) {
-	kinds, err := rowsOf(families)
+	kinds, err := mechanismsNamed(families)
 	if err != nil {
 		return nil, err
 	}
-	b, down, err := throwAway(ctx, exe)
+	b, down, err := startTempCluster(ctx, exe)
 	if err != nil {
 		return nil, err
 	}
@@ -65,12 +65,12 @@ func Calibrate(ctx context.Context, exe string, families []string) (_ []fault.Ro
 		}
 		trial := trialOf(k, cand.Name)
 		for _, d := range trial.Doses {
-			r, err := calmly(ctx, b, k, cand, d, max(trial.Hold, shareHold(trial.Share, d)))
+			r, err := calibrateWithLeastSteal(ctx, b, k, cand, d, max(trial.Hold, samplingTime(trial.Share, d)))
 			switch {
-			case ctx.Err() != nil || errors.Is(err, errStays):
+			case ctx.Err() != nil || errors.Is(err, errNotHealed):
 				return rows, fmt.Errorf("calibrate %s: %w", k.Kind, err)
 			case err != nil: // record the error in the row, and go on to the other intensities
-				r = fault.Row{Kind: k.Kind, Provider: cand.Name, Requested: doseWords(d), Verdict: fault.RowOff, Why: err.Error()}
+				r = fault.Row{Kind: k.Kind, Provider: cand.Name, Requested: formatDose(d), Verdict: fault.RowOff, Why: err.Error()}
 			}
 			rows = append(rows, r)
 		}
@@ -79,16 +79,16 @@ func Calibrate(ctx context.Context, exe string, families []string) (_ []fault.Ro
 }
 
 // maxCalibrationAttempts is how often one intensity is measured at most; see [fault.CalmPct].
-const calmTries = 2
+const maxCalibrationAttempts = 2
 
 // calibrateWithLeastSteal calibrates one intensity, and repeats that if the hypervisor's CPU steal exceeded
 // [fault.CalmPct]. It returns the row of the attempt with the least steal.
-func calmly(ctx context.Context, b *fault.Bench, k fault.Mechanism[fault.Bench], cand fault.Candidate, d fault.Dose, hold time.Duration) (best fault.Row, err error) {
-	for try := range calmTries {
+func calibrateWithLeastSteal(ctx context.Context, b *fault.Bench, k fault.Mechanism[fault.Bench], cand fault.Candidate, d fault.Dose, hold time.Duration) (best fault.Row, err error) {
+	for attempt := range maxCalibrationAttempts {
 		before, err1 := proc.ReadHost()
 		r, err := calibrate(ctx, b, k, cand, d, hold)
 		switch {
-		case try > 0 && err != nil && ctx.Err() == nil && !errors.Is(err, errStays):
+		case attempt > 0 && err != nil && ctx.Err() == nil && !errors.Is(err, errNotHealed):
 			return best, nil
 		case err != nil:
 			return r, err
@@ -98,7 +98,7 @@ func calmly(ctx context.Context, b *fault.Bench, k fault.Mechanism[fault.Bench],
 			return r, err
 		}
 		r.StolenPct = fault.Round1(100 * after.CPU.Sub(before.CPU).Stolen())
-		if try == 0 || r.StolenPct < best.StolenPct {
+		if attempt == 0 || r.StolenPct < best.StolenPct {
 			best = r
 		}
 		if best.StolenPct <= fault.CalmPct {
@@ -118,25 +118,25 @@ func trialOf(k fault.Mechanism[fault.Bench], provider string) fault.Trial[fault.
 
 // maxSamplingTime bounds the time of one row. If a probability is too small to measure accurately in that time, the row
 // reports its uncertainty.
-const shareMost = 25 * time.Second
+const maxSamplingTime = 25 * time.Second
 
 // samplingTime returns how long a probabilistic fault must be measured until the sampling error is within the accuracy
 // goal, up to maxSamplingTime. share returns the fault's probability, a factor on its standard error, and the samples
 // per second. The result is 0 for a fault that is not probabilistic.
-func shareHold(share func(fault.Dose) (p, stretch, perSecond float64), d fault.Dose) time.Duration {
+func samplingTime(share func(fault.Dose) (p, errorFactor, perSecond float64), d fault.Dose) time.Duration {
 	if share == nil {
 		return 0
 	}
-	p, stretch, rate := share(d)
+	p, errorFactor, rate := share(d)
 	if rate == 0 {
 		return 0
 	}
-	return min(time.Duration(stretch*stretch*sampleFor(p)/rate*float64(time.Second)), shareMost)
+	return min(time.Duration(errorFactor*errorFactor*sampleSizeFor(p)/rate*float64(time.Second)), maxSamplingTime)
 }
 
 // sampleSizeFor returns the number of samples at which twice the relative standard error of a measured probability p
 // equals [fault.GoalPct].
-func sampleFor(p float64) float64 {
+func sampleSizeFor(p float64) float64 {
 	if p <= 0 {
 		return 0
 	}
@@ -145,10 +145,10 @@ func sampleFor(p float64) float64 {
 }
 
 // errNotHealed marks a fault that could not be healed, after which no other fault can be measured.
-var errStays = errors.New("the fault was not healed")
+var errNotHealed = errors.New("the fault was not healed")
 
 // formatDose formats a dose's parameters, for a row whose measurement failed.
-func doseWords(d fault.Dose) string {
+func formatDose(d fault.Dose) string {
 	var out []string
 	for k, v := range d {
 		if at, ok := v.(int64); ok && strings.HasSuffix(k, "_ns") {
@@ -162,25 +162,25 @@ func doseWords(d fault.Dose) string {
 }
 
 // quickKinds are the kinds of fault that represent their mechanisms in [Quick], with the most commonly used first.
-var quick = []string{"net.delay", "disk.delay", "cpu.quota", "process.pause", "gc.pause", "net.partition", "disk.error", "cpu.steal", "clock.skew", "net.loss"}
+var quickKinds = []string{"net.delay", "disk.delay", "cpu.quota", "process.pause", "gc.pause", "net.partition", "disk.error", "cpu.steal", "clock.skew", "net.loss"}
 
 // Time limits of [Quick].
 const (
-	quickHold  = 800 * time.Millisecond  // how long each fault is measured
-	quickStart = 7500 * time.Millisecond // time after which no further fault is started
+	quickHold          = 800 * time.Millisecond  // how long each fault is measured
+	quickStartDeadline = 7500 * time.Millisecond // time after which no further fault is started
 )
 
 // Quick is a ten-second [Calibrate]: it injects a few kinds of faults at one intensity each.
 func Quick(ctx context.Context, exe string) (_ []fault.Row, err error) {
 	began := time.Now()
-	b, down, err := throwAway(ctx, exe)
+	b, down, err := startTempCluster(ctx, exe)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, down()) }()
 	var rows []fault.Row
-	for _, kind := range quick {
-		if time.Since(began) > quickStart {
+	for _, kind := range quickKinds {
+		if time.Since(began) > quickStartDeadline {
 			break
 		}
 		i := slices.IndexFunc(table, func(m fault.Mechanism[fault.Bench]) bool { return m.Kind == kind })
@@ -206,7 +206,7 @@ func Quick(ctx context.Context, exe string) (_ []fault.Row, err error) {
 }
 
 // startTempCluster starts a temporary three-node kvserver cluster without any load. down stops and removes it.
-func throwAway(ctx context.Context, exe string) (b *fault.Bench, down func() error, err error) {
+func startTempCluster(ctx context.Context, exe string) (b *fault.Bench, down func() error, err error) {
 	dir, err := os.MkdirTemp("", "bo-calibrate-")
 	if err != nil {
 		return nil, nil, err
@@ -238,10 +238,10 @@ func throwAway(ctx context.Context, exe string) (b *fault.Bench, down func() err
 
 // calibrate injects one intensity of a fault, measures it for the duration hold, and heals it. The fault affects the
 // last node, unless the mechanism's calibration settings select the leader or links.
-func calibrate(ctx context.Context, b *fault.Bench, k fault.Mechanism[fault.Bench], by fault.Candidate, d fault.Dose, hold time.Duration) (r fault.Row, err error) {
+func calibrate(ctx context.Context, b *fault.Bench, k fault.Mechanism[fault.Bench], provider fault.Candidate, d fault.Dose, hold time.Duration) (r fault.Row, err error) {
 	nodes := b.Cluster.Nodes()
 	victim := nodes[len(nodes)-1]
-	trial := trialOf(k, by.Name)
+	trial := trialOf(k, provider.Name)
 	if trial.Leader {
 		if victim, err = leader(ctx, b); err != nil {
 			return r, err
@@ -268,28 +268,28 @@ func calibrate(ctx context.Context, b *fault.Bench, k fault.Mechanism[fault.Benc
 	}
 	begun := time.Now()
 	up := b.Ups.Load()
-	inj, err := by.Inject(ctx, site, d)
+	inj, err := provider.Inject(ctx, site, d)
 	injected := time.Since(begun)
 	injectUp := b.Ups.Load() - up
 	if err != nil {
 		return r, err
 	}
-	look, cancel := context.WithTimeout(ctx, hold)
-	reading, answer, err := m.Measure(look, d)
+	measureCtx, cancel := context.WithTimeout(ctx, hold)
+	reading, answer, err := m.Measure(measureCtx, d)
 	cancel()
-	heal, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
+	healCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
 	defer cancel()
 	begun = time.Now()
 	up = b.Ups.Load()
-	if e := inj.Heal(heal); e != nil {
-		return r, errors.Join(err, fmt.Errorf("%w: heal: %w", errStays, e))
+	if e := inj.Heal(healCtx); e != nil {
+		return r, errors.Join(err, fmt.Errorf("%w: heal: %w", errNotHealed, e))
 	}
 	healed := time.Since(begun)
 	healUp := b.Ups.Load() - up
 	if err == nil {
 		err = ctx.Err()
 	}
-	r = calibrated(k.Kind, by.Name, trial.Print, d, reading, answer)
+	r = calibrationRow(k.Kind, provider.Name, trial.Print, d, reading, answer)
 	r.InjectNS = int64(injected)
 	r.HealNS = int64(healed)
 	r.InjectUpNS = min(injectUp, r.InjectNS)
@@ -308,7 +308,7 @@ func leader(ctx context.Context, b *fault.Bench) (*cluster.Node, error) {
 }
 
 // calibrationRow converts a meter's reading and answer to a row.
-func calibrated(kind, provider string, print func(*fault.Row, fault.Dose, fault.Dose), d fault.Dose, got fault.Reading, answer fault.Answer) fault.Row {
+func calibrationRow(kind, provider string, print func(*fault.Row, fault.Dose, fault.Dose), d fault.Dose, got fault.Reading, answer fault.Answer) fault.Row {
 	r := fault.Row{Kind: kind, Provider: provider, Verdict: fault.RowOff, Why: answer.Why}
 	if answer.Yes {
 		r.Verdict = fault.RowOK

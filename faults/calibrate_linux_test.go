@@ -10,7 +10,7 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-func TestCalibratedRows(t *testing.T) {
+func TestCalibrationRow(t *testing.T) {
 	print := func(kind string) func(*fault.Row, fault.Dose, fault.Dose) {
 		i := slices.IndexFunc(table, func(m fault.Mechanism[fault.Bench]) bool { return m.Kind == kind })
 		return table[i].Trial.Print
@@ -35,7 +35,7 @@ func TestCalibratedRows(t *testing.T) {
 		},
 	} {
 		t.Run(tt.kind, func(t *testing.T) {
-			if diff := cmp.Diff(tt.want, calibrated(tt.kind, "p", print(tt.kind), tt.dose, fault.Reading{Values: tt.values}, fault.Answer{Yes: true})); diff != "" {
+			if diff := cmp.Diff(tt.want, calibrationRow(tt.kind, "p", print(tt.kind), tt.dose, fault.Reading{Values: tt.values}, fault.Answer{Yes: true})); diff != "" {
 				t.Error(diff)
 			}
 		})
@@ -43,7 +43,7 @@ func TestCalibratedRows(t *testing.T) {
 }
 
 // An error that sampling noise can explain counts neither as a missed goal nor as a met one.
-func TestSharesAreJudgedBySampleSize(t *testing.T) {
+func TestCalibrationAccountsForSamplingError(t *testing.T) {
 	for _, tt := range []struct {
 		name           string
 		row            fault.Row
@@ -64,7 +64,7 @@ func TestSharesAreJudgedBySampleSize(t *testing.T) {
 		}
 	}
 	for p, want := range map[float64]float64{0.01: 158_400, 0.5: 1600, 1: 0} {
-		if n := sampleFor(p); math.Abs(n-want) > 1 {
+		if n := sampleSizeFor(p); math.Abs(n-want) > 1 {
 			t.Errorf("share %v: a sample of %v, want %v", p, n, want)
 		}
 		if e := 2 * fault.Sigma(p, int(want)) / p; want > 0 && math.Abs(e-fault.GoalPct/100) > 1e-4 {

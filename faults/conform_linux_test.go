@@ -66,17 +66,17 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-var clusters atomic.Int64
+var clusterCounter atomic.Int64
 
 // startCluster starts a kvserver cluster, and stops it when the test ends.
-func up(t *testing.T, nodes int) *cluster.Cluster {
+func startCluster(t *testing.T, nodes int) *cluster.Cluster {
 	t.Helper()
-	return upWith(t, nodes, nil)
+	return startClusterWith(t, nodes, nil)
 }
 
 // startClusterWith is like startCluster, with settings for kvserver and with functions that modify the cluster's
 // configuration.
-func upWith(t *testing.T, nodes int, settings map[string]string, change ...func(*cluster.Config)) *cluster.Cluster {
+func startClusterWith(t *testing.T, nodes int, settings map[string]string, change ...func(*cluster.Config)) *cluster.Cluster {
 	t.Helper()
 	needs.Host(t, needs.Root)
 	kv, err := kv.New(settings)
@@ -89,7 +89,7 @@ func upWith(t *testing.T, nodes int, settings map[string]string, change ...func(
 		t.Fatal(err)
 	}
 	cfg := cluster.Config{
-		ID: fmt.Sprintf("ft%dx%d", os.Getpid(), clusters.Add(1)), Dir: dir, Nodes: nodes, Target: kv,
+		ID: fmt.Sprintf("ft%dx%d", os.Getpid(), clusterCounter.Add(1)), Dir: dir, Nodes: nodes, Target: kv,
 		Journal: journal,
 	}
 	for _, f := range change {
@@ -108,12 +108,12 @@ func upWith(t *testing.T, nodes int, settings map[string]string, change ...func(
 }
 
 // startPingLoad keeps a node busy with clients that send PING as fast as they can, until the test ends.
-func busy(t *testing.T, c *cluster.Cluster, node string) {
-	askOften(t, c, node, 4, "*1\r\n$4\r\nPING\r\n")
+func startPingLoad(t *testing.T, c *cluster.Cluster, node string) {
+	startCommandLoad(t, c, node, 4, "*1\r\n$4\r\nPING\r\n")
 }
 
 // startCommandLoad starts clients that repeatedly send one command to a node, until the test ends.
-func askOften(t *testing.T, c *cluster.Cluster, node string, clients int, command string) {
+func startCommandLoad(t *testing.T, c *cluster.Cluster, node string, clients int, command string) {
 	n, _ := c.Node(node)
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
@@ -161,7 +161,7 @@ func TestExclusiveNeighbourProvidersConform(t *testing.T) { providersConform(t, 
 // providersConform runs the conformance test on the providers of all kinds of fault that begin with one of the
 // prefixes.
 func providersConform(t *testing.T, families ...string) {
-	c := up(t, 3)
+	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	follower := "n3"
 	link := faults.Link{From: "n1", To: follower}
@@ -179,17 +179,17 @@ func providersConform(t *testing.T, families ...string) {
 		}
 		return ""
 	}
-	none := func() string { return "" } // for faults that leave no state on the host to inspect
+	noResidue := func() string { return "" } // for faults that leave no state on the host to inspect
 	for _, s := range []struct {
 		kind, provider string
 		dose, changed  faults.Dose
 		hold           time.Duration
 		residue        func() string
 	}{
-		{"net.reset", "sock_diag", faults.Dose{"every_ns": 100 * ms}, nil, time.Second, none},
+		{"net.reset", "sock_diag", faults.Dose{"every_ns": 100 * ms}, nil, time.Second, noResidue},
 		{"net.halfopen", "ebpf", faults.Dose{"new": "pass"}, nil, time.Second, cut},
 		{"net.halfopen", "ebpf", faults.Dose{"new": "drop", "one_way": true}, nil, time.Second, cut},
-		{"net.flood", "flows", faults.Dose{"limit_bits_per_s": int64(20e6), "flows": int64(4), "udp": 20.0}, faults.Dose{"limit_bits_per_s": int64(40e6), "flows": int64(2), "udp": 50.0}, time.Second, none},
+		{"net.flood", "flows", faults.Dose{"limit_bits_per_s": int64(20e6), "flows": int64(4), "udp": 20.0}, faults.Dose{"limit_bits_per_s": int64(40e6), "flows": int64(2), "udp": 50.0}, time.Second, noResidue},
 		{"net.delay", "wire", faults.Dose{"add_ns": 10 * ms}, faults.Dose{"add_ns": 25 * ms}, time.Second, impaired},
 		{"net.delay", "wire", faults.Dose{"trace": "5ms, 15ms, 10ms"}, faults.Dose{"add_ns": 20 * ms, "jitter_ns": 5 * ms, "dist": "normal", "corr": 30.0, "order": "keep"}, time.Second, impaired},
 		{"net.loss", "wire", faults.Dose{"percent": 20.0}, faults.Dose{"percent": 30.0, "burst": int64(3)}, 700 * time.Millisecond, impaired},
@@ -200,43 +200,43 @@ func providersConform(t *testing.T, families ...string) {
 		{"net.corrupt", "wire", faults.Dose{"percent": 20.0}, faults.Dose{"percent": 40.0}, 700 * time.Millisecond, impaired},
 		{"net.rate", "wire", faults.Dose{"limit_bits_per_s": int64(10e6), "queue_bytes": int64(256 << 10)}, faults.Dose{"limit_bits_per_s": int64(10e6), "queue_bytes": int64(64 << 10)}, 2 * time.Second, impaired},
 		{"net.partition", "ebpf", faults.Dose{"one_way": true}, nil, time.Second, impaired},
-		{"disk.delay", "fuse", faults.Dose{"op": "fsync", "add_ns": 20 * ms}, faults.Dose{"op": "fsync", "add_ns": 5 * ms}, time.Second, none},
-		{"disk.delay", "fuse", faults.Dose{"op": "write", "add_ns": 5 * ms}, nil, time.Second, none},
-		{"disk.delay", "fuse", faults.Dose{"op": "read", "add_ns": 5 * ms}, nil, time.Second, none},
-		{"disk.delay", "fuse", faults.Dose{"op": "open", "add_ns": 5 * ms}, nil, time.Second, none},
-		{"disk.delay", "fuse", faults.Dose{"op": "rename", "add_ns": 5 * ms}, nil, time.Second, none},
+		{"disk.delay", "fuse", faults.Dose{"op": "fsync", "add_ns": 20 * ms}, faults.Dose{"op": "fsync", "add_ns": 5 * ms}, time.Second, noResidue},
+		{"disk.delay", "fuse", faults.Dose{"op": "write", "add_ns": 5 * ms}, nil, time.Second, noResidue},
+		{"disk.delay", "fuse", faults.Dose{"op": "read", "add_ns": 5 * ms}, nil, time.Second, noResidue},
+		{"disk.delay", "fuse", faults.Dose{"op": "open", "add_ns": 5 * ms}, nil, time.Second, noResidue},
+		{"disk.delay", "fuse", faults.Dose{"op": "rename", "add_ns": 5 * ms}, nil, time.Second, noResidue},
 		{"process.pause", "freezer2", faults.Dose{"length_ns": 600 * ms, "every_ns": 900 * ms}, nil, 2 * time.Second, func() string { return faults.Stopped(node) }},
 		{"process.pause", "sigstop", faults.Dose{"length_ns": 600 * ms, "every_ns": 900 * ms}, nil, 2 * time.Second, func() string { return faults.Stopped(node) }},
 		{"process.pause", "freezer1", faults.Dose{"length_ns": 600 * ms, "every_ns": 900 * ms}, nil, 2 * time.Second, func() string { return faults.Stopped(node) }},
-		{"gc.pause", "agent", faults.Dose{"length_ns": 600 * ms, "every_ns": 900 * ms}, nil, 2 * time.Second, none},
+		{"gc.pause", "agent", faults.Dose{"length_ns": 600 * ms, "every_ns": 900 * ms}, nil, 2 * time.Second, noResidue},
 		{"process.kill", "signal", faults.Dose{"restart_ns": 300 * ms}, nil, 600 * time.Millisecond, func() string { return faults.Stopped(node) }},
-		{"gc.pause", "agent", faults.Dose{"length_ns": 40 * ms, "every_ns": 300 * ms, "dist": "pareto"}, nil, 2500 * time.Millisecond, none},
-		{"gc.storm", "agent", faults.Dose{"heap_bytes": int64(32 << 20), "gogc": int64(10), "alloc_bytes_per_s": int64(32 << 20)}, nil, 2 * time.Second, none},
-		{"lock.hold", "agent", faults.Dose{"add_ns": 10 * ms}, faults.Dose{"add_ns": 25 * ms}, time.Second, none},
-		{"lock.hold", "agent", faults.Dose{"add_ns": 10 * ms, "which": "read", "share": 50.0, "busy": true}, nil, time.Second, none},
-		{"lock.convoy", "agent", faults.Dose{"hold_ns": 15 * ms, "period_ns": 100 * ms, "contenders": int64(1)}, nil, 1500 * time.Millisecond, none},
-		{"codec.switch", "agent", faults.Dose{"codec": "xml", "bloat_bytes": int64(4096)}, faults.Dose{"codec": "json", "fields": int64(20)}, time.Second, none},
-		{"process.term", "signal", faults.Dose{"restart_ns": 300 * ms}, nil, 600 * time.Millisecond, none},
-		{"process.restart", "signal", faults.Dose{"data": "same", "down_ns": 200 * ms}, nil, time.Second, none},
-		{"process.restart", "signal", faults.Dose{"data": "lost"}, nil, time.Second, none},
-		{"process.restart", "signal", faults.Dose{"data": "older", "age_ns": 300 * ms}, nil, 1500 * time.Millisecond, none},
-		{"neighbour.noisy", cpuVersion(t), faults.Dose{"cpu": 30.0, "memory_bytes": int64(32 << 20), "net_bits_per_s": int64(10e6), "disk_bytes_per_s": int64(4 << 20)}, nil, 2 * time.Second, func() string {
+		{"gc.pause", "agent", faults.Dose{"length_ns": 40 * ms, "every_ns": 300 * ms, "dist": "pareto"}, nil, 2500 * time.Millisecond, noResidue},
+		{"gc.storm", "agent", faults.Dose{"heap_bytes": int64(32 << 20), "gogc": int64(10), "alloc_bytes_per_s": int64(32 << 20)}, nil, 2 * time.Second, noResidue},
+		{"lock.hold", "agent", faults.Dose{"add_ns": 10 * ms}, faults.Dose{"add_ns": 25 * ms}, time.Second, noResidue},
+		{"lock.hold", "agent", faults.Dose{"add_ns": 10 * ms, "which": "read", "share": 50.0, "busy": true}, nil, time.Second, noResidue},
+		{"lock.convoy", "agent", faults.Dose{"hold_ns": 15 * ms, "period_ns": 100 * ms, "contenders": int64(1)}, nil, 1500 * time.Millisecond, noResidue},
+		{"codec.switch", "agent", faults.Dose{"codec": "xml", "bloat_bytes": int64(4096)}, faults.Dose{"codec": "json", "fields": int64(20)}, time.Second, noResidue},
+		{"process.term", "signal", faults.Dose{"restart_ns": 300 * ms}, nil, 600 * time.Millisecond, noResidue},
+		{"process.restart", "signal", faults.Dose{"data": "same", "down_ns": 200 * ms}, nil, time.Second, noResidue},
+		{"process.restart", "signal", faults.Dose{"data": "lost"}, nil, time.Second, noResidue},
+		{"process.restart", "signal", faults.Dose{"data": "older", "age_ns": 300 * ms}, nil, 1500 * time.Millisecond, noResidue},
+		{"neighbour.noisy", cpuCgroupProvider(t), faults.Dose{"cpu": 30.0, "memory_bytes": int64(32 << 20), "net_bits_per_s": int64(10e6), "disk_bytes_per_s": int64(4 << 20)}, nil, 2 * time.Second, func() string {
 			if ps := c.Switch().Ports(); len(ps) != 4 {
 				return fmt.Sprint("ports ", ps)
 			}
 			return ""
 		}},
-		{"clock.offset", "timens", faults.Dose{"add_ns": 3_600_000 * ms}, nil, 500 * time.Millisecond, none},
-		{"clock.offset", "timens", faults.Dose{"add_ns": 60_000 * ms, "direction": "back"}, nil, 500 * time.Millisecond, none},
-		{"clock.skew", "agent", faults.Dose{"add_ns": 5_000 * ms}, faults.Dose{"add_ns": 5_000 * ms, "direction": "back"}, 300 * time.Millisecond, none},
-		{"clock.skew", "agent", faults.Dose{"rate": 10.0}, faults.Dose{"rate": 10.0, "direction": "back"}, time.Second, none},
-		{"process.crashloop", "signal", faults.Dose{"every_ns": 250 * ms}, nil, 1500 * time.Millisecond, none},
+		{"clock.offset", "timens", faults.Dose{"add_ns": 3_600_000 * ms}, nil, 500 * time.Millisecond, noResidue},
+		{"clock.offset", "timens", faults.Dose{"add_ns": 60_000 * ms, "direction": "back"}, nil, 500 * time.Millisecond, noResidue},
+		{"clock.skew", "agent", faults.Dose{"add_ns": 5_000 * ms}, faults.Dose{"add_ns": 5_000 * ms, "direction": "back"}, 300 * time.Millisecond, noResidue},
+		{"clock.skew", "agent", faults.Dose{"rate": 10.0}, faults.Dose{"rate": 10.0, "direction": "back"}, time.Second, noResidue},
+		{"process.crashloop", "signal", faults.Dose{"every_ns": 250 * ms}, nil, 1500 * time.Millisecond, noResidue},
 	} {
 		if !slices.ContainsFunc(families, func(f string) bool { return strings.HasPrefix(s.kind, f) }) {
 			continue
 		}
 		t.Run(fmt.Sprint(s.kind, " ", s.provider, " ", s.dose["op"], s.dose["data"], s.dose["dist"], s.dose["direction"], s.dose["rate"]), func(t *testing.T) {
-			if raced && strings.HasPrefix(s.kind, "gc.") {
+			if raceEnabled && strings.HasPrefix(s.kind, "gc.") {
 				t.Skip("the target is built with the race detector")
 			}
 			site, nowhere := nodes, faults.Site{Nodes: []string{"n9"}}
@@ -257,13 +257,13 @@ func providersConform(t *testing.T, families ...string) {
 
 // TestExclusiveCPUFaultsConform is a separate test so that vmtest can run it on kernels with another cgroup setup.
 func TestExclusiveCPUFaultsConform(t *testing.T) {
-	c := up(t, 1)
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	node := c.Nodes()[0]
 	nodes := faults.Site{Nodes: []string{node.Name()}}
 	t.Run("cpu", func(t *testing.T) { conformCPU(t, bench, node) })
 	t.Run("cpu.quota", func(t *testing.T) {
-		busy(t, c, node.Name())
+		startPingLoad(t, c, node.Name())
 		p := bench.Source("cpu.quota", "cgroup1")
 		if p.Probe(t.Context()) != nil {
 			p = bench.Source("cpu.quota", "cgroup2")
@@ -285,9 +285,9 @@ func TestExclusiveCPUFaultsConform(t *testing.T) {
 
 // TestNemesisInjectsVerifiesAndHealsOnARealCluster runs network, disk, GC and process faults. They overlap where they
 // do not disturb each other.
-func TestNemesisPlaysOnARealCluster(t *testing.T) {
+func TestNemesisInjectsVerifiesAndHealsOnARealCluster(t *testing.T) {
 	t.Parallel()
-	c := up(t, 3)
+	c := startCluster(t, 3)
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -296,7 +296,7 @@ func TestNemesisPlaysOnARealCluster(t *testing.T) {
 		for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 			for _, n := range c.Nodes() {
 				once, stop := context.WithTimeout(ctx, 200*time.Millisecond)
-				done, _ := write(once, c, n, "k", "v") // only the leader accepts the write
+				done, _ := setKey(once, c, n, "k", "v") // only the leader accepts the write
 				if stop(); done {
 					break
 				}
@@ -311,16 +311,16 @@ func TestNemesisPlaysOnARealCluster(t *testing.T) {
 		{ID: "f4", Kind: "gc.pause", On: "n1", Start: 7 * s, End: 7 * s, Params: plan.Params{"length_ns": 200 * ms}},
 		{ID: "f5", Kind: "process.kill", On: "one follower", Start: 8 * s, End: 9 * s, Params: plan.Params{}},
 	}
-	if raced {
+	if raceEnabled {
 		fs = slices.DeleteFunc(fs, func(f plan.Fault) bool { return f.Kind == "gc.pause" })
 	}
-	for _, doubt := range play(t, c, fs) {
-		t.Error(doubt)
+	for _, problem := range runFaults(t, c, fs) {
+		t.Error(problem)
 	}
 }
 
 // runFaults runs faults on a cluster, and returns a description of each fault that did not take effect or did not heal.
-func play(t *testing.T, c *cluster.Cluster, fs []plan.Fault) (doubts []string) {
+func runFaults(t *testing.T, c *cluster.Cluster, fs []plan.Fault) (problems []string) {
 	t.Helper()
 	var mu sync.Mutex
 	var events []run.Event
@@ -357,10 +357,10 @@ func play(t *testing.T, c *cluster.Cluster, fs []plan.Fault) (doubts []string) {
 			}
 		}
 		if !tookEffect(measured, f.Params) || healed != run.HealedYes {
-			doubts = append(doubts, fmt.Sprintf("%s %s: bit %s, healed %s", f.ID, f.Kind, measured.Bit, healed))
+			problems = append(problems, fmt.Sprintf("%s %s: bit %s, healed %s", f.ID, f.Kind, measured.Bit, healed))
 		}
 	}
-	return doubts
+	return problems
 }
 
 func TestSurveyCoversEveryKind(t *testing.T) {

@@ -49,9 +49,9 @@ func conformCPU(t *testing.T, bench faults.Bench, node *cluster.Node) {
 	} {
 		t.Run(s.kind+" "+s.providers, func(t *testing.T) {
 			if s.kind == "cpu.quota" {
-				busy(t, bench.Cluster, node.Name())
+				startPingLoad(t, bench.Cluster, node.Name())
 			}
-			p := supported(t, bench, s.kind, s.providers)
+			p := supportedProvider(t, bench, s.kind, s.providers)
 			faultstest.Conform(t, faultstest.Subject{
 				Provider: p, Site: site, Nowhere: nowhere, Dose: s.dose, Changed: s.changed, Hold: s.hold, Residue: residue,
 				Meter: func(site faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(s.kind, site, d) },
@@ -62,7 +62,7 @@ func conformCPU(t *testing.T, bench faults.Bench, node *cluster.Node) {
 
 // supportedProvider returns the first of the space-separated providers that works on this host. It skips the test if
 // none does.
-func supported(t *testing.T, bench faults.Bench, kind, names string) faults.Provider {
+func supportedProvider(t *testing.T, bench faults.Bench, kind, names string) faults.Provider {
 	t.Helper()
 	var why error
 	for name := range strings.FieldsSeq(names) {
@@ -78,17 +78,17 @@ func supported(t *testing.T, bench faults.Bench, kind, names string) faults.Prov
 	return nil
 }
 
-func TestExclusiveQuotaIsAShareOfDemand(t *testing.T) {
-	c := up(t, 1)
+func TestExclusiveCPUQuotaCanBeAShareOfMeasuredUsage(t *testing.T) {
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site := faults.Site{Nodes: []string{"n1"}}
 	dose := faults.Dose{"of_demand": 50.0, "period_ns": 50 * ms}
-	p := supported(t, bench, "cpu.quota", "cgroup2 cgroup1")
+	p := supportedProvider(t, bench, "cpu.quota", "cgroup2 cgroup1")
 	if _, err := p.Inject(t.Context(), site, dose); err == nil ||
 		!strings.Contains(err.Error(), "too short to measure CPU usage") {
 		t.Errorf("with nothing known: %v", err)
 	}
-	busy(t, c, "n1")
+	startPingLoad(t, c, "n1")
 	go bench.Watch(t.Context())
 	n, _ := c.Node("n1")
 	from, err := n.Group().CPUUsage()
@@ -115,9 +115,9 @@ func TestExclusiveQuotaIsAShareOfDemand(t *testing.T) {
 	}
 }
 
-func TestDosesThatCannotBeGivenAreRefusedWithTheirRange(t *testing.T) {
+func TestInvalidIntensityErrorsNameTheValidRange(t *testing.T) {
 	t.Parallel()
-	c := up(t, 1)
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	for _, tt := range []struct {
 		kind, providers string
@@ -153,7 +153,7 @@ func TestDosesThatCannotBeGivenAreRefusedWithTheirRange(t *testing.T) {
 		{"neighbour.noisy", "cgroup2 cgroup1", faults.Dose{"memory_bytes": int64(1) << 50}, "half of this host's available memory"},
 	} {
 		t.Run(tt.kind, func(t *testing.T) {
-			p := supported(t, bench, tt.kind, tt.providers)
+			p := supportedProvider(t, bench, tt.kind, tt.providers)
 			inj, err := p.Inject(t.Context(), faults.Site{Nodes: []string{"n1"}}, tt.dose)
 			if err == nil {
 				inj.Heal(t.Context())
@@ -166,7 +166,7 @@ func TestDosesThatCannotBeGivenAreRefusedWithTheirRange(t *testing.T) {
 }
 
 // cpuCgroupProvider returns "cgroup1" or "cgroup2", depending on the version of this host's cpu controller.
-func cpuVersion(t *testing.T) string {
+func cpuCgroupProvider(t *testing.T) string {
 	h, err := cgroup.Discover()
 	if err != nil {
 		t.Fatal(err)
@@ -178,7 +178,7 @@ func cpuVersion(t *testing.T) string {
 
 // checkCPUShareTaken checks the share of a CPU that a meter attributes to its fault. Other processes can only lower
 // that share, while the CPU time of another fault, wrongly added or subtracted, would double or cancel it.
-func wantTaken(t *testing.T, m faults.Meter, dose faults.Dose, percent float64) {
+func checkCPUShareTaken(t *testing.T, m faults.Meter, dose faults.Dose, percent float64) {
 	t.Helper()
 	r := awaitReading(t, m, dose, time.Second, reading.decided)
 	if got, _ := r.Values["percent"].(float64); got < percent/4 || got > percent+15 {
@@ -188,26 +188,26 @@ func wantTaken(t *testing.T, m faults.Meter, dose faults.Dose, percent float64) 
 
 // The meter of cpu.steal takes its baseline while a noisy neighbour is active. The neighbour's CPU time must be neither
 // added to the measured steal, nor subtracted from it after the neighbour has healed.
-func TestExclusiveStealOutlastsANeighbour(t *testing.T) {
-	c := up(t, 1)
+func TestExclusiveCPUStealMeterIgnoresAHealedNoisyNeighbour(t *testing.T) {
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
-	site, how := faults.Site{Nodes: []string{"n1"}}, cpuVersion(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	site, provider := faults.Site{Nodes: []string{"n1"}}, cpuCgroupProvider(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
 	defer cancel()
-	neighbour, err := bench.Source("neighbour.noisy", how).Inject(ctx, site, faults.Dose{"cpu": 60.0})
+	neighbour, err := bench.Source("neighbour.noisy", provider).Inject(ctx, site, faults.Dose{"cpu": 60.0})
 	if err != nil {
 		t.Fatal(err)
 	}
 	dose := faults.Dose{"percent": 40.0, "burst_ns": 20 * ms}
 	m := readyMeter(ctx, t, bench, "cpu.steal", site, dose)
-	steal, err := bench.Source("cpu.steal", how).Inject(ctx, site, dose)
+	steal, err := bench.Source("cpu.steal", provider).Inject(ctx, site, dose)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := neighbour.Heal(ctx); err != nil {
 		t.Error(err)
 	}
-	wantTaken(t, m, dose, 40)
+	checkCPUShareTaken(t, m, dose, 40)
 	if err := steal.Heal(ctx); err != nil {
 		t.Error(err)
 	}
@@ -215,7 +215,7 @@ func TestExclusiveStealOutlastsANeighbour(t *testing.T) {
 
 // The meter of cpu.pin must use the affinity of the node's own process. Another process in the node's cgroup must not
 // mislead it, even if that process has the lowest pid, as can happen after pids wrap around.
-func TestAProbeGoesWhereItsNodeIs(t *testing.T) {
+func TestCPUPinMeterIgnoresOtherProcessesInTheNodeCgroup(t *testing.T) {
 	t.Parallel()
 	if runtime.NumCPU() < 2 {
 		t.Skip("needs two CPUs")
@@ -226,7 +226,7 @@ func TestAProbeGoesWhereItsNodeIs(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = other.Process.Kill(); _ = other.Wait() }()
-	c := up(t, 1)
+	c := startCluster(t, 1)
 	if err := c.Nodes()[0].Group().Add(other.Process.Pid); err != nil {
 		t.Fatal(err)
 	}
@@ -257,15 +257,15 @@ func TestExclusiveBurnerOnAnotherCPUIsNotCounted(t *testing.T) {
 	if faults.Usable() < 2 {
 		t.Skip("one CPU")
 	}
-	c := up(t, 2)
+	c := startCluster(t, 2)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
-	how := cpuVersion(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	provider := cpuCgroupProvider(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
 	defer cancel()
-	look := func(kind string, site faults.Site, dose faults.Dose, want float64) {
+	injectAndCheck := func(kind string, site faults.Site, dose faults.Dose, want float64) {
 		t.Helper()
 		m := readyMeter(ctx, t, bench, kind, site, dose)
-		fault, err := bench.Source(kind, how).Inject(ctx, site, dose)
+		fault, err := bench.Source(kind, provider).Inject(ctx, site, dose)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -274,15 +274,15 @@ func TestExclusiveBurnerOnAnotherCPUIsNotCounted(t *testing.T) {
 				t.Error(err)
 			}
 		}()
-		wantTaken(t, m, dose, want)
+		checkCPUShareTaken(t, m, dose, want)
 	}
 	both := faults.Site{Nodes: []string{"n1", "n2"}}
-	look("cpu.steal", both, faults.Dose{"percent": 30.0, "burst_ns": 10 * ms}, 30)
-	elsewhere, err := bench.Source("cpu.steal", how).Inject(ctx, faults.Site{Nodes: []string{"n2"}}, faults.Dose{"percent": 80.0, "burst_ns": 10 * ms, "cpus": "0"})
+	injectAndCheck("cpu.steal", both, faults.Dose{"percent": 30.0, "burst_ns": 10 * ms}, 30)
+	elsewhere, err := bench.Source("cpu.steal", provider).Inject(ctx, faults.Site{Nodes: []string{"n2"}}, faults.Dose{"percent": 80.0, "burst_ns": 10 * ms, "cpus": "0"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	look("cpu.contend", faults.Site{Nodes: []string{"n1"}}, faults.Dose{"burners": int64(2), "weight": int64(1024), "cpus": "1"}, 50)
+	injectAndCheck("cpu.contend", faults.Site{Nodes: []string{"n1"}}, faults.Dose{"burners": int64(2), "weight": int64(1024), "cpus": "1"}, 50)
 	if err := elsewhere.Heal(ctx); err != nil {
 		t.Error(err)
 	}
@@ -290,26 +290,26 @@ func TestExclusiveBurnerOnAnotherCPUIsNotCounted(t *testing.T) {
 
 // The meter takes its baseline while another cpu.steal is active. After that fault has healed, the meter must measure
 // the requested share without subtracting the other fault's.
-func TestExclusiveStealOutlastsAnotherSteal(t *testing.T) {
-	c := up(t, 1)
+func TestExclusiveCPUStealMeterIgnoresAnotherHealedSteal(t *testing.T) {
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
-	site, how := faults.Site{Nodes: []string{"n1"}}, cpuVersion(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	site, provider := faults.Site{Nodes: []string{"n1"}}, cpuCgroupProvider(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
 	defer cancel()
-	other, err := bench.Source("cpu.steal", how).Inject(ctx, site, faults.Dose{"percent": 50.0, "burst_ns": 10 * ms})
+	other, err := bench.Source("cpu.steal", provider).Inject(ctx, site, faults.Dose{"percent": 50.0, "burst_ns": 10 * ms})
 	if err != nil {
 		t.Fatal(err)
 	}
 	dose := faults.Dose{"percent": 25.0, "burst_ns": 10 * ms}
 	m := readyMeter(ctx, t, bench, "cpu.steal", site, dose)
-	steal, err := bench.Source("cpu.steal", how).Inject(ctx, site, dose)
+	steal, err := bench.Source("cpu.steal", provider).Inject(ctx, site, dose)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := other.Heal(ctx); err != nil {
 		t.Error(err)
 	}
-	wantTaken(t, m, dose, 25)
+	checkCPUShareTaken(t, m, dose, 25)
 	if err := steal.Heal(ctx); err != nil {
 		t.Error(err)
 	}
@@ -318,7 +318,7 @@ func TestExclusiveStealOutlastsAnotherSteal(t *testing.T) {
 // CPU burners must not starve kernel threads that the whole host depends on, such as those that write file system
 // journals.
 func TestExclusiveBurnersDoNotStarveKernelThreads(t *testing.T) {
-	c := up(t, 1)
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	all := make([]string, runtime.NumCPU())
 	for i := range all {
@@ -330,8 +330,8 @@ func TestExclusiveBurnersDoNotStarveKernelThreads(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	syncs := func(within time.Duration) (n int) {
-		for begun := time.Now(); time.Since(begun) < within; n++ {
+	syncs := func(duration time.Duration) (n int) {
+		for begun := time.Now(); time.Since(begun) < duration; n++ {
 			if _, err := f.Write(make([]byte, 4096)); err != nil {
 				t.Fatal(err)
 			}
@@ -341,17 +341,17 @@ func TestExclusiveBurnersDoNotStarveKernelThreads(t *testing.T) {
 		}
 		return n
 	}
-	const long = time.Second
-	before := syncs(long)
-	fault, err := bench.Source("cpu.contend", cpuVersion(t)).Inject(t.Context(), faults.Site{Nodes: []string{"n1"}}, dose)
+	const window = time.Second
+	before := syncs(window)
+	fault, err := bench.Source("cpu.contend", cpuCgroupProvider(t)).Inject(t.Context(), faults.Site{Nodes: []string{"n1"}}, dose)
 	if err != nil {
 		t.Fatal(err)
 	}
-	during := syncs(long)
+	during := syncs(window)
 	if err := fault.Heal(t.Context()); err != nil {
 		t.Error(err)
 	}
-	t.Logf("%d fsyncs in %v, %d beside burners on all CPUs", before, long, during)
+	t.Logf("%d fsyncs in %v, %d beside burners on all CPUs", before, window, during)
 	if during < before/500 { // an fsync takes seconds if the journal thread waits for the burners
 		t.Errorf("%d fsyncs beside the burners, %d before", during, before)
 	}
@@ -359,26 +359,26 @@ func TestExclusiveBurnersDoNotStarveKernelThreads(t *testing.T) {
 
 // On a very busy host, a fault can heal before its meter samples again. Measure must then return an error instead of a
 // verdict on the intensity.
-func TestATenantThatHasLeftIsNoReading(t *testing.T) {
+func TestNeighbourMeterReturnsAnErrorAfterTheFaultHasHealed(t *testing.T) {
 	t.Parallel()
-	c := up(t, 1)
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site := faults.Site{Nodes: []string{"n1"}}
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
 	defer cancel()
 	dose := faults.Dose{"cpu": 20.0}
 	m := readyMeter(ctx, t, bench, "neighbour.noisy", site, dose)
-	neighbour, err := bench.Source("neighbour.noisy", cpuVersion(t)).Inject(ctx, site, dose)
+	neighbour, err := bench.Source("neighbour.noisy", cpuCgroupProvider(t)).Inject(ctx, site, dose)
 	if err != nil {
 		t.Fatal(err)
 	}
 	awaitReading(t, m, dose, 300*time.Millisecond, reading.decided)
-	look, over := context.WithCancel(ctx)
-	over()
+	canceledCtx, cancelNow := context.WithCancel(ctx)
+	cancelNow()
 	if err := neighbour.Heal(ctx); err != nil {
 		t.Fatal(err)
 	}
-	if r, answer, err := m.Measure(look, dose); err == nil || !strings.Contains(err.Error(), "too late") {
+	if r, answer, err := m.Measure(canceledCtx, dose); err == nil || !strings.Contains(err.Error(), "too late") {
 		t.Errorf("after it had left: %v, %+v, %v; want that it was too late", r, answer, err)
 	}
 }

@@ -24,10 +24,10 @@ import (
 // diskDoses lists doses for the kinds of disk fault. whyNotVerified is a part of the reason that the meter gives if the
 // fault is not injected; "|" separates alternatives.
 var diskDoses = []struct {
-	kind    string
-	dose    faults.Dose
-	changed faults.Dose
-	nothing string
+	kind           string
+	dose           faults.Dose
+	changed        faults.Dose
+	whyNotVerified string
 }{
 	{"disk.delay", faults.Dose{"op": "write", "add_ns": 5 * ms, "jitter_ns": 2 * ms, "dist": "normal"}, nil, "tolerance"},
 	{"disk.delay", faults.Dose{"op": "fsync", "trace": "2ms, 2ms, 2ms, 40ms"}, nil, "tolerance"},
@@ -59,7 +59,7 @@ func TestDiskProvidersConform(t *testing.T) {
 	for doses := range slices.Chunk(diskDoses, dosesPerCluster) {
 		t.Run("cluster", func(t *testing.T) {
 			t.Parallel()
-			bench := faults.NewBench(faults.Bed{Cluster: up(t, 1)})
+			bench := faults.NewBench(faults.Bed{Cluster: startCluster(t, 1)})
 			for _, d := range doses {
 				t.Run(fmt.Sprint(d.kind, " ", d.dose), func(t *testing.T) {
 					conformDisk(t, bench, d.kind, d.dose, d.changed)
@@ -83,9 +83,9 @@ func conformDisk(t *testing.T, bench faults.Bench, kind string, dose, changed fa
 }
 
 // TestSeccompDiskProvidersConform tests the disk faults that intercept the target's system calls, on a plain disk.
-func TestTrapsConform(t *testing.T) {
+func TestSeccompDiskProvidersConform(t *testing.T) {
 	t.Parallel()
-	c := upWith(t, 3, nil, func(cfg *cluster.Config) {
+	c := startClusterWith(t, 3, nil, func(cfg *cluster.Config) {
 		cfg.Disk, cfg.Trap = cluster.DiskPlain, []faultfs.Op{faultfs.All}
 	})
 	bench := faults.NewBench(faults.Bed{Cluster: c})
@@ -114,29 +114,29 @@ func TestTrapsConform(t *testing.T) {
 		})
 	}
 	node, _ := c.Node("n3")
-	if ok, err := write(t.Context(), c, node, "after", "all"); err != nil {
+	if ok, err := setKey(t.Context(), c, node, "after", "all"); err != nil {
 		t.Errorf("write afterwards = %v, %v", ok, err)
 	}
 }
 
 // No fault is injected, so every meter must report that its fault is not verified.
-func TestDiskMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
+func TestDiskMetersRejectFaultsThatWereNotInjected(t *testing.T) {
 	t.Parallel()
-	c := up(t, 1)
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	for _, d := range diskDoses {
 		t.Run(fmt.Sprint(d.kind, " ", d.dose), func(t *testing.T) {
 			t.Parallel()
-			notFooled(t, bench, d.kind, faults.Site{Nodes: []string{"n1"}}, d.dose, time.Second, d.nothing)
+			checkNotVerified(t, bench, d.kind, faults.Site{Nodes: []string{"n1"}}, d.dose, time.Second, d.whyNotVerified)
 		})
 	}
 }
 
 // TestExt4PowerLossConforms tests a power loss that is injected by shutting down the node's own ext4 file system.
-func TestOwnDiskConforms(t *testing.T) {
+func TestExt4PowerLossConforms(t *testing.T) {
 	t.Parallel()
 	needs.Supported(t, cluster.ProbeLoop())
-	c := upWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Disk, cfg.Loop = cluster.DiskPlain, true })
+	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Disk, cfg.Loop = cluster.DiskPlain, true })
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	faultstest.Conform(t, faultstest.Subject{
 		Provider: bench.Source("power.loss", "ext4"), Site: faults.Site{Nodes: []string{"n1"}}, Nowhere: faults.Site{Nodes: []string{"n9"}},
@@ -148,8 +148,8 @@ func TestOwnDiskConforms(t *testing.T) {
 }
 
 // A node on which every disk operation hangs must be killable, and must restart once its disk has healed.
-func TestAHungNodeDies(t *testing.T) {
-	c := up(t, 1)
+func TestNodeWithAHungDiskCanBeKilledAndRestarted(t *testing.T) {
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site := faults.Site{Nodes: []string{"n1"}}
 	n, _ := c.Node("n1")
@@ -159,8 +159,8 @@ func TestAHungNodeDies(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	go func() { _, _ = write(ctx, c, n, "k", "v") }() // returns when the node is dead
-	awaitWaiting(ctx, t, n)
+	go func() { _, _ = setKey(ctx, c, n, "k", "v") }() // returns when the node is dead
+	awaitBlockedDiskOp(ctx, t, n)
 	dead, err := bench.Source("process.kill", "signal").Inject(ctx, site, faults.Dose{})
 	if err != nil {
 		t.Fatalf("kill a node that hangs: %v", err)
@@ -174,7 +174,7 @@ func TestAHungNodeDies(t *testing.T) {
 }
 
 // awaitBlockedDiskOp returns once a disk fault is blocking an operation of the node.
-func awaitWaiting(ctx context.Context, t *testing.T, n *cluster.Node) {
+func awaitBlockedDiskOp(ctx context.Context, t *testing.T, n *cluster.Node) {
 	t.Helper()
 	for {
 		st, err := n.DiskStats(ctx)
@@ -188,28 +188,28 @@ func awaitWaiting(ctx context.Context, t *testing.T, n *cluster.Node) {
 }
 
 // setKey sets a key on a node and reports whether the write was acknowledged.
-func write(ctx context.Context, c *cluster.Cluster, n *cluster.Node, key, value string) (bool, error) {
-	reply, err := command(ctx, c, n, "SET", key, value)
+func setKey(ctx context.Context, c *cluster.Cluster, n *cluster.Node, key, value string) (bool, error) {
+	reply, err := sendCommand(ctx, c, n, "SET", key, value)
 	return err == nil && strings.HasPrefix(reply, "+"), err
 }
 
 // sendCommand sends one command to a node on a new connection, and returns the reply.
-func command(ctx context.Context, c *cluster.Cluster, n *cluster.Node, words ...string) (string, error) {
+func sendCommand(ctx context.Context, c *cluster.Cluster, n *cluster.Node, args ...string) (string, error) {
 	conn, err := netns.Dial(ctx, c.ClientNetNS(), "tcp", net.JoinHostPort(n.IP4().String(), "6379"))
 	if err != nil {
 		return "", err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	return ask(conn, bufio.NewReader(conn), words...)
+	return roundTrip(conn, bufio.NewReader(conn), args...)
 }
 
 // roundTrip writes one RESP command to conn. It returns the reply's first line or, for a bulk string, the line with its
 // value.
-func ask(conn net.Conn, r *bufio.Reader, words ...string) (string, error) {
+func roundTrip(conn net.Conn, r *bufio.Reader, args ...string) (string, error) {
 	var b strings.Builder
-	fmt.Fprintf(&b, "*%d\r\n", len(words))
-	for _, w := range words {
+	fmt.Fprintf(&b, "*%d\r\n", len(args))
+	for _, w := range args {
 		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(w), w)
 	}
 	if _, err := conn.Write([]byte(b.String())); err != nil {
@@ -224,12 +224,12 @@ func ask(conn net.Conn, r *bufio.Reader, words ...string) (string, error) {
 
 // This test cuts the power of a node under write load, and then reads back every write that the node acknowledged.
 // Writes must be lost only if the store keeps its log in memory, or if its fsync has no effect.
-func TestPowerLossOfAStore(t *testing.T) {
+func TestPowerLossLosesAcknowledgedWritesOnlyIfNotDurable(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		log, provider string
 		lie           bool
-		lose          bool
+		wantLoss      bool
 		names         string // the dose's "names" parameter; with "synced" the node also takes frequent snapshots
 	}{
 		{"wal", "fuse", false, false, ""},
@@ -249,7 +249,7 @@ func TestPowerLossOfAStore(t *testing.T) {
 			if tt.names != "" { // frequent snapshots make the node remove old entries from its log
 				maps.Copy(config, map[string]string{"snapshot_threshold": "10", "snapshot_interval": "5ms", "trailing_logs": "1"})
 			}
-			c := upWith(t, 1, config, func(cfg *cluster.Config) {
+			c := startClusterWith(t, 1, config, func(cfg *cluster.Config) {
 				if cfg.Loop = tt.provider == "ext4"; cfg.Loop {
 					cfg.Disk = cluster.DiskPlain
 				}
@@ -272,15 +272,15 @@ func TestPowerLossOfAStore(t *testing.T) {
 			acked := map[string]string{}
 			lost := 0
 			for round := range 3 {
-				maps.Copy(acked, writeUntilCut(t, c, n, p, faults.Dose{"names": tt.names}, round))
-				lost += missing(t, c, n, acked)
+				maps.Copy(acked, writeUntilPowerLoss(t, c, n, p, faults.Dose{"names": tt.names}, round))
+				lost += countLostWrites(t, c, n, acked)
 			}
 			if len(acked) < 50 {
 				t.Errorf("only %d writes were acknowledged: the test has not tried hard", len(acked))
 			}
 			t.Logf("%d of %d acknowledged writes lost", lost, len(acked))
-			if (lost > 0) != tt.lose {
-				t.Errorf("%d of %d acknowledged writes lost, want some: %v", lost, len(acked), tt.lose)
+			if (lost > 0) != tt.wantLoss {
+				t.Errorf("%d of %d acknowledged writes lost, want some: %v", lost, len(acked), tt.wantLoss)
 			}
 		})
 	}
@@ -288,9 +288,9 @@ func TestPowerLossOfAStore(t *testing.T) {
 
 // writeUntilPowerLoss writes with several clients and then cuts the node's power. It returns the acknowledged writes
 // once the node has restarted.
-func writeUntilCut(t *testing.T, c *cluster.Cluster, n *cluster.Node, p faults.Provider, d faults.Dose, round int) map[string]string {
+func writeUntilPowerLoss(t *testing.T, c *cluster.Cluster, n *cluster.Node, p faults.Provider, d faults.Dose, round int) map[string]string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -309,7 +309,7 @@ func writeUntilCut(t *testing.T, c *cluster.Cluster, n *cluster.Node, p faults.P
 			r := bufio.NewReader(conn)
 			for i := 0; ; i++ {
 				key, value := fmt.Sprintf("k%d.%d.%d", round, w, i), fmt.Sprint(i)
-				reply, err := ask(conn, r, "SET", key, value)
+				reply, err := roundTrip(conn, r, "SET", key, value)
 				if err != nil || !strings.HasPrefix(reply, "+") {
 					return
 				}
@@ -340,9 +340,9 @@ func writeUntilCut(t *testing.T, c *cluster.Cluster, n *cluster.Node, p faults.P
 }
 
 // countLostWrites returns how many of the acknowledged writes cannot be read back from the node.
-func missing(t *testing.T, c *cluster.Cluster, n *cluster.Node, acked map[string]string) (lost int) {
+func countLostWrites(t *testing.T, c *cluster.Cluster, n *cluster.Node, acked map[string]string) (lost int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
 	defer cancel()
 	conn, err := netns.Dial(ctx, c.ClientNetNS(), "tcp", net.JoinHostPort(n.IP4().String(), "6379"))
 	if err != nil {
@@ -352,7 +352,7 @@ func missing(t *testing.T, c *cluster.Cluster, n *cluster.Node, acked map[string
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	r := bufio.NewReader(conn)
 	for _, key := range slices.Sorted(maps.Keys(acked)) {
-		got, err := ask(conn, r, "GET", key)
+		got, err := roundTrip(conn, r, "GET", key)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -364,8 +364,8 @@ func missing(t *testing.T, c *cluster.Cluster, n *cluster.Node, acked map[string
 }
 
 // Providers must validate doses themselves, because not every dose comes through the scenario parser.
-func TestDosesOutOfRangeAreRefused(t *testing.T) {
-	c := up(t, 1)
+func TestDiskProvidersRejectOutOfRangeIntensities(t *testing.T) {
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	for _, tt := range []struct {
 		kind string
@@ -395,12 +395,12 @@ func TestDosesOutOfRangeAreRefused(t *testing.T) {
 
 // After a power loss, brownout remounts the disk with the disk fault still active. The meter must not mistake that for
 // an external removal of the fault.
-func TestAFaultOfADiskOutlivesAPowerLoss(t *testing.T) {
+func TestDiskFaultStaysActiveAcrossAPowerLoss(t *testing.T) {
 	t.Parallel()
-	c := up(t, 1)
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site := faults.Site{Nodes: []string{"n1"}}
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
 	defer cancel()
 	power := bench.Source("power.loss", "fuse")
 	if err := power.Probe(ctx); err != nil {

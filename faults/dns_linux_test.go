@@ -19,7 +19,7 @@ import (
 
 const dnsWindow = 200 * time.Millisecond
 
-var onFirst = faults.Site{Nodes: []string{"n1"}}
+var firstNodeSite = faults.Site{Nodes: []string{"n1"}}
 
 // injectAt injects a fault, and returns the function that heals it.
 func injectAt(t *testing.T, b faults.Bench, kind string, site faults.Site, d faults.Dose) (heal func()) {
@@ -49,7 +49,7 @@ func queryAsNode(t *testing.T, n *cluster.Node, name string) {
 	}
 }
 
-func isYes(r reading) bool { return r.Yes }
+func isVerified(r reading) bool { return r.Yes }
 
 // awaitNotCalled waits until a meter reports, with the reason why, that the node made no query that the fault affects.
 func awaitNotCalled(t *testing.T, m faults.Meter, d faults.Dose, why string) {
@@ -62,14 +62,14 @@ func awaitNotCalled(t *testing.T, m faults.Meter, d faults.Dose, why string) {
 
 func TestDNSProvidersConform(t *testing.T) {
 	t.Parallel()
-	bench := faults.NewBench(faults.Bed{Cluster: up(t, 1)})
+	bench := faults.NewBench(faults.Bed{Cluster: startCluster(t, 1)})
 	for kind, doses := range map[string][2]faults.Dose{
 		"dns.delay": {{"add_ns": 50 * ms, "name": "N1."}, {"add_ns": 100 * ms, "name": "N1."}},
 		"dns.error": {{"error": "nxdomain", "name": "n*"}, {"error": "timeout", "name": "n*"}},
 	} {
 		t.Run(kind, func(t *testing.T) {
 			faultstest.Conform(t, faultstest.Subject{
-				Provider: bench.Source(kind, "nameserver"), Site: onFirst, Nowhere: faults.Site{Nodes: []string{"n9"}},
+				Provider: bench.Source(kind, "nameserver"), Site: firstNodeSite, Nowhere: faults.Site{Nodes: []string{"n9"}},
 				Dose: doses[0], Changed: doses[1], Hold: 2 * dnsWindow, Residue: func() string { return "" },
 				Meter: func(s faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(kind, s, d) },
 			})
@@ -79,7 +79,7 @@ func TestDNSProvidersConform(t *testing.T) {
 
 func TestDNSFaultsWithoutEffectAreNotVerified(t *testing.T) {
 	t.Parallel()
-	c := up(t, 1)
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	for _, tt := range []struct {
 		name, kind          string
@@ -93,9 +93,9 @@ func TestDNSFaultsWithoutEffectAreNotVerified(t *testing.T) {
 		{"an unknown name", "dns.error", faults.Dose{"error": "nxdomain", "name": "db"}, nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			m := readyMeter(t.Context(), t, bench, tt.kind, onFirst, tt.requested)
+			m := readyMeter(t.Context(), t, bench, tt.kind, firstNodeSite, tt.requested)
 			if tt.injected != nil {
-				defer injectAt(t, bench, tt.kind, onFirst, tt.injected)()
+				defer injectAt(t, bench, tt.kind, firstNodeSite, tt.injected)()
 			}
 			r := awaitReading(t, m, tt.requested, 2*dnsWindow, reading.decided)
 			if r.Yes {
@@ -108,13 +108,13 @@ func TestDNSFaultsWithoutEffectAreNotVerified(t *testing.T) {
 		"dns.delay": {"name": "n1", "add_ns": 50 * ms}, "dns.error": {"name": "n1"},
 	} {
 		t.Run(kind+" until the node asks", func(t *testing.T) {
-			m := readyMeter(t.Context(), t, bench, kind, onFirst, dose)
-			defer injectAt(t, bench, kind, onFirst, dose)()
+			m := readyMeter(t.Context(), t, bench, kind, firstNodeSite, dose)
+			defer injectAt(t, bench, kind, firstNodeSite, dose)()
 			awaitNotCalled(t, m, dose, "made no DNS query")
 			queryAsNode(t, c.Nodes()[0], "client")
 			awaitNotCalled(t, m, dose, "did not look up n1, only client")
 			queryAsNode(t, c.Nodes()[0], "n1")
-			awaitReading(t, m, dose, dnsWindow, isYes)
+			awaitReading(t, m, dose, dnsWindow, isVerified)
 			_, answer, _ := m.Healed(t.Context())
 			if answer.Yes {
 				t.Errorf("healed while it is active: %s", answer.Why)
@@ -125,7 +125,7 @@ func TestDNSFaultsWithoutEffectAreNotVerified(t *testing.T) {
 
 func TestANodeReturnsWithANewAddress(t *testing.T) {
 	t.Parallel()
-	c := upWith(t, 1, nil, func(c *cluster.Config) {
+	c := startClusterWith(t, 1, nil, func(c *cluster.Config) {
 		c.NewAddresses = true
 		c.DNS = true
 		c.Cache = true
@@ -159,8 +159,8 @@ func TestANodeReturnsWithANewAddress(t *testing.T) {
 		})
 	}
 
-	stale := readyMeter(t.Context(), t, bench, "dns.stale", onFirst, nil)
-	heal := injectAt(t, bench, "dns.stale", onFirst, nil)
+	stale := readyMeter(t.Context(), t, bench, "dns.stale", firstNodeSite, nil)
+	heal := injectAt(t, bench, "dns.stale", firstNodeSite, nil)
 	if restart(n.Cache(), faults.Dose{}).Yes {
 		t.Error("a restart with the same address is verified")
 	}
@@ -170,13 +170,13 @@ func TestANodeReturnsWithANewAddress(t *testing.T) {
 	}
 	awaitNotCalled(t, stale, nil, "made no DNS query")
 	queryAsNode(t, n, "cache")
-	awaitReading(t, stale, nil, dnsWindow, isYes)
+	awaitReading(t, stale, nil, dnsWindow, isVerified)
 	resolves(n.Cache().FirstIP4())
 	heal()
 	awaitHealed(t, stale)
 	resolves(n.Cache().IP4())
 
-	stale = readyMeter(t.Context(), t, bench, "dns.stale", onFirst, nil)
+	stale = readyMeter(t.Context(), t, bench, "dns.stale", firstNodeSite, nil)
 	if !restart(n, faults.Dose{"address": "new"}).Yes {
 		t.Fatal("the second new address is not verified")
 	}

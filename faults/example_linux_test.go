@@ -26,7 +26,7 @@ import (
 
 // niceKind declares the fault's name and parameters. Scenario validation, the schema, the docs and doctor are derived
 // from such a declaration.
-var niceWords = plan.Kind{
+var niceKind = plan.Kind{
 	Name: "process.nice", Doc: "have the kernel prefer other programs to a node's",
 	Providers: []string{"setpriority"},
 	Mechanism: "the nice value of each of the node's threads",
@@ -37,17 +37,17 @@ var niceWords = plan.Kind{
 }
 
 // niceMechanism names the fault's provider, its meter, and the intensities at which `brownout calibrate` measures it.
-var niceFault = fault.Mechanism[fault.Bench]{
+var niceMechanism = fault.Mechanism[fault.Bench]{
 	Kind: "process.nice", Meter: newNiceMeter,
-	Sources: []fault.Source[fault.Bench]{fault.By("setpriority", func(b *fault.Bench) faults.Provider { return &nice{b} })},
+	Sources: []fault.Source[fault.Bench]{fault.By("setpriority", func(b *fault.Bench) faults.Provider { return &niceProvider{b} })},
 	Trial:   fault.Trial[fault.Bench]{Hold: time.Second, Doses: []faults.Dose{{"by": int64(5)}, {"by": int64(19)}}},
 }
 
 // A niceProvider injects process.nice.
-type nice struct{ b *fault.Bench }
+type niceProvider struct{ b *fault.Bench }
 
 // Probe reports whether this host supports the fault. Healing lowers the nice value again, which requires root.
-func (*nice) Probe(context.Context) error {
+func (*niceProvider) Probe(context.Context) error {
 	if unix.Geteuid() != 0 {
 		return &faults.Unsupported{What: "process.nice", Why: "only root may take a nice value back", Cure: "run as root"}
 	}
@@ -55,12 +55,12 @@ func (*nice) Probe(context.Context) error {
 }
 
 // Inject applies the fault to all nodes of a site, or to none.
-func (p *nice) Inject(ctx context.Context, site faults.Site, d faults.Dose) (faults.Injection, error) {
+func (p *niceProvider) Inject(ctx context.Context, site faults.Site, d faults.Dose) (faults.Injection, error) {
 	nodes, err := p.b.Nodes(site.Nodes)
 	if err != nil {
 		return nil, err
 	}
-	all := niceNodes(nodes)
+	all := niceInjection(nodes)
 	if err := all.Set(ctx, d); err != nil {
 		return nil, errors.Join(err, all.Heal(ctx))
 	}
@@ -68,12 +68,14 @@ func (p *nice) Inject(ctx context.Context, site faults.Site, d faults.Dose) (fau
 }
 
 // A niceInjection is an active process.nice fault. It holds the affected nodes.
-type niceNodes []*cluster.Node
+type niceInjection []*cluster.Node
 
-func (ns niceNodes) Set(_ context.Context, d faults.Dose) error { return ns.prefer(int(d.Float("by"))) }
-func (ns niceNodes) Heal(context.Context) error                 { return ns.prefer(0) }
+func (ns niceInjection) Set(_ context.Context, d faults.Dose) error {
+	return ns.setNice(int(d.Float("by")))
+}
+func (ns niceInjection) Heal(context.Context) error { return ns.setNice(0) }
 
-func (ns niceNodes) prefer(level int) error {
+func (ns niceInjection) setNice(level int) error {
 	return eachThread(ns, func(tid int) error { return unix.Setpriority(unix.PRIO_PROCESS, tid, level) })
 }
 
@@ -88,14 +90,16 @@ func newNiceMeter(b *fault.Bench, site faults.Site, _ faults.Dose) (faults.Meter
 func (m *niceMeter) Baseline(context.Context) (faults.Reading, error) { return faults.Reading{}, nil }
 
 func (m *niceMeter) Measure(_ context.Context, d faults.Dose) (faults.Reading, faults.Answer, error) {
-	return m.look(int(d.Float("by")))
+	return m.checkNiceValues(int(d.Float("by")))
 }
 
-func (m *niceMeter) Healed(context.Context) (faults.Reading, faults.Answer, error) { return m.look(0) }
-func (m *niceMeter) Close() error                                                  { return nil }
+func (m *niceMeter) Healed(context.Context) (faults.Reading, faults.Answer, error) {
+	return m.checkNiceValues(0)
+}
+func (m *niceMeter) Close() error { return nil }
 
 // checkNiceValues compares the nice value of every thread, as the kernel reports it, with want.
-func (m *niceMeter) look(want int) (faults.Reading, faults.Answer, error) {
+func (m *niceMeter) checkNiceValues(want int) (faults.Reading, faults.Answer, error) {
 	n, off := 0, 0
 	err := eachThread(m.nodes, func(tid int) error {
 		got, err := unix.Getpriority(unix.PRIO_PROCESS, tid) // the system call returns 20 minus the nice value
@@ -127,21 +131,21 @@ func eachThread(nodes []*cluster.Node, do func(tid int) error) error {
 }
 
 // No other code has to know about a new fault for the nemesis to place, inject, measure, heal and verify it.
-func TestAFaultIsOneRowOfWordsAndOneOfMechanism(t *testing.T) {
-	words := plan.Kinds
-	plan.Kinds = append(slices.Clone(words), niceWords)
-	defer func() { plan.Kinds = words }()
-	said := map[run.EventType]run.Event{}
-	bed := faults.Bed{Cluster: up(t, 3), Clock: clock.At(clock.Raw()), Seed: 1, Emit: func(e run.Event) { said[e.Type] = e }}
-	n := nemesis.New(t.Context(), fault.NewBench(bed, append(slices.Clone(faults.Table), niceFault)), bed.Clock, bed.Seed, bed.Emit)
+func TestNewFaultNeedsOnlyAKindAndAMechanism(t *testing.T) {
+	savedKinds := plan.Kinds
+	plan.Kinds = append(slices.Clone(savedKinds), niceKind)
+	defer func() { plan.Kinds = savedKinds }()
+	events := map[run.EventType]run.Event{}
+	bed := faults.Bed{Cluster: startCluster(t, 3), Clock: clock.At(clock.Raw()), Seed: 1, Emit: func(e run.Event) { events[e.Type] = e }}
+	n := nemesis.New(t.Context(), fault.NewBench(bed, append(slices.Clone(faults.Table), niceMechanism)), bed.Clock, bed.Seed, bed.Emit)
 	f := plan.Fault{ID: "f1", Kind: "process.nice", On: "one follower", Start: 900 * time.Millisecond, End: 1300 * time.Millisecond, Params: faults.Dose{"by": int64(10)}}
 	if err := errors.Join(n.Play(t.Context(), []plan.Fault{f}), n.Close(t.Context())); err != nil {
 		t.Fatal(err)
 	}
-	if e := said[run.FaultMeasured]; e.Bit != run.BitYes {
+	if e := events[run.FaultMeasured]; e.Bit != run.BitYes {
 		t.Errorf("did not bite: %s", e.Text)
 	}
-	if e := said[run.FaultVerified]; e.Healed != run.HealedYes {
+	if e := events[run.FaultVerified]; e.Healed != run.HealedYes {
 		t.Errorf("was not healed: %s", e.Text)
 	}
 }

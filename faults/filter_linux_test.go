@@ -21,15 +21,15 @@ import (
 
 // A filteredFault is a network fault that may select its traffic by a filter. whyNotVerified is a part of the reason
 // that its meter gives if the fault is not verified.
-type filtered struct {
+type filteredFault struct {
 	kind, provider string
 	dose           faults.Dose
-	without        string
+	whyNotVerified string
 }
 
 // inject injects the fault. As in a run, it notifies the meter, if there is one, just before: the meter of a bandwidth
 // trace starts its clock then.
-func (f filtered) inject(t *testing.T, bench faults.Bench, site faults.Site, meter faults.Meter) (heal func()) {
+func (f filteredFault) inject(t *testing.T, bench faults.Bench, site faults.Site, meter faults.Meter) (heal func()) {
 	t.Helper()
 	p := bench.Source(f.kind, f.provider)
 	needs.Supported(t, p.Probe(t.Context()))
@@ -47,7 +47,7 @@ func (f filtered) inject(t *testing.T, bench faults.Bench, site faults.Site, met
 
 // verifyTogether injects several faults at one site. It checks that each fault is verified while all are active, and
 // that each heals.
-func verifyTogether(t *testing.T, bench faults.Bench, site faults.Site, all ...filtered) {
+func verifyTogether(t *testing.T, bench faults.Bench, site faults.Site, all ...filteredFault) {
 	var meters []faults.Meter
 	var heals []func()
 	for _, f := range all {
@@ -93,17 +93,17 @@ func onOwnLinks(t *testing.T, c *cluster.Cluster) (start func(string, func(*test
 // The nodes listen on port 6379, so the probes of faults that filter on that port have to share it with them.
 func TestFilteredFaultsAreVerifiedOnlyIfInjected(t *testing.T) {
 	t.Parallel()
-	c := up(t, 4)
+	c := startCluster(t, 4)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	start, wait := onOwnLinks(t, c)
 	defer wait()
 	start("together", func(t *testing.T, site faults.Site) {
 		verifyTogether(t, bench, site,
-			filtered{kind: "net.delay", provider: "wire", dose: faults.Dose{"add_ns": 20 * ms, "port": "6379"}},
-			filtered{kind: "net.partition", provider: "ebpf", dose: faults.Dose{"protocol": "udp"}},
-			filtered{kind: "net.delay", provider: "wire", dose: faults.Dose{"add_ns": 10 * ms}})
+			filteredFault{kind: "net.delay", provider: "wire", dose: faults.Dose{"add_ns": 20 * ms, "port": "6379"}},
+			filteredFault{kind: "net.partition", provider: "ebpf", dose: faults.Dose{"protocol": "udp"}},
+			filteredFault{kind: "net.delay", provider: "wire", dose: faults.Dose{"add_ns": 10 * ms}})
 	})
-	for _, f := range []filtered{
+	for _, f := range []filteredFault{
 		{"net.halfopen", "ebpf", faults.Dose{"idle_ns": 700 * ms}, "survived"},
 		{"net.reset", "sock_diag", faults.Dose{"idle_ns": 700 * ms, "port": "6379"}, "survived"},
 		{"net.halfopen", "ebpf", faults.Dose{"new": "drop", "port": "6379"}, "still delivered"},
@@ -115,7 +115,7 @@ func TestFilteredFaultsAreVerifiedOnlyIfInjected(t *testing.T) {
 	} {
 		start(f.kind, func(t *testing.T, site faults.Site) {
 			t.Run("not injected", func(t *testing.T) {
-				notFooled(t, bench, f.kind, site, f.dose, 400*time.Millisecond, f.without)
+				checkNotVerified(t, bench, f.kind, site, f.dose, 400*time.Millisecond, f.whyNotVerified)
 			})
 			verifyTogether(t, bench, site, f)
 		})
@@ -125,23 +125,23 @@ func TestFilteredFaultsAreVerifiedOnlyIfInjected(t *testing.T) {
 // If the host is busy during a step of the trace, later samples cannot correct that step's measurement. No other test
 // may therefore run at the same time.
 func TestExclusiveBandwidthTraceIsVerifiedOnlyIfInjected(t *testing.T) {
-	bench := faults.NewBench(faults.Bed{Cluster: up(t, 1)})
+	bench := faults.NewBench(faults.Bed{Cluster: startCluster(t, 1)})
 	site := faults.Site{Links: []faults.Link{{From: cluster.ClientName, To: "n1"}}}
-	f := filtered{"net.rate", "wire", faults.Dose{"trace": "0s 2Mbit/s, 400ms 0bit/s"}, "beyond the tolerance"}
+	f := filteredFault{"net.rate", "wire", faults.Dose{"trace": "0s 2Mbit/s, 400ms 0bit/s"}, "beyond the tolerance"}
 	t.Run("not injected", func(t *testing.T) {
-		notFooled(t, bench, f.kind, site, f.dose, 400*time.Millisecond, f.without)
+		checkNotVerified(t, bench, f.kind, site, f.dose, 400*time.Millisecond, f.whyNotVerified)
 	})
 	verifyTogether(t, bench, site, f)
 }
 
-func TestAFilterMustSelectTheRightTraffic(t *testing.T) {
+func TestFilterMatchingTooLittleOrTooMuchTrafficIsNotVerified(t *testing.T) {
 	t.Parallel()
-	c := up(t, 3)
+	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	bench.Played = true
 	start, wait := onOwnLinks(t, c)
 	defer wait()
-	for _, f := range []filtered{
+	for _, f := range []filteredFault{
 		{"net.loss", "wire", faults.Dose{"percent": 100.0, "protocol": "udp"}, "sent no UDP packets"},
 		{"net.reset", "sock_diag", faults.Dose{"port": "81"}, "had no TCP connection on port 81"},
 	} {
@@ -153,8 +153,8 @@ func TestAFilterMustSelectTheRightTraffic(t *testing.T) {
 			r := awaitReading(t, m, f.dose, 400*time.Millisecond, func(r reading) bool {
 				return r.Yes || run.CauseOf(r.Values) == run.NotCalled
 			})
-			if r.Yes || !strings.Contains(r.Why, f.without) {
-				t.Errorf("verified %t: %s; want %q", r.Yes, r.Why, f.without)
+			if r.Yes || !strings.Contains(r.Why, f.whyNotVerified) {
+				t.Errorf("verified %t: %s; want %q", r.Yes, r.Why, f.whyNotVerified)
 			}
 		})
 	}
@@ -175,7 +175,7 @@ func TestAFilterMustSelectTheRightTraffic(t *testing.T) {
 // and IPv6.
 func TestTCPCrossesASmallMTUWithICMP(t *testing.T) {
 	t.Parallel()
-	c := up(t, 1)
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	n := c.Nodes()[0]
 	client, _ := c.Index(cluster.ClientName)
@@ -190,7 +190,7 @@ func TestTCPCrossesASmallMTUWithICMP(t *testing.T) {
 		defer ln.Close()
 		port := uint16(ln.Addr().(*net.TCPAddr).Port)
 		dose := faults.Dose{"size_bytes": int64(1300), "icmp": true, "port": fmt.Sprint(port)}
-		heal := filtered{kind: "net.mtu", provider: "ebpf", dose: dose}.inject(t, bench, site, nil)
+		heal := filteredFault{kind: "net.mtu", provider: "ebpf", dose: dose}.inject(t, bench, site, nil)
 		near, err := netns.Dial(t.Context(), c.ClientNetNS(), "tcp", ln.Addr().String())
 		needs.Supported(t, err)
 		defer near.Close()
@@ -199,7 +199,7 @@ func TestTCPCrossesASmallMTUWithICMP(t *testing.T) {
 		defer far.Close()
 		const size = 1 << 20
 		go near.Write(make([]byte, size))
-		far.SetDeadline(time.Now().Add(patience))
+		far.SetDeadline(time.Now().Add(waitTimeout))
 		if got, err := io.CopyN(io.Discard, far, size); err != nil {
 			t.Errorf("%s: %d bytes arrived: %v", ip, got, err)
 		}

@@ -28,7 +28,7 @@ func TestExclusiveHalfIntensityOfCPUFaultsIsNotVerified(t *testing.T) {
 }
 
 func injectHalfIntensity(t *testing.T, families ...string) {
-	c := up(t, 3)
+	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	n1, _ := c.Node("n1")
 	for _, tt := range []struct {
@@ -65,25 +65,25 @@ func injectHalfIntensity(t *testing.T, families ...string) {
 		if family, _, _ := strings.Cut(tt.kind, "."); !slices.Contains(families, family) {
 			continue
 		}
-		for _, place := range []struct {
+		for _, variant := range []struct {
 			name string
 			dose faults.Dose
 		}{{"half", tt.half}, {"not healed", tt.whole}} {
-			t.Run(tt.kind+" "+place.name, func(t *testing.T) {
+			t.Run(tt.kind+" "+variant.name, func(t *testing.T) {
 				hold := 800 * time.Millisecond
 				if tt.kind == "cpu.quota" {
 					hold = 3 * time.Second // the probe needs several periods
-					busy(t, c, "n1")
+					startPingLoad(t, c, "n1")
 				}
 				if tt.kind == "memory.pressure" {
 					bench.KeepHungry(t.Context(), t.Cleanup, n1)
 				}
-				here := faults.Site{Nodes: []string{"n1"}}
+				site := faults.Site{Nodes: []string{"n1"}}
 				if tt.kind == "codec.switch" { // only the leader encodes, so inject on all nodes
-					here.Nodes = []string{"n1", "n2", "n3"}
+					site.Nodes = []string{"n1", "n2", "n3"}
 				}
-				p := supported(t, bench, tt.kind, tt.providers)
-				m, err := bench.Meter(tt.kind, here, tt.whole)
+				p := supportedProvider(t, bench, tt.kind, tt.providers)
+				m, err := bench.Meter(tt.kind, site, tt.whole)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -91,7 +91,7 @@ func injectHalfIntensity(t *testing.T, families ...string) {
 				if _, err := m.Baseline(t.Context()); err != nil {
 					t.Fatal(err)
 				}
-				inj, err := p.Inject(t.Context(), here, place.dose)
+				inj, err := p.Inject(t.Context(), site, variant.dose)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -101,12 +101,12 @@ func injectHalfIntensity(t *testing.T, families ...string) {
 					}
 				}()
 				time.Sleep(30 * time.Millisecond)
-				if place.name == "not healed" {
-					look, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+				if variant.name == "not healed" {
+					healCtx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 					defer cancel()
-					r, a, err := m.Healed(look)
+					r, a, err := m.Healed(healCtx)
 					if p, ok := m.(interface{ Relapse(context.Context) string }); ok && a.Yes {
-						a.Why = p.Relapse(look)
+						a.Why = p.Relapse(healCtx)
 						a.Yes = a.Why == ""
 					}
 					t.Log(r.Values, a.Why, err)

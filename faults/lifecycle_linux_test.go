@@ -23,12 +23,12 @@ import (
 
 // A forkingTarget runs kvserver as the child of a shell that also has idle worker processes. onTerm holds, for each
 // node, the command that its shell runs on SIGTERM.
-type forking struct {
+type forkingTarget struct {
 	*kv.Server
 	onTerm []string
 }
 
-func (f forking) Command(n *cluster.Node) cluster.Command {
+func (f forkingTarget) Command(n *cluster.Node) cluster.Command {
 	c := f.Server.Command(n)
 	script := fmt.Sprintf(`trap '%s' TERM; for i in 1 2 3 4 5 6; do sleep 999 & done; /brownout "$@" & wait`,
 		f.onTerm[n.Index()])
@@ -36,18 +36,18 @@ func (f forking) Command(n *cluster.Node) cluster.Command {
 	return c
 }
 
-func upForking(t *testing.T, onTerm ...string) *cluster.Cluster {
+func startForkingCluster(t *testing.T, onTerm ...string) *cluster.Cluster {
 	t.Helper()
-	return upWith(t, len(onTerm), nil, func(cfg *cluster.Config) {
-		cfg.Target = forking{cfg.Target.(*kv.Server), onTerm}
+	return startClusterWith(t, len(onTerm), nil, func(cfg *cluster.Config) {
+		cfg.Target = forkingTarget{cfg.Target.(*kv.Server), onTerm}
 	})
 }
 
 // On SIGTERM, the first node exits at once, the second exits late, and the third does not exit.
-func TestTermIsActiveFromTheSignal(t *testing.T) {
+func TestTermFaultIsActiveFromSIGTERMUntilRestart(t *testing.T) {
 	t.Parallel()
 	const grace, restart = 2 * time.Second, 300 * time.Millisecond
-	c := upForking(t, "exit", "sleep 0.5; exit", "")
+	c := startForkingCluster(t, "exit", "sleep 0.5; exit", "")
 	var mu sync.Mutex
 	events := map[run.EventType]run.Event{}
 	emit := func(e run.Event) {
@@ -82,11 +82,11 @@ func TestTermIsActiveFromTheSignal(t *testing.T) {
 
 func TestCrashLoopCountsCrashesNotProcesses(t *testing.T) {
 	t.Parallel()
-	c := upForking(t, "exit")
+	c := startForkingCluster(t, "exit")
 	loop := plan.Fault{ID: "f1", Kind: "process.crashloop", On: "n1", Start: time.Second, End: 4 * time.Second}
 	loop.Params = plan.Params{"every_ns": 1000 * ms}
-	if doubts := play(t, c, []plan.Fault{loop}); doubts != nil {
-		t.Error(doubts)
+	if problems := runFaults(t, c, []plan.Fault{loop}); problems != nil {
+		t.Error(problems)
 	}
 }
 
@@ -106,7 +106,7 @@ func TestOnlyAPowerLossIsSilent(t *testing.T) {
 			if tt.provider == "ext4" {
 				needs.Supported(t, cluster.ProbeLoop())
 			}
-			c := upWith(t, 1, nil, func(cfg *cluster.Config) {
+			c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) {
 				if cfg.Loop = tt.provider == "ext4"; cfg.Loop {
 					cfg.Disk = cluster.DiskPlain
 				}
@@ -118,8 +118,8 @@ func TestOnlyAPowerLossIsSilent(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer conn.Close()
-			ping := func(within time.Duration) error {
-				_ = conn.SetDeadline(time.Now().Add(within))
+			ping := func(timeout time.Duration) error {
+				_ = conn.SetDeadline(time.Now().Add(timeout))
 				if _, err := io.WriteString(conn, "PING\r\n"); err != nil {
 					return err
 				}
@@ -133,11 +133,11 @@ func TestOnlyAPowerLossIsSilent(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			within := patience
+			timeout := waitTimeout
 			if tt.silent {
-				within = 100 * time.Millisecond
+				timeout = 100 * time.Millisecond
 			}
-			if err := ping(within); err == nil || os.IsTimeout(err) != tt.silent {
+			if err := ping(timeout); err == nil || os.IsTimeout(err) != tt.silent {
 				t.Errorf("request while the node is down: %v; want a timeout: %t", err, tt.silent)
 			}
 			if err := inj.Heal(t.Context()); err != nil {
@@ -152,7 +152,7 @@ func TestOnlyAPowerLossIsSilent(t *testing.T) {
 
 func TestProbeHearsANodeThatShouldBeSilent(t *testing.T) {
 	t.Parallel()
-	c := up(t, 1)
+	c := startCluster(t, 1)
 	bench, site := faults.NewBench(faults.Bed{Cluster: c}), faults.Site{Nodes: []string{"n1"}}
 	p := bench.Source("power.loss", "fuse")
 	needs.Supported(t, p.Probe(t.Context()))
@@ -178,15 +178,15 @@ func TestProbeHearsANodeThatShouldBeSilent(t *testing.T) {
 func TestLinkFaultIsMeasuredAcrossAPowerLoss(t *testing.T) {
 	t.Parallel()
 	const s = time.Second
-	c := up(t, 2)
-	doubts := play(t, c, []plan.Fault{
+	c := startCluster(t, 2)
+	problems := runFaults(t, c, []plan.Fault{
 		{ID: "f1", Kind: "power.loss", On: "n1", Start: s, End: 3 * s, Params: plan.Params{}},
 		{
 			ID: "f2", Kind: "net.delay", From: "n1", To: "n2", Start: 2 * s, End: 5 * s,
 			Params: plan.Params{"add_ns": 50 * ms},
 		},
 	})
-	if doubts != nil {
-		t.Error(doubts)
+	if problems != nil {
+		t.Error(problems)
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 func TestMemoryFaultsConform(t *testing.T) {
 	t.Parallel()
-	c := up(t, 1)
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	n, _ := c.Node("n1")
 	site, nowhere := faults.Site{Nodes: []string{"n1"}}, faults.Site{Nodes: []string{"n9"}}
@@ -49,13 +49,13 @@ func TestMemoryFaultsConform(t *testing.T) {
 				bench.KeepGrowing(t.Context(), t.Cleanup, n)
 			}
 			faultstest.Conform(t, faultstest.Subject{
-				Provider: supported(t, bench, s.kind, s.providers), Site: site, Nowhere: nowhere, Dose: s.dose, Changed: s.changed, Hold: s.hold, Residue: residue,
+				Provider: supportedProvider(t, bench, s.kind, s.providers), Site: site, Nowhere: nowhere, Dose: s.dose, Changed: s.changed, Hold: s.hold, Residue: residue,
 				Meter: func(site faults.Site, d faults.Dose) (faults.Meter, error) { return bench.Meter(s.kind, site, d) },
 			})
 		})
 	}
 	t.Run("memory.limit", func(t *testing.T) {
-		p := supported(t, bench, "memory.limit", "cgroup2 cgroup1")
+		p := supportedProvider(t, bench, "memory.limit", "cgroup2 cgroup1")
 		m, err := n.Group().Memory()
 		if err != nil {
 			t.Fatal(err)
@@ -64,10 +64,10 @@ func TestMemoryFaultsConform(t *testing.T) {
 			t.Errorf("a limit that would kill: %v", err)
 		}
 		bench.KeepHungry(t.Context(), t.Cleanup, n)
-		least := (m.Usage - m.File) + 12<<20
+		minLimit := (m.Usage - m.File) + 12<<20
 		faultstest.Conform(t, faultstest.Subject{
 			Provider: p, Site: site, Nowhere: nowhere, Hold: 2 * time.Second, Residue: residue,
-			Dose: faults.Dose{"limit_bytes": least + 16<<20}, Changed: faults.Dose{"limit_bytes": least + 8<<20},
+			Dose: faults.Dose{"limit_bytes": minLimit + 16<<20}, Changed: faults.Dose{"limit_bytes": minLimit + 8<<20},
 			Meter: func(site faults.Site, d faults.Dose) (faults.Meter, error) {
 				return bench.Meter("memory.limit", site, d)
 			},
@@ -76,35 +76,35 @@ func TestMemoryFaultsConform(t *testing.T) {
 }
 
 // The meter must count a single stall, even though the stall has ended by the time the meter samples.
-func TestAStallThatComesOnceIsSeen(t *testing.T) {
+func TestSingleMemoryStallIsMeasured(t *testing.T) {
 	t.Parallel()
-	c := up(t, 1)
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site, dose := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"length_ns": 200 * ms}
-	p := supported(t, bench, "memory.stall", "cgroup1 cgroup2")
+	p := supportedProvider(t, bench, "memory.stall", "cgroup1 cgroup2")
 	n, _ := c.Node("n1")
 	if _, version, err := n.Group().Dir("memory"); err == nil && version == 2 {
 		dose = faults.Dose{"length_ns": 2000 * ms}
 	}
 	bench.KeepGrowing(t.Context(), t.Cleanup, n)
-	if r, _ := seeOnce(t, bench, "memory.stall", p, site, dose); r.Values["n"] != 1 {
+	if r, _ := measureOneShotFault(t, bench, "memory.stall", p, site, dose); r.Values["n"] != 1 {
 		t.Errorf("Measure = %v; want one stall", r.Values)
 	}
 }
 
 // measureOneShotFault injects a fault that ends by itself, and measures it until it has ended.
-func seeOnce(t *testing.T, bench faults.Bench, kind string, p faults.Provider, site faults.Site, dose faults.Dose) (faults.Reading, faults.Answer) {
+func measureOneShotFault(t *testing.T, bench faults.Bench, kind string, p faults.Provider, site faults.Site, dose faults.Dose) (faults.Reading, faults.Answer) {
 	t.Helper()
 	m := readyMeter(t.Context(), t, bench, kind, site, dose)
 	inj, err := p.Inject(t.Context(), site, dose)
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, over := context.WithTimeout(t.Context(), patience)
-	defer over()
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+	defer cancel()
 	go func() {
 		<-inj.(interface{ Done() <-chan struct{} }).Done()
-		over()
+		cancel()
 	}()
 	r, answer, err := m.Measure(ctx, dose)
 	if err != nil {

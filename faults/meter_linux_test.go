@@ -16,7 +16,7 @@ import (
 // effect.
 func TestMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
 	t.Parallel()
-	c := up(t, 3)
+	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	for _, tt := range []struct {
 		kind string
@@ -41,16 +41,16 @@ func TestMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
 			if strings.HasPrefix(tt.kind, "net.") {
 				site = faults.Site{Links: []faults.Link{{From: "n1", To: "n3"}}}
 			}
-			notFooled(t, bench, tt.kind, site, tt.dose, time.Second, tt.want)
+			checkNotVerified(t, bench, tt.kind, site, tt.dose, time.Second, tt.want)
 		})
 	}
 }
 
 // A meter must not verify its fault if another fault with a similar effect is injected, such as a freeze instead of a
 // GC pause.
-func TestAWrongMechanismIsSeen(t *testing.T) {
+func TestMetersRejectADifferentFaultWithASimilarEffect(t *testing.T) {
 	t.Parallel()
-	c := up(t, 3)
+	c := startCluster(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	pause := faults.Dose{"length_ns": 200 * ms}
 	for _, tt := range []struct {
@@ -73,7 +73,7 @@ func TestAWrongMechanismIsSeen(t *testing.T) {
 		}, "apply lock wait"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			if raced && tt.kind == "gc.pause" {
+			if raceEnabled && tt.kind == "gc.pause" {
 				t.Skip("the target is built with the race detector")
 			}
 			site := faults.Site{Nodes: []string{"n3"}}
@@ -108,9 +108,9 @@ func TestAWrongMechanismIsSeen(t *testing.T) {
 }
 
 // The cache runs in a sandbox that does not count as a node, but faults can address it by name like a node.
-func TestACacheIsReachedByName(t *testing.T) {
+func TestFaultsCanTargetTheCacheByName(t *testing.T) {
 	t.Parallel()
-	c := upWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Cache = true })
+	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Cache = true })
 	if names := len(c.Nodes()); names != 1 || len(c.Boxes()) != 2 {
 		t.Fatalf("%d nodes, %d boxes", names, len(c.Boxes()))
 	}
@@ -140,38 +140,38 @@ func TestACacheIsReachedByName(t *testing.T) {
 }
 
 // This test cancels the injection's context in the middle of a pause. The node must resume.
-func TestAnInterruptedPauseThaws(t *testing.T) {
+func TestInterruptedPauseResumesTheNode(t *testing.T) {
 	t.Parallel()
-	c := up(t, 1)
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	n, _ := c.Node("n1")
-	for _, how := range []string{"freezer2", "sigstop", "freezer1"} {
-		p := bench.Source("process.pause", how)
+	for _, provider := range []string{"freezer2", "sigstop", "freezer1"} {
+		p := bench.Source("process.pause", provider)
 		if err := p.Probe(t.Context()); err != nil {
-			t.Log(how, err)
+			t.Log(provider, err)
 			continue
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		inj, err := p.Inject(ctx, faults.Site{Nodes: []string{"n1"}}, faults.Dose{"length_ns": 60_000 * ms})
 		if err != nil {
-			t.Fatal(how, err)
+			t.Fatal(provider, err)
 		}
 		cancel()
 		if err := inj.Heal(t.Context()); err != nil {
-			t.Error(how, err)
+			t.Error(provider, err)
 		}
-		wait, cancel := context.WithTimeout(t.Context(), patience)
+		wait, cancel := context.WithTimeout(t.Context(), waitTimeout)
 		if err := n.WaitReady(wait); err != nil {
-			t.Errorf("after a pause by %s: %v", how, err)
+			t.Errorf("after a pause by %s: %v", provider, err)
 		}
 		cancel()
 		if s := faults.Stopped(n); s != "" {
-			t.Error(how, s)
+			t.Error(provider, s)
 		}
 	}
 }
 
-func TestQuickMeasuresWhatStandsForOthers(t *testing.T) {
+func TestQuickCalibratesNetworkAndDiskDelay(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	rows, err := faults.Quick(t.Context(), "/proc/self/exe")
@@ -190,7 +190,7 @@ func TestQuickMeasuresWhatStandsForOthers(t *testing.T) {
 }
 
 func TestCalibrate(t *testing.T) {
-	up(t, 1) // skips the test if this host cannot run a cluster
+	startCluster(t, 1) // skips the test if this host cannot run a cluster
 	rows, err := faults.Calibrate(t.Context(), "/proc/self/exe", []string{"clock.offset"})
 	if err != nil {
 		t.Fatal(err)

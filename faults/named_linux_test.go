@@ -43,11 +43,11 @@ func TestKillingOneProcessSparesTheOthers(t *testing.T) {
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			bench, n := upScript(t, tt.script)
+			bench, n := startScriptNode(t, tt.script)
 			spared := awaitProgram(t, n, "tail")
 			awaitProgram(t, n, "sleep")
 			dose := faults.Dose{"process": "sleep", "grace_ns": 20 * ms}
-			notFooled(t, bench, tt.kind, onN1, dose, time.Millisecond, "still alive")
+			checkNotVerified(t, bench, tt.kind, onN1, dose, time.Millisecond, "still alive")
 			m := readyMeter(t.Context(), t, bench, tt.kind, onN1, dose)
 			heal := injectOnN1(t, bench, tt.kind, "signal", dose)
 			awaitReading(t, m, dose, 100*time.Millisecond, reading.verified)
@@ -66,7 +66,7 @@ func TestKillingOneProcessSparesTheOthers(t *testing.T) {
 
 func TestPausingOneProcessSparesTheOthers(t *testing.T) {
 	t.Parallel()
-	bench, n := upScript(t, "sleep 600 & wait")
+	bench, n := startScriptNode(t, "sleep 600 & wait")
 	paused := awaitProgram(t, n, "sleep")
 	for kind, provider := range map[string]string{"process.pause": "sigstop", "process.kill": "signal"} {
 		_, err := bench.Source(kind, provider).Inject(t.Context(), onN1, faults.Dose{"process": "slep", "length_ns": ms})

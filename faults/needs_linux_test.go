@@ -11,7 +11,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestDisksAreWhatTheFaultsNeed(t *testing.T) {
+func TestDisksForSelectsTheDiskSetupThatFaultsNeed(t *testing.T) {
 	f := func(kind, provider, op string) plan.Fault {
 		return plan.Fault{Kind: kind, Provider: provider, Params: plan.Params{"op": op}}
 	}

@@ -11,9 +11,9 @@ import (
 
 // This test impairs a link directly on the switch, at another rate or in another way than requested. The meter must not
 // verify its fault.
-func TestShareMetersSeeWhatTheWireDoes(t *testing.T) {
+func TestPacketShareMetersRejectAWrongRateOrImpairment(t *testing.T) {
 	t.Parallel()
-	c := up(t, 2)
+	c := startCluster(t, 2)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site := faults.Site{Links: []faults.Link{{From: "n1", To: "n2"}}}
 	needs.Supported(t, c.Switch().Prepare(t.Context()))

@@ -24,13 +24,13 @@ var hasNetem = needs.Need{Name: "netem", Probe: func() error {
 func TestNetemProvidersConform(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root, hasNetem)
-	c := upWith(t, 2, nil, func(cfg *cluster.Config) { cfg.Ready = slowReady })
+	c := startClusterWith(t, 2, nil, func(cfg *cluster.Config) { cfg.Ready = slowReadyTimeout })
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	link := faults.Link{From: "n1", To: "n2"}
 	t.Run("filters", func(t *testing.T) {
 		verifyTogether(t, bench, faults.Site{Links: []faults.Link{{From: cluster.ClientName, To: "n1"}}},
-			filtered{"net.loss", "netem", faults.Dose{"percent": 30.0, "port": "6379", "protocol": "tcp"}, ""},
-			filtered{"net.delay", "netem", faults.Dose{"add_ns": 200 * ms, "port": "6379"}, ""})
+			filteredFault{"net.loss", "netem", faults.Dose{"percent": 30.0, "port": "6379", "protocol": "tcp"}, ""},
+			filteredFault{"net.delay", "netem", faults.Dose{"add_ns": 200 * ms, "port": "6379"}, ""})
 	})
 	// The intensities are large, because this test usually runs in an emulated machine.
 	for _, s := range []struct {
@@ -68,9 +68,9 @@ func TestNetemProvidersConform(t *testing.T) {
 
 // On one pair of endpoints, a partition takes precedence over netem, and healing the partition leaves netem in place.
 // netem and the userspace link emulator exclude each other.
-func TestNetemBesideOthersOnOnePair(t *testing.T) {
+func TestNetemCoexistsWithPartitionButNotWithLinkEmulator(t *testing.T) {
 	needs.Host(t, needs.Root, hasNetem)
-	c := upWith(t, 2, nil, func(cfg *cluster.Config) { cfg.Ready = slowReady })
+	c := startClusterWith(t, 2, nil, func(cfg *cluster.Config) { cfg.Ready = slowReadyTimeout })
 	s := c.Switch()
 	ctx := t.Context()
 	must := func(err error) {

@@ -2,4 +2,4 @@
 
 package faults_test
 
-const raced = false
+const raceEnabled = false

@@ -9,9 +9,9 @@ import (
 	"brownout/internal/wire"
 )
 
-func TestProbePathSeesOneDirection(t *testing.T) {
+func TestProbePathMeasuresEachDirectionSeparately(t *testing.T) {
 	t.Parallel()
-	c := up(t, 2)
+	c := startCluster(t, 2)
 	needs.Supported(t, c.Switch().Prepare(t.Context()))
 	n1, _ := c.Node("n1")
 	n2, _ := c.Node("n2")
@@ -38,9 +38,9 @@ func TestProbePathSeesOneDirection(t *testing.T) {
 }
 
 // If a link drops all packets, ProbePath must report that as its result instead of returning an error.
-func TestProbePathOfALinkThatCarriesNothing(t *testing.T) {
+func TestProbePathReportsTotalLossOnAPartitionedLink(t *testing.T) {
 	t.Parallel()
-	c := up(t, 2)
+	c := startCluster(t, 2)
 	n1, _ := c.Node("n1")
 	n2, _ := c.Node("n2")
 	at := faults.Places{"n1": {Index: 0, NetNS: n1.NetNS()}, "n2": {Index: 1, NetNS: n2.NetNS()}}

@@ -15,7 +15,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestOnlyPowerFaultsStartTheJournal(t *testing.T) {
+func TestOnlyPowerFaultsEnableTheSlowFSJournal(t *testing.T) {
 	for _, tt := range []struct {
 		faults []plan.Fault
 		want   *faultfs.Keep
@@ -38,7 +38,7 @@ func TestOnlyPowerFaultsStartTheJournal(t *testing.T) {
 // file, although the meter's probe keeps syncing its own files next to it.
 func TestPowerProbeSavesNoNameOfTheNode(t *testing.T) {
 	t.Parallel()
-	c := upWith(t, 1, map[string]string{"log": "memory"}, func(cfg *cluster.Config) {
+	c := startClusterWith(t, 1, map[string]string{"log": "memory"}, func(cfg *cluster.Config) {
 		cfg.Keep = &faultfs.Keep{Names: true}
 	})
 	ctx, name := t.Context(), filepath.Join(c.Nodes()[0].Data(), "unsynced")

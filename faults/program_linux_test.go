@@ -34,8 +34,8 @@ func adminGet(t *testing.T, n *cluster.Node, path string, out any) {
 
 // Killing a node must not heal the faults that were injected through its admin socket: they must also apply to the
 // restarted process.
-func TestWhatAProgramIsAskedOutlivesIt(t *testing.T) {
-	c := up(t, 1)
+func TestAgentFaultsSurviveAProcessRestart(t *testing.T) {
+	c := startCluster(t, 1)
 	n := c.Nodes()[0]
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site := faults.Site{Nodes: []string{n.Name()}}
@@ -47,7 +47,7 @@ func TestWhatAProgramIsAskedOutlivesIt(t *testing.T) {
 		}
 		return inj
 	}
-	off := func() time.Duration {
+	clockOffset := func() time.Duration {
 		var now kvserver.Clocks
 		adminGet(t, n, "/clock", &now)
 		return time.Duration(now.WallNS - time.Now().UnixNano())
@@ -62,18 +62,18 @@ func TestWhatAProgramIsAskedOutlivesIt(t *testing.T) {
 	storm := inject("gc.storm", "agent", faults.Dose{"heap_bytes": int64(8 << 20), "gogc": int64(7)})
 	var gained time.Duration
 	for gained < 2*time.Second {
-		gained = off()
+		gained = clockOffset()
 	}
 	heal(inject("process.kill", "signal", faults.Dose{}))
 	up := time.Now()
 	if err := n.WaitReady(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	least := time.Now().Add(gained + 9*time.Since(up))
+	earliest := time.Now().Add(gained + 9*time.Since(up))
 	var next kvserver.Clocks
 	adminGet(t, n, "/clock", &next)
-	if got := time.Unix(0, next.WallNS); got.Before(least) {
-		t.Errorf("the clock of the next program shows %v, want %v or later", got, least)
+	if got := time.Unix(0, next.WallNS); got.Before(earliest) {
+		t.Errorf("the clock of the next program shows %v, want %v or later", got, earliest)
 	}
 	var m kvserver.Metrics
 	for adminGet(t, n, "/metrics", &m); m.Runtime.GOGC == math.MaxUint64; adminGet(t, n, "/metrics", &m) {
@@ -84,7 +84,7 @@ func TestWhatAProgramIsAskedOutlivesIt(t *testing.T) {
 	}
 	heal(storm)
 	heal(clock)
-	if got := off(); got > time.Second || got < -time.Second {
+	if got := clockOffset(); got > time.Second || got < -time.Second {
 		t.Errorf("healed, its clock is off by %v", got)
 	}
 }
@@ -92,10 +92,10 @@ func TestWhatAProgramIsAskedOutlivesIt(t *testing.T) {
 // The meter must verify a very short downtime, even though the restarted node is not yet ready when the meter samples.
 func TestAProgramThatIsBackAtOnceWasAway(t *testing.T) {
 	t.Parallel()
-	c := up(t, 1)
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	for _, kind := range []string{"process.term", "process.kill"} {
-		r, answer := seeOnce(t, bench, kind, bench.Source(kind, "signal"), faults.Site{Nodes: []string{"n1"}}, faults.Dose{"restart_ns": 5 * ms})
+		r, answer := measureOneShotFault(t, bench, kind, bench.Source(kind, "signal"), faults.Site{Nodes: []string{"n1"}}, faults.Dose{"restart_ns": 5 * ms})
 		if !answer.Yes && !runtest.Overshot(nil, r.Values) {
 			t.Errorf("%s: %v, %s", kind, r.Values, answer.Why)
 		}
@@ -104,9 +104,9 @@ func TestAProgramThatIsBackAtOnceWasAway(t *testing.T) {
 
 // The time between two injections, in which the clock runs at its normal rate, must not count towards the measured
 // rate.
-func TestAClockThatIsFastByTurnsIsMeasuredInEach(t *testing.T) {
+func TestClockRateIsVerifiedInEachRepeatedInjection(t *testing.T) {
 	t.Parallel()
-	c := up(t, 1)
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site, dose := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"rate": 20.0}
 	m := readyMeter(t.Context(), t, bench, "clock.skew", site, dose)
@@ -125,9 +125,9 @@ func TestAClockThatIsFastByTurnsIsMeasuredInEach(t *testing.T) {
 
 // A second fault changes the same clock just before the measurement ends. The meter must still verify the first fault
 // from its earlier samples.
-func TestAClockIsMeasuredBeforeAnotherFaultSetsItToo(t *testing.T) {
+func TestClockSkewIsVerifiedDespiteALaterSkewOfTheSameNode(t *testing.T) {
 	t.Parallel()
-	c := up(t, 1)
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site, dose := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"add_ns": 5000 * ms}
 	m := readyMeter(t.Context(), t, bench, "clock.skew", site, dose)
@@ -140,7 +140,7 @@ func TestAClockIsMeasuredBeforeAnotherFaultSetsItToo(t *testing.T) {
 		t.Cleanup(func() { _ = inj.Heal(context.Background()) })
 	}
 	set(dose)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	go func() {
 		defer cancel()
 		time.Sleep(2 * time.Second)

@@ -21,12 +21,12 @@ import (
 )
 
 const (
-	resourceTries  = 3               // each attempt takes a new baseline, because host noise can spoil one
-	resourceWithin = 3 * time.Minute // bounds one attempt; a link may have a delay of a minute
-	resourceLooks  = 8               // measurements per attempt, repeated while the probe has too few samples
-	resourceEvery  = time.Second     // time between two checks that a resource limit is still active
-	resourceMisses = 3               // consecutive failed checks that revoke a verdict; a restart can fail one check
-	resourceAtOnce = 3               // number of disks or sets of links that are probed concurrently
+	resourceAttempts        = 3               // each attempt takes a new baseline, because host noise can spoil one
+	resourceTimeout         = 3 * time.Minute // bounds one attempt; a link may have a delay of a minute
+	maxResourceMeasurements = 8               // measurements per attempt, repeated while the probe has too few samples
+	resourceRecheckInterval = time.Second     // time between two checks that a resource limit is still active
+	maxResourceMisses       = 3               // consecutive failed checks that revoke a verdict; a restart can fail one check
+	resourceConcurrency     = 3               // number of disks or sets of links that are probed concurrently
 )
 
 // A resourceCheck holds the state of verifying one resource limit or link delay.
@@ -51,17 +51,17 @@ func verifyResources(ctx context.Context, b *fault.Bench) (watch func(context.Co
 		all = append(all, out...)
 		return out
 	}
-	var alone []*resourceCheck   // checks that run one at a time, because their probes need the host's CPUs and memory
-	var lanes [][]*resourceCheck // groups of checks; each group runs in order, concurrently with other groups
+	var sequential []*resourceCheck // checks that run one at a time, because their probes need the host's CPUs and memory
+	var groups [][]*resourceCheck   // groups of checks; each group runs in order, concurrently with other groups
 	for _, n := range b.Cluster.Boxes() {
 		if n.Running() { // skip a job that has completed
-			alone = append(alone, check(n, slices.Concat(cpu.At(b).Resources(n), memory.At(b).Resources(n))...)...)
-			alone = append(alone, check(n, process.Resources(n)...)...)
-			lanes = append(lanes, check(n, disk.At(b).Resources(n)...))
+			sequential = append(sequential, check(n, slices.Concat(cpu.At(b).Resources(n), memory.At(b).Resources(n))...)...)
+			sequential = append(sequential, check(n, process.Resources(n)...)...)
+			groups = append(groups, check(n, disk.At(b).Resources(n)...))
 		}
 	}
 	for _, r := range net.At(b).Resources() {
-		lanes = append(lanes, check(nil, r))
+		groups = append(groups, check(nil, r))
 	}
 	verify := func(checks []*resourceCheck) {
 		for _, c := range checks {
@@ -69,13 +69,13 @@ func verifyResources(ctx context.Context, b *fault.Bench) (watch func(context.Co
 		}
 	}
 	if all != nil {
-		note(b, "verifying %d limits and link delays", len(all))
+		emitResourceNote(b, "verifying %d limits and link delays", len(all))
 	}
-	verify(alone)
-	for some := range slices.Chunk(lanes, resourceAtOnce) {
+	verify(sequential)
+	for batch := range slices.Chunk(groups, resourceConcurrency) {
 		var wg sync.WaitGroup
-		for _, lane := range some {
-			wg.Go(func() { verify(lane) })
+		for _, group := range batch {
+			wg.Go(func() { verify(group) })
 		}
 		wg.Wait()
 	}
@@ -95,10 +95,10 @@ func verifyResources(ctx context.Context, b *fault.Bench) (watch func(context.Co
 		counts = append(counts, fmt.Sprintf("%s (%d)", name, verified[name]))
 	}
 	if counts != nil {
-		note(b, "verified: %s", strings.Join(counts, ", "))
+		emitResourceNote(b, "verified: %s", strings.Join(counts, ", "))
 	}
 	return func(ctx context.Context) {
-		for len(all) > 0 && fault.Sleep(ctx, resourceEvery) {
+		for len(all) > 0 && fault.Sleep(ctx, resourceRecheckInterval) {
 			for _, c := range all {
 				c.recheck(ctx, b)
 			}
@@ -108,7 +108,7 @@ func verifyResources(ctx context.Context, b *fault.Bench) (watch func(context.Co
 
 func (c *resourceCheck) verify(ctx context.Context) {
 	c.event = run.Event{Type: run.ResourceMeasured, Kind: c.Name, Nodes: c.Site.Names(), Requested: c.Dose}
-	for range resourceTries {
+	for range resourceAttempts {
 		r, answer, err := c.measure(ctx)
 		c.event.Measured = r.Values
 		c.event.Bit = run.BitNo
@@ -124,7 +124,7 @@ func (c *resourceCheck) verify(ctx context.Context) {
 }
 
 func (c *resourceCheck) measure(ctx context.Context) (r fault.Reading, answer fault.Answer, err error) {
-	ctx, cancel := context.WithTimeout(ctx, resourceWithin)
+	ctx, cancel := context.WithTimeout(ctx, resourceTimeout)
 	defer cancel()
 	if c.meter, err = c.Meter(); err != nil {
 		return r, answer, err
@@ -133,7 +133,7 @@ func (c *resourceCheck) measure(ctx context.Context) (r fault.Reading, answer fa
 	if _, err := c.meter.Baseline(ctx); err != nil {
 		return r, answer, fmt.Errorf("no baseline: %w", err)
 	}
-	for range resourceLooks {
+	for range maxResourceMeasurements {
 		r, answer, err = c.meter.Measure(ctx, c.Dose)
 		if _, unsure := errors.AsType[*fault.UnsureError](err); !unsure {
 			break
@@ -153,7 +153,7 @@ func (c *resourceCheck) recheck(ctx context.Context, b *fault.Bench) {
 	if why == "" || ctx.Err() != nil {
 		c.misses = 0
 	}
-	if c.misses == resourceMisses {
+	if c.misses == maxResourceMisses {
 		c.event.Bit = run.BitNo
 		c.event.Text = why + "; before that: " + c.event.Text
 		c.emit(b)
@@ -163,11 +163,11 @@ func (c *resourceCheck) recheck(ctx context.Context, b *fault.Bench) {
 func (c *resourceCheck) emit(b *fault.Bench) {
 	b.Emit(c.event)
 	if c.event.Bit != run.BitYes {
-		note(b, "%s not verified on %s: %s", c.Name, strings.Join(c.event.Nodes, ", "), c.event.Text)
+		emitResourceNote(b, "%s not verified on %s: %s", c.Name, strings.Join(c.event.Nodes, ", "), c.event.Text)
 	}
 }
 
-func note(b *fault.Bench, format string, args ...any) {
+func emitResourceNote(b *fault.Bench, format string, args ...any) {
 	b.Emit(run.Event{Type: run.Note, Text: "resources  " + fmt.Sprintf(format, args...)})
 }
 

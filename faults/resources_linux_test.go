@@ -18,7 +18,7 @@ import (
 // This test also removes one limit directly in the cgroup, which the nemesis must notice.
 func TestResourcesAreVerifiedAfterARestart(t *testing.T) {
 	t.Parallel()
-	c := upWith(t, 1, nil, func(cfg *cluster.Config) {
+	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) {
 		cfg.Disk = cluster.DiskPlain
 		cfg.Resources = plan.ResourceMap{plan.AllNodes: {
 			CPU: 20, MemoryBytes: 64 << 20, Latency: 10 * time.Millisecond, IOPS: 200, Bandwidth: 1 << 20, Files: 200,

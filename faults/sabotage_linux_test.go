@@ -13,12 +13,12 @@ import (
 
 // checkNotVerified measures a fault that has not been injected. It fails the test unless the meter rejects the fault
 // with a reason that contains why, in which "|" separates alternatives.
-func notFooled(t *testing.T, bench faults.Bench, kind string, site faults.Site, dose faults.Dose, look time.Duration, why string) {
+func checkNotVerified(t *testing.T, bench faults.Bench, kind string, site faults.Site, dose faults.Dose, window time.Duration, why string) {
 	t.Helper()
 	m := readyMeter(t.Context(), t, bench, kind, site, dose)
-	r := awaitReading(t, m, dose, look, func(r reading) bool {
-		told := func(one string) bool { return strings.Contains(r.Why, one) }
-		return r.Yes || r.decided() && slices.ContainsFunc(strings.Split(why, "|"), told)
+	r := awaitReading(t, m, dose, window, func(r reading) bool {
+		inReason := func(one string) bool { return strings.Contains(r.Why, one) }
+		return r.Yes || r.decided() && slices.ContainsFunc(strings.Split(why, "|"), inReason)
 	})
 	if r.Yes {
 		t.Errorf("verified: %s; want no, because of %q", r.Why, why)
@@ -27,9 +27,9 @@ func notFooled(t *testing.T, bench faults.Bench, kind string, site faults.Site, 
 
 // No fault is injected, so no meter may verify its fault. The table leaves out the kinds in TestHalfADoseIsNotTheWhole,
 // since a meter that rejects half of the intensity also rejects none.
-func TestSystemMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
+func TestCPUMemoryAndProcessMetersRejectFaultsThatWereNotInjected(t *testing.T) {
 	t.Parallel()
-	c := up(t, 1)
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	for _, tt := range []struct {
 		kind string
@@ -48,15 +48,15 @@ func TestSystemMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
 			if tt.kind == "cpu.pin" && faults.Usable() < 2 {
 				t.Skip("one CPU")
 			}
-			notFooled(t, bench, tt.kind, site, tt.dose, 700*time.Millisecond, tt.want)
+			checkNotVerified(t, bench, tt.kind, site, tt.dose, 700*time.Millisecond, tt.want)
 		})
 	}
 }
 
 // The meter must count crashes per node: over a few rounds, two nodes crash nearly as often in total as three should.
-func TestACrashLoopThatSparesANodeIsSeen(t *testing.T) {
+func TestCrashLoopIsNotVerifiedIfOneNodeNeverCrashes(t *testing.T) {
 	t.Parallel()
-	bench := faults.NewBench(faults.Bed{Cluster: up(t, 3)})
+	bench := faults.NewBench(faults.Bed{Cluster: startCluster(t, 3)})
 	all, dose := []string{"n1", "n2", "n3"}, faults.Dose{"every_ns": 600 * ms}
 	m, err := bench.Meter("process.crashloop", faults.Site{Nodes: all}, dose)
 	if err != nil {
@@ -66,13 +66,13 @@ func TestACrashLoopThatSparesANodeIsSeen(t *testing.T) {
 	if _, err := m.Baseline(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	inj, err := supported(t, bench, "process.crashloop", "signal").Inject(t.Context(), faults.Site{Nodes: all[:2]}, dose)
+	inj, err := supportedProvider(t, bench, "process.crashloop", "signal").Inject(t.Context(), faults.Site{Nodes: all[:2]}, dose)
 	if err != nil {
 		t.Fatal(err)
 	}
-	look, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+	measureCtx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
-	_, answer, err := m.Measure(look, dose)
+	_, answer, err := m.Measure(measureCtx, dose)
 	if err := errors.Join(err, inj.Heal(t.Context())); err != nil {
 		t.Fatal(err)
 	}

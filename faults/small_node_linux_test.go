@@ -12,9 +12,9 @@ import (
 	"brownout/faults"
 )
 
-func TestTheOOMKillerTakesANodeThatIsSmallerThanItsHelper(t *testing.T) {
+func TestOOMFaultKillsANodeSmallerThanTheAllocatingHelper(t *testing.T) {
 	t.Parallel()
-	bench, n := upScript(t, "sleep 600 & sleep 600 & wait")
+	bench, n := startScriptNode(t, "sleep 600 & sleep 600 & wait")
 	awaitProgram(t, n, "sleep")
 	m := readyMeter(t.Context(), t, bench, "memory.oom", onN1, nil)
 	heal := injectOnN1(t, bench, "memory.oom", "cgroup2 cgroup1", nil)
@@ -22,9 +22,9 @@ func TestTheOOMKillerTakesANodeThatIsSmallerThanItsHelper(t *testing.T) {
 	heal()
 }
 
-func TestALostAppendReadsAsZeros(t *testing.T) {
+func TestUnsyncedAppendReadsAsZerosAfterPowerLoss(t *testing.T) {
 	t.Parallel()
-	bench, n := upScript(t, "exec sleep 600")
+	bench, n := startScriptNode(t, "exec sleep 600")
 	for _, tt := range []struct {
 		kind, injected string
 		dose           faults.Dose
@@ -34,7 +34,7 @@ func TestALostAppendReadsAsZeros(t *testing.T) {
 		{"disk.torn", "zeros", faults.Dose{"tail": "zeros", "prefix": 50.0}, 1536, 512},
 		{"power.loss", "cut", faults.Dose{"tail": "zeros"}, 1024, 0},
 	} {
-		supported(t, bench, tt.kind, "fuse")
+		supportedProvider(t, bench, tt.kind, "fuse")
 		m := readyMeter(t.Context(), t, bench, tt.kind, onN1, tt.dose)
 		f, err := os.Create(filepath.Join(n.Data(), "log"))
 		if err != nil {

@@ -13,17 +13,17 @@ import (
 
 // A thread that is blocked on a hung disk cannot be frozen. The pause must still stall the node for the requested time,
 // the meter must name the blocked thread, and the node must resume afterwards.
-func TestAPauseBesideAHungDisk(t *testing.T) {
+func TestPauseWorksWhileAThreadIsBlockedOnAHungDisk(t *testing.T) {
 	t.Parallel()
-	for _, how := range []string{"freezer2", "sigstop", "freezer1"} {
-		t.Run(how, func(t *testing.T) {
-			c := upWith(t, 1, map[string]string{"timeout": "1m"})
+	for _, providerName := range []string{"freezer2", "sigstop", "freezer1"} {
+		t.Run(providerName, func(t *testing.T) {
+			c := startClusterWith(t, 1, map[string]string{"timeout": "1m"})
 			bench := faults.NewBench(faults.Bed{Cluster: c})
-			by := bench.Source("process.pause", how)
-			needs.Supported(t, by.Probe(t.Context()))
+			provider := bench.Source("process.pause", providerName)
+			needs.Supported(t, provider.Probe(t.Context()))
 			site := faults.Site{Nodes: []string{"n1"}}
 			n, _ := c.Node("n1")
-			ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+			ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
 			defer cancel()
 			hang, err := bench.Source("disk.hang", "fuse").Inject(ctx, site, faults.Dose{"op": "fsync"})
 			if err != nil {
@@ -31,19 +31,19 @@ func TestAPauseBesideAHungDisk(t *testing.T) {
 			}
 			acknowledged := make(chan bool, 1)
 			go func() {
-				ok, _ := write(ctx, c, n, "k", "v")
+				ok, _ := setKey(ctx, c, n, "k", "v")
 				acknowledged <- ok
 			}()
-			awaitWaiting(ctx, t, n)
+			awaitBlockedDiskOp(ctx, t, n)
 			dose := faults.Dose{"length_ns": 600 * ms}
 			m := readyMeter(ctx, t, bench, "process.pause", site, dose)
-			pause, err := by.Inject(ctx, site, dose)
+			pause, err := provider.Inject(ctx, site, dose)
 			if err != nil {
 				t.Fatalf("pause a node whose disk hangs: %v", err)
 			}
 			r := awaitReading(t, m, dose, time.Second, reading.tookEffect)
 			// The cgroup v1 freezer can freeze a thread inside the kernel, so only v2 must name the thread.
-			if r.Yes && how == "freezer2" && !strings.Contains(r.Why, "in uninterruptible sleep") {
+			if r.Yes && providerName == "freezer2" && !strings.Contains(r.Why, "in uninterruptible sleep") {
 				t.Errorf("%q does not name the thread in uninterruptible sleep", r.Why)
 			}
 			if err := pause.Heal(ctx); err != nil {
@@ -62,9 +62,9 @@ func TestAPauseBesideAHungDisk(t *testing.T) {
 
 // The measurement's context ends while the node is still paused. The meter must wait for the node to resume, and then
 // report the whole pause.
-func TestAPauseThatOutlastsALook(t *testing.T) {
+func TestPauseLongerThanTheMeasurementWindowIsVerified(t *testing.T) {
 	t.Parallel()
-	c := up(t, 1)
+	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site, dose := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"length_ns": 800 * ms}
 	m := readyMeter(t.Context(), t, bench, "process.pause", site, dose)
@@ -72,9 +72,9 @@ func TestAPauseThatOutlastsALook(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	look, over := context.WithTimeout(t.Context(), 500*time.Millisecond)
-	defer over()
-	if r, answer, err := m.Measure(look, dose); err != nil || !answer.Yes && !runtest.Overshot(dose, r.Values) {
+	measureCtx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+	defer cancel()
+	if r, answer, err := m.Measure(measureCtx, dose); err != nil || !answer.Yes && !runtest.Overshot(dose, r.Values) {
 		t.Errorf("Measure = %v, %v, %q, %v; want a pause of 800ms", r.Values, answer.Yes, answer.Why, err)
 	}
 	if err := pause.Heal(t.Context()); err != nil {

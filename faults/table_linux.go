@@ -23,12 +23,12 @@ import (
 
 // table holds the mechanisms of all faults, in the order of [plan.Kinds]. To add a fault, add a row to its family;
 // doctor, calibrate and the nemesis iterate over this table.
-var table = inOrder(slices.Concat(
+var table = sortByKind(slices.Concat(
 	net.Faults, disk.Faults, cpu.Faults, memory.Faults, process.Faults, clock.Faults, server.Faults, neighbour.Faults,
 	dns.Faults,
 ))
 
-func inOrder(rows []fault.Mechanism[fault.Bench]) []fault.Mechanism[fault.Bench] {
+func sortByKind(rows []fault.Mechanism[fault.Bench]) []fault.Mechanism[fault.Bench] {
 	place := func(m fault.Mechanism[fault.Bench]) int {
 		return slices.IndexFunc(plan.Kinds, func(k plan.Kind) bool { return k.Name == m.Kind })
 	}

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestProvidersHaveTheNamesThatFilesUse(t *testing.T) {
+func TestProviderNamesMatchThoseInPackagePlan(t *testing.T) {
 	for _, r := range table {
 		var names []string
 		for _, s := range r.Sources {
@@ -38,12 +38,12 @@ func TestTheTableHasARowForEveryKind(t *testing.T) {
 }
 
 // This includes the providers that support only other intensities than their mechanism's default ones.
-func TestEveryProviderHasATrial(t *testing.T) {
+func TestEveryProviderHasCalibrationSettings(t *testing.T) {
 	for _, m := range table {
 		for _, s := range m.Sources {
-			by := trialOf(m, s.Name)
-			if len(by.Doses) == 0 || by.Hold <= 0 {
-				t.Errorf("%s by %s is calibrated at %v, held for %v", m.Kind, s.Name, by.Doses, by.Hold)
+			trial := trialOf(m, s.Name)
+			if len(trial.Doses) == 0 || trial.Hold <= 0 {
+				t.Errorf("%s by %s is calibrated at %v, held for %v", m.Kind, s.Name, trial.Doses, trial.Hold)
 			}
 		}
 	}

@@ -68,9 +68,9 @@ func okMain() int {
 
 // Generic faults must work on a target that does not cooperate. A fault that needs an admin socket must be refused with
 // that reason.
-func TestAnyTargetCanBeHurt(t *testing.T) {
+func TestFaultsWorkOnATargetWithoutAdminSocket(t *testing.T) {
 	t.Parallel()
-	c := upWith(t, 5, nil, func(cfg *cluster.Config) { cfg.Target = okTarget{} })
+	c := startClusterWith(t, 5, nil, func(cfg *cluster.Config) { cfg.Target = okTarget{} })
 	n, err := faults.NewNemesis(t.Context(), faults.Bed{Cluster: c, Clock: clock.At(clock.Raw()), Emit: func(run.Event) {}})
 	if err != nil {
 		t.Fatal(err)
@@ -88,33 +88,33 @@ func TestAnyTargetCanBeHurt(t *testing.T) {
 		t.Error(err)
 	}
 	const at, end = time.Second, 4 * time.Second
-	for _, doubt := range play(t, c, []plan.Fault{
+	for _, problem := range runFaults(t, c, []plan.Fault{
 		{ID: "f1", Kind: "process.pause", On: "n1", Start: at, End: end, Params: plan.Params{"length_ns": 200 * ms, "every_ns": 500 * ms}},
 		{ID: "f2", Kind: "process.kill", On: "n2", Start: at, End: end, Params: plan.Params{"restart_ns": 300 * ms}},
 		{ID: "f3", Kind: "net.delay", From: "client", To: "n3", Start: at, End: end, Params: plan.Params{"add_ns": 20 * ms}},
 		{ID: "f4", Kind: "gc.pause", On: "n4", Start: at, End: end, Params: plan.Params{"length_ns": 500 * ms}},
 		{ID: "f5", Kind: "process.crashloop", On: "n5", Start: at, End: end, Params: plan.Params{"every_ns": 1000 * ms}},
 	}) {
-		t.Error(doubt)
+		t.Error(problem)
 	}
 	t.Run("clock.offset", func(t *testing.T) {
-		supported(t, faults.NewBench(faults.Bed{Cluster: c}), "clock.offset", "timens")
-		for _, doubt := range play(t, c, []plan.Fault{
+		supportedProvider(t, faults.NewBench(faults.Bed{Cluster: c}), "clock.offset", "timens")
+		for _, problem := range runFaults(t, c, []plan.Fault{
 			{ID: "f1", Kind: "clock.offset", On: "n1", Start: at, End: end, Params: plan.Params{"add_ns": 5000 * ms}},
 		}) {
-			t.Error(doubt)
+			t.Error(problem)
 		}
 	})
 }
 
 // An idle program is hard to distinguish from a frozen one, and a program without a port from a dead one.
-func TestAnIdleProgramWithoutAPortIsVerified(t *testing.T) {
+func TestPauseAndKillAreVerifiedOnAnIdleProgramWithoutAPort(t *testing.T) {
 	t.Parallel()
-	c := upWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Target = idleTarget{} })
+	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Target = idleTarget{} })
 	bench, site := faults.NewBench(faults.Bed{Cluster: c}), faults.Site{Nodes: []string{"n1"}}
 	pause := faults.Dose{"length_ns": 500 * ms}
-	notFooled(t, bench, "process.pause", site, pause, 300*time.Millisecond, "no full stop")
-	notFooled(t, bench, "process.kill", site, faults.Dose{}, 100*time.Millisecond, "still alive")
+	checkNotVerified(t, bench, "process.pause", site, pause, 300*time.Millisecond, "no full stop")
+	checkNotVerified(t, bench, "process.kill", site, faults.Dose{}, 100*time.Millisecond, "still alive")
 
 	// A signal to only one of the node's processes must not be verified as a fault of the node.
 	for _, half := range []struct {
@@ -133,8 +133,8 @@ func TestAnIdleProgramWithoutAPortIsVerified(t *testing.T) {
 		_ = syscall.Kill(child, half.signal)
 		time.Sleep(pause.Duration("length"))
 		_ = syscall.Kill(child, syscall.SIGCONT)
-		look, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-		if _, answer, err := m.Measure(look, pause); answer.Yes || err != nil {
+		measureCtx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		if _, answer, err := m.Measure(measureCtx, pause); answer.Yes || err != nil {
 			t.Errorf("%s of one process: %q, %v", half.kind, answer.Why, err)
 		}
 		cancel()

@@ -18,7 +18,7 @@ var hasLoop = needs.Need{Name: "loop", Probe: func() error { return cluster.Prob
 
 // throttleProviders maps the version of the io controller to the provider that throttles block devices. A host has only
 // one of them.
-var throttles = map[int]string{1: "blkio.throttle", 2: "io.max"}
+var throttleProviders = map[int]string{1: "blkio.throttle", 2: "io.max"}
 
 func TestBlockThrottleConforms(t *testing.T) {
 	t.Parallel()
@@ -29,9 +29,9 @@ func TestBlockThrottleConforms(t *testing.T) {
 	}
 	ctl, err := h.Controller("io")
 	needs.Supported(t, err)
-	provider, other := throttles[ctl.Version], throttles[3-ctl.Version]
+	provider, other := throttleProviders[ctl.Version], throttleProviders[3-ctl.Version]
 	const node = "n1"
-	c := upWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Disk, cfg.Loop, cfg.Ready = cluster.DiskPlain, true, slowReady })
+	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Disk, cfg.Loop, cfg.Ready = cluster.DiskPlain, true, slowReadyTimeout })
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	n, _ := c.Node(node)
 	for _, s := range []struct {
@@ -44,7 +44,7 @@ func TestBlockThrottleConforms(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(s.kind, " ", s.dose["op"]), func(t *testing.T) {
 			if s.kind == "disk.rate" && s.dose["op"] == "write" {
-				writes(t, c, node) // large writes that exceed the limit
+				startLargeWriteLoad(t, c, node) // large writes that exceed the limit
 			}
 			faultstest.Conform(t, faultstest.Subject{
 				Provider: bench.Source(s.kind, provider), Site: faults.Site{Nodes: []string{node}},
@@ -79,17 +79,17 @@ func TestBlockThrottleConforms(t *testing.T) {
 }
 
 // startLargeWriteLoad starts clients that write large values to a node as fast as it accepts them.
-func writes(t *testing.T, c *cluster.Cluster, node string) {
+func startLargeWriteLoad(t *testing.T, c *cluster.Cluster, node string) {
 	value := strings.Repeat("x", 32<<10)
-	askOften(t, c, node, 4, fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", len(value), value))
+	startCommandLoad(t, c, node, 4, fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", len(value), value))
 }
 
 // Block throttling must be unsupported if the nodes' data is not on a block device of their own, for example if it is
 // in memory.
 func TestBlockThrottleNeedsDevices(t *testing.T) {
 	needs.Host(t, needs.Root)
-	bench := faults.NewBench(faults.Bed{Cluster: upWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Ready = slowReady })})
-	for _, provider := range throttles {
+	bench := faults.NewBench(faults.Bed{Cluster: startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Ready = slowReadyTimeout })})
+	for _, provider := range throttleProviders {
 		for _, kind := range []string{"disk.rate", "disk.iops"} {
 			if err := bench.Source(kind, provider).Probe(t.Context()); !errors.Is(err, errors.ErrUnsupported) {
 				t.Errorf("Probe of %s by %s = %v, want unsupported", kind, provider, err)

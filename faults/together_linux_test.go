@@ -12,14 +12,14 @@ import (
 
 // Several faults start together on one link, and each meter must verify its own fault. A fault that is not injected
 // must not be verified, whatever the others do.
-func TestFaultsThatBeginTogetherAreMeasuredEach(t *testing.T) {
+func TestSimultaneousFaultsOnOneLinkAreVerifiedIndividually(t *testing.T) {
 	t.Parallel()
-	c := up(t, 2)
+	c := startCluster(t, 2)
 	needs.Supported(t, c.Switch().Prepare(t.Context()))
 	type fault struct {
-		kind    string
-		dose    faults.Dose
-		nothing bool // true if the fault is measured but never injected
+		kind        string
+		dose        faults.Dose
+		notInjected bool // true if the fault is measured but never injected
 	}
 	for _, tt := range []struct {
 		name   string
@@ -27,7 +27,7 @@ func TestFaultsThatBeginTogetherAreMeasuredEach(t *testing.T) {
 	}{
 		{"two delays", []fault{{kind: "net.delay", dose: faults.Dose{"add_ns": 20 * ms}}, {kind: "net.delay", dose: faults.Dose{"add_ns": 7 * ms}}}},
 		{"a delay and one that is none", []fault{
-			{kind: "net.delay", dose: faults.Dose{"add_ns": 20 * ms}}, {kind: "net.delay", dose: faults.Dose{"add_ns": 7 * ms}, nothing: true},
+			{kind: "net.delay", dose: faults.Dose{"add_ns": 20 * ms}}, {kind: "net.delay", dose: faults.Dose{"add_ns": 7 * ms}, notInjected: true},
 		}},
 		{"a bad mobile link", []fault{
 			{kind: "net.delay", dose: faults.Dose{"add_ns": 20 * ms, "jitter_ns": 3 * ms}},
@@ -35,7 +35,7 @@ func TestFaultsThatBeginTogetherAreMeasuredEach(t *testing.T) {
 			{kind: "net.rate", dose: faults.Dose{"limit_bits_per_s": int64(5e6), "queue_bytes": int64(256 << 10)}},
 		}},
 		{"a loss, and damage that is none", []fault{
-			{kind: "net.loss", dose: faults.Dose{"percent": 15.0}}, {kind: "net.corrupt", dose: faults.Dose{"percent": 10.0}, nothing: true},
+			{kind: "net.loss", dose: faults.Dose{"percent": 15.0}}, {kind: "net.corrupt", dose: faults.Dose{"percent": 10.0}, notInjected: true},
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -55,7 +55,7 @@ func TestFaultsThatBeginTogetherAreMeasuredEach(t *testing.T) {
 			}
 			all := true
 			for _, f := range tt.faults {
-				if all = all && !f.nothing; f.nothing {
+				if all = all && !f.notInjected; f.notInjected {
 					continue
 				}
 				inj, err := bench.Source(f.kind, "wire").Inject(t.Context(), site, f.dose)
@@ -78,7 +78,7 @@ func TestFaultsThatBeginTogetherAreMeasuredEach(t *testing.T) {
 					}
 					// If one fault is missing, the verdicts on the others are unspecified. Check only the missing one.
 					r := awaitReading(t, meters[i], f.dose, 3*time.Second, func(reading) bool { return true })
-					if f.nothing && r.Yes {
+					if f.notInjected && r.Yes {
 						t.Errorf("%s %v is verified: %s", f.kind, f.dose, r.Why)
 					}
 				})
@@ -88,9 +88,9 @@ func TestFaultsThatBeginTogetherAreMeasuredEach(t *testing.T) {
 }
 
 // The faults must be verified even though the delay makes a connection's last bytes arrive long after it was cut.
-func TestConnectionsOfASlowLinkAreCut(t *testing.T) {
+func TestResetAndHalfOpenAreVerifiedOnADelayedLink(t *testing.T) {
 	t.Parallel()
-	c := up(t, 2)
+	c := startCluster(t, 2)
 	needs.Supported(t, c.Switch().Prepare(t.Context()))
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site := faults.Site{Links: []faults.Link{{From: "n1", To: "n2"}}}

@@ -55,7 +55,7 @@ func publishStep(name string) error {
 
 // opsCompleted counts the file operations that have taken effect since the given start of the node's process. Each step
 // has a write, a create and a rename.
-func stepsDone(n *cluster.Node, start int) float64 {
+func opsCompleted(n *cluster.Node, start int) float64 {
 	dir := filepath.Join(n.Dir(), "data", fmt.Sprint(start))
 	log, err := os.Stat(dir + "/log")
 	if err != nil {
@@ -66,17 +66,17 @@ func stepsDone(n *cluster.Node, start int) float64 {
 	return float64(log.Size())/stepBytes + float64(len(created)+len(renamed))
 }
 
-func upSteps(t *testing.T) (*cluster.Cluster, *cluster.Node) {
+func startStepCluster(t *testing.T) (*cluster.Cluster, *cluster.Node) {
 	t.Helper()
-	c := upWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Target, cfg.WatchFiles = stepTarget{}, true })
+	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Target, cfg.WatchFiles = stepTarget{}, true })
 	return c, c.Nodes()[0]
 }
 
 // This test arms each trigger while the previous one still blocks the program, so that the program's position is known.
 // It then compares the expected position with the files in the backing directory of slowfs.
-func TestAFileTriggerHoldsThatVeryCall(t *testing.T) {
+func TestFileTriggerBlocksExactlyTheMatchingCall(t *testing.T) {
 	t.Parallel()
-	_, n := upSteps(t)
+	_, n := startStepCluster(t)
 	filters := []faultfs.Filter{
 		{Name: "write", File: "log"}, {Name: "create", File: "*.tmp"}, {Name: "rename", File: "1/*.snap"},
 	}
@@ -93,7 +93,7 @@ func TestAFileTriggerHoldsThatVeryCall(t *testing.T) {
 		call := <-held
 		time.Sleep(5 * time.Millisecond) // gives a program that is wrongly not blocked time to advance
 		if release = next; try == 0 {
-			begun = int(stepsDone(n, 1)) + 1
+			begun = int(opsCompleted(n, 1)) + 1
 			continue
 		}
 		begun += (kind-begun%3+3)%3 + 1 + 3*(nth-1)
@@ -101,7 +101,7 @@ func TestAFileTriggerHoldsThatVeryCall(t *testing.T) {
 		if after {
 			want++
 		}
-		if got := stepsDone(n, 1); got != float64(want) {
+		if got := opsCompleted(n, 1); got != float64(want) {
 			t.Fatalf("try %d, %s #%d of %s, after: %t: %v operations took effect, want %d",
 				try, call.Name, nth, call.File, after, got, want)
 		}
@@ -110,7 +110,7 @@ func TestAFileTriggerHoldsThatVeryCall(t *testing.T) {
 
 // runTriggeredFaults runs faults on n1, and returns their last event of each type. The keys have the form "f1
 // fault.measured".
-func playTriggers(t *testing.T, c *cluster.Cluster, fs ...plan.Fault) map[string]run.Event {
+func runTriggeredFaults(t *testing.T, c *cluster.Cluster, fs ...plan.Fault) map[string]run.Event {
 	t.Helper()
 	var mu sync.Mutex
 	events := map[string]run.Event{}
@@ -132,9 +132,9 @@ func playTriggers(t *testing.T, c *cluster.Cluster, fs ...plan.Fault) map[string
 	return events
 }
 
-func TestTriggersKillInsideAStart(t *testing.T) {
+func TestChainedTriggersKillAtExactPointsAfterARestart(t *testing.T) {
 	t.Parallel()
-	c, n := upSteps(t)
+	c, n := startStepCluster(t)
 	needs.Supported(t, uprobe.Probe())
 	const down = 300 * time.Millisecond
 	kill := func(when plan.Trigger) plan.Fault {
@@ -143,7 +143,7 @@ func TestTriggersKillInsideAStart(t *testing.T) {
 	}
 	never := kill(plan.Trigger{Op: "rename", File: "*.snapshot", Nth: 1})
 	never.When.Within = time.Second
-	events := playTriggers(t, c,
+	events := runTriggeredFaults(t, c,
 		kill(plan.Trigger{Log: `published step \d+`, Nth: 3}),
 		kill(plan.Trigger{After: "f1", Op: "rename", File: "*.snap", Nth: 2, Hold: plan.HoldBefore}),
 		kill(plan.Trigger{After: "f2", Function: "faults_test.publishStep", Nth: 4}),
@@ -154,7 +154,7 @@ func TestTriggersKillInsideAStart(t *testing.T) {
 			t.Errorf("%s is not verified: %s%s", id, e.Text, events[id+" trigger.expired"].Text)
 		}
 	}
-	if second, third := stepsDone(n, 2), stepsDone(n, 3); second != 5 || third != 11 {
+	if second, third := opsCompleted(n, 2), opsCompleted(n, 3); second != 5 || third != 11 {
 		t.Errorf("killed after %v and %v operations, want 5 and 11", second, third)
 	}
 	for id, similar := range map[string]string{"f4": "faults_test.publishStep", "f5": "rename of */*.tmp to"} {
@@ -165,10 +165,10 @@ func TestTriggersKillInsideAStart(t *testing.T) {
 	}
 }
 
-func TestAHeldCallMeetsTheFault(t *testing.T) {
+func TestTriggeredDiskErrorFailsTheCallThatFiredTheTrigger(t *testing.T) {
 	t.Parallel()
-	c, n := upSteps(t)
-	events := playTriggers(t, c, plan.Fault{
+	c, n := startStepCluster(t)
+	events := runTriggeredFaults(t, c, plan.Fault{
 		Kind: "disk.error", End: 2 * time.Second,
 		Params: plan.Params{"op": "create", "file": "*.tmp", "errno": "ENOSPC", "percent": 100.0},
 		When:   &plan.Trigger{On: "n1", Op: "create", Nth: 1, Hold: plan.HoldBefore, Within: time.Minute},
@@ -184,13 +184,13 @@ func TestAHeldCallMeetsTheFault(t *testing.T) {
 
 func TestDamageChangesOnlyTheSelectedFile(t *testing.T) {
 	t.Parallel()
-	c, n := upSteps(t)
+	c, n := startStepCluster(t)
 	outside := filepath.Join(n.Dir(), "log")
 	err := errors.Join(os.WriteFile(outside, []byte("intact"), 0o600), os.Symlink(outside, n.Data()+"/log"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	events := playTriggers(t, c, plan.Fault{
+	events := runTriggeredFaults(t, c, plan.Fault{
 		Kind: plan.DiskDamage, End: 100 * time.Millisecond,
 		Params: plan.Params{"how": "flip", "file": "log", "files": int64(9), "bits": int64(1), "restart_ns": 100 * ms},
 	})

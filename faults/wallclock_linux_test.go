@@ -23,9 +23,9 @@ func (s scriptTarget) Command(*cluster.Node) cluster.Command {
 	return cluster.Command{Argv: []string{"/bin/sh", "-c", s.script}}
 }
 
-func upScript(t *testing.T, script string) (faults.Bench, *cluster.Node) {
+func startScriptNode(t *testing.T, script string) (faults.Bench, *cluster.Node) {
 	needs.Host(t, needs.Program("sh"))
-	c := upWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Target = scriptTarget{script: script} })
+	c := startClusterWith(t, 1, nil, func(cfg *cluster.Config) { cfg.Target = scriptTarget{script: script} })
 	return faults.NewBench(faults.Bed{Cluster: c}), c.Nodes()[0]
 }
 
@@ -34,7 +34,7 @@ var onN1 = faults.Site{Nodes: []string{"n1"}}
 // injectOnN1 injects a fault, and returns the function that heals it.
 func injectOnN1(t *testing.T, bench faults.Bench, kind, providers string, d faults.Dose) (heal func()) {
 	t.Helper()
-	inj, err := supported(t, bench, kind, providers).Inject(t.Context(), onN1, d)
+	inj, err := supportedProvider(t, bench, kind, providers).Inject(t.Context(), onN1, d)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,17 +48,17 @@ func injectOnN1(t *testing.T, bench faults.Bench, kind, providers string, d faul
 
 func waitUntil(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	for late := time.Now().Add(patience); !holds(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(late) {
+	for deadline := time.Now().Add(waitTimeout); !holds(); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(deadline) {
 			t.Fatal("timed out waiting for " + what)
 		}
 	}
 }
 
-func TestTheWallClockOfAnyProgram(t *testing.T) {
+func TestVDSOClockSkewShiftsTheWallClockOfAnyProgram(t *testing.T) {
 	t.Parallel()
-	bench, n := upScript(t, "date +%s >> /data/starts; sleep 600 & wait")
-	supported(t, bench, "clock.skew", "vdso")
+	bench, n := startScriptNode(t, "date +%s >> /data/starts; sleep 600 & wait")
+	supportedProvider(t, bench, "clock.skew", "vdso")
 	wantOffset := func(who, seconds string, want time.Duration) {
 		t.Helper()
 		s, _ := strconv.ParseInt(strings.TrimSpace(seconds), 10, 64)
@@ -79,21 +79,21 @@ func TestTheWallClockOfAnyProgram(t *testing.T) {
 		wantOffset("a command", string(out), want)
 	}
 	wantClocks(0)
-	const look = 50 * time.Millisecond
+	const window = 50 * time.Millisecond
 	hour := faults.Dose{"add_ns": int64(time.Hour)}
 	twoHours := faults.Dose{"add_ns": int64(2 * time.Hour)}
-	notFooled(t, bench, "clock.skew", onN1, hour, look, "tolerance")
+	checkNotVerified(t, bench, "clock.skew", onN1, hour, window, "tolerance")
 
 	m := readyMeter(t.Context(), t, bench, "clock.skew", onN1, twoHours)
 	healFirst := injectOnN1(t, bench, "clock.skew", "vdso", hour)
-	if r := awaitReading(t, m, twoHours, look, reading.decided); r.Yes {
+	if r := awaitReading(t, m, twoHours, window, reading.decided); r.Yes {
 		t.Errorf("half of the step was verified: %s", r.Why)
 	}
 	healSecond := injectOnN1(t, bench, "clock.skew", "vdso", hour)
 	injectOnN1(t, bench, "process.pause", "sigstop", faults.Dose{"length_ns": 10 * ms})()
 	injectOnN1(t, bench, "process.kill", "signal", nil)()
 	wantClocks(2 * time.Hour)
-	awaitReading(t, m, twoHours, look, reading.verified)
+	awaitReading(t, m, twoHours, window, reading.verified)
 	healFirst()
 	if _, answer, _ := m.Healed(t.Context()); answer.Yes {
 		t.Error("taken for healed with one step left")
