@@ -27,11 +27,11 @@ type Subject struct {
 }
 
 // healTimeout bounds a heal, and separately the meter's confirmation of it.
-const healWithin = 20 * time.Second
+const healTimeout = 20 * time.Second
 
 // Conform tests a provider. It takes a few times Hold.
 func Conform(t *testing.T, s Subject) {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*(8*s.Hold+verifyWithin+healWithin))
+	ctx, cancel := context.WithTimeout(t.Context(), 2*(8*s.Hold+verifyTimeout+healTimeout))
 	defer cancel()
 	if err := s.Provider.Probe(ctx); err != nil {
 		t.Fatalf("Probe = %v, want nil", err)
@@ -39,12 +39,12 @@ func Conform(t *testing.T, s Subject) {
 	if _, err := s.Provider.Inject(ctx, s.Nowhere, s.Dose); err == nil {
 		t.Errorf("Inject at %v succeeded", s.Nowhere.Names())
 	}
-	left(t, s, "a failed Inject")
+	checkNoResidue(t, s, "a failed Inject")
 
-	first := open(ctx, t, s, s.Dose)
+	first := newMeterWithBaseline(ctx, t, s, s.Dose)
 	second := faults.Meter(nil)
 	if s.Changed != nil { // create this meter before the injection, so that its baseline is fault-free
-		second = open(ctx, t, s, s.Changed)
+		second = newMeterWithBaseline(ctx, t, s, s.Changed)
 	}
 	begun := time.Now()
 	inj, err := s.Provider.Inject(ctx, s.Site, s.Dose)
@@ -66,23 +66,23 @@ func Conform(t *testing.T, s Subject) {
 		awaitVerified(ctx, t, s, second, s.Changed, "changed")
 	}
 	heal(t, inj)
-	gone(ctx, t, first)
+	awaitHealed(ctx, t, first)
 	heal(t, inj)
 	healed = true
-	left(t, s, "a heal")
+	checkNoResidue(t, s, "a heal")
 
 	// An Inject with a canceled context must either return an injection that can be healed, or leave nothing behind.
-	over, stop := context.WithCancel(ctx)
+	canceledCtx, stop := context.WithCancel(ctx)
 	stop()
-	if inj, err := s.Provider.Inject(over, s.Site, s.Dose); err == nil {
+	if inj, err := s.Provider.Inject(canceledCtx, s.Site, s.Dose); err == nil {
 		heal(t, inj)
 	}
-	gone(ctx, t, first)
-	left(t, s, "an interrupted Inject")
+	awaitHealed(ctx, t, first)
+	checkNoResidue(t, s, "an interrupted Inject")
 }
 
 // newMeterWithBaseline returns a meter for a dose that has measured its baseline. It is closed when the test ends.
-func open(ctx context.Context, t *testing.T, s Subject, d faults.Dose) faults.Meter {
+func newMeterWithBaseline(ctx context.Context, t *testing.T, s Subject, d faults.Dose) faults.Meter {
 	t.Helper()
 	m, err := s.Meter(s.Site, d)
 	if err != nil {
@@ -98,23 +98,23 @@ func open(ctx context.Context, t *testing.T, s Subject, d faults.Dose) faults.Me
 }
 
 // verifyTimeout is the time that a meter gets to verify a fault, in addition to a few times Hold.
-const verifyWithin = 45 * time.Second
+const verifyTimeout = 45 * time.Second
 
 // awaitVerified lets the meter accumulate samples of one injection until it verifies the fault, as a run does. A crash
 // has only one sample, so a restart that the host delayed counts as verified.
 func awaitVerified(ctx context.Context, t *testing.T, s Subject, m faults.Meter, d faults.Dose, what string) {
 	t.Helper()
-	ctx, stop := context.WithTimeout(ctx, 8*s.Hold+verifyWithin)
+	ctx, stop := context.WithTimeout(ctx, 8*s.Hold+verifyTimeout)
 	defer stop()
 	for window := max(s.Hold/2, time.Millisecond); ; window *= 2 {
-		look, cancel := context.WithTimeout(ctx, window)
-		r, answer, err := m.Measure(look, d)
+		windowCtx, cancel := context.WithTimeout(ctx, window)
+		r, answer, err := m.Measure(windowCtx, d)
 		t.Logf("%-9s %v\n  %s", what, r.Values, answer.Why)
 		if err == nil && (answer.Yes || r.Values[run.OnlyLate] == true) {
 			cancel()
 			return
 		}
-		<-look.Done()
+		<-windowCtx.Done()
 		cancel()
 		if ctx.Err() != nil {
 			t.Errorf("%s %v: not verified: %s (%v)", what, d, answer.Why, err)
@@ -125,7 +125,7 @@ func awaitVerified(ctx context.Context, t *testing.T, s Subject, m faults.Meter,
 
 func heal(t *testing.T, inj faults.Injection) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), healWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), healTimeout)
 	defer cancel()
 	begun := time.Now()
 	if err := inj.Heal(ctx); err != nil {
@@ -134,9 +134,9 @@ func heal(t *testing.T, inj faults.Injection) {
 	t.Logf("took      %v to heal", time.Since(begun).Round(100*time.Microsecond))
 }
 
-func gone(ctx context.Context, t *testing.T, m faults.Meter) {
+func awaitHealed(ctx context.Context, t *testing.T, m faults.Meter) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(ctx, healWithin)
+	ctx, cancel := context.WithTimeout(ctx, healTimeout)
 	defer cancel()
 	for {
 		r, answer, err := m.Healed(ctx)
@@ -151,7 +151,7 @@ func gone(ctx context.Context, t *testing.T, m faults.Meter) {
 	}
 }
 
-func left(t *testing.T, s Subject, after string) {
+func checkNoResidue(t *testing.T, s Subject, after string) {
 	t.Helper()
 	if r := s.Residue(); r != "" {
 		t.Errorf("left after %s: %s", after, r)
