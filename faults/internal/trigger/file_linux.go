@@ -27,7 +27,7 @@ func armFile(ctx context.Context, n *cluster.Node, want *plan.Trigger, fire func
 	t.release, err = n.HoldFileOp(ctx, faultfs.Trigger{
 		Filter:   faultfs.Filter{Name: want.Op, File: want.File},
 		Previous: want.Previous, Nth: want.Nth, After: want.Hold == plan.HoldAfter,
-	}, func(c faultfs.Call) { fire(want.Hold + " " + describe(c.Name, c.File, c.To)) })
+	}, func(c faultfs.Call) { fire(want.Hold + " " + describeCall(c.Name, c.File, c.To)) })
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +37,7 @@ func armFile(ctx context.Context, n *cluster.Node, want *plan.Trigger, fire func
 	return t, nil
 }
 
-func describe(op, file, to string) string {
+func describeCall(op, file, to string) string {
 	if to != "" {
 		return fmt.Sprintf("%s of %s to %s", op, file, to)
 	}
@@ -48,10 +48,10 @@ func (t *fileTrigger) Release(ctx context.Context) { t.matched = t.release(ctx) 
 
 func (t *fileTrigger) Similar(ctx context.Context) []string {
 	if fault.Hurried(ctx) {
-		return tooFew(t.matched, t.want.Nth)
+		return describeTooFew(t.matched, t.want.Nth)
 	}
 	now, _ := t.n.FileOps(ctx) // an unresponsive sandbox is reported elsewhere
-	return append(tooFew(t.matched, t.want.Nth), similarCalls(t.want, t.before, now)...)
+	return append(describeTooFew(t.matched, t.want.Nth), similarCalls(t.want, t.before, now)...)
 }
 
 // similarCalls describes the kinds of call in the counts now, with the most similar to want first. before holds the
@@ -76,15 +76,15 @@ func similarCalls(want *plan.Trigger, before, now []faultfs.Tally) (out []string
 		count[kindOf(t)] -= t.Count
 	}
 	name := strings.Trim(path.Base(want.File), "*")
-	closest(kinds, func(k faultfs.Kind) float64 {
-		score := 1.5 * max(likeness(name, path.Base(k.File)), likeness(name, path.Base(k.To)))
+	sortByScore(kinds, func(k faultfs.Kind) float64 {
+		score := 1.5 * max(similarity(name, path.Base(k.File)), similarity(name, path.Base(k.To)))
 		if slices.Contains([]string{"", k.Name}, want.Op) {
 			score++
 		}
 		return score + 0.25*float64(min(count[k], 1))
 	})
 	for _, k := range kinds {
-		text := describe(k.Name, k.File, k.To)
+		text := describeCall(k.Name, k.File, k.To)
 		if k.Previous != "" {
 			text += " (previous: " + k.Previous + ")"
 		}

@@ -15,17 +15,17 @@ import (
 )
 
 // maxFunctions bounds the number of functions that one name may match, because each takes 0.1 s to detach.
-const mostFunctions = 16
+const maxFunctions = 16
 
 // A functionTrigger stops the node's process at the entry of a function.
 type functionTrigger struct {
-	n        *cluster.Node
-	want     *plan.Trigger
-	programs []*symbols.Program
-	names    []string
-	trap     *uprobe.Trap
-	pauses   bool // true if the fault sends SIGSTOP itself, so that its heal resumes the process
-	calls    int
+	n           *cluster.Node
+	want        *plan.Trigger
+	programs    []*symbols.Program
+	names       []string
+	trap        *uprobe.Trap
+	faultPauses bool // true if the fault sends SIGSTOP itself, so that its heal resumes the process
+	calls       int
 }
 
 // prepareFunctions reads the symbols of the nodes' programs while they are running, because a trigger may later be
@@ -47,16 +47,16 @@ func (ts *Triggers) programsOf(n *cluster.Node) []*symbols.Program {
 	pids, _ := n.Pids() // no pids while the node is down
 	for _, pid := range pids {
 		for _, p := range ts.programs.Of(pid) {
-			if !slices.Contains(ts.files[n.Name()], p) {
-				ts.files[n.Name()] = append(ts.files[n.Name()], p)
+			if !slices.Contains(ts.programsByNode[n.Name()], p) {
+				ts.programsByNode[n.Name()] = append(ts.programsByNode[n.Name()], p)
 			}
 		}
 	}
-	return slices.Clone(ts.files[n.Name()])
+	return slices.Clone(ts.programsByNode[n.Name()])
 }
 
 func (ts *Triggers) armFunction(n *cluster.Node, f plan.Fault, fire func(string)) (_ fault.Armed, err error) {
-	t := &functionTrigger{n: n, want: f.When, programs: ts.programsOf(n), pauses: f.Provider == "sigstop"}
+	t := &functionTrigger{n: n, want: f.When, programs: ts.programsOf(n), faultPauses: f.Provider == "sigstop"}
 	var sites []uprobe.Site
 	for _, p := range t.programs {
 		entries, err := p.Entries(f.When.Function)
@@ -70,12 +70,12 @@ func (ts *Triggers) armFunction(n *cluster.Node, f plan.Fault, fire func(string)
 	}
 	switch {
 	case len(sites) == 0:
-		return nil, &fault.NoEventError{Similar: t.others(), Why: n.Name() + " has no function with that name; " +
+		return nil, &fault.NoEventError{Similar: t.similarFunctions(), Why: n.Name() + " has no function with that name; " +
 			"inlined functions, Java methods, and those of stripped C programs or of programs without valid section " +
 			"headers have no address"}
-	case len(sites) > mostFunctions:
+	case len(sites) > maxFunctions:
 		return nil, &fault.NoEventError{Similar: t.names, Why: fmt.Sprintf(
-			"%d functions have that name (at most %d); write more of it", len(sites), mostFunctions)}
+			"%d functions have that name (at most %d); write more of it", len(sites), maxFunctions)}
 	}
 	t.trap, err = uprobe.Stop(n.InitPid(), sites, f.When.Nth, func(site int) { fire("call of " + t.names[site]) })
 	return t, err
@@ -85,7 +85,7 @@ func (t *functionTrigger) Release(context.Context) {
 	for _, count := range []func() int{t.trap.Disarm, t.trap.Close} {
 		before := t.calls
 		t.calls = count()
-		if before < t.want.Nth && t.calls >= t.want.Nth && !t.pauses {
+		if before < t.want.Nth && t.calls >= t.want.Nth && !t.faultPauses {
 			pids, _ := t.n.Pids() // the fault may have killed the processes
 			for _, pid := range pids {
 				_ = syscall.Kill(pid, syscall.SIGCONT)
@@ -96,14 +96,14 @@ func (t *functionTrigger) Release(context.Context) {
 
 func (t *functionTrigger) Similar(context.Context) []string {
 	if t.calls > 0 {
-		return tooFew(t.calls, t.want.Nth)
+		return describeTooFew(t.calls, t.want.Nth)
 	}
-	return append([]string{t.names[0] + " exists, but was not called"}, t.others()...)
+	return append([]string{t.names[0] + " exists, but was not called"}, t.similarFunctions()...)
 }
 
 // similarFunctions describes the other functions whose names are similar to the requested one, with the most similar
 // first.
-func (t *functionTrigger) others() (out []string) {
+func (t *functionTrigger) similarFunctions() (out []string) {
 	type scored struct {
 		name  string
 		score float64
@@ -112,12 +112,12 @@ func (t *functionTrigger) others() (out []string) {
 	for _, p := range t.programs {
 		for name := range p.Names() {
 			short := path.Base(name)
-			if s := likeness(t.want.Function, short); s >= 0.5 && !slices.Contains(t.names, name) {
-				all = append(all, scored{name, s + likeness(short, t.want.Function)/2})
+			if s := similarity(t.want.Function, short); s >= 0.5 && !slices.Contains(t.names, name) {
+				all = append(all, scored{name, s + similarity(short, t.want.Function)/2})
 			}
 		}
 	}
-	closest(all, func(s scored) float64 { return s.score })
+	sortByScore(all, func(s scored) float64 { return s.score })
 	for _, s := range all {
 		out = append(out, "function "+s.name)
 	}

@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	logPoll     = 2 * time.Millisecond
-	longestLine = 64 << 10 // a longer line is split, and its rest counts as a new line
-	shownBytes  = 200
-	recentLog   = 4 << 20 // size of the end of each log file that is searched for similar lines
+	logPollInterval = 2 * time.Millisecond
+	maxLineBytes    = 64 << 10 // a longer line is split, and its rest counts as a new line
+	maxExcerptBytes = 200
+	logTailBytes    = 4 << 20 // size of the end of each log file that is searched for similar lines
 )
 
 // A logTrigger follows a node's stdout and stderr. Unlike the other triggers, it does not block the node when it fires.
@@ -36,11 +36,11 @@ type logTrigger struct {
 
 // A logFile is a log file that is read as it grows.
 type logFile struct {
-	path    string
-	from    int64 // the file's size when the trigger was armed
-	file    *os.File
-	reader  *bufio.Reader
-	partial []byte // the part of an unfinished line that has been read so far
+	path        string
+	armedOffset int64 // the file's size when the trigger was armed
+	file        *os.File
+	reader      *bufio.Reader
+	partial     []byte // the part of an unfinished line that has been read so far
 }
 
 func armLog(n *cluster.Node, want *plan.Trigger, fire func(string)) (fault.Armed, error) {
@@ -59,15 +59,15 @@ func followLogs(want *plan.Trigger, fire func(string), paths ...string) (_ fault
 			t.close()
 			return nil, err
 		}
-		l.from, _ = l.file.Seek(0, io.SeekEnd) // seeking in a regular file does not fail
-		l.reader, t.logs = bufio.NewReaderSize(l.file, longestLine), append(t.logs, l)
+		l.armedOffset, _ = l.file.Seek(0, io.SeekEnd) // seeking in a regular file does not fail
+		l.reader, t.logs = bufio.NewReaderSize(l.file, maxLineBytes), append(t.logs, l)
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	t.stop = stop
 	go func() {
 		defer close(t.done)
 		defer t.close()
-		for !t.scan(ctx, fire) && fault.Sleep(ctx, logPoll) {
+		for !t.scan(ctx, fire) && fault.Sleep(ctx, logPollInterval) {
 		}
 	}()
 	return t, nil
@@ -85,7 +85,7 @@ func (t *logTrigger) scan(ctx context.Context, fire func(string)) bool {
 		for ctx.Err() == nil {
 			part, err := l.reader.ReadSlice('\n')
 			l.partial = append(l.partial, part...)
-			if err != nil && len(l.partial) < longestLine {
+			if err != nil && len(l.partial) < maxLineBytes {
 				break
 			}
 			line := strings.TrimRight(string(l.partial), "\r\n")
@@ -104,11 +104,11 @@ func (t *logTrigger) scan(ctx context.Context, fire func(string)) bool {
 
 // excerpt shortens a line to about maxExcerptBytes, and keeps the part just before the offset end.
 func excerpt(line string, end int) string {
-	if from := end - shownBytes*3/4; len(line) > shownBytes && from > 0 {
+	if from := end - maxExcerptBytes*3/4; len(line) > maxExcerptBytes && from > 0 {
 		line = "…" + line[from:]
 	}
-	if len(line) > shownBytes {
-		line = line[:shownBytes] + "…"
+	if len(line) > maxExcerptBytes {
+		line = line[:maxExcerptBytes] + "…"
 	}
 	return strings.ToValidUTF8(line, "")
 }
@@ -118,40 +118,40 @@ func (t *logTrigger) Release(context.Context) {
 	<-t.done
 }
 
-var digits = regexp.MustCompile(`[[:xdigit:]]*\d[[:xdigit:]]*`)
+var numberPattern = regexp.MustCompile(`[[:xdigit:]]*\d[[:xdigit:]]*`)
 
 // Similar returns log lines that resemble the requested text, with the most similar first. Lines that differ only in
 // numbers are reported once.
 func (t *logTrigger) Similar(context.Context) []string {
 	type form struct {
-		line         string
-		score        float64
-		end, waiting int
+		line                 string
+		score                float64
+		end, countSinceArmed int
 	}
 	var forms []*form
 	byText := map[string]*form{}
 	for _, l := range t.logs {
 		text, at := tail(l.path)
 		for line := range strings.Lines(text) {
-			key := digits.ReplaceAllString(line, "0")
+			key := numberPattern.ReplaceAllString(line, "0")
 			if byText[key] == nil {
 				f := &form{line: strings.TrimSpace(line)}
-				f.score, f.end = bestPart(t.want.Log, f.line)
+				f.score, f.end = bestMatch(t.want.Log, f.line)
 				byText[key] = f
 				forms = append(forms, f)
 			}
 			at += int64(len(line))
-			if at > l.from {
-				byText[key].waiting++
+			if at > l.armedOffset {
+				byText[key].countSinceArmed++
 			}
 		}
 	}
-	closest(forms, func(f *form) float64 { return f.score + 0.1*float64(min(f.waiting, 1)) })
-	out := tooFew(t.matched, t.want.Nth)
+	sortByScore(forms, func(f *form) float64 { return f.score + 0.1*float64(min(f.countSinceArmed, 1)) })
+	out := describeTooFew(t.matched, t.want.Nth)
 	for _, f := range forms {
 		when := "only before the trigger was armed"
-		if f.waiting > 0 {
-			when = fault.Plural(f.waiting, "time")
+		if f.countSinceArmed > 0 {
+			when = fault.Plural(f.countSinceArmed, "time")
 		}
 		out = append(out, fmt.Sprintf("log line, %s: %s", when, excerpt(f.line, f.end)))
 	}
@@ -159,10 +159,10 @@ func (t *logTrigger) Similar(context.Context) []string {
 }
 
 // bestMatch returns the highest [similarity] between want and a short part of line, and the end offset of that part.
-func bestPart(want, line string) (score float64, end int) {
+func bestMatch(want, line string) (score float64, end int) {
 	for from := 0; from < len(line); from += len(want) {
 		to := min(from+2*len(want), len(line))
-		if s := likeness(want, line[from:to]); s > score {
+		if s := similarity(want, line[from:to]); s > score {
 			score = s
 			end = to
 		}
@@ -177,7 +177,7 @@ func tail(path string) (text string, from int64) {
 		return "", 0
 	}
 	defer f.Close()
-	from, _ = f.Seek(-recentLog, io.SeekEnd) // fails for a shorter file, which is then read from its start
-	b, _ := io.ReadAll(io.LimitReader(f, recentLog))
+	from, _ = f.Seek(-logTailBytes, io.SeekEnd) // fails for a shorter file, which is then read from its start
+	b, _ := io.ReadAll(io.LimitReader(f, logTailBytes))
 	return string(b), from
 }

@@ -28,7 +28,7 @@ func TestLogTriggerCountsWholeNewLines(t *testing.T) {
 	if err1 != nil || err2 != nil {
 		t.Fatal(err1, err2)
 	}
-	write("saved (1) 1, saved (1)\n" + strings.Repeat("x", 3*longestLine) + "\nsaved ")
+	write("saved (1) 1, saved (1)\n" + strings.Repeat("x", 3*maxLineBytes) + "\nsaved ")
 	write("(1) 2\n")
 	if got := <-fired; got != "log line: saved (1) 2" {
 		t.Errorf("fired at %q", got)

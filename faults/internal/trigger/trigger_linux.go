@@ -19,14 +19,14 @@ import (
 type Triggers struct {
 	cluster *cluster.Cluster
 
-	mu       sync.Mutex
-	programs symbols.Programs
-	files    map[string][]*symbols.Program // by node name: the programs that the node has been seen to run
+	mu             sync.Mutex
+	programs       symbols.Programs
+	programsByNode map[string][]*symbols.Program // by node name: the programs that the node has been seen to run
 }
 
 // New returns the triggers of a cluster.
 func New(c *cluster.Cluster) *Triggers {
-	return &Triggers{cluster: c, files: map[string][]*symbols.Program{}}
+	return &Triggers{cluster: c, programsByNode: map[string][]*symbols.Program{}}
 }
 
 // PrepareTrigger returns an error if a trigger cannot work on this host or cluster. For a function trigger, it also
@@ -59,12 +59,12 @@ func (ts *Triggers) Arm(ctx context.Context, f plan.Fault, node string, fire fun
 }
 
 // sortByScore sorts events by their score, highest first.
-func closest[T any](events []T, score func(T) float64) {
+func sortByScore[T any](events []T, score func(T) float64) {
 	slices.SortStableFunc(events, func(a, b T) int { return cmp.Compare(score(b), score(a)) })
 }
 
 // similarity returns the share of the bigrams of want that also occur in text, ignoring case.
-func likeness(want, text string) float64 {
+func similarity(want, text string) float64 {
 	want = strings.ToLower(want)
 	text = strings.ToLower(text)
 	found := 0
@@ -78,7 +78,7 @@ func likeness(want, text string) float64 {
 
 // describeTooFew describes an event that occurred fewer times than a trigger requires. It returns nil if the event
 // never occurred.
-func tooFew(seen, nth int) []string {
+func describeTooFew(seen, nth int) []string {
 	if seen == 0 {
 		return nil
 	}
