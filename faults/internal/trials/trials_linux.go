@@ -22,32 +22,32 @@ import (
 // Delays that a slice adds to a resource. They are added after the resource's faults and limits have been lifted, so
 // its remaining latency is the host's own.
 const (
-	linkDelay = 250 * time.Microsecond // well above the latency of the link emulator itself
-	diskLeast = 500 * time.Microsecond // minimum; a slower disk gets half of its fsync latency
+	linkDelay    = 250 * time.Microsecond // well above the latency of the link emulator itself
+	minDiskDelay = 500 * time.Microsecond // minimum; a slower disk gets half of its fsync latency
 )
 
 // A sliceRunner runs the time slices of one experiment.
-type player struct {
-	b       *fault.Bench
-	held    []*nemesis.Held
-	slow    *bpf.Slowdown
-	slowErr error // the error from creating the CPU slowdown, if any
+type sliceRunner struct {
+	b           *fault.Bench
+	held        []*nemesis.Held
+	slowdown    *bpf.Slowdown
+	slowdownErr error // the error from creating the CPU slowdown, if any
 
-	undo []func(context.Context) error // functions that revert the current trial's changes, in the order of the changes
-	data run.SliceData
-	gone []string // the nodes and links on which faults are suspended
+	undo        []func(context.Context) error // functions that revert the current trial's changes, in the order of the changes
+	data        run.SliceData
+	suspendedAt []string // the nodes and links on which faults are suspended
 }
 
 // Play runs all slices and undoes every change, even if ctx ends. A change that fails is recorded in its slice's event.
 // A change that cannot be undone ends the experiment with an error.
 func Play(ctx context.Context, n *nemesis.Nemesis, w *plan.WhatIf) (err error) {
 	b, emit := nemesis.Parts(n)
-	p := &player{b: b}
-	line := n.Line()
+	p := &sliceRunner{b: b}
+	timeline := n.Line()
 	_ = b.Cluster.Switch().Prepare(ctx) // saves time in the first slice, which would report the same error
 	// The slowdown's timers run in the baseline slices too, so that their overhead cancels out.
-	if p.slow, p.slowErr = bpf.NewSlowdown(cpus(b.Cluster), plan.CPUSlowdown); p.slowErr == nil {
-		defer p.slow.Close()
+	if p.slowdown, p.slowdownErr = bpf.NewSlowdown(nodeCPUs(b.Cluster), plan.CPUSlowdown); p.slowdownErr == nil {
+		defer p.slowdown.Close()
 	}
 	defer func() {
 		err = errors.Join(err, p.restore(ctx))
@@ -57,13 +57,13 @@ func Play(ctx context.Context, n *nemesis.Nemesis, w *plan.WhatIf) (err error) {
 	}()
 	all := w.Slices()
 	for i, s := range append(all, plan.TimeSlice{Treatment: plan.Unchanged}) {
-		if !line.Wait(ctx, func() time.Duration { return line.At(w.Start + time.Duration(i)*w.Slice) }) {
+		if !timeline.Wait(ctx, func() time.Duration { return timeline.At(w.Start + time.Duration(i)*w.Slice) }) {
 			return nil
 		}
 		if i == 0 {
 			p.held = nemesis.Hold(ctx, n)
 		}
-		began := line.Now()
+		began := timeline.Now()
 		var failed error
 		switch r := w.Resources[s.Resource]; s.Treatment {
 		case plan.Unchanged:
@@ -77,7 +77,7 @@ func Play(ctx context.Context, n *nemesis.Nemesis, w *plan.WhatIf) (err error) {
 		}
 		p.data.Index = i
 		p.data.Began = int64(began)
-		e := run.Event{T: int64(line.Now()), Type: run.SliceStarted, Nodes: p.gone, Data: run.Pack(p.data)}
+		e := run.Event{T: int64(timeline.Now()), Type: run.SliceStarted, Nodes: p.suspendedAt, Data: run.Pack(p.data)}
 		if failed != nil {
 			e.Text = failed.Error()
 		}
@@ -87,18 +87,18 @@ func Play(ctx context.Context, n *nemesis.Nemesis, w *plan.WhatIf) (err error) {
 }
 
 // relieve suspends the faults of a resource, and lifts the limits and delays that the scenario gives it.
-func (p *player) relieve(ctx context.Context, r plan.Subject) error {
-	at := site(r)
+func (p *sliceRunner) relieve(ctx context.Context, r plan.Subject) error {
+	at := siteOf(r)
 	var removed time.Duration
 	defer func() { p.data.Removed = int64(removed) / int64(max(len(at.Names()), 1)) }()
 	for _, h := range p.held {
 		if !slices.Contains(r.Faults, h.ID) {
 			continue
 		}
-		gone, err := h.Suspend(ctx, at)
-		if names := gone.Names(); len(names) > 0 {
+		suspended, err := h.Suspend(ctx, at)
+		if names := suspended.Names(); len(names) > 0 {
 			p.undo = append(p.undo, h.Resume)
-			p.gone = append(p.gone, names...)
+			p.suspendedAt = append(p.suspendedAt, names...)
 			p.data.Relieved = append(p.data.Relieved, h.ID)
 			removed += time.Duration(len(names)) * requestedDelay(h.Fault)
 		}
@@ -141,17 +141,17 @@ func requestedDelay(f plan.Fault) time.Duration {
 }
 
 // delay slows a resource down.
-func (p *player) delay(ctx context.Context, r plan.Subject) (err error) {
+func (p *sliceRunner) delay(ctx context.Context, r plan.Subject) (err error) {
 	var inj fault.Injection
 	var add time.Duration
 	switch r.Delay {
 	case plan.DeviceCPU:
-		if err = p.slowErr; err == nil {
-			inj, err = cpu.At(p.b).Slow(ctx, p.slow, r.Nodes)
+		if err = p.slowdownErr; err == nil {
+			inj, err = cpu.At(p.b).Slow(ctx, p.slowdown, r.Nodes)
 		}
 	case plan.DeviceNetwork:
 		add = linkDelay
-		inj, err = net.At(p.b).Delay(ctx, site(r).Links, add)
+		inj, err = net.At(p.b).Delay(ctx, siteOf(r).Links, add)
 	case plan.DeviceDisk:
 		if add, err = diskDelay(ctx, p.nodes(r)); err == nil {
 			inj, err = disk.At(p.b).Delay(ctx, r.Nodes, add)
@@ -167,7 +167,7 @@ func (p *player) delay(ctx context.Context, r plan.Subject) (err error) {
 // diskDelay returns the delay to add to the nodes' disks: half of the highest mean fsync latency of their backing
 // devices, and at least minDiskDelay.
 func diskDelay(ctx context.Context, nodes []*cluster.Node) (time.Duration, error) {
-	add := diskLeast
+	add := minDiskDelay
 	for _, n := range nodes {
 		if !n.Slowable() {
 			return 0, errors.New("the delay needs slowfs; set target.disk to " + plan.DiskSlowFS)
@@ -184,12 +184,12 @@ func diskDelay(ctx context.Context, nodes []*cluster.Node) (time.Duration, error
 }
 
 // restore undoes the changes of the current trial.
-func (p *player) restore(ctx context.Context) (err error) {
+func (p *sliceRunner) restore(ctx context.Context) (err error) {
 	for _, undo := range slices.Backward(p.undo) {
 		err = errors.Join(err, undo(context.WithoutCancel(ctx)))
 	}
 	p.undo = nil
-	p.gone = nil
+	p.suspendedAt = nil
 	p.data = run.SliceData{}
 	if err != nil {
 		return fmt.Errorf("restore the baseline: %w", err)
@@ -197,13 +197,13 @@ func (p *player) restore(ctx context.Context) (err error) {
 	return nil
 }
 
-func (p *player) nodes(r plan.Subject) []*cluster.Node {
+func (p *sliceRunner) nodes(r plan.Subject) []*cluster.Node {
 	return slices.DeleteFunc(slices.Clone(p.b.Cluster.Boxes()), func(n *cluster.Node) bool {
 		return !slices.Contains(r.Nodes, n.Name())
 	})
 }
 
-func site(r plan.Subject) fault.Site {
+func siteOf(r plan.Subject) fault.Site {
 	at := fault.Site{Nodes: r.Nodes}
 	for _, l := range r.Links {
 		at.Links = append(at.Links, fault.Link{From: l[0], To: l[1]})
@@ -211,8 +211,8 @@ func site(r plan.Subject) fault.Site {
 	return at
 }
 
-// cpus returns the CPUs on which any node runs.
-func cpus(c *cluster.Cluster) (all []int) {
+// nodeCPUs returns the CPUs on which any node runs.
+func nodeCPUs(c *cluster.Cluster) (all []int) {
 	for _, n := range c.Boxes() {
 		all = append(all, n.CPUs()...)
 	}
