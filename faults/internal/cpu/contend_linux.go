@@ -52,7 +52,7 @@ func stealSpecOf(d fault.Dose) (burnSpec, error) {
 		w.burst = 10 * time.Millisecond
 	}
 	if w.percent <= 0 || w.percent > 95 {
-		return w, fmt.Errorf("steal of %v%% is out of range: use 1%% to 95%%", w.percent)
+		return w, fault.Refuse("use 1% to 95%", "steal of %v%% is out of range", w.percent)
 	}
 	// A long burst at a small percentage would need a longer period than the kernel allows.
 	if maxBurst := time.Duration(w.percent / 100 * float64(cgroup.MaxPeriod)); w.burst > maxBurst {

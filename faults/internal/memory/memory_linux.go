@@ -99,9 +99,9 @@ func (b *Bench) setMemory(ctx context.Context, n *cluster.Node, requested []memo
 			return err
 		}
 		if minLimit := unreclaimable(m) + limitSlack; lowest < minLimit {
-			return fmt.Errorf("limit of %d MiB: %s uses %.1f MiB without page cache, so use %d MiB or more; "+
-				"a lower limit would kill the node (use memory.oom for that)",
-				lowest>>20, n.Name(), float64(unreclaimable(m))/(1<<20), minLimit>>20+1)
+			return fault.Refuse(fmt.Sprintf("use %d MiB or more, or memory.oom to kill it", minLimit>>20+1),
+				"limit of %d MiB would kill %s, which uses %.1f MiB without page cache",
+				lowest>>20, n.Name(), float64(unreclaimable(m))/(1<<20))
 		}
 	}
 	if err := g.SetMemoryLimit(lowest); err != nil {
@@ -215,7 +215,7 @@ func (b *Bench) injectLimit(ctx context.Context, site fault.Site, d fault.Dose) 
 func headroomOf(d fault.Dose) (memoryRequest, error) {
 	headroom := int64(d.Float("limit_bytes"))
 	if headroom < 1<<20 {
-		return memoryRequest{}, fmt.Errorf("limit of %d bytes: use 1MiB or more", headroom)
+		return memoryRequest{}, fault.Refuse("use 1MiB or more", "limit of %d bytes is too low", headroom)
 	}
 	_, err := limitOf(d) // checks that the value does not exceed the host's memory
 	return memoryRequest{headroom: max(headroom, limitSlack)}, err
@@ -491,7 +491,8 @@ func checkStallLength(version int, length time.Duration) error {
 	if version == 1 || plan.HighStall(length) {
 		return nil
 	}
-	return fmt.Errorf("length: %s: cgroup v2 can only stall in steps of %s; use length: %[2]s or a multiple of it, or provider: cgroup1", fault.Short(length), fault.Short(memoryHighSleep))
+	return fault.Refuse(fmt.Sprintf("use length: %s or a multiple of it, or provider: cgroup1", fault.Short(memoryHighSleep)),
+		"length: %s: cgroup v2 can only stall in steps of %s", fault.Short(length), fault.Short(memoryHighSleep))
 }
 
 func (f *stallFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
