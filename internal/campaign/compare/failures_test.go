@@ -13,8 +13,8 @@ import (
 	"brownout/internal/run"
 )
 
-// A fakeStore returns the outcome and the latency of an operation in a pair. A latency of 0 means that the operation is
-// never sent, as in a closed loop that hangs.
+// A store simulates a target: it returns the outcome and the latency of an operation in a pair. A latency of 0 means
+// that the operation is never sent, as in a closed loop that hangs.
 type store func(pair int, kind history.Kind, rng *rand.Rand) (history.Outcome, time.Duration)
 
 func healthyStore(_ int, _ history.Kind, rng *rand.Rand) (history.Outcome, time.Duration) {
