@@ -15,7 +15,7 @@ import (
 
 const dataPage = "../../../docs/reference/files.md"
 
-// described are all tables with what docs/reference/files.md says of them.
+// documentedTables lists all tables with their descriptions in docs/reference/files.md.
 var described = []struct {
 	name, doc string
 	row       reflect.Type
@@ -52,12 +52,12 @@ func TestGeneratedTables(t *testing.T) {
 
 var example = regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$")
 
-// A reader is a program that runs an example. Those without a library for Parquet read CSV, with
-// the changes that the page tells.
+// An exampleRunner is a program that runs an example from the docs. A runner without a Parquet library reads CSV
+// instead, with the changes to the example that the page describes.
 type reader struct {
 	run   []string
-	needs string   // what it must be able to run
-	csv   []string // old and new words
+	needs string   // a snippet that succeeds only if the required libraries are installed
+	csv   []string // pairs of old and new strings that make the example read CSV
 }
 
 var (
@@ -67,7 +67,8 @@ var (
 		"python": {
 			{[]string{"python3", "-c"}, "import pandas, pyarrow", nil},
 			{[]string{"python3", "-c"}, "import pandas", pandasCSV},
-			{[]string{"/usr/bin/python3", "-c"}, "import pandas", pandasCSV}, // Debian's, beside another one
+			// Debian's Python, in case another one comes first in PATH
+			{[]string{"/usr/bin/python3", "-c"}, "import pandas", pandasCSV},
 		},
 		"r": {
 			{[]string{"Rscript", "-e"}, "library(arrow); library(dplyr)", nil},
@@ -76,7 +77,7 @@ var (
 	}
 )
 
-// TestExternalDocsExamplesWork runs what docs/reference/files.md shows for each program that is installed.
+// TestExternalDocsExamplesWork runs each example of docs/reference/files.md whose interpreter is installed.
 func TestExternalDocsExamplesWork(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts other programs")

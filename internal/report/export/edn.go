@@ -17,7 +17,7 @@ import (
 	"brownout/internal/run"
 )
 
-// An end is an operation's invocation or its completion.
+// An ednEvent is an operation's invocation or, if done is set, its completion.
 type end struct {
 	op   *history.Op
 	at   int64
@@ -28,18 +28,19 @@ func ednHistory(w io.Writer, r Run, _ string) (int, error) {
 	return writeEDN(w, func(take func(*history.Op) error) error { return eachOp(r.Files, take) })
 }
 
-// writeEDN writes a history as Jepsen and Knossos do: a map for each invocation and each completion, with [key value]
-// as the value. A cas that found another value is :fail there, without that value. An append joins texts, for which
-// Knossos has no model. Only operations in flight are in memory, since a run's history is sorted by call.
+// writeEDN writes a history in the format of Jepsen and Knossos: a map for each invocation and each completion, with
+// [key value] as the value. A cas that found another value is written as :fail, without that value. An append
+// concatenates strings, for which Knossos has no model. Only operations in flight are held in memory, since a run's
+// history is sorted by call time.
 func writeEDN(w io.Writer, each func(take func(*history.Op) error) error) (n int, err error) {
 	out := bufio.NewWriter(w)
 	index := 0
 	called := int64(math.MinInt64)
 	write := func(e end) {
-		out.WriteString(e.text(index)) // Flush returns the error
+		out.WriteString(e.text(index)) // A write error is returned by Flush.
 		index++
 	}
-	var open []end // by time
+	var open []end // completions that are not written yet, sorted by time
 	err = each(func(op *history.Op) error {
 		switch {
 		case op.Key == "" && !op.Kind.KeyValue():
@@ -50,7 +51,8 @@ func writeEDN(w io.Writer, each func(take func(*history.Op) error) error) (n int
 			return fmt.Errorf("%s:%d: not sorted by call_ns, as this format needs: use parquet or csv",
 				run.HistoryFile, n+1)
 		}
-		for ; len(open) > 0 && open[0].at < op.Call; open = open[1:] { // events of the same time overlap
+		// Operations that return exactly at this call time count as concurrent with it.
+		for ; len(open) > 0 && open[0].at < op.Call; open = open[1:] {
 			write(open[0])
 		}
 		write(end{op, op.Call, false})
@@ -69,7 +71,7 @@ func writeEDN(w io.Writer, each func(take func(*history.Op) error) error) (n int
 
 var functions = map[history.Kind]string{history.Get: ":read", history.Put: ":write", history.Delete: ":write", history.CAS: ":cas", history.Append: ":append"}
 
-// text is the event with its number in the history.
+// format returns the event as a line of EDN. index is its position in the history.
 func (e end) text(index int) string {
 	o := e.op
 	typ := ":invoke"

@@ -91,7 +91,7 @@ func Write(folder string, format Format, runs iter.Seq2[Run, error]) ([]Table, e
 	return written, err
 }
 
-// tables are all that are written at a time.
+// A tableSet holds all tables of one export while they are being written.
 type tables struct {
 	runs       *table[runRow]
 	operations *table[operationRow]
@@ -103,7 +103,7 @@ type tables struct {
 	actions    *table[actionRow]
 	resources  *table[resourceRow]
 
-	files []file // the same
+	files []file // all of the tables above
 }
 
 func (t *tables) create(folder string, format Format) error {

@@ -21,10 +21,10 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// zero is the host's clock at the run's zero.
+// zeroMonotonic is the host's monotonic clock at the run's time 0, in nanoseconds.
 const zero = int64(5e12)
 
-// recorded is a run of three operations, of which its leader noted the first.
+// recordedRun returns a run of three operations. The leader has a trace record of the first.
 func recorded(t *testing.T) Run {
 	t.Helper()
 	head, err := json.Marshal(stagefile.Header{Format: stagefile.Format, Node: "n1", Members: []string{"n1"}})
@@ -71,7 +71,7 @@ func runsOf(all ...Run) iter.Seq2[Run, error] {
 	}
 }
 
-// read returns the rows of a Parquet file.
+// readParquet returns the rows of a Parquet file.
 func read[Row any](t *testing.T, dir, name string) []Row {
 	t.Helper()
 	rows, err := parquet.ReadFile[Row](filepath.Join(dir, name+".parquet"))
@@ -96,7 +96,7 @@ func TestTablesHaveWhatWasRecorded(t *testing.T) {
 		{Run: "r1", Op: 8, Client: 1, Node: "n1", Kind: "get", Key: "k1", Result: &v7, Outcome: "ok", Due: 2e6, Call: 2005000, Return: 2.2e6, Response: 2e5, Phase: "fault", Faults: "f1"},
 		{Run: "r1", Op: 9, Client: 1, Node: "n1", Kind: "get", Key: "k2", Outcome: "ok", Due: 9e6, Call: 9005000, Return: 9.2e6, Response: 2e5, Phase: "final"},
 	}
-	for i := range want { // none was sent again
+	for i := range want { // No operation was resent.
 		want[i].Sends = 1
 		want[i].FirstAnswer = want[i].Return
 	}
@@ -168,7 +168,7 @@ func TestCSV(t *testing.T) {
 	}
 }
 
-// TestAnErrorLeavesOldTables as they were, and nothing beside them.
+// TestFailedExportKeepsOldTables also checks that a failed export leaves no temporary files.
 func TestAnErrorLeavesOldTables(t *testing.T) {
 	dir := t.TempDir()
 	old := filepath.Join(dir, "runs.csv")

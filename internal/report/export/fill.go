@@ -21,7 +21,7 @@ func (t *tables) addPhases(r Run) error {
 	return err
 }
 
-// phasesOf returns the rows of one run.
+// phasesOf returns a run's rows of the runs table, one for each phase.
 func phasesOf(res *run.Result) (rows []runRow, err error) {
 	config, err := object(res.Target.Config)
 	if err != nil {
@@ -59,7 +59,7 @@ func phasesOf(res *run.Result) (rows []runRow, err error) {
 	return rows, nil
 }
 
-// known is a number, or null if it is not known.
+// nullUnless returns a pointer to n if valid is true, and otherwise nil, which is written as null.
 func known(n int64, is bool) *int64 {
 	if !is {
 		return nil
@@ -67,7 +67,7 @@ func known(n int64, is bool) *int64 {
 	return &n
 }
 
-// object is a map as JSON; empty if it is.
+// jsonObject returns a map as JSON, or "" if the map is empty.
 func object[V any](m map[string]V) (string, error) {
 	if len(m) == 0 {
 		return "", nil
@@ -76,7 +76,7 @@ func object[V any](m map[string]V) (string, error) {
 	return string(b), err
 }
 
-// objects returns two maps as JSON.
+// jsonObjects applies [jsonObject] to two maps.
 func objects(requested, measured map[string]any) (a, b string, err error) {
 	if a, err = object(requested); err == nil {
 		b, err = object(measured)
@@ -84,7 +84,7 @@ func objects(requested, measured map[string]any) (a, b string, err error) {
 	return a, b, err
 }
 
-// eachOp streams a run's history until take fails. take may keep a copy of the operation.
+// eachOp calls visit for each operation of a run's history until visit fails. visit may keep a copy of the operation.
 func eachOp(fsys fs.FS, take func(*history.Op) error) (failed error) {
 	name := run.HistoryFile
 	if _, err := fs.Stat(fsys, name); err != nil {
@@ -126,7 +126,8 @@ func phaseAt(phases []run.Phase, at int64) string {
 	return ""
 }
 
-// addStages leaves out runs without trace records, as those of other stores than kvserver.
+// addStages writes the stages of a run's traced operations. It skips runs without trace records, such as those of
+// stores other than kvserver.
 func (t *tables) addStages(r Run) error {
 	err := trace.Each(r.Files, func(s *trace.Story) error {
 		for _, st := range s.Stages {
@@ -155,7 +156,7 @@ func eachValue(fsys fs.FS, take func(run.Value)) error {
 func (t *tables) addTelemetry(r Run) (failed error) {
 	err := eachValue(r.Files, func(v run.Value) {
 		if failed == nil {
-			m, _ := run.MetricNamed(v.Source, v.Name) // an unknown metric has neither unit nor kind
+			m, _ := run.MetricNamed(v.Source, v.Name) // An unknown metric gets an empty unit and kind.
 			failed = t.telemetry.add(
 				sampleRow{r.Result.Run, v.T, v.Node, v.Source, v.Name, v.V, string(m.Unit), string(m.Kind)})
 		}
@@ -169,7 +170,7 @@ func (t *tables) addEvents(r Run) error {
 		return err
 	}
 	for _, e := range events {
-		var raw struct { // as events.jsonl has it
+		var raw struct { // these fields in the JSON form that they have in events.jsonl
 			Requested, Measured json.RawMessage
 			Rest                json.RawMessage `json:"data"`
 		}

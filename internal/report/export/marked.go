@@ -16,7 +16,7 @@ type Column struct {
 	Zero any // zero value of its type: string, int64, bool, or *float64 for a nullable number
 }
 
-// A Marked run has a value for each extra column.
+// A Marked is a run's result together with a value for each extra [Column].
 type Marked struct {
 	Result run.Result
 	Values []any

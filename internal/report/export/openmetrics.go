@@ -18,7 +18,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A family is a metric with its samples, by their labels.
+// A family is an OpenMetrics metric family: a metric and its time series, keyed by their labels.
 type family struct {
 	run.Metric
 	series map[string]*timeSeries
@@ -29,8 +29,8 @@ type point struct {
 	value float64
 }
 
-// telemetryText writes a run's telemetry, and when each fault was in force, and returns how
-// many samples that are.
+// writeOpenMetrics writes a run's telemetry and the periods in which each fault was active. It returns the number of
+// samples.
 func telemetryText(w io.Writer, r Run, dir string) (n int, err error) {
 	zero, err := startOf(r.Files)
 	if err != nil {
@@ -53,7 +53,8 @@ func telemetryText(w io.Writer, r Run, dir string) (n int, err error) {
 		at := zero.Add(time.Duration(p.at)).UnixMilli()
 		b = append(append(append(append(append(append(b[:0], name...), '{'), id...), ','), labels...), "} "...)
 		b = strconv.AppendInt(append(strconv.AppendFloat(b, p.value, 'g', -1, 64), ' '), at/1000, 10)
-		out.Write(append(b, '.', '0'+byte(at/100%10), '0'+byte(at/10%10), '0'+byte(at%10), '\n')) // Flush reports
+		// A write error is returned by Flush.
+		out.Write(append(b, '.', '0'+byte(at/100%10), '0'+byte(at/10%10), '0'+byte(at%10), '\n'))
 		n++
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -72,7 +73,7 @@ func telemetryText(w io.Writer, r Run, dir string) (n int, err error) {
 		for _, labels := range slices.Sorted(maps.Keys(f.series)) {
 			last := int64(math.MinInt64)
 			points.each(f.series[labels], func(p point) {
-				if p.at/1e6 > last { // Prometheus takes one a ms, in order
+				if p.at/1e6 > last { // Prometheus accepts at most one sample per millisecond, in ascending order.
 					line(sample, labels, p)
 					last = p.at / 1e6
 				}
@@ -82,7 +83,7 @@ func telemetryText(w io.Writer, r Run, dir string) (n int, err error) {
 	fmt.Fprintln(out, "# TYPE brownout_fault gauge\n# HELP brownout_fault 1 while the fault is active")
 	for _, f := range r.Result.Faults {
 		if f.Provider == "" {
-			continue // it never fired
+			continue // The fault never fired.
 		}
 		labels := label("fault", f.ID) + "," + label("kind", f.Kind)
 		line("brownout_fault", labels, point{f.Start, 1})
@@ -96,7 +97,7 @@ func telemetryText(w io.Writer, r Run, dir string) (n int, err error) {
 
 func label(name, value string) string { return name + `="` + escape.OpenMetrics(value) + `"` }
 
-// families reads the telemetry into points.
+// readFamilies reads a run's telemetry and returns its metric families by name. The samples are stored in points.
 func families(fsys fs.FS, points *spill) (map[string]*family, error) {
 	all := map[string]*family{}
 	known := map[run.Series]*timeSeries{}
@@ -119,7 +120,8 @@ func families(fsys fs.FS, points *spill) (map[string]*family, error) {
 	return all, err
 }
 
-// labelled returns the metric and the labels of a series. A scraped label that clashes is renamed as Prometheus does.
+// metricAndLabels returns the metric name and the labels of a series. A scraped label named node or run gets the prefix
+// exported_, as in Prometheus.
 func labelled(id run.Series) (metric, labels string) {
 	labels = label("node", id.Node)
 	metric, scraped, ok := run.ParseSeries(id.Name)
@@ -136,7 +138,7 @@ func labelled(id run.Series) (metric, labels string) {
 	return metric, labels
 }
 
-// startOf is the time of day at a run's zero.
+// wallClockStart returns the wall-clock time of a run's time 0.
 func startOf(fsys fs.FS) (time.Time, error) {
 	events, err := run.ReadEvents(fsys)
 	if err != nil {

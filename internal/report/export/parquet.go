@@ -16,8 +16,8 @@ import (
 
 const (
 	parquetMagic = "PAR1"
-	groupRows    = 1 << 17 // a row group ends at this many rows,
-	groupBytes   = 8 << 20 // or at this many bytes; it is held in memory
+	groupRows    = 1 << 17 // A row group ends at this many rows.
+	groupBytes   = 8 << 20 // A row group also ends at this many bytes, because it is held in memory.
 
 	encodingPlain, encodingRLE int32 = 0, 3
 	codecZstd                  int32 = 6
@@ -26,7 +26,7 @@ const (
 // physicalTypes are the Parquet types of the supported Go kinds.
 var physicalTypes = map[reflect.Kind]int32{reflect.Bool: 0, reflect.Int64: 2, reflect.Float64: 5, reflect.String: 6}
 
-// A bitmap packs bits from the least significant one on.
+// A bitmap packs bits into bytes, least significant bit first.
 type bitmap struct {
 	bytes []byte
 	n     int
@@ -46,7 +46,7 @@ func (b *bitmap) add(set bool) {
 type parquetColumn struct {
 	name     string
 	kind     reflect.Kind
-	optional bool // the field is a pointer, and nil is null
+	optional bool // whether the field is a pointer; nil is written as null
 
 	defined, bools bitmap
 	values         []byte
@@ -94,7 +94,7 @@ type parquetWriter[Row any] struct {
 	zstd    *zstd.Encoder
 	columns []parquetColumn
 
-	rows, bytes int   // in the current row group
+	rows, bytes int   // size of the current row group
 	total       int64 // rows in finished groups
 	offset      int64 // bytes written
 	groups      []thriftStruct

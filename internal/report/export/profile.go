@@ -25,8 +25,8 @@ const (
 	offCPU = "off-cpu"
 )
 
-// sumStacks returns the time of each stack of a run in ns, and the stacks in order. A sample belongs to the phase that
-// has its middle.
+// sumStacks returns the total time of each stack of a run in ns, and the stacks in sorted order. A sample belongs to
+// the phase that contains its midpoint.
 func sumStacks(r Run) (map[stackKey]int64, []stackKey, error) {
 	sums := map[stackKey]int64{}
 	for sample, err := range run.Stacks(r.Files) {
@@ -58,7 +58,7 @@ func sumStacks(r Run) (map[stackKey]int64, []stackKey, error) {
 	}), nil
 }
 
-// foldedStacks writes one line for each stack, below the frames NODE;PHASE;STATE, with its time in ns.
+// foldedStacks writes one line for each stack: the root frames NODE;PHASE;STATE, the stack, and its time in ns.
 func foldedStacks(w io.Writer, r Run, _ string) (int, error) {
 	sums, keys, err := sumStacks(r)
 	for _, k := range keys {
@@ -90,11 +90,11 @@ func pprofProfile(w io.Writer, r Run, _ string) (int, error) {
 		return 0, err
 	}
 	p := profile{strings: map[string]uint64{}, functions: map[string]uint64{}}
-	p.text("") // index 0
+	p.text("") // The string table must start with the empty string.
 	for _, name := range []string{"cpu", "off_cpu"} {
 		p.add(profileSampleType, message{}.number(1, p.text(name)).number(2, p.text("nanoseconds")))
 	}
-	// A mapping that has its functions keeps pprof from looking for a binary.
+	// Mark the mapping as symbolized (has_functions), so that pprof does not look for a binary.
 	p.add(profileMapping, message{}.number(1, 1).number(5, p.text(r.Result.Target.Kind)).number(7, 1))
 	for _, k := range keys {
 		var sample message
@@ -134,7 +134,7 @@ type profile struct {
 
 func (p *profile) add(field uint64, m message) { p.message = p.bytes(field, m) }
 
-// text returns the index of a string.
+// stringIndex returns the index of s in the profile's string table, and adds s if necessary.
 func (p *profile) text(s string) uint64 {
 	if _, ok := p.strings[s]; !ok {
 		p.strings[s] = uint64(len(p.strings))

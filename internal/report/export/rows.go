@@ -1,7 +1,7 @@
 package export
 
-// The rows of all tables. Tags have a column's name and how Parquet packs it, and what it says:
-// docs/reference/files.md is made of them. A pointer is a column that may be null.
+// This file defines the row types of the tables. A field's parquet tag is the column's name, and its doc tag is the
+// description from which docs/reference/files.md is generated. A pointer field is a nullable column.
 
 // A runRow has the metrics of one phase of a run.
 type runRow struct {
@@ -64,7 +64,7 @@ type operationRow struct {
 	FirstAnswer int64   `parquet:"first_answer_ns" doc:"time of the first reply or refusal, or else of the timeout"`
 }
 
-// A stageRow is one step of an operation's way.
+// A stageRow is one stage of a traced operation.
 type stageRow struct {
 	Run   string `parquet:"run" doc:"id of the run"`
 	Op    int64  `parquet:"op" doc:"number of the operation"`

@@ -18,8 +18,8 @@ import (
 	"brownout/internal/stats"
 )
 
-// single are the formats in which each run has a file of its own, and their writers. A writer gets a directory for
-// temporary files, and returns the number of samples, intervals, operations or stacks.
+// perRunWriters maps each format that has one file per run to its writer. A writer gets a directory for temporary
+// files, and returns the number of samples, intervals, operations or stacks.
 var single = map[Format]func(w io.Writer, r Run, dir string) (int, error){
 	OpenMetrics: telemetryText,
 	HDR:         responseLog,
@@ -65,18 +65,19 @@ func writeOne(folder string, format Format, r Run) (Table, error) {
 	return Table{name, n}, nil
 }
 
-// interval is how much time a histogram of a log is about; the last one of a phase may have less.
+// histogramInterval is the period that one histogram of a latency log covers. The last histogram of a phase may cover
+// less.
 const interval = int64(time.Second)
 
-// responseLog writes the response times of each kind of operation in each second, with
-// phase-kind as their tag. Operations count when they were due.
+// writeLatencyLog writes an HdrHistogram log with a latency histogram for each operation kind and second, tagged
+// PHASE-KIND. An operation belongs to the second in which it was due.
 func responseLog(w io.Writer, r Run, _ string) (n int, err error) {
 	table, err := history.ReadTable(r.Files, run.HistoryFile, run.SpoolFile)
 	if err != nil {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, table.Close()) }()
-	started, _ := startOf(r.Files) // the log is as good without
+	started, _ := startOf(r.Files) // The start time is optional in the log.
 	log, err := stats.NewLog(w, started, "latency in ns from each operation's due time, by phase-kind; run "+
 		strconv.Quote(r.Result.Run))
 	if err != nil {

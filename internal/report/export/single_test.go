@@ -17,7 +17,8 @@ import (
 	"brownout/internal/run"
 )
 
-// TestEDNReadsBack compares what the reader of Knossos' histories finds with what was written.
+// TestEDNReadsBack checks that brownout's reader for Knossos histories gets the same number of operations and the same
+// verdict from an exported history.
 func TestEDNReadsBack(t *testing.T) {
 	for _, name := range []string{"pass", "violation"} {
 		files := os.DirFS(filepath.Join("..", "..", "analysis", "judge", "testdata", name))
@@ -67,7 +68,7 @@ func TestEDNReadsBack(t *testing.T) {
 	}
 }
 
-// javaTools are those of HdrHistogram's first library, as Debian has them.
+// hdrHistogramJar is where Debian installs the original Java implementation of HdrHistogram.
 const javaTools = "/usr/share/java/hdrhistogram.jar"
 
 func TestResponseLog(t *testing.T) {

@@ -8,19 +8,19 @@ import (
 	"os"
 )
 
-// A spill regroups samples by series through a temporary file, in memory that does not grow with the run.
+// A spill regroups samples by series in a temporary file, so that memory use does not grow with the run.
 type spill struct {
 	file *os.File
 	size int64
 	err  error
 }
 
-// chunkSize is the bytes of a series that are written at a time: 256 points.
+// chunkSize is the number of bytes of a series that are written at a time: 256 points of 16 bytes.
 const chunkSize = 256 * 16
 
-// A timeSeries is the points of one series, in chunks.
+// A timeSeries holds the points of one series: full chunks in the spill file, and the rest in memory.
 type timeSeries struct {
-	chunks []int64 // offsets in the file
+	chunks []int64 // offsets of the full chunks in the spill file
 	open   []byte
 }
 
@@ -43,7 +43,7 @@ func (s *spill) add(to *timeSeries, p point) {
 	s.size += chunkSize
 }
 
-// each calls take for the points of a series, in the order in which they were added.
+// each calls visit for the points of a series, in the order in which they were added.
 func (s *spill) each(of *timeSeries, take func(point)) {
 	decode := func(b []byte) {
 		for ; len(b) > 0; b = b[16:] {

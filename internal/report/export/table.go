@@ -22,14 +22,14 @@ type rowWriter[Row any] interface {
 	Close() error
 }
 
-// A file is a table whatever its rows are.
+// A tableFile is a [table] of any row type.
 type file interface {
 	finish() error
 	publish() (Table, error)
 	discard()
 }
 
-// A table is a file that gets its name when it is complete.
+// A table writes rows to a temporary file, which publish renames once the table is complete.
 type table[Row any] struct {
 	name  string
 	file  *os.File
@@ -38,7 +38,8 @@ type table[Row any] struct {
 	rows  int
 }
 
-// newTable makes one whose columns are the fields of row, the type of what is in a Row.
+// newTable creates a table whose columns are the fields of row. row is the struct type of the values that are added,
+// which differs from Row if Row is an interface.
 func newTable[Row any](folder, name string, format Format, row reflect.Type) (*table[Row], error) {
 	t := &table[Row]{name: filepath.Join(folder, name+"."+string(format))}
 	var err error
@@ -68,7 +69,7 @@ func (t *table[Row]) flush() error {
 	return err
 }
 
-// finish writes what is left and closes the file.
+// finish writes the remaining rows and closes the file.
 func (t *table[Row]) finish() error {
 	err := errors.Join(t.flush(), t.out.Close(), t.file.Close())
 	if err != nil {
@@ -83,7 +84,7 @@ func (t *table[Row]) publish() (Table, error) {
 
 func (t *table[Row]) discard() { _ = os.Remove(t.file.Name()) }
 
-// columns are the names of a row's fields in tables.
+// columns returns the column names of a row type.
 func columns(row reflect.Type) (names []string) {
 	for f := range row.Fields() {
 		names = append(names, f.Tag.Get("parquet"))
@@ -91,7 +92,7 @@ func columns(row reflect.Type) (names []string) {
 	return names
 }
 
-// A csvWriter writes rows as lines of text, after one with the columns' names.
+// A csvWriter writes rows as CSV, after a header line with the column names.
 type csvWriter[Row any] struct {
 	out   *csv.Writer
 	cells []string
@@ -100,7 +101,7 @@ type csvWriter[Row any] struct {
 func newCSV[Row any](w io.Writer, row reflect.Type) (*csvWriter[Row], error) {
 	names := columns(row)
 	c := &csvWriter[Row]{out: csv.NewWriter(w), cells: make([]string, len(names))}
-	for i := range names { // a sweep names columns after the fields of its file
+	for i := range names { // Escape the names, because a sweep takes them from the user's file.
 		names[i] = escape.CSV(names[i])
 	}
 	return c, c.out.Write(names)
@@ -124,7 +125,7 @@ func (c *csvWriter[Row]) Close() error {
 	return c.out.Error()
 }
 
-// cell prints a field; null is nothing.
+// csvCell formats a field for CSV. A null is an empty cell.
 func cell(v reflect.Value) string {
 	if v.Kind() == reflect.Pointer {
 		if v.IsNil() {

@@ -8,10 +8,10 @@ import (
 	"brownout/internal/run"
 )
 
-// An activity tells which faults, load entries and actions were active at a time.
+// An activityIndex records which faults, load entries and actions were active at each time of a run.
 type activity struct {
-	times []int64  // ascending times at which that changes
-	ids   []string // from each time on, space-separated
+	times []int64  // ascending times at which the active set changes
+	ids   []string // the IDs that are active from the corresponding time on, space-separated
 }
 
 func activityOf(res *run.Result) activity {
@@ -21,7 +21,7 @@ func activityOf(res *run.Result) activity {
 	}
 	var changes []change
 	var names []string
-	add := func(id string, start, end int64) { // an end of 0 never came
+	add := func(id string, start, end int64) { // An end of 0 means that the entry never ended.
 		if end == 0 || end > start {
 			changes = append(changes, change{start, len(names)})
 		}
@@ -31,7 +31,7 @@ func activityOf(res *run.Result) activity {
 		names = append(names, id)
 	}
 	for _, f := range res.Faults {
-		if f.Provider != "" { // else it never fired
+		if f.Provider != "" { // A fault without a provider never fired.
 			add(f.ID, f.Start, f.End)
 		}
 	}
