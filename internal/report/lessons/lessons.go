@@ -11,9 +11,9 @@ type Lesson struct {
 	Title   string `json:"title"`
 	Inside  string `json:"inside"` // the mechanism inside a Raft store
 	Looks   string `json:"looks"`  // the symptoms
-	Tools   []Tool `json:"tools"`  // commands that show it on a production system
+	Tools   []Tool `json:"tools"`  // commands that reveal the culprit on a production system
 	Cure    string `json:"cure"`   // the remedy on a production system
-	Plays   []Play `json:"plays"`  // its scenarios, the leader's first
+	Plays   []Play `json:"plays"`  // the lesson's scenarios; the one with a fault on the leader comes first
 }
 
 // A Tool is a diagnostic command for a production system.
@@ -22,15 +22,16 @@ type Tool struct {
 	Shows   string `json:"shows"`
 }
 
-// A Play is a scenario that shows the culprit.
+// A Play is one scenario that demonstrates a lesson's culprit, with the text that explains it.
 type Play struct {
 	Name   string `json:"name"`   // scenario name without "lesson-"
-	Breaks string `json:"breaks"` // the injected fault
-	So     string `json:"so"`     // its effect
-	Fix    string `json:"fix"`    // the applied fix
+	Breaks string `json:"breaks"` // description of the injected fault
+	So     string `json:"so"`     // description of the fault's effect
+	Fix    string `json:"fix"`    // description of the applied fix
 }
 
-// Get returns a lesson and play by name. A culprit selects its first play; disk-follower selects that play.
+// Get returns a lesson and one of its plays. name is a play's name, such as disk-follower, or a culprit, which selects
+// the first play of its lesson.
 func Get(name string) (Lesson, Play, bool) {
 	for _, l := range All {
 		i := slices.IndexFunc(l.Plays, func(p Play) bool { return p.Name == name })
@@ -44,7 +45,7 @@ func Get(name string) (Lesson, Play, bool) {
 	return Lesson{}, Play{}, false
 }
 
-// Names returns the names of all lessons.
+// Names returns the names of the plays of all lessons.
 func Names() (names []string) {
 	for _, l := range All {
 		for _, p := range l.Plays {

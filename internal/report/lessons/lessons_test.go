@@ -29,7 +29,7 @@ func TestEveryCulpritHasALesson(t *testing.T) {
 	}
 }
 
-// result is a run whose writes were slow until a fix.
+// slowUntilFixResult returns the result of a run whose writes were slow until a fix.
 func result() run.Result {
 	phase := func(name string, start, end, put int64, lost int64) run.Phase {
 		of := func(p50 int64) run.Ops {

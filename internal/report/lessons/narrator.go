@@ -20,8 +20,8 @@ type Story struct {
 	mu    sync.Mutex
 	phase string
 	lead  string
-	told  bool            // what is broken
-	pace  []time.Duration // median response times of this phase, twice a second
+	told  bool            // whether the fault has been described
+	pace  []time.Duration // median latencies of the current phase, one per half second
 	calm  time.Duration
 }
 
@@ -35,7 +35,7 @@ func Tell(w io.Writer, l Lesson, p Play) *Story {
 	return s
 }
 
-// say prints a headline and a paragraph.
+// printSection prints a headline and a wrapped paragraph.
 func (s *Story) say(head, text string) {
 	fmt.Fprintf(s.w, "\n%s\n%s", head, wrap(strings.ReplaceAll(text, "`", ""), columns, "  "))
 }
@@ -61,7 +61,7 @@ func (s *Story) Event(e run.Event) {
 	case run.FaultFired:
 		if !s.told {
 			s.told = true
-			s.close() // it may fire a moment before its phase begins
+			s.close() // Report the baseline first, because a fault may fire just before its phase begins.
 			s.say("FAULT on "+strings.Join(e.Nodes, " and "), s.play.Breaks+" "+s.play.So)
 		}
 	case run.FixMeasured:
@@ -73,7 +73,7 @@ func (s *Story) Event(e run.Event) {
 	}
 }
 
-// close tells the pace of the phase that ends.
+// printPhaseLatency prints the median latency of the phase that is ending, and clears its samples.
 func (s *Story) close() {
 	pace := s.pace
 	s.pace = nil
@@ -93,7 +93,7 @@ func (s *Story) close() {
 	fmt.Fprintf(s.w, "  → Median latency is %s%s.\n", quantity.Time(int64(typical)), compared)
 }
 
-// enter closes a phase and opens the next.
+// enterPhase prints the latency of the current phase and announces the next one.
 func (s *Story) enter(phase string) {
 	s.close()
 	s.phase = phase

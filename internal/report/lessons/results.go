@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-// figures are what clients measured in each stage of a run, under a row of headings.
+// clientMetrics returns a header row and a row of client metrics for each phase of a run.
 func figures(res run.Result) [][]string {
 	rows := [][]string{{"", "write p50", "read p50", "p99", "throughput", "errors"}}
 	for _, phase := range []string{"baseline", "fault", "fixed"} {
@@ -31,7 +31,7 @@ func figures(res run.Result) [][]string {
 	return rows
 }
 
-// table lays rows out in columns for a terminal.
+// formatTable formats rows as aligned columns for a terminal.
 func table(rows [][]string) string {
 	wide := make([]int, len(rows[0]))
 	for _, row := range rows {
@@ -39,7 +39,7 @@ func table(rows [][]string) string {
 			wide[i] = max(wide[i], len([]rune(cell)))
 		}
 	}
-	wide[0] = -wide[0] // left-aligned
+	wide[0] = -wide[0] // A negative width aligns the first column to the left.
 	var b strings.Builder
 	for _, row := range rows {
 		line := ""
@@ -51,18 +51,17 @@ func table(rows [][]string) string {
 	return b.String()
 }
 
-// diagnoses are what the diagnosis says of the time before the fix and after it.
+// diagnoses returns lines with the diagnosis before the fix and after it.
 func diagnoses(res run.Result) []string {
 	slow := diagnosis(res, "fault")
 	fixed := diagnosis(res, "fixed")
-	if slow == fixed { // one culprit, which the fix has left there
+	if slow == fixed { // The fix did not change the diagnosis.
 		return []string{"before and after the fix: " + slow}
 	}
 	return []string{"before the fix: " + slow, "after the fix: " + fixed}
 }
 
-// diagnosis is what the diagnosis says of a stage: of the slow time that has most in common
-// with it.
+// diagnosis returns the diagnosis of a phase: that of the slow period that overlaps the phase most.
 func diagnosis(res run.Result, phase string) string {
 	if res.Diagnosis.Answer == "" {
 		return "not diagnosed"
@@ -84,7 +83,7 @@ func diagnosis(res run.Result, phase string) string {
 	return text
 }
 
-// wrap breaks a text into lines of at most so many characters, each with an indent.
+// wrap breaks text into lines of at most width characters, each of which starts with indent.
 func wrap(text string, width int, indent string) string {
 	var b strings.Builder
 	line := ""
