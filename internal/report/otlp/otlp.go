@@ -70,7 +70,7 @@ func Send(ctx context.Context, progress io.Writer, to string, parts iter.Seq[tra
 	return nil
 }
 
-// post sends one request to a collector and returns how many spans it refused, and why.
+// post sends one request to a collector and returns how many spans the collector rejected, and its message.
 func post(ctx context.Context, to string, body []byte) (refused int64, why string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -100,12 +100,13 @@ func post(ctx context.Context, to string, body []byte) (refused int64, why strin
 func partialSuccess(answer []byte) (refused int64, why string) {
 	var a struct {
 		Partial struct {
-			Rejected json.RawMessage `json:"rejectedSpans"` // a string in JSON, but some write a number
+			// The specification has a JSON string here, but some collectors write a number.
+			Rejected json.RawMessage `json:"rejectedSpans"`
 			Message  string          `json:"errorMessage"`
 		} `json:"partialSuccess"`
 	}
 	if json.Unmarshal(answer, &a) != nil {
-		return 0, "" // an empty answer, or one of another form, says nothing of refusals
+		return 0, "" // An empty or unrecognized response reports no rejections.
 	}
 	n, err := json.Number(strings.Trim(string(a.Partial.Rejected), `"`)).Int64()
 	if err != nil {

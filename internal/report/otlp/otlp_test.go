@@ -16,7 +16,7 @@ import (
 	"brownout/internal/history"
 )
 
-// TestCollectorsRefusalsAreErrors sends two parts of two spans each to collectors that do not take them all.
+// TestSendReportsRejectedSpans sends two parts of two spans each to collectors that accept all, some or none of them.
 func TestCollectorsRefusalsAreErrors(t *testing.T) {
 	story := &trace.Story{Op: history.Op{Kind: history.Put, Key: "k", Outcome: history.OK, Return: 9}, Node: "n1", Stages: []trace.Stage{{Name: "apply", Node: "n1", End: 9}}}
 	doc := trace.NewOTLP("r", time.Unix(1, 0), []*trace.Story{story})
@@ -30,7 +30,7 @@ func TestCollectorsRefusalsAreErrors(t *testing.T) {
 		name   string
 		status int
 		answer string
-		err    string // "" for none
+		err    string // expected part of the error; "" for no error
 		talk   string
 	}{
 		{"takes all", 200, `{}`, "", "4 spans sent"},
