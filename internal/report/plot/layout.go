@@ -24,9 +24,9 @@ type layout struct {
 	width, height float64
 	x, y          axis
 	title, yLabel []string
-	ticks         []float64  // of the x axis
-	names         [][]string // wrapped labels of ticks
-	upright       bool       // whether those are rotated
+	ticks         []float64  // values of the x axis that get a tick
+	names         [][]string // the label of each tick, wrapped into lines
+	upright       bool       // whether the tick labels are rotated by 90 degrees
 	xLabel        []string
 	xLabelAt      float64
 	legend        []legendEntry
@@ -42,7 +42,8 @@ type legendEntry struct {
 
 func length(s string) float64 { return letter * float64(utf8.RuneCountInString(s)) }
 
-// wrap breaks text into at most limit lines of a width, and ends it with an ellipsis if more would be needed.
+// wrap breaks text into at most limit lines that fit into width pixels. It ends with an ellipsis if more lines would be
+// needed.
 func wrap(text string, width float64, limit int) (lines []string) {
 	n := max(int(width/letter), 2)
 	for rest := []rune(strings.Join(strings.Fields(text), " ")); len(rest) > 0; {
@@ -61,7 +62,7 @@ func wrap(text string, width float64, limit int) (lines []string) {
 	return lines
 }
 
-// tick prints a round value.
+// formatTick formats the value of a tick with at most six significant digits.
 func tick(v float64) string {
 	v, _ = strconv.ParseFloat(strconv.FormatFloat(v, 'g', 6, 64), 64)
 	if a := math.Abs(v); a != 0 && (a < 1e-4 || a >= 1e7) {
@@ -83,7 +84,8 @@ func (c Chart) layout() *layout {
 			}
 		}
 	}
-	l.title = wrap(c.Title, (l.width-2*margin)/1.2, 3) // it is larger and bold
+	// The title's font is larger and bold, so about 1.2 times as wide.
+	l.title = wrap(c.Title, (l.width-2*margin)/1.2, 3)
 	top := margin + 17*float64(len(l.title)) + 8
 	tall := min(310, 0.65*l.width)
 	l.y = newAxis(ys, top+tall, top)

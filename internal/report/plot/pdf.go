@@ -12,7 +12,7 @@ import (
 
 // PDF writes the chart as a one-page PDF. The output is deterministic.
 func (c Chart) PDF(w io.Writer) error {
-	const px = 0.75 // in points
+	const px = 0.75 // size of one pixel in points
 	l := c.layout()
 	f := fpdf.NewCustom(&fpdf.InitType{UnitStr: "pt", Size: fpdf.SizeType{Wd: l.width * px, Ht: l.height * px}})
 	f.SetAutoPageBreak(false, 0)
@@ -20,7 +20,7 @@ func (c Chart) PDF(w io.Writer) error {
 	f.SetCreationDate(time.Unix(0, 0))
 	f.SetModificationDate(time.Unix(0, 0))
 	f.SetTitle(c.Title, true)
-	// Publishers want fonts that are part of the file.
+	// Embed the fonts, as publishers require.
 	f.AddUTF8FontFromBytes(font, "", goregular.TTF)
 	f.AddUTF8FontFromBytes(font, "B", gobold.TTF)
 	f.AddPage()
@@ -35,10 +35,11 @@ const font = "Go"
 
 type pdf struct{ *fpdf.Fpdf }
 
-// rgb reads a colour, as in #d55e00.
+// rgb parses a colour such as #d55e00.
 func rgb(colour string) (r, g, b int) {
 	if _, err := fmt.Sscanf(colour, "#%02x%02x%02x", &r, &g, &b); err != nil {
-		panic(fmt.Sprintf("colour %q: %v", colour, err)) // all of them are in this package
+		// The colours are this package's constants, so this is a programming error.
+		panic(fmt.Sprintf("colour %q: %v", colour, err))
 	}
 	return r, g, b
 }

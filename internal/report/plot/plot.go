@@ -3,7 +3,7 @@ package plot
 
 import "math"
 
-// Colours are Okabe and Ito's, as those of a run's report.
+// Colours from Okabe and Ito's palette, which a run's report also uses.
 const Blue, Red, Green, Purple, Grey = "#0072b2", "#d55e00", "#009e73", "#b5568f", "#6b6b6b"
 
 var colours = []string{Blue, Red, Green, Purple, "#a87400", "#3d9bd1", Grey, "#8a5a2b", "#7a68c4"}
@@ -17,14 +17,14 @@ type Chart struct {
 	Limits         []float64 // y values of dashed lines
 	Names          []string  // categories of a non-numeric x axis: points are at 1, 2, ... and not joined
 	WholeX, WholeY bool      // whether only whole numbers make sense as ticks of an axis
-	Width          float64   // in px; 0 for 720, a column and a half of a paper at 96 px per inch
+	Width          float64   // width in px; 0 means 720, which is 1.5 columns of a paper at 96 px per inch
 }
 
 // A Line is a named series of points.
 type Line struct {
 	Name   string
 	Points []Point
-	Colour string // "" for the next one of the palette
+	Colour string // colour as #rrggbb; "" selects the next colour of the palette
 	Mark   Mark
 	Joined bool // whether a line joins the points although the x axis has categories
 }
@@ -53,22 +53,23 @@ func (m Mark) draw(on canvas, x, y float64, colour string) {
 	}
 }
 
-// A Point is a value with its interval from Low to High. Both are 0 if it has none.
+// A Point is a value with a confidence interval for Y, from Low to High. Both are 0 if there is no interval.
 type Point struct{ X, Y, Low, High float64 }
 
-// A Zone is a shaded area above the threshold X, or below it with UpTo. Low and High bound the threshold.
+// A Zone is a shaded area to the right of the threshold X, or to its left if UpTo is set. Low and High bound the
+// threshold.
 type Zone struct {
 	X, Low, High float64
 	Text         string
 	UpTo         bool
-	Between      bool // only the range from Low to High is known
+	Between      bool // whether only the range from Low to High is known, and not X
 }
 
-// An axis turns values into places.
+// An axis maps data values to pixel positions.
 type axis struct {
 	log      bool
 	min, max float64
-	from, to float64 // px
+	from, to float64 // pixel positions of min and max
 }
 
 func (a axis) at(v float64) float64 {
@@ -102,7 +103,7 @@ func newAxis(values []float64, from, to float64) axis {
 	return a
 }
 
-// ticks are round values, about six of them.
+// ticks returns about six round values within the axis's range.
 func (a axis) ticks() (out []float64) {
 	if !a.log {
 		step := math.Pow(10, math.Floor(math.Log10((a.max-a.min)/3)))
@@ -131,7 +132,7 @@ func (a axis) ticks() (out []float64) {
 	return out
 }
 
-// A canvas is what a chart is drawn on, in px from the upper left corner.
+// A canvas is a surface that a chart is drawn on. Coordinates are in px from the upper left corner.
 type canvas interface {
 	rect(x, y, width, height float64, fill string, opacity float64)
 	line(points [][2]float64, s stroke)
@@ -139,23 +140,23 @@ type canvas interface {
 	text(x, y float64, text string, s style)
 }
 
-// A stroke is how a line looks.
+// A stroke is the appearance of a line.
 type stroke struct {
 	colour string
 	width  float64
 	dashed bool
 }
 
-// A style is how text looks.
+// A style is the appearance of text.
 type style struct {
 	colour  string
 	size    float64
 	bold    bool
 	anchor  anchor
-	upwards bool // written from below
+	upwards bool // whether the text is rotated to read from bottom to top
 }
 
-// An anchor is which part of a text stands at its place.
+// An anchor is the horizontal alignment of text relative to its position, as in SVG's text-anchor.
 type anchor string
 
 const (
