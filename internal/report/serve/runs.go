@@ -15,16 +15,16 @@ import (
 	"brownout/internal/run"
 )
 
-// runs are those of a folder. Nothing outside of it is read: links that lead out are named, and
-// not followed.
+// A runIndex reads the runs of one directory and caches their summaries. It reads nothing outside the directory: a
+// symbolic link that leads out is listed but not followed.
 type runs struct {
 	root  *os.Root
-	one   sync.Mutex // held while the folder is looked through
+	one   sync.Mutex // held while the directory is scanned
 	mu    sync.Mutex
-	known map[string]known // summaries of runs that have ended, by name
+	known map[string]known // summaries of finished runs, by name; guarded by mu
 }
 
-// known is a summary and the files that it was made from.
+// A cachedSummary is a run's summary, with the state of the result and manifest files that it was made from.
 type known struct {
 	files [2]state
 	html.Summary
@@ -48,9 +48,9 @@ func (r *runs) open(name string) (fs.FS, error) {
 	return fsys, nil
 }
 
-// summaries returns the folder's runs, the newest first.
+// summaries returns the summaries of the directory's runs, newest first.
 func (r *runs) summaries(now time.Time) ([]html.Summary, error) {
-	r.one.Lock() // whoever comes second finds all summaries made
+	r.one.Lock() // Scan one at a time, so that a concurrent caller finds the summaries cached.
 	defer r.one.Unlock()
 	entries, err := fs.ReadDir(r.root.FS(), ".")
 	if err != nil {
@@ -71,7 +71,8 @@ func (r *runs) summaries(now time.Time) ([]html.Summary, error) {
 	}
 	all.Wait()
 	out := []html.Summary{}
-	for _, s := range slices.Backward(found) { // names begin with the time
+	// Run names begin with their start time, so reverse order is newest first.
+	for _, s := range slices.Backward(found) {
 		if s != nil {
 			out = append(out, *s)
 		}
@@ -79,14 +80,14 @@ func (r *runs) summaries(now time.Time) ([]html.Summary, error) {
 	return out, nil
 }
 
-// summary tells one run; nil if there is none.
+// summary returns the summary of a directory entry, or nil if the entry is not a run.
 func (r *runs) summary(e fs.DirEntry, now time.Time) *html.Summary {
 	name := e.Name()
 	if e.Type()&fs.ModeSymlink != 0 {
 		if _, err := r.root.Stat(name); errors.Is(err, fs.ErrNotExist) {
 			return nil
 		} else if err != nil {
-			to, _ := r.root.Readlink(name) // without it the rest is still true
+			to, _ := r.root.Readlink(name) // On an error, the message only lacks the link's target.
 			return &html.Summary{Run: name, Verdict: html.Elsewhere, Headline: fmt.Sprintf("This is a link to %s, "+
 				"outside this directory. Run brownout serve on the directory that contains it.", to), Lacks: []string{}}
 		}

@@ -1,8 +1,8 @@
 // Package serve serves a directory of runs to a browser: a searchable list, each run's report, and an overlay of
 // several runs.
 //
-// It is read-only and stays inside the directory. Run contents are shown as text, and requests with a foreign Host
-// header are refused.
+// The server is read-only and reads nothing outside the directory. It shows the contents of runs as text, and refuses
+// requests whose Host header names another site.
 package serve
 
 import (
@@ -28,9 +28,9 @@ import (
 // A Site serves the runs of one directory.
 type Site struct {
 	runs     runs
-	name     string        // of this host, as its user calls it; may be empty
-	loopback bool          // asked by programs of this host alone
-	busy     chan struct{} // holds one token for each page or picture that is being made from whole histories
+	name     string        // host part of the listen address; may be empty
+	loopback bool          // whether the site listens only on a loopback address
+	busy     chan struct{} // semaphore that allows one page or overlay at a time to be built from whole histories
 }
 
 // New opens the directory. address is the listen address, which determines the accepted Host headers.
@@ -65,7 +65,8 @@ func (s *Site) Serve(ctx context.Context, l net.Listener) error {
 		ErrorLog:    log.New(os.Stderr, "brownout: ", 0),
 	}
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
-	go func() { _, _ = s.runs.summaries(time.Now()) }() // before a browser asks, which is told of errors
+	// Fill the cache before the first request, which will report any error itself.
+	go func() { _, _ = s.runs.summaries(time.Now()) }()
 	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
@@ -84,10 +85,10 @@ func (s *Site) Handler() http.Handler {
 	return s.guard(mux)
 }
 
-// policy lets a page load what is served here, and nothing else.
+// sitePolicy is the Content-Security-Policy that lets a page load resources only from this server.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// guard refuses what no user of this site asks.
+// guard sets the security headers, and rejects requests with an unexpected Host or a method other than GET and HEAD.
 func (s *Site) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
@@ -109,8 +110,9 @@ func (s *Site) guard(next http.Handler) http.Handler {
 	})
 }
 
-// called reports whether a request for host can be meant for this site. A name of somebody
-// else's may point here so that a page of theirs can read what is served; an address cannot.
+// acceptsHost reports whether a request's Host header names this site. Other host names are refused to prevent DNS
+// rebinding, in which an attacker points a name at this server so that the attacker's page can read it. An IP address
+// cannot be rebound.
 func (s *Site) called(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
@@ -131,6 +133,7 @@ func (s *Site) list(w http.ResponseWriter, r *http.Request) {
 	answer(w, r, map[string]any{"folder": s.runs.root.Name(), "runs": all})
 }
 
+// serveOverlay returns the charts that overlay the runs named in the query.
 func (s *Site) beside(w http.ResponseWriter, r *http.Request) {
 	names := r.URL.Query()["run"]
 	var chosen []fs.FS
@@ -154,7 +157,7 @@ func (s *Site) beside(w http.ResponseWriter, r *http.Request) {
 	answer(w, r, map[string]any{"charts": charts, "lacks": append([]string{}, lacks...)})
 }
 
-// wait waits for its turn, as long as somebody waits for the answer.
+// acquireBusy waits for the s.busy semaphore and reports whether it got it. It gives up when ctx is done.
 func (s *Site) wait(ctx context.Context) bool {
 	select {
 	case s.busy <- struct{}{}:
@@ -164,8 +167,9 @@ func (s *Site) wait(ctx context.Context) bool {
 	}
 }
 
-// reportPolicy lets a run's page draw itself. It may come from anywhere, so it is kept from
-// reading other runs: it has no origin, and can ask for nothing.
+// reportPolicy is the Content-Security-Policy of a run's report. It allows the report's inline scripts and styles. A
+// report may come from an untrusted source, so it is sandboxed without an origin and cannot make requests, which keeps
+// it from reading other runs.
 const reportPolicy = "sandbox allow-scripts; default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 func (s *Site) report(w http.ResponseWriter, r *http.Request) {
@@ -190,7 +194,7 @@ func (s *Site) report(w http.ResponseWriter, r *http.Request) {
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(b))
 }
 
-// answer sends v, unless the browser has it already.
+// serveJSON sends v as JSON with an ETag, so that a browser that has the same content gets no body.
 func answer(w http.ResponseWriter, r *http.Request, v any) {
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -205,7 +209,8 @@ func answer(w http.ResponseWriter, r *http.Request, v any) {
 // Address returns the URL of a site that listens on l.
 func Address(l net.Listener) string {
 	host := l.Addr().String()
-	if at, err := netip.ParseAddrPort(host); err == nil && at.Addr().IsUnspecified() { // all of this host's
+	// The listener is bound to all addresses, so localhost reaches it.
+	if at, err := netip.ParseAddrPort(host); err == nil && at.Addr().IsUnspecified() {
 		host = fmt.Sprint("localhost:", at.Port())
 	}
 	return (&url.URL{Scheme: "http", Host: host, Path: "/"}).String()

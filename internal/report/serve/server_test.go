@@ -24,8 +24,8 @@ const (
 	oddName = `javascript:alert('<b>1')?#%2e &`
 )
 
-// folder makes one with recorded runs: each verdict, two that are damaged, one that goes on, one
-// whose user wrote markup, one that lies elsewhere, and what is no run.
+// newRunsDir creates a directory of recorded runs: one for each verdict, two damaged runs, one in progress, one with
+// markup in its text fields, a link to a run elsewhere, and a directory that is not a run.
 func folder(t testing.TB) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -92,7 +92,7 @@ func open(t testing.TB, dir, address string) *Site {
 	return s
 }
 
-// get asks as a browser of this host does.
+// get sends a GET request to the site as a local browser would, and returns the status, body and headers.
 func get(s *Site, path string) (int, string, http.Header) {
 	w := httptest.NewRecorder()
 	s.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://127.0.0.1:7777"+path, nil))
@@ -106,7 +106,7 @@ func TestTheListSaysWhatIsMissing(t *testing.T) {
 	if err := json.Unmarshal([]byte(body), &got); err != nil {
 		t.Fatal(err, body)
 	}
-	want := map[string][2]string{ // verdict, and what is missing
+	want := map[string][2]string{ // the expected verdict and message about missing data, by run
 		"run-pass":      {"pass", ""},
 		"run-fail":      {"fail", ""},
 		"run-violation": {"violation", ""},
@@ -138,7 +138,8 @@ func TestNothingElseIsServed(t *testing.T) {
 		"/runs/run-pass/manifest.json": 404, "/beside.json?run=../run-pass": 404, "/beside.json?run=run-elsewhere": 404, "/beside.json": 400, "/etc/passwd": 404,
 	} {
 		code, body, header := get(s, path)
-		if code == http.StatusTemporaryRedirect || code == http.StatusMovedPermanently { // the path without its dots
+		// Follow the redirect to the cleaned path.
+		if code == http.StatusTemporaryRedirect || code == http.StatusMovedPermanently {
 			code, body, header = get(s, header.Get("Location"))
 		}
 		if code != want && (want != 404 || body == "" || strings.Contains(path, "run")) || strings.Contains(body, "secret") {
@@ -182,7 +183,8 @@ func TestWhoMayAsk(t *testing.T) {
 	}
 }
 
-// TestExternalPagesInABrowser uses the list as people do; serve.js in internal/report/html/web/test says how.
+// TestExternalPagesInABrowser drives the list of runs in a browser. The steps are in
+// internal/report/html/web/test/serve.js.
 func TestExternalPagesInABrowser(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a browser")
@@ -203,7 +205,7 @@ func TestExternalPagesInABrowser(t *testing.T) {
 	t.Logf("%s", out)
 }
 
-// BenchmarkList reads the list of 1000 runs for the first time. The goal is a second.
+// BenchmarkList measures the first, uncached request for a list of 1000 runs. The goal is one second.
 func BenchmarkList(b *testing.B) {
 	dir := b.TempDir()
 	for i := range 1000 {
