@@ -123,7 +123,7 @@ func TestDNSFaultsWithoutEffectAreNotVerified(t *testing.T) {
 	}
 }
 
-func TestANodeReturnsWithANewAddress(t *testing.T) {
+func TestNewAddressAfterRestartIsVerifiedAndMakesDNSStale(t *testing.T) {
 	t.Parallel()
 	c := startClusterWith(t, 1, nil, func(c *cluster.Config) {
 		c.NewAddresses = true

@@ -90,7 +90,7 @@ func TestCrashLoopCountsCrashesNotProcesses(t *testing.T) {
 	}
 }
 
-func TestOnlyAPowerLossIsSilent(t *testing.T) {
+func TestConnectionsTimeOutOnPowerLossButCloseOnKill(t *testing.T) {
 	for _, tt := range []struct {
 		kind, provider string
 		silent         bool
@@ -150,7 +150,7 @@ func TestOnlyAPowerLossIsSilent(t *testing.T) {
 	}
 }
 
-func TestProbeHearsANodeThatShouldBeSilent(t *testing.T) {
+func TestMeterRejectsPowerLossIfTheNodeStillResponds(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench, site := faults.NewBench(faults.Bed{Cluster: c}), faults.Site{Nodes: []string{"n1"}}

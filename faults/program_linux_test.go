@@ -90,7 +90,7 @@ func TestAgentFaultsSurviveAProcessRestart(t *testing.T) {
 }
 
 // The meter must verify a very short downtime, even though the restarted node is not yet ready when the meter samples.
-func TestAProgramThatIsBackAtOnceWasAway(t *testing.T) {
+func TestVeryShortDowntimeIsVerified(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
