@@ -16,7 +16,7 @@ import (
 const dataPage = "../../../docs/reference/files.md"
 
 // documentedTables lists all tables with their descriptions in docs/reference/files.md.
-var described = []struct {
+var documentedTables = []struct {
 	name, doc string
 	row       reflect.Type
 }{
@@ -35,7 +35,7 @@ var described = []struct {
 
 func TestGeneratedTables(t *testing.T) {
 	var b strings.Builder
-	for _, table := range described {
+	for _, table := range documentedTables {
 		fmt.Fprintf(&b, "\n### %s\n\n%s\n\n", table.name, table.doc)
 		for i, name := range columns(table.row) {
 			field := table.row.Field(i)
@@ -50,19 +50,19 @@ func TestGeneratedTables(t *testing.T) {
 	doctest.Generated(t, dataPage, "tables", b.String())
 }
 
-var example = regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$")
+var codeBlockPattern = regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$")
 
 // An exampleRunner is a program that runs an example from the docs. A runner without a Parquet library reads CSV
 // instead, with the changes to the example that the page describes.
-type reader struct {
-	run   []string
-	needs string   // a snippet that succeeds only if the required libraries are installed
-	csv   []string // pairs of old and new strings that make the example read CSV
+type exampleRunner struct {
+	run             []string
+	importCheck     string   // a snippet that succeeds only if the required libraries are installed
+	csvReplacements []string // pairs of old and new strings that make the example read CSV
 }
 
 var (
-	pandasCSV = []string{"read_parquet", "read_csv", ".parquet", ".csv"}
-	readers   = map[string][]reader{
+	pandasCSV      = []string{"read_parquet", "read_csv", ".parquet", ".csv"}
+	exampleRunners = map[string][]exampleRunner{
 		"sql": {{[]string{"duckdb", "-c"}, "select 1", nil}},
 		"python": {
 			{[]string{"python3", "-c"}, "import pandas, pyarrow", nil},
@@ -88,35 +88,35 @@ func TestExternalDocsExamplesWork(t *testing.T) {
 	}
 	dir := t.TempDir()
 	for _, format := range []Format{Parquet, CSV} {
-		if _, err := Write(filepath.Join(dir, "tables"), format, runsOf(recorded(t))); err != nil {
+		if _, err := Write(filepath.Join(dir, "tables"), format, runsOf(recordedRun(t))); err != nil {
 			t.Fatal(err)
 		}
 	}
-	found := example.FindAllStringSubmatch(string(page), -1)
+	found := codeBlockPattern.FindAllStringSubmatch(string(page), -1)
 	if len(found) != 3 {
 		t.Fatalf("%d examples, want 3", len(found))
 	}
 	for _, m := range found {
 		language, text := m[1], m[2]
 		t.Run(language, func(t *testing.T) {
-			tools := readers[language]
+			tools := exampleRunners[language]
 			if len(tools) == 0 {
 				t.Fatalf("nothing runs an example in %s", language)
 			}
 			for _, tool := range tools {
-				if exec.CommandContext(t.Context(), tool.run[0], tool.run[1], tool.needs).Run() != nil {
+				if exec.CommandContext(t.Context(), tool.run[0], tool.run[1], tool.importCheck).Run() != nil {
 					continue
 				}
-				cmd := exec.CommandContext(t.Context(), tool.run[0], tool.run[1], strings.NewReplacer(tool.csv...).Replace(text))
+				cmd := exec.CommandContext(t.Context(), tool.run[0], tool.run[1], strings.NewReplacer(tool.csvReplacements...).Replace(text))
 				cmd.Dir = dir
 				out, err := cmd.CombinedOutput()
 				if err != nil || !strings.Contains(string(out), "put") {
 					t.Errorf("%s: %v\n%s", tool.run[0], err, out)
 				}
-				t.Logf("%s, after %s:\n%s", tool.run[0], tool.needs, out)
+				t.Logf("%s, after %s:\n%s", tool.run[0], tool.importCheck, out)
 				return
 			}
-			t.Skipf("not installed: %s with %s", tools[0].run[0], tools[0].needs)
+			t.Skipf("not installed: %s with %s", tools[0].run[0], tools[0].importCheck)
 		})
 	}
 }

@@ -18,64 +18,64 @@ import (
 )
 
 // An ednEvent is an operation's invocation or, if done is set, its completion.
-type end struct {
+type ednEvent struct {
 	op   *history.Op
 	at   int64
 	done bool
 }
 
 func ednHistory(w io.Writer, r Run, _ string) (int, error) {
-	return writeEDN(w, func(take func(*history.Op) error) error { return eachOp(r.Files, take) })
+	return writeEDN(w, func(visit func(*history.Op) error) error { return eachOp(r.Files, visit) })
 }
 
 // writeEDN writes a history in the format of Jepsen and Knossos: a map for each invocation and each completion, with
 // [key value] as the value. A cas that found another value is written as :fail, without that value. An append
 // concatenates strings, for which Knossos has no model. Only operations in flight are held in memory, since a run's
 // history is sorted by call time.
-func writeEDN(w io.Writer, each func(take func(*history.Op) error) error) (n int, err error) {
+func writeEDN(w io.Writer, each func(visit func(*history.Op) error) error) (n int, err error) {
 	out := bufio.NewWriter(w)
 	index := 0
 	called := int64(math.MinInt64)
-	write := func(e end) {
-		out.WriteString(e.text(index)) // A write error is returned by Flush.
+	write := func(e ednEvent) {
+		out.WriteString(e.format(index)) // A write error is returned by Flush.
 		index++
 	}
-	var open []end // completions that are not written yet, sorted by time
+	var pending []ednEvent // completions that are not written yet, sorted by time
 	err = each(func(op *history.Op) error {
 		switch {
 		case op.Key == "" && !op.Kind.KeyValue():
 			return errors.New("the requests of a load tool have no keys or values for an EDN history")
-		case functions[op.Kind] == "":
+		case ednFunctions[op.Kind] == "":
 			return fmt.Errorf("this format has only key-value operations, not %q: use parquet or csv", op.Kind)
 		case op.Call < called:
 			return fmt.Errorf("%s:%d: not sorted by call_ns, as this format needs: use parquet or csv",
 				run.HistoryFile, n+1)
 		}
 		// Operations that return exactly at this call time count as concurrent with it.
-		for ; len(open) > 0 && open[0].at < op.Call; open = open[1:] {
-			write(open[0])
+		for ; len(pending) > 0 && pending[0].at < op.Call; pending = pending[1:] {
+			write(pending[0])
 		}
-		write(end{op, op.Call, false})
+		write(ednEvent{op, op.Call, false})
 		kept := *op
-		i := sort.Search(len(open), func(i int) bool { return open[i].at > op.Return })
-		open = slices.Insert(open, i, end{&kept, op.Return, true})
+		i := sort.Search(len(pending), func(i int) bool { return pending[i].at > op.Return })
+		pending = slices.Insert(pending, i, ednEvent{&kept, op.Return, true})
 		called = op.Call
 		n++
 		return nil
 	})
-	for _, e := range open {
+	for _, e := range pending {
 		write(e)
 	}
 	return n, cmp.Or(err, out.Flush())
 }
 
-var functions = map[history.Kind]string{history.Get: ":read", history.Put: ":write", history.Delete: ":write", history.CAS: ":cas", history.Append: ":append"}
+var ednFunctions = map[history.Kind]string{history.Get: ":read", history.Put: ":write", history.Delete: ":write", history.CAS: ":cas", history.Append: ":append"}
 
 // format returns the event as a line of EDN. index is its position in the history.
-func (e end) text(index int) string {
+func (e ednEvent) format(index int) string {
 	o := e.op
 	typ := ":invoke"
-	value := text(e.op.Value)
+	value := ednString(e.op.Value)
 	if e.done {
 		typ = map[history.Outcome]string{history.OK: ":ok", history.Fail: ":fail", history.Unknown: ":info"}[o.Outcome]
 	}
@@ -83,28 +83,28 @@ func (e end) text(index int) string {
 	case history.Get:
 		value = "nil"
 		if typ == ":ok" {
-			value = text(o.Result)
+			value = ednString(o.Result)
 		}
 	case history.CAS:
-		value = "[" + text(o.Expect) + " " + value + "]"
+		value = "[" + ednString(o.Expect) + " " + value + "]"
 		if typ == ":ok" && !o.Swapped {
 			typ = ":fail"
 		}
 	}
 	var b strings.Builder
 	b.WriteString("{:index " + strconv.Itoa(index) + ", :time " + strconv.FormatInt(e.at, 10) + ", :type " + typ + ", :process " + strconv.Itoa(o.Client) +
-		", :f " + functions[o.Kind] + ", :value [" + text(&o.Key) + " " + value + "]")
+		", :f " + ednFunctions[o.Kind] + ", :value [" + ednString(&o.Key) + " " + value + "]")
 	if e.done {
-		b.WriteString(", :node " + text(&o.Node))
+		b.WriteString(", :node " + ednString(&o.Node))
 		if o.Error != "" {
-			b.WriteString(", :error " + text(&o.Error))
+			b.WriteString(", :error " + ednString(&o.Error))
 		}
 	}
 	b.WriteString("}\n")
 	return b.String()
 }
 
-func text(s *string) string {
+func ednString(s *string) string {
 	if s == nil {
 		return "nil"
 	}

@@ -61,16 +61,16 @@ func Write(folder string, format Format, runs iter.Seq2[Run, error]) ([]Table, e
 	if err := owner.MkdirAll(folder, 0o755); err != nil {
 		return nil, err
 	}
-	if single[format] != nil {
-		return writeEach(folder, format, runs)
+	if perRunWriters[format] != nil {
+		return writePerRunFiles(folder, format, runs)
 	}
-	t := &tables{}
+	t := &tableSet{}
 	err := t.create(folder, format)
-	for r, wrong := range runs {
+	for r, runErr := range runs {
 		if err != nil {
 			break
 		}
-		if err = wrong; err == nil {
+		if err = runErr; err == nil {
 			err = t.add(r)
 		}
 	}
@@ -92,7 +92,7 @@ func Write(folder string, format Format, runs iter.Seq2[Run, error]) ([]Table, e
 }
 
 // A tableSet holds all tables of one export while they are being written.
-type tables struct {
+type tableSet struct {
 	runs       *table[runRow]
 	operations *table[operationRow]
 	stages     *table[stageRow]
@@ -103,10 +103,10 @@ type tables struct {
 	actions    *table[actionRow]
 	resources  *table[resourceRow]
 
-	files []file // all of the tables above
+	files []tableFile // all of the tables above
 }
 
-func (t *tables) create(folder string, format Format) error {
+func (t *tableSet) create(folder string, format Format) error {
 	return errors.Join(
 		create(t, &t.runs, folder, "runs", format),
 		create(t, &t.operations, folder, "operations", format),
@@ -120,7 +120,7 @@ func (t *tables) create(folder string, format Format) error {
 	)
 }
 
-func create[Row any](t *tables, to **table[Row], folder, name string, format Format) error {
+func create[Row any](t *tableSet, to **table[Row], folder, name string, format Format) error {
 	made, err := newTable[Row](folder, name, format, reflect.TypeFor[Row]())
 	if err != nil {
 		return err
@@ -131,7 +131,7 @@ func create[Row any](t *tables, to **table[Row], folder, name string, format For
 }
 
 // add writes the rows of one run.
-func (t *tables) add(r Run) error {
+func (t *tableSet) add(r Run) error {
 	for _, part := range []struct {
 		name string
 		add  func(Run) error

@@ -22,10 +22,10 @@ import (
 )
 
 // zeroMonotonic is the host's monotonic clock at the run's time 0, in nanoseconds.
-const zero = int64(5e12)
+const zeroMonotonic = int64(5e12)
 
 // recordedRun returns a run of three operations. The leader has a trace record of the first.
-func recorded(t *testing.T) Run {
+func recordedRun(t *testing.T) Run {
 	t.Helper()
 	head, err := json.Marshal(stagefile.Header{Format: stagefile.Format, Node: "n1", Members: []string{"n1"}})
 	if err != nil {
@@ -34,7 +34,7 @@ func recorded(t *testing.T) Run {
 	request := stagefile.Record{Kind: stagefile.Request, A: stagefile.Hash("k1", "v7~~~~~~"), B: 42}
 	for i, us := range []int64{100, 110, 120, 190, 0, 0, 800, 820, 850} {
 		if us > 0 {
-			request.T[i] = zero + us*1000
+			request.T[i] = zeroMonotonic + us*1000
 		}
 	}
 	files := fstest.MapFS{
@@ -43,7 +43,7 @@ func recorded(t *testing.T) Run {
 		run.EventsFile: {Data: fmt.Appendf(nil, `{"t_ns":0,"type":"phase","phase":"baseline"}
 {"t_ns":0,"type":"load.started","data":{"rate_per_s":1,"max_per_s":0,"clients":1,"zero_monotonic_ns":%d,"zero_time":"2026-01-02T03:04:05.25Z"}}
 {"t_ns":1500000,"type":"fault.fired","fault":"f1","kind":"disk.delay","nodes":["n1"],"requested":{"add_ns":20}}
-`, zero)},
+`, zeroMonotonic)},
 		run.HistoryFile: {Data: []byte(`{"op":7,"client":1,"key":"k1","kind":"put","value":"v7","outcome":"ok","due_ns":0,"call_ns":50000,"return_ns":1000000,"node":"n1"}
 {"op":8,"client":1,"key":"k1","kind":"get","result":"v7","outcome":"ok","due_ns":2000000,"call_ns":2005000,"return_ns":2200000,"node":"n1"}
 {"op":9,"client":1,"key":"k2","kind":"get","result":null,"outcome":"ok","due_ns":9000000,"call_ns":9005000,"return_ns":9200000,"node":"n1","phase":"final"}
@@ -72,7 +72,7 @@ func runsOf(all ...Run) iter.Seq2[Run, error] {
 }
 
 // readParquet returns the rows of a Parquet file.
-func read[Row any](t *testing.T, dir, name string) []Row {
+func readParquet[Row any](t *testing.T, dir, name string) []Row {
 	t.Helper()
 	rows, err := parquet.ReadFile[Row](filepath.Join(dir, name+".parquet"))
 	if err != nil {
@@ -81,15 +81,15 @@ func read[Row any](t *testing.T, dir, name string) []Row {
 	return rows
 }
 
-func TestTablesHaveWhatWasRecorded(t *testing.T) {
+func TestParquetTablesMatchRecordedRun(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new")
-	first, second := recorded(t), recorded(t)
+	first, second := recordedRun(t), recordedRun(t)
 	second.Result.Run = "r2"
 	written, err := Write(dir, Parquet, runsOf(first, second))
 	if err != nil {
 		t.Fatal(err)
 	}
-	ops := read[operationRow](t, dir, "operations")
+	ops := readParquet[operationRow](t, dir, "operations")
 	v7 := "v7"
 	want := []operationRow{
 		{Run: "r1", Op: 7, Client: 1, Node: "n1", Kind: "put", Key: "k1", Value: &v7, Outcome: "ok", Call: 50000, Return: 1e6, Response: 1e6, Phase: "baseline"},
@@ -104,7 +104,7 @@ func TestTablesHaveWhatWasRecorded(t *testing.T) {
 		t.Errorf("%d operations, -want +got:\n%s", len(ops), d)
 	}
 	ms := int64(1e6)
-	runs := read[runRow](t, dir, "runs")
+	runs := readParquet[runRow](t, dir, "runs")
 	if d := cmp.Diff(runRow{
 		Run: "r1", Scenario: "s", Seed: 3, Verdict: "pass", Why: "all well", Culprit: "disk@leader", Target: "kvserver", Nodes: 1, Config: `{"log":"wal"}`,
 		Phase: "baseline", End: ms, OK: 1, Rate: 1000, ResponseP50: &ms, PutP50: &ms, PutP99: &ms,
@@ -112,7 +112,7 @@ func TestTablesHaveWhatWasRecorded(t *testing.T) {
 	}, runs[0]); d != "" || len(runs) != 4 {
 		t.Errorf("%d phases, -want +got:\n%s", len(runs), d)
 	}
-	steps := read[stageRow](t, dir, "stages")
+	steps := readParquet[stageRow](t, dir, "stages")
 	at := int64(0)
 	for _, s := range steps[:len(steps)/2] {
 		if s.Run != "r1" || s.Op != 7 || s.Start != at || s.End < at {
@@ -126,25 +126,25 @@ func TestTablesHaveWhatWasRecorded(t *testing.T) {
 	if d := cmp.Diff([]sampleRow{
 		{Run: "r1", T: 5, Node: "n1", Source: "cgroup", Metric: "cpu_ns", Value: 7, Unit: "ns", Kind: "counter"},
 		{Run: "r1", T: 5, Node: "n1", Source: "cgroup", Metric: "throttled", Value: 3, Unit: "count", Kind: "counter"},
-	}, read[sampleRow](t, dir, "telemetry")[:2]); d != "" {
+	}, readParquet[sampleRow](t, dir, "telemetry")[:2]); d != "" {
 		t.Errorf("telemetry, -want +got:\n%s", d)
 	}
-	if d := cmp.Diff(eventRow{Run: "r1", T: 1.5e6, Type: "fault.fired", Nodes: "n1", Fault: "f1", Kind: "disk.delay", Requested: `{"add_ns":20}`}, read[eventRow](t, dir, "events")[2]); d != "" {
+	if d := cmp.Diff(eventRow{Run: "r1", T: 1.5e6, Type: "fault.fired", Nodes: "n1", Fault: "f1", Kind: "disk.delay", Requested: `{"add_ns":20}`}, readParquet[eventRow](t, dir, "events")[2]); d != "" {
 		t.Errorf("events, -want +got:\n%s", d)
 	}
 	if d := cmp.Diff(faultRow{
 		Run: "r1", Fault: "f1", Kind: "disk.delay", Nodes: "n1", Provider: "fuse", Start: 1.5e6, End: 3e6, Bit: "yes", Healed: "yes", Requested: `{"add_ns":20}`,
-	}, read[faultRow](t, dir, "faults")[0]); d != "" {
+	}, readParquet[faultRow](t, dir, "faults")[0]); d != "" {
 		t.Errorf("faults, -want +got:\n%s", d)
 	}
-	if len(written) != len(described) || written[1].Rows != 6 {
+	if len(written) != len(documentedTables) || written[1].Rows != 6 {
 		t.Errorf("written: %+v", written)
 	}
 }
 
 func TestCSV(t *testing.T) {
 	dir := t.TempDir()
-	r := recorded(t)
+	r := recordedRun(t)
 	if _, err := Write(dir, CSV, runsOf(r)); err != nil {
 		t.Fatal(err)
 	}
@@ -169,7 +169,7 @@ func TestCSV(t *testing.T) {
 }
 
 // TestFailedExportKeepsOldTables also checks that a failed export leaves no temporary files.
-func TestAnErrorLeavesOldTables(t *testing.T) {
+func TestFailedExportKeepsOldTables(t *testing.T) {
 	dir := t.TempDir()
 	old := filepath.Join(dir, "runs.csv")
 	if err := os.WriteFile(old, []byte("old"), 0o644); err != nil {
@@ -177,7 +177,7 @@ func TestAnErrorLeavesOldTables(t *testing.T) {
 	}
 	wrong := errors.New("no such run")
 	_, err := Write(dir, CSV, func(yield func(Run, error) bool) {
-		_ = yield(recorded(t), nil) && yield(Run{}, wrong)
+		_ = yield(recordedRun(t), nil) && yield(Run{}, wrong)
 	})
 	if !errors.Is(err, wrong) {
 		t.Errorf("error %v, want %v", err, wrong)
@@ -194,7 +194,7 @@ func TestAnErrorLeavesOldTables(t *testing.T) {
 
 func TestOpenMetrics(t *testing.T) {
 	dir := t.TempDir()
-	if _, err := Write(dir, OpenMetrics, runsOf(recorded(t))); err != nil {
+	if _, err := Write(dir, OpenMetrics, runsOf(recordedRun(t))); err != nil {
 		t.Fatal(err)
 	}
 	got, err := os.ReadFile(filepath.Join(dir, "r1.openmetrics"))
@@ -223,7 +223,7 @@ brownout_fault{run="r1",fault="f1",kind="disk.delay"} 0 1767323045.253
 func TestExternalPromtoolReadsOpenMetrics(t *testing.T) {
 	needs.Host(t, needs.ProgramVersion("promtool", "2.24"))
 	dir := t.TempDir()
-	if _, err := Write(dir, OpenMetrics, runsOf(recorded(t))); err != nil {
+	if _, err := Write(dir, OpenMetrics, runsOf(recordedRun(t))); err != nil {
 		t.Fatal(err)
 	}
 	promtool := exec.CommandContext(t.Context(), "promtool", "tsdb", "create-blocks-from", "openmetrics",

@@ -13,7 +13,7 @@ import (
 	"brownout/internal/run"
 )
 
-func (t *tables) addPhases(r Run) error {
+func (t *tableSet) addPhases(r Run) error {
 	rows, err := phasesOf(&r.Result)
 	for _, row := range rows {
 		err = errors.Join(err, t.runs.add(row))
@@ -23,7 +23,7 @@ func (t *tables) addPhases(r Run) error {
 
 // phasesOf returns a run's rows of the runs table, one for each phase.
 func phasesOf(res *run.Result) (rows []runRow, err error) {
-	config, err := object(res.Target.Config)
+	config, err := jsonObject(res.Target.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -42,14 +42,14 @@ func phasesOf(res *run.Result) (rows []runRow, err error) {
 			Phase: p.Name, Start: p.Start, End: p.End, OK: all.OK, Failed: all.Fail, Unknown: all.Unknown, Rate: all.Rate,
 			Aborted:     all.Aborts,
 			Late:        all.Late,
-			ResponseP50: known(all.Response.P50, timed), ResponseP90: known(all.Response.P90, timed),
-			ResponseP99: known(all.Response.P99, timed), ResponseMax: known(all.Response.Max, timed),
-			GetP50: known(get.P50, get.N > 0), GetP99: known(get.P99, get.N > 0), PutP50: known(put.P50, put.N > 0), PutP99: known(put.P99, put.N > 0),
+			ResponseP50: nullUnless(all.Response.P50, timed), ResponseP90: nullUnless(all.Response.P90, timed),
+			ResponseP99: nullUnless(all.Response.P99, timed), ResponseMax: nullUnless(all.Response.Max, timed),
+			GetP50: nullUnless(get.P50, get.N > 0), GetP99: nullUnless(get.P99, get.N > 0), PutP50: nullUnless(put.P50, put.N > 0), PutP99: nullUnless(put.P99, put.N > 0),
 		}
 		if r := res.Recovery; r != nil {
 			row.Recovery = string(r.Class)
 			row.Amplification = &r.Amplification
-			row.RecoveryTime = known(r.Time, r.Class == run.Recovered || r.Class == run.Draining)
+			row.RecoveryTime = nullUnless(r.Time, r.Class == run.Recovered || r.Class == run.Draining)
 		}
 		if o := res.Overhead; o != nil && o.Ratio > 0 {
 			row.Overhead = &o.Ratio
@@ -60,15 +60,15 @@ func phasesOf(res *run.Result) (rows []runRow, err error) {
 }
 
 // nullUnless returns a pointer to n if valid is true, and otherwise nil, which is written as null.
-func known(n int64, is bool) *int64 {
-	if !is {
+func nullUnless(n int64, valid bool) *int64 {
+	if !valid {
 		return nil
 	}
 	return &n
 }
 
 // jsonObject returns a map as JSON, or "" if the map is empty.
-func object[V any](m map[string]V) (string, error) {
+func jsonObject[V any](m map[string]V) (string, error) {
 	if len(m) == 0 {
 		return "", nil
 	}
@@ -77,15 +77,15 @@ func object[V any](m map[string]V) (string, error) {
 }
 
 // jsonObjects applies [jsonObject] to two maps.
-func objects(requested, measured map[string]any) (a, b string, err error) {
-	if a, err = object(requested); err == nil {
-		b, err = object(measured)
+func jsonObjects(requested, measured map[string]any) (a, b string, err error) {
+	if a, err = jsonObject(requested); err == nil {
+		b, err = jsonObject(measured)
 	}
 	return a, b, err
 }
 
 // eachOp calls visit for each operation of a run's history until visit fails. visit may keep a copy of the operation.
-func eachOp(fsys fs.FS, take func(*history.Op) error) (failed error) {
+func eachOp(fsys fs.FS, visit func(*history.Op) error) (failed error) {
 	name := run.HistoryFile
 	if _, err := fs.Stat(fsys, name); err != nil {
 		if _, err := fs.Stat(fsys, run.SpoolFile); err == nil {
@@ -94,14 +94,14 @@ func eachOp(fsys fs.FS, take func(*history.Op) error) (failed error) {
 	}
 	err := history.EachInFile(fsys, name, func(op *history.Op) {
 		if failed == nil {
-			failed = take(op)
+			failed = visit(op)
 		}
 	})
 	return cmp.Or(failed, err)
 }
 
-func (t *tables) addOperations(r Run) error {
-	active := activityOf(&r.Result)
+func (t *tableSet) addOperations(r Run) error {
+	active := newActivityIndex(&r.Result)
 	return eachOp(r.Files, func(o *history.Op) error {
 		sends := int64(1)
 		if o.Resent != nil {
@@ -128,7 +128,7 @@ func phaseAt(phases []run.Phase, at int64) string {
 
 // addStages writes the stages of a run's traced operations. It skips runs without trace records, such as those of
 // stores other than kvserver.
-func (t *tables) addStages(r Run) error {
+func (t *tableSet) addStages(r Run) error {
 	err := trace.Each(r.Files, func(s *trace.Story) error {
 		for _, st := range s.Stages {
 			row := stageRow{r.Result.Run, s.Op.ID, st.Name, st.Node, st.Start, st.End, s.Slow}
@@ -144,17 +144,17 @@ func (t *tables) addStages(r Run) error {
 	return err
 }
 
-// eachValue streams a run's telemetry, if it has any.
-func eachValue(fsys fs.FS, take func(run.Value)) error {
-	err := run.EachFilledValue(fsys, func(string, string) bool { return true }, take)
+// eachTelemetryValue streams a run's telemetry, if it has any.
+func eachTelemetryValue(fsys fs.FS, visit func(run.Value)) error {
+	err := run.EachFilledValue(fsys, func(string, string) bool { return true }, visit)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	return err
 }
 
-func (t *tables) addTelemetry(r Run) (failed error) {
-	err := eachValue(r.Files, func(v run.Value) {
+func (t *tableSet) addTelemetry(r Run) (failed error) {
+	err := eachTelemetryValue(r.Files, func(v run.Value) {
 		if failed == nil {
 			m, _ := run.MetricNamed(v.Source, v.Name) // An unknown metric gets an empty unit and kind.
 			failed = t.telemetry.add(
@@ -164,7 +164,7 @@ func (t *tables) addTelemetry(r Run) (failed error) {
 	return cmp.Or(failed, err)
 }
 
-func (t *tables) addEvents(r Run) error {
+func (t *tableSet) addEvents(r Run) error {
 	events, err := run.ReadEvents(r.Files)
 	if err != nil {
 		return err
@@ -192,15 +192,15 @@ func (t *tables) addEvents(r Run) error {
 	return nil
 }
 
-func (t *tables) addFaults(r Run) error {
+func (t *tableSet) addFaults(r Run) error {
 	for _, f := range r.Result.Faults {
-		requested, measured, err := objects(f.Requested, f.Measured)
+		requested, measured, err := jsonObjects(f.Requested, f.Measured)
 		if err != nil {
 			return err
 		}
 		if err := t.faults.add(faultRow{
 			Run: r.Result.Run, Fault: f.ID, Kind: f.Kind, Nodes: strings.Join(f.Nodes, " "), Provider: f.Provider, Start: f.Start, End: f.End,
-			Bit: string(f.Bit), Healed: string(f.Healed), Recovery: known(f.Recovery, f.Recovery >= 0), Requested: requested, Measured: measured,
+			Bit: string(f.Bit), Healed: string(f.Healed), Recovery: nullUnless(f.Recovery, f.Recovery >= 0), Requested: requested, Measured: measured,
 		}); err != nil {
 			return err
 		}

@@ -23,7 +23,7 @@ type Marked struct {
 }
 
 // MarkedRuns writes the runs table with extra columns in front.
-func MarkedRuns(folder string, format Format, more []Column, runs []Marked) (Table, error) {
+func MarkedRuns(folder string, format Format, extra []Column, runs []Marked) (Table, error) {
 	if format != Parquet && format != CSV {
 		return Table{}, fmt.Errorf("format %q: want %s or %s", format, Parquet, CSV)
 	}
@@ -33,7 +33,7 @@ func MarkedRuns(folder string, format Format, more []Column, runs []Marked) (Tab
 	own := reflect.TypeFor[runRow]()
 	used := columns(own)
 	var fields []reflect.StructField
-	for i, c := range more {
+	for i, c := range extra {
 		name := c.Name
 		for n := 2; slices.Contains(used, name); n++ {
 			name = fmt.Sprintf("%s_%d", c.Name, n)
@@ -47,15 +47,15 @@ func MarkedRuns(folder string, format Format, more []Column, runs []Marked) (Tab
 		return Table{}, err
 	}
 	for _, r := range runs {
-		rows, wrong := phasesOf(&r.Result)
-		err = errors.Join(err, wrong)
+		rows, rowsErr := phasesOf(&r.Result)
+		err = errors.Join(err, rowsErr)
 		for _, phase := range rows {
 			row := reflect.New(shape).Elem()
 			for i, v := range r.Values {
 				row.Field(i).Set(reflect.ValueOf(v))
 			}
 			for i := range own.NumField() {
-				row.Field(len(more) + i).Set(reflect.ValueOf(phase).Field(i))
+				row.Field(len(extra) + i).Set(reflect.ValueOf(phase).Field(i))
 			}
 			err = errors.Join(err, t.add(row.Interface()))
 		}

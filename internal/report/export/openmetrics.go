@@ -31,8 +31,8 @@ type point struct {
 
 // writeOpenMetrics writes a run's telemetry and the periods in which each fault was active. It returns the number of
 // samples.
-func telemetryText(w io.Writer, r Run, dir string) (n int, err error) {
-	zero, err := startOf(r.Files)
+func writeOpenMetrics(w io.Writer, r Run, dir string) (n int, err error) {
+	zero, err := wallClockStart(r.Files)
 	if err != nil {
 		return 0, err
 	}
@@ -42,7 +42,7 @@ func telemetryText(w io.Writer, r Run, dir string) (n int, err error) {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, points.close()) }()
-	all, err := families(r.Files, points)
+	all, err := readFamilies(r.Files, points)
 	if err != nil {
 		return 0, err
 	}
@@ -98,14 +98,14 @@ func telemetryText(w io.Writer, r Run, dir string) (n int, err error) {
 func label(name, value string) string { return name + `="` + escape.OpenMetrics(value) + `"` }
 
 // readFamilies reads a run's telemetry and returns its metric families by name. The samples are stored in points.
-func families(fsys fs.FS, points *spill) (map[string]*family, error) {
+func readFamilies(fsys fs.FS, points *spill) (map[string]*family, error) {
 	all := map[string]*family{}
 	known := map[run.Series]*timeSeries{}
-	err := eachValue(fsys, func(v run.Value) {
+	err := eachTelemetryValue(fsys, func(v run.Value) {
 		id := run.Series{Node: v.Node, Source: v.Source, Name: v.Name}
 		s := known[id]
 		if s == nil {
-			metric, labels := labelled(id)
+			metric, labels := metricAndLabels(id)
 			name := escape.MetricName("brownout_" + v.Source + "_" + metric)
 			if all[name] == nil {
 				m, _ := run.MetricNamed(v.Source, v.Name)
@@ -122,7 +122,7 @@ func families(fsys fs.FS, points *spill) (map[string]*family, error) {
 
 // metricAndLabels returns the metric name and the labels of a series. A scraped label named node or run gets the prefix
 // exported_, as in Prometheus.
-func labelled(id run.Series) (metric, labels string) {
+func metricAndLabels(id run.Series) (metric, labels string) {
 	labels = label("node", id.Node)
 	metric, scraped, ok := run.ParseSeries(id.Name)
 	if !ok {
@@ -139,7 +139,7 @@ func labelled(id run.Series) (metric, labels string) {
 }
 
 // wallClockStart returns the wall-clock time of a run's time 0.
-func startOf(fsys fs.FS) (time.Time, error) {
+func wallClockStart(fsys fs.FS) (time.Time, error) {
 	events, err := run.ReadEvents(fsys)
 	if err != nil {
 		return time.Time{}, err

@@ -90,12 +90,12 @@ func pprofProfile(w io.Writer, r Run, _ string) (int, error) {
 		return 0, err
 	}
 	p := profile{strings: map[string]uint64{}, functions: map[string]uint64{}}
-	p.text("") // The string table must start with the empty string.
+	p.stringIndex("") // The string table must start with the empty string.
 	for _, name := range []string{"cpu", "off_cpu"} {
-		p.add(profileSampleType, message{}.number(1, p.text(name)).number(2, p.text("nanoseconds")))
+		p.add(profileSampleType, message{}.number(1, p.stringIndex(name)).number(2, p.stringIndex("nanoseconds")))
 	}
 	// Mark the mapping as symbolized (has_functions), so that pprof does not look for a binary.
-	p.add(profileMapping, message{}.number(1, 1).number(5, p.text(r.Result.Target.Kind)).number(7, 1))
+	p.add(profileMapping, message{}.number(1, 1).number(5, p.stringIndex(r.Result.Target.Kind)).number(7, 1))
 	for _, k := range keys {
 		var sample message
 		for _, name := range slices.Backward(strings.Split(k.frames, ";")) {
@@ -109,13 +109,13 @@ func pprofProfile(w io.Writer, r Run, _ string) (int, error) {
 		sample = sample.number(2, on).number(2, off)
 		kind := run.StackKind(k.frames, k.state == onCPU)
 		for _, label := range [][2]string{{"node", k.node}, {"phase", k.phase}, {"kind", kind}} {
-			sample = sample.bytes(3, message{}.number(1, p.text(label[0])).number(2, p.text(label[1])))
+			sample = sample.bytes(3, message{}.number(1, p.stringIndex(label[0])).number(2, p.stringIndex(label[1])))
 		}
 		p.add(profileSample, sample)
 	}
-	cpu := p.text("cpu")
+	cpu := p.stringIndex("cpu")
 	p.message = p.number(profileDefaultType, cpu)
-	if started, err := startOf(r.Files); err == nil {
+	if started, err := wallClockStart(r.Files); err == nil {
 		p.message = p.number(profileTime, uint64(started.UnixNano()))
 	}
 	if phases := r.Result.Phases; len(phases) > 0 {
@@ -135,7 +135,7 @@ type profile struct {
 func (p *profile) add(field uint64, m message) { p.message = p.bytes(field, m) }
 
 // stringIndex returns the index of s in the profile's string table, and adds s if necessary.
-func (p *profile) text(s string) uint64 {
+func (p *profile) stringIndex(s string) uint64 {
 	if _, ok := p.strings[s]; !ok {
 		p.strings[s] = uint64(len(p.strings))
 		p.add(profileString, message(escape.Line(s)))
@@ -148,7 +148,7 @@ func (p *profile) location(name string) uint64 {
 	if p.functions[name] == 0 {
 		id := uint64(len(p.functions) + 1)
 		p.functions[name] = id
-		p.add(profileFunction, message{}.number(1, id).number(2, p.text(name)))
+		p.add(profileFunction, message{}.number(1, id).number(2, p.stringIndex(name)))
 		p.add(profileLocation, message{}.number(1, id).number(2, 1).bytes(4, message{}.number(1, id)))
 	}
 	return p.functions[name]

@@ -15,7 +15,7 @@ import (
 	"brownout/internal/run"
 )
 
-func profiled() Run {
+func runWithStacks() Run {
 	return Run{
 		Files: fstest.MapFS{run.StacksFile: {Data: []byte(
 			`{"t_ns":10,"for_ns":10,"node":"n1","on":[{"stack":"main;a\nb","ns":1}],"off":[]}
@@ -29,7 +29,7 @@ func profiled() Run {
 func TestFoldedStacks(t *testing.T) {
 	var b strings.Builder
 	const want = "n1;baseline;on-cpu;main;a\\nb 3\nn1;fault;off-cpu;main;do_fsync 400\n"
-	if n, err := foldedStacks(&b, profiled(), ""); n != 2 || err != nil || b.String() != want {
+	if n, err := foldedStacks(&b, runWithStacks(), ""); n != 2 || err != nil || b.String() != want {
 		t.Errorf("%d stacks, %v:\n%s", n, err, &b)
 	}
 	if _, err := foldedStacks(&b, Run{Files: fstest.MapFS{}}, ""); err == nil {
@@ -54,7 +54,7 @@ func decode(b []byte) (numbers map[uint64][]uint64, nested map[uint64][][]byte) 
 
 func TestPprofReadsBack(t *testing.T) {
 	var b bytes.Buffer
-	if _, err := pprofProfile(&b, profiled(), ""); err != nil {
+	if _, err := pprofProfile(&b, runWithStacks(), ""); err != nil {
 		t.Fatal(err)
 	}
 	unzipped, err := gzip.NewReader(&b)

@@ -20,21 +20,21 @@ import (
 
 // perRunWriters maps each format that has one file per run to its writer. A writer gets a directory for temporary
 // files, and returns the number of samples, intervals, operations or stacks.
-var single = map[Format]func(w io.Writer, r Run, dir string) (int, error){
-	OpenMetrics: telemetryText,
-	HDR:         responseLog,
+var perRunWriters = map[Format]func(w io.Writer, r Run, dir string) (int, error){
+	OpenMetrics: writeOpenMetrics,
+	HDR:         writeLatencyLog,
 	EDN:         ednHistory,
 	Pprof:       pprofProfile,
 	Folded:      foldedStacks,
 }
 
-// writeEach writes a file for each run.
-func writeEach(folder string, format Format, runs iter.Seq2[Run, error]) (written []Table, err error) {
+// writePerRunFiles writes a file for each run.
+func writePerRunFiles(folder string, format Format, runs iter.Seq2[Run, error]) (written []Table, err error) {
 	for r, err := range runs {
 		if err != nil {
 			return written, err
 		}
-		t, err := writeOne(folder, format, r)
+		t, err := writeRunFile(folder, format, r)
 		if err != nil {
 			return written, fmt.Errorf("export %s as %s: %w", r.Result.Run, format, err)
 		}
@@ -43,7 +43,7 @@ func writeEach(folder string, format Format, runs iter.Seq2[Run, error]) (writte
 	return written, nil
 }
 
-func writeOne(folder string, format Format, r Run) (Table, error) {
+func writeRunFile(folder string, format Format, r Run) (Table, error) {
 	base := r.Result.Run + "." + string(format)
 	if base != filepath.Base(base) {
 		return Table{}, fmt.Errorf("%s: the run's id is not a file name: use parquet or csv", run.ResultFile)
@@ -54,7 +54,7 @@ func writeOne(folder string, format Format, r Run) (Table, error) {
 		return Table{}, err
 	}
 	out := bufio.NewWriterSize(f, 1<<18)
-	n, err := single[format](out, r, folder)
+	n, err := perRunWriters[format](out, r, folder)
 	if err = errors.Join(err, out.Flush(), f.Close()); err == nil {
 		err = os.Rename(f.Name(), name)
 	}
@@ -67,25 +67,25 @@ func writeOne(folder string, format Format, r Run) (Table, error) {
 
 // histogramInterval is the period that one histogram of a latency log covers. The last histogram of a phase may cover
 // less.
-const interval = int64(time.Second)
+const histogramInterval = int64(time.Second)
 
 // writeLatencyLog writes an HdrHistogram log with a latency histogram for each operation kind and second, tagged
 // PHASE-KIND. An operation belongs to the second in which it was due.
-func responseLog(w io.Writer, r Run, _ string) (n int, err error) {
+func writeLatencyLog(w io.Writer, r Run, _ string) (n int, err error) {
 	table, err := history.ReadTable(r.Files, run.HistoryFile, run.SpoolFile)
 	if err != nil {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, table.Close()) }()
-	started, _ := startOf(r.Files) // The start time is optional in the log.
+	started, _ := wallClockStart(r.Files) // The start time is optional in the log.
 	log, err := stats.NewLog(w, started, "latency in ns from each operation's due time, by phase-kind; run "+
 		strconv.Quote(r.Result.Run))
 	if err != nil {
 		return 0, err
 	}
 	for _, p := range r.Result.Phases {
-		for start := p.Start; start < p.End; start += interval {
-			end := min(start+interval, p.End)
+		for start := p.Start; start < p.End; start += histogramInterval {
+			end := min(start+histogramInterval, p.End)
 			times := map[history.Kind]*stats.Hist{}
 			for o := range table.During(start, end) {
 				if o.Due < start || o.Due >= end {

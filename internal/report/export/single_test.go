@@ -69,11 +69,11 @@ func TestEDNReadsBack(t *testing.T) {
 }
 
 // hdrHistogramJar is where Debian installs the original Java implementation of HdrHistogram.
-const javaTools = "/usr/share/java/hdrhistogram.jar"
+const hdrHistogramJar = "/usr/share/java/hdrhistogram.jar"
 
-func TestResponseLog(t *testing.T) {
+func TestLatencyLog(t *testing.T) {
 	dir := t.TempDir()
-	written, err := Write(dir, HDR, runsOf(recorded(t)))
+	written, err := Write(dir, HDR, runsOf(recordedRun(t)))
 	if err != nil || len(written) != 1 || written[0].Rows != 2 {
 		t.Fatalf("%+v, %v", written, err)
 	}
@@ -94,12 +94,12 @@ func TestResponseLog(t *testing.T) {
 }
 
 func TestExternalHdrHistogramReadsTheResponseLog(t *testing.T) {
-	needs.Host(t, needs.Program("java"), needs.File(javaTools))
-	written, err := Write(t.TempDir(), HDR, runsOf(recorded(t)))
+	needs.Host(t, needs.Program("java"), needs.File(hdrHistogramJar))
+	written, err := Write(t.TempDir(), HDR, runsOf(recordedRun(t)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	java := exec.CommandContext(t.Context(), "java", "-cp", javaTools, "org.HdrHistogram.HistogramLogProcessor",
+	java := exec.CommandContext(t.Context(), "java", "-cp", hdrHistogramJar, "org.HdrHistogram.HistogramLogProcessor",
 		"-i", written[0].File, "-tag", "baseline-put")
 	if out, err := java.CombinedOutput(); err != nil || !strings.Contains(string(out), "#[Max     =        1.000") {
 		t.Errorf("%v\n%s", err, out)

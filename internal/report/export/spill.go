@@ -20,8 +20,8 @@ const chunkSize = 256 * 16
 
 // A timeSeries holds the points of one series: full chunks in the spill file, and the rest in memory.
 type timeSeries struct {
-	chunks []int64 // offsets of the full chunks in the spill file
-	open   []byte
+	chunks   []int64 // offsets of the full chunks in the spill file
+	buffered []byte
 }
 
 func newSpill(dir string) (*spill, error) {
@@ -30,34 +30,34 @@ func newSpill(dir string) (*spill, error) {
 }
 
 func (s *spill) add(to *timeSeries, p point) {
-	to.open = binary.LittleEndian.AppendUint64(to.open, uint64(p.at))
-	to.open = binary.LittleEndian.AppendUint64(to.open, math.Float64bits(p.value))
-	if len(to.open) < chunkSize {
+	to.buffered = binary.LittleEndian.AppendUint64(to.buffered, uint64(p.at))
+	to.buffered = binary.LittleEndian.AppendUint64(to.buffered, math.Float64bits(p.value))
+	if len(to.buffered) < chunkSize {
 		return
 	}
 	if s.err == nil {
-		_, s.err = s.file.Write(to.open)
+		_, s.err = s.file.Write(to.buffered)
 	}
 	to.chunks = append(to.chunks, s.size)
-	to.open = to.open[:0]
+	to.buffered = to.buffered[:0]
 	s.size += chunkSize
 }
 
 // each calls visit for the points of a series, in the order in which they were added.
-func (s *spill) each(of *timeSeries, take func(point)) {
+func (s *spill) each(series *timeSeries, visit func(point)) {
 	decode := func(b []byte) {
 		for ; len(b) > 0; b = b[16:] {
-			take(point{int64(binary.LittleEndian.Uint64(b)), math.Float64frombits(binary.LittleEndian.Uint64(b[8:]))})
+			visit(point{int64(binary.LittleEndian.Uint64(b)), math.Float64frombits(binary.LittleEndian.Uint64(b[8:]))})
 		}
 	}
 	chunk := make([]byte, chunkSize)
-	for _, at := range of.chunks {
+	for _, at := range series.chunks {
 		if s.err == nil {
 			_, s.err = io.ReadFull(io.NewSectionReader(s.file, at, chunkSize), chunk)
 		}
 		decode(chunk)
 	}
-	decode(of.open)
+	decode(series.buffered)
 }
 
 // close removes the file and returns the first error.

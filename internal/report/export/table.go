@@ -23,7 +23,7 @@ type rowWriter[Row any] interface {
 }
 
 // A tableFile is a [table] of any row type.
-type file interface {
+type tableFile interface {
 	finish() error
 	publish() (Table, error)
 	discard()
@@ -111,7 +111,7 @@ func (c *csvWriter[Row]) Write(rows []Row) (int, error) {
 	for n := range rows {
 		row := reflect.Indirect(reflect.ValueOf(rows[n]))
 		for i := range c.cells {
-			c.cells[i] = cell(row.Field(i))
+			c.cells[i] = csvCell(row.Field(i))
 		}
 		if err := c.out.Write(c.cells); err != nil {
 			return n, err
@@ -126,7 +126,7 @@ func (c *csvWriter[Row]) Close() error {
 }
 
 // csvCell formats a field for CSV. A null is an empty cell.
-func cell(v reflect.Value) string {
+func csvCell(v reflect.Value) string {
 	if v.Kind() == reflect.Pointer {
 		if v.IsNil() {
 			return ""

@@ -9,12 +9,12 @@ import (
 )
 
 // An activityIndex records which faults, load entries and actions were active at each time of a run.
-type activity struct {
+type activityIndex struct {
 	times []int64  // ascending times at which the active set changes
 	ids   []string // the IDs that are active from the corresponding time on, space-separated
 }
 
-func activityOf(res *run.Result) activity {
+func newActivityIndex(res *run.Result) activityIndex {
 	type change struct {
 		at    int64
 		entry int
@@ -44,7 +44,7 @@ func activityOf(res *run.Result) activity {
 		}
 	}
 	sort.SliceStable(changes, func(i, j int) bool { return changes[i].at < changes[j].at })
-	var out activity
+	var out activityIndex
 	var active []int
 	for _, c := range changes {
 		if i, ends := slices.BinarySearch(active, c.entry); ends {
@@ -62,7 +62,7 @@ func activityOf(res *run.Result) activity {
 	return out
 }
 
-func (a activity) at(t int64) string {
+func (a activityIndex) at(t int64) string {
 	if i := sort.Search(len(a.times), func(i int) bool { return a.times[i] > t }); i > 0 {
 		return a.ids[i-1]
 	}
@@ -81,7 +81,7 @@ type loadRow struct {
 	Sent      float64 `parquet:"sent_per_s" doc:"rate at which clients sent them, without retries"`
 }
 
-func (t *tables) addLoad(r Run) error {
+func (t *tableSet) addLoad(r Run) error {
 	for _, e := range r.Result.LoadEntries {
 		for _, s := range e.Seconds {
 			if err := t.load.add(loadRow{
@@ -109,12 +109,12 @@ type actionRow struct {
 	Measured  string `parquet:"measured" doc:"the verification's measurements, as a JSON object"`
 }
 
-func (t *tables) addActions(r Run) error {
+func (t *tableSet) addActions(r Run) error {
 	for _, a := range r.Result.Actions {
-		requested, measured, err := objects(a.Requested, a.Measured)
+		requested, measured, err := jsonObjects(a.Requested, a.Measured)
 		if err == nil {
 			err = t.actions.add(actionRow{
-				r.Result.Run, a.ID, a.Kind, strings.Join(a.Nodes, " "), a.Start, known(a.Done, a.Done > 0),
+				r.Result.Run, a.ID, a.Kind, strings.Join(a.Nodes, " "), a.Start, nullUnless(a.Done, a.Done > 0),
 				string(a.Verified), a.Rejected, a.Errors, requested, measured,
 			})
 		}
@@ -135,9 +135,9 @@ type resourceRow struct {
 	Measured  string `parquet:"measured" doc:"measured limit, as a JSON object"`
 }
 
-func (t *tables) addResources(r Run) error {
+func (t *tableSet) addResources(r Run) error {
 	for _, x := range r.Result.Resources {
-		requested, measured, err := objects(x.Requested, x.Measured)
+		requested, measured, err := jsonObjects(x.Requested, x.Measured)
 		if err == nil {
 			err = t.resources.add(resourceRow{
 				r.Result.Run, x.Name, strings.Join(x.Nodes, " "), string(x.Verified), requested, measured,
