@@ -30,7 +30,7 @@ func TestEveryCulpritHasALesson(t *testing.T) {
 }
 
 // slowUntilFixResult returns the result of a run whose writes were slow until a fix.
-func result() run.Result {
+func slowUntilFixResult() run.Result {
 	phase := func(name string, start, end, put int64, lost int64) run.Phase {
 		of := func(p50 int64) run.Ops {
 			return run.Ops{OK: 100 - lost, Unknown: lost, Rate: 400, Response: run.Quantiles{P50: p50, P99: 3 * p50}}
@@ -48,7 +48,7 @@ func result() run.Result {
 	}
 }
 
-func TestAStoryTellsWhatHappens(t *testing.T) {
+func TestStoryPrintsPhasesDiagnosisAndVerdictInOrder(t *testing.T) {
 	l, p, _ := Get("disk")
 	var b strings.Builder
 	s := Tell(&b, l, p)
@@ -63,7 +63,7 @@ func TestAStoryTellsWhatHappens(t *testing.T) {
 		s.Event(run.Event{Type: run.PhaseStarted, Phase: step.phase})
 		s.Pace(step.pace)
 	}
-	s.End(result())
+	s.End(slowUntilFixResult())
 	at := 0
 	for _, want := range []string{
 		"A SLOW DISK", "BASELINE", "n1 is the leader", "is 2ms.", "FAULT on n1", "30 ms longer", "is 33ms, 16.5x",
@@ -78,14 +78,14 @@ func TestAStoryTellsWhatHappens(t *testing.T) {
 		at += i
 	}
 	for line := range strings.Lines(b.String()) {
-		if len([]rune(line)) > columns+1 {
+		if len([]rune(line)) > lineWidth+1 {
 			t.Errorf("%d columns: %s", len([]rune(line))-1, line)
 		}
 	}
 }
 
-func TestAReasonIsToldOnceIn80Columns(t *testing.T) {
-	res := result()
+func TestVerdictReasonIsPrintedOnceWithin80Columns(t *testing.T) {
+	res := slowUntilFixResult()
 	res.Expectations[0].Why += strings.Repeat(" and more", 20)
 	res.Why = "p99 < 1ms: " + res.Expectations[0].Why
 	l, p, _ := Get("disk")
@@ -102,7 +102,7 @@ func TestAReasonIsToldOnceIn80Columns(t *testing.T) {
 }
 
 func TestMeasurements(t *testing.T) {
-	got := Measurements(result())
+	got := Measurements(slowUntilFixResult())
 	for _, want := range []string{": fail\n", "32ms", "Diagnosis before the fix: disk on n1"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in:\n%s", want, got)

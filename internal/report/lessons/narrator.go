@@ -17,27 +17,27 @@ type Story struct {
 	w    io.Writer
 	play Play
 
-	mu    sync.Mutex
-	phase string
-	lead  string
-	told  bool            // whether the fault has been described
-	pace  []time.Duration // median latencies of the current phase, one per half second
-	calm  time.Duration
+	mu              sync.Mutex
+	phase           string
+	leader          string
+	faultDescribed  bool            // whether the fault has been described
+	medians         []time.Duration // median latencies of the current phase, one per half second
+	baselineLatency time.Duration
 }
 
-const columns = 80
+const lineWidth = 80
 
 // Tell prints the lesson's introduction and returns the narrator of a play.
 func Tell(w io.Writer, l Lesson, p Play) *Story {
 	s := &Story{w: w, play: p}
-	s.say(strings.ToUpper(l.Title), l.Inside)
+	s.printSection(strings.ToUpper(l.Title), l.Inside)
 	fmt.Fprintln(w, "\nStarting three nodes and their clients …")
 	return s
 }
 
 // printSection prints a headline and a wrapped paragraph.
-func (s *Story) say(head, text string) {
-	fmt.Fprintf(s.w, "\n%s\n%s", head, wrap(strings.ReplaceAll(text, "`", ""), columns, "  "))
+func (s *Story) printSection(head, text string) {
+	fmt.Fprintf(s.w, "\n%s\n%s", head, wrap(strings.ReplaceAll(text, "`", ""), lineWidth, "  "))
 }
 
 // Pace records the median latency of the last half second.
@@ -45,7 +45,7 @@ func (s *Story) Pace(p50 time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if p50 > 0 {
-		s.pace = append(s.pace, p50)
+		s.medians = append(s.medians, p50)
 	}
 }
 
@@ -55,53 +55,53 @@ func (s *Story) Event(e run.Event) {
 	defer s.mu.Unlock()
 	switch e.Type {
 	case run.LeaderChanged:
-		s.lead = e.Node
+		s.leader = e.Node
 	case run.PhaseStarted:
-		s.enter(e.Phase)
+		s.enterPhase(e.Phase)
 	case run.FaultFired:
-		if !s.told {
-			s.told = true
-			s.close() // Report the baseline first, because a fault may fire just before its phase begins.
-			s.say("FAULT on "+strings.Join(e.Nodes, " and "), s.play.Breaks+" "+s.play.So)
+		if !s.faultDescribed {
+			s.faultDescribed = true
+			s.printPhaseLatency() // Report the baseline first, because a fault may fire just before its phase begins.
+			s.printSection("FAULT on "+strings.Join(e.Nodes, " and "), s.play.Breaks+" "+s.play.So)
 		}
 	case run.FixMeasured:
 		if e.Bit != run.BitYes {
-			fmt.Fprint(s.w, wrap("The fix was not verified: "+e.Text, columns, "  "))
+			fmt.Fprint(s.w, wrap("The fix was not verified: "+e.Text, lineWidth, "  "))
 		}
 	case run.Violated, run.TestbedFailed, run.StoreFailed, run.Interrupted:
-		fmt.Fprint(s.w, wrap("! "+e.Text, columns, "  "))
+		fmt.Fprint(s.w, wrap("! "+e.Text, lineWidth, "  "))
 	}
 }
 
 // printPhaseLatency prints the median latency of the phase that is ending, and clears its samples.
-func (s *Story) close() {
-	pace := s.pace
-	s.pace = nil
-	if len(pace) == 0 || s.phase == "warmup" {
+func (s *Story) printPhaseLatency() {
+	medians := s.medians
+	s.medians = nil
+	if len(medians) == 0 || s.phase == "warmup" {
 		return
 	}
-	typical := time.Duration(stats.UpperQuantile(pace, 0.5))
+	typical := time.Duration(stats.UpperQuantile(medians, 0.5))
 	compared := ""
-	switch times := float64(typical) / float64(max(s.calm, 1)); {
+	switch times := float64(typical) / float64(max(s.baselineLatency, 1)); {
 	case s.phase == "baseline":
-		s.calm = typical
-	case s.calm > 0 && times < 1.3:
+		s.baselineLatency = typical
+	case s.baselineLatency > 0 && times < 1.3:
 		compared = ", the same as the baseline"
-	case s.calm > 0:
+	case s.baselineLatency > 0:
 		compared = fmt.Sprintf(", %.1fx the baseline", times)
 	}
 	fmt.Fprintf(s.w, "  → Median latency is %s%s.\n", quantity.Time(int64(typical)), compared)
 }
 
 // enterPhase prints the latency of the current phase and announces the next one.
-func (s *Story) enter(phase string) {
-	s.close()
+func (s *Story) enterPhase(phase string) {
+	s.printPhaseLatency()
 	s.phase = phase
 	switch phase {
 	case "baseline":
-		s.say("BASELINE", "No fault is active yet. "+s.lead+" is the leader.")
+		s.printSection("BASELINE", "No fault is active yet. "+s.leader+" is the leader.")
 	case "fixed":
-		s.say("FIX", s.play.Fix)
+		s.printSection("FIX", s.play.Fix)
 	case "recovery":
 		fmt.Fprintln(s.w, "\nStopping the cluster and analysing the run …")
 	}
@@ -111,21 +111,21 @@ func (s *Story) enter(phase string) {
 func (s *Story) End(res run.Result) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.say("DIAGNOSIS", "The diagnosis uses only what an operator could see. It does not know the injected fault.")
+	s.printSection("DIAGNOSIS", "The diagnosis uses only what an operator could see. It does not know the injected fault.")
 	for _, line := range diagnoses(res) {
-		fmt.Fprint(s.w, wrap(line, columns, "  "))
+		fmt.Fprint(s.w, wrap(line, lineWidth, "  "))
 	}
-	fmt.Fprintf(s.w, "\nCLIENT METRICS\n%s\n", table(figures(res)))
+	fmt.Fprintf(s.w, "\nCLIENT METRICS\n%s\n", formatTable(clientMetrics(res)))
 	if res.Verdict == run.Pass {
 		fmt.Fprintf(s.w, "Verdict    pass: all %d expectations met\n", len(res.Expectations))
 		return
 	}
 	const indent = "           "
-	verdict := wrap(fmt.Sprintf("%s: %s", res.Verdict, res.Why), columns, indent)
+	verdict := wrap(fmt.Sprintf("%s: %s", res.Verdict, res.Why), lineWidth, indent)
 	fmt.Fprint(s.w, "Verdict    ", strings.TrimPrefix(verdict, indent))
 	for _, e := range res.Expectations {
 		if e.Verdict != run.Pass && !strings.Contains(res.Why, e.Text+": "+e.Why) {
-			fmt.Fprint(s.w, wrap(fmt.Sprintf("%s: %s (%s)", e.Verdict, e.Text, e.Why), columns, indent))
+			fmt.Fprint(s.w, wrap(fmt.Sprintf("%s: %s (%s)", e.Verdict, e.Text, e.Why), lineWidth, indent))
 		}
 	}
 }

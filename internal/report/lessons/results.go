@@ -10,7 +10,7 @@ import (
 )
 
 // clientMetrics returns a header row and a row of client metrics for each phase of a run.
-func figures(res run.Result) [][]string {
+func clientMetrics(res run.Result) [][]string {
 	rows := [][]string{{"", "write p50", "read p50", "p99", "throughput", "errors"}}
 	for _, phase := range []string{"baseline", "fault", "fixed"} {
 		i := slices.IndexFunc(res.Phases, func(p run.Phase) bool { return p.Name == phase })
@@ -19,32 +19,32 @@ func figures(res run.Result) [][]string {
 		}
 		ops := res.Phases[i].Ops
 		all := ops["all"]
-		lost := "none"
+		errorRate := "none"
 		if n := all.Errors(); n > 0 {
-			lost = fmt.Sprintf("%.2g %%", 100*float64(n)/float64(all.OK+all.Fail+all.Unknown))
+			errorRate = fmt.Sprintf("%.2g %%", 100*float64(n)/float64(all.OK+all.Fail+all.Unknown))
 		}
 		rows = append(rows, []string{
 			phase, quantity.Time(ops["put"].Response.P50), quantity.Time(ops["get"].Response.P50),
-			quantity.Time(all.Response.P99), fmt.Sprintf("%.0f/s", all.Rate), lost,
+			quantity.Time(all.Response.P99), fmt.Sprintf("%.0f/s", all.Rate), errorRate,
 		})
 	}
 	return rows
 }
 
 // formatTable formats rows as aligned columns for a terminal.
-func table(rows [][]string) string {
-	wide := make([]int, len(rows[0]))
+func formatTable(rows [][]string) string {
+	widths := make([]int, len(rows[0]))
 	for _, row := range rows {
 		for i, cell := range row {
-			wide[i] = max(wide[i], len([]rune(cell)))
+			widths[i] = max(widths[i], len([]rune(cell)))
 		}
 	}
-	wide[0] = -wide[0] // A negative width aligns the first column to the left.
+	widths[0] = -widths[0] // A negative width aligns the first column to the left.
 	var b strings.Builder
 	for _, row := range rows {
 		line := ""
 		for i, cell := range row {
-			line += fmt.Sprintf("  %*s", wide[i], cell)
+			line += fmt.Sprintf("  %*s", widths[i], cell)
 		}
 		b.WriteString(strings.TrimRight(line, " ") + "\n")
 	}
@@ -68,16 +68,16 @@ func diagnosis(res run.Result, phase string) string {
 	}
 	i := slices.IndexFunc(res.Phases, func(p run.Phase) bool { return p.Name == phase })
 	text := "no client impact"
-	most := int64(0)
+	maxOverlap := int64(0)
 	for _, t := range res.Diagnosis.Slow {
 		if i < 0 {
 			break
 		}
 		p := res.Phases[i]
-		common := min(t.End, p.End) - max(t.Start, p.Start)
-		if common > most && 2*common > min(t.End-t.Start, p.End-p.Start) {
+		overlap := min(t.End, p.End) - max(t.Start, p.Start)
+		if overlap > maxOverlap && 2*overlap > min(t.End-t.Start, p.End-p.Start) {
 			text = t.Text
-			most = common
+			maxOverlap = overlap
 		}
 	}
 	return text
@@ -99,7 +99,7 @@ func wrap(text string, width int, indent string) string {
 
 // Measurements returns the verdict, latencies and diagnoses of a lesson's run.
 func Measurements(res run.Result) string {
-	text := fmt.Sprintf("%s: %s\n%s", res.Scenario, res.Verdict, table(figures(res)))
+	text := fmt.Sprintf("%s: %s\n%s", res.Scenario, res.Verdict, formatTable(clientMetrics(res)))
 	for _, line := range diagnoses(res) {
 		text += "  Diagnosis " + line + "\n"
 	}
