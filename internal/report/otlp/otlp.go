@@ -21,17 +21,17 @@ const Batch = 500
 
 // Write writes parts of a trace as one document.
 func Write(w io.Writer, parts iter.Seq[trace.OTLP]) error {
-	between := `{"resourceSpans":[`
+	prefix := `{"resourceSpans":[`
 	for part := range parts {
 		for _, r := range part.ResourceSpans {
 			b, err := json.Marshal(r)
 			if err != nil {
 				return err
 			}
-			if _, err := fmt.Fprintf(w, "%s\n%s", between, b); err != nil {
+			if _, err := fmt.Fprintf(w, "%s\n%s", prefix, b); err != nil {
 				return err
 			}
-			between = ","
+			prefix = ","
 		}
 	}
 	_, err := fmt.Fprintln(w, "\n]}")
@@ -48,7 +48,7 @@ func Send(ctx context.Context, progress io.Writer, to string, parts iter.Seq[tra
 		if err != nil {
 			return err
 		}
-		n, said, err := post(ctx, to, body)
+		n, message, err := post(ctx, to, body)
 		if err != nil {
 			if sent > 0 {
 				err = fmt.Errorf("%w (after %d spans)", err, sent)
@@ -58,7 +58,7 @@ func Send(ctx context.Context, progress io.Writer, to string, parts iter.Seq[tra
 		sent += int64(part.Spans())
 		refused += n
 		size += len(body)
-		why = cmp.Or(why, said)
+		why = cmp.Or(why, message)
 	}
 	switch {
 	case refused > 0:
@@ -84,20 +84,20 @@ func post(ctx context.Context, to string, body []byte) (refused int64, why strin
 		return 0, "", fmt.Errorf("send traces: %w", err)
 	}
 	defer resp.Body.Close()
-	said, err := io.ReadAll(io.LimitReader(resp.Body, 1<<16))
+	response, err := io.ReadAll(io.LimitReader(resp.Body, 1<<16))
 	if resp.StatusCode/100 != 2 {
-		return 0, "", fmt.Errorf("send traces to %s: %s: %.500s", to, resp.Status, said)
+		return 0, "", fmt.Errorf("send traces to %s: %s: %.500s", to, resp.Status, response)
 	}
 	if err != nil {
 		return 0, "", fmt.Errorf("read the response of %s: %w", to, err)
 	}
-	refused, why = partialSuccess(said)
+	refused, why = partialSuccess(response)
 	return refused, why, nil
 }
 
 // partialSuccess returns how many spans a successful response reports as rejected, and
 // its message, which may be a mere warning (opentelemetry-proto, ExportTracePartialSuccess).
-func partialSuccess(answer []byte) (refused int64, why string) {
+func partialSuccess(response []byte) (refused int64, why string) {
 	var a struct {
 		Partial struct {
 			// The specification has a JSON string here, but some collectors write a number.
@@ -105,7 +105,7 @@ func partialSuccess(answer []byte) (refused int64, why string) {
 			Message  string          `json:"errorMessage"`
 		} `json:"partialSuccess"`
 	}
-	if json.Unmarshal(answer, &a) != nil {
+	if json.Unmarshal(response, &a) != nil {
 		return 0, "" // An empty or unrecognized response reports no rejections.
 	}
 	n, err := json.Number(strings.Trim(string(a.Partial.Rejected), `"`)).Int64()
