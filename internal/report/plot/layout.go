@@ -11,25 +11,25 @@ import (
 
 // Sizes in px.
 const (
-	margin     = 12
-	lineHeight = 15
-	fontSize   = 12
-	letter     = 6.8 // generous mean width of a letter, so that text fits in any sans-serif font
+	margin      = 12
+	lineHeight  = 15
+	fontSize    = 12
+	letterWidth = 6.8 // generous mean width of a letter, so that text fits in any sans-serif font
 )
 
 // A layout is a chart with its text wrapped and its axes placed. From the top, it has the title, the plot, the
 // x axis and the legend.
 type layout struct {
 	Chart
-	width, height float64
-	x, y          axis
-	title, yLabel []string
-	ticks         []float64  // values of the x axis that get a tick
-	names         [][]string // the label of each tick, wrapped into lines
-	upright       bool       // whether the tick labels are rotated by 90 degrees
-	xLabel        []string
-	xLabelAt      float64
-	legend        []legendEntry
+	width, height    float64
+	x, y             axis
+	title, yLabel    []string
+	ticks            []float64  // values of the x axis that get a tick
+	tickLabels       [][]string // the label of each tick, wrapped into lines
+	rotateTickLabels bool       // whether the tick labels are rotated by 90 degrees
+	xLabel           []string
+	xLabelAt         float64
+	legend           []legendEntry
 }
 
 type legendEntry struct {
@@ -40,12 +40,12 @@ type legendEntry struct {
 	y      float64
 }
 
-func length(s string) float64 { return letter * float64(utf8.RuneCountInString(s)) }
+func textWidth(s string) float64 { return letterWidth * float64(utf8.RuneCountInString(s)) }
 
 // wrap breaks text into at most limit lines that fit into width pixels. It ends with an ellipsis if more lines would be
 // needed.
 func wrap(text string, width float64, limit int) (lines []string) {
-	n := max(int(width/letter), 2)
+	n := max(int(width/letterWidth), 2)
 	for rest := []rune(strings.Join(strings.Fields(text), " ")); len(rest) > 0; {
 		end := min(n, len(rest))
 		if end < len(rest) && len(lines) == limit-1 {
@@ -63,7 +63,7 @@ func wrap(text string, width float64, limit int) (lines []string) {
 }
 
 // formatTick formats the value of a tick with at most six significant digits.
-func tick(v float64) string {
+func formatTick(v float64) string {
 	v, _ = strconv.ParseFloat(strconv.FormatFloat(v, 'g', 6, 64), 64)
 	if a := math.Abs(v); a != 0 && (a < 1e-4 || a >= 1e7) {
 		return strconv.FormatFloat(v, 'g', -1, 64)
@@ -87,12 +87,12 @@ func (c Chart) layout() *layout {
 	// The title's font is larger and bold, so about 1.2 times as wide.
 	l.title = wrap(c.Title, (l.width-2*margin)/1.2, 3)
 	top := margin + 17*float64(len(l.title)) + 8
-	tall := min(310, 0.65*l.width)
-	l.y = newAxis(ys, top+tall, top)
-	l.yLabel = wrap(c.Y, tall, 3)
+	plotHeight := min(310, 0.65*l.width)
+	l.y = newAxis(ys, top+plotHeight, top)
+	l.yLabel = wrap(c.Y, plotHeight, 3)
 	left := 0.0
 	for _, v := range l.y.ticks() {
-		left = max(left, length(tick(v)))
+		left = max(left, textWidth(formatTick(v)))
 	}
 	left += margin + lineHeight*float64(len(l.yLabel)) + 8
 	l.x = newAxis(xs, left, l.width-margin-8)
@@ -110,7 +110,7 @@ func (c Chart) layout() *layout {
 		add(line.Name, cmp.Or(line.Colour, colours[i%len(colours)]), false, line)
 	}
 	for _, z := range c.Zones {
-		add(z.Text, warn, true, Line{})
+		add(z.Text, thresholdColour, true, Line{})
 	}
 	l.height = math.Ceil(l.height + margin)
 	return l
@@ -121,9 +121,9 @@ func (l *layout) placeTicks() float64 {
 	if l.Names == nil {
 		free := math.Inf(-1)
 		for _, v := range l.x.ticks() {
-			half := length(tick(v)) / 2
-			if at := l.x.at(v); at-half >= free && at+half <= l.width && (!l.WholeX || v == math.Trunc(v)) {
-				l.ticks, l.names, free = append(l.ticks, v), append(l.names, []string{tick(v)}), at+half+4
+			half := textWidth(formatTick(v)) / 2
+			if at := l.x.position(v); at-half >= free && at+half <= l.width && (!l.WholeX || v == math.Trunc(v)) {
+				l.ticks, l.tickLabels, free = append(l.ticks, v), append(l.tickLabels, []string{formatTick(v)}), at+half+4
 			}
 		}
 		return lineHeight
@@ -133,36 +133,36 @@ func (l *layout) placeTicks() float64 {
 	l.x.max = float64(len(l.Names)) + 0.5
 	slot := (l.x.to - l.x.from) / float64(len(l.Names))
 	height := 0.0
-	l.upright = slices.ContainsFunc(l.Names, func(name string) bool {
-		return slices.ContainsFunc(strings.Fields(name), func(word string) bool { return length(word) > slot-4 })
+	l.rotateTickLabels = slices.ContainsFunc(l.Names, func(name string) bool {
+		return slices.ContainsFunc(strings.Fields(name), func(word string) bool { return textWidth(word) > slot-4 })
 	})
 	for i, name := range l.Names {
 		lines := wrap(name, slot-4, 6)
 		height = max(height, lineHeight*float64(len(lines)))
-		if l.upright {
+		if l.rotateTickLabels {
 			lines = wrap(name, 170, max(1, int(slot/lineHeight)))
 			for _, line := range lines {
-				height = max(height, length(line)+4)
+				height = max(height, textWidth(line)+4)
 			}
 		}
 		l.ticks = append(l.ticks, float64(i+1))
-		l.names = append(l.names, lines)
+		l.tickLabels = append(l.tickLabels, lines)
 	}
 	return height
 }
 
 // draw draws the chart on a canvas of its size.
-func (l *layout) draw(on canvas) {
+func (l *layout) draw(surface canvas) {
 	left := l.x.from
 	right := l.x.to
 	bottom := l.y.from
 	top := l.y.to
-	across := func(y float64, s stroke) { on.line([][2]float64{{left, y}, {right, y}}, s) }
-	down := func(x float64, s stroke) { on.line([][2]float64{{x, top}, {x, bottom}}, s) }
+	horizontalLine := func(y float64, s stroke) { surface.line([][2]float64{{left, y}, {right, y}}, s) }
+	verticalLine := func(x float64, s stroke) { surface.line([][2]float64{{x, top}, {x, bottom}}, s) }
 	// write draws lines of text below each other, or from left to right if they are rotated.
 	write := func(x, y float64, lines []string, a anchor, upwards bool) {
 		for _, line := range lines {
-			on.text(x, y, line, style{colour: ink, size: fontSize, anchor: a, upwards: upwards})
+			surface.text(x, y, line, style{colour: textColour, size: fontSize, anchor: a, upwards: upwards})
 			if upwards {
 				x += lineHeight
 			} else {
@@ -170,36 +170,36 @@ func (l *layout) draw(on canvas) {
 			}
 		}
 	}
-	on.rect(0, 0, l.width, l.height, "#ffffff", 1)
+	surface.rect(0, 0, l.width, l.height, "#ffffff", 1)
 	for i, line := range l.title {
-		on.text(margin, margin+12+17*float64(i), line, style{colour: ink, size: 14, bold: true, anchor: start})
+		surface.text(margin, margin+12+17*float64(i), line, style{colour: textColour, size: 14, bold: true, anchor: anchorStart})
 	}
 	for _, z := range l.Zones {
-		low, high := l.x.at(z.Low), l.x.at(z.High)
+		low, high := l.x.position(z.Low), l.x.position(z.High)
 		from, to := high, right
 		if z.UpTo {
 			from, to = left, low
 		}
-		on.rect(low, top, max(0, high-low), bottom-top, shade, 0.06)
-		on.rect(from, top, max(0, to-from), bottom-top, shade, 0.12)
+		surface.rect(low, top, max(0, high-low), bottom-top, zoneColour, 0.06)
+		surface.rect(from, top, max(0, to-from), bottom-top, zoneColour, 0.12)
 	}
 	for i, v := range l.ticks {
-		down(l.x.at(v), stroke{colour: grid, width: 1})
-		if lines := l.names[i]; l.upright {
-			write(l.x.at(v)+4-lineHeight*float64(len(lines)-1)/2, bottom+6, lines, end, true)
+		verticalLine(l.x.position(v), stroke{colour: gridColour, width: 1})
+		if lines := l.tickLabels[i]; l.rotateTickLabels {
+			write(l.x.position(v)+4-lineHeight*float64(len(lines)-1)/2, bottom+6, lines, anchorEnd, true)
 		} else {
-			write(l.x.at(v), bottom+16, lines, middle, false)
+			write(l.x.position(v), bottom+16, lines, anchorMiddle, false)
 		}
 	}
 	for _, v := range l.y.ticks() {
 		if l.WholeY && v != math.Trunc(v) {
 			continue
 		}
-		across(l.y.at(v), stroke{colour: grid, width: 1})
-		write(left-6, l.y.at(v)+4, []string{tick(v)}, end, false)
+		horizontalLine(l.y.position(v), stroke{colour: gridColour, width: 1})
+		write(left-6, l.y.position(v)+4, []string{formatTick(v)}, anchorEnd, false)
 	}
 	for _, v := range l.Limits {
-		across(l.y.at(v), stroke{colour: ink, width: 1, dashed: true})
+		horizontalLine(l.y.position(v), stroke{colour: textColour, width: 1, dashed: true})
 	}
 	for _, z := range l.Zones {
 		marks := []float64{z.X}
@@ -207,25 +207,25 @@ func (l *layout) draw(on canvas) {
 			marks = []float64{z.Low, z.High}
 		}
 		for _, v := range marks {
-			down(l.x.at(v), stroke{colour: warn, width: 1})
+			verticalLine(l.x.position(v), stroke{colour: thresholdColour, width: 1})
 		}
 	}
 	for i, line := range l.Lines {
-		line.draw(on, l.x, l.y, cmp.Or(line.Colour, colours[i%len(colours)]), l.Names == nil || line.Joined)
+		line.draw(surface, l.x, l.y, cmp.Or(line.Colour, colours[i%len(colours)]), l.Names == nil || line.Joined)
 	}
-	on.line([][2]float64{{left, top}, {left, bottom}, {right, bottom}}, stroke{colour: "#57606a", width: 1})
-	write((left+right)/2, l.xLabelAt, l.xLabel, middle, false)
-	write(margin+8, (top+bottom)/2, l.yLabel, middle, true)
+	surface.line([][2]float64{{left, top}, {left, bottom}, {right, bottom}}, stroke{colour: "#57606a", width: 1})
+	write((left+right)/2, l.xLabelAt, l.xLabel, anchorMiddle, false)
+	write(margin+8, (top+bottom)/2, l.yLabel, anchorMiddle, true)
 	for _, e := range l.legend {
 		if e.zone {
-			on.rect(margin, e.y-10, 18, 12, shade, 0.2)
-			on.line([][2]float64{{margin, e.y - 10}, {margin, e.y + 2}}, stroke{colour: e.colour, width: 1})
+			surface.rect(margin, e.y-10, 18, 12, zoneColour, 0.2)
+			surface.line([][2]float64{{margin, e.y - 10}, {margin, e.y + 2}}, stroke{colour: e.colour, width: 1})
 		} else {
 			if l.Names == nil || e.series.Joined {
-				on.line([][2]float64{{margin, e.y - 4}, {margin + 18, e.y - 4}}, stroke{colour: e.colour, width: 1.6})
+				surface.line([][2]float64{{margin, e.y - 4}, {margin + 18, e.y - 4}}, stroke{colour: e.colour, width: 1.6})
 			}
-			e.series.Mark.draw(on, margin+9, e.y-4, e.colour)
+			e.series.Mark.draw(surface, margin+9, e.y-4, e.colour)
 		}
-		write(margin+24, e.y, e.lines, start, false)
+		write(margin+24, e.y, e.lines, anchorStart, false)
 	}
 }

@@ -26,14 +26,14 @@ func (c Chart) PDF(w io.Writer) error {
 	f.AddPage()
 	f.TransformBegin()
 	f.TransformScale(100*px, 100*px, 0, 0)
-	l.draw(pdf{f})
+	l.draw(pdfCanvas{f})
 	f.TransformEnd()
 	return f.Output(w)
 }
 
 const font = "Go"
 
-type pdf struct{ *fpdf.Fpdf }
+type pdfCanvas struct{ *fpdf.Fpdf }
 
 // rgb parses a colour such as #d55e00.
 func rgb(colour string) (r, g, b int) {
@@ -44,14 +44,14 @@ func rgb(colour string) (r, g, b int) {
 	return r, g, b
 }
 
-func (f pdf) rect(x, y, width, height float64, fill string, opacity float64) {
+func (f pdfCanvas) rect(x, y, width, height float64, fill string, opacity float64) {
 	f.SetAlpha(opacity, "Normal")
 	f.SetFillColor(rgb(fill))
 	f.Rect(x, y, width, height, "F")
 	f.SetAlpha(1, "Normal")
 }
 
-func (f pdf) line(points [][2]float64, s stroke) {
+func (f pdfCanvas) line(points [][2]float64, s stroke) {
 	f.SetDrawColor(rgb(s.colour))
 	f.SetLineWidth(s.width)
 	if s.dashed {
@@ -65,12 +65,12 @@ func (f pdf) line(points [][2]float64, s stroke) {
 	f.DrawPath("D")
 }
 
-func (f pdf) dot(x, y float64, fill string) {
+func (f pdfCanvas) dot(x, y float64, fill string) {
 	f.SetFillColor(rgb(fill))
 	f.Circle(x, y, 3, "F")
 }
 
-func (f pdf) text(x, y float64, text string, s style) {
+func (f pdfCanvas) text(x, y float64, text string, s style) {
 	weight := ""
 	if s.bold {
 		weight = "B"
@@ -83,9 +83,9 @@ func (f pdf) text(x, y float64, text string, s style) {
 		f.TransformRotate(90, x, y)
 	}
 	switch s.anchor {
-	case middle:
+	case anchorMiddle:
 		x -= f.GetStringWidth(text) / 2
-	case end:
+	case anchorEnd:
 		x -= f.GetStringWidth(text)
 	}
 	f.Text(x, y, text)

@@ -40,16 +40,16 @@ const (
 	NoMark
 )
 
-func (m Mark) draw(on canvas, x, y float64, colour string) {
+func (m Mark) draw(surface canvas, x, y float64, colour string) {
 	const r = 3.5
 	switch s := (stroke{colour: colour, width: 1.6}); m {
 	case Dot:
-		on.dot(x, y, colour)
+		surface.dot(x, y, colour)
 	case Square:
-		on.line([][2]float64{{x - r, y - r}, {x + r, y - r}, {x + r, y + r}, {x - r, y + r}, {x - r, y - r}}, s)
+		surface.line([][2]float64{{x - r, y - r}, {x + r, y - r}, {x + r, y + r}, {x - r, y + r}, {x - r, y - r}}, s)
 	case Cross:
-		on.line([][2]float64{{x - r, y - r}, {x + r, y + r}}, s)
-		on.line([][2]float64{{x - r, y + r}, {x + r, y - r}}, s)
+		surface.line([][2]float64{{x - r, y - r}, {x + r, y + r}}, s)
+		surface.line([][2]float64{{x - r, y + r}, {x + r, y - r}}, s)
 	}
 }
 
@@ -72,7 +72,7 @@ type axis struct {
 	from, to float64 // pixel positions of min and max
 }
 
-func (a axis) at(v float64) float64 {
+func (a axis) position(v float64) float64 {
 	if a.log {
 		v = math.Log(v)
 		a.min = math.Log(a.min)
@@ -91,8 +91,8 @@ func newAxis(values []float64, from, to float64) axis {
 	}
 	a.log = a.min > 0 && a.max/a.min > 5
 	if a.log {
-		room := math.Pow(a.max/a.min, 0.04)
-		a.min, a.max = a.min/room, a.max*room
+		padding := math.Pow(a.max/a.min, 0.04)
+		a.min, a.max = a.min/padding, a.max*padding
 		return a
 	}
 	a.min = min(a.min, 0)
@@ -160,35 +160,35 @@ type style struct {
 type anchor string
 
 const (
-	start  anchor = "start"
-	middle anchor = "middle"
-	end    anchor = "end"
+	anchorStart  anchor = "start"
+	anchorMiddle anchor = "middle"
+	anchorEnd    anchor = "end"
 )
 
 const (
-	ink   = "#1a1f24"
-	grid  = "#e4e8ec"
-	warn  = "#a04600"
-	shade = "#d55e00"
+	textColour      = "#1a1f24"
+	gridColour      = "#e4e8ec"
+	thresholdColour = "#a04600"
+	zoneColour      = "#d55e00"
 )
 
-func (l Line) draw(on canvas, x, y axis, colour string, joined bool) {
+func (l Line) draw(surface canvas, x, y axis, colour string, joined bool) {
 	var path [][2]float64
 	for _, p := range l.Points {
-		px := x.at(p.X)
-		py := y.at(p.Y)
+		px := x.position(p.X)
+		py := y.position(p.Y)
 		path = append(path, [2]float64{px, py})
 		if p.High > 0 {
-			low := y.at(p.Low)
-			high := y.at(p.High)
+			low := y.position(p.Low)
+			high := y.position(p.High)
 			s := stroke{colour: colour, width: 1}
-			on.line([][2]float64{{px - 4, low}, {px + 4, low}}, s)
-			on.line([][2]float64{{px, low}, {px, high}}, s)
-			on.line([][2]float64{{px - 4, high}, {px + 4, high}}, s)
+			surface.line([][2]float64{{px - 4, low}, {px + 4, low}}, s)
+			surface.line([][2]float64{{px, low}, {px, high}}, s)
+			surface.line([][2]float64{{px - 4, high}, {px + 4, high}}, s)
 		}
-		l.Mark.draw(on, px, py, colour)
+		l.Mark.draw(surface, px, py, colour)
 	}
 	if joined && len(path) > 1 {
-		on.line(path, stroke{colour: colour, width: 1.6})
+		surface.line(path, stroke{colour: colour, width: 1.6})
 	}
 }

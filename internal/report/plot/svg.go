@@ -9,7 +9,7 @@ import (
 
 // SVG returns the chart as a self-contained SVG element.
 func (c Chart) SVG() string {
-	var b svg
+	var b svgCanvas
 	l := c.layout()
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.0f %.0f" width="%.0f" height="%.0f" font-family="Helvetica, Arial, sans-serif" role="img"><title>%s</title>`+"\n",
 		l.width, l.height, l.width, l.height, escape.HTML(c.Title))
@@ -18,13 +18,13 @@ func (c Chart) SVG() string {
 	return b.String()
 }
 
-type svg struct{ strings.Builder }
+type svgCanvas struct{ strings.Builder }
 
-func (b *svg) rect(x, y, width, height float64, fill string, opacity float64) {
+func (b *svgCanvas) rect(x, y, width, height float64, fill string, opacity float64) {
 	fmt.Fprintf(b, `<rect x="%.1f" y="%.1f" width="%.1f" height="%.1f" fill="%s" fill-opacity="%.2f"/>`+"\n", x, y, width, height, fill, opacity)
 }
 
-func (b *svg) line(points [][2]float64, s stroke) {
+func (b *svgCanvas) line(points [][2]float64, s stroke) {
 	b.WriteString(`<polyline points="`)
 	for i, p := range points {
 		if i > 0 {
@@ -39,11 +39,11 @@ func (b *svg) line(points [][2]float64, s stroke) {
 	fmt.Fprintf(b, `" fill="none" stroke="%s" stroke-width="%.1f"%s/>`+"\n", s.colour, s.width, dashes)
 }
 
-func (b *svg) dot(x, y float64, fill string) {
+func (b *svgCanvas) dot(x, y float64, fill string) {
 	fmt.Fprintf(b, `<circle cx="%.1f" cy="%.1f" r="3" fill="%s"/>`+"\n", x, y, fill)
 }
 
-func (b *svg) text(x, y float64, text string, s style) {
+func (b *svgCanvas) text(x, y float64, text string, s style) {
 	place := fmt.Sprintf(`x="%.1f" y="%.1f"`, x, y)
 	if s.upwards {
 		place = fmt.Sprintf(`transform="translate(%.1f %.1f) rotate(-90)"`, x, y)
