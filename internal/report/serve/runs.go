@@ -17,26 +17,26 @@ import (
 
 // A runIndex reads the runs of one directory and caches their summaries. It reads nothing outside the directory: a
 // symbolic link that leads out is listed but not followed.
-type runs struct {
-	root  *os.Root
-	one   sync.Mutex // held while the directory is scanned
-	mu    sync.Mutex
-	known map[string]known // summaries of finished runs, by name; guarded by mu
+type runIndex struct {
+	root   *os.Root
+	scanMu sync.Mutex // held while the directory is scanned
+	mu     sync.Mutex
+	cache  map[string]cachedSummary // summaries of finished runs, by name; guarded by mu
 }
 
 // A cachedSummary is a run's summary, with the state of the result and manifest files that it was made from.
-type known struct {
-	files [2]state
+type cachedSummary struct {
+	files [2]fileState
 	html.Summary
 }
 
-type state struct {
+type fileState struct {
 	size    int64
-	changed time.Time
+	modTime time.Time
 }
 
 // open returns a run's directory.
-func (r *runs) open(name string) (fs.FS, error) {
+func (r *runIndex) open(name string) (fs.FS, error) {
 	if strings.ContainsRune(name, '/') || !fs.ValidPath(name) || name == "." {
 		return nil, fmt.Errorf("run %q: invalid run name", name)
 	}
@@ -49,27 +49,27 @@ func (r *runs) open(name string) (fs.FS, error) {
 }
 
 // summaries returns the summaries of the directory's runs, newest first.
-func (r *runs) summaries(now time.Time) ([]html.Summary, error) {
-	r.one.Lock() // Scan one at a time, so that a concurrent caller finds the summaries cached.
-	defer r.one.Unlock()
+func (r *runIndex) summaries(now time.Time) ([]html.Summary, error) {
+	r.scanMu.Lock() // Scan one at a time, so that a concurrent caller finds the summaries cached.
+	defer r.scanMu.Unlock()
 	entries, err := fs.ReadDir(r.root.FS(), ".")
 	if err != nil {
 		return nil, err
 	}
 	found := make([]*html.Summary, len(entries))
-	var all sync.WaitGroup
-	turns := make(chan struct{}, 8)
+	var wg sync.WaitGroup
+	workers := make(chan struct{}, 8)
 	for i, e := range entries {
 		if strings.HasPrefix(e.Name(), ".") || e.Name() == "latest" || e.Type()&(fs.ModeDir|fs.ModeSymlink) == 0 {
 			continue
 		}
-		turns <- struct{}{}
-		all.Go(func() {
+		workers <- struct{}{}
+		wg.Go(func() {
 			found[i] = r.summary(e, now)
-			<-turns
+			<-workers
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	out := []html.Summary{}
 	// Run names begin with their start time, so reverse order is newest first.
 	for _, s := range slices.Backward(found) {
@@ -81,7 +81,7 @@ func (r *runs) summaries(now time.Time) ([]html.Summary, error) {
 }
 
 // summary returns the summary of a directory entry, or nil if the entry is not a run.
-func (r *runs) summary(e fs.DirEntry, now time.Time) *html.Summary {
+func (r *runIndex) summary(e fs.DirEntry, now time.Time) *html.Summary {
 	name := e.Name()
 	if e.Type()&fs.ModeSymlink != 0 {
 		if _, err := r.root.Stat(name); errors.Is(err, fs.ErrNotExist) {
@@ -92,14 +92,14 @@ func (r *runs) summary(e fs.DirEntry, now time.Time) *html.Summary {
 				"outside this directory. Run brownout serve on the directory that contains it.", to), Lacks: []string{}}
 		}
 	}
-	var files [2]state
+	var files [2]fileState
 	for i, file := range []string{run.ResultFile, run.ManifestFile} {
 		if st, err := r.root.Stat(name + "/" + file); err == nil {
-			files[i] = state{st.Size(), st.ModTime()}
+			files[i] = fileState{st.Size(), st.ModTime()}
 		}
 	}
 	r.mu.Lock()
-	k, ok := r.known[name]
+	k, ok := r.cache[name]
 	r.mu.Unlock()
 	if ok && k.files == files {
 		return &k.Summary
@@ -112,7 +112,7 @@ func (r *runs) summary(e fs.DirEntry, now time.Time) *html.Summary {
 	s.Run = name
 	if s.Verdict != html.Running {
 		r.mu.Lock()
-		r.known[name] = known{files, s}
+		r.cache[name] = cachedSummary{files, s}
 		r.mu.Unlock()
 	}
 	return &s

@@ -27,8 +27,8 @@ import (
 
 // A Site serves the runs of one directory.
 type Site struct {
-	runs     runs
-	name     string        // host part of the listen address; may be empty
+	runs     runIndex
+	hostName string        // host part of the listen address; may be empty
 	loopback bool          // whether the site listens only on a loopback address
 	busy     chan struct{} // semaphore that allows one page or overlay at a time to be built from whole histories
 }
@@ -43,7 +43,7 @@ func New(folder, address string) (*Site, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Site{runs: runs{root: root, known: map[string]known{}}, name: host, loopback: isLoopback(host), busy: make(chan struct{}, 1)}, nil
+	return &Site{runs: runIndex{root: root, cache: map[string]cachedSummary{}}, hostName: host, loopback: isLoopback(host), busy: make(chan struct{}, 1)}, nil
 }
 
 // Close releases the directory.
@@ -79,26 +79,26 @@ func (s *Site) Handler() http.Handler {
 	web := html.Web()
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, web, "runs.html") })
 	mux.Handle("GET /web/", http.StripPrefix("/web", http.FileServerFS(web)))
-	mux.HandleFunc("GET /runs.json", s.list)
-	mux.HandleFunc("GET /beside.json", s.beside)
-	mux.HandleFunc("GET /runs/{run}", s.report)
+	mux.HandleFunc("GET /runs.json", s.serveList)
+	mux.HandleFunc("GET /beside.json", s.serveOverlay)
+	mux.HandleFunc("GET /runs/{run}", s.serveReport)
 	return s.guard(mux)
 }
 
 // sitePolicy is the Content-Security-Policy that lets a page load resources only from this server.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+const sitePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 // guard sets the security headers, and rejects requests with an unexpected Host or a method other than GET and HEAD.
 func (s *Site) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
-		h.Set("Content-Security-Policy", policy)
+		h.Set("Content-Security-Policy", sitePolicy)
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Referrer-Policy", "no-referrer")
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
 		h.Set("Cache-Control", "no-cache")
 		switch {
-		case !s.called(r.Host):
+		case !s.acceptsHost(r.Host):
 			http.Error(w, fmt.Sprintf("Host %q is not accepted. To accept it, run: brownout serve --addr NAME:PORT",
 				r.Host), http.StatusMisdirectedRequest)
 		case r.Method != http.MethodGet && r.Method != http.MethodHead:
@@ -113,7 +113,7 @@ func (s *Site) guard(next http.Handler) http.Handler {
 // acceptsHost reports whether a request's Host header names this site. Other host names are refused to prevent DNS
 // rebinding, in which an attacker points a name at this server so that the attacker's page can read it. An IP address
 // cannot be rebound.
-func (s *Site) called(host string) bool {
+func (s *Site) acceptsHost(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
 	}
@@ -121,20 +121,20 @@ func (s *Site) called(host string) bool {
 	if _, err := netip.ParseAddr(host); err == nil && !s.loopback {
 		return true
 	}
-	return isLoopback(host) || s.name != "" && strings.EqualFold(host, s.name)
+	return isLoopback(host) || s.hostName != "" && strings.EqualFold(host, s.hostName)
 }
 
-func (s *Site) list(w http.ResponseWriter, r *http.Request) {
+func (s *Site) serveList(w http.ResponseWriter, r *http.Request) {
 	all, err := s.runs.summaries(time.Now())
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	answer(w, r, map[string]any{"folder": s.runs.root.Name(), "runs": all})
+	serveJSON(w, r, map[string]any{"folder": s.runs.root.Name(), "runs": all})
 }
 
 // serveOverlay returns the charts that overlay the runs named in the query.
-func (s *Site) beside(w http.ResponseWriter, r *http.Request) {
+func (s *Site) serveOverlay(w http.ResponseWriter, r *http.Request) {
 	names := r.URL.Query()["run"]
 	var chosen []fs.FS
 	for _, name := range names {
@@ -145,7 +145,7 @@ func (s *Site) beside(w http.ResponseWriter, r *http.Request) {
 		}
 		chosen = append(chosen, fsys)
 	}
-	if !s.wait(r.Context()) {
+	if !s.acquireBusy(r.Context()) {
 		return
 	}
 	defer func() { <-s.busy }()
@@ -154,11 +154,11 @@ func (s *Site) beside(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	answer(w, r, map[string]any{"charts": charts, "lacks": append([]string{}, lacks...)})
+	serveJSON(w, r, map[string]any{"charts": charts, "lacks": append([]string{}, lacks...)})
 }
 
 // acquireBusy waits for the s.busy semaphore and reports whether it got it. It gives up when ctx is done.
-func (s *Site) wait(ctx context.Context) bool {
+func (s *Site) acquireBusy(ctx context.Context) bool {
 	select {
 	case s.busy <- struct{}{}:
 		return true
@@ -172,7 +172,7 @@ func (s *Site) wait(ctx context.Context) bool {
 // it from reading other runs.
 const reportPolicy = "sandbox allow-scripts; default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-func (s *Site) report(w http.ResponseWriter, r *http.Request) {
+func (s *Site) serveReport(w http.ResponseWriter, r *http.Request) {
 	fsys, err := s.runs.open(r.PathValue("run"))
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusNotFound)
@@ -180,7 +180,7 @@ func (s *Site) report(w http.ResponseWriter, r *http.Request) {
 	}
 	b, err := fs.ReadFile(fsys, html.File)
 	if err != nil || len(b) == 0 {
-		if !s.wait(r.Context()) {
+		if !s.acquireBusy(r.Context()) {
 			return
 		}
 		defer func() { <-s.busy }()
@@ -195,7 +195,7 @@ func (s *Site) report(w http.ResponseWriter, r *http.Request) {
 }
 
 // serveJSON sends v as JSON with an ETag, so that a browser that has the same content gets no body.
-func answer(w http.ResponseWriter, r *http.Request, v any) {
+func serveJSON(w http.ResponseWriter, r *http.Request, v any) {
 	b, err := json.Marshal(v)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)

@@ -26,7 +26,7 @@ const (
 
 // newRunsDir creates a directory of recorded runs: one for each verdict, two damaged runs, one in progress, one with
 // markup in its text fields, a link to a run elsewhere, and a directory that is not a run.
-func folder(t testing.TB) string {
+func newRunsDir(t testing.TB) string {
 	t.Helper()
 	dir := t.TempDir()
 	recorded := filepath.Join("..", "..", "analysis", "judge", "testdata")
@@ -82,7 +82,7 @@ func folder(t testing.TB) string {
 	return dir
 }
 
-func open(t testing.TB, dir, address string) *Site {
+func openSite(t testing.TB, dir, address string) *Site {
 	t.Helper()
 	s, err := New(dir, address)
 	if err != nil {
@@ -99,8 +99,8 @@ func get(s *Site, path string) (int, string, http.Header) {
 	return w.Code, w.Body.String(), w.Header()
 }
 
-func TestTheListSaysWhatIsMissing(t *testing.T) {
-	s := open(t, folder(t), "127.0.0.1:0")
+func TestRunListReportsVerdictsAndMissingFiles(t *testing.T) {
+	s := openSite(t, newRunsDir(t), "127.0.0.1:0")
 	_, body, _ := get(s, "/runs.json")
 	var got struct{ Runs []html.Summary }
 	if err := json.Unmarshal([]byte(body), &got); err != nil {
@@ -128,9 +128,9 @@ func TestTheListSaysWhatIsMissing(t *testing.T) {
 	}
 }
 
-func TestNothingElseIsServed(t *testing.T) {
-	dir := folder(t)
-	s := open(t, dir, "127.0.0.1:0")
+func TestOnlySiteAndRunPagesAreServed(t *testing.T) {
+	dir := newRunsDir(t)
+	s := openSite(t, dir, "127.0.0.1:0")
 	for path, want := range map[string]int{
 		"/": 200, "/web/chart.js": 200, "/runs/run-pass": 200, "/runs/run-live": 200, "/runs/" + url.PathEscape(oddName): 200,
 		"/beside.json?run=run-pass&run=run-fail": 200,
@@ -154,8 +154,8 @@ func TestNothingElseIsServed(t *testing.T) {
 	}
 }
 
-func TestWhoMayAsk(t *testing.T) {
-	dir := folder(t)
+func TestAcceptedHostsAndMethods(t *testing.T) {
+	dir := newRunsDir(t)
 	for _, tt := range []struct {
 		address, method, host string
 		want                  int
@@ -176,7 +176,7 @@ func TestWhoMayAsk(t *testing.T) {
 		w := httptest.NewRecorder()
 		r := httptest.NewRequest(tt.method, "/runs.json", nil)
 		r.Host = tt.host
-		open(t, dir, tt.address).Handler().ServeHTTP(w, r)
+		openSite(t, dir, tt.address).Handler().ServeHTTP(w, r)
 		if w.Code != tt.want {
 			t.Errorf("at %s: %s for host %q: %d, want %d", tt.address, tt.method, tt.host, w.Code, tt.want)
 		}
@@ -190,8 +190,8 @@ func TestExternalPagesInABrowser(t *testing.T) {
 		t.Skip("starts a browser")
 	}
 	needs.Host(t, needs.Browser("../html/web"))
-	dir := folder(t)
-	server := httptest.NewServer(open(t, dir, "127.0.0.1:0").Handler())
+	dir := newRunsDir(t)
+	server := httptest.NewServer(openSite(t, dir, "127.0.0.1:0").Handler())
 	defer server.Close()
 	chromium, err := exec.LookPath("chromium")
 	if err != nil {
@@ -224,7 +224,7 @@ func BenchmarkList(b *testing.B) {
 		}
 	}
 	for b.Loop() {
-		s := open(b, dir, "127.0.0.1:0")
+		s := openSite(b, dir, "127.0.0.1:0")
 		w := httptest.NewRecorder()
 		s.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://localhost/runs.json", nil))
 		n, _ := io.Copy(io.Discard, w.Body)
