@@ -26,7 +26,7 @@ func checkNotVerified(t *testing.T, bench faults.Bench, kind string, site faults
 }
 
 // No fault is injected, so no meter may verify its fault. The table leaves out the kinds in TestHalfADoseIsNotTheWhole,
-// since a meter that rejects half of the intensity also rejects none.
+// since a meter that rejects half of the intensity also rejects an absent fault.
 func TestCPUMemoryAndProcessMetersRejectFaultsThatWereNotInjected(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
