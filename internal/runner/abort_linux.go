@@ -14,22 +14,25 @@ import (
 	"brownout/internal/undo"
 )
 
-// abortedHelper is the role in which a process continues after [Abort]. Its arguments are run directories.
+// abortedHelper is the subcommand with which [Abort] re-executes this program. Its arguments are run directories.
 const abortedHelper = "_aborted"
 
-// Abort ends this process at once. Under sudo, a successor kills the nodes and gives their files to the user.
+// Abort ends this process immediately. Under sudo, it re-executes the program to kill the nodes and to give their files
+// to the invoking user.
 func Abort() {
 	if dirs := owner.Pending(); dirs != nil {
-		_ = syscall.Exec(Self, append([]string{os.Args[0], abortedHelper}, dirs...), os.Environ()) // else just exit
+		// if exec fails, just exit
+		_ = syscall.Exec(Self, append([]string{os.Args[0], abortedHelper}, dirs...), os.Environ())
 	}
 	os.Exit(ExitInterrupted)
 }
 
+// abortedMain cleans up the runs in dirs after an abort, and gives their files to the user who invoked sudo.
 func abortedMain(dirs []string) int {
 	for _, dir := range dirs {
 		err := owner.Adopt(dir)
 		if _, err := fs.Stat(run.FS(dir), run.NodesDir); err != nil {
-			continue // no node has started, or the path now names something else
+			continue // no node has started, or the path is not a run directory any more
 		}
 		if err == nil {
 			err = undo.UnwindFile(filepath.Join(dir, run.CleanupFile), undo.Revert)

@@ -8,8 +8,8 @@ import (
 	"brownout/internal/report/text"
 )
 
-// CommandLine quotes a command for a message. No scenario may have registered its secrets yet, so it hides the value
-// of each override that could hold one.
+// CommandLine quotes a command for use in a message. It hides the value of each override that could hold a secret,
+// because the scenario may not have registered its secrets yet.
 func CommandLine(argv ...string) string {
 	var shown []string
 	for _, arg := range argv {

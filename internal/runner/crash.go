@@ -8,7 +8,8 @@ import (
 	"brownout/internal/run"
 )
 
-// recordCrash stores the stack of a brownout process, and a result that stands if the run cannot be judged.
+// recordCrash saves the stack trace of a crashed brownout process. It also writes a fallback result, which remains if
+// the run cannot be judged.
 func (a *attempt) recordCrash(stack string) error {
 	stack = secret.Mask(stack)
 	m, err := run.ReadManifest(run.FS(a.Dir))

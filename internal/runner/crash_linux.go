@@ -20,10 +20,11 @@ import (
 	"brownout/internal/undo"
 )
 
-// crashedHelper is the role in which a process continues after its crash. Its arguments are the unfinished runs.
+// crashedHelper is the subcommand with which this program is re-executed after it has crashed. Its arguments are the
+// directory, id and store of each unfinished run.
 const crashedHelper = "_crashed"
 
-// unfinished are the runs of this process that have no outcome yet.
+// unfinished tracks the runs of this process that have no outcome yet.
 var unfinished struct {
 	sync.Mutex
 	guarded bool
@@ -32,14 +33,17 @@ var unfinished struct {
 
 var collectStacks = sync.OnceValue(crash.Collect)
 
-// GuardCrashes turns a later crash of this process into inconclusive results and their exit code. It takes over
-// SIGABRT, so it is for main functions. GOTRACEBACK=crash disables it, for a core dump.
+// GuardCrashes installs a crash handler: if this process crashes later, its unfinished runs get inconclusive results
+// and it exits with the matching code. The handler takes over SIGABRT, so only main functions should call GuardCrashes.
+// Set GOTRACEBACK=crash to disable the handler and get a core dump.
 func GuardCrashes() {
 	unfinished.Lock()
 	defer unfinished.Unlock()
 	unfinished.guarded = os.Getenv("GOTRACEBACK") != "crash" && handleCrash() == nil
 }
 
+// installCrashHandler installs the crash handler, or updates it with the current list of unfinished runs. The caller
+// must hold the lock of [unfinished].
 func handleCrash() error {
 	args := []string{crashedHelper}
 	for _, a := range unfinished.runs {
@@ -48,7 +52,8 @@ func handleCrash() error {
 	return crash.Handle(run.Inconclusive.ExitCode(), args, append(os.Environ(), secret.Environ()...))
 }
 
-// guard has a crash conclude the run, until done is called.
+// guard registers the run with the crash handler until done is called, so that the run gets a result even if brownout
+// crashes.
 func (a *attempt) guard() (done func()) {
 	unfinished.Lock()
 	defer unfinished.Unlock()
@@ -65,12 +70,12 @@ func (a *attempt) guard() (done func()) {
 		unfinished.Lock()
 		defer unfinished.Unlock()
 		unfinished.runs = slices.DeleteFunc(unfinished.runs, func(o *attempt) bool { return o == a })
-		_ = handleCrash() // it has accepted these arguments before
+		_ = handleCrash() // cannot fail: the handler has accepted these arguments before
 	}
 }
 
-// crashedMain cleans up after a crash and concludes the unfinished runs. Their helpers have died with the threads and
-// the sockets of the crashed program.
+// crashedMain cleans up after a crash and writes the results of the unfinished runs. Their helper processes have
+// already exited, because the threads and sockets of the crashed program are gone.
 func crashedMain(args []string) int {
 	restoreTerminal()
 	stderr := escape.NewWriter(os.Stderr)
@@ -95,7 +100,7 @@ func crashedMain(args []string) int {
 		fmt.Fprintf(stderr, "brownout: %s has the result, and the stack in %s\n", a.Dir, run.CrashFile)
 		runs = append(runs, a)
 	}
-	GuardCrashes() // the defect may be in the judge or in a report
+	GuardCrashes() // the defect may be in the judging or reporting code, and crash again
 	for _, a := range runs {
 		_, err := a.judge(context.Background(), false)
 		warn(err)
@@ -103,7 +108,7 @@ func crashedMain(args []string) int {
 	return run.Inconclusive.ExitCode()
 }
 
-// restoreTerminal leaves the raw mode and the screen of a live view.
+// restoreTerminal leaves the raw mode and the alternate screen that a live view may have enabled.
 func restoreTerminal() {
 	mode, err := unix.IoctlGetTermios(unix.Stdin, unix.TCGETS)
 	group, _ := unix.IoctlGetInt(unix.Stdin, unix.TIOCGPGRP)

@@ -29,7 +29,8 @@ func Helper(argv []string) (code int, ok bool) {
 	}
 	secret.Inherit()
 	args := argv[2:]
-	if strings.HasPrefix(argv[1], "_") && argv[1] != crashedHelper { // a crash of kvserver is the store's
+	// a kvserver crash is a failure of the store, not of brownout
+	if strings.HasPrefix(argv[1], "_") && argv[1] != crashedHelper {
 		crash.Join()
 	}
 	switch argv[1] {
@@ -63,7 +64,7 @@ func Helper(argv []string) (code int, ok bool) {
 	return 0, false
 }
 
-// kvserverMain runs the target, which knows nothing of the rest.
+// kvserverMain runs kvserver, the built-in store under test, which is independent of the rest of brownout.
 func kvserverMain(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

@@ -12,8 +12,8 @@ import (
 	"brownout/internal/testbed"
 )
 
-// Self is this binary; the helpers are started from it even if the file on disk is
-// replaced meanwhile.
+// Self is the path of the running binary. Helper processes are started from it, which works even if the file on disk
+// has been replaced.
 const Self = "/proc/self/exe"
 
 // NeedRoot returns an error unless this process runs as root.
@@ -27,10 +27,11 @@ func NeedRoot(what string) error {
 	}
 }
 
-// leanLength bounds the time for which a search's run needs disk space in advance: it skips most of its timeline.
+// maxLeanLength caps the run length that the disk space check assumes for an [Options.Lean] run. Such a run belongs to
+// a search, and skips most of its timeline.
 const leanLength = 2 * time.Minute
 
-// live runs the plan. What it saw is in the run's directory afterwards.
+// execute runs the plan on a cluster, and records the observations in the run directory.
 func (a *attempt) live(ctx context.Context) error {
 	if err := NeedRoot("run"); err != nil {
 		return err
@@ -56,10 +57,14 @@ func (a *attempt) live(ctx context.Context) error {
 	return session.Run(ctx, o)
 }
 
+// disksKey returns a key that is equal for runs that can start from the same saved disks, or "" if this run cannot use
+// saved disks.
 func disksKey(o Options) string {
 	return session.DisksKey(session.Options{Plan: o.Plan, FileOps: o.FileOps})
 }
 
+// saveDisks saves the disks of a new cluster in o.Dir. It returns how long the first start took, and how long a start
+// from the copy took.
 func saveDisks(ctx context.Context, o Options) (first, copied time.Duration, err error) {
 	return session.SaveDisks(ctx, session.Options{
 		Plan: o.Plan, FileOps: o.FileOps, Dir: o.Dir, Short: ShortID(o.ID), Exe: Self,

@@ -16,16 +16,16 @@ var ErrNeedsLinux = fmt.Errorf("needs Linux, this is %s; check, show and ls work
 
 func (a *attempt) live(context.Context) error { return ErrNeedsLinux }
 
-// Abort ends this process at once.
+// Abort ends this process immediately.
 func Abort() { os.Exit(ExitInterrupted) }
 
 // NeedRoot always returns [ErrNeedsLinux].
 func NeedRoot(string) error { return ErrNeedsLinux }
 
-// Helper runs a run's helper processes, of which there are none here.
+// Helper always returns false, because helper processes exist only on Linux.
 func Helper([]string) (int, bool) { return 0, false }
 
-// GuardCrashes does nothing here, where no run can be unfinished.
+// GuardCrashes does nothing, because runs start only on Linux.
 func GuardCrashes() {}
 
 func (a *attempt) guard() (done func()) { return func() {} }

@@ -44,7 +44,7 @@ func Record(dir string) (fsys fs.FS, done func(), err error) {
 	var p plan.Plan
 	events, err := run.ReadEvents(fsys)
 	if err = errors.Join(err, run.ReadJSON(fsys, run.PlanFile, &p)); err != nil || len(p.Phases) == 0 {
-		return fsys, done, nil // judging says what is wrong with them
+		return fsys, done, nil // judging will report what is wrong with the plan or the events
 	}
 	of := func(t run.EventType) int {
 		return slices.IndexFunc(events, func(e run.Event) bool { return e.Type == t })
@@ -53,7 +53,8 @@ func Record(dir string) (fsys fs.FS, done func(), err error) {
 	if of(run.RunEnded) >= 0 && of(run.TestbedFailed) < 0 && of(run.SpaceShort) < 0 || began < 0 {
 		return fsys, done, nil
 	}
-	if history.EachInFile(fsys, run.SpoolFile, func(*history.Op) {}) == nil { // complete: no disk space is needed
+	// the spool is complete: read it in place, which needs no disk space
+	if history.EachInFile(fsys, run.SpoolFile, func(*history.Op) {}) == nil {
 		return overlay{fsys, spool}, done, nil
 	}
 	tmp, err := os.MkdirTemp("", "brownout-check-")
@@ -70,16 +71,16 @@ func Record(dir string) (fsys fs.FS, done func(), err error) {
 		Start: p.Phases[0].Start, End: p.Phases[len(p.Phases)-1].End,
 		Spool: spool, History: filepath.Join(tmp, run.HistoryFile),
 	}
-	if of(run.PhaseHeld) >= 0 { // the load may have gone on for longer
+	if of(run.PhaseHeld) >= 0 { // a held phase may have extended the load
 		s.End = clock.Never
-	} else if i := of(run.LoadEnded); i >= 0 { // a late heal extends the load
+	} else if i := of(run.LoadEnded); i >= 0 { // a fault that heals late extends the load
 		s.End = max(s.End, time.Duration(events[i].T))
 	} else if of(run.FaultFired) >= 0 {
 		s.End = clock.Never
 	}
 	if err := workload.Recover(s); err != nil {
 		done()
-		if of(run.RunEnded) >= 0 { // it is judged for what it wrote
+		if of(run.RunEnded) >= 0 { // the run ended, so judge the history that it wrote
 			return fsys, func() {}, nil
 		}
 		return nil, func() {}, fmt.Errorf("recover %s: %w", run.SpoolFile, err)
@@ -87,7 +88,7 @@ func Record(dir string) (fsys fs.FS, done func(), err error) {
 	return overlay{fsys, s.History}, done, nil
 }
 
-// An overlay is a run whose history lies elsewhere.
+// A historyOverlay is a run's file system with the history file replaced by the file at another path.
 type overlay struct {
 	fs.FS
 	history string

@@ -13,8 +13,7 @@ import (
 	"brownout/scenarios"
 )
 
-// TestTheRecordOfAKilledRunIsItsSpool kills no process: it leaves a directory
-// as a kill -9 does.
+// The test kills no process. It builds the run directory that a kill -9 would leave.
 func TestTheRecordOfAKilledRunIsItsSpool(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name string, b []byte) {

@@ -28,50 +28,55 @@ import (
 	"brownout/internal/workload"
 )
 
-// Exit codes of runs without a verdict; those of verdicts are in run.Verdict.
+// Exit codes of runs without a verdict. [run.Verdict] defines the exit codes of verdicts.
 const (
 	ExitUsage       = 2   // invalid input, or an unusable directory
 	ExitUnsupported = 5   // this host lacks a required feature
-	ExitInterrupted = 130 // the context ended, whatever the verdict
+	ExitInterrupted = 130 // the context was cancelled; this overrides the verdict
 )
 
-// Options of one run.
+// Options configures one run.
 type Options struct {
 	Plan     *plan.Plan
 	Source   []byte // scenario text; stored with the run
 	Dir      string // run directory; must be empty or missing
 	ID       string // run id from NewID
-	Store    string // directory where "latest" and ls find the run, wherever Dir is; "" for none
+	Store    string // directory in which "latest" and "brownout ls" find the run, wherever Dir is; may be ""
 	Watch    bool   // stop at the first violation that the online checker finds
 	KeepData bool   // keep the nodes' data even if the run passes
 	NoStacks bool   // disable stack sampling
-	Lean     bool   // record no stacks, requests or telemetry of the nodes: for runs that measure no latency
+	Lean     bool   // record no stacks, request traces or node telemetry; for runs that do not measure latency
 	FileOps  bool   // record the kinds of file operation in [run.FileOpsFile]; the nodes need slowfs
 
 	Pair   *session.Pair // shared with the other run of a comparison; may be nil
-	Trials *plan.Trials  // starts the parts of the timeline on evidence; may be nil
+	Trials *plan.Trials  // starts each part of the timeline as soon as the store has recovered; may be nil
 
 	// Each of the following may be nil.
 
-	Locate    func(error, *plan.Plan, []byte) error // scenarios.Locate: adds file and line to errors
-	Event     func(run.Event)                       // each event as it happens
-	Sample    func(run.Sample)                      // each telemetry sample, serially; a slow callback misses some
-	Status    func(workload.Progress)               // the load's progress, twice a second
-	Heal      <-chan struct{}                       // each value heals the active faults early (inconclusive)
-	HoldPhase <-chan struct{}                       // each value holds or releases the current phase (inconclusive)
-	Ended     func()                                // the live part is over; judging follows and may take minutes
-	Judged    func(run.Result) error                // the reports are written; an error fails the run
-	Warn      func(error)                           // errors that do not affect the verdict
+	Locate func(error, *plan.Plan, []byte) error // scenarios.Locate: adds file and line to errors
+	Event  func(run.Event)                       // called with each event as it happens
+	// called with each telemetry sample, serially; a slow callback misses samples
+	Sample func(run.Sample)
+	Status func(workload.Progress) // called with the load's progress, twice a second
+	// each value heals the active faults early, which makes the run inconclusive
+	Heal <-chan struct{}
+	// each value holds or releases the current phase, which makes the run inconclusive
+	HoldPhase <-chan struct{}
+	// called when execution has ended, before judging, which may take minutes
+	Ended  func()
+	Judged func(run.Result) error // called after the reports are written; an error fails the run
+	Warn   func(error)            // called with errors that do not affect the verdict
 
-	// Disposable is asked whether the caller will remove a run with this result. Such a run gets result.json without a
-	// diagnosis, and no reports.
+	// Disposable reports whether the caller will remove a run with this result. Such a run gets only a result.json
+	// without a diagnosis, and no reports.
 	Disposable func(run.Result) bool
 
-	// Hold is asked whether to keep the nodes of a run that did not pass, until ctx ends or the cluster is stopped. The
-	// run is judged before, and again afterwards for leftovers.
+	// Hold reports whether to keep the nodes of a run that did not pass. They then run until ctx ends or the cluster is
+	// stopped. The run is judged before Hold is called, and again at the end to detect leftover resources.
 	Hold func(standing.Info) bool
 
-	// A [Series] sets these; see [session.Options].
+	// disksFrom is the directory of the saved disks to start from, and calibrated is the maximum load rate that an
+	// earlier run measured. A [Series] sets them; see [session.Options].
 	disksFrom  string
 	calibrated float64
 }
@@ -98,19 +103,19 @@ func Run(ctx context.Context, o Options) text.Outcome {
 	if err := owner.Release(o.Dir); err != nil {
 		a.warn(err)
 	}
-	done() // not deferred: a panic must find the run unfinished
+	done() // not deferred: after a panic, the crash handler must still see the run as unfinished
 	return out
 }
 
-// An attempt is a run on its way to an outcome.
+// An attempt holds the state of one run, from its start until it has an outcome.
 type attempt struct {
 	Options
-	held    bool // the nodes ran on after it was judged
+	held    bool // whether the nodes were kept running after the run was judged
 	result  run.Result
-	reserve testbed.Reserve // disk space for the results
-	stacks  func() string   // of the helper processes that crashed during the run; may be nil
+	reserve testbed.Reserve // disk space reserved for writing the results
+	stacks  func() string   // returns the stack traces of helper processes that crashed during the run; may be nil
 
-	disposable bool // the answer of [Options.Disposable]
+	disposable bool // the value that [Options.Disposable] returned
 }
 
 func (a *attempt) warn(err error) {
@@ -125,7 +130,7 @@ func (a *attempt) ended() {
 	}
 }
 
-// outcome says what a run came to whose live half ended with runErr.
+// outcome judges a run whose execution ended with runErr, and returns its outcome.
 func (a *attempt) outcome(ctx context.Context, runErr error) text.Outcome {
 	a.ended()
 	code, err := a.conclude(ctx, runErr)
@@ -138,7 +143,7 @@ func (a *attempt) outcome(ctx context.Context, runErr error) text.Outcome {
 	}
 }
 
-// exitCode is that of a run without a verdict.
+// exitCode returns the exit code for a run that has no verdict because of err.
 func exitCode(ctx context.Context, err error) int {
 	if _, ok := errors.AsType[*UnjudgedError](err); ok {
 		return run.Inconclusive.ExitCode()
@@ -152,8 +157,8 @@ func exitCode(ctx context.Context, err error) int {
 	return ExitUsage
 }
 
-// conclude judges what a run recorded, and tidies up. It returns the exit code, or why
-// there is no verdict.
+// conclude judges what the run recorded and removes data that is not needed. It returns the exit code, or an error that
+// explains why there is no verdict.
 func (a *attempt) conclude(ctx context.Context, runErr error) (int, error) {
 	if !recorded(a.Dir, a.ID) {
 		if refused(runErr) {
@@ -165,7 +170,7 @@ func (a *attempt) conclude(ctx context.Context, runErr error) (int, error) {
 		return 0, &UnjudgedError{a.Dir, cmp.Or(runErr, errors.New("its manifest is damaged or belongs to another run"))}
 	}
 	if errors.Is(runErr, errors.ErrUnsupported) && !a.KeepData && idle(a.Dir) {
-		_ = os.RemoveAll(a.Dir) // no run took place: the error says all that it holds
+		_ = os.RemoveAll(a.Dir) // no run took place, so the directory holds nothing that the error does not say
 		return 0, runErr
 	}
 	code, err := a.judge(ctx, false)
@@ -187,15 +192,16 @@ func (a *attempt) conclude(ctx context.Context, runErr error) (int, error) {
 	return code, nil
 }
 
-// refused reports whether a run was not begun: for its directory, its target or this host.
+// isStartRefusal reports whether err means that the run never started, because its directory, its target or this host
+// is unusable.
 func refused(err error) bool {
 	_, dir := errors.AsType[*testbed.DirError](err)
 	_, target := errors.AsType[*testbed.TargetError](err)
 	return dir || target || errors.Is(err, errors.ErrUnsupported)
 }
 
-// judge judges the run from its files and writes the reports beside them. The nodes may
-// still be standing. It returns the exit code.
+// judge judges the run from its files, writes the reports into the run directory and returns the exit code. If held is
+// true, the nodes are still running.
 func (a *attempt) judge(ctx context.Context, held bool) (int, error) {
 	a.register()
 	if a.stacks != nil && a.stacks() != "" {
@@ -203,7 +209,7 @@ func (a *attempt) judge(ctx context.Context, held bool) (int, error) {
 			return 0, &UnjudgedError{a.Dir, fmt.Errorf("record the crash of a brownout process: %w", err)}
 		}
 	}
-	// Judging goes on after an interrupt: what was recorded is still worth a result.
+	// Judging continues after an interrupt, because a partial recording still yields a useful result.
 	files, done, err := Record(a.Dir)
 	if err != nil {
 		return 0, &UnjudgedError{a.Dir, err}
@@ -213,7 +219,7 @@ func (a *attempt) judge(ctx context.Context, held bool) (int, error) {
 	if a.Disposable != nil {
 		opt.SkipDiagnosis = func(res run.Result) bool {
 			a.disposable = a.Disposable(res)
-			return a.disposable || a.Lean // without telemetry, any culprit would be a guess
+			return a.disposable || a.Lean // a lean run has no telemetry, so a diagnosis would be a guess
 		}
 	}
 	res, err := judge.Judge(context.WithoutCancel(ctx), files, opt)
@@ -227,11 +233,11 @@ func (a *attempt) judge(ctx context.Context, held bool) (int, error) {
 	}
 	a.reserve.Release()
 	if held {
-		res.Cleanup.Residue = nil // it is what we are about to hold
+		res.Cleanup.Residue = nil // the residue is the cluster that is about to be kept running
 	}
 	code := res.ExitCode
 	a.result = res
-	if err := a.writeResults(); err != nil { // a full disk: what is known is still said
+	if err := a.writeResults(); err != nil { // e.g. a full disk; still report the result to the caller
 		a.warn(fmt.Errorf("write the results: %w", err))
 		code = cmp.Or(code, run.Inconclusive.ExitCode())
 	}
@@ -251,14 +257,15 @@ func (a *attempt) writeResults() error {
 	if err := text.Write(a.Dir, run.FS(a.Dir), a.result); err != nil {
 		return err
 	}
-	if err := html.Write(a.Dir, filepath.Join(a.Dir, html.File)); err != nil { // all that it shows is in other files
+	// only a warning: other files hold the same information
+	if err := html.Write(a.Dir, filepath.Join(a.Dir, html.File)); err != nil {
 		a.warn(err)
 	}
 	return nil
 }
 
-// hold judges a run whose nodes still stand, and asks whether they are to run on if it
-// did not pass.
+// hold judges a run whose nodes are still running. It reports whether to keep them running, which it leaves to
+// [Options.Hold] if the run did not pass.
 func (a *attempt) hold(ctx context.Context, info standing.Info) bool {
 	a.ended()
 	code, err := a.judge(ctx, true)
@@ -266,7 +273,7 @@ func (a *attempt) hold(ctx context.Context, info standing.Info) bool {
 	return a.held
 }
 
-// register makes the run known to the store, wherever it lies.
+// register adds the run to the store and marks it as the latest. The run directory may be outside the store.
 func (a *attempt) register() {
 	if a.Store == "" {
 		return
@@ -277,28 +284,28 @@ func (a *attempt) register() {
 	}
 	if inside := a.Dir == filepath.Join(a.Store, a.ID); err != nil && inside {
 		a.warn(fmt.Errorf("mark latest: %w", err))
-	} // else the run was put elsewhere, perhaps because nothing can be written here
+	} // no warning for a run outside the store: the user may have put it there because the store is read-only
 }
 
-// recorded reports whether the run called id got as far as leaving something to
-// judge in dir. A directory that was refused may hold another run.
+// hasManifest reports whether dir holds the manifest of the run with the given id, which means that there is something
+// to judge. A directory that the run refused to use may hold another run.
 func recorded(dir, id string) bool {
 	m, err := run.ReadManifest(run.FS(dir))
 	return err == nil && m.Run == id
 }
 
-// idle reports whether no operation was recorded in dir.
+// hasEmptyHistory reports whether the history file in dir exists and has no operations.
 func idle(dir string) bool {
 	st, err := fs.Stat(run.FS(dir), run.HistoryFile)
 	return err == nil && st.Size() == 0
 }
 
-// dropData removes the nodes' data of a run that passed; logs stay.
+// removeNodeData removes the nodes' data of a run that passed. It keeps the logs.
 func dropData(dir string) {
-	for _, name := range []string{"data", "*disk.img"} { // or the file system that held them
+	for _, name := range []string{"data", "*disk.img"} { // the data directory, or the disk image that held it
 		found, _ := filepath.Glob(filepath.Join(dir, run.NodesDir, "*", name))
 		for _, path := range found {
-			_ = os.RemoveAll(path) // only space is at stake
+			_ = os.RemoveAll(path) // a failure only wastes disk space
 		}
 	}
 }
@@ -312,7 +319,8 @@ func NewID(scenario string) string {
 // ShortID returns the suffix of a run id that names the run's host resources.
 func ShortID(id string) string { return id[strings.LastIndex(id, "_")+1:] }
 
-// suffix tells two runs of one second apart, also those that go on at the same time.
+// idSuffix returns four random characters that distinguish the ids of runs that start in the same second, even in
+// different processes.
 func suffix(now time.Time) string {
 	const letters = "0123456789abcdefghijkmnpqrstuvwxyz"
 	r := seed.Stream(uint64(now.UnixNano())^uint64(os.Getpid())<<40, "run id")

@@ -19,7 +19,8 @@ import (
 // recordedID is the id of each run in the judge's testdata.
 const recordedID = "2026-01-02T03-04-05_slow-leader-disk_k7f2"
 
-// record copies a recorded run, with data and a log of a node, and without its result.
+// copyRecordedRun copies a run from the judge's testdata into a temporary directory. It removes the result, and adds a
+// data directory and a log for one node.
 func record(t *testing.T, name string) (dir string) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "r")
@@ -39,7 +40,7 @@ func exists(path ...string) bool {
 
 func TestARunThatIsRefusedTouchesNothing(t *testing.T) {
 	dir := record(t, "pass")
-	want := ExitUsage // root gets as far as the directory, which holds another run
+	want := ExitUsage // as root, the run gets far enough to find another run in the directory
 	if os.Geteuid() != 0 {
 		want = ExitUnsupported
 	}
@@ -55,7 +56,7 @@ func TestARunThatIsRefusedTouchesNothing(t *testing.T) {
 	}
 }
 
-// TestOutcome starts after the live half: with what it left behind, and its error.
+// TestOutcome starts where execution ends: with a recorded run directory and the error of the execution.
 func TestOutcome(t *testing.T) {
 	stopped := errors.New("stopped")
 	unsupported := fmt.Errorf("no such device: %w", errors.ErrUnsupported)
@@ -66,9 +67,9 @@ func TestOutcome(t *testing.T) {
 		spoil        func(dir string, o *Options)
 		cancel       bool
 		code         int
-		err          string // part of it
+		err          string // substring of the expected error
 		warned       string
-		judged, data bool // afterwards
+		judged, data bool // whether a result and the nodes' data must exist afterwards
 	}{
 		{name: "a pass", record: "pass", judged: true},
 		{name: "a pass whose data is wanted", record: "pass", spoil: func(_ string, o *Options) { o.KeepData = true }, judged: true, data: true},
@@ -130,7 +131,7 @@ func TestOutcome(t *testing.T) {
 	}
 }
 
-// TestHold judges a run whose nodes still stand, and again when they have ended.
+// TestHold checks that a run is judged while its nodes are still running, and again after they have stopped.
 func TestHold(t *testing.T) {
 	for _, tt := range []struct {
 		record      string

@@ -19,34 +19,38 @@ import (
 )
 
 const (
-	// savedDir holds the saved disks of a [Series].
+	// savedDir is the subdirectory of [Series.Dir] that holds the saved disks.
 	savedDir = ".saved-disks"
-	// slowStart is the time to readiness from which a series saves disks.
+	// slowStart is the threshold for saving disks: a series saves them if a cluster took at least this long to become
+	// ready.
 	slowStart = 700 * time.Millisecond
-	// quickStart is the time below which a first start on plain disks shows that only the host was slow.
+	// quickStart is the threshold for discarding saved disks. If a first start on plain disks takes less, the earlier
+	// start was slow only because of the host.
 	quickStart = 300 * time.Millisecond
-	// Saved disks must save clearGain, or a third of a first start.
+	// Saved disks are used only if they shorten a start by minTimeSaved, or by a third of a first start if that is
+	// less.
 	clearGain = 2 * time.Second
 )
 
-// A Series makes runs that share their slow preparations. It calibrates a load once. After a slow first start, it saves
-// the disks of another cluster in the background, and later runs start from a copy.
+// A Series is a sequence of runs that share their slow setup steps. It calibrates each load only once. After a slow
+// first start, it starts another cluster in the background and saves its disks, and later runs start from a copy of
+// them.
 //
 // Run is safe for concurrent use. Call Close when no run is active.
 type Series struct {
-	Dir  string                        // holds the saved disks
+	Dir  string                        // directory in which the series saves disks
 	Logf func(format string, a ...any) // reports whether saved disks are used
 
-	maxima sync.Map // the calibrated float64, by [loadKey]
-	disks  sync.Map // *savedDisks, by [disksKey]
+	maxima sync.Map // calibrated maximum rates (float64), keyed by [loadKey]
+	disks  sync.Map // *savedDisks values, keyed by [disksKey]
 }
 
-// savedDisks are the disks of one configuration of the target.
+// savedDisks is the saved copy of the nodes' disks for one configuration of the target.
 type savedDisks struct {
-	firstStart time.Duration // of the run that caused the saving
+	firstStart time.Duration // startup time of the run that triggered the save
 	cancel     context.CancelFunc
 	done       chan struct{}
-	dir        string // valid once usable
+	dir        string // directory of the copy; valid once usable is true
 	usable     atomic.Bool
 }
 
@@ -66,13 +70,14 @@ func (s *Series) Run(ctx context.Context, o Options) text.Outcome {
 		if saved.usable.Swap(false) {
 			s.Logf("a cluster did not start from the saved disks; all further clusters start on empty disks")
 		}
-		_ = os.RemoveAll(o.Dir) // the run reports a directory that is not empty
+		_ = os.RemoveAll(o.Dir) // empty the directory for the retry, which would otherwise refuse it
 	}
 	out, _ := s.run(ctx, o)
 	return out
 }
 
-// run makes a run and learns from its start. It reports whether the load began.
+// run executes one run, remembers its calibrated rate, and starts saving disks if its cluster was slow to start. It
+// reports whether the load started.
 func (s *Series) run(ctx context.Context, o Options) (out text.Outcome, loaded bool) {
 	began := time.Now()
 	var ready time.Duration
@@ -98,15 +103,15 @@ func (s *Series) run(ctx context.Context, o Options) (out text.Outcome, loaded b
 	return out, loaded
 }
 
-// loadKey returns a key that plans share if their calibrations measure the same.
+// loadKey returns a key that is equal for plans whose load calibrations measure the same thing.
 func loadKey(p *plan.Plan) string {
 	load := p.Load
 	load.Entries = nil
-	key, _ := json.Marshal([]any{p.Target, p.Network, load}) // plan.json has them too
+	key, _ := json.Marshal([]any{p.Target, p.Network, load}) // cannot fail: plan.json encodes the same values
 	return string(key)
 }
 
-// saveOnce starts to save the disks for runs like o, unless another run has.
+// saveOnce starts saving the disks for runs like o in the background, unless another run has already done so.
 func (s *Series) saveOnce(ctx context.Context, o Options, firstStart time.Duration) {
 	key := disksKey(o)
 	if key == "" {
@@ -124,18 +129,20 @@ func (s *Series) saveOnce(ctx context.Context, o Options, firstStart time.Durati
 		saved.usable.Store(err == nil)
 		if err != nil && ctx.Err() == nil {
 			s.Logf("each cluster starts on empty disks: %v", err)
-			_ = os.RemoveAll(saved.dir) // Close tries again
+			_ = os.RemoveAll(saved.dir) // if this fails, Close tries again
 		}
 	}()
 }
 
-// save saves the disks, and returns why they must not be used.
+// save saves the disks. It returns an error if they must not be used, which includes the case that they save too little
+// time.
 func (s *Series) save(ctx context.Context, o Options, saved *savedDisks) (err error) {
 	o.ID = NewID(o.Plan.Scenario)
 	if saved.dir, err = filepath.Abs(filepath.Join(s.Dir, savedDir, ShortID(o.ID))); err != nil {
 		return err
 	}
-	if err := cmp.Or(owner.MkdirAll(saved.dir, 0o700), owner.Adopt(saved.dir)); err != nil { // for [Abort]
+	// Adopt lets [Abort] clean up the directory
+	if err := cmp.Or(owner.MkdirAll(saved.dir, 0o700), owner.Adopt(saved.dir)); err != nil {
 		return err
 	}
 	o.Dir = saved.dir
@@ -144,7 +151,7 @@ func (s *Series) save(ctx context.Context, o Options, saved *savedDisks) (err er
 		return fmt.Errorf("try saved disks: %w", err)
 	}
 	if first >= quickStart && len(o.Plan.Target.Setup) == 0 {
-		first = max(first, saved.firstStart) // runs pay for slowfs too
+		first = max(first, saved.firstStart) // real runs also pay the overhead of slowfs
 	}
 	times := fmt.Sprintf("%.1fs, against %.1fs for a first start", copied.Seconds(), first.Seconds())
 	if first < quickStart || first-copied < min(first/3, clearGain) {

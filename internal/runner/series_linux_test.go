@@ -31,7 +31,8 @@ func briefRun(t *testing.T, fields string) runner.Options {
 	return runner.Options{Plan: p, Source: source, Dir: t.TempDir(), ID: runner.NewID("series"), Lean: true}
 }
 
-// slowStore takes the end of its init command and its setup command. Only a real init writes to the run's notes.
+// slowStartScenario describes a store that is slow to initialize. Its two format arguments are appended to the init
+// command and the setup command. /notes/init exists only if init really ran, and not after a start from saved disks.
 const slowStore = `
 target:
   kind: exec

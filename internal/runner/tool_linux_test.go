@@ -27,10 +27,10 @@ func TestMain(m *testing.M) {
 	scenariotest.Main(m)
 }
 
-// pingEvery is the pinger's pause between two requests.
+// pingInterval is the pause between two requests of [ping].
 const pingEvery = 10 * time.Millisecond
 
-// ping is a load tool without measurements, which aborts when its connection breaks.
+// ping is a minimal load tool. It reports no measurements, and returns when its connection breaks.
 func ping(addr string) error {
 	c, err := net.Dial("tcp", addr)
 	for in := bufio.NewReader(c); err == nil; time.Sleep(pingEvery) {
@@ -41,6 +41,7 @@ func ping(addr string) error {
 	return err
 }
 
+// runTool runs a one-node scenario with the given YAML fields, in which EXE stands for the test binary.
 func runTool(t *testing.T, text string) (res run.Result, dir string) {
 	t.Helper()
 	needs.Host(t, needs.Root, needs.Program("sh"))
@@ -92,7 +93,7 @@ checks:
 	}
 }
 
-// sed, like most C programs, buffers its output unless it goes to a terminal.
+// The command uses sed because sed, like most C programs, buffers its output unless it writes to a terminal.
 func TestALoadToolIsMeasuredByItsOutput(t *testing.T) {
 	res, _ := runTool(t, `
 workload:
