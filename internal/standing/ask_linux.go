@@ -12,7 +12,8 @@ import (
 	"brownout/internal/target/kv"
 )
 
-// Ask sends one kvserver command from the clients' namespace, and returns the answer and the node that gave it.
+// Ask sends one kvserver command from the clients' network namespace. It returns the reply and the name of the node
+// that sent it.
 func Ask(ctx context.Context, info Info, words []string) (a kv.Answer, node string, err error) {
 	ns, err := os.Open(info.Client)
 	if err != nil {
@@ -20,7 +21,7 @@ func Ask(ctx context.Context, info Info, words []string) (a kv.Answer, node stri
 	}
 	defer ns.Close()
 	nodes := slices.Clone(info.Nodes)
-	slices.SortStableFunc(nodes, func(a, b NodeInfo) int { // the leader first: it need not redirect
+	slices.SortStableFunc(nodes, func(a, b NodeInfo) int { // try the leader first, to avoid a redirect
 		return cmp.Compare(follows(a), follows(b))
 	})
 	var addrs []string
@@ -39,6 +40,7 @@ func Ask(ctx context.Context, info Info, words []string) (a kv.Answer, node stri
 	return a, node, nil
 }
 
+// dialOrder returns a sort key that puts the leader before the other nodes.
 func follows(n NodeInfo) int {
 	if n.Role == "leader" {
 		return 0

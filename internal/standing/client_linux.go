@@ -17,13 +17,13 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// socketPrefix begins the abstract socket names of running clusters.
+// socketPrefix is the prefix of the abstract Unix socket names of long-running clusters.
 const socketPrefix = "@bo-up-"
 
 // Running lists the ids of the clusters that are up on this host.
 func Running() ([]string, error) { return listening(socketPrefix) }
 
-// listening returns the ids in the names of the listening sockets that begin with prefix.
+// listeningIDs finds the listening Unix sockets whose names begin with prefix, and returns the rest of each name.
 func listening(prefix string) ([]string, error) {
 	b, err := os.ReadFile("/proc/net/unix")
 	if err != nil {
@@ -36,7 +36,7 @@ func listening(prefix string) ([]string, error) {
 		if len(f) < 8 {
 			continue
 		}
-		// Connected ends carry the name too: only the listener has the flag.
+		// Accepted connections have the same name as the listener, but only the listener has the flag __SO_ACCEPTCON.
 		const acceptCon = "00010000"
 		if id, ok := strings.CutPrefix(f[len(f)-1], prefix); ok && f[3] == acceptCon && !seen[id] {
 			seen[id] = true
@@ -46,7 +46,7 @@ func listening(prefix string) ([]string, error) {
 	return ids, nil
 }
 
-// A Remote is a running cluster, seen from another process.
+// A Remote is a client for a cluster that runs in another process.
 type Remote struct{ id, socket string }
 
 // Connect finds the running cluster called id, or the only one if id is "".
@@ -67,13 +67,14 @@ func Connect(id string) (*Remote, error) {
 	return nil, fmt.Errorf("several clusters are up (%s): name one with --cluster", strings.Join(hits, ", "))
 }
 
-// matching returns the ids that begin with name. A whole run id, as "brownout ls" prints it, stands for its suffix.
+// matchingIDs returns the ids that begin with name. If name is a full run id, as "brownout ls" prints it, only its
+// suffix is compared.
 func matching(ids []string, name string) []string {
 	name = name[strings.LastIndex(name, "_")+1:]
 	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !strings.HasPrefix(id, name) })
 }
 
-// callWithin bounds a request; adding a fault waits for its baseline reading.
+// callTimeout limits the duration of one request. It is long because adding a fault first measures a baseline.
 const callWithin = 60 * time.Second
 
 func (r *Remote) call(ctx context.Context, req request) (reply, error) {
@@ -106,7 +107,7 @@ func (r *Remote) call(ctx context.Context, req request) (reply, error) {
 	return rep, nil
 }
 
-// Info asks for the cluster's nodes and roles.
+// Info returns the cluster's nodes and their roles.
 func (r *Remote) Info(ctx context.Context) (Info, error) {
 	rep, err := r.call(ctx, request{Verb: "info"})
 	if err != nil || rep.Info == nil {
@@ -142,19 +143,19 @@ func (r *Remote) Diagnose(ctx context.Context, blackbox bool) (Now, error) {
 	return *rep.Now, nil
 }
 
-// Gone reports whether the cluster is not up any more.
+// Gone reports whether the cluster has stopped.
 func (r *Remote) Gone() bool {
 	ids, err := Running()
 	return err == nil && !slices.Contains(ids, r.id)
 }
 
-// Down stops the cluster and returns once the process that held it has ended.
+// Down stops the cluster and waits until its server process has exited.
 func (r *Remote) Down(ctx context.Context) error {
 	info, err := r.Info(ctx)
 	if err != nil {
 		return err
 	}
-	server, err := proc.Open(info.PID) // before the request: the pid cannot be reused yet
+	server, err := proc.Open(info.PID) // open it before the request, while the pid cannot have been reused
 	if err != nil {
 		return fmt.Errorf("cluster %s: %w", r.id, err)
 	}

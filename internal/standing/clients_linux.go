@@ -24,13 +24,13 @@ import (
 
 var errNoClient = errors.New("the scenario has no target.client")
 
-// clients creates clients of a cluster in this process, which is outside the clients' namespace.
+// A clientFactory creates clients of a cluster in this process, which runs outside the clients' network namespace.
 type clients struct {
 	dialer   workload.Dialer
 	to       workload.Cluster
-	load     plan.Load // has the operations and keys to send
+	load     plan.Load // defines the operations and keys to send
 	workload catalog.Workload
-	refusal  func() error // of the login or a certificate, checked once
+	refusal  func() error // returns an error if the store rejects the login or a certificate; checks only once
 }
 
 // hasClient reports whether brownout can send requests to a plan's cluster.
@@ -38,7 +38,8 @@ func hasClient(p *plan.Plan, c *cluster.Cluster) bool {
 	return testbed.EntryOf(p, c).Protocol != ""
 }
 
-// openClients returns [errNoClient] for a target without a client protocol. dir is the cluster's directory.
+// newClientFactory returns a factory for clients of c, or [errNoClient] if the target has no client protocol. dir is
+// the cluster's directory.
 func openClients(p *plan.Plan, c *cluster.Cluster, dir string) (*clients, error) {
 	if !hasClient(p, c) {
 		return nil, errNoClient
@@ -53,7 +54,7 @@ func openClients(p *plan.Plan, c *cluster.Cluster, dir string) (*clients, error)
 	}
 	cl := &clients{dialer: dialer, load: p.Load}
 	cl.refusal = sync.OnceValue(func() error { return testbed.CheckAccess(context.Background(), p, c) })
-	if !p.Load.Source().Adjustable { // the operations of a load tool are unknown
+	if !p.Load.Source().Adjustable { // a load tool's operations are unknown, so use the default workload
 		kv, _ := catalog.Named(catalog.Default)
 		cl.load = plan.Load{Keys: askKeys, Mix: kv.Mix}
 	}
@@ -73,8 +74,8 @@ func openClients(p *plan.Plan, c *cluster.Cluster, dir string) (*clients, error)
 	return cl, testbed.WriteHosts(info.Hosts, c)
 }
 
-// startClient starts a client program in the clients' namespace, with the environment that it has in a run. The program
-// gets SIGKILL when the thread that forked it ends, so that thread stays until the program has exited.
+// startClient starts a client program in the clients' namespace, with the same environment as in a run. The program
+// gets SIGKILL when the thread that forked it ends, so that thread is kept alive until the program has exited.
 func startClient(info Info, cmd *exec.Cmd) error {
 	ours := os.Environ()
 	cmd.Env = slices.DeleteFunc(cmd.Env, func(v string) bool { return slices.Contains(ours, v) })

@@ -50,8 +50,8 @@ func Enter(ctx context.Context, info Info, node string, argv []string) (int, err
 	return code, err
 }
 
-// nameNodes lets this thread, and what it starts, know the nodes by name: it
-// lays the cluster's hosts file over /etc/hosts in a mount namespace of its own.
+// mountHostsFile lets the calling thread and its child processes resolve the nodes' names. It bind-mounts the cluster's
+// hosts file over /etc/hosts in a new mount namespace.
 func nameNodes(info Info) error {
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 		return fmt.Errorf("unshare mounts: %w", err)
@@ -62,9 +62,10 @@ func nameNodes(info Info) error {
 	return mount.Bind(info.Hosts, "/etc/hosts")
 }
 
+// runInside runs argv in the namespaces of the calling thread and returns its exit code, as a shell would report it.
 func runInside(ctx context.Context, node string, argv []string) (int, error) {
-	// The terminal sends its signals to the command as well, and it decides. They
-	// are caught here, not ignored: what is ignored stays so across execve(2).
+	// The terminal also sends these signals to the command, which decides how to handle them. Catch them instead of
+	// ignoring them, because an ignored signal stays ignored across execve(2).
 	signal.Reset(os.Interrupt, syscall.SIGQUIT)
 	caught := make(chan os.Signal, 1)
 	signal.Notify(caught, os.Interrupt, syscall.SIGQUIT)

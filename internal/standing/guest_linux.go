@@ -12,12 +12,12 @@ import (
 	"brownout/cluster"
 )
 
-// runPrefix begins the abstract socket names of runs in progress. It differs from [socketPrefix], so that
-// commands that change a cluster never select a run, and a run never makes their choice ambiguous.
+// runPrefix is the prefix of the abstract Unix socket names of runs in progress. It differs from [socketPrefix] so that
+// commands that change a cluster never select a run, and a run never makes their choice of cluster ambiguous.
 const runPrefix = "@bo-run-"
 
-// Admit lets "brownout enter" find the cluster of a run in progress, until stop is called. It serves no
-// other request, and sends none to the nodes. entered is called with each node that a user enters.
+// Admit makes the cluster of a run in progress available to "brownout enter", until stop is called. It serves no other
+// kind of request, and sends no requests to the nodes. entered is called with each node that a user enters.
 func (h *Server) Admit(ctx context.Context, entered func(node string)) (stop func(), err error) {
 	l, err := net.Listen("unix", runPrefix+h.ID)
 	if err != nil {
@@ -35,12 +35,12 @@ func (h *Server) Admit(ctx context.Context, entered func(node string)) (stop fun
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var serving sync.WaitGroup
-	serving.Go(func() { _ = accept(ctx, l, do); l.Close() }) // a failure only turns users away
+	serving.Go(func() { _ = accept(ctx, l, do); l.Close() }) // a failure only keeps users from entering the run
 	return func() { cancel(); l.Close(); serving.Wait() }, nil
 }
 
-// Find returns the cluster in which a user wants to enter node: a long-running cluster if one matches id,
-// else a run in progress, which records the visit.
+// Find returns the cluster in which a user wants to enter node. It prefers a long-running cluster that matches id.
+// Otherwise it selects a run in progress, which records that the node was entered.
 func Find(ctx context.Context, id, node string) (info Info, inRun bool, err error) {
 	clusters, err := Running()
 	if err != nil {
@@ -65,7 +65,7 @@ func Find(ctx context.Context, id, node string) (info Info, inRun bool, err erro
 	return *rep.Info, inRun, nil
 }
 
-// choose selects the one long-running cluster, or failing that the one run, that id names.
+// selectCluster returns the single long-running cluster that matches id or, if none matches, the single matching run.
 func choose(clusters, runs []string, id string) (r *Remote, inRun bool, err error) {
 	prefix := socketPrefix
 	hits := matching(clusters, id)

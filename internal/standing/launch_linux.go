@@ -35,14 +35,17 @@ import (
 
 // StartOptions are the options of a long-running cluster.
 type StartOptions struct {
-	Plan  *plan.Plan // only its target, network and seed are used
-	Dir   string
+	Plan *plan.Plan // only its target, network and seed are used
+	// Dir is the directory for the cluster's logs and data.
+	Dir string
+	// Short is the short id that names the cluster and its host resources.
 	Short string
+	// Exe is the binary from which helper processes are started.
 	Exe   string
-	Wait  time.Duration // for the nodes to become ready; 0 for the target's start_timeout
-	Blind bool          // no telemetry or probe requests, and so no [Remote.Diagnose]
+	Wait  time.Duration // timeout for the nodes to become ready; 0 means the target's start_timeout
+	Blind bool          // disables telemetry and probe requests, and therefore [Remote.Diagnose]
 
-	Progress io.Writer // gets a line for each long wait during the start; may be nil
+	Progress io.Writer // receives a line for each long wait during startup; may be nil
 }
 
 // StartServer starts a long-running cluster in the background and returns when it is ready or has failed.
@@ -54,7 +57,8 @@ func StartServer(ctx context.Context, o StartOptions) error {
 	return cmd.Process.Release()
 }
 
-// ServeForeground holds a long-running cluster until ctx ends or it is stopped. It calls ready once.
+// ServeForeground runs a long-running cluster until ctx ends or the cluster is stopped. It calls ready once the cluster
+// has started.
 func ServeForeground(ctx context.Context, o StartOptions, ready func()) error {
 	cmd, err := startServer(ctx, o)
 	if err != nil {
@@ -66,14 +70,15 @@ func ServeForeground(ctx context.Context, o StartOptions, ready func()) error {
 	return cmd.Wait()
 }
 
+// startServer starts the server process of a cluster, and waits until the cluster is ready or has failed.
 func startServer(ctx context.Context, o StartOptions) (*exec.Cmd, error) {
 	cmd, report, err := serverCommand(o)
 	if err != nil {
 		return nil, err
 	}
 	defer report.Close()
-	// A session of its own: closing the terminal must not take the cluster down
-	// half-way, and Ctrl-C is for whoever started it.
+	// Start a new session, so that closing the terminal cannot leave the cluster half stopped, and Ctrl-C reaches only
+	// the command that started the server.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start cluster: %w", err)
@@ -93,7 +98,7 @@ func startServer(ctx context.Context, o StartOptions) (*exec.Cmd, error) {
 	if rep.Error == "" {
 		return cmd, nil
 	}
-	_ = cmd.Wait() // so that it is gone when we say that it failed
+	_ = cmd.Wait() // wait, so that the server has exited before its failure is reported
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -103,7 +108,7 @@ func startServer(ctx context.Context, o StartOptions) (*exec.Cmd, error) {
 	return nil, errors.New(rep.Error)
 }
 
-// awaitStart returns the server's report of its start, and prints the progress before it.
+// awaitStart returns the server's final startup reply. It prints the progress messages that precede that reply.
 func (o StartOptions) awaitStart(report io.Reader) (reply, error) {
 	replies := json.NewDecoder(bufio.NewReader(report))
 	for {
@@ -117,8 +122,8 @@ func (o StartOptions) awaitStart(report io.Reader) (reply, error) {
 	}
 }
 
-// serverCommand prepares the process that holds a standing cluster. It reads
-// its plan from stdin, because plan.json lacks the secrets, and reports on the returned pipe.
+// serverCommand prepares the server process of a long-running cluster. The process reads its plan from stdin, because
+// plan.json lacks the secrets, and reports its startup on the returned pipe.
 func serverCommand(o StartOptions) (*exec.Cmd, *os.File, error) {
 	if err := testbed.MakeDir(o.Dir, o.Plan.Target); err != nil {
 		return nil, nil, err
@@ -144,7 +149,7 @@ func serverCommand(o StartOptions) (*exec.Cmd, *os.File, error) {
 	return cmd, r, nil
 }
 
-// ServeMain is the main function of the process that holds a long-running cluster.
+// ServeMain is the main function of the server process of a long-running cluster.
 func ServeMain(args []string) int {
 	fl := flag.NewFlagSet("_up", flag.ContinueOnError)
 	dir := fl.String("dir", "", "run directory")
@@ -159,7 +164,7 @@ func ServeMain(args []string) int {
 	ready := os.NewFile(3, "ready")
 	unix.CloseOnExec(3)
 	if err := serve(ctx, *dir, *id, *wait, *blind, ready); err != nil {
-		// Too late for the pipe if it was ready before: then only the log has it.
+		// If the cluster had already become ready, the pipe is closed, and the error reaches only the log.
 		_ = json.NewEncoder(ready).Encode(reply{Error: err.Error(), Unsupported: errors.Is(err, errors.ErrUnsupported)})
 		fmt.Fprintln(os.Stderr, "brownout:", secret.Mask(err.Error()))
 		return 1
@@ -167,6 +172,7 @@ func ServeMain(args []string) int {
 	return 0
 }
 
+// serve reads a plan from stdin and runs its cluster until the cluster is stopped. It reports the startup on ready.
 func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, ready *os.File) (err error) {
 	if err := owner.Adopt(dir); err != nil {
 		return err
@@ -185,21 +191,22 @@ func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, 
 	if err != nil {
 		return err
 	}
-	cfg.NewAddresses = true // any fault may be injected
+	cfg.NewAddresses = true // the user may inject any fault, including an address change
 	events.Groups = testbed.Groups(cluster.NewNodes(dir, cfg.Groups))
 	c := clock.At(clock.Raw())
 	events.Start(c)
 	cfg.Emit = func(e run.Event) {
 		events.Emit(e)
 		if e.Type == run.Note {
-			_ = json.NewEncoder(ready).Encode(reply{Note: e.Text}) // the pipe is closed once the cluster is up
+			// fails harmlessly once the cluster is up and the pipe is closed
+			_ = json.NewEncoder(ready).Encode(reply{Note: e.Text})
 		}
 	}
 	o := StartOptions{Plan: p, Dir: dir, Short: id, Exe: "/proc/self/exe", Wait: wait, Blind: blind}
 	return withCluster(ctx, o, cfg, func(cl *cluster.Cluster) error { return hold(ctx, o, cl, c, events.Emit, ready) })
 }
 
-// withCluster starts a cluster whose disks accept any fault, calls use, and stops the cluster.
+// withCluster starts a cluster whose disks support every fault, calls use, and stops the cluster.
 func withCluster(
 	ctx context.Context, o StartOptions, cfg cluster.Config, use func(*cluster.Cluster) error,
 ) (err error) {
@@ -236,12 +243,13 @@ func withCluster(
 		err = errors.Join(err, cl.Down(ctx))
 	}()
 	for _, n := range cl.Boxes() {
-		_ = n.ArmDisk(ctx, true) // ends provisioning; a disk that cannot lose power says so when a fault asks
+		// ends provisioning; if a disk cannot simulate power loss, a fault that needs it reports the error
+		_ = n.ArmDisk(ctx, true)
 	}
 	return use(cl)
 }
 
-// hold reports on ready that a cluster is up, and serves requests until it is stopped.
+// serveCluster writes to the pipe ready that the cluster is up, and then serves requests until the cluster is stopped.
 func hold(
 	ctx context.Context, o StartOptions, cl *cluster.Cluster, c clock.Clock, emit func(run.Event), ready *os.File,
 ) error {

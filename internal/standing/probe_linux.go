@@ -29,11 +29,11 @@ func openPlace(info Info, name string) (faults.Place, error) {
 			return faults.Place{}, err
 		}
 		path = fmt.Sprintf("/proc/%d/ns/net", n.Init)
-		ip4, _ = netip.ParseAddr(n.IP4) // if invalid, the port's address applies
+		ip4, _ = netip.ParseAddr(n.IP4) // if IP4 is invalid, the switch port's default address is used
 		index = n.SwitchPort
 	}
 	for name == cluster.ClientName && slices.ContainsFunc(info.all(), at) {
-		index++ // the client has the first port that no node has
+		index++ // the client has the first switch port that no node uses
 	}
 	ns, err := os.Open(path)
 	if err != nil {
@@ -42,7 +42,7 @@ func openPlace(info Info, name string) (faults.Place, error) {
 	return faults.Place{Index: index, NetNS: ns, IP4: ip4}, nil
 }
 
-// pair opens two places.
+// openPair opens the network namespaces of a and b. The returned function closes them.
 func pair(info Info, a, b string) (faults.Places, func(), error) {
 	at := faults.Places{}
 	done := func() {
@@ -74,7 +74,7 @@ func Probe(ctx context.Context, info Info, a, b string, opt faults.PathOptions) 
 	return faults.ProbePath(ctx, at, a, b, opt)
 }
 
-// Captured counts what a capture wrote and missed.
+// Captured counts the frames and bytes that a packet capture wrote, and the frames that it missed.
 type Captured struct {
 	Frames, Bytes int
 	Missed        uint64

@@ -1,5 +1,5 @@
-// Package standing implements long-running clusters: the server that holds one (brownout up), and the
-// client that other commands use to inspect it, enter it and inject faults.
+// Package standing implements long-running clusters: the server process that runs a cluster (brownout up), and the
+// client that other commands use to inspect the cluster, enter its nodes and inject faults.
 package standing
 
 import (
@@ -13,19 +13,19 @@ import (
 	"brownout/internal/run"
 )
 
-// The words between a running cluster (see ServeMain) and the commands that
-// steer it: one JSON request and one JSON reply a connection, over an abstract
-// Unix socket, so that nothing lies in a file system.
+// This file defines the protocol between a cluster's server (see ServeMain) and the commands that control it. Each
+// connection carries one JSON request and one JSON reply. The Unix socket is abstract, so it leaves no file behind.
 
-// A request asks a running cluster for one thing.
+// A request is a message from a command to a cluster's server.
 type request struct {
-	Verb     string      `json:"verb"` // info, add, list, remove, diagnose, down; of a run: enter
+	// info, add, list, remove, diagnose or down; a run in progress accepts only enter
+	Verb     string      `json:"verb"`
 	Fault    *plan.Fault `json:"fault,omitempty"`
 	ID       string      `json:"id,omitempty"`
 	BlackBox bool        `json:"blackbox,omitempty"`
 }
 
-// A reply answers it.
+// A reply is the server's response to a request, or its report during startup.
 type reply struct {
 	Error       string       `json:"error,omitempty"`
 	Unsupported bool         `json:"unsupported,omitempty"`
@@ -33,15 +33,16 @@ type reply struct {
 	Faults      []FaultState `json:"faults,omitempty"`
 	ID          string       `json:"id,omitempty"`
 	Now         *Now         `json:"now,omitempty"`
-	Note        string       `json:"note,omitempty"` // progress of the start; more replies follow
+	Note        string       `json:"note,omitempty"` // a progress message during startup; more replies follow
 }
 
-// Now is the live diagnosis of a running cluster. Times count from the cluster's start.
+// Now is the live diagnosis of a running cluster. Its times are relative to the cluster's start.
 type Now struct {
 	Up        time.Duration `json:"up_ns"`
-	Known     bool          `json:"known"` // there is enough data for a baseline
+	Known     bool          `json:"known"` // whether there is enough data for a baseline
 	Diagnosis run.Diagnosis `json:"diagnosis"`
-	// Passive is set for a target without a client: latency is that of the user's own requests on the clients' link.
+	// Passive is true if the target has no client. Latency is then measured from the user's own requests on the
+	// clients' link.
 	Passive bool `json:"passive,omitempty"`
 }
 
@@ -54,7 +55,7 @@ func (c unsupportedError) Is(target error) bool { return target == errors.ErrUns
 // Info describes a running cluster.
 type Info struct {
 	ID     string     `json:"id"`
-	PID    int        `json:"pid"` // pid of the process that holds the cluster
+	PID    int        `json:"pid"` // pid of the cluster's server process
 	Dir    string     `json:"dir"`
 	Client string     `json:"client_netns"` // path of the clients' network namespace
 	Hosts  string     `json:"hosts"`        // path of a hosts(5) file with the nodes' names
@@ -110,10 +111,10 @@ type NodeInfo struct {
 	IP4    string `json:"ip4"`
 	IP6    string `json:"ip6"`
 	Client string `json:"client_addr"`
-	Init   int    `json:"init_pid"`        // pid whose namespaces are the node's
+	Init   int    `json:"init_pid"`        // pid of the node's init process, which is in all of the node's namespaces
 	Role   string `json:"role"`            // role in shard 0
 	Term   uint64 `json:"term"`            // term of shard 0
-	Leads  []int  `json:"leads,omitempty"` // shards that it leads, if there are several
+	Leads  []int  `json:"leads,omitempty"` // shards that the node leads; set only if the cluster has several shards
 
 	SwitchPort int `json:"switch_port"`
 }
@@ -126,6 +127,7 @@ type FaultState struct {
 	Provider  string         `json:"provider"`
 	Requested map[string]any `json:"requested"`
 	Measured  map[string]any `json:"measured,omitempty"`
-	Bit       string         `json:"bit"`
-	Why       string         `json:"why,omitempty"`
+	// Bit is the [run.Bit] value that reports whether the fault was verified to have taken effect.
+	Bit string `json:"bit"`
+	Why string `json:"why,omitempty"`
 }

@@ -19,11 +19,11 @@ import (
 	"brownout/internal/workload/tool"
 )
 
-// The requests by which a standing cluster's response times are known: nobody else's clients
-// report to us.
+// Parameters of the probe requests that measure a long-running cluster's latency. They are needed because the user's
+// own clients do not report their latency to brownout.
 const (
-	askEvery  = 25 * time.Millisecond // the operations take turns
-	askers    = 8                     // clients, each with its share: one that waits holds up no other
+	askEvery  = 25 * time.Millisecond // time between requests, which cycle through the operation kinds
+	askers    = 8                     // clients that share the requests, so that a blocked client delays no other
 	askWithin = time.Second
 	askKeys   = 4
 )
@@ -36,14 +36,15 @@ type prober struct {
 	dir     string
 	clock   clock.Clock
 	passive bool
-	latest  atomic.Int64 // when the latest watched request ended
+	latest  atomic.Int64 // clock time at which the most recent observed request ended; used only if passive
 }
 
 const (
-	idleAfter   = 3 * time.Second // how long a passive prober's latency stays valid without a request
-	mostWatched = 500             // requests per second that it records
+	idleAfter   = 3 * time.Second // how long a passive prober's latency stays valid without a new request
+	mostWatched = 500             // approximate number of requests per second that a passive prober records
 )
 
+// idle reports whether a passive prober has seen no request for idleTimeout.
 func (w *prober) idle() bool {
 	return w.passive && w.clock.Now()-time.Duration(w.latest.Load()) > idleAfter
 }
@@ -89,8 +90,8 @@ func (w *prober) run(ctx context.Context, record func(history.Op)) error {
 	return nil
 }
 
-// askAs sends one client's share of the requests. They are due by the clock, however long the
-// others take, and response times count from then.
+// sendProbes sends one client's share of the probe requests. Each request is due at a fixed time, however long the
+// other requests take, and its latency is measured from that time.
 func (w *prober) askAs(
 	ctx context.Context, of *clients, c workload.Client, client int, began time.Duration, emit func(history.Op),
 ) {
@@ -99,7 +100,8 @@ func (w *prober) askAs(
 	defer timer.Stop()
 	for n := client; ; n += askers {
 		due := began + time.Duration(n)*askEvery
-		if late := w.clock.Now() - due; late > askWithin { // after a standstill, not all at once
+		// after a stall, skip the overdue requests instead of sending a burst
+		if late := w.clock.Now() - due; late > askWithin {
 			n += int(late/askEvery) / askers * askers
 			due = began + time.Duration(n)*askEvery
 		}
@@ -119,7 +121,8 @@ func (w *prober) askAs(
 			Client: client, Kind: req.Kind, Key: req.Key, Outcome: rep.Outcome,
 			Due: int64(due), Call: int64(call), Return: int64(w.clock.Now()),
 		}
-		if errors.Is(rep.Err, history.ErrAborted) { // as in a [history.Table]
+		// an aborted transaction counts as a response, as in a [history.Table]
+		if errors.Is(rep.Err, history.ErrAborted) {
 			op.Outcome = history.OK
 		}
 		if ctx.Err() != nil {
@@ -129,8 +132,8 @@ func (w *prober) askAs(
 	}
 }
 
-// probeKey returns the key of probe number n. A key-value store takes any key, so there the probes stay clear of the
-// user's data. Other systems may have only the streams or paths that the workload declares.
+// probeKey returns the key for probe number n. A key-value store accepts any key, so its probes use dedicated keys that
+// avoid the user's data. Other systems may have only the streams or paths that the workload declares.
 func probeKey(l plan.Load, n int) string {
 	if cmp.Or(l.Kind, catalog.Default) == catalog.Default {
 		return "bo-probe-" + strconv.Itoa(n%askKeys+1)

@@ -21,16 +21,16 @@ import (
 	"brownout/internal/testbed"
 )
 
-// hostsFile names the nodes for people who enter the clients' namespace.
+// hostsFile is the name of the hosts(5) file that resolves node names for users who enter the clients' namespace.
 const hostsFile = "hosts"
 
-// A Server answers the requests of other commands to a cluster.
+// A Server serves the requests that other brownout commands send to a cluster.
 type Server struct {
 	ID, Dir  string
 	Kind     string // target kind
 	Cluster  *cluster.Cluster
 	Nemesis  *faults.Nemesis
-	watcher  *observe.Watcher // nil if nothing measures the cluster
+	watcher  *observe.Watcher // diagnoses the cluster; nil if the cluster is not monitored
 	requests *prober          // the watcher's source of client operations
 	stop     context.CancelFunc
 }
@@ -72,7 +72,7 @@ func (h *Server) Hold(ctx context.Context, l net.Listener) error {
 // A handler answers one request.
 type handler func(context.Context, request) (reply, error)
 
-// accept answers requests until l is closed after the end of ctx, and waits for those in progress.
+// accept serves requests until ctx has ended and l is closed, and then waits for the requests in progress.
 func accept(ctx context.Context, l net.Listener, do handler) error {
 	var answers sync.WaitGroup
 	defer answers.Wait()
@@ -87,12 +87,13 @@ func accept(ctx context.Context, l net.Listener, do handler) error {
 	}
 }
 
-// answer serves one connection. Abstract sockets have no permissions, so the
-// peer must be root or whoever runs the cluster.
+// serveConn serves one connection. Abstract sockets have no file permissions, so it checks that the peer is root or the
+// user who runs the cluster.
 func answer(ctx context.Context, conn net.Conn, do handler) {
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(callWithin))
-	defer context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Now()) })() // an idle peer delays no shutdown
+	// an idle peer must not delay the shutdown
+	defer context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Now()) })()
 	rep := reply{}
 	if uid, err := peerUID(conn); err != nil || uid != 0 && int(uid) != os.Geteuid() {
 		rep.Error = "not permitted: the cluster belongs to another user"
@@ -108,7 +109,7 @@ func answer(ctx context.Context, conn net.Conn, do handler) {
 		rep.Error = err.Error()
 		rep.Unsupported = errors.Is(err, errors.ErrUnsupported)
 	}
-	_ = json.NewEncoder(conn).Encode(rep) // a caller that went away needs no answer
+	_ = json.NewEncoder(conn).Encode(rep) // fails only if the caller has disconnected
 }
 
 func (h *Server) do(ctx context.Context, req request) (reply, error) {
@@ -145,7 +146,7 @@ func (h *Server) do(ctx context.Context, req request) (reply, error) {
 // Info describes the cluster and the current roles of its nodes.
 func (h *Server) Info(ctx context.Context) Info { return h.describe(h.Cluster.Statuses(ctx)) }
 
-// describe returns the cluster's Info with the roles in all, which may be empty.
+// describe returns the cluster's Info, with the nodes' roles taken from statuses, which may be empty.
 func (h *Server) describe(all []cluster.Status) Info {
 	info := Info{
 		ID: h.ID, PID: os.Getpid(), Dir: h.Dir, Target: h.Kind, Hosts: filepath.Join(h.Dir, hostsFile),
@@ -165,7 +166,7 @@ func (h *Server) describe(all []cluster.Status) Info {
 			Group:      groups[n.Name()], Init: n.InitPid(), Role: st.Role, Term: st.Term,
 		}
 		if n == h.Cluster.Nodes()[0].Cache() {
-			info.Cache = &node // under a JSON key of its own
+			info.Cache = &node // the cache has its own field and is not listed in Nodes
 			continue
 		}
 		for shard, one := range st.Shards {

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/sys/access"
 )
 
-// What a [Step] is about.
+// Values of [Step.Kind].
 const (
 	StepInit    = "init"
 	StepCommand = "command"
@@ -21,21 +21,21 @@ const (
 	StepClient  = "client" // the client connected, or its program started
 	StepWrite   = "write"
 	StepRead    = "read"
-	StepRequest = "request" // of an HTTP load
-	StepLoad    = "load"    // workload.command
+	StepRequest = "request" // a request of an HTTP workload
+	StepLoad    = "load"    // a run of the load tool in workload.command
 )
 
-// A Step is one thing that "brownout try" did or saw.
+// A Step is one action or observation of "brownout try".
 type Step struct {
 	At      time.Duration `json:"at_ns"`
 	Kind    string        `json:"kind"`
 	Node    string        `json:"node,omitempty"`
-	Argv    []string      `json:"argv,omitempty"`    // of a command that runs once
-	Asked   string        `json:"asked,omitempty"`   // the probe or request
-	Raw     string        `json:"raw,omitempty"`     // its output or response
-	Reading string        `json:"reading,omitempty"` // how brownout read it
+	Argv    []string      `json:"argv,omitempty"`    // the command line, for a command that runs once
+	Asked   string        `json:"asked,omitempty"`   // the probe or request that was sent
+	Raw     string        `json:"raw,omitempty"`     // the raw output or response
+	Reading string        `json:"reading,omitempty"` // brownout's interpretation of the output
 	Error   string        `json:"error,omitempty"`
-	Summary string        `json:"-"` // Error on one line, without the output that it quotes
+	Summary string        `json:"-"` // Error as a single line, without the output that it quotes
 }
 
 // Tried is the result of "brownout try".
@@ -44,10 +44,10 @@ type Tried struct {
 	Steps  []Step            `json:"steps"`
 	Error  string            `json:"error,omitempty"`
 	Remedy string            `json:"remedy,omitempty"`
-	Logs   map[string]string `json:"logs,omitempty"` // after a failure: the end of each node's log
+	Logs   map[string]string `json:"logs,omitempty"` // the end of each node's log; set only after a failure
 }
 
-// remedy returns what to check after a failure with err, given the steps before it.
+// remedy returns advice on what the user should check after a failure with err, given the steps that preceded it.
 func remedy(err error, steps []Step) string {
 	failed := func(kind, node string) bool {
 		for _, s := range slices.Backward(steps) {
@@ -60,7 +60,7 @@ func remedy(err error, steps []Step) string {
 	step, isStep := errors.AsType[*cluster.StepError](err)
 	node, notReady := errors.AsType[*cluster.NotReadyError](err)
 	switch {
-	case access.Refused(err): // it has its own remedy
+	case access.Refused(err): // the error already includes a remedy
 	case isStep && (step.Step == StepInit || strings.HasPrefix(step.Step, StepSetup)):
 		return "correct the command of " + step.Step + ". It runs in the node as an unprivileged user, " +
 			"can write to {data} and /tmp, and has to finish within target.start_timeout"

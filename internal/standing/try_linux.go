@@ -25,15 +25,17 @@ import (
 )
 
 const (
-	answersEvery = 20 * time.Millisecond // between looks at the probes' latest answers
-	sameReading  = 3                     // different raw answers that are shown while their reading stays the same
-	tryWithin    = 10 * time.Second      // for each operation: a store may be ready before it serves
-	tryAgain     = 200 * time.Millisecond
-	tryLoad      = 2 * time.Second
-	logLines     = 10
+	answersEvery = 20 * time.Millisecond // how often the probes' latest answers are polled
+	// number of different raw answers to show while their interpretation stays the same
+	sameReading = 3
+	// how long each operation is retried: a store may report ready before it serves requests
+	tryWithin = 10 * time.Second
+	tryAgain  = 200 * time.Millisecond
+	tryLoad   = 2 * time.Second
+	logLines  = 10
 )
 
-// A tryout is one execution of [Try].
+// A trySession holds the state of one call of [Try].
 type tryout struct {
 	StartOptions
 	began time.Time
@@ -41,7 +43,7 @@ type tryout struct {
 
 	mu      sync.Mutex
 	steps   []Step
-	repeats map[[2]string]int // by kind and node: steps with the latest reading
+	repeats map[[2]string]int // number of consecutive steps with the same Reading, keyed by kind and node
 }
 
 // Try starts a plan's cluster, sends each operation of its workload or runs its load tool briefly, and stops it. It
@@ -87,7 +89,7 @@ func Try(ctx context.Context, o StartOptions, show func(Step)) (Tried, error) {
 	return tried, err
 }
 
-// add records and shows a step, unless it repeats the previous one of its kind and node.
+// add records and shows a step, unless it repeats the previous step of the same kind and node.
 func (t *tryout) add(s Step, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -193,7 +195,7 @@ func (t *tryout) sendOperations(ctx context.Context, c *cluster.Cluster) error {
 	return err
 }
 
-// stepOf describes a request.
+// stepOf returns the step that describes a request.
 func (t *tryout) stepOf(req history.Request) Step {
 	if h := t.Plan.Load.HTTP; h != nil {
 		r := h.Requests[slices.IndexFunc(h.Requests, func(r plan.HTTPRequest) bool { return r.Name == string(req.Kind) })]
@@ -247,12 +249,12 @@ func (t *tryout) send(ctx context.Context, c workload.Client, req history.Reques
 	}
 }
 
-// appended reports whether a value ends with the element of an append.
+// endsWithAppend reports whether element is the element of an append operation, and value ends with it.
 func appended(value, element string) bool {
 	return strings.HasPrefix(element, "+") && strings.HasSuffix(value, element)
 }
 
-// runTool runs workload.command as a run does, and shows what was measured.
+// runTool runs workload.command in the same way as a real run, and shows the measured request counts.
 func (t *tryout) runTool(ctx context.Context, c *cluster.Cluster) (err error) {
 	o, err := (&testbed.Commands{Plan: t.Plan, Cluster: c, Exe: t.Exe, Run: t.Short, Dir: t.Dir}).ToolOptions()
 	if err != nil {
