@@ -27,8 +27,8 @@ const crashedHelper = "_crashed"
 // unfinished tracks the runs of this process that have no outcome yet.
 var unfinished struct {
 	sync.Mutex
-	guarded bool
-	runs    []*attempt
+	handlerInstalled bool
+	runs             []*attempt
 }
 
 var collectStacks = sync.OnceValue(crash.Collect)
@@ -39,12 +39,12 @@ var collectStacks = sync.OnceValue(crash.Collect)
 func GuardCrashes() {
 	unfinished.Lock()
 	defer unfinished.Unlock()
-	unfinished.guarded = os.Getenv("GOTRACEBACK") != "crash" && handleCrash() == nil
+	unfinished.handlerInstalled = os.Getenv("GOTRACEBACK") != "crash" && installCrashHandler() == nil
 }
 
 // installCrashHandler installs the crash handler, or updates it with the current list of unfinished runs. The caller
 // must hold the lock of [unfinished].
-func handleCrash() error {
+func installCrashHandler() error {
 	args := []string{crashedHelper}
 	for _, a := range unfinished.runs {
 		args = append(args, a.Dir, a.ID, a.Store)
@@ -57,20 +57,20 @@ func handleCrash() error {
 func (a *attempt) guard() (done func()) {
 	unfinished.Lock()
 	defer unfinished.Unlock()
-	if !unfinished.guarded {
+	if !unfinished.handlerInstalled {
 		return func() {}
 	}
 	unfinished.runs = append(unfinished.runs, a)
-	if err := errors.Join(collectStacks(), handleCrash()); err != nil {
+	if err := errors.Join(collectStacks(), installCrashHandler()); err != nil {
 		a.warn(fmt.Errorf("a crash of brownout would not be recorded: %w", err))
 	}
-	earlier := len(crash.Stacks())
-	a.stacks = func() string { return crash.Stacks()[earlier:] }
+	earlierLen := len(crash.Stacks())
+	a.helperStacks = func() string { return crash.Stacks()[earlierLen:] }
 	return func() {
 		unfinished.Lock()
 		defer unfinished.Unlock()
 		unfinished.runs = slices.DeleteFunc(unfinished.runs, func(o *attempt) bool { return o == a })
-		_ = handleCrash() // cannot fail: the handler has accepted these arguments before
+		_ = installCrashHandler() // cannot fail: the handler has accepted these arguments before
 	}
 }
 
@@ -89,7 +89,7 @@ func crashedMain(args []string) int {
 	stack := cmp.Or(crash.Stacks(), "aborted without a stack\n")
 	var runs []*attempt
 	for r := range slices.Chunk(args, 3) {
-		if len(r) < 3 || !recorded(r[0], r[1]) {
+		if len(r) < 3 || !hasManifest(r[0], r[1]) {
 			continue
 		}
 		a := &attempt{Options: Options{Dir: r[0], ID: r[1], Store: r[2], Warn: warn}}

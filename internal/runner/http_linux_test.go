@@ -20,7 +20,7 @@ func serveHTTP(addr string) error {
 	return http.ListenAndServe(addr, mux)
 }
 
-func TestAnHTTPLoadCountsEachRequestByName(t *testing.T) {
+func TestHTTPLoadCountsRequestsByName(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "s.yaml")

@@ -29,16 +29,16 @@ func NeedRoot(what string) error {
 
 // maxLeanLength caps the run length that the disk space check assumes for an [Options.Lean] run. Such a run belongs to
 // a search, and skips most of its timeline.
-const leanLength = 2 * time.Minute
+const maxLeanLength = 2 * time.Minute
 
 // execute runs the plan on a cluster, and records the observations in the run directory.
-func (a *attempt) live(ctx context.Context) error {
+func (a *attempt) execute(ctx context.Context) error {
 	if err := NeedRoot("run"); err != nil {
 		return err
 	}
 	sized := *a.Plan
 	if n := len(sized.Phases); a.Lean && n > 0 {
-		sized.Phases = []plan.Phase{{End: min(sized.Phases[n-1].End, leanLength)}}
+		sized.Phases = []plan.Phase{{End: min(sized.Phases[n-1].End, maxLeanLength)}}
 	}
 	if err := testbed.CheckSpace(a.Dir, &sized); err != nil {
 		return err

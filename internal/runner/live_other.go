@@ -14,7 +14,7 @@ import (
 // ErrNeedsLinux is the error of every operation that needs a cluster.
 var ErrNeedsLinux = fmt.Errorf("needs Linux, this is %s; check, show and ls work here: %w", runtime.GOOS, errors.ErrUnsupported)
 
-func (a *attempt) live(context.Context) error { return ErrNeedsLinux }
+func (a *attempt) execute(context.Context) error { return ErrNeedsLinux }
 
 // Abort ends this process immediately.
 func Abort() { os.Exit(ExitInterrupted) }

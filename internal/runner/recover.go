@@ -38,7 +38,7 @@ func Record(dir string) (fsys fs.FS, done func(), err error) {
 	fsys = run.FS(dir)
 	done = func() {}
 	spool := filepath.Join(dir, run.SpoolFile)
-	if _, err := fs.Stat(fsys, run.SpoolFile); err != nil || !idle(dir) {
+	if _, err := fs.Stat(fsys, run.SpoolFile); err != nil || !hasEmptyHistory(dir) {
 		return fsys, done, nil
 	}
 	var p plan.Plan
@@ -46,23 +46,23 @@ func Record(dir string) (fsys fs.FS, done func(), err error) {
 	if err = errors.Join(err, run.ReadJSON(fsys, run.PlanFile, &p)); err != nil || len(p.Phases) == 0 {
 		return fsys, done, nil // judging will report what is wrong with the plan or the events
 	}
-	of := func(t run.EventType) int {
+	indexOf := func(t run.EventType) int {
 		return slices.IndexFunc(events, func(e run.Event) bool { return e.Type == t })
 	}
-	began := of(run.LoadStarted)
-	if of(run.RunEnded) >= 0 && of(run.TestbedFailed) < 0 && of(run.SpaceShort) < 0 || began < 0 {
+	loadStarted := indexOf(run.LoadStarted)
+	if indexOf(run.RunEnded) >= 0 && indexOf(run.TestbedFailed) < 0 && indexOf(run.SpaceShort) < 0 || loadStarted < 0 {
 		return fsys, done, nil
 	}
 	// the spool is complete: read it in place, which needs no disk space
 	if history.EachInFile(fsys, run.SpoolFile, func(*history.Op) {}) == nil {
-		return overlay{fsys, spool}, done, nil
+		return historyOverlay{fsys, spool}, done, nil
 	}
 	tmp, err := os.MkdirTemp("", "brownout-check-")
 	if err != nil {
 		return nil, done, err
 	}
 	done = func() { _ = os.RemoveAll(tmp) }
-	load, err := run.Unpack[run.LoadStartData](events[began])
+	load, err := run.Unpack[run.LoadStartData](events[loadStarted])
 	if err != nil {
 		return fsys, done, nil
 	}
@@ -71,32 +71,32 @@ func Record(dir string) (fsys fs.FS, done func(), err error) {
 		Start: p.Phases[0].Start, End: p.Phases[len(p.Phases)-1].End,
 		Spool: spool, History: filepath.Join(tmp, run.HistoryFile),
 	}
-	if of(run.PhaseHeld) >= 0 { // a held phase may have extended the load
+	if indexOf(run.PhaseHeld) >= 0 { // a held phase may have extended the load
 		s.End = clock.Never
-	} else if i := of(run.LoadEnded); i >= 0 { // a fault that heals late extends the load
+	} else if i := indexOf(run.LoadEnded); i >= 0 { // a fault that heals late extends the load
 		s.End = max(s.End, time.Duration(events[i].T))
-	} else if of(run.FaultFired) >= 0 {
+	} else if indexOf(run.FaultFired) >= 0 {
 		s.End = clock.Never
 	}
 	if err := workload.Recover(s); err != nil {
 		done()
-		if of(run.RunEnded) >= 0 { // the run ended, so judge the history that it wrote
+		if indexOf(run.RunEnded) >= 0 { // the run ended, so judge the history that it wrote
 			return fsys, func() {}, nil
 		}
 		return nil, func() {}, fmt.Errorf("recover %s: %w", run.SpoolFile, err)
 	}
-	return overlay{fsys, s.History}, done, nil
+	return historyOverlay{fsys, s.History}, done, nil
 }
 
 // A historyOverlay is a run's file system with the history file replaced by the file at another path.
-type overlay struct {
+type historyOverlay struct {
 	fs.FS
-	history string
+	historyPath string
 }
 
-func (o overlay) Open(name string) (fs.File, error) {
+func (o historyOverlay) Open(name string) (fs.File, error) {
 	if name == run.HistoryFile {
-		return os.Open(o.history)
+		return os.Open(o.historyPath)
 	}
 	return o.FS.Open(name)
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // The test kills no process. It builds the run directory that a kill -9 would leave.
-func TestTheRecordOfAKilledRunIsItsSpool(t *testing.T) {
+func TestRecordRebuildsHistoryOfKilledRunFromSpool(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name string, b []byte) {
 		t.Helper()
@@ -63,13 +63,13 @@ func TestTheRecordOfAKilledRunIsItsSpool(t *testing.T) {
 	}
 	write(run.EventsFile, []byte(`{"t_ns":-1,"type":"load.started","data":{"rate_per_s":100,"max_per_s":0,"clients":1}}`+"\n"+`{"t_ns":9,"type":"run.ended"}`+"\n"))
 	fsys, done, err = Record(dir)
-	if _, laid := fsys.(overlay); err != nil || laid {
+	if _, isOverlay := fsys.(historyOverlay); err != nil || isOverlay {
 		t.Errorf("a run that ended has the history that it wrote: %v", err)
 	}
 	done()
 	write(run.EventsFile, []byte(`{"t_ns":-1,"type":"load.started","data":{"rate_per_s":100,"max_per_s":0,"clients":1}}`+"\n"+`{"t_ns":8,"type":"testbed.failed","text":"no space left on device"}`+"\n"+`{"t_ns":9,"type":"run.ended"}`+"\n"))
 	fsys, done, err = Record(dir)
-	if _, laid := fsys.(overlay); err != nil || !laid {
+	if _, isOverlay := fsys.(historyOverlay); err != nil || !isOverlay {
 		t.Errorf("a run that could not write its history: %v", err)
 	}
 	done()

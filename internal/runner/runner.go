@@ -99,7 +99,7 @@ func Run(ctx context.Context, o Options) text.Outcome {
 	a := &attempt{Options: o}
 	defer a.reserve.Release()
 	done := a.guard()
-	out := a.outcome(ctx, a.live(ctx))
+	out := a.outcome(ctx, a.execute(ctx))
 	if err := owner.Release(o.Dir); err != nil {
 		a.warn(err)
 	}
@@ -110,10 +110,10 @@ func Run(ctx context.Context, o Options) text.Outcome {
 // An attempt holds the state of one run, from its start until it has an outcome.
 type attempt struct {
 	Options
-	held    bool // whether the nodes were kept running after the run was judged
-	result  run.Result
-	reserve testbed.Reserve // disk space reserved for writing the results
-	stacks  func() string   // returns the stack traces of helper processes that crashed during the run; may be nil
+	held         bool // whether the nodes were kept running after the run was judged
+	result       run.Result
+	reserve      testbed.Reserve // disk space reserved for writing the results
+	helperStacks func() string   // returns the stack traces of helper processes that crashed during the run; may be nil
 
 	disposable bool // the value that [Options.Disposable] returned
 }
@@ -124,7 +124,7 @@ func (a *attempt) warn(err error) {
 	}
 }
 
-func (a *attempt) ended() {
+func (a *attempt) notifyEnded() {
 	if a.Ended != nil {
 		a.Ended()
 	}
@@ -132,7 +132,7 @@ func (a *attempt) ended() {
 
 // outcome judges a run whose execution ended with runErr, and returns its outcome.
 func (a *attempt) outcome(ctx context.Context, runErr error) text.Outcome {
-	a.ended()
+	a.notifyEnded()
 	code, err := a.conclude(ctx, runErr)
 	if err != nil {
 		code = exitCode(ctx, err)
@@ -160,8 +160,8 @@ func exitCode(ctx context.Context, err error) int {
 // conclude judges what the run recorded and removes data that is not needed. It returns the exit code, or an error that
 // explains why there is no verdict.
 func (a *attempt) conclude(ctx context.Context, runErr error) (int, error) {
-	if !recorded(a.Dir, a.ID) {
-		if refused(runErr) {
+	if !hasManifest(a.Dir, a.ID) {
+		if isStartRefusal(runErr) {
 			return 0, runErr
 		}
 		if _, err := os.Stat(a.Dir); errors.Is(err, os.ErrNotExist) {
@@ -169,7 +169,7 @@ func (a *attempt) conclude(ctx context.Context, runErr error) (int, error) {
 		}
 		return 0, &UnjudgedError{a.Dir, cmp.Or(runErr, errors.New("its manifest is damaged or belongs to another run"))}
 	}
-	if errors.Is(runErr, errors.ErrUnsupported) && !a.KeepData && idle(a.Dir) {
+	if errors.Is(runErr, errors.ErrUnsupported) && !a.KeepData && hasEmptyHistory(a.Dir) {
 		_ = os.RemoveAll(a.Dir) // no run took place, so the directory holds nothing that the error does not say
 		return 0, runErr
 	}
@@ -187,14 +187,14 @@ func (a *attempt) conclude(ctx context.Context, runErr error) (int, error) {
 		}
 	}
 	if code == 0 && !a.KeepData {
-		dropData(a.Dir)
+		removeNodeData(a.Dir)
 	}
 	return code, nil
 }
 
 // isStartRefusal reports whether err means that the run never started, because its directory, its target or this host
 // is unusable.
-func refused(err error) bool {
+func isStartRefusal(err error) bool {
 	_, dir := errors.AsType[*testbed.DirError](err)
 	_, target := errors.AsType[*testbed.TargetError](err)
 	return dir || target || errors.Is(err, errors.ErrUnsupported)
@@ -204,8 +204,8 @@ func refused(err error) bool {
 // true, the nodes are still running.
 func (a *attempt) judge(ctx context.Context, held bool) (int, error) {
 	a.register()
-	if a.stacks != nil && a.stacks() != "" {
-		if err := a.recordCrash(a.stacks()); err != nil {
+	if a.helperStacks != nil && a.helperStacks() != "" {
+		if err := a.recordCrash(a.helperStacks()); err != nil {
 			return 0, &UnjudgedError{a.Dir, fmt.Errorf("record the crash of a brownout process: %w", err)}
 		}
 	}
@@ -267,7 +267,7 @@ func (a *attempt) writeResults() error {
 // hold judges a run whose nodes are still running. It reports whether to keep them running, which it leaves to
 // [Options.Hold] if the run did not pass.
 func (a *attempt) hold(ctx context.Context, info standing.Info) bool {
-	a.ended()
+	a.notifyEnded()
 	code, err := a.judge(ctx, true)
 	a.held = err == nil && code != 0 && ctx.Err() == nil && a.Hold(info)
 	return a.held
@@ -289,19 +289,19 @@ func (a *attempt) register() {
 
 // hasManifest reports whether dir holds the manifest of the run with the given id, which means that there is something
 // to judge. A directory that the run refused to use may hold another run.
-func recorded(dir, id string) bool {
+func hasManifest(dir, id string) bool {
 	m, err := run.ReadManifest(run.FS(dir))
 	return err == nil && m.Run == id
 }
 
 // hasEmptyHistory reports whether the history file in dir exists and has no operations.
-func idle(dir string) bool {
+func hasEmptyHistory(dir string) bool {
 	st, err := fs.Stat(run.FS(dir), run.HistoryFile)
 	return err == nil && st.Size() == 0
 }
 
 // removeNodeData removes the nodes' data of a run that passed. It keeps the logs.
-func dropData(dir string) {
+func removeNodeData(dir string) {
 	for _, name := range []string{"data", "*disk.img"} { // the data directory, or the disk image that held it
 		found, _ := filepath.Glob(filepath.Join(dir, run.NodesDir, "*", name))
 		for _, path := range found {
@@ -313,7 +313,7 @@ func dropData(dir string) {
 // NewID returns a unique id for a run that starts now.
 func NewID(scenario string) string {
 	now := time.Now()
-	return run.NewID(now, scenario, suffix(now))
+	return run.NewID(now, scenario, idSuffix(now))
 }
 
 // ShortID returns the suffix of a run id that names the run's host resources.
@@ -321,7 +321,7 @@ func ShortID(id string) string { return id[strings.LastIndex(id, "_")+1:] }
 
 // idSuffix returns four random characters that distinguish the ids of runs that start in the same second, even in
 // different processes.
-func suffix(now time.Time) string {
+func idSuffix(now time.Time) string {
 	const letters = "0123456789abcdefghijkmnpqrstuvwxyz"
 	r := seed.Stream(uint64(now.UnixNano())^uint64(os.Getpid())<<40, "run id")
 	b := make([]byte, 4)

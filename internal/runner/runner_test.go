@@ -21,7 +21,7 @@ const recordedID = "2026-01-02T03-04-05_slow-leader-disk_k7f2"
 
 // copyRecordedRun copies a run from the judge's testdata into a temporary directory. It removes the result, and adds a
 // data directory and a log for one node.
-func record(t *testing.T, name string) (dir string) {
+func copyRecordedRun(t *testing.T, name string) (dir string) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "r")
 	err := os.CopyFS(dir, os.DirFS(filepath.Join("..", "analysis", "judge", "testdata", name)))
@@ -38,8 +38,8 @@ func exists(path ...string) bool {
 	return err == nil
 }
 
-func TestARunThatIsRefusedTouchesNothing(t *testing.T) {
-	dir := record(t, "pass")
+func TestRefusedRunLeavesDirectoryUnchanged(t *testing.T) {
+	dir := copyRecordedRun(t, "pass")
 	want := ExitUsage // as root, the run gets far enough to find another run in the directory
 	if os.Geteuid() != 0 {
 		want = ExitUnsupported
@@ -64,7 +64,7 @@ func TestOutcome(t *testing.T) {
 	for _, tt := range []struct {
 		name, record string
 		runErr       error
-		spoil        func(dir string, o *Options)
+		modify       func(dir string, o *Options)
 		cancel       bool
 		code         int
 		err          string // substring of the expected error
@@ -72,44 +72,44 @@ func TestOutcome(t *testing.T) {
 		judged, data bool // whether a result and the nodes' data must exist afterwards
 	}{
 		{name: "a pass", record: "pass", judged: true},
-		{name: "a pass whose data is wanted", record: "pass", spoil: func(_ string, o *Options) { o.KeepData = true }, judged: true, data: true},
+		{name: "a pass whose data is wanted", record: "pass", modify: func(_ string, o *Options) { o.KeepData = true }, judged: true, data: true},
 		{name: "a miss", record: "fail", code: 1, judged: true, data: true},
 		{name: "a violation", record: "violation", code: 3, judged: true, data: true},
 		{name: "nothing known", record: "inconclusive", code: 4, judged: true, data: true},
 		{name: "an interrupt", record: "violation", runErr: stopped, cancel: true, code: ExitInterrupted, err: "stopped", judged: true, data: true},
 		{name: "an error beside the verdict", record: "fail", runErr: full, code: 1, warned: "no space left on device", judged: true, data: true},
 		{name: "a host that cannot go on", record: "pass", runErr: unsupported, code: ExitUnsupported, warned: "no such device", judged: true, data: true},
-		{name: "a host that could not begin", record: "pass", runErr: unsupported, spoil: func(dir string, _ *Options) {
+		{name: "a host that could not begin", record: "pass", runErr: unsupported, modify: func(dir string, _ *Options) {
 			_ = os.Truncate(filepath.Join(dir, run.HistoryFile), 0)
 		}, code: ExitUnsupported, err: "no such device"},
 		{
 			name: "a directory that cannot be used", record: "pass", runErr: &testbed.DirError{Dir: "r", Err: full},
-			spoil: func(_ string, o *Options) {
+			modify: func(_ string, o *Options) {
 				o.ID = "another"
 			}, code: ExitUsage, err: "run directory r", data: true,
 		},
 		{
-			name: "another run's manifest", record: "pass", spoil: func(_ string, o *Options) { o.ID = "another" },
+			name: "another run's manifest", record: "pass", modify: func(_ string, o *Options) { o.ID = "another" },
 			code: 4, err: "belongs to another run", data: true,
 		},
 		{
 			name: "a directory that was removed", record: "pass",
-			spoil: func(dir string, _ *Options) { _ = os.RemoveAll(dir) }, code: 4, err: "was removed during the run",
+			modify: func(dir string, _ *Options) { _ = os.RemoveAll(dir) }, code: 4, err: "was removed during the run",
 		},
-		{name: "a damaged record", record: "pass", spoil: func(dir string, _ *Options) {
+		{name: "a damaged record", record: "pass", modify: func(dir string, _ *Options) {
 			_ = os.WriteFile(filepath.Join(dir, run.PlanFile), []byte("{"), 0o644)
 		}, code: 4, err: "plan.json:1", data: true},
-		{name: "a result that cannot be told", record: "pass", spoil: func(_ string, o *Options) {
+		{name: "a result that cannot be told", record: "pass", modify: func(_ string, o *Options) {
 			o.Judged = func(run.Result) error { return full }
 		}, code: ExitUsage, err: "no space left", judged: true, data: true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			ctx, cancel := context.WithCancelCause(t.Context())
 			defer cancel(nil)
-			dir, warned := record(t, tt.record), ""
+			dir, warned := copyRecordedRun(t, tt.record), ""
 			o := Options{Plan: &plan.Plan{}, Dir: dir, ID: recordedID, Store: filepath.Dir(dir), Warn: func(err error) { warned += err.Error() }}
-			if tt.spoil != nil {
-				tt.spoil(dir, &o)
+			if tt.modify != nil {
+				tt.modify(dir, &o)
 			}
 			if tt.cancel {
 				cancel(stopped)
@@ -131,15 +131,15 @@ func TestOutcome(t *testing.T) {
 	}
 }
 
-// TestHold checks that a run is judged while its nodes are still running, and again after they have stopped.
-func TestHold(t *testing.T) {
+// TestHoldJudgesBeforeAndAfterKeepingNodes checks that a run is judged while its nodes are still running, and again after they have stopped.
+func TestHoldJudgesBeforeAndAfterKeepingNodes(t *testing.T) {
 	for _, tt := range []struct {
 		record      string
 		asked, held bool
 	}{{"pass", false, false}, {"fail", true, true}, {"fail", true, false}} {
 		asked, judged := false, 0
 		a := &attempt{Options: Options{
-			Plan: &plan.Plan{}, Dir: record(t, tt.record), ID: recordedID,
+			Plan: &plan.Plan{}, Dir: copyRecordedRun(t, tt.record), ID: recordedID,
 			Judged: func(run.Result) error { judged++; return nil },
 			Hold:   func(standing.Info) bool { asked = true; return tt.held },
 		}}
@@ -158,9 +158,9 @@ func TestHold(t *testing.T) {
 	}
 }
 
-func TestARecordedRunIsJudgedAgain(t *testing.T) {
+func TestJudgeRecomputesVerdictWithoutWriting(t *testing.T) {
 	for name, want := range map[string]run.Verdict{"pass": run.Pass, "violation": run.Violation} {
-		dir := record(t, name)
+		dir := copyRecordedRun(t, name)
 		res, err := Judge(t.Context(), dir, judge.Options{})
 		if err != nil || res.Verdict != want || res.Run != recordedID {
 			t.Errorf("%s: %s of %s, %v", name, res.Verdict, res.Run, err)

@@ -29,7 +29,7 @@ const (
 	quickStart = 300 * time.Millisecond
 	// Saved disks are used only if they shorten a start by minTimeSaved, or by a third of a first start if that is
 	// less.
-	clearGain = 2 * time.Second
+	minTimeSaved = 2 * time.Second
 )
 
 // A Series is a sequence of runs that share their slow setup steps. It calibrates each load only once. After a slow
@@ -41,8 +41,8 @@ type Series struct {
 	Dir  string                        // directory in which the series saves disks
 	Logf func(format string, a ...any) // reports whether saved disks are used
 
-	maxima sync.Map // calibrated maximum rates (float64), keyed by [loadKey]
-	disks  sync.Map // *savedDisks values, keyed by [disksKey]
+	maxRates sync.Map // calibrated maximum rates (float64), keyed by [loadKey]
+	disks    sync.Map // *savedDisks values, keyed by [disksKey]
 }
 
 // savedDisks is the saved copy of the nodes' disks for one configuration of the target.
@@ -56,15 +56,15 @@ type savedDisks struct {
 
 // Run is [Run] as part of the series.
 func (s *Series) Run(ctx context.Context, o Options) text.Outcome {
-	if most, ok := s.maxima.Load(loadKey(o.Plan)); ok {
-		o.calibrated = most.(float64)
+	if maxRate, ok := s.maxRates.Load(loadKey(o.Plan)); ok {
+		o.calibrated = maxRate.(float64)
 	}
 	entry, _ := s.disks.Load(disksKey(o))
 	if saved, ok := entry.(*savedDisks); ok && saved.await(ctx) {
 		fromCopy := o
 		fromCopy.disksFrom = saved.dir
-		out, loaded := s.run(ctx, fromCopy)
-		if loaded || ctx.Err() != nil || refused(out.Err) {
+		out, loadStarted := s.run(ctx, fromCopy)
+		if loadStarted || ctx.Err() != nil || isStartRefusal(out.Err) {
 			return out
 		}
 		if saved.usable.Swap(false) {
@@ -78,7 +78,7 @@ func (s *Series) Run(ctx context.Context, o Options) text.Outcome {
 
 // run executes one run, remembers its calibrated rate, and starts saving disks if its cluster was slow to start. It
 // reports whether the load started.
-func (s *Series) run(ctx context.Context, o Options) (out text.Outcome, loaded bool) {
+func (s *Series) run(ctx context.Context, o Options) (out text.Outcome, loadStarted bool) {
 	began := time.Now()
 	var ready time.Duration
 	watched := o
@@ -87,9 +87,9 @@ func (s *Series) run(ctx context.Context, o Options) (out text.Outcome, loaded b
 		case run.NodeReady:
 			ready = time.Since(began)
 		case run.LoadStarted:
-			loaded = true
+			loadStarted = true
 			if d, err := run.Unpack[run.LoadStartData](e); err == nil && d.MaxPerS > 0 {
-				s.maxima.LoadOrStore(loadKey(o.Plan), d.MaxPerS)
+				s.maxRates.LoadOrStore(loadKey(o.Plan), d.MaxPerS)
 			}
 			if ready >= slowStart {
 				s.saveOnce(ctx, o, ready)
@@ -100,7 +100,7 @@ func (s *Series) run(ctx context.Context, o Options) (out text.Outcome, loaded b
 		}
 	}
 	out = Run(ctx, watched)
-	return out, loaded
+	return out, loadStarted
 }
 
 // loadKey returns a key that is equal for plans whose load calibrations measure the same thing.
@@ -154,7 +154,7 @@ func (s *Series) save(ctx context.Context, o Options, saved *savedDisks) (err er
 		first = max(first, saved.firstStart) // real runs also pay the overhead of slowfs
 	}
 	times := fmt.Sprintf("%.1fs, against %.1fs for a first start", copied.Seconds(), first.Seconds())
-	if first < quickStart || first-copied < min(first/3, clearGain) {
+	if first < quickStart || first-copied < min(first/3, minTimeSaved) {
 		return errors.New("a start from saved disks takes " + times)
 	}
 	s.Logf("further clusters start from saved disks, which takes %s", times)

@@ -16,8 +16,8 @@ import (
 	"brownout/scenarios"
 )
 
-// briefRun returns the options of a very short run, in a new directory.
-func briefRun(t *testing.T, fields string) runner.Options {
+// briefRunOptions returns the options of a very short run, in a new directory.
+func briefRunOptions(t *testing.T, fields string) runner.Options {
 	t.Helper()
 	source := []byte("version: 1\nname: series\ntimeline: {baseline: 200ms}\n" + fields)
 	sc, err := scenarios.Parse(source, "series.yaml")
@@ -33,7 +33,7 @@ func briefRun(t *testing.T, fields string) runner.Options {
 
 // slowStartScenario describes a store that is slow to initialize. Its two format arguments are appended to the init
 // command and the setup command. /notes/init exists only if init really ran, and not after a start from saved disks.
-const slowStore = `
+const slowStartScenario = `
 target:
   kind: exec
   nodes: 1
@@ -49,7 +49,7 @@ target:
 workload: {keys: {count: 2}, load: {rate: 100/s, clients: 1}}
 `
 
-func TestASeriesStartsFromSavedDisks(t *testing.T) {
+func TestSeriesStartsFromSavedDisks(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	for _, tt := range []struct {
@@ -66,8 +66,8 @@ func TestASeriesStartsFromSavedDisks(t *testing.T) {
 			logged := make(chan string, 2)
 			s := &runner.Series{Dir: t.TempDir(), Logf: func(f string, a ...any) { logged <- fmt.Sprintf(f, a...) }}
 			defer s.Close()
-			fields := fmt.Sprintf(slowStore, tt.init, tt.setup)
-			first := s.Run(t.Context(), briefRun(t, fields))
+			fields := fmt.Sprintf(slowStartScenario, tt.init, tt.setup)
+			first := s.Run(t.Context(), briefRunOptions(t, fields))
 			select {
 			case line := <-logged:
 				if !strings.Contains(line, tt.log) {
@@ -76,7 +76,7 @@ func TestASeriesStartsFromSavedDisks(t *testing.T) {
 			case <-time.After(time.Minute):
 				t.Fatalf("no disks were saved after the first run: %s, %v", first.Result.Why, first.Err)
 			}
-			out := s.Run(t.Context(), briefRun(t, fields))
+			out := s.Run(t.Context(), briefRunOptions(t, fields))
 			if out.Result.Durability.Verdict != "ok" {
 				t.Errorf("the second run checked no writes: %s, %v", out.Result.Why, out.Err)
 			}
@@ -93,14 +93,14 @@ func TestASeriesStartsFromSavedDisks(t *testing.T) {
 	}
 }
 
-func TestASeriesCalibratesOnce(t *testing.T) {
+func TestSeriesCalibratesLoadOnce(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	s := &runner.Series{Dir: t.TempDir(), Logf: t.Logf}
 	var rates []float64
 	calibrations := 0
 	for range 2 {
-		o := briefRun(t, "target: {nodes: 1}\nworkload: {load: {rate: 10% of max, clients: 1}}")
+		o := briefRunOptions(t, "target: {nodes: 1}\nworkload: {load: {rate: 10% of max, clients: 1}}")
 		o.Event = func(e run.Event) {
 			if e.Type == run.LoadStarted {
 				d, _ := run.Unpack[run.LoadStartData](e)
@@ -116,11 +116,11 @@ func TestASeriesCalibratesOnce(t *testing.T) {
 	}
 }
 
-func TestOnlyARunThatIsKeptGetsReports(t *testing.T) {
+func TestDisposableRunGetsNoReports(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	for _, kept := range []bool{true, false} {
-		o := briefRun(t, "target: {nodes: 1}\nworkload: {load: {rate: 100/s, clients: 1}}")
+		o := briefRunOptions(t, "target: {nodes: 1}\nworkload: {load: {rate: 100/s, clients: 1}}")
 		o.Disposable = func(run.Result) bool { return !kept }
 		res := runner.Run(t.Context(), o).Result
 		_, err := os.Stat(filepath.Join(o.Dir, html.File))

@@ -28,12 +28,12 @@ func TestMain(m *testing.M) {
 }
 
 // pingInterval is the pause between two requests of [ping].
-const pingEvery = 10 * time.Millisecond
+const pingInterval = 10 * time.Millisecond
 
 // ping is a minimal load tool. It reports no measurements, and returns when its connection breaks.
 func ping(addr string) error {
 	c, err := net.Dial("tcp", addr)
-	for in := bufio.NewReader(c); err == nil; time.Sleep(pingEvery) {
+	for in := bufio.NewReader(c); err == nil; time.Sleep(pingInterval) {
 		if _, err = c.Write([]byte("*1\r\n$4\r\nPING\r\n")); err == nil {
 			_, err = in.ReadString('\n')
 		}
@@ -56,7 +56,7 @@ func runTool(t *testing.T, text string) (res run.Result, dir string) {
 	return scenariotest.Run(t, file), dir
 }
 
-func TestALoadToolIsMeasuredOnTheLink(t *testing.T) {
+func TestLoadToolLatencyIsMeasuredFromNetworkTraffic(t *testing.T) {
 	res, dir := runTool(t, `
 workload:
   command: setsid sh -c 'while echo . >> child; do sleep 0.05; done' & EXE pinger n1:{port}
@@ -75,7 +75,7 @@ checks:
 		t.Errorf("%+v, want the link and a restart", tool)
 	}
 	base, fault, last := res.Phases[0].Ops["all"], res.Phases[1].Ops["all"], res.Phases[2].Ops["all"]
-	if base.OK == 0 || base.OK > int64(time.Second/pingEvery) || base.Fail+base.Unknown > 0 {
+	if base.OK == 0 || base.OK > int64(time.Second/pingInterval) || base.Fail+base.Unknown > 0 {
 		t.Errorf("baseline %+v, want only the tool's requests", base)
 	}
 	if fault.Response.Max < int64(40*time.Millisecond) || fault.Fail+last.Fail == 0 || last.OK == 0 {
@@ -94,7 +94,7 @@ checks:
 }
 
 // The command uses sed because sed, like most C programs, buffers its output unless it writes to a terminal.
-func TestALoadToolIsMeasuredByItsOutput(t *testing.T) {
+func TestLoadToolLatencyIsParsedFromItsOutput(t *testing.T) {
 	res, _ := runTool(t, `
 workload:
   command: while echo X; do sleep 0.02; done | sed 's/X/took 7 ms/'
@@ -107,7 +107,7 @@ timeline: {baseline: 1s}
 	}
 }
 
-func TestALoadToolThatNeverWorks(t *testing.T) {
+func TestFailingLoadToolMakesRunInconclusive(t *testing.T) {
 	res, _ := runTool(t, "workload: {command: 'echo bad option; exit 2'}\ntimeline: {baseline: 1m}\n")
 	if res.Verdict != run.Inconclusive || res.Reason != run.ToolBroken || !strings.Contains(res.Why, "bad option") {
 		t.Errorf("%s, %s: %s", res.Verdict, res.Reason, res.Why)
