@@ -22,7 +22,7 @@ func Ask(ctx context.Context, info Info, words []string) (a kv.Answer, node stri
 	defer ns.Close()
 	nodes := slices.Clone(info.Nodes)
 	slices.SortStableFunc(nodes, func(a, b NodeInfo) int { // try the leader first, to avoid a redirect
-		return cmp.Compare(follows(a), follows(b))
+		return cmp.Compare(dialOrder(a), dialOrder(b))
 	})
 	var addrs []string
 	for _, n := range nodes {
@@ -41,7 +41,7 @@ func Ask(ctx context.Context, info Info, words []string) (a kv.Answer, node stri
 }
 
 // dialOrder returns a sort key that puts the leader before the other nodes.
-func follows(n NodeInfo) int {
+func dialOrder(n NodeInfo) int {
 	if n.Role == "leader" {
 		return 0
 	}

@@ -21,10 +21,10 @@ import (
 const socketPrefix = "@bo-up-"
 
 // Running lists the ids of the clusters that are up on this host.
-func Running() ([]string, error) { return listening(socketPrefix) }
+func Running() ([]string, error) { return listeningIDs(socketPrefix) }
 
 // listeningIDs finds the listening Unix sockets whose names begin with prefix, and returns the rest of each name.
-func listening(prefix string) ([]string, error) {
+func listeningIDs(prefix string) ([]string, error) {
 	b, err := os.ReadFile("/proc/net/unix")
 	if err != nil {
 		return nil, err
@@ -55,7 +55,7 @@ func Connect(id string) (*Remote, error) {
 	if err != nil {
 		return nil, err
 	}
-	hits := matching(ids, id)
+	hits := matchingIDs(ids, id)
 	switch {
 	case len(hits) == 1:
 		return &Remote{hits[0], socketPrefix + hits[0]}, nil
@@ -69,16 +69,16 @@ func Connect(id string) (*Remote, error) {
 
 // matchingIDs returns the ids that begin with name. If name is a full run id, as "brownout ls" prints it, only its
 // suffix is compared.
-func matching(ids []string, name string) []string {
+func matchingIDs(ids []string, name string) []string {
 	name = name[strings.LastIndex(name, "_")+1:]
 	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !strings.HasPrefix(id, name) })
 }
 
 // callTimeout limits the duration of one request. It is long because adding a fault first measures a baseline.
-const callWithin = 60 * time.Second
+const callTimeout = 60 * time.Second
 
 func (r *Remote) call(ctx context.Context, req request) (reply, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, callWithin, fmt.Errorf("no answer within %v", callWithin))
+	ctx, cancel := context.WithTimeoutCause(ctx, callTimeout, fmt.Errorf("no answer within %v", callTimeout))
 	defer cancel()
 	var d net.Dialer
 	conn, err := d.DialContext(ctx, "unix", r.socket)
@@ -163,8 +163,8 @@ func (r *Remote) Down(ctx context.Context) error {
 	if _, err := r.call(ctx, request{Verb: "down"}); err != nil {
 		return err
 	}
-	const hangs = "cluster %s: process %d is still running after %v; run kill -9 %[2]d, then brownout clean"
-	ctx, cancel := context.WithTimeoutCause(ctx, callWithin, fmt.Errorf(hangs, r.id, info.PID, callWithin))
+	const timeoutFormat = "cluster %s: process %d is still running after %v; run kill -9 %[2]d, then brownout clean"
+	ctx, cancel := context.WithTimeoutCause(ctx, callTimeout, fmt.Errorf(timeoutFormat, r.id, info.PID, callTimeout))
 	defer cancel()
 	if err := server.Wait(ctx); err != nil {
 		return cmp.Or(context.Cause(ctx), err)

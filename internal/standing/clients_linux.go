@@ -25,12 +25,12 @@ import (
 var errNoClient = errors.New("the scenario has no target.client")
 
 // A clientFactory creates clients of a cluster in this process, which runs outside the clients' network namespace.
-type clients struct {
-	dialer   workload.Dialer
-	to       workload.Cluster
-	load     plan.Load // defines the operations and keys to send
-	workload catalog.Workload
-	refusal  func() error // returns an error if the store rejects the login or a certificate; checks only once
+type clientFactory struct {
+	dialer      workload.Dialer
+	cluster     workload.Cluster
+	load        plan.Load // defines the operations and keys to send
+	workload    catalog.Workload
+	checkAccess func() error // returns an error if the store rejects the login or a certificate; checks only once
 }
 
 // hasClient reports whether brownout can send requests to a plan's cluster.
@@ -40,7 +40,7 @@ func hasClient(p *plan.Plan, c *cluster.Cluster) bool {
 
 // newClientFactory returns a factory for clients of c, or [errNoClient] if the target has no client protocol. dir is
 // the cluster's directory.
-func openClients(p *plan.Plan, c *cluster.Cluster, dir string) (*clients, error) {
+func newClientFactory(p *plan.Plan, c *cluster.Cluster, dir string) (*clientFactory, error) {
 	if !hasClient(p, c) {
 		return nil, errNoClient
 	}
@@ -52,17 +52,17 @@ func openClients(p *plan.Plan, c *cluster.Cluster, dir string) (*clients, error)
 	if err != nil {
 		return nil, err
 	}
-	cl := &clients{dialer: dialer, load: p.Load}
-	cl.refusal = sync.OnceValue(func() error { return testbed.CheckAccess(context.Background(), p, c) })
+	cl := &clientFactory{dialer: dialer, load: p.Load}
+	cl.checkAccess = sync.OnceValue(func() error { return testbed.CheckAccess(context.Background(), p, c) })
 	if !p.Load.Source().Adjustable { // a load tool's operations are unknown, so use the default workload
 		kv, _ := catalog.Named(catalog.Default)
-		cl.load = plan.Load{Keys: askKeys, Mix: kv.Mix}
+		cl.load = plan.Load{Keys: probeKeys, Mix: kv.Mix}
 	}
 	if cl.workload, err = catalog.For(cl.load); err != nil {
 		return nil, err
 	}
 	info := Info{Client: clientNetNS(c), Hosts: filepath.Join(dir, hostsFile)}
-	cl.to = workload.Cluster{
+	cl.cluster = workload.Cluster{
 		Endpoints: entry.Endpoints, Shards: testbed.Shards(c.Target()), Prefer: entry.Routing, Options: entry.Options,
 		Workload: cl.load.Kind, Settings: cl.load.Settings, Access: entry.Access,
 		LeaderOf: testbed.LeaderOf(c), Nodes: func() []workload.Node { return testbed.Nodes(c) },
@@ -77,13 +77,13 @@ func openClients(p *plan.Plan, c *cluster.Cluster, dir string) (*clients, error)
 // startClient starts a client program in the clients' namespace, with the same environment as in a run. The program
 // gets SIGKILL when the thread that forked it ends, so that thread is kept alive until the program has exited.
 func startClient(info Info, cmd *exec.Cmd) error {
-	ours := os.Environ()
-	cmd.Env = slices.DeleteFunc(cmd.Env, func(v string) bool { return slices.Contains(ours, v) })
+	parentEnv := os.Environ()
+	cmd.Env = slices.DeleteFunc(cmd.Env, func(v string) bool { return slices.Contains(parentEnv, v) })
 	cmd.Env = append(cmd.Env, "PATH=/usr/bin:/bin", "HOME=/", "PYTHONUNBUFFERED=1")
 	started := make(chan error, 1)
 	go func() {
 		err := enter.Do([]enter.Namespace{{Path: info.Client, Kind: unix.CLONE_NEWNET}}, func() error {
-			if err := nameNodes(info); err != nil {
+			if err := mountHostsFile(info); err != nil {
 				return err
 			}
 			if err := cmd.Start(); err != nil {
@@ -103,11 +103,11 @@ func startClient(info Info, cmd *exec.Cmd) error {
 }
 
 // dial returns a client that is ready for its first request.
-func (c *clients) dial(ctx context.Context) (workload.Client, error) {
-	if err := c.refusal(); err != nil {
+func (c *clientFactory) dial(ctx context.Context) (workload.Client, error) {
+	if err := c.checkAccess(); err != nil {
 		return nil, err
 	}
-	client, err := c.dialer.Dial(ctx, c.to)
+	client, err := c.dialer.Dial(ctx, c.cluster)
 	if w, ok := client.(workload.Warmer); ok && err == nil {
 		if err := w.Warm(ctx); err != nil {
 			return nil, errors.Join(err, client.Close())

@@ -37,7 +37,7 @@ func Enter(ctx context.Context, info Info, node string, argv []string) (int, err
 	code := 0
 	err := enter.Do(join, func() (err error) {
 		if node == "client" {
-			if err := nameNodes(info); err != nil {
+			if err := mountHostsFile(info); err != nil {
 				return err
 			}
 		}
@@ -52,7 +52,7 @@ func Enter(ctx context.Context, info Info, node string, argv []string) (int, err
 
 // mountHostsFile lets the calling thread and its child processes resolve the nodes' names. It bind-mounts the cluster's
 // hosts file over /etc/hosts in a new mount namespace.
-func nameNodes(info Info) error {
+func mountHostsFile(info Info) error {
 	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
 		return fmt.Errorf("unshare mounts: %w", err)
 	}

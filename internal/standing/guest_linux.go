@@ -46,11 +46,11 @@ func Find(ctx context.Context, id, node string) (info Info, inRun bool, err erro
 	if err != nil {
 		return Info{}, false, err
 	}
-	runs, err := listening(runPrefix)
+	runs, err := listeningIDs(runPrefix)
 	if err != nil {
 		return Info{}, false, err
 	}
-	r, inRun, err := choose(clusters, runs, id)
+	r, inRun, err := selectCluster(clusters, runs, id)
 	if err != nil {
 		return Info{}, false, err
 	}
@@ -66,13 +66,13 @@ func Find(ctx context.Context, id, node string) (info Info, inRun bool, err erro
 }
 
 // selectCluster returns the single long-running cluster that matches id or, if none matches, the single matching run.
-func choose(clusters, runs []string, id string) (r *Remote, inRun bool, err error) {
+func selectCluster(clusters, runs []string, id string) (r *Remote, inRun bool, err error) {
 	prefix := socketPrefix
-	hits := matching(clusters, id)
+	hits := matchingIDs(clusters, id)
 	inRun = len(hits) == 0
 	if inRun {
 		prefix = runPrefix
-		hits = matching(runs, id)
+		hits = matchingIDs(runs, id)
 	}
 	switch all := slices.Concat(clusters, runs); {
 	case len(hits) == 1:

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestChoose(t *testing.T) {
+func TestSelectCluster(t *testing.T) {
 	for _, tt := range []struct{ clusters, runs, id, want string }{
 		{"", "", "", "no run is in progress"},
 		{"", "r1", "", "@bo-run-r1"},
@@ -17,7 +17,7 @@ func TestChoose(t *testing.T) {
 		{"", "r1 r2", "r", "several clusters are up (r1, r2)"},
 		{"c1", "r1", "x", `no cluster "x" is up; running clusters: c1, r1`},
 	} {
-		r, inRun, err := choose(strings.Fields(tt.clusters), strings.Fields(tt.runs), tt.id)
+		r, inRun, err := selectCluster(strings.Fields(tt.clusters), strings.Fields(tt.runs), tt.id)
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = r.socket

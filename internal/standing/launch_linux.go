@@ -203,7 +203,7 @@ func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, 
 		}
 	}
 	o := StartOptions{Plan: p, Dir: dir, Short: id, Exe: "/proc/self/exe", Wait: wait, Blind: blind}
-	return withCluster(ctx, o, cfg, func(cl *cluster.Cluster) error { return hold(ctx, o, cl, c, events.Emit, ready) })
+	return withCluster(ctx, o, cfg, func(cl *cluster.Cluster) error { return serveCluster(ctx, o, cl, c, events.Emit, ready) })
 }
 
 // withCluster starts a cluster whose disks support every fault, calls use, and stops the cluster.
@@ -250,7 +250,7 @@ func withCluster(
 }
 
 // serveCluster writes to the pipe ready that the cluster is up, and then serves requests until the cluster is stopped.
-func hold(
+func serveCluster(
 	ctx context.Context, o StartOptions, cl *cluster.Cluster, c clock.Clock, emit func(run.Event), ready *os.File,
 ) error {
 	p := o.Plan
@@ -262,9 +262,9 @@ func hold(
 	}
 	h := &Server{ID: o.Short, Kind: p.Target.Kind, Dir: o.Dir, Cluster: cl, Nemesis: nemesis}
 	if !o.Blind {
-		h.requests = &prober{plan: p, cluster: cl, dir: o.Dir, clock: c, passive: !hasClient(p, cl)}
+		h.prober = &prober{plan: p, cluster: cl, dir: o.Dir, clock: c, passive: !hasClient(p, cl)}
 		h.watcher = &observe.Watcher{
-			Subjects: testbed.Subjects(cl), Clock: c, Clients: h.requests.run,
+			Subjects: testbed.Subjects(cl), Clock: c, Clients: h.prober.run,
 			OwnCPU: func() time.Duration { return telemetry.CPUTime(0) + testbed.UsedCPU(cl) },
 			Leader: func() string { return cl.Leaders()[0] },
 		}

@@ -22,7 +22,7 @@ func openPlace(info Info, name string) (faults.Place, error) {
 	path := info.Client
 	index := 0
 	var ip4 netip.Addr
-	at := func(n NodeInfo) bool { return n.SwitchPort == index }
+	usesPort := func(n NodeInfo) bool { return n.SwitchPort == index }
 	if name != cluster.ClientName {
 		n, err := info.node(name)
 		if err != nil {
@@ -32,7 +32,7 @@ func openPlace(info Info, name string) (faults.Place, error) {
 		ip4, _ = netip.ParseAddr(n.IP4) // if IP4 is invalid, the switch port's default address is used
 		index = n.SwitchPort
 	}
-	for name == cluster.ClientName && slices.ContainsFunc(info.all(), at) {
+	for name == cluster.ClientName && slices.ContainsFunc(info.all(), usesPort) {
 		index++ // the client has the first switch port that no node uses
 	}
 	ns, err := os.Open(path)
@@ -43,10 +43,10 @@ func openPlace(info Info, name string) (faults.Place, error) {
 }
 
 // openPair opens the network namespaces of a and b. The returned function closes them.
-func pair(info Info, a, b string) (faults.Places, func(), error) {
-	at := faults.Places{}
+func openPair(info Info, a, b string) (faults.Places, func(), error) {
+	places := faults.Places{}
 	done := func() {
-		for _, p := range at {
+		for _, p := range places {
 			p.NetNS.Close()
 		}
 	}
@@ -56,22 +56,22 @@ func pair(info Info, a, b string) (faults.Places, func(), error) {
 			done()
 			return nil, nil, err
 		}
-		if old, twice := at[name]; twice {
+		if old, twice := places[name]; twice {
 			old.NetNS.Close()
 		}
-		at[name] = p
+		places[name] = p
 	}
-	return at, done, nil
+	return places, done, nil
 }
 
 // Probe measures the links between two nodes of a running cluster; either may be the client.
 func Probe(ctx context.Context, info Info, a, b string, opt faults.PathOptions) ([]faults.Path, error) {
-	at, done, err := pair(info, a, b)
+	places, done, err := openPair(info, a, b)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	return faults.ProbePath(ctx, at, a, b, opt)
+	return faults.ProbePath(ctx, places, a, b, opt)
 }
 
 // Captured counts the frames and bytes that a packet capture wrote, and the frames that it missed.
@@ -80,7 +80,7 @@ type Captured struct {
 	Missed        uint64
 }
 
-const captureTick = 5 * time.Millisecond
+const captureInterval = 5 * time.Millisecond
 
 // Capture writes the frames between two nodes to w until ctx ends. It captures at both ends, so that the difference
 // shows what the switch delays, drops or changes.
@@ -88,7 +88,7 @@ func Capture(ctx context.Context, info Info, a, b string, w io.Writer) (got Capt
 	if a == b {
 		return got, fmt.Errorf("cannot capture between %s and itself: name two different nodes", a)
 	}
-	at, done, err := pair(info, a, b)
+	places, done, err := openPair(info, a, b)
 	if err != nil {
 		return got, err
 	}
@@ -99,15 +99,15 @@ func Capture(ctx context.Context, info Info, a, b string, w io.Writer) (got Capt
 	}
 	var taps []*capture.Socket
 	for _, name := range []string{a, b} {
-		tap, err := capture.Open(at[name].NetNS, "eth0")
+		tap, err := capture.Open(places[name].NetNS, "eth0")
 		if err != nil {
 			return got, fmt.Errorf("%s: %w", name, err)
 		}
 		defer tap.Close()
 		taps = append(taps, tap)
 	}
-	macs := [2]string{string(bpf.MAC(at[a].Index)), string(bpf.MAC(at[b].Index))}
-	tick := time.NewTicker(captureTick)
+	macs := [2]string{string(bpf.MAC(places[a].Index)), string(bpf.MAC(places[b].Index))}
+	tick := time.NewTicker(captureInterval)
 	defer tick.Stop()
 	for more := true; more; {
 		select {

@@ -22,31 +22,31 @@ import (
 // Parameters of the probe requests that measure a long-running cluster's latency. They are needed because the user's
 // own clients do not report their latency to brownout.
 const (
-	askEvery  = 25 * time.Millisecond // time between requests, which cycle through the operation kinds
-	askers    = 8                     // clients that share the requests, so that a blocked client delays no other
-	askWithin = time.Second
-	askKeys   = 4
+	probeInterval = 25 * time.Millisecond // time between requests, which cycle through the operation kinds
+	probeClients  = 8                     // clients that share the requests, so that a blocked client delays no other
+	probeTimeout  = time.Second
+	probeKeys     = 4
 )
 
 // A prober measures a long-running cluster's latency. It sends requests, or if the target has no client, it watches
 // those of the user's programs in the clients' namespace.
 type prober struct {
-	plan    *plan.Plan
-	cluster *cluster.Cluster
-	dir     string
-	clock   clock.Clock
-	passive bool
-	latest  atomic.Int64 // clock time at which the most recent observed request ended; used only if passive
+	plan           *plan.Plan
+	cluster        *cluster.Cluster
+	dir            string
+	clock          clock.Clock
+	passive        bool
+	lastRequestEnd atomic.Int64 // clock time at which the most recent observed request ended; used only if passive
 }
 
 const (
-	idleAfter   = 3 * time.Second // how long a passive prober's latency stays valid without a new request
-	mostWatched = 500             // approximate number of requests per second that a passive prober records
+	idleTimeout          = 3 * time.Second // how long a passive prober's latency stays valid without a new request
+	maxRecordedPerSecond = 500             // approximate number of requests per second that a passive prober records
 )
 
 // idle reports whether a passive prober has seen no request for idleTimeout.
 func (w *prober) idle() bool {
-	return w.passive && w.clock.Now()-time.Duration(w.latest.Load()) > idleAfter
+	return w.passive && w.clock.Now()-time.Duration(w.lastRequestEnd.Load()) > idleTimeout
 }
 
 // run records requests until ctx ends.
@@ -59,21 +59,21 @@ func (w *prober) run(ctx context.Context, record func(history.Op)) error {
 		nth := 1
 		return tool.Watch(ctx, w.cluster.ClientNetNS(), nodes, w.clock.Now, func(op history.Op) {
 			if now := op.Return / int64(time.Second); now > second {
-				second, seen, nth = now, 0, 1+seen/mostWatched
+				second, seen, nth = now, 0, 1+seen/maxRecordedPerSecond
 			}
 			seen++
 			if seen%nth == 0 {
-				w.latest.Store(op.Return)
+				w.lastRequestEnd.Store(op.Return)
 				record(op)
 			}
 		})
 	}
-	clients, err := openClients(w.plan, w.cluster, w.dir)
+	clients, err := newClientFactory(w.plan, w.cluster, w.dir)
 	if err != nil {
 		return err
 	}
 	var all []workload.Client
-	for range askers {
+	for range probeClients {
 		c, err := clients.dial(ctx)
 		if err != nil {
 			return err
@@ -81,29 +81,29 @@ func (w *prober) run(ctx context.Context, record func(history.Op)) error {
 		defer c.Close()
 		all = append(all, c)
 	}
-	var asking sync.WaitGroup
+	var senders sync.WaitGroup
 	began := w.clock.Now()
 	for i, c := range all {
-		asking.Go(func() { w.askAs(ctx, clients, c, i, began, record) })
+		senders.Go(func() { w.sendProbes(ctx, clients, c, i, began, record) })
 	}
-	asking.Wait()
+	senders.Wait()
 	return nil
 }
 
 // sendProbes sends one client's share of the probe requests. Each request is due at a fixed time, however long the
 // other requests take, and its latency is measured from that time.
-func (w *prober) askAs(
-	ctx context.Context, of *clients, c workload.Client, client int, began time.Duration, emit func(history.Op),
+func (w *prober) sendProbes(
+	ctx context.Context, factory *clientFactory, c workload.Client, client int, began time.Duration, emit func(history.Op),
 ) {
-	kinds := catalog.ProbeKinds(of.load)
+	kinds := catalog.ProbeKinds(factory.load)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	for n := client; ; n += askers {
-		due := began + time.Duration(n)*askEvery
+	for n := client; ; n += probeClients {
+		due := began + time.Duration(n)*probeInterval
 		// after a stall, skip the overdue requests instead of sending a burst
-		if late := w.clock.Now() - due; late > askWithin {
-			n += int(late/askEvery) / askers * askers
-			due = began + time.Duration(n)*askEvery
+		if late := w.clock.Now() - due; late > probeTimeout {
+			n += int(late/probeInterval) / probeClients * probeClients
+			due = began + time.Duration(n)*probeInterval
 		}
 		timer.Reset(time.Until(w.clock.Time(due)))
 		select {
@@ -111,9 +111,9 @@ func (w *prober) askAs(
 			return
 		case <-timer.C:
 		}
-		key := probeKey(of.load, n/len(kinds))
-		req := of.workload.Probe(n, kinds[n%len(kinds)], key)
-		bounded, cancel := context.WithTimeout(ctx, askWithin)
+		key := probeKey(factory.load, n/len(kinds))
+		req := factory.workload.Probe(n, kinds[n%len(kinds)], key)
+		bounded, cancel := context.WithTimeout(ctx, probeTimeout)
 		call := w.clock.Now()
 		rep := c.Do(bounded, req)
 		cancel()
@@ -136,7 +136,7 @@ func (w *prober) askAs(
 // avoid the user's data. Other systems may have only the streams or paths that the workload declares.
 func probeKey(l plan.Load, n int) string {
 	if cmp.Or(l.Kind, catalog.Default) == catalog.Default {
-		return "bo-probe-" + strconv.Itoa(n%askKeys+1)
+		return "bo-probe-" + strconv.Itoa(n%probeKeys+1)
 	}
-	return "k" + strconv.Itoa(n%min(askKeys, l.Keys))
+	return "k" + strconv.Itoa(n%min(probeKeys, l.Keys))
 }

@@ -26,13 +26,13 @@ const hostsFile = "hosts"
 
 // A Server serves the requests that other brownout commands send to a cluster.
 type Server struct {
-	ID, Dir  string
-	Kind     string // target kind
-	Cluster  *cluster.Cluster
-	Nemesis  *faults.Nemesis
-	watcher  *observe.Watcher // diagnoses the cluster; nil if the cluster is not monitored
-	requests *prober          // the watcher's source of client operations
-	stop     context.CancelFunc
+	ID, Dir string
+	Kind    string // target kind
+	Cluster *cluster.Cluster
+	Nemesis *faults.Nemesis
+	watcher *observe.Watcher // diagnoses the cluster; nil if the cluster is not monitored
+	prober  *prober          // the watcher's source of client operations
+	stop    context.CancelFunc
 }
 
 // Listen makes the cluster visible to other commands. Their requests wait until Hold is called.
@@ -65,7 +65,7 @@ func (h *Server) Hold(ctx context.Context, l net.Listener) error {
 		h.Nemesis.Close(context.WithoutCancel(ctx))
 		return l.Close()
 	})
-	g.Go(func() error { return accept(ctx, l, h.do) })
+	g.Go(func() error { return accept(ctx, l, h.handle) })
 	return g.Wait()
 }
 
@@ -83,15 +83,15 @@ func accept(ctx context.Context, l net.Listener, do handler) error {
 		} else if err != nil {
 			return fmt.Errorf("accept: %w", err)
 		}
-		answers.Go(func() { answer(ctx, conn, do) })
+		answers.Go(func() { serveConn(ctx, conn, do) })
 	}
 }
 
 // serveConn serves one connection. Abstract sockets have no file permissions, so it checks that the peer is root or the
 // user who runs the cluster.
-func answer(ctx context.Context, conn net.Conn, do handler) {
+func serveConn(ctx context.Context, conn net.Conn, do handler) {
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(callWithin))
+	_ = conn.SetDeadline(time.Now().Add(callTimeout))
 	// an idle peer must not delay the shutdown
 	defer context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Now()) })()
 	rep := reply{}
@@ -112,7 +112,7 @@ func answer(ctx context.Context, conn net.Conn, do handler) {
 	_ = json.NewEncoder(conn).Encode(rep) // fails only if the caller has disconnected
 }
 
-func (h *Server) do(ctx context.Context, req request) (reply, error) {
+func (h *Server) handle(ctx context.Context, req request) (reply, error) {
 	switch req.Verb {
 	case "info":
 		info := h.Info(ctx)
@@ -133,8 +133,8 @@ func (h *Server) do(ctx context.Context, req request) (reply, error) {
 				"or kept after a run (use brownout diagnose RUN)")
 		}
 		d, known, err := h.watcher.Diagnose(diagnose.Options{BlackBox: req.BlackBox})
-		now := &Now{Up: h.watcher.Clock.Now(), Known: known && !h.requests.idle(), Diagnosis: d}
-		now.Passive = h.requests.passive
+		now := &Now{Up: h.watcher.Clock.Now(), Known: known && !h.prober.idle(), Diagnosis: d}
+		now.Passive = h.prober.passive
 		return reply{Now: now}, err
 	case "down":
 		h.stop()
@@ -147,15 +147,15 @@ func (h *Server) do(ctx context.Context, req request) (reply, error) {
 func (h *Server) Info(ctx context.Context) Info { return h.describe(h.Cluster.Statuses(ctx)) }
 
 // describe returns the cluster's Info, with the nodes' roles taken from statuses, which may be empty.
-func (h *Server) describe(all []cluster.Status) Info {
+func (h *Server) describe(statuses []cluster.Status) Info {
 	info := Info{
 		ID: h.ID, PID: os.Getpid(), Dir: h.Dir, Target: h.Kind, Hosts: filepath.Join(h.Dir, hostsFile),
 		Client: clientNetNS(h.Cluster),
 	}
 	status := map[string]cluster.Status{}
 	groups := testbed.Groups(h.Cluster.Boxes())
-	info.Shards = cluster.Shards(all)
-	for _, st := range all {
+	info.Shards = cluster.Shards(statuses)
+	for _, st := range statuses {
 		status[st.Node] = st
 	}
 	for _, n := range h.Cluster.Boxes() {

@@ -25,18 +25,18 @@ import (
 )
 
 const (
-	answersEvery = 20 * time.Millisecond // how often the probes' latest answers are polled
+	answerPollInterval = 20 * time.Millisecond // how often the probes' latest answers are polled
 	// number of different raw answers to show while their interpretation stays the same
-	sameReading = 3
+	maxRepeatsShown = 3
 	// how long each operation is retried: a store may report ready before it serves requests
-	tryWithin = 10 * time.Second
-	tryAgain  = 200 * time.Millisecond
-	tryLoad   = 2 * time.Second
-	logLines  = 10
+	operationTimeout = 10 * time.Second
+	retryInterval    = 200 * time.Millisecond
+	loadToolDuration = 2 * time.Second
+	logTailLines     = 10
 )
 
 // A trySession holds the state of one call of [Try].
-type tryout struct {
+type trySession struct {
 	StartOptions
 	began time.Time
 	show  func(Step)
@@ -49,7 +49,7 @@ type tryout struct {
 // Try starts a plan's cluster, sends each operation of its workload or runs its load tool briefly, and stops it. It
 // passes each step to show as it happens. The result is complete even with an error.
 func Try(ctx context.Context, o StartOptions, show func(Step)) (Tried, error) {
-	t := &tryout{StartOptions: o, began: time.Now(), show: show, repeats: map[[2]string]int{}}
+	t := &trySession{StartOptions: o, began: time.Now(), show: show, repeats: map[[2]string]int{}}
 	cfg, err := testbed.Config(o.Plan)
 	if err = cmp.Or(err, testbed.FindCommands(o.Plan)); err == nil {
 		err = testbed.MakeDir(o.Dir, o.Plan.Target)
@@ -62,27 +62,27 @@ func Try(ctx context.Context, o StartOptions, show func(Step)) (Tried, error) {
 	watching, stop := context.WithCancel(ctx)
 	var watch sync.WaitGroup
 	watch.Go(func() {
-		for tick := time.Tick(answersEvery); watching.Err() == nil; <-tick {
+		for tick := time.Tick(answerPollInterval); watching.Err() == nil; <-tick {
 			t.showAnswers(nodes)
 		}
 	})
-	settle := sync.OnceFunc(func() { stop(); watch.Wait(); t.showAnswers(nodes) })
+	stopPolling := sync.OnceFunc(func() { stop(); watch.Wait(); t.showAnswers(nodes) })
 	cfg.Emit = t.showEvent
 	err = withCluster(ctx, o, cfg, func(c *cluster.Cluster) error {
-		settle()
+		stopPolling()
 		t.showStatuses(ctx, c)
 		if !o.Plan.Load.Source().Adjustable {
 			return t.runTool(ctx, c)
 		}
 		return t.sendOperations(ctx, c)
 	})
-	settle()
+	stopPolling()
 	if err == nil {
 		return Tried{OK: true, Steps: t.steps}, nil
 	}
 	tried := Tried{Steps: t.steps, Error: err.Error(), Remedy: remedy(err, t.steps), Logs: map[string]string{}}
 	for _, n := range nodes {
-		if tail := n.LogTail(logLines); tail != "" {
+		if tail := n.LogTail(logTailLines); tail != "" {
 			tried.Logs[n.Name()] = tail
 		}
 	}
@@ -90,7 +90,7 @@ func Try(ctx context.Context, o StartOptions, show func(Step)) (Tried, error) {
 }
 
 // add records and shows a step, unless it repeats the previous step of the same kind and node.
-func (t *tryout) add(s Step, err error) {
+func (t *trySession) add(s Step, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s.At = time.Since(t.began)
@@ -106,7 +106,7 @@ func (t *tryout) add(s Step, err error) {
 		if last.Asked != s.Asked || s.Argv != nil || last.Reading != s.Reading ||
 			(last.Error == "") != (s.Error == "") {
 			t.repeats[key] = 0
-		} else if last.Raw == s.Raw && last.Error == s.Error || t.repeats[key] >= sameReading {
+		} else if last.Raw == s.Raw && last.Error == s.Error || t.repeats[key] >= maxRepeatsShown {
 			return
 		}
 		break
@@ -116,7 +116,7 @@ func (t *tryout) add(s Step, err error) {
 	t.show(s)
 }
 
-func (t *tryout) showCommands(nodes []*cluster.Node) {
+func (t *trySession) showCommands(nodes []*cluster.Node) {
 	for _, n := range nodes {
 		c := n.Target().Command(n)
 		if len(c.Init) > 0 {
@@ -129,7 +129,7 @@ func (t *tryout) showCommands(nodes []*cluster.Node) {
 	}
 }
 
-func (t *tryout) showEvent(e run.Event) {
+func (t *trySession) showEvent(e run.Event) {
 	switch e.Type {
 	case run.NodeStarted:
 		t.add(Step{Kind: StepNode, Node: e.Node, Reading: "started"}, nil)
@@ -145,7 +145,7 @@ func (t *tryout) showEvent(e run.Event) {
 	}
 }
 
-func (t *tryout) showAnswers(nodes []*cluster.Node) {
+func (t *trySession) showAnswers(nodes []*cluster.Node) {
 	for _, n := range nodes {
 		if answerer, ok := n.Target().(program.Answerer); ok {
 			for _, a := range answerer.Answers(n.Name()) {
@@ -156,7 +156,7 @@ func (t *tryout) showAnswers(nodes []*cluster.Node) {
 }
 
 // showStatuses shows the roles of built-in targets, which have no probes to configure.
-func (t *tryout) showStatuses(ctx context.Context, c *cluster.Cluster) {
+func (t *trySession) showStatuses(ctx context.Context, c *cluster.Cluster) {
 	for _, st := range c.AllStatuses(ctx) {
 		n, _ := c.Node(st.Node)
 		if _, ok := n.Target().(program.Answerer); ok {
@@ -172,8 +172,8 @@ func (t *tryout) showStatuses(ctx context.Context, c *cluster.Cluster) {
 	}
 }
 
-func (t *tryout) sendOperations(ctx context.Context, c *cluster.Cluster) error {
-	clients, err := openClients(t.Plan, c, t.Dir)
+func (t *trySession) sendOperations(ctx context.Context, c *cluster.Cluster) error {
+	clients, err := newClientFactory(t.Plan, c, t.Dir)
 	if errors.Is(err, errNoClient) {
 		t.add(Step{Kind: StepClient, Reading: "no write and no read: " + err.Error()}, nil)
 		return nil
@@ -196,7 +196,7 @@ func (t *tryout) sendOperations(ctx context.Context, c *cluster.Cluster) error {
 }
 
 // stepOf returns the step that describes a request.
-func (t *tryout) stepOf(req history.Request) Step {
+func (t *trySession) stepOf(req history.Request) Step {
 	if h := t.Plan.Load.HTTP; h != nil {
 		r := h.Requests[slices.IndexFunc(h.Requests, func(r plan.HTTPRequest) bool { return r.Name == string(req.Kind) })]
 		return Step{Kind: StepRequest, Asked: fmt.Sprintf("%s: %s %s", r.Name, r.Method, httpload.Expand(r.Path, req))}
@@ -210,9 +210,9 @@ func (t *tryout) stepOf(req history.Request) Step {
 }
 
 // send repeats a request until it succeeds with a reply that contains want.
-func (t *tryout) send(ctx context.Context, c workload.Client, req history.Request, want string) (history.Reply, error) {
-	for end := time.Now().Add(tryWithin); ; {
-		once, cancel := context.WithTimeout(ctx, max(t.Plan.Load.Timeout, askWithin))
+func (t *trySession) send(ctx context.Context, c workload.Client, req history.Request, want string) (history.Reply, error) {
+	for end := time.Now().Add(operationTimeout); ; {
+		once, cancel := context.WithTimeout(ctx, max(t.Plan.Load.Timeout, probeTimeout))
 		began := time.Now()
 		rep := c.Do(once, req)
 		cancel()
@@ -228,7 +228,7 @@ func (t *tryout) send(ctx context.Context, c workload.Client, req history.Reques
 			err = fmt.Errorf("%s: %v", rep.Outcome, rep.Err)
 		case want != "" && req.Kind == history.Get && rep.Found == nil:
 			err = fmt.Errorf("the key is absent, although the write of %q succeeded", want)
-		case want != "" && req.Kind == history.Get && s.Raw != want && !appended(s.Raw, want):
+		case want != "" && req.Kind == history.Get && s.Raw != want && !endsWithAppend(s.Raw, want):
 			err = fmt.Errorf("the value is not the written %q", want)
 		case !strings.Contains(s.Raw, want):
 			err = fmt.Errorf("the reply lacks %s", want)
@@ -239,30 +239,30 @@ func (t *tryout) send(ctx context.Context, c workload.Client, req history.Reques
 		if err == nil {
 			return rep, nil
 		} else if time.Now().After(end) {
-			return rep, fmt.Errorf("the %s failed for %v: %w", s.Kind, tryWithin, err)
+			return rep, fmt.Errorf("the %s failed for %v: %w", s.Kind, operationTimeout, err)
 		}
 		select {
 		case <-ctx.Done():
 			return rep, context.Cause(ctx)
-		case <-time.After(tryAgain):
+		case <-time.After(retryInterval):
 		}
 	}
 }
 
 // endsWithAppend reports whether element is the element of an append operation, and value ends with it.
-func appended(value, element string) bool {
+func endsWithAppend(value, element string) bool {
 	return strings.HasPrefix(element, "+") && strings.HasSuffix(value, element)
 }
 
 // runTool runs workload.command in the same way as a real run, and shows the measured request counts.
-func (t *tryout) runTool(ctx context.Context, c *cluster.Cluster) (err error) {
+func (t *trySession) runTool(ctx context.Context, c *cluster.Cluster) (err error) {
 	o, err := (&testbed.Commands{Plan: t.Plan, Cluster: c, Exe: t.Exe, Run: t.Short, Dir: t.Dir}).ToolOptions()
 	if err != nil {
 		return err
 	}
-	s := Step{Kind: StepLoad, Argv: o.Command(tryLoad).Argv}
+	s := Step{Kind: StepLoad, Argv: o.Command(loadToolDuration).Argv}
 	var report run.Tool
-	o.Length = tryLoad
+	o.Length = loadToolDuration
 	o.Emit = func(e run.Event) {
 		if e.Type == run.ToolReport {
 			report, _ = run.Unpack[run.Tool](e)
@@ -286,7 +286,7 @@ func (t *tryout) runTool(ctx context.Context, c *cluster.Cluster) (err error) {
 	}
 	s.Raw = output.String()
 	s.Reading = fmt.Sprintf("%d requests ok, %d failed, %d unknown in %v; source: %s",
-		counts.OK, counts.Fail, counts.Unknown, tryLoad, run.Load{Tool: &report}.Origin())
+		counts.OK, counts.Fail, counts.Unknown, loadToolDuration, run.Load{Tool: &report}.Origin())
 	t.add(s, nil)
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 	"brownout/cluster"
 )
 
-func TestTheRemedyNamesWhatFailed(t *testing.T) {
+func TestRemedyNamesTheFailedStep(t *testing.T) {
 	failed := errors.New("failed")
 	n1 := &cluster.NotReadyError{Node: "n1", Err: failed}
 	bad := func(kind, node string) Step { return Step{Kind: kind, Node: node, Error: "failed"} }
@@ -31,7 +31,7 @@ func TestTheRemedyNamesWhatFailed(t *testing.T) {
 	}
 }
 
-func TestPairsOfNamesWithDashes(t *testing.T) {
+func TestInfoPairSplitsNamesWithDashes(t *testing.T) {
 	info := Info{Nodes: []NodeInfo{{Name: "db"}, {Name: "db-1"}, {Name: "db-2"}}}
 	for text, want := range map[string]string{
 		"db-1-db-2": "db-1 db-2", "db-db-1": "db db-1", "client-db-2": "client db-2", "x-y-z": "x y-z",
