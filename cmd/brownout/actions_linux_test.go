@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// All actions are due at once and run in turn. The last one is rejected, which makes the run inconclusive.
+// All actions are due at the same time and run in sequence. The last one is rejected, which makes the run inconclusive.
 func TestActionsAreVerifiedAndChecksFollowTheMembers(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)

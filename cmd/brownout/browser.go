@@ -24,7 +24,7 @@ func openInBrowser(file string) error {
 	desktop := map[string]string{"darwin": "open", "windows": "rundll32 url.dll,FileProtocolHandler"}[runtime.GOOS]
 	command := cmp.Or(strings.TrimSpace(os.Getenv("BROWSER")), desktop, "xdg-open")
 	argv := strings.Fields(command)
-	if isFile(command) { // its path may have spaces
+	if isFile(command) { // the command is a single path, which may contain spaces
 		argv = []string{command}
 	}
 	cmd := exec.Command(argv[0], append(argv[1:], path)...)
@@ -38,7 +38,7 @@ func openInBrowser(file string) error {
 		if err != nil {
 			return fmt.Errorf("%s could not open it; set BROWSER to your browser", argv[0])
 		}
-	case <-time.After(2 * time.Second): // a launcher exits at once; a browser stays until its window closes
+	case <-time.After(2 * time.Second): // a launcher exits immediately, but a browser runs until its window closes
 	}
 	return nil
 }

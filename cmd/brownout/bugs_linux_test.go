@@ -17,11 +17,11 @@ import (
 	"brownout/scenarios"
 )
 
-// plantedBugs are the bugs of kvserver and how they may show. The first three
-// are sought in every test.
+// plantedBugs lists the bugs that can be enabled in kvserver, with the symptoms of each. Without BROWNOUT_BUGS, only
+// the first is tested.
 var plantedBugs = []struct {
 	name   string
-	labels []string // one of them at least must be seen
+	labels []string // the run must report at least one of these labels
 }{
 	{"cas-ignores-expected", []string{"cas ignored its expectation"}},
 	{"stale-follower-read", []string{"stale read", "non-monotonic read"}},
@@ -41,7 +41,7 @@ var plantedBugs = []struct {
 	{"stale-term-accepted", []string{"hang", "lost acknowledged write", "lost append", "diverging appends", "stale read"}},
 }
 
-// seen are the labels of what a run showed to be wrong, as it puts them first.
+// failureLabels returns the distinct labels of the failures that a run reported.
 func seen(res run.Result) (out []string) {
 	add := func(label string) {
 		if !slices.Contains(out, label) {
@@ -66,9 +66,9 @@ func seen(res run.Result) (out []string) {
 	return out
 }
 
-// TestPlantedBugs finds every bug, and nothing in the same scenario without it.
-// BROWNOUT_BUGS=N seeks all bugs once, and runs without each N times, which must
-// pass; without it, the fastest is sought once.
+// TestPlantedBugs checks that the scenario of each planted bug detects the bug, and passes without it. With
+// BROWNOUT_BUGS=N, each scenario runs once with its bug and N times without. By default, only the fastest scenario
+// runs, once and with its bug.
 func TestPlantedBugs(t *testing.T) {
 	needs.Host(t, needs.Root)
 	clean, _ := strconv.Atoi(os.Getenv("BROWNOUT_BUGS"))
@@ -105,7 +105,7 @@ func TestPlantedBugs(t *testing.T) {
 	}
 }
 
-// seenAfter says when a violation was seen, from the first operation on.
+// detectionTime formats the time from the first operation until a violation stopped the run.
 func seenAfter(res run.Result) string {
 	if st := res.Stopped; st != nil {
 		return fmt.Sprintf("%.2f s", float64(st.Returned+st.StoppedIn)/1e9)
@@ -124,7 +124,7 @@ func runBug(t *testing.T, name string, args ...string) (run.Result, time.Duratio
 	return res, time.Since(began)
 }
 
-// Every bug that kvserver has is sought, by the scenario of its name.
+// Every planted bug of kvserver must be in plantedBugs, and must have a scenario named after it.
 func TestEveryBugHasItsScenario(t *testing.T) {
 	var sought, listed []string
 	for _, b := range plantedBugs {

@@ -38,13 +38,13 @@ func calibrate(ctx context.Context, families []string, format string) error {
 	began := time.Now()
 	before := loadAverage()
 	rows, err := faults.Calibrate(ctx, self, families)
-	if rows == nil && err != nil { // a table of nothing is none
+	if rows == nil && err != nil { // nothing was measured, so print no table
 		return err
 	}
 	switch {
 	case o.json:
 		return errors.Join(err, o.print(rows))
-	case markdown && err != nil: // half a table is none
+	case markdown && err != nil: // do not generate a page from incomplete results
 		return err
 	case markdown:
 		return calibrationPage(o.out, rows, began, before)
@@ -60,7 +60,8 @@ func calibrate(ctx context.Context, families []string, format string) error {
 
 func millis(ns int64) string { return fmt.Sprintf("%.2f ms", float64(ns)/1e6) }
 
-// errorOf is the error of a dose, with that of the measurement where it is a share's.
+// formatErrorPct formats the relative error of a fault's intensity. If the intensity is a percentage, the standard
+// error of the measurement follows in parentheses.
 func errorOf(r faults.Row) string {
 	s := fmt.Sprintf("%+.2f %%", r.ErrorPct)
 	if r.SigmaPct > 0 {
@@ -69,8 +70,8 @@ func errorOf(r faults.Row) string {
 	return s
 }
 
-// change is how long an injection or a heal took, and apart from it the target
-// that it started.
+// formatStepTime formats the duration of an injection or a heal, ns. If the step started the target, the startup time
+// up is shown separately, after a "+".
 func change(ns, up int64) string {
 	if up == 0 {
 		return millis(ns)
@@ -78,14 +79,14 @@ func change(ns, up int64) string {
 	return millis(ns-up) + " + " + millis(up)
 }
 
-// loadAverage is the first of the three, "?" where the kernel does not tell.
+// loadAverage returns the one-minute load average, or "?" if it cannot be read.
 func loadAverage() string {
 	b, _ := os.ReadFile("/proc/loadavg")
 	return cmp.Or(string(bytes.SplitN(b, []byte(" "), 2)[0]), "?")
 }
 
-// calibrationPage prints rows as a page of docs: where and when, the table, and
-// the rows that miss the goals.
+// writeCalibrationPage writes rows as a Markdown page: the host and the date, the table, and the rows that miss the
+// accuracy goals.
 func calibrationPage(w io.Writer, rows []faults.Row, began time.Time, before string) error {
 	var u unix.Utsname
 	if err := unix.Uname(&u); err != nil {
@@ -147,5 +148,5 @@ func list(w io.Writer, title string, items []string) {
 	}
 }
 
-// cell is a text that fits in a table's cell.
+// markdownCell replaces the line breaks and pipes in s, so that it fits in a cell of a Markdown table.
 func cell(s string) string { return strings.ReplaceAll(strings.Join(strings.Fields(s), " "), "|", "/") }

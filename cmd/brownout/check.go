@@ -31,8 +31,8 @@ type checkOptions struct {
 	format, model string
 	init          string
 	isolation     string
-	explain       string          // directory for pictures
-	history       foreign.Options // from format, model, init and isolation
+	explain       string          // output directory for the diagrams of conflicts
+	history       foreign.Options // parsed from the flags format, model, init and isolation
 	details       bool
 	assume        []string
 }
@@ -107,7 +107,7 @@ With several files, the precedence is 2, 3, 4, 0.`,
 	return cmd
 }
 
-// check judges each of args, also those after one that cannot be read.
+// check judges each run or history in args. It continues after an input that cannot be read.
 func check(ctx context.Context, args []string, opt checkOptions) error {
 	o, err := newOutput(opt.output)
 	if err != nil {
@@ -123,7 +123,7 @@ func check(ctx context.Context, args []string, opt checkOptions) error {
 	var all []checkResult
 	pictures := opt.explain
 	for i, src := range sources {
-		if pictures != "" && len(sources) > 1 { // each has its own
+		if pictures != "" && len(sources) > 1 { // each input gets its own subdirectory
 			opt.explain = filepath.Join(pictures, fmt.Sprintf("%d-%s", i+1, filepath.Base(src.Path)))
 		}
 		one, err := promptly(ctx, grace, func() (checkResult, error) { return checkSource(ctx, o, src, opt) })
@@ -146,8 +146,8 @@ func check(ctx context.Context, args []string, opt checkOptions) error {
 // A checkResult is the outcome of checking one run or history.
 type checkResult struct {
 	name, reason string
-	code         int  // exit code of this check alone
-	printed      bool // its verdict was printed
+	code         int  // exit code for this input alone
+	printed      bool // whether the verdict has already been printed
 }
 
 // concludeChecks prints the overall verdict, unless it is already the last output, and returns the exit code.
@@ -174,7 +174,7 @@ func concludeChecks(o *output, all []checkResult) error {
 		}
 	}
 	if !o.json && worst.code != exitUsage && (len(all) > 1 || !worst.printed) {
-		_ = o.term.Conclusion(o.out, verdict, subject, worst.code, reason) // stdout remembers its errors
+		_ = o.term.Conclusion(o.out, verdict, subject, worst.code, reason) // stdoutFile records write errors
 	} else if len(all) > 1 && worst.code == exitUsage {
 		_ = text.Terminal{}.Conclusion(o.talk, verdict, subject, worst.code, reason)
 	}
@@ -184,10 +184,11 @@ func concludeChecks(o *output, all []checkResult) error {
 	return nil
 }
 
-// grace is how long an interrupted check may take to exit, so that no file is half written.
+// interruptGrace is how long an interrupted check may take to return, so that it leaves no file half written.
 const grace = 300 * time.Millisecond
 
-// promptly does not wait for a check that was interrupted, such as one that sorts ten million operations.
+// callInterruptibly calls do and returns its result. Once ctx has ended, it waits for at most grace, because a check
+// can be busy for long without looking at ctx, for example while it sorts ten million operations.
 func promptly[T any](ctx context.Context, grace time.Duration, do func() (T, error)) (none T, err error) {
 	done := make(chan struct{})
 	var late T
@@ -209,7 +210,7 @@ func promptly[T any](ctx context.Context, grace time.Duration, do func() (T, err
 	}
 }
 
-// sourcesOf returns the histories in a directory of another tool, or else arg itself.
+// sourcesOf returns the histories in arg if arg is another tool's output directory, and otherwise arg itself.
 func sourcesOf(arg string, format foreign.Format) []foreign.Source {
 	found, err := foreign.Find(arg, func(dir string) bool { return run.Is(run.FS(dir)) })
 	if err != nil || len(found) == 0 || arg == "-" {
@@ -242,7 +243,7 @@ func checkSource(ctx context.Context, o *output, src foreign.Source, opt checkOp
 	return concludeHistory(o, src.Path, c, opt)
 }
 
-// checkOne judges the standard input, a file or a run.
+// checkOne judges one input: stdin if arg is "-", a history file, or a run.
 func checkOne(ctx context.Context, o *output, arg string, opt checkOptions) (checkResult, error) {
 	if arg == "-" {
 		return checkHistory(ctx, o, os.Stdin, "stdin", opt)
@@ -302,7 +303,7 @@ func checkHistory(ctx context.Context, o *output, f *os.File, path string, opt c
 	return concludeHistory(o, path, c, opt)
 }
 
-// concludeHistory prints the check of a history.
+// concludeHistory prints the result of checking a history, and returns its outcome.
 func concludeHistory(o *output, path string, c run.Consistency, opt checkOptions) (checkResult, error) {
 	one := checkResult{reason: text.HistoryReason(c), code: judge.ConsistencyVerdict(c).ExitCode()}
 	c.File = path
@@ -317,7 +318,8 @@ func concludeHistory(o *output, path string, c run.Consistency, opt checkOptions
 	return one, err
 }
 
-// explain writes pictures of what is wrong, if they are wanted. The verdict stands without them.
+// writeExplanations writes diagrams of the violations if --explain is set. A failure to write them does not change the
+// verdict.
 func explain(o *output, opt checkOptions, c run.Consistency, faults []run.Fault) {
 	if opt.explain == "" {
 		return
@@ -327,7 +329,7 @@ func explain(o *output, opt checkOptions, c run.Consistency, faults []run.Fault)
 	}
 }
 
-// located says where in a file an error is, as compilers do.
+// withFilePosition prefixes an error with the file name and, if known, the line number, as compilers do.
 func located(path string, err error) error {
 	if l, ok := errors.AsType[*history.LineError](err); ok {
 		return fmt.Errorf("%s:%d: %w", escape.Line(path), l.Line, l.Err)
@@ -366,7 +368,7 @@ func (r *readProgress) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Size is 0 for what is no regular file.
+// Size returns the size of the file in bytes, or 0 if it is not a regular file.
 func (r *readProgress) Size() int64 { return r.size }
 
 func (r *readProgress) show() {

@@ -65,7 +65,7 @@ func (r fakeRunner) read(name string) string {
 	return string(b)
 }
 
-// checkCalls fails the test if the job passed a command or flag that brownout lacks.
+// checkCalls fails the test if the job used a command or flag that brownout does not have.
 func (r fakeRunner) checkCalls() {
 	for call := range strings.Lines(r.read("calls")) {
 		if err := exists(strings.Fields(call)); err != nil {

@@ -164,7 +164,7 @@ func compareTargets(ctx context.Context, o *output, scenario string, opt compare
 	return cmp.Or(err, opt.showExperiment(o, e, dir))
 }
 
-// showExperiment reports the comparison that is stored in dir, and returns its verdict as an error.
+// showExperiment prints the comparison that is stored in dir. It returns a verdict other than pass as an error.
 func (opt compareOptions) showExperiment(o *output, e *compare.Experiment, dir string) error {
 	if err := opt.show(o, e, e.Report(dir), dir); err != nil || e.ExitCode == 0 {
 		return err
@@ -172,8 +172,8 @@ func (opt compareOptions) showExperiment(o *output, e *compare.Experiment, dir s
 	return &judged{e.Verdict}
 }
 
-// show prints a report, or doc as JSON, and writes its files into --out or dir. Stored results can be read without
-// root, so it is only a warning if dir is not writable.
+// show prints the report r, or doc as JSON, and writes the report's files into --out or dir. If dir is not writable, it
+// only prints a warning, because users without root can view stored results.
 func (opt compareOptions) show(o *output, doc any, r *compare.Report, dir string) error {
 	dir = cmp.Or(opt.out, dir)
 	footer := []string{
@@ -231,7 +231,7 @@ func (opt compareOptions) compare(
 		e.Pairs = append(e.Pairs, p)
 		took := time.Since(began)
 		if e.Looks == nil {
-			e.Plan(max(2, int(opt.limit/took))) // those to come take as long
+			e.Plan(max(2, int(opt.limit/took))) // assume that later pairs take as long as the first
 		}
 		fmt.Fprintf(talk, "%7.1fs  pair %d of at most %d  %s\n",
 			took.Seconds(), len(e.Pairs), e.Looks[len(e.Looks)-1].Pairs, e.Latest())
@@ -239,7 +239,7 @@ func (opt compareOptions) compare(
 			return dir, err
 		}
 		violated := p.A.Verdict == run.Violation || p.B.Verdict == run.Violation
-		nothing := len(e.Pairs) == 1 && e.Latest() == "" // the next would end alike
+		nothing := len(e.Pairs) == 1 && e.Latest() == "" // the first pair measured nothing, and neither would the next
 		done = e.Look() || violated || nothing || opt.Pairs == 0 && took > opt.limit
 	}
 	return dir, nil

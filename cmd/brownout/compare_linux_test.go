@@ -9,8 +9,8 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// TestComparedTargetsTakeTurns makes two pairs of runs, the least that has an interval. What
-// they find depends on the host; that each of them is a whole run does not.
+// The test makes two pairs of runs, the minimum for a confidence interval. The measurements depend on the host, but
+// each run must be complete enough for "brownout check".
 func TestComparedTargetsTakeTurns(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)

@@ -26,7 +26,7 @@ func compareRuns(ctx context.Context, o *output, words []string, opt compareOpti
 			return &usageError{err}
 		}
 		res, err := run.ReadResult(run.FS(dir))
-		if err != nil { // it was cut short, or is damaged there: its other files may do
+		if err != nil { // the result is missing or damaged, so judge the run from its other files
 			var again error
 			res, again = runner.Judge(ctx, dir, judge.Options{})
 			if again != nil {

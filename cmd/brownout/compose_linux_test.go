@@ -18,7 +18,8 @@ import (
 	"brownout/internal/target/program"
 )
 
-// composeExample copies docs/examples/compose, and saves an image with these files of the host next to it.
+// composeExample copies docs/examples/compose into a temporary directory and adds an image archive. files maps each
+// path in the image to the host file to copy.
 func composeExample(t *testing.T, files map[string]string) (dir string) {
 	dir = t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS("../../docs/examples/compose")); err != nil {
@@ -42,7 +43,7 @@ func composeExample(t *testing.T, files map[string]string) (dir string) {
 	return dir
 }
 
-// inProject runs the CLI with an image cache of the test's own.
+// brownoutWithImageCache runs the CLI in dir, with an image cache that is private to the test.
 func inProject(t *testing.T, dir string, args ...string) (stdout, stderr string, code int) {
 	var out, talk strings.Builder
 	cmd := cli(t.Context(), dir, args...)

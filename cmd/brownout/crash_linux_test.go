@@ -14,7 +14,7 @@ import (
 	"brownout/internal/run"
 )
 
-// TestOwnCrashIsInconclusive crashes a process with SIGABRT, in which the supervisor's panics end, too.
+// The test crashes a brownout process with SIGABRT. A panic in the supervisor ends in the same signal.
 func TestOwnCrashIsInconclusive(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
@@ -57,6 +57,7 @@ func TestOwnCrashIsInconclusive(t *testing.T) {
 	}
 }
 
+// findHelperPID returns the pid of the child of parent whose command line contains role, such as "_load".
 func childInRole(t *testing.T, parent int, role string) int {
 	dirs, _ := filepath.Glob("/proc/[0-9]*")
 	for _, dir := range dirs {

@@ -95,7 +95,8 @@ func runCrashtest(ctx context.Context, file string, opt searchOptions) error {
 	})
 }
 
-// actions returns the scenario's actions from 0s on or, if it has none, the target's maintenance actions.
+// actions returns the scenario's actions, shifted so that the first starts at 0s. If the scenario has none, it returns
+// the target's maintenance actions.
 func (s *search) actions() (all []hunt.Fault, err error) {
 	params, err := scenarios.ActionParams(s.base, s.source)
 	if len(params) == 0 {

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// TestCrashtestRecordsAndTriesAPoint on a correct store: the shortest crashtest is the recording and one point.
+// The test runs the shortest possible crashtest on a correct store: the recording run and one crash point.
 func TestCrashtestRecordsAndTriesAPoint(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)

@@ -23,7 +23,7 @@ func demoCommand() *cobra.Command {
 	return cmd
 }
 
-// demo is a run with a guide: what to expect before, what to do next after.
+// demo runs the quickstart scenario. It prints an introduction before the run, and suggests the next commands after it.
 func demo(ctx context.Context, opt runOptions) error {
 	o, err := newOutput(opt.output)
 	if err != nil {

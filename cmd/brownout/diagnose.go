@@ -15,14 +15,14 @@ import (
 	"brownout/internal/runner"
 )
 
-// liveOptions are those of a diagnosis of a running cluster.
+// liveOptions holds the flags for diagnosing a running cluster or process.
 type liveOptions struct {
 	output         string
 	blackbox, once bool
 	length         time.Duration
 }
 
-// inspectFor is the default observation time of --pid and --cgroup.
+// defaultObservationTime is the default value of --for with --pid and --cgroup.
 const inspectFor = 10 * time.Second
 
 func diagnoseCommand() *cobra.Command {
@@ -130,7 +130,8 @@ the observation early and prints the diagnosis.`,
 	return cmd
 }
 
-// processArgs splits the lists of --pid and --cgroup. Further arguments continue them: a number is a pid.
+// processArgs parses the comma-separated lists of --pid and --cgroup. Positional arguments extend those lists. If both
+// flags are set, a numeric argument is a pid.
 func processArgs(pidLists, cgroupLists, args []string) (pids []int, cgroups []string, err error) {
 	for _, arg := range args {
 		if len(cgroupLists) == 0 || len(pidLists) > 0 && strings.Trim(arg, "0123456789,") == "" {
@@ -153,7 +154,7 @@ func processArgs(pidLists, cgroupLists, args []string) (pids []int, cgroups []st
 		}
 	}
 	for _, list := range cgroupLists {
-		// cgroup v1 has directories such as cpu,cpuacct.
+		// Do not split at the comma in cpu,cpuacct, which is a directory name in cgroup v1.
 		for name := range strings.SplitSeq(strings.ReplaceAll(list, "cpu,cpuacct", "\x00"), ",") {
 			if name == "" {
 				return nil, nil, errors.New("--cgroup is empty: want a path, a systemd unit or a container id")

@@ -15,14 +15,14 @@ import (
 
 const (
 	lookAgain   = 500 * time.Millisecond
-	knownWithin = 15 * time.Second // for a new cluster to have been measured for long enough
-	longAgo     = 5 * time.Second  // what began earlier is told with its time
+	knownWithin = 15 * time.Second // time for a new cluster to collect enough data for a baseline
+	longAgo     = 5 * time.Second  // a slowdown older than this is printed with its start time
 )
 
 const passiveHelp = "the target has no client, so brownout measures your own requests. " +
 	"Run a load tool with brownout enter client -- COMMAND, at first without a fault"
 
-// diagnoseLive says what is slow in a running cluster, and again whenever that changes.
+// diagnoseLive prints the diagnosis of a running cluster, and prints it again whenever it changes.
 func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 	o, err := newOutput(opt.output)
 	if err != nil {
@@ -38,7 +38,8 @@ func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 	following.Store(true)
 	if opt.length > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithCancel(ctx) // a deadline would fail a request just before ctx reports its end
+		// not WithTimeout: a deadline would fail a request just before ctx.Err reports it
+		ctx, cancel = context.WithCancel(ctx)
 		defer cancel()
 		defer time.AfterFunc(opt.length, cancel).Stop()
 	}
@@ -46,7 +47,7 @@ func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 	defer tick.Stop()
 	began := time.Now()
 	told := false
-	// what was told, and the answer before this one
+	// These are the fingerprints of the last printed diagnosis and of the previous poll's diagnosis.
 	last := ""
 	before := ""
 	for {
@@ -75,7 +76,8 @@ func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 		case now.Known:
 			told = true
 			this := fingerprint(now.Diagnosis)
-			if this != before { // the first half second of a fault may look like another one
+			// require two equal polls: in its first half second, a fault may look like a different one
+			if this != before {
 				before = this
 				break
 			}
@@ -97,7 +99,7 @@ func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 	}
 }
 
-// fingerprint is what must change for an answer to be told again.
+// fingerprint returns the parts of a diagnosis that must change for it to be printed again.
 func fingerprint(d run.Diagnosis) string {
 	words := []string{string(d.Answer)}
 	for _, s := range d.Suspects {
@@ -107,7 +109,7 @@ func fingerprint(d run.Diagnosis) string {
 	return strings.Join(slices.Compact(words), ", ")
 }
 
-// printLive prints an answer: a line for each slow time, or an object.
+// printLive prints a live diagnosis: one line for each slowdown, or one JSON object.
 func printLive(o *output, now standing.Now) error {
 	at := time.Now()
 	if o.json {

@@ -12,7 +12,7 @@ import (
 
 // diagnoseProcesses diagnoses processes that brownout did not start.
 func diagnoseProcesses(ctx context.Context, pids []int, cgroups []string, opt liveOptions) error {
-	// Detaching and printing are part of the time that the user allows.
+	// Stop observing a little early, because detaching and printing also count towards --for.
 	watch, cancel := context.WithTimeout(ctx, opt.length-min(opt.length/20, 250*time.Millisecond))
 	defer cancel()
 	o, err := newOutput(opt.output)

@@ -11,7 +11,7 @@ import (
 	"brownout/scenarios"
 )
 
-// page is one of docs/, or the README.
+// readRepoFile returns the content of a file, given its path from the repository's root.
 func page(t *testing.T, name string) string {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join("../..", name))
@@ -23,7 +23,7 @@ func page(t *testing.T, name string) string {
 
 var block = regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$")
 
-// examples are a page's blocks of a language.
+// codeBlocks returns the fenced code blocks in the given language from a documentation page.
 func examples(t *testing.T, name, language string) (all []string) {
 	t.Helper()
 	for _, m := range block.FindAllStringSubmatch(page(t, name), -1) {
@@ -39,13 +39,13 @@ func examples(t *testing.T, name, language string) (all []string) {
 
 var (
 	quoted = regexp.MustCompile("`([^`]+)`")
-	// call is what follows the program's name, up to a comment, a description or what a shell does next.
+	// brownoutCall captures the arguments of a brownout command, up to a comment, a description or a shell operator.
 	call = regexp.MustCompile(`(?:^|[\s/])brownout ([a-z].*?)(?:$|  | [|>#/] |;|&&|\|\|)`)
 	name = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
 )
 
-// TestDocsShowCommandsThatExist looks for every command and flag that a page shows, and for
-// the built-in scenarios that it runs.
+// TestDocsShowCommandsThatExist checks that every command, flag and built-in scenario in the documentation's brownout
+// command lines exists.
 func TestDocsShowCommandsThatExist(t *testing.T) {
 	docs, err := filepath.Glob("../../docs/*/*.md")
 	if err != nil {
@@ -82,9 +82,10 @@ func TestDocsShowCommandsThatExist(t *testing.T) {
 	}
 }
 
-// exists looks for a command and for the flags behind it, whose values may be missing.
+// checkCommandExists returns an error if words name a command, flag or built-in scenario that does not exist. Flag
+// values may be missing.
 func exists(words []string) error {
-	if words[0] == "kvserver" { // a program of its own, whose flags its own test knows
+	if words[0] == "kvserver" { // kvserver is a separate program, and its own tests cover its flags
 		return nil
 	}
 	cmd, args, err := rootCommand().Find(words)
@@ -102,7 +103,7 @@ func exists(words []string) error {
 			strings.HasPrefix(flag, "-") && len(flag) == 2 && cmd.Flags().ShorthandLookup(flag[1:]) == nil:
 			return fmt.Errorf("there is no flag %s", flag)
 		case strings.HasPrefix(flag, "-"):
-			named = false // what follows may be a flag's value
+			named = false // the next word may be a flag's value instead of a scenario
 		case named && name.MatchString(w):
 			if _, _, err := scenarios.Load(w, nil); err != nil {
 				return err

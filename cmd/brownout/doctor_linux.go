@@ -26,7 +26,7 @@ func doctor(ctx context.Context, format string, measure bool) error {
 			available++
 		}
 	}
-	// Before we measure, which would be most of what there is to see.
+	// Sample the host's noise before the self-test, whose own load would dominate the sample.
 	now, err := telemetry.Look(ctx, os.TempDir(), 500*time.Millisecond)
 	if err != nil {
 		fmt.Fprintf(o.talk, "host noise not measured: %v\n", err)
@@ -48,7 +48,7 @@ func doctor(ctx context.Context, format string, measure bool) error {
 				}
 			}
 		}
-		if err != nil { // what a host can do is one thing, whether it does now another
+		if err != nil { // only a warning: a failed self-test does not change which faults the host supports
 			fmt.Fprintf(o.talk, "not measured: %v\n", err)
 		}
 	}
@@ -69,7 +69,7 @@ func doctor(ctx context.Context, format string, measure bool) error {
 	fmt.Fprintf(o.out, "  %-17s  %-9s  %-34s  %s\n",
 		"FAULT", "PROVIDER", "REQUESTED: MEASURED", "ALTERNATIVES, PROBLEM → REMEDY")
 	said := rows
-	if all := sameReason(rows); all != nil { // once is enough
+	if all := sameReason(rows); all != nil { // print a common reason only once
 		said = []faults.Row{*all}
 	}
 	for _, r := range said {
@@ -113,14 +113,15 @@ func doctor(ctx context.Context, format string, measure bool) error {
 	return nil
 }
 
-// A doctorRow says of one kind of fault what this host can do, and what the host
-// did shortly before it was measured: nil if that is not known.
+// A doctorRow is one element of doctor's JSON output: this host's support for one kind of fault. Host is the host's
+// noise shortly before the self-test, or nil if it could not be measured.
 type doctorRow struct {
 	faults.Row
 	Host *telemetry.Now `json:"host"`
 }
 
-// sameReason returns one row in place of all, if nothing is available for one reason.
+// commonUnavailableRow returns a single summary row if all faults are unavailable for the same reason, and otherwise
+// nil.
 func sameReason(rows []faults.Row) *faults.Row {
 	for _, r := range rows {
 		if r.Verdict != faults.RowUnavailable || r.Why != rows[0].Why {
@@ -130,7 +131,8 @@ func sameReason(rows []faults.Row) *faults.Row {
 	return &faults.Row{Kind: "every fault", Verdict: faults.RowUnavailable, Why: rows[0].Why, Cure: rows[0].Cure}
 }
 
-// doctorDose is how exactly a fault was given just now.
+// formatAccuracy formats the requested and the measured intensity of a fault, or returns "" if the self-test did not
+// inject it.
 func doctorDose(r faults.Row) string {
 	if r.Requested == "" {
 		return ""
@@ -138,6 +140,7 @@ func doctorDose(r faults.Row) string {
 	return fmt.Sprintf("%s: %s (%+.1f %%, n=%d)", r.Requested, r.MeasuredP50, r.ErrorPct, r.N)
 }
 
+// doctorNote formats a row's alternative providers, its problem and its remedy.
 func doctorNote(r faults.Row) string {
 	note := r.Why
 	if r.Others != nil {

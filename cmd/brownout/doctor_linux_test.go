@@ -12,8 +12,7 @@ import (
 	"brownout/internal/plan"
 )
 
-// TestDoctorTellsEveryFieldOfEveryFault: a consumer needs no case for what is
-// missing, whatever this host can do.
+// Every row must have every field, whatever this host supports, so that consumers need not handle missing fields.
 func TestDoctorTellsEveryFieldOfEveryFault(t *testing.T) {
 	needs.Host(t, needs.Root)
 	out, err := cli(t.Context(), t.TempDir(), "doctor", "-o", "json", "--measure=false").Output()
@@ -43,7 +42,7 @@ func TestDoctorTellsEveryFieldOfEveryFault(t *testing.T) {
 			t.Errorf("%v: other_providers is %v, want a list", r["kind"], r["other_providers"])
 		}
 		host, _ := r["host"].(map[string]any)
-		delete(host, "outer_quotas") // only in a job that has one
+		delete(host, "outer_quotas") // present only if the job runs under an outer CPU quota
 		if diff := cmp.Diff(noise, slices.Sorted(maps.Keys(host))); diff != "" {
 			t.Errorf("host of %v (-want +got):\n%s", r["kind"], diff)
 		}

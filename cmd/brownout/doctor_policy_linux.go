@@ -35,7 +35,7 @@ func hostPolicies() (lines []string) {
 	return lines
 }
 
-// sysctl returns a setting of the kernel, or "" if it has no such setting.
+// sysctl returns the value of a kernel parameter, or "" if the kernel does not have it.
 func sysctl(path string) string {
 	value, _ := os.ReadFile("/proc/sys/" + path)
 	return strings.TrimSpace(string(value))

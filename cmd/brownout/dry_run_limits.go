@@ -13,33 +13,36 @@ import (
 	"brownout/internal/sys/cputime"
 )
 
-// A dry run answers within 5 s and 500 MB. Validation refuses the known excesses at their line. These limits cover
-// the rest, such as the work of a library, and leave room for what happens between two checks.
+// A dry run must finish within 5 s and 500 MB. Validation rejects the known kinds of oversized input, with their line
+// numbers. These limits catch the rest, such as expensive work in a library. They are lower than the goal because usage
+// can grow between two checks.
 const (
-	dryRunCPU     = 4 * time.Second
-	dryRunStall   = 3 * time.Second
-	dryRunMemory  = 224 << 20
-	dryRunTick    = 10 * time.Millisecond
-	dryRunIdleCPU = 200 * time.Millisecond // more than the checks themselves use during a stall
+	dryRunCPU    = 4 * time.Second
+	dryRunStall  = 3 * time.Second
+	dryRunMemory = 224 << 20
+	dryRunTick   = 10 * time.Millisecond
+	// CPU time that counts as progress; more than the budget checks use during a stall
+	dryRunIdleCPU = 200 * time.Millisecond
 	unlimitedEnv  = "BROWNOUT_DRY_RUN_UNLIMITED"
 )
 
-// raceSlowdown divides the CPU time that counts. Tests raise it under the race detector.
+// raceSlowdown is the divisor for the CPU time that is charged to a dry run. Tests raise it under the race detector.
 var raceSlowdown time.Duration = 1
 
-// A dryRunBudget decides when a dry run has used too much. It counts CPU time and its own checks, not the wall clock,
-// so that a busy host refuses no file.
+// A dryRunBudget decides when a dry run has used too many resources. It counts CPU time and ticks instead of wall-clock
+// time, so that a busy host does not cause a valid file to be rejected.
 type dryRunBudget struct {
 	files     int
-	allocated uint64        // bytes, at the last progress
-	cpu       time.Duration // at the last progress
+	allocated uint64        // total bytes allocated when progress was last seen
+	cpu       time.Duration // total CPU time when progress was last seen
 	stalled   time.Duration
 }
 
-// exceeded returns the limit that the process has passed, or "". Call it once per tick.
+// exceeded describes the limit that the process has exceeded, or returns "". Call it once per tick.
 func (b *dryRunBudget) exceeded(cpu time.Duration, memory, allocated uint64, printing bool) string {
 	b.stalled += dryRunTick
-	if allocated != b.allocated || cpu-b.cpu > dryRunIdleCPU || printing { // a pager may take its time
+	// printing is no stall, because a pager may block the output
+	if allocated != b.allocated || cpu-b.cpu > dryRunIdleCPU || printing {
 		b.stalled = 0
 		b.allocated = allocated
 		b.cpu = cpu
@@ -55,20 +58,22 @@ func (b *dryRunBudget) exceeded(cpu time.Duration, memory, allocated uint64, pri
 	return ""
 }
 
-// limitDryRun ends the process if cmd is the dry run of a file and exceeds its budget. There is nothing to clean up.
+// limitDryRun exits the process if cmd is a dry run of files and exceeds its budget. A dry run has nothing to clean up.
 func limitDryRun(cmd *cobra.Command, files []string) {
-	dry, _ := cmd.Flags().GetBool("dry-run")           // false without that flag
-	if dry && len(files) > 0 && cmd.Name() != "test" { // test first counts the files that its patterns match
+	dry, _ := cmd.Flags().GetBool("dry-run") // false if the command has no such flag
+	// "brownout test" starts the watch itself, after it has counted the matching files
+	if dry && len(files) > 0 && cmd.Name() != "test" {
 		watchDryRun(files, len(files))
 	}
 }
 
-// watchDryRun enforces the budget of n files, which the user named as files.
+// watchDryRun enforces the budget for n scenario files in the background. files are the user's arguments, for the error
+// message.
 func watchDryRun(files []string, n int) {
 	if os.Getenv(unlimitedEnv) != "" {
 		return
 	}
-	debug.SetMemoryLimit(dryRunMemory * 3 / 4) // garbage does not count
+	debug.SetMemoryLimit(dryRunMemory * 3 / 4) // make the GC run before garbage can exceed the limit
 	go func() {
 		budget := dryRunBudget{files: n}
 		samples := []metrics.Sample{

@@ -37,7 +37,7 @@ expect:
 seed: 3
 `
 
-// brownoutIn runs the CLI and returns its streams and exit code.
+// brownoutIn runs the CLI in dir and returns its stdout, stderr and exit code.
 func brownoutIn(t *testing.T, dir string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	cmd := cli(t.Context(), dir, args...)
@@ -60,7 +60,7 @@ func writeScenario(t *testing.T, text string) (dir, file string) {
 	return dir, file
 }
 
-// samplesAreKnown looks for every number in a run's telemetry in the table of metrics.
+// checkTelemetryMetricsAreKnown checks that every metric in a run's telemetry is listed in run.Metrics.
 func samplesAreKnown(t *testing.T, dir string) {
 	t.Helper()
 	unknown, sources := map[string]bool{}, map[string]bool{}
@@ -80,8 +80,8 @@ func samplesAreKnown(t *testing.T, dir string) {
 	}
 }
 
-// traceExplains looks at what the stages say of a run with 20 ms more for the leader's fsync; where the
-// host was busy its times are not compared with each other.
+// checkTraceExplainsSlowFsync checks the output of "brownout trace" for a run that added 20 ms to the leader's fsync.
+// Unless the host was quiet, it does not compare latencies between phases.
 func traceExplains(t *testing.T, dir, name string, quiet bool) {
 	t.Helper()
 	stdout, stderr, code := brownoutIn(t, dir, "trace", name, "-o", "json")
@@ -123,7 +123,7 @@ func traceExplains(t *testing.T, dir, name string, quiet bool) {
 	}
 }
 
-// TestARefusedDirectoryKeepsTheRunInIt names the directory of an older run.
+// The test passes the directory of an earlier run as --out.
 func TestARefusedDirectoryKeepsTheRunInIt(t *testing.T) {
 	dir, file := writeScenario(t, shortScenario)
 	old := filepath.Join(dir, "old")
@@ -144,7 +144,7 @@ func TestARefusedDirectoryKeepsTheRunInIt(t *testing.T) {
 	}
 }
 
-// TestInterruptHealsAndWrites sends the signal in the middle of the fault.
+// The test sends SIGINT while the fault is active.
 func TestInterruptHealsAndWrites(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)

@@ -20,7 +20,7 @@ func enter(ctx context.Context, name, node string, argv []string) error {
 			info.ID)
 	}
 	code, err := standing.Enter(context.WithoutCancel(ctx), info, node, argv)
-	if err != nil && code != 0 { // as shells do for a command that is not there
+	if err != nil && code != 0 { // the command could not be started: print the error and exit with 127, as shells do
 		fmt.Fprintln(stderr, "brownout:", err)
 	}
 	if code != 0 {

@@ -58,7 +58,7 @@ func exportRuns(ctx context.Context, o *output, words []string, format export.Fo
 	if err != nil {
 		return &usageError{err}
 	}
-	seen := map[string]bool{} // a run may have several names, as latest
+	seen := map[string]bool{} // skips duplicates: a run can have several names, such as "latest"
 	written, err := export.Write(outDir, format, func(yield func(export.Run, error) bool) {
 		for _, dir := range dirs {
 			if err := context.Cause(ctx); err != nil {
@@ -90,13 +90,13 @@ func exportRuns(ctx context.Context, o *output, words []string, format export.Fo
 	return nil
 }
 
-// isSweepResult reports whether a directory has the page of a sweep, and so its table.
+// isSweepResult reports whether dir contains the HTML page of a sweep, and therefore its table too.
 func isSweepResult(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, sweeppage.File))
 	return err == nil
 }
 
-// runsNamed returns the directories of runs, and of all runs in a sweep or in a directory that is no run itself.
+// expandRunDirs resolves arguments to run directories. A sweep or a directory of runs expands to all the runs in it.
 func runsNamed(words []string) (dirs []string, err error) {
 	for _, word := range words {
 		swept, err := sweep.RunDirs(word)
@@ -123,7 +123,7 @@ func runsNamed(words []string) (dirs []string, err error) {
 	return dirs, nil
 }
 
-// resultOf reads a run's result. A run that was not judged, as it was killed, is judged now.
+// readOrJudgeResult reads a run's result. If the run has none because it was killed, it judges the run.
 func resultOf(ctx context.Context, dir string) (run.Result, error) {
 	res, err := run.ReadResult(run.FS(dir))
 	if errors.Is(err, fs.ErrNotExist) {

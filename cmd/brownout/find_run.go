@@ -11,7 +11,8 @@ import (
 	"brownout/scenarios"
 )
 
-// findRun is [run.Find] in ./runs. It also takes a scenario, for the latest run of that name.
+// findRun resolves word to a run directory, like [run.Find] in ./runs. word may also be a scenario, which selects the
+// latest run of that scenario.
 func findRun(word string) (string, error) {
 	dir, err := run.Find(run.StoreDir, word)
 	if err == nil && !isFile(dir) {

@@ -10,8 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// A slow leader gets more CPU time, and then another node leads. The fault lasts on, and is
-// healed at its end.
+// The leader is slowed by a CPU quota. The first fix raises the quota, and the second moves the leadership. The fault
+// stays active through both, and is healed at its planned end.
 func TestExclusiveFixesTakeEffectAndLeaveNothing(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)

@@ -52,7 +52,8 @@ func TestExternalPostgreSQLExamples(t *testing.T) {
 	}
 }
 
-// steps is a cluster that has no leader before its setup, and whose late node starts only after the others are ready.
+// setupStepsScenario has a cluster that gets a leader only through its setup steps. The node of the group "late" starts
+// only after the group "early" is ready.
 const steps = `version: 1
 name: steps
 target:

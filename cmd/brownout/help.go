@@ -14,7 +14,7 @@ import (
 	"brownout/internal/plan"
 )
 
-// exitCodesHelp ends "help all" and the top-level manual page.
+// exitCodesHelp is the last section of "help all" and of the top-level manual page.
 const exitCodesHelp = `Exit codes:
   0    pass          every fault was verified and every expectation was met
   1    fail          an expectation was missed, or the store failed
@@ -35,7 +35,7 @@ const moreHelp = `More help:
   brownout help all                   all commands, and the exit codes
   brownout help faults                all faults; for one: help disk.delay`
 
-// mainCommands are those that the top-level help lists.
+// mainCommands are the commands that the top-level help lists.
 var mainCommands = []string{"init", "run", "test", "list", "show", "report", "diagnose", "compare", "hunt", "doctor"}
 
 // addCommands adds all commands to root, grouped by purpose, and sets the layout of the help.

@@ -12,8 +12,8 @@ import (
 	"brownout/scenarios"
 )
 
-// faultHelp prints the help of a topic that is "faults", a family such as disk, or a fault. It reports whether the
-// topic is one of those.
+// printFaultHelp prints the help for topic if topic is "faults", a fault family such as disk, or a fault. It reports
+// whether it printed anything.
 func faultHelp(w io.Writer, topic string) bool {
 	if k, ok := plan.KindNamed(topic); ok {
 		describeFault(w, k)
@@ -32,7 +32,7 @@ func faultHelp(w io.Writer, topic string) bool {
 	return first != ""
 }
 
-// helpRow prints a name and, from column indent on, its wrapped description.
+// printHelpRow prints a name and its description, which is wrapped and starts at column indent.
 func helpRow(w io.Writer, indent int, name, description string) {
 	width := min(cmp.Or(terminalWidth(os.Stdout), 80), 100)
 	line := fmt.Sprintf("%-*s%s", indent, name+" ", strings.ReplaceAll(description, "`", ""))
@@ -87,7 +87,8 @@ func paramFacts(p plan.Param) string {
 	return strings.Join(facts, "; ")
 }
 
-// faultExample returns the shortest one-line entry with a kind of fault in the built-in scenarios, if any.
+// faultExample returns the shortest one-line timeline entry for a kind of fault among the built-in scenarios, and the
+// name of its scenario. Both are empty if there is none.
 func faultExample(kind string) (scenario, entry string) {
 	for _, s := range scenarios.List() {
 		source, _ := scenarios.Get(s.Name)

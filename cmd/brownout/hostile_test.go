@@ -27,12 +27,12 @@ import (
 	"brownout/internal/run"
 )
 
-// hostile is markup or a command in each format that brownout writes. All of it is harmless.
+// hostileText contains markup or a command for each output format that brownout writes. All of it is harmless.
 const hostile = "=MARK() <b id=inj> \"q\" ]]> [l](http://127.0.0.1/) | `t`\n::error::a\n \t::warning::b\r::notice::c " +
 	"##[error]d\n```\n# heading \x1b[35m\a\x7f\u009b\u202e\\"
 
-// hostileRun copies a recorded run into runs/ID of a new working directory. It has [hostile] in each
-// text from a user or a store.
+// hostileRun copies a recorded run into runs/ID of a new working directory. It inserts [hostileText] into every string
+// that comes from a user or a store.
 func hostileRun(t *testing.T) (dir string, res run.Result) {
 	t.Helper()
 	recorded, err := filepath.Abs("../../internal/analysis/judge/testdata/violation")
@@ -91,7 +91,7 @@ var (
 
 func TestHostileTextStaysTextInEveryFormat(t *testing.T) {
 	dir, res := hostileRun(t)
-	// inert fails if text has lost the marker, or has a control character or a match of markup.
+	// checkEscaped fails the test if text lacks the marker, contains a control character or matches markup.
 	inert := func(what, text string, markup *regexp.Regexp) {
 		t.Helper()
 		if !strings.Contains(text, "MARK") {
@@ -107,7 +107,8 @@ func TestHostileTextStaysTextInEveryFormat(t *testing.T) {
 		}
 	}
 	command := func(args ...string) string {
-		out, _ := exec.CommandContext(t.Context(), "brownout", args...).CombinedOutput() // most exit with 3
+		// ignore the error: most commands exit with 3 for this run
+		out, _ := exec.CommandContext(t.Context(), "brownout", args...).CombinedOutput()
 		return string(out)
 	}
 	history := filepath.Join(dir, run.HistoryFile)

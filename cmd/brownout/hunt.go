@@ -87,7 +87,7 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 	if !opt.noActions {
 		h.Generator.UseActions(s.valid)
 	}
-	if !opt.noTriggers && s.able("power.loss") { // both need slowfs
+	if !opt.noTriggers && s.able("power.loss") { // triggers need slowfs, which is available if power.loss is
 		h.Generator.UseTriggers()
 	}
 	h.Generator.NoStrictNames = opt.noStrictNames
@@ -107,13 +107,13 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 	})
 }
 
-// choosesWorkload reports whether an override decides the workload's operations.
+// choosesWorkload reports whether a --set override determines the workload's operations.
 func choosesWorkload(set string) bool {
 	return strings.HasPrefix(set, "workload.kind=") || strings.HasPrefix(set, "workload.mix") ||
 		strings.HasPrefix(set, "workload=")
 }
 
-// A huntTestbed makes the runs of a hunt, of a scenario with the user's overrides.
+// A huntTestbed executes the runs of a hunt or a crashtest, based on a scenario file and the user's overrides.
 type huntTestbed struct {
 	o      *output
 	file   string
@@ -150,7 +150,7 @@ func (b huntTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) 
 	full := false
 	opt.Warn = func(err error) {
 		full = full || nospace.Is(err)
-		if !r.Again { // else it was told the first time
+		if !r.Again { // a repeated run would print the same warning again
 			fmt.Fprintln(b.o.talk, "brownout:", run.FirstLine(run.Summary(err)))
 		}
 	}
@@ -163,7 +163,7 @@ func (b huntTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) 
 	_, unjudged := errors.AsType[*runner.UnjudgedError](done.Err)
 	switch res := done.Result; {
 	case res.Verdict == run.Pass, res.Verdict == run.Violation:
-	case full, diskFull(r.Dir): // a store that ends or hangs then has broken no promise
+	case full, diskFull(r.Dir): // a store that exits or hangs on a full host disk has violated no guarantee
 		return res, fmt.Errorf("the disk of %s is full; free some space, or choose another directory with --out", r.Dir)
 	case unjudged:
 		return run.Result{Why: done.Err.Error()}, nil
@@ -177,7 +177,7 @@ func (huntTestbed) Judge(ctx context.Context, dir string) (run.Result, error) {
 	return runner.Judge(ctx, dir, judge.Options{SkipDiagnosis: func(run.Result) bool { return true }})
 }
 
-// disposable reports whether a search removes the directory of a run with this result.
+// isDisposable reports whether the search will remove the directory of a run with this result.
 func disposable(r hunt.Round, res run.Result) bool {
 	events, err := run.ReadEvents(run.FS(r.Dir))
 	o := r.OutcomeOf(res, events)

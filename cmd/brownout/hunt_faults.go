@@ -23,11 +23,12 @@ func (s *search) generator(seed uint64, r *hunt.Report) *hunt.Generator {
 	return g
 }
 
-// mustSurviveClockSteps reports whether a hunt may step the time of day: the store documents no dependence on it.
+// mustSurviveClockSteps reports whether a hunt may step the nodes' wall clocks. It may if the store's documented
+// guarantees do not depend on the wall clock.
 func (s *search) mustSurviveClockSteps() bool {
 	t := s.base.Target
 	k, _ := target.Named(t.Kind)
-	if k.Guarantees == nil { // its locks may be meant to expire by that clock
+	if k.Guarantees == nil { // the guarantees are unknown, and leases may be designed to expire by the wall clock
 		return s.base.Workload.Kind != "lease"
 	}
 	g := k.Guarantees(k.WithDefaults(t.Config), t.Nodes)

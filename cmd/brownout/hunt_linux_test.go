@@ -14,8 +14,8 @@ import (
 	"brownout/scenarios"
 )
 
-// TestHuntFindsAPlantedBug that shows at once, repeats it and leaves its scenario, which still
-// shows it, and nothing else.
+// TestHuntFindsAPlantedBug uses a bug that appears immediately. The hunt must reproduce it, write a valid scenario for
+// it, and leave no other files.
 func TestHuntFindsAPlantedBug(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
@@ -35,12 +35,12 @@ func TestHuntFindsAPlantedBug(t *testing.T) {
 		t.Errorf("the scenario that it wrote: exit %d\n%s%s", code, stdout, stderr)
 	}
 	left, err := os.ReadDir(filepath.Join(dir, "h"))
-	left = slices.DeleteFunc(left, func(e os.DirEntry) bool { // parallel runs may fail too
+	left = slices.DeleteFunc(left, func(e os.DirEntry) bool { // ignore parallel runs that also found the violation
 		var res run.Result
 		return run.ReadJSON(run.FS(filepath.Join(dir, "h", e.Name())), run.ResultFile, &res) == nil &&
 			res.Verdict == run.Violation && strings.HasPrefix(e.Name(), "run-") && e.Name() != filepath.Base(f.Run)
 	})
-	if err != nil || len(left) != 4 { // the scenario, the run, the report and the lock
+	if err != nil || len(left) != 4 { // want only the scenario, the run, the report and the lock file
 		t.Errorf("%v, %v", left, err)
 	}
 	if left := awaitClean(t, before); len(left) > 0 {
@@ -48,8 +48,7 @@ func TestHuntFindsAPlantedBug(t *testing.T) {
 	}
 }
 
-// TestALeaderEndsOnSIGTERMUnderLoad plays a plan that a hunt found, with a slow disk that gives reads the
-// time to arrive while the leader stops.
+// The test runs a plan that a hunt found. The slow disk gives reads time to arrive while the leader shuts down.
 func TestALeaderEndsOnSIGTERMUnderLoad(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)

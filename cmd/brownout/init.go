@@ -147,7 +147,7 @@ func (opt initOptions) source(file string) (source []byte, install string, err e
 	return source, missingProgram(cmp.Or(sc.Target.Kind, target.Default)), nil
 }
 
-// missingProgram returns the remedy if this host lacks a target's program.
+// missingProgramHint returns installation advice if this host lacks the target's program, and otherwise "".
 func missingProgram(kind string) string {
 	if err := target.Installed(kind); err != nil {
 		return err.Error()
@@ -155,7 +155,7 @@ func missingProgram(kind string) string {
 	return ""
 }
 
-// starter returns the commented example scenario for a target.
+// starterScenario returns the commented example scenario for a target.
 func starter(file string, def target.Def) ([]byte, error) {
 	data := struct {
 		File, Name, Kind, Kinds string
@@ -202,7 +202,7 @@ func scenarioName(file string) string {
 	return name
 }
 
-// asScenarioFile returns a path that "brownout run" cannot take for a built-in scenario or a flag.
+// asScenarioFile returns file in a form that "brownout run" cannot mistake for a built-in scenario or a flag.
 func asScenarioFile(file string) string {
 	if _, builtin := scenarios.Get(file); builtin || strings.HasPrefix(file, "-") {
 		return "./" + file

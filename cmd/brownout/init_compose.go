@@ -87,7 +87,7 @@ func firstExisting(dir string, names ...string) string {
 	return ""
 }
 
-// draftSummary names the faults' targets and the load.
+// draftSummary describes which services a draft scenario injects faults into, and which load it uses.
 func draftSummary(d compose.Draft) string {
 	var victims []string
 	for _, v := range d.Victims {
@@ -103,7 +103,7 @@ func draftSummary(d compose.Draft) string {
 	return fmt.Sprintf("The faults are on %s. The load %s.", strings.Join(victims, ", "), load)
 }
 
-// starterFaults slows each stateful service in turn, and then crashes the first.
+// starterFaults returns timeline entries that slow each stateful service in turn, and then kill or pause the first.
 func starterFaults(d compose.Draft) (faults []string) {
 	add := func(format, on string) {
 		faults = append(faults, fmt.Sprintf("{at: %ds, ", 5*len(faults))+fmt.Sprintf(format, yamlText(on)))
@@ -123,7 +123,7 @@ func starterFaults(d compose.Draft) (faults []string) {
 	return faults
 }
 
-// roleEntry returns a value of target.services.
+// roleEntry formats a service's role as a YAML value for target.services.
 func roleEntry(r compose.Role) string {
 	var fields []string
 	switch {
@@ -143,7 +143,7 @@ func roleEntry(r compose.Role) string {
 	return "{" + strings.Join(fields, ", ") + "}"
 }
 
-// yamlText returns a scalar that a scenario reads as exactly this text.
+// yamlText returns a YAML scalar that the scenario parser reads as exactly this text.
 func yamlText(text string) string {
 	if regexp.MustCompile(`^[A-Za-z./][\w./-]*$`).MatchString(text) && !strings.EqualFold(text, "null") {
 		return text
@@ -159,12 +159,13 @@ func yamlList(texts []string) string {
 	return "[" + strings.Join(items, ", ") + "]"
 }
 
-// beside returns a path of the command line as a scenario in dir must write it.
+// relativePath converts a path from the command line into the path that a scenario in dir must use. An absolute path is
+// returned unchanged.
 func beside(dir, path string) string {
 	if filepath.IsAbs(path) {
 		return path
 	}
-	from, _ := filepath.Abs(dir) // without a working directory, the file cannot be read either
+	from, _ := filepath.Abs(dir) // fails only without a working directory, and then the file cannot be read either
 	to, _ := filepath.Abs(path)
 	rel, err := filepath.Rel(from, to)
 	if err != nil || strings.HasPrefix(rel, "../") {

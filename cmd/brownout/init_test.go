@@ -8,7 +8,7 @@ import (
 	"brownout/scenarios"
 )
 
-// The starter of every target is valid as it is, and with its commented suggestions enabled.
+// The starter scenario of every target must be valid, both unchanged and with its commented-out suggestions enabled.
 func TestStartersAreValid(t *testing.T) {
 	suggestion := regexp.MustCompile(`(?m)^( +)# (- |ready:|leader:)`)
 	for _, def := range target.Defs {

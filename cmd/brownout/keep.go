@@ -9,10 +9,10 @@ import (
 	"brownout/internal/target"
 )
 
-// attended reports whether somebody sits at a terminal who can end what we hold.
+// isInteractive reports whether a user is at a terminal, and can therefore stop nodes that are kept running.
 func attended() bool { return isTerminal(os.Stdin) && os.Getenv("CI") == "" }
 
-// describeKept says what can be done with the nodes of a run that are kept.
+// printKeptNodesHelp prints the commands for inspecting and stopping the nodes that --keep has left running.
 func describeKept(o *output, info standing.Info) {
 	leader := info.Nodes[0].Name
 	for _, n := range info.Nodes {
@@ -28,7 +28,7 @@ Kept       the nodes keep running, with all faults healed; from another terminal
 `, leader, tryOn(info.Target, leader))
 }
 
-// tryOn is a command that shows a node as its clients see it.
+// exampleClientCommand returns a command with which the user can contact a node from the clients' namespace.
 func tryOn(kind, node string) string {
 	if k, ok := target.Named(kind); ok && k.Client != "" {
 		return strings.ReplaceAll(k.Client, "NODE", node)

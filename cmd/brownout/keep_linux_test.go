@@ -18,7 +18,7 @@ import (
 	"brownout/internal/runner"
 )
 
-// TestAViolationStopsTheRun and, without a terminal, its nodes with it.
+// Without a terminal, the nodes must stop with the run, despite --keep.
 func TestAViolationStopsTheRun(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
@@ -47,7 +47,7 @@ func TestAViolationStopsTheRun(t *testing.T) {
 	}
 }
 
-// TestKeepHoldsTheNodes at a terminal, until they are taken down.
+// At a terminal, --keep must leave the nodes running until "brownout down".
 func TestKeepHoldsTheNodes(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
@@ -94,8 +94,7 @@ func TestKeepHoldsTheNodes(t *testing.T) {
 	}
 }
 
-// terminal returns both ends of a new pseudo-terminal: the one of programs, and the one of
-// whoever sits at it.
+// openPTY returns both ends of a new pseudo-terminal. Programs use slave, and the test acts as the user on master.
 func terminal(t *testing.T) (slave, master *os.File) {
 	t.Helper()
 	needs.Host(t, needs.File("/dev/ptmx"))

@@ -48,7 +48,7 @@ lesson as a test.`,
 		})
 }
 
-// lessonNames are all words that learn takes.
+// lessonNames returns all arguments that "brownout learn" accepts.
 func lessonNames() []string {
 	all := lessons.Names()
 	for _, l := range lessons.All {
@@ -72,7 +72,7 @@ func listLessons(o *output) error {
 	return nil
 }
 
-// learn runs a lesson and tells its story.
+// learn runs a lesson and explains each phase as it happens.
 func learn(ctx context.Context, o *output, l lessons.Lesson, p lessons.Play, opt runOptions) error {
 	o.term.Details = opt.details
 	opt.onViolation = "stop"
@@ -80,7 +80,7 @@ func learn(ctx context.Context, o *output, l lessons.Lesson, p lessons.Play, opt
 	if err != nil {
 		return err
 	}
-	surviveClosedPipes() // as for runs
+	surviveClosedPipes() // a closed pipe must not kill the run
 	w := o.out
 	if o.json {
 		w = o.talk

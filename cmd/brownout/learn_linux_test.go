@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A lesson goes from calm to broken to fixed, and says so while it does.
+// A lesson must explain its baseline, fault and fix phases, in that order.
 func TestExclusiveLessonExplainsEachPhase(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)

@@ -16,7 +16,8 @@ import (
 	"brownout/scenarios"
 )
 
-// starters are the scenarios that list shows on a terminal. They need no other program.
+// starterScenarios are the scenarios that "brownout list" shows by default on a terminal. They need no external
+// program.
 var starters = []string{
 	"quickstart", "slow-leader-disk", "slow-follower-disk", "kill-leader", "pause-leader", "partition-leader",
 	"net-delay-leader", "net-loss-leader", "cpu-quota-leader", "memory-limit-leader", "power-loss-all", "retry-storm",
@@ -71,7 +72,7 @@ func listCommand() *cobra.Command {
 	})
 }
 
-// tagged returns the scenarios that have all tags.
+// filterByTags returns the scenarios that have all of the given tags.
 func tagged(all []scenarios.Entry, tags []string) ([]scenarios.Entry, error) {
 	for _, tag := range tags {
 		var known []string

@@ -15,7 +15,8 @@ import (
 
 var shortRun = flag.Duration("short-run", 15*time.Second, "length of the shortest run in BenchmarkLongRun")
 
-// longScenario has a baseline, one fault and a recovery of a third of its length each.
+// longScenario is a format string for a scenario with a baseline, one fault and a recovery. Its argument is the length
+// of each of the three phases.
 const longScenario = `version: 1
 name: long
 target: {kind: kvserver, nodes: 3}
@@ -58,7 +59,8 @@ func BenchmarkLongRun(b *testing.B) {
 	})
 }
 
-// recordLong runs the scenario for a length, and returns the run, its operations and its peak memory in MB.
+// recordLong runs longScenario for the given total length. It returns the working directory, the number of operations
+// and the peak memory in MB.
 func recordLong(b *testing.B, length time.Duration) (dir string, ops int, peak float64) {
 	dir = b.TempDir()
 	scenario := fmt.Appendf(nil, longScenario, (length / 3).Round(time.Millisecond))
@@ -76,7 +78,8 @@ func recordLong(b *testing.B, length time.Duration) (dir string, ops int, peak f
 	return dir, res.Consistency.Ops, peakMB(state)
 }
 
-// reportCheck measures brownout check of the run in dir, from the start of its process.
+// reportCheckMetrics measures the time and memory that "brownout check" needs for the run in dir, including process
+// startup.
 func reportCheck(b *testing.B, dir string, ops int) {
 	start := time.Now()
 	state := passesOrIsInconclusive(b, dir, "check", "r")
@@ -88,7 +91,8 @@ func reportCheck(b *testing.B, dir string, ops int) {
 func passesOrIsInconclusive(b *testing.B, dir string, args ...string) *os.ProcessState {
 	cmd := cli(b.Context(), dir, args...)
 	out, err := cmd.CombinedOutput()
-	if err != nil && cmd.ProcessState.ExitCode() != run.Inconclusive.ExitCode() { // a busy host does not matter here
+	// accept an inconclusive run, which a busy host can cause
+	if err != nil && cmd.ProcessState.ExitCode() != run.Inconclusive.ExitCode() {
 		b.Fatalf("%v: %v\n%s", args, err, out)
 	}
 	return cmd.ProcessState

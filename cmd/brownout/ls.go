@@ -26,11 +26,11 @@ func lsCommand() *cobra.Command {
 type runRow struct {
 	Run      string `json:"run"`
 	Scenario string `json:"scenario"`
-	Verdict  string `json:"verdict"` // of run.Verdict, "not judged", or "up" for a cluster that is running
+	Verdict  string `json:"verdict"` // a run.Verdict, "not judged", or "up" for a running cluster
 	Why      string `json:"why"`
 	Dir      string `json:"dir"`
 
-	Notes []string `json:"notes,omitempty"` // warnings, and what the store guarantees
+	Notes []string `json:"notes,omitempty"` // warnings, and notes on the store's guarantees
 }
 
 func listRuns(ctx context.Context, o *output, _ []string) error {
@@ -42,7 +42,7 @@ func listRuns(ctx context.Context, o *output, _ []string) error {
 	for _, id := range ids {
 		row := runRow{Run: id, Verdict: "not judged"}
 		if row.Dir, err = run.Find(run.StoreDir, id); err != nil {
-			continue // removed this moment
+			continue // the run was removed after it was listed
 		}
 		if res, err := run.ReadResult(run.FS(row.Dir)); err == nil {
 			row.Scenario = res.Scenario
@@ -69,5 +69,5 @@ func listRuns(ctx context.Context, o *output, _ []string) error {
 	return nil
 }
 
-// upWord is the verdict column of a running cluster.
+// upVerdict is the value in the verdict column for a running cluster.
 const upWord = "up"

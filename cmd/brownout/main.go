@@ -19,7 +19,7 @@ import (
 // version is set by the Makefile.
 var version = "dev"
 
-// Exit codes; the table of README.md. Those of verdicts are in run.Verdict.
+// Exit codes that do not come from a verdict. [run.Verdict] defines the others, and exitCodesHelp lists them all.
 const (
 	exitUsage       = runner.ExitUsage
 	exitUnsupported = runner.ExitUnsupported
@@ -27,16 +27,17 @@ const (
 )
 
 func main() {
-	if code, ok := runner.Helper(os.Args); ok { // helper processes are this binary, started again
+	if code, ok := runner.Helper(os.Args); ok { // helper processes re-execute this binary
 		os.Exit(code)
 	}
 	runner.GuardCrashes()
 	os.Exit(start(os.Args[1:]))
 }
 
+// runCLI executes a command line and returns its exit code.
 func start(args []string) int {
 	ctx := interruptible()
-	cobra.EnableCommandSorting = false // help lists commands in the order of use
+	cobra.EnableCommandSorting = false // help lists commands in the order in which they are typically used
 	root := rootCommand()
 	args = goFlags(root, args)
 	root.SetArgs(args)
@@ -60,7 +61,7 @@ func rootCommand() *cobra.Command {
 	root.PersistentPreRun = limitDryRun
 	addCommands(root)
 	root.InitDefaultCompletionCmd()
-	for _, group := range root.Commands() { // else an unknown subcommand is a success with help
+	for _, group := range root.Commands() { // without this, an unknown subcommand would print help and exit with 0
 		if group.HasSubCommands() && group.RunE == nil {
 			group.Args = usageArgs(cobra.NoArgs)
 			group.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
@@ -75,18 +76,17 @@ type usageError struct{ err error }
 func (u *usageError) Error() string { return u.err.Error() }
 func (u *usageError) Unwrap() error { return u.err }
 
-// judged is an error that maps a verdict other than pass to its exit code.
+// A verdictError carries a verdict other than pass, which determines the exit code.
 type judged struct{ verdict run.Verdict }
 
 func (j *judged) Error() string { return string(j.verdict) }
 
-// silent is an error with an exit code whose reason was already printed.
+// A silentError carries an exit code whose reason has already been printed.
 type silent struct{ code int }
 
 func (s *silent) Error() string { return fmt.Sprintf("exit %d", s.code) }
 
-// exitCode maps an error to the documented exit code, and is the only place
-// that prints one.
+// exitCode maps an error to the documented exit code. It also prints the error, which commands leave to this function.
 func exitCode(err error) int {
 	if err == nil {
 		return 0

@@ -8,11 +8,11 @@ import (
 	"brownout/internal/runner"
 )
 
-// self is this binary, to start helpers from.
+// selfExe is the path of the running binary, from which helper processes are started.
 const self = runner.Self
 
-// foreground reports whether the terminal is ours: the kernel stops a process in the
-// background that changes how its terminal works.
+// isForeground reports whether this process is in the terminal's foreground process group. The kernel stops a
+// background process that changes the terminal's mode.
 func foreground(terminal *os.File) bool {
 	group, err := unix.IoctlGetInt(int(terminal.Fd()), unix.TIOCGPGRP)
 	return err == nil && group == unix.Getpgrp()

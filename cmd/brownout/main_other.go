@@ -11,12 +11,12 @@ import (
 	"brownout/internal/runner"
 )
 
-// errNeedsLinux is what every command of the live half says elsewhere.
+// errNeedsLinux is returned on other platforms by every command that needs a cluster.
 var errNeedsLinux = runner.ErrNeedsLinux
 
 func terminalWidth(*os.File) int { return 0 }
 
-func foreground(*os.File) bool { return false } // no run to watch
+func foreground(*os.File) bool { return false } // there is no live view without Linux
 
 func up(context.Context, string, upOptions) error                   { return errNeedsLinux }
 func try(context.Context, *output, string, upOptions) error         { return errNeedsLinux }

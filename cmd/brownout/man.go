@@ -19,7 +19,7 @@ func manCommand() *cobra.Command {
 		Args: usageArgs(cobra.ArbitraryArgs),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			root := cmd.Root()
-			root.DisableAutoGenTag = true // the same version gives the same pages
+			root.DisableAutoGenTag = true // omit the generation date, so that the pages are reproducible
 			root.Long = root.Short + ".\n\n```\n" + firstSteps + "\n\n" + exitCodesHelp + "\n```"
 			head := &doc.GenManHeader{Section: "1", Source: "brownout " + version}
 			if dir != "" {

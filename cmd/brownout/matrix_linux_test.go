@@ -20,9 +20,9 @@ import (
 	"brownout/scenarios"
 )
 
-// The matrix crosses the commands with the rows of target.Defs, program.Protocols, catalog.Workloads and
-// metric.Statistics, and with the load sources and node layouts below. Each cell validates, or is refused for a reason
-// that is inherent in it.
+// The test matrix combines each command with the rows of target.Defs, program.Protocols, catalog.Workloads and
+// metric.Statistics, and with the load sources and node layouts below. Each cell must either pass validation, or be
+// rejected for a reason that is inherent in the combination.
 
 const (
 	openLoop   = "load: {rate: 20/s, clients: 4}"
@@ -30,7 +30,8 @@ const (
 	loadTool   = "command: sleep 9"
 )
 
-// A nodeLayout holds the fields of target that arrange its nodes.
+// A nodeLayout is one arrangement of nodes. fields holds its YAML fields for target, and replica selects a node for the
+// fault.
 type nodeLayout struct{ name, fields, replica string }
 
 func layoutsOf(kind string) []nodeLayout {
@@ -50,12 +51,13 @@ func layoutsOf(kind string) []nodeLayout {
 	return []nodeLayout{{"one node", "nodes: 1", "n1"}, {"three nodes", "nodes: 3", "leader"}}
 }
 
-// A system is a scenario of the matrix.
+// A matrixScenario is one combination of target, client, load source, workload and node layout.
 type system struct {
 	kind, client, source, workload string
 	layout                         nodeLayout
 }
 
+// runsUserProgram reports whether a target kind runs a program that the user supplies.
 func bringsProgram(kind string) bool { return kind == plan.ExecKind || kind == compose.Kind.Name }
 
 func allSystems() (all []system) {
@@ -98,7 +100,7 @@ timeline:
 `, s.kind, fields, load, s.layout.replica)
 }
 
-// refusal returns a part of the reason why no command takes the system, or "".
+// refusal returns a substring of the error with which every command must reject the scenario, or "" if it is valid.
 func (s system) refusal() string {
 	speaks, builtIn := target.Lookup(cmp.Or(s.client, s.kind))
 	only := plan.ProtocolOf(s.client).Workloads
@@ -113,10 +115,11 @@ func (s system) refusal() string {
 	return ""
 }
 
-// A matrixCommand validates cell.yaml or sweep.yaml, which have the statistic as an expectation and as a limit.
+// A matrixCommand is a command line of the matrix. It validates system.yaml, cell.yaml or sweep.yaml. cell.yaml has the
+// statistic as an expectation, and sweep.yaml has it as a limit.
 type matrixCommand struct {
 	args     []string
-	measures bool // it takes the statistic
+	measures bool // whether the command uses the statistic
 	use      metric.Use
 }
 
@@ -138,7 +141,7 @@ func matrixCommands(stat metric.Statistic) []matrixCommand {
 	}
 }
 
-// validate runs the command up to the start of a cluster. An error includes what the command printed.
+// validate runs the command as a dry run, which starts no cluster. An error includes the command's output.
 func (c matrixCommand) validate(t *testing.T) error {
 	if c.args[0] == "try" {
 		_, _, err := clusterPlan(c.args[1], upOptions{sendsLoad: true})
@@ -185,11 +188,11 @@ func writeMatrixFile(t *testing.T, name, text string) {
 	}
 }
 
-// A matrixCell is one command on one system.
+// A matrixCell is one command with one scenario and one statistic.
 type matrixCell struct {
 	system
 	stat    metric.Statistic
-	command int // in matrixCommands
+	command int // index into the result of matrixCommands
 }
 
 func allCells() (all []matrixCell) {
@@ -205,7 +208,8 @@ func allCells() (all []matrixCell) {
 	return all
 }
 
-// pairs returns each two of the cell's coordinates. A refused system covers no pair of the others.
+// pairs returns all pairs of the cell's coordinates. A cell whose scenario is rejected has separate pairs, so that it
+// does not count as covering those of valid cells.
 func (c matrixCell) pairs() (all [][2]string) {
 	command := fmt.Sprint("command ", c.command)
 	if c.refusal() != "" {
@@ -223,7 +227,7 @@ func (c matrixCell) pairs() (all [][2]string) {
 	return all
 }
 
-// pairwise returns few cells that cover all pairs of coordinates, greedily.
+// pairwiseSample greedily selects a small set of cells that covers all pairs of coordinates.
 func pairwise(cells []matrixCell) (sample []matrixCell) {
 	pairs := make([][][2]string, len(cells))
 	for i, c := range cells {
@@ -245,7 +249,7 @@ func pairwise(cells []matrixCell) (sample []matrixCell) {
 	return sample
 }
 
-// check validates the cell, and reports whether the command took its statistic.
+// check validates the cell, and reports whether the command accepted its statistic.
 func (c matrixCell) check(t *testing.T) (measured bool) {
 	condition := fmt.Sprintf("['%s %s']\n", c.stat.Example, c.stat.Limit)
 	const vary = "vary: {'timeline.faults[0].disk.delay.add': [5ms, 9ms]}\n"
@@ -266,13 +270,13 @@ func (c matrixCell) check(t *testing.T) (measured bool) {
 	return want == "" && command.measures
 }
 
-// The gate validates every pair of coordinates, and make bugs every cell.
+// By default, the test validates a sample that covers every pair of coordinates. "make bugs" validates every cell.
 func TestFeaturesCombine(t *testing.T) {
 	if testing.Short() {
 		t.Skip("validates hundreds of cells: left out by -short")
 	}
 	t.Chdir(t.TempDir())
-	t.Setenv(unlimitedEnv, "1") // the budget of a dry run is that of a process
+	t.Setenv(unlimitedEnv, "1") // the dry-run limits apply to the whole process, which here makes many dry runs
 	t.Setenv(image.DirEnv, t.TempDir())
 	layer := imagetest.Tar(imagetest.File("serve", []byte("#!/bin/sh\n")))
 	writeMatrixFile(t, "images.tar", string(imagetest.Save(imagetest.Image{Name: "store:1", Layers: [][]byte{layer}})))

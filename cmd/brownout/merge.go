@@ -54,7 +54,7 @@ func shardFlag(cmd *cobra.Command, value *string) {
 		"shard to run, such as 2/4 (default: from the job scheduler's environment)")
 }
 
-// shardOf returns the shard that the flag or the job scheduler names.
+// shardOf returns the shard selected by the --shard flag or, by default, by the job scheduler's environment.
 func shardOf(flag string) (shard.Shard, error) {
 	s, err := shard.Of(flag, os.Getenv)
 	if err != nil {
@@ -63,7 +63,7 @@ func shardOf(flag string) (shard.Shard, error) {
 	return s, nil
 }
 
-// A merger merges the shards of one command, whose directories have a file.
+// A merger merges the shards of one command. file is the name of the file that marks a shard directory of that command.
 type merger struct {
 	command, file string
 	merge         func(o *output, dirs []string, opt mergeOptions) error
@@ -97,7 +97,7 @@ func merge(dirs []string, opt mergeOptions) error {
 			if slices.ContainsFunc(dirs, sameDir(opt.out)) {
 				return &usageError{fmt.Errorf("--out %s is one of the shards: name another directory", opt.out)}
 			}
-			found[i] = slices.Delete(found[i], at, at+1) // the result of an earlier merge
+			found[i] = slices.Delete(found[i], at, at+1) // --out holds the result of an earlier merge, not a shard
 		}
 		if len(found[i]) > len(found[most]) {
 			most = i
@@ -116,7 +116,7 @@ func merge(dirs []string, opt mergeOptions) error {
 	return mergers[most].merge(o, found[most], opt)
 }
 
-// sameDir returns a test for paths that lead to dir.
+// sameDir returns a predicate that reports whether a path refers to dir.
 func sameDir(dir string) func(string) bool {
 	want, err := os.Stat(dir)
 	return func(path string) bool {
@@ -125,14 +125,14 @@ func sameDir(dir string) func(string) bool {
 	}
 }
 
-// notes prints warnings.
+// warn prints each line as a warning.
 func (o *output) notes(lines ...string) {
 	for _, line := range lines {
 		fmt.Fprintln(o.talk, "brownout:", escape.Line(line))
 	}
 }
 
-// gather reads shards, names those that are skipped or missing, and creates the output directory.
+// gatherShards reads the shards in dirs, warns about skipped and missing shards, and creates the output directory.
 func gather[T any](
 	o *output, dirs []string, out string, read func(string) (T, shard.Identity, error),
 ) (shard.Set[T], error) {

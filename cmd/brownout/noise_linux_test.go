@@ -9,22 +9,23 @@ import (
 	"brownout/internal/run/runtest"
 )
 
-// patience ends a wait that would otherwise hang.
+// waitTimeout limits waits in tests that could otherwise hang.
 const patience = time.Minute
 
-// tookEffect reports whether a fault was verified, or measured at more than its intensity.
+// tookEffect reports whether a fault was verified, or was measured above its requested intensity.
 func tookEffect(f run.Fault) bool {
 	return f.Bit == run.BitYes || runtest.Overshot(f.Requested, f.Measured)
 }
 
-// disturbed reports whether a run itself recorded that the host was busy.
+// hostWasBusy reports whether a run's own result shows that the host was busy.
 func disturbed(res run.Result) bool {
 	return res.Host.Noise == "noisy" || res.Load.Verdict == "starved" ||
 		slices.Contains([]run.Reason{run.HostBusy, run.TestbedLate, run.Unsteady, run.LoadNotSent}, res.Reason)
 }
 
-// wantPass checks the verdict on a correct store. A busy host makes a run inconclusive by design, so that verdict is
-// right if the run has evidence of the noise. The caller still checks the results that do not depend on timing.
+// wantPass checks the verdict of a run on a correct store. It also accepts an inconclusive verdict if the run has
+// evidence of a busy host, which makes runs inconclusive by design. The caller should still check the results that do
+// not depend on timing.
 func wantPass(t *testing.T, res run.Result) {
 	t.Helper()
 	overshot := res.Reason == run.FaultNotSeen &&

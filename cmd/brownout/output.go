@@ -18,14 +18,14 @@ import (
 	"brownout/internal/report/text"
 )
 
-// An output is where a command prints: results go to out, progress and errors to talk.
+// An output holds a command's output streams: results go to out, and progress messages and errors go to diag.
 type output struct {
 	out, talk io.Writer
-	talkWidth int // columns at which progress lines wrap; 0 for no wrapping
+	talkWidth int // column at which progress lines wrap; 0 disables wrapping
 	json      bool
-	term      text.Terminal // how results are printed to out
-	tty       bool          // talk can be redrawn
-	screen    bool          // a run may have the whole terminal while it goes on
+	term      text.Terminal // colour, width and detail settings for the results on out
+	tty       bool          // whether diag is a terminal on which lines can be redrawn
+	screen    bool          // whether a run may show the full-screen live view
 }
 
 // newOutput parses the value of --output, and detects terminal and colour support.
@@ -49,8 +49,8 @@ func newOutput(format string) (*output, error) {
 	return o, nil
 }
 
-// withOutput gives cmd the flag --output and makes run its body. jsonIs names what -o json prints, if that is not
-// the same information as the text.
+// withOutput adds the --output flag to cmd and makes run its body. jsonNote is appended to the flag's help. It
+// describes what -o json prints, if that differs from the text.
 func withOutput(cmd *cobra.Command, jsonIs string, run func(context.Context, *output, []string) error) *cobra.Command {
 	format := cmd.Flags().StringP("output", "o", "text", strings.TrimSpace("output format: text or json "+jsonIs))
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -63,12 +63,13 @@ func withOutput(cmd *cobra.Command, jsonIs string, run func(context.Context, *ou
 	return cmd
 }
 
-// allowScreen lets runs have the whole terminal, if it is one for people.
+// allowFullScreen enables the full-screen live view if the process runs in the foreground of an interactive terminal.
 func (o *output) allowScreen() {
 	o.screen = o.tty && os.Getenv("TERM") != "" && isTerminal(os.Stdout) && isTerminal(os.Stdin) && foreground(os.Stdin)
 }
 
-// quoteLog marks the lines after the first, which in the errors and events of a run quote a log.
+// quoteLog masks secrets in text and prefixes each line after the first with "|". In a run's errors and events, those
+// lines are log excerpts.
 func quoteLog(text string) string {
 	return strings.ReplaceAll(strings.TrimRight(secret.Mask(text), "\n"), "\n", "\n    | ")
 }
@@ -78,19 +79,20 @@ func (o *output) redraw(text string) {
 	fmt.Fprint(escape.Raw(o.talk), "\r\x1b[K"+escape.Line(text))
 }
 
-// Commands print only through stdout and stderr. Both escape what a terminal or a CI runner would
-// obey, so no call site has to know which part of its text came from a store or a user.
+// Commands print only through stdout and stderr. Both escape the sequences that a terminal or a CI runner would
+// interpret, so that callers need not know which parts of their text came from a store or a user.
 var (
 	stdout = escape.NewWriter(stdoutFile)
 	stderr = escape.NewWriter(os.Stderr)
 )
 
-// stdoutFile remembers a failed write: a full disk must not look like success.
+// stdoutFile records the first failed write to stdout, so that a command does not exit with 0 when the disk is full.
 var stdoutFile = &checked{w: os.Stdout}
 
+// A trackingWriter records whether it has been written to, and its first write error.
 type checked struct {
 	w    io.Writer
-	err  error // the first
+	err  error // the first write error
 	used atomic.Bool
 }
 

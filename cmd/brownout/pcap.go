@@ -26,7 +26,7 @@ than the MTU are normal: the kernel splits them later (segmentation offload).`,
 		Example: "  brownout pcap n1-n2 -o x.pcapng --for 5s\n  brownout pcap db-1,db-2 -o x.pcapng",
 		Args:    usageArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			a, b, ok := strings.Cut(args[0], ",") // for names with a hyphen
+			a, b, ok := strings.Cut(args[0], ",") // a comma separates names that contain a hyphen
 			if !ok {
 				a, b, ok = strings.Cut(args[0], "-")
 			}

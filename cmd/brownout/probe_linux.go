@@ -50,7 +50,8 @@ func probePath(ctx context.Context, a, b string, opt probeOptions) error {
 	return nil
 }
 
-// running finds a running cluster.
+// runningClusterInfo returns the description of the running cluster called name. It needs root, and names command in
+// the error if that is missing.
 func running(ctx context.Context, name, what string) (standing.Info, error) {
 	if err := needRoot(what); err != nil {
 		return standing.Info{}, err
@@ -62,7 +63,8 @@ func running(ctx context.Context, name, what string) (standing.Info, error) {
 	return r.Info(ctx)
 }
 
-// whereError makes a wrong name a mistake of the command line.
+// unknownNodeAsUsageError converts an error about an unknown node name into a usage error. It returns other errors
+// unchanged.
 func whereError(err error) error {
 	if where, ok := errors.AsType[*standing.NoPlaceError](err); ok {
 		return &usageError{where}

@@ -17,10 +17,10 @@ import (
 type progress struct {
 	mu    sync.Mutex
 	o     *output
-	label string // begins each line where there are several runs
-	drawn bool   // the status line stands on the terminal
+	label string // prefix of each line, if the command makes several runs
+	drawn bool   // whether the status line is currently on the terminal
 
-	holding bool // lines wait in held
+	holding bool // whether lines are buffered in held instead of printed
 	held    bytes.Buffer
 }
 
@@ -32,7 +32,7 @@ func newProgress(o *output, label string) *progress {
 	return &progress{o: o, label: label}
 }
 
-// event prints what is worth a line.
+// event prints a line for an event, unless the event is too minor to show.
 func (p *progress) event(e run.Event) {
 	line := tui.BriefLine(e)
 	if p.o.term.Details {
@@ -48,18 +48,18 @@ func (p *progress) event(e run.Event) {
 	if p.holding {
 		w = &p.held
 	}
-	at := "" // the run's clock starts with the load
+	at := "" // events before the load have no time: the run's clock starts with the load
 	if e.T > 0 {
 		at = fmt.Sprintf("%.1fs", float64(e.T)/1e9)
 	}
 	line = fmt.Sprintf("%8s  %s%s", at, p.label, quoteLog(line))
-	if !strings.Contains(line, "\n") { // a quoted log stays as it is
+	if !strings.Contains(line, "\n") { // do not wrap a log excerpt
 		line = text.Wrap(line, p.o.talkWidth, 14)
 	}
 	fmt.Fprintln(w, line)
 }
 
-// hold keeps lines back while something else has the terminal, until release.
+// hold buffers lines until release is called, so that the live view can use the terminal.
 func (p *progress) hold() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -71,16 +71,16 @@ func (p *progress) release() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.holding = false
-	_, _ = p.held.WriteTo(p.o.talk) // a terminal that is gone
+	_, _ = p.held.WriteTo(p.o.talk) // ignore the error: the terminal may have been closed
 }
 
-// load shows how the load is doing.
+// load shows the load's throughput, latency and requests in flight in the status line.
 func (p *progress) load(l workload.Progress) {
 	p.status(fmt.Sprintf("%6.0f op/s  p50 %v  p99 %v  in flight %d", l.OKPerS,
 		text.Duration(int64(l.P50)), text.Duration(int64(l.P99)), l.InFlight))
 }
 
-// status redraws the live line, or erases it if text is empty; it prints nothing where nothing can be redrawn.
+// status redraws the status line, or erases it if text is empty. It prints nothing unless the output is a terminal.
 func (p *progress) status(text string) {
 	if !p.o.tty {
 		return
@@ -95,7 +95,7 @@ func (p *progress) status(text string) {
 		return
 	}
 	line := "          " + p.label + text
-	if p.o.talkWidth > 0 { // a line that wraps cannot be erased
+	if p.o.talkWidth > 0 { // truncate the line, because a wrapped line cannot be erased
 		line = fmt.Sprintf("%.*s", p.o.talkWidth-1, line)
 	}
 	fmt.Fprint(p.o.talk, line)

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/analysis/judge"
 )
 
-// The histories that ship with porcupine have the verdicts its tests state.
+// The histories that ship with porcupine must get the verdicts that porcupine's own tests expect.
 func TestRecordedHistoriesOfOthers(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
@@ -44,7 +44,7 @@ func TestRecordedHistoriesOfOthers(t *testing.T) {
 			t.Errorf("check %s = %d, %v; want %d", name, got.code, err, code)
 		}
 	}
-	// One is empty: nothing follows from it.
+	// This history is empty, so its verdict is inconclusive.
 	if got, err := checkOne(t.Context(), o, filepath.Join(dir, "test_data", "jepsen", "etcd_095.log"),
 		checkOptions{}); err != nil || got.code != 4 {
 		t.Errorf("check of an empty history = %d, %v; want 4", got.code, err)

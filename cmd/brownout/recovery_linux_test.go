@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// givesUp is a node that stops being ready for good at its first failed write, and goes on running.
+// neverRecoversScript runs a node that keeps running after its first failed write, but never becomes ready again.
 const givesUp = `echo "ERROR survived at the start" >&2
 (
 	while echo line >> "$BROWNOUT_DATA/log"; do sleep 0.05; done 2>/dev/null

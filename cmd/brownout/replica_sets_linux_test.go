@@ -8,7 +8,8 @@ import (
 	"brownout/scenarios"
 )
 
-// TestReplicaSetsAreJudgedApart: each set has its own leader and data, so neither clients nor digests may mix them.
+// Each replica set has its own leader and data, so neither the clients nor the comparison of replica digests may mix
+// the sets.
 func TestReplicaSetsAreJudgedApart(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)

@@ -75,7 +75,8 @@ func writeReport(dir, out string) (string, error) {
 	}
 	err := htmlpage.Write(dir, path)
 	e, ok := errors.AsType[*fs.PathError](err)
-	if !ok || !strings.HasPrefix(filepath.Base(e.Path), "."+htmlpage.File) { // not about its temporary file
+	// no error, or an error that does not concern the report's temporary file
+	if !ok || !strings.HasPrefix(filepath.Base(e.Path), "."+htmlpage.File) {
 		return path, err
 	}
 	problem := fmt.Sprintf("cannot write to %s: %v", filepath.Dir(path), e.Err)

@@ -20,8 +20,8 @@ import (
 	"brownout/internal/seed"
 )
 
-// cli returns a command that is brownout, which this test binary is when it is
-// called so (see TestMain).
+// cliCommand returns a command that runs brownout in dir. It executes the test binary, which acts as brownout when it
+// is invoked under that name (see TestMain).
 func cli(ctx context.Context, dir string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", args...)
 	cmd.Args[0] = "brownout"
@@ -30,17 +30,17 @@ func cli(ctx context.Context, dir string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// A footprint is everything on the host that a run could leave behind.
+// A footprint is the set of host resources of the kinds that a run could leave behind.
 type footprint map[string]bool
 
-// ours tells names of brownout's from those of whoever else uses the host.
+// isBrownoutName reports whether a resource's name looks like one that brownout creates.
 func ours(name string) bool {
 	return strings.Contains(name, "bo-") || strings.Contains(name, "brownout") || strings.Contains(name, "slowfs")
 }
 
-// another reports whether a name or an environment belongs to a run whose
-// supervisor is alive: somebody else's, on a host that several use. What a dead
-// supervisor left counts, whoever's it was.
+// belongsToLiveRun reports whether a resource name or a process environment belongs to a run whose supervisor is still
+// alive. On a shared host, such a run is another test's or another user's. The resources of any dead supervisor count
+// as leftovers.
 func another(text string) bool {
 	for _, m := range ownerName.FindAllStringSubmatch(text, -1) {
 		if _, err := os.Stat("/proc/" + m[1]); err == nil {
@@ -52,7 +52,7 @@ func another(text string) bool {
 
 var ownerName = regexp.MustCompile(`bo-[a-z0-9]+-([0-9]+)-[0-9]+`)
 
-// hostFootprint looks for itself: it uses nothing of the code under test.
+// hostFootprint returns the host's current footprint. It inspects the host directly, without the code under test.
 func hostFootprint(t *testing.T) footprint {
 	t.Helper()
 	f := footprint{}
@@ -121,7 +121,7 @@ func hostFootprint(t *testing.T) footprint {
 	return f
 }
 
-// since returns what is there now and was not before.
+// since returns the resources that are in f but not in before.
 func (f footprint) since(before footprint) []string {
 	var out []string
 	for k := range f {
@@ -133,7 +133,8 @@ func (f footprint) since(before footprint) []string {
 	return out
 }
 
-// awaitClean polls until nothing is left but what was there before.
+// awaitClean polls until the host has no resources beyond those in before. It returns the resources that remain after
+// waitTimeout.
 func awaitClean(t *testing.T, before footprint) []string {
 	t.Helper()
 	deadline := time.Now().Add(patience)
@@ -171,12 +172,12 @@ timeline:
 expect: [linearizable]
 `
 
-// TestKilledAtAnyInstantLeavesNothing kills brownout itself, not its cluster
-// package, at random instants of a run with faults of every mechanism.
+// TestKilledAtAnyInstantLeavesNothing kills the whole brownout process at random instants of a run that has faults of
+// every mechanism, and checks that no host resources remain.
 func TestKilledAtAnyInstantLeavesNothing(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	rounds := 6 // `make bugs` has more
+	rounds := 6 // `make bugs` runs more rounds
 	if os.Getenv("BROWNOUT_BUGS") != "" {
 		rounds = 50
 	}
@@ -185,12 +186,12 @@ func TestKilledAtAnyInstantLeavesNothing(t *testing.T) {
 	if err := os.WriteFile(file, []byte(killedScenario), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	seedOfInstants := uint64(time.Now().UnixNano()) // others each time; a failure tells its instant
+	seedOfInstants := uint64(time.Now().UnixNano()) // differs in each test run; a failure prints the time of the kill
 	t.Logf("seed of the instants: %d", seedOfInstants)
 	instants := seed.Stream(seedOfInstants, "kill instants")
 	before := hostFootprint(t)
 	for i := range rounds {
-		// Most of the state is made and unmade in the first second and around the faults.
+		// Most host state is created and removed in the first second and around the faults.
 		at := time.Duration(instants.Uint64() % uint64(2500*time.Millisecond))
 		var talk bytes.Buffer
 		cmd := cli(t.Context(), dir, "run", file, "--out", filepath.Join(dir, fmt.Sprint("r", i)))
@@ -230,8 +231,7 @@ timeline:
 expect: [linearizable]
 `
 
-// TestKilledDuringAHangLeavesNothing kills brownout when the disk of the node
-// that writes most answers nothing any more.
+// TestKilledDuringAHangLeavesNothing kills brownout while the leader's disk hangs.
 func TestKilledDuringAHangLeavesNothing(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
@@ -265,7 +265,7 @@ func TestKilledDuringAHangLeavesNothing(t *testing.T) {
 	}
 }
 
-// awaitEvent says whether a file came to hold a word before ended was closed.
+// awaitFileContains polls file until it contains word. It returns false if ended is closed first.
 func awaitEvent(ended <-chan struct{}, file, word string) bool {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()

@@ -27,7 +27,8 @@ func (o *output) result(res run.Result, dir string) error {
 	return o.verdict(res)
 }
 
-// findings prints all of a result except its verdict, and where to find more. With -o json it prints the result.
+// findings prints a result without its verdict, and tells the user where to find more detail. With -o json it prints
+// the whole result.
 func (o *output) findings(res run.Result, dir string) error {
 	if o.json {
 		return o.print(res)
@@ -51,7 +52,7 @@ func (o *output) verdict(res run.Result) error {
 	return o.term.Verdict(o.out, res)
 }
 
-// unlessClosed drops the error of a closed pipe: a caller that stopped reading may still want the exit code.
+// ignoreClosedPipe returns nil if err is EPIPE, because a caller that has stopped reading may still want the exit code.
 func unlessClosed(err error) error {
 	if errors.Is(err, syscall.EPIPE) {
 		return nil
@@ -59,12 +60,13 @@ func unlessClosed(err error) error {
 	return err
 }
 
-// commandLine returns a brownout command for the user to copy. It names this program as the user did.
+// commandLine returns a brownout command for the user to copy. It uses the program name that the user invoked.
 func commandLine(args ...string) string {
 	return text.ShellWords(append([]string{os.Args[0]}, args...)...)
 }
 
-// asRoot is [commandLine] for a command that needs root.
+// rootCommandLine is like [commandLine] for a command that needs root. It adds sudo unless the user is logged in as
+// root.
 func asRoot(args ...string) string {
 	if os.Geteuid() == 0 && os.Getenv("SUDO_USER") == "" {
 		return commandLine(args...)
@@ -77,7 +79,7 @@ func isFile(name string) bool {
 	return err == nil && !st.IsDir()
 }
 
-// serveLine returns the command that serves the directory that contains a run.
+// serveCommandLine returns the "brownout serve" command for the parent directory of the run in dir.
 func serveLine(dir string) string {
 	if parent := filepath.Dir(dir); parent != run.StoreDir {
 		return commandLine("serve", parent)

@@ -33,8 +33,8 @@ type runOptions struct {
 	varySeed bool
 	keep     bool
 	noStacks bool
-	plain    bool // lines only
-	screen   bool // the whole terminal may show the run
+	plain    bool // print plain lines instead of the live view
+	screen   bool // whether the command may show the full-screen live view
 
 	onViolation string // stop or continue
 	outputSet   bool
@@ -42,7 +42,7 @@ type runOptions struct {
 	epilogue    string // printed before the verdict of a run that completed
 }
 
-// given records whether the flags for which zero is a valid value were set.
+// noteFlags records which flags the user has set, for the flags whose value alone does not show that.
 func (opt *runOptions) given(cmd *cobra.Command) {
 	opt.seedSet = cmd.Flags().Changed("seed")
 	opt.outputSet = cmd.Flags().Changed("output")
@@ -103,16 +103,16 @@ func overrideFlags(cmd *cobra.Command, opt *runOptions) {
 	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes; overrides target.nodes")
 }
 
-// loaded is a scenario with its plan and the bytes it came from.
+// A loadedScenario is a resolved plan together with the source text of its scenario.
 type loaded struct {
 	plan   *plan.Plan
 	source []byte
-	watch  bool // end the run with the first violation
+	watch  bool // whether to stop the run at the first violation
 
 	noStacks bool
 }
 
-// load reads, overrides and resolves one scenario. later is added to its seed.
+// loadScenario reads one scenario, applies the overrides and resolves it. seedOffset is added to its seed.
 func load(arg string, opt runOptions, later int) (loaded, error) {
 	set := opt.set
 	if opt.target != "" {
@@ -156,7 +156,7 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 	if opt.repeat < 1 {
 		return &usageError{fmt.Errorf("--repeat %d: want 1 or more", opt.repeat)}
 	}
-	all, err := loadAll(args, opt) // every mistake is found before anything is started
+	all, err := loadAll(args, opt) // validate all scenarios before any of them starts
 	if err != nil {
 		return err
 	}
@@ -189,7 +189,7 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 				fmt.Fprint(o.talk, opt.epilogue)
 			}
 			res.ExitCode = one.Code
-			_ = o.verdict(res) // stdout remembers its errors
+			_ = o.verdict(res) // stdoutFile records write errors
 		}
 		return proceed
 	})
@@ -200,7 +200,7 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 	return err
 }
 
-// tally writes the combined reports of several runs to dir if it is set, and prints the overall verdict.
+// summarizeRuns writes the combined reports of several runs to dir if it is set, and prints the overall verdict.
 // missing is the number of runs that were not started.
 func tally(o *output, done []text.Outcome, missing int, dir string, code int) {
 	if dir != "" {
@@ -211,11 +211,11 @@ func tally(o *output, done []text.Outcome, missing int, dir string, code int) {
 	w := o.out
 	term := o.term
 	if o.json {
-		// stdout has only each run's result
+		// Keep stdout for the JSON result of each run.
 		w = o.talk
 		term = text.Terminal{}
 	}
-	_ = term.Overall(w, done, missing, code) // stdout remembers its errors
+	_ = term.Overall(w, done, missing, code) // stdoutFile records write errors
 }
 
 // A job is one of the runs that a command starts.
@@ -226,7 +226,7 @@ type job struct {
 	dir, id string
 }
 
-// An action is what runAll does after a run.
+// A nextAction tells runAll what to do after a run.
 type action int
 
 const (
@@ -235,13 +235,14 @@ const (
 	abort                 // start no more runs
 )
 
-// runAll executes runs in sequence, and returns their outcomes and the number that were not started. begin returns
-// a run's options; ended receives its outcome. With several, each run gets its own directory in --out.
+// runAll executes runs in sequence. It returns their outcomes and the number of runs that were not started. begin
+// returns the options of a run, and ended receives its outcome. If several is true, each run gets its own directory in
+// --out.
 func runAll(ctx context.Context, all []loaded, opt runOptions, several bool,
 	begin func(job) runner.Options, ended func(*text.Outcome) action,
 ) (done []text.Outcome, missing int) {
 	surviveClosedPipes()      // "| head" must not kill a run
-	times := map[string]int{} // two files may have one name
+	times := map[string]int{} // counts runs by scenario name, which two files may share
 	for i := 0; i < len(all); {
 		t := job{loaded: all[i], place: i}
 		times[t.plan.Scenario]++
@@ -257,15 +258,16 @@ func runAll(ctx context.Context, all []loaded, opt runOptions, several bool,
 		if next != retry {
 			i++
 		}
-		if next == abort || one.Code == exitUsage || one.Code == exitInterrupted || ctx.Err() != nil { // the next would end alike
+		// later runs would end the same way
+		if next == abort || one.Code == exitUsage || one.Code == exitInterrupted || ctx.Err() != nil {
 			return done, len(all) - i
 		}
 	}
 	return done, 0
 }
 
-// conclusion returns the exit code of several runs as an error, or nil if all passed. A run that was
-// not started counts as inconclusive.
+// overallError returns the combined exit code of several runs as an error, or nil if all passed. A run that was not
+// started counts as inconclusive.
 func conclusion(done []text.Outcome, missing int) error {
 	var codes []int
 	if missing > 0 {
@@ -282,7 +284,7 @@ func conclusion(done []text.Outcome, missing int) error {
 	return nil
 }
 
-// loadAll loads every scenario as often as it is to run, in the order of the runs.
+// loadAll loads the scenarios and returns one entry for each run, including repeats, in run order.
 func loadAll(args []string, opt runOptions) ([]loaded, error) {
 	var all []loaded
 	var errs []error
@@ -303,7 +305,7 @@ func loadAll(args []string, opt runOptions) ([]loaded, error) {
 	return all, nil
 }
 
-// runDir names the nth run of a scenario and its directory.
+// runDir returns the directory and the id for the nth run of a scenario.
 func runDir(p *plan.Plan, opt runOptions, several bool, n int) (dir, id string) {
 	id = runner.NewID(p.Scenario)
 	switch {
@@ -312,12 +314,11 @@ func runDir(p *plan.Plan, opt runOptions, several bool, n int) (dir, id string) 
 	case several:
 		return filepath.Join(opt.out, fmt.Sprintf("%s-%d", p.Scenario, n)), id
 	}
-	return filepath.Clean(opt.out), id // as the run itself takes it: x/../y is y, also where there is no x
+	return filepath.Clean(opt.out), id // clean the path as the run does: x/../y means y, even if x does not exist
 }
 
-// runnerOptions returns the options of one run, with functions that print its progress,
-// its findings, and how to look at its nodes if they are kept. label names the run where
-// there are several.
+// runnerOptions returns the options of one run. Their callbacks print the run's progress, its findings and, if the
+// nodes are kept, the commands to inspect them. label identifies the run if the command makes several.
 func runnerOptions(o *output, l loaded, dir, id, label string, keep bool) runner.Options {
 	lines := newProgress(o, label)
 	var printed *run.Result
@@ -329,7 +330,7 @@ func runnerOptions(o *output, l loaded, dir, id, label string, keep bool) runner
 			lines.done()
 		},
 		Judged: func(res run.Result) error {
-			if printed != nil { // before its nodes were held
+			if printed != nil { // the findings were printed before the nodes were kept; report only leftovers
 				for _, left := range res.Cleanup.Residue {
 					fmt.Fprintln(o.talk, "brownout: cleanup not confirmed:", left)
 				}
@@ -348,7 +349,7 @@ func runnerOptions(o *output, l loaded, dir, id, label string, keep bool) runner
 			keeping.Store(true)
 			describeKept(o, info)
 			if printed != nil {
-				_ = o.verdict(*printed) // stdout remembers its errors
+				_ = o.verdict(*printed) // stdoutFile records write errors
 			}
 			return true
 		}

@@ -21,8 +21,8 @@ import (
 	"brownout/internal/run"
 )
 
-// sabotaged expects nothing of times, so that only the fault can make it
-// inconclusive, however busy the host is.
+// sabotageScenario is a format string for a scenario with one fault. It has no latency expectations, so only the fault
+// can make the run inconclusive, however busy the host is.
 const sabotaged = `version: 1
 name: sabotaged
 target: {kind: kvserver, nodes: 3, config: {log_cache: 64}}
@@ -44,7 +44,7 @@ expect:
 seed: 5
 `
 
-// A moment of a run is some time after it has shown something.
+// A sabotageTime is the time at which a test interferes with a run: a delay after the first matching event.
 type moment struct {
 	what  string
 	shown func(run.Event) bool
@@ -56,17 +56,16 @@ func fired(e run.Event) bool { return e.Type == run.FaultFired }
 var (
 	soon = moment{"that the fault fired", fired, 500 * time.Millisecond}
 	mid  = moment{"that the fault fired", fired, 1300 * time.Millisecond}
-	late = moment{"that the fault fired", fired, 3500 * time.Millisecond} // of 4 s
-	// Up to here the fault would have passed.
+	late = moment{"that the fault fired", fired, 3500 * time.Millisecond} // for faults that last 4 s
+	// At this time the fault has been verified, so the run would pass without the sabotage.
 	bites = moment{"that the fault bites", func(e run.Event) bool { return e.Type == run.FaultMeasured && e.Bit == run.BitYes }, 0}
-	// Its meter has its baseline shortly before the fault.
+	// This time is shortly before the fault, when its probe has already measured the baseline.
 	before = moment{"the fault's phase", func(e run.Event) bool { return e.Type == run.PhaseStarted && e.Phase == "fault" }, 700 * time.Millisecond}
 )
 
-// TestNoFaultThatIsUndonePasses: somebody on this host undoes a fault in the
-// middle of its time, in one run for each family. No such run may pass, and
-// each must say which fault it was, and that it is the fault that is in doubt.
-// Each run takes 8 s, so two cases stand for all; `make bugs` tries all.
+// TestNoFaultThatIsUndonePasses reverts an active fault from outside brownout, as another program on the host might,
+// with at least one case for each fault family. Each run must be inconclusive, name the fault, and give the fault as
+// the reason. Each run takes 8 s, so only two cases run by default; `make bugs` runs all of them.
 func TestNoFaultThatIsUndonePasses(t *testing.T) {
 	sampled := os.Getenv("BROWNOUT_BUGS") == ""
 	if sampled { // the sampled cases barely use the CPUs
@@ -77,10 +76,10 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		fault string
-		lasts string // 2500ms if empty
+		lasts string // duration of the fault; 2500ms if empty
 		when  moment
 		do    func(prey) error
-		why   string // a regular expression of the reason
+		why   string // regular expression that the verdict's reason must match
 	}{
 		{
 			"network: no filters", "net.delay: {from: n1, to: n2, add: 30ms}", "5s", mid, prey.unfilter,
@@ -90,7 +89,7 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 			"network: no partition", "net.partition: {isolate: n3}", "", mid, prey.unfilter,
 			"did not take effect as requested.* probes arrived",
 		},
-		// When it passed nearly all of its time: its probes alone would let it pass.
+		// The fault is reverted when it is nearly over, so its probes alone would still verify it.
 		{"network: no filters at the end", "net.delay: {from: n1, to: n2, add: 30ms}", "4s", late, prey.unfilter, "undone .*port of n1 are none, not bo_pair"},
 		{"network: no limit at the end", "net.rate: {from: n1, to: n2, limit: 10Mbit/s}", "4s", late, prey.unfilter, "undone .*port of n1 are none, not bo_pair"},
 		{"network: one direction of two", "net.halfopen: {from: n1, to: n2}", "4s", bites, func(p prey) error { return p.unfilterAt("bo-port1") }, "undone .*port of n2 are none, not bo_flow"},
@@ -198,7 +197,8 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 				t.Parallel()
 			}
 			value, rate := "64B", 60
-			if strings.HasPrefix(tt.name, "memory") { // its log has to fill the node's page cache, and not its heap
+			// the store's log must fill the node's page cache, but not its heap
+			if strings.HasPrefix(tt.name, "memory") {
 				value, rate = "64KiB", 200
 			}
 			res := sabotage(t, fmt.Sprintf(sabotaged, value, rate, cmp.Or(tt.lasts, "2500ms"), tt.fault), tt.when, tt.do)
@@ -210,25 +210,24 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 	}
 }
 
-// TestNoWireThatCannotKeepUpPasses: the wire of a run is held up, or gets more
-// than it can take, or ends. The run says so and is inconclusive, though the
-// fault itself bites.
+// The test stops, overloads or kills the link emulator during a run. The run must report that and be inconclusive,
+// although the fault itself takes effect.
 func TestNoWireThatCannotKeepUpPasses(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	const fault = "net.delay: {from: n1, to: n2, add: 30ms}"
-	target := netip.AddrPortFrom(cluster.IP4(1), 9) // n2, where nobody listens
+	target := netip.AddrPortFrom(cluster.IP4(1), 9) // a port of n2 without a listener
 	for _, tt := range []struct {
 		name   string
 		fault  string
 		expect string
 		do     func(prey) error
-		late   time.Duration // at p99, at least
-		why    string        // a regular expression of the reason
+		late   time.Duration // minimum p99 lateness that the link emulator must report
+		why    string        // regular expression that the verdict's reason must match
 	}{
-		// Lateness matters where it can turn an expectation: here all writes wait for the wire. The reason
-		// names the longest disturbance, which may be one of the host. If the host delays this test, the stop lasts so
-		// long that the probe rejects the fault.
+		// The emulator's lateness matters only if it can change the result of an expectation, so in this case all
+		// writes pass through the emulator. The reason names the longest disturbance, which may come from the host. If
+		// the host delays this test, the emulator stays stopped for so long that the probe rejects the fault.
 		{"stopped for 200 ms", "net.delay: {from: leader, to: followers, add: 30ms}", "expect:\n  - p99 during net.delay < 120ms\n", func(p prey) error {
 			return p.stall(func() error { time.Sleep(200 * time.Millisecond); return nil })
 		}, 100 * time.Millisecond, `the link emulator stalled for|p75 .*, expected 30ms|; but .*(host|hypervisor|stalled|saturated)`},
@@ -253,8 +252,7 @@ func TestNoWireThatCannotKeepUpPasses(t *testing.T) {
 	}
 }
 
-// sabotage runs a scenario, does something to it at a moment and returns its
-// result, which must be inconclusive.
+// runAndSabotage runs a scenario, calls do at the given time, and returns the result, which must be inconclusive.
 func sabotage(t *testing.T, scenario string, when moment, do func(prey) error) (res run.Result) {
 	t.Helper()
 	dir, file := writeScenario(t, scenario)

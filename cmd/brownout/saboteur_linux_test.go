@@ -26,15 +26,15 @@ import (
 	"brownout/internal/sys/stamp"
 )
 
-// Prey is a run that is going on, as somebody else on this host sees it: it is
-// found by what it has in /proc and /sys, with nothing of the code under test.
+// A saboteur interferes with a run in progress, as another program on the host could. It finds the run's resources
+// through /proc and /sys, without the code under test.
 type prey struct {
 	cmd   *exec.Cmd
-	dir   string // of the run
+	dir   string // the run directory
 	ended <-chan struct{}
 }
 
-// pids are the processes in a cgroup of the run: "n1", or "" for all below it.
+// pids returns the processes in one of the run's cgroups, such as "n1".
 func (p prey) pids(group string) (out []int) {
 	for _, root := range []string{"/sys/fs/cgroup/cpu", "/sys/fs/cgroup/unified", "/sys/fs/cgroup"} {
 		files, _ := filepath.Glob(fmt.Sprintf("%s/bo-*-%d-*/%s/cgroup.procs", root, p.cmd.Process.Pid, group))
@@ -53,10 +53,10 @@ func (p prey) pids(group string) (out []int) {
 	return out
 }
 
-// put writes to a file of a node's cgroup, whichever hierarchy has it.
+// writeNodeCgroup writes to a file of n1's cgroup, in whichever hierarchy has the file.
 func (p prey) put(file, value string) error { return p.set("n1/"+file, value) }
 
-// set writes to a file below the run's cgroup.
+// writeRunCgroup writes to a file below the run's cgroup.
 func (p prey) set(file, value string) error {
 	for _, root := range []string{"/sys/fs/cgroup/*", "/sys/fs/cgroup"} {
 		files, _ := filepath.Glob(fmt.Sprintf("%s/bo-*-%d-*/%s", root, p.cmd.Process.Pid, file))
@@ -67,7 +67,7 @@ func (p prey) set(file, value string) error {
 	return fmt.Errorf("no %s in a cgroup of the run", file)
 }
 
-// limit lets all of the run have a tenth of a CPU.
+// limitRunCPU limits the whole run to a tenth of a CPU.
 func (p prey) limit() error {
 	if err := p.set("cpu.cfs_quota_us", "10000"); err == nil {
 		return nil
@@ -75,7 +75,7 @@ func (p prey) limit() error {
 	return p.set("cpu.max", "10000 100000")
 }
 
-// either puts what works: the file names of one cgroup version, or the other's.
+// writeNodeCgroupV1OrV2 writes a value to a cgroup v1 file of n1 or, if that fails, another value to a cgroup v2 file.
 func (p prey) either(fileA, a, fileB, b string) error {
 	if err := p.put(fileA, a); err == nil {
 		return nil
@@ -83,7 +83,8 @@ func (p prey) either(fileA, a, fileB, b string) error {
 	return p.put(fileB, b)
 }
 
-// burners are a file of each cgroup of those that take CPU time from nodes.
+// burnerFiles returns the path of the named file in each cgroup of the CPU burners, the processes that take CPU time
+// from nodes.
 func (p prey) burners(file string) (files []string) {
 	for _, root := range []string{"/sys/fs/cgroup/*", "/sys/fs/cgroup"} {
 		more, _ := filepath.Glob(fmt.Sprintf("%s/bo-*-%d-*/t*/%s", root, p.cmd.Process.Pid, file))
@@ -92,7 +93,7 @@ func (p prey) burners(file string) (files []string) {
 	return files
 }
 
-// quota is the file that limits a burner, in whichever form this host has it.
+// burnerQuota returns the cgroup v1 or v2 file that holds a CPU burner's quota, and the fields in that file.
 func (p prey) quota() (file string, words []string, err error) {
 	for _, f := range append(p.burners("cpu.cfs_quota_us"), p.burners("cpu.max")...) {
 		b, err := os.ReadFile(f)
@@ -107,18 +108,18 @@ func (p prey) quota() (file string, words []string, err error) {
 	return "", nil, errors.New("no burner has a quota")
 }
 
-// halve halves a burner's quota.
+// halveBurnerQuota halves a CPU burner's quota.
 func (p prey) halve() error {
 	file, words, err := p.quota()
 	if err != nil {
 		return err
 	}
-	us, _ := strconv.Atoi(words[0]) // it is one
+	us, _ := strconv.Atoi(words[0]) // burnerQuota has checked that it is a number
 	words[0] = strconv.Itoa(us / 2)
 	return os.WriteFile(file, []byte(strings.Join(words, " ")), 0)
 }
 
-// release moves a burner out of the cgroup that limits it.
+// moveBurnerOutOfCgroup moves a CPU burner out of the cgroup that limits it.
 func (p prey) release() error {
 	file, _, err := p.quota()
 	if err != nil {
@@ -132,7 +133,8 @@ func (p prey) release() error {
 	return os.WriteFile(filepath.Join(group, "../../cgroup.procs"), bytes.TrimSpace(pid), 0)
 }
 
-// freeze freezes burners for good: those of a v1 freezer cannot be killed then.
+// freezeBurners freezes a cgroup of CPU burners and never thaws it. With the cgroup v1 freezer, they cannot even be
+// killed.
 func (p prey) freeze() error {
 	if files := p.burners("freezer.state"); len(files) > 0 {
 		return os.WriteFile(files[0], []byte("FROZEN"), 0)
@@ -144,8 +146,8 @@ func (p prey) freeze() error {
 	return os.WriteFile(files[0], []byte("1"), 0)
 }
 
-// thaw lets n1 run whenever the run has frozen it, and want all of a CPU, until
-// the fault is over.
+// keepNodeThawed thaws n1 whenever the run freezes it, until the fault's final measurement. It also runs a busy loop in
+// n1's cgroups, so that n1 demands a whole CPU.
 func (p prey) thaw() error {
 	groups, err := p.groups()
 	if err != nil {
@@ -170,7 +172,7 @@ func (p prey) thaw() error {
 	}
 }
 
-// slacken takes n1's limit of memory away whenever the run has set one.
+// keepMemoryUnlimited removes n1's memory limit whenever the run sets one, until the fault's final measurement.
 func (p prey) slacken() error {
 	over := make(chan struct{})
 	go func() { p.await(final); close(over) }()
@@ -186,10 +188,10 @@ func (p prey) slacken() error {
 	}
 }
 
-// final tells the last event of a fault's dose.
+// isFinalMeasurement reports whether e is the last measurement of a fault's intensity.
 func final(e run.Event) bool { return e.Type == run.FaultMeasured && e.Data["final"] == nil }
 
-// groups are the commands by which a shell joins n1's cgroups.
+// joinCgroupsScript returns shell commands that move the shell into n1's cgroups.
 func (p prey) groups() (string, error) {
 	var join strings.Builder
 	for _, root := range []string{"/sys/fs/cgroup/*", "/sys/fs/cgroup"} {
@@ -207,7 +209,7 @@ func (p prey) groups() (string, error) {
 	return join.String(), nil
 }
 
-// free moves n1's processes out of its cgroup, in the hierarchy that limits memory.
+// moveNodeOutOfMemoryCgroup moves n1's processes out of its cgroup in the hierarchy that limits memory.
 func (p prey) free() error {
 	for _, root := range []string{"/sys/fs/cgroup/memory", "/sys/fs/cgroup"} {
 		runs, _ := filepath.Glob(fmt.Sprintf("%s/bo-*-%d-*", root, p.cmd.Process.Pid))
@@ -225,12 +227,12 @@ func (p prey) free() error {
 	return fmt.Errorf("no cgroup of the run")
 }
 
-// adminSocket is that of a process in a box, as it is seen from outside.
+// adminSocket returns the host's path to the admin socket of a process in a node's sandbox.
 func adminSocket(pid int) string {
 	return filepath.Join("/proc", strconv.Itoa(pid), "root", "run", "admin.sock")
 }
 
-// deafen hides the admin socket of n1's program until the fault is healed.
+// hideAdminSocket renames the admin socket of n1's program until the fault's final measurement.
 func (p prey) deafen() error {
 	pids := p.pids("n1")
 	if len(pids) == 0 {
@@ -244,12 +246,13 @@ func (p prey) deafen() error {
 	return os.Rename(sock+".away", sock)
 }
 
-// respawn kills n1's program and starts it again in its box, with the host's clocks.
+// killAndRestartNode kills n1's program and restarts it in its sandbox, but with the host's clocks.
 func (p prey) respawn() error {
 	return p.revive(func(pid int) error { return unix.Kill(pid, unix.SIGKILL) })
 }
 
-// revive starts n1's program again in its box, once something has ended it.
+// restartNodeAfterExit calls end with the pid of n1's program, waits until the program has exited, and restarts it in
+// its sandbox.
 func (p prey) revive(end func(pid int) error) error {
 	pids := p.pids("n1")
 	if len(pids) == 0 {
@@ -261,12 +264,12 @@ func (p prey) revive(end func(pid int) error) error {
 	st, err3 := os.ReadFile(proc + "stat")
 	info, err4 := os.Stat(proc)
 	groups, err5 := p.groups()
-	exe, err6 := os.Readlink(proc + "exe") // as its box has it
+	exe, err6 := os.Readlink(proc + "exe") // the path as seen inside the sandbox
 	if err := errors.Join(err1, err2, err3, err4, err5, err6); err != nil {
 		return err
 	}
 	_, rest, _ := strings.Cut(string(st), ") ")
-	box := strings.Fields(rest)[1] // its parent
+	box := strings.Fields(rest)[1] // the parent pid, which is in the sandbox's namespaces
 	uid := strconv.Itoa(int(info.Sys().(*syscall.Stat_t).Uid))
 	if err := end(pids[0]); err != nil {
 		return err
@@ -274,7 +277,7 @@ func (p prey) revive(end func(pid int) error) error {
 	p.await(func(e run.Event) bool { return e.Type == run.NodeExited })
 	argv := strings.Split(strings.TrimRight(string(args), "\x00"), "\x00")
 	const tries, lives = 5, 300 * time.Millisecond
-	for range tries { // the first may end with what its predecessor left behind, which is cleared away now
+	for range tries { // an attempt may be killed by the cleanup of the previous process's leftovers
 		again := exec.Command("bash", append([]string{"-c", groups + `exec nsenter -t "$0" -m -n -p -r -w -S "$1" -G "$1" "${@:2}"`, box, uid, exe}, argv[1:]...)...)
 		again.Env = strings.Split(strings.TrimRight(string(env), "\x00"), "\x00")
 		again.Env = append(again.Env, "PATH=/usr/bin:/bin:/usr/sbin:/sbin")
@@ -282,7 +285,7 @@ func (p prey) revive(end func(pid int) error) error {
 			return err
 		}
 		ended := make(chan struct{})
-		go func() { _ = again.Wait(); close(ended) }() // with the box
+		go func() { _ = again.Wait(); close(ended) }() // the process ends when the sandbox does
 		select {
 		case <-ended:
 		case <-time.After(lives):
@@ -292,10 +295,10 @@ func (p prey) revive(end func(pid int) error) error {
 	return errors.New("n1 does not stay alive")
 }
 
-// kill ends processes of the run whose command line has a word.
+// kill sends SIGKILL to the run's processes that have word as an argument.
 func (p prey) kill(word string) error { return p.signal(word, unix.SIGKILL) }
 
-// signal sends a signal to processes of the run whose command line has a word.
+// signal sends sig to the run's processes that have word as an argument.
 func (p prey) signal(word string, sig unix.Signal) error {
 	n := 0
 	all, _ := filepath.Glob("/proc/[0-9]*/cmdline")
@@ -316,7 +319,7 @@ func (p prey) signal(word string, sig unix.Signal) error {
 	return nil
 }
 
-// stall stops the wire, does something and lets it go on.
+// pauseLinkEmulator stops the link emulator, calls meanwhile, and resumes the emulator.
 func (p prey) stall(meanwhile func() error) error {
 	if err := p.signal("_wire", unix.SIGSTOP); err != nil {
 		return err
@@ -324,7 +327,7 @@ func (p prey) stall(meanwhile func() error) error {
 	return errors.Join(meanwhile(), p.signal("_wire", unix.SIGCONT))
 }
 
-// flood sends so many datagrams from n1 to an address, where nobody listens.
+// flood sends the given number of UDP datagrams from n1 to an address without a listener.
 func (p prey) flood(to netip.AddrPort, datagrams int) error {
 	pids := p.pids("n1")
 	if len(pids) == 0 {
@@ -346,7 +349,7 @@ func (p prey) flood(to netip.AddrPort, datagrams int) error {
 	return nil
 }
 
-// has reports whether a process descends from the run.
+// isDescendant reports whether a process is a descendant of the run's process.
 func (p prey) has(pid int) bool {
 	for pid > 1 && pid != p.cmd.Process.Pid {
 		b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
@@ -360,10 +363,10 @@ func (p prey) has(pid int) bool {
 	return pid == p.cmd.Process.Pid
 }
 
-// unfilter takes all that steers packets off the ports of the run's switch.
+// removeFilters removes the tc filters from all ports of the run's switch.
 func (p prey) unfilter() error { return p.unfilterAt("bo-port") }
 
-// unfilterAt does so at the ports whose names begin like this.
+// removeFiltersAt removes the tc filters from the switch ports whose names begin with prefix.
 func (p prey) unfilterAt(name string) error {
 	fds, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", p.cmd.Process.Pid))
 	if err != nil {
@@ -403,27 +406,28 @@ func (p prey) unfilterAt(name string) error {
 	return nil
 }
 
-// uncover mounts n1's real directory over the file system that makes it slow.
+// bypassSlowfs bind-mounts n1's real data directory over the file system that slows it down.
 func (p prey) uncover() error {
 	return p.inside(func() error { return unix.Mount("/.brownout/disk", "/data", "", unix.MS_BIND, "") })
 }
 
-// cover mounts a tmpfs over n1's directory, or one in it.
+// mountTmpfs mounts a tmpfs over dir in n1's mount namespace.
 func (p prey) cover(dir string) error {
 	return p.inside(func() error { return unix.Mount("tmpfs", dir, "tmpfs", 0, "mode=0777") })
 }
 
-// abort has the kernel give up the connection of n1's FUSE file system.
+// abortFUSE makes the kernel abort the connection of n1's FUSE file system.
 func (p prey) abort() error {
 	return p.inside(func() error {
-		if err := unix.Unmount("/data", unix.MNT_FORCE); err != unix.EBUSY { // it is in use, and aborted all the same
+		// the unmount fails with EBUSY, but still aborts the connection
+		if err := unix.Unmount("/data", unix.MNT_FORCE); err != unix.EBUSY {
 			return fmt.Errorf("umount -f: %w", err)
 		}
 		return nil
 	})
 }
 
-// inside does something where n1's program has its mounts.
+// inMountNamespace calls do in the mount namespace of n1's program.
 func (p prey) inside(do func() error) error {
 	pids := p.pids("n1")
 	if len(pids) == 0 {
@@ -431,7 +435,7 @@ func (p prey) inside(do func() error) error {
 	}
 	done := make(chan error)
 	go func() {
-		runtime.LockOSThread() // for good: the thread ends with the goroutine
+		runtime.LockOSThread() // never unlocked, so that the thread ends with the goroutine
 		done <- func() error {
 			f, err := os.Open(fmt.Sprintf("/proc/%d/ns/mnt", pids[0]))
 			if err != nil {
@@ -450,7 +454,7 @@ func (p prey) inside(do func() error) error {
 	return <-done
 }
 
-// tell posts to the admin socket of n1's program.
+// postAdmin sends an HTTP POST request to the admin socket of n1's program.
 func (p prey) tell(path, body string) error {
 	pids := p.pids("n1")
 	if len(pids) == 0 {
@@ -471,13 +475,13 @@ func (p prey) tell(path, body string) error {
 	return nil
 }
 
-// shown reports whether the run has written an event that is wanted.
+// hasEvent reports whether the run has written an event that satisfies match.
 func (p prey) shown(wanted func(run.Event) bool) bool {
-	events, _ := run.ReadEvents(os.DirFS(p.dir)) // the last line may be half written
+	events, _ := run.ReadEvents(os.DirFS(p.dir)) // ignore the error: the last line may be half written
 	return slices.ContainsFunc(events, wanted)
 }
 
-// await polls until the run has shown an event that is wanted, or has ended.
+// await polls until the run has written an event that satisfies match. It returns false if the run ends first.
 func (p prey) await(wanted func(run.Event) bool) bool {
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()

@@ -14,13 +14,13 @@ import (
 	"brownout/internal/runner"
 )
 
-// The test binary is brownout when it is called so, and each of its helpers
-// when brownout starts itself again.
+// TestMain lets the test binary act as brownout when it is invoked under that name, and as a helper process when
+// brownout re-executes itself.
 func TestMain(m *testing.M) {
 	if code, ok := runner.Helper(os.Args); ok {
 		os.Exit(code)
 	}
-	_ = flag.Set("test.parallel", "6") // end-to-end tests mostly wait
+	_ = flag.Set("test.parallel", "6") // end-to-end tests mostly wait, so many can run in parallel
 	testscript.Main(m, map[string]func(){"brownout": main, "serve-http": serveHTTP})
 }
 

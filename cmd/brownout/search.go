@@ -75,15 +75,15 @@ func (opt *searchOptions) noteFlags(cmd *cobra.Command) {
 
 // A search is a hunt or a crashtest that is ready to start.
 type search struct {
-	plan *plan.Plan // of the scenario as written
+	plan *plan.Plan // the plan of the original scenario, before the search replaces its timeline
 	hunt.Lab
 	base   *scenarios.Scenario
 	source []byte
 	series runner.Series
-	able   func(kind string) bool // whether this host can inject a fault
+	able   func(kind string) bool // reports whether this host can inject a kind of fault
 }
 
-// newSearch checks the flags and the scenario, and probes the host's faults.
+// newSearch validates the flags and the scenario, and prepares to probe which faults the host supports.
 func newSearch(ctx context.Context, o *output, command, file string, opt searchOptions) (*search, error) {
 	if opt.Tries < 1 {
 		return nil, &usageError{fmt.Errorf("--tries %d: want more than 0", opt.Tries)}
@@ -105,7 +105,7 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 		opt.set = append(opt.set, fmt.Sprint("target.nodes=", opt.nodes))
 	}
 	base, source, err := scenarios.Load(file, opt.set)
-	if err != nil && file == scenarios.Hunted { // its expectations do not suit every workload
+	if err != nil && file == scenarios.Hunted { // the default scenario's expectations do not suit every workload
 		base, source, err = scenarios.Load(file, append(slices.Clip(opt.set), "expect=[]"))
 	}
 	if err != nil {
@@ -127,12 +127,13 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 		},
 	}}
 	s.Testbed = huntTestbed{o, file, opt.set, &s.series}
-	if c := base.Target.Compose; c != nil { // a search must not resume on other services
+	// hash the compose files too, so that a search cannot resume with different services
+	if c := base.Target.Compose; c != nil {
 		for _, name := range c.Files {
 			if !filepath.IsAbs(name) {
 				name = filepath.Join(s.From, name)
 			}
-			services, _ := os.ReadFile(name) // the scenario has just read it
+			services, _ := os.ReadFile(name) // loading the scenario has just read this file successfully
 			s.Campaign.Hash = shard.Hash(s.Campaign.Hash + string(services))
 		}
 	}
@@ -153,7 +154,7 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 	return s, err
 }
 
-// valid reports whether the target accepts a timeline.
+// isValidTimeline reports whether the target accepts a timeline with these entries.
 func (s *search) valid(entries []hunt.Fault) bool { return s.check(entries) == nil }
 
 func (s *search) check(entries []hunt.Fault) error {
@@ -164,7 +165,7 @@ func (s *search) check(entries []hunt.Fault) error {
 	return err
 }
 
-// filesOf returns the words of a scenario that may be paths relative to its directory.
+// possibleRelativePaths returns the words in a scenario that may be paths relative to the scenario's directory.
 func filesOf(s *scenarios.Scenario) (files []string) {
 	var texts []string
 	if c := s.Target.Compose; c != nil {
@@ -192,7 +193,7 @@ func filesOf(s *scenarios.Scenario) (files []string) {
 	return slices.DeleteFunc(files, func(name string) bool { return filepath.IsAbs(name) || name == "." })
 }
 
-// can reports whether the host and the target support a fault.
+// supportsFault reports whether both the host and the target support a fault.
 func (s *search) can(f hunt.Fault) bool { return s.valid([]hunt.Fault{f}) && s.able(f.Kind) }
 
 // printCase prints the scenario of a run, for --dry-run.
@@ -210,7 +211,8 @@ type searchReport interface {
 	WriteText(w io.Writer)
 }
 
-// execute locks the output directory, searches, and prints the report. search also returns its number of runs.
+// execute locks the output directory, calls search and prints the report. search returns the report and its number of
+// runs.
 func (s *search) execute(ctx context.Context, o *output, search func() (searchReport, int, error)) error {
 	if err := cmp.Or(owner.MkdirAll(s.Dir, 0o755), s.checkDir()); err != nil {
 		return &usageError{err}
@@ -224,7 +226,7 @@ func (s *search) execute(ctx context.Context, o *output, search func() (searchRe
 	s.series.Logf = func(format string, a ...any) {
 		fmt.Fprintln(o.talk, wrapRows(run.FirstLine(fmt.Sprintf(format, a...)), o.talkWidth))
 	}
-	if err := s.series.Close(); err != nil { // a search that was killed has left its saved disks
+	if err := s.series.Close(); err != nil { // remove the saved disks that a killed search may have left
 		return &usageError{err}
 	}
 	r, runs, stopped := search()
@@ -233,7 +235,7 @@ func (s *search) execute(ctx context.Context, o *output, search func() (searchRe
 	}
 	if runs == 0 {
 		_ = os.Remove(lock.Name())
-		_ = os.Remove(s.Dir) // if nothing is in it
+		_ = os.Remove(s.Dir) // succeeds only if the directory is empty
 		if errors.Is(stopped, errors.ErrUnsupported) {
 			return stopped
 		}
@@ -248,7 +250,8 @@ func (s *search) execute(ctx context.Context, o *output, search func() (searchRe
 	return err
 }
 
-// checkDir refuses an output directory with files that the search would replace, but that it has not written.
+// checkDir rejects an output directory that holds another command's results, or unrelated files that the search would
+// overwrite.
 func (s *search) checkDir() error {
 	entries, err := os.ReadDir(s.Dir)
 	has := func(names ...string) bool {
@@ -269,7 +272,7 @@ func (s *search) checkDir() error {
 
 var searchFile = regexp.MustCompile(`^(run|try|found|stuck)-\d+`)
 
-// concludeSearch prints a report, and returns its exit code as an error.
+// concludeSearch prints a report. It returns a nonzero exit code as an error.
 func (o *output) concludeSearch(r searchReport) error {
 	if !o.json {
 		var rows strings.Builder
@@ -284,7 +287,7 @@ func (o *output) concludeSearch(r searchReport) error {
 	return nil
 }
 
-// noteResumed prints what a resumed search has done before.
+// printResumeNote prints the number of earlier runs of a resumed search, and whether they already have a finding.
 func (s *search) noteResumed(o *output, runs int, before hunt.Findings) {
 	if runs > 0 {
 		fmt.Fprintf(o.talk, "resuming after run %d\n", runs)

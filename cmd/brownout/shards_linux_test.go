@@ -36,9 +36,8 @@ expect:
 seed: 3
 `
 
-// TestShardsFromEndToEnd hurts the leaders of two shards of three. Faults find
-// them, their leaders are seen to change and no others', and every shard is
-// linearizable and alike on all nodes.
+// The test injects faults into the leaders of two of three shards. Each fault must hit its shard's leader, and only the
+// shards of the killed node may change leaders. Every shard must be linearizable and identical on all nodes.
 func TestShardsFromEndToEnd(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
@@ -69,8 +68,8 @@ func TestShardsFromEndToEnd(t *testing.T) {
 	}
 	first, now := map[int]string{}, map[int]string{}
 	var changed []int
-	aimed := map[string]string{} // fault to node
-	leads := map[string]string{} // fault to who led its shard when it fired
+	aimed := map[string]string{} // the node that each fault hit
+	leads := map[string]string{} // the leader of each fault's shard when the fault fired
 	shardOf := map[string]int{"f1": 1, "f2": slots.ShardOf("k7", 3)}
 	for _, e := range events {
 		switch e.Type {

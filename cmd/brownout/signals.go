@@ -16,29 +16,31 @@ import (
 // signals its child and then its process group, and sudo relays what it receives.
 const duplicateWindow = time.Second
 
-// keeping is set while nothing is left to do but to hold the nodes of a run.
+// keepingNodes is set while the command only keeps nodes running, so that an interrupt only has to stop them.
 var keeping atomic.Bool
 
-// checking is set by a command that only reads files: there is nothing to heal.
+// onlyChecking is set by a command that only reads files, so that an interrupt has no faults to heal.
 var checking atomic.Bool
 
-// following is set by a command that only watches, until it is told to end.
+// onlyWatching is set by a command that has no faults to heal or results to save, such as one that watches until it is
+// interrupted.
 var following atomic.Bool
 
-// interrupted is the cause of a context that a signal cancelled.
+// An interruptError is the cause of a context that a signal has cancelled.
 type interrupted struct{ sig os.Signal }
 
 func (i *interrupted) Error() string { return i.sig.String() }
 
-// interruptible returns a context that the first SIGINT, SIGTERM or SIGHUP cancels: the command then heals its faults
-// and saves its results. A later signal aborts at once, and the kernel and the reaper remove what is left.
+// interruptibleContext returns a context that the first SIGINT, SIGTERM or SIGHUP cancels. The command then heals its
+// faults and saves its results. A later signal aborts immediately, and the kernel and the reaper process remove what is
+// left.
 //
-// The handlers stay until the process exits, so that a duplicate cannot replace the exit code.
+// The handlers stay installed until the process exits, so that a duplicate signal cannot change the exit code.
 func interruptible() context.Context {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
-	if !signal.Ignored(syscall.SIGHUP) { // by nohup
+	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores SIGHUP; keep it that way
 		signal.Notify(signals, syscall.SIGHUP)
 	}
 	go func() {
@@ -53,8 +55,8 @@ func interruptible() context.Context {
 	return ctx
 }
 
-// surviveClosedPipes turns SIGPIPE into a write error. It catches the signal, because child processes would inherit
-// an ignored one.
+// surviveClosedPipes turns SIGPIPE into a write error. It catches the signal instead of ignoring it, because child
+// processes would inherit an ignored signal.
 func surviveClosedPipes() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }
 
 func announceInterrupt(sig os.Signal) {
@@ -73,7 +75,8 @@ func announceInterrupt(sig os.Signal) {
 	fmt.Fprintf(stderr, "\nbrownout: %v: %s; press Ctrl-C again to abort\n", sig, doing)
 }
 
-// awaitAbort returns at the first signal that is a new request. A hangup never is one: the terminal is gone.
+// awaitAbort returns at the first signal that arrives after duplicateWindow. SIGHUP never counts, because it only means
+// that the terminal has closed.
 func awaitAbort(signals <-chan os.Signal) {
 	first := time.Now()
 	for sig := range signals {

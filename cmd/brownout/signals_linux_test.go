@@ -12,7 +12,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// TestARunUnderTimeoutSavesItsResults sends the signals of timeout(1): one to the process, one to its group.
+// The test sends signals as timeout(1) does: one to the process, and one to its process group.
 func TestARunUnderTimeoutSavesItsResults(t *testing.T) {
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, `version: 1

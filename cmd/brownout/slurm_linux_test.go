@@ -14,7 +14,8 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// slurmConf is a cluster of two workers on this host. Its argument is the folder of all its files.
+// slurmConf configures a Slurm cluster with two workers on this host. Its format argument is the directory for all of
+// Slurm's files.
 const slurmConf = `ClusterName=bo
 SlurmctldHost=localhost(127.0.0.1)
 SlurmctldPort=26817
@@ -52,7 +53,8 @@ until: p50(put) / baseline ±30%
 repeats: 4
 `
 
-// TestSlurm runs a sweep as an array of docs/sweep/slurm.sh on Slurm itself: make slurmtest.
+// TestSlurm runs a sweep as a job array on a real Slurm cluster, using docs/sweep/slurm.sh. Run it with "make
+// slurmtest".
 func TestSlurm(t *testing.T) {
 	if os.Getenv("BROWNOUT_SLURM") == "" {
 		t.Skip("takes a minute or two: make slurmtest")
@@ -113,7 +115,7 @@ func TestSlurm(t *testing.T) {
 			}
 		})
 	}
-	// answer waits until a command succeeds and says what is wanted.
+	// awaitOutput repeats a command until it succeeds with an output that wanted accepts, and returns that output.
 	answer := func(wanted func(string) bool, name string, args ...string) string {
 		t.Helper()
 		tick := time.NewTicker(500 * time.Millisecond)
@@ -136,7 +138,8 @@ func TestSlurm(t *testing.T) {
 	daemon("slurmd", "-D", "-N", "w1", "-f", path("slurm.conf"))
 	daemon("slurmd", "-D", "-N", "w2", "-f", path("slurm.conf"))
 	answer(func(out string) bool { return strings.Contains(out, "w[1-2]") }, "sinfo", "-h", "-t", "idle")
-	job := answer(func(string) bool { return true }, "sbatch", "--parsable", "--array=1-4%1", script, "sweep.yaml") // one at a time, as there is one host
+	// run one task at a time, because all share this host
+	job := answer(func(string) bool { return true }, "sbatch", "--parsable", "--array=1-4%1", script, "sweep.yaml")
 	answer(func(out string) bool { return out == "" }, "squeue", "-h", "-j", job)
 
 	out, err := program("brownout", "merge", "results", "--out", "all").CombinedOutput()

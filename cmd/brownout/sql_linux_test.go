@@ -44,7 +44,7 @@ func (r sqlRun) test(t *testing.T) {
 	t.Errorf("want %s for %s; the run is %s (%s) with the checks %+v", r.want, r.check, res.Verdict, res.Why, res.Checks)
 }
 
-// Without expect, each database is judged by the level that it documents.
+// The scenarios have no expectations, so each database is judged by the isolation level that it documents.
 func TestExternalSQLTransactions(t *testing.T) {
 	t.Parallel()
 	short := []string{"timeline.baseline=2s", "timeline.recovery=3s", "workload.load.rate=100/s", "expect=[]"}

@@ -34,12 +34,12 @@ expect:
 seed: 3
 `
 
-// servers returns the nodes' programs below a process.
+// kvserverPIDs returns the pids of the kvserver processes among the descendants of pid.
 func servers(t *testing.T, pid int) (found []int) {
 	t.Helper()
 	children, err := proc.Children(pid)
 	if err != nil {
-		return nil // it has ended
+		return nil // the process has exited
 	}
 	for _, child := range children {
 		if line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", child)); err == nil && bytes.Contains(line, []byte("kvserver")) {
@@ -50,8 +50,8 @@ func servers(t *testing.T, pid int) (found []int) {
 	return found
 }
 
-// TestNodesStoppedByHandAreNotTheFaultsDoing stops all nodes for a moment while a
-// fault is in force that does next to nothing.
+// The test briefly stops all nodes with SIGSTOP while a negligible fault is active. The resulting latency must not be
+// attributed to the fault.
 func TestNodesStoppedByHandAreNotTheFaultsDoing(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
@@ -68,7 +68,7 @@ func TestNodesStoppedByHandAreNotTheFaultsDoing(t *testing.T) {
 	}
 	stopped := 0
 	for lines := bufio.NewScanner(talk); lines.Scan(); {
-		if !strings.Contains(lines.Text(), "▼ f1") { // it is in force
+		if !strings.Contains(lines.Text(), "▼ f1") { // this line means that the fault is active
 			continue
 		}
 		pids := servers(t, cmd.Process.Pid)
@@ -87,7 +87,7 @@ func TestNodesStoppedByHandAreNotTheFaultsDoing(t *testing.T) {
 	if err := json.Unmarshal(out.Bytes(), &res); err != nil || stopped != 3 {
 		t.Fatalf("%d nodes were stopped, %v", stopped, err)
 	}
-	// The reason names the longest disturbance, which may be one of the host.
+	// The reason names the longest disturbance, which may come from the host.
 	const want = "were stopped for"
 	if e := res.Expectations[0]; e.Verdict != run.Inconclusive || !strings.Contains(e.Why, want) && !disturbed(res) {
 		t.Errorf("%s: %s, want inconclusive: %s", e.Verdict, e.Why, want)

@@ -111,7 +111,7 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	return concludeSweep(o, d, trials, dir)
 }
 
-// sweepRun makes one run of a sweep and measures it.
+// measureSweepRun executes one run of a sweep and returns its trials.
 func sweepRun(ctx context.Context, o *output, d *sweep.Design, j sweep.Job, dir string) ([]sweep.Trial, error) {
 	live := newProgress(o, j.Name)
 	began := time.Now()
@@ -132,7 +132,7 @@ func sweepRun(ctx context.Context, o *output, d *sweep.Design, j sweep.Job, dir 
 	return trials, nil
 }
 
-// concludeSweep writes the results of visits into dir, and prints what was found.
+// concludeSweep writes the tables and the HTML page of a sweep's trials into dir, and prints a summary.
 func concludeSweep(o *output, d *sweep.Design, trials []sweep.Trial, dir string) error {
 	if err := errors.Join(d.WriteTables(dir, trials), sweeppage.Write(dir, d, trials)); err != nil {
 		return err

@@ -70,10 +70,10 @@ func buildTarget(ctx context.Context, o *output, what string) error {
 	return err
 }
 
-// targetRow is one program in target build --list.
+// targetRow is one store in the output of "brownout target build --list".
 type targetRow struct {
 	Name  string            `json:"name"`
-	Known []string          `json:"known"` // versions that brownout was tried with
+	Known []string          `json:"known"` // versions that brownout has been tested with
 	Built []install.Program `json:"built"`
 }
 

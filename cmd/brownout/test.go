@@ -89,8 +89,8 @@ that of the worst run.`,
 	return cmd
 }
 
-// goFlags gives the long flags of brownout test a second dash where they have one, as people
-// are used to from go test. Other command lines stay as they are.
+// expandSingleDashFlags adds a second dash to long flags of "brownout test" that have only one, so that flags work as
+// in go test. It returns the arguments of other commands unchanged.
 func goFlags(root *cobra.Command, args []string) []string {
 	if len(args) == 0 || args[0] != "test" {
 		return args
@@ -136,7 +136,8 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	if opt.dryRun {
 		return opt.listValid(o, all)
 	}
-	for _, folder := range []string{opt.out, filepath.Dir(opt.junit)} { // now, and not when the runs are done
+	// create them first, so that an error appears before the runs
+	for _, folder := range []string{opt.out, filepath.Dir(opt.junit)} {
 		if folder != "" {
 			if err := owner.MkdirAll(folder, 0o755); err != nil {
 				return &usageError{fmt.Errorf("create the report directory: %w", err)}
@@ -145,7 +146,7 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	}
 	t := &tester{o: o, opt: opt, out: o.out, ctx: ctx, part: part}
 	if o.json {
-		t.out = o.talk // what is printed for machines is each run's result
+		t.out = o.talk // keep stdout for the JSON result of each run
 	}
 	if opt.shuffle != "off" {
 		order, err := seedOfOrder(opt.shuffle)
@@ -165,7 +166,7 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 		t.width = max(t.width, len(l.plan.Scenario))
 	}
 	began := time.Now()
-	if opt.out != "" { // a shard that is killed must not look complete
+	if opt.out != "" { // save the state first, so that a killed shard does not look complete
 		if err := suite.Save(opt.out, id, nil, len(all)); err != nil {
 			return &usageError{err}
 		}
@@ -177,7 +178,7 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	return t.conclude(done, missing, time.Since(began))
 }
 
-// listValid ends a dry run: it prints a line for each scenario, or with -o json its plan.
+// listValid prints the result of a dry run: a line for each scenario or, with -o json, its plan.
 func (opt testOptions) listValid(o *output, all []loaded) error {
 	if _, err := seedOfOrder(opt.shuffle); err != nil && opt.shuffle != "off" {
 		return err
@@ -201,7 +202,7 @@ func (opt testOptions) listValid(o *output, all []loaded) error {
 	return nil
 }
 
-// identityOf identifies a suite by its scenarios, in their order before -shuffle.
+// suiteIdentity identifies a suite by its scenarios, in their order before -shuffle.
 func identityOf(all []loaded, part shard.Shard) shard.Identity {
 	var inputs []any
 	for _, l := range all {
@@ -210,7 +211,7 @@ func identityOf(all []loaded, part shard.Shard) shard.Identity {
 	return shard.Identity{Name: "test", Hash: shard.Hash(inputs...), Version: version, Shard: part}
 }
 
-// runsOf returns the runs of a shard.
+// runsOfShard returns the runs that belong to a shard.
 func runsOf(all []loaded, part shard.Shard) (own []loaded) {
 	for i, l := range all {
 		if part.Has(i) {
@@ -220,7 +221,8 @@ func runsOf(all []loaded, part shard.Shard) (own []loaded) {
 	return own
 }
 
-// choose loads the scenarios that are to run, in their order, each as often as it is to.
+// selectScenarios loads the scenarios that match patterns, -run and -skip. It returns one entry for each run, in run
+// order.
 func (opt testOptions) choose(patterns []string) ([]loaded, error) {
 	if opt.repeat < 1 {
 		return nil, &usageError{fmt.Errorf("-count %d: want 1 or more", opt.repeat)}
@@ -246,7 +248,7 @@ func (opt testOptions) choose(patterns []string) ([]loaded, error) {
 	var chosen []string
 	var errs []error
 	for _, file := range found {
-		sc, _, err := scenarios.Load(file, nil) // without --set, which need not fit those that do not run
+		sc, _, err := scenarios.Load(file, nil) // load without --set, which need not be valid for skipped scenarios
 		if err != nil {
 			errs = append(errs, err)
 		} else if only.MatchString(sc.Name) && (opt.skip == "" || !without.MatchString(sc.Name)) {
@@ -262,7 +264,7 @@ func (opt testOptions) choose(patterns []string) ([]loaded, error) {
 	return loadAll(chosen, opt.runOptions)
 }
 
-// seedOfOrder reads the value of -shuffle. What it returns for "on" is another one each time.
+// parseShuffleSeed returns the seed for a value of -shuffle. For "on", it returns a different seed each time.
 func seedOfOrder(word string) (uint64, error) {
 	if word == "on" {
 		return uint64(time.Now().UnixNano()), nil
@@ -274,22 +276,22 @@ func seedOfOrder(word string) (uint64, error) {
 	return order, nil
 }
 
-// shuffle puts runs into the order that belongs to a seed.
+// shuffle reorders runs in a random order that depends only on the seed.
 func shuffle(all []loaded, order uint64) {
 	seed.Stream(order, "order of runs").Shuffle(len(all), func(i, k int) { all[i], all[k] = all[k], all[i] })
 }
 
-// A tester reports runs in the style of go test.
+// A suiteReporter reports the runs of "brownout test" in the style of go test.
 type tester struct {
 	ctx     context.Context
 	o       *output
 	opt     testOptions
 	part    shard.Shard
-	out     io.Writer // for lines
-	width   int       // of the longest name
-	place   int       // of the run that goes on
-	retried int       // how often it was done again
-	unsaved error     // why the state for brownout merge was not written
+	out     io.Writer // receives one line per run, and the totals
+	width   int       // length of the longest scenario name
+	place   int       // position of the current run in the run order
+	retried int       // number of retries of the current run so far
+	unsaved error     // error from saving the state for "brownout merge"
 }
 
 func (t *tester) begin(now job) runner.Options {
@@ -312,7 +314,7 @@ func (t *tester) begin(now job) runner.Options {
 func (t *tester) ended(one *text.Outcome) action {
 	if one.Code == exitInterrupted && errors.Is(t.ctx.Err(), context.DeadlineExceeded) {
 		one.Code = run.Inconclusive.ExitCode()
-		if one.Result.Schema != "" { // its record may be whole, if the time was over while it was judged
+		if one.Result.Schema != "" { // the result may be complete, if the time limit expired during judging
 			one.Code = one.Result.ExitCode
 		}
 	}
@@ -327,12 +329,12 @@ func (t *tester) ended(one *text.Outcome) action {
 	}
 	fmt.Fprint(t.out, line(*one, t.width))
 	if t.opt.github && !one.Again {
-		_ = text.GitHub(t.out, *one, os.Getenv("GITHUB_WORKSPACE")) // stdout remembers its errors
+		_ = text.GitHub(t.out, *one, os.Getenv("GITHUB_WORKSPACE")) // stdoutFile records write errors
 	}
 	return next
 }
 
-// word begins the line of a run.
+// statusWord returns the word that starts the output line of a run with this exit code.
 func word(code int) string {
 	switch code {
 	case 0:
@@ -345,8 +347,8 @@ func word(code int) string {
 	return "???"
 }
 
-// line formats a run's outcome. width is that of the longest name. For a run that did not
-// pass, a second line names the places of what was not met, and the run's directory.
+// formatOutcome formats a run's outcome. width is the length of the longest scenario name. If the run did not pass,
+// another line gives the source positions of the unmet expectations, and the run's directory.
 func line(o text.Outcome, width int) string {
 	why := o.Reason()
 	if o.Again {
@@ -377,7 +379,7 @@ func (t *tester) conclude(done []text.Outcome, missing int, took time.Duration) 
 	if s, ok := errors.AsType[*silent](err); ok {
 		code = s.code
 	}
-	text := strings.TrimSuffix(text.Count(done), ": ") // a shard may have no runs
+	text := strings.TrimSuffix(text.Count(done), ": ") // the count ends in ": " if a shard has no runs
 	if missing > 0 {
 		text += fmt.Sprintf("; not started: %d", missing)
 	}
@@ -385,14 +387,14 @@ func (t *tester) conclude(done []text.Outcome, missing int, took time.Duration) 
 		text += fmt.Sprintf("; only shard %s", t.part)
 	}
 	fmt.Fprintf(t.out, "%-9s  %s, in %v\n", word(code), text, took.Round(100*time.Millisecond))
-	if wrong := t.reports(done); wrong != nil { // a pass without its report is no pass
+	if wrong := t.reports(done); wrong != nil { // a missing report must not exit with 0, even if all runs passed
 		fmt.Fprintln(t.o.talk, "brownout: write the combined reports:", wrong)
 		return cmp.Or(err, error(&silent{exitUsage}))
 	}
 	return err
 }
 
-// reports writes what is asked for about all runs together.
+// writeReports writes the requested combined reports of all runs.
 func (t *tester) reports(done []text.Outcome) error {
 	errs := []error{t.unsaved}
 	if t.opt.out != "" {
@@ -409,8 +411,8 @@ func (t *tester) reports(done []text.Outcome) error {
 	return errors.Join(errs...)
 }
 
-// writeFile opens a file, which it makes if it is not there, and has it written. before is
-// how many bytes it holds.
+// writeFile opens or creates a file with the additional open flags, and calls write with the file and its size in
+// bytes.
 func writeFile(name string, how int, write func(w io.Writer, before int64) error) error {
 	f, err := owner.OpenFile(name, os.O_WRONLY|os.O_CREATE|how, 0o644)
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 	"brownout/internal/run"
 )
 
-// TestTestHasOneResultForAll runs two scenarios, of which one wants its store to be slower than
-// it is: a busy host is no excuse for that.
+// The test runs two scenarios. One of them expects a higher latency than the store has, so a busy host cannot explain
+// its failure.
 func TestTestHasOneResultForAll(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
@@ -38,7 +38,7 @@ expect:
 	cmd.Env = append(cmd.Env, "GITHUB_ACTIONS=true", "GITHUB_STEP_SUMMARY=page.md", "GITHUB_WORKSPACE="+dir)
 	var out, talk bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &talk
-	_ = cmd.Run() // it ends with a code
+	_ = cmd.Run() // the exit code is checked below
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 	if len(lines) < 4 {
 		t.Fatalf("%d lines:\n%s%s", len(lines), out.String(), talk.String())
@@ -50,7 +50,7 @@ expect:
 			t.Fatalf("%v\n%s%s", err, out.String(), talk.String())
 		}
 		if want := map[string]run.Verdict{"held": run.Pass, "missed": run.Fail}[name]; res.Verdict != want {
-			if res.Verdict != run.Inconclusive { // as on a busy host, which both reports must say alike
+			if res.Verdict != run.Inconclusive { // a busy host can cause this; both reports must then agree on it
 				t.Errorf("%s is a %s, want %s: %s", name, res.Verdict, want, res.Why)
 			}
 			t.Logf("%s is inconclusive: %s", name, res.Why)

@@ -65,7 +65,7 @@ the time an operation was due until its response, so they add up to its latency.
 	return cmd
 }
 
-// format is how text and JSON are printed; the other formats are JSON.
+// newOutput returns the output for the --output flag. The formats perfetto and otlp are printed as JSON.
 func (opt traceOptions) format() (*output, error) {
 	if opt.output == "perfetto" || opt.output == "otlp" {
 		return newOutput("json")
@@ -113,7 +113,7 @@ func traceRun(ctx context.Context, word string, opt traceOptions) error {
 	return opt.print(ctx, o, dir, notes, stories)
 }
 
-// print tells stories in the format that was asked for.
+// print prints or sends the traces of operations in the requested format.
 func (opt traceOptions) print(ctx context.Context, o *output, dir string, notes *trace.Notes, stories []*trace.Story) error {
 	if opt.to != "" || opt.output == "otlp" {
 		zero, rough := notes.Zero()

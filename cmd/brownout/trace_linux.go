@@ -14,15 +14,15 @@ import (
 	"brownout/internal/standing"
 )
 
-// Bounds of a live trace: how long the command may take, and how long the notes of
-// nodes that nobody waited for are awaited after it.
+// Time limits of a live trace. liveCommandTimeout limits the command itself. traceRecordsTimeout limits the subsequent
+// wait for the trace records of nodes that the reply did not wait for.
 const (
 	liveWithin  = 30 * time.Second
 	notesWithin = 2 * time.Second
-	notesEvery  = 20 * time.Millisecond // nodes write them every 50 ms
+	notesEvery  = 20 * time.Millisecond // nodes write their trace records every 50 ms
 )
 
-// traceLive sends one command to a running cluster and tells its life.
+// traceLive sends one command to a running cluster and prints its trace.
 func traceLive(ctx context.Context, name, command string, opt traceOptions) error {
 	o, err := opt.format()
 	if err != nil {
@@ -72,7 +72,8 @@ func traceLive(ctx context.Context, name, command string, opt traceOptions) erro
 	return opt.print(ctx, o, info.Dir, notes, []*trace.Story{story})
 }
 
-// awaitNotes reads the nodes' notes until all of an operation is there, or will not come any more.
+// awaitTraceRecords polls the nodes' trace records until the trace of op is complete, or traceRecordsTimeout has
+// passed.
 func awaitNotes(ctx context.Context, dir string, op history.Op, active []run.Event) (*trace.Notes,
 	*trace.Story, error,
 ) {
@@ -102,7 +103,7 @@ func awaitNotes(ctx context.Context, dir string, op history.Op, active []run.Eve
 	}
 }
 
-// liveCommand understands a command whose life can be told: those of a history.
+// parseLiveCommand parses the value of --live. Only commands that are operations of a history can be traced.
 func liveCommand(text string) (words []string, op history.Op, err error) {
 	if words, err = split(text); err != nil {
 		return nil, op, err
@@ -127,7 +128,7 @@ func liveCommand(text string) (words []string, op history.Op, err error) {
 	return nil, op, fmt.Errorf("--live %q: want SET key value, GET key, DEL key, APPEND key value or CAS key old new", text)
 }
 
-// split cuts a command at blanks, outside of quotes: 'a b' and "a b" are one word.
+// splitQuoted splits a command at spaces and tabs outside of quotes. 'a b' and "a b" are each one word.
 func split(text string) (words []string, err error) {
 	var word strings.Builder
 	in := false

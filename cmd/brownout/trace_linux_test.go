@@ -12,8 +12,8 @@ import (
 	"brownout/internal/run"
 )
 
-// tracesFitOtherTools looks at what is exported of a run that began and ended at these
-// times of day: by its spans' clock, all that it wrote down was in between.
+// checkTraceExports checks the Perfetto and OTLP exports of a run that took place between the wall-clock times begun
+// and ended. By the clock of the exported spans, all of the run's events must lie in that range.
 func tracesFitOtherTools(t *testing.T, dir, name string, begun, ended time.Time) {
 	t.Helper()
 	stdout, stderr, code := brownoutIn(t, dir, "trace", name, "--slowest", "1000000", "-o", "perfetto")

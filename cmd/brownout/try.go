@@ -39,10 +39,10 @@ Exit code 0: everything worked. 4: a node, a step or the client failed.`,
 	})
 }
 
-// rawLines is how many lines of a raw answer are printed.
+// maxRawLines is the maximum number of lines that are printed of a step's raw output.
 const rawLines = 8
 
-// printStep prints a step's command or request, its raw answer, and how that was read.
+// printStep prints a step's command or request, its raw output, and brownout's interpretation of that output.
 func printStep(w io.Writer, s standing.Step) {
 	var lines []string
 	if asked := s.Asked + text.ShellWords(s.Argv...); asked != "" {
@@ -71,7 +71,8 @@ func printStep(w io.Writer, s standing.Step) {
 	fmt.Fprintln(w, head+strings.Join(lines, "\n"+strings.Repeat(" ", len(head))))
 }
 
-// printFailure prints why a try failed: the logs that its error does not quote, the error, and a remedy.
+// printFailure prints why "brownout try" failed: the node logs that the error does not already quote, the error, and a
+// remedy.
 func printFailure(w io.Writer, t standing.Tried) {
 	for _, node := range slices.Sorted(maps.Keys(t.Logs)) {
 		if !strings.Contains(t.Error, t.Logs[node]) {

@@ -25,10 +25,10 @@ func try(ctx context.Context, o *output, file string, opt upOptions) (err error)
 	}
 	id := runner.NewID("try")
 	dir := opt.out
-	if dir == "" { // in the store, so that brownout clean finds its journal after kill -9
+	if dir == "" { // use the run store, so that "brownout clean" finds the cleanup journal after kill -9
 		dir = filepath.Join(run.StoreDir, id)
 		if _, err := os.Stat(run.StoreDir); err != nil {
-			defer os.Remove(run.StoreDir) // unless a run has used it meanwhile
+			defer os.Remove(run.StoreDir) // succeeds only if no run has used the directory in the meantime
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	}

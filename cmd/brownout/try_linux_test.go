@@ -12,7 +12,8 @@ import (
 	"brownout/internal/standing"
 )
 
-// echoClient is a client program that keeps one value itself, and fails outside the clients' namespace.
+// echoClient is a client program that stores one value itself instead of contacting a node. It fails outside the
+// clients' namespace.
 const echoClient = `#!/bin/sh
 grep -qw n1 /etc/hosts && [ "$(readlink /proc/self/ns/net)" != "$1" ] || exit 1
 while read -r line; do
@@ -33,7 +34,7 @@ func TestTryShowsEachStepAndLeavesNothing(t *testing.T) {
 	for _, tt := range []struct {
 		name, set string
 		code      int
-		step      standing.Step // Raw and Reading are prefixes
+		step      standing.Step // the expected step; its Raw and Reading are matched as prefixes
 		remedy    string
 	}{
 		{"a client program", "seed=1", 0, standing.Step{Kind: "read", Raw: "v2", Reading: "ok"}, ""},

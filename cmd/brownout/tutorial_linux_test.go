@@ -43,7 +43,8 @@ func argumentsOf(t *testing.T, command string) (args []string) {
 	return args
 }
 
-// TestExclusiveTutorial runs the README's commands, and .ci/install its install command.
+// The README's commands must also be in the tutorial, so that TestExclusiveTutorial runs them. .ci/install tests the
+// install command.
 func TestReadmeCommandsAreInTheTutorial(t *testing.T) {
 	for _, command := range commandsOf(t, "README.md") {
 		if !slices.Contains(commandsOf(t, tutorial), command) {
@@ -93,7 +94,8 @@ func TestExclusiveTutorial(t *testing.T) {
 	tracesFitOtherTools(t, dir, latest, begun, time.Now())
 }
 
-// tutorialRun executes a run command with a shorter timeline at a higher rate, and has "check" repeat its verdict.
+// tutorialRun executes a "brownout run" command with a shorter timeline and a higher rate. It verifies that "brownout
+// check" reproduces the verdict.
 func tutorialRun(t *testing.T, dir string, args []string) (res run.Result) {
 	t.Helper()
 	for _, set := range []string{
@@ -123,7 +125,8 @@ func tutorialRun(t *testing.T, dir string, args []string) (res run.Result) {
 	return res
 }
 
-// TestGeneratedTutorial prints the starter's plan, and the results that "make screenshots" stored.
+// TestGeneratedTutorial generates the sample output in the tutorial and the README: the starter scenario's plan, and
+// the results that "make screenshots" stored.
 func TestGeneratedTutorial(t *testing.T) {
 	dir := t.TempDir()
 	brownoutIn(t, dir, "init")
@@ -138,7 +141,7 @@ func TestGeneratedTutorial(t *testing.T) {
 	doctest.Generated(t, "../../"+tutorial, "failure", storedResult(t, "fail"))
 }
 
-// storedResult prints a stored result at 80 columns, without the lines that name the run's directory.
+// storedResult formats a stored result for 80 columns, without the lines that name the run's directory.
 func storedResult(t *testing.T, name string) string {
 	t.Helper()
 	res, err := run.ReadResult(os.DirFS("testdata/tutorial/" + name))

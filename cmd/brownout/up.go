@@ -20,7 +20,7 @@ type upOptions struct {
 	wait       time.Duration
 	measure    bool
 
-	sendsLoad bool // try sends the operations of the workload
+	sendsLoad bool // set by "brownout try", which sends the workload's operations
 }
 
 func upCommand() *cobra.Command {
@@ -65,7 +65,7 @@ your own requests from "brownout enter client" instead. --measure=false turns al
 	return cmd
 }
 
-// clusterFlag names one of several running clusters.
+// clusterFlag adds the --cluster flag, which selects one of several running clusters.
 func clusterFlag(cmd *cobra.Command, name *string) {
 	cmd.Flags().StringVarP(name, "cluster", "c", "", "cluster id (required only if several are up)")
 }

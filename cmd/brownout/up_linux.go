@@ -70,13 +70,14 @@ func clusterPlan(file string, opt upOptions) (*plan.Plan, []byte, error) {
 	return p, source, err
 }
 
-// notUp reports why a cluster did not start. A node that fails is inconclusive, not a usage or host error.
+// reportStartFailure reports why a cluster did not start, and returns the error that sets the exit code. A node's
+// failure counts as inconclusive, not as a usage or host error.
 func notUp(err error, dir string) error {
 	if err == nil {
 		return nil
 	}
 	if errors.Is(err, errors.ErrUnsupported) {
-		_ = os.RemoveAll(dir) // the error says all that it holds
+		_ = os.RemoveAll(dir) // the directory holds nothing that the error does not say
 		return err
 	}
 	_, refused := errors.AsType[*testbed.DirError](err)
@@ -88,10 +89,10 @@ func notUp(err error, dir string) error {
 	return &silent{run.Inconclusive.ExitCode()}
 }
 
-// runningClusters are the clusters that are up on this host.
+// runningClusters returns a row of "brownout ls" for each cluster that is running on this host.
 func runningClusters(ctx context.Context) []runRow {
 	rows := []runRow{}
-	ids, _ := standing.Running() // where that cannot be read, no cluster runs either
+	ids, _ := standing.Running() // if the list of sockets is unreadable, no cluster can be running
 	for _, id := range ids {
 		row := runRow{Run: id, Scenario: upWord, Verdict: upWord, Why: "belongs to another user"}
 		if r, err := standing.Connect(id); err == nil {
@@ -106,7 +107,7 @@ func runningClusters(ctx context.Context) []runRow {
 	return rows
 }
 
-// describeUp prints the nodes of a standing cluster and what to do with them.
+// describeUp prints the nodes of a long-running cluster and examples of commands for it.
 func describeUp(ctx context.Context, o *output, id string) error {
 	r, err := standing.Connect(id)
 	if err != nil {
@@ -130,7 +131,7 @@ func describeUp(ctx context.Context, o *output, id string) error {
 			n.Role = "leader"
 		}
 		n.Client = strings.TrimSuffix(n.Client, ":0")
-		if n.Group == n.Name { // a service without a client port
+		if n.Group == n.Name { // do not print the name twice, as for a service without a client port
 			n.Group = ""
 		}
 		line := fmt.Sprintf("%-*s %-9s %s%s  %s", width, n.Name, n.Role, n.Client, leads(n), n.Group)
@@ -156,7 +157,8 @@ Cluster %s is up; logs and data in %s
 	return nil
 }
 
-// leads says which of several shards a leader leads.
+// formatLedShards returns " of shard N" with the shards that a node leads, or "" if it leads none or the cluster is not
+// sharded.
 func leads(n standing.NodeInfo) string {
 	if n.Leads == nil {
 		return ""

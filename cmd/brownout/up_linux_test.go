@@ -91,7 +91,8 @@ func TestUpServesRedisClientsUntilDown(t *testing.T) {
 	}
 }
 
-// liveFollows has a diagnosis go on while the leader's disk gets slow.
+// checkLiveDiagnosis runs "diagnose --live", slows the leader's disk, and checks that the diagnosis changes to that
+// cause.
 func liveFollows(t *testing.T, c runningCluster) {
 	t.Helper()
 	cmd := cli(t.Context(), c.dir, "diagnose", "-c", c.ID, "--live", "-o", "json", "--for", "2m")
@@ -131,8 +132,7 @@ func liveFollows(t *testing.T, c runningCluster) {
 	}
 }
 
-// TestTheCacheIsAPlaceOfAStandingCluster: what looks into nodes and measures
-// links knows the box beside them, too.
+// The commands enter, probe and pcap must accept the downstream cache in place of a node.
 func TestTheCacheIsAPlaceOfAStandingCluster(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)

@@ -19,7 +19,7 @@ import (
 	"brownout/scenarios"
 )
 
-// tryNext returns a usage error that ends with the command to type next.
+// usageErrorWithHint returns a usage error that ends with the command to try next.
 func tryNext(problem, command string) error {
 	if !strings.HasSuffix(problem, "?") && !strings.HasSuffix(problem, ".") {
 		problem += "."
@@ -27,12 +27,13 @@ func tryNext(problem, command string) error {
 	return &usageError{fmt.Errorf("%s Try: %s", problem, command)}
 }
 
-// typed returns a brownout command with its arguments quoted for a shell.
+// suggestedCommand returns a brownout command with its arguments quoted for a shell.
 func typed(args ...string) string {
 	return runner.CommandLine(append([]string{"brownout"}, args...)...)
 }
 
-// retyped is [typed] for a correction of this command line. It keeps the user's sudo.
+// correctedCommand is like [suggestedCommand], for a corrected version of the current command line. It keeps the user's
+// sudo.
 func retyped(args []string) string {
 	if os.Geteuid() == 0 && os.Getenv("SUDO_USER") != "" {
 		return "sudo " + typed(args...)
@@ -40,7 +41,7 @@ func retyped(args []string) string {
 	return typed(args...)
 }
 
-// A reworded error has another message, and the exit code of its cause.
+// A rewordedError replaces the message of its cause, and keeps the cause's exit code.
 type reworded struct {
 	msg   string
 	cause error
@@ -49,7 +50,7 @@ type reworded struct {
 func (r *reworded) Error() string { return r.msg }
 func (r *reworded) Unwrap() error { return r.cause }
 
-// withNextStep makes the error of a command line name the next command, unless it does already.
+// withNextStep appends a suggestion for the next command to a command's error, unless the error already has one.
 func withNextStep(cmd *cobra.Command, args []string, err error) error {
 	if err == nil {
 		return nil
@@ -86,7 +87,7 @@ func commandNames(parent *cobra.Command) (names []string) {
 var failedCall = regexp.MustCompile(`\b(?:open|openat|l?stat|mkdir|read|readdirent) ([^\s:]+): ` +
 	`(no such file or directory|not a directory|is a directory|permission denied|read-only file system)`)
 
-// plainly returns an error's message without the names of the system calls that failed.
+// plainErrorMessage returns an error's message without the names of the system calls that failed.
 func plainly(err error) string {
 	return failedCall.ReplaceAllStringFunc(err.Error(), func(call string) string {
 		m := failedCall.FindStringSubmatch(call)
@@ -100,7 +101,8 @@ func plainly(err error) string {
 	})
 }
 
-// otherCommands maps the commands of other tools to ours. FILE stands for a scenario.
+// commandSuggestions maps command names from other tools to the equivalent brownout commands. FILE stands for a
+// scenario.
 var otherCommands = map[string]string{
 	"validate": "run FILE --dry-run", "lint": "run FILE --dry-run", "verify": "run FILE --dry-run",
 	"plan": "run FILE --dry-run", "inspect": "run FILE --dry-run", "dry-run": "run FILE --dry-run",
@@ -118,7 +120,8 @@ var otherCommands = map[string]string{
 	"target install": "target build --list",
 }
 
-// unknownCommand is the error for args, whose first word is no command below parent.
+// unknownCommand returns the error for args, whose first word is not a subcommand of parent. It suggests what the user
+// may have meant.
 func unknownCommand(parent *cobra.Command, args []string) error {
 	word := args[0]
 	at := slices.IndexFunc(args, func(arg string) bool { return slices.Contains(commandNames(parent), arg) })
@@ -154,16 +157,17 @@ func unknownCommand(parent *cobra.Command, args []string) error {
 
 func isYAML(name string) bool { return filepath.Ext(name) == ".yaml" || filepath.Ext(name) == ".yml" }
 
-// someScenario names a scenario in the working directory, or else a built-in one.
+// exampleScenario returns a scenario file from the working directory or, if there is none, the name of a built-in
+// scenario.
 func someScenario() string {
-	files, _ := suite.Match([]string{"."}) // an error means that there is none
+	files, _ := suite.Match([]string{"."}) // an error means that there are no scenario files
 	if slices.Contains(files, "scenario.yaml") {
 		return "scenario.yaml"
 	}
 	return append(files, "quickstart")[0]
 }
 
-// usageArgs makes a wrong number of arguments a usage error with an example.
+// usageArgs wraps an argument validator, so that a wrong number of arguments yields a usage error with an example.
 func usageArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if check(cmd, args) == nil {
@@ -194,7 +198,7 @@ func usageArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
 	}
 }
 
-// example returns the first example of a command, or else the way to its help.
+// firstExample returns the first example of a command or, if it has none, the command line that prints its help.
 func example(cmd *cobra.Command) string {
 	line := regexp.MustCompile(`(sudo )?` + cmd.CommandPath() + ` [^#\n]*`).FindString(cmd.Example)
 	return cmp.Or(strings.TrimSpace(line), cmd.CommandPath()+" --help")

@@ -13,7 +13,8 @@ import (
 	"brownout/internal/nearest"
 )
 
-// fieldFlags maps the flags of load tools to a field of the scenario, with a value and the unit of a bare number.
+// fieldFlags maps flag names from load tools to the equivalent scenario field. example is a sample value, and unit is
+// appended to a value that is a bare number.
 var fieldFlags = []struct{ flags, path, example, unit string }{
 	{"rate rps qps tps", "workload.load.rate", "100/s", "/s"},
 	{"clients vus users concurrency connections threads", "workload.load.clients", "16", ""},
@@ -27,7 +28,8 @@ var fieldFlags = []struct{ flags, path, example, unit string }{
 	{"seed", "seed", "42", ""},
 }
 
-// otherFlags maps the flags of other tools, and of our other commands, to those that may be meant.
+// flagSuggestions maps flag names from other tools, and from other brownout commands, to the flags that the user may
+// have meant.
 var otherFlags = map[string][]string{
 	"verbose": {"details", "v"}, "v": {"details"}, "debug": {"details", "v"}, "quiet": {"plain"}, "q": {"plain"},
 	"format": {"output"}, "reporter": {"output"}, "dir": {"out"}, "output-dir": {"out"}, "output": {"out"},
@@ -76,7 +78,8 @@ func flagError(cmd *cobra.Command, args []string, err error) error {
 	return tryNext("unknown flag: "+flag, help)
 }
 
-// correctFlag returns what to type in place of an unknown flag and the arguments after it, or nil.
+// correctFlag returns a suggested replacement for an unknown flag and the arguments after it, or nil if it has no
+// suggestion.
 func correctFlag(cmd *cobra.Command, arg string, after []string) []string {
 	name, value, attached := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 	renamed := func(flag string) []string {
@@ -112,7 +115,7 @@ func correctFlag(cmd *cobra.Command, arg string, after []string) []string {
 	return nil
 }
 
-// asOverride returns the value of --set that does what a load tool's flag does, or "".
+// asOverride returns the --set value that is equivalent to a load tool's flag, or "" if there is none.
 func asOverride(flag, value string) string {
 	for _, f := range fieldFlags {
 		if !slices.Contains(strings.Fields(f.flags), flag) {

@@ -17,29 +17,29 @@ import (
 )
 
 const (
-	frameEvery  = 500 * time.Millisecond // as often as the load tells of itself
-	keyWithin   = 100 * time.Millisecond // until what a key does is seen
-	closeWithin = 2 * time.Second        // for a terminal to take what is written to it
+	frameEvery  = 500 * time.Millisecond // the same interval at which the load reports its progress
+	keyWithin   = 100 * time.Millisecond // maximum time until the effect of a key press is drawn
+	closeWithin = 2 * time.Second        // how long to wait for the terminal to accept the remaining output
 )
 
-// showing is the view that has the terminal; nil if none does.
+// activeView is the view that currently controls the terminal, or nil.
 var showing atomic.Pointer[view]
 
-// A view shows a run on the whole terminal while it goes on. The lines that are printed
-// without it are held back until it closes: then the terminal has the same of them.
+// A view is the full-screen live display of a run. While it is open, the usual progress lines are buffered. They are
+// printed when it closes, so the terminal ends up with the same lines as without the view.
 //
-// The run only tells the model, and never waits for the terminal.
+// The run only updates the model, and never blocks on the terminal.
 type view struct {
 	model   *tui.Model
 	lines   *progress
 	program *tea.Program
 	heal    chan struct{}
-	hold    chan struct{} // the phase that is on, or let it go on
+	hold    chan struct{} // each value holds or releases the current phase
 	begin   sync.Once
-	ended   chan struct{} // closed when the terminal is as it was
+	ended   chan struct{} // closed when the terminal has been restored
 }
 
-// newView shows a run at a terminal, which in reads and out writes.
+// newView returns a view for a run. It reads keys from the terminal in and draws on out.
 func newView(p *plan.Plan, label string, lines *progress, in, out *os.File) *view {
 	v := &view{
 		model: tui.New(p, label), lines: lines, heal: make(chan struct{}, 1), hold: make(chan struct{}, 1),
@@ -50,7 +50,7 @@ func newView(p *plan.Plan, label string, lines *progress, in, out *os.File) *vie
 	return v
 }
 
-// follow has the view shown from the run's first event until its end.
+// attach wraps the callbacks in o, so that the view is shown from the run's first event until its end.
 func (v *view) follow(o *runner.Options) {
 	event := o.Event
 	status := o.Status
@@ -74,45 +74,45 @@ func (v *view) follow(o *runner.Options) {
 	o.Ended = func() {
 		if showing.Load() == v {
 			v.close()
-			<-v.ended // what follows is printed
+			<-v.ended // wait for the terminal to be restored, because more output follows
 		}
 		ended()
 	}
 }
 
-// show has the terminal until the view is closed, or a person ends the run.
+// show controls the terminal until the view is closed or the user quits the run.
 func (v *view) show() {
 	end, err := v.program.Run()
 	v.lines.release()
 	close(v.ended)
-	showing.CompareAndSwap(v, nil) // the next run's may be there already
+	showing.CompareAndSwap(v, nil) // the next run's view may already be active
 	if err != nil {
 		fmt.Fprintln(v.lines.o.talk, "brownout: the live view failed:", err)
 	}
 	if w, ok := end.(*window); ok && w.quit {
 		if self, err := os.FindProcess(os.Getpid()); err == nil {
-			_ = self.Signal(os.Interrupt) // as a terminal does for Ctrl-C while no program reads its keys
+			_ = self.Signal(os.Interrupt) // raw mode suppresses the SIGINT that Ctrl-C normally sends
 		}
 	}
 }
 
-// close gives the terminal back, unless that takes too long.
+// close closes the view, and waits up to closeTimeout for the terminal to be restored.
 func (v *view) close() {
 	go v.program.Quit()
 	select {
 	case <-v.ended:
-	case <-time.After(closeWithin): // the terminal takes no more text, as when a connection stalls
+	case <-time.After(closeWithin): // the terminal accepts no more output, for example on a stalled connection
 	}
 }
 
-// A window is the view as its terminal library wants it.
+// A teaModel adapts a view to Bubble Tea's Model interface.
 type window struct {
 	*view
 	width, height int
 	help, quit    bool
 }
 
-// A frame is a message that it is time to draw.
+// A frameMsg signals that it is time to redraw.
 type frame struct{}
 
 func nextFrame() tea.Cmd {
@@ -146,7 +146,7 @@ func (w *window) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 func ask(to chan<- struct{}) {
 	select {
 	case to <- struct{}{}:
-	default: // asked already
+	default: // a request is already pending
 	}
 }
 

@@ -25,7 +25,7 @@ import (
 	"brownout/scenarios"
 )
 
-// What the view sends to have the whole terminal, and to give it back.
+// The escape sequences with which the view enters and leaves the alternate screen.
 const (
 	takesScreen = "\x1b[?1049h"
 	givesScreen = "\x1b[?1049l"
@@ -33,7 +33,7 @@ const (
 
 var colour = regexp.MustCompile(`\x1b\[([0-9]+;)*(3[0-8]|9[0-7])(;[0-9]+)*m`)
 
-// A sitter reads what a terminal is sent, and types.
+// A terminalUser acts as the user of a pseudo-terminal: it collects the output, and writing to it types keys.
 type sitter struct {
 	*os.File
 	mu   sync.Mutex
@@ -54,7 +54,7 @@ func sit(master *os.File) *sitter {
 			case s.more <- struct{}{}:
 			default:
 			}
-			if err != nil { // all programs have closed the other end
+			if err != nil { // all programs have closed the slave end
 				return
 			}
 		}
@@ -68,7 +68,7 @@ func (s *sitter) all() string {
 	return s.seen.String()
 }
 
-// await waits until text has come after the first from bytes, and returns how much there is.
+// await waits until text appears in the output after byte offset from. It returns the length of the output so far.
 func (s *sitter) await(t *testing.T, from int, text string) int {
 	t.Helper()
 	for late := time.After(patience); ; {
@@ -100,7 +100,7 @@ func modes(t *testing.T, terminal *os.File) *unix.Termios {
 	return m
 }
 
-// watched returns the options of a run whose view has a terminal.
+// newAttachedView returns a view on the terminal slave, and run options whose callbacks update it.
 func watched(t *testing.T, slave *os.File) (*view, runner.Options) {
 	t.Helper()
 	src, _ := scenarios.Get("quickstart")
@@ -119,7 +119,8 @@ func watched(t *testing.T, slave *os.File) (*view, runner.Options) {
 	return v, o
 }
 
-// TestTheViewHasATerminal in 80 columns, then in 200, and gives it back.
+// The test shows the view in 80 columns, resizes the terminal to 200, and checks that the terminal is restored at the
+// end.
 func TestTheViewHasATerminal(t *testing.T) {
 	for _, noColour := range []string{"", "1"} {
 		t.Run("NO_COLOR="+noColour, func(t *testing.T) {
@@ -137,7 +138,8 @@ func TestTheViewHasATerminal(t *testing.T) {
 				t.Error("24 lines show what only a large terminal has room for")
 			}
 			resize(t, master, 200, 60)
-			_ = syscall.Kill(os.Getpid(), syscall.SIGWINCH) // the kernel sends it to the terminal's own session only
+			// the kernel would send SIGWINCH only to the terminal's own session
+			_ = syscall.Kill(os.Getpid(), syscall.SIGWINCH)
 			person.await(t, at, "checked at the end")
 			fmt.Fprint(person, "h")
 			select {
@@ -172,18 +174,18 @@ func TestTheViewHasATerminal(t *testing.T) {
 	}
 }
 
-// TestATerminalThatStandsStillHoldsNothingUp: nobody reads what the view writes.
+// The test does not read the view's output, so the terminal's buffer fills up. The run's callbacks must not block.
 func TestATerminalThatStandsStillHoldsNothingUp(t *testing.T) {
 	t.Setenv("TERM", "xterm-256color")
 	slave, master := terminal(t)
 	resize(t, master, 400, 100)
 	v, o := watched(t, slave)
-	for i := range 2000 { // more than a terminal takes in before somebody reads
+	for i := range 2000 { // more output than the terminal buffers without a reader
 		o.Event(run.Event{Type: run.Note, Text: strings.Repeat(fmt.Sprint(i, " "), 100)})
 		o.Status(workload.Progress{OK: int64(i)})
 		o.Sample(run.Sample{Node: "n1", Source: run.CgroupSource, Values: map[string]float64{run.CgroupCPU: float64(i)}})
 	}
-	v.close() // as a signal has it
+	v.close() // as the signal handler does
 	select {
 	case <-v.ended:
 		t.Error("the terminal took everything: this shows nothing")
@@ -194,7 +196,7 @@ func TestATerminalThatStandsStillHoldsNothingUp(t *testing.T) {
 	person.await(t, 0, "1999 1999")
 }
 
-// TestAPersonHealsAndEndsARun at a terminal.
+// At a terminal, the key h must heal the active faults, and the key q must interrupt the run.
 func TestAPersonHealsAndEndsARun(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
@@ -220,7 +222,7 @@ func TestAPersonHealsAndEndsARun(t *testing.T) {
 	}
 }
 
-// recorded waits for an event of the run in a folder.
+// awaitEvent waits until the run in the directory dir/r has recorded an event of the given type.
 func recorded(t *testing.T, dir string, what run.EventType) {
 	t.Helper()
 	for late := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
@@ -234,8 +236,8 @@ func recorded(t *testing.T, dir string, what run.EventType) {
 	}
 }
 
-// TestAPersonHoldsAPhase for longer than planned: its fault stays, the next phase comes later,
-// and the figures are those of the phases as they were.
+// The test holds the fault phase for longer than planned. The fault must stay active, the next phase must start later,
+// and the metrics must cover the actual phases.
 func TestAPersonHoldsAPhase(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
@@ -245,7 +247,7 @@ func TestAPersonHoldsAPhase(t *testing.T) {
 	fmt.Fprint(person, " ")
 	recorded(t, dir, run.PhaseHeld)
 	const held = 3500 * time.Millisecond
-	<-time.After(held) // it was to last for 2 s
+	<-time.After(held) // the phase was planned to last 2 s
 	fmt.Fprint(person, " ")
 	if code, want := end(), run.Inconclusive.ExitCode(); code != want {
 		t.Errorf("exit %d, want %d", code, want)
@@ -274,7 +276,7 @@ func TestAPersonHoldsAPhase(t *testing.T) {
 	}
 }
 
-// TestPlainLinesOnATerminal that cannot do more, or if asked for.
+// A run must print plain lines on a dumb terminal, and with --plain.
 func TestPlainLinesOnATerminal(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
@@ -292,7 +294,7 @@ func TestPlainLinesOnATerminal(t *testing.T) {
 	}
 }
 
-// runAt starts the CLI at a terminal of its own; end waits for it and returns its exit code.
+// startOnTerminal starts the CLI on a new pseudo-terminal. end waits for the CLI to exit and returns its exit code.
 func runAt(t *testing.T, dir, env string, args ...string) (person *sitter, end func() int) {
 	t.Helper()
 	slave, master := terminal(t)

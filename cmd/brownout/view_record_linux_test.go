@@ -18,14 +18,15 @@ import (
 	"brownout/internal/workload"
 )
 
-// Size of the terminal in the recording, and of its cells in pixels.
+// The size of the recorded terminal in cells, and the size of a cell in pixels.
 const (
 	recordWidth, recordHeight = 96, 27
 	cellWidth, cellHeight     = 8.4, 17
 )
 
-// TestRecordTheView runs quickstart and writes what the live view shows of it as an SVG that
-// moves: BROWNOUT_RECORD=$PWD/docs/images/live.svg go test ./cmd/brownout -run TestRecordTheView
+// TestRecordTheView runs quickstart and records its live view as an animated SVG:
+//
+//	BROWNOUT_RECORD=$PWD/docs/images/live.svg go test ./cmd/brownout -run TestRecordTheView
 func TestRecordTheView(t *testing.T) {
 	file := os.Getenv("BROWNOUT_RECORD")
 	if file == "" {
@@ -68,10 +69,10 @@ func TestRecordTheView(t *testing.T) {
 	}
 }
 
-// classes are the styles of the view by their codes.
+// cssClasses maps the view's ANSI style codes to the CSS classes of the SVG.
 var classes = map[string]string{"1": "b", "2": "f", "31": "r", "32": "g", "33": "y", "36": "c"}
 
-// film draws screens beside each other, and moves them past as a film.
+// animatedSVG draws the frames side by side, and animates them by shifting one frame at a time into view.
 func film(frames []string) []byte {
 	var b bytes.Buffer
 	width, height := recordWidth*cellWidth+16, recordHeight*cellHeight+16
@@ -95,7 +96,8 @@ text{fill:#d5dae0;white-space:pre}.b{font-weight:700}.f{fill:#8b949e}.r{fill:#ff
 	return b.Bytes()
 }
 
-// drawLine draws each piece of a line that has one style, as wide as its cells are.
+// drawLine draws a terminal line as SVG text, with one element for each span of the same style. Each element is as wide
+// as its cells.
 func drawLine(b *bytes.Buffer, line string, y int) {
 	x, class := 0, ""
 	for i, part := range strings.Split(line, "\x1b[") {
@@ -113,7 +115,7 @@ func drawLine(b *bytes.Buffer, line string, y int) {
 				fmt.Fprintf(b, ` class="%s"`, class)
 			}
 			b.WriteString(">")
-			_ = xml.EscapeText(b, []byte(shown)) // a buffer takes everything
+			_ = xml.EscapeText(b, []byte(shown)) // writing to a bytes.Buffer cannot fail
 			b.WriteString("</text>\n")
 		}
 		x += n

@@ -113,7 +113,8 @@ func (opt whatifOptions) experiment(ctx context.Context, o *output, l loaded) (e
 	return cmp.Or(outcome.Err, shown)
 }
 
-// showRanking prints the ranking of the run in dir, and returns its exit code as an error.
+// showRanking prints the ranking of the run in dir, and saves it there if store is true. It returns a nonzero exit code
+// as an error.
 func (opt whatifOptions) showRanking(o *output, dir string, store bool) error {
 	r, err := whatif.Analyze(run.FS(dir), opt.Metric)
 	if err != nil {

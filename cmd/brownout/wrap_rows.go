@@ -8,10 +8,11 @@ import (
 	"brownout/internal/report/text"
 )
 
-// narrowestColumn is the least width of a wrapped column.
+// minColumnWidth is the minimum width of a wrapped column.
 const narrowestColumn = 20
 
-// columnGap ends where a column starts: after two spaces, or after a heading that fills its ten characters.
+// columnGap matches the text that precedes a column: two or more spaces, or a ten-character heading and the spaces
+// after it.
 var columnGap = regexp.MustCompile(`^[A-Z][a-z ]{9} +| {2,}`)
 
 // wrapRows wraps each row of a report under its last column. Commands stay on one line, so that they can be copied.
