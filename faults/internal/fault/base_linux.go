@@ -1,4 +1,4 @@
 package fault
 
-// Base returns b. It gives access to the bench through a type that embeds it.
+// Base returns b. It lets a caller get the Bench from a type that embeds it.
 func (b *Bench) Base() *Bench { return b }

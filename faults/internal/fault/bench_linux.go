@@ -17,18 +17,21 @@ import (
 	"brownout/internal/run"
 )
 
-// A Bed is the cluster and the run on which a nemesis injects faults.
+// A Bed describes the environment in which a nemesis injects faults: the cluster and the settings of the run. It is the
+// configuration of a [Bench].
 type Bed struct {
 	Cluster *cluster.Cluster
 	Clock   clock.Clock     // the run's clock, for schedules and event times
 	Seed    uint64          // seed of random selectors
 	Emit    func(run.Event) // receives events, from one goroutine at a time
 	Network plan.Network    // fault-free state of the links, applied from the start
-	Exe     string          // this binary, for helper processes; default /proc/self/exe
+	Exe     string          // path of this binary, for helper processes; default /proc/self/exe
 
-	// Baseline is the phase whose CPU usage of_demand refers to. Without it, recent usage counts.
+	// Baseline is the phase in which a node's CPU demand is measured for the parameter of_demand. If it is not set, the
+	// node's recent CPU usage is taken instead.
 	Baseline plan.Phase
-	// Expand replaces the placeholders of an action's command that runs on a node and is about subject; it may be nil.
+	// Expand replaces the placeholders in an action's command. on is the node that runs the command, and subject is the
+	// node that the action applies to. Expand may be nil.
 	Expand func(command []string, on, subject *cluster.Node) []string
 }
 
@@ -38,16 +41,18 @@ type Bench struct {
 	rows  []Mechanism[Bench]
 	fixes []Fix
 
-	kept    sync.Map                   // by type: what families keep; see keep
-	Started atomic.Pointer[clock.Line] // time line of the run's plan
+	kept    sync.Map                   // state of each fault family, keyed by its type; see [Keep]
+	Started atomic.Pointer[clock.Line] // time line of the run's plan; set by [Bench.Start]
 	Ups     atomic.Int64               // total time spent waiting for restarted nodes, in nanoseconds
-	Played  bool                       // a nemesis runs the faults, so they must affect the nodes themselves
-	Idle    bool                       // the cluster has no load, so meters may probe at any rate
+	// true if a nemesis runs the faults; meters then require an effect on the nodes, not only on probes
+	Played bool
+	Idle   bool // true if the cluster has no load, so that meters may probe at any rate
 
 	mu     sync.Mutex
-	remind []func(context.Context, string) error // see onStart
+	remind []func(context.Context, string) error // functions registered with [Bench.OnStart]
 }
 
+// NewBench returns a bench that injects the given mechanisms in the environment bed.
 func NewBench(bed Bed, rows []Mechanism[Bench]) *Bench {
 	if bed.Exe == "" {
 		bed.Exe = "/proc/self/exe"
@@ -55,8 +60,8 @@ func NewBench(bed Bed, rows []Mechanism[Bench]) *Bench {
 	return &Bench{Bed: bed, rows: rows}
 }
 
-// Keep returns a fault family's state on a bench, and creates it on first use. With a nil bench, the family's providers
-// can only be probed.
+// Keep returns a fault family's state on a bench, and creates it on first use. If b is nil, the result is not cached,
+// and the family's providers support only [Provider.Probe].
 func Keep[T any](b *Bench, create func(*Bench) *T) *T {
 	if b == nil {
 		return create(nil)
@@ -92,6 +97,7 @@ func (b *Bench) HasStarted(ctx context.Context, node string) {
 // Statuses returns the status of the nodes of all groups.
 func (b *Bench) Statuses(ctx context.Context) []cluster.Status { return b.Cluster.AllStatuses(ctx) }
 
+// Candidates returns the providers of a kind of fault, in order of preference, or nil for an unknown kind.
 func (b *Bench) Candidates(kind string) []Candidate {
 	for _, m := range b.rows {
 		if m.Kind == kind {
@@ -101,6 +107,7 @@ func (b *Bench) Candidates(kind string) []Candidate {
 	return nil
 }
 
+// Meter creates the meter that verifies a fault of the given kind and intensity at site.
 func (b *Bench) Meter(kind string, site Site, d Dose) (Meter, error) {
 	for _, m := range b.rows {
 		if m.Kind == kind {
@@ -110,8 +117,8 @@ func (b *Bench) Meter(kind string, site Site, d Dose) (Meter, error) {
 	return nil, fmt.Errorf("no meter for %s", kind)
 }
 
-// LooksFor returns how long the meter of a kind needs to verify a dose: its calibration time, plus twice the dose's own
-// delay or period.
+// LooksFor returns how long the meter of a kind of fault must observe to verify the intensity d: the kind's calibration
+// time, plus twice the fault's own delay or period.
 func (b *Bench) LooksFor(kind string, d Dose) time.Duration {
 	each := d.Duration("period")
 	if !strings.HasPrefix(kind, "clock.") {
@@ -124,6 +131,7 @@ func (b *Bench) LooksFor(kind string, d Dose) time.Duration {
 	return b.rows[i].Trial.Hold + 2*each
 }
 
+// Node returns the node with the given name, or an error if there is none.
 func (b *Bench) Node(name string) (*cluster.Node, error) {
 	n, ok := b.Cluster.Node(name)
 	if !ok {
@@ -139,6 +147,7 @@ func (b *Bench) WaitReady(ctx context.Context, n *cluster.Node) error {
 	return n.WaitReady(ctx)
 }
 
+// Nodes returns the nodes with the given names, or an error if a name is unknown.
 func (b *Bench) Nodes(names []string) ([]*cluster.Node, error) {
 	out := make([]*cluster.Node, len(names))
 	for i, name := range names {
@@ -168,7 +177,7 @@ func (b *Bench) Endpoint(name string) (index int, ns *os.File, err error) {
 	return index, n.NetNS(), nil
 }
 
-// PerNode adapts a function that changes a node to [Ledger.Apply], whose places are node names.
+// PerNode converts a function that changes a node into a [Ledger.Apply] for a ledger that is keyed by node name.
 func PerNode[V any](b *Bench, set func(context.Context, *cluster.Node, []V) error) ApplyFunc[string, V] {
 	return func(ctx context.Context, name string, requested []V) error {
 		n, err := b.Node(name)

@@ -17,26 +17,26 @@ type Row struct {
 	Requested   string  `json:"requested"`
 	MeasuredP50 string  `json:"measured_p50"`
 	MeasuredP99 string  `json:"measured_p99"`
-	Sigma       string  `json:"sigma"` // standard deviation; for a share, its standard error
+	Sigma       string  `json:"sigma"` // standard deviation; for a proportion, its standard error
 	N           int     `json:"n"`
 	ErrorPct    float64 `json:"error_pct"`
-	SigmaPct    float64 `json:"sigma_pct"` // standard error of ErrorPct, for a share
-	ErrorNS     int64   `json:"error_ns"`  // absolute error, for a duration
+	SigmaPct    float64 `json:"sigma_pct"` // standard error of ErrorPct, if a proportion was measured
+	ErrorNS     int64   `json:"error_ns"`  // absolute error, if a duration was measured
 	InjectNS    int64   `json:"inject_ns"` // time to inject, including InjectUpNS
 	HealNS      int64   `json:"heal_ns"`   // time to heal, including HealUpNS
 	InjectUpNS  int64   `json:"inject_up_ns"`
 	HealUpNS    int64   `json:"heal_up_ns"`
 	StolenPct   float64 `json:"stolen_pct"` // hypervisor steal, in percent of the CPU demand
-	Verdict     string  `json:"verdict"`    // ok, off, unavailable
+	Verdict     string  `json:"verdict"`    // RowOK, RowOff or RowUnavailable
 	Why         string  `json:"why"`
 	Cure        string  `json:"cure"`
 	Others      Names   `json:"other_providers"` // other providers that work on this host
 }
 
-// Names are a list that is never null in JSON.
+// Names is a list of names that is encoded in JSON as [] instead of null when it is nil.
 type Names []string
 
-// MarshalJSON writes a list.
+// MarshalJSON encodes n as a JSON array, even if n is nil.
 func (n Names) MarshalJSON() ([]byte, error) {
 	if n == nil {
 		n = Names{}
@@ -44,8 +44,9 @@ func (n Names) MarshalJSON() ([]byte, error) {
 	return json.Marshal([]string(n))
 }
 
-// Accuracy goals of calibration: the relative error and, for durations, an absolute one (pauses have their own); and
-// the time to inject or heal, not counting the target's own startup.
+// Accuracy goals of calibration. A measured intensity must be within GoalPct percent of the requested one or, for a
+// duration, within GoalTime. Pauses use GoalPausePct and GoalPauseTime instead. Injecting or healing must take at most
+// GoalChange, not counting the target's own startup.
 const (
 	GoalPct       = 5.0
 	GoalTime      = 200 * time.Microsecond
@@ -57,7 +58,7 @@ const (
 // CalmPct is the hypervisor steal, in percent of the CPU demand, above which calibration repeats a row.
 const CalmPct = 10.0
 
-// goal is what the dose of a row may be off by.
+// accuracyGoal returns the relative error, in percent, and the absolute error that the row's kind of fault may have.
 func (r Row) goal() (pct float64, least time.Duration) {
 	switch r.Kind {
 	case "process.pause", "gc.pause", "memory.stall":
@@ -66,11 +67,10 @@ func (r Row) goal() (pct float64, least time.Duration) {
 	return GoalPct, GoalTime
 }
 
-// chance is what chance alone may add to the error of a share, in 95 of 100
-// samples of this size.
+// samplingMargin returns the half-width of the 95 % confidence interval of ErrorPct, if a proportion was measured.
 func (r Row) chance() float64 { return 2 * r.SigmaPct }
 
-// hit reports whether the dose was as exact as it is to be.
+// meetsGoal reports whether the measured intensity is within the relative or the absolute accuracy goal.
 func (r Row) hit() bool {
 	pct, least := r.goal()
 	return math.Abs(r.ErrorPct) <= pct || r.ErrorNS != 0 && time.Duration(r.ErrorNS).Abs() <= least
@@ -82,7 +82,7 @@ func (r Row) Unshown() string {
 	if r.Verdict == RowUnavailable || r.chance() == 0 || !r.hit() && math.Abs(r.ErrorPct)-r.chance() > pct {
 		return ""
 	}
-	if r.hit() && r.chance() <= pct*1.02 { // the sample is as large as it was asked for, give or take
+	if r.hit() && r.chance() <= pct*1.02 { // allow the sample to be slightly smaller than planned
 		return ""
 	}
 	return fmt.Sprintf("error %+.1f%%, with a 95%% confidence interval of ±%.1f%% (n=%d)", r.ErrorPct, r.chance(), r.N)
@@ -116,10 +116,10 @@ const (
 	RowUnavailable = "unavailable" // no provider works here
 )
 
-// Off returns the relative error of got, in percent.
+// Off returns the error of got relative to want, in percent.
 func Off(got, want float64) float64 { return 100 * (got - want) / want }
 
-// Time fills in a row for a fault whose dose is a duration.
+// Time fills in a row for a fault whose intensity is a duration. d holds the requested values and v the measured ones.
 func (r *Row) Time(d, v Dose) {
 	want := cmp.Or(d.Duration("add"), d.Duration("length"))
 	r.Requested = Short(want)
@@ -134,16 +134,17 @@ func (r *Row) Compare(requested, measured float64, format func(float64) string) 
 	r.Requested, r.MeasuredP50, r.ErrorPct = format(requested), format(measured), Off(measured, requested)
 }
 
-// Prints returns a [Trial.Print] that compares a parameter of the dose with a measured value.
+// Prints returns a [Trial.Print] that compares the requested parameter named param with the measured value named value.
 func Prints(param, value string, format func(float64) string) func(r *Row, d, v Dose) {
 	return func(r *Row, d, v Dose) { r.Compare(d.Float(param), v.Float(value), format) }
 }
 
-// Unit returns a format for multiples of a unit, with four digits.
+// Unit returns a function that formats a number as a multiple of the unit with this name and size, with four
+// significant digits.
 func Unit(name string, size float64) func(float64) string {
 	return func(x float64) string {
 		x /= size
-		if x >= 1000 { // no exponent
+		if x >= 1000 { // %.4g would switch to an exponent for large numbers
 			return fmt.Sprintf("%.0f%s", x, name)
 		}
 		return fmt.Sprintf("%.4g%s", x, name)
@@ -153,13 +154,13 @@ func Unit(name string, size float64) func(float64) string {
 // Nanos formats nanoseconds as [Short] does.
 func Nanos(ns float64) string { return Short(time.Duration(ns)) }
 
-// Values of [Trial.Print] that several families use.
+// [Trial.Print] functions that several fault families share.
 var (
 	PrintDowntime = Prints("restart_ns", "down_ns", Nanos)
 	PrintPercent  = Prints("percent", "percent", Unit("%", 1))
 )
 
-// Times returns a dose for each value of a duration parameter, in milliseconds.
+// Times returns one dose for each value in millis, with the duration parameter name set to that many milliseconds.
 func Times(name string, millis ...int64) (out []Dose) {
 	for _, ms := range millis {
 		d := Dose{name + "_ns": ms * int64(time.Millisecond)}

@@ -10,10 +10,10 @@ import (
 
 // A Need is the disk setup that a provider requires before the nodes start; see [cluster.Config].
 type Need struct {
-	Disk  string // [cluster.DiskSlowFS] or [cluster.DiskPlain]; "" if any will do
-	Block string // file system on a dedicated block device for each node
-	Loop  bool   // a dedicated file system on a loop device for each node
-	Trap  bool   // a seccomp filter for the fault's operation class
+	Disk  string // [cluster.DiskSlowFS] or [cluster.DiskPlain]; "" if either works
+	Block string // file system to create on a dedicated block device for each node; "" for none
+	Loop  bool   // whether each node needs a dedicated file system on a loop device
+	Trap  bool   // whether the fault's operation class needs a seccomp filter
 }
 
 // DisksFor returns the disks that the nodes need for these faults. slowfs is whether this host supports it. Without
@@ -27,7 +27,7 @@ func DisksFor(rows []Mechanism[Bench], fs []plan.Fault, slowfs bool) cluster.Dis
 		if need.Disk == cluster.DiskSlowFS || need.Disk == cluster.DiskPlain && d.Disk == cluster.DiskAny {
 			d.Disk = need.Disk
 		}
-		if d.Block == "" { // where faults need different ones, the others say why they cannot
+		if d.Block == "" { // the first fault decides; faults that need another file system report that later
 			d.Block = need.Block
 		}
 		d.Loop = d.Loop || need.Loop
@@ -42,8 +42,8 @@ func DisksFor(rows []Mechanism[Bench], fs []plan.Fault, slowfs bool) cluster.Dis
 	return d
 }
 
-// needOf is what the source of a fault needs: of the one that is named, or else of the
-// one that is preferred.
+// diskNeedOf returns the disk setup that a fault's provider requires. It uses the provider that the fault names, or
+// else the preferred one. If preferSeccomp is set, a seccomp provider is preferred where it can inject the fault.
 func needOf(rows []Mechanism[Bench], f plan.Fault, traps bool) Need {
 	i := slices.IndexFunc(rows, func(m Mechanism[Bench]) bool { return m.Kind == f.Kind })
 	if i < 0 {
@@ -59,6 +59,7 @@ func needOf(rows []Mechanism[Bench], f plan.Fault, traps bool) Need {
 	return sources[max(by, 0)].Needs
 }
 
+// interceptsData reports whether a kind of fault needs reads and writes to go through slowfs; see [Mechanism.Data].
 func hitsData(rows []Mechanism[Bench], kind string) bool {
 	return slices.ContainsFunc(rows, func(m Mechanism[Bench]) bool { return m.Kind == kind && m.Data })
 }

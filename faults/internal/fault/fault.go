@@ -40,20 +40,20 @@ type Provider interface {
 	Inject(ctx context.Context, site Site, d Dose) (Injection, error)
 }
 
-// A Bounded provider can reject a dose in advance, whichever nodes are selected.
+// A Bounded provider can reject an unsupported intensity in advance, before the nodes are selected.
 type Bounded interface {
 	// Bound returns why this host cannot inject d, or nil.
 	Bound(d Dose) error
 }
 
-// A Preparer is a provider that needs setup as soon as a dose is planned.
+// A Preparer is a provider that needs setup as soon as a fault is planned, before the injection.
 type Preparer interface {
 	Prepare(ctx context.Context, d Dose) error
 }
 
 // An Injection is an active fault. One that ends by itself, such as a single pause, also implements [Finite].
 type Injection interface {
-	// Set changes the dose in place. Ramps and flapping are repeated Sets.
+	// Set changes the intensity of the active fault. Ramps and flapping call it repeatedly.
 	Set(ctx context.Context, d Dose) error
 
 	// Heal ends the fault. Healing twice is no error. It must not depend on
@@ -61,7 +61,7 @@ type Injection interface {
 	Heal(ctx context.Context) error
 }
 
-// A Finite injection ends by itself.
+// A Finite injection ends by itself. The channel that Done returns is closed at that time.
 type Finite interface{ Done() <-chan struct{} }
 
 // An Ended injection may be over long before it is healed, such as a single pause in a fault with a longer "for".
@@ -74,7 +74,7 @@ type Ended interface {
 // A Meter measures a fault independently of its provider. Each fault has its own meter, which takes readings before the
 // injection (its baseline), during the fault, and after the heal.
 type Meter interface {
-	// Baseline takes the reading that the others are compared with.
+	// Baseline takes a reading before the injection. Later readings are compared with it.
 	Baseline(ctx context.Context) (Reading, error)
 
 	// Measure observes until ctx ends or it has enough samples, and reports whether the change from the baseline
@@ -89,7 +89,8 @@ type Meter interface {
 	Close() error
 }
 
-// A Firing meter is notified just before the injection, since another fault may have outdated its baseline.
+// A Firing meter has its Fires method called just before the injection. It can then refresh its baseline, which another
+// fault may have made stale.
 type Firing interface{ Fires() }
 
 // An Answer is a meter's verdict with its evidence.
@@ -108,7 +109,8 @@ type Candidate struct {
 	Provider
 }
 
-// Cannot returns an [*Unsupported] if a provider does not support a dose; see [plan.Cannot].
+// Cannot returns an [*Unsupported] if the provider does not support the parameters d, and nil otherwise; see
+// [plan.Cannot].
 func Cannot(kind, provider string, d Dose) error {
 	if r := plan.Cannot(kind, provider, d); r != nil {
 		return &Unsupported{What: kind + " by " + provider, Why: r.Why, Cure: r.Cure}
@@ -147,7 +149,7 @@ func AppendLinks(links []Link, a, b []string) []Link {
 
 // A Raisable meter can verify that an active limit was raised.
 type Raisable interface {
-	// Raised reports whether throughput exceeds the original limit, now that the limit is d. It observes until ctx ends
-	// or it has enough samples.
+	// Raised reports whether throughput exceeds the original limit after the limit was raised to d. It observes until
+	// ctx ends or it has enough samples.
 	Raised(ctx context.Context, d Dose) (Reading, Answer, error)
 }

@@ -13,10 +13,11 @@ import (
 // no, from a lack of evidence, which means unknown.
 type Findings struct {
 	against, lacking finding
-	needs            time.Duration
+	// minDuration is how long the fault must last for the probe to get enough samples; see [Findings.TooFew].
+	needs time.Duration
 }
 
-// A finding is some sentences and the first cause that one of them named.
+// A finding holds the messages recorded so far, and the cause of the first message that had one.
 type finding struct {
 	words []string
 	cause run.Cause
@@ -35,10 +36,10 @@ func (f *Findings) Wrong(format string, args ...any) { f.against.add("", format,
 // NoEffect records that the fault had no effect, for a known cause.
 func (f *Findings) NoEffect(c run.Cause, format string, args ...any) { f.against.add(c, format, args) }
 
-// Unknown records that the measurement is inconclusive, for a cause that a longer fault does not remove.
+// Unknown records that the measurement is inconclusive, for a reason that would also apply to a longer fault.
 func (f *Findings) Unknown(c run.Cause, format string, args ...any) { f.lacking.add(c, format, args) }
 
-// TooFew records that the probe has too few samples, and how long the fault has to last for enough of them.
+// TooFew records that the probe has too few samples. needs is how long the fault must last to yield enough.
 func (f *Findings) TooFew(needs time.Duration, format string, args ...any) {
 	f.lacking.add(run.TooShort, format, args)
 	f.needs = max(f.needs, needs)
@@ -47,10 +48,10 @@ func (f *Findings) TooFew(needs time.Duration, format string, args ...any) {
 // None reports whether nothing was recorded.
 func (f *Findings) None() bool { return f.against.words == nil && f.lacking.words == nil }
 
-// Answer returns the results of [Meter.Measure] for the values and their summary: yes without findings, no with
-// evidence against the fault, and otherwise an [*UnsureError].
+// Answer converts the findings into the results of [Meter.Measure], with the given values and summary. The answer is
+// yes if nothing was recorded, and no if there is evidence against the fault. Otherwise the error is an [*UnsureError].
 func (f *Findings) Answer(values map[string]any, summary string) (Reading, Answer, error) {
-	const most = 4 // a fault on many links has a finding for each
+	const most = 4 // a fault on many links can have one message per link
 	words := slices.Concat(f.against.words, f.lacking.words)
 	if f.None() {
 		return Reading{Values: values}, Answer{Yes: true, Why: summary}, nil
@@ -72,17 +73,18 @@ func (f *Findings) Answer(values map[string]any, summary string) (Reading, Answe
 	return Reading{Values: values}, Answer{}, &UnsureError{Why: why}
 }
 
-// Yes returns the results of a meter that saw what it expected, with the evidence.
+// Yes returns the results of a meter whose check passed. The formatted message is the evidence.
 func Yes(values map[string]any, format string, args ...any) (Reading, Answer, error) {
 	return Reading{Values: values}, Answer{Yes: true, Why: fmt.Sprintf(format, args...)}, nil
 }
 
-// No returns the results of a meter that has evidence against what it expected.
+// No returns the results of a meter whose check failed. The formatted message is the evidence.
 func No(values map[string]any, format string, args ...any) (Reading, Answer, error) {
 	return Reading{Values: values}, Answer{Why: fmt.Sprintf(format, args...)}, nil
 }
 
-// Judge is [Findings.Answer] for a list of deviations from the requested fault: yes if there are none.
+// Judge returns the results of a meter, given a list of deviations from the requested fault. The answer is yes if the
+// list is empty; see [Findings.Answer].
 func Judge(values map[string]any, summary string, deviations []string) (Reading, Answer, error) {
 	return (&Findings{against: finding{words: deviations}}).Answer(values, summary)
 }
@@ -94,15 +96,16 @@ func CannotTell(c run.Cause, values map[string]any, format string, args ...any) 
 	return f.Answer(values, "the measurement is inconclusive")
 }
 
-// TooShort returns the results of a meter that could verify the fault only if it lasted for needs.
+// TooShort returns the inconclusive results of a meter whose fault was too short. needs is how long the fault must last
+// to be verified.
 func TooShort(needs time.Duration, format string, args ...any) (Reading, Answer, error) {
 	var f Findings
 	f.TooFew(needs, format, args...)
 	return f.Answer(nil, "too short to measure")
 }
 
-// LongEnough extrapolates how long a probe has to run for want samples if it got have of them in looked. It adds a
-// half, since rates vary.
+// LongEnough extrapolates how long a probe must run to collect want samples, given that it collected have samples in
+// the time elapsed. It adds 50 %, since sample rates vary.
 func LongEnough(looked time.Duration, have, want float64) time.Duration {
 	return time.Duration(1.5 * float64(max(looked, time.Second/2)) * max(want/max(have, 1), 1))
 }

@@ -15,8 +15,8 @@ type Fix struct {
 	// Lacks names the capability that the fix needs and the target lacks, or returns "".
 	Lacks func(cluster.Target) string
 
-	// Apply applies the fix to nodes, and returns its verification. The change lasts as long as the cluster. An
-	// [*UnsureError] means that the outcome is unknown.
+	// Apply applies the fix to nodes, and returns a function that verifies it. The change lasts as long as the cluster.
+	// An [*UnsureError] means that the outcome is unknown.
 	Apply func(ctx context.Context, b *Bench, nodes []*cluster.Node, f plan.Fix) (Look, error)
 }
 
@@ -48,7 +48,7 @@ func (b *Bench) MissingFix(planned plan.Fix) error {
 	return nil
 }
 
-// ApplyFix applies a fix or an action to nodes, and returns its verification.
+// ApplyFix applies a fix or an action to the named nodes, and returns a function that verifies it.
 func (b *Bench) ApplyFix(ctx context.Context, f plan.Fix, names []string) (Look, error) {
 	fix, ok := b.fix(f.Kind)
 	if !ok {

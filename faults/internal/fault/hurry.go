@@ -8,19 +8,19 @@ import (
 
 type hurryKey struct{}
 
-// A Hurry describes a run that measures no latency. Its meters verify the same facts, but take no more samples before
-// and after a fault than that needs.
+// A Hurry holds the settings of a hurried run, which is a run that does not measure latency. Its meters verify the same
+// facts as usual, but take only the minimum of samples before and after a fault.
 type Hurry struct {
-	HealWithin   time.Duration         // how long a heal waits for its nodes
-	AwaitServing func(context.Context) // returns when the store serves its clients, or has had the time for it
+	HealWithin   time.Duration         // timeout of a heal; 0 for the default
+	AwaitServing func(context.Context) // blocks until the store serves its clients, or a timeout expires
 }
 
-// WithHurry marks the context of the faults of such a run.
+// WithHurry returns a context that marks its faults as part of a hurried run with the settings h.
 func WithHurry(ctx context.Context, h Hurry) context.Context {
 	return context.WithValue(ctx, hurryKey{}, h)
 }
 
-// HurryOf returns what [WithHurry] has stored.
+// HurryOf returns the settings that [WithHurry] stored in ctx. ok is false if the run is not hurried.
 func HurryOf(ctx context.Context) (h Hurry, ok bool) {
 	h, ok = ctx.Value(hurryKey{}).(Hurry)
 	return h, ok
@@ -32,10 +32,10 @@ func HealTimeout(ctx context.Context) time.Duration {
 	return cmp.Or(h.HealWithin, HealWithin)
 }
 
-// Hurried reports whether ctx is from [WithHurry].
+// Hurried reports whether ctx belongs to a hurried run; see [Hurry].
 func Hurried(ctx context.Context) bool { return ctx.Value(hurryKey{}) != nil }
 
-// Observe is [Sleep], except that it ends as soon as a [Hurried] meter has enough samples.
+// Observe waits for d like [Sleep]. In a hurried run, it returns early as soon as enough reports true.
 func Observe(ctx context.Context, d time.Duration, enough func() bool) bool {
 	if !Hurried(ctx) {
 		return Sleep(ctx, d)

@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// A Ledger combines concurrent faults on the same place (a node or a link). It stores each fault's request and applies
-// their combination, so healing one leaves the others, and no state is ever read back from the kernel.
+// A Ledger combines concurrent faults on the same place. A place is the ledger's key, such as a node or a link. The
+// ledger stores each fault's request and applies the combination of all requests. So healing one fault leaves the
+// others active, and no state is ever read back from the kernel.
 //
 // mu guards the fields below it and is held during Apply. So the changes of a place reach the kernel in the order of
 // the entries, and Apply must not call the ledger. If Apply fails, the entries of its place stay as they were.
@@ -25,11 +26,12 @@ type Ledger[K comparable, V any] struct {
 // ApplyFunc is the type of [Ledger.Apply].
 type ApplyFunc[K, V any] = func(context.Context, K, []V) error
 
-// ApplyWithin is the timeout of one change, which normally takes a millisecond.
+// ApplyWithin is the timeout for applying one change, which normally takes a millisecond.
 const ApplyWithin = 5 * time.Second
 
 const ledgerPoll = 2 * time.Millisecond
 
+// An entry is the request v of the fault with this id.
 type entry[V any] struct {
 	id int
 	v  V
@@ -43,13 +45,12 @@ func (l *Ledger[K, V]) ID() int {
 	return l.last
 }
 
-// set makes v what id asks for at all places, or changes it. On error
-// everything is as before.
+// set adds or replaces the request of fault id at all places. On error, it restores the previous requests.
 func (l *Ledger[K, V]) set(ctx context.Context, id int, places []K, v V) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	// Once begun it is not cut short: half a change is worse than a late one.
+	// Ignore cancellation from here on: a partly applied change is worse than a late one.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ApplyWithin)
 	defer cancel()
 	l.mu.Lock()
@@ -72,7 +73,7 @@ func (l *Ledger[K, V]) set(ctx context.Context, id int, places []K, v V) error {
 			defer cancel()
 			for k, was := range before {
 				l.entries[k] = was
-				_ = l.put(back, k) // the first error tells what is wrong
+				_ = l.put(back, k) // best effort; the first error is the one to report
 			}
 			return err
 		}
@@ -80,9 +81,8 @@ func (l *Ledger[K, V]) set(ctx context.Context, id int, places []K, v V) error {
 	return nil
 }
 
-// remove takes what id asked for away from all places, past errors; the first
-// of them is returned. What could not be applied is tried again by the next
-// remove.
+// remove deletes the request of fault id from all places. It continues after an error and returns the first one. A
+// place that failed keeps the request, so that the next remove retries it.
 func (l *Ledger[K, V]) remove(ctx context.Context, id int, places []K) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -106,7 +106,7 @@ func (l *Ledger[K, V]) remove(ctx context.Context, id int, places []K) error {
 
 // Again reapplies the requests for a place, for example after a restart.
 func (l *Ledger[K, V]) Again(ctx context.Context, k K) error {
-	for !l.mu.TryLock() { // another place may be slow to change
+	for !l.mu.TryLock() { // poll, so that ctx can end the wait while a slow Apply holds the lock
 		if !Sleep(ctx, ledgerPoll) {
 			return ctx.Err()
 		}
@@ -140,13 +140,15 @@ func (l *Ledger[K, V]) Asks(k K) int {
 	return len(l.entries[k])
 }
 
-// Still reports whether a place has active faults, but no more than before a fault that is now healed. Such a place is
-// not expected to be healthy.
+// Still reports whether a healed place still has other faults: at least one, but no more than the count before, which
+// was taken before the healed fault was injected. Such a place is not expected to be healthy.
 func (l *Ledger[K, V]) Still(k K, before int) bool { n := l.Asks(k); return n > 0 && n <= before }
 
 // Alone reports whether a place has at most one active fault.
 func (l *Ledger[K, V]) Alone(k K) bool { return l.Asks(k) <= 1 }
 
+// applyAndRecord calls Apply with the current requests for k, and adds the change to k's timeline. The caller holds
+// l.mu.
 func (l *Ledger[K, V]) put(ctx context.Context, k K) error {
 	vs := make([]V, len(l.entries[k]))
 	for i, e := range l.entries[k] {
@@ -176,8 +178,7 @@ func (l *Ledger[K, V]) Timeline(k K) Timeline[V] {
 	return l.Past[k].copy()
 }
 
-// A post is one fault's entry in a ledger: an [Injection] for every mechanism
-// whose faults compose.
+// A ledgerInjection is the [Injection] of one fault in a ledger. Every mechanism whose faults can be combined uses it.
 type post[K comparable, V any] struct {
 	l      *Ledger[K, V]
 	id     int
@@ -209,7 +210,7 @@ func (p *post[K, V]) Set(ctx context.Context, d Dose) error {
 
 func (p *post[K, V]) Heal(ctx context.Context) error { return p.l.remove(ctx, p.id, p.places) }
 
-// Pulse is a post for the length that a dose asks for.
+// Pulse applies d, calls begun, waits for the parameter "length" of d, and heals the fault.
 func (p *post[K, V]) Pulse(ctx context.Context, d Dose, begun func()) error {
 	if err := p.Set(ctx, d); err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 const (
 	BaseWithin    = 5 * time.Second       // timeout of a meter's baseline
 	HealWithin    = 30 * time.Second      // timeout of a heal
-	VerifyWithin  = 15 * time.Second      // timeout to verify a heal; a former Redis leader rejoins after 10 s
+	VerifyWithin  = 15 * time.Second      // timeout for verifying a heal; a former Redis leader needs 10 s to rejoin
 	RelapseWithin = 5 * time.Second       // longest wait for a periodic fault to recur
 	WatchEvery    = 50 * time.Millisecond // interval between calls of [UndoDetector.Undone]
 	WatchGap      = 3 * WatchEvery        // a longer gap between those calls means that the fault was inactive
@@ -39,18 +39,19 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// An UndoDetector checks at any time, from kernel state, whether a fault is still active. Meters implement it if their
-// probe is too intrusive to repeat, so that a fault undone later does not pass. Injections implement it if they depend
-// on helper processes, which may exit or be starved.
+// An UndoDetector checks at any time, from kernel state, whether a fault is still active. A meter implements it if its
+// probe is too intrusive to repeat, so that a fault that is reverted after the measurement does not count as verified.
+// An injection implements it if it depends on helper processes, which may exit or be starved.
 type UndoDetector interface {
-	// Undone returns why the fault is no longer active at dose d, or "" if it is or that is unknown. One goroutine
-	// calls it, concurrently with Measure and the injection's methods.
+	// Undone returns why the fault is no longer active at intensity d. It returns "" if the fault is active or its
+	// state is unknown. One goroutine calls it, concurrently with Measure and the injection's methods.
 	Undone(ctx context.Context, d Dose) string
 }
 
 // A Recurring meter measures a periodic fault, for which one check after the heal may fall between occurrences.
 type Recurring interface {
-	// Relapse observes for one period, or until ctx ends, and describes a recurrence, or returns "".
+	// Relapse observes for one period, or until ctx ends. It returns a description if the healed fault recurred, and ""
+	// otherwise.
 	Relapse(ctx context.Context) string
 }
 

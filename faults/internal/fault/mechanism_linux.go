@@ -17,11 +17,13 @@ type Mechanism[B any] struct {
 	Sources []Source[B] // providers, in order of preference
 	Trial   Trial[B]
 
-	// Data is whether reads and writes must go through slowfs regardless of op; see [cluster.Disk].
+	// Data is true if the nodes' reads and writes must go through slowfs, whatever the fault's parameter "op" is; see
+	// [cluster.Disk].
 	Data bool
 }
 
-// A Source creates one provider. New is also called without a cluster, for a provider that is only probed.
+// A Source is a named constructor of a provider. New is also called without a cluster, when only [Provider.Probe] is
+// needed.
 type Source[B any] struct {
 	Name  string
 	New   func(*B) Provider
@@ -33,11 +35,12 @@ func By[B any](name string, create func(*B) Provider) Source[B] {
 	return Source[B]{Name: name, New: create}
 }
 
-// InjectFunc is [Provider.Inject] as a method expression of a family's bench.
+// InjectFunc is [Provider.Inject] with a fault family's bench as the first argument, so that a method expression such
+// as (*Bench).injectReset has this type.
 type InjectFunc[B any] = func(*B, context.Context, Site, Dose) (Injection, error)
 
-// Via returns a source whose provider has no state of its own. A nil probe accepts every host. A nil bound accepts
-// every dose; see [Bounded].
+// Via returns a source for a stateless provider that consists of the given functions. A nil probe accepts every host. A
+// nil bound accepts every intensity; see [Bounded].
 func Via[B any](name string, probe func(*B, context.Context) error, inject InjectFunc[B], bound Check) Source[B] {
 	return By(name, func(b *B) Provider { return &funcs[B]{b, probe, inject, bound} })
 }
@@ -53,11 +56,12 @@ func ViaCgroup[B any](probe func(b *B, version int) error, inject InjectFunc[B],
 // A Check returns why this host cannot inject a dose, or nil.
 type Check func(Dose) error
 
-// Valid returns the check that parse accepts a dose.
+// Valid returns a [Check] that rejects every dose for which parse returns an error.
 func Valid[T any](parse func(Dose) (T, error)) Check {
 	return func(d Dose) error { _, err := parse(d); return err }
 }
 
+// A funcProvider is a [Provider] that is implemented by functions; see [Via].
 type funcs[B any] struct {
 	b      *B
 	probe  func(*B, context.Context) error
@@ -92,18 +96,19 @@ func (s Source[B]) On(n Need) Source[B] {
 // A Trial describes how a kind of fault is calibrated.
 type Trial[B any] struct {
 	Doses []Dose
-	Hold  time.Duration // duration of each dose
+	Hold  time.Duration // how long each dose stays injected
 
-	// Other replaces the trial for providers that support only other doses.
+	// Other maps a provider's name to the trial to use instead, if that provider does not support Doses.
 	Other map[string]Trial[B]
 
-	// Share is set for probabilistic faults, which are sampled until the standard error is small enough.
+	// Share is set for probabilistic faults, which are sampled until the standard error is small enough. It returns the
+	// fault's probability, a factor on its standard error, and the number of samples per second.
 	Share func(Dose) (share, stretch, perSecond float64)
 
-	// Links returns the links on which a dose is tried. If nil, it is tried on a node.
+	// Links returns the links on which a dose is injected. If Links is nil, the dose is injected on a node.
 	Links func(nodes []string, d Dose) []Link
 
-	// Leader is whether the dose is tried on the leader.
+	// Leader is true if the fault must be injected on the leader.
 	Leader bool
 
 	// Busy creates demand on a node for the resource that the fault limits, until stop is called.
@@ -113,7 +118,8 @@ type Trial[B any] struct {
 	Print func(r *Row, asked, measured Dose)
 }
 
-// Everywhere converts a family's mechanisms to mechanisms on the common [Bench]; at returns the family's bench.
+// Everywhere converts a fault family's mechanisms to mechanisms on the common [Bench]. familyBench returns the family's
+// own bench for a common one.
 func Everywhere[B any](at func(*Bench) *B, rows []Mechanism[B]) (out []Mechanism[Bench]) {
 	for _, m := range rows {
 		general := Mechanism[Bench]{Kind: m.Kind, Trial: m.Trial.everywhere(at), Data: m.Data}

@@ -12,11 +12,12 @@ import (
 	"brownout/internal/stats"
 )
 
-// Spans are the time ranges in which a meter observed.
+// Spans is a list of time ranges, such as those in which a meter observed.
 type Spans []span
 
 type span struct{ From, To time.Time }
 
+// Add appends the range from..to.
 func (s *Spans) Add(from, to time.Time) { *s = append(*s, span{from, to}) }
 
 // Hold reports whether all of from..to lies in one of the spans.
@@ -29,7 +30,7 @@ func (s Spans) Hold(from, to time.Time) bool {
 	return false
 }
 
-// Past returns the spans without the first d of the first one.
+// Past returns a copy of the spans in which the first span starts d later.
 func (s Spans) Past(d time.Duration) Spans {
 	if len(s) == 0 {
 		return nil
@@ -59,11 +60,13 @@ func (s Spans) Length() (sum time.Duration) {
 	return sum
 }
 
-// Within reports whether got is within a relative or an absolute tolerance of want, whichever is larger.
+// Within reports whether got differs from want by at most the larger of two tolerances: the fraction relative of want,
+// and the duration absolute.
 func Within(got, want time.Duration, share float64, least time.Duration) bool {
 	return (got - want).Abs() <= Tolerance(want, share, least)
 }
 
+// Tolerance returns the larger of the fraction relative of want and the duration absolute.
 func Tolerance(want time.Duration, share float64, least time.Duration) time.Duration {
 	return max(time.Duration(share*float64(want)), least)
 }
@@ -73,6 +76,7 @@ func Nearest[T any](sorted []T, q float64) T {
 	return sorted[stats.Rank(q, len(sorted))]
 }
 
+// Deviation returns the sample standard deviation of ds, or 0 for fewer than two values.
 func Deviation(ds []time.Duration) time.Duration {
 	if len(ds) < 2 {
 		return 0
@@ -116,8 +120,9 @@ func Rate(bits float64) string {
 	return fmt.Sprintf("%.4g bit/s", bits)
 }
 
-// Stalls returns the waits, minus the usual wait, that are at least half the requested length, longest first. It
-// returns no more than most, the number that was scheduled: any others are host noise.
+// Stalls subtracts the typical wait from each of waits, and returns the results that are at least half of length,
+// longest first. It returns at most maxCount of them, the number of stalls that were scheduled. Any further ones are
+// host noise.
 func Stalls(waits []time.Duration, usual, length time.Duration, most int) (out []time.Duration) {
 	for _, w := range waits {
 		if w-usual >= length/2 {
@@ -133,6 +138,7 @@ type UnsureError struct{ Why string }
 
 func (e *UnsureError) Error() string { return e.Why }
 
+// Round1 rounds x to one decimal place.
 func Round1(x float64) float64 { return math.Round(10*x) / 10 }
 
 // Sigma returns the standard error of a proportion p in n samples.
@@ -143,7 +149,7 @@ type WatchPeriod struct{ from, latest time.Time }
 
 // Since records a call at now and returns when the series began.
 func (a *WatchPeriod) Since(now time.Time) time.Time {
-	if now.Sub(a.latest) > WatchGap { // not asked for a while: it was not in force
+	if now.Sub(a.latest) > WatchGap { // a gap between the calls means that the fault was inactive
 		a.from = now
 	}
 	a.latest = now
@@ -158,11 +164,12 @@ type Distribution func(q float64) time.Duration
 
 // HeavyTailed draws a duration from a truncated Pareto distribution with this median.
 func HeavyTailed(rng *rand.Rand, median time.Duration) time.Duration {
-	u := 1 - rng.Float64() // never 0
+	u := 1 - rng.Float64() // in (0, 1], so that the power below is finite
 	return time.Duration(float64(median) * min(math.Pow(2*u, -1/ParetoShape), ParetoCut))
 }
 
-// Parameters of [HeavyTailed]. With shape 1.5 the mean is finite and the variance is not, as is said of GC pauses.
+// Parameters of [HeavyTailed]. With shape 1.5, the mean is finite and the variance is infinite, which is a common model
+// of GC pauses.
 const (
 	ParetoShape = 1.5
 	ParetoCut   = 20 // maximum, as a multiple of the median

@@ -9,7 +9,7 @@ import (
 // observed.
 type Timeline[V any] struct {
 	Changes []Change[V] // oldest first; they do not overlap
-	known   time.Time   // older changes are forgotten; zero if all are there
+	known   time.Time   // changes before this time were discarded; zero if none were
 }
 
 // A Change is one update of the requests for a place.
@@ -18,8 +18,8 @@ type Change[V any] struct {
 	Asked       []V
 }
 
-// mostChanges are remembered of a place: of a profile with forty levels a second
-// those of some minutes.
+// maxChanges is the number of changes that a timeline keeps. That covers a few minutes of a profile that changes the
+// intensity 40 times per second.
 const mostChanges = 1 << 13
 
 func (t *Timeline[V]) add(c Change[V]) {
@@ -30,13 +30,13 @@ func (t *Timeline[V]) add(c Change[V]) {
 	t.Changes = append(t.Changes, c)
 }
 
-// copy returns a timeline that later changes of this one do not touch.
+// copy returns a snapshot of t that later changes do not affect.
 func (t *Timeline[V]) copy() Timeline[V] { return Timeline[V]{slices.Clone(t.Changes), t.known} }
 
 // A Stretch is a time range in which the requests for a place were constant.
 type Stretch[V any] struct {
 	From, To time.Time
-	Asked    []V // oldest first; none if the place was healthy
+	Asked    []V // active requests, oldest first; empty if the place had no fault
 }
 
 // Between returns the stretches in a time range, oldest first. They leave out the time of each update, during which the
@@ -97,6 +97,7 @@ func Longest[V any](all []Stretch[V]) (s Stretch[V], ok bool) {
 	return s, ok
 }
 
+// Latest returns the later of two times.
 func Latest(a, b time.Time) time.Time {
 	if a.After(b) {
 		return a
@@ -104,6 +105,7 @@ func Latest(a, b time.Time) time.Time {
 	return b
 }
 
+// Earliest returns the earlier of two times.
 func Earliest(a, b time.Time) time.Time {
 	if a.Before(b) {
 		return a

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// TestTimeline says what was in force when, of up to two mechanisms at one place.
+// TestTimeline checks which requests were active at which times, with up to two mechanisms on one place.
 func TestTimeline(t *testing.T) {
 	zero := time.Now()
 	at := func(ms int) time.Time { return zero.Add(time.Duration(ms) * time.Millisecond) }
@@ -43,7 +43,7 @@ func TestTimeline(t *testing.T) {
 	}
 }
 
-// TestATimelineForgetsTheOldest, and does not take that time for a healthy one.
+// TestTimelineDiscardsOldestChanges also checks that the discarded time is not reported as free of faults.
 func TestATimelineForgetsTheOldest(t *testing.T) {
 	zero := time.Now()
 	var line Timeline[int]

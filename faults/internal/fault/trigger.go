@@ -2,9 +2,9 @@ package fault
 
 import "context"
 
-// An Armed trigger waits for an event on one node.
+// An Armed is a trigger that is installed on one node and waits for an event there.
 type Armed interface {
-	// Release disarms the trigger, and lets the node continue if the event holds it.
+	// Release disarms the trigger. If the trigger has blocked the node at the event, the node continues.
 	Release(ctx context.Context)
 
 	// Similar describes the events that were closest to the requested one, best first. Call it after Release.
@@ -16,21 +16,24 @@ type (
 	releaseKey   struct{}
 )
 
-// WithTrigger marks the context of a baseline for a fault that waits for an event.
+// WithTrigger returns the context for [Meter.Baseline] of a fault that has a trigger, that is, a fault that waits for
+// an event.
 func WithTrigger(ctx context.Context) context.Context {
 	return context.WithValue(ctx, triggeredKey{}, true)
 }
 
-// Triggered reports whether ctx is from [WithTrigger]. Nodes may then be down, since the event can be in their start.
+// Triggered reports whether ctx is from [WithTrigger]. Nodes may then be down, since the event can be part of their
+// startup.
 func Triggered(ctx context.Context) bool { return ctx.Value(triggeredKey{}) != nil }
 
-// WithRelease returns the context of an injection during which a trigger holds a node. release must not block.
+// WithRelease returns the context for an injection that runs while a trigger blocks a node. [InPlace] calls release to
+// unblock the node. release must not block.
 func WithRelease(ctx context.Context, release func()) context.Context {
 	return context.WithValue(ctx, releaseKey{}, release)
 }
 
-// InPlace releases the node that a trigger holds, if any. A provider calls it if its fault is in place, but its
-// injection would wait for the held thread.
+// InPlace unblocks the node that a trigger has blocked, if any. A provider calls it once its fault is active, if the
+// rest of its Inject would wait for the blocked thread.
 func InPlace(ctx context.Context) {
 	if release, ok := ctx.Value(releaseKey{}).(func()); ok {
 		release()

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A wakeupProbe sleeps repeatedly and records the host's wake-up latency. Every injected delay is late by as much, so
-// meters allow for it. It is independent of all providers.
+// A wakeupProbe sleeps repeatedly and records the host's wake-up latency. Every injected delay is longer by that
+// latency, so meters allow for it. The probe is independent of all providers.
 type wakeupProbe struct {
 	mu   sync.Mutex
 	late []time.Duration
@@ -26,16 +26,17 @@ const (
 	sleeperKeep  = 1 << 12
 )
 
-// StartWakeupProbe starts a probe. realtime is whether the thread that it stands for has real-time priority.
+// StartWakeupProbe starts a probe. Set realtime if the thread that injects the delay has real-time priority, so that
+// the probe gets it too.
 func StartWakeupProbe(realtime bool) *wakeupProbe {
 	s := &wakeupProbe{stop: make(chan struct{})}
 	s.wg.Go(func() {
-		runtime.LockOSThread() // for good: the thread ends with its priority
+		runtime.LockOSThread() // never unlocked, so that the thread and its priority end with the goroutine
 		if realtime {
-			// Where that is not allowed it is later than those who have it, at worst.
+			// If this is not permitted, the probe at worst overestimates the latency of real-time threads.
 			_ = unix.SchedSetAttr(0, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_FIFO, Priority: 1, Flags: unix.SCHED_FLAG_RESET_ON_FORK}, 0)
 		}
-		rng := rand.New(rand.NewPCG(1, 1)) // in step with nobody
+		rng := rand.New(rand.NewPCG(1, 1)) // random sleep times avoid synchronizing with periodic work
 		for {
 			select {
 			case <-s.stop:
@@ -66,7 +67,8 @@ func (s *wakeupProbe) Stop() []time.Duration {
 	return s.late
 }
 
-// WakeupJitter returns the distribution of wake-up latency above its p10, which every baseline includes.
+// WakeupJitter returns the distribution of wake-up latency in excess of its p10. The p10 is subtracted because every
+// baseline already includes it.
 func WakeupJitter(late []time.Duration) Distribution {
 	const usual, least = 0.1, 20
 	sorted := slices.Sorted(slices.Values(late))
@@ -78,7 +80,8 @@ func WakeupJitter(late []time.Duration) Distribution {
 	}
 }
 
-// DoubleWakeupJitter is [WakeupJitter] for a path with two wake-ups: one to receive and one to release.
+// DoubleWakeupJitter is like [WakeupJitter] for a path with two wake-ups: one to receive a packet and one to release
+// it.
 func DoubleWakeupJitter(late []time.Duration) Distribution {
 	once := WakeupJitter(late)
 	return func(q float64) time.Duration { return once(math.Sqrt(q)) }
