@@ -12,20 +12,21 @@ import (
 	"brownout/internal/plan"
 )
 
-// Bounds of an action.
+// Intervals and timeouts of actions.
 const (
 	poll       = 20 * time.Millisecond
 	retryEvery = 100 * time.Millisecond
-	eachWithin = 30 * time.Second // for one node, unless the action's `for` is longer
+	eachWithin = 30 * time.Second // timeout per node, unless the action's `for` is longer
 )
 
-// bounded limits the work on one node.
+// withNodeTimeout returns a context with the timeout for an action on one node.
 func bounded(ctx context.Context, f plan.Fix) (context.Context, context.CancelFunc) {
 	limit := max(eachWithin, f.For)
 	return context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v", limit))
 }
 
-// until repeats try until it succeeds or the store rejects it. When ctx ends first, the outcome is unknown.
+// retry calls try with backoff until it succeeds or the store rejects the request. If ctx ends first, the outcome is
+// unknown, and retry returns a [*fault.UnsureError].
 func until(ctx context.Context, what string, try func() error) error {
 	var last error
 	for pause := poll; ; pause = min(2*pause, retryEvery) {
@@ -66,7 +67,7 @@ func eachNode(
 	return nil
 }
 
-// caughtUp waits until n has applied all that the other members have applied now.
+// waitCaughtUp waits until n has reached the applied index that each shard's leader had at the time of the call.
 func caughtUp(ctx context.Context, b *fault.Bench, n *cluster.Node) error {
 	others := cluster.InSet(b.Cluster.Statuses(ctx), n.Set())
 	return until(ctx, "wait for it to catch up", func() error {
@@ -86,7 +87,7 @@ func caughtUp(ctx context.Context, b *fault.Bench, n *cluster.Node) error {
 	})
 }
 
-// verified returns the look of an action that has verified itself.
+// verified returns a [fault.Look] that always answers yes, for an action that was already verified while it ran.
 func verified(values map[string]any, format string, a ...any) (fault.Look, error) {
 	return func(context.Context) (fault.Reading, fault.Answer, error) { return fault.Yes(values, format, a...) }, nil
 }

@@ -11,7 +11,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// commands perform one action with the user's command. The command runs once, since it may not be idempotent.
+// A commandRunner performs one action with the user's command. The command runs only once, since it may not be
+// idempotent.
 type commands struct {
 	*plan.Commands
 	b      *fault.Bench
@@ -20,7 +21,8 @@ type commands struct {
 	err    error
 }
 
-// run runs the command on a node. {node.name} and the like refer to subject.
+// run runs the command on the node on. Placeholders such as {node.name} refer to subject. Later calls return the first
+// result.
 func (c *commands) run(ctx context.Context, on, subject *cluster.Node) error {
 	if c.ran || c.Run == nil {
 		return c.err
@@ -37,7 +39,8 @@ func (c *commands) run(ctx context.Context, on, subject *cluster.Node) error {
 	return c.err
 }
 
-// output quotes the end of a command's output.
+// outputTail returns the last lines of a command's output as a suffix for an error message, or "" if there is no
+// output.
 func output(r cluster.ExecResult) string {
 	lines := strings.Split(strings.TrimSpace(r.Tail), "\n")
 	if text := strings.Join(lines[max(len(lines)-3, 0):], " | "); text != "" {
@@ -46,6 +49,7 @@ func output(r cluster.ExecResult) string {
 	return ""
 }
 
+// expandCommand replaces the placeholders in command; see [fault.Bed.Expand].
 func argv(b *fault.Bench, command []string, on, subject *cluster.Node) []string {
 	if b.Expand == nil {
 		return command
@@ -53,7 +57,8 @@ func argv(b *fault.Bench, command []string, on, subject *cluster.Node) []string 
 	return b.Expand(command, on, subject)
 }
 
-// TransferLeader never returns nil: its caller stops calling once the leader has changed.
+// TransferLeader runs the command and always returns an error. The caller retries until it sees that the leader has
+// changed.
 func (c *commands) TransferLeader(ctx context.Context, leader, to *cluster.Node, shard int) (err error) {
 	if to == nil && !c.ran {
 		if to, err = leader.Successor(ctx, shard); err != nil {
@@ -86,7 +91,7 @@ func (c *commands) MemberNames(context.Context, *cluster.Node) ([]string, error)
 	return nil, errors.ErrUnsupported
 }
 
-// confirm repeats an action's verify command, if it has one, until it exits with 0.
+// runVerifyCommand repeats an action's verify command, if it has one, until it exits with 0.
 func confirm(ctx context.Context, b *fault.Bench, f plan.Fix, on, subject *cluster.Node) error {
 	if f.Commands == nil || f.Commands.Verify == nil {
 		return nil
@@ -94,7 +99,7 @@ func confirm(ctx context.Context, b *fault.Bench, f plan.Fix, on, subject *clust
 	return until(ctx, "verify on "+on.Name(), func() error {
 		r, err := on.Poll(ctx, argv(b, f.Commands.Verify, on, subject)...)
 		if err == nil && r.Code != 0 {
-			fault.Sleep(ctx, 2*retryEvery) // each run is a process
+			fault.Sleep(ctx, 2*retryEvery) // poll less often, since each attempt starts a process
 			err = fmt.Errorf("exit code %d%s", r.Code, output(r))
 		}
 		return err

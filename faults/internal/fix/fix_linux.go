@@ -32,7 +32,7 @@ var All = []fault.Fix{
 	{Kind: "collector.set", Lacks: fault.LacksPath("/collector"), Apply: setCollector},
 }
 
-// lacks returns the [fault.Fix.Lacks] of an action that needs the interface T.
+// requireInterface returns the [fault.Fix.Lacks] of an action whose target must implement the interface T.
 func lacks[T any](what string) func(cluster.Target) string {
 	return func(t cluster.Target) string {
 		if _, ok := t.(T); ok {
@@ -42,7 +42,8 @@ func lacks[T any](what string) func(cluster.Target) string {
 	}
 }
 
-// reset changes the settings that a node's next start uses, and returns them in the form that the node reports.
+// setNextSettings changes the settings that a node's next start uses, and returns them in the form that the node
+// reports.
 func reset(n *cluster.Node, settings map[string]string) (map[string]string, error) {
 	t, ok := n.Target().(cluster.Resettable)
 	if !ok {
@@ -51,7 +52,7 @@ func reset(n *cluster.Node, settings map[string]string) (map[string]string, erro
 	return t.Reset(n, settings)
 }
 
-// inForce compares nodes' settings with those asked for.
+// verifySettings checks that all nodes report the requested settings.
 func inForce(ctx context.Context, nodes []*cluster.Node, asked map[string]string) (fault.Reading, fault.Answer, error) {
 	values := map[string]any{}
 	for _, n := range nodes {
@@ -83,7 +84,7 @@ func inForce(ctx context.Context, nodes []*cluster.Node, asked map[string]string
 	return fault.Yes(values, "all selected nodes report the new settings (%s)", strings.Join(settings, ", "))
 }
 
-// setCodec has nodes encode otherwise, also after a restart.
+// setCodec switches the codec of the nodes. The change survives a restart.
 func setCodec(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
 	settings := map[string]string{"codec": f.Params.String("codec")}
 	for _, n := range nodes {
@@ -97,7 +98,7 @@ func setCodec(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan
 	return func(ctx context.Context) (fault.Reading, fault.Answer, error) { return inForce(ctx, nodes, settings) }, nil
 }
 
-// A collector is how a node's garbage collector is set; what is 0 is left as it is.
+// gcSettings are the settings of a node's garbage collector. A zero field leaves that setting unchanged.
 type collector struct {
 	GOGC   int64 `json:"gogc"`
 	Memory int64 `json:"memory_bytes"`
@@ -107,7 +108,7 @@ func collectorOf(f plan.Fix) collector {
 	return collector{int64(f.Params.Float("gogc")), int64(f.Params.Float("memory_bytes"))}
 }
 
-// collectors are the settings that nodes keep when they are started again.
+// savedGCSettings holds the GC settings of each node, so that they can be applied again after a restart.
 type collectors struct {
 	mu sync.Mutex
 	of map[string]collector
@@ -129,7 +130,7 @@ func collectorsOf(b *fault.Bench) *collectors {
 	})
 }
 
-// keep notes what a node's collector is to be from its next start on.
+// saveGCSettings records the GC settings of a fix, so that every later start of the node applies them.
 func keep(b *fault.Bench, n *cluster.Node, f plan.Fix) {
 	c := collectorsOf(b)
 	c.mu.Lock()
@@ -155,6 +156,7 @@ func setCollector(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f 
 	return func(ctx context.Context) (fault.Reading, fault.Answer, error) { return hasCollector(ctx, nodes, f) }, nil
 }
 
+// verifyGCSettings checks that all nodes report the GC settings that f requests.
 func hasCollector(ctx context.Context, nodes []*cluster.Node, f plan.Fix) (fault.Reading, fault.Answer, error) {
 	want := collectorOf(f)
 	values := map[string]any{}

@@ -13,13 +13,13 @@ import (
 	"brownout/internal/run"
 )
 
-// Bounds of a leadership transfer.
+// Timeouts of a leadership transfer.
 const (
-	moveEach = 2 * time.Second  // one request
-	moveAll  = 10 * time.Second // all shards of a node
+	moveEach = 2 * time.Second  // for one request
+	moveAll  = 10 * time.Second // for all shards of a node
 )
 
-// led returns the shards that a node leads.
+// shardsLedBy returns the shards that a node leads.
 func led(st []cluster.Status, node string) (shards []int) {
 	for i := range cluster.Shards(st) {
 		for _, s := range cluster.Shard(st, i) {
@@ -80,8 +80,8 @@ func moveLeader(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pl
 	return verified(map[string]any{"leader": names}, "%s is now the leader", names)
 }
 
-// handOver returns the new leaders when to leads all the shards; if to is nil, any node but from. A leader that merely
-// stepped down may be elected again, so it is not enough that from no longer leads.
+// transferLeadership retries until the node to leads all the shards, and returns the new leaders. If to is nil, any
+// leader other than from will do. It is not enough that from has stepped down, since it may be elected again.
 func handOver(
 	ctx context.Context, b *fault.Bench, t cluster.Transferring, from, to *cluster.Node, shards []int,
 ) (leaders []*cluster.Node, err error) {
@@ -97,7 +97,8 @@ func handOver(
 				leaders = append(leaders, leader)
 			default:
 				once, cancel := context.WithTimeout(ctx, moveEach)
-				if c, ok := t.(*commands); ok && !c.ran { // a command is not repeated, so it gets all the time
+				// a user's command runs only once, so it gets the whole timeout
+				if c, ok := t.(*commands); ok && !c.ran {
 					once = ctx
 				}
 				stays := fmt.Errorf("%s is still the leader", leader.Name())
@@ -122,5 +123,5 @@ func stepDown(ctx context.Context, b *fault.Bench, n *cluster.Node) {
 	_, _ = handOver(ctx, b, t, n, nil, led(b.Statuses(ctx), n.Name()))
 }
 
-// firstLine returns an error on one line, without the log that it quotes.
+// firstLine returns the message of an error as one line, without the node's log that it may quote.
 func firstLine(err error) string { return run.FirstLine(run.Summary(err)) }

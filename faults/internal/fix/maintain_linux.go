@@ -31,8 +31,9 @@ func maintain(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan
 	return verified(values, "%s", strings.Join(changes, ", "))
 }
 
-// maintainOne returns the node's marker before and after the operation. It begins again if the node restarts, since
-// that may change the marker too. It gives up on a node that has crashed.
+// maintainOne runs the operation on one node. It returns the node's marker, the value that the operation must change,
+// from before and after. It starts over if the node restarts, since that may change the marker too. It gives up on a
+// node that has crashed.
 func maintainOne(
 	ctx context.Context, n *cluster.Node, op cluster.Maintenance,
 ) (before, after cluster.Marker, err error) {

@@ -16,12 +16,13 @@ import (
 	"brownout/internal/plan"
 )
 
-// reconfigurer returns what changes the membership: the action's commands, or the target.
+// reconfigurer returns the implementation of membership changes: the action's commands if it has any, and otherwise the
+// node's target.
 func reconfigurer(b *fault.Bench, n *cluster.Node, f plan.Fix) cluster.Reconfigurable {
 	if f.Commands != nil {
 		return &commands{b: b, Commands: f.Commands}
 	}
-	t, _ := n.Target().(cluster.Reconfigurable) // see Lacks
+	t, _ := n.Target().(cluster.Reconfigurable) // the fix's Lacks function has checked the type
 	return t
 }
 
@@ -39,8 +40,9 @@ func coordinator(ctx context.Context, b *fault.Bench, subject *cluster.Node) (*c
 	return b.Node(st[i].Node)
 }
 
-// change sends a membership change until the store accepts or rejects it, then waits until the store lists n or not,
-// as wanted. certain is true if an error leaves the membership as it was.
+// changeMembership sends a membership change until the store accepts or rejects it. It then waits until the store's
+// member list contains n, or omits n if wantListed is false. After an error, unchanged is true if the membership is
+// certainly the same as before.
 func change(
 	ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix, wanted bool, send func(via *cluster.Node) error,
 ) (members []string, certain bool, err error) {
@@ -54,7 +56,7 @@ func change(
 		return send(via)
 	})
 	if err != nil {
-		// A command may fail after its request has succeeded.
+		// A user's command may fail after its request has succeeded, so its failure proves nothing.
 		return nil, sent == 0 || sent == 1 && cluster.Rejected(err) && f.Commands == nil, err
 	}
 	if f.Commands != nil {
@@ -86,7 +88,7 @@ func addMember(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pla
 	switch was {
 	case cluster.Member, cluster.Down:
 		return nil, fmt.Errorf("%s is a member already", n.Name())
-	case cluster.Joining, cluster.Leaving: // the store may rely on its data
+	case cluster.Joining, cluster.Leaving: // the store may still rely on this node's data
 		return nil, fmt.Errorf("the outcome of an earlier change of %s is unknown, so its data are kept", n.Name())
 	case cluster.Removed:
 		if err := wipe(ctx, n); err != nil {
@@ -104,7 +106,7 @@ func addMember(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pla
 		case process.At(b).Downs.Asked(n.Name()):
 			return errors.New("a fault keeps the node down")
 		case n.Lives() > lives+2:
-			return n.WaitReady(ctx) // returns why it exited
+			return n.WaitReady(ctx) // returns an error that explains why the node exited
 		}
 		return admin.Launch(ctx, b, n)
 	}
@@ -173,7 +175,8 @@ func removeMembers(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f
 	return membership(b, members, namesOf(nodes)+" left")
 }
 
-// membership is the look of a verified change. reported is nil if a command verified it.
+// verifiedMembership returns the [fault.Look] of a membership change that is already verified. reported is the store's
+// member list, or nil if a user's command did the verification.
 func membership(b *fault.Bench, reported []string, what string) (fault.Look, error) {
 	if reported == nil {
 		names := namesOf(b.Cluster.Nodes())

@@ -63,8 +63,8 @@ func restart(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.
 	}, nil
 }
 
-// restartOne reports whether the node ignored its stop signal. A node that does not start with its new settings gets
-// the old ones back: that is a refusal of the settings, not a crash.
+// restartOne restarts one node, and reports whether the node ignored its stop signal. If the node does not start with
+// its new settings, it gets the old ones back. That counts as a rejection of the settings, not as a crash.
 func restartOne(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix, grace time.Duration) (bool, error) {
 	if n.Membership() != cluster.Member {
 		return false, errors.New("the node is not a member")
@@ -105,8 +105,8 @@ func restartOne(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix
 	return forced, err
 }
 
-// refusal returns why n exited with its new settings. If its last line only begins a usage text, the reason is the
-// first one.
+// exitReason returns why n exited with its new settings. If the last line of its log only introduces a usage text, the
+// reason is taken from the first line.
 func refusal(n *cluster.Node, exit error) string {
 	why := strings.TrimPrefix(firstLine(exit), n.Name()+" ")
 	log, err := os.Open(filepath.Join(n.Dir(), "stderr.log"))
@@ -115,7 +115,8 @@ func refusal(n *cluster.Node, exit error) string {
 	}
 	defer log.Close()
 	from, _ := n.LogStart()
-	first, _ := bufio.NewReader(io.NewSectionReader(log, from, 400)).ReadString('\n') // it may be cut off
+	// a line without its newline is still useful
+	first, _ := bufio.NewReader(io.NewSectionReader(log, from, 400)).ReadString('\n')
 	if i := strings.LastIndex(strings.TrimSuffix(why, ":"), ": "); i >= 0 && strings.HasSuffix(why, ":") {
 		why = why[:i] + ": " + strings.TrimSpace(first)
 	}
@@ -149,10 +150,10 @@ func reconfigure(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fi
 		before[name] = have[name]
 	}
 	_, err = t.Reset(n, f.Config)
-	return func() { _, _ = t.Reset(n, before) }, err // they were valid before
+	return func() { _, _ = t.Reset(n, before) }, err // cannot fail: the old settings were valid
 }
 
-// override gives n the command line and environment of c, which may be nil. undo is nil if nothing changes.
+// overrideCommand gives n the command line and environment of c, which may be nil. undo is nil if nothing changes.
 func override(n *cluster.Node, c *plan.Commands) (undo func()) {
 	t, ok := n.Target().(cluster.Overridable)
 	if !ok || c == nil || c.Node == nil && c.Env == nil {
@@ -161,7 +162,8 @@ func override(n *cluster.Node, c *plan.Commands) (undo func()) {
 	return t.Override(n, c.Node, c.Env)
 }
 
-// cycle stops n, starts it and waits until it is ready. If a fault kills n meanwhile, its heal starts n.
+// stopAndStart stops n, starts it and waits until it is ready. If a fault kills n meanwhile, the heal of that fault
+// starts n.
 func cycle(ctx context.Context, b *fault.Bench, n *cluster.Node, grace time.Duration) (forced bool, err error) {
 	faults := process.At(b)
 	down, err := faults.Downs.Inject(ctx, []string{n.Name()}, nil,
