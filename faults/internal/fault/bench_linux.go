@@ -38,26 +38,26 @@ type Bed struct {
 // A Bench is the environment of providers and meters: the cluster, and the state of each fault family.
 type Bench struct {
 	Bed
-	rows  []Mechanism[Bench]
-	fixes []Fix
+	mechanisms []Mechanism[Bench]
+	fixes      []Fix
 
-	kept    sync.Map                   // state of each fault family, keyed by its type; see [Keep]
-	Started atomic.Pointer[clock.Line] // time line of the run's plan; set by [Bench.Start]
-	Ups     atomic.Int64               // total time spent waiting for restarted nodes, in nanoseconds
+	familyState sync.Map                   // state of each fault family, keyed by its type; see [Keep]
+	Started     atomic.Pointer[clock.Line] // time line of the run's plan; set by [Bench.Start]
+	Ups         atomic.Int64               // total time spent waiting for restarted nodes, in nanoseconds
 	// true if a nemesis runs the faults; meters then require an effect on the nodes, not only on probes
 	Played bool
 	Idle   bool // true if the cluster has no load, so that meters may probe at any rate
 
-	mu     sync.Mutex
-	remind []func(context.Context, string) error // functions registered with [Bench.OnStart]
+	mu         sync.Mutex
+	startHooks []func(context.Context, string) error // functions registered with [Bench.OnStart]
 }
 
 // NewBench returns a bench that injects the given mechanisms in the environment bed.
-func NewBench(bed Bed, rows []Mechanism[Bench]) *Bench {
+func NewBench(bed Bed, mechanisms []Mechanism[Bench]) *Bench {
 	if bed.Exe == "" {
 		bed.Exe = "/proc/self/exe"
 	}
-	return &Bench{Bed: bed, rows: rows}
+	return &Bench{Bed: bed, mechanisms: mechanisms}
 }
 
 // Keep returns a fault family's state on a bench, and creates it on first use. If b is nil, the result is not cached,
@@ -66,7 +66,7 @@ func Keep[T any](b *Bench, create func(*Bench) *T) *T {
 	if b == nil {
 		return create(nil)
 	}
-	once, _ := b.kept.LoadOrStore(reflect.TypeFor[T](), sync.OnceValue(func() any { return create(b) }))
+	once, _ := b.familyState.LoadOrStore(reflect.TypeFor[T](), sync.OnceValue(func() any { return create(b) }))
 	return once.(func() any)().(*T)
 }
 
@@ -77,7 +77,7 @@ func (b *Bench) OnStart(f func(ctx context.Context, node string) error) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.remind = append(b.remind, f)
+	b.startHooks = append(b.startHooks, f)
 }
 
 // Start sets the run's time line.
@@ -87,10 +87,10 @@ func (b *Bench) Start(l *clock.Line) { b.Started.Store(l) }
 // was not applied again.
 func (b *Bench) HasStarted(ctx context.Context, node string) {
 	b.mu.Lock()
-	remind := slices.Clone(b.remind)
+	hooks := slices.Clone(b.startHooks)
 	b.mu.Unlock()
-	for _, again := range remind {
-		_ = again(ctx, node)
+	for _, hook := range hooks {
+		_ = hook(ctx, node)
 	}
 }
 
@@ -99,7 +99,7 @@ func (b *Bench) Statuses(ctx context.Context) []cluster.Status { return b.Cluste
 
 // Candidates returns the providers of a kind of fault, in order of preference, or nil for an unknown kind.
 func (b *Bench) Candidates(kind string) []Candidate {
-	for _, m := range b.rows {
+	for _, m := range b.mechanisms {
 		if m.Kind == kind {
 			return CandidatesOf(m, b)
 		}
@@ -109,7 +109,7 @@ func (b *Bench) Candidates(kind string) []Candidate {
 
 // Meter creates the meter that verifies a fault of the given kind and intensity at site.
 func (b *Bench) Meter(kind string, site Site, d Dose) (Meter, error) {
-	for _, m := range b.rows {
+	for _, m := range b.mechanisms {
 		if m.Kind == kind {
 			return m.Meter(b, site, d)
 		}
@@ -120,15 +120,15 @@ func (b *Bench) Meter(kind string, site Site, d Dose) (Meter, error) {
 // LooksFor returns how long the meter of a kind of fault must observe to verify the intensity d: the kind's calibration
 // time, plus twice the fault's own delay or period.
 func (b *Bench) LooksFor(kind string, d Dose) time.Duration {
-	each := d.Duration("period")
+	delayOrPeriod := d.Duration("period")
 	if !strings.HasPrefix(kind, "clock.") {
-		each = max(each, d.Duration("add"))
+		delayOrPeriod = max(delayOrPeriod, d.Duration("add"))
 	}
-	i := slices.IndexFunc(b.rows, func(m Mechanism[Bench]) bool { return m.Kind == kind })
+	i := slices.IndexFunc(b.mechanisms, func(m Mechanism[Bench]) bool { return m.Kind == kind })
 	if i < 0 {
 		return 0
 	}
-	return b.rows[i].Trial.Hold + 2*each
+	return b.mechanisms[i].Trial.Hold + 2*delayOrPeriod
 }
 
 // Node returns the node with the given name, or an error if there is none.

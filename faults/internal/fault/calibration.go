@@ -59,7 +59,7 @@ const (
 const CalmPct = 10.0
 
 // accuracyGoal returns the relative error, in percent, and the absolute error that the row's kind of fault may have.
-func (r Row) goal() (pct float64, least time.Duration) {
+func (r Row) accuracyGoal() (pct float64, absolute time.Duration) {
 	switch r.Kind {
 	case "process.pause", "gc.pause", "memory.stall":
 		return GoalPausePct, GoalPauseTime
@@ -68,30 +68,30 @@ func (r Row) goal() (pct float64, least time.Duration) {
 }
 
 // samplingMargin returns the half-width of the 95 % confidence interval of ErrorPct, if a proportion was measured.
-func (r Row) chance() float64 { return 2 * r.SigmaPct }
+func (r Row) samplingMargin() float64 { return 2 * r.SigmaPct }
 
 // meetsGoal reports whether the measured intensity is within the relative or the absolute accuracy goal.
-func (r Row) hit() bool {
-	pct, least := r.goal()
-	return math.Abs(r.ErrorPct) <= pct || r.ErrorNS != 0 && time.Duration(r.ErrorNS).Abs() <= least
+func (r Row) meetsGoal() bool {
+	pct, absolute := r.accuracyGoal()
+	return math.Abs(r.ErrorPct) <= pct || r.ErrorNS != 0 && time.Duration(r.ErrorNS).Abs() <= absolute
 }
 
 // Unshown returns why a row has too few samples to decide whether it meets the accuracy goal, or "".
 func (r Row) Unshown() string {
-	pct, _ := r.goal()
-	if r.Verdict == RowUnavailable || r.chance() == 0 || !r.hit() && math.Abs(r.ErrorPct)-r.chance() > pct {
+	pct, _ := r.accuracyGoal()
+	if r.Verdict == RowUnavailable || r.samplingMargin() == 0 || !r.meetsGoal() && math.Abs(r.ErrorPct)-r.samplingMargin() > pct {
 		return ""
 	}
-	if r.hit() && r.chance() <= pct*1.02 { // allow the sample to be slightly smaller than planned
+	if r.meetsGoal() && r.samplingMargin() <= pct*1.02 { // allow the sample to be slightly smaller than planned
 		return ""
 	}
-	return fmt.Sprintf("error %+.1f%%, with a 95%% confidence interval of ±%.1f%% (n=%d)", r.ErrorPct, r.chance(), r.N)
+	return fmt.Sprintf("error %+.1f%%, with a 95%% confidence interval of ±%.1f%% (n=%d)", r.ErrorPct, r.samplingMargin(), r.N)
 }
 
 // Missed describes the goals that a row misses, or returns "".
 func (r Row) Missed() string {
 	var out []string
-	late := func(what string, ns int64) {
+	checkDuration := func(what string, ns int64) {
 		if d := time.Duration(ns); d > GoalChange {
 			out = append(out, fmt.Sprintf("%s took %s", what, Short(d)))
 		}
@@ -99,13 +99,13 @@ func (r Row) Missed() string {
 	switch {
 	case r.Verdict == RowUnavailable:
 		return ""
-	case !r.hit() && r.Unshown() == "":
+	case !r.meetsGoal() && r.Unshown() == "":
 		out = append(out, fmt.Sprintf("error %+.1f%%", r.ErrorPct))
 	case r.Verdict == RowOff:
 		out = append(out, "not verified")
 	}
-	late("injection", r.InjectNS-r.InjectUpNS)
-	late("heal", r.HealNS-r.HealUpNS)
+	checkDuration("injection", r.InjectNS-r.InjectUpNS)
+	checkDuration("heal", r.HealNS-r.HealUpNS)
 	return strings.Join(out, ", ")
 }
 

@@ -18,11 +18,11 @@ type Need struct {
 
 // DisksFor returns the disks that the nodes need for these faults. slowfs is whether this host supports it. Without
 // slowfs, or with dedicated file systems, faults that name no provider use seccomp where they can.
-func DisksFor(rows []Mechanism[Bench], fs []plan.Fault, slowfs bool) cluster.Disk {
-	traps := !slowfs || slices.ContainsFunc(fs, func(f plan.Fault) bool { return needOf(rows, f, false).Loop })
+func DisksFor(mechanisms []Mechanism[Bench], fs []plan.Fault, slowfs bool) cluster.Disk {
+	preferSeccomp := !slowfs || slices.ContainsFunc(fs, func(f plan.Fault) bool { return diskNeedOf(mechanisms, f, false).Loop })
 	d := cluster.Disk{Disk: cluster.DiskAny, Passthrough: true}
 	for _, f := range fs {
-		need := needOf(rows, f, traps)
+		need := diskNeedOf(mechanisms, f, preferSeccomp)
 		op := faultfs.Op(f.Params.String("op"))
 		if need.Disk == cluster.DiskSlowFS || need.Disk == cluster.DiskPlain && d.Disk == cluster.DiskAny {
 			d.Disk = need.Disk
@@ -34,7 +34,7 @@ func DisksFor(rows []Mechanism[Bench], fs []plan.Fault, slowfs bool) cluster.Dis
 		if need.Trap && op != "" && !slices.Contains(d.Trap, op) {
 			d.Trap = append(d.Trap, op)
 		}
-		if need.Disk != "" && (op == faultfs.Read || op == faultfs.Write || op == faultfs.All || hitsData(rows, f.Kind)) {
+		if need.Disk != "" && (op == faultfs.Read || op == faultfs.Write || op == faultfs.All || interceptsData(mechanisms, f.Kind)) {
 			d.Passthrough = false
 		}
 	}
@@ -44,22 +44,22 @@ func DisksFor(rows []Mechanism[Bench], fs []plan.Fault, slowfs bool) cluster.Dis
 
 // diskNeedOf returns the disk setup that a fault's provider requires. It uses the provider that the fault names, or
 // else the preferred one. If preferSeccomp is set, a seccomp provider is preferred where it can inject the fault.
-func needOf(rows []Mechanism[Bench], f plan.Fault, traps bool) Need {
-	i := slices.IndexFunc(rows, func(m Mechanism[Bench]) bool { return m.Kind == f.Kind })
+func diskNeedOf(mechanisms []Mechanism[Bench], f plan.Fault, preferSeccomp bool) Need {
+	i := slices.IndexFunc(mechanisms, func(m Mechanism[Bench]) bool { return m.Kind == f.Kind })
 	if i < 0 {
 		return Need{}
 	}
-	sources := rows[i].Sources
-	by := slices.IndexFunc(sources, func(s Source[Bench]) bool {
-		return s.Name == f.Provider || f.Provider == "" && traps && s.Needs.Trap && plan.Selects(f.Kind, f.Params) == ""
+	sources := mechanisms[i].Sources
+	sourceIndex := slices.IndexFunc(sources, func(s Source[Bench]) bool {
+		return s.Name == f.Provider || f.Provider == "" && preferSeccomp && s.Needs.Trap && plan.Selects(f.Kind, f.Params) == ""
 	})
-	if by < 0 && f.Provider != "" {
+	if sourceIndex < 0 && f.Provider != "" {
 		return Need{}
 	}
-	return sources[max(by, 0)].Needs
+	return sources[max(sourceIndex, 0)].Needs
 }
 
 // interceptsData reports whether a kind of fault needs reads and writes to go through slowfs; see [Mechanism.Data].
-func hitsData(rows []Mechanism[Bench], kind string) bool {
-	return slices.ContainsFunc(rows, func(m Mechanism[Bench]) bool { return m.Kind == kind && m.Data })
+func interceptsData(mechanisms []Mechanism[Bench], kind string) bool {
+	return slices.ContainsFunc(mechanisms, func(m Mechanism[Bench]) bool { return m.Kind == kind && m.Data })
 }

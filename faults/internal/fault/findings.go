@@ -12,63 +12,69 @@ import (
 // Findings collect the reasons why a meter cannot verify a fault. They separate evidence against the fault, which means
 // no, from a lack of evidence, which means unknown.
 type Findings struct {
-	against, lacking finding
+	counterEvidence, inconclusive finding
 	// minDuration is how long the fault must last for the probe to get enough samples; see [Findings.TooFew].
-	needs time.Duration
+	minDuration time.Duration
 }
 
 // A finding holds the messages recorded so far, and the cause of the first message that had one.
 type finding struct {
-	words []string
-	cause run.Cause
+	messages []string
+	cause    run.Cause
 }
 
 func (f *finding) add(c run.Cause, format string, args []any) {
-	f.words = append(f.words, fmt.Sprintf(format, args...))
+	f.messages = append(f.messages, fmt.Sprintf(format, args...))
 	if f.cause == "" {
 		f.cause = c
 	}
 }
 
 // Wrong records a measurement that differs from the requested one.
-func (f *Findings) Wrong(format string, args ...any) { f.against.add("", format, args) }
+func (f *Findings) Wrong(format string, args ...any) { f.counterEvidence.add("", format, args) }
 
 // NoEffect records that the fault had no effect, for a known cause.
-func (f *Findings) NoEffect(c run.Cause, format string, args ...any) { f.against.add(c, format, args) }
+func (f *Findings) NoEffect(c run.Cause, format string, args ...any) {
+	f.counterEvidence.add(c, format, args)
+}
 
 // Unknown records that the measurement is inconclusive, for a reason that would also apply to a longer fault.
-func (f *Findings) Unknown(c run.Cause, format string, args ...any) { f.lacking.add(c, format, args) }
+func (f *Findings) Unknown(c run.Cause, format string, args ...any) {
+	f.inconclusive.add(c, format, args)
+}
 
 // TooFew records that the probe has too few samples. needs is how long the fault must last to yield enough.
 func (f *Findings) TooFew(needs time.Duration, format string, args ...any) {
-	f.lacking.add(run.TooShort, format, args)
-	f.needs = max(f.needs, needs)
+	f.inconclusive.add(run.TooShort, format, args)
+	f.minDuration = max(f.minDuration, needs)
 }
 
 // None reports whether nothing was recorded.
-func (f *Findings) None() bool { return f.against.words == nil && f.lacking.words == nil }
+func (f *Findings) None() bool {
+	return f.counterEvidence.messages == nil && f.inconclusive.messages == nil
+}
 
 // Answer converts the findings into the results of [Meter.Measure], with the given values and summary. The answer is
 // yes if nothing was recorded, and no if there is evidence against the fault. Otherwise the error is an [*UnsureError].
 func (f *Findings) Answer(values map[string]any, summary string) (Reading, Answer, error) {
-	const most = 4 // a fault on many links can have one message per link
-	words := slices.Concat(f.against.words, f.lacking.words)
+	const maxMessages = 4 // a fault on many links can have one message per link
+	messages := slices.Concat(f.counterEvidence.messages, f.inconclusive.messages)
 	if f.None() {
 		return Reading{Values: values}, Answer{Yes: true, Why: summary}, nil
 	}
-	if len(words) > most {
-		words = append(words[:most], fmt.Sprintf("and %d more", len(words)-most))
+	if len(messages) > maxMessages {
+		messages = append(messages[:maxMessages], fmt.Sprintf("and %d more", len(messages)-maxMessages))
 	}
-	why := strings.TrimPrefix(summary+": "+strings.Join(words, "; "), ": ")
+	why := strings.TrimPrefix(summary+": "+strings.Join(messages, "; "), ": ")
 	switch {
-	case f.against.cause != "":
-		return Reading{Values: f.against.cause.Mark(values)}, Answer{Why: why}, nil
-	case f.against.words != nil:
+	case f.counterEvidence.cause != "":
+		return Reading{Values: f.counterEvidence.cause.Mark(values)}, Answer{Why: why}, nil
+	case f.counterEvidence.messages != nil:
 		return Reading{Values: values}, Answer{Why: why}, nil
-	case f.lacking.cause == run.TooShort:
-		values = run.MarkTooShort(values, f.needs)
+	case f.inconclusive.cause == run.TooShort:
+		values = run.MarkTooShort(values, f.minDuration)
 	default:
-		values = f.lacking.cause.Mark(values)
+		values = f.inconclusive.cause.Mark(values)
 	}
 	return Reading{Values: values}, Answer{}, &UnsureError{Why: why}
 }
@@ -86,7 +92,7 @@ func No(values map[string]any, format string, args ...any) (Reading, Answer, err
 // Judge returns the results of a meter, given a list of deviations from the requested fault. The answer is yes if the
 // list is empty; see [Findings.Answer].
 func Judge(values map[string]any, summary string, deviations []string) (Reading, Answer, error) {
-	return (&Findings{against: finding{words: deviations}}).Answer(values, summary)
+	return (&Findings{counterEvidence: finding{messages: deviations}}).Answer(values, summary)
 }
 
 // CannotTell returns the results of a meter that has evidence neither for a fault nor against it.
@@ -106,8 +112,8 @@ func TooShort(needs time.Duration, format string, args ...any) (Reading, Answer,
 
 // LongEnough extrapolates how long a probe must run to collect want samples, given that it collected have samples in
 // the time elapsed. It adds 50 %, since sample rates vary.
-func LongEnough(looked time.Duration, have, want float64) time.Duration {
-	return time.Duration(1.5 * float64(max(looked, time.Second/2)) * max(want/max(have, 1), 1))
+func LongEnough(elapsed time.Duration, have, want float64) time.Duration {
+	return time.Duration(1.5 * float64(max(elapsed, time.Second/2)) * max(want/max(have, 1), 1))
 }
 
 // Extend adds from..to to the spans. If the last span ended at most gap before, it grows instead, so that an operation

@@ -26,7 +26,7 @@ func (b *Bench) WithFixes(fixes []Fix) *Bench {
 	return b
 }
 
-func (b *Bench) fix(kind string) (Fix, bool) {
+func (b *Bench) findFix(kind string) (Fix, bool) {
 	for _, f := range b.fixes {
 		if f.Kind == kind {
 			return f, true
@@ -38,7 +38,7 @@ func (b *Bench) fix(kind string) (Fix, bool) {
 // MissingFix returns an [*Unsupported] if the target lacks a capability that a fix or action needs.
 func (b *Bench) MissingFix(planned plan.Fix) error {
 	kind := planned.Kind
-	f, ok := b.fix(kind)
+	f, ok := b.findFix(kind)
 	if !ok || f.Lacks == nil || planned.Commands != nil {
 		return nil
 	}
@@ -50,7 +50,7 @@ func (b *Bench) MissingFix(planned plan.Fix) error {
 
 // ApplyFix applies a fix or an action to the named nodes, and returns a function that verifies it.
 func (b *Bench) ApplyFix(ctx context.Context, f plan.Fix, names []string) (Look, error) {
-	fix, ok := b.fix(f.Kind)
+	fix, ok := b.findFix(f.Kind)
 	if !ok {
 		return nil, fmt.Errorf("no mechanism for %s", f.Kind)
 	}

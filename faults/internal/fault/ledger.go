@@ -20,7 +20,7 @@ type Ledger[K comparable, V any] struct {
 	mu      sync.Mutex
 	entries map[K][]entry[V]
 	Past    map[K]*Timeline[V]
-	last    int
+	lastID  int
 }
 
 // ApplyFunc is the type of [Ledger.Apply].
@@ -29,7 +29,7 @@ type ApplyFunc[K, V any] = func(context.Context, K, []V) error
 // ApplyWithin is the timeout for applying one change, which normally takes a millisecond.
 const ApplyWithin = 5 * time.Second
 
-const ledgerPoll = 2 * time.Millisecond
+const lockPollInterval = 2 * time.Millisecond
 
 // An entry is the request v of the fault with this id.
 type entry[V any] struct {
@@ -41,8 +41,8 @@ type entry[V any] struct {
 func (l *Ledger[K, V]) ID() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.last++
-	return l.last
+	l.lastID++
+	return l.lastID
 }
 
 // set adds or replaces the request of fault id at all places. On error, it restores the previous requests.
@@ -61,19 +61,19 @@ func (l *Ledger[K, V]) set(ctx context.Context, id int, places []K, v V) error {
 	before := map[K][]entry[V]{}
 	for _, k := range places {
 		before[k] = l.entries[k]
-		now := slices.Clone(before[k])
-		if i := slices.IndexFunc(now, func(e entry[V]) bool { return e.id == id }); i >= 0 {
-			now[i].v = v
+		updated := slices.Clone(before[k])
+		if i := slices.IndexFunc(updated, func(e entry[V]) bool { return e.id == id }); i >= 0 {
+			updated[i].v = v
 		} else {
-			now = append(now, entry[V]{id, v})
+			updated = append(updated, entry[V]{id, v})
 		}
-		l.entries[k] = now
-		if err := l.put(ctx, k); err != nil {
-			back, cancel := context.WithTimeout(context.WithoutCancel(ctx), ApplyWithin)
+		l.entries[k] = updated
+		if err := l.applyAndRecord(ctx, k); err != nil {
+			rollbackCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ApplyWithin)
 			defer cancel()
-			for k, was := range before {
-				l.entries[k] = was
-				_ = l.put(back, k) // best effort; the first error is the one to report
+			for k, previous := range before {
+				l.entries[k] = previous
+				_ = l.applyAndRecord(rollbackCtx, k) // best effort; the first error is the one to report
 			}
 			return err
 		}
@@ -86,28 +86,28 @@ func (l *Ledger[K, V]) set(ctx context.Context, id int, places []K, v V) error {
 func (l *Ledger[K, V]) remove(ctx context.Context, id int, places []K) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	var first error
+	var firstErr error
 	for _, k := range places {
-		was := l.entries[k]
-		i := slices.IndexFunc(was, func(e entry[V]) bool { return e.id == id })
+		previous := l.entries[k]
+		i := slices.IndexFunc(previous, func(e entry[V]) bool { return e.id == id })
 		if i < 0 {
 			continue
 		}
-		l.entries[k] = slices.Delete(slices.Clone(was), i, i+1)
-		if err := l.put(ctx, k); err != nil {
-			l.entries[k] = was
-			if first == nil {
-				first = err
+		l.entries[k] = slices.Delete(slices.Clone(previous), i, i+1)
+		if err := l.applyAndRecord(ctx, k); err != nil {
+			l.entries[k] = previous
+			if firstErr == nil {
+				firstErr = err
 			}
 		}
 	}
-	return first
+	return firstErr
 }
 
 // Again reapplies the requests for a place, for example after a restart.
 func (l *Ledger[K, V]) Again(ctx context.Context, k K) error {
 	for !l.mu.TryLock() { // poll, so that ctx can end the wait while a slow Apply holds the lock
-		if !Sleep(ctx, ledgerPoll) {
+		if !Sleep(ctx, lockPollInterval) {
 			return ctx.Err()
 		}
 	}
@@ -115,7 +115,7 @@ func (l *Ledger[K, V]) Again(ctx context.Context, k K) error {
 	if len(l.entries[k]) == 0 {
 		return nil
 	}
-	return l.put(ctx, k)
+	return l.applyAndRecord(ctx, k)
 }
 
 // Renew applies the current state of places, including those without requests.
@@ -123,7 +123,7 @@ func (l *Ledger[K, V]) Renew(ctx context.Context, places []K) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, k := range places {
-		if err := l.put(ctx, k); err != nil {
+		if err := l.applyAndRecord(ctx, k); err != nil {
 			return err
 		}
 	}
@@ -149,7 +149,7 @@ func (l *Ledger[K, V]) Alone(k K) bool { return l.Asks(k) <= 1 }
 
 // applyAndRecord calls Apply with the current requests for k, and adds the change to k's timeline. The caller holds
 // l.mu.
-func (l *Ledger[K, V]) put(ctx context.Context, k K) error {
+func (l *Ledger[K, V]) applyAndRecord(ctx context.Context, k K) error {
 	vs := make([]V, len(l.entries[k]))
 	for i, e := range l.entries[k] {
 		vs[i] = e.v
@@ -179,7 +179,7 @@ func (l *Ledger[K, V]) Timeline(k K) Timeline[V] {
 }
 
 // A ledgerInjection is the [Injection] of one fault in a ledger. Every mechanism whose faults can be combined uses it.
-type post[K comparable, V any] struct {
+type ledgerInjection[K comparable, V any] struct {
 	l      *Ledger[K, V]
 	id     int
 	places []K
@@ -196,11 +196,11 @@ func (l *Ledger[K, V]) Inject(ctx context.Context, places []K, d Dose, value fun
 }
 
 // Post returns an Injection that requests nothing until its Set is called.
-func (l *Ledger[K, V]) Post(places []K, value func(Dose) (V, error)) *post[K, V] {
-	return &post[K, V]{l: l, id: l.ID(), places: places, value: value}
+func (l *Ledger[K, V]) Post(places []K, value func(Dose) (V, error)) *ledgerInjection[K, V] {
+	return &ledgerInjection[K, V]{l: l, id: l.ID(), places: places, value: value}
 }
 
-func (p *post[K, V]) Set(ctx context.Context, d Dose) error {
+func (p *ledgerInjection[K, V]) Set(ctx context.Context, d Dose) error {
 	v, err := p.value(d)
 	if err != nil {
 		return err
@@ -208,10 +208,12 @@ func (p *post[K, V]) Set(ctx context.Context, d Dose) error {
 	return p.l.set(ctx, p.id, p.places, v)
 }
 
-func (p *post[K, V]) Heal(ctx context.Context) error { return p.l.remove(ctx, p.id, p.places) }
+func (p *ledgerInjection[K, V]) Heal(ctx context.Context) error {
+	return p.l.remove(ctx, p.id, p.places)
+}
 
 // Pulse applies d, calls begun, waits for the parameter "length" of d, and heals the fault.
-func (p *post[K, V]) Pulse(ctx context.Context, d Dose, begun func()) error {
+func (p *ledgerInjection[K, V]) Pulse(ctx context.Context, d Dose, begun func()) error {
 	if err := p.Set(ctx, d); err != nil {
 		return err
 	}

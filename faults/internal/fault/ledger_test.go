@@ -8,18 +8,18 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestLedgerComposesWhatOverlaps(t *testing.T) {
+func TestLedgerCombinesOverlappingFaults(t *testing.T) {
 	ctx := t.Context()
-	now := map[string]int{}
+	applied := map[string]int{}
 	fail := ""
 	l := &Ledger[string, int]{
 		Apply: func(_ context.Context, k string, vs []int) error {
 			if k == fail {
 				return errors.New("refused")
 			}
-			now[k] = 0
+			applied[k] = 0
 			for _, v := range vs {
-				now[k] += v
+				applied[k] += v
 			}
 			return nil
 		},
@@ -32,7 +32,7 @@ func TestLedgerComposesWhatOverlaps(t *testing.T) {
 	}
 	check := func(step string, want map[string]int) {
 		t.Helper()
-		if diff := cmp.Diff(want, now); diff != "" {
+		if diff := cmp.Diff(want, applied); diff != "" {
 			t.Errorf("%s: %s", step, diff)
 		}
 	}

@@ -42,7 +42,7 @@ type InjectFunc[B any] = func(*B, context.Context, Site, Dose) (Injection, error
 // Via returns a source for a stateless provider that consists of the given functions. A nil probe accepts every host. A
 // nil bound accepts every intensity; see [Bounded].
 func Via[B any](name string, probe func(*B, context.Context) error, inject InjectFunc[B], bound Check) Source[B] {
-	return By(name, func(b *B) Provider { return &funcs[B]{b, probe, inject, bound} })
+	return By(name, func(b *B) Provider { return &funcProvider[B]{b, probe, inject, bound} })
 }
 
 // ViaCgroup returns the sources cgroup2 and cgroup1, which differ only in the version that they probe.
@@ -62,25 +62,25 @@ func Valid[T any](parse func(Dose) (T, error)) Check {
 }
 
 // A funcProvider is a [Provider] that is implemented by functions; see [Via].
-type funcs[B any] struct {
+type funcProvider[B any] struct {
 	b      *B
 	probe  func(*B, context.Context) error
 	inject InjectFunc[B]
 	bound  Check
 }
 
-func (f *funcs[B]) Probe(ctx context.Context) error {
+func (f *funcProvider[B]) Probe(ctx context.Context) error {
 	if f.probe == nil {
 		return nil
 	}
 	return f.probe(f.b, ctx)
 }
 
-func (f *funcs[B]) Inject(ctx context.Context, site Site, d Dose) (Injection, error) {
+func (f *funcProvider[B]) Inject(ctx context.Context, site Site, d Dose) (Injection, error) {
 	return f.inject(f.b, ctx, site, d)
 }
 
-func (f *funcs[B]) Bound(d Dose) error {
+func (f *funcProvider[B]) Bound(d Dose) error {
 	if f.bound == nil {
 		return nil
 	}
@@ -120,33 +120,33 @@ type Trial[B any] struct {
 
 // Everywhere converts a fault family's mechanisms to mechanisms on the common [Bench]. familyBench returns the family's
 // own bench for a common one.
-func Everywhere[B any](at func(*Bench) *B, rows []Mechanism[B]) (out []Mechanism[Bench]) {
-	for _, m := range rows {
-		general := Mechanism[Bench]{Kind: m.Kind, Trial: m.Trial.everywhere(at), Data: m.Data}
+func Everywhere[B any](familyBench func(*Bench) *B, mechanisms []Mechanism[B]) (out []Mechanism[Bench]) {
+	for _, m := range mechanisms {
+		general := Mechanism[Bench]{Kind: m.Kind, Trial: m.Trial.toCommonBench(familyBench), Data: m.Data}
 		general.Meter = func(b *Bench, s Site, d Dose) (Meter, error) {
 			if kind, _ := plan.KindNamed(m.Kind); kind.Where == plan.OnNodes && len(s.Nodes) == 0 {
 				return nil, errors.New("no nodes")
 			}
-			return m.Meter(at(b), s, d)
+			return m.Meter(familyBench(b), s, d)
 		}
 		for _, s := range m.Sources {
-			general.Sources = append(general.Sources, By(s.Name, func(b *Bench) Provider { return s.New(at(b)) }).On(s.Needs))
+			general.Sources = append(general.Sources, By(s.Name, func(b *Bench) Provider { return s.New(familyBench(b)) }).On(s.Needs))
 		}
 		out = append(out, general)
 	}
 	return out
 }
 
-func (t Trial[B]) everywhere(at func(*Bench) *B) Trial[Bench] {
+func (t Trial[B]) toCommonBench(familyBench func(*Bench) *B) Trial[Bench] {
 	general := Trial[Bench]{Doses: t.Doses, Hold: t.Hold, Share: t.Share, Links: t.Links, Leader: t.Leader, Print: t.Print}
 	for name, other := range t.Other {
 		if general.Other == nil {
 			general.Other = map[string]Trial[Bench]{}
 		}
-		general.Other[name] = other.everywhere(at)
+		general.Other[name] = other.toCommonBench(familyBench)
 	}
 	if t.Busy != nil {
-		general.Busy = func(ctx context.Context, b *Bench, n *cluster.Node) func() { return t.Busy(ctx, at(b), n) }
+		general.Busy = func(ctx context.Context, b *Bench, n *cluster.Node) func() { return t.Busy(ctx, familyBench(b), n) }
 	}
 	return general
 }

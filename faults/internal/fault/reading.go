@@ -35,9 +35,9 @@ func (s Spans) Past(d time.Duration) Spans {
 	if len(s) == 0 {
 		return nil
 	}
-	late := slices.Clone(s)
-	late[0].From = late[0].From.Add(d)
-	return late
+	trimmed := slices.Clone(s)
+	trimmed[0].From = trimmed[0].From.Add(d)
+	return trimmed
 }
 
 // And returns the intersection of two sets of spans.
@@ -62,13 +62,13 @@ func (s Spans) Length() (sum time.Duration) {
 
 // Within reports whether got differs from want by at most the larger of two tolerances: the fraction relative of want,
 // and the duration absolute.
-func Within(got, want time.Duration, share float64, least time.Duration) bool {
-	return (got - want).Abs() <= Tolerance(want, share, least)
+func Within(got, want time.Duration, relative float64, absolute time.Duration) bool {
+	return (got - want).Abs() <= Tolerance(want, relative, absolute)
 }
 
 // Tolerance returns the larger of the fraction relative of want and the duration absolute.
-func Tolerance(want time.Duration, share float64, least time.Duration) time.Duration {
-	return max(time.Duration(share*float64(want)), least)
+func Tolerance(want time.Duration, relative float64, absolute time.Duration) time.Duration {
+	return max(time.Duration(relative*float64(want)), absolute)
 }
 
 // Nearest returns the nearest-rank q-quantile of a sorted, non-empty slice.
@@ -123,14 +123,14 @@ func Rate(bits float64) string {
 // Stalls subtracts the typical wait from each of waits, and returns the results that are at least half of length,
 // longest first. It returns at most maxCount of them, the number of stalls that were scheduled. Any further ones are
 // host noise.
-func Stalls(waits []time.Duration, usual, length time.Duration, most int) (out []time.Duration) {
+func Stalls(waits []time.Duration, typical, length time.Duration, maxCount int) (out []time.Duration) {
 	for _, w := range waits {
-		if w-usual >= length/2 {
-			out = append(out, w-usual)
+		if w-typical >= length/2 {
+			out = append(out, w-typical)
 		}
 	}
 	slices.SortFunc(out, func(a, b time.Duration) int { return cmp.Compare(b, a) })
-	return out[:min(len(out), most)]
+	return out[:min(len(out), maxCount)]
 }
 
 // An UnsureError is an inconclusive measurement: the meter had too few samples, or other faults masked the fault.

@@ -8,8 +8,8 @@ import (
 // A Timeline is the history of fault requests for one place. Meters use it to learn which faults were active while they
 // observed.
 type Timeline[V any] struct {
-	Changes []Change[V] // oldest first; they do not overlap
-	known   time.Time   // changes before this time were discarded; zero if none were
+	Changes    []Change[V] // oldest first; they do not overlap
+	knownSince time.Time   // changes before this time were discarded; zero if none were
 }
 
 // A Change is one update of the requests for a place.
@@ -20,18 +20,18 @@ type Change[V any] struct {
 
 // maxChanges is the number of changes that a timeline keeps. That covers a few minutes of a profile that changes the
 // intensity 40 times per second.
-const mostChanges = 1 << 13
+const maxChanges = 1 << 13
 
 func (t *Timeline[V]) add(c Change[V]) {
-	if len(t.Changes) == mostChanges {
-		t.Changes = slices.Clone(t.Changes[mostChanges/2:])
-		t.known = t.Changes[0].Done
+	if len(t.Changes) == maxChanges {
+		t.Changes = slices.Clone(t.Changes[maxChanges/2:])
+		t.knownSince = t.Changes[0].Done
 	}
 	t.Changes = append(t.Changes, c)
 }
 
 // copy returns a snapshot of t that later changes do not affect.
-func (t *Timeline[V]) copy() Timeline[V] { return Timeline[V]{slices.Clone(t.Changes), t.known} }
+func (t *Timeline[V]) copy() Timeline[V] { return Timeline[V]{slices.Clone(t.Changes), t.knownSince} }
 
 // A Stretch is a time range in which the requests for a place were constant.
 type Stretch[V any] struct {
@@ -42,7 +42,7 @@ type Stretch[V any] struct {
 // Between returns the stretches in a time range, oldest first. They leave out the time of each update, during which the
 // state is unknown.
 func (t Timeline[V]) Between(from, to time.Time) (out []Stretch[V]) {
-	at := Stretch[V]{From: Latest(from, t.known)}
+	at := Stretch[V]{From: Latest(from, t.knownSince)}
 	add := func(end time.Time) {
 		at.To = Earliest(end, to)
 		if at.To.After(at.From) {

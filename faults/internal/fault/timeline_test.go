@@ -44,15 +44,15 @@ func TestTimeline(t *testing.T) {
 }
 
 // TestTimelineDiscardsOldestChanges also checks that the discarded time is not reported as free of faults.
-func TestATimelineForgetsTheOldest(t *testing.T) {
+func TestTimelineDiscardsOldestChanges(t *testing.T) {
 	zero := time.Now()
 	var line Timeline[int]
-	for i := range mostChanges + 1 {
+	for i := range maxChanges + 1 {
 		at := zero.Add(time.Duration(i) * time.Second)
 		line.add(Change[int]{at, at, []int{i}})
 	}
-	all := line.Between(zero, zero.Add((mostChanges+1)*time.Second))
-	if len(all) != mostChanges/2+1 || all[0].Asked[0] != mostChanges/2 {
+	all := line.Between(zero, zero.Add((maxChanges+1)*time.Second))
+	if len(all) != maxChanges/2+1 || all[0].Asked[0] != maxChanges/2 {
 		t.Errorf("%d stretches, the first with %v", len(all), all[0].Asked)
 	}
 }

@@ -14,16 +14,16 @@ import (
 // A wakeupProbe sleeps repeatedly and records the host's wake-up latency. Every injected delay is longer by that
 // latency, so meters allow for it. The probe is independent of all providers.
 type wakeupProbe struct {
-	mu   sync.Mutex
-	late []time.Duration
-	stop chan struct{}
-	wg   sync.WaitGroup
+	mu        sync.Mutex
+	latencies []time.Duration
+	stop      chan struct{}
+	wg        sync.WaitGroup
 }
 
 const (
-	sleeperLeast = time.Millisecond
-	sleeperMost  = 5 * time.Millisecond
-	sleeperKeep  = 1 << 12
+	minProbeSleep    = time.Millisecond
+	maxProbeSleep    = 5 * time.Millisecond
+	maxWakeupSamples = 1 << 12
 )
 
 // StartWakeupProbe starts a probe. Set realtime if the thread that injects the delay has real-time priority, so that
@@ -43,7 +43,7 @@ func StartWakeupProbe(realtime bool) *wakeupProbe {
 				return
 			default:
 			}
-			nap := sleeperLeast + time.Duration(rng.Int64N(int64(sleeperMost-sleeperLeast)))
+			nap := minProbeSleep + time.Duration(rng.Int64N(int64(maxProbeSleep-minProbeSleep)))
 			ts := unix.NsecToTimespec(int64(nap))
 			began := time.Now()
 			if unix.ClockNanosleep(unix.CLOCK_MONOTONIC, 0, &ts, nil) != nil {
@@ -51,8 +51,8 @@ func StartWakeupProbe(realtime bool) *wakeupProbe {
 			}
 			late := time.Since(began) - nap
 			s.mu.Lock()
-			if len(s.late) < sleeperKeep {
-				s.late = append(s.late, late)
+			if len(s.latencies) < maxWakeupSamples {
+				s.latencies = append(s.latencies, late)
 			}
 			s.mu.Unlock()
 		}
@@ -64,25 +64,25 @@ func StartWakeupProbe(realtime bool) *wakeupProbe {
 func (s *wakeupProbe) Stop() []time.Duration {
 	close(s.stop)
 	s.wg.Wait()
-	return s.late
+	return s.latencies
 }
 
 // WakeupJitter returns the distribution of wake-up latency in excess of its p10. The p10 is subtracted because every
 // baseline already includes it.
-func WakeupJitter(late []time.Duration) Distribution {
-	const usual, least = 0.1, 20
-	sorted := slices.Sorted(slices.Values(late))
+func WakeupJitter(latencies []time.Duration) Distribution {
+	const baselineQuantile, minSamples = 0.1, 20
+	sorted := slices.Sorted(slices.Values(latencies))
 	return func(q float64) time.Duration {
-		if len(sorted) < least {
+		if len(sorted) < minSamples {
 			return 0
 		}
-		return max(Nearest(sorted, q)-Nearest(sorted, usual), 0)
+		return max(Nearest(sorted, q)-Nearest(sorted, baselineQuantile), 0)
 	}
 }
 
 // DoubleWakeupJitter is like [WakeupJitter] for a path with two wake-ups: one to receive a packet and one to release
 // it.
-func DoubleWakeupJitter(late []time.Duration) Distribution {
-	once := WakeupJitter(late)
+func DoubleWakeupJitter(latencies []time.Duration) Distribution {
+	once := WakeupJitter(latencies)
 	return func(q float64) time.Duration { return once(math.Sqrt(q)) }
 }
