@@ -14,22 +14,22 @@ import (
 
 // Intervals and timeouts of actions.
 const (
-	poll       = 20 * time.Millisecond
-	retryEvery = 100 * time.Millisecond
-	eachWithin = 30 * time.Second // timeout per node, unless the action's `for` is longer
+	pollInterval     = 20 * time.Millisecond
+	maxRetryInterval = 100 * time.Millisecond
+	nodeTimeout      = 30 * time.Second // timeout per node, unless the action's `for` is longer
 )
 
 // withNodeTimeout returns a context with the timeout for an action on one node.
-func bounded(ctx context.Context, f plan.Fix) (context.Context, context.CancelFunc) {
-	limit := max(eachWithin, f.For)
+func withNodeTimeout(ctx context.Context, f plan.Fix) (context.Context, context.CancelFunc) {
+	limit := max(nodeTimeout, f.For)
 	return context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v", limit))
 }
 
 // retry calls try with backoff until it succeeds or the store rejects the request. If ctx ends first, the outcome is
 // unknown, and retry returns a [*fault.UnsureError].
-func until(ctx context.Context, what string, try func() error) error {
+func retry(ctx context.Context, what string, try func() error) error {
 	var last error
-	for pause := poll; ; pause = min(2*pause, retryEvery) {
+	for pause := pollInterval; ; pause = min(2*pause, maxRetryInterval) {
 		err := try()
 		if err == nil || cluster.Rejected(err) {
 			return err
@@ -49,7 +49,7 @@ func eachNode(
 ) error {
 	st := b.Statuses(ctx)
 	nodes = slices.Clone(nodes)
-	slices.SortStableFunc(nodes, func(x, y *cluster.Node) int { return len(led(st, x.Name())) - len(led(st, y.Name())) })
+	slices.SortStableFunc(nodes, func(x, y *cluster.Node) int { return len(shardsLedBy(st, x.Name())) - len(shardsLedBy(st, y.Name())) })
 	for i, n := range nodes {
 		if i > 0 {
 			fault.Sleep(ctx, f.Params.Duration("pause"))
@@ -57,8 +57,8 @@ func eachNode(
 		if ctx.Err() != nil {
 			return &fault.UnsureError{Why: "the run ended before " + n.Name()}
 		}
-		one, cancel := bounded(ctx, f)
-		err := do(one, n)
+		nodeCtx, cancel := withNodeTimeout(ctx, f)
+		err := do(nodeCtx, n)
 		cancel()
 		if err != nil {
 			return fmt.Errorf("%s: %w", n.Name(), err)
@@ -68,9 +68,9 @@ func eachNode(
 }
 
 // waitCaughtUp waits until n has reached the applied index that each shard's leader had at the time of the call.
-func caughtUp(ctx context.Context, b *fault.Bench, n *cluster.Node) error {
+func waitCaughtUp(ctx context.Context, b *fault.Bench, n *cluster.Node) error {
 	others := cluster.InSet(b.Cluster.Statuses(ctx), n.Set())
-	return until(ctx, "wait for it to catch up", func() error {
+	return retry(ctx, "wait for it to catch up", func() error {
 		st := n.Status(ctx)
 		if st.Err != nil {
 			return st.Err

@@ -13,7 +13,7 @@ import (
 
 // A commandRunner performs one action with the user's command. The command runs only once, since it may not be
 // idempotent.
-type commands struct {
+type commandRunner struct {
 	*plan.Commands
 	b      *fault.Bench
 	ran    bool
@@ -23,25 +23,25 @@ type commands struct {
 
 // run runs the command on the node on. Placeholders such as {node.name} refer to subject. Later calls return the first
 // result.
-func (c *commands) run(ctx context.Context, on, subject *cluster.Node) error {
+func (c *commandRunner) run(ctx context.Context, on, subject *cluster.Node) error {
 	if c.ran || c.Run == nil {
 		return c.err
 	}
-	r, err := on.Exec(ctx, argv(c.b, c.Run, on, subject)...)
+	r, err := on.Exec(ctx, expandCommand(c.b, c.Run, on, subject)...)
 	c.ran = true
 	c.result = r
 	switch {
 	case err != nil:
-		c.err = &fault.UnsureError{Why: fmt.Sprintf("the command did not finish: %v%s", err, output(r))}
+		c.err = &fault.UnsureError{Why: fmt.Sprintf("the command did not finish: %v%s", err, outputTail(r))}
 	case r.Code != 0:
-		c.err = &cluster.Rejection{Message: fmt.Sprintf("exit code %d%s", r.Code, output(r))}
+		c.err = &cluster.Rejection{Message: fmt.Sprintf("exit code %d%s", r.Code, outputTail(r))}
 	}
 	return c.err
 }
 
 // outputTail returns the last lines of a command's output as a suffix for an error message, or "" if there is no
 // output.
-func output(r cluster.ExecResult) string {
+func outputTail(r cluster.ExecResult) string {
 	lines := strings.Split(strings.TrimSpace(r.Tail), "\n")
 	if text := strings.Join(lines[max(len(lines)-3, 0):], " | "); text != "" {
 		return ": " + strings.ToValidUTF8(text[max(len(text)-400, 0):], "")
@@ -50,7 +50,7 @@ func output(r cluster.ExecResult) string {
 }
 
 // expandCommand replaces the placeholders in command; see [fault.Bed.Expand].
-func argv(b *fault.Bench, command []string, on, subject *cluster.Node) []string {
+func expandCommand(b *fault.Bench, command []string, on, subject *cluster.Node) []string {
 	if b.Expand == nil {
 		return command
 	}
@@ -59,7 +59,7 @@ func argv(b *fault.Bench, command []string, on, subject *cluster.Node) []string 
 
 // TransferLeader runs the command and always returns an error. The caller retries until it sees that the leader has
 // changed.
-func (c *commands) TransferLeader(ctx context.Context, leader, to *cluster.Node, shard int) (err error) {
+func (c *commandRunner) TransferLeader(ctx context.Context, leader, to *cluster.Node, shard int) (err error) {
 	if to == nil && !c.ran {
 		if to, err = leader.Successor(ctx, shard); err != nil {
 			return err
@@ -68,10 +68,10 @@ func (c *commands) TransferLeader(ctx context.Context, leader, to *cluster.Node,
 	if err := c.run(ctx, leader, to); err != nil {
 		return err
 	}
-	return fmt.Errorf("%s is still the leader, though the command exited with 0%s", leader.Name(), output(c.result))
+	return fmt.Errorf("%s is still the leader, though the command exited with 0%s", leader.Name(), outputTail(c.result))
 }
 
-func (c *commands) AddMember(ctx context.Context, via, n *cluster.Node, start func(context.Context) error) error {
+func (c *commandRunner) AddMember(ctx context.Context, via, n *cluster.Node, start func(context.Context) error) error {
 	if c.StartFirst && !c.ran {
 		if err := start(ctx); err != nil {
 			return err
@@ -83,24 +83,24 @@ func (c *commands) AddMember(ctx context.Context, via, n *cluster.Node, start fu
 	return start(ctx)
 }
 
-func (c *commands) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
+func (c *commandRunner) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 	return c.run(ctx, via, n)
 }
 
-func (c *commands) MemberNames(context.Context, *cluster.Node) ([]string, error) {
+func (c *commandRunner) MemberNames(context.Context, *cluster.Node) ([]string, error) {
 	return nil, errors.ErrUnsupported
 }
 
 // runVerifyCommand repeats an action's verify command, if it has one, until it exits with 0.
-func confirm(ctx context.Context, b *fault.Bench, f plan.Fix, on, subject *cluster.Node) error {
+func runVerifyCommand(ctx context.Context, b *fault.Bench, f plan.Fix, on, subject *cluster.Node) error {
 	if f.Commands == nil || f.Commands.Verify == nil {
 		return nil
 	}
-	return until(ctx, "verify on "+on.Name(), func() error {
-		r, err := on.Poll(ctx, argv(b, f.Commands.Verify, on, subject)...)
+	return retry(ctx, "verify on "+on.Name(), func() error {
+		r, err := on.Poll(ctx, expandCommand(b, f.Commands.Verify, on, subject)...)
 		if err == nil && r.Code != 0 {
-			fault.Sleep(ctx, 2*retryEvery) // poll less often, since each attempt starts a process
-			err = fmt.Errorf("exit code %d%s", r.Code, output(r))
+			fault.Sleep(ctx, 2*maxRetryInterval) // poll less often, since each attempt starts a process
+			err = fmt.Errorf("exit code %d%s", r.Code, outputTail(r))
 		}
 		return err
 	})
@@ -109,13 +109,13 @@ func confirm(ctx context.Context, b *fault.Bench, f plan.Fix, on, subject *clust
 // execute runs an action's command on one node at a time.
 func execute(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
 	err := eachNode(ctx, b, nodes, f, func(ctx context.Context, n *cluster.Node) error {
-		c := &commands{b: b, Commands: f.Commands}
+		c := &commandRunner{b: b, Commands: f.Commands}
 		if err := c.run(ctx, n, n); c.result.Code == 126 || c.result.Code == 127 {
-			return errors.New("the command could not start" + output(c.result))
+			return errors.New("the command could not start" + outputTail(c.result))
 		} else if err != nil {
 			return err
 		}
-		return confirm(ctx, b, f, n, n)
+		return runVerifyCommand(ctx, b, f, n, n)
 	})
 	if err != nil {
 		return nil, err

@@ -20,20 +20,20 @@ import (
 
 // All is the table of actions, and of fixes that act on nodes.
 var All = []fault.Fix{
-	{Kind: plan.LeaderMove, Lacks: lacks[cluster.Transferring]("leadership transfers"), Apply: moveLeader},
+	{Kind: plan.LeaderMove, Lacks: requireInterface[cluster.Transferring]("leadership transfers"), Apply: moveLeader},
 	{Kind: plan.NodeRestart, Apply: restart},
-	{Kind: plan.MemberAdd, Lacks: lacks[cluster.Reconfigurable]("membership changes"), Apply: addMember},
-	{Kind: plan.MemberRemove, Lacks: lacks[cluster.Reconfigurable]("membership changes"), Apply: removeMembers},
-	{Kind: plan.StoreSnapshot, Lacks: lacks[cluster.Maintained]("snapshots"), Apply: maintain},
-	{Kind: plan.StoreCompact, Lacks: lacks[cluster.Maintained]("compaction"), Apply: maintain},
-	{Kind: plan.StoreDefragment, Lacks: lacks[cluster.Maintained]("defragmentation"), Apply: maintain},
+	{Kind: plan.MemberAdd, Lacks: requireInterface[cluster.Reconfigurable]("membership changes"), Apply: addMember},
+	{Kind: plan.MemberRemove, Lacks: requireInterface[cluster.Reconfigurable]("membership changes"), Apply: removeMembers},
+	{Kind: plan.StoreSnapshot, Lacks: requireInterface[cluster.Maintained]("snapshots"), Apply: maintain},
+	{Kind: plan.StoreCompact, Lacks: requireInterface[cluster.Maintained]("compaction"), Apply: maintain},
+	{Kind: plan.StoreDefragment, Lacks: requireInterface[cluster.Maintained]("defragmentation"), Apply: maintain},
 	{Kind: plan.Exec, Apply: execute},
 	{Kind: "codec.set", Lacks: fault.LacksPath("/codec"), Apply: setCodec},
-	{Kind: "collector.set", Lacks: fault.LacksPath("/collector"), Apply: setCollector},
+	{Kind: "collector.set", Lacks: fault.LacksPath("/collector"), Apply: setGCSettings},
 }
 
 // requireInterface returns the [fault.Fix.Lacks] of an action whose target must implement the interface T.
-func lacks[T any](what string) func(cluster.Target) string {
+func requireInterface[T any](what string) func(cluster.Target) string {
 	return func(t cluster.Target) string {
 		if _, ok := t.(T); ok {
 			return ""
@@ -44,7 +44,7 @@ func lacks[T any](what string) func(cluster.Target) string {
 
 // setNextSettings changes the settings that a node's next start uses, and returns them in the form that the node
 // reports.
-func reset(n *cluster.Node, settings map[string]string) (map[string]string, error) {
+func setNextSettings(n *cluster.Node, settings map[string]string) (map[string]string, error) {
 	t, ok := n.Target().(cluster.Resettable)
 	if !ok {
 		return nil, fmt.Errorf("the target of %s has no per-node settings", n.Name())
@@ -53,24 +53,24 @@ func reset(n *cluster.Node, settings map[string]string) (map[string]string, erro
 }
 
 // verifySettings checks that all nodes report the requested settings.
-func inForce(ctx context.Context, nodes []*cluster.Node, asked map[string]string) (fault.Reading, fault.Answer, error) {
+func verifySettings(ctx context.Context, nodes []*cluster.Node, requested map[string]string) (fault.Reading, fault.Answer, error) {
 	values := map[string]any{}
 	for _, n := range nodes {
-		wanted, err := reset(n, asked)
+		wanted, err := setNextSettings(n, requested)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		var have map[string]string
-		read, cancel := context.WithTimeout(ctx, moveAll)
-		err = until(read, "read the settings of "+n.Name(), func() (err error) {
-			have, err = n.Target().(cluster.Resettable).InForce(read, n)
+		readCtx, cancel := context.WithTimeout(ctx, transferTimeout)
+		err = retry(readCtx, "read the settings of "+n.Name(), func() (err error) {
+			have, err = n.Target().(cluster.Resettable).InForce(readCtx, n)
 			return err
 		})
 		cancel()
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		for _, name := range slices.Sorted(maps.Keys(asked)) {
+		for _, name := range slices.Sorted(maps.Keys(requested)) {
 			values[name] = have[name]
 			if have[name] != wanted[name] {
 				return fault.No(values, "%s has %s: %s (requested %s)", n.Name(), name, have[name], wanted[name])
@@ -88,40 +88,42 @@ func inForce(ctx context.Context, nodes []*cluster.Node, asked map[string]string
 func setCodec(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
 	settings := map[string]string{"codec": f.Params.String("codec")}
 	for _, n := range nodes {
-		if _, err := reset(n, settings); err != nil {
+		if _, err := setNextSettings(n, settings); err != nil {
 			return nil, err
 		}
 		if err := admin.Tell(ctx, b, n.Name(), "/codec", settings); err != nil {
 			return nil, fmt.Errorf("set the codec of %s: %w", n.Name(), err)
 		}
 	}
-	return func(ctx context.Context) (fault.Reading, fault.Answer, error) { return inForce(ctx, nodes, settings) }, nil
+	return func(ctx context.Context) (fault.Reading, fault.Answer, error) {
+		return verifySettings(ctx, nodes, settings)
+	}, nil
 }
 
 // gcSettings are the settings of a node's garbage collector. A zero field leaves that setting unchanged.
-type collector struct {
+type gcSettings struct {
 	GOGC   int64 `json:"gogc"`
 	Memory int64 `json:"memory_bytes"`
 }
 
-func collectorOf(f plan.Fix) collector {
-	return collector{int64(f.Params.Float("gogc")), int64(f.Params.Float("memory_bytes"))}
+func gcSettingsOf(f plan.Fix) gcSettings {
+	return gcSettings{int64(f.Params.Float("gogc")), int64(f.Params.Float("memory_bytes"))}
 }
 
 // savedGCSettings holds the GC settings of each node, so that they can be applied again after a restart.
-type collectors struct {
-	mu sync.Mutex
-	of map[string]collector
+type savedGCSettings struct {
+	mu     sync.Mutex
+	byNode map[string]gcSettings
 }
 
-func collectorsOf(b *fault.Bench) *collectors {
-	return fault.Keep(b, func(b *fault.Bench) *collectors {
-		c := &collectors{of: map[string]collector{}}
+func savedGCSettingsOf(b *fault.Bench) *savedGCSettings {
+	return fault.Keep(b, func(b *fault.Bench) *savedGCSettings {
+		c := &savedGCSettings{byNode: map[string]gcSettings{}}
 		b.OnStart(func(ctx context.Context, node string) error {
 			c.mu.Lock()
-			want := c.of[node]
+			want := c.byNode[node]
 			c.mu.Unlock()
-			if want == (collector{}) {
+			if want == (gcSettings{}) {
 				return nil
 			}
 			return admin.Tell(ctx, b, node, "/collector", want)
@@ -131,37 +133,37 @@ func collectorsOf(b *fault.Bench) *collectors {
 }
 
 // saveGCSettings records the GC settings of a fix, so that every later start of the node applies them.
-func keep(b *fault.Bench, n *cluster.Node, f plan.Fix) {
-	c := collectorsOf(b)
+func saveGCSettings(b *fault.Bench, n *cluster.Node, f plan.Fix) {
+	c := savedGCSettingsOf(b)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now := c.of[n.Name()]
-	more := collectorOf(f)
-	if more.GOGC > 0 {
-		now.GOGC = more.GOGC
+	saved := c.byNode[n.Name()]
+	requested := gcSettingsOf(f)
+	if requested.GOGC > 0 {
+		saved.GOGC = requested.GOGC
 	}
-	if more.Memory > 0 {
-		now.Memory = more.Memory
+	if requested.Memory > 0 {
+		saved.Memory = requested.Memory
 	}
-	c.of[n.Name()] = now
+	c.byNode[n.Name()] = saved
 }
 
-func setCollector(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
+func setGCSettings(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
 	for _, n := range nodes {
-		keep(b, n, f)
-		if err := admin.Tell(ctx, b, n.Name(), "/collector", collectorOf(f)); err != nil {
+		saveGCSettings(b, n, f)
+		if err := admin.Tell(ctx, b, n.Name(), "/collector", gcSettingsOf(f)); err != nil {
 			return nil, fmt.Errorf("change the GC settings of %s: %w", n.Name(), err)
 		}
 	}
-	return func(ctx context.Context) (fault.Reading, fault.Answer, error) { return hasCollector(ctx, nodes, f) }, nil
+	return func(ctx context.Context) (fault.Reading, fault.Answer, error) { return verifyGCSettings(ctx, nodes, f) }, nil
 }
 
 // verifyGCSettings checks that all nodes report the GC settings that f requests.
-func hasCollector(ctx context.Context, nodes []*cluster.Node, f plan.Fix) (fault.Reading, fault.Answer, error) {
-	want := collectorOf(f)
+func verifyGCSettings(ctx context.Context, nodes []*cluster.Node, f plan.Fix) (fault.Reading, fault.Answer, error) {
+	want := gcSettingsOf(f)
 	values := map[string]any{}
 	for _, n := range nodes {
-		var have collector
+		var have gcSettings
 		err := admin.Of(n).Call(ctx, http.MethodGet, "/collector", nil, &have)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, fmt.Errorf("read the GC settings of %s: %w", n.Name(), err)

@@ -15,12 +15,12 @@ import (
 
 // Timeouts of a leadership transfer.
 const (
-	moveEach = 2 * time.Second  // for one request
-	moveAll  = 10 * time.Second // for all shards of a node
+	transferRequestTimeout = 2 * time.Second  // for one request
+	transferTimeout        = 10 * time.Second // for all shards of a node
 )
 
 // shardsLedBy returns the shards that a node leads.
-func led(st []cluster.Status, node string) (shards []int) {
+func shardsLedBy(st []cluster.Status, node string) (shards []int) {
 	for i := range cluster.Shards(st) {
 		for _, s := range cluster.Shard(st, i) {
 			if s.Node == node && s.Role == cluster.RoleLeader {
@@ -47,7 +47,7 @@ func leaderOf(b *fault.Bench, st []cluster.Status, shard int) (*cluster.Node, er
 
 // moveLeader transfers every shard that the nodes lead.
 func moveLeader(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
-	limit := max(moveAll, f.For)
+	limit := max(transferTimeout, f.For)
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v", limit))
 	defer cancel()
 	to, named := b.Cluster.Node(f.Params.String("to"))
@@ -56,7 +56,7 @@ func moveLeader(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pl
 	}
 	var leaders []*cluster.Node
 	for _, n := range nodes {
-		shards := led(b.Statuses(ctx), n.Name())
+		shards := shardsLedBy(b.Statuses(ctx), n.Name())
 		switch {
 		case len(shards) == 0:
 			return nil, fmt.Errorf("%s is not the leader of any shard", n.Name())
@@ -65,16 +65,16 @@ func moveLeader(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pl
 		}
 		t, _ := n.Target().(cluster.Transferring)
 		if f.Commands != nil {
-			t = &commands{b: b, Commands: f.Commands}
+			t = &commandRunner{b: b, Commands: f.Commands}
 		}
-		now, err := handOver(ctx, b, t, n, to, shards)
+		newLeaders, err := transferLeadership(ctx, b, t, n, to, shards)
 		if err == nil {
-			err = confirm(ctx, b, f, now[0], now[0])
+			err = runVerifyCommand(ctx, b, f, newLeaders[0], newLeaders[0])
 		}
 		if err != nil {
 			return nil, err
 		}
-		leaders = append(leaders, now...)
+		leaders = append(leaders, newLeaders...)
 	}
 	names := namesOf(leaders)
 	return verified(map[string]any{"leader": names}, "%s is now the leader", names)
@@ -82,27 +82,27 @@ func moveLeader(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pl
 
 // transferLeadership retries until the node to leads all the shards, and returns the new leaders. If to is nil, any
 // leader other than from will do. It is not enough that from has stepped down, since it may be elected again.
-func handOver(
+func transferLeadership(
 	ctx context.Context, b *fault.Bench, t cluster.Transferring, from, to *cluster.Node, shards []int,
 ) (leaders []*cluster.Node, err error) {
-	err = until(ctx, "transfer the leadership from "+from.Name(), func() (err error) {
+	err = retry(ctx, "transfer the leadership from "+from.Name(), func() (err error) {
 		st := from.PeerStatuses(ctx)
 		leaders = nil
 		for _, shard := range shards {
-			leader, none := leaderOf(b, st, shard)
+			leader, noLeaderErr := leaderOf(b, st, shard)
 			switch {
-			case none != nil:
-				err = errors.Join(err, none)
+			case noLeaderErr != nil:
+				err = errors.Join(err, noLeaderErr)
 			case leader == to, to == nil && leader != from:
 				leaders = append(leaders, leader)
 			default:
-				once, cancel := context.WithTimeout(ctx, moveEach)
+				requestCtx, cancel := context.WithTimeout(ctx, transferRequestTimeout)
 				// a user's command runs only once, so it gets the whole timeout
-				if c, ok := t.(*commands); ok && !c.ran {
-					once = ctx
+				if c, ok := t.(*commandRunner); ok && !c.ran {
+					requestCtx = ctx
 				}
-				stays := fmt.Errorf("%s is still the leader", leader.Name())
-				err = errors.Join(err, cmp.Or(t.TransferLeader(once, leader, to, shard), stays))
+				stillLeaderErr := fmt.Errorf("%s is still the leader", leader.Name())
+				err = errors.Join(err, cmp.Or(t.TransferLeader(requestCtx, leader, to, shard), stillLeaderErr))
 				cancel()
 			}
 		}
@@ -118,9 +118,9 @@ func stepDown(ctx context.Context, b *fault.Bench, n *cluster.Node) {
 	if !ok || len(n.Peers()) == 1 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, moveEach)
+	ctx, cancel := context.WithTimeout(ctx, transferRequestTimeout)
 	defer cancel()
-	_, _ = handOver(ctx, b, t, n, nil, led(b.Statuses(ctx), n.Name()))
+	_, _ = transferLeadership(ctx, b, t, n, nil, shardsLedBy(b.Statuses(ctx), n.Name()))
 }
 
 // firstLine returns the message of an error as one line, without the node's log that it may quote.

@@ -43,18 +43,18 @@ func maintainOne(
 	}
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
-	life := -1
+	startCount := -1
 	sent := false
-	err = until(ctx, "wait for its effect", func() (err error) {
+	err = retry(ctx, "wait for its effect", func() (err error) {
 		if n.Crashed() {
 			giveUp(errors.New("the node exited"))
 			return errors.New("see its log")
 		}
-		if now := n.Lives(); now != life {
+		if now := n.Lives(); now != startCount {
 			if before, err = t.Marker(ctx, n, op); err != nil {
 				return err
 			}
-			life = now
+			startCount = now
 			sent = false
 		}
 		if !sent {
@@ -63,7 +63,7 @@ func maintainOne(
 			}
 			sent = true
 		}
-		if after, err = t.Marker(ctx, n, op); err == nil && (after == before || n.Lives() != life) {
+		if after, err = t.Marker(ctx, n, op); err == nil && (after == before || n.Lives() != startCount) {
 			err = fmt.Errorf("%s is still %d", after.Name, before.Value)
 		}
 		return err

@@ -20,7 +20,7 @@ import (
 // node's target.
 func reconfigurer(b *fault.Bench, n *cluster.Node, f plan.Fix) cluster.Reconfigurable {
 	if f.Commands != nil {
-		return &commands{b: b, Commands: f.Commands}
+		return &commandRunner{b: b, Commands: f.Commands}
 	}
 	t, _ := n.Target().(cluster.Reconfigurable) // the fix's Lacks function has checked the type
 	return t
@@ -43,12 +43,12 @@ func coordinator(ctx context.Context, b *fault.Bench, subject *cluster.Node) (*c
 // changeMembership sends a membership change until the store accepts or rejects it. It then waits until the store's
 // member list contains n, or omits n if wantListed is false. After an error, unchanged is true if the membership is
 // certainly the same as before.
-func change(
-	ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix, wanted bool, send func(via *cluster.Node) error,
-) (members []string, certain bool, err error) {
+func changeMembership(
+	ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix, wantListed bool, send func(via *cluster.Node) error,
+) (members []string, unchanged bool, err error) {
 	var via *cluster.Node
 	sent := 0
-	err = until(ctx, "the outcome is unknown", func() (err error) {
+	err = retry(ctx, "the outcome is unknown", func() (err error) {
 		if via, err = coordinator(ctx, b, n); err != nil {
 			return err
 		}
@@ -66,12 +66,12 @@ func change(
 		if peers := slices.DeleteFunc(n.Peers(), func(o *cluster.Node) bool { return o == n }); via == n {
 			via = peers[0]
 		}
-		return nil, false, confirm(ctx, b, f, via, n)
+		return nil, false, runVerifyCommand(ctx, b, f, via, n)
 	}
-	return members, false, until(ctx, "the outcome is unknown", func() error {
+	return members, false, retry(ctx, "the outcome is unknown", func() error {
 		listed, names, err := n.Listed(ctx)
 		members = names
-		if err == nil && listed != wanted {
+		if err == nil && listed != wantListed {
 			err = fmt.Errorf("the store reports the members %s", strings.Join(names, ", "))
 		}
 		return err
@@ -80,7 +80,7 @@ func change(
 
 // addMember adds the node that the action names, or else one that was removed.
 func addMember(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
-	ctx, cancel := bounded(ctx, f)
+	ctx, cancel := withNodeTimeout(ctx, f)
 	defer cancel()
 	n := nodes[0]
 	b.Cluster.Reconcile(ctx)
@@ -96,39 +96,39 @@ func addMember(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pla
 		}
 	case cluster.Spare:
 	}
-	override(n, f.Commands)
+	overrideCommand(n, f.Commands)
 	n.ChangeMembership(cluster.Joining)
-	lives := n.Lives()
+	startCount := n.Lives()
 	start := func(ctx context.Context) error {
 		switch {
 		case n.Running():
 			return nil
 		case process.At(b).Downs.Asked(n.Name()):
 			return errors.New("a fault keeps the node down")
-		case n.Lives() > lives+2:
+		case n.Lives() > startCount+2:
 			return n.WaitReady(ctx) // returns an error that explains why the node exited
 		}
 		return admin.Launch(ctx, b, n)
 	}
 	t := reconfigurer(b, n, f)
-	members, certain, err := change(ctx, b, n, f, true, func(via *cluster.Node) error {
+	members, unchanged, err := changeMembership(ctx, b, n, f, true, func(via *cluster.Node) error {
 		return t.AddMember(ctx, via, n, start)
 	})
 	if err == nil {
 		err = b.WaitReady(ctx, n)
 	}
 	if err != nil {
-		if certain && n.Lives() == lives {
+		if unchanged && n.Lives() == startCount {
 			n.ChangeMembership(cluster.Removed)
 		}
 		return nil, err
 	}
-	err = caughtUp(ctx, b, n)
+	err = waitCaughtUp(ctx, b, n)
 	n.ChangeMembership(cluster.Member)
 	if err != nil {
 		return nil, err
 	}
-	return membership(b, members, n.Name()+" joined and caught up")
+	return verifiedMembership(b, members, n.Name()+" joined and caught up")
 }
 
 // wipe stops a removed node and deletes its data.
@@ -158,13 +158,13 @@ func removeMembers(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f
 		stepDown(ctx, b, n)
 		n.ChangeMembership(cluster.Leaving)
 		t := reconfigurer(b, n, f)
-		names, certain, err := change(ctx, b, n, f, false, func(via *cluster.Node) error {
+		names, unchanged, err := changeMembership(ctx, b, n, f, false, func(via *cluster.Node) error {
 			return t.RemoveMember(ctx, via, n)
 		})
 		members = names
 		if err == nil {
 			n.ChangeMembership(cluster.Removed)
-		} else if certain {
+		} else if unchanged {
 			n.ChangeMembership(was)
 		}
 		return err
@@ -172,12 +172,12 @@ func removeMembers(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f
 	if err != nil {
 		return nil, err
 	}
-	return membership(b, members, namesOf(nodes)+" left")
+	return verifiedMembership(b, members, namesOf(nodes)+" left")
 }
 
 // verifiedMembership returns the [fault.Look] of a membership change that is already verified. reported is the store's
 // member list, or nil if a user's command did the verification.
-func membership(b *fault.Bench, reported []string, what string) (fault.Look, error) {
+func verifiedMembership(b *fault.Bench, reported []string, what string) (fault.Look, error) {
 	if reported == nil {
 		names := namesOf(b.Cluster.Nodes())
 		return verified(map[string]any{"members": names}, "%s; the members are %s", what, names)

@@ -25,7 +25,7 @@ const defaultGrace = 10 * time.Second
 // restart restarts nodes one at a time, and verifies each before the next.
 func restart(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.Fix) (fault.Look, error) {
 	grace := cmp.Or(f.Params.Duration("grace"), defaultGrace)
-	f.For = max(f.For, eachWithin+grace)
+	f.For = max(f.For, nodeTimeout+grace)
 	var killed []*cluster.Node
 	err := eachNode(ctx, b, nodes, f, func(ctx context.Context, n *cluster.Node) error {
 		forced, err := restartOne(ctx, b, n, f, grace)
@@ -40,7 +40,7 @@ func restart(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.
 	return func(ctx context.Context) (fault.Reading, fault.Answer, error) {
 		values, why := map[string]any{"restarted": len(nodes)}, namesOf(nodes)+" restarted and caught up"
 		if f.Params.Has("gogc") || f.Params.Has("memory_bytes") {
-			r, answer, err := hasCollector(ctx, nodes, f)
+			r, answer, err := verifyGCSettings(ctx, nodes, f)
 			if err != nil || !answer.Yes {
 				return r, answer, err
 			}
@@ -48,7 +48,7 @@ func restart(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan.
 			why += "; " + answer.Why
 		}
 		if len(f.Config) > 0 {
-			r, answer, err := inForce(ctx, nodes, f.Config)
+			r, answer, err := verifySettings(ctx, nodes, f.Config)
 			if err != nil || !answer.Yes {
 				return r, answer, err
 			}
@@ -69,7 +69,7 @@ func restartOne(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix
 	if n.Membership() != cluster.Member {
 		return false, errors.New("the node is not a member")
 	}
-	if err := until(ctx, "wait for it to run", func() error { return running(n) }); err != nil {
+	if err := retry(ctx, "wait for it to run", func() error { return checkRunning(n) }); err != nil {
 		return false, err
 	}
 	undo, err := reconfigure(ctx, b, n, f)
@@ -80,34 +80,34 @@ func restartOne(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix
 	n.AllowExit(undo != nil)
 	defer n.AllowExit(false)
 	// A restart that has begun is completed: a node that stays down would be a fault of its own.
-	whole, cancel := bounded(context.WithoutCancel(ctx), f)
+	restartCtx, cancel := withNodeTimeout(context.WithoutCancel(ctx), f)
 	defer cancel()
-	forced, err := cycle(whole, b, n, grace)
+	forced, err := stopAndStart(restartCtx, b, n, grace)
 	if err != nil && undo != nil {
 		if !n.Running() {
-			err = &cluster.Rejection{Message: refusal(n, err)}
+			err = &cluster.Rejection{Message: exitReason(n, err)}
 		}
 		undo()
-		back, cancel := bounded(context.WithoutCancel(ctx), f)
+		rollbackCtx, cancel := withNodeTimeout(context.WithoutCancel(ctx), f)
 		defer cancel()
-		if _, again := cycle(back, b, n, grace); again != nil {
-			return forced, fmt.Errorf("%w; it does not start with its earlier settings either: %s", err, firstLine(again))
+		if _, rollbackErr := stopAndStart(rollbackCtx, b, n, grace); rollbackErr != nil {
+			return forced, fmt.Errorf("%w; it does not start with its earlier settings either: %s", err, firstLine(rollbackErr))
 		}
 		return forced, fmt.Errorf("%w; it runs with its earlier settings again", err)
 	}
 	if err == nil {
 		n.AllowExit(false)
-		err = caughtUp(ctx, b, n)
+		err = waitCaughtUp(ctx, b, n)
 	}
 	if err == nil {
-		err = confirm(ctx, b, f, n, n)
+		err = runVerifyCommand(ctx, b, f, n, n)
 	}
 	return forced, err
 }
 
 // exitReason returns why n exited with its new settings. If the last line of its log only introduces a usage text, the
 // reason is taken from the first line.
-func refusal(n *cluster.Node, exit error) string {
+func exitReason(n *cluster.Node, exit error) string {
 	why := strings.TrimPrefix(firstLine(exit), n.Name()+" ")
 	log, err := os.Open(filepath.Join(n.Dir(), "stderr.log"))
 	if err != nil {
@@ -123,7 +123,7 @@ func refusal(n *cluster.Node, exit error) string {
 	return why
 }
 
-func running(n *cluster.Node) error {
+func checkRunning(n *cluster.Node) error {
 	if !n.Running() {
 		return cluster.ErrNotRunning
 	}
@@ -132,16 +132,16 @@ func running(n *cluster.Node) error {
 
 // reconfigure changes what n's next start uses. undo is nil if nothing changes.
 func reconfigure(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fix) (undo func(), err error) {
-	keep(b, n, f)
+	saveGCSettings(b, n, f)
 	if len(f.Config) == 0 {
-		return override(n, f.Commands), nil
+		return overrideCommand(n, f.Commands), nil
 	}
 	t, ok := n.Target().(cluster.Resettable)
 	if !ok {
 		return nil, errors.New("its target has no per-node settings")
 	}
 	var have map[string]string
-	err = until(ctx, "read its settings", func() (err error) { have, err = t.InForce(ctx, n); return err })
+	err = retry(ctx, "read its settings", func() (err error) { have, err = t.InForce(ctx, n); return err })
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +154,7 @@ func reconfigure(ctx context.Context, b *fault.Bench, n *cluster.Node, f plan.Fi
 }
 
 // overrideCommand gives n the command line and environment of c, which may be nil. undo is nil if nothing changes.
-func override(n *cluster.Node, c *plan.Commands) (undo func()) {
+func overrideCommand(n *cluster.Node, c *plan.Commands) (undo func()) {
 	t, ok := n.Target().(cluster.Overridable)
 	if !ok || c == nil || c.Node == nil && c.Env == nil {
 		return nil
@@ -164,14 +164,14 @@ func override(n *cluster.Node, c *plan.Commands) (undo func()) {
 
 // stopAndStart stops n, starts it and waits until it is ready. If a fault kills n meanwhile, the heal of that fault
 // starts n.
-func cycle(ctx context.Context, b *fault.Bench, n *cluster.Node, grace time.Duration) (forced bool, err error) {
+func stopAndStart(ctx context.Context, b *fault.Bench, n *cluster.Node, grace time.Duration) (forced bool, err error) {
 	faults := process.At(b)
 	down, err := faults.Downs.Inject(ctx, []string{n.Name()}, nil,
 		func(fault.Dose) (syscall.Signal, error) { return process.DyingAnyway, nil })
 	if err != nil {
 		return false, err
 	}
-	lives := n.Lives()
+	startCount := n.Lives()
 	began := time.Now()
 	err = n.Terminate(ctx, grace)
 	forced = time.Since(began) >= grace
@@ -182,10 +182,10 @@ func cycle(ctx context.Context, b *fault.Bench, n *cluster.Node, grace time.Dura
 		if err := faults.WaitBack(ctx, n); err != nil {
 			return forced, err
 		}
-		if n.Lives() > lives && !faults.Downs.Asked(n.Name()) {
+		if n.Lives() > startCount && !faults.Downs.Asked(n.Name()) {
 			return forced, nil
 		}
-		if !fault.Sleep(ctx, poll) {
+		if !fault.Sleep(ctx, pollInterval) {
 			return forced, &fault.UnsureError{Why: "a fault keeps the node down"}
 		}
 	}
