@@ -13,17 +13,17 @@ import (
 	"brownout/internal/run"
 )
 
-// roleWithin is how long an action waits for a node with the role that it selects.
+// actionRoleTimeout is how long an action waits for a node with the role that it selects.
 const roleWithin = 15 * time.Second
 
-// PlayActions performs and verifies each action when it is due and the one before it has ended. A failed action is
-// recorded as an event and does not stop the others. ended is called after each; it may be nil.
+// PlayActions runs and verifies the actions one at a time, each when it is due. A failed action is recorded as an event
+// and does not stop the others. ended is called after each action; it may be nil.
 func (n *Nemesis) PlayActions(ctx context.Context, all []plan.Action, ended func()) {
 	for _, a := range inTime(all) {
 		if !n.sleepUntil(ctx, n.planned(a.At)) {
 			return
 		}
-		n.awaitArmed(ctx, a.At) // the action may cause their event
+		n.awaitArmed(ctx, a.At) // the action may cause the event that a trigger waits for
 		n.act(ctx, a)
 		if ended != nil {
 			ended()
@@ -40,6 +40,7 @@ func (n *Nemesis) Acting() bool {
 	return false
 }
 
+// runAction selects the nodes of an action, runs it, verifies it, and emits the events of its start and end.
 func (n *Nemesis) act(ctx context.Context, a plan.Action) {
 	x := &fixing{Fix: a}
 	n.operating.Lock()
@@ -48,14 +49,15 @@ func (n *Nemesis) act(ctx context.Context, a plan.Action) {
 	err := n.pick(ctx, x, roleWithin)
 	n.emit(run.Event{T: began, Type: run.ActionStarted, Fix: a.ID, Kind: a.Kind, Nodes: x.nodes, Requested: a.Requested()})
 	var look fault.Look
-	if strings.HasPrefix(a.Kind, "store.") && len(x.nodes) == 1 { // after a crash its effect may never show
+	if strings.HasPrefix(a.Kind, "store.") && len(x.nodes) == 1 { // after a crash, the action may never take effect
 		var cancel context.CancelCauseFunc
 		ctx, cancel = context.WithCancelCause(ctx)
 		defer cancel(nil)
 		go n.cancelOnCrash(ctx, cancel, began, x.nodes)
 	}
 	if at, ok := n.at.(fixes); err == nil && ok {
-		if a.Kind == plan.NodeRestart || a.Kind == plan.MemberRemove { // these meters would see a process end
+		// These actions end a process, which the meters of some active faults would see.
+		if a.Kind == plan.NodeRestart || a.Kind == plan.MemberRemove {
 			site := fault.Site{Nodes: x.nodes}
 			n.hush(ctx, func(l *faultRun) bool { return disturbs(l.Kind, l.site, "process.restart", site) }, true)
 		}
@@ -71,7 +73,7 @@ func (n *Nemesis) act(ctx context.Context, a plan.Action) {
 	n.emit(e)
 }
 
-// conclude returns e with the outcome of a fix or an action: err if it failed, or else what look sees.
+// withOutcome returns e with the outcome of a fix or an action: err if it failed, or else the result of verify.
 func (n *Nemesis) conclude(ctx context.Context, e run.Event, look fault.Look, err error) run.Event {
 	e.Bit = run.BitNo
 	_, unsure := errors.AsType[*fault.UnsureError](err)
@@ -98,7 +100,8 @@ func (n *Nemesis) conclude(ctx context.Context, e run.Event, look fault.Look, er
 	return e
 }
 
-// removedNode returns a node that a member.add without a name can bring back: in statuses, it has no group.
+// removedNode returns a removed node, for a member.add that names no node. The status of a removed node is auxiliary
+// and has no group.
 func removedNode(st []cluster.Status) ([]string, error) {
 	i := slices.IndexFunc(st, func(s cluster.Status) bool { return s.Auxiliary && s.Group == "" })
 	if i < 0 {

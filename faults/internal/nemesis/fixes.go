@@ -17,13 +17,13 @@ import (
 	"brownout/internal/seed"
 )
 
-// Bounds of a fix.
+// Timeouts of a fix.
 const (
-	fixWithin = 30 * time.Second // to apply it
-	seeFix    = 2 * time.Second  // for the meter of a limit that was raised
+	fixWithin = 30 * time.Second // for applying a fix
+	seeFix    = 2 * time.Second  // for verifying that a limit was raised
 )
 
-// fixes are what a nemesis needs of the place to apply fixes that leave faults alone.
+// A fixApplier is an environment that can apply actions, and the fixes that do not change an active fault.
 type fixes interface {
 	MissingFix(f plan.Fix) error
 	ApplyFix(ctx context.Context, f plan.Fix, nodes []string) (fault.Look, error)
@@ -54,20 +54,22 @@ func (n *Nemesis) PlayFixes(ctx context.Context, fs []plan.Fix) {
 	}
 }
 
+// sortedByTime returns a copy of fs in the order in which the fixes are due.
 func inTime(fs []plan.Fix) []plan.Fix {
 	return slices.SortedStableFunc(slices.Values(fs), func(a, b plan.Fix) int { return cmp.Compare(a.At, b.At) })
 }
 
-// A fixing is one fix or action in progress.
+// A fixRun is one fix or action in progress.
 type fixing struct {
 	plan.Fix
 	nodes []string
 	began int64
 }
 
+// runFix applies and verifies one fix, and emits its events.
 func (n *Nemesis) fix(ctx context.Context, f plan.Fix) {
 	apply, cancel := context.WithTimeoutCause(ctx, fixWithin, fmt.Errorf("timed out after %v", fixWithin))
-	if _, action := plan.ActionNamed(f.Kind); action { // it has its own timeouts
+	if _, action := plan.ActionNamed(f.Kind); action { // an action has its own timeouts
 		apply = ctx
 		n.operating.Lock()
 		defer n.operating.Unlock()
@@ -87,8 +89,8 @@ func (n *Nemesis) fix(ctx context.Context, f plan.Fix) {
 	}
 }
 
-// apply applies a fix and returns what sees whether it took hold. The doses of faults in
-// force are not measured any more from now on: their meters would see the fix as well.
+// applyFix applies a fix and returns a function that verifies it. It first stops measuring all active faults, because
+// their meters would also see the effect of the fix.
 func (n *Nemesis) apply(ctx context.Context, x *fixing) (fault.Look, error) {
 	kind, _ := plan.FixNamed(x.Kind)
 	n.hush(ctx, nil, false)
@@ -98,7 +100,7 @@ func (n *Nemesis) apply(ctx context.Context, x *fixing) (fault.Look, error) {
 	case kind.Changes == plan.EndsFault:
 		return n.endEarly(ctx, x)
 	case kind.On == "" && x.Kind != plan.MemberAdd:
-		return nil, nil // the load's generator does it, and the history shows it
+		return nil, nil // the load generator applies this fix, and the history shows its effect
 	}
 	at, ok := n.at.(fixes)
 	if !ok {
@@ -108,7 +110,7 @@ func (n *Nemesis) apply(ctx context.Context, x *fixing) (fault.Look, error) {
 		return nil, err
 	}
 	if x.Kind != "leader.move" {
-		// Programs are changed, and with them what their faults did there.
+		// The fix changes the nodes' processes, which may also revert the faults on those nodes.
 		n.hush(ctx, func(l *faultRun) bool { return slices.ContainsFunc(x.nodes, l.site.Touches) }, true)
 	}
 	if x.Kind == "codec.set" {
@@ -119,7 +121,8 @@ func (n *Nemesis) apply(ctx context.Context, x *fixing) (fault.Look, error) {
 	return at.ApplyFix(ctx, x.Fix, x.nodes)
 }
 
-// pick resolves a fix's selector, and waits if no node has the role at the moment.
+// selectFixNodes resolves a fix's selector into x.nodes. If no node has the selected role, it retries until the
+// timeout.
 func (n *Nemesis) pick(ctx context.Context, x *fixing, within time.Duration) (err error) {
 	if x.On == "" {
 		x.nodes, err = removedNode(n.at.Statuses(ctx))
@@ -137,16 +140,17 @@ func (n *Nemesis) pick(ctx context.Context, x *fixing, within time.Duration) (er
 	}
 }
 
-// A handle lets a fix change an active fault.
+// A faultHandle lets a fix change an active fault.
 type handle struct {
 	inj            fault.Injection
 	meter          fault.Meter
-	hush, unguard  context.CancelFunc // they end the measuring, and the watch for a fault that was undone
-	hushed         chan struct{}      // closed when it measures no more
+	hush, unguard  context.CancelFunc // cancel measureCtx and watchdogCtx
+	hushed         chan struct{}      // closed when the measurement has ended
 	measure, stand context.Context
 }
 
-// handle lets a fault in force be changed until ctx ends.
+// publishHandle creates the handle through which fixes can change an active fault, and stores it in l. The handle's
+// contexts end with ctx.
 func (n *Nemesis) handle(ctx context.Context, l *faultRun, a *placement, inj fault.Injection) *handle {
 	h := &handle{inj: inj, meter: a.meter, hushed: make(chan struct{})}
 	h.measure, h.hush = context.WithCancel(ctx)
@@ -157,7 +161,7 @@ func (n *Nemesis) handle(ctx context.Context, l *faultRun, a *placement, inj fau
 	return h
 }
 
-// release waits until nobody changes a fault, which is to be healed, and has nobody begin.
+// revokeHandle prepares a fault for its heal. It prevents further changes by fixes, and waits for a change in progress.
 func (n *Nemesis) release(l *faultRun) {
 	n.mu.Lock()
 	h := l.held
@@ -171,8 +175,8 @@ func (n *Nemesis) release(l *faultRun) {
 	defer l.changing.Unlock()
 }
 
-// hush ends the measuring of faults in force, all if which is nil, and waits for it. With
-// changed, it is not looked either whether they stand.
+// stopMeasuring ends the measurement of the active faults that match, or of all if match is nil, and waits for their
+// meters. If alsoWatchdog is set, it also stops checking whether these faults are reverted.
 func (n *Nemesis) hush(ctx context.Context, which func(*faultRun) bool, changed bool) {
 	n.mu.Lock()
 	var all []*handle
@@ -191,13 +195,14 @@ func (n *Nemesis) hush(ctx context.Context, which func(*faultRun) bool, changed 
 	for _, h := range all {
 		select {
 		case <-h.hushed:
-		case <-time.After(settle): // a meter that is late sees a little of it
+		case <-time.After(settle): // give up; a slow meter may see a little of the change
 		case <-ctx.Done():
 		}
 	}
 }
 
-// lifeOf returns the fault of a fix, which must be in force, and notes where that is.
+// targetFault returns the fault that a fix changes, and stores the fault's nodes in x. It fails if the fault is not
+// active.
 func (n *Nemesis) lifeOf(x *fixing) (*faultRun, *handle, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -209,7 +214,7 @@ func (n *Nemesis) lifeOf(x *fixing) (*faultRun, *handle, error) {
 	return n.lives[i], n.lives[i].held, nil
 }
 
-// raise gives a limit in force another value.
+// raiseLimit changes the value of an active limit, and returns a function that verifies the change.
 func (n *Nemesis) raise(ctx context.Context, x *fixing) (fault.Look, error) {
 	l, h, err := n.lifeOf(x)
 	if err != nil {
@@ -255,7 +260,7 @@ func (n *Nemesis) raise(ctx context.Context, x *fixing) (fault.Look, error) {
 		}
 		ctx, cancel := context.WithTimeout(ctx, seeFix)
 		defer cancel()
-		if !l.endless { // its heal must not wait
+		if !l.endless { // finish before the fault's end, so that its heal is not delayed
 			var until context.CancelFunc
 			ctx, until = l.line.Until(ctx, func() time.Duration { return l.line.At(l.End) - margin })
 			defer until()
@@ -265,6 +270,7 @@ func (n *Nemesis) raise(ctx context.Context, x *fixing) (fault.Look, error) {
 	}, nil
 }
 
+// handleIsValid reports whether h is still the handle of l, that is, whether the fault's heal has not begun.
 func (n *Nemesis) holds(l *faultRun, h *handle) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -307,7 +313,7 @@ func (n *Nemesis) endEarly(ctx context.Context, x *fixing) (fault.Look, error) {
 	}, nil
 }
 
-// removeKind heals the faults of a kind that are in force on nodes.
+// removeKind heals the active faults of a kind on the given nodes.
 func (n *Nemesis) removeKind(ctx context.Context, kind string, nodes []string) error {
 	n.mu.Lock()
 	var ids []string

@@ -13,7 +13,7 @@ import (
 	"brownout/internal/run"
 )
 
-// An operated stage also has fixes.
+// A fixableEnv is a fakeEnv that also applies fixes.
 type operated struct {
 	*stage
 	fixed []string
@@ -29,7 +29,7 @@ func (o *operated) ApplyFix(_ context.Context, f plan.Fix, nodes []string) (faul
 	}, nil
 }
 
-// A gauge sees a fault as long as the dose is the first, and then what was raised.
+// A raisableMeter is a fakeMeter that also verifies a raised limit, and records the new value.
 type gauge struct {
 	*stageMeter
 	raised fault.Dose

@@ -14,7 +14,7 @@ import (
 	"brownout/internal/seed"
 )
 
-// begin registers a fault.
+// register creates the state of a fault and adds it to n.runs. The returned context ends when the fault is cancelled.
 func (n *Nemesis) begin(ctx context.Context, f plan.Fault) (*faultRun, context.Context) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	n.mu.Lock()
@@ -32,7 +32,7 @@ func (n *Nemesis) begin(ctx context.Context, f plan.Fault) (*faultRun, context.C
 	return l, ctx
 }
 
-// requested is the dose with its profile, for events and results.
+// requested returns the fault's parameters and its profile, as events and results report them.
 func (l *faultRun) requested() fault.Dose {
 	if l.Profile == nil {
 		return l.Params
@@ -42,7 +42,7 @@ func (l *faultRun) requested() fault.Dose {
 	return d
 }
 
-// live plays one fault from its start to its end.
+// runFault runs the whole life cycle of one fault, from the selection of its nodes to the verification of its heal.
 func (n *Nemesis) live(ctx context.Context, l *faultRun) {
 	defer close(l.done)
 	defer l.end()
@@ -54,7 +54,7 @@ func (n *Nemesis) live(ctx context.Context, l *faultRun) {
 		select {
 		case <-l.fired:
 		default:
-			close(l.fired) // it never did
+			close(l.fired) // the fault was never injected
 		}
 	}()
 	if l.successor != nil {
@@ -85,7 +85,7 @@ func (n *Nemesis) live(ctx context.Context, l *faultRun) {
 	case l.successor == nil:
 	case !ok:
 		l.successor.handover.none()
-	case l.handover == nil: // the first of them: it is as short as the others
+	case l.handover == nil: // first fault of a series that shares a meter: reset the meter as for the later ones
 		anew()
 	}
 	l.awaitChained(ctx)
@@ -108,22 +108,21 @@ func (n *Nemesis) fail(l *faultRun, err error) {
 type placement struct {
 	site  fault.Site
 	seats []roleHolder
-	meter fault.Meter // nil if it cannot be measured
-	why   string      // then
-	// Faults in force at the baseline that the meter sees as well.
+	meter fault.Meter // nil if the fault cannot be measured
+	why   string      // why meter is nil
+	// baselineFaults are the other faults that were active at the baseline and that the meter also sees.
 	beside []activeFault
 }
 
 func (a *placement) close() {
 	if a != nil && a.meter != nil {
-		a.meter.Close() // a meter only observes: what its end may say changes nothing
+		a.meter.Close() // a meter only observes, so an error from Close does not matter
 	}
 }
 
-// aim resolves the fault's selectors, takes the meter's baseline, waits until it is
-// due, and resolves again: a fault hits whoever has the role then. If that is
-// somebody else, all but the wait is done again. Selectors that mean nobody are asked
-// again until a time.
+// place resolves the fault's selectors, takes the meter's baseline, and waits until the time due. It then resolves the
+// selectors again, because a fault must hit the node that has the role at that time. If the site has changed, it starts
+// over. Selectors that match no node are retried until the deadline.
 func (n *Nemesis) aim(ctx context.Context, l *faultRun, due, until moment) (*placement, error) {
 	for try := 1; ; try++ {
 		a, err := n.resolve(ctx, l, until)
@@ -159,15 +158,15 @@ func (n *Nemesis) aim(ctx context.Context, l *faultRun, due, until moment) (*pla
 	}
 }
 
-// resolve asks the nodes and applies the selectors, until a time if they mean
-// nobody: an election may be on.
+// resolve reads the nodes' statuses and applies the fault's selectors. If they match no node, an election may be in
+// progress, so it retries until the deadline.
 func (n *Nemesis) resolve(ctx context.Context, l *faultRun, until moment) (*placement, error) {
 	for {
 		st := n.at.Statuses(ctx)
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		// The same fresh stream each time: the same roles mean the same nodes.
+		// Each attempt restarts the same random stream, so the same roles select the same nodes.
 		site, err := resolve(l.Fault, st, seed.Stream(n.seed, "fault/"+l.ID))
 		if err == nil {
 			return &placement{site: site, seats: seats(l.Fault, site, st)}, nil
@@ -181,7 +180,7 @@ func (n *Nemesis) resolve(ctx context.Context, l *faultRun, until moment) (*plac
 	}
 }
 
-// hold has a fault in force from now to its end, and heals it whatever happens.
+// keepActive injects a fault, keeps it active until its end, and always heals it.
 func (n *Nemesis) hold(ctx context.Context, l *faultRun, a *placement) {
 	if !l.endless && !endsItself(l.Fault) && n.clock.Now() >= l.line.At(l.End) && ctx.Err() == nil {
 		a.close()
@@ -189,7 +188,7 @@ func (n *Nemesis) hold(ctx context.Context, l *faultRun, a *placement) {
 		return
 	}
 	for first := true; a != nil; first = false {
-		n.active(l, a.site, true) // before it is, so that no meter takes it for its own
+		n.active(l, a.site, true) // before the injection, so that other meters do not attribute it to their own fault
 		if m, ok := a.meter.(fault.Firing); ok {
 			m.Fires()
 		}
@@ -217,8 +216,8 @@ func (n *Nemesis) hold(ctx context.Context, l *faultRun, a *placement) {
 	}
 }
 
-// runAtSite has a fault in force at one place, heals it, and proves both. It
-// returns the next place if the fault follows a role that has moved.
+// runAtSite measures an injected fault at one site until it ends, heals it, and verifies the heal. If the fault follows
+// a role that has moved, it returns the next placement instead of verifying the heal.
 func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj fault.Injection) (next *placement) {
 	defer a.close()
 	over, end := n.until(ctx, l, inj)
@@ -233,8 +232,7 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 	go func() { follow <- n.watchRole(over, l, a, end) }()
 	<-over.Done()
 
-	// To heal comes first: past every cancellation, and without waiting for a
-	// meter that is late.
+	// The heal has priority: it ignores cancellation, and does not wait for a slow meter.
 	var seen *observation
 	select {
 	case seen = <-looks:
@@ -244,7 +242,7 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 	wrong := false
 	if end, planned := over.Deadline(); planned && errors.Is(context.Cause(over), context.DeadlineExceeded) {
 		late := l.late
-		if _, ok := inj.(fault.Finite); ok { // it ends as much later
+		if _, ok := inj.(fault.Finite); ok { // a late start also delays its end, so its duration is right
 			late = 0
 		} else if comesBack(l.Fault) || l.Kind == "clock.offset" && late < l.End-l.Start {
 			late -= l.injecting // the shutdown or the restart is part of the fault
@@ -272,7 +270,7 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 	} else if wrong {
 		seen.bit = run.BitNo
 		seen.why = told + "; measured: " + seen.why
-		if l.late > (l.End-l.Start)/2 { // the injection itself takes that long, as a restart does
+		if l.late > (l.End-l.Start)/2 { // the injection itself was that slow, as a restart can be
 			seen.values = run.MarkTooShort(maps.Clone(seen.values), 3*l.late)
 		} else {
 			seen.values = run.ProbeStarved.Mark(maps.Clone(seen.values))
@@ -314,14 +312,15 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 	return nil
 }
 
-// until returns a context that ends when the fault shall: at its planned end,
-// when it has ended by itself, or with ctx.
+// activeContext returns a context that ends when the fault must be healed: at its planned end, when it has ended by
+// itself, or when ctx ends.
 func (n *Nemesis) until(ctx context.Context, l *faultRun, inj fault.Injection) (context.Context, context.CancelFunc) {
 	fin, ok := inj.(fault.Finite)
 	switch {
-	case l.End > l.Start && ok: // it lasts as long as it was asked to, however late it began
+	case l.End > l.Start && ok: // keep the requested duration, however late the fault began
 		return l.line.Until(ctx, func() time.Duration { return l.line.At(l.End) + l.late })
-	case l.End > l.Start && comesBack(l.Fault): // a shutdown may outlast it, and the meter must see the node down
+	case l.End > l.Start && comesBack(l.Fault):
+		// A shutdown may outlast the planned duration, and the meter must see the node down.
 		return l.line.Until(ctx, func() time.Duration {
 			return max(l.line.At(l.End), l.line.At(l.Start)+l.late+2*settle)
 		})
@@ -340,32 +339,32 @@ func (n *Nemesis) until(ctx context.Context, l *faultRun, inj fault.Injection) (
 	case l.endless:
 		return context.WithCancel(ctx)
 	default:
-		return context.WithDeadline(ctx, n.clock.Time(l.End)) // it has no length: over at once
+		return context.WithDeadline(ctx, n.clock.Time(l.End)) // a fault without a duration ends at once
 	}
 }
 
-// endsItself reports whether a fault lasts as long as it was asked to, however late it begins.
+// endsItself reports whether a fault ends by itself after its requested duration, however late it begins.
 func endsItself(f plan.Fault) bool {
 	kind, _ := plan.KindNamed(f.Kind)
 	return kind.InstantWith(f.Params) && f.Params.Duration("every") == 0 &&
 		(!comesBack(f) || f.Params.Duration("restart") > 0)
 }
 
-// comesBack reports whether a fault takes nodes down once and starts them again.
+// restartsNodes reports whether a fault takes nodes down once and starts them again.
 func comesBack(f plan.Fault) bool {
 	kind, _ := plan.KindNamed(f.Kind)
 	return slices.ContainsFunc(kind.Params, func(p plan.Param) bool { return p.Name == "restart" })
 }
 
-// tooLate says that a fault was ready to begin only when it was to be over: to find the
-// nodes and to measure them without it took too long.
+// tooLateError returns the error for a fault that was ready only after its planned end, because selecting its nodes and
+// taking its baseline took too long.
 func tooLate(late, length time.Duration) error {
 	return fmt.Errorf("%w: it was ready %s late, after its planned duration of %s", errNotApplied, fault.Short(late),
 		fault.Short(length))
 }
 
-// mistimed says that a fault of some length began much later than it was to, or ended
-// much later, "" if neither; and whether that makes it another fault than was asked for.
+// checkTiming describes a fault that started or ended much later than planned, or returns "" if it was on time. wrong
+// is true if its actual duration is too far from the requested length to count as the requested fault.
 func mistimed(length, begun, ended time.Duration) (why string, wrong bool) {
 	most := max(length/10, 200*time.Millisecond)
 	lasted := max(length-begun+ended, 0)
@@ -382,7 +381,7 @@ func mistimed(length, begun, ended time.Duration) (why string, wrong bool) {
 	return "", false
 }
 
-// heal tries more than once: nothing is worse than a fault that stays.
+// heal heals an injection even if ctx has ended. It retries after an error, so that a fault is not left active.
 func (n *Nemesis) heal(ctx context.Context, inj fault.Injection) (err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealTimeout(ctx))
 	defer cancel()
@@ -396,11 +395,14 @@ func (n *Nemesis) heal(ctx context.Context, inj fault.Injection) (err error) {
 
 func (n *Nemesis) now() int64 { return int64(n.clock.Now()) }
 
-// A moment is when something is due on the clock. What is planned may be put off.
+// A dueTime returns when something is due on the run's clock. It is a function because a planned time can be postponed
+// while a caller waits for it.
 type moment = func() time.Duration
 
+// fixedTime returns a dueTime that is never postponed.
 func at(t time.Duration) moment { return func() time.Duration { return t } }
 
+// planned converts a time of the plan to a dueTime on the run's clock.
 func (n *Nemesis) planned(t time.Duration) moment {
 	return func() time.Duration { return n.line.At(t) }
 }
@@ -409,10 +411,10 @@ func (l *faultRun) planned(t time.Duration) moment {
 	return func() time.Duration { return l.line.At(t) }
 }
 
-// patience returns how long to wait for a node that has the role a fault is aimed at.
+// selectDeadline returns until when a fault waits for a node that has the role that it selects.
 func (n *Nemesis) patience(l *faultRun) moment {
 	return func() time.Duration { return l.line.At(l.Start) + aimWithin }
 }
 
-// sleepUntil waits for a moment, or returns false if ctx ends before.
+// sleepUntil waits until the time due. It returns false if ctx ends first.
 func (n *Nemesis) sleepUntil(ctx context.Context, due moment) bool { return n.line.Wait(ctx, due) }

@@ -15,18 +15,18 @@ import (
 	"brownout/internal/selector"
 )
 
-// Short faults may come again and again at one place, with less time between them than
-// a meter needs to see the place healthy: after one, and before the next. Then one meter
-// serves them all: its baseline is from before the first, and it looks after the last.
+// Short faults may repeat on one site with gaps that are too short for a meter to verify one heal and take the next
+// baseline. Such a series shares one meter. It takes its baseline before the first fault, and verifies the heal after
+// the last.
 
 // A reusableMeter can measure consecutive identical faults on one site.
 type reusableMeter interface {
-	// Again forgets what was seen of the fault before, but not the baseline.
+	// Again discards the measurements of the previous fault, but keeps the baseline.
 	Again()
 }
 
-// successors returns which fault takes over the meter of which, by their indexes: the next one
-// that is the same, at the same place, and begins too soon for a baseline of its own.
+// successors maps the index of a fault to the index of the fault that takes over its meter. That is the next identical
+// fault on the same site, if it begins too soon to take its own baseline.
 func successors(fs []plan.Fault) map[int]int {
 	out := map[int]int{}
 	taken := map[int]bool{}
@@ -59,7 +59,7 @@ func successors(fs []plan.Fault) map[int]int {
 	return out
 }
 
-// indexes returns the indexes of faults in the order of a time.
+// sortedIndexes returns the indexes of the faults, sorted by the time that key returns.
 func indexes(fs []plan.Fault, of func(*plan.Fault) time.Duration) []int {
 	all := make([]int, len(fs))
 	for i := range all {
@@ -69,15 +69,15 @@ func indexes(fs []plan.Fault, of func(*plan.Fault) time.Duration) []int {
 	return all
 }
 
-// aimFrom returns when each fault selects its nodes and takes its baseline: shortly before it begins, or earlier if
-// another fault that its meter would see is active then and gone at its start.
+// baselineTimes returns when each fault selects its nodes and takes its baseline. Normally that is shortly before it
+// begins. It is earlier if the meter would otherwise see another fault that has ended by the fault's start.
 func aimFrom(fs []plan.Fault) []time.Duration {
 	byEnd := indexes(fs, func(f *plan.Fault) time.Duration { return f.End })
 	out := make([]time.Duration, len(fs))
 	for i, f := range fs {
 		at := f.Start - lead
 		ended := sort.Search(len(fs), func(k int) bool { return fs[byEnd[k]].End > f.Start })
-		for _, j := range slices.Backward(byEnd[:ended]) { // each may lie behind another
+		for _, j := range slices.Backward(byEnd[:ended]) { // moving before one fault may land in an earlier one
 			if g := &fs[j]; g.End <= at || f.When != nil {
 				break
 			} else if i != j && g.Start < at+lead && mayDisturb(f, *g) {
@@ -89,8 +89,7 @@ func aimFrom(fs []plan.Fault) []time.Duration {
 	return out
 }
 
-// mayDisturb reports whether the meter of a fault might see another one, as far as
-// selectors tell before they are resolved.
+// mayDisturb reports whether the meter of f might see the fault g, judging by their unresolved selectors.
 func mayDisturb(f, g plan.Fault) bool {
 	if accounted(f.Kind, []activeFault{{kind: g.Kind}}, nil) {
 		return false
@@ -107,11 +106,11 @@ func mayDisturb(f, g plan.Fault) bool {
 	return disturbs(f.Kind, somewhere, g.Kind, somewhere)
 }
 
-// A handover is the meter that a fault leaves to its successor.
+// A handover passes the meter of a healed fault to its successor.
 type handover struct {
-	offer chan *placement // closed if there is none
-	taken chan bool       // the successor's answer
-	none  func()          // closes offer, once
+	offer chan *placement // carries the placement with the meter; closed if there is no meter to pass
+	taken chan bool       // carries whether the successor accepted the meter
+	none  func()          // closes offer; safe to call repeatedly
 }
 
 func newHandover() *handover {
@@ -120,8 +119,8 @@ func newHandover() *handover {
 	return g
 }
 
-// inherit waits for the meter of the fault before. It returns nil if there is none, or
-// if selectors mean another place by now.
+// inheritMeter waits for the meter of the preceding fault, and returns its placement. It returns nil if there is no
+// such meter, or if the selectors have come to select another site.
 func (n *Nemesis) inherit(ctx context.Context, l *faultRun) *placement {
 	if l.handover == nil {
 		return nil
@@ -148,7 +147,7 @@ func (n *Nemesis) inherit(ctx context.Context, l *faultRun) *placement {
 	}
 }
 
-// leave gives the meter of a healed fault to its successor, and reports whether that took it.
+// passMeter offers the meter of a healed fault to its successor, and reports whether the successor accepted it.
 func (l *faultRun) leave(ctx context.Context, a *placement) bool {
 	if _, ok := serves(a.meter); !ok || l.successor == nil {
 		return false
@@ -157,7 +156,7 @@ func (l *faultRun) leave(ctx context.Context, a *placement) bool {
 	select {
 	case l.successor.handover.offer <- &all:
 		if <-l.successor.handover.taken {
-			a.meter = nil // it is the successor's to close
+			a.meter = nil // the successor owns the meter and closes it
 			return true
 		}
 	case <-l.successor.done:
@@ -166,8 +165,8 @@ func (l *faultRun) leave(ctx context.Context, a *placement) bool {
 	return false
 }
 
-// serves reports whether a meter, or the one within it, can serve again, and returns what
-// has it begin anew.
+// meterReset returns a function that resets a meter for the next fault. ok is false if the meter, or the meter that it
+// wraps, is not a [reusableMeter].
 func serves(m fault.Meter) (anew func(), ok bool) {
 	within := m
 	if w, ok := m.(interface{ About() fault.Meter }); ok {
@@ -182,8 +181,8 @@ func serves(m fault.Meter) (anew func(), ok bool) {
 	}, ok
 }
 
-// vouched tells that a fault is gone by what was seen after the last one that came after
-// it at the same place.
+// verifyBySuccessor emits the heal verification of a fault that passed its meter on. It waits for the last fault of the
+// series, and reports that fault's result.
 func (n *Nemesis) vouched(l *faultRun) {
 	<-l.successor.done
 	n.mu.Lock()

@@ -28,7 +28,7 @@ func TestHeirsAndWhenToAim(t *testing.T) {
 		name       string
 		fs         []plan.Fault
 		successors map[int]int
-		from       []int // ms
+		from       []int // expected baseline time of each fault, in milliseconds
 	}{
 		{"again and again", []plan.Fault{f("disk.delay", "n1", 0, 300, 1), f("disk.delay", "n1", 360, 660, 1), f("disk.delay", "n1", 720, 1020, 1)}, map[int]int{0: 1, 1: 2}, []int{-800, -800, -800}},
 		{"time enough between them", []plan.Fault{f("disk.delay", "n1", 0, 300, 1), f("disk.delay", "n1", 1300, 1600, 1)}, map[int]int{}, []int{-800, 500}},
@@ -48,7 +48,7 @@ func TestHeirsAndWhenToAim(t *testing.T) {
 	}
 }
 
-// A servant is a meter that serves one fault after another.
+// A fakeReusableMeter is a fakeMeter that consecutive faults can share.
 type servant struct{ *stageMeter }
 
 func (m servant) Again() { m.s.note("again") }

@@ -21,59 +21,64 @@ import (
 	"brownout/internal/run"
 )
 
-// Bounds of a fault's life.
+// Timeouts, delays and retry limits of a fault's life cycle.
 const (
-	lead        = 800 * time.Millisecond // before the start: to aim and to take the meter's baseline
-	aimWithin   = 2 * time.Second        // past the start: for roles to settle, when an election is on
-	aimTries    = 3                      // baselines taken because a role moved meanwhile
-	settle      = 30 * time.Millisecond  // from the injection until the meter looks
-	grace       = 5 * time.Millisecond   // past the end: for the meter, before the heal
+	// time before a fault's start in which its nodes are selected and its baseline is taken
+	lead = 800 * time.Millisecond
+	// how long after its start a fault waits for an election to fill the selected role
+	aimWithin   = 2 * time.Second
+	aimTries    = 3                     // limit on the baselines that are taken if the selected role keeps moving
+	settle      = 30 * time.Millisecond // time from the injection until the meter starts measuring
+	grace       = 5 * time.Millisecond  // how long after a fault's end the heal waits for the meter
 	rolePoll    = 200 * time.Millisecond
-	firstLook   = time.Second // after which a live view may know whether it bites
+	firstLook   = time.Second // length of the first measurement, after which a live view can show a result
 	healTries   = 3
-	verifyHasty = time.Second // when the run was interrupted
+	verifyHasty = time.Second // timeout for verifying a heal after the run was interrupted
 	verifyPause = 100 * time.Millisecond
 )
 
-// mechanisms are what a nemesis needs of the place it plays at.
+// An environment gives a nemesis access to the cluster and to the fault mechanisms. Optional features are separate
+// interfaces, such as [fixApplier].
 type mechanisms interface {
-	// Statuses asks all nodes.
+	// Statuses returns the current status of all nodes.
 	Statuses(ctx context.Context) []cluster.Status
-	// Candidates are the providers of a kind, in order of preference.
+	// Candidates returns the providers of a kind of fault, in order of preference.
 	Candidates(kind string) []fault.Candidate
-	// Meter makes a meter for one fault.
+	// Meter creates a meter for one fault.
 	Meter(kind string, site fault.Site, d fault.Dose) (fault.Meter, error)
 }
 
 // A Nemesis runs faults. It resolves each fault's selectors when the fault is due, injects and measures it, always
 // heals it, and verifies the heal. It is safe for concurrent use.
 //
-// mu guards the fields from chosen on, and those of each faultRun that say so. emits only serializes the calls of out.
+// mu guards the fields from chosen on, and the fields of each faultRun that are marked so. emitMu only serializes the
+// calls of onEvent.
 type Nemesis struct {
 	at    mechanisms
 	clock clock.Clock
-	line  *clock.Line // of the plan, on that clock
+	line  *clock.Line // maps the times of the plan to clock
 	seed  uint64
 	out   func(run.Event)
 
-	ctx  context.Context // of faults added by hand
+	ctx  context.Context // parent context of the faults started by Add
 	stop context.CancelFunc
-	wg   sync.WaitGroup // of their goroutines, and of the watchdog
+	wg   sync.WaitGroup // tracks the goroutines of those faults and of the watchers
 
-	operating sync.Mutex // held during an action, so that actions and fixes take turns
-	healedAt  sync.Map   // by node: the time.Time of its latest heal
+	operating sync.Mutex // held during an action, so that only one action runs at a time
+	healedAt  sync.Map   // maps a node's name to the time.Time of its latest heal
 
 	mu     sync.Mutex
 	emits  sync.Mutex
-	chosen map[string]chosen // by fault id
-	gates  map[string]*gate  // by id, of the faults with a trigger
-	probed map[string]error  // by kind and provider
-	lives  []*faultRun       // in force or about to be, in order of their start
-	change chan struct{}     // closed and replaced when the faults in force change
-	errs   []error           // of healing
-	last   int               // number of the last fault added by hand
+	chosen map[string]chosen // provider of each fault, by fault id
+	gates  map[string]*gate  // gate of each fault that has a trigger, by fault id
+	probed map[string]error  // cached results of Provider.Probe, by kind and provider name
+	lives  []*faultRun       // active and pending faults, in order of their start
+	change chan struct{}     // closed and replaced when the active faults change
+	errs   []error           // errors of failed heals, which Close returns
+	last   int               // number in the last id that Add generated
 }
 
+// A providerChoice is the provider that was chosen for a fault, with the report of that choice.
 type chosen struct {
 	fault.Candidate
 	report run.Provider
@@ -95,40 +100,40 @@ type State struct {
 type faultRun struct {
 	plan.Fault
 	by      fault.Candidate
-	dose    fault.Dose    // of each injection: Params, but for rounds
-	endless bool          // it ends when told to, or by itself
-	late    time.Duration // from its planned start until its first injection returned
-	turned  time.Duration // when it began at its present place; its turns count from then
+	dose    fault.Dose    // parameters of each injection; equal to Params unless the fault runs in rounds
+	endless bool          // the fault has no planned end: it is removed, or ends by itself
+	late    time.Duration // time from the planned start until the first injection returned
+	turned  time.Duration // when the fault began at its current site; its periods count from then
 	cancel  context.CancelCauseFunc
-	seen    *observation  // of the longest stint; of the goroutine that plays it
-	told    bool          // that it bites, while it does; of the goroutine that measures it
-	fired   chan struct{} // closed when it is in force, or never will be
-	done    chan struct{} // closed when it is gone
+	seen    *observation  // most significant result among the fault's sites; owned by runFault's goroutine
+	told    bool          // an early "verified" event was emitted; owned by the measuring goroutine
+	fired   chan struct{} // closed once the fault is injected, or when it never will be
+	done    chan struct{} // closed when the fault's life cycle has ended
 
-	ended context.Context // ends when it is healed, before that is verified
+	ended context.Context // ends when the fault is healed, before the heal is verified
 	end   context.CancelFunc
 
-	injecting time.Duration // the part of late that the injection took
-	from      time.Duration // when it is aimed at
-	changing  sync.Mutex    // held by a fix that changes it in force; see fixes.go
+	injecting time.Duration // the part of startDelay that the injection itself took
+	from      time.Duration // planned time at which the nodes are selected and the baseline is taken
+	changing  sync.Mutex    // held while a fix changes the active fault; see fixes.go
 
-	successor *faultRun // takes over its meter; see successors
-	handover  *handover // of the fault whose successor it is
+	successor *faultRun // the fault that takes over this fault's meter, or nil; see successors
+	handover  *handover // delivers the meter of the preceding fault; nil if there is none
 
-	line     *clock.Line // of its Start and End: the plan's, until its trigger fires
+	line     *clock.Line // time line of Start and End; the plan's until the trigger fires
 	injected atomic.Bool
-	gate     *gate     // nil without a trigger
-	after    *faultRun // of its trigger; may be nil
-	chained  []*gate   // of the faults that come after it and are due with it
-	watch    *watch    // its trigger, once that has fired
+	gate     *gate     // nil if the fault has no trigger
+	after    *faultRun // the fault that must be injected before this trigger is armed, or nil
+	chained  []*gate   // gates of the faults that come after this fault and are due no later than it
+	watch    *watch    // the fault's trigger; nil until it has fired
 
 	// Guarded by Nemesis.mu.
-	proof    run.Event // that it is gone, or not,
-	proofOf  string    // and after which fault that was seen
+	proof    run.Event // the event with the result of the heal verification
+	proofOf  string    // id of the fault after which healEvent was measured; "" if it was not
 	active   bool
-	healed   bool    // for good: it is only looked at now
-	held     *handle // nil: it cannot be changed now
-	severity float64 // of a profile
+	healed   bool    // the fault has ended for good, and only the verification of its heal remains
+	held     *handle // nil while fixes cannot change the fault
+	severity float64 // current severity, if the fault has a profile
 	site     fault.Site
 	state    State
 	failure  error
@@ -156,7 +161,8 @@ func (n *Nemesis) Start(c clock.Clock) {
 	}
 }
 
-// Line returns the time line that maps planned times to the clock. Holding a phase on it extends its faults.
+// Line returns the time line that maps planned times to the clock. Holding a phase on the line extends the faults of
+// that phase.
 func (n *Nemesis) Line() *clock.Line { return n.line }
 
 func (n *Nemesis) emit(e run.Event) {
@@ -174,17 +180,17 @@ func (n *Nemesis) Play(ctx context.Context, fs []plan.Fault) error {
 	return errors.Join(n.finish(n.start(ctx, fs)), ctx.Err())
 }
 
-// start plays each of some prepared faults in a goroutine.
+// start runs each of the prepared faults fs in its own goroutine.
 func (n *Nemesis) start(ctx context.Context, fs []plan.Fault) (lives []*faultRun) {
 	var begun []context.Context
 	aims := aimFrom(fs)
 	for i, f := range fs {
 		faultRun, ctx := n.begin(ctx, f)
-		// One that the plan gives no length is over when its injection says so.
+		// A fault without a planned duration ends when its injection reports that it is done.
 		faultRun.endless = f.End <= f.Start
 		faultRun.from = aims[i]
 		if f.When != nil && f.When.After != "" {
-			after := f.When.After + strings.TrimPrefix(f.ID, plan.EntryID(f.ID)) // of the same repetition
+			after := f.When.After + strings.TrimPrefix(f.ID, plan.EntryID(f.ID)) // the fault of the same repetition
 			if j := slices.IndexFunc(fs[:i], func(g plan.Fault) bool { return g.ID == after }); j >= 0 {
 				faultRun.after = lives[j]
 				if f.Start <= fs[j].Start {
@@ -205,7 +211,7 @@ func (n *Nemesis) start(ctx context.Context, fs []plan.Fault) (lives []*faultRun
 	return lives
 }
 
-// finish waits until faults are gone, and returns the errors of their heals.
+// finish waits until the faults' life cycles have ended, and returns the errors of their heals.
 func (n *Nemesis) finish(lives []*faultRun) error {
 	for _, l := range lives {
 		<-l.done
@@ -221,10 +227,10 @@ func (n *Nemesis) finish(lives []*faultRun) error {
 	return errors.Join(errs...)
 }
 
-// errNotApplied marks failures after which nothing is in force.
+// errNotApplied marks failures that leave no fault active.
 var errNotApplied = errors.New("not applied")
 
-// Causes for which a fault ends before its time.
+// Cancellation causes of a fault that is healed before its planned end.
 var (
 	errRemoved = errors.New("removed")
 	errClosed  = errors.New("all faults are healed")
@@ -310,7 +316,7 @@ func (n *Nemesis) HealNow() {
 	for _, l := range n.lives {
 		if l.state.Nodes != nil && !l.healed {
 			now = append(now, l.state)
-			defer l.cancel(errRemoved) // after it was told
+			defer l.cancel(errRemoved) // deferred, so that the FaultRemoved event is emitted first
 		}
 	}
 	n.mu.Unlock()
@@ -344,6 +350,6 @@ func (n *Nemesis) Close(ctx context.Context) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	err := errors.Join(n.errs...)
-	n.errs = nil // told once
+	n.errs = nil // report each error only once
 	return err
 }

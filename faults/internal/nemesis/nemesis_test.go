@@ -20,20 +20,20 @@ import (
 	"brownout/internal/run"
 )
 
-// A stage is a place to play at without a kernel: a provider that only notes
-// what is done, and a meter that says yes while the provider is at work.
+// A fakeEnv is an in-memory environment. It is also its own provider, which only logs its calls. Its meters verify a
+// fault while the provider has it injected.
 type stage struct {
 	mu            sync.Mutex
 	st            []cluster.Status
-	forced        map[string]int // injections in force, by site
+	forced        map[string]int // number of active injections, by site
 	log           []string
-	refuse        error // of Inject
-	stuck         int   // Heals that fail
+	refuse        error // error that Inject returns
+	stuck         int   // number of Heal calls that fail before one succeeds
 	reusableMeter time.Duration
 	meterOf       func(kind string) fault.Meter
 	wrap          func(fault.Injection) fault.Injection
 	probe         error
-	beyond        error // of Bound
+	beyond        error // error that Bound returns
 }
 
 func newStage() *stage { return &stage{st: five(), forced: map[string]int{}} }
@@ -163,7 +163,7 @@ func (m *stageMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 }
 func (m *stageMeter) Close() error { return nil }
 
-// A tape records events, in words of a test's choosing.
+// An eventRecorder records the events that a nemesis emits.
 type tape struct {
 	mu     sync.Mutex
 	events []run.Event
@@ -175,7 +175,8 @@ func (t *tape) emit(e run.Event) {
 	t.events = append(t.events, e)
 }
 
-// words are the events of one fault ("" for all), with times rounded to 10 ms.
+// summaries returns one short line for each event of a fault, or of all faults if fault is "". Times are rounded to 10
+// ms.
 func (t *tape) words(fault string) (out []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -248,7 +249,7 @@ func TestPlayFiresMeasuresHealsAndVerifies(t *testing.T) {
 func TestAFaultHitsWhoHasTheRoleWhenItFires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStage()
-		time.AfterFunc(1900*time.Millisecond, func() { s.lead("n4", 8) }) // after the baseline
+		time.AfterFunc(1900*time.Millisecond, func() { s.lead("n4", 8) }) // after the baseline was taken
 		tape, _ := play(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Start: 2 * s1, End: 3 * s1})
 		same(t, "actions", s.log, []string{"baseline n2", "baseline n4", "inject n4", "heal n4"})
 		if e := tape.words("")[0]; e != "2.3s fired n4" {
@@ -296,7 +297,7 @@ func TestAnInterruptHealsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStage()
 		ctx, cancel := context.WithCancel(t.Context())
-		time.AfterFunc(3*s1/2, cancel) // no timer of the nemesis is due then
+		time.AfterFunc(3*s1/2, cancel) // no timer of the nemesis is due at this time
 		tape, err := play(t, s, ctx,
 			plan.Fault{ID: "f1", Kind: "disk.delay", On: "n1", Start: s1, End: 60 * s1},
 			plan.Fault{ID: "f2", Kind: "disk.delay", On: "n2", Start: 30 * s1, End: 60 * s1})
@@ -313,7 +314,7 @@ func TestHealingNowEndsWhatIsInForceAndLeavesThePlan(t *testing.T) {
 		s, tape := newStage(), &tape{}
 		n := New(t.Context(), s, clock.At(clock.Raw()), 1, tape.emit)
 		time.AfterFunc(3*s1, n.HealNow)
-		time.AfterFunc(5*s1, n.HealNow) // nothing is in force
+		time.AfterFunc(5*s1, n.HealNow) // no fault is active at this time
 		if err := n.Play(t.Context(), []plan.Fault{
 			{ID: "f1", Kind: "disk.delay", On: "n1", Start: s1, End: 60 * s1},
 			{ID: "f2", Kind: "disk.delay", On: "n2", Start: 7 * s1, End: 9 * s1},
@@ -414,8 +415,8 @@ func TestFaultsThatEndAcrossEachOtherAreVerified(t *testing.T) {
 		s.meterOf = func(kind string) fault.Meter {
 			return &spanMeter{stageMeter{s, fault.Site{Nodes: []string{"n1"}}}, kind, &spans}
 		}
-		// When f2 could be looked at, what its baseline was taken beside is gone; f3
-		// begins as f1 ends.
+		// By the time f2's heal can be verified, f1, which was active at f2's baseline, has ended. f4 begins just as f1
+		// ends.
 		tape, err := play(t, s, t.Context(),
 			plan.Fault{ID: "f1", Kind: "disk.delay", On: "n1", Start: s1, End: 6 * s1},
 			plan.Fault{ID: "f2", Kind: "disk.delay", On: "n1", Start: 2 * s1, End: 5 * s1, Params: plan.Params{"second": true}},
@@ -472,7 +473,7 @@ func TestAFaultRemovedByHandDoesNotWaitForOthers(t *testing.T) {
 	})
 }
 
-// A spanMeter adds up how long it was asked to look.
+// A timingMeter adds up the time spent in its Measure calls.
 type spanMeter struct {
 	stageMeter
 	kind  string
@@ -581,7 +582,7 @@ func TestMistimed(t *testing.T) {
 		{s1, 50 * ms, 50 * ms, "", false},
 		{3 * s1, 0, 740 * ms, "active for 3.74s (requested 3s): brownout could not heal it in time", true},
 		{10 * s1, 0, 740 * ms, "", false},
-		{0, 0, s1, "", false}, // it has no length, as a kill has none
+		{0, 0, s1, "", false}, // a fault without a duration, such as a kill
 		{3 * s1, s1, 0, "started 1s late and was active for 2s (requested 3s)", false},
 		{3 * s1, 2 * s1, 0, "started 2s late and was active for 1s (requested 3s)", true},
 		{3 * s1, s1, s1, "started 1s late and was active for 3s (requested 3s)", true},
@@ -595,7 +596,7 @@ func TestMistimed(t *testing.T) {
 func TestAFaultThatIsReadyAfterItsEndNeverBegins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStage()
-		s.lead("", 8) // an election is on, until the fault is to be over
+		s.lead("", 8) // there is no leader until the fault's planned end
 		time.AfterFunc(3*s1, func() { s.lead("n4", 9) })
 		tape, err := play(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Start: 2 * s1, End: 3 * s1})
 		if err != nil {
@@ -609,12 +610,12 @@ func TestAFaultThatIsReadyAfterItsEndNeverBegins(t *testing.T) {
 	})
 }
 
-// A slowStage has meters that need some time.
+// A slowMeterEnv is a fakeEnv whose meters need two seconds to verify a fault.
 type slowStage struct{ *stage }
 
 func (slowStage) LooksFor(string, fault.Dose) time.Duration { return 2 * s1 }
 
-// A fewMeter feels a fault so many times, and says that it did not bite.
+// A failingMeter takes n samples and reports that the fault had no effect.
 type fewMeter struct {
 	stageMeter
 	n int
@@ -634,7 +635,7 @@ func TestAFaultTooShortForItsProbeIsToldWithItsLine(t *testing.T) {
 		short  bool
 	}{
 		{"disk.delay", 300 * ms, 0, true},
-		{"disk.delay", 300 * ms, 20, false}, // they all say that it is not there
+		{"disk.delay", 300 * ms, 20, false}, // 20 samples are enough evidence against the fault
 		{"disk.delay", 3 * s1, 0, false},
 		{"cpu.quota", 300 * ms, 20, true},
 	} {

@@ -13,16 +13,15 @@ import (
 	"brownout/internal/selector"
 )
 
-// Planes of a network fault.
+// Planes of a network fault. The plane selects which traffic the fault affects.
 const (
 	PlanePeer   = "peer"   // between nodes (default)
 	PlaneClient = "client" // between nodes and the clients
 	PlaneBoth   = "both"
 )
 
-// resolve says where a fault is to be applied, given what the nodes say of
-// themselves at this instant. The generator must be the same fresh stream each
-// time, so that the same statuses mean the same site.
+// resolve returns the site of a fault, given the current statuses of the nodes. rng must be the same fresh stream on
+// each call, so that the same statuses yield the same site.
 func resolve(f plan.Fault, st []cluster.Status, rng *rand.Rand) (fault.Site, error) {
 	kind, ok := plan.KindNamed(f.Kind)
 	if !ok {
@@ -61,8 +60,8 @@ func resolve(f plan.Fault, st []cluster.Status, rng *rand.Rand) (fault.Site, err
 	return site, nil
 }
 
-// everyNode returns the replicas and the auxiliary nodes, such as coordinators and proxies. With spares, it includes
-// the nodes that are no members now: one that joins during a partition must not bridge it.
+// everyNode returns the replicas and the auxiliary nodes, such as coordinators and proxies. If spares is set, it
+// includes the nodes that are currently not members, because a node that joins during a partition must not bridge it.
 func everyNode(st []cluster.Status, spares bool) (names []string) {
 	for _, s := range st {
 		if spares || !s.Auxiliary || s.Group != "" {
@@ -72,15 +71,16 @@ func everyNode(st []cluster.Status, spares bool) (names []string) {
 	return names
 }
 
-// A picker says which nodes a selector means at this instant. "others" is [everyNode]; the caller removes its own.
+// A picker returns the nodes that a selector currently matches. For "others" it returns [everyNode], and the caller
+// removes the nodes that it has already selected.
 type picker func(selector.Selector) ([]string, error)
 
-// splitLinks are all links between nodes of different groups, in both
-// directions unless the fault is one_way, and then from earlier groups to later
-// ones. A node belongs to the first group that means it, and the last group
-// may be "majority", "minority" or "others": whoever is left. On the client
-// plane the client belongs to the last group, unless one names it.
-// Whoever is a bridge belongs to none.
+// splitLinks returns all links between nodes of different groups of a split. The links go in both directions or, if the
+// fault is one_way, only from earlier groups to later ones.
+//
+// A node belongs to the first group that selects it. The last group may be "majority", "minority" or "others", which
+// all stand for the remaining nodes. On the client plane the client belongs to the last group, unless a group names it.
+// A bridge node belongs to no group.
 func splitLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 	if words := f.Params.String("isolate"); words != "" {
 		f.Split = words + " | others"
@@ -110,7 +110,7 @@ func splitLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 			named = true
 		}
 		if i == len(parts)-1 && (rest.Is(selector.Majority) || rest.Is(selector.Minority) || rest.Is(selector.Others)) {
-			rest = selector.Parse(selector.Others) // that are left
+			rest = selector.Parse(selector.Others) // the nodes of earlier groups are removed below
 		}
 		if len(rest.Words) > 0 {
 			nodes, err := pick(rest)
@@ -148,8 +148,8 @@ func splitLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 	return links, nil
 }
 
-// halves draws a split of all replicas but the bridge into two groups of one size,
-// or nearly. Auxiliary nodes join the second group.
+// randomHalves returns a random split of all replicas except the bridge into two groups of nearly equal size. Auxiliary
+// nodes join the second group.
 func halves(bridge selector.Selector, pick picker, rng *rand.Rand) (string, error) {
 	between, err := pick(bridge)
 	if err != nil {
@@ -172,12 +172,13 @@ func halves(bridge selector.Selector, pick picker, rng *rand.Rand) (string, erro
 	return strings.Join(one, ",") + "|" + selector.Others, nil
 }
 
-// redraws are enough for all but one seed in 2^64, where there is another to draw.
+// maxRedraws limits the attempts to select a random "to" node that differs from the "from" node. If such a node exists,
+// at most one seed in 2^64 fails to find it.
 const redraws = 64
 
-// betweenLinks are the links from every node of from to every node of to; a
-// partition cuts them in both directions unless it is one_way. On the client
-// plane they are what from sends to the clients and what clients send to to.
+// betweenLinks returns the links from every node of f.From to every node of f.To. A partition cuts them in both
+// directions unless it is one_way. On the client plane, the links lead from f.From to the clients and from the clients
+// to f.To.
 func betweenLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 	given := func(words string) bool { return words != "" && !selector.Parse(words).Is(selector.EveryPair) }
 	side := func(words string) ([]string, error) {
@@ -191,7 +192,7 @@ func betweenLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 		return nil, fmt.Errorf("from: %w", err)
 	}
 	to, err := side(f.To)
-	// One drawn as from and another as to: there is no link from a node to itself.
+	// If the same random selector chose the same node twice, select again: no link leads from a node to itself.
 	for range redraws {
 		if err != nil || len(from) != 1 || !slices.Equal(from, to) || f.From != f.To {
 			break
@@ -222,7 +223,7 @@ func betweenLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 	return links, nil
 }
 
-// aimedAt is the fault's selectors as its author wrote them.
+// describeSelectors returns the fault's selectors as the scenario spells them.
 func aimedAt(f plan.Fault) string {
 	switch {
 	case f.Split != "":
@@ -250,20 +251,19 @@ func aimedAt(f plan.Fault) string {
 	return strings.Join(words, " ")
 }
 
-// roleBound reports whether the fault's selectors may mean other nodes when
-// roles move.
+// dependsOnRoles reports whether the fault's selectors may select other nodes when roles move.
 func roleBound(f plan.Fault) bool {
 	return slices.ContainsFunc(selectorWords(f), func(w selector.Word) bool {
 		return w.Text != "" && w.Kind != selector.Node && w.Kind != selector.Fixed
 	})
 }
 
-// selectors are all that a fault's author wrote to say where.
+// selectors returns all the fields of a fault that can hold a selector.
 func selectors(f plan.Fault) []string {
 	return []string{f.On, f.From, f.To, f.Split, f.Params.String("isolate"), f.Params.String("bridge")}
 }
 
-// selectorWords are the words of all of the fault's selectors.
+// selectorWords returns the parsed words of all of the fault's selectors.
 func selectorWords(f plan.Fault) (out []selector.Word) {
 	for _, words := range selectors(f) {
 		out = append(out, selector.ParseSplit(words).Words()...)
@@ -271,25 +271,26 @@ func selectorWords(f plan.Fault) (out []selector.Word) {
 	return out
 }
 
-// A roleHolder is a node with the role that it had in a shard when a fault was aimed
-// at it, and the latest term of the shard that any node knew.
+// A roleHolder is a node with the role that it had in a shard when a fault selected it. term is the highest term of the
+// shard that any node knew at that time.
 type roleHolder struct {
 	node, role string
 	shard      int
 	term       uint64
 }
 
-// roleShards are the shards whose roles a fault's selectors name.
+// roleShards returns the shards whose roles a fault's selectors name.
 func roleShards(f plan.Fault) (shards []int) {
 	for _, w := range selectorWords(f) {
-		if shard := max(w.Shard, 0); w.Kind == selector.Role && !slices.Contains(shards, shard) { // -1: of a group
+		// Shard is -1 for the role of a group, which uses shard 0
+		if shard := max(w.Shard, 0); w.Kind == selector.Role && !slices.Contains(shards, shard) {
 			shards = append(shards, shard)
 		}
 	}
 	return shards
 }
 
-// seats are the nodes that selectors chose for their role.
+// roleHoldersOf returns the nodes of a site with their current roles, if the fault selects by role.
 func seats(f plan.Fault, site fault.Site, st []cluster.Status) (out []roleHolder) {
 	for _, shard := range roleShards(f) {
 		all := cluster.Shard(st, shard)
@@ -302,9 +303,8 @@ func seats(f plan.Fault, site fault.Site, st []cluster.Status) (out []roleHolder
 	return out
 }
 
-// moved says in words which of the seats have another role now, "" if none
-// has. A node that cannot be asked has lost the lead when another claims it in
-// a later term; otherwise nothing is known of it.
+// describeRoleChanges describes which of the role holders have another role in st, or returns "" if none has. An
+// unreachable leader has lost its role only if another node claims it in the same or a later term.
 func moved(was []roleHolder, st []cluster.Status) string {
 	several := cluster.Shards(st) > 1
 	var words []string
@@ -333,7 +333,7 @@ func moved(was []roleHolder, st []cluster.Status) string {
 	return strings.Join(words, "; ")
 }
 
-// rivalsOf returns the statuses of a node and of those that compete with it for one leadership.
+// rivalsOf returns the statuses of a node and of the nodes that compete with it for the same leadership.
 func rivalsOf(node string, st []cluster.Status) []cluster.Status {
 	i := slices.IndexFunc(st, func(s cluster.Status) bool { return s.Node == node })
 	switch {
@@ -345,7 +345,7 @@ func rivalsOf(node string, st []cluster.Status) []cluster.Status {
 	return cluster.InSet(st, st[i].Set)
 }
 
-// topTerm is the latest term that any node knows.
+// highestTerm returns the highest term that any reachable node reports.
 func topTerm(st []cluster.Status) (term uint64) {
 	for _, s := range st {
 		if s.Err == nil {
@@ -355,8 +355,8 @@ func topTerm(st []cluster.Status) (term uint64) {
 	return term
 }
 
-// disturbs reports whether a fault b changes what the meter of a fault a sees,
-// so that a can only be measured while b is as it was at a's baseline.
+// disturbs reports whether a fault of kind b at siteB changes what the meter of a fault of kind a at siteA sees. If so,
+// a can be measured only while b is in the same state as at a's baseline.
 func disturbs(a string, at fault.Site, b string, bt fault.Site) bool {
 	family := func(kind string) string {
 		f, _, _ := strings.Cut(kind, ".")
@@ -367,31 +367,31 @@ func disturbs(a string, at fault.Site, b string, bt fault.Site) bool {
 	}
 	shareLink := func(client bool) bool {
 		return slices.ContainsFunc(bt.Links, func(l fault.Link) bool {
-			if client { // pauses and deaths are seen from the client's place
+			if client { // pauses and crashes are probed from the client's namespace
 				return l.From == cluster.ClientName && at.Touches(l.To) || l.To == cluster.ClientName && at.Touches(l.From)
 			}
 			return slices.Contains(at.Links, l)
 		})
 	}
 	shareNode := slices.ContainsFunc(bt.Nodes, func(n string) bool { return slices.Contains(at.Nodes, n) })
-	if family(a) == "dns" || family(b) == "dns" { // its probe and its server are outside the nodes' processes
+	if family(a) == "dns" || family(b) == "dns" { // the DNS probe and server run outside the nodes' processes
 		return family(a) == family(b) && shareNode
 	}
 	switch family(a) {
-	case "net": // its probes have sockets of their own: only the network hurts them
+	case "net": // network probes have their own sockets, so only network faults affect them
 		return family(b) == "net" && shareLink(false)
 	case "disk":
 		return family(b) == "disk" && shareNode || family(b) == "neighbour"
 	case "cpu":
 		return family(b) == "neighbour" || family(b) != "net" && (family(b) != "disk" || powerless(b)) && shareNode
-	case "lock": // its probe's writes go through the leader, a quorum and their disks, wherever they are
+	case "lock": // The probe's writes go through the leader, a quorum and their disks, on any node.
 		return family(b) != "clock"
-	default: // gc, process: pings answered by the node itself
+	default: // gc and process faults are probed by pings that the node itself answers
 		return family(b) == "net" && shareLink(true) || family(b) != "net" && (family(b) != "disk" || powerless(b)) && shareNode
 	}
 }
 
-// powerless reports whether a fault of the disk kills the node as well.
+// killsNode reports whether a kind of disk fault also kills the node.
 func powerless(kind string) bool {
 	return kind == "power.loss" || kind == "disk.torn" || kind == plan.DiskDamage
 }

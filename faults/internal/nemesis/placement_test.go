@@ -14,7 +14,7 @@ import (
 	"brownout/internal/selector"
 )
 
-// five nodes; n2 leads in term 7.
+// fiveNodes returns the statuses of five nodes, of which n2 is the leader in term 7.
 func five() []cluster.Status {
 	st := make([]cluster.Status, 5)
 	for i := range st {
@@ -28,7 +28,7 @@ func TestResolve(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		f    plan.Fault
-		want string // sorted by construction; "!" begins a part of an error
+		want string // the expected site, in order; or "!" followed by a part of the expected error
 	}{
 		{"a fault on nodes hits what its selector means", plan.Fault{Kind: "disk.delay", On: "leader"}, "n2"},
 		{"a delay has one direction", plan.Fault{Kind: "net.delay", From: "leader", To: "n1,n3"}, "n2>n1 n2>n3"},
@@ -136,20 +136,20 @@ func TestOneFollowerAndAnotherAreTwo(t *testing.T) {
 func TestMinorityAndMajorityShareTheNodes(t *testing.T) {
 	for s := range uint64(20) {
 		site, err := resolve(plan.Fault{Kind: "net.partition", Split: "minority | majority", Params: plan.Params{"one_way": true}}, five(), seed.Stream(s, "test"))
-		if err != nil || len(site.Links) != 6 { // 2 × 3
+		if err != nil || len(site.Links) != 6 { // 2 minority nodes × 3 majority nodes
 			t.Fatalf("seed %d: %v, %v; want 6 links", s, site.Names(), err)
 		}
 	}
 }
 
-// TestABridgeJoinsTwoHalves checks that the bridge has all its links, that the
-// others see the half of them, and that chance decides which half.
+// TestBridgeJoinsTwoRandomHalves checks that the bridge keeps all its links, that the other nodes are split in half,
+// and that the halves depend on the seed.
 func TestABridgeJoinsTwoHalves(t *testing.T) {
 	seen := map[string]bool{}
 	for s := range uint64(20) {
 		f := plan.Fault{Kind: "net.partition", Params: plan.Params{"bridge": "leader"}}
 		site, err := resolve(f, five(), seed.Stream(s, "test"))
-		if err != nil || len(site.Links) != 8 || site.Touches("n2") { // 2 × 2 both ways
+		if err != nil || len(site.Links) != 8 || site.Touches("n2") { // 2 × 2 nodes, in both directions
 			t.Fatalf("seed %d: %v, %v; want 8 links without n2", s, site.Names(), err)
 		}
 		seen[strings.Join(site.Names(), " ")] = true
@@ -285,7 +285,7 @@ func TestDisturbs(t *testing.T) {
 	}
 }
 
-// TestEveryPairIsEveryPairOfItsPlane: "every pair" leaves out no direction.
+// TestEveryPairSelectsAllLinksOfItsPlane checks that "every pair" includes both directions of each link.
 func TestEveryPairIsEveryPairOfItsPlane(t *testing.T) {
 	st := []cluster.Status{{Node: "n1", Role: "leader"}, {Node: "n2", Role: "follower"}, {Node: "n3", Role: "follower"}}
 	for plane, want := range map[string]int{PlanePeer: 6, PlaneClient: 6, PlaneBoth: 12} {
@@ -330,7 +330,7 @@ func TestAllOthersIncludesAuxiliaryNodes(t *testing.T) {
 	const cut = "net.partition"
 	for _, tt := range []struct {
 		f              plan.Fault
-		witness, spare int // links to each
+		witness, spare int // expected number of links that lead to each of these nodes
 	}{
 		{plan.Fault{Kind: cut, Params: plan.Params{"isolate": "n1"}}, 1, 1},
 		{plan.Fault{Kind: cut, Params: plan.Params{"isolate": "witness"}}, 4, 1},

@@ -11,24 +11,24 @@ import (
 	"brownout/internal/run"
 )
 
-// A profiled is an injection whose severity follows a profile. At severity 0 the fault is healed, and afterwards it is
-// injected again.
+// A profiledInjection is an injection whose severity follows a profile. At severity 0 the fault is healed, and it is
+// injected again when the severity rises.
 type profiled struct {
 	n    *Nemesis
 	l    *faultRun
 	site fault.Site
 	kind plan.Kind
 	stop context.CancelFunc
-	done chan struct{} // closed when it follows no longer
+	done chan struct{} // closed when the follow goroutine has returned
 
 	mu       sync.Mutex
-	inj      fault.Injection // nil while healthy
+	inj      fault.Injection // nil while the severity is 0
 	severity float64
 	change   chan struct{} // closed and replaced when the severity changes
-	err      error         // why it stopped before its end
+	err      error         // error that stopped the profile early
 }
 
-// inject applies a fault's dose, or starts its course.
+// inject injects a fault at site. If the fault has a profile, it also starts following the profile.
 func (n *Nemesis) inject(ctx context.Context, l *faultRun, site fault.Site) (fault.Injection, error) {
 	if l.Profile == nil {
 		return l.by.Inject(ctx, site, l.dose)
@@ -47,10 +47,11 @@ func (n *Nemesis) inject(ctx context.Context, l *faultRun, site fault.Site) (fau
 	return c, nil
 }
 
-// follow changes the severity when the profile says so.
+// follow changes the severity at the times that the profile specifies. until is the time of the next change, relative
+// to the fault's start.
 func (c *profiled) follow(ctx context.Context, until time.Duration) {
 	defer close(c.done)
-	// What would change at the fault's very end is left to the heal.
+	// A change that is due at the fault's very end is skipped, since the heal follows.
 	for until > 0 && (c.l.endless || c.l.Start+until < c.l.End) && c.n.sleepUntil(ctx, c.l.planned(c.l.Start+until)) {
 		var severity float64
 		severity, until = c.l.Profile.At(max(c.l.line.Now()-c.l.Start, until))
@@ -64,7 +65,7 @@ func (c *profiled) follow(ctx context.Context, until time.Duration) {
 	}
 }
 
-// be puts a severity in force.
+// setSeverity injects, changes or heals the fault so that it has the given severity.
 func (c *profiled) be(ctx context.Context, severity float64) (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -88,7 +89,7 @@ func (c *profiled) be(ctx context.Context, severity float64) (err error) {
 	if err != nil {
 		return fmt.Errorf("severity %.0f%%: %w", severity*100, err)
 	}
-	if severity < c.severity { // a rise counts from its start, a fall from its end
+	if severity < c.severity { // date an increase before it is applied, and a decrease after
 		at = c.n.now()
 	}
 	c.severity = severity
@@ -98,7 +99,8 @@ func (c *profiled) be(ctx context.Context, severity float64) (err error) {
 	return nil
 }
 
-// changed tells of a new severity, and all that wait for the faults in force.
+// severityChanged records a new severity, wakes the goroutines that wait for a change of the active faults, and emits
+// an event.
 func (n *Nemesis) changed(l *faultRun, severity float64, at int64) {
 	n.mu.Lock()
 	l.severity = severity
@@ -107,7 +109,7 @@ func (n *Nemesis) changed(l *faultRun, severity float64, at int64) {
 	n.mu.Unlock()
 	select {
 	case <-l.fired:
-	default: // it is about to be told
+	default: // the first injection is reported by the FaultFired event
 		return
 	}
 	data := run.Pack(run.ChangeData{Severity: &severity})
@@ -130,12 +132,12 @@ func (c *profiled) Heal(ctx context.Context) error {
 	return c.inj.Heal(ctx)
 }
 
-// longestWindow bounds how far ahead a window's end is looked for.
+// maxWindow is how far ahead nextWindow searches for the end of a window.
 const longestWindow = time.Minute
 
-// window waits until the severity is its peak, or 0 if turns are wanted, and
-// returns a context that ends just before it no longer is: a meter that looks when
-// its time is over shall not see the next severity.
+// nextWindow waits until the severity is at its peak or at 0; healthy reports the latter. The returned context ends
+// just before the severity changes, so that a meter that samples at the end of its context does not see the next
+// severity.
 func (c *profiled) window(ctx context.Context) (_ context.Context, healthy bool, _ context.CancelFunc) {
 	for {
 		c.mu.Lock()
@@ -163,20 +165,21 @@ func (c *profiled) window(ctx context.Context) (_ context.Context, healthy bool,
 	}
 }
 
-// turns counts what was seen while a flapping fault was to be away.
+// offPeriods counts the off periods of a flapping fault in which the meter found the fault inactive or still active.
 type turns struct {
 	away, still int
 	why         string
 }
 
-// look asks the meter whether the fault is away, in a window in which it is to be.
+// check asks the meter whether the fault is inactive during one off period, and counts the answer. The period ends with
+// ctx.
 func (t *turns) look(ctx context.Context, m fault.Meter) {
 	if !fault.Sleep(ctx, settle) {
 		return
 	}
 	_, answer, err := m.Healed(ctx)
 	switch {
-	case err != nil || ctx.Err() != nil: // the window was too short to know
+	case err != nil || ctx.Err() != nil: // the period was too short for an answer
 	case answer.Yes:
 		t.away++
 	default:
@@ -186,7 +189,7 @@ func (t *turns) look(ctx context.Context, m fault.Meter) {
 	<-ctx.Done()
 }
 
-// judge corrects a look by what was seen between a flapping fault's turns.
+// amend adds the counts to the observation. It revokes the verification if the fault stayed active in most off periods.
 func (t *turns) judge(seen *observation) {
 	switch {
 	case t.still > t.away && seen.bit == run.BitYes:

@@ -59,7 +59,7 @@ func TestAProfileSetsItsSeveritiesAndIsMeasuredAtItsPeak(t *testing.T) {
 	}
 }
 
-// stubborn is a fault that stays in force between its turns.
+// A neverHealedMeter reports that its fault stays active, even in off periods.
 type stubborn struct{ *stageMeter }
 
 func (m stubborn) Healed(context.Context) (fault.Reading, fault.Answer, error) {
@@ -79,7 +79,7 @@ func TestAFlappingFaultThatDoesNotGoAwayDidNotBiteAsAsked(t *testing.T) {
 	})
 }
 
-// late is a meter that looks when its time is over, as one of clocks does.
+// A lateSamplingMeter takes its sample after its context has ended, as the meters of clock faults do.
 type late struct{ *stageMeter }
 
 func (m late) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -115,7 +115,7 @@ func TestAProfileThatCannotBeFollowedIsTold(t *testing.T) {
 		synctest.Wait()
 		f := delayed(plan.Profile{Flap: 2 * s1, Duty: 0.5})
 		go func() {
-			fault.Sleep(t.Context(), 3*s1+s1/2) // healthy then
+			fault.Sleep(t.Context(), 3*s1+s1/2) // an off period of the profile
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.refuse = context.DeadlineExceeded

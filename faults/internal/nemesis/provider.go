@@ -12,13 +12,13 @@ import (
 	"brownout/internal/run"
 )
 
-// probeWithin bounds one probe. Probes make what they need and undo it; none
-// takes more than some milliseconds on a healthy host.
+// probeTimeout is the timeout of one [fault.Provider.Probe]. A probe sets up what it needs and removes it again, which
+// takes a few milliseconds on a healthy host.
 const probeWithin = 5 * time.Second
 
-// Choose returns the first candidate whose probe passes, and why each earlier one was rejected. A pin restricts the
-// choice to one provider. If none passes, the error is an [*Unsupported] with all reasons, unless every probe failed
-// for an unknown cause.
+// Choose returns the first candidate whose probe passes, and why each earlier one was rejected. If pin is not "", only
+// the provider of that name is considered. If no probe passes, the error is an [*Unsupported] with all reasons, unless
+// every probe failed for an unknown cause.
 func Choose(ctx context.Context, kind, pin string, cands []fault.Candidate) (fault.Candidate, map[string]string, error) {
 	if pin != "" {
 		var names []string
@@ -66,7 +66,7 @@ func Choose(ctx context.Context, kind, pin string, cands []fault.Candidate) (fau
 	return fault.Candidate{}, refused, &fault.Unsupported{What: kind, Why: strings.Join(whys, "; "), Cure: joinCures(cures)}
 }
 
-// bound is an [*Unsupported] if a provider says that this host cannot give a dose.
+// checkBound returns a [*fault.Unsupported] if the provider reports that this host cannot inject the intensity d.
 func bound(kind, provider string, p fault.Provider, d fault.Dose) error {
 	b, ok := p.(fault.Bounded)
 	if !ok {
@@ -85,7 +85,7 @@ func probe(ctx context.Context, p fault.Provider) error {
 	return p.Probe(ctx)
 }
 
-// joinCures keeps each cure once.
+// joinRemedies joins the remedies into one text, without duplicates.
 func joinCures(cures []string) string {
 	var once []string
 	seen := map[string]bool{}
@@ -151,6 +151,8 @@ func (n *Nemesis) Prepare(ctx context.Context, fs []plan.Fault) (map[string]run.
 	return report, errors.Join(errs...)
 }
 
+// chooseProvider chooses and prepares the provider of a fault, and prepares its trigger. The choice is cached by fault
+// id.
 func (n *Nemesis) choose(ctx context.Context, f plan.Fault) (chosen, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -180,7 +182,7 @@ func (n *Nemesis) choose(ctx context.Context, f plan.Fault) (chosen, error) {
 	return n.chosen[f.ID], nil
 }
 
-// cachedProbe probes a provider once.
+// A cachedProbe is a provider whose Probe runs only once for each key.
 type cachedProbe struct {
 	fault.Provider
 	probed map[string]error // guarded by Nemesis.mu

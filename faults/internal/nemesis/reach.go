@@ -8,12 +8,13 @@ import (
 	"brownout/internal/run"
 )
 
-// reaches is implemented by a place that knows which of the nodes' files a fault misses.
+// A reachWatcher is an environment that can detect which of the nodes' files a fault does not affect.
 type reaches interface {
 	WatchReach(f plan.Fault, site fault.Site) (missed func() string)
 }
 
-// watchReach returns a function for the end of a fault, which overrules its meter if it missed some of the nodes' data.
+// watchReach returns a function to call at the end of a fault. If the nodes wrote files that the fault could not
+// affect, that function overrules the meter and marks the fault as not verified.
 func (n *Nemesis) watchReach(l *faultRun, site fault.Site) func(*observation) {
 	at, ok := n.at.(reaches)
 	if !ok {

@@ -17,28 +17,28 @@ import (
 	"brownout/internal/stats"
 )
 
-// A fault that comes every so often and follows a role is played in rounds: each is
-// aimed anew when it is due, and hits the node that has the role then. To kill a leader
-// makes another one; were the fault only moved there, its first kill would come at once,
-// and the interval would be as short as an election.
+// A periodic fault that follows a role runs in rounds. Each round selects its node again when it is due, and so hits
+// the node that has the role at that time. Simply moving the fault along with the role would not keep the interval:
+// killing a leader causes an election, the fault would kill the new leader at once, and the interval would be as short
+// as an election.
 
-// aimTakes is how long it takes to find a place and to look at it without the fault.
+// placementTime is how long it takes to select a site and take a baseline there.
 const aimTakes = 500 * time.Millisecond
 
-// inRounds reports whether a fault is played in rounds: between two there has to be time
-// to aim anew. One with a profile is not, since its severity follows a clock of its own.
-// What comes more often stays at one place until the role moves, see [faultRun.turn].
+// runsInRounds reports whether a fault runs in rounds. That needs enough time between two rounds to select the nodes
+// again. A fault with a profile never does, since its severity follows its own schedule. A fault that repeats more
+// often stays at one site until the role moves; see [faultRun.periodTimes].
 func inRounds(f plan.Fault) bool {
 	kind, ok := plan.KindNamed(f.Kind)
 	busy := f.Params.Duration("length")
 	if f.Params.String("dist") == "pareto" {
-		busy *= 2 // on average
+		busy *= 2 // allow for the longer mean of the Pareto distribution
 	}
 	return ok && kind.Where == plan.OnNodes && f.Follow != "" && f.Profile == nil && f.Params.Duration("every")-busy >= aimTakes
 }
 
-// turn returns when the pause that is on ends, if one is, and when the next turn of a fault
-// is due that comes every so often: where its role has moved to, it has to wait for it.
+// periodTimes returns when the current pause of a periodic fault ends (now, if none is in progress), and when its next
+// period begins. A fault that follows its role to another node waits for the next period.
 func (l *faultRun) turn(now time.Duration) (ends, next time.Duration) {
 	every := l.Params.Duration("every")
 	if every <= 0 {
@@ -48,8 +48,8 @@ func (l *faultRun) turn(now time.Duration) (ends, next time.Duration) {
 	return max(last+l.Params.Duration("length"), now), last + every
 }
 
-// oneRound is the dose of a single round. A kind that cannot come only once keeps its
-// interval, and is healed before the next.
+// roundDose returns the parameters of a single round. A kind of fault that cannot occur just once keeps its interval,
+// and is healed before it repeats.
 func oneRound(f plan.Fault, rng *rand.Rand) fault.Dose {
 	d := f.Params.Clone()
 	if kind, _ := plan.KindNamed(f.Kind); kind.Instant {
@@ -62,24 +62,24 @@ func oneRound(f plan.Fault, rng *rand.Rand) fault.Dose {
 	return d
 }
 
-// A round is what became of one.
+// A round is the result of one round of a fault.
 type round struct {
-	begun  time.Duration // when it was injected
-	shown  time.Duration // when the meter saw it first, or begun
+	begun  time.Duration // when the round was injected
+	shown  time.Duration // when the meter first saw the effect; begun if that is unknown
 	ended  time.Duration
 	nodes  []string
 	seen   *observation
-	cut    bool // the end of the fault came before its own
-	spared bool // the node did nothing meanwhile that the fault reaches
+	cut    bool // the fault ended before this round did
+	spared bool // the node did nothing during the round that the fault affects
 }
 
-// A dated meter knows when its fault showed first.
+// An onsetMeter is a meter that knows when it first saw the effect of its fault.
 type dated interface {
-	// Shown returns when that was; false if it did not show.
+	// Shown returns when the meter first saw the effect, or false if it saw none.
 	Shown() (time.Time, bool)
 }
 
-// rounds plays a fault in rounds until its end.
+// runRounds runs a fault in rounds until its end.
 func (n *Nemesis) rounds(ctx context.Context, l *faultRun) {
 	every := l.Params.Duration("every")
 	rng := seed.Stream(n.seed, "rounds/"+l.ID)
@@ -92,7 +92,7 @@ func (n *Nemesis) rounds(ctx context.Context, l *faultRun) {
 	defer func() { last.close() }()
 	aimed := func(due moment) moment { return func() time.Duration { return due() - lead } }
 	for due := n.planned(l.Start); due() < end() && n.sleepUntil(ctx, aimed(due)); due = at(all[len(all)-1].begun + every) {
-		until := end // a later round waits for a node that has the role
+		until := end // later rounds wait until the fault's end for a node with the role
 		if all == nil {
 			until = n.patience(l)
 		}
@@ -137,11 +137,12 @@ func (n *Nemesis) rounds(ctx context.Context, l *faultRun) {
 	}
 	n.see(l, seen)
 	n.emit(run.Event{T: int64(over), Type: run.FaultMeasured, Fault: l.ID, Kind: l.Kind, Measured: seen.values, Bit: seen.bit, Text: seen.why})
-	n.over(l, int64(max(over, all[len(all)-1].ended)), hit(all)) // a GC pause cannot be cut short
+	// a GC pause cannot be cut short, so the last round may outlast the fault
+	n.over(l, int64(max(over, all[len(all)-1].ended)), hit(all))
 	n.verify(ctx, l, last)
 }
 
-// round plays one, and heals it.
+// runRound injects, measures and heals one round. before holds the earlier rounds.
 func (n *Nemesis) round(ctx context.Context, l *faultRun, a *placement, before []round) (r round, err error) {
 	r = round{begun: n.clock.Now(), nodes: a.site.Names()}
 	r.shown = r.begun
@@ -179,7 +180,7 @@ func (n *Nemesis) round(ctx context.Context, l *faultRun, a *placement, before [
 			case <-over.Done():
 			}
 		}()
-	} else { // it is over at once: to look takes a moment, long before the next
+	} else { // the effect is instantaneous: measure briefly, and finish long before the next round
 		over, cancel = context.WithTimeout(over, min(l.Params.Duration("every")/2, firstLook))
 		defer cancel()
 	}
@@ -207,7 +208,7 @@ func (n *Nemesis) round(ctx context.Context, l *faultRun, a *placement, before [
 	return r, nil
 }
 
-// hit are the places of some rounds, each once.
+// affectedNodes returns the nodes that the rounds were injected on, without duplicates.
 func hit(all []round) (nodes []string) {
 	for _, r := range all {
 		for _, name := range r.nodes {
@@ -219,15 +220,16 @@ func hit(all []round) (nodes []string) {
 	return nodes
 }
 
-// Tolerance of the time from one round to the next. An election may be on when it is due.
+// Relative and absolute tolerance of the time from one round to the next. An election may be in progress when a round
+// is due.
 const (
 	roundShare = 0.1
 	roundLeast = 100 * time.Millisecond
 )
 
-// tally sums up rounds, which came in a time: whether each bit, and whether they came as
-// often as asked. A busy host may lose a tenth. A pause that was drawn longer than the
-// interval puts off the next.
+// summarizeRounds combines the rounds of a fault that lasted for length into one observation. It checks that the rounds
+// took effect and ran at the requested interval. A tenth of them may fail, to allow for a busy host. A random pause
+// that is longer than the interval postpones the next round.
 func tally(all []round, every, length time.Duration) *observation {
 	seen := &observation{bit: run.BitYes}
 	var bad []string

@@ -13,13 +13,14 @@ import (
 	"brownout/internal/run"
 )
 
-// TestRoundsKeepTheirIntervalOnWhoeverLeads: each kill moves the lead, an election later.
+// TestRoundsHitCurrentLeaderAtRequestedInterval kills the leader repeatedly. After each kill, another node wins an
+// election.
 func TestRoundsKeepTheirIntervalOnWhoeverLeads(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		election time.Duration
 		every    time.Duration
-		want     []string // when each round came, and where
+		want     []string // expected time and node of each round
 		bit      run.Bit
 		why      string
 	}{
@@ -68,15 +69,15 @@ func TestRoundsKeepTheirIntervalOnWhoeverLeads(t *testing.T) {
 	}
 }
 
-// TestWhatComesOftenWaitsForItsTurnWhereTheRoleWent: there is no time to aim anew for each
-// turn, so that the fault stays at one place; a pause that is on is not cut short.
+// TestRepeatedFaultKeepsItsIntervalWhenTheLeaderMoves covers faults that do not run in rounds, and so stay on one site
+// until the role moves. A pause that is in progress at that time is not cut short.
 func TestWhatComesOftenWaitsForItsTurnWhereTheRoleWent(t *testing.T) {
 	const ms = int64(time.Millisecond)
 	for _, tt := range []struct {
 		name, kind string
 		params     plan.Params
-		moves      time.Duration // after the start
-		want       []string      // injections
+		moves      time.Duration // when the leader changes, relative to the fault's start
+		want       []string      // expected time and node of each injection
 	}{
 		{"links", "net.reset", plan.Params{"every_ns": 3000 * ms}, 1100 * time.Millisecond, []string{"2s n2", "5s n4"}},
 		{"the role moves just before a turn", "net.reset", plan.Params{"every_ns": 3000 * ms}, 2700 * time.Millisecond, []string{"2s n2", "5.1s n4"}},

@@ -14,15 +14,14 @@ import (
 // a graceful shutdown, a restart, or the last of several nodes. It ends when the heal returns,
 // or when the fault had ended by itself.
 
-// slip is the least difference between a planned and an actual end that is worth recording.
+// minEndDeviation is the smallest difference between a planned and an actual end that is worth recording.
 const slip = 200 * time.Millisecond
 
-// announceAfter is how long the event of a start waits for the outcome of the injection.
+// announceAfter is how long the FaultFired event is held back to wait for the outcome of the injection.
 const announceAfter = 250 * time.Millisecond
 
-// fire is the first injection of a fault, and emits its start. An injection that fails at
-// once has no span. One that takes long is announced while it runs, and has a span even if it
-// fails.
+// fire performs the first injection of a fault, and emits the FaultFired event that starts its span. An injection that
+// fails at once has no span. A slow injection is announced while it runs, and has a span even if it fails.
 func (n *Nemesis) fire(ctx context.Context, l *faultRun, site fault.Site) (fault.Injection, error) {
 	e := run.Event{
 		T: n.now(), Type: run.FaultFired, Fault: l.ID, Kind: l.Kind, Nodes: site.Names(), Provider: l.by.Name,
@@ -46,7 +45,7 @@ func (n *Nemesis) fire(ctx context.Context, l *faultRun, site fault.Site) (fault
 	return inj, nil
 }
 
-// ended returns the end of the span of an injection whose heal has just returned.
+// spanEnd returns the end of the span of an injection whose heal has just returned.
 func (n *Nemesis) ended(inj fault.Injection) int64 {
 	if e, ok := inj.(fault.Ended); ok {
 		if at := e.EndedAt(); !at.IsZero() && time.Since(at) > slip {
@@ -56,7 +55,7 @@ func (n *Nemesis) ended(inj fault.Injection) int64 {
 	return n.now()
 }
 
-// over emits the end of a fault's span.
+// markHealed marks a fault as healed, and emits the FaultHealed event that ends its span.
 func (n *Nemesis) over(l *faultRun, at int64, nodes []string) {
 	n.mu.Lock()
 	l.healed = true

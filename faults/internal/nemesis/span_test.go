@@ -14,12 +14,12 @@ import (
 	"brownout/internal/run"
 )
 
-// A lateStage has a provider whose Inject acts at once and returns late.
+// A slowInjectEnv is a fakeEnv whose provider takes a while to return from Inject.
 type lateStage struct {
 	*stage
 	takes time.Duration
 	fails error
-	lasts time.Duration // after Inject, if the injection ends by itself
+	lasts time.Duration // if positive, the injection ends by itself this long after Inject
 }
 
 func (s lateStage) Candidates(string) []fault.Candidate {

@@ -11,7 +11,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// A Step is a part of a timeline that was started by itself.
+// A Step is a group of faults and actions that was started separately from the rest of the timeline; see
+// [Nemesis.StartStep].
 type Step struct {
 	Triggered <-chan struct{} // closed when the last fault with a trigger is healed or has expired
 	Ended     <-chan struct{} // closed when all faults are healed and all actions have ended
@@ -27,8 +28,9 @@ func (s *Step) Err() error {
 	return s.err
 }
 
-// StartStep starts some of the prepared faults and actions, whose times the caller may have changed. If hurried, meters
-// end their baselines on evidence, and a store's maintenance is awaited only as long as the faults that it triggers.
+// StartStep starts a subset of the prepared faults and actions, whose times the caller may have changed. In a hurried
+// run (see [fault.Hurry]), meters end their baselines as soon as they have enough samples, and a store maintenance
+// action is abandoned once the faults of the step have ended.
 func (n *Nemesis) StartStep(
 	ctx context.Context, of *plan.Trials, entries plan.TrialStep, awaitServing func(context.Context),
 ) *Step {
@@ -52,7 +54,7 @@ func (n *Nemesis) StartStep(
 			}
 			for i, l := range runs {
 				if l.gate != nil && fs[i].Start <= a.At {
-					<-l.gate.armed.Done() // the action may cause its event
+					<-l.gate.armed.Done() // the action may cause the event that the trigger waits for
 				}
 			}
 			n.act(ctx, a)
@@ -82,7 +84,8 @@ func (n *Nemesis) StartStep(
 	return step
 }
 
-// awaitChained gives the faults that come after l the time for their baselines, which a hurried step does not plan.
+// awaitChained waits until the triggered faults that come after l have taken their baselines and are armed. It waits
+// only in a hurried step, whose plan leaves no time for these baselines.
 func (l *faultRun) awaitChained(ctx context.Context) {
 	if !fault.Hurried(ctx) {
 		return

@@ -10,13 +10,13 @@ import (
 	"brownout/internal/run"
 )
 
-// A Held is an active fault that its holder switches off and on. The nemesis still heals the first injection and
-// verifies the heal when the fault ends, so [Held.Release] must come before that.
+// A Held is an active fault that the caller of [Hold] can suspend and resume. The nemesis still heals the first
+// injection and verifies the heal when the fault ends, so [Held.Release] must come before that.
 type Held struct {
 	plan.Fault
 	site fault.Site
 	by   fault.Provider
-	inj  fault.Injection // nil while all of the fault is suspended
+	inj  fault.Injection // nil while the fault is suspended everywhere
 }
 
 // Hold takes over all active faults and ends their verification.
@@ -58,6 +58,7 @@ func (h *Held) Release(ctx context.Context) error {
 	return h.move(context.WithoutCancel(ctx), fault.Site{})
 }
 
+// reinjectAt heals the current injection, and injects the fault at the site to unless that is empty.
 func (h *Held) move(ctx context.Context, to fault.Site) error {
 	if h.inj != nil {
 		healing, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
@@ -78,6 +79,8 @@ func (h *Held) move(ctx context.Context, to fault.Site) error {
 	return nil
 }
 
+// partition splits all into the elements that are in some and those that are not. If everything is set, all elements
+// count as in.
 func partition[T comparable](all, some []T, everything bool) (in, out []T) {
 	for _, x := range all {
 		if everything || slices.Contains(some, x) {

@@ -21,15 +21,16 @@ import (
 )
 
 const (
-	holdMost      = 10 * time.Second      // that a node is held at an event
-	holdBriefly   = 20 * time.Millisecond // for an injection that needs the node to run
-	holdForKill   = time.Second           // after an injection that kills the node in the background
-	crashPoll     = 10 * time.Millisecond // below a short downtime, after which an action would be sent again
-	afterRecovery = time.Second           // in which a serving node may still finish its recovery
+	holdMost    = 10 * time.Second      // longest time for which a node is blocked at an event
+	holdBriefly = 20 * time.Millisecond // how long a node is blocked if the injection needs it to run
+	holdForKill = time.Second           // extra time to block a node that the injection kills in the background
+	// must be shorter than a brief downtime, after which an action would be sent again
+	crashPoll     = 10 * time.Millisecond
+	afterRecovery = time.Second // how long a node that already serves clients may still be recovering
 	mostSimilar   = 8
 )
 
-// triggers is implemented by a place that can watch its nodes for events.
+// A triggerArmer is an environment that can watch its nodes for the events that triggers wait for.
 type triggers interface {
 	// PrepareTrigger returns why a trigger cannot work here, or nil. All nodes are running.
 	PrepareTrigger(t *plan.Trigger) error
@@ -37,15 +38,16 @@ type triggers interface {
 	Arm(ctx context.Context, f plan.Fault, node string, fire func(event string)) (fault.Armed, error)
 }
 
-// A gate lets other parts of the run wait for a triggered fault. Both contexts also end with the fault.
+// A gate lets other parts of the run wait for a triggered fault. armed ends when the trigger is armed, and finished
+// when the fault has lasted its time or has expired. Both contexts also end with the fault.
 type gate struct {
 	start         time.Duration
 	armed, over   context.Context
 	arm, conclude context.CancelFunc
 
-	// Set when it fires; guarded by Nemesis.mu.
+	// The fields below are set when the trigger fires, and guarded by Nemesis.mu.
 	event run.Trigger
-	crash bool // the fault takes the event's node down
+	crash bool // true if the fault takes down the node on which the event occurred
 }
 
 // prepareTrigger checks a fault's trigger and creates its gate. The caller holds n.mu.
@@ -69,7 +71,7 @@ func (n *Nemesis) AwaitTriggers(ctx context.Context) {
 	n.awaitGates(ctx, clock.Never, func(g *gate) context.Context { return g.over })
 }
 
-// awaitArmed returns when the triggers that are due at a time of the plan are armed.
+// awaitArmed waits until all triggers whose planned start is not after due are armed.
 func (n *Nemesis) awaitArmed(ctx context.Context, due time.Duration) {
 	n.awaitGates(ctx, due, func(g *gate) context.Context { return g.armed })
 }
@@ -88,7 +90,8 @@ func (n *Nemesis) awaitGates(ctx context.Context, due time.Duration, state func(
 	}
 }
 
-// triggeredSince names a fault whose trigger has fired on one of some nodes since a time; "" if none has.
+// triggeredSince describes a fault whose trigger has fired on one of the nodes since the given time, or returns "" if
+// there is none. crash reports whether that fault took the node down.
 func (n *Nemesis) triggeredSince(since int64, nodes []string) (by string, crash bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -100,7 +103,7 @@ func (n *Nemesis) triggeredSince(since int64, nodes []string) (by string, crash 
 	return "", false
 }
 
-// cancelOnCrash calls cancel when a triggered fault has crashed one of some nodes since a time.
+// cancelOnCrash calls cancel once a triggered fault has crashed one of the nodes since the given time.
 func (n *Nemesis) cancelOnCrash(ctx context.Context, cancel context.CancelCauseFunc, since int64, nodes []string) {
 	for fault.Sleep(ctx, crashPoll) {
 		if _, crash := n.triggeredSince(since, nodes); crash {
@@ -109,17 +112,17 @@ func (n *Nemesis) cancelOnCrash(ctx context.Context, cancel context.CancelCauseF
 	}
 }
 
-// A watch is a trigger that is armed on some nodes.
+// A triggerWatch is one trigger that is armed on several nodes.
 type watch struct {
 	nodes    []string
 	armed    []fault.Armed
-	releases []func()         // of armed; each takes effect once
-	fired    chan run.Trigger // has the first event
-	first    atomic.Bool      // there was one
-	unheld   atomic.Bool      // its node was held for [holdMost]
+	releases []func()         // releases[i] disarms armed[i]; safe to call repeatedly
+	fired    chan run.Trigger // receives the first event on any node
+	first    atomic.Bool      // set by the first event
+	unheld   atomic.Bool      // a node was released because it had been blocked for [maxHoldTime]
 }
 
-// release disarms the trigger on all nodes but one, which may be "".
+// release disarms the trigger on all nodes but the one named except, which may be "".
 func (w *watch) release(but string) {
 	var wg sync.WaitGroup
 	for i, release := range w.releases {
@@ -130,7 +133,7 @@ func (w *watch) release(but string) {
 	wg.Wait()
 }
 
-// arm arms a fault's trigger on nodes. On error, the watch must still be released.
+// arm arms a fault's trigger on nodes. The caller must release the watch even after an error.
 func (n *Nemesis) arm(ctx context.Context, l *faultRun, nodes []string) (*watch, error) {
 	w := &watch{nodes: nodes, fired: make(chan run.Trigger, 1)}
 	for _, node := range nodes {
@@ -153,7 +156,8 @@ func (n *Nemesis) arm(ctx context.Context, l *faultRun, nodes []string) (*watch,
 		})
 		w.armed = append(w.armed, armed)
 		w.releases = append(w.releases, release)
-		go func() { // a baseline or the injection may wait for a lock that the held call has
+		// Limit how long the node is blocked: a baseline or the injection may need a lock that the blocked call holds.
+		go func() {
 			select {
 			case <-held:
 			case <-live.Done():
@@ -167,7 +171,7 @@ func (n *Nemesis) arm(ctx context.Context, l *faultRun, nodes []string) (*watch,
 	return w, nil
 }
 
-// triggered plays a fault from the event that its trigger waits for.
+// runTriggered waits for the event of a fault's trigger, and then runs the fault.
 func (n *Nemesis) triggered(ctx context.Context, l *faultRun) {
 	defer l.gate.conclude()
 	if !n.sleepUntil(ctx, l.planned(l.from)) {
@@ -198,7 +202,8 @@ func (n *Nemesis) triggered(ctx context.Context, l *faultRun) {
 	e.Text, e.Data = outcome.Event, run.Pack(outcome)
 	n.emit(e)
 
-	// From here on its times are the clock's: the plan is held until it is over.
+	// From here on, the fault's Start and End are times of the run's clock, because the plan is paused until the fault
+	// ends.
 	now := n.clock.Now()
 	l.line, l.watch, l.Start, l.End = clock.NewLine(n.clock), w, now, now+l.End-l.Start
 	if !l.endless {
@@ -218,8 +223,8 @@ func (n *Nemesis) triggered(ctx context.Context, l *faultRun) {
 	n.hold(fault.WithRelease(ctx, sync.OnceFunc(func() { go w.release("") })), l, a)
 }
 
-// expiry returns when a trigger stops waiting. A hurried one shares the host, so it counts from when it was armed, or
-// from the end of the recovery that it comes after.
+// expiry returns when a trigger stops waiting. A hurried run shares the host, so its timeout counts from when the
+// trigger was armed, or from when the store recovered from the fault that the trigger comes after.
 func (n *Nemesis) expiry(ctx context.Context, l *faultRun) moment {
 	start := n.planned(l.Start)
 	hurry, hurried := fault.HurryOf(ctx)
@@ -245,8 +250,8 @@ func (n *Nemesis) expiry(ctx context.Context, l *faultRun) moment {
 	}
 }
 
-// awaitEvent takes the fault's baseline, arms its trigger and waits for the event. Both follow the roles that their
-// selectors name. The caller closes the placement and releases the watch, also after an error.
+// awaitEvent takes the fault's baseline, arms its trigger and waits for the event. If a selected role moves, it takes
+// the baseline or arms the trigger again. The caller closes the placement and releases the watch, even after an error.
 func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry moment) (
 	a *placement, w *watch, outcome run.Trigger, err error,
 ) {
@@ -300,14 +305,14 @@ func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry moment) (
 	}
 }
 
-// awaitTurn waits until a trigger is due, and the fault that it comes after has been injected.
+// awaitArmable waits until a trigger is due, and the fault that it comes after has been injected.
 func (n *Nemesis) awaitTurn(ctx context.Context, l *faultRun) error {
 	n.sleepUntil(ctx, l.planned(l.Start))
 	l.awaitChained(ctx)
 	if l.after == nil {
 		return nil
 	}
-	l.gate.arm() // that fault may need an action
+	l.gate.arm() // unblock the actions, since the preceding fault may wait for one
 	select {
 	case <-l.after.fired:
 		if l.after.injected.Load() {
@@ -318,12 +323,12 @@ func (n *Nemesis) awaitTurn(ctx context.Context, l *faultRun) error {
 	return fmt.Errorf("%s was not injected", l.after.ID)
 }
 
-// settled returns the nodes that a fault's trigger and the fault itself select, as soon as both select some and want
-// accepts them. It returns nothing when ctx ends.
+// awaitSelection returns the nodes that a fault's trigger selects and the site that the fault itself selects, as soon
+// as neither is empty and want accepts them. It returns nil, nil when ctx ends.
 func (n *Nemesis) settled(ctx context.Context, f plan.Fault, want func(nodes, site []string) bool) (_, _ []string) {
 	for {
 		st := n.at.Statuses(ctx)
-		// With the fault's random stream, the same selector means the same node in both places.
+		// Both calls use the fault's random stream, so that the same selector yields the same node.
 		nodes, err1 := cluster.Select(f.When.On, st, seed.Stream(n.seed, "fault/"+f.ID))
 		site, err2 := resolve(f, st, seed.Stream(n.seed, "fault/"+f.ID))
 		if err1 == nil && err2 == nil && ctx.Err() == nil && want(nodes, site.Names()) {
@@ -352,7 +357,7 @@ func (w *watch) similar(ctx context.Context, err error) (all []string) {
 	return all
 }
 
-// expired is the reason of a fault whose trigger never fired.
+// expiredMessage returns the event text for a fault whose trigger never fired.
 func expired(t run.Trigger) string {
 	why := fmt.Sprintf("its trigger (%s) never fired: %s", t.When, t.Why)
 	if t.Similar != nil {

@@ -20,13 +20,13 @@ type observation struct {
 	values map[string]any
 	bit    run.Bit
 	why    string
-	at     time.Duration // when it ended
+	at     time.Duration // when the measurement ended
 	took   time.Duration
-	undone bool // by somebody else
+	undone bool // true if another program reverted the fault
 }
 
-// outweighs says which of two stints of a fault tells more: one without the fault, if
-// that is sure, and else the longer one.
+// outweighs reports whether s is more significant than o, for a fault that was active at several sites in turn. An
+// observation that clearly found no effect wins. Otherwise the longer one does.
 func (s *observation) outweighs(o *observation) bool {
 	without := func(l *observation) bool { return l.bit == run.BitNo && (l.undone || l.took >= firstLook) }
 	if without(s) != without(o) {
@@ -35,12 +35,12 @@ func (s *observation) outweighs(o *observation) bool {
 	return s.took > o.took
 }
 
-// margin keeps the last probes of a meter clear of the heal.
+// healMargin is how long before the heal a measurement ends, so that the heal does not affect the last probes.
 const margin = 10 * time.Millisecond
 
-// measure lets the meter look while the fault is in force and the other faults
-// that it would see as well are as they were when it began. A fault that follows
-// a course is measured at its peak, and looked for between its turns.
+// measure runs the meter while the fault is active. It measures only while the other faults that the meter would also
+// see stay unchanged. A fault with a profile is measured at its peak, and checked for being inactive in its off
+// periods.
 func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *profiled) *observation {
 	began := n.clock.Now()
 	seen := &observation{bit: run.BitUnmeasured, why: a.why}
@@ -66,17 +66,17 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		dose = c.kind.At(dose, l.Profile.Peak())
 	}
 	length := firstLook
-	var good time.Time // when the latest reading ended
+	var good time.Time // when the latest successful reading ended
 	for {
 		if seen.bit != run.BitYes {
-			// Another fault that was about to go when this one came is gone for good.
+			// Refresh the list: a fault that was about to end when this one began will not return.
 			others = n.disturbing(l, a.site)
 			note = beside(l.Kind, a.beside, others)
 		}
 		window, cancel := n.undisturbed(ctx, l, a.site, others)
 		if c != nil {
 			turn, healthy, over := c.window(window)
-			if ctx.Err() != nil && seen.bit != run.BitUnmeasured { // the fault ended before another peak came
+			if ctx.Err() != nil && seen.bit != run.BitUnmeasured { // the fault ended before its next peak
 				over()
 				cancel()
 				return seen
@@ -98,21 +98,23 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		limited, stop := context.WithTimeout(window, length)
 		r, answer, err := a.meter.Measure(limited, dose)
 		unsure, isUnsure := errors.AsType[*fault.UnsureError](err)
-		early := limited.Err() == nil // it has seen enough
+		early := limited.Err() == nil // the meter returned early because it has enough samples
 		early = early && (c == nil || !l.Profile.OnOff() || between.away+between.still > 0)
 		stop()
 		cancel()
 		switch {
 		case isUnsure && (seen.bit == run.BitUnmeasured || seen.bit == run.BitNo && run.CauseOf(seen.values) != ""):
-			// A "no" without a cause is evidence, and stays.
+			// This replaces only a "no" with a known cause. A "no" without one is evidence against the fault, and
+			// stays.
 			seen.values = r.Values
 			seen.bit = run.BitUnmeasured
 			seen.why = unsure.Why + note
-		case err != nil && !isUnsure && seen.bit == run.BitYes && time.Since(good) >= firstLook: // it may have been undone meanwhile
+		case err != nil && !isUnsure && seen.bit == run.BitYes && time.Since(good) >= firstLook:
+			// The fault may have been reverted since the last successful reading.
 			seen.bit = run.BitUnmeasured
 			seen.why = fmt.Sprintf("not measured for its last %s: %v; before that: %s",
 				fault.Short(time.Since(good)), err, seen.why)
-		case err != nil && seen.values != nil: // what was seen before still counts
+		case err != nil && seen.values != nil: // keep the earlier result
 		case err != nil:
 			seen.why = err.Error() + note
 		case answer.Yes:
@@ -127,7 +129,7 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		n.see(l, seen)
 		if err == nil {
 			good = time.Now()
-		} else if early && seen.bit == run.BitYes { // it shall look again
+		} else if early && seen.bit == run.BitYes { // the meter failed early: measure again after a pause
 			early = !fault.Sleep(ctx, verifyPause)
 		}
 		if ctx.Err() != nil || early {
@@ -140,13 +142,15 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 				Text: seen.why, Data: run.Pack(run.MeasureData{Final: new(false)}),
 			})
 		}
-		if m, ok := a.meter.(interface{ UnmetYet() bool }); !ok || !m.UnmetYet() { // who waits for the node to meet it wants to know soon
+		// Double the measurement time, unless the meter still waits for the fault to affect a node and should report
+		// that promptly.
+		if m, ok := a.meter.(interface{ UnmetYet() bool }); !ok || !m.UnmetYet() {
 			length *= 2
 		}
 	}
 }
 
-// see keeps a reading for List.
+// updateState stores an observation in the fault's state, which [Nemesis.List] returns.
 func (n *Nemesis) see(l *faultRun, seen *observation) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -155,7 +159,8 @@ func (n *Nemesis) see(l *faultRun, seen *observation) {
 	l.state.Why = seen.why
 }
 
-// beside says in words which other faults are part of a reading of a kind.
+// overlapNote returns a suffix for a meter's message that names the other faults that were active at the baseline and
+// during the measurement, or "" if there were none.
 func beside(kind string, base, now []activeFault) string {
 	if slices.Equal(base, now) {
 		if now == nil {
@@ -171,8 +176,9 @@ func beside(kind string, base, now []activeFault) string {
 		cmp.Or(listFaults(base), "none"), cmp.Or(listFaults(now), "none"))
 }
 
-// accounted reports whether a meter of a kind knows what the faults do that came
-// or went since its baseline: on links it does, but for real traffic.
+// compensatesFor reports whether the meter of a kind of fault can subtract the effect of the faults that began or ended
+// since its baseline. Network meters can do so for other network faults, except for net.flood, which sends real
+// traffic.
 func accounted(kind string, base, now []activeFault) bool {
 	predictable := func(kind string) bool { return strings.HasPrefix(kind, "net.") && kind != "net.flood" }
 	for _, f := range slices.Concat(base, now) {
@@ -184,11 +190,11 @@ func accounted(kind string, base, now []activeFault) bool {
 	return predictable(kind)
 }
 
-// An activeFault is another fault that a probe would see.
+// An activeFault is another active fault that affects the meter of the fault being measured.
 type activeFault struct {
 	id, kind string
 	profiled bool
-	percent  int // of its full intensity, if it has a profile
+	percent  int // current intensity in percent of the full one, if the fault has a profile
 }
 
 func (f activeFault) String() string {
@@ -206,7 +212,8 @@ func listFaults(faults []activeFault) string {
 	return strings.Join(names, ", ")
 }
 
-// active notes where a fault is in force, or that it is no longer.
+// setActive records that a fault has become active or inactive at site, and wakes the goroutines that wait for such a
+// change.
 func (n *Nemesis) active(l *faultRun, site fault.Site, on bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -246,7 +253,7 @@ func nodesAt(site fault.Site) (nodes []string) {
 	return nodes
 }
 
-// disturbing returns the other faults in force that a meter of l at site would see.
+// disturbingFaults returns the other active faults that a meter of l at site would see.
 func (n *Nemesis) disturbing(l *faultRun, site fault.Site) []activeFault {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -267,8 +274,8 @@ func (n *Nemesis) disturbingLocked(l *faultRun, site fault.Site) (others []activ
 	return others
 }
 
-// undisturbed waits until the faults that disturb l are just these, and
-// returns a context that ends when they no longer are.
+// whileUndisturbed waits until the faults that disturb l are exactly others, and returns a context that ends when they
+// change.
 func (n *Nemesis) undisturbed(
 	ctx context.Context, l *faultRun, site fault.Site, others []activeFault,
 ) (context.Context, context.CancelFunc) {
@@ -282,8 +289,8 @@ func (n *Nemesis) undisturbed(
 	return ctx, cancel
 }
 
-// await waits until the faults that disturb l at site are as wanted, or for the
-// end of ctx, and returns them.
+// awaitDisturbing waits until wanted accepts the faults that disturb l at site, or until ctx ends. It returns those
+// faults.
 func (n *Nemesis) await(ctx context.Context, l *faultRun, site fault.Site, wanted func(now []activeFault) bool) []activeFault {
 	for {
 		n.mu.Lock()
@@ -301,9 +308,8 @@ func (n *Nemesis) await(ctx context.Context, l *faultRun, site fault.Site, wante
 	}
 }
 
-// watchRole looks whether the nodes that were chosen for their role still have
-// it, and says so once. If the fault follows its role, it ends the stint then
-// and returns true.
+// watchRole polls whether the nodes that were selected by role still have that role, and emits one event when it moves.
+// If the fault follows its role, watchRole then calls end to heal the fault at this site, and returns true.
 func (n *Nemesis) watchRole(ctx context.Context, l *faultRun, a *placement, end context.CancelFunc) bool {
 	if a.seats == nil {
 		return false
@@ -325,10 +331,9 @@ func (n *Nemesis) watchRole(ctx context.Context, l *faultRun, a *placement, end 
 	return false
 }
 
-// verify has the meter look at the healed place until it sees it healthy.
-// Other faults that it would see too are waited for, but for those that its
-// baseline saw: they may be there, or gone by now. A look during which one of them came
-// or went says only that the place was healthy, never that it was not.
+// verifyHeal runs the meter until it finds the healed site healthy, or until a timeout. It first waits for the end of
+// other faults that the meter would see, except those that were already active at its baseline. If such a fault begins
+// or ends during a reading, that reading can show that the site is healthy, but not that it is unhealthy.
 func (n *Nemesis) verify(ctx context.Context, l *faultRun, a *placement) {
 	e := run.Event{Type: run.FaultVerified, Fault: l.ID, Kind: l.Kind, Healed: run.HealedNo}
 	defer func() {
@@ -342,7 +347,8 @@ func (n *Nemesis) verify(ctx context.Context, l *faultRun, a *placement) {
 		return
 	}
 	patience := ctx
-	if errors.Is(context.Cause(ctx), errRemoved) { // by hand, as others that have no end
+	// removed by a user: the other faults may have no end either, so wait only briefly
+	if errors.Is(context.Cause(ctx), errRemoved) {
 		ctx = context.WithoutCancel(ctx)
 		var stop context.CancelFunc
 		patience, stop = context.WithTimeout(ctx, verifyHasty)
@@ -368,7 +374,7 @@ func (n *Nemesis) verify(ctx context.Context, l *faultRun, a *placement) {
 	}
 	look, cancel := context.WithTimeout(context.WithoutCancel(ctx), within)
 	defer cancel()
-	if ctx.Err() == nil { // an interrupt makes it hasty also in the middle
+	if ctx.Err() == nil { // an interrupt during the verification also shortens its timeout
 		defer context.AfterFunc(ctx, func() { time.AfterFunc(verifyHasty, cancel) })()
 	}
 	again := ""
@@ -408,8 +414,8 @@ func (n *Nemesis) verify(ctx context.Context, l *faultRun, a *placement) {
 	}
 }
 
-// prove tells whether a fault was seen gone, and keeps it for those before it whose meter
-// it took over.
+// recordHealResult emits the result of a heal verification. It also stores the result for the earlier faults whose
+// meter l took over.
 func (n *Nemesis) prove(l *faultRun, e run.Event) {
 	n.mu.Lock()
 	l.proof = e
@@ -418,15 +424,15 @@ func (n *Nemesis) prove(l *faultRun, e run.Event) {
 	n.emit(e)
 }
 
-// slowMeters is implemented by a place whose meters need some time.
+// A measureTimer is an environment that knows how long its meters need to verify a fault.
 type slowMeters interface {
-	// LooksFor returns for how long the meter of a kind looks to be sure of a dose.
+	// LooksFor returns how long the meter of a kind of fault must observe to verify the intensity d.
 	LooksFor(kind string, d fault.Dose) time.Duration
 }
 
-// tooShort says that a fault ended long before its meter could be sure, "" if the meter had
-// time enough or saw it. What the meter found in too short a time is no proof that the fault
-// did not bite.
+// checkTooShort returns a reason if a fault ended long before its meter could verify it, and marks the observation's
+// values accordingly. It returns "" if the meter had enough time or verified the fault. A measurement that was too
+// short is no evidence against the fault.
 func (n *Nemesis) tooShort(l *faultRun, a *placement, seen *observation) string {
 	at, ok := n.at.(slowMeters)
 	if !ok || a.meter == nil || l.endless || l.Profile != nil || endsItself(l.Fault) || seen.bit == run.BitYes || len(n.disturbing(l, a.site)) > 0 {
@@ -448,8 +454,8 @@ func (n *Nemesis) tooShort(l *faultRun, a *placement, seen *observation) string 
 		fault.Short(seen.took), fault.Short(need))
 }
 
-// gradual reports whether faults of a kind take effect little by little, so that also many
-// samples of a short time say little.
+// takesEffectGradually reports whether faults of a kind take effect slowly, so that even many samples from a short time
+// prove little.
 func gradual(kind string) bool {
 	family, _, _ := strings.Cut(kind, ".")
 	return family == "cpu" || family == "memory" || family == "neighbour" || kind == "gc.storm"

@@ -10,12 +10,11 @@ import (
 )
 
 const (
-	standTwice = 2 // looks in a row: a mechanism may be changed in steps
+	standTwice = 2 // consecutive checks that must find the fault reverted, since a mechanism may be updated in steps
 )
 
-// stand watches a fault from its injection until ctx ends. The function that it
-// returns waits for the last look and says when and why the fault was undone,
-// "" if it was not.
+// startWatchdog checks periodically, until ctx ends, whether another program has reverted an injected fault. The
+// returned function waits for the last check, and returns when and why the fault was reverted, or "" if it was not.
 func (n *Nemesis) stand(ctx context.Context, l *faultRun, a *placement, inj fault.Injection) func() string {
 	c, _ := inj.(*profiled)
 	var who []fault.UndoDetector
@@ -46,7 +45,7 @@ func (n *Nemesis) stand(ctx context.Context, l *faultRun, a *placement, inj faul
 			for _, s := range who {
 				why = cmp.Or(why, s.Undone(ctx, dose))
 			}
-			if ctx.Err() != nil { // it may be healed by now
+			if ctx.Err() != nil { // the fault may have been healed during the check
 				return
 			}
 			if why == "" {
@@ -70,7 +69,7 @@ func (n *Nemesis) stand(ctx context.Context, l *faultRun, a *placement, inj faul
 	}
 }
 
-// Undone asks the injection in force.
+// Undone forwards the call to the current injection, if there is one.
 func (c *profiled) Undone(ctx context.Context, d fault.Dose) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -80,9 +79,9 @@ func (c *profiled) Undone(ctx context.Context, d fault.Dose) string {
 	return ""
 }
 
-// relapse lets a meter look for a turn whether a healed fault comes again, as long as
-// no other that it would see as well begins or ends. A turn that is not seen whole
-// says what the one before did.
+// checkRelapse lets the meter observe for one period whether a healed periodic fault recurs, and returns its
+// description or "". If the observation is cut short, for example because another fault begins or ends, it returns the
+// previous result, before.
 func (n *Nemesis) relapse(ctx context.Context, l *faultRun, a *placement, others []activeFault, before string) string {
 	m, ok := a.meter.(fault.Recurring)
 	if !ok {
@@ -97,7 +96,7 @@ func (n *Nemesis) relapse(ctx context.Context, l *faultRun, a *placement, others
 	return why
 }
 
-// atPeak returns the dose while the severity is at its peak.
+// atPeak returns the parameters at the profile's peak, and reports whether the severity is currently at that peak.
 func (c *profiled) atPeak() (fault.Dose, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

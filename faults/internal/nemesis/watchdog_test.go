@@ -14,7 +14,7 @@ import (
 	"brownout/internal/run"
 )
 
-// dosed looks once for the dose, early, and then only whether the fault stands.
+// A revertDetectingMeter verifies its fault at once. Afterwards it only reports whether the fault was reverted.
 type dosed struct {
 	*stageMeter
 	gone func(at time.Duration) bool
@@ -80,8 +80,8 @@ func TestAFaultThatIsUndoneAfterItWasMeasuredDidNotBite(t *testing.T) {
 	}
 }
 
-// TestAFaultThatIsUndoneAtItsLastPlaceDidNotBite: it follows its role, and was longer
-// at the place before.
+// TestFaultRevertedAtItsLastSiteIsNotVerified uses a fault that follows its role, and that was active for longer at its
+// first site.
 func TestAFaultThatIsUndoneAtItsLastPlaceDidNotBite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStage()
@@ -99,7 +99,7 @@ func TestAFaultThatIsUndoneAtItsLastPlaceDidNotBite(t *testing.T) {
 	})
 }
 
-// a crew is an injection with helpers that leave after a time.
+// A helperInjection is an injection whose helper processes exit at a given time.
 type crew struct {
 	fault.Injection
 	leave time.Time
@@ -112,7 +112,7 @@ func (c crew) Undone(context.Context, fault.Dose) string {
 	return ""
 }
 
-// blind sees the fault, and nothing more after a time.
+// A failsLaterMeter verifies its fault until a given time, and returns errors afterwards.
 type blind struct {
 	*stageMeter
 	from time.Time
@@ -128,7 +128,7 @@ func (m *blind) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault
 func TestAFaultIsInDoubtWhenNobodySeesItAnyMore(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
-		helpers time.Duration // how long they are there
+		helpers time.Duration // how long the helper processes run
 		sight   time.Duration
 		bit     string
 		why     string
@@ -163,7 +163,7 @@ func TestAFaultIsInDoubtWhenNobodySeesItAnyMore(t *testing.T) {
 	}
 }
 
-// recurring finds a healed fault again for a time.
+// A relapseMeter reports that its healed fault recurs, until a given time.
 type recurring struct {
 	*stageMeter
 	until time.Time
@@ -179,7 +179,7 @@ func (m *recurring) Relapse(ctx context.Context) string {
 func TestAFaultThatComesAgainIsNotHealed(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
-		again time.Duration // after the heal
+		again time.Duration // how long after the heal the fault keeps recurring
 		want  string
 	}{
 		{"gone", 0, "verified yes"},
