@@ -14,17 +14,17 @@ import (
 )
 
 // actionRoleTimeout is how long an action waits for a node with the role that it selects.
-const roleWithin = 15 * time.Second
+const actionRoleTimeout = 15 * time.Second
 
 // PlayActions runs and verifies the actions one at a time, each when it is due. A failed action is recorded as an event
 // and does not stop the others. ended is called after each action; it may be nil.
 func (n *Nemesis) PlayActions(ctx context.Context, all []plan.Action, ended func()) {
-	for _, a := range inTime(all) {
+	for _, a := range sortedByTime(all) {
 		if !n.sleepUntil(ctx, n.planned(a.At)) {
 			return
 		}
 		n.awaitArmed(ctx, a.At) // the action may cause the event that a trigger waits for
-		n.act(ctx, a)
+		n.runAction(ctx, a)
 		if ended != nil {
 			ended()
 		}
@@ -33,39 +33,39 @@ func (n *Nemesis) PlayActions(ctx context.Context, all []plan.Action, ended func
 
 // Acting reports whether an action is running.
 func (n *Nemesis) Acting() bool {
-	if !n.operating.TryLock() {
+	if !n.actionMu.TryLock() {
 		return true
 	}
-	n.operating.Unlock()
+	n.actionMu.Unlock()
 	return false
 }
 
 // runAction selects the nodes of an action, runs it, verifies it, and emits the events of its start and end.
-func (n *Nemesis) act(ctx context.Context, a plan.Action) {
-	x := &fixing{Fix: a}
-	n.operating.Lock()
-	defer n.operating.Unlock()
+func (n *Nemesis) runAction(ctx context.Context, a plan.Action) {
+	x := &fixRun{Fix: a}
+	n.actionMu.Lock()
+	defer n.actionMu.Unlock()
 	began := n.now()
-	err := n.pick(ctx, x, roleWithin)
+	err := n.selectFixNodes(ctx, x, actionRoleTimeout)
 	n.emit(run.Event{T: began, Type: run.ActionStarted, Fix: a.ID, Kind: a.Kind, Nodes: x.nodes, Requested: a.Requested()})
-	var look fault.Look
+	var verify fault.Look
 	if strings.HasPrefix(a.Kind, "store.") && len(x.nodes) == 1 { // after a crash, the action may never take effect
 		var cancel context.CancelCauseFunc
 		ctx, cancel = context.WithCancelCause(ctx)
 		defer cancel(nil)
 		go n.cancelOnCrash(ctx, cancel, began, x.nodes)
 	}
-	if at, ok := n.at.(fixes); err == nil && ok {
+	if applier, ok := n.env.(fixApplier); err == nil && ok {
 		// These actions end a process, which the meters of some active faults would see.
 		if a.Kind == plan.NodeRestart || a.Kind == plan.MemberRemove {
 			site := fault.Site{Nodes: x.nodes}
-			n.hush(ctx, func(l *faultRun) bool { return disturbs(l.Kind, l.site, "process.restart", site) }, true)
+			n.stopMeasuring(ctx, func(l *faultRun) bool { return disturbs(l.Kind, l.site, "process.restart", site) }, true)
 		}
-		look, err = at.ApplyFix(ctx, a, x.nodes)
+		verify, err = applier.ApplyFix(ctx, a, x.nodes)
 	} else if err == nil {
 		err = errors.New("this cluster does not support actions")
 	}
-	e := n.conclude(ctx, run.Event{Type: run.ActionEnded, Fix: a.ID, Kind: a.Kind, Nodes: x.nodes}, look, err)
+	e := n.withOutcome(ctx, run.Event{Type: run.ActionEnded, Fix: a.ID, Kind: a.Kind, Nodes: x.nodes}, verify, err)
 	if by, _ := n.triggeredSince(began, x.nodes); by != "" && e.Bit != run.BitYes && !cluster.Rejected(err) {
 		e.Bit = run.BitYes
 		e.Text = "interrupted as planned by " + by + "; " + e.Text
@@ -74,7 +74,7 @@ func (n *Nemesis) act(ctx context.Context, a plan.Action) {
 }
 
 // withOutcome returns e with the outcome of a fix or an action: err if it failed, or else the result of verify.
-func (n *Nemesis) conclude(ctx context.Context, e run.Event, look fault.Look, err error) run.Event {
+func (n *Nemesis) withOutcome(ctx context.Context, e run.Event, verify fault.Look, err error) run.Event {
 	e.Bit = run.BitNo
 	_, unsure := errors.AsType[*fault.UnsureError](err)
 	switch {
@@ -86,7 +86,7 @@ func (n *Nemesis) conclude(ctx context.Context, e run.Event, look fault.Look, er
 	case err != nil:
 		e.Text = "not applied: " + err.Error()
 	default:
-		r, answer, err := look(ctx)
+		r, answer, err := verify(ctx)
 		e.Measured = r.Values
 		e.Text = answer.Why
 		if err != nil {

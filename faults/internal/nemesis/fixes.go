@@ -19,23 +19,23 @@ import (
 
 // Timeouts of a fix.
 const (
-	fixWithin = 30 * time.Second // for applying a fix
-	seeFix    = 2 * time.Second  // for verifying that a limit was raised
+	fixTimeout         = 30 * time.Second // for applying a fix
+	raiseVerifyTimeout = 2 * time.Second  // for verifying that a limit was raised
 )
 
 // A fixApplier is an environment that can apply actions, and the fixes that do not change an active fault.
-type fixes interface {
+type fixApplier interface {
 	MissingFix(f plan.Fix) error
 	ApplyFix(ctx context.Context, f plan.Fix, nodes []string) (fault.Look, error)
 }
 
 // PrepareFixes returns a [*Refusal] for each fix or action that the target does not support.
 func (n *Nemesis) PrepareFixes(fs []plan.Fix) error {
-	at, ok := n.at.(fixes)
+	applier, ok := n.env.(fixApplier)
 	var errs []error
 	for _, f := range fs {
 		if ok {
-			if err := at.MissingFix(f); err != nil {
+			if err := applier.MissingFix(f); err != nil {
 				errs = append(errs, &Refusal{f.ID, err})
 			}
 		}
@@ -46,36 +46,36 @@ func (n *Nemesis) PrepareFixes(fs []plan.Fix) error {
 // PlayFixes applies and verifies each fix when it is due, one at a time. A failed fix is recorded as an event and does
 // not stop the others.
 func (n *Nemesis) PlayFixes(ctx context.Context, fs []plan.Fix) {
-	for _, f := range inTime(fs) {
+	for _, f := range sortedByTime(fs) {
 		if !n.sleepUntil(ctx, n.planned(f.At)) {
 			return
 		}
-		n.fix(ctx, f)
+		n.runFix(ctx, f)
 	}
 }
 
 // sortedByTime returns a copy of fs in the order in which the fixes are due.
-func inTime(fs []plan.Fix) []plan.Fix {
+func sortedByTime(fs []plan.Fix) []plan.Fix {
 	return slices.SortedStableFunc(slices.Values(fs), func(a, b plan.Fix) int { return cmp.Compare(a.At, b.At) })
 }
 
 // A fixRun is one fix or action in progress.
-type fixing struct {
+type fixRun struct {
 	plan.Fix
 	nodes []string
 	began int64
 }
 
 // runFix applies and verifies one fix, and emits its events.
-func (n *Nemesis) fix(ctx context.Context, f plan.Fix) {
-	apply, cancel := context.WithTimeoutCause(ctx, fixWithin, fmt.Errorf("timed out after %v", fixWithin))
+func (n *Nemesis) runFix(ctx context.Context, f plan.Fix) {
+	applyCtx, cancel := context.WithTimeoutCause(ctx, fixTimeout, fmt.Errorf("timed out after %v", fixTimeout))
 	if _, action := plan.ActionNamed(f.Kind); action { // an action has its own timeouts
-		apply = ctx
-		n.operating.Lock()
-		defer n.operating.Unlock()
+		applyCtx = ctx
+		n.actionMu.Lock()
+		defer n.actionMu.Unlock()
 	}
-	x := &fixing{Fix: f, began: n.now()}
-	look, err := n.apply(apply, x)
+	x := &fixRun{Fix: f, began: n.now()}
+	verify, err := n.applyFix(applyCtx, x)
 	cancel()
 	if err == nil {
 		n.emit(run.Event{
@@ -83,119 +83,119 @@ func (n *Nemesis) fix(ctx context.Context, f plan.Fix) {
 			Data: run.Pack(run.FixData{Began: x.began}),
 		})
 	}
-	if err != nil || look != nil {
+	if err != nil || verify != nil {
 		e := run.Event{Type: run.FixMeasured, Fix: f.ID, Kind: f.Kind, Fault: f.Fault, Nodes: x.nodes}
-		n.emit(n.conclude(ctx, e, look, err))
+		n.emit(n.withOutcome(ctx, e, verify, err))
 	}
 }
 
 // applyFix applies a fix and returns a function that verifies it. It first stops measuring all active faults, because
 // their meters would also see the effect of the fix.
-func (n *Nemesis) apply(ctx context.Context, x *fixing) (fault.Look, error) {
+func (n *Nemesis) applyFix(ctx context.Context, x *fixRun) (fault.Look, error) {
 	kind, _ := plan.FixNamed(x.Kind)
-	n.hush(ctx, nil, false)
+	n.stopMeasuring(ctx, nil, false)
 	switch {
 	case kind.Changes == plan.LimitFault:
-		return n.raise(ctx, x)
+		return n.raiseLimit(ctx, x)
 	case kind.Changes == plan.EndsFault:
 		return n.endEarly(ctx, x)
 	case kind.On == "" && x.Kind != plan.MemberAdd:
 		return nil, nil // the load generator applies this fix, and the history shows its effect
 	}
-	at, ok := n.at.(fixes)
+	applier, ok := n.env.(fixApplier)
 	if !ok {
 		return nil, errors.New("this cluster does not support fixes")
 	}
-	if err := n.pick(ctx, x, aimWithin); err != nil {
+	if err := n.selectFixNodes(ctx, x, selectTimeout); err != nil {
 		return nil, err
 	}
 	if x.Kind != "leader.move" {
 		// The fix changes the nodes' processes, which may also revert the faults on those nodes.
-		n.hush(ctx, func(l *faultRun) bool { return slices.ContainsFunc(x.nodes, l.site.Touches) }, true)
+		n.stopMeasuring(ctx, func(l *faultRun) bool { return slices.ContainsFunc(x.nodes, l.site.Touches) }, true)
 	}
 	if x.Kind == "codec.set" {
 		if err := n.removeKind(ctx, "codec.switch", x.nodes); err != nil {
 			return nil, err
 		}
 	}
-	return at.ApplyFix(ctx, x.Fix, x.nodes)
+	return applier.ApplyFix(ctx, x.Fix, x.nodes)
 }
 
 // selectFixNodes resolves a fix's selector into x.nodes. If no node has the selected role, it retries until the
 // timeout.
-func (n *Nemesis) pick(ctx context.Context, x *fixing, within time.Duration) (err error) {
+func (n *Nemesis) selectFixNodes(ctx context.Context, x *fixRun, timeout time.Duration) (err error) {
 	if x.On == "" {
-		x.nodes, err = removedNode(n.at.Statuses(ctx))
+		x.nodes, err = removedNode(n.env.Statuses(ctx))
 		return err
 	}
-	for until := n.clock.Now() + within; ; {
-		nodes, err := cluster.Select(x.On, n.at.Statuses(ctx), seed.Stream(n.seed, "fix/"+x.ID))
+	for deadline := n.clock.Now() + timeout; ; {
+		nodes, err := cluster.Select(x.On, n.env.Statuses(ctx), seed.Stream(n.seed, "fix/"+x.ID))
 		if err == nil {
 			x.nodes = nodes
 			return nil
 		}
-		if n.clock.Now() > until || !fault.Sleep(ctx, rolePoll/4) {
+		if n.clock.Now() > deadline || !fault.Sleep(ctx, rolePollInterval/4) {
 			return err
 		}
 	}
 }
 
 // A faultHandle lets a fix change an active fault.
-type handle struct {
-	inj            fault.Injection
-	meter          fault.Meter
-	hush, unguard  context.CancelFunc // cancel measureCtx and watchdogCtx
-	hushed         chan struct{}      // closed when the measurement has ended
-	measure, stand context.Context
+type faultHandle struct {
+	inj                           fault.Injection
+	meter                         fault.Meter
+	cancelMeasure, cancelWatchdog context.CancelFunc // cancel measureCtx and watchdogCtx
+	measureDone                   chan struct{}      // closed when the measurement has ended
+	measureCtx, watchdogCtx       context.Context
 }
 
 // publishHandle creates the handle through which fixes can change an active fault, and stores it in l. The handle's
 // contexts end with ctx.
-func (n *Nemesis) handle(ctx context.Context, l *faultRun, a *placement, inj fault.Injection) *handle {
-	h := &handle{inj: inj, meter: a.meter, hushed: make(chan struct{})}
-	h.measure, h.hush = context.WithCancel(ctx)
-	h.stand, h.unguard = context.WithCancel(ctx)
+func (n *Nemesis) publishHandle(ctx context.Context, l *faultRun, a *placement, inj fault.Injection) *faultHandle {
+	h := &faultHandle{inj: inj, meter: a.meter, measureDone: make(chan struct{})}
+	h.measureCtx, h.cancelMeasure = context.WithCancel(ctx)
+	h.watchdogCtx, h.cancelWatchdog = context.WithCancel(ctx)
 	n.mu.Lock()
-	l.held = h
+	l.handle = h
 	n.mu.Unlock()
 	return h
 }
 
 // revokeHandle prepares a fault for its heal. It prevents further changes by fixes, and waits for a change in progress.
-func (n *Nemesis) release(l *faultRun) {
+func (n *Nemesis) revokeHandle(l *faultRun) {
 	n.mu.Lock()
-	h := l.held
-	l.held = nil
+	h := l.handle
+	l.handle = nil
 	n.mu.Unlock()
 	if h != nil {
-		h.hush()
-		h.unguard()
+		h.cancelMeasure()
+		h.cancelWatchdog()
 	}
-	l.changing.Lock()
-	defer l.changing.Unlock()
+	l.changeMu.Lock()
+	defer l.changeMu.Unlock()
 }
 
 // stopMeasuring ends the measurement of the active faults that match, or of all if match is nil, and waits for their
 // meters. If alsoWatchdog is set, it also stops checking whether these faults are reverted.
-func (n *Nemesis) hush(ctx context.Context, which func(*faultRun) bool, changed bool) {
+func (n *Nemesis) stopMeasuring(ctx context.Context, match func(*faultRun) bool, alsoWatchdog bool) {
 	n.mu.Lock()
-	var all []*handle
-	for _, l := range n.lives {
-		if l.held != nil && (which == nil || which(l)) {
-			all = append(all, l.held)
+	var all []*faultHandle
+	for _, l := range n.runs {
+		if l.handle != nil && (match == nil || match(l)) {
+			all = append(all, l.handle)
 		}
 	}
 	n.mu.Unlock()
 	for _, h := range all {
-		h.hush()
-		if changed {
-			h.unguard()
+		h.cancelMeasure()
+		if alsoWatchdog {
+			h.cancelWatchdog()
 		}
 	}
 	for _, h := range all {
 		select {
-		case <-h.hushed:
-		case <-time.After(settle): // give up; a slow meter may see a little of the change
+		case <-h.measureDone:
+		case <-time.After(settleTime): // give up; a slow meter may see a little of the change
 		case <-ctx.Done():
 		}
 	}
@@ -203,27 +203,27 @@ func (n *Nemesis) hush(ctx context.Context, which func(*faultRun) bool, changed 
 
 // targetFault returns the fault that a fix changes, and stores the fault's nodes in x. It fails if the fault is not
 // active.
-func (n *Nemesis) lifeOf(x *fixing) (*faultRun, *handle, error) {
+func (n *Nemesis) targetFault(x *fixRun) (*faultRun, *faultHandle, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	i := slices.IndexFunc(n.lives, func(l *faultRun) bool { return l.ID == x.Fault && l.active })
+	i := slices.IndexFunc(n.runs, func(l *faultRun) bool { return l.ID == x.Fault && l.active })
 	if i < 0 {
 		return nil, nil, fmt.Errorf("%s is not active", x.Fault)
 	}
-	x.nodes = n.lives[i].site.Names()
-	return n.lives[i], n.lives[i].held, nil
+	x.nodes = n.runs[i].site.Names()
+	return n.runs[i], n.runs[i].handle, nil
 }
 
 // raiseLimit changes the value of an active limit, and returns a function that verifies the change.
-func (n *Nemesis) raise(ctx context.Context, x *fixing) (fault.Look, error) {
-	l, h, err := n.lifeOf(x)
+func (n *Nemesis) raiseLimit(ctx context.Context, x *fixRun) (fault.Look, error) {
+	l, h, err := n.targetFault(x)
 	if err != nil {
 		return nil, err
 	}
 	if h == nil {
 		return nil, fmt.Errorf("%s cannot be changed while it is active", x.Fault)
 	}
-	n.hush(ctx, func(o *faultRun) bool { return o == l }, true)
+	n.stopMeasuring(ctx, func(o *faultRun) bool { return o == l }, true)
 	dose := l.Params.Clone()
 	kind, _ := plan.KindNamed(l.Kind)
 	for _, p := range kind.Params {
@@ -232,18 +232,18 @@ func (n *Nemesis) raise(ctx context.Context, x *fixing) (fault.Look, error) {
 		}
 	}
 	maps.Copy(dose, x.Params)
-	l.changing.Lock()
-	defer l.changing.Unlock()
-	if !n.holds(l, h) {
+	l.changeMu.Lock()
+	defer l.changeMu.Unlock()
+	if !n.handleIsValid(l, h) {
 		return nil, fmt.Errorf("%s is already healed", x.Fault)
 	}
 	if err := h.inj.Set(ctx, dose); err != nil {
 		return nil, err
 	}
 	return func(ctx context.Context) (fault.Reading, fault.Answer, error) {
-		l.changing.Lock()
-		defer l.changing.Unlock()
-		if !n.holds(l, h) {
+		l.changeMu.Lock()
+		defer l.changeMu.Unlock()
+		if !n.handleIsValid(l, h) {
 			return fault.Reading{}, fault.Answer{}, errors.New("the fault ended before the fix was measured")
 		}
 		m := h.meter
@@ -258,38 +258,38 @@ func (n *Nemesis) raise(ctx context.Context, x *fixing) (fault.Look, error) {
 		if !ok {
 			return fault.Reading{}, fault.Answer{}, errors.New("the fault's probe cannot verify a raised limit")
 		}
-		ctx, cancel := context.WithTimeout(ctx, seeFix)
+		ctx, cancel := context.WithTimeout(ctx, raiseVerifyTimeout)
 		defer cancel()
 		if !l.endless { // finish before the fault's end, so that its heal is not delayed
-			var until context.CancelFunc
-			ctx, until = l.line.Until(ctx, func() time.Duration { return l.line.At(l.End) - margin })
-			defer until()
+			var cancelAtEnd context.CancelFunc
+			ctx, cancelAtEnd = l.line.Until(ctx, func() time.Duration { return l.line.At(l.End) - healMargin })
+			defer cancelAtEnd()
 		}
-		fault.Sleep(ctx, settle)
+		fault.Sleep(ctx, settleTime)
 		return g.Raised(ctx, dose)
 	}, nil
 }
 
 // handleIsValid reports whether h is still the handle of l, that is, whether the fault's heal has not begun.
-func (n *Nemesis) holds(l *faultRun, h *handle) bool {
+func (n *Nemesis) handleIsValid(l *faultRun, h *faultHandle) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return l.held == h
+	return l.handle == h
 }
 
 // endEarly heals a fault before its end.
-func (n *Nemesis) endEarly(ctx context.Context, x *fixing) (fault.Look, error) {
-	l, _, err := n.lifeOf(x)
+func (n *Nemesis) endEarly(ctx context.Context, x *fixRun) (fault.Look, error) {
+	l, _, err := n.targetFault(x)
 	if err != nil {
 		return nil, err
 	}
 	l.cancel(errRemoved)
 	for {
 		n.mu.Lock()
-		on := l.active
-		change := n.change
+		active := l.active
+		change := n.activeChanged
 		n.mu.Unlock()
-		if !on {
+		if !active {
 			break
 		}
 		select {
@@ -309,7 +309,7 @@ func (n *Nemesis) endEarly(ctx context.Context, x *fixing) (fault.Look, error) {
 		if l.failure != nil {
 			return fault.Reading{}, fault.Answer{Why: l.failure.Error()}, nil
 		}
-		return fault.Reading{Values: l.proof.Measured}, fault.Answer{Yes: l.proof.Healed == run.HealedYes, Why: l.proof.Text}, nil
+		return fault.Reading{Values: l.healEvent.Measured}, fault.Answer{Yes: l.healEvent.Healed == run.HealedYes, Why: l.healEvent.Text}, nil
 	}, nil
 }
 
@@ -317,7 +317,7 @@ func (n *Nemesis) endEarly(ctx context.Context, x *fixing) (fault.Look, error) {
 func (n *Nemesis) removeKind(ctx context.Context, kind string, nodes []string) error {
 	n.mu.Lock()
 	var ids []string
-	for _, l := range n.lives {
+	for _, l := range n.runs {
 		if l.Kind == kind && l.active && slices.ContainsFunc(nodes, l.site.Touches) {
 			ids = append(ids, l.ID)
 		}

@@ -14,43 +14,43 @@ import (
 )
 
 // A fixableEnv is a fakeEnv that also applies fixes.
-type operated struct {
-	*stage
-	fixed []string
+type fixableEnv struct {
+	*fakeEnv
+	appliedFixes []string
 }
 
-func (o *operated) MissingFix(plan.Fix) error { return nil }
+func (o *fixableEnv) MissingFix(plan.Fix) error { return nil }
 
-func (o *operated) ApplyFix(_ context.Context, f plan.Fix, nodes []string) (fault.Look, error) {
-	o.fixed = append(o.fixed, f.Kind+" "+strings.Join(nodes, " "))
-	o.lead("n2", 9)
+func (o *fixableEnv) ApplyFix(_ context.Context, f plan.Fix, nodes []string) (fault.Look, error) {
+	o.appliedFixes = append(o.appliedFixes, f.Kind+" "+strings.Join(nodes, " "))
+	o.setLeader("n2", 9)
 	return func(ctx context.Context) (fault.Reading, fault.Answer, error) {
 		return fault.Reading{}, fault.Answer{Yes: o.Statuses(ctx)[1].Role == "leader"}, nil
 	}, nil
 }
 
 // A raisableMeter is a fakeMeter that also verifies a raised limit, and records the new value.
-type gauge struct {
-	*stageMeter
+type raisableMeter struct {
+	*fakeMeter
 	raised fault.Dose
 }
 
-func (g *gauge) Raised(_ context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+func (g *raisableMeter) Raised(_ context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	g.raised = d
 	return fault.Yes(d, "more gets through")
 }
 
-func TestFixesChangeFaultsInForce(t *testing.T) {
-	o := &operated{stage: newStage()}
+func TestFixesChangeActiveFaults(t *testing.T) {
+	o := &fixableEnv{fakeEnv: newFakeEnv()}
 	leader := ""
-	for _, st := range o.st {
+	for _, st := range o.statuses {
 		if st.Role == "leader" {
 			leader = st.Node
 		}
 	}
-	g := &gauge{stageMeter: &stageMeter{o.stage, fault.Site{Nodes: []string{leader}}}}
+	g := &raisableMeter{fakeMeter: &fakeMeter{o.fakeEnv, fault.Site{Nodes: []string{leader}}}}
 	o.meterOf = func(string) fault.Meter { return g }
-	tape := &tape{}
+	tape := &eventRecorder{}
 	n := New(t.Context(), o, clock.At(clock.Raw()), 1, tape.emit)
 	const ms = time.Millisecond
 	faults := []plan.Fault{{ID: "f1", Kind: "cpu.quota", On: leader, Start: 850 * ms, End: 1600 * ms, Params: plan.Params{"of_demand": 50.0, "period_ns": int64(1e8)}}}
@@ -71,15 +71,15 @@ func TestFixesChangeFaultsInForce(t *testing.T) {
 	if g.raised.Float("percent") != 200 || g.raised.Has("of_demand") || !g.raised.Has("period_ns") {
 		t.Errorf("the limit became %v, want 200 %% in place of the share of the demand", g.raised)
 	}
-	if want := []string{"leader.move " + leader}; !slices.Equal(o.fixed, want) {
-		t.Errorf("fixed %q, want %q", o.fixed, want)
+	if want := []string{"leader.move " + leader}; !slices.Equal(o.appliedFixes, want) {
+		t.Errorf("fixed %q, want %q", o.appliedFixes, want)
 	}
-	held := map[string]run.Bit{}
+	verdicts := map[string]run.Bit{}
 	var healed, bit string
 	for _, e := range tape.events {
 		switch e.Type {
 		case run.FixMeasured:
-			held[e.Fix] = e.Bit
+			verdicts[e.Fix] = e.Bit
 		case run.FaultHealed:
 			if healed = "late"; e.T < int64(1500*ms) {
 				healed = "early"
@@ -89,14 +89,14 @@ func TestFixesChangeFaultsInForce(t *testing.T) {
 		}
 	}
 	for fix, want := range map[string]run.Bit{"fix1": run.BitYes, "fix2": run.BitYes, "fix3": run.BitYes, "fix4": run.BitNo} {
-		if held[fix] != want {
-			t.Errorf("%s took hold: %q, want %q", fix, held[fix], want)
+		if verdicts[fix] != want {
+			t.Errorf("%s took hold: %q, want %q", fix, verdicts[fix], want)
 		}
 	}
 	if healed != "early" || bit != "yes" {
 		t.Errorf("the fault was healed %q and bit %q, want early and yes: by what was seen before the fixes", healed, bit)
 	}
-	for name, forced := range o.forced {
+	for name, forced := range o.activeCount {
 		if forced != 0 {
 			t.Errorf("%s: %d faults in force afterwards", name, forced)
 		}

@@ -34,7 +34,7 @@ func successors(fs []plan.Fault) map[int]int {
 		return f.When == nil && g.When == nil && f.Kind == g.Kind && f.Provider == g.Provider && f.Plane == g.Plane &&
 			slices.Equal(selectors(*f), selectors(*g)) && maps.Equal(f.Params, g.Params)
 	}
-	byStart := indexes(fs, func(f *plan.Fault) time.Duration { return f.Start })
+	byStart := sortedIndexes(fs, func(f *plan.Fault) time.Duration { return f.Start })
 	for i := range fs {
 		f := &fs[i]
 		next := -1
@@ -44,7 +44,7 @@ func successors(fs []plan.Fault) map[int]int {
 		from := sort.Search(len(fs), func(k int) bool { return fs[byStart[k]].Start >= f.End })
 		for _, j := range byStart[from:] {
 			g := &fs[j]
-			if next >= 0 || g.Start-f.End >= lead {
+			if next >= 0 || g.Start-f.End >= baselineLeadTime {
 				break
 			}
 			if !taken[j] && g.End > g.Start && g.Follow == "" && same(f, g) {
@@ -60,28 +60,28 @@ func successors(fs []plan.Fault) map[int]int {
 }
 
 // sortedIndexes returns the indexes of the faults, sorted by the time that key returns.
-func indexes(fs []plan.Fault, of func(*plan.Fault) time.Duration) []int {
+func sortedIndexes(fs []plan.Fault, key func(*plan.Fault) time.Duration) []int {
 	all := make([]int, len(fs))
 	for i := range all {
 		all[i] = i
 	}
-	slices.SortStableFunc(all, func(a, b int) int { return cmp.Compare(of(&fs[a]), of(&fs[b])) })
+	slices.SortStableFunc(all, func(a, b int) int { return cmp.Compare(key(&fs[a]), key(&fs[b])) })
 	return all
 }
 
 // baselineTimes returns when each fault selects its nodes and takes its baseline. Normally that is shortly before it
 // begins. It is earlier if the meter would otherwise see another fault that has ended by the fault's start.
-func aimFrom(fs []plan.Fault) []time.Duration {
-	byEnd := indexes(fs, func(f *plan.Fault) time.Duration { return f.End })
+func baselineTimes(fs []plan.Fault) []time.Duration {
+	byEnd := sortedIndexes(fs, func(f *plan.Fault) time.Duration { return f.End })
 	out := make([]time.Duration, len(fs))
 	for i, f := range fs {
-		at := f.Start - lead
+		at := f.Start - baselineLeadTime
 		ended := sort.Search(len(fs), func(k int) bool { return fs[byEnd[k]].End > f.Start })
 		for _, j := range slices.Backward(byEnd[:ended]) { // moving before one fault may land in an earlier one
 			if g := &fs[j]; g.End <= at || f.When != nil {
 				break
-			} else if i != j && g.Start < at+lead && mayDisturb(f, *g) {
-				at = g.Start - lead
+			} else if i != j && g.Start < at+baselineLeadTime && mayDisturb(f, *g) {
+				at = g.Start - baselineLeadTime
 			}
 		}
 		out[i] = at
@@ -91,14 +91,14 @@ func aimFrom(fs []plan.Fault) []time.Duration {
 
 // mayDisturb reports whether the meter of f might see the fault g, judging by their unresolved selectors.
 func mayDisturb(f, g plan.Fault) bool {
-	if accounted(f.Kind, []activeFault{{kind: g.Kind}}, nil) {
+	if compensatesFor(f.Kind, []activeFault{{kind: g.Kind}}, nil) {
 		return false
 	}
-	if f.On != "" && g.On != "" && !roleBound(f) && !roleBound(g) {
-		at := selector.Parse(f.On)
-		bt := selector.Parse(g.On)
-		shared := slices.ContainsFunc(at.Words, func(w selector.Word) bool { return bt.Has(w.Name) })
-		if !shared && !at.Has(selector.All) && !bt.Has(selector.All) {
+	if f.On != "" && g.On != "" && !dependsOnRoles(f) && !dependsOnRoles(g) {
+		selectorF := selector.Parse(f.On)
+		selectorG := selector.Parse(g.On)
+		shared := slices.ContainsFunc(selectorF.Words, func(w selector.Word) bool { return selectorG.Has(w.Name) })
+		if !shared && !selectorF.Has(selector.All) && !selectorG.Has(selector.All) {
 			return false
 		}
 	}
@@ -108,20 +108,20 @@ func mayDisturb(f, g plan.Fault) bool {
 
 // A handover passes the meter of a healed fault to its successor.
 type handover struct {
-	offer chan *placement // carries the placement with the meter; closed if there is no meter to pass
-	taken chan bool       // carries whether the successor accepted the meter
-	none  func()          // closes offer; safe to call repeatedly
+	offer      chan *placement // carries the placement with the meter; closed if there is no meter to pass
+	accepted   chan bool       // carries whether the successor accepted the meter
+	closeOffer func()          // closes offer; safe to call repeatedly
 }
 
 func newHandover() *handover {
-	g := &handover{offer: make(chan *placement), taken: make(chan bool)}
-	g.none = sync.OnceFunc(func() { close(g.offer) })
+	g := &handover{offer: make(chan *placement), accepted: make(chan bool)}
+	g.closeOffer = sync.OnceFunc(func() { close(g.offer) })
 	return g
 }
 
 // inheritMeter waits for the meter of the preceding fault, and returns its placement. It returns nil if there is no
 // such meter, or if the selectors have come to select another site.
-func (n *Nemesis) inherit(ctx context.Context, l *faultRun) *placement {
+func (n *Nemesis) inheritMeter(ctx context.Context, l *faultRun) *placement {
 	if l.handover == nil {
 		return nil
 	}
@@ -131,16 +131,16 @@ func (n *Nemesis) inherit(ctx context.Context, l *faultRun) *placement {
 			return nil
 		}
 		n.sleepUntil(ctx, n.planned(l.Start))
-		now, err := n.resolve(ctx, l, n.patience(l))
-		if err != nil || !slices.Equal(now.site.Names(), a.site.Names()) {
-			l.handover.taken <- false
+		current, err := n.resolve(ctx, l, n.selectDeadline(l))
+		if err != nil || !slices.Equal(current.site.Names(), a.site.Names()) {
+			l.handover.accepted <- false
 			return nil
 		}
-		anew, _ := serves(a.meter)
-		anew()
-		l.handover.taken <- true
-		a.site = now.site
-		a.seats = now.seats
+		resetMeter, _ := meterReset(a.meter)
+		resetMeter()
+		l.handover.accepted <- true
+		a.site = current.site
+		a.roleHolders = current.roleHolders
 		return a
 	case <-ctx.Done():
 		return nil
@@ -148,14 +148,14 @@ func (n *Nemesis) inherit(ctx context.Context, l *faultRun) *placement {
 }
 
 // passMeter offers the meter of a healed fault to its successor, and reports whether the successor accepted it.
-func (l *faultRun) leave(ctx context.Context, a *placement) bool {
-	if _, ok := serves(a.meter); !ok || l.successor == nil {
+func (l *faultRun) passMeter(ctx context.Context, a *placement) bool {
+	if _, ok := meterReset(a.meter); !ok || l.successor == nil {
 		return false
 	}
-	all := *a
+	offered := *a
 	select {
-	case l.successor.handover.offer <- &all:
-		if <-l.successor.handover.taken {
+	case l.successor.handover.offer <- &offered:
+		if <-l.successor.handover.accepted {
 			a.meter = nil // the successor owns the meter and closes it
 			return true
 		}
@@ -167,12 +167,12 @@ func (l *faultRun) leave(ctx context.Context, a *placement) bool {
 
 // meterReset returns a function that resets a meter for the next fault. ok is false if the meter, or the meter that it
 // wraps, is not a [reusableMeter].
-func serves(m fault.Meter) (anew func(), ok bool) {
-	within := m
+func meterReset(m fault.Meter) (reset func(), ok bool) {
+	inner := m
 	if w, ok := m.(interface{ About() fault.Meter }); ok {
-		within = w.About()
+		inner = w.About()
 	}
-	s, ok := within.(reusableMeter)
+	s, ok := inner.(reusableMeter)
 	return func() {
 		s.Again()
 		if w, ok := m.(interface{ Again() }); ok {
@@ -183,24 +183,24 @@ func serves(m fault.Meter) (anew func(), ok bool) {
 
 // verifyBySuccessor emits the heal verification of a fault that passed its meter on. It waits for the last fault of the
 // series, and reports that fault's result.
-func (n *Nemesis) vouched(l *faultRun) {
+func (n *Nemesis) verifyBySuccessor(l *faultRun) {
 	<-l.successor.done
 	n.mu.Lock()
-	l.proof = l.successor.proof
-	l.proofOf = l.successor.proofOf
+	l.healEvent = l.successor.healEvent
+	l.healCheckedAfter = l.successor.healCheckedAfter
 	n.mu.Unlock()
-	e := l.proof
+	e := l.healEvent
 	e.Type = run.FaultVerified
 	e.Fault = l.ID
 	e.Kind = l.Kind
 	e.T = n.now()
-	if l.proofOf == "" {
+	if l.healCheckedAfter == "" {
 		e.Measured = nil
 		e.Healed = run.HealedNo
 		e.Text = "not checked: " + l.successor.ID + " followed too soon on the " +
 			"same nodes or links, and its heal was not verified either"
 	} else {
-		e.Text = "checked after " + l.proofOf + ", the last fault on the same nodes or links: " + e.Text
+		e.Text = "checked after " + l.healCheckedAfter + ", the last fault on the same nodes or links: " + e.Text
 	}
 	n.emit(e)
 }

@@ -15,20 +15,20 @@ import (
 	"brownout/internal/run"
 )
 
-func TestHeirsAndWhenToAim(t *testing.T) {
+func TestSuccessorsAndBaselineTimes(t *testing.T) {
 	const ms = time.Millisecond
-	f := func(kind, on string, from, to, add time.Duration) plan.Fault {
-		f := plan.Fault{Kind: kind, On: on, Start: from * ms, End: to * ms, Params: plan.Params{"add_ns": int64(add)}}
+	f := func(kind, on string, baselineMillis, to, add time.Duration) plan.Fault {
+		f := plan.Fault{Kind: kind, On: on, Start: baselineMillis * ms, End: to * ms, Params: plan.Params{"add_ns": int64(add)}}
 		if strings.HasPrefix(kind, "net.") {
 			f.On, f.From = "", on
 		}
 		return f
 	}
 	for _, tt := range []struct {
-		name       string
-		fs         []plan.Fault
-		successors map[int]int
-		from       []int // expected baseline time of each fault, in milliseconds
+		name           string
+		fs             []plan.Fault
+		successors     map[int]int
+		baselineMillis []int // expected baseline time of each fault, in milliseconds
 	}{
 		{"again and again", []plan.Fault{f("disk.delay", "n1", 0, 300, 1), f("disk.delay", "n1", 360, 660, 1), f("disk.delay", "n1", 720, 1020, 1)}, map[int]int{0: 1, 1: 2}, []int{-800, -800, -800}},
 		{"time enough between them", []plan.Fault{f("disk.delay", "n1", 0, 300, 1), f("disk.delay", "n1", 1300, 1600, 1)}, map[int]int{}, []int{-800, 500}},
@@ -40,8 +40,8 @@ func TestHeirsAndWhenToAim(t *testing.T) {
 		if diff := cmp.Diff(tt.successors, successors(tt.fs)); diff != "" {
 			t.Errorf("%s: heirs (-want +got):\n%s", tt.name, diff)
 		}
-		for i, want := range tt.from {
-			if got := aimFrom(tt.fs)[i]; got != time.Duration(want)*ms {
+		for i, want := range tt.baselineMillis {
+			if got := baselineTimes(tt.fs)[i]; got != time.Duration(want)*ms {
 				t.Errorf("%s: fault %d is aimed at from %v on, want %d ms", tt.name, i, got, want)
 			}
 		}
@@ -49,35 +49,35 @@ func TestHeirsAndWhenToAim(t *testing.T) {
 }
 
 // A fakeReusableMeter is a fakeMeter that consecutive faults can share.
-type servant struct{ *stageMeter }
+type fakeReusableMeter struct{ *fakeMeter }
 
-func (m servant) Again() { m.s.note("again") }
+func (m fakeReusableMeter) Again() { m.s.logf("again") }
 
-func TestOneMeterServesFaultsThatComeAgain(t *testing.T) {
+func TestRepeatedFaultsShareOneMeter(t *testing.T) {
 	const ms = time.Millisecond
-	for _, lasts := range []bool{true, false} {
-		t.Run(fmt.Sprint("lasts ", lasts), func(t *testing.T) {
+	for _, reusable := range []bool{true, false} {
+		t.Run(fmt.Sprint("lasts ", reusable), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newStage()
+				s := newFakeEnv()
 				s.meterOf = func(string) fault.Meter {
-					m := &stageMeter{s, fault.Site{Nodes: []string{"n1"}}}
-					if lasts {
-						return servant{m}
+					m := &fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}
+					if reusable {
+						return fakeReusableMeter{m}
 					}
 					return m
 				}
 				var fs []plan.Fault
 				for i := range 5 {
-					at := 2*s1 + time.Duration(i)*360*ms
+					at := 2*second + time.Duration(i)*360*ms
 					fs = append(fs, plan.Fault{ID: fmt.Sprint("f", i+1), Kind: "disk.delay", On: "n1", Start: at, End: at + 300*ms})
 				}
-				tape, err := play(t, s, t.Context(), fs...)
+				tape, err := playFaults(t, s, t.Context(), fs...)
 				if err != nil {
 					t.Error(err)
 				}
 				for i, f := range fs {
-					words := tape.words(f.ID)
-					if want := fmt.Sprintf("%v fired n1", f.Start.Round(10*ms)); words[0] != want && lasts {
+					words := tape.summaries(f.ID)
+					if want := fmt.Sprintf("%v fired n1", f.Start.Round(10*ms)); words[0] != want && reusable {
 						t.Errorf("%s: %q, want %q first", f.ID, words, want)
 					}
 					if last := words[len(words)-1]; !strings.HasSuffix(last, "verified yes") || !slices.ContainsFunc(words, func(w string) bool { return strings.HasSuffix(w, "measured yes") }) {
@@ -90,10 +90,10 @@ func TestOneMeterServesFaultsThatComeAgain(t *testing.T) {
 						baselines++
 					}
 				}
-				if lasts && (baselines != 1 || slices.Contains(s.log, "the baseline is not healthy")) {
+				if reusable && (baselines != 1 || slices.Contains(s.log, "the baseline is not healthy")) {
 					t.Errorf("%d baselines: %q", baselines, s.log)
 				}
-				if text := tape.text(run.FaultVerified); lasts && !strings.Contains(text, "checked after f5") {
+				if text := tape.lastText(run.FaultVerified); reusable && !strings.Contains(text, "checked after f5") {
 					t.Errorf("the proof of the first: %q", text)
 				}
 			})

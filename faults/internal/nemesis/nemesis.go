@@ -24,22 +24,22 @@ import (
 // Timeouts, delays and retry limits of a fault's life cycle.
 const (
 	// time before a fault's start in which its nodes are selected and its baseline is taken
-	lead = 800 * time.Millisecond
+	baselineLeadTime = 800 * time.Millisecond
 	// how long after its start a fault waits for an election to fill the selected role
-	aimWithin   = 2 * time.Second
-	aimTries    = 3                     // limit on the baselines that are taken if the selected role keeps moving
-	settle      = 30 * time.Millisecond // time from the injection until the meter starts measuring
-	grace       = 5 * time.Millisecond  // how long after a fault's end the heal waits for the meter
-	rolePoll    = 200 * time.Millisecond
-	firstLook   = time.Second // length of the first measurement, after which a live view can show a result
-	healTries   = 3
-	verifyHasty = time.Second // timeout for verifying a heal after the run was interrupted
-	verifyPause = 100 * time.Millisecond
+	selectTimeout       = 2 * time.Second
+	maxBaselineAttempts = 3                     // limit on the baselines that are taken if the selected role keeps moving
+	settleTime          = 30 * time.Millisecond // time from the injection until the meter starts measuring
+	meterGracePeriod    = 5 * time.Millisecond  // how long after a fault's end the heal waits for the meter
+	rolePollInterval    = 200 * time.Millisecond
+	firstMeasureTime    = time.Second // length of the first measurement, after which a live view can show a result
+	maxHealAttempts     = 3
+	shortVerifyTimeout  = time.Second // timeout for verifying a heal after the run was interrupted
+	verifyRetryInterval = 100 * time.Millisecond
 )
 
 // An environment gives a nemesis access to the cluster and to the fault mechanisms. Optional features are separate
 // interfaces, such as [fixApplier].
-type mechanisms interface {
+type environment interface {
 	// Statuses returns the current status of all nodes.
 	Statuses(ctx context.Context) []cluster.Status
 	// Candidates returns the providers of a kind of fault, in order of preference.
@@ -54,32 +54,32 @@ type mechanisms interface {
 // mu guards the fields from chosen on, and the fields of each faultRun that are marked so. emitMu only serializes the
 // calls of onEvent.
 type Nemesis struct {
-	at    mechanisms
-	clock clock.Clock
-	line  *clock.Line // maps the times of the plan to clock
-	seed  uint64
-	out   func(run.Event)
+	env     environment
+	clock   clock.Clock
+	line    *clock.Line // maps the times of the plan to clock
+	seed    uint64
+	onEvent func(run.Event)
 
 	ctx  context.Context // parent context of the faults started by Add
 	stop context.CancelFunc
 	wg   sync.WaitGroup // tracks the goroutines of those faults and of the watchers
 
-	operating sync.Mutex // held during an action, so that only one action runs at a time
-	healedAt  sync.Map   // maps a node's name to the time.Time of its latest heal
+	actionMu sync.Mutex // held during an action, so that only one action runs at a time
+	healedAt sync.Map   // maps a node's name to the time.Time of its latest heal
 
-	mu     sync.Mutex
-	emits  sync.Mutex
-	chosen map[string]chosen // provider of each fault, by fault id
-	gates  map[string]*gate  // gate of each fault that has a trigger, by fault id
-	probed map[string]error  // cached results of Provider.Probe, by kind and provider name
-	lives  []*faultRun       // active and pending faults, in order of their start
-	change chan struct{}     // closed and replaced when the active faults change
-	errs   []error           // errors of failed heals, which Close returns
-	last   int               // number in the last id that Add generated
+	mu            sync.Mutex
+	emitMu        sync.Mutex
+	chosen        map[string]providerChoice // provider of each fault, by fault id
+	gates         map[string]*gate          // gate of each fault that has a trigger, by fault id
+	probeResults  map[string]error          // cached results of Provider.Probe, by kind and provider name
+	runs          []*faultRun               // active and pending faults, in order of their start
+	activeChanged chan struct{}             // closed and replaced when the active faults change
+	healErrs      []error                   // errors of failed heals, which Close returns
+	lastManualID  int                       // number in the last id that Add generated
 }
 
 // A providerChoice is the provider that was chosen for a fault, with the report of that choice.
-type chosen struct {
+type providerChoice struct {
 	fault.Candidate
 	report run.Provider
 }
@@ -99,51 +99,51 @@ type State struct {
 // A faultRun is the state of one fault, from its planned start until its heal is verified.
 type faultRun struct {
 	plan.Fault
-	by      fault.Candidate
-	dose    fault.Dose    // parameters of each injection; equal to Params unless the fault runs in rounds
-	endless bool          // the fault has no planned end: it is removed, or ends by itself
-	late    time.Duration // time from the planned start until the first injection returned
-	turned  time.Duration // when the fault began at its current site; its periods count from then
-	cancel  context.CancelCauseFunc
-	seen    *observation  // most significant result among the fault's sites; owned by runFault's goroutine
-	told    bool          // an early "verified" event was emitted; owned by the measuring goroutine
-	fired   chan struct{} // closed once the fault is injected, or when it never will be
-	done    chan struct{} // closed when the fault's life cycle has ended
+	provider      fault.Candidate
+	dose          fault.Dose    // parameters of each injection; equal to Params unless the fault runs in rounds
+	endless       bool          // the fault has no planned end: it is removed, or ends by itself
+	startDelay    time.Duration // time from the planned start until the first injection returned
+	siteStart     time.Duration // when the fault began at its current site; its periods count from then
+	cancel        context.CancelCauseFunc
+	result        *observation  // most significant result among the fault's sites; owned by runFault's goroutine
+	reportedEarly bool          // an early "verified" event was emitted; owned by the measuring goroutine
+	fired         chan struct{} // closed once the fault is injected, or when it never will be
+	done          chan struct{} // closed when the fault's life cycle has ended
 
-	ended context.Context // ends when the fault is healed, before the heal is verified
-	end   context.CancelFunc
+	ended     context.Context // ends when the fault is healed, before the heal is verified
+	markEnded context.CancelFunc
 
-	injecting time.Duration // the part of startDelay that the injection itself took
-	from      time.Duration // planned time at which the nodes are selected and the baseline is taken
-	changing  sync.Mutex    // held while a fix changes the active fault; see fixes.go
+	injectDuration time.Duration // the part of startDelay that the injection itself took
+	baselineAt     time.Duration // planned time at which the nodes are selected and the baseline is taken
+	changeMu       sync.Mutex    // held while a fix changes the active fault; see fixes.go
 
 	successor *faultRun // the fault that takes over this fault's meter, or nil; see successors
 	handover  *handover // delivers the meter of the preceding fault; nil if there is none
 
-	line     *clock.Line // time line of Start and End; the plan's until the trigger fires
-	injected atomic.Bool
-	gate     *gate     // nil if the fault has no trigger
-	after    *faultRun // the fault that must be injected before this trigger is armed, or nil
-	chained  []*gate   // gates of the faults that come after this fault and are due no later than it
-	watch    *watch    // the fault's trigger; nil until it has fired
+	line         *clock.Line // time line of Start and End; the plan's until the trigger fires
+	injected     atomic.Bool
+	gate         *gate         // nil if the fault has no trigger
+	prerequisite *faultRun     // the fault that must be injected before this trigger is armed, or nil
+	chainedGates []*gate       // gates of the faults that come after this fault and are due no later than it
+	watch        *triggerWatch // the fault's trigger; nil until it has fired
 
 	// Guarded by Nemesis.mu.
-	proof    run.Event // the event with the result of the heal verification
-	proofOf  string    // id of the fault after which healEvent was measured; "" if it was not
-	active   bool
-	healed   bool    // the fault has ended for good, and only the verification of its heal remains
-	held     *handle // nil while fixes cannot change the fault
-	severity float64 // current severity, if the fault has a profile
-	site     fault.Site
-	state    State
-	failure  error
+	healEvent        run.Event // the event with the result of the heal verification
+	healCheckedAfter string    // id of the fault after which healEvent was measured; "" if it was not
+	active           bool
+	healed           bool         // the fault has ended for good, and only the verification of its heal remains
+	handle           *faultHandle // nil while fixes cannot change the fault
+	severity         float64      // current severity, if the fault has a profile
+	site             fault.Site
+	state            State
+	failure          error
 }
 
 // New returns a nemesis. The watchers run in the background until it is closed.
-func New(ctx context.Context, at mechanisms, c clock.Clock, seed uint64, emit func(run.Event), watchers ...func(context.Context)) *Nemesis {
+func New(ctx context.Context, env environment, c clock.Clock, seed uint64, emit func(run.Event), watchers ...func(context.Context)) *Nemesis {
 	n := &Nemesis{
-		at: at, clock: c, line: clock.NewLine(c), seed: seed, out: emit,
-		chosen: map[string]chosen{}, gates: map[string]*gate{}, probed: map[string]error{}, change: make(chan struct{}),
+		env: env, clock: c, line: clock.NewLine(c), seed: seed, onEvent: emit,
+		chosen: map[string]providerChoice{}, gates: map[string]*gate{}, probeResults: map[string]error{}, activeChanged: make(chan struct{}),
 	}
 	n.ctx, n.stop = context.WithCancel(ctx)
 	for _, watch := range watchers {
@@ -156,8 +156,8 @@ func New(ctx context.Context, at mechanisms, c clock.Clock, seed uint64, emit fu
 // [Nemesis.Play] and [Nemesis.Add].
 func (n *Nemesis) Start(c clock.Clock) {
 	n.clock, n.line = c, clock.NewLine(c)
-	if at, ok := n.at.(interface{ Start(*clock.Line) }); ok {
-		at.Start(n.line)
+	if starter, ok := n.env.(interface{ Start(*clock.Line) }); ok {
+		starter.Start(n.line)
 	}
 }
 
@@ -166,9 +166,9 @@ func (n *Nemesis) Start(c clock.Clock) {
 func (n *Nemesis) Line() *clock.Line { return n.line }
 
 func (n *Nemesis) emit(e run.Event) {
-	n.emits.Lock()
-	defer n.emits.Unlock()
-	n.out(e)
+	n.emitMu.Lock()
+	defer n.emitMu.Unlock()
+	n.onEvent(e)
 }
 
 // Play runs a timeline and returns when all its faults are healed, even if ctx ends early. A fault that cannot be
@@ -181,45 +181,45 @@ func (n *Nemesis) Play(ctx context.Context, fs []plan.Fault) error {
 }
 
 // start runs each of the prepared faults fs in its own goroutine.
-func (n *Nemesis) start(ctx context.Context, fs []plan.Fault) (lives []*faultRun) {
-	var begun []context.Context
-	aims := aimFrom(fs)
+func (n *Nemesis) start(ctx context.Context, fs []plan.Fault) (runs []*faultRun) {
+	var contexts []context.Context
+	baselines := baselineTimes(fs)
 	for i, f := range fs {
-		faultRun, ctx := n.begin(ctx, f)
+		faultRun, ctx := n.register(ctx, f)
 		// A fault without a planned duration ends when its injection reports that it is done.
 		faultRun.endless = f.End <= f.Start
-		faultRun.from = aims[i]
+		faultRun.baselineAt = baselines[i]
 		if f.When != nil && f.When.After != "" {
 			after := f.When.After + strings.TrimPrefix(f.ID, plan.EntryID(f.ID)) // the fault of the same repetition
 			if j := slices.IndexFunc(fs[:i], func(g plan.Fault) bool { return g.ID == after }); j >= 0 {
-				faultRun.after = lives[j]
+				faultRun.prerequisite = runs[j]
 				if f.Start <= fs[j].Start {
-					lives[j].chained = append(lives[j].chained, faultRun.gate)
+					runs[j].chainedGates = append(runs[j].chainedGates, faultRun.gate)
 				}
 			}
 		}
-		lives = append(lives, faultRun)
-		begun = append(begun, ctx)
+		runs = append(runs, faultRun)
+		contexts = append(contexts, ctx)
 	}
 	for i, next := range successors(fs) {
-		lives[i].successor = lives[next]
-		lives[next].handover = newHandover()
+		runs[i].successor = runs[next]
+		runs[next].handover = newHandover()
 	}
-	for i, faultRun := range lives {
-		go n.live(begun[i], faultRun)
+	for i, faultRun := range runs {
+		go n.runFault(contexts[i], faultRun)
 	}
-	return lives
+	return runs
 }
 
 // finish waits until the faults' life cycles have ended, and returns the errors of their heals.
-func (n *Nemesis) finish(lives []*faultRun) error {
-	for _, l := range lives {
+func (n *Nemesis) finish(runs []*faultRun) error {
+	for _, l := range runs {
 		<-l.done
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	var errs []error
-	for _, l := range lives {
+	for _, l := range runs {
 		if l.failure != nil && !errors.Is(l.failure, errNotApplied) {
 			errs = append(errs, fmt.Errorf("%s %s: %w", l.ID, l.Kind, l.failure))
 		}
@@ -244,20 +244,20 @@ func (n *Nemesis) Add(ctx context.Context, f plan.Fault) (string, error) {
 	}
 	length := f.End - f.Start
 	n.mu.Lock()
-	for f.ID == "" || slices.ContainsFunc(n.lives, func(l *faultRun) bool { return l.ID == f.ID }) {
-		n.last++
-		f.ID = fmt.Sprintf("h%d", n.last)
+	for f.ID == "" || slices.ContainsFunc(n.runs, func(l *faultRun) bool { return l.ID == f.ID }) {
+		n.lastManualID++
+		f.ID = fmt.Sprintf("h%d", n.lastManualID)
 	}
 	delete(n.chosen, f.ID)
 	n.mu.Unlock()
-	if _, err := n.choose(ctx, f); err != nil {
+	if _, err := n.chooseProvider(ctx, f); err != nil {
 		return "", err
 	}
 	f.Start = n.clock.Now()
 	f.End = f.Start + max(length, 0)
-	l, faultRun := n.begin(n.ctx, f)
+	l, faultCtx := n.register(n.ctx, f)
 	l.endless = length <= 0
-	n.wg.Go(func() { n.live(faultRun, l) })
+	n.wg.Go(func() { n.runFault(faultCtx, l) })
 	select {
 	case <-l.fired:
 	case <-ctx.Done():
@@ -275,7 +275,7 @@ func (n *Nemesis) List() []State {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	var out []State
-	for _, l := range n.lives {
+	for _, l := range n.runs {
 		s := l.state
 		s.Requested = maps.Clone(s.Requested)
 		s.Measured = maps.Clone(s.Measured)
@@ -287,16 +287,16 @@ func (n *Nemesis) List() []State {
 // Remove heals a fault early and returns when it is gone.
 func (n *Nemesis) Remove(ctx context.Context, id string) error {
 	n.mu.Lock()
-	i := slices.IndexFunc(n.lives, func(l *faultRun) bool { return l.ID == id })
+	i := slices.IndexFunc(n.runs, func(l *faultRun) bool { return l.ID == id })
 	if i < 0 {
 		var ids []string
-		for _, l := range n.lives {
+		for _, l := range n.runs {
 			ids = append(ids, l.ID)
 		}
 		n.mu.Unlock()
 		return fmt.Errorf("no active fault %q (active: %s)", id, cmp.Or(strings.Join(ids, ", "), "none"))
 	}
-	l := n.lives[i]
+	l := n.runs[i]
 	n.mu.Unlock()
 	l.cancel(errRemoved)
 	select {
@@ -311,16 +311,16 @@ func (n *Nemesis) Remove(ctx context.Context, id string) error {
 
 // HealNow heals all active faults early, at a user's request, and verifies each heal. Pending faults stay planned.
 func (n *Nemesis) HealNow() {
-	var now []State
+	var active []State
 	n.mu.Lock()
-	for _, l := range n.lives {
+	for _, l := range n.runs {
 		if l.state.Nodes != nil && !l.healed {
-			now = append(now, l.state)
+			active = append(active, l.state)
 			defer l.cancel(errRemoved) // deferred, so that the FaultRemoved event is emitted first
 		}
 	}
 	n.mu.Unlock()
-	for _, s := range now {
+	for _, s := range active {
 		n.emit(run.Event{T: n.now(), Type: run.FaultRemoved, Fault: s.ID, Kind: s.Kind, Nodes: s.Nodes})
 	}
 }
@@ -329,15 +329,15 @@ func (n *Nemesis) HealNow() {
 func (n *Nemesis) Close(ctx context.Context) error {
 	n.stop()
 	n.mu.Lock()
-	lives := slices.Clone(n.lives)
+	runs := slices.Clone(n.runs)
 	n.mu.Unlock()
-	for _, l := range lives {
+	for _, l := range runs {
 		l.cancel(errClosed)
 	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for _, l := range lives {
+		for _, l := range runs {
 			<-l.done
 		}
 		n.wg.Wait()
@@ -349,7 +349,7 @@ func (n *Nemesis) Close(ctx context.Context) error {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	err := errors.Join(n.errs...)
-	n.errs = nil // report each error only once
+	err := errors.Join(n.healErrs...)
+	n.healErrs = nil // report each error only once
 	return err
 }

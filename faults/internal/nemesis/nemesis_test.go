@@ -22,73 +22,73 @@ import (
 
 // A fakeEnv is an in-memory environment. It is also its own provider, which only logs its calls. Its meters verify a
 // fault while the provider has it injected.
-type stage struct {
-	mu            sync.Mutex
-	st            []cluster.Status
-	forced        map[string]int // number of active injections, by site
-	log           []string
-	refuse        error // error that Inject returns
-	stuck         int   // number of Heal calls that fail before one succeeds
-	reusableMeter time.Duration
-	meterOf       func(kind string) fault.Meter
-	wrap          func(fault.Injection) fault.Injection
-	probe         error
-	beyond        error // error that Bound returns
+type fakeEnv struct {
+	mu           sync.Mutex
+	statuses     []cluster.Status
+	activeCount  map[string]int // number of active injections, by site
+	log          []string
+	injectErr    error // error that Inject returns
+	failingHeals int   // number of Heal calls that fail before one succeeds
+	endsAfter    time.Duration
+	meterOf      func(kind string) fault.Meter
+	wrap         func(fault.Injection) fault.Injection
+	probeErr     error
+	boundErr     error // error that Bound returns
 }
 
-func newStage() *stage { return &stage{st: five(), forced: map[string]int{}} }
+func newFakeEnv() *fakeEnv { return &fakeEnv{statuses: fiveNodes(), activeCount: map[string]int{}} }
 
-func (s *stage) note(format string, a ...any) {
+func (s *fakeEnv) logf(format string, a ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.log = append(s.log, fmt.Sprintf(format, a...))
 }
 
-func (s *stage) Statuses(context.Context) []cluster.Status {
+func (s *fakeEnv) Statuses(context.Context) []cluster.Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.Clone(s.st)
+	return slices.Clone(s.statuses)
 }
 
-func (s *stage) lead(name string, term uint64) {
+func (s *fakeEnv) setLeader(name string, term uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i := range s.st {
-		s.st[i].Term, s.st[i].Role = term, "follower"
-		if s.st[i].Node == name {
-			s.st[i].Role = "leader"
+	for i := range s.statuses {
+		s.statuses[i].Term, s.statuses[i].Role = term, "follower"
+		if s.statuses[i].Node == name {
+			s.statuses[i].Role = "leader"
 		}
 	}
 }
 
-func (s *stage) Candidates(string) []fault.Candidate {
+func (s *fakeEnv) Candidates(string) []fault.Candidate {
 	return []fault.Candidate{{Name: "fake", Provider: s}}
 }
 
-func (s *stage) Meter(kind string, site fault.Site, _ fault.Dose) (fault.Meter, error) {
+func (s *fakeEnv) Meter(kind string, site fault.Site, _ fault.Dose) (fault.Meter, error) {
 	if s.meterOf != nil {
 		return s.meterOf(kind), nil
 	}
-	return &stageMeter{s, site}, nil
+	return &fakeMeter{s, site}, nil
 }
-func (s *stage) Probe(context.Context) error { return s.probe }
-func (s *stage) Bound(fault.Dose) error      { return s.beyond }
+func (s *fakeEnv) Probe(context.Context) error { return s.probeErr }
+func (s *fakeEnv) Bound(fault.Dose) error      { return s.boundErr }
 
-func (s *stage) Inject(_ context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+func (s *fakeEnv) Inject(_ context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	s.mu.Lock()
-	refuse := s.refuse
+	refuse := s.injectErr
 	s.mu.Unlock()
 	if refuse != nil {
 		return nil, refuse
 	}
 	name := strings.Join(site.Names(), " ")
-	s.note("inject %s", name)
+	s.logf("inject %s", name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.forced[name]++
-	i := &stageInjection{s: s, name: name}
-	if s.reusableMeter > 0 {
-		return stageFinite{i, s.reusableMeter}, nil
+	s.activeCount[name]++
+	i := &fakeInjection{s: s, name: name}
+	if s.endsAfter > 0 {
+		return fakeFiniteInjection{i, s.endsAfter}, nil
 	}
 	if s.wrap != nil {
 		return s.wrap(i), nil
@@ -96,80 +96,80 @@ func (s *stage) Inject(_ context.Context, site fault.Site, d fault.Dose) (fault.
 	return i, nil
 }
 
-type stageInjection struct {
-	s    *stage
+type fakeInjection struct {
+	s    *fakeEnv
 	name string
 }
 
-func (i *stageInjection) Set(_ context.Context, d fault.Dose) error {
-	i.s.note("set %s %v", i.name, d.Duration("add"))
+func (i *fakeInjection) Set(_ context.Context, d fault.Dose) error {
+	i.s.logf("set %s %v", i.name, d.Duration("add"))
 	return nil
 }
 
-func (i *stageInjection) Heal(ctx context.Context) error {
+func (i *fakeInjection) Heal(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	i.s.mu.Lock()
 	defer i.s.mu.Unlock()
-	if i.s.stuck > 0 {
-		i.s.stuck--
+	if i.s.failingHeals > 0 {
+		i.s.failingHeals--
 		return errors.New("stuck")
 	}
 	i.s.log = append(i.s.log, "heal "+i.name)
-	i.s.forced[i.name]--
+	i.s.activeCount[i.name]--
 	return nil
 }
 
-type stageFinite struct {
-	*stageInjection
-	reusableMeter time.Duration
+type fakeFiniteInjection struct {
+	*fakeInjection
+	endsAfter time.Duration
 }
 
-func (i stageFinite) Done() <-chan struct{} {
+func (i fakeFiniteInjection) Done() <-chan struct{} {
 	c := make(chan struct{})
-	time.AfterFunc(i.reusableMeter, func() { close(c) })
+	time.AfterFunc(i.endsAfter, func() { close(c) })
 	return c
 }
 
-type stageMeter struct {
-	s    *stage
+type fakeMeter struct {
+	s    *fakeEnv
 	site fault.Site
 }
 
-func (m *stageMeter) active() bool {
+func (m *fakeMeter) active() bool {
 	m.s.mu.Lock()
 	defer m.s.mu.Unlock()
-	return m.s.forced[strings.Join(m.site.Names(), " ")] > 0
+	return m.s.activeCount[strings.Join(m.site.Names(), " ")] > 0
 }
 
-func (m *stageMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	m.s.note("baseline %s", strings.Join(m.site.Names(), " "))
+func (m *fakeMeter) Baseline(ctx context.Context) (fault.Reading, error) {
+	m.s.logf("baseline %s", strings.Join(m.site.Names(), " "))
 	if m.active() {
-		m.s.note("the baseline is not healthy")
+		m.s.logf("the baseline is not healthy")
 	}
 	fault.Sleep(ctx, 300*time.Millisecond)
 	return fault.Reading{}, ctx.Err()
 }
 
-func (m *stageMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+func (m *fakeMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	yes := m.active()
 	<-ctx.Done()
 	return fault.Reading{Values: map[string]any{"n": 1}}, fault.Answer{Yes: yes, Why: "as asked"}, nil
 }
 
-func (m *stageMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+func (m *fakeMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	return fault.Reading{}, fault.Answer{Yes: !m.active(), Why: "looked"}, nil
 }
-func (m *stageMeter) Close() error { return nil }
+func (m *fakeMeter) Close() error { return nil }
 
 // An eventRecorder records the events that a nemesis emits.
-type tape struct {
+type eventRecorder struct {
 	mu     sync.Mutex
 	events []run.Event
 }
 
-func (t *tape) emit(e run.Event) {
+func (t *eventRecorder) emit(e run.Event) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.events = append(t.events, e)
@@ -177,7 +177,7 @@ func (t *tape) emit(e run.Event) {
 
 // summaries returns one short line for each event of a fault, or of all faults if fault is "". Times are rounded to 10
 // ms.
-func (t *tape) words(fault string) (out []string) {
+func (t *eventRecorder) summaries(fault string) (out []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, e := range t.events {
@@ -196,7 +196,7 @@ func (t *tape) words(fault string) (out []string) {
 	return out
 }
 
-func (t *tape) text(typ run.EventType) string {
+func (t *eventRecorder) lastText(typ run.EventType) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, e := range slices.Backward(t.events) {
@@ -207,12 +207,12 @@ func (t *tape) text(typ run.EventType) string {
 	return ""
 }
 
-func play(t *testing.T, s *stage, ctx context.Context, fs ...plan.Fault) (*tape, error) {
+func playFaults(t *testing.T, s *fakeEnv, ctx context.Context, fs ...plan.Fault) (*eventRecorder, error) {
 	t.Helper()
-	tape := &tape{}
-	n := New(t.Context(), s, clock.At(clock.Raw()), 1, tape.emit)
+	recorder := &eventRecorder{}
+	n := New(t.Context(), s, clock.At(clock.Raw()), 1, recorder.emit)
 	err := n.Play(ctx, fs)
-	for name, forced := range s.forced {
+	for name, forced := range s.activeCount {
 		if forced != 0 {
 			t.Errorf("%s: %d faults in force after Play", name, forced)
 		}
@@ -220,45 +220,45 @@ func play(t *testing.T, s *stage, ctx context.Context, fs ...plan.Fault) (*tape,
 	if left := n.List(); len(left) > 0 {
 		t.Errorf("faults listed after Play: %v", left)
 	}
-	return tape, err
+	return recorder, err
 }
 
-func same(t *testing.T, what string, got, want []string) {
+func assertEqual(t *testing.T, what string, got, want []string) {
 	t.Helper()
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("%s (-want +got):\n%s", what, diff)
 	}
 }
 
-const s1 = time.Second
+const second = time.Second
 
 func TestPlayFiresMeasuresHealsAndVerifies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStage()
-		tape, err := play(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Start: 2 * s1, End: 5 * s1})
+		s := newFakeEnv()
+		tape, err := playFaults(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Start: 2 * second, End: 5 * second})
 		if err != nil {
 			t.Error(err)
 		}
-		same(t, "events", tape.words(""), []string{
+		assertEqual(t, "events", tape.summaries(""), []string{
 			"2s fired n2", "3.03s measured early yes", "4.99s measured yes", "5s healed", "5s verified yes",
 		})
-		same(t, "actions", s.log, []string{"baseline n2", "inject n2", "heal n2"})
+		assertEqual(t, "actions", s.log, []string{"baseline n2", "inject n2", "heal n2"})
 	})
 }
 
-func TestAFaultHitsWhoHasTheRoleWhenItFires(t *testing.T) {
+func TestFaultSelectsRoleHolderAtInjectionTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStage()
-		time.AfterFunc(1900*time.Millisecond, func() { s.lead("n4", 8) }) // after the baseline was taken
-		tape, _ := play(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Start: 2 * s1, End: 3 * s1})
-		same(t, "actions", s.log, []string{"baseline n2", "baseline n4", "inject n4", "heal n4"})
-		if e := tape.words("")[0]; e != "2.3s fired n4" {
+		s := newFakeEnv()
+		time.AfterFunc(1900*time.Millisecond, func() { s.setLeader("n4", 8) }) // after the baseline was taken
+		tape, _ := playFaults(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Start: 2 * second, End: 3 * second})
+		assertEqual(t, "actions", s.log, []string{"baseline n2", "baseline n4", "inject n4", "heal n4"})
+		if e := tape.summaries("")[0]; e != "2.3s fired n4" {
 			t.Errorf("first event = %q", e)
 		}
 	})
 }
 
-func TestARoleThatMovesIsToldOnceAndOnlyFollowedIfAsked(t *testing.T) {
+func TestRoleMoveIsReportedOnceAndFollowedOnlyOnRequest(t *testing.T) {
 	for _, tt := range []struct {
 		follow string
 		want   []string
@@ -268,24 +268,24 @@ func TestARoleThatMovesIsToldOnceAndOnlyFollowedIfAsked(t *testing.T) {
 	} {
 		t.Run("follow "+tt.follow, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newStage()
-				time.AfterFunc(2*s1, func() { s.lead("n4", 8) })
-				tape, _ := play(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Follow: tt.follow, Start: s1, End: 6 * s1})
-				same(t, "actions", s.log, tt.want)
+				s := newFakeEnv()
+				time.AfterFunc(2*second, func() { s.setLeader("n4", 8) })
+				tape, _ := playFaults(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Follow: tt.follow, Start: second, End: 6 * second})
+				assertEqual(t, "actions", s.log, tt.want)
 				moves := 0
-				for _, w := range tape.words("") {
+				for _, w := range tape.summaries("") {
 					if strings.HasSuffix(w, " role") {
 						moves++
 					}
 				}
-				if text := tape.text(run.RoleMoved); moves != 1 || !strings.Contains(text, "n4") {
+				if text := tape.lastText(run.RoleMoved); moves != 1 || !strings.Contains(text, "n4") {
 					t.Errorf("role moved %d times, %q", moves, text)
 				}
-				told := slices.ContainsFunc(tape.events, func(e run.Event) bool { return e.Type == run.FaultChanged && slices.Equal(e.Nodes, []string{"n4"}) })
-				if told != (tt.follow != "") {
-					t.Errorf("told that it went to n4: %v", told)
+				reported := slices.ContainsFunc(tape.events, func(e run.Event) bool { return e.Type == run.FaultChanged && slices.Equal(e.Nodes, []string{"n4"}) })
+				if reported != (tt.follow != "") {
+					t.Errorf("told that it went to n4: %v", reported)
 				}
-				if words := tape.words(""); words[len(words)-1] != "6s verified yes" {
+				if words := tape.summaries(""); words[len(words)-1] != "6s verified yes" {
 					t.Errorf("events = %q", words)
 				}
 			})
@@ -293,63 +293,63 @@ func TestARoleThatMovesIsToldOnceAndOnlyFollowedIfAsked(t *testing.T) {
 	}
 }
 
-func TestAnInterruptHealsAtOnce(t *testing.T) {
+func TestInterruptHealsFaultsImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStage()
+		s := newFakeEnv()
 		ctx, cancel := context.WithCancel(t.Context())
-		time.AfterFunc(3*s1/2, cancel) // no timer of the nemesis is due at this time
-		tape, err := play(t, s, ctx,
-			plan.Fault{ID: "f1", Kind: "disk.delay", On: "n1", Start: s1, End: 60 * s1},
-			plan.Fault{ID: "f2", Kind: "disk.delay", On: "n2", Start: 30 * s1, End: 60 * s1})
+		time.AfterFunc(3*second/2, cancel) // no timer of the nemesis is due at this time
+		tape, err := playFaults(t, s, ctx,
+			plan.Fault{ID: "f1", Kind: "disk.delay", On: "n1", Start: second, End: 60 * second},
+			plan.Fault{ID: "f2", Kind: "disk.delay", On: "n2", Start: 30 * second, End: 60 * second})
 		if !errors.Is(err, context.Canceled) {
 			t.Errorf("Play = %v", err)
 		}
-		same(t, "events of f1", tape.words("f1"), []string{"1s fired n1", "1.5s measured yes", "1.5s healed", "1.5s verified yes"})
-		same(t, "events of f2", tape.words("f2"), nil)
+		assertEqual(t, "events of f1", tape.summaries("f1"), []string{"1s fired n1", "1.5s measured yes", "1.5s healed", "1.5s verified yes"})
+		assertEqual(t, "events of f2", tape.summaries("f2"), nil)
 	})
 }
 
-func TestHealingNowEndsWhatIsInForceAndLeavesThePlan(t *testing.T) {
+func TestHealNowEndsActiveFaultsAndKeepsPendingOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, tape := newStage(), &tape{}
+		s, tape := newFakeEnv(), &eventRecorder{}
 		n := New(t.Context(), s, clock.At(clock.Raw()), 1, tape.emit)
-		time.AfterFunc(3*s1, n.HealNow)
-		time.AfterFunc(5*s1, n.HealNow) // no fault is active at this time
+		time.AfterFunc(3*second, n.HealNow)
+		time.AfterFunc(5*second, n.HealNow) // no fault is active at this time
 		if err := n.Play(t.Context(), []plan.Fault{
-			{ID: "f1", Kind: "disk.delay", On: "n1", Start: s1, End: 60 * s1},
-			{ID: "f2", Kind: "disk.delay", On: "n2", Start: 7 * s1, End: 9 * s1},
+			{ID: "f1", Kind: "disk.delay", On: "n1", Start: second, End: 60 * second},
+			{ID: "f2", Kind: "disk.delay", On: "n2", Start: 7 * second, End: 9 * second},
 		}); err != nil {
 			t.Error(err)
 		}
 		if err := n.Close(t.Context()); err != nil {
 			t.Error(err)
 		}
-		same(t, "events of f1", tape.words("f1"), []string{"1s fired n1", "2.03s measured early yes", "3s removed", "3s measured yes", "3s healed", "3s verified yes"})
-		same(t, "events of f2", tape.words("f2"), []string{"7s fired n2", "8.03s measured early yes", "8.99s measured yes", "9s healed", "9s verified yes"})
+		assertEqual(t, "events of f1", tape.summaries("f1"), []string{"1s fired n1", "2.03s measured early yes", "3s removed", "3s measured yes", "3s healed", "3s verified yes"})
+		assertEqual(t, "events of f2", tape.summaries("f2"), []string{"7s fired n2", "8.03s measured early yes", "8.99s measured yes", "9s healed", "9s verified yes"})
 	})
 }
 
-func TestWhatCannotBeInjectedIsAnEventAndTheOthersGoOn(t *testing.T) {
+func TestFailedInjectionEmitsEventWithoutFailingPlay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStage()
-		s.refuse = errors.New("no room")
-		tape, err := play(t, s, t.Context(),
-			plan.Fault{ID: "f1", Kind: "disk.delay", On: "n1", Start: s1, End: 3 * s1},
-			plan.Fault{ID: "f2", Kind: "disk.delay", On: "n9", Start: s1, End: 3 * s1})
+		s := newFakeEnv()
+		s.injectErr = errors.New("no room")
+		tape, err := playFaults(t, s, t.Context(),
+			plan.Fault{ID: "f1", Kind: "disk.delay", On: "n1", Start: second, End: 3 * second},
+			plan.Fault{ID: "f2", Kind: "disk.delay", On: "n9", Start: second, End: 3 * second})
 		if err != nil {
 			t.Error(err)
 		}
-		same(t, "events of f1", tape.words("f1"), []string{"0s failed"})
-		if text := tape.text(run.FaultFailed); !strings.HasPrefix(text, "not applied: ") {
+		assertEqual(t, "events of f1", tape.summaries("f1"), []string{"0s failed"})
+		if text := tape.lastText(run.FaultFailed); !strings.HasPrefix(text, "not applied: ") {
 			t.Errorf("text = %q", text)
 		}
-		if w := tape.words("f2"); len(w) != 1 {
+		if w := tape.summaries("f2"); len(w) != 1 {
 			t.Errorf("events of a selector that matches no node = %q", w)
 		}
 	})
 }
 
-func TestWhatCannotBeHealedIsTriedAgainThenTold(t *testing.T) {
+func TestFailedHealIsRetriedThenReported(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		stuck int
@@ -357,15 +357,15 @@ func TestWhatCannotBeHealedIsTriedAgainThenTold(t *testing.T) {
 	}{{"twice stuck", 2, false}, {"stuck for good", 1000, true}} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newStage()
-				s.stuck = tt.stuck
-				tape := &tape{}
+				s := newFakeEnv()
+				s.failingHeals = tt.stuck
+				tape := &eventRecorder{}
 				n := New(t.Context(), s, clock.At(clock.Raw()), 1, tape.emit)
-				err := n.Play(t.Context(), []plan.Fault{{ID: "f1", Kind: "disk.delay", On: "n1", Start: s1, End: 2 * s1}})
+				err := n.Play(t.Context(), []plan.Fault{{ID: "f1", Kind: "disk.delay", On: "n1", Start: second, End: 2 * second}})
 				if (err != nil) != tt.fails || (n.Close(t.Context()) != nil) != tt.fails {
 					t.Errorf("Play = %v", err)
 				}
-				if got := tape.text(run.FaultFailed); (got != "") != tt.fails {
+				if got := tape.lastText(run.FaultFailed); (got != "") != tt.fails {
 					t.Errorf("failed event = %q", got)
 				}
 			})
@@ -373,17 +373,17 @@ func TestWhatCannotBeHealedIsTriedAgainThenTold(t *testing.T) {
 	}
 }
 
-func TestOverlappingFaultsAreMeasuredBesideEachOther(t *testing.T) {
+func TestOverlappingFaultsAreEachMeasured(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStage()
+		s := newFakeEnv()
 		var spans sync.Map
 		s.meterOf = func(kind string) fault.Meter {
-			return &spanMeter{stageMeter{s, fault.Site{Nodes: []string{"n1"}}}, kind, &spans}
+			return &timingMeter{fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, kind, &spans}
 		}
 		// f2 begins and ends within f1, on the same disk.
-		tape, err := play(t, s, t.Context(),
-			plan.Fault{ID: "f1", Kind: "disk.delay", On: "n1", Start: s1, End: 10 * s1},
-			plan.Fault{ID: "f2", Kind: "disk.delay", On: "n1", Start: 4 * s1, End: 6 * s1, Params: plan.Params{"second": true}})
+		tape, err := playFaults(t, s, t.Context(),
+			plan.Fault{ID: "f1", Kind: "disk.delay", On: "n1", Start: second, End: 10 * second},
+			plan.Fault{ID: "f2", Kind: "disk.delay", On: "n1", Start: 4 * second, End: 6 * second, Params: plan.Params{"second": true}})
 		if err != nil {
 			t.Error(err)
 		}
@@ -408,20 +408,20 @@ func TestOverlappingFaultsAreMeasuredBesideEachOther(t *testing.T) {
 	})
 }
 
-func TestFaultsThatEndAcrossEachOtherAreVerified(t *testing.T) {
+func TestHealsOfStaggeredOverlappingFaultsAreVerified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStage()
+		s := newFakeEnv()
 		var spans sync.Map
 		s.meterOf = func(kind string) fault.Meter {
-			return &spanMeter{stageMeter{s, fault.Site{Nodes: []string{"n1"}}}, kind, &spans}
+			return &timingMeter{fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, kind, &spans}
 		}
 		// By the time f2's heal can be verified, f1, which was active at f2's baseline, has ended. f4 begins just as f1
 		// ends.
-		tape, err := play(t, s, t.Context(),
-			plan.Fault{ID: "f1", Kind: "disk.delay", On: "n1", Start: s1, End: 6 * s1},
-			plan.Fault{ID: "f2", Kind: "disk.delay", On: "n1", Start: 2 * s1, End: 5 * s1, Params: plan.Params{"second": true}},
-			plan.Fault{ID: "f3", Kind: "disk.delay", On: "n1", Start: 4 * s1, End: 8 * s1},
-			plan.Fault{ID: "f4", Kind: "disk.delay", On: "n1", Start: 6 * s1, End: 7 * s1})
+		tape, err := playFaults(t, s, t.Context(),
+			plan.Fault{ID: "f1", Kind: "disk.delay", On: "n1", Start: second, End: 6 * second},
+			plan.Fault{ID: "f2", Kind: "disk.delay", On: "n1", Start: 2 * second, End: 5 * second, Params: plan.Params{"second": true}},
+			plan.Fault{ID: "f3", Kind: "disk.delay", On: "n1", Start: 4 * second, End: 8 * second},
+			plan.Fault{ID: "f4", Kind: "disk.delay", On: "n1", Start: 6 * second, End: 7 * second})
 		if err != nil {
 			t.Error(err)
 		}
@@ -446,10 +446,10 @@ func TestFaultsThatEndAcrossEachOtherAreVerified(t *testing.T) {
 	})
 }
 
-func TestAFaultRemovedByHandDoesNotWaitForOthers(t *testing.T) {
+func TestRemoveDoesNotWaitForOtherFaults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStage()
-		tape := new(tape)
+		s := newFakeEnv()
+		tape := new(eventRecorder)
 		n := New(t.Context(), s, clock.At(clock.Raw()), 1, tape.emit)
 		var ids []string
 		for range 2 {
@@ -474,52 +474,52 @@ func TestAFaultRemovedByHandDoesNotWaitForOthers(t *testing.T) {
 }
 
 // A timingMeter adds up the time spent in its Measure calls.
-type spanMeter struct {
-	stageMeter
-	kind  string
-	spans *sync.Map
+type timingMeter struct {
+	fakeMeter
+	kind   string
+	totals *sync.Map
 }
 
-func (m *spanMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+func (m *timingMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	began := time.Now()
 	<-ctx.Done()
 	name := "first"
 	if d.Bool("second") {
 		name = "second"
 	}
-	was, _ := m.spans.LoadOrStore(name, time.Duration(0))
-	m.spans.Store(name, was.(time.Duration)+time.Since(began))
+	was, _ := m.totals.LoadOrStore(name, time.Duration(0))
+	m.totals.Store(name, was.(time.Duration)+time.Since(began))
 	return fault.Yes(map[string]any{"n": 1}, "as asked")
 }
 
-func (m *spanMeter) Healed(context.Context) (fault.Reading, fault.Answer, error) {
+func (m *timingMeter) Healed(context.Context) (fault.Reading, fault.Answer, error) {
 	return fault.Reading{}, fault.Answer{Yes: true, Why: "looked"}, nil
 }
 
-func TestAFaultWithoutLengthEndsByItself(t *testing.T) {
+func TestFaultWithoutDurationEndsByItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStage()
-		s.reusableMeter = 500 * time.Millisecond
-		tape, _ := play(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "gc.pause", On: "n1", Start: s1, End: s1})
-		same(t, "events", tape.words(""), []string{"1s fired n1", "1.5s measured yes", "1.5s healed", "1.5s verified yes"})
+		s := newFakeEnv()
+		s.endsAfter = 500 * time.Millisecond
+		tape, _ := playFaults(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "gc.pause", On: "n1", Start: second, End: second})
+		assertEqual(t, "events", tape.summaries(""), []string{"1s fired n1", "1.5s measured yes", "1.5s healed", "1.5s verified yes"})
 	})
 }
 
-func TestPrepareTellsAllThatIsMissing(t *testing.T) {
-	s := newStage()
-	s.probe = &fault.Unsupported{What: "fake", Why: "it is not there", Cure: "none"}
+func TestPrepareReportsAllUnsupportedFaults(t *testing.T) {
+	s := newFakeEnv()
+	s.probeErr = &fault.Unsupported{What: "fake", Why: "it is not there", Cure: "none"}
 	n := New(t.Context(), s, clock.At(clock.Raw()), 1, func(run.Event) {})
 	_, err := n.Prepare(t.Context(), []plan.Fault{{ID: "f1", Kind: "disk.delay"}, {ID: "f2", Kind: "net.delay"}})
 	if !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "f1: ") || !strings.Contains(err.Error(), "f2: ") {
 		t.Errorf("Prepare = %v", err)
 	}
-	s.probe = nil
+	s.probeErr = nil
 	n = New(t.Context(), s, clock.At(clock.Raw()), 1, func(run.Event) {})
 	got, err := n.Prepare(t.Context(), []plan.Fault{{ID: "f1", Kind: "disk.delay"}})
 	if diff := cmp.Diff(map[string]run.Provider{"f1": {Name: "fake", Refused: map[string]string{}}}, got); err != nil || diff != "" {
 		t.Errorf("Prepare: %v\n%s", err, diff)
 	}
-	s.beyond = errors.New("this host has 2 CPUs")
+	s.boundErr = errors.New("this host has 2 CPUs")
 	n = New(t.Context(), s, clock.At(clock.Raw()), 1, func(run.Event) {})
 	_, err = n.Prepare(t.Context(), []plan.Fault{{ID: "f1", Kind: "cpu.pin"}})
 	if !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "f1: cpu.pin by fake: this host has 2 CPUs") {
@@ -527,23 +527,23 @@ func TestPrepareTellsAllThatIsMissing(t *testing.T) {
 	}
 }
 
-func TestFaultsByHand(t *testing.T) {
+func TestAddListAndRemoveFaults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStage()
-		tape := &tape{}
+		s := newFakeEnv()
+		tape := &eventRecorder{}
 		n := New(t.Context(), s, clock.At(clock.Raw()), 1, tape.emit)
 		a, err := n.Add(t.Context(), plan.Fault{Kind: "disk.delay", On: "n1"})
 		if err != nil {
 			t.Fatal(err)
 		}
-		b, err := n.Add(t.Context(), plan.Fault{Kind: "disk.delay", On: "n2", End: 5 * s1})
+		b, err := n.Add(t.Context(), plan.Fault{Kind: "disk.delay", On: "n2", End: 5 * second})
 		if err != nil || a == b {
 			t.Fatal(a, b, err)
 		}
 		if _, err := n.Add(t.Context(), plan.Fault{Kind: "disk.delay", On: "n9"}); err == nil {
 			t.Error("a fault on nobody was added")
 		}
-		time.Sleep(10 * s1)
+		time.Sleep(10 * second)
 		list := n.List()
 		if len(list) != 1 || list[0].ID != a || list[0].Bit != run.BitYes || list[0].Nodes[0] != "n1" {
 			t.Errorf("list = %+v", list)
@@ -554,7 +554,7 @@ func TestFaultsByHand(t *testing.T) {
 		if err := n.Remove(t.Context(), a); err != nil {
 			t.Error(err)
 		}
-		words := tape.words(a)
+		words := tape.summaries(a)
 		if !strings.HasSuffix(words[len(words)-1], "verified yes") {
 			t.Errorf("events = %q", words)
 		}
@@ -564,7 +564,7 @@ func TestFaultsByHand(t *testing.T) {
 		if err := n.Close(t.Context()); err != nil || len(n.List()) != 0 {
 			t.Errorf("Close = %v, left %v", err, n.List())
 		}
-		for name, forced := range s.forced {
+		for name, forced := range s.activeCount {
 			if forced != 0 {
 				t.Errorf("%s: %d faults in force after Close", name, forced)
 			}
@@ -572,38 +572,38 @@ func TestFaultsByHand(t *testing.T) {
 	})
 }
 
-func TestMistimed(t *testing.T) {
+func TestCheckTiming(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct {
 		length, begun, ended time.Duration
 		want                 string
 		wrong                bool
 	}{
-		{s1, 50 * ms, 50 * ms, "", false},
-		{3 * s1, 0, 740 * ms, "active for 3.74s (requested 3s): brownout could not heal it in time", true},
-		{10 * s1, 0, 740 * ms, "", false},
-		{0, 0, s1, "", false}, // a fault without a duration, such as a kill
-		{3 * s1, s1, 0, "started 1s late and was active for 2s (requested 3s)", false},
-		{3 * s1, 2 * s1, 0, "started 2s late and was active for 1s (requested 3s)", true},
-		{3 * s1, s1, s1, "started 1s late and was active for 3s (requested 3s)", true},
+		{second, 50 * ms, 50 * ms, "", false},
+		{3 * second, 0, 740 * ms, "active for 3.74s (requested 3s): brownout could not heal it in time", true},
+		{10 * second, 0, 740 * ms, "", false},
+		{0, 0, second, "", false}, // a fault without a duration, such as a kill
+		{3 * second, second, 0, "started 1s late and was active for 2s (requested 3s)", false},
+		{3 * second, 2 * second, 0, "started 2s late and was active for 1s (requested 3s)", true},
+		{3 * second, second, second, "started 1s late and was active for 3s (requested 3s)", true},
 	} {
-		if got, wrong := mistimed(tt.length, tt.begun, tt.ended); got != tt.want || wrong != tt.wrong {
+		if got, wrong := checkTiming(tt.length, tt.begun, tt.ended); got != tt.want || wrong != tt.wrong {
 			t.Errorf("%v, begun %v and ended %v late: %q, %v; want %q, %v", tt.length, tt.begun, tt.ended, got, wrong, tt.want, tt.wrong)
 		}
 	}
 }
 
-func TestAFaultThatIsReadyAfterItsEndNeverBegins(t *testing.T) {
+func TestFaultReadyAfterItsPlannedEndIsNotInjected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStage()
-		s.lead("", 8) // there is no leader until the fault's planned end
-		time.AfterFunc(3*s1, func() { s.lead("n4", 9) })
-		tape, err := play(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Start: 2 * s1, End: 3 * s1})
+		s := newFakeEnv()
+		s.setLeader("", 8) // there is no leader until the fault's planned end
+		time.AfterFunc(3*second, func() { s.setLeader("n4", 9) })
+		tape, err := playFaults(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Start: 2 * second, End: 3 * second})
 		if err != nil {
 			t.Error(err)
 		}
-		same(t, "actions", s.log, []string{"baseline n4"})
-		if got := tape.text(run.FaultFailed); !strings.Contains(got, "after its planned duration") ||
+		assertEqual(t, "actions", s.log, []string{"baseline n4"})
+		if got := tape.lastText(run.FaultFailed); !strings.Contains(got, "after its planned duration") ||
 			!strings.Contains(got, "1.3") {
 			t.Errorf("failed event = %q", got)
 		}
@@ -611,22 +611,22 @@ func TestAFaultThatIsReadyAfterItsEndNeverBegins(t *testing.T) {
 }
 
 // A slowMeterEnv is a fakeEnv whose meters need two seconds to verify a fault.
-type slowStage struct{ *stage }
+type slowMeterEnv struct{ *fakeEnv }
 
-func (slowStage) LooksFor(string, fault.Dose) time.Duration { return 2 * s1 }
+func (slowMeterEnv) LooksFor(string, fault.Dose) time.Duration { return 2 * second }
 
 // A failingMeter takes n samples and reports that the fault had no effect.
-type fewMeter struct {
-	stageMeter
+type failingMeter struct {
+	fakeMeter
 	n int
 }
 
-func (m *fewMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+func (m *failingMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	<-ctx.Done()
 	return fault.No(map[string]any{"n": m.n}, "only so many probes")
 }
 
-func TestAFaultTooShortForItsProbeIsToldWithItsLine(t *testing.T) {
+func TestFaultTooShortToVerifyIsReportedWithScenarioLine(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct {
 		kind   string
@@ -636,17 +636,17 @@ func TestAFaultTooShortForItsProbeIsToldWithItsLine(t *testing.T) {
 	}{
 		{"disk.delay", 300 * ms, 0, true},
 		{"disk.delay", 300 * ms, 20, false}, // 20 samples are enough evidence against the fault
-		{"disk.delay", 3 * s1, 0, false},
+		{"disk.delay", 3 * second, 0, false},
 		{"cpu.quota", 300 * ms, 20, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s, tape := newStage(), &tape{}
-			s.meterOf = func(string) fault.Meter { return &fewMeter{stageMeter{s, fault.Site{Nodes: []string{"n1"}}}, tt.n} }
-			n := New(t.Context(), slowStage{s}, clock.At(clock.Raw()), 1, tape.emit)
-			if err := n.Play(t.Context(), []plan.Fault{{ID: "f1", Kind: tt.kind, On: "n1", Start: s1, End: s1 + tt.length, Line: 9}}); err != nil {
+			s, tape := newFakeEnv(), &eventRecorder{}
+			s.meterOf = func(string) fault.Meter { return &failingMeter{fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, tt.n} }
+			n := New(t.Context(), slowMeterEnv{s}, clock.At(clock.Raw()), 1, tape.emit)
+			if err := n.Play(t.Context(), []plan.Fault{{ID: "f1", Kind: tt.kind, On: "n1", Start: second, End: second + tt.length, Line: 9}}); err != nil {
 				t.Error(err)
 			}
-			text, unmeasured := tape.text(run.FaultMeasured), slices.ContainsFunc(tape.events, func(e run.Event) bool { return e.Bit == run.BitUnmeasured })
+			text, unmeasured := tape.lastText(run.FaultMeasured), slices.ContainsFunc(tape.events, func(e run.Event) bool { return e.Bit == run.BitUnmeasured })
 			if short := strings.HasPrefix(text, "line 9: the fault is too short to verify"); short != tt.short ||
 				unmeasured != tt.short {
 				t.Errorf("%s for %v with %d probes: unmeasured %v, %q", tt.kind, tt.length, tt.n, unmeasured, text)
@@ -655,26 +655,26 @@ func TestAFaultTooShortForItsProbeIsToldWithItsLine(t *testing.T) {
 	}
 }
 
-func TestAHeldPhaseKeepsItsFaultsAndPutsOffTheNext(t *testing.T) {
+func TestHoldingPhaseExtendsItsFaultsAndPostponesLaterOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, tape := newStage(), &tape{}
+		s, tape := newFakeEnv(), &eventRecorder{}
 		n := New(t.Context(), s, clock.At(clock.Raw()), 1, tape.emit)
-		time.AfterFunc(2*s1, func() { n.Line().Hold(4 * s1) })
-		time.AfterFunc(8*s1+s1/2, func() { n.Line().Release() })
+		time.AfterFunc(2*second, func() { n.Line().Hold(4 * second) })
+		time.AfterFunc(8*second+second/2, func() { n.Line().Release() })
 		if err := n.Play(t.Context(), []plan.Fault{
-			{ID: "f1", Kind: "disk.delay", On: "n1", Start: s1, End: 3 * s1},
-			{ID: "f2", Kind: "disk.delay", On: "n4", Start: s1, End: 4 * s1},
-			{ID: "f3", Kind: "disk.delay", On: "n3", Start: 4 * s1, End: 6 * s1},
-			{ID: "f4", Kind: "process.kill", On: "leader", Follow: "role", Start: s1, End: 4 * s1, Params: plan.Params{"every_ns": int64(2 * s1)}},
+			{ID: "f1", Kind: "disk.delay", On: "n1", Start: second, End: 3 * second},
+			{ID: "f2", Kind: "disk.delay", On: "n4", Start: second, End: 4 * second},
+			{ID: "f3", Kind: "disk.delay", On: "n3", Start: 4 * second, End: 6 * second},
+			{ID: "f4", Kind: "process.kill", On: "leader", Follow: "role", Start: second, End: 4 * second, Params: plan.Params{"every_ns": int64(2 * second)}},
 		}); err != nil {
 			t.Error(err)
 		}
 		if err := n.Close(t.Context()); err != nil {
 			t.Error(err)
 		}
-		same(t, "one that ends within the phase", tape.words("f1"), []string{"1s fired n1", "2.03s measured early yes", "2.99s measured yes", "3s healed", "3s verified yes"})
-		same(t, "one that ends with the phase", tape.words("f2"), []string{"1s fired n4", "2.03s measured early yes", "3.99s measured yes", "8.5s healed", "8.5s verified yes"})
-		same(t, "one that begins after it", tape.words("f3"), []string{"8.5s fired n3", "9.53s measured early yes", "10.49s measured yes", "10.5s healed", "10.5s verified yes"})
+		assertEqual(t, "one that ends within the phase", tape.summaries("f1"), []string{"1s fired n1", "2.03s measured early yes", "2.99s measured yes", "3s healed", "3s verified yes"})
+		assertEqual(t, "one that ends with the phase", tape.summaries("f2"), []string{"1s fired n4", "2.03s measured early yes", "3.99s measured yes", "8.5s healed", "8.5s verified yes"})
+		assertEqual(t, "one that begins after it", tape.summaries("f3"), []string{"8.5s fired n3", "9.53s measured early yes", "10.49s measured yes", "10.5s healed", "10.5s verified yes"})
 		if i := slices.Index(s.log, "inject n3"); i < 0 || strings.Count(strings.Join(s.log[:i], "\n"), "inject n2") != 4 {
 			t.Errorf("one that comes every 2s did not go on until then: %q", s.log)
 		}

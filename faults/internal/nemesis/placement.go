@@ -44,7 +44,7 @@ func resolve(f plan.Fault, st []cluster.Status, rng *rand.Rand) (fault.Site, err
 	case f.Split != "" || f.Params.Has("isolate"):
 		site.Links, err = splitLinks(f, pick)
 	case f.Params.Has("bridge"):
-		f.Split, err = halves(selector.Parse(f.Params.String("bridge")), pick, rng)
+		f.Split, err = randomHalves(selector.Parse(f.Params.String("bridge")), pick, rng)
 		if err == nil {
 			site.Links, err = splitLinks(f, pick)
 		}
@@ -55,7 +55,7 @@ func resolve(f plan.Fault, st []cluster.Status, rng *rand.Rand) (fault.Site, err
 		return fault.Site{}, err
 	}
 	if len(site.Nodes)+len(site.Links) == 0 {
-		return fault.Site{}, fmt.Errorf("%s matches no node", aimedAt(f))
+		return fault.Site{}, fmt.Errorf("%s matches no node", describeSelectors(f))
 	}
 	return site, nil
 }
@@ -90,16 +90,16 @@ func splitLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 		return nil, fault.Refuse("write A | B", "split %q has one group", f.Split)
 	}
 	var groups [][]string
-	named := false
+	clientNamed := false
 	withClient := f.Plane == PlaneClient || f.Plane == PlaneBoth
-	in := map[string]bool{}
+	assigned := map[string]bool{}
 	if words := f.Params.String("bridge"); words != "" {
 		nodes, err := pick(selector.Parse(words))
 		if err != nil {
 			return nil, fmt.Errorf("bridge: %w", err)
 		}
 		for _, n := range nodes {
-			in[n] = true
+			assigned[n] = true
 		}
 	}
 	for i, words := range parts {
@@ -107,7 +107,7 @@ func splitLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 		rest, client := words.Without(selector.Client)
 		if client {
 			group = append(group, cluster.ClientName)
-			named = true
+			clientNamed = true
 		}
 		if i == len(parts)-1 && (rest.Is(selector.Majority) || rest.Is(selector.Minority) || rest.Is(selector.Others)) {
 			rest = selector.Parse(selector.Others) // the nodes of earlier groups are removed below
@@ -119,16 +119,16 @@ func splitLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 			}
 			group = append(group, nodes...)
 		}
-		group = slices.DeleteFunc(group, func(n string) bool { return in[n] })
+		group = slices.DeleteFunc(group, func(n string) bool { return assigned[n] })
 		for _, n := range group {
-			in[n] = true
+			assigned[n] = true
 		}
-		if len(group) == 0 && !(i == len(parts)-1 && withClient && !named) {
+		if len(group) == 0 && !(i == len(parts)-1 && withClient && !clientNamed) {
 			return nil, fmt.Errorf("split %q: no node is left for group %d", f.Split, i+1)
 		}
 		groups = append(groups, group)
 	}
-	if !named && withClient {
+	if !clientNamed && withClient {
 		groups[len(groups)-1] = append(groups[len(groups)-1], cluster.ClientName)
 	}
 	var links []fault.Link
@@ -150,7 +150,7 @@ func splitLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 
 // randomHalves returns a random split of all replicas except the bridge into two groups of nearly equal size. Auxiliary
 // nodes join the second group.
-func halves(bridge selector.Selector, pick picker, rng *rand.Rand) (string, error) {
+func randomHalves(bridge selector.Selector, pick picker, rng *rand.Rand) (string, error) {
 	between, err := pick(bridge)
 	if err != nil {
 		return "", fmt.Errorf("bridge: %w", err)
@@ -174,7 +174,7 @@ func halves(bridge selector.Selector, pick picker, rng *rand.Rand) (string, erro
 
 // maxRedraws limits the attempts to select a random "to" node that differs from the "from" node. If such a node exists,
 // at most one seed in 2^64 fails to find it.
-const redraws = 64
+const maxRedraws = 64
 
 // betweenLinks returns the links from every node of f.From to every node of f.To. A partition cuts them in both
 // directions unless it is one_way. On the client plane, the links lead from f.From to the clients and from the clients
@@ -193,7 +193,7 @@ func betweenLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 	}
 	to, err := side(f.To)
 	// If the same random selector chose the same node twice, select again: no link leads from a node to itself.
-	for range redraws {
+	for range maxRedraws {
 		if err != nil || len(from) != 1 || !slices.Equal(from, to) || f.From != f.To {
 			break
 		}
@@ -224,7 +224,7 @@ func betweenLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 }
 
 // describeSelectors returns the fault's selectors as the scenario spells them.
-func aimedAt(f plan.Fault) string {
+func describeSelectors(f plan.Fault) string {
 	switch {
 	case f.Split != "":
 		return "split " + f.Split
@@ -252,7 +252,7 @@ func aimedAt(f plan.Fault) string {
 }
 
 // dependsOnRoles reports whether the fault's selectors may select other nodes when roles move.
-func roleBound(f plan.Fault) bool {
+func dependsOnRoles(f plan.Fault) bool {
 	return slices.ContainsFunc(selectorWords(f), func(w selector.Word) bool {
 		return w.Text != "" && w.Kind != selector.Node && w.Kind != selector.Fixed
 	})
@@ -291,12 +291,12 @@ func roleShards(f plan.Fault) (shards []int) {
 }
 
 // roleHoldersOf returns the nodes of a site with their current roles, if the fault selects by role.
-func seats(f plan.Fault, site fault.Site, st []cluster.Status) (out []roleHolder) {
+func roleHoldersOf(f plan.Fault, site fault.Site, st []cluster.Status) (out []roleHolder) {
 	for _, shard := range roleShards(f) {
 		all := cluster.Shard(st, shard)
 		for _, s := range all {
 			if s.Role != "" && site.Touches(s.Node) {
-				out = append(out, roleHolder{s.Node, s.Role, shard, topTerm(rivalsOf(s.Node, all))})
+				out = append(out, roleHolder{s.Node, s.Role, shard, highestTerm(rivalsOf(s.Node, all))})
 			}
 		}
 	}
@@ -305,32 +305,32 @@ func seats(f plan.Fault, site fault.Site, st []cluster.Status) (out []roleHolder
 
 // describeRoleChanges describes which of the role holders have another role in st, or returns "" if none has. An
 // unreachable leader has lost its role only if another node claims it in the same or a later term.
-func moved(was []roleHolder, st []cluster.Status) string {
+func describeRoleChanges(holders []roleHolder, st []cluster.Status) string {
 	several := cluster.Shards(st) > 1
-	var words []string
-	for _, w := range was {
-		lead := ""
+	var changes []string
+	for _, w := range holders {
+		leader := ""
 		term := w.term
 		for _, s := range rivalsOf(w.node, cluster.Shard(st, w.shard)) {
-			if s.Err == nil && s.Role == "leader" && (s.Term > term || lead == "" && s.Term == term) {
-				lead = s.Node
+			if s.Err == nil && s.Role == "leader" && (s.Term > term || leader == "" && s.Term == term) {
+				leader = s.Node
 				term = s.Term
 			}
 		}
-		of := ""
+		shardSuffix := ""
 		if several {
-			of = fmt.Sprintf(" of shard %d", w.shard)
+			shardSuffix = fmt.Sprintf(" of shard %d", w.shard)
 		}
 		switch {
-		case w.role == "leader" && lead != "" && lead != w.node:
-			words = append(words, fmt.Sprintf("%s is no longer the leader%s: %s is, since term %d", w.node, of, lead,
+		case w.role == "leader" && leader != "" && leader != w.node:
+			changes = append(changes, fmt.Sprintf("%s is no longer the leader%s: %s is, since term %d", w.node, shardSuffix, leader,
 				term))
-		case w.role != "leader" && lead == w.node:
-			words = append(words, fmt.Sprintf("%s was %s and is now the leader%s, since term %d", w.node, w.role, of,
+		case w.role != "leader" && leader == w.node:
+			changes = append(changes, fmt.Sprintf("%s was %s and is now the leader%s, since term %d", w.node, w.role, shardSuffix,
 				term))
 		}
 	}
-	return strings.Join(words, "; ")
+	return strings.Join(changes, "; ")
 }
 
 // rivalsOf returns the statuses of a node and of the nodes that compete with it for the same leadership.
@@ -346,7 +346,7 @@ func rivalsOf(node string, st []cluster.Status) []cluster.Status {
 }
 
 // highestTerm returns the highest term that any reachable node reports.
-func topTerm(st []cluster.Status) (term uint64) {
+func highestTerm(st []cluster.Status) (term uint64) {
 	for _, s := range st {
 		if s.Err == nil {
 			term = max(term, s.Term)
@@ -357,7 +357,7 @@ func topTerm(st []cluster.Status) (term uint64) {
 
 // disturbs reports whether a fault of kind b at siteB changes what the meter of a fault of kind a at siteA sees. If so,
 // a can be measured only while b is in the same state as at a's baseline.
-func disturbs(a string, at fault.Site, b string, bt fault.Site) bool {
+func disturbs(a string, siteA fault.Site, b string, siteB fault.Site) bool {
 	family := func(kind string) string {
 		f, _, _ := strings.Cut(kind, ".")
 		if f == "power" {
@@ -366,14 +366,14 @@ func disturbs(a string, at fault.Site, b string, bt fault.Site) bool {
 		return f
 	}
 	shareLink := func(client bool) bool {
-		return slices.ContainsFunc(bt.Links, func(l fault.Link) bool {
+		return slices.ContainsFunc(siteB.Links, func(l fault.Link) bool {
 			if client { // pauses and crashes are probed from the client's namespace
-				return l.From == cluster.ClientName && at.Touches(l.To) || l.To == cluster.ClientName && at.Touches(l.From)
+				return l.From == cluster.ClientName && siteA.Touches(l.To) || l.To == cluster.ClientName && siteA.Touches(l.From)
 			}
-			return slices.Contains(at.Links, l)
+			return slices.Contains(siteA.Links, l)
 		})
 	}
-	shareNode := slices.ContainsFunc(bt.Nodes, func(n string) bool { return slices.Contains(at.Nodes, n) })
+	shareNode := slices.ContainsFunc(siteB.Nodes, func(n string) bool { return slices.Contains(siteA.Nodes, n) })
 	if family(a) == "dns" || family(b) == "dns" { // the DNS probe and server run outside the nodes' processes
 		return family(a) == family(b) && shareNode
 	}
@@ -383,15 +383,15 @@ func disturbs(a string, at fault.Site, b string, bt fault.Site) bool {
 	case "disk":
 		return family(b) == "disk" && shareNode || family(b) == "neighbour"
 	case "cpu":
-		return family(b) == "neighbour" || family(b) != "net" && (family(b) != "disk" || powerless(b)) && shareNode
+		return family(b) == "neighbour" || family(b) != "net" && (family(b) != "disk" || killsNode(b)) && shareNode
 	case "lock": // The probe's writes go through the leader, a quorum and their disks, on any node.
 		return family(b) != "clock"
 	default: // gc and process faults are probed by pings that the node itself answers
-		return family(b) == "net" && shareLink(true) || family(b) != "net" && (family(b) != "disk" || powerless(b)) && shareNode
+		return family(b) == "net" && shareLink(true) || family(b) != "net" && (family(b) != "disk" || killsNode(b)) && shareNode
 	}
 }
 
 // killsNode reports whether a kind of disk fault also kills the node.
-func powerless(kind string) bool {
+func killsNode(kind string) bool {
 	return kind == "power.loss" || kind == "disk.torn" || kind == plan.DiskDamage
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // fiveNodes returns the statuses of five nodes, of which n2 is the leader in term 7.
-func five() []cluster.Status {
+func fiveNodes() []cluster.Status {
 	st := make([]cluster.Status, 5)
 	for i := range st {
 		st[i] = cluster.Status{Node: cluster.NodeName(i), Ready: true, Role: "follower", Leader: "n2", Term: 7}
@@ -110,7 +110,7 @@ func TestResolve(t *testing.T) {
 		{"an unknown kind is an error", plan.Fault{Kind: "net.magic"}, "!unknown kind"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			site, err := resolve(tt.f, five(), seed.Stream(1, "test"))
+			site, err := resolve(tt.f, fiveNodes(), seed.Stream(1, "test"))
 			if want, ok := strings.CutPrefix(tt.want, "!"); ok {
 				if err == nil || !strings.Contains(err.Error(), want) {
 					t.Errorf("resolve = %v, %v; want an error with %q", site.Names(), err, want)
@@ -124,18 +124,18 @@ func TestResolve(t *testing.T) {
 	}
 }
 
-func TestOneFollowerAndAnotherAreTwo(t *testing.T) {
+func TestLinkBetweenRandomFollowersHasDistinctEnds(t *testing.T) {
 	for s := range uint64(40) {
-		site, err := resolve(plan.Fault{Kind: "net.delay", From: "one follower", To: "one follower"}, five()[:3], seed.Stream(s, "test"))
+		site, err := resolve(plan.Fault{Kind: "net.delay", From: "one follower", To: "one follower"}, fiveNodes()[:3], seed.Stream(s, "test"))
 		if err != nil || len(site.Links) != 1 {
 			t.Fatalf("seed %d: %v, %v; want one link", s, site.Names(), err)
 		}
 	}
 }
 
-func TestMinorityAndMajorityShareTheNodes(t *testing.T) {
+func TestMinorityMajoritySplitCoversAllNodes(t *testing.T) {
 	for s := range uint64(20) {
-		site, err := resolve(plan.Fault{Kind: "net.partition", Split: "minority | majority", Params: plan.Params{"one_way": true}}, five(), seed.Stream(s, "test"))
+		site, err := resolve(plan.Fault{Kind: "net.partition", Split: "minority | majority", Params: plan.Params{"one_way": true}}, fiveNodes(), seed.Stream(s, "test"))
 		if err != nil || len(site.Links) != 6 { // 2 minority nodes × 3 majority nodes
 			t.Fatalf("seed %d: %v, %v; want 6 links", s, site.Names(), err)
 		}
@@ -144,11 +144,11 @@ func TestMinorityAndMajorityShareTheNodes(t *testing.T) {
 
 // TestBridgeJoinsTwoRandomHalves checks that the bridge keeps all its links, that the other nodes are split in half,
 // and that the halves depend on the seed.
-func TestABridgeJoinsTwoHalves(t *testing.T) {
+func TestBridgeJoinsTwoRandomHalves(t *testing.T) {
 	seen := map[string]bool{}
 	for s := range uint64(20) {
 		f := plan.Fault{Kind: "net.partition", Params: plan.Params{"bridge": "leader"}}
-		site, err := resolve(f, five(), seed.Stream(s, "test"))
+		site, err := resolve(f, fiveNodes(), seed.Stream(s, "test"))
 		if err != nil || len(site.Links) != 8 || site.Touches("n2") { // 2 × 2 nodes, in both directions
 			t.Fatalf("seed %d: %v, %v; want 8 links without n2", s, site.Names(), err)
 		}
@@ -159,19 +159,19 @@ func TestABridgeJoinsTwoHalves(t *testing.T) {
 	}
 }
 
-func TestTheSameRolesMeanTheSameSite(t *testing.T) {
+func TestResolveIsDeterministic(t *testing.T) {
 	f := plan.Fault{Kind: "disk.delay", On: "one follower"}
-	a, err := resolve(f, five(), seed.Stream(7, "fault/f1"))
+	a, err := resolve(f, fiveNodes(), seed.Stream(7, "fault/f1"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, _ := resolve(f, five(), seed.Stream(7, "fault/f1"))
+	b, _ := resolve(f, fiveNodes(), seed.Stream(7, "fault/f1"))
 	if diff := cmp.Diff(a, b); diff != "" {
 		t.Error(diff)
 	}
 }
 
-func TestShapesOfAPartitionAreBoundToRoles(t *testing.T) {
+func TestIsolateAndBridgeSelectorsCanDependOnRoles(t *testing.T) {
 	for name, tt := range map[string]struct {
 		params plan.Params
 		bound  bool
@@ -181,20 +181,20 @@ func TestShapesOfAPartitionAreBoundToRoles(t *testing.T) {
 		"bridge one follower": {plan.Params{"bridge": "one follower"}, true},
 	} {
 		f := plan.Fault{ID: "f1", Kind: "net.partition", Params: tt.params}
-		site, err := resolve(f, five(), seed.Stream(1, "f1"))
+		site, err := resolve(f, fiveNodes(), seed.Stream(1, "f1"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := roleBound(f); got != tt.bound {
+		if got := dependsOnRoles(f); got != tt.bound {
 			t.Errorf("%s is bound to roles: %v, want %v", name, got, tt.bound)
 		}
-		if got := seats(f, site, five()) != nil; got != tt.bound {
+		if got := roleHoldersOf(f, site, fiveNodes()) != nil; got != tt.bound {
 			t.Errorf("%s has seats: %v, want %v", name, got, tt.bound)
 		}
 	}
 }
 
-func TestMoved(t *testing.T) {
+func TestDescribeRoleChanges(t *testing.T) {
 	was := []roleHolder{{"n2", "leader", 0, 7}, {"n3", "follower", 0, 7}}
 	for _, tt := range []struct {
 		name   string
@@ -214,18 +214,18 @@ func TestMoved(t *testing.T) {
 		{"an old leader that does not know yet changes nothing", func(st []cluster.Status) { st[0].Role, st[0].Term = "leader", 6 }, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := five()
+			st := fiveNodes()
 			tt.change(st)
-			if got := moved(was, st); got != tt.want {
+			if got := describeRoleChanges(was, st); got != tt.want {
 				t.Errorf("moved = %q, want %q", got, tt.want)
 			}
 		})
 	}
 }
 
-func TestMovedInAShard(t *testing.T) {
+func TestDescribeRoleChangesPerShard(t *testing.T) {
 	shards := func() []cluster.Status {
-		st := five() // n2 leads shard 0 in term 7
+		st := fiveNodes() // n2 leads shard 0 in term 7
 		for i := range st {
 			st[i].Shards = []cluster.ShardStatus{{Role: st[i].Role, Leader: "n2", Term: 7}, {Role: "follower", Leader: "n4", Term: 3}}
 		}
@@ -237,18 +237,18 @@ func TestMovedInAShard(t *testing.T) {
 	if err != nil || len(site.Nodes) != 1 || site.Nodes[0] != "n4" {
 		t.Fatalf("site = %v, %v; want n4", site.Nodes, err)
 	}
-	was := seats(f, site, shards())
+	was := roleHoldersOf(f, site, shards())
 	if len(was) != 1 || was[0] != (roleHolder{"n4", "leader", 1, 3}) {
 		t.Fatalf("seats = %v, want that of n4 in shard 1", was)
 	}
 	st := shards()
 	st[4].Role, st[4].Term = "leader", 9
 	st[4].Shards[0] = cluster.ShardStatus{Role: "leader", Leader: "n5", Term: 9}
-	if got := moved(was, st); got != "" {
+	if got := describeRoleChanges(was, st); got != "" {
 		t.Errorf("moved = %q after a change in another shard", got)
 	}
 	st[0].Shards[1] = cluster.ShardStatus{Role: "leader", Leader: "n1", Term: 4}
-	if got, want := moved(was, st), "n4 is no longer the leader of shard 1: n1 is, since term 4"; got != want {
+	if got, want := describeRoleChanges(was, st), "n4 is no longer the leader of shard 1: n1 is, since term 4"; got != want {
 		t.Errorf("moved = %q, want %q", got, want)
 	}
 }
@@ -286,7 +286,7 @@ func TestDisturbs(t *testing.T) {
 }
 
 // TestEveryPairSelectsAllLinksOfItsPlane checks that "every pair" includes both directions of each link.
-func TestEveryPairIsEveryPairOfItsPlane(t *testing.T) {
+func TestEveryPairSelectsAllLinksOfItsPlane(t *testing.T) {
 	st := []cluster.Status{{Node: "n1", Role: "leader"}, {Node: "n2", Role: "follower"}, {Node: "n3", Role: "follower"}}
 	for plane, want := range map[string]int{PlanePeer: 6, PlaneClient: 6, PlaneBoth: 12} {
 		for _, from := range []string{"", selector.EveryPair, " every  pair"} {
@@ -298,7 +298,7 @@ func TestEveryPairIsEveryPairOfItsPlane(t *testing.T) {
 	}
 }
 
-func TestSelectorsNameGroups(t *testing.T) {
+func TestSelectorsAcceptGroupNames(t *testing.T) {
 	st := []cluster.Status{
 		{Node: "n1", Group: "store", Role: cluster.RoleFollower, Leader: "n2", Term: 3},
 		{Node: "n2", Group: "store", Role: cluster.RoleLeader, Leader: "n2", Term: 3},
@@ -313,13 +313,13 @@ func TestSelectorsNameGroups(t *testing.T) {
 		if got := strings.Join(site.Nodes, " "); err != nil || got != want.nodes {
 			t.Errorf("on: %s selects %q, %v; want %q", on, got, err, want.nodes)
 		}
-		if got := seats(f, site, st); len(got) != want.roles {
+		if got := roleHoldersOf(f, site, st); len(got) != want.roles {
 			t.Errorf("on: %s watches the roles %v, want %d", on, got, want.roles)
 		}
 	}
 }
 
-func TestAllOthersIncludesAuxiliaryNodes(t *testing.T) {
+func TestImplicitOtherNodesIncludeAuxiliaryNodes(t *testing.T) {
 	st := []cluster.Status{
 		{Node: "n1", Group: "store"},
 		{Node: "n2", Group: "store"},
@@ -348,7 +348,7 @@ func TestAllOthersIncludesAuxiliaryNodes(t *testing.T) {
 		}
 		if err != nil || to["witness"] != tt.witness || to["n4"] != tt.spare {
 			t.Errorf("%s: %v, %v; want %d links to witness, %d to n4",
-				aimedAt(tt.f), site.Links, err, tt.witness, tt.spare)
+				describeSelectors(tt.f), site.Links, err, tt.witness, tt.spare)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 // A profiledInjection is an injection whose severity follows a profile. At severity 0 the fault is healed, and it is
 // injected again when the severity rises.
-type profiled struct {
+type profiledInjection struct {
 	n    *Nemesis
 	l    *faultRun
 	site fault.Site
@@ -21,25 +21,25 @@ type profiled struct {
 	stop context.CancelFunc
 	done chan struct{} // closed when the follow goroutine has returned
 
-	mu       sync.Mutex
-	inj      fault.Injection // nil while the severity is 0
-	severity float64
-	change   chan struct{} // closed and replaced when the severity changes
-	err      error         // error that stopped the profile early
+	mu              sync.Mutex
+	inj             fault.Injection // nil while the severity is 0
+	severity        float64
+	severityChanged chan struct{} // closed and replaced when the severity changes
+	err             error         // error that stopped the profile early
 }
 
 // inject injects a fault at site. If the fault has a profile, it also starts following the profile.
 func (n *Nemesis) inject(ctx context.Context, l *faultRun, site fault.Site) (fault.Injection, error) {
 	if l.Profile == nil {
-		return l.by.Inject(ctx, site, l.dose)
+		return l.provider.Inject(ctx, site, l.dose)
 	}
 	kind, ok := plan.KindNamed(l.Kind)
 	if !ok {
 		return nil, fmt.Errorf("unknown kind of fault %s", l.Kind)
 	}
-	c := &profiled{n: n, l: l, site: site, kind: kind, done: make(chan struct{}), change: make(chan struct{})}
+	c := &profiledInjection{n: n, l: l, site: site, kind: kind, done: make(chan struct{}), severityChanged: make(chan struct{})}
 	severity, until := l.Profile.At(max(l.line.Now()-l.Start, 0))
-	if err := c.be(ctx, severity); err != nil {
+	if err := c.setSeverity(ctx, severity); err != nil {
 		return nil, err
 	}
 	ctx, c.stop = context.WithCancel(ctx)
@@ -49,13 +49,13 @@ func (n *Nemesis) inject(ctx context.Context, l *faultRun, site fault.Site) (fau
 
 // follow changes the severity at the times that the profile specifies. until is the time of the next change, relative
 // to the fault's start.
-func (c *profiled) follow(ctx context.Context, until time.Duration) {
+func (c *profiledInjection) follow(ctx context.Context, until time.Duration) {
 	defer close(c.done)
 	// A change that is due at the fault's very end is skipped, since the heal follows.
 	for until > 0 && (c.l.endless || c.l.Start+until < c.l.End) && c.n.sleepUntil(ctx, c.l.planned(c.l.Start+until)) {
 		var severity float64
 		severity, until = c.l.Profile.At(max(c.l.line.Now()-c.l.Start, until))
-		if err := c.be(ctx, severity); err != nil && ctx.Err() == nil {
+		if err := c.setSeverity(ctx, severity); err != nil && ctx.Err() == nil {
 			c.mu.Lock()
 			c.err = err
 			c.mu.Unlock()
@@ -66,7 +66,7 @@ func (c *profiled) follow(ctx context.Context, until time.Duration) {
 }
 
 // setSeverity injects, changes or heals the fault so that it has the given severity.
-func (c *profiled) be(ctx context.Context, severity float64) (err error) {
+func (c *profiledInjection) setSeverity(ctx context.Context, severity float64) (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	at := c.n.now()
@@ -79,7 +79,7 @@ func (c *profiled) be(ctx context.Context, severity float64) (err error) {
 			c.inj = nil
 		}
 	case c.inj == nil:
-		c.inj, err = c.l.by.Inject(ctx, c.site, c.kind.At(c.l.Params, severity))
+		c.inj, err = c.l.provider.Inject(ctx, c.site, c.kind.At(c.l.Params, severity))
 		if err != nil {
 			c.inj = nil
 		}
@@ -93,19 +93,19 @@ func (c *profiled) be(ctx context.Context, severity float64) (err error) {
 		at = c.n.now()
 	}
 	c.severity = severity
-	close(c.change)
-	c.change = make(chan struct{})
-	c.n.changed(c.l, severity, at)
+	close(c.severityChanged)
+	c.severityChanged = make(chan struct{})
+	c.n.severityChanged(c.l, severity, at)
 	return nil
 }
 
 // severityChanged records a new severity, wakes the goroutines that wait for a change of the active faults, and emits
 // an event.
-func (n *Nemesis) changed(l *faultRun, severity float64, at int64) {
+func (n *Nemesis) severityChanged(l *faultRun, severity float64, at int64) {
 	n.mu.Lock()
 	l.severity = severity
-	close(n.change)
-	n.change = make(chan struct{})
+	close(n.activeChanged)
+	n.activeChanged = make(chan struct{})
 	n.mu.Unlock()
 	select {
 	case <-l.fired:
@@ -117,11 +117,11 @@ func (n *Nemesis) changed(l *faultRun, severity float64, at int64) {
 }
 
 // Set fails: only the profile changes the severity.
-func (c *profiled) Set(context.Context, fault.Dose) error {
+func (c *profiledInjection) Set(context.Context, fault.Dose) error {
 	return fmt.Errorf("a fault with a profile cannot be changed")
 }
 
-func (c *profiled) Heal(ctx context.Context) error {
+func (c *profiledInjection) Heal(ctx context.Context) error {
 	c.stop()
 	<-c.done
 	c.mu.Lock()
@@ -133,21 +133,21 @@ func (c *profiled) Heal(ctx context.Context) error {
 }
 
 // maxWindow is how far ahead nextWindow searches for the end of a window.
-const longestWindow = time.Minute
+const maxWindow = time.Minute
 
 // nextWindow waits until the severity is at its peak or at 0; healthy reports the latter. The returned context ends
 // just before the severity changes, so that a meter that samples at the end of its context does not see the next
 // severity.
-func (c *profiled) window(ctx context.Context) (_ context.Context, healthy bool, _ context.CancelFunc) {
+func (c *profiledInjection) nextWindow(ctx context.Context) (_ context.Context, healthy bool, _ context.CancelFunc) {
 	for {
 		c.mu.Lock()
 		severity := c.severity
-		change := c.change
+		change := c.severityChanged
 		c.mu.Unlock()
 		at := max(c.l.line.Now()-c.l.Start, 0)
-		end := c.l.Profile.Steady(at, at+longestWindow)
-		if (severity == c.l.Profile.Peak() || severity == 0) && end-at > 2*margin {
-			ctx, cancel := c.l.line.Until(ctx, c.l.planned(c.l.Start+end-margin))
+		end := c.l.Profile.Steady(at, at+maxWindow)
+		if (severity == c.l.Profile.Peak() || severity == 0) && end-at > 2*healMargin {
+			ctx, cancel := c.l.line.Until(ctx, c.l.planned(c.l.Start+end-healMargin))
 			go func() {
 				select {
 				case <-change:
@@ -166,36 +166,36 @@ func (c *profiled) window(ctx context.Context) (_ context.Context, healthy bool,
 }
 
 // offPeriods counts the off periods of a flapping fault in which the meter found the fault inactive or still active.
-type turns struct {
-	away, still int
-	why         string
+type offPeriods struct {
+	inactive, stillActive int
+	why                   string
 }
 
 // check asks the meter whether the fault is inactive during one off period, and counts the answer. The period ends with
 // ctx.
-func (t *turns) look(ctx context.Context, m fault.Meter) {
-	if !fault.Sleep(ctx, settle) {
+func (t *offPeriods) check(ctx context.Context, m fault.Meter) {
+	if !fault.Sleep(ctx, settleTime) {
 		return
 	}
 	_, answer, err := m.Healed(ctx)
 	switch {
 	case err != nil || ctx.Err() != nil: // the period was too short for an answer
 	case answer.Yes:
-		t.away++
+		t.inactive++
 	default:
-		t.still++
+		t.stillActive++
 		t.why = answer.Why
 	}
 	<-ctx.Done()
 }
 
 // amend adds the counts to the observation. It revokes the verification if the fault stayed active in most off periods.
-func (t *turns) judge(seen *observation) {
+func (t *offPeriods) amend(seen *observation) {
 	switch {
-	case t.still > t.away && seen.bit == run.BitYes:
-		seen.bit = run.BitNo
-		seen.why += fmt.Sprintf("; but it was still active in %d of %d off periods: %s", t.still, t.still+t.away, t.why)
-	case t.still+t.away > 0:
-		seen.why += fmt.Sprintf("; inactive in %d of %d off periods", t.away, t.away+t.still)
+	case t.stillActive > t.inactive && seen.verified == run.BitYes:
+		seen.verified = run.BitNo
+		seen.why += fmt.Sprintf("; but it was still active in %d of %d off periods: %s", t.stillActive, t.stillActive+t.inactive, t.why)
+	case t.stillActive+t.inactive > 0:
+		seen.why += fmt.Sprintf("; inactive in %d of %d off periods", t.inactive, t.inactive+t.stillActive)
 	}
 }

@@ -12,14 +12,14 @@ import (
 	"brownout/internal/run"
 )
 
-func delayed(p plan.Profile) plan.Fault {
+func diskDelayWithProfile(p plan.Profile) plan.Fault {
 	return plan.Fault{
-		ID: "f1", Kind: "disk.delay", On: "n1", Start: 2 * s1, End: 10 * s1,
+		ID: "f1", Kind: "disk.delay", On: "n1", Start: 2 * second, End: 10 * second,
 		Profile: &p, Params: plan.Params{"add_ns": int64(20e6), "op": "fsync"},
 	}
 }
 
-func TestAProfileSetsItsSeveritiesAndIsMeasuredAtItsPeak(t *testing.T) {
+func TestProfileChangesSeverityAndIsMeasuredAtPeak(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		profile plan.Profile
@@ -28,100 +28,100 @@ func TestAProfileSetsItsSeveritiesAndIsMeasuredAtItsPeak(t *testing.T) {
 	}{
 		{
 			"steps",
-			plan.Profile{Step: 4, Every: s1},
+			plan.Profile{Step: 4, Every: second},
 			[]string{"baseline n1", "inject n1", "set n1 10ms", "set n1 15ms", "set n1 20ms", "heal n1"},
 			[]string{"2s fired n1", "3s changed", "4s changed", "5s changed", "6.03s measured early yes", "9.99s measured yes", "10s healed", "10s verified yes"},
 		},
 		{
 			"flapping",
-			plan.Profile{Flap: 4 * s1, Duty: 0.5},
+			plan.Profile{Flap: 4 * second, Duty: 0.5},
 			[]string{"baseline n1", "inject n1", "heal n1", "inject n1", "heal n1"},
 			[]string{"2s fired n1", "3.06s measured early yes", "4s changed", "6s changed", "8s changed", "9.99s measured yes", "10s healed", "10s verified yes"},
 		},
 		{
 			"a trace that begins healthy",
-			plan.Profile{Trace: []plan.Point{{At: s1, Severity: 0.5}, {At: 3 * s1, Severity: 0}}},
+			plan.Profile{Trace: []plan.Point{{At: second, Severity: 0.5}, {At: 3 * second, Severity: 0}}},
 			[]string{"baseline n1", "inject n1", "heal n1"},
 			[]string{"2s fired n1", "3s changed", "4.03s measured early yes", "5s changed", "9.99s measured yes", "10s healed", "10s verified yes"},
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newStage()
-				tape, err := play(t, s, t.Context(), delayed(tt.profile))
+				s := newFakeEnv()
+				tape, err := playFaults(t, s, t.Context(), diskDelayWithProfile(tt.profile))
 				if err != nil {
 					t.Error(err)
 				}
-				same(t, "actions", s.log, tt.actions)
-				same(t, "events", tape.words(""), tt.events)
+				assertEqual(t, "actions", s.log, tt.actions)
+				assertEqual(t, "events", tape.summaries(""), tt.events)
 			})
 		})
 	}
 }
 
 // A neverHealedMeter reports that its fault stays active, even in off periods.
-type stubborn struct{ *stageMeter }
+type neverHealedMeter struct{ *fakeMeter }
 
-func (m stubborn) Healed(context.Context) (fault.Reading, fault.Answer, error) {
+func (m neverHealedMeter) Healed(context.Context) (fault.Reading, fault.Answer, error) {
 	return fault.Reading{}, fault.Answer{Why: "slow as ever"}, nil
 }
 
-func TestAFlappingFaultThatDoesNotGoAwayDidNotBiteAsAsked(t *testing.T) {
+func TestFlappingFaultActiveInOffPeriodsIsNotVerified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStage()
-		s.meterOf = func(string) fault.Meter { return stubborn{&stageMeter{s, fault.Site{Nodes: []string{"n1"}}}} }
-		tape, _ := play(t, s, t.Context(), delayed(plan.Profile{Flap: 2 * s1, Duty: 0.5}))
-		words := tape.words("")
+		s := newFakeEnv()
+		s.meterOf = func(string) fault.Meter { return neverHealedMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}} }
+		tape, _ := playFaults(t, s, t.Context(), diskDelayWithProfile(plan.Profile{Flap: 2 * second, Duty: 0.5}))
+		words := tape.summaries("")
 		if !slices.Contains(words, "9.99s measured no") ||
-			!strings.Contains(tape.text(run.FaultMeasured), "still active in 4 of 4 off periods") {
-			t.Errorf("events = %q, %q", words, tape.text(run.FaultMeasured))
+			!strings.Contains(tape.lastText(run.FaultMeasured), "still active in 4 of 4 off periods") {
+			t.Errorf("events = %q, %q", words, tape.lastText(run.FaultMeasured))
 		}
 	})
 }
 
 // A lateSamplingMeter takes its sample after its context has ended, as the meters of clock faults do.
-type late struct{ *stageMeter }
+type lateSamplingMeter struct{ *fakeMeter }
 
-func (m late) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+func (m lateSamplingMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	<-ctx.Done()
-	fault.Sleep(context.WithoutCancel(ctx), grace)
+	fault.Sleep(context.WithoutCancel(ctx), meterGracePeriod)
 	return fault.Reading{}, fault.Answer{Yes: m.active(), Why: "looked last"}, nil
 }
 
-func TestAMeterThatLooksLastSeesThePeak(t *testing.T) {
+func TestMeterSamplingAtWindowEndStillSeesPeakSeverity(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStage()
-		s.meterOf = func(string) fault.Meter { return late{&stageMeter{s, fault.Site{Nodes: []string{"n1"}}}} }
-		tape, _ := play(t, s, t.Context(), delayed(plan.Profile{Flap: s1, Duty: 0.5}))
-		if words := tape.words(""); !slices.Contains(words, "9.99s measured yes") {
-			t.Errorf("events = %q, %q", words, tape.text(run.FaultMeasured))
+		s := newFakeEnv()
+		s.meterOf = func(string) fault.Meter { return lateSamplingMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}} }
+		tape, _ := playFaults(t, s, t.Context(), diskDelayWithProfile(plan.Profile{Flap: second, Duty: 0.5}))
+		if words := tape.summaries(""); !slices.Contains(words, "9.99s measured yes") {
+			t.Errorf("events = %q, %q", words, tape.lastText(run.FaultMeasured))
 		}
 	})
 }
 
-func TestAProfileEndsWithAnInterrupt(t *testing.T) {
+func TestInterruptStopsProfile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStage()
-		ctx, cancel := context.WithTimeout(t.Context(), 3*s1+s1/2)
+		s := newFakeEnv()
+		ctx, cancel := context.WithTimeout(t.Context(), 3*second+second/2)
 		defer cancel()
-		_, _ = play(t, s, ctx, delayed(plan.Profile{Step: 4, Every: s1}))
-		same(t, "actions", s.log, []string{"baseline n1", "inject n1", "set n1 10ms", "heal n1"})
+		_, _ = playFaults(t, s, ctx, diskDelayWithProfile(plan.Profile{Step: 4, Every: second}))
+		assertEqual(t, "actions", s.log, []string{"baseline n1", "inject n1", "set n1 10ms", "heal n1"})
 	})
 }
 
-func TestAProfileThatCannotBeFollowedIsTold(t *testing.T) {
+func TestFailedSeverityChangeIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStage()
+		s := newFakeEnv()
 		synctest.Wait()
-		f := delayed(plan.Profile{Flap: 2 * s1, Duty: 0.5})
+		f := diskDelayWithProfile(plan.Profile{Flap: 2 * second, Duty: 0.5})
 		go func() {
-			fault.Sleep(t.Context(), 3*s1+s1/2) // an off period of the profile
+			fault.Sleep(t.Context(), 3*second+second/2) // an off period of the profile
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			s.refuse = context.DeadlineExceeded
+			s.injectErr = context.DeadlineExceeded
 		}()
-		tape, _ := play(t, s, t.Context(), f)
-		if text := tape.text(run.FaultFailed); !strings.Contains(text, "its profile stopped: severity 100%") {
+		tape, _ := playFaults(t, s, t.Context(), f)
+		if text := tape.lastText(run.FaultFailed); !strings.Contains(text, "its profile stopped: severity 100%") {
 			t.Errorf("failed event = %q", text)
 		}
 	})

@@ -14,7 +14,7 @@ import (
 
 // probeTimeout is the timeout of one [fault.Provider.Probe]. A probe sets up what it needs and removes it again, which
 // takes a few milliseconds on a healthy host.
-const probeWithin = 5 * time.Second
+const probeTimeout = 5 * time.Second
 
 // Choose returns the first candidate whose probe passes, and why each earlier one was rejected. If pin is not "", only
 // the provider of that name is considered. If no probe passes, the error is an [*Unsupported] with all reasons, unless
@@ -38,36 +38,36 @@ func Choose(ctx context.Context, kind, pin string, cands []fault.Candidate) (fau
 		cands = pinned
 	}
 	refused := map[string]string{}
-	var whys, cures []string
+	var reasons, remedies []string
 	var unknown []error
 	for _, c := range cands {
-		err := probe(ctx, c)
+		err := probeProvider(ctx, c)
 		switch u, ok := errors.AsType[*fault.Unsupported](err); {
 		case err == nil:
 			return c, refused, nil
 		case ok:
 			refused[c.Name] = u.Why
-			whys = append(whys, c.Name+": "+u.Why)
-			cures = append(cures, u.Cure)
+			reasons = append(reasons, c.Name+": "+u.Why)
+			remedies = append(remedies, u.Cure)
 		case errors.Is(err, errors.ErrUnsupported):
 			refused[c.Name] = err.Error()
-			whys = append(whys, c.Name+": "+err.Error())
+			reasons = append(reasons, c.Name+": "+err.Error())
 		default:
 			refused[c.Name] = "unknown: " + err.Error()
 			unknown = append(unknown, fmt.Errorf("probe %s by %s: %w", kind, c.Name, err))
 		}
 	}
-	if whys == nil && unknown != nil {
+	if reasons == nil && unknown != nil {
 		return fault.Candidate{}, refused, errors.Join(unknown...)
 	}
 	for _, err := range unknown {
-		whys = append(whys, err.Error())
+		reasons = append(reasons, err.Error())
 	}
-	return fault.Candidate{}, refused, &fault.Unsupported{What: kind, Why: strings.Join(whys, "; "), Cure: joinCures(cures)}
+	return fault.Candidate{}, refused, &fault.Unsupported{What: kind, Why: strings.Join(reasons, "; "), Cure: joinRemedies(remedies)}
 }
 
 // checkBound returns a [*fault.Unsupported] if the provider reports that this host cannot inject the intensity d.
-func bound(kind, provider string, p fault.Provider, d fault.Dose) error {
+func checkBound(kind, provider string, p fault.Provider, d fault.Dose) error {
 	b, ok := p.(fault.Bounded)
 	if !ok {
 		return nil
@@ -79,32 +79,32 @@ func bound(kind, provider string, p fault.Provider, d fault.Dose) error {
 	return nil
 }
 
-func probe(ctx context.Context, p fault.Provider) error {
-	ctx, cancel := context.WithTimeout(ctx, probeWithin)
+func probeProvider(ctx context.Context, p fault.Provider) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	return p.Probe(ctx)
 }
 
 // joinRemedies joins the remedies into one text, without duplicates.
-func joinCures(cures []string) string {
-	var once []string
+func joinRemedies(remedies []string) string {
+	var unique []string
 	seen := map[string]bool{}
-	for _, c := range cures {
+	for _, c := range remedies {
 		if c != "" && !seen[c] {
 			seen[c] = true
-			once = append(once, c)
+			unique = append(unique, c)
 		}
 	}
-	return strings.Join(once, ", or ")
+	return strings.Join(unique, ", or ")
 }
 
 // Survey reports which candidate would be chosen for a kind, and which others work.
 func Survey(ctx context.Context, kind string, cands []fault.Candidate) fault.Row {
 	row := fault.Row{Kind: kind, Verdict: fault.RowUnavailable}
 	var refused []string
-	var cures []string
+	var remedies []string
 	for _, c := range cands {
-		err := probe(ctx, c)
+		err := probeProvider(ctx, c)
 		u, _ := errors.AsType[*fault.Unsupported](err)
 		switch {
 		case err == nil && row.Provider == "":
@@ -114,14 +114,14 @@ func Survey(ctx context.Context, kind string, cands []fault.Candidate) fault.Row
 			row.Others = append(row.Others, c.Name)
 		case u != nil:
 			refused = append(refused, "not by "+c.Name+": "+u.Why)
-			cures = append(cures, u.Cure)
+			remedies = append(remedies, u.Cure)
 		default:
 			refused = append(refused, "not by "+c.Name+": "+err.Error())
 		}
 	}
 	row.Why = strings.Join(refused, "; ")
 	if row.Verdict == fault.RowUnavailable {
-		row.Cure = joinCures(cures)
+		row.Cure = joinRemedies(remedies)
 	}
 	return row
 }
@@ -141,7 +141,7 @@ func (n *Nemesis) Prepare(ctx context.Context, fs []plan.Fault) (map[string]run.
 	report := map[string]run.Provider{}
 	var errs []error
 	for _, f := range fs {
-		c, err := n.choose(ctx, f)
+		c, err := n.chooseProvider(ctx, f)
 		if err != nil {
 			errs = append(errs, &Refusal{f.ID, err})
 			continue
@@ -153,48 +153,48 @@ func (n *Nemesis) Prepare(ctx context.Context, fs []plan.Fault) (map[string]run.
 
 // chooseProvider chooses and prepares the provider of a fault, and prepares its trigger. The choice is cached by fault
 // id.
-func (n *Nemesis) choose(ctx context.Context, f plan.Fault) (chosen, error) {
+func (n *Nemesis) chooseProvider(ctx context.Context, f plan.Fault) (providerChoice, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if c, ok := n.chosen[f.ID]; ok {
 		return c, nil
 	}
-	cands := n.at.Candidates(f.Kind)
-	own := map[string]fault.Provider{}
+	cands := n.env.Candidates(f.Kind)
+	uncached := map[string]fault.Provider{}
 	for i, c := range cands {
-		own[c.Name] = c.Provider
-		cands[i].Provider = cachedProbe{c.Provider, n.probed, f.Kind + " " + c.Name}
+		uncached[c.Name] = c.Provider
+		cands[i].Provider = cachedProbe{c.Provider, n.probeResults, f.Kind + " " + c.Name}
 	}
 	c, refused, err := Choose(ctx, f.Kind, f.Provider, cands)
 	if err == nil {
-		err = bound(f.Kind, c.Name, own[c.Name], f.Params)
+		err = checkBound(f.Kind, c.Name, uncached[c.Name], f.Params)
 	}
-	if p, ok := own[c.Name].(fault.Preparer); ok && err == nil {
+	if p, ok := uncached[c.Name].(fault.Preparer); ok && err == nil {
 		err = p.Prepare(ctx, f.Params)
 	}
 	if f.When != nil && err == nil {
 		err = n.prepareTrigger(f)
 	}
 	if err != nil {
-		return chosen{}, err
+		return providerChoice{}, err
 	}
-	n.chosen[f.ID] = chosen{c, run.Provider{Name: c.Name, Refused: refused}}
+	n.chosen[f.ID] = providerChoice{c, run.Provider{Name: c.Name, Refused: refused}}
 	return n.chosen[f.ID], nil
 }
 
 // A cachedProbe is a provider whose Probe runs only once for each key.
 type cachedProbe struct {
 	fault.Provider
-	probed map[string]error // guarded by Nemesis.mu
-	key    string
+	results map[string]error // guarded by Nemesis.mu
+	key     string
 }
 
 func (r cachedProbe) Probe(ctx context.Context) error {
-	err, ok := r.probed[r.key]
+	err, ok := r.results[r.key]
 	if !ok {
 		err = r.Provider.Probe(ctx)
 		if ctx.Err() == nil {
-			r.probed[r.key] = err
+			r.results[r.key] = err
 		}
 	}
 	return err

@@ -10,10 +10,10 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-type probeOnly struct{ err error }
+type probeOnlyProvider struct{ err error }
 
-func (p probeOnly) Probe(context.Context) error { return p.err }
-func (p probeOnly) Inject(context.Context, fault.Site, fault.Dose) (fault.Injection, error) {
+func (p probeOnlyProvider) Probe(context.Context) error { return p.err }
+func (p probeOnlyProvider) Inject(context.Context, fault.Site, fault.Dose) (fault.Injection, error) {
 	return nil, errors.ErrUnsupported
 }
 
@@ -28,19 +28,19 @@ func TestChoose(t *testing.T) {
 		refused     map[string]string
 		unsupported bool
 	}{
-		{"the first that works", "", []fault.Candidate{{Name: "a", Provider: probeOnly{}}, {Name: "b", Provider: probeOnly{}}}, "a", map[string]string{}, false},
+		{"the first that works", "", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{}}, {Name: "b", Provider: probeOnlyProvider{}}}, "a", map[string]string{}, false},
 		{
 			"who was refused is told", "",
-			[]fault.Candidate{{Name: "a", Provider: probeOnly{missing}}, {Name: "b", Provider: probeOnly{unknown}}, {Name: "c", Provider: probeOnly{}}},
+			[]fault.Candidate{{Name: "a", Provider: probeOnlyProvider{missing}}, {Name: "b", Provider: probeOnlyProvider{unknown}}, {Name: "c", Provider: probeOnlyProvider{}}},
 			"c",
 			map[string]string{"a": "kernel has no x", "b": "unknown: probe timed out"},
 			false,
 		},
-		{"a pin passes by better ones", "b", []fault.Candidate{{Name: "a", Provider: probeOnly{}}, {Name: "b", Provider: probeOnly{}}}, "b", map[string]string{}, false},
-		{"a pin allows no fallback", "a", []fault.Candidate{{Name: "a", Provider: probeOnly{missing}}, {Name: "b", Provider: probeOnly{}}}, "", nil, true},
-		{"an unknown pin is unsupported", "z", []fault.Candidate{{Name: "a", Provider: probeOnly{}}}, "", nil, true},
-		{"none that works", "", []fault.Candidate{{Name: "a", Provider: probeOnly{missing}}, {Name: "b", Provider: probeOnly{unknown}}}, "", nil, true},
-		{"nothing known is not unsupported", "", []fault.Candidate{{Name: "b", Provider: probeOnly{unknown}}}, "", nil, false},
+		{"a pin passes by better ones", "b", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{}}, {Name: "b", Provider: probeOnlyProvider{}}}, "b", map[string]string{}, false},
+		{"a pin allows no fallback", "a", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{missing}}, {Name: "b", Provider: probeOnlyProvider{}}}, "", nil, true},
+		{"an unknown pin is unsupported", "z", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{}}}, "", nil, true},
+		{"none that works", "", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{missing}}, {Name: "b", Provider: probeOnlyProvider{unknown}}}, "", nil, true},
+		{"nothing known is not unsupported", "", []fault.Candidate{{Name: "b", Provider: probeOnlyProvider{unknown}}}, "", nil, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c, refused, err := Choose(t.Context(), "net.delay", tt.pin, tt.cands)
@@ -56,13 +56,13 @@ func TestChoose(t *testing.T) {
 	}
 }
 
-func TestSurveyTellsReasonsAndCures(t *testing.T) {
+func TestSurveyReportsReasonsAndRemedies(t *testing.T) {
 	missing := &fault.Unsupported{What: "x", Why: "kernel has no x", Cure: "modprobe x"}
-	got := Survey(t.Context(), "k", []fault.Candidate{{Name: "a", Provider: probeOnly{missing}}, {Name: "b", Provider: probeOnly{}}, {Name: "c", Provider: probeOnly{}}})
+	got := Survey(t.Context(), "k", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{missing}}, {Name: "b", Provider: probeOnlyProvider{}}, {Name: "c", Provider: probeOnlyProvider{}}})
 	if diff := cmp.Diff(fault.Row{Kind: "k", Provider: "b", Verdict: fault.RowOK, Why: "not by a: kernel has no x", Others: fault.Names{"c"}}, got); diff != "" {
 		t.Error(diff)
 	}
-	got = Survey(t.Context(), "k", []fault.Candidate{{Name: "a", Provider: probeOnly{missing}}, {Name: "b", Provider: probeOnly{missing}}})
+	got = Survey(t.Context(), "k", []fault.Candidate{{Name: "a", Provider: probeOnlyProvider{missing}}, {Name: "b", Provider: probeOnlyProvider{missing}}})
 	if diff := cmp.Diff(fault.Row{Kind: "k", Verdict: fault.RowUnavailable, Why: "not by a: kernel has no x; not by b: kernel has no x", Cure: "modprobe x"}, got); diff != "" {
 		t.Error(diff)
 	}

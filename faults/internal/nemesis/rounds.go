@@ -23,34 +23,34 @@ import (
 // as an election.
 
 // placementTime is how long it takes to select a site and take a baseline there.
-const aimTakes = 500 * time.Millisecond
+const placementTime = 500 * time.Millisecond
 
 // runsInRounds reports whether a fault runs in rounds. That needs enough time between two rounds to select the nodes
 // again. A fault with a profile never does, since its severity follows its own schedule. A fault that repeats more
 // often stays at one site until the role moves; see [faultRun.periodTimes].
-func inRounds(f plan.Fault) bool {
+func runsInRounds(f plan.Fault) bool {
 	kind, ok := plan.KindNamed(f.Kind)
 	busy := f.Params.Duration("length")
 	if f.Params.String("dist") == "pareto" {
 		busy *= 2 // allow for the longer mean of the Pareto distribution
 	}
-	return ok && kind.Where == plan.OnNodes && f.Follow != "" && f.Profile == nil && f.Params.Duration("every")-busy >= aimTakes
+	return ok && kind.Where == plan.OnNodes && f.Follow != "" && f.Profile == nil && f.Params.Duration("every")-busy >= placementTime
 }
 
 // periodTimes returns when the current pause of a periodic fault ends (now, if none is in progress), and when its next
 // period begins. A fault that follows its role to another node waits for the next period.
-func (l *faultRun) turn(now time.Duration) (ends, next time.Duration) {
+func (l *faultRun) periodTimes(now time.Duration) (ends, next time.Duration) {
 	every := l.Params.Duration("every")
 	if every <= 0 {
 		return now, now
 	}
-	last := l.turned + max(now-l.turned, 0)/every*every
+	last := l.siteStart + max(now-l.siteStart, 0)/every*every
 	return max(last+l.Params.Duration("length"), now), last + every
 }
 
 // roundDose returns the parameters of a single round. A kind of fault that cannot occur just once keeps its interval,
 // and is healed before it repeats.
-func oneRound(f plan.Fault, rng *rand.Rand) fault.Dose {
+func roundDose(f plan.Fault, rng *rand.Rand) fault.Dose {
 	d := f.Params.Clone()
 	if kind, _ := plan.KindNamed(f.Kind); kind.Instant {
 		delete(d, "every_ns")
@@ -64,51 +64,51 @@ func oneRound(f plan.Fault, rng *rand.Rand) fault.Dose {
 
 // A round is the result of one round of a fault.
 type round struct {
-	begun  time.Duration // when the round was injected
-	shown  time.Duration // when the meter first saw the effect; begun if that is unknown
-	ended  time.Duration
-	nodes  []string
-	seen   *observation
-	cut    bool // the fault ended before this round did
-	spared bool // the node did nothing during the round that the fault affects
+	begun      time.Duration // when the round was injected
+	effectSeen time.Duration // when the meter first saw the effect; begun if that is unknown
+	ended      time.Duration
+	nodes      []string
+	result     *observation
+	cutShort   bool // the fault ended before this round did
+	unaffected bool // the node did nothing during the round that the fault affects
 }
 
 // An onsetMeter is a meter that knows when it first saw the effect of its fault.
-type dated interface {
+type onsetMeter interface {
 	// Shown returns when the meter first saw the effect, or false if it saw none.
 	Shown() (time.Time, bool)
 }
 
 // runRounds runs a fault in rounds until its end.
-func (n *Nemesis) rounds(ctx context.Context, l *faultRun) {
+func (n *Nemesis) runRounds(ctx context.Context, l *faultRun) {
 	every := l.Params.Duration("every")
 	rng := seed.Stream(n.seed, "rounds/"+l.ID)
 	end := n.planned(l.End)
 	if l.endless {
-		end = at(clock.Never)
+		end = fixedTime(clock.Never)
 	}
 	var all []round
 	var last *placement
 	defer func() { last.close() }()
-	aimed := func(due moment) moment { return func() time.Duration { return due() - lead } }
-	for due := n.planned(l.Start); due() < end() && n.sleepUntil(ctx, aimed(due)); due = at(all[len(all)-1].begun + every) {
-		until := end // later rounds wait until the fault's end for a node with the role
+	baselineTime := func(due dueTime) dueTime { return func() time.Duration { return due() - baselineLeadTime } }
+	for due := n.planned(l.Start); due() < end() && n.sleepUntil(ctx, baselineTime(due)); due = fixedTime(all[len(all)-1].begun + every) {
+		deadline := end // later rounds wait until the fault's end for a node with the role
 		if all == nil {
-			until = n.patience(l)
+			deadline = n.selectDeadline(l)
 		}
-		l.dose = oneRound(l.Fault, rng)
-		a, err := n.aim(ctx, l, due, until)
+		l.dose = roundDose(l.Fault, rng)
+		a, err := n.place(ctx, l, due, deadline)
 		switch now := n.clock.Now(); {
 		case err != nil:
 			err = fmt.Errorf("%w: %w", errNotApplied, err)
 		case now >= end():
-			err = tooLate(now-n.line.At(l.Start), l.End-l.Start)
+			err = tooLateError(now-n.line.At(l.Start), l.End-l.Start)
 		}
 		if err == nil {
 			last.close()
 			last = a
 			var r round
-			if r, err = n.round(ctx, l, a, all); err == nil {
+			if r, err = n.runRound(ctx, l, a, all); err == nil {
 				all = append(all, r)
 				continue
 			}
@@ -127,27 +127,27 @@ func (n *Nemesis) rounds(ctx context.Context, l *faultRun) {
 		n.sleepUntil(ctx, end)
 	}
 	start := n.line.At(l.Start)
-	over := min(n.clock.Now(), end())
-	seen := tally(all, every, over-start)
-	if told, wrong := mistimed(end()-start, all[0].begun-start, 0); told != "" {
-		seen.why += "; " + told
+	endedAt := min(n.clock.Now(), end())
+	seen := summarizeRounds(all, every, endedAt-start)
+	if timingNote, wrong := checkTiming(end()-start, all[0].begun-start, 0); timingNote != "" {
+		seen.why += "; " + timingNote
 		if wrong {
-			seen.bit = run.BitNo
+			seen.verified = run.BitNo
 		}
 	}
-	n.see(l, seen)
-	n.emit(run.Event{T: int64(over), Type: run.FaultMeasured, Fault: l.ID, Kind: l.Kind, Measured: seen.values, Bit: seen.bit, Text: seen.why})
+	n.updateState(l, seen)
+	n.emit(run.Event{T: int64(endedAt), Type: run.FaultMeasured, Fault: l.ID, Kind: l.Kind, Measured: seen.values, Bit: seen.verified, Text: seen.why})
 	// a GC pause cannot be cut short, so the last round may outlast the fault
-	n.over(l, int64(max(over, all[len(all)-1].ended)), hit(all))
-	n.verify(ctx, l, last)
+	n.markHealed(l, int64(max(endedAt, all[len(all)-1].ended)), affectedNodes(all))
+	n.verifyHeal(ctx, l, last)
 }
 
 // runRound injects, measures and heals one round. before holds the earlier rounds.
-func (n *Nemesis) round(ctx context.Context, l *faultRun, a *placement, before []round) (r round, err error) {
+func (n *Nemesis) runRound(ctx context.Context, l *faultRun, a *placement, before []round) (r round, err error) {
 	r = round{begun: n.clock.Now(), nodes: a.site.Names()}
-	r.shown = r.begun
-	n.active(l, a.site, true)
-	defer n.active(l, a.site, false)
+	r.effectSeen = r.begun
+	n.setActive(l, a.site, true)
+	defer n.setActive(l, a.site, false)
 	inject := n.inject
 	if before == nil {
 		inject = n.fire
@@ -157,7 +157,7 @@ func (n *Nemesis) round(ctx context.Context, l *faultRun, a *placement, before [
 	case err != nil && (before == nil || ctx.Err() != nil):
 		return r, fmt.Errorf("%w: %w", errNotApplied, err)
 	case err != nil:
-		r.seen = &observation{bit: run.BitNo, why: err.Error()}
+		r.result = &observation{verified: run.BitNo, why: err.Error()}
 		return r, nil
 	case before != nil && !slices.Equal(before[len(before)-1].nodes, r.nodes):
 		n.emit(run.Event{
@@ -165,41 +165,41 @@ func (n *Nemesis) round(ctx context.Context, l *faultRun, a *placement, before [
 			Text: "followed its role",
 		})
 	}
-	over, cancel := context.WithCancel(ctx)
+	roundCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if !l.endless {
-		over, cancel = n.line.Until(over, n.planned(l.End))
+		roundCtx, cancel = n.line.Until(roundCtx, n.planned(l.End))
 		defer cancel()
 	}
-	fin, ends := inj.(fault.Finite)
-	if ends {
+	fin, isFinite := inj.(fault.Finite)
+	if isFinite {
 		go func() {
 			select {
 			case <-fin.Done():
 				cancel()
-			case <-over.Done():
+			case <-roundCtx.Done():
 			}
 		}()
 	} else { // the effect is instantaneous: measure briefly, and finish long before the next round
-		over, cancel = context.WithTimeout(over, min(l.Params.Duration("every")/2, firstLook))
+		roundCtx, cancel = context.WithTimeout(roundCtx, min(l.Params.Duration("every")/2, firstMeasureTime))
 		defer cancel()
 	}
-	r.seen = n.measure(over, l, a, nil)
-	<-over.Done()
-	if ends {
+	r.result = n.measure(roundCtx, l, a, nil)
+	<-roundCtx.Done()
+	if isFinite {
 		select {
 		case <-fin.Done():
 		default:
-			r.cut = true
+			r.cutShort = true
 		}
 	}
-	if m, ok := a.meter.(dated); ok {
+	if m, ok := a.meter.(onsetMeter); ok {
 		if at, ok := m.Shown(); ok {
-			r.shown = n.clock.Now() - time.Since(at)
+			r.effectSeen = n.clock.Now() - time.Since(at)
 		}
 	}
 	if m, ok := a.meter.(interface{ Spared() bool }); ok {
-		r.spared = m.Spared()
+		r.unaffected = m.Spared()
 	}
 	if err := n.heal(ctx, inj); err != nil {
 		return r, fmt.Errorf("heal: %w", err)
@@ -209,7 +209,7 @@ func (n *Nemesis) round(ctx context.Context, l *faultRun, a *placement, before [
 }
 
 // affectedNodes returns the nodes that the rounds were injected on, without duplicates.
-func hit(all []round) (nodes []string) {
+func affectedNodes(all []round) (nodes []string) {
 	for _, r := range all {
 		for _, name := range r.nodes {
 			if !slices.Contains(nodes, name) {
@@ -223,80 +223,80 @@ func hit(all []round) (nodes []string) {
 // Relative and absolute tolerance of the time from one round to the next. An election may be in progress when a round
 // is due.
 const (
-	roundShare = 0.1
-	roundLeast = 100 * time.Millisecond
+	roundRelTolerance = 0.1
+	roundAbsTolerance = 100 * time.Millisecond
 )
 
 // summarizeRounds combines the rounds of a fault that lasted for length into one observation. It checks that the rounds
 // took effect and ran at the requested interval. A tenth of them may fail, to allow for a busy host. A random pause
 // that is longer than the interval postpones the next round.
-func tally(all []round, every, length time.Duration) *observation {
-	seen := &observation{bit: run.BitYes}
+func summarizeRounds(all []round, every, length time.Duration) *observation {
+	seen := &observation{verified: run.BitYes}
 	var bad []string
-	var between, lengths []time.Duration
+	var intervals, lengths []time.Duration
 	missed := 0
-	spared := 0
-	off := 0
+	unaffected := 0
+	badIntervals := 0
 	for i, r := range all {
 		if i > 0 {
 			before := all[i-1]
-			gap := r.shown - before.shown
-			longest := max(every, before.ended-before.begun+aimTakes)
+			gap := r.effectSeen - before.effectSeen
+			longest := max(every, before.ended-before.begun+placementTime)
 			length -= longest - every
-			between = append(between, gap)
-			if slack := fault.Tolerance(every, roundShare, roundLeast); gap < every-slack || gap > longest+slack {
-				off++
+			intervals = append(intervals, gap)
+			if slack := fault.Tolerance(every, roundRelTolerance, roundAbsTolerance); gap < every-slack || gap > longest+slack {
+				badIntervals++
 			}
 		}
-		if r.cut && len(all) > 1 {
+		if r.cutShort && len(all) > 1 {
 			continue
 		}
-		if p50, ok := r.seen.values["p50_ns"].(int64); ok {
+		if p50, ok := r.result.values["p50_ns"].(int64); ok {
 			lengths = append(lengths, time.Duration(p50))
 		}
 		switch {
-		case r.seen.bit == run.BitYes:
-		case r.spared:
-			spared++
+		case r.result.verified == run.BitYes:
+		case r.unaffected:
+			unaffected++
 		default:
 			missed++
 		}
-		if r.seen.bit != run.BitYes && len(bad) < 3 {
-			bad = append(bad, fmt.Sprintf("round %d on %s: %s", i+1, strings.Join(r.nodes, ","), r.seen.why))
+		if r.result.verified != run.BitYes && len(bad) < 3 {
+			bad = append(bad, fmt.Sprintf("round %d on %s: %s", i+1, strings.Join(r.nodes, ","), r.result.why))
 		}
 	}
-	asked := max(1+int((length-1)/every), 1)
-	seen.values = map[string]any{"n": len(all), "asked": asked, "nodes": strings.Join(hit(all), ",")}
-	seen.why = fmt.Sprintf("%d of %d rounds (requested every %s)", len(all), asked, fault.Short(every))
-	if between != nil {
-		seen.values["every_ns"] = int64(stats.Quantile(between, 0.5))
-		seen.values["every_min_ns"], seen.values["every_max_ns"] = int64(slices.Min(between)), int64(slices.Max(between))
-		seen.why += fmt.Sprintf(", measured interval %s (%s to %s)", fault.Short(stats.Quantile(between, 0.5)),
-			fault.Short(slices.Min(between)), fault.Short(slices.Max(between)))
+	requested := max(1+int((length-1)/every), 1)
+	seen.values = map[string]any{"n": len(all), "asked": requested, "nodes": strings.Join(affectedNodes(all), ",")}
+	seen.why = fmt.Sprintf("%d of %d rounds (requested every %s)", len(all), requested, fault.Short(every))
+	if intervals != nil {
+		seen.values["every_ns"] = int64(stats.Quantile(intervals, 0.5))
+		seen.values["every_min_ns"], seen.values["every_max_ns"] = int64(slices.Min(intervals)), int64(slices.Max(intervals))
+		seen.why += fmt.Sprintf(", measured interval %s (%s to %s)", fault.Short(stats.Quantile(intervals, 0.5)),
+			fault.Short(slices.Min(intervals)), fault.Short(slices.Max(intervals)))
 	}
 	if lengths != nil {
 		seen.values["p50_ns"] = int64(stats.Quantile(lengths, 0.5))
 	}
-	seen.why += ", on " + strings.Join(hit(all), ", ")
-	if spared > 0 {
-		seen.values["spared"] = spared
-		seen.why += fmt.Sprintf("; %d hit a node that did nothing that the fault affects", spared)
+	seen.why += ", on " + strings.Join(affectedNodes(all), ", ")
+	if unaffected > 0 {
+		seen.values["spared"] = unaffected
+		seen.why += fmt.Sprintf("; %d hit a node that did nothing that the fault affects", unaffected)
 	}
-	if missed > len(all)/10 || spared == len(all) {
-		seen.bit = run.BitNo
-		seen.why += fmt.Sprintf("; %d not verified: %s", missed+spared, strings.Join(bad, "; "))
+	if missed > len(all)/10 || unaffected == len(all) {
+		seen.verified = run.BitNo
+		seen.why += fmt.Sprintf("; %d not verified: %s", missed+unaffected, strings.Join(bad, "; "))
 	}
-	if off > len(between)/10 {
-		seen.bit = run.BitNo
+	if badIntervals > len(intervals)/10 {
+		seen.verified = run.BitNo
 		seen.why += fmt.Sprintf("; %d of %d intervals were off: no node had the role when a round was due, "+
-			"or the previous round took too long", off, len(between))
+			"or the previous round took too long", badIntervals, len(intervals))
 	}
-	if len(all) < asked-max(asked/10, 1) {
-		seen.bit = run.BitNo
+	if len(all) < requested-max(requested/10, 1) {
+		seen.verified = run.BitNo
 		seen.why += "; the other rounds did not run"
 	}
-	if i := slices.IndexFunc(all, func(r round) bool { return r.seen.bit == run.BitYes }); seen.bit == run.BitYes && i >= 0 {
-		seen.why += fmt.Sprintf("; round %d: %s", i+1, all[i].seen.why)
+	if i := slices.IndexFunc(all, func(r round) bool { return r.result.verified == run.BitYes }); seen.verified == run.BitYes && i >= 0 {
+		seen.why += fmt.Sprintf("; round %d: %s", i+1, all[i].result.why)
 	}
 	return seen
 }

@@ -15,7 +15,7 @@ import (
 
 // TestRoundsHitCurrentLeaderAtRequestedInterval kills the leader repeatedly. After each kill, another node wins an
 // election.
-func TestRoundsKeepTheirIntervalOnWhoeverLeads(t *testing.T) {
+func TestRoundsHitCurrentLeaderAtRequestedInterval(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		election time.Duration
@@ -25,43 +25,43 @@ func TestRoundsKeepTheirIntervalOnWhoeverLeads(t *testing.T) {
 		why      string
 	}{
 		{
-			"elections are short", 1500 * time.Millisecond, 5 * s1,
+			"elections are short", 1500 * time.Millisecond, 5 * second,
 			[]string{"2s n2", "7s n3", "12s n4", "17s n5"},
 			run.BitYes, "4 of 4 rounds (requested every 5s), measured interval 5s",
 		},
 		{
-			"one is on when a round is due", 3040 * time.Millisecond, 2 * s1,
+			"one is on when a round is due", 3040 * time.Millisecond, 2 * second,
 			[]string{"2s n2", "5.35s n3", "8.7s n4", "12.05s n5", "15.4s n1"},
 			run.BitNo, "4 of 4 intervals were off",
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s, begun := newStage(), time.Now()
+				s, begun := newFakeEnv(), time.Now()
 				var got []string
 				leader, term := 2, uint64(7)
 				s.wrap = func(i fault.Injection) fault.Injection {
 					got = append(got, fmt.Sprintf("%v n%d", time.Since(begun).Round(10*time.Millisecond), leader))
-					go s.lead("", term+1)
+					go s.setLeader("", term+1)
 					leader, term = leader%5+1, term+2
 					next, in := fmt.Sprintf("n%d", leader), term
-					time.AfterFunc(tt.election, func() { s.lead(next, in) })
+					time.AfterFunc(tt.election, func() { s.setLeader(next, in) })
 					return i
 				}
-				tape, err := play(t, s, t.Context(), plan.Fault{
-					ID: "f1", Kind: "process.crashloop", On: "leader", Follow: "role", Start: 2 * s1, End: 18 * s1,
+				tape, err := playFaults(t, s, t.Context(), plan.Fault{
+					ID: "f1", Kind: "process.crashloop", On: "leader", Follow: "role", Start: 2 * second, End: 18 * second,
 					Params: plan.Params{"every_ns": int64(tt.every)},
 				})
 				if err != nil {
 					t.Error(err)
 				}
-				same(t, "rounds", got, tt.want)
+				assertEqual(t, "rounds", got, tt.want)
 				for _, e := range tape.events {
 					if e.Type == run.FaultMeasured && e.Data["final"] != false && (e.Bit != tt.bit || !strings.Contains(e.Text, tt.why)) {
 						t.Errorf("bit: %s, %s; want %s, %s", e.Bit, e.Text, tt.bit, tt.why)
 					}
 				}
-				if words := tape.words(""); !slices.Contains(words, "18s healed") || !strings.HasSuffix(words[len(words)-1], "verified yes") {
+				if words := tape.summaries(""); !slices.Contains(words, "18s healed") || !strings.HasSuffix(words[len(words)-1], "verified yes") {
 					t.Errorf("events = %q", words)
 				}
 			})
@@ -71,7 +71,7 @@ func TestRoundsKeepTheirIntervalOnWhoeverLeads(t *testing.T) {
 
 // TestRepeatedFaultKeepsItsIntervalWhenTheLeaderMoves covers faults that do not run in rounds, and so stay on one site
 // until the role moves. A pause that is in progress at that time is not cut short.
-func TestWhatComesOftenWaitsForItsTurnWhereTheRoleWent(t *testing.T) {
+func TestRepeatedFaultKeepsItsIntervalWhenTheLeaderMoves(t *testing.T) {
 	const ms = int64(time.Millisecond)
 	for _, tt := range []struct {
 		name, kind string
@@ -81,50 +81,50 @@ func TestWhatComesOftenWaitsForItsTurnWhereTheRoleWent(t *testing.T) {
 	}{
 		{"links", "net.reset", plan.Params{"every_ns": 3000 * ms}, 1100 * time.Millisecond, []string{"2s n2", "5s n4"}},
 		{"the role moves just before a turn", "net.reset", plan.Params{"every_ns": 3000 * ms}, 2700 * time.Millisecond, []string{"2s n2", "5.1s n4"}},
-		{"no turn is left", "net.reset", plan.Params{"every_ns": 3000 * ms}, 7 * s1, []string{"2s n2"}},
+		{"no turn is left", "net.reset", plan.Params{"every_ns": 3000 * ms}, 7 * second, []string{"2s n2"}},
 		{"a pause is on", "process.pause", plan.Params{"every_ns": 2000 * ms, "length_ns": 1800 * ms}, 1300 * time.Millisecond, []string{"2s n2", "4.1s n4"}},
 		{"a steady fault moves at once", "net.delay", plan.Params{"add_ns": ms}, 1100 * time.Millisecond, []string{"2s n2", "3.5s n4"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s, begun := newStage(), time.Now()
+				s, begun := newFakeEnv(), time.Now()
 				var got []string
 				s.wrap = func(i fault.Injection) fault.Injection {
-					name, _, _ := strings.Cut(i.(*stageInjection).name, ">")
+					name, _, _ := strings.Cut(i.(*fakeInjection).name, ">")
 					got = append(got, fmt.Sprintf("%v %s", time.Since(begun).Round(10*time.Millisecond), name))
 					return i
 				}
-				time.AfterFunc(2*s1+tt.moves, func() { s.lead("n4", 8) })
-				f := plan.Fault{ID: "f1", Kind: tt.kind, Follow: "role", Start: 2 * s1, End: 10 * s1, Params: tt.params}
+				time.AfterFunc(2*second+tt.moves, func() { s.setLeader("n4", 8) })
+				f := plan.Fault{ID: "f1", Kind: tt.kind, Follow: "role", Start: 2 * second, End: 10 * second, Params: tt.params}
 				if f.From, f.To = "leader", "n5"; tt.kind == "process.pause" {
 					f.On, f.From, f.To = "leader", "", ""
 				}
-				if _, err := play(t, s, t.Context(), f); err != nil {
+				if _, err := playFaults(t, s, t.Context(), f); err != nil {
 					t.Error(err)
 				}
-				same(t, "injections", got, tt.want)
+				assertEqual(t, "injections", got, tt.want)
 			})
 		})
 	}
 }
 
-func TestTallyOfRounds(t *testing.T) {
+func TestSummarizeRounds(t *testing.T) {
 	rounds := func(every time.Duration, bits string) (all []round) {
 		for i, b := range bits {
 			r := round{
-				shown: time.Duration(i) * every, nodes: []string{fmt.Sprintf("n%d", i%2+1)},
-				seen: &observation{bit: run.BitYes, why: "as asked"},
+				effectSeen: time.Duration(i) * every, nodes: []string{fmt.Sprintf("n%d", i%2+1)},
+				result: &observation{verified: run.BitYes, why: "as asked"},
 			}
-			r.cut, r.spared = b == 'c', b == 's'
+			r.cutShort, r.unaffected = b == 'c', b == 's'
 			if b != 'y' && b != 'c' {
-				r.seen.bit = run.BitNo
+				r.result.verified = run.BitNo
 			}
 			all = append(all, r)
 		}
 		return all
 	}
-	long := rounds(5*s1, "yyy")
-	long[0].ended, long[1].shown, long[2].shown = 9*s1, 9400*time.Millisecond, 14400*time.Millisecond
+	long := rounds(5*second, "yyy")
+	long[0].ended, long[1].effectSeen, long[2].effectSeen = 9*second, 9400*time.Millisecond, 14400*time.Millisecond
 	for _, tt := range []struct {
 		name string
 		all  []round
@@ -132,23 +132,23 @@ func TestTallyOfRounds(t *testing.T) {
 		why  string
 	}{
 		{
-			"as asked", rounds(5*s1, "yyyy"), run.BitYes,
+			"as asked", rounds(5*second, "yyyy"), run.BitYes,
 			"4 of 4 rounds (requested every 5s), measured interval 5s (5s to 5s), on n1, n2; round 1: as asked",
 		},
-		{"the last was cut short by the end", rounds(5*s1, "yyyc"), run.BitYes, "4 of 4"},
+		{"the last was cut short by the end", rounds(5*second, "yyyc"), run.BitYes, "4 of 4"},
 		{"too often", rounds(1800*time.Millisecond, "yyyyyyyy"), run.BitNo, "7 of 7 intervals were off"},
-		{"one did not bite", rounds(5*s1, "ynyy"), run.BitNo, "1 not verified: round 2 on n2"},
+		{"one did not bite", rounds(5*second, "ynyy"), run.BitNo, "1 not verified: round 2 on n2"},
 		{
-			"a node did not meet one", rounds(5*s1, "ysyy"), run.BitYes,
+			"a node did not meet one", rounds(5*second, "ysyy"), run.BitYes,
 			"1 hit a node that did nothing that the fault affects; round 1",
 		},
-		{"no node met any", rounds(5*s1, "ssss"), run.BitNo, "4 not verified"},
+		{"no node met any", rounds(5*second, "ssss"), run.BitNo, "4 not verified"},
 		{"a pause was drawn longer than the interval", long, run.BitYes, "3 of 4 rounds"},
-		{"most did not come", rounds(5*s1, "yy"), run.BitNo, "the other rounds did not run"},
+		{"most did not come", rounds(5*second, "yy"), run.BitNo, "the other rounds did not run"},
 	} {
-		seen := tally(tt.all, 5*s1, 20*s1)
-		if seen.bit != tt.want || !strings.Contains(seen.why, tt.why) {
-			t.Errorf("%s: %s, %q; want %s, %q", tt.name, seen.bit, seen.why, tt.want, tt.why)
+		seen := summarizeRounds(tt.all, 5*second, 20*second)
+		if seen.verified != tt.want || !strings.Contains(seen.why, tt.why) {
+			t.Errorf("%s: %s, %q; want %s, %q", tt.name, seen.verified, seen.why, tt.want, tt.why)
 		}
 	}
 }

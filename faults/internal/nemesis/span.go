@@ -15,7 +15,7 @@ import (
 // or when the fault had ended by itself.
 
 // minEndDeviation is the smallest difference between a planned and an actual end that is worth recording.
-const slip = 200 * time.Millisecond
+const minEndDeviation = 200 * time.Millisecond
 
 // announceAfter is how long the FaultFired event is held back to wait for the outcome of the injection.
 const announceAfter = 250 * time.Millisecond
@@ -24,8 +24,8 @@ const announceAfter = 250 * time.Millisecond
 // fails at once has no span. A slow injection is announced while it runs, and has a span even if it fails.
 func (n *Nemesis) fire(ctx context.Context, l *faultRun, site fault.Site) (fault.Injection, error) {
 	e := run.Event{
-		T: n.now(), Type: run.FaultFired, Fault: l.ID, Kind: l.Kind, Nodes: site.Names(), Provider: l.by.Name,
-		Requested: l.requested(), Text: aimedAt(l.Fault),
+		T: n.now(), Type: run.FaultFired, Fault: l.ID, Kind: l.Kind, Nodes: site.Names(), Provider: l.provider.Name,
+		Requested: l.requested(), Text: describeSelectors(l.Fault),
 	}
 	announce := sync.OnceFunc(func() { n.emit(e) })
 	timer := time.AfterFunc(announceAfter, announce)
@@ -35,20 +35,20 @@ func (n *Nemesis) fire(ctx context.Context, l *faultRun, site fault.Site) (fault
 	}
 	announce()
 	if err != nil {
-		n.over(l, n.now(), e.Nodes)
+		n.markHealed(l, n.now(), e.Nodes)
 		return nil, err
 	}
-	l.late = max(n.clock.Now()-l.line.At(l.Start), 0)
-	l.injecting = n.clock.Now() - time.Duration(e.T)
+	l.startDelay = max(n.clock.Now()-l.line.At(l.Start), 0)
+	l.injectDuration = n.clock.Now() - time.Duration(e.T)
 	l.injected.Store(true)
 	close(l.fired)
 	return inj, nil
 }
 
 // spanEnd returns the end of the span of an injection whose heal has just returned.
-func (n *Nemesis) ended(inj fault.Injection) int64 {
+func (n *Nemesis) spanEnd(inj fault.Injection) int64 {
 	if e, ok := inj.(fault.Ended); ok {
-		if at := e.EndedAt(); !at.IsZero() && time.Since(at) > slip {
+		if at := e.EndedAt(); !at.IsZero() && time.Since(at) > minEndDeviation {
 			return n.now() - int64(time.Since(at))
 		}
 	}
@@ -56,17 +56,17 @@ func (n *Nemesis) ended(inj fault.Injection) int64 {
 }
 
 // markHealed marks a fault as healed, and emits the FaultHealed event that ends its span.
-func (n *Nemesis) over(l *faultRun, at int64, nodes []string) {
+func (n *Nemesis) markHealed(l *faultRun, at int64, nodes []string) {
 	n.mu.Lock()
 	l.healed = true
 	n.mu.Unlock()
-	e := run.Event{T: at, Type: run.FaultHealed, Fault: l.ID, Kind: l.Kind, Nodes: nodes, Provider: l.by.Name}
-	if time.Duration(at) > l.line.At(l.End)+slip {
+	e := run.Event{T: at, Type: run.FaultHealed, Fault: l.ID, Kind: l.Kind, Nodes: nodes, Provider: l.provider.Name}
+	if time.Duration(at) > l.line.At(l.End)+minEndDeviation {
 		e.Data = run.Pack(run.HealData{Overran: true})
 	}
 	n.emit(e)
-	l.end()
+	l.markEnded()
 	if l.gate != nil {
-		l.gate.conclude()
+		l.gate.markFinished()
 	}
 }

@@ -15,101 +15,101 @@ import (
 )
 
 // A slowInjectEnv is a fakeEnv whose provider takes a while to return from Inject.
-type lateStage struct {
-	*stage
-	takes time.Duration
-	fails error
-	lasts time.Duration // if positive, the injection ends by itself this long after Inject
+type slowInjectEnv struct {
+	*fakeEnv
+	injectTime time.Duration
+	err        error
+	lasts      time.Duration // if positive, the injection ends by itself this long after Inject
 }
 
-func (s lateStage) Candidates(string) []fault.Candidate {
+func (s slowInjectEnv) Candidates(string) []fault.Candidate {
 	return []fault.Candidate{{Name: "fake", Provider: s}}
 }
 
-func (s lateStage) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	time.Sleep(s.takes)
-	if s.fails != nil {
-		return nil, s.fails
+func (s slowInjectEnv) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	time.Sleep(s.injectTime)
+	if s.err != nil {
+		return nil, s.err
 	}
-	inj, err := s.stage.Inject(ctx, site, d)
+	inj, err := s.fakeEnv.Inject(ctx, site, d)
 	if s.lasts > 0 {
-		inj = endedInjection{stageFinite{inj.(*stageInjection), s.lasts}, time.Now().Add(s.lasts)}
+		inj = endedInjection{fakeFiniteInjection{inj.(*fakeInjection), s.lasts}, time.Now().Add(s.lasts)}
 	}
 	return inj, err
 }
 
 type endedInjection struct {
-	stageFinite
+	fakeFiniteInjection
 	at time.Time
 }
 
 func (e endedInjection) EndedAt() time.Time { return e.at }
 
-func TestSpanOfAFaultCoversItsEffect(t *testing.T) {
+func TestRecordedFaultSpanCoversItsEffect(t *testing.T) {
 	const ms = time.Millisecond
 	restart := plan.Params{"restart_ns": int64(500 * ms)}
 	for _, tt := range []struct {
 		name    string
 		fault   plan.Fault
-		stage   lateStage
+		stage   slowInjectEnv
 		want    []string
 		overran bool
 	}{
 		{
 			"a slow shutdown",
 			plan.Fault{Kind: "process.term", End: 2500 * ms, Params: restart},
-			lateStage{takes: 1200 * ms, lasts: 500 * ms},
+			slowInjectEnv{injectTime: 1200 * ms, lasts: 500 * ms},
 			[]string{"2s fired n2", "3.69s measured yes", "3.7s healed"},
 			true,
 		},
 		{
 			"a shutdown within for",
-			plan.Fault{Kind: "process.term", End: 4 * s1},
-			lateStage{takes: 1500 * ms},
+			plan.Fault{Kind: "process.term", End: 4 * second},
+			slowInjectEnv{injectTime: 1500 * ms},
 			[]string{"2s fired n2", "3.99s measured yes", "4s healed"},
 			false,
 		},
 		{
 			"a shutdown that outlasts for",
 			plan.Fault{Kind: "process.term", End: 2500 * ms},
-			lateStage{takes: 1200 * ms},
+			slowInjectEnv{injectTime: 1200 * ms},
 			[]string{"2s fired n2", "3.25s measured yes", "3.26s healed"},
 			true,
 		},
 		{
 			"a restart long before the end of for",
-			plan.Fault{Kind: "process.kill", End: 3 * s1, Params: restart},
-			lateStage{lasts: 500 * ms},
+			plan.Fault{Kind: "process.kill", End: 3 * second, Params: restart},
+			slowInjectEnv{lasts: 500 * ms},
 			[]string{"2s fired n2", "2.99s measured yes", "2.5s healed"},
 			false,
 		},
 		{
 			"an injection that restarts the node",
-			plan.Fault{Kind: "clock.offset", End: 3 * s1},
-			lateStage{takes: 700 * ms},
+			plan.Fault{Kind: "clock.offset", End: 3 * second},
+			slowInjectEnv{injectTime: 700 * ms},
 			[]string{"2s fired n2", "2.99s measured yes", "3s healed"},
 			false,
 		},
 		{
 			"an injection that fails late",
 			plan.Fault{Kind: "memory.oom", End: 2500 * ms, Params: restart},
-			lateStage{takes: s1, fails: errors.New("still alive")},
+			slowInjectEnv{injectTime: second, err: errors.New("still alive")},
 			[]string{"2s fired n2", "3s healed", "3s failed"},
 			true,
 		},
 		{
 			"an injection that fails at once",
 			plan.Fault{Kind: "memory.oom", End: 2500 * ms, Params: restart},
-			lateStage{fails: errors.New("refused")},
+			slowInjectEnv{err: errors.New("refused")},
 			[]string{"2s failed"},
 			false,
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				tt.stage.stage = newStage()
-				tt.fault.ID, tt.fault.On, tt.fault.Start = "f1", "n2", 2*s1
-				c, tape := clock.At(clock.Raw()), &tape{}
+				tt.stage.fakeEnv = newFakeEnv()
+				tt.fault.ID, tt.fault.On, tt.fault.Start = "f1", "n2", 2*second
+				c, tape := clock.At(clock.Raw()), &eventRecorder{}
 				n := New(t.Context(), tt.stage, c, 1, func(e run.Event) {
 					if e.T == 0 {
 						e.T = int64(c.Now())
@@ -124,7 +124,7 @@ func TestSpanOfAFaultCoversItsEffect(t *testing.T) {
 				if err := n.Play(t.Context(), []plan.Fault{tt.fault}); err != nil {
 					t.Error(err)
 				}
-				same(t, "events", tape.words(""), tt.want)
+				assertEqual(t, "events", tape.summaries(""), tt.want)
 				overran := slices.ContainsFunc(tape.events, func(e run.Event) bool { return e.Data["overran"] == true })
 				if overran != tt.overran {
 					t.Errorf("overran = %t, want %t", overran, tt.overran)

@@ -32,11 +32,11 @@ func (s *Step) Err() error {
 // run (see [fault.Hurry]), meters end their baselines as soon as they have enough samples, and a store maintenance
 // action is abandoned once the faults of the step have ended.
 func (n *Nemesis) StartStep(
-	ctx context.Context, of *plan.Trials, entries plan.TrialStep, awaitServing func(context.Context),
+	ctx context.Context, trials *plan.Trials, entries plan.TrialStep, awaitServing func(context.Context),
 ) *Step {
 	fs := entries.Faults
-	if of.Hurry {
-		ctx = fault.WithHurry(ctx, fault.Hurry{HealWithin: of.Heal, AwaitServing: awaitServing})
+	if trials.Hurry {
+		ctx = fault.WithHurry(ctx, fault.Hurry{HealWithin: trials.Heal, AwaitServing: awaitServing})
 	}
 	runs := n.start(ctx, fs)
 	triggered, ended, verified := make(chan struct{}), make(chan struct{}), make(chan struct{})
@@ -44,7 +44,7 @@ func (n *Nemesis) StartStep(
 	maintenance, abandon := context.WithCancelCause(ctx)
 	var acting sync.WaitGroup
 	acting.Go(func() {
-		for _, a := range inTime(entries.Actions) {
+		for _, a := range sortedByTime(entries.Actions) {
 			ctx := ctx
 			if strings.HasPrefix(a.Kind, "store.") {
 				ctx = maintenance
@@ -57,7 +57,7 @@ func (n *Nemesis) StartStep(
 					<-l.gate.armed.Done() // the action may cause the event that the trigger waits for
 				}
 			}
-			n.act(ctx, a)
+			n.runAction(ctx, a)
 		}
 	})
 	go func() {
@@ -73,7 +73,7 @@ func (n *Nemesis) StartStep(
 		for _, l := range runs {
 			<-l.ended.Done()
 		}
-		if of.Hurry && len(runs) > 0 {
+		if trials.Hurry && len(runs) > 0 {
 			abandon(errors.New("the trial has ended"))
 		}
 		acting.Wait()
@@ -90,7 +90,7 @@ func (l *faultRun) awaitChained(ctx context.Context) {
 	if !fault.Hurried(ctx) {
 		return
 	}
-	for _, g := range l.chained {
+	for _, g := range l.chainedGates {
 		select {
 		case <-g.armed.Done():
 		case <-ctx.Done():

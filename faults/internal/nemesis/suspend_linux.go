@@ -14,19 +14,19 @@ import (
 // injection and verifies the heal when the fault ends, so [Held.Release] must come before that.
 type Held struct {
 	plan.Fault
-	site fault.Site
-	by   fault.Provider
-	inj  fault.Injection // nil while the fault is suspended everywhere
+	site     fault.Site
+	provider fault.Provider
+	inj      fault.Injection // nil while the fault is suspended everywhere
 }
 
 // Hold takes over all active faults and ends their verification.
 func Hold(ctx context.Context, n *Nemesis) (all []*Held) {
-	n.hush(ctx, nil, true)
+	n.stopMeasuring(ctx, nil, true)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, l := range n.lives {
-		if l.held != nil {
-			all = append(all, &Held{Fault: l.Fault, site: l.site, by: l.by, inj: l.held.inj})
+	for _, l := range n.runs {
+		if l.handle != nil {
+			all = append(all, &Held{Fault: l.Fault, site: l.site, provider: l.provider, inj: l.handle.inj})
 		}
 	}
 	return all
@@ -34,7 +34,7 @@ func Hold(ctx context.Context, n *Nemesis) (all []*Held) {
 
 // Parts returns the bench of a nemesis that runs on a cluster, and the function that emits its events.
 func Parts(n *Nemesis) (*fault.Bench, func(run.Event)) {
-	return n.at.(interface{ Base() *fault.Bench }).Base(), n.emit
+	return n.env.(interface{ Base() *fault.Bench }).Base(), n.emit
 }
 
 // Suspend heals the fault on the nodes and links of at, or everywhere if at is empty. It returns where the fault was
@@ -47,19 +47,19 @@ func (h *Held) Suspend(ctx context.Context, at fault.Site) (gone fault.Site, err
 	if len(gone.Names()) == 0 {
 		return gone, nil
 	}
-	return gone, h.move(ctx, rest)
+	return gone, h.reinjectAt(ctx, rest)
 }
 
 // Resume injects the whole fault again.
-func (h *Held) Resume(ctx context.Context) error { return h.move(ctx, h.site) }
+func (h *Held) Resume(ctx context.Context) error { return h.reinjectAt(ctx, h.site) }
 
 // Release heals the fault.
 func (h *Held) Release(ctx context.Context) error {
-	return h.move(context.WithoutCancel(ctx), fault.Site{})
+	return h.reinjectAt(context.WithoutCancel(ctx), fault.Site{})
 }
 
 // reinjectAt heals the current injection, and injects the fault at the site to unless that is empty.
-func (h *Held) move(ctx context.Context, to fault.Site) error {
+func (h *Held) reinjectAt(ctx context.Context, to fault.Site) error {
 	if h.inj != nil {
 		healing, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
 		defer cancel()
@@ -71,7 +71,7 @@ func (h *Held) move(ctx context.Context, to fault.Site) error {
 	if len(to.Names()) == 0 {
 		return nil
 	}
-	inj, err := h.by.Inject(ctx, to, h.Params)
+	inj, err := h.provider.Inject(ctx, to, h.Params)
 	if err != nil {
 		return fmt.Errorf("inject %s again: %w", h.ID, err)
 	}

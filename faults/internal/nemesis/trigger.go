@@ -21,17 +21,17 @@ import (
 )
 
 const (
-	holdMost    = 10 * time.Second      // longest time for which a node is blocked at an event
-	holdBriefly = 20 * time.Millisecond // how long a node is blocked if the injection needs it to run
-	holdForKill = time.Second           // extra time to block a node that the injection kills in the background
+	maxHoldTime   = 10 * time.Second      // longest time for which a node is blocked at an event
+	briefHoldTime = 20 * time.Millisecond // how long a node is blocked if the injection needs it to run
+	killHoldTime  = time.Second           // extra time to block a node that the injection kills in the background
 	// must be shorter than a brief downtime, after which an action would be sent again
-	crashPoll     = 10 * time.Millisecond
-	afterRecovery = time.Second // how long a node that already serves clients may still be recovering
-	mostSimilar   = 8
+	crashPollInterval   = 10 * time.Millisecond
+	recoveryGracePeriod = time.Second // how long a node that already serves clients may still be recovering
+	maxSimilarEvents    = 8
 )
 
 // A triggerArmer is an environment that can watch its nodes for the events that triggers wait for.
-type triggers interface {
+type triggerArmer interface {
 	// PrepareTrigger returns why a trigger cannot work here, or nil. All nodes are running.
 	PrepareTrigger(t *plan.Trigger) error
 	// Arm watches a node, and calls fire at most once. fire does not block.
@@ -41,9 +41,9 @@ type triggers interface {
 // A gate lets other parts of the run wait for a triggered fault. armed ends when the trigger is armed, and finished
 // when the fault has lasted its time or has expired. Both contexts also end with the fault.
 type gate struct {
-	start         time.Duration
-	armed, over   context.Context
-	arm, conclude context.CancelFunc
+	start                   time.Duration
+	armed, finished         context.Context
+	markArmed, markFinished context.CancelFunc
 
 	// The fields below are set when the trigger fires, and guarded by Nemesis.mu.
 	event run.Trigger
@@ -52,23 +52,23 @@ type gate struct {
 
 // prepareTrigger checks a fault's trigger and creates its gate. The caller holds n.mu.
 func (n *Nemesis) prepareTrigger(f plan.Fault) error {
-	at, ok := n.at.(triggers)
+	armer, ok := n.env.(triggerArmer)
 	if !ok {
 		return errors.New("this cluster does not support triggers")
 	}
-	if err := at.PrepareTrigger(f.When); err != nil {
+	if err := armer.PrepareTrigger(f.When); err != nil {
 		return err
 	}
 	g := &gate{start: f.Start}
-	g.over, g.conclude = context.WithCancel(context.Background())
-	g.armed, g.arm = context.WithCancel(g.over)
+	g.finished, g.markFinished = context.WithCancel(context.Background())
+	g.armed, g.markArmed = context.WithCancel(g.finished)
 	n.gates[f.ID] = g
 	return nil
 }
 
 // AwaitTriggers returns when each prepared fault with a trigger has lasted its time or has expired, or when ctx ends.
 func (n *Nemesis) AwaitTriggers(ctx context.Context) {
-	n.awaitGates(ctx, clock.Never, func(g *gate) context.Context { return g.over })
+	n.awaitGates(ctx, clock.Never, func(g *gate) context.Context { return g.finished })
 }
 
 // awaitArmed waits until all triggers whose planned start is not after due are armed.
@@ -105,7 +105,7 @@ func (n *Nemesis) triggeredSince(since int64, nodes []string) (by string, crash 
 
 // cancelOnCrash calls cancel once a triggered fault has crashed one of the nodes since the given time.
 func (n *Nemesis) cancelOnCrash(ctx context.Context, cancel context.CancelCauseFunc, since int64, nodes []string) {
-	for fault.Sleep(ctx, crashPoll) {
+	for fault.Sleep(ctx, crashPollInterval) {
 		if _, crash := n.triggeredSince(since, nodes); crash {
 			cancel(errors.New("the node crashed"))
 		}
@@ -113,20 +113,20 @@ func (n *Nemesis) cancelOnCrash(ctx context.Context, cancel context.CancelCauseF
 }
 
 // A triggerWatch is one trigger that is armed on several nodes.
-type watch struct {
-	nodes    []string
-	armed    []fault.Armed
-	releases []func()         // releases[i] disarms armed[i]; safe to call repeatedly
-	fired    chan run.Trigger // receives the first event on any node
-	first    atomic.Bool      // set by the first event
-	unheld   atomic.Bool      // a node was released because it had been blocked for [maxHoldTime]
+type triggerWatch struct {
+	nodes        []string
+	armed        []fault.Armed
+	releases     []func()         // releases[i] disarms armed[i]; safe to call repeatedly
+	fired        chan run.Trigger // receives the first event on any node
+	hasFired     atomic.Bool      // set by the first event
+	holdTimedOut atomic.Bool      // a node was released because it had been blocked for [maxHoldTime]
 }
 
 // release disarms the trigger on all nodes but the one named except, which may be "".
-func (w *watch) release(but string) {
+func (w *triggerWatch) release(except string) {
 	var wg sync.WaitGroup
 	for i, release := range w.releases {
-		if w.nodes[i] != but {
+		if w.nodes[i] != except {
 			wg.Go(release)
 		}
 	}
@@ -134,13 +134,13 @@ func (w *watch) release(but string) {
 }
 
 // arm arms a fault's trigger on nodes. The caller must release the watch even after an error.
-func (n *Nemesis) arm(ctx context.Context, l *faultRun, nodes []string) (*watch, error) {
-	w := &watch{nodes: nodes, fired: make(chan run.Trigger, 1)}
+func (n *Nemesis) arm(ctx context.Context, l *faultRun, nodes []string) (*triggerWatch, error) {
+	w := &triggerWatch{nodes: nodes, fired: make(chan run.Trigger, 1)}
 	for _, node := range nodes {
 		held := make(chan struct{})
-		armed, err := n.at.(triggers).Arm(ctx, l.Fault, node, func(event string) {
+		armed, err := n.env.(triggerArmer).Arm(ctx, l.Fault, node, func(event string) {
 			close(held)
-			if !w.first.Swap(true) {
+			if !w.hasFired.Swap(true) {
 				w.fired <- run.Trigger{At: n.now(), Node: node, Event: event}
 			}
 		})
@@ -162,8 +162,8 @@ func (n *Nemesis) arm(ctx context.Context, l *faultRun, nodes []string) (*watch,
 			case <-held:
 			case <-live.Done():
 			}
-			if fault.Sleep(live, holdMost) {
-				w.unheld.Store(true)
+			if fault.Sleep(live, maxHoldTime) {
+				w.holdTimedOut.Store(true)
 				release()
 			}
 		}()
@@ -172,9 +172,9 @@ func (n *Nemesis) arm(ctx context.Context, l *faultRun, nodes []string) (*watch,
 }
 
 // runTriggered waits for the event of a fault's trigger, and then runs the fault.
-func (n *Nemesis) triggered(ctx context.Context, l *faultRun) {
-	defer l.gate.conclude()
-	if !n.sleepUntil(ctx, l.planned(l.from)) {
+func (n *Nemesis) runTriggered(ctx context.Context, l *faultRun) {
+	defer l.gate.markFinished()
+	if !n.sleepUntil(ctx, l.planned(l.baselineAt)) {
 		return
 	}
 	a, w, outcome, err := n.awaitEvent(ctx, l, n.expiry(ctx, l))
@@ -185,9 +185,9 @@ func (n *Nemesis) triggered(ctx context.Context, l *faultRun) {
 		a.close()
 		if ctx.Err() == nil {
 			outcome.Why = err.Error()
-			outcome.Similar = w.similar(ctx, err)
+			outcome.Similar = w.similarEvents(ctx, err)
 			e.Type = run.TriggerExpired
-			e.Text = expired(outcome)
+			e.Text = expiredMessage(outcome)
 			e.Data = run.Pack(outcome)
 			n.emit(e)
 		}
@@ -195,7 +195,7 @@ func (n *Nemesis) triggered(ctx context.Context, l *faultRun) {
 	}
 	go w.release(outcome.Node)
 	n.mu.Lock()
-	crashes := comesBack(l.Fault) || l.Kind == "process.restart" || l.Kind == "process.crashloop"
+	crashes := restartsNodes(l.Fault) || l.Kind == "process.restart" || l.Kind == "process.crashloop"
 	l.gate.event = outcome
 	l.gate.crash = crashes && slices.Contains(a.site.Nodes, outcome.Node)
 	n.mu.Unlock()
@@ -207,88 +207,88 @@ func (n *Nemesis) triggered(ctx context.Context, l *faultRun) {
 	now := n.clock.Now()
 	l.line, l.watch, l.Start, l.End = clock.NewLine(n.clock), w, now, now+l.End-l.Start
 	if !l.endless {
-		defer time.AfterFunc(l.End-l.Start, l.gate.conclude).Stop()
+		defer time.AfterFunc(l.End-l.Start, l.gate.markFinished).Stop()
 	}
 	kind, _ := plan.KindNamed(l.Kind)
-	if l.Kind == "process.term" || kind.Asks != "" && l.by.Name != "emulated" {
-		defer time.AfterFunc(holdBriefly, func() { w.release("") }).Stop()
+	if l.Kind == "process.term" || kind.Asks != "" && l.provider.Name != "emulated" {
+		defer time.AfterFunc(briefHoldTime, func() { w.release("") }).Stop()
 	}
 	go func() {
 		<-l.fired
 		if l.Kind == "process.restart" && l.gate.crash {
-			fault.Sleep(ctx, holdForKill)
+			fault.Sleep(ctx, killHoldTime)
 		}
 		w.release("")
 	}()
-	n.hold(fault.WithRelease(ctx, sync.OnceFunc(func() { go w.release("") })), l, a)
+	n.keepActive(fault.WithRelease(ctx, sync.OnceFunc(func() { go w.release("") })), l, a)
 }
 
 // expiry returns when a trigger stops waiting. A hurried run shares the host, so its timeout counts from when the
 // trigger was armed, or from when the store recovered from the fault that the trigger comes after.
-func (n *Nemesis) expiry(ctx context.Context, l *faultRun) moment {
+func (n *Nemesis) expiry(ctx context.Context, l *faultRun) dueTime {
 	start := n.planned(l.Start)
 	hurry, hurried := fault.HurryOf(ctx)
 	if !hurried {
 		return func() time.Duration { return start() + l.When.Within }
 	}
-	from, within := l.gate.armed, l.When.Within
-	if l.after != nil {
-		serving, recovered := context.WithCancel(l.gate.over)
-		context.AfterFunc(l.after.ended, func() {
+	from, timeout := l.gate.armed, l.When.Within
+	if l.prerequisite != nil {
+		serving, recovered := context.WithCancel(l.gate.finished)
+		context.AfterFunc(l.prerequisite.ended, func() {
 			defer recovered()
 			hurry.AwaitServing(serving)
 		})
-		from, within = serving, min(within/3, afterRecovery)
+		from, timeout = serving, min(timeout/3, recoveryGracePeriod)
 	}
 	latest := start() + l.When.Within + fault.HealTimeout(ctx)
 	since := sync.OnceValue(n.clock.Now)
 	return func() time.Duration {
 		if from.Err() == nil {
-			return min(n.clock.Now()+rolePoll, latest)
+			return min(n.clock.Now()+rolePollInterval, latest)
 		}
-		return since() + within
+		return since() + timeout
 	}
 }
 
 // awaitEvent takes the fault's baseline, arms its trigger and waits for the event. If a selected role moves, it takes
 // the baseline or arms the trigger again. The caller closes the placement and releases the watch, even after an error.
-func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry moment) (
-	a *placement, w *watch, outcome run.Trigger, err error,
+func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry dueTime) (
+	a *placement, w *triggerWatch, outcome run.Trigger, err error,
 ) {
-	w = &watch{}
+	w = &triggerWatch{}
 	outcome = run.Trigger{When: l.When.String()}
 	waiting, stop := n.line.Until(ctx, expiry)
 	defer stop()
-	nodes, site := n.settled(waiting, l.Fault, func(_, _ []string) bool { return true })
+	nodes, site := n.awaitSelection(waiting, l.Fault, func(_, _ []string) bool { return true })
 	if nodes == nil {
 		return nil, w, outcome, fmt.Errorf("its selectors matched no node within %s", fault.Short(l.When.Within))
 	}
 	for {
 		if a == nil || !slices.Equal(site, a.site.Names()) {
 			a.close()
-			if a, err = n.aim(fault.WithTrigger(ctx), l, at(0), expiry); err != nil {
+			if a, err = n.place(fault.WithTrigger(ctx), l, fixedTime(0), expiry); err != nil {
 				return a, w, outcome, err
 			}
 		}
 		if !slices.Equal(nodes, w.nodes) {
 			w.release("")
-			if err := n.awaitTurn(waiting, l); err != nil {
+			if err := n.awaitArmable(waiting, l); err != nil {
 				return a, w, outcome, err
 			}
 			outcome.Armed = cmp.Or(outcome.Armed, n.now())
 			if w, err = n.arm(ctx, l, nodes); err != nil {
 				return a, w, outcome, err
 			}
-			l.gate.arm()
+			l.gate.markArmed()
 		}
 		moved := make(chan struct{})
 		watched := w.nodes
-		aimed := a.site.Names()
+		selected := a.site.Names()
 		f := l.Fault
 		go func() {
 			defer close(moved)
-			nodes, site = n.settled(waiting, f, func(nodes, site []string) bool {
-				return !slices.Equal(nodes, watched) || !slices.Equal(site, aimed)
+			nodes, site = n.awaitSelection(waiting, f, func(nodes, site []string) bool {
+				return !slices.Equal(nodes, watched) || !slices.Equal(site, selected)
 			})
 		}()
 		select {
@@ -306,51 +306,51 @@ func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry moment) (
 }
 
 // awaitArmable waits until a trigger is due, and the fault that it comes after has been injected.
-func (n *Nemesis) awaitTurn(ctx context.Context, l *faultRun) error {
+func (n *Nemesis) awaitArmable(ctx context.Context, l *faultRun) error {
 	n.sleepUntil(ctx, l.planned(l.Start))
 	l.awaitChained(ctx)
-	if l.after == nil {
+	if l.prerequisite == nil {
 		return nil
 	}
-	l.gate.arm() // unblock the actions, since the preceding fault may wait for one
+	l.gate.markArmed() // unblock the actions, since the preceding fault may wait for one
 	select {
-	case <-l.after.fired:
-		if l.after.injected.Load() {
+	case <-l.prerequisite.fired:
+		if l.prerequisite.injected.Load() {
 			return nil
 		}
 	case <-ctx.Done():
 	}
-	return fmt.Errorf("%s was not injected", l.after.ID)
+	return fmt.Errorf("%s was not injected", l.prerequisite.ID)
 }
 
 // awaitSelection returns the nodes that a fault's trigger selects and the site that the fault itself selects, as soon
 // as neither is empty and want accepts them. It returns nil, nil when ctx ends.
-func (n *Nemesis) settled(ctx context.Context, f plan.Fault, want func(nodes, site []string) bool) (_, _ []string) {
+func (n *Nemesis) awaitSelection(ctx context.Context, f plan.Fault, want func(nodes, site []string) bool) (_, _ []string) {
 	for {
-		st := n.at.Statuses(ctx)
+		st := n.env.Statuses(ctx)
 		// Both calls use the fault's random stream, so that the same selector yields the same node.
 		nodes, err1 := cluster.Select(f.When.On, st, seed.Stream(n.seed, "fault/"+f.ID))
 		site, err2 := resolve(f, st, seed.Stream(n.seed, "fault/"+f.ID))
 		if err1 == nil && err2 == nil && ctx.Err() == nil && want(nodes, site.Names()) {
 			return nodes, site.Names()
 		}
-		if err1 == nil && err2 == nil && !roleBound(f) && !roleBound(plan.Fault{On: f.When.On}) {
+		if err1 == nil && err2 == nil && !dependsOnRoles(f) && !dependsOnRoles(plan.Fault{On: f.When.On}) {
 			<-ctx.Done()
 		}
-		if !fault.Sleep(ctx, rolePoll) {
+		if !fault.Sleep(ctx, rolePollInterval) {
 			return nil, nil
 		}
 	}
 }
 
-// similar lists the events that were closest to the one that did not occur, each with its node.
-func (w *watch) similar(ctx context.Context, err error) (all []string) {
+// similarEvents lists the events that were closest to the one that did not occur, each with its node.
+func (w *triggerWatch) similarEvents(ctx context.Context, err error) (all []string) {
 	if e, ok := errors.AsType[*fault.NoEventError](err); ok {
-		return e.Similar[:min(len(e.Similar), mostSimilar)]
+		return e.Similar[:min(len(e.Similar), maxSimilarEvents)]
 	}
 	for i, armed := range w.armed {
 		events := armed.Similar(ctx)
-		for _, event := range events[:min(len(events), max(mostSimilar/len(w.armed), 1))] {
+		for _, event := range events[:min(len(events), max(maxSimilarEvents/len(w.armed), 1))] {
 			all = append(all, w.nodes[i]+": "+event)
 		}
 	}
@@ -358,7 +358,7 @@ func (w *watch) similar(ctx context.Context, err error) (all []string) {
 }
 
 // expiredMessage returns the event text for a fault whose trigger never fired.
-func expired(t run.Trigger) string {
+func expiredMessage(t run.Trigger) string {
 	why := fmt.Sprintf("its trigger (%s) never fired: %s", t.When, t.Why)
 	if t.Similar != nil {
 		why += "; similar: " + strings.Join(t.Similar[:min(len(t.Similar), 3)], "; ")
