@@ -50,8 +50,8 @@ func TestFixesChangeActiveFaults(t *testing.T) {
 	}
 	g := &raisableMeter{fakeMeter: &fakeMeter{o.fakeEnv, fault.Site{Nodes: []string{leader}}}}
 	o.meterOf = func(string) fault.Meter { return g }
-	tape := &eventRecorder{}
-	n := New(t.Context(), o, clock.At(clock.Raw()), 1, tape.emit)
+	recorder := &eventRecorder{}
+	n := New(t.Context(), o, clock.At(clock.Raw()), 1, recorder.emit)
 	const ms = time.Millisecond
 	faults := []plan.Fault{{ID: "f1", Kind: "cpu.quota", On: leader, Start: 850 * ms, End: 1600 * ms, Params: plan.Params{"of_demand": 50.0, "period_ns": int64(1e8)}}}
 	done := make(chan struct{})
@@ -76,7 +76,7 @@ func TestFixesChangeActiveFaults(t *testing.T) {
 	}
 	verdicts := map[string]run.Bit{}
 	var healed, bit string
-	for _, e := range tape.events {
+	for _, e := range recorder.events {
 		switch e.Type {
 		case run.FixMeasured:
 			verdicts[e.Fix] = e.Bit

@@ -71,12 +71,12 @@ func TestRepeatedFaultsShareOneMeter(t *testing.T) {
 					at := 2*second + time.Duration(i)*360*ms
 					fs = append(fs, plan.Fault{ID: fmt.Sprint("f", i+1), Kind: "disk.delay", On: "n1", Start: at, End: at + 300*ms})
 				}
-				tape, err := playFaults(t, s, t.Context(), fs...)
+				recorder, err := playFaults(t, s, t.Context(), fs...)
 				if err != nil {
 					t.Error(err)
 				}
 				for i, f := range fs {
-					words := tape.summaries(f.ID)
+					words := recorder.summaries(f.ID)
 					if want := fmt.Sprintf("%v fired n1", f.Start.Round(10*ms)); words[0] != want && reusable {
 						t.Errorf("%s: %q, want %q first", f.ID, words, want)
 					}
@@ -93,7 +93,7 @@ func TestRepeatedFaultsShareOneMeter(t *testing.T) {
 				if reusable && (baselines != 1 || slices.Contains(s.log, "the baseline is not healthy")) {
 					t.Errorf("%d baselines: %q", baselines, s.log)
 				}
-				if text := tape.lastText(run.FaultVerified); reusable && !strings.Contains(text, "checked after f5") {
+				if text := recorder.lastText(run.FaultVerified); reusable && !strings.Contains(text, "checked after f5") {
 					t.Errorf("the proof of the first: %q", text)
 				}
 			})

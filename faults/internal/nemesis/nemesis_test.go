@@ -235,11 +235,11 @@ const second = time.Second
 func TestPlayFiresMeasuresHealsAndVerifies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
-		tape, err := playFaults(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Start: 2 * second, End: 5 * second})
+		recorder, err := playFaults(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Start: 2 * second, End: 5 * second})
 		if err != nil {
 			t.Error(err)
 		}
-		assertEqual(t, "events", tape.summaries(""), []string{
+		assertEqual(t, "events", recorder.summaries(""), []string{
 			"2s fired n2", "3.03s measured early yes", "4.99s measured yes", "5s healed", "5s verified yes",
 		})
 		assertEqual(t, "actions", s.log, []string{"baseline n2", "inject n2", "heal n2"})
@@ -250,9 +250,9 @@ func TestFaultSelectsRoleHolderAtInjectionTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		time.AfterFunc(1900*time.Millisecond, func() { s.setLeader("n4", 8) }) // after the baseline was taken
-		tape, _ := playFaults(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Start: 2 * second, End: 3 * second})
+		recorder, _ := playFaults(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Start: 2 * second, End: 3 * second})
 		assertEqual(t, "actions", s.log, []string{"baseline n2", "baseline n4", "inject n4", "heal n4"})
-		if e := tape.summaries("")[0]; e != "2.3s fired n4" {
+		if e := recorder.summaries("")[0]; e != "2.3s fired n4" {
 			t.Errorf("first event = %q", e)
 		}
 	})
@@ -270,22 +270,22 @@ func TestRoleMoveIsReportedOnceAndFollowedOnlyOnRequest(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newFakeEnv()
 				time.AfterFunc(2*second, func() { s.setLeader("n4", 8) })
-				tape, _ := playFaults(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Follow: tt.follow, Start: second, End: 6 * second})
+				recorder, _ := playFaults(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Follow: tt.follow, Start: second, End: 6 * second})
 				assertEqual(t, "actions", s.log, tt.want)
 				moves := 0
-				for _, w := range tape.summaries("") {
+				for _, w := range recorder.summaries("") {
 					if strings.HasSuffix(w, " role") {
 						moves++
 					}
 				}
-				if text := tape.lastText(run.RoleMoved); moves != 1 || !strings.Contains(text, "n4") {
+				if text := recorder.lastText(run.RoleMoved); moves != 1 || !strings.Contains(text, "n4") {
 					t.Errorf("role moved %d times, %q", moves, text)
 				}
-				reported := slices.ContainsFunc(tape.events, func(e run.Event) bool { return e.Type == run.FaultChanged && slices.Equal(e.Nodes, []string{"n4"}) })
+				reported := slices.ContainsFunc(recorder.events, func(e run.Event) bool { return e.Type == run.FaultChanged && slices.Equal(e.Nodes, []string{"n4"}) })
 				if reported != (tt.follow != "") {
 					t.Errorf("told that it went to n4: %v", reported)
 				}
-				if words := tape.summaries(""); words[len(words)-1] != "6s verified yes" {
+				if words := recorder.summaries(""); words[len(words)-1] != "6s verified yes" {
 					t.Errorf("events = %q", words)
 				}
 			})
@@ -298,21 +298,21 @@ func TestInterruptHealsFaultsImmediately(t *testing.T) {
 		s := newFakeEnv()
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(3*second/2, cancel) // no timer of the nemesis is due at this time
-		tape, err := playFaults(t, s, ctx,
+		recorder, err := playFaults(t, s, ctx,
 			plan.Fault{ID: "f1", Kind: "disk.delay", On: "n1", Start: second, End: 60 * second},
 			plan.Fault{ID: "f2", Kind: "disk.delay", On: "n2", Start: 30 * second, End: 60 * second})
 		if !errors.Is(err, context.Canceled) {
 			t.Errorf("Play = %v", err)
 		}
-		assertEqual(t, "events of f1", tape.summaries("f1"), []string{"1s fired n1", "1.5s measured yes", "1.5s healed", "1.5s verified yes"})
-		assertEqual(t, "events of f2", tape.summaries("f2"), nil)
+		assertEqual(t, "events of f1", recorder.summaries("f1"), []string{"1s fired n1", "1.5s measured yes", "1.5s healed", "1.5s verified yes"})
+		assertEqual(t, "events of f2", recorder.summaries("f2"), nil)
 	})
 }
 
 func TestHealNowEndsActiveFaultsAndKeepsPendingOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, tape := newFakeEnv(), &eventRecorder{}
-		n := New(t.Context(), s, clock.At(clock.Raw()), 1, tape.emit)
+		s, recorder := newFakeEnv(), &eventRecorder{}
+		n := New(t.Context(), s, clock.At(clock.Raw()), 1, recorder.emit)
 		time.AfterFunc(3*second, n.HealNow)
 		time.AfterFunc(5*second, n.HealNow) // no fault is active at this time
 		if err := n.Play(t.Context(), []plan.Fault{
@@ -324,8 +324,8 @@ func TestHealNowEndsActiveFaultsAndKeepsPendingOnes(t *testing.T) {
 		if err := n.Close(t.Context()); err != nil {
 			t.Error(err)
 		}
-		assertEqual(t, "events of f1", tape.summaries("f1"), []string{"1s fired n1", "2.03s measured early yes", "3s removed", "3s measured yes", "3s healed", "3s verified yes"})
-		assertEqual(t, "events of f2", tape.summaries("f2"), []string{"7s fired n2", "8.03s measured early yes", "8.99s measured yes", "9s healed", "9s verified yes"})
+		assertEqual(t, "events of f1", recorder.summaries("f1"), []string{"1s fired n1", "2.03s measured early yes", "3s removed", "3s measured yes", "3s healed", "3s verified yes"})
+		assertEqual(t, "events of f2", recorder.summaries("f2"), []string{"7s fired n2", "8.03s measured early yes", "8.99s measured yes", "9s healed", "9s verified yes"})
 	})
 }
 
@@ -333,17 +333,17 @@ func TestFailedInjectionEmitsEventWithoutFailingPlay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		s.injectErr = errors.New("no room")
-		tape, err := playFaults(t, s, t.Context(),
+		recorder, err := playFaults(t, s, t.Context(),
 			plan.Fault{ID: "f1", Kind: "disk.delay", On: "n1", Start: second, End: 3 * second},
 			plan.Fault{ID: "f2", Kind: "disk.delay", On: "n9", Start: second, End: 3 * second})
 		if err != nil {
 			t.Error(err)
 		}
-		assertEqual(t, "events of f1", tape.summaries("f1"), []string{"0s failed"})
-		if text := tape.lastText(run.FaultFailed); !strings.HasPrefix(text, "not applied: ") {
+		assertEqual(t, "events of f1", recorder.summaries("f1"), []string{"0s failed"})
+		if text := recorder.lastText(run.FaultFailed); !strings.HasPrefix(text, "not applied: ") {
 			t.Errorf("text = %q", text)
 		}
-		if w := tape.summaries("f2"); len(w) != 1 {
+		if w := recorder.summaries("f2"); len(w) != 1 {
 			t.Errorf("events of a selector that matches no node = %q", w)
 		}
 	})
@@ -359,13 +359,13 @@ func TestFailedHealIsRetriedThenReported(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newFakeEnv()
 				s.failingHeals = tt.stuck
-				tape := &eventRecorder{}
-				n := New(t.Context(), s, clock.At(clock.Raw()), 1, tape.emit)
+				recorder := &eventRecorder{}
+				n := New(t.Context(), s, clock.At(clock.Raw()), 1, recorder.emit)
 				err := n.Play(t.Context(), []plan.Fault{{ID: "f1", Kind: "disk.delay", On: "n1", Start: second, End: 2 * second}})
 				if (err != nil) != tt.fails || (n.Close(t.Context()) != nil) != tt.fails {
 					t.Errorf("Play = %v", err)
 				}
-				if got := tape.lastText(run.FaultFailed); (got != "") != tt.fails {
+				if got := recorder.lastText(run.FaultFailed); (got != "") != tt.fails {
 					t.Errorf("failed event = %q", got)
 				}
 			})
@@ -381,7 +381,7 @@ func TestOverlappingFaultsAreEachMeasured(t *testing.T) {
 			return &timingMeter{fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, kind, &spans}
 		}
 		// f2 begins and ends within f1, on the same disk.
-		tape, err := playFaults(t, s, t.Context(),
+		recorder, err := playFaults(t, s, t.Context(),
 			plan.Fault{ID: "f1", Kind: "disk.delay", On: "n1", Start: second, End: 10 * second},
 			plan.Fault{ID: "f2", Kind: "disk.delay", On: "n1", Start: 4 * second, End: 6 * second, Params: plan.Params{"second": true}})
 		if err != nil {
@@ -397,7 +397,7 @@ func TestOverlappingFaultsAreEachMeasured(t *testing.T) {
 			t.Errorf("f2 was measured for %v, want 1.95s", got)
 		}
 		var why string
-		for _, e := range tape.events {
+		for _, e := range recorder.events {
 			if e.Fault == "f2" && e.Type == run.FaultMeasured {
 				why = e.Text
 			}
@@ -417,7 +417,7 @@ func TestHealsOfStaggeredOverlappingFaultsAreVerified(t *testing.T) {
 		}
 		// By the time f2's heal can be verified, f1, which was active at f2's baseline, has ended. f4 begins just as f1
 		// ends.
-		tape, err := playFaults(t, s, t.Context(),
+		recorder, err := playFaults(t, s, t.Context(),
 			plan.Fault{ID: "f1", Kind: "disk.delay", On: "n1", Start: second, End: 6 * second},
 			plan.Fault{ID: "f2", Kind: "disk.delay", On: "n1", Start: 2 * second, End: 5 * second, Params: plan.Params{"second": true}},
 			plan.Fault{ID: "f3", Kind: "disk.delay", On: "n1", Start: 4 * second, End: 8 * second},
@@ -427,7 +427,7 @@ func TestHealsOfStaggeredOverlappingFaultsAreVerified(t *testing.T) {
 		}
 		for _, id := range []string{"f1", "f2", "f3", "f4"} {
 			gone, bit := "", run.BitUnmeasured
-			for _, e := range tape.events {
+			for _, e := range recorder.events {
 				if e.Fault == id && e.Type == run.FaultVerified {
 					gone = fmt.Sprintf("%s: %s", e.Healed, e.Text)
 				}
@@ -449,8 +449,8 @@ func TestHealsOfStaggeredOverlappingFaultsAreVerified(t *testing.T) {
 func TestRemoveDoesNotWaitForOtherFaults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
-		tape := new(eventRecorder)
-		n := New(t.Context(), s, clock.At(clock.Raw()), 1, tape.emit)
+		recorder := new(eventRecorder)
+		n := New(t.Context(), s, clock.At(clock.Raw()), 1, recorder.emit)
 		var ids []string
 		for range 2 {
 			id, err := n.Add(t.Context(), plan.Fault{Kind: "disk.delay", On: "n1"})
@@ -463,7 +463,7 @@ func TestRemoveDoesNotWaitForOtherFaults(t *testing.T) {
 		if err := n.Remove(t.Context(), ids[0]); err != nil || time.Since(began) > 3*time.Second {
 			t.Errorf("removed after %v: %v", time.Since(began), err)
 		}
-		if last := tape.events[len(tape.events)-1]; last.Type != run.FaultVerified ||
+		if last := recorder.events[len(recorder.events)-1]; last.Type != run.FaultVerified ||
 			!strings.Contains(last.Text, "still active here ("+ids[1]) {
 			t.Errorf("last event %+v", last)
 		}
@@ -500,8 +500,8 @@ func TestFaultWithoutDurationEndsByItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		s.endsAfter = 500 * time.Millisecond
-		tape, _ := playFaults(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "gc.pause", On: "n1", Start: second, End: second})
-		assertEqual(t, "events", tape.summaries(""), []string{"1s fired n1", "1.5s measured yes", "1.5s healed", "1.5s verified yes"})
+		recorder, _ := playFaults(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "gc.pause", On: "n1", Start: second, End: second})
+		assertEqual(t, "events", recorder.summaries(""), []string{"1s fired n1", "1.5s measured yes", "1.5s healed", "1.5s verified yes"})
 	})
 }
 
@@ -530,8 +530,8 @@ func TestPrepareReportsAllUnsupportedFaults(t *testing.T) {
 func TestAddListAndRemoveFaults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
-		tape := &eventRecorder{}
-		n := New(t.Context(), s, clock.At(clock.Raw()), 1, tape.emit)
+		recorder := &eventRecorder{}
+		n := New(t.Context(), s, clock.At(clock.Raw()), 1, recorder.emit)
 		a, err := n.Add(t.Context(), plan.Fault{Kind: "disk.delay", On: "n1"})
 		if err != nil {
 			t.Fatal(err)
@@ -554,7 +554,7 @@ func TestAddListAndRemoveFaults(t *testing.T) {
 		if err := n.Remove(t.Context(), a); err != nil {
 			t.Error(err)
 		}
-		words := tape.summaries(a)
+		words := recorder.summaries(a)
 		if !strings.HasSuffix(words[len(words)-1], "verified yes") {
 			t.Errorf("events = %q", words)
 		}
@@ -598,12 +598,12 @@ func TestFaultReadyAfterItsPlannedEndIsNotInjected(t *testing.T) {
 		s := newFakeEnv()
 		s.setLeader("", 8) // there is no leader until the fault's planned end
 		time.AfterFunc(3*second, func() { s.setLeader("n4", 9) })
-		tape, err := playFaults(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Start: 2 * second, End: 3 * second})
+		recorder, err := playFaults(t, s, t.Context(), plan.Fault{ID: "f1", Kind: "disk.delay", On: "leader", Start: 2 * second, End: 3 * second})
 		if err != nil {
 			t.Error(err)
 		}
 		assertEqual(t, "actions", s.log, []string{"baseline n4"})
-		if got := tape.lastText(run.FaultFailed); !strings.Contains(got, "after its planned duration") ||
+		if got := recorder.lastText(run.FaultFailed); !strings.Contains(got, "after its planned duration") ||
 			!strings.Contains(got, "1.3") {
 			t.Errorf("failed event = %q", got)
 		}
@@ -640,13 +640,13 @@ func TestFaultTooShortToVerifyIsReportedWithScenarioLine(t *testing.T) {
 		{"cpu.quota", 300 * ms, 20, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s, tape := newFakeEnv(), &eventRecorder{}
+			s, recorder := newFakeEnv(), &eventRecorder{}
 			s.meterOf = func(string) fault.Meter { return &failingMeter{fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, tt.n} }
-			n := New(t.Context(), slowMeterEnv{s}, clock.At(clock.Raw()), 1, tape.emit)
+			n := New(t.Context(), slowMeterEnv{s}, clock.At(clock.Raw()), 1, recorder.emit)
 			if err := n.Play(t.Context(), []plan.Fault{{ID: "f1", Kind: tt.kind, On: "n1", Start: second, End: second + tt.length, Line: 9}}); err != nil {
 				t.Error(err)
 			}
-			text, unmeasured := tape.lastText(run.FaultMeasured), slices.ContainsFunc(tape.events, func(e run.Event) bool { return e.Bit == run.BitUnmeasured })
+			text, unmeasured := recorder.lastText(run.FaultMeasured), slices.ContainsFunc(recorder.events, func(e run.Event) bool { return e.Bit == run.BitUnmeasured })
 			if short := strings.HasPrefix(text, "line 9: the fault is too short to verify"); short != tt.short ||
 				unmeasured != tt.short {
 				t.Errorf("%s for %v with %d probes: unmeasured %v, %q", tt.kind, tt.length, tt.n, unmeasured, text)
@@ -657,8 +657,8 @@ func TestFaultTooShortToVerifyIsReportedWithScenarioLine(t *testing.T) {
 
 func TestHoldingPhaseExtendsItsFaultsAndPostponesLaterOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, tape := newFakeEnv(), &eventRecorder{}
-		n := New(t.Context(), s, clock.At(clock.Raw()), 1, tape.emit)
+		s, recorder := newFakeEnv(), &eventRecorder{}
+		n := New(t.Context(), s, clock.At(clock.Raw()), 1, recorder.emit)
 		time.AfterFunc(2*second, func() { n.Line().Hold(4 * second) })
 		time.AfterFunc(8*second+second/2, func() { n.Line().Release() })
 		if err := n.Play(t.Context(), []plan.Fault{
@@ -672,9 +672,9 @@ func TestHoldingPhaseExtendsItsFaultsAndPostponesLaterOnes(t *testing.T) {
 		if err := n.Close(t.Context()); err != nil {
 			t.Error(err)
 		}
-		assertEqual(t, "one that ends within the phase", tape.summaries("f1"), []string{"1s fired n1", "2.03s measured early yes", "2.99s measured yes", "3s healed", "3s verified yes"})
-		assertEqual(t, "one that ends with the phase", tape.summaries("f2"), []string{"1s fired n4", "2.03s measured early yes", "3.99s measured yes", "8.5s healed", "8.5s verified yes"})
-		assertEqual(t, "one that begins after it", tape.summaries("f3"), []string{"8.5s fired n3", "9.53s measured early yes", "10.49s measured yes", "10.5s healed", "10.5s verified yes"})
+		assertEqual(t, "one that ends within the phase", recorder.summaries("f1"), []string{"1s fired n1", "2.03s measured early yes", "2.99s measured yes", "3s healed", "3s verified yes"})
+		assertEqual(t, "one that ends with the phase", recorder.summaries("f2"), []string{"1s fired n4", "2.03s measured early yes", "3.99s measured yes", "8.5s healed", "8.5s verified yes"})
+		assertEqual(t, "one that begins after it", recorder.summaries("f3"), []string{"8.5s fired n3", "9.53s measured early yes", "10.49s measured yes", "10.5s healed", "10.5s verified yes"})
 		if i := slices.Index(s.log, "inject n3"); i < 0 || strings.Count(strings.Join(s.log[:i], "\n"), "inject n2") != 4 {
 			t.Errorf("one that comes every 2s did not go on until then: %q", s.log)
 		}

@@ -48,12 +48,12 @@ func TestProfileChangesSeverityAndIsMeasuredAtPeak(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newFakeEnv()
-				tape, err := playFaults(t, s, t.Context(), diskDelayWithProfile(tt.profile))
+				recorder, err := playFaults(t, s, t.Context(), diskDelayWithProfile(tt.profile))
 				if err != nil {
 					t.Error(err)
 				}
 				assertEqual(t, "actions", s.log, tt.actions)
-				assertEqual(t, "events", tape.summaries(""), tt.events)
+				assertEqual(t, "events", recorder.summaries(""), tt.events)
 			})
 		})
 	}
@@ -70,11 +70,11 @@ func TestFlappingFaultActiveInOffPeriodsIsNotVerified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		s.meterOf = func(string) fault.Meter { return neverHealedMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}} }
-		tape, _ := playFaults(t, s, t.Context(), diskDelayWithProfile(plan.Profile{Flap: 2 * second, Duty: 0.5}))
-		words := tape.summaries("")
+		recorder, _ := playFaults(t, s, t.Context(), diskDelayWithProfile(plan.Profile{Flap: 2 * second, Duty: 0.5}))
+		words := recorder.summaries("")
 		if !slices.Contains(words, "9.99s measured no") ||
-			!strings.Contains(tape.lastText(run.FaultMeasured), "still active in 4 of 4 off periods") {
-			t.Errorf("events = %q, %q", words, tape.lastText(run.FaultMeasured))
+			!strings.Contains(recorder.lastText(run.FaultMeasured), "still active in 4 of 4 off periods") {
+			t.Errorf("events = %q, %q", words, recorder.lastText(run.FaultMeasured))
 		}
 	})
 }
@@ -92,9 +92,9 @@ func TestMeterSamplingAtWindowEndStillSeesPeakSeverity(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeEnv()
 		s.meterOf = func(string) fault.Meter { return lateSamplingMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}} }
-		tape, _ := playFaults(t, s, t.Context(), diskDelayWithProfile(plan.Profile{Flap: second, Duty: 0.5}))
-		if words := tape.summaries(""); !slices.Contains(words, "9.99s measured yes") {
-			t.Errorf("events = %q, %q", words, tape.lastText(run.FaultMeasured))
+		recorder, _ := playFaults(t, s, t.Context(), diskDelayWithProfile(plan.Profile{Flap: second, Duty: 0.5}))
+		if words := recorder.summaries(""); !slices.Contains(words, "9.99s measured yes") {
+			t.Errorf("events = %q, %q", words, recorder.lastText(run.FaultMeasured))
 		}
 	})
 }
@@ -120,8 +120,8 @@ func TestFailedSeverityChangeIsReported(t *testing.T) {
 			defer s.mu.Unlock()
 			s.injectErr = context.DeadlineExceeded
 		}()
-		tape, _ := playFaults(t, s, t.Context(), f)
-		if text := tape.lastText(run.FaultFailed); !strings.Contains(text, "its profile stopped: severity 100%") {
+		recorder, _ := playFaults(t, s, t.Context(), f)
+		if text := recorder.lastText(run.FaultFailed); !strings.Contains(text, "its profile stopped: severity 100%") {
 			t.Errorf("failed event = %q", text)
 		}
 	})

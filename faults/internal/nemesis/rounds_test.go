@@ -48,7 +48,7 @@ func TestRoundsHitCurrentLeaderAtRequestedInterval(t *testing.T) {
 					time.AfterFunc(tt.election, func() { s.setLeader(next, in) })
 					return i
 				}
-				tape, err := playFaults(t, s, t.Context(), plan.Fault{
+				recorder, err := playFaults(t, s, t.Context(), plan.Fault{
 					ID: "f1", Kind: "process.crashloop", On: "leader", Follow: "role", Start: 2 * second, End: 18 * second,
 					Params: plan.Params{"every_ns": int64(tt.every)},
 				})
@@ -56,12 +56,12 @@ func TestRoundsHitCurrentLeaderAtRequestedInterval(t *testing.T) {
 					t.Error(err)
 				}
 				assertEqual(t, "rounds", got, tt.want)
-				for _, e := range tape.events {
+				for _, e := range recorder.events {
 					if e.Type == run.FaultMeasured && e.Data["final"] != false && (e.Bit != tt.bit || !strings.Contains(e.Text, tt.why)) {
 						t.Errorf("bit: %s, %s; want %s, %s", e.Bit, e.Text, tt.bit, tt.why)
 					}
 				}
-				if words := tape.summaries(""); !slices.Contains(words, "18s healed") || !strings.HasSuffix(words[len(words)-1], "verified yes") {
+				if words := recorder.summaries(""); !slices.Contains(words, "18s healed") || !strings.HasSuffix(words[len(words)-1], "verified yes") {
 					t.Errorf("events = %q", words)
 				}
 			})

@@ -109,7 +109,7 @@ func TestRecordedFaultSpanCoversItsEffect(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				tt.stage.fakeEnv = newFakeEnv()
 				tt.fault.ID, tt.fault.On, tt.fault.Start = "f1", "n2", 2*second
-				c, tape := clock.At(clock.Raw()), &eventRecorder{}
+				c, recorder := clock.At(clock.Raw()), &eventRecorder{}
 				n := New(t.Context(), tt.stage, c, 1, func(e run.Event) {
 					if e.T == 0 {
 						e.T = int64(c.Now())
@@ -118,14 +118,14 @@ func TestRecordedFaultSpanCoversItsEffect(t *testing.T) {
 						t.Errorf("the start was announced %v late", late)
 					}
 					if e.Type != run.FaultVerified {
-						tape.emit(e)
+						recorder.emit(e)
 					}
 				})
 				if err := n.Play(t.Context(), []plan.Fault{tt.fault}); err != nil {
 					t.Error(err)
 				}
-				assertEqual(t, "events", tape.summaries(""), tt.want)
-				overran := slices.ContainsFunc(tape.events, func(e run.Event) bool { return e.Data["overran"] == true })
+				assertEqual(t, "events", recorder.summaries(""), tt.want)
+				overran := slices.ContainsFunc(recorder.events, func(e run.Event) bool { return e.Data["overran"] == true })
 				if overran != tt.overran {
 					t.Errorf("overran = %t, want %t", overran, tt.overran)
 				}

@@ -67,13 +67,13 @@ func TestFaultRevertedAfterMeasurementIsNotVerified(t *testing.T) {
 					return &revertDetectingMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, tt.gone, from}
 				}
 				f := plan.Fault{ID: "f1", Kind: "cpu.quota", On: "n1", Start: 2 * second, End: 10 * second, Params: plan.Params{"percent": 5.0}, Profile: tt.profile}
-				tape, err := playFaults(t, s, t.Context(), f)
+				recorder, err := playFaults(t, s, t.Context(), f)
 				if err != nil {
 					t.Error(err)
 				}
-				last := slices.IndexFunc(tape.summaries(""), func(w string) bool { return strings.HasSuffix(w, tt.bit) })
-				if got := tape.lastText(run.FaultMeasured); last < 0 || !strings.HasPrefix(got, tt.why) {
-					t.Errorf("%q, events %q; want %s, %q", got, tape.summaries(""), tt.bit, tt.why)
+				last := slices.IndexFunc(recorder.summaries(""), func(w string) bool { return strings.HasSuffix(w, tt.bit) })
+				if got := recorder.lastText(run.FaultMeasured); last < 0 || !strings.HasPrefix(got, tt.why) {
+					t.Errorf("%q, events %q; want %s, %q", got, recorder.summaries(""), tt.bit, tt.why)
 				}
 			})
 		})
@@ -92,9 +92,9 @@ func TestFaultRevertedAtItsLastSiteIsNotVerified(t *testing.T) {
 			return &revertDetectingMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, func(at time.Duration) bool { return at > 7*second }, from}
 		}
 		f := plan.Fault{ID: "f1", Kind: "cpu.quota", On: "leader", Follow: "role", Start: second, End: 10 * second, Params: plan.Params{"percent": 5.0}}
-		tape, err := playFaults(t, s, t.Context(), f)
-		if got := tape.lastText(run.FaultMeasured); err != nil || !strings.HasPrefix(got, "undone ") {
-			t.Errorf("%q, %v; events %q", got, err, tape.summaries(""))
+		recorder, err := playFaults(t, s, t.Context(), f)
+		if got := recorder.lastText(run.FaultMeasured); err != nil || !strings.HasPrefix(got, "undone ") {
+			t.Errorf("%q, %v; events %q", got, err, recorder.summaries(""))
 		}
 	})
 }
@@ -150,13 +150,13 @@ func TestFaultLosesVerificationWhenHelpersExitOrMeterFails(t *testing.T) {
 					return &failsLaterMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, start.Add(tt.meterWorksFor)}
 				}
 				f := plan.Fault{ID: "f1", Kind: "cpu.steal", On: "n1", Start: 2 * second, End: 10 * second, Params: plan.Params{"percent": 50.0}}
-				tape, err := playFaults(t, s, t.Context(), f)
+				recorder, err := playFaults(t, s, t.Context(), f)
 				if err != nil {
 					t.Error(err)
 				}
-				last := slices.IndexFunc(tape.summaries(""), func(w string) bool { return strings.HasSuffix(w, tt.bit) })
-				if got := tape.lastText(run.FaultMeasured); last < 0 || !strings.HasPrefix(got, tt.why) {
-					t.Errorf("%q, events %q; want %s, %q", got, tape.summaries(""), tt.bit, tt.why)
+				last := slices.IndexFunc(recorder.summaries(""), func(w string) bool { return strings.HasSuffix(w, tt.bit) })
+				if got := recorder.lastText(run.FaultMeasured); last < 0 || !strings.HasPrefix(got, tt.why) {
+					t.Errorf("%q, events %q; want %s, %q", got, recorder.summaries(""), tt.bit, tt.why)
 				}
 			})
 		})
@@ -194,11 +194,11 @@ func TestFaultThatKeepsRecurringIsNotHealed(t *testing.T) {
 					return &relapseMeter{&fakeMeter{s, fault.Site{Nodes: []string{"n1"}}}, until}
 				}
 				f := plan.Fault{ID: "f1", Kind: "gc.pause", On: "n1", Start: 2 * second, End: 4 * second, Params: plan.Params{}}
-				tape, err := playFaults(t, s, t.Context(), f)
+				recorder, err := playFaults(t, s, t.Context(), f)
 				if err != nil {
 					t.Error(err)
 				}
-				if words := tape.summaries(""); !strings.HasSuffix(words[len(words)-1], tt.want) {
+				if words := recorder.summaries(""); !strings.HasSuffix(words[len(words)-1], tt.want) {
 					t.Errorf("events %q; want %s at last", words, tt.want)
 				}
 			})
