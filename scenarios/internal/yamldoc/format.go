@@ -8,7 +8,8 @@ import (
 	"sync"
 )
 
-// Block renders a mapping or list with one entry per line. A collection of scalars, and an item of a list, stay on one.
+// Block renders a mapping or list in block style, with one entry per line. List items, and nested mappings that hold
+// only scalars, are rendered in flow style.
 func (n *Node) Block(indent string) string {
 	var b strings.Builder
 	for _, item := range n.Items {

@@ -21,25 +21,25 @@ func (k Kind) String() string {
 	return [...]string{"a value", "a mapping", "a list", "nothing"}[k]
 }
 
-// A Position is a line and a column, both from 1, the column in characters.
+// A Position is a line and a column. Both start at 1, and the column counts characters.
 type Position struct{ Line, Col int }
 
 // A Node is a YAML value with its position, restricted to the subset that scenarios use.
 type Node struct {
 	Kind    Kind
 	At      Position
-	Text    string   // of a scalar
-	Raw     string   // of a scalar, as the file has it; "" if it goes over several lines
-	Flow    bool     // of a mapping or list: written with brackets
-	End     Position // of a flow mapping or list: its closing bracket
-	Aliased bool     // it has an anchor or a merge key, or is the copy for an alias
-	Items   []*Node  // of a list
-	Keys    []Entry  // of a mapping
+	Text    string   // value of a scalar
+	Raw     string   // source text of a scalar; "" if it spans several lines
+	Flow    bool     // the mapping or list is written with braces or brackets
+	End     Position // position of the closing bracket of a flow mapping or list
+	Aliased bool     // the node has an anchor or a merge key, or is the copy for an alias
+	Items   []*Node  // items of a list
+	Keys    []Entry  // entries of a mapping
 
-	Variables []Variable // of a scalar: those that were expanded in it
+	Variables []Variable // variables that were expanded in a scalar
 }
 
-// An Entry is a key with its value.
+// An Entry is a key of a mapping with its value. At and Colon are the positions of the key and of the colon after it.
 type Entry struct {
 	Key   string
 	At    Position
@@ -47,7 +47,7 @@ type Entry struct {
 	Value *Node
 }
 
-// Width is how many characters of its line a node's error should underline.
+// Width returns the number of characters that an error at this node should underline.
 func (n *Node) Width() int {
 	switch {
 	case n.Raw != "":
@@ -68,7 +68,7 @@ func (n *Node) Entry(key string) *Entry {
 	return nil
 }
 
-// CutIndex reads "[2].more" and returns 2 and ".more".
+// CutIndex splits a leading list index off a path. For "[2].more" it returns 2 and ".more".
 func CutIndex(path string) (i int, after string, ok bool) {
 	inner, opened := strings.CutPrefix(path, "[")
 	digits, after, closed := strings.Cut(inner, "]")
@@ -137,7 +137,7 @@ func (n *Node) height() (h int) {
 	return h
 }
 
-// Shift moves n and its keys down by so many lines.
+// Shift adds lines to the line numbers of n and of its keys. It does not change the nodes below n.
 func (n *Node) Shift(lines int) {
 	n.At.Line += lines
 	n.End.Line += lines
@@ -146,7 +146,7 @@ func (n *Node) Shift(lines int) {
 	}
 }
 
-// LastLine returns the line on which a node ends; false if that is not known.
+// LastLine returns the line on which a node ends. It returns false if that line is not known.
 func (n *Node) LastLine() (int, bool) {
 	line := n.At.Line
 	switch {

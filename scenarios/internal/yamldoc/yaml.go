@@ -1,4 +1,5 @@
-// Package yamldoc parses YAML into a tree with positions, within fixed bounds, and renders such a tree.
+// Package yamldoc parses YAML into a tree with source positions, and renders such a tree as YAML. It limits the size
+// and depth of its input.
 package yamldoc
 
 import (
@@ -22,13 +23,12 @@ import (
 	"brownout/internal/nearest"
 )
 
-// Bounds of a scenario file. The YAML library needs time that grows with the
-// square of the number of tokens.
+// Limits of a scenario file. The YAML library's run time is quadratic in the number of tokens.
 const (
 	MaxBytes  = 1 << 20
 	maxTokens = 20_000
 	maxDepth  = 32
-	maxCopied = 4000 // values that all aliases of a file expand to
+	maxCopied = 4000 // total number of values that the aliases of a file may expand to
 )
 
 // Normalize returns the text of a file with \n line ends and without a byte
@@ -38,7 +38,7 @@ func Normalize(src []byte) string {
 	return strings.ReplaceAll(strings.ReplaceAll(string(src), "\r\n", "\n"), "\r", "\n")
 }
 
-// A Error is a mistake in the YAML itself.
+// An Error reports invalid or unsupported YAML at a position.
 type Error struct {
 	At        Position
 	Msg, Hint string
@@ -46,9 +46,9 @@ type Error struct {
 
 func (e *Error) Error() string { return fmt.Sprintf("%d:%d %s", e.At.Line, e.At.Col, e.Msg) }
 
-// Parse reads one document. Its errors are all [*Error].
+// Parse parses one YAML document. All its errors have the type [*Error].
 func Parse(text string) (n *Node, err error) {
-	defer func() { // the library is not ours, and a file may be anything
+	defer func() { // the third-party YAML library may panic on arbitrary input
 		if r := recover(); r != nil {
 			n = nil
 			err = &Error{At: Position{1, 1}, Msg: fmt.Sprintf("invalid YAML (%v)", r)}
@@ -79,7 +79,7 @@ func Parse(text string) (n *Node, err error) {
 	return c.convert(file.Docs[0].Body, 0)
 }
 
-// validateText refuses what is no text before anything else looks at it.
+// validateText rejects input that is too large, is not text, or is indented with tabs. It runs before the lexer.
 func validateText(text string) error {
 	if len(text) > MaxBytes {
 		return &Error{
@@ -112,7 +112,7 @@ func validateText(text string) error {
 	return nil
 }
 
-// validateTokens refuses what would take the parser too long or too deep.
+// validateTokens rejects input with too many tokens or too much nesting for the parser, and YAML tags and directives.
 func validateTokens(tokens token.Tokens) error {
 	if len(tokens) > maxTokens {
 		return &Error{
@@ -158,7 +158,8 @@ func syntaxError(err error) error {
 	var y yaml.Error
 	if errors.As(err, &y) {
 		hint := ""
-		if strings.Contains(y.GetMessage(), "mapping value is not allowed") { // which the library tells of the line before, too
+		// the library may report this error on the line before its cause
+		if strings.Contains(y.GetMessage(), "mapping value is not allowed") {
 			hint = "check the indentation of this line and the next, and quote text that contains a colon"
 		}
 		return &Error{At: placeOf(y.GetToken()), Msg: unmasker.Replace(y.GetMessage()), Hint: hint}
@@ -166,11 +167,12 @@ func syntaxError(err error) error {
 	return &Error{At: Position{1, 1}, Msg: err.Error()}
 }
 
-// A converter turns the library's tree into ours, with a copy of the anchored value for each alias.
+// A converter turns the YAML library's syntax tree into a tree of [Node]. It replaces each alias with a copy of the
+// anchored value.
 type converter struct {
 	unmask        func(string) string
 	anchors       map[string]*Node
-	copied, bytes int // by all aliases so far
+	copied, bytes int // values and bytes that all aliases have expanded to so far
 }
 
 func (c *converter) convert(a ast.Node, depth int) (*Node, error) {
@@ -232,7 +234,8 @@ func (c *converter) convert(a ast.Node, depth int) (*Node, error) {
 	}
 }
 
-// alias returns a copy of an anchored value. The copy has the alias's position; what is inside it keeps the anchor's.
+// expandAlias returns a copy of an anchored value. The copy has the position of the alias, and the nodes inside it keep
+// their positions in the anchored value.
 func (c *converter) alias(name string, at Position, depth int) (*Node, error) {
 	anchored, ok := c.anchors[name]
 	if !ok {
@@ -294,7 +297,7 @@ func (c *converter) fillMapping(n *Node, a *ast.MappingNode, depth int) error {
 			n.Aliased = true
 		}
 	}
-	for _, m := range merged { // a mapping's own keys win, then those of the earlier merge
+	for _, m := range merged { // a mapping's own keys take precedence, then those of the earlier merge
 		if m.Kind != Mapping {
 			return &Error{At: m.At, Msg: "<< merges mappings, and this is " + m.Kind.String()}
 		}
