@@ -7,8 +7,8 @@ import (
 	"github.com/goccy/go-yaml"
 )
 
-// ActionParams returns the parameters of each of the scenario's actions as YAML for one line, without braces.
-// source is the text that [Load] returned with s.
+// ActionParams returns the parameters of each of the scenario's actions as one line of flow-style YAML, without the
+// enclosing braces. source is the text that [Load] returned with s.
 func ActionParams(s *Scenario, source []byte) ([]string, error) {
 	if len(s.Timeline.Actions) == 0 {
 		return nil, nil

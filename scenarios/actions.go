@@ -18,7 +18,7 @@ import (
 
 const maxActions = 1000
 
-// Action is one entry of the timeline's actions. Its Kind is a name of [plan.ActionKinds].
+// Action is one entry of the timeline's actions. Its Kind is one of the names in [plan.ActionKinds].
 type Action = Fix
 
 func actionsSpec(t *Timeline) *spec {
@@ -32,7 +32,8 @@ func actionsSpec(t *Timeline) *spec {
 	}}
 }
 
-// commandFields are the fields of a kind of action that hold commands. at returns where they are stored.
+// commandFields returns the fields of an action kind that hold commands. inTargetActions is true for an entry of
+// target.actions and false for an entry of the timeline. commands returns the value in which the fields are stored.
 func commandFields(kind string, mapped bool, at func() *plan.Commands) (fields []field) {
 	run := scriptSpec("command to run in the node's sandbox", "mystore-cli compact", func() *[]string { return &at().Run })
 	verify := scriptSpec("command that exits with 0 once the action has taken effect; repeated until it does",
@@ -58,7 +59,7 @@ func commandFields(kind string, mapped bool, at func() *plan.Commands) (fields [
 	return nil
 }
 
-// targetActionsSpec is target.actions.
+// targetActionsSpec returns the spec of target.actions.
 func targetActionsSpec(t *Target) *spec {
 	sp := &spec{
 		doc: "commands that perform operator actions; {node.name} and {node.ip} name the node that is added, " +
@@ -88,7 +89,7 @@ func targetActionsSpec(t *Target) *spec {
 // length returns the planned length of an action.
 func (f Fix) length() time.Duration { return cmp.Or(f.For, plan.ActionLength) }
 
-// resolveActions returns the plan's actions with their repetitions; their times count from the run's zero.
+// resolveActions returns the plan's actions with their repetitions. Their times count from the start of the run.
 func (s *Scenario) resolveActions(baselineEnd time.Duration) (out []plan.Action) {
 	for i := range s.Timeline.Actions {
 		a := s.resolveFix(&s.Timeline.Actions[i], baselineEnd)
@@ -103,13 +104,13 @@ func (s *Scenario) resolveActions(baselineEnd time.Duration) (out []plan.Action)
 	fresh := s.newNodes()
 	for i := once; i < len(out); i++ {
 		if fresh[&s.Timeline.Actions[i%once]] != "" {
-			out[i].On = "" // the new node exists by now, so a removed one returns
+			out[i].On = "" // the first repetition has added the new node, so later ones re-add a removed node
 		}
 	}
 	return out
 }
 
-// operations returns the actions and fixes in the order of time.
+// actionsAndFixes returns the actions and fixes, sorted by start time.
 func (t *Timeline) operations() (all []*Fix) {
 	for _, list := range [][]Fix{t.Actions, t.Fixes} {
 		for i := range list {
@@ -120,7 +121,8 @@ func (t *Timeline) operations() (all []*Fix) {
 	return all
 }
 
-// layout returns the target's nodes with those that the timeline adds, and the name of each member.add's new node.
+// layout returns the target's nodes, including those that the timeline adds. added maps each member.add that creates a
+// node to the name of that node.
 func (s *Scenario) layout() (nodes plan.Layout, added map[*Fix]string) {
 	t := s.Target.planned()
 	nodes = t.Layout()
@@ -137,19 +139,20 @@ func (s *Scenario) layout() (nodes plan.Layout, added map[*Fix]string) {
 	return nodes, added
 }
 
-// newNodes names the node of each member.add that brings a new one.
+// newNodes maps each member.add that creates a node to the name of that node.
 func (s *Scenario) newNodes() map[*Fix]string {
 	_, added := s.layout()
 	return added
 }
 
-// extent returns the cluster that the timeline's selectors are validated against.
+// selectorCluster returns the cluster that the timeline's selectors are validated against. It includes the nodes that
+// the timeline adds.
 func (s *Scenario) extent() selector.Cluster {
 	nodes, _ := s.layout()
 	return selector.Cluster{Nodes: nodes, Shards: s.Target.planned().Shards()}
 }
 
-// actionProblems returns what is wrong with timeline.actions and target.actions.
+// actionProblems validates timeline.actions and target.actions.
 func (s *Scenario) actionProblems() (out []problem) {
 	for i := range s.Timeline.Actions {
 		a, path := &s.Timeline.Actions[i], fmt.Sprintf("timeline.actions[%d]", i)
@@ -168,7 +171,7 @@ func (s *Scenario) actionProblems() (out []problem) {
 	return out
 }
 
-// below makes the paths of problems relative to the scenario.
+// prefixPaths puts path in front of the path of each problem, in place, and returns problems.
 func below(path string, problems []problem) []problem {
 	for i, p := range problems {
 		problems[i].path = strings.TrimSuffix(join(path, p.path), ".")
@@ -176,7 +179,8 @@ func below(path string, problems []problem) []problem {
 	return problems
 }
 
-// validateAction returns what is wrong with an action or a fix of an action's kind, by paths below its kind.
+// validateAction validates an action, or a fix whose kind is also an action kind. The paths of the problems are
+// relative to the kind's mapping.
 func (s *Scenario) validateAction(f *Fix, k plan.FixKind) (out []problem) {
 	bad := func(name, hint, format string, a ...any) {
 		out = append(out, problem{path: name, msg: fmt.Sprintf(format, a...), hint: hint, needs: []string{"target"}})
@@ -184,7 +188,7 @@ func (s *Scenario) validateAction(f *Fix, k plan.FixKind) (out []problem) {
 	t := &s.Target
 	on := cmp.Or(f.On, k.On)
 	groups := t.selectable(on)
-	if len(groups) == 0 { // a new node
+	if len(groups) == 0 { // the selector names a node that does not exist yet
 		groups = t.selectable(selector.All)
 	}
 	for _, g := range groups {
@@ -215,7 +219,7 @@ func (s *Scenario) validateAction(f *Fix, k plan.FixKind) (out []problem) {
 	return slices.Concat(out, s.validateCommands(k.Name, f.Commands), s.validateMembers(f, on))
 }
 
-// validateMembers checks an action against the membership that the earlier ones leave.
+// validateMembers checks an action against the cluster membership that results from the earlier actions and fixes.
 func (s *Scenario) validateMembers(f *Fix, on string) []problem {
 	bad := func(name, hint, format string, a ...any) []problem {
 		return []problem{{path: name, msg: fmt.Sprintf(format, a...), hint: hint, needs: inExtent}}
@@ -279,7 +283,8 @@ func (s *Scenario) validateMembers(f *Fix, on string) []problem {
 		}
 	case plan.MemberAdd:
 		const hint = "name a node that an earlier member.remove removes"
-		counted := in.Nodes.Where(func(n plan.Node) bool { return n.Serves || !n.Shorthand }) // not the cache
+		// the cache does not count toward maxNodes
+		counted := in.Nodes.Where(func(n plan.Node) bool { return n.Serves || !n.Shorthand })
 		switch {
 		case (fresh[f] != "" || on == "") && len(counted) > maxNodes:
 			return bad("", hint, "a cluster has at most %d nodes, removed ones included", maxNodes)
@@ -297,7 +302,7 @@ func (s *Scenario) validateMembers(f *Fix, on string) []problem {
 	return nil
 }
 
-// validateCommands checks the placeholders of an action's commands, which may be nil.
+// validateCommands checks an action's commands and their placeholders. c may be nil.
 func (s *Scenario) validateCommands(kind string, c *plan.Commands) (out []problem) {
 	places := program.Planned(s.Target.planned())
 	if c == nil || len(places) == 0 {

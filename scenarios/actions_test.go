@@ -11,7 +11,7 @@ import (
 	"brownout/internal/plan"
 )
 
-// withActions is a scenario whose only line of actions is line 6.
+// scenarioWithActions returns a scenario file with the given target, and with all actions on line 6.
 func withActions(target, actions string) []byte {
 	const text = "version: 1\nname: acts\ntarget: {%s}\ntimeline:\n  baseline: 2s\n  actions: [%s]\n  recovery: 1s\n"
 	return fmt.Appendf(nil, text, target, actions)

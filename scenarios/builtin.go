@@ -17,49 +17,50 @@ type Entry struct {
 	Name    string   `json:"name"`
 	Summary string   `json:"summary"`        // one-line description
 	Kinds   []string `json:"kinds"`          // distinct fault kinds in the timeline
-	Tags    []string `json:"tags,omitempty"` // its own, its target kind and its fault families
+	Tags    []string `json:"tags,omitempty"` // the scenario's own tags, its target kind and its fault families
 }
 
-// Folders of scenarios that belong together: bug-NAME is in bugs/NAME.yaml.
+// Name prefixes and subdirectories of related scenarios. For example, bug-NAME is stored in bugs/NAME.yaml.
 const (
-	bugPrefix    = "bug-" // finds a planted bug: a test of the testbed
+	bugPrefix    = "bug-" // scenarios that test brownout itself by finding a planted bug
 	bugDir       = "bugs/"
-	lessonPrefix = "lesson-" // shows a culprit, its diagnosis and a fix
+	lessonPrefix = "lesson-" // scenarios that show a cause of slowness, its diagnosis and a fix
 	lessonDir    = "culprits/"
-	plainDir     = "plain/" // hurts nothing, and is in no list
+	plainDir     = "plain/" // scenarios without faults, which no List function returns
 )
 
-// Steady is the default scenario of `brownout compare`.
+// Steady is the name of the default scenario of `brownout compare`.
 const Steady = "steady"
 
-// Hunted is the scenario whose target and load `brownout hunt` uses by default.
+// Hunted is the name of the built-in scenario whose target and load `brownout hunt` and `brownout crashtest` use by
+// default.
 const Hunted = "hunt"
 
-// List returns the built-in scenarios: quickstart and everything first, the
-// others by name.
+// List returns the general built-in scenarios: "quickstart" and "everything" first, then the others sorted by name.
 func List() []Entry { return entries(names()) }
 
-// ListBugs returns the scenarios of planted bugs, by name.
+// ListBugs returns the scenarios that find planted bugs, sorted by name.
 func ListBugs() []Entry { return folder(bugDir, bugPrefix) }
 
-// ListLessons returns the scenarios of `brownout learn`, by name.
+// ListLessons returns the scenarios of `brownout learn`, sorted by name.
 func ListLessons() []Entry { return folder(lessonDir, lessonPrefix) }
 
-// folder returns the scenarios in a folder.
+// listDir returns the built-in scenarios in the subdirectory dir. Their names start with prefix.
 func folder(dir, prefix string) []Entry {
-	files, _ := fs.Glob(library, "builtin/"+dir+"*.yaml") // the pattern is good
+	files, _ := fs.Glob(library, "builtin/"+dir+"*.yaml") // Glob fails only for a malformed pattern
 	for i := range files {
 		files[i] = prefix + strings.TrimSuffix(filepath.Base(files[i]), ".yaml")
 	}
 	return entries(files)
 }
 
+// entriesForNames returns an [Entry] for each of the named built-in scenarios.
 func entries(names []string) []Entry {
 	var out []Entry
 	for _, name := range names {
 		src, _ := Get(name)
 		e := Entry{Name: name, Summary: summary(string(src)), Kinds: []string{}}
-		if s, err := Parse(src, "builtin:"+name); err == nil { // a test parses them all
+		if s, err := Parse(src, "builtin:"+name); err == nil { // a test ensures that every built-in scenario parses
 			e.Summary = cmp.Or(s.Description, e.Summary)
 			e.Tags = append(s.Tags, s.Target.Kind)
 			if s.Timeline.Load != nil {
@@ -95,8 +96,9 @@ func Get(name string) ([]byte, bool) {
 	return b, err == nil
 }
 
+// builtinNames returns the names of the scenarios that [List] returns, in the same order.
 func names() []string {
-	files, _ := fs.Glob(library, "builtin/*.yaml") // the pattern is good
+	files, _ := fs.Glob(library, "builtin/*.yaml") // Glob fails only for a malformed pattern
 	out := []string{"quickstart", "everything"}
 	for _, f := range files {
 		if n := strings.TrimSuffix(filepath.Base(f), ".yaml"); !slices.Contains(out, n) {
@@ -106,7 +108,8 @@ func names() []string {
 	return slices.DeleteFunc(out, func(n string) bool { _, ok := Get(n); return !ok })
 }
 
-// summary is the first comment line of a scenario.
+// firstCommentLine returns the text of a scenario's first comment line, skipping the directive for the YAML language
+// server.
 func summary(src string) string {
 	for line := range strings.Lines(src) {
 		if text, ok := strings.CutPrefix(line, "# "); ok && !strings.HasPrefix(text, "yaml-language-server") {

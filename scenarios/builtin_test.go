@@ -40,7 +40,8 @@ func TestBuiltInScenariosAreSound(t *testing.T) {
 			longest = 35 * time.Second
 		}
 		musts := []string{"linearizable", "no acknowledged write is lost", "recover"}
-		if reproducesIssue.MatchString(e.Name) { // it needs one version of a store, and its workload's checks decide
+		// such a scenario needs a specific store version and relies on its workload's checks
+		if reproducesIssue.MatchString(e.Name) {
 			longest, musts = time.Minute, nil
 		}
 		if end := p.Phases[len(p.Phases)-1].End; end > longest {
@@ -53,15 +54,17 @@ func TestBuiltInScenariosAreSound(t *testing.T) {
 				t.Errorf("%s does not expect %q", e.Name, must)
 			}
 		}
-		src, _ := Get(e.Name) // as written: a scenario that extends another is loaded without comments
+		// read the original file, because Load drops the comments of a scenario that extends another
+		src, _ := Get(e.Name)
 		if lines := strings.Count(string(src), "\n# ") + 1; lines < 3 {
 			t.Errorf("%s explains itself in %d lines", e.Name, lines)
 		}
 	}
 }
 
-// TestEveryKindIsShown: each in a scenario of its own, alone but for a restart that has
-// the nodes run into it, and those with a role's name in theirs hit that role.
+// TestEveryFaultKindHasABuiltInScenario checks that each fault kind is the only fault of some built-in scenario, apart
+// from a process.restart that exposes the nodes to it. It also checks that a scenario whose name ends in a role selects
+// that role.
 func TestEveryKindIsShown(t *testing.T) {
 	shown := map[string]bool{}
 	for _, e := range List() {

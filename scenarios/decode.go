@@ -16,25 +16,30 @@ import (
 // overrides and the JSON schema all walk the same specs.
 type spec struct {
 	doc    string
-	fields []field                // of a mapping
-	oneOf  []string               // of a mapping: exactly one of these fields
-	noun   string                 // what one of oneOf is
-	choice []string               // of a mapping: exactly one of these as well, which whoever checks the whole says
-	item   func(i int) *spec      // of a list
-	most   int                    // items of a list
-	leaf   *leaf                  // of a value; beside fields, a short form for them
-	begin  func(n *yamldoc.Node)  // told the node before it is decoded
-	end    func() (string, error) // of a mapping: reads what needs several fields, and names the bad one
-	absent map[string]string      // of a mapping: known words that are no fields here, and why
-	free   func(key string) *spec // of a mapping whose keys are the user's
-	or     []*spec                // other forms, where it is not known yet which one is meant: for the schema
-	unless string                 // of a required field: another field that makes it optional
+	fields []field               // fields of a mapping
+	oneOf  []string              // names of fields of which a mapping must have exactly one
+	noun   string                // what error messages call a field of oneOf, such as "fault"
+	choice []string              // like oneOf, but enforced by validation instead of the decoder
+	item   func(i int) *spec     // returns the spec of item i of a list
+	most   int                   // maximum number of items in a list
+	leaf   *leaf                 // parser of a scalar; if fields is set too, the scalar is a shorthand for the mapping
+	begin  func(n *yamldoc.Node) // called with the node before the node is decoded
+	// called after a mapping is decoded, to process values that depend on several fields; on an error it returns the
+	// name of the invalid field
+	end func() (string, error)
+	// keys that users often write but that are not fields of this mapping, each with its error message
+	absent map[string]string
+	free   func(key string) *spec // returns the spec of a value in a mapping whose keys the user chooses
+	or     []*spec                // further forms that the schema accepts, because it cannot know which form applies
+	unless string                 // name of another field whose presence makes this required field optional
 
-	instead map[string][]correction // of a mapping: what to try for a word of absent
+	instead map[string][]correction // corrections to try for each key of rejectedKeys
 
 	unchecked bool // the schema accepts any value
-	anyCase   bool // of a mapping: its fields may be in any letter case
-	checked   bool // of a required field: the check of the whole reports its absence, with a remedy that fits the target
+	anyCase   bool // the field names of this mapping may be in any letter case
+	// if this required field is missing, validation reports it instead of the decoder, with a remedy that fits the
+	// target
+	checked bool
 }
 
 // A field is a named member of a mapping.
@@ -47,16 +52,19 @@ type field struct {
 // A leaf describes a scalar value and how to parse it.
 type leaf struct {
 	example string
-	words   []string // the only ones, if any
-	pattern string   // regular expression of the schema; "" for any text
-	integer bool     // written without quotes in the schema
-	flag    bool     // true or false
-	least   int64    // of an integer
+	words   []string // allowed values; empty if the value is not an enumeration
+	pattern string   // regular expression for the schema; "" accepts any text
+	integer bool     // the schema also accepts an unquoted number
+	flag    bool     // the value is true or false
+	least   int64    // minValue and maxValue are the schema's bounds for a number.
 	most    int64
-	set     func(text string) error
+	// set parses text and stores the value.
+	set func(text string) error
 
-	respell    func(text string) string // rewrites other spellings for set; may be nil
-	separators []string                 // if the value may be a list: what joins its items, and those of inner lists
+	respell func(text string) string // converts alternative spellings to the form that set expects; may be nil
+	// separators is non-nil if the value may be written as a list. Element 0 joins the items of that list, and the
+	// following elements join the items of nested lists.
+	separators []string
 }
 
 func (s *spec) field(name string) *field {
@@ -76,7 +84,7 @@ func (s *spec) names() []string {
 	return names
 }
 
-// expected says what may be written here.
+// expected describes the allowed content, for error messages.
 func (s *spec) expected() string {
 	switch {
 	case s.leaf != nil && len(s.fields) > 0:
@@ -91,29 +99,30 @@ func (s *spec) expected() string {
 	return "fields: " + strings.Join(s.names(), ", ")
 }
 
-// A mark is where a path's node stands.
+// A sourceSpan is the position and width of a node in the file.
 type mark struct {
 	at    yamldoc.Position
 	width int
 }
 
-// A decoder fills a scenario from nodes and collects every mistake.
+// A decoder fills a scenario from YAML nodes and collects all errors.
 type decoder struct {
+	// spans has the position of each decoded node, by path.
 	marks  map[string]mark
-	failed []string // paths that could not be decoded; what depends on them is not judged
+	failed []string // paths that could not be decoded; problems that depend on them are not reported
 	errs   []*Error
-	offers map[string]offer // by the path of their error
-	above  []level          // the mappings around what is being decoded
+	offers map[string]offer // candidate corrections, by the path of the error
+	above  []level          // mappings around the node that is being decoded, outermost first
 }
 
-// A level is a mapping and its path.
+// A mappingRef identifies a mapping of the scenario by its spec and its path.
 type level struct {
 	spec *spec
 	path string
-	node *yamldoc.Node // nil unless it is being decoded
+	node *yamldoc.Node // nil unless the mapping is being decoded
 }
 
-// fail records a mistake at a place.
+// fail records an error at the given position and marks path as failed.
 func (d *decoder) fail(path string, at yamldoc.Position, width int, msg, hint string) *Error {
 	e := &Error{Path: path, Line: at.Line, Col: at.Col, Width: width, Msg: msg, Hint: hint}
 	d.failed = append(d.failed, path)
@@ -121,18 +130,18 @@ func (d *decoder) fail(path string, at yamldoc.Position, width int, msg, hint st
 	return e
 }
 
-// bad reports whether something at, above or below path could not be decoded.
+// decodeFailed reports whether path, one of its ancestors or one of its descendants could not be decoded.
 func (d *decoder) bad(path string) bool {
 	return slices.ContainsFunc(d.failed, func(f string) bool { return f == path || under(f, path) || under(path, f) })
 }
 
-// under reports whether path lies below top.
+// isUnder reports whether path is a descendant of the path top.
 func under(path, top string) bool {
 	rest, ok := strings.CutPrefix(path, top)
 	return ok && (top == "" || strings.HasPrefix(rest, ".") || strings.HasPrefix(rest, "["))
 }
 
-// join appends a field's name to a path.
+// joinPath appends a field's name to a path.
 func join(path, name string) string {
 	if path == "" {
 		return name
@@ -140,7 +149,7 @@ func join(path, name string) string {
 	return path + "." + name
 }
 
-// decode reads n as s says.
+// decode decodes the node n at path according to the spec s.
 func (d *decoder) decode(n *yamldoc.Node, s *spec, path string) {
 	d.marks[path] = mark{n.At, n.Width()}
 	if s.begin != nil {
@@ -169,7 +178,7 @@ func (d *decoder) decode(n *yamldoc.Node, s *spec, path string) {
 	case isText && s.leaf != nil:
 		if msg, hint := s.leaf.read(text); msg != "" {
 			d.fail(path, n.At, n.Width(), msg, hint)
-			if s.leaf.words != nil { // beside fields, these are their short forms
+			if s.leaf.words != nil { // the words are only shorthands, so the value may be meant for one of the fields
 				d.reshape(n, s, path)
 			}
 		}
@@ -185,8 +194,8 @@ func (d *decoder) decode(n *yamldoc.Node, s *spec, path string) {
 	}
 }
 
-// finish calls the spec's end. Its error is reported only for a mapping that is sound, since it may follow from
-// another.
+// runAfterDecode calls s.afterDecode. It reports the resulting error only if the fields of the mapping decoded without
+// errors, because the error may otherwise be a consequence of theirs.
 func (d *decoder) finish(s *spec, path string, sound bool) {
 	name, err := s.end()
 	if err == nil {
@@ -200,12 +209,12 @@ func (d *decoder) finish(s *spec, path string, sound bool) {
 	}
 }
 
-// last returns the name at the end of a path.
+// lastName returns the last field name of a path, for error messages.
 func last(path string) string {
 	if path == "" {
 		return "the scenario"
 	}
-	for _, kind := range slices.Concat(kindNames(), fixNames()) { // a name with a dot
+	for _, kind := range slices.Concat(kindNames(), fixNames()) { // the names of fault and fix kinds contain a dot
 		if strings.HasSuffix(path, "."+kind) {
 			return kind
 		}
@@ -216,7 +225,7 @@ func last(path string) string {
 	return path[strings.LastIndexByte(path, '.')+1:]
 }
 
-// read sets the leaf, or says what is wrong with text.
+// parse parses text and stores the value. If text is invalid, it returns an error message and a hint.
 func (l *leaf) read(text string) (msg, hint string) {
 	if l.respell != nil {
 		text = l.respell(text)
@@ -240,7 +249,7 @@ func (l *leaf) read(text string) (msg, hint string) {
 	return "", ""
 }
 
-// hinted is an error with a suggestion.
+// A hintedError is an error with a suggested fix.
 type hinted struct{ msg, hint string }
 
 func (h *hinted) Error() string { return h.msg }
@@ -250,14 +259,16 @@ func (d *decoder) mapping(n *yamldoc.Node, s *spec, path string) {
 	defer func() { d.above = d.above[:len(d.above)-1] }()
 	for _, e := range n.Keys {
 		if in := s.within(n, e.Key); in != "" {
-			d.failed = append(d.failed, join(join(path, in), e.Key)) // it is there, a level too high
+			// the key is one level too high, so do not also report it as missing
+			d.failed = append(d.failed, join(join(path, in), e.Key))
 		}
 	}
 	seen := map[string]yamldoc.Entry{}
 	for i, e := range n.Keys {
 		f := s.field(e.Key)
 		if f == nil {
-			if i > 0 && n.Flow && e.Value.Kind == yamldoc.Null && n.Keys[i-1].Value.Kind == yamldoc.Scalar { // {on: n1,n2}
+			// an unquoted comma has split a value, as in {on: n1,n2}
+			if i > 0 && n.Flow && e.Value.Kind == yamldoc.Null && n.Keys[i-1].Value.Kind == yamldoc.Scalar {
 				if was := n.Keys[i-1]; !splitNumber(was, e) {
 					d.fail(join(path, e.Key), e.At, len([]rune(e.Key)),
 						fmt.Sprintf("an unquoted comma ends the value before %q", e.Key),
@@ -279,10 +290,11 @@ func (d *decoder) mapping(n *yamldoc.Node, s *spec, path string) {
 				"both %s and %s in one entry; an entry defines one %s", e.Key, s.oneOf[i], s.noun), "write two entries")
 			continue
 		}
-		if e.Value.Kind == yamldoc.Null { // point at the key, the value is not there
+		if e.Value.Kind == yamldoc.Null { // the value is absent, so errors point at the key
 			e.Value = &yamldoc.Node{Kind: yamldoc.Null, At: e.At}
 		}
-		if n.Flow && i+1 < len(n.Keys) && splitNumber(e, n.Keys[i+1]) { // {rate: 1,000/s}: the first half would mislead
+		// rejoin a number that YAML split, as in {rate: 1,000/s}, because an error about "1" would mislead
+		if n.Flow && i+1 < len(n.Keys) && splitNumber(e, n.Keys[i+1]) {
 			whole := *e.Value
 			whole.Text += "," + n.Keys[i+1].Key
 			whole.Raw, e.Value = whole.Text, &whole
@@ -301,15 +313,16 @@ func (d *decoder) mapping(n *yamldoc.Node, s *spec, path string) {
 	}
 }
 
-// splitNumber reports whether two entries of a flow mapping are one number with a comma in it, and no space.
+// isSplitNumber reports whether two entries of a flow mapping are really one number that YAML split at a comma, such as
+// 1,000.
 func splitNumber(e, next yamldoc.Entry) bool {
 	_, err := strconv.ParseUint(e.Value.Raw, 10, 64)
 	return err == nil && next.Value.Kind == yamldoc.Null && strings.IndexAny(next.Key, "0123456789") == 0 &&
 		next.At == yamldoc.Position{Line: e.Value.At.Line, Col: e.Value.At.Col + len(e.Value.Raw) + 1}
 }
 
-// within returns the field of n that a key belongs into which stands beside it;
-// empty if there is none.
+// siblingWithField returns the name of the entry of n that key belongs in, for a key that is written one level too
+// high. It returns "" if key is a field of s, or if no entry of n has such a field.
 func (s *spec) within(n *yamldoc.Node, key string) string {
 	if s.field(key) != nil {
 		return ""
@@ -322,10 +335,10 @@ func (s *spec) within(n *yamldoc.Node, key string) string {
 	return ""
 }
 
-// next is the first name on the way from top down to path.
+// nextName returns the first field name in path after the prefix top.
 func next(top, path string) string {
 	rest := strings.TrimPrefix(strings.TrimPrefix(path, top), ".")
-	for _, kind := range slices.Concat(kindNames(), fixNames()) { // a name with a dot
+	for _, kind := range slices.Concat(kindNames(), fixNames()) { // the names of fault and fix kinds contain a dot
 		if rest == kind || under(rest, kind) {
 			return kind
 		}

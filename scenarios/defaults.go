@@ -11,11 +11,11 @@ import (
 // Defaults of key distributions, of a profile and of a sweep.
 const (
 	defaultZipf    = 0.99
-	defaultHot     = 90  // percent
+	defaultHot     = 90  // percent of the operations that use the hot key
 	defaultDuty    = 0.5 // share of each flap period at full intensity
-	defaultLeast   = 3   // runs per setting
+	defaultLeast   = 3   // minimum number of runs per setting of a sweep
 	defaultMost    = 10
-	defaultRetries = 2 // of an inconclusive run
+	defaultRetries = 2 // retries of an inconclusive run of a sweep
 )
 
 // withDefaults returns s with every zero field set to its default.
@@ -28,7 +28,7 @@ func (s Scenario) withDefaults() Scenario {
 	s.Timeline = s.Timeline.withRestarts()
 	s = s.withHTTPDefaults()
 	w := &s.Workload
-	row, _ := catalog.Named(w.Kind) // validated later
+	row, _ := catalog.Named(w.Kind) // validation reports an unknown kind
 	w.Keys.Count = cmp.Or(w.Keys.Count, row.Keys, 100)
 	w.Keys.Dist = cmp.Or(w.Keys.Dist, "uniform")
 	w.Value = cmp.Or(w.Value, 256)
@@ -38,7 +38,7 @@ func (s Scenario) withDefaults() Scenario {
 		w.Keys.Zipf = cmp.Or(w.Keys.Zipf, defaultZipf)
 	}
 	if w.Kind == catalog.Default {
-		w.Kind = "" // as in plans from before there were other workloads
+		w.Kind = "" // plans omit the default kind, for compatibility with older plans
 	}
 	if len(w.Mix) == 0 {
 		k, _ := target.Named(s.Target.protocol())

@@ -38,7 +38,7 @@ func TestDeploymentMistakes(t *testing.T) {
 }
 
 func TestStoredPlansOfDeployments(t *testing.T) {
-	const byKey = "for: 1s, process.kill: {on: leader of key a}" // slot 15495
+	const byKey = "for: 1s, process.kill: {on: leader of key a}" // the key "a" hashes to slot 15495
 	for _, tt := range []struct{ target, fault, want string }{
 		{"kind: redis, auth: {password: /looks/like/a/path}", anyKill, `"password": "***"`},
 		{"kind: nats, auth: {token: 8317}", anyKill, `"token": "***"`},

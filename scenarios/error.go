@@ -9,7 +9,7 @@ import (
 	"brownout/internal/testbed"
 )
 
-// maxErrors bounds how many mistakes of one file are told.
+// maxErrors is the maximum number of errors that are printed for one file.
 const maxErrors = 20
 
 // An Error is a problem in a scenario, with its position.
@@ -55,12 +55,12 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Err }
 
-// maxMessage is how many characters of a message are told. It may quote what a file
-// has in place of a word, or what a file of recorded delays is in truth.
+// maxMessageRunes is the maximum number of characters that are printed of a message. A message may quote arbitrarily
+// long text from a scenario or from a trace file.
 const maxMessage = 1000
 
-// shortened leaves out the middle of a text that nobody could read: what is said of a
-// quotation stands before and behind it.
+// shortenMessage masks the secrets in s and omits the middle of an overlong message. It keeps both ends, because the
+// explanation comes before and after the quoted text.
 func shortened(s string) string {
 	s = secret.Mask(s)
 	if len(s) <= maxMessage {
@@ -100,15 +100,16 @@ func (e Errors) Unwrap() []error {
 	return out
 }
 
-// excerptWidth is how many characters of a line an excerpt shows.
+// excerptWidth is the maximum number of characters that an excerpt shows of a line.
 const excerptWidth = 100
 
-// excerpt prints the line before a place, its line, and a caret.
+// excerpt returns the given source line, the line before it, and carets under the error. userLine converts a line
+// number to the number that is printed.
 func excerpt(lines []string, shown func(line int) int, line, col, width int) string {
 	if line < 1 || line > len(lines) || strings.TrimSpace(lines[line-1]) == "" {
 		return ""
 	}
-	from := max(0, col-1-excerptWidth*3/4) // of long lines, the part around the caret
+	from := max(0, col-1-excerptWidth*3/4) // show only the part of a long line that is around the carets
 	var b strings.Builder
 	if line > 1 && shown(line-1) > 0 && strings.TrimSpace(lines[line-2]) != "" {
 		fmt.Fprintf(&b, "%s\n", strings.TrimRight(fmt.Sprintf("%6d | %s", shown(line-1), window(lines[line-2], from)), " "))
@@ -121,8 +122,8 @@ func excerpt(lines []string, shown func(line int) int, line, col, width int) str
 	return b.String()
 }
 
-// window returns a line's characters from one on, one cell each and none that
-// could play with a terminal.
+// printableWindow returns at most excerptWidth characters of line, starting at index from, with secrets masked. It
+// replaces tabs and unprintable characters, which could misalign the carets or control the terminal.
 func window(line string, from int) string {
 	runes := []rune(secret.MaskSource(line))
 	if from >= len(runes) {

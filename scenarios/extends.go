@@ -16,21 +16,22 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// maxExtends bounds the length of a chain of extends.
+// maxExtends is the maximum length of a chain of files that extend each other.
 const maxExtends = 16
 
-// A parent is a file that a document extends. Its lines are numbered on from those of the files before it, so that a
-// line number alone identifies the file.
+// A parent is a file that a document extends. Its line numbers continue after those of the preceding files in the
+// chain, so that a line number alone identifies the file.
 type parent struct {
 	*document
-	before int // lines of the files before it
+	before int // total number of lines in the preceding files
 }
 
-// open reads a scenario or sweep file and resolves its aliases, extends and variables.
+// openDocument parses a scenario or sweep file and resolves its aliases, extends and variables.
 func open(src []byte, name string) (*document, Errors) {
 	return (&document{name: name, text: yamldoc.Normalize(src)}).open()
 }
 
+// parseAndExpand parses doc.text and resolves its aliases, extends and variables.
 func (doc *document) open() (*document, Errors) {
 	if err := doc.read(); err != nil {
 		return nil, Errors{doc.yamlMistake(err)}
@@ -49,7 +50,7 @@ func (doc *document) open() (*document, Errors) {
 	if err := doc.inherit(doc.root, []string{doc.name}); err != nil {
 		return nil, Errors{err}
 	}
-	doc.composed = doc.composed || len(doc.root.Keys) != keys // x- blocks are gone
+	doc.composed = doc.composed || len(doc.root.Keys) != keys // inherit has removed x- blocks
 	if errs := doc.substitute(); errs != nil {
 		return nil, errs
 	}
@@ -59,7 +60,8 @@ func (doc *document) open() (*document, Errors) {
 	return doc, nil
 }
 
-// inherit drops the x- blocks of root, which is the tree of the last file of chain, and merges in what it extends.
+// inherit removes the x- blocks from root and merges in the file that root extends. chain lists the files read so far;
+// root is the tree of the last one.
 func (doc *document) inherit(root *yamldoc.Node, chain []string) *Error {
 	root.Keys = slices.DeleteFunc(root.Keys, func(e yamldoc.Entry) bool { return strings.HasPrefix(e.Key, "x-") })
 	i := slices.IndexFunc(root.Keys, func(e yamldoc.Entry) bool { return e.Key == "extends" })
@@ -131,16 +133,18 @@ func readParent(written string, chain []string) (name string, src []byte, err er
 	return name, src, err
 }
 
-// replaced are the mappings whose fields make sense only together, so that a child's replaces its parent's.
+// unmergedPaths lists the mappings whose fields make sense only together. A child's mapping replaces its parent's as a
+// whole.
 var replaced = []string{"workload.mix", "target.ready", "target.leader", "vary"}
 
-// scripts are the commands whose text may use shell syntax, and the probes.
+// scriptPaths lists the commands whose text may use shell syntax, and the commands of the readiness and leader probes.
 var scripts = []string{
 	"target.init", "target.setup", "target.setup.command",
 	"target.ready.command", "target.ready.shell", "target.leader.command", "target.leader.shell",
 }
 
-// merge returns child with the fields of base that it lacks. Mappings merge; lists and scalars replace; null removes.
+// merge returns child with the fields of base that child lacks. Mappings are merged. A list or scalar in child replaces
+// the value in base, and null removes it.
 func merge(base, child *yamldoc.Node, path string) *yamldoc.Node {
 	if child.Kind == yamldoc.Mapping || path == "workload.load" {
 		base = longForm(base, path)
@@ -156,7 +160,8 @@ func merge(base, child *yamldoc.Node, path string) *yamldoc.Node {
 	for i, e := range child.Keys {
 		at := slices.IndexFunc(out.Keys, func(o yamldoc.Entry) bool { return o.Key == e.Key })
 		switch {
-		case child.Entry(e.Key) != &child.Keys[i] || at < 0 && e.Value.Kind != yamldoc.Null: // the decoder reports a duplicate
+		case child.Entry(e.Key) != &child.Keys[i] || at < 0 && e.Value.Kind != yamldoc.Null:
+			// a duplicate key is kept, so that the decoder reports it
 			out.Keys = append(out.Keys, e)
 		case at >= 0 && e.Value.Kind == yamldoc.Null:
 			out.Keys = slices.Delete(out.Keys, at, at+1)
@@ -168,7 +173,8 @@ func merge(base, child *yamldoc.Node, path string) *yamldoc.Node {
 	return &out
 }
 
-// longForm returns the mapping that a shorthand stands for: {profile: wan} for network: wan.
+// expandShorthand returns the mapping that a shorthand stands for, such as {profile: wan} for network: wan. It returns
+// any other node unchanged.
 func longForm(n *yamldoc.Node, path string) *yamldoc.Node {
 	value := *n
 	key := "profile"
@@ -183,11 +189,11 @@ func longForm(n *yamldoc.Node, path string) *yamldoc.Node {
 	return &yamldoc.Node{Kind: yamldoc.Mapping, At: n.At, Keys: []yamldoc.Entry{{Key: key, At: n.At, Value: &value}}}
 }
 
-// superseded reports whether child contradicts the field key of base without naming it.
+// isSuperseded reports whether the field key of base must be dropped because it conflicts with another field of child.
 func superseded(base, child *yamldoc.Node, path, key string) bool {
 	value := func(n *yamldoc.Node, key string) string {
 		if e := n.Entry(key); e != nil {
-			text, _ := expand(e.Value.Text) // substitute reports an error
+			text, _ := expand(e.Value.Text) // substituteVariables reports the error later
 			return strings.ToLower(text)
 		}
 		return ""
@@ -195,7 +201,7 @@ func superseded(base, child *yamldoc.Node, path, key string) bool {
 	switch path {
 	case "":
 		return key == "description" && child.Entry("name") != nil
-	case "target": // settings belong to one kind
+	case "target": // a target of another kind inherits only nodes and disk
 		kind := value(child, "kind")
 		return key != "nodes" && key != "disk" && kind != "" && kind != cmp.Or(value(base, "kind"), target.Default)
 	case "workload.load":
@@ -205,7 +211,7 @@ func superseded(base, child *yamldoc.Node, path, key string) bool {
 	return false
 }
 
-// origin returns the file that a line belongs to and the line's number in it.
+// origin returns the file that a line belongs to and the line's number in that file.
 func (doc *document) origin(line int) (*document, int) {
 	for _, p := range slices.Backward(doc.parents) {
 		if line > p.before {
@@ -215,9 +221,9 @@ func (doc *document) origin(line int) (*document, int) {
 	return doc, line
 }
 
-// rebase rewrites relative paths, which count from the file that has them. Those of traces become absolute, so that the
-// flattened source works anywhere. Those of an exec target stay relative, to doc's directory, because only a relative
-// argument is mounted into the nodes.
+// rebasePaths rewrites relative file paths, which are relative to the file that contains them. Paths of traces become
+// absolute, so that the flattened source works in any directory. Paths of an exec target become relative to doc's
+// directory, because only a relative argument is mounted into the nodes.
 func (doc *document) rebase() {
 	home, _ := filepath.Abs(filepath.Dir(doc.name))
 	eachScalar(doc.root, "", func(n *yamldoc.Node, path string) {
@@ -245,16 +251,17 @@ func (doc *document) rebase() {
 	})
 }
 
-// rebaseCommand applies moved to the files that n names. n is all of command, or one word of it.
+// rebaseCommand applies rebase to the file paths in n, which is either the whole command or one word of it.
 func rebaseCommand(n, command *yamldoc.Node, dir string, moved func(string) string) {
 	if n == command {
 		words, err := program.Split(n.Text)
 		if err != nil {
-			return // the decoder reports it
+			return // the decoder reports the error
 		}
 		n.Kind = yamldoc.List
 		for _, w := range words {
-			n.Items = append(n.Items, &yamldoc.Node{At: n.At, Text: w, Variables: n.Variables}) // visited next
+			// eachScalar visits the new items next
+			n.Items = append(n.Items, &yamldoc.Node{At: n.At, Text: w, Variables: n.Variables})
 		}
 		return
 	}

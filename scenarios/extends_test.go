@@ -14,7 +14,8 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// inDir writes files, given as name and content in turn, and makes their directory the working one.
+// chdirWithFiles changes to a temporary directory and writes files there. The arguments alternate between name and
+// content.
 func inDir(t *testing.T, files ...string) {
 	t.Helper()
 	t.Chdir(t.TempDir())
@@ -26,12 +27,13 @@ func inDir(t *testing.T, files ...string) {
 	}
 }
 
+// editedSmallScenario returns smallScenario with the given pairs of old and new text replaced.
 func edited(pairs ...string) string { return strings.NewReplacer(pairs...).Replace(small) }
 
 const smallFault = "{at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}}"
 
-// TestComposedFiles: each file means what the one that is written out does, the schema accepts it, and its source
-// means the same in another directory and environment.
+// TestExtendsAliasesAndVariables checks that each file parses to the same scenario as its expanded equivalent, that the
+// schema accepts it, and that its stored source parses to the same scenario in another directory and environment.
 func TestComposedFiles(t *testing.T) {
 	schema := schema(t)
 	const exec = "{kind: exec, command: %s, port: 1, client: redis, env: {A: '${RATE}'}, show: [%s]}"
@@ -232,7 +234,8 @@ func TestAClusterNeedsNoTimeline(t *testing.T) {
 	}
 }
 
-// FuzzFlatten: whatever parses means the same as its flattened source, and every error has a position.
+// FuzzFlatten checks that a valid file and its flattened source parse to the same scenario, and that every error has a
+// position.
 func FuzzFlatten(f *testing.F) {
 	f.Add("extends: quickstart\nname: x\ntimeline: {baseline: ${UNSET:-1min}}\ndescription: \"$${a} " +
 		"\\t\\\"\"\ntags: [null1, 'no']")

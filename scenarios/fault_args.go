@@ -15,7 +15,7 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// handFault is the length a fault by hand is parsed with if none was given.
+// placeholderFaultLength is the length with which a command-line fault is validated if it has no "for" argument.
 const handFault = time.Hour
 
 // ParseFault parses a fault from command-line arguments such as "on=leader", "add=20ms", "for=30s" and
@@ -29,7 +29,8 @@ func ParseFault(kind string, words []string, nodes, shards int, cache bool) (pla
 	return ParseFaultFor(kind, words, t)
 }
 
-// ParseFaultFor is [ParseFault] for the target of a running cluster, with its groups and abilities.
+// ParseFaultFor is like [ParseFault], but validates the fault against the target of a running cluster, including its
+// groups and the faults that it supports.
 func ParseFaultFor(kind string, words []string, t plan.Target) (plan.Fault, error) {
 	kind = strings.ToLower(kind)
 	if _, ok := plan.KindNamed(kind); !ok {
@@ -108,6 +109,7 @@ func parseTimeline(src string, t plan.Target) (*Scenario, error) {
 	})
 }
 
+// decodeTimeline decodes root and returns the errors of decoding it and of validating its timeline for the target t.
 func (d *decoder) timeline(root *yamldoc.Node, t plan.Target) (*Scenario, Errors) {
 	s := &Scenario{ClusterOnly: true}
 	d.decode(root, scenarioSpec(s), "")
@@ -124,7 +126,7 @@ func (d *decoder) timeline(root *yamldoc.Node, t plan.Target) (*Scenario, Errors
 	return &full, d.errs
 }
 
-// needsLength reports whether a scenario would insist on a "for".
+// needsLength reports whether a scenario file would require a "for" field for this fault.
 func needsLength(kind string, words []string) bool {
 	k, ok := plan.KindNamed(kind)
 	if !ok || !k.Instant {
@@ -139,8 +141,8 @@ func needsLength(kind string, words []string) bool {
 	return restarts && !strings.Contains(strings.Join(words, " "), "restart=")
 }
 
-// quoted makes any text one YAML scalar; plain words stay plain, so that
-// numbers and flags keep their type.
+// quoteScalar returns v as a single YAML scalar. It leaves plain words unquoted, so that numbers and booleans keep
+// their type.
 func quoted(v string) string {
 	if strings.ContainsAny(v, ",:|{}[]#&*!%@`'\"\\\n\t ") {
 		return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\t", `\t`).Replace(v) + `"`
@@ -148,7 +150,8 @@ func quoted(v string) string {
 	return v
 }
 
-// byHand says mistakes without the places of a file that nobody wrote.
+// commandLineError rewrites the errors of a command-line fault. It drops their positions, which refer to a generated
+// file, and converts YAML syntax in the messages to argument syntax.
 func byHand(kind string, err error) error {
 	list, ok := errors.AsType[Errors](err)
 	if !ok {
@@ -166,13 +169,13 @@ func byHand(kind string, err error) error {
 }
 
 var (
-	// A field of a file and its value, which may be quoted or a selector of several words.
+	// fileField matches a YAML field and its value, which may be quoted or be a selector of several words.
 	fileField   = regexp.MustCompile(`\b([a-z_]+):( "[^"]*"| [^\s,"{}]+( pair\b| of (shard|key) [^\s,]+)?)?`)
 	fileProfile = regexp.MustCompile(`\bprofile: \{([^}]*)\}`)
 )
 
-// asTyped rewrites what a message quotes of a file's form, as in "length: 20ms",
-// to what one types for a fault by hand: length=20ms.
+// toArgSyntax rewrites the YAML fields in a message as command-line arguments. For example, "length: 20ms" becomes
+// "length=20ms".
 func asTyped(kind, msg string) string {
 	known := []string{"on", "from", "to", "split", "plane", "for", "every", "follow", "provider"}
 	if k, ok := plan.KindNamed(kind); ok {
@@ -193,7 +196,8 @@ func asTyped(kind, msg string) string {
 			return whole
 		}
 		value = strings.TrimPrefix(value, " ")
-		if and := strings.TrimPrefix(whole, name+": "); and == "and" || and == "or" { // "from: and to:"
+		// the next word is a conjunction and not a value, as in "from: and to:"
+		if and := strings.TrimPrefix(whole, name+": "); and == "and" || and == "or" {
 			return name + "= " + and
 		}
 		if strings.Contains(value, " ") && value[0] != '"' {

@@ -66,7 +66,7 @@ func TestParseFault(t *testing.T) {
 	}
 }
 
-// TestMessagesAreAsTyped: no mistake of any fault by hand is answered in the form of a file.
+// TestParseFaultErrorsUseArgumentSyntax checks that no error for a command-line fault shows a field in YAML syntax.
 func TestMessagesAreAsTyped(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")

@@ -19,7 +19,7 @@ import (
 // Version is the version of the scenario format.
 const Version = 1
 
-// Bounds of a scenario.
+// Upper limits for the values in a scenario.
 const (
 	maxNodes   = 25
 	maxFaults  = 300
@@ -34,7 +34,8 @@ const (
 	longestRun = 24 * time.Hour
 )
 
-// text is a leaf that is stored as it is.
+// textSpec returns the spec of a non-empty string that is stored unchanged in v. If words is not empty, it lists the
+// allowed values.
 func text(doc, example string, v *string, words ...string) *spec {
 	return &spec{doc: doc, leaf: &leaf{example: example, words: words, set: func(s string) error {
 		if s == "" {
@@ -45,13 +46,13 @@ func text(doc, example string, v *string, words ...string) *spec {
 	}}}
 }
 
-// lowered makes a leaf accept any letter case.
+// lowerCased makes the scalar spec sp convert its value to lower case, and returns sp.
 func lowered(sp *spec) *spec {
 	sp.leaf.respell = strings.ToLower
 	return sp
 }
 
-// parsed is a leaf that one of package quantity's parsers reads.
+// parsedSpec returns the spec of a scalar that is converted by parse and stored in v.
 func parsed[T any](doc, example, pattern string, v *T, parse func(string) (T, error)) *spec {
 	return &spec{doc: doc, leaf: &leaf{example: example, pattern: pattern, set: func(s string) error {
 		got, err := parse(s)
@@ -72,7 +73,8 @@ func duration(doc, example string, v *time.Duration) *spec {
 	return parsed(doc, example, durationPattern, v, quantity.ParseDuration)
 }
 
-// integer is a leaf for a whole number from least to most. format names a value in the range error, as in "%d nodes".
+// intSpec returns the spec of an integer in the range [lo, hi]. format prints the value in the range error, as in "%d
+// nodes".
 func integer(doc, example, format string, least, most int64, set func(int)) *spec {
 	l := &leaf{example: example, integer: true, pattern: countPattern, least: least, most: most}
 	l.set = func(s string) error {
@@ -92,7 +94,7 @@ func integer(doc, example, format string, least, most int64, set func(int)) *spe
 	return &spec{doc: doc, leaf: l}
 }
 
-// scenarioSpec is the whole format. Decoding root with it fills s.
+// scenarioSpec returns the spec of a whole scenario file. Decoding a file with it fills s.
 func scenarioSpec(s *Scenario) *spec {
 	return &spec{
 		doc: "A brownout scenario: which faults to inject, when, and what must hold.", absent: sweepFields(),
@@ -101,7 +103,8 @@ func scenarioSpec(s *Scenario) *spec {
 			{"version", true, versionSpec()},
 			{"name", true, text("scenario name, used in run directories and reports", "slow-leader-disk", &s.Name)},
 			{"extends", false, &spec{doc: "parent scenario: a built-in name, or a path from this file", leaf: &leaf{
-				example: "quickstart", set: func(string) error { // open has removed the file's own
+				// only an override gets here, because openDocument removes the file's extends field
+				example: "quickstart", set: func(string) error {
 					return &hinted{"extends cannot be overridden", "write extends: ${BASE:-base.yaml} in the file"}
 				},
 			}}},
@@ -245,7 +248,7 @@ func mixSpec(doc string, mix *[]plan.Share, w *Workload) *spec {
 		return parsed("share of "+k, "50%", percentPattern, new(float64), func(t string) (float64, error) {
 			p, err := quantity.ParsePercent(t)
 			if e, ok := errors.AsType[*quantity.UnitError](err); ok && strings.Contains(e.Number, ".") {
-				e.Choices = e.Choices[:1] // in a mix, 0.5 is a fraction
+				e.Choices = e.Choices[:1] // in a mix, 0.5 can only mean 50%
 			}
 			if err == nil {
 				*mix = append(*mix, plan.Share{Kind: strings.ToLower(k), P: p / 100})

@@ -45,12 +45,13 @@ func tlsSpec(v **plan.TLS) *spec {
 	}
 }
 
-// validateAccess checks auth and tls, and that the nodes of a built-in target can be configured for them.
+// validateAuthAndTLS checks target.auth and target.tls, and that the nodes of a built-in target can be configured for
+// them.
 func (t *Target) validateAccess(k kind.Kind) (out []problem) {
 	bad := func(field, msg, hint string) {
 		out = append(out, problem{path: "target." + field, msg: msg, hint: hint, needs: []string{"target"}})
 	}
-	// A program of the user's may have anything, also as a proxy in front of a built-in target.
+	// A user's program may support any login and TLS, even as a proxy in front of a built-in target.
 	lacks := k.Logins == nil && t.programs() == nil &&
 		!slices.ContainsFunc(t.Groups, func(g plan.Group) bool { return g.Program != nil })
 	sql := plan.ProtocolOf(t.protocol()).SQL
@@ -65,7 +66,7 @@ func (t *Target) validateAccess(k kind.Kind) (out []problem) {
 		bad("auth", "auth has both a token and a user or password", "remove one of them")
 	case sql && a.Token != "":
 		bad("auth", t.protocol()+" has no login by a token", "write user and password")
-	case sql && a.User != "": // the server may trust the client, or its certificate
+	case sql && a.User != "": // a user alone is valid, because the server may trust the client or its certificate
 	case a.Token+a.Password == "":
 		bad("auth", "auth has neither a password nor a token", "add one of them, or remove auth")
 	case k.Logins != nil && !slices.Contains(k.Logins, loginForm(a)):

@@ -18,10 +18,10 @@ import (
 // Compose names a compose file and its images, for a [Target] of kind compose.
 type Compose = compose.Spec
 
-// ServiceOverride replaces what the compose file says, or what brownout infers, about one service.
+// ServiceOverride replaces settings of one service that come from the compose file or that brownout infers.
 type ServiceOverride = compose.Override
 
-// composeFields are the fields of kind compose.
+// composeFields returns the target fields that apply to kind: compose.
 func composeFields(t *Target) []field {
 	c := func() *Compose {
 		if t.Compose == nil {
@@ -77,15 +77,15 @@ func serviceSpec(store func(ServiceOverride)) *spec {
 	}}
 }
 
-// oneOrMore is a list of texts that may be written as its only item.
+// oneOrMoreSpec returns the spec of a list of strings that also accepts a single string.
 func oneOrMore(doc, example string, at func() *[]string) *spec {
 	sp := listOfTexts(doc, example, at)
 	sp.leaf = &leaf{example: example, set: func(t string) error { *at() = []string{t}; return nil }}
 	return sp
 }
 
-// loadCompose reads the target's compose file into its groups, once. file is the scenario's. An error within
-// the compose file has its position; the others have a Path only.
+// loadCompose reads the target's compose file into t.Groups, unless that has been done already. file is the name of the
+// scenario file. An error inside the compose file has a position; other errors have only a Path.
 func (t *Target) loadCompose(file string) (errs Errors) {
 	if t.Kind != compose.Kind.Name || slices.ContainsFunc(t.Groups, isService) {
 		return nil
@@ -154,7 +154,8 @@ func composeError(p compose.Problem) *Error {
 	return e
 }
 
-// loadCompose is [Target.loadCompose] with positions. After an error, the rest of the scenario cannot be validated.
+// loadCompose calls [Target.loadCompose] and adds positions to its errors. After an error, the rest of the scenario
+// cannot be validated.
 func (doc *document) loadCompose(t *Target, d *decoder) (errs Errors) {
 	if t.Kind != compose.Kind.Name {
 		return nil
@@ -177,7 +178,8 @@ func (doc *document) loadCompose(t *Target, d *decoder) (errs Errors) {
 	return errs
 }
 
-// validateCompose checks the scenario's probes, and refuses disk faults that would not reach a service's files.
+// validateCompose checks the readiness and leader probes of a compose target, and rejects disk faults that would not
+// reach a service's files.
 func (s *Scenario) validateCompose() (out []problem) {
 	t := &s.Target
 	if t.Compose == nil {

@@ -12,7 +12,7 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// faultSpec is one entry of timeline.faults.
+// faultSpec returns the spec of one entry of timeline.faults.
 func faultSpec(fault *Fault) *spec {
 	sp := &spec{doc: "one fault", noun: "fault", absent: map[string]string{}, fields: []field{
 		{"at", true, duration("start time, from the end of the baseline; with when, the time from which the trigger "+
@@ -41,7 +41,7 @@ func kindNames() []string {
 	return names
 }
 
-// kindSpec is where and how much of one kind of fault.
+// faultKindSpec returns the spec of the mapping under a fault kind's name: its selectors, parameters and provider.
 func kindSpec(k plan.Kind, f *Fault) *spec {
 	sp := &spec{doc: k.Doc, choice: k.OneOf}
 	sp.begin = func(*yamldoc.Node) {
@@ -83,7 +83,7 @@ func kindSpec(k plan.Kind, f *Fault) *spec {
 	return sp
 }
 
-// parseParam reads a parameter's value and checks its bounds.
+// parseParam parses a parameter's value. It leaves the parameter's minimum and maximum to checkBounds.
 func parseParam(p plan.Param, t string) (any, error) {
 	switch p.Type {
 	case plan.Duration:
@@ -110,7 +110,7 @@ func parseParam(p plan.Param, t string) (any, error) {
 
 func wrapAny[T any](v T, err error) (any, error) { return v, err }
 
-// outside says that a value is beyond a parameter's bounds; nil if it is not.
+// checkBounds returns an error if v is outside the bounds of the parameter p.
 func outside(p plan.Param, v any) error {
 	if p.Type == plan.CPUs {
 		_, err := plan.ParseCPUs(fmt.Sprint(v))
@@ -129,7 +129,7 @@ func outside(p plan.Param, v any) error {
 		if err != nil {
 			return err
 		}
-		// Its longest is what the bounds are about, and what a message can print.
+		// The bounds apply to the longest delay, which is also the value that the error message prints.
 		longest := slices.Max(all)
 		p.Type = plan.Duration
 		v = int64(longest)
@@ -161,7 +161,7 @@ func outside(p plan.Param, v any) error {
 	return nil
 }
 
-// printParam prints a stored value as a scenario would write it.
+// formatParam formats a stored value in the syntax of a scenario file.
 func printParam(p plan.Param, v any) string {
 	number := plan.Params{"v": v}.Float("v")
 	switch p.Type {
@@ -179,7 +179,7 @@ func printParam(p plan.Param, v any) string {
 	return fmt.Sprint(v)
 }
 
-// paramExample is a value that a parameter could have.
+// paramExample returns an example value for a parameter.
 func paramExample(p plan.Param) string {
 	switch {
 	case p.Default != "":
@@ -194,7 +194,7 @@ func paramExample(p plan.Param) string {
 		return "30%"
 	case p.Type == plan.BitRate:
 		return "10Mbit/s"
-	case p.Type == plan.ByteSize && p.Name == "limit": // of memory: no node fits into the minimum
+	case p.Type == plan.ByteSize && p.Name == "limit": // a memory limit; its minimum is too small for any node
 		return "48MiB"
 	case p.Type == plan.ByteSize && p.Min != "":
 		return p.Min
@@ -230,8 +230,8 @@ var paramPatterns = map[plan.Type]string{
 	plan.Limit: limitPattern, plan.Text: ".", plan.Ports: `^[0-9][-0-9, ]*$`,
 }
 
-// paramSpec is one parameter. The delay of a kind that has jitter may be
-// written as 5ms ± 1ms.
+// paramSpec returns the spec of one parameter. If the kind has a jitter parameter, its delay may be written as 5ms ±
+// 1ms.
 func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 	if p.Type == plan.Flag {
 		return yesNo(p.Doc, func(v bool) { (*params)[p.Name] = v })
@@ -253,7 +253,7 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 	case p.Type.Recorded():
 		sp.leaf.separators = []string{", "}
 	}
-	// A number without a unit is a number in YAML; its bounds are the schema's, too.
+	// YAML reads a value without a unit as a number, so the schema must accept numbers for these types.
 	sp.leaf.integer = slices.Contains([]plan.Type{plan.Text, plan.Count, plan.CPUs, plan.Limit, plan.Ports}, p.Type)
 	sp.leaf.least = 0
 	sp.leaf.most = 1 << 53
@@ -304,7 +304,7 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 		}
 		(*params)[p.Key()] = v
 		if p.Type.Recorded() {
-			return nil // see readTrace, which needs the fields beside it
+			return nil // readTrace or readRates checks the bounds, once the sibling fields are known
 		}
 		return outside(p, v)
 	}

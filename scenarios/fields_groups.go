@@ -15,8 +15,8 @@ import (
 
 const maxSteps = 100
 
-// groupsSpec checks the groups of a file. They inherit fields that may stand below them, so [Target.readGroups] stores
-// them once the rest of the target is known.
+// groupsSpec returns a spec that validates target.groups but discards the values. Groups inherit fields that may come
+// later in the file, so [Target.readGroups] stores them once the rest of the target is known.
 func groupsSpec() *spec {
 	return &spec{
 		doc:  "node groups by name, in start order; a group overrides fields of the target, and its name is a selector",
@@ -24,7 +24,8 @@ func groupsSpec() *spec {
 	}
 }
 
-// groupSpec reads a group into g, and its program into of.
+// groupSpec returns the spec of one group. Decoding stores the group in g, and its program and resources in
+// groupTarget.
 func groupSpec(g *plan.Group, of *Target) *spec {
 	var after []string
 	afterSpec := listOfTexts("groups whose nodes must be ready before this group starts", "primary",
@@ -71,7 +72,8 @@ func groupSpec(g *plan.Group, of *Target) *spec {
 	return sp
 }
 
-// readGroups stores the groups of n, the target's node, each read on top of a copy of the target's program.
+// readGroups decodes the groups in n, the YAML node of the target, into t.Groups. Each group starts from a copy of the
+// target's program.
 func (t *Target) readGroups(n *yamldoc.Node) (field string, err error) {
 	e := n.Entry("groups")
 	if e == nil {
@@ -90,7 +92,8 @@ func (t *Target) readGroups(n *yamldoc.Node) (field string, err error) {
 			of.Program.Files = maps.Clone(p.Files)
 			of.Program.Guarantees = maps.Clone(p.Guarantees)
 		}
-		(&decoder{marks: map[string]mark{}}).decode(e.Value, groupSpec(&g, &of), "") // its errors are reported already
+		// decoding with groupsSpec has already reported the errors
+		(&decoder{marks: map[string]mark{}}).decode(e.Value, groupSpec(&g, &of), "")
 		g.Program = of.Program
 		if r, ok := of.Resources[plan.AllNodes]; ok {
 			addResources(&t.Resources, g.Name, r)
@@ -137,7 +140,7 @@ func setupSpec(steps *[]plan.Step) *spec {
 	}}
 }
 
-// timeoutSpec is a duration above 0.
+// timeoutSpec returns the spec of a positive duration of at most maxRunLength.
 func timeoutSpec(doc string, v *time.Duration) *spec {
 	sp := duration(doc, "2m", v)
 	parse := sp.leaf.set
@@ -151,7 +154,8 @@ func timeoutSpec(doc string, v *time.Duration) *spec {
 	return sp
 }
 
-// ungrouped returns the path in target of a group's field: target.env for target.groups.pool.env.
+// stripGroup converts the path of a group's field to the path of the same field in the target. For example,
+// target.groups.pool.env becomes target.env.
 func ungrouped(path string) string {
 	if rest, ok := strings.CutPrefix(path, "target.groups."); ok {
 		if _, field, ok := strings.Cut(rest, "."); ok {
@@ -174,7 +178,7 @@ func (t Target) withGroups() Target {
 	return t
 }
 
-// planned returns t as a plan has it.
+// toPlan converts t to a [plan.Target].
 func (t Target) planned() plan.Target {
 	return plan.Target{
 		Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream, Program: t.Program, Disk: t.Disk,

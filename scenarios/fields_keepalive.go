@@ -9,7 +9,7 @@ import (
 	"brownout/internal/quantity"
 )
 
-// keepaliveSpec is workload.keepalive.
+// keepaliveSpec returns the spec of workload.keepalive.
 func keepaliveSpec(every *time.Duration) *spec {
 	const doc = "TCP keepalive interval of the built-in clients, or never (default 15s)"
 	return parsed(doc, "15s", durationPattern+"|^(never|off)$", every, func(t string) (time.Duration, error) {

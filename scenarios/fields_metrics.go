@@ -17,7 +17,7 @@ const (
 	minScrapeEvery  = 100 * time.Millisecond
 )
 
-// metricsSpec reads a Prometheus endpoint, alone or with its options.
+// metricsSpec returns the spec of a Prometheus endpoint, written either as a string or as a mapping with options.
 func metricsSpec(doc string, v **plan.Scrape) *spec {
 	at := func() *plan.Scrape {
 		if *v == nil {
@@ -62,7 +62,7 @@ func metricsSpec(doc string, v **plan.Scrape) *spec {
 	}
 }
 
-// parseEndpoint reads [http://][HOST]:PORT[/PATH] or PORT[/PATH]. HOST can only name the node itself.
+// parseEndpoint parses [http://][HOST]:PORT[/PATH] or PORT[/PATH]. HOST can only name the node itself.
 func parseEndpoint(text string) (port int, path string, err error) {
 	hint := "write the node's own port and path, as in \"" + endpointExample + "\""
 	rest := strings.TrimPrefix(text, "http://")

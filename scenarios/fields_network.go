@@ -13,7 +13,7 @@ import (
 	"brownout/internal/quantity"
 )
 
-// networkSpec is what healthy links are: a profile's name, or fields.
+// networkSpec returns the spec of the fault-free network, written either as the name of a profile or as a mapping.
 func networkSpec(n *plan.Network) *spec {
 	var names, docs []string
 	for _, p := range plan.NetworkProfiles {
@@ -60,7 +60,7 @@ func topologyOf(n *plan.Network) *plan.Topology {
 	return n.Topology
 }
 
-// namesSpec is one name or a list of names.
+// namesSpec returns the spec of one name or a list of names.
 func namesSpec(doc, example string, set func([]string)) *spec {
 	return &spec{doc: doc, leaf: &leaf{example: example, separators: []string{","}, set: func(t string) error {
 		names := strings.Fields(strings.ReplaceAll(foldSelector(t), ",", " "))
@@ -102,7 +102,7 @@ func delaysSpec(n *plan.Network) *spec {
 }
 
 const (
-	maxDelays = (maxNodes + 1) * maxNodes // one for each link
+	maxDelays = (maxNodes + 1) * maxNodes // one entry for each directed link between the nodes and the client
 
 	congestionPattern   = `^[A-Za-z0-9_-]{1,15}$`
 	leastMTU, mostMTU   = 1280, 9000
@@ -114,7 +114,7 @@ const (
 
 var validCongestion = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(congestionPattern) })
 
-// networkProblems says what is wrong with healthy links.
+// networkProblems validates the settings of the fault-free network.
 func networkProblems(n plan.Network) (out []problem) {
 	add := func(field, format string, a ...any) {
 		out = append(out, problem{path: "network." + field, msg: fmt.Sprintf(format, a...)})
@@ -155,7 +155,7 @@ func networkProblems(n plan.Network) (out []problem) {
 	return out
 }
 
-// mtuProblems refuses a net.mtu that no packet can exceed.
+// mtuProblems rejects a net.mtu fault whose size no packet can exceed.
 func (s *Scenario) mtuProblems() (out []problem) {
 	mtu := cmp.Or(s.Network.MTU, defaultMTU)
 	for i, f := range s.Timeline.Faults {

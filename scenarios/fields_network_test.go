@@ -14,7 +14,7 @@ func TestHealthyLinks(t *testing.T) {
 	for _, tt := range []struct {
 		text string
 		want plan.Network
-		err  string // part of it
+		err  string // substring of the expected error
 	}{
 		{"lan", plan.Network{Profile: "lan", Delay: 120 * time.Microsecond}, ""},
 		{"{profile: wan, delay: 50ms}", plan.Network{Profile: "wan", Delay: 50 * time.Millisecond, Jitter: 500 * time.Microsecond}, ""},

@@ -13,14 +13,14 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// Bounds of a profile. What changes faster than shortestTurn is not measured.
+// Limits of a profile. A change that is shorter than minChangePeriod cannot be measured.
 const (
 	shortestTurn = 100 * time.Millisecond
 	mostSteps    = 100
 	mostPoints   = 10_000
 )
 
-// profileSpec is how severe a fault is over its time.
+// profileSpec returns the spec of a profile, which describes a fault's intensity over time.
 func profileSpec(profile **plan.Profile) *spec {
 	p := &plan.Profile{}
 	sp := &spec{
@@ -59,7 +59,7 @@ func profileSpec(profile **plan.Profile) *spec {
 	return sp
 }
 
-// tracePoint splits TIME SEVERITY before its last number; both may have spaces.
+// tracePoint splits "TIME SEVERITY" before the last number. Both parts may contain spaces.
 var tracePoint = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*(\S.*)\s([-+0-9.].*)$`) })
 
 func parseTrace(text string) ([]plan.Point, error) {
@@ -92,7 +92,7 @@ func parseTrace(text string) ([]plan.Point, error) {
 	return out, nil
 }
 
-// validateProfile says what is wrong with a fault's profile, and fills in its defaults.
+// validateProfile checks that the fault can have a profile, and that the profile is valid.
 func (f *Fault) validateProfile(k plan.Kind) (out []problem) {
 	p := f.Profile
 	if p == nil {
@@ -117,7 +117,7 @@ func profileProblem(field, msg string, remedies []remedy) problem {
 	return problem{path: join("profile", field), msg: msg, remedies: remedies, needs: []string{"profile"}}
 }
 
-// profileProblems validates the profile of a fault or load entry of some length. Each problem has a remedy.
+// profileProblems validates the profile of a fault or load entry that lasts for length. Each problem has a remedy.
 func profileProblems(p *plan.Profile, length time.Duration) (out []problem) {
 	if p == nil {
 		return nil

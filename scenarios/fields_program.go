@@ -10,7 +10,7 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// program returns the target's program, which the first of its fields creates.
+// ensureProgram returns the target's program, and creates it on first use.
 func (t *Target) program() *plan.Program {
 	if t.Program == nil {
 		t.Program = &plan.Program{}
@@ -18,7 +18,7 @@ func (t *Target) program() *plan.Program {
 	return t.Program
 }
 
-// programFields describe a program of the user's, for kind: exec.
+// programFields returns the fields that describe a user's program, for kind: exec.
 func programFields(t *Target) []field {
 	p := t.program
 	image := &leaf{example: "./rootfs", set: func(v string) error { p().Image = v; return nil }}
@@ -54,7 +54,7 @@ func programFields(t *Target) []field {
 	}
 }
 
-// memorySpec is the size of a file system in memory.
+// tmpfsSizeSpec returns the spec of the size of an in-memory file system.
 func memorySpec(doc string, set func(int64)) *spec {
 	return size(doc, "256MiB", new(int64), func(t string) (int64, error) {
 		v, err := quantity.ParseSize(t)
@@ -66,7 +66,7 @@ func memorySpec(doc string, set func(int64)) *spec {
 	})
 }
 
-// guaranteesSpec is what the scenario declares that its program guarantees.
+// guaranteesSpec returns the spec of the guarantees that a scenario declares for its program.
 func guaranteesSpec(p func() *plan.Program) *spec {
 	return &spec{
 		doc: "exec: guarantees that the program claims; a violation reports whether it breaks one",
@@ -79,7 +79,7 @@ func guaranteesSpec(p func() *plan.Program) *spec {
 	}
 }
 
-// commandSpec is a command, as one text or as a list of words.
+// commandSpec returns the spec of a command, written as one string or as a list of words.
 func commandSpec(doc, example string, at func() *[]string) *spec {
 	sp := listOfTexts(doc, example, at)
 	sp.leaf = &leaf{example: example, set: func(t string) (err error) {
@@ -89,7 +89,7 @@ func commandSpec(doc, example string, at func() *[]string) *spec {
 	return sp
 }
 
-// scriptSpec is a command whose text may use shell syntax.
+// scriptSpec returns the spec of a command that may use shell syntax if it is written as one string.
 func scriptSpec(doc, example string, at func() *[]string) *spec {
 	sp := commandSpec(doc+"; as a string it may use shell syntax", example, at)
 	sp.leaf.set = func(t string) (err error) {
@@ -99,7 +99,7 @@ func scriptSpec(doc, example string, at func() *[]string) *spec {
 	return sp
 }
 
-// listOfTexts is a list that replaces an inherited one.
+// stringListSpec returns the spec of a list of strings. Decoding replaces an inherited list.
 func listOfTexts(doc, example string, at func() *[]string) *spec {
 	return &spec{doc: doc, most: 1000, begin: func(*yamldoc.Node) { *at() = nil }, item: func(int) *spec {
 		return &spec{doc: "list item", leaf: &leaf{example: example, set: func(t string) error {
@@ -109,6 +109,7 @@ func listOfTexts(doc, example string, at func() *[]string) *spec {
 	}}
 }
 
+// stringMapSpec returns the spec of a mapping from user-chosen names to strings.
 func namedTexts(doc string, at func() *map[string]string) *spec {
 	return &spec{doc: doc, free: func(name string) *spec {
 		return &spec{doc: "value", leaf: &leaf{example: "text", set: func(t string) error {
@@ -140,7 +141,7 @@ func leaderSpec(at func() *plan.Question) *spec {
 	return sp
 }
 
-// questionSpec is a probe, which replaces an inherited one as a whole.
+// probeSpec returns the spec of a readiness or leader probe. Decoding replaces an inherited probe as a whole.
 func questionSpec(doc string, at func() *plan.Question) *spec {
 	var q plan.Question
 	command := func() *[]string { return &at().Command }
@@ -162,7 +163,8 @@ func questionSpec(doc string, at func() *plan.Question) *spec {
 	}
 }
 
-// textAt is a text whose destination exists only once it is set.
+// lazyTextSpec returns the spec of a string. It calls dest only when the value is set, so dest may create the struct
+// that holds the string.
 func textAt(doc, example string, at func() *string) *spec {
 	return &spec{doc: doc, leaf: &leaf{example: example, set: func(t string) error { *at() = t; return nil }}}
 }

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/plan/delaytrace"
 )
 
-// readRates is [Fault.readTrace] for a recorded bandwidth.
+// readRates is like [Fault.readTrace], but for a trace of bandwidths.
 func (f *Fault) readRates(p plan.Param) error {
 	text := f.Params.String(p.Name)
 	name, isFile := strings.CutPrefix(text, "@")
@@ -38,7 +38,7 @@ func (f *Fault) readRates(p plan.Param) error {
 	return nil
 }
 
-// ratesOutside is [outside] for a bandwidth trace, whose bounds are those of its peak.
+// checkRateBounds is [checkBounds] for a bandwidth trace. The bounds apply to the highest rate.
 func ratesOutside(p plan.Param, list string) error {
 	t, err := plan.ParseRates(list)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/quantity"
 )
 
-// resourcesSpec reads target.resources into m.
+// resourcesSpec returns the spec of target.resources, which is stored in m.
 func resourcesSpec(m *plan.ResourceMap) *spec {
 	sp := limitsSpec("CPU, memory, open files and disk of each node from its start; faults add to them", m, plan.AllNodes)
 	sp.fields = append(sp.fields, field{"overrides", false, &spec{
@@ -19,7 +19,8 @@ func resourcesSpec(m *plan.ResourceMap) *spec {
 	return sp
 }
 
-// limitsSpec reads the resources of one name. Each accepts the values of the fault that shares its mechanism.
+// limitsSpec returns the spec of the resource limits of the node or group called name. Each limit accepts the same
+// values as the fault that uses the same mechanism.
 func limitsSpec(doc string, m *plan.ResourceMap, name string) *spec {
 	like := func(kind, parameter, doc, example string, of func(float64) plan.Resources) *spec {
 		k, _ := plan.KindNamed(kind)
@@ -49,7 +50,8 @@ func limitsSpec(doc string, m *plan.ResourceMap, name string) *spec {
 		func(v float64) plan.Resources { return plan.Resources{Bandwidth: int64(v)} })
 	bandwidth.leaf.pattern += "|^" + numberPattern + `[kmg]i(/s)?$`
 	bandwidth.leaf.respell = func(t string) string {
-		if size := strings.TrimSuffix(t, "/s"); strings.HasSuffix(strings.ToLower(size), "i") { // Kubernetes' 125Mi
+		// Kubernetes notation, such as 125Mi
+		if size := strings.TrimSuffix(t, "/s"); strings.HasSuffix(strings.ToLower(size), "i") {
 			return size + "B/s"
 		}
 		return quantity.AsByteRate(t)
@@ -79,7 +81,7 @@ func addResources(m *plan.ResourceMap, name string, r plan.Resources) {
 	(*m)[name] = r.Over((*m)[name])
 }
 
-// withUnit gives a bare number the unit that Kubernetes implies.
+// withUnit appends unit to a bare number, for which Kubernetes implies that unit.
 func withUnit(t, unit string) string {
 	if v, err := strconv.ParseFloat(t, 64); err == nil {
 		return strconv.FormatFloat(v, 'f', -1, 64) + unit

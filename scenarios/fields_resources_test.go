@@ -20,7 +20,7 @@ func planOf(text, faults string) (*plan.Plan, error) {
 func TestResources(t *testing.T) {
 	for _, tt := range []struct {
 		text string
-		want plan.Resources // of n3
+		want plan.Resources // expected resources of node n3
 	}{
 		{"resources: {cpu: 500m, memory: 512Mi}", plan.Resources{CPU: 50, MemoryBytes: 512 << 20}},
 		{"resources: {limits: {cpu: 1.5, memory: 1G}}", plan.Resources{CPU: 150, MemoryBytes: 1e9}},

@@ -14,12 +14,12 @@ import (
 
 var restartPolicies = []string{plan.RestartOnFailure, plan.RestartAlways, plan.RestartNever}
 
-// otherPolicies are the spellings of Docker, systemd and Kubernetes.
+// restartPolicyAliases maps the policy names of Docker, systemd and Kubernetes to brownout's.
 var otherPolicies = map[string]string{
 	"no": plan.RestartNever, "unless-stopped": plan.RestartAlways, "onfailure": plan.RestartOnFailure,
 }
 
-// restartSpec reads a restart policy, alone or with its options.
+// restartSpec returns the spec of a restart policy, written either as a name or as a mapping with options.
 func restartSpec(doc string, v **plan.Restart) *spec {
 	r := &plan.Restart{Policy: plan.RestartOnFailure}
 	policy := &leaf{
@@ -41,7 +41,7 @@ func restartSpec(doc string, v **plan.Restart) *spec {
 	}}
 }
 
-// validateRestarts checks what a file's decoder has checked already, for literals.
+// validateRestarts checks the restart policies of a Go literal. For a file, the decoder has checked them already.
 func (t *Target) validateRestarts() (out []problem) {
 	check := func(path string, r *plan.Restart) {
 		if r != nil && (!slices.Contains(restartPolicies, r.Policy) || r.Delay < 0 || r.Max < 0) {
@@ -57,10 +57,10 @@ func (t *Target) validateRestarts() (out []problem) {
 	return out
 }
 
-// staysDownFor is the length of a fault with restart: never and without for. Its period covers a usual failover.
+// staysDownLength is the default length of a fault with restart: never. It is long enough for a typical failover.
 const staysDownFor = 5 * time.Second
 
-// validateStaysDown refuses a fault with restart: never that leaves no replica, or whose node a later fault names.
+// validateStaysDown rejects a fault with restart: never if it leaves no replica, or if a later fault names its node.
 func (s *Scenario) validateStaysDown() (out []problem) {
 	for i, f := range s.Timeline.Faults {
 		if !f.Params.StaysDown() {

@@ -14,7 +14,8 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// shardsSpec reads the slot ranges of a Redis Cluster, as their number or as their first slots.
+// shardsSpec returns the spec of a Redis Cluster's slot ranges, written either as their number or as a list of their
+// first slots.
 func shardsSpec(v *plan.Slots) *spec {
 	sp := integer("client: redis: number of a Redis Cluster's slot ranges, or the first slot of each (default: "+
 		"from redis-cli --cluster create in a command). Only selectors and metrics of a shard need it", "3",
@@ -27,14 +28,16 @@ func shardsSpec(v *plan.Slots) *spec {
 	return sp
 }
 
-// probesCluster reports whether the replicas are the user's programs, and brownout asks them for roles as Redis.
+// queriesRedisRoles reports whether the replicas run a user's program and brownout queries their roles with the Redis
+// protocol.
 func (t *Target) probesCluster() bool {
 	all := t.programs()
 	return len(all) > 0 && t.protocol() == redis.Protocol && !all[0].Leader.Asked() &&
 		all[0].Leaders != cluster.NoLeader
 }
 
-// withSlots returns t with the slot ranges that its commands give to a Redis Cluster, unless it declares them.
+// withSlots returns t with the Redis Cluster slot ranges inferred from its commands and files, unless t declares the
+// ranges.
 func (t Target) withSlots() Target {
 	if t.Slots != nil || !t.probesCluster() {
 		return t

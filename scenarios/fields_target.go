@@ -10,8 +10,8 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// targetSpec is what runs on the nodes. What its settings are depends on its kind, which may
-// stand below them: so that is looked up first.
+// targetSpec returns the spec of the target. The valid settings depend on the target's kind, which may come later in
+// the file, so the spec looks up the kind before it decodes the fields.
 func targetSpec(t *Target) *spec {
 	store := func(name, value string) {
 		if t.Config == nil {

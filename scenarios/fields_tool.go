@@ -20,7 +20,7 @@ const (
 	defaultCheckTimeout = time.Minute
 )
 
-// toolFields describe a load tool.
+// toolFields returns the workload fields that describe an external load tool.
 func toolFields(w *Workload) []field {
 	t := func() *plan.Tool {
 		if w.Tool == nil {
@@ -78,12 +78,13 @@ func checksSpec(checks *[]plan.Check) *spec {
 	}
 }
 
-// Source returns the properties of the workload's load, as its plan will have them.
+// Source returns the properties that the load will have in the plan, such as whether it has a rate and keys.
 func (w Workload) Source() plan.Source {
 	return plan.Load{Kind: w.Kind, Closed: w.Load.Closed, Tool: w.Tool}.Source()
 }
 
-// toolLoad is the plan's load for a load tool, which is a closed loop as far as brownout can know.
+// toolLoad returns the plan's load for an external load tool. brownout cannot see the tool's schedule, so it treats the
+// load as a closed loop.
 func (w Workload) toolLoad() plan.Load {
 	return plan.Load{
 		Kind: plan.ToolKind, Tool: w.Tool, Closed: true, Timeout: w.Timeout,
@@ -91,7 +92,7 @@ func (w Workload) toolLoad() plan.Load {
 	}
 }
 
-// checks returns the checks with their defaults.
+// checksWithDefaults returns a copy of s.Checks with default names and timeouts.
 func (s *Scenario) checks() []plan.Check {
 	out := slices.Clone(s.Checks)
 	for i := range out {
@@ -142,7 +143,7 @@ func (s *Scenario) checkProblems() (out []problem) {
 	return out
 }
 
-// toolProblems validates a load tool, and refuses what only the built-in clients support.
+// toolProblems validates a load tool, and rejects the settings that only the built-in clients support.
 func (s *Scenario) toolProblems() (out []problem) {
 	w := s.Workload
 	if w.Tool == nil && w.Kind == plan.ToolKind {
@@ -155,7 +156,7 @@ func (s *Scenario) toolProblems() (out []problem) {
 		out = append(out, problemAt("workload.output", err))
 	}
 	usual := Scenario{}.withDefaults().Workload
-	usual.Load.MaxClients = w.Load.MaxClients // no field of a file sets it
+	usual.Load.MaxClients = w.Load.MaxClients // a file cannot set MaxClients, so exclude it from the comparison
 	for _, f := range []struct {
 		name string
 		set  bool

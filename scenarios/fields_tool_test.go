@@ -34,7 +34,7 @@ checks: ["verify {n1.ip}", {name: log, on: n1, command: "test -s {data}/log", ti
 
 func TestMistakesWithLoadTools(t *testing.T) {
 	const tool = "workload:\n  command: bench\n"
-	for text, want := range map[string]string{ // the mistake is in the last line
+	for text, want := range map[string]string{ // each case has its error on the last line
 		tool + "expect: [linearizable]":                  "not checked",
 		tool + "expect: [no acknowledged write is lost]": "not checked",
 		tool + "expect: ['p99(put) in run < 1s']":        "no kinds",

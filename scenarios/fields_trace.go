@@ -14,11 +14,11 @@ import (
 	"brownout/internal/quantity"
 )
 
-// maxTraceBytes bounds a file of recorded delays; it has room for [plan.MostDurations] wide rows.
+// maxTraceBytes is the maximum size of a trace file. It is large enough for [plan.MostDurations] wide rows.
 const maxTraceBytes = 16 << 20
 
-// readTrace replaces the fault's parameter p, if it is @FILE or has options for reading, by the list of its delays. The
-// plan then needs neither the file nor the options.
+// readTrace replaces the fault's parameter p with the list of delays that it describes, if p is @FILE or the fault has
+// options such as unit or column. The plan then needs neither the file nor the options.
 func (f *Fault) readTrace(p plan.Param) error {
 	text := f.Params.String(p.Name)
 	o := f.traceOptions()
@@ -68,7 +68,7 @@ func (f *Fault) traceOptions() delaytrace.Options {
 	}
 }
 
-// setTrace replaces the parameter p and its options by the list that was read.
+// setTrace sets the parameter p to the list that was read, and removes the options for reading it.
 func (f *Fault) setTrace(p plan.Param, list, source string) {
 	name, isFile := strings.CutPrefix(f.Params.String(p.Name), "@")
 	f.Params[p.Name] = list

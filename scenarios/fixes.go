@@ -19,13 +19,13 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// fixSpec is one entry of timeline.fixes.
+// fixSpec returns the spec of one entry of timeline.fixes.
 func fixSpec(fix *Fix) *spec {
 	return entrySpec("fix", plan.FixKinds, fix, field{"at", true, duration(
 		"time to apply the fix, from the end of the baseline; after a fault has begun", "8s", &fix.At)})
 }
 
-// entrySpec is a fix or an action: the fields for its time, and one of kinds.
+// fixOrActionSpec returns the spec of a fix or an action, which has the given time fields and exactly one of kinds.
 func entrySpec(noun string, kinds []plan.FixKind, f *Fix, when ...field) *spec {
 	sp := &spec{doc: "one " + noun, noun: noun, fields: when, oneOf: namesOf(kinds), absent: map[string]string{}}
 	sp.begin = func(n *yamldoc.Node) { f.Line = n.At.Line }
@@ -77,8 +77,8 @@ func fixKindSpec(k plan.FixKind, f *Fix) *spec {
 	return sp
 }
 
-// restartConfigSpec accepts the settings of every target. A setting that several targets have is stored as written,
-// and checked once the target is known.
+// restartConfigSpec returns a spec that accepts the settings of every target. A setting that several targets have is
+// stored as written, and checked once the target is known.
 func restartConfigSpec(f *Fix) *spec {
 	sp := &spec{doc: "new settings of the target", begin: func(*yamldoc.Node) { f.Config = map[string]string{} }}
 	sp.fields = anySettings(configOf, func(name, value string) { f.Config[name] = value })
@@ -93,10 +93,10 @@ func restartConfigSpec(f *Fix) *spec {
 	return sp
 }
 
-// fixID is the name of the fix at an index.
+// fixID returns the ID of the fix at index i, such as fix1.
 func fixID(i int) string { return "fix" + strconv.Itoa(i+1) }
 
-// problems of fixes, by paths of the scenario.
+// fixProblems validates timeline.fixes.
 func (s *Scenario) fixProblems() (out []problem) {
 	if n := len(s.Timeline.Fixes); n > maxFixes {
 		out = append(out, problem{path: "timeline.fixes", msg: fmt.Sprintf("%d fixes; at most %d", n, maxFixes)})
@@ -107,7 +107,7 @@ func (s *Scenario) fixProblems() (out []problem) {
 	return out
 }
 
-// validateFix returns what is wrong with a fix, by paths below it.
+// validateFix validates one fix. The paths of the problems are relative to the fix.
 func (s *Scenario) validateFix(f *Fix) (out []problem) {
 	k, ok := plan.FixNamed(f.Kind)
 	if !ok {
@@ -120,7 +120,8 @@ func (s *Scenario) validateFix(f *Fix) (out []problem) {
 	_, action := plan.ActionNamed(f.Kind)
 	when := problem{path: "at", needs: entryPaths}
 	switch end := t.Faulty() + t.Recovery; {
-	case triggered && f.At <= first, !triggered && !action: // an action may be rehearsed on a healthy cluster
+	case triggered && f.At <= first, !triggered && !action:
+		// a fix of an action kind is also valid in a timeline without faults
 		when.msg = "no fault is active at " + quantity.Duration(f.At)
 		when.hint = s.faultTimes()
 		if action {
@@ -138,7 +139,8 @@ func (s *Scenario) validateFix(f *Fix) (out []problem) {
 	return append(out, s.validateOperation(f, k)...)
 }
 
-// validateOperation returns what is wrong with the parameters of a fix or an action, by paths below it.
+// validateFixParams validates the parameters of a fix or an action. The paths of the problems are relative to the fix
+// or action.
 func (s *Scenario) validateOperation(f *Fix, k plan.FixKind) (out []problem) {
 	bad := func(name, hint, format string, a ...any) {
 		out = append(out, problem{path: name, msg: fmt.Sprintf(format, a...), hint: hint})
@@ -178,7 +180,7 @@ func (s *Scenario) validateOperation(f *Fix, k plan.FixKind) (out []problem) {
 	return below(k.Name, out)
 }
 
-// validateRestart checks what a node.restart changes on nodes that run of, a target of the kind k.
+// validateRestart checks the changes that a node.restart makes to nodes that run groupTarget, whose kind is k.
 func validateRestart(f *Fix, k kind.Kind, of plan.Target) (out []problem) {
 	bad := func(path, hint, format string, a ...any) {
 		out = append(out, problem{path: path, msg: fmt.Sprintf(format, a...), hint: hint, needs: []string{"target"}})
@@ -209,18 +211,18 @@ func validateRestart(f *Fix, k kind.Kind, of plan.Target) (out []problem) {
 	return out
 }
 
-// withSettings returns a target's settings with others in place of some.
+// withSettings returns a copy of the settings base, overridden by config.
 func withSettings(base, config map[string]string) map[string]string {
 	all := map[string]string{}
 	maps.Copy(all, base)
 	maps.Copy(all, config)
 	if all["lock"] != "sharded" && config["lock_shards"] == "" {
-		delete(all, "lock_shards") // of the lock before
+		delete(all, "lock_shards") // the setting applied only to the previous, sharded lock
 	}
 	return all
 }
 
-// validateFixed checks the fault that a fix changes.
+// validateChangedFault checks the fault that a fix heals or whose limit it raises.
 func (s *Scenario) validateFixed(f *Fix, k plan.FixKind) (out []problem) {
 	bad := func(name, hint, format string, a ...any) []problem {
 		return append(out, problem{path: join(k.Name, name), msg: fmt.Sprintf(format, a...), hint: hint, needs: []string{"timeline.faults"}})
@@ -250,7 +252,7 @@ func (s *Scenario) validateFixed(f *Fix, k plan.FixKind) (out []problem) {
 	}
 	if err != nil {
 		hint := "write to: " + paramExample(limit)
-		if old, ok := fault.Params[limit.Key()]; ok { // the example may be no higher
+		if old, ok := fault.Params[limit.Key()]; ok { // the example value might not be above the current limit
 			hint = "write a limit above " + printParam(limit, old)
 		}
 		return bad("to", hint, "limit of %s: %v", fault.Kind, err)
@@ -262,7 +264,7 @@ func (s *Scenario) validateFixed(f *Fix, k plan.FixKind) (out []problem) {
 	return nil
 }
 
-// lasts reports whether a fault is in force at a time and was before.
+// activeAt reports whether the fault has started before at and has not yet ended.
 func (f *Fault) lasts(at time.Duration) bool { return f.At < at && at < f.At+f.length() }
 
 func (s *Scenario) faultNamed(id string) *Fault {
@@ -274,7 +276,7 @@ func (s *Scenario) faultNamed(id string) *Fault {
 	return nil
 }
 
-// faultTimes says when faults are in force.
+// faultTimesHint returns a hint that lists when each fault is active.
 func (s *Scenario) faultTimes() string {
 	var words []string
 	for i, f := range s.Timeline.Faults {
@@ -287,9 +289,10 @@ func (s *Scenario) faultTimes() string {
 	return strings.Join(words, ", ")
 }
 
-// resolveFix counts a fix's time from the run's zero and writes its limit as its fault has it.
+// resolveFix converts a fix to its plan form. The time counts from the start of the run, and a raised limit has the key
+// and unit of the fault's parameter.
 func (s *Scenario) resolveFix(f *Fix, baselineEnd time.Duration) plan.Fix {
-	k, _ := plan.FixNamed(f.Kind) // problems has seen to it
+	k, _ := plan.FixNamed(f.Kind) // validation has checked the kind
 	on := inShards(cmp.Or(f.On, k.On, s.newNodes()[f]), s.Target.planned().ShardSlots())
 	r := plan.Fix{
 		Kind: f.Kind, At: baselineEnd + f.At, For: f.For, On: on, Fault: f.Fault, Params: plan.Params{},
@@ -299,7 +302,7 @@ func (s *Scenario) resolveFix(f *Fix, baselineEnd time.Duration) plan.Fix {
 	def, _ := target.Named(s.Target.Kind)
 	for name, value := range def.WithDefaults(f.Config) {
 		if f.Config[name] != "" {
-			r.Config[name] = value // in its canonical form
+			r.Config[name] = value // use the canonical spelling of the value
 		}
 	}
 	if k.Changes == plan.LimitFault {
@@ -314,7 +317,7 @@ func (s *Scenario) resolveFix(f *Fix, baselineEnd time.Duration) plan.Fix {
 	return r
 }
 
-// thinOf says how fixes change the load.
+// loadReductions returns the load reductions of the load.thin fixes, sorted by time.
 func thinOf(fixes []plan.Fix) (out []plan.Thin) {
 	for _, f := range fixes {
 		if f.Kind == "load.thin" {

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/plan"
 )
 
-// withFixes is a scenario of two faults and some fixes.
+// scenarioWithFixes returns a scenario file with two faults and the given fixes.
 func withFixes(fixes string) string {
 	return fmt.Sprintf(`version: 1
 name: fixed

@@ -10,13 +10,15 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// A correction is a change to the file that might remove an error. It is offered only if it causes no new one.
+// A correction is a change to the file that might remove an error. It is suggested only if it causes no new error.
 type correction struct {
-	hint  string        // how it is offered
-	name  string        // what it introduces, for when it is not enough; "" if it is then not worth a mention
+	hint string // text of the suggestion
+	// what the correction introduces, for the hint "the closest is NAME" when it causes another error; "" to omit that
+	// hint
+	name  string
 	from  location      // the entry to remove, if any
-	to    location      // the entry to add, if any; with an empty key, the value to replace
-	value *yamldoc.Node // nil for the value that was removed
+	to    location      // the entry to add, if any; with an empty key, the node to replace
+	value *yamldoc.Node // the new value; nil to reuse the value of the removed entry
 }
 
 // A location is a key in the mapping at a path. Keys may contain dots.
@@ -24,14 +26,15 @@ type location struct{ parent, key string }
 
 func (l location) path() string { return strings.TrimSuffix(join(l.parent, l.key), ".") }
 
-// An offer lists the corrections of one error, the most likely first.
+// A correctionSet lists the candidate corrections of one error, the most likely first.
 type offer struct {
 	corrections []correction
-	unverified  string // the error's hint until they are tried
-	otherwise   string // the hint if none applies
+	unverified  string // the error's hint until the corrections have been tried
+	otherwise   string // the hint if no correction applies
 }
 
-// offer attaches corrections to the last error.
+// offerCorrections attaches candidate corrections to the most recent error. fallback is the hint if none of them
+// applies.
 func (d *decoder) offer(otherwise string, corrections ...correction) {
 	if d.offers == nil {
 		d.offers = map[string]offer{}
@@ -46,7 +49,7 @@ func (d *decoder) offer(otherwise string, corrections ...correction) {
 
 func scalar(text string) *yamldoc.Node { return &yamldoc.Node{Kind: yamldoc.Scalar, Text: text} }
 
-// apply changes the tree, and reports whether it has the places that c names.
+// apply applies the correction to the tree. It returns false if the tree lacks a location that c refers to.
 func (c correction) apply(root *yamldoc.Node) bool {
 	entry := yamldoc.Entry{Key: c.to.key, Value: c.value}
 	if c.from.key != "" {
@@ -73,7 +76,8 @@ func (c correction) apply(root *yamldoc.Node) bool {
 	return n.Kind == yamldoc.Mapping
 }
 
-// ensure returns the node at path, and adds the mappings that are missing. It returns nil if a value is in the way.
+// ensurePath returns the node at path, and creates any missing mappings on the way. It returns nil if an ancestor is
+// not a mapping.
 func ensure(root *yamldoc.Node, path string) *yamldoc.Node {
 	if n := root.Find(path); n != nil {
 		return n
@@ -88,22 +92,23 @@ func ensure(root *yamldoc.Node, path string) *yamldoc.Node {
 	return n
 }
 
-// Each trial validates the whole file again, so their number is bounded, and lower for a large file.
+// Each attempt to verify a hint validates the whole file again, so the attempts are limited both in number and in total
+// bytes.
 const (
 	mostTrials     = 60
 	mostTrialBytes = 256 << 10
 )
 
-// A verifier tries corrections on copies of a tree.
+// A hintVerifier tries corrections on copies of a tree.
 type verifier struct {
 	root   *yamldoc.Node
-	errs   Errors // of root
+	errs   Errors // errors of the unchanged tree
 	check  func(root *yamldoc.Node) Errors
-	trials int // that are left
+	trials int
 }
 
-// verifyHints replaces each hint of errs that causes a new error, and drops the errors that a working hint for an
-// unknown field also removes. check returns the errors of a tree.
+// verifyHints replaces each hint in errs that would cause a new error. If a working correction also removes other
+// errors, those errors are dropped. check returns the errors of a tree.
 func verifyHints(root *yamldoc.Node, errs Errors, offers map[string]offer, check func(*yamldoc.Node) Errors) Errors {
 	if len(errs) == 0 {
 		return nil
@@ -134,7 +139,8 @@ func verifyHints(root *yamldoc.Node, errs Errors, offers map[string]offer, check
 	return slices.DeleteFunc(errs, func(e *Error) bool { return follows[e] })
 }
 
-// try returns the errors after a correction, and those of them that are new. ok is false if it was not tried.
+// try applies c to a copy of the tree and returns all remaining errors and the subset that is new. ok is false if c
+// does not apply or no attempts are left.
 func (v *verifier) try(c correction) (left, fresh Errors, ok bool) {
 	if v.trials == 0 {
 		return nil, nil, false
@@ -154,8 +160,8 @@ func (v *verifier) try(c correction) (left, fresh Errors, ok bool) {
 	return left, fresh, true
 }
 
-// choose returns the hint of the first correction that works, and the errors that it leaves. If none works, the hint
-// says what is wrong with the closest.
+// choose returns the hint of the first correction that works, and the errors that remain after it. If no correction
+// works, the hint names the closest one and the error that it causes.
 func (v *verifier) choose(o offer) (hint string, left Errors, works bool) {
 	hint = o.otherwise
 	least := 0
@@ -174,7 +180,8 @@ func (v *verifier) choose(o offer) (hint string, left Errors, works bool) {
 	return hint, nil, false
 }
 
-// distance weighs the errors that a correction causes. An unknown field shows that another thing was meant.
+// errorScore rates the errors that a correction causes; lower is better. An unknown field counts twice, because it
+// indicates that the user meant something else.
 func distance(errs Errors) int {
 	n := len(errs)
 	for _, e := range errs {
@@ -185,16 +192,16 @@ func distance(errs Errors) int {
 	return n
 }
 
-// notEnough names a correction together with the error that it leads to.
+// notEnough returns a hint that names the closest correction and the error that it would cause.
 func notEnough(name string, then *Error) string {
 	if then.Code == DuplicateField {
 		return "the closest is " + name + ", which is set already; merge the two, or remove one"
 	}
-	msg, _, _ := strings.Cut(then.Msg, "; write ") // that remedy was not tried
+	msg, _, _ := strings.Cut(then.Msg, "; write ") // drop the error's own suggestion, which has not been verified
 	return "the closest is " + name + ", but then: " + msg
 }
 
-// The parsers of values, in several packages, word their suggestions alike.
+// These patterns match the suggestions in error messages. The value parsers of several packages use the same wording.
 var (
 	suggestedWords  = regexp.MustCompile(`^did you mean "(.+)"\?$`)
 	suggestedValues = regexp.MustCompile(`^((.+) (?:has no unit|is ambiguous)); write (.+)$`)
@@ -202,7 +209,7 @@ var (
 	alternatives    = regexp.MustCompile(`, | or `)
 )
 
-// values removes the values that do not work from those that e suggests.
+// values tries each value that e suggests, and removes those that cause a new error from its message or hint.
 func (v *verifier) values(e *Error) {
 	if m := suggestedValues.FindStringSubmatch(e.Msg); m != nil {
 		good, why := v.replacements(e.Path, m[2], alternatives.Split(m[3], -1))
@@ -221,8 +228,8 @@ func (v *verifier) values(e *Error) {
 	}
 }
 
-// replacements returns the words that work in place of wrong in the value at path, and why the first of the others
-// does not. A word that cannot be tried is kept: its parser has accepted it.
+// workingReplacements returns the words that cause no new error in place of wrong in the value at path. why describes
+// the error of the first rejected word. A word that cannot be tried is kept, because its parser has accepted it.
 func (v *verifier) replacements(path, wrong string, words []string) (good []string, why string) {
 	n := v.root.Find(path)
 	if n == nil || strings.Count(n.Text, wrong) != 1 {

@@ -12,7 +12,8 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// otherNames maps a field of other tools, or of other faults, to those that may be meant. The value decides.
+// fieldSynonyms maps field names from other tools or other fault kinds to the fields that the user may mean. The value
+// that the user wrote determines which of them is suggested.
 var otherNames = map[string][]string{
 	"on": {"from"}, "from": {"on"}, "node": {"on", "from"}, "nodes": {"on", "from"}, "target": {"on", "from"},
 	"source": {"from"}, "src": {"from"}, "destination": {"to"}, "dst": {"to"},
@@ -26,7 +27,8 @@ var otherNames = map[string][]string{
 	"thresholds": {"expect"}, "assert": {"expect"}, "assertions": {"expect"}, "expectations": {"expect"},
 }
 
-// unknown records a key of n that is no field, with the ways to correct it.
+// reportUnknownField records an error for the entry e of n, which is not a field of s, together with candidate
+// corrections.
 func (d *decoder) unknown(n *yamldoc.Node, e yamldoc.Entry, s *spec, path string) {
 	from := location{path, e.Key}
 	key := strings.ToLower(e.Key)
@@ -37,7 +39,8 @@ func (d *decoder) unknown(n *yamldoc.Node, e yamldoc.Entry, s *spec, path string
 	}
 	words := nearest.Words(key, s.names())
 	if words != nil {
-		d.failed = append(d.failed, join(path, words[0])) // it is there, misspelt
+		// the key is a misspelling of this field, so do not also report the field as missing
+		d.failed = append(d.failed, join(path, words[0]))
 	}
 	if known {
 		d.offer("", s.instead[e.Key]...)
@@ -69,7 +72,7 @@ func (d *decoder) unknown(n *yamldoc.Node, e yamldoc.Entry, s *spec, path string
 	d.offer("valid fields: "+strings.Join(s.names(), ", "), all...)
 }
 
-// fits reports whether a value has a shape that s accepts.
+// acceptsShape reports whether s accepts a node of n's kind: a mapping, a list or a scalar.
 func (s *spec) fits(n *yamldoc.Node) bool {
 	switch n.Kind {
 	case yamldoc.Mapping:
@@ -80,7 +83,7 @@ func (s *spec) fits(n *yamldoc.Node) bool {
 	return s.leaf != nil
 }
 
-// sample is a value as the file has it, or its shape.
+// abbreviateValue returns a scalar as it is written in the file, and a placeholder such as [...] for other values.
 func sample(n *yamldoc.Node) string {
 	switch n.Kind {
 	case yamldoc.List:
@@ -91,7 +94,8 @@ func sample(n *yamldoc.Node) string {
 	return cmp.Or(n.Raw, "...")
 }
 
-// beside moves an entry of n into the mappings next to it that have such a field.
+// movesIntoSiblings returns corrections that move the entry e of n into the sibling mappings that have a field of that
+// name.
 func (s *spec) beside(n *yamldoc.Node, e yamldoc.Entry, from location) (out []correction) {
 	for _, f := range s.fields {
 		inner := f.spec.field(e.Key)
@@ -105,7 +109,7 @@ func (s *spec) beside(n *yamldoc.Node, e yamldoc.Entry, from location) (out []co
 	return out
 }
 
-// around moves an entry into the mappings around its own that have such a field.
+// movesToAncestors returns corrections that move an entry into the enclosing mappings that have a field of that name.
 func (d *decoder) around(from location) (out []correction) {
 	for _, l := range slices.Backward(d.above[:len(d.above)-1]) {
 		if l.spec.field(from.key) == nil {
@@ -115,9 +119,11 @@ func (d *decoder) around(from location) (out []correction) {
 		c.hint = fmt.Sprintf("%s is a field of %s, at the same level as %s",
 			from.key, last(l.path), next(l.path, from.parent))
 		if l.node.Entry(from.key) == nil {
-			d.failed = append(d.failed, c.to.path()) // it is there, a level too low
+			// the key is one level too low, so do not also report it as missing
+			d.failed = append(d.failed, c.to.path())
 		}
-		if l.node.Entry(from.key) == nil || l.path != "" { // a second name or version is not the scenario's
+		// if the top level already has this key, such as name or version, the user meant something else
+		if l.node.Entry(from.key) == nil || l.path != "" {
 			c.name = from.key + " in " + last(l.path)
 			out = append(out, c)
 		}
@@ -125,10 +131,11 @@ func (d *decoder) around(from location) (out []correction) {
 	return out
 }
 
-// elsewhere moves an entry to the other fields called name.
+// movesElsewhere returns corrections that move an entry to the other fields called name.
 func (d *decoder) elsewhere(e yamldoc.Entry, from location, name string) (out []correction) {
 	for _, l := range d.places(name) {
-		if l.path == from.parent || strings.Contains(name, ".") { // such a path would be ambiguous
+		// a name that contains a dot would make the suggested path ambiguous
+		if l.path == from.parent || strings.Contains(name, ".") {
 			continue
 		}
 		c := correction{from: from, to: location{l.path, name}}
@@ -142,11 +149,11 @@ func (d *decoder) elsewhere(e yamldoc.Entry, from location, name string) (out []
 	return out
 }
 
-// mostPlaces bounds how many fields of one name are tried.
+// maxFieldCandidates is the maximum number of fields of the same name that are tried as corrections.
 const mostPlaces = 6
 
-// places returns the mappings that have a field called name, the nearest first. A field of a list's item, such as a
-// fault, stays in that item.
+// nearestWithField returns the mappings that have a field called name, the nearest first. Inside a list item, such as a
+// fault, the search does not leave that item.
 func (d *decoder) places(name string) (out []level) {
 	for _, l := range slices.Backward(d.above) {
 		for _, found := range l.spec.having(name, l.path) {
@@ -161,8 +168,8 @@ func (d *decoder) places(name string) (out []level) {
 	return out[:min(len(out), mostPlaces)]
 }
 
-// having returns the mappings at and below s that have a field called name, breadth first. It enters no list and no
-// kind of fault.
+// mappingsWithField returns the mappings at and below s that have a field called name, in breadth-first order. It does
+// not descend into lists or into the fields of oneOf, such as fault kinds.
 func (s *spec) having(name, path string) (out []level) {
 	for queue := []level{{spec: s, path: path}}; len(queue) > 0; queue = queue[1:] {
 		l := queue[0]
@@ -178,8 +185,9 @@ func (s *spec) having(name, path string) (out []level) {
 	return out
 }
 
-// reshape offers corrections for the last error, a value of the wrong shape: as the item of a list, as the first field
-// of a mapping, or in another field of its name.
+// offerShapeCorrections attaches corrections to the most recent error, which is about a value of the wrong shape. The
+// corrections wrap the value in a list, make it the first field of a mapping, or move it to another field of the same
+// name.
 func (d *decoder) reshape(n *yamldoc.Node, s *spec, path string) {
 	if len(d.above) == 0 || len(d.errs) > maxErrors || d.errs[len(d.errs)-1].Hint != "" {
 		return
@@ -205,7 +213,7 @@ func (d *decoder) reshape(n *yamldoc.Node, s *spec, path string) {
 	d.offer("", all...)
 }
 
-// missing records a required field that n lacks.
+// reportMissingField records an error for the required field f, which n lacks.
 func (d *decoder) missing(n *yamldoc.Node, f field, path string) {
 	to := location{path, f.name}
 	d.fail(to.path(), n.At, n.Width(), fmt.Sprintf("%s has no %s", last(path), f.name), "")
@@ -215,14 +223,14 @@ func (d *decoder) missing(n *yamldoc.Node, f field, path string) {
 	}
 	words := f.name + ": " + f.spec.leaf.example
 	hint := "write " + words
-	if last(path) == "memory.limit" { // no value suits every store and load
+	if last(path) == "memory.limit" { // no memory limit suits every store and load
 		hint += " if the load fills that much; otherwise use memory.pressure, which needs no limit"
 	}
 	d.offer("", correction{hint: hint, name: words, to: to, value: scalar(f.spec.leaf.example)})
 }
 
-// refuseProgram takes the fields that describe a user's program out of the spec of a built-in target. If they were
-// read, the target would be validated as a program that lacks the others.
+// rejectProgramFields removes the fields that describe a user's program from the spec of a built-in target. If such a
+// field were decoded, the target would be validated as a program whose other fields are missing.
 func refuseProgram(sp *spec, n *yamldoc.Node, kind string) {
 	if kind == program.Kind.Name || kind == compose.Kind.Name {
 		return

@@ -9,12 +9,12 @@ import (
 	"brownout/internal/nearest"
 )
 
-// notFound is the error for a name that is neither a file nor a built-in scenario. It suggests a similar file, or else
-// similar built-in scenarios.
+// notFoundError returns the error for a name that is neither a file nor a built-in scenario. It suggests a similar
+// file, or else similar built-in scenarios.
 func notFound(arg string) *Error {
 	dir, base := filepath.Split(arg)
 	stem := strings.TrimSuffix(base, filepath.Ext(base))
-	entries, _ := os.ReadDir(cmp.Or(dir, ".")) // without them, there is no similar file
+	entries, _ := os.ReadDir(cmp.Or(dir, ".")) // if the directory is unreadable, no file is suggested
 	files := map[string]string{}
 	var stems []string
 	for _, e := range entries {

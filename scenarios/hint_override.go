@@ -9,20 +9,20 @@ import (
 	"brownout/internal/nearest"
 )
 
-// An unknownPath is the error of a path with a part that is no field.
+// An unknownPathError reports that an override's path contains an unknown field.
 type unknownPath struct {
 	hinted
-	guesses []guess // the most likely first
-	fields  string  // the hint if none applies
+	guesses []guess // paths that the user may have meant, the most likely first
+	fields  string  // list of the valid fields, which is the hint if no guess applies
 }
 
 func (u *unknownPath) Unwrap() error { return &u.hinted }
 
-// A guess is a path that may be meant, and the part of it that a hint names.
+// A pathGuess is a path that the user may have meant. shown is the part of the path that a hint prints.
 type guess struct{ path, shown string }
 
-// unknownPath says which part of a path does not exist, and what may be meant: a field of that name elsewhere, or a
-// neighbour. sp is the spec at done, the part that exists.
+// unknownPath returns the error for a path whose prefix done exists but whose remainder rest does not. sp is the spec
+// at done. The error's guesses are fields of the same name elsewhere, and fields of sp with a similar name.
 func (doc *document) unknownPath(sp *spec, rest, done string) *unknownPath {
 	name := rest
 	if i := strings.IndexAny(rest, ".["); i > 0 {

@@ -52,14 +52,14 @@ func TestOneMistakeHasOneErrorAndItsHint(t *testing.T) {
 	}
 }
 
-// A slip is a scenario with one generated mistake, which is at a key of the mapping at parent.
+// A mutatedScenario is a scenario with one generated mistake, which is at key in the mapping at the path parent.
 type slip struct {
 	root        *yamldoc.Node
 	parent, key string
 }
 
-// moved returns the scenario with the entry under another name or parent, or with another value if text is set.
-// Without a key, the entry is removed.
+// moved returns a copy of the scenario in which the entry has the given parent and key. If text is not empty, it
+// replaces the entry's value. If key is empty, the entry is removed.
 func (s slip) moved(parent, key, text string) slip {
 	root := s.root.Clone()
 	n := root.Find(s.parent)
@@ -76,8 +76,8 @@ func (s slip) moved(parent, key, text string) slip {
 	return slip{root, parent, key}
 }
 
-// slips misspells, misplaces and omits each field below path, and misspells each value or drops its unit. It skips the
-// fields in seen.
+// generateMistakes returns scenarios that each misspell, misplace or omit one field below path, misspell its value, or
+// drop its unit. It skips the fields in seen.
 func slips(root *yamldoc.Node, path string, above []string, seen map[string]bool) (out []slip) {
 	n := root.Find(path)
 	for i := range n.Items {
@@ -112,7 +112,8 @@ func slips(root *yamldoc.Node, path string, above []string, seen map[string]bool
 	return out
 }
 
-// followed returns the scenarios that a user writes after reading e, one for each alternative. It reads only the text.
+// followHint returns the scenarios that a user would write after reading e, one for each suggested alternative. It uses
+// only the text of the error.
 func (s slip) followed(e *Error) (out []slip) {
 	var m []string
 	says := func(pattern string) bool {

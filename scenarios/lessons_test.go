@@ -9,7 +9,8 @@ import (
 	"brownout/internal/report/lessons"
 )
 
-// TestLessonsShowACulpritAndItsFix: each says what calm, slow, diagnosed and fixed mean.
+// TestLessonsShowACulpritAndItsFix checks that each lesson has expectations for the baseline, the slowdown, the
+// diagnosis and the fix.
 func TestLessonsShowACulpritAndItsFix(t *testing.T) {
 	all := ListLessons()
 	for _, e := range all {

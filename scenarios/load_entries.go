@@ -17,28 +17,28 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// Bounds of timeline.load.
+// Limits and defaults of timeline.load.
 const (
 	maxLoadEntries  = 1000
-	maxOfMax        = 10_000 // percent; an overload is more than the maximum
+	maxOfMax        = 10_000 // percent of the calibrated maximum throughput; above 100 to allow overload
 	defaultClients  = 16
-	maxBurstClients = 256 // default number of clients for the highest rates
+	maxBurstClients = 256 // upper limit for the default number of clients
 )
 
 // A LoadEntry is one entry of the timeline's load. A zero field leaves that property of the workload unchanged.
 type LoadEntry struct {
 	At   time.Duration // start time, from the end of the baseline
 	For  time.Duration // duration; required
-	Name string        // optional, for expectations
+	Name string        // optional name by which expectations refer to the entry
 
 	Factor float64 // rate as a multiple of the workload's
 	Rate   float64 // operations per second
 	OfMax  float64 // percent of the calibrated maximum throughput
-	Idle   bool    // a rate of 0
+	Idle   bool    // the rate is 0, so no operations are sent
 
 	Mix     []plan.Share
 	Value   int64 // size of a written value in bytes
-	Keys    Keys  // Count selects the first keys of the workload
+	Keys    Keys  // key distribution; Count restricts the load to the first keys of the workload
 	Profile *plan.Profile
 	Line    int // line number in the file
 }
@@ -97,7 +97,8 @@ func (e *LoadEntry) setRate(text string) error {
 	return err
 }
 
-// change returns the entry as the plan has it. ops are the workload's operations, in the order of a mix.
+// toLoadChange converts the entry to a [plan.LoadChange]. ops lists the workload's operations in the order that the mix
+// must have.
 func (e LoadEntry) change(ops []string) plan.LoadChange {
 	c := plan.LoadChange{
 		Factor: e.Factor, Rate: e.Rate, OfMax: e.OfMax / 100, Idle: e.Idle, Mix: ordered(e.Mix, ops),
@@ -109,7 +110,7 @@ func (e LoadEntry) change(ops []string) plan.LoadChange {
 
 // loadEntries returns the plan's load entries in the file's order.
 func (s *Scenario) loadEntries(zero time.Duration) (out []plan.LoadEntry) {
-	row, _ := s.Workload.row() // validated
+	row, _ := s.Workload.row() // validation has checked the kind
 	for i, e := range s.Timeline.Load {
 		out = append(out, plan.LoadEntry{
 			ID: loadID(i), Name: e.Name, Start: zero + e.At, End: zero + e.At + e.For,
@@ -119,8 +120,9 @@ func (s *Scenario) loadEntries(zero time.Duration) (out []plan.LoadEntry) {
 	return out
 }
 
-// defaultClients grows with the highest rate of the load entries, so that the clients do not limit a burst. A user's
-// program keeps the usual number, because its clients may be processes and its connections limited.
+// defaultClients returns the default number of clients. It grows with the highest rate of the load entries, so that the
+// clients do not limit a burst. It does not grow for a user's program, whose clients may be processes and whose
+// connections may be limited.
 func (s *Scenario) defaultClients() int {
 	factor := 1.0
 	base := s.Workload.Load
@@ -140,16 +142,17 @@ func (s *Scenario) defaultClients() int {
 	return int(min(defaultClients*factor, maxBurstClients))
 }
 
-// ordinaryMaxClients leaves room below the default connection limits of ZooKeeper (60) and PostgreSQL (100).
+// conservativeMaxClients stays below the default connection limits of ZooKeeper (60) and PostgreSQL (100).
 const ordinaryMaxClients = 48
 
-// maxClients returns the size to which the pool of a load without workload.load.clients grows, or 0 if it does not.
+// maxClients returns the size to which the client pool may grow if workload.load.clients is not set, or 0 if the pool
+// does not grow.
 func (s *Scenario) maxClients() int {
 	switch {
 	case s.Workload.Load.Closed || !s.Workload.Source().Adjustable:
 		return 0
 	case slices.Contains([]string{"kvserver", "redis", "valkey", "etcd", "nats"}, s.Target.protocol()):
-		return maxBurstClients // these accept thousands of connections
+		return maxBurstClients // these stores accept thousands of connections
 	}
 	return max(ordinaryMaxClients, s.Workload.Load.Clients)
 }
@@ -242,7 +245,7 @@ func (e LoadEntry) problems(w *Workload) (out []problem) {
 	return out
 }
 
-// sends reports whether the workload or a load entry has a kind of operation.
+// sendsOperation reports whether the mix of the workload or of a load entry contains the operation op.
 func (s *Scenario) sends(op string) bool {
 	return ordered(s.Workload.Mix, []string{op}) != nil ||
 		slices.ContainsFunc(s.Timeline.Load, func(e LoadEntry) bool { return ordered(e.Mix, []string{op}) != nil })

@@ -14,8 +14,8 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// Locate adds the position in source to an error that refuses the plan's target, faults or fixes,
-// so that the reader need not count to find f7.
+// Locate adds a position in the scenario file source to an error that rejects the plan's target, faults, fixes or
+// actions. The user then sees a line number, and does not have to count entries to find a fault such as f7.
 func Locate(err error, p *plan.Plan, source []byte) error {
 	all := []error{err}
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
@@ -23,7 +23,7 @@ func Locate(err error, p *plan.Plan, source []byte) error {
 	}
 	doc := &document{name: p.File, text: yamldoc.Normalize(source)}
 	if doc.read() != nil {
-		return err // of a plan that came from no file
+		return err // the plan did not come from a file
 	}
 	if e, ok := errors.AsType[*tool.MissingError](err); ok {
 		if n := doc.root.Find(e.Path); n != nil && !strings.HasPrefix(doc.text, flattenedHeader) {
@@ -40,7 +40,7 @@ func Locate(err error, p *plan.Plan, source []byte) error {
 			continue
 		}
 		if r.Fault != plan.EntryID(r.Fault) {
-			all[i] = nil // the first repetition has the same refusal
+			all[i] = nil // drop it, because the first repetition reports the same refusal
 			continue
 		}
 		var e *Error
@@ -60,7 +60,8 @@ func Locate(err error, p *plan.Plan, source []byte) error {
 	return errors.Join(all...)
 }
 
-// refusedField locates a target field that this host cannot satisfy. It returns err if the file lacks the field.
+// locateFieldError adds a position to the error of a target field that this host cannot satisfy. It returns err if the
+// file lacks the field.
 func (doc *document) refusedField(field *kind.FieldError, err error) error {
 	var path string
 	var n *yamldoc.Node
@@ -81,8 +82,9 @@ func (doc *document) refusedField(field *kind.FieldError, err error) error {
 	})
 }
 
-// asks returns where the text asks for a fault or a fix, nil if it does not. Overrides may have
-// added lines above it, which the user's file does not have.
+// errorAtEntry returns an Error without a message that points at the kind name in the timeline entry at path, or nil if
+// the text has no such entry. line is the entry's line in the user's file, which differs from its line in the text if
+// overrides have added lines above it.
 func (doc *document) asks(path, name string, line int) *Error {
 	n := doc.root.Find(path)
 	if n == nil || line == 0 {
@@ -92,7 +94,8 @@ func (doc *document) asks(path, name string, line int) *Error {
 	if kind == nil {
 		return nil
 	}
-	if strings.HasPrefix(doc.text, flattenedHeader) { // only the line is known of the user's file
+	// in a flattened source, only the entry's line in the user's file is known
+	if strings.HasPrefix(doc.text, flattenedHeader) {
 		return &Error{File: doc.name, Path: join(path, name), Line: line, Col: 1, Width: 1}
 	}
 	added := n.At.Line - line

@@ -10,7 +10,8 @@ import (
 	"brownout/faults"
 )
 
-// TestRefusedFaultsAreToldWhereTheyAre, in the lines of the user's own file.
+// TestLocateAddsPositionsToRefusedFaults checks that the positions refer to the user's file, even if overrides add
+// lines.
 func TestRefusedFaultsAreToldWhereTheyAre(t *testing.T) {
 	const src = `version: 1
 name: big

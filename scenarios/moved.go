@@ -12,11 +12,11 @@ import (
 // Types of the run engine and of long-running clusters.
 type (
 	Pair       = session.Pair        // two runs that share a host
-	DirError   = testbed.DirError    // a run directory that cannot be used
-	Info       = standing.Info       // a running cluster
-	NodeInfo   = standing.NodeInfo   // one of its nodes
-	FaultState = standing.FaultState // one of its active faults
-	Now        = standing.Now        // its live diagnosis
+	DirError   = testbed.DirError    // the error for a run directory that cannot be used
+	Info       = standing.Info       // the description of a running cluster
+	NodeInfo   = standing.NodeInfo   // the description of a node of a running cluster
+	FaultState = standing.FaultState // an active fault of a running cluster
+	Now        = standing.Now        // the live diagnosis of a running cluster
 )
 
 // NewPair changes two plans so that their loads alternate in time slices of the given length.

@@ -15,12 +15,12 @@ type (
 	Options      = session.Options       // options of [Run]
 	StartOptions = standing.StartOptions // options of [StartServer]
 	Remote       = standing.Remote       // a client of a running cluster
-	Captured     = standing.Captured     // the counters of [Capture]
-	NoPlaceError = standing.NoPlaceError // an unknown node name
+	Captured     = standing.Captured     // the counters that [Capture] returns
+	NoPlaceError = standing.NoPlaceError // the error for an unknown node name
 )
 
-// Run runs a plan and records it in o.Dir, also after an error or an interrupt. It does not judge the run.
-// An error that matches [errors.ErrUnsupported] means that this host cannot run the plan.
+// Run runs a plan and records it in o.Dir, even after an error or an interrupt. It does not compute a verdict. An error
+// that matches [errors.ErrUnsupported] means that this host cannot run the plan.
 func Run(ctx context.Context, o Options) error {
 	o.Locate = Locate
 	return session.Run(ctx, o)
@@ -29,12 +29,13 @@ func Run(ctx context.Context, o Options) error {
 // StartServer starts a long-running cluster in the background and returns when it is ready.
 func StartServer(ctx context.Context, o StartOptions) error { return standing.StartServer(ctx, o) }
 
-// ServeForeground holds a long-running cluster until ctx ends or it is stopped. It calls ready once.
+// ServeForeground runs a long-running cluster in this process until ctx ends or the cluster is stopped. It calls ready
+// once.
 func ServeForeground(ctx context.Context, o StartOptions, ready func()) error {
 	return standing.ServeForeground(ctx, o, ready)
 }
 
-// ServeMain is the main function of the process that holds a long-running cluster.
+// ServeMain is the main function of the background process that runs a long-running cluster.
 func ServeMain(args []string) int { return standing.ServeMain(args) }
 
 // Running returns the ids of the clusters that are up on this host.
@@ -43,7 +44,7 @@ func Running() ([]string, error) { return standing.Running() }
 // Connect finds the running cluster called id, or the only one if id is "".
 func Connect(id string) (*Remote, error) { return standing.Connect(id) }
 
-// Ask sends one kvserver command to a running cluster and returns the answer and the node that gave it.
+// Ask sends one kvserver command to a running cluster and returns the reply and the node that sent it.
 func Ask(ctx context.Context, info Info, words []string) (a kv.Answer, node string, err error) {
 	return standing.Ask(ctx, info, words)
 }

@@ -9,16 +9,16 @@ import (
 	"brownout/internal/workload"
 )
 
-// maxDescribed bounds the cache of [describeOps].
+// maxOpsCacheEntries is the maximum size of the cache of [describeOps].
 const maxDescribed = 64
 
 type loadAndSeed struct {
-	load string // as in plan.json
+	load string // the load encoded as JSON
 	seed uint64
 }
 
 var (
-	describedMu sync.Mutex // guards described, and is not held while a stream is hashed
+	describedMu sync.Mutex // guards opsCache; not held while operations are hashed
 	described   = map[loadAndSeed]plan.Ops{}
 )
 
@@ -42,6 +42,6 @@ func describeOps(l plan.Load, seed uint64) plan.Ops {
 		described[key] = ops
 		describedMu.Unlock()
 	}
-	ops.Rows = slices.Clone(ops.Rows) // the plan owns them
+	ops.Rows = slices.Clone(ops.Rows) // copy the rows, because the plan may modify them
 	return ops
 }

@@ -13,15 +13,15 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// An override is one --set that was applied.
+// An override is a --set argument that has been applied.
 type override struct {
 	path string
-	text string // as the user wrote it
+	text string // PATH=VALUE as the user wrote it
 }
 
-// apply puts overrides into the text, one after the other, and reads it again,
-// so that the text with its overrides is a scenario file of its own. Comments,
-// order and the user's line numbers stay.
+// applyOverrides writes each override into the document's text and parses the text again, so that the result is a
+// complete scenario file. Comments, field order and the user's line numbers are preserved. If the tree already differs
+// from the text, the overrides change only the tree.
 func (doc *document) apply(set []string) (errs Errors) {
 	maskOverrides(set)
 	for _, text := range set {
@@ -41,6 +41,7 @@ func (doc *document) apply(set []string) (errs Errors) {
 	return errs
 }
 
+// applyOverride applies one PATH=VALUE override.
 func (doc *document) override(text string) error {
 	path, value, ok := strings.Cut(text, "=")
 	if !ok || path == "" {
@@ -79,7 +80,7 @@ func (doc *document) override(text string) error {
 	return nil
 }
 
-// foldPath returns an override's path as the tree has it.
+// normalizePath converts an override's path to the spelling that the tree uses.
 func foldPath(path string) string {
 	path = strings.TrimSpace(path)
 	if strings.HasPrefix(path, "workload.mix.") {
@@ -93,7 +94,8 @@ var dottedIndex = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(timeline\.(?:faults|load|actions|fixes)|expect|checks)\.([0-9]+)\b`)
 })
 
-// graft puts a value into the tree. It has the position of what it replaces or is added to.
+// setInTree puts a YAML value into the tree at t. The new nodes get the position of the node that they replace or are
+// added to.
 func (t spot) graft(yaml string) error {
 	n, err := yamldoc.Parse(yaml)
 	if err != nil {
@@ -118,15 +120,15 @@ func (t spot) graft(yaml string) error {
 	return nil
 }
 
-// A spot is where an override goes.
+// An overrideSite is the place in the tree to which an override applies.
 type spot struct {
-	node  *yamldoc.Node  // to be replaced, or the mapping that lacks the rest
-	entry *yamldoc.Entry // that holds node, if it is in a mapping
-	rest  []string       // fields that are missing below node
-	spec  *spec          // of the value
+	node  *yamldoc.Node  // node to replace or, if missing is not empty, the mapping to add to
+	entry *yamldoc.Entry // entry that holds node; nil if node is not in a mapping
+	rest  []string       // fields of the path that do not yet exist below node
+	spec  *spec          // spec of the value
 }
 
-// locate follows a path through format and file.
+// findSite follows an override's path through both the scenario's spec and the document's tree.
 func (doc *document) locate(path string) (spot, error) {
 	sp := scenarioSpec(new(Scenario))
 	t := spot{node: doc.root}
@@ -178,7 +180,8 @@ func (doc *document) locate(path string) (spot, error) {
 	return t, nil
 }
 
-// otherFault returns the kind of fault that an entry of the timeline has, if another kind is asked of it.
+// otherFaultKind returns the fault kind of the timeline entry n, for an override that names the fault kind requested.
+// It returns "" if requested is not a fault kind or if n has none.
 func otherFault(n *yamldoc.Node, asked string) string {
 	if _, ok := plan.KindNamed(asked); !ok {
 		return ""
@@ -191,10 +194,10 @@ func otherFault(n *yamldoc.Node, asked string) string {
 	return ""
 }
 
-// match returns the field that a path begins with and what follows it. Names
-// may hold dots, as disk.delay does.
+// matchField returns the field that path begins with, and the rest of the path. A field name may contain dots, as
+// disk.delay does.
 func (s *spec) match(path string) (*field, string) {
-	if s.free != nil { // a name of the user's, which may hold dots unless it has fields
+	if s.free != nil { // a user-chosen key may contain dots, unless its value has fields
 		if i := strings.IndexByte(path, '.'); i > 0 && len(s.free("").fields) > 0 {
 			return &field{path[:i], false, s.free(path[:i])}, path[i:]
 		}
@@ -208,7 +211,7 @@ func (s *spec) match(path string) (*field, string) {
 	return nil, ""
 }
 
-// index reads "[2].more" and returns 2 and ".more".
+// cutListIndex parses "[2].more" and returns 2 and ".more". done is the path of the list, for the error message.
 func index(rest, done string) (int, string, error) {
 	i, after, ok := yamldoc.CutIndex(rest)
 	if !ok {
@@ -217,7 +220,7 @@ func index(rest, done string) (int, string, error) {
 	return i, after, nil
 }
 
-// asYAML writes a value so that it fits anywhere, also between braces.
+// asYAML returns value as YAML that is valid in both block and flow context.
 func asYAML(value string) (string, error) {
 	if strings.HasPrefix(value, "{") || strings.HasPrefix(value, "[") {
 		n, err := yamldoc.Parse(value)
@@ -235,7 +238,7 @@ func asYAML(value string) (string, error) {
 	return strconv.Quote(value), nil
 }
 
-// splice writes value to where t is.
+// setInText writes value into the document's text at t.
 func (doc *document) splice(t spot, value string) error {
 	if len(t.rest) > 0 {
 		return doc.insert(t, value)
@@ -247,13 +250,13 @@ func (doc *document) splice(t spot, value string) error {
 	if doc.text[from-1] == ':' {
 		value = " " + value
 	}
-	lost := strings.Count(doc.text[from:to], "\n") // lines keep their numbers
+	lost := strings.Count(doc.text[from:to], "\n") // keep the line numbers of the following lines
 	doc.text = doc.text[:from] + value + strings.Repeat("\n", lost) + doc.text[to:]
 	return nil
 }
 
-// insert adds fields that are not in the file, behind the opening brace of a
-// mapping or as a line above its first field.
+// insertFields adds fields that the file lacks, either after the opening brace of a flow mapping or as a new line above
+// the first field of a block mapping.
 func (doc *document) insert(t spot, value string) error {
 	last := len(t.rest) - 1
 	added := t.rest[last] + ": " + value
@@ -283,7 +286,7 @@ func (doc *document) insert(t spot, value string) error {
 	return nil
 }
 
-// extent returns the bytes of the text that a node consists of.
+// byteRange returns the offsets in doc.text at which the value of t.node starts and ends.
 func (doc *document) extent(t spot) (from, to int, err error) {
 	n := t.node
 	from = doc.offset(n.At)
@@ -318,7 +321,7 @@ func (doc *document) extent(t spot) (from, to int, err error) {
 	return 0, 0, fmt.Errorf("its value spans several lines; change the file, or set a single field of it")
 }
 
-// offset returns where in the text a place is.
+// offset returns the byte offset of the position p in doc.text.
 func (doc *document) offset(p yamldoc.Position) int {
 	at := 0
 	for line := 1; line < p.Line; line++ {

@@ -41,7 +41,7 @@ func TestOverridesChangeTextAndNothingElse(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		set      []string
-		old, new string // what differs in the text
+		old, new string // the expected change of the text
 	}{
 		{"a value", []string{"target.nodes=5"}, "nodes: 3", "nodes: 5"},
 		{"a quoted value", []string{"name=other"}, `name: "styled"`, "name: other"},
@@ -138,8 +138,8 @@ func TestOverridesThatAreWrong(t *testing.T) {
 	}
 }
 
-// FuzzOverride: no path and no value panics; the text that an override leaves
-// is a scenario file that says the same, and overriding again changes nothing.
+// FuzzOverride checks that no override causes a panic, that the text with the override parses to the same scenario, and
+// that applying the override again changes nothing.
 func FuzzOverride(f *testing.F) {
 	for _, set := range []string{
 		"target.nodes=5", "name=other", "timeline.faults[1].net.partition.split=n1 | n2", "network.delay=1ms", "workload.mix={put: 100%}",
@@ -174,7 +174,7 @@ func FuzzOverride(f *testing.F) {
 	})
 }
 
-// meaning is a scenario without its places in a file.
+// withoutPositions returns a copy of s without its hash and without the positions of its faults and expectations.
 func meaning(s *Scenario) Scenario {
 	m := *s
 	m.Hash = ""

@@ -28,8 +28,8 @@ func Load(arg string, set []string) (*Scenario, []byte, error) {
 	return parse(src, name, set)
 }
 
-// LoadCluster is [Load] for a long-running cluster, whose file needs no timeline, name or version. If arg is empty, it
-// loads the defaults.
+// LoadCluster is like [Load] for a long-running cluster, whose file needs no timeline, name or version. If arg is
+// empty, it loads the defaults.
 func LoadCluster(arg string, set []string) (*Scenario, []byte, error) {
 	src := []byte("version: 1\nname: cluster\n")
 	name := ""
@@ -53,7 +53,7 @@ func LoadCluster(arg string, set []string) (*Scenario, []byte, error) {
 	return doc.load(src, append(missing, set...))
 }
 
-// readScenario returns the source of a built-in scenario or a file, and its name in errors.
+// readScenario returns the source of a built-in scenario or a file, and the name to use for it in errors.
 func readScenario(arg string) (src []byte, name string, err error) {
 	if src, ok := Get(arg); ok {
 		return src, "builtin:" + arg, nil
@@ -71,7 +71,7 @@ func readScenario(arg string) (src []byte, name string, err error) {
 	return src, arg, nil
 }
 
-// readFile reads a file of any kind, but never more than a scenario can be.
+// readFile reads a file, which may be a pipe. It returns an error if the file is larger than [yamldoc.MaxBytes].
 func readFile(name string) ([]byte, error) {
 	f, err := os.Open(name)
 	if err != nil {
@@ -84,7 +84,7 @@ func readFile(name string) ([]byte, error) {
 	}
 	b, err := io.ReadAll(io.LimitReader(f, yamldoc.MaxBytes+1))
 	if err == nil && len(b) > yamldoc.MaxBytes {
-		size := fmt.Sprintf("more than %d", yamldoc.MaxBytes) // of a pipe, only that is known
+		size := fmt.Sprintf("more than %d", yamldoc.MaxBytes) // the exact size of a pipe is unknown
 		if st != nil && st.Mode().IsRegular() {
 			size = fmt.Sprint(st.Size())
 		}
@@ -96,7 +96,8 @@ func readFile(name string) ([]byte, error) {
 	return b, err
 }
 
-// Parse parses a scenario file; name is its name in errors. All validation errors are returned as one [Errors].
+// Parse parses the content of a scenario file. name is the file name in errors. All validation errors are returned as
+// one [Errors].
 func Parse(src []byte, name string) (*Scenario, error) {
 	s, _, err := parse(src, name, nil)
 	return s, err
@@ -110,24 +111,26 @@ func parse(src []byte, name string, set []string) (*Scenario, []byte, error) {
 	return doc.load(src, set)
 }
 
-// A document is a scenario's text and its tree, with the overrides so far.
+// A document is the text of a scenario file and its YAML tree, with the overrides that have been applied so far.
 type document struct {
 	name     string
 	text     string
 	root     *yamldoc.Node
-	set      []override // applied
-	inserted []int      // lines that overrides added; the user's file does not have them
+	set      []override // overrides that have been applied
+	inserted []int      // numbers of the lines that overrides have added to the text
 
 	composed    bool // the tree differs from the text, so overrides change the tree
 	external    bool // the tree depends on another file or on the environment
-	hadSecrets  bool // the text has secrets, if only in x- blocks
-	recorded    bool // it is a stored source that will not run, so its references stay as they are
-	clusterOnly bool // see [LoadCluster]
+	hadSecrets  bool // the text contains secrets, possibly only in x- blocks
+	recorded    bool // the document is a stored source that will not run, so its variable references are not expanded
+	clusterOnly bool // the document is loaded by [LoadCluster]
 	parents     []parent
+	// extendsLine is the line of the file's extends field, or 0 if it has none.
 	extendsLine int
-	inherited   *secret.Set // the secrets of the sweep that it is a setting of; may be nil
+	inherited   *secret.Set // secrets of the sweep that this document is a setting of; may be nil
 }
 
+// parseText parses doc.text into doc.root.
 func (doc *document) read() (err error) {
 	if doc.root, err = yamldoc.Parse(doc.text); err == nil {
 		foldOperations(doc.root)
@@ -140,7 +143,7 @@ func (doc *document) load(original []byte, set []string) (*Scenario, []byte, err
 	errs := doc.apply(set)
 	src := doc.source(original)
 	if doc.composed && errs == nil {
-		if _, err := yamldoc.Parse(string(src)); err != nil { // together, the files may exceed the limits of one
+		if _, err := yamldoc.Parse(string(src)); err != nil { // the merged files may exceed the limits of a single file
 			errs = Errors{{File: doc.name, Line: 1, Col: 1, Msg: "after expansion, " + err.(*yamldoc.Error).Msg}}
 		}
 	}
@@ -166,8 +169,8 @@ func (doc *document) clone() *document {
 
 func (doc *document) lines() []string { return strings.Split(doc.text, "\n") }
 
-// shown returns the user's number of a line, 0 for one that an override added. An inherited line counts as
-// the line of extends.
+// userLine converts a line number of the text to the line number in the user's file. It returns 0 for a line that an
+// override added, and the line of the extends field for an inherited line.
 func (doc *document) shown(line int) int {
 	if from, _ := doc.origin(line); from != doc {
 		return doc.extendsLine
@@ -184,6 +187,8 @@ func (doc *document) shown(line int) int {
 	return line - before
 }
 
+// yamlError converts a YAML syntax error to an [Error]. If a nearby line has a character that only looks like ASCII,
+// the error points at that character.
 func (doc *document) yamlMistake(err error) *Error {
 	var y *yamldoc.Error
 	if !errors.As(err, &y) {
@@ -191,7 +196,8 @@ func (doc *document) yamlMistake(err error) *Error {
 	}
 	e := &Error{Line: y.At.Line, Col: y.At.Col, Width: 1, Msg: y.Msg, Hint: y.Hint}
 	lines := doc.lines()
-	for _, line := range []int{e.Line, e.Line - 1, e.Line + 1} { // the parser may stumble a line away from the cause
+	// the parser may report an error one line away from its cause
+	for _, line := range []int{e.Line, e.Line - 1, e.Line + 1} {
 		if line < 1 || line > len(lines) {
 			continue
 		}
@@ -211,8 +217,8 @@ func (doc *document) errorAt(n *yamldoc.Node, err error) *Error {
 	return doc.place(&Error{Line: n.At.Line, Col: n.At.Col, Width: n.Width(), Msg: p.msg, Hint: p.hint})
 }
 
-// place gives an error whose Line and Col count in the text its file and its
-// excerpt. A mistake within an override is the override's.
+// locateError completes an error whose Line and Col refer to doc.text: it sets the file name, the user's line number
+// and the excerpt. An error in an overridden value is attributed to the --set argument instead.
 func (doc *document) place(e *Error) *Error {
 	e.File = doc.name
 	for _, o := range doc.set {
@@ -237,8 +243,8 @@ func (doc *document) place(e *Error) *Error {
 	return e
 }
 
-// besideIt makes the files that parameters name as @FILE relative to the
-// scenario's own directory, wherever brownout is started.
+// resolveTracePaths makes the @FILE parameters of faults relative to the scenario's directory, so that they do not
+// depend on the working directory.
 func (doc *document) besideIt() {
 	dir := filepath.Dir(doc.name)
 	faults := doc.root.Find("timeline.faults")
@@ -259,7 +265,7 @@ func (doc *document) besideIt() {
 	}
 }
 
-// scenario decodes and checks the tree, and verifies the hints of its errors.
+// scenario decodes and validates the tree, and verifies the hints of its errors.
 func (doc *document) scenario() (*Scenario, Errors) {
 	doc.besideIt()
 	d := &decoder{marks: map[string]mark{}}
@@ -267,7 +273,7 @@ func (doc *document) scenario() (*Scenario, Errors) {
 	return s, verifyHints(doc.root, errs, d.offers, doc.errorsWith)
 }
 
-// errorsWith returns the errors that the document has with another tree.
+// errorsWithTree returns the errors that the document would have if its tree were root.
 func (doc *document) errorsWith(root *yamldoc.Node) Errors {
 	changed := *doc
 	changed.root = root
@@ -284,7 +290,7 @@ func (doc *document) check(d *decoder) (*Scenario, Errors) {
 	full := s.withDefaults()
 	for _, p := range full.problems() {
 		if d.bad(p.path) || slices.ContainsFunc(p.needs, d.bad) {
-			continue // said already, or nothing to say
+			continue // the decoder has already reported an error in this field or in one that it depends on
 		}
 		m := d.mark(p.path)
 		e := &Error{Path: p.path, Line: m.at.Line, Col: m.at.Col, Width: m.width, Msg: p.msg, Hint: p.hint}
@@ -320,7 +326,7 @@ func (doc *document) check(d *decoder) (*Scenario, Errors) {
 	return &full, d.errs
 }
 
-// mark returns where a path stands, or the nearest thing above it.
+// spanOf returns the position of the node at path, or of its nearest ancestor that exists.
 func (d *decoder) mark(path string) mark {
 	for {
 		if m, ok := d.marks[path]; ok {
@@ -334,8 +340,8 @@ func (d *decoder) mark(path string) mark {
 	}
 }
 
-// inside returns column and width of a mistake within a sentence. A quoted
-// sentence begins one character later; one over several lines is marked as a whole.
+// spanInsideValue returns the column and width of a problem that concerns only part of the scalar n. It accounts for an
+// opening quote. If the value spans several lines, it returns the position of the whole value.
 func inside(n *yamldoc.Node, m mark, p problem) (col, width int) {
 	if n == nil || n.Raw == "" {
 		return m.at.Col, m.width

@@ -125,7 +125,8 @@ func TestClosedLoadHasTwoForms(t *testing.T) {
 	}
 }
 
-// mistakes replace a piece of small; the error must point at the word named.
+// invalidEdits lists replacements that each make smallScenario invalid. The error must point at the text in the field
+// at.
 var mistakes = []struct{ old, new, at, msg, hint string }{
 	{"recovery: 1s", "recovry: 1s", "recovry", `unknown field "recovry"`, `did you mean "recovery"?`},
 	{"name: small", "name: small\nname: other", "name", "duplicate field name; first defined on line 2", ""},
@@ -392,7 +393,7 @@ var mistakes = []struct{ old, new, at, msg, hint string }{
 	{"p99(put) during f1 < 3x baseline", "errors in run < 120%", "errors in run < 120%", "cannot exceed 100%", ""},
 	{"linearizable", "linearisable", "linearisable", "unexpected", `did you mean "linearizable"?`},
 	{"p99(put) during", "p99(put) durign", "durign", "expected during, in or", `did you mean "during"?`},
-	{"- p99(put) during f1", "- 'p99(put) durign f1", "", "", ""}, // a YAML mistake: the quote does not end
+	{"- p99(put) during f1", "- 'p99(put) durign f1", "", "", ""}, // a YAML syntax error: the quote is never closed
 	{"during f1 <", "during net.delay <", "net.delay", "there is no net.delay in this timeline", "f1 disk.delay"},
 	{"p99(put) during f1", "p99(cas) during f1", "(cas", "the workload has no cas", ""},
 	{
@@ -440,8 +441,8 @@ func TestMistakesAreFoundWhereTheyAre(t *testing.T) {
 	}
 }
 
-// TestNodesHaveOneKindOfDisk: a provider that needs disks of the nodes' own goes with
-// faults that traps can give, and with no other of a disk.
+// TestNodesHaveOneKindOfDisk checks that a provider that needs a loop device can be combined with disk faults that do
+// not need slowfs, but not with those that do.
 func TestNodesHaveOneKindOfDisk(t *testing.T) {
 	for _, tt := range []struct{ beside, err string }{
 		{"disk.delay: {on: n1, add: 5ms}", ""},
@@ -459,7 +460,7 @@ func TestNodesHaveOneKindOfDisk(t *testing.T) {
 	}
 }
 
-// TestPlainDisks: most faults of disks need the file system that they do without.
+// TestPlainDiskRejectsFaultsThatNeedSlowFS checks which faults are accepted for each value of target.disk.
 func TestPlainDisks(t *testing.T) {
 	for _, tt := range []struct{ disk, fault, err string }{
 		{"plain", "disk.delay: {on: leader, add: 5ms}", ""},
@@ -484,8 +485,8 @@ func TestPlainDisks(t *testing.T) {
 	}
 }
 
-// TestFaultsThatTheTargetsSettingsRuleOut: one that its settings leave nothing to do,
-// or nobody to see.
+// TestFaultsThatConflictWithTargetSettingsAreRejected covers faults that would have no effect, or could not be
+// verified, with the target's settings.
 func TestFaultsThatTheTargetsSettingsRuleOut(t *testing.T) {
 	for _, tt := range []struct{ config, fault, err string }{
 		{"lock: lockfree-read", "lock.hold: {on: leader, add: 5ms}", ""},
@@ -542,8 +543,7 @@ func TestErrorsAreBounded(t *testing.T) {
 	}
 }
 
-// TestMessagesAreBounded: what a file has in place of a word may be a megabyte, and
-// what somebody takes for a file of recorded delays may be anything.
+// TestLongErrorMessagesAreShortened covers a value of almost a megabyte, and a trace file with binary content.
 func TestMessagesAreBounded(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
@@ -565,8 +565,8 @@ func TestMessagesAreBounded(t *testing.T) {
 	}
 }
 
-// TestRecordedDelaysAreReadBesideTheScenario reads a trace by a name that counts
-// from the scenario's directory, which is not the current one, and embeds it.
+// TestTracePathIsRelativeToTheScenarioFile checks that a trace file is found in the scenario's directory, which is not
+// the working directory, and that its delays are embedded in the scenario.
 func TestRecordedDelaysAreReadBesideTheScenario(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "delays.txt"), []byte("5ms\n5ms\n80ms\n"), 0o600); err != nil {

@@ -12,14 +12,15 @@ import (
 )
 
 const (
-	maxRepeated = 20_000          // entries of a plan with all their repetitions
-	defaultRest = 5 * time.Second // between two repetitions of a timeline without a recovery phase
+	maxRepeated = 20_000          // maximum number of timeline entries, counting all repetitions
+	defaultRest = 5 * time.Second // pause between repetitions if the timeline has no recovery phase
 )
 
 // Repeat repeats the timeline's faults, load entries and actions.
 type Repeat struct {
-	For   time.Duration // length of the fault phase; only whole repetitions start
-	Every time.Duration // time between starts; default: to the end of the last entry, plus the recovery phase or 5s
+	For time.Duration // length of the fault phase; a repetition starts only if it fits completely
+	// time between the starts of two repetitions; default: the end of the last entry, plus the recovery phase or 5s
+	Every time.Duration
 }
 
 func repeatSpec(repeat **Repeat) *spec {
@@ -35,7 +36,8 @@ func repeatSpec(repeat **Repeat) *spec {
 	}
 }
 
-// repetitions returns how often the entries run, and how far apart; nil without Repeat.
+// repetitions returns how many times the entries run, and at what interval. It returns nil if the timeline does not
+// repeat.
 func (t Timeline) repetitions() *plan.Repeat {
 	if t.Repeat == nil {
 		return nil
@@ -49,7 +51,8 @@ func (t Timeline) repetitions() *plan.Repeat {
 	return &plan.Repeat{Every: every, Times: int((t.Repeat.For-end)/every) + 1}
 }
 
-// repeated returns all repetitions of entries, the first ones first. places returns an entry's id and times.
+// repeatEntries returns all repetitions of entries, ordered by repetition. fieldsOf returns pointers to an entry's ID,
+// start and end.
 func repeated[T any](entries []T, r *plan.Repeat, places func(*T) (id *string, start, end *time.Duration)) []T {
 	if r == nil || len(entries) == 0 {
 		return entries
@@ -64,7 +67,7 @@ func repeated[T any](entries []T, r *plan.Repeat, places func(*T) (id *string, s
 	return out
 }
 
-// repeat adds the later repetitions to a plan, and sorts its load entries.
+// addRepetitions adds the second and later repetitions to a plan, and sorts its load entries.
 func (t Timeline) repeat(p *plan.Plan) {
 	p.Repeat = t.repetitions()
 	p.Faults = repeated(p.Faults, p.Repeat, func(f *plan.Fault) (*string, *time.Duration, *time.Duration) {

@@ -8,13 +8,13 @@ import (
 	"brownout/internal/selector"
 )
 
-// setSpec is the name of a group's or a service's replica set.
+// replicaSetSpec returns the spec of the name of a group's or a service's replica set.
 func setSpec(v *string) *spec {
 	return text("its replica set; each set has its own leader, quorum and data, and its name is a selector "+
 		"(default: one set for each fixed primary)", "east", v)
 }
 
-// leadersSpec is the number of leaders of a program's replica set.
+// leadersSpec returns the spec of the number of leaders in a program's replica set.
 func leadersSpec(p func() *plan.Program) *spec {
 	var value string
 	sp := text("exec: number of leaders in a replica set (default: one, or as many as leader names)", "many", &value,
@@ -28,11 +28,11 @@ func leadersSpec(p func() *plan.Program) *spec {
 	return sp
 }
 
-// validateSets checks the replica sets and their leaders.
+// validateReplicaSets checks the replica sets and their leaders.
 func (t *Target) validateSets() (out []problem) {
 	planned := t.planned()
 	nodes := planned.Layout()
-	primaries := map[string][]string{} // by set
+	primaries := map[string][]string{} // names of the fixed primaries, by replica set
 	for _, g := range planned.NodeGroups() {
 		own := nodes.InGroup(g.Name)
 		if own == nil {

@@ -17,14 +17,14 @@ import (
 	"brownout/kvserver/slots"
 )
 
-// Resolve turns a scenario into a plan: every time, every parameter, every
-// operation. It is pure: the same scenario, seed and version give the same
-// bytes of [Encode]. Its errors are [Errors].
+// Resolve validates a scenario and turns it into a plan, which fixes all times, parameters and operations. It is
+// deterministic: for the same scenario, seed and version, [Encode] returns the same bytes. Its errors have the type
+// [Errors].
 func Resolve(s *Scenario, seed uint64, version string) (*plan.Plan, error) {
 	return resolve(s, seed, version, describeOps)
 }
 
-// ResolveBrief is [Resolve] for plans that are made in large numbers. The plan runs the same operations, but lists and
+// ResolveBrief is like [Resolve], for callers that create many plans. The plan runs the same operations, but lists and
 // hashes only the first hundred, which saves most of the time.
 func ResolveBrief(s *Scenario, seed uint64, version string) (*plan.Plan, error) {
 	return resolve(s, seed, version, func(l plan.Load, seed uint64) plan.Ops {
@@ -32,12 +32,13 @@ func ResolveBrief(s *Scenario, seed uint64, version string) (*plan.Plan, error) 
 	})
 }
 
-// noOps stands in for workload.Describe, which is slow, where the operations of a plan are not needed.
+// noOps replaces the slow workload.Describe where the operations of a plan are not needed.
 func noOps(plan.Load, uint64) plan.Ops { return plan.Ops{} }
 
 func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, uint64) plan.Ops) (*plan.Plan, error) {
 	full := *s
-	errs := full.Target.loadCompose(s.File) // only a literal has not been loaded
+	// does nothing unless s is a Go literal; parsing has loaded the compose file otherwise
+	errs := full.Target.loadCompose(s.File)
 	if errs != nil {
 		return nil, errs
 	}
@@ -90,7 +91,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 	return p, nil
 }
 
-// phases cuts the run at the ends of its phases; one without length is left out.
+// phases returns the phases of a run, given their end times. It omits phases of zero length.
 func phases(ends ...time.Duration) []plan.Phase {
 	out := []plan.Phase{}
 	var start time.Duration
@@ -103,11 +104,11 @@ func phases(ends ...time.Duration) []plan.Phase {
 	return out
 }
 
-// resolve counts a fault's time from the run's zero and fills in what its kind
-// defaults to. Selectors stay words: who has a role is known when it fires. Only
-// which shard a key is on is known already.
+// resolve converts a fault to its plan form, with times that count from the start of the run and with the default
+// parameters of its kind. Selectors remain text, because roles are known only when the fault is injected. Only the keys
+// in selectors are replaced by their shards.
 func (f Fault) resolve(baselineEnd time.Duration, shards plan.Slots) plan.Fault {
-	k, _ := plan.KindNamed(f.Kind) // problems has seen to it
+	k, _ := plan.KindNamed(f.Kind) // validation has checked the kind
 	placed := func(words string) string { return inShards(words, shards) }
 	r := plan.Fault{
 		Kind: f.Kind, Start: baselineEnd + f.At, End: baselineEnd + f.At + f.length(),
@@ -122,12 +123,12 @@ func (f Fault) resolve(baselineEnd time.Duration, shards plan.Slots) plan.Fault 
 		} else if hasDefault(k, p, f.Params) {
 			v, err := parseParam(p, p.Default)
 			if err != nil {
-				panic(fmt.Sprintf("scenarios: default of %s %s: %v", k.Name, p.Name, err)) // a test reads all defaults
+				panic(fmt.Sprintf("scenarios: default of %s %s: %v", k.Name, p.Name, err)) // a test parses all defaults
 			}
 			r.Params[p.Key()] = v
 		}
 	}
-	if f.Kind == "process.pause" && f.Params.Has("process") { // no freezer can select processes
+	if f.Kind == "process.pause" && f.Params.Has("process") { // a freezer cannot stop selected processes only
 		r.Provider = "sigstop"
 	}
 	for _, shape := range []string{"isolate", "bridge"} {
@@ -138,12 +139,12 @@ func (f Fault) resolve(baselineEnd time.Duration, shards plan.Slots) plan.Fault 
 	return r
 }
 
-// inShards replaces the keys in a selector by their shards.
+// keysToShards replaces the keys in a selector with their shards.
 func inShards(words string, shards plan.Slots) string {
 	return selector.InShards(words, func(key string) int { return shards.Shard(slots.Of(key)) })
 }
 
-// withDuty returns a copy of a profile with its default.
+// withDefaultDuty returns a copy of a profile in which a flap has the default duty cycle if it sets none.
 func withDuty(p *plan.Profile) *plan.Profile {
 	if p == nil {
 		return nil
@@ -155,8 +156,8 @@ func withDuty(p *plan.Profile) *plan.Profile {
 	return &profile
 }
 
-// hasDefault reports whether a parameter that is not given has a default beside
-// those that are: one that says nothing without others has none.
+// hasDefault reports whether the default of the omitted parameter p applies, considering the given parameters. It does
+// not apply if p has no effect without another parameter that is missing, or if an alternative to p is given.
 func hasDefault(k plan.Kind, p plan.Param, given plan.Params) bool {
 	has := func(name string) bool {
 		other, _ := param(k, name)
@@ -165,8 +166,8 @@ func hasDefault(k plan.Kind, p plan.Param, given plan.Params) bool {
 	return p.Default != "" && (p.With == nil || slices.ContainsFunc(p.With, has)) && (p.Unless == "" || !has(p.Unless))
 }
 
-// load is the workload as the stream reads it; the order of the mix is ours,
-// so that reordering a file's fields changes no operation.
+// planLoad converts the workload to a [plan.Load]. The mix is put in the catalog's order, so that reordering the fields
+// of a file does not change the generated operations.
 func (s *Scenario) load() plan.Load {
 	w := s.Workload
 	if !w.Source().Adjustable {
@@ -181,13 +182,13 @@ func (s *Scenario) load() plan.Load {
 	}
 	l.Zipf, l.Hot = w.Keys.parameters()
 	l.HTTP = w.httpLoad()
-	row, _ := catalog.For(l) // validated
+	row, _ := catalog.For(l) // validation has checked the kind
 	l.Mix = ordered(w.Mix, row.Ops)
 	l.Settings = row.WithDefaults(w.Settings)
 	return l
 }
 
-// parameters returns the zipf exponent and the hot key's share. Each is 0 for another distribution.
+// distParams returns the zipf exponent and the hot key's share. Each is 0 for another distribution.
 func (k Keys) parameters() (zipf, hot float64) {
 	switch k.Dist {
 	case "zipf":
@@ -198,7 +199,7 @@ func (k Keys) parameters() (zipf, hot float64) {
 	return 0, 0
 }
 
-// ordered returns the shares above 0 that a mix has of ops, in the order of ops.
+// sharesInOrder returns the positive shares that mix has for the operations ops, in the order of ops.
 func ordered(mix []plan.Share, ops []string) (out []plan.Share) {
 	for _, kind := range ops {
 		if i := slices.IndexFunc(mix, func(m plan.Share) bool { return m.Kind == kind && m.P > 0 }); i >= 0 {
@@ -208,15 +209,15 @@ func ordered(mix []plan.Share, ops []string) (out []plan.Share) {
 	return out
 }
 
-// literalHash identifies a scenario that came from no file.
+// literalHash returns the SHA-256 that identifies a scenario that is a Go literal and has no file.
 func literalHash(s Scenario) string {
 	b, err := json.Marshal(s)
 	if err != nil {
-		panic(fmt.Sprintf("scenarios: encode literal: %v", err)) // plain data
+		panic(fmt.Sprintf("scenarios: encode literal: %v", err)) // plain data always encodes
 	}
 	sum := sha256.Sum256(b)
 	return hex.EncodeToString(sum[:])
 }
 
-// Encode returns the bytes of plan.json.
+// Encode returns the plan as JSON, in the form that is stored as plan.json.
 func Encode(p *plan.Plan) []byte { return plan.Encode(p) }

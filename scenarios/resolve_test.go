@@ -27,9 +27,8 @@ func mustParse(t testing.TB, src string) *Scenario {
 	return s
 }
 
-// TestPlanBytesStay pins the bytes of plan.json: a change of them is a change
-// of every recorded run's meaning and needs a reason. Only the head and the
-// first operations are kept; the digest covers the others.
+// TestEncodedPlanMatchesGoldenFile pins the bytes of plan.json. Changing them changes the meaning of every recorded
+// run, so it needs a reason. The golden file has only the first operations; the digest covers the others.
 func TestPlanBytesStay(t *testing.T) {
 	p, err := Resolve(mustParse(t, small), 7, "v0")
 	if err != nil {
@@ -72,7 +71,7 @@ func TestPlanDependsOnScenarioAndSeedAlone(t *testing.T) {
 	if diff := cmp.Diff(a.Faults, c.Faults); diff != "" {
 		t.Errorf("another seed moved the faults:\n%s", diff)
 	}
-	// The order of fields, comments and spaces say nothing.
+	// Field order, comments and spaces must not change the operations.
 	other := mustParse(t, strings.Replace(small, "load: {rate: 100/s}", "mix: {put: 50%, get: 50%}   # swapped\n  load: {rate: 0.1k/s}", 1))
 	d, err := Resolve(other, 7, "v0")
 	if err != nil {
@@ -168,7 +167,7 @@ func TestDefaultsOfFaultsAreInThePlan(t *testing.T) {
 			}
 		}
 		if k.Name == "codec.switch" {
-			f.Params["codec"] = "json" // by default it changes nothing, which is refused
+			f.Params["codec"] = "json" // the default codec would change nothing, which validation rejects
 		}
 		p, err := resolve(&Scenario{Name: "x", Timeline: Timeline{Faults: []Fault{f}}}, 1, "v0", noOps)
 		if err != nil {
@@ -183,8 +182,8 @@ func TestDefaultsOfFaultsAreInThePlan(t *testing.T) {
 	}
 }
 
-// TestDefaultsSayNothingThatIsNotSo: what a parameter would be, were it not for
-// others, is no part of the dose that was asked for.
+// TestInapplicableDefaultsAreOmitted checks that a plan lacks the default of a parameter that has no effect with the
+// other parameters.
 func TestDefaultsSayNothingThatIsNotSo(t *testing.T) {
 	for _, tt := range []struct {
 		kind  string
@@ -265,8 +264,8 @@ func TestLiteralsAreCheckedAsFilesAre(t *testing.T) {
 	}
 }
 
-// FuzzParse: no input panics or takes long; every mistake has a place; what parses resolves
-// twice to the same bytes.
+// FuzzParse checks that no input panics or takes long, that every error has a position, and that a valid scenario
+// resolves to the same bytes twice.
 func FuzzParse(f *testing.F) {
 	f.Add(small)
 	f.Add(styled)
@@ -295,10 +294,10 @@ func FuzzParse(f *testing.F) {
 			}
 			return
 		}
-		if s.Workload.Keys.Count > 10_000 { // zipf's table is slow to make
+		if s.Workload.Keys.Count > 10_000 { // building the zipf table for many keys is slow
 			return
 		}
-		few := func(l plan.Load, seed uint64) plan.Ops { // the whole digest takes most of the time
+		few := func(l plan.Load, seed uint64) plan.Ops { // hashing all operations would take most of the time
 			ops, stream := plan.Ops{}, workload.NewStream(l, seed)
 			for range 20 {
 				ops.Rows = append(ops.Rows, stream.Next())

@@ -36,7 +36,7 @@ type Target struct {
 	Nodes  int               // default 3
 	Config map[string]string // settings of the target; the schema lists them
 
-	Downstream map[string]string // settings of a write-through cache; nil: no cache
+	Downstream map[string]string // settings of a write-through cache; nil if there is no cache
 
 	Program *plan.Program // for kind exec: the command and its client protocol
 
@@ -47,8 +47,9 @@ type Target struct {
 
 	Metrics *plan.Scrape `json:",omitempty"` // Prometheus endpoint of the serving nodes
 
-	// Groups replace Nodes, which becomes the number of serving nodes. A group's Program is complete: unlike in a
-	// file, it inherits no field. A group without one runs the target's.
+	// Groups divides the nodes into named groups. If it is set, Nodes becomes the number of replicas in the groups. A
+	// group's Program must be complete: unlike in a file, it inherits no fields. A group without a Program runs the
+	// target's.
 	Groups       []plan.Group  `json:",omitempty"`
 	Setup        []plan.Step   `json:",omitempty"` // commands that run once, when all nodes are ready
 	StartTimeout time.Duration `json:",omitempty"` // timeout for init, readiness and setup; default 30s or more
@@ -59,12 +60,12 @@ type Target struct {
 	Actions map[string]*plan.Commands `json:",omitempty"` // commands that perform actions, by kind
 
 	Auth    *plan.Auth    `json:",omitempty"` // login of brownout's clients and probes
-	TLS     *plan.TLS     `json:",omitempty"` // their TLS files
+	TLS     *plan.TLS     `json:",omitempty"` // TLS files of brownout's clients and probes
 	Restart *plan.Restart `json:",omitempty"` // policy for nodes that exit by themselves; default: none
 	Slots   plan.Slots    `json:",omitempty"` // first slot of each shard of a Redis Cluster; default: from its commands
 }
 
-// What the nodes' data lie on.
+// Values of Target.Disk, the file system that holds the nodes' data.
 const (
 	diskSlowFS = plan.DiskSlowFS
 	diskPlain  = plan.DiskPlain
@@ -84,12 +85,13 @@ type Workload struct {
 	Compression float64 `json:",omitempty"` // compression ratio of values; default 1 (random data)
 	Kind        string  `json:",omitempty"` // workload type; "" means kv
 
-	Settings map[string]string `json:",omitempty"` // of the kind, such as watchers, in the syntax of a scenario file
+	// settings that only this Kind has, such as watchers, in the syntax of a scenario file
+	Settings map[string]string `json:",omitempty"`
 
 	Keepalive time.Duration `json:",omitempty"` // TCP keepalive interval of clients; default 15s, negative for none
 
-	Tool *plan.Tool `json:",omitempty"` // load tool; of the other fields, only Timeout applies to it
-	HTTP *HTTP      `json:",omitempty"` // for Kind http
+	Tool *plan.Tool `json:",omitempty"` // external load tool; of the other fields, only Timeout applies to it
+	HTTP *HTTP      `json:",omitempty"` // requests to send if Kind is http
 }
 
 // Keys describes the key space.
@@ -126,39 +128,41 @@ type Timeline struct {
 	Recovery time.Duration // phase after the last fault
 
 	Load   []LoadEntry `json:",omitempty"` // changes of the offered load
-	Repeat *Repeat     `json:",omitempty"` // nil: every entry runs once
+	Repeat *Repeat     `json:",omitempty"` // nil if every entry runs once
 }
 
 // Fault is one entry of the timeline.
 type Fault struct {
-	At       time.Duration // start time, from the end of the baseline
-	For      time.Duration // duration; required unless the kind ends by itself
-	Kind     string        // a name of [plan.Kinds]
-	On       string        // selectors; see the kind's Where
+	At   time.Duration // start time, from the end of the baseline
+	For  time.Duration // duration; required unless the kind ends by itself
+	Kind string        // one of the names in [plan.Kinds]
+	// On, From, To and Split are node selectors. The kind's [plan.Where] determines which of them apply.
+	On       string
 	From, To string
 	Split    string
 	Plane    string        // traffic that a network fault affects: peer (default), client, both
-	Follow   string        // "role": move with the role; "": stay on the original node
-	Provider string        // injection mechanism; "": the first that works on the host
-	Profile  *plan.Profile // intensity over time; nil: constant full intensity
+	Follow   string        // "role" moves the fault when the role moves; "" keeps it on the original node
+	Provider string        // injection mechanism; "" selects the first that works on the host
+	Profile  *plan.Profile // intensity over time; nil means constant full intensity
 	Params   plan.Params
 	Line     int // line number in the file
 
-	When *plan.Trigger `json:",omitempty"` // inject it at an event; At is then when the trigger is armed
+	// event at which to inject the fault; At is then the time at which the trigger is armed
+	When *plan.Trigger `json:",omitempty"`
 }
 
-// Fix is one entry of the timeline's fixes.
+// Fix is one entry of the timeline's fixes: a mitigation that is applied while faults are active.
 type Fix struct {
 	At     time.Duration // start time, from the end of the baseline
-	Kind   string        // a name of [plan.FixKinds]
-	On     string        // selector; default is the kind's
+	Kind   string        // one of the names in [plan.FixKinds]
+	On     string        // node selector; the default depends on Kind
 	Fault  string        // id of the fault to change: f1, f2, ...
 	Params plan.Params
 	Config map[string]string // settings of the target; the schema lists them
 	Line   int               // line number in the file
 
-	For      time.Duration  `json:",omitempty"` // of an action: the least length of its period; default 1s
-	Commands *plan.Commands `json:",omitempty"` // of exec and node.restart
+	For      time.Duration  `json:",omitempty"` // minimum length of an action's period; default 1s
+	Commands *plan.Commands `json:",omitempty"` // commands of an exec or a node.restart
 }
 
 // Expectation is one assertion about the run; package expect has the syntax.
@@ -168,8 +172,8 @@ type Expectation struct {
 	Col  int
 }
 
-// Faulty returns the time from the end of the baseline to the end of the last fault, load entry or action, or of the
-// repetitions.
+// Faulty returns the length of the fault phase: the time from the end of the baseline to the end of the last fault,
+// load entry or action, or to the end of the repetitions.
 func (t Timeline) Faulty() (end time.Duration) {
 	if t.Repeat != nil {
 		return t.Repeat.For + t.margin()
@@ -178,16 +182,17 @@ func (t Timeline) Faulty() (end time.Duration) {
 	return end + t.margin()
 }
 
-// A timelineEntry is a fault, a load entry or an action: what expectations call it, and when it is active.
+// A timelineEntry is a fault, a load entry or an action. It has the names by which expectations refer to the entry, and
+// the period in which the entry is active.
 type timelineEntry struct {
 	id, kind, name string
 	start, end     time.Duration
 }
 
-// entryPaths are the lists that hold a timeline's entries.
+// entryPaths are the paths of the lists that hold a timeline's entries.
 var entryPaths = []string{"timeline.faults", "timeline.load", "timeline.actions"}
 
-// entries returns what makes up the fault phase.
+// entries returns the faults, load entries and actions, which make up the fault phase.
 func (t Timeline) entries() (out []timelineEntry) {
 	for i, f := range t.Faults {
 		out = append(out, timelineEntry{faultID(i), f.Kind, "", f.At, f.At + f.length()})
@@ -201,7 +206,7 @@ func (t Timeline) entries() (out []timelineEntry) {
 	return out
 }
 
-// once returns the start of the first entry and the end of the last, without repetitions.
+// entrySpan returns the start of the first entry and the end of the last, without repetitions.
 func (t Timeline) once() (start, end time.Duration) {
 	for i, e := range t.entries() {
 		if i == 0 || e.start < start {
@@ -212,5 +217,5 @@ func (t Timeline) once() (start, end time.Duration) {
 	return start, end
 }
 
-// Length returns how long the load lasts.
+// Length returns the total length of all phases, which is how long the load runs.
 func (t Timeline) Length() time.Duration { return t.Warmup + t.Baseline + t.Faulty() + t.Recovery }

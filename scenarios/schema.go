@@ -11,11 +11,11 @@ import (
 	"unicode"
 )
 
-// schemaID names the schema; nothing is fetched from it.
+// schemaID identifies the schema. The URL is never fetched.
 const schemaID = "https://brownout.invalid/schema/scenario-1.json"
 
-// Patterns of the schema, in lower case: it gets them in any case. They accept all that package quantity does, and
-// catch what an editor can.
+// Regular expressions for the schema. They are written in lower case, and caseInsensitive converts them. They accept
+// everything that package quantity accepts, and reject the mistakes that an editor can detect.
 const (
 	numberPattern   = `\s*\+?[0-9.][0-9_,.]*(e[+-]?[0-9]+)?\s*`
 	zeroPattern     = `^\s*[0.]+\s*$`
@@ -43,7 +43,7 @@ const (
 	variablePattern = `\$\{`
 )
 
-// patternNames are the keys in $defs of the patterns that many fields share.
+// patternNames maps each pattern that many fields share to its key in $defs.
 var patternNames = map[string]string{
 	durationPattern: "duration", spreadPattern: "spread", sizePattern: "size", bitRatePattern: "bandwidth",
 	percentPattern: "percent", countPattern: "count", variablePattern: "variable",
@@ -87,7 +87,8 @@ type object = map[string]any
 
 func requires(name string) object { return object{"required": []string{name}} }
 
-// schemaOf returns the schema of s. A value that is inherited field by field may be null, which removes it.
+// schemaOf returns the schema of s. inherited reports whether the value can be inherited through extends. Such a value
+// may be null, which removes the inherited value.
 func schemaOf(s *spec, inherited bool) object {
 	var forms []any
 	if s.unchecked {
@@ -153,7 +154,7 @@ func (s *spec) mappingSchema(inherited bool) object {
 	return out
 }
 
-// forms are the ways in which a value may be written.
+// schemaForms returns one schema for each way in which the value may be written.
 func (l *leaf) forms() (out []any) {
 	switch {
 	case len(l.words) > 0:
@@ -178,7 +179,8 @@ func (l *leaf) forms() (out []any) {
 	return append(out, object{"$ref": "#/$defs/variable"})
 }
 
-// wordForms lists the words for an editor to complete, and accepts their other spellings.
+// enumForms returns the schemas of an enumeration. They list the allowed values for completion in an editor, and accept
+// their other spellings.
 func (l *leaf) wordForms() []any {
 	out := []any{object{"type": "string", "enum": l.words}}
 	if l.flag {
@@ -196,6 +198,7 @@ func (l *leaf) wordForms() []any {
 	return append(out, object{"type": "string", "pattern": anyCase("^(" + strings.Join(spellings, "|") + ")$")})
 }
 
+// patternSchema returns the schema of a string that matches pattern.
 func matching(pattern, example string) object {
 	if name, ok := patternNames[pattern]; ok {
 		return object{"$ref": "#/$defs/" + name, "examples": []string{example}}
@@ -203,8 +206,8 @@ func matching(pattern, example string) object {
 	return object{"type": "string", "pattern": anyCase(pattern), "examples": []string{example}}
 }
 
-// anyCase makes the lower-case letters of a pattern match both cases, since JSON Schema has no flag for it. A class
-// with a range of letters must list both cases itself.
+// caseInsensitive makes the lower-case letters of a pattern match both cases, since JSON Schema has no flag for that. A
+// character class with a range of letters must list both cases itself.
 func anyCase(pattern string) string {
 	var b strings.Builder
 	inClass := false

@@ -43,8 +43,8 @@ func TestSchemaAcceptsWhatTheParserAccepts(t *testing.T) {
 	}
 }
 
-// TestSchemaRefusesTypos: of the parser's mistakes that are in the form and not
-// in the meaning, the schema refuses each; and it refuses nothing else.
+// TestSchemaRejectsTypos checks that the schema rejects each of invalidEdits that is an error of form, as opposed to an
+// error of meaning.
 func TestSchemaRefusesTypos(t *testing.T) {
 	s := schema(t)
 	refused := 0
@@ -56,7 +56,8 @@ func TestSchemaRefusesTypos(t *testing.T) {
 		form := strings.Contains(m.msg, "unknown field") || strings.Contains(m.msg, " has no unit") ||
 			strings.Contains(m.msg, "not one of") ||
 			strings.Contains(m.msg, "has no ") && !strings.Contains(m.msg, "workload has no") || strings.Contains(m.msg, "unknown unit") || strings.Contains(m.msg, "is not in this version") && strings.Contains(m.new, ".")
-		if strings.Contains(m.new, "endpoints") || strings.Contains(m.msg, "closed load") { // rules beyond the schema
+		// the schema cannot express these rules
+		if strings.Contains(m.new, "endpoints") || strings.Contains(m.msg, "closed load") {
 			form = false
 		}
 		why := invalid(s, s, n, "")
@@ -72,7 +73,8 @@ func TestSchemaRefusesTypos(t *testing.T) {
 	}
 }
 
-// invalid says why n is not valid by s, a part of root. It knows the part of JSON Schema that Schema uses.
+// schemaViolation returns why n is not valid against s, a subschema of root, or "" if n is valid. It implements only
+// the part of JSON Schema that Schema uses.
 func invalid(root, s object, n *yamldoc.Node, path string) string {
 	valid := func(s any) bool { return invalid(root, s.(object), n, path) == "" }
 	if ref, ok := s["$ref"].(string); ok {
@@ -162,7 +164,7 @@ func invalidFields(root, s object, n *yamldoc.Node, path string) string {
 	return ""
 }
 
-// TestEveryFieldIsExplained: a field without a sentence is a field nobody can use.
+// TestEveryFieldHasADescriptionAndAValidExample walks the specs of all scenario fields.
 func TestEveryFieldIsExplained(t *testing.T) {
 	var walk func(s *spec, path string)
 	walk = func(s *spec, path string) {

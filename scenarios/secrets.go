@@ -13,18 +13,19 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// eachField calls visit for every scalar at or below n. name is the key of n.
+// eachField calls visit for every scalar at or below n. name is the key of n. If n is a list item, before holds the
+// preceding items.
 func eachField(n *yamldoc.Node, path, name string, before []string, visit func(*yamldoc.Node, string, secret.Field)) {
 	if n.Kind == yamldoc.Scalar {
 		if !isInput(path) {
-			name = "" // a field of brownout's own, such as key
+			name = "" // the names of brownout's own fields, such as key, do not indicate a secret
 		}
 		login := secret.IsLogin(strings.Split(path, "."))
 		visit(n, path, secret.Field{Name: name, Before: before, Text: n.Text, Secret: login})
 	}
 	var earlier []string
 	for _, item := range n.Items {
-		text := item.Text // visit may change it
+		text := item.Text // save the text, because visit may change it
 		eachField(item, path, name, earlier, visit)
 		earlier = append(earlier, text)
 	}
@@ -33,13 +34,13 @@ func eachField(n *yamldoc.Node, path, name string, before []string, visit func(*
 	}
 }
 
-// isInput reports whether the text at a path may reach a user's program.
+// isProgramInput reports whether the text at a path may reach a user's program.
 func isInput(path string) bool {
 	return secret.IsInput(strings.Split(path, ".")) || strings.HasPrefix(path, "x-") ||
 		strings.HasPrefix(path, "target.actions.")
 }
 
-// findSecrets returns the secrets of the tree, and registers them. Their names depend only on the tree.
+// findSecrets returns the secrets in the tree, and registers them for masking. Their names depend only on the tree.
 func (doc *document) findSecrets() *secret.Set {
 	s := doc.inherited.Clone()
 	if e := doc.root.Entry("secrets"); e != nil {
@@ -74,7 +75,8 @@ func (doc *document) findSecrets() *secret.Set {
 	return s
 }
 
-// maskOverrides registers the secrets of overrides, which may be invalid, and returns the overrides without them.
+// maskOverrides registers the secrets in the overrides, which may be invalid. It returns the overrides with a reference
+// in place of each secret.
 func maskOverrides(set []string) (masked []string) {
 	var s secret.Set
 	for _, text := range set {
@@ -92,8 +94,8 @@ func maskOverrides(set []string) (masked []string) {
 
 func secretReference(s secret.Span) string { return yamldoc.SecretPrefix + s.Name + "}" }
 
-// storedTree returns a copy of the tree at path as a file has it: with a reference in place of each secret, and with a
-// literal ${ escaped. masked reports whether it had a secret.
+// storedTree returns a copy of the tree n at path in the form in which it is stored in a file: each secret is replaced
+// by a reference, and each literal ${ is escaped. masked reports whether the tree had a secret.
 func storedTree(n *yamldoc.Node, path string, secrets *secret.Set) (out *yamldoc.Node, masked bool) {
 	out = n.Clone()
 	eachField(out, path, path, nil, func(n *yamldoc.Node, path string, f secret.Field) {
@@ -101,7 +103,7 @@ func storedTree(n *yamldoc.Node, path string, secrets *secret.Set) (out *yamldoc
 		if path == "secrets" {
 			found = nil
 		}
-		var spans []secret.Span // each is named by its replacement
+		var spans []secret.Span // the Name of each span holds its replacement text
 		for _, v := range n.Variables {
 			for _, at := range secret.Occurrences(v.Reference(), n.Text, v.Value) {
 				holds := func(s secret.Span) bool { return at.Start <= s.Start && s.End <= at.End }
@@ -132,7 +134,7 @@ func registerSecrets(p *plan.Plan, names []string) {
 		secret.Mark(name)
 		s.Add(name, os.Getenv(name))
 	}
-	actions := p.Actions[:min(len(p.Actions), maxActions)] // the rest are repetitions
+	actions := p.Actions[:min(len(p.Actions), maxActions)] // any further actions are repetitions
 	// Plain data always encodes.
 	doc, _ := json.Marshal([]any{p.Target, p.Load, p.Checks, p.Fixes, actions})
 	s.LearnJSON(doc)
@@ -144,8 +146,8 @@ func registerSecrets(p *plan.Plan, names []string) {
 
 var quotedText = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"[^"]*"`) })
 
-// judgedNames returns the words by which the judge connects a stored plan with the history and the telemetry. Masking
-// one would change the verdict, and would hide nothing.
+// namesNeededForVerdict returns the names by which the judge matches a stored plan with the history and the telemetry.
+// Masking such a name would change the verdict, and would hide nothing.
 func judgedNames(p *plan.Plan) []string {
 	names := []string{p.Scenario, p.Load.Endpoints}
 	for _, g := range p.Target.Groups {
@@ -167,7 +169,8 @@ func judgedNames(p *plan.Plan) []string {
 		names = append(names, c.Name)
 	}
 	for _, e := range p.Expect {
-		names = append(names, quotedText().ReplaceAllString(e.Text, "")) // a label's value may be a real secret
+		// omit quoted label values, which may be real secrets
+		names = append(names, quotedText().ReplaceAllString(e.Text, ""))
 	}
 	return names
 }

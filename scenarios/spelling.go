@@ -17,10 +17,11 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// booleans are the spellings of true and false, as in YAML 1.1.
+// boolSpellings lists the spellings of true (index 0) and of false (index 1), as in YAML 1.1.
 var booleans = [2][]string{{"true", "yes", "on"}, {"false", "no", "off"}}
 
-// enumerated returns the one of words that text spells, in any letter case and with any name of a boolean.
+// matchEnum returns the element of words that text matches. It ignores letter case and treats all spellings of a
+// boolean as equal.
 func enumerated(text string, words []string) (string, bool) {
 	spellings := []string{strings.ToLower(strings.TrimSpace(text))}
 	for _, same := range booleans {
@@ -36,12 +37,13 @@ func enumerated(text string, words []string) (string, bool) {
 	return "", false
 }
 
-// keyInSelector matches the only part of a selector whose letter case matters, or else any one character.
+// keyInSelector matches "of key NAME", the only case-sensitive part of a selector, or else any single character.
 var keyInSelector = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?is)(\sof\s+key\s)([^,|]*)|.`) })
 
-// foldSelector returns a selector in lower case, except for the names of keys, and without the brackets of a list.
+// normalizeSelector returns a selector in lower case, except for the names of keys, and without the brackets of a list.
 func foldSelector(text string) string {
-	if inner, ok := strings.CutPrefix(text, "["); ok && strings.HasSuffix(inner, "]") { // on=[n1,n2] of fault add
+	// a list on the command line, as in brownout fault add ... on=[n1,n2]
+	if inner, ok := strings.CutPrefix(text, "["); ok && strings.HasSuffix(inner, "]") {
 		text = strings.TrimSuffix(inner, "]")
 	}
 	var b strings.Builder
@@ -51,7 +53,8 @@ func foldSelector(text string) string {
 	return b.String()
 }
 
-// selectorSpec is a node selector: text, or a list of its parts. separators join the list and the lists inside it.
+// selectorSpec returns the spec of a node selector, written as a string or as a list. separators join the items of the
+// outer lists, and a comma joins those of the innermost list.
 func selectorSpec(doc, example string, v *string, separators ...string) *spec {
 	sp := text(doc, example, v)
 	sp.leaf.respell = foldSelector
@@ -59,7 +62,8 @@ func selectorSpec(doc, example string, v *string, separators ...string) *spec {
 	return sp
 }
 
-// joined returns the text that a list stands for; false if the list is empty or its items cannot be joined.
+// joinList returns the text of a scalar, or the items of a list joined by separators. It returns false if the list is
+// empty or if n cannot be joined.
 func joined(n *yamldoc.Node, separators []string) (string, bool) {
 	if n.Kind != yamldoc.List || len(separators) == 0 {
 		return n.Text, n.Kind == yamldoc.Scalar
@@ -75,13 +79,13 @@ func joined(n *yamldoc.Node, separators []string) (string, bool) {
 	return strings.Join(parts, separators[0]), parts != nil
 }
 
-// Parameters with more spellings than their type has, as KIND.NAME.
+// Parameters that accept more spellings than their type does, listed as KIND.NAME.
 var (
 	cpuParams  = []string{"cpu.quota.percent", "neighbour.noisy.cpu"} // 100% is one CPU, so 500m is 50%
-	rateParams = []string{"disk.iops.limit", "disk.contend.rate"}     // counts per second
+	rateParams = []string{"disk.iops.limit", "disk.contend.rate"}     // counts that may be written as rates per second
 )
 
-// respellParam returns the value of a parameter of a fault kind in the unit of the parameter's type.
+// normalizeParam converts the value of a fault parameter to the unit and spelling that the parameter's type expects.
 func respellParam(kind string, p plan.Param, t string) string {
 	switch name := join(kind, p.Name); {
 	case slices.Contains(cpuParams, name):
@@ -104,7 +108,7 @@ func respellParam(kind string, p plan.Param, t string) string {
 	return t
 }
 
-// respellDurations rewrites each duration of a comma-separated list that Go's time package would not read.
+// normalizeDurations rewrites each duration in a comma-separated list that time.ParseDuration would reject.
 func respellDurations(list string) string {
 	words := strings.Split(list, ",")
 	for i, w := range words {
@@ -117,7 +121,7 @@ func respellDurations(list string) string {
 	return strings.Join(words, ",")
 }
 
-// foldOperations puts the operation names of workload.mix in lower case, so that overrides find them.
+// lowerCaseMixKeys converts the operation names of workload.mix to lower case, so that overrides find them.
 func foldOperations(root *yamldoc.Node) {
 	if mix := root.Find("workload.mix"); mix != nil {
 		for i, e := range mix.Keys {
@@ -138,8 +142,8 @@ var lookalikes = map[rune]struct{ name, instead string }{
 	'\uff1a': {"a fullwidth colon", ":"}, '\uff0c': {"a fullwidth comma", ","},
 }
 
-// lookalikeIn returns the column of the first invisible or lookalike character before a line's comment, and a hint
-// that names it; 0 if there is none.
+// findLookalike returns the column of the first invisible or lookalike character before a line's comment, and a hint
+// that names the character. col is 0 if there is none.
 func lookalikeIn(line string) (col int, hint string) {
 	line, _, _ = strings.Cut(" "+line, " #")
 	for col, r := range []rune(line) {

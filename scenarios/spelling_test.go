@@ -12,7 +12,8 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// withField returns small with one field set in its text; a path that starts with a fault kind replaces its fault.
+// smallWithField returns smallScenario with the field at path set to value. The path "fault" replaces the scenario's
+// fault.
 func withField(t *testing.T, path, value string) string {
 	t.Helper()
 	if path == "fault" {
@@ -29,7 +30,8 @@ func withField(t *testing.T, path, value string) string {
 	return doc.text
 }
 
-// TestSpellings: each spelling gives the scenario of the usual one, and the schema accepts it.
+// TestAlternativeSpellings checks that each spelling parses to the same scenario as the usual one, and that the schema
+// accepts it.
 func TestSpellings(t *testing.T) {
 	s := schema(t)
 	for _, tt := range [][3]string{
@@ -137,7 +139,7 @@ func TestANoBreakSpaceIsNamedAfterEveryColon(t *testing.T) {
 		line := 1 + strings.Count(small[:i], "\n")
 		_, err := Parse([]byte(small[:i+1]+"\u00a0"+small[i+2:]), "x.yaml")
 		errs, _ := errors.AsType[Errors](err)
-		if err == nil { // inside braces, the library takes it for a space
+		if err == nil { // inside braces, the YAML library treats it as a space
 			continue
 		}
 		if !slices.ContainsFunc(errs,

@@ -24,31 +24,31 @@ type Sweep struct {
 	Source   []byte // the file, flattened if it extends another or uses variables
 	Seed     uint64
 	Factors  []Factor
-	Listed   [][]string // explicit settings, each with one value per factor; nil: every combination
+	Listed   [][]string // explicit settings, each with one value per factor; nil means every combination
 	Until    Words      // metric and requested precision, such as p50(put) ±5%
 	Repeats  Repeats
 	Retries  int           // retries of an inconclusive run
 	Limits   []Words       // thresholds in the syntax of expect; the sweep finds the intensity that crosses each
 	Search   bool          // whether to search between the listed values for each threshold
 	Standing bool          // whether several settings run in turn on one long-running cluster
-	Rest     time.Duration // fault-free gap between two trials; 0: chosen by fault kind
-	Stairs   time.Duration // length of each load step, if one run steps through all loads, up and down
+	Rest     time.Duration // fault-free gap between two trials; if 0, the fault kind determines it
+	Stairs   time.Duration // length of each load step, if a single run steps up and down through all loads
 
-	whole *document // the file
-	base  *document // the scenario alone, with the file's line numbers
+	whole *document // the whole sweep file
+	base  *document // the scenario without the sweep's fields, with the file's line numbers
 	vary  *yamldoc.Node
 
 	secrets  *secret.Set
-	unmasked map[string]string // the values of the levels that have references in place of secrets
+	unmasked map[string]string // maps each level in which secrets are masked to its real value
 }
 
-// A Factor is a field of the scenario that varies.
+// A Factor is a field of the scenario that varies. Levels lists the values that the field takes.
 type Factor struct {
 	Path   string
 	Levels []string
 
 	at    yamldoc.Position
-	nodes []*yamldoc.Node // of the levels
+	nodes []*yamldoc.Node // the YAML node of each level
 }
 
 // AsWritten is the level of a factor that a listed setting omits: the field keeps the scenario's value.
@@ -63,7 +63,7 @@ func (f Factor) Shown() []string {
 	return out
 }
 
-// Words is an expression in the sweep file, with its position.
+// Words is the text of an expression in the sweep file, such as a threshold, together with its position.
 type Words struct {
 	Text string
 	node *yamldoc.Node
@@ -84,7 +84,7 @@ const (
 	maxLevels  = 1000
 )
 
-// MaxSettings is the most settings that a sweep can have.
+// MaxSettings is the maximum number of settings in a sweep. A setting is one value for each factor.
 const MaxSettings = 100_000
 
 // Settings returns the number of settings, as a float because the product of the lists may overflow an integer.
@@ -105,8 +105,8 @@ func LoadSweep(file string, set []string) (*Sweep, error) {
 	return LoadSweepUpTo(file, set, MaxSettings)
 }
 
-// LoadSweepUpTo is [LoadSweep] for a caller that rejects sweeps with more than the given number of settings. In such a
-// sweep it validates only the first values, because validating all takes seconds.
+// LoadSweepUpTo is like [LoadSweep], for a caller that rejects sweeps with more than the given number of settings. For
+// a larger sweep it validates only the first setting, because validating all values takes seconds.
 func LoadSweepUpTo(file string, set []string, settings int) (*Sweep, error) {
 	src, err := readFile(file)
 	if e, ok := errors.AsType[*Error](err); ok {
@@ -139,15 +139,18 @@ func parseSweep(src []byte, name string, set []string, settings int) (*Sweep, er
 	return sweepOf(whole, src, set, settings)
 }
 
+// newSweep builds and validates the sweep in file. It validates all levels only if the sweep has at most maxValidated
+// settings.
 func sweepOf(whole *document, src []byte, set []string, settings int) (*Sweep, error) {
 	maskedSet := maskOverrides(set)
-	whole.composed = whole.composed || whole.root.Flow // its fields have no lines of their own to remove
+	// the sweep fields of a flow mapping cannot be removed line by line
+	whole.composed = whole.composed || whole.root.Flow
 	s := &Sweep{
 		File: whole.name, Repeats: Repeats{defaultLeast, defaultMost}, Retries: defaultRetries, whole: whole,
 		secrets: whole.findSecrets(), unmasked: map[string]string{},
 	}
 	if _, masked := storedTree(whole.root, "", s.secrets); masked {
-		whole.composed = true // as its stored source will be, so that both spell the levels alike
+		whole.composed = true // the stored source will be flattened, and both must spell the levels alike
 	}
 	if errs := s.decode(); len(errs) > 0 {
 		return nil, errs
@@ -185,7 +188,8 @@ func (s *Sweep) decode() Errors {
 	return s.readVary()
 }
 
-// without returns the document without the top-level fields that own has; nil if that leaves nothing.
+// withoutFields returns a copy of the document without the top-level fields that sweepKeys has, or nil if no field
+// remains.
 func (doc *document) without(own *yamldoc.Node) *document {
 	out := doc.clone()
 	keys := doc.root.Keys
@@ -194,7 +198,7 @@ func (doc *document) without(own *yamldoc.Node) *document {
 		return nil
 	}
 	out.external = true
-	if doc.composed { // the file is no source of the scenario alone
+	if doc.composed { // the text does not match the tree, so there are no lines to remove
 		return out
 	}
 	lines := doc.lines()
@@ -211,7 +215,7 @@ func (doc *document) without(own *yamldoc.Node) *document {
 	return out
 }
 
-// sweepSpec is what a sweep has beside the fields of a scenario.
+// sweepSpec returns the spec of the fields that a sweep file has in addition to those of a scenario.
 func sweepSpec(s *Sweep) *spec {
 	sentence := func(doc, example string, to *Words) *spec {
 		sp := text(doc, example, &to.Text)
@@ -250,7 +254,7 @@ func sweepSpec(s *Sweep) *spec {
 	}}
 }
 
-// anything accepts what readVary looks at itself.
+// acceptAnyValue makes sp accept any YAML value, and returns sp. readVary validates those values later.
 func anything(sp *spec) *spec {
 	sp.leaf = &leaf{example: "[1ms, 10ms]", set: func(string) error { return nil }}
 	sp.free = func(string) *spec { return sp }
@@ -277,7 +281,8 @@ func parseRepeats(t string) (r Repeats, err error) {
 	return r, nil
 }
 
-// readVary takes the factors from a mapping of lists, or the settings from a list of mappings.
+// readVary reads the vary field, which is either a mapping from each factor to its levels or a list of explicit
+// settings.
 func (s *Sweep) readVary() (errs Errors) {
 	factor := func(e yamldoc.Entry) *Factor {
 		i := slices.IndexFunc(s.Factors, func(f Factor) bool { return f.Path == e.Key })
@@ -336,7 +341,7 @@ func (s *Sweep) readVary() (errs Errors) {
 	return errs
 }
 
-// add appends a level; false if it is there already.
+// addLevel appends the value n as a level. It returns false if the factor already has that level.
 func (f *Factor) add(s *Sweep, n *yamldoc.Node) bool {
 	text := s.textOf(f.Path, n)
 	if slices.Contains(f.Levels, text) {
@@ -347,7 +352,8 @@ func (f *Factor) add(s *Sweep, n *yamldoc.Node) bool {
 	return true
 }
 
-// textOf returns the level for a value of the field at path. Levels are stored and shown, so they have no secrets.
+// levelText returns the level for the value n of the field at path. Levels are stored and shown, so secrets in them are
+// masked.
 func (s *Sweep) textOf(path string, n *yamldoc.Node) string {
 	stored, masked := storedTree(n, path, s.secrets)
 	if !masked || s.whole.recorded {
@@ -358,8 +364,8 @@ func (s *Sweep) textOf(path string, n *yamldoc.Node) string {
 	return level
 }
 
-// valueOf returns a value of the field at path as an override takes it. A unit is respelled if it could be taken for
-// another without the field: 500m is a share of a CPU, a size or a duration.
+// overrideValue returns the value n of the field at path in the syntax of an override. It normalizes a unit that is
+// ambiguous without the field: 500m can be a share of a CPU, a size or a duration.
 func (s *Sweep) valueOf(path string, n *yamldoc.Node) string {
 	switch {
 	case n.Flow && n.End.Line == n.At.Line && !s.whole.composed:
@@ -373,7 +379,8 @@ func (s *Sweep) valueOf(path string, n *yamldoc.Node) string {
 	return n.Text
 }
 
-// override applies what the command line sets. The fields that vary are the file's.
+// applyOverrides applies the command line's overrides to the base scenario. It rejects overrides of fields that vary,
+// and factors whose path does not exist.
 func (s *Sweep) override(set []string) (errs Errors) {
 	for _, text := range set {
 		path, _, _ := strings.Cut(text, "=")
@@ -397,8 +404,8 @@ func (s *Sweep) override(set []string) (errs Errors) {
 	return append(errs, s.base.apply(set)...)
 }
 
-// validateLevels reads the scenario with each value once, so that each wrong one is reported; unless all is
-// set, only with the first.
+// validateLevels parses the scenario once with each level, so that every invalid level is reported. If all is false, it
+// parses only the first setting.
 func (s *Sweep) validateLevels(all bool) error {
 	var errs Errors
 	said := map[string]bool{}
@@ -446,8 +453,8 @@ func (s *Sweep) validateLevels(all bool) error {
 	return nil
 }
 
-// Scenario returns the scenario with a value for each factor, and its source. Its errors are
-// [Errors], which name the places of values in the sweep's file.
+// Scenario returns the scenario for a setting, which has one value for each factor, and the scenario's source. Its
+// errors have the type [Errors] and point at the values in the sweep file.
 func (s *Sweep) Scenario(setting []string) (*Scenario, []byte, error) {
 	set := make([]string, len(setting))
 	var given []string
@@ -470,7 +477,7 @@ func (s *Sweep) Scenario(setting []string) (*Scenario, []byte, error) {
 	return nil, nil, errs
 }
 
-// relocate gives a mistake of an override the place of the value in the file.
+// relocateError moves an error in a factor's override to the position of that level in the sweep file.
 func (s *Sweep) relocate(e *Error, set, setting []string) *Error {
 	i := slices.IndexFunc(set, func(text string) bool { return e.File == "--set "+text })
 	if i < 0 {
@@ -478,7 +485,7 @@ func (s *Sweep) relocate(e *Error, set, setting []string) *Error {
 	}
 	f := s.Factors[i]
 	k := slices.Index(f.Levels, setting[i])
-	if k < 0 { // one that a search came to
+	if k < 0 { // a search has generated this value, so it is not in the file
 		return e
 	}
 	moved := s.mistake(f.nodes[k], e.Msg, e.Hint)
@@ -490,14 +497,16 @@ func (s *Sweep) relocate(e *Error, set, setting []string) *Error {
 // Mistake returns an error at the position of w.
 func (s *Sweep) Mistake(w Words, msg, hint string) error { return Errors{s.mistake(w.node, msg, hint)} }
 
-// TooMuch returns an error at the position of the vary block.
+// TooMuch returns an error at the position of the vary field. It is for any problem of the sweep as a whole, such as
+// too many runs.
 func (s *Sweep) TooMuch(msg, hint string) error { return Errors{s.mistake(s.vary, msg, hint)} }
 
 func (s *Sweep) mistake(n *yamldoc.Node, msg, hint string) *Error {
 	return s.whole.place(&Error{Line: n.At.Line, Col: n.At.Col, Width: n.Width(), Msg: msg, Hint: hint})
 }
 
-// sweepFields are told apart from misspelt ones where a sweep is read as a scenario.
+// sweepFieldErrors returns an error message for each sweep field. If a sweep file is read as a scenario, these messages
+// replace "unknown field".
 func sweepFields() map[string]string {
 	out := map[string]string{}
 	for _, f := range sweepSpec(new(Sweep)).fields {

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// settingSpec is how a setting of a target is written; store gets it as the target reads it.
+// settingSpec returns the spec of one target setting. store receives the value in its canonical form.
 func settingSpec(s kind.Setting, store func(string)) *spec {
 	l := &leaf{example: s.Default, set: func(t string) error {
 		v, err := s.Canonical(t)
@@ -40,7 +40,8 @@ func settingSpec(s kind.Setting, store func(string)) *spec {
 		l.most = s.Most
 		l.pattern = countPattern
 	case kind.Text:
-		if _, err := time.ParseDuration(s.Default); err == nil { // a duration that the target reads itself, or a word
+		// the value is either a word or a duration that the target parses itself
+		if _, err := time.ParseDuration(s.Default); err == nil {
 			l.respell = func(t string) string { return strings.ToLower(respellDurations(t)) }
 		}
 	}
@@ -51,7 +52,7 @@ func settingSpec(s kind.Setting, store func(string)) *spec {
 	return &spec{doc: doc, leaf: l}
 }
 
-// settingFields are those of one target; store gets each that is written.
+// settingFields returns one field for each of a target's settings. store is called for each setting in the file.
 func settingFields(settings []kind.Setting, store func(name, value string)) (fields []field) {
 	for _, s := range settings {
 		fields = append(fields, field{s.Name, false, settingSpec(s, func(v string) { store(s.Name, v) })})
@@ -59,8 +60,8 @@ func settingFields(settings []kind.Setting, store func(name, value string)) (fie
 	return fields
 }
 
-// anySettings are the fields of all targets, for those who do not know which one is meant: the
-// schema, and overrides.
+// allTargetSettings returns the settings of all target kinds as fields. It is for the schema and for overrides, which
+// do not know the target's kind.
 func anySettings(of func(kind.Kind) []kind.Setting, store func(name, value string)) (fields []field) {
 	for _, k := range target.Defs {
 		for _, f := range settingFields(of(k.Kind), store) {
@@ -78,7 +79,7 @@ func anySettings(of func(kind.Kind) []kind.Setting, store func(name, value strin
 func configOf(k kind.Kind) []kind.Setting { return k.Settings }
 func cacheOf(k kind.Kind) []kind.Setting  { return k.Cache }
 
-// validateConfig says what is wrong with the settings of a target, each and together.
+// validateConfig validates the settings of a target, individually and in combination.
 func validateConfig(k kind.Kind, config map[string]string) (out []problem) {
 	mistakes := kind.Check(k.Settings, config, k.Name)
 	if k.Check != nil {
@@ -87,6 +88,7 @@ func validateConfig(k kind.Kind, config map[string]string) (out []problem) {
 	return problemsOf("target.config.", mistakes)
 }
 
+// mistakesToProblems converts mistakes in settings to problems. path is the prefix for the name of each setting.
 func problemsOf(path string, mistakes []kind.Mistake) (out []problem) {
 	for _, m := range mistakes {
 		out = append(out, problem{path: path + m.Setting, msg: m.Msg, hint: m.Hint})

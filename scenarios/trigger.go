@@ -16,15 +16,15 @@ import (
 )
 
 const (
-	defaultWithin  = 30 * time.Second // of a trigger, from the start of the timeline's last entry
-	defaultRestart = time.Second      // of a triggered crash that sets neither restart nor for
-	maxGlob        = 100              // bytes; a probe's file name holds a match
+	defaultWithin  = 30 * time.Second // counts from the start of the timeline's last entry
+	defaultRestart = time.Second      // downtime of a triggered crash that sets neither restart nor for
+	maxGlob        = 100              // limited because the name of a probe's file must hold a match
 
 	// triggerMargin separates the end of the fault phase, which waits for triggers, from the end of its last entry.
 	triggerMargin = time.Millisecond
 )
 
-// triggerSpec is a fault's when.
+// triggerSpec returns the spec of a fault's when field.
 func triggerSpec(when **plan.Trigger) *spec {
 	t := &plan.Trigger{}
 	ops := append(slices.Clone(plan.FileOps), "all")
@@ -52,7 +52,7 @@ func triggerSpec(when **plan.Trigger) *spec {
 	}
 }
 
-// triggerProblems returns what is wrong with the faults' triggers.
+// triggerProblems validates the faults' triggers.
 func (s *Scenario) triggerProblems() (out []problem) {
 	for i, f := range s.Timeline.Faults {
 		if f.When == nil {
@@ -99,7 +99,7 @@ func (s *Scenario) triggerProblems() (out []problem) {
 	return out
 }
 
-// checkGlob returns what is wrong with a pattern for files in a node's data directory.
+// checkGlob validates a pattern for files in a node's data directory.
 func checkGlob(glob string) error {
 	switch _, err := path.Match(glob, ""); {
 	case err != nil:
@@ -115,7 +115,8 @@ func checkGlob(glob string) error {
 	return nil
 }
 
-// withRestarts gives each triggered crash and each damage without a length its default downtime.
+// withDefaultDowntimes returns t with a default length for each triggered crash, disk.damage and fault with restart:
+// never that has no length.
 func (t Timeline) withRestarts() Timeline {
 	t.Faults = slices.Clone(t.Faults)
 	for i, f := range t.Faults {
@@ -132,7 +133,7 @@ func (t Timeline) withRestarts() Timeline {
 	return t
 }
 
-// margin returns [triggerMargin] if a fault has a trigger.
+// margin returns [triggerMargin] if any fault has a trigger, and 0 otherwise.
 func (t Timeline) margin() time.Duration {
 	if slices.ContainsFunc(t.Faults, func(f Fault) bool { return f.When != nil }) {
 		return triggerMargin
@@ -140,7 +141,7 @@ func (t Timeline) margin() time.Duration {
 	return 0
 }
 
-// resolveTrigger returns the trigger of a fault with its defaults; nil if it has none.
+// resolveTrigger returns the trigger of a fault with its defaults, or nil if the fault has no trigger.
 func (t Timeline) resolveTrigger(f Fault, shards plan.Slots) *plan.Trigger {
 	if f.When == nil {
 		return nil

@@ -15,14 +15,14 @@ import (
 	"brownout/internal/selector"
 )
 
-// A problem is a mistake in what a scenario means, at a path of it.
+// A problem is a validation error at a path of a scenario. It has no position in a file yet.
 type problem struct {
 	path      string
 	msg, hint string
-	remedies  []remedy // of a fault; those that work replace the hint
-	start     int      // characters into the value, for a mistake inside a sentence
-	width     int      // 0: all of the value
-	needs     []string // paths that must be sound for the problem to be one
+	remedies  []remedy // candidate changes to a fault; those that work replace the hint
+	start     int      // offset in characters, if the problem concerns only part of the value
+	width     int      // width of that part in characters; 0 for the whole value
+	needs     []string // paths that the problem depends on; it is not reported if one of them could not be decoded
 }
 
 func problemAt(path string, err error, needs ...string) problem {
@@ -37,7 +37,8 @@ func problemAt(path string, err error, needs ...string) problem {
 
 var validName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`) })
 
-// validate returns everything that is wrong with a scenario that has its defaults; see [Scenario.problems].
+// validate returns all problems of a scenario whose defaults are filled in. Unlike [Scenario.problems], it does not try
+// remedies.
 func (s *Scenario) validate() (out []problem) {
 	if !validName().MatchString(s.Name) {
 		out = append(out, problem{
@@ -79,6 +80,7 @@ func (s *Scenario) validate() (out []problem) {
 	return out
 }
 
+// checkTimeRange returns a problem if d is negative or above limit.
 func validateTimes(path string, d, most time.Duration) []problem {
 	switch {
 	case d < 0:
@@ -100,12 +102,12 @@ func (w *Workload) problems() (out []problem) {
 	if w.Value < 1 || w.Value > maxValue {
 		add("value", "value size %dB is out of range (1B to %s)", w.Value, quantity.Size(maxValue))
 	}
-	if bad := w.httpProblems(); bad != nil { // the mix follows from the requests
+	if bad := w.httpProblems(); bad != nil { // the mix is derived from the requests, so its errors would be redundant
 		return append(out, bad...)
 	}
 	kind, err := w.row()
 	if w.Kind == plan.ToolKind {
-		return out // see toolProblems
+		return out // toolProblems reports this kind
 	}
 	if err != nil {
 		return append(out, problemAt("workload.kind", err))

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/target"
 )
 
-// abilities refuses the faults and fixes that a node which their selector can pick does not support.
+// validateSupport rejects each fault and fix whose selector can pick a node that does not support it.
 func (s *Scenario) abilities() (out []problem) {
 	t := &s.Target
 	for i, f := range s.Timeline.Faults {
@@ -36,7 +36,8 @@ func (s *Scenario) abilities() (out []problem) {
 	return out
 }
 
-// lacks refuses a fault or fix at path if a node that on can select does not serve the request asks.
+// unsupportedProblems returns a problem for the fault or fix at path if the selector on can pick a node whose admin
+// socket does not serve adminPath.
 func (t *Target) lacks(path, name, on, asks, instead string) []problem {
 	for _, g := range t.selectable(on) {
 		k, known := target.Named(t.planned().Of(g).Kind)
@@ -55,7 +56,8 @@ func (t *Target) lacks(path, name, on, asks, instead string) []problem {
 	return nil
 }
 
-// selectable returns the groups from which a selector can pick nodes. Only names select nodes that are not replicas.
+// selectableGroups returns the groups from which a selector can pick nodes. Nodes that are not replicas can be selected
+// only by name.
 func (t *Target) selectable(on string) []plan.Group {
 	planned := t.planned()
 	nodes := planned.Layout().Candidates(selector.Parse(cmp.Or(on, selector.All)))

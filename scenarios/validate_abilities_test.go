@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Support for a fault is decided for the nodes that its selector can pick, in a file and for brownout fault add.
+// TestFaultSupportDependsOnTheSelectedNodes covers both a scenario file and the arguments of brownout fault add.
 func TestAbilitiesAreThoseOfTheSelectableNodes(t *testing.T) {
 	const target = "version: 1\nname: x\ntarget: {kind: kvserver, groups: {store: {nodes: 3}, " +
 		"proxy: {nodes: 1, replica: false, command: /bin/proxy, port: 7000}}}\n"

@@ -9,14 +9,13 @@ import (
 	"brownout/internal/plan"
 )
 
-// loopProviders work on a file system of the node's own on a loop device.
+// loopProviders are the providers that need each node to have its own file system on a loop device.
 var loopProviders = []string{"ext4", "io.max", "blkio.throttle"}
 
-// trapProvider works at the targets' calls, whatever their disk is.
+// seccompProvider intercepts the target's system calls, so it works with any kind of disk.
 const trapProvider = "seccomp"
 
-// needsSlowFS reports whether nothing but the file system of ours, or a device below
-// it, gives a fault.
+// needsSlowFS reports whether the fault can be injected only by slowfs or by a device below slowfs.
 func (f *Fault) needsSlowFS() bool {
 	switch {
 	case !strings.HasPrefix(f.Kind, "disk.") && f.Kind != "power.loss", f.Kind == "disk.contend",
@@ -28,7 +27,7 @@ func (f *Fault) needsSlowFS() bool {
 	return f.Provider != trapProvider && !slices.Contains(loopProviders, f.Provider)
 }
 
-// validatePlain says which faults cannot be given on the host's file system as it is.
+// validatePlainDisk rejects the faults that need slowfs if the target has disk: plain.
 func (s *Scenario) validatePlain() (out []problem) {
 	if s.Target.Disk != diskPlain {
 		return nil
@@ -45,8 +44,7 @@ func (s *Scenario) validatePlain() (out []problem) {
 	return out
 }
 
-// validateDisks says which faults want the nodes to have two kinds of disk: it is chosen
-// before they start.
+// validateDisks rejects faults that together need two kinds of disk. A node's disk is chosen before the node starts.
 func (t *Timeline) validateDisks() (out []problem) {
 	other := slices.IndexFunc(t.Faults, func(f Fault) bool { return f.needsSlowFS() })
 	for i, f := range t.Faults {

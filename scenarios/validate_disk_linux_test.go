@@ -9,8 +9,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// TestProvidersNeedTheDisksThatFilesAreCheckedFor: files are checked on any system, and
-// package faults decides on Linux.
+// TestValidationAgreesWithPackageFaultsOnDisks compares the disks that validation assumes for each provider with those
+// that package faults requests. Validation has its own lists because it must also work on systems other than Linux.
 func TestProvidersNeedTheDisksThatFilesAreCheckedFor(t *testing.T) {
 	for _, k := range plan.Kinds {
 		for _, p := range k.Providers {

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/quantity"
 )
 
-// validateNames checks the parameters of DNS faults, and address: new.
+// validateDNS checks the parameters of DNS faults, and the parameter address: new.
 func (f *Fault) validateNames() (out []problem) {
 	p := f.Params
 	bad := func(name string, remedies []remedy, format string, args ...any) {

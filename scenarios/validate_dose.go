@@ -11,7 +11,8 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-// validateSettings checks what a fault can do to a target with such settings.
+// validateSettings rejects a fault that would have no effect, or could not be verified, with the target settings
+// config.
 func (f *Fault) validateSettings(config map[string]string) []problem {
 	p := f.Params
 	configured := cmp.Or(config["codec"], "binary")
@@ -37,12 +38,11 @@ func (f *Fault) validateSettings(config map[string]string) []problem {
 
 var otherCodec = remedy{"codec: json", "codec: xml"}
 
-// delayShows is how much longer than a delay it has to be in force to be measured.
+// delayVerifyMargin is how much longer than its delay a fault must be active for the delay to be measured.
 const delayShows = 200 * time.Millisecond
 
-// validateDose checks what parameters of a fault mean together, and with its length:
-// what no mechanism can give, or nobody could see, is refused here and not in the
-// middle of a run.
+// validateFeasibility checks a fault's parameters against each other and against its length. It rejects a fault that no
+// mechanism can inject or no probe can verify, so that the error does not occur in the middle of a run.
 func (f *Fault) validateDose() (out []problem) {
 	p := f.Params
 	d := quantity.Duration
@@ -73,7 +73,7 @@ func (f *Fault) validateDose() (out []problem) {
 		if f.Profile != nil && f.Profile.Flap > 0 {
 			on = min(on, time.Duration(float64(f.Profile.Flap)*cmp.Or(f.Profile.Duty, defaultDuty)))
 		}
-		// What is on its way when a delay ends is let go, and shows less of it.
+		// Packets that are in flight when the fault ends are released early, so they show less than the full delay.
 		if add := p.Duration("add"); on > 0 && add >= on/2 && add+delayShows > on {
 			bad("add", []remedy{
 				{lasting(add + time.Second)[0], fmt.Sprintf("profile: {flap: %s}", d(4*add))}, {setTo("add", on/4)},
@@ -119,7 +119,7 @@ func (f *Fault) validateDose() (out []problem) {
 			period = p.Duration("period")
 		}
 		tasks := 1 + time.Duration(p.Float("contenders"))
-		if most := period * 9 / 10 / tasks; p.Duration("hold") > most { // as the target has it
+		if most := period * 9 / 10 / tasks; p.Duration("hold") > most { // the same limit that the target enforces
 			bad("hold", []remedy{
 				{setTo("hold", most.Truncate(time.Microsecond))},
 				{setTo("period", 2*tasks*p.Duration("hold")), "no contenders"},
@@ -139,15 +139,15 @@ func (f *Fault) validateDose() (out []problem) {
 	return out
 }
 
-// validateJitter refuses a jitter that reaches below a delay of zero.
+// validateJitter rejects a jitter that would make some delays negative.
 func (f *Fault) validateJitter() []problem {
 	add := f.Params.Duration("add")
 	jitter := f.Params.Duration("jitter")
-	// how many jitters a delay lies below add
+	// jitterScale is how far a delay can fall below add, as a multiple of jitter.
 	reach := 1.0
 	than := "more than"
 	if f.Params.String("dist") == "pareto" {
-		if f.Kind == "disk.delay" { // its tail only adds
+		if f.Kind == "disk.delay" { // for disks, pareto jitter only lengthens the delay
 			return nil
 		}
 		reach = 1 / math.Sqrt(3)

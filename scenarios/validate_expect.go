@@ -16,7 +16,8 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// MetricScope returns what the runs of a scenario can measure. Unlike a plan, the scenario need not be valid.
+// MetricScope returns the operations, phases, entries and nodes that metrics of this scenario can refer to. Unlike for
+// [Resolve], the scenario need not be valid.
 func MetricScope(s *Scenario) metric.Scope {
 	t := s.Timeline
 	load := s.load()
@@ -44,7 +45,7 @@ func MetricScope(s *Scenario) metric.Scope {
 	return scope
 }
 
-// validateSentence says what is wrong with one sentence of expect in this scenario.
+// validateExpectation validates one line of expect against this scenario.
 func (s *Scenario) validateSentence(path, text string) []problem {
 	scope := MetricScope(s)
 	sentence, err := expect.Parse(text, scope.Ops...)
@@ -80,7 +81,7 @@ func (s *Scenario) validateSentence(path, text string) []problem {
 	return out
 }
 
-// locationProblem says why a diagnosis cannot name a location; "" if it can.
+// locationProblem returns why a diagnosis cannot name the location at. msg is "" if the location is valid.
 func locationProblem(at string, in selector.Cluster) (msg, hint string) {
 	known := append(in.Nodes.Names(), selector.Leader, selector.Follower)
 	if at == "" || slices.ContainsFunc(known, func(name string) bool { return strings.EqualFold(name, at) }) {
@@ -96,13 +97,13 @@ func locationProblem(at string, in selector.Cluster) (msg, hint string) {
 	return fmt.Sprintf("unknown location %q", at), cmp.Or(nearest.Hint(at, known), "write "+metric.OneOf(known))
 }
 
-// validateCheckName reports a check that this scenario does not have.
+// validateCheckName calls report if the expectation names a check that this scenario does not have.
 func (s *Scenario) validateCheckName(sentence expect.Sentence, within func(word, msg, hint string, needs ...string)) {
 	workload := cmp.Or(s.Workload.Kind, catalog.Default)
 	names, known := expect.ChecksOf[workload]
 	if !s.Workload.Source().Keyed {
 		names = nil
-		known = sentence.Check == expect.Named // the others are among the problems of the load
+		known = sentence.Check == expect.Named // unkeyedProblems reports the built-in checks
 	}
 	for _, c := range s.checks() {
 		names = append(slices.Clip(names), strings.ToLower(c.Name))
@@ -116,7 +117,7 @@ func (s *Scenario) validateCheckName(sentence expect.Sentence, within func(word,
 	}
 }
 
-// asciiLower folds only ASCII letters, which keeps byte offsets.
+// asciiLower converts only ASCII letters to lower case, which preserves byte offsets.
 func asciiLower(r rune) rune {
 	if r < utf8.RuneSelf {
 		return unicode.ToLower(r)
@@ -124,7 +125,7 @@ func asciiLower(r rune) rune {
 	return r
 }
 
-// periodsHint names the periods of a timeline without faults that an expectation can be about.
+// periodsHint returns a hint that lists the periods that an expectation can refer to in a timeline without faults.
 func (t Timeline) periodsHint() string {
 	var periods []string
 	if t.Baseline > 0 {
@@ -147,5 +148,5 @@ func (s *Scenario) faultHint() string {
 	return "the timeline has " + strings.Join(words, ", ")
 }
 
-// faultID is the name of the fault at an index.
+// faultID returns the ID of the fault at index i, such as f1.
 func faultID(i int) string { return "f" + strconv.Itoa(i+1) }

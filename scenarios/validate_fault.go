@@ -14,8 +14,8 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-// problems returns what is wrong with a fault, by paths below it. A fault of a
-// scenario must end; one put on a live cluster may last until it is removed.
+// problems validates a fault. The paths of the problems are relative to the fault. If mustEnd is true, a fault that
+// would last until it is removed is rejected.
 func (f *Fault) problems(in selector.Cluster, mustEnd bool) (out []problem) {
 	k, ok := plan.KindNamed(f.Kind)
 	if !ok {
@@ -36,7 +36,8 @@ func (f *Fault) problems(in selector.Cluster, mustEnd bool) (out []problem) {
 	if r := plan.Cannot(f.Kind, f.Provider, f.Params); r != nil {
 		path := join(k.Name, r.Param)
 		needs := []string(nil)
-		if p, _ := param(k, r.Param); !f.Params.Has(p.Key()) { // its default is meant
+		// the parameter has its default value, so point at the provider instead
+		if p, _ := param(k, r.Param); !f.Params.Has(p.Key()) {
 			path = join(k.Name, "provider")
 			needs = []string{k.Name}
 		}
@@ -48,7 +49,8 @@ func (f *Fault) problems(in selector.Cluster, mustEnd bool) (out []problem) {
 	return append(out, f.validateWhere(k, in)...)
 }
 
-// validateParams checks what a file's decoder has checked already, for literals.
+// validateParams checks a fault's parameters and their combinations. It repeats the decoder's checks, because a Go
+// literal is not decoded.
 func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 	known := map[string]bool{}
 	for _, p := range k.Params {
@@ -119,7 +121,7 @@ func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 	return out
 }
 
-// validateQuota checks that the kernel takes the quota of a cpu.quota.
+// validateQuota checks that the kernel accepts the quota of a cpu.quota fault.
 func (f *Fault) validateQuota() []problem {
 	percent := f.Params.Float("percent")
 	if f.Kind != "cpu.quota" || percent <= 0 {
@@ -130,7 +132,7 @@ func (f *Fault) validateQuota() []problem {
 		period = cgroup.DefaultPeriod
 	}
 	if period < cgroup.MinPeriod || period > cgroup.MaxPeriod {
-		return nil // its bounds are told
+		return nil // the parameter's bounds check reports this
 	}
 	q, err := cgroup.QuotaFor(percent, period)
 	if err != nil {
@@ -145,7 +147,7 @@ func (f *Fault) validateQuota() []problem {
 	return nil
 }
 
-// validateNet checks what parameters of network faults mean together.
+// validateNet checks the parameters of a network fault against each other and against the fault's length.
 func (f *Fault) validateNet() (out []problem) {
 	bad := func(name, format string, args ...any) {
 		out = append(out, problem{path: join(f.Kind, name), msg: fmt.Sprintf(format, args...)})
@@ -196,7 +198,7 @@ func (f *Fault) validateNet() (out []problem) {
 	return out
 }
 
-// length is how long a fault lasts; 0 if nothing says so.
+// length returns how long a fault lasts, or 0 if it sets none of for, length and restart.
 func (f *Fault) length() time.Duration {
 	switch {
 	case f.For != 0:
@@ -234,7 +236,8 @@ func (f *Fault) validateDuration(k plan.Kind, mustEnd bool) (out []problem) {
 			msg: fmt.Sprintf("a pause of %s every %s would never end", quantity.Duration(length),
 				quantity.Duration(every)), remedies: anyOf(setTo("every", 2*length), "no every"),
 		})
-	case f.Params.String("dist") == "pareto" && every != 0 && every < 2*length: // they last 1.9 times their median on average
+	case f.Params.String("dist") == "pareto" && every != 0 && every < 2*length:
+		// pareto pauses last 1.9 times their median on average
 		out = append(out, problem{
 			path: join(k.Name, "every"),
 			msg: fmt.Sprintf("heavy-tailed pauses with a median of %s average nearly twice that, too long to "+

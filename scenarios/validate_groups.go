@@ -14,11 +14,11 @@ import (
 	"brownout/internal/target/program"
 )
 
-// routings are values of workload.endpoints that no group can be named after.
+// routingKeywords are the values of workload.endpoints that cannot be used as the name of a group.
 var routings = []string{"leader", plan.RouteAny, "nearest", selector.Client}
 
-// isRouting reports whether a value of workload.endpoints is no node or group. A group called round_robin keeps its
-// meaning, since that name was free at first.
+// isRoutingKeyword reports whether a value of workload.endpoints is a routing mode, as opposed to a node or a group.
+// For compatibility, a group may be called round_robin, and the value then refers to that group.
 func (t *Target) isRouting(endpoints string) bool {
 	return slices.Contains(routings, endpoints) || (endpoints == plan.RouteRoundRobin && t.groupIndex(endpoints) < 0)
 }
@@ -75,14 +75,15 @@ func (t *Target) validateGroups() (out []problem) {
 		out = t.validateSets()
 	}
 	out = slices.Concat(out, t.validateSetup(places), validateTimes("target.start_timeout", t.StartTimeout, longestRun))
-	seen := map[string]bool{} // groups inherit the same mistakes
+	seen := map[string]bool{} // remove duplicates, because several groups can inherit the same mistake
 	return slices.DeleteFunc(out, func(p problem) bool {
 		defer func() { seen[p.path+p.msg] = true }()
 		return seen[p.path+p.msg]
 	})
 }
 
-// validateGroup checks what a group's nodes run. An inherited mistake is reported at the target's field.
+// validateGroup checks the settings and the program of a group's nodes. It reports an inherited mistake at the target's
+// field.
 func (t *Target) validateGroup(g plan.Group, of plan.Target, places []program.Place) (out []problem) {
 	path := "target.groups." + g.Name + "."
 	if k, ok := target.Named(of.Kind); !ok {
@@ -142,7 +143,8 @@ func (t *Target) groupIndex(name string) int {
 	return slices.IndexFunc(t.Groups, func(g plan.Group) bool { return g.Name == name })
 }
 
-// cycle extends a chain of groups along after, and returns it if it leads back to the first.
+// findCycle extends a chain of groups along their after dependencies. It returns the chain if it leads back to the
+// first group, and nil otherwise.
 func (t *Target) cycle(chain []string, seen map[string]bool) []string {
 	i := t.groupIndex(chain[len(chain)-1])
 	if i < 0 || seen[t.Groups[i].Name] {
@@ -160,7 +162,7 @@ func (t *Target) cycle(chain []string, seen map[string]bool) []string {
 	return nil
 }
 
-// programs returns the program of each group of replicas; none for a built-in target.
+// replicaPrograms returns the program of each group of replicas, or nil for a built-in target.
 func (t *Target) programs() (all []*plan.Program) {
 	planned := t.planned()
 	for _, g := range planned.NodeGroups() {
@@ -177,7 +179,7 @@ func (t *Target) hasClient() bool {
 	return len(all) == 0 || len(all[0].Client) > 0
 }
 
-// validateEntry checks that clients can reach the nodes that workload.endpoints names.
+// validateEndpoints checks that clients can reach the nodes that workload.endpoints names.
 func (s *Scenario) validateEntry() []problem {
 	t := &s.Target
 	endpoints := s.Workload.Endpoints
@@ -210,7 +212,8 @@ func (s *Scenario) validateEntry() []problem {
 	case !builtIn && places[entry].Auxiliary && p.Port == 0:
 		return at("set its port", "%s has no client port", endpoints)
 	case s.ClusterOnly || !s.Workload.Source().Adjustable:
-	case !builtIn && len(p.Client) == 0 && t.hasClient() && endpoints != selector.Client: // a proxy uses that one
+	case !builtIn && len(p.Client) == 0 && t.hasClient() && endpoints != selector.Client:
+		// a proxy uses the client protocol of the replicas
 	case !builtIn && len(p.Client) == 0 && places[entry].Auxiliary && p.Container == nil:
 		name := places[entry].Group
 		return []problem{{
@@ -230,8 +233,8 @@ func (s *Scenario) validateEntry() []problem {
 	return nil
 }
 
-// extent returns the cluster that selectors are validated against.
+// selectorCluster returns the cluster that selectors are validated against.
 func (t Target) extent() selector.Cluster { return t.planned().Cluster() }
 
-// inExtent are the fields that decide a target's extent.
+// clusterPaths are the fields that determine the result of [Target.selectorCluster].
 var inExtent = []string{"target.nodes", "target.groups", "target.config.shards", "target.downstream", "target.leader"}

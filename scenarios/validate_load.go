@@ -11,7 +11,7 @@ import (
 	"brownout/internal/workload"
 )
 
-// entryProblem returns a problem that the load entry i has together with others.
+// loadEntryProblem returns a problem at the load entry i that results from its combination with other entries.
 func entryProblem(i int, field, hint, format string, a ...any) []problem {
 	return []problem{{
 		path: fmt.Sprintf("timeline.load[%d].%s", i, field), msg: fmt.Sprintf(format, a...), hint: hint,
@@ -23,7 +23,7 @@ func entryProblem(i int, field, hint, format string, a ...any) []problem {
 // entry starts or ends. Repetitions do not overlap.
 func (s *Scenario) overlapProblems() []problem {
 	entries := s.Timeline.Load
-	var order []int // in which the entries apply
+	var order []int // indexes of the entries, in the order in which they apply
 	var edges []time.Duration
 	for i, e := range entries {
 		order = append(order, i)
@@ -35,7 +35,7 @@ func (s *Scenario) overlapProblems() []problem {
 		rate := quantity.Rate{PerS: s.Workload.Load.Rate, OfMax: s.Workload.Load.OfMax}
 		var active []int
 		excess := func() bool { return rate.PerS > maxRate || rate.OfMax > maxOfMax }
-		var culprits []int // the entries up to the one from which the rate stays too high
+		var culprits []int // the active entries, up to the one after which the rate stays too high
 		var reached quantity.Rate
 		for _, i := range order {
 			if e := &entries[i]; e.At <= at && at < e.At+e.For {
@@ -47,7 +47,8 @@ func (s *Scenario) overlapProblems() []problem {
 					culprits = active
 					reached = rate
 				}
-				if rate.PerS > maxRate*maxRate { // a later entry could not replace it without a rounding error
+				// stop here: a later entry could not replace so high a rate without a rounding error
+				if rate.PerS > maxRate*maxRate {
 					break
 				}
 			}
@@ -59,7 +60,7 @@ func (s *Scenario) overlapProblems() []problem {
 	return nil
 }
 
-// peak returns the highest rate that the entry makes of the rate below it.
+// peakRate returns the highest rate during the entry, given the rate base that applies without the entry.
 func (e *LoadEntry) peak(below quantity.Rate) quantity.Rate {
 	full := below
 	switch {
@@ -92,7 +93,8 @@ func overlapProblem(entries []int, rate quantity.Rate) []problem {
 	return entryProblem(last, "rate", hint, "%s %s of max; at most %d%%", subject, quantity.Percent(rate.OfMax), maxOfMax)
 }
 
-// zipfProblems bounds the tables of the load generator, which has one weight per key for each exponent.
+// zipfProblems limits the total size of the load generator's zipf tables. Each distinct exponent needs a table with one
+// weight per key.
 func (s *Scenario) zipfProblems() []problem {
 	keys := s.Workload.Keys
 	base, _ := keys.parameters()

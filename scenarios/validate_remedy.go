@@ -11,11 +11,11 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// A remedy is one way to change a fault that was refused: candidates in order of preference, of which the first that
-// works is offered. A candidate is fields as a file has them ("from: n1, to: n2"), or "no FIELD".
+// A remedy is one way to correct an invalid fault. It lists candidates in order of preference, and the first that works
+// is suggested. A candidate is either fields in YAML syntax ("from: n1, to: n2") or "no FIELD".
 type remedy []string
 
-// anyOf returns one remedy for each candidate.
+// remediesOf returns one remedy for each candidate.
 func anyOf(candidates ...string) (out []remedy) {
 	for _, c := range candidates {
 		out = append(out, remedy{c})
@@ -23,7 +23,7 @@ func anyOf(candidates ...string) (out []remedy) {
 	return out
 }
 
-// lasting is the remedy of a round duration of the fault that is at least least.
+// longerFor returns a remedy that sets the fault's "for" field to at least minLength, preferably to a round duration.
 func lasting(least time.Duration) (out remedy) {
 	const s, m = time.Second, time.Minute
 	for _, d := range []time.Duration{2 * s, 5 * s, 10 * s, 20 * s, 30 * s, m, 2 * m, 5 * m, 15 * m, 30 * m, 60 * m} {
@@ -34,13 +34,14 @@ func lasting(least time.Duration) (out remedy) {
 	return append(out, setTo("for", 2*least))
 }
 
+// durationField formats a duration field in YAML syntax, such as "for: 2s".
 func setTo(field string, d time.Duration) string { return field + ": " + quantity.Duration(d) }
 
-// mostChanges is how many candidates one remedy may combine.
+// maxCombinedChanges is the maximum number of candidates that one suggestion may combine.
 const mostChanges = 3
 
-// problems returns everything that is wrong with a scenario that has its defaults. It tries the remedies of each
-// fault, and offers only those that lead to no new problem.
+// problems returns all problems of a scenario whose defaults are filled in. It tries the remedies of each fault, and
+// suggests only those that cause no new problem.
 func (s *Scenario) problems() []problem {
 	all := s.validate()
 	for n := range all[:min(len(all), maxErrors)] {
@@ -63,8 +64,8 @@ func (s *Scenario) problems() []problem {
 	return all
 }
 
-// try returns the first candidate after which fault i has no problem but the known ones, or "". If each causes a new
-// problem, it combines one with a remedy for that problem.
+// tryRemedy returns the first candidate of r after which fault i has only the known problems, or "" if there is none.
+// If every candidate causes a new problem, it tries to combine a candidate with a remedy for that problem.
 func (s *Scenario) try(i int, r remedy, known []problem, changes int) string {
 	type attempt struct {
 		words   string
@@ -86,7 +87,8 @@ func (s *Scenario) try(i int, r remedy, known []problem, changes int) string {
 		}
 		failed = append(failed, attempt{words, &changed, left[0]})
 	}
-	for _, a := range failed[:min(len(failed), 2)] { // the work grows with the power of this
+	// follow up at most two candidates, because the recursion grows exponentially
+	for _, a := range failed[:min(len(failed), 2)] {
 		if changes == 1 || !under(a.next.path, fmt.Sprintf("timeline.faults[%d]", i)) {
 			continue
 		}
@@ -101,7 +103,7 @@ func (s *Scenario) try(i int, r remedy, known []problem, changes int) string {
 	return ""
 }
 
-// change applies a candidate of a remedy, and reports whether its values are valid.
+// applyCandidate applies a candidate of a remedy to the fault, and reports whether its values are valid.
 func (f *Fault) change(words string) bool {
 	k, _ := plan.KindNamed(f.Kind)
 	f.Params = f.Params.Clone()

@@ -13,20 +13,21 @@ import (
 	"brownout/internal/target"
 )
 
-// remedyTargets are all targets, and the program of a user with the fewest abilities.
+// remedyTargets returns a target in YAML for each kind except compose. The exec target is a program with minimal
+// capabilities.
 func remedyTargets() (out []string) {
 	for _, name := range target.Names() {
 		if name == "exec" {
 			name += ", nodes: 1, command: /bin/store, port: 7000, client: [/bin/client], ready: {command: /bin/true}"
 		}
-		if name != "compose" { // needs files; its faults are those of exec
+		if name != "compose" { // compose needs files, and supports the same faults as exec
 			out = append(out, "{kind: "+name+"}")
 		}
 	}
 	return out
 }
 
-// An entry of the timeline, as fields that a remedy can change.
+// A faultEntry is a fault of the timeline, stored as fields that a remedy can change.
 type faultEntry struct {
 	kind   string
 	fields map[string]string
@@ -34,7 +35,7 @@ type faultEntry struct {
 
 var remedyField = regexp.MustCompile(`no (\w+)|(\w+): (\{[^}]*\}|"[^"]*"|every pair|[^ ,]+)`)
 
-// with applies words as a user would.
+// withRemedy returns a copy of e that is changed as a user would change it after reading the hint words.
 func (e faultEntry) with(words string) faultEntry {
 	fields := map[string]string{}
 	maps.Copy(fields, e.fields)
@@ -62,7 +63,7 @@ func (e faultEntry) parse(target string) Errors {
 	return errs
 }
 
-// Each alternative that a refusal offers is accepted.
+// TestRemediesAreAccepted checks that each alternative in the hint of a rejected fault makes the fault valid.
 func TestRemediesAreAccepted(t *testing.T) {
 	kv, exec := "{kind: kvserver}", remedyTargets()[slices.Index(target.Names(), "exec")]
 	for _, tt := range []struct{ target, kind, words string }{
@@ -115,7 +116,7 @@ func TestRemediesAreAccepted(t *testing.T) {
 	}
 }
 
-// sampleOf is a valid fault of a kind on n1, made of the examples that hints give for missing fields.
+// exampleFault returns a valid fault of kind k on n1, built from the example values that hints give for missing fields.
 func sampleOf(k plan.Kind) faultEntry {
 	e := faultEntry{kind: k.Name}.with("for: 5s, on: n1")
 	for _, p := range k.Params {
@@ -126,7 +127,8 @@ func sampleOf(k plan.Kind) faultEntry {
 	return e
 }
 
-// A fault that a target cannot do names other faults, and the target can do each of them.
+// TestSuggestedFaultsAreAccepted checks that the error for an unsupported fault suggests other faults, and that the
+// target supports each of them.
 func TestSuggestedFaultsAreAccepted(t *testing.T) {
 	for _, target := range remedyTargets() {
 		for _, k := range plan.Kinds {
@@ -134,7 +136,8 @@ func TestSuggestedFaultsAreAccepted(t *testing.T) {
 				continue
 			}
 			errs := sampleOf(k).parse(target)
-			if errs == nil || k.Name == "codec.switch" && strings.Contains(target, "kvserver") { // it can do this
+			// the target supports this fault
+			if errs == nil || k.Name == "codec.switch" && strings.Contains(target, "kvserver") {
 				continue
 			}
 			i := slices.IndexFunc(errs,

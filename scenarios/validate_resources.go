@@ -15,7 +15,7 @@ import (
 	"brownout/internal/target/program"
 )
 
-// endpoints returns the target's nodes, and all names that stand for some of them.
+// endpoints returns the target's nodes, and all names that select nodes: node names, group names and "all".
 func (t Target) endpoints() (nodes []plan.Endpoint, names []string) {
 	for _, p := range program.Planned(t.planned()) {
 		nodes = append(nodes, plan.Endpoint{Name: p.Name, Group: p.Group})
@@ -135,7 +135,7 @@ func (s *Scenario) topologyProblems() (out []problem) {
 	return out
 }
 
-// withRegions returns s with the regions in its faults' selectors replaced by their nodes.
+// withRegionsExpanded returns s with the regions in its faults' selectors replaced by their nodes.
 func (s Scenario) withRegions() Scenario {
 	top := s.Network.Topology
 	if top == nil {

@@ -9,6 +9,7 @@ import (
 	"brownout/internal/selector"
 )
 
+// validateSelectors checks the fault's selectors and its follow field against the cluster.
 func (f *Fault) validateWhere(k plan.Kind, in selector.Cluster) (out []problem) {
 	at := func(name string, err error) {
 		if err != nil {
@@ -44,8 +45,8 @@ func (f *Fault) validateWhere(k plan.Kind, in selector.Cluster) (out []problem) 
 	return out
 }
 
-// mayNameRole reports whether a selector depends on who has which role. One with a
-// mistake might.
+// mayNameRole reports whether any of the fault's selectors depends on the nodes' roles. An invalid selector counts as
+// one that does.
 func (f *Fault) mayNameRole() bool {
 	return slices.ContainsFunc([]string{f.On, f.From, f.To, f.Split, f.Params.String("isolate"), f.Params.String("bridge")}, func(words string) bool {
 		return slices.ContainsFunc(selector.ParseSplit(words).Words(), func(w selector.Word) bool {
@@ -54,7 +55,7 @@ func (f *Fault) mayNameRole() bool {
 	})
 }
 
-// validateLinks checks from, to, split and plane; paths are below the kind.
+// validateLinks checks from, to, split and plane. The paths of the problems are relative to the kind's mapping.
 func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) {
 	if f.On != "" {
 		out = append(out, problem{path: "", msg: k.Name + " requires on", hint: "write from: and to:"})
@@ -119,9 +120,11 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 			path = "from"
 		}
 		out = append(out, problem{path: path, msg: "there is no link from client to client", hint: "name the nodes: client is the other end on this plane"})
-	case f.Plane == "client": // from says who sends to the clients, to whom they send to: both may be the same
+	case f.Plane == "client":
+		// from selects the nodes that send to clients and to selects those that receive from clients, so both may be
+		// equal
 	case from.Text == "" || from != to:
-	case from.Kind == selector.Fixed: // client, cache
+	case from.Kind == selector.Fixed: // a fixed name, such as client or cache
 		out = append(out, problem{path: "to", msg: fmt.Sprintf("there is no link from %s to %[1]s", from.Name)})
 	case from.Kind == selector.Role:
 		out = append(out, problem{path: "to", msg: fmt.Sprintf("there is one %s, and no link from it to itself", from.Name), needs: []string{"target.nodes"}})
@@ -139,7 +142,7 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 	return out
 }
 
-// validatePartition checks the words for shapes of a partition.
+// validatePartition checks the isolate and bridge parameters of a partition.
 func (f *Fault) validatePartition(isolate, bridge string, in selector.Cluster) (out []problem) {
 	shape := "isolate"
 	words := isolate
@@ -159,7 +162,8 @@ func (f *Fault) validatePartition(isolate, bridge string, in selector.Cluster) (
 			msg:  shape + " cannot be combined with from or to: it names both sides; remove one",
 		})
 	}
-	withClient := bridge == "" && (f.Plane == "client" || f.Plane == "both") // the other side, if nobody else is
+	// the clients can be the other side, even if all nodes are isolated
+	withClient := bridge == "" && (f.Plane == "client" || f.Plane == "both")
 	for _, s := range []struct{ name, words string }{{"isolate", isolate}, {"bridge", bridge}} {
 		if s.words == "" {
 			continue
@@ -171,7 +175,7 @@ func (f *Fault) validatePartition(isolate, bridge string, in selector.Cluster) (
 			out = append(out, problem{path: s.name, msg: s.name + ": all leaves no node on the other side"})
 		}
 	}
-	groups := 1 // of those who are left
+	groups := 1 // number of groups that the unselected nodes must form
 	switch {
 	case bridge != "":
 		groups = 2

@@ -13,7 +13,7 @@ import (
 	"brownout/internal/target/program"
 )
 
-// problems of a target, and of what a scenario asks of it.
+// problems validates the target and its settings.
 func (t *Target) problems() (out []problem) {
 	k, ok := target.Named(t.Kind)
 	if !ok {
@@ -39,11 +39,11 @@ func (t *Target) problems() (out []problem) {
 	return append(out, problemsOf("target.downstream.", kind.Check(k.Cache, t.Downstream, k.Name))...)
 }
 
-// validateProgram checks what describes a program of the user's, and that nothing else has such words.
+// validateProgram checks the fields that describe a user's program, and rejects them for a built-in target.
 func (t *Target) validateProgram() []problem {
 	if t.Kind == program.Kind.Name {
 		if len(t.Groups) > 0 {
-			return nil // see validateGroups
+			return nil // validateGroups checks the program of each group
 		}
 		planned := plan.Target{Nodes: max(t.Nodes, 1), Program: t.Program}
 		return problemsOf("target.", program.Check(cmp.Or(t.Program, &plan.Program{}), 0, program.Planned(planned)))

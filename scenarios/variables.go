@@ -15,19 +15,21 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// reference matches ${secret:NAME}, ${NAME}, ${NAME:-default}, ${NAME-default} and ${NAME:?message}, the escape $${,
-// and any other ${.
+// referencePattern matches ${secret:NAME}, ${NAME}, ${NAME:-default}, ${NAME-default} and ${NAME:?message}, the escape
+// $${, and any other ${.
 var reference = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`\$\$\{(?:secret:)?|\$\{(?:(secret:)?([A-Za-z_]\w*)(?:(:?[-?])([^{}]*))?\})?`)
 })
 
-// expand replaces the references to environment variables in text. A value is never read as YAML or expanded again.
+// expandVariables replaces the references to environment variables in text. A variable's value is never parsed as YAML
+// or expanded again.
 func expand(text string) (string, error) {
 	out, _, err := expandSome(text, func(string) bool { return true })
 	return out, err
 }
 
-// expandSome is [expand] for the references that wanted accepts. It also returns their values.
+// expandSelected is like [expandVariables], but replaces only the references that wanted accepts. It also returns the
+// variables that it used.
 func expandSome(text string, wanted func(reference string) bool) (out string, used []yamldoc.Variable, failed error) {
 	size := 0
 	out = reference().ReplaceAllStringFunc(text, func(whole string) string {
@@ -70,7 +72,7 @@ func expandSome(text string, wanted func(reference string) bool) (out string, us
 	return out, used, failed
 }
 
-// verbatim reports whether ${ is ordinary text in a value, because it may be meant for a shell or for the target.
+// keepsReferences reports whether ${ is literal text in a value, because it may be meant for a shell or for the target.
 // path has no list indexes.
 func verbatim(path, value string) bool {
 	path = ungrouped(strings.TrimPrefix(path, "vary."))
@@ -115,7 +117,7 @@ func eachScalar(n *yamldoc.Node, path string, visit func(n *yamldoc.Node, path s
 	}
 }
 
-// substitute expands the variable references of the whole document.
+// substituteVariables expands the variable references of the whole document.
 func (doc *document) substitute() (errs Errors) {
 	eachScalar(doc.root, "", func(n *yamldoc.Node, path string) {
 		if !strings.Contains(n.Text, "${") {

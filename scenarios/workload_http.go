@@ -18,7 +18,7 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-// Bounds of workload.requests.
+// Limits of workload.requests.
 const (
 	maxRequests = 50
 	maxWeight   = 1e9
@@ -28,7 +28,7 @@ const (
 type HTTP struct {
 	Port     int               // default: the client port of the nodes that Workload.Endpoints selects
 	Scheme   string            // http or https; default: https if the target has TLS
-	Headers  map[string]string // of every request
+	Headers  map[string]string // headers that are sent with every request
 	Requests []Request         // default: GET /
 }
 
@@ -44,7 +44,7 @@ type Request struct {
 	Status  []string // accepted codes and classes; default 2xx and 3xx
 }
 
-// httpFields describe an HTTP load.
+// httpFields returns the workload fields that describe an HTTP load.
 func httpFields(w *Workload) []field {
 	h := func() *HTTP {
 		if w.HTTP == nil {
@@ -107,19 +107,20 @@ func requestSpec(r *Request) *spec {
 	}
 }
 
-// presetKind runs before a file is decoded. Requests imply the kind http, which decides the names in every mix.
+// presetKind sets the kind to http if the file has workload.requests. It runs before the file is decoded, because the
+// kind determines which names are valid in a mix.
 func (w *Workload) presetKind(root *yamldoc.Node) {
 	if root.Find("workload.requests") != nil && root.Find("workload.command") == nil {
 		w.Kind = plan.HTTPKind
 	}
 }
 
-// row returns the workload's row of the catalog, with its operations.
+// catalogEntry returns the catalog's description of the workload, which includes its operations.
 func (w *Workload) row() (catalog.Workload, error) {
 	return catalog.For(plan.Load{Kind: w.Kind, HTTP: w.httpLoad()})
 }
 
-// requests returns those of an HTTP load.
+// requests returns the requests of an HTTP load. The default is a single GET /.
 func (w *Workload) requests() []Request {
 	if w.HTTP == nil || len(w.HTTP.Requests) == 0 {
 		return []Request{{Path: "/"}}
@@ -140,7 +141,8 @@ func (w *Workload) httpLoad() *plan.HTTPLoad {
 	return load
 }
 
-// planned returns the request with its defaults and with the shared headers that it does not set itself.
+// toPlan converts the request to its plan form, with defaults and with the shared headers that the request does not set
+// itself.
 func (r Request) planned(shared map[string]string) plan.HTTPRequest {
 	p := plan.HTTPRequest{Method: http.MethodGet, Path: r.Path, Body: r.Body, Headers: map[string]string{}}
 	if r.Body != "" {
@@ -162,7 +164,8 @@ func (r Request) planned(shared map[string]string) plan.HTTPRequest {
 	return p
 }
 
-// requestName returns get_items_key for GET /items/{key}?page=1.
+// requestName returns the default name of a request, such as GET_items_key for GET /items/{key}?page=1. The caller
+// converts it to lower case.
 func requestName(method, path string) string {
 	path, _, _ = strings.Cut(path, "?")
 	words := strings.FieldsFunc(path, func(r rune) bool {
@@ -173,7 +176,8 @@ func requestName(method, path string) string {
 
 func (r Request) weight() float64 { return *cmp.Or(r.Weight, new(1.0)) }
 
-// withHTTPDefaults derives the mix from the weights, and spreads the clients over nodes without a leader.
+// withHTTPDefaults fills in the defaults of an HTTP load. It derives the mix from the weights, and spreads the clients
+// over all nodes if the target has no leader.
 func (s Scenario) withHTTPDefaults() Scenario {
 	w := &s.Workload
 	if w.Kind != plan.HTTPKind {
@@ -237,13 +241,13 @@ func (w *Workload) httpProblems() (out []problem) {
 	return out
 }
 
-// reservedOperation reports whether metrics do not count an operation of this name as an ordinary request.
+// isReservedOperation reports whether metrics treat an operation of this name differently from an ordinary request.
 func reservedOperation(name history.Kind) bool {
 	special := []history.Kind{"all", history.CAS, history.ToolRequest, history.IntervalMean}
 	return slices.Contains(special, name) || name.Row().Background
 }
 
-// httpEntryProblems validates the server of an HTTP load: the nodes of workload.endpoints, which run of.
+// httpEndpointProblems validates the servers of an HTTP load: the nodes of workload.endpoints, which run groupTarget.
 func (s *Scenario) httpEntryProblems(of plan.Target) []problem {
 	load := s.Workload.httpLoad()
 	p := problem{path: "workload.endpoints", needs: []string{"target"}}

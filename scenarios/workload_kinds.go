@@ -14,7 +14,7 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// kindFields returns the fields of workload that only some kinds have.
+// workloadKindFields returns the fields of workload that only some workload kinds have.
 func kindFields(w *Workload) (fields []field) {
 	for _, row := range catalog.Workloads {
 		for _, s := range row.Settings {
@@ -49,12 +49,13 @@ func kindFields(w *Workload) (fields []field) {
 	return fields
 }
 
-// kindProblems validates the settings of the workload's kind, and that the target's client supports it.
+// workloadKindProblems validates the settings of the workload's kind, and checks that the target's client supports that
+// kind.
 func (s *Scenario) kindProblems() (out []problem) {
 	w := s.Workload
 	row, err := catalog.Named(w.Kind)
 	if err != nil {
-		return nil // see Workload.problems
+		return nil // Workload.problems reports the unknown kind
 	}
 	for _, name := range slices.Sorted(maps.Keys(w.Settings)) {
 		out = append(out, settingProblems(row, name, w.Settings[name])...)
@@ -67,7 +68,7 @@ func (s *Scenario) kindProblems() (out []problem) {
 		out = append(out, problem{path: "workload.keys.preload", msg: "the workload " + row.Name + " has no preload"})
 	}
 	if w.Kind == plan.HTTPKind {
-		return out // httpEntryProblems checks the target
+		return out // httpEndpointProblems checks the target
 	}
 	k, known := target.Named(s.Target.protocol())
 	workloads := append([]string{catalog.Default}, k.Workloads...)
@@ -99,7 +100,7 @@ func (s *Scenario) kindProblems() (out []problem) {
 	return out
 }
 
-// unkeyedProblems refuses the expectations that need keys and values, if the load has none.
+// unkeyedProblems rejects the expectations that need keys and values, if the load has none.
 func (s *Scenario) unkeyedProblems() (out []problem) {
 	source := s.Workload.Source()
 	if source.Keyed {
@@ -145,7 +146,8 @@ func settingProblems(row catalog.Workload, name, value string) []problem {
 	return []problem{p}
 }
 
-// supporters names the targets that list a workload or an operation.
+// supportedByHint returns a hint that names the targets and client protocols that support the workload or operation
+// called name.
 func supporters(list func(target.Def) []string, name string) string {
 	var names []string
 	for _, d := range target.Defs {
@@ -161,7 +163,8 @@ func supporters(list func(target.Def) []string, name string) string {
 	return "it runs on " + strings.Join(names, "") + "exec with a client program"
 }
 
-// protocol returns the target whose client sends the operations: exec for a client program.
+// protocol returns the name of the target kind or protocol whose client sends the operations. It returns "exec" for a
+// client program.
 func (t *Target) protocol() string {
 	if all := t.programs(); len(all) > 0 {
 		if c := all[0].Client; len(c) == 1 && slices.Contains(program.Protocols, c[0]) {
@@ -172,7 +175,7 @@ func (t *Target) protocol() string {
 	return t.Kind
 }
 
-// CheckWorkload returns an error if the target cannot serve the workload. [LoadCluster] leaves this check out.
+// CheckWorkload returns an error if the target cannot serve the workload. [LoadCluster] skips this check.
 func (s *Scenario) CheckWorkload() error {
 	loaded := *s
 	loaded.ClusterOnly = false
