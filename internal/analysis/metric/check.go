@@ -13,12 +13,12 @@ import (
 	"brownout/internal/selector"
 )
 
-// A Scope is what a scenario's runs can measure.
+// A Scope holds the parts of a scenario that determine which queries its runs can measure.
 type Scope struct {
-	Phases  []string // those with a length
+	Phases  []string // names of the phases that have a non-zero length
 	Entries []Entry
 	Repeats bool
-	Ops     []string // see [Operations]
+	Ops     []string // operation names of the load; see [Operations]
 	Load    plan.Source
 	Cluster selector.Cluster
 	Target  plan.Target
@@ -56,12 +56,12 @@ func ScopeOf(p *plan.Plan) Scope {
 	return s
 }
 
-// A Problem is a reason why a query can have no value.
+// A Problem is a reason why a query cannot be measured in a scenario.
 type Problem struct {
-	Word   string // the part of the text that it is about, in lower case; "" for all
+	Word   string // the offending part of the query, in lower case; "" for the whole query
 	Msg    string
 	Hint   string
-	Fields []string // of the scenario, that decide it
+	Fields []string // the scenario fields that cause the problem
 }
 
 func (p Problem) Error() string {
@@ -86,20 +86,21 @@ func (v *validation) add(word, msg, hint string, fields ...string) {
 	v.problems = append(v.problems, Problem{word, msg, hint, fields})
 }
 
-// addSelector adds an error of package selector, if there is one.
+// addSelector records err as a problem if it is a [*selector.Error].
 func (v *validation) addSelector(word string, err error) {
 	if e, ok := errors.AsType[*selector.Error](err); ok {
 		v.add(word, e.Msg, e.Hint, nodeFields...)
 	}
 }
 
+// requirePhase records a problem if the scenario lacks a phase. consequence is appended to the message.
 func (v *validation) needPhase(phase, word, consequence string) {
 	if field := "timeline." + phase; !slices.Contains(v.Phases, phase) {
 		v.add(word, field+" is 0s"+consequence, "", field)
 	}
 }
 
-// Check returns the reasons why the query can have no value in a scope.
+// Check returns the reasons why the query cannot be measured in a scope.
 func (q Query) Check(s Scope) []Problem {
 	v := validation{Scope: s}
 	v.period(q)
@@ -109,7 +110,8 @@ func (q Query) Check(s Scope) []Problem {
 	return v.problems
 }
 
-// CheckRatio returns the reasons why the query cannot be divided by its value in a phase; none for the phase "".
+// CheckRatio returns the reasons why the query cannot be divided by its value in a reference phase. It returns nil if
+// phase is "".
 func (q Query) CheckRatio(phase string, s Scope) []Problem {
 	v := validation{Scope: s}
 	switch {
@@ -134,10 +136,11 @@ func (c Condition) Check(s Scope) []Problem {
 	return problems
 }
 
-// settled says why a condition has one outcome, whatever is measured; "" if it has not.
+// constantOutcomeReason returns a message if the condition is true, or false, for every possible measurement. Otherwise
+// it returns "".
 func (c Condition) settled() string {
 	switch v := c.Threshold(); {
-	case c.IsSeries(): // it may be negative, or a share of several CPUs
+	case c.IsSeries(): // a series can be negative, or exceed 100 % if it covers several CPUs
 	case v == 0 && c.Cmp == "<":
 		return "always false: no value is less than " + c.Limit.String()
 	case v == 0 && c.Cmp == ">=":
@@ -172,7 +175,7 @@ func (v *validation) period(q Query) {
 	}
 }
 
-// entriesHint suggests a period in place of a word that the timeline does not have.
+// entriesHint returns a hint for a word that names no timeline entry: a similar name, or else the list of entries.
 func (s Scope) entriesHint(word string) string {
 	var listed, names []string
 	for _, e := range s.Entries {

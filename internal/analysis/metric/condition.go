@@ -5,10 +5,10 @@ import (
 	"fmt"
 )
 
-// A Condition compares a query with a limit: an expectation, or the limit of a sweep.
+// A Condition compares a query with a limit. Expectations and the limit of a sweep are conditions.
 type Condition struct {
 	Query
-	Cmp   string // < <= > >= =
+	Cmp   string // comparison operator: <, <=, >, >= or =
 	Limit Limit
 }
 
@@ -23,7 +23,7 @@ func ParseCondition(text string, ops ...string) (Condition, error) {
 	return p.Condition()
 }
 
-// Condition reads the whole text as: query cmp limit.
+// Condition parses the remaining text as a query, a comparison operator and a limit.
 func (p *Parser) Condition() (c Condition, err error) {
 	if c.Query, err = p.query(compares...); err != nil {
 		return c, err
@@ -61,7 +61,7 @@ func (p *Parser) comparison() (string, error) {
 	}
 }
 
-// String prints the condition as [ParseCondition] reads it.
+// String formats the condition in the syntax that [ParseCondition] accepts.
 func (c Condition) String() string { return join(c.Query.String(), c.Cmp, c.Limit.String()) }
 
 // Reference returns the phase that the limit is relative to, or "".
@@ -72,7 +72,7 @@ func (c Condition) Reference() string {
 	return cmp.Or(c.Limit.Of, "baseline")
 }
 
-// NeedsBaseline reports whether the condition measures the baseline.
+// NeedsBaseline reports whether evaluating the condition requires a measurement of the baseline phase.
 func (c Condition) NeedsBaseline() bool {
 	return c.Reference() == "baseline" || c.Name == Recover || c.Period == Phase("baseline")
 }
@@ -80,7 +80,7 @@ func (c Condition) NeedsBaseline() bool {
 // IsShare reports whether the limit is a percentage of the operations; see [Measurement.Share].
 func (c Condition) IsShare() bool { return c.IsOutcome() && c.Limit.Form == Percent }
 
-// Threshold returns the limit in the query's unit; a ratio as a factor, and a share in percent.
+// Threshold returns the limit in the query's unit. A ratio is returned as a factor, and a share in percent.
 func (c Condition) Threshold() float64 {
 	switch c.Limit.Form {
 	case Time:
@@ -94,7 +94,7 @@ func (c Condition) Threshold() float64 {
 	return c.Limit.Value
 }
 
-// Holds applies the comparison of a [Condition].
+// Holds reports whether "observed comparison limit" is true. comparison is an operator as in [Condition.Cmp].
 func Holds(observed float64, comparison string, limit float64) bool {
 	switch comparison {
 	case "<":

@@ -11,9 +11,10 @@ import (
 type Gate struct {
 	Query
 	Cmp   string  // < or >; "" if there is no limit
-	Limit float64 // in percent; for outcomes, in percentage points of all operations
+	Limit float64 // allowed change in percent; for outcome counts, in percentage points of all operations
 
-	// Amount is set if the limit is a difference, such as +500ms. Limit is then in the query's unit.
+	// Amount is the text of the limit if the limit is an absolute difference, such as +500ms. Limit is then in the
+	// query's unit.
 	Amount string
 }
 
@@ -42,7 +43,8 @@ func ParseGate(text string, ops ...string) (g Gate, err error) {
 	return g, nil
 }
 
-// difference returns the form of a limit in the query's unit, if it can have one, and an example of a limit.
+// differenceForm returns the form of an absolute difference in the query's unit, and an example of a limit. The form is
+// "" if the query accepts only a percentage.
 func (q Query) difference() (Form, string) {
 	switch unit := q.Unit(); {
 	case q.IsOutcome() || unit == "%":
@@ -59,7 +61,7 @@ func (q Query) difference() (Form, string) {
 	return Number, "+1"
 }
 
-// setLimit reads a signed percentage or amount, and reports whether it is one.
+// setLimit parses a signed percentage or amount into the gate, and reports whether text is valid.
 func (g *Gate) setLimit(text string) bool {
 	if len(text) < 2 || !strings.Contains("+-", text[:1]) || strings.Contains("+-", text[1:2]) {
 		return false
@@ -82,7 +84,7 @@ func (g *Gate) setLimit(text string) bool {
 	return true
 }
 
-// String prints the gate as [ParseGate] reads it.
+// String formats the gate in the syntax that [ParseGate] accepts.
 func (g Gate) String() string {
 	if g.Cmp == "" {
 		return g.Query.String()

@@ -51,7 +51,8 @@ func quantile(latencies iter.Seq[int64], q float64, exact bool) (v float64, n in
 	return float64(h.Quantile(q)), h.N()
 }
 
-// mean is endless if one latency is.
+// mean returns the arithmetic mean and the number of latencies. If any latency is math.MaxInt64, which marks an
+// operation that was never sent, the mean is math.MaxInt64 too.
 func mean(latencies iter.Seq[int64]) (v float64, n int64) {
 	endless := false
 	for ns := range latencies {
@@ -65,6 +66,7 @@ func mean(latencies iter.Seq[int64]) (v float64, n int64) {
 	return v / float64(max(n, 1)), n
 }
 
+// trimmedMean returns the mean without the slowest 5 % of the latencies, and the number of all latencies.
 func trimmedMean(latencies iter.Seq[int64]) (v float64, n int64) {
 	all := slices.Sorted(latencies)
 	if len(all) == 0 {

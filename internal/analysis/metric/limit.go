@@ -13,22 +13,22 @@ import (
 	"brownout/internal/run"
 )
 
-// Form is the unit type of a limit.
+// Form is the kind of quantity in which a limit is written, such as a duration or a percentage.
 type Form string
 
 // Forms of a limit.
 const (
-	Time    Form = "duration" // 20ms
-	Ratio   Form = "ratio"    // 3x baseline
-	Percent Form = "percent"  // 1%
-	Count   Form = "count"    // 0
-	Rate    Form = "rate"     // 500/s
+	Time    Form = "duration" // such as 20ms
+	Ratio   Form = "ratio"    // such as 3x baseline
+	Percent Form = "percent"  // such as 1%
+	Count   Form = "count"    // such as 0
+	Rate    Form = "rate"     // such as 500/s
 )
 
-// A Limit is what a metric is compared with.
+// A Limit is the threshold that a [Condition] compares a metric with.
 type Limit struct {
 	Form  Form
-	Value float64        // value for Percent, Count and Rate
+	Value float64        // the value for all forms except Time and Ratio
 	Time  time.Duration  // value for Time
 	Ratio quantity.Ratio // value for Ratio
 	Of    string         // reference phase of a Ratio: "fault", or "" for the baseline
@@ -57,14 +57,14 @@ func (l Limit) String() string {
 	return ""
 }
 
-// Forms of a limit that only a series has.
+// Forms of a limit that apply only to telemetry series.
 const (
-	Size     Form = "size"      // 1GiB
-	ByteRate Form = "byte rate" // 10MiB/s
-	Number   Form = "number"    // 0.5
+	Size     Form = "size"      // such as 1GiB
+	ByteRate Form = "byte rate" // such as 10MiB/s
+	Number   Form = "number"    // such as 0.5
 )
 
-// forms returns how the limit of a metric can be written.
+// limitForms returns the forms in which the metric's limit may be written.
 func (m Metric) forms() []Form {
 	switch m.Name {
 	case Throughput:
@@ -79,7 +79,7 @@ func (m Metric) forms() []Form {
 	return []Form{Time, Ratio}
 }
 
-// limit reads the rest of the sentence in one of the metric's forms.
+// parseMetricLimit parses the remaining text as a limit in one of the metric's forms.
 func (p *Parser) limit(m Metric) (Limit, error) {
 	from := p.Peek()
 	if from.Text == "" {
@@ -124,6 +124,7 @@ func (p *Parser) limit(m Metric) (Limit, error) {
 	return wrong(fmt.Sprintf("%q is not a valid limit for %s; expected %s", text, m.Name, example(m)))
 }
 
+// limitExample describes the valid limits of a metric, for error messages.
 func example(m Metric) string {
 	switch m.Name {
 	case Throughput:
@@ -176,7 +177,7 @@ func parseLimit(f Form, text string) (l Limit, err error) {
 	return l, err
 }
 
-// ofBaseline completes "3x" or "80%".
+// withBaselineSuffix turns "3x" into "3x baseline" and "80%" into "80% of baseline".
 func ofBaseline(text string) string {
 	if strings.HasSuffix(text, "x") {
 		return text + " baseline"
@@ -184,7 +185,7 @@ func ofBaseline(text string) string {
 	return text + " of baseline"
 }
 
-// form returns how the statistic's limit is written, and an example.
+// limitForm returns the form of the statistic's limit, and an example for error messages.
 func (s Series) form() (Form, string) {
 	switch rate := s.Stat == RateOf; {
 	case s.Unit == run.Nanoseconds && rate:
@@ -203,7 +204,8 @@ func (s Series) form() (Form, string) {
 	return Number, "a number, as in 100"
 }
 
-// seriesLimit reads the rest of the sentence. A bare number is in the unit of a scraped series.
+// parseSeriesLimit parses the remaining text as the limit of a series. For a Prometheus series, a bare number is in the
+// series' own unit.
 func (p *Parser) seriesLimit(s Series) (Limit, error) {
 	form, example := s.form()
 	from := p.Peek()

@@ -11,36 +11,38 @@ import (
 	"brownout/internal/run"
 )
 
-// A Policy is the evidence that a command requires of one measurement. The zero value takes a single operation.
+// A Policy sets the minimum number of operations that a command requires for one measurement. The zero value accepts a
+// single operation.
 type Policy struct {
-	Latencies int64   // operations for a statistic of latency
-	Tail      float64 // operations in the shorter tail of a percentile
-	Outcomes  int64   // operations for a count of outcomes
-	Due       int64   // scheduled operations for a throughput
+	Latencies int64   // minimum number of operations for a latency statistic
+	Tail      float64 // minimum number of operations in the shorter tail of a percentile
+	Outcomes  int64   // minimum number of operations for a count of outcomes
+	Due       int64   // minimum number of scheduled operations for a throughput
 
 	UnverifiedRun bool // measure "in run" even if a fault was not verified
-	Exact         bool // keep the latencies in memory in place of a histogram, and do not round their statistics
+	Exact         bool // keep all latencies in memory instead of a histogram, and do not round their statistics
 }
 
 // A Measurement is the value of a query in one run or trial. Comparisons and sweeps store it.
 type Measurement struct {
 	Value   float64 `json:"value"`             // in the query's unit
-	N       int64   `json:"n"`                 // operations or samples
+	N       int64   `json:"n"`                 // number of operations or samples
 	Problem string  `json:"why,omitempty"`     // why there is no value
 	Idle    bool    `json:"idle,omitempty"`    // no value because no operation completed
 	TooFew  bool    `json:"too_few,omitempty"` // no value because N is too small
 	Queued  float64 `json:"queued,omitempty"`  // the part of the errors that a lack of clients explains
 
-	// Low and High are set if Value is an estimate, as from a histogram. With AtLeast, there is no upper bound.
+	// Low and High bound the true value if Value is an estimate, such as one from a histogram. If AtLeast is set, there
+	// is no upper bound.
 	Low     float64 `json:"low,omitempty"`
 	High    float64 `json:"high,omitempty"`
 	AtLeast bool    `json:"at_least,omitempty"`
 
-	Reason run.Reason `json:"-"` // of Problem
-	Text   string     `json:"-"` // the value with its period and its evidence
+	Reason run.Reason `json:"-"` // the reason code for Problem
+	Text   string     `json:"-"` // the formatted value with its period and sample size
 }
 
-// Bounds returns the range of the true value.
+// Bounds returns the range in which the true value lies.
 func (m Measurement) Bounds() (low, high float64) {
 	switch {
 	case m.AtLeast:
@@ -59,11 +61,12 @@ func (m Measurement) Share() Measurement {
 	return m
 }
 
+// noValue returns a measurement that has no value, with the reason.
 func missing(reason run.Reason, format string, a ...any) Measurement {
 	return Measurement{Reason: reason, Problem: fmt.Sprintf(format, a...)}
 }
 
-// Measure returns the query's value in a run. One that depends on an unverified fault has none.
+// Measure returns the query's value in a run. A query that depends on an unverified fault has no value.
 func (q Query) Measure(src Source, policy Policy) Measurement {
 	exempt := policy.UnverifiedRun && q.Period == Phase("run")
 	if reason, why := q.Unproven(src); why != "" && !exempt {
@@ -92,8 +95,8 @@ func (q Query) Measure(src Source, policy Policy) Measurement {
 	return q.Over(src, policy, spans, words)
 }
 
-// Over computes the statistic over spans in place of the query's period; words names them. It does not apply to a
-// query that counts from a heal.
+// Over computes the statistic over spans instead of the query's period. periodText describes the spans in messages.
+// Over does not apply to a query that counts from a heal; see [Query.FromHeal].
 func (q Query) Over(src Source, policy Policy, spans []Span, words string) Measurement {
 	switch {
 	case Total(spans) == 0:
@@ -118,7 +121,7 @@ func (m Metric) tooFew(n, need int64, words string) Measurement {
 	return out
 }
 
-// throughput counts the operations that succeeded within spans.
+// measureThroughput returns the rate per second of the operations that succeeded within spans.
 func (m Metric) throughput(src Source, policy Policy, spans []Span, words string) Measurement {
 	length := Total(spans)
 	if src.Length != nil {
@@ -127,7 +130,7 @@ func (m Metric) throughput(src Source, policy Policy, spans []Span, words string
 	if length <= 0 {
 		return missing(run.TooLittle, "no measurable time %s", words)
 	}
-	if policy.Due > 0 && src.Load.Adjustable { // a load tool sends nothing while it waits
+	if policy.Due > 0 && src.Load.Adjustable { // skipped for a load tool, which sends nothing while it waits
 		if due := src.Count(m.Ops(), spans).All(); due < policy.Due {
 			return missing(run.TooLittle, "only %s due %s", m.Operations(due), words)
 		}
@@ -137,7 +140,7 @@ func (m Metric) throughput(src Source, policy Policy, spans []Span, words string
 	return Measurement{Value: rate, N: n, Text: fmt.Sprintf("%s/s %s (n=%d)", quantity.Digits(rate), words, n)}
 }
 
-// outcomes counts errors, unknown, fails, aborts or redeliveries.
+// countOutcomes counts errors, unknown outcomes, fails, aborts or redeliveries.
 func (m Metric) outcomes(src Source, policy Policy, spans []Span, words string) Measurement {
 	c := src.Count(m.Ops(), spans)
 	if c.All() < policy.Outcomes {
@@ -173,13 +176,14 @@ func (m Metric) outcomes(src Source, policy Policy, spans []Span, words string) 
 	return out
 }
 
-// recovery returns the slowest recovery from the query's faults, or a lower bound if the run ended before one.
+// measureRecovery returns the longest recovery time after the query's faults, or a lower bound if the run ended before
+// the clients recovered.
 func (q Query) recovery(src Source) Measurement {
 	if _, ok := src.Phase("baseline"); !ok {
 		return missing(run.TooLittle, "the run has no baseline to measure recovery against")
 	}
 	whole, _ := src.Phase("run")
-	faults := q.Faults(src) // not empty: the query is proven
+	faults := q.Faults(src) // not empty, because Measure has checked Unproven
 	out := Measurement{N: int64(len(faults))}
 	if i := slices.IndexFunc(faults, func(f Fault) bool { return f.Recovery < 0 }); i >= 0 {
 		left := max(0, whole.End-src.end(faults[i]))

@@ -33,8 +33,8 @@ func builtinOps() (names []string) {
 	return names
 }
 
-// opNamed returns the operation that a word names, in the load's spelling, or "". An operation of another workload
-// parses, so that [Query.Check] can say that this one lacks it.
+// opNamed returns the operation that a word names, in the load's spelling, or "". It also accepts the operations of
+// other workloads, so that [Query.Check] can report that this workload lacks them.
 func (p *Parser) opNamed(text string) string {
 	for _, name := range slices.Concat(p.ops, builtinOps(), []string{All, string(history.ToolRequest)}) {
 		if strings.EqualFold(name, text) {
@@ -44,7 +44,7 @@ func (p *Parser) opNamed(text string) string {
 	return ""
 }
 
-// op reads the operation of a statistic.
+// parseOp parses the operation name that is the argument of a statistic.
 func (p *Parser) op(statistic string) (string, error) {
 	w := p.Take()
 	if name := p.opNamed(w.Text); name != "" {
@@ -58,7 +58,7 @@ func (p *Parser) op(statistic string) (string, error) {
 	return "", p.hinted(w, OneOf(known), opHint(statistic, w.Text, known))
 }
 
-// opHint suggests the operation that a word stands for, or returns "".
+// opHint suggests the known operation that is most similar to text, or returns "".
 func opHint(statistic, text string, known []string) string {
 	if op := nearest.Word(text, known); op != "" {
 		return fmt.Sprintf("did you mean %s(%s)?", statistic, op)

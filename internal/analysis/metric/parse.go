@@ -9,7 +9,7 @@ import (
 	"brownout/internal/plan"
 )
 
-// Parse reads a query alone. ops are the [Operations] of the load, which may have names of the user's.
+// Parse parses a query without a limit. ops are the [Operations] of the load, which may include user-defined names.
 func Parse(text string, ops ...string) (Query, error) {
 	p, err := NewParser("metric", text, ops)
 	if err != nil {
@@ -19,7 +19,7 @@ func Parse(text string, ops ...string) (Query, error) {
 	return q, cmp.Or(err, p.End())
 }
 
-// AtQuery reports whether the first word is meant to begin a query.
+// AtQuery reports whether the next word looks like the start of a query.
 func (p *Parser) AtQuery() bool {
 	first := canonical(p.Peek().Text)
 	return slices.Contains(FirstWords(), first) || Metric{Name: first}.IsLatency() || looksLikeSeries(first)
@@ -29,7 +29,9 @@ func looksLikeSeries(name string) bool {
 	return name == Fsync || ownSeries(name) != nil || strings.Count(name, "_") > 3
 }
 
-// query = ( metric | telemetry ) [period]. follow are the words that may come next.
+// parseQuery parses a query. follow lists the words that may come after it.
+//
+//	query = ( metric | telemetry ) [period].
 func (p *Parser) query(follow ...string) (q Query, err error) {
 	switch first := p.Peek(); {
 	case !p.AtQuery():
@@ -52,7 +54,7 @@ func (p *Parser) query(follow ...string) (q Query, err error) {
 	return q, err
 }
 
-// isFault reports whether s is the id of a fault (f1), a load entry (l1) or an action (a1).
+// isEntryID reports whether s is the id of a fault (f1), a load entry (l1) or an action (a1).
 func isFault(s string) bool {
 	if s == "" || !strings.Contains("fla", s[:1]) {
 		return false
@@ -67,16 +69,21 @@ func Reserved(word string) bool {
 		slices.Contains(compares, word) || word == plan.LoadKind
 }
 
-// isName reports whether a word can be the name of an entry of the timeline. The scenario knows which names exist.
+// isEntryName reports whether a word is a valid name for a timeline entry. It does not check that the scenario has such
+// an entry.
 func isName(word string) bool {
 	return word != "" && word[0] >= 'a' && word[0] <= 'z' && !Reserved(word) &&
 		strings.Trim(word, "abcdefghijklmnopqrstuvwxyz0123456789_-") == ""
 }
 
-// metric = [ "service" | "response" | "first_answer" ] quantile [ "(" op ")" ]
-// { "of" ( "service" | "response" | shard ) }
-// | counter [ "(" op ")" ] [ "of" shard ] | "leader_changes" [ "of" shard ] | "time_to_recover" "(" fault ")".
-// shard = "shard" number.
+// parseMetric parses a statistic of operations or events:
+//
+//	metric = [ "service" | "response" | "first_answer" ] quantile [ "(" op ")" ]
+//	         { "of" ( "service" | "response" | shard ) }
+//	       | counter [ "(" op ")" ] [ "of" shard ]
+//	       | "leader_changes" [ "of" shard ]
+//	       | "time_to_recover" "(" fault ")".
+//	shard  = "shard" number.
 func (p *Parser) metric() (Metric, error) {
 	var m Metric
 	clock := p.Peek()
@@ -106,8 +113,8 @@ func (p *Parser) metric() (Metric, error) {
 	return m, p.of(&m, timed || !m.IsLatency())
 }
 
-// of reads what narrows a metric: a shard, and where the clock is not told yet,
-// service or response.
+// parseOfClauses parses the "of" clauses that narrow a metric: "of shard N" and, unless shardOnly is set, "of service"
+// or "of response".
 func (p *Parser) of(m *Metric, timed bool) error {
 	for p.Accept("of") {
 		w := p.Take()
@@ -137,7 +144,7 @@ func (p *Parser) of(m *Metric, timed bool) error {
 	return nil
 }
 
-// argument = "(" word ")".
+// parseArgument parses a word in parentheses by calling read. It returns "" if an optional argument is absent.
 func (p *Parser) argument(expected string, required bool, read func() (string, error)) (string, error) {
 	open := p.Peek()
 	if !p.Accept("(") {
@@ -156,7 +163,9 @@ func (p *Parser) argument(expected string, required bool, read func() (string, e
 	return name, nil
 }
 
-// fault = kind | name | [ "fault" | "load" | "action" ] id.
+// parseFault parses a reference to a timeline entry:
+//
+//	fault = kind | name | [ "fault" | "load" | "action" ] id.
 func (p *Parser) fault() (string, error) {
 	w := p.Take()
 	if slices.Contains([]string{"fault", plan.LoadKind, "action"}, w.Text) && isFault(p.Peek().Text) {
@@ -179,8 +188,10 @@ func kinds() []string {
 	return names
 }
 
-// Period = "during" ( fault | phase ) | "in" phase, or nothing. What may follow
-// it is named in the error for a word that is neither.
+// Period parses an optional period. follow lists the words that may come after it; the error for any other word names
+// them.
+//
+//	period = "during" ( fault | phase ) | "in" phase.
 func (p *Parser) Period(follow ...string) (Period, error) {
 	w := p.Peek()
 	switch {

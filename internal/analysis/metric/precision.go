@@ -8,11 +8,12 @@ import (
 	"brownout/internal/quantity"
 )
 
-// A Precision is a query and the requested width of its confidence interval: the until of a sweep.
+// A Precision is a query and the requested width of its confidence interval. It is the value of a sweep's "until"
+// field.
 type Precision struct {
 	Query
 	Reference string  // the phase whose value divides the query's, or ""
-	Within    float64 // half the width, in percent
+	Within    float64 // half-width of the confidence interval, in percent
 }
 
 // ParsePrecision reads "p50(put) ±5%" or "p50(put) / baseline ±5%". ops are as for [Parse].
@@ -27,7 +28,7 @@ func ParsePrecision(text string, ops ...string) (p Precision, err error) {
 	if p.Within == 0 {
 		return p, fmt.Errorf("a confidence interval of ±%s cannot be reached", share)
 	}
-	if i := strings.LastIndex(query, "/"); i >= 0 { // a label may have a slash too
+	if i := strings.LastIndex(query, "/"); i >= 0 { // a label value can also contain a slash
 		if phase := strings.ToLower(strings.TrimSpace(query[i+1:])); phase == "baseline" || phase == "fault" {
 			p.Reference = phase
 			query = query[:i]

@@ -1,9 +1,10 @@
-// Package metric is the grammar, the validator and the evaluator of metrics, for every command.
+// Package metric parses, validates and evaluates the metric queries of all commands.
 //
-// A [Query] is a statistic and a period, such as "p99(put) during f1". An expectation or sweep limit ([Condition]),
-// a regression gate ([Gate]) and a sweep's until ([Precision]) are a query and a suffix. Before a run, [Query.Check]
-// says what the scenario cannot measure, and [Query.Refusal] what a command cannot use. Afterwards [Query.Measure]
-// computes the value from a [Source], which the judge builds. The package uses no files and no clock.
+// A [Query] is a statistic and a period, such as "p99(put) during f1". An expectation or sweep limit ([Condition]), a
+// regression gate ([Gate]) and a sweep's "until" field ([Precision]) each consist of a query and a suffix. Before a
+// run, [Query.Check] reports what the scenario cannot measure, and [Query.Refusal] reports what a command cannot use.
+// After the run, [Query.Measure] computes the value from a [Source], which package judge builds. This package uses no
+// files and no clock.
 package metric
 
 import (
@@ -31,10 +32,10 @@ func (q Query) In(phase string) Query {
 	return q
 }
 
-// String prints the query as [Parse] reads it.
+// String formats the query in the syntax that [Parse] accepts.
 func (q Query) String() string { return join(q.Subject(), q.Period.String()) }
 
-// Subject prints the query without its period.
+// Subject formats the query without its period.
 func (q Query) Subject() string {
 	if q.IsSeries() {
 		return q.Series.String()
@@ -45,10 +46,11 @@ func (q Query) Subject() string {
 // IsSeries reports whether the query is about telemetry.
 func (q Query) IsSeries() bool { return q.Series.Stat != "" }
 
-// FromHeal reports whether the query is a time that counts from a heal. It has no period and no baseline value.
+// FromHeal reports whether the query is a duration that starts when a fault is healed. Such a query has no period and
+// no baseline value.
 func (q Query) FromHeal() bool { return q.Name == Recover || q.Series.Stat == CatchUp }
 
-// MayBeZero reports whether 0 is a usual value, so that logarithms and geometric means do not apply.
+// MayBeZero reports whether 0 is a common value of the query, so that logarithms and geometric means do not apply.
 func (q Query) MayBeZero() bool {
 	return !q.IsLatency() && q.Name != Throughput && q.Series.Name != Fsync
 }
@@ -78,30 +80,30 @@ func (q Query) Unit() string {
 // A Metric is a statistic of the operations or the events of a run.
 type Metric struct {
 	Name    string // p95, mean, max, throughput, errors, unknown, fails, leader_changes, time_to_recover
-	Op      string // get, put, ..., all; "" where it has no meaning
+	Op      string // operation name, such as get, put or all; "" if the statistic takes no operation
 	Service bool   // latency counts from the send time instead of the due time
-	Answer  bool   // with Service: latency ends at the first answer, even if that is a refusal that the client repeats
-	Shard   string // only operations on keys of this shard, or its leaders; "" for all
+	Answer  bool   // with Service: latency ends at the first reply, even if that is a refusal and the client retries
+	Shard   string // restricts the metric to this shard's keys or leaders; "" for all shards
 	Fault   string // fault kind or id, for time_to_recover
 }
 
 // A Place distinguishes a period that is a phase from one that is a fault.
 type Place string
 
-// Places.
+// Values of [Place].
 const (
-	InPhase     Place = "in"     // warmup, baseline, fault, fixed, recovery, run
-	DuringFault Place = "during" // a kind or an id
+	InPhase     Place = "in"     // the name is warmup, baseline, fault, fixed, recovery or run
+	DuringFault Place = "during" // the name is the kind, id or name of a timeline entry
 )
 
-// A Period is the time window of a metric. The zero value is the fault phase: from the first fault's start to the last
-// one's end, or to the first fix.
+// A Period is the time window of a metric. The zero value is the fault phase, which lasts from the start of the first
+// fault to the end of the last fault, or to the first fix.
 type Period struct {
 	Place Place
 	Name  string
 }
 
-// Phase returns the period of a phase; that of the faults is the default.
+// Phase returns the period of the named phase. For the fault phase, it returns the zero Period.
 func Phase(name string) Period {
 	if name == "fault" {
 		return Period{}
@@ -114,7 +116,7 @@ var phases = []string{"warmup", "baseline", "fault", "fixed", "recovery", "run"}
 // BeforeFaults reports whether the period ends before the first fault.
 func (p Period) BeforeFaults() bool { return p == Phase("baseline") || p == Phase("warmup") }
 
-// join joins the words that are not empty.
+// joinNonEmpty joins the non-empty words with spaces.
 func join(words ...string) string {
 	return strings.Join(slices.DeleteFunc(words, func(w string) bool { return w == "" }), " ")
 }

@@ -137,7 +137,7 @@ func TestLatencyStatistics(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		policy Policy
-		want   float64 // 0 for too few operations
+		want   float64 // 0 if the policy requires more operations
 	}{
 		{"p95", Policy{Tail: 1}, 190},
 		{"p95", Policy{Tail: 10}, 0},
@@ -153,7 +153,7 @@ func TestLatencyStatistics(t *testing.T) {
 	}
 }
 
-// FuzzSuffixes checks that a gate, and the query of a precision, print as a text that parses to the same.
+// FuzzSuffixes checks that formatting and parsing again preserves a gate and the query of a precision.
 func FuzzSuffixes(f *testing.F) {
 	for _, s := range Statistics {
 		f.Add(s.Example + " < +5ms")

@@ -8,13 +8,15 @@ import (
 	"brownout/internal/run"
 )
 
-// A reporter says which runtime series a store has.
+// A reporter describes the runtime series that a store reports.
 type reporter struct {
-	labels []string // begin the descriptions of its own series in [run.Metrics]; "" for those without a label
-	shared []string // series of kvserver that it has too
+	// labels are the prefixes, before ": ", of the descriptions of the store's own series in [run.Metrics]. The label
+	// "" selects the descriptions without a prefix.
+	labels []string
+	shared []string // names of kvserver series that this store also reports
 }
 
-// reporters has the built-in stores. Any other target may report any series.
+// reporters maps each built-in store to its series. Any other target may report any series.
 var reporters = map[string]reporter{
 	"kvserver": {labels: []string{""}},
 	"nats":     {},
@@ -30,7 +32,7 @@ var reporters = map[string]reporter{
 	}},
 }
 
-// reports is false if a store certainly lacks a runtime series.
+// mayReport returns false only if a store is known to lack a runtime series.
 func reports(store, name string) bool {
 	r, known := reporters[store]
 	return !known || name == run.ReadingsFailed || slices.ContainsFunc(run.AllMetrics(), func(m run.Metric) bool {
@@ -38,13 +40,14 @@ func reports(store, name string) bool {
 		if !labelled {
 			label = ""
 		}
-		row, _ := run.MetricNamed(run.RuntimeSource, name) // several rows may have the name
+		row, _ := run.MetricNamed(run.RuntimeSource, name) // several metrics may share the name
 		named := m == row || m.Source == run.RuntimeSource && slices.Contains(m.Names(), name)
 		return named && (slices.Contains(r.labels, label) || slices.Contains(r.shared, m.Name))
 	})
 }
 
-// storesOf returns the stores whose state brownout can ask a target's nodes for, by their kind or their protocol.
+// storesOf returns the built-in stores of a target whose state brownout can query. A node group is recognized by its
+// kind or by its client protocol.
 func storesOf(t plan.Target) (stores []string) {
 	for _, g := range t.NodeGroups() {
 		if of := t.Of(g); of.Program == nil {
@@ -56,7 +59,7 @@ func storesOf(t plan.Target) (stores []string) {
 	return stores
 }
 
-// reported adds a problem if the target never reports what the query needs.
+// checkReported records a problem if the target never reports the data that the query needs.
 func (v *validation) reported(q Query) {
 	const scrape = "name a series of the kernel, such as memory, or one of the program's own with target.metrics"
 	stores := storesOf(v.Target)

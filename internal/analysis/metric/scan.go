@@ -10,7 +10,7 @@ import (
 	"brownout/internal/nearest"
 )
 
-// MaxLength bounds a sentence, in bytes.
+// MaxLength is the maximum length of the text to parse, in bytes.
 const MaxLength = 500
 
 // An Error is a syntax error.
@@ -22,7 +22,7 @@ type Error struct {
 	Hint  string // suggested fix; may be empty
 }
 
-// Error prints the sentence with a caret under the word.
+// Error returns the message and the text, with carets under the offending word.
 func (e *Error) Error() string {
 	s := fmt.Sprintf("%s\n  %s\n  %s%s", e.Msg, e.Text, strings.Repeat(" ", e.Start), strings.Repeat("^", e.Width))
 	if e.Hint != "" {
@@ -37,22 +37,22 @@ type Word struct {
 	start, end int
 }
 
-// A Parser reads a text word by word. Package expect continues the grammar with it. All its errors are [*Error].
+// A Parser reads a text word by word. Package expect uses it to extend the grammar. All its errors are [*Error].
 type Parser struct {
-	what  string // names the text in errors
+	what  string // what errors call the text, such as "gate"
 	text  string
-	ops   []string // of the load; nil if it is unknown
+	ops   []string // operation names of the load; nil if the load is unknown
 	words []Word
 	next  int
 }
 
-// NewParser splits a text into words. what names the text in errors, and ops are the load's [Operations].
+// NewParser returns a parser for text. textKind is what errors call the text, and ops are the load's [Operations].
 func NewParser(what, text string, ops []string) (*Parser, error) {
 	p := &Parser{what: what, text: text, ops: ops}
 	return p, p.scan()
 }
 
-// scan cuts the text into words; parentheses and comparisons are words of their own.
+// scan splits the text into words. Parentheses, commas and comparison operators are separate words.
 func (p *Parser) scan() error {
 	if len(p.text) > MaxLength {
 		return &Error{
@@ -97,7 +97,8 @@ func endsWord(r rune) bool {
 
 func isCompare(r rune) bool { return strings.ContainsRune("<>=!≤≥", r) }
 
-// Peek returns the next word; at the end an empty one behind the last.
+// Peek returns the next word without consuming it. At the end of the text, it returns an empty word positioned after
+// the last one.
 func (p *Parser) Peek() Word {
 	if p.next < len(p.words) {
 		return p.words[p.next]
@@ -122,8 +123,8 @@ func (p *Parser) Accept(words ...string) bool {
 	return false
 }
 
-// Wrong makes the error for w where one of words was expected. known are more
-// words to suggest from.
+// Wrong returns the error for the unexpected word w. expected describes what would be valid there, and known lists the
+// candidates for a spelling suggestion.
 func (p *Parser) Wrong(w Word, expected string, known ...string) error {
 	e := &Error{Text: p.text, Start: w.start, Width: max(1, w.end-w.start)}
 	if w.Text == "" {
@@ -133,26 +134,26 @@ func (p *Parser) Wrong(w Word, expected string, known ...string) error {
 	e.Msg = fmt.Sprintf("unexpected %q; expected %s", w.Text, expected)
 	digits := strings.TrimPrefix(w.Text, "p")
 	if slices.Contains(known, "p99") && digits != "" && strings.Trim(digits, "0123456789.") == "" {
-		e.Hint = "a percentile is above p0 and at most p100" // the nearest spelling would be another percentile
+		e.Hint = "a percentile is above p0 and at most p100" // a spelling hint would suggest an unrelated percentile
 		return e
 	}
 	e.Hint = nearest.Hint(w.Text, known)
 	return e
 }
 
-// hinted is [Parser.Wrong] with a given hint.
+// wrongWithHint is like [Parser.Wrong], but uses the given hint.
 func (p *Parser) hinted(w Word, expected, hint string) error {
 	e := p.Wrong(w, expected).(*Error)
 	e.Hint = hint
 	return e
 }
 
-// Invalid makes the error for w, which was understood and is wrong.
+// Invalid returns an error with the message msg for a range of words that are well-formed but not allowed.
 func (p *Parser) Invalid(from, to Word, msg string) error {
 	return &Error{Text: p.text, Start: from.start, Width: max(1, to.end-from.start), Msg: msg}
 }
 
-// Phrase takes exactly these words.
+// Phrase consumes the given words in order, and returns an error at the first mismatch.
 func (p *Parser) Phrase(words ...string) error {
 	for _, want := range words {
 		if w := p.Peek(); !p.Accept(want) {
@@ -172,7 +173,8 @@ func OneOf(words []string) string {
 	return strings.Join(words[:len(words)-1], ", ") + " or " + words[len(words)-1]
 }
 
-// labelsEnd returns the index after the labels that open at runes[i], or the end of runes.
+// labelsEnd returns the index after the closing brace of the label set that opens at runes[i], or len(runes) if the set
+// is not closed.
 func labelsEnd(runes []rune, i int) int {
 	for quoted := false; i < len(runes); i++ {
 		switch r := runes[i]; {

@@ -11,21 +11,21 @@ import (
 	"brownout/internal/run"
 )
 
-// Fsync names the latencies of the nodes' fsyncs, which telemetry has as a histogram.
+// Fsync is the name of the series of the nodes' fsync latencies, which telemetry records as a histogram.
 const Fsync = "fsync"
 
 // A Series is a statistic of a telemetry series.
 type Series struct {
 	Stat   string // a percentile, max, mean, min, last, rate, increase or time_to_catch_up
 	Text   string // the series as written
-	Source string // as in [run.Sample]
-	Name   string // in the samples; a scraped series may have labels
-	Nodes  string // selector; "" for all nodes
+	Source string // the telemetry source, as in [run.Sample]
+	Name   string // name of the series in the samples; a Prometheus series may include labels
+	Nodes  string // node selector; "" for all nodes
 	After  string // fault kind, id or name, for time_to_catch_up; "" for all
 
 	Unit    run.Unit
-	Scale   float64 // converts a value in the samples to Unit
-	Counter bool    // known to be cumulative
+	Scale   float64 // factor that converts a sampled value to Unit
+	Counter bool    // the series is known to be cumulative
 }
 
 func (s Series) String() string {
@@ -50,7 +50,7 @@ func (s Series) Quantile() (q float64, ok bool) {
 	return Metric{Name: s.Stat}.Quantile()
 }
 
-// SeriesNames returns the names of brownout's own series.
+// SeriesNames returns the names of the built-in telemetry series.
 func SeriesNames() []string { return slices.Clone(seriesNames()) }
 
 var seriesNames = sync.OnceValue(func() []string {
@@ -65,7 +65,8 @@ var seriesNames = sync.OnceValue(func() []string {
 	return slices.Compact(names)
 })
 
-// ownSeries returns the series of brownout that a word can mean. The source and the unit may be left out.
+// builtinSeries returns the built-in series that a word can refer to. The word may omit the source prefix and the unit
+// suffix.
 func ownSeries(word string) (found []run.Metric) {
 	source, name, qualified := strings.Cut(word, ".")
 	if !qualified {
@@ -93,8 +94,9 @@ func ownSeries(word string) (found []run.Metric) {
 
 var scrapedName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-zA-Z_:][a-zA-Z0-9_:]*$`) })
 
-// aboutSeries reports whether the text is about telemetry, and not about operations. An operation of the load hides a
-// series of the same name, which its source then selects: replication.lag.
+// isTelemetryQuery reports whether the text is a query on telemetry rather than on operations. If an operation of the
+// load and a series have the same name, the operation wins, and the series needs its source prefix, as in
+// replication.lag.
 func (p *Parser) aboutSeries() bool {
 	stat := canonical(p.Peek().Text)
 	if stat == CatchUp || slices.Contains(statistics, stat) {
@@ -107,7 +109,8 @@ func (p *Parser) aboutSeries() bool {
 	if p.opNamed(name) != "" {
 		return false
 	}
-	if nearest.Word(name, slices.Concat(p.ops, builtinOps())) != "" { // write means put, not write_bytes
+	// A near miss of an operation is a series only if it parses as one: "write" suggests put, not write_bytes.
+	if nearest.Word(name, slices.Concat(p.ops, builtinOps())) != "" {
 		trial := *p
 		trial.next = 2
 		return trial.seriesName(&Series{Stat: stat}) == nil
@@ -116,8 +119,11 @@ func (p *Parser) aboutSeries() bool {
 		nearest.Word(name, append(SeriesNames(), "memory")) != ""
 }
 
-// telemetry = stat "(" series [nodes] ")" [nodes] | "time_to_catch_up" "(" ( selector | fault ) ")" [ "after" fault ].
-// nodes = ( "of" | "on" ) selector.
+// parseTelemetry parses a statistic of a series:
+//
+//	telemetry = stat "(" series [nodes] ")" [nodes]
+//	          | "time_to_catch_up" "(" ( selector | fault ) ")" [ "after" fault ].
+//	nodes     = ( "of" | "on" ) selector.
 func (p *Parser) telemetry() (s Series, err error) {
 	s = Series{Stat: canonical(p.Take().Text), Scale: 1}
 	if w := p.Peek(); !p.Accept("(") {
@@ -169,7 +175,8 @@ func (p *Parser) series(s *Series) (err error) {
 	return err
 }
 
-// selector reads terms and commas. The scenario validates them, because it knows the nodes.
+// parseSelector parses a node selector, which consists of words and commas. [Query.Check] validates it later, when the
+// nodes are known.
 func (p *Parser) selector() (string, error) {
 	var words []string
 	ends := []string{"after", "in", "during"}
@@ -225,10 +232,10 @@ func (p *Parser) seriesName(s *Series) error {
 	return nil
 }
 
-// scraped reads the name of a Prometheus series, whose suffix gives its unit by convention.
+// parsePrometheusName parses the name of a Prometheus series. By convention, the name's suffix gives the unit.
 func (p *Parser) scraped(s *Series, w Word) error {
 	if w.Text != "" {
-		s.Text = string([]rune(p.text)[w.start:w.end]) // in its own letter case
+		s.Text = string([]rune(p.text)[w.start:w.end]) // preserve the original letter case
 	}
 	name, qualified := strings.CutPrefix(s.Text, run.PrometheusSource+".")
 	metric, _, ok := run.ParseSeries(name)
@@ -263,7 +270,8 @@ func (p *Parser) scraped(s *Series, w Word) error {
 	return nil
 }
 
-// units returns the factor from a reading to the unit of its limit, and that unit as a result names it.
+// scaleAndUnit returns the factor that converts a [Reading] to the unit of the series' limit, and the name of that unit
+// in a result.
 func (s Series) units() (scale float64, unit string) {
 	switch form, _ := s.form(); {
 	case form == Percent && s.Unit == run.Nanoseconds:

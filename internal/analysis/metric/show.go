@@ -7,11 +7,11 @@ import (
 	"brownout/internal/quantity"
 )
 
-// Show prints a value in a unit of [run.Expectation].
+// Show formats a value. unit is one of the units of [run.Expectation].
 func Show(v float64, unit string) string {
 	switch unit {
 	case "ns":
-		return quantity.Time(int64(min(v, math.MaxInt64-1023))) // the largest float that fits
+		return quantity.Time(int64(min(v, math.MaxInt64-1023))) // the largest float64 that fits in an int64
 	case "bytes", "bytes_per_s":
 		power := 0
 		for ; math.Abs(v) >= 1024 && power < 4; power++ {
@@ -32,7 +32,7 @@ func plural(n float64, what string) string {
 
 func number(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
-// Operations prints a number of the metric's operations, such as "3 put operations of shard 1".
+// Operations formats a count of the metric's operations, such as "3 put operations of shard 1".
 func (m Metric) Operations(n int64) string {
 	return plural(float64(n), opWord(m.Op)+"operation") + m.ofShard()
 }

@@ -12,7 +12,7 @@ import (
 // Ops selects operations by kind (or "all") and by the shard of their key ("" for all shards).
 type Ops struct {
 	Kind, Shard string
-	Answer      bool // their latency ends at the first answer
+	Answer      bool // latency ends at the first reply
 }
 
 // A Source supplies what a run recorded, for queries and expectations. Times are ns since the run's start. The
@@ -22,7 +22,8 @@ type Source struct {
 	// math.MaxInt64 stands for an operation that was never sent.
 	Latencies func(ops Ops, service bool, spans []Span) iter.Seq[int64]
 
-	// Means replaces Latencies for the mean, if it is set: a load tool's summaries are not single requests.
+	// Means, if set, replaces Latencies when computing the mean, because a load tool's summaries are not single
+	// requests.
 	Means func(ops Ops, service bool, spans []Span) iter.Seq[int64]
 
 	// Count returns the outcomes of the operations that were due in spans.
@@ -31,11 +32,10 @@ type Source struct {
 	// Completed returns the number of operations that succeeded within spans, whenever they were due.
 	Completed func(ops Ops, spans []Span) int64
 
-	// Length returns the time within spans that counts toward a rate; nil: all of it.
+	// Length returns the time within spans that counts toward a rate. If Length is nil, all of the time counts.
 	Length func(spans []Span) int64
 
-	// LeaderChanges returns how often the leader of a shard changed within spans,
-	// or any leader where the shard is "".
+	// LeaderChanges returns how often the leader of a shard changed within spans. If shard is "", it counts all shards.
 	LeaderChanges func(shard string, spans []Span) int
 
 	// Series returns a statistic of a telemetry series over spans.
@@ -45,9 +45,10 @@ type Source struct {
 	CatchUp func(s Series, faults []Fault) Reading
 
 	Load     plan.Source // without PerRequest, only the mean latency and the counts are known
-	Interval int64       // between a load tool's summaries, if means and counts come from them
+	Interval int64       // time between a load tool's summaries, if means and counts come from them
 
-	// RecoveryShown is the end of the run in which a recovery is too recent to be confirmed.
+	// RecoveryShown is the time needed to confirm a recovery. A recovery within this time of the run's end is not
+	// detected.
 	RecoveryShown int64
 
 	Phases      []run.Phase // only name, start and end are used
@@ -59,10 +60,10 @@ type Source struct {
 	Diagnosis   run.Diagnosis // Suspects is nil if no diagnosis was made
 }
 
-// A Span is the time from Start to before End.
+// A Span is the half-open time interval [Start, End).
 type Span struct{ Start, End int64 }
 
-// Counts are numbers of operations.
+// Counts holds the numbers of operations by outcome.
 type Counts struct {
 	OK, Fail, Unknown    int64
 	Late, Queued, Aborts int64 // as in [run.Ops]
@@ -71,17 +72,17 @@ type Counts struct {
 // Errors is the number of operations that did not succeed in time.
 func (c Counts) Errors() int64 { return c.Fail + c.Unknown + c.Late }
 
-// All is the number of operations.
+// All returns the total number of operations.
 func (c Counts) All() int64 { return c.OK + c.Aborts + c.Fail + c.Unknown }
 
-// A Fault is the recorded state of one planned fault, or of a load entry in the same terms.
+// A Fault is the recorded state of one planned fault. Load entries are represented as faults too; see [OfLoad].
 type Fault struct {
 	run.Fault
 	Name  string // given by the scenario; may be empty
 	Fired bool   // whether it was injected; Start and End are then the actual times
 }
 
-// OfLoad returns load entries as periods of expectations.
+// OfLoad converts load entries to faults, so that queries can name them as periods.
 func OfLoad(entries []run.LoadEntry) (out []Fault) {
 	for _, e := range entries {
 		out = append(out, Fault{Name: e.Name, Fired: e.End > e.Start, Fault: run.Fault{
@@ -110,13 +111,13 @@ func Union(spans []Span) []Span {
 type Reading struct {
 	Value     float64 // an estimate, unless Low and High are equal
 	Low, High float64 // the true value lies between them; High may be infinite
-	N         int64   // observations
-	Of        string  // node and labels of the value; "" for a sum
+	N         int64   // number of observations
+	Of        string  // the node and labels that the value comes from; "" for a sum
 	What      string  // what the observations are, such as "fsyncs" or "samples"
 	Problem   string  // why there is no value
 }
 
-// Total returns the length of spans.
+// Total returns the sum of the lengths of spans.
 func Total(spans []Span) (sum int64) {
 	for _, s := range spans {
 		sum += s.End - s.Start

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-// Faults returns the faults that the query rests on.
+// Faults returns the faults that the query depends on.
 func (q Query) Faults(src Source) (out []Fault) {
 	if q.Period.BeforeFaults() {
 		return nil
@@ -21,9 +21,8 @@ func (q Query) Faults(src Source) (out []Fault) {
 	return out
 }
 
-// Unproven says why the query cannot be judged whatever the numbers are: a
-// fault that it rests on did not happen, was not verified, or was never
-// healed. It is empty if nothing stands in the way.
+// Unproven returns a reason if the query cannot be judged regardless of its value: a fault or fix that it depends on
+// was not injected, not verified or not healed. Otherwise why is "".
 func (q Query) Unproven(src Source) (r run.Reason, why string) {
 	faults := q.Faults(src)
 	if name := q.Entry(); name != "" && len(faults) == 0 {
@@ -59,7 +58,8 @@ func (q Query) Unproven(src Source) (r run.Reason, why string) {
 	return "", ""
 }
 
-// Phase returns the span of a phase; run is all but the warm-up.
+// Phase returns the span of the named phase, and whether the run has it. The name "run" covers all phases except the
+// warm-up.
 func (src Source) Phase(name string) (Span, bool) {
 	var all Span
 	for _, p := range src.Phases {
@@ -76,7 +76,7 @@ func (src Source) Phase(name string) (Span, bool) {
 	return all, name == "run" && all.End > all.Start
 }
 
-// Spans returns when the query counts, and that in words.
+// Spans returns the time spans that the query measures, and their description for messages.
 func (q Query) Spans(src Source) (spans []Span, words string) {
 	if q.Period.Place == DuringFault {
 		for _, f := range q.Faults(src) {
@@ -100,7 +100,7 @@ func (q Query) Spans(src Source) (spans []Span, words string) {
 	return spans, words
 }
 
-// end is when a fault ended; the end of the run if it never did.
+// faultEnd returns the time at which a fault ended, or the end of the run if it never did.
 func (src Source) end(f Fault) int64 {
 	if f.End > f.Start {
 		return f.End

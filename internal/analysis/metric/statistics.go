@@ -9,15 +9,16 @@ import (
 	"sync"
 )
 
-// A Statistic is one form of metric. The reference and the tests of all commands are generated from [Statistics].
+// A Statistic describes one kind of metric. The reference documentation and the tests of all commands are generated
+// from [Statistics].
 type Statistic struct {
 	Name    string
 	Doc     string
-	Example string // a metric that any load has, in a scenario with a fault f1
-	Limit   string // makes Example a [Condition]
+	Example string // an example query that is valid for any load in a scenario with a fault f1
+	Limit   string // a comparison that turns Example into a [Condition] when appended
 }
 
-// Statistics lists every statistic. One that applies to both operations and telemetry has a row for each.
+// Statistics lists every statistic. A statistic that applies to both operations and telemetry has a row for each.
 var Statistics = []Statistic{
 	{"pNN", "any percentile of latency, from the due time; median is p50", "p95", "< 20ms"},
 	{"service pNN", "latency from the send time; also with mean, trimmed_mean and max", "service p50", "< 20ms"},
@@ -46,7 +47,7 @@ var Statistics = []Statistic{
 	{"increase(SERIES)", "increase, summed over the nodes", "increase(io.write_bytes)", "< 1GiB"},
 }
 
-// Statistics of operations and events, beside percentiles.
+// Statistics of operations and events, other than percentiles.
 const (
 	Mean          = "mean"
 	TrimmedMean   = "trimmed_mean"
@@ -61,7 +62,7 @@ const (
 	Recover       = "time_to_recover"
 )
 
-// Statistics of a series, beside percentiles, max and [Mean].
+// Statistics of a series, other than percentiles, [Max] and [Mean].
 const (
 	Min      = "min"
 	Last     = "last"
@@ -71,12 +72,13 @@ const (
 )
 
 var (
-	latencies  = []string{"p50", "p95", "p99", "p99.9", "median", Mean, TrimmedMean, Max} // and any other percentile
+	// Any other percentile is a valid latency statistic too.
+	latencies  = []string{"p50", "p95", "p99", "p99.9", "median", Mean, TrimmedMean, Max}
 	outcomes   = []string{Errors, Unknown, Fails, Aborts, Redeliveries}
 	statistics = []string{Min, Last, RateOf, Increase}
 )
 
-// firstAnswer precedes a statistic of the time to a request's first answer.
+// firstAnswer is the keyword that makes a latency statistic measure the time to a request's first reply.
 const firstAnswer = "first_answer"
 
 // FirstWords returns the words that a query can begin with.
@@ -101,7 +103,7 @@ func (m Metric) Quantile() (q float64, ok bool) {
 	return q, q > 0 && q <= 1
 }
 
-// percentileName matches p95 and p99.9, or p999 with the point left out.
+// percentilePattern matches names such as p95 and p99.9, and p999, in which the decimal point is omitted.
 var percentileName = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^p(?:((?:[0-9]{1,2}|100)(?:\.[0-9]{1,6})?)|99([0-9]{1,6}))$`)
 })
@@ -112,7 +114,7 @@ func (m Metric) IsLatency() bool {
 	return ok || m.Name == Mean || m.Name == TrimmedMean
 }
 
-// canonical returns the one name of a metric that has several: p50 for median, p999 for p99.9, max for p100.
+// canonicalName returns the preferred name of a metric that has aliases: p50 for median, p999 for p99.9, max for p100.
 func canonical(name string) string {
 	name = cmp.Or(map[string]string{"median": "p50", "med": "p50", "avg": Mean, "average": Mean}[name], name)
 	switch q, ok := (Metric{Name: name}).Quantile(); {

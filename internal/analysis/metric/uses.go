@@ -6,18 +6,18 @@ import (
 	"brownout/internal/plan"
 )
 
-// A Use is a way of using a query that does not suit every query. Expectations and plain sweeps take them all.
+// A Use is a purpose for which only some queries are suitable. Expectations and ordinary sweeps accept every query.
 type Use int
 
-// Uses.
+// Values of [Use].
 const (
-	ForGate          Use = iota + 1 // compare --gate
-	ForRanking                      // whatif --metric
-	ForSharedCluster                // a sweep with standing or stairs
+	ForGate          Use = iota + 1 // a regression gate of compare --gate
+	ForRanking                      // the metric of whatif --metric
+	ForSharedCluster                // a sweep whose trials share one cluster (the standing or stairs option)
 )
 
-// Refusal returns why a command cannot use the query with a load, and the remedy; "" if it can. No command has rules
-// of its own beside these.
+// Refusal returns the reason why a command cannot use the query with a load, including the remedy, or "" if it can.
+// Commands apply no further restrictions of their own.
 func (q Query) Refusal(use Use, load plan.Load) string {
 	otherPhase := q.Period.Place == InPhase && q.Period.Name != "baseline"
 	switch {
