@@ -222,7 +222,7 @@ func TestAPersonHealsAndEndsARun(t *testing.T) {
 	}
 }
 
-// awaitEvent waits until the run in the directory dir/r has recorded an event of the given type.
+// awaitRunEvent waits until the run in the directory dir/r has recorded an event of the given type.
 func recorded(t *testing.T, dir string, what run.EventType) {
 	t.Helper()
 	for late := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
