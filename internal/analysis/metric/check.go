@@ -72,8 +72,8 @@ func (p Problem) Error() string {
 }
 
 var (
-	entryFields = []string{"timeline.faults", "timeline.load", "timeline.actions"}
-	nodeFields  = []string{"target.nodes", "target.groups", "target.config.shards", "target.downstream"}
+	entryScenarioFields = []string{"timeline.faults", "timeline.load", "timeline.actions"}
+	nodeScenarioFields  = []string{"target.nodes", "target.groups", "target.config.shards", "target.downstream"}
 )
 
 // A validation collects the problems of one query.
@@ -89,12 +89,12 @@ func (v *validation) add(word, msg, hint string, fields ...string) {
 // addSelector records err as a problem if it is a [*selector.Error].
 func (v *validation) addSelector(word string, err error) {
 	if e, ok := errors.AsType[*selector.Error](err); ok {
-		v.add(word, e.Msg, e.Hint, nodeFields...)
+		v.add(word, e.Msg, e.Hint, nodeScenarioFields...)
 	}
 }
 
 // requirePhase records a problem if the scenario lacks a phase. consequence is appended to the message.
-func (v *validation) needPhase(phase, word, consequence string) {
+func (v *validation) requirePhase(phase, word, consequence string) {
 	if field := "timeline." + phase; !slices.Contains(v.Phases, phase) {
 		v.add(word, field+" is 0s"+consequence, "", field)
 	}
@@ -103,10 +103,10 @@ func (v *validation) needPhase(phase, word, consequence string) {
 // Check returns the reasons why the query cannot be measured in a scope.
 func (q Query) Check(s Scope) []Problem {
 	v := validation{Scope: s}
-	v.period(q)
-	v.operations(q.Metric)
-	v.series(q.Series)
-	v.reported(q)
+	v.checkPeriod(q)
+	v.checkOperations(q.Metric)
+	v.checkSeries(q.Series)
+	v.checkReported(q)
 	return v.problems
 }
 
@@ -118,11 +118,11 @@ func (q Query) CheckRatio(phase string, s Scope) []Problem {
 	case phase == "baseline" && q.Period == Phase(phase):
 		v.add("", "this compares the baseline with itself", "")
 	case phase == "baseline":
-		v.needPhase(phase, "", ", but this compares with the baseline")
+		v.requirePhase(phase, "", ", but this compares with the baseline")
 	case phase == "fault" && q.Period == Phase(phase):
 		v.add("", "this compares the fault phase with itself", "")
 	case phase == "fault" && len(s.Entries) == 0:
-		v.add("", "this compares with the fault phase, but the timeline has no fault", "", entryFields...)
+		v.add("", "this compares with the fault phase, but the timeline has no fault", "", entryScenarioFields...)
 	}
 	return v.problems
 }
@@ -130,7 +130,7 @@ func (q Query) CheckRatio(phase string, s Scope) []Problem {
 // Check returns the problems of the query and those of its limit.
 func (c Condition) Check(s Scope) []Problem {
 	problems := append(c.Query.Check(s), c.CheckRatio(c.Reference(), s)...)
-	if why := c.settled(); why != "" {
+	if why := c.constantOutcomeReason(); why != "" {
 		problems = append(problems, Problem{Msg: why})
 	}
 	return problems
@@ -138,7 +138,7 @@ func (c Condition) Check(s Scope) []Problem {
 
 // constantOutcomeReason returns a message if the condition is true, or false, for every possible measurement. Otherwise
 // it returns "".
-func (c Condition) settled() string {
+func (c Condition) constantOutcomeReason() string {
 	switch v := c.Threshold(); {
 	case c.IsSeries(): // a series can be negative, or exceed 100 % if it covers several CPUs
 	case v == 0 && c.Cmp == "<":
@@ -153,23 +153,23 @@ func (c Condition) settled() string {
 	return ""
 }
 
-func (v *validation) period(q Query) {
+func (v *validation) checkPeriod(q Query) {
 	name := q.Entry()
 	named := func(e Entry) bool { return name == e.ID || name == e.Kind || name == e.Name }
 	if name != "" && !slices.ContainsFunc(v.Entries, named) {
-		v.add(name, fmt.Sprintf("there is no %s in this timeline", name), v.entriesHint(name), entryFields...)
+		v.add(name, fmt.Sprintf("there is no %s in this timeline", name), v.entriesHint(name), entryScenarioFields...)
 	}
 	switch phase := q.Period.Name; {
 	case q.Name == Recover:
-		v.needPhase("baseline", "", ", but this compares with the baseline")
-		v.needPhase("recovery", "", ", so recovery cannot be measured")
+		v.requirePhase("baseline", "", ", but this compares with the baseline")
+		v.requirePhase("recovery", "", ", so recovery cannot be measured")
 	case q.FromHeal() && name == "" && len(v.Entries) == 0:
-		v.add("", CatchUp+" counts from a heal, but the timeline has no fault", "", entryFields...)
+		v.add("", CatchUp+" counts from a heal, but the timeline has no fault", "", entryScenarioFields...)
 	case q.FromHeal() && !v.Repeats:
-		v.needPhase("recovery", "", ", so catching up cannot be measured")
+		v.requirePhase("recovery", "", ", so catching up cannot be measured")
 	case q.Period.Place != InPhase || phase == "run":
 	case phase != "fixed":
-		v.needPhase(phase, phase, "")
+		v.requirePhase(phase, phase, "")
 	case !slices.Contains(v.Phases, phase):
 		v.add(phase, "the timeline has no fixes", "", "timeline.fixes")
 	}
@@ -184,7 +184,7 @@ func (s Scope) entriesHint(word string) string {
 			names = append(names, e.Name)
 		}
 	}
-	if hint := nearest.Hint(word, append(names, phases...)); hint != "" && !Reserved(word) {
+	if hint := nearest.Hint(word, append(names, phaseNames...)); hint != "" && !Reserved(word) {
 		return hint
 	}
 	if listed == nil {
@@ -193,7 +193,7 @@ func (s Scope) entriesHint(word string) string {
 	return "the timeline has " + strings.Join(listed, ", ")
 }
 
-func (v *validation) operations(m Metric) {
+func (v *validation) checkOperations(m Metric) {
 	lacks := m.Op != "" && m.Op != All && !slices.Contains(v.Ops, m.Op)
 	switch {
 	case !v.Load.Adjustable && (lacks || m.Op != "" && m.Shard != ""):
@@ -208,7 +208,7 @@ func (v *validation) operations(m Metric) {
 	}
 }
 
-func (v *validation) series(s Series) {
+func (v *validation) checkSeries(s Series) {
 	if s.Source == run.PrometheusSource && !v.Target.Scrapes() {
 		name, _, _ := strings.Cut(strings.ToLower(s.Text), "{")
 		hint := cmp.Or(opHint(s.Stat, name, v.Ops), nearest.Hint(name, SeriesNames()),

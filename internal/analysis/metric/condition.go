@@ -12,7 +12,7 @@ type Condition struct {
 	Limit Limit
 }
 
-var compares = []string{"<", "<=", ">", ">=", "=", "is"}
+var comparisonOperators = []string{"<", "<=", ">", ">=", "=", "is"}
 
 // ParseCondition reads a condition, such as "p99(put) during f1 < 3x baseline". ops are as for [Parse].
 func ParseCondition(text string, ops ...string) (Condition, error) {
@@ -25,19 +25,19 @@ func ParseCondition(text string, ops ...string) (Condition, error) {
 
 // Condition parses the remaining text as a query, a comparison operator and a limit.
 func (p *Parser) Condition() (c Condition, err error) {
-	if c.Query, err = p.query(compares...); err != nil {
+	if c.Query, err = p.parseQuery(comparisonOperators...); err != nil {
 		return c, err
 	}
 	w := p.Peek()
-	if c.Cmp, err = p.comparison(); err != nil {
+	if c.Cmp, err = p.parseComparison(); err != nil {
 		return c, err
 	}
 	if c.IsSeries() {
-		c.Limit, err = p.seriesLimit(c.Series)
+		c.Limit, err = p.parseSeriesLimit(c.Series)
 		return c, err
 	}
 	from := p.Peek()
-	if c.Limit, err = p.limit(c.Metric); err != nil {
+	if c.Limit, err = p.parseMetricLimit(c.Metric); err != nil {
 		return c, err
 	}
 	if c.Cmp == "=" && c.Limit.Form != Count && c.Limit.Form != Percent {
@@ -46,7 +46,7 @@ func (p *Parser) Condition() (c Condition, err error) {
 	return c, nil
 }
 
-func (p *Parser) comparison() (string, error) {
+func (p *Parser) parseComparison() (string, error) {
 	switch w := p.Take(); w.Text {
 	case "<", "<=", ">", ">=", "=":
 		return w.Text, nil
@@ -62,7 +62,7 @@ func (p *Parser) comparison() (string, error) {
 }
 
 // String formats the condition in the syntax that [ParseCondition] accepts.
-func (c Condition) String() string { return join(c.Query.String(), c.Cmp, c.Limit.String()) }
+func (c Condition) String() string { return joinNonEmpty(c.Query.String(), c.Cmp, c.Limit.String()) }
 
 // Reference returns the phase that the limit is relative to, or "".
 func (c Condition) Reference() string {
@@ -88,7 +88,7 @@ func (c Condition) Threshold() float64 {
 	case Ratio:
 		return c.Limit.Ratio.Factor()
 	case Number:
-		scale, _ := c.Series.units()
+		scale, _ := c.Series.scaleAndUnit()
 		return c.Limit.Value * (c.Series.Scale * scale)
 	}
 	return c.Limit.Value

@@ -24,7 +24,7 @@ func ParseGate(text string, ops ...string) (g Gate, err error) {
 	if err != nil {
 		return g, err
 	}
-	if g.Query, err = p.query("<", ">"); err != nil {
+	if g.Query, err = p.parseQuery("<", ">"); err != nil {
 		return g, err
 	}
 	w := p.Take()
@@ -37,7 +37,7 @@ func ParseGate(text string, ops ...string) (g Gate, err error) {
 		if w.Text != "" {
 			w = Word{strings.TrimSpace(p.textFrom(w)), w.start, p.words[len(p.words)-1].end}
 		}
-		_, example := g.difference()
+		_, example := g.differenceForm()
 		return g, p.Wrong(w, "a change from a to b, as in +10% or "+example)
 	}
 	return g, nil
@@ -45,7 +45,7 @@ func ParseGate(text string, ops ...string) (g Gate, err error) {
 
 // differenceForm returns the form of an absolute difference in the query's unit, and an example of a limit. The form is
 // "" if the query accepts only a percentage.
-func (q Query) difference() (Form, string) {
+func (q Query) differenceForm() (Form, string) {
 	switch unit := q.Unit(); {
 	case q.IsOutcome() || unit == "%":
 		return "", "-5%"
@@ -71,7 +71,7 @@ func (g *Gate) setLimit(text string) bool {
 		g.Limit = v
 		return err == nil && v > -100 && v <= 1e6
 	}
-	form, _ := g.difference()
+	form, _ := g.differenceForm()
 	l, err := parseLimit(form, text[1:])
 	if form == "" || err != nil {
 		return false
@@ -89,5 +89,5 @@ func (g Gate) String() string {
 	if g.Cmp == "" {
 		return g.Query.String()
 	}
-	return join(g.Query.String(), g.Cmp, cmp.Or(g.Amount, fmt.Sprintf("%+g%%", g.Limit)))
+	return joinNonEmpty(g.Query.String(), g.Cmp, cmp.Or(g.Amount, fmt.Sprintf("%+g%%", g.Limit)))
 }

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/stats"
 )
 
-func (m Metric) latency(src Source, policy Policy, spans []Span, words string) Measurement {
+func (m Metric) measureLatency(src Source, policy Policy, spans []Span, periodText string) Measurement {
 	latencies := src.Latencies(m.Ops(), m.Service, spans)
 	need := max(policy.Latencies, 1)
 	var v float64
@@ -28,12 +28,12 @@ func (m Metric) latency(src Source, policy Policy, spans []Span, words string) M
 		v, n = mean(latencies)
 	}
 	if n < need {
-		return m.tooFew(n, need, words)
+		return m.tooFewOperations(n, need, periodText)
 	}
 	if !policy.Exact {
 		v = math.Round(v)
 	}
-	return Measurement{Value: v, N: n, Text: fmt.Sprintf("%s %s (n=%d)", Show(v, "ns"), words, n)}
+	return Measurement{Value: v, N: n, Text: fmt.Sprintf("%s %s (n=%d)", Show(v, "ns"), periodText, n)}
 }
 
 func quantile(latencies iter.Seq[int64], q float64, exact bool) (v float64, n int64) {
@@ -54,13 +54,13 @@ func quantile(latencies iter.Seq[int64], q float64, exact bool) (v float64, n in
 // mean returns the arithmetic mean and the number of latencies. If any latency is math.MaxInt64, which marks an
 // operation that was never sent, the mean is math.MaxInt64 too.
 func mean(latencies iter.Seq[int64]) (v float64, n int64) {
-	endless := false
+	infinite := false
 	for ns := range latencies {
 		v += float64(ns)
 		n++
-		endless = endless || ns == math.MaxInt64
+		infinite = infinite || ns == math.MaxInt64
 	}
-	if endless {
+	if infinite {
 		return math.MaxInt64, n
 	}
 	return v / float64(max(n, 1)), n

@@ -65,7 +65,7 @@ const (
 )
 
 // limitForms returns the forms in which the metric's limit may be written.
-func (m Metric) forms() []Form {
+func (m Metric) limitForms() []Form {
 	switch m.Name {
 	case Throughput:
 		return []Form{Ratio, Rate}
@@ -80,10 +80,10 @@ func (m Metric) forms() []Form {
 }
 
 // parseMetricLimit parses the remaining text as a limit in one of the metric's forms.
-func (p *Parser) limit(m Metric) (Limit, error) {
+func (p *Parser) parseMetricLimit(m Metric) (Limit, error) {
 	from := p.Peek()
 	if from.Text == "" {
-		return Limit{}, p.Wrong(from, example(m))
+		return Limit{}, p.Wrong(from, limitExample(m))
 	}
 	last := from
 	var words []string
@@ -93,7 +93,7 @@ func (p *Parser) limit(m Metric) (Limit, error) {
 	}
 	text := strings.Join(strings.Fields(p.textFrom(from)), " ")
 	wrong := func(msg string) (Limit, error) { return Limit{}, p.Invalid(from, last, msg) }
-	for _, f := range m.forms() {
+	for _, f := range m.limitForms() {
 		l, err := parseLimit(f, text)
 		if err == nil {
 			return l, nil
@@ -101,8 +101,8 @@ func (p *Parser) limit(m Metric) (Limit, error) {
 		if e, ok := errors.AsType[*quantity.UnitError](err); ok && m.Name == Recover {
 			e.Near(5 * time.Second)
 		}
-		if len(m.forms()) == 1 {
-			return wrong(fmt.Sprintf("%v; expected %s", err, example(m)))
+		if len(m.limitForms()) == 1 {
+			return wrong(fmt.Sprintf("%v; expected %s", err, limitExample(m)))
 		}
 	}
 	switch {
@@ -110,22 +110,22 @@ func (p *Parser) limit(m Metric) (Limit, error) {
 		if _, err := quantity.ParseRatio(text); err != nil {
 			return wrong(err.Error())
 		}
-		return wrong(fmt.Sprintf("%s is not compared with the baseline; expected %s", m.Name, example(m)))
+		return wrong(fmt.Sprintf("%s is not compared with the baseline; expected %s", m.Name, limitExample(m)))
 	case len(words) == 1 && (strings.HasSuffix(text, "%") || strings.HasSuffix(text, "x")):
-		if slices.Contains(m.forms(), Ratio) {
-			return wrong(fmt.Sprintf("%s has no reference; write %s", text, ofBaseline(text)))
+		if slices.Contains(m.limitForms(), Ratio) {
+			return wrong(fmt.Sprintf("%s has no reference; write %s", text, withBaselineSuffix(text)))
 		}
 	}
-	if slices.Contains(m.forms(), Time) {
+	if slices.Contains(m.limitForms(), Time) {
 		if _, err := quantity.ParseDuration(text); err != nil {
-			return wrong(err.Error() + "; expected " + example(m))
+			return wrong(err.Error() + "; expected " + limitExample(m))
 		}
 	}
-	return wrong(fmt.Sprintf("%q is not a valid limit for %s; expected %s", text, m.Name, example(m)))
+	return wrong(fmt.Sprintf("%q is not a valid limit for %s; expected %s", text, m.Name, limitExample(m)))
 }
 
 // limitExample describes the valid limits of a metric, for error messages.
-func example(m Metric) string {
+func limitExample(m Metric) string {
 	switch m.Name {
 	case Throughput:
 		return "a rate, or a share of the baseline or the fault phase, as in 500/s, 80% of baseline or 200% of fault"
@@ -178,7 +178,7 @@ func parseLimit(f Form, text string) (l Limit, err error) {
 }
 
 // withBaselineSuffix turns "3x" into "3x baseline" and "80%" into "80% of baseline".
-func ofBaseline(text string) string {
+func withBaselineSuffix(text string) string {
 	if strings.HasSuffix(text, "x") {
 		return text + " baseline"
 	}
@@ -186,7 +186,7 @@ func ofBaseline(text string) string {
 }
 
 // limitForm returns the form of the statistic's limit, and an example for error messages.
-func (s Series) form() (Form, string) {
+func (s Series) limitForm() (Form, string) {
 	switch rate := s.Stat == RateOf; {
 	case s.Unit == run.Nanoseconds && rate:
 		return Percent, "a share of the time, as in 50%"
@@ -206,8 +206,8 @@ func (s Series) form() (Form, string) {
 
 // parseSeriesLimit parses the remaining text as the limit of a series. For a Prometheus series, a bare number is in the
 // series' own unit.
-func (p *Parser) seriesLimit(s Series) (Limit, error) {
-	form, example := s.form()
+func (p *Parser) parseSeriesLimit(s Series) (Limit, error) {
+	form, example := s.limitForm()
 	from := p.Peek()
 	if from.Text == "" {
 		return Limit{}, p.Wrong(from, example)

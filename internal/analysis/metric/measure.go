@@ -62,7 +62,7 @@ func (m Measurement) Share() Measurement {
 }
 
 // noValue returns a measurement that has no value, with the reason.
-func missing(reason run.Reason, format string, a ...any) Measurement {
+func noValue(reason run.Reason, format string, a ...any) Measurement {
 	return Measurement{Reason: reason, Problem: fmt.Sprintf(format, a...)}
 }
 
@@ -70,106 +70,106 @@ func missing(reason run.Reason, format string, a ...any) Measurement {
 func (q Query) Measure(src Source, policy Policy) Measurement {
 	exempt := policy.UnverifiedRun && q.Period == Phase("run")
 	if reason, why := q.Unproven(src); why != "" && !exempt {
-		return missing(reason, "%s", why)
+		return noValue(reason, "%s", why)
 	}
 	switch {
 	case q.Name == Recover:
-		return q.recovery(src)
+		return q.measureRecovery(src)
 	case q.IsSeries() && src.Series == nil:
-		return missing(run.TooLittle, "the run's telemetry was not read")
+		return noValue(run.TooLittle, "the run's telemetry was not read")
 	case q.Series.Stat == CatchUp:
-		return q.catchUp(src)
+		return q.measureCatchUp(src)
 	}
-	spans, words := q.Spans(src)
+	spans, periodText := q.Spans(src)
 	switch {
 	case q.Op == "" || spans == nil:
 	case q.IsLatency() && q.Name != Mean:
 		if !src.Load.PerRequest {
-			return missing(run.NoPercentiles,
+			return noValue(run.NoPercentiles,
 				"%s is unknown: the load tool prints only the mean latency of each interval", q.Name)
 		}
 	case Total(spans) < src.Interval*19/10:
-		return missing(run.NoPercentiles, "the load tool prints a summary every %s, too seldom for the %s %s",
-			quantity.Time(src.Interval), quantity.Time(Total(spans)), words)
+		return noValue(run.NoPercentiles, "the load tool prints a summary every %s, too seldom for the %s %s",
+			quantity.Time(src.Interval), quantity.Time(Total(spans)), periodText)
 	}
-	return q.Over(src, policy, spans, words)
+	return q.Over(src, policy, spans, periodText)
 }
 
 // Over computes the statistic over spans instead of the query's period. periodText describes the spans in messages.
 // Over does not apply to a query that counts from a heal; see [Query.FromHeal].
-func (q Query) Over(src Source, policy Policy, spans []Span, words string) Measurement {
+func (q Query) Over(src Source, policy Policy, spans []Span, periodText string) Measurement {
 	switch {
 	case Total(spans) == 0:
-		return missing(run.TooLittle, "the run has no such period (%s)", words)
+		return noValue(run.TooLittle, "the run has no such period (%s)", periodText)
 	case q.IsSeries():
-		return q.series(src, spans, words)
+		return q.measureSeries(src, spans, periodText)
 	case q.IsLatency():
-		return q.latency(src, policy, spans, words)
+		return q.measureLatency(src, policy, spans, periodText)
 	case q.Name == Throughput:
-		return q.throughput(src, policy, spans, words)
+		return q.measureThroughput(src, policy, spans, periodText)
 	case q.Name == LeaderChanges:
 		v := float64(src.LeaderChanges(q.Shard, spans))
-		return Measurement{Value: v, Text: plural(v, "leader change") + q.ofShard() + " " + words}
+		return Measurement{Value: v, Text: plural(v, "leader change") + q.shardSuffix() + " " + periodText}
 	}
-	return q.outcomes(src, policy, spans, words)
+	return q.countOutcomes(src, policy, spans, periodText)
 }
 
-func (m Metric) tooFew(n, need int64, words string) Measurement {
-	out := missing(run.TooLittle, "only %s %s; %s needs %d", m.Operations(n), words, m.Name, need)
+func (m Metric) tooFewOperations(n, need int64, periodText string) Measurement {
+	out := noValue(run.TooLittle, "only %s %s; %s needs %d", m.Operations(n), periodText, m.Name, need)
 	out.N = n
 	out.TooFew = true
 	return out
 }
 
 // measureThroughput returns the rate per second of the operations that succeeded within spans.
-func (m Metric) throughput(src Source, policy Policy, spans []Span, words string) Measurement {
+func (m Metric) measureThroughput(src Source, policy Policy, spans []Span, periodText string) Measurement {
 	length := Total(spans)
 	if src.Length != nil {
 		length = src.Length(spans)
 	}
 	if length <= 0 {
-		return missing(run.TooLittle, "no measurable time %s", words)
+		return noValue(run.TooLittle, "no measurable time %s", periodText)
 	}
 	if policy.Due > 0 && src.Load.Adjustable { // skipped for a load tool, which sends nothing while it waits
 		if due := src.Count(m.Ops(), spans).All(); due < policy.Due {
-			return missing(run.TooLittle, "only %s due %s", m.Operations(due), words)
+			return noValue(run.TooLittle, "only %s due %s", m.Operations(due), periodText)
 		}
 	}
 	n := src.Completed(m.Ops(), spans)
 	rate := float64(n) / (float64(length) / 1e9)
-	return Measurement{Value: rate, N: n, Text: fmt.Sprintf("%s/s %s (n=%d)", quantity.Digits(rate), words, n)}
+	return Measurement{Value: rate, N: n, Text: fmt.Sprintf("%s/s %s (n=%d)", quantity.Digits(rate), periodText, n)}
 }
 
 // countOutcomes counts errors, unknown outcomes, fails, aborts or redeliveries.
-func (m Metric) outcomes(src Source, policy Policy, spans []Span, words string) Measurement {
+func (m Metric) countOutcomes(src Source, policy Policy, spans []Span, periodText string) Measurement {
 	c := src.Count(m.Ops(), spans)
 	if c.All() < policy.Outcomes {
-		return m.tooFew(c.All(), policy.Outcomes, words)
+		return m.tooFewOperations(c.All(), policy.Outcomes, periodText)
 	}
 	if c.All() == 0 {
-		return missing(run.TooLittle, "no %soperation%s was due %s", opWord(m.Op), m.ofShard(), words)
+		return noValue(run.TooLittle, "no %soperation%s was due %s", opPrefix(m.Op), m.shardSuffix(), periodText)
 	}
 	out := Measurement{N: c.All()}
-	var what string
+	var noun string
 	switch m.Name {
 	case Unknown:
 		out.Value = float64(c.Unknown)
-		what = "unknown outcome"
+		noun = "unknown outcome"
 	case Aborts:
 		out.Value = float64(c.Aborts)
-		what = "abort"
+		noun = "abort"
 	case Redeliveries:
 		out.Value = float64(src.Count(Ops{Kind: string(history.Redelivery), Shard: m.Shard}, spans).All())
-		what = "repeated message"
+		noun = "repeated message"
 	case Fails:
 		out.Value = float64(c.Fail)
-		what = "fail"
+		noun = "fail"
 	default:
 		out.Value = float64(c.Errors())
 		out.Queued = float64(c.Queued)
-		what = "error"
+		noun = "error"
 	}
-	out.Text = fmt.Sprintf("%s of %d operations%s %s", plural(out.Value, what), c.All(), m.ofShard(), words)
+	out.Text = fmt.Sprintf("%s of %d operations%s %s", plural(out.Value, noun), c.All(), m.shardSuffix(), periodText)
 	if m.Name == Errors && c.Late > 0 {
 		out.Text += fmt.Sprintf(" (%d answered after the timeout)", c.Late)
 	}
@@ -178,17 +178,17 @@ func (m Metric) outcomes(src Source, policy Policy, spans []Span, words string) 
 
 // measureRecovery returns the longest recovery time after the query's faults, or a lower bound if the run ended before
 // the clients recovered.
-func (q Query) recovery(src Source) Measurement {
+func (q Query) measureRecovery(src Source) Measurement {
 	if _, ok := src.Phase("baseline"); !ok {
-		return missing(run.TooLittle, "the run has no baseline to measure recovery against")
+		return noValue(run.TooLittle, "the run has no baseline to measure recovery against")
 	}
 	whole, _ := src.Phase("run")
 	faults := q.Faults(src) // not empty, because Measure has checked Unproven
 	out := Measurement{N: int64(len(faults))}
 	if i := slices.IndexFunc(faults, func(f Fault) bool { return f.Recovery < 0 }); i >= 0 {
-		left := max(0, whole.End-src.end(faults[i]))
+		left := max(0, whole.End-src.faultEnd(faults[i]))
 		if left < src.RecoveryShown {
-			out = missing(run.TooLittle, "the run ended %s after the heal, and confirming a recovery takes %s: "+
+			out = noValue(run.TooLittle, "the run ended %s after the heal, and confirming a recovery takes %s: "+
 				"lengthen timeline.recovery", quantity.Time(left), quantity.Time(src.RecoveryShown))
 		}
 		out.Value = float64(max(left-src.RecoveryShown, 0))
@@ -208,10 +208,10 @@ func (q Query) recovery(src Source) Measurement {
 	return out
 }
 
-func (q Query) catchUp(src Source) Measurement {
+func (q Query) measureCatchUp(src Source) Measurement {
 	r := src.CatchUp(q.Series, slices.DeleteFunc(q.Faults(src), func(f Fault) bool { return f.End <= 0 }))
 	if r.Problem != "" {
-		return missing(run.TooLittle, "%s", r.Problem)
+		return noValue(run.TooLittle, "%s", r.Problem)
 	}
 	out := r.measurement(1)
 	out.Text = fmt.Sprintf("%s on %s", Show(r.Value, "ns"), r.Of)
@@ -221,21 +221,21 @@ func (q Query) catchUp(src Source) Measurement {
 	return out
 }
 
-func (q Query) series(src Source, spans []Span, words string) Measurement {
+func (q Query) measureSeries(src Source, spans []Span, periodText string) Measurement {
 	r := src.Series(q.Series, spans)
 	if sum := r.Value + r.Low; math.IsNaN(sum) || math.IsInf(sum, 0) {
 		r.Problem = cmp.Or(r.Problem, "its value is not finite")
 	}
 	if r.Problem != "" {
-		return missing(run.TooLittle, "no data for %s %s: %s", q.Series, words, r.Problem)
+		return noValue(run.TooLittle, "no data for %s %s: %s", q.Series, periodText, r.Problem)
 	}
-	scale, unit := q.Series.units()
+	scale, unit := q.Series.scaleAndUnit()
 	out := r.measurement(scale)
 	value := Show(out.Value, unit)
 	if r.Of != "" {
 		value += " on " + r.Of
 	}
-	out.Text = fmt.Sprintf("%s %s (%d %s)", value, words, r.N, r.What)
+	out.Text = fmt.Sprintf("%s %s (%d %s)", value, periodText, r.N, r.What)
 	return out
 }
 

@@ -45,7 +45,7 @@ func (p *Parser) opNamed(text string) string {
 }
 
 // parseOp parses the operation name that is the argument of a statistic.
-func (p *Parser) op(statistic string) (string, error) {
+func (p *Parser) parseOp(statistic string) (string, error) {
 	w := p.Take()
 	if name := p.opNamed(w.Text); name != "" {
 		return name, nil
@@ -55,7 +55,7 @@ func (p *Parser) op(statistic string) (string, error) {
 		known = builtinOps()
 	}
 	known = append(slices.Clip(known), All)
-	return "", p.hinted(w, OneOf(known), opHint(statistic, w.Text, known))
+	return "", p.wrongWithHint(w, OneOf(known), opHint(statistic, w.Text, known))
 }
 
 // opHint suggests the known operation that is most similar to text, or returns "".

@@ -15,33 +15,33 @@ func Parse(text string, ops ...string) (Query, error) {
 	if err != nil {
 		return Query{}, err
 	}
-	q, err := p.query("the end of the metric")
+	q, err := p.parseQuery("the end of the metric")
 	return q, cmp.Or(err, p.End())
 }
 
 // AtQuery reports whether the next word looks like the start of a query.
 func (p *Parser) AtQuery() bool {
-	first := canonical(p.Peek().Text)
+	first := canonicalName(p.Peek().Text)
 	return slices.Contains(FirstWords(), first) || Metric{Name: first}.IsLatency() || looksLikeSeries(first)
 }
 
 func looksLikeSeries(name string) bool {
-	return name == Fsync || ownSeries(name) != nil || strings.Count(name, "_") > 3
+	return name == Fsync || builtinSeries(name) != nil || strings.Count(name, "_") > 3
 }
 
 // parseQuery parses a query. follow lists the words that may come after it.
 //
 //	query = ( metric | telemetry ) [period].
-func (p *Parser) query(follow ...string) (q Query, err error) {
+func (p *Parser) parseQuery(follow ...string) (q Query, err error) {
 	switch first := p.Peek(); {
 	case !p.AtQuery():
 		err = p.Wrong(first, OneOf(FirstWords()), FirstWords()...)
-	case p.aboutSeries():
-		q.Series, err = p.telemetry()
+	case p.isTelemetryQuery():
+		q.Series, err = p.parseTelemetry()
 	case !slices.Contains(FirstWords(), first.Text) && looksLikeSeries(first.Text):
 		err = p.Invalid(first, first, "a series needs a statistic, as in max("+first.Text+")")
 	default:
-		q.Metric, err = p.metric()
+		q.Metric, err = p.parseMetric()
 	}
 	if err != nil {
 		return q, err
@@ -55,7 +55,7 @@ func (p *Parser) query(follow ...string) (q Query, err error) {
 }
 
 // isEntryID reports whether s is the id of a fault (f1), a load entry (l1) or an action (a1).
-func isFault(s string) bool {
+func isEntryID(s string) bool {
 	if s == "" || !strings.Contains("fla", s[:1]) {
 		return false
 	}
@@ -65,13 +65,13 @@ func isFault(s string) bool {
 
 // Reserved reports whether a word has a meaning after "during", so that it cannot name an entry of the timeline.
 func Reserved(word string) bool {
-	return isFault(word) || slices.Contains(phases, word) || slices.Contains(kinds(), word) ||
-		slices.Contains(compares, word) || word == plan.LoadKind
+	return isEntryID(word) || slices.Contains(phaseNames, word) || slices.Contains(faultAndActionKinds(), word) ||
+		slices.Contains(comparisonOperators, word) || word == plan.LoadKind
 }
 
 // isEntryName reports whether a word is a valid name for a timeline entry. It does not check that the scenario has such
 // an entry.
-func isName(word string) bool {
+func isEntryName(word string) bool {
 	return word != "" && word[0] >= 'a' && word[0] <= 'z' && !Reserved(word) &&
 		strings.Trim(word, "abcdefghijklmnopqrstuvwxyz0123456789_-") == ""
 }
@@ -84,25 +84,25 @@ func isName(word string) bool {
 //	       | "leader_changes" [ "of" shard ]
 //	       | "time_to_recover" "(" fault ")".
 //	shard  = "shard" number.
-func (p *Parser) metric() (Metric, error) {
+func (p *Parser) parseMetric() (Metric, error) {
 	var m Metric
-	clock := p.Peek()
-	timed := p.Accept("service", "response", firstAnswer)
-	m.Answer = timed && clock.Text == firstAnswer
-	m.Service = m.Answer || (timed && clock.Text == "service")
+	prefix := p.Peek()
+	hasPrefix := p.Accept("service", "response", firstAnswer)
+	m.Answer = hasPrefix && prefix.Text == firstAnswer
+	m.Service = m.Answer || (hasPrefix && prefix.Text == "service")
 	w := p.Take()
-	m.Name = canonical(w.Text)
+	m.Name = canonicalName(w.Text)
 	switch {
-	case timed && !m.IsLatency():
-		return m, p.Wrong(w, OneOf(latencies), latencies...)
+	case hasPrefix && !m.IsLatency():
+		return m, p.Wrong(w, OneOf(latencyStatistics), latencyStatistics...)
 	case m.Name == LeaderChanges:
-		return m, p.of(&m, true)
+		return m, p.parseOfClauses(&m, true)
 	case m.Name == Recover:
-		name, err := p.argument("a fault's kind or id, as in time_to_recover(disk.delay)", true, p.fault)
+		name, err := p.parseArgument("a fault's kind or id, as in time_to_recover(disk.delay)", true, p.parseFault)
 		m.Fault = name
 		return m, err
 	}
-	op, err := p.argument("an operation", false, func() (string, error) { return p.op(w.Text) })
+	op, err := p.parseArgument("an operation", false, func() (string, error) { return p.parseOp(w.Text) })
 	if err != nil {
 		return m, err
 	}
@@ -110,12 +110,12 @@ func (p *Parser) metric() (Metric, error) {
 	if op != "" {
 		m.Op = op
 	}
-	return m, p.of(&m, timed || !m.IsLatency())
+	return m, p.parseOfClauses(&m, hasPrefix || !m.IsLatency())
 }
 
 // parseOfClauses parses the "of" clauses that narrow a metric: "of shard N" and, unless shardOnly is set, "of service"
 // or "of response".
-func (p *Parser) of(m *Metric, timed bool) error {
+func (p *Parser) parseOfClauses(m *Metric, shardOnly bool) error {
 	for p.Accept("of") {
 		w := p.Take()
 		switch {
@@ -127,15 +127,15 @@ func (p *Parser) of(m *Metric, timed bool) error {
 			m.Shard = n.Text
 		case w.Text == "shard":
 			return p.Invalid(w, w, "the shard is given twice")
-		case timed && (w.Text == "service" || w.Text == "response"):
+		case shardOnly && (w.Text == "service" || w.Text == "response"):
 			if m.IsLatency() {
 				return p.Invalid(w, w, "service or response is given twice")
 			}
 			return p.Wrong(w, "a shard, as in of shard 1", "shard")
 		case w.Text == "service" || w.Text == "response":
-			timed = true
+			shardOnly = true
 			m.Service = w.Text == "service"
-		case timed:
+		case shardOnly:
 			return p.Wrong(w, "a shard, as in of shard 1", "shard")
 		default:
 			return p.Wrong(w, "service, response or a shard, as in of shard 1", "service", "response", "shard")
@@ -145,7 +145,7 @@ func (p *Parser) of(m *Metric, timed bool) error {
 }
 
 // parseArgument parses a word in parentheses by calling read. It returns "" if an optional argument is absent.
-func (p *Parser) argument(expected string, required bool, read func() (string, error)) (string, error) {
+func (p *Parser) parseArgument(expected string, required bool, read func() (string, error)) (string, error) {
 	open := p.Peek()
 	if !p.Accept("(") {
 		if required {
@@ -166,18 +166,18 @@ func (p *Parser) argument(expected string, required bool, read func() (string, e
 // parseFault parses a reference to a timeline entry:
 //
 //	fault = kind | name | [ "fault" | "load" | "action" ] id.
-func (p *Parser) fault() (string, error) {
+func (p *Parser) parseFault() (string, error) {
 	w := p.Take()
-	if slices.Contains([]string{"fault", plan.LoadKind, "action"}, w.Text) && isFault(p.Peek().Text) {
+	if slices.Contains([]string{"fault", plan.LoadKind, "action"}, w.Text) && isEntryID(p.Peek().Text) {
 		w = p.Take()
 	}
-	if slices.Contains(kinds(), w.Text) || w.Text == plan.LoadKind || isFault(w.Text) || isName(w.Text) {
+	if slices.Contains(faultAndActionKinds(), w.Text) || w.Text == plan.LoadKind || isEntryID(w.Text) || isEntryName(w.Text) {
 		return w.Text, nil
 	}
-	return "", p.Wrong(w, "a fault's kind ("+strings.Join(kinds(), ", ")+") or id (f1)", kinds()...)
+	return "", p.Wrong(w, "a fault's kind ("+strings.Join(faultAndActionKinds(), ", ")+") or id (f1)", faultAndActionKinds()...)
 }
 
-func kinds() []string {
+func faultAndActionKinds() []string {
 	var names []string
 	for _, k := range plan.Kinds {
 		names = append(names, k.Name)
@@ -197,24 +197,24 @@ func (p *Parser) Period(follow ...string) (Period, error) {
 	switch {
 	case p.Accept("during"):
 		name := p.Peek()
-		phase := slices.Contains(phases, name.Text)
-		if phase && !(name.Text == "fault" && p.next+1 < len(p.words) && isFault(p.words[p.next+1].Text)) {
+		phase := slices.Contains(phaseNames, name.Text)
+		if phase && !(name.Text == "fault" && p.next+1 < len(p.words) && isEntryID(p.words[p.next+1].Text)) {
 			p.Take()
 			return Phase(name.Text), nil
 		}
-		fault, err := p.fault()
+		fault, err := p.parseFault()
 		if err != nil {
-			return Period{}, p.Wrong(name, "a fault ("+strings.Join(kinds(), ", ")+", or f1) or a phase ("+
-				strings.Join(phases, ", ")+")", append(kinds(), phases...)...)
+			return Period{}, p.Wrong(name, "a fault ("+strings.Join(faultAndActionKinds(), ", ")+", or f1) or a phase ("+
+				strings.Join(phaseNames, ", ")+")", append(faultAndActionKinds(), phaseNames...)...)
 		}
 		return Period{DuringFault, fault}, nil
 	case p.Accept("in"):
 		name := p.Take()
-		if !slices.Contains(phases, name.Text) {
-			return Period{}, p.Wrong(name, "a phase ("+strings.Join(phases, ", ")+")", phases...)
+		if !slices.Contains(phaseNames, name.Text) {
+			return Period{}, p.Wrong(name, "a phase ("+strings.Join(phaseNames, ", ")+")", phaseNames...)
 		}
 		return Phase(name.Text), nil
-	case w.Text == "" || slices.Contains(follow, w.Text) || isCompare([]rune(w.Text)[0]):
+	case w.Text == "" || slices.Contains(follow, w.Text) || isComparisonRune([]rune(w.Text)[0]):
 		return Period{}, nil
 	}
 	return Period{}, p.Wrong(w, "during, in or "+OneOf(follow), append(follow, "during", "in")...)

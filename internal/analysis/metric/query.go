@@ -33,7 +33,7 @@ func (q Query) In(phase string) Query {
 }
 
 // String formats the query in the syntax that [Parse] accepts.
-func (q Query) String() string { return join(q.Subject(), q.Period.String()) }
+func (q Query) String() string { return joinNonEmpty(q.Subject(), q.Period.String()) }
 
 // Subject formats the query without its period.
 func (q Query) Subject() string {
@@ -67,7 +67,7 @@ func (q Query) Entry() string {
 func (q Query) Unit() string {
 	switch {
 	case q.IsSeries():
-		_, unit := q.Series.units()
+		_, unit := q.Series.scaleAndUnit()
 		return unit
 	case q.Name == Throughput:
 		return "per_s"
@@ -111,13 +111,13 @@ func Phase(name string) Period {
 	return Period{InPhase, name}
 }
 
-var phases = []string{"warmup", "baseline", "fault", "fixed", "recovery", "run"}
+var phaseNames = []string{"warmup", "baseline", "fault", "fixed", "recovery", "run"}
 
 // BeforeFaults reports whether the period ends before the first fault.
 func (p Period) BeforeFaults() bool { return p == Phase("baseline") || p == Phase("warmup") }
 
 // joinNonEmpty joins the non-empty words with spaces.
-func join(words ...string) string {
+func joinNonEmpty(words ...string) string {
 	return strings.Join(slices.DeleteFunc(words, func(w string) bool { return w == "" }), " ")
 }
 
@@ -135,10 +135,10 @@ func (m Metric) String() string {
 	case m.Op != "" && m.Op != All:
 		b.WriteString("(" + m.Op + ")")
 	}
-	return b.String() + m.ofShard()
+	return b.String() + m.shardSuffix()
 }
 
-func (m Metric) ofShard() string {
+func (m Metric) shardSuffix() string {
 	if m.Shard == "" {
 		return ""
 	}

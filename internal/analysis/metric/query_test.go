@@ -22,7 +22,7 @@ func testPlan() *plan.Plan {
 	}
 }
 
-func TestEveryStatisticTakesEverySuffix(t *testing.T) {
+func TestEveryStatisticParsesAsConditionGateAndPrecision(t *testing.T) {
 	listed := map[string]bool{"response": true}
 	for _, s := range Statistics {
 		q, err := Parse(s.Example)
@@ -38,13 +38,13 @@ func TestEveryStatisticTakesEverySuffix(t *testing.T) {
 		listed[strings.FieldsFunc(s.Example, endsWord)[0]] = true
 	}
 	for _, word := range FirstWords() {
-		if !listed[word] && canonical(word)[0] != 'p' {
+		if !listed[word] && canonicalName(word)[0] != 'p' {
 			t.Errorf("Statistics has no row for %s", word)
 		}
 	}
 }
 
-func TestUsable(t *testing.T) {
+func TestQueryUsable(t *testing.T) {
 	asIs := func(*plan.Plan) {}
 	redis := func(p *plan.Plan) { p.Target.Kind = "redis" }
 	exec := func(p *plan.Plan) { p.Target = plan.Target{Kind: plan.ExecKind, Nodes: 3, Program: &plan.Program{}} }
@@ -97,17 +97,17 @@ func TestUsable(t *testing.T) {
 	}
 }
 
-func TestEveryRuntimeSeriesHasAStore(t *testing.T) {
+func TestEveryRuntimeSeriesIsReportedBySomeStore(t *testing.T) {
 	stores := slices.Collect(maps.Keys(reporters))
 	for _, m := range run.AllMetrics() {
-		has := func(store string) bool { return reports(store, strings.ReplaceAll(m.Names()[0], "#", "1")) }
+		has := func(store string) bool { return mayReport(store, strings.ReplaceAll(m.Names()[0], "#", "1")) }
 		if m.Source == run.RuntimeSource && !slices.ContainsFunc(stores, has) {
 			t.Errorf("no row of reporters has %s (%s)", m.Name, m.Doc)
 		}
 	}
 }
 
-func TestARecoveryAtTheEndOfARunMayBeUnseen(t *testing.T) {
+func TestUnconfirmedRecoveryGivesLowerBoundOrNoValue(t *testing.T) {
 	fault := run.Fault{ID: "f1", Bit: run.BitYes, Healed: run.HealedYes, Start: 1e9, End: 2e9, Recovery: -1}
 	src := Source{
 		Phases:        []run.Phase{{Name: "baseline", End: 1e9}, {Name: "recovery", Start: 2e9, End: 5e9}},

@@ -33,7 +33,7 @@ var reporters = map[string]reporter{
 }
 
 // mayReport returns false only if a store is known to lack a runtime series.
-func reports(store, name string) bool {
+func mayReport(store, name string) bool {
 	r, known := reporters[store]
 	return !known || name == run.ReadingsFailed || slices.ContainsFunc(run.AllMetrics(), func(m run.Metric) bool {
 		label, _, labelled := strings.Cut(m.Doc, ": ")
@@ -50,20 +50,20 @@ func reports(store, name string) bool {
 // kind or by its client protocol.
 func storesOf(t plan.Target) (stores []string) {
 	for _, g := range t.NodeGroups() {
-		if of := t.Of(g); of.Program == nil {
-			stores = append(stores, of.Kind)
-		} else if _, builtin := reporters[strings.Join(of.Program.Client, " ")]; builtin {
-			stores = append(stores, of.Program.Client[0])
+		if groupTarget := t.Of(g); groupTarget.Program == nil {
+			stores = append(stores, groupTarget.Kind)
+		} else if _, builtin := reporters[strings.Join(groupTarget.Program.Client, " ")]; builtin {
+			stores = append(stores, groupTarget.Program.Client[0])
 		}
 	}
 	return stores
 }
 
 // checkReported records a problem if the target never reports the data that the query needs.
-func (v *validation) reported(q Query) {
+func (v *validation) checkReported(q Query) {
 	const scrape = "name a series of the kernel, such as memory, or one of the program's own with target.metrics"
 	stores := storesOf(v.Target)
-	has := func(store string) bool { return reports(store, q.Series.Name) }
+	has := func(store string) bool { return mayReport(store, q.Series.Name) }
 	switch source := q.Series.Source; {
 	case source == run.ReplicationSource && stores == nil:
 		v.add("", q.Subject()+" needs replication positions, which this program does not report", scrape, "target")

@@ -39,16 +39,16 @@ type Word struct {
 
 // A Parser reads a text word by word. Package expect uses it to extend the grammar. All its errors are [*Error].
 type Parser struct {
-	what  string // what errors call the text, such as "gate"
-	text  string
-	ops   []string // operation names of the load; nil if the load is unknown
-	words []Word
-	next  int
+	textKind string // what errors call the text, such as "gate"
+	text     string
+	ops      []string // operation names of the load; nil if the load is unknown
+	words    []Word
+	next     int
 }
 
 // NewParser returns a parser for text. textKind is what errors call the text, and ops are the load's [Operations].
-func NewParser(what, text string, ops []string) (*Parser, error) {
-	p := &Parser{what: what, text: text, ops: ops}
+func NewParser(textKind, text string, ops []string) (*Parser, error) {
+	p := &Parser{textKind: textKind, text: text, ops: ops}
 	return p, p.scan()
 }
 
@@ -57,7 +57,7 @@ func (p *Parser) scan() error {
 	if len(p.text) > MaxLength {
 		return &Error{
 			Text: p.text[:20] + "...", Width: 1,
-			Msg: fmt.Sprintf("the %s has %d bytes; the limit is %d", p.what, len(p.text), MaxLength),
+			Msg: fmt.Sprintf("the %s has %d bytes; the limit is %d", p.textKind, len(p.text), MaxLength),
 		}
 	}
 	if !utf8.ValidString(p.text) {
@@ -74,8 +74,8 @@ func (p *Parser) scan() error {
 			return &Error{Text: p.text, Start: i, Width: 1, Msg: fmt.Sprintf("unexpected character %q", r)}
 		case strings.ContainsRune("(),", r):
 			i++
-		case isCompare(r):
-			for i < len(runes) && isCompare(runes[i]) {
+		case isComparisonRune(r):
+			for i < len(runes) && isComparisonRune(runes[i]) {
 				i++
 			}
 		default:
@@ -92,10 +92,10 @@ func (p *Parser) scan() error {
 }
 
 func endsWord(r rune) bool {
-	return strings.ContainsRune("(),", r) || isCompare(r) || unicode.IsControl(r) || unicode.IsSpace(r)
+	return strings.ContainsRune("(),", r) || isComparisonRune(r) || unicode.IsControl(r) || unicode.IsSpace(r)
 }
 
-func isCompare(r rune) bool { return strings.ContainsRune("<>=!≤≥", r) }
+func isComparisonRune(r rune) bool { return strings.ContainsRune("<>=!≤≥", r) }
 
 // Peek returns the next word without consuming it. At the end of the text, it returns an empty word positioned after
 // the last one.
@@ -128,7 +128,7 @@ func (p *Parser) Accept(words ...string) bool {
 func (p *Parser) Wrong(w Word, expected string, known ...string) error {
 	e := &Error{Text: p.text, Start: w.start, Width: max(1, w.end-w.start)}
 	if w.Text == "" {
-		e.Msg = "the " + p.what + " is incomplete; expected " + expected
+		e.Msg = "the " + p.textKind + " is incomplete; expected " + expected
 		return e
 	}
 	e.Msg = fmt.Sprintf("unexpected %q; expected %s", w.Text, expected)
@@ -142,7 +142,7 @@ func (p *Parser) Wrong(w Word, expected string, known ...string) error {
 }
 
 // wrongWithHint is like [Parser.Wrong], but uses the given hint.
-func (p *Parser) hinted(w Word, expected, hint string) error {
+func (p *Parser) wrongWithHint(w Word, expected, hint string) error {
 	e := p.Wrong(w, expected).(*Error)
 	e.Hint = hint
 	return e
@@ -202,7 +202,7 @@ func (p *Parser) Rest() string {
 // End returns an error if a word remains.
 func (p *Parser) End() error {
 	if w := p.Peek(); w.Text != "" {
-		return p.Wrong(w, "the end of the "+p.what)
+		return p.Wrong(w, "the end of the "+p.textKind)
 	}
 	return nil
 }

@@ -67,7 +67,7 @@ var seriesNames = sync.OnceValue(func() []string {
 
 // builtinSeries returns the built-in series that a word can refer to. The word may omit the source prefix and the unit
 // suffix.
-func ownSeries(word string) (found []run.Metric) {
+func builtinSeries(word string) (found []run.Metric) {
 	source, name, qualified := strings.Cut(word, ".")
 	if !qualified {
 		name = word
@@ -92,14 +92,14 @@ func ownSeries(word string) (found []run.Metric) {
 	return found
 }
 
-var scrapedName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-zA-Z_:][a-zA-Z0-9_:]*$`) })
+var prometheusNamePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-zA-Z_:][a-zA-Z0-9_:]*$`) })
 
 // isTelemetryQuery reports whether the text is a query on telemetry rather than on operations. If an operation of the
 // load and a series have the same name, the operation wins, and the series needs its source prefix, as in
 // replication.lag.
-func (p *Parser) aboutSeries() bool {
-	stat := canonical(p.Peek().Text)
-	if stat == CatchUp || slices.Contains(statistics, stat) {
+func (p *Parser) isTelemetryQuery() bool {
+	stat := canonicalName(p.Peek().Text)
+	if stat == CatchUp || slices.Contains(seriesOnlyStatistics, stat) {
 		return true
 	}
 	if !(Metric{Name: stat}).IsLatency() || stat == TrimmedMean || len(p.words) < 3 || p.words[1].Text != "(" {
@@ -111,11 +111,11 @@ func (p *Parser) aboutSeries() bool {
 	}
 	// A near miss of an operation is a series only if it parses as one: "write" suggests put, not write_bytes.
 	if nearest.Word(name, slices.Concat(p.ops, builtinOps())) != "" {
-		trial := *p
-		trial.next = 2
-		return trial.seriesName(&Series{Stat: stat}) == nil
+		lookahead := *p
+		lookahead.next = 2
+		return lookahead.parseSeriesName(&Series{Stat: stat}) == nil
 	}
-	return strings.ContainsAny(name, "_:.{") || ownSeries(name) != nil || name == RateOf ||
+	return strings.ContainsAny(name, "_:.{") || builtinSeries(name) != nil || name == RateOf ||
 		nearest.Word(name, append(SeriesNames(), "memory")) != ""
 }
 
@@ -124,32 +124,32 @@ func (p *Parser) aboutSeries() bool {
 //	telemetry = stat "(" series [nodes] ")" [nodes]
 //	          | "time_to_catch_up" "(" ( selector | fault ) ")" [ "after" fault ].
 //	nodes     = ( "of" | "on" ) selector.
-func (p *Parser) telemetry() (s Series, err error) {
-	s = Series{Stat: canonical(p.Take().Text), Scale: 1}
+func (p *Parser) parseTelemetry() (s Series, err error) {
+	s = Series{Stat: canonicalName(p.Take().Text), Scale: 1}
 	if w := p.Peek(); !p.Accept("(") {
 		return s, p.Wrong(w, "( and a series, as in max(lag), or a node, as in time_to_catch_up(n3)")
 	}
 	if s.Stat == CatchUp {
-		err = p.catchUp(&s)
+		err = p.parseCatchUp(&s)
 	} else {
-		err = p.series(&s)
+		err = p.parseSeriesArgument(&s)
 	}
 	return s, err
 }
 
-func (p *Parser) catchUp(s *Series) (err error) {
+func (p *Parser) parseCatchUp(s *Series) (err error) {
 	s.Source = run.ReplicationSource
 	s.Unit = run.Nanoseconds
-	if w := p.Peek().Text; isFault(w) || slices.Contains(kinds(), w) {
+	if w := p.Peek().Text; isEntryID(w) || slices.Contains(faultAndActionKinds(), w) {
 		s.After = p.Take().Text
-	} else if s.Nodes, err = p.selector(); err != nil {
+	} else if s.Nodes, err = p.parseSelector(); err != nil {
 		return err
 	}
 	if w := p.Peek(); !p.Accept(")") {
 		return p.Wrong(w, ")")
 	}
 	if s.After == "" && p.Accept("after") {
-		s.After, err = p.fault()
+		s.After, err = p.parseFault()
 	}
 	if w := p.Peek(); err == nil && p.Accept("during", "in") {
 		return p.Invalid(w, w, "time_to_catch_up counts from the heal; it takes no period, only after f1")
@@ -157,12 +157,12 @@ func (p *Parser) catchUp(s *Series) (err error) {
 	return err
 }
 
-func (p *Parser) series(s *Series) (err error) {
-	if err = p.seriesName(s); err != nil {
+func (p *Parser) parseSeriesArgument(s *Series) (err error) {
+	if err = p.parseSeriesName(s); err != nil {
 		return err
 	}
 	if p.Accept("of", "on") {
-		if s.Nodes, err = p.selector(); err != nil {
+		if s.Nodes, err = p.parseSelector(); err != nil {
 			return err
 		}
 	}
@@ -170,17 +170,17 @@ func (p *Parser) series(s *Series) (err error) {
 		return p.Wrong(w, ")")
 	}
 	if s.Nodes == "" && p.Accept("of", "on") {
-		s.Nodes, err = p.selector()
+		s.Nodes, err = p.parseSelector()
 	}
 	return err
 }
 
 // parseSelector parses a node selector, which consists of words and commas. [Query.Check] validates it later, when the
 // nodes are known.
-func (p *Parser) selector() (string, error) {
+func (p *Parser) parseSelector() (string, error) {
 	var words []string
 	ends := []string{"after", "in", "during"}
-	for w := p.Peek().Text; w == "," || isName(w) && !slices.Contains(ends, w); w = p.Peek().Text {
+	for w := p.Peek().Text; w == "," || isEntryName(w) && !slices.Contains(ends, w); w = p.Peek().Text {
 		words = append(words, p.Take().Text)
 	}
 	if words == nil {
@@ -189,14 +189,14 @@ func (p *Parser) selector() (string, error) {
 	return strings.ReplaceAll(strings.Join(words, " "), " , ", ","), nil
 }
 
-func (p *Parser) seriesName(s *Series) error {
+func (p *Parser) parseSeriesName(s *Series) error {
 	w := p.Take()
 	s.Text = w.Text
 	_, percentile := s.Quantile()
 	extreme := s.Stat == Max || s.Stat == Min
-	ofGauge := percentile && !extreme || s.Stat == Mean
+	needsGauge := percentile && !extreme || s.Stat == Mean
 	change := s.Stat == RateOf || s.Stat == Increase
-	switch own := ownSeries(w.Text); {
+	switch builtin := builtinSeries(w.Text); {
 	case w.Text == Fsync && (change || s.Stat == Last):
 		return p.Invalid(w, w, "fsync is a latency; for the number of fsyncs, write "+s.Stat+"(device.fsync_count)")
 	case w.Text == Fsync:
@@ -205,41 +205,41 @@ func (p *Parser) seriesName(s *Series) error {
 		s.Unit = run.Nanoseconds
 	case w.Text == RateOf:
 		return p.Invalid(w, w, "statistics cannot be nested; write rate(SERIES) with a period")
-	case own == nil && p.opNamed(w.Text) != "":
+	case builtin == nil && p.opNamed(w.Text) != "":
 		return p.Invalid(w, w, fmt.Sprintf("%s applies to telemetry; for an operation, write throughput(%s) or a "+
 			"percentile such as p50(%[2]s)", s.Stat, w.Text))
-	case len(own) > 1:
+	case len(builtin) > 1:
 		var names []string
-		for _, m := range own {
+		for _, m := range builtin {
 			name := m.Source + "." + m.Name
-			if m.Kind == run.Counter && ofGauge {
+			if m.Kind == run.Counter && needsGauge {
 				name = "rate(" + name + ")"
 			}
 			names = append(names, name)
 		}
 		return p.Invalid(w, w, fmt.Sprintf("several sources have %s; write %s", w.Text, OneOf(names)))
-	case len(own) == 1:
-		s.Source = own[0].Source
-		s.Name = own[0].Name
-		s.Unit = own[0].Unit
-		s.Counter = own[0].Kind == run.Counter
-		if s.Counter && ofGauge {
+	case len(builtin) == 1:
+		s.Source = builtin[0].Source
+		s.Name = builtin[0].Name
+		s.Unit = builtin[0].Unit
+		s.Counter = builtin[0].Kind == run.Counter
+		if s.Counter && needsGauge {
 			return p.Invalid(w, w, fmt.Sprintf("%s is a counter; write rate(%[1]s) or increase(%[1]s)", w.Text))
 		}
 	default:
-		return p.scraped(s, w)
+		return p.parsePrometheusName(s, w)
 	}
 	return nil
 }
 
 // parsePrometheusName parses the name of a Prometheus series. By convention, the name's suffix gives the unit.
-func (p *Parser) scraped(s *Series, w Word) error {
+func (p *Parser) parsePrometheusName(s *Series, w Word) error {
 	if w.Text != "" {
 		s.Text = string([]rune(p.text)[w.start:w.end]) // preserve the original letter case
 	}
 	name, qualified := strings.CutPrefix(s.Text, run.PrometheusSource+".")
 	metric, _, ok := run.ParseSeries(name)
-	if !scrapedName().MatchString(metric) || !qualified && !strings.ContainsAny(name, "_:{") {
+	if !prometheusNamePattern().MatchString(metric) || !qualified && !strings.ContainsAny(name, "_:{") {
 		return p.Wrong(w, "a telemetry series, such as fsync, lag or memory_bytes", append(SeriesNames(), "memory")...)
 	}
 	if !ok {
@@ -272,8 +272,8 @@ func (p *Parser) scraped(s *Series, w Word) error {
 
 // scaleAndUnit returns the factor that converts a [Reading] to the unit of the series' limit, and the name of that unit
 // in a result.
-func (s Series) units() (scale float64, unit string) {
-	switch form, _ := s.form(); {
+func (s Series) scaleAndUnit() (scale float64, unit string) {
+	switch form, _ := s.limitForm(); {
 	case form == Percent && s.Unit == run.Nanoseconds:
 		return 1e-7, "%"
 	case form == Percent:

@@ -23,21 +23,21 @@ func Show(v float64, unit string) string {
 	return quantity.Digits(v) + map[string]string{"%": " %", "x": "x", "per_s": "/s"}[unit]
 }
 
-func plural(n float64, what string) string {
+func plural(n float64, noun string) string {
 	if n == 1 {
-		return "1 " + what
+		return "1 " + noun
 	}
-	return number(n) + " " + what + "s"
+	return formatNumber(n) + " " + noun + "s"
 }
 
-func number(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
+func formatNumber(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
 // Operations formats a count of the metric's operations, such as "3 put operations of shard 1".
 func (m Metric) Operations(n int64) string {
-	return plural(float64(n), opWord(m.Op)+"operation") + m.ofShard()
+	return plural(float64(n), opPrefix(m.Op)+"operation") + m.shardSuffix()
 }
 
-func opWord(op string) string {
+func opPrefix(op string) string {
 	if op == All || op == "" {
 		return ""
 	}

@@ -31,13 +31,13 @@ func (q Query) Unproven(src Source) (r run.Reason, why string) {
 	for _, f := range faults {
 		switch {
 		case !f.Fired:
-			return run.FaultNotFired, fmt.Sprintf("%s %s was never injected%s", f.ID, f.Kind, because(f.Explanation()))
+			return run.FaultNotFired, fmt.Sprintf("%s %s was never injected%s", f.ID, f.Kind, reasonSuffix(f.Explanation()))
 		case f.Bit == run.BitNo:
-			return run.FaultNotSeen, fmt.Sprintf("%s %s had no verified effect%s", f.ID, f.Kind, because(f.Explanation()))
+			return run.FaultNotSeen, fmt.Sprintf("%s %s had no verified effect%s", f.ID, f.Kind, reasonSuffix(f.Explanation()))
 		case f.Bit != run.BitYes:
-			return run.FaultUnmeasured, fmt.Sprintf("%s %s was not measured%s", f.ID, f.Kind, because(f.Explanation()))
+			return run.FaultUnmeasured, fmt.Sprintf("%s %s was not measured%s", f.ID, f.Kind, reasonSuffix(f.Explanation()))
 		case f.Healed == run.HealedNo && (q.FromHeal() || q.Period.Name == "recovery"):
-			return run.FaultNotHealed, fmt.Sprintf("%s %s was not verified as healed%s", f.ID, f.Kind, because(f.Explanation()))
+			return run.FaultNotHealed, fmt.Sprintf("%s %s was not verified as healed%s", f.ID, f.Kind, reasonSuffix(f.Explanation()))
 		}
 	}
 	if q.Period != Phase("fixed") {
@@ -50,9 +50,9 @@ func (q Query) Unproven(src Source) (r run.Reason, why string) {
 		switch f.TookHold {
 		case run.BitYes:
 		case run.BitNo:
-			return run.FixNotSeen, fmt.Sprintf("%s %s did not take effect%s", f.ID, f.Kind, because(f.Why))
+			return run.FixNotSeen, fmt.Sprintf("%s %s did not take effect%s", f.ID, f.Kind, reasonSuffix(f.Why))
 		default:
-			return run.FixNotSeen, fmt.Sprintf("the effect of %s %s was not measured%s", f.ID, f.Kind, because(f.Why))
+			return run.FixNotSeen, fmt.Sprintf("the effect of %s %s was not measured%s", f.ID, f.Kind, reasonSuffix(f.Why))
 		}
 	}
 	return "", ""
@@ -77,31 +77,31 @@ func (src Source) Phase(name string) (Span, bool) {
 }
 
 // Spans returns the time spans that the query measures, and their description for messages.
-func (q Query) Spans(src Source) (spans []Span, words string) {
+func (q Query) Spans(src Source) (spans []Span, periodText string) {
 	if q.Period.Place == DuringFault {
 		for _, f := range q.Faults(src) {
-			if end := src.end(f); end > f.Start {
+			if end := src.faultEnd(f); end > f.Start {
 				spans = append(spans, Span{f.Start, end})
 			}
 		}
 		return Union(spans), q.Period.String()
 	}
-	name, words := q.Period.Name, q.Period.String()
-	if _, faulty := src.Phase("fault"); name == "" && !faulty && len(src.Faults) == 0 {
+	name, periodText := q.Period.Name, q.Period.String()
+	if _, hasFaultPhase := src.Phase("fault"); name == "" && !hasFaultPhase && len(src.Faults) == 0 {
 		name = "run"
-		words = "in run"
+		periodText = "in run"
 	} else if name == "" {
 		name = "fault"
-		words = "during faults"
+		periodText = "during faults"
 	}
 	if sp, ok := src.Phase(name); ok {
 		spans = []Span{sp}
 	}
-	return spans, words
+	return spans, periodText
 }
 
 // faultEnd returns the time at which a fault ended, or the end of the run if it never did.
-func (src Source) end(f Fault) int64 {
+func (src Source) faultEnd(f Fault) int64 {
 	if f.End > f.Start {
 		return f.End
 	}
@@ -109,7 +109,7 @@ func (src Source) end(f Fault) int64 {
 	return sp.End
 }
 
-func because(why string) string {
+func reasonSuffix(why string) string {
 	if why == "" {
 		return ""
 	}

@@ -73,9 +73,9 @@ const (
 
 var (
 	// Any other percentile is a valid latency statistic too.
-	latencies  = []string{"p50", "p95", "p99", "p99.9", "median", Mean, TrimmedMean, Max}
-	outcomes   = []string{Errors, Unknown, Fails, Aborts, Redeliveries}
-	statistics = []string{Min, Last, RateOf, Increase}
+	latencyStatistics    = []string{"p50", "p95", "p99", "p99.9", "median", Mean, TrimmedMean, Max}
+	outcomeStatistics    = []string{Errors, Unknown, Fails, Aborts, Redeliveries}
+	seriesOnlyStatistics = []string{Min, Last, RateOf, Increase}
 )
 
 // firstAnswer is the keyword that makes a latency statistic measure the time to a request's first reply.
@@ -84,18 +84,18 @@ const firstAnswer = "first_answer"
 // FirstWords returns the words that a query can begin with.
 func FirstWords() []string {
 	others := []string{LeaderChanges, Recover, CatchUp, "service", "response", firstAnswer}
-	return slices.Concat(latencies, []string{Throughput}, outcomes, others, statistics)
+	return slices.Concat(latencyStatistics, []string{Throughput}, outcomeStatistics, others, seriesOnlyStatistics)
 }
 
 // IsOutcome reports whether the metric counts operations by their outcome.
-func (m Metric) IsOutcome() bool { return slices.Contains(outcomes, m.Name) }
+func (m Metric) IsOutcome() bool { return slices.Contains(outcomeStatistics, m.Name) }
 
 // Quantile returns the metric's quantile, from 0 to 1; ok is false if the metric is not a percentile or max.
 func (m Metric) Quantile() (q float64, ok bool) {
 	if m.Name == Max {
 		return 1, true
 	}
-	digits := percentileName().FindStringSubmatch(m.Name)
+	digits := percentilePattern().FindStringSubmatch(m.Name)
 	if digits == nil {
 		return 0, false
 	}
@@ -104,7 +104,7 @@ func (m Metric) Quantile() (q float64, ok bool) {
 }
 
 // percentilePattern matches names such as p95 and p99.9, and p999, in which the decimal point is omitted.
-var percentileName = sync.OnceValue(func() *regexp.Regexp {
+var percentilePattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^p(?:((?:[0-9]{1,2}|100)(?:\.[0-9]{1,6})?)|99([0-9]{1,6}))$`)
 })
 
@@ -115,7 +115,7 @@ func (m Metric) IsLatency() bool {
 }
 
 // canonicalName returns the preferred name of a metric that has aliases: p50 for median, p999 for p99.9, max for p100.
-func canonical(name string) string {
+func canonicalName(name string) string {
 	name = cmp.Or(map[string]string{"median": "p50", "med": "p50", "avg": Mean, "average": Mean}[name], name)
 	switch q, ok := (Metric{Name: name}).Quantile(); {
 	case !ok:
@@ -125,6 +125,6 @@ func canonical(name string) string {
 	case q == 0.999:
 		return "p999"
 	default:
-		return "p" + number(math.Round(q*1e8)/1e6)
+		return "p" + formatNumber(math.Round(q*1e8)/1e6)
 	}
 }
