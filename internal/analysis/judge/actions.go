@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-// actions returns the outcome of each planned action, in the plan's order.
+// actionResults returns the outcome of each planned action, in the plan's order.
 func (rec *record) actions(phases []run.Phase) (out []run.Action) {
 	if len(rec.plan.Actions) == 0 {
 		return nil
@@ -53,7 +53,7 @@ func (rec *record) actions(phases []run.Phase) (out []run.Action) {
 	return out
 }
 
-// asEntries returns the periods of actions, which expectations treat like those of load entries.
+// actionsAsLoadEntries converts actions to load entries, because expectations treat the periods of both alike.
 func asEntries(all []run.Action) (out []run.LoadEntry) {
 	for _, a := range all {
 		out = append(out, run.LoadEntry{ID: a.ID, Start: a.Start, End: a.End, Verified: a.Verified, Why: a.Why})
@@ -78,8 +78,8 @@ func unverifiedAction(all []run.Action) finding {
 	return finding{}
 }
 
-// unavailable returns the periods up to end in which the store may stall without a fault: a node is down, an action
-// is running, or the membership is unknown. A removed node counts as down only until its removal.
+// unavailablePeriods returns the periods up to end in which the store may stall without a fault: a node is down, an
+// action is running, or the membership is unknown. A removed node counts as down only until its removal.
 func (rec *record) unavailable(end int64) (busy []span) {
 	since := map[string]int64{}
 	removed := map[string]bool{}
@@ -122,7 +122,7 @@ func (rec *record) unavailable(end int64) (busy []span) {
 	return slices.DeleteFunc(busy, func(s span) bool { return s.start >= end })
 }
 
-// pace returns the latency and throughput of a period; nil if it is empty.
+// performanceIn returns the latency and throughput in [start, end), or nil if that period is empty.
 func (rec *record) pace(start, end int64) *run.Pace {
 	if end <= start {
 		return nil

@@ -13,8 +13,8 @@ import (
 	"brownout/internal/run"
 )
 
-// serve replays the load with some clients and a timeout of 1 s against a correct store. answer returns the time and
-// the outcome of the reply to an operation.
+// simulateStore replays the load against a correct store, with the given number of clients and a timeout of 1 s. reply
+// returns the time and the outcome of the reply to an operation.
 func (st *story) serve(clients int, answer func(o *history.Op) (int64, history.Outcome)) {
 	st.plan.Load.Clients = clients
 	st.plan.Load.Timeout = time.Second
@@ -56,7 +56,7 @@ func (st *story) serve(clients int, answer func(o *history.Op) (int64, history.O
 	st.event(run.LoadEnded).Data["unsent"] = unsent
 }
 
-// slowFault has four clients, whose operations take so long during the fault.
+// slowDuringFault returns an edit that replays the load with four clients and the given latency during the fault.
 func slowFault(took int64) func(*story) {
 	return func(st *story) {
 		st.serve(4, func(o *history.Op) (int64, history.Outcome) {
@@ -77,7 +77,8 @@ func refusesWrites(st *story) {
 	})
 }
 
-// oneQueue moves the fault to the time from 2 s to 4 s. The store has one queue, and stops from 2 s until resumes.
+// singleQueueStore returns an edit that moves the fault to the period from 2 s to 4 s. The simulated store serves one
+// queue in order, and stops from 2 s until resumeAt.
 func oneQueue(service, resumes int64) func(*story) {
 	return func(st *story) {
 		for i := range st.events {
@@ -196,7 +197,7 @@ func TestStealOnAnIdleHostExplainsNoErrors(t *testing.T) {
 		want   run.Verdict
 	}{
 		{"errors during f1 < 20%", 2, run.Fail},
-		{"errors during f1 < 20%", 8, run.Inconclusive}, // one thread may have been saturated
+		{"errors during f1 < 20%", 8, run.Inconclusive}, // one thread may have saturated a CPU
 		{"p99(put) during f1 < 10ms", 2, run.Inconclusive},
 	} {
 		st := healthy()

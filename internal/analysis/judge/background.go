@@ -8,8 +8,8 @@ import (
 	"brownout/internal/history"
 )
 
-// EachBackground calls take for the operations of a run's watchers, lease holders and consumers, and for the latencies
-// that its checker derives, such as delivery. take must not retain the operation.
+// EachBackground calls visit for each operation of a run's watchers, lease holders and consumers, and for each latency
+// that the run's checker derives, such as delivery. visit must not retain the operation.
 func EachBackground(ctx context.Context, fsys fs.FS, take func(*history.Op)) error {
 	rec := &record{fsys: fsys, table: &history.Table{}, beside: &history.Table{}}
 	err := rec.read()

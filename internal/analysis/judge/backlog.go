@@ -9,7 +9,8 @@ import (
 	"brownout/internal/stats"
 )
 
-// abandoned returns the number of requests that were sent in s and timed out. The store may still hold them.
+// countAbandoned returns the number of requests that were sent in s and timed out. The store may still have them
+// queued.
 func (rec *record) abandoned(s span) (n int) {
 	for o := range rec.during(s.start, s.end) {
 		if s.has(o.Call) && o.Outcome == history.Unknown && 2*(o.Return-o.Call) >= int64(rec.plan.Load.Timeout) {
@@ -19,12 +20,13 @@ func (rec *record) abandoned(s span) (n int) {
 	return n
 }
 
-// drained reports whether the store spent a silence on abandoned requests. The first replies after it show that: they
-// have waited in the queue, so they come at the store's full rate, and at that rate the abandoned requests must account
-// for most of the silence. A store that was wedged answers all that waited at once, or answers only new requests.
+// drainedBacklog reports whether the store spent p, a period without acknowledged writes, on abandoned requests. The
+// first replies after p have waited in the queue, so they arrive at the store's full rate. At that rate, the abandoned
+// requests must account for at least half of p. In contrast, a store that was stuck replies to all waiting requests at
+// once, or only to new ones.
 func (rec *record) drained(p run.Progress) bool {
 	timeout := int64(rec.plan.Load.Timeout)
-	since := int64(0) // the last acknowledgement before it
+	since := int64(0) // time of the last acknowledgement before p
 	for o := range rec.during(0, p.Start) {
 		if acknowledged(o) && o.Return <= p.Start {
 			since = max(since, o.Return)
@@ -56,7 +58,7 @@ func (rec *record) drained(p run.Progress) bool {
 	return 2*each*int64(rec.abandoned(span{since - timeout, p.End})) >= p.End-p.Start
 }
 
-// firstDisruption returns the start of the first fault, action or load entry, or else the end of time.
+// firstDisruption returns the start of the first fault, action or load entry, or math.MaxInt64 if there is none.
 func (rec *record) firstDisruption() int64 {
 	first := always.end
 	for _, e := range rec.events {
@@ -70,7 +72,7 @@ func (rec *record) firstDisruption() int64 {
 	return first
 }
 
-// busyAfterLoad returns how long after the load's end the store answered its first final read; 0 if that is unknown.
+// busyAfterLoad returns the time from the end of the load to the first successful final read, or 0 if that is unknown.
 func (rec *record) busyAfterLoad() int64 {
 	if e, ok := rec.last(run.LoadEnded); ok {
 		return max(rec.history.firstFinal-e.T, 0)

@@ -14,19 +14,20 @@ import (
 	"brownout/internal/run/nodelog"
 )
 
-// Shares of the wait for a store beyond which the host may be why it did not start or recover. They are far above
-// those for latencies: the wait is many times what a correct store needs.
+// These limits are fractions of the time that brownout waited for a store to start or recover. Above them, the host may
+// have caused the failure. They are far higher than the limits for latencies, because the wait is many times longer
+// than a correct store needs.
 const (
-	maxWaitLost    = 0.50 // a node waited for a CPU or the disk, or was stopped; or brownout was
-	maxWaitForeign = 0.75 // others had the CPUs; counts where the nodes' own wait is not known
+	maxWaitLost    = 0.50 // a node or brownout was stopped, or waited for a CPU or the disk
+	maxWaitForeign = 0.75 // CPU use of other programs; applies if the nodes' own CPU wait is unknown
 )
 
-// readFailure finds a store that did not start or recover, and the nodes that ended by themselves.
+// readFailure finds a store that did not start or recover, and the nodes that exited unexpectedly.
 func (rec *record) readFailure(fsys fs.FS) {
 	for _, e := range rec.events {
 		switch {
 		case e.Type == run.NodeExited && unexpected(e) && !rec.names(e.Node):
-			d, _ := run.Unpack[run.ExitData](e) // unexpected has checked it
+			d, _ := run.Unpack[run.ExitData](e) // isUnexpectedExit has validated the data
 			node := nodelog.Of(fsys, e.Node).Exited(e.Node, "exited unexpectedly: "+d.Cause, d.LogError)
 			node.Exited = e.T
 			rec.failed = append(rec.failed, node)
@@ -36,7 +37,8 @@ func (rec *record) readFailure(fsys fs.FS) {
 	}
 }
 
-// confirmFailure forgets a failure to serve that is none to recover, and adds the nodes of any other.
+// confirmFailure discards the recorded store failure unless it is a failure to start or recover; see
+// [record.isRecoveryFailure]. Otherwise it adds the failure's nodes to rec.failedNodes.
 func (rec *record) confirmFailure(faults []run.Fault) {
 	f := rec.bed.failure
 	if f == nil || !rec.workedBefore(f.Stage, faults) {
@@ -59,8 +61,8 @@ func unexpected(e run.Event) bool {
 	return err == nil && !d.Expected
 }
 
-// unsettled reads the event that older runs have for a store that did not recover. They did not measure the host
-// while they waited, so the end of the load stands in.
+// legacyFailure converts the event that older runs record for a store that did not recover. Those runs did not measure
+// the host during the wait, so the measurements from the end of the load are used instead.
 func (rec *record) unsettled(fsys fs.FS, e run.Event) *run.FailureData {
 	d := &run.FailureData{Still: run.Still{Start: rec.end(), End: e.T}, Stage: run.AtReady}
 	d.CPUWait = cpuWait(fsys, rec.end()-int64(hangAfter))
@@ -76,8 +78,8 @@ func (rec *record) unsettled(fsys fs.FS, e run.Event) *run.FailureData {
 	return d
 }
 
-// cpuWait returns the largest share of the time from some point on in which a node's threads waited for a CPU; nil
-// if the telemetry does not have it.
+// maxCPUWaitShare returns the largest fraction of the time since from that any node's threads spent waiting for a CPU.
+// It returns nil if the telemetry lacks this data.
 func cpuWait(fsys fs.FS, from int64) (most *float64) {
 	first := map[string]run.Sample{}
 	shares := map[string]float64{}
@@ -101,8 +103,8 @@ func cpuWait(fsys fs.FS, from int64) (most *float64) {
 	return most
 }
 
-// storeFailed returns the failure of a store that did not start or recover, or else the doubt that keeps it from
-// being one. broken is what went wrong with the run itself.
+// storeFailure judges a store that did not start or recover. It returns either the failure, or the reason why the run
+// is inconclusive instead. runProblem is the result of [judgement.runProblem].
 func (j *judgement) storeFailed(broken finding) (failed, doubt finding) {
 	f := j.rec.bed.failure
 	if f == nil {
@@ -128,14 +130,15 @@ func (j *judgement) storeFailed(broken finding) (failed, doubt finding) {
 	return failed, finding{}
 }
 
-// workedBefore reports whether a failure to serve is one to recover: the store served such operations before, and
-// none since the last fault. Otherwise it never worked, or it recovered and then failed for another reason.
+// isRecoveryFailure reports whether a failure at the given stage counts as a failure to start or recover. For writes,
+// the store must have served some before, and none since the last fault; for reads, it must have served some before.
+// Otherwise it never worked, or it recovered and then failed for another reason.
 func (rec *record) workedBefore(stage run.Stage, faults []run.Fault) bool {
 	switch stage {
 	case run.AtReads:
 		return rec.history.readOK
 	case run.AtWrites:
-		if !rec.plan.Load.Source().Keyed { // the run probes only a request that has succeeded
+		if !rec.plan.Load.Source().Keyed { // the run probes only with a request that has succeeded before
 			return true
 		}
 		last := lastFault(faults, nil)
@@ -185,7 +188,7 @@ func (j *judgement) describeFailure(f *run.FailureData) finding {
 	return out
 }
 
-// refusedDamage excuses a node that is not ready after its files were damaged.
+// damagedFilesExcuse returns an excuse for a node that is not ready after a fault damaged its files.
 func (j *judgement) refusedDamage(failure *run.FailureData) finding {
 	for _, f := range j.res.Faults {
 		for _, n := range failure.Nodes {
@@ -198,7 +201,7 @@ func (j *judgement) refusedDamage(failure *run.FailureData) finding {
 	return finding{}
 }
 
-// starvedWait says how the host kept the store from running while brownout waited for it.
+// hostExcuse returns an excuse if the host kept the store from running while brownout waited for it.
 func starvedWait(f *run.FailureData) finding {
 	during := func(kind run.Reason, what string, share, limit float64) finding {
 		if share <= limit {
@@ -224,8 +227,9 @@ func starvedWait(f *run.FailureData) finding {
 	)
 }
 
-// stillActive names a fault that may not be gone. The probe of a fault that ends a process waits for the node to
-// answer, so it cannot verify the heal of a node that stays broken: there, the node's new process is the proof.
+// unhealedFault describes a fault that may still be active. The probe of a fault that ends a process waits for the node
+// to reply, so it cannot verify the heal if the node stays broken. For such a fault, the start of a new process proves
+// the heal.
 func (j *judgement) stillActive() finding {
 	for _, f := range j.res.Faults {
 		if !j.rec.fired(f.ID) || f.Healed == run.HealedYes {
@@ -246,17 +250,18 @@ func (j *judgement) stillActive() finding {
 	return finding{}
 }
 
-// matches reports whether a kind of fault is one of some kinds or families.
+// matchesKindOrFamily reports whether names contains a fault's kind (disk.delay) or its family (disk).
 func matches(kind string, names ...string) bool {
 	family, _, _ := strings.Cut(kind, ".")
 	return slices.Contains(names, kind) || slices.Contains(names, family)
 }
 
-// lastFault returns the fault that ended last, of those on one of some nodes if any are given; nil if none fired.
+// lastFault returns the fault that ended last, or nil if there is none. If nodes is not empty, only faults on those
+// nodes count.
 func lastFault(faults []run.Fault, nodes []run.FailedNode) (last *run.Fault) {
 	for i, f := range faults {
 		on := len(nodes) == 0 || slices.ContainsFunc(nodes, func(n run.FailedNode) bool {
-			return slices.ContainsFunc(f.Nodes, func(at string) bool { // a node, or a link as "n1>n2"
+			return slices.ContainsFunc(f.Nodes, func(at string) bool { // at is a node, or a link such as "n1>n2"
 				return slices.Contains(strings.Split(at, ">"), n.Node)
 			})
 		})
@@ -267,8 +272,9 @@ func lastFault(faults []run.Fault, nodes []run.FailedNode) (last *run.Fault) {
 	return last
 }
 
-// markNotBack takes the recovery time from the faults that a failed node did not come back from: clients may be
-// well served by the other nodes. Those are the last fault on such a node and all that were active from then on.
+// markNotRecovered clears the recovery time of the faults from which a failed node did not recover, because the other
+// nodes may serve the clients well. These are the last fault on a failed node and all faults that were active from then
+// on.
 func (rec *record) markNotBack(faults []run.Fault) {
 	if rec.bed.failure == nil && rec.failed == nil {
 		return

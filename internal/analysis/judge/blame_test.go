@@ -10,7 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// gaveUp adds a follower that is not ready 15 s after the load.
+// addUnreadyFollower records a store failure in which follower n1 is still not ready 15 s after the load. change, if
+// not nil, edits the failure's data.
 func gaveUp(st *story, change func(*run.FailureData)) {
 	d := run.FailureData{
 		Still: run.Still{Start: 12 * s, End: 27 * s}, Stage: run.AtReady, CPUWait: new(0.01),
@@ -25,7 +26,7 @@ func gaveUp(st *story, change func(*run.FailureData)) {
 	st.add(run.Event{T: d.End, Type: run.StoreFailed, Node: "n1", Data: run.Pack(d)})
 }
 
-// refuseWrites has the store refuse the writes that are due in [from, to), and keeps the history linearizable.
+// refuseWrites makes the store refuse the writes that are due in [from, to), and keeps the history linearizable.
 func refuseWrites(st *story, from, to int64) {
 	state := map[string]*string{}
 	for i := range st.ops {
@@ -43,7 +44,7 @@ func refuseWrites(st *story, from, to int64) {
 
 func TestWhoseFailure(t *testing.T) {
 	type data = run.FailureData
-	killed := func(st *story) { // the heal waited for the node in vain
+	killed := func(st *story) { // the node never came back, so no heal is recorded
 		st.plan.Faults[0].Kind, st.plan.Expect = "process.kill", nil
 		st.without(run.FaultHealed)
 		st.without(run.FaultVerified)

@@ -10,17 +10,17 @@ import (
 	"brownout/internal/selector"
 )
 
-// A catchUp follows one node's replication. The node has caught up when it has applied what the leader had at the
-// previous sample: under load, its lag at one instant need never be 0.
+// A catchUpTracker follows one node's replication. The node has caught up when it has applied what the leader had at
+// the previous sample, because under load its lag may never be 0 at any instant.
 type catchUp struct {
-	heals            []int64 // that it has not caught up after, in order
-	leader, previous float64 // the leader's positions
-	at               int64   // time of the latest of them
+	heals            []int64 // sorted times of the heals after which the node has not caught up yet
+	leader, previous float64 // the leader's position in the latest and the previous sample
+	at               int64   // time of the leader's latest sample
 	slowest, n       int64
 }
 
-// catchUp returns the longest time that a selected node took to catch up after a heal. The heals of a node are those
-// of the faults on it, or of all faults if none is.
+// measureCatchUp returns the longest time that a selected node took to catch up after a heal. For each node it uses the
+// heals of the faults on that node, or of all faults if the node had none.
 func (rec *record) catchUp(s metric.Series, faults []metric.Fault) metric.Reading {
 	if s.Nodes == "" {
 		for _, f := range faults {
@@ -41,7 +41,7 @@ func (rec *record) catchUp(s metric.Series, faults []metric.Fault) metric.Readin
 			c.heals = slices.DeleteFunc(c.heals, func(t int64) bool { return !rec.selects(selected, of, t) })
 			nodes[of.Node] = c
 		}
-		switch c := nodes[of.Node]; of.Name { // the leader's position precedes the node's in a sample
+		switch c := nodes[of.Node]; of.Name { // in a sample, the leader's position precedes the node's
 		case run.ReplicationLeader:
 			return func(t int64, v float64) {
 				c.previous = c.leader
@@ -91,7 +91,7 @@ func (rec *record) catchUp(s metric.Series, faults []metric.Fault) metric.Readin
 	return out
 }
 
-// undisturbed returns the time between two moments as the lens shows it.
+// undisturbedTime returns the time between from and to, minus the time that rec.correction attributes to disturbances.
 func (rec *record) undisturbed(from, to int64) int64 {
 	if rec.lens == nil {
 		return to - from

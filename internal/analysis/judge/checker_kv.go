@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-// noticeTakes bounds the time until the load learns of a crash. Other nodes may acknowledge writes meanwhile.
+// maxCrashDetectionDelay bounds the time until the load notices a crash. Other nodes may acknowledge writes meanwhile.
 const noticeTakes = int64(250 * time.Millisecond)
 
 // keyValueChecker returns the checker of a run of the workload kv.
@@ -16,7 +16,7 @@ func keyValueChecker(r Run) checker.Checker {
 	k := newKeyValue(watchOptions(r))
 	var load run.LoadStartData
 	if i := slices.IndexFunc(r.Events, func(e run.Event) bool { return e.Type == run.LoadStarted }); i >= 0 {
-		load, _ = run.Unpack[run.LoadStartData](r.Events[i]) // the events were checked when they were read
+		load, _ = run.Unpack[run.LoadStartData](r.Events[i]) // the events were validated when they were read
 	}
 	if load.StaleReads {
 		k.AllowStaleReads()
@@ -26,8 +26,8 @@ func keyValueChecker(r Run) checker.Checker {
 	return k
 }
 
-// crashes returns the exits and failovers during the load. A run that empties a disk has none: it may test a first
-// start, which no write precedes.
+// crashesDuringLoad returns the node exits and failovers during the load. It returns nil for a run that empties a disk,
+// because such a run may test a first start, before which there are no writes.
 func crashes(r Run) (all []checker.Crash) {
 	replicated := r.Plan.Target.Nodes > 1
 	for _, e := range r.Events {

@@ -10,12 +10,14 @@ import (
 	"brownout/internal/run"
 )
 
-// leaseChecker tells the checker of the run's faults, actions, elections and restarts.
+// leaseChecker returns the checker of the lease workload, configured with the periods of the run's faults, actions,
+// elections and restarts.
 func leaseChecker(r Run) checker.Checker {
 	opt := lease.Options{Monitored: true}
 	ended := func(start run.Event, end int64) {
 		s := checker.Span{Start: start.T, End: end}
-		if start.Kind == "clock.skew" { // a wrong time of day excuses nothing; the store's claim decides who is to blame
+		// A wrong wall clock excuses no violation. The store's documented guarantee decides whether it is to blame.
+		if start.Kind == "clock.skew" {
 			return
 		}
 		opt.Disturbed = append(opt.Disturbed, s)

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// txnChecker judges by the levels that the expectations name, or else by the default level.
+// txnChecker returns a checker for the isolation levels that the expectations name, or else for the default level.
 func txnChecker(r Run) checker.Checker {
 	levels := expect.Levels(r.Plan)
 	if levels == nil {
@@ -20,7 +20,8 @@ func txnChecker(r Run) checker.Checker {
 	return txn.New(txn.Options{Levels: levels, Durability: true, NeedOverlap: true})
 }
 
-// defaultLevel returns the level that the store documents, or else the least that the requested SQL level can mean.
+// defaultLevel returns the isolation level that the store documents, or else the weakest level that the requested SQL
+// level can mean.
 func defaultLevel(r Run) txn.Level {
 	if g := r.Manifest.Target.Guarantees; g != nil && g.Isolation != "" {
 		return txn.Level(g.Isolation)
@@ -34,8 +35,8 @@ func defaultLevel(r Run) txn.Level {
 	return txn.Serializable
 }
 
-// ofTransactions judges a violated check of the txn workload. Lost commits also look like anomalies of isolation, so
-// with them the guarantee of durability decides.
+// breachOfTransactions compares a violated check of the txn workload with the store's guarantees. Lost commits also
+// look like isolation anomalies, so if commits were lost, the durability guarantee decides.
 func (j *judgement) ofTransactions(g *run.Guarantees, c run.Check) run.Breach {
 	switch {
 	case slices.ContainsFunc(j.checks, func(c run.Check) bool { return c.Reason == run.WriteLost }):

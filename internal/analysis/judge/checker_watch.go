@@ -35,10 +35,10 @@ func watchOptions(r Run) watch.Options {
 	return opt
 }
 
-// cuts returns when and where a client's connection may have died without an error.
+// silentCuts returns the periods and nodes in which a client's connection may have died without an error.
 func cuts(r Run) (all []watch.Cut) {
-	started := map[string]run.Event{} // by fault or action
-	active := map[string][]int{}      // likewise: indexes in all
+	started := map[string]run.Event{} // start event by fault or action id
+	active := map[string][]int{}      // indexes into all, by fault or action id
 	for _, e := range r.Events {
 		switch id := e.Fault + e.Fix; e.Type {
 		case run.FaultFired, run.ActionStarted, run.FaultChanged:
@@ -68,13 +68,13 @@ func cuts(r Run) (all []watch.Cut) {
 	return all
 }
 
-// cuttingLoss is the packet loss, in percent, from which TCP's backoff can outlast the wait for a stall.
+// minCuttingLossPercent is the lowest packet loss at which TCP's backoff can outlast the timeout for a stalled watch.
 const cuttingLoss = 20
 
-// cutNode returns the node whose client connections a fault can cut silently at a site, which is a node or a link. A
-// kill or a reset cannot: the client gets an error.
+// silentlyCutNode returns the node whose client connections a fault can cut without an error. site is the node or link
+// that the fault acts on. A kill or a reset is no silent cut, because the client gets an error.
 func cutNode(start run.Event, site string) (node string, ok bool) {
-	if start.Requested["protocol"] == "udp" || start.Requested["icmp"] == true { // TCP goes on
+	if start.Requested["protocol"] == "udp" || start.Requested["icmp"] == true { // TCP connections keep working
 		return "", false
 	}
 	switch start.Kind {
@@ -95,8 +95,8 @@ func cutNode(start run.Event, site string) (node string, ok bool) {
 	return strings.CutSuffix(site, ">"+selector.Client)
 }
 
-// soleWriter reports whether the history has all writes to the store. It lacks those of a calibration, of commands
-// and of other services.
+// loadIsSoleWriter reports whether the history contains all writes to the store. A history lacks the writes of a
+// calibration, of commands and of other services.
 func soleWriter(p *plan.Plan) bool {
 	return !p.Load.NeedsMax() && !hasAction(p, plan.Exec) &&
 		!slices.ContainsFunc(p.Target.Groups, func(g plan.Group) bool { return !g.Serves })

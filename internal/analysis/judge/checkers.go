@@ -18,7 +18,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A Run holds the facts from which a checker's options are filled.
+// A Run holds the data of a run from which a checker's options are derived.
 type Run struct {
 	Plan     *plan.Plan
 	Manifest *run.Manifest
@@ -64,7 +64,7 @@ func (rec *record) hasKind(kind history.Kind) bool {
 	return kind.In(rec.workloadName())
 }
 
-// unchecked is the checker of a load whose keys and values are unknown.
+// noopChecker checks nothing. It is used for a load whose keys and values are unknown.
 type unchecked struct{}
 
 func (unchecked) Add(*history.Op) {}
@@ -73,11 +73,11 @@ func (unchecked) Findings(context.Context, checker.Options) ([]checker.Finding, 
 }
 func (unchecked) Close() {}
 
-// keyValue checks registers, and their revisions if the store has any.
+// registerChecker checks keys as registers, and checks their revisions if the store has any.
 type keyValue struct {
 	*checker.KeyValue
 	revisions checker.Checker
-	watched   bool // the history is that of the watch workload, and revisions checks its watches too
+	watched   bool // the workload is watch, so revisions also checks the watches
 }
 
 func newKeyValue(opt watch.Options) keyValue {
@@ -101,8 +101,9 @@ func (k keyValue) Add(op *history.Op) {
 	switch {
 	case !k.watched, op.Kind == history.Get:
 		k.KeyValue.Add(op)
-	case op.Phase == history.Background, op.Phase == history.Final: // watchers, and the marker, which no get reads
-	case op.Kind == history.Txn: // no get reads its other keys
+	case op.Phase == history.Background, op.Phase == history.Final:
+		// skip watchers and the final marker, which no get reads
+	case op.Kind == history.Txn: // treat it as a put, since no get reads its other keys
 		put := *op
 		put.Kind = history.Put
 		k.KeyValue.Add(&put)
@@ -126,10 +127,11 @@ func (k keyValue) Findings(ctx context.Context, opt checker.Options) ([]checker.
 	return append(found, more...), err
 }
 
-// checkOf returns a finding as a result stores it. A main check without evidence is inconclusive.
+// checkFromFinding converts a checker's finding to the form that a result stores. A main check without evidence is
+// inconclusive.
 func checkOf(f checker.Finding) run.Check { return checkWithTimes(f, true) }
 
-// checkWithTimes is checkOf for a history whose times may be line numbers.
+// checkWithTimes is like checkFromFinding. timed is false for a history whose times are only line numbers.
 func checkWithTimes(f checker.Finding, timed bool) run.Check {
 	f = f.RequireEvidence("")
 	c := run.Check{Name: f.Name, Why: f.Why, Code: f.Code, Evidence: run.Evidence(f.Evidence), Strongest: f.Strongest}

@@ -12,13 +12,13 @@ import (
 	"brownout/internal/run"
 )
 
-// opLine returns a successful operation at a millisecond, which is also its id.
+// opLine returns the history line of a successful operation. at is both its time in milliseconds and its id.
 func opLine(at int, kind, rest string) string {
 	return fmt.Sprintf(`{"op":%d,"client":0,"key":"k1","kind":%q,"outcome":"ok","due_ns":0,"call_ns":%[1]d000000,`+
 		`"return_ns":%[1]d000001,"node":"n1",%[3]s}`+"\n", at, kind, rest)
 }
 
-// violations returns the names of the checks that a history violates in a run.
+// violatedChecks returns the names of the checks that a history violates in a run.
 func violations(t *testing.T, workload string, r Run, file string) (names []string) {
 	t.Helper()
 	r.Manifest = &run.Manifest{}

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-// check runs the checks of the plan's workload.
+// runChecks runs the checks of the plan's workload.
 func (rec *record) check(ctx context.Context, opt Options) (checks []run.Check, _ error) {
 	if rec.history.stray != nil {
 		return nil, rec.history.stray
@@ -35,7 +35,8 @@ func (rec *record) check(ctx context.Context, opt Options) (checks []run.Check, 
 	return checks, nil
 }
 
-// addChecks puts the checks into res: the key-value checks as consistency and durability, all others as a list.
+// addChecks stores the checks in res. The key-value checks go to res.Consistency and res.Durability, and all others to
+// res.Checks.
 func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.Check) {
 	kv, ok := rec.checker.(keyValue)
 	if !ok {
@@ -84,7 +85,7 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.
 	}
 }
 
-// addEvidence completes the details of linearizability from its check.
+// addEvidence copies the evidence of the linearizability check to c, and marks c as not checked if there is none.
 func addEvidence(c *run.Consistency, check run.Check) {
 	c.Evidence = check.Evidence
 	if check.Reason == run.NothingSeen {
@@ -118,7 +119,7 @@ func consistencyOf(c checker.Result) run.Consistency {
 			Key: v.Key, Label: v.Label, Ops: v.Ops, Text: v.Summary(), At: v.At,
 			Arrows: v.Arrows, Brief: v.Brief(),
 		}
-		if c.Brief != "" { // another tool's history keeps that tool's terms
+		if c.Brief != "" { // empty for an imported history, which keeps the other tool's terms
 			c.Overtaken = (*run.Overtaken)(v.Overtaken)
 		}
 		for i := range v.Core {
@@ -129,7 +130,7 @@ func consistencyOf(c checker.Result) run.Consistency {
 	return out
 }
 
-// levelsOf reports which weaker levels a history kept; none after an error.
+// levelsOf converts the checker's results for the weaker consistency levels. It returns nil if err is set.
 func levelsOf(all []checker.Level, err error) (out []run.Level) {
 	of := func(g checker.Guarantee) run.Guarantee {
 		v := unknown
@@ -155,7 +156,8 @@ func levelsOf(all []checker.Level, err error) (out []run.Level) {
 	return out
 }
 
-// readMode names reads by how the target answers them, and by whom.
+// readMode returns a function that labels a read with the target's read mode and the role of the node that served it,
+// such as "readindex by the leader".
 func (rec *record) readMode() func(*history.Op) string {
 	reads := cmp.Or(rec.plan.Target.Config["reads"], rec.manifest.Target.Config["reads"])
 	if reads == "" && rec.plan.Target.Kind == "kvserver" {

@@ -10,14 +10,14 @@ import (
 	"brownout/internal/run"
 )
 
-// mostErrors are told; there may be thousands that differ in a number.
+// maxReportedErrors is the number of distinct client errors that a result lists.
 const mostErrors = 3
 
 // maxErrorTexts bounds the distinct errors that are counted. Later ones are too rare to be reported.
 const maxErrorTexts = 10_000
 
-// An errorTally counts the errors of operations that did not succeed. Texts that differ only in numbers count as one,
-// which the first stands for.
+// An errorTally counts the errors of operations that did not succeed. Texts that differ only in numbers count as one
+// error, and the first such text is reported.
 type errorTally struct {
 	byText map[string]*run.ClientError
 	key    []byte

@@ -9,13 +9,13 @@ import (
 	"brownout/internal/run"
 )
 
-// clientCrashes are the operations, of any phase, on which the client failed: the user's program exited or broke its
-// protocol, or a built-in client could not represent the reply.
+// clientCrashes summarizes the operations, of any phase, on which the client failed: the user's program exited or broke
+// its protocol, or a built-in client could not represent the reply.
 type clientCrashes struct {
 	n     int
-	at    int64 // end of the first
+	at    int64 // return time of the first failed operation
 	first string
-	kind  history.ClientFailure // of the first
+	kind  history.ClientFailure // kind of the first failure
 }
 
 func (c *clientCrashes) add(o *history.Op) {
@@ -30,8 +30,8 @@ func (c *clientCrashes) add(o *history.Op) {
 	}
 }
 
-// clientCrash describes the crashes of the client program. They void the run if the program crashed with a healthy
-// store. One that only fails to handle a fault's errors is restarted, so a run can still pass.
+// clientCrash describes the crashes of the client program. invalidatesRun is true if the program crashed while the
+// store was healthy. A program that only fails to handle a fault's errors is restarted, so the run can still pass.
 func (rec *record) clientCrash() (f finding, voids bool) {
 	if c := rec.history.crashes; c.n > 0 {
 		why := fmt.Sprintf("%s (%d of %d requests ended that way)", c.first, c.n, rec.history.n)
@@ -54,7 +54,8 @@ func clientReason(f history.ClientFailure) run.Reason {
 	return run.ClientBroken
 }
 
-// crashedWrites reports whether the client failed on most writes of a silence.
+// clientFailedMostWrites reports whether the client failed on at least half of the writes in p, a period without
+// acknowledged writes.
 func (rec *record) crashedWrites(p run.Progress) bool {
 	n := 0
 	for o := range rec.during(p.Start, p.End) {

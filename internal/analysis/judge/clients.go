@@ -12,18 +12,17 @@ import (
 	"brownout/internal/run"
 )
 
-// An open loop whose clients all wait for answers has become a closed one: what is
-// due is sent when a client is free again. Response times count from when operations
-// were due, so they hold that wait and stay right. Throughput is what so few clients
-// get, and service times are those of a target that is spared the rest.
+// When all clients of an open loop are waiting for replies, the loop acts as a closed loop: a due operation is sent
+// only when a client becomes free. Response times count from the due time, so they include that wait and stay valid.
+// Throughput is limited by the number of clients, and service times are measured at a lower concurrency than requested.
 
 const (
-	mostBusy = 0.5        // share of a period in which all clients waited, beyond which it was no open loop
-	between  = int64(2e6) // that a client may take from an answer to its next operation
+	mostBusy = 0.5        // fraction of a period with queued requests above which the loop counts as closed
+	between  = int64(2e6) // ns that a client may take from a reply to its next operation
 )
 
-// waiting returns the times in which a request of an open loop waited in brownout's queue, in order and apart. A stall
-// of the load generator itself does not count.
+// findQueuedSpans returns the sorted, disjoint spans in which a request of an open loop waited in brownout's queue. A
+// stall of the load generator itself does not count.
 func (rec *record) waiting() (out []span) {
 	if rec.plan.Load.Closed || rec.plan.Load.Clients < 1 || !rec.bed.byPeriod() {
 		return nil
@@ -47,8 +46,8 @@ func (rec *record) waiting() (out []span) {
 	return out
 }
 
-// mostlyWaiting returns in which of some periods all clients waited for most of the
-// time, and for what share of it in the worst.
+// mostlyQueuedPeriods returns the periods in which requests were queued for most of the time, and the largest such
+// fraction of time.
 func mostlyWaiting(waiting []span, periods []span) (out []span, share float64) {
 	for _, p := range periods {
 		if s := float64(within(waiting, p.start, p.end)) / float64(max(p.end-p.start, 1)); s > mostBusy {
@@ -59,8 +58,8 @@ func mostlyWaiting(waiting []span, periods []span) (out []span, share float64) {
 	return out, share
 }
 
-// waited returns the phases in which the open loop was none: all clients waited for
-// most of the time, or too many operations were never sent.
+// clientLimitedPhases returns the phases in which the load was not really an open loop: requests were queued for most
+// of the time, or too many operations were never sent.
 func (rec *record) waited(phases []run.Phase) (out []run.Waited) {
 	if rec.plan.Load.Closed || !rec.bed.byPeriod() {
 		return nil
@@ -97,7 +96,7 @@ func (rec *record) waited(phases []run.Phase) (out []run.Waited) {
 	return out
 }
 
-// waitedWhy says what that means, and what to change.
+// explainClientLimit describes the effect of the client-limited phases on the metrics, and the remedy.
 func (rec *record) waitedWhy(all []run.Waited, phases []run.Phase) string {
 	var where []string
 	var spans []span
@@ -123,17 +122,16 @@ func (rec *record) waitedWhy(all []run.Waited, phases []run.Phase) string {
 		"throughput and service times are those of a closed loop. " + strings.ToUpper(advice[:1]) + advice[1:]
 }
 
-// A crowd shows a run as it may have been with more clients: in its spans, service
-// times were at most the response times, and answers came in the proportion in which
-// operations that were due could be sent.
+// A moreClientsModel estimates the metrics of a run as if it had had enough clients. Within its spans, it uses response
+// times as the upper bound of service times, and scales the number of replies by the ratio of due to sent operations.
 type crowd struct {
 	spans []span
-	more  float64 // answers there would have been for each that came
+	more  float64 // ratio of due to sent operations; at least 1
 }
 
 func (c *crowd) in(t int64) bool { return c != nil && within(c.spans, t, t+1) > 0 }
 
-// newCrowd looks at the times within periods in which all clients waited.
+// newMoreClientsModel builds the model for the parts of periods in which requests were queued.
 func (rec *record) newCrowd(waiting, periods []span) *crowd {
 	c := &crowd{spans: periods}
 	due := 0
@@ -150,7 +148,8 @@ func (rec *record) newCrowd(waiting, periods []span) *crowd {
 	c.spans = nil
 	for _, w := range waiting {
 		for _, p := range periods {
-			if from, to := max(w.start, p.start), min(w.end+1, p.end); from < to { // an answer ends its wait
+			// +1 includes the reply that ends the wait
+			if from, to := max(w.start, p.start), min(w.end+1, p.end); from < to {
 				c.spans = append(c.spans, span{from, to})
 			}
 		}
@@ -158,7 +157,7 @@ func (rec *record) newCrowd(waiting, periods []span) *crowd {
 	return c
 }
 
-// sentFrom is from when a service time counts.
+// serviceStart returns the time from which an operation's service time counts.
 func (c *crowd) sentFrom(o *history.Op, call int64) int64 {
 	if c.in(o.Due) || c.in(o.Call) {
 		return o.Due
@@ -166,8 +165,7 @@ func (c *crowd) sentFrom(o *history.Op, call int64) int64 {
 	return call
 }
 
-// fewClients says that an expectation might have another verdict with more clients;
-// empty if not.
+// tooFewClientsExcuse returns a reason if an expectation might have had a different verdict with more clients, or "".
 func (j *judgement) fewClients(p expectation, v run.Verdict) string {
 	if p.err != nil || !p.Metric.Service && p.Metric.Name != "throughput" {
 		return ""
@@ -192,8 +190,8 @@ func (j *judgement) fewClients(p expectation, v run.Verdict) string {
 	return ""
 }
 
-// missedByOwnQueue returns a reason if a latency limit was missed only by time in brownout's queue that the store did
-// not cause: the clients were held by other shards, or the pool had room.
+// clientQueueExcuse returns a reason if a latency limit was missed only because of time in brownout's queue that the
+// store did not cause: the clients were busy with other shards, or the client pool was not full.
 func (j *judgement) missedByOwnQueue(p expectation, v run.Verdict) string {
 	if p.err != nil || v != run.Fail || !p.Metric.IsLatency() || p.Metric.Service {
 		return ""
@@ -206,10 +204,10 @@ func (j *judgement) missedByOwnQueue(p expectation, v run.Verdict) string {
 	}
 	var why string
 	switch load := j.rec.plan.Load; {
-	case p.Metric.Shard != "" && load.MaxClients == 0: // in a pool that grows, each shard has its own share
+	case p.Metric.Shard != "" && load.MaxClients == 0: // in a growing pool, each shard has its own share
 		why = fmt.Sprintf("the shard's service times meet the limit, and its requests waited for the %d clients that "+
 			"all shards share; %s", load.Clients, j.rec.moreLoadAdvice(periods))
-	case load.Retries == 0 && j.rec.poolHadRoom(periods): // service times leave out the earlier attempts
+	case load.Retries == 0 && j.rec.poolHadRoom(periods): // with retries, service times omit the earlier attempts
 		why = "the service times meet the limit, and requests waited for " + ownWaits + "; expect the service time"
 	default:
 		return ""
@@ -221,11 +219,11 @@ func (j *judgement) missedByOwnQueue(p expectation, v run.Verdict) string {
 	return why
 }
 
-// ownWaits names what a request can wait for while the pool has room.
+// internalWaitsText lists what a request can wait for while the client pool is not full.
 const ownWaits = "brownout's audit read of their key, or for a new client"
 
-// poolHadRoom reports whether the pool was never full in some periods. It is false for several shards, each of which
-// may have used up its share.
+// poolNeverFull reports whether the client pool had spare capacity throughout periods. It returns false if there are
+// several shards, since each may have used up its share.
 func (rec *record) poolHadRoom(periods []span) bool {
 	if rec.bed.load == nil || rec.bed.load.Pool == nil || rec.plan.Target.Shards() > 1 {
 		return false

@@ -9,12 +9,12 @@ import (
 	"brownout/internal/plan"
 )
 
-// A Deadline counts errors as an application would, which sends each operation when it is due and gives it up after the
-// timeout. It changes no outcome in the history.
+// A Deadline counts errors like an application that sends each operation when it is due and gives up after the timeout.
+// It does not change any outcome in the history.
 type Deadline struct {
 	timeout int64
 	shardOf func(key string) int
-	outages func() map[service][]outage // no key if no such operation was sent
+	outages func() map[service][]outage // has no entry for a service that was sent no operation
 }
 
 // A service is a part of the store that can be down by itself: the reads or the writes of a shard.
@@ -23,13 +23,15 @@ type service struct {
 	reads bool
 }
 
-// An outage is a period in which operations did not succeed, and their outcome. Outages are in order and apart.
+// An outage is a period in which operations did not succeed, and their outcome. Lists of outages are sorted and
+// disjoint.
 type outage struct {
 	span
 	outcome history.Outcome
 }
 
-// NewDeadline returns the deadline of the measured operations in ops. With a timeout of 0, none is late.
+// NewDeadline returns the Deadline for the measured operations in ops. If the plan's timeout is 0, no operation is
+// late.
 func NewDeadline(ops *history.Table, p *plan.Plan) Deadline {
 	d := Deadline{timeout: int64(p.Load.Timeout), shardOf: func(key string) int { return shardOf(&p.Target, key) }}
 	d.outages = sync.OnceValue(func() map[service][]outage { return d.findOutages(ops) })
@@ -44,7 +46,8 @@ func (d Deadline) Late(o *history.Op) bool {
 // Queued reports whether an operation is an error only because it waited for one of brownout's clients.
 func (d Deadline) Queued(o *history.Op) bool { return d.heldBack(o) && d.ifSent(o) == history.OK }
 
-// heldBack reports whether an operation was never sent, or sent too late to be answered in time.
+// sentLateOrNever reports whether an operation was never sent, or was sent too late to get its reply within the
+// timeout.
 func (d Deadline) heldBack(o *history.Op) bool {
 	if o.Kind == history.ToolRequest {
 		return false
@@ -52,12 +55,13 @@ func (d Deadline) heldBack(o *history.Op) bool {
 	return unsent(o) || d.Late(o) && o.ID < history.Again && o.Return-o.Call <= d.timeout
 }
 
-// ifSent returns the outcome that an operation would have had if it had been sent when it was due.
+// outcomeIfSentOnTime returns the outcome that an operation would have had if it had been sent when it was due.
 func (d Deadline) ifSent(o *history.Op) history.Outcome {
 	outcome := history.OK
 	for _, reads := range []bool{true, false} {
 		all, sent := d.outages()[service{d.shardOf(o.Key), reads}]
-		if !sent || o.Kind != "" && o.Kind.IsRead() != reads { // a dropped operation may have been either
+		// A dropped operation has no kind, so it may have been a read or a write.
+		if !sent || o.Kind != "" && o.Kind.IsRead() != reads {
 			continue
 		}
 		i := sort.Search(len(all), func(i int) bool { return all[i].end > o.Due })
@@ -69,11 +73,12 @@ func (d Deadline) ifSent(o *history.Op) history.Outcome {
 	return outcome
 }
 
-// findOutages takes the operations that were sent as samples of the store. A time is in an outage if the sample before
-// it failed, and the one after it failed too or was still unanswered a timeout after that time.
+// findOutages returns the outages of each service, treating the sent operations as samples of the store's availability.
+// A time is in an outage if the previous sample failed, and the next sample either failed too or had no reply one
+// timeout after that time.
 func (d Deadline) findOutages(ops *history.Table) map[service][]outage {
 	out := map[service][]outage{}
-	open := map[service]outage{} // from the latest sample on, if it failed
+	open := map[service]outage{} // the outage that starts at the latest sample, if that sample failed
 	keep := func(of service, o outage) {
 		all := out[of]
 		if n := len(all) - 1; n >= 0 && all[n].end == o.start && all[n].outcome == o.outcome {

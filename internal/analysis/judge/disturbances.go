@@ -13,7 +13,8 @@ import (
 	"brownout/internal/run"
 )
 
-// A source is what a disturbance came from, in the order in which reasons are given.
+// A disturbanceSource is the origin of a disturbance. If several sources could explain a verdict, the first in this
+// order is reported.
 type source int
 
 const (
@@ -27,14 +28,13 @@ const (
 	sources
 )
 
-// A disturbance is a time in which something other than the plan's faults may have
-// changed what clients saw.
+// A disturbance is a period in which something other than the plan's faults may have affected the clients.
 type disturbance struct {
 	span
 	of    source
-	why   string         // what stood still, for how long and since when
-	share float64        // of the CPU time that was lost; 0 where all stood still
-	cause run.NoiseCause // of those of the host
+	why   string         // message that names what stalled, when and for how long
+	share float64        // fraction of the CPU time that was lost; 0 for a complete stall
+	cause run.NoiseCause // the host measurement, if the host is the source
 
 	election int64 // how long the cluster took to elect a leader after nodes had stalled
 }
@@ -43,18 +43,18 @@ func stallOf(of source, s run.Still, why string) disturbance {
 	return disturbance{span: span{s.Start, s.End}, of: of, why: why}
 }
 
-// slack is by how much a fault may begin before, or end after, the times of its events.
+// faultTimeSlack is how long, in ns, a fault may act before its start event or after its end event.
 const slack = int64(300e6)
 
-// Families of faults that explain why a node stood still.
+// Fault families that can explain why a node stalled.
 var (
 	stopFaults      = []string{"process", "memory", "power"}
 	throttleFaults  = []string{"cpu", "memory", "neighbour"}
 	partitionFaults = []string{"net", "process", "power"}
 )
 
-// disturbances returns what the testbed recorded of itself, the host and the nodes
-// that no fault of the plan explains, in the order of time.
+// findDisturbances returns the recorded stalls and slowdowns of the testbed, the host and the nodes that no planned
+// fault explains, sorted by start.
 func (rec *record) disturbances() []disturbance {
 	if !rec.bed.byPeriod() {
 		return nil
@@ -82,13 +82,13 @@ func (rec *record) disturbances() []disturbance {
 	return out
 }
 
-// burst is how long others may have the CPUs for it to count as a standstill: in so
-// short a time they may have had all of them at once. What goes on for longer slows
-// everything down by its share.
+// maxBurst is the longest CPU contention, in ns, that counts as a complete stall: in so short a time, other programs
+// may have used all CPUs at once. Longer contention counts as a slowdown by its share of the CPU time. The same
+// duration is the tolerance for effects that lag behind a fault or an OOM kill.
 const burst = int64(1e9)
 
-// lostCPU returns the parts of the run in which others had too much of the host's
-// CPU time, those of a burst as one.
+// cpuDisturbances returns the periods in which other programs or the hypervisor took too much of the host's CPU time.
+// Adjacent periods that together last about maxBurst or less count as complete stalls.
 func (rec *record) lostCPU() (out []disturbance) {
 	var parts []disturbance
 	for _, h := range rec.bed.hosts {
@@ -123,8 +123,8 @@ func (rec *record) lostCPU() (out []disturbance) {
 	return out
 }
 
-// nodeStalls returns when nodes stood still for another reason than a fault, those
-// that did so together as one.
+// nodeStalls returns the stalls of nodes that no fault explains. Nodes that stalled together are merged into one
+// disturbance.
 func (rec *record) nodeStalls() (out []disturbance) {
 	type group struct {
 		nodes []string
@@ -133,7 +133,7 @@ func (rec *record) nodeStalls() (out []disturbance) {
 	var groups []group
 	for _, n := range rec.bed.stood {
 		if n.How == run.NodeDown {
-			continue // a program that ends by itself is judged as such
+			continue // an unexpected exit is judged separately
 		}
 		families := map[run.Standstill][]string{
 			run.NodeStopped: stopFaults, run.NodeFrozen: stopFaults, run.NodeThrottled: throttleFaults,
@@ -169,7 +169,7 @@ func (rec *record) nodeStalls() (out []disturbance) {
 	return out
 }
 
-// electionAfter returns how long after the end of a stall the last leader was elected that the stall can explain.
+// electionTimeAfter returns the time from the end of a stall to the last leader election that the stall can explain.
 func (rec *record) electionAfter(end int64) (took int64) {
 	for _, e := range rec.events {
 		if e.Type == run.LeaderChanged && e.Node != "" && e.T < end+int64(hangAfter) {
@@ -193,7 +193,7 @@ func standstill(how run.Standstill, many bool) string {
 	return be + " " + string(how)
 }
 
-// list is "a", "a and b" or "a, b and c".
+// joinWithAnd joins words as "a", "a and b" or "a, b and c".
 func list(words []string) string {
 	if n := len(words); n > 1 {
 		return strings.Join(words[:n-1], ", ") + " and " + words[n-1]
@@ -205,23 +205,23 @@ func forAt(s run.Still) string {
 	return fmt.Sprintf("for %s at %s", quantity.Time(s.End-s.Start), quantity.At(s.Start))
 }
 
-// A lens shows a run as it may have been without some disturbances: what was open
-// then took as much less time as they lasted, and did not fail. What really would
-// have been lies between that and what was measured, so that a verdict which both
-// give is certain.
+// A correction estimates the metrics of a run as if certain disturbances had not occurred. Operations that were in
+// flight during a disturbance are shortened by the overlap and count as successful. The undisturbed value lies between
+// the corrected and the measured value, so a verdict on which both agree is certain.
 type lens struct {
-	off    []span        // times that are taken off, in order and apart
-	part   []disturbance // of which only their share is; apart and in order
-	quota  []disturbance // the same, but a single operation may have met all of that share
-	moves  []span        // in which leaders may have changed because a node stood still,
-	shaken []span        // or because of anything else
-	closed bool          // the load was a closed loop: what was not sent meanwhile is missing
+	off    []span        // complete stalls, subtracted in full; sorted and disjoint
+	part   []disturbance // only their share of the time is subtracted; sorted and disjoint
+	quota  []disturbance // like slowdowns, but one operation may have absorbed all the lost time
+	moves  []span        // periods in which a node stall may have caused a leader change
+	shaken []span        // periods in which another disturbance may have caused one
+	closed bool          // the load was a closed loop, so it sent nothing during the lost time
 
-	excused func(*history.Op) bool // the failures that are taken off; nil: all that met a disturbance
+	// selects the failures that count as successes; if nil, all that overlap a disturbance
+	excused func(*history.Op) bool
 }
 
-// tail is when what had waited for the end of a standstill was worked off: it may
-// take as long again. Parts of the CPU time slow down, and hold nothing back.
+// backlogEnd returns the time by which the backlog of a stall is assumed to have drained, which may take as long as the
+// stall itself. A partial loss of CPU time only slows operations down and leaves no backlog.
 func (d *disturbance) tail() int64 {
 	if d.share > 0 {
 		return d.end
@@ -230,7 +230,7 @@ func (d *disturbance) tail() int64 {
 	return resumed + (resumed - d.start)
 }
 
-// newLens takes disturbances off. They are in the order of time.
+// newCorrection returns the correction for ds, which must be sorted by start.
 func newLens(ds []disturbance, closed bool) *lens {
 	l := &lens{closed: closed}
 	var off, moves, shaken []metric.Span
@@ -258,6 +258,7 @@ func newLens(ds []disturbance, closed bool) *lens {
 	return l
 }
 
+// mergeSpans returns sorted, disjoint spans that cover the same time as spans.
 func united(spans []metric.Span) (out []span) {
 	for _, s := range metric.Union(spans) {
 		out = append(out, span{s.Start, s.End})
@@ -265,7 +266,7 @@ func united(spans []metric.Span) (out []span) {
 	return out
 }
 
-// within returns how much of [start, end) is in spans, which are in order and apart.
+// overlapWith returns how much of [start, end) lies in spans, which must be sorted and disjoint.
 func within(spans []span, start, end int64) (sum int64) {
 	i, _ := slices.BinarySearchFunc(spans, start, func(s span, t int64) int { return cmp.Compare(s.end, t) })
 	for ; i < len(spans) && spans[i].start < end; i++ {
@@ -274,7 +275,7 @@ func within(spans []span, start, end int64) (sum int64) {
 	return sum
 }
 
-// lost returns how much of [start, end) the disturbances may have taken.
+// lostTime returns how much of [start, end) may have been lost to the disturbances.
 func (l *lens) lost(start, end int64) int64 {
 	sum := float64(within(l.off, start, end))
 	i, _ := slices.BinarySearchFunc(l.part, start, func(d disturbance, t int64) int { return cmp.Compare(d.end, t) })
@@ -289,7 +290,7 @@ func (l *lens) lost(start, end int64) int64 {
 	return min(int64(sum), end-start)
 }
 
-// returned is when an operation had its answer, as far as the lens shows it.
+// returnTime returns the corrected return time of an operation. A nil correction changes nothing.
 func (l *lens) returned(o *history.Op) int64 {
 	if l == nil {
 		return o.Return
@@ -297,7 +298,7 @@ func (l *lens) returned(o *history.Op) int64 {
 	return o.Return - l.lost(o.Due, o.Return)
 }
 
-// called is when it was sent.
+// callTime returns the corrected call time of an operation. A nil correction changes nothing.
 func (l *lens) called(o *history.Op) int64 {
 	if l == nil {
 		return o.Call
@@ -305,7 +306,7 @@ func (l *lens) called(o *history.Op) int64 {
 	return o.Call - l.lost(o.Due, o.Call)
 }
 
-// outcome is how an operation ended.
+// outcome returns the corrected outcome of an operation. A nil correction changes nothing.
 func (l *lens) outcome(o *history.Op) history.Outcome {
 	switch {
 	case l == nil || o.Outcome == history.OK:
@@ -315,13 +316,13 @@ func (l *lens) outcome(o *history.Op) history.Outcome {
 	return o.Outcome
 }
 
-// moved reports whether a change of leaders may have come from a disturbance. One
-// that a fault explains, as the leader's death, needs no slow host.
+// explainsLeaderChange reports whether a disturbance may have caused the leader change at t. A change that a fault
+// explains, such as by killing the leader, is not attributed to a slow host.
 func (l *lens) moved(t int64, explained func() bool) bool {
 	return l != nil && (within(l.moves, t, t+1) > 0 || within(l.shaken, t, t+1) > 0 && !explained())
 }
 
-// length is how much time of spans there is to count operations in.
+// measurableTime returns the time in spans that counts toward a rate. For a closed loop, it excludes the lost time.
 func (l *lens) length(spans []metric.Span) (ns int64) {
 	for _, s := range spans {
 		ns += s.End - s.Start
@@ -332,10 +333,9 @@ func (l *lens) length(spans []metric.Span) (ns int64) {
 	return ns
 }
 
-// shaken says which disturbance may have turned the verdict of an expectation that
-// passed or failed, and where it came from; empty if none could. What happened
-// outside of the times that the expectation is about cannot, nor can what was too
-// short to move its number past the limit.
+// decisiveDisturbance returns a disturbance that may have changed the verdict v of an expectation, or the zero value if
+// there is none. Disturbances outside the expectation's periods do not count, nor do those too short to move its value
+// past the limit.
 func (j *judgement) shaken(p expectation, v run.Verdict) disturbance {
 	all := j.rec.index().disturbances()
 	if p.err != nil || len(all) == 0 {
@@ -369,7 +369,8 @@ func longest(ds []disturbance) disturbance {
 	return slices.MaxFunc(ds, func(a, b disturbance) int { return cmp.Compare(a.end-a.start, b.end-b.start) })
 }
 
-// worst returns the longest of some disturbances, with a word on how many there were.
+// summarizeDisturbances returns the longest of ds, and adds the number of the others and the total duration to its
+// message.
 func worst(ds []disturbance) disturbance {
 	d := longest(ds)
 	if len(ds) == 1 {
@@ -383,12 +384,12 @@ func worst(ds []disturbance) disturbance {
 	return d
 }
 
-// through gives the verdict of an expectation as a lens shows the run.
+// verdictWithCorrection returns the verdict of an expectation after applying a correction to the run.
 func (j *judgement) through(p expectation, l *lens) run.Verdict {
 	return j.as(p, func(rec *record) { rec.lens = l })
 }
 
-// as gives the verdict of an expectation if the record were another one.
+// verdictWithChange returns the verdict of an expectation on a copy of the record that change has modified.
 func (j *judgement) as(p expectation, change func(*record)) run.Verdict {
 	rec := *j.rec
 	res := *j.res
@@ -400,7 +401,7 @@ func (j *judgement) as(p expectation, change func(*record)) run.Verdict {
 	return e.Verdict
 }
 
-// kindOf says what kind of reason a disturbance is.
+// reasonFor returns the reason code for a disturbance from the given source.
 func kindOf(of source) run.Reason {
 	switch of {
 	case ofNodes:
@@ -411,8 +412,8 @@ func kindOf(of source) run.Reason {
 	return run.TestbedLate
 }
 
-// disturbed makes an expectation inconclusive whose verdict the host or the testbed
-// may have turned in the times that it is about, and reports whether it did.
+// excuseIfDisturbed makes an expectation inconclusive if the host or the testbed may have changed its verdict during
+// its periods, and reports whether it did so.
 func (j *judgement) disturbed(p expectation, e *run.Expectation) bool {
 	markHost := func(n noise) {
 		n.Expectation = e.Text
@@ -422,7 +423,8 @@ func (j *judgement) disturbed(p expectation, e *run.Expectation) bool {
 		j.res.Load.Verdict = loadStarved
 		j.res.Load.Why = cmp.Or(j.res.Load.Why, why)
 	}
-	if p.err == nil && e.Verdict == run.Fail { // first, because it also makes clients busy and the generator late
+	// Check the outer CPU quota first, because throttling also makes the clients busy and the load generator late.
+	if p.err == nil && e.Verdict == run.Fail {
 		own, _ := expect.Periods(p.Sentence, j.numbersOf())
 		if n, ok := j.rec.throttled(united(own), busyThrottled); ok && wantsFast(p.Sentence) {
 			markHost(n)
@@ -451,7 +453,8 @@ func (j *judgement) disturbed(p expectation, e *run.Expectation) bool {
 		if !wantsFast(p.Sentence) {
 			slow = base
 		}
-		// Contention adds latency at any load, but errors only by a stall, which shaken finds, or by an overload.
+		// Contention adds latency at any load. It causes errors only through an overload, or through a stall, which
+		// decisiveDisturbance finds.
 		harmless := p.countsErrors() && j.rec.unsaturated(united(slow))
 		if n, ok := j.rec.crowded(united(slow)); ok && !harmless {
 			d = disturbance{of: ofCPU, why: n.why, cause: n.NoiseCause}

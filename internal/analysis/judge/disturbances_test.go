@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// watched makes a story one whose testbed says when it was late.
+// enableStallRecording makes the run one that records the times of testbed stalls, and adds quiet host measurements.
 func (st *story) watched() {
 	st.event(run.LoadEnded).Data["still"] = []any{}
 	st.event(run.LoadEnded).Data["still_least_ns"] = 10 * ms
@@ -19,7 +19,7 @@ func (st *story) watched() {
 	}
 }
 
-// mild takes the fault's effect away, so that all that is slow has another reason.
+// removeFaultEffect removes the latency that the fault adds, so that any slowness has another cause.
 func (st *story) mild() {
 	for i := range st.ops {
 		if o := &st.ops[i]; o.Due >= 5*s && o.Due < 8*s {
@@ -28,12 +28,12 @@ func (st *story) mild() {
 	}
 }
 
-// hold lets nothing that was due in [from, to), or open at from, return before to.
+// delayReplies delays every operation that is due in [from, to), or in flight at from, until after to.
 func (st *story) hold(from, to int64) {
 	for i := range st.ops {
 		if o := &st.ops[i]; o.Due < to && o.Return > from && o.Phase == "" {
 			o.Return = to + o.Return - max(o.Call, from)
-			o.Client = 1000 + i // many are open at a time
+			o.Client = 1000 + i // concurrent operations need distinct clients
 		}
 	}
 }
@@ -55,12 +55,13 @@ func (st *story) hostIn(phase string, d run.HostData) {
 	st.add(run.Event{T: 9 * s, Type: run.HostNoise, Phase: phase, Data: run.Pack(d)})
 }
 
-// busy has others use a share of the host's CPU time.
+// addForeignCPU records that other programs used a share of the host's CPU time in [from, to).
 func (st *story) busy(from, to int64, share float64) {
 	st.hostIn("fault", run.HostData{Parts: []run.HostPart{{Still: run.Still{Start: from, End: to}, ForeignCPU: share}}})
 }
 
-// queued sends what is due in [from, to) only when one of some clients is free.
+// limitClients replays the load with a fixed number of clients, so that an operation is sent only when a client is
+// free. Operations that are due in [from, to) have the given latency.
 func (st *story) queued(clients int, took, from, to int64) {
 	st.plan.Load.Clients = clients
 	free := make([]int64, clients)
@@ -84,8 +85,8 @@ func (st *story) queued(clients int, took, from, to int64) {
 	}
 }
 
-// TestWhatNoFaultDidDoesNotDecide holds what a testbed, a host and nodes did against
-// the times that an expectation is about.
+// This test checks that a disturbance of the testbed, the host or the nodes makes an expectation inconclusive only if
+// it may have changed the verdict during the expectation's periods.
 func TestWhatNoFaultDidDoesNotDecide(t *testing.T) {
 	const late = "; but the load generator stalled for 300ms at 6s"
 	for _, tt := range []struct {
@@ -227,8 +228,8 @@ func TestALoadThatWaitedForItsClientsSaysSo(t *testing.T) {
 	}
 }
 
-// drop takes every nth operation that was due in [from, to) out of the history, as a
-// load generator does that has no room for them.
+// dropEveryNth removes every nth operation that was due in [from, to) from the history, like a load generator whose
+// queue is full.
 func (st *story) drop(n int, from, to int64) {
 	kept := st.ops[:0]
 	dropped := 0
@@ -243,7 +244,7 @@ func (st *story) drop(n int, from, to int64) {
 	st.event(run.LoadEnded).Data["dropped"] = dropped
 }
 
-// unsend has the load end before what was due in [from, to) had a client.
+// markUnsent marks the operations that were due in [from, to) as still waiting for a client when the load ended.
 func (st *story) unsend(from, to int64) {
 	n := 0
 	for i := range st.ops {
@@ -256,7 +257,7 @@ func (st *story) unsend(from, to int64) {
 	st.event(run.LoadEnded).Data["unsent"] = n
 }
 
-// What was never sent may have gone in any way.
+// An operation that was never sent could have had any latency and any outcome.
 func TestWhatWasNeverSent(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -289,7 +290,6 @@ func TestWhatWasNeverSent(t *testing.T) {
 	}
 }
 
-// A host that nobody measured is not a quiet one.
 func TestAnUnknownHostIsNotQuiet(t *testing.T) {
 	st := healthy()
 	st.watched()
@@ -304,7 +304,6 @@ func TestAnUnknownHostIsNotQuiet(t *testing.T) {
 	}
 }
 
-// Nodes that something else stopped do not hang.
 func TestStoppedNodesAreNoHang(t *testing.T) {
 	st := healthy()
 	st.watched()

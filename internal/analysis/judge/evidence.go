@@ -10,8 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// unaskedReplicas returns a warning for each node that served a load which is spread over all nodes, but served nothing
-// after its last fault. The checks then say nothing about the state in which the fault left it.
+// unexercisedReplicaWarnings returns a warning for each node that served requests before its last fault but none after
+// it, although the load is spread over all nodes. The checks then cannot show in what state the fault left the node.
 func (rec *record) unaskedReplicas(faults []run.Fault) (warnings []string) {
 	load := rec.plan.Load
 	if !load.Source().Keyed || (load.Endpoints != plan.RouteAny && load.Endpoints != plan.RouteRoundRobin) {
@@ -36,7 +36,8 @@ func (rec *record) unaskedReplicas(faults []run.Fault) (warnings []string) {
 	return warnings
 }
 
-// suspectClientProgram returns a warning for a violation that a client program reported before any fault.
+// clientProgramWarning returns a warning for a violation in a run that has a custom client program and no fault or
+// action, or "".
 func (rec *record) suspectClientProgram() string {
 	faulted := slices.ContainsFunc(rec.events, func(e run.Event) bool {
 		return e.Type == run.FaultFired || e.Type == run.ActionStarted

@@ -10,20 +10,20 @@ import (
 	"brownout/internal/run"
 )
 
-// What an expectation is about decides what can put it in doubt.
+// A subject is what an expectation measures. It determines which disturbances can make the expectation inconclusive.
 type subject int
 
 const (
-	aboutHistory  subject = iota // linearizability, durability: no matter how late anything was
-	aboutRun                     // times and counts
-	aboutBaseline                // times and counts in relation to the baseline
+	aboutHistory  subject = iota // linearizability or durability, which delays do not affect
+	aboutRun                     // latencies and counts
+	aboutBaseline                // latencies and counts relative to the baseline
 )
 
-// An expectation is a sentence of the plan and what it means.
+// An expectation is one line of the plan's expect section, together with its parsed form.
 type expectation struct {
 	plan.Expectation
 	expect.Sentence
-	err error // if this program does not understand the sentence, as in a plan of another version
+	err error // the parse error, such as for a plan written by another version
 }
 
 func parseExpectations(of *plan.Plan) []expectation {
@@ -35,8 +35,7 @@ func parseExpectations(of *plan.Plan) []expectation {
 	return out
 }
 
-// evaluate judges one sentence by the run's numbers. One that is not
-// understood is inconclusive.
+// evaluate judges one expectation against the run's metrics. An expectation that could not be parsed is inconclusive.
 func (j *judgement) evaluate(p expectation) (run.Expectation, subject) {
 	if p.err != nil {
 		return run.Expectation{Text: p.Text, File: j.rec.plan.File, Line: p.Line, Verdict: run.Inconclusive, Reason: run.NotUnderstood, Why: oneLine(p.err.Error())}, aboutRun
@@ -57,7 +56,8 @@ func (j *judgement) evaluate(p expectation) (run.Expectation, subject) {
 	return e, aboutRun
 }
 
-// named evaluates a sentence that names a check, unless that is the result's consistency or durability.
+// evaluateNamedCheck evaluates an expectation that names a check. It returns false for any other expectation, and for
+// the checks that the result stores as its consistency or durability.
 func (j *judgement) named(p expectation) (run.Expectation, bool) {
 	workload := j.rec.workloadName()
 	name := p.CheckName(workload)
@@ -70,7 +70,7 @@ func (j *judgement) named(p expectation) (run.Expectation, bool) {
 	e.Line = p.Line
 	e.Text = p.Text
 	if p.Check != expect.Named && name != checker.Durable {
-		e.Text = name // the result claims only what was checked
+		e.Text = name // name the check that actually ran
 	}
 	if broken := j.broken(); e.Verdict == run.Fail && e.Reason == run.CheckFailed && broken.why != "" {
 		doubtful(&e, broken)
@@ -78,8 +78,8 @@ func (j *judgement) named(p expectation) (run.Expectation, bool) {
 	return e, true
 }
 
-// forSeries returns j without its lens if a telemetry series was low in spite of the disturbances. A lens drops the
-// disturbed samples, but a slow host only raises times and lag.
+// forSeries returns j without its correction if a telemetry series was below the limit despite the disturbances. A
+// correction drops the disturbed samples, but a slow host can only raise durations and lag.
 func (j *judgement) forSeries(p expectation) *judgement {
 	if p.Check != expect.Telemetry || j.rec.lens == nil || p.Limit.Form == metric.Ratio {
 		return j
@@ -93,13 +93,15 @@ func (j *judgement) forSeries(p expectation) *judgement {
 	return j
 }
 
-// addTimeline adds the periods beside faults that an expectation can name, and the telemetry.
+// addTimeline adds the telemetry functions to n, and the load entries and actions, which an expectation can name as
+// periods.
 func (j *judgement) addTimeline(n *metric.Source) {
 	n.Series = j.rec.series
 	n.CatchUp = j.rec.catchUp
 	entries := slices.Concat(j.rec.entries, asEntries(j.res.Actions))
 	if slices.ContainsFunc(j.rec.expected, func(p expectation) bool { return p.Metric.Name == "time_to_recover" }) {
-		entries = j.rec.withRecovery(entries, j.res.Phases) // a lens or a part of the baseline may be in use
+		// Recompute the recovery times, because a correction or a part of the baseline may be in use.
+		entries = j.rec.withRecovery(entries, j.res.Phases)
 	}
 	n.Faults = append(n.Faults, metric.OfLoad(entries)...)
 	for i, a := range j.res.Actions {

@@ -12,8 +12,8 @@ import (
 	"brownout/internal/run"
 )
 
-// explain tells what went on around a conflict: the faults that were in force
-// from its first operation on, and who led.
+// explainConflict adds context to a conflict: the faults that were active during its operations, the leaders at that
+// time, and the command that repeats the run.
 func (rec *record) explain(out *run.Conflict, c *checker.Conflict, faults []run.Fault) {
 	from, to := int64(math.MaxInt64), c.At
 	byID := map[int64]*history.Op{}
@@ -52,14 +52,14 @@ func (rec *record) explain(out *run.Conflict, c *checker.Conflict, faults []run.
 	out.Again = rec.again()
 }
 
-// A leaderTerm is the time from which a node led in a term.
+// A leaderTerm records that a node was the leader in a term, starting at the time from.
 type leaderTerm struct {
 	node string
 	term int64
 	from int64
 }
 
-// leaderTerms returns who led a shard, in the order of time.
+// leaderTerms returns the leaders of a shard in chronological order.
 func (rec *record) leaderTerms(shard int) []leaderTerm {
 	var out []leaderTerm
 	for _, l := range rec.bed.leaders {
@@ -82,8 +82,8 @@ func (rec *record) leadersIn(shard int, from, to int64) (out []string) {
 	return out
 }
 
-// splitBrain reports whether the contradicting writes were acknowledged by two
-// leaders, and the one of the older term after the other had been seen to lead.
+// isSplitBrain reports whether two different leaders acknowledged the conflicting writes, and the leader of the older
+// term did so after the newer leader had been observed.
 func (rec *record) splitBrain(c *checker.Conflict, shard int, byID map[int64]*history.Op) bool {
 	switch c.Label {
 	case "lost update", "diverging appends", "lost append", "missing append", "lost acknowledged write":
@@ -120,8 +120,8 @@ func (rec *record) splitBrain(c *checker.Conflict, shard int, byID map[int64]*hi
 	return false
 }
 
-// again is the command that repeats the run, with what its command line changed
-// of the scenario.
+// rerunCommand returns the command that repeats the run, including the flags with which the original command line
+// changed the scenario.
 func (rec *record) again() string {
 	name := strings.TrimPrefix(rec.plan.File, "builtin:")
 	if name == "" {
@@ -143,7 +143,7 @@ func (rec *record) again() string {
 	return strings.Join(append(words, "--seed", fmt.Sprint(rec.plan.Seed)), " ")
 }
 
-// quoted makes a word one word for a shell.
+// shellQuote quotes w, if necessary, so that a shell reads it as one word.
 func quoted(w string) string {
 	if w != "" && !strings.ContainsAny(w, " \t\n'\"\\|&;<>()$`*?#~{}[]!") {
 		return w

@@ -9,7 +9,8 @@ import (
 )
 
 func TestRestartWithoutALengthIsNotPartOfTheBaseline(t *testing.T) {
-	// seconds returns consecutive phases with these ends, without the empty ones.
+	// seconds returns consecutive baseline, fault and recovery phases that end at the given seconds. Empty phases are
+	// omitted.
 	seconds := func(ends ...int64) (out []run.Phase) {
 		var start int64
 		for i, name := range []string{"baseline", "fault", "recovery"} {

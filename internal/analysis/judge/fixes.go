@@ -11,7 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// What clients must have lost at least for a share of it to mean something.
+// The fraction that a fix regained is meaningful only if a metric degraded by at least these factors relative to the
+// baseline, and if each period has enough operations.
 const (
 	lostP50        = 1.3
 	lostP99        = 1.5
@@ -21,7 +22,7 @@ const (
 	fewestP99 = 100
 )
 
-// fixes returns what became of each planned fix, in the plan's order.
+// fixResults returns the outcome of each planned fix, in the plan's order.
 func (rec *record) fixes(phases []run.Phase) (out []run.Fix) {
 	for _, p := range rec.plan.Fixes {
 		f := run.Fix{
@@ -42,7 +43,7 @@ func (rec *record) fixes(phases []run.Phase) (out []run.Fix) {
 	return out
 }
 
-// followFix reads the events of one fix into f.
+// readFixEvents fills in f from the events of that fix.
 func (rec *record) followFix(f *run.Fix) {
 	seen := false
 	for _, e := range rec.events {
@@ -54,7 +55,7 @@ func (rec *record) followFix(f *run.Fix) {
 		switch e.Type {
 		case run.FixApplied:
 			f.Done = e.T
-			if d, err := run.Unpack[run.FixData](e); err == nil { // else reading it was an error
+			if d, err := run.Unpack[run.FixData](e); err == nil { // skip malformed data
 				f.At = d.Began
 			}
 		case run.FixMeasured:
@@ -68,15 +69,15 @@ func (rec *record) followFix(f *run.Fix) {
 	}
 }
 
-// compare fills in what clients felt before the fault, before the fix, and after it, and
-// returns until when the latter is.
+// measureFixEffect fills in the client performance in the baseline, before the fix and after the fix. It returns the
+// end of the period after the fix.
 func (rec *record) compare(f *run.Fix, all []run.Fix, phases []run.Phase) (until int64) {
 	if b, ok := phase(phases, "baseline"); ok {
 		f.Before = rec.pace(b.Start, b.End)
 	}
 	slow, hasSlow := phase(phases, "fault")
 	fixed, hasFixed := phase(phases, "fixed")
-	if after, ok := phase(phases, "recovery"); ok && f.At >= after.Start { // its trigger is gone
+	if after, ok := phase(phases, "recovery"); ok && f.At >= after.Start { // the fix came after the faults had ended
 		fixed = after
 		hasFixed = true
 		if hasSlow {
@@ -103,8 +104,8 @@ func (rec *record) compare(f *run.Fix, all []run.Fix, phases []run.Phase) (until
 	return until
 }
 
-// regained says in which number clients had lost most clearly, and which share of the loss
-// came back.
+// regainedFraction returns the name of the first metric, of p50, p99 and throughput, that degraded significantly, and
+// the fraction of that degradation that the fix undid.
 func regained(before, slow, fixed *run.Pace) (lost string, share *float64) {
 	if before == nil || slow == nil || fixed == nil {
 		return "", nil
@@ -124,8 +125,8 @@ func regained(before, slow, fixed *run.Pace) (lost string, share *float64) {
 	return "", nil
 }
 
-// thinned says whether less load was offered from a fix until a time, by the operations that
-// were due.
+// verifyLoadThin verifies a load.thin fix: it checks that less load was offered between the fix and until, and records
+// the outcome in f.
 func (rec *record) thinned(f *run.Fix, until int64) {
 	share := float64(0)
 	for _, p := range rec.plan.Fixes {
@@ -160,7 +161,7 @@ func (rec *record) thinned(f *run.Fix, until int64) {
 	}
 }
 
-// countDue is how many operations were due in a time.
+// countDue returns the number of operations that were due in [start, end).
 func (rec *record) countDue(start, end int64) (n int) {
 	for o := range rec.during(start, end) {
 		if o.Due >= start && o.Due < end {
@@ -170,8 +171,8 @@ func (rec *record) countDue(start, end int64) (n int) {
 	return n
 }
 
-// clientsIn is how many clients called operations in a time. One whose operation had an
-// unknown outcome goes on under another number.
+// countActiveClients returns the number of clients that called operations in [start, end). A client continues under a
+// new id after an unknown outcome, and is counted only once.
 func (rec *record) clientsIn(start, end int64) int {
 	seen := map[int]bool{}
 	renamed := 0
@@ -186,7 +187,7 @@ func (rec *record) clientsIn(start, end int64) int {
 	return len(seen) - renamed
 }
 
-// unverifiedFix says why a fix may not have been what was asked for.
+// unverifiedFix returns a finding if a fix was not verified to have taken effect.
 func unverifiedFix(f *run.Fix) finding {
 	name := f.ID + " " + f.Kind
 	if f.Why != "" {

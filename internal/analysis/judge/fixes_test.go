@@ -17,7 +17,7 @@ func TestWhatComesBackIsAShareOfTheLoss(t *testing.T) {
 		name                string
 		before, slow, fixed *run.Pace
 		lost                string
-		share               float64 // NaN: none
+		share               float64 // NaN if no fraction is expected
 	}{
 		{"nearly all", pace(2*ms, 4*ms, 500), pace(22*ms, 90*ms, 500), pace(3*ms, 5*ms, 500), "p50", 0.95},
 		{"worse", pace(2*ms, 4*ms, 500), pace(22*ms, 90*ms, 500), pace(42*ms, 95*ms, 500), "p50", -1},
@@ -33,7 +33,7 @@ func TestWhatComesBackIsAShareOfTheLoss(t *testing.T) {
 	}
 }
 
-// fixed is a healthy run whose fault lasts for 3 s, and is fixed after one.
+// healthyRunWithFix returns a healthy run whose fault lasts 3 s and is fixed after 1.5 s.
 func fixed() *story {
 	st := healthy()
 	st.plan.Phases = []plan.Phase{

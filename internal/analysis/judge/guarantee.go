@@ -12,8 +12,8 @@ import (
 	"brownout/internal/run"
 )
 
-// breach compares a violation with what the store documents; nil if the run did not record that. Of several
-// anomalies, one that breaks a guarantee decides.
+// guaranteeBreach compares the run's violations with the guarantees that the store documents. It returns nil if the run
+// did not record any guarantees. If there are several anomalies, one that breaks a guarantee takes precedence.
 func (j *judgement) breach() *run.Breach {
 	g := j.rec.manifest.Target.Guarantees
 	if g == nil {
@@ -22,7 +22,7 @@ func (j *judgement) breach() *run.Breach {
 	var all []run.Breach
 	for _, c := range j.res.Checks {
 		claim := g.Of(j.rec.workloadName())
-		if j.rec.plan.Load.Kind == "" { // the check of revisions, which a lost write violates
+		if j.rec.plan.Load.Kind == "" { // the kv workload's check of revisions, which a lost write violates
 			claim = &g.Durability
 		}
 		at := int64(math.MaxInt64)
@@ -72,8 +72,8 @@ func (j *judgement) breach() *run.Breach {
 	return new(underStrictNames(worst, beforeViolation(j.res)))
 }
 
-// ofReads judges an anomaly that a stale read explains. A lost write explains it too, so it breaks a guarantee only
-// if the store promises both.
+// breachOfStaleRead judges an anomaly that a stale read explains. A lost write explains it too, so it breaks a
+// guarantee only if the store guarantees both consistency and durability.
 func (j *judgement) ofReads(g *run.Guarantees, at int64) run.Breach {
 	reads := j.against(g.Consistency, at)
 	writes := j.against(g.Durability, at)
@@ -86,8 +86,8 @@ func (j *judgement) ofReads(g *run.Guarantees, at int64) run.Breach {
 	return reads
 }
 
-// ofMissing judges a write that later reads did not find. Where reads may be stale, only the final reads of nodes
-// that had caught up prove that it is lost.
+// breachOfMissingWrite judges a write that later reads did not find. If the store allows stale reads, only the final
+// reads from nodes that had caught up prove that the write is lost.
 func (j *judgement) ofMissing(g *run.Guarantees, v run.Conflict) run.Breach {
 	writes := j.against(g.Durability, v.At)
 	if writes.Verdict != run.GuaranteeBroken || j.against(g.Consistency, v.At).Verdict == run.GuaranteeBroken {
@@ -104,7 +104,7 @@ func (j *judgement) ofMissing(g *run.Guarantees, v run.Conflict) run.Breach {
 	return writes
 }
 
-// ofInvented judges a value that no client had written, which no weaker guarantee allows.
+// breachOfUnwrittenValue judges a read of a value that no client had written, which even the weakest guarantee forbids.
 func (j *judgement) ofInvented(g *run.Guarantees, at int64) run.Breach {
 	if g.Consistency.Promised == run.Undeclared && g.Durability.Promised == run.Undeclared {
 		return j.against(g.Consistency, at)
@@ -112,7 +112,7 @@ func (j *judgement) ofInvented(g *run.Guarantees, at int64) run.Breach {
 	return j.against(run.Claim{Promised: run.PromisedYes, Text: "a read returns only values that were written"}, at)
 }
 
-// against says whether an anomaly at some time breaks a claim.
+// breachOfClaim returns whether an anomaly at the given time breaks a claim, and the explanation.
 func (j *judgement) against(c run.Claim, at int64) run.Breach {
 	switch c.Promised {
 	case run.PromisedNo:
@@ -130,8 +130,8 @@ func emptiesDisk(e run.Event) bool {
 	return e.Kind == "process.restart" && e.Requested["data"] == "lost"
 }
 
-// startsAnew reports whether a time precedes the first request, before which all nodes exited to lose their data. The
-// load then meets a new cluster, which owes it every guarantee.
+// isWipeBeforeLoad reports whether t precedes the first request, and all nodes exited and lost their data before that
+// request. The load then runs against a new cluster, to which all guarantees apply.
 func (rec *record) startsAnew(t int64) bool {
 	first := rec.first()
 	warmsUp := func(p plan.Phase) bool { return !counts(p.Name) && p.End > p.Start }
@@ -152,7 +152,8 @@ func (rec *record) startsAnew(t int64) bool {
 	return len(exited) >= rec.plan.Target.Nodes
 }
 
-// voided names the first event up to some time that a claim does not cover, and why; "" if there is none.
+// voidingEvent describes the first event up to the time at that voids a claim, and the reason. It returns "" if there
+// is none.
 func (rec *record) voided(c run.Claim, at int64) string {
 	for _, e := range rec.index().sorted {
 		name := cmp.Or(e.Fix, e.Fault) + " " + e.Kind

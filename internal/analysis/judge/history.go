@@ -82,7 +82,8 @@ func History(ctx context.Context, r io.Reader, format foreign.Options, opt Optio
 	return c, ctx.Err()
 }
 
-// ConsistencyVerdict returns the verdict of a standalone history. One that is ok without evidence is inconclusive.
+// ConsistencyVerdict returns the verdict of a standalone history. A history that has no violation but lacks evidence is
+// inconclusive.
 func ConsistencyVerdict(c run.Consistency) run.Verdict {
 	others := worstCheck(c.Checks).Verdict
 	switch {

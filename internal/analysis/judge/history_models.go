@@ -18,13 +18,13 @@ import (
 	"brownout/internal/run"
 )
 
-// Assumptions state what a run's plan and events would show, and a history file does not.
+// Assumptions are facts that a run's plan and events would provide, but a standalone history file does not.
 type Assumptions struct {
-	Consecutive   bool // see [watch.Options]
-	SoleCompactor bool // likewise
+	Consecutive   bool // each write raises the revision by one; see [watch.Options]
+	SoleCompactor bool // the history contains all compactions
 	NoFaults      bool // there was no fault, election or restart
 
-	NegativeBalances bool // a bank allows them
+	NegativeBalances bool // accounts in a bank history may be overdrawn
 }
 
 // ParseAssumptions reads the values of the flag --assume.
@@ -51,21 +51,21 @@ func (a Assumptions) watch() watch.Options {
 	return watch.Options{Consecutive: a.Consecutive, SoleCompactor: a.SoleCompactor, AllCuts: a.NoFaults}
 }
 
-// A historyFile receives a history of format brownout. Its model may show only at its end, so every operation is
-// kept: range reads here, and the others by the key-value checker.
+// A historyFile collects a history in brownout's own format. The model may become clear only at the end of the file, so
+// every operation is kept: range reads in rangeReads, and the others in the key-value checker.
 type historyFile struct {
 	kv     *checker.KeyValue
-	model  foreign.Model // "" while all operations are those of kv
+	model  foreign.Model // "" as long as all operations belong to the kv workload
 	assume Assumptions
 
 	n         int
-	ranges    []int           // their positions
-	reads     history.Store   // the range reads
-	revisions checker.Checker // valid unless unsorted
+	ranges    []int // positions of the range reads in the file
+	reads     history.Store
+	revisions checker.Checker // valid only if unsorted is false
 	lastCall  int64
 	unsorted  bool
 	hasData   bool
-	watched   bool // it has a watcher, or the user asked for watches
+	watched   bool // the history has a watcher, or the user selected the watch model
 }
 
 func newHistoryFile(kv *checker.KeyValue, model foreign.Model, a Assumptions) *historyFile {
@@ -94,7 +94,7 @@ func (f *historyFile) add(op *history.Op) {
 	f.n++
 }
 
-// position returns the position in the file of the key-value checker's operation i.
+// filePosition returns the position in the file of the key-value checker's operation i.
 func (f *historyFile) position(i int) int {
 	for _, at := range f.ranges {
 		if at <= i {
@@ -156,7 +156,7 @@ func (f *historyFile) checkWorkload(ctx context.Context, h *foreign.History) (ru
 	return out, err
 }
 
-// consistencyOfChecks gives a history the verdict of its worst check.
+// consistencyOfChecks returns a consistency result with the verdict of the worst check.
 func consistencyOfChecks(checks []run.Check) run.Consistency {
 	worst := worstCheck(checks)
 	verdict := checker.Unknown
@@ -188,7 +188,7 @@ func (f *historyFile) open() checker.Checker {
 	}
 }
 
-// checksOf returns a checker's findings, and closes it.
+// findingsAndClose returns a checker's findings as checks, and closes the checker.
 func checksOf(ctx context.Context, c checker.Checker) (checks []run.Check, err error) {
 	defer c.Close()
 	findings, err := c.Findings(ctx, checker.Options{})
@@ -198,7 +198,8 @@ func checksOf(ctx context.Context, c checker.Checker) (checks []run.Check, err e
 	return checks, err
 }
 
-// worstCheck returns the first check with the worst verdict, or a bare pass.
+// worstCheck returns the first check with the worst verdict. If no check is worse than a pass, it returns an unnamed
+// passing check.
 func worstCheck(checks []run.Check) run.Check {
 	worst := run.Check{Verdict: run.Pass}
 	for _, c := range checks {

@@ -13,12 +13,12 @@ import (
 	"brownout/internal/run"
 )
 
-// A txnFile receives a history of format brownout. The first operation shows whether it is one of transactions, which
-// need neither a copy nor an order.
+// A txnFile receives a history in brownout's own format. The first operation shows whether the history consists of
+// transactions, which are checked without copying or sorting them.
 type txnFile struct {
 	format  foreign.Options
-	others  func(*history.Op) // takes the operations of other histories
-	checker *txn.Checker      // nil for those
+	others  func(*history.Op) // receives the operations if the history is not transactional
+	checker *txn.Checker      // nil if the history is not transactional
 	n       int
 	stray   *checker.InvalidError
 }
@@ -40,7 +40,8 @@ func (f *txnFile) add(op *history.Op) {
 	f.n++
 }
 
-// finish gives a history of transactions its check.
+// finish attaches the transaction checker to h if the history is transactional. It returns an error for a mixed history
+// or a misplaced --isolation flag.
 func (f *txnFile) finish(h *foreign.History) error {
 	switch {
 	case f.stray != nil:
@@ -55,7 +56,7 @@ func (f *txnFile) finish(h *foreign.History) error {
 	return nil
 }
 
-// checkOwn checks a history of transactions, bank accounts, sets or counters.
+// checkWithOwnChecker checks a history that comes with its own checker: transactions, bank accounts, sets or counters.
 func checkOwn(ctx context.Context, h *foreign.History) (run.Consistency, error) {
 	findings, err := h.Own.Findings(ctx)
 	if e, ok := errors.AsType[*checker.InvalidError](err); ok {

@@ -13,22 +13,23 @@ import (
 // A requestTally describes the attempts of one request of an HTTP load, in the order of their calls.
 type requestTally struct {
 	ok, failed int
-	lastOK     int64 // call of the last success
-	// streak counts the failures since that success that overlap no fault. longest is the longest streak
-	// before the first fault.
+	lastOK     int64 // call time of the last success
+	// streak counts the failures since the last success that overlap no fault. longest is the longest streak before the
+	// first fault.
 	streak, longest int
-	from, to        int64 // of the streak
+	from, to        int64 // call times of the first and last failure of the streak
 	lastError       string
 }
 
-// stopped reports whether the request has failed up to the end of the load, for longer than a restart explains, and
-// more often in a row than chance does.
+// keptFailing reports whether the request failed up to the end of the load, for longer than a restart explains, and
+// more often in a row than before the first fault.
 func (t *requestTally) stopped() bool {
 	return t.streak >= hangTried && t.streak > t.longest && t.to-t.from >= int64(resumeWithin)/2
 }
 
-// httpProgress reports a request that never succeeded, or not at the end. Each counts by itself, since a static page
-// says nothing about a checkout. It never finds a hang: the probe after the run decides that.
+// httpProgress reports a stall if some request never succeeded, or kept failing at the end. Each request is judged
+// separately, since a working static page does not show that a checkout works. It never reports a hang: the probe after
+// the run decides that.
 func (rec *record) httpProgress(faults []run.Fault) run.Progress {
 	tallies := rec.tallyRequests(rec.quiet(faults))
 	anyOK := rec.find(always, func(o *history.Op) bool { return o.Outcome == history.OK }) != nil

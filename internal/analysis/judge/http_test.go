@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-// httpStory is the healthy story with two requests, of which checkout fails in a period.
+// httpRun returns a healthy run with two HTTP requests, browse and checkout. Checkout fails in [from, to).
 func httpStory(from, to int64) *story {
 	st := healthy()
 	st.plan.Expect = nil

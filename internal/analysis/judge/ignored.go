@@ -8,11 +8,11 @@ import (
 	"brownout/internal/run"
 )
 
-// maxIgnored is the number of ignored compose keys that a verdict names.
+// maxListedIgnoredKeys is the maximum number of ignored compose keys that a verdict lists.
 const maxIgnored = 4
 
-// withIgnoredKeys adds to a failed start the keys of a compose file that did not take effect. Those of the services
-// that failed come first.
+// withIgnoredKeys extends the finding for a failed start with the compose file's keys that brownout ignored. The keys
+// of the failed services come first.
 func (rec *record) withIgnoredKeys(found finding) finding {
 	if !slices.Contains([]run.Reason{run.NeverReady, run.SetupFailed, run.NodeEnded, run.RequestFailing}, found.kind) &&
 		(rec.bed.failure == nil || rec.bed.failure.Stage != run.AtStart) {

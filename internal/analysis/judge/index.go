@@ -12,14 +12,14 @@ import (
 	"brownout/internal/stats"
 )
 
-// An index holds what many rules ask of a record, so that the time to judge stays linear in faults and events. None of
-// it depends on a lens.
+// An index caches the data that many rules derive from a record, so that the time to judge a run stays linear in the
+// number of faults and events. Nothing in it depends on a [correction].
 type index struct {
-	sorted   []run.Event            // by time; equal times keep the file's order
-	byFault  map[string][]run.Event // in that order
-	last     map[run.EventType]int  // positions in the file
+	sorted   []run.Event            // events by time; equal times keep the file's order
+	byFault  map[string][]run.Event // events of each fault id, by time
+	last     map[run.EventType]int  // position in record.events of the last event of each type
 	deadline Deadline
-	bands    map[span]stats.Band // by baseline
+	bands    map[span]stats.Band // cached results of baselineBand, by baseline span
 
 	end          func() int64
 	active       func() []activeFault
@@ -68,15 +68,15 @@ func (rec *record) hasEvent(fault string, t run.EventType) bool {
 	return slices.ContainsFunc(rec.index().byFault[fault], func(e run.Event) bool { return e.Type == t })
 }
 
-// An activeFault is the time in which a fault may have had an effect.
+// An activeFault is the period in which a fault may have had an effect.
 type activeFault struct {
 	span
 	family string
 	nodes  []string
-	reach  int64 // the latest end of this fault and those that start before it
+	reach  int64 // the latest end among this fault and all that start before it
 }
 
-// findActive returns the faults that were injected, by start.
+// findActiveFaults returns the faults that were injected, sorted by start.
 func (rec *record) findActive() (out []activeFault) {
 	for _, p := range rec.plan.Faults {
 		f := run.Fault{ID: p.ID}
@@ -99,10 +99,12 @@ func (rec *record) findActive() (out []activeFault) {
 	return out
 }
 
-// faulty reports whether a fault of one of these families was active on a node ("" for any) at some time of s.
+// faultActive reports whether a fault of one of the given families was active on a node ("" for any node) at some time
+// in s.
 func (rec *record) faulty(node string, s run.Still, families []string) bool {
 	all := rec.index().active()
-	on := func(at string) bool { return slices.Contains(strings.Split(at, ">"), node) } // a node, or a link as "n1>n2"
+	// at is a node, or a link such as "n1>n2".
+	on := func(at string) bool { return slices.Contains(strings.Split(at, ">"), node) }
 	for i := sort.Search(len(all), func(i int) bool { return all[i].start > s.End }) - 1; i >= 0; i-- {
 		switch f := &all[i]; {
 		case f.reach < s.Start:

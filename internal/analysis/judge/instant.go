@@ -6,8 +6,8 @@ import (
 	"brownout/internal/run"
 )
 
-// overlapInstants counts the next operation for an instantaneous fault that fell between two. Such a fault acts after
-// it has ended, on whoever next uses the connection, the cache or the process.
+// countInstantOverlaps counts the next operation as overlapping an instantaneous fault that fell between two
+// operations. Such a fault affects the next operation that uses the connection, the cache or the process.
 func (rec *record) overlapInstants(faults []run.Fault) {
 	for i := range faults {
 		f := &faults[i]

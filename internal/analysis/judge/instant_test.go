@@ -9,7 +9,7 @@ import (
 func TestLaterOperationsMeetAnInstantaneousFault(t *testing.T) {
 	for _, tt := range []struct {
 		kind string
-		at   int64 // no operation is in flight then
+		at   int64 // time of the fault; no operation is in flight then
 		met  bool
 	}{
 		{"net.reset", 8*s + 10*ms, true},

@@ -1,10 +1,11 @@
 // Package judge computes a run's result from its files.
 //
-// [Judge] is a pure function of the files and needs no root. It combines the workload's checks, the expectations and
-// the noise guards in a fixed order (see verdict.go): a violation outranks a missed expectation, which outranks an
-// inconclusive result. The exception is a starved testbed, which makes latencies inconclusive whatever they were.
+// [Judge] is a pure function of the files and does not need root. It combines the workload's checks, the expectations
+// and the noise guards in a fixed order (see verdict.go): a violation outranks a missed expectation, which outranks an
+// inconclusive result. The exception is a CPU-starved testbed, which makes expectations on latency inconclusive
+// regardless of their values.
 //
-// It imports nothing of the code that records runs.
+// The package does not import the code that records runs.
 package judge
 
 import (
@@ -26,13 +27,13 @@ import (
 	"brownout/internal/run"
 )
 
-// Options limit the checker's resources. Zero values mean the default beside each field.
+// Options limits the checker's resources. A zero field selects the default that its comment names.
 type Options struct {
-	Budget time.Duration // wall time of the checker; 2 min
-	Memory int64         // bytes that the checker may use; half of the available memory, at most 2 GiB
-	Assume Assumptions   // about a history that is checked on its own
+	Budget time.Duration // wall time limit of the checker; default 2 min
+	Memory int64         // bytes that the checker may use; default half of the available memory, at most 2 GiB
+	Assume Assumptions   // applies only to a standalone history
 
-	// SkipDiagnosis receives the result with its verdict, and reports whether it needs no diagnosis; may be nil.
+	// SkipDiagnosis, if not nil, receives the result with its verdict and reports whether the diagnosis can be skipped.
 	SkipDiagnosis func(run.Result) bool
 }
 
@@ -44,11 +45,11 @@ func (o Options) checker() checker.Options {
 type record struct {
 	manifest run.Manifest
 	plan     plan.Plan
-	nodes    plan.Layout   // the plan's
-	expected []expectation // the plan's
+	nodes    plan.Layout   // the plan's node layout
+	expected []expectation // the plan's expectations, parsed
 	history  recorded
-	checker  checker.Checker // of the workload
-	durable  checker.Finding // its finding on durability, if it has one
+	checker  checker.Checker // the workload's checker
+	durable  checker.Finding // the checker's finding on durability, if any
 	table    *history.Table  // the measured operations
 	beside   *history.Table  // the background operations, and the derived latencies
 	indexed  *index
@@ -58,12 +59,13 @@ type record struct {
 	residue  []string
 	entries  []run.LoadEntry
 	failed   []run.FailedNode
-	lens     *lens  // through which times are looked at; nil: as they were measured
-	crowd    *crowd // the same for what more clients would have changed
+	lens     *lens  // removes disturbances from the metrics; nil for the measured values
+	crowd    *crowd // estimates the metrics with enough clients; nil for the measured values
 
-	dropped *history.Table // that were due and are not in the history: only when, and that they failed
-	served  []span         // periods whose operations count as answered at once
-	never   neverSent      // how operations count that were never sent
+	// operations that were due but are not in the history; they have only times and a failed outcome
+	dropped *history.Table
+	served  []span    // periods whose operations count as having succeeded instantly
+	never   neverSent // how operations that were never sent are counted
 }
 
 // Judge returns the result of the run in fsys. An error names the missing or corrupt file, with the line if possible;
@@ -84,11 +86,11 @@ func (rec *record) judge(ctx context.Context, opt Options) (run.Result, error) {
 	if err := rec.read(); err != nil {
 		return run.Result{}, err
 	}
-	// The diagnosis runs beside the checks and the metrics, until its result is needed.
+	// The diagnosis runs concurrently with the checks and the metrics, until its result is needed.
 	diagnosis := sync.OnceValue(func() run.Diagnosis { return diagnose.Of(rec.fsys, rec.table, diagnose.Options{}) })
 	if opt.SkipDiagnosis == nil {
 		go diagnosis()
-		defer diagnosis() // it reads the table, which the caller closes
+		defer diagnosis() // wait for it, since it reads the table that the caller closes
 	}
 	checks, err := rec.check(ctx, opt)
 	if err != nil {
@@ -102,7 +104,8 @@ func (rec *record) judge(ctx context.Context, opt Options) (run.Result, error) {
 	return res, ctx.Err()
 }
 
-// lined says a damaged history's line as the other errors do.
+// withLineNumber converts the checker's error for an invalid operation to a [*history.LineError]. Other errors are
+// returned unchanged.
 func lined(err error) error {
 	if e, ok := errors.AsType[*checker.InvalidError](err); ok {
 		return &history.LineError{Line: e.Index + 1, Err: fmt.Errorf("operation %d: %s", e.Op, e.Why)}
@@ -146,11 +149,12 @@ func (rec *record) read() (err error) {
 	return nil
 }
 
-// Whole returns an error if the run in fsys counted more operations than ops, the length of its history.
+// Whole returns an error if the history of the run in fsys is incomplete, that is, if the load generator counted more
+// operations than ops, the length of the history.
 func Whole(fsys fs.FS, ops int) error {
 	events, err := run.ReadEvents(fsys)
 	if err != nil {
-		return nil // nobody can tell
+		return nil // without the events, completeness cannot be checked
 	}
 	bed, err := testbedOf(events)
 	if err != nil {
@@ -159,9 +163,8 @@ func Whole(fsys fs.FS, ops int) error {
 	return (&record{events: events, bed: bed}).whole(ops)
 }
 
-// whole says whether operations are missing that the load generator counted: a
-// history that lost some can prove anything. A run that did not end well is
-// not measured by that; its generator may not have counted.
+// checkHistoryComplete returns an error if the history has fewer operations than the load generator counted, since an
+// incomplete history can lead to any verdict. It skips a run that did not end normally, whose count may be unreliable.
 func (rec *record) whole(ops int) error {
 	if end, ended := rec.last(run.RunEnded); rec.bed.load == nil || !ended || end.Text != "" {
 		return nil
@@ -172,7 +175,7 @@ func (rec *record) whole(ops int) error {
 	return nil
 }
 
-// missing says that a file which is not there makes the directory no whole run.
+// explainMissingFile rewrites a "file does not exist" error to say that the run directory is incomplete.
 func missing(err error) error {
 	if p, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s is missing: the run directory is incomplete", p.Path)
@@ -231,8 +234,8 @@ func (rec *record) result(ctx context.Context, checks []run.Check, diagnosis fun
 	return res
 }
 
-// target says what ran, with the settings in force; a run that does not have them on
-// record has those of its scenario.
+// effectiveTarget describes the target with the settings that it ran with. If the manifest does not record them, it
+// uses the scenario's settings.
 func (rec *record) target() run.Target {
 	t := rec.plan.Target
 	out := run.Target{Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream}
@@ -246,8 +249,8 @@ func (rec *record) target() run.Target {
 	return out
 }
 
-// stopped says how a violation that was seen while the run went on ended it; nil
-// if none did.
+// earlyStop describes how a violation that was detected during the run stopped the run. It returns nil if that did not
+// happen.
 func (rec *record) stopped() *run.Stopped {
 	e, ok := rec.last(run.Violated)
 	if !ok {

@@ -32,7 +32,8 @@ const (
 	s  = int64(time.Second)
 )
 
-// A story is a run made up for a test: a healthy one, to be spoilt.
+// A fakeRun is the content of a run directory that a test builds in memory. Tests start from [healthyRun] and modify
+// it.
 type story struct {
 	manifest run.Manifest
 	plan     plan.Plan
@@ -40,8 +41,8 @@ type story struct {
 	events   []run.Event
 }
 
-// healthy is a run of 12 s on a correct store: 1 s of warm-up, 4 s of baseline, a
-// fault from 5 s to 8 s that makes a put slow, and 4 s of recovery.
+// healthyRun returns a run of 12 s on a correct store: 1 s of warm-up, 4 s of baseline, a fault from 5 s to 8 s that
+// slows down puts, and 4 s of recovery.
 func healthy() *story {
 	st := &story{
 		manifest: run.Manifest{Schema: run.ManifestSchema, Run: "2026-01-02T03-04-05_slow-leader-disk_k7f2", Scenario: "slow-leader-disk", Seed: 7},
@@ -120,7 +121,7 @@ func (st *story) without(t run.EventType) {
 
 func (st *story) add(e run.Event) { st.events = append(st.events, e) }
 
-// files writes the story as the files of a run.
+// files encodes the run as the files of a run directory.
 func (st *story) files(t testing.TB) fstest.MapFS {
 	t.Helper()
 	doc := func(v any) *fstest.MapFile {
@@ -155,14 +156,14 @@ func judged(t *testing.T, fsys fs.FS) run.Result {
 	return res
 }
 
-// stored are the runs in testdata, one for each verdict.
+// storedRuns maps the name of each run in testdata, one for each verdict, to the edit that generates it.
 var stored = map[string]func(*story){
 	"pass": func(*story) {},
 	"fail": func(st *story) {
 		st.plan.Expect[2].Text = "p99(put) during disk.delay < 3x baseline"
 	},
 	"violation": func(st *story) {
-		// One read returns what was overwritten two writes before it.
+		// One read returns a value that has already been overwritten.
 		o := &st.ops[420]
 		o.Result = st.ops[400].Value
 		if o.Kind != history.Get || o.Result == nil || o.Key != st.ops[400].Key {
@@ -175,10 +176,10 @@ var stored = map[string]func(*story){
 	},
 }
 
-// compactJSON takes documents for the same that differ in white space.
+// compactJSON makes cmp treat JSON documents as equal if they differ only in white space.
 var compactJSON = cmp.Transformer("compact", func(m json.RawMessage) string {
 	var b bytes.Buffer
-	_ = json.Compact(&b, m) // damaged ones are compared as far as they go
+	_ = json.Compact(&b, m) // errors in malformed documents are ignored
 	return b.String()
 })
 
@@ -219,7 +220,7 @@ func TestStoredRunsGetTheVerdictTheyHad(t *testing.T) {
 	}
 }
 
-// reasons are the words for some of the stories of TestVerdict.
+// wantReasons maps the names of some cases of TestVerdict to their expected reason codes.
 var reasons = map[string]run.Reason{
 	"a healthy run passes":                                             run.Held,
 	"an expectation is missed":                                         run.Missed,
@@ -246,7 +247,7 @@ func TestVerdict(t *testing.T) {
 	starved := func(st *story) {
 		for i := range st.ops {
 			if st.ops[i].Phase == "" && st.ops[i].Outcome == history.OK {
-				st.ops[i].Due -= 15 * ms // called 15 ms late, all of them
+				st.ops[i].Due -= 15 * ms // makes every call 15 ms late
 			}
 		}
 	}
@@ -436,7 +437,7 @@ func TestVerdict(t *testing.T) {
 	}
 }
 
-// The command that repeats a run makes the same changes to its scenario.
+// The command that repeats a run includes the flags that changed its scenario.
 func TestARunCanBeRepeated(t *testing.T) {
 	st := healthy()
 	st.ops[420].Result = st.ops[400].Value
@@ -448,8 +449,8 @@ func TestARunCanBeRepeated(t *testing.T) {
 	}
 }
 
-// A run that a violation ended says how soon, and its last phase ends there. If the
-// checker does not find it too, nothing is proven.
+// If a violation stopped the run, the result reports how quickly, and the last phase ends at the stop. If the checker
+// does not confirm the violation, the run is inconclusive.
 func TestAStoppedRun(t *testing.T) {
 	st := healthy()
 	st.add(run.Event{T: 7*s + 3*ms, Type: run.Violated, Text: "k0: …", Data: map[string]any{"op": 350, "returned_ns": 7 * s, "found_ns": 7*s + ms}})
@@ -497,10 +498,12 @@ func TestNumbers(t *testing.T) {
 
 func TestLeaderChangesCountFromTheStartOfTheLoad(t *testing.T) {
 	st := healthy() // n2 leads in term 2
+	// The events are: a repeated report, no leader, a new leader, a repeated report, no leader, a re-election and a new
+	// leader.
 	for i, e := range []struct {
 		node string
 		term float64
-	}{{"n2", 2}, {"", 0}, {"n3", 3}, {"n3", 3}, {"", 0}, {"n3", 4}, {"n2", 5}} { // told again; lost, moved; told again; lost, elected again; moved
+	}{{"n2", 2}, {"", 0}, {"n3", 3}, {"n3", 3}, {"", 0}, {"n3", 4}, {"n2", 5}} {
 		st.add(run.Event{T: 6*s + int64(i)*ms, Type: run.LeaderChanged, Node: e.node, Data: map[string]any{"term": e.term}})
 	}
 	if got := judged(t, st.files(t)).LeaderChanges; got != 3 {
@@ -508,7 +511,7 @@ func TestLeaderChangesCountFromTheStartOfTheLoad(t *testing.T) {
 	}
 }
 
-// TestNumbersOfAShard has only the keys of one shard slow while the fault lasts.
+// In this test, only the keys of one shard are slow during the fault.
 func TestNumbersOfAShard(t *testing.T) {
 	st := healthy()
 	sharded(st)
@@ -547,7 +550,7 @@ func TestNumbersOfAShard(t *testing.T) {
 			want = run.Fail
 		}
 		if e.Verdict == run.Inconclusive && strings.Contains(e.Why, "no put operation") || strings.Contains(e.Why, "only 0") {
-			continue // five keys need not be on all shards
+			continue // the five keys may not cover every shard
 		}
 		if seen[e.Verdict]++; e.Verdict != want {
 			t.Errorf("%s: %s (%s), want %s", e.Text, e.Verdict, e.Why, want)
@@ -565,7 +568,7 @@ func TestLeaderChangesOfShards(t *testing.T) {
 		shard float64
 		node  string
 		term  float64
-	}{{1, "n1", 2}, {2, "n3", 2}, {1, "n1", 2}, {0, "n2", 2}, {2, "n1", 3}} { // only the last is a change
+	}{{1, "n1", 2}, {2, "n3", 2}, {1, "n1", 2}, {0, "n2", 2}, {2, "n1", 3}} { // only the last event is a leader change
 		st.add(run.Event{T: 6*s + int64(i)*ms, Type: run.LeaderChanged, Node: e.node, Data: map[string]any{"term": e.term, "shard": e.shard}})
 	}
 	if got := judged(t, st.files(t)).LeaderChanges; got != 1 {
@@ -637,7 +640,7 @@ func TestADamagedRunIsAnErrorThatNamesTheFile(t *testing.T) {
 	}
 }
 
-// TestALostTailIsDamage cuts whole lines off, which leaves a file in good order.
+// This test removes whole lines from the history, so the file is still well-formed.
 func TestALostTailIsDamage(t *testing.T) {
 	st := healthy()
 	st.event(run.LoadEnded).Data["sent"], st.event(run.LoadEnded).Data["unsent"] = 590, 10
@@ -646,7 +649,7 @@ func TestALostTailIsDamage(t *testing.T) {
 	if _, err := Judge(t.Context(), st.files(t), Options{}); err == nil || !strings.Contains(err.Error(), "history.jsonl: 595 operations, but the load generator recorded 600") {
 		t.Errorf("Judge = %v", err)
 	}
-	st.event(run.RunEnded).Text = "the load generator ended" // then its count is not the last word
+	st.event(run.RunEnded).Text = "the load generator ended" // the count of a generator that failed is not checked
 	judged(t, st.files(t))
 }
 
@@ -701,7 +704,7 @@ func TestHistoryAlone(t *testing.T) {
 	}
 }
 
-// TestAConflictHasTheWordsOfItsFile: what was written and found is told as the file writes it.
+// A conflict shows values in the notation of the history file.
 func TestAConflictHasTheWordsOfItsFile(t *testing.T) {
 	did := func(process int, f, asked, answered string) string {
 		return fmt.Sprintf("{:process %[1]d :type :invoke :f :%[2]s :value %[3]s}\n{:process %[1]d :type :ok :f :%[2]s :value %[4]s}\n", process, f, asked, answered)
@@ -764,7 +767,7 @@ func TestSlowPhasesMakeSomeSentencesHarderToMeet(t *testing.T) {
 	}
 }
 
-// crashAfterUndo marks the story's fault, which is on n2, as undone, and lets a node crash afterwards.
+// crashAfterUndo marks the run's fault, which is on n2, as reverted by another program, and then crashes a node.
 func crashAfterUndo(st *story, node string) {
 	e := st.event(run.FaultMeasured)
 	e.Bit, e.Measured = run.BitNo, run.Undone.Mark(e.Measured)

@@ -15,34 +15,34 @@ import (
 	"brownout/internal/stats"
 )
 
-// Limits beyond which the testbed's own part in the numbers is too large.
+// Limits above which the testbed or the host distorts the measurements too much.
 const (
-	maxLateness     = 10 * time.Millisecond // p99 of the generator's own delay; or, if larger:
-	maxLatenessPart = 0.5                   // of the baseline's p99 response time of puts
-	maxDropped      = 0.001                 // share of operations that were due and never sent
-	maxForeignCPU   = 0.30                  // share of all CPU time that others used in some phase: nothing timed can be trusted
-	busyForeignCPU  = 0.15                  // the same, beyond which a missed expectation may be theirs
-	maxStolenCPU    = 0.50                  // share of the CPU time wanted that the hypervisor withheld: all took twice as long
-	busyStolenCPU   = 0.15                  // the same, beyond which a missed expectation may be its doing
-	maxDiskStalled  = 0.01                  // share of a phase in which the host's disk stood still: what moves a p99
-	maxWireLateness = 5 * time.Millisecond  // p99 of how late the wire delivered
+	maxLateness     = 10 * time.Millisecond // maximum p99 of the load generator's own delay
+	maxLatenessPart = 0.5                   // or this fraction of the baseline's p99 latency of puts, if that is larger
+	maxDropped      = 0.001                 // fraction of the operations that were due but never sent
+	maxForeignCPU   = 0.30                  // CPU share of other programs in a phase above which no timing is trusted
+	busyForeignCPU  = 0.15                  // their share above which they may explain a missed expectation
+	// fraction of the demanded CPU time lost to steal; at 0.5, work takes twice as long
+	maxStolenCPU    = 0.50
+	busyStolenCPU   = 0.15                 // steal above which it may explain a missed expectation
+	maxDiskStalled  = 0.01                 // fraction of a phase with a stalled host disk; enough to move a p99
+	maxWireLateness = 5 * time.Millisecond // maximum p99 of the link emulator's delivery delay
 )
 
-// Words of run.Load and run.Noise.
+// Values of run.Load.Verdict and run.Noise.Noise.
 const (
 	loadOK      = "ok"
 	loadStarved = "starved"
-	loadWaited  = "waited" // for free clients: it was no open loop
+	loadWaited  = "waited" // requests waited for free clients, so the load was not an open loop
 	quiet       = "quiet"
-	noisy       = "noisy" // or unknown
+	noisy       = "noisy" // the third value for the host is verdictUnknown
 )
 
-// load judges the generator by its own account of how late it was: from due to
-// sent if a client was free, else from due to queued. Waiting for a free client
-// is the target's slowness. Without that account (a run that was cut short),
-// the history has to do: from due to call in the baseline, where clients are
-// mostly free. Where it also said when it was late, each expectation is held
-// against that instead; see [judgement.shaken].
+// assessLoad judges the load generator by the lateness that it reported: the time from due to sent if a client was
+// free, or else from due to queued. Waiting for a free client counts as the target's slowness. If the report is missing
+// because the run was cut short, it uses the time from due to call in the baseline, where clients are mostly free. If
+// the generator also recorded when it stalled, each expectation is checked against those stalls instead; see
+// [judgement.decisiveDisturbance].
 func (rec *record) load(phases []run.Phase) run.Load {
 	out := run.Load{Verdict: loadOK}
 	if b := rec.bed.began; b != nil {
@@ -94,9 +94,9 @@ func (rec *record) load(phases []run.Phase) run.Load {
 	return out
 }
 
-// stalled says that the host's disk stood still where that may be why a sentence
-// about times was missed; empty if it did not, or made it only easier to meet. It is
-// for runs that know only in which phase that was.
+// diskStallExcuse returns a finding if the host's disk stalled in a phase in which that may explain a missed
+// expectation on timing. A stall that made the expectation easier to meet does not count. It applies only to older
+// runs, which record stalls per phase.
 func (rec *record) stalled(p expectation) finding {
 	if p.err != nil || p.Check != expect.Compare || rec.bed.byPeriod() {
 		return finding{}
@@ -111,7 +111,7 @@ func (rec *record) stalled(p expectation) finding {
 	return finding{}
 }
 
-// slowed reports whether a comparison is harder to meet if all was slower in a phase.
+// harderIfSlowIn reports whether a comparison is harder to meet if everything is slower in the given phase.
 func slowed(s expect.Sentence, phase string) bool {
 	quick := wantsFast(s)
 	switch {
@@ -127,20 +127,19 @@ func slowed(s expect.Sentence, phase string) bool {
 	return phase == "fault"
 }
 
-// wantsFast reports whether a comparison is harder to meet the slower its own period is.
+// favorsFastPeriod reports whether a comparison is harder to meet the slower its own period is.
 func wantsFast(s expect.Sentence) bool {
 	return strings.HasPrefix(s.Cmp, ">") == (s.Metric.Name == "throughput")
 }
 
-// Families of faults that may themselves be why a hypervisor withholds CPU time,
-// or why the host's disk stands still.
+// Fault families that can themselves cause CPU steal, or stall the host's disk.
 var (
 	cpuFaults = []string{"cpu", "memory", "gc", "codec", "neighbour"}
 	writers   = []string{"cpu", "memory", "disk", "power", "process", "clock", "codec", "neighbour"}
 )
 
-// blameless reports whether something is judged of a phase, and no fault of one
-// of these families can be why the host was slow in it.
+// judgedWithoutFaults reports whether a phase is judged and no fault of the given families can explain a slow host in
+// it.
 func (rec *record) blameless(phase string, families []string) bool {
 	return phase == "baseline" || counts(phase) && !slices.ContainsFunc(rec.plan.Faults, func(f plan.Fault) bool {
 		family, _, _ := strings.Cut(f.Kind, ".")
@@ -148,7 +147,7 @@ func (rec *record) blameless(phase string, families []string) bool {
 	})
 }
 
-// counts reports whether anything is judged of what happened in a phase.
+// isJudgedPhase reports whether measurements from a phase affect the verdict.
 func counts(phase string) bool { return phase != "before" && phase != "warmup" }
 
 func during(phase string) string {
@@ -184,8 +183,8 @@ func (rec *record) wire() run.Wire {
 	return w
 }
 
-// unfit says why none of the run's times can be trusted; empty if they can. Where
-// it is known when the testbed was late, that is asked for each expectation alone.
+// timingProblem returns a finding if none of the run's timings can be trusted. If the run recorded when the testbed
+// stalled, stalls and host noise are checked for each expectation instead.
 func (rec *record) unfit(res *run.Result) finding {
 	if n, ok := rec.starvedProbe(res.Faults); ok && res.Load.Verdict != loadStarved {
 		n.mark(&res.Host)

@@ -14,11 +14,11 @@ import (
 	"brownout/internal/run"
 )
 
-// Limits within which a load entry is verified.
+// Tolerances for verifying a load entry.
 const (
-	entryTolerance  = 0.03 // of the operations of the whole entry
-	secondTolerance = 0.10 // of those of one second: a stall of 100 ms may move them into the next
-	shareTolerance  = 0.01 // of a share, beside its sampling error
+	entryTolerance  = 0.03 // relative error of the operation count over the whole entry
+	secondTolerance = 0.10 // relative error in one second; a stall of 100 ms can shift that many into the next
+	shareTolerance  = 0.01 // absolute error of a share, in addition to its sampling error
 	hotShare        = "hot key"
 )
 
@@ -42,7 +42,8 @@ func (rec *record) loadEntries(phases []run.Phase) (out []run.LoadEntry) {
 	return rec.withRecovery(out, phases)
 }
 
-// withRecovery returns the entries with the time from the end of each back to the baseline of phases.
+// withRecoveryTimes returns a copy of entries in which Recovery is the time from each entry's end until the clients
+// were back at the baseline.
 func (rec *record) withRecovery(entries []run.LoadEntry, phases []run.Phase) []run.LoadEntry {
 	if entries == nil {
 		return nil
@@ -64,12 +65,12 @@ func (rec *record) withRecovery(entries []run.LoadEntry, phases []run.Phase) []r
 type entryTally struct {
 	start, end int64
 	seconds    []struct{ requested, offered, sent float64 }
-	requested  map[string]float64 // by kind, and [hotShare]
+	requested  map[string]float64 // requested operations by kind, and for [hotShare]
 	found      map[string]float64
-	due        float64 // operations in found
+	due        float64 // number of operations that were due during the entry
 }
 
-// second returns the index of the second that holds a time, or -1.
+// secondIndex returns the index in t.seconds of the second that contains at, or -1.
 func (t *entryTally) second(at int64) int {
 	if at < t.start || at >= t.end {
 		return -1
@@ -77,7 +78,7 @@ func (t *entryTally) second(at int64) int {
 	return min(int((at-t.start)/1e9), len(t.seconds)-1)
 }
 
-// request adds up the schedule.
+// addRequested adds up the operations that the load's schedule requests during the entry.
 func (t *entryTally) request(load plan.Load) {
 	schedule := load.Schedule(time.Duration(t.start))
 	for slot := schedule.Next(); int64(slot.Start) < t.end; slot = schedule.Next() {
@@ -89,7 +90,8 @@ func (t *entryTally) request(load plan.Load) {
 	}
 }
 
-// requestClosed is request for a closed loop. It has no rate, so each slot requests as many operations as it had.
+// addRequestedClosedLoop is like addRequested for a closed loop. A closed loop has no rate, so the operations that
+// occurred in each slot count as requested.
 func (t *entryTally) requestClosed(load plan.Load, ops iter.Seq[*history.Op]) {
 	schedule := load.Schedule(time.Duration(t.start))
 	slot := schedule.Next()
@@ -106,7 +108,7 @@ func (t *entryTally) requestClosed(load plan.Load, ops iter.Seq[*history.Op]) {
 	}
 }
 
-// requestShares divides some operations of a slot among the kinds and the hot key.
+// addRequestedShares divides ops requested operations of a slot among the operation kinds and the hot key.
 func (t *entryTally) requestShares(load plan.Load, slot plan.Slot, ops float64) {
 	mixLeft := ops
 	keysLeft := mixLeft
@@ -128,8 +130,9 @@ func (t *entryTally) requestShares(load plan.Load, slot plan.Slot, ops float64) 
 	t.requested[hotShare] += keysLeft * load.Hot
 }
 
-// add counts the first attempt of an operation. stalls are those of the load generator, in order: an operation that
-// was due in one was offered at its end. A wait for a free client is the target's latency and does not count.
+// add counts the first attempt of an operation. stalls are the load generator's stalls, sorted. An operation that was
+// due during a stall counts as offered at the stall's end. A wait for a free client is the target's latency and is
+// ignored.
 func (t *entryTally) add(o *history.Op, stalls []run.Still) {
 	if o.ID >= history.Again {
 		return
@@ -185,7 +188,7 @@ func (rec *record) verifyEntry(e *run.LoadEntry, load plan.Load, p plan.LoadEntr
 		requested += s.requested
 		offered += s.offered
 		sent += s.sent
-		if off := math.Abs(s.offered - s.requested); off > 1 { // operations are whole
+		if off := math.Abs(s.offered - s.requested); off > 1 { // ignore rounding to whole operations
 			e.Deviation = max(e.Deviation, off/max(s.requested, 1))
 		}
 		if miss == "" && !near(s.offered, s.requested, secondTolerance) {
@@ -219,8 +222,8 @@ func (rec *record) verifyEntry(e *run.LoadEntry, load plan.Load, p plan.LoadEntr
 	}
 }
 
-// near reports whether a count is within a tolerance of the request, beside the few operations that fall on either
-// side of a boundary at random.
+// withinTolerance reports whether offered is within a relative tolerance of requested. It allows two more operations,
+// which can fall on either side of a boundary at random.
 func near(offered, requested, tolerance float64) bool {
 	return math.Abs(offered-requested) <= tolerance*requested+2
 }
@@ -229,7 +232,8 @@ func offeredWords(r run.LoadRates) string {
 	return fmt.Sprintf("offered %.0f/s (requested %.0f/s)", r.OfferedPerS, r.RequestedPerS)
 }
 
-// shares records the mix and the hot key's share that an entry sets, and describes the first that is not as requested.
+// verifyShares records in e the operation mix and the hot key's share that an entry sets. It describes the first share
+// that differs from the request, or returns "".
 func (t *entryTally) shares(e *run.LoadEntry, p plan.LoadEntry, requested float64) (miss string) {
 	if t.due == 0 || requested == 0 {
 		return ""
@@ -246,7 +250,7 @@ func (t *entryTally) shares(e *run.LoadEntry, p plan.LoadEntry, requested float6
 		e.Shares = append(e.Shares, s)
 		off := s.Offered - s.Requested
 		if name == hotShare {
-			off = min(off, 0) // other distributions choose that key too
+			off = min(off, 0) // other distributions also choose that key, so an excess is fine
 		}
 		if math.Abs(off) > shareTolerance+5*math.Sqrt(s.Requested*(1-s.Requested)/t.due)+1/t.due {
 			miss = cmp.Or(miss, fmt.Sprintf("%s was %.1f %% of the operations (requested %.1f %%)",

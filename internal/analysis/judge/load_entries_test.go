@@ -10,7 +10,7 @@ import (
 )
 
 func TestLoadEntriesAreVerifiedAgainstTheHistory(t *testing.T) {
-	// The story offers 50 operations a second, two thirds of them puts.
+	// The healthy run offers 50 operations per second, of which two thirds are puts.
 	for name, c := range map[string]struct {
 		change plan.LoadChange
 		stall  []run.Still

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-// losses groups the lost writes of the load by the node that acknowledged them.
+// lossesByNode groups the lost writes of the load by the node that acknowledged them.
 func (rec *record) losses(lost []run.LostWrite) (out []run.Loss) {
 	if len(lost) == 0 {
 		return nil

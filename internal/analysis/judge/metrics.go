@@ -11,8 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// numbersOf gives the sentences of expect what they ask for, always computed
-// from the operations themselves.
+// metricSource returns the source from which expectations are evaluated. Its metrics are always computed from the
+// individual operations.
 func (j *judgement) numbersOf() metric.Source {
 	n := metric.Source{
 		Latencies: j.rec.latencies, Count: j.rec.count, Completed: j.rec.completed,
@@ -28,7 +28,7 @@ func (j *judgement) numbersOf() metric.Source {
 		j.rec.useRoundTrips(&n)
 	}
 	faults := slices.Clone(j.res.Faults)
-	j.rec.markNotBack(faults) // they may have been computed again, as through a lens
+	j.rec.markNotBack(faults) // the faults may have been recomputed, such as with a correction
 	for _, f := range faults {
 		n.Faults = append(n.Faults, metric.Fault{Fault: f, Fired: j.rec.fired(f.ID)})
 	}
@@ -38,14 +38,14 @@ func (j *judgement) numbersOf() metric.Source {
 
 func (rec *record) fired(id string) bool { return rec.hasEvent(id, run.FaultFired) }
 
-// of returns whether an operation is one of ops.
+// opFilter returns a function that reports whether ops selects an operation.
 func (rec *record) of(ops metric.Ops) func(o *history.Op) bool {
 	if ops.Kind == roundTrips {
 		ops.Kind = allKinds
 	}
 	shard, err := strconv.Atoi(ops.Shard)
 	return func(o *history.Op) bool {
-		if o.Kind == "" { // one that was dropped may have been any
+		if o.Kind == "" { // a dropped operation has no kind, so it matches every filter
 			return true
 		}
 		kind := ops.Kind == allKinds || ops.Kind == string(history.ToolRequest) || ops.Kind == string(o.Kind)
@@ -53,8 +53,8 @@ func (rec *record) of(ops metric.Ops) func(o *history.Op) bool {
 	}
 }
 
-// latencies yields the latency, or the service time, of the selected operations that were due in spans.
-// math.MaxInt64 stands for one that was never sent.
+// latencies yields the latency, or the service time, of the selected operations that were due in spans. math.MaxInt64
+// stands for an operation that was never sent.
 func (rec *record) latencies(ops metric.Ops, service bool, spans []metric.Span) iter.Seq[int64] {
 	return func(yield func(int64) bool) {
 		of := rec.of(ops)
@@ -68,7 +68,7 @@ func (rec *record) latencies(ops metric.Ops, service bool, spans []metric.Span) 
 			}
 			until := rec.lens.returned(o)
 			if ops.Answer {
-				from = rec.lens.called(o) // more clients would not change how soon the store answers one
+				from = rec.lens.called(o) // more clients would not change the time to the first reply
 				until = min(until, o.FirstAnswer())
 			}
 			ns := max(until-from, 0)
@@ -145,13 +145,13 @@ func (rec *record) completed(ops metric.Ops, spans []metric.Span) int64 {
 	return n
 }
 
-// leaderChanges returns when a leader of another term, or another node, took
-// over, by shard, from the start of the workload on. The first election is no change.
+// leaderChanges returns the changes of each shard's leader node or term since the start of the load. The first election
+// does not count.
 func (rec *record) leaderChanges() (out []change) {
-	last := map[int]leader{} // by shard
+	last := map[int]leader{} // the latest leader, by shard
 	hasLed := map[string]bool{}
 	for _, now := range rec.bed.leaders {
-		for _, node := range now.many { // of many leaders, one that returns replaces no other
+		for _, node := range now.many { // with several leaders, only a node's first leadership is a change
 			if !hasLed[node] && now.at >= 0 {
 				out = append(out, change{now.at, strconv.Itoa(now.shard)})
 			}
@@ -168,7 +168,7 @@ func (rec *record) leaderChanges() (out []change) {
 	return out
 }
 
-// A change of a shard's leader.
+// A leaderChange is the time at which a shard's leader changed.
 type change struct {
 	at    int64
 	shard string

@@ -18,7 +18,7 @@ const (
 	diskStalled = "disk_stalled"
 )
 
-// A noise is a measurement of the host with its period and threshold, and the same in words.
+// A noise is a measurement of the host with its period and threshold, and a message that describes it.
 type noise struct {
 	run.NoiseCause
 	why string
@@ -30,10 +30,10 @@ func newNoise(metric, period string, s span, share, limit float64) noise {
 	}}
 }
 
-// used puts the measurement into words; when is its period.
+// describe formats the measurement. periodText describes its period.
 func (n noise) used(when string) string {
 	percent := fmt.Sprintf("%.0f %%", n.Share*100)
-	if math.Round(n.Share*100) == math.Round(n.Limit*100) { // "30 % (limit 30 %)" would explain nothing
+	if math.Round(n.Share*100) == math.Round(n.Limit*100) { // add a digit to avoid "30 % (limit 30 %)"
 		percent = fmt.Sprintf("%.1f %%", n.Share*100)
 	}
 	switch n.Metric {
@@ -45,13 +45,14 @@ func (n noise) used(when string) string {
 	return fmt.Sprintf("other programs used %s of the host's CPU time %s", percent, when)
 }
 
-// exceeding sets the words of a measurement above its threshold; word introduces the threshold.
+// withLimitMessage returns n with the message for a measurement above its threshold. limitLabel precedes the threshold
+// in the message.
 func (n noise) exceeding(when, word string) noise {
 	n.why = fmt.Sprintf("%s (%s %.0f %%)", n.used(when), word, n.Limit*100)
 	return n
 }
 
-// mark makes the host noisy, unless an earlier measurement has.
+// markNoisy records n as the cause of a noisy host in h, unless h already has a cause.
 func (n noise) mark(h *run.Noise) {
 	if h.Noise == noisy {
 		return
@@ -68,7 +69,7 @@ func fromTo(s span) string {
 	return fmt.Sprintf("from %s to %s", quantity.At(s.start), quantity.At(s.end))
 }
 
-// noise takes the worst phase of each measurement of the host.
+// assessHost judges the host's noise by the worst phase of each host measurement.
 func (rec *record) noise(phases []run.Phase) run.Noise {
 	out := run.Noise{Noise: quiet}
 	for _, p := range phases {
@@ -127,8 +128,8 @@ func (rec *record) noise(phases []run.Phase) run.Noise {
 	return out
 }
 
-// quietDespite explains the measurements that leave this run's host quiet, and might make that of
-// another run noisy.
+// describeToleratedNoise describes the measurements that did not make this run's host count as noisy, but are high
+// enough that they might in another run.
 func quietDespite(foreign, stolen, testbed noise) string {
 	var all []string
 	note := func(n noise, busy float64) {
@@ -147,8 +148,8 @@ func quietDespite(foreign, stolen, testbed noise) string {
 	return strings.Join(all, "; ")
 }
 
-// busy says that others used enough of the host to explain a missed expectation
-// about times, though not so much that met ones mean nothing; empty if they did not.
+// busyHostExcuse returns a finding if other programs or CPU steal took enough CPU time in some phase to explain a
+// missed expectation on timing. This threshold is lower than the one that invalidates met expectations.
 func (rec *record) busy() finding {
 	for _, h := range rec.bed.hosts {
 		var n noise
@@ -164,9 +165,9 @@ func (rec *record) busy() finding {
 	return finding{}
 }
 
-// crowded finds that others had enough of the host's CPU time in spans to be why an
-// expectation was missed. It finds nothing for runs that do not say when it was. What passed in
-// spite of them needs no excuse, and what passed because of them is found by [judgement.shaken].
+// contentionIn reports whether other programs, CPU steal or an outer quota took enough CPU time in spans to explain a
+// missed expectation. It finds nothing in runs that did not record when contention occurred. An expectation that passed
+// despite contention needs no excuse, and [judgement.decisiveDisturbance] finds one that passed because of it.
 func (rec *record) crowded(spans []span) (noise, bool) {
 	if n, ok := rec.throttled(spans, busyThrottled); ok {
 		return n, true

@@ -9,14 +9,15 @@ import (
 	"brownout/internal/run"
 )
 
-// oomKills returns the first OOM kill at a limit that the scenario declares, which fails the run, and the first one
-// from outside the run, which makes it inconclusive. A kill under a fault that itself takes the memory is neither.
+// oomKills returns the first OOM kill at a limit that the scenario declares, which fails the run, and the first OOM
+// kill caused from outside the run, which makes it inconclusive. A kill during a fault that itself consumes the memory
+// is ignored.
 func (j *judgement) oomKills() (declared, outside finding) {
 	for _, e := range j.rec.events {
 		if e.Type != run.NodeOOM {
 			continue
 		}
-		d, _ := run.Unpack[run.OOMData](e) // validated when it was read
+		d, _ := run.Unpack[run.OOMData](e) // the event was validated when it was read
 		active := func(kinds ...string) int {
 			return slices.IndexFunc(j.res.Faults, func(f run.Fault) bool {
 				return matches(f.Kind, kinds...) && slices.Contains(f.Nodes, e.Node) &&

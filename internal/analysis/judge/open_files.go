@@ -9,11 +9,11 @@ import (
 	"brownout/internal/run"
 )
 
-// ampleFiles is the limit of open files that servers usually ask for. A store that exhausts it has a leak.
+// ampleFileLimit is the limit of open files that servers usually request. A store that exhausts it has a leak.
 const ampleFiles = 65535
 
-// excuseFileLimit makes a run inconclusive in which a process ran out of open files under the low limit that it
-// inherited from brownout's caller. A violation stands, and so does a failure under a limit that the scenario sets.
+// excuseFileLimit makes a run inconclusive if a process ran out of open files under a low limit that it inherited from
+// brownout's caller. It does not change a violation, or a failure under a limit that the scenario sets.
 func (j *judgement) excuseFileLimit() {
 	res := j.res
 	limit := j.rec.manifest.Host.FileLimit

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-// periods returns the latency during each fault, load entry and action that started.
+// entryPeriods returns the operation metrics during each fault, load entry and action that started.
 func (rec *record) periods(res *run.Result) (out []run.Period) {
 	spans := map[string][]metric.Span{}
 	add := func(id, kind string, start, end int64) {
@@ -37,7 +37,7 @@ func (rec *record) periods(res *run.Result) (out []run.Period) {
 	return out
 }
 
-// opsIn is [Numbers] of all operations together, over several spans.
+// opMetricsIn is like [Numbers] for all kinds of operations together, over several spans.
 func (rec *record) opsIn(spans []metric.Span) run.Ops {
 	var t tally
 	deadline := rec.index().deadline
@@ -54,7 +54,7 @@ func (rec *record) opsIn(spans []metric.Span) run.Ops {
 	return rec.withRoundTrips(t.ops(float64(rec.length(spans))/1e9), spans)
 }
 
-// addPlanned adds the scenario's selector and time to faults, which are in the plan's order.
+// addPlannedDetails adds the scenario's selector and planned time to faults, which must be in the plan's order.
 func (rec *record) addPlanned(faults []run.Fault) {
 	origin := int64(0)
 	for _, p := range rec.plan.Phases {

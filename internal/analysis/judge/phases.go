@@ -13,9 +13,9 @@ import (
 	"brownout/internal/stats"
 )
 
-// phases returns the run's phases as they began, each until the next, and the
-// numbers of each. The last ends with the plan, or with the load if that was
-// sooner: an interrupted run. Recovery does not begin while a fault overruns.
+// phaseResults returns the run's phases with their actual times and their metrics. Each phase lasts until the next one
+// starts. The last phase ends as planned, or with the load if the run was interrupted. The recovery phase does not
+// start while a fault overruns.
 func (rec *record) phases() []run.Phase {
 	out := []run.Phase{}
 	for _, e := range rec.index().sorted {
@@ -40,10 +40,11 @@ func (rec *record) phases() []run.Phase {
 	return out
 }
 
-// withFaultPhase adds the fault phase that a plan lacks if none of its entries has a planned length. The recovery waits
-// for such an entry, like a restart, and that time must not count as baseline. events are in the order of time.
+// withFaultPhase adds the fault phase that a plan lacks if none of its entries has a planned length. The recovery phase
+// waits for such an entry, for example a restart, and that time must not count as baseline. events must be sorted by
+// time.
 func withFaultPhase(phases []run.Phase, events []run.Event) []run.Phase {
-	const instant = 1e8 // ns; the recovery is not postponed for less
+	const instant = 1e8 // ns; a shorter wait does not postpone the recovery phase
 	first := slices.IndexFunc(events, func(e run.Event) bool {
 		return e.Type == run.FaultFired || e.Type == run.ActionStarted
 	})
@@ -59,7 +60,8 @@ func withFaultPhase(phases []run.Phase, events []run.Event) []run.Phase {
 	return slices.Insert(phases, i, fault)
 }
 
-// fromTrigger adds the wait for the first trigger to the baseline, unless another entry starts the fault phase.
+// extendBaselineToTrigger adds the wait for the first trigger to the baseline, unless another entry starts the fault
+// phase.
 func (rec *record) fromTrigger(phases []run.Phase) []run.Phase {
 	i := slices.IndexFunc(phases, func(p run.Phase) bool { return p.Name == "fault" })
 	events := rec.index().sorted
@@ -88,7 +90,7 @@ func (rec *record) fromTrigger(phases []run.Phase) []run.Phase {
 	return phases
 }
 
-// overrun returns the end of the last fault that was active well past its planned end, or 0.
+// overrunEnd returns the end of the last fault that was active well past its planned end, or 0.
 func (rec *record) overrun() (end int64) {
 	for _, e := range rec.events {
 		if e.Type != run.FaultHealed {
@@ -101,20 +103,21 @@ func (rec *record) overrun() (end int64) {
 	return end
 }
 
-// end is when the load ended: by plan, or before.
+// loadEnd returns the time at which the load ended, either as planned or earlier.
 func (rec *record) end() int64 { return rec.index().end() }
 
 func (rec *record) findEnd() int64 {
 	end := int64(math.MaxInt64)
 	if n := len(rec.plan.Phases); n > 0 {
 		end = int64(rec.plan.Phases[n-1].End)
-		if e, ok := rec.last(run.PhaseStarted); ok && e.Phase == "recovery" { // it waits for the last heal
-			if late := e.T - int64(rec.plan.Phases[n-1].Start); late > 1 { // no event has the time 0
+		if e, ok := rec.last(run.PhaseStarted); ok && e.Phase == "recovery" { // recovery starts after the last heal
+			// recorded times are at least 1, even if planned for 0
+			if late := e.T - int64(rec.plan.Phases[n-1].Start); late > 1 {
 				end += late
 			}
 		}
 	}
-	if e, ok := rec.last(run.Violated); ok { // the load went on only for answers
+	if e, ok := rec.last(run.Violated); ok { // after a violation, the load only waited for replies
 		end = min(end, e.T)
 	}
 	if e, ok := rec.last(run.LoadEnded); ok {
@@ -134,13 +137,13 @@ func (rec *record) findEnd() int64 {
 	return end
 }
 
-// A tally collects the operations of one kind in an interval.
+// An opTally accumulates the counts and latencies of operations in an interval.
 type tally struct {
 	ok, fail, unknown, done int64
 	late, queued, aborts    int64
 	resent, sends           int64
 	response, service       stats.Hist
-	means, meanSum          int64 // of requests from interval summaries
+	means, meanSum          int64 // count and latency sum of the requests derived from interval summaries
 }
 
 func (t *tally) add(o *history.Op, d Deadline) {
@@ -203,7 +206,7 @@ func Numbers(
 	return numbersIn(ops, d, &plan.Target{Config: map[string]string{"shards": strconv.Itoa(ofShards)}}, start, end)
 }
 
-// numbersIn is [Numbers] for the shards of a target.
+// opMetricsForTarget is like [Numbers], but takes the shards from a target.
 func numbersIn(
 	ops *history.Table, d Deadline, target *plan.Target, start, end int64,
 ) (kinds map[string]run.Ops, shards []run.Ops) {
@@ -221,7 +224,7 @@ func numbersIn(
 			tallies[string(o.Kind)] = &tally{}
 		}
 		into := []*tally{tallies[string(o.Kind)], all, &byShard[shardOf(target, o.Key)]}
-		for _, t := range into[:min(ofShards+1, len(into))] { // one shard has no numbers of its own
+		for _, t := range into[:min(ofShards+1, len(into))] { // skip the per-shard tally if there is only one shard
 			if due {
 				t.add(o, d)
 			}
@@ -243,7 +246,7 @@ func numbersIn(
 	return kinds, shards
 }
 
-// phase returns the phase called name.
+// findPhase returns the phase called name.
 func phase(phases []run.Phase, name string) (run.Phase, bool) {
 	i := slices.IndexFunc(phases, func(p run.Phase) bool { return p.Name == name })
 	if i < 0 {
@@ -252,7 +255,7 @@ func phase(phases []run.Phase, name string) (run.Phase, bool) {
 	return phases[i], true
 }
 
-// faults returns what became of each planned fault, in the plan's order.
+// faultResults returns the outcome of each planned fault, in the plan's order.
 func (rec *record) faults(phases []run.Phase) []run.Fault {
 	out := make([]run.Fault, 0, len(rec.plan.Faults))
 	var ended []recoveryTime
@@ -273,14 +276,16 @@ func (rec *record) faults(phases []run.Phase) []run.Fault {
 		}
 		out = append(out, f)
 		if fired && healed {
-			ended = append(ended, recoveryTime{f.End, &out[len(out)-1].Recovery}) // out never moves
+			// The pointer stays valid, because out was allocated with its final capacity.
+			ended = append(ended, recoveryTime{f.End, &out[len(out)-1].Recovery})
 		}
 	}
 	rec.timeRecoveries(ended, phases)
 	return out
 }
 
-// restartTime returns the longest time from a start of one of a fault's nodes during the fault until it was ready.
+// restartTime returns the longest time that one of a fault's nodes took from a start during the fault until it was
+// ready.
 func (rec *record) restartTime(f *run.Fault) (longest int64) {
 	if !strings.HasPrefix(f.Kind, "process.") && f.Kind != "power.loss" {
 		return 0
@@ -302,7 +307,7 @@ func (rec *record) restartTime(f *run.Fault) (longest int64) {
 	return longest
 }
 
-// follow reads the events of one fault into f.
+// readFaultEvents fills in f from the events of that fault.
 func (rec *record) follow(f *run.Fault) (fired, healed bool) {
 	for _, e := range rec.index().byFault[f.ID] {
 		switch e.Type {
@@ -330,7 +335,7 @@ func (rec *record) follow(f *run.Fault) (fired, healed bool) {
 				}
 			}
 		case run.TriggerFired, run.TriggerExpired:
-			if t, err := run.Unpack[run.Trigger](e); err == nil { // the events were checked when they were read
+			if t, err := run.Unpack[run.Trigger](e); err == nil { // the events were validated when they were read
 				f.Trigger = &t
 			}
 			if e.Type == run.TriggerExpired {

@@ -32,10 +32,10 @@ func (j *judgement) excuseHostPolicy() {
 	j.excuse(denial)
 }
 
-// mayExplainVerdict reports whether a denial hit the party that the verdict blames, at a time when it could matter.
-// Programs often tolerate a denial, so one at a node's start does not excuse a failure under load.
+// mayExplainVerdict reports whether a denial affected the component that the verdict blames, at a time when it could
+// matter. Programs often tolerate a denial, so a denial at a node's start does not excuse a failure under load.
 func (j *judgement) mayExplainVerdict(denial run.Event) bool {
-	d, _ := run.Unpack[run.DenialData](denial) // validated when it was read
+	d, _ := run.Unpack[run.DenialData](denial) // the event was validated when it was read
 	switch j.res.Reason {
 	case run.ToolBroken, run.ClientBroken, run.CheckNotRun, run.SetupFailed, run.TestbedBroken:
 		return true

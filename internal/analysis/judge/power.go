@@ -8,8 +8,9 @@ import (
 	"brownout/internal/run"
 )
 
-// withPowerModel adds to the reason of a violation or a failure whether it needs `names: synced`.
-// Such a loss is a gap against POSIX; one under the default model happens on common file systems.
+// withPowerModel extends the reason for a violation or failure with whether it requires the strict power loss model,
+// `names: synced`. A loss under only that model is a POSIX compliance gap, while a loss under the default model can
+// happen on common file systems.
 func withPowerModel(v run.Verdict, f finding, faults []run.Fault) finding {
 	if v == run.Violation || v == run.Fail && f.kind != run.Missed {
 		f.why = join(f.why, powerModel(faults))
@@ -17,7 +18,8 @@ func withPowerModel(v run.Verdict, f finding, faults []run.Fault) finding {
 	return f
 }
 
-// beforeViolation returns the faults that can have caused a run's first violation; all, if its time is unknown.
+// faultsBeforeViolation returns the faults that started before a run's first violation, or all faults if the time of
+// the violation is unknown.
 func beforeViolation(res *run.Result) []run.Fault {
 	at := int64(math.MaxInt64)
 	for _, v := range res.Consistency.Violations {
@@ -35,8 +37,8 @@ func beforeViolation(res *run.Result) []run.Fault {
 	return slices.DeleteFunc(slices.Clone(res.Faults), func(f run.Fault) bool { return f.Start > at })
 }
 
-// underStrictNames limits a broken guarantee to the strict model, if that model took names
-// which common file systems keep.
+// qualifyForStrictModel notes that a guarantee was broken under the strict power loss model (`names: synced`), if that
+// model reverted directory entries that common file systems keep.
 func underStrictNames(b run.Breach, faults []run.Fault) run.Breach {
 	strictOnly := func(f run.Fault) bool { n, _ := f.Measured["strict_only_n"].(float64); return n > 0 }
 	if b.Verdict == run.GuaranteeBroken && slices.ContainsFunc(faults, strictOnly) {
@@ -45,13 +47,13 @@ func underStrictNames(b run.Breach, faults []run.Fault) run.Breach {
 	return b
 }
 
-// powerModel says which model the power losses of a run needed; "" if the run had none, or does
-// not record it.
+// describePowerModel explains which power loss model the run's losses require. It returns "" if the run had no power
+// loss or did not record that information.
 func powerModel(faults []run.Fault) string {
 	var measured, strict, unmeasured, common bool
 	var names, files string
 	for _, f := range faults {
-		if f.Kind != "power.loss" || f.Provider == "" { // no provider: it never fired
+		if f.Kind != "power.loss" || f.Provider == "" { // a fault without a provider never fired
 			continue
 		}
 		synced := f.Requested["names"] == "synced"

@@ -26,7 +26,7 @@ func TestVerdictNamesThePowerModel(t *testing.T) {
 		verdict run.Verdict
 		reason  run.Reason
 		faults  []run.Fault
-		want    string // the start of what is added
+		want    string // expected prefix of the appended text
 	}{
 		{
 			"only the strict model lost something", run.Violation, run.WriteLost,

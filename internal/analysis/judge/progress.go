@@ -12,14 +12,14 @@ import (
 	"brownout/internal/run"
 )
 
-// A cluster that is whole needs some time for an election, and clients need
-// some to find the leader. Beyond it, silence is a hang.
+// Even a healthy cluster needs some time for an election, and clients need time to find the leader. A longer period
+// without acknowledged writes is a hang.
 const (
 	hangAfter = 5 * time.Second
-	hangTried = 3 // writes that must have been tried
+	hangTried = 3 // minimum number of attempted writes for a hang
 )
 
-// Words of run.Progress and run.Replicas.
+// Verdicts of run.Progress and run.Replicas.
 const (
 	progressOK = "ok"
 	stalled    = "stalled"
@@ -28,10 +28,9 @@ const (
 	unknown    = "unknown"
 )
 
-// progress looks for the longest time in which writes were tried and none was
-// acknowledged. Where no fault was in force for so long, all nodes were healthy
-// and should have answered: that is a hang. Shards are looked at one by one, for
-// one may hang while the others go on.
+// assessProgress finds the longest period in which writes were attempted and none was acknowledged. If it lasted
+// hangThreshold while no fault was active and all nodes were up, it is a hang. Each shard is examined separately,
+// because one shard may hang while the others work.
 func (rec *record) progress(faults []run.Fault) run.Progress {
 	switch source := rec.plan.Load.Source(); {
 	case !source.Adjustable:
@@ -43,13 +42,13 @@ func (rec *record) progress(faults []run.Fault) run.Progress {
 	severity := []string{progressOK, stalled, unknown, hang}
 	any := false
 	whole := rec.silences(span{always.start, rec.end()})
-	inQuiet := make([][]silence, len(whole)) // by shard
+	inQuiet := make([][]silence, len(whole)) // the write gaps in each fault-free period, by shard
 	long := slices.ContainsFunc(whole, func(s silence) bool {
 		return s.longest.End-s.longest.Start >= int64(hangAfter)
 	})
 	for _, quiet := range rec.quiet(faults) {
 		if quiet.end-quiet.start < int64(hangAfter) || !long && quiet.end <= rec.end() {
-			continue // no silence in it can be a hang
+			continue // this period cannot contain a hang
 		}
 		for shard, s := range rec.silences(quiet) {
 			inQuiet[shard] = append(inQuiet[shard], s)
@@ -75,20 +74,20 @@ func (rec *record) progress(faults []run.Fault) run.Progress {
 	return worst
 }
 
-// attempted reports whether an operation is a write that was sent.
+// isAttemptedWrite reports whether an operation is a write that was sent.
 func attempted(o *history.Op) bool {
 	return !o.Kind.IsRead() && (o.Error == "" || o.Return > o.Call)
 }
 
-// findWrite returns the first matching write to a shard that had not ended before the load did.
+// findWriteAtLoadEnd returns the first matching write to a shard that was still unfinished when the load ended.
 func (rec *record) findWrite(shard int, match func(*history.Op) bool) *history.Op {
 	return rec.find(span{rec.end(), always.end}, func(o *history.Op) bool {
 		return match(o) && shardOf(&rec.plan.Target, o.Key) == shard
 	})
 }
 
-// progressOf judges a shard by its silences in the whole run and in the fault-free periods. noWrite is
-// the subject of its reasons.
+// shardProgress judges a shard by its write gaps in the whole run and in the fault-free periods. noWrite starts its
+// messages, as in "no write to shard 1".
 func (rec *record) progressOf(whole silence, inQuiet []silence, noWrite string) run.Progress {
 	var longest, excused, drained run.Progress
 	for _, s := range inQuiet {
@@ -152,9 +151,8 @@ func (rec *record) progressOf(whole silence, inQuiet []silence, noWrite string) 
 	return longest
 }
 
-// stood returns for how long of s the load generator itself stood still, by its
-// own account of when it did. Without that, as in older runs, the longest that it
-// ever was late may have been then.
+// generatorStallTime returns how long the load generator stalled during s, according to its own records. Older runs
+// lack those records, so for them it assumes that the generator's maximum lateness fell within s.
 func (rec *record) stood(s span) (sum int64) {
 	l := rec.bed.load
 	switch {
@@ -169,12 +167,13 @@ func (rec *record) stood(s span) (sum int64) {
 	return sum
 }
 
+// A span is the half-open interval [start, end), in ns since the start of the run.
 type span struct{ start, end int64 }
 
-// A silence describes the writes to one shard in a period.
+// A writeGaps tracks the longest time without an acknowledged write on one shard in a period.
 type silence struct {
-	longest      run.Progress // from a write's call to the next acknowledgement, or to the end of the period
-	open         run.Progress // the calls since the last acknowledgement
+	longest      run.Progress // the longest gap: from a write's call to the next acknowledgement or the period's end
+	open         run.Progress // the gap since the last acknowledgement
 	tried, acked bool
 	firstAck     int64
 }
@@ -195,7 +194,7 @@ func (s *silence) end(at int64) {
 	s.open = run.Progress{}
 }
 
-// merge takes sorted calls and acknowledgements. A call at the time of an acknowledgement follows it.
+// merge processes sorted call and acknowledgement times. If both are equal, the acknowledgement comes first.
 func (s *silence) merge(calls, acks []int64) {
 	if len(acks) > 0 && !s.acked {
 		s.acked = true
@@ -212,7 +211,7 @@ func (s *silence) merge(calls, acks []int64) {
 	}
 }
 
-// silences returns the silence of each shard in a period.
+// writeGapsByShard returns the write gaps of each shard in a period.
 func (rec *record) silences(period span) []silence {
 	out := make([]silence, rec.plan.Target.Shards())
 	calls := make([][]int64, len(out))
@@ -241,17 +240,16 @@ func (rec *record) silences(period span) []silence {
 	return out
 }
 
-// quiet returns the times of the run in which no fault was in force and every
-// node was up, and not stopped by something else either.
+// faultFreeSpans returns the periods of the run in which no fault was active, and every node was up and not stalled.
 func (rec *record) quiet(faults []run.Fault) []span {
 	end := rec.end()
 	busy := []span{}
 	for _, f := range faults {
 		if f.End > 0 {
 			until := f.End
-			_, restarts := f.Requested["restart_ns"] // it is over when its nodes are ready: see below
+			_, restarts := f.Requested["restart_ns"] // a restart ends when its nodes are ready; see unavailablePeriods
 			if f.Healed != run.HealedYes && !restarts {
-				until = end // who knows
+				until = end // the fault may have lasted until the end
 			}
 			busy = append(busy, span{f.Start, until})
 		}
@@ -277,7 +275,7 @@ func (rec *record) quiet(faults []run.Fault) []span {
 	return out
 }
 
-// replicas compares the digests that the nodes gave of their states.
+// compareReplicas compares the digests that the nodes reported for their states.
 func (rec *record) replicas() run.Replicas {
 	out := run.Replicas{Verdict: progressOK, States: []run.Replica{}}
 	var missing []string
@@ -288,14 +286,14 @@ func (rec *record) replicas() run.Replicas {
 		}
 		out.States = append(out.States, run.Replica{Node: r.node, Shard: or0(r.Shard), Applied: int64(r.Applied), SHA256: r.SHA256})
 	}
-	sets := map[string]string{} // by node
+	sets := map[string]string{} // replica set by node name
 	for _, n := range rec.nodes {
 		sets[n.Name] = n.Set
 	}
 	compared := 0
 	wanted := 0
 	for i, a := range out.States {
-		peers := 0 // before it, of its shard
+		peers := 0 // number of earlier states of the same shard and replica set
 		for _, b := range out.States[:i] {
 			if a.Shard != b.Shard || sets[a.Node] != sets[b.Node] {
 				continue
@@ -327,12 +325,12 @@ func (rec *record) replicas() run.Replicas {
 		out.Verdict = unknown
 		out.Why = "the nodes were at different applied log indexes when their digests were read"
 	case len(out.States) == 0:
-		out.Verdict = unknown // nobody asked
+		out.Verdict = unknown // no digests were requested
 	}
 	return out
 }
 
-// shardName says which shard it is, where there are several.
+// shardSuffix returns " shard N" if the target has several shards, or else "".
 func (rec *record) shardName(shard int) string {
 	if rec.plan.Target.Shards() == 1 {
 		return ""
@@ -340,7 +338,7 @@ func (rec *record) shardName(shard int) string {
 	return fmt.Sprintf(" shard %d", shard)
 }
 
-// overlap counts the operations that were open while each fault was in force.
+// countOverlaps counts the operations that were in flight while each fault was active.
 func (rec *record) overlap(faults []run.Fault) {
 	for i := range faults {
 		f := &faults[i]

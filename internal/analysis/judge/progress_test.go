@@ -13,7 +13,7 @@ func state(node string, applied float64, sum string) run.Event {
 	return run.Event{T: 13 * s, Type: run.ReplicaState, Node: node, Data: map[string]any{"applied": applied, "sha256": sum}}
 }
 
-// silence makes all writes that were called in [from, to) unknown.
+// timeOutWrites makes all writes that were called in [from, to) time out with an unknown outcome.
 func (st *story) silence(from, to int64) {
 	for i := range st.ops {
 		if o := &st.ops[i]; o.Call >= from && o.Call < to && o.Kind != history.Get {
@@ -25,7 +25,7 @@ func (st *story) silence(from, to int64) {
 
 func sharded(st *story) { st.plan.Target.Config = map[string]string{"shards": "3"} }
 
-// silenceShard is silence for the writes to one of three shards.
+// timeOutShardWrites is like timeOutWrites for the writes to one of three shards.
 func (st *story) silenceShard(shard int, from, to int64) {
 	rest := st.ops
 	st.ops = nil
@@ -168,7 +168,7 @@ func TestProgressAndReplicas(t *testing.T) {
 	}
 }
 
-// stills lets the load generator stand still from each first time to each second.
+// setGeneratorStalls records stalls of the load generator. times holds pairs of start and end times.
 func (st *story) stills(times ...int64) {
 	var all []any
 	for i := 0; i < len(times); i += 2 {
@@ -177,7 +177,7 @@ func (st *story) stills(times ...int64) {
 	st.event(run.LoadEnded).Data["still"] = all
 }
 
-// longer lets the workload go on until 16 s.
+// extendLoad extends the load until 16 s.
 func (st *story) longer() {
 	st.event(run.LoadEnded).T = 16 * s
 	n := len(st.ops)
@@ -192,7 +192,7 @@ func (st *story) longer() {
 	}
 }
 
-// longFault lets the fault last until 11 s.
+// extendFault extends the fault until 11 s.
 func (st *story) longFault() {
 	st.event(run.FaultHealed).T = 11 * s
 	st.event(run.FaultVerified).T = 11*s + 200*ms

@@ -7,14 +7,15 @@ import (
 	"brownout/internal/run"
 )
 
-// A CPU quota around brownout, as on a CI job, stalls the load generator, the nodes' disks and their links while the
-// host's CPUs look idle. These are shares of a period in which it did.
+// An outer CPU quota on brownout, as in a CI job, stalls the load generator, the nodes' disks and their links while the
+// host's CPUs look idle. These limits are fractions of a period in which brownout was throttled.
 const (
-	maxThrottled  = 0.01 // moves a p99
-	busyThrottled = 0.15 // lets queues grow, so it may explain any missed expectation
+	maxThrottled  = 0.01 // enough to move a p99
+	busyThrottled = 0.15 // enough for queues to grow, so it may explain any missed expectation
 )
 
-// throttled measures the outer quota in spans, which are in order and apart, and reports whether it exceeds limit.
+// throttlingIn measures the throttling by an outer CPU quota in spans, which must be sorted and disjoint. It reports
+// whether the throttled fraction exceeds limit.
 func (rec *record) throttled(spans []span, limit float64) (noise, bool) {
 	var all, lost float64
 	quota := ""
@@ -43,7 +44,7 @@ func quotaNoise(quota string, s span, lost, all float64) noise {
 	return n
 }
 
-// quotaStalls returns the parts of the run in which the outer quota throttled brownout.
+// quotaStalls returns the periods in which an outer CPU quota throttled brownout.
 func (rec *record) quotaStalls() (out []disturbance) {
 	for _, h := range rec.bed.hosts {
 		for _, p := range h.Parts {

@@ -15,17 +15,17 @@ import (
 	"brownout/internal/stats"
 )
 
-// A Recording is a run that is open for a campaign's queries. Its Source differs from that of expectations, because a
-// campaign ranks runs against each other:
+// A Recording is a recorded run that has been opened for a campaign's queries. Its Source differs from the one that
+// expectations use, because a campaign ranks runs against each other:
 //
 //   - An operation that did not succeed takes at least the timeout, so a store does not win by refusing at once.
-//   - If the load alternated with another, only operations in its own time slices count.
+//   - If the load alternated with another load, only operations in its own time slices count.
 type Recording struct {
 	metric.Source
 	rec *record
 }
 
-// Open reads the run in fsys, whose result is res, as far as queries need it.
+// Open reads as much of the run in fsys as the queries need. res is the run's result.
 func Open(ctx context.Context, fsys fs.FS, res run.Result, queries ...metric.Query) (*Recording, error) {
 	rec := &record{fsys: fsys, table: &history.Table{}, beside: &history.Table{}, dropped: &history.Table{}}
 	r := &Recording{rec: rec}
@@ -35,9 +35,9 @@ func Open(ctx context.Context, fsys fs.FS, res run.Result, queries ...metric.Que
 	rec.findDropped()
 	rec.entries = res.LoadEntries
 	r.Source = (&judgement{rec: rec, res: &res}).numbersOf()
-	r.Interval = 0 // time slices and trials cut through a tool's summaries, so parts of them count
+	r.Interval = 0 // time slices and trials split a tool's summaries, so partial summaries count
 	r.RecoveryShown = stats.RecoveryShown
-	if turns := rec.plan.Load.Turns; turns != nil { // it counts only while the load is offered
+	if turns := rec.plan.Load.Turns; turns != nil { // only the load's own time slices confirm a recovery
 		from := max(rec.offered(rec.end())-stats.RecoveryShown, 0)
 		r.RecoveryShown = rec.end() - int64(turns.When(time.Duration(from)))
 	}
@@ -58,7 +58,8 @@ func (r *Recording) Close() error {
 // Scheduled returns the operations of the load.
 func (r *Recording) Scheduled() *history.Table { return r.rec.table }
 
-// readFor reads the plan, the events and the history. It runs the workload's checker only for a derived operation.
+// readForQueries reads the plan, the events and the history. It runs the workload's checker only if a query needs an
+// operation that the checker derives.
 func (rec *record) readFor(ctx context.Context, queries []metric.Query) (err error) {
 	if err = run.ReadJSON(rec.fsys, run.PlanFile, &rec.plan); err != nil {
 		return err
@@ -133,7 +134,8 @@ func (r *Recording) latencies(ops metric.Ops, service bool, spans []metric.Span)
 	}
 }
 
-// handover is the start of a time slice that does not count: the other cluster's last operations may be in flight.
+// sliceHandoverTime is the time at the start of a time slice that is not measured, because the other cluster's last
+// operations may still be in flight.
 const handover = int64(50 * time.Millisecond)
 
 // ownSlices returns the parts of spans in which the load had the host to itself.

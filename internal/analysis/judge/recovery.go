@@ -13,7 +13,8 @@ import (
 	"brownout/internal/run"
 )
 
-// classifyRecovery sets res.Recovery from the time after the last trigger, and corrects a hang that overload explains.
+// classifyRecovery sets res.Recovery from the period after the last fault, load entry or action. It also reclassifies a
+// hang that overload explains.
 func (rec *record) classifyRecovery(res *run.Result) {
 	during, triggered := phase(res.Phases, "fault")
 	after, ok := phase(res.Phases, "recovery")
@@ -76,7 +77,8 @@ func (rec *record) classifyRecovery(res *run.Result) {
 	rec.explainHang(res)
 }
 
-// explainOutage says how clients saw an outage that lasted at least until a time, and when it ended.
+// explainOutage describes the clients' errors in an outage that lasted at least to the time until, and when the outage
+// ended.
 func (rec *record) explainOutage(r recovery.Run, until int64) (why string) {
 	late := span{(r.Start + until) / 2, until}
 	var tally errorTally
@@ -107,7 +109,8 @@ func (rec *record) explainOutage(r recovery.Run, until int64) (why string) {
 		quantity.Time(back-r.Start))
 }
 
-// leaderlessSince reports whether a store with one shard had no leader during all of s, and since when.
+// leaderlessSince reports whether a store with one shard had no leader during all of s, and returns the time at which
+// it lost its leader.
 func (rec *record) leaderlessSince(s span) (since int64, leaderless bool) {
 	for _, l := range rec.bed.leaders {
 		if l.at <= s.end {
@@ -118,7 +121,7 @@ func (rec *record) leaderlessSince(s span) (since int64, leaderless bool) {
 	return since, leaderless && since <= s.start && rec.bed.shards == 1
 }
 
-// firstTrigger returns the start of the first fault, load entry or action, or latest if that is earlier.
+// firstEntryStart returns the start of the first fault, load entry or action, or latest if that is earlier.
 func firstTrigger(res *run.Result, latest int64) int64 {
 	for _, f := range res.Faults {
 		latest = min(latest, f.Start)
@@ -132,8 +135,8 @@ func firstTrigger(res *run.Result, latest int64) int64 {
 	return latest
 }
 
-// unlessHostBusy withdraws the claim that the store lost capacity if the host had less CPU time to give than in the
-// baseline.
+// unlessHostBusy returns r, but makes its class unknown if r blames lost capacity and the host had less CPU time
+// available than in the baseline.
 func (rec *record) unlessHostBusy(r run.Recovery, base run.Phase) *run.Recovery {
 	if r.SustainedBy != run.ByLostCapacity {
 		return &r
@@ -148,8 +151,9 @@ func (rec *record) unlessHostBusy(r run.Recovery, base run.Phase) *run.Recovery 
 	return &r
 }
 
-// explainHang reclassifies a time without acknowledged writes after the trigger. An overloaded store does not hang,
-// but a metastable failure still fails the run unless a fix ended it or the scenario expects it.
+// reclassifyHang revises the verdict on a period without acknowledged writes after the faults ended. An overloaded
+// store does not count as hung, but a metastable failure still fails the run unless a fix ended it or the scenario
+// expects it.
 func (rec *record) explainHang(res *run.Result) {
 	p := &res.Progress
 	r := res.Recovery
@@ -186,8 +190,8 @@ func (rec *record) explainHang(res *run.Result) {
 	}
 }
 
-// storeQueue returns the mean length of the store's own queues within a part of a phase. It reads the telemetry when
-// it is first asked, which few runs need.
+// storeQueueLength returns a function that gives the mean length of the store's longest internal queue in a part of
+// phase p. The function reads the telemetry on its first call, since few runs need it.
 func storeQueue(fsys fs.FS, p run.Phase) func(start, end int64) (float64, bool) {
 	const step = int64(100e6)
 	type sum struct{ total, n float64 }
@@ -206,7 +210,7 @@ func storeQueue(fsys fs.FS, p run.Phase) func(start, end int64) (float64, bool) 
 	}
 	read := false
 	return func(start, end int64) (longest float64, known bool) {
-		if !read && run.ReadSeries(fsys, subscribe) != nil { // the diagnosis reports damaged telemetry
+		if !read && run.ReadSeries(fsys, subscribe) != nil { // the diagnosis reports corrupt telemetry separately
 			series = nil
 		}
 		read = true

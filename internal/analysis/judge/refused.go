@@ -11,23 +11,23 @@ import (
 	"brownout/internal/run"
 )
 
-// fewWrites is the number of writes below which a share of them says nothing.
+// minWritesForShare is the minimum number of writes for which a failure rate is meaningful.
 const fewWrites = 10
 
-// refusedWrites warns of a store that took few of the writes that were sent to it, over the run or from some time
-// to its end; "" if it took most. Such a store passes every check of its history.
+// refusedWritesWarning returns a warning if most writes failed, either over the whole run or from some time to its end.
+// Otherwise it returns "". The warning matters because such a store passes every check of its history.
 func (rec *record) refusedWrites() string {
-	// A cas that found another value was answered like a read.
+	// A cas that found a different value counts as a read.
 	isWrite := func(o *history.Op) bool {
 		return (o.Outcome != history.OK || acknowledged(o)) && !o.Kind.IsRead() && !unsent(o) &&
 			!o.ClientFailure().Certain()
 	}
-	// The onset is the write from which failed writes outnumber acknowledged ones by most.
+	// The onset is the write from which on failed writes outnumber acknowledged ones by the largest margin.
 	var onset struct {
-		index, lead int // of the writes before it
+		index, lead int // number of earlier writes, and their failures minus their successes
 		call        int64
 	}
-	var recent uint // a bit for each write, set if it failed
+	var recent uint // one bit for each recent write, set if the write failed
 	writes := 0
 	lead := 0
 	for o := range rec.byCall() {
@@ -87,8 +87,8 @@ var full = sync.OnceValue(func() *regexp.Regexp {
 		`|(space|bytes|messages|limits?) exceeded`)
 })
 
-// ranFull reports whether writes stopped because the load filled the store: it had taken writes since the last
-// fault, and then answered that it has no room. A store that keeps to its limit does not hang.
+// storeRanOutOfSpace reports whether writes stopped because the load filled the store: the store had accepted writes
+// since the last fault, and then replied that it is full. A store that enforces its limit does not count as hung.
 func (rec *record) ranFull(s silence) bool {
 	p := s.longest
 	if !s.acked || s.firstAck > p.Start {

@@ -9,7 +9,8 @@ import (
 	"brownout/internal/run"
 )
 
-// resources returns the last verdict on each limit and link delay of the baseline.
+// resourceResults returns the last verification result of each resource limit and link delay that applies to the whole
+// run.
 func (rec *record) resources() (out []run.Resource) {
 	for _, e := range rec.events {
 		if e.Type != run.ResourceMeasured {

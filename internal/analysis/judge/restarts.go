@@ -10,7 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// restarted reports whether an event is an exit during the load that a restart policy answered.
+// isPolicyRestart reports whether an event is a node exit during the load after which a restart policy restarted the
+// node.
 func restarted(e run.Event) bool {
 	if e.Type != run.NodeExited || e.T <= 0 {
 		return false
@@ -19,7 +20,7 @@ func restarted(e run.Event) bool {
 	return err == nil && d.Restarted
 }
 
-// countRestarts adds the restarts by a policy to the result, with a warning for each node.
+// countRestarts adds the number of restarts by a restart policy to the result, with a warning for each node.
 func (rec *record) countRestarts(res *run.Result) {
 	counts := map[string]int{}
 	for _, e := range rec.events {
@@ -37,14 +38,15 @@ func (rec *record) countRestarts(res *run.Result) {
 	}
 }
 
-// restartedAfter reports whether the exit that follows an OOM kill was an expected one that a policy answered.
+// restartedAfterOOMKill reports whether the exit that followed an OOM kill was expected, and a restart policy restarted
+// the node.
 func (rec *record) restartedAfter(kill run.Event) bool {
 	return slices.ContainsFunc(rec.events, func(e run.Event) bool {
 		return e.Node == kill.Node && e.T >= kill.T && e.T-kill.T < burst && restarted(e) && !unexpected(e)
 	})
 }
 
-// restartHint mentions target.restart if a node without a policy ended under a disk or memory fault.
+// restartHint suggests target.restart if a node without a restart policy exited during a disk or memory fault.
 func (j *judgement) restartHint(e run.Event) string {
 	t := j.rec.plan.Target
 	i := slices.IndexFunc(j.res.Faults, func(f run.Fault) bool {
@@ -59,7 +61,8 @@ func (j *judgement) restartHint(e run.Event) string {
 		j.res.Faults[i].Kind)
 }
 
-// leftDown excuses a store that did not recover if restart: never may have cost it a quorum or a whole shard.
+// nodesLeftDownExcuse returns an excuse for a store that did not recover, if the policy "restart: never" may have cost
+// it a quorum or a whole shard.
 func (rec *record) leftDown() finding {
 	t := rec.plan.Target
 	var down []string
@@ -72,7 +75,7 @@ func (rec *record) leftDown() finding {
 	switch {
 	case t.Shards() > 1 && t.Kind != "kvserver": // each node has one shard, and only primaries vote
 		tolerated = min(t.Nodes/t.Shards()-1, (t.Shards()-1)/2)
-	case t.Program != nil || len(t.Groups) > 0: // nothing says that it fails over by itself
+	case t.Program != nil || len(t.Groups) > 0: // the program is not known to fail over by itself
 		tolerated = 0
 	}
 	if len(down) <= max(tolerated, 0) {

@@ -13,28 +13,28 @@ import (
 // This file applies [plan.Search], the limits that a hunt or a crashtest declares for its runs.
 
 const (
-	// diskError is the fault that fails a system call.
+	// diskError is the kind of the fault that makes a system call fail.
 	diskError = "disk.error"
 	// maxSearchForeignCPU is the share of the host's CPU time that other programs may use while a store has to recover.
 	maxSearchForeignCPU = 0.75
 )
 
-// expectFailStops marks each exit under disk.error as expected. A store that exits after a failed call is correct, if
-// it starts again and has kept what it acknowledged.
+// expectFailStops marks each node exit during a disk.error fault as expected. A store that exits after a failed system
+// call is correct, provided that it starts again and has kept all acknowledged writes.
 func expectFailStops(events []run.Event) {
 	for i, e := range events {
 		if e.Type != run.NodeExited || !unexpected(e) || !underDiskError(events, e) {
 			continue
 		}
-		d, _ := run.Unpack[run.ExitData](e) // unexpected has checked it
+		d, _ := run.Unpack[run.ExitData](e) // isUnexpectedExit has validated the data
 		d.Expected = true
 		events[i].Data = run.Pack(d)
 	}
 }
 
-// underDiskError reports whether a process exited that a disk.error may have reached.
+// underDiskError reports whether a disk.error fault may have affected the process that exited.
 func underDiskError(events []run.Event, exit run.Event) bool {
-	reaches := map[string]bool{} // by fault
+	reaches := map[string]bool{} // ids of the disk.error faults on the exited node
 	for _, e := range events {
 		if e.Kind == diskError && (e.Node == exit.Node || slices.Contains(e.Nodes, exit.Node)) {
 			reaches[e.Fault] = true
@@ -47,7 +47,7 @@ func underDiskError(events []run.Event, exit run.Event) bool {
 		case e.Type == run.NodeStarted && e.Node == exit.Node:
 			started = max(started, e.T)
 		case e.Kind != diskError || !reaches[e.Fault]:
-		// A failed call can end a process before its fault is recorded, but not before its trigger.
+		// A failed call can end a process before the fault's event is recorded, but not before the trigger's event.
 		case e.Type == run.TriggerFired, e.Type == run.FaultFired:
 			failing = max(failing, e.T)
 		case e.Type == run.FaultHealed, e.Type == run.FaultFailed:
@@ -57,9 +57,9 @@ func underDiskError(events []run.Event, exit run.Event) bool {
 	return failing > 0 && (healed < failing || started <= healed)
 }
 
-// applySearchLimits corrects the progress of a search's run. A hang that is shorter than the search's recovery timeout
-// is only a stall. A stall that would fail the run is unknown if other programs had the CPUs: these runs share the
-// host, and record no telemetry that would show whether the nodes waited.
+// applySearchLimits adjusts the progress verdict of a run that belongs to a search. A hang that is shorter than the
+// search's recovery timeout is only a stall. A stall that would fail the run becomes unknown if other programs used
+// most of the CPU time, because these runs share the host and record no telemetry on the nodes' CPU wait.
 func (rec *record) applySearchLimits(p *run.Progress) {
 	limits := rec.plan.Search
 	if limits == nil {
@@ -90,12 +90,13 @@ func (rec *record) stalledTooLong(p run.Progress) bool {
 	return time.Duration(p.End-p.Start-rec.heldDown(p)) > limits.MaxStall
 }
 
-// heldDown returns the part of a stall until the testbed last started a node. A node that exits after a failed call
-// stays down until the plan's next restart, and a crash in a recovery makes the recovery begin again.
+// timeHeldDown returns the time from the start of a stall until the testbed last started a node during it. A node that
+// exits after a failed call stays down until the plan's next restart, and a crash during a recovery restarts the
+// recovery.
 func (rec *record) heldDown(stall run.Progress) (held int64) {
 	for _, e := range rec.events {
 		if e.Type == run.TrialStarted && time.Duration(e.T-stall.Start) > hangAfter {
-			break // the store had to recover before this trial
+			break // the store should have recovered before this trial
 		}
 		if e.Type == run.NodeStarted && e.T <= stall.End {
 			held = max(held, e.T-stall.Start)
@@ -104,7 +105,8 @@ func (rec *record) heldDown(stall run.Progress) (held int64) {
 	return held
 }
 
-// longStall returns the verdict on a stall that exceeds the limit of a search. A load tool may be stuck itself.
+// longStallVerdict returns the verdict on a stall that exceeds the limit of a search. With a load tool the verdict is
+// inconclusive, because the tool itself may be stuck.
 func (j *judgement) longStall() (run.Verdict, finding) {
 	p := j.res.Progress
 	if !j.rec.stalledTooLong(p) {

@@ -56,7 +56,7 @@ func TestSearchLimitsDecideAStall(t *testing.T) {
 			st := searchRun(tt.recovery, tt.maxStall)
 			st.silence(8500*ms, 15*s)
 			st.events = append(st.events, tt.events...)
-			// The story has no final read of its last key, so a run without a failure is undecided.
+			// The run has no final read of its last key, so it is undecided unless it fails.
 			if res := judged(t, st.files(t)); res.Progress.Verdict != tt.progress || res.Reason != tt.want {
 				t.Errorf("progress %s, reason %s (%s); want %s, %s", res.Progress.Verdict, res.Reason, res.Why,
 					tt.progress, tt.want)

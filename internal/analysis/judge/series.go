@@ -16,7 +16,7 @@ import (
 	"brownout/internal/selector"
 )
 
-// sampleEvery is the interval of the nodes' telemetry, in ns.
+// sampleInterval is the time between two samples of a node's telemetry, in ns.
 const sampleEvery = int64(100e6)
 
 // A seriesScan computes one statistic in one pass over the telemetry. It keeps a gauge's values only for a percentile.
@@ -25,14 +25,14 @@ type seriesScan struct {
 	rec   *record
 	nodes selector.Selector
 	spans []span
-	lens  *lens // nil for a series that a slow host does not change
+	lens  *lens // nil for a series that a slow host does not affect
 
-	gauges   map[string]*gauge     // by node and labels
-	hists    map[string]*histogram // by node
+	gauges   map[string]*gauge     // keyed by node and labels
+	hists    map[string]*histogram // keyed by node
 	changes  []*growth
-	seen     map[string]bool // nodes with data
-	names    map[string]bool // of all scraped metrics, for a suggestion
-	quantile bool            // the gauges are a summary's quantile
+	seen     map[string]bool // the nodes that have data
+	names    map[string]bool // names of all scraped metrics, for spelling suggestions
+	quantile bool            // the gauges hold a quantile of a Prometheus summary
 	atEnd    []func()
 }
 
@@ -42,14 +42,14 @@ type gauge struct {
 	values              []float64
 }
 
-// A growth is the increase of one series, and the time that it took.
+// A seriesIncrease is the total increase of one series, the time over which it was observed, and the number of samples.
 type growth struct {
 	by float64
 	ns int64
 	n  int64
 }
 
-// series computes a statistic of a telemetry series over spans.
+// measureSeries computes a statistic of a telemetry series over spans.
 func (rec *record) series(s metric.Series, spans []metric.Span) metric.Reading {
 	scan := &seriesScan{
 		Series: s, rec: rec, nodes: selector.Parse(s.Nodes), spans: united(spans),
@@ -73,7 +73,8 @@ func (rec *record) series(s metric.Series, spans []metric.Span) metric.Reading {
 	return scan.reading()
 }
 
-// selects reports whether a selector has a node at a time. A role is the one at that time.
+// selectsNode reports whether a selector matches the node of a series at time t. Roles such as leader are resolved at
+// t.
 func (rec *record) selects(nodes selector.Selector, of run.Series, t int64) bool {
 	return slices.ContainsFunc(nodes.Words, func(w selector.Word) bool {
 		if w.Text == "" || w.Text == selector.All {
@@ -100,7 +101,7 @@ func (rec *record) selects(nodes selector.Selector, of run.Series, t int64) bool
 	})
 }
 
-// leads reports whether a node was a leader of a shard at a time.
+// isLeaderAt reports whether a node was a leader of a shard at time t.
 func (rec *record) leads(node string, shard int, t int64) bool {
 	all := rec.bed.leaders
 	after, _ := slices.BinarySearchFunc(all, t+1, func(l leader, t int64) int { return cmp.Compare(l.at, t) })
@@ -112,7 +113,8 @@ func (rec *record) leads(node string, shard int, t int64) bool {
 	return false
 }
 
-// counts reports whether something counts that was observed between two times and belongs to the period at another.
+// acceptSample reports whether to include an observation that was made between from and to and is attributed to the
+// time at. If so, it marks the node as having data.
 func (s *seriesScan) counts(of run.Series, at, from, to int64) bool {
 	if within(s.spans, at, at+1) == 0 || !s.rec.selects(s.nodes, of, at) || s.lens != nil && s.lens.lost(from, to) > 0 {
 		return false
@@ -132,7 +134,7 @@ func (s *seriesScan) subscribe(of run.Series) run.Sink {
 	return nil
 }
 
-// sink receives a gauge or a counter.
+// newSink returns the sink that accumulates the samples of a gauge or a counter.
 func (s *seriesScan) sink(of run.Series, label string) run.Sink {
 	if s.Stat == metric.RateOf || s.Stat == metric.Increase {
 		g := &growth{}
@@ -163,7 +165,8 @@ func (s *seriesScan) sink(of run.Series, label string) run.Sink {
 	}
 }
 
-// differences passes on the change between consecutive samples. A counter that falls has restarted from 0.
+// differenceSink returns a sink that passes the change between consecutive samples to emit. A counter that decreases is
+// assumed to have restarted from 0.
 func differences(counter bool, take func(from, to int64, by float64)) run.Sink {
 	var at int64
 	last := math.NaN()
@@ -179,7 +182,7 @@ func differences(counter bool, take func(from, to int64, by float64)) run.Sink {
 	}
 }
 
-// fsyncSink counts each fsync in the period in which it started, as far as the samples show that.
+// fsyncSink returns a sink that counts each fsync in the period in which it started, as far as the samples show that.
 func (s *seriesScan) fsyncSink(of run.Series) run.Sink {
 	h := s.histogram(of.Node)
 	add := func(t int64, b bucket, n float64) {
@@ -187,7 +190,7 @@ func (s *seriesScan) fsyncSink(of run.Series) run.Sink {
 			h.every = min(cmp.Or(h.every, int64(1e9)), t-h.last)
 		}
 		h.last = t
-		// One that completed in a sample across the period's start may be from before it.
+		// An fsync in a sample that straddles the start of the period may have started before the period.
 		started := t - int64(b.lo)
 		every := max(h.every, sampleEvery)
 		before := started > t-every && within(s.spans, t-every, t) < every
@@ -202,10 +205,10 @@ func (s *seriesScan) fsyncSink(of run.Series) run.Sink {
 		}
 		return func(t int64, n float64) { add(t, b, n) }
 	}
-	switch of.Name { // the count precedes the time in a sample
+	switch of.Name { // in a sample, the fsync count precedes the fsync time
 	case run.DeviceSyncs:
 		return differences(true, func(_, _ int64, by float64) { h.completed = by > 0 })
-	case run.DeviceSync: // an fsync that never completes is in no bucket, but its time grows
+	case run.DeviceSync: // an fsync that never completes is in no bucket, but the total time grows
 		var pending, until int64
 		s.atEnd = append(s.atEnd, func() {
 			if pending > sampleEvery {
@@ -237,7 +240,8 @@ func (s *seriesScan) readScraped() error {
 		family = strings.TrimSuffix(family, "_bucket")
 	}
 	sinks := map[run.Series]run.Sink{}
-	first, last := map[string]int64{}, map[string][2]int64{} // times of a node's scrapes
+	// first holds the time of each node's first scrape, and last the times of its two latest scrapes.
+	first, last := map[string]int64{}, map[string][2]int64{}
 	return run.EachFilledValue(s.rec.fsys, func(source, name string) bool {
 		if source != run.PrometheusSource {
 			return false
@@ -259,7 +263,7 @@ func (s *seriesScan) readScraped() error {
 			sink, cumulative = s.scrapedSink(of, family, wanted)
 			sinks[of] = sink
 			if cumulative && v.T > first[v.Node] {
-				sink(last[v.Node][0], 0) // a program exports many counters only from their first increment on
+				sink(last[v.Node][0], 0) // many counters are exported only after their first increment
 			}
 		}
 		if sink != nil {
@@ -275,7 +279,7 @@ func (s *seriesScan) scrapedSink(of run.Series, family string, wanted map[string
 			return nil, false
 		}
 	}
-	// An observation of a histogram counts only if the period holds both scrapes around it.
+	// A histogram's observation counts only if the scrapes before and after it are both in the period.
 	observed := func(add func(h *histogram, by float64)) (run.Sink, bool) {
 		h := s.histogram(of.Node)
 		return differences(true, func(from, to int64, by float64) {
@@ -306,7 +310,8 @@ func (s *seriesScan) scrapedSink(of run.Series, family string, wanted map[string
 	return nil, false
 }
 
-// reading combines the nodes: the sum of rates and increases, the lowest minimum, and else the highest value.
+// reading combines the values of the nodes: it sums rates and increases, takes the lowest value for min, and takes the
+// highest value for all other statistics.
 func (s *seriesScan) reading() metric.Reading {
 	out := metric.Reading{What: "samples"}
 	var all int64
@@ -335,7 +340,7 @@ func (s *seriesScan) reading() metric.Reading {
 	for _, label := range slices.Sorted(maps.Keys(s.gauges)) {
 		take(label, s.ofGauge(s.gauges[label]))
 	}
-	if out.N == 0 { // a gauge may have a histogram's name with _count or _sum beside it
+	if out.N == 0 { // prefer a gauge, which may share its name with _count or _sum series
 		for _, node := range slices.Sorted(maps.Keys(s.hists)) {
 			take(node, s.hists[node].reading(s.Series))
 		}
@@ -357,8 +362,8 @@ func (s *seriesScan) reading() metric.Reading {
 	return out
 }
 
-// covered returns the time that a growth counts for in a rate. A role passes from node to node, so the shares of the
-// nodes add up over the whole period.
+// rateDuration returns the time by which an increase is divided to give a rate. A role moves from node to node, so for
+// a role the nodes' increases add up over the whole period.
 func (s *seriesScan) covered(g *growth) int64 {
 	if !slices.ContainsFunc(s.nodes.Words, func(w selector.Word) bool { return w.Kind == selector.Role }) {
 		return max(slices.MaxFunc(s.changes, func(a, b *growth) int { return cmp.Compare(a.ns, b.ns) }).ns, 1)
@@ -391,7 +396,7 @@ func (s *seriesScan) ofGauge(g *gauge) metric.Reading {
 	return r
 }
 
-// missing says why n observations give no value; empty if they do.
+// noDataReason returns the reason why a scan with n observations has no value, or "" if it has one.
 func (s *seriesScan) missing(n int64) string {
 	family, _, _ := run.ParseSeries(s.Name)
 	switch scraped := s.Source == run.PrometheusSource; {
@@ -423,14 +428,17 @@ type bucket struct{ lo, hi float64 }
 
 // A histogram holds one node's observations in a period.
 type histogram struct {
-	counts      map[bucket]float64
-	upTo        map[float64]float64 // of a scraped one: cumulative counts by upper bound
-	sum, count  float64             // of a scraped one, for its mean
-	completed   bool                // an fsync completed in the node's latest sample
-	last, every int64               // time of the latest sample with fsyncs, and the shortest interval of such samples
+	counts     map[bucket]float64
+	upTo       map[float64]float64 // for a Prometheus histogram: cumulative counts by upper bound
+	sum, count float64             // for a Prometheus histogram: the totals that give its mean
+	completed  bool                // an fsync completed in the node's latest sample
+	// lastSampleAt is the time of the latest sample with fsyncs, and minInterval the shortest time between such
+	// samples.
+	last, every int64
 }
 
-// reading interpolates within a bucket, as Prometheus does. The bucket's bounds are what is known.
+// reading computes the statistic by interpolating within a bucket, as Prometheus does. The bucket's bounds become the
+// bounds of the reading.
 func (h *histogram) reading(s metric.Series) metric.Reading {
 	r := metric.Reading{What: "observations of a histogram"}
 	if s.Name == metric.Fsync {

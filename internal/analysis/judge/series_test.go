@@ -11,8 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// storeTelemetry is that of the healthy story. During its fault, n2 leads and has slow fsyncs, and n1 has one that
-// hangs for 3 s. n2 catches up 2 s after the heal, and n3 never does.
+// storeTelemetry returns telemetry for [healthyRun]. During the fault, n2 is the leader and has slow fsyncs, and n1 has
+// one fsync that hangs for 3 s. n2 catches up 2 s after the heal, and n3 never does.
 func storeTelemetry(t *testing.T) *fstest.MapFile {
 	var file bytes.Buffer
 	for i := range int64(120) {
@@ -38,7 +38,7 @@ func storeTelemetry(t *testing.T) *fstest.MapFile {
 				run.ReplicationLeader: float64(1000 + 10*i), run.ReplicationPosition: float64(1000+10*i) - lag,
 				run.ReplicationLag: lag,
 			})
-			add(node, run.RuntimeSource, map[string]float64{run.KVCommands: float64(i % 50 * 10)}) // with restarts
+			add(node, run.RuntimeSource, map[string]float64{run.KVCommands: float64(i % 50 * 10)}) // resets to 0
 		}
 		if i%10 == 0 {
 			n := float64(i)

@@ -7,9 +7,9 @@ import (
 	"brownout/internal/run"
 )
 
-// A shortage is the host's disk running out of space during a run.
+// A diskShortage records that the host's disk ran out of space during a run.
 type shortage struct {
-	since   int64 // the last time at which space sufficed
+	since   int64 // the last time at which there was enough space
 	stopped bool
 	why     string
 }
@@ -19,7 +19,7 @@ func (rec *record) shortage() (s shortage, ok bool) {
 		if e.Type != run.SpaceShort || s.stopped {
 			continue
 		}
-		d, _ := run.Unpack[run.SpaceData](e) // validated when it was read
+		d, _ := run.Unpack[run.SpaceData](e) // the event was validated when it was read
 		if !ok {
 			s.since = e.T - d.Within
 			ok = true
@@ -33,8 +33,8 @@ func (rec *record) shortage() (s shortage, ok bool) {
 	return s, ok
 }
 
-// excuseFullDisk makes a run inconclusive that ended or failed after the host's disk had run out of space. A violation
-// stands, and so does a crash or hang from before.
+// excuseFullDisk makes a run inconclusive if it ended or failed after the host's disk had run out of space. It does not
+// change a violation, or a crash or hang that happened earlier.
 func (j *judgement) excuseFullDisk() {
 	s, ok := j.rec.shortage()
 	if !ok {
@@ -64,7 +64,8 @@ func (j *judgement) excuseFullDisk() {
 	}
 }
 
-// excuse makes a verdict and its failures inconclusive, because something on the host may explain them.
+// makeRunInconclusive makes the run's verdict and its failed expectations and checks inconclusive, because cause, a
+// problem of the host, may explain them.
 func (j *judgement) excuse(cause finding) {
 	res := j.res
 	for i := range res.Expectations {

@@ -15,32 +15,33 @@ import (
 )
 
 // The testbed is starved while its CPUs are saturated and much of their time goes to brownout itself or to the
-// hypervisor. Its CPUs are those that it shares with the nodes, or on a larger host its own, since every request passes
-// through its load generator, links and disks. A store that is slow with CPU time to spare, or that uses it up itself,
-// is not excused.
+// hypervisor. Its CPUs are those that it shares with the nodes, or its dedicated CPUs on a larger host, since every
+// request passes through its load generator, links and disks. A store is not excused if it is slow while CPU time is
+// available, or if it uses up the CPU time itself.
 const (
-	minIdleCPU    = 0.20 // share of the CPU time: saturated CPUs still idle while threads wait for each other
-	maxTestbedCPU = 0.30 // share of the testbed and steal together
-	maxStarvedOps = 0.10 // share of a period's operations that may time out from starvation
-	spareCPU      = 0.35 // idle share that leaves room for more clients
+	minIdleCPU    = 0.20 // idle share below which CPUs are saturated; threads that wait for each other leave some idle
+	maxTestbedCPU = 0.30 // CPU share of the testbed and steal together
+	maxStarvedOps = 0.10 // fraction of a period's operations that may time out because of starvation
+	spareCPU      = 0.35 // idle share from which the CPUs could serve more clients
 
-	// maxConfinedLoss bounds the share of a closed loop's time that a confined testbed is taken to have cost. Such a
-	// testbed can use all of its CPU time, and a period without any time left has no metrics to compare.
+	// maxConfinedLoss caps the fraction of a closed loop's time that is attributed to starvation when the testbed is
+	// confined to some CPUs. Such a testbed can use all of its CPU time, and a period with no time left would have no
+	// metrics to compare.
 	maxConfinedLoss = 0.90
 )
 
-// A usage is where the CPU time of a period went.
+// A cpuUsage is the breakdown of the CPU time in a period.
 type usage struct {
 	span
-	run.CPUUse            // of the CPU time that the testbed can use
-	confined   bool       // that time is only a part of the host's
-	host       run.CPUUse // of all CPUs of the run
-	foreign    float64    // share of all CPUs
+	run.CPUUse            // fractions of the CPU time that is available to the testbed
+	confined   bool       // the testbed can use only a part of the host's CPU time
+	host       run.CPUUse // fractions of the time of all CPUs of the run
+	foreign    float64    // fraction of all CPU time that other programs used
 }
 
 func (u usage) taken() float64 { return u.Testbed + u.Stolen }
 
-// loss returns the share of a closed loop's time that starvation may have cost.
+// lostShare returns the fraction of a closed loop's time that starvation may have cost.
 func (u usage) loss() float64 {
 	if u.confined {
 		return min(u.taken(), maxConfinedLoss)
@@ -48,12 +49,13 @@ func (u usage) loss() float64 {
 	return u.taken()
 }
 
-// starved leaves saturation that is mostly other programs' to the rules for a busy host.
+// starved reports whether the testbed and CPU steal saturated the CPUs. Saturation that other programs mostly caused is
+// handled by the rules for a busy host instead.
 func (u usage) starved() bool {
 	return u.Idle < minIdleCPU && u.taken() > maxTestbedCPU && u.taken() >= u.foreign
 }
 
-// usages returns the parts of a phase; none for runs that did not measure them.
+// cpuUsages returns the CPU usage in each part of a phase, or nil if the run did not measure it.
 func (rec *record) usages(h hostNoise) (out []usage) {
 	for _, p := range h.Parts {
 		if p.Use == nil {
@@ -64,14 +66,14 @@ func (rec *record) usages(h hostNoise) (out []usage) {
 			host: *p.Use, foreign: p.ForeignCPU,
 		}
 		if u.Stolen > 0 && rec.faulty("", p.Still, cpuFaults) {
-			u.Stolen = 0 // the fault may be why
+			u.Stolen = 0 // the fault may have caused the steal
 		}
 		out = append(out, u)
 	}
 	return out
 }
 
-// mean averages usages over their time; the zero value if there are none.
+// meanCPUUsage returns the time-weighted mean of all, or the zero value if all is empty.
 func mean(all []usage) (m usage) {
 	var sum float64
 	for _, u := range all {
@@ -98,8 +100,8 @@ func mean(all []usage) (m usage) {
 	return m
 }
 
-// unsaturated reports whether all work on the host in spans, steal included, would have left idle time on a single
-// CPU. No thread can then have been short of CPU time. It is false for a run that did not measure this.
+// fitsOnOneCPU reports whether all work on the host in spans, steal included, would have left idle time on a single
+// CPU. In that case no thread can have been short of CPU time. It returns false for a run that did not measure this.
 func (rec *record) unsaturated(spans []span) bool {
 	var parts []usage
 	for _, h := range rec.bed.hosts {
@@ -113,7 +115,7 @@ func (rec *record) unsaturated(spans []span) bool {
 	return cpus > 0 && (1-mean(parts).host.Idle)*cpus < 1-minIdleCPU
 }
 
-// starvation returns the parts that overlap spans and in which the nodes were starved, in order.
+// starvedPartsIn returns the starved parts of the run that substantially overlap spans, sorted by start.
 func (rec *record) starvation(spans []span) (out []usage) {
 	for _, u := range rec.index().starvation() {
 		if 2*within(spans, u.start, u.end) >= min(u.end-u.start, spans[len(spans)-1].end-spans[0].start) {
@@ -123,7 +125,7 @@ func (rec *record) starvation(spans []span) (out []usage) {
 	return out
 }
 
-// findStarvation returns all starved parts of the run. In a phase that was starved on average, every part counts.
+// findStarvedParts returns all starved parts of the run. In a phase that was starved on average, every part counts.
 func (rec *record) findStarvation() (out []usage) {
 	for _, h := range rec.bed.hosts {
 		parts := rec.usages(h)
@@ -149,11 +151,11 @@ func spansOf(parts []usage) []span {
 	return united(all)
 }
 
-// overloadErrors are in the errors that a lack of CPU time can cause: timeouts and elections.
+// overloadErrors are substrings of the errors that a lack of CPU time can cause, such as timeouts and elections.
 var overloadErrors = []string{"timeout", "timed out", "deadline", "no answer", "leader", "too many requests"}
 
-// starvedOp reports whether an operation may have failed because of starvation in spans. A store
-// that refuses an operation for a reason of its own is not excused.
+// failedByStarvation reports whether an operation may have failed because of starvation in spans. A store that refuses
+// an operation for a reason of its own is not excused.
 func (rec *record) starvedOp(o *history.Op, spans []span) bool {
 	if o.Outcome == history.OK {
 		return false
@@ -168,7 +170,8 @@ func (rec *record) starvedOp(o *history.Op, spans []span) bool {
 		(timedOut || slices.ContainsFunc(overloadErrors, func(w string) bool { return strings.Contains(text, w) }))
 }
 
-// starvedShare returns the share of the chosen operations in s that starvation may have failed.
+// starvationFailureShare returns the fraction of the selected operations in s that may have failed because of
+// starvation.
 func (rec *record) starvedShare(s span, starved []span, of func(*history.Op) bool) float64 {
 	all := 0
 	failed := 0
@@ -183,7 +186,7 @@ func (rec *record) starvedShare(s span, starved []span, of func(*history.Op) boo
 	return float64(failed) / float64(max(all, 1))
 }
 
-// starvedWrites returns for how long of s the testbed starved the nodes, so that writes timed out.
+// starvedWriteTime returns how long during s the testbed starved the nodes so that most writes timed out.
 func (rec *record) starvedWrites(s span) (sum int64) {
 	starved := spansOf(rec.starvation([]span{s}))
 	for _, part := range starved {
@@ -195,7 +198,7 @@ func (rec *record) starvedWrites(s span) (sum int64) {
 	return sum
 }
 
-// starvedBaseline finds a run whose load was too much for the host before any fault.
+// starvedBaseline reports whether the load overloaded the host already in the baseline, before any fault.
 func (rec *record) starvedBaseline(phases []run.Phase) (noise, bool) {
 	b, ok := phase(phases, "baseline")
 	if !ok {
@@ -204,13 +207,13 @@ func (rec *record) starvedBaseline(phases []run.Phase) (noise, bool) {
 	return rec.starvedIn(span{b.Start, b.End}, "the baseline's operations")
 }
 
-// starvedProbe finds a fault that could not be verified while the load starved the nodes.
+// starvedProbe reports whether the nodes were starved around a fault that could not be verified.
 func (rec *record) starvedProbe(faults []run.Fault) (noise, bool) {
 	for _, f := range faults {
 		if f.Bit == run.BitYes || f.End <= f.Start {
 			continue
 		}
-		// A probe compares with the time before the fault, and waits for its end to show.
+		// Widen the period, because a probe also measures before the fault and waits for its effect to end.
 		if n, ok := rec.starvedIn(span{f.Start - burst, f.End + burst}, "the operations around "+f.ID); ok {
 			return n, true
 		}
@@ -218,7 +221,8 @@ func (rec *record) starvedProbe(faults []run.Fault) (noise, bool) {
 	return noise{}, false
 }
 
-// starvedIn finds starvation by which many of the operations in s timed out; which names them.
+// starvedIn reports whether more than maxStarvedOps of the operations in s timed out because of starvation. opsText
+// describes those operations in the message.
 func (rec *record) starvedIn(s span, which string) (noise, bool) {
 	parts := rec.starvation([]span{s})
 	if parts == nil {
@@ -230,9 +234,9 @@ func (rec *record) starvedIn(s span, which string) (noise, bool) {
 	return n, share > maxStarvedOps
 }
 
-// starvedMiss finds starvation that may be why an expectation was missed. An open loop queues
-// without bound on saturated CPUs, so all of that time is in doubt. A closed loop only slows down
-// by the share that was taken from it.
+// starvationExcuse reports whether starvation may explain a missed expectation. On saturated CPUs an open loop queues
+// without bound, so all of the starved time is discounted. A closed loop only slows down by the share of CPU time that
+// it lost.
 func (j *judgement) starvedMiss(p expectation, v run.Verdict) (noise, bool) {
 	if p.err != nil || v != run.Fail {
 		return noise{}, false
@@ -240,7 +244,7 @@ func (j *judgement) starvedMiss(p expectation, v run.Verdict) (noise, bool) {
 	own, base := expect.Periods(p.Sentence, j.numbersOf())
 	closed := j.rec.plan.Load.Closed
 	periods := own
-	if closed { // it saturates the CPUs in every period
+	if closed { // a closed loop saturates the CPUs in every period
 		periods = slices.Concat(own, base)
 	} else if !wantsFast(p.Sentence) {
 		periods = base
@@ -268,12 +272,12 @@ func (j *judgement) starvedMiss(p expectation, v run.Verdict) (noise, bool) {
 	if j.through(p, l) != v {
 		return starvedNoise(parts), true
 	}
-	// An open loop's throughput is what was due, had it been served.
+	// Without starvation, an open loop's throughput would equal the rate of its due operations.
 	return starvedNoise(parts), !closed && p.Metric.Name == "throughput" &&
 		j.as(p, func(rec *record) { rec.served = starved }) != v
 }
 
-// withBacklog adds to each span the time to work off what queued in it; see [disturbance.tail].
+// withBacklog extends each span by the time needed to drain its backlog; see [disturbance.backlogEnd].
 func withBacklog(spans []span) []span {
 	var all []metric.Span
 	for _, s := range spans {
@@ -282,7 +286,8 @@ func withBacklog(spans []span) []span {
 	return united(all)
 }
 
-// asServed yields operations, dropped ones too, as if those due in rec.served had been answered at once.
+// opsAsIfServed yields the operations in [from, to], including dropped ones. Those due in rec.assumeServed are changed
+// to have succeeded instantly, unless the store refused them.
 func (rec *record) asServed(from, to int64) iter.Seq[*history.Op] {
 	return func(yield func(*history.Op) bool) {
 		var o history.Op
@@ -303,7 +308,7 @@ func (rec *record) asServed(from, to int64) iter.Seq[*history.Op] {
 	}
 }
 
-// cpus names the CPUs whose time u breaks down.
+// cpuLabel returns the name that messages use for the CPUs that u describes.
 func (u usage) cpus() string {
 	if u.confined {
 		return "the testbed's CPUs"
@@ -320,8 +325,8 @@ func starvedNoise(parts []usage) noise {
 	return n
 }
 
-// moreLoadAdvice is the remedy for operations that waited for a client in spans. More clients
-// help only if there is CPU time for them.
+// clientWaitAdvice returns the remedy for operations that waited for a client in spans. More clients help only if there
+// is CPU time for them.
 func (rec *record) moreLoadAdvice(spans []span) string {
 	if m, spare := rec.cpuHeadroom(spans); !spare {
 		return fmt.Sprintf("use a lower rate, as %s were %.0f %% busy", m.cpus(), (1-m.Idle)*100)
@@ -339,7 +344,8 @@ func (rec *record) moreClientsWouldHelp() bool {
 	return spare
 }
 
-// cpuHeadroom returns the use of the busier set of CPUs in spans, and whether that leaves room for more clients.
+// cpuHeadroom returns the usage in spans of the testbed's CPUs or of all CPUs, whichever is busier, and whether enough
+// is idle for more clients.
 func (rec *record) cpuHeadroom(spans []span) (_ usage, spare bool) {
 	var parts []usage
 	for _, h := range rec.bed.hosts {

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// cpus records the use of the CPUs in parts of half a second.
+// addCPUUse records the given CPU use for [from, to), in parts of half a second.
 func (st *story) cpus(phase string, from, to int64, use run.CPUUse) {
 	var parts []run.HostPart
 	for at := from; at < to; at += 500 * ms {
@@ -19,7 +19,8 @@ func (st *story) cpus(phase string, from, to int64, use run.CPUUse) {
 	st.hostIn(phase, run.HostData{Parts: parts})
 }
 
-// spoilt gives the operations that are due in [from, to) another end. Failed writes are never read.
+// setOutcomes sets the outcome, latency and error of the operations that are due in [from, to). It then updates the
+// reads so that they return only successful writes.
 func (st *story) spoilt(from, to int64, outcome history.Outcome, took int64, why string) {
 	for i := range st.ops {
 		o := &st.ops[i]
@@ -48,7 +49,7 @@ func TestTheTestbedsOverloadNeverFailsAStore(t *testing.T) {
 	for _, tt := range []struct {
 		name, expect string
 		spoil        func(*story)
-		from, to     int64 // of use
+		from, to     int64 // the period to which use applies
 		use          run.CPUUse
 		want         run.Reason
 	}{
@@ -115,7 +116,7 @@ func TestNoiseNamesItsPeriodAndThreshold(t *testing.T) {
 		expect string
 		share  float64
 		period string
-		limit  float64 // 0: quiet
+		limit  float64 // 0 if the host should count as quiet
 		why    string
 	}{
 		{met, 0.10, "", 0, ""},

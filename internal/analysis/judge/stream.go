@@ -16,24 +16,24 @@ import (
 // The history file is parsed once. That pass feeds the workload's checks and a table of the measured operations, and
 // every metric is a pass over one period of the table.
 
-// always is the period of all operations.
+// allTime is the span that contains every operation.
 var always = span{math.MinInt64, math.MaxInt64}
 
-// recorded describes the history as a whole.
+// A historySummary holds facts about the whole history, collected while it is read.
 type recorded struct {
-	n        int        // operations of all phases
-	readOK   bool       // a read of some phase completed
-	unsorted bool       // the measured operations are not in the order of their calls
-	lastCall int64      // of those
-	unsent   bool       // some of those were never sent
-	errors   errorTally // of those
-	stray    error      // the first operation that the workload does not have
+	n        int        // number of operations in all phases
+	readOK   bool       // at least one read succeeded, in any phase
+	unsorted bool       // the measured operations are not sorted by call time
+	lastCall int64      // call time of the most recently read measured operation
+	unsent   bool       // some measured operations were never sent
+	errors   errorTally // errors of the measured operations
+	stray    error      // error for the first operation whose kind the workload does not have
 
 	crashes    clientCrashes
 	firstFinal int64 // when the first final read succeeded; 0 if none did
 }
 
-// readHistory makes the one pass.
+// readHistory parses the history file in a single pass.
 func (rec *record) readHistory() error {
 	_, err := history.Scan(rec.fsys, rec.take, run.HistoryFile, run.SpoolFile)
 	return err
@@ -64,12 +64,13 @@ func (rec *record) take(o *history.Op) {
 	}
 }
 
-// background reports whether an operation's name is one of the workload's that are not scheduled.
+// isBackgroundKind reports whether operations of a kind run in the background instead of being scheduled by the load.
 func (rec *record) background(kind string) bool {
 	return kind == roundTrips || history.Kind(kind).Row().Background
 }
 
-// dueOf yields the operations that were due in spans, from the table that has ops.
+// dueOpsOfKind yields the operations that were due in spans, from the measured or the background table, whichever holds
+// the kind that ops selects. It does not filter by kind.
 func (rec *record) dueOf(ops metric.Ops, spans []metric.Span) iter.Seq[*history.Op] {
 	if !rec.background(ops.Kind) {
 		return rec.dueIn(spans)
@@ -85,7 +86,7 @@ func (rec *record) dueOf(ops metric.Ops, spans []metric.Span) iter.Seq[*history.
 	}
 }
 
-// during yields the measured operations that were due or in flight at some time of [from, to], without their values.
+// opsDuring yields the measured operations that were due or in flight at some time in [from, to], without their values.
 func (rec *record) during(from, to int64) iter.Seq[*history.Op] {
 	if rec.served != nil {
 		return rec.asServed(from, to)
@@ -93,7 +94,7 @@ func (rec *record) during(from, to int64) iter.Seq[*history.Op] {
 	return rec.table.During(from, to)
 }
 
-// find returns the first measured operation of a period that matches, or nil.
+// findOp returns the first measured operation in s for which match is true, or nil.
 func (rec *record) find(s span, match func(*history.Op) bool) *history.Op {
 	for o := range rec.during(s.start, s.end) {
 		if match(o) {
@@ -103,15 +104,15 @@ func (rec *record) find(s span, match func(*history.Op) bool) *history.Op {
 	return nil
 }
 
-// first returns the first measured operation, or nil.
+// firstOp returns the first measured operation, or nil.
 func (rec *record) first() *history.Op {
 	return rec.find(always, func(*history.Op) bool { return true })
 }
 
 func (s span) has(t int64) bool { return t >= s.start && t < s.end }
 
-// nearby groups spans that are close enough to be read in one pass, as those of a repeated fault. It yields the period
-// of each group, and a function that reports whether a time is in one of its spans.
+// groupNearbySpans groups spans that are close enough to be read in one pass, such as those of a repeated fault. It
+// yields the period of each group, and a function that reports whether a time is in one of the group's spans.
 func nearby(spans []metric.Span) iter.Seq2[span, func(int64) bool] {
 	const gap = int64(time.Second)
 	return func(yield func(span, func(int64) bool) bool) {
@@ -131,7 +132,7 @@ func nearby(spans []metric.Span) iter.Seq2[span, func(int64) bool] {
 	}
 }
 
-// parts divides a period into parts whose operations are few enough to sort in memory.
+// sortableParts divides a period into parts whose operations are few enough to sort in memory.
 func (rec *record) parts(s span) iter.Seq[span] {
 	return func(yield func(span) bool) {
 		for _, cut := range rec.table.Cuts(s.start, s.end) {
@@ -144,7 +145,7 @@ func (rec *record) parts(s span) iter.Seq[span] {
 	}
 }
 
-// byCall yields the measured operations in the order of their calls; equal ones keep the file's order.
+// opsByCallTime yields the measured operations sorted by call time. Equal times keep the file's order.
 func (rec *record) byCall() iter.Seq[*history.Op] {
 	if !rec.history.unsorted {
 		return rec.table.All()

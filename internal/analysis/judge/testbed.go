@@ -10,27 +10,27 @@ import (
 // A testbed holds the recorded events about brownout itself, the host and the nodes.
 type testbed struct {
 	began    *run.LoadStartData
-	cache    *run.CacheData // nil: the target has none
+	cache    *run.CacheData // nil if the target has no cache
 	violated *run.ViolatedData
 	replicas []replica
-	load     *run.LoadData // nil: it never said how the load went
+	load     *run.LoadData // nil if the load generator did not report
 	overhead *run.Overhead
-	wire     *run.WireData // nil: there was no wire, or no word of it
+	wire     *run.WireData // nil if there was no link emulator or it did not report
 	hosts    []hostNoise
 	stood    []nodeStood
 	final    *run.FinalReadsData
-	leaders  []leader   // in the order of time
-	shards   int        // of all replica sets that have had a leader
-	ended    *run.Event // the first part of the testbed, or node, that ended unasked
+	leaders  []leader   // sorted by time
+	shards   int        // number of shards, derived from the leader events
+	ended    *run.Event // the first testbed failure or unexpected node exit
 
 	tool   *run.Tool // nil until a load tool has ended
 	exits  []toolExit
 	checks []checkRun
 
-	failure *run.FailureData // the store did not start or recover
+	failure *run.FailureData // set if the store did not start or recover
 }
 
-// A leader is who led a shard from some time on, "" for nobody.
+// A leaderEvent records the leader of a shard from the time at on. node is "" if the shard had no leader.
 type leader struct {
 	at    int64
 	node  string
@@ -39,27 +39,27 @@ type leader struct {
 	many  []string // all leaders, if the replica set has several
 }
 
-// A replica is the state of one shard on a node.
+// A replicaState is the state of one shard on a node.
 type replica struct {
-	node, why string // why: it is not known
+	node, why string // why explains a missing digest
 	run.ReplicaData
 }
 
-// A hostNoise is what was measured of the host in a phase.
+// A hostNoise holds the measurements of the host in one phase.
 type hostNoise struct {
 	phase string
 	run.HostData
 }
 
-// A nodeStood is a time in which a node did not run; node is "" where the
-// supervisor did not, which watches them all.
+// A nodeStall is a period in which a node did not run. node is "" for a stall of the supervisor, which monitors all
+// nodes.
 type nodeStood struct {
 	node string
 	run.StoodData
 }
 
-// testbedOf reads the events of the testbed. Its error names the event whose data
-// is not what this program knows.
+// parseTestbedEvents collects the data of the testbed's events. An error names the event whose data could not be
+// decoded.
 func testbedOf(events []run.Event) (t testbed, err error) {
 	for _, e := range events {
 		switch e.Type {
@@ -135,11 +135,11 @@ func unpack[T any](e run.Event) (*T, error) {
 	return &d, err
 }
 
-// byPeriod reports whether the run knows when its testbed was late. Older runs know
-// how late it was in all, so that the whole of it is trusted or not.
+// hasStallTimes reports whether the run recorded when its testbed stalled. Older runs recorded only the overall
+// lateness, so their timings are trusted either entirely or not at all.
 func (t *testbed) byPeriod() bool { return t.load != nil && t.load.StillLeast > 0 }
 
-// or0 is a number that may not have been measured.
+// valueOrZero returns *v, or 0 if v is nil because the value was not measured.
 func or0[T int | int64 | float64](v *T) T {
 	if v == nil {
 		return 0

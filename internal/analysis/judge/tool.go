@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	// toolFailures is the number of failures without a fault from which a load tool counts as broken.
+	// brokenToolExits is the number of failed exits before any fault at which a load tool counts as broken.
 	toolFailures = 3
-	// resumeWithin is the least time without faults in which a load tool must complete a request again.
+	// resumeTimeout is the minimum fault-free time that a load tool is given to complete a request again.
 	resumeWithin = 2 * time.Second
-	// maxUncaptured is the share of packets that the capture may drop.
+	// maxCaptureDropShare is the fraction of packets that the packet capture may drop.
 	maxUncaptured = 0.001
 )
 
@@ -33,11 +33,11 @@ type toolExit struct {
 
 // A checkRun is one execution of a check command.
 type checkRun struct {
-	node string // "" for the clients' namespace
+	node string // the node on which the command ran; "" for the clients' namespace
 	run.CheckData
 }
 
-// lastWords quotes the end of a command's output in a one-line reason.
+// outputTail formats the last two lines of a command's output as a suffix for a one-line reason.
 func lastWords(all []string) string {
 	if len(all) == 0 {
 		return ""
@@ -90,7 +90,8 @@ func (r checkRun) judge(name string) run.Check {
 	return c
 }
 
-// command returns the first check command with the verdict v. If the run itself is in doubt, none counts.
+// firstCommandWith returns the finding of the first check command with the verdict v. It returns the zero finding if
+// runProblem is set.
 func (j *judgement) command(v run.Verdict, doubt finding) finding {
 	i := slices.IndexFunc(j.commands, func(c run.Check) bool { return c.Verdict == v })
 	if i < 0 || doubt.why != "" {
@@ -99,14 +100,14 @@ func (j *judgement) command(v run.Verdict, doubt finding) finding {
 	return finding{j.commands[i].Reason, j.commands[i].Why}
 }
 
-// summarized reports whether the history was derived from interval summaries.
+// hasIntervalSummaries reports whether the history was derived from a load tool's interval summaries.
 func (rec *record) summarized() bool {
 	o := rec.first()
 	return o != nil && o.Kind == history.IntervalMean
 }
 
-// byWholeIntervals leaves out of means and rates each summary that crosses an end of the period, since it mixes two
-// periods. Errors count wherever they fall.
+// useWholeIntervals excludes from means and rates each summary that crosses a boundary of the period, since it mixes
+// two periods. Errors are always counted.
 func (rec *record) byWholeIntervals(n *metric.Source) {
 	intervals := rec.index().intervals()
 	whole := func(spans []metric.Span) (out []metric.Span) {
@@ -133,10 +134,11 @@ func (rec *record) byWholeIntervals(n *metric.Source) {
 	n.Length = func(s []metric.Span) int64 { return rec.length(whole(s)) }
 }
 
-// roundTrips selects the requests on the link that a history has beside a tool's summaries. No operation has this name.
+// roundTrips is a pseudo operation kind. It selects the requests captured on the clients' link, which a history holds
+// in addition to a tool's summaries.
 const roundTrips = "round trips"
 
-// useRoundTrips takes from the link the latencies that a tool's summaries lack.
+// useRoundTrips makes n use the latencies captured on the clients' link, which a tool's summaries lack.
 func (rec *record) useRoundTrips(n *metric.Source) {
 	t := rec.bed.tool
 	if t == nil || !t.LinkLatency {
@@ -151,7 +153,7 @@ func (rec *record) useRoundTrips(n *metric.Source) {
 	}
 }
 
-// withRoundTrips is [record.useRoundTrips] for the metrics of a period.
+// withRoundTrips is like [record.useRoundTrips] for the metrics of one period.
 func (rec *record) withRoundTrips(all run.Ops, period []metric.Span) run.Ops {
 	t := rec.bed.tool
 	if t == nil || !t.LinkLatency {
@@ -171,7 +173,7 @@ func (rec *record) withRoundTrips(all run.Ops, period []metric.Span) run.Ops {
 	return all
 }
 
-// intervals returns the time that each summary covers, by its number.
+// findSummaryIntervals returns the span that each interval summary covers, keyed by the summary's number.
 func (rec *record) intervals() map[int]span {
 	all := map[int]span{}
 	for o := range rec.table.All() {
@@ -184,7 +186,7 @@ func (rec *record) intervals() map[int]span {
 	return all
 }
 
-// firstFault returns when the first fault was injected, or the end of the load.
+// firstFaultTime returns the time at which the first fault was injected, or the end of the load if there was none.
 func (rec *record) firstFault() int64 {
 	first := rec.end()
 	for _, e := range rec.events {
@@ -253,8 +255,8 @@ func (j *judgement) assessTool() {
 	}
 }
 
-// toolWasDown returns a reason if an expectation on errors or latency held in a period in which the load tool failed.
-// The tool's output has no record of the requests that it then could not send.
+// toolDownExcuse returns a reason if an expectation on errors or latency passed in a period in which the load tool
+// failed. The tool's output has no record of the requests that it could not send then.
 func (j *judgement) toolWasDown(p expectation, v run.Verdict) string {
 	t := j.res.Load.Tool
 	if t == nil || t.Source == run.FromLink || p.err != nil || v != run.Pass || !wantsFast(p.Sentence) ||
@@ -278,8 +280,8 @@ func (j *judgement) toolWasDown(p expectation, v run.Verdict) string {
 	return ""
 }
 
-// toolProgress reports whether a load tool's requests succeeded up to the end. It never finds a hang: the tool may be
-// stuck on a dead connection, or talk to a former leader.
+// toolProgress checks whether a load tool's requests succeeded up to the end. It never reports a hang, because the tool
+// may be stuck on a dead connection or connected to a former leader.
 func (rec *record) toolProgress(faults []run.Fault) run.Progress {
 	quiet := rec.quiet(faults)
 	end := rec.end()
@@ -287,7 +289,7 @@ func (rec *record) toolProgress(faults []run.Fault) run.Progress {
 	if rec.bed.tool == nil || len(rec.plan.Phases) == 0 {
 		return run.Progress{Verdict: run.NotChecked, Why: "the load tool did not run to the end"}
 	}
-	// pace: the longest time between successes before any fault
+	// last is the time of the last success, and normalGap the longest time between successes before any fault.
 	last := int64(0)
 	pace := rec.bed.tool.Interval
 	var acks []int64
@@ -335,8 +337,8 @@ func (rec *record) toolProgress(faults []run.Fault) run.Progress {
 	return p
 }
 
-// notResumed says that the requests of a load without keys did not succeed at the end. The load or the store may be the
-// cause.
+// loadNotResumed returns a finding if the requests of an HTTP load or a load tool were not succeeding at the end.
+// Either the load or the store may be the cause.
 func (j *judgement) notResumed() finding {
 	switch source := j.rec.plan.Load.Source(); {
 	case source.Keyed || j.res.Progress.Verdict != stalled:
@@ -347,8 +349,8 @@ func (j *judgement) notResumed() finding {
 	return finding{run.ToolBroken, j.res.Progress.Why}
 }
 
-// stalledBy reports whether a load tool worked until just before a fault and then reported nothing. Its requests in
-// flight met the fault, though its output does not show them.
+// toolActiveJustBefore reports whether a load tool completed a request just before a fault. If so, its requests in
+// flight overlapped the fault, even though its output does not show them.
 func (rec *record) stalledBy(f *run.Fault) bool {
 	t := rec.bed.tool
 	if t == nil {

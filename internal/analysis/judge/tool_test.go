@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-// toolStory is the healthy story with a load tool's requests.
+// toolRun returns a healthy run whose requests come from a load tool.
 func toolStory(report run.Tool, expect ...string) *story {
 	st := healthy()
 	st.plan.Load = plan.Load{Kind: plan.ToolKind, Closed: true, Tool: &plan.Tool{Command: []string{"bench"}}}

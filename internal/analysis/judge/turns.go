@@ -12,9 +12,9 @@ import (
 	"brownout/internal/stats"
 )
 
-// offered returns for how long the load had been offered at a time of the run. That is
-// the time itself, unless the load took turns with that of another cluster: what
-// happened between its turns says nothing about the target.
+// offeredTime returns how long the load had been offered at run time t. That is t itself, unless the load alternated in
+// time slices with the load of another cluster. The other cluster's slices do not count, since they show nothing about
+// this target.
 func (rec *record) offered(t int64) int64 {
 	if turns := rec.plan.Load.Turns; turns != nil {
 		return int64(turns.Offered(time.Duration(t)))
@@ -22,7 +22,7 @@ func (rec *record) offered(t int64) int64 {
 	return t
 }
 
-// numbers is [Numbers] of the run, with rates for the time in which its load was offered.
+// opMetrics is like [Numbers] for this run, with rates relative to the time in which its load was offered.
 func (rec *record) numbers(start, end int64) (kinds map[string]run.Ops, shards []run.Ops) {
 	kinds, shards = numbersIn(rec.table, rec.index().deadline, &rec.plan.Target, start, end)
 	kinds[allKinds] = rec.withRoundTrips(kinds[allKinds], []metric.Span{{Start: start, End: end}})
@@ -41,7 +41,8 @@ func (rec *record) numbers(start, end int64) (kinds map[string]run.Ops, shards [
 	return kinds, shards
 }
 
-// length is how much time of spans there is to count operations in.
+// measurableTime returns the time in spans that counts toward a rate. It excludes the time slices of another load, and
+// time that rec.correction removes.
 func (rec *record) length(spans []metric.Span) int64 {
 	var all, offered int64
 	for _, s := range spans {
@@ -55,7 +56,7 @@ func (rec *record) length(spans []metric.Span) int64 {
 	return int64(float64(length) * float64(offered) / float64(all))
 }
 
-// samples is a [stats.Samples] of the measured operations, at the times of [record.offered].
+// samples is a [stats.Samples] of the measured operations. All its times are on the scale of [record.offeredTime].
 func (rec *record) samples(from, to int64) iter.Seq[stats.Sample] {
 	if turns := rec.plan.Load.Turns; turns != nil {
 		to = int64(turns.When(time.Duration(max(to, 0))))
@@ -76,7 +77,8 @@ func (rec *record) samples(from, to int64) iter.Seq[stats.Sample] {
 	}
 }
 
-// band measures a baseline, once for each unless a lens changes it.
+// baselineBand returns the performance band of a baseline. The band is cached unless the record has been modified to
+// discount disturbances.
 func (rec *record) band(base span) stats.Band {
 	measured := rec.lens == nil && rec.served == nil
 	band, known := rec.index().bands[base]
@@ -89,17 +91,19 @@ func (rec *record) band(base span) stats.Band {
 	return band
 }
 
-// followedFaults is the number of later heals over which a recovery is looked for. Clients that have not recovered by
-// then recover when they do from that later fault, which keeps the search linear in a run of repeated faults.
+// maxHealsSearched is the number of later heals across which a recovery is searched for. If the clients have not
+// recovered by then, their recovery from that later fault is used, which keeps the search linear in a run of repeated
+// faults.
 const followedFaults = 32
 
-// A recoveryTime is the end of a fault or load entry, and where the time to recover from it goes.
+// A recoveryTime holds the end of a fault or load entry, and a pointer to the field that receives its recovery time.
 type recoveryTime struct {
 	end  int64
 	took *int64
 }
 
-// timeRecoveries sets how long after each end the clients were back at the baseline; -1 if that was not seen.
+// setRecoveryTimes stores, for each element of all, the time from its end until the clients were back at the baseline,
+// or -1 if no recovery was observed.
 func (rec *record) timeRecoveries(all []recoveryTime, phases []run.Phase) {
 	base, ok := phase(phases, "baseline")
 	if !ok || all == nil {

@@ -10,8 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// TestALoadThatTakesTurnsIsSteady: of a load that is even in its own turns, the times
-// between them are neither a scatter nor a loss of throughput.
+// If a load is even within its own time slices, the gaps between the slices count neither as variation nor as lost
+// throughput.
 func TestALoadThatTakesTurnsIsSteady(t *testing.T) {
 	turns := &plan.Turns{Slice: 500 * time.Millisecond}
 	rec := &record{plan: plan.Plan{Load: plan.Load{Turns: turns}, Phases: []plan.Phase{{Name: "baseline", End: 8 * time.Second}}}}

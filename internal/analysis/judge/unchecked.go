@@ -2,7 +2,7 @@ package judge
 
 import "brownout/internal/run"
 
-// markUnchecked replaces each "ok" that rests on no evidence.
+// markUnchecked replaces each "ok" verdict in res for which there is no evidence.
 func (rec *record) markUnchecked(res *run.Result) {
 	if r := &res.Replicas; r.Verdict == progressOK && rec.plan.Target.Nodes == 1 {
 		r.Verdict = run.NotChecked

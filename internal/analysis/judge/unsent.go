@@ -12,26 +12,26 @@ import (
 	"brownout/internal/run"
 )
 
-// Operations that were due and never sent are of two kinds: those that still waited
-// for a client when the load ended, which the history has as failed, and those for
-// which there was no room to wait, which it lacks. Both are errors.
-// A verdict is certain if it would be the same with enough clients.
+// An operation that was due can remain unsent in two ways. If it was still waiting for a client when the load ended,
+// the history records it as failed. If the queue was full, it was dropped and is not in the history. Both count as
+// errors. A verdict is certain if it would be the same with enough clients.
 
-// A neverSent says how they count.
+// An unsentMode selects how the metrics count operations that were never sent.
 type neverSent int
 
 const (
 	asRecorded neverSent = iota
-	asSlowest            // all of them, as failed after an endless time
-	asSent               // they and those that were sent too late, as if sent when due: see [Deadline.ifSent]
+	asSlowest            // all of them count as failed, with infinite latency
+	asSent               // unsent and late operations count as sent when due; see [Deadline.ifSent]
 )
 
-// unsent reports whether an operation was never sent.
+// isUnsent reports whether an operation was never sent.
 func unsent(o *history.Op) bool {
 	return o.Kind == "" || o.Outcome == history.Fail && o.Return <= o.Call && o.Error != ""
 }
 
-// due yields the operations that were due or in flight in s, with the dropped ones if they count.
+// opsWithDropped yields the operations that were due or in flight in s. It includes the dropped operations if
+// rec.unsentMode is asSlowest.
 func (rec *record) due(s span) iter.Seq[*history.Op] {
 	return func(yield func(*history.Op) bool) {
 		for o := range rec.during(s.start, s.end) {
@@ -45,7 +45,7 @@ func (rec *record) due(s span) iter.Seq[*history.Op] {
 	}
 }
 
-// dueIn yields those of them that were due in spans.
+// opsDueIn is like opsWithDropped, but yields only the operations that were due in spans.
 func (rec *record) dueIn(spans []metric.Span) iter.Seq[*history.Op] {
 	return func(yield func(*history.Op) bool) {
 		for s, has := range nearby(spans) {
@@ -58,14 +58,14 @@ func (rec *record) dueIn(spans []metric.Span) iter.Seq[*history.Op] {
 	}
 }
 
-// findDropped finds when operations were due that the history lacks: the numbers of
-// operations have a gap there, or end too soon.
+// findDropped estimates the due times of the operations that the load generator dropped, and adds them to rec.dropped.
+// They show as gaps in the operation ids, or as ids that end too soon.
 func (rec *record) findDropped() {
 	if !rec.bed.byPeriod() || rec.bed.load.Dropped == 0 {
 		return
 	}
 	left := rec.bed.load.Dropped
-	lose := func(n, from, to int64) { // evenly from one time to another
+	lose := func(n, from, to int64) { // adds n operations, evenly spaced between from and to
 		n = min(n, left)
 		left -= n
 		for i := range n {
@@ -76,7 +76,7 @@ func (rec *record) findDropped() {
 	type mark struct{ id, due int64 }
 	var last mark
 	var marks []mark
-	for part := range rec.parts(always) { // numbers rise with due times
+	for part := range rec.parts(always) { // ids increase with due times
 		marks = marks[:0]
 		for o := range rec.during(part.start, part.end) {
 			if o.ID < history.Again && part.has(o.Due) {
@@ -92,8 +92,8 @@ func (rec *record) findDropped() {
 	lose(left, last.due, max(last.due, rec.end()))
 }
 
-// notSent says that operations which were sent too late or never might have given an expectation another verdict;
-// empty if not.
+// unsentOpsExcuse returns a reason if operations that were sent too late or never may have changed an expectation's
+// verdict, or "".
 func (j *judgement) notSent(p expectation, v run.Verdict) string {
 	if p.err != nil || !j.rec.bed.byPeriod() {
 		return ""
@@ -126,7 +126,7 @@ func (j *judgement) notSent(p expectation, v run.Verdict) string {
 	return ""
 }
 
-// with returns the same record, in which they count as how says.
+// withUnsentMode returns a shallow copy of the record that counts unsent operations according to mode.
 func (rec *record) with(how neverSent) *record {
 	out := *rec
 	out.never = how

@@ -13,30 +13,25 @@ import (
 	"brownout/internal/stats"
 )
 
-// A judgement fills in what a result says in words.
+// A judgement decides the verdict of a result and writes its reasons. The first verdict that applies wins:
 //
-// The order of reasons, the first that applies decides:
-//
-//  1. violation: the history is not linearizable, an acknowledged write is lost,
-//     or replicas differ.
-//  2. fail: the store hung with no fault active, crashed, did not start or did not
-//     recover, or an expectation was missed. If the testbed itself was starved, the
-//     host too noisy, a part of it failed, or the run was cut short, a missed
-//     expectation about times or counts proves nothing: it is inconclusive.
-//  3. inconclusive: something that the run should have shown is not known. A
-//     testbed that kept no time hides nothing from a plan that asks only for what
-//     the history proves.
+//  1. violation: the history is not linearizable, an acknowledged write is lost, or replicas differ.
+//  2. fail: the store hung with no fault active, crashed, did not start or did not recover, or an expectation was
+//     missed. A missed expectation on timings or counts is inconclusive instead if the testbed was starved, the host
+//     was too noisy, a part of the testbed failed, or the run was cut short.
+//  3. inconclusive: something that the run should have shown is not known. Unreliable timing does not matter if all
+//     expectations are about the history.
 //  4. pass.
 type judgement struct {
 	rec      *record
 	res      *run.Result
-	checks   []run.Check // of the workload
+	checks   []run.Check // the workload's checks
 	commands []run.Check // the plan's check commands
-	tool     finding     // why a load tool's requests prove nothing
-	timed    bool        // some expectation is about times or counts
+	tool     finding     // set if the load tool was broken, so that its requests prove nothing
+	timed    bool        // at least one expectation is about timings or counts
 }
 
-// A finding is a reason for a verdict, its kind and its words; the zero value is none.
+// A finding is a reason for a verdict: a reason code and a message. The zero value means that nothing was found.
 type finding struct {
 	kind run.Reason
 	why  string
@@ -84,7 +79,7 @@ func (j *judgement) decide() {
 	note(run.Inconclusive, j.rec.unverifiedResource())
 	for i := range res.Faults {
 		f := res.Faults[i]
-		// A restart that the host delayed changes latencies, but the checks still have their crash.
+		// A restart that the host delayed changes latencies, but the crash that the checks need still happened.
 		if f.Bit != run.BitYes && f.Measured[run.OnlyLate] == true && !j.timed {
 			warning := fmt.Sprintf("fault %s %s took effect, but the restart was late: %s", f.ID, f.Kind, f.Why)
 			res.Warnings = append(res.Warnings, oneLine(warning))
@@ -101,7 +96,7 @@ func (j *judgement) decide() {
 	if found.why == "" {
 		found = finding{run.Held, j.passed()}
 	}
-	// What a graver reason hides still belongs in the first lines.
+	// If a more severe reason outranks a crash or a failure to recover, report that as a warning.
 	if also := cmp.Or(j.crashed(), failed); also.why != "" && also != found {
 		res.Warnings = append(res.Warnings, oneLine(also.why))
 		res.HiddenReason = also.kind
@@ -141,11 +136,12 @@ func (j *judgement) decide() {
 	j.excuseHostPolicy()
 }
 
-// excusedSilence says why writes that were silent for as long as a hang may not be one; empty if there were none.
+// excusedWriteGap returns the reason why a gap in acknowledged writes that was long enough for a hang may not be one.
+// It returns the zero finding if there was no such gap.
 func (j *judgement) excusedSilence() finding {
 	p := j.res.Progress
 	switch {
-	case p.Verdict != unknown || p.End <= p.Start: // or nothing was tried
+	case p.Verdict != unknown || p.End <= p.Start: // an empty period means that no write was attempted
 		return finding{}
 	case j.rec.history.crashes.n > 0 && j.rec.crashedWrites(p):
 		crash, _ := j.rec.clientCrash()
@@ -154,11 +150,11 @@ func (j *judgement) excusedSilence() finding {
 	return finding{cmp.Or(p.Reason, run.TestbedLate), p.Why}
 }
 
-// oneLine keeps a reason on one line, whatever a part of it said.
+// oneLine collapses all white space in s, including line breaks, to single spaces.
 func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
 
-// broken says why the run itself did not go as it should; empty if it did. What
-// it would have shown is not known.
+// runProblem returns a finding if the run itself did not go as planned, for example because it was interrupted or the
+// testbed failed. The outcome of such a run is unknown.
 func (j *judgement) broken() finding {
 	if e, ok := j.rec.last(run.Interrupted); ok {
 		if e.Text == "" {
@@ -202,7 +198,7 @@ func (j *judgement) broken() finding {
 	} else if e.Text != "" {
 		return finding{run.EndedEarly, "the run ended early: " + run.FirstLine(e.Text)}
 	}
-	if lost := j.res.Wire.Lost; lost > 0 { // a fault that nobody asked for
+	if lost := j.res.Wire.Lost; lost > 0 { // these drops act like an unplanned fault
 		return finding{
 			run.TestbedLate,
 			fmt.Sprintf("testbed starved: the link emulator was overloaded and dropped %d packets", lost),
@@ -211,8 +207,8 @@ func (j *judgement) broken() finding {
 	return finding{}
 }
 
-// crashed reports a node whose process exited by itself or exceeded its memory limit. The store is not blamed if
-// another program killed the process, or interfered with a fault on that node.
+// nodeCrash returns a finding for a node whose process exited by itself or exceeded its memory limit. The store is not
+// blamed if another program killed the process, or interfered with a fault on that node.
 func (j *judgement) crashed() finding {
 	if declared, outside := j.oomKills(); declared.why != "" || outside.why != "" {
 		return declared
@@ -231,7 +227,7 @@ func (j *judgement) crashed() finding {
 	return finding{run.NodeEnded, ended(*e) + j.restartHint(*e)}
 }
 
-// ended says how a node's program ended that was not asked to.
+// describeUnexpectedExit returns the message for a node whose process exited unexpectedly.
 func ended(e run.Event) string {
 	return fmt.Sprintf("%s exited unexpectedly at %s: %s; its log is in %s/%s/", e.Node, quantity.At(e.T),
 		run.FirstLine(e.Text), run.NodesDir, e.Node)
@@ -249,7 +245,7 @@ func (j *judgement) violated() finding {
 	return finding{}
 }
 
-// missed returns the first expectation with the verdict v.
+// firstExpectationWith returns the finding of the first expectation with the verdict v.
 func (j *judgement) missed(v run.Verdict) finding {
 	for _, e := range j.res.Expectations {
 		if e.Verdict == v {
@@ -259,7 +255,8 @@ func (j *judgement) missed(v run.Verdict) finding {
 	return finding{}
 }
 
-// undecided returns the first inconclusive check, preferring one that could not decide to one that saw nothing.
+// inconclusiveCheck returns the first inconclusive check. It prefers a check that could not decide to one that had no
+// evidence.
 func (j *judgement) undecided() (other finding) {
 	for _, c := range j.checks {
 		if c.Verdict != run.Inconclusive {
@@ -277,8 +274,7 @@ func (j *judgement) undecided() (other finding) {
 	return other
 }
 
-// unread says that nobody looked while the run went on, although it was to show
-// that what one sees is linearizable; empty if somebody did, or it was not.
+// noReadsReason returns a reason if linearizability is expected but no read completed during the load, or "".
 func (j *judgement) unread() string {
 	looked := j.rec.find(always, func(o *history.Op) bool {
 		return o.Outcome == history.OK && (o.Kind == history.Get || o.Kind == history.CAS || o.Kind == history.Range)
@@ -291,16 +287,17 @@ func (j *judgement) unread() string {
 		"and the final reads check only the end state", j.rec.table.Len())
 }
 
-// withFault adds to a doubt about the run which fault it made doubtful, or came from.
+// withUnverifiedFault appends the first unverified fault to a reason for an inconclusive verdict, since the fault may
+// be its cause or its consequence.
 func (j *judgement) withFault(doubt finding) finding {
 	if doubt.kind == run.SetupFailed || doubt.kind == run.ToolBroken || doubt.kind == run.LoginRefused {
-		return doubt // it ends with a command's output, or with its remedy
+		return doubt // the message ends with a command's output or a remedy
 	}
 	if doubt.kind == run.FaultNotHealed {
-		return doubt // it names its fault
+		return doubt // the message already names the fault
 	}
 	if _, ended := j.rec.last(run.Interrupted); doubt.why == "" || ended {
-		return doubt // who interrupts a run knows why its faults are not done
+		return doubt // an interrupt already explains unfinished faults
 	}
 	for i := range j.res.Faults {
 		if f := unverifiedFault(&j.res.Faults[i]); f.why != "" {
@@ -310,7 +307,8 @@ func (j *judgement) withFault(doubt finding) finding {
 	return doubt
 }
 
-// unverifiedFault says why a fault may not have been what was asked for.
+// unverifiedFault returns a finding if a fault was not injected, not verified, overlapped no operation or was not
+// healed.
 func unverifiedFault(f *run.Fault) finding {
 	name := f.ID + " " + f.Kind
 	because := explanation(*f)
@@ -332,7 +330,7 @@ func unverifiedFault(f *run.Fault) finding {
 	return finding{}
 }
 
-// explanation returns the clause with what is known about a fault's problem, or "".
+// explanationSuffix returns the fault's explanation prefixed with ": ", or "" if it has none.
 func explanation(f run.Fault) string {
 	if f.Explanation() == "" {
 		return ""
@@ -361,11 +359,13 @@ func (j *judgement) passed() string {
 	return why
 }
 
-// expectations evaluates every sentence, and weakens what cannot be known.
+// evaluateExpectations evaluates every expectation, and makes those inconclusive whose result cannot be trusted.
+// runProblem, if set, excuses every missed expectation on timings or counts.
 func (j *judgement) expectations(doubt finding) {
 	unsteady := j.unsteady()
 	excuse := doubt
-	if silence := j.excusedSilence(); silence.kind != run.TooLittle { // a backlog is the store's own
+	// TooLittle means a backlog, which the store caused
+	if silence := j.excusedSilence(); silence.kind != run.TooLittle {
 		excuse = cmp.Or(excuse, silence)
 	}
 	if !j.rec.bed.byPeriod() {
@@ -392,16 +392,15 @@ func (j *judgement) expectations(doubt finding) {
 	}
 }
 
-// doubtful makes an expectation inconclusive whose numbers may have another reason.
+// markInconclusive makes an expectation inconclusive because f may explain its result.
 func doubtful(e *run.Expectation, f finding) {
 	e.Verdict = run.Inconclusive
 	e.Reason = f.kind
 	e.AddCaveat(f.why)
 }
 
-// holdsByParts reports whether an expectation has the same verdict with each
-// third of the baseline in its place. What a wandering baseline could turn is
-// unknown; what it cannot turn, by far, is known all the same.
+// sameVerdictForBaselineThirds reports whether an expectation has the verdict v with each third of the baseline as its
+// reference. If so, the verdict is reliable even though the baseline was not steady.
 func (j *judgement) holdsByParts(p expectation, v run.Verdict) bool {
 	b, ok := phase(j.res.Phases, "baseline")
 	if !ok {
@@ -429,7 +428,7 @@ func (j *judgement) holdsByParts(p expectation, v run.Verdict) bool {
 	return true
 }
 
-// unsteady says why the baseline is no base; empty if it is one.
+// unsteadyBaselineReason returns the reason why the baseline is too unsteady to compare with, or "" if it is steady.
 func (j *judgement) unsteady() string {
 	b, ok := phase(j.res.Phases, "baseline")
 	if !ok {

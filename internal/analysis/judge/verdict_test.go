@@ -14,7 +14,7 @@ import (
 	"brownout/internal/run"
 )
 
-// An edit changes a story.
+// An edit modifies a fakeRun.
 type edit = func(*story)
 
 func expects(text string) edit {
@@ -46,18 +46,19 @@ func notReady(node, state string) edit {
 	return records(run.Event{T: d.End, Type: run.StoreFailed, Node: node, Data: run.Pack(d)})
 }
 
-// fixAt adds a verified fix.
+// fixAt returns an edit that adds a verified fix at the given time.
 func fixAt(at int64, kind string, params plan.Params) edit {
 	return func(st *story) {
 		st.plan.Fixes = []plan.Fix{{ID: "fix1", Kind: kind, At: time.Duration(at), Params: params}}
 		st.add(run.Event{T: at, Type: run.FixApplied, Fix: "fix1", Data: run.Pack(run.FixData{Began: at})})
-		if kind != "load.thin" { // which the judge verifies
+		if kind != "load.thin" { // the judge verifies load.thin from the history
 			st.add(run.Event{T: at, Type: run.FixMeasured, Fix: "fix1", Bit: run.BitYes})
 		}
 	}
 }
 
-// halved requests half the load from 9 s on, when so many of the eight clients go on.
+// halveLoad returns an edit that requests half the load from 9 s on. active is the number of the eight clients that
+// keep sending.
 func halved(active int) edit {
 	return func(st *story) {
 		fixAt(9*s, "load.thin", plan.Params{"to": 50.0})(st)
@@ -66,7 +67,7 @@ func halved(active int) edit {
 		st.ops = slices.DeleteFunc(st.ops, func(o history.Op) bool {
 			return o.Phase == "" && o.Due >= 9*s && o.Client >= active
 		})
-		st.spoilt(0, 0, history.OK, 0, "") // the reads follow the remaining writes
+		st.spoilt(0, 0, history.OK, 0, "") // only updates the reads to match the remaining writes
 	}
 }
 
@@ -77,7 +78,7 @@ func loadEntry(start, end time.Duration) edit {
 	}
 }
 
-// Each group of rows differs in one fact, which decides the verdict.
+// The cases come in groups that differ in one fact, which decides the verdict.
 func TestOneFactDecides(t *testing.T) {
 	var (
 		earlyFault = oneQueue(ms/10, 4*s)
@@ -190,7 +191,7 @@ func TestThroughputThatTheTestbedDelayed(t *testing.T) {
 	}
 }
 
-// sampled returns telemetry of n1, every 100 ms until a time.
+// sampledTelemetry returns telemetry of n1 with one sample every 100 ms up to the time until.
 func sampled(t *testing.T, source string, until int64, values func(at int64) map[string]float64) *fstest.MapFile {
 	var file bytes.Buffer
 	for at := 50 * ms; at < until; at += 100 * ms {
