@@ -8,19 +8,21 @@ import (
 	"brownout/internal/run"
 )
 
-// An operation is a sequence of operator actions that a plan can have. Its parameters are those of a [template].
+// An actionSequence is a sequence of operator actions that the generator can add to a plan. Its parameters use the
+// placeholders of a [template].
 type operation struct {
 	steps []step
-	downs bool // it takes a node away, in addition to the plan's faults
+	downs bool // the sequence takes a node out of service, in addition to the plan's faults
 }
 
-// A step is an action and the time that a plan leaves for it.
+// An actionStep is one operator action and the time that a plan allows for it.
 type step struct {
 	kind, params string
 	length       time.Duration
 }
 
-// operations leave the cluster with the same members, so that later plans can name them.
+// actionSequences lists the sequences that a plan can have. Each leaves the cluster's membership unchanged, so that
+// later plans can name the same nodes.
 var operations = []operation{
 	{steps: []step{{plan.LeaderMove, "on: leader", time.Second}}},
 	{steps: []step{{plan.LeaderMove, "on: leader, to: {who}", time.Second}}},
@@ -34,19 +36,19 @@ var operations = []operation{
 	}},
 }
 
-// IsAction reports whether an entry of a plan belongs into timeline.actions.
+// IsAction reports whether the entry is an operator action, which belongs in timeline.actions.
 func (f Fault) IsAction() bool {
 	_, ok := plan.ActionNamed(f.Kind)
 	return ok
 }
 
-// split returns the faults and the actions among a plan's entries.
+// splitEntries separates a plan's entries into faults and actions.
 func split(all []Fault) (faults, actions []Fault) {
 	return slices.DeleteFunc(slices.Clone(all), Fault.IsAction),
 		slices.DeleteFunc(slices.Clone(all), func(f Fault) bool { return !f.IsAction() })
 }
 
-// entries returns an operation on a node from a time on.
+// entries returns the sequence as timeline entries that target node and start at the time at.
 func (o operation) entries(r sampler, node string, at time.Duration) (out []Fault) {
 	for _, s := range o.steps {
 		out = append(out, Fault{At: at, For: s.length, Kind: s.kind, Params: r.fill(s.params, node)})
@@ -56,14 +58,14 @@ func (o operation) entries(r sampler, node string, at time.Duration) (out []Faul
 }
 
 // UseActions makes the generator add an operator action to about half of its plans. valid reports whether the target
-// accepts a timeline. Actions have a random stream of their own, so a seed gives the same faults with and without them.
+// accepts a timeline. Actions use a separate random stream, so a seed gives the same faults with and without them.
 func (d *Generator) UseActions(valid func([]Fault) bool) {
 	d.operations = slices.DeleteFunc(slices.Clone(operations), func(o operation) bool {
 		return !valid(o.entries(sampler{}, d.replicas[0], 0))
 	})
 }
 
-// withAction returns p, or p with an operation that begins while its faults are active.
+// withAction returns p, in half of the cases with an action sequence that begins before p's last fault ends.
 func (d *Generator) withAction(r sampler, p Plan) Plan {
 	if len(d.operations) == 0 || r.IntN(2) == 0 {
 		return p

@@ -10,8 +10,9 @@ import (
 // addedFaultSet is the [Report.FaultSet] of hunts that draw from addedTemplates.
 const addedFaultSet = 1
 
-// addedTemplates have plans and a random stream of their own, so a seed gives the same plans from [templates] with and
-// without them. Their families must differ from those of [templates]. A correct store survives each of them.
+// addedTemplates is the second set of fault templates. They get separate plans and a separate random stream, so a seed
+// gives the same plans from [templates] with and without them. Their families must differ from those of [templates]. A
+// correct store survives each of these faults.
 var addedTemplates = []template{
 	{"packet filter", "net.mtu", "{from|to}: {who}, size: {576..1200}B", shortest},
 	{"packet filter", "net.halfopen", "from: {who}, plane: both, idle: {200ms..800ms}", longest / 2},
@@ -26,8 +27,8 @@ var addedTemplates = []template{
 // addedPlans is the number of plans from addedTemplates in each run.
 const addedPlans = 2
 
-// UseAddedFaults makes the generator draw from addedTemplates too, unless r is of a hunt that began without them. It
-// records the choice in r.
+// UseAddedFaults makes the generator draw from addedTemplates too, unless r is the report of a hunt that began without
+// them. It records the choice in r.
 func (d *Generator) UseAddedFaults(r *Report) {
 	if r.Runs == 0 {
 		r.FaultSet = addedFaultSet
@@ -42,6 +43,7 @@ func (d *Generator) UseAddedFaults(r *Report) {
 	})
 }
 
+// addedCells returns the cells of the added templates: each family with each role except roleAll, in the steady state.
 func (d *Generator) addedCells() (out []Cell) {
 	for _, family := range familiesOf(d.added) {
 		for _, role := range d.roles[:len(d.roles)-1] {
@@ -51,7 +53,8 @@ func (d *Generator) addedCells() (out []Cell) {
 	return out
 }
 
-// withAdded inserts plans from addedTemplates before the two last plans. The store need not be available during them.
+// withAddedPlans inserts plans from addedTemplates before the last two plans. The store need not be available during
+// the inserted plans.
 func (d *Generator) withAdded(r sampler, plans []Plan, played Coverage) []Plan {
 	cells := d.addedCells()
 	weights := make([]float64, len(cells))

@@ -20,14 +20,14 @@ type Setting []string
 // A Case holds the parts of a run that shrinking can reduce. The scenario supplies the rest.
 type Case struct {
 	Settings []Setting     `json:"settings,omitempty"`
-	Workload string        `json:"workload,omitempty"` // workload.kind; "" keeps the scenario's
+	Workload string        `json:"workload,omitempty"` // value of workload.kind; "" keeps the scenario's workload
 	Nodes    plan.Layout   `json:"-"`
-	Load     plan.Source   `json:"-"`                // of the scenario
-	Expect   []string      `json:"expect,omitempty"` // besides the checks that always run
-	Rate     int           `json:"rate"`             // operations per second; 0 keeps the scenario's
-	Faults   []Fault       `json:"faults"`           // and actions
-	Before   time.Duration `json:"before_ns"`        // load before the first fault
-	After    time.Duration `json:"after_ns"`         // load after the last one
+	Load     plan.Source   `json:"-"`                // properties of the scenario's load
+	Expect   []string      `json:"expect,omitempty"` // expectations in addition to the checks that always run
+	Rate     int           `json:"rate"`             // operations per second; 0 keeps the scenario's rate
+	Faults   []Fault       `json:"faults"`           // the timeline's faults and actions
+	Before   time.Duration `json:"before_ns"`        // duration of the load before the first fault
+	After    time.Duration `json:"after_ns"`         // duration of the load after the last fault
 	Recover  time.Duration `json:"recover_ns"`       // recovery timeout after a plan; at least [MinRecover]
 }
 
@@ -40,10 +40,11 @@ const (
 // Numbered returns the nodes of a target without groups: n1 to nN.
 func Numbered(nodes int) plan.Layout { return plan.Target{Nodes: nodes}.Layout() }
 
-// resizable reports whether target.nodes decides the number of replicas.
+// resizable reports whether the override target.nodes can change the number of replicas, which holds for a target
+// without node groups.
 func (c Case) resizable() bool { return c.Nodes.Groups() == nil }
 
-// expected returns the expectations of the case's run.
+// expectations returns the expectations of the case's run. A case that replaces the scenario's workload has none.
 func (c Case) expected() []string {
 	if c.Workload != "" {
 		return nil
@@ -54,13 +55,13 @@ func (c Case) expected() []string {
 const (
 	// MinRecover is the shortest outage that the judge reports as a hang.
 	MinRecover = 5 * time.Second
-	// checkTime is the time for a look at the nodes, between their recovery and the next plan.
+	// nodeCheckTime is the time for checking the nodes, between their recovery and the next plan.
 	checkTime = 1500 * time.Millisecond
-	// electionGap is a time without faults that is just enough for an election.
+	// electionGap is a fault-free period that is just long enough for a leader election.
 	electionGap = 1500 * time.Millisecond
-	// before is the load before the first plan.
+	// warmupTime is the duration of the load before the first plan.
 	before = 2 * time.Second
-	// silence is the time without load in a case that begins by emptying the disks.
+	// wipePause is how long the load pauses in a case that begins by emptying the disks.
 	silence = time.Second
 )
 
@@ -70,10 +71,10 @@ func DefaultRecover(kind string) time.Duration {
 	return max(d.RecoverWithin, MinRecover)
 }
 
-// recoveryTimeout is the time that the store has after a plan.
+// recoveryTimeout returns how long the store may take to recover after a plan.
 func (c Case) recoveryTimeout() time.Duration { return max(c.Recover, MinRecover) }
 
-// quiet is the time without faults after each plan.
+// quietPeriod returns the length of the fault-free period after each plan.
 func (c Case) quiet() time.Duration { return c.recoveryTimeout() + checkTime }
 
 // Limits returns the limits by which the judge decides whether the store recovered in a run of the case.
@@ -85,9 +86,9 @@ func (c Case) Limits() *plan.Search {
 type Session struct {
 	Case
 	Plans   []Plan
-	starts  []time.Duration // of the plans, as events count
-	mains   []string        // ids of their main faults
-	leaders []string        // at these times, once it was played
+	starts  []time.Duration // start time of each plan, on the same clock as the run's events
+	mains   []string        // ID of each plan's main fault
+	leaders []string        // the leader at the start of each plan; set by AsPlayed
 }
 
 // NewSession schedules plans with a fault-free period after each. like supplies the other fields of the case.
@@ -110,7 +111,7 @@ func NewSession(like Case, plans []Plan) Session {
 	return s
 }
 
-// Until returns the plans that had started at a time of the run, in ns.
+// Until returns the plans that had started by the time at, given in ns of run time.
 func (s Session) Until(at int64) []Plan {
 	n := 0
 	for n < len(s.starts) && int64(s.starts[n]) <= at {
@@ -119,7 +120,8 @@ func (s Session) Until(at int64) []Plan {
 	return s.Plans[:n]
 }
 
-// endOfPlanAt returns the last moment before the plan that follows a time of the run, in ns.
+// endOfPlanAt returns the last nanosecond of the plan that is active at the time at, including its quiet period. It
+// returns atEnd for the last plan.
 func (s Session) endOfPlanAt(at int64) int64 {
 	if next := len(s.Until(at)); next < len(s.starts) {
 		return int64(s.starts[next]) - 1
@@ -127,7 +129,7 @@ func (s Session) endOfPlanAt(at int64) int64 {
 	return atEnd
 }
 
-// begun returns the session with the plans that its run has started, at their real times.
+// withStartedPlans returns the session with only the plans that its run has started, at their actual start times.
 func (s Session) begun(events []run.Event) Session {
 	out := Session{Case: s.Case}
 	for _, t := range Begun(events) {
@@ -138,7 +140,7 @@ func (s Session) begun(events []run.Event) Session {
 	return out
 }
 
-// Trials returns the trials of a run of the case, none of which is skipped.
+// Trials returns the trial schedule for a run of the case, with one trial for each start time. No trial is skipped.
 func (c Case) Trials(starts []time.Duration) *plan.Trials {
 	return &plan.Trials{Starts: starts, Recover: c.recoveryTimeout(), Begin: func(int) bool { return true }}
 }
@@ -146,7 +148,7 @@ func (c Case) Trials(starts []time.Duration) *plan.Trials {
 // Length returns the duration of the load.
 func (c Case) Length() time.Duration { return c.Before + Span(c.Faults) + c.After }
 
-// Set returns the case as scenario overrides, merged with the user's own.
+// Set returns the case as scenario overrides, merged with own, the user's overrides.
 func (c Case) Set(own []string) []string {
 	var out []string
 	for _, s := range c.Settings {
@@ -168,7 +170,8 @@ func (c Case) Set(own []string) []string {
 	return append(out, "timeline="+c.timeline(), "expect=["+strings.Join(c.expected(), ", ")+"]")
 }
 
-// wiping reports whether the case begins by emptying the disks. No write may be acknowledged before that.
+// startsWithWipe reports whether the case begins by emptying the disks. No write may be acknowledged before they are
+// empty.
 func (c Case) wiping() bool { return len(c.Faults) > 0 && c.Faults[0].Wipes() }
 
 // wipedInTime reports whether all replicas had exited before the load began.
@@ -182,6 +185,7 @@ func (c Case) wipedInTime(events []run.Event) bool {
 	return !slices.ContainsFunc(c.Nodes.Replicas(), func(n plan.Node) bool { return !exited[n.Name] })
 }
 
+// timeline returns the case's timeline as a YAML flow mapping.
 func (c Case) timeline() string {
 	lists := ""
 	for name, entries := range c.lists() {
@@ -190,7 +194,7 @@ func (c Case) timeline() string {
 	return fmt.Sprintf("{baseline: %s, %srecovery: %s}", quantity.Duration(c.Before), lists, quantity.Duration(c.After))
 }
 
-// lists yields the timeline's lists that have entries.
+// timelineLists yields the name and the entries of each non-empty list of the timeline: load, faults and actions.
 func (c Case) lists() iter.Seq2[string, []string] {
 	return func(yield func(string, []string) bool) {
 		if c.wiping() && !yield("load", []string{fmt.Sprintf("{at: 0s, for: %v, rate: 0/s}", silence)}) {
@@ -212,20 +216,20 @@ func (c Case) lists() iter.Seq2[string, []string] {
 	}
 }
 
-// without returns the case without n of its faults. The others move together, so that no time
-// without faults is longer than the longest was.
+// withoutFaults returns the case without the n faults from index i on. It moves the remaining faults closer together,
+// so that no fault-free gap exceeds the longest original gap or electionGap, whichever is larger.
 func (c Case) without(i, n int) Case {
 	gap := c.longestGap()
 	c.Faults = slices.Delete(slices.Clone(c.Faults), i, min(i+n, len(c.Faults)))
 	return c.closer(max(gap, electionGap))
 }
 
-// inOrder returns the faults by their start.
+// faultsByStart returns the faults sorted by start time.
 func (c Case) inOrder() []Fault {
 	return slices.SortedStableFunc(slices.Values(c.Faults), func(a, b Fault) int { return cmp.Compare(a.At, b.At) })
 }
 
-// longestGap is the longest time between two faults in which none is in force.
+// longestGap returns the longest period without an active fault, up to the start of the last fault.
 func (c Case) longestGap() (gap time.Duration) {
 	end := time.Duration(0)
 	for _, f := range c.inOrder() {
@@ -234,7 +238,8 @@ func (c Case) longestGap() (gap time.Duration) {
 	return gap
 }
 
-// closer returns the case with its first fault at 0, and no longer times between faults than gap.
+// withMaxGap returns the case with its faults moved earlier, so that the first starts at 0 and no fault-free period
+// between faults exceeds gap.
 func (c Case) closer(gap time.Duration) Case {
 	c.Faults = c.inOrder()
 	var sooner, latest time.Duration

@@ -12,29 +12,32 @@ import (
 	"brownout/internal/run"
 )
 
-// A Failure is a run of a search that did not pass. Such runs skip waits and share the host, so a failure is
-// unconfirmed until an ordinary run of a scenario has shown it too.
+// A Failure is a search run that did not pass. Search runs skip waits and share the host, so a failure stays
+// unconfirmed until an ordinary run of a scenario reproduces it.
 type Failure struct {
 	Finding
 	Cases []Case `json:"cases"` // candidate reproductions, the smallest first and the whole run last
-	Seed  uint64 `json:"seed"`  // of the run
+	Seed  uint64 `json:"seed"`  // seed of the failed run
 
-	Stuck   bool `json:"stuck,omitempty"`   // it becomes a [Stuck], not a finding
-	Excused bool `json:"excused,omitempty"` // see [Outcome.Excused]; it is only an inconclusive run unless it reproduces
+	// the store did not recover, so the failure is reported as a [Stuck], not as a finding
+	Stuck bool `json:"stuck,omitempty"`
+	// the host may be the cause, so the run counts as inconclusive unless the failure reproduces
+	Excused bool `json:"excused,omitempty"`
 
 	seen time.Time
 }
 
 const (
-	// noRecovery is the kind of all failures that become a [Stuck].
+	// noRecovery is the [Finding.Kind] of all failures that become a [Stuck].
 	noRecovery = "no recovery"
-	// examineWithin is how long a failure may wait while the search continues.
+	// maxExamineDelay is how long the search may continue before it pauses to reproduce a pending failure.
 	examineWithin = 5 * time.Minute
-	// After maxExamined failures of one symptom that did not reproduce, the search tries only the shorter cases, once.
+	// maxDismissals is the number of failures with one symptom that may fail to reproduce. For further failures with
+	// that symptom, the search tries only the shorter half of the cases, for one round.
 	maxExamined = 3
 )
 
-// Suspect records a failure for its reproduction, unless one of its kind is confirmed already.
+// Suspect queues a failure for reproduction, unless a failure of the same kind is already confirmed.
 func (l *Lab) Suspect(all *Findings, f Failure) error {
 	if f.Stuck {
 		f.Property = Liveness
@@ -57,7 +60,8 @@ func (l *Lab) Suspect(all *Findings, f Failure) error {
 	return nil
 }
 
-// addKnown reports whether a failure is of a confirmed kind. Each store that did not recover is listed.
+// recordIfKnown reports whether a failure of the same kind as f is already confirmed. If so, and f is a failed
+// recovery, it also adds f to the report: as an inconclusive run if f is excused, and otherwise as a [Stuck].
 func (l *Lab) addKnown(all *Findings, f Failure) (known bool, err error) {
 	switch {
 	case !f.Stuck:
@@ -76,21 +80,22 @@ func (f Failure) stuck() Stuck {
 	return Stuck{Run: f.Run, Why: f.Why, Point: f.Point, Survivable: true}
 }
 
+// symptom returns the key under which similar failures are counted in Lab.dismissed.
 func (f Failure) symptom() string {
-	if f.Excused { // a busy host causes these at any point
+	if f.Excused { // a busy host can cause an excused failure at any crash point
 		return "excused"
 	}
 	return f.Kind + f.Point
 }
 
-// mustExamine reports whether the runs should end for a reproduction.
+// mustExamine reports whether the runs in progress should end so that a pending failure can be reproduced.
 func (l *Lab) mustExamine(all *Findings) bool {
 	return slices.ContainsFunc(all.Pending, func(f Failure) bool {
 		return !l.Collect && !f.Stuck || time.Since(f.seen) > examineWithin
 	})
 }
 
-// examine reproduces and shrinks the failures so far, off the search's clock.
+// examinePending reproduces and shrinks the pending failures. That time does not count as search time.
 func (l *Lab) examine(ctx context.Context, all *Findings) error {
 	defer func() {
 		l.awaitEarly()
@@ -112,17 +117,18 @@ func (l *Lab) examine(ctx context.Context, all *Findings) error {
 	return nil
 }
 
-// errDone leaves the other failures to a search that resumes with [Options.Collect].
+// errSearchDone means that the search has a finding and ends. The remaining failures stay pending until the search
+// resumes with [Options.Collect].
 var errDone = errors.New("the search has its finding")
 
-// confirm turns the first pending failure into a finding if it reproduces.
+// confirmNext turns the first pending failure into a finding if it reproduces.
 func (l *Lab) confirm(ctx context.Context, all *Findings) error {
 	defer l.search.Store()
 	f := all.Pending[0]
 	if len(f.Cases) == 0 {
 		return fmt.Errorf("%s: a pending failure has no cases; remove the directory", l.Dir)
 	}
-	for i := range f.Cases { // the report does not store them
+	for i := range f.Cases { // the report does not store Nodes and Load
 		f.Cases[i].Nodes = l.Like.Nodes
 		f.Cases[i].Load = l.Like.Load
 	}
@@ -166,7 +172,7 @@ func (l *Lab) confirm(ctx context.Context, all *Findings) error {
 	return err
 }
 
-// dismiss records a failure that so many ordinary runs did not show.
+// dismiss records a failure that did not reproduce. tries is the number of ordinary runs that were attempted.
 func (l *Lab) dismiss(all *Findings, f Failure, tries int) (err error) {
 	l.dismissed[f.symptom()]++
 	l.search.Dismiss(f.Point)

@@ -13,17 +13,18 @@ import (
 
 // A Tally holds a hunt's coverage so far.
 type Tally struct {
-	Plans      int
-	Compared   int               // plans after which all replicas were found equal
-	Played     Coverage          // number of plans whose main fault was injected
-	Reached    Coverage          // number of those plans in which the targeted moment occurred
-	Doubted    Coverage          // number of those plans whose main fault was not verified; they reach no moment
-	Verified   map[string]int    // faults by kind
-	Unverified map[string]string // by kind of fault: why one was not verified
+	Plans    int
+	Compared int      // number of plans after which all replicas were found equal
+	Played   Coverage // number of plans whose main fault was injected
+	Reached  Coverage // number of those plans in which the targeted moment occurred
+	// number of played plans whose main fault was not verified; they never count as reached
+	Doubted    Coverage
+	Verified   map[string]int    // number of verified faults, by kind
+	Unverified map[string]string // for each kind of fault, the reason why one such fault was not verified
 	Moments    []Met
-	Actions    map[string]ActionCount // by kind
+	Actions    map[string]ActionCount // action counts, by kind
 	Triggers   TriggerCount
-	Workloads  map[string]int // plans by [Case.Workload], except for the scenario's own
+	Workloads  map[string]int // number of plans by [Case.Workload], not counting the scenario's own workload
 }
 
 // TriggerCount counts a hunt's triggers.
@@ -52,8 +53,8 @@ func NewTally() *Tally {
 	return t
 }
 
-// Never returns the cells in which no plan reached its moment or, if that cannot be observed, no plan had its
-// fault verified.
+// Never returns the cells that are not covered. A cell is covered if a plan reached its moment. If the moment cannot be
+// observed, a plan with a verified main fault is enough.
 func (t *Tally) Never(of []Cell) []Cell {
 	return slices.DeleteFunc(slices.Clone(of), func(c Cell) bool {
 		known := slices.ContainsFunc(t.Moments, func(m Met) bool { return m.Moment == c.Moment && m.Known })
@@ -91,7 +92,7 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 			return slices.ContainsFunc(events, func(e run.Event) bool { return start <= e.T && e.T < end && tells(e) })
 		}
 		if !seen(events, func(e run.Event) bool { return e.Type == run.FaultFired }) {
-			continue // the run ended before it
+			continue // the run ended before this plan
 		}
 		t.Plans++
 		if s.Workload != "" {
@@ -101,7 +102,7 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 			t.Compared++
 		}
 		if id := s.mains[i]; !seen(events, func(e run.Event) bool { return e.Type == run.FaultFired && e.Fault == id }) {
-			continue // the fault of its combination came too late, or found no node in its role
+			continue // the main fault came too late, or no node had the targeted role
 		}
 		t.Played[p.Cell]++
 		if !verified[s.mains[i]] {
@@ -121,15 +122,16 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 	return nil
 }
 
-// Verified reports whether an event shows that a probe saw a fault. It is enough that the call of one node met a disk
-// fault on all, and the length of a downtime is no part of what a search covers.
+// Verified reports whether an event shows that a probe observed a fault. For a disk fault on all nodes, it is enough
+// that the fault hit a call on one node. A downtime that was only too long counts too, since a search does not cover
+// the length of downtimes.
 func Verified(e run.Event) bool {
 	hits, _ := e.Measured["node_hits"].(float64)
 	return e.Type == run.FaultMeasured && (e.Bit == run.BitYes || e.Measured[run.OnlyLate] == true ||
 		(run.CauseOf(e.Measured) == run.NotCalled && hits > 0))
 }
 
-// addFaults counts the verified faults of a run, and returns their ids.
+// addFaults counts the verified faults of a run, and returns whether each measured fault was verified, by ID.
 func (t *Tally) addFaults(events []run.Event) (verified map[string]bool) {
 	latest := map[string]run.Event{}
 	var ids []string
@@ -152,7 +154,7 @@ func (t *Tally) addFaults(events []run.Event) (verified map[string]bool) {
 	return verified
 }
 
-// readLogs returns the lines about moments in the nodes' logs as notes.
+// readLogs returns the lines of the nodes' logs that indicate a moment, as events of type [run.Note].
 func readLogs(fsys fs.FS, events []run.Event) (out []run.Event, err error) {
 	at := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == run.LoadStarted })
 	if at < 0 {

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-// TestTally counts a run that ended during its third plan.
+// TestTally counts the coverage of a run that ended during its third plan.
 func TestTally(t *testing.T) {
 	zero := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	plans := []Plan{
@@ -28,7 +28,8 @@ func TestTally(t *testing.T) {
 		{Type: run.FaultFired, Fault: "f1", T: s.starts[0].Nanoseconds() + 1},
 		{Type: run.ReplicasEqual, T: s.starts[1].Nanoseconds() - 1},
 		{Type: run.FaultFired, Fault: "f2", T: s.starts[1].Nanoseconds() + 1},
-		{Type: run.LeaderChanged, T: s.starts[1].Nanoseconds() + 2, Data: run.Pack(run.LeaderData{Term: 2})}, // not in the first plan
+		// this election happens after the first plan
+		{Type: run.LeaderChanged, T: s.starts[1].Nanoseconds() + 2, Data: run.Pack(run.LeaderData{Term: 2})},
 		{Type: run.FaultMeasured, Fault: "f1", Kind: "disk.delay", Bit: run.BitYes},
 		{Type: run.FaultMeasured, Fault: "f2", Kind: "net.delay", Bit: run.BitYes},
 		{Type: run.FaultFired, Fault: "f3", T: s.starts[2].Nanoseconds() + 1},
@@ -45,7 +46,7 @@ func TestTally(t *testing.T) {
 	if err != nil || tally.Plans != 3 || tally.Compared != 1 || tally.Played[plans[2].Cell] != 0 {
 		t.Errorf("%d plans, %v, %v", tally.Plans, tally.Played, err)
 	}
-	// The first plan was played, but no election followed.
+	// The first plan was injected, but no election followed.
 	if got, want := tally.Never([]Cell{plans[0].Cell, plans[1].Cell}), []Cell{plans[0].Cell}; !slices.Equal(got, want) {
 		t.Errorf("never reached: %v, want %v", got, want)
 	}
@@ -64,7 +65,7 @@ func TestTally(t *testing.T) {
 }
 
 func TestAFaultThatWasNotVerifiedCoversNothing(t *testing.T) {
-	cell := Cell{"power", leader, "snapshot install"} // a moment that this store's logs do not show
+	cell := Cell{"power", leader, "snapshot install"} // the store's logs do not show this moment
 	s := NewSession(Case{Nodes: Numbered(3)}, []Plan{{Cell: cell, Faults: []Fault{{For: time.Second}}}})
 	for bit, covered := range map[run.Bit]bool{run.BitYes: true, run.BitNo: false} {
 		var events bytes.Buffer

@@ -5,16 +5,18 @@ import (
 	"slices"
 )
 
-// An earlyTry repeats a failure while the search continues. Wrong data and crashes need no idle host to be real.
+// An earlyReproduction tries to reproduce a failure while the search continues. Wrong data and crashes are real
+// failures even on a busy host.
 type earlyTry struct {
 	*reduction
 	done chan struct{}
 }
 
-// earlyJobs returns the number of parallel runs of an early try.
+// earlyJobs returns the number of parallel runs of an early reproduction.
 func (l *Lab) earlyJobs() int { return max(1, l.jobs()/max(1, len(l.Like.Nodes))) }
 
-// tryEarly runs each short case of the first such failure once, unless one is being tried.
+// reproduceEarly starts an early reproduction of the first pending failure that is not a liveness failure. The
+// reproduction runs each case except the last one once. reproduceEarly does nothing if one has already started.
 func (l *Lab) tryEarly(ctx context.Context, all *Findings) {
 	i := slices.IndexFunc(all.Pending, func(f Failure) bool { return f.Property != Liveness })
 	if i < 0 || l.early != nil || l.draining.Load() {
@@ -27,7 +29,7 @@ func (l *Lab) tryEarly(ctx context.Context, all *Findings) {
 		defer close(e.done)
 		for cases := range slices.Chunk(f.Cases[:len(f.Cases)-1], l.earlyJobs()) {
 			e.tries += len(cases)
-			broke, _ := l.try(ctx, cases, e.f, "") // the usual reproduction reports an error
+			broke, _ := l.try(ctx, cases, e.f, "") // the regular reproduction will report any error
 			if i := slices.Index(broke, true); i >= 0 {
 				e.c = cases[i]
 				e.rate.Add(true)
@@ -37,7 +39,8 @@ func (l *Lab) tryEarly(ctx context.Context, all *Findings) {
 	}()
 }
 
-// reductionOf returns the reduction of a finding, with the result of its early try. No try is running then.
+// reductionOf returns a reduction for f that includes the result of f's early reproduction, if there was one. No early
+// reproduction may be running.
 func (l *Lab) reductionOf(f *Finding) *reduction {
 	r := l.newReduction(f)
 	if e := l.early; e != nil && e.f.Run == f.Run {

@@ -13,17 +13,17 @@ import (
 	"brownout/internal/run"
 )
 
-// A template is one fault that can be drawn. In its words, {who} stands for nodes and {for} for the
-// fault's length; {a|b} is one of several, and {1ms..1s} is between two, evenly on a logarithmic
-// scale. least is the shortest time in which it can be measured.
+// A template describes a fault that the generator can draw. In params, {who} stands for the target nodes and {for} for
+// the fault's length; {a|b} is a random choice, and {1ms..1s} is a log-uniform random value in that range. minLength is
+// the shortest length at which a probe can measure the fault.
 type template struct {
 	family, kind, params string
 	least                time.Duration
 }
 
-// templates are what a store has to survive, whatever its settings: none takes away or changes what was
-// synced, none sets the time of day wrong, by which leases may go, and none fails a call, after which a
-// program may well end.
+// templates lists the faults that a store must survive, whatever its settings. None removes or changes synced data.
+// None changes the wall clock, on which leases may depend. None makes a system call fail, after which a program may
+// legitimately exit.
 var templates = []template{
 	{"process", "process.pause", "on: {who}, length: {for}", shortest},
 	{"process", "process.kill", "on: {who}, restart: {for}", shortest},
@@ -32,7 +32,8 @@ var templates = []template{
 	{"net", "net.partition", "from: {who}, plane: {peer|peer|both}", shortest},
 	{"net", "net.partition", "{from|to}: {who}, one_way: true", shortest},
 	{"net", "net.delay", "{from|to}: {who}, add: {5ms..250ms}", shortest},
-	{"net", "net.delay", "from: {who}, add: {300ms..1500ms}", 2 * time.Second}, // what was sent arrives after the next election
+	// delayed messages arrive after the next election
+	{"net", "net.delay", "from: {who}, add: {300ms..1500ms}", 2 * time.Second},
 	{"net", "net.loss", "from: {who}, percent: {5..70}%", shortest},
 	{"net", "net.reset", "from: {who}, every: {50ms..300ms}", time.Second},
 	{"net", "net.halfopen", "from: {who}", shortest},
@@ -44,27 +45,27 @@ var templates = []template{
 	{"cpu", "cpu.steal", "on: {who}, percent: {50..95}%, burst: {10ms..300ms}", shortest},
 	{"memory", "memory.oom", "on: {who}, restart: {for}", shortest},
 	{"memory", "memory.pressure", "on: {who}, limit: {4..32}MiB", shortest},
-	{"clock", "clock.offset", "on: {who}, add: {1s..1000h}", 3 * time.Second}, // it begins with a restart
+	{"clock", "clock.offset", "on: {who}, add: {1s..1000h}", 3 * time.Second}, // the fault begins with a restart
 }
 
-// Roles of the nodes that a fault hurts.
+// Roles of the nodes that a fault targets.
 const (
 	leader   = "leader"
 	follower = "follower"
-	named    = "one node" // in place of both, where there are no followers or they are not known
+	named    = "one node" // replaces leader and follower if there are no followers or they are not known
 	all      = "all"
 )
 
-// A moment is what a store is busy with when the fault of interest hits it. Another fault,
-// the opener, brings it about.
+// A moment is the state of the cluster at the time of a plan's main fault. A setup fault, injected first, causes that
+// state.
 type moment struct {
 	name         string
-	kind, params string        // of the opener; "" for none
-	least, most  time.Duration // its length
-	after        bool          // the fault hits when the opener ends, else while it lasts
-	same         bool          // a fault of a follower hits the opener's node
-	event        run.EventType // that tells of it,
-	log          string        // or what kvserver logs then
+	kind, params string        // kind and parameters of the setup fault; "" if there is none
+	least, most  time.Duration // range of the setup fault's length
+	after        bool          // the main fault starts after the setup fault has ended, instead of during it
+	same         bool          // a main fault for a follower targets the node of the setup fault
+	event        run.EventType // the event that shows that the moment was reached
+	log          string        // text in kvserver's log that shows the moment, if no event does
 }
 
 // The moments that kvserver reaches only with some of its settings; see [Variant].
@@ -101,6 +102,7 @@ var moments = []moment{
 	},
 }
 
+// momentNamed returns the moment with the given name, or a moment without a setup fault if the name is unknown.
 func momentNamed(name string) moment {
 	for _, m := range moments {
 		if m.name == name {
@@ -117,10 +119,10 @@ type Fault struct {
 	Kind   string        `json:"kind"`
 	Params string        `json:"words"` // parameters in YAML; {for} is a placeholder for For
 
-	// With a trigger, the fault begins at an event within Wait after At.
+	// A fault with a trigger begins when the trigger's event occurs, at most Wait after At.
 	When    string        `json:"when,omitempty"` // the trigger's fields in YAML
 	Wait    time.Duration `json:"wait_ns,omitempty"`
-	Chained bool          `json:"chained,omitempty"` // the trigger is armed once the fault before it is injected
+	Chained bool          `json:"chained,omitempty"` // the trigger is armed once the previous fault has been injected
 }
 
 const lengthPlaceholder = "{for}"
@@ -152,18 +154,19 @@ func Span(entries []Fault) (end time.Duration) {
 // Wipes reports whether the fault empties a node's disk.
 func (f Fault) Wipes() bool { return strings.Contains(f.Params, "data: lost") }
 
-// restarts reports whether the fault has a node start again from what is on its disk.
+// restarts reports whether the fault makes a node restart from the data on its disk.
 func (f Fault) restarts() bool {
 	return strings.Contains(f.Params, "restart:") || f.Kind == "process.crashloop" || f.Kind == "clock.offset" ||
 		f.Kind == "node.restart"
 }
 
-// sampler draw what a fault leaves open.
+// A sampler draws the random values of a fault.
 type sampler struct{ *rand.Rand }
 
 var placeholder = regexp.MustCompile(`\{[^{}]+\}`)
 
-// fill replaces what is between braces, except for the fault's length.
+// fill replaces each placeholder in params: {who} with nodes, and a choice or a range with a random value. It leaves
+// {for} unchanged.
 func (d sampler) fill(params, who string) string {
 	return placeholder.ReplaceAllStringFunc(params, func(b string) string {
 		if b == lengthPlaceholder {
@@ -181,10 +184,10 @@ func (d sampler) fill(params, who string) string {
 	})
 }
 
-// node draws one of some nodes.
+// pickNode returns a random element of nodes.
 func (d sampler) node(of []string) string { return of[d.IntN(len(of))] }
 
-// between draws a whole number, or a time, from the words for the lowest and the highest.
+// drawRange returns a random integer or duration between low and high, which are the two ends of a range placeholder.
 func (d sampler) between(low, high string) string {
 	a, errA := strconv.Atoi(low)
 	b, errB := strconv.Atoi(high)
@@ -194,12 +197,12 @@ func (d sampler) between(low, high string) string {
 	from, errA := quantity.ParseDuration(low)
 	to, errB := quantity.ParseDuration(high)
 	if errA != nil || errB != nil {
-		panic(fmt.Sprintf("hunt: invalid range %s..%s", low, high)) // a test draws from all ways
+		panic(fmt.Sprintf("hunt: invalid range %s..%s", low, high)) // unreachable: a test draws from every template
 	}
 	return quantity.Duration(d.time(from, to))
 }
 
-// time draws one with two digits, so that people can read it.
+// duration returns a random duration between low and high, rounded to two significant digits for readability.
 func (d sampler) time(low, high time.Duration) time.Duration {
 	t := time.Duration(d.even(float64(low), float64(high)))
 	unit := time.Millisecond
@@ -209,5 +212,5 @@ func (d sampler) time(low, high time.Duration) time.Duration {
 	return min(max(t.Round(unit), low), high)
 }
 
-// even draws a number evenly on a logarithmic scale.
+// logUniform returns a random number between low and high, uniformly distributed on a logarithmic scale.
 func (d sampler) even(low, high float64) float64 { return low * math.Pow(high/low, d.Float64()) }

@@ -24,7 +24,7 @@ type Cell struct {
 	Moment string `json:"moment"`
 }
 
-// blackout is the cell of the power losses that end a run.
+// blackoutCell is the cell of the power losses on all nodes that end a run.
 var blackout = Cell{"power", all, moments[0].name}
 
 // Coverage counts the plans of each cell.
@@ -51,19 +51,20 @@ type Generator struct {
 	// FileOps are the frequent file operations of the runs so far; see [Generator.UseTriggers].
 	FileOps []FileOp
 
-	replicas   []string // of the first replica set, to which roles refer
+	replicas   []string // names of the nodes in the first replica set, to which roles refer
 	others     []otherGroup
 	templates  []template
-	added      []template // see UseAddedFaults
-	names      []template // see UseNames
-	roles      []string   // the last one is all
+	added      []template // templates that UseAddedFaults and UseProcess have enabled
+	names      []template // DNS and address templates that UseNames has enabled
+	roles      []string   // the roles that can be targeted; the last one is roleAll
 	moments    []moment
-	operations []operation // see UseActions
-	triggers   bool        // see UseTriggers
+	operations []operation // sequences that UseActions has enabled
+	triggers   bool        // whether UseTriggers has enabled triggers
 	can        func(Fault) bool
 }
 
-// NewGenerator returns a generator of the faults, roles and moments for which can accepts an example.
+// NewGenerator returns a generator for the given nodes. It uses only those faults, roles and moments for which can,
+// called with an example fault, returns true.
 func NewGenerator(seed uint64, nodes plan.Layout, can func(Fault) bool) *Generator {
 	replicas := nodes.InSet(nodes.Sets()[0]).Names()
 	d := &Generator{Seed: seed, replicas: replicas, roles: []string{named, all}, can: can}
@@ -116,9 +117,10 @@ func (d *Generator) replicaCells() (out []Cell) {
 	return out
 }
 
-// Draw returns the plans of a run, deterministic in seed, run and coverage. It prefers rarely covered cells and skips
-// moments that are out of reach. The last two plans cut the power of all nodes: acknowledged writes must survive the
-// first, and a faulty recovery often shows only in the second. Plans for other groups come in addition.
+// Draw returns the plans of a run. The result depends only on the seed, the run number and the coverage. Draw prefers
+// rarely covered cells and skips the moments in outOfReach. The last two plans cut the power of all nodes: acknowledged
+// writes must survive the first, and a faulty recovery often shows only in the second. Plans for other node groups and
+// for added templates are added to the requested number.
 func (d *Generator) Draw(run, plans int, played Coverage, outOfReach ...string) []Plan {
 	r := sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d", run))}
 	cells := slices.DeleteFunc(d.replicaCells(), func(c Cell) bool { return slices.Contains(outOfReach, c.Moment) })
@@ -131,7 +133,7 @@ func (d *Generator) Draw(run, plans int, played Coverage, outOfReach ...string) 
 		i := r.weighted(weights)
 		out = append(out, d.plan(r, cells[i]))
 		weights[i] *= weight(played[cells[i]]+1) / weight(played[cells[i]])
-		for k, c := range cells { // a cluster has settings of its own, and is to meet every moment with them
+		for k, c := range cells { // each run has its own settings, and should test every moment with them
 			if c.Moment == cells[i].Moment {
 				weights[k] *= weight(1)
 			}
@@ -161,9 +163,10 @@ func (d *Generator) Draw(run, plans int, played Coverage, outOfReach ...string) 
 	return out
 }
 
-// weight is how likely a combination is that was played so often, compared with others.
+// cellWeight returns the relative probability of drawing a cell that already has the given number of plans.
 func weight(played int) float64 { return 1 / float64((1+played)*(1+played)*(1+played)) }
 
+// weightedIndex returns a random index of weights, with a probability that is proportional to the weight.
 func (d sampler) weighted(weights []float64) int {
 	sum := 0.0
 	for _, w := range weights {
@@ -193,13 +196,16 @@ func Variant(kind string, run int) (out []Setting, outOfReach []string) {
 }
 
 const (
-	shortest = 300 * time.Millisecond // of a fault
+	shortest = 300 * time.Millisecond
 	longest  = 3500 * time.Millisecond
 
-	// maxDraws is how often the values of a fault are drawn. If none fit, the run says what is wrong with the last.
+	// maxDraws is the maximum number of attempts to draw valid values for a fault. If all fail, the last values are
+	// used, and the run reports why they are invalid.
 	maxDraws = 20
 )
 
+// drawPlan returns a random plan for a cell: the moment's setup fault if it has one, the main fault, and sometimes a
+// further fault if the plan need not be survivable.
 func (d *Generator) plan(r sampler, c Cell) Plan {
 	p := Plan{Cell: c, Survivable: c.Role != all && r.IntN(3) > 0 && len(d.replicas) > 2}
 	m := momentNamed(c.Moment)
@@ -215,7 +221,8 @@ func (d *Generator) plan(r sampler, c Cell) Plan {
 		switch {
 		case m.after:
 			at = setup.For + r.time(10*time.Millisecond, 800*time.Millisecond)
-		case p.Survivable && len(d.replicas) < 5: // the two may target different nodes, and one is a minority
+		case p.Survivable && len(d.replicas) < 5:
+			// the two faults may target different nodes, and a minority is only one node
 			at = setup.For
 		default:
 			at = r.time(100*time.Millisecond, setup.For)
@@ -232,6 +239,7 @@ func (d *Generator) plan(r sampler, c Cell) Plan {
 	return p
 }
 
+// drawFault returns a random fault of the given family that starts at the time at. target is a role or a node name.
 func (d *Generator) fault(r sampler, among []template, family, who string, at time.Duration) Fault {
 	var of []template
 	for _, w := range among {
@@ -248,7 +256,7 @@ func (d *Generator) fault(r sampler, among []template, family, who string, at ti
 	case who == all && family == "net":
 		who = "every pair"
 	}
-	// Not all values go together: a long delay cannot be measured in a short fault.
+	// Some combinations of values are invalid: for example, a long delay cannot be measured in a short fault.
 	var f Fault
 	for range maxDraws {
 		f = (Fault{At: at, For: r.time(w.least, longest), Kind: w.kind, Params: r.fill(w.params, who)})

@@ -13,7 +13,7 @@ import (
 
 func anything(Fault) bool { return true }
 
-// TestSameSeedSamePlans: and another seed, run or coverage gives others.
+// TestDrawIsDeterministic also checks that a different seed, run number or coverage gives different plans.
 func TestSameSeedSamePlans(t *testing.T) {
 	d := NewGenerator(7, Numbered(3), anything)
 	first := d.Draw(2, 10, Coverage{})
@@ -37,7 +37,7 @@ func TestSameSeedSamePlans(t *testing.T) {
 	}
 }
 
-// TestEveryPlanIsAScenario draws until nearly all combinations were played, and reads some of the runs.
+// TestDrawnPlansAreValidScenarios draws until nearly all cells are covered, and loads every fifth run as a scenario.
 func TestEveryPlanIsAScenario(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
 		d := NewGenerator(uint64(nodes), Numbered(nodes), anything)
@@ -57,7 +57,7 @@ func TestEveryPlanIsAScenario(t *testing.T) {
 					}
 				}
 			}
-			if n%5 > 0 { // reading takes longer than drawing
+			if n%5 > 0 { // loading a scenario is slower than drawing its plans
 				continue
 			}
 			s := NewSession(Case{Settings: settings, Nodes: Numbered(nodes), Rate: 300}, plans)
@@ -78,7 +78,7 @@ func TestEveryPlanIsAScenario(t *testing.T) {
 	}
 }
 
-// TestValuesThatDoNotGoTogetherAreDrawnAgain: a fault that a scenario refuses would end the hunt.
+// An invalid fault must be drawn again, because a scenario that rejects it would end the hunt.
 func TestValuesThatDoNotGoTogetherAreDrawnAgain(t *testing.T) {
 	long := func(f Fault) bool { return f.For >= time.Second }
 	for _, p := range NewGenerator(1, Numbered(3), long).Draw(0, 200, Coverage{})[:198] {
@@ -118,7 +118,8 @@ func TestPlansFitTheTarget(t *testing.T) {
 	}
 }
 
-// hurt is how many nodes a plan hurts at once at most, roles being different nodes.
+// maxAffectedNodes returns the largest number of nodes that a plan affects at the same time. Different roles count as
+// different nodes.
 func hurt(p Plan, nodes int) (most int) {
 	for _, at := range p.Faults {
 		var who []string
@@ -149,7 +150,8 @@ func TestFaultsAreLeftOutThatCannotBe(t *testing.T) {
 func TestSuspects(t *testing.T) {
 	plans := NewGenerator(1, Numbered(3), anything).Draw(0, 4, Coverage{})
 	s := NewSession(Case{Nodes: Numbered(3)}, plans)
-	restarts := len(slices.DeleteFunc(slices.Clone(s.Faults), func(f Fault) bool { return !f.restarts() })) // the last plan is one
+	// the last plan is one of these restarts
+	restarts := len(slices.DeleteFunc(slices.Clone(s.Faults), func(f Fault) bool { return !f.restarts() }))
 	count := func(plans []Plan) (n int) {
 		for _, p := range plans {
 			n += len(p.Faults)
@@ -159,7 +161,7 @@ func TestSuspects(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		at   int64
-		want []int // faults of each suspect
+		want []int // number of faults in each candidate
 	}{
 		{"before any plan", 0, []int{0}},
 		{"during the first", int64(before), []int{0, count(plans[:1])}},

@@ -18,23 +18,24 @@ type Hunter struct {
 	Lab
 	Generator *Generator
 	Vary      string   // target kind, if its settings vary between runs; see [Variant]
-	Workloads []string // kinds of workload that take turns with the scenario's own, one in each run
-	Report    Report   // of the hunt to resume; zero for a new one
+	Workloads []string // workload kinds that alternate with the scenario's own workload, one per run
+	Report    Report   // report of the hunt to resume; zero for a new hunt
 
 	tally   *Tally
-	wave    []Session    // drawn, but not started
-	started int          // number of runs, also those of earlier invocations
-	first   int          // the first run of this invocation
-	begun   atomic.Int64 // plans of the runs in progress
+	wave    []Session    // sessions that have been drawn but not started
+	started int          // number of runs started, including those of earlier invocations
+	first   int          // number of the first run of this invocation
+	begun   atomic.Int64 // number of plans that the runs in progress have begun
 }
 
-// plansPerRun is how many plans a cluster lives for. What it has recorded is judged as a whole.
+// plansPerRun is the number of plans injected into one cluster. The run's recording is judged as a whole.
 const plansPerRun = 11
 
 // First returns the case of the first run.
 func (h *Hunter) First() Case { return h.session(h.Campaign.Shard.Item(0), h.For, Coverage{}).Case }
 
-// session draws the plans of a run that has so much time.
+// drawSession draws the plans of the run with the given number, and drops plans from the end until the run fits in
+// timeLeft.
 func (h *Hunter) session(number int, left time.Duration, played Coverage) Session {
 	settings, outOfReach := Variant(h.Vary, number)
 	like := h.Like
@@ -47,7 +48,7 @@ func (h *Hunter) session(number int, left time.Duration, played Coverage) Sessio
 	for len(plans) > 1 && s.leastLength() > left {
 		last := len(plans) - 1
 		if plans[last].Cell == blackout && like.keepsBlackout() {
-			// The default model comes first: a POSIX compliance gap would hide whether the data survive.
+			// Prefer the default model: a POSIX compliance gap would hide whether the data survive.
 			plans[last].Faults = withDefaultNames(plans[last].Faults)
 			last--
 		}
@@ -57,13 +58,14 @@ func (h *Hunter) session(number int, left time.Duration, played Coverage) Sessio
 	return s
 }
 
-// leastLength returns the length of the run if the store recovers from each plan at once.
+// minLength returns the length of the run if the store recovers from each plan immediately.
 func (s Session) leastLength() time.Duration {
 	return s.Length() - time.Duration(len(s.Plans))*(s.quiet()-time.Second)
 }
 
-// keepsBlackout reports whether a run that is cut to the time limit still ends with a power loss, without which it
-// may not test durability at all. With built-in clients on n1 to nN it does not: seeds keep their plans there.
+// keepsBlackout reports whether a run that is shortened to the time limit still ends with a power loss. Without one,
+// the run may not test durability at all. The result is false for built-in clients on nodes n1 to nN, so that a seed's
+// plans for those targets stay the same.
 func (c Case) keepsBlackout() bool {
 	return !c.Load.Keyed || c.Nodes.Example(0) != plan.NodeName(0)
 }
@@ -112,7 +114,7 @@ func (h *Hunter) Next(running int) *Job {
 	return h.job(s)
 }
 
-// job returns the run of a session. It skips the plans that the time limit leaves no room for.
+// newJob returns the job that runs a session. The job skips the plans that do not fit in the time limit.
 func (h *Hunter) job(s Session) *Job {
 	r := h.Round(s.Case, h.Generator.Seed, h.Campaign.Shard.Item(h.started))
 	h.started++
@@ -145,10 +147,10 @@ func (h *Hunter) Progress() (coverage string, done float64) {
 		Counted(r.Plans, "plan"), h.begun.Load(), r.Cells-len(r.Never), r.Cells), 0
 }
 
-// Dismiss implements [Search]. A hunt has no points.
+// Dismiss implements [Search]. It does nothing, because a hunt has no crash points.
 func (*Hunter) Dismiss(string) {}
 
-// take adds a run to the report. Only a run that passed is removed.
+// recordRun adds a finished run to the report. It removes the run's directory only if the run passed.
 func (h *Hunter) take(s Session, r Round, o Played) error {
 	if o.Known() {
 		if err := h.count(s, r, o); err != nil {
@@ -156,7 +158,8 @@ func (h *Hunter) take(s Session, r Round, o Played) error {
 		}
 	}
 	until := o.At
-	if o.Unrecovered() || o.Excused { // an outage begins with one fault, but a later one may be why it does not end
+	// one fault starts an outage, but a later fault of the plan may be why it does not end
+	if o.Unrecovered() || o.Excused {
 		until = s.endOfPlanAt(o.At)
 	}
 	s = s.AsPlayed(o.Events, until)
@@ -171,7 +174,7 @@ func (h *Hunter) take(s Session, r Round, o Played) error {
 			h.Logf("%s: ended early: %s", r.Label, o.EndedEarly)
 		}
 		return os.RemoveAll(r.Dir)
-	case o.Stuck, o.Excused, o.Unrecovered() && !survivable: // all faults have healed, so any store must return
+	case o.Stuck, o.Excused, o.Unrecovered() && !survivable: // all faults have healed, so any store must recover
 		f.Stuck = true
 		f.Excused = o.Excused
 		f.Cases = []Case{s.last(1), s.last(len(s.Plans))}
@@ -182,13 +185,13 @@ func (h *Hunter) take(s Session, r Round, o Played) error {
 	return h.Suspect(&h.Report.Findings, f)
 }
 
-// count adds the plans and the file operations of a run with a verdict to the coverage.
+// addCoverage adds the plans and the file operations of a run with a verdict to the coverage.
 func (h *Hunter) count(s Session, r Round, o Played) error {
-	s.Plans = s.Until(o.At) // the store was broken for those that followed
+	s.Plans = s.Until(o.At) // later plans ran against a store that was already broken
 	if err := h.tally.Add(s, run.FS(r.Dir)); err != nil {
 		return err
 	}
-	if ops, err := run.ReadFileOps(run.FS(r.Dir)); err == nil { // a run without triggers has none
+	if ops, err := run.ReadFileOps(run.FS(r.Dir)); err == nil { // a run without triggers records no file operations
 		ops = slices.DeleteFunc(ops, func(op run.FileOp) bool {
 			return !slices.Contains(h.Generator.replicas, op.Node)
 		})
@@ -198,7 +201,7 @@ func (h *Hunter) count(s Session, r Round, o Played) error {
 	return nil
 }
 
-// sum brings the report's counts up to date.
+// updateReport brings the report's search time and counts up to date.
 func (h *Hunter) sum() {
 	h.Report.Took = int64(h.Took())
 	h.tally.store(&h.Report, h.Generator.Cells())

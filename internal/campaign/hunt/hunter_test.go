@@ -16,7 +16,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A model is a bed without nodes: it says what a round comes to, and how its record ends.
+// A fakeTestbed is a Testbed without nodes. The function returns the result of a round and the last events of its log.
 type model func(Round) (run.Result, []run.Event, error)
 
 func (model) Source(c Case, _ ...string) ([]byte, error) {
@@ -71,8 +71,8 @@ func TestHunter(t *testing.T) {
 		name    string
 		bed     model
 		verdict run.Verdict
-		runs    int    // at least
-		files   string // that are left, from the first on
+		runs    int    // minimum number of runs
+		files   string // the first files, by name, that remain in the directory
 		text    string
 	}{
 		{
@@ -222,7 +222,7 @@ func TestACollectingSearchReproducesBesideItsRuns(t *testing.T) {
 
 func TestRareFailuresDoNotHideOneThatReproduces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var failed uint64 // the search's last run
+		var failed uint64 // seed of the search's latest run
 		h := hunterOn(model(func(r Round) (run.Result, []run.Event, error) {
 			if !r.Again {
 				failed = r.Seed

@@ -20,9 +20,10 @@ import (
 
 // A Testbed runs cases.
 type Testbed interface {
-	// Source returns the scenario of a case with more overrides.
+	// Source returns the scenario text of a case, with additional overrides applied.
 	Source(c Case, more ...string) ([]byte, error)
-	// Run is safe for concurrent use. A result without a verdict has only Why; an error ends the search.
+	// Run executes a round. It is safe for concurrent use. A result without a verdict has only Why set. An error ends
+	// the search.
 	Run(ctx context.Context, r Round) (run.Result, error)
 	// Judge returns the result of a recorded run, which may have been killed.
 	Judge(ctx context.Context, dir string) (run.Result, error)
@@ -55,41 +56,44 @@ type Lab struct {
 	Command  string // name of the search in scenario files
 	Campaign shard.Identity
 	Testbed  Testbed
-	Like     Case   // nodes, load, rate and recovery timeout of all runs
+	Like     Case   // base case with the nodes, load, rate and recovery timeout of all runs
 	From     string // the scenario's directory, the base of its relative paths
-	Brief    bool   // whether a reproduction with a few entries is small enough, and prefixes are not measured
-	Log      func(after time.Duration, line string)
-	Status   func(line string) // redraws the progress line, or erases it; may be nil
-	Usage    func() HostUsage  // since its last call; may be nil
+	// Brief skips shrinking for a reproduction with only a few entries, and skips measuring the failure rates of
+	// prefixes.
+	Brief  bool
+	Log    func(after time.Duration, line string)
+	Status func(line string) // redraws the progress line, or erases it; may be nil
+	Usage  func() HostUsage  // returns the host's usage since the previous call; may be nil
 
 	// MaxClusters is the number of clusters that the host can hold at a time; 0 for no limit. It does not change the
 	// plans of a search.
 	MaxClusters int
 
-	Files      []string // relative paths in the scenario that may not begin with ./
-	NotChecked string   // see [Findings.NotChecked]
+	Files      []string // relative paths in the scenario that need not begin with ./
+	NotChecked string   // what the search cannot find with its load; see [Findings.NotChecked]
 
 	began  time.Time
-	paused time.Time     // zero unless a failure is being examined
+	paused time.Time     // when the search paused to examine a failure; zero while it is not paused
 	before time.Duration // search time of earlier invocations
 
 	search    Search
-	early     *earlyTry      // since the last examination; may be nil
-	dismissed map[string]int // failures that did not reproduce, by symptom
-	draining  *atomic.Bool   // no run may begin another trial
+	early     *earlyTry      // the early reproduction started since the last examination, or nil
+	dismissed map[string]int // number of failures that did not reproduce, by symptom
+	draining  *atomic.Bool   // when set, no run may begin another trial
 }
 
-// MaxUnjudged inconclusive runs in a row end a search: the next would end alike.
+// MaxUnjudged is the number of consecutive inconclusive runs that ends a search, since the next run would probably be
+// inconclusive too.
 const MaxUnjudged = 3
 
 var errUnjudged = fmt.Errorf("%d consecutive runs were inconclusive", MaxUnjudged)
 
-// ErrUnjudged returns the error that ends a search after [MaxUnjudged] runs.
+// ErrUnjudged returns the error that ends a search after [MaxUnjudged] inconclusive runs.
 func ErrUnjudged(why string) error {
 	return fmt.Errorf("%w; the last: %s", errUnjudged, why)
 }
 
-// Start starts the clock of a search that has already taken some time.
+// Start starts the search's clock. took is the search time of earlier invocations.
 func (l *Lab) Start(took time.Duration) {
 	l.began = time.Now()
 	l.before = took
@@ -106,7 +110,7 @@ func (l *Lab) Left() time.Duration { return l.For - time.Since(l.began) }
 // Logf prints a progress message.
 func (l *Lab) Logf(format string, a ...any) { l.Log(l.Took(), escape.Line(fmt.Sprintf(format, a...))) }
 
-// Round returns the search's run with a number, counted from 0.
+// Round returns the round for the search's run with the given number, counted from 0.
 func (l *Lab) Round(c Case, seed uint64, number int) Round {
 	return Round{
 		Case: c, Seed: seed + uint64(number),
@@ -114,14 +118,14 @@ func (l *Lab) Round(c Case, seed uint64, number int) Round {
 	}
 }
 
-// Played is a round that has ended.
+// Played is the result of a round that has ended.
 type Played struct {
 	Outcome
 	Events []run.Event
-	Time   TimeSplit // zero without a verdict
+	Time   TimeSplit // breakdown of the run's wall time; zero if the run has no verdict
 }
 
-// Play runs a round, in place of one that was killed in its directory.
+// Play runs a round. It first removes the round's directory, which a killed search may have left behind.
 func (l *Lab) Play(ctx context.Context, r Round) (Played, error) {
 	if err := os.RemoveAll(r.Dir); err != nil {
 		return Played{}, err
@@ -165,15 +169,15 @@ func (l *Lab) Write(c Case, name string, seed uint64, comment string) (string, e
 	return path, nil
 }
 
-// Save writes a report into the output directory, so that a search that is killed can resume. A search that has not
-// begun leaves no report, which would reserve the directory for its scenario.
+// Save writes a report into the output directory, so that a search that is killed can resume. If begun is false, Save
+// removes the report instead, because a report reserves the directory for its scenario.
 func (l *Lab) Save(file string, report any, begun bool) {
 	path := filepath.Join(l.Dir, file)
 	if !begun {
-		_ = os.Remove(path) // there is one only if the first runs could not start
+		_ = os.Remove(path) // a report exists only if the first runs could not start
 		return
 	}
 	if err := errors.Join(owner.MkdirAll(l.Dir, 0o755), run.WriteDocument(path, report)); err != nil {
-		l.Logf("%v", err) // the report is printed all the same
+		l.Logf("%v", err) // not fatal: the report is still printed
 	}
 }

@@ -7,7 +7,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// The faults of names and addresses are among the added ones, but suit only nodes that find each other by name.
+// Templates for DNS faults and address changes. They belong to the added fault set, but apply only to nodes that find
+// each other by name.
 var (
 	dnsTemplates = []template{
 		{"dns", plan.DNSDelay, "on: all, add: {100ms..1500ms}", 2 * time.Second},
@@ -20,7 +21,7 @@ var (
 	}
 )
 
-// UseNames adds DNS faults, and with newAddresses restarts that change an address. Call it before
+// UseNames enables DNS faults and, if newAddresses is set, restarts that change a node's address. Call it before
 // [Generator.UseAddedFaults].
 func (d *Generator) UseNames(newAddresses bool) {
 	d.names = dnsTemplates
@@ -29,14 +30,14 @@ func (d *Generator) UseNames(newAddresses bool) {
 	}
 }
 
-// withLookups returns f, and for a DNS fault a second one that makes nodes look a peer up.
+// withLookups returns f and, if f is a DNS fault, a second fault that forces nodes to resolve a peer's name.
 func (d *Generator) withLookups(r sampler, f Fault, who string) []Fault {
 	var cause template
 	switch f.Kind {
 	case plan.DNSDelay, plan.DNSError:
 		cause = template{"dns", "net.reset", "from: {who}, every: 300ms", time.Second}
 	case plan.DNSStale:
-		// Not the same node: one that resolves its own name to a lost address may well exit.
+		// Restart a different node: a node that resolves its own name to a lost address may legitimately exit.
 		asker := r.IntN(len(d.replicas))
 		f.Params = "on: " + d.replicas[asker]
 		who = d.replicas[(asker+1)%len(d.replicas)]

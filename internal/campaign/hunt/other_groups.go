@@ -8,15 +8,16 @@ import (
 
 // An otherGroup is a node group outside the first replica set: coordinators, a proxy, a sidecar or further replicas.
 type otherGroup struct {
-	role      string // of its cells
+	role      string // the Role of the group's cells
 	nodes     []string
 	templates []template
 }
 
-// replicaPlans is the number of plans for the replicas before each one for another group.
+// replicaPlans is the number of plans for the replicas that precede each plan for another group.
 const replicaPlans = 2
 
-// otherGroups returns those of a scenario's groups, each with the faults that able accepts on its first node.
+// otherGroups returns the node groups outside the first replica set. Each gets the templates for which supports returns
+// true on the group's first node.
 func otherGroups(nodes plan.Layout, able func(kind, params, who string) bool) (groups []otherGroup) {
 	first := nodes.Sets()[0]
 	others := nodes.Where(func(n plan.Node) bool { return !n.Job && (!n.Serves || n.Set != first) })
@@ -41,8 +42,9 @@ func (d *Generator) otherCells() (out []Cell) {
 	return out
 }
 
-// withOthers inserts plans for the other groups, before the two last plans. They have a random stream of their own, so
-// a seed gives the replicas the same plans with and without other groups. The store need not be available during them.
+// withOtherGroups inserts plans for the other groups before the last two plans. They use a separate random stream, so a
+// seed gives the replicas the same plans with and without other groups. The store need not be available during the
+// inserted plans.
 func (d *Generator) withOthers(r sampler, plans []Plan, played Coverage) (out []Plan) {
 	cells := d.otherCells()
 	weights := make([]float64, len(cells))

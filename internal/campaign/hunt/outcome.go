@@ -14,21 +14,22 @@ import (
 // A Property is a class of guarantees that a store can violate.
 type Property string
 
-// Properties.
+// The properties that a search tests.
 const (
 	Safety   Property = "safety"   // the history is linearizable, no acknowledged write is lost, replicas are equal
 	Liveness Property = "liveness" // the store responds and all nodes catch up after the faults end
 	Uptime   Property = "uptime"   // no process crashes
 )
 
-// An Outcome is a hunt's view of a run. It is unknown if none of Kept, Broken and Stuck is set.
+// An Outcome is a search's classification of a run. Kept means that the run upheld all guarantees, and Broken names the
+// property that it violated. The outcome is unknown if none of Kept, Broken and Stuck is set.
 type Outcome struct {
 	Kept   bool
 	Broken Property
 	Stuck  bool   // whether the store or a node did not recover
 	Kind   string // short name of the violation
 	Why    string
-	At     int64 // time of the run at which it was observed, in ns
+	At     int64 // when the violation was observed, in ns of run time
 
 	Guarantee run.Breach // the store's documented guarantee, for a Safety violation
 
@@ -45,7 +46,8 @@ func (o Outcome) Known() bool { return o.Kept || o.Stuck || o.Broken != "" }
 // Unrecovered reports whether the run failed only because the store did not recover.
 func (o Outcome) Unrecovered() bool { return o.Stuck || o.Broken == Liveness }
 
-// Finding returns the violation of the run in dir, found after some search time and a number of plans.
+// Finding returns the violation of the run in dir as a finding. after and plans are the search time and the number of
+// plans so far.
 func (o Outcome) Finding(dir string, after time.Duration, plans int) Finding {
 	return Finding{
 		Property: o.Broken, Kind: o.Kind, Why: o.Why, Run: dir, Guarantee: o.Guarantee,
@@ -53,12 +55,12 @@ func (o Outcome) Finding(dir string, after time.Duration, plans int) Finding {
 	}
 }
 
-// atEnd is the time of what shows only when a run is over.
+// atEnd is the timestamp of a result that is known only once the run is over.
 const atEnd = math.MaxInt64
 
-// OutcomeOf says what the judge's verdict on a run means for a search. Only a run that failed, or has a violation, is
-// Broken or Stuck. An inconclusive run is Kept if its checks have their evidence: the coverage leaves out the faults
-// that were not verified.
+// OutcomeOf converts the judge's verdict on a run into an outcome. Only a run that failed, or has a violation, is
+// Broken or Stuck. An inconclusive run is Kept if its checks had enough evidence, because the coverage already excludes
+// faults that were not verified.
 func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	if c.wiping() && !c.wipedInTime(events) {
 		return Outcome{Why: "the nodes' disks were emptied too late, after the load had begun"}
@@ -78,7 +80,7 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	default:
 		c.describeEvidence(&o, res, events)
 	}
-	if late := timeOf(events, run.NodesNotBack); late < o.At { // no plan followed
+	if late := timeOf(events, run.NodesNotBack); late < o.At { // the run injected no further plan after this event
 		o.At = late
 		if o.Kept && o.EndedEarly == "" {
 			o.EndedEarly = fmt.Sprintf("the nodes did not recover within %s; if that is normal for this store, "+
@@ -88,7 +90,7 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	return o
 }
 
-// describeViolation names and dates a wrong answer, a failed check or a difference between replicas.
+// describeViolation sets the kind and the time of a wrong reply, a failed check or a difference between replicas.
 func (o *Outcome) describeViolation(res run.Result, events []run.Event) {
 	o.Broken = Safety
 	failed := slices.IndexFunc(res.Checks, func(c run.Check) bool { return c.Verdict == res.Verdict })
@@ -111,7 +113,7 @@ func (o *Outcome) describeViolation(res run.Result, events []run.Event) {
 	}
 }
 
-// describeFailure names and dates the failure of a run.
+// describeFailure sets the violated property and the time for a run with the verdict Fail.
 func (c Case) describeFailure(o *Outcome, res run.Result, events []run.Event) {
 	switch res.Reason {
 	case run.NeverReady: // no plan was tested
@@ -128,19 +130,20 @@ func (c Case) describeFailure(o *Outcome, res run.Result, events []run.Event) {
 		o.At = timeOf(events, run.NodeOOM)
 	case run.NotRecovered:
 		c.describeNoRecovery(o, res, events)
-	default: // a check command
+	default: // a check command failed
 		o.describeViolation(res, events)
 	}
 }
 
-// describeNoRecovery tells a store that is down (Stuck) from one that serves, but not as before.
+// describeNoRecovery distinguishes a store that is down (Stuck) from one that serves requests but has not fully
+// recovered (a Liveness violation).
 func (c Case) describeNoRecovery(o *Outcome, res run.Result, events []run.Event) {
 	switch down := downForGood(events, c.quiet()); {
 	case down >= 0:
 		o.Stuck = true
 		o.At = events[down].T
 		o.Why = fmt.Sprintf("%s went down at %s and never became ready again", events[down].Node, quantity.At(o.At))
-	case !slices.ContainsFunc(events, storeFailed): // it served again, but too late
+	case !slices.ContainsFunc(events, storeFailed): // the store served requests again, but too late
 		o.Stuck = true
 		o.At = lastStart(events, res.Progress)
 	case run.Rivals(res.FailedNodes) != nil:
@@ -161,7 +164,7 @@ func (c Case) describeEvidence(o *Outcome, res run.Result, events []run.Event) {
 	switch oomKill := killedByPressure(events); {
 	case res.Reason == run.TestbedBroken, res.Reason == run.ClientBroken, res.Reason == run.ReplyUnreadable:
 		// The history may be incomplete.
-	case oomKill >= 0: // nothing starts that node again, so only what clients saw can be judged
+	case oomKill >= 0: // the node is not restarted, so only the clients' history can be judged
 		killed := events[oomKill]
 		o.Kept = c.safe(res)
 		o.At = killed.T
@@ -184,7 +187,7 @@ func (c Case) describeEvidence(o *Outcome, res run.Result, events []run.Event) {
 	}
 }
 
-// timeOf returns the time of the first event of a type, or atEnd.
+// firstEventTime returns the time of the first event of type t, or atEnd if there is none.
 func timeOf(events []run.Event, t run.EventType) int64 {
 	if i := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == t }); i >= 0 {
 		return events[i].T
@@ -192,7 +195,7 @@ func timeOf(events []run.Event, t run.EventType) int64 {
 	return atEnd
 }
 
-// failedAt reports whether the store failed at a stage of the wait after the load.
+// failedAt reports whether the store failed at the given stage of the wait for recovery after the load.
 func failedAt(events []run.Event, stage run.Stage) bool {
 	return slices.ContainsFunc(events, func(e run.Event) bool {
 		d, err := run.Unpack[run.FailureData](e)
@@ -202,7 +205,8 @@ func failedAt(events []run.Event, stage run.Stage) bool {
 
 func kindOf(r run.Reason) string { return strings.ReplaceAll(string(r), "_", " ") }
 
-// safe reports whether a run has the evidence that its load can give, and every check was decided without a violation.
+// checksPassed reports whether a run has all the evidence that its load can provide, and every check was decided
+// without a violation.
 func (c Case) safe(res run.Result) bool {
 	passed := false
 	for _, check := range res.Checks {
@@ -246,7 +250,7 @@ func killedByPressure(events []run.Event) int {
 	if d, _ := run.Unpack[run.ExitData](events[i]); !d.OutOfMemory { // exitedUnexpectedly has checked the data
 		return -1
 	}
-	// Times are compared, not the order: the kill can be recorded before the fault fired or after it was healed.
+	// Compare times, not event order: the kill can be recorded before the fault fired or after it was healed.
 	pressure := func(e run.Event) bool {
 		return e.Type == run.FaultFired && e.Kind == "memory.pressure" && slices.Contains(e.Nodes, events[i].Node) &&
 			time.Duration(events[i].T-e.T).Abs() < longest+MinRecover+checkTime
@@ -257,8 +261,8 @@ func killedByPressure(events []run.Event) int {
 	return i
 }
 
-// downForGood returns the first exit of a node under load after which it was not ready again, though
-// the run left it the time; -1 if there is none.
+// findPermanentExit returns the index of the first exit under load after which the node never became ready again,
+// although the run lasted long enough for it to recover. It returns -1 if there is none.
 func downForGood(events []run.Event, quiet time.Duration) int {
 	for i, e := range events {
 		ready := func(o run.Event) bool { return o.Type == run.NodeReady && o.Node == e.Node }
@@ -271,8 +275,8 @@ func downForGood(events []run.Event, quiet time.Duration) int {
 	return -1
 }
 
-// lastStart returns when a node last started in the plan that a stall belongs to, or else when the stall began. A
-// stall begins just before its crash, so its own start may lie in the plan before.
+// lastStart returns when a node last started in the plan that a stall belongs to, or else when the stall began. A stall
+// begins just before the crash that causes it, so the stall's start time may fall in the previous plan.
 func lastStart(events []run.Event, stall run.Progress) int64 {
 	at := stall.Start
 	for _, e := range events {
@@ -286,8 +290,8 @@ func lastStart(events []run.Event, stall run.Progress) int64 {
 	return at
 }
 
-// firstViolation returns the time of the earliest violation of any check. A loss shows only in the final reads, but
-// another check may date it.
+// firstViolationTime returns the time of the earliest violation of any check. A lost write shows only in the final
+// reads, but another check may give an earlier time for it.
 func firstViolation(checks []run.Check) int64 {
 	first := int64(atEnd)
 	for _, c := range checks {

@@ -9,7 +9,7 @@ import (
 
 const second = int64(time.Second)
 
-// sound is the result of a run whose history is in order.
+// cleanResult is the result of a run whose history has no violation.
 var sound = run.Result{Verdict: run.Inconclusive, Reason: run.FaultNotSeen, Consistency: run.Consistency{Verdict: "ok"}, Durability: run.Durability{Verdict: "ok"}}
 
 func exit(at int64, expected bool) run.Event {

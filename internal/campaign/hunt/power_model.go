@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// The two models of a power loss. The strict one keeps a file name only if its directory was
-// synced, which is all that POSIX guarantees. The default keeps what common file systems keep.
+// The two models of a power loss. The strict model keeps a file name only if its directory was synced, which is all
+// that POSIX guarantees. The default model keeps the names that common file systems keep.
 const (
 	strictNames  = "names: synced"
 	defaultNames = "names: ordered"
@@ -17,8 +17,8 @@ const (
 // A ModelCheck is the result of repeating a finding with the default power-loss model, after it
 // was found with the strict one.
 type ModelCheck struct {
-	// Needs is "synced" if only the strict model shows the finding, "ordered" if the default
-	// model shows it too, and "unknown" if the runs cannot tell.
+	// Needs is "synced" if only the strict model shows the finding, "ordered" if the default model shows it too, and
+	// "unknown" if the runs are not enough to decide.
 	Needs   string `json:"needs"`
 	Synced  Count  `json:"synced"`
 	Ordered Count  `json:"ordered"`
@@ -55,17 +55,18 @@ func withDefaultNames(faults []Fault) []Fault {
 	return faults
 }
 
-// checkModel repeats a case that failed at the rate strict with the default model. It stops at
-// the first failure, or when so many runs have passed that this rate would have shown with 95 %.
-// It returns nil for a case without the strict model, and after an error the runs so far.
+// checkModel repeats a case with the default power-loss model. strict is the case's failure rate with the strict model.
+// checkModel stops at the first failure, or after enough passing runs to rule out that rate with 95 % confidence. It
+// returns nil for a case without the strict model. After an error, it returns the counts so far.
 func checkModel(c Case, strict Rate, fails Fails) (*ModelCheck, error) {
 	if !slices.ContainsFunc(c.Faults, Fault.Strict) {
 		return nil, nil
 	}
 	m := &ModelCheck{Needs: "unknown", Synced: Count{strict.Hits, strict.N}}
-	need := triesEach // without a rate, only a failure tells something
+	need := triesEach // without a failure rate, only a failing run is informative
 	if strict.Hits > 0 {
-		p := float64(strict.Hits) / (float64(strict.N) + 0.5) // a few tries do not prove 100 %
+		// adding 0.5 keeps a few tries from implying a rate of 100 %
+		p := float64(strict.Hits) / (float64(strict.N) + 0.5)
 		need = max(need, int(math.Ceil(math.Log(0.05)/math.Log(1-p))))
 	}
 	c.Faults = withDefaultNames(c.Faults)

@@ -5,9 +5,10 @@ import (
 	"strings"
 )
 
-// UseProcess adds faults on the replicas' processes with a name. It follows [Generator.UseAddedFaults].
+// UseProcess adds faults that target only the process with the given name on a replica. Call it after
+// [Generator.UseAddedFaults].
 func (d *Generator) UseProcess(name string) {
-	if strings.ContainsAny(name, "{}") { // they would be taken for a placeholder
+	if strings.ContainsAny(name, "{}") { // braces would be parsed as a placeholder
 		return
 	}
 	const family = "one process"

@@ -16,17 +16,18 @@ import (
 )
 
 const (
-	// triesEach is how often a suspect is tried before the next one is.
+	// triesPerCase is the number of runs that a candidate reproduction gets before the next candidate is tried.
 	triesEach = 3
-	// leastReproduce is the time for further rounds of reproductions, if [Options.Shrink] is shorter.
+	// minReproduceTime is the time allowed for further rounds of reproduction if [Options.Shrink] is shorter.
 	leastReproduce = time.Minute
-	// fileSeed is that of all scenarios that are found: it decides only about operations.
+	// fileSeed is the seed of every finding's scenario. With the faults fixed, the seed affects only the load's
+	// operations.
 	fileSeed = 1
-	// briefEntries is the size of a timeline that [Lab.Brief] does not shrink.
+	// maxBriefEntries is the largest number of timeline entries that a search with [Lab.Brief] does not shrink.
 	briefEntries = 3
 )
 
-// errShrunkEnough ends the time that [Options.Shrink] gives.
+// errShrinkTimeout means that the time allowed by [Options.Shrink] has run out.
 var errShrunkEnough = errors.New("shrinking timed out")
 
 // A reduction reproduces a failure in ordinary runs, and then shrinks it.
@@ -34,20 +35,21 @@ type reduction struct {
 	*Lab
 	f     *Finding
 	since time.Time
-	tries int  // runs so far
-	c     Case // the smallest that is known to fail
-	rate  Rate // of c
+	tries int  // number of runs so far
+	c     Case // the smallest case that is known to fail
+	rate  Rate // failure rate of that case
 }
 
 func (l *Lab) newReduction(f *Finding) *reduction {
 	return &reduction{Lab: l, f: f, since: time.Now()}
 }
 
-// reproduce finds the first case that fails. Each gets its tries once, and again while there is time.
+// reproduce finds the first case that fails. It tries every case for one round, and repeats the rounds until timeout
+// has passed.
 func (r *reduction) reproduce(ctx context.Context, cases []Case, within time.Duration) (err error) {
 	fails := r.fails(ctx, r.f, min(r.jobs(), triesEach), &r.tries)
 	asked := 0
-	unjudged := -1 // the case whose runs had no verdict
+	unjudged := -1 // position of the candidate whose runs had no verdict; its remaining tries are skipped
 	r.c, r.rate, err = Reproduce(cases, triesEach, func(c Case) (bool, error) {
 		if asked >= len(cases)*triesEach && asked%triesEach == 0 && time.Since(r.since) >= within {
 			return false, errShrunkEnough
@@ -74,7 +76,8 @@ func (r *reduction) reproduce(ctx context.Context, cases []Case, within time.Dur
 	return err
 }
 
-// reduce shrinks the case, and describes it in the finding. After an error, the case is the smallest so far.
+// reduce shrinks the case, and stores the results in the finding. After an error, r.c is the smallest failing case so
+// far.
 func (r *reduction) reduce(ctx context.Context) (err error) {
 	if r.Shrink > 0 {
 		err = r.shrink(ctx)
@@ -91,9 +94,10 @@ func (r *reduction) reduce(ctx context.Context) (err error) {
 func (r *reduction) shrink(ctx context.Context) (err error) {
 	within, cancel := context.WithDeadlineCause(ctx, r.since.Add(r.Shrink), errShrunkEnough)
 	defer cancel()
-	alone := r.fails(ctx, r.f, 1, &r.tries) // the rate in the file is that of a run that has the host for itself
+	alone := r.fails(ctx, r.f, 1, &r.tries) // the rate in the scenario file is measured without parallel runs
 	cutShort := false
-	if !r.Brief || len(r.c.Faults) > briefEntries && !r.c.wiping() { // a store cannot survive a wipe of some nodes
+	// a wipe is not shrunk, since a store cannot survive a wipe of only some nodes
+	if !r.Brief || len(r.c.Faults) > briefEntries && !r.c.wiping() {
 		r.Logf("reproduced in %s; shrinking", r.rate)
 		var all []Case
 		all, err = Shrink(r.c, Still(r.rate, r.fails(within, r.f, r.jobs(), &r.tries)))
@@ -123,15 +127,16 @@ func (r *reduction) shrink(ctx context.Context) (err error) {
 	return err
 }
 
-// fails returns what tries whether a case fails like a finding, until ctx ends, and counts its runs. A case
-// is nearly always tried several times in a row, so it makes so many runs at once and tells of one at a time.
+// newFails returns a [Fails] that reports whether a case fails in the same way as f, and that adds its runs to tries. A
+// case is nearly always tried several times in a row, so the function starts jobs runs at once and returns one buffered
+// result per call. It returns an error once ctx has ended.
 func (l *Lab) fails(ctx context.Context, f *Finding, jobs int, tries *int) Fails {
-	var of []string // the case, as overrides
+	var of []string // overrides of the case that the pending results belong to
 	var pending []bool
 	return func(c Case) (broke bool, err error) {
 		if len(pending) == 0 || !slices.Equal(of, c.Set(nil)) {
 			if _, err := l.Testbed.Source(c); err != nil {
-				return false, nil // some settings need others
+				return false, nil // the case is invalid: some settings depend on others
 			}
 			if pending, err = l.try(ctx, slices.Repeat([]Case{c}, jobs), f, fmt.Sprint("attempt ", *tries+1)); err != nil {
 				return false, err
@@ -145,7 +150,7 @@ func (l *Lab) fails(ctx context.Context, f *Finding, jobs int, tries *int) Fails
 	}
 }
 
-// try runs some cases at once, and says of each whether it failed like a finding.
+// runCases runs the cases in parallel, and reports for each whether it failed in the same way as f.
 func (l *Lab) try(ctx context.Context, cases []Case, f *Finding, label string) ([]bool, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
@@ -159,7 +164,7 @@ func (l *Lab) try(ctx context.Context, cases []Case, f *Finding, label string) (
 			r.Label = label
 		}
 		all.Go(func() error {
-			for n := 1; ; n++ { // a run that could not be judged says nothing of the case
+			for n := 1; ; n++ { // repeat an inconclusive run, which gives no information on the case
 				o, err := l.Play(ctx, r)
 				broke[i] = f.shownBy(o.Outcome)
 				if err := errors.Join(err, os.RemoveAll(r.Dir)); err != nil || o.Known() || ctx.Err() != nil {
@@ -181,12 +186,13 @@ func (l *Lab) try(ctx context.Context, cases []Case, f *Finding, label string) (
 	return broke, nil
 }
 
-// shownBy reports whether a run failed like the finding.
+// reproducedBy reports whether a run with outcome o failed in the same way as the finding.
 func (f *Finding) shownBy(o Outcome) bool {
 	if f.Kind == noRecovery {
 		return o.Unrecovered()
 	}
-	return o.Broken == f.Property && (o.Kind == f.Kind || f.Property == Safety) // one bug gives many kinds of wrong reply
+	// one bug can cause many kinds of wrong reply
+	return o.Broken == f.Property && (o.Kind == f.Kind || f.Property == Safety)
 }
 
 // write saves the case as the finding's scenario.

@@ -9,7 +9,8 @@ import (
 	"brownout/internal/run"
 )
 
-// AsPlayed returns the session up to a time of its run, with the leader at the start of each plan.
+// AsPlayed returns the session without the plans and faults that start after until, and records the leader at the start
+// of each plan.
 func (s Session) AsPlayed(events []run.Event, until int64) Session {
 	s.Plans = slices.Clone(s.Until(until))
 	s.leaders = make([]string, len(s.Plans))
@@ -28,9 +29,9 @@ func (s Session) AsPlayed(events []run.Event, until int64) Session {
 // nodeParam matches a parameter that may name a node.
 var nodeParam = regexp.MustCompile(`\b(on|from|to): [\w-]+`)
 
-// last returns the case of the last n plans. A new cluster is likely to have the same first leader as
-// this one had. So that node swaps names with the one that led when these plans began, and a fault that
-// names a node finds it in the same role.
+// lastPlans returns the case of the last n plans. A new cluster is likely to elect the same first leader as the
+// original cluster. lastPlans therefore swaps the name of that node with the name of the leader at the start of these
+// plans, so that a fault that names a node targets the same role as before.
 func (s Session) last(n int) Case {
 	from := max(0, len(s.Plans)-n)
 	c := NewSession(s.Case, s.Plans[from:]).Case
@@ -54,9 +55,14 @@ func (s Session) last(n int) Case {
 	return c
 }
 
-// Suspects returns candidate reproductions of a failure after the last plan, fastest first: the load alone, the last
-// plan, the last two, the last one twice (it may expose its own damage), the last one after all earlier restarts, all
-// plans with short gaps, and all plans unchanged.
+// Suspects returns candidate reproductions of a failure after the last plan, fastest first:
+//   - the load alone
+//   - the last plan
+//   - the last two plans
+//   - the last plan twice, since the second time may expose damage from the first
+//   - the last plan after all earlier restarts
+//   - all plans with short gaps
+//   - all plans unchanged
 func (s Session) Suspects() (out []Case) {
 	n := len(s.Plans)
 	for i := range min(n, 2) + 1 {

@@ -9,8 +9,8 @@ import (
 	"brownout/internal/run"
 )
 
-// TestAPlanIsRepeatedAsItWasPlayed: n3 led when the second plan began, and the failure was seen before
-// its last fault.
+// In this test, n3 was the leader when the second plan began, and the failure was observed before that plan's last
+// fault.
 func TestAPlanIsRepeatedAsItWasPlayed(t *testing.T) {
 	on := func(nodes ...string) (p Plan) {
 		for i, n := range nodes {

@@ -26,25 +26,27 @@ type Report struct {
 	Seed     uint64         `json:"seed"`
 	Took     int64          `json:"took_ns"` // search time, not counting reproducing and shrinking
 	Runs     int            `json:"runs"`
-	Plans    int            `json:"plans"`    // plans in runs with a verdict
-	Compared int            `json:"compared"` // plans after which all replicas were found equal
+	Plans    int            `json:"plans"`    // number of plans in runs with a verdict
+	Compared int            `json:"compared"` // number of plans after which all replicas were found equal
 	Findings
 	Moments []Met  `json:"moments"`
 	Cells   int    `json:"combinations"`
 	Never   []Cell `json:"never"` // cells that were not run or missed their moment
 
 	Covered []CellCount            `json:"covered,omitempty"`
-	Actions map[string]ActionCount `json:"actions,omitempty"` // by kind
+	Actions map[string]ActionCount `json:"actions,omitempty"` // action counts, by kind
 
-	// Unverified has an example for each kind of fault that was injected, but never verified.
+	// Unverified maps each kind of fault that was injected but never verified to an example of the reason.
 	Unverified map[string]string `json:"unverified,omitempty"`
-	Verified   map[string]int    `json:"verified,omitempty"` // faults by kind
+	Verified   map[string]int    `json:"verified,omitempty"` // number of verified faults, by kind
 
-	Triggers  TriggerCount   `json:"triggers,omitzero"`
-	Workloads map[string]int `json:"workloads,omitempty"` // plans of each other workload than the scenario's
+	Triggers TriggerCount `json:"triggers,omitzero"`
+	// number of plans by workload, not counting the scenario's own workload
+	Workloads map[string]int `json:"workloads,omitempty"`
 	FileOps   []FileOp       `json:"file_ops,omitempty"`
-	Time      TimeSplit      `json:"time,omitzero"`       // summed over all runs
-	FaultSet  int            `json:"fault_set,omitempty"` // see [Generator.UseAddedFaults]
+	Time      TimeSplit      `json:"time,omitzero"` // wall time breakdown, summed over all runs
+	// which sets of fault templates the hunt uses; see [Generator.UseAddedFaults]
+	FaultSet int `json:"fault_set,omitempty"`
 }
 
 // Findings are the runs of a search that did not pass.
@@ -54,16 +56,17 @@ type Findings struct {
 	Unjudged []Unjudged `json:"unjudged"`
 	Stopped  string     `json:"stopped,omitempty"` // why the search ended early, or which shards are missing
 
-	Pending     []Failure `json:"pending,omitempty"`     // not repeated yet
-	Unconfirmed []Finding `json:"unconfirmed,omitempty"` // no ordinary run reproduced them
-	NotChecked  string    `json:"not_checked,omitempty"` // what the search could not have found
+	Pending     []Failure `json:"pending,omitempty"`     // failures that await reproduction
+	Unconfirmed []Finding `json:"unconfirmed,omitempty"` // failures that no ordinary run reproduced
+	// describes the violations that the search could not have found
+	NotChecked string `json:"not_checked,omitempty"`
 
 	Started []Started `json:"started,omitempty"` // the runs in progress, or those of a search that was killed
 }
 
-// Started holds what is needed to reproduce a run that the search has not taken into its report.
+// Started holds the data needed to reproduce a run whose result is not in the report yet.
 type Started struct {
-	Run  string `json:"run"` // the name of its directory
+	Run  string `json:"run"` // name of the run's directory
 	Case Case   `json:"case"`
 	Seed uint64 `json:"seed"`
 }
@@ -90,9 +93,9 @@ func (f Findings) Suspected() []Finding {
 	return all
 }
 
-// has reports whether the violation of a run of c is of a known kind.
+// hasKind reports whether a finding of the same kind as found exists. c is the case of the run that produced found.
 func (f *Findings) has(found Finding, c Case) bool {
-	// A finding that needs the strict model does not stand for one of its kind without that model.
+	// A finding that needs the strict power-loss model does not cover a failure of the same kind without that model.
 	strict := slices.ContainsFunc(c.Faults, Fault.Strict)
 	same := func(o Finding) bool { return o.Kind == found.Kind && (strict || !o.needsStrict()) }
 	return slices.ContainsFunc(f.Found, same)
@@ -101,7 +104,7 @@ func (f *Findings) has(found Finding, c Case) bool {
 // A Finding is a violation and the minimal plan that reproduces it.
 type Finding struct {
 	Property Property `json:"promise"`
-	Kind     string   `json:"kind"` // stale read, hang, ...
+	Kind     string   `json:"kind"` // short name, such as "stale read" or "hang"
 	Why      string   `json:"why"`
 	Point    string   `json:"point,omitempty"` // the crash point, in a crashtest
 	After    int64    `json:"after_ns"`        // time since the start of the hunt
@@ -113,8 +116,9 @@ type Finding struct {
 	Shrunk   string   `json:"shrunk"` // summary of the shrinking
 	Curve    []Step   `json:"curve,omitempty"`
 
-	Guarantee run.Breach  `json:"guarantee,omitzero"` // whether the store documents what was violated
-	Model     *ModelCheck `json:"names,omitempty"`    // if the plan has a power loss with the strict model
+	Guarantee run.Breach `json:"guarantee,omitzero"` // whether the store documents what was violated
+	// result with the default power-loss model; nil unless the plan uses the strict model
+	Model *ModelCheck `json:"names,omitempty"`
 }
 
 func (f *Finding) needsStrict() bool { return f.Model != nil && f.Model.Needs == "synced" }
@@ -133,9 +137,9 @@ type Stuck struct {
 	Run        string `json:"run"`
 	Why        string `json:"why"`
 	Point      string `json:"point,omitempty"`      // the crash point, in a crashtest
-	File       string `json:"file,omitempty"`       // the plan as a scenario
-	Survivable bool   `json:"survivable"`           // only older reports have false, for faults on a majority
-	Reproduced bool   `json:"reproduced,omitempty"` // in an ordinary run of File
+	File       string `json:"file,omitempty"`       // path of the scenario file with the plan
+	Survivable bool   `json:"survivable"`           // false only in reports of older versions, for faults on a majority
+	Reproduced bool   `json:"reproduced,omitempty"` // whether an ordinary run of File reproduced the failure
 }
 
 // Unjudged is an inconclusive run.
@@ -147,7 +151,7 @@ type Unjudged struct {
 // Verdict returns a pass only if some run had no violation and the store recovered from every plan.
 func (r Report) Verdict() run.Verdict { return r.VerdictOf(r.Runs, r.Plans) }
 
-// VerdictOf returns the verdict of a search with so many runs and tested plans.
+// VerdictOf returns the verdict of a search with the given numbers of runs and tested plans.
 func (f Findings) VerdictOf(runs, plans int) run.Verdict {
 	switch {
 	case len(f.Found) > 0:
@@ -160,7 +164,7 @@ func (f Findings) VerdictOf(runs, plans int) run.Verdict {
 	return run.Pass
 }
 
-// progress says in a few words how much was covered.
+// coverageSummary returns a short description of the coverage for progress messages.
 func (r Report) progress() string {
 	text := fmt.Sprintf("%d of %d combinations", r.Cells-len(r.Never), r.Cells)
 	var missed []string
@@ -178,26 +182,26 @@ func (r Report) progress() string {
 // stateName returns the printed name of a moment.
 func stateName(moment string) string { return strings.Replace(moment, "calm", "steady state", 1) }
 
-// maxNever is how many combinations that were never reached the text names.
+// maxListedCells is the maximum number of uncovered cells that the text report lists.
 const maxNever = 5
 
 // A Printer prints the lines of a text report, each after a heading that may be empty.
 type Printer func(head, format string, a ...any)
 
-// NewPrinter returns a printer to w.
+// NewPrinter returns a printer that writes to w.
 func NewPrinter(w io.Writer) Printer {
 	return func(head, format string, a ...any) {
 		fmt.Fprintf(w, "%-10s %s\n", head, escape.Line(fmt.Sprintf(format, a...)))
 	}
 }
 
-// First returns the heading of a list's line i: only the first has one.
+// First returns the heading for line i of a list: head for the first line, and "" for the others.
 func First(i int, head string) string { return []string{head, ""}[min(i, 1)] }
 
 // Seconds formats a search time.
 func Seconds(ns int64) string { return quantity.Duration(time.Duration(ns).Round(time.Second)) }
 
-// Counted returns "1 plan" or "3 plans".
+// Counted returns n followed by the noun in singular or plural, such as "1 plan" or "3 plans".
 func Counted(n int, noun string) string {
 	if n != 1 {
 		noun += "s"
@@ -300,7 +304,7 @@ func (f Findings) Print(line Printer, unit string) {
 	}
 }
 
-// curveOf draws how often a plan fails that is cut after each of its faults.
+// curveChart plots the failure rate of each prefix of a finding's faults.
 func curveOf(f *Finding) plot.Chart {
 	c := plot.Chart{
 		Title: f.Kind + ": failure rate by last injected fault", X: "Last injected fault", Y: "Failed runs (%)",

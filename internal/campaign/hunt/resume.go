@@ -22,7 +22,7 @@ type CellCount struct {
 	Cell
 	Plans   int `json:"plans"`
 	Reached int `json:"reached"`
-	Doubted int `json:"unverified,omitempty"` // plans whose fault was not verified
+	Doubted int `json:"unverified,omitempty"` // number of plans whose main fault was not verified
 }
 
 // Read returns the report in a hunt's directory, with paths that are valid from the working directory.
@@ -55,10 +55,10 @@ func Resumable[T any](dir string, want shard.Identity, read func(string) (T, sha
 // runDir matches the directories of a search's runs and reproductions.
 var runDir = regexp.MustCompile(`^(run|try)-\d+$`)
 
-// judgeUnfinished judges the runs that a killed search has left. One with a violation becomes a pending failure, and
-// the others are removed.
+// judgeUnfinished judges the runs that a killed search left behind. A run with a violation becomes a pending failure,
+// and the other runs are removed.
 func (l *Lab) judgeUnfinished(ctx context.Context, all *Findings) error {
-	entries, _ := os.ReadDir(l.Dir) // the first run reports a directory that cannot be used
+	entries, _ := os.ReadDir(l.Dir) // if the directory is unusable, the first run reports that
 	for _, e := range entries {
 		dir := filepath.Join(l.Dir, e.Name())
 		_, err := os.Stat(filepath.Join(dir, run.ResultFile))
@@ -86,8 +86,9 @@ func (l *Lab) judgeUnfinished(ctx context.Context, all *Findings) error {
 	return nil
 }
 
-// keepViolation moves a killed run out of the way of the run that repeats its number, and records its violation.
-// Without started, as for a reproduction or a search of an older version, the search cannot confirm it.
+// keepViolation renames the directory of a killed run, so that the next run with the same number does not overwrite it,
+// and records the run's violation. started is nil for a reproduction run and for a search of an older version. In that
+// case the violation is recorded as unconfirmed.
 func (l *Lab) keepViolation(all *Findings, dir string, res run.Result, started *Started) error {
 	kept := dir + "-killed"
 	for n := 2; exists(kept); n++ {
@@ -159,7 +160,7 @@ func (t *Tally) add(r Report) {
 	}
 }
 
-// store writes the counts into a report.
+// writeTo copies the counts into a report.
 func (t *Tally) store(r *Report, cells []Cell) {
 	r.Plans = t.Plans
 	r.Compared = t.Compared
@@ -183,7 +184,7 @@ func Merge(set shard.Set[Report], dir string) (Report, error) {
 	all := Report{Campaign: first.Campaign, Seed: first.Seed}
 	all.Campaign.Shard = shard.Shard{}
 	t := NewTally()
-	var cells []Cell // hosts may support different faults
+	var cells []Cell // union of the shards' cells, since hosts may support different faults
 	var parts []Findings
 	for _, p := range set.Parts {
 		r := p.State
@@ -212,8 +213,8 @@ func Merge(set shard.Set[Report], dir string) (Report, error) {
 	return all, run.WriteDocument(filepath.Join(dir, ReportFile), all)
 }
 
-// MoveTo points the paths into dir, where the campaign's directory is now. The path of a run elsewhere stays.
-// That of a scenario file never does, because a merge copies the file.
+// MoveTo rewrites the findings' paths to point into dir, the campaign's current directory. The path of a run that is
+// not in dir stays unchanged. The path of a scenario file is always rewritten, because a merge copies the file.
 func (f *Findings) MoveTo(dir string) {
 	move := func(runDir *string, files ...*string) {
 		if _, err := fs.Stat(run.FS(dir), filepath.Base(*runDir)); *runDir != "" && err == nil {

@@ -52,7 +52,7 @@ func TestResumeJudgesTheRunsOfAKilledSearch(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		recorded run.Result
-		stored   bool // the report names the run
+		stored   bool // whether the stored report lists the killed run
 		want     run.Verdict
 	}{
 		{"a violation is reproduced", lost, true, run.Violation},
@@ -66,7 +66,7 @@ func TestResumeJudgesTheRunsOfAKilledSearch(t *testing.T) {
 				if r.Again {
 					return lost, nil, nil
 				}
-				if stored.Started == nil { // what a kill during the first run would leave
+				if stored.Started == nil { // capture the report that a kill during the first run would leave
 					stored, _, _ = Read(dir)
 				}
 				return sound, nil, nil

@@ -2,31 +2,33 @@ package hunt
 
 import "math"
 
-// HostUsage is what the host did between two readings.
+// HostUsage is the host's resource usage between two readings.
 type HostUsage struct {
-	Idle, Busy  float64 // CPUs
+	Idle, Busy  float64 // average numbers of idle and busy CPUs
 	MemoryShort bool
 }
 
 const (
-	// smoothing averages over about two seconds: a cluster is idle during an election and busy after it.
+	// smoothing is the weight of a new reading in the moving averages. It averages over about two seconds, because a
+	// cluster is idle during an election and busy after it.
 	smoothing = 0.06
-	// leastIdle is the share of the CPUs that stays free for probes and triggers.
+	// minIdleShare is the share of the CPUs that stays free for probes and triggers.
 	leastIdle = 0.05
-	// mostPerRun bounds the estimate of a run's CPUs, which includes the host's other work.
+	// maxCPUsPerRun caps the estimate of the CPUs that one run uses, since that estimate includes the host's other
+	// work.
 	mostPerRun = 0.6
-	// saturatedFor is the number of readings without idle CPU time after which a run must end.
+	// maxSaturatedReadings is the number of consecutive readings without idle CPU time after which one run must end.
 	saturatedFor = 30
 )
 
-// A room estimates whether the host can take another run.
+// A capacityEstimator estimates whether the host has capacity for another run.
 type room struct {
-	HostUsage         // moving average
-	runs      float64 // in the same time
+	HostUsage         // moving average of the readings
+	runs      float64 // moving average of the number of runs in progress
 	readings  int
-	saturated int // readings in a row
+	saturated int // number of consecutive readings without idle CPU time
 
-	busySum, runsSum float64 // over all readings, since new clusters are idle at first
+	busySum, runsSum float64 // sums over all readings, used because new clusters are idle at first
 }
 
 func (r *room) add(u HostUsage, running int) {
@@ -44,7 +46,8 @@ func (r *room) add(u HostUsage, running int) {
 	}
 }
 
-// overloaded reports, once for each period of saturation, that the runs slow each other down.
+// overloaded reports whether the host has been saturated for so long that the runs slow each other down. It resets the
+// count of saturated readings when it returns true.
 func (r *room) overloaded(runs int) bool {
 	if r.saturated < saturatedFor || runs <= int(math.Round(r.Busy))+1 {
 		return false
@@ -53,7 +56,8 @@ func (r *room) overloaded(runs int) bool {
 	return true
 }
 
-// fits reports whether some CPU time would stay idle with so many runs. Runs that have just started count in full.
+// fits reports whether some CPU time would stay idle with the given number of runs. Runs that have just started count
+// with their full estimated usage.
 func (r *room) fits(runs int) bool {
 	each := min(r.busySum/max(r.runsSum, 1), mostPerRun)
 	busy := max(r.Busy+each*(float64(runs)-r.runs), each*float64(runs))

@@ -5,7 +5,7 @@ import "testing"
 func TestRunsFillTheIdleCPUs(t *testing.T) {
 	for _, tt := range []struct {
 		name         string
-		others, each float64 // of 2 CPUs
+		others, each float64 // CPUs used by other work and by each run, out of 2
 		memoryShort  bool
 		want         int
 	}{

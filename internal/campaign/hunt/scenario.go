@@ -8,7 +8,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// CaseOf returns what all runs of a search take from the plan of its scenario. recovery is 0 for the target's default.
+// CaseOf returns the base case of a search: the settings that all its runs take from the scenario's plan. recovery is
+// the recovery timeout, or 0 for the target's default.
 func CaseOf(p *plan.Plan, recovery time.Duration) Case {
 	c := Case{
 		Nodes:   p.Target.Layout(),

@@ -23,7 +23,7 @@ func (c Case) File(source []byte, comment string) []byte {
 	if !found {
 		head = blockTimeline.ReplaceAllString(head, "")
 	}
-	for line := range strings.Lines(head) { // what it said of itself holds no more
+	for line := range strings.Lines(head) { // drop the original scenario's comments, which do not describe this case
 		if !strings.HasPrefix(line, "#") && strings.TrimSpace(line) != "" {
 			out.WriteString(line)
 		}
@@ -36,14 +36,15 @@ func (c Case) File(source []byte, comment string) []byte {
 	return out.Bytes()
 }
 
-// blockTimeline matches the timeline of a flattened source.
+// blockTimeline matches the block-style timeline section of a flattened scenario.
 var blockTimeline = regexp.MustCompile(`(?m)^timeline:.*\n(?: .*\n)*`)
 
-// word matches what may be a path: a word, or the part of one after =. It includes what precedes the word.
+// pathCandidate matches a word that may be a path, or the part of a word after =. The first group is the text that
+// precedes the path.
 var word = regexp.MustCompile(`([\s{](?:file|images?|rootfs|show): \[?["']?|[\s"'\[,=<])([^\s"',\[\]{}=<;)]+)`)
 
-// moved returns a scenario for another directory, in which relative paths lead to the same files. A path begins with ./
-// or ../ or is among files, and it exists.
+// rebasePaths rewrites the relative paths in a scenario that moves from one directory to another, so that they refer to
+// the same files. A word counts as a path if it begins with ./ or ../ or is listed in files, and the file exists.
 func moved(source []byte, from, to string, files ...string) []byte {
 	from, errFrom := filepath.Abs(from)
 	to, errTo := filepath.Abs(to)
@@ -55,7 +56,7 @@ func moved(source []byte, from, to string, files ...string) []byte {
 		lead := parts[1]
 		name := parts[2]
 		dotted := strings.HasPrefix(name, "../") || strings.HasPrefix(name, "./") && lead != "="
-		// A plain word such as redis is a path only as the value of a field for paths.
+		// A plain word such as redis counts as a path only if it is the value of a field that holds paths.
 		listed := slices.Contains(files, name) && (len(lead) > 1 || strings.ContainsAny(name, "./"))
 		if !dotted && !listed {
 			return match

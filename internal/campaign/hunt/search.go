@@ -13,11 +13,12 @@ import (
 
 // A Search is a hunt or a crashtest. [Lab.Drive] calls its methods, and [Job.Take], from one goroutine.
 type Search interface {
-	// Next returns a run to start beside some running ones, or nil if there is none for now.
+	// Next returns the next run to start, or nil if none is available yet. running is the number of runs in progress.
 	Next(running int) *Job
-	// Progress describes the coverage, and estimates which share of the search is done; 0 if it has no end.
+	// Progress describes the coverage, and estimates the completed share of the search. done is 0 for a search without
+	// an end.
 	Progress() (coverage string, done float64)
-	// Dismiss takes back the failure at a [Finding.Point], which no ordinary run has confirmed.
+	// Dismiss withdraws the failure at a [Finding.Point], because no ordinary run has confirmed it.
 	Dismiss(point string)
 	// Store saves the report.
 	Store()
@@ -35,20 +36,20 @@ type Job struct {
 const (
 	// defaultJobs is the number of parallel runs of a hunt and of a reproduction, without [Options.Jobs].
 	defaultJobs = 3
-	// admitEvery is how often the search checks whether the host has room for another run.
+	// admitInterval is how often the search checks whether the host has capacity for another run.
 	admitEvery = 100 * time.Millisecond
-	// leastTrials of a run are not shed, so that it tests something.
+	// minTrials is the number of trials that a run completes before it can be shed, so that every run tests something.
 	leastTrials = 3
-	// logEvery is the time between two progress messages.
+	// logInterval is the minimum time between two progress messages.
 	logEvery = 10 * time.Second
 )
 
 func (l *Lab) jobs() int { return cmp.Or(l.Jobs, defaultJobs) }
 
-// fitting returns how many of some clusters the host can hold at a time.
+// capClusters returns clusters, limited to the number of clusters that the host can hold at a time.
 func (l *Lab) fitting(clusters int) int { return min(clusters, cmp.Or(l.MaxClusters, clusters)) }
 
-// Continues reports whether a run may begin a trial of some length. It is safe for concurrent use.
+// Continues reports whether a run may begin a trial of the given length. It is safe for concurrent use.
 func (l *Lab) Continues(length time.Duration) bool {
 	return !l.draining.Load() && (l.For == 0 || l.Left() > length)
 }
@@ -59,21 +60,21 @@ type driver struct {
 	all      *Findings
 	ended    chan endedJob
 	running  int
-	untested int   // runs in a row
-	gaveUp   error // after too many of them
+	untested int   // number of consecutive runs that tested nothing
+	gaveUp   error // set after too many consecutive untested runs; ends the search
 	logged   time.Time
-	shed     atomic.Bool // the next hurried run that ends a trial must begin no other
+	shed     atomic.Bool // the host is overloaded: the next run with Trials.Hurry that finishes a trial must end
 }
 
 type endedJob struct {
 	*Job
 	played Played
 	err    error
-	cut    bool // it was interrupted
+	cut    bool // whether the run's context was cancelled
 }
 
 // Drive runs at most limit jobs at a time, until the search has none left or has a finding. Without [Options.Jobs], it
-// adds a run only while the host has room. Failures are examined when no run is active.
+// adds a run only while the host has spare capacity. Failures are examined when no run is active.
 func (l *Lab) Drive(ctx context.Context, s Search, all *Findings, limit int) error {
 	l.search = s
 	if err := l.judgeUnfinished(ctx, all); err != nil {
@@ -91,7 +92,7 @@ func (l *Lab) Drive(ctx context.Context, s Search, all *Findings, limit int) err
 		for ; d.running > 0; d.running-- {
 			e := <-d.ended
 			d.forget(e.Job)
-			_ = os.RemoveAll(e.Dir) // the search has failed already
+			_ = os.RemoveAll(e.Dir) // ignore the error: the search has already failed
 		}
 		l.status("")
 	}()
@@ -165,14 +166,15 @@ func (d *driver) launch(ctx context.Context) bool {
 	return true
 }
 
-// done reports whether a finding has ended the search.
+// hasFinalFinding reports whether the search has a finding and, without [Options.Collect], must end.
 func (l *Lab) done(all *Findings) bool { return !l.Collect && len(all.Found) > 0 }
 
-// forget removes a job from the runs in progress.
+// removeStarted removes a job from the report's list of runs in progress.
 func (d *driver) forget(job *Job) {
 	d.all.Started = slices.DeleteFunc(d.all.Started, func(s Started) bool { return s.Run == filepath.Base(job.Dir) })
 }
 
+// finishJob passes an ended job to the search, and gives up after too many consecutive runs that tested nothing.
 func (d *driver) take(e endedJob) error {
 	d.forget(e.Job)
 	if e.err != nil {
@@ -187,13 +189,14 @@ func (d *driver) take(e endedJob) error {
 	if tested {
 		d.untested = 0
 	}
-	if d.untested >= MaxUnjudged+d.running && d.gaveUp == nil { // one disturbance can hit all parallel runs
+	// one disturbance of the host can affect all parallel runs
+	if d.untested >= MaxUnjudged+d.running && d.gaveUp == nil {
 		d.gaveUp = ErrUnjudged(cmp.Or(e.played.Why, "it injected no fault"))
 	}
 	return err
 }
 
-// showProgress redraws the status line, and logs it now and then.
+// showProgress redraws the status line, and logs it periodically.
 func (d *driver) showProgress() {
 	line, done := d.search.Progress()
 	line += "; " + Counted(d.running, "cluster")
@@ -202,7 +205,7 @@ func (d *driver) showProgress() {
 		line += "; finishing"
 	case d.For > 0:
 		line += fmt.Sprintf("; %s left", Seconds(int64(d.Left())))
-	case done > 0.1: // the first runs only start and record
+	case done > 0.1: // an earlier estimate would be poor: the first runs only start and record
 		line += fmt.Sprintf("; about %s left", Seconds(int64(float64(d.Took())*(1-done)/done)))
 	}
 	if time.Since(d.logged) >= max(logEvery, time.Since(d.began)/20) {

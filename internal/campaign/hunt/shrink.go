@@ -16,7 +16,7 @@ type Fails func(Case) (bool, error)
 // A Rate is a case's number of failures out of its attempts.
 type Rate = stats.Ratio
 
-// rounds is how often all suspects get their tries before a failure counts as too rare.
+// maxReproduceRounds is the number of rounds over all candidates after which a failure counts as too rare to reproduce.
 const rounds = 4
 
 // Reproduce returns the first case that fails again, and its rate, which has no hits if none fails. Cases are ordered
@@ -47,18 +47,18 @@ func Measure(c Case, tries int, fails Fails) (r Rate, err error) {
 }
 
 const (
-	// drop is by how much a smaller case may fail less often than the one it came from.
+	// rejectRateFactor is the factor by which a smaller case's failure rate must drop for [Still] to reject the case.
 	drop = 4
-	// wrong is how likely a step decides wrongly, either way.
+	// decisionErrorRate is the probability that [Still] wrongly accepts, or wrongly rejects, a case.
 	wrong = 0.1
-	// most tries that a step is worth: what a rate of one in ten needs.
+	// maxTriesPerStep is the maximum number of runs for one decision. It is enough for a failure rate of one in ten.
 	most = 30
 )
 
-// Still returns a test of whether a smaller case fails about as often as rate. It is Wald's sequential test of rate
-// against a quarter of it.
+// Still returns a function that reports whether a smaller case still fails about as often as rate. It uses Wald's
+// sequential probability ratio test of rate against a quarter of rate.
 func Still(rate Rate, fails Fails) Fails {
-	high := max(float64(rate.Hits)/(float64(rate.N)+0.5), 0.1) // a few tries prove neither 0 nor 1
+	high := max(float64(rate.Hits)/(float64(rate.N)+0.5), 0.1) // a few tries cannot establish a rate of 0 or 1
 	low := high / drop
 	enough := math.Log((1 - wrong) / wrong)
 	return func(c Case) (bool, error) {
@@ -81,7 +81,8 @@ func Still(rate Rate, fails Fails) Fails {
 	}
 }
 
-// Shrink reduces a case while still holds, and returns every accepted step, smallest last, even after an error.
+// Shrink reduces a case step by step, and accepts each step for which still returns true. It returns the original case
+// and every accepted step, smallest last, even after an error.
 func Shrink(c Case, still Fails) ([]Case, error) {
 	all := []Case{c}
 	var failed error
@@ -98,7 +99,7 @@ func Shrink(c Case, still Fails) ([]Case, error) {
 		}
 		return false
 	}
-	// shorten halves a time as long as the case still fails.
+	// shorten halves a duration of the case for as long as the case still fails.
 	shorten := func(least time.Duration, of func(*Case) *time.Duration) {
 		for {
 			less := c
@@ -113,14 +114,15 @@ func Shrink(c Case, still Fails) ([]Case, error) {
 			}
 		}
 	}
-	if less := c; c.After > 2*electionGap { // first what makes all other tries quicker
+	if less := c; c.After > 2*electionGap { // start with the reductions that speed up all later attempts
 		less.After = 2 * electionGap
 		try(less)
 	}
 	if c.longestGap() > electionGap {
 		try(c.closer(electionGap))
 	}
-	// What lasts from one plan to a later one is mostly on a disk. One restart before the last fault is quickly tried.
+	// State that carries over from one plan to a later one is mostly on disk, so try the last fault with only one
+	// earlier restart. These attempts are quick.
 	for i := len(c.Faults) - 2; i >= 0 && len(c.Faults) > 3; i-- {
 		if pair := c; c.Faults[i].restarts() {
 			pair.Faults = []Fault{c.Faults[i], c.Faults[len(c.Faults)-1]}
@@ -137,7 +139,7 @@ func Shrink(c Case, still Fails) ([]Case, error) {
 	for n := max(len(c.Faults)/2, 1); n > 0; n /= 2 {
 		remove(n)
 	}
-	remove(1) // once more, for a step may have been decided wrongly
+	remove(1) // try again, because an earlier step may have been rejected wrongly
 	for i := range c.Faults {
 		for _, simpler := range simplifications {
 			less := c

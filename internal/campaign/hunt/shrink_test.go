@@ -13,13 +13,15 @@ import (
 	"brownout/scenarios"
 )
 
-// TestShrinkFindsWhatMatters shrinks a run of ten plans that fails at some rate if two of its
-// faults are there, long enough, on three nodes or more, with one of its settings.
+// TestShrinkRemovesIrrelevantFaults shrinks a run of several plans. The run fails at a given rate if it has two
+// specific faults of sufficient length, one specific setting, and enough load after the faults.
 func TestShrinkFindsWhatMatters(t *testing.T) {
 	for _, tt := range []struct {
-		rate  float64
-		right int // of 100 times, at least: no fault is left that does not matter; at rate 1, nothing else either
-		tries int // on average, at most
+		rate float64
+		// minimum number of results, out of 100, without an irrelevant fault; at rate 1 they must also be minimal
+		// otherwise
+		right int
+		tries int // upper bound on the average number of tries
 	}{
 		{1, 100, 70},
 		{0.5, 85, 200},
@@ -58,7 +60,6 @@ func TestShrinkFindsWhatMatters(t *testing.T) {
 	}
 }
 
-// TestShrinkKeepsWhatItHas when trying ends before it is done.
 func TestShrinkKeepsWhatItHas(t *testing.T) {
 	s := NewSession(Case{Nodes: Numbered(3)}, NewGenerator(1, Numbered(3), anything).Draw(0, 6, Coverage{}))
 	left, over := 4, errors.New("time is over")
@@ -74,12 +75,12 @@ func TestShrinkKeepsWhatItHas(t *testing.T) {
 	}
 }
 
-// TestConfirmGoesBack: what was made too small is not what is told.
+// If shrinking went too far, Confirm must return an earlier case that does fail.
 func TestConfirmGoesBack(t *testing.T) {
 	cases := []Case{{Rate: 400}, {Rate: 200}, {Rate: 100}, {Rate: 50}, {Rate: 25}}
 	for _, tt := range []struct {
 		name  string
-		least int // operations a second with which it fails
+		least int // lowest rate, in operations per second, at which the case fails
 		want  int
 		hits  int
 	}{
@@ -99,7 +100,7 @@ func TestReproduce(t *testing.T) {
 	cases := []Case{{Nodes: Numbered(1)}, {Nodes: Numbered(2)}, {Nodes: Numbered(3)}}
 	for _, tt := range []struct {
 		name string
-		from int // nodes with which it fails every second time
+		from int // smallest number of nodes with which every second run fails
 		want int
 		rate Rate
 	}{
@@ -114,7 +115,7 @@ func TestReproduce(t *testing.T) {
 	}
 }
 
-// TestFileIsTheScenario: what is written for people is what was played.
+// The formatted scenario file must describe the same scenario as the one that was run.
 func TestFileIsTheScenario(t *testing.T) {
 	settings, _ := Variant("kvserver", 0)
 	s := NewSession(Case{Nodes: Numbered(3), Rate: 300, Settings: settings}, NewGenerator(3, Numbered(3), anything).Draw(0, 2, Coverage{}))

@@ -9,15 +9,18 @@ import (
 	"brownout/internal/run"
 )
 
-// A TimeSplit divides the wall time of runs by what they waited for. Each instant of a run is in exactly one part.
+// A TimeSplit divides the wall time of runs by activity. Each instant of a run counts toward exactly one part.
 type TimeSplit struct {
-	Start       time.Duration `json:"start_ns"`       // until the cluster is up and set up
-	Calibration time.Duration `json:"calibration_ns"` // from then until the load starts
-	Load        time.Duration `json:"load_ns"`        // on a healthy cluster: triggers, actions and checkpoints
-	Fault       time.Duration `json:"fault_ns"`       // a fault is active; a crash lasts until the node starts
-	Recovery    time.Duration `json:"recovery_ns"`    // a node starts or a leader is missing: the store's own time
-	Checks      time.Duration `json:"checks_ns"`      // after the load: replicas, final reads and check commands
-	Shutdown    time.Duration `json:"shutdown_ns"`    // stopping the cluster and judging its directory
+	Start       time.Duration `json:"start_ns"`       // time until the cluster is up and set up
+	Calibration time.Duration `json:"calibration_ns"` // time between the setup and the start of the load
+	// time with a healthy cluster under load: triggers, actions and checkpoints
+	Load  time.Duration `json:"load_ns"`
+	Fault time.Duration `json:"fault_ns"` // time with an active fault; a crash lasts until the node starts
+	// the store's own recovery time, while a node starts or a leader is missing
+	Recovery time.Duration `json:"recovery_ns"`
+	// time after the load: replica comparison, final reads and check commands
+	Checks   time.Duration `json:"checks_ns"`
+	Shutdown time.Duration `json:"shutdown_ns"` // time for stopping the cluster and judging the run
 }
 
 // Plus returns the sum of two splits.
@@ -33,7 +36,8 @@ func (s TimeSplit) Plus(o TimeSplit) TimeSplit {
 	}
 }
 
-// splitTime divides the time between two readings of the host's monotonic clock by the events of the run between them.
+// splitTime computes the TimeSplit of a run from its events. began and ended are readings of the host's monotonic clock
+// before and after the run.
 func splitTime(events []run.Event, began, ended int64) (s TimeSplit) {
 	loads := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == run.LoadStarted })
 	if loads < 0 {
@@ -47,7 +51,7 @@ func splitTime(events []run.Event, began, ended int64) (s TimeSplit) {
 		now = next
 	}
 	for _, e := range events[:loads] {
-		// Setup commands have no event, but the note on the cluster follows them.
+		// Setup commands have no event, but the ClusterNote event follows them.
 		if e.Type == run.NodeReady || e.Kind == run.ClusterNote {
 			spend(&s.Start, e.T)
 		}
@@ -67,19 +71,20 @@ func splitTime(events []run.Event, began, ended int64) (s TimeSplit) {
 	return s
 }
 
-// A runState is what a run waits for after some of its events.
+// A runState is the state of a run after a prefix of its events. It determines the current part of a TimeSplit.
 type runState struct {
-	faults     map[string]run.Event // active ones, by id
-	starting   map[string]bool      // by node
-	leaderless map[int]bool         // by shard
+	faults     map[string]run.Event // active faults, by ID
+	starting   map[string]bool      // nodes that have started but are not ready yet
+	leaderless map[int]bool         // shards that have no leader
 	loadEnded  bool
 }
 
+// currentPart returns the field of s toward which time counts in this state.
 func (r *runState) part(s *TimeSplit) *time.Duration {
 	switch {
 	case r.loadEnded:
 		return &s.Checks
-	case len(r.faults) > 0: // also during a recovery, which the fault may delay
+	case len(r.faults) > 0: // takes precedence over a recovery, which the fault may delay
 		return &s.Fault
 	case len(r.starting) > 0 || len(r.leaderless) > 0:
 		return &s.Recovery

@@ -14,7 +14,7 @@ import (
 // A FileOp is a frequent kind of file operation, at which a hunt can aim a trigger or a disk fault.
 type FileOp struct {
 	Op   string `json:"op"`
-	File string `json:"file"` // glob; "" for any
+	File string `json:"file"` // glob pattern; "" matches any file
 }
 
 func (o FileOp) params() string {
@@ -24,18 +24,19 @@ func (o FileOp) params() string {
 	return fmt.Sprintf("op: %s, file: %s", o.Op, strconv.Quote(o.File))
 }
 
-// anyStore holds the operations that a hunt can aim at before its first run has ended.
+// defaultFileOps holds the operations that any store performs. A hunt can target them before its first run has ended.
 var anyStore = []FileOp{{Op: "fsync"}, {Op: "write"}}
 
 const (
 	triggerWait = 2 * time.Second
-	// frequent is the number of calls from one start of a node to the next that makes a kind worth waiting for.
+	// minFrequentCalls is the number of calls during one process lifetime from which a kind of operation is frequent
+	// enough for a trigger.
 	frequent   = 10
 	maxFileOps = 200
 )
 
 // UseTriggers makes the generator inject about a third of its main faults at a file operation, and limit some disk
-// faults to one file or to a share of the calls. These have a random stream of their own, as actions do.
+// faults to one file or to a share of the calls. These choices use a separate random stream, as actions do.
 func (d *Generator) UseTriggers() {
 	on := "on: " + d.replicas[0]
 	d.triggers = d.can(Fault{
@@ -47,14 +48,14 @@ func (d *Generator) UseTriggers() {
 var (
 	opParam = regexp.MustCompile(`op: \w+`)
 	onParam = regexp.MustCompile(`^on: [^,]+`)
-	// narrowing matches the parameters that [Generator.withEvent] adds to a disk fault.
+	// narrowingParams matches the parameters that [Generator.withTrigger] adds to a disk fault.
 	narrowing = regexp.MustCompile(`, file: ".*"|, percent: \d+%$`)
 )
 
-// narrows reports whether a kind of fault can be limited to a file or to a share of the calls.
+// canNarrow reports whether a kind of fault can be limited to a file or to a share of the calls.
 func narrows(kind string) bool { return kind == "disk.delay" || kind == "disk.hang" }
 
-// withEvent returns p, or p with its main fault narrowed or triggered.
+// withTrigger returns p, in which it randomly narrows the main fault to certain calls or gives it a trigger.
 func (d *Generator) withEvent(r sampler, p Plan) Plan {
 	if !d.triggers {
 		return p
@@ -85,7 +86,7 @@ func (d *Generator) withEvent(r sampler, p Plan) Plan {
 	return p
 }
 
-// withFrequent returns the known operations and the frequent ones of a run, sorted.
+// mergeFrequentOps returns the known operations together with the frequent operations among seen, sorted.
 func withFrequent(known []FileOp, seen []run.FileOp) []FileOp {
 	known = slices.Clone(known)
 	for _, s := range seen {
@@ -97,7 +98,8 @@ func withFrequent(known []FileOp, seen []run.FileOp) []FileOp {
 	return known
 }
 
-// simplifications return a fault without its trigger, or for all files and calls. Either may change nothing.
+// simplifications are shrinking steps for one fault. The first removes its trigger, and the second widens it to all
+// files and calls. Either may leave the fault unchanged.
 var simplifications = []func(Fault) Fault{
 	func(f Fault) Fault {
 		f.When = ""

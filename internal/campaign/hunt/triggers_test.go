@@ -10,7 +10,7 @@ import (
 	"brownout/scenarios"
 )
 
-// TestTriggersChangeOnlyTheMainFault, and shrinking can undo them.
+// TestTriggersChangeOnlyTheMainFault also checks that the shrinking simplifications undo those changes.
 func TestTriggersChangeOnlyTheMainFault(t *testing.T) {
 	plain, with := NewGenerator(1, Numbered(3), anything), NewGenerator(1, Numbered(3), anything)
 	with.UseTriggers()
