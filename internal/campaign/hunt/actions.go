@@ -10,28 +10,28 @@ import (
 
 // An actionSequence is a sequence of operator actions that the generator can add to a plan. Its parameters use the
 // placeholders of a [template].
-type operation struct {
-	steps []step
-	downs bool // the sequence takes a node out of service, in addition to the plan's faults
+type actionSequence struct {
+	steps         []actionStep
+	takesNodeDown bool // the sequence takes a node out of service, in addition to the plan's faults
 }
 
 // An actionStep is one operator action and the time that a plan allows for it.
-type step struct {
+type actionStep struct {
 	kind, params string
 	length       time.Duration
 }
 
 // actionSequences lists the sequences that a plan can have. Each leaves the cluster's membership unchanged, so that
 // later plans can name the same nodes.
-var operations = []operation{
-	{steps: []step{{plan.LeaderMove, "on: leader", time.Second}}},
-	{steps: []step{{plan.LeaderMove, "on: leader, to: {who}", time.Second}}},
-	{steps: []step{{plan.StoreSnapshot, "on: {who}", time.Second}}},
-	{steps: []step{{plan.StoreCompact, "on: {who}", time.Second}}},
-	{steps: []step{{plan.StoreDefragment, "on: {who}", time.Second}}},
-	{steps: []step{{plan.NodeRestart, "on: {who}", 2 * time.Second}}, downs: true},
-	{steps: []step{{plan.NodeRestart, "on: all", 4 * time.Second}}, downs: true},
-	{downs: true, steps: []step{
+var actionSequences = []actionSequence{
+	{steps: []actionStep{{plan.LeaderMove, "on: leader", time.Second}}},
+	{steps: []actionStep{{plan.LeaderMove, "on: leader, to: {who}", time.Second}}},
+	{steps: []actionStep{{plan.StoreSnapshot, "on: {who}", time.Second}}},
+	{steps: []actionStep{{plan.StoreCompact, "on: {who}", time.Second}}},
+	{steps: []actionStep{{plan.StoreDefragment, "on: {who}", time.Second}}},
+	{steps: []actionStep{{plan.NodeRestart, "on: {who}", 2 * time.Second}}, takesNodeDown: true},
+	{steps: []actionStep{{plan.NodeRestart, "on: all", 4 * time.Second}}, takesNodeDown: true},
+	{takesNodeDown: true, steps: []actionStep{
 		{plan.MemberRemove, "on: {who}", time.Second}, {plan.MemberAdd, "on: {who}", 3 * time.Second},
 	}},
 }
@@ -43,13 +43,13 @@ func (f Fault) IsAction() bool {
 }
 
 // splitEntries separates a plan's entries into faults and actions.
-func split(all []Fault) (faults, actions []Fault) {
+func splitEntries(all []Fault) (faults, actions []Fault) {
 	return slices.DeleteFunc(slices.Clone(all), Fault.IsAction),
 		slices.DeleteFunc(slices.Clone(all), func(f Fault) bool { return !f.IsAction() })
 }
 
 // entries returns the sequence as timeline entries that target node and start at the time at.
-func (o operation) entries(r sampler, node string, at time.Duration) (out []Fault) {
+func (o actionSequence) entries(r sampler, node string, at time.Duration) (out []Fault) {
 	for _, s := range o.steps {
 		out = append(out, Fault{At: at, For: s.length, Kind: s.kind, Params: r.fill(s.params, node)})
 		at += s.length
@@ -60,20 +60,20 @@ func (o operation) entries(r sampler, node string, at time.Duration) (out []Faul
 // UseActions makes the generator add an operator action to about half of its plans. valid reports whether the target
 // accepts a timeline. Actions use a separate random stream, so a seed gives the same faults with and without them.
 func (d *Generator) UseActions(valid func([]Fault) bool) {
-	d.operations = slices.DeleteFunc(slices.Clone(operations), func(o operation) bool {
+	d.actionSequences = slices.DeleteFunc(slices.Clone(actionSequences), func(o actionSequence) bool {
 		return !valid(o.entries(sampler{}, d.replicas[0], 0))
 	})
 }
 
 // withAction returns p, in half of the cases with an action sequence that begins before p's last fault ends.
 func (d *Generator) withAction(r sampler, p Plan) Plan {
-	if len(d.operations) == 0 || r.IntN(2) == 0 {
+	if len(d.actionSequences) == 0 || r.IntN(2) == 0 {
 		return p
 	}
-	o := d.operations[r.IntN(len(d.operations))]
+	o := d.actionSequences[r.IntN(len(d.actionSequences))]
 	at := time.Duration(r.Int64N(int64(p.length()))).Truncate(10 * time.Millisecond)
-	p.Faults = append(slices.Clone(p.Faults), o.entries(r, r.node(d.replicas), at)...)
-	p.Survivable = p.Survivable && !o.downs
+	p.Faults = append(slices.Clone(p.Faults), o.entries(r, r.pickNode(d.replicas), at)...)
+	p.Survivable = p.Survivable && !o.takesNodeDown
 	return p
 }
 

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestActionsLeaveTheFaultsOfASeedAlone(t *testing.T) {
+func TestUseActionsDoesNotChangeDrawnFaults(t *testing.T) {
 	can := func(Fault) bool { return true }
 	plain, acting := NewGenerator(7, Numbered(3), can), NewGenerator(7, Numbered(3), can)
 	acting.UseActions(func(all []Fault) bool { return all[0].Kind != plan.StoreDefragment })
@@ -16,7 +16,7 @@ func TestActionsLeaveTheFaultsOfASeedAlone(t *testing.T) {
 	for run := range 20 {
 		with := acting.Draw(run, plansPerRun, Coverage{})
 		for i, p := range plain.Draw(run, plansPerRun, Coverage{}) {
-			faults, actions := split(with[i].Faults)
+			faults, actions := splitEntries(with[i].Faults)
 			if !slices.Equal(faults, p.Faults) {
 				t.Fatalf("run %d, plan %d has the faults %v, and %v without actions", run, i, faults, p.Faults)
 			}
@@ -30,11 +30,11 @@ func TestActionsLeaveTheFaultsOfASeedAlone(t *testing.T) {
 	}
 }
 
-func TestShrinkingKeepsOnlyTheActionThatMatters(t *testing.T) {
+func TestShrinkKeepsOnlyTheActionThatCausesTheFailure(t *testing.T) {
 	c := Case{Nodes: Numbered(3), Faults: []Fault{
-		{For: longest, Kind: "process.kill", Params: "on: n1, restart: {for}"},
-		{At: shortest, For: shortest, Kind: plan.StoreCompact, Params: "on: n2"},
-		{At: longest, For: shortest, Kind: plan.LeaderMove, Params: "on: leader"},
+		{For: maxFaultLength, Kind: "process.kill", Params: "on: n1, restart: {for}"},
+		{At: minFaultLength, For: minFaultLength, Kind: plan.StoreCompact, Params: "on: n2"},
+		{At: maxFaultLength, For: minFaultLength, Kind: plan.LeaderMove, Params: "on: leader"},
 	}}
 	steps, err := Shrink(c, func(c Case) (bool, error) {
 		return slices.ContainsFunc(c.Faults, func(f Fault) bool { return f.Kind == plan.LeaderMove }), nil

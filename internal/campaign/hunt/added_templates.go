@@ -14,14 +14,14 @@ const addedFaultSet = 1
 // gives the same plans from [templates] with and without them. Their families must differ from those of [templates]. A
 // correct store survives each of these faults.
 var addedTemplates = []template{
-	{"packet filter", "net.mtu", "{from|to}: {who}, size: {576..1200}B", shortest},
-	{"packet filter", "net.halfopen", "from: {who}, plane: both, idle: {200ms..800ms}", longest / 2},
-	{"packet filter", "net.reset", "from: {who}, plane: both, idle: {200ms..800ms}", longest / 2},
-	{"packet filter", "net.partition", "from: {who}, protocol: tcp", shortest},
-	{"bandwidth", "net.rate", `from: {who}, trace: "0s {200..9000}kbit/s, {300ms..800ms} 0bit/s"`, longest / 2},
-	{"wall clock", "clock.skew", "on: {who}, add: {100ms..10s}, direction: {forward|back}", shortest},
-	{"zeros", "power.loss", "on: {who}, tail: zeros, restart: {for}", shortest},
-	{"zeros", "disk.torn", "on: {who}, prefix: {1..90}%, tail: zeros, restart: {for}", shortest},
+	{"packet filter", "net.mtu", "{from|to}: {who}, size: {576..1200}B", minFaultLength},
+	{"packet filter", "net.halfopen", "from: {who}, plane: both, idle: {200ms..800ms}", maxFaultLength / 2},
+	{"packet filter", "net.reset", "from: {who}, plane: both, idle: {200ms..800ms}", maxFaultLength / 2},
+	{"packet filter", "net.partition", "from: {who}, protocol: tcp", minFaultLength},
+	{"bandwidth", "net.rate", `from: {who}, trace: "0s {200..9000}kbit/s, {300ms..800ms} 0bit/s"`, maxFaultLength / 2},
+	{"wall clock", "clock.skew", "on: {who}, add: {100ms..10s}, direction: {forward|back}", minFaultLength},
+	{"zeros", "power.loss", "on: {who}, tail: zeros, restart: {for}", minFaultLength},
+	{"zeros", "disk.torn", "on: {who}, prefix: {1..90}%, tail: zeros, restart: {for}", minFaultLength},
 }
 
 // addedPlans is the number of plans from addedTemplates in each run.
@@ -37,15 +37,15 @@ func (d *Generator) UseAddedFaults(r *Report) {
 		return
 	}
 	example := sampler{seed.Stream(d.Seed, "hunt added examples")}
-	d.added = slices.DeleteFunc(slices.Concat(addedTemplates, d.names), func(w template) bool {
+	d.addedTemplates = slices.DeleteFunc(slices.Concat(addedTemplates, d.nameTemplates), func(w template) bool {
 		return len(d.replicas) == 1 && strings.HasPrefix(w.kind, "net.") ||
-			!d.can(Fault{For: longest, Kind: w.kind, Params: example.fill(w.params, d.replicas[0])})
+			!d.supports(Fault{For: maxFaultLength, Kind: w.kind, Params: example.fill(w.params, d.replicas[0])})
 	})
 }
 
 // addedCells returns the cells of the added templates: each family with each role except roleAll, in the steady state.
 func (d *Generator) addedCells() (out []Cell) {
-	for _, family := range familiesOf(d.added) {
+	for _, family := range familiesOf(d.addedTemplates) {
 		for _, role := range d.roles[:len(d.roles)-1] {
 			out = append(out, Cell{family, role, moments[0].name})
 		}
@@ -55,16 +55,16 @@ func (d *Generator) addedCells() (out []Cell) {
 
 // withAddedPlans inserts plans from addedTemplates before the last two plans. The store need not be available during
 // the inserted plans.
-func (d *Generator) withAdded(r sampler, plans []Plan, played Coverage) []Plan {
+func (d *Generator) withAddedPlans(r sampler, plans []Plan, played Coverage) []Plan {
 	cells := d.addedCells()
 	weights := make([]float64, len(cells))
 	for i, c := range cells {
-		weights[i] = weight(played[c])
+		weights[i] = cellWeight(played[c])
 	}
 	for range min(addedPlans, len(cells)) {
-		i := r.weighted(weights)
-		weights[i] *= weight(1)
-		f := d.fault(r, d.added, cells[i].Family, cells[i].Role, 0)
+		i := r.weightedIndex(weights)
+		weights[i] *= cellWeight(1)
+		f := d.drawFault(r, d.addedTemplates, cells[i].Family, cells[i].Role, 0)
 		faults := d.withLookups(r, f, cells[i].Role)
 		plans = slices.Insert(plans, max(len(plans)-2, 0), Plan{Cell: cells[i], Faults: faults})
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestAddedFaultsLeaveTheOtherPlansOfASeed(t *testing.T) {
-	want := NewGenerator(7, Numbered(3), anything).Draw(1, plansPerRun, Coverage{})
+func TestUseAddedFaultsDoesNotChangeOtherPlans(t *testing.T) {
+	want := NewGenerator(7, Numbered(3), supportsAll).Draw(1, plansPerRun, Coverage{})
 	for _, tt := range []struct {
 		name   string
 		report Report
@@ -18,7 +18,7 @@ func TestAddedFaultsLeaveTheOtherPlansOfASeed(t *testing.T) {
 		{"resumed", Report{Runs: 1, FaultSet: addedFaultSet}, addedPlans},
 		{"stored without them", Report{Runs: 1}, 0},
 	} {
-		d := NewGenerator(7, Numbered(3), anything)
+		d := NewGenerator(7, Numbered(3), supportsAll)
 		d.UseAddedFaults(&tt.report)
 		got := d.Draw(1, plansPerRun, Coverage{})
 		if len(got) != len(want)+tt.added || (tt.report.FaultSet > 0) != (tt.added > 0) {

@@ -45,7 +45,7 @@ func Numbered(nodes int) plan.Layout { return plan.Target{Nodes: nodes}.Layout()
 func (c Case) resizable() bool { return c.Nodes.Groups() == nil }
 
 // expectations returns the expectations of the case's run. A case that replaces the scenario's workload has none.
-func (c Case) expected() []string {
+func (c Case) expectations() []string {
 	if c.Workload != "" {
 		return nil
 	}
@@ -56,13 +56,13 @@ const (
 	// MinRecover is the shortest outage that the judge reports as a hang.
 	MinRecover = 5 * time.Second
 	// nodeCheckTime is the time for checking the nodes, between their recovery and the next plan.
-	checkTime = 1500 * time.Millisecond
+	nodeCheckTime = 1500 * time.Millisecond
 	// electionGap is a fault-free period that is just long enough for a leader election.
 	electionGap = 1500 * time.Millisecond
 	// warmupTime is the duration of the load before the first plan.
-	before = 2 * time.Second
+	warmupTime = 2 * time.Second
 	// wipePause is how long the load pauses in a case that begins by emptying the disks.
-	silence = time.Second
+	wipePause = time.Second
 )
 
 // DefaultRecover returns the default recovery timeout of a target kind.
@@ -75,38 +75,38 @@ func DefaultRecover(kind string) time.Duration {
 func (c Case) recoveryTimeout() time.Duration { return max(c.Recover, MinRecover) }
 
 // quietPeriod returns the length of the fault-free period after each plan.
-func (c Case) quiet() time.Duration { return c.recoveryTimeout() + checkTime }
+func (c Case) quietPeriod() time.Duration { return c.recoveryTimeout() + nodeCheckTime }
 
 // Limits returns the limits by which the judge decides whether the store recovered in a run of the case.
 func (c Case) Limits() *plan.Search {
-	return &plan.Search{Recover: c.recoveryTimeout(), MaxStall: 2*longest + c.quiet()}
+	return &plan.Search{Recover: c.recoveryTimeout(), MaxStall: 2*maxFaultLength + c.quietPeriod()}
 }
 
 // A Session is one run that injects several plans in sequence.
 type Session struct {
 	Case
-	Plans   []Plan
-	starts  []time.Duration // start time of each plan, on the same clock as the run's events
-	mains   []string        // ID of each plan's main fault
-	leaders []string        // the leader at the start of each plan; set by AsPlayed
+	Plans        []Plan
+	planStarts   []time.Duration // start time of each plan, on the same clock as the run's events
+	mainFaultIDs []string        // ID of each plan's main fault
+	leaders      []string        // the leader at the start of each plan; set by AsPlayed
 }
 
 // NewSession schedules plans with a fault-free period after each. like supplies the other fields of the case.
 func NewSession(like Case, plans []Plan) Session {
 	s := Session{Case: like, Plans: plans}
 	s.Faults = nil
-	s.Before = before
-	s.After = like.quiet()
+	s.Before = warmupTime
+	s.After = like.quietPeriod()
 	at := time.Duration(0)
 	for _, p := range plans {
-		s.starts = append(s.starts, before+at)
-		earlier, _ := split(s.Faults)
-		s.mains = append(s.mains, fmt.Sprint("f", len(earlier)+p.Main+1))
+		s.planStarts = append(s.planStarts, warmupTime+at)
+		earlier, _ := splitEntries(s.Faults)
+		s.mainFaultIDs = append(s.mainFaultIDs, fmt.Sprint("f", len(earlier)+p.Main+1))
 		for _, f := range p.Faults {
 			f.At += at
 			s.Faults = append(s.Faults, f)
 		}
-		at += p.length() + s.quiet()
+		at += p.length() + s.quietPeriod()
 	}
 	return s
 }
@@ -114,7 +114,7 @@ func NewSession(like Case, plans []Plan) Session {
 // Until returns the plans that had started by the time at, given in ns of run time.
 func (s Session) Until(at int64) []Plan {
 	n := 0
-	for n < len(s.starts) && int64(s.starts[n]) <= at {
+	for n < len(s.planStarts) && int64(s.planStarts[n]) <= at {
 		n++
 	}
 	return s.Plans[:n]
@@ -123,19 +123,19 @@ func (s Session) Until(at int64) []Plan {
 // endOfPlanAt returns the last nanosecond of the plan that is active at the time at, including its quiet period. It
 // returns atEnd for the last plan.
 func (s Session) endOfPlanAt(at int64) int64 {
-	if next := len(s.Until(at)); next < len(s.starts) {
-		return int64(s.starts[next]) - 1
+	if next := len(s.Until(at)); next < len(s.planStarts) {
+		return int64(s.planStarts[next]) - 1
 	}
 	return atEnd
 }
 
 // withStartedPlans returns the session with only the plans that its run has started, at their actual start times.
-func (s Session) begun(events []run.Event) Session {
+func (s Session) withStartedPlans(events []run.Event) Session {
 	out := Session{Case: s.Case}
 	for _, t := range Begun(events) {
 		out.Plans = append(out.Plans, s.Plans[t.Trial])
-		out.mains = append(out.mains, s.mains[t.Trial])
-		out.starts = append(out.starts, time.Duration(t.Start))
+		out.mainFaultIDs = append(out.mainFaultIDs, s.mainFaultIDs[t.Trial])
+		out.planStarts = append(out.planStarts, time.Duration(t.Start))
 	}
 	return out
 }
@@ -164,21 +164,21 @@ func (c Case) Set(own []string) []string {
 	if c.Rate > 0 {
 		out = append(out, fmt.Sprintf("workload.load.rate=%d/s", c.Rate))
 	}
-	if c.wiping() && c.Load.Keyed {
+	if c.startsWithWipe() && c.Load.Keyed {
 		out = append(out, "workload.keys.preload=false")
 	}
-	return append(out, "timeline="+c.timeline(), "expect=["+strings.Join(c.expected(), ", ")+"]")
+	return append(out, "timeline="+c.timeline(), "expect=["+strings.Join(c.expectations(), ", ")+"]")
 }
 
 // startsWithWipe reports whether the case begins by emptying the disks. No write may be acknowledged before they are
 // empty.
-func (c Case) wiping() bool { return len(c.Faults) > 0 && c.Faults[0].Wipes() }
+func (c Case) startsWithWipe() bool { return len(c.Faults) > 0 && c.Faults[0].Wipes() }
 
 // wipedInTime reports whether all replicas had exited before the load began.
 func (c Case) wipedInTime(events []run.Event) bool {
 	exited := map[string]bool{}
 	for _, e := range events {
-		if e.Type == run.NodeExited && e.T < int64(silence) {
+		if e.Type == run.NodeExited && e.T < int64(wipePause) {
 			exited[e.Node] = true
 		}
 	}
@@ -188,19 +188,19 @@ func (c Case) wipedInTime(events []run.Event) bool {
 // timeline returns the case's timeline as a YAML flow mapping.
 func (c Case) timeline() string {
 	lists := ""
-	for name, entries := range c.lists() {
+	for name, entries := range c.timelineLists() {
 		lists += fmt.Sprintf("%s: [%s], ", name, strings.Join(entries, ", "))
 	}
 	return fmt.Sprintf("{baseline: %s, %srecovery: %s}", quantity.Duration(c.Before), lists, quantity.Duration(c.After))
 }
 
 // timelineLists yields the name and the entries of each non-empty list of the timeline: load, faults and actions.
-func (c Case) lists() iter.Seq2[string, []string] {
+func (c Case) timelineLists() iter.Seq2[string, []string] {
 	return func(yield func(string, []string) bool) {
-		if c.wiping() && !yield("load", []string{fmt.Sprintf("{at: 0s, for: %v, rate: 0/s}", silence)}) {
+		if c.startsWithWipe() && !yield("load", []string{fmt.Sprintf("{at: 0s, for: %v, rate: 0/s}", wipePause)}) {
 			return
 		}
-		faults, actions := split(c.Faults)
+		faults, actions := splitEntries(c.Faults)
 		for i, list := range [][]Fault{faults, actions} {
 			var entries []string
 			for n, f := range list {
@@ -218,21 +218,21 @@ func (c Case) lists() iter.Seq2[string, []string] {
 
 // withoutFaults returns the case without the n faults from index i on. It moves the remaining faults closer together,
 // so that no fault-free gap exceeds the longest original gap or electionGap, whichever is larger.
-func (c Case) without(i, n int) Case {
+func (c Case) withoutFaults(i, n int) Case {
 	gap := c.longestGap()
 	c.Faults = slices.Delete(slices.Clone(c.Faults), i, min(i+n, len(c.Faults)))
-	return c.closer(max(gap, electionGap))
+	return c.withMaxGap(max(gap, electionGap))
 }
 
 // faultsByStart returns the faults sorted by start time.
-func (c Case) inOrder() []Fault {
+func (c Case) faultsByStart() []Fault {
 	return slices.SortedStableFunc(slices.Values(c.Faults), func(a, b Fault) int { return cmp.Compare(a.At, b.At) })
 }
 
 // longestGap returns the longest period without an active fault, up to the start of the last fault.
 func (c Case) longestGap() (gap time.Duration) {
 	end := time.Duration(0)
-	for _, f := range c.inOrder() {
+	for _, f := range c.faultsByStart() {
 		gap, end = max(gap, f.At-end), max(end, f.end())
 	}
 	return gap
@@ -240,13 +240,13 @@ func (c Case) longestGap() (gap time.Duration) {
 
 // withMaxGap returns the case with its faults moved earlier, so that the first starts at 0 and no fault-free period
 // between faults exceeds gap.
-func (c Case) closer(gap time.Duration) Case {
-	c.Faults = c.inOrder()
-	var sooner, latest time.Duration
+func (c Case) withMaxGap(gap time.Duration) Case {
+	c.Faults = c.faultsByStart()
+	var shift, latest time.Duration
 	for i := range c.Faults {
 		f := &c.Faults[i]
-		sooner = max(sooner, f.At-latest)
-		f.At -= sooner
+		shift = max(shift, f.At-latest)
+		f.At -= shift
 		latest = max(latest, f.end()+gap)
 	}
 	return c

@@ -24,17 +24,17 @@ type Failure struct {
 	// the host may be the cause, so the run counts as inconclusive unless the failure reproduces
 	Excused bool `json:"excused,omitempty"`
 
-	seen time.Time
+	seenAt time.Time
 }
 
 const (
 	// noRecovery is the [Finding.Kind] of all failures that become a [Stuck].
 	noRecovery = "no recovery"
 	// maxExamineDelay is how long the search may continue before it pauses to reproduce a pending failure.
-	examineWithin = 5 * time.Minute
+	maxExamineDelay = 5 * time.Minute
 	// maxDismissals is the number of failures with one symptom that may fail to reproduce. For further failures with
 	// that symptom, the search tries only the shorter half of the cases, for one round.
-	maxExamined = 3
+	maxDismissals = 3
 )
 
 // Suspect queues a failure for reproduction, unless a failure of the same kind is already confirmed.
@@ -43,7 +43,7 @@ func (l *Lab) Suspect(all *Findings, f Failure) error {
 		f.Property = Liveness
 		f.Kind = noRecovery
 	}
-	if known, err := l.addKnown(all, f); known {
+	if known, err := l.recordIfKnown(all, f); known {
 		return err
 	}
 	l.Logf("failure after %s: %s; saved in %s", cmp.Or(f.Point, Counted(f.Plans, "plan")), f.Why, f.Run)
@@ -55,17 +55,17 @@ func (l *Lab) Suspect(all *Findings, f Failure) error {
 			}
 		}
 	}
-	f.seen = time.Now()
+	f.seenAt = time.Now()
 	all.Pending = append(all.Pending, f)
 	return nil
 }
 
 // recordIfKnown reports whether a failure of the same kind as f is already confirmed. If so, and f is a failed
 // recovery, it also adds f to the report: as an inconclusive run if f is excused, and otherwise as a [Stuck].
-func (l *Lab) addKnown(all *Findings, f Failure) (known bool, err error) {
+func (l *Lab) recordIfKnown(all *Findings, f Failure) (known bool, err error) {
 	switch {
 	case !f.Stuck:
-		return all.has(f.Finding, f.Cases[len(f.Cases)-1]), nil
+		return all.hasKind(f.Finding, f.Cases[len(f.Cases)-1]), nil
 	case !slices.ContainsFunc(all.Stuck, func(s Stuck) bool { return s.Reproduced }):
 		return false, nil
 	case f.Excused:
@@ -73,10 +73,10 @@ func (l *Lab) addKnown(all *Findings, f Failure) (known bool, err error) {
 		all.Unjudged = append(all.Unjudged, Unjudged{Run: f.Run, Why: f.Why})
 		return true, nil
 	}
-	return true, l.AddStuck(all, f.stuck(), f.Cases[0], f.Seed)
+	return true, l.AddStuck(all, f.toStuck(), f.Cases[0], f.Seed)
 }
 
-func (f Failure) stuck() Stuck {
+func (f Failure) toStuck() Stuck {
 	return Stuck{Run: f.Run, Why: f.Why, Point: f.Point, Survivable: true}
 }
 
@@ -91,23 +91,23 @@ func (f Failure) symptom() string {
 // mustExamine reports whether the runs in progress should end so that a pending failure can be reproduced.
 func (l *Lab) mustExamine(all *Findings) bool {
 	return slices.ContainsFunc(all.Pending, func(f Failure) bool {
-		return !l.Collect && !f.Stuck || time.Since(f.seen) > examineWithin
+		return !l.Collect && !f.Stuck || time.Since(f.seenAt) > maxExamineDelay
 	})
 }
 
 // examinePending reproduces and shrinks the pending failures. That time does not count as search time.
-func (l *Lab) examine(ctx context.Context, all *Findings) error {
+func (l *Lab) examinePending(ctx context.Context, all *Findings) error {
 	defer func() {
-		l.awaitEarly()
-		l.early = nil
+		l.awaitEarlyReproduction()
+		l.earlyRepro = nil
 	}()
 	for len(all.Pending) > 0 && ctx.Err() == nil {
-		l.paused = time.Now()
-		l.awaitEarly()
-		err := l.confirm(ctx, all)
-		l.began = l.began.Add(time.Since(l.paused))
-		l.paused = time.Time{}
-		if errors.Is(err, errDone) {
+		l.pausedAt = time.Now()
+		l.awaitEarlyReproduction()
+		err := l.confirmNext(ctx, all)
+		l.startedAt = l.startedAt.Add(time.Since(l.pausedAt))
+		l.pausedAt = time.Time{}
+		if errors.Is(err, errSearchDone) {
 			return nil
 		}
 		if err != nil && !errors.Is(err, context.Cause(ctx)) {
@@ -119,10 +119,10 @@ func (l *Lab) examine(ctx context.Context, all *Findings) error {
 
 // errSearchDone means that the search has a finding and ends. The remaining failures stay pending until the search
 // resumes with [Options.Collect].
-var errDone = errors.New("the search has its finding")
+var errSearchDone = errors.New("the search has its finding")
 
 // confirmNext turns the first pending failure into a finding if it reproduces.
-func (l *Lab) confirm(ctx context.Context, all *Findings) error {
+func (l *Lab) confirmNext(ctx context.Context, all *Findings) error {
 	defer l.search.Store()
 	f := all.Pending[0]
 	if len(f.Cases) == 0 {
@@ -133,21 +133,21 @@ func (l *Lab) confirm(ctx context.Context, all *Findings) error {
 		f.Cases[i].Load = l.Like.Load
 	}
 	resolve := func() { all.Pending = all.Pending[1:] }
-	if known, err := l.addKnown(all, f); known {
+	if known, err := l.recordIfKnown(all, f); known {
 		resolve()
 		return err
 	}
-	if l.done(all) {
-		return errDone
+	if l.hasFinalFinding(all) {
+		return errSearchDone
 	}
 	r := l.reductionOf(&f.Finding)
 	if r.rate.Hits == 0 {
-		cases, within := f.Cases, max(l.Shrink, leastReproduce)
-		if l.dismissed[f.symptom()] >= maxExamined {
-			cases, within = cases[:(len(cases)+1)/2], 0
+		cases, timeout := f.Cases, max(l.Shrink, minReproduceTime)
+		if l.dismissed[f.symptom()] >= maxDismissals {
+			cases, timeout = cases[:(len(cases)+1)/2], 0
 		}
 		l.Logf("reproducing the failure of %s in ordinary runs", filepath.Base(f.Run))
-		if err := r.reproduce(ctx, cases, within); err != nil && r.rate.Hits == 0 {
+		if err := r.reproduce(ctx, cases, timeout); err != nil && r.rate.Hits == 0 {
 			return err
 		}
 	}
@@ -156,19 +156,19 @@ func (l *Lab) confirm(ctx context.Context, all *Findings) error {
 	case r.rate.Hits == 0:
 		return l.dismiss(all, f, r.tries)
 	case f.Stuck:
-		st := f.stuck()
+		st := f.toStuck()
 		st.Reproduced = true
 		return l.AddStuck(all, st, r.c, fileSeed)
 	}
 	name := fmt.Sprint("found-", len(all.Found)+1)
 	all.Found = append(all.Found, f.Finding)
-	r.f = &all.Found[len(all.Found)-1]
-	if err := r.write(name); err != nil {
+	r.finding = &all.Found[len(all.Found)-1]
+	if err := r.writeScenario(name); err != nil {
 		return err
 	}
 	l.search.Store()
-	err := errors.Join(r.reduce(ctx), r.write(name))
-	l.Logf("%s: %s", r.f.File, r.f.howOften())
+	err := errors.Join(r.reduce(ctx), r.writeScenario(name))
+	l.Logf("%s: %s", r.finding.File, r.finding.rateText())
 	return err
 }
 

@@ -55,8 +55,8 @@ func NewTally() *Tally {
 
 // Never returns the cells that are not covered. A cell is covered if a plan reached its moment. If the moment cannot be
 // observed, a plan with a verified main fault is enough.
-func (t *Tally) Never(of []Cell) []Cell {
-	return slices.DeleteFunc(slices.Clone(of), func(c Cell) bool {
+func (t *Tally) Never(cells []Cell) []Cell {
+	return slices.DeleteFunc(slices.Clone(cells), func(c Cell) bool {
 		known := slices.ContainsFunc(t.Moments, func(m Met) bool { return m.Moment == c.Moment && m.Known })
 		return t.Reached[c] > 0 || (t.Played[c] > t.Doubted[c] && !known)
 	})
@@ -83,13 +83,13 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 		}
 	}
 	for i, p := range s.Plans {
-		start := int64(s.starts[i])
+		start := int64(s.planStarts[i])
 		end := int64(atEnd)
-		if i+1 < len(s.starts) {
-			end = int64(s.starts[i+1])
+		if i+1 < len(s.planStarts) {
+			end = int64(s.planStarts[i+1])
 		}
-		seen := func(events []run.Event, tells func(run.Event) bool) bool {
-			return slices.ContainsFunc(events, func(e run.Event) bool { return start <= e.T && e.T < end && tells(e) })
+		seen := func(events []run.Event, match func(run.Event) bool) bool {
+			return slices.ContainsFunc(events, func(e run.Event) bool { return start <= e.T && e.T < end && match(e) })
 		}
 		if !seen(events, func(e run.Event) bool { return e.Type == run.FaultFired }) {
 			continue // the run ended before this plan
@@ -101,11 +101,11 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 		if seen(events, func(e run.Event) bool { return e.Type == run.ReplicasEqual }) {
 			t.Compared++
 		}
-		if id := s.mains[i]; !seen(events, func(e run.Event) bool { return e.Type == run.FaultFired && e.Fault == id }) {
+		if id := s.mainFaultIDs[i]; !seen(events, func(e run.Event) bool { return e.Type == run.FaultFired && e.Fault == id }) {
 			continue // the main fault came too late, or no node had the targeted role
 		}
 		t.Played[p.Cell]++
-		if !verified[s.mains[i]] {
+		if !verified[s.mainFaultIDs[i]] {
 			t.Doubted[p.Cell]++
 			continue
 		}
@@ -113,8 +113,8 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 		m := moments[at]
 		met := &t.Moments[at]
 		met.Plans++
-		met.Known = met.Known || m.log == "" || len(logs) > 0
-		if seen(events, func(e run.Event) bool { return e.Type == m.event }) || seen(logs, func(e run.Event) bool { return m.log != "" && strings.Contains(e.Text, m.log) }) {
+		met.Known = met.Known || m.logText == "" || len(logs) > 0
+		if seen(events, func(e run.Event) bool { return e.Type == m.event }) || seen(logs, func(e run.Event) bool { return m.logText != "" && strings.Contains(e.Text, m.logText) }) {
 			met.Met++
 			t.Reached[p.Cell]++
 		}
@@ -180,7 +180,7 @@ func readLogs(fsys fs.FS, events []run.Event) (out []run.Event, err error) {
 		lines := bufio.NewScanner(f)
 		for lines.Scan() {
 			stamp, text, _ := strings.Cut(lines.Text(), " ")
-			if !slices.ContainsFunc(moments, func(m moment) bool { return m.log != "" && strings.Contains(text, m.log) }) {
+			if !slices.ContainsFunc(moments, func(m moment) bool { return m.logText != "" && strings.Contains(text, m.logText) }) {
 				continue
 			}
 			if t, err := time.Parse(time.RFC3339, stamp); err == nil {

@@ -16,23 +16,23 @@ import (
 func TestTally(t *testing.T) {
 	zero := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	plans := []Plan{
-		{Cell: Cell{"disk", leader, "election"}, Faults: []Fault{{For: time.Second}}},
-		{Cell: Cell{"net", follower, "snapshot install"}, Faults: []Fault{{For: time.Second}}},
-		{Cell: Cell{"net", leader, "start"}, Faults: []Fault{{For: time.Second}, {At: time.Second}}, Main: 1},
-		{Cell: Cell{"net", leader, "calm"}, Faults: []Fault{{For: time.Second}}},
+		{Cell: Cell{"disk", roleLeader, "election"}, Faults: []Fault{{For: time.Second}}},
+		{Cell: Cell{"net", roleFollower, "snapshot install"}, Faults: []Fault{{For: time.Second}}},
+		{Cell: Cell{"net", roleLeader, "start"}, Faults: []Fault{{For: time.Second}, {At: time.Second}}, Main: 1},
+		{Cell: Cell{"net", roleLeader, "calm"}, Faults: []Fault{{For: time.Second}}},
 	}
 	s := NewSession(Case{Nodes: Numbered(3)}, plans)
 	var events strings.Builder
 	for _, e := range []run.Event{
 		{Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{ZeroTime: zero.Format(time.RFC3339Nano)})},
-		{Type: run.FaultFired, Fault: "f1", T: s.starts[0].Nanoseconds() + 1},
-		{Type: run.ReplicasEqual, T: s.starts[1].Nanoseconds() - 1},
-		{Type: run.FaultFired, Fault: "f2", T: s.starts[1].Nanoseconds() + 1},
+		{Type: run.FaultFired, Fault: "f1", T: s.planStarts[0].Nanoseconds() + 1},
+		{Type: run.ReplicasEqual, T: s.planStarts[1].Nanoseconds() - 1},
+		{Type: run.FaultFired, Fault: "f2", T: s.planStarts[1].Nanoseconds() + 1},
 		// this election happens after the first plan
-		{Type: run.LeaderChanged, T: s.starts[1].Nanoseconds() + 2, Data: run.Pack(run.LeaderData{Term: 2})},
+		{Type: run.LeaderChanged, T: s.planStarts[1].Nanoseconds() + 2, Data: run.Pack(run.LeaderData{Term: 2})},
 		{Type: run.FaultMeasured, Fault: "f1", Kind: "disk.delay", Bit: run.BitYes},
 		{Type: run.FaultMeasured, Fault: "f2", Kind: "net.delay", Bit: run.BitYes},
-		{Type: run.FaultFired, Fault: "f3", T: s.starts[2].Nanoseconds() + 1},
+		{Type: run.FaultFired, Fault: "f3", T: s.planStarts[2].Nanoseconds() + 1},
 	} {
 		b, err := json.Marshal(e)
 		if err != nil {
@@ -40,7 +40,7 @@ func TestTally(t *testing.T) {
 		}
 		events.Write(append(b, '\n'))
 	}
-	log := zero.Add(s.starts[1]+time.Second).Format("2006-01-02T15:04:05.000Z") + " [INFO]  n2.raft: Installed remote snapshot\nnot a line of a log\n"
+	log := zero.Add(s.planStarts[1]+time.Second).Format("2006-01-02T15:04:05.000Z") + " [INFO]  n2.raft: Installed remote snapshot\nnot a line of a log\n"
 	tally := NewTally()
 	err := tally.Add(s, fstest.MapFS{run.EventsFile: {Data: []byte(events.String())}, run.NodesDir + "/n2/stderr.log": {Data: []byte(log)}})
 	if err != nil || tally.Plans != 3 || tally.Compared != 1 || tally.Played[plans[2].Cell] != 0 {
@@ -64,13 +64,13 @@ func TestTally(t *testing.T) {
 	}
 }
 
-func TestAFaultThatWasNotVerifiedCoversNothing(t *testing.T) {
-	cell := Cell{"power", leader, "snapshot install"} // the store's logs do not show this moment
+func TestUnverifiedFaultDoesNotCountAsCoverage(t *testing.T) {
+	cell := Cell{"power", roleLeader, "snapshot install"} // the store's logs do not show this moment
 	s := NewSession(Case{Nodes: Numbered(3)}, []Plan{{Cell: cell, Faults: []Fault{{For: time.Second}}}})
 	for bit, covered := range map[run.Bit]bool{run.BitYes: true, run.BitNo: false} {
 		var events bytes.Buffer
 		for _, e := range []run.Event{
-			{Type: run.FaultFired, Fault: "f1", T: s.starts[0].Nanoseconds()},
+			{Type: run.FaultFired, Fault: "f1", T: s.planStarts[0].Nanoseconds()},
 			{Type: run.FaultMeasured, Fault: "f1", Kind: "power.loss", Bit: bit, Text: "it cannot reach n1:/tmp/db"},
 		} {
 			if err := json.NewEncoder(&events).Encode(e); err != nil {
@@ -82,7 +82,7 @@ func TestAFaultThatWasNotVerifiedCoversNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		var r Report
-		tally.store(&r, []Cell{cell})
+		tally.writeTo(&r, []Cell{cell})
 		var text strings.Builder
 		r.WriteText(&text)
 		if (len(r.Never) == 0) != covered || strings.Contains(text.String(), "cannot reach n1:/tmp/db") == covered {

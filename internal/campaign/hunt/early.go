@@ -7,7 +7,7 @@ import (
 
 // An earlyReproduction tries to reproduce a failure while the search continues. Wrong data and crashes are real
 // failures even on a busy host.
-type earlyTry struct {
+type earlyReproduction struct {
 	*reduction
 	done chan struct{}
 }
@@ -17,20 +17,20 @@ func (l *Lab) earlyJobs() int { return max(1, l.jobs()/max(1, len(l.Like.Nodes))
 
 // reproduceEarly starts an early reproduction of the first pending failure that is not a liveness failure. The
 // reproduction runs each case except the last one once. reproduceEarly does nothing if one has already started.
-func (l *Lab) tryEarly(ctx context.Context, all *Findings) {
+func (l *Lab) reproduceEarly(ctx context.Context, all *Findings) {
 	i := slices.IndexFunc(all.Pending, func(f Failure) bool { return f.Property != Liveness })
-	if i < 0 || l.early != nil || l.draining.Load() {
+	if i < 0 || l.earlyRepro != nil || l.draining.Load() {
 		return
 	}
 	f := all.Pending[i]
-	e := &earlyTry{l.newReduction(&f.Finding), make(chan struct{})}
-	l.early = e
+	e := &earlyReproduction{l.newReduction(&f.Finding), make(chan struct{})}
+	l.earlyRepro = e
 	go func() {
 		defer close(e.done)
 		for cases := range slices.Chunk(f.Cases[:len(f.Cases)-1], l.earlyJobs()) {
 			e.tries += len(cases)
-			broke, _ := l.try(ctx, cases, e.f, "") // the regular reproduction will report any error
-			if i := slices.Index(broke, true); i >= 0 {
+			failed, _ := l.runCases(ctx, cases, e.finding, "") // the regular reproduction will report any error
+			if i := slices.Index(failed, true); i >= 0 {
 				e.c = cases[i]
 				e.rate.Add(true)
 				return
@@ -43,14 +43,14 @@ func (l *Lab) tryEarly(ctx context.Context, all *Findings) {
 // reproduction may be running.
 func (l *Lab) reductionOf(f *Finding) *reduction {
 	r := l.newReduction(f)
-	if e := l.early; e != nil && e.f.Run == f.Run {
+	if e := l.earlyRepro; e != nil && e.finding.Run == f.Run {
 		r.c, r.rate, r.tries = e.c, e.rate, e.tries
 	}
 	return r
 }
 
-func (l *Lab) awaitEarly() {
-	if l.early != nil {
-		<-l.early.done
+func (l *Lab) awaitEarlyReproduction() {
+	if l.earlyRepro != nil {
+		<-l.earlyRepro.done
 	}
 }

@@ -18,54 +18,54 @@ import (
 // the shortest length at which a probe can measure the fault.
 type template struct {
 	family, kind, params string
-	least                time.Duration
+	minLength            time.Duration
 }
 
 // templates lists the faults that a store must survive, whatever its settings. None removes or changes synced data.
 // None changes the wall clock, on which leases may depend. None makes a system call fail, after which a program may
 // legitimately exit.
 var templates = []template{
-	{"process", "process.pause", "on: {who}, length: {for}", shortest},
-	{"process", "process.kill", "on: {who}, restart: {for}", shortest},
-	{"process", "process.term", "on: {who}, restart: {for}", shortest},
+	{"process", "process.pause", "on: {who}, length: {for}", minFaultLength},
+	{"process", "process.kill", "on: {who}, restart: {for}", minFaultLength},
+	{"process", "process.term", "on: {who}, restart: {for}", minFaultLength},
 	{"process", "process.crashloop", "on: {who}, every: {200ms..900ms}", time.Second},
-	{"net", "net.partition", "from: {who}, plane: {peer|peer|both}", shortest},
-	{"net", "net.partition", "{from|to}: {who}, one_way: true", shortest},
-	{"net", "net.delay", "{from|to}: {who}, add: {5ms..250ms}", shortest},
+	{"net", "net.partition", "from: {who}, plane: {peer|peer|both}", minFaultLength},
+	{"net", "net.partition", "{from|to}: {who}, one_way: true", minFaultLength},
+	{"net", "net.delay", "{from|to}: {who}, add: {5ms..250ms}", minFaultLength},
 	// delayed messages arrive after the next election
 	{"net", "net.delay", "from: {who}, add: {300ms..1500ms}", 2 * time.Second},
-	{"net", "net.loss", "from: {who}, percent: {5..70}%", shortest},
+	{"net", "net.loss", "from: {who}, percent: {5..70}%", minFaultLength},
 	{"net", "net.reset", "from: {who}, every: {50ms..300ms}", time.Second},
-	{"net", "net.halfopen", "from: {who}", shortest},
-	{"disk", "disk.delay", "on: {who}, op: {fsync|write|all}, add: {2ms..300ms}", shortest},
-	{"disk", "disk.hang", "on: {who}, op: {fsync|write|read}", shortest},
-	{"power", "power.loss", "on: {who}, names: {ordered|synced}, restart: {for}", shortest},
-	{"power", "disk.torn", "on: {who}, prefix: {1..90}%, restart: {for}", shortest},
-	{"cpu", "cpu.quota", "on: {who}, percent: {2..30}%", shortest},
-	{"cpu", "cpu.steal", "on: {who}, percent: {50..95}%, burst: {10ms..300ms}", shortest},
-	{"memory", "memory.oom", "on: {who}, restart: {for}", shortest},
-	{"memory", "memory.pressure", "on: {who}, limit: {4..32}MiB", shortest},
+	{"net", "net.halfopen", "from: {who}", minFaultLength},
+	{"disk", "disk.delay", "on: {who}, op: {fsync|write|all}, add: {2ms..300ms}", minFaultLength},
+	{"disk", "disk.hang", "on: {who}, op: {fsync|write|read}", minFaultLength},
+	{"power", "power.loss", "on: {who}, names: {ordered|synced}, restart: {for}", minFaultLength},
+	{"power", "disk.torn", "on: {who}, prefix: {1..90}%, restart: {for}", minFaultLength},
+	{"cpu", "cpu.quota", "on: {who}, percent: {2..30}%", minFaultLength},
+	{"cpu", "cpu.steal", "on: {who}, percent: {50..95}%, burst: {10ms..300ms}", minFaultLength},
+	{"memory", "memory.oom", "on: {who}, restart: {for}", minFaultLength},
+	{"memory", "memory.pressure", "on: {who}, limit: {4..32}MiB", minFaultLength},
 	{"clock", "clock.offset", "on: {who}, add: {1s..1000h}", 3 * time.Second}, // the fault begins with a restart
 }
 
 // Roles of the nodes that a fault targets.
 const (
-	leader   = "leader"
-	follower = "follower"
-	named    = "one node" // replaces leader and follower if there are no followers or they are not known
-	all      = "all"
+	roleLeader   = "leader"
+	roleFollower = "follower"
+	roleOneNode  = "one node" // replaces leader and follower if there are no followers or they are not known
+	roleAll      = "all"
 )
 
 // A moment is the state of the cluster at the time of a plan's main fault. A setup fault, injected first, causes that
 // state.
 type moment struct {
-	name         string
-	kind, params string        // kind and parameters of the setup fault; "" if there is none
-	least, most  time.Duration // range of the setup fault's length
-	after        bool          // the main fault starts after the setup fault has ended, instead of during it
-	same         bool          // a main fault for a follower targets the node of the setup fault
-	event        run.EventType // the event that shows that the moment was reached
-	log          string        // text in kvserver's log that shows the moment, if no event does
+	name                 string
+	kind, params         string        // kind and parameters of the setup fault; "" if there is none
+	minLength, maxLength time.Duration // range of the setup fault's length
+	afterSetup           bool          // the main fault starts after the setup fault has ended, instead of during it
+	sameNode             bool          // a main fault for a follower targets the node of the setup fault
+	event                run.EventType // the event that shows that the moment was reached
+	logText              string        // text in kvserver's log that shows the moment, if no event does
 }
 
 // The moments that kvserver reaches only with some of its settings; see [Variant].
@@ -77,28 +77,28 @@ const (
 var moments = []moment{
 	{name: "calm", event: run.FaultFired},
 	{
-		name: "election", kind: "net.partition", params: "from: leader, plane: peer", least: 800 * time.Millisecond,
-		most: 3 * time.Second, event: run.LeaderChanged,
+		name: "election", kind: "net.partition", params: "from: leader, plane: peer", minLength: 800 * time.Millisecond,
+		maxLength: 3 * time.Second, event: run.LeaderChanged,
 	},
 	{
-		name: "late messages", kind: "net.delay", params: "from: leader, add: {600ms..1500ms}", least: 2 * time.Second,
-		most: 3500 * time.Millisecond, event: run.LeaderChanged,
+		name: "late messages", kind: "net.delay", params: "from: leader, add: {600ms..1500ms}", minLength: 2 * time.Second,
+		maxLength: 3500 * time.Millisecond, event: run.LeaderChanged,
 	},
 	{
-		name: "start", kind: "process.kill", params: "on: {who}, restart: {for}", least: 100 * time.Millisecond,
-		most: time.Second, after: true, same: true, event: run.NodeReady,
+		name: "start", kind: "process.kill", params: "on: {who}, restart: {for}", minLength: 100 * time.Millisecond,
+		maxLength: time.Second, afterSetup: true, sameNode: true, event: run.NodeReady,
 	},
 	{
 		name: "lagging follower", kind: "net.partition", params: "from: {who}, plane: peer",
-		least: 1500 * time.Millisecond, most: 4 * time.Second, event: run.FaultFired,
+		minLength: 1500 * time.Millisecond, maxLength: 4 * time.Second, event: run.FaultFired,
 	},
 	{
-		name: snapshotInstall, kind: "process.kill", params: "on: {who}, restart: {for}", least: 2 * time.Second,
-		most: 4 * time.Second, after: true, same: true, log: "nstalled remote snapshot",
+		name: snapshotInstall, kind: "process.kill", params: "on: {who}, restart: {for}", minLength: 2 * time.Second,
+		maxLength: 4 * time.Second, afterSetup: true, sameNode: true, logText: "nstalled remote snapshot",
 	},
 	{
-		name: logTruncation, kind: "disk.delay", params: "on: leader, op: fsync, add: {20ms..250ms}", least: time.Second,
-		most: 3 * time.Second, log: "compacting logs",
+		name: logTruncation, kind: "disk.delay", params: "on: leader, op: fsync, add: {20ms..250ms}", minLength: time.Second,
+		maxLength: 3 * time.Second, logText: "compacting logs",
 	},
 }
 
@@ -167,44 +167,44 @@ var placeholder = regexp.MustCompile(`\{[^{}]+\}`)
 
 // fill replaces each placeholder in params: {who} with nodes, and a choice or a range with a random value. It leaves
 // {for} unchanged.
-func (d sampler) fill(params, who string) string {
+func (d sampler) fill(params, nodes string) string {
 	return placeholder.ReplaceAllStringFunc(params, func(b string) string {
 		if b == lengthPlaceholder {
 			return b
 		}
 		b = b[1 : len(b)-1]
 		if b == "who" {
-			return who
+			return nodes
 		}
 		if low, high, ok := strings.Cut(b, ".."); ok {
-			return d.between(low, high)
+			return d.drawRange(low, high)
 		}
-		of := strings.Split(b, "|")
-		return of[d.IntN(len(of))]
+		choices := strings.Split(b, "|")
+		return choices[d.IntN(len(choices))]
 	})
 }
 
 // pickNode returns a random element of nodes.
-func (d sampler) node(of []string) string { return of[d.IntN(len(of))] }
+func (d sampler) pickNode(nodes []string) string { return nodes[d.IntN(len(nodes))] }
 
 // drawRange returns a random integer or duration between low and high, which are the two ends of a range placeholder.
-func (d sampler) between(low, high string) string {
+func (d sampler) drawRange(low, high string) string {
 	a, errA := strconv.Atoi(low)
 	b, errB := strconv.Atoi(high)
 	if errA == nil && errB == nil {
-		return strconv.Itoa(int(math.Round(d.even(float64(a), float64(b)))))
+		return strconv.Itoa(int(math.Round(d.logUniform(float64(a), float64(b)))))
 	}
 	from, errA := quantity.ParseDuration(low)
 	to, errB := quantity.ParseDuration(high)
 	if errA != nil || errB != nil {
 		panic(fmt.Sprintf("hunt: invalid range %s..%s", low, high)) // unreachable: a test draws from every template
 	}
-	return quantity.Duration(d.time(from, to))
+	return quantity.Duration(d.duration(from, to))
 }
 
 // duration returns a random duration between low and high, rounded to two significant digits for readability.
-func (d sampler) time(low, high time.Duration) time.Duration {
-	t := time.Duration(d.even(float64(low), float64(high)))
+func (d sampler) duration(low, high time.Duration) time.Duration {
+	t := time.Duration(d.logUniform(float64(low), float64(high)))
 	unit := time.Millisecond
 	for t/unit >= 100 {
 		unit *= 10
@@ -213,4 +213,4 @@ func (d sampler) time(low, high time.Duration) time.Duration {
 }
 
 // logUniform returns a random number between low and high, uniformly distributed on a logarithmic scale.
-func (d sampler) even(low, high float64) float64 { return low * math.Pow(high/low, d.Float64()) }
+func (d sampler) logUniform(low, high float64) float64 { return low * math.Pow(high/low, d.Float64()) }

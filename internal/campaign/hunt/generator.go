@@ -25,7 +25,7 @@ type Cell struct {
 }
 
 // blackoutCell is the cell of the power losses on all nodes that end a run.
-var blackout = Cell{"power", all, moments[0].name}
+var blackoutCell = Cell{"power", roleAll, moments[0].name}
 
 // Coverage counts the plans of each cell.
 type Coverage map[Cell]int
@@ -51,47 +51,47 @@ type Generator struct {
 	// FileOps are the frequent file operations of the runs so far; see [Generator.UseTriggers].
 	FileOps []FileOp
 
-	replicas   []string // names of the nodes in the first replica set, to which roles refer
-	others     []otherGroup
-	templates  []template
-	added      []template // templates that UseAddedFaults and UseProcess have enabled
-	names      []template // DNS and address templates that UseNames has enabled
-	roles      []string   // the roles that can be targeted; the last one is roleAll
-	moments    []moment
-	operations []operation // sequences that UseActions has enabled
-	triggers   bool        // whether UseTriggers has enabled triggers
-	can        func(Fault) bool
+	replicas        []string // names of the nodes in the first replica set, to which roles refer
+	otherGroups     []otherGroup
+	templates       []template
+	addedTemplates  []template // templates that UseAddedFaults and UseProcess have enabled
+	nameTemplates   []template // DNS and address templates that UseNames has enabled
+	roles           []string   // the roles that can be targeted; the last one is roleAll
+	moments         []moment
+	actionSequences []actionSequence // sequences that UseActions has enabled
+	useTriggers     bool             // whether UseTriggers has enabled triggers
+	supports        func(Fault) bool
 }
 
 // NewGenerator returns a generator for the given nodes. It uses only those faults, roles and moments for which can,
 // called with an example fault, returns true.
 func NewGenerator(seed uint64, nodes plan.Layout, can func(Fault) bool) *Generator {
 	replicas := nodes.InSet(nodes.Sets()[0]).Names()
-	d := &Generator{Seed: seed, replicas: replicas, roles: []string{named, all}, can: can}
+	d := &Generator{Seed: seed, replicas: replicas, roles: []string{roleOneNode, roleAll}, supports: can}
 	r := sampler{rand.New(rand.NewPCG(seed, 0))}
-	able := func(kind, params, who string) bool {
-		return can(Fault{For: longest, Kind: kind, Params: r.fill(params, who)})
+	supports := func(kind, params, target string) bool {
+		return can(Fault{For: maxFaultLength, Kind: kind, Params: r.fill(params, target)})
 	}
 	for _, w := range templates {
-		if (len(replicas) > 1 || w.family != "net") && able(w.kind, w.params, replicas[0]) {
+		if (len(replicas) > 1 || w.family != "net") && supports(w.kind, w.params, replicas[0]) {
 			d.templates = append(d.templates, w)
 		}
 	}
-	if len(d.templates) > 0 && able(d.templates[0].kind, d.templates[0].params, "one follower") {
-		d.roles = []string{leader, follower, all}
+	if len(d.templates) > 0 && supports(d.templates[0].kind, d.templates[0].params, "one follower") {
+		d.roles = []string{roleLeader, roleFollower, roleAll}
 	}
 	for _, m := range moments {
-		if m.kind == "" || able(m.kind, m.params, replicas[0]) {
+		if m.kind == "" || supports(m.kind, m.params, replicas[0]) {
 			d.moments = append(d.moments, m)
 		}
 	}
-	d.others = otherGroups(nodes, able)
+	d.otherGroups = otherGroups(nodes, supports)
 	return d
 }
 
 // Cells returns all cells that the generator can produce.
 func (d *Generator) Cells() []Cell {
-	return slices.Concat(d.replicaCells(), d.otherCells(), d.addedCells())
+	return slices.Concat(d.replicaCells(), d.otherGroupCells(), d.addedCells())
 }
 
 // Empty reports whether no fault is possible on the replicas.
@@ -126,35 +126,35 @@ func (d *Generator) Draw(run, plans int, played Coverage, outOfReach ...string) 
 	cells := slices.DeleteFunc(d.replicaCells(), func(c Cell) bool { return slices.Contains(outOfReach, c.Moment) })
 	weights := make([]float64, len(cells))
 	for i, c := range cells {
-		weights[i] = weight(played[c])
+		weights[i] = cellWeight(played[c])
 	}
 	out := make([]Plan, 0, plans)
 	for range plans {
-		i := r.weighted(weights)
-		out = append(out, d.plan(r, cells[i]))
-		weights[i] *= weight(played[cells[i]]+1) / weight(played[cells[i]])
+		i := r.weightedIndex(weights)
+		out = append(out, d.drawPlan(r, cells[i]))
+		weights[i] *= cellWeight(played[cells[i]]+1) / cellWeight(played[cells[i]])
 		for k, c := range cells { // each run has its own settings, and should test every moment with them
 			if c.Moment == cells[i].Moment {
-				weights[k] *= weight(1)
+				weights[k] *= cellWeight(1)
 			}
 		}
 	}
 	actions := sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d actions", run))}
 	events := sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d triggers", run))}
 	for i := range out {
-		out[i] = d.withEvent(events, d.withAction(actions, out[i]))
+		out[i] = d.withTrigger(events, d.withAction(actions, out[i]))
 	}
 	if slices.ContainsFunc(d.templates, func(w template) bool { return w.kind == "power.loss" }) {
 		for i := max(plans-2, 1); i < plans; i++ {
 			f := Fault{
-				For: r.time(shortest, time.Second), Kind: "power.loss",
+				For: r.duration(minFaultLength, time.Second), Kind: "power.loss",
 				Params: "on: all, " + strictNames + ", restart: " + lengthPlaceholder,
 			}
-			out[i] = Plan{Cell: blackout, Faults: []Fault{f}}
+			out[i] = Plan{Cell: blackoutCell, Faults: []Fault{f}}
 		}
 	}
-	out = d.withOthers(sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d groups", run))}, out, played)
-	out = d.withAdded(sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d added", run))}, out, played)
+	out = d.withOtherGroups(sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d groups", run))}, out, played)
+	out = d.withAddedPlans(sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d added", run))}, out, played)
 	if d.NoStrictNames {
 		for i := range out {
 			out[i].Faults = withDefaultNames(out[i].Faults)
@@ -164,10 +164,10 @@ func (d *Generator) Draw(run, plans int, played Coverage, outOfReach ...string) 
 }
 
 // cellWeight returns the relative probability of drawing a cell that already has the given number of plans.
-func weight(played int) float64 { return 1 / float64((1+played)*(1+played)*(1+played)) }
+func cellWeight(played int) float64 { return 1 / float64((1+played)*(1+played)*(1+played)) }
 
 // weightedIndex returns a random index of weights, with a probability that is proportional to the weight.
-func (d sampler) weighted(weights []float64) int {
+func (d sampler) weightedIndex(weights []float64) int {
 	sum := 0.0
 	for _, w := range weights {
 		sum += w
@@ -196,8 +196,8 @@ func Variant(kind string, run int) (out []Setting, outOfReach []string) {
 }
 
 const (
-	shortest = 300 * time.Millisecond
-	longest  = 3500 * time.Millisecond
+	minFaultLength = 300 * time.Millisecond
+	maxFaultLength = 3500 * time.Millisecond
 
 	// maxDraws is the maximum number of attempts to draw valid values for a fault. If all fail, the last values are
 	// used, and the run reports why they are invalid.
@@ -206,61 +206,61 @@ const (
 
 // drawPlan returns a random plan for a cell: the moment's setup fault if it has one, the main fault, and sometimes a
 // further fault if the plan need not be survivable.
-func (d *Generator) plan(r sampler, c Cell) Plan {
-	p := Plan{Cell: c, Survivable: c.Role != all && r.IntN(3) > 0 && len(d.replicas) > 2}
+func (d *Generator) drawPlan(r sampler, c Cell) Plan {
+	p := Plan{Cell: c, Survivable: c.Role != roleAll && r.IntN(3) > 0 && len(d.replicas) > 2}
 	m := momentNamed(c.Moment)
-	who := c.Role
+	target := c.Role
 	at := time.Duration(0)
 	if m.kind != "" {
-		victim := r.node(d.replicas)
-		setup := Fault{For: r.time(m.least, m.most), Kind: m.kind, Params: r.fill(m.params, victim)}
+		victim := r.pickNode(d.replicas)
+		setup := Fault{For: r.duration(m.minLength, m.maxLength), Kind: m.kind, Params: r.fill(m.params, victim)}
 		p.Faults = append(p.Faults, setup)
-		if m.same && (c.Role == follower || c.Role == named) {
-			who = victim
+		if m.sameNode && (c.Role == roleFollower || c.Role == roleOneNode) {
+			target = victim
 		}
 		switch {
-		case m.after:
-			at = setup.For + r.time(10*time.Millisecond, 800*time.Millisecond)
+		case m.afterSetup:
+			at = setup.For + r.duration(10*time.Millisecond, 800*time.Millisecond)
 		case p.Survivable && len(d.replicas) < 5:
 			// the two faults may target different nodes, and a minority is only one node
 			at = setup.For
 		default:
-			at = r.time(100*time.Millisecond, setup.For)
+			at = r.duration(100*time.Millisecond, setup.For)
 		}
 	}
 	p.Main = len(p.Faults)
-	p.Faults = append(p.Faults, d.fault(r, d.templates, c.Family, who, at))
+	p.Faults = append(p.Faults, d.drawFault(r, d.templates, c.Family, target, at))
 	if !p.Survivable && r.IntN(2) == 0 {
 		other := d.templates[r.IntN(len(d.templates))]
-		who = d.roles[r.IntN(len(d.roles)-1)]
-		at = r.time(100*time.Millisecond, 2*time.Second)
-		p.Faults = append(p.Faults, d.fault(r, d.templates, other.family, who, at))
+		target = d.roles[r.IntN(len(d.roles)-1)]
+		at = r.duration(100*time.Millisecond, 2*time.Second)
+		p.Faults = append(p.Faults, d.drawFault(r, d.templates, other.family, target, at))
 	}
 	return p
 }
 
 // drawFault returns a random fault of the given family that starts at the time at. target is a role or a node name.
-func (d *Generator) fault(r sampler, among []template, family, who string, at time.Duration) Fault {
-	var of []template
-	for _, w := range among {
+func (d *Generator) drawFault(r sampler, from []template, family, target string, at time.Duration) Fault {
+	var candidates []template
+	for _, w := range from {
 		if w.family == family {
-			of = append(of, w)
+			candidates = append(candidates, w)
 		}
 	}
-	w := of[r.IntN(len(of))]
+	w := candidates[r.IntN(len(candidates))]
 	switch {
-	case who == follower:
-		who = "one follower"
-	case who == named:
-		who = r.node(d.replicas)
-	case who == all && family == "net":
-		who = "every pair"
+	case target == roleFollower:
+		target = "one follower"
+	case target == roleOneNode:
+		target = r.pickNode(d.replicas)
+	case target == roleAll && family == "net":
+		target = "every pair"
 	}
 	// Some combinations of values are invalid: for example, a long delay cannot be measured in a short fault.
 	var f Fault
 	for range maxDraws {
-		f = (Fault{At: at, For: r.time(w.least, longest), Kind: w.kind, Params: r.fill(w.params, who)})
-		if d.can(f) {
+		f = (Fault{At: at, For: r.duration(w.minLength, maxFaultLength), Kind: w.kind, Params: r.fill(w.params, target)})
+		if d.supports(f) {
 			break
 		}
 	}

@@ -11,13 +11,13 @@ import (
 	"brownout/scenarios"
 )
 
-func anything(Fault) bool { return true }
+func supportsAll(Fault) bool { return true }
 
 // TestDrawIsDeterministic also checks that a different seed, run number or coverage gives different plans.
-func TestSameSeedSamePlans(t *testing.T) {
-	d := NewGenerator(7, Numbered(3), anything)
+func TestDrawIsDeterministic(t *testing.T) {
+	d := NewGenerator(7, Numbered(3), supportsAll)
 	first := d.Draw(2, 10, Coverage{})
-	if diff := cmp.Diff(first, NewGenerator(7, Numbered(3), anything).Draw(2, 10, Coverage{})); diff != "" {
+	if diff := cmp.Diff(first, NewGenerator(7, Numbered(3), supportsAll).Draw(2, 10, Coverage{})); diff != "" {
 		t.Errorf("the same seed gave other plans:\n%s", diff)
 	}
 	played := Coverage{}
@@ -25,7 +25,7 @@ func TestSameSeedSamePlans(t *testing.T) {
 		played[c] = 9
 	}
 	for name, other := range map[string][]Plan{
-		"seed": NewGenerator(8, Numbered(3), anything).Draw(2, 10, Coverage{}), "run": d.Draw(3, 10, Coverage{}),
+		"seed": NewGenerator(8, Numbered(3), supportsAll).Draw(2, 10, Coverage{}), "run": d.Draw(3, 10, Coverage{}),
 		"coverage": d.Draw(2, 10, played),
 	} {
 		if cmp.Equal(first, other) {
@@ -38,9 +38,9 @@ func TestSameSeedSamePlans(t *testing.T) {
 }
 
 // TestDrawnPlansAreValidScenarios draws until nearly all cells are covered, and loads every fifth run as a scenario.
-func TestEveryPlanIsAScenario(t *testing.T) {
+func TestDrawnPlansAreValidScenarios(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
-		d := NewGenerator(uint64(nodes), Numbered(nodes), anything)
+		d := NewGenerator(uint64(nodes), Numbered(nodes), supportsAll)
 		played, survivable := Coverage{}, 0
 		for n := range 30 {
 			settings, outOfReach := Variant("kvserver", n)
@@ -52,8 +52,8 @@ func TestEveryPlanIsAScenario(t *testing.T) {
 				}
 				if p.Survivable {
 					survivable++
-					if most := hurt(p, nodes); most > (nodes-1)/2 {
-						t.Errorf("%d of %d nodes are hurt at once by %v", most, nodes, p.Faults)
+					if affected := maxAffectedNodes(p, nodes); affected > (nodes-1)/2 {
+						t.Errorf("%d of %d nodes are hurt at once by %v", affected, nodes, p.Faults)
 					}
 				}
 			}
@@ -79,7 +79,7 @@ func TestEveryPlanIsAScenario(t *testing.T) {
 }
 
 // An invalid fault must be drawn again, because a scenario that rejects it would end the hunt.
-func TestValuesThatDoNotGoTogetherAreDrawnAgain(t *testing.T) {
+func TestDrawRetriesInvalidFaultValues(t *testing.T) {
 	long := func(f Fault) bool { return f.For >= time.Second }
 	for _, p := range NewGenerator(1, Numbered(3), long).Draw(0, 200, Coverage{})[:198] {
 		if f := p.Faults[p.Main]; !long(f) {
@@ -88,15 +88,15 @@ func TestValuesThatDoNotGoTogetherAreDrawnAgain(t *testing.T) {
 	}
 }
 
-func TestAClusterEndsWithTwoPowerLosses(t *testing.T) {
-	for _, p := range NewGenerator(1, Numbered(3), anything).Draw(0, plansPerRun, Coverage{})[plansPerRun-2:] {
+func TestDrawEndsWithTwoPowerLosses(t *testing.T) {
+	for _, p := range NewGenerator(1, Numbered(3), supportsAll).Draw(0, plansPerRun, Coverage{})[plansPerRun-2:] {
 		if len(p.Faults) != 1 || !strings.Contains(p.Faults[0].String(), "power.loss: {on: all,") {
 			t.Errorf("one of the last two plans is %v", p.Faults)
 		}
 	}
 }
 
-func TestPlansFitTheTarget(t *testing.T) {
+func TestDrawnPlansAreValidForSingleNodeAndLeaderlessTargets(t *testing.T) {
 	for name, tt := range map[string]struct {
 		nodes int
 		set   []string
@@ -107,7 +107,7 @@ func TestPlansFitTheTarget(t *testing.T) {
 		load := func(c Case) error { _, _, err := scenarios.Load(scenarios.Hunted, c.Set(tt.set)); return err }
 		d := NewGenerator(1, Numbered(tt.nodes),
 			func(f Fault) bool {
-				return load(Case{Nodes: Numbered(tt.nodes), Before: before, Faults: []Fault{f}}) == nil
+				return load(Case{Nodes: Numbered(tt.nodes), Before: warmupTime, Faults: []Fault{f}}) == nil
 			})
 		if len(d.Cells()) < 30 {
 			t.Fatalf("%s: only %d combinations", name, len(d.Cells()))
@@ -120,25 +120,25 @@ func TestPlansFitTheTarget(t *testing.T) {
 
 // maxAffectedNodes returns the largest number of nodes that a plan affects at the same time. Different roles count as
 // different nodes.
-func hurt(p Plan, nodes int) (most int) {
+func maxAffectedNodes(p Plan, nodes int) (peak int) {
 	for _, at := range p.Faults {
-		var who []string
+		var targets []string
 		for _, f := range p.Faults {
 			_, on, _ := strings.Cut(f.Params, ": ")
-			if on, _, _ = strings.Cut(on, ","); f.At <= at.At && at.At < f.end() && !slices.Contains(who, on) {
-				who = append(who, on)
+			if on, _, _ = strings.Cut(on, ","); f.At <= at.At && at.At < f.end() && !slices.Contains(targets, on) {
+				targets = append(targets, on)
 			}
 		}
-		n := len(who)
-		if slices.Contains(who, "all") || slices.Contains(who, "every pair") {
+		n := len(targets)
+		if slices.Contains(targets, "all") || slices.Contains(targets, "every pair") {
 			n = nodes
 		}
-		most = max(most, n)
+		peak = max(peak, n)
 	}
-	return most
+	return peak
 }
 
-func TestFaultsAreLeftOutThatCannotBe(t *testing.T) {
+func TestDrawOmitsUnsupportedFaults(t *testing.T) {
 	d := NewGenerator(1, Numbered(3), func(f Fault) bool { return strings.HasPrefix(f.Kind, "net.") })
 	for _, p := range d.Draw(0, 50, Coverage{}) {
 		if p.Cell.Family != "net" {
@@ -148,7 +148,7 @@ func TestFaultsAreLeftOutThatCannotBe(t *testing.T) {
 }
 
 func TestSuspects(t *testing.T) {
-	plans := NewGenerator(1, Numbered(3), anything).Draw(0, 4, Coverage{})
+	plans := NewGenerator(1, Numbered(3), supportsAll).Draw(0, 4, Coverage{})
 	s := NewSession(Case{Nodes: Numbered(3)}, plans)
 	// the last plan is one of these restarts
 	restarts := len(slices.DeleteFunc(slices.Clone(s.Faults), func(f Fault) bool { return !f.restarts() }))
@@ -164,7 +164,7 @@ func TestSuspects(t *testing.T) {
 		want []int // number of faults in each candidate
 	}{
 		{"before any plan", 0, []int{0}},
-		{"during the first", int64(before), []int{0, count(plans[:1])}},
+		{"during the first", int64(warmupTime), []int{0, count(plans[:1])}},
 		{"at the end", 1 << 62, []int{0, count(plans[3:]), count(plans[2:]), 2 * count(plans[3:]), restarts, count(plans), count(plans)}},
 	} {
 		var got []int

@@ -21,22 +21,22 @@ type Hunter struct {
 	Workloads []string // workload kinds that alternate with the scenario's own workload, one per run
 	Report    Report   // report of the hunt to resume; zero for a new hunt
 
-	tally   *Tally
-	wave    []Session    // sessions that have been drawn but not started
-	started int          // number of runs started, including those of earlier invocations
-	first   int          // number of the first run of this invocation
-	begun   atomic.Int64 // number of plans that the runs in progress have begun
+	tally           *Tally
+	queuedSessions  []Session    // sessions that have been drawn but not started
+	runsStarted     int          // number of runs started, including those of earlier invocations
+	firstRun        int          // number of the first run of this invocation
+	plansInProgress atomic.Int64 // number of plans that the runs in progress have begun
 }
 
 // plansPerRun is the number of plans injected into one cluster. The run's recording is judged as a whole.
 const plansPerRun = 11
 
 // First returns the case of the first run.
-func (h *Hunter) First() Case { return h.session(h.Campaign.Shard.Item(0), h.For, Coverage{}).Case }
+func (h *Hunter) First() Case { return h.drawSession(h.Campaign.Shard.Item(0), h.For, Coverage{}).Case }
 
 // drawSession draws the plans of the run with the given number, and drops plans from the end until the run fits in
 // timeLeft.
-func (h *Hunter) session(number int, left time.Duration, played Coverage) Session {
+func (h *Hunter) drawSession(number int, timeLeft time.Duration, played Coverage) Session {
 	settings, outOfReach := Variant(h.Vary, number)
 	like := h.Like
 	like.Settings = settings
@@ -45,9 +45,9 @@ func (h *Hunter) session(number int, left time.Duration, played Coverage) Sessio
 	}
 	plans := h.Generator.Draw(number, plansPerRun, played, outOfReach...)
 	s := NewSession(like, plans)
-	for len(plans) > 1 && s.leastLength() > left {
+	for len(plans) > 1 && s.minLength() > timeLeft {
 		last := len(plans) - 1
-		if plans[last].Cell == blackout && like.keepsBlackout() {
+		if plans[last].Cell == blackoutCell && like.keepsBlackout() {
 			// Prefer the default model: a POSIX compliance gap would hide whether the data survive.
 			plans[last].Faults = withDefaultNames(plans[last].Faults)
 			last--
@@ -59,8 +59,8 @@ func (h *Hunter) session(number int, left time.Duration, played Coverage) Sessio
 }
 
 // minLength returns the length of the run if the store recovers from each plan immediately.
-func (s Session) leastLength() time.Duration {
-	return s.Length() - time.Duration(len(s.Plans))*(s.quiet()-time.Second)
+func (s Session) minLength() time.Duration {
+	return s.Length() - time.Duration(len(s.Plans))*(s.quietPeriod()-time.Second)
 }
 
 // keepsBlackout reports whether a run that is shortened to the time limit still ends with a power loss. Without one,
@@ -79,9 +79,9 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 	h.Report.Resume()
 	h.Report.NotChecked = h.NotChecked
 	h.Generator.FileOps = h.Report.FileOps
-	h.started = h.Report.Runs
-	h.first = h.started
-	h.sum()
+	h.runsStarted = h.Report.Runs
+	h.firstRun = h.runsStarted
+	h.updateReport()
 	err := h.Drive(ctx, h, &h.Report.Findings, h.jobs())
 	if err != nil {
 		h.Report.Stopped = err.Error()
@@ -93,50 +93,50 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 // Next implements [Search]. The runs of a wave are drawn together, after all earlier runs have ended, so that their
 // plans do not depend on which run ends first.
 func (h *Hunter) Next(running int) *Job {
-	if running == 0 && len(h.wave) == 0 {
+	if running == 0 && len(h.queuedSessions) == 0 {
 		planned := maps.Clone(h.tally.Played)
 		for i := range h.jobs() {
-			s := h.session(h.Campaign.Shard.Item(h.started+i), h.Left(), planned)
+			s := h.drawSession(h.Campaign.Shard.Item(h.runsStarted+i), h.Left(), planned)
 			for _, p := range s.Plans {
 				planned[p.Cell]++
 			}
-			h.wave = append(h.wave, s)
+			h.queuedSessions = append(h.queuedSessions, s)
 		}
 	}
-	if len(h.wave) == 0 {
+	if len(h.queuedSessions) == 0 {
 		return nil
 	}
-	s := h.wave[0]
-	if h.started > h.first && !h.Continues(s.Before+s.Plans[0].length()+checkTime) {
+	s := h.queuedSessions[0]
+	if h.runsStarted > h.firstRun && !h.Continues(s.Before+s.Plans[0].length()+nodeCheckTime) {
 		return nil
 	}
-	h.wave = h.wave[1:]
-	return h.job(s)
+	h.queuedSessions = h.queuedSessions[1:]
+	return h.newJob(s)
 }
 
 // newJob returns the job that runs a session. The job skips the plans that do not fit in the time limit.
-func (h *Hunter) job(s Session) *Job {
-	r := h.Round(s.Case, h.Generator.Seed, h.Campaign.Shard.Item(h.started))
-	h.started++
-	runs := h.started
-	r.FileOps = h.Generator.triggers
-	r.Trials = s.Trials(s.starts)
+func (h *Hunter) newJob(s Session) *Job {
+	r := h.Round(s.Case, h.Generator.Seed, h.Campaign.Shard.Item(h.runsStarted))
+	h.runsStarted++
+	runs := h.runsStarted
+	r.FileOps = h.Generator.useTriggers
+	r.Trials = s.Trials(s.planStarts)
 	begun := 0
 	r.Trials.Begin = func(i int) bool {
 		p := s.Plans[i]
-		required := i == 0 || i == len(s.Plans)-1 && p.Cell == blackout && s.keepsBlackout()
+		required := i == 0 || i == len(s.Plans)-1 && p.Cell == blackoutCell && s.keepsBlackout()
 		if !required && (begun < i || !h.Continues(p.length()+time.Second)) {
 			return false
 		}
 		begun++
-		h.begun.Add(1)
+		h.plansInProgress.Add(1)
 		return true
 	}
 	return &Job{Round: r, Take: func(o Played) (bool, error) {
-		h.begun.Add(-int64(begun))
+		h.plansInProgress.Add(-int64(begun))
 		h.Report.Runs = max(h.Report.Runs, runs)
 		h.Report.Time = h.Report.Time.Plus(o.Time)
-		return o.Known() || o.Excused, h.take(s.begun(o.Events), r, o)
+		return o.Known() || o.Excused, h.recordRun(s.withStartedPlans(o.Events), r, o)
 	}}
 }
 
@@ -144,16 +144,16 @@ func (h *Hunter) job(s Session) *Job {
 func (h *Hunter) Progress() (coverage string, done float64) {
 	r := h.Report
 	return fmt.Sprintf("%s, %d in progress; %d of %d combinations",
-		Counted(r.Plans, "plan"), h.begun.Load(), r.Cells-len(r.Never), r.Cells), 0
+		Counted(r.Plans, "plan"), h.plansInProgress.Load(), r.Cells-len(r.Never), r.Cells), 0
 }
 
 // Dismiss implements [Search]. It does nothing, because a hunt has no crash points.
 func (*Hunter) Dismiss(string) {}
 
 // recordRun adds a finished run to the report. It removes the run's directory only if the run passed.
-func (h *Hunter) take(s Session, r Round, o Played) error {
+func (h *Hunter) recordRun(s Session, r Round, o Played) error {
 	if o.Known() {
-		if err := h.count(s, r, o); err != nil {
+		if err := h.addCoverage(s, r, o); err != nil {
 			return err
 		}
 	}
@@ -167,9 +167,9 @@ func (h *Hunter) take(s Session, r Round, o Played) error {
 	f := Failure{Finding: o.Finding(r.Dir, h.Took(), h.tally.Plans), Cases: s.Suspects(), Seed: r.Seed}
 	switch {
 	case o.Kept:
-		h.sum()
+		h.updateReport()
 		h.Logf("%s: no violation in %s (%d in total); %s",
-			r.Label, Counted(len(s.Plans), "plan"), h.tally.Plans, h.Report.progress())
+			r.Label, Counted(len(s.Plans), "plan"), h.tally.Plans, h.Report.coverageSummary())
 		if o.EndedEarly != "" {
 			h.Logf("%s: ended early: %s", r.Label, o.EndedEarly)
 		}
@@ -177,7 +177,7 @@ func (h *Hunter) take(s Session, r Round, o Played) error {
 	case o.Stuck, o.Excused, o.Unrecovered() && !survivable: // all faults have healed, so any store must recover
 		f.Stuck = true
 		f.Excused = o.Excused
-		f.Cases = []Case{s.last(1), s.last(len(s.Plans))}
+		f.Cases = []Case{s.lastPlans(1), s.lastPlans(len(s.Plans))}
 	case !o.Known():
 		h.AddUnjudged(&h.Report.Findings, r, o.Why)
 		return nil
@@ -186,7 +186,7 @@ func (h *Hunter) take(s Session, r Round, o Played) error {
 }
 
 // addCoverage adds the plans and the file operations of a run with a verdict to the coverage.
-func (h *Hunter) count(s Session, r Round, o Played) error {
+func (h *Hunter) addCoverage(s Session, r Round, o Played) error {
 	s.Plans = s.Until(o.At) // later plans ran against a store that was already broken
 	if err := h.tally.Add(s, run.FS(r.Dir)); err != nil {
 		return err
@@ -195,20 +195,20 @@ func (h *Hunter) count(s Session, r Round, o Played) error {
 		ops = slices.DeleteFunc(ops, func(op run.FileOp) bool {
 			return !slices.Contains(h.Generator.replicas, op.Node)
 		})
-		h.Report.FileOps = withFrequent(h.Report.FileOps, ops)
+		h.Report.FileOps = mergeFrequentOps(h.Report.FileOps, ops)
 		h.Generator.FileOps = h.Report.FileOps
 	}
 	return nil
 }
 
 // updateReport brings the report's search time and counts up to date.
-func (h *Hunter) sum() {
+func (h *Hunter) updateReport() {
 	h.Report.Took = int64(h.Took())
-	h.tally.store(&h.Report, h.Generator.Cells())
+	h.tally.writeTo(&h.Report, h.Generator.Cells())
 }
 
 // Store implements [Search].
 func (h *Hunter) Store() {
-	h.sum()
+	h.updateReport()
 	h.Save(ReportFile, h.Report, h.Report.Runs > 0 || h.Report.Begun())
 }

@@ -17,20 +17,20 @@ import (
 )
 
 // A fakeTestbed is a Testbed without nodes. The function returns the result of a round and the last events of its log.
-type model func(Round) (run.Result, []run.Event, error)
+type fakeTestbed func(Round) (run.Result, []run.Event, error)
 
-func (model) Source(c Case, _ ...string) ([]byte, error) {
+func (fakeTestbed) Source(c Case, _ ...string) ([]byte, error) {
 	return []byte("timeline: " + c.timeline()), nil
 }
 
 // Judge returns the result that a test has stored in a run's directory.
-func (model) Judge(_ context.Context, dir string) (res run.Result, err error) {
-	return res, run.ReadJSON(run.FS(dir), recordedVerdict, &res)
+func (fakeTestbed) Judge(_ context.Context, dir string) (res run.Result, err error) {
+	return res, run.ReadJSON(run.FS(dir), verdictFile, &res)
 }
 
-const recordedVerdict = "verdict.json"
+const verdictFile = "verdict.json"
 
-func (m model) Run(_ context.Context, r Round) (run.Result, error) {
+func (m fakeTestbed) Run(_ context.Context, r Round) (run.Result, error) {
 	began := time.Now()
 	length := r.Length()
 	var events []run.Event
@@ -61,32 +61,32 @@ func TestHunter(t *testing.T) {
 	unrecovered := []run.Event{
 		{T: 3 * second, Type: run.NodesNotBack}, {Type: run.StoreFailed, Data: run.Pack(run.FailureData{})},
 	}
-	forgetful := func(r Round) (run.Result, []run.Event, error) {
+	losesWrites := func(r Round) (run.Result, []run.Event, error) {
 		if slices.ContainsFunc(r.Faults, func(f Fault) bool { return f.Kind == "power.loss" }) {
 			return lost, nil, nil
 		}
-		return sound, nil, nil
+		return cleanResult, nil, nil
 	}
 	for _, tt := range []struct {
 		name    string
-		bed     model
+		testbed fakeTestbed
 		verdict run.Verdict
 		runs    int    // minimum number of runs
 		files   string // the first files, by name, that remain in the directory
 		text    string
 	}{
 		{
-			"a sound store", func(Round) (run.Result, []run.Event, error) { return sound, nil, nil },
+			"a sound store", func(Round) (run.Result, []run.Event, error) { return cleanResult, nil, nil },
 			run.Pass, 6, "hunt.json", "no violation",
 		},
 		{
-			"a store that loses writes", forgetful, run.Violation, 1, "found-1.svg found-1.yaml hunt.json run-1",
+			"a store that loses writes", losesWrites, run.Violation, 1, "found-1.svg found-1.yaml hunt.json run-1",
 			"shrunk to 1 fault",
 		},
 		{
 			"a failure that does not come again", func(r Round) (run.Result, []run.Event, error) {
 				if r.Again || r.Seed > 1 {
-					return sound, nil, nil
+					return cleanResult, nil, nil
 				}
 				return lost, nil, nil
 			},
@@ -95,7 +95,7 @@ func TestHunter(t *testing.T) {
 		{
 			"a difference that further load overwrites", func(r Round) (run.Result, []run.Event, error) {
 				if r.Again && (r.After > time.Second || len(r.Faults) == 0) {
-					return sound, nil, nil
+					return cleanResult, nil, nil
 				}
 				return run.Result{Verdict: run.Violation, Reason: run.ReplicasDiffer}, nil, nil
 			},
@@ -104,7 +104,7 @@ func TestHunter(t *testing.T) {
 		{
 			"a slow recovery on a busy host", func(r Round) (run.Result, []run.Event, error) {
 				if r.Again || r.Seed > 1 {
-					return sound, nil, nil
+					return cleanResult, nil, nil
 				}
 				return busy, unrecovered, nil
 			},
@@ -121,17 +121,17 @@ func TestHunter(t *testing.T) {
 		},
 		{
 			"tries that cannot be judged", func(r Round) (run.Result, []run.Event, error) {
-				if r.Again && r.After < r.quiet() {
+				if r.Again && r.After < r.quietPeriod() {
 					return run.Result{Why: "no record"}, nil, nil
 				}
-				return forgetful(r)
+				return losesWrites(r)
 			},
 			run.Violation, 1, "found-1.yaml hunt.json run-1", "failure rate not measured",
 		},
 		{
 			"a store that never comes back", func(Round) (run.Result, []run.Event, error) {
 				failed := run.Result{Verdict: run.Fail, Reason: run.NotRecovered}
-				return failed, []run.Event{exit(2*second, true), unrecovered[1], {T: 90 * second, Type: run.RunEnded}}, nil
+				return failed, []run.Event{exitEvent(2*second, true), unrecovered[1], {T: 90 * second, Type: run.RunEnded}}, nil
 			},
 			run.Fail, 6, "hunt.json run-1 run-2 run-3 run-4", "stuck-5.yaml",
 		},
@@ -141,17 +141,17 @@ func TestHunter(t *testing.T) {
 		},
 		{
 			"a disk that fills while a plan is made smaller", func(r Round) (run.Result, []run.Event, error) {
-				if r.Again && r.After < r.quiet() {
+				if r.Again && r.After < r.quietPeriod() {
 					return run.Result{}, nil, errors.New("full")
 				}
-				return forgetful(r)
+				return losesWrites(r)
 			},
 			run.Violation, 1, "found-1.yaml hunt.json run-1", "brownout run ",
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				h := hunterOn(tt.bed, t.TempDir())
+				h := newTestHunter(tt.testbed, t.TempDir())
 				r, stopped := h.Run(t.Context())
 				var text strings.Builder
 				r.WriteText(&text)
@@ -174,11 +174,11 @@ func TestHunter(t *testing.T) {
 func TestParallelPlansDoNotDependOnTiming(t *testing.T) {
 	plans := func(host HostUsage) (byRun [6]string, runs int) {
 		synctest.Test(t, func(t *testing.T) {
-			h := hunterOn(model(func(r Round) (run.Result, []run.Event, error) {
+			h := newTestHunter(fakeTestbed(func(r Round) (run.Result, []run.Event, error) {
 				if int(r.Seed) <= len(byRun) {
 					byRun[r.Seed-1] = r.timeline()
 				}
-				return sound, nil, nil
+				return cleanResult, nil, nil
 			}), t.TempDir())
 			h.For = 15 * time.Minute
 			h.Jobs = 0
@@ -195,19 +195,19 @@ func TestParallelPlansDoNotDependOnTiming(t *testing.T) {
 	}
 }
 
-func hunterOn(bed Testbed, dir string) *Hunter {
-	return &Hunter{Generator: NewGenerator(1, Numbered(3), anything), Lab: Lab{
+func newTestHunter(testbed Testbed, dir string) *Hunter {
+	return &Hunter{Generator: NewGenerator(1, Numbered(3), supportsAll), Lab: Lab{
 		Options: Options{Dir: dir, For: 10 * time.Minute, Shrink: 10 * time.Minute, Tries: 3, Jobs: 1},
-		Command: "hunt", Testbed: bed, Like: Case{Load: clients, Expect: keyValue, Nodes: Numbered(3)}, Log: func(time.Duration, string) {},
+		Command: "hunt", Testbed: testbed, Like: Case{Load: builtinLoad, Expect: keyValueExpect, Nodes: Numbered(3)}, Log: func(time.Duration, string) {},
 	}}
 }
 
-func TestACollectingSearchReproducesBesideItsRuns(t *testing.T) {
+func TestCollectModeReproducesFailuresWithoutPausingTheSearch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := hunterOn(model(func(r Round) (run.Result, []run.Event, error) {
+		h := newTestHunter(fakeTestbed(func(r Round) (run.Result, []run.Event, error) {
 			if r.Seed == 2 {
 				<-time.After(time.Hour)
-				return sound, nil, nil
+				return cleanResult, nil, nil
 			}
 			return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
 		}), t.TempDir())
@@ -220,30 +220,30 @@ func TestACollectingSearchReproducesBesideItsRuns(t *testing.T) {
 	})
 }
 
-func TestRareFailuresDoNotHideOneThatReproduces(t *testing.T) {
+func TestHuntConfirmsFailureAfterSeveralUnreproducedOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var failed uint64 // seed of the search's latest run
-		h := hunterOn(model(func(r Round) (run.Result, []run.Event, error) {
+		h := newTestHunter(fakeTestbed(func(r Round) (run.Result, []run.Event, error) {
 			if !r.Again {
 				failed = r.Seed
-			} else if failed <= maxExamined+1 {
-				return sound, nil, nil
+			} else if failed <= maxDismissals+1 {
+				return cleanResult, nil, nil
 			}
 			return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
 		}), t.TempDir())
 		h.For, h.Shrink = time.Hour, 0
-		if r, err := h.Run(t.Context()); err != nil || len(r.Found) != 1 || len(r.Unconfirmed) != maxExamined+1 {
+		if r, err := h.Run(t.Context()); err != nil || len(r.Found) != 1 || len(r.Unconfirmed) != maxDismissals+1 {
 			t.Errorf("%v: %d found, %d unconfirmed", err, len(r.Found), len(r.Unconfirmed))
 		}
 	})
 }
 
-func TestAStoreThatStaysDownIsRepeatedWithItsWholePlan(t *testing.T) {
+func TestFailedRecoveryIsReproducedWithAllFaultsOfItsPlan(t *testing.T) {
 	h := &Hunter{Lab: Lab{Log: func(time.Duration, string) {}}, tally: NewTally()}
 	kill := Fault{Kind: "process.kill"}
 	terminate := Fault{At: time.Second, Kind: "process.stop"}
 	s := NewSession(Case{}, []Plan{{Faults: []Fault{kill, terminate}}, {Faults: []Fault{kill}}})
-	if err := h.take(s, Round{}, Played{Outcome: Outcome{Excused: true, At: int64(before) + 1}}); err != nil {
+	if err := h.recordRun(s, Round{}, Played{Outcome: Outcome{Excused: true, At: int64(warmupTime) + 1}}); err != nil {
 		t.Fatal(err)
 	}
 	if got := h.Report.Pending[0].Cases[0].Faults; len(got) != 2 {

@@ -72,14 +72,14 @@ type Lab struct {
 	Files      []string // relative paths in the scenario that need not begin with ./
 	NotChecked string   // what the search cannot find with its load; see [Findings.NotChecked]
 
-	began  time.Time
-	paused time.Time     // when the search paused to examine a failure; zero while it is not paused
-	before time.Duration // search time of earlier invocations
+	startedAt       time.Time
+	pausedAt        time.Time     // when the search paused to examine a failure; zero while it is not paused
+	priorSearchTime time.Duration // search time of earlier invocations
 
-	search    Search
-	early     *earlyTry      // the early reproduction started since the last examination, or nil
-	dismissed map[string]int // number of failures that did not reproduce, by symptom
-	draining  *atomic.Bool   // when set, no run may begin another trial
+	search     Search
+	earlyRepro *earlyReproduction // the early reproduction started since the last examination, or nil
+	dismissed  map[string]int     // number of failures that did not reproduce, by symptom
+	draining   *atomic.Bool       // when set, no run may begin another trial
 }
 
 // MaxUnjudged is the number of consecutive inconclusive runs that ends a search, since the next run would probably be
@@ -95,17 +95,19 @@ func ErrUnjudged(why string) error {
 
 // Start starts the search's clock. took is the search time of earlier invocations.
 func (l *Lab) Start(took time.Duration) {
-	l.began = time.Now()
-	l.before = took
+	l.startedAt = time.Now()
+	l.priorSearchTime = took
 	l.dismissed = map[string]int{}
 	l.draining = new(atomic.Bool)
 }
 
 // Took returns the search time of all invocations.
-func (l *Lab) Took() time.Duration { return l.before + cmp.Or(l.paused, time.Now()).Sub(l.began) }
+func (l *Lab) Took() time.Duration {
+	return l.priorSearchTime + cmp.Or(l.pausedAt, time.Now()).Sub(l.startedAt)
+}
 
 // Left returns the time until [Options.For] expires.
-func (l *Lab) Left() time.Duration { return l.For - time.Since(l.began) }
+func (l *Lab) Left() time.Duration { return l.For - time.Since(l.startedAt) }
 
 // Logf prints a progress message.
 func (l *Lab) Logf(format string, a ...any) { l.Log(l.Took(), escape.Line(fmt.Sprintf(format, a...))) }
@@ -163,7 +165,7 @@ func (l *Lab) Write(c Case, name string, seed uint64, comment string) (string, e
 		return "", err
 	}
 	path := filepath.Join(l.Dir, name+".yaml")
-	if err := run.WriteFile(path, c.File(moved(source, l.From, l.Dir, l.Files...), comment)); err != nil {
+	if err := run.WriteFile(path, c.File(rebasePaths(source, l.From, l.Dir, l.Files...), comment)); err != nil {
 		return "", err
 	}
 	return path, nil

@@ -29,18 +29,18 @@ func (c *countingTestbed) add(runs int) {
 	c.peak = max(c.peak, c.running)
 }
 
-func TestASearchRunsNoMoreClustersThanFit(t *testing.T) {
+func TestSearchRespectsMaxClusters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		bed := &countingTestbed{Testbed: model(func(Round) (run.Result, []run.Event, error) {
+		testbed := &countingTestbed{Testbed: fakeTestbed(func(Round) (run.Result, []run.Event, error) {
 			return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
 		})}
-		h := hunterOn(bed, t.TempDir())
+		h := newTestHunter(testbed, t.TempDir())
 		h.Jobs = 4
 		h.Shrink = 0
 		h.MaxClusters = 2
 		report, err := h.Run(t.Context())
-		if err != nil || len(report.Found) == 0 || bed.peak != h.MaxClusters {
-			t.Errorf("%d findings with %d clusters at a time, %v; want some with 2", len(report.Found), bed.peak, err)
+		if err != nil || len(report.Found) == 0 || testbed.peak != h.MaxClusters {
+			t.Errorf("%d findings with %d clusters at a time, %v; want some with 2", len(report.Found), testbed.peak, err)
 		}
 	})
 }

@@ -7,9 +7,9 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestDNSFaultsComeWithAReasonToLookUp(t *testing.T) {
+func TestDNSFaultIsPairedWithFaultThatForcesLookups(t *testing.T) {
 	for _, newAddresses := range []bool{false, true} {
-		d := NewGenerator(7, Numbered(3), anything)
+		d := NewGenerator(7, Numbered(3), supportsAll)
 		d.UseNames(newAddresses)
 		d.UseAddedFaults(&Report{})
 		drawn := map[string]bool{}

@@ -62,7 +62,7 @@ const atEnd = math.MaxInt64
 // Broken or Stuck. An inconclusive run is Kept if its checks had enough evidence, because the coverage already excludes
 // faults that were not verified.
 func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
-	if c.wiping() && !c.wipedInTime(events) {
+	if c.startsWithWipe() && !c.wipedInTime(events) {
 		return Outcome{Why: "the nodes' disks were emptied too late, after the load had begun"}
 	}
 	o := Outcome{Kind: kindOf(res.Reason), Why: res.Why, At: atEnd}
@@ -80,7 +80,7 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	default:
 		c.describeEvidence(&o, res, events)
 	}
-	if late := timeOf(events, run.NodesNotBack); late < o.At { // the run injected no further plan after this event
+	if late := firstEventTime(events, run.NodesNotBack); late < o.At { // the run injected no further plan after this event
 		o.At = late
 		if o.Kept && o.EndedEarly == "" {
 			o.EndedEarly = fmt.Sprintf("the nodes did not recover within %s; if that is normal for this store, "+
@@ -106,10 +106,10 @@ func (o *Outcome) describeViolation(res run.Result, events []run.Event) {
 		o.Why = check.Why
 		if len(check.Violations) > 0 {
 			o.Kind = check.Violations[0].Label
-			o.At = firstViolation(res.Checks)
+			o.At = firstViolationTime(res.Checks)
 		}
 	default:
-		o.At = timeOf(events, run.ReplicaState)
+		o.At = firstEventTime(events, run.ReplicaState)
 	}
 }
 
@@ -127,7 +127,7 @@ func (c Case) describeFailure(o *Outcome, res run.Result, events []run.Event) {
 		}
 	case run.MemoryExceeded:
 		o.Broken = Uptime
-		o.At = timeOf(events, run.NodeOOM)
+		o.At = firstEventTime(events, run.NodeOOM)
 	case run.NotRecovered:
 		c.describeNoRecovery(o, res, events)
 	default: // a check command failed
@@ -138,7 +138,7 @@ func (c Case) describeFailure(o *Outcome, res run.Result, events []run.Event) {
 // describeNoRecovery distinguishes a store that is down (Stuck) from one that serves requests but has not fully
 // recovered (a Liveness violation).
 func (c Case) describeNoRecovery(o *Outcome, res run.Result, events []run.Event) {
-	switch down := downForGood(events, c.quiet()); {
+	switch down := findPermanentExit(events, c.quietPeriod()); {
 	case down >= 0:
 		o.Stuck = true
 		o.At = events[down].T
@@ -166,7 +166,7 @@ func (c Case) describeEvidence(o *Outcome, res run.Result, events []run.Event) {
 		// The history may be incomplete.
 	case oomKill >= 0: // the node is not restarted, so only the clients' history can be judged
 		killed := events[oomKill]
-		o.Kept = c.safe(res)
+		o.Kept = c.checksPassed(res)
 		o.At = killed.T
 		o.Why = fmt.Sprintf("%s ran out of memory under memory.pressure and was killed at %s", killed.Node,
 			quantity.At(killed.T))
@@ -183,12 +183,12 @@ func (c Case) describeEvidence(o *Outcome, res run.Result, events []run.Event) {
 	case res.Reason == run.ToolBroken && res.Progress.Verdict != "stalled", res.Reason == run.NothingSeen:
 	case res.Progress.Verdict == "stalled" && (res.Load.HTTP || res.Reason == run.TooLittle): // the load may be at fault
 	default:
-		o.Kept = c.safe(res)
+		o.Kept = c.checksPassed(res)
 	}
 }
 
 // firstEventTime returns the time of the first event of type t, or atEnd if there is none.
-func timeOf(events []run.Event, t run.EventType) int64 {
+func firstEventTime(events []run.Event, t run.EventType) int64 {
 	if i := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == t }); i >= 0 {
 		return events[i].T
 	}
@@ -207,7 +207,7 @@ func kindOf(r run.Reason) string { return strings.ReplaceAll(string(r), "_", " "
 
 // checksPassed reports whether a run has all the evidence that its load can provide, and every check was decided
 // without a violation.
-func (c Case) safe(res run.Result) bool {
+func (c Case) checksPassed(res run.Result) bool {
 	passed := false
 	for _, check := range res.Checks {
 		if check.Verdict != run.Pass && check.Verdict != run.NotChecked {
@@ -215,7 +215,7 @@ func (c Case) safe(res run.Result) bool {
 		}
 		passed = passed || check.Verdict == run.Pass
 	}
-	switch expected := c.expected(); {
+	switch expected := c.expectations(); {
 	case slices.Contains(expected, Linearizable), slices.Contains(expected, Durable):
 		waived := !slices.Contains(expected, Linearizable) && res.Consistency.Verdict == run.NotChecked
 		return (res.Consistency.Verdict == "ok" || waived) && res.Durability.Verdict == "ok"
@@ -253,7 +253,7 @@ func killedByPressure(events []run.Event) int {
 	// Compare times, not event order: the kill can be recorded before the fault fired or after it was healed.
 	pressure := func(e run.Event) bool {
 		return e.Type == run.FaultFired && e.Kind == "memory.pressure" && slices.Contains(e.Nodes, events[i].Node) &&
-			time.Duration(events[i].T-e.T).Abs() < longest+MinRecover+checkTime
+			time.Duration(events[i].T-e.T).Abs() < maxFaultLength+MinRecover+nodeCheckTime
 	}
 	if !slices.ContainsFunc(events, pressure) {
 		return -1
@@ -263,10 +263,10 @@ func killedByPressure(events []run.Event) int {
 
 // findPermanentExit returns the index of the first exit under load after which the node never became ready again,
 // although the run lasted long enough for it to recover. It returns -1 if there is none.
-func downForGood(events []run.Event, quiet time.Duration) int {
+func findPermanentExit(events []run.Event, quiet time.Duration) int {
 	for i, e := range events {
 		ready := func(o run.Event) bool { return o.Type == run.NodeReady && o.Node == e.Node }
-		hadTime := func(o run.Event) bool { return o.Type == run.RunEnded && time.Duration(o.T-e.T) > longest+quiet }
+		hadTime := func(o run.Event) bool { return o.Type == run.RunEnded && time.Duration(o.T-e.T) > maxFaultLength+quiet }
 		if e.Type == run.NodeExited && e.T > 0 && !slices.ContainsFunc(events[i:], ready) &&
 			slices.ContainsFunc(events[i:], hadTime) && !leftCluster(events, e.Node) {
 			return i
@@ -292,7 +292,7 @@ func lastStart(events []run.Event, stall run.Progress) int64 {
 
 // firstViolationTime returns the time of the earliest violation of any check. A lost write shows only in the final
 // reads, but another check may give an earlier time for it.
-func firstViolation(checks []run.Check) int64 {
+func firstViolationTime(checks []run.Check) int64 {
 	first := int64(atEnd)
 	for _, c := range checks {
 		for _, v := range c.Violations {

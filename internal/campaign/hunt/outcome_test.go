@@ -10,9 +10,9 @@ import (
 const second = int64(time.Second)
 
 // cleanResult is the result of a run whose history has no violation.
-var sound = run.Result{Verdict: run.Inconclusive, Reason: run.FaultNotSeen, Consistency: run.Consistency{Verdict: "ok"}, Durability: run.Durability{Verdict: "ok"}}
+var cleanResult = run.Result{Verdict: run.Inconclusive, Reason: run.FaultNotSeen, Consistency: run.Consistency{Verdict: "ok"}, Durability: run.Durability{Verdict: "ok"}}
 
-func exit(at int64, expected bool) run.Event {
+func exitEvent(at int64, expected bool) run.Event {
 	return run.Event{T: at, Type: run.NodeExited, Node: "n2", Data: run.Pack(run.ExitData{Expected: expected})}
 }
 
@@ -21,14 +21,14 @@ func TestOutcome(t *testing.T) {
 	pressure := run.Event{T: 2 * second, Type: run.FaultFired, Kind: "memory.pressure", Nodes: []string{"n2"}}
 	elsewhere, longAgo := pressure, pressure
 	elsewhere.Nodes, longAgo.T = []string{"n1"}, -20*second
-	killed, unsettled := exit(3*second, false), run.Event{Type: run.StoreFailed}
-	behind := sound
+	killed, unsettled := exitEvent(3*second, false), run.Event{Type: run.StoreFailed}
+	behind := cleanResult
 	behind.Verdict, behind.Reason = run.Fail, run.NotRecovered
-	killedFromOutside := sound
+	killedFromOutside := cleanResult
 	killedFromOutside.Reason = run.NodeEnded
 	longStall := behind
 	longStall.Progress = run.Progress{Verdict: "stalled", Start: 9, End: 30 * second}
-	excusedHang := sound
+	excusedHang := cleanResult
 	excusedHang.Progress = run.Progress{Verdict: "unknown", Start: 9, End: 6 * second}
 	trial := run.Event{Type: run.TrialStarted, Data: run.Pack(run.TrialData{})}
 	killed.Data = run.Pack(run.ExitData{OutOfMemory: true})
@@ -38,9 +38,9 @@ func TestOutcome(t *testing.T) {
 		events []run.Event
 		want   Outcome
 	}{
-		{"a fault that was not seen", sound, nil, Outcome{Kept: true, At: atEnd}},
+		{"a fault that was not seen", cleanResult, nil, Outcome{Kept: true, At: atEnd}},
 		{"a history that was not decided", run.Result{Verdict: run.Inconclusive}, nil, Outcome{At: atEnd}},
-		{"a history that was lost", run.Result{Reason: run.TestbedBroken, Consistency: sound.Consistency, Durability: sound.Durability}, nil, Outcome{At: atEnd}},
+		{"a history that was lost", run.Result{Reason: run.TestbedBroken, Consistency: cleanResult.Consistency, Durability: cleanResult.Durability}, nil, Outcome{At: atEnd}},
 		{"a stale read", run.Result{Verdict: run.Violation, Consistency: run.Consistency{Violations: []run.Conflict{{At: 7}}}}, nil, Outcome{Broken: Safety, At: 7}},
 		{"replicas that differ", run.Result{Verdict: run.Violation}, []run.Event{{T: 8, Type: run.ReplicaState}}, Outcome{Broken: Safety, At: 8}},
 		{"a hang", run.Result{Verdict: run.Fail, Reason: run.Hang, Progress: run.Progress{Start: 9, End: 6 * second}}, nil, Outcome{Broken: Liveness, At: 9}},
@@ -48,7 +48,7 @@ func TestOutcome(t *testing.T) {
 		{"a long stall", longStall, nil, Outcome{Stuck: true, At: 9}},
 		{
 			"a long stall that begins before the restart of its plan", longStall,
-			[]run.Event{exit(second, true), {T: 2 * second, Type: run.NodeStarted, Node: "n2"}},
+			[]run.Event{exitEvent(second, true), {T: 2 * second, Type: run.NodeStarted, Node: "n2"}},
 			Outcome{Stuck: true, At: 2 * second},
 		},
 		{
@@ -62,12 +62,12 @@ func TestOutcome(t *testing.T) {
 			nil,
 			Outcome{Broken: Uptime, At: 5},
 		},
-		{"a node that came back", sound, []run.Event{exit(second, true), ready, end}, Outcome{Kept: true, At: atEnd}},
-		{"a node that did not", behind, []run.Event{exit(second, true), exit(58*second, true), unsettled, end}, Outcome{Stuck: true, At: second}},
-		{"a node that had no time to", run.Result{Verdict: run.Inconclusive}, []run.Event{exit(58*second, true), end}, Outcome{At: atEnd}},
+		{"a node that came back", cleanResult, []run.Event{exitEvent(second, true), ready, end}, Outcome{Kept: true, At: atEnd}},
+		{"a node that did not", behind, []run.Event{exitEvent(second, true), exitEvent(58*second, true), unsettled, end}, Outcome{Stuck: true, At: second}},
+		{"a node that had no time to", run.Result{Verdict: run.Inconclusive}, []run.Event{exitEvent(58*second, true), end}, Outcome{At: atEnd}},
 		{
-			"a node that memory.pressure killed", sound,
-			[]run.Event{exit(second, true), pressure, killed, unsettled, end},
+			"a node that memory.pressure killed", cleanResult,
+			[]run.Event{exitEvent(second, true), pressure, killed, unsettled, end},
 			Outcome{
 				Kept: true, At: 3 * second,
 				EndedEarly: "n2 ran out of memory under memory.pressure and was killed at 3s",
@@ -79,7 +79,7 @@ func TestOutcome(t *testing.T) {
 		{"the same, with pressure on another node", killedFromOutside, []run.Event{elsewhere, killed, end}, Outcome{At: atEnd}},
 		{"the same, with pressure in an earlier plan", killedFromOutside, []run.Event{longAgo, killed, end}, Outcome{At: atEnd}},
 		{
-			"nodes that came back late", sound,
+			"nodes that came back late", cleanResult,
 			[]run.Event{{T: 4, Type: run.NodesNotBack}, end},
 			Outcome{
 				Kept: true, At: 4,
@@ -87,24 +87,24 @@ func TestOutcome(t *testing.T) {
 			},
 		},
 		{"a node that never caught up", behind, []run.Event{{T: 4, Type: run.NodesNotBack}, unsettled, end}, Outcome{Broken: Liveness, At: 4}},
-		{"the same, excused by the judge", sound, []run.Event{unsettled, end}, Outcome{At: atEnd}},
+		{"the same, excused by the judge", cleanResult, []run.Event{unsettled, end}, Outcome{At: atEnd}},
 		{"a store that never started", run.Result{Verdict: run.Fail, Reason: run.NeverReady}, nil, Outcome{At: atEnd}},
 	} {
-		got := Case{Load: clients, Expect: keyValue}.OutcomeOf(tt.res, tt.events)
+		got := Case{Load: builtinLoad, Expect: keyValueExpect}.OutcomeOf(tt.res, tt.events)
 		if got.Kind, got.Why = "", ""; got != tt.want {
 			t.Errorf("%s: %+v, want %+v", tt.name, got, tt.want)
 		}
 	}
 }
 
-func TestACaseGivesItsRecoveryTimeoutToTrialsAndJudge(t *testing.T) {
-	c := Case{Load: clients, Expect: keyValue, Recover: 15 * time.Second}
-	if limits := c.Limits(); limits.Recover != c.Recover || limits.MaxStall <= c.Recover+longest {
+func TestCaseRecoveryTimeoutAppliesToTrialsAndLimits(t *testing.T) {
+	c := Case{Load: builtinLoad, Expect: keyValueExpect, Recover: 15 * time.Second}
+	if limits := c.Limits(); limits.Recover != c.Recover || limits.MaxStall <= c.Recover+maxFaultLength {
 		t.Errorf("limits = %+v, want a recovery timeout of %v, and a stall that outlasts a plan", limits, c.Recover)
 	}
 	plan := Plan{Faults: []Fault{{For: time.Second}}}
 	s := NewSession(c, []Plan{plan, plan})
-	if got := s.Trials(s.starts).Recover; got != c.Recover || s.starts[1] <= before+time.Second+got || s.last(1).Recover != got {
-		t.Errorf("the recovery timeout is %v, and the next plan starts at %v: %+v", got, s.starts[1], s.last(1))
+	if got := s.Trials(s.planStarts).Recover; got != c.Recover || s.planStarts[1] <= warmupTime+time.Second+got || s.lastPlans(1).Recover != got {
+		t.Errorf("the recovery timeout is %v, and the next plan starts at %v: %+v", got, s.planStarts[1], s.lastPlans(1))
 	}
 }

@@ -63,14 +63,14 @@ func checkModel(c Case, strict Rate, fails Fails) (*ModelCheck, error) {
 		return nil, nil
 	}
 	m := &ModelCheck{Needs: "unknown", Synced: Count{strict.Hits, strict.N}}
-	need := triesEach // without a failure rate, only a failing run is informative
+	need := triesPerCase // without a failure rate, only a failing run is informative
 	if strict.Hits > 0 {
 		// adding 0.5 keeps a few tries from implying a rate of 100 %
 		p := float64(strict.Hits) / (float64(strict.N) + 0.5)
 		need = max(need, int(math.Ceil(math.Log(0.05)/math.Log(1-p))))
 	}
 	c.Faults = withDefaultNames(c.Faults)
-	for m.Ordered.Tries < min(need, most) {
+	for m.Ordered.Tries < min(need, maxTriesPerStep) {
 		hit, err := fails(c)
 		if err != nil {
 			return m, err
@@ -82,7 +82,7 @@ func checkModel(c Case, strict Rate, fails Fails) (*ModelCheck, error) {
 			return m, nil
 		}
 	}
-	if strict.Hits > 0 && need <= most {
+	if strict.Hits > 0 && need <= maxTriesPerStep {
 		m.Needs = "synced"
 	}
 	return m, nil

@@ -11,8 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-func TestAFindingIsRepeatedWithTheDefaultModel(t *testing.T) {
-	afterAll := func(f Fault) bool { return f.Kind == "power.loss" && strings.Contains(f.Params, "on: all") }
+func TestFindingIsRetriedWithDefaultPowerLossModel(t *testing.T) {
+	lossOnAllNodes := func(f Fault) bool { return f.Kind == "power.loss" && strings.Contains(f.Params, "on: all") }
 	for _, tt := range []struct {
 		name     string
 		loses    func(Fault) bool
@@ -21,21 +21,21 @@ func TestAFindingIsRepeatedWithTheDefaultModel(t *testing.T) {
 		text     string
 	}{
 		{"a directory that is never synced", Fault.Strict, false, "synced", "a POSIX compliance gap"},
-		{"a log that is never synced", afterAll, false, "ordered", "also reproduces"},
+		{"a log that is never synced", lossOnAllNodes, false, "ordered", "also reproduces"},
 		{"the strict model left out", Fault.Strict, true, "", "no violation"},
 	} {
 		for _, shrink := range []time.Duration{0, 10 * time.Minute} {
 			t.Run(fmt.Sprint(tt.name, ", shrink ", shrink), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					bed := model(func(r Round) (run.Result, []run.Event, error) {
+					testbed := fakeTestbed(func(r Round) (run.Result, []run.Event, error) {
 						if slices.ContainsFunc(r.Faults, func(f Fault) bool { return tt.loses(f) && (r.Again || f.Strict()) }) {
 							return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
 						}
-						return sound, nil, nil
+						return cleanResult, nil, nil
 					})
-					h := Hunter{Generator: NewGenerator(1, Numbered(3), anything), Lab: Lab{
+					h := Hunter{Generator: NewGenerator(1, Numbered(3), supportsAll), Lab: Lab{
 						Options: Options{Dir: t.TempDir(), For: 10 * time.Minute, Shrink: shrink, Tries: 3, Jobs: 2},
-						Testbed: bed, Like: Case{Load: clients, Expect: keyValue, Nodes: Numbered(3)},
+						Testbed: testbed, Like: Case{Load: builtinLoad, Expect: keyValueExpect, Nodes: Numbered(3)},
 						Log: func(time.Duration, string) {},
 					}}
 					h.Generator.NoStrictNames = tt.noStrict
@@ -55,17 +55,17 @@ func TestAFindingIsRepeatedWithTheDefaultModel(t *testing.T) {
 	}
 }
 
-func TestARareFindingNeedsMoreRunsOfTheDefaultModel(t *testing.T) {
+func TestCheckModelUsesMoreRunsForRarerFailures(t *testing.T) {
 	c := Case{Faults: []Fault{{Kind: "power.loss", Params: "on: all, " + strictNames}}}
 	for _, tt := range []struct {
 		strict Rate
 		needs  string
 		tries  int
 	}{
-		{Rate{Hits: 10, N: 10}, "synced", triesEach},
+		{Rate{Hits: 10, N: 10}, "synced", triesPerCase},
 		{Rate{Hits: 2, N: 10}, "synced", 15},
-		{Rate{Hits: 1, N: 20}, "unknown", most},
-		{Rate{N: 3}, "unknown", triesEach},
+		{Rate{Hits: 1, N: 20}, "unknown", maxTriesPerStep},
+		{Rate{N: 3}, "unknown", triesPerCase},
 	} {
 		m, err := checkModel(c, tt.strict, func(Case) (bool, error) { return false, nil })
 		if err != nil || m.Needs != tt.needs || m.Ordered.Tries != tt.tries {

@@ -13,7 +13,7 @@ func (s Step) Ratio() Rate { return Rate{Hits: s.Failed, N: s.Tries} }
 // Curve measures the failure rate of each prefix of a case's faults. whole is the known rate of the complete case,
 // which becomes the last step. After an error, Curve also returns the steps so far.
 func Curve(c Case, whole Rate, tries int, fails Fails) (steps []Step, err error) {
-	faults := c.inOrder()
+	faults := c.faultsByStart()
 	last := ""
 	for n, f := range faults {
 		c.Faults = faults[:n]

@@ -11,7 +11,7 @@ import (
 // TestCurve uses a plan that sometimes fails after its second fault, and always after its third.
 func TestCurve(t *testing.T) {
 	c := Case{Faults: []Fault{{At: 2 * time.Second, Kind: "two"}, {At: 3 * time.Second, Kind: "three"}, {At: time.Second, Kind: "one"}}}
-	tries, over := 0, errors.New("time is over")
+	tries, errTimeout := 0, errors.New("time is over")
 	fails := func(c Case) (bool, error) {
 		tries++
 		return len(c.Faults) > 1 && tries%2 == 0, nil
@@ -23,11 +23,11 @@ func TestCurve(t *testing.T) {
 	}
 	got, err = Curve(c, Rate{}, 4, func(c Case) (bool, error) {
 		if len(c.Faults) > 0 {
-			return false, over
+			return false, errTimeout
 		}
 		return false, nil
 	})
-	if !errors.Is(err, over) || len(got) != 1 {
+	if !errors.Is(err, errTimeout) || len(got) != 1 {
 		t.Errorf("after an error: %v, %v", got, err)
 	}
 }

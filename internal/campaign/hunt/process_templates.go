@@ -13,9 +13,9 @@ func (d *Generator) UseProcess(name string) {
 	}
 	const family = "one process"
 	on := fmt.Sprintf("on: {who}, process: %q", name)
-	d.added = append(d.added,
-		template{family, "process.pause", on + ", length: {for}", shortest},
-		template{family, "process.kill", on + ", restart: {for}", shortest},
-		template{family, "process.term", on + ", restart: {for}", shortest},
+	d.addedTemplates = append(d.addedTemplates,
+		template{family, "process.pause", on + ", length: {for}", minFaultLength},
+		template{family, "process.kill", on + ", restart: {for}", minFaultLength},
+		template{family, "process.term", on + ", restart: {for}", minFaultLength},
 	)
 }

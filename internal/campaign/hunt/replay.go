@@ -16,11 +16,11 @@ func (s Session) AsPlayed(events []run.Event, until int64) Session {
 	s.leaders = make([]string, len(s.Plans))
 	for i := range s.Plans {
 		for _, e := range events {
-			if e.Type == run.LeaderChanged && e.T <= int64(s.starts[i]) {
+			if e.Type == run.LeaderChanged && e.T <= int64(s.planStarts[i]) {
 				s.leaders[i] = cmp.Or(e.Node, s.leaders[i])
 			}
 		}
-		late := func(f Fault) bool { return int64(s.starts[i]+f.At) > until }
+		late := func(f Fault) bool { return int64(s.planStarts[i]+f.At) > until }
 		s.Plans[i].Faults = slices.DeleteFunc(slices.Clone(s.Plans[i].Faults), late)
 	}
 	return s
@@ -32,7 +32,7 @@ var nodeParam = regexp.MustCompile(`\b(on|from|to): [\w-]+`)
 // lastPlans returns the case of the last n plans. A new cluster is likely to elect the same first leader as the
 // original cluster. lastPlans therefore swaps the name of that node with the name of the leader at the start of these
 // plans, so that a fault that names a node targets the same role as before.
-func (s Session) last(n int) Case {
+func (s Session) lastPlans(n int) Case {
 	from := max(0, len(s.Plans)-n)
 	c := NewSession(s.Case, s.Plans[from:]).Case
 	if from >= len(s.leaders) {
@@ -66,12 +66,12 @@ func (s Session) last(n int) Case {
 func (s Session) Suspects() (out []Case) {
 	n := len(s.Plans)
 	for i := range min(n, 2) + 1 {
-		out = append(out, s.last(i))
+		out = append(out, s.lastPlans(i))
 	}
 	if n <= 2 {
 		return out
 	}
-	all := s.last(n)
+	all := s.lastPlans(n)
 	trigger := s.Plans[n-1]
 	out = append(out, NewSession(s.Case, []Plan{trigger, trigger}).Case)
 	restarts := all
@@ -81,5 +81,5 @@ func (s Session) Suspects() (out []Case) {
 			restarts.Faults = append(restarts.Faults, f)
 		}
 	}
-	return append(out, restarts.closer(2*electionGap), all.closer(electionGap), all)
+	return append(out, restarts.withMaxGap(2*electionGap), all.withMaxGap(electionGap), all)
 }

@@ -11,7 +11,7 @@ import (
 
 // In this test, n3 was the leader when the second plan began, and the failure was observed before that plan's last
 // fault.
-func TestAPlanIsRepeatedAsItWasPlayed(t *testing.T) {
+func TestReplayedPlanKeepsNodeRolesAndDropsLaterFaults(t *testing.T) {
 	on := func(nodes ...string) (p Plan) {
 		for i, n := range nodes {
 			p.Faults = append(p.Faults, Fault{At: time.Duration(i) * time.Second, Params: "on: " + n})
@@ -21,10 +21,10 @@ func TestAPlanIsRepeatedAsItWasPlayed(t *testing.T) {
 	s := NewSession(Case{}, []Plan{on("n1"), on("n3", "n1", "n2", "leader", "all"), on("n2")})
 	events := []run.Event{
 		{T: -1, Type: run.LeaderChanged, Node: "n1"},
-		{T: int64(s.starts[0]) + second, Type: run.LeaderChanged, Node: "n3"},
-		{T: int64(s.starts[1]) + second, Type: run.LeaderChanged, Node: "n2"},
+		{T: int64(s.planStarts[0]) + second, Type: run.LeaderChanged, Node: "n3"},
+		{T: int64(s.planStarts[1]) + second, Type: run.LeaderChanged, Node: "n2"},
 	}
-	got := s.AsPlayed(events, int64(s.starts[1])+3*second).last(1)
+	got := s.AsPlayed(events, int64(s.planStarts[1])+3*second).lastPlans(1)
 	if diff := cmp.Diff(on("n1", "n3", "n2", "leader").Faults, got.Faults); diff != "" {
 		t.Error(diff)
 	}

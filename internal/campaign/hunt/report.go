@@ -94,7 +94,7 @@ func (f Findings) Suspected() []Finding {
 }
 
 // hasKind reports whether a finding of the same kind as found exists. c is the case of the run that produced found.
-func (f *Findings) has(found Finding, c Case) bool {
+func (f *Findings) hasKind(found Finding, c Case) bool {
 	// A finding that needs the strict power-loss model does not cover a failure of the same kind without that model.
 	strict := slices.ContainsFunc(c.Faults, Fault.Strict)
 	same := func(o Finding) bool { return o.Kind == found.Kind && (strict || !o.needsStrict()) }
@@ -125,7 +125,7 @@ func (f *Finding) needsStrict() bool { return f.Model != nil && f.Model.Needs ==
 
 func (f *Finding) rate() Rate { return Rate{Hits: f.Failed, N: f.Tries} }
 
-func (f *Finding) howOften() string {
+func (f *Finding) rateText() string {
 	if f.Tries == 0 {
 		return "failure rate not measured"
 	}
@@ -165,7 +165,7 @@ func (f Findings) VerdictOf(runs, plans int) run.Verdict {
 }
 
 // coverageSummary returns a short description of the coverage for progress messages.
-func (r Report) progress() string {
+func (r Report) coverageSummary() string {
 	text := fmt.Sprintf("%d of %d combinations", r.Cells-len(r.Never), r.Cells)
 	var missed []string
 	for _, m := range r.Moments {
@@ -183,7 +183,7 @@ func (r Report) progress() string {
 func stateName(moment string) string { return strings.Replace(moment, "calm", "steady state", 1) }
 
 // maxListedCells is the maximum number of uncovered cells that the text report lists.
-const maxNever = 5
+const maxListedCells = 5
 
 // A Printer prints the lines of a text report, each after a heading that may be empty.
 type Printer func(head, format string, a ...any)
@@ -237,7 +237,7 @@ func (r Report) WriteText(w io.Writer) {
 	for i, kind := range slices.Sorted(maps.Keys(r.Workloads)) {
 		line(First(i, "Workloads"), "%-17s %d of the plans", kind, r.Workloads[kind])
 	}
-	if len(r.Never) <= maxNever {
+	if len(r.Never) <= maxListedCells {
 		for i, c := range r.Never {
 			line(First(i, "Missed"), "%s, %s, %s", c.Family, c.Role, stateName(c.Moment))
 		}
@@ -299,13 +299,13 @@ func (f Findings) Print(line Printer, unit string) {
 			line(First(i, "Cut after"), "%-20s fails in %s", cmp.Or(s.Last, "no fault"), s.Ratio())
 		}
 		if f.File != "" {
-			line("Reproduce", "brownout run %s   (%s)", f.File, f.howOften())
+			line("Reproduce", "brownout run %s   (%s)", f.File, f.rateText())
 		}
 	}
 }
 
 // curveChart plots the failure rate of each prefix of a finding's faults.
-func curveOf(f *Finding) plot.Chart {
+func curveChart(f *Finding) plot.Chart {
 	c := plot.Chart{
 		Title: f.Kind + ": failure rate by last injected fault", X: "Last injected fault", Y: "Failed runs (%)",
 		Lines: make([]plot.Line, 1),

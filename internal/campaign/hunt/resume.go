@@ -126,12 +126,12 @@ func tallyOf(r Report, cells []Cell) *Tally {
 			}
 		}
 	}
-	t.add(r)
+	t.addReport(r)
 	return t
 }
 
-// add adds the counts of a stored report.
-func (t *Tally) add(r Report) {
+// addReport adds the counts of a stored report.
+func (t *Tally) addReport(r Report) {
 	t.Plans += r.Plans
 	t.Compared += r.Compared
 	t.Triggers = TriggerCount{t.Triggers.Armed + r.Triggers.Armed, t.Triggers.Fired + r.Triggers.Fired}
@@ -161,7 +161,7 @@ func (t *Tally) add(r Report) {
 }
 
 // writeTo copies the counts into a report.
-func (t *Tally) store(r *Report, cells []Cell) {
+func (t *Tally) writeTo(r *Report, cells []Cell) {
 	r.Plans = t.Plans
 	r.Compared = t.Compared
 	r.Actions = t.Actions
@@ -188,7 +188,7 @@ func Merge(set shard.Set[Report], dir string) (Report, error) {
 	var parts []Findings
 	for _, p := range set.Parts {
 		r := p.State
-		t.add(r)
+		t.addReport(r)
 		all.Took += r.Took
 		all.Time = all.Time.Plus(r.Time)
 		all.Runs += r.Runs
@@ -204,7 +204,7 @@ func Merge(set shard.Set[Report], dir string) (Report, error) {
 			}
 		}
 	}
-	t.store(&all, cells)
+	t.writeTo(&all, cells)
 	all.Cells = max(all.Cells, first.Cells) // older versions did not store the covered cells
 	var err error
 	if all.Findings, err = MergeFindings(parts, set.Missing, dir); err != nil {
@@ -263,7 +263,7 @@ func MergeFindings(parts []Findings, missing []string, dir string) (all Findings
 		if missing != nil {
 			return // the report keeps the shard's path
 		}
-		source = moved(source, filepath.Dir(*file), dir)
+		source = rebasePaths(source, filepath.Dir(*file), dir)
 		*file = filepath.Join(dir, fmt.Sprintf("%s-%d.yaml", name, number))
 		err = cmp.Or(err, run.WriteFile(*file, source))
 	}

@@ -19,12 +19,12 @@ func TestResume(t *testing.T) {
 	for _, old := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			var seeds []uint64
-			bed := model(func(r Round) (run.Result, []run.Event, error) {
+			testbed := fakeTestbed(func(r Round) (run.Result, []run.Event, error) {
 				seeds = append(seeds, r.Seed)
-				return sound, nil, nil
+				return cleanResult, nil, nil
 			})
 			dir, id := t.TempDir(), shard.Identity{Name: "a", Hash: "1"}
-			h := hunterOn(bed, dir)
+			h := newTestHunter(testbed, dir)
 			h.Campaign = id
 			first, err := h.Run(t.Context())
 			if err != nil {
@@ -34,7 +34,7 @@ func TestResume(t *testing.T) {
 				first.Campaign, first.Covered = shard.Identity{}, nil
 				h.Save(ReportFile, first, true)
 			}
-			h = hunterOn(bed, dir)
+			h = newTestHunter(testbed, dir)
 			if h.Report, err = Resumable(dir, id, Read); err != nil {
 				t.Fatal(err)
 			}
@@ -62,25 +62,25 @@ func TestResumeJudgesTheRunsOfAKilledSearch(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			dir := t.TempDir()
 			var stored Report
-			h := hunterOn(model(func(r Round) (run.Result, []run.Event, error) {
+			h := newTestHunter(fakeTestbed(func(r Round) (run.Result, []run.Event, error) {
 				if r.Again {
 					return lost, nil, nil
 				}
 				if stored.Started == nil { // capture the report that a kill during the first run would leave
 					stored, _, _ = Read(dir)
 				}
-				return sound, nil, nil
+				return cleanResult, nil, nil
 			}), dir)
 			if _, err := h.Run(t.Context()); err != nil || stored.Seed != 1 || len(stored.Started) != 1 {
 				t.Fatalf("%v; the report during the first run: %+v", err, stored)
 			}
 			killed := filepath.Join(dir, stored.Started[0].Run)
 			err := errors.Join(os.Mkdir(killed, 0o755), os.WriteFile(filepath.Join(killed, run.EventsFile), nil, 0o644),
-				run.WriteDocument(filepath.Join(killed, recordedVerdict), tt.recorded))
+				run.WriteDocument(filepath.Join(killed, verdictFile), tt.recorded))
 			if err != nil {
 				t.Fatal(err)
 			}
-			h = hunterOn(h.Testbed, dir)
+			h = newTestHunter(h.Testbed, dir)
 			if tt.stored {
 				h.Report = stored
 			}
@@ -95,7 +95,7 @@ func TestResumeJudgesTheRunsOfAKilledSearch(t *testing.T) {
 
 func TestResumableRefusesAnotherCampaign(t *testing.T) {
 	dir := t.TempDir()
-	hunterOn(nil, dir).Save(ReportFile, Report{Campaign: shard.Identity{Name: "a", Version: "v1"}}, true)
+	newTestHunter(nil, dir).Save(ReportFile, Report{Campaign: shard.Identity{Name: "a", Version: "v1"}}, true)
 	if _, err := Resumable(dir, shard.Identity{Name: "a", Version: "v2"}, Read); err != nil {
 		t.Errorf("a newer version: %v", err)
 	}
@@ -110,14 +110,14 @@ func TestMerge(t *testing.T) {
 		var dirs []string
 		plans := 0
 		for i := range 3 {
-			h := hunterOn(model(func(r Round) (run.Result, []run.Event, error) {
+			h := newTestHunter(fakeTestbed(func(r Round) (run.Result, []run.Event, error) {
 				if !r.Again && int(r.Seed-1)%3 != i {
 					t.Errorf("shard %d has the run with seed %d", i+1, r.Seed)
 				}
 				if i == 2 {
 					return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
 				}
-				return sound, nil, nil
+				return cleanResult, nil, nil
 			}), t.TempDir())
 			h.Campaign.Shard = shard.Shard{I: i + 1, Of: 3}
 			r, _ := h.Run(t.Context())
@@ -146,19 +146,19 @@ func TestMerge(t *testing.T) {
 	})
 }
 
-func TestAResumedHuntReproducesAPendingFailure(t *testing.T) {
+func TestResumedHuntReproducesPendingFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, interrupt := context.WithCancel(t.Context())
 		defer interrupt()
-		bed := model(func(Round) (run.Result, []run.Event, error) {
+		testbed := fakeTestbed(func(Round) (run.Result, []run.Event, error) {
 			interrupt()
 			return run.Result{Verdict: run.Violation, Reason: run.WriteLost}, nil, nil
 		})
 		dir := t.TempDir()
-		if r, err := hunterOn(bed, dir).Run(ctx); err != nil || r.Verdict() != run.Inconclusive || len(r.Pending) != 1 {
+		if r, err := newTestHunter(testbed, dir).Run(ctx); err != nil || r.Verdict() != run.Inconclusive || len(r.Pending) != 1 {
 			t.Fatalf("%s, %v: %+v", r.Verdict(), err, r.Findings)
 		}
-		h := hunterOn(bed, dir)
+		h := newTestHunter(testbed, dir)
 		h.Report, _, _ = Read(dir)
 		if r, err := h.Run(t.Context()); err != nil || len(r.Found) != 1 || len(r.Suspected()) > 0 || r.Runs != 1 {
 			t.Errorf("%v after %d runs: %+v", err, r.Runs, r.Findings)
@@ -166,7 +166,7 @@ func TestAResumedHuntReproducesAPendingFailure(t *testing.T) {
 	})
 }
 
-func TestASearchRemovesTheUnfinishedRunsOfAKilledOne(t *testing.T) {
+func TestResumeRemovesUnfinishedRunsOfKilledSearch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		files := fstest.MapFS{
@@ -176,7 +176,7 @@ func TestASearchRemovesTheUnfinishedRunsOfAKilledOne(t *testing.T) {
 		if err := os.CopyFS(dir, files); err != nil {
 			t.Fatal(err)
 		}
-		h := hunterOn(model(func(Round) (run.Result, []run.Event, error) { return run.Result{}, nil, os.ErrClosed }), dir)
+		h := newTestHunter(fakeTestbed(func(Round) (run.Result, []run.Event, error) { return run.Result{}, nil, os.ErrClosed }), dir)
 		h.Report.Unjudged = []Unjudged{{Run: filepath.Join(dir, "run-99")}}
 		_, _ = h.Run(t.Context())
 		for name, kept := range map[string]bool{

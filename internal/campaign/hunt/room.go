@@ -13,25 +13,25 @@ const (
 	// cluster is idle during an election and busy after it.
 	smoothing = 0.06
 	// minIdleShare is the share of the CPUs that stays free for probes and triggers.
-	leastIdle = 0.05
+	minIdleShare = 0.05
 	// maxCPUsPerRun caps the estimate of the CPUs that one run uses, since that estimate includes the host's other
 	// work.
-	mostPerRun = 0.6
+	maxCPUsPerRun = 0.6
 	// maxSaturatedReadings is the number of consecutive readings without idle CPU time after which one run must end.
-	saturatedFor = 30
+	maxSaturatedReadings = 30
 )
 
 // A capacityEstimator estimates whether the host has capacity for another run.
-type room struct {
-	HostUsage         // moving average of the readings
-	runs      float64 // moving average of the number of runs in progress
-	readings  int
-	saturated int // number of consecutive readings without idle CPU time
+type capacityEstimator struct {
+	HostUsage                 // moving average of the readings
+	runs              float64 // moving average of the number of runs in progress
+	readings          int
+	saturatedReadings int // number of consecutive readings without idle CPU time
 
 	busySum, runsSum float64 // sums over all readings, used because new clusters are idle at first
 }
 
-func (r *room) add(u HostUsage, running int) {
+func (r *capacityEstimator) addReading(u HostUsage, running int) {
 	r.readings++
 	weight := max(smoothing, 1/float64(r.readings))
 	r.Idle += weight * (u.Idle - r.Idle)
@@ -40,26 +40,26 @@ func (r *room) add(u HostUsage, running int) {
 	r.MemoryShort = u.MemoryShort
 	r.busySum += u.Busy
 	r.runsSum += float64(running)
-	r.saturated++
-	if u.Idle > leastIdle*(u.Idle+u.Busy) {
-		r.saturated = 0
+	r.saturatedReadings++
+	if u.Idle > minIdleShare*(u.Idle+u.Busy) {
+		r.saturatedReadings = 0
 	}
 }
 
 // overloaded reports whether the host has been saturated for so long that the runs slow each other down. It resets the
 // count of saturated readings when it returns true.
-func (r *room) overloaded(runs int) bool {
-	if r.saturated < saturatedFor || runs <= int(math.Round(r.Busy))+1 {
+func (r *capacityEstimator) overloaded(runs int) bool {
+	if r.saturatedReadings < maxSaturatedReadings || runs <= int(math.Round(r.Busy))+1 {
 		return false
 	}
-	r.saturated = 0
+	r.saturatedReadings = 0
 	return true
 }
 
 // fits reports whether some CPU time would stay idle with the given number of runs. Runs that have just started count
 // with their full estimated usage.
-func (r *room) fits(runs int) bool {
-	each := min(r.busySum/max(r.runsSum, 1), mostPerRun)
-	busy := max(r.Busy+each*(float64(runs)-r.runs), each*float64(runs))
-	return !r.MemoryShort && busy < (1-leastIdle)*(r.Idle+r.Busy)
+func (r *capacityEstimator) fits(runs int) bool {
+	cpusPerRun := min(r.busySum/max(r.runsSum, 1), maxCPUsPerRun)
+	busy := max(r.Busy+cpusPerRun*(float64(runs)-r.runs), cpusPerRun*float64(runs))
+	return !r.MemoryShort && busy < (1-minIdleShare)*(r.Idle+r.Busy)
 }

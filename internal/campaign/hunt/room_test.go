@@ -2,7 +2,7 @@ package hunt
 
 import "testing"
 
-func TestRunsFillTheIdleCPUs(t *testing.T) {
+func TestCapacityEstimatorAdmitsRunsWhileCPUsAreIdle(t *testing.T) {
 	for _, tt := range []struct {
 		name         string
 		others, each float64 // CPUs used by other work and by each run, out of 2
@@ -15,11 +15,11 @@ func TestRunsFillTheIdleCPUs(t *testing.T) {
 		{"a busy host", 2, 0.2, false, 1},
 		{"no memory", 0, 0.2, true, 1},
 	} {
-		var r room
+		var r capacityEstimator
 		running := 1
 		for range 200 {
 			busy := min(2, tt.others+tt.each*float64(running))
-			r.add(HostUsage{Idle: 2 - busy, Busy: busy, MemoryShort: tt.memoryShort}, running)
+			r.addReading(HostUsage{Idle: 2 - busy, Busy: busy, MemoryShort: tt.memoryShort}, running)
 			if r.fits(running + 1) {
 				running++
 			}
@@ -30,12 +30,12 @@ func TestRunsFillTheIdleCPUs(t *testing.T) {
 	}
 }
 
-func TestASaturatedHostShedsRuns(t *testing.T) {
+func TestCapacityEstimatorShedsRunsOnSaturatedHost(t *testing.T) {
 	for idle, want := range map[float64]int{0: 3, 0.5: 8} {
-		var r room
+		var r capacityEstimator
 		running := 8
 		for range 200 {
-			r.add(HostUsage{Idle: idle, Busy: 2 - idle}, running)
+			r.addReading(HostUsage{Idle: idle, Busy: 2 - idle}, running)
 			if r.overloaded(running) {
 				running--
 			}

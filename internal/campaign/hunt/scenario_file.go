@@ -29,7 +29,7 @@ func (c Case) File(source []byte, comment string) []byte {
 		}
 	}
 	fmt.Fprintf(&out, "timeline:\n  baseline: %s\n", quantity.Duration(c.Before))
-	for name, entries := range c.lists() {
+	for name, entries := range c.timelineLists() {
 		fmt.Fprintf(&out, "  %s:\n    - %s\n", name, strings.Join(entries, "\n    - "))
 	}
 	fmt.Fprintf(&out, "  recovery: %s\n%s", quantity.Duration(c.After), strings.TrimLeft(tail, "\n"))
@@ -41,18 +41,18 @@ var blockTimeline = regexp.MustCompile(`(?m)^timeline:.*\n(?: .*\n)*`)
 
 // pathCandidate matches a word that may be a path, or the part of a word after =. The first group is the text that
 // precedes the path.
-var word = regexp.MustCompile(`([\s{](?:file|images?|rootfs|show): \[?["']?|[\s"'\[,=<])([^\s"',\[\]{}=<;)]+)`)
+var pathCandidate = regexp.MustCompile(`([\s{](?:file|images?|rootfs|show): \[?["']?|[\s"'\[,=<])([^\s"',\[\]{}=<;)]+)`)
 
 // rebasePaths rewrites the relative paths in a scenario that moves from one directory to another, so that they refer to
 // the same files. A word counts as a path if it begins with ./ or ../ or is listed in files, and the file exists.
-func moved(source []byte, from, to string, files ...string) []byte {
+func rebasePaths(source []byte, from, to string, files ...string) []byte {
 	from, errFrom := filepath.Abs(from)
 	to, errTo := filepath.Abs(to)
 	if errFrom != nil || errTo != nil {
 		return source
 	}
-	return word.ReplaceAllFunc(source, func(match []byte) []byte {
-		parts := word.FindStringSubmatch(string(match))
+	return pathCandidate.ReplaceAllFunc(source, func(match []byte) []byte {
+		parts := pathCandidate.FindStringSubmatch(string(match))
 		lead := parts[1]
 		name := parts[2]
 		dotted := strings.HasPrefix(name, "../") || strings.HasPrefix(name, "./") && lead != "="

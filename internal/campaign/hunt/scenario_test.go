@@ -15,20 +15,20 @@ import (
 )
 
 var (
-	clients  = plan.Load{}.Source()
-	keyValue = []string{Linearizable, Durable}
-	services = plan.Target{Groups: []plan.Group{
+	builtinLoad    = plan.Load{}.Source()
+	keyValueExpect = []string{Linearizable, Durable}
+	serviceTarget  = plan.Target{Groups: []plan.Group{
 		{Name: "proxy", Hostname: "proxy", Count: 1},
 		{Name: "migrate", Hostname: "migrate", Count: 1, Job: true},
 		{Name: "db", Hostname: "db", Count: 3, Serves: true},
 	}}
 )
 
-func TestOtherGroupsGetPlansInAdditionToThoseOfTheReplicas(t *testing.T) {
+func TestOtherGroupsGetExtraPlansWithoutChangingReplicaPlans(t *testing.T) {
 	numbers := strings.NewReplacer("db-", "n")
 	var replicas []Plan
 	others := 0
-	for _, p := range NewGenerator(1, services.Layout(), anything).Draw(0, plansPerRun, Coverage{}) {
+	for _, p := range NewGenerator(1, serviceTarget.Layout(), supportsAll).Draw(0, plansPerRun, Coverage{}) {
 		if p.Cell.Role == "group proxy" && strings.Contains(p.Faults[0].Params, ": proxy") && !p.Survivable {
 			others++
 			continue
@@ -38,29 +38,29 @@ func TestOtherGroupsGetPlansInAdditionToThoseOfTheReplicas(t *testing.T) {
 		}
 		replicas = append(replicas, p)
 	}
-	want := NewGenerator(1, Numbered(3), anything).Draw(0, plansPerRun, Coverage{})
+	want := NewGenerator(1, Numbered(3), supportsAll).Draw(0, plansPerRun, Coverage{})
 	if diff := cmp.Diff(want, replicas); diff != "" || others == 0 {
 		t.Errorf("%d plans for the proxy; those of the replicas:\n%s", others, diff)
 	}
 }
 
-func TestAShortHuntOfServicesEndsWithAPowerLoss(t *testing.T) {
-	h := Hunter{Generator: NewGenerator(1, services.Layout(), anything)}
-	h.Like = CaseOf(&plan.Plan{Target: services}, 0)
-	s := h.session(0, 40*time.Second, Coverage{})
+func TestShortHuntOfMultiServiceTargetEndsWithPowerLoss(t *testing.T) {
+	h := Hunter{Generator: NewGenerator(1, serviceTarget.Layout(), supportsAll)}
+	h.Like = CaseOf(&plan.Plan{Target: serviceTarget}, 0)
+	s := h.drawSession(0, 40*time.Second, Coverage{})
 	last := s.Plans[len(s.Plans)-1]
-	if len(s.Plans) < 2 || last.Cell != blackout || last.Faults[0].Strict() || s.leastLength() > 40*time.Second {
+	if len(s.Plans) < 2 || last.Cell != blackoutCell || last.Faults[0].Strict() || s.minLength() > 40*time.Second {
 		t.Errorf("%v: %v", s.Length(), s.Faults)
 	}
 }
 
-func TestACaseSetsOnlyWhatTheScenarioHas(t *testing.T) {
+func TestCaseSetOmitsOverridesThatDoNotApply(t *testing.T) {
 	for want, p := range map[string]plan.Plan{
 		"target.nodes=3 workload.load.rate=50/s expect=[linearizable, no acknowledged write is lost]": {
 			Target: plan.Target{Nodes: 3}, Load: plan.Load{Rate: 50},
 		},
-		"workload.load.rate=50/s expect=[]": {Target: services, Load: plan.Load{Kind: plan.HTTPKind, Rate: 50}},
-		"expect=[]":                         {Target: services, Load: plan.Load{Tool: &plan.Tool{}, Rate: 50}},
+		"workload.load.rate=50/s expect=[]": {Target: serviceTarget, Load: plan.Load{Kind: plan.HTTPKind, Rate: 50}},
+		"expect=[]":                         {Target: serviceTarget, Load: plan.Load{Tool: &plan.Tool{}, Rate: 50}},
 	} {
 		set := slices.DeleteFunc(CaseOf(&p, 0).Set(nil), func(s string) bool { return strings.HasPrefix(s, "timeline=") })
 		if got := strings.Join(set, " "); got != want {
@@ -69,7 +69,7 @@ func TestACaseSetsOnlyWhatTheScenarioHas(t *testing.T) {
 	}
 }
 
-func TestOutcomeUnderALoadTool(t *testing.T) {
+func TestOutcomeWithExternalLoadTool(t *testing.T) {
 	served := []run.Phase{{Ops: map[string]run.Ops{"all": {OK: 1}}}}
 	check := func(v run.Verdict) []run.Check { return []run.Check{{Name: "sum", Verdict: v}} }
 	for name, tt := range map[string]struct {
@@ -96,7 +96,7 @@ func TestOutcomeUnderALoadTool(t *testing.T) {
 	}
 }
 
-func TestARequestThatNeverSucceedsIsNoFinding(t *testing.T) {
+func TestStalledHTTPLoadIsNeitherPassNorStuck(t *testing.T) {
 	res := run.Result{
 		Phases: []run.Phase{{Ops: map[string]run.Ops{"all": {OK: 1}}}}, Load: run.Load{HTTP: true},
 		Progress: run.Progress{Verdict: "stalled", End: 60 * second},
@@ -106,7 +106,7 @@ func TestARequestThatNeverSucceedsIsNoFinding(t *testing.T) {
 	}
 }
 
-func TestAFindingKeepsPathsWithoutADot(t *testing.T) {
+func TestRebasePathsRewritesListedFilesWithoutDotPrefix(t *testing.T) {
 	dir := t.TempDir()
 	files := []string{"compose.yaml", "redis", "db.tar", "load.sql"}
 	for _, name := range files {
@@ -117,7 +117,7 @@ func TestAFindingKeepsPathsWithoutADot(t *testing.T) {
 	const want = "target: {file: ../compose.yaml, images: [../redis, db=../db.tar], client: redis}\n" +
 		"workload: {command: pgbench -f ../load.sql -l out.log}\n"
 	source := strings.ReplaceAll(want, "../", "")
-	if got := moved([]byte(source), dir, filepath.Join(dir, "out"), append(files, "out.log")...); string(got) != want {
+	if got := rebasePaths([]byte(source), dir, filepath.Join(dir, "out"), append(files, "out.log")...); string(got) != want {
 		t.Errorf("got %swant %s", got, want)
 	}
 }

@@ -37,17 +37,17 @@ const (
 	// defaultJobs is the number of parallel runs of a hunt and of a reproduction, without [Options.Jobs].
 	defaultJobs = 3
 	// admitInterval is how often the search checks whether the host has capacity for another run.
-	admitEvery = 100 * time.Millisecond
+	admitInterval = 100 * time.Millisecond
 	// minTrials is the number of trials that a run completes before it can be shed, so that every run tests something.
-	leastTrials = 3
+	minTrials = 3
 	// logInterval is the minimum time between two progress messages.
-	logEvery = 10 * time.Second
+	logInterval = 10 * time.Second
 )
 
 func (l *Lab) jobs() int { return cmp.Or(l.Jobs, defaultJobs) }
 
 // capClusters returns clusters, limited to the number of clusters that the host can hold at a time.
-func (l *Lab) fitting(clusters int) int { return min(clusters, cmp.Or(l.MaxClusters, clusters)) }
+func (l *Lab) capClusters(clusters int) int { return min(clusters, cmp.Or(l.MaxClusters, clusters)) }
 
 // Continues reports whether a run may begin a trial of the given length. It is safe for concurrent use.
 func (l *Lab) Continues(length time.Duration) bool {
@@ -57,20 +57,20 @@ func (l *Lab) Continues(length time.Duration) bool {
 // A driver runs the jobs of one search.
 type driver struct {
 	*Lab
-	all      *Findings
-	ended    chan endedJob
-	running  int
-	untested int   // number of consecutive runs that tested nothing
-	gaveUp   error // set after too many consecutive untested runs; ends the search
-	logged   time.Time
-	shed     atomic.Bool // the host is overloaded: the next run with Trials.Hurry that finishes a trial must end
+	findings     *Findings
+	ended        chan endedJob
+	running      int
+	untestedRuns int   // number of consecutive runs that tested nothing
+	stopErr      error // set after too many consecutive untested runs; ends the search
+	lastLogged   time.Time
+	shedRun      atomic.Bool // the host is overloaded: the next run with Trials.Hurry that finishes a trial must end
 }
 
 type endedJob struct {
 	*Job
-	played Played
-	err    error
-	cut    bool // whether the run's context was cancelled
+	result      Played
+	err         error
+	interrupted bool // whether the run's context was cancelled
 }
 
 // Drive runs at most limit jobs at a time, until the search has none left or has a finding. Without [Options.Jobs], it
@@ -80,56 +80,56 @@ func (l *Lab) Drive(ctx context.Context, s Search, all *Findings, limit int) err
 	if err := l.judgeUnfinished(ctx, all); err != nil {
 		return err
 	}
-	if fit := l.fitting(l.Jobs); fit < l.Jobs {
+	if fit := l.capClusters(l.Jobs); fit < l.Jobs {
 		l.Logf("the limit of open files (ulimit -n) allows only %s at a time", Counted(fit, "cluster"))
 	}
-	limit = l.fitting(limit)
-	d := &driver{Lab: l, all: all, ended: make(chan endedJob), logged: time.Now()}
+	limit = l.capClusters(limit)
+	d := &driver{Lab: l, findings: all, ended: make(chan endedJob), lastLogged: time.Now()}
 	ctx, abort := context.WithCancel(ctx)
 	defer func() {
 		abort()
-		l.awaitEarly()
+		l.awaitEarlyReproduction()
 		for ; d.running > 0; d.running-- {
 			e := <-d.ended
-			d.forget(e.Job)
+			d.removeStarted(e.Job)
 			_ = os.RemoveAll(e.Dir) // ignore the error: the search has already failed
 		}
-		l.status("")
+		l.setStatus("")
 	}()
-	tick := time.NewTicker(admitEvery)
+	tick := time.NewTicker(admitInterval)
 	defer tick.Stop()
-	var host room
+	var host capacityEstimator
 	for waited := false; ; {
 		if d.running == 0 {
-			l.status("")
-			if err := l.examine(ctx, all); err != nil {
+			l.setStatus("")
+			if err := l.examinePending(ctx, all); err != nil {
 				return err
 			}
 		}
-		l.draining.Store(d.gaveUp != nil || l.mustExamine(all))
+		l.draining.Store(d.stopErr != nil || l.mustExamine(all))
 		if d.running < limit && (d.running == 0 || l.Jobs > 0 || waited && host.fits(d.running+1)) && d.launch(ctx) {
 			waited = false
 			continue
 		}
 		if d.running == 0 {
-			return d.gaveUp
+			return d.stopErr
 		}
-		if withEarly := limit + l.earlyJobs(); l.fitting(withEarly) == withEarly {
-			l.tryEarly(ctx, all)
+		if withEarly := limit + l.earlyJobs(); l.capClusters(withEarly) == withEarly {
+			l.reproduceEarly(ctx, all)
 		}
 		select {
 		case e := <-d.ended:
 			d.running--
-			if err := d.take(e); err != nil {
+			if err := d.finishJob(e); err != nil {
 				return err
 			}
 		case <-tick.C:
 			waited = true
 			if l.Usage != nil {
-				host.add(l.Usage(), d.running)
+				host.addReading(l.Usage(), d.running)
 			}
 			if l.Jobs == 0 && host.overloaded(d.running) {
-				d.shed.Store(true)
+				d.shedRun.Store(true)
 			}
 			d.showProgress()
 		}
@@ -138,7 +138,7 @@ func (l *Lab) Drive(ctx context.Context, s Search, all *Findings, limit int) err
 
 // launch starts the next job, if there is one.
 func (d *driver) launch(ctx context.Context) bool {
-	if ctx.Err() != nil || d.draining.Load() || d.done(d.all) {
+	if ctx.Err() != nil || d.draining.Load() || d.hasFinalFinding(d.findings) {
 		return false
 	}
 	job := d.search.Next(d.running)
@@ -148,11 +148,11 @@ func (d *driver) launch(ctx context.Context) bool {
 	begin := job.Trials.Begin
 	retired := false
 	job.Trials.Begin = func(trial int) bool {
-		retired = retired || job.Trials.Hurry && trial >= leastTrials && d.shed.Swap(false)
+		retired = retired || job.Trials.Hurry && trial >= minTrials && d.shedRun.Swap(false)
 		return !retired && begin(trial)
 	}
 	d.running++
-	d.all.Started = append(d.all.Started, Started{Run: filepath.Base(job.Dir), Case: job.Case, Seed: job.Seed})
+	d.findings.Started = append(d.findings.Started, Started{Run: filepath.Base(job.Dir), Case: job.Case, Seed: job.Seed})
 	d.search.Store()
 	go func() {
 		ctx, cancel := context.WithCancel(ctx)
@@ -167,31 +167,31 @@ func (d *driver) launch(ctx context.Context) bool {
 }
 
 // hasFinalFinding reports whether the search has a finding and, without [Options.Collect], must end.
-func (l *Lab) done(all *Findings) bool { return !l.Collect && len(all.Found) > 0 }
+func (l *Lab) hasFinalFinding(all *Findings) bool { return !l.Collect && len(all.Found) > 0 }
 
 // removeStarted removes a job from the report's list of runs in progress.
-func (d *driver) forget(job *Job) {
-	d.all.Started = slices.DeleteFunc(d.all.Started, func(s Started) bool { return s.Run == filepath.Base(job.Dir) })
+func (d *driver) removeStarted(job *Job) {
+	d.findings.Started = slices.DeleteFunc(d.findings.Started, func(s Started) bool { return s.Run == filepath.Base(job.Dir) })
 }
 
 // finishJob passes an ended job to the search, and gives up after too many consecutive runs that tested nothing.
-func (d *driver) take(e endedJob) error {
-	d.forget(e.Job)
+func (d *driver) finishJob(e endedJob) error {
+	d.removeStarted(e.Job)
 	if e.err != nil {
 		return e.err
 	}
-	if e.cut && e.played.Broken == "" {
+	if e.interrupted && e.result.Broken == "" {
 		return os.RemoveAll(e.Dir)
 	}
-	tested, err := e.Take(e.played)
+	tested, err := e.Take(e.result)
 	d.search.Store()
-	d.untested++
+	d.untestedRuns++
 	if tested {
-		d.untested = 0
+		d.untestedRuns = 0
 	}
 	// one disturbance of the host can affect all parallel runs
-	if d.untested >= MaxUnjudged+d.running && d.gaveUp == nil {
-		d.gaveUp = ErrUnjudged(cmp.Or(e.played.Why, "it injected no fault"))
+	if d.untestedRuns >= MaxUnjudged+d.running && d.stopErr == nil {
+		d.stopErr = ErrUnjudged(cmp.Or(e.result.Why, "it injected no fault"))
 	}
 	return err
 }
@@ -208,14 +208,14 @@ func (d *driver) showProgress() {
 	case done > 0.1: // an earlier estimate would be poor: the first runs only start and record
 		line += fmt.Sprintf("; about %s left", Seconds(int64(float64(d.Took())*(1-done)/done)))
 	}
-	if time.Since(d.logged) >= max(logEvery, time.Since(d.began)/20) {
-		d.logged = time.Now()
+	if time.Since(d.lastLogged) >= max(logInterval, time.Since(d.startedAt)/20) {
+		d.lastLogged = time.Now()
 		d.Logf("%s", line)
 	}
-	d.status(line)
+	d.setStatus(line)
 }
 
-func (l *Lab) status(line string) {
+func (l *Lab) setStatus(line string) {
 	if l.Status != nil {
 		l.Status(line)
 	}

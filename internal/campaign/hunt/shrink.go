@@ -17,12 +17,12 @@ type Fails func(Case) (bool, error)
 type Rate = stats.Ratio
 
 // maxReproduceRounds is the number of rounds over all candidates after which a failure counts as too rare to reproduce.
-const rounds = 4
+const maxReproduceRounds = 4
 
 // Reproduce returns the first case that fails again, and its rate, which has no hits if none fails. Cases are ordered
 // smallest first; each gets tries attempts per round.
 func Reproduce(cases []Case, tries int, fails Fails) (c Case, r Rate, err error) {
-	for round := range rounds {
+	for round := range maxReproduceRounds {
 		for _, c = range cases {
 			r, err = Measure(c, tries, fails)
 			r.N += round * tries
@@ -48,22 +48,22 @@ func Measure(c Case, tries int, fails Fails) (r Rate, err error) {
 
 const (
 	// rejectRateFactor is the factor by which a smaller case's failure rate must drop for [Still] to reject the case.
-	drop = 4
+	rejectRateFactor = 4
 	// decisionErrorRate is the probability that [Still] wrongly accepts, or wrongly rejects, a case.
-	wrong = 0.1
+	decisionErrorRate = 0.1
 	// maxTriesPerStep is the maximum number of runs for one decision. It is enough for a failure rate of one in ten.
-	most = 30
+	maxTriesPerStep = 30
 )
 
 // Still returns a function that reports whether a smaller case still fails about as often as rate. It uses Wald's
 // sequential probability ratio test of rate against a quarter of rate.
 func Still(rate Rate, fails Fails) Fails {
 	high := max(float64(rate.Hits)/(float64(rate.N)+0.5), 0.1) // a few tries cannot establish a rate of 0 or 1
-	low := high / drop
-	enough := math.Log((1 - wrong) / wrong)
+	low := high / rejectRateFactor
+	threshold := math.Log((1 - decisionErrorRate) / decisionErrorRate)
 	return func(c Case) (bool, error) {
 		sum := 0.0
-		for range most {
+		for range maxTriesPerStep {
 			hit, err := fails(c)
 			if err != nil {
 				return false, err
@@ -73,7 +73,7 @@ func Still(rate Rate, fails Fails) Fails {
 			} else {
 				sum += math.Log((1 - high) / (1 - low))
 			}
-			if math.Abs(sum) >= enough {
+			if math.Abs(sum) >= threshold {
 				break
 			}
 		}
@@ -84,54 +84,54 @@ func Still(rate Rate, fails Fails) Fails {
 // Shrink reduces a case step by step, and accepts each step for which still returns true. It returns the original case
 // and every accepted step, smallest last, even after an error.
 func Shrink(c Case, still Fails) ([]Case, error) {
-	all := []Case{c}
+	steps := []Case{c}
 	var failed error
-	try := func(less Case) bool {
+	try := func(smaller Case) bool {
 		if failed != nil {
 			return false
 		}
-		ok, err := still(less)
+		ok, err := still(smaller)
 		failed = err
 		if ok && err == nil {
-			c = less
-			all = append(all, c)
+			c = smaller
+			steps = append(steps, c)
 			return true
 		}
 		return false
 	}
 	// shorten halves a duration of the case for as long as the case still fails.
-	shorten := func(least time.Duration, of func(*Case) *time.Duration) {
+	shorten := func(floor time.Duration, field func(*Case) *time.Duration) {
 		for {
-			less := c
-			less.Faults = slices.Clone(c.Faults)
-			t := of(&less)
-			if *t <= least {
+			smaller := c
+			smaller.Faults = slices.Clone(c.Faults)
+			t := field(&smaller)
+			if *t <= floor {
 				return
 			}
-			*t = max((*t / 2).Truncate(100*time.Millisecond), least)
-			if !try(less) {
+			*t = max((*t / 2).Truncate(100*time.Millisecond), floor)
+			if !try(smaller) {
 				return
 			}
 		}
 	}
-	if less := c; c.After > 2*electionGap { // start with the reductions that speed up all later attempts
-		less.After = 2 * electionGap
-		try(less)
+	if smaller := c; c.After > 2*electionGap { // start with the reductions that speed up all later attempts
+		smaller.After = 2 * electionGap
+		try(smaller)
 	}
 	if c.longestGap() > electionGap {
-		try(c.closer(electionGap))
+		try(c.withMaxGap(electionGap))
 	}
 	// State that carries over from one plan to a later one is mostly on disk, so try the last fault with only one
 	// earlier restart. These attempts are quick.
 	for i := len(c.Faults) - 2; i >= 0 && len(c.Faults) > 3; i-- {
 		if pair := c; c.Faults[i].restarts() {
 			pair.Faults = []Fault{c.Faults[i], c.Faults[len(c.Faults)-1]}
-			try(pair.closer(2 * electionGap))
+			try(pair.withMaxGap(2 * electionGap))
 		}
 	}
 	remove := func(n int) {
 		for i := 0; i < len(c.Faults) && failed == nil; {
-			if !try(c.without(i, n)) {
+			if !try(c.withoutFaults(i, n)) {
 				i += n
 			}
 		}
@@ -142,37 +142,37 @@ func Shrink(c Case, still Fails) ([]Case, error) {
 	remove(1) // try again, because an earlier step may have been rejected wrongly
 	for i := range c.Faults {
 		for _, simpler := range simplifications {
-			less := c
-			less.Faults = slices.Clone(c.Faults)
-			less.Faults[i] = simpler(c.Faults[i])
-			if less.Faults[i] != c.Faults[i] {
-				try(less)
+			smaller := c
+			smaller.Faults = slices.Clone(c.Faults)
+			smaller.Faults[i] = simpler(c.Faults[i])
+			if smaller.Faults[i] != c.Faults[i] {
+				try(smaller)
 			}
 		}
 	}
 	for i := len(c.Settings) - 1; i >= 0; i-- {
-		less := c
-		less.Settings = slices.Delete(slices.Clone(c.Settings), i, i+1)
-		try(less)
+		smaller := c
+		smaller.Settings = slices.Delete(slices.Clone(c.Settings), i, i+1)
+		try(smaller)
 	}
-	for less := c; c.resizable() && len(c.Nodes.Replicas()) > 3; {
-		less.Nodes = Numbered(len(c.Nodes.Replicas()) - 2)
-		if !try(less) {
+	for smaller := c; c.resizable() && len(c.Nodes.Replicas()) > 3; {
+		smaller.Nodes = Numbered(len(c.Nodes.Replicas()) - 2)
+		if !try(smaller) {
 			break
 		}
 	}
 	for i := range c.Faults {
-		shorten(shortest, func(c *Case) *time.Duration { return &c.Faults[i].For })
+		shorten(minFaultLength, func(c *Case) *time.Duration { return &c.Faults[i].For })
 		shorten(0, func(c *Case) *time.Duration { return &c.Faults[i].At })
 	}
 	shorten(time.Second, func(c *Case) *time.Duration { return &c.After })
-	for less := c; c.Rate > 50; {
-		less.Rate = c.Rate / 2
-		if !try(less) {
+	for smaller := c; c.Rate > 50; {
+		smaller.Rate = c.Rate / 2
+		if !try(smaller) {
 			break
 		}
 	}
-	return all, failed
+	return steps, failed
 }
 
 // Confirm measures the failure rate of the last case. If it never fails, an earlier step was wrongly accepted, so
@@ -187,12 +187,12 @@ func Confirm(cases []Case, tries int, fails Fails) (c Case, r Rate, err error) {
 }
 
 // Comment returns the header comment of a finding's scenario file, with its failure rates.
-func Comment(command, what string, r Rate, cut []Step) string {
-	text := fmt.Sprintf("Found by brownout %s: %s\n\nFailure rate: %s.", command, what, r)
+func Comment(command, kind string, r Rate, curve []Step) string {
+	text := fmt.Sprintf("Found by brownout %s: %s\n\nFailure rate: %s.", command, kind, r)
 	if r.N == 0 {
-		text = fmt.Sprintf("Found by brownout %s: %s\n\nThe failure rate was not measured.", command, what)
+		text = fmt.Sprintf("Found by brownout %s: %s\n\nThe failure rate was not measured.", command, kind)
 	}
-	for _, s := range cut[:max(0, len(cut)-1)] {
+	for _, s := range curve[:max(0, len(curve)-1)] {
 		text += fmt.Sprintf("\nCut after %s: fails in %d of %d.", cmp.Or(s.Last, "no fault"), s.Failed, s.Tries)
 	}
 	return text

@@ -15,23 +15,23 @@ import (
 
 // TestShrinkRemovesIrrelevantFaults shrinks a run of several plans. The run fails at a given rate if it has two
 // specific faults of sufficient length, one specific setting, and enough load after the faults.
-func TestShrinkFindsWhatMatters(t *testing.T) {
+func TestShrinkRemovesIrrelevantFaults(t *testing.T) {
 	for _, tt := range []struct {
 		rate float64
 		// minimum number of results, out of 100, without an irrelevant fault; at rate 1 they must also be minimal
 		// otherwise
-		right int
-		tries int // upper bound on the average number of tries
+		correct int
+		tries   int // upper bound on the average number of tries
 	}{
 		{1, 100, 70},
 		{0.5, 85, 200},
 		{0.2, 80, 600},
 	} {
-		right, tries := 0, 0
+		correct, tries := 0, 0
 		for n := range 100 {
 			r := seed.Stream(uint64(n), "flaky")
 			s := NewSession(Case{Nodes: Numbered(5), Rate: 400, Settings: []Setting{{"a=1"}, {"b=2"}, {"c=3"}}},
-				NewGenerator(uint64(n), Numbered(5), anything).Draw(0, 6, Coverage{}))
+				NewGenerator(uint64(n), Numbered(5), supportsAll).Draw(0, 6, Coverage{}))
 			one, two := 2, len(s.Faults)-2
 			s.Faults[one] = Fault{At: s.Faults[one].At, For: 2 * time.Second, Kind: "one"}
 			s.Faults[two] = Fault{At: s.Faults[two].At, For: 2 * time.Second, Kind: "two"}
@@ -50,46 +50,46 @@ func TestShrinkFindsWhatMatters(t *testing.T) {
 			}
 			c := all[len(all)-1]
 			if len(c.Faults) == 2 && (tt.rate < 1 || len(c.Settings) == 1 && len(c.Nodes) == 3 && c.Faults[0].For <= time.Second && c.Rate <= 50) {
-				right++
+				correct++
 			}
 		}
-		t.Logf("rate %v: %d of 100 without a needless fault, %d tries on average", tt.rate, right, tries/100)
-		if right < tt.right || tries/100 > tt.tries {
-			t.Errorf("rate %v: %d of 100 without a needless fault, want %d; %d tries, want at most %d", tt.rate, right, tt.right, tries/100, tt.tries)
+		t.Logf("rate %v: %d of 100 without a needless fault, %d tries on average", tt.rate, correct, tries/100)
+		if correct < tt.correct || tries/100 > tt.tries {
+			t.Errorf("rate %v: %d of 100 without a needless fault, want %d; %d tries, want at most %d", tt.rate, correct, tt.correct, tries/100, tt.tries)
 		}
 	}
 }
 
-func TestShrinkKeepsWhatItHas(t *testing.T) {
-	s := NewSession(Case{Nodes: Numbered(3)}, NewGenerator(1, Numbered(3), anything).Draw(0, 6, Coverage{}))
-	left, over := 4, errors.New("time is over")
+func TestShrinkReturnsPartialResultAfterError(t *testing.T) {
+	s := NewSession(Case{Nodes: Numbered(3)}, NewGenerator(1, Numbered(3), supportsAll).Draw(0, 6, Coverage{}))
+	left, errTimeout := 4, errors.New("time is over")
 	all, err := Shrink(s.Case, func(Case) (bool, error) {
 		if left--; left < 0 {
-			return true, over
+			return true, errTimeout
 		}
 		return true, nil
 	})
 	c := all[len(all)-1]
-	if !errors.Is(err, over) || len(c.Faults) == 0 || len(c.Faults) >= len(s.Faults) {
+	if !errors.Is(err, errTimeout) || len(c.Faults) == 0 || len(c.Faults) >= len(s.Faults) {
 		t.Errorf("%d of %d faults are left, %v", len(c.Faults), len(s.Faults), err)
 	}
 }
 
 // If shrinking went too far, Confirm must return an earlier case that does fail.
-func TestConfirmGoesBack(t *testing.T) {
+func TestConfirmFallsBackToEarlierCase(t *testing.T) {
 	cases := []Case{{Rate: 400}, {Rate: 200}, {Rate: 100}, {Rate: 50}, {Rate: 25}}
 	for _, tt := range []struct {
-		name  string
-		least int // lowest rate, in operations per second, at which the case fails
-		want  int
-		hits  int
+		name    string
+		minRate int // lowest rate, in operations per second, at which the case fails
+		want    int
+		hits    int
 	}{
 		{"the smallest fails", 25, 25, 3},
 		{"two steps were wrong", 100, 100, 3},
 		{"only the first fails", 300, 400, 3},
 		{"it does not fail again", 500, 400, 0},
 	} {
-		c, r, err := Confirm(cases, 3, func(c Case) (bool, error) { return c.Rate >= tt.least, nil })
+		c, r, err := Confirm(cases, 3, func(c Case) (bool, error) { return c.Rate >= tt.minRate, nil })
 		if err != nil || c.Rate != tt.want || r != (Rate{Hits: tt.hits, N: 3}) {
 			t.Errorf("%s: %d a second, %v, %v; want %d", tt.name, c.Rate, r, err, tt.want)
 		}
@@ -105,7 +105,7 @@ func TestReproduce(t *testing.T) {
 		rate Rate
 	}{
 		{"the first that fails", 2, 2, Rate{Hits: 2, N: 4}},
-		{"none fails", 9, 3, Rate{N: 4 * rounds}},
+		{"none fails", 9, 3, Rate{N: 4 * maxReproduceRounds}},
 	} {
 		n := 0
 		c, r, err := Reproduce(cases, 4, func(c Case) (bool, error) { n++; return len(c.Nodes) >= tt.from && n%2 == 0, nil })
@@ -116,9 +116,9 @@ func TestReproduce(t *testing.T) {
 }
 
 // The formatted scenario file must describe the same scenario as the one that was run.
-func TestFileIsTheScenario(t *testing.T) {
+func TestCaseFileParsesToTheSameScenario(t *testing.T) {
 	settings, _ := Variant("kvserver", 0)
-	s := NewSession(Case{Nodes: Numbered(3), Rate: 300, Settings: settings}, NewGenerator(3, Numbered(3), anything).Draw(0, 2, Coverage{}))
+	s := NewSession(Case{Nodes: Numbered(3), Rate: 300, Settings: settings}, NewGenerator(3, Numbered(3), supportsAll).Draw(0, 2, Coverage{}))
 	want, source, err := scenarios.Load(scenarios.Hunted, append(s.Set(nil), "name=found-1"))
 	if err != nil {
 		t.Fatal(err)
@@ -146,7 +146,7 @@ func TestFileIsTheScenario(t *testing.T) {
 	}
 }
 
-func TestFaultsMoveTogether(t *testing.T) {
+func TestWithMaxGapAndWithoutFaultsCloseGaps(t *testing.T) {
 	const s = time.Second
 	c := Case{Faults: []Fault{{At: 0, For: 3 * s}, {At: s, For: s}, {At: 9 * s, For: s}, {At: 16 * s, For: s}}}
 	for _, tt := range []struct {
@@ -154,9 +154,9 @@ func TestFaultsMoveTogether(t *testing.T) {
 		got  Case
 		want []time.Duration
 	}{
-		{"closer", c.closer(s), []time.Duration{0, s, 4 * s, 6 * s}},
-		{"without the first two", c.without(0, 2), []time.Duration{0, 7 * s}},
-		{"without one in the middle", c.without(2, 1), []time.Duration{0, s, 9 * s}},
+		{"closer", c.withMaxGap(s), []time.Duration{0, s, 4 * s, 6 * s}},
+		{"without the first two", c.withoutFaults(0, 2), []time.Duration{0, 7 * s}},
+		{"without one in the middle", c.withoutFaults(2, 1), []time.Duration{0, s, 9 * s}},
 	} {
 		if !slices.EqualFunc(tt.got.Faults, tt.want, func(f Fault, at time.Duration) bool { return f.At == at }) {
 			t.Errorf("%s: %v, want them at %v", tt.name, tt.got.Faults, tt.want)
@@ -164,8 +164,8 @@ func TestFaultsMoveTogether(t *testing.T) {
 	}
 }
 
-func TestAFoundScenarioFindsItsProgram(t *testing.T) {
-	got := moved([]byte(`{command: ./replay.go --data ./absent, client: [go, "../hunt/case.go"]}`), ".", "hunts/1")
+func TestRebasePathsRewritesOnlyExistingRelativePaths(t *testing.T) {
+	got := rebasePaths([]byte(`{command: ./replay.go --data ./absent, client: [go, "../hunt/case.go"]}`), ".", "hunts/1")
 	if want := `{command: ../../replay.go --data ./absent, client: [go, "../../case.go"]}`; string(got) != want {
 		t.Errorf("%s\nwant %s", got, want)
 	}

@@ -61,7 +61,7 @@ func splitTime(events []run.Event, began, ended int64) (s TimeSplit) {
 	state := runState{faults: map[string]run.Event{}, starting: map[string]bool{}, leaderless: map[int]bool{}}
 	byTime := func(a, b run.Event) int { return cmp.Compare(a.T, b.T) }
 	for _, e := range slices.SortedStableFunc(slices.Values(events[loads:]), byTime) {
-		spend(state.part(&s), e.T)
+		spend(state.currentPart(&s), e.T)
 		if e.Type == run.RunEnded {
 			break
 		}
@@ -80,7 +80,7 @@ type runState struct {
 }
 
 // currentPart returns the field of s toward which time counts in this state.
-func (r *runState) part(s *TimeSplit) *time.Duration {
+func (r *runState) currentPart(s *TimeSplit) *time.Duration {
 	switch {
 	case r.loadEnded:
 		return &s.Checks

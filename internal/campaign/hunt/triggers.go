@@ -25,22 +25,22 @@ func (o FileOp) params() string {
 }
 
 // defaultFileOps holds the operations that any store performs. A hunt can target them before its first run has ended.
-var anyStore = []FileOp{{Op: "fsync"}, {Op: "write"}}
+var defaultFileOps = []FileOp{{Op: "fsync"}, {Op: "write"}}
 
 const (
 	triggerWait = 2 * time.Second
 	// minFrequentCalls is the number of calls during one process lifetime from which a kind of operation is frequent
 	// enough for a trigger.
-	frequent   = 10
-	maxFileOps = 200
+	minFrequentCalls = 10
+	maxFileOps       = 200
 )
 
 // UseTriggers makes the generator inject about a third of its main faults at a file operation, and limit some disk
 // faults to one file or to a share of the calls. These choices use a separate random stream, as actions do.
 func (d *Generator) UseTriggers() {
 	on := "on: " + d.replicas[0]
-	d.triggers = d.can(Fault{
-		For: shortest, Kind: "process.pause", Params: on + ", length: {for}",
+	d.useTriggers = d.supports(Fault{
+		For: minFaultLength, Kind: "process.pause", Params: on + ", length: {for}",
 		When: on + ", op: fsync", Wait: triggerWait,
 	})
 }
@@ -49,31 +49,31 @@ var (
 	opParam = regexp.MustCompile(`op: \w+`)
 	onParam = regexp.MustCompile(`^on: [^,]+`)
 	// narrowingParams matches the parameters that [Generator.withTrigger] adds to a disk fault.
-	narrowing = regexp.MustCompile(`, file: ".*"|, percent: \d+%$`)
+	narrowingParams = regexp.MustCompile(`, file: ".*"|, percent: \d+%$`)
 )
 
 // canNarrow reports whether a kind of fault can be limited to a file or to a share of the calls.
-func narrows(kind string) bool { return kind == "disk.delay" || kind == "disk.hang" }
+func canNarrow(kind string) bool { return kind == "disk.delay" || kind == "disk.hang" }
 
 // withTrigger returns p, in which it randomly narrows the main fault to certain calls or gives it a trigger.
-func (d *Generator) withEvent(r sampler, p Plan) Plan {
-	if !d.triggers {
+func (d *Generator) withTrigger(r sampler, p Plan) Plan {
+	if !d.useTriggers {
 		return p
 	}
-	ops := slices.Concat(anyStore, d.FileOps)
+	ops := slices.Concat(defaultFileOps, d.FileOps)
 	p.Faults = slices.Clone(p.Faults)
 	main := &p.Faults[p.Main]
-	change := func(to func(*Fault)) {
+	change := func(modify func(*Fault)) {
 		f := *main
-		to(&f)
-		if d.can(f) {
+		modify(&f)
+		if d.supports(f) {
 			*main = f
 		}
 	}
-	if narrows(main.Kind) && r.IntN(2) == 0 {
+	if canNarrow(main.Kind) && r.IntN(2) == 0 {
 		change(func(f *Fault) { f.Params = opParam.ReplaceAllLiteralString(f.Params, ops[r.IntN(len(ops))].params()) })
 	}
-	if narrows(main.Kind) && r.IntN(3) == 0 {
+	if canNarrow(main.Kind) && r.IntN(3) == 0 {
 		change(func(f *Fault) { f.Params += r.fill(", percent: {5..50}%", "") })
 	}
 	if r.IntN(3) == 0 {
@@ -87,10 +87,10 @@ func (d *Generator) withEvent(r sampler, p Plan) Plan {
 }
 
 // mergeFrequentOps returns the known operations together with the frequent operations among seen, sorted.
-func withFrequent(known []FileOp, seen []run.FileOp) []FileOp {
+func mergeFrequentOps(known []FileOp, seen []run.FileOp) []FileOp {
 	known = slices.Clone(known)
 	for _, s := range seen {
-		if op := (FileOp{s.Op, s.File}); s.Count >= frequent && len(known) < maxFileOps && !slices.Contains(known, op) {
+		if op := (FileOp{s.Op, s.File}); s.Count >= minFrequentCalls && len(known) < maxFileOps && !slices.Contains(known, op) {
 			known = append(known, op)
 		}
 	}
@@ -108,8 +108,8 @@ var simplifications = []func(Fault) Fault{
 		return f
 	},
 	func(f Fault) Fault {
-		if narrows(f.Kind) {
-			f.Params = narrowing.ReplaceAllString(f.Params, "")
+		if canNarrow(f.Kind) {
+			f.Params = narrowingParams.ReplaceAllString(f.Params, "")
 		}
 		return f
 	},

@@ -12,9 +12,9 @@ import (
 
 // TestTriggersChangeOnlyTheMainFault also checks that the shrinking simplifications undo those changes.
 func TestTriggersChangeOnlyTheMainFault(t *testing.T) {
-	plain, with := NewGenerator(1, Numbered(3), anything), NewGenerator(1, Numbered(3), anything)
+	plain, with := NewGenerator(1, Numbered(3), supportsAll), NewGenerator(1, Numbered(3), supportsAll)
 	with.UseTriggers()
-	with.FileOps = withFrequent(nil, []run.FileOp{
+	with.FileOps = mergeFrequentOps(nil, []run.FileOp{
 		{Op: "rename", File: "*.snap", Count: 50},
 		{Op: "mkdir", File: "rare", Count: 1},
 	})
@@ -35,13 +35,13 @@ func TestTriggersChangeOnlyTheMainFault(t *testing.T) {
 	}
 	for _, want := range []string{`file: "*.snap", hold: after`, `op: rename, file: "*.snap", add`, "%}}"} {
 		i := slices.IndexFunc(drawn, func(f Fault) bool {
-			return strings.Contains(f.String(), want) && (f.When != "" || narrows(f.Kind))
+			return strings.Contains(f.String(), want) && (f.When != "" || canNarrow(f.Kind))
 		})
 		if i < 0 {
 			t.Fatalf("no fault has %s", want)
 		}
 		if _, _, err := scenarios.Load(scenarios.Hunted,
-			Case{Nodes: Numbered(3), Before: before, Faults: drawn[i : i+1]}.Set(nil)); err != nil {
+			Case{Nodes: Numbered(3), Before: warmupTime, Faults: drawn[i : i+1]}.Set(nil)); err != nil {
 			t.Error(err)
 		}
 	}
@@ -50,7 +50,7 @@ func TestTriggersChangeOnlyTheMainFault(t *testing.T) {
 	}
 }
 
-func TestOutcomeOfAnotherWorkload(t *testing.T) {
+func TestOutcomeWithOverriddenWorkload(t *testing.T) {
 	for verdict, want := range map[run.Verdict]Outcome{
 		run.Pass:         {Kept: true, At: atEnd},
 		run.Inconclusive: {At: atEnd},
@@ -63,7 +63,7 @@ func TestOutcomeOfAnotherWorkload(t *testing.T) {
 			Verdict:    verdict,
 			Violations: []run.Conflict{{Label: "reordered", At: 7}},
 		}}}
-		if got := (Case{Load: clients, Expect: keyValue, Workload: "watch"}).OutcomeOf(res, nil); got != want {
+		if got := (Case{Load: builtinLoad, Expect: keyValueExpect, Workload: "watch"}).OutcomeOf(res, nil); got != want {
 			t.Errorf("%s: %+v, want %+v", verdict, got, want)
 		}
 	}
