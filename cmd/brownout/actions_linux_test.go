@@ -11,7 +11,7 @@ import (
 )
 
 // All actions are due at the same time and run in sequence. The last one is rejected, which makes the run inconclusive.
-func TestActionsAreVerifiedAndChecksFollowTheMembers(t *testing.T) {
+func TestActionsAreVerifiedAndChecksUseFinalMembership(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, `version: 1

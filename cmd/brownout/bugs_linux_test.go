@@ -42,7 +42,7 @@ var plantedBugs = []struct {
 }
 
 // failureLabels returns the distinct labels of the failures that a run reported.
-func seen(res run.Result) (out []string) {
+func failureLabels(res run.Result) (out []string) {
 	add := func(label string) {
 		if !slices.Contains(out, label) {
 			out = append(out, label)
@@ -71,9 +71,9 @@ func seen(res run.Result) (out []string) {
 // runs, once and with its bug.
 func TestPlantedBugs(t *testing.T) {
 	needs.Host(t, needs.Root)
-	clean, _ := strconv.Atoi(os.Getenv("BROWNOUT_BUGS"))
+	runsWithoutBug, _ := strconv.Atoi(os.Getenv("BROWNOUT_BUGS"))
 	bugs := plantedBugs
-	if clean == 0 {
+	if runsWithoutBug == 0 {
 		t.Parallel()
 		bugs = bugs[:1]
 	}
@@ -81,22 +81,22 @@ func TestPlantedBugs(t *testing.T) {
 	fmt.Fprintln(table, "BUG\tSCENARIO\tCAUGHT\tAS\tSEEN AFTER\tRUN TOOK\tCLEAN WITHOUT IT")
 	for _, bug := range bugs {
 		t.Run(bug.name, func(t *testing.T) {
-			res, took := runBug(t, bug.name)
-			got := seen(res)
+			res, took := runBugScenario(t, bug.name)
+			got := failureLabels(res)
 			caught := slices.ContainsFunc(got, func(l string) bool { return slices.Contains(bug.labels, l) }) && (res.ExitCode == 3 || res.ExitCode == 1)
 			if !caught {
 				t.Errorf("%s: %s %v, want one of %v: %s", bug.name, res.Verdict, got, bug.labels, res.Why)
 			}
 			passed := 0
-			for range clean {
-				if res, _ := runBug(t, bug.name, "--set", "target.config.bug=none"); res.Verdict == run.Pass {
+			for range runsWithoutBug {
+				if res, _ := runBugScenario(t, bug.name, "--set", "target.config.bug=none"); res.Verdict == run.Pass {
 					passed++
 				} else {
-					t.Errorf("%s without its bug: %s %v: %s", bug.name, res.Verdict, seen(res), res.Why)
+					t.Errorf("%s without its bug: %s %v: %s", bug.name, res.Verdict, failureLabels(res), res.Why)
 				}
 			}
 			fmt.Fprintf(table, "%s\tbug-%s\t%s\t%s\t%s\t%.1f s\t%d of %d\n", bug.name, bug.name, map[bool]string{true: "yes", false: "no"}[caught],
-				strings.Join(got, ", "), seenAfter(res), took.Seconds(), passed, clean)
+				strings.Join(got, ", "), detectionTime(res), took.Seconds(), passed, runsWithoutBug)
 		})
 	}
 	fmt.Println()
@@ -106,14 +106,14 @@ func TestPlantedBugs(t *testing.T) {
 }
 
 // detectionTime formats the time from the first operation until a violation stopped the run.
-func seenAfter(res run.Result) string {
+func detectionTime(res run.Result) string {
 	if st := res.Stopped; st != nil {
 		return fmt.Sprintf("%.2f s", float64(st.Returned+st.StoppedIn)/1e9)
 	}
 	return "its end"
 }
 
-func runBug(t *testing.T, name string, args ...string) (run.Result, time.Duration) {
+func runBugScenario(t *testing.T, name string, args ...string) (run.Result, time.Duration) {
 	t.Helper()
 	began := time.Now()
 	stdout, stderr, _ := brownoutIn(t, t.TempDir(), append([]string{"run", "bug-" + name, "--out", "r", "-o", "json"}, args...)...)
@@ -125,10 +125,10 @@ func runBug(t *testing.T, name string, args ...string) (run.Result, time.Duratio
 }
 
 // Every planted bug of kvserver must be in plantedBugs, and must have a scenario named after it.
-func TestEveryBugHasItsScenario(t *testing.T) {
-	var sought, listed []string
+func TestEveryPlantedBugHasAScenario(t *testing.T) {
+	var tested, listed []string
 	for _, b := range plantedBugs {
-		sought = append(sought, b.name)
+		tested = append(tested, b.name)
 	}
 	for _, e := range scenarios.ListBugs() {
 		listed = append(listed, strings.TrimPrefix(e.Name, "bug-"))
@@ -137,9 +137,9 @@ func TestEveryBugHasItsScenario(t *testing.T) {
 			t.Errorf("%s: named %q, with the bug %q, %v", e.Name, s.Name, s.Target.Config["bug"], err)
 		}
 	}
-	slices.Sort(sought)
+	slices.Sort(tested)
 	all := slices.Sorted(slices.Values(kvserver.Bugs))
-	if !slices.Equal(sought, all) || !slices.Equal(listed, all) {
-		t.Errorf("bugs %v, sought %v, scenarios %v", all, sought, listed)
+	if !slices.Equal(tested, all) || !slices.Equal(listed, all) {
+		t.Errorf("bugs %v, sought %v, scenarios %v", all, tested, listed)
 	}
 }

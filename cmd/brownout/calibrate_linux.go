@@ -36,8 +36,8 @@ func calibrate(ctx context.Context, families []string, format string) error {
 		families = nil
 	}
 	began := time.Now()
-	before := loadAverage()
-	rows, err := faults.Calibrate(ctx, self, families)
+	loadBefore := loadAverage()
+	rows, err := faults.Calibrate(ctx, selfExe, families)
 	if rows == nil && err != nil { // nothing was measured, so print no table
 		return err
 	}
@@ -47,22 +47,22 @@ func calibrate(ctx context.Context, families []string, format string) error {
 	case markdown && err != nil: // do not generate a page from incomplete results
 		return err
 	case markdown:
-		return calibrationPage(o.out, rows, began, before)
+		return writeCalibrationPage(o.out, rows, began, loadBefore)
 	}
 	w := tabwriter.NewWriter(o.out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "FAULT\tPROVIDER\tREQUESTED\tMEASURED (P50)\tP99\tSIGMA\tN\tERROR\tSTOLEN\tINJECT\tHEAL\tVERDICT")
 	for _, r := range rows {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%d\t%s\t%.0f %%\t%s\t%s\t%s\n", r.Kind, r.Provider, r.Requested, r.MeasuredP50, r.MeasuredP99, r.Sigma, r.N,
-			errorOf(r), r.StolenPct, change(r.InjectNS, r.InjectUpNS), change(r.HealNS, r.HealUpNS), strings.TrimSpace(r.Verdict+" "+r.Why+" "+r.Cure))
+			formatErrorPct(r), r.StolenPct, formatStepTime(r.InjectNS, r.InjectUpNS), formatStepTime(r.HealNS, r.HealUpNS), strings.TrimSpace(r.Verdict+" "+r.Why+" "+r.Cure))
 	}
 	return errors.Join(err, w.Flush())
 }
 
-func millis(ns int64) string { return fmt.Sprintf("%.2f ms", float64(ns)/1e6) }
+func formatMillis(ns int64) string { return fmt.Sprintf("%.2f ms", float64(ns)/1e6) }
 
 // formatErrorPct formats the relative error of a fault's intensity. If the intensity is a percentage, the standard
 // error of the measurement follows in parentheses.
-func errorOf(r faults.Row) string {
+func formatErrorPct(r faults.Row) string {
 	s := fmt.Sprintf("%+.2f %%", r.ErrorPct)
 	if r.SigmaPct > 0 {
 		s += fmt.Sprintf(" (%.1f %%)", r.SigmaPct)
@@ -72,11 +72,11 @@ func errorOf(r faults.Row) string {
 
 // formatStepTime formats the duration of an injection or a heal, ns. If the step started the target, the startup time
 // up is shown separately, after a "+".
-func change(ns, up int64) string {
+func formatStepTime(ns, up int64) string {
 	if up == 0 {
-		return millis(ns)
+		return formatMillis(ns)
 	}
-	return millis(ns-up) + " + " + millis(up)
+	return formatMillis(ns-up) + " + " + formatMillis(up)
 }
 
 // loadAverage returns the one-minute load average, or "?" if it cannot be read.
@@ -87,7 +87,7 @@ func loadAverage() string {
 
 // writeCalibrationPage writes rows as a Markdown page: the host and the date, the table, and the rows that miss the
 // accuracy goals.
-func calibrationPage(w io.Writer, rows []faults.Row, began time.Time, before string) error {
+func writeCalibrationPage(w io.Writer, rows []faults.Row, began time.Time, loadBefore string) error {
 	var u unix.Utsname
 	if err := unix.Uname(&u); err != nil {
 		return fmt.Errorf("name the kernel: %w", err)
@@ -112,23 +112,23 @@ Host:
 | fault | provider | requested | measured, p50 | p99 | sigma | n | error | stolen | inject | heal |
 |---|---|---|---|---|---|---|---|---|---|---|
 `, faults.GoalPct, faults.GoalTime, faults.GoalPausePct, faults.GoalPauseTime, faults.GoalChange, faults.CalmPct, unix.ByteSliceToString(u.Release[:]), runtime.GOARCH, runtime.NumCPU(),
-		began.UTC().Format(time.RFC3339), time.Since(began).Round(time.Second), before, loadAverage(), version)
+		began.UTC().Format(time.RFC3339), time.Since(began).Round(time.Second), loadBefore, loadAverage(), version)
 	var errs []float64
-	var missed, unshown, absent []string
+	var missed, inconclusive, unavailable []string
 	for _, r := range rows {
 		if r.Verdict == faults.RowUnavailable {
-			absent = append(absent, fmt.Sprintf("- %s: %s", r.Kind, cell(r.Why)))
+			unavailable = append(unavailable, fmt.Sprintf("- %s: %s", r.Kind, markdownCell(r.Why)))
 			continue
 		}
 		errs = append(errs, math.Abs(r.ErrorPct))
-		fmt.Fprintf(w, "| %s | %s | %s | %s | %s | %s | %d | %s | %.0f %% | %s | %s |\n", r.Kind, r.Provider, cell(r.Requested), cell(r.MeasuredP50), cell(r.MeasuredP99),
-			cell(r.Sigma), r.N, errorOf(r), r.StolenPct, change(r.InjectNS, r.InjectUpNS), change(r.HealNS, r.HealUpNS))
+		fmt.Fprintf(w, "| %s | %s | %s | %s | %s | %s | %d | %s | %.0f %% | %s | %s |\n", r.Kind, r.Provider, markdownCell(r.Requested), markdownCell(r.MeasuredP50), markdownCell(r.MeasuredP99),
+			markdownCell(r.Sigma), r.N, formatErrorPct(r), r.StolenPct, formatStepTime(r.InjectNS, r.InjectUpNS), formatStepTime(r.HealNS, r.HealUpNS))
 		if why := r.Missed(); why != "" {
-			line := fmt.Sprintf("- %s %s: %s. %s", r.Kind, cell(r.Requested), why, cell(r.Why))
+			line := fmt.Sprintf("- %s %s: %s. %s", r.Kind, markdownCell(r.Requested), why, markdownCell(r.Why))
 			missed = append(missed, strings.TrimSpace(line))
 		}
 		if why := r.Unshown(); why != "" {
-			unshown = append(unshown, fmt.Sprintf("- %s %s: %s.", r.Kind, cell(r.Requested), why))
+			inconclusive = append(inconclusive, fmt.Sprintf("- %s %s: %s.", r.Kind, markdownCell(r.Requested), why))
 		}
 	}
 	slices.Sort(errs)
@@ -136,17 +136,19 @@ Host:
 		fmt.Fprintf(w, "\n%d rows; absolute error p50 %.2f %%, p90 %.2f %%.\n",
 			len(errs), errs[len(errs)/2], errs[len(errs)*9/10])
 	}
-	list(w, "Rows that miss a goal", missed)
-	list(w, "Inconclusive rows", unshown)
-	list(w, "Not available on this host", absent)
+	writeListSection(w, "Rows that miss a goal", missed)
+	writeListSection(w, "Inconclusive rows", inconclusive)
+	writeListSection(w, "Not available on this host", unavailable)
 	return nil
 }
 
-func list(w io.Writer, title string, items []string) {
+func writeListSection(w io.Writer, title string, items []string) {
 	if len(items) > 0 {
 		fmt.Fprintf(w, "\n## %s\n\n%s\n", title, strings.Join(items, "\n"))
 	}
 }
 
 // markdownCell replaces the line breaks and pipes in s, so that it fits in a cell of a Markdown table.
-func cell(s string) string { return strings.ReplaceAll(strings.Join(strings.Fields(s), " "), "|", "/") }
+func markdownCell(s string) string {
+	return strings.ReplaceAll(strings.Join(strings.Fields(s), " "), "|", "/")
+}

@@ -31,7 +31,7 @@ type checkOptions struct {
 	format, model string
 	init          string
 	isolation     string
-	explain       string          // output directory for the diagrams of conflicts
+	explainDir    string          // output directory for the diagrams of conflicts
 	history       foreign.Options // parsed from the flags format, model, init and isolation
 	details       bool
 	assume        []string
@@ -100,7 +100,7 @@ With several files, the precedence is 2, 3, 4, 0.`,
 			"serializable (default) or strict-serializable")
 	f.StringSliceVar(&opt.assume, "assume", nil,
 		"`facts` that a history does not record: no-faults, consecutive-revisions, all-compactions, negative-balances")
-	f.StringVar(&opt.explain, "explain", "",
+	f.StringVar(&opt.explainDir, "explain", "",
 		"output `directory` for each conflict's operations and diagrams; one subdirectory per input if "+
 			"there are several")
 	f.StringVar(&opt.init, "init", "", "initial value of a cas-register (nil for none), or total of a bank")
@@ -114,31 +114,31 @@ func check(ctx context.Context, args []string, opt checkOptions) error {
 		return err
 	}
 	o.term.Details = opt.details
-	checking.Store(true)
+	onlyChecking.Store(true)
 	checker.LimitMemory()
 	var sources []foreign.Source
 	for _, arg := range args {
 		sources = append(sources, sourcesOf(arg, opt.history.Format)...)
 	}
 	var all []checkResult
-	pictures := opt.explain
+	explainRoot := opt.explainDir
 	for i, src := range sources {
-		if pictures != "" && len(sources) > 1 { // each input gets its own subdirectory
-			opt.explain = filepath.Join(pictures, fmt.Sprintf("%d-%s", i+1, filepath.Base(src.Path)))
+		if explainRoot != "" && len(sources) > 1 { // each input gets its own subdirectory
+			opt.explainDir = filepath.Join(explainRoot, fmt.Sprintf("%d-%s", i+1, filepath.Base(src.Path)))
 		}
-		one, err := promptly(ctx, grace, func() (checkResult, error) { return checkSource(ctx, o, src, opt) })
+		result, err := callInterruptibly(ctx, interruptGrace, func() (checkResult, error) { return checkSource(ctx, o, src, opt) })
 		if cause := context.Cause(ctx); cause != nil {
 			return cause
 		}
 		if err != nil {
-			fmt.Fprintln(o.talk, "brownout:", plainly(err))
+			fmt.Fprintln(o.diag, "brownout:", plainErrorMessage(err))
 			if i == len(sources)-1 {
-				fmt.Fprintln(o.talk, "See: brownout check --help")
+				fmt.Fprintln(o.diag, "See: brownout check --help")
 			}
-			one = checkResult{code: exitUsage}
+			result = checkResult{code: exitUsage}
 		}
-		one.name = src.Path
-		all = append(all, one)
+		result.name = src.Path
+		all = append(all, result)
 	}
 	return concludeChecks(o, all)
 }
@@ -153,9 +153,9 @@ type checkResult struct {
 // concludeChecks prints the overall verdict, unless it is already the last output, and returns the exit code.
 func concludeChecks(o *output, all []checkResult) error {
 	worst := all[0]
-	for _, one := range all {
-		if worstCode(worst.code, one.code) != worst.code {
-			worst = one
+	for _, result := range all {
+		if worstCode(worst.code, result.code) != worst.code {
+			worst = result
 		}
 	}
 	verdict := "error"
@@ -176,37 +176,37 @@ func concludeChecks(o *output, all []checkResult) error {
 	if !o.json && worst.code != exitUsage && (len(all) > 1 || !worst.printed) {
 		_ = o.term.Conclusion(o.out, verdict, subject, worst.code, reason) // stdoutFile records write errors
 	} else if len(all) > 1 && worst.code == exitUsage {
-		_ = text.Terminal{}.Conclusion(o.talk, verdict, subject, worst.code, reason)
+		_ = text.Terminal{}.Conclusion(o.diag, verdict, subject, worst.code, reason)
 	}
 	if worst.code != 0 {
-		return &silent{worst.code}
+		return &silentError{worst.code}
 	}
 	return nil
 }
 
 // interruptGrace is how long an interrupted check may take to return, so that it leaves no file half written.
-const grace = 300 * time.Millisecond
+const interruptGrace = 300 * time.Millisecond
 
 // callInterruptibly calls do and returns its result. Once ctx has ended, it waits for at most grace, because a check
 // can be busy for long without looking at ctx, for example while it sorts ten million operations.
-func promptly[T any](ctx context.Context, grace time.Duration, do func() (T, error)) (none T, err error) {
+func callInterruptibly[T any](ctx context.Context, grace time.Duration, do func() (T, error)) (zero T, err error) {
 	done := make(chan struct{})
-	var late T
-	var failed error
+	var result T
+	var resultErr error
 	go func() {
 		defer close(done)
-		late, failed = do()
+		result, resultErr = do()
 	}()
 	select {
 	case <-done:
-		return late, failed
+		return result, resultErr
 	case <-ctx.Done():
 	}
 	select {
 	case <-done:
-		return late, failed
+		return result, resultErr
 	case <-time.After(grace):
-		return none, context.Cause(ctx)
+		return zero, context.Cause(ctx)
 	}
 }
 
@@ -238,7 +238,7 @@ func checkSource(ctx context.Context, o *output, src foreign.Source, opt checkOp
 	opt.history.Format = foreign.Etcd
 	c, err := judge.History(ctx, r, opt.history, opt.budget)
 	if err != nil {
-		return checkResult{}, located(locate(err))
+		return checkResult{}, withFilePosition(locate(err))
 	}
 	return concludeHistory(o, src.Path, c, opt)
 }
@@ -254,14 +254,14 @@ func checkOne(ctx context.Context, o *output, arg string, opt checkOptions) (che
 			return checkResult{}, err
 		}
 		defer f.Close()
-		one, err := checkHistory(ctx, o, f, arg, opt)
+		result, err := checkHistory(ctx, o, f, arg, opt)
 		if err != nil && isYAML(arg) {
-			err = fmt.Errorf("%s: this is a scenario; validate it with: %s", arg, typed("run", arg, "--dry-run"))
+			err = fmt.Errorf("%s: this is a scenario; validate it with: %s", arg, suggestedCommand("run", arg, "--dry-run"))
 		}
-		return one, err
+		return result, err
 	}
 	dir, err := findRun(arg)
-	if st, missing := os.Stat(arg); err != nil && missing == nil && st.IsDir() {
+	if st, statErr := os.Stat(arg); err != nil && statErr == nil && st.IsDir() {
 		err = fmt.Errorf("%w; it also contains no Jepsen test (history.edn, jepsen.log) and no etcd report "+
 			"(client-N/operations.json)", err)
 	}
@@ -270,7 +270,7 @@ func checkOne(ctx context.Context, o *output, arg string, opt checkOptions) (che
 	}
 	if opt.isolation != "" {
 		return checkResult{}, fmt.Errorf("%s is a run, whose scenario sets the level; check its history with: %s", arg,
-			typed("check", filepath.Join(dir, run.HistoryFile), "--isolation", opt.isolation))
+			suggestedCommand("check", filepath.Join(dir, run.HistoryFile), "--isolation", opt.isolation))
 	}
 	if opt.history != (foreign.Options{}) {
 		return checkResult{}, fmt.Errorf("%s is a run: --format, --model and --init apply only to history files", arg)
@@ -282,12 +282,12 @@ func checkOne(ctx context.Context, o *output, arg string, opt checkOptions) (che
 	if err != nil {
 		return checkResult{}, err
 	}
-	explain(o, opt, res.Consistency, res.Faults)
-	one := checkResult{reason: res.Why, code: res.ExitCode, printed: true}
+	writeExplanations(o, opt, res.Consistency, res.Faults)
+	result := checkResult{reason: res.Why, code: res.ExitCode, printed: true}
 	if o.json {
-		return one, o.print(res.Consistency)
+		return result, o.print(res.Consistency)
 	}
-	return one, o.result(res, dir)
+	return result, o.printResult(res, dir)
 }
 
 func checkHistory(ctx context.Context, o *output, f *os.File, path string, opt checkOptions) (checkResult, error) {
@@ -298,39 +298,39 @@ func checkHistory(ctx context.Context, o *output, f *os.File, path string, opt c
 		err = judge.Whole(run.FS(filepath.Dir(path)), c.Ops)
 	}
 	if err != nil {
-		return checkResult{}, located(path, err)
+		return checkResult{}, withFilePosition(path, err)
 	}
 	return concludeHistory(o, path, c, opt)
 }
 
 // concludeHistory prints the result of checking a history, and returns its outcome.
 func concludeHistory(o *output, path string, c run.Consistency, opt checkOptions) (checkResult, error) {
-	one := checkResult{reason: text.HistoryReason(c), code: judge.ConsistencyVerdict(c).ExitCode()}
+	result := checkResult{reason: text.HistoryReason(c), code: judge.ConsistencyVerdict(c).ExitCode()}
 	c.File = path
-	explain(o, opt, c, nil)
+	writeExplanations(o, opt, c, nil)
 	if o.json {
-		return one, o.print(c)
+		return result, o.print(c)
 	}
 	err := o.term.History(o.out, path, c)
-	if err == nil && one.code == 0 && c.Format == string(foreign.Etcd) {
+	if err == nil && result.code == 0 && c.Format == string(foreign.Etcd) {
 		_, err = fmt.Fprintln(o.out, "      checked key by key; not checked: revisions, watches, atomicity across keys")
 	}
-	return one, err
+	return result, err
 }
 
 // writeExplanations writes diagrams of the violations if --explain is set. A failure to write them does not change the
 // verdict.
-func explain(o *output, opt checkOptions, c run.Consistency, faults []run.Fault) {
-	if opt.explain == "" {
+func writeExplanations(o *output, opt checkOptions, c run.Consistency, faults []run.Fault) {
+	if opt.explainDir == "" {
 		return
 	}
-	if err := text.Violations(opt.explain, c, faults); err != nil {
-		fmt.Fprintln(o.talk, "brownout: --explain:", err)
+	if err := text.Violations(opt.explainDir, c, faults); err != nil {
+		fmt.Fprintln(o.diag, "brownout: --explain:", err)
 	}
 }
 
 // withFilePosition prefixes an error with the file name and, if known, the line number, as compilers do.
-func located(path string, err error) error {
+func withFilePosition(path string, err error) error {
 	if l, ok := errors.AsType[*history.LineError](err); ok {
 		return fmt.Errorf("%s:%d: %w", escape.Line(path), l.Line, l.Err)
 	}
@@ -339,14 +339,14 @@ func located(path string, err error) error {
 
 // A readProgress is a reader that shows on a terminal how much of a file has been read and checked.
 type readProgress struct {
-	r          io.Reader
-	o          *output
-	name       string
-	size, read int64
-	began      time.Time
-	mu         sync.Mutex
-	stop       chan struct{}
-	gone       sync.WaitGroup
+	r               io.Reader
+	o               *output
+	name            string
+	size, bytesRead int64
+	began           time.Time
+	mu              sync.Mutex
+	stop            chan struct{}
+	redrawing       sync.WaitGroup
 }
 
 func newReadProgress(o *output, f *os.File, name string) *readProgress {
@@ -355,7 +355,7 @@ func newReadProgress(o *output, f *os.File, name string) *readProgress {
 		r.size = st.Size()
 	}
 	if o.tty {
-		r.gone.Go(r.show)
+		r.redrawing.Go(r.redrawLoop)
 	}
 	return r
 }
@@ -363,7 +363,7 @@ func newReadProgress(o *output, f *os.File, name string) *readProgress {
 func (r *readProgress) Read(b []byte) (int, error) {
 	n, err := r.r.Read(b)
 	r.mu.Lock()
-	r.read += int64(n)
+	r.bytesRead += int64(n)
 	r.mu.Unlock()
 	return n, err
 }
@@ -371,7 +371,7 @@ func (r *readProgress) Read(b []byte) (int, error) {
 // Size returns the size of the file in bytes, or 0 if it is not a regular file.
 func (r *readProgress) Size() int64 { return r.size }
 
-func (r *readProgress) show() {
+func (r *readProgress) redrawLoop() {
 	tick := time.NewTicker(250 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -383,8 +383,8 @@ func (r *readProgress) show() {
 		}
 		r.mu.Lock()
 		what := "checking"
-		if r.read < r.size {
-			what = fmt.Sprintf("reading %d%%", 100*r.read/r.size)
+		if r.bytesRead < r.size {
+			what = fmt.Sprintf("reading %d%%", 100*r.bytesRead/r.size)
 		}
 		r.mu.Unlock()
 		r.o.redraw(fmt.Sprintf("%s: %s, %s", r.name, what, time.Since(r.began).Round(time.Second)))
@@ -393,5 +393,5 @@ func (r *readProgress) show() {
 
 func (r *readProgress) done() {
 	close(r.stop)
-	r.gone.Wait()
+	r.redrawing.Wait()
 }

@@ -68,7 +68,7 @@ func (r fakeRunner) read(name string) string {
 // checkCalls fails the test if the job used a command or flag that brownout does not have.
 func (r fakeRunner) checkCalls() {
 	for call := range strings.Lines(r.read("calls")) {
-		if err := exists(strings.Fields(call)); err != nil {
+		if err := checkCommandExists(strings.Fields(call)); err != nil {
 			r.t.Errorf("brownout %s: %v", call, err)
 		}
 	}
@@ -95,8 +95,8 @@ func TestGitHubAction(t *testing.T) {
 	var workflow struct {
 		Jobs map[string]struct{ Steps []step }
 	}
-	unmarshalYAML(t, page(t, "action.yml"), &action)
-	unmarshalYAML(t, examples(t, "docs/automate/ci.md", "yaml")[0], &workflow)
+	unmarshalYAML(t, readRepoFile(t, "action.yml"), &action)
+	unmarshalYAML(t, codeBlocks(t, "docs/automate/ci.md", "yaml")[0], &workflow)
 	example := workflow.Jobs["brownout"].Steps[1].With
 	for name := range example {
 		if _, ok := action.Inputs[name]; !ok {
@@ -143,7 +143,7 @@ func TestGitLabJob(t *testing.T) {
 		Script    []string
 		Artifacts struct{ Reports struct{ JUnit string } }
 	}
-	unmarshalYAML(t, examples(t, "docs/automate/ci.md", "yaml")[1], &jobs)
+	unmarshalYAML(t, codeBlocks(t, "docs/automate/ci.md", "yaml")[1], &jobs)
 	job := jobs["brownout"]
 	for _, code := range []int{0, 1, 4} {
 		r := newFakeRunner(t, code)

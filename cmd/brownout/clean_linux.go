@@ -22,9 +22,9 @@ func clean(ctx context.Context, format string, dry, all bool) error {
 		found, err = undo.Sweep(ctx, all)
 	}
 	if !dry {
-		removed, failed := cleanImages()
+		removed, imageErr := cleanImages()
 		found = append(found, removed...)
-		err = errors.Join(err, failed)
+		err = errors.Join(err, imageErr)
 	}
 	if o.json {
 		return errors.Join(err, o.print(found))
@@ -36,7 +36,7 @@ func clean(ctx context.Context, format string, dry, all bool) error {
 		return err
 	}
 	if len(found) == 0 {
-		fmt.Fprintln(o.talk, "nothing left behind on this host")
+		fmt.Fprintln(o.diag, "nothing left behind on this host")
 	}
 	return nil
 }

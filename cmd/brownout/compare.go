@@ -25,7 +25,7 @@ type compareOptions struct {
 	output, out, target string
 	nodes               int
 	seed                uint64
-	limit               time.Duration
+	timeLimit           time.Duration
 	github, dryRun      bool
 }
 
@@ -74,7 +74,7 @@ Exit code: 1 if a gate failed, 3 if a run found a violation, 4 if the result is 
 			switch len(args) {
 			case 0:
 				if cmd.Flags().NFlag() == 0 {
-					return &usageError{errors.New(nothingDiffers + "; name the change with --b PATH=VALUE, as in: " +
+					return &usageError{errors.New(noDifferenceMessage + "; name the change with --b PATH=VALUE, as in: " +
 						"sudo brownout compare --b target.config.log=bolt")}
 				}
 				args = []string{scenarios.Steady}
@@ -96,7 +96,7 @@ Exit code: 1 if a gate failed, 3 if a run found a violation, 4 if the result is 
 	f.StringArrayVar(&opt.B, "b", nil, "override for target b: PATH=VALUE; repeatable")
 	f.StringArrayVar(&opt.Gates, "gate", nil,
 		"limit on the change from a to b, such as 'p50(put) < +10%' or 'max(memory) < +50MiB'; repeatable")
-	f.DurationVar(&opt.limit, "for", 3*time.Minute, "time limit; the comparison ends early once it is conclusive")
+	f.DurationVar(&opt.timeLimit, "for", 3*time.Minute, "time limit; the comparison ends early once it is conclusive")
 	f.IntVar(&opt.Pairs, "pairs", 0, "maximum number of pairs of runs, instead of --for")
 	f.StringVar(&opt.Within, "within", "10%", "largest change that counts as no difference, for metrics without a gate")
 	f.StringVar(&opt.Risk, "risk", "0.2%", "allowed error rate of a comparison")
@@ -132,10 +132,10 @@ func isComparison(dir string) bool {
 	return err == nil
 }
 
-const nothingDiffers = "nothing differs between a and b"
+const noDifferenceMessage = "nothing differs between a and b"
 
 func compareTargets(ctx context.Context, o *output, scenario string, opt compareOptions) error {
-	if opt.limit <= 0 {
+	if opt.timeLimit <= 0 {
 		return &usageError{errors.New("--for must be above 0")}
 	}
 	e, err := opt.Experiment(scenario)
@@ -147,8 +147,8 @@ func compareTargets(ctx context.Context, o *output, scenario string, opt compare
 		return &usageError{err}
 	}
 	if outline.Same {
-		fmt.Fprintf(o.talk, "brownout: %s, so this measures only noise; name a change with --b PATH=VALUE\n",
-			nothingDiffers)
+		fmt.Fprintf(o.diag, "brownout: %s, so this measures only noise; name a change with --b PATH=VALUE\n",
+			noDifferenceMessage)
 	}
 	if opt.dryRun && o.json {
 		return o.print(outline)
@@ -156,11 +156,11 @@ func compareTargets(ctx context.Context, o *output, scenario string, opt compare
 	if opt.dryRun {
 		return outline.Text(o.out)
 	}
-	dir, err := opt.compare(ctx, o.talk, e, scenario)
+	dir, err := opt.compare(ctx, o.diag, e, scenario)
 	if len(e.Pairs) == 0 {
 		return err
 	}
-	fmt.Fprintln(o.talk)
+	fmt.Fprintln(o.diag)
 	return cmp.Or(err, opt.showExperiment(o, e, dir))
 }
 
@@ -169,7 +169,7 @@ func (opt compareOptions) showExperiment(o *output, e *compare.Experiment, dir s
 	if err := opt.show(o, e, e.Report(dir), dir); err != nil || e.ExitCode == 0 {
 		return err
 	}
-	return &judged{e.Verdict}
+	return &verdictError{e.Verdict}
 }
 
 // show prints the report r, or doc as JSON, and writes the report's files into --out or dir. If dir is not writable, it
@@ -180,34 +180,34 @@ func (opt compareOptions) show(o *output, doc any, r *compare.Report, dir string
 		"Page       " + filepath.Join(dir, compare.PageFile),
 		"JUnit      " + filepath.Join(dir, compare.JUnitFile),
 	}
-	written := r.WriteFiles(dir)
-	if written != nil {
+	writeErr := r.WriteFiles(dir)
+	if writeErr != nil {
 		footer = nil
 		if opt.out == "" {
-			fmt.Fprintf(o.talk, "brownout: page and JUnit XML not written: %v; choose a directory with --out\n",
-				written)
-			written = nil
+			fmt.Fprintf(o.diag, "brownout: page and JUnit XML not written: %v; choose a directory with --out\n",
+				writeErr)
+			writeErr = nil
 		}
 	}
 	if opt.github {
 		annotations := o.out
 		if o.json {
-			annotations = o.talk
+			annotations = o.diag
 		}
-		written = errors.Join(written, r.GitHub(annotations))
+		writeErr = errors.Join(writeErr, r.GitHub(annotations))
 		if file := os.Getenv("GITHUB_STEP_SUMMARY"); file != "" {
-			written = errors.Join(written, writeFile(file, os.O_APPEND, r.StepSummary))
+			writeErr = errors.Join(writeErr, writeFile(file, os.O_APPEND, r.StepSummary))
 		}
 	}
 	if o.json {
-		return errors.Join(o.print(doc), written)
+		return errors.Join(o.print(doc), writeErr)
 	}
-	return errors.Join(r.Text(o.out, footer...), written)
+	return errors.Join(r.Text(o.out, footer...), writeErr)
 }
 
 // compare runs pairs until the result is conclusive or the time is up. It stores the experiment even after an error.
 func (opt compareOptions) compare(
-	ctx context.Context, talk io.Writer, e *compare.Experiment, scenario string,
+	ctx context.Context, diag io.Writer, e *compare.Experiment, scenario string,
 ) (dir string, err error) {
 	if err := runner.NeedRoot("compare"); err != nil {
 		return "", err
@@ -224,23 +224,23 @@ func (opt compareOptions) compare(
 	}()
 	began := time.Now()
 	for done := false; !done; {
-		p, err := opt.Run(ctx, talk, e, scenario, dir)
+		p, err := opt.Run(ctx, diag, e, scenario, dir)
 		if err != nil {
 			return dir, err
 		}
 		e.Pairs = append(e.Pairs, p)
 		took := time.Since(began)
 		if e.Looks == nil {
-			e.Plan(max(2, int(opt.limit/took))) // assume that later pairs take as long as the first
+			e.Plan(max(2, int(opt.timeLimit/took))) // assume that later pairs take as long as the first
 		}
-		fmt.Fprintf(talk, "%7.1fs  pair %d of at most %d  %s\n",
+		fmt.Fprintf(diag, "%7.1fs  pair %d of at most %d  %s\n",
 			took.Seconds(), len(e.Pairs), e.Looks[len(e.Looks)-1].Pairs, e.Latest())
 		if err := e.Write(dir); err != nil {
 			return dir, err
 		}
 		violated := p.A.Verdict == run.Violation || p.B.Verdict == run.Violation
-		nothing := len(e.Pairs) == 1 && e.Latest() == "" // the first pair measured nothing, and neither would the next
-		done = e.Look() || violated || nothing || opt.Pairs == 0 && took > opt.limit
+		noMeasurements := len(e.Pairs) == 1 && e.Latest() == "" // the first pair measured nothing, and neither would the next
+		done = e.Look() || violated || noMeasurements || opt.Pairs == 0 && took > opt.timeLimit
 	}
 	return dir, nil
 }

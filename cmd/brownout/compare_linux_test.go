@@ -11,7 +11,7 @@ import (
 
 // The test makes two pairs of runs, the minimum for a confidence interval. The measurements depend on the host, but
 // each run must be complete enough for "brownout check".
-func TestComparedTargetsTakeTurns(t *testing.T) {
+func TestCompareRunsPairsAndStoresResults(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := hostFootprint(t)
@@ -32,8 +32,8 @@ func TestComparedTargetsTakeTurns(t *testing.T) {
 	}
 	for _, p := range e.Pairs {
 		for _, arm := range []compare.Arm{p.A, p.B} {
-			if out, talk, code := brownoutIn(t, dir, "check", filepath.Join("c", arm.Dir)); code != arm.Verdict.ExitCode() {
-				t.Errorf("check of %s: exit %d, the run was %s\n%s%s", arm.Dir, code, arm.Verdict, out, talk)
+			if out, stderr, code := brownoutIn(t, dir, "check", filepath.Join("c", arm.Dir)); code != arm.Verdict.ExitCode() {
+				t.Errorf("check of %s: exit %d, the run was %s\n%s%s", arm.Dir, code, arm.Verdict, out, stderr)
 			}
 		}
 	}

@@ -17,8 +17,8 @@ func compareRuns(ctx context.Context, o *output, words []string, opt compareOpti
 		return &usageError{errors.New(
 			"two stored runs are one pair, which cannot show significance: --gate, --a and --b need a SCENARIO")}
 	}
-	checking.Store(true)
-	defer checking.Store(false)
+	onlyChecking.Store(true)
+	defer onlyChecking.Store(false)
 	var both [2]compare.StoredRun
 	for i, word := range words {
 		dir, err := findRun(word)
@@ -27,10 +27,10 @@ func compareRuns(ctx context.Context, o *output, words []string, opt compareOpti
 		}
 		res, err := run.ReadResult(run.FS(dir))
 		if err != nil { // the result is missing or damaged, so judge the run from its other files
-			var again error
-			res, again = runner.Judge(ctx, dir, judge.Options{})
-			if again != nil {
-				return &usageError{errors.Join(err, again)}
+			var judgeErr error
+			res, judgeErr = runner.Judge(ctx, dir, judge.Options{})
+			if judgeErr != nil {
+				return &usageError{errors.Join(err, judgeErr)}
 			}
 		}
 		both[i] = compare.LoadRun(dir, res)

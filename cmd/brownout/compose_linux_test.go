@@ -44,14 +44,14 @@ func composeExample(t *testing.T, files map[string]string) (dir string) {
 }
 
 // brownoutWithImageCache runs the CLI in dir, with an image cache that is private to the test.
-func inProject(t *testing.T, dir string, args ...string) (stdout, stderr string, code int) {
-	var out, talk strings.Builder
-	cmd := cli(t.Context(), dir, args...)
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(cmd.Environ(), image.DirEnv+"="+filepath.Join(dir, "cache")), &out, &talk
+func brownoutWithImageCache(t *testing.T, dir string, args ...string) (stdout, stderr string, code int) {
+	var out, errOut strings.Builder
+	cmd := cliCommand(t.Context(), dir, args...)
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(cmd.Environ(), image.DirEnv+"="+filepath.Join(dir, "cache")), &out, &errOut
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		t.Fatal(err)
 	}
-	return out.String(), talk.String(), cmd.ProcessState.ExitCode()
+	return out.String(), errOut.String(), cmd.ProcessState.ExitCode()
 }
 
 func TestExternalComposeExample(t *testing.T) {
@@ -74,7 +74,7 @@ func TestExternalComposeExample(t *testing.T) {
 		files[l] = l
 	}
 	dir := composeExample(t, files)
-	stdout, stderr, _ := inProject(t, dir, "run", "scenario.yaml", "-o", "json", "--out", "out",
+	stdout, stderr, _ := brownoutWithImageCache(t, dir, "run", "scenario.yaml", "-o", "json", "--out", "out",
 		"--set", "workload.load.rate=100/s")
 	var res run.Result
 	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
@@ -100,7 +100,7 @@ func TestExternalComposeExample(t *testing.T) {
 	}
 	runs, _ := filepath.Glob(filepath.Join(dir, "out", "*", "plan.json"))
 	runs = append(runs, filepath.Join(dir, "out", "plan.json"))
-	if _, stderr, code := inProject(t, dir, "check", filepath.Dir(runs[0])); code != res.ExitCode {
+	if _, stderr, code := brownoutWithImageCache(t, dir, "check", filepath.Dir(runs[0])); code != res.ExitCode {
 		t.Errorf("without the compose file, check exits with %d, want %d\n%s", code, res.ExitCode, stderr)
 	}
 }
@@ -108,22 +108,22 @@ func TestExternalComposeExample(t *testing.T) {
 func TestInitCompose(t *testing.T) {
 	t.Parallel()
 	dir := composeExample(t, nil)
-	if _, stderr, code := inProject(t, dir, "init", "sub/new.yaml", "--compose", "compose.yaml"); code != 0 {
+	if _, stderr, code := brownoutWithImageCache(t, dir, "init", "sub/new.yaml", "--compose", "compose.yaml"); code != 0 {
 		t.Fatal(stderr)
 	}
-	stdout, stderr, code := inProject(t, dir, "run", "sub/new.yaml", "--dry-run", "-o", "text")
+	stdout, stderr, code := brownoutWithImageCache(t, dir, "run", "sub/new.yaml", "--dry-run", "-o", "text")
 	if code != 0 || !strings.Contains(stdout, "grpc-proxy") {
 		t.Errorf("the dry run exits with %d:\n%s%s", code, stdout, stderr)
 	}
 	if unpacked, _ := filepath.Glob(filepath.Join(dir, "cache", "*", "rootfs")); unpacked != nil {
 		t.Errorf("the dry run unpacked %v", unpacked)
 	}
-	_, stderr, code = inProject(t, dir, "run", "scenario.yaml", "--dry-run",
+	_, stderr, code = brownoutWithImageCache(t, dir, "run", "scenario.yaml", "--dry-run",
 		"--set", "timeline.faults[0].disk.delay.on=proxy")
 	if code != 0 {
 		t.Errorf("a disk fault without a volume exits with %d:\n%s", code, stderr)
 	}
-	stdout, _, _ = inProject(t, dir, "init", "other.yaml", "--compose", "compose.yaml", "--images", "absent.tar")
+	stdout, _, _ = brownoutWithImageCache(t, dir, "init", "other.yaml", "--compose", "compose.yaml", "--images", "absent.tar")
 	if !strings.Contains(stdout, "docker save -o absent.tar etcd:v3.6.0") {
 		t.Errorf("init without images prints:\n%s", stdout)
 	}
@@ -146,8 +146,8 @@ func TestInitComposeWritesValidScenarios(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		_, notes, _ := inProject(t, dir, "init", "new.yaml", "--compose", ".")
-		stdout, stderr, code := inProject(t, dir, "run", "new.yaml", "--dry-run", "-o", "text")
+		_, notes, _ := brownoutWithImageCache(t, dir, "init", "new.yaml", "--compose", ".")
+		stdout, stderr, code := brownoutWithImageCache(t, dir, "run", "new.yaml", "--dry-run", "-o", "text")
 		if code != 0 || !strings.Contains(stdout, c[1]) || !strings.Contains(notes, "compose.override.yaml") {
 			t.Errorf("%s: exit code %d, want 0 and %s:\n%s%s%s", c[0], code, c[1], notes, stdout, stderr)
 		}

@@ -15,7 +15,7 @@ import (
 )
 
 // The test crashes a brownout process with SIGABRT. A panic in the supervisor ends in the same signal.
-func TestOwnCrashIsInconclusive(t *testing.T) {
+func TestBrownoutCrashMakesRunInconclusive(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	for role, want := range map[string]string{"run": "aborted", "_load": "goroutine"} {
@@ -23,11 +23,11 @@ func TestOwnCrashIsInconclusive(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
 			file, out := filepath.Join(dir, "hung.yaml"), filepath.Join(dir, "out")
-			if err := os.WriteFile(file, []byte(hungScenario), 0o644); err != nil {
+			if err := os.WriteFile(file, []byte(diskHangScenario), 0o644); err != nil {
 				t.Fatal(err)
 			}
 			before := hostFootprint(t)
-			cmd := cli(t.Context(), dir, "run", file, "--out", out)
+			cmd := cliCommand(t.Context(), dir, "run", file, "--out", out)
 			if err := cmd.Start(); err != nil {
 				t.Fatal(err)
 			}
@@ -36,11 +36,11 @@ func TestOwnCrashIsInconclusive(t *testing.T) {
 				defer close(ended)
 				_ = cmd.Wait()
 			}()
-			awaitEvent(ended, filepath.Join(out, run.EventsFile), `"fault.fired"`)
+			awaitFileContains(ended, filepath.Join(out, run.EventsFile), `"fault.fired"`)
 			if role == "run" {
 				_ = cmd.Process.Signal(syscall.SIGABRT)
 			} else {
-				_ = syscall.Kill(childInRole(t, cmd.Process.Pid, role), syscall.SIGABRT)
+				_ = syscall.Kill(findHelperPID(t, cmd.Process.Pid, role), syscall.SIGABRT)
 			}
 			<-ended
 			var res run.Result
@@ -58,7 +58,7 @@ func TestOwnCrashIsInconclusive(t *testing.T) {
 }
 
 // findHelperPID returns the pid of the child of parent whose command line contains role, such as "_load".
-func childInRole(t *testing.T, parent int, role string) int {
+func findHelperPID(t *testing.T, parent int, role string) int {
 	dirs, _ := filepath.Glob("/proc/[0-9]*")
 	for _, dir := range dirs {
 		status, _ := os.ReadFile(dir + "/status")

@@ -80,7 +80,7 @@ func runCrashtest(ctx context.Context, file string, opt searchOptions) error {
 	if _, err := s.Testbed.Source(t.Recording()); err != nil {
 		return &usageError{fmt.Errorf("crashtest cuts the nodes' power, which this scenario rules out: %w", err)}
 	}
-	if !t.UseVariants(s.can, !opt.noStrictNames) {
+	if !t.UseVariants(s.supportsFault, !opt.noStrictNames) {
 		return fmt.Errorf("crashtest needs power.loss with file triggers, which need FUSE; run brownout doctor to "+
 			"see what is missing: %w", errors.ErrUnsupported)
 	}
@@ -88,8 +88,8 @@ func runCrashtest(ctx context.Context, file string, opt searchOptions) error {
 		return s.printCase(o, t.Recording())
 	}
 	return s.execute(ctx, o, func() (searchReport, int, error) {
-		fmt.Fprintf(o.talk, "seed %d, output in %s\n", t.Seed, t.Dir)
-		s.noteResumed(o, t.Report.Runs, t.Report.Findings)
+		fmt.Fprintf(o.diag, "seed %d, output in %s\n", t.Seed, t.Dir)
+		s.printResumeNote(o, t.Report.Runs, t.Report.Findings)
 		r, err := t.Run(ctx)
 		return r, r.Runs, err
 	})
@@ -100,7 +100,7 @@ func runCrashtest(ctx context.Context, file string, opt searchOptions) error {
 func (s *search) actions() (all []hunt.Fault, err error) {
 	params, err := scenarios.ActionParams(s.base, s.source)
 	if len(params) == 0 {
-		return crashtest.Maintenance(s.valid), err
+		return crashtest.Maintenance(s.isValidTimeline), err
 	}
 	for i, a := range s.base.Timeline.Actions {
 		all = append(all, hunt.Fault{At: a.At, For: cmp.Or(a.For, plan.ActionLength), Kind: a.Kind, Params: params[i]})
@@ -113,7 +113,7 @@ func (s *search) actions() (all []hunt.Fault, err error) {
 }
 
 func mergeCrashtests(o *output, dirs []string, opt mergeOptions) error {
-	set, err := gather(o, dirs, opt.out, crashtest.Read)
+	set, err := gatherShards(o, dirs, opt.out, crashtest.Read)
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // The test runs the shortest possible crashtest on a correct store: the recording run and one crash point.
-func TestCrashtestRecordsAndTriesAPoint(t *testing.T) {
+func TestCrashtestRecordsAndTriesOneCrashPoint(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	stdout, stderr, code := brownoutIn(t, t.TempDir(), "crashtest", "--nodes", "1", "--no-actions", "--for", "1s",

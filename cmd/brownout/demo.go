@@ -15,7 +15,7 @@ func demoCommand() *cobra.Command {
 		Short: "Run a guided first scenario (root)",
 		Args:  usageArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			opt.given(cmd)
+			opt.noteFlags(cmd)
 			return demo(cmd.Context(), opt)
 		},
 	}
@@ -30,7 +30,7 @@ func demo(ctx context.Context, opt runOptions) error {
 		return err
 	}
 	if !opt.dryRun {
-		fmt.Fprint(o.talk, demoIntro)
+		fmt.Fprint(o.diag, demoIntro)
 	}
 	opt.epilogue = "Try next   " + commandLine("init") + "    write your own scenario\n" +
 		"           " + commandLine("list") + "    list the built-in scenarios\n"

@@ -23,7 +23,7 @@ type liveOptions struct {
 }
 
 // defaultObservationTime is the default value of --for with --pid and --cgroup.
-const inspectFor = 10 * time.Second
+const defaultObservationTime = 10 * time.Second
 
 func diagnoseCommand() *cobra.Command {
 	var (
@@ -67,7 +67,7 @@ the observation early and prints the diagnosis.`,
 					return &usageError{errors.New("--pid and --cgroup need no cluster: remove --live, --once and -c")}
 				}
 				if !cmd.Flags().Changed("for") {
-					opt.length = inspectFor
+					opt.length = defaultObservationTime
 				}
 				if opt.length < time.Second {
 					return &usageError{fmt.Errorf("--for %v: want 1s or more, such as 10s", opt.length)}

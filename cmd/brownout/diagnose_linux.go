@@ -14,12 +14,12 @@ import (
 )
 
 const (
-	lookAgain   = 500 * time.Millisecond
-	knownWithin = 15 * time.Second // time for a new cluster to collect enough data for a baseline
-	longAgo     = 5 * time.Second  // a slowdown older than this is printed with its start time
+	diagnosePollInterval = 500 * time.Millisecond
+	baselineTimeout      = 15 * time.Second // time for a new cluster to collect enough data for a baseline
+	minAgeForStartTime   = 5 * time.Second  // a slowdown older than this is printed with its start time
 )
 
-const passiveHelp = "the target has no client, so brownout measures your own requests. " +
+const noClientHelp = "the target has no client, so brownout measures your own requests. " +
 	"Run a load tool with brownout enter client -- COMMAND, at first without a fault"
 
 // diagnoseLive prints the diagnosis of a running cluster, and prints it again whenever it changes.
@@ -35,7 +35,7 @@ func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 	if err != nil {
 		return &usageError{err}
 	}
-	following.Store(true)
+	onlyWatching.Store(true)
 	if opt.length > 0 {
 		var cancel context.CancelFunc
 		// not WithTimeout: a deadline would fail a request just before ctx.Err reports it
@@ -43,46 +43,46 @@ func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 		defer cancel()
 		defer time.AfterFunc(opt.length, cancel).Stop()
 	}
-	tick := time.NewTicker(lookAgain)
+	tick := time.NewTicker(diagnosePollInterval)
 	defer tick.Stop()
 	began := time.Now()
-	told := false
+	printed := false
 	// These are the fingerprints of the last printed diagnosis and of the previous poll's diagnosis.
-	last := ""
-	before := ""
+	lastPrinted := ""
+	previous := ""
 	for {
 		now, err := r.Diagnose(ctx, opt.blackbox)
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case err != nil && told && r.Gone():
-			fmt.Fprintln(o.talk, "the cluster was stopped")
+		case err != nil && printed && r.Gone():
+			fmt.Fprintln(o.diag, "the cluster was stopped")
 			return nil
 		case err != nil:
 			return err
-		case !now.Known && now.Passive && opt.once && time.Since(began) > knownWithin:
-			return errors.New("no requests to measure: " + passiveHelp)
+		case !now.Known && now.Passive && opt.once && time.Since(began) > baselineTimeout:
+			return errors.New("no requests to measure: " + noClientHelp)
 		case !now.Known && now.Passive:
-			if !told || last != "" {
-				fmt.Fprintln(o.talk, "waiting for a few seconds of requests:", passiveHelp)
+			if !printed || lastPrinted != "" {
+				fmt.Fprintln(o.diag, "waiting for a few seconds of requests:", noClientHelp)
 			}
-			told = true
-			last = ""
-		case !now.Known && time.Since(began) > knownWithin:
+			printed = true
+			lastPrinted = ""
+		case !now.Known && time.Since(began) > baselineTimeout:
 			return errors.New("the cluster answers no probe requests, so client impact is unknown")
-		case !now.Known && !told:
-			fmt.Fprintln(o.talk, "the cluster just started: measuring the baseline for a few seconds")
-			told = true
+		case !now.Known && !printed:
+			fmt.Fprintln(o.diag, "the cluster just started: measuring the baseline for a few seconds")
+			printed = true
 		case now.Known:
-			told = true
-			this := fingerprint(now.Diagnosis)
+			printed = true
+			current := fingerprint(now.Diagnosis)
 			// require two equal polls: in its first half second, a fault may look like a different one
-			if this != before {
-				before = this
+			if current != previous {
+				previous = current
 				break
 			}
-			if this != last {
-				last = this
+			if current != lastPrinted {
+				lastPrinted = current
 				if err := printLive(o, now); err != nil {
 					return err
 				}
@@ -131,7 +131,7 @@ func printLive(o *output, now standing.Now) error {
 	}
 	for _, t := range now.Diagnosis.Slow {
 		since := ""
-		if ago := now.Up - time.Duration(t.Start); ago > longAgo {
+		if ago := now.Up - time.Duration(t.Start); ago > minAgeForStartTime {
 			since = fmt.Sprintf(" (since %s)", at.Add(-ago).Format(time.TimeOnly))
 		}
 		if _, err := fmt.Fprintf(o.out, "%s  %s%s\n", at.Format(time.TimeOnly), t.Text, since); err != nil {

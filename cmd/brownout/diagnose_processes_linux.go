@@ -23,12 +23,12 @@ func diagnoseProcesses(ctx context.Context, pids []int, cgroups []string, opt li
 	if err != nil {
 		return &usageError{err}
 	}
-	following.Store(true)
+	onlyWatching.Store(true)
 	var names []string
 	for _, p := range processes {
 		names = append(names, p.Name)
 	}
-	fmt.Fprintf(o.talk, "observing %s for %v, read-only\n", strings.Join(names, ", "), opt.length)
+	fmt.Fprintf(o.diag, "observing %s for %v, read-only\n", strings.Join(names, ", "), opt.length)
 	inspection, err := observe.Inspect(watch, processes)
 	if err != nil {
 		return err

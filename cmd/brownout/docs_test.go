@@ -12,7 +12,7 @@ import (
 )
 
 // readRepoFile returns the content of a file, given its path from the repository's root.
-func page(t *testing.T, name string) string {
+func readRepoFile(t *testing.T, name string) string {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join("../..", name))
 	if err != nil {
@@ -21,12 +21,12 @@ func page(t *testing.T, name string) string {
 	return string(b)
 }
 
-var block = regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$")
+var fencedBlock = regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$")
 
 // codeBlocks returns the fenced code blocks in the given language from a documentation page.
-func examples(t *testing.T, name, language string) (all []string) {
+func codeBlocks(t *testing.T, name, language string) (all []string) {
 	t.Helper()
-	for _, m := range block.FindAllStringSubmatch(page(t, name), -1) {
+	for _, m := range fencedBlock.FindAllStringSubmatch(readRepoFile(t, name), -1) {
 		if m[1] == language {
 			all = append(all, m[2])
 		}
@@ -38,10 +38,10 @@ func examples(t *testing.T, name, language string) (all []string) {
 }
 
 var (
-	quoted = regexp.MustCompile("`([^`]+)`")
+	inlineCode = regexp.MustCompile("`([^`]+)`")
 	// brownoutCall captures the arguments of a brownout command, up to a comment, a description or a shell operator.
-	call = regexp.MustCompile(`(?:^|[\s/])brownout ([a-z].*?)(?:$|  | [|>#/] |;|&&|\|\|)`)
-	name = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
+	brownoutCall        = regexp.MustCompile(`(?:^|[\s/])brownout ([a-z].*?)(?:$|  | [|>#/] |;|&&|\|\|)`)
+	scenarioNamePattern = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
 )
 
 // TestDocsShowCommandsThatExist checks that every command, flag and built-in scenario in the documentation's brownout
@@ -55,7 +55,7 @@ func TestDocsShowCommandsThatExist(t *testing.T) {
 	for _, doc := range append(docs, "../../README.md", "../../docs/README.md") {
 		doc = strings.TrimPrefix(doc, "../../")
 		fenced := false
-		for i, line := range strings.Split(page(t, doc), "\n") {
+		for i, line := range strings.Split(readRepoFile(t, doc), "\n") {
 			var code []string
 			switch {
 			case strings.HasPrefix(line, "```"):
@@ -63,14 +63,14 @@ func TestDocsShowCommandsThatExist(t *testing.T) {
 			case fenced || strings.HasPrefix(line, "    ") && !strings.Contains(line, "- `"):
 				code = []string{line}
 			default:
-				for _, m := range quoted.FindAllStringSubmatch(line, -1) {
+				for _, m := range inlineCode.FindAllStringSubmatch(line, -1) {
 					code = append(code, m[1])
 				}
 			}
 			for _, c := range code {
-				if m := call.FindStringSubmatch(c); m != nil && !strings.Contains(c, "git clone") {
+				if m := brownoutCall.FindStringSubmatch(c); m != nil && !strings.Contains(c, "git clone") {
 					calls++
-					if err := exists(strings.Fields(m[1])); err != nil {
+					if err := checkCommandExists(strings.Fields(m[1])); err != nil {
 						t.Errorf("%s:%d: brownout %s: %v", doc, i+1, m[1], err)
 					}
 				}
@@ -84,7 +84,7 @@ func TestDocsShowCommandsThatExist(t *testing.T) {
 
 // checkCommandExists returns an error if words name a command, flag or built-in scenario that does not exist. Flag
 // values may be missing.
-func exists(words []string) error {
+func checkCommandExists(words []string) error {
 	if words[0] == "kvserver" { // kvserver is a separate program, and its own tests cover its flags
 		return nil
 	}
@@ -93,7 +93,7 @@ func exists(words []string) error {
 		return err
 	}
 	cmd.InitDefaultHelpFlag()
-	named := cmd.Name() == "run" || cmd.Name() == "test"
+	expectsScenario := cmd.Name() == "run" || cmd.Name() == "test"
 	for _, w := range args {
 		flag, _, _ := strings.Cut(strings.Trim(w, "[]"), "=")
 		switch {
@@ -103,8 +103,8 @@ func exists(words []string) error {
 			strings.HasPrefix(flag, "-") && len(flag) == 2 && cmd.Flags().ShorthandLookup(flag[1:]) == nil:
 			return fmt.Errorf("there is no flag %s", flag)
 		case strings.HasPrefix(flag, "-"):
-			named = false // the next word may be a flag's value instead of a scenario
-		case named && name.MatchString(w):
+			expectsScenario = false // the next word may be a flag's value instead of a scenario
+		case expectsScenario && scenarioNamePattern.MatchString(w):
 			if _, _, err := scenarios.Load(w, nil); err != nil {
 				return err
 			}

@@ -27,59 +27,59 @@ func doctor(ctx context.Context, format string, measure bool) error {
 		}
 	}
 	// Sample the host's noise before the self-test, whose own load would dominate the sample.
-	now, err := telemetry.Look(ctx, os.TempDir(), 500*time.Millisecond)
+	noise, err := telemetry.Look(ctx, os.TempDir(), 500*time.Millisecond)
 	if err != nil {
-		fmt.Fprintf(o.talk, "host noise not measured: %v\n", err)
+		fmt.Fprintf(o.diag, "host noise not measured: %v\n", err)
 	}
-	known := err == nil
+	noiseKnown := err == nil
 	if measure && available > 0 {
 		if o.tty {
-			fmt.Fprintln(o.talk, "injecting and measuring sample faults (10 s) ...")
+			fmt.Fprintln(o.diag, "injecting and measuring sample faults (10 s) ...")
 		}
-		measured, err := faults.Quick(ctx, self)
+		measured, err := faults.Quick(ctx, selfExe)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
 		for _, m := range measured {
 			for i := range rows {
 				if rows[i].Kind == m.Kind {
-					m.Others, m.Why = rows[i].Others, join(m.Why, rows[i].Why)
+					m.Others, m.Why = rows[i].Others, joinNotes(m.Why, rows[i].Why)
 					rows[i] = m
 				}
 			}
 		}
 		if err != nil { // only a warning: a failed self-test does not change which faults the host supports
-			fmt.Fprintf(o.talk, "not measured: %v\n", err)
+			fmt.Fprintf(o.diag, "not measured: %v\n", err)
 		}
 	}
 	if o.json {
 		full := make([]doctorRow, len(rows))
 		for i, r := range rows {
 			full[i].Row = r
-			if known {
-				full[i].Host = &now
+			if noiseKnown {
+				full[i].Host = &noise
 			}
 		}
 		err := o.print(full)
 		if err == nil && available == 0 {
-			err = &silent{exitUnsupported}
+			err = &silentError{exitUnsupported}
 		}
 		return err
 	}
 	fmt.Fprintf(o.out, "  %-17s  %-9s  %-34s  %s\n",
 		"FAULT", "PROVIDER", "REQUESTED: MEASURED", "ALTERNATIVES, PROBLEM → REMEDY")
-	said := rows
-	if all := sameReason(rows); all != nil { // print a common reason only once
-		said = []faults.Row{*all}
+	shownRows := rows
+	if all := commonUnavailableRow(rows); all != nil { // print a common reason only once
+		shownRows = []faults.Row{*all}
 	}
-	for _, r := range said {
+	for _, r := range shownRows {
 		mark := map[string]string{faults.RowOK: "✓", faults.RowOff: "~"}[r.Verdict]
-		fmt.Fprintf(o.out, "%s %-17s  %-9s  %-34s  %s\n", cmp.Or(mark, "✗"), r.Kind, r.Provider, doctorDose(r), doctorNote(r))
+		fmt.Fprintf(o.out, "%s %-17s  %-9s  %-34s  %s\n", cmp.Or(mark, "✗"), r.Kind, r.Provider, formatAccuracy(r), doctorNote(r))
 	}
-	if known {
-		fmt.Fprintf(o.out, "\nHost now: %s (in %s)\n", now, os.TempDir())
+	if noiseKnown {
+		fmt.Fprintf(o.out, "\nHost now: %s (in %s)\n", noise, os.TempDir())
 	}
-	for _, q := range now.Quotas {
+	for _, q := range noise.Quotas {
 		fmt.Fprintf(o.out, "An outer CPU quota of %.3g CPUs (%s) has throttled this job for %v so far. "+
 			"Throttling distorts latencies: raise the quota, or limit the job with a cpuset.\n",
 			q.CPUs, q.Cgroup, q.Throttled.Round(time.Millisecond))
@@ -104,11 +104,11 @@ func doctor(ctx context.Context, format string, measure bool) error {
 	}
 	if available == 0 && os.Geteuid() != 0 {
 		fmt.Fprintln(o.out, "Only root can test which faults this host has: run sudo brownout doctor")
-		return &silent{exitUnsupported}
+		return &silentError{exitUnsupported}
 	}
 	fmt.Fprintf(o.out, "%d of %d faults available (✓ or ~).\n", available, len(rows))
 	if available == 0 {
-		return &silent{exitUnsupported}
+		return &silentError{exitUnsupported}
 	}
 	return nil
 }
@@ -122,7 +122,7 @@ type doctorRow struct {
 
 // commonUnavailableRow returns a single summary row if all faults are unavailable for the same reason, and otherwise
 // nil.
-func sameReason(rows []faults.Row) *faults.Row {
+func commonUnavailableRow(rows []faults.Row) *faults.Row {
 	for _, r := range rows {
 		if r.Verdict != faults.RowUnavailable || r.Why != rows[0].Why {
 			return nil
@@ -133,7 +133,7 @@ func sameReason(rows []faults.Row) *faults.Row {
 
 // formatAccuracy formats the requested and the measured intensity of a fault, or returns "" if the self-test did not
 // inject it.
-func doctorDose(r faults.Row) string {
+func formatAccuracy(r faults.Row) string {
 	if r.Requested == "" {
 		return ""
 	}
@@ -144,7 +144,7 @@ func doctorDose(r faults.Row) string {
 func doctorNote(r faults.Row) string {
 	note := r.Why
 	if r.Others != nil {
-		note = join("or "+strings.Join(r.Others, ", "), note)
+		note = joinNotes("or "+strings.Join(r.Others, ", "), note)
 	}
 	if r.Cure != "" {
 		note += "  → " + r.Cure
@@ -152,7 +152,7 @@ func doctorNote(r faults.Row) string {
 	return note
 }
 
-func join(a, b string) string {
+func joinNotes(a, b string) string {
 	if a == "" || b == "" {
 		return a + b
 	}

@@ -17,13 +17,13 @@ import (
 // numbers. These limits catch the rest, such as expensive work in a library. They are lower than the goal because usage
 // can grow between two checks.
 const (
-	dryRunCPU    = 4 * time.Second
-	dryRunStall  = 3 * time.Second
-	dryRunMemory = 224 << 20
-	dryRunTick   = 10 * time.Millisecond
+	dryRunMaxCPU        = 4 * time.Second
+	dryRunMaxStall      = 3 * time.Second
+	dryRunMaxMemory     = 224 << 20
+	dryRunCheckInterval = 10 * time.Millisecond
 	// CPU time that counts as progress; more than the budget checks use during a stall
-	dryRunIdleCPU = 200 * time.Millisecond
-	unlimitedEnv  = "BROWNOUT_DRY_RUN_UNLIMITED"
+	dryRunIdleCPU      = 200 * time.Millisecond
+	dryRunUnlimitedEnv = "BROWNOUT_DRY_RUN_UNLIMITED"
 )
 
 // raceSlowdown is the divisor for the CPU time that is charged to a dry run. Tests raise it under the race detector.
@@ -35,25 +35,25 @@ type dryRunBudget struct {
 	files     int
 	allocated uint64        // total bytes allocated when progress was last seen
 	cpu       time.Duration // total CPU time when progress was last seen
-	stalled   time.Duration
+	stallTime time.Duration
 }
 
 // exceeded describes the limit that the process has exceeded, or returns "". Call it once per tick.
 func (b *dryRunBudget) exceeded(cpu time.Duration, memory, allocated uint64, printing bool) string {
-	b.stalled += dryRunTick
+	b.stallTime += dryRunCheckInterval
 	// printing is no stall, because a pager may block the output
 	if allocated != b.allocated || cpu-b.cpu > dryRunIdleCPU || printing {
-		b.stalled = 0
+		b.stallTime = 0
 		b.allocated = allocated
 		b.cpu = cpu
 	}
-	switch limit := dryRunCPU * time.Duration(max(b.files, 1)); {
-	case memory > dryRunMemory:
-		return fmt.Sprintf("needs more than %d MiB of memory", dryRunMemory>>20)
+	switch limit := dryRunMaxCPU * time.Duration(max(b.files, 1)); {
+	case memory > dryRunMaxMemory:
+		return fmt.Sprintf("needs more than %d MiB of memory", dryRunMaxMemory>>20)
 	case cpu > limit:
 		return fmt.Sprintf("needs more than %v of CPU time", limit)
-	case b.stalled > dryRunStall:
-		return fmt.Sprintf("made no progress for %v, as when a file is a pipe or a device", dryRunStall)
+	case b.stallTime > dryRunMaxStall:
+		return fmt.Sprintf("made no progress for %v, as when a file is a pipe or a device", dryRunMaxStall)
 	}
 	return ""
 }
@@ -70,10 +70,10 @@ func limitDryRun(cmd *cobra.Command, files []string) {
 // watchDryRun enforces the budget for n scenario files in the background. files are the user's arguments, for the error
 // message.
 func watchDryRun(files []string, n int) {
-	if os.Getenv(unlimitedEnv) != "" {
+	if os.Getenv(dryRunUnlimitedEnv) != "" {
 		return
 	}
-	debug.SetMemoryLimit(dryRunMemory * 3 / 4) // make the GC run before garbage can exceed the limit
+	debug.SetMemoryLimit(dryRunMaxMemory * 3 / 4) // make the GC run before garbage can exceed the limit
 	go func() {
 		budget := dryRunBudget{files: n}
 		samples := []metrics.Sample{
@@ -81,14 +81,14 @@ func watchDryRun(files []string, n int) {
 			{Name: "/memory/classes/heap/released:bytes"},
 			{Name: "/gc/heap/allocs:bytes"},
 		}
-		for range time.Tick(dryRunTick) {
+		for range time.Tick(dryRunCheckInterval) {
 			metrics.Read(samples)
 			memory := samples[0].Value.Uint64() - samples[1].Value.Uint64()
 			cpu := cputime.Process() / raceSlowdown
-			why := budget.exceeded(cpu, memory, samples[2].Value.Uint64(), stdoutFile.used.Load())
+			why := budget.exceeded(cpu, memory, samples[2].Value.Uint64(), stdoutFile.written.Load())
 			if why != "" {
 				fmt.Fprintf(stderr, "brownout: %s: the dry run %s; check the scenario and the files that it names, "+
-					"or set %s=1 if you trust them\n", strings.Join(files, ", "), why, unlimitedEnv)
+					"or set %s=1 if you trust them\n", strings.Join(files, ", "), why, dryRunUnlimitedEnv)
 				os.Exit(exitUsage)
 			}
 		}

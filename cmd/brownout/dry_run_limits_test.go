@@ -21,7 +21,7 @@ func TestDryRunBudget(t *testing.T) {
 	} {
 		var budget dryRunBudget
 		var got string
-		for tick := range uint64(5 * time.Second / dryRunTick) {
+		for tick := range uint64(5 * time.Second / dryRunCheckInterval) {
 			got = budget.exceeded(tt.cpu, tt.memory, tick*tt.allocates, tt.printing)
 		}
 		if !strings.Contains(got, tt.want) || tt.want == "" && got != "" {

@@ -40,14 +40,14 @@ seed: 3
 // brownoutIn runs the CLI in dir and returns its stdout, stderr and exit code.
 func brownoutIn(t *testing.T, dir string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
-	cmd := cli(t.Context(), dir, args...)
-	var out, talk bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &talk
+	cmd := cliCommand(t.Context(), dir, args...)
+	var out, errOut bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &errOut
 	err := cmd.Run()
 	if _, ok := err.(*exec.ExitError); err != nil && !ok {
 		t.Fatal(err)
 	}
-	return out.String(), talk.String(), cmd.ProcessState.ExitCode()
+	return out.String(), errOut.String(), cmd.ProcessState.ExitCode()
 }
 
 func writeScenario(t *testing.T, text string) (dir, file string) {
@@ -61,7 +61,7 @@ func writeScenario(t *testing.T, text string) (dir, file string) {
 }
 
 // checkTelemetryMetricsAreKnown checks that every metric in a run's telemetry is listed in run.Metrics.
-func samplesAreKnown(t *testing.T, dir string) {
+func checkTelemetryMetricsAreKnown(t *testing.T, dir string) {
 	t.Helper()
 	unknown, sources := map[string]bool{}, map[string]bool{}
 	for s, err := range run.Samples(os.DirFS(dir)) {
@@ -82,7 +82,7 @@ func samplesAreKnown(t *testing.T, dir string) {
 
 // checkTraceExplainsSlowFsync checks the output of "brownout trace" for a run that added 20 ms to the leader's fsync.
 // Unless the host was quiet, it does not compare latencies between phases.
-func traceExplains(t *testing.T, dir, name string, quiet bool) {
+func checkTraceExplainsSlowFsync(t *testing.T, dir, name string, quiet bool) {
 	t.Helper()
 	stdout, stderr, code := brownoutIn(t, dir, "trace", name, "-o", "json")
 	var got struct{ Summary []trace.Summary }
@@ -124,7 +124,7 @@ func traceExplains(t *testing.T, dir, name string, quiet bool) {
 }
 
 // The test passes the directory of an earlier run as --out.
-func TestARefusedDirectoryKeepsTheRunInIt(t *testing.T) {
+func TestRunDoesNotOverwriteExistingRunDirectory(t *testing.T) {
 	dir, file := writeScenario(t, shortScenario)
 	old := filepath.Join(dir, "old")
 	if err := os.Mkdir(old, 0o755); err != nil {
@@ -145,22 +145,22 @@ func TestARefusedDirectoryKeepsTheRunInIt(t *testing.T) {
 }
 
 // The test sends SIGINT while the fault is active.
-func TestInterruptHealsAndWrites(t *testing.T) {
+func TestInterruptHealsFaultsAndWritesResult(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := hostFootprint(t)
 	dir, file := writeScenario(t, shortScenario)
-	cmd := cli(t.Context(), dir, "run", file, "--out", "r", "--set", "timeline.faults[0].for=5m")
-	var talk bytes.Buffer
-	cmd.Stderr = &talk
+	cmd := cliCommand(t.Context(), dir, "run", file, "--out", "r", "--set", "timeline.faults[0].for=5m")
+	var errOut bytes.Buffer
+	cmd.Stderr = &errOut
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	recorded(t, dir, run.FaultFired)
+	awaitRunEvent(t, dir, run.FaultFired)
 	_ = cmd.Process.Signal(syscall.SIGINT)
 	_ = cmd.Wait()
 	if code := cmd.ProcessState.ExitCode(); code != 130 {
-		t.Errorf("exit %d, want 130\n%s", code, talk.String())
+		t.Errorf("exit %d, want 130\n%s", code, errOut.String())
 	}
 	b, err := os.ReadFile(filepath.Join(dir, "r", run.ResultFile))
 	var res run.Result

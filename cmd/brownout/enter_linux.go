@@ -24,7 +24,7 @@ func enter(ctx context.Context, name, node string, argv []string) error {
 		fmt.Fprintln(stderr, "brownout:", err)
 	}
 	if code != 0 {
-		return &silent{code}
+		return &silentError{code}
 	}
 	return err
 }

@@ -17,7 +17,7 @@ func TestEnterDuringARun(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, "version: 1\nname: visited\ntarget: {nodes: 1}\ntimeline: {baseline: 5m}\n")
-	cmd := cli(t.Context(), dir, "run", file, "--out", "r", "--no-stacks")
+	cmd := cliCommand(t.Context(), dir, "run", file, "--out", "r", "--no-stacks")
 	progress, err := cmd.StderrPipe()
 	if err != nil {
 		t.Fatal(err)

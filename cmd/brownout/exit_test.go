@@ -19,14 +19,14 @@ func TestExitCode(t *testing.T) {
 		want int
 	}{
 		{"nothing wrong", nil, 0},
-		{"an expectation missed", &judged{run.Fail}, 1},
-		{"a violation", fmt.Errorf("run: %w", &judged{run.Violation}), 3},
-		{"nothing known", &judged{run.Inconclusive}, 4},
+		{"an expectation missed", &verdictError{run.Fail}, 1},
+		{"a violation", fmt.Errorf("run: %w", &verdictError{run.Violation}), 3},
+		{"nothing known", &verdictError{run.Inconclusive}, 4},
 		{"a usage error", &usageError{errors.New("unknown flag")}, 2},
 		{"a run that left nothing to judge", &runner.UnjudgedError{Dir: "out", Err: errors.New("history.jsonl is missing")}, 4},
 		{"a host that cannot", fmt.Errorf("start: %w", errors.ErrUnsupported), 5},
-		{"an interrupt", fmt.Errorf("run: %w", &interrupted{os.Interrupt}), 130},
-		{"a code that was explained already", &silent{5}, 5},
+		{"an interrupt", fmt.Errorf("run: %w", &interruptError{os.Interrupt}), 130},
+		{"a code that was explained already", &silentError{5}, 5},
 		{"anything else is a mistake of the caller's or ours", context.DeadlineExceeded, 2},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -37,7 +37,7 @@ func TestExitCode(t *testing.T) {
 	}
 }
 
-func TestWorstCode(t *testing.T) {
+func TestWorstCodeFollowsExitCodePrecedence(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		in   []int
@@ -58,16 +58,16 @@ func TestWorstCode(t *testing.T) {
 	}
 }
 
-func TestAnInterruptedCheckIsNotWaitedFor(t *testing.T) {
+func TestCallInterruptiblyAbandonsBlockedCall(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
-	gone := errors.New("Ctrl-C")
+	cause := errors.New("Ctrl-C")
 	forever := make(chan struct{})
 	defer close(forever)
-	if code, err := promptly(ctx, time.Hour, func() (int, error) { return 3, nil }); code != 3 || err != nil {
+	if code, err := callInterruptibly(ctx, time.Hour, func() (int, error) { return 3, nil }); code != 3 || err != nil {
 		t.Errorf("one that ends: %d, %v", code, err)
 	}
-	cancel(gone)
-	if _, err := promptly(ctx, 0, func() (int, error) { <-forever; return 0, nil }); err != gone {
+	cancel(cause)
+	if _, err := callInterruptibly(ctx, 0, func() (int, error) { <-forever; return 0, nil }); err != cause {
 		t.Errorf("one that does not heed it: %v", err)
 	}
 }

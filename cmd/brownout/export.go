@@ -54,7 +54,7 @@ stacks, for go tool pprof and flame graph tools).`,
 }
 
 func exportRuns(ctx context.Context, o *output, words []string, format export.Format, outDir string) error {
-	dirs, err := runsNamed(words)
+	dirs, err := expandRunDirs(words)
 	if err != nil {
 		return &usageError{err}
 	}
@@ -65,13 +65,13 @@ func exportRuns(ctx context.Context, o *output, words []string, format export.Fo
 				yield(export.Run{}, err)
 				return
 			}
-			res, err := resultOf(ctx, dir)
+			res, err := readOrJudgeResult(ctx, dir)
 			if err == nil && seen[res.Run] {
 				continue
 			}
 			seen[res.Run] = true
-			files, done, unread := runner.Record(dir)
-			more := yield(export.Run{Files: files, Result: res}, errors.Join(err, unread))
+			files, done, recordErr := runner.Record(dir)
+			more := yield(export.Run{Files: files, Result: res}, errors.Join(err, recordErr))
 			done()
 			if !more {
 				return
@@ -97,9 +97,9 @@ func isSweepResult(dir string) bool {
 }
 
 // expandRunDirs resolves arguments to run directories. A sweep or a directory of runs expands to all the runs in it.
-func runsNamed(words []string) (dirs []string, err error) {
+func expandRunDirs(words []string) (dirs []string, err error) {
 	for _, word := range words {
-		swept, err := sweep.RunDirs(word)
+		sweepDirs, err := sweep.RunDirs(word)
 		if err != nil {
 			return nil, err
 		}
@@ -109,13 +109,13 @@ func runsNamed(words []string) (dirs []string, err error) {
 			continue
 		}
 		ids := run.Members(word)
-		if len(ids)+len(swept) == 0 {
+		if len(ids)+len(sweepDirs) == 0 {
 			if isSweepResult(word) {
 				err = fmt.Errorf("%s has a merged sweep, but not its runs: name the directories that were merged", word)
 			}
 			return nil, err
 		}
-		dirs = append(dirs, swept...)
+		dirs = append(dirs, sweepDirs...)
 		for _, id := range ids {
 			dirs = append(dirs, filepath.Join(word, id))
 		}
@@ -124,7 +124,7 @@ func runsNamed(words []string) (dirs []string, err error) {
 }
 
 // readOrJudgeResult reads a run's result. If the run has none because it was killed, it judges the run.
-func resultOf(ctx context.Context, dir string) (run.Result, error) {
+func readOrJudgeResult(ctx context.Context, dir string) (run.Result, error) {
 	res, err := run.ReadResult(run.FS(dir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return runner.Judge(ctx, dir, judge.Options{})

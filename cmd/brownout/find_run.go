@@ -18,17 +18,17 @@ func findRun(word string) (string, error) {
 	if err == nil && !isFile(dir) {
 		return dir, nil
 	}
-	ids, unreadable := run.List(run.StoreDir)
+	ids, listErr := run.List(run.StoreDir)
 	_, builtin := scenarios.Get(word)
 	switch parent := filepath.Dir(word); {
 	case isFile(word) && run.Is(run.FS(parent)):
-		return "", tryNext(word+" is a file; want a run's directory", typed("show", parent))
+		return "", usageErrorWithHint(word+" is a file; want a run's directory", suggestedCommand("show", parent))
 	case builtin || isYAML(word) && isRegular(word):
 		return latestRunOf(word, ids)
 	case isFile(word):
-		return "", tryNext(word+" is a file; want a run", typed("ls"))
-	case len(ids) == 0 && unreadable == nil && strings.HasPrefix(word, "latest"):
-		return "", tryNext("no runs in ./"+run.StoreDir+" yet", "sudo "+typed("run", someScenario()))
+		return "", usageErrorWithHint(word+" is a file; want a run", suggestedCommand("ls"))
+	case len(ids) == 0 && listErr == nil && strings.HasPrefix(word, "latest"):
+		return "", usageErrorWithHint("no runs in ./"+run.StoreDir+" yet", "sudo "+suggestedCommand("run", exampleScenario()))
 	}
 	return "", err
 }
@@ -36,7 +36,7 @@ func findRun(word string) (string, error) {
 func latestRunOf(scenario string, ids []string) (string, error) {
 	sc, _, err := scenarios.Load(scenario, nil)
 	if err != nil {
-		return "", tryNext(scenario+" is neither a run nor a valid scenario; want a run", typed("ls"))
+		return "", usageErrorWithHint(scenario+" is neither a run nor a valid scenario; want a run", suggestedCommand("ls"))
 	}
 	for _, id := range slices.Backward(ids) {
 		m, err := run.ReadManifest(run.FS(filepath.Join(run.StoreDir, id)))
@@ -45,7 +45,7 @@ func latestRunOf(scenario string, ids []string) (string, error) {
 			return run.Find(run.StoreDir, id)
 		}
 	}
-	return "", tryNext(scenario+" is a scenario that has not run here; want a run", "sudo "+typed("run", scenario))
+	return "", usageErrorWithHint(scenario+" is a scenario that has not run here; want a run", "sudo "+suggestedCommand("run", scenario))
 }
 
 func isRegular(name string) bool {

@@ -46,14 +46,14 @@ expect:
 		}
 	}
 	quota, moved := res.Fixes[0], res.Fixes[1]
-	if !disturbed(res) && (quota.Regained == nil || *quota.Regained <= 0) {
+	if !hostWasBusy(res) && (quota.Regained == nil || *quota.Regained <= 0) {
 		t.Errorf("a quota of 100 %% in place of 5 %% regained nothing: %+v", quota)
 	}
 	if was := strings.Join(moved.Nodes, ","); was != res.Faults[0].Nodes[0] || moved.Measured["leader"] == was {
 		t.Errorf("the leadership went from %s to %v", was, moved.Measured["leader"])
 	}
 	f := res.Faults[0]
-	if f.Bit != run.BitYes && !disturbed(res) || f.Healed != run.HealedYes || f.End < moved.At {
+	if f.Bit != run.BitYes && !hostWasBusy(res) || f.Healed != run.HealedYes || f.End < moved.At {
 		t.Errorf("the fault bit: %s, healed: %s, lasted %v: %s", f.Bit, f.Healed, time.Duration(f.End-f.Start), f.Why)
 	}
 	if left := awaitClean(t, before); len(left) > 0 {

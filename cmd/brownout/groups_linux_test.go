@@ -45,7 +45,7 @@ func TestExternalPostgreSQLExamples(t *testing.T) {
 				durability != "" && string(res.Durability.Verdict) != durability {
 				t.Errorf("%s, durability %s: %s", res.Verdict, res.Durability.Verdict, res.Why)
 			}
-			if lines := strings.Count(textOf(t, file), "\n"); name == "pgbench" && lines > 25 {
+			if lines := strings.Count(readFileText(t, file), "\n"); name == "pgbench" && lines > 25 {
 				t.Errorf("the scenario has %d lines; the docs promise at most 25", lines)
 			}
 		})
@@ -54,7 +54,7 @@ func TestExternalPostgreSQLExamples(t *testing.T) {
 
 // setupStepsScenario has a cluster that gets a leader only through its setup steps. The node of the group "late" starts
 // only after the group "early" is ready.
-const steps = `version: 1
+const setupStepsScenario = `version: 1
 name: steps
 target:
   kind: exec
@@ -74,13 +74,13 @@ workload: {mix: {get: 100%}, load: {rate: 20/s, clients: 1}}
 timeline: {baseline: 1s}
 `
 
-func TestGroupsStartInOrderAndRunTheirSteps(t *testing.T) {
+func TestGroupsStartInOrderAndRunSetupSteps(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root, needs.Program("bash"))
-	_, file := writeScenario(t, steps)
+	_, file := writeScenario(t, setupStepsScenario)
 	res, dir := runForResult(t, file)
 	var got []string
-	for line := range strings.Lines(textOf(t, filepath.Join(dir, run.EventsFile))) {
+	for line := range strings.Lines(readFileText(t, filepath.Join(dir, run.EventsFile))) {
 		var e run.Event
 		if err := json.Unmarshal([]byte(line), &e); err != nil {
 			t.Fatal(err)
@@ -98,10 +98,10 @@ func TestGroupsStartInOrderAndRunTheirSteps(t *testing.T) {
 	}
 }
 
-func TestFailedStepsAreNotTheStores(t *testing.T) {
+func TestFailedSetupStepIsReportedAsSetupFailure(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root, needs.Program("bash"))
-	_, file := writeScenario(t, steps)
+	_, file := writeScenario(t, setupStepsScenario)
 	for set, want := range map[string][]string{
 		"target.groups.early.init=echo disk $((6*7)); exit 3":  {"init failed on n2: exit code 3", "disk 42"},
 		"target.setup[1].command=echo sql $((6*7)) >&2; false": {"setup[1] failed on n2", "sql 42"},

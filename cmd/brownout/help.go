@@ -24,7 +24,7 @@ const exitCodesHelp = `Exit codes:
   5    unsupported   this host cannot run it; see brownout doctor
   130  interrupted`
 
-const firstSteps = `First steps:
+const firstStepsHelp = `First steps:
   sudo brownout demo                  run a guided example
   brownout init                       write scenario.yaml
   sudo brownout run scenario.yaml     run it
@@ -67,18 +67,18 @@ func addCommands(root *cobra.Command) {
 			full(cmd, args)
 			return
 		}
-		shortHelp(root)
+		printShortHelp(root)
 	})
 	root.SetHelpCommand(helpCommand())
 	root.InitDefaultHelpCmd()
 }
 
-// shortHelp prints the top-level help, which fits on one screen.
-func shortHelp(root *cobra.Command) {
-	fmt.Fprintf(stdout, "%s\n\n%s\n\nCommands:\n", root.Short, firstSteps)
+// printShortHelp prints the top-level help, which fits on one screen.
+func printShortHelp(root *cobra.Command) {
+	fmt.Fprintf(stdout, "%s\n\n%s\n\nCommands:\n", root.Short, firstStepsHelp)
 	for _, cmd := range root.Commands() {
 		if slices.Contains(mainCommands, cmd.Name()) {
-			helpRow(stdout, 12, "  "+cmd.Name(), cmd.Short)
+			printHelpRow(stdout, 12, "  "+cmd.Name(), cmd.Short)
 		}
 	}
 	fmt.Fprintf(stdout, "\n%s\n", moreHelp)
@@ -109,7 +109,7 @@ func showHelp(root *cobra.Command, args []string) error {
 		return root.Help()
 	}
 	topic := strings.ToLower(args[len(args)-1])
-	if faultHelp(stdout, topic) {
+	if printFaultHelp(stdout, topic) {
 		return nil
 	}
 	if cmd, _, err := root.Find(args); err == nil {
@@ -123,12 +123,12 @@ func showHelp(root *cobra.Command, args []string) error {
 		return nil
 	}
 	if slices.Contains([]string{"scenario", "scenarios", "yaml", "expect", "workload", "timeline"}, topic) {
-		return tryNext(fmt.Sprintf("unknown help topic %q; init writes a scenario with comments", topic), typed("init"))
+		return usageErrorWithHint(fmt.Sprintf("unknown help topic %q; init writes a scenario with comments", topic), suggestedCommand("init"))
 	}
 	next := "all"
 	if strings.Contains(topic, ".") {
 		next = "faults"
 	}
 	next = cmp.Or(nearest.Word(topic, helpTopics(root)), next)
-	return tryNext(fmt.Sprintf("unknown help topic %q", strings.Join(args, " ")), typed("help", next))
+	return usageErrorWithHint(fmt.Sprintf("unknown help topic %q", strings.Join(args, " ")), suggestedCommand("help", next))
 }

@@ -14,7 +14,7 @@ import (
 
 // printFaultHelp prints the help for topic if topic is "faults", a fault family such as disk, or a fault. It reports
 // whether it printed anything.
-func faultHelp(w io.Writer, topic string) bool {
+func printFaultHelp(w io.Writer, topic string) bool {
 	if k, ok := plan.KindNamed(topic); ok {
 		describeFault(w, k)
 		return true
@@ -22,7 +22,7 @@ func faultHelp(w io.Writer, topic string) bool {
 	first := ""
 	for _, k := range plan.Kinds {
 		if topic == "faults" || strings.HasPrefix(k.Name, topic+".") {
-			helpRow(w, 19, k.Name, k.Doc)
+			printHelpRow(w, 19, k.Name, k.Doc)
 			first = cmp.Or(first, k.Name)
 		}
 	}
@@ -33,7 +33,7 @@ func faultHelp(w io.Writer, topic string) bool {
 }
 
 // printHelpRow prints a name and its description, which is wrapped and starts at column indent.
-func helpRow(w io.Writer, indent int, name, description string) {
+func printHelpRow(w io.Writer, indent int, name, description string) {
 	width := min(cmp.Or(terminalWidth(os.Stdout), 80), 100)
 	line := fmt.Sprintf("%-*s%s", indent, name+" ", strings.ReplaceAll(description, "`", ""))
 	fmt.Fprintln(w, text.Wrap(line, width, indent))
@@ -43,10 +43,10 @@ func describeFault(w io.Writer, k plan.Kind) {
 	const indent = 16
 	row := func(name, description string) {
 		if description != "" {
-			helpRow(w, indent, name, description)
+			printHelpRow(w, indent, name, description)
 		}
 	}
-	helpRow(w, 0, k.Name+":", k.Doc)
+	printHelpRow(w, 0, k.Name+":", k.Doc)
 	if name, entry := faultExample(k.Name); entry != "" {
 		fmt.Fprintf(w, "\nExample for timeline.faults (brownout list %s):\n  %s\n", name, entry)
 	}
@@ -61,7 +61,7 @@ func describeFault(w io.Writer, k plan.Kind) {
 		row("  split", `groups that cannot reach each other, such as "n1 | n2,n3"; instead of from and to`)
 	}
 	for _, p := range k.Params {
-		row("  "+p.Name, p.Doc+" ("+paramFacts(p)+")")
+		row("  "+p.Name, p.Doc+" ("+describeParam(p)+")")
 	}
 	row("  follow", "role: move the fault when the role moves")
 	row("  provider", strings.Join(k.Providers, ", ")+" (default: the first that works on this host)")
@@ -72,8 +72,8 @@ func describeFault(w io.Writer, k plan.Kind) {
 	row("Effective if", k.Met)
 }
 
-// paramFacts returns a parameter's type or values, its range and its default.
-func paramFacts(p plan.Param) string {
+// describeParam returns a parameter's type or values, its range and its default.
+func describeParam(p plan.Param) string {
 	facts := []string{cmp.Or(strings.Join(p.Words, ", "), string(p.Type))}
 	if p.Max != "" {
 		facts = append(facts, cmp.Or(p.Min, "up")+" to "+p.Max)

@@ -28,7 +28,7 @@ import (
 )
 
 // hostileText contains markup or a command for each output format that brownout writes. All of it is harmless.
-const hostile = "=MARK() <b id=inj> \"q\" ]]> [l](http://127.0.0.1/) | `t`\n::error::a\n \t::warning::b\r::notice::c " +
+const hostileText = "=MARK() <b id=inj> \"q\" ]]> [l](http://127.0.0.1/) | `t`\n::error::a\n \t::warning::b\r::notice::c " +
 	"##[error]d\n```\n# heading \x1b[35m\a\x7f\u009b\u202e\\"
 
 // hostileRun copies a recorded run into runs/ID of a new working directory. It inserts [hostileText] into every string
@@ -44,7 +44,7 @@ func hostileRun(t *testing.T) (dir string, res run.Result) {
 	if err := os.CopyFS(dir, os.DirFS(recorded)); err != nil {
 		t.Fatal(err)
 	}
-	quoted, _ := json.Marshal(hostile)
+	quoted, _ := json.Marshal(hostileText)
 	start := string(quoted[:len(quoted)-1])
 	write := func(name, text string) {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
@@ -56,25 +56,25 @@ func hostileRun(t *testing.T) (dir string, res run.Result) {
 		write(name, strings.NewReplacer(
 			`"clients":8,`, `"clients":8,"zero_time":"2026-01-02T03:04:05Z",`,
 			`"text":"61`, `"text":`+start,
-		).Replace(texts.ReplaceAllString(textOf(t, dir, name), "${1}"+start)))
+		).Replace(texts.ReplaceAllString(readFileText(t, dir, name), "${1}"+start)))
 	}
-	write(run.ScenarioFile, hostile)
+	write(run.ScenarioFile, hostileText)
 	write(run.TelemetryFile, `{"t_ns":1,"node":`+start+`","source":"target","values":{`+start+`":1}}`+"\n")
 	if res, err = judge.Judge(t.Context(), os.DirFS(dir), judge.Options{}); err != nil || res.Verdict != run.Violation {
 		t.Fatalf("the recorded run is judged %q, %v; want a violation", res.Verdict, err)
 	}
-	res.Target.Version, res.Warnings, res.Guarantee = hostile, []string{hostile}, &run.Breach{Text: hostile}
+	res.Target.Version, res.Warnings, res.Guarantee = hostileText, []string{hostileText}, &run.Breach{Text: hostileText}
 	res.FailedNodes = []run.FailedNode{
-		{Node: hostile, State: hostile, FirstError: hostile, Log: hostile, LogTail: strings.Split(hostile, "\n")},
+		{Node: hostileText, State: hostileText, FirstError: hostileText, Log: hostileText, LogTail: strings.Split(hostileText, "\n")},
 	}
-	res.ClientErrors = []run.ClientError{{Outcome: "fail", Text: hostile, Count: 1}}
+	res.ClientErrors = []run.ClientError{{Outcome: "fail", Text: hostileText, Count: 1}}
 	if err := text.Write(dir, os.DirFS(dir), res); err != nil {
 		t.Fatal(err)
 	}
 	return dir, res
 }
 
-func textOf(t *testing.T, path ...string) string {
+func readFileText(t *testing.T, path ...string) string {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(path...))
 	if err != nil {
@@ -84,15 +84,15 @@ func textOf(t *testing.T, path ...string) string {
 }
 
 var (
-	runnerCommand = regexp.MustCompile(`(?m)^\s*::.*|##\[.*`)
-	codeBlock     = regexp.MustCompile("(?ms)^````\n.*?^````\n|^```\n\\d+ runs?:.*?^```\n")
-	markdownSign  = regexp.MustCompile("(?m)<b|[^\\\\](\\[l|\\| .?`t|`)|^# heading|http://")
+	ciWorkflowCommand = regexp.MustCompile(`(?m)^\s*::.*|##\[.*`)
+	summaryCodeBlock  = regexp.MustCompile("(?ms)^````\n.*?^````\n|^```\n\\d+ runs?:.*?^```\n")
+	markdownMarkup    = regexp.MustCompile("(?m)<b|[^\\\\](\\[l|\\| .?`t|`)|^# heading|http://")
 )
 
-func TestHostileTextStaysTextInEveryFormat(t *testing.T) {
+func TestHostileTextIsEscapedInEveryFormat(t *testing.T) {
 	dir, res := hostileRun(t)
 	// checkEscaped fails the test if text lacks the marker, contains a control character or matches markup.
-	inert := func(what, text string, markup *regexp.Regexp) {
+	checkEscaped := func(what, text string, markup *regexp.Regexp) {
 		t.Helper()
 		if !strings.Contains(text, "MARK") {
 			t.Errorf("%s does not show the text:\n%s", what, text)
@@ -117,61 +117,61 @@ func TestHostileTextStaysTextInEveryFormat(t *testing.T) {
 		{"show", dir},
 		{"ls"},
 		{"check", history, "--explain", "explained"},
-		{"check", hostile},
-		{"run", "--dry-run", hostile + ".yaml"},
+		{"check", hostileText},
+		{"run", "--dry-run", hostileText + ".yaml"},
 	} {
-		inert("brownout "+args[0], command(args...), runnerCommand)
+		checkEscaped("brownout "+args[0], command(args...), ciWorkflowCommand)
 	}
 	var back run.Result
 	shown := command("show", dir, "-o", "json")
-	inert("JSON", shown, runnerCommand)
-	if err := json.Unmarshal([]byte(shown), &back); err != nil || back.Target.Version != hostile {
+	checkEscaped("JSON", shown, ciWorkflowCommand)
+	if err := json.Unmarshal([]byte(shown), &back); err != nil || back.Target.Version != hostileText {
 		t.Errorf("JSON has the version %q, %v; want the exact text", back.Target.Version, err)
 	}
 
 	var b bytes.Buffer
-	o := &output{out: escape.NewWriter(&b), talk: escape.NewWriter(&b), term: text.Terminal{Colour: true, Width: 40}}
-	if err := o.result(res, dir); err != nil || !strings.Contains(b.String(), "\x1b[31m") {
+	o := &output{out: escape.NewWriter(&b), diag: escape.NewWriter(&b), term: text.Terminal{Colour: true, Width: 40}}
+	if err := o.printResult(res, dir); err != nil || !strings.Contains(b.String(), "\x1b[31m") {
 		t.Errorf("the result has lost its own colours, %v:\n%s", err, &b)
 	}
-	event := run.Event{Type: run.TestbedFailed, Text: hostile}
+	event := run.Event{Type: run.TestbedFailed, Text: hostileText}
 	newProgress(o, "").event(event)
-	inert("the terminal", regexp.MustCompile("\x1b\\[(0|1|3[123])m").ReplaceAllString(b.String(), ""), runnerCommand)
+	checkEscaped("the terminal", regexp.MustCompile("\x1b\\[(0|1|3[123])m").ReplaceAllString(b.String(), ""), ciWorkflowCommand)
 	if strings.Contains(b.String(), "\n# heading") {
 		t.Errorf("a line of quoted text looks like one of brownout's:\n%s", &b)
 	}
 
-	view := tui.New(&plan.Plan{Scenario: hostile}, "")
+	view := tui.New(&plan.Plan{Scenario: hostileText}, "")
 	view.Event(event, time.Now())
 	if shown = view.Screen(300, 40, time.Now()); strings.Contains(shown, "\x1b[35m\a") {
 		t.Errorf("the live view passes an escape sequence on: %q", shown)
 	}
-	inert("the live view", ansi.Strip(shown), regexp.MustCompile(`(?m)^\s*::`))
+	checkEscaped("the live view", ansi.Strip(shown), regexp.MustCompile(`(?m)^\s*::`))
 
 	b.Reset()
-	one := text.Outcome{Scenario: hostile, File: hostile, Dir: hostile, Code: res.ExitCode, Result: res}
-	(&tester{ctx: t.Context(), o: o, out: o.out, opt: testOptions{github: true}}).ended(&one)
-	ours := regexp.MustCompile(`(?m)^::(error|warning) file=[^:,]*,(line=\d+,)?title=brownout%3A [^:,]*::`)
-	if got, want := len(ours.FindAllString(b.String(), -1)), len(text.Remarks(one)); got != want || got == 0 {
+	outcome := text.Outcome{Scenario: hostileText, File: hostileText, Dir: hostileText, Code: res.ExitCode, Result: res}
+	(&suiteReporter{ctx: t.Context(), o: o, out: o.out, opt: testOptions{github: true}}).ended(&outcome)
+	annotation := regexp.MustCompile(`(?m)^::(error|warning) file=[^:,]*,(line=\d+,)?title=brownout%3A [^:,]*::`)
+	if got, want := len(annotation.FindAllString(b.String(), -1)), len(text.Remarks(outcome)); got != want || got == 0 {
 		t.Errorf("--github has %d annotations, want %d:\n%s", got, want, &b)
 	}
-	inert("--github", ours.ReplaceAllString(b.String(), "annotation "), runnerCommand)
+	checkEscaped("--github", annotation.ReplaceAllString(b.String(), "annotation "), ciWorkflowCommand)
 
-	if err := text.Folder(".", []text.Outcome{one}); err != nil {
+	if err := text.Folder(".", []text.Outcome{outcome}); err != nil {
 		t.Fatal(err)
 	}
 	for _, in := range []string{dir, "."} {
-		shown = textOf(t, in, run.SummaryFile)
-		inert(run.SummaryFile, shown, runnerCommand)
-		inert(run.SummaryFile, codeBlock.ReplaceAllString(shown, ""), markdownSign)
+		shown = readFileText(t, in, run.SummaryFile)
+		checkEscaped(run.SummaryFile, shown, ciWorkflowCommand)
+		checkEscaped(run.SummaryFile, summaryCodeBlock.ReplaceAllString(shown, ""), markdownMarkup)
 	}
 
 	command("report", dir)
 	element := regexp.MustCompile(`<b id`)
-	inert(htmlpage.File, textOf(t, dir, htmlpage.File), element)
+	checkEscaped(htmlpage.File, readFileText(t, dir, htmlpage.File), element)
 	for _, name := range []string{filepath.Join(dir, run.JUnitFile), run.JUnitFile, "explained/1.svg"} {
-		shown = textOf(t, name)
-		inert(name, shown, element)
+		shown = readFileText(t, name)
+		checkEscaped(name, shown, element)
 		for in := xml.NewDecoder(strings.NewReader(shown)); ; {
 			if _, err := in.Token(); err == io.EOF {
 				break
@@ -185,7 +185,7 @@ func TestHostileTextStaysTextInEveryFormat(t *testing.T) {
 		t.Log(command("export", dir, "--format", format, "--out", "out"))
 	}
 	for _, name := range []string{"runs", "operations", "telemetry", "events", "faults"} {
-		shown = textOf(t, "out", name+".csv")
+		shown = readFileText(t, "out", name+".csv")
 		rows, err := csv.NewReader(strings.NewReader(shown)).ReadAll()
 		if err != nil {
 			t.Fatal(err)
@@ -194,18 +194,18 @@ func TestHostileTextStaysTextInEveryFormat(t *testing.T) {
 		for _, row := range rows {
 			cells.WriteString(strings.Join(row, "\n") + "\n")
 		}
-		inert(name+".csv", cells.String(), regexp.MustCompile(`(?m)^(=|'-\d+$|\s*::)`))
+		checkEscaped(name+".csv", cells.String(), regexp.MustCompile(`(?m)^(=|'-\d+$|\s*::)`))
 	}
-	shown = textOf(t, "out", res.Run+".openmetrics")
-	inert("OpenMetrics", shown, regexp.MustCompile(`(?m)^(\s*::|# heading)`))
+	shown = readFileText(t, "out", res.Run+".openmetrics")
+	checkEscaped("OpenMetrics", shown, regexp.MustCompile(`(?m)^(\s*::|# heading)`))
 	sample := regexp.MustCompile(`^(# (TYPE|UNIT|HELP) \w+ .*|# EOF|\w+\{(\w+="([^"\\]|\\["\\n])*",?)+\} \S+ \S+)\n$`)
 	for line := range strings.Lines(shown) {
 		if !sample.MatchString(line) {
 			t.Errorf("not a line of OpenMetrics: %q", line)
 		}
 	}
-	edn, err := foreign.Read(strings.NewReader(textOf(t, "out", res.Run+".edn")), foreign.Options{})
-	if err != nil || !strings.Contains(edn.Ops[0].Key, hostile) {
+	edn, err := foreign.Read(strings.NewReader(readFileText(t, "out", res.Run+".edn")), foreign.Options{})
+	if err != nil || !strings.Contains(edn.Ops[0].Key, hostileText) {
 		t.Fatalf("the EDN history does not have the exact key, %v", err)
 	}
 }
@@ -218,7 +218,7 @@ func TestCommandsPrintThroughTheEscapingWriters(t *testing.T) {
 		t.Fatal("no source file found")
 	}
 	for _, name := range files {
-		if found := direct.FindString(textOf(t, name)); found != "" && !strings.HasSuffix(name, "_test.go") {
+		if found := direct.FindString(readFileText(t, name)); found != "" && !strings.HasSuffix(name, "_test.go") {
 			t.Errorf("%s has %s: print to stdout, stderr or an output", name, found)
 		}
 	}

@@ -85,9 +85,9 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 	}
 	h.Generator = s.generator(opt.seed, &h.Report)
 	if !opt.noActions {
-		h.Generator.UseActions(s.valid)
+		h.Generator.UseActions(s.isValidTimeline)
 	}
-	if !opt.noTriggers && s.able("power.loss") { // triggers need slowfs, which is available if power.loss is
+	if !opt.noTriggers && s.hostSupports("power.loss") { // triggers need slowfs, which is available if power.loss is
 		h.Generator.UseTriggers()
 	}
 	h.Generator.NoStrictNames = opt.noStrictNames
@@ -99,9 +99,9 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 		return s.printCase(o, h.First())
 	}
 	return s.execute(ctx, o, func() (searchReport, int, error) {
-		fmt.Fprintf(o.talk, "seed %d, %d combinations of fault, node role and cluster state, output in %s\n",
+		fmt.Fprintf(o.diag, "seed %d, %d combinations of fault, node role and cluster state, output in %s\n",
 			opt.seed, len(h.Generator.Cells()), h.Dir)
-		s.noteResumed(o, h.Report.Runs, h.Report.Findings)
+		s.printResumeNote(o, h.Report.Runs, h.Report.Findings)
 		r, err := h.Run(ctx)
 		return r, r.Runs, err
 	})
@@ -141,7 +141,7 @@ func (b huntTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) 
 	opt.Lean = !r.Again
 	opt.Trials = r.Trials
 	opt.FileOps = r.FileOps
-	opt.Disposable = func(res run.Result) bool { return r.Again || disposable(r, res) }
+	opt.Disposable = func(res run.Result) bool { return r.Again || isDisposable(r, res) }
 	live := newProgress(b.o, r.Label)
 	if r.Label != "" && r.Again {
 		opt.Status = live.load
@@ -151,7 +151,7 @@ func (b huntTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) 
 	opt.Warn = func(err error) {
 		full = full || nospace.Is(err)
 		if !r.Again { // a repeated run would print the same warning again
-			fmt.Fprintln(b.o.talk, "brownout:", run.FirstLine(run.Summary(err)))
+			fmt.Fprintln(b.o.diag, "brownout:", run.FirstLine(run.Summary(err)))
 		}
 	}
 	var done text.Outcome
@@ -178,7 +178,7 @@ func (huntTestbed) Judge(ctx context.Context, dir string) (run.Result, error) {
 }
 
 // isDisposable reports whether the search will remove the directory of a run with this result.
-func disposable(r hunt.Round, res run.Result) bool {
+func isDisposable(r hunt.Round, res run.Result) bool {
 	events, err := run.ReadEvents(run.FS(r.Dir))
 	o := r.OutcomeOf(res, events)
 	return err == nil && (o.Kept || res.Interrupted && o.Broken == "")

@@ -11,7 +11,7 @@ import (
 // generator returns the generator of a hunt's faults.
 func (s *search) generator(seed uint64, r *hunt.Report) *hunt.Generator {
 	g := hunt.NewGenerator(seed, s.Like.Nodes, func(f hunt.Fault) bool {
-		return s.can(f) && (f.Kind != "clock.skew" || s.mustSurviveClockSteps())
+		return s.supportsFault(f) && (f.Kind != "clock.skew" || s.mustSurviveClockSteps())
 	})
 	if s.plan.NeedsDNS() || s.base.Target.Compose != nil && len(s.Like.Nodes) > 1 {
 		g.UseNames(s.plan.ChangesAddresses())

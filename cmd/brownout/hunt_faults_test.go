@@ -7,7 +7,7 @@ import (
 	"brownout/internal/campaign/hunt"
 )
 
-func TestHuntsUseTheNodeFaultsThatSuitTheScenario(t *testing.T) {
+func TestHuntSelectsFaultFamiliesByScenario(t *testing.T) {
 	for _, tt := range []struct {
 		set              string
 		clock, processes bool

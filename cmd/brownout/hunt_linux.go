@@ -17,18 +17,18 @@ import (
 
 // hostFaultSupport returns a function that reports whether this host can inject a kind of fault. Each kind is probed on
 // first use.
-func hostFaults(ctx context.Context) (func(kind string) bool, error) {
+func hostFaultSupport(ctx context.Context) (func(kind string) bool, error) {
 	hasNodes := cluster.Probe(ctx) == nil
 	probing := context.WithoutCancel(ctx) // an interrupt must not be mistaken for a missing feature
-	can := map[string]func() bool{}
+	supported := map[string]func() bool{}
 	for _, k := range plan.Kinds {
 		provider := ""
 		if k.Name == "clock.skew" { // the default provider works only with kvserver
 			provider = "vdso"
 		}
-		can[k.Name] = sync.OnceValue(func() bool { return faults.Supported(probing, k.Name, provider) })
+		supported[k.Name] = sync.OnceValue(func() bool { return faults.Supported(probing, k.Name, provider) })
 	}
-	return func(kind string) bool { return hasNodes && can[kind] != nil && can[kind]() }, context.Cause(ctx)
+	return func(kind string) bool { return hasNodes && supported[kind] != nil && supported[kind]() }, context.Cause(ctx)
 }
 
 // hostUsage returns a function that measures the usage of the CPUs that brownout may run on, since its previous call.

@@ -49,7 +49,7 @@ func TestHuntFindsAPlantedBug(t *testing.T) {
 }
 
 // The test runs a plan that a hunt found. The slow disk gives reads time to arrive while the leader shuts down.
-func TestALeaderEndsOnSIGTERMUnderLoad(t *testing.T) {
+func TestLeaderExitsOnSIGTERMUnderLoad(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	stdout, stderr, _ := brownoutIn(t, t.TempDir(), "run", scenarios.Hunted, "-o", "json", "--set", "workload.load.clients=128", "--set", "timeline={baseline: 1s, recovery: 2s, faults: ["+

@@ -91,11 +91,11 @@ func initScenario(file string, opt initOptions) error {
 		return err
 	}
 	header := "# yaml-language-server: $schema=./" + schemaFile + "\n"
-	if err := create(file, append([]byte(header), source...), opt.force); err != nil {
+	if err := createFile(file, append([]byte(header), source...), opt.force); err != nil {
 		return err
 	}
 	schemaPath := filepath.Join(filepath.Dir(file), schemaFile)
-	if err := create(schemaPath, schema, opt.force); err == nil {
+	if err := createFile(schemaPath, schema, opt.force); err == nil {
 		fmt.Fprintf(stdout, "Wrote %s, and %s for your editor.\n", file, schemaPath)
 	} else if !errors.Is(err, fs.ErrExist) {
 		return err
@@ -110,15 +110,15 @@ func initScenario(file string, opt initOptions) error {
 		fmt.Fprintf(stdout, "\nInstall    %s\n", install)
 	}
 	file = asScenarioFile(file)
-	fmt.Fprintf(stdout, "\nPreview    %s\nRun        %s\n", commandLine("run", file, "--dry-run"), asRoot("run", file))
+	fmt.Fprintf(stdout, "\nPreview    %s\nRun        %s\n", commandLine("run", file, "--dry-run"), rootCommandLine("run", file))
 	return nil
 }
 
 // source returns the text of the new scenario and what must be installed before it can run.
 func (opt initOptions) source(file string) (source []byte, install string, err error) {
 	if opt.compose != nil || opt.images != nil || opt.target == compose.Kind.Name {
-		source, supply, err := opt.composeStarter(file)
-		return source, strings.Join(supply, "\n           "), err
+		source, imageCommands, err := opt.composeStarter(file)
+		return source, strings.Join(imageCommands, "\n           "), err
 	}
 	def, ok := target.Lookup(cmp.Or(opt.target, target.Default))
 	if !ok {
@@ -126,8 +126,8 @@ func (opt initOptions) source(file string) (source []byte, install string, err e
 		return nil, "", fmt.Errorf("--target %q: %s", opt.target, hint)
 	}
 	if opt.from == "" {
-		source, err = starter(file, def)
-		return source, missingProgram(def.Name), err
+		source, err = starterScenario(file, def)
+		return source, missingProgramHint(def.Name), err
 	}
 	if _, err = builtinSource(opt.from); err != nil {
 		return nil, "", fmt.Errorf("--from: %w", err)
@@ -144,11 +144,11 @@ func (opt initOptions) source(file string) (source []byte, install string, err e
 		return nil, "", fmt.Errorf("%s does not run on %s; choose another scenario, or remove --from:\n%w",
 			opt.from, def.Name, err)
 	}
-	return source, missingProgram(cmp.Or(sc.Target.Kind, target.Default)), nil
+	return source, missingProgramHint(cmp.Or(sc.Target.Kind, target.Default)), nil
 }
 
 // missingProgramHint returns installation advice if this host lacks the target's program, and otherwise "".
-func missingProgram(kind string) string {
+func missingProgramHint(kind string) string {
 	if err := target.Installed(kind); err != nil {
 		return err.Error()
 	}
@@ -156,7 +156,7 @@ func missingProgram(kind string) string {
 }
 
 // starterScenario returns the commented example scenario for a target.
-func starter(file string, def target.Def) ([]byte, error) {
+func starterScenario(file string, def target.Def) ([]byte, error) {
 	data := struct {
 		File, Name, Kind, Kinds string
 		Exec                    bool
@@ -210,8 +210,8 @@ func asScenarioFile(file string) string {
 	return file
 }
 
-// create writes a new file. Without force, an existing file is an error that matches [fs.ErrExist].
-func create(name string, content []byte, force bool) error {
+// createFile writes a new file. Without force, an existing file is an error that matches [fs.ErrExist].
+func createFile(name string, content []byte, force bool) error {
 	mode := os.O_EXCL
 	if force {
 		mode = os.O_TRUNC

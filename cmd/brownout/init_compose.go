@@ -21,7 +21,7 @@ import (
 var composeTemplate string
 
 // composeStarter returns a scenario for a compose file, and the commands that produce its missing images.
-func (opt initOptions) composeStarter(file string) (source []byte, supply []string, err error) {
+func (opt initOptions) composeStarter(file string) (source []byte, imageCommands []string, err error) {
 	if opt.from != "" || opt.target != "" && opt.target != compose.Kind.Name {
 		return nil, nil, errors.New("--compose cannot be combined with --from or --target")
 	}
@@ -29,14 +29,14 @@ func (opt initOptions) composeStarter(file string) (source []byte, supply []stri
 	files, notes := composeFiles(opt.compose)
 	var spec compose.Spec
 	for _, path := range files {
-		spec.Files = append(spec.Files, beside(dir, path))
+		spec.Files = append(spec.Files, relativePath(dir, path))
 	}
 	for _, entry := range opt.images {
 		_, path := compose.SplitEntry(entry)
-		spec.Images = append(spec.Images, strings.TrimSuffix(entry, path)+beside(dir, path))
+		spec.Images = append(spec.Images, strings.TrimSuffix(entry, path)+relativePath(dir, path))
 	}
 	if spec.Images == nil {
-		spec.Images = []string{beside(dir, filepath.Join(filepath.Dir(files[0]), compose.DefaultArchive))}
+		spec.Images = []string{relativePath(dir, filepath.Join(filepath.Dir(files[0]), compose.DefaultArchive))}
 	}
 	draft, err := compose.NewDraft(spec, dir)
 	if err != nil {
@@ -64,14 +64,14 @@ func composeFiles(given []string) (files, notes []string) {
 	if len(given) > 1 {
 		return given, nil
 	}
-	usual := []string{"compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"}
+	defaultNames := []string{"compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"}
 	file := append(given, ".")[0]
 	if st, err := os.Stat(file); err == nil && st.IsDir() {
-		file = cmp.Or(firstExisting(file, usual...), filepath.Join(file, usual[0]))
+		file = cmp.Or(firstExisting(file, defaultNames...), filepath.Join(file, defaultNames[0]))
 	}
 	override := firstExisting(filepath.Dir(file), "compose.override.yml", "compose.override.yaml",
 		"docker-compose.override.yml", "docker-compose.override.yaml")
-	if override == "" || !slices.Contains(usual, filepath.Base(file)) {
+	if override == "" || !slices.Contains(defaultNames, filepath.Base(file)) {
 		return []string{file}, nil
 	}
 	note := fmt.Sprintf("The scenario lists %s and %s, because docker compose reads both.", file, override)
@@ -161,7 +161,7 @@ func yamlList(texts []string) string {
 
 // relativePath converts a path from the command line into the path that a scenario in dir must use. An absolute path is
 // returned unchanged.
-func beside(dir, path string) string {
+func relativePath(dir, path string) string {
 	if filepath.IsAbs(path) {
 		return path
 	}

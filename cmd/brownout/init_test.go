@@ -9,13 +9,13 @@ import (
 )
 
 // The starter scenario of every target must be valid, both unchanged and with its commented-out suggestions enabled.
-func TestStartersAreValid(t *testing.T) {
+func TestStarterScenariosAreValid(t *testing.T) {
 	suggestion := regexp.MustCompile(`(?m)^( +)# (- |ready:|leader:)`)
 	for _, def := range target.Defs {
 		if def.Name == "compose" { // needs a compose file; see TestInitCompose
 			continue
 		}
-		source, err := starter("a.yaml", def)
+		source, err := starterScenario("a.yaml", def)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,26 +10,26 @@ import (
 )
 
 // isInteractive reports whether a user is at a terminal, and can therefore stop nodes that are kept running.
-func attended() bool { return isTerminal(os.Stdin) && os.Getenv("CI") == "" }
+func isInteractive() bool { return isTerminal(os.Stdin) && os.Getenv("CI") == "" }
 
 // printKeptNodesHelp prints the commands for inspecting and stopping the nodes that --keep has left running.
-func describeKept(o *output, info standing.Info) {
+func printKeptNodesHelp(o *output, info standing.Info) {
 	leader := info.Nodes[0].Name
 	for _, n := range info.Nodes {
 		if n.Role == "leader" {
 			leader = n.Name
 		}
 	}
-	fmt.Fprintf(o.talk, `
+	fmt.Fprintf(o.diag, `
 Kept       the nodes keep running, with all faults healed; from another terminal:
            brownout enter %s
            brownout enter client -- %s
            brownout down
-`, leader, tryOn(info.Target, leader))
+`, leader, exampleClientCommand(info.Target, leader))
 }
 
 // exampleClientCommand returns a command with which the user can contact a node from the clients' namespace.
-func tryOn(kind, node string) string {
+func exampleClientCommand(kind, node string) string {
 	if k, ok := target.Named(kind); ok && k.Client != "" {
 		return strings.ReplaceAll(k.Client, "NODE", node)
 	}

@@ -19,7 +19,7 @@ import (
 )
 
 // Without a terminal, the nodes must stop with the run, despite --keep.
-func TestAViolationStopsTheRun(t *testing.T) {
+func TestViolationStopsRunAndNodes(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir := t.TempDir()
@@ -48,24 +48,24 @@ func TestAViolationStopsTheRun(t *testing.T) {
 }
 
 // At a terminal, --keep must leave the nodes running until "brownout down".
-func TestKeepHoldsTheNodes(t *testing.T) {
+func TestKeepLeavesNodesRunningUntilDown(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := hostFootprint(t)
 	dir := t.TempDir()
-	cmd := cli(t.Context(), dir, "run", "bug-stale-follower-read", "--out", "r", "--keep")
+	cmd := cliCommand(t.Context(), dir, "run", "bug-stale-follower-read", "--out", "r", "--keep")
 	cmd.Env = append(cmd.Environ(), "CI=")
-	cmd.Stdin, _ = terminal(t)
+	cmd.Stdin, _ = openPTY(t)
 	var out bytes.Buffer
 	cmd.Stdout = &out
-	talk, err := cmd.StderrPipe()
+	errPipe, err := cmd.StderrPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	lines := bufio.NewScanner(talk)
+	lines := bufio.NewScanner(errPipe)
 	for lines.Scan() && !strings.Contains(lines.Text(), "brownout down") {
 	}
 	id := ""
@@ -95,7 +95,7 @@ func TestKeepHoldsTheNodes(t *testing.T) {
 }
 
 // openPTY returns both ends of a new pseudo-terminal. Programs use slave, and the test acts as the user on master.
-func terminal(t *testing.T) (slave, master *os.File) {
+func openPTY(t *testing.T) (slave, master *os.File) {
 	t.Helper()
 	needs.Host(t, needs.File("/dev/ptmx"))
 	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)

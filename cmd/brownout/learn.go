@@ -68,7 +68,7 @@ func listLessons(o *output) error {
 		}
 		fmt.Fprintf(o.out, "%-14s  %-36s  %s\n", l.Culprit, l.Title, strings.Join(names, ", "))
 	}
-	fmt.Fprintln(o.talk, "\nRun one    sudo brownout learn disk       (20 s)")
+	fmt.Fprintln(o.diag, "\nRun one    sudo brownout learn disk       (20 s)")
 	return nil
 }
 
@@ -76,29 +76,29 @@ func listLessons(o *output) error {
 func learn(ctx context.Context, o *output, l lessons.Lesson, p lessons.Play, opt runOptions) error {
 	o.term.Details = opt.details
 	opt.onViolation = "stop"
-	loaded, err := load(lessons.ScenarioPrefix+p.Name, opt, 0)
+	loaded, err := loadScenario(lessons.ScenarioPrefix+p.Name, opt, 0)
 	if err != nil {
 		return err
 	}
 	surviveClosedPipes() // a closed pipe must not kill the run
 	w := o.out
 	if o.json {
-		w = o.talk
+		w = o.diag
 	}
-	story := lessons.Tell(w, l, p)
+	narrator := lessons.Tell(w, l, p)
 	dir, id := runDir(loaded.plan, opt, false, 1)
 	r := runnerOptions(o, loaded, dir, id, "", false)
-	r.Event, r.Status = story.Event, func(now workload.Progress) { story.Pace(now.P50) }
+	r.Event, r.Status = narrator.Event, func(now workload.Progress) { narrator.Pace(now.P50) }
 	r.Judged = func(res run.Result) error {
-		story.End(res)
+		narrator.End(res)
 		if !o.json && !opt.details {
 			return nil
 		}
-		return unlessClosed(o.result(res, dir))
+		return ignoreClosedPipe(o.printResult(res, dir))
 	}
-	one := runner.Run(ctx, r)
-	if one.Err != nil {
-		return one.Err
+	outcome := runner.Run(ctx, r)
+	if outcome.Err != nil {
+		return outcome.Err
 	}
 	next := "latest"
 	if opt.out != "" {
@@ -107,8 +107,8 @@ func learn(ctx context.Context, o *output, l lessons.Lesson, p lessons.Play, opt
 	fmt.Fprintf(w, "\nSee more   %-32s  evidence, and what was ruled out\n", "brownout diagnose "+next)
 	fmt.Fprintf(w, "           %-32s  latency breakdown of a request\n", "brownout trace "+next)
 	fmt.Fprintf(w, "           %-32s  the other lessons\n", "brownout learn")
-	if one.Code != 0 {
-		return &silent{one.Code}
+	if outcome.Code != 0 {
+		return &silentError{outcome.Code}
 	}
 	return nil
 }

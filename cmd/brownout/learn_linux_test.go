@@ -37,7 +37,7 @@ func TestExclusiveLessonExplainsEachPhase(t *testing.T) {
 		t.Errorf("exit %d, of a run that came to %d", code, res.ExitCode)
 	}
 	// The lesson expects latencies and a diagnosis, and a busy host changes both.
-	if !disturbed(res) && (res.Verdict != run.Pass || !strings.Contains(stdout, "network on n")) {
+	if !hostWasBusy(res) && (res.Verdict != run.Pass || !strings.Contains(stdout, "network on n")) {
 		t.Errorf("verdict %s: %s", res.Verdict, res.Why)
 	}
 	if left := awaitClean(t, before); len(left) > 0 {

@@ -18,7 +18,7 @@ import (
 
 // starterScenarios are the scenarios that "brownout list" shows by default on a terminal. They need no external
 // program.
-var starters = []string{
+var starterScenarios0 = []string{
 	"quickstart", "slow-leader-disk", "slow-follower-disk", "kill-leader", "pause-leader", "partition-leader",
 	"net-delay-leader", "net-loss-leader", "cpu-quota-leader", "memory-limit-leader", "power-loss-all", "retry-storm",
 }
@@ -40,7 +40,7 @@ func listCommand() *cobra.Command {
 	cmd.Flags().StringSliceVar(&tags, "tag", nil, "`tags` that a scenario must have, such as disk or etcd")
 	return withOutput(cmd, "", func(_ context.Context, o *output, args []string) error {
 		if len(args) == 1 {
-			if args[0] == "faults" && !o.json && faultHelp(o.out, args[0]) {
+			if args[0] == "faults" && !o.json && printFaultHelp(o.out, args[0]) {
 				return nil
 			}
 			return printBuiltin(o, args[0])
@@ -49,7 +49,7 @@ func listCommand() *cobra.Command {
 		if bugs {
 			all = scenarios.ListBugs()
 		}
-		all, err := tagged(all, tags)
+		all, err := filterByTags(all, tags)
 		if err != nil {
 			return err
 		}
@@ -73,7 +73,7 @@ func listCommand() *cobra.Command {
 }
 
 // filterByTags returns the scenarios that have all of the given tags.
-func tagged(all []scenarios.Entry, tags []string) ([]scenarios.Entry, error) {
+func filterByTags(all []scenarios.Entry, tags []string) ([]scenarios.Entry, error) {
 	for _, tag := range tags {
 		var known []string
 		for _, s := range all {
@@ -83,7 +83,7 @@ func tagged(all []scenarios.Entry, tags []string) ([]scenarios.Entry, error) {
 			slices.Sort(known)
 			known = slices.Compact(known)
 			problem := fmt.Sprintf("--tag %q matches nothing; want one of %s", tag, strings.Join(known, ", "))
-			return nil, tryNext(problem, typed("list", "--tag", cmp.Or(nearest.Word(tag, known), "disk")))
+			return nil, usageErrorWithHint(problem, suggestedCommand("list", "--tag", cmp.Or(nearest.Word(tag, known), "disk")))
 		}
 		all = slices.DeleteFunc(all, func(s scenarios.Entry) bool { return !slices.Contains(s.Tags, tag) })
 	}
@@ -92,12 +92,12 @@ func tagged(all []scenarios.Entry, tags []string) ([]scenarios.Entry, error) {
 
 func printStarters(w io.Writer, all []scenarios.Entry) {
 	for _, s := range all {
-		if slices.Contains(starters, s.Name) {
-			helpRow(w, 21, s.Name, s.Summary)
+		if slices.Contains(starterScenarios0, s.Name) {
+			printHelpRow(w, 21, s.Name, s.Summary)
 		}
 	}
 	fmt.Fprintf(w, "\n%d more: brownout list --all, or --tag disk. To run one: sudo brownout run NAME\n",
-		len(all)-len(starters))
+		len(all)-len(starterScenarios0))
 }
 
 // printBuiltin prints the YAML of a built-in scenario.

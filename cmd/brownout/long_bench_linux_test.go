@@ -13,7 +13,7 @@ import (
 	"brownout/internal/run"
 )
 
-var shortRun = flag.Duration("short-run", 15*time.Second, "length of the shortest run in BenchmarkLongRun")
+var shortRunLength = flag.Duration("short-run", 15*time.Second, "length of the shortest run in BenchmarkLongRun")
 
 // longScenario is a format string for a scenario with a baseline, one fault and a recovery. Its argument is the length
 // of each of the three phases.
@@ -45,17 +45,17 @@ seed: 1
 func BenchmarkLongRun(b *testing.B) {
 	needs.Host(b, needs.Root)
 	b.Run("ten_times", func(b *testing.B) {
-		_, _, short := recordLong(b, *shortRun)
-		dir, ops, long := recordLong(b, 10**shortRun)
+		_, _, short := recordLong(b, *shortRunLength)
+		dir, ops, long := recordLong(b, 10**shortRunLength)
 		b.ReportMetric(short, "short-MB")
 		b.ReportMetric(long, "long-MB")
 		b.ReportMetric(long/short, "memory-ratio")
-		reportCheck(b, dir, ops)
+		reportCheckMetrics(b, dir, ops)
 	})
 	b.Run("ten_minutes", func(b *testing.B) {
-		dir, ops, peak := recordLong(b, 40**shortRun)
+		dir, ops, peak := recordLong(b, 40**shortRunLength)
 		b.ReportMetric(peak, "peak-MB")
-		reportCheck(b, dir, ops)
+		reportCheckMetrics(b, dir, ops)
 	})
 }
 
@@ -67,7 +67,7 @@ func recordLong(b *testing.B, length time.Duration) (dir string, ops int, peak f
 	if err := os.WriteFile(filepath.Join(dir, "scenario.yaml"), scenario, 0o644); err != nil {
 		b.Fatal(err)
 	}
-	state := passesOrIsInconclusive(b, dir, "run", "scenario.yaml", "--out", "r")
+	state := runAllowingInconclusive(b, dir, "run", "scenario.yaml", "--out", "r")
 	res, err := run.ReadResult(os.DirFS(filepath.Join(dir, "r")))
 	if err != nil {
 		b.Fatal(err)
@@ -80,16 +80,16 @@ func recordLong(b *testing.B, length time.Duration) (dir string, ops int, peak f
 
 // reportCheckMetrics measures the time and memory that "brownout check" needs for the run in dir, including process
 // startup.
-func reportCheck(b *testing.B, dir string, ops int) {
+func reportCheckMetrics(b *testing.B, dir string, ops int) {
 	start := time.Now()
-	state := passesOrIsInconclusive(b, dir, "check", "r")
+	state := runAllowingInconclusive(b, dir, "check", "r")
 	b.ReportMetric(float64(time.Since(start).Microseconds())/float64(ops), "check-us/op")
 	b.ReportMetric(float64((state.UserTime()+state.SystemTime()).Microseconds())/float64(ops), "check-cpu-us/op")
 	b.ReportMetric(peakMB(state), "check-MB")
 }
 
-func passesOrIsInconclusive(b *testing.B, dir string, args ...string) *os.ProcessState {
-	cmd := cli(b.Context(), dir, args...)
+func runAllowingInconclusive(b *testing.B, dir string, args ...string) *os.ProcessState {
+	cmd := cliCommand(b.Context(), dir, args...)
 	out, err := cmd.CombinedOutput()
 	// accept an inconclusive run, which a busy host can cause
 	if err != nil && cmd.ProcessState.ExitCode() != run.Inconclusive.ExitCode() {

@@ -56,11 +56,11 @@ func listRuns(ctx context.Context, o *output, _ []string) error {
 		return o.print(rows)
 	}
 	if len(ids) == 0 {
-		fmt.Fprintln(o.talk, "no runs in", run.StoreDir, "yet; create one with: sudo brownout demo")
+		fmt.Fprintln(o.diag, "no runs in", run.StoreDir, "yet; create one with: sudo brownout demo")
 	}
 	for _, r := range rows {
 		elsewhere := ""
-		if r.Dir != filepath.Join(run.StoreDir, r.Run) && r.Verdict != upWord {
+		if r.Dir != filepath.Join(run.StoreDir, r.Run) && r.Verdict != upVerdict {
 			elsewhere = "  (in " + r.Dir + ")"
 		}
 		why := strings.Join(append([]string{r.Why}, r.Notes...), "; ")
@@ -70,4 +70,4 @@ func listRuns(ctx context.Context, o *output, _ []string) error {
 }
 
 // upVerdict is the value in the verdict column for a running cluster.
-const upWord = "up"
+const upVerdict = "up"

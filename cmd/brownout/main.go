@@ -31,15 +31,15 @@ func main() {
 		os.Exit(code)
 	}
 	runner.GuardCrashes()
-	os.Exit(start(os.Args[1:]))
+	os.Exit(runCLI(os.Args[1:]))
 }
 
 // runCLI executes a command line and returns its exit code.
-func start(args []string) int {
-	ctx := interruptible()
+func runCLI(args []string) int {
+	ctx := interruptibleContext()
 	cobra.EnableCommandSorting = false // help lists commands in the order in which they are typically used
 	root := rootCommand()
-	args = goFlags(root, args)
+	args = expandSingleDashFlags(root, args)
 	root.SetArgs(args)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return flagError(cmd, args, err) })
 	cmd, err := root.ExecuteContextC(ctx)
@@ -77,35 +77,35 @@ func (u *usageError) Error() string { return u.err.Error() }
 func (u *usageError) Unwrap() error { return u.err }
 
 // A verdictError carries a verdict other than pass, which determines the exit code.
-type judged struct{ verdict run.Verdict }
+type verdictError struct{ verdict run.Verdict }
 
-func (j *judged) Error() string { return string(j.verdict) }
+func (j *verdictError) Error() string { return string(j.verdict) }
 
 // A silentError carries an exit code whose reason has already been printed.
-type silent struct{ code int }
+type silentError struct{ code int }
 
-func (s *silent) Error() string { return fmt.Sprintf("exit %d", s.code) }
+func (s *silentError) Error() string { return fmt.Sprintf("exit %d", s.code) }
 
 // exitCode maps an error to the documented exit code. It also prints the error, which commands leave to this function.
 func exitCode(err error) int {
 	if err == nil {
 		return 0
 	}
-	if s, ok := errors.AsType[*silent](err); ok {
+	if s, ok := errors.AsType[*silentError](err); ok {
 		return s.code
 	}
-	if j, ok := errors.AsType[*judged](err); ok {
+	if j, ok := errors.AsType[*verdictError](err); ok {
 		return j.verdict.ExitCode()
 	}
 	if u, ok := errors.AsType[*runner.UnjudgedError](err); ok {
 		fmt.Fprintln(stderr, "brownout:", quoteLog(u.Error()))
 		return run.Inconclusive.ExitCode()
 	}
-	if i, ok := errors.AsType[*interrupted](err); ok {
+	if i, ok := errors.AsType[*interruptError](err); ok {
 		fmt.Fprintf(stderr, "brownout: interrupted: %v (exit %d, regardless of the verdict)\n", i, exitInterrupted)
 		return exitInterrupted
 	}
-	fmt.Fprintln(stderr, "brownout:", secret.Mask(plainly(err)))
+	fmt.Fprintln(stderr, "brownout:", secret.Mask(plainErrorMessage(err)))
 	if _, ok := err.(*testbed.DirError); ok {
 		fmt.Fprintln(stderr, "Repeat the command with: --out NEW-DIRECTORY")
 	}

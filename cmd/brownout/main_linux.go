@@ -9,16 +9,16 @@ import (
 )
 
 // selfExe is the path of the running binary, from which helper processes are started.
-const self = runner.Self
+const selfExe = runner.Self
 
 // isForeground reports whether this process is in the terminal's foreground process group. The kernel stops a
 // background process that changes the terminal's mode.
-func foreground(terminal *os.File) bool {
+func isForeground(terminal *os.File) bool {
 	group, err := unix.IoctlGetInt(int(terminal.Fd()), unix.TIOCGPGRP)
 	return err == nil && group == unix.Getpgrp()
 }
 
-func needRoot(what string) error { return runner.NeedRoot(what) }
+func needRoot(command string) error { return runner.NeedRoot(command) }
 
 // terminalWidth returns the number of columns of a terminal, or 0 if it is unknown.
 func terminalWidth(terminal *os.File) int {

@@ -16,7 +16,7 @@ var errNeedsLinux = runner.ErrNeedsLinux
 
 func terminalWidth(*os.File) int { return 0 }
 
-func foreground(*os.File) bool { return false } // there is no live view without Linux
+func isForeground(*os.File) bool { return false } // there is no live view without Linux
 
 func up(context.Context, string, upOptions) error                   { return errNeedsLinux }
 func try(context.Context, *output, string, upOptions) error         { return errNeedsLinux }
@@ -33,7 +33,7 @@ func pcap(context.Context, string, pcapOptions) error               { return err
 func runningClusters(context.Context) []runRow                      { return []runRow{} }
 func traceLive(context.Context, string, string, traceOptions) error { return errNeedsLinux }
 func hostUsage() func() hunt.HostUsage                              { return nil }
-func hostFaults(context.Context) (func(string) bool, error)         { return nil, errNeedsLinux }
+func hostFaultSupport(context.Context) (func(string) bool, error)   { return nil, errNeedsLinux }
 func diagnoseLive(context.Context, string, liveOptions) error       { return errNeedsLinux }
 
 func maxClusters(*plan.Plan) int { return 0 }

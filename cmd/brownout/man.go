@@ -20,7 +20,7 @@ func manCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			root := cmd.Root()
 			root.DisableAutoGenTag = true // omit the generation date, so that the pages are reproducible
-			root.Long = root.Short + ".\n\n```\n" + firstSteps + "\n\n" + exitCodesHelp + "\n```"
+			root.Long = root.Short + ".\n\n```\n" + firstStepsHelp + "\n\n" + exitCodesHelp + "\n```"
 			head := &doc.GenManHeader{Section: "1", Source: "brownout " + version}
 			if dir != "" {
 				if len(args) > 0 {
@@ -31,12 +31,12 @@ func manCommand() *cobra.Command {
 				}
 				return doc.GenManTree(root, head, dir)
 			}
-			if len(args) == 1 && faultHelp(stdout, args[0]) {
+			if len(args) == 1 && printFaultHelp(stdout, args[0]) {
 				return nil
 			}
 			page, rest, err := root.Find(args)
 			if err != nil || len(rest) > 0 {
-				return tryNext(fmt.Sprintf("man: no command %q", strings.Join(args, " ")), typed("help", "all"))
+				return usageErrorWithHint(fmt.Sprintf("man: no command %q", strings.Join(args, " ")), suggestedCommand("help", "all"))
 			}
 			return doc.GenMan(page, head, stdout)
 		},

@@ -52,27 +52,27 @@ func layoutsOf(kind string) []nodeLayout {
 }
 
 // A matrixScenario is one combination of target, client, load source, workload and node layout.
-type system struct {
-	kind, client, source, workload string
-	layout                         nodeLayout
+type matrixScenario struct {
+	kind, client, loadSource, workload string
+	layout                             nodeLayout
 }
 
 // runsUserProgram reports whether a target kind runs a program that the user supplies.
-func bringsProgram(kind string) bool { return kind == plan.ExecKind || kind == compose.Kind.Name }
+func runsUserProgram(kind string) bool { return kind == plan.ExecKind || kind == compose.Kind.Name }
 
-func allSystems() (all []system) {
+func allMatrixScenarios() (all []matrixScenario) {
 	for _, kind := range target.Names() {
 		for _, layout := range layoutsOf(kind) {
-			all = append(all, system{kind: kind, layout: layout, source: loadTool})
+			all = append(all, matrixScenario{kind: kind, layout: layout, loadSource: loadTool})
 			for _, workload := range catalog.Names() {
 				clients := []string{""}
-				if bringsProgram(kind) && workload != plan.HTTPKind {
+				if runsUserProgram(kind) && workload != plan.HTTPKind {
 					clients = append([]string{"cat"}, program.Protocols...)
 				}
 				for _, client := range clients {
 					all = append(all,
-						system{kind, client, openLoop, workload, layout},
-						system{kind, client, closedLoop, workload, layout})
+						matrixScenario{kind, client, openLoop, workload, layout},
+						matrixScenario{kind, client, closedLoop, workload, layout})
 				}
 			}
 		}
@@ -80,12 +80,12 @@ func allSystems() (all []system) {
 	return all
 }
 
-func (s system) text() string {
+func (s matrixScenario) yaml() string {
 	fields := s.layout.fields
 	if s.client != "" {
 		fields += ", client: " + s.client
 	}
-	load := s.source
+	load := s.loadSource
 	if s.workload != "" {
 		load += ", kind: " + s.workload
 	}
@@ -101,15 +101,15 @@ timeline:
 }
 
 // refusal returns a substring of the error with which every command must reject the scenario, or "" if it is valid.
-func (s system) refusal() string {
-	speaks, builtIn := target.Lookup(cmp.Or(s.client, s.kind))
-	only := plan.ProtocolOf(s.client).Workloads
+func (s matrixScenario) refusal() string {
+	def, builtIn := target.Lookup(cmp.Or(s.client, s.kind))
+	supported := plan.ProtocolOf(s.client).Workloads
 	switch {
-	case only != nil && !slices.Contains(only, s.workload):
+	case supported != nil && !slices.Contains(supported, s.workload):
 		return "does not support the workload " + s.workload
-	case s.workload == "" || s.workload == catalog.Default || !builtIn || bringsProgram(speaks.Name):
+	case s.workload == "" || s.workload == catalog.Default || !builtIn || runsUserProgram(def.Name):
 		return ""
-	case !slices.Contains(speaks.Workloads, s.workload):
+	case !slices.Contains(def.Workloads, s.workload):
 		return "does not support the workload " + s.workload
 	}
 	return ""
@@ -118,9 +118,9 @@ func (s system) refusal() string {
 // A matrixCommand is a command line of the matrix. It validates system.yaml, cell.yaml or sweep.yaml. cell.yaml has the
 // statistic as an expectation, and sweep.yaml has it as a limit.
 type matrixCommand struct {
-	args     []string
-	measures bool // whether the command uses the statistic
-	use      metric.Use
+	args          []string
+	usesStatistic bool // whether the command uses the statistic
+	use           metric.Use
 }
 
 func matrixCommands(stat metric.Statistic) []matrixCommand {
@@ -128,15 +128,15 @@ func matrixCommands(stat metric.Statistic) []matrixCommand {
 		{args: []string{"try", "system.yaml"}},
 		{args: []string{"hunt", "system.yaml", "--seed=1"}},
 		{args: []string{"crashtest", "system.yaml"}},
-		{args: []string{"run", "cell.yaml"}, measures: true},
-		{args: []string{"test", "cell.yaml"}, measures: true},
-		{args: []string{"sweep", "sweep.yaml"}, measures: true},
+		{args: []string{"run", "cell.yaml"}, usesStatistic: true},
+		{args: []string{"test", "cell.yaml"}, usesStatistic: true},
+		{args: []string{"sweep", "sweep.yaml"}, usesStatistic: true},
 		{args: []string{"whatif", "system.yaml"}},
-		{args: []string{"whatif", "system.yaml", "--metric", stat.Example}, measures: true, use: metric.ForRanking},
+		{args: []string{"whatif", "system.yaml", "--metric", stat.Example}, usesStatistic: true, use: metric.ForRanking},
 		{args: []string{"compare", "system.yaml", "--b", "network.delay=1ms"}},
 		{
-			args:     []string{"compare", "system.yaml", "--b", "network.delay=1ms", "--gate", stat.Example + " < +10%"},
-			measures: true, use: metric.ForGate,
+			args:          []string{"compare", "system.yaml", "--b", "network.delay=1ms", "--gate", stat.Example + " < +10%"},
+			usesStatistic: true, use: metric.ForGate,
 		},
 	}
 }
@@ -148,7 +148,7 @@ func (c matrixCommand) validate(t *testing.T) error {
 		return err
 	}
 	var printed strings.Builder
-	defer func(out, talk *escape.Writer) { stdout, stderr = out, talk }(stdout, stderr)
+	defer func(out, errOut *escape.Writer) { stdout, stderr = out, errOut }(stdout, stderr)
 	stdout = escape.NewWriter(&printed)
 	stderr = stdout
 	root := rootCommand()
@@ -190,17 +190,17 @@ func writeMatrixFile(t *testing.T, name, text string) {
 
 // A matrixCell is one command with one scenario and one statistic.
 type matrixCell struct {
-	system
+	matrixScenario
 	stat    metric.Statistic
 	command int // index into the result of matrixCommands
 }
 
 func allCells() (all []matrixCell) {
-	for _, s := range allSystems() {
+	for _, s := range allMatrixScenarios() {
 		for i, stat := range metric.Statistics {
 			for k, c := range matrixCommands(stat) {
-				if i == 0 || c.measures && s.refusal() == "" {
-					all = append(all, matrixCell{system: s, stat: stat, command: k})
+				if i == 0 || c.usesStatistic && s.refusal() == "" {
+					all = append(all, matrixCell{matrixScenario: s, stat: stat, command: k})
 				}
 			}
 		}
@@ -215,8 +215,8 @@ func (c matrixCell) pairs() (all [][2]string) {
 	if c.refusal() != "" {
 		return [][2]string{{"refused", command}, {"refused " + c.kind + c.client, c.workload}}
 	}
-	at := []string{command, c.kind, "client " + c.client, c.source, c.workload, c.layout.name}
-	if matrixCommands(c.stat)[c.command].measures {
+	at := []string{command, c.kind, "client " + c.client, c.loadSource, c.workload, c.layout.name}
+	if matrixCommands(c.stat)[c.command].usesStatistic {
 		at = append(at, c.stat.Name)
 	}
 	for i, a := range at {
@@ -228,7 +228,7 @@ func (c matrixCell) pairs() (all [][2]string) {
 }
 
 // pairwiseSample greedily selects a small set of cells that covers all pairs of coordinates.
-func pairwise(cells []matrixCell) (sample []matrixCell) {
+func pairwiseSample(cells []matrixCell) (sample []matrixCell) {
 	pairs := make([][][2]string, len(cells))
 	for i, c := range cells {
 		pairs[i] = c.pairs()
@@ -253,21 +253,21 @@ func pairwise(cells []matrixCell) (sample []matrixCell) {
 func (c matrixCell) check(t *testing.T) (measured bool) {
 	condition := fmt.Sprintf("['%s %s']\n", c.stat.Example, c.stat.Limit)
 	const vary = "vary: {'timeline.faults[0].disk.delay.add': [5ms, 9ms]}\n"
-	writeMatrixFile(t, "system.yaml", c.text())
-	writeMatrixFile(t, "cell.yaml", c.text()+"expect: "+condition)
-	writeMatrixFile(t, "sweep.yaml", c.text()+vary+"limits: "+condition)
+	writeMatrixFile(t, "system.yaml", c.yaml())
+	writeMatrixFile(t, "cell.yaml", c.yaml()+"expect: "+condition)
+	writeMatrixFile(t, "sweep.yaml", c.yaml()+vary+"limits: "+condition)
 	command := matrixCommands(c.stat)[c.command]
 	want := c.refusal()
-	if want == "" && command.measures {
+	if want == "" && command.usesStatistic {
 		want = command.refusal(t, c.stat)
 	}
 	switch err := command.validate(t); {
 	case want == "" && err != nil:
-		t.Errorf("%v, %s, %q: refused: %v", c.system, c.stat.Example, command.args, err)
+		t.Errorf("%v, %s, %q: refused: %v", c.matrixScenario, c.stat.Example, command.args, err)
 	case want != "" && (err == nil || !strings.Contains(err.Error(), want)):
-		t.Errorf("%v, %s, %q: error %v, want %q", c.system, c.stat.Example, command.args, err, want)
+		t.Errorf("%v, %s, %q: error %v, want %q", c.matrixScenario, c.stat.Example, command.args, err, want)
 	}
-	return want == "" && command.measures
+	return want == "" && command.usesStatistic
 }
 
 // By default, the test validates a sample that covers every pair of coordinates. "make bugs" validates every cell.
@@ -276,7 +276,7 @@ func TestFeaturesCombine(t *testing.T) {
 		t.Skip("validates hundreds of cells: left out by -short")
 	}
 	t.Chdir(t.TempDir())
-	t.Setenv(unlimitedEnv, "1") // the dry-run limits apply to the whole process, which here makes many dry runs
+	t.Setenv(dryRunUnlimitedEnv, "1") // the dry-run limits apply to the whole process, which here makes many dry runs
 	t.Setenv(image.DirEnv, t.TempDir())
 	layer := imagetest.Tar(imagetest.File("serve", []byte("#!/bin/sh\n")))
 	writeMatrixFile(t, "images.tar", string(imagetest.Save(imagetest.Image{Name: "store:1", Layers: [][]byte{layer}})))
@@ -289,7 +289,7 @@ func TestFeaturesCombine(t *testing.T) {
 	cells := allCells()
 	total := len(cells)
 	if os.Getenv("BROWNOUT_BUGS") == "" {
-		cells = pairwise(cells)
+		cells = pairwiseSample(cells)
 	}
 	t.Logf("validating %d of %d cells", len(cells), total)
 	for _, c := range cells {

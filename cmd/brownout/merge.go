@@ -85,7 +85,7 @@ func merge(dirs []string, opt mergeOptions) error {
 		return &usageError{errors.New("--out is missing: name the output directory")}
 	}
 	found := make([][]string, len(mergers))
-	most := 0
+	best := 0
 	empty := dirs
 	for i, m := range mergers {
 		var none []string
@@ -99,41 +99,41 @@ func merge(dirs []string, opt mergeOptions) error {
 			}
 			found[i] = slices.Delete(found[i], at, at+1) // --out holds the result of an earlier merge, not a shard
 		}
-		if len(found[i]) > len(found[most]) {
-			most = i
+		if len(found[i]) > len(found[best]) {
+			best = i
 		}
 	}
-	if len(empty) > 0 || len(found[most]) == 0 {
+	if len(empty) > 0 || len(found[best]) == 0 {
 		return &usageError{fmt.Errorf("%s: not a sweep, hunt, crashtest or test: neither it nor a subdirectory "+
 			"is the --out directory of one", slices.Concat(empty, dirs)[0])}
 	}
 	for i, m := range mergers {
-		if i != most && len(found[i]) > 0 {
-			o.notes(fmt.Sprintf("skipped %s: a %s, not a %s",
-				strings.Join(found[i], ", "), m.command, mergers[most].command))
+		if i != best && len(found[i]) > 0 {
+			o.warn(fmt.Sprintf("skipped %s: a %s, not a %s",
+				strings.Join(found[i], ", "), m.command, mergers[best].command))
 		}
 	}
-	return mergers[most].merge(o, found[most], opt)
+	return mergers[best].merge(o, found[best], opt)
 }
 
 // sameDir returns a predicate that reports whether a path refers to dir.
 func sameDir(dir string) func(string) bool {
 	want, err := os.Stat(dir)
 	return func(path string) bool {
-		have, missing := os.Stat(filepath.Clean(path))
-		return err == nil && missing == nil && os.SameFile(want, have)
+		have, statErr := os.Stat(filepath.Clean(path))
+		return err == nil && statErr == nil && os.SameFile(want, have)
 	}
 }
 
 // warn prints each line as a warning.
-func (o *output) notes(lines ...string) {
+func (o *output) warn(lines ...string) {
 	for _, line := range lines {
-		fmt.Fprintln(o.talk, "brownout:", escape.Line(line))
+		fmt.Fprintln(o.diag, "brownout:", escape.Line(line))
 	}
 }
 
 // gatherShards reads the shards in dirs, warns about skipped and missing shards, and creates the output directory.
-func gather[T any](
+func gatherShards[T any](
 	o *output, dirs []string, out string, read func(string) (T, shard.Identity, error),
 ) (shard.Set[T], error) {
 	set, err := shard.Gather(dirs, read)
@@ -143,7 +143,7 @@ func gather[T any](
 	if err != nil {
 		return set, &usageError{err}
 	}
-	o.notes(slices.Concat(set.Skipped, set.Missing)...)
+	o.warn(slices.Concat(set.Skipped, set.Missing)...)
 	return set, nil
 }
 
@@ -152,20 +152,20 @@ func mergeSweeps(o *output, dirs []string, opt mergeOptions) error {
 	if err != nil {
 		return &usageError{err}
 	}
-	o.notes(notes...)
+	o.warn(notes...)
 	d.Metric.Relative = d.Metric.Relative || opt.relative
 	how, err := d.Mixed(trials)
 	if err != nil {
 		return &usageError{err}
 	}
 	if how != "" {
-		fmt.Fprintln(o.talk, how)
+		fmt.Fprintln(o.diag, how)
 	}
 	return concludeSweep(o, d, trials, opt.out)
 }
 
 func mergeHunts(o *output, dirs []string, opt mergeOptions) error {
-	set, err := gather(o, dirs, opt.out, hunt.Read)
+	set, err := gatherShards(o, dirs, opt.out, hunt.Read)
 	if err != nil {
 		return err
 	}
@@ -177,24 +177,24 @@ func mergeHunts(o *output, dirs []string, opt mergeOptions) error {
 }
 
 func mergeTests(o *output, dirs []string, opt mergeOptions) error {
-	set, err := gather(o, dirs, opt.out, suite.Read)
+	set, err := gatherShards(o, dirs, opt.out, suite.Read)
 	if err != nil {
 		return err
 	}
-	t := &tester{o: o, opt: testOptions{runOptions: runOptions{out: opt.out}}, out: o.out}
+	t := &suiteReporter{o: o, opt: testOptions{runOptions: runOptions{out: opt.out}}, out: o.out}
 	if o.json {
-		t.out = o.talk
+		t.out = o.diag
 	}
 	all := suite.Merge(set)
 	took := time.Duration(0)
-	for _, one := range all {
-		t.width = max(t.width, len(one.Scenario))
-		took += one.Took
+	for _, outcome := range all {
+		t.nameWidth = max(t.nameWidth, len(outcome.Scenario))
+		took += outcome.Took
 	}
-	for _, one := range all {
-		fmt.Fprint(t.out, line(one, t.width))
-		if o.json && one.Result.Schema != "" {
-			if err := o.print(one.Result); err != nil {
+	for _, outcome := range all {
+		fmt.Fprint(t.out, formatOutcome(outcome, t.nameWidth))
+		if o.json && outcome.Result.Schema != "" {
+			if err := o.print(outcome.Result); err != nil {
 				return err
 			}
 		}

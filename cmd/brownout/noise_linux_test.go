@@ -10,7 +10,7 @@ import (
 )
 
 // waitTimeout limits waits in tests that could otherwise hang.
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 // tookEffect reports whether a fault was verified, or was measured above its requested intensity.
 func tookEffect(f run.Fault) bool {
@@ -18,7 +18,7 @@ func tookEffect(f run.Fault) bool {
 }
 
 // hostWasBusy reports whether a run's own result shows that the host was busy.
-func disturbed(res run.Result) bool {
+func hostWasBusy(res run.Result) bool {
 	return res.Host.Noise == "noisy" || res.Load.Verdict == "starved" ||
 		slices.Contains([]run.Reason{run.HostBusy, run.TestbedLate, run.Unsteady, run.LoadNotSent}, res.Reason)
 }
@@ -32,7 +32,7 @@ func wantPass(t *testing.T, res run.Result) {
 		!slices.ContainsFunc(res.Faults, func(f run.Fault) bool { return !tookEffect(f) })
 	switch {
 	case res.Verdict == run.Pass:
-	case res.Verdict == run.Inconclusive && (overshot || disturbed(res)):
+	case res.Verdict == run.Inconclusive && (overshot || hostWasBusy(res)):
 		t.Logf("inconclusive on a busy host: %s", res.Why)
 	default:
 		t.Errorf("verdict %s (%s), want a pass: %s", res.Verdict, res.Reason, res.Why)

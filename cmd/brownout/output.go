@@ -20,17 +20,17 @@ import (
 
 // An output holds a command's output streams: results go to out, and progress messages and errors go to diag.
 type output struct {
-	out, talk io.Writer
-	talkWidth int // column at which progress lines wrap; 0 disables wrapping
-	json      bool
-	term      text.Terminal // colour, width and detail settings for the results on out
-	tty       bool          // whether diag is a terminal on which lines can be redrawn
-	screen    bool          // whether a run may show the full-screen live view
+	out, diag  io.Writer
+	diagWidth  int // column at which progress lines wrap; 0 disables wrapping
+	json       bool
+	term       text.Terminal // colour, width and detail settings for the results on out
+	tty        bool          // whether diag is a terminal on which lines can be redrawn
+	fullScreen bool          // whether a run may show the full-screen live view
 }
 
 // newOutput parses the value of --output, and detects terminal and colour support.
 func newOutput(format string) (*output, error) {
-	o := &output{out: stdout, talk: stderr}
+	o := &output{out: stdout, diag: stderr}
 	switch format {
 	case "text", "":
 	case "json":
@@ -44,15 +44,15 @@ func newOutput(format string) (*output, error) {
 	}
 	o.tty = isTerminal(os.Stderr) && !dumb
 	if o.tty {
-		o.talkWidth = terminalWidth(os.Stderr)
+		o.diagWidth = terminalWidth(os.Stderr)
 	}
 	return o, nil
 }
 
 // withOutput adds the --output flag to cmd and makes run its body. jsonNote is appended to the flag's help. It
 // describes what -o json prints, if that differs from the text.
-func withOutput(cmd *cobra.Command, jsonIs string, run func(context.Context, *output, []string) error) *cobra.Command {
-	format := cmd.Flags().StringP("output", "o", "text", strings.TrimSpace("output format: text or json "+jsonIs))
+func withOutput(cmd *cobra.Command, jsonNote string, run func(context.Context, *output, []string) error) *cobra.Command {
+	format := cmd.Flags().StringP("output", "o", "text", strings.TrimSpace("output format: text or json "+jsonNote))
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		o, err := newOutput(*format)
 		if err != nil {
@@ -64,8 +64,8 @@ func withOutput(cmd *cobra.Command, jsonIs string, run func(context.Context, *ou
 }
 
 // allowFullScreen enables the full-screen live view if the process runs in the foreground of an interactive terminal.
-func (o *output) allowScreen() {
-	o.screen = o.tty && os.Getenv("TERM") != "" && isTerminal(os.Stdout) && isTerminal(os.Stdin) && foreground(os.Stdin)
+func (o *output) allowFullScreen() {
+	o.fullScreen = o.tty && os.Getenv("TERM") != "" && isTerminal(os.Stdout) && isTerminal(os.Stdin) && isForeground(os.Stdin)
 }
 
 // quoteLog masks secrets in text and prefixes each line after the first with "|". In a run's errors and events, those
@@ -76,7 +76,7 @@ func quoteLog(text string) string {
 
 // redraw replaces the last line of the terminal with text.
 func (o *output) redraw(text string) {
-	fmt.Fprint(escape.Raw(o.talk), "\r\x1b[K"+escape.Line(text))
+	fmt.Fprint(escape.Raw(o.diag), "\r\x1b[K"+escape.Line(text))
 }
 
 // Commands print only through stdout and stderr. Both escape the sequences that a terminal or a CI runner would
@@ -87,17 +87,17 @@ var (
 )
 
 // stdoutFile records the first failed write to stdout, so that a command does not exit with 0 when the disk is full.
-var stdoutFile = &checked{w: os.Stdout}
+var stdoutFile = &trackingWriter{w: os.Stdout}
 
 // A trackingWriter records whether it has been written to, and its first write error.
-type checked struct {
-	w    io.Writer
-	err  error // the first write error
-	used atomic.Bool
+type trackingWriter struct {
+	w       io.Writer
+	err     error // the first write error
+	written atomic.Bool
 }
 
-func (c *checked) Write(b []byte) (int, error) {
-	c.used.Store(true)
+func (c *trackingWriter) Write(b []byte) (int, error) {
+	c.written.Store(true)
 	n, err := c.w.Write(b)
 	if err != nil && c.err == nil {
 		c.err = err

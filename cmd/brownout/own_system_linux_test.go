@@ -22,7 +22,7 @@ func TestExternalYourOwnSystemGuide(t *testing.T) {
 		t.Fatal(err)
 	}
 	var results []run.Result
-	for _, script := range examples(t, doc, "sh") {
+	for _, script := range codeBlocks(t, doc, "sh") {
 		for line := range strings.Lines(script) {
 			line = strings.TrimSpace(line)
 			if args, ok := strings.CutPrefix(line, "sudo brownout "); ok {

@@ -13,7 +13,7 @@ import (
 )
 
 func pcap(ctx context.Context, pair string, opt pcapOptions) (err error) {
-	info, err := running(ctx, opt.cluster, "pcap")
+	info, err := runningClusterInfo(ctx, opt.cluster, "pcap")
 	if err != nil {
 		return err
 	}
@@ -35,7 +35,7 @@ func pcap(ctx context.Context, pair string, opt pcapOptions) (err error) {
 	a, b := info.Pair(pair)
 	got, err := standing.Capture(ctx, info, a, b, buffered)
 	if err := errors.Join(err, buffered.Flush()); err != nil {
-		return whereError(err)
+		return unknownNodeAsUsageError(err)
 	}
 	fmt.Fprintf(stderr, "%d frames, %d bytes captured; %d frames missed\n", got.Frames, got.Bytes, got.Missed)
 	return nil

@@ -11,7 +11,7 @@ import (
 type probeOptions struct {
 	cluster, output string
 	length, goodput time.Duration
-	pace            int
+	probesPerSecond int
 }
 
 func probeCommand() *cobra.Command {
@@ -31,8 +31,8 @@ saturates the link for that time.`,
 			if opt.length < 0 || opt.goodput < 0 || opt.length > time.Hour || opt.goodput > time.Hour {
 				return &usageError{errors.New("--for and --goodput must be between 0s and 1h")}
 			}
-			if opt.pace < 1 || opt.pace > 10_000 {
-				return &usageError{fmt.Errorf("--pace %d: must be 1 to 10000 probes per second", opt.pace)}
+			if opt.probesPerSecond < 1 || opt.probesPerSecond > 10_000 {
+				return &usageError{fmt.Errorf("--pace %d: must be 1 to 10000 probes per second", opt.probesPerSecond)}
 			}
 			return probePath(cmd.Context(), args[0], args[1], opt)
 		},
@@ -42,6 +42,6 @@ saturates the link for that time.`,
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
 	f.DurationVar(&opt.length, "for", 2*time.Second, "duration of the UDP measurement")
 	f.DurationVar(&opt.goodput, "goodput", time.Second, "duration of the TCP measurement per direction; 0s skips it")
-	f.IntVar(&opt.pace, "pace", 200, "UDP probes per second and direction")
+	f.IntVar(&opt.probesPerSecond, "pace", 200, "UDP probes per second and direction")
 	return cmd
 }

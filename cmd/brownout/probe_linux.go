@@ -15,14 +15,14 @@ func probePath(ctx context.Context, a, b string, opt probeOptions) error {
 	if err != nil {
 		return err
 	}
-	info, err := running(ctx, opt.cluster, "probe")
+	info, err := runningClusterInfo(ctx, opt.cluster, "probe")
 	if err != nil {
 		return err
 	}
 	paths, err := standing.Probe(ctx, info, a, b,
-		faults.PathOptions{Ping: opt.length, Pace: opt.pace, Goodput: opt.goodput})
+		faults.PathOptions{Ping: opt.length, Pace: opt.probesPerSecond, Goodput: opt.goodput})
 	if err != nil {
-		return whereError(err)
+		return unknownNodeAsUsageError(err)
 	}
 	if o.json {
 		return o.print(paths)
@@ -52,8 +52,8 @@ func probePath(ctx context.Context, a, b string, opt probeOptions) error {
 
 // runningClusterInfo returns the description of the running cluster called name. It needs root, and names command in
 // the error if that is missing.
-func running(ctx context.Context, name, what string) (standing.Info, error) {
-	if err := needRoot(what); err != nil {
+func runningClusterInfo(ctx context.Context, name, command string) (standing.Info, error) {
+	if err := needRoot(command); err != nil {
 		return standing.Info{}, err
 	}
 	r, err := standing.Connect(name)
@@ -65,7 +65,7 @@ func running(ctx context.Context, name, what string) (standing.Info, error) {
 
 // unknownNodeAsUsageError converts an error about an unknown node name into a usage error. It returns other errors
 // unchanged.
-func whereError(err error) error {
+func unknownNodeAsUsageError(err error) error {
 	if where, ok := errors.AsType[*standing.NoPlaceError](err); ok {
 		return &usageError{where}
 	}

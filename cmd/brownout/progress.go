@@ -44,7 +44,7 @@ func (p *progress) event(e run.Event) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.erase()
-	w := p.o.talk
+	w := p.o.diag
 	if p.holding {
 		w = &p.held
 	}
@@ -54,7 +54,7 @@ func (p *progress) event(e run.Event) {
 	}
 	line = fmt.Sprintf("%8s  %s%s", at, p.label, quoteLog(line))
 	if !strings.Contains(line, "\n") { // do not wrap a log excerpt
-		line = text.Wrap(line, p.o.talkWidth, 14)
+		line = text.Wrap(line, p.o.diagWidth, 14)
 	}
 	fmt.Fprintln(w, line)
 }
@@ -71,7 +71,7 @@ func (p *progress) release() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.holding = false
-	_, _ = p.held.WriteTo(p.o.talk) // ignore the error: the terminal may have been closed
+	_, _ = p.held.WriteTo(p.o.diag) // ignore the error: the terminal may have been closed
 }
 
 // load shows the load's throughput, latency and requests in flight in the status line.
@@ -95,10 +95,10 @@ func (p *progress) status(text string) {
 		return
 	}
 	line := "          " + p.label + text
-	if p.o.talkWidth > 0 { // truncate the line, because a wrapped line cannot be erased
-		line = fmt.Sprintf("%.*s", p.o.talkWidth-1, line)
+	if p.o.diagWidth > 0 { // truncate the line, because a wrapped line cannot be erased
+		line = fmt.Sprintf("%.*s", p.o.diagWidth-1, line)
 	}
-	fmt.Fprint(p.o.talk, line)
+	fmt.Fprint(p.o.diag, line)
 	p.drawn = true
 }
 

@@ -7,9 +7,9 @@ import (
 	"brownout/internal/run"
 )
 
-func TestProgressUsesTheClockOfTheRun(t *testing.T) {
+func TestProgressPrintsTimesOnTheRunClock(t *testing.T) {
 	var b strings.Builder
-	p := newProgress(&output{talk: &b}, "")
+	p := newProgress(&output{diag: &b}, "")
 	p.event(run.Event{Type: run.Note, Text: "before the load"})
 	p.event(run.Event{
 		T: 13_001e6, Type: run.FaultFired, Fault: "f2", Kind: "net.delay", Nodes: []string{"n1>n2"},

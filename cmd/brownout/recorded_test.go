@@ -13,7 +13,7 @@ import (
 )
 
 // The histories that ship with porcupine must get the verdicts that porcupine's own tests expect.
-func TestRecordedHistoriesOfOthers(t *testing.T) {
+func TestCheckMatchesVerdictsOfPorcupineHistories(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -37,7 +37,7 @@ func TestRecordedHistoriesOfOthers(t *testing.T) {
 		t.Fatalf("%d histories with verdicts, want 108", len(want))
 	}
 	var seen bytes.Buffer
-	o := &output{out: &seen, talk: &seen}
+	o := &output{out: &seen, diag: &seen}
 	for name, code := range want {
 		got, err := checkOne(t.Context(), o, filepath.Join(dir, "test_data", filepath.FromSlash(name)), checkOptions{budget: judge.Options{}})
 		if err != nil || got.code != code {

@@ -12,7 +12,7 @@ import (
 )
 
 // neverRecoversScript runs a node that keeps running after its first failed write, but never becomes ready again.
-const givesUp = `echo "ERROR survived at the start" >&2
+const neverRecoversScript = `echo "ERROR survived at the start" >&2
 (
 	while echo line >> "$BROWNOUT_DATA/log"; do sleep 0.05; done 2>/dev/null
 	echo "ERROR peer n2: connection refused" >&2
@@ -22,7 +22,7 @@ const givesUp = `echo "ERROR survived at the start" >&2
 exec /brownout kvserver -config /run/kv.json
 `
 
-const givesUpScenario = `version: 1
+const neverRecoversScenario = `version: 1
 name: gives-up
 target:
   kind: exec
@@ -44,11 +44,11 @@ timeline:
   recovery: 500ms
 `
 
-func TestAStoreThatGivesUpHasFailed(t *testing.T) {
+func TestRunFailsIfNodeNeverBecomesReadyAgain(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root, needs.File("/dev/fuse"))
 	dir := t.TempDir()
-	for name, text := range map[string]string{"node.sh": givesUp, "scenario.yaml": givesUpScenario} {
+	for name, text := range map[string]string{"node.sh": neverRecoversScript, "scenario.yaml": neverRecoversScenario} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}

@@ -10,7 +10,7 @@ import (
 
 // Each replica set has its own leader and data, so neither the clients nor the comparison of replica digests may mix
 // the sets.
-func TestReplicaSetsAreJudgedApart(t *testing.T) {
+func TestReplicaSetsAreJudgedSeparately(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	res, _ := runForResult(t, scenarios.Hunted, "target={groups: {a: {set: east}, b: {set: west}}}",

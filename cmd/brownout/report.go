@@ -54,7 +54,7 @@ The report is one self-contained file: you can mail it or keep it in CI.`,
 					continue
 				}
 				if err := openInBrowser(path); err != nil {
-					return tryNext("--open: "+err.Error(), serveLine(dir))
+					return usageErrorWithHint("--open: "+err.Error(), serveCommandLine(dir))
 				}
 			}
 			return nil
@@ -71,7 +71,7 @@ func writeReport(dir, out string) (string, error) {
 	path := cmp.Or(out, filepath.Join(dir, htmlpage.File))
 	if st, err := os.Stat(out); err == nil && st.IsDir() {
 		file := filepath.Join(out, htmlpage.File)
-		return "", tryNext("--out "+out+" is a directory", typed("report", dir, "--out", file))
+		return "", usageErrorWithHint("--out "+out+" is a directory", suggestedCommand("report", dir, "--out", file))
 	}
 	err := htmlpage.Write(dir, path)
 	e, ok := errors.AsType[*fs.PathError](err)
@@ -80,10 +80,10 @@ func writeReport(dir, out string) (string, error) {
 		return path, err
 	}
 	problem := fmt.Sprintf("cannot write to %s: %v", filepath.Dir(path), e.Err)
-	elsewhere := typed("report", dir, "--out", htmlpage.File)
+	elsewhere := suggestedCommand("report", dir, "--out", htmlpage.File)
 	readOnly := errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)
 	if out != "" || !readOnly || !isFile(path) {
-		return "", tryNext(problem, elsewhere)
+		return "", usageErrorWithHint(problem, elsewhere)
 	}
 	fmt.Fprintf(stderr, "brownout: %s; this is the existing report. For a new one: %s\n", problem, elsewhere)
 	return path, nil

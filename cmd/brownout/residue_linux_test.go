@@ -22,7 +22,7 @@ import (
 
 // cliCommand returns a command that runs brownout in dir. It executes the test binary, which acts as brownout when it
 // is invoked under that name (see TestMain).
-func cli(ctx context.Context, dir string, args ...string) *exec.Cmd {
+func cliCommand(ctx context.Context, dir string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", args...)
 	cmd.Args[0] = "brownout"
 	cmd.Dir = dir
@@ -34,15 +34,15 @@ func cli(ctx context.Context, dir string, args ...string) *exec.Cmd {
 type footprint map[string]bool
 
 // isBrownoutName reports whether a resource's name looks like one that brownout creates.
-func ours(name string) bool {
+func isBrownoutName(name string) bool {
 	return strings.Contains(name, "bo-") || strings.Contains(name, "brownout") || strings.Contains(name, "slowfs")
 }
 
 // belongsToLiveRun reports whether a resource name or a process environment belongs to a run whose supervisor is still
 // alive. On a shared host, such a run is another test's or another user's. The resources of any dead supervisor count
 // as leftovers.
-func another(text string) bool {
-	for _, m := range ownerName.FindAllStringSubmatch(text, -1) {
+func belongsToLiveRun(text string) bool {
+	for _, m := range supervisorPIDPattern.FindAllStringSubmatch(text, -1) {
 		if _, err := os.Stat("/proc/" + m[1]); err == nil {
 			return true
 		}
@@ -50,7 +50,7 @@ func another(text string) bool {
 	return false
 }
 
-var ownerName = regexp.MustCompile(`bo-[a-z0-9]+-([0-9]+)-[0-9]+`)
+var supervisorPIDPattern = regexp.MustCompile(`bo-[a-z0-9]+-([0-9]+)-[0-9]+`)
 
 // hostFootprint returns the host's current footprint. It inspects the host directly, without the code under test.
 func hostFootprint(t *testing.T) footprint {
@@ -70,7 +70,7 @@ func hostFootprint(t *testing.T) footprint {
 		environ, _ := os.ReadFile(p + "/environ")
 		mine := (exe == self && bytes.Contains(environ, []byte("TMPDIR="+testDirs))) ||
 			bytes.Contains(environ, []byte("BROWNOUT_RUN="))
-		if p == fmt.Sprintf("/proc/%d", os.Getpid()) || !mine || another(string(environ)) {
+		if p == fmt.Sprintf("/proc/%d", os.Getpid()) || !mine || belongsToLiveRun(string(environ)) {
 			continue
 		}
 		cmdline, _ := os.ReadFile(p + "/cmdline")
@@ -98,7 +98,7 @@ func hostFootprint(t *testing.T) footprint {
 		}
 	}
 	_ = filepath.WalkDir("/sys/fs/cgroup", func(path string, d fs.DirEntry, err error) error {
-		if err == nil && d.IsDir() && ours(path) && !another(path) {
+		if err == nil && d.IsDir() && isBrownoutName(path) && !belongsToLiveRun(path) {
 			f["cgroup "+path] = true
 		}
 		return nil
@@ -113,7 +113,7 @@ func hostFootprint(t *testing.T) footprint {
 	for _, dir := range []string{"/run", "/dev/shm", "/tmp", "/var/tmp", "/var/lib", "/etc"} {
 		entries, _ := os.ReadDir(dir)
 		for _, e := range entries {
-			if ours(e.Name()) && dir != "/tmp" || dir == "/tmp" && strings.Contains(e.Name(), "brownout") {
+			if isBrownoutName(e.Name()) && dir != "/tmp" || dir == "/tmp" && strings.Contains(e.Name(), "brownout") {
 				f["file "+filepath.Join(dir, e.Name())] = true
 			}
 		}
@@ -137,7 +137,7 @@ func (f footprint) since(before footprint) []string {
 // waitTimeout.
 func awaitClean(t *testing.T, before footprint) []string {
 	t.Helper()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(waitTimeout)
 	for {
 		left := hostFootprint(t).since(before)
 		if len(left) == 0 || time.Now().After(deadline) {
@@ -147,7 +147,7 @@ func awaitClean(t *testing.T, before footprint) []string {
 	}
 }
 
-const killedScenario = `version: 1
+const allMechanismsScenario = `version: 1
 name: killed
 target: {kind: kvserver, nodes: 3}
 workload:
@@ -183,7 +183,7 @@ func TestKilledAtAnyInstantLeavesNothing(t *testing.T) {
 	}
 	dir := t.TempDir()
 	file := filepath.Join(dir, "killed.yaml")
-	if err := os.WriteFile(file, []byte(killedScenario), 0o644); err != nil {
+	if err := os.WriteFile(file, []byte(allMechanismsScenario), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	seedOfInstants := uint64(time.Now().UnixNano()) // differs in each test run; a failure prints the time of the kill
@@ -193,9 +193,9 @@ func TestKilledAtAnyInstantLeavesNothing(t *testing.T) {
 	for i := range rounds {
 		// Most host state is created and removed in the first second and around the faults.
 		at := time.Duration(instants.Uint64() % uint64(2500*time.Millisecond))
-		var talk bytes.Buffer
-		cmd := cli(t.Context(), dir, "run", file, "--out", filepath.Join(dir, fmt.Sprint("r", i)))
-		cmd.Stdout, cmd.Stderr = &talk, &talk
+		var combined bytes.Buffer
+		cmd := cliCommand(t.Context(), dir, "run", file, "--out", filepath.Join(dir, fmt.Sprint("r", i)))
+		cmd.Stdout, cmd.Stderr = &combined, &combined
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
@@ -203,8 +203,8 @@ func TestKilledAtAnyInstantLeavesNothing(t *testing.T) {
 		_ = cmd.Wait()
 		timer.Stop()
 		if left := awaitClean(t, before); len(left) > 0 {
-			t.Errorf("round %d, killed after %v: left behind:\n  %s\nit had said:\n%s", i, at, strings.Join(left, "\n  "), talk.String())
-			out, err := cli(t.Context(), dir, "clean").CombinedOutput()
+			t.Errorf("round %d, killed after %v: left behind:\n  %s\nit had said:\n%s", i, at, strings.Join(left, "\n  "), combined.String())
+			out, err := cliCommand(t.Context(), dir, "clean").CombinedOutput()
 			t.Logf("brownout clean: %v\n%s", err, out)
 			if left := awaitClean(t, before); len(left) > 0 {
 				t.Fatalf("and brownout clean did not find:\n  %s", strings.Join(left, "\n  "))
@@ -213,7 +213,7 @@ func TestKilledAtAnyInstantLeavesNothing(t *testing.T) {
 	}
 }
 
-const hungScenario = `version: 1
+const diskHangScenario = `version: 1
 name: hung
 target: {kind: kvserver, nodes: 3}
 workload:
@@ -237,36 +237,36 @@ func TestKilledDuringAHangLeavesNothing(t *testing.T) {
 	needs.Host(t, needs.Root)
 	dir := t.TempDir()
 	file, out := filepath.Join(dir, "hung.yaml"), filepath.Join(dir, "out")
-	if err := os.WriteFile(file, []byte(hungScenario), 0o644); err != nil {
+	if err := os.WriteFile(file, []byte(diskHangScenario), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	before := hostFootprint(t)
-	var talk bytes.Buffer
-	cmd := cli(t.Context(), dir, "run", file, "--out", out)
-	cmd.Stdout, cmd.Stderr = &talk, &talk
+	var combined bytes.Buffer
+	cmd := cliCommand(t.Context(), dir, "run", file, "--out", out)
+	cmd.Stdout, cmd.Stderr = &combined, &combined
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	ended := make(chan struct{})
 	go func() { defer close(ended); _ = cmd.Wait() }()
-	hung := awaitEvent(ended, filepath.Join(out, "events.jsonl"), `"fault.measured"`)
+	hung := awaitFileContains(ended, filepath.Join(out, "events.jsonl"), `"fault.measured"`)
 	_ = cmd.Process.Signal(syscall.SIGKILL)
 	<-ended
 	if !hung {
-		t.Fatalf("the disk did not hang; it had said:\n%s", talk.String())
+		t.Fatalf("the disk did not hang; it had said:\n%s", combined.String())
 	}
 	if left := awaitClean(t, before); len(left) > 0 {
 		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
-		said, err := cli(t.Context(), dir, "clean").CombinedOutput()
-		t.Logf("brownout clean: %v\n%s", err, said)
+		printed, err := cliCommand(t.Context(), dir, "clean").CombinedOutput()
+		t.Logf("brownout clean: %v\n%s", err, printed)
 	}
-	if said, err := cli(t.Context(), dir, "trace", out).CombinedOutput(); err != nil || !bytes.Contains(said, []byte("fsync")) {
-		t.Errorf("the path of its requests, as far as it was recorded: %v\n%s", err, said)
+	if printed, err := cliCommand(t.Context(), dir, "trace", out).CombinedOutput(); err != nil || !bytes.Contains(printed, []byte("fsync")) {
+		t.Errorf("the path of its requests, as far as it was recorded: %v\n%s", err, printed)
 	}
 }
 
 // awaitFileContains polls file until it contains word. It returns false if ended is closed first.
-func awaitEvent(ended <-chan struct{}, file, word string) bool {
+func awaitFileContains(ended <-chan struct{}, file, word string) bool {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for {

@@ -19,17 +19,17 @@ func detailsFlag(cmd *cobra.Command, details *bool) {
 		"print full output: latency per phase and operation, raw fault measurements, testbed health")
 }
 
-// result prints a run's result, ending with the verdict.
-func (o *output) result(res run.Result, dir string) error {
-	if err := o.findings(res, dir); err != nil {
+// printResult prints a run's result, ending with the verdict.
+func (o *output) printResult(res run.Result, dir string) error {
+	if err := o.printFindings(res, dir); err != nil {
 		return err
 	}
-	return o.verdict(res)
+	return o.printVerdict(res)
 }
 
-// findings prints a result without its verdict, and tells the user where to find more detail. With -o json it prints
+// printFindings prints a result without its verdict, and tells the user where to find more detail. With -o json it prints
 // the whole result.
-func (o *output) findings(res run.Result, dir string) error {
+func (o *output) printFindings(res run.Result, dir string) error {
 	if o.json {
 		return o.print(res)
 	}
@@ -44,8 +44,8 @@ func (o *output) findings(res run.Result, dir string) error {
 	return term.Findings(o.out, res)
 }
 
-// verdict prints a result's verdict and reason, unless the output is JSON.
-func (o *output) verdict(res run.Result) error {
+// printVerdict prints a result's verdict and reason, unless the output is JSON.
+func (o *output) printVerdict(res run.Result) error {
 	if o.json {
 		return nil
 	}
@@ -53,7 +53,7 @@ func (o *output) verdict(res run.Result) error {
 }
 
 // ignoreClosedPipe returns nil if err is EPIPE, because a caller that has stopped reading may still want the exit code.
-func unlessClosed(err error) error {
+func ignoreClosedPipe(err error) error {
 	if errors.Is(err, syscall.EPIPE) {
 		return nil
 	}
@@ -67,7 +67,7 @@ func commandLine(args ...string) string {
 
 // rootCommandLine is like [commandLine] for a command that needs root. It adds sudo unless the user is logged in as
 // root.
-func asRoot(args ...string) string {
+func rootCommandLine(args ...string) string {
 	if os.Geteuid() == 0 && os.Getenv("SUDO_USER") == "" {
 		return commandLine(args...)
 	}
@@ -80,7 +80,7 @@ func isFile(name string) bool {
 }
 
 // serveCommandLine returns the "brownout serve" command for the parent directory of the run in dir.
-func serveLine(dir string) string {
+func serveCommandLine(dir string) string {
 	if parent := filepath.Dir(dir); parent != run.StoreDir {
 		return commandLine("serve", parent)
 	}

@@ -20,21 +20,21 @@ import (
 )
 
 type runOptions struct {
-	output   string
-	seed     uint64
-	seedSet  bool
-	set      []string
-	out      string
-	target   string
-	nodes    int
-	nodesSet bool
-	dryRun   bool
-	repeat   int
-	varySeed bool
-	keep     bool
-	noStacks bool
-	plain    bool // print plain lines instead of the live view
-	screen   bool // whether the command may show the full-screen live view
+	output     string
+	seed       uint64
+	seedSet    bool
+	set        []string
+	out        string
+	target     string
+	nodes      int
+	nodesSet   bool
+	dryRun     bool
+	repeat     int
+	varySeed   bool
+	keep       bool
+	noStacks   bool
+	plain      bool // print plain lines instead of the live view
+	fullScreen bool // whether the command may show the full-screen live view
 
 	onViolation string // stop or continue
 	outputSet   bool
@@ -43,7 +43,7 @@ type runOptions struct {
 }
 
 // noteFlags records which flags the user has set, for the flags whose value alone does not show that.
-func (opt *runOptions) given(cmd *cobra.Command) {
+func (opt *runOptions) noteFlags(cmd *cobra.Command) {
 	opt.seedSet = cmd.Flags().Changed("seed")
 	opt.outputSet = cmd.Flags().Changed("output")
 	opt.nodesSet = cmd.Flags().Changed("nodes")
@@ -66,8 +66,8 @@ Results go to stdout, progress and errors to stderr.`,
   sudo brownout run kill-leader --repeat 5 --vary-seed`,
 		Args: usageArgs(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			opt.given(cmd)
-			opt.screen = !opt.plain
+			opt.noteFlags(cmd)
+			opt.fullScreen = !opt.plain
 			return runScenarios(cmd.Context(), args, opt)
 		},
 	}
@@ -104,16 +104,16 @@ func overrideFlags(cmd *cobra.Command, opt *runOptions) {
 }
 
 // A loadedScenario is a resolved plan together with the source text of its scenario.
-type loaded struct {
-	plan   *plan.Plan
-	source []byte
-	watch  bool // whether to stop the run at the first violation
+type loadedScenario struct {
+	plan            *plan.Plan
+	source          []byte
+	stopOnViolation bool // whether to stop the run at the first violation
 
 	noStacks bool
 }
 
 // loadScenario reads one scenario, applies the overrides and resolves it. seedOffset is added to its seed.
-func load(arg string, opt runOptions, later int) (loaded, error) {
+func loadScenario(arg string, opt runOptions, seedOffset int) (loadedScenario, error) {
 	set := opt.set
 	if opt.target != "" {
 		set = append(set, "target.kind="+opt.target)
@@ -123,19 +123,19 @@ func load(arg string, opt runOptions, later int) (loaded, error) {
 	}
 	sc, source, err := scenarios.Load(arg, set)
 	if err != nil {
-		return loaded{}, &usageError{err}
+		return loadedScenario{}, &usageError{err}
 	}
 	s := sc.Seed
 	if opt.seedSet {
 		s = opt.seed
 	}
-	s += uint64(later)
+	s += uint64(seedOffset)
 	p, err := scenarios.Resolve(sc, s, version)
 	if err != nil {
-		return loaded{}, &usageError{err}
+		return loadedScenario{}, &usageError{err}
 	}
 	warnOnce(p.Target.Warnings)
-	return loaded{p, source, opt.onViolation == "stop", opt.noStacks}, nil
+	return loadedScenario{p, source, opt.onViolation == "stop", opt.noStacks}, nil
 }
 
 func runScenarios(ctx context.Context, args []string, opt runOptions) error {
@@ -147,8 +147,8 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 	if opt.plain {
 		o.tty = false
 	}
-	if opt.screen {
-		o.allowScreen()
+	if opt.fullScreen {
+		o.allowFullScreen()
 	}
 	if opt.onViolation != "stop" && opt.onViolation != "continue" {
 		return &usageError{fmt.Errorf("--on-violation %q: want stop or continue", opt.onViolation)}
@@ -166,8 +166,8 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 		}
 		return dryRun(o, all, opt.outputSet)
 	}
-	if opt.keep && !attended() {
-		fmt.Fprintln(o.talk, "brownout: --keep: no terminal, so the nodes stop with the run; their data is kept")
+	if opt.keep && !isInteractive() {
+		fmt.Fprintln(o.diag, "brownout: --keep: no terminal, so the nodes stop with the run; their data is kept")
 	}
 	begin := func(t job) runner.Options {
 		label := ""
@@ -176,43 +176,43 @@ func runScenarios(ctx context.Context, args []string, opt runOptions) error {
 			if opt.repeat > 1 || t.number > 1 {
 				label = fmt.Sprintf("%s %d", label, t.number)
 			}
-			fmt.Fprintf(o.talk, "\nRun %d of %d: %s, seed %d, in %s\n", t.place+1, len(all), label, t.plan.Seed, t.dir)
+			fmt.Fprintf(o.diag, "\nRun %d of %d: %s, seed %d, in %s\n", t.index+1, len(all), label, t.plan.Seed, t.dir)
 		}
-		return runnerOptions(o, t.loaded, t.dir, t.id, label, opt.keep)
+		return runnerOptions(o, t.loadedScenario, t.dir, t.id, label, opt.keep)
 	}
-	done, missing := runAll(ctx, all, opt, len(all) > 1, begin, func(one *text.Outcome) action {
-		if one.Err != nil {
-			exitCode(one.Err) // prints the error
+	done, missing := runAll(ctx, all, opt, len(all) > 1, begin, func(outcome *text.Outcome) nextAction {
+		if outcome.Err != nil {
+			exitCode(outcome.Err) // prints the error
 		}
-		if res := one.Result; res.Schema != "" {
-			if one.Code != exitInterrupted && one.Code != exitUnsupported {
-				fmt.Fprint(o.talk, opt.epilogue)
+		if res := outcome.Result; res.Schema != "" {
+			if outcome.Code != exitInterrupted && outcome.Code != exitUnsupported {
+				fmt.Fprint(o.diag, opt.epilogue)
 			}
-			res.ExitCode = one.Code
-			_ = o.verdict(res) // stdoutFile records write errors
+			res.ExitCode = outcome.Code
+			_ = o.printVerdict(res) // stdoutFile records write errors
 		}
-		return proceed
+		return continueRuns
 	})
-	err = conclusion(done, missing)
+	err = overallError(done, missing)
 	if len(all) > 1 {
-		tally(o, done, missing, opt.out, exitCode(err))
+		summarizeRuns(o, done, missing, opt.out, exitCode(err))
 	}
 	return err
 }
 
 // summarizeRuns writes the combined reports of several runs to dir if it is set, and prints the overall verdict.
 // missing is the number of runs that were not started.
-func tally(o *output, done []text.Outcome, missing int, dir string, code int) {
+func summarizeRuns(o *output, done []text.Outcome, missing int, dir string, code int) {
 	if dir != "" {
 		if err := text.Folder(dir, done); err != nil {
-			fmt.Fprintln(o.talk, "brownout: write the combined reports:", err)
+			fmt.Fprintln(o.diag, "brownout: write the combined reports:", err)
 		}
 	}
 	w := o.out
 	term := o.term
 	if o.json {
 		// Keep stdout for the JSON result of each run.
-		w = o.talk
+		w = o.diag
 		term = text.Terminal{}
 	}
 	_ = term.Overall(w, done, missing, code) // stdoutFile records write errors
@@ -220,46 +220,46 @@ func tally(o *output, done []text.Outcome, missing int, dir string, code int) {
 
 // A job is one of the runs that a command starts.
 type job struct {
-	loaded
-	place   int // position in the run order, from 0
+	loadedScenario
+	index   int // position in the run order, from 0
 	number  int // ordinal among the runs of this scenario
 	dir, id string
 }
 
 // A nextAction tells runAll what to do after a run.
-type action int
+type nextAction int
 
 const (
-	proceed action = iota // start the next run
-	retry                 // repeat this run
-	abort                 // start no more runs
+	continueRuns nextAction = iota // start the next run
+	retryRun                       // repeat this run
+	abortRuns                      // start no more runs
 )
 
 // runAll executes runs in sequence. It returns their outcomes and the number of runs that were not started. begin
 // returns the options of a run, and ended receives its outcome. If several is true, each run gets its own directory in
 // --out.
-func runAll(ctx context.Context, all []loaded, opt runOptions, several bool,
-	begin func(job) runner.Options, ended func(*text.Outcome) action,
+func runAll(ctx context.Context, all []loadedScenario, opt runOptions, several bool,
+	begin func(job) runner.Options, ended func(*text.Outcome) nextAction,
 ) (done []text.Outcome, missing int) {
-	surviveClosedPipes()      // "| head" must not kill a run
-	times := map[string]int{} // counts runs by scenario name, which two files may share
+	surviveClosedPipes()           // "| head" must not kill a run
+	runsByName := map[string]int{} // counts runs by scenario name, which two files may share
 	for i := 0; i < len(all); {
-		t := job{loaded: all[i], place: i}
-		times[t.plan.Scenario]++
-		t.number = times[t.plan.Scenario]
+		t := job{loadedScenario: all[i], index: i}
+		runsByName[t.plan.Scenario]++
+		t.number = runsByName[t.plan.Scenario]
 		t.dir, t.id = runDir(t.plan, opt, several, t.number)
 		began := time.Now()
-		one := runner.Run(ctx, begin(t))
-		one.File = t.plan.File
-		one.Number = t.number
-		one.Took = time.Since(began)
-		next := ended(&one)
-		done = append(done, one)
-		if next != retry {
+		outcome := runner.Run(ctx, begin(t))
+		outcome.File = t.plan.File
+		outcome.Number = t.number
+		outcome.Took = time.Since(began)
+		next := ended(&outcome)
+		done = append(done, outcome)
+		if next != retryRun {
 			i++
 		}
 		// later runs would end the same way
-		if next == abort || one.Code == exitUsage || one.Code == exitInterrupted || ctx.Err() != nil {
+		if next == abortRuns || outcome.Code == exitUsage || outcome.Code == exitInterrupted || ctx.Err() != nil {
 			return done, len(all) - i
 		}
 	}
@@ -268,33 +268,33 @@ func runAll(ctx context.Context, all []loaded, opt runOptions, several bool,
 
 // overallError returns the combined exit code of several runs as an error, or nil if all passed. A run that was not
 // started counts as inconclusive.
-func conclusion(done []text.Outcome, missing int) error {
+func overallError(done []text.Outcome, missing int) error {
 	var codes []int
 	if missing > 0 {
 		codes = append(codes, run.Inconclusive.ExitCode())
 	}
-	for _, one := range done {
-		if !one.Again {
-			codes = append(codes, one.Code)
+	for _, outcome := range done {
+		if !outcome.Again {
+			codes = append(codes, outcome.Code)
 		}
 	}
 	if code := worstCode(codes...); code != 0 {
-		return &silent{code}
+		return &silentError{code}
 	}
 	return nil
 }
 
 // loadAll loads the scenarios and returns one entry for each run, including repeats, in run order.
-func loadAll(args []string, opt runOptions) ([]loaded, error) {
-	var all []loaded
+func loadAll(args []string, opt runOptions) ([]loadedScenario, error) {
+	var all []loadedScenario
 	var errs []error
-	for again := range opt.repeat {
-		if again > 0 && !opt.varySeed {
+	for repetition := range opt.repeat {
+		if repetition > 0 && !opt.varySeed {
 			all = append(all, all[:len(args)]...)
 			continue
 		}
 		for _, arg := range args {
-			l, err := load(arg, opt, again)
+			l, err := loadScenario(arg, opt, repetition)
 			errs = append(errs, err)
 			all = append(all, l)
 		}
@@ -319,37 +319,37 @@ func runDir(p *plan.Plan, opt runOptions, several bool, n int) (dir, id string) 
 
 // runnerOptions returns the options of one run. Their callbacks print the run's progress, its findings and, if the
 // nodes are kept, the commands to inspect them. label identifies the run if the command makes several.
-func runnerOptions(o *output, l loaded, dir, id, label string, keep bool) runner.Options {
+func runnerOptions(o *output, l loadedScenario, dir, id, label string, keep bool) runner.Options {
 	lines := newProgress(o, label)
 	var printed *run.Result
 	opt := runner.Options{
-		Plan: l.plan, Source: l.source, Dir: dir, ID: id, Store: run.StoreDir, Watch: l.watch, KeepData: keep, NoStacks: l.noStacks,
+		Plan: l.plan, Source: l.source, Dir: dir, ID: id, Store: run.StoreDir, Watch: l.stopOnViolation, KeepData: keep, NoStacks: l.noStacks,
 		Event: lines.event, Status: lines.load, Locate: scenarios.Locate,
 		Ended: func() {
-			keeping.Store(false)
+			keepingNodes.Store(false)
 			lines.done()
 		},
 		Judged: func(res run.Result) error {
 			if printed != nil { // the findings were printed before the nodes were kept; report only leftovers
 				for _, left := range res.Cleanup.Residue {
-					fmt.Fprintln(o.talk, "brownout: cleanup not confirmed:", left)
+					fmt.Fprintln(o.diag, "brownout: cleanup not confirmed:", left)
 				}
 				return nil
 			}
 			printed = &res
-			return unlessClosed(o.findings(res, dir))
+			return ignoreClosedPipe(o.printFindings(res, dir))
 		},
-		Warn: func(err error) { fmt.Fprintln(o.talk, "brownout:", quoteLog(err.Error())) },
+		Warn: func(err error) { fmt.Fprintln(o.diag, "brownout:", quoteLog(err.Error())) },
 	}
-	if o.screen {
-		newView(l.plan, label, lines, os.Stdin, os.Stderr).follow(&opt)
+	if o.fullScreen {
+		newView(l.plan, label, lines, os.Stdin, os.Stderr).attach(&opt)
 	}
-	if keep && attended() {
+	if keep && isInteractive() {
 		opt.Hold = func(info standing.Info) bool {
-			keeping.Store(true)
-			describeKept(o, info)
+			keepingNodes.Store(true)
+			printKeptNodesHelp(o, info)
 			if printed != nil {
-				_ = o.verdict(*printed) // stdoutFile records write errors
+				_ = o.printVerdict(*printed) // stdoutFile records write errors
 			}
 			return true
 		}

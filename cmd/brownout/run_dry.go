@@ -15,9 +15,9 @@ import (
 )
 
 // dryRun prints plans: as text on a terminal or if the format was set to text, otherwise as JSON.
-func dryRun(o *output, all []loaded, formatSet bool) error {
+func dryRun(o *output, all []loadedScenario, formatSet bool) error {
 	if !formatSet && !isTerminal(os.Stdout) {
-		fmt.Fprintln(o.talk, "brownout: printing the plan as JSON; for a summary, add -o text")
+		fmt.Fprintln(o.diag, "brownout: printing the plan as JSON; for a summary, add -o text")
 	}
 	for i, l := range all {
 		encoded := plan.Encode(l.plan)
@@ -45,7 +45,7 @@ func dryRun(o *output, all []loaded, formatSet bool) error {
 			return err
 		}
 		if err := target.Installed(l.plan.Target.Kind); err != nil {
-			fmt.Fprintln(o.talk, "brownout: warning:", err)
+			fmt.Fprintln(o.diag, "brownout: warning:", err)
 		}
 	}
 	return nil

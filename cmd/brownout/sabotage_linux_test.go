@@ -23,7 +23,7 @@ import (
 
 // sabotageScenario is a format string for a scenario with one fault. It has no latency expectations, so only the fault
 // can make the run inconclusive, however busy the host is.
-const sabotaged = `version: 1
+const sabotageScenario = `version: 1
 name: sabotaged
 target: {kind: kvserver, nodes: 3, config: {log_cache: 64}}
 workload:
@@ -45,22 +45,22 @@ seed: 5
 `
 
 // A sabotageTime is the time at which a test interferes with a run: a delay after the first matching event.
-type moment struct {
-	what  string
-	shown func(run.Event) bool
-	then  time.Duration
+type sabotageTime struct {
+	description string
+	match       func(run.Event) bool
+	delay       time.Duration
 }
 
-func fired(e run.Event) bool { return e.Type == run.FaultFired }
+func isFaultFired(e run.Event) bool { return e.Type == run.FaultFired }
 
 var (
-	soon = moment{"that the fault fired", fired, 500 * time.Millisecond}
-	mid  = moment{"that the fault fired", fired, 1300 * time.Millisecond}
-	late = moment{"that the fault fired", fired, 3500 * time.Millisecond} // for faults that last 4 s
+	earlyInFault = sabotageTime{"that the fault fired", isFaultFired, 500 * time.Millisecond}
+	midFault     = sabotageTime{"that the fault fired", isFaultFired, 1300 * time.Millisecond}
+	lateInFault  = sabotageTime{"that the fault fired", isFaultFired, 3500 * time.Millisecond} // for faults that last 4 s
 	// At this time the fault has been verified, so the run would pass without the sabotage.
-	bites = moment{"that the fault bites", func(e run.Event) bool { return e.Type == run.FaultMeasured && e.Bit == run.BitYes }, 0}
+	onceVerified = sabotageTime{"that the fault bites", func(e run.Event) bool { return e.Type == run.FaultMeasured && e.Bit == run.BitYes }, 0}
 	// This time is shortly before the fault, when its probe has already measured the baseline.
-	before = moment{"the fault's phase", func(e run.Event) bool { return e.Type == run.PhaseStarted && e.Phase == "fault" }, 700 * time.Millisecond}
+	beforeFault = sabotageTime{"the fault's phase", func(e run.Event) bool { return e.Type == run.PhaseStarted && e.Phase == "fault" }, 700 * time.Millisecond}
 )
 
 // TestNoFaultThatIsUndonePasses reverts an active fault from outside brownout, as another program on the host might,
@@ -72,124 +72,126 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 		t.Parallel()
 	}
 	needs.Host(t, needs.Root)
-	stand := []string{"network: no filters", "cpu: no quota"}
+	defaultCases := []string{"network: no filters", "cpu: no quota"}
 	for _, tt := range []struct {
-		name  string
-		fault string
-		lasts string // duration of the fault; 2500ms if empty
-		when  moment
-		do    func(prey) error
-		why   string // regular expression that the verdict's reason must match
+		name     string
+		fault    string
+		duration string // duration of the fault; 2500ms if empty
+		when     sabotageTime
+		do       func(saboteur) error
+		why      string // regular expression that the verdict's reason must match
 	}{
 		{
-			"network: no filters", "net.delay: {from: n1, to: n2, add: 30ms}", "5s", mid, prey.unfilter,
+			"network: no filters", "net.delay: {from: n1, to: n2, add: 30ms}", "5s", midFault, saboteur.removeFilters,
 			"did not take effect as requested.*( expected 30ms|undone by another program)",
 		},
 		{
-			"network: no partition", "net.partition: {isolate: n3}", "", mid, prey.unfilter,
+			"network: no partition", "net.partition: {isolate: n3}", "", midFault, saboteur.removeFilters,
 			"did not take effect as requested.* probes arrived",
 		},
 		// The fault is reverted when it is nearly over, so its probes alone would still verify it.
-		{"network: no filters at the end", "net.delay: {from: n1, to: n2, add: 30ms}", "4s", late, prey.unfilter, "undone .*port of n1 are none, not bo_pair"},
-		{"network: no limit at the end", "net.rate: {from: n1, to: n2, limit: 10Mbit/s}", "4s", late, prey.unfilter, "undone .*port of n1 are none, not bo_pair"},
-		{"network: one direction of two", "net.halfopen: {from: n1, to: n2}", "4s", bites, func(p prey) error { return p.unfilterAt("bo-port1") }, "undone .*port of n2 are none, not bo_flow"},
-		{"network: no wire", "net.loss: {from: n1, to: n2, percent: 20%}", "", mid, func(p prey) error { return p.kill("_wire") }, "the testbed failed: the wire ended.*fault f1 net.loss"},
+		{"network: no filters at the end", "net.delay: {from: n1, to: n2, add: 30ms}", "4s", lateInFault, saboteur.removeFilters, "undone .*port of n1 are none, not bo_pair"},
+		{"network: no limit at the end", "net.rate: {from: n1, to: n2, limit: 10Mbit/s}", "4s", lateInFault, saboteur.removeFilters, "undone .*port of n1 are none, not bo_pair"},
+		{"network: one direction of two", "net.halfopen: {from: n1, to: n2}", "4s", onceVerified, func(p saboteur) error { return p.removeFiltersAt("bo-port1") }, "undone .*port of n2 are none, not bo_flow"},
+		{"network: no wire", "net.loss: {from: n1, to: n2, percent: 20%}", "", midFault, func(p saboteur) error { return p.kill("_wire") }, "the testbed failed: the wire ended.*fault f1 net.loss"},
 		{
 			"cpu: no quota", "cpu.quota: {on: n1, percent: 5%, period: 50ms}",
-			"5s", mid, func(p prey) error { return p.either("cpu.cfs_quota_us", "-1", "cpu.max", "max") },
+			"5s", midFault, func(p saboteur) error { return p.writeNodeCgroupV1OrV2("cpu.cfs_quota_us", "-1", "cpu.max", "max") },
 			"undone .*n1's CPU quota is now: no limit",
 		},
 		{
 			"cpu: thawed", "cpu.quota: {on: n1, percent: 5%, period: 50ms, provider: freezer2}",
-			"6s", mid, prey.thaw, "undone .*n1 used|did not take effect as requested.*above the quota of 5%",
+			"6s", midFault, saboteur.keepNodeThawed, "undone .*n1 used|did not take effect as requested.*above the quota of 5%",
 		},
 		{
 			"cpu: no burners", "cpu.steal: {on: n1, percent: 40%}",
-			"", mid, func(p prey) error { return p.kill("_tenant") }, "did not take effect as requested",
+			"", midFault, func(p saboteur) error { return p.kill("_tenant") }, "did not take effect as requested",
 		},
-		{"cpu: half of the burners' quota", "cpu.steal: {on: n1, percent: 60%}", "4s", bites, prey.halve, `undone .*cpu\.(cfs_quota_us|max) of cgroup`},
-		{"cpu: burners out of their quota", "cpu.steal: {on: n1, percent: 50%}", "4s", bites, prey.release, "undone .*has left its cgroup"},
-		{"cpu: frozen burners", "cpu.steal: {on: n1, percent: 50%}", "4s", bites, prey.freeze, "undone .*burners used"},
-		{"cpu: the whole run limited", "cpu.quota: {on: n1, percent: 5%, period: 50ms}", "4s", mid, prey.limit, `undone .*cpu\.(cfs_quota_us|max) of cgroup bo-[^/]* is`},
-		{"cpu: no pin", "cpu.pin: {on: n1, cpus: '0'}", "", mid, func(p prey) error {
+		{"cpu: half of the burners' quota", "cpu.steal: {on: n1, percent: 60%}", "4s", onceVerified, saboteur.halveBurnerQuota, `undone .*cpu\.(cfs_quota_us|max) of cgroup`},
+		{"cpu: burners out of their quota", "cpu.steal: {on: n1, percent: 50%}", "4s", onceVerified, saboteur.moveBurnerOutOfCgroup, "undone .*has left its cgroup"},
+		{"cpu: frozen burners", "cpu.steal: {on: n1, percent: 50%}", "4s", onceVerified, saboteur.freezeBurners, "undone .*burners used"},
+		{"cpu: the whole run limited", "cpu.quota: {on: n1, percent: 5%, period: 50ms}", "4s", midFault, saboteur.limitRunCPU, `undone .*cpu\.(cfs_quota_us|max) of cgroup bo-[^/]* is`},
+		{"cpu: no pin", "cpu.pin: {on: n1, cpus: '0'}", "", midFault, func(p saboteur) error {
 			all, err := os.ReadFile("/sys/devices/system/cpu/online")
 			if err != nil {
 				return err
 			}
-			return p.put("cpuset.cpus", string(bytes.TrimSpace(all)))
+			return p.writeNodeCgroup("cpuset.cpus", string(bytes.TrimSpace(all)))
 		}, "undone .*n1 may run on CPUs"},
 		{
-			"disk: not slow", "disk.delay: {on: n1, op: open, add: 20ms}", "5s", mid, prey.uncover,
+			"disk: not slow", "disk.delay: {on: n1, op: open, add: 20ms}", "5s", midFault, saboteur.bypassSlowfs,
 			"undone .*n1's data changed to ",
 		},
 		{
-			"disk: a tmpfs over it", "disk.delay: {on: n1, op: fsync, add: 5ms}", "4s", bites,
-			func(p prey) error { return p.cover("/data") }, "undone .*n1's data changed to tmpfs",
+			"disk: a tmpfs over it", "disk.delay: {on: n1, op: fsync, add: 5ms}", "4s", onceVerified,
+			func(p saboteur) error { return p.mountTmpfs("/data") }, "undone .*n1's data changed to tmpfs",
 		},
 		{
-			"disk: a tmpfs for the log, before", "disk.delay: {on: n1, op: fsync, add: 5ms}", "", before,
-			func(p prey) error { return p.cover("/data/wal") }, "undone .*another mount: tmpfs .* at /data/wal",
+			"disk: a tmpfs for the log, before", "disk.delay: {on: n1, op: fsync, add: 5ms}", "", beforeFault,
+			func(p saboteur) error { return p.mountTmpfs("/data/wal") }, "undone .*another mount: tmpfs .* at /data/wal",
 		},
-		{"disk: its file system aborted", "disk.delay: {on: n1, op: fsync, add: 5ms}", "4s", bites, prey.abort, "fault f1"},
+		{"disk: its file system aborted", "disk.delay: {on: n1, op: fsync, add: 5ms}", "4s", onceVerified, saboteur.abortFUSE, "fault f1"},
 		{
-			"disk: no neighbour", "disk.contend: {on: n1, rate: 100}", "4s", bites,
-			func(p prey) error { return p.kill("_tenant") }, "undone .*helper process [0-9]+ has exited",
+			"disk: no neighbour", "disk.contend: {on: n1, rate: 100}", "4s", onceVerified,
+			func(p saboteur) error { return p.kill("_tenant") }, "undone .*helper process [0-9]+ has exited",
 		},
-		{"memory: no limit", "memory.limit: {on: n1, limit: 38MiB}", "5s", bites, func(p prey) error {
-			return p.either(
+		{"memory: no limit", "memory.limit: {on: n1, limit: 38MiB}", "5s", onceVerified, func(p saboteur) error {
+			return p.writeNodeCgroupV1OrV2(
 				"memory.limit_in_bytes", "-1", "memory.max", "max")
 		}, "undone .*memory limit is unlimited"},
-		{"memory: out of the limit's cgroup", "memory.limit: {on: n1, limit: 38MiB}", "5s", bites, prey.free, "undone .*has left n1's cgroup"},
-		{"memory: a lower limit", "memory.limit: {on: n1, limit: 38MiB}", "5s", bites, func(p prey) error { return p.either("memory.limit_in_bytes", "36M", "memory.max", "36M") }, "undone .*memory"},
+		{"memory: out of the limit's cgroup", "memory.limit: {on: n1, limit: 38MiB}", "5s", onceVerified, saboteur.moveNodeOutOfMemoryCgroup, "undone .*has left n1's cgroup"},
+		{"memory: a lower limit", "memory.limit: {on: n1, limit: 38MiB}", "5s", onceVerified, func(p saboteur) error {
+			return p.writeNodeCgroupV1OrV2("memory.limit_in_bytes", "36M", "memory.max", "36M")
+		}, "undone .*memory"},
 		{
-			"memory: no pressure", "memory.pressure: {on: n1, limit: 16MiB}", "5s", bites,
-			func(p prey) error { return p.signal("_tenant", unix.SIGSTOP) },
+			"memory: no pressure", "memory.pressure: {on: n1, limit: 16MiB}", "5s", onceVerified,
+			func(p saboteur) error { return p.signal("_tenant", unix.SIGSTOP) },
 			"undone .*helper process [0-9]+ is stopped",
 		},
 		{
-			"stalls: no more", "memory.stall: {on: n1, length: 200ms, every: 500ms}", "5s", bites, prey.slacken,
+			"stalls: no more", "memory.stall: {on: n1, length: 200ms, every: 500ms}", "5s", onceVerified, saboteur.keepMemoryUnlimited,
 			"undone .*no allocation stall in",
 		},
 		{
-			"pause: thawed", "process.pause: {on: n1, length: 2s}", "", soon,
-			func(p prey) error { return p.put("cgroup.freeze", "0") },
+			"pause: thawed", "process.pause: {on: n1, length: 2s}", "", earlyInFault,
+			func(p saboteur) error { return p.writeNodeCgroup("cgroup.freeze", "0") },
 			"did not take effect as requested: n1: no full stop of at least half the requested 2s",
 		},
 		{
-			"gc: no more pauses", "gc.pause: {on: n1, length: 50ms, every: 200ms}", "5s", bites, prey.deafen,
+			"gc: no more pauses", "gc.pause: {on: n1, length: 50ms, every: 200ms}", "5s", onceVerified, saboteur.hideAdminSocket,
 			"undone .*n1 did not pause for|did not take effect as requested.*no admin socket",
 		},
 		{
-			"gc: no more ballast", "gc.storm: {on: n1, heap: 32MiB}", "5s", bites,
-			func(p prey) error { return p.tell("/fault/gcstorm", "{}") }, "undone .*RSS is .* above baseline",
+			"gc: no more ballast", "gc.storm: {on: n1, heap: 32MiB}", "5s", onceVerified,
+			func(p saboteur) error { return p.postAdmin("/fault/gcstorm", "{}") }, "undone .*RSS is .* above baseline",
 		},
-		{"process: does not die", "process.kill: {on: n1}", "", before, func(p prey) error {
-			time.AfterFunc(4*time.Second, func() { _ = p.put("freezer.state", "THAWED") })
-			return p.put("freezer.state", "FROZEN")
+		{"process: does not die", "process.kill: {on: n1}", "", beforeFault, func(p saboteur) error {
+			time.AfterFunc(4*time.Second, func() { _ = p.writeNodeCgroup("freezer.state", "THAWED") })
+			return p.writeNodeCgroup("freezer.state", "FROZEN")
 		}, "did not take effect as requested|could not be verified|was not verified as healed|no " +
 			"operation was in flight"},
 		{
-			"power: started too early", "power.loss: {on: n1}", "4s", before,
-			func(p prey) error { return p.revive(func(int) error { return nil }) },
+			"power: started too early", "power.loss: {on: n1}", "4s", beforeFault,
+			func(p saboteur) error { return p.restartNodeAfterExit(func(int) error { return nil }) },
 			"another program restarted the node",
 		},
-		{"clock: right again", "clock.skew: {on: n1, add: 5s}", "", mid, func(p prey) error {
-			return p.tell("/fault/clock", "{}")
+		{"clock: right again", "clock.skew: {on: n1, add: 5s}", "", midFault, func(p saboteur) error {
+			return p.postAdmin("/fault/clock", "{}")
 		}, "did not take effect as requested.*clock offset .*requested"},
 		{
-			"clock: started without an offset", "clock.offset: {on: n1, add: 1h}", "6s", mid, prey.respawn,
+			"clock: started without an offset", "clock.offset: {on: n1, add: 1h}", "6s", midFault, saboteur.killAndRestartNode,
 			"n1 exited unexpectedly.*fault f1 .*undone .*clock offset 0s .requested 1h",
 		},
 		{
-			"neighbour: moved out", "neighbour.noisy: {on: n1, cpu: 40%}", "", mid,
-			func(p prey) error { return p.kill("_tenant") }, "did not take effect as requested.*the neighbour",
+			"neighbour: moved out", "neighbour.noisy: {on: n1, cpu: 40%}", "", midFault,
+			func(p saboteur) error { return p.kill("_tenant") }, "did not take effect as requested.*the neighbour",
 		},
 		{
-			"server: lock let go", "lock.hold: {on: n1, add: 20ms}", "5s", mid,
-			func(p prey) error { return p.tell("/fault/lock", "{}") }, "did not take effect as requested",
+			"server: lock let go", "lock.hold: {on: n1, add: 20ms}", "5s", midFault,
+			func(p saboteur) error { return p.postAdmin("/fault/lock", "{}") }, "did not take effect as requested",
 		},
 	} {
-		if sampled && !slices.Contains(stand, tt.name) {
+		if sampled && !slices.Contains(defaultCases, tt.name) {
 			continue
 		}
 		t.Run(tt.name, func(t *testing.T) {
@@ -201,7 +203,7 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 			if strings.HasPrefix(tt.name, "memory") {
 				value, rate = "64KiB", 200
 			}
-			res := sabotage(t, fmt.Sprintf(sabotaged, value, rate, cmp.Or(tt.lasts, "2500ms"), tt.fault), tt.when, tt.do)
+			res := runAndSabotage(t, fmt.Sprintf(sabotageScenario, value, rate, cmp.Or(tt.duration, "2500ms"), tt.fault), tt.when, tt.do)
 			kind := regexp.MustCompile(`[a-z]+\.[a-z]+`).FindString(tt.fault)
 			if !strings.Contains(res.Why, "f1 "+kind) || !regexp.MustCompile(tt.why).MatchString(res.Why) {
 				t.Errorf("why = %q, want f1 %s and %q", res.Why, kind, tt.why)
@@ -212,7 +214,7 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 
 // The test stops, overloads or kills the link emulator during a run. The run must report that and be inconclusive,
 // although the fault itself takes effect.
-func TestNoWireThatCannotKeepUpPasses(t *testing.T) {
+func TestStalledOrOverloadedLinkEmulatorMakesRunInconclusive(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	const fault = "net.delay: {from: n1, to: n2, add: 30ms}"
@@ -221,27 +223,27 @@ func TestNoWireThatCannotKeepUpPasses(t *testing.T) {
 		name   string
 		fault  string
 		expect string
-		do     func(prey) error
+		do     func(saboteur) error
 		late   time.Duration // minimum p99 lateness that the link emulator must report
 		why    string        // regular expression that the verdict's reason must match
 	}{
 		// The emulator's lateness matters only if it can change the result of an expectation, so in this case all
 		// writes pass through the emulator. The reason names the longest disturbance, which may come from the host. If
 		// the host delays this test, the emulator stays stopped for so long that the probe rejects the fault.
-		{"stopped for 200 ms", "net.delay: {from: leader, to: followers, add: 30ms}", "expect:\n  - p99 during net.delay < 120ms\n", func(p prey) error {
-			return p.stall(func() error { time.Sleep(200 * time.Millisecond); return nil })
+		{"stopped for 200 ms", "net.delay: {from: leader, to: followers, add: 30ms}", "expect:\n  - p99 during net.delay < 120ms\n", func(p saboteur) error {
+			return p.pauseLinkEmulator(func() error { time.Sleep(200 * time.Millisecond); return nil })
 		}, 100 * time.Millisecond, `the link emulator stalled for|p75 .*, expected 30ms|; but .*(host|hypervisor|stalled|saturated)`},
-		{"offered more than its queue has room for", fault, "expect:\n", func(p prey) error {
-			return p.stall(func() error { return p.flood(target, 30_000) })
+		{"offered more than its queue has room for", fault, "expect:\n", func(p saboteur) error {
+			return p.pauseLinkEmulator(func() error { return p.flood(target, 30_000) })
 		}, 0, `testbed starved: the link emulator was overloaded and dropped \d+ packets`},
-		{"killed while another pair is cut", fault + "}\n    - {at: 1s, for: 2500ms, net.partition: {from: n2, to: n3}", "expect:\n", func(p prey) error {
+		{"killed while another pair is cut", fault + "}\n    - {at: 1s, for: 2500ms, net.partition: {from: n2, to: n3}", "expect:\n", func(p saboteur) error {
 			return p.kill("_wire")
 		}, 0, "the testbed failed: the wire ended"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			scenario := strings.Replace(fmt.Sprintf(sabotaged, "64B", 60, "4s", tt.fault), "expect:\n", tt.expect, 1)
-			res := sabotage(t, scenario, soon, tt.do)
+			scenario := strings.Replace(fmt.Sprintf(sabotageScenario, "64B", 60, "4s", tt.fault), "expect:\n", tt.expect, 1)
+			res := runAndSabotage(t, scenario, earlyInFault, tt.do)
 			if !regexp.MustCompile(tt.why).MatchString(res.Why) {
 				t.Errorf("why = %q, want %q", res.Why, tt.why)
 			}
@@ -253,41 +255,41 @@ func TestNoWireThatCannotKeepUpPasses(t *testing.T) {
 }
 
 // runAndSabotage runs a scenario, calls do at the given time, and returns the result, which must be inconclusive.
-func sabotage(t *testing.T, scenario string, when moment, do func(prey) error) (res run.Result) {
+func runAndSabotage(t *testing.T, scenario string, when sabotageTime, do func(saboteur) error) (res run.Result) {
 	t.Helper()
 	dir, file := writeScenario(t, scenario)
-	cmd := cli(t.Context(), dir, "run", file, "--out", "r")
-	var talk bytes.Buffer
-	cmd.Stderr = &talk
+	cmd := cliCommand(t.Context(), dir, "run", file, "--out", "r")
+	var errOut bytes.Buffer
+	cmd.Stderr = &errOut
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	ended := make(chan struct{})
 	go func() { _ = cmd.Wait(); close(ended) }()
-	p := prey{cmd, filepath.Join(dir, "r"), ended}
+	p := saboteur{cmd, filepath.Join(dir, "r"), ended}
 	missed := ""
-	if p.await(when.shown) {
-		time.Sleep(when.then)
+	if p.await(when.match) {
+		time.Sleep(when.delay)
 		if err := do(p); err != nil {
 			missed = fmt.Sprintf("sabotage: %v\n", err)
 		}
 	} else {
-		missed = fmt.Sprintf("nothing to undo: the run never showed %s\n", when.what)
+		missed = fmt.Sprintf("nothing to undo: the run never showed %s\n", when.description)
 	}
 	<-ended
 	if missed != "" {
-		t.Fatal(missed + talk.String())
+		t.Fatal(missed + errOut.String())
 	}
 	b, err := os.ReadFile(filepath.Join(dir, "r", run.ResultFile))
 	if err == nil {
 		err = json.Unmarshal(b, &res)
 	}
 	if err != nil {
-		t.Fatalf("%v\n%s", err, talk.String())
+		t.Fatalf("%v\n%s", err, errOut.String())
 	}
 	t.Log(res.Why)
 	if code := cmd.ProcessState.ExitCode(); code != 4 || res.Verdict != run.Inconclusive {
-		t.Errorf("exit %d, verdict %s: %s\n%s", code, res.Verdict, res.Why, talk.String())
+		t.Errorf("exit %d, verdict %s: %s\n%s", code, res.Verdict, res.Why, errOut.String())
 	}
 	return res
 }

@@ -28,14 +28,14 @@ import (
 
 // A saboteur interferes with a run in progress, as another program on the host could. It finds the run's resources
 // through /proc and /sys, without the code under test.
-type prey struct {
+type saboteur struct {
 	cmd   *exec.Cmd
 	dir   string // the run directory
 	ended <-chan struct{}
 }
 
 // pids returns the processes in one of the run's cgroups, such as "n1".
-func (p prey) pids(group string) (out []int) {
+func (p saboteur) pids(group string) (out []int) {
 	for _, root := range []string{"/sys/fs/cgroup/cpu", "/sys/fs/cgroup/unified", "/sys/fs/cgroup"} {
 		files, _ := filepath.Glob(fmt.Sprintf("%s/bo-*-%d-*/%s/cgroup.procs", root, p.cmd.Process.Pid, group))
 		for _, f := range files {
@@ -54,10 +54,12 @@ func (p prey) pids(group string) (out []int) {
 }
 
 // writeNodeCgroup writes to a file of n1's cgroup, in whichever hierarchy has the file.
-func (p prey) put(file, value string) error { return p.set("n1/"+file, value) }
+func (p saboteur) writeNodeCgroup(file, value string) error {
+	return p.writeRunCgroup("n1/"+file, value)
+}
 
 // writeRunCgroup writes to a file below the run's cgroup.
-func (p prey) set(file, value string) error {
+func (p saboteur) writeRunCgroup(file, value string) error {
 	for _, root := range []string{"/sys/fs/cgroup/*", "/sys/fs/cgroup"} {
 		files, _ := filepath.Glob(fmt.Sprintf("%s/bo-*-%d-*/%s", root, p.cmd.Process.Pid, file))
 		if len(files) > 0 {
@@ -68,24 +70,24 @@ func (p prey) set(file, value string) error {
 }
 
 // limitRunCPU limits the whole run to a tenth of a CPU.
-func (p prey) limit() error {
-	if err := p.set("cpu.cfs_quota_us", "10000"); err == nil {
+func (p saboteur) limitRunCPU() error {
+	if err := p.writeRunCgroup("cpu.cfs_quota_us", "10000"); err == nil {
 		return nil
 	}
-	return p.set("cpu.max", "10000 100000")
+	return p.writeRunCgroup("cpu.max", "10000 100000")
 }
 
 // writeNodeCgroupV1OrV2 writes a value to a cgroup v1 file of n1 or, if that fails, another value to a cgroup v2 file.
-func (p prey) either(fileA, a, fileB, b string) error {
-	if err := p.put(fileA, a); err == nil {
+func (p saboteur) writeNodeCgroupV1OrV2(fileA, a, fileB, b string) error {
+	if err := p.writeNodeCgroup(fileA, a); err == nil {
 		return nil
 	}
-	return p.put(fileB, b)
+	return p.writeNodeCgroup(fileB, b)
 }
 
 // burnerFiles returns the path of the named file in each cgroup of the CPU burners, the processes that take CPU time
 // from nodes.
-func (p prey) burners(file string) (files []string) {
+func (p saboteur) burnerFiles(file string) (files []string) {
 	for _, root := range []string{"/sys/fs/cgroup/*", "/sys/fs/cgroup"} {
 		more, _ := filepath.Glob(fmt.Sprintf("%s/bo-*-%d-*/t*/%s", root, p.cmd.Process.Pid, file))
 		files = append(files, more...)
@@ -94,8 +96,8 @@ func (p prey) burners(file string) (files []string) {
 }
 
 // burnerQuota returns the cgroup v1 or v2 file that holds a CPU burner's quota, and the fields in that file.
-func (p prey) quota() (file string, words []string, err error) {
-	for _, f := range append(p.burners("cpu.cfs_quota_us"), p.burners("cpu.max")...) {
+func (p saboteur) burnerQuota() (file string, words []string, err error) {
+	for _, f := range append(p.burnerFiles("cpu.cfs_quota_us"), p.burnerFiles("cpu.max")...) {
 		b, err := os.ReadFile(f)
 		if err != nil {
 			return "", nil, err
@@ -109,8 +111,8 @@ func (p prey) quota() (file string, words []string, err error) {
 }
 
 // halveBurnerQuota halves a CPU burner's quota.
-func (p prey) halve() error {
-	file, words, err := p.quota()
+func (p saboteur) halveBurnerQuota() error {
+	file, words, err := p.burnerQuota()
 	if err != nil {
 		return err
 	}
@@ -120,8 +122,8 @@ func (p prey) halve() error {
 }
 
 // moveBurnerOutOfCgroup moves a CPU burner out of the cgroup that limits it.
-func (p prey) release() error {
-	file, _, err := p.quota()
+func (p saboteur) moveBurnerOutOfCgroup() error {
+	file, _, err := p.burnerQuota()
 	if err != nil {
 		return err
 	}
@@ -135,11 +137,11 @@ func (p prey) release() error {
 
 // freezeBurners freezes a cgroup of CPU burners and never thaws it. With the cgroup v1 freezer, they cannot even be
 // killed.
-func (p prey) freeze() error {
-	if files := p.burners("freezer.state"); len(files) > 0 {
+func (p saboteur) freezeBurners() error {
+	if files := p.burnerFiles("freezer.state"); len(files) > 0 {
 		return os.WriteFile(files[0], []byte("FROZEN"), 0)
 	}
-	files := p.burners("cgroup.freeze")
+	files := p.burnerFiles("cgroup.freeze")
 	if len(files) == 0 {
 		return errors.New("no burner has a freezer")
 	}
@@ -148,8 +150,8 @@ func (p prey) freeze() error {
 
 // keepNodeThawed thaws n1 whenever the run freezes it, until the fault's final measurement. It also runs a busy loop in
 // n1's cgroups, so that n1 demands a whole CPU.
-func (p prey) thaw() error {
-	groups, err := p.groups()
+func (p saboteur) keepNodeThawed() error {
+	groups, err := p.joinCgroupsScript()
 	if err != nil {
 		return err
 	}
@@ -159,9 +161,9 @@ func (p prey) thaw() error {
 	}
 	defer func() { _ = spin.Process.Kill(); _ = spin.Wait() }()
 	over := make(chan struct{})
-	go func() { p.await(final); close(over) }()
+	go func() { p.await(isFinalMeasurement); close(over) }()
 	for {
-		if err := p.put("cgroup.freeze", "0"); err != nil {
+		if err := p.writeNodeCgroup("cgroup.freeze", "0"); err != nil {
 			return err
 		}
 		select {
@@ -173,11 +175,11 @@ func (p prey) thaw() error {
 }
 
 // keepMemoryUnlimited removes n1's memory limit whenever the run sets one, until the fault's final measurement.
-func (p prey) slacken() error {
+func (p saboteur) keepMemoryUnlimited() error {
 	over := make(chan struct{})
-	go func() { p.await(final); close(over) }()
+	go func() { p.await(isFinalMeasurement); close(over) }()
 	for {
-		if err := p.either("memory.limit_in_bytes", "-1", "memory.high", "max"); err != nil {
+		if err := p.writeNodeCgroupV1OrV2("memory.limit_in_bytes", "-1", "memory.high", "max"); err != nil {
 			return err
 		}
 		select {
@@ -189,10 +191,12 @@ func (p prey) slacken() error {
 }
 
 // isFinalMeasurement reports whether e is the last measurement of a fault's intensity.
-func final(e run.Event) bool { return e.Type == run.FaultMeasured && e.Data["final"] == nil }
+func isFinalMeasurement(e run.Event) bool {
+	return e.Type == run.FaultMeasured && e.Data["final"] == nil
+}
 
 // joinCgroupsScript returns shell commands that move the shell into n1's cgroups.
-func (p prey) groups() (string, error) {
+func (p saboteur) joinCgroupsScript() (string, error) {
 	var join strings.Builder
 	for _, root := range []string{"/sys/fs/cgroup/*", "/sys/fs/cgroup"} {
 		files, err := filepath.Glob(fmt.Sprintf("%s/bo-*-%d-*/n1/cgroup.procs", root, p.cmd.Process.Pid))
@@ -210,7 +214,7 @@ func (p prey) groups() (string, error) {
 }
 
 // moveNodeOutOfMemoryCgroup moves n1's processes out of its cgroup in the hierarchy that limits memory.
-func (p prey) free() error {
+func (p saboteur) moveNodeOutOfMemoryCgroup() error {
 	for _, root := range []string{"/sys/fs/cgroup/memory", "/sys/fs/cgroup"} {
 		runs, _ := filepath.Glob(fmt.Sprintf("%s/bo-*-%d-*", root, p.cmd.Process.Pid))
 		if len(runs) == 0 {
@@ -233,7 +237,7 @@ func adminSocket(pid int) string {
 }
 
 // hideAdminSocket renames the admin socket of n1's program until the fault's final measurement.
-func (p prey) deafen() error {
+func (p saboteur) hideAdminSocket() error {
 	pids := p.pids("n1")
 	if len(pids) == 0 {
 		return fmt.Errorf("n1 has no process")
@@ -242,18 +246,18 @@ func (p prey) deafen() error {
 	if err := os.Rename(sock, sock+".away"); err != nil {
 		return err
 	}
-	p.await(final)
+	p.await(isFinalMeasurement)
 	return os.Rename(sock+".away", sock)
 }
 
 // killAndRestartNode kills n1's program and restarts it in its sandbox, but with the host's clocks.
-func (p prey) respawn() error {
-	return p.revive(func(pid int) error { return unix.Kill(pid, unix.SIGKILL) })
+func (p saboteur) killAndRestartNode() error {
+	return p.restartNodeAfterExit(func(pid int) error { return unix.Kill(pid, unix.SIGKILL) })
 }
 
 // restartNodeAfterExit calls end with the pid of n1's program, waits until the program has exited, and restarts it in
 // its sandbox.
-func (p prey) revive(end func(pid int) error) error {
+func (p saboteur) restartNodeAfterExit(end func(pid int) error) error {
 	pids := p.pids("n1")
 	if len(pids) == 0 {
 		return fmt.Errorf("n1 has no process")
@@ -263,32 +267,32 @@ func (p prey) revive(end func(pid int) error) error {
 	env, err2 := os.ReadFile(proc + "environ")
 	st, err3 := os.ReadFile(proc + "stat")
 	info, err4 := os.Stat(proc)
-	groups, err5 := p.groups()
+	groups, err5 := p.joinCgroupsScript()
 	exe, err6 := os.Readlink(proc + "exe") // the path as seen inside the sandbox
 	if err := errors.Join(err1, err2, err3, err4, err5, err6); err != nil {
 		return err
 	}
 	_, rest, _ := strings.Cut(string(st), ") ")
-	box := strings.Fields(rest)[1] // the parent pid, which is in the sandbox's namespaces
+	parentPID := strings.Fields(rest)[1] // the parent pid, which is in the sandbox's namespaces
 	uid := strconv.Itoa(int(info.Sys().(*syscall.Stat_t).Uid))
 	if err := end(pids[0]); err != nil {
 		return err
 	}
 	p.await(func(e run.Event) bool { return e.Type == run.NodeExited })
 	argv := strings.Split(strings.TrimRight(string(args), "\x00"), "\x00")
-	const tries, lives = 5, 300 * time.Millisecond
+	const tries, minUptime = 5, 300 * time.Millisecond
 	for range tries { // an attempt may be killed by the cleanup of the previous process's leftovers
-		again := exec.Command("bash", append([]string{"-c", groups + `exec nsenter -t "$0" -m -n -p -r -w -S "$1" -G "$1" "${@:2}"`, box, uid, exe}, argv[1:]...)...)
-		again.Env = strings.Split(strings.TrimRight(string(env), "\x00"), "\x00")
-		again.Env = append(again.Env, "PATH=/usr/bin:/bin:/usr/sbin:/sbin")
-		if err := again.Start(); err != nil {
+		restart := exec.Command("bash", append([]string{"-c", groups + `exec nsenter -t "$0" -m -n -p -r -w -S "$1" -G "$1" "${@:2}"`, parentPID, uid, exe}, argv[1:]...)...)
+		restart.Env = strings.Split(strings.TrimRight(string(env), "\x00"), "\x00")
+		restart.Env = append(restart.Env, "PATH=/usr/bin:/bin:/usr/sbin:/sbin")
+		if err := restart.Start(); err != nil {
 			return err
 		}
 		ended := make(chan struct{})
-		go func() { _ = again.Wait(); close(ended) }() // the process ends when the sandbox does
+		go func() { _ = restart.Wait(); close(ended) }() // the process ends when the sandbox does
 		select {
 		case <-ended:
-		case <-time.After(lives):
+		case <-time.After(minUptime):
 			return nil
 		}
 	}
@@ -296,16 +300,16 @@ func (p prey) revive(end func(pid int) error) error {
 }
 
 // kill sends SIGKILL to the run's processes that have word as an argument.
-func (p prey) kill(word string) error { return p.signal(word, unix.SIGKILL) }
+func (p saboteur) kill(word string) error { return p.signal(word, unix.SIGKILL) }
 
 // signal sends sig to the run's processes that have word as an argument.
-func (p prey) signal(word string, sig unix.Signal) error {
+func (p saboteur) signal(word string, sig unix.Signal) error {
 	n := 0
 	all, _ := filepath.Glob("/proc/[0-9]*/cmdline")
 	for _, f := range all {
 		b, _ := os.ReadFile(f)
 		pid, _ := strconv.Atoi(strings.Split(f, "/")[2])
-		if !bytes.Contains(b, []byte("\x00"+word+"\x00")) || !p.has(pid) {
+		if !bytes.Contains(b, []byte("\x00"+word+"\x00")) || !p.isDescendant(pid) {
 			continue
 		}
 		if err := unix.Kill(pid, sig); err != nil {
@@ -320,7 +324,7 @@ func (p prey) signal(word string, sig unix.Signal) error {
 }
 
 // pauseLinkEmulator stops the link emulator, calls meanwhile, and resumes the emulator.
-func (p prey) stall(meanwhile func() error) error {
+func (p saboteur) pauseLinkEmulator(meanwhile func() error) error {
 	if err := p.signal("_wire", unix.SIGSTOP); err != nil {
 		return err
 	}
@@ -328,7 +332,7 @@ func (p prey) stall(meanwhile func() error) error {
 }
 
 // flood sends the given number of UDP datagrams from n1 to an address without a listener.
-func (p prey) flood(to netip.AddrPort, datagrams int) error {
+func (p saboteur) flood(to netip.AddrPort, datagrams int) error {
 	pids := p.pids("n1")
 	if len(pids) == 0 {
 		return fmt.Errorf("n1 has no process")
@@ -350,7 +354,7 @@ func (p prey) flood(to netip.AddrPort, datagrams int) error {
 }
 
 // isDescendant reports whether a process is a descendant of the run's process.
-func (p prey) has(pid int) bool {
+func (p saboteur) isDescendant(pid int) bool {
 	for pid > 1 && pid != p.cmd.Process.Pid {
 		b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 		_, rest, _ := strings.Cut(string(b), ") ")
@@ -364,10 +368,10 @@ func (p prey) has(pid int) bool {
 }
 
 // removeFilters removes the tc filters from all ports of the run's switch.
-func (p prey) unfilter() error { return p.unfilterAt("bo-port") }
+func (p saboteur) removeFilters() error { return p.removeFiltersAt("bo-port") }
 
 // removeFiltersAt removes the tc filters from the switch ports whose names begin with prefix.
-func (p prey) unfilterAt(name string) error {
+func (p saboteur) removeFiltersAt(prefix string) error {
 	fds, err := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", p.cmd.Process.Pid))
 	if err != nil {
 		return err
@@ -388,7 +392,7 @@ func (p prey) unfilterAt(name string) error {
 		}
 		links, _ := h.LinkList()
 		for _, l := range links {
-			if !strings.HasPrefix(l.Attrs().Name, name) {
+			if !strings.HasPrefix(l.Attrs().Name, prefix) {
 				continue
 			}
 			qdiscs, _ := h.QdiscList(l)
@@ -407,18 +411,18 @@ func (p prey) unfilterAt(name string) error {
 }
 
 // bypassSlowfs bind-mounts n1's real data directory over the file system that slows it down.
-func (p prey) uncover() error {
-	return p.inside(func() error { return unix.Mount("/.brownout/disk", "/data", "", unix.MS_BIND, "") })
+func (p saboteur) bypassSlowfs() error {
+	return p.inMountNamespace(func() error { return unix.Mount("/.brownout/disk", "/data", "", unix.MS_BIND, "") })
 }
 
 // mountTmpfs mounts a tmpfs over dir in n1's mount namespace.
-func (p prey) cover(dir string) error {
-	return p.inside(func() error { return unix.Mount("tmpfs", dir, "tmpfs", 0, "mode=0777") })
+func (p saboteur) mountTmpfs(dir string) error {
+	return p.inMountNamespace(func() error { return unix.Mount("tmpfs", dir, "tmpfs", 0, "mode=0777") })
 }
 
 // abortFUSE makes the kernel abort the connection of n1's FUSE file system.
-func (p prey) abort() error {
-	return p.inside(func() error {
+func (p saboteur) abortFUSE() error {
+	return p.inMountNamespace(func() error {
 		// the unmount fails with EBUSY, but still aborts the connection
 		if err := unix.Unmount("/data", unix.MNT_FORCE); err != unix.EBUSY {
 			return fmt.Errorf("umount -f: %w", err)
@@ -428,7 +432,7 @@ func (p prey) abort() error {
 }
 
 // inMountNamespace calls do in the mount namespace of n1's program.
-func (p prey) inside(do func() error) error {
+func (p saboteur) inMountNamespace(do func() error) error {
 	pids := p.pids("n1")
 	if len(pids) == 0 {
 		return fmt.Errorf("n1 has no process")
@@ -455,7 +459,7 @@ func (p prey) inside(do func() error) error {
 }
 
 // postAdmin sends an HTTP POST request to the admin socket of n1's program.
-func (p prey) tell(path, body string) error {
+func (p saboteur) postAdmin(path, body string) error {
 	pids := p.pids("n1")
 	if len(pids) == 0 {
 		return fmt.Errorf("n1 has no process")
@@ -476,16 +480,16 @@ func (p prey) tell(path, body string) error {
 }
 
 // hasEvent reports whether the run has written an event that satisfies match.
-func (p prey) shown(wanted func(run.Event) bool) bool {
+func (p saboteur) hasEvent(match func(run.Event) bool) bool {
 	events, _ := run.ReadEvents(os.DirFS(p.dir)) // ignore the error: the last line may be half written
-	return slices.ContainsFunc(events, wanted)
+	return slices.ContainsFunc(events, match)
 }
 
 // await polls until the run has written an event that satisfies match. It returns false if the run ends first.
-func (p prey) await(wanted func(run.Event) bool) bool {
+func (p saboteur) await(match func(run.Event) bool) bool {
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
-	for !p.shown(wanted) {
+	for !p.hasEvent(match) {
 		select {
 		case <-p.ended:
 			return false

@@ -28,16 +28,16 @@ import (
 // searchOptions are the flags that hunt and crashtest share.
 type searchOptions struct {
 	hunt.Options
-	output  string
-	seed    uint64
-	seedSet bool
-	jobsSet bool
-	set     []string
-	target  string
-	nodes   int
-	shard   string
-	dryRun  bool
-	recover time.Duration
+	output         string
+	seed           uint64
+	seedSet        bool
+	jobsSet        bool
+	set            []string
+	target         string
+	nodes          int
+	shard          string
+	dryRun         bool
+	recoverTimeout time.Duration
 
 	noStrictNames, noActions, noTriggers bool
 }
@@ -55,13 +55,13 @@ func searchFlags(cmd *cobra.Command, opt *searchOptions) {
 	f.BoolVar(&opt.noStrictNames, "no-strict-names", false,
 		"inject power losses with the default model only, never with names: synced")
 	f.BoolVar(&opt.noActions, "no-actions", false, "inject faults only, without operator actions")
-	usual := hunt.MinRecover.String()
+	defaults := hunt.MinRecover.String()
 	for _, d := range target.Defs {
 		if d.RecoverWithin > hunt.MinRecover {
-			usual += fmt.Sprintf(", %s %v", d.Kind.Name, d.RecoverWithin)
+			defaults += fmt.Sprintf(", %s %v", d.Kind.Name, d.RecoverWithin)
 		}
 	}
-	f.DurationVar(&opt.recover, "recover", 0, "recovery timeout after each plan (default "+usual+")")
+	f.DurationVar(&opt.recoverTimeout, "recover", 0, "recovery timeout after each plan (default "+defaults+")")
 	f.IntVar(&opt.Tries, "tries", opt.Tries, "number of runs that measure the failure rate of the minimal plan")
 	f.IntVar(&opt.Jobs, "jobs", 0, "number of parallel runs (default: by idle CPU time; at most 3 in a hunt)")
 	shardFlag(cmd, &opt.shard)
@@ -77,10 +77,10 @@ func (opt *searchOptions) noteFlags(cmd *cobra.Command) {
 type search struct {
 	plan *plan.Plan // the plan of the original scenario, before the search replaces its timeline
 	hunt.Lab
-	base   *scenarios.Scenario
-	source []byte
-	series runner.Series
-	able   func(kind string) bool // reports whether this host can inject a kind of fault
+	base         *scenarios.Scenario
+	source       []byte
+	series       runner.Series
+	hostSupports func(kind string) bool // reports whether this host can inject a kind of fault
 }
 
 // newSearch validates the flags and the scenario, and prepares to probe which faults the host supports.
@@ -91,8 +91,8 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 	if opt.Jobs < 1 && opt.jobsSet {
 		return nil, &usageError{fmt.Errorf("--jobs %d: want more than 0", opt.Jobs)}
 	}
-	if opt.recover != 0 && opt.recover < hunt.MinRecover {
-		return nil, &usageError{fmt.Errorf("--recover %v: want at least %v", opt.recover, hunt.MinRecover)}
+	if opt.recoverTimeout != 0 && opt.recoverTimeout < hunt.MinRecover {
+		return nil, &usageError{fmt.Errorf("--recover %v: want at least %v", opt.recoverTimeout, hunt.MinRecover)}
 	}
 	part, err := shardOf(opt.shard)
 	if err != nil {
@@ -116,14 +116,14 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 		return nil, &usageError{err}
 	}
 	live := newProgress(o, "")
-	s := &search{base: base, plan: p, source: source, able: func(string) bool { return true }, Lab: hunt.Lab{
+	s := &search{base: base, plan: p, source: source, hostSupports: func(string) bool { return true }, Lab: hunt.Lab{
 		Options: opt.Options, Command: command, From: filepath.Dir(file),
 		Campaign: shard.Identity{Name: base.Name, Hash: shard.Hash(string(source)), Version: version, Shard: part},
-		Like:     hunt.CaseOf(p, opt.recover), NotChecked: hunt.NotChecked(p), Files: filesOf(base),
+		Like:     hunt.CaseOf(p, opt.recoverTimeout), NotChecked: hunt.NotChecked(p), Files: possibleRelativePaths(base),
 		Status: live.status, Usage: hostUsage(), MaxClusters: maxClusters(p),
 		Log: func(after time.Duration, line string) {
 			live.done()
-			fmt.Fprintln(o.talk, wrapRows(fmt.Sprintf("%8v  %s", after.Round(time.Second), line), o.talkWidth))
+			fmt.Fprintln(o.diag, wrapRows(fmt.Sprintf("%8v  %s", after.Round(time.Second), line), o.diagWidth))
 		},
 	}}
 	s.Testbed = huntTestbed{o, file, opt.set, &s.series}
@@ -137,7 +137,7 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 			s.Campaign.Hash = shard.Hash(s.Campaign.Hash + string(services))
 		}
 	}
-	if err := s.check(nil); err != nil {
+	if err := s.validateTimeline(nil); err != nil {
 		return nil, &usageError{fmt.Errorf("%s replaces the timeline, which this scenario needs: %w", command, err)}
 	}
 	if opt.seedSet {
@@ -150,14 +150,16 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 	if err := runner.NeedRoot(command); err != nil {
 		return nil, err
 	}
-	s.able, err = hostFaults(ctx)
+	s.hostSupports, err = hostFaultSupport(ctx)
 	return s, err
 }
 
 // isValidTimeline reports whether the target accepts a timeline with these entries.
-func (s *search) valid(entries []hunt.Fault) bool { return s.check(entries) == nil }
+func (s *search) isValidTimeline(entries []hunt.Fault) bool {
+	return s.validateTimeline(entries) == nil
+}
 
-func (s *search) check(entries []hunt.Fault) error {
+func (s *search) validateTimeline(entries []hunt.Fault) error {
 	c := s.Like
 	c.Before = time.Second
 	c.Faults = entries
@@ -166,7 +168,7 @@ func (s *search) check(entries []hunt.Fault) error {
 }
 
 // possibleRelativePaths returns the words in a scenario that may be paths relative to the scenario's directory.
-func filesOf(s *scenarios.Scenario) (files []string) {
+func possibleRelativePaths(s *scenarios.Scenario) (files []string) {
 	var texts []string
 	if c := s.Target.Compose; c != nil {
 		texts = slices.Concat(c.Files, c.Images, c.EnvFallback)
@@ -194,7 +196,9 @@ func filesOf(s *scenarios.Scenario) (files []string) {
 }
 
 // supportsFault reports whether both the host and the target support a fault.
-func (s *search) can(f hunt.Fault) bool { return s.valid([]hunt.Fault{f}) && s.able(f.Kind) }
+func (s *search) supportsFault(f hunt.Fault) bool {
+	return s.isValidTimeline([]hunt.Fault{f}) && s.hostSupports(f.Kind)
+}
 
 // printCase prints the scenario of a run, for --dry-run.
 func (s *search) printCase(o *output, c hunt.Case) error {
@@ -224,14 +228,14 @@ func (s *search) execute(ctx context.Context, o *output, search func() (searchRe
 	defer lock.Close()
 	s.series.Dir = s.Dir
 	s.series.Logf = func(format string, a ...any) {
-		fmt.Fprintln(o.talk, wrapRows(run.FirstLine(fmt.Sprintf(format, a...)), o.talkWidth))
+		fmt.Fprintln(o.diag, wrapRows(run.FirstLine(fmt.Sprintf(format, a...)), o.diagWidth))
 	}
 	if err := s.series.Close(); err != nil { // remove the saved disks that a killed search may have left
 		return &usageError{err}
 	}
 	r, runs, stopped := search()
 	if err := s.series.Close(); err != nil {
-		fmt.Fprintln(o.talk, "brownout: warning:", err)
+		fmt.Fprintln(o.diag, "brownout: warning:", err)
 	}
 	if runs == 0 {
 		_ = os.Remove(lock.Name())
@@ -241,10 +245,10 @@ func (s *search) execute(ctx context.Context, o *output, search func() (searchRe
 		}
 	}
 	if stopped != nil {
-		fmt.Fprintf(o.talk, "brownout: the %s ended early: %v\n", s.Command, stopped)
+		fmt.Fprintf(o.diag, "brownout: the %s ended early: %v\n", s.Command, stopped)
 	}
 	err = o.concludeSearch(r)
-	if _, verdict := errors.AsType[*silent](err); ctx.Err() != nil && (err == nil || verdict) {
+	if _, verdict := errors.AsType[*silentError](err); ctx.Err() != nil && (err == nil || verdict) {
 		return context.Cause(ctx)
 	}
 	return err
@@ -263,14 +267,14 @@ func (s *search) checkDir() error {
 		}
 	}
 	for _, e := range entries {
-		if searchFile.MatchString(e.Name()) && !has(s.Command+".json", shard.LockFile) {
+		if searchOutputName.MatchString(e.Name()) && !has(s.Command+".json", shard.LockFile) {
 			return fmt.Errorf("%s holds %s, but no %s; choose another directory with --out", s.Dir, e.Name(), s.Command)
 		}
 	}
 	return err
 }
 
-var searchFile = regexp.MustCompile(`^(run|try|found|stuck)-\d+`)
+var searchOutputName = regexp.MustCompile(`^(run|try|found|stuck)-\d+`)
 
 // concludeSearch prints a report. It returns a nonzero exit code as an error.
 func (o *output) concludeSearch(r searchReport) error {
@@ -282,17 +286,17 @@ func (o *output) concludeSearch(r searchReport) error {
 		return err
 	}
 	if v := r.Verdict(); v != run.Pass {
-		return &silent{v.ExitCode()}
+		return &silentError{v.ExitCode()}
 	}
 	return nil
 }
 
 // printResumeNote prints the number of earlier runs of a resumed search, and whether they already have a finding.
-func (s *search) noteResumed(o *output, runs int, before hunt.Findings) {
+func (s *search) printResumeNote(o *output, runs int, before hunt.Findings) {
 	if runs > 0 {
-		fmt.Fprintf(o.talk, "resuming after run %d\n", runs)
+		fmt.Fprintf(o.diag, "resuming after run %d\n", runs)
 	}
 	if len(before.Found) > 0 && !s.Collect {
-		fmt.Fprintf(o.talk, "%s already has a finding; add --collect to continue\n", s.Dir)
+		fmt.Fprintf(o.diag, "%s already has a finding; add --collect to continue\n", s.Dir)
 	}
 }

@@ -56,6 +56,6 @@ func serveRuns(ctx context.Context, dir, address string) error {
 			l.Addr(), dir)
 	}
 	fmt.Fprintln(stdout, serve.Address(l))
-	following.Store(true)
+	onlyWatching.Store(true)
 	return s.Serve(ctx, l)
 }

@@ -38,7 +38,7 @@ seed: 3
 
 // The test injects faults into the leaders of two of three shards. Each fault must hit its shard's leader, and only the
 // shards of the killed node may change leaders. Every shard must be linearizable and identical on all nodes.
-func TestShardsFromEndToEnd(t *testing.T) {
+func TestFaultsHitShardLeadersAndShardsStayConsistent(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, shardedScenario)
@@ -75,7 +75,7 @@ func TestShardsFromEndToEnd(t *testing.T) {
 		switch e.Type {
 		case run.LeaderChanged:
 			shard := int(e.Data["shard"].(float64))
-			if _, told := now[shard]; !told {
+			if _, known := now[shard]; !known {
 				first[shard] = e.Node
 			} else if !slices.Contains(changed, shard) {
 				changed = append(changed, shard)

@@ -43,6 +43,6 @@ run. If RUN names a built-in scenario and no run, show prints that scenario.`,
 			return &usageError{err}
 		}
 		o.term.Details = details
-		return o.result(res, dir)
+		return o.printResult(res, dir)
 	})
 }

@@ -17,26 +17,26 @@ import (
 const duplicateWindow = time.Second
 
 // keepingNodes is set while the command only keeps nodes running, so that an interrupt only has to stop them.
-var keeping atomic.Bool
+var keepingNodes atomic.Bool
 
 // onlyChecking is set by a command that only reads files, so that an interrupt has no faults to heal.
-var checking atomic.Bool
+var onlyChecking atomic.Bool
 
 // onlyWatching is set by a command that has no faults to heal or results to save, such as one that watches until it is
 // interrupted.
-var following atomic.Bool
+var onlyWatching atomic.Bool
 
 // An interruptError is the cause of a context that a signal has cancelled.
-type interrupted struct{ sig os.Signal }
+type interruptError struct{ sig os.Signal }
 
-func (i *interrupted) Error() string { return i.sig.String() }
+func (i *interruptError) Error() string { return i.sig.String() }
 
 // interruptibleContext returns a context that the first SIGINT, SIGTERM or SIGHUP cancels. The command then heals its
 // faults and saves its results. A later signal aborts immediately, and the kernel and the reaper process remove what is
 // left.
 //
 // The handlers stay installed until the process exits, so that a duplicate signal cannot change the exit code.
-func interruptible() context.Context {
+func interruptibleContext() context.Context {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
@@ -47,7 +47,7 @@ func interruptible() context.Context {
 		sig := <-signals
 		surviveClosedPipes() // a signal to the process group also ends the tee in "brownout hunt | tee log"
 		announceInterrupt(sig)
-		cancel(&interrupted{sig})
+		cancel(&interruptError{sig})
 		awaitAbort(signals)
 		fmt.Fprintln(stderr, "brownout: aborted")
 		runner.Abort()
@@ -62,14 +62,14 @@ func surviveClosedPipes() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPI
 func announceInterrupt(sig os.Signal) {
 	doing := "healing faults and saving results"
 	switch {
-	case keeping.Load():
+	case keepingNodes.Load():
 		doing = "stopping the nodes"
-	case checking.Load():
+	case onlyChecking.Load():
 		doing = "exiting without a verdict"
-	case following.Load():
+	case onlyWatching.Load():
 		doing = "exiting"
 	}
-	if v := showing.Load(); v != nil {
+	if v := activeView.Load(); v != nil {
 		v.close() // restores the terminal, which an abort would not do
 	}
 	fmt.Fprintf(stderr, "\nbrownout: %v: %s; press Ctrl-C again to abort\n", sig, doing)

@@ -13,7 +13,7 @@ import (
 )
 
 // The test sends signals as timeout(1) does: one to the process, and one to its process group.
-func TestARunUnderTimeoutSavesItsResults(t *testing.T) {
+func TestRunSavesResultsAfterDuplicateSignals(t *testing.T) {
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, `version: 1
 name: under-timeout
@@ -24,7 +24,7 @@ timeline:
   baseline: 200ms
   faults: [{at: 0s, for: 5m, net.delay: {from: n1, add: 5ms, provider: wire}}]
 `)
-	cmd := cli(t.Context(), dir, "run", file, "--out", "r", "--no-stacks")
+	cmd := cliCommand(t.Context(), dir, "run", file, "--out", "r", "--no-stacks")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
@@ -32,7 +32,7 @@ timeline:
 		t.Fatal(err)
 	}
 	pid := cmd.Process.Pid
-	recorded(t, dir, run.FaultFired)
+	awaitRunEvent(t, dir, run.FaultFired)
 	children, err := proc.Children(pid)
 	if err != nil || len(children) == 0 {
 		t.Errorf("children of the run: %v, %v", children, err)

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestOnlyALaterSignalAborts(t *testing.T) {
+func TestAwaitAbortIgnoresDuplicateSignalsAndHangups(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		after  time.Duration

@@ -116,18 +116,18 @@ func TestSlurm(t *testing.T) {
 		})
 	}
 	// awaitOutput repeats a command until it succeeds with an output that wanted accepts, and returns that output.
-	answer := func(wanted func(string) bool, name string, args ...string) string {
+	awaitOutput := func(wanted func(string) bool, name string, args ...string) string {
 		t.Helper()
 		tick := time.NewTicker(500 * time.Millisecond)
 		defer tick.Stop()
-		for late := time.After(5 * time.Minute); ; {
+		for timeout := time.After(5 * time.Minute); ; {
 			out, err := program(name, args...).CombinedOutput()
 			if err == nil && wanted(string(out)) {
 				return strings.TrimSpace(string(out))
 			}
 			select {
 			case <-tick.C:
-			case <-late:
+			case <-timeout:
 				t.Fatalf("%s: %v\n%s", name, err, out)
 			}
 		}
@@ -137,10 +137,10 @@ func TestSlurm(t *testing.T) {
 	daemon("slurmctld", "-D", "-f", path("slurm.conf"))
 	daemon("slurmd", "-D", "-N", "w1", "-f", path("slurm.conf"))
 	daemon("slurmd", "-D", "-N", "w2", "-f", path("slurm.conf"))
-	answer(func(out string) bool { return strings.Contains(out, "w[1-2]") }, "sinfo", "-h", "-t", "idle")
+	awaitOutput(func(out string) bool { return strings.Contains(out, "w[1-2]") }, "sinfo", "-h", "-t", "idle")
 	// run one task at a time, because all share this host
-	job := answer(func(string) bool { return true }, "sbatch", "--parsable", "--array=1-4%1", script, "sweep.yaml")
-	answer(func(out string) bool { return out == "" }, "squeue", "-h", "-j", job)
+	job := awaitOutput(func(string) bool { return true }, "sbatch", "--parsable", "--array=1-4%1", script, "sweep.yaml")
+	awaitOutput(func(out string) bool { return out == "" }, "squeue", "-h", "-j", job)
 
 	out, err := program("brownout", "merge", "results", "--out", "all").CombinedOutput()
 	if err != nil || !strings.Contains(string(out), "12 of 12 trials valid") {

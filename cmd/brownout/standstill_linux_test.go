@@ -16,7 +16,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-const mildScenario = `version: 1
+const mildFaultScenario = `version: 1
 name: mild
 target: {kind: kvserver, nodes: 3}
 workload:
@@ -35,7 +35,7 @@ seed: 3
 `
 
 // kvserverPIDs returns the pids of the kvserver processes among the descendants of pid.
-func servers(t *testing.T, pid int) (found []int) {
+func kvserverPIDs(t *testing.T, pid int) (found []int) {
 	t.Helper()
 	children, err := proc.Children(pid)
 	if err != nil {
@@ -45,7 +45,7 @@ func servers(t *testing.T, pid int) (found []int) {
 		if line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", child)); err == nil && bytes.Contains(line, []byte("kvserver")) {
 			found = append(found, child)
 		}
-		found = append(found, servers(t, child)...)
+		found = append(found, kvserverPIDs(t, child)...)
 	}
 	return found
 }
@@ -55,11 +55,11 @@ func servers(t *testing.T, pid int) (found []int) {
 func TestNodesStoppedByHandAreNotTheFaultsDoing(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	dir, file := writeScenario(t, mildScenario)
-	cmd := cli(t.Context(), dir, "run", file, "--out", "r", "-o", "json")
+	dir, file := writeScenario(t, mildFaultScenario)
+	cmd := cliCommand(t.Context(), dir, "run", file, "--out", "r", "-o", "json")
 	var out bytes.Buffer
 	cmd.Stdout = &out
-	talk, err := cmd.StderrPipe()
+	errPipe, err := cmd.StderrPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,11 +67,11 @@ func TestNodesStoppedByHandAreNotTheFaultsDoing(t *testing.T) {
 		t.Fatal(err)
 	}
 	stopped := 0
-	for lines := bufio.NewScanner(talk); lines.Scan(); {
+	for lines := bufio.NewScanner(errPipe); lines.Scan(); {
 		if !strings.Contains(lines.Text(), "▼ f1") { // this line means that the fault is active
 			continue
 		}
-		pids := servers(t, cmd.Process.Pid)
+		pids := kvserverPIDs(t, cmd.Process.Pid)
 		for _, sig := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGCONT} {
 			for _, pid := range pids {
 				if err := syscall.Kill(pid, sig); err != nil {
@@ -89,7 +89,7 @@ func TestNodesStoppedByHandAreNotTheFaultsDoing(t *testing.T) {
 	}
 	// The reason names the longest disturbance, which may come from the host.
 	const want = "were stopped for"
-	if e := res.Expectations[0]; e.Verdict != run.Inconclusive || !strings.Contains(e.Why, want) && !disturbed(res) {
+	if e := res.Expectations[0]; e.Verdict != run.Inconclusive || !strings.Contains(e.Why, want) && !hostWasBusy(res) {
 		t.Errorf("%s: %s, want inconclusive: %s", e.Verdict, e.Why, want)
 	}
 }

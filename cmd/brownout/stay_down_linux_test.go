@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestARunJudgesTheNodesThatAreLeft(t *testing.T) {
+func TestRunComparesRemainingReplicasIfNodeStaysDown(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, `version: 1

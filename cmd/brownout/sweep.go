@@ -21,13 +21,13 @@ import (
 )
 
 type sweepOptions struct {
-	output  string
-	out     string
-	set     []string
-	dryRun  bool
-	maxRuns int
-	shard   string
-	busy    bool
+	output        string
+	out           string
+	set           []string
+	dryRun        bool
+	maxRuns       int
+	shard         string
+	allowBusyHost bool
 }
 
 func sweepCommand() *cobra.Command {
@@ -50,7 +50,7 @@ Exit code: 3 if a run found a violation, 4 if a setting has no valid trial, 0 ot
 	f.StringArrayVar(&opt.set, "set", nil, "override a field that does not vary: PATH=VALUE")
 	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the planned runs and their estimated duration, and exit")
 	f.IntVar(&opt.maxRuns, "max-runs", 1000, "maximum number of runs; a larger sweep is rejected")
-	f.BoolVar(&opt.busy, "busy-host", false,
+	f.BoolVar(&opt.allowBusyHost, "busy-host", false,
 		"keep trials during which other processes used more than 30 % of the host's CPUs")
 	shardFlag(cmd, &opt.shard)
 	return cmd
@@ -93,31 +93,31 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(o.talk, d.Estimate(before))
+	fmt.Fprintln(o.diag, d.Estimate(before))
 	began := time.Now()
 	n := 0
 	trials, err := store.Run(ctx, d, func(ctx context.Context, j sweep.Job, dir string) ([]sweep.Trial, error) {
 		n++
-		j.Busy = opt.busy
-		return sweepRun(ctx, o, d, j, dir)
+		j.Busy = opt.allowBusyHost
+		return measureSweepRun(ctx, o, d, j, dir)
 	}, version)
 	if err != nil {
 		if len(trials) > 0 {
-			fmt.Fprintf(o.talk, "%d trials are saved in %s; run the same command to resume\n", len(trials), dir)
+			fmt.Fprintf(o.diag, "%d trials are saved in %s; run the same command to resume\n", len(trials), dir)
 		}
 		return err
 	}
-	fmt.Fprintf(o.talk, "%d runs in %v\n", n, time.Since(began).Round(time.Second))
+	fmt.Fprintf(o.diag, "%d runs in %v\n", n, time.Since(began).Round(time.Second))
 	return concludeSweep(o, d, trials, dir)
 }
 
 // measureSweepRun executes one run of a sweep and returns its trials.
-func sweepRun(ctx context.Context, o *output, d *sweep.Design, j sweep.Job, dir string) ([]sweep.Trial, error) {
+func measureSweepRun(ctx context.Context, o *output, d *sweep.Design, j sweep.Job, dir string) ([]sweep.Trial, error) {
 	live := newProgress(o, j.Name)
 	began := time.Now()
 	done := runner.Run(ctx, runner.Options{
 		Plan: j.Plan, Source: j.Source, Locate: scenarios.Locate, Dir: dir, ID: runner.NewID(j.Plan.Scenario),
-		Status: live.load, Ended: live.done, Warn: func(err error) { fmt.Fprintln(o.talk, "brownout:", err) },
+		Status: live.load, Ended: live.done, Warn: func(err error) { fmt.Fprintln(o.diag, "brownout:", err) },
 	})
 	if _, unjudged := errors.AsType[*runner.UnjudgedError](done.Err); done.Err != nil && !unjudged {
 		return nil, done.Err
@@ -127,7 +127,7 @@ func sweepRun(ctx context.Context, o *output, d *sweep.Design, j sweep.Job, dir 
 		return nil, err
 	}
 	for _, v := range trials {
-		fmt.Fprintln(o.talk, escape.Line(d.Line(v)))
+		fmt.Fprintln(o.diag, escape.Line(d.Line(v)))
 	}
 	return trials, nil
 }
@@ -163,11 +163,11 @@ func concludeSweep(o *output, d *sweep.Design, trials []sweep.Trial, dir string)
 	switch {
 	case len(r.Violations) > 0:
 		first := trials[slices.IndexFunc(trials, func(v sweep.Trial) bool { return v.Verdict == run.Violation })]
-		fmt.Fprintf(o.talk, "brownout: the store violated a guarantee: brownout show %s\n", escape.Line(first.Dir()))
-		return &silent{run.Violation.ExitCode()}
+		fmt.Fprintf(o.diag, "brownout: the store violated a guarantee: brownout show %s\n", escape.Line(first.Dir()))
+		return &silentError{run.Violation.ExitCode()}
 	case len(r.Missing) > 0:
-		fmt.Fprintf(o.talk, "brownout: no valid trial for: %s\n", escape.Line(strings.Join(r.Missing, "; ")))
-		return &silent{run.Inconclusive.ExitCode()}
+		fmt.Fprintf(o.diag, "brownout: no valid trial for: %s\n", escape.Line(strings.Join(r.Missing, "; ")))
+		return &silentError{run.Inconclusive.ExitCode()}
 	}
 	return nil
 }

@@ -58,8 +58,8 @@ func buildTarget(ctx context.Context, o *output, what string) error {
 	if err != nil {
 		return err
 	}
-	following.Store(true)
-	p, err := r.Build(ctx, version, o.talk)
+	onlyWatching.Store(true)
+	p, err := r.Build(ctx, version, o.diag)
 	if err != nil {
 		return err
 	}

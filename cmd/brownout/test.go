@@ -61,7 +61,7 @@ that of the worst run.`,
   sudo brownout test ./... --shard 2/4 --out shard-2`,
 		Args: usageArgs(cobra.ArbitraryArgs),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			opt.given(cmd)
+			opt.noteFlags(cmd)
 			if !cmd.Flags().Changed("github") {
 				opt.github = os.Getenv("GITHUB_ACTIONS") == "true"
 			}
@@ -91,7 +91,7 @@ that of the worst run.`,
 
 // expandSingleDashFlags adds a second dash to long flags of "brownout test" that have only one, so that flags work as
 // in go test. It returns the arguments of other commands unchanged.
-func goFlags(root *cobra.Command, args []string) []string {
+func expandSingleDashFlags(root *cobra.Command, args []string) []string {
 	if len(args) == 0 || args[0] != "test" {
 		return args
 	}
@@ -118,7 +118,7 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	if err != nil {
 		return err
 	}
-	all, err := opt.choose(patterns)
+	all, err := opt.selectScenarios(patterns)
 	if err != nil {
 		return err
 	}
@@ -126,12 +126,12 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	if err != nil {
 		return err
 	}
-	id := identityOf(all, part)
+	id := suiteIdentity(all, part)
 	total := len(all)
 	if part.Of > 1 {
-		all = runsOf(all, part)
+		all = runsOfShard(all, part)
 		opt.out = cmp.Or(opt.out, part.Dir(run.StoreDir))
-		fmt.Fprintf(o.talk, "shard %s: %d of %d runs, output in %s\n", part, len(all), total, opt.out)
+		fmt.Fprintf(o.diag, "shard %s: %d of %d runs, output in %s\n", part, len(all), total, opt.out)
 	}
 	if opt.dryRun {
 		return opt.listValid(o, all)
@@ -144,12 +144,12 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 			}
 		}
 	}
-	t := &tester{o: o, opt: opt, out: o.out, ctx: ctx, part: part}
+	t := &suiteReporter{o: o, opt: opt, out: o.out, ctx: ctx, shard: part}
 	if o.json {
-		t.out = o.talk // keep stdout for the JSON result of each run
+		t.out = o.diag // keep stdout for the JSON result of each run
 	}
 	if opt.shuffle != "off" {
-		order, err := seedOfOrder(opt.shuffle)
+		order, err := parseShuffleSeed(opt.shuffle)
 		if err != nil {
 			return err
 		}
@@ -163,7 +163,7 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 		defer cancel()
 	}
 	for _, l := range all {
-		t.width = max(t.width, len(l.plan.Scenario))
+		t.nameWidth = max(t.nameWidth, len(l.plan.Scenario))
 	}
 	began := time.Now()
 	if opt.out != "" { // save the state first, so that a killed shard does not look complete
@@ -173,19 +173,19 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	}
 	done, missing := runAll(t.ctx, all, opt.runOptions, true, t.begin, t.ended)
 	if opt.out != "" {
-		t.unsaved = suite.Save(opt.out, id, done, missing)
+		t.saveErr = suite.Save(opt.out, id, done, missing)
 	}
 	return t.conclude(done, missing, time.Since(began))
 }
 
 // listValid prints the result of a dry run: a line for each scenario or, with -o json, its plan.
-func (opt testOptions) listValid(o *output, all []loaded) error {
-	if _, err := seedOfOrder(opt.shuffle); err != nil && opt.shuffle != "off" {
+func (opt testOptions) listValid(o *output, all []loadedScenario) error {
+	if _, err := parseShuffleSeed(opt.shuffle); err != nil && opt.shuffle != "off" {
 		return err
 	}
-	var distinct []loaded
+	var distinct []loadedScenario
 	for _, l := range all {
-		if !slices.ContainsFunc(distinct, func(d loaded) bool { return d.plan == l.plan }) {
+		if !slices.ContainsFunc(distinct, func(d loadedScenario) bool { return d.plan == l.plan }) {
 			distinct = append(distinct, l)
 		}
 	}
@@ -198,12 +198,12 @@ func (opt testOptions) listValid(o *output, all []loaded) error {
 			warnOnce([]string{err.Error()})
 		}
 	}
-	fmt.Fprintf(o.talk, "%d valid; nothing was run\n", len(distinct))
+	fmt.Fprintf(o.diag, "%d valid; nothing was run\n", len(distinct))
 	return nil
 }
 
 // suiteIdentity identifies a suite by its scenarios, in their order before -shuffle.
-func identityOf(all []loaded, part shard.Shard) shard.Identity {
+func suiteIdentity(all []loadedScenario, part shard.Shard) shard.Identity {
 	var inputs []any
 	for _, l := range all {
 		inputs = append(inputs, l.plan.Scenario, string(l.source))
@@ -212,7 +212,7 @@ func identityOf(all []loaded, part shard.Shard) shard.Identity {
 }
 
 // runsOfShard returns the runs that belong to a shard.
-func runsOf(all []loaded, part shard.Shard) (own []loaded) {
+func runsOfShard(all []loadedScenario, part shard.Shard) (own []loadedScenario) {
 	for i, l := range all {
 		if part.Has(i) {
 			own = append(own, l)
@@ -223,7 +223,7 @@ func runsOf(all []loaded, part shard.Shard) (own []loaded) {
 
 // selectScenarios loads the scenarios that match patterns, -run and -skip. It returns one entry for each run, in run
 // order.
-func (opt testOptions) choose(patterns []string) ([]loaded, error) {
+func (opt testOptions) selectScenarios(patterns []string) ([]loadedScenario, error) {
 	if opt.repeat < 1 {
 		return nil, &usageError{fmt.Errorf("-count %d: want 1 or more", opt.repeat)}
 	}
@@ -265,7 +265,7 @@ func (opt testOptions) choose(patterns []string) ([]loaded, error) {
 }
 
 // parseShuffleSeed returns the seed for a value of -shuffle. For "on", it returns a different seed each time.
-func seedOfOrder(word string) (uint64, error) {
+func parseShuffleSeed(word string) (uint64, error) {
 	if word == "on" {
 		return uint64(time.Now().UnixNano()), nil
 	}
@@ -277,29 +277,29 @@ func seedOfOrder(word string) (uint64, error) {
 }
 
 // shuffle reorders runs in a random order that depends only on the seed.
-func shuffle(all []loaded, order uint64) {
+func shuffle(all []loadedScenario, order uint64) {
 	seed.Stream(order, "order of runs").Shuffle(len(all), func(i, k int) { all[i], all[k] = all[k], all[i] })
 }
 
 // A suiteReporter reports the runs of "brownout test" in the style of go test.
-type tester struct {
-	ctx     context.Context
-	o       *output
-	opt     testOptions
-	part    shard.Shard
-	out     io.Writer // receives one line per run, and the totals
-	width   int       // length of the longest scenario name
-	place   int       // position of the current run in the run order
-	retried int       // number of retries of the current run so far
-	unsaved error     // error from saving the state for "brownout merge"
+type suiteReporter struct {
+	ctx        context.Context
+	o          *output
+	opt        testOptions
+	shard      shard.Shard
+	out        io.Writer // receives one line per run, and the totals
+	nameWidth  int       // length of the longest scenario name
+	runIndex   int       // position of the current run in the run order
+	retryCount int       // number of retries of the current run so far
+	saveErr    error     // error from saving the state for "brownout merge"
 }
 
-func (t *tester) begin(now job) runner.Options {
-	if now.place != t.place {
-		t.place = now.place
-		t.retried = 0
+func (t *suiteReporter) begin(current job) runner.Options {
+	if current.index != t.runIndex {
+		t.runIndex = current.index
+		t.retryCount = 0
 	}
-	opt := runnerOptions(t.o, now.loaded, now.dir, now.id, now.plan.Scenario, false)
+	opt := runnerOptions(t.o, current.loadedScenario, current.dir, current.id, current.plan.Scenario, false)
 	t.o.term.Details = t.opt.verbose
 	if !t.opt.verbose {
 		opt.Event = nil
@@ -311,31 +311,31 @@ func (t *tester) begin(now job) runner.Options {
 }
 
 // ended prints a run's outcome and returns the next action.
-func (t *tester) ended(one *text.Outcome) action {
-	if one.Code == exitInterrupted && errors.Is(t.ctx.Err(), context.DeadlineExceeded) {
-		one.Code = run.Inconclusive.ExitCode()
-		if one.Result.Schema != "" { // the result may be complete, if the time limit expired during judging
-			one.Code = one.Result.ExitCode
+func (t *suiteReporter) ended(outcome *text.Outcome) nextAction {
+	if outcome.Code == exitInterrupted && errors.Is(t.ctx.Err(), context.DeadlineExceeded) {
+		outcome.Code = run.Inconclusive.ExitCode()
+		if outcome.Result.Schema != "" { // the result may be complete, if the time limit expired during judging
+			outcome.Code = outcome.Result.ExitCode
 		}
 	}
-	next := proceed
+	next := continueRuns
 	switch {
-	case one.Code == run.Inconclusive.ExitCode() && t.retried < t.opt.retries && t.ctx.Err() == nil:
-		t.retried++
-		one.Again = true
-		next = retry
-	case t.opt.failfast && (one.Code == run.Fail.ExitCode() || one.Code == run.Violation.ExitCode()):
-		next = abort
+	case outcome.Code == run.Inconclusive.ExitCode() && t.retryCount < t.opt.retries && t.ctx.Err() == nil:
+		t.retryCount++
+		outcome.Again = true
+		next = retryRun
+	case t.opt.failfast && (outcome.Code == run.Fail.ExitCode() || outcome.Code == run.Violation.ExitCode()):
+		next = abortRuns
 	}
-	fmt.Fprint(t.out, line(*one, t.width))
-	if t.opt.github && !one.Again {
-		_ = text.GitHub(t.out, *one, os.Getenv("GITHUB_WORKSPACE")) // stdoutFile records write errors
+	fmt.Fprint(t.out, formatOutcome(*outcome, t.nameWidth))
+	if t.opt.github && !outcome.Again {
+		_ = text.GitHub(t.out, *outcome, os.Getenv("GITHUB_WORKSPACE")) // stdoutFile records write errors
 	}
 	return next
 }
 
 // statusWord returns the word that starts the output line of a run with this exit code.
-func word(code int) string {
+func statusWord(code int) string {
 	switch code {
 	case 0:
 		return "ok"
@@ -349,13 +349,13 @@ func word(code int) string {
 
 // formatOutcome formats a run's outcome. width is the length of the longest scenario name. If the run did not pass,
 // another line gives the source positions of the unmet expectations, and the run's directory.
-func line(o text.Outcome, width int) string {
+func formatOutcome(o text.Outcome, width int) string {
 	why := o.Reason()
 	if o.Again {
 		why = "(will be retried) " + why
 	}
 	lines := fmt.Sprintf("%-9s  %-*s  %6.1fs  %s\n",
-		word(o.Code), width, o.Scenario, o.Took.Seconds(), escape.Line(why))
+		statusWord(o.Code), width, o.Scenario, o.Took.Seconds(), escape.Line(why))
 	for _, note := range text.Notes(o.Result) {
 		lines += "    " + escape.Line(note) + "\n"
 	}
@@ -373,30 +373,30 @@ func line(o text.Outcome, width int) string {
 
 // conclude prints the totals, writes the combined reports, and returns an error
 // with the exit code.
-func (t *tester) conclude(done []text.Outcome, missing int, took time.Duration) error {
-	err := conclusion(done, missing)
+func (t *suiteReporter) conclude(done []text.Outcome, missing int, took time.Duration) error {
+	err := overallError(done, missing)
 	code := 0
-	if s, ok := errors.AsType[*silent](err); ok {
+	if s, ok := errors.AsType[*silentError](err); ok {
 		code = s.code
 	}
 	text := strings.TrimSuffix(text.Count(done), ": ") // the count ends in ": " if a shard has no runs
 	if missing > 0 {
 		text += fmt.Sprintf("; not started: %d", missing)
 	}
-	if t.part.Of > 1 {
-		text += fmt.Sprintf("; only shard %s", t.part)
+	if t.shard.Of > 1 {
+		text += fmt.Sprintf("; only shard %s", t.shard)
 	}
-	fmt.Fprintf(t.out, "%-9s  %s, in %v\n", word(code), text, took.Round(100*time.Millisecond))
-	if wrong := t.reports(done); wrong != nil { // a missing report must not exit with 0, even if all runs passed
-		fmt.Fprintln(t.o.talk, "brownout: write the combined reports:", wrong)
-		return cmp.Or(err, error(&silent{exitUsage}))
+	fmt.Fprintf(t.out, "%-9s  %s, in %v\n", statusWord(code), text, took.Round(100*time.Millisecond))
+	if reportErr := t.writeReports(done); reportErr != nil { // a missing report must not exit with 0, even if all runs passed
+		fmt.Fprintln(t.o.diag, "brownout: write the combined reports:", reportErr)
+		return cmp.Or(err, error(&silentError{exitUsage}))
 	}
 	return err
 }
 
 // writeReports writes the requested combined reports of all runs.
-func (t *tester) reports(done []text.Outcome) error {
-	errs := []error{t.unsaved}
+func (t *suiteReporter) writeReports(done []text.Outcome) error {
+	errs := []error{t.saveErr}
 	if t.opt.out != "" {
 		errs = append(errs, text.Folder(t.opt.out, done))
 	}
@@ -413,8 +413,8 @@ func (t *tester) reports(done []text.Outcome) error {
 
 // writeFile opens or creates a file with the additional open flags, and calls write with the file and its size in
 // bytes.
-func writeFile(name string, how int, write func(w io.Writer, before int64) error) error {
-	f, err := owner.OpenFile(name, os.O_WRONLY|os.O_CREATE|how, 0o644)
+func writeFile(name string, openFlags int, write func(w io.Writer, size int64) error) error {
+	f, err := owner.OpenFile(name, os.O_WRONLY|os.O_CREATE|openFlags, 0o644)
 	if err != nil {
 		return err
 	}

@@ -16,12 +16,12 @@ import (
 
 // The test runs two scenarios. One of them expects a higher latency than the store has, so a busy host cannot explain
 // its failure.
-func TestTestHasOneResultForAll(t *testing.T) {
+func TestSuiteReportsEachRunAndExitsWithWorstCode(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := hostFootprint(t)
 	dir := t.TempDir()
-	for name, least := range map[string]string{"held": "1us", "missed": "10s"} {
+	for name, minLatency := range map[string]string{"held": "1us", "missed": "10s"} {
 		text := fmt.Sprintf(`version: 1
 name: %s
 workload: {keys: {count: 30}, load: {rate: 100/s}}
@@ -29,25 +29,25 @@ timeline: {warmup: 500ms, baseline: 1s, recovery: 500ms}
 expect:
   - linearizable
   - p50(put) in recovery > %s
-`, name, least)
+`, name, minLatency)
 		if err := os.WriteFile(filepath.Join(dir, name+".yaml"), []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	cmd := cli(t.Context(), dir, "test", "-count=1", "-junit", "all/junit.xml", "--out", "out")
+	cmd := cliCommand(t.Context(), dir, "test", "-count=1", "-junit", "all/junit.xml", "--out", "out")
 	cmd.Env = append(cmd.Env, "GITHUB_ACTIONS=true", "GITHUB_STEP_SUMMARY=page.md", "GITHUB_WORKSPACE="+dir)
-	var out, talk bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &talk
+	var out, errOut bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &errOut
 	_ = cmd.Run() // the exit code is checked below
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 	if len(lines) < 4 {
-		t.Fatalf("%d lines:\n%s%s", len(lines), out.String(), talk.String())
+		t.Fatalf("%d lines:\n%s%s", len(lines), out.String(), errOut.String())
 	}
 	var codes []int
 	for _, name := range []string{"held", "missed"} {
 		res, err := run.ReadResult(os.DirFS(filepath.Join(dir, "out", name+"-1")))
 		if err != nil {
-			t.Fatalf("%v\n%s%s", err, out.String(), talk.String())
+			t.Fatalf("%v\n%s%s", err, out.String(), errOut.String())
 		}
 		if want := map[string]run.Verdict{"held": run.Pass, "missed": run.Fail}[name]; res.Verdict != want {
 			if res.Verdict != run.Inconclusive { // a busy host can cause this; both reports must then agree on it
@@ -57,14 +57,14 @@ expect:
 		}
 		codes = append(codes, res.ExitCode)
 		if !slices.ContainsFunc(lines, func(l string) bool {
-			return strings.HasPrefix(l, word(res.ExitCode)+" ") && strings.Contains(l, " "+name+" ") && strings.Contains(l, res.Why)
+			return strings.HasPrefix(l, statusWord(res.ExitCode)+" ") && strings.Contains(l, " "+name+" ") && strings.Contains(l, res.Why)
 		}) {
 			t.Errorf("no line says that %s is a %s:\n%s", name, res.Verdict, out.String())
 		}
 	}
 	worst := worstCode(codes...)
-	if code := cmd.ProcessState.ExitCode(); code != worst || !strings.HasPrefix(lines[len(lines)-1], word(worst)+" ") {
-		t.Errorf("exit %d, want %d, and the last line is %s\n%s", code, worst, lines[len(lines)-1], talk.String())
+	if code := cmd.ProcessState.ExitCode(); code != worst || !strings.HasPrefix(lines[len(lines)-1], statusWord(worst)+" ") {
+		t.Errorf("exit %d, want %d, and the last line is %s\n%s", code, worst, lines[len(lines)-1], errOut.String())
 	}
 	if want := map[int]string{1: "error", 4: "warning"}[codes[1]] + " file=missed.yaml,line=7,title="; !strings.Contains(out.String(), "\n::"+want) {
 		t.Errorf("no annotation %q in\n%s", want, out.String())

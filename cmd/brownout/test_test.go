@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestGoFlags(t *testing.T) {
+func TestExpandSingleDashFlags(t *testing.T) {
 	for _, tt := range []struct{ given, want string }{
 		{"test -run x -count=2 -failfast ./...", "test --run x --count=2 --failfast ./..."},
 		{"test --run x -v -o json", "test --run x -v -o json"},
@@ -22,13 +22,13 @@ func TestGoFlags(t *testing.T) {
 		{"run -out o", "run -out o"},
 		{"", ""},
 	} {
-		if got := strings.Join(goFlags(rootCommand(), strings.Fields(tt.given)), " "); got != tt.want {
+		if got := strings.Join(expandSingleDashFlags(rootCommand(), strings.Fields(tt.given)), " "); got != tt.want {
 			t.Errorf("%s: %s, want %s", tt.given, got, tt.want)
 		}
 	}
 }
 
-func TestChoose(t *testing.T) {
+func TestSelectScenarios(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		opt  testOptions
@@ -48,8 +48,8 @@ func TestChoose(t *testing.T) {
 			if tt.opt.repeat == 0 {
 				tt.opt.repeat = 1
 			}
-			all, err := tt.opt.choose([]string{"kill-*"})
-			if got := strings.Join(namesOf(all), " "); got != tt.want {
+			all, err := tt.opt.selectScenarios([]string{"kill-*"})
+			if got := strings.Join(scenarioNames(all), " "); got != tt.want {
 				t.Errorf("got %q, want %q", got, tt.want)
 			}
 			if (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) {
@@ -59,21 +59,21 @@ func TestChoose(t *testing.T) {
 	}
 }
 
-func namesOf(all []loaded) (names []string) {
+func scenarioNames(all []loadedScenario) (names []string) {
 	for _, l := range all {
 		names = append(names, l.plan.Scenario)
 	}
 	return names
 }
 
-func TestShuffleIsOfItsSeed(t *testing.T) {
+func TestShuffleOrderDependsOnlyOnSeed(t *testing.T) {
 	order := func(seed uint64) []string {
-		var all []loaded
+		var all []loadedScenario
 		for _, name := range strings.Fields("a b c d e f g h i j") {
-			all = append(all, loaded{plan: &plan.Plan{Scenario: name}})
+			all = append(all, loadedScenario{plan: &plan.Plan{Scenario: name}})
 		}
 		shuffle(all, seed)
-		return namesOf(all)
+		return scenarioNames(all)
 	}
 	if !slices.Equal(order(7), order(7)) || slices.Equal(order(7), order(8)) {
 		t.Errorf("%v and %v of one seed, %v of another", order(7), order(7), order(8))
@@ -81,15 +81,15 @@ func TestShuffleIsOfItsSeed(t *testing.T) {
 	if sorted := slices.Sorted(slices.Values(order(7))); strings.Join(sorted, "") != "abcdefghij" {
 		t.Errorf("some were lost: %v", sorted)
 	}
-	if s, err := seedOfOrder("12"); s != 12 || err != nil {
+	if s, err := parseShuffleSeed("12"); s != 12 || err != nil {
 		t.Errorf("seed 12 is %d, %v", s, err)
 	}
-	if _, err := seedOfOrder("yes"); err == nil {
+	if _, err := parseShuffleSeed("yes"); err == nil {
 		t.Error("-shuffle yes was taken")
 	}
 }
 
-func TestLine(t *testing.T) {
+func TestFormatOutcome(t *testing.T) {
 	missed := run.Result{Schema: run.ResultSchema, Verdict: run.Fail, Why: "p99 < 1ms: 3ms", Expectations: []run.Expectation{
 		{Text: "linearizable", File: "a.yaml", Line: 9, Verdict: run.Pass},
 		{Text: "p99 < 1ms", File: "a.yaml", Line: 11, Verdict: run.Fail},
@@ -111,13 +111,13 @@ func TestLine(t *testing.T) {
 		},
 	} {
 		tt.one.Scenario, tt.one.Took = "s", 1500*time.Millisecond
-		if got := line(tt.one, 3); got != tt.want {
+		if got := formatOutcome(tt.one, 3); got != tt.want {
 			t.Errorf("got\n%s\nwant\n%s", got, tt.want)
 		}
 	}
 }
 
-func TestConclusion(t *testing.T) {
+func TestOverallErrorCombinesExitCodes(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		done    []text.Outcome
@@ -130,7 +130,7 @@ func TestConclusion(t *testing.T) {
 		{"what was not begun is no pass", []text.Outcome{{}}, 1, 4},
 		{"what was seen outweighs what was not begun", []text.Outcome{{Code: 1}}, 1, 1},
 	} {
-		if got := exitCode(conclusion(tt.done, tt.missing)); got != tt.want {
+		if got := exitCode(overallError(tt.done, tt.missing)); got != tt.want {
 			t.Errorf("%s: exit %d, want %d", tt.name, got, tt.want)
 		}
 	}

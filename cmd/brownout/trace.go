@@ -15,12 +15,12 @@ import (
 )
 
 type traceOptions struct {
-	output  string
-	to      string
-	median  bool
-	pick    trace.Pick
-	live    string
-	cluster string
+	output       string
+	collectorURL string
+	median       bool
+	pick         trace.Pick
+	live         string
+	cluster      string
 }
 
 func traceCommand() *cobra.Command {
@@ -56,7 +56,7 @@ the time an operation was due until its response, so they add up to its latency.
 	clusterFlag(cmd, &opt.cluster)
 	f.StringVar(&opt.live, "live", "", `command to send to a running cluster and trace: "SET key1 value1" (root)`)
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text, json, perfetto or otlp")
-	f.StringVar(&opt.to, "to", "", "URL of an OpenTelemetry collector (OTLP/HTTP) to send the trace to")
+	f.StringVar(&opt.collectorURL, "to", "", "URL of an OpenTelemetry collector (OTLP/HTTP) to send the trace to")
 	f.Int64Var(&opt.pick.Op, "op", -1, "id of the operation to trace")
 	f.IntVar(&opt.pick.Slowest, "slowest", 0, "number of slowest operations to trace")
 	f.BoolVar(&opt.median, "median", false, "trace the operation with the median latency")
@@ -66,7 +66,7 @@ the time an operation was due until its response, so they add up to its latency.
 }
 
 // newOutput returns the output for the --output flag. The formats perfetto and otlp are printed as JSON.
-func (opt traceOptions) format() (*output, error) {
+func (opt traceOptions) newOutput() (*output, error) {
 	if opt.output == "perfetto" || opt.output == "otlp" {
 		return newOutput("json")
 	}
@@ -74,7 +74,7 @@ func (opt traceOptions) format() (*output, error) {
 }
 
 func traceRun(ctx context.Context, word string, opt traceOptions) error {
-	o, err := opt.format()
+	o, err := opt.newOutput()
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func traceRun(ctx context.Context, word string, opt traceOptions) error {
 	if err != nil {
 		return &usageError{err}
 	}
-	overview := opt.pick == trace.Pick{Op: -1} && !opt.median && opt.to == ""
+	overview := opt.pick == trace.Pick{Op: -1} && !opt.median && opt.collectorURL == ""
 	record, done, err := runner.Record(dir)
 	if err != nil {
 		return &usageError{fmt.Errorf("%s: %w", dir, err)}
@@ -95,8 +95,8 @@ func traceRun(ctx context.Context, word string, opt traceOptions) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", dir, err)
 	}
-	stories := notes.Select(opt.pick)
-	if len(stories) == 0 {
+	traces := notes.Select(opt.pick)
+	if len(traces) == 0 {
 		return &usageError{fmt.Errorf("%s: the nodes recorded no trace of the selected operations", dir)}
 	}
 	switch {
@@ -104,41 +104,41 @@ func traceRun(ctx context.Context, word string, opt traceOptions) error {
 		return o.print(struct {
 			Summary []trace.Summary `json:"summary"`
 			Median  *trace.Story    `json:"median"`
-		}{notes.Summarize(), stories[0]})
+		}{notes.Summarize(), traces[0]})
 	case overview && !o.json:
 		if err := trace.SummaryText(o.out, notes.Summarize()); err != nil {
 			return err
 		}
 	}
-	return opt.print(ctx, o, dir, notes, stories)
+	return opt.print(ctx, o, dir, notes, traces)
 }
 
 // print prints or sends the traces of operations in the requested format.
-func (opt traceOptions) print(ctx context.Context, o *output, dir string, notes *trace.Notes, stories []*trace.Story) error {
-	if opt.to != "" || opt.output == "otlp" {
+func (opt traceOptions) print(ctx context.Context, o *output, dir string, notes *trace.Notes, traces []*trace.Story) error {
+	if opt.collectorURL != "" || opt.output == "otlp" {
 		zero, rough := notes.Zero()
 		if rough {
-			fmt.Fprintln(o.talk, "this run has no exact start time (older version): spans may be a few 100 ms early")
+			fmt.Fprintln(o.diag, "this run has no exact start time (older version): spans may be a few 100 ms early")
 		}
 		parts := func(yield func(trace.OTLP) bool) {
-			for part := range slices.Chunk(stories, otlp.Batch) {
+			for part := range slices.Chunk(traces, otlp.Batch) {
 				if !yield(trace.NewOTLP(filepath.Base(dir), zero, part)) {
 					return
 				}
 			}
 		}
-		if opt.to == "" {
+		if opt.collectorURL == "" {
 			return otlp.Write(o.out, parts)
 		}
-		return otlp.Send(ctx, o.talk, opt.to, parts)
+		return otlp.Send(ctx, o.diag, opt.collectorURL, parts)
 	}
 	switch {
 	case opt.output == "perfetto":
-		return o.print(trace.NewPerfetto(stories))
+		return o.print(trace.NewPerfetto(traces))
 	case o.json:
-		return o.print(stories)
+		return o.print(traces)
 	}
-	for i, s := range stories {
+	for i, s := range traces {
 		if i > 0 {
 			fmt.Fprintln(o.out)
 		}
@@ -147,7 +147,7 @@ func (opt traceOptions) print(ctx context.Context, o *output, dir string, notes 
 		}
 	}
 	if n := notes.Lost(); n > 0 {
-		fmt.Fprintf(o.talk, "\n%d stage records were lost: the trace buffer overflowed\n", n)
+		fmt.Fprintf(o.diag, "\n%d stage records were lost: the trace buffer overflowed\n", n)
 	}
 	return nil
 }

@@ -17,18 +17,18 @@ import (
 // Time limits of a live trace. liveCommandTimeout limits the command itself. traceRecordsTimeout limits the subsequent
 // wait for the trace records of nodes that the reply did not wait for.
 const (
-	liveWithin  = 30 * time.Second
-	notesWithin = 2 * time.Second
-	notesEvery  = 20 * time.Millisecond // nodes write their trace records every 50 ms
+	liveCommandTimeout       = 30 * time.Second
+	traceRecordsTimeout      = 2 * time.Second
+	traceRecordsPollInterval = 20 * time.Millisecond // nodes write their trace records every 50 ms
 )
 
 // traceLive sends one command to a running cluster and prints its trace.
 func traceLive(ctx context.Context, name, command string, opt traceOptions) error {
-	o, err := opt.format()
+	o, err := opt.newOutput()
 	if err != nil {
 		return err
 	}
-	words, op, err := liveCommand(command)
+	words, op, err := parseLiveCommand(command)
 	if err != nil {
 		return &usageError{err}
 	}
@@ -51,7 +51,7 @@ func traceLive(ctx context.Context, name, command string, opt traceOptions) erro
 	for _, f := range active {
 		events = append(events, run.Event{Fault: f.ID, Kind: f.Kind, Nodes: f.Nodes})
 	}
-	bounded, cancel := context.WithTimeoutCause(ctx, liveWithin, fmt.Errorf("no response within %v", liveWithin))
+	bounded, cancel := context.WithTimeoutCause(ctx, liveCommandTimeout, fmt.Errorf("no response within %v", liveCommandTimeout))
 	defer cancel()
 	answer, node, err := standing.Ask(bounded, info, words)
 	if err != nil {
@@ -60,12 +60,12 @@ func traceLive(ctx context.Context, name, command string, opt traceOptions) erro
 	if answer.Error {
 		return fmt.Errorf("%s answered %s", node, answer.Text)
 	}
-	fmt.Fprintf(o.talk, "%s: %s\n\n", node, answer.Text)
+	fmt.Fprintf(o.diag, "%s: %s\n\n", node, answer.Text)
 	op.Node = node
 	op.Due = answer.Call
 	op.Call = answer.Call
 	op.Return = answer.Return
-	notes, story, err := awaitNotes(ctx, info.Dir, op, events)
+	notes, story, err := awaitTraceRecords(ctx, info.Dir, op, events)
 	if err != nil {
 		return err
 	}
@@ -74,12 +74,12 @@ func traceLive(ctx context.Context, name, command string, opt traceOptions) erro
 
 // awaitTraceRecords polls the nodes' trace records until the trace of op is complete, or traceRecordsTimeout has
 // passed.
-func awaitNotes(ctx context.Context, dir string, op history.Op, active []run.Event) (*trace.Notes,
+func awaitTraceRecords(ctx context.Context, dir string, op history.Op, active []run.Event) (*trace.Notes,
 	*trace.Story, error,
 ) {
-	tick := time.NewTicker(notesEvery)
+	tick := time.NewTicker(traceRecordsPollInterval)
 	defer tick.Stop()
-	late := time.After(notesWithin)
+	timeout := time.After(traceRecordsTimeout)
 	for last := false; ; {
 		notes, err := trace.Live(run.FS(dir), op, clock.At(op.Due).Time(0), active)
 		if err != nil {
@@ -95,7 +95,7 @@ func awaitNotes(ctx context.Context, dir string, op history.Op, active []run.Eve
 		}
 		select {
 		case <-tick.C:
-		case <-late:
+		case <-timeout:
 			last = true
 		case <-ctx.Done():
 			return nil, nil, context.Cause(ctx)
@@ -104,8 +104,8 @@ func awaitNotes(ctx context.Context, dir string, op history.Op, active []run.Eve
 }
 
 // parseLiveCommand parses the value of --live. Only commands that are operations of a history can be traced.
-func liveCommand(text string) (words []string, op history.Op, err error) {
-	if words, err = split(text); err != nil {
+func parseLiveCommand(text string) (words []string, op history.Op, err error) {
+	if words, err = splitQuoted(text); err != nil {
 		return nil, op, err
 	}
 	forms := map[string]struct {
@@ -129,9 +129,9 @@ func liveCommand(text string) (words []string, op history.Op, err error) {
 }
 
 // splitQuoted splits a command at spaces and tabs outside of quotes. 'a b' and "a b" are each one word.
-func split(text string) (words []string, err error) {
+func splitQuoted(text string) (words []string, err error) {
 	var word strings.Builder
-	in := false
+	inWord := false
 	quote := rune(0)
 	for _, c := range text {
 		switch {
@@ -139,22 +139,22 @@ func split(text string) (words []string, err error) {
 			quote = 0
 		case quote == 0 && (c == '\'' || c == '"'):
 			quote = c
-			in = true
+			inWord = true
 		case quote == 0 && (c == ' ' || c == '\t'):
-			if in {
+			if inWord {
 				words = append(words, word.String())
 				word.Reset()
 			}
-			in = false
+			inWord = false
 		default:
 			word.WriteRune(c)
-			in = true
+			inWord = true
 		}
 	}
 	if quote != 0 {
 		return nil, fmt.Errorf("--live %q: unterminated quote", text)
 	}
-	if in {
+	if inWord {
 		words = append(words, word.String())
 	}
 	return words, nil

@@ -14,7 +14,7 @@ import (
 
 // checkTraceExports checks the Perfetto and OTLP exports of a run that took place between the wall-clock times begun
 // and ended. By the clock of the exported spans, all of the run's events must lie in that range.
-func tracesFitOtherTools(t *testing.T, dir, name string, begun, ended time.Time) {
+func checkTraceExports(t *testing.T, dir, name string, begun, ended time.Time) {
 	t.Helper()
 	stdout, stderr, code := brownoutIn(t, dir, "trace", name, "--slowest", "1000000", "-o", "perfetto")
 	if err := tracetest.Nested([]byte(stdout)); err != nil || code != 0 {

@@ -40,7 +40,7 @@ Exit code 0: everything worked. 4: a node, a step or the client failed.`,
 }
 
 // maxRawLines is the maximum number of lines that are printed of a step's raw output.
-const rawLines = 8
+const maxRawLines = 8
 
 // printStep prints a step's command or request, its raw output, and brownout's interpretation of that output.
 func printStep(w io.Writer, s standing.Step) {
@@ -50,11 +50,11 @@ func printStep(w io.Writer, s standing.Step) {
 	}
 	if raw := strings.TrimRight(s.Raw, "\r\n"); raw != "" {
 		all := strings.Split(strings.ReplaceAll(raw, "\r\n", "\n"), "\n")
-		for _, line := range all[:min(len(all), rawLines)] {
+		for _, line := range all[:min(len(all), maxRawLines)] {
 			lines = append(lines, "| "+secret.Cut(line, 300))
 		}
-		if len(all) > rawLines {
-			lines = append(lines, fmt.Sprintf("| ... (%d more lines; -o json has all)", len(all)-rawLines))
+		if len(all) > maxRawLines {
+			lines = append(lines, fmt.Sprintf("| ... (%d more lines; -o json has all)", len(all)-maxRawLines))
 		}
 	}
 	result := s.Reading

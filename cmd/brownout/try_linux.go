@@ -35,15 +35,15 @@ func try(ctx context.Context, o *output, file string, opt upOptions) (err error)
 	if dir, err = filepath.Abs(dir); err != nil {
 		return err
 	}
-	keeping.Store(true)
-	so := standing.StartOptions{Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: self, Progress: o.talk}
+	keepingNodes.Store(true)
+	so := standing.StartOptions{Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: selfExe, Progress: o.diag}
 	tried, err := standing.Try(ctx, so, func(s standing.Step) {
 		if !o.json {
 			printStep(o.out, s)
 		}
 	})
 	if err := owner.Release(dir); err != nil {
-		fmt.Fprintln(o.talk, "brownout: warning:", err)
+		fmt.Fprintln(o.diag, "brownout: warning:", err)
 	}
 	if o.json {
 		if err := o.print(tried); err != nil {
@@ -54,11 +54,11 @@ func try(ctx context.Context, o *output, file string, opt upOptions) (err error)
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case err == nil:
-		fmt.Fprintln(o.talk, "ok: the cluster started and was stopped again")
+		fmt.Fprintln(o.diag, "ok: the cluster started and was stopped again")
 		return nil
 	case len(tried.Steps) == 0 || errors.Is(err, errors.ErrUnsupported):
 		return scenarios.Locate(err, p, source)
 	}
-	printFailure(o.talk, tried)
-	return &silent{run.Inconclusive.ExitCode()}
+	printFailure(o.diag, tried)
+	return &silentError{run.Inconclusive.ExitCode()}
 }

@@ -16,12 +16,12 @@ import (
 	"brownout/internal/run"
 )
 
-const tutorial = "docs/start/tutorial.md"
+const tutorialPath = "docs/start/tutorial.md"
 
-// commandsOf returns the lines of a page's sh blocks, without their comments.
-func commandsOf(t *testing.T, name string) (commands []string) {
+// shellCommandsInDoc returns the lines of a page's sh blocks, without their comments.
+func shellCommandsInDoc(t *testing.T, name string) (commands []string) {
 	t.Helper()
-	for line := range strings.Lines(strings.Join(examples(t, name, "sh"), "")) {
+	for line := range strings.Lines(strings.Join(codeBlocks(t, name, "sh"), "")) {
 		command, _, _ := strings.Cut(line, " #")
 		commands = append(commands, strings.TrimSpace(command))
 	}
@@ -30,8 +30,8 @@ func commandsOf(t *testing.T, name string) (commands []string) {
 
 var shellWord = regexp.MustCompile(`'[^']*'|\S+`)
 
-// argumentsOf splits a brownout command as a shell would.
-func argumentsOf(t *testing.T, command string) (args []string) {
+// brownoutArgs splits a brownout command as a shell would.
+func brownoutArgs(t *testing.T, command string) (args []string) {
 	t.Helper()
 	rest, ok := strings.CutPrefix(strings.TrimPrefix(command, "sudo "), "brownout ")
 	if !ok {
@@ -46,8 +46,8 @@ func argumentsOf(t *testing.T, command string) (args []string) {
 // The README's commands must also be in the tutorial, so that TestExclusiveTutorial runs them. .ci/install tests the
 // install command.
 func TestReadmeCommandsAreInTheTutorial(t *testing.T) {
-	for _, command := range commandsOf(t, "README.md") {
-		if !slices.Contains(commandsOf(t, tutorial), command) {
+	for _, command := range shellCommandsInDoc(t, "README.md") {
+		if !slices.Contains(shellCommandsInDoc(t, tutorialPath), command) {
 			t.Errorf("no test runs the README's %q: add it to the tutorial", command)
 		}
 	}
@@ -61,8 +61,8 @@ func TestExclusiveTutorial(t *testing.T) {
 	dir := t.TempDir()
 	begun := time.Now()
 	var results []run.Result
-	for _, command := range commandsOf(t, tutorial) {
-		args := argumentsOf(t, command)
+	for _, command := range shellCommandsInDoc(t, tutorialPath) {
+		args := brownoutArgs(t, command)
 		if strings.HasPrefix(command, "sudo ") {
 			results = append(results, tutorialRun(t, dir, args))
 			continue
@@ -89,9 +89,9 @@ func TestExclusiveTutorial(t *testing.T) {
 	if !isFile(filepath.Join(dir, latest, "report.html")) {
 		t.Errorf("%s has no report", latest)
 	}
-	samplesAreKnown(t, filepath.Join(dir, latest))
-	traceExplains(t, dir, latest, slow.Verdict == run.Fail && !disturbed(slow))
-	tracesFitOtherTools(t, dir, latest, begun, time.Now())
+	checkTelemetryMetricsAreKnown(t, filepath.Join(dir, latest))
+	checkTraceExplainsSlowFsync(t, dir, latest, slow.Verdict == run.Fail && !hostWasBusy(slow))
+	checkTraceExports(t, dir, latest, begun, time.Now())
 }
 
 // tutorialRun executes a "brownout run" command with a shorter timeline and a higher rate. It verifies that "brownout
@@ -134,11 +134,11 @@ func TestGeneratedTutorial(t *testing.T) {
 	if code != 0 {
 		t.Fatalf("dry run: exit %d\n%s", code, stderr)
 	}
-	doctest.Generated(t, "../../"+tutorial, "plan", doctest.Fenced("text", plan))
+	doctest.Generated(t, "../../"+tutorialPath, "plan", doctest.Fenced("text", plan))
 	pass := storedResult(t, "pass")
 	doctest.Generated(t, "../../README.md", "result", pass)
-	doctest.Generated(t, "../../"+tutorial, "result", pass)
-	doctest.Generated(t, "../../"+tutorial, "failure", storedResult(t, "fail"))
+	doctest.Generated(t, "../../"+tutorialPath, "result", pass)
+	doctest.Generated(t, "../../"+tutorialPath, "failure", storedResult(t, "fail"))
 }
 
 // storedResult formats a stored result for 80 columns, without the lines that name the run's directory.

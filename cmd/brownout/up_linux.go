@@ -37,14 +37,14 @@ func up(ctx context.Context, file string, opt upOptions) error {
 		return err
 	}
 	so := standing.StartOptions{
-		Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: self, Wait: opt.wait, Blind: !opt.measure,
-		Progress: o.talk,
+		Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: selfExe, Wait: opt.wait, Blind: !opt.measure,
+		Progress: o.diag,
 	}
 	if opt.foreground {
-		return notUp(standing.ServeForeground(ctx, so, func() { _ = describeUp(ctx, o, so.Short) }), dir)
+		return reportStartFailure(standing.ServeForeground(ctx, so, func() { _ = describeUp(ctx, o, so.Short) }), dir)
 	}
 	if err := standing.StartServer(ctx, so); err != nil {
-		return notUp(err, dir)
+		return reportStartFailure(err, dir)
 	}
 	return describeUp(ctx, o, so.Short)
 }
@@ -72,7 +72,7 @@ func clusterPlan(file string, opt upOptions) (*plan.Plan, []byte, error) {
 
 // reportStartFailure reports why a cluster did not start, and returns the error that sets the exit code. A node's
 // failure counts as inconclusive, not as a usage or host error.
-func notUp(err error, dir string) error {
+func reportStartFailure(err error, dir string) error {
 	if err == nil {
 		return nil
 	}
@@ -81,12 +81,12 @@ func notUp(err error, dir string) error {
 		return err
 	}
 	_, refused := errors.AsType[*testbed.DirError](err)
-	_, stopped := errors.AsType[*interrupted](err)
+	_, stopped := errors.AsType[*interruptError](err)
 	if refused || stopped {
 		return err
 	}
 	fmt.Fprintln(stderr, "brownout:", quoteLog(err.Error()))
-	return &silent{run.Inconclusive.ExitCode()}
+	return &silentError{run.Inconclusive.ExitCode()}
 }
 
 // runningClusters returns a row of "brownout ls" for each cluster that is running on this host.
@@ -94,7 +94,7 @@ func runningClusters(ctx context.Context) []runRow {
 	rows := []runRow{}
 	ids, _ := standing.Running() // if the list of sockets is unreadable, no cluster can be running
 	for _, id := range ids {
-		row := runRow{Run: id, Scenario: upWord, Verdict: upWord, Why: "belongs to another user"}
+		row := runRow{Run: id, Scenario: upVerdict, Verdict: upVerdict, Why: "belongs to another user"}
 		if r, err := standing.Connect(id); err == nil {
 			if info, err := r.Info(ctx); err == nil {
 				row.Run = filepath.Base(info.Dir)
@@ -125,7 +125,7 @@ func describeUp(ctx context.Context, o *output, id string) error {
 	for _, n := range info.Nodes {
 		width = max(width, len(n.Name))
 	}
-	slow := "from=client to=" + leader
+	faultEndpoints := "from=client to=" + leader
 	for _, n := range info.Nodes {
 		if n.Leads != nil {
 			n.Role = "leader"
@@ -134,32 +134,32 @@ func describeUp(ctx context.Context, o *output, id string) error {
 		if n.Group == n.Name { // do not print the name twice, as for a service without a client port
 			n.Group = ""
 		}
-		line := fmt.Sprintf("%-*s %-9s %s%s  %s", width, n.Name, n.Role, n.Client, leads(n), n.Group)
+		line := fmt.Sprintf("%-*s %-9s %s%s  %s", width, n.Name, n.Role, n.Client, formatLedShards(n), n.Group)
 		fmt.Fprintln(o.out, strings.TrimRight(line, " "))
 		if n.Role == "leader" {
 			leader = n.Name
 		} else if n.Role == "follower" {
-			slow = "from=leader to=followers"
+			faultEndpoints = "from=leader to=followers"
 		}
 	}
-	which := ""
+	clusterArg := ""
 	if ids, err := standing.Running(); err == nil && len(ids) > 1 {
-		which = " -c " + info.ID
-		fmt.Fprintf(o.talk, "\n%d clusters are up (brownout ls): select one with --cluster.\n", len(ids))
+		clusterArg = " -c " + info.ID
+		fmt.Fprintf(o.diag, "\n%d clusters are up (brownout ls): select one with --cluster.\n", len(ids))
 	}
-	fmt.Fprintf(o.talk, `
+	fmt.Fprintf(o.diag, `
 Cluster %s is up; logs and data in %s
   brownout enter%s client -- %s
   brownout enter%[3]s %[5]s
   brownout fault add%[3]s net.delay %[6]s add=5ms
   brownout down%[3]s
-`, info.ID, info.Dir, which, tryOn(info.Target, leader), info.Nodes[0].Name, slow)
+`, info.ID, info.Dir, clusterArg, exampleClientCommand(info.Target, leader), info.Nodes[0].Name, faultEndpoints)
 	return nil
 }
 
 // formatLedShards returns " of shard N" with the shards that a node leads, or "" if it leads none or the cluster is not
 // sharded.
-func leads(n standing.NodeInfo) string {
+func formatLedShards(n standing.NodeInfo) string {
 	if n.Leads == nil {
 		return ""
 	}

@@ -30,7 +30,7 @@ func startCluster(t *testing.T, args ...string) runningCluster {
 	if err := json.Unmarshal([]byte(stdout), &c); err != nil || code != 0 || c.ID == "" {
 		t.Fatalf("up: exit %d, %v\n%s%s", code, err, stdout, stderr)
 	}
-	t.Cleanup(func() { _ = cli(context.Background(), c.dir, "down", "-c", c.ID).Run() })
+	t.Cleanup(func() { _ = cliCommand(context.Background(), c.dir, "down", "-c", c.ID).Run() })
 	return c
 }
 
@@ -44,7 +44,7 @@ func (c runningCluster) brownout(t *testing.T, args ...string) (stdout, stderr s
 	return brownoutIn(t, c.dir, slices.Insert(args, endOfFlags, "-c", c.ID)...)
 }
 
-func TestUpServesRedisClientsUntilDown(t *testing.T) {
+func TestUpClusterServesCommandsUntilDown(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := hostFootprint(t)
@@ -82,7 +82,7 @@ func TestUpServesRedisClientsUntilDown(t *testing.T) {
 	if _, _, code := c.brownout(t, "enter", "n2", "--", "/bin/sh", "-c", "exit 7"); code != 7 {
 		t.Errorf("enter passes on exit %d, want 7", code)
 	}
-	liveFollows(t, c)
+	checkLiveDiagnosis(t, c)
 	if _, stderr, code := c.brownout(t, "down"); code != 0 {
 		t.Errorf("down: exit %d %s", code, stderr)
 	}
@@ -93,11 +93,11 @@ func TestUpServesRedisClientsUntilDown(t *testing.T) {
 
 // checkLiveDiagnosis runs "diagnose --live", slows the leader's disk, and checks that the diagnosis changes to that
 // cause.
-func liveFollows(t *testing.T, c runningCluster) {
+func checkLiveDiagnosis(t *testing.T, c runningCluster) {
 	t.Helper()
-	cmd := cli(t.Context(), c.dir, "diagnose", "-c", c.ID, "--live", "-o", "json", "--for", "2m")
-	var talk bytes.Buffer
-	cmd.Stderr = &talk
+	cmd := cliCommand(t.Context(), c.dir, "diagnose", "-c", c.ID, "--live", "-o", "json", "--for", "2m")
+	var errOut bytes.Buffer
+	cmd.Stderr = &errOut
 	out, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -110,7 +110,7 @@ func liveFollows(t *testing.T, c runningCluster) {
 		for {
 			var d run.Diagnosis
 			if err := answers.Decode(&d); err != nil {
-				t.Errorf("no answer is %s: %v\n%s", what, err, talk.String())
+				t.Errorf("no answer is %s: %v\n%s", what, err, errOut.String())
 				return
 			}
 			if is(d) {
@@ -128,12 +128,12 @@ func liveFollows(t *testing.T, c runningCluster) {
 	})
 	_ = cmd.Process.Signal(syscall.SIGINT)
 	if err := cmd.Wait(); err != nil {
-		t.Errorf("after Ctrl-C: %v\n%s", err, talk.String())
+		t.Errorf("after Ctrl-C: %v\n%s", err, errOut.String())
 	}
 }
 
 // The commands enter, probe and pcap must accept the downstream cache in place of a node.
-func TestTheCacheIsAPlaceOfAStandingCluster(t *testing.T) {
+func TestEnterProbeAndPcapAcceptTheCacheNode(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := hostFootprint(t)
@@ -165,9 +165,9 @@ func TestTheCacheIsAPlaceOfAStandingCluster(t *testing.T) {
 		}
 	}
 	file := filepath.Join(c.dir, "x.pcapng")
-	capture := cli(t.Context(), c.dir, "pcap", "-c", c.ID, "n2-cache", "-o", file, "--for", "2s")
-	var talk strings.Builder
-	capture.Stderr = &talk
+	capture := cliCommand(t.Context(), c.dir, "pcap", "-c", c.ID, "n2-cache", "-o", file, "--for", "2s")
+	var errOut strings.Builder
+	capture.Stderr = &errOut
 	if err := capture.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -178,8 +178,8 @@ func TestTheCacheIsAPlaceOfAStandingCluster(t *testing.T) {
 			t.Fatalf("probe cache n2: exit %d %s", code, stderr)
 		}
 	}
-	if err := <-captured; err != nil || strings.HasPrefix(talk.String(), "0 frames") {
-		t.Errorf("pcap n2-cache: %v %s", err, talk.String())
+	if err := <-captured; err != nil || strings.HasPrefix(errOut.String(), "0 frames") {
+		t.Errorf("pcap n2-cache: %v %s", err, errOut.String())
 	}
 	if _, stderr, code := c.brownout(t, "probe", "n2", "cash"); code != 2 ||
 		!strings.Contains(stderr, "n1, n2, n3, cache and client") {

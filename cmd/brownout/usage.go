@@ -20,7 +20,7 @@ import (
 )
 
 // usageErrorWithHint returns a usage error that ends with the command to try next.
-func tryNext(problem, command string) error {
+func usageErrorWithHint(problem, command string) error {
 	if !strings.HasSuffix(problem, "?") && !strings.HasSuffix(problem, ".") {
 		problem += "."
 	}
@@ -28,27 +28,27 @@ func tryNext(problem, command string) error {
 }
 
 // suggestedCommand returns a brownout command with its arguments quoted for a shell.
-func typed(args ...string) string {
+func suggestedCommand(args ...string) string {
 	return runner.CommandLine(append([]string{"brownout"}, args...)...)
 }
 
 // correctedCommand is like [suggestedCommand], for a corrected version of the current command line. It keeps the user's
 // sudo.
-func retyped(args []string) string {
+func correctedCommand(args []string) string {
 	if os.Geteuid() == 0 && os.Getenv("SUDO_USER") != "" {
-		return "sudo " + typed(args...)
+		return "sudo " + suggestedCommand(args...)
 	}
-	return typed(args...)
+	return suggestedCommand(args...)
 }
 
 // A rewordedError replaces the message of its cause, and keeps the cause's exit code.
-type reworded struct {
+type rewordedError struct {
 	msg   string
 	cause error
 }
 
-func (r *reworded) Error() string { return r.msg }
-func (r *reworded) Unwrap() error { return r.cause }
+func (r *rewordedError) Error() string { return r.msg }
+func (r *rewordedError) Unwrap() error { return r.cause }
 
 // withNextStep appends a suggestion for the next command to a command's error, unless the error already has one.
 func withNextStep(cmd *cobra.Command, args []string, err error) error {
@@ -59,20 +59,20 @@ func withNextStep(cmd *cobra.Command, args []string, err error) error {
 		return unknownCommand(cmd, args)
 	}
 	msg := err.Error()
-	mistake, inScenario := errors.AsType[*scenarios.Error](err)
+	scenarioErr, inScenario := errors.AsType[*scenarios.Error](err)
 	switch {
 	case errors.Is(err, errors.ErrUnsupported):
-	case inScenario && mistake.Path == "vary":
+	case inScenario && scenarioErr.Path == "vary":
 		msg += "\nA sweep needs the values to vary. See: brownout sweep --help"
-	case inScenario && mistake.Line > 0:
-		msg += "\nCorrect the file, then repeat: " + retyped(args)
-	case !namesCommand(cmd.Root(), msg):
+	case inScenario && scenarioErr.Line > 0:
+		msg += "\nCorrect the file, then repeat: " + correctedCommand(args)
+	case !mentionsCommand(cmd.Root(), msg):
 		msg += "\nSee: " + cmd.CommandPath() + " --help"
 	}
-	return &reworded{msg, err}
+	return &rewordedError{msg, err}
 }
 
-func namesCommand(root *cobra.Command, msg string) bool {
+func mentionsCommand(root *cobra.Command, msg string) bool {
 	names := append(commandNames(root), "--help")
 	return regexp.MustCompile(`brownout (` + strings.Join(names, "|") + `)\b`).MatchString(msg)
 }
@@ -84,13 +84,13 @@ func commandNames(parent *cobra.Command) (names []string) {
 	return names
 }
 
-var failedCall = regexp.MustCompile(`\b(?:open|openat|l?stat|mkdir|read|readdirent) ([^\s:]+): ` +
+var failedSyscall = regexp.MustCompile(`\b(?:open|openat|l?stat|mkdir|read|readdirent) ([^\s:]+): ` +
 	`(no such file or directory|not a directory|is a directory|permission denied|read-only file system)`)
 
 // plainErrorMessage returns an error's message without the names of the system calls that failed.
-func plainly(err error) string {
-	return failedCall.ReplaceAllStringFunc(err.Error(), func(call string) string {
-		m := failedCall.FindStringSubmatch(call)
+func plainErrorMessage(err error) string {
+	return failedSyscall.ReplaceAllStringFunc(err.Error(), func(call string) string {
+		m := failedSyscall.FindStringSubmatch(call)
 		switch {
 		case m[2] == "permission denied" && os.Geteuid() != 0:
 			m[2] += " for this user; use sudo, or another path"
@@ -103,7 +103,7 @@ func plainly(err error) string {
 
 // commandSuggestions maps command names from other tools to the equivalent brownout commands. FILE stands for a
 // scenario.
-var otherCommands = map[string]string{
+var commandSuggestions = map[string]string{
 	"validate": "run FILE --dry-run", "lint": "run FILE --dry-run", "verify": "run FILE --dry-run",
 	"plan": "run FILE --dry-run", "inspect": "run FILE --dry-run", "dry-run": "run FILE --dry-run",
 	"apply": "run FILE", "execute": "run FILE", "bench": "run FILE",
@@ -126,40 +126,40 @@ func unknownCommand(parent *cobra.Command, args []string) error {
 	word := args[0]
 	at := slices.IndexFunc(args, func(arg string) bool { return slices.Contains(commandNames(parent), arg) })
 	if strings.HasPrefix(word, "-") && at > 0 {
-		return tryNext("flags follow the command", retyped(slices.Concat(args[at:], args[:at])))
+		return usageErrorWithHint("flags follow the command", correctedCommand(slices.Concat(args[at:], args[:at])))
 	}
 	path := strings.Fields(parent.CommandPath())[1:]
 	_, builtin := scenarios.Get(word)
 	_, fault := plan.KindNamed(word)
-	other := strings.Fields(otherCommands[strings.Join(append(slices.Clip(path), word), " ")])
+	other := strings.Fields(commandSuggestions[strings.Join(append(slices.Clip(path), word), " ")])
 	similar := nearest.Word(strings.ToLower(word), commandNames(parent))
 	next := parent.CommandPath() + " --help"
 	switch {
 	case len(other) > 0:
 		if i := slices.Index(other, "FILE"); i >= 0 {
-			other[i] = someScenario()
+			other[i] = exampleScenario()
 			if len(args) > 1 && !strings.HasPrefix(args[1], "-") {
 				other[i] = args[1]
 			}
 		}
-		next = typed(other...)
+		next = suggestedCommand(other...)
 	case fault && len(args) > 1:
-		next = typed(append([]string{"fault", "add"}, args...)...)
+		next = suggestedCommand(append([]string{"fault", "add"}, args...)...)
 	case fault:
-		next = typed("help", word)
+		next = suggestedCommand("help", word)
 	case builtin || isYAML(word):
-		next = retyped(append([]string{"run"}, args...))
+		next = correctedCommand(append([]string{"run"}, args...))
 	case similar != "":
-		next = retyped(slices.Concat(path, []string{similar}, args[1:]))
+		next = correctedCommand(slices.Concat(path, []string{similar}, args[1:]))
 	}
-	return tryNext(fmt.Sprintf("unknown command %q", word), next)
+	return usageErrorWithHint(fmt.Sprintf("unknown command %q", word), next)
 }
 
 func isYAML(name string) bool { return filepath.Ext(name) == ".yaml" || filepath.Ext(name) == ".yml" }
 
 // exampleScenario returns a scenario file from the working directory or, if there is none, the name of a built-in
 // scenario.
-func someScenario() string {
+func exampleScenario() string {
 	files, _ := suite.Match([]string{"."}) // an error means that there are no scenario files
 	if slices.Contains(files, "scenario.yaml") {
 		return "scenario.yaml"
@@ -185,21 +185,21 @@ func usageArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
 			if n == 0 && cmd.Flag("cluster") != nil {
 				kept = append(kept, "--cluster", args[0])
 			}
-			return tryNext(fmt.Sprintf("unexpected argument %q", args[n]), typed(kept...))
+			return usageErrorWithHint(fmt.Sprintf("unexpected argument %q", args[n]), suggestedCommand(kept...))
 		}
 		switch cmd.Name() {
 		case "run", "try", "whatif":
-			return tryNext("which scenario?", typed(cmd.Name(), someScenario()))
+			return usageErrorWithHint("which scenario?", suggestedCommand(cmd.Name(), exampleScenario()))
 		case "rm":
-			return tryNext("which fault? It needs the ID from the list of active faults", typed("fault", "ls"))
+			return usageErrorWithHint("which fault? It needs the ID from the list of active faults", suggestedCommand("fault", "ls"))
 		}
 		_, wanted, _ := strings.Cut(cmd.Use, " ")
-		return tryNext(strings.Join(path, " ")+" needs "+wanted, example(cmd))
+		return usageErrorWithHint(strings.Join(path, " ")+" needs "+wanted, firstExample(cmd))
 	}
 }
 
 // firstExample returns the first example of a command or, if it has none, the command line that prints its help.
-func example(cmd *cobra.Command) string {
+func firstExample(cmd *cobra.Command) string {
 	line := regexp.MustCompile(`(sudo )?` + cmd.CommandPath() + ` [^#\n]*`).FindString(cmd.Example)
 	return cmp.Or(strings.TrimSpace(line), cmd.CommandPath()+" --help")
 }

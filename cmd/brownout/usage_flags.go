@@ -30,7 +30,7 @@ var fieldFlags = []struct{ flags, path, example, unit string }{
 
 // flagSuggestions maps flag names from other tools, and from other brownout commands, to the flags that the user may
 // have meant.
-var otherFlags = map[string][]string{
+var flagSuggestions = map[string][]string{
 	"verbose": {"details", "v"}, "v": {"details"}, "debug": {"details", "v"}, "quiet": {"plain"}, "q": {"plain"},
 	"format": {"output"}, "reporter": {"output"}, "dir": {"out"}, "output-dir": {"out"}, "output": {"out"},
 	"count": {"repeat"}, "iterations": {"repeat", "count"}, "repeat": {"count"}, "grep": {"run"}, "filter": {"run"},
@@ -38,8 +38,8 @@ var otherFlags = map[string][]string{
 	"bail": {"failfast"}, "retries": {"retry-inconclusive"}, "replicas": {"nodes"},
 }
 
-// flagValues describes the values of each type of flag.
-var flagValues = map[string]string{
+// flagTypeDescriptions describes the values of each type of flag.
+var flagTypeDescriptions = map[string]string{
 	"int": "a whole number", "int64": "a whole number", "uint64": "a whole number from 0", "float64": "a number",
 	"intSlice": "whole numbers", "duration": "a duration with a unit, such as 30s", "bool": "true or false",
 }
@@ -49,18 +49,18 @@ func flagError(cmd *cobra.Command, args []string, err error) error {
 	help := cmd.CommandPath() + " --help"
 	if e, ok := errors.AsType[*pflag.ValueRequiredError](err); ok {
 		_, usage := pflag.UnquoteUsage(e.GetFlag())
-		return tryNext(fmt.Sprintf("--%s needs a value: %s", e.GetFlag().Name, usage), help)
+		return usageErrorWithHint(fmt.Sprintf("--%s needs a value: %s", e.GetFlag().Name, usage), help)
 	}
 	if e, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
 		why := fmt.Sprint(e.Unwrap())
-		if want := flagValues[e.GetFlag().Value.Type()]; want != "" {
+		if want := flagTypeDescriptions[e.GetFlag().Value.Type()]; want != "" {
 			why = "want " + want
 		}
-		return tryNext(fmt.Sprintf("--%s %q: %s", e.GetFlag().Name, e.GetValue(), why), help)
+		return usageErrorWithHint(fmt.Sprintf("--%s %q: %s", e.GetFlag().Name, e.GetValue(), why), help)
 	}
 	e, ok := errors.AsType[*pflag.NotExistError](err)
 	if !ok {
-		return tryNext(err.Error(), help)
+		return usageErrorWithHint(err.Error(), help)
 	}
 	at := slices.IndexFunc(args, func(arg string) bool {
 		if short := e.GetSpecifiedShortnames(); short != "" {
@@ -69,13 +69,13 @@ func flagError(cmd *cobra.Command, args []string, err error) error {
 		return strings.HasPrefix(arg+"=", "--"+e.GetSpecifiedName()+"=")
 	})
 	if at < 0 {
-		return tryNext(err.Error(), help)
+		return usageErrorWithHint(err.Error(), help)
 	}
 	flag, _, _ := strings.Cut(args[at], "=")
 	if rest := correctFlag(cmd, args[at], args[at+1:]); rest != nil {
-		help = retyped(slices.Concat(args[:at], rest))
+		help = correctedCommand(slices.Concat(args[:at], rest))
 	}
-	return tryNext("unknown flag: "+flag, help)
+	return usageErrorWithHint("unknown flag: "+flag, help)
 }
 
 // correctFlag returns a suggested replacement for an unknown flag and the arguments after it, or nil if it has no
@@ -88,7 +88,7 @@ func correctFlag(cmd *cobra.Command, arg string, after []string) []string {
 		}
 		return append([]string{"--" + flag}, after...)
 	}
-	for _, other := range append([]string{name}, otherFlags[name]...) {
+	for _, other := range append([]string{name}, flagSuggestions[name]...) {
 		if cmd.Flag(other) != nil {
 			return renamed(other)
 		}

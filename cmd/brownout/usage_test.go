@@ -8,7 +8,7 @@ import (
 )
 
 func TestSuggestedCommandsExist(t *testing.T) {
-	for word, line := range otherCommands {
+	for word, line := range commandSuggestions {
 		cmd, args, err := rootCommand().Find(strings.Fields(line))
 		if err == nil {
 			cmd.InitDefaultHelpFlag()
@@ -29,7 +29,7 @@ func TestSuggestedOverridesAndScenariosLoad(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	for _, name := range starters {
+	for _, name := range starterScenarios0 {
 		if _, _, err := scenarios.Load(name, nil); err != nil {
 			t.Error(err)
 		}

@@ -17,26 +17,26 @@ import (
 )
 
 const (
-	frameEvery  = 500 * time.Millisecond // the same interval at which the load reports its progress
-	keyWithin   = 100 * time.Millisecond // maximum time until the effect of a key press is drawn
-	closeWithin = 2 * time.Second        // how long to wait for the terminal to accept the remaining output
+	frameInterval = 500 * time.Millisecond // the same interval at which the load reports its progress
+	maxKeyLatency = 100 * time.Millisecond // maximum time until the effect of a key press is drawn
+	closeTimeout  = 2 * time.Second        // how long to wait for the terminal to accept the remaining output
 )
 
 // activeView is the view that currently controls the terminal, or nil.
-var showing atomic.Pointer[view]
+var activeView atomic.Pointer[view]
 
 // A view is the full-screen live display of a run. While it is open, the usual progress lines are buffered. They are
 // printed when it closes, so the terminal ends up with the same lines as without the view.
 //
 // The run only updates the model, and never blocks on the terminal.
 type view struct {
-	model   *tui.Model
-	lines   *progress
-	program *tea.Program
-	heal    chan struct{}
-	hold    chan struct{} // each value holds or releases the current phase
-	begin   sync.Once
-	ended   chan struct{} // closed when the terminal has been restored
+	model     *tui.Model
+	lines     *progress
+	program   *tea.Program
+	heal      chan struct{}
+	hold      chan struct{} // each value holds or releases the current phase
+	startOnce sync.Once
+	ended     chan struct{} // closed when the terminal has been restored
 }
 
 // newView returns a view for a run. It reads keys from the terminal in and draws on out.
@@ -45,20 +45,20 @@ func newView(p *plan.Plan, label string, lines *progress, in, out *os.File) *vie
 		model: tui.New(p, label), lines: lines, heal: make(chan struct{}, 1), hold: make(chan struct{}, 1),
 		ended: make(chan struct{}),
 	}
-	v.program = tea.NewProgram(&window{view: v},
-		tea.WithInput(in), tea.WithOutput(out), tea.WithoutSignalHandler(), tea.WithFPS(int(time.Second/keyWithin)))
+	v.program = tea.NewProgram(&teaModel{view: v},
+		tea.WithInput(in), tea.WithOutput(out), tea.WithoutSignalHandler(), tea.WithFPS(int(time.Second/maxKeyLatency)))
 	return v
 }
 
 // attach wraps the callbacks in o, so that the view is shown from the run's first event until its end.
-func (v *view) follow(o *runner.Options) {
+func (v *view) attach(o *runner.Options) {
 	event := o.Event
 	status := o.Status
 	ended := o.Ended
 	o.Event = func(e run.Event) {
-		v.begin.Do(func() {
+		v.startOnce.Do(func() {
 			v.lines.hold()
-			showing.Store(v)
+			activeView.Store(v)
 			go v.show()
 		})
 		event(e)
@@ -72,7 +72,7 @@ func (v *view) follow(o *runner.Options) {
 	o.Heal = v.heal
 	o.HoldPhase = v.hold
 	o.Ended = func() {
-		if showing.Load() == v {
+		if activeView.Load() == v {
 			v.close()
 			<-v.ended // wait for the terminal to be restored, because more output follows
 		}
@@ -85,11 +85,11 @@ func (v *view) show() {
 	end, err := v.program.Run()
 	v.lines.release()
 	close(v.ended)
-	showing.CompareAndSwap(v, nil) // the next run's view may already be active
+	activeView.CompareAndSwap(v, nil) // the next run's view may already be active
 	if err != nil {
-		fmt.Fprintln(v.lines.o.talk, "brownout: the live view failed:", err)
+		fmt.Fprintln(v.lines.o.diag, "brownout: the live view failed:", err)
 	}
-	if w, ok := end.(*window); ok && w.quit {
+	if w, ok := end.(*teaModel); ok && w.quit {
 		if self, err := os.FindProcess(os.Getpid()); err == nil {
 			_ = self.Signal(os.Interrupt) // raw mode suppresses the SIGINT that Ctrl-C normally sends
 		}
@@ -101,29 +101,29 @@ func (v *view) close() {
 	go v.program.Quit()
 	select {
 	case <-v.ended:
-	case <-time.After(closeWithin): // the terminal accepts no more output, for example on a stalled connection
+	case <-time.After(closeTimeout): // the terminal accepts no more output, for example on a stalled connection
 	}
 }
 
 // A teaModel adapts a view to Bubble Tea's Model interface.
-type window struct {
+type teaModel struct {
 	*view
 	width, height int
 	help, quit    bool
 }
 
 // A frameMsg signals that it is time to redraw.
-type frame struct{}
+type frameMsg struct{}
 
 func nextFrame() tea.Cmd {
-	return tea.Tick(frameEvery, func(time.Time) tea.Msg { return frame{} })
+	return tea.Tick(frameInterval, func(time.Time) tea.Msg { return frameMsg{} })
 }
 
-func (w *window) Init() tea.Cmd { return nextFrame() }
+func (w *teaModel) Init() tea.Cmd { return nextFrame() }
 
-func (w *window) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
+func (w *teaModel) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
-	case frame:
+	case frameMsg:
 		return w, nextFrame()
 	case tea.WindowSizeMsg:
 		w.width, w.height = msg.Width, msg.Height
@@ -133,9 +133,9 @@ func (w *window) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 			w.quit = true
 			return w, tea.Quit
 		case "h":
-			ask(w.heal)
+			sendIfNotPending(w.heal)
 		case "space", "p":
-			ask(w.hold)
+			sendIfNotPending(w.hold)
 		case "?":
 			w.help = !w.help
 		}
@@ -143,14 +143,14 @@ func (w *window) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	return w, nil
 }
 
-func ask(to chan<- struct{}) {
+func sendIfNotPending(to chan<- struct{}) {
 	select {
 	case to <- struct{}{}:
 	default: // a request is already pending
 	}
 }
 
-func (w *window) View() tea.View {
+func (w *teaModel) View() tea.View {
 	text := ""
 	if w.help {
 		text = tui.Help(w.width, w.height)

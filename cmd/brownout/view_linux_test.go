@@ -27,31 +27,31 @@ import (
 
 // The escape sequences with which the view enters and leaves the alternate screen.
 const (
-	takesScreen = "\x1b[?1049h"
-	givesScreen = "\x1b[?1049l"
+	enterAltScreen = "\x1b[?1049h"
+	leaveAltScreen = "\x1b[?1049l"
 )
 
-var colour = regexp.MustCompile(`\x1b\[([0-9]+;)*(3[0-8]|9[0-7])(;[0-9]+)*m`)
+var colourSequence = regexp.MustCompile(`\x1b\[([0-9]+;)*(3[0-8]|9[0-7])(;[0-9]+)*m`)
 
 // A terminalUser acts as the user of a pseudo-terminal: it collects the output, and writing to it types keys.
-type sitter struct {
+type terminalUser struct {
 	*os.File
-	mu   sync.Mutex
-	seen bytes.Buffer
-	more chan struct{}
+	mu      sync.Mutex
+	output  bytes.Buffer
+	changed chan struct{}
 }
 
-func sit(master *os.File) *sitter {
-	s := &sitter{File: master, more: make(chan struct{}, 1)}
+func newTerminalUser(master *os.File) *terminalUser {
+	s := &terminalUser{File: master, changed: make(chan struct{}, 1)}
 	go func() {
 		buf := make([]byte, 64<<10)
 		for {
 			n, err := master.Read(buf)
 			s.mu.Lock()
-			s.seen.Write(buf[:n])
+			s.output.Write(buf[:n])
 			s.mu.Unlock()
 			select {
-			case s.more <- struct{}{}:
+			case s.changed <- struct{}{}:
 			default:
 			}
 			if err != nil { // all programs have closed the slave end
@@ -62,36 +62,36 @@ func sit(master *os.File) *sitter {
 	return s
 }
 
-func (s *sitter) all() string {
+func (s *terminalUser) text() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.seen.String()
+	return s.output.String()
 }
 
 // await waits until text appears in the output after byte offset from. It returns the length of the output so far.
-func (s *sitter) await(t *testing.T, from int, text string) int {
+func (s *terminalUser) await(t *testing.T, from int, text string) int {
 	t.Helper()
-	for late := time.After(patience); ; {
-		all := s.all()
+	for timeout := time.After(waitTimeout); ; {
+		all := s.text()
 		if strings.Contains(ansi.Strip(all[from:]), text) {
 			return len(all)
 		}
 		select {
-		case <-s.more:
-		case <-late:
+		case <-s.changed:
+		case <-timeout:
 			t.Fatalf("%q did not come; the terminal got %q", text, all[from:])
 		}
 	}
 }
 
-func resize(t *testing.T, terminal *os.File, width, height uint16) {
+func resizeTerminal(t *testing.T, terminal *os.File, width, height uint16) {
 	t.Helper()
 	if err := unix.IoctlSetWinsize(int(terminal.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Col: width, Row: height}); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func modes(t *testing.T, terminal *os.File) *unix.Termios {
+func terminalModes(t *testing.T, terminal *os.File) *unix.Termios {
 	t.Helper()
 	m, err := unix.IoctlGetTermios(int(terminal.Fd()), unix.TCGETS)
 	if err != nil {
@@ -101,7 +101,7 @@ func modes(t *testing.T, terminal *os.File) *unix.Termios {
 }
 
 // newAttachedView returns a view on the terminal slave, and run options whose callbacks update it.
-func watched(t *testing.T, slave *os.File) (*view, runner.Options) {
+func newAttachedView(t *testing.T, slave *os.File) (*view, runner.Options) {
 	t.Helper()
 	src, _ := scenarios.Get("quickstart")
 	sc, err := scenarios.Parse(src, "quickstart.yaml")
@@ -112,62 +112,62 @@ func watched(t *testing.T, slave *os.File) (*view, runner.Options) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lines := newProgress(&output{talk: escape.NewWriter(slave), tty: true}, "")
+	lines := newProgress(&output{diag: escape.NewWriter(slave), tty: true}, "")
 	v := newView(p, "", lines, slave, slave)
 	o := runner.Options{Event: lines.event, Status: lines.load, Ended: lines.done}
-	v.follow(&o)
+	v.attach(&o)
 	return v, o
 }
 
 // The test shows the view in 80 columns, resizes the terminal to 200, and checks that the terminal is restored at the
 // end.
-func TestTheViewHasATerminal(t *testing.T) {
+func TestViewHandlesResizeAndKeysAndRestoresTerminal(t *testing.T) {
 	for _, noColour := range []string{"", "1"} {
 		t.Run("NO_COLOR="+noColour, func(t *testing.T) {
 			t.Setenv("TERM", "xterm-256color")
 			t.Setenv("NO_COLOR", noColour)
-			slave, master := terminal(t)
-			resize(t, master, 80, 24)
-			before, person := modes(t, slave), sit(master)
-			_, o := watched(t, slave)
+			slave, master := openPTY(t)
+			resizeTerminal(t, master, 80, 24)
+			before, person := terminalModes(t, slave), newTerminalUser(master)
+			_, o := newAttachedView(t, slave)
 
 			o.Event(run.Event{Type: run.Note, Text: "a log with \x1b]0;a title\a and \x1b[31mcolour"})
 			o.Status(workload.Progress{OK: 12, Checked: 12})
 			at := person.await(t, 0, "? help")
-			if strings.Contains(ansi.Strip(person.all()), "checked at the end") {
+			if strings.Contains(ansi.Strip(person.text()), "checked at the end") {
 				t.Error("24 lines show what only a large terminal has room for")
 			}
-			resize(t, master, 200, 60)
+			resizeTerminal(t, master, 200, 60)
 			// the kernel would send SIGWINCH only to the terminal's own session
 			_ = syscall.Kill(os.Getpid(), syscall.SIGWINCH)
 			person.await(t, at, "checked at the end")
 			fmt.Fprint(person, "h")
 			select {
 			case <-o.Heal:
-			case <-time.After(patience):
+			case <-time.After(waitTimeout):
 				t.Error("nobody was asked to heal")
 			}
 			fmt.Fprint(person, " ")
 			select {
 			case <-o.HoldPhase:
-			case <-time.After(patience):
+			case <-time.After(waitTimeout):
 				t.Error("nobody was asked to hold the phase")
 			}
 			o.Ended()
 
-			all := person.all()
-			at = person.await(t, max(strings.LastIndex(all, givesScreen), 0), "a log with")
-			all = person.all()[:at]
-			if strings.Count(all, takesScreen) != 1 || strings.Count(all, givesScreen) != 1 {
+			all := person.text()
+			at = person.await(t, max(strings.LastIndex(all, leaveAltScreen), 0), "a log with")
+			all = person.text()[:at]
+			if strings.Count(all, enterAltScreen) != 1 || strings.Count(all, leaveAltScreen) != 1 {
 				t.Errorf("the terminal was not taken and given back once: %q", all)
 			}
 			if strings.Contains(all, "a title\a") || strings.Contains(all, "\x1b[31mcolour") {
 				t.Error("a terminal would obey a log")
 			}
-			if got := colour.FindString(all); (got == "") != (noColour != "") {
+			if got := colourSequence.FindString(all); (got == "") != (noColour != "") {
 				t.Errorf("colours: %q", got)
 			}
-			if diff := cmp.Diff(before, modes(t, slave)); diff != "" {
+			if diff := cmp.Diff(before, terminalModes(t, slave)); diff != "" {
 				t.Errorf("the terminal works in another way now (-before +after):\n%s", diff)
 			}
 		})
@@ -175,11 +175,11 @@ func TestTheViewHasATerminal(t *testing.T) {
 }
 
 // The test does not read the view's output, so the terminal's buffer fills up. The run's callbacks must not block.
-func TestATerminalThatStandsStillHoldsNothingUp(t *testing.T) {
+func TestBlockedTerminalDoesNotBlockRun(t *testing.T) {
 	t.Setenv("TERM", "xterm-256color")
-	slave, master := terminal(t)
-	resize(t, master, 400, 100)
-	v, o := watched(t, slave)
+	slave, master := openPTY(t)
+	resizeTerminal(t, master, 400, 100)
+	v, o := newAttachedView(t, slave)
 	for i := range 2000 { // more output than the terminal buffers without a reader
 		o.Event(run.Event{Type: run.Note, Text: strings.Repeat(fmt.Sprint(i, " "), 100)})
 		o.Status(workload.Progress{OK: int64(i)})
@@ -191,27 +191,27 @@ func TestATerminalThatStandsStillHoldsNothingUp(t *testing.T) {
 		t.Error("the terminal took everything: this shows nothing")
 	default:
 	}
-	person := sit(master)
+	person := newTerminalUser(master)
 	o.Ended()
 	person.await(t, 0, "1999 1999")
 }
 
 // At a terminal, the key h must heal the active faults, and the key q must interrupt the run.
-func TestAPersonHealsAndEndsARun(t *testing.T) {
+func TestViewKeysHealFaultsAndInterruptRun(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := hostFootprint(t)
 	dir, file := writeScenario(t, shortScenario)
-	person, end := runAt(t, dir, "TERM=xterm", "run", file, "--out", "r", "--set", "timeline.faults[0].for=60s")
-	recorded(t, dir, run.FaultFired)
+	person, end := startOnTerminal(t, dir, "TERM=xterm", "run", file, "--out", "r", "--set", "timeline.faults[0].for=60s")
+	awaitRunEvent(t, dir, run.FaultFired)
 	fmt.Fprint(person, "h")
-	recorded(t, dir, run.FaultRemoved)
-	recorded(t, dir, run.FaultVerified)
+	awaitRunEvent(t, dir, run.FaultRemoved)
+	awaitRunEvent(t, dir, run.FaultVerified)
 	fmt.Fprint(person, "q")
 	if code := end(); code != exitInterrupted {
 		t.Errorf("exit %d, want %d", code, exitInterrupted)
 	}
-	_, after, _ := strings.Cut(person.all(), givesScreen)
+	_, after, _ := strings.Cut(person.text(), leaveAltScreen)
 	for _, want := range []string{"▼ f1 disk.delay", "healed manually", "again to abort", "INCONCLUSIVE"} {
 		if !strings.Contains(after, want) {
 			t.Errorf("%q is not in what stays on the terminal:\n%s", want, after)
@@ -223,14 +223,14 @@ func TestAPersonHealsAndEndsARun(t *testing.T) {
 }
 
 // awaitRunEvent waits until the run in the directory dir/r has recorded an event of the given type.
-func recorded(t *testing.T, dir string, what run.EventType) {
+func awaitRunEvent(t *testing.T, dir string, what run.EventType) {
 	t.Helper()
-	for late := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(20 * time.Millisecond) {
 		b, err := os.ReadFile(filepath.Join(dir, "r", run.EventsFile))
 		if bytes.Contains(b, []byte(`"type":"`+string(what)+`"`)) {
 			return
 		}
-		if time.Now().After(late) {
+		if time.Now().After(deadline) {
 			t.Fatalf("no event %s: %v", what, err)
 		}
 	}
@@ -238,14 +238,14 @@ func recorded(t *testing.T, dir string, what run.EventType) {
 
 // The test holds the fault phase for longer than planned. The fault must stay active, the next phase must start later,
 // and the metrics must cover the actual phases.
-func TestAPersonHoldsAPhase(t *testing.T) {
+func TestViewSpaceKeyHoldsPhase(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, shortScenario)
-	person, end := runAt(t, dir, "TERM=xterm", "run", file, "--out", "r")
-	recorded(t, dir, run.FaultFired)
+	person, end := startOnTerminal(t, dir, "TERM=xterm", "run", file, "--out", "r")
+	awaitRunEvent(t, dir, run.FaultFired)
 	fmt.Fprint(person, " ")
-	recorded(t, dir, run.PhaseHeld)
+	awaitRunEvent(t, dir, run.PhaseHeld)
 	const held = 3500 * time.Millisecond
 	<-time.After(held) // the phase was planned to last 2 s
 	fmt.Fprint(person, " ")
@@ -277,39 +277,39 @@ func TestAPersonHoldsAPhase(t *testing.T) {
 }
 
 // A run must print plain lines on a dumb terminal, and with --plain.
-func TestPlainLinesOnATerminal(t *testing.T) {
+func TestPlainOutputHasNoEscapeSequences(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	for _, tt := range []struct{ env, flag string }{{"TERM=dumb", "--plain=false"}, {"TERM=xterm", "--plain"}} {
 		dir, file := writeScenario(t, shortScenario)
-		person, end := runAt(t, dir, tt.env, "run", file, "--out", "r", tt.flag, "--set", "timeline.baseline=5m")
+		person, end := startOnTerminal(t, dir, tt.env, "run", file, "--out", "r", tt.flag, "--set", "timeline.baseline=5m")
 		person.await(t, 0, "── warmup\r\n")
 		fmt.Fprint(person, "\x03") // Ctrl-C
 		if code := end(); code != exitInterrupted {
-			t.Errorf("%s: exit %d, want %d:\n%s", tt.env, code, exitInterrupted, person.all())
+			t.Errorf("%s: exit %d, want %d:\n%s", tt.env, code, exitInterrupted, person.text())
 		}
-		if talk, _, _ := strings.Cut(person.all(), "! interrupted"); strings.Contains(talk, "\x1b") {
-			t.Errorf("%s %s: not only plain lines: %q", tt.env, tt.flag, talk)
+		if printed, _, _ := strings.Cut(person.text(), "! interrupted"); strings.Contains(printed, "\x1b") {
+			t.Errorf("%s %s: not only plain lines: %q", tt.env, tt.flag, printed)
 		}
 	}
 }
 
 // startOnTerminal starts the CLI on a new pseudo-terminal. end waits for the CLI to exit and returns its exit code.
-func runAt(t *testing.T, dir, env string, args ...string) (person *sitter, end func() int) {
+func startOnTerminal(t *testing.T, dir, env string, args ...string) (person *terminalUser, end func() int) {
 	t.Helper()
-	slave, master := terminal(t)
-	resize(t, master, 100, 30)
-	cmd := cli(t.Context(), dir, args...)
+	slave, master := openPTY(t)
+	resizeTerminal(t, master, 100, 30)
+	cmd := cliCommand(t.Context(), dir, args...)
 	cmd.Env = append(cmd.Environ(), "CI=", "NO_COLOR=", env)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = slave, slave, slave
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	person = sit(master)
+	person = newTerminalUser(master)
 	return person, func() int {
 		_ = cmd.Wait()
-		at := len(person.all())
+		at := len(person.text())
 		_, _ = io.WriteString(slave, "the end")
 		person.await(t, max(at-100, 0), "the end")
 		return cmd.ProcessState.ExitCode()

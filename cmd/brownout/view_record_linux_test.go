@@ -33,7 +33,7 @@ func TestRecordTheView(t *testing.T) {
 		t.Skip("BROWNOUT_RECORD names no file to write")
 	}
 	needs.Host(t, needs.Root)
-	l, err := load("quickstart", runOptions{}, 0)
+	l, err := loadScenario("quickstart", runOptions{}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,16 +64,16 @@ func TestRecordTheView(t *testing.T) {
 		t.Fatal(one.Err)
 	}
 	t.Logf("%s: %s", one.Result.Verdict, one.Result.Why)
-	if err := os.WriteFile(file, film(<-frames), 0o644); err != nil {
+	if err := os.WriteFile(file, animatedSVG(<-frames), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }
 
 // cssClasses maps the view's ANSI style codes to the CSS classes of the SVG.
-var classes = map[string]string{"1": "b", "2": "f", "31": "r", "32": "g", "33": "y", "36": "c"}
+var cssClasses = map[string]string{"1": "b", "2": "f", "31": "r", "32": "g", "33": "y", "36": "c"}
 
 // animatedSVG draws the frames side by side, and animates them by shifting one frame at a time into view.
-func film(frames []string) []byte {
+func animatedSVG(frames []string) []byte {
 	var b bytes.Buffer
 	width, height := recordWidth*cellWidth+16, recordHeight*cellHeight+16
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.0f %d" font-family="DejaVu Sans Mono,Menlo,Consolas,monospace" font-size="14">
@@ -104,7 +104,7 @@ func drawLine(b *bytes.Buffer, line string, y int) {
 		if i > 0 {
 			var code string
 			code, part, _ = strings.Cut(part, "m")
-			class = classes[code]
+			class = cssClasses[code]
 		}
 		text := strings.TrimLeft(part, " ")
 		x += len(part) - len(text)

@@ -5,13 +5,13 @@ import (
 	"sync"
 )
 
-// warned holds the warnings that this process has printed.
-var warned sync.Map
+// printedWarnings holds the warnings that this process has printed.
+var printedWarnings sync.Map
 
 // warnOnce prints each warning once, however often its scenario is loaded.
 func warnOnce(warnings []string) {
 	for _, w := range warnings {
-		if _, before := warned.LoadOrStore(w, true); !before {
+		if _, before := printedWarnings.LoadOrStore(w, true); !before {
 			fmt.Fprintln(stderr, "brownout: warning:", w)
 		}
 	}

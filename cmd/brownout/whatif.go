@@ -54,13 +54,13 @@ Exit code: 3 if the run found a violation, 4 if no resource has a share clearly 
 	f.BoolVar(&opt.details, "details", false, "print the measurements that verify each change")
 	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "print the experiment without starting anything")
 	return withOutput(cmd, "", func(ctx context.Context, o *output, args []string) error {
-		opt.given(cmd)
-		l, err := load(args[0], opt.runOptions, 0)
+		opt.noteFlags(cmd)
+		l, err := loadScenario(args[0], opt.runOptions, 0)
 		if err == nil {
-			return opt.experiment(ctx, o, l)
+			return opt.runExperiment(ctx, o, l)
 		}
-		dir, missing := run.Find(run.StoreDir, args[0])
-		if missing != nil || !run.Is(run.FS(dir)) {
+		dir, findErr := run.Find(run.StoreDir, args[0])
+		if findErr != nil || !run.Is(run.FS(dir)) {
 			return err
 		}
 		for _, name := range []string{"during", "for", "slice", "set", "target", "nodes", "seed", "out", "dry-run"} {
@@ -72,8 +72,8 @@ Exit code: 3 if the run found a violation, 4 if no resource has a share clearly 
 	})
 }
 
-// experiment runs the experiment on a scenario and prints its ranking, also after an interrupt.
-func (opt whatifOptions) experiment(ctx context.Context, o *output, l loaded) (err error) {
+// runExperiment runs the experiment on a scenario and prints its ranking, also after an interrupt.
+func (opt whatifOptions) runExperiment(ctx context.Context, o *output, l loadedScenario) (err error) {
 	if opt.Length <= 0 || opt.Length > time.Hour {
 		return &usageError{fmt.Errorf("--for %v: want more than 0, and at most 1h", opt.Length)}
 	}
@@ -94,13 +94,13 @@ func (opt whatifOptions) experiment(ctx context.Context, o *output, l loaded) (e
 	}
 	surviveClosedPipes() // a closed pipe must not kill the run
 	w := l.plan.WhatIf
-	fmt.Fprintln(o.talk, "whatif:", whatif.Outline(w))
+	fmt.Fprintln(o.diag, "whatif:", whatif.Outline(w))
 	dir, id := runDir(l.plan, opt.runOptions, false, 1)
 	live := newProgress(o, "")
 	outcome := runner.Run(ctx, runner.Options{
 		Plan: l.plan, Source: l.source, Dir: dir, ID: id, Store: run.StoreDir, Watch: true, NoStacks: true,
 		Locate: scenarios.Locate, Status: live.load, Ended: func() { live.hold(); live.release() },
-		Warn:  func(err error) { fmt.Fprintln(o.talk, "brownout:", quoteLog(err.Error())) },
+		Warn:  func(err error) { fmt.Fprintln(o.diag, "brownout:", quoteLog(err.Error())) },
 		Event: func(e run.Event) { live.event(whatif.Progress(w, e)) },
 	})
 	if outcome.Result.Schema == "" {
@@ -108,7 +108,7 @@ func (opt whatifOptions) experiment(ctx context.Context, o *output, l loaded) (e
 	}
 	shown := opt.showRanking(o, dir, true)
 	if outcome.Err == nil && outcome.Code == exitUnsupported {
-		return &silent{outcome.Code}
+		return &silentError{outcome.Code}
 	}
 	return cmp.Or(outcome.Err, shown)
 }
@@ -133,7 +133,7 @@ func (opt whatifOptions) showRanking(o *output, dir string, store bool) error {
 		err = errors.Join(err, printErr)
 	}
 	if err == nil && r.ExitCode != 0 {
-		return &silent{r.ExitCode}
+		return &silentError{r.ExitCode}
 	}
 	return err
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // minColumnWidth is the minimum width of a wrapped column.
-const narrowestColumn = 20
+const minColumnWidth = 20
 
 // columnGap matches the text that precedes a column: two or more spaces, or a ten-character heading and the spaces
 // after it.
@@ -25,7 +25,7 @@ func wrapRows(report string, width int) string {
 		}
 		indent := 0
 		for _, gap := range columnGap.FindAllStringIndex(row, -1) {
-			if column := utf8.RuneCountInString(row[:gap[1]]); column <= width-narrowestColumn {
+			if column := utf8.RuneCountInString(row[:gap[1]]); column <= width-minColumnWidth {
 				indent = column
 			}
 		}
