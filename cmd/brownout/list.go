@@ -18,7 +18,7 @@ import (
 
 // starterScenarios are the scenarios that "brownout list" shows by default on a terminal. They need no external
 // program.
-var starterScenarios0 = []string{
+var featuredScenarios = []string{
 	"quickstart", "slow-leader-disk", "slow-follower-disk", "kill-leader", "pause-leader", "partition-leader",
 	"net-delay-leader", "net-loss-leader", "cpu-quota-leader", "memory-limit-leader", "power-loss-all", "retry-storm",
 }
@@ -57,7 +57,7 @@ func listCommand() *cobra.Command {
 			return o.print(all)
 		}
 		if isTerminal(os.Stdout) && !everything && !bugs && tags == nil {
-			printStarters(o.out, all)
+			printFeaturedScenarios(o.out, all)
 			return nil
 		}
 		const nameWidth = 29
@@ -90,14 +90,14 @@ func filterByTags(all []scenarios.Entry, tags []string) ([]scenarios.Entry, erro
 	return all, nil
 }
 
-func printStarters(w io.Writer, all []scenarios.Entry) {
+func printFeaturedScenarios(w io.Writer, all []scenarios.Entry) {
 	for _, s := range all {
-		if slices.Contains(starterScenarios0, s.Name) {
+		if slices.Contains(featuredScenarios, s.Name) {
 			printHelpRow(w, 21, s.Name, s.Summary)
 		}
 	}
 	fmt.Fprintf(w, "\n%d more: brownout list --all, or --tag disk. To run one: sudo brownout run NAME\n",
-		len(all)-len(starterScenarios0))
+		len(all)-len(featuredScenarios))
 }
 
 // printBuiltin prints the YAML of a built-in scenario.

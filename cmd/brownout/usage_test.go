@@ -29,7 +29,7 @@ func TestSuggestedOverridesAndScenariosLoad(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	for _, name := range starterScenarios0 {
+	for _, name := range featuredScenarios {
 		if _, _, err := scenarios.Load(name, nil); err != nil {
 			t.Error(err)
 		}
