@@ -16,7 +16,7 @@ import (
 	"brownout/scenarios"
 )
 
-// starterScenarios are the scenarios that "brownout list" shows by default on a terminal. They need no external
+// featuredScenarios are the scenarios that "brownout list" shows by default on a terminal. They need no external
 // program.
 var featuredScenarios = []string{
 	"quickstart", "slow-leader-disk", "slow-follower-disk", "kill-leader", "pause-leader", "partition-leader",
