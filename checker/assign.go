@@ -10,34 +10,33 @@ import (
 	"brownout/internal/history"
 )
 
-// Where a value was written more than once, a read does not name its write. Which write each
-// read saw is then a question with few alternatives: those writes of the value that had been
-// called when the read returned, and that were not certainly overwritten when it was called.
-// With every question answered, each write can be given a value of its own, and each read
-// that of its write. Values are then unique, and blocks decide (blocks.go).
+// This file decides keys in which a value is written more than once, so that a read does not identify its write. For
+// each read, a query asks which write the read observed. A query has few alternatives: the writes of that value that
+// had been called when the read returned, and that were not certainly overwritten when the read was called. Once an
+// alternative is chosen for every query, each write can be given a unique value, and each read the value of its write.
+// The block engine (blocks.go) then decides the history.
 //
-// That is exact. If some answers make a history that is linearizable, the same order is a
-// linearization of the given one, in which the same values are read. If the given one has
-// a linearization, every read in it saw the state that certain writes made: these are among
-// the alternatives, and with them as answers the order is one of the history with unique
-// values. So the history is linearizable if and only if some answers make it so.
+// The method is exact. If some choices yield a linearizable history, the same order is a linearization of the original
+// history, in which the same values are read. Conversely, in a linearization of the original history every read
+// observes the state that particular writes produced. Those writes are among the alternatives, and if they are chosen,
+// the same order is a linearization of the history with unique values. So the history is linearizable if and only if
+// some choices make it so.
 //
-// Answers are not tried one after the other. Blocks name a few operations that contradict each
-// other ([blockEngine.cores]); whatever the other answers are, these operations contradict
-// each other as long as the answers about them are the same, so that combination is
-// forbidden for good. A [chooser] finds answers without any forbidden combination, or
-// that there are none left: then the history is not linearizable.
+// The choices are not enumerated. The block engine returns a few operations that contradict each other
+// ([blockEngine.cores]). These operations contradict each other as long as the choices for them stay the same, whatever
+// the other choices are, so that combination is forbidden permanently. A [choiceSolver] either finds choices that avoid
+// all forbidden combinations, or proves that none are left, in which case the history is not linearizable.
 //
-// The state that a swap or an append left is made of several writes: a base and what was
-// appended to it. There the alternatives are all ways to make what was found.
+// The state after a swap or an append consists of several writes: a base value and the elements appended to it. For a
+// read of such a state, the alternatives are all derivations of the observed value.
 //
-// A refused swap that only said what was not there (history.Op.Blind) is left out first. A
-// history that is not linearizable without it is not with it. Else the linearization that was
-// found tells at which times the state was another than the one that it expected; if there is
-// always one, it fits in. If not, this cannot decide.
+// A blind cas (history.Op.Blind) is a refused swap that did not return the value it found. Blind operations are left
+// out at first, since a history that is not linearizable without them is not linearizable with them. If a linearization
+// is found, it shows when the state differed from the value that each blind cas expected. If each blind cas overlaps
+// such a time, the history is linearizable. Otherwise this method cannot decide.
 
-// Bounds of what is tried: alternatives of one operation that found a list, and of all,
-// and the size of what was forbidden or learned, some 100 MB.
+// Limits of the assignment method: the derivations of one observed list, the alternatives of all queries, and the
+// literals in forbidden or learned clauses (about 100 MB).
 const (
 	maxWays         = 64
 	maxAlternatives = 1_000_000
@@ -47,24 +46,28 @@ const (
 // An assignment is the problem of matching each read to the write that it observed.
 type assignment struct {
 	piece piece
-	ops   []op // without refused swaps that did not say what they found; last, if the piece begins with a value, an invented write of it
+	// ops holds the segment's operations, except for blind ones. If the segment has an initial value, the last entry is
+	// a synthetic put of that value.
+	ops []op
+	// uniqueValues holds, for each of ops, the unique value that replaces the value it wrote.
 	names []*string
 
-	questions []int32     // operations
-	choices   chooser     // by question
-	made      [][][]int32 // by question: of each alternative, the writes that made it, from the base on
-	first     []int32     // by question: its first alternative in choices
-	at        []int32     // by operation: its question, or -1
+	questions []int32     // by query: the index in ops of the operation that the query is about
+	choices   chooser     // chooses one alternative for each query
+	made      [][][]int32 // by query and alternative: the writes that produce the value, base first
+	first     []int32     // by query: the solver's number for its first alternative
+	at        []int32     // by operation: the index of its query, or -1 if it has none
 }
 
-// assign looks for the questions in a piece. Not able: blocks are no use.
+// newAssignment lists the candidate writes of each read in a segment. applicable is false if the block engine cannot
+// decide the segment.
 func assign(p piece) (a *assignment, able bool) {
 	a = &assignment{piece: p}
 	return a, a.begin()
 }
 
-// decide tries answers until it is stopped; it can go on then. Unknown and not able: blocks cannot
-// decide this piece.
+// decide tries assignments until it has a verdict or stop returns true. After a stop, it can be called again to
+// continue. applicable is false, and the verdict is Unknown, if the block engine cannot decide this segment.
 func (a *assignment) decide(stop func() bool) (v Verdict, able bool) {
 	for {
 		ok, stopped := a.choices.choose(stop)
@@ -95,7 +98,8 @@ func (a *assignment) decide(stop func() bool) (v Verdict, able bool) {
 		for _, c := range e.clashes {
 			forbidden = append(forbidden, a.answers(c, nil))
 		}
-		for _, f := range forbidden { // only now, for that takes the answers back
+		// Forbid only after all combinations are collected, because forbid undoes the solver's current choices.
+		for _, f := range forbidden {
 			a.choices.forbid(f)
 		}
 	}
@@ -105,7 +109,8 @@ func (a *assignment) blind() bool {
 	return slices.ContainsFunc(a.piece.ops, func(o op) bool { return o.Blind })
 }
 
-// begin finds the questions and their alternatives. Not able: there are too many.
+// buildQueries creates the queries and their alternatives. applicable is false if there are too many alternatives, or
+// if an append has an empty value.
 func (a *assignment) begin() (able bool) {
 	p := a.piece
 	appends := false
@@ -146,11 +151,11 @@ func (a *assignment) begin() (able bool) {
 			return false
 		}
 		if len(ways) == 0 && o.completed() {
-			a.choices.forbid(nil) // no write can have made that
+			a.choices.forbid(nil) // an empty clause: no write can have produced the observed value
 			return true
 		}
 		if len(ways) == 0 {
-			continue // an unknown swap that cannot have taken place
+			continue // a swap with an unknown outcome that cannot have taken effect
 		}
 		a.at[i] = int32(len(a.questions))
 		a.questions = append(a.questions, int32(i))
@@ -160,7 +165,8 @@ func (a *assignment) begin() (able bool) {
 	return true
 }
 
-// answered returns the history with a value of its own for every write.
+// withUniqueValues returns the history in which every write has a unique value, and every read has the value of the
+// writes that are currently chosen for it.
 func (a *assignment) answered() *keyed {
 	k := &keyed{ops: make([]op, len(a.ops))}
 	room := make([]history.Op, len(a.ops))
@@ -198,7 +204,7 @@ func (a *assignment) answered() *keyed {
 	return k
 }
 
-// join is the value that some writes made.
+// joinValues concatenates the unique values of the given writes. It returns nil (absent) if there are none.
 func (a *assignment) join(made []int32) *string {
 	switch len(made) {
 	case 0:
@@ -214,8 +220,8 @@ func (a *assignment) join(made []int32) *string {
 	return &v
 }
 
-// answers are those on which a contradiction between some operations rests: about all but
-// those of which does not matter what they found.
+// chosenAlternatives returns the current choices on which the contradiction between the operations in core depends. It
+// skips queries that have only one alternative, and operations for which ignore returns true.
 func (a *assignment) answers(core map[int32]bool, without func(int32) bool) []int32 {
 	var out []int32
 	for i := range core {
@@ -229,16 +235,16 @@ func (a *assignment) answers(core map[int32]bool, without func(int32) bool) []in
 	return out
 }
 
-// makers index the writes that can have produced an observed value.
+// A writeIndex finds the writes that can have produced an observed value.
 type makers struct {
 	ops     []op
 	absent  bool               // the key was absent at the start
-	appends bool               // some operations append: no write is ruled out as overwritten
-	bases   map[string][]int32 // writes of whole values
-	deletes []int32            // that left the key absent
-	elems   map[string][]int32 // appends
-	long    []int              // lengths of elements
-	since   []int64            // by operation: what returned before that had been overwritten when it was called, see [overwritten]
+	appends bool               // set if some operations append; then no write is ruled out as overwritten
+	bases   map[string][]int32 // the writes that replace the whole value, by value
+	deletes []int32            // the deletes that leave the key absent
+	elems   map[string][]int32 // the appends, by appended element
+	long    []int              // the distinct lengths of the appended elements
+	since   []int64            // the result of [overwriteBounds]; nil if hasAppends is set
 }
 
 func newMakers(ops []op, absent, appends bool) *makers {
@@ -261,9 +267,9 @@ func newMakers(ops []op, absent, appends bool) *makers {
 	return f
 }
 
-// overwritten returns, for each operation that observed, the latest call of those that
-// returned before it was called and left, or found, another state than it found: whatever had
-// returned before that call was not what it saw.
+// overwriteBounds returns a time for each read: the read cannot have observed a write that returned before that time.
+// The time is the latest call among the operations that returned before the read was called, and that left or found a
+// different state than the read found.
 func overwritten(ops []op) []int64 {
 	var done, asked []int32
 	for i := range ops {
@@ -291,8 +297,8 @@ func overwritten(ops []op) []int64 {
 	return since
 }
 
-// ways returns all ways in which what operation i found can have been made, the likeliest
-// first. Not all: there are too many.
+// derivations returns every sequence of writes that can have produced the value that operation i found, the most likely
+// first. complete is false if there are too many.
 func (f *makers) ways(i int32, found *string) (ways [][]int32, all bool) {
 	z := &f.ops[i]
 	may := func(w int32) bool {
@@ -359,7 +365,8 @@ func (f *makers) ways(i int32, found *string) (ways [][]int32, all bool) {
 	return ways, true
 }
 
-// sort puts first what was there for the shortest time if z saw it: that leaves most room.
+// sortByLikelihood orders the derivations by how long the value must have lasted for z to observe it. The shortest
+// comes first, because it constrains the other operations least.
 func (f *makers) sort(z *op, ways [][]int32) {
 	lasted := func(made []int32) float64 {
 		if len(made) == 0 {
@@ -373,16 +380,15 @@ func (f *makers) sort(z *op, ways [][]int32) {
 	}
 }
 
-// fit reports whether every refused swap that did not say what it found has a moment in
-// which the state was another than it expected. Operations take effect, in the given order,
-// each at the latest call so far.
+// canPlaceBlindCAS reports whether every blind cas overlaps a moment at which the state differed from its expected
+// value. The other operations take effect in the given order, each at the latest call time up to that point.
 func (a *assignment) fit(ops []op, order []int32) bool {
 	type moment struct {
 		from  int64
 		state *string
 	}
 	p := a.piece
-	values := make([]*string, len(ops)) // as they were, not as they are named
+	values := make([]*string, len(ops)) // the original values, not the unique ones
 	n := 0
 	for i := range p.ops {
 		if !p.ops[i].Blind {

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/history"
 )
 
-// repeating are histories in which few values are written.
+// repeatedValueFamilies configure random histories that write only a few distinct values.
 var repeating = []struct {
 	name string
 	c    genConfig
@@ -19,7 +19,7 @@ var repeating = []struct {
 	{"appends that can be told apart", genConfig{ops: 10, clients: 4, keys: 1, span: 8, gap: 2, unknown: 0.15, appends: true, deletes: true, alphabet: []string{"1,", "2,", "3,", "4,", "5,", "6,"}}},
 }
 
-// blindfold leaves out what refused swaps found.
+// hideCASResults makes about half of the refused swaps blind: it removes the value that they found.
 func blindfold(rng *rand.Rand, ops []history.Op) {
 	for i := range ops {
 		if o := &ops[i]; o.Kind == history.CAS && o.Outcome == history.OK && !o.Swapped && !equal(o.Expect, o.Result) && rng.IntN(2) == 0 {
@@ -28,7 +28,7 @@ func blindfold(rng *rand.Rand, ops []history.Op) {
 	}
 }
 
-// TestAssignmentsAgreeWithPorcupine: histories whose values repeat, against plain porcupine.
+// The assignment method must give the same verdict as plain porcupine on histories whose values repeat.
 func TestAssignmentsAgreeWithPorcupine(t *testing.T) {
 	seed := newSeed(t)
 	never := func() bool { return false }
@@ -77,8 +77,8 @@ func TestAssignmentsAgreeWithPorcupine(t *testing.T) {
 	}
 }
 
-// TestAValueWrittenTwiceAmongManyClients: a client's retry makes such histories. With so many
-// operations at once a search does not end.
+// A client's retry can write a value twice. With this many concurrent operations porcupine's search does not finish, so
+// the block engine has to decide.
 func TestAValueWrittenTwiceAmongManyClients(t *testing.T) {
 	rng := rand.New(rand.NewPCG(newSeed(t), 41))
 	c := genConfig{ops: 300, clients: 30, keys: 1, span: 1000, gap: 20}
@@ -90,7 +90,7 @@ func TestAValueWrittenTwiceAmongManyClients(t *testing.T) {
 				written = append(written, i)
 			}
 		}
-		for range 1 + n%5 { // which is again what is found of either
+		for range 1 + n%5 { // make up to five values occur twice
 			again(ops, written[rng.IntN(len(written))], written[rng.IntN(len(written))])
 		}
 		if res := check(t, ops, Options{}); res.Verdict != OK || res.Engine != "blocks" {
@@ -103,7 +103,8 @@ func TestAValueWrittenTwiceAmongManyClients(t *testing.T) {
 	}
 }
 
-// again gives write j the value of write i, whoever found it.
+// duplicateValue replaces the value of write j with the value of write i, also in every operation that found or
+// expected it.
 func again(ops []history.Op, i, j int) {
 	from, to := *ops[j].Value, ops[i].Value
 	for n := range ops {
@@ -113,12 +114,12 @@ func again(ops []history.Op, i, j int) {
 			}
 		}
 		if o := &ops[n]; o.Kind == history.CAS && !o.Swapped && o.Outcome == history.OK && equal(o.Expect, o.Result) {
-			o.Expect = ptr("another") // it was refused because these were two
+			o.Expect = ptr("another") // the swap was refused, so the values must still differ
 		}
 	}
 }
 
-// TestListsAgreeWithPorcupine: keys to which clients only append, few elements.
+// The histories have only appends and reads, with few distinct elements.
 func TestListsAgreeWithPorcupine(t *testing.T) {
 	rng := rand.New(rand.NewPCG(newSeed(t), 51))
 	verdicts := map[Verdict]int{}
@@ -144,7 +145,7 @@ func TestListsAgreeWithPorcupine(t *testing.T) {
 		if got != OK {
 			continue
 		}
-		for _, q := range cut(p.ops, 2) { // those begin with a list
+		for _, q := range cut(p.ops, 2) { // these segments can start from a non-empty list
 			if v := list(q); v != OK {
 				t.Fatalf("a part of it is %s, from %s\n%s", v, show(q.init), dump(ops))
 			}

@@ -18,13 +18,13 @@ import (
 	"brownout/internal/history"
 )
 
-// million is the history that the goals are about.
+// millionOpsConfig configures the history that the performance goals refer to: a million operations on one key.
 func million(clients int, unknown float64) genConfig {
 	return genConfig{ops: 1_000_000, clients: clients, keys: 1, span: 1000, gap: 1000, unknown: unknown}
 }
 
-// BenchmarkCheck judges histories that are in memory: right ones, and one with a
-// stale read, which is explained too.
+// BenchmarkCheck checks histories that are already in memory. All are linearizable, except one with a stale read, whose
+// time includes the explanation.
 func BenchmarkCheck(b *testing.B) {
 	huge := million(50, 0.05)
 	huge.ops *= 10
@@ -52,7 +52,7 @@ func BenchmarkCheck(b *testing.B) {
 			var cpu time.Duration
 			named := 0
 			for b.Loop() {
-				runtime.GC() // what one check leaves behind is not the next one's work
+				runtime.GC() // do not charge the previous check's garbage to this one
 				before := cpuTime()
 				res, err := Check(context.Background(), ops, Options{Workers: 1})
 				if err != nil || res.Verdict != want {
@@ -63,7 +63,7 @@ func BenchmarkCheck(b *testing.B) {
 					named = len(res.Conflicts[0].Ops)
 				}
 			}
-			// Of the whole process, so with the garbage collector.
+			// The CPU time is that of the whole process, so it includes garbage collection.
 			b.ReportMetric(float64(cpu.Milliseconds())/float64(b.N), "cpu-ms")
 			b.ReportMetric(float64(most()-base)/1e6, "MB-more")
 			b.ReportMetric(float64(named), "ops-named")
@@ -72,8 +72,8 @@ func BenchmarkCheck(b *testing.B) {
 	}
 }
 
-// recorded generates a history in which the bug shows, in the order of returns, as
-// recorders write it.
+// generateRecorded generates a history in which the bug, if any, causes a violation. The operations are sorted by
+// return time, as recorders write them.
 func recorded(b *testing.B, c genConfig, bg bug) []history.Op {
 	if free := memAvailable(); free < int64(c.ops)*800 {
 		b.Skipf("%d operations take some %d MB, and %d are free", c.ops, c.ops*800>>20, free>>20)
@@ -95,7 +95,7 @@ func recorded(b *testing.B, c genConfig, bg bug) []history.Op {
 	return nil
 }
 
-// watchHeap looks at the heap now and then, and returns the most that was seen when asked.
+// watchHeap samples the heap size every 20 ms. The returned function stops the sampling and returns the peak in bytes.
 func watchHeap(b *testing.B) (most func() int64) {
 	stop, done := make(chan struct{}), make(chan int64)
 	go func() {
@@ -132,7 +132,7 @@ func memAvailable() int64 {
 	return int64(i.Freeram+i.Bufferram) * int64(i.Unit)
 }
 
-// BenchmarkCheckFiles reads a history of a million operations and judges it.
+// BenchmarkCheckFiles parses and checks a history of a million operations, in both file formats.
 func BenchmarkCheckFiles(b *testing.B) {
 	ops := recorded(b, million(50, 0.05), noBug)
 	var lines, spool bytes.Buffer

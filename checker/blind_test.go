@@ -7,8 +7,8 @@ import (
 	"brownout/internal/history"
 )
 
-// A cas that only says that it found something else is judged exactly: the
-// search without any of the reductions is the judge.
+// A blind cas only reports that it did not find the expected value. Check must give the same verdict for such histories
+// as the search without any reductions.
 func TestBlindCASAgreesWithTheSearch(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
@@ -30,7 +30,7 @@ func TestBlindCASAgreesWithTheSearch(t *testing.T) {
 	}
 }
 
-// blindHistory makes a few operations on one key, many of them unlikely.
+// blindHistory generates a few operations on one key with random results, so that many histories are not linearizable.
 func blindHistory(rng *rand.Rand) []history.Op {
 	unique := rng.IntN(2) == 0
 	value := func(i int) *string {

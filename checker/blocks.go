@@ -9,76 +9,75 @@ import (
 	"brownout/internal/history"
 )
 
-// The block engine decides a key whose values are unique, exactly and in
-// O(n log n), whatever the number of clients and of unknown outcomes.
+// The block engine decides a key whose written values are unique. It is exact and takes O(n log n) time, regardless of
+// the number of clients and of unknown outcomes.
 //
-// A version is a state of the key: the absent value, what a put or a delete
-// wrote, or what a swap or an append made of the version before it. As values
-// are unique, a read names its version, and a swap or an append its
-// predecessor. Versions linked that way make a chain, and a chain is a block: in any
-// linearization its versions follow each other with no other write between, for
-// each must last until the next is made of it. With f the earliest return and s
-// the latest call of a block's operations, A must precede B if and only if
-// f(A) < s(B). The key is linearizable if and only if
+// A version is a state of the key: the initial absent value, the value of a put or a delete, or the result of applying
+// a swap or an append to the previous version. Because values are unique, a read identifies its version, and a swap or
+// an append identifies its predecessor. Versions that are linked in this way form a chain. A chain with its operations
+// is called a block: in any linearization its versions follow each other with no other write in between, because each
+// version must last until its successor is derived from it. Let f be the earliest return (minReturn) and s the latest
+// call (maxCall) of a block's operations. Block A must precede block B if and only if f(A) < s(B). The key is
+// linearizable if and only if all of the following hold:
 //
-//   - every value found was written, no version is made twice or has two
-//     successors, and every chain begins with a put, a delete or the absent value;
-//   - along each chain, no operation returned before one of an earlier version was called;
-//   - no two blocks must each precede the other.
+//   - Every observed value was written, no version is produced twice or has two successors, and every chain begins with
+//     a put, a delete or the absent value.
+//   - Along each chain, no operation returned before an operation of an earlier version was called.
+//   - No two blocks must each precede the other. Such a pair is called a collision.
 //
-// Then the blocks in the order of f+s are a linearization: A before B means
-// f(A) < s(B) and not f(B) < s(A), so f+s of A is less than that of B. (Zones of
-// Gibbons and Korach, SIAM J. Comput. 26, 1997, and of Golab, Li and Shah, PODC
-// 2011, with chains of read-modify-writes in place of single writes.)
+// Sorting the blocks by f+s then gives a linearization: if A must precede B, then f(A) < s(B) and not f(B) < s(A), so
+// f+s is smaller for A than for B. (Blocks are the zones of Gibbons and Korach, SIAM J. Comput. 26, 1997, and of Golab,
+// Li and Shah, PODC 2011, with chains of read-modify-writes in place of single writes.)
 //
-// A write of unknown outcome that nobody observed may be left out: if it took
-// effect in some linearization, nothing that depends on the state came between it
-// and the next put, so leaving it out changes no answer. One that was observed
-// did take effect, and its own return says nothing. Observed is what a completed
-// operation found, what an effective swap expected, and what either is made of.
+// A write with an unknown outcome that was never observed can be dropped. If it took effect in some linearization, no
+// operation that depends on the state came between it and the next put, so dropping it changes no result. If such a
+// write was observed, it did take effect, but its own return time is no constraint. A version counts as observed if a
+// completed operation found it, if a swap that took effect expected it, or if an observed version is derived from it.
 //
-// A refused swap that does not say what it found, a delete that leaves no
-// tombstone, a value that is written twice or can be taken apart in two ways:
-// such keys are not for this engine.
+// The engine cannot decide a key that has a blind cas (a refused swap that did not return the value it found), a delete
+// without a tombstone, a value that is written twice, or a value that can be parsed into writes in two ways.
 
-// A ruling is the block engine's result for one key.
+// A blockResult is the block engine's result for one key.
 type ruling struct {
-	verdict Verdict // Unknown: not for this engine
-	why     string  // of Unknown and Illegal
-	core    []op    // of Illegal: operations that are illegal by themselves, see [blockEngine.core]
-	whole   []op    // of Illegal: these with all that their versions are made of, if that is not too much
-	around  []op    // of Illegal: the first contradictions with all that they are made of; nil if that is too much
-	more    int     // of Illegal: contradictions that are not in around
-	dropped int     // unknown writes that were left out
-	bounded int     // unknown writes that took effect
-	order   []int32 // of OK, if asked for: operations in an order that is a linearization
+	verdict Verdict // Unknown if the block engine cannot decide the key
+	why     string  // the reason for an Unknown or Illegal verdict
+	core    []op    // if Illegal: operations that are not linearizable by themselves, see [blockEngine.buildCore]
+	whole   []op    // if Illegal: core plus the writes that its versions derive from, up to a size limit
+	around  []op    // if Illegal: the first contradictions and the writes they derive from; nil if too many
+	more    int     // if Illegal: the number of contradictions that relevantOps leaves out
+	dropped int     // the number of writes with an unknown outcome that were left out
+	bounded int     // the number of writes with an unknown outcome that took effect
+	order   []int32 // if OK and requested: the indexes of the operations in linearization order
 }
 
-// A kept is a version of a key; number 0 is the absent value at the start.
+// A versionNode is one version (state) of a key in the block engine. Version 0 is the initial absent value.
 type kept struct {
-	writer     int32 // the operation that made it; -1 for version 0
-	pred, succ int32 // versions; 0 for none, as version 0 has no predecessor and is no successor
-	linked     bool  // pred counts: the writer is a swap or an append
-	effective  bool  // it existed
+	writer int32 // the index of the operation that wrote the version; -1 for version 0
+	// pred and succ are the previous and the next version in the chain. pred is valid only if linked is set. succ is 0
+	// if there is no successor, since version 0 never follows another version.
+	pred, succ int32
+	linked     bool // set once pred is known; the writer is then a swap or an append
+	effective  bool // set if the version certainly existed
 	visited    bool
-	least      int32 // reader with the earliest return; -1 for none
-	latest     int32 // reader with the latest call
+	least      int32 // the index of the reader with the earliest return, or -1 if there is no reader
+	latest     int32 // the index of the reader with the latest call, or -1 if there is no reader
 }
 
-// A fact packs the fields of an operation that the engine needs, for cache locality on histories of millions.
+// A packedOp holds the fields of an operation that the block engine needs. It is compact, for cache locality on
+// histories with millions of operations.
 type fact struct {
 	call, ret int64
-	wrote     int32 // version, if it writes
-	found     int32 // version, if it observes
+	wrote     int32 // the version that the operation wrote; valid if writes is set
+	found     int32 // the version that the operation found; valid if observes is set
 	writes    bool
 	observes  bool
 	swapped   bool
-	denied    bool // a swap that did not do what it says it found
+	denied    bool // set for a cas that swapped on a mismatch, or did not swap on a match
 	appends   bool
-	unknown   bool // its outcome
+	unknown   bool // set if the outcome is unknown
 }
 
-// version is the one that it wrote, else the one that it read.
+// version returns the version that the operation wrote or, if it does not write, the version that it read.
 func (f *fact) version() int32 {
 	if f.writes {
 		return f.wrote
@@ -86,32 +85,35 @@ func (f *fact) version() int32 {
 	return f.found
 }
 
+// A blockEngine holds the state of the block algorithm for one key. Operations are identified by their index in ops,
+// and versions by their index in versions.
 type blockEngine struct {
 	ops      []op
 	facts    []fact
-	ids      *table // version by the value that was written; of an append, by its element
+	ids      *table // maps each written value or appended element to its version
 	versions []kept
-	words    *words           // only if there are appends
-	leads    [256]bool        // first bytes of appended elements
-	made     map[string]int32 // version by a whole value that was found, if there are appends
-	work     []int32          // versions found to exist, whose predecessors are to be looked at
-	hits     []int32          // operations of collisions so far
+	words    *words           // parses observed values; nil unless the key has appends
+	leads    [256]bool        // marks the first byte of each appended element
+	made     map[string]int32 // caches the version of each observed value, if the key has appends
+	work     []int32          // versions known to exist, whose predecessors are still to be examined
+	hits     []int32          // the operations involved in the collisions found so far
 	collided int
-	told     map[int32]bool // blocks that collided, by the operation that returned first
-	asking   int32          // the operation whose value is being taken apart
-	linker   []int32        // by version, if there are appends: the operation whose value told what it was made of
-	next     []int32        // by version: one that is made of it; see witnesses
+	told     map[int32]bool // blocks that are part of a collision, keyed by their minReturnOp
+	asking   int32          // the operation whose value is being parsed
+	linker   []int32        // by version, if the key has appends: the operation whose value revealed pred
+	next     []int32        // by version: a version derived from it; built on demand by witnesses
 	bad      *ruling
 
-	// For who wants to know all contradictions, and not how to tell the first one:
+	// If collectAll is set, the engine collects contradictions in the fields below instead of building a counterexample
+	// for the first one.
 	every   bool
-	cores   []map[int32]bool // of each, the operations that contradict each other
-	clashes []map[int32]bool // likewise, where it matters of each what it found
-	other   map[string]int32 // by a value with an element that was found elsewhere, who found it there
+	cores   []map[int32]bool // for each contradiction, the set of operations involved
+	clashes []map[int32]bool // like cores, but the value that each operation found is always relevant
+	other   map[string]int32 // by value with a misplaced element: the operation that found the element elsewhere
 }
 
-// register gives every write its version and finds the version of every value that
-// was read, or says why the engine cannot judge the operations.
+// registerVersions assigns a version to every write and looks up the version of every value that was read. It returns a
+// reason if the engine cannot decide the key, and "" otherwise.
 func (e *blockEngine) register(writes int, appends, blind bool) (why string) {
 	if blind {
 		return "a refused swap did not say what it found"
@@ -158,7 +160,7 @@ func (e *blockEngine) register(writes int, appends, blind bool) (why string) {
 				if f.wrote == 0 {
 					return "a value is written twice"
 				}
-				// A put and a delete that was acknowledged made its version in any case.
+				// An acknowledged put or delete certainly created its version, even if no read observed it.
 				resets := o.Kind == history.Put || o.Kind == history.Delete
 				e.versions = append(e.versions, kept{writer: int32(from + i), effective: resets && o.completed(), least: -1, latest: -1})
 			}
@@ -202,20 +204,21 @@ func (e *blockEngine) register(writes int, appends, blind bool) (why string) {
 	return ""
 }
 
-// An unseen is an operation that found what no operation before it in the history wrote.
+// A deferredLookup is a read whose version is looked up after all writes are registered. Either the write comes later
+// in the history, or the value may contain appended elements.
 type unseen struct {
 	op   int32
 	hash uint64
 }
 
-// Not a version.
+// These negative numbers take the place of a version if a value has none.
 const (
-	stranger  = -1 // nobody wrote it
-	ambiguous = -2 // it can be taken apart in two ways
-	twice     = -3 // an element is in two places
+	stranger  = -1 // no operation wrote the value
+	ambiguous = -2 // the value can be parsed into writes in two ways
+	twice     = -3 // an appended element was also observed after a different predecessor
 )
 
-// version returns that of a value that was found or expected.
+// versionOf returns the version of a value that was found or expected, or one of the negative constants above.
 func (e *blockEngine) version(v *string) int32 {
 	if v == nil {
 		return 0
@@ -243,8 +246,8 @@ func (e *blockEngine) mayHoldElement(v string) bool {
 	return false
 }
 
-// assemble finds the version of a value that may hold appended elements: a base
-// and one append after the other, each of which made a version.
+// parseVersion returns the version of a value that may consist of a base and appended elements. It links the version of
+// each append to its predecessor.
 func (e *blockEngine) assemble(v string) int32 {
 	p := e.words.parse(&v)
 	switch {
@@ -276,7 +279,7 @@ func (e *blockEngine) assemble(v string) int32 {
 	return at
 }
 
-// decide judges a key. With order it also returns a linearization.
+// decideByBlocks decides a key with the block engine. If order is set, an OK result includes a linearization.
 func decide(k *keyed, order bool) ruling { return (&blockEngine{ops: k.ops}).decide(k, order) }
 
 func (e *blockEngine) decide(k *keyed, order bool) ruling {
@@ -315,7 +318,8 @@ func (e *blockEngine) decide(k *keyed, order bool) ruling {
 	return r
 }
 
-// illegal ends the engine with a contradiction between operations.
+// recordContradiction marks the key as illegal because the given operations contradict each other. Only the first
+// contradiction is kept, unless collectAll is set.
 func (e *blockEngine) illegal(why string, is ...int32) {
 	if e.every {
 		e.cores = append(e.cores, e.closure(is, 0))
@@ -328,12 +332,13 @@ func (e *blockEngine) illegal(why string, is ...int32) {
 	}
 }
 
-// unfit ends the engine without an answer, whatever it held for illegal so far.
+// giveUp sets the verdict to Unknown. It overrides any contradiction found so far.
 func (e *blockEngine) unfit(why string) {
 	e.bad = &ruling{verdict: Unknown, why: why}
 }
 
-// observe takes all that completed operations found.
+// applyObservations processes the values that completed operations found. It marks their versions as effective, links
+// each successful swap to its predecessor, and records each version's first and last reader.
 func (e *blockEngine) observe() {
 	for i := range e.facts {
 		f := &e.facts[i]
@@ -346,7 +351,7 @@ func (e *blockEngine) observe() {
 			e.unfit("a value can be taken apart in two ways")
 			return
 		case v < 0 && e.bad == nil:
-			// Go on: what is ambiguous makes even this uncertain.
+			// Keep scanning after this violation: an ambiguous value later on turns the verdict into Unknown.
 			if e.every {
 				e.bad = &ruling{verdict: Illegal, why: "found an element in two places"}
 				e.clashes = append(e.clashes, map[int32]bool{int32(i): true, e.other[*e.ops[i].Result]: true})
@@ -379,6 +384,7 @@ func (e *blockEngine) observe() {
 	}
 }
 
+// markEffective records that version v existed, and queues it so that linkVersions examines its predecessor.
 func (e *blockEngine) exists(v int32) {
 	if x := &e.versions[v]; !x.effective {
 		x.effective = true
@@ -386,7 +392,8 @@ func (e *blockEngine) exists(v int32) {
 	}
 }
 
-// link finds what else must have existed: what versions that did were made of.
+// linkVersions marks the predecessors of all effective versions as effective too, and then sets each version's
+// successor.
 func (e *blockEngine) link() {
 	e.next = nil
 	for len(e.work) > 0 {
@@ -405,7 +412,7 @@ func (e *blockEngine) link() {
 				e.clashes = append(e.clashes, e.closure(append(e.witnesses(v), e.other[*o.Expect]), 0))
 				e.bad = &ruling{verdict: Illegal, why: "expected an element in two places"}
 				return
-			case p < 0: // it cannot have swapped, and yet its value was seen
+			case p < 0: // the swap expected an impossible value, yet its new value was observed
 				e.illegal("found what a swap cannot have written", e.witnesses(v)...)
 				return
 			}
@@ -416,7 +423,7 @@ func (e *blockEngine) link() {
 			e.exists(x.pred)
 		}
 	}
-	e.next = nil // there are more now
+	e.next = nil // invalidate the cache, since more versions are linked by this point
 	for v := 1; v < len(e.versions); v++ {
 		x := &e.versions[v]
 		if !x.effective || !x.linked {
@@ -438,9 +445,8 @@ func (e *blockEngine) link() {
 	}
 }
 
-// witnesses are the operations that show that a version existed: its writer and a reader
-// of it, or who made something of it. Who shows that the latter took effect, [blockEngine.closure]
-// asks next.
+// witnesses returns the operations that prove that version v existed: its writer, plus a reader of v or the writer of a
+// version derived from v. [blockEngine.closure] adds the proof that the latter write took effect.
 func (e *blockEngine) witnesses(v int32) []int32 {
 	x := &e.versions[v]
 	out := []int32{}
@@ -461,24 +467,25 @@ func (e *blockEngine) witnesses(v int32) []int32 {
 			}
 		}
 	}
-	if u := e.next[v]; u != 0 { // an unknown write or an append: something was made of it
+	if u := e.next[v]; u != 0 { // a successor proves that an unknown write or an append took effect
 		out = append(out, e.versions[u].writer)
 	}
 	return out
 }
 
-// ever is before all times.
+// minTime is earlier than every timestamp.
 const ever = int64(math.MinInt64)
 
-// A span is a block: its first version, f and s and the operations that have them.
+// A blockSpan summarizes a block: its first version, the earliest return and the latest call of its operations, and the
+// two operations that have those times.
 type span struct {
-	root     int32 // -1: an append that nobody saw, which is a block of its own
+	root     int32 // the first version, or -1 for an unobserved append, which forms its own block
 	f, s     int64
 	fOp, sOp int32
 }
 
-// chains checks the versions of each chain against each other, and returns the blocks:
-// the chains that do not contradict themselves.
+// buildBlocks checks the order of the operations along each chain, and returns a block for each chain that has no
+// internal contradiction.
 func (e *blockEngine) chains() []span {
 	n := 0
 	for root := range e.versions {
@@ -492,8 +499,8 @@ chains:
 		x := &e.versions[root]
 		switch {
 		case !x.effective:
-			// An acknowledged append that nobody saw took effect at the end of some
-			// block, where what follows is a put: it stands alone.
+			// An acknowledged append that was never observed took effect at the end of some block, just before a put.
+			// It forms a block of its own.
 			if f := &e.facts[x.writer]; f.appends && !f.unknown {
 				out = append(out, span{-1, f.ret, f.call, x.writer, x.writer})
 			}
@@ -529,7 +536,7 @@ chains:
 			}
 			v = x.succ
 		}
-		if b.sOp >= 0 { // who touched the absent value at the start, if anybody
+		if b.sOp >= 0 { // skip the initial version if no operation observed it
 			out = append(out, b)
 		}
 	}
@@ -542,10 +549,11 @@ chains:
 	return out
 }
 
-// breaks notes that i, of version v, returned before by was called, of what v was made of or
-// of its write. The other chains are looked at, too, to tell the best.
+// recordChainViolation records that operation i of version v returned before operation earlier was called, although
+// earlier wrote v or belongs to a predecessor of v. The caller goes on to the other chains, so that the clearest
+// conflict can be reported.
 func (e *blockEngine) breaks(v, i, by int32) {
-	for u := v; u != 0; u = e.versions[u].succ { // not looked at, but no circle
+	for u := v; u != 0; u = e.versions[u].succ { // so that the rest of the chain is not taken for a cycle
 		e.versions[u].visited = true
 	}
 	e.collided++
@@ -556,7 +564,7 @@ func (e *blockEngine) breaks(v, i, by int32) {
 	}
 }
 
-// cover takes in the earliest return and the latest call of some more operations.
+// extend updates the block's earliest return with operation first, and its latest call with operation last.
 func (b *span) cover(first, last *fact, fOp, sOp int32) {
 	if first.ret < b.f {
 		b.f = first.ret
@@ -568,9 +576,11 @@ func (b *span) cover(first, last *fact, fOp, sOp int32) {
 	}
 }
 
-// path are the writers of the versions from that of an operation to v.
+// writersFromOp returns the writers of the versions from the version of operation from up to version v.
 func (e *blockEngine) path(from, v int32) []int32 { return e.ancestry(e.facts[from].version(), v) }
 
+// writersBetween returns the writers of version v and of its predecessors, back to version start or to the beginning of
+// the chain.
 func (e *blockEngine) ancestry(start, v int32) (out []int32) {
 	for {
 		if w := e.versions[v].writer; w >= 0 {
@@ -583,6 +593,7 @@ func (e *blockEngine) ancestry(start, v int32) (out []int32) {
 	}
 }
 
+// cycleWitnesses returns the witnesses of version v and of its predecessors, which form a cycle.
 func (e *blockEngine) circle(v int32) (out []int32) {
 	for seen := map[int32]bool{}; !seen[v]; v = e.versions[v].pred {
 		seen[v] = true
@@ -594,7 +605,8 @@ func (e *blockEngine) circle(v int32) (out []int32) {
 	return out
 }
 
-// collide looks for two blocks that must each precede the other.
+// findCollisions looks for pairs of blocks that must each precede the other. A forward block is one whose earliest
+// return is before its latest call.
 func (e *blockEngine) collide(blocks []span) {
 	forward := make([]span, 0, len(blocks))
 	for _, b := range blocks {
@@ -605,7 +617,7 @@ func (e *blockEngine) collide(blocks []span) {
 	slices.SortFunc(forward, func(a, b span) int { return cmp.Or(cmp.Compare(a.f, b.f), cmp.Compare(a.s, b.s)) })
 	e.told = map[int32]bool{}
 	defer e.tell()
-	longest := 0 // of those so far, the one that lasts longest
+	longest := 0 // the index of the forward block with the latest call so far
 	for i := 1; i < len(forward); i++ {
 		a, b := forward[longest], forward[i]
 		if b.f < a.s {
@@ -620,7 +632,8 @@ func (e *blockEngine) collide(blocks []span) {
 		if b.f < b.s {
 			continue
 		}
-		// The last forward block that must precede it, near that of the block before.
+		// Find the last forward block that must precede b. Start from the result for the previous block, which is
+		// usually close.
 		low, high := near, near
 		for step := 1; low > 0 && forward[low-1].f >= b.s; step *= 2 {
 			low = max(low-step, 0)
@@ -637,11 +650,11 @@ func (e *blockEngine) collide(blocks []span) {
 	}
 }
 
-// maxCollisions is how many collisions are looked at to find the one that is best to tell.
+// maxCollisions limits the collisions that are examined to find the clearest one to report.
 const maxCollisions = 32
 
-// order returns a linearization: the blocks by the middle of f and s, in each
-// the versions of its chain, and of each its write and then its reads by call.
+// linearization returns the operations in a valid order. Blocks are sorted by the midpoint of minReturn and maxCall.
+// Within a block, the versions follow the chain. Each version's write comes first, followed by its reads in call order.
 func (e *blockEngine) order(blocks []span) []int32 {
 	readers := make([][]int32, len(e.versions))
 	for i := range e.facts {
@@ -651,7 +664,7 @@ func (e *blockEngine) order(blocks []span) []int32 {
 	}
 	slices.SortStableFunc(blocks, func(a, b span) int {
 		if (a.root == 0) != (b.root == 0) {
-			return cmp.Compare(min(uint32(a.root), 1), min(uint32(b.root), 1)) // version 0 is first
+			return cmp.Compare(min(uint32(a.root), 1), min(uint32(b.root), 1)) // version 0 comes first
 		}
 		ah, al := sum(a.f, a.s)
 		bh, bl := sum(b.f, b.s)
@@ -679,7 +692,7 @@ func (e *blockEngine) order(blocks []span) []int32 {
 	return out
 }
 
-// sum adds two times without overflow, as a number of two words that compares.
+// addTimes returns a+b as a 128-bit number, so that the sum cannot overflow. Compare results by hi, then by lo.
 func sum(a, b int64) (hi int64, lo uint64) {
 	l, carry := bits.Add64(uint64(a), uint64(b), 0)
 	return a>>63 + b>>63 + int64(carry), l

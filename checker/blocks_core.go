@@ -7,7 +7,7 @@ import (
 	"brownout/internal/history"
 )
 
-// tell ends the engine with the collisions that were found.
+// finishCollisions adds the operations of the recorded collisions to the engine's result.
 func (e *blockEngine) tell() {
 	if e.collided == 0 {
 		return
@@ -18,9 +18,9 @@ func (e *blockEngine) tell() {
 	}
 }
 
+// recordCollision records that blocks a and b must each precede the other.
 func (e *blockEngine) collision(a, b span) {
-	// One wrong read makes its block collide with all that it reaches over: that
-	// is one contradiction, not many.
+	// A single wrong read makes its block collide with every block that it spans. Count that as one contradiction.
 	known := e.told[a.fOp] || e.told[b.fOp]
 	e.told[a.fOp] = true
 	e.told[b.fOp] = true
@@ -43,7 +43,7 @@ func (e *blockEngine) collision(a, b span) {
 		}
 		first, last := e.stretch(x.root, ends)
 		is = append(is, ends...)
-		if x.root == 0 { // it begins before everything, whoever was first to look
+		if x.root == 0 { // version 0 exists before any operation, so include the chain from its start
 			is = append(is, e.ancestry(0, e.facts[last].version())...)
 			continue
 		}
@@ -53,7 +53,8 @@ func (e *blockEngine) collision(a, b span) {
 	e.illegal("two versions would each have to precede the other", is...)
 }
 
-// stretch says which of a chain's operations is of its earliest, and which of its latest version.
+// orderByVersion takes one or two operations of the chain that starts at root, and returns them in the order of their
+// versions.
 func (e *blockEngine) stretch(root int32, is []int32) (first, last int32) {
 	if len(is) == 1 {
 		return is[0], is[0]
@@ -71,21 +72,22 @@ func (e *blockEngine) stretch(root int32, is []int32) (first, last int32) {
 	}
 }
 
-// strange returns a read of a value that no operation wrote, and the writes that could be parts of that value.
+// unwrittenValueCore returns operation i, which found a value that no operation wrote, and the writes that could be
+// parts of that value.
 func (e *blockEngine) strange(i int32) []op {
 	if e.words == nil {
 		return e.pick([]int32{i})
 	}
 	is, other := e.makers(i)
-	if other >= 0 { // who found an element of it in another place: that is what contradicts
+	if other >= 0 { // the contradiction is that other found one of the elements in a different position
 		more, _ := e.makers(other)
 		is = append(is, more...)
 	}
 	return unique(e.pick(is))
 }
 
-// makers are an operation and those that wrote the words of what it found; other is one that found
-// one of them elsewhere, or -1.
+// writersOfFoundValue returns operation i and the writers of the parts of the value that it found or expected. other is
+// an operation that found one of those parts after a different predecessor, or -1.
 func (e *blockEngine) makers(i int32) (is []int32, other int32) {
 	is = []int32{i}
 	other = -1
@@ -117,15 +119,14 @@ func (e *blockEngine) pick(is []int32) (out []op) {
 	return out
 }
 
-// Bounds of what is told of a contradiction: operations of a counterexample, and
-// of what it is looked for in.
+// Limits on the number of operations in a counterexample, and in the set that is searched for one.
 const (
 	maxWhole  = 200
 	maxAround = 20_000
 )
 
-// relaxed reports whether operation i of a core says nothing there of the version that it was
-// made of: that is not in it.
+// lacksPredecessor reports whether operation i is a swap or an append whose predecessor's writer is not in core. The
+// contradiction then does not depend on which version i was applied to.
 func (e *blockEngine) relaxed(i int32, core map[int32]bool) bool {
 	if !e.facts[i].writes {
 		return false
@@ -134,9 +135,9 @@ func (e *blockEngine) relaxed(i int32, core map[int32]bool) bool {
 	return x.linked && x.pred != 0 && !core[e.versions[x.pred].writer]
 }
 
-// core makes a history of some operations that is illegal by itself. A swap or an
-// append whose predecessor is left out becomes the put of what it made, which
-// constrains less; predecessors are taken in as far as so many operations go.
+// buildCore extends the given operations to a history that is not linearizable by itself. It adds the writers of
+// predecessor versions until it has maxOps operations. A swap or an append whose predecessor is left out is replaced by
+// a put of the resulting value, which is a weaker constraint.
 func (e *blockEngine) core(is []int32, most int) []op {
 	in := e.closure(is, most)
 	var out []op
@@ -158,7 +159,8 @@ func (e *blockEngine) core(is []int32, most int) []op {
 	return unique(out)
 }
 
-// complete are operations with all that their versions are made of; nil if that is too much.
+// withAncestors returns the given operations and all writes that their versions derive from. It returns nil if the
+// result reaches maxRelevantOps.
 func (e *blockEngine) complete(is []int32) (out []op) {
 	in := e.closure(is, maxAround)
 	if len(in) >= maxAround {
@@ -170,8 +172,9 @@ func (e *blockEngine) complete(is []int32) (out []op) {
 	return unique(out)
 }
 
-// closure adds to operations those that show what they show, and up to so many
-// that made what they are made of.
+// closure returns the given operations, the writers of the versions that they read, and the witnesses of appends and of
+// writes with an unknown outcome. While the set is smaller than maxOps, it also adds the writers of predecessor
+// versions.
 func (e *blockEngine) closure(is []int32, most int) map[int32]bool {
 	in := map[int32]bool{}
 	for len(is) > 0 {
@@ -186,19 +189,19 @@ func (e *blockEngine) closure(is []int32, most int) map[int32]bool {
 			continue
 		}
 		if w := e.versions[v].writer; w >= 0 {
-			is = append(is, w) // a read without its write would be another contradiction
+			is = append(is, w) // a read without its write would be a different contradiction
 		}
 		if x := &e.versions[v]; x.linked && x.pred != 0 && len(in) < most {
 			is = append(is, e.versions[x.pred].writer)
 		}
 		if o := &e.ops[i]; o.writes() && (!o.completed() || o.Kind == history.Append && e.versions[v].linked) {
-			is = append(is, e.witnesses(v)...) // who shows that it took effect, and where
+			is = append(is, e.witnesses(v)...) // these prove that the write took effect, and after which version
 		}
 	}
 	return in
 }
 
-// text is the whole value of a version.
+// fullValue returns the key's whole value at version v: the base and all appended elements.
 func (e *blockEngine) text(v int32) *string {
 	var parts []string
 	for {

@@ -10,14 +10,13 @@ import (
 	"brownout/internal/history"
 )
 
-// replay says what is wrong with an order of a key's operations as a
-// linearization. It knows nothing of blocks: it plays the operations one after
-// the other on a string that may be absent, and looks at their times.
+// verifyLinearization returns the reason why order is not a linearization of ops, or "" if it is one. It is independent
+// of the block engine: it applies the operations one by one to an optional string, and checks their times.
 func replay(ops []op, order []int32) string {
 	state := (*string)(nil)
 	same := func(a, b *string) bool { return a == nil && b == nil || a != nil && b != nil && *a == *b }
 	placed := make([]bool, len(ops))
-	latest := int64(-1 << 63) // call so far
+	latest := int64(-1 << 63) // the latest call so far
 	for _, i := range order {
 		o := ops[i]
 		if placed[i] {
@@ -59,8 +58,8 @@ func replay(ops []op, order []int32) string {
 	return ""
 }
 
-// TestBlocksAgreeWithPorcupine holds the engine against plain porcupine: every
-// linearization that it gives is replayed, every contradiction is searched.
+// TestBlocksAgreeWithPorcupine compares the block engine with plain porcupine. It also replays every linearization that
+// the engine returns, and confirms every contradiction with a search.
 func TestBlocksAgreeWithPorcupine(t *testing.T) {
 	seed := newSeed(t)
 	all := append(slices.Clone(families),
@@ -136,8 +135,8 @@ func ofKey(ops []history.Op, key string) (out []history.Op) {
 	return out
 }
 
-// scramble spoils a history as no bug of the simulated register would: reads
-// find another's value, times move, outcomes change.
+// scramble corrupts a history in ways that no bug of the simulated register does. It gives a read another operation's
+// value, or moves a call or return time.
 func scramble(rng *rand.Rand, ops []history.Op) {
 	i, j := rng.IntN(len(ops)), rng.IntN(len(ops))
 	switch a, b := &ops[i], &ops[j]; rng.IntN(4) {
@@ -203,7 +202,7 @@ func TestBlocksCountWhatTheyDropAndBound(t *testing.T) {
 	get := func(id int64, v string, at int64) history.Op {
 		return history.Op{ID: id, Client: int(id), Key: "k", Kind: history.Get, Result: &v, Outcome: history.OK, Call: at, Return: at + 1}
 	}
-	// The first is unknown too: a place of 0 is one.
+	// The first write has an unknown outcome too, to check that the operation at index 0 is counted.
 	ops := []history.Op{
 		put(1, "a", history.Unknown, 0), put(2, "b", history.OK, 10), put(3, "c", history.Unknown, 20),
 		put(4, "d", history.Unknown, 30), get(5, "d", 40),
@@ -213,8 +212,7 @@ func TestBlocksCountWhatTheyDropAndBound(t *testing.T) {
 	}
 }
 
-// TestBlocksCountWhatTheyDoNotTell: each read of an old value is a contradiction of
-// its own, however many writes it reaches over.
+// Each stale read counts as one contradiction, no matter how many writes it missed.
 func TestBlocksCountWhatTheyDoNotTell(t *testing.T) {
 	const n = maxCollisions + 8
 	var ops []history.Op
@@ -245,8 +243,8 @@ func TestBlocksCountWhatTheyDoNotTell(t *testing.T) {
 	}
 }
 
-// TestACoreStandsAlone: what an append was made of is left out of a core, and the
-// append is the put of the whole value then, so that nothing else contradicts.
+// A core leaves out the writes that an append was applied to. The append then becomes a put of the whole value, so that
+// the omission adds no other contradiction.
 func TestACoreStandsAlone(t *testing.T) {
 	ops := []history.Op{
 		{ID: 1, Client: 1, Key: "k", Kind: history.Put, Value: ptr("v1"), Outcome: history.OK, Call: 1, Return: 2},
@@ -263,7 +261,7 @@ func TestACoreStandsAlone(t *testing.T) {
 	}
 }
 
-// TestBlocksTellNothingFromAnEmptyValue where appended elements are taken apart.
+// On a key with appends, a read of the empty string must not be parsed as a read of the absent key.
 func TestBlocksTellNothingFromAnEmptyValue(t *testing.T) {
 	ops := []history.Op{
 		{ID: 1, Client: 1, Key: "k", Kind: history.Append, Value: ptr("+a1"), Outcome: history.OK, Call: 5, Return: 9},

@@ -1,16 +1,30 @@
-// Package checker decides whether a recorded history is linearizable, and whether acknowledged writes survived.
+// Package checker checks recorded histories of client operations for consistency violations.
 //
-// Linearizability is local (Herlihy and Wing 1990), so each key is checked alone. With unique values, a read identifies
-// its write, and the block engine decides in O(n log n) (blocks.go). Otherwise, unknown outcomes are dropped or bounded
-// where that is exact (prune.go), and long keys are split where no operation is in flight and the state is known
-// (cut.go). What remains is to match reads to writes. For an append-only key the longest list gives the match
-// (list.go); for others the block engine tests candidate matches (assign.go, choice.go), alternating with porcupine's
-// search (porcupine.go) within a time and memory budget. explain.go describes conflicts.
+// This package checks key-value histories. [Check] decides whether a history is linearizable, [Durability] finds
+// acknowledged writes that were lost, and [Levels] measures the weaker guarantees that reads satisfied. [KeyValue] runs
+// the first two checks on a streamed history, and [Online] detects violations while a history is being recorded.
 //
-// Tests cross-check both engines on random histories: a linearization found by blocks is replayed, and a contradiction
-// is searched by porcupine. If the budget runs out, the verdict is Unknown with a reason, never a pass.
+// Each key-value operation acts on one key. Subpackages check the other workloads, and also report [Finding] values:
 //
-// Operations on several keys are not supported.
+//   - txn: the isolation of transactions, which can span several keys
+//   - invariant: bank accounts, sets and counters
+//   - lease: locks that expire
+//   - queue: work queues with competing consumers
+//   - stream: message streams
+//   - watch: revisions, range reads and watches
+//
+// # How linearizability is decided
+//
+// Linearizability is local (Herlihy and Wing 1990), so each key is checked separately. If written values are unique, a
+// read identifies its write, and the block engine decides the key in O(n log n) (blocks.go). Otherwise, writes with an
+// unknown outcome are dropped or bounded where that cannot change the verdict (prune.go), and a long key is cut into
+// segments where no operation is in flight and the state is known (cut.go). It then remains to match reads to writes.
+// For an append-only key, the longest list gives the match (list.go). For other keys, the block engine tests candidate
+// matches (assign.go, choice.go), alternating with porcupine's search (porcupine.go) within a time and memory budget.
+// If the budget runs out, the verdict is Unknown with a reason, never a pass. explain.go describes conflicts.
+//
+// Tests cross-check both engines on random histories: they replay each linearization that the block engine finds, and
+// confirm each contradiction with porcupine.
 package checker
 
 import (
@@ -28,40 +42,43 @@ import (
 	"brownout/internal/history"
 )
 
-// A Verdict is the checker's answer.
+// A Verdict is the outcome of a check.
 type Verdict string
 
-// Verdicts. Unknown is not OK: the search did not finish.
+// These are the verdicts of [Check]. Unknown is not a pass: it means that the search did not finish.
 const (
 	OK      Verdict = "ok"
 	Illegal Verdict = "illegal"
 	Unknown Verdict = "unknown"
 )
 
-// Options bound a check. Zero values mean the default beside each field.
+// Options configure a check and limit its resources. A zero value selects the field's default.
 type Options struct {
-	Budget  time.Duration // wall time of the search; 2 min
-	Memory  int64         // bytes that the search may add to the heap; half of the available memory, at most 2 GiB
-	Workers int           // keys searched at once; GOMAXPROCS
-	Keys    int           // violating keys to explain; 20
-	Untimed bool          // times are line numbers, and are printed as such
-	Names   Names         // names of operations in messages; like "client 3's put"
-	Lock    bool          // keys are locks, free at the start: swaps acquire and release them
-	Explain time.Duration // wall time for shrinking counterexamples of no known pattern; 5 s
+	Budget time.Duration // wall time limit of the search; default 2 min
+	// Memory is the number of bytes that the search may add to the heap. The default is half of the available memory,
+	// but at most 2 GiB.
+	Memory  int64
+	Workers int           // number of keys checked in parallel; default GOMAXPROCS
+	Keys    int           // maximum number of violating keys to explain; default 20
+	Untimed bool          // set if the times are line numbers, which messages then print as such
+	Names   Names         // names the operations in messages; the default is like "client 3's put"
+	Lock    bool          // set if the keys are locks, initially free, that swaps acquire and release
+	Explain time.Duration // wall time limit for explaining conflicts and shrinking them; default 5 s
 }
 
 // Names returns an operation's name in the terms of the tool that recorded it.
 type Names interface{ Name(*Operation) string }
 
-// Values is an optional extension of [Names] that prints values as that tool does. A value is either what was written,
-// which may be a list element, or a key's whole content; nil is an absent key. An empty result selects the quoted text.
+// Values is an optional extension of [Names] that formats values as the recording tool does. If whole is set, v is a
+// key's entire content. Otherwise v is a written value, which may be a list element. nil is an absent key. An empty
+// result selects the default format, the quoted text.
 type Values interface {
 	Value(v *string, whole bool) string
 }
 
 func (o Options) withDefaults() Options {
 	o.Budget = cmp.Or(max(o.Budget, 0), 2*time.Minute)
-	o.Memory = max(o.Memory, 0) // 0: asked for when it matters, see [roomHere]
+	o.Memory = max(o.Memory, 0) // 0 is resolved on first use, see [searchAllowance]
 	o.Workers = cmp.Or(max(o.Workers, 0), runtime.GOMAXPROCS(0))
 	o.Keys = cmp.Or(max(o.Keys, 0), 20)
 	o.Explain = cmp.Or(max(o.Explain, 0), 5*time.Second)
@@ -70,61 +87,61 @@ func (o Options) withDefaults() Options {
 
 // A Result is the outcome of [Check].
 type Result struct {
-	Model   string // "kv"
+	Model   string // always "kv"
 	Verdict Verdict
-	Engine  string // "blocks", or "porcupine" if it had to search some key
-	Ops     int    // operations of all outcomes, without a synthetic initial write
+	Engine  string // "blocks", or "porcupine" if any key needed porcupine's search
+	Ops     int    // the number of operations of all outcomes, excluding a synthetic initial write
 	Keys    int
-	CPU     time.Duration // the workers' busy time, summed
-	Why     string        // reason for Unknown
+	CPU     time.Duration // the sum of the workers' busy time
+	Why     string        // the reason for an Unknown verdict
 
-	Illegal   int        // keys that are not linearizable; Conflicts explains the clearest
-	Conflicts []Conflict // the clearest first, then in time order
-	Found     int        // distinct conflicts counted on all bad keys
+	Illegal   int        // the number of keys that are not linearizable; Conflicts explains the clearest
+	Conflicts []Conflict // one per key: lost or wrong data before stale reads, then in time order
+	Found     int        // the number of distinct conflicts on all keys that are not linearizable
 
-	// Counts show how much evidence the history holds. An OK without reads proves nothing.
+	// Counts shows how much evidence the history holds. An OK verdict without reads proves nothing.
 	Counts Counts
 }
 
 // Counts classify the operations of a history.
 type Counts struct {
-	Reads   int // completed gets and cas, each of which constrains the order
+	Reads   int // completed get and cas operations, each of which constrains the order
 	Writes  int // acknowledged writes
 	Unknown int // operations without a known outcome
 	Failed  int
 	Pruned  int // writes with an unknown outcome that no read observed; dropped
 	Bounded int // writes with an unknown outcome that a read observed; bounded by that read
-	Pieces  int // pieces that were searched
-	Longest int // operations in the largest piece
+	Pieces  int // segments (parts of a key's history that are decided separately) that were checked
+	Longest int // the number of operations in the largest segment
 }
 
 // A Conflict explains why one key is not linearizable.
 type Conflict struct {
 	Key   string
-	Label string  // stale read, lost update, ...
+	Label string  // the kind of conflict, such as "stale read" or "lost update"
 	Ops   []int64 // the operations that contradict each other, in the order of their calls
-	Text  string  // one or two sentences
-	At    int64   // earliest time at which it was detectable, in ns since the run's start
-	More  int     // further conflicts on the same key
+	Text  string  // the explanation, in one or two sentences
+	At    int64   // the earliest time at which the conflict was detectable, in ns since the run's start
+	More  int     // the number of further conflicts on the same key
 
 	Overtaken *Overtaken // set if an operation missed an acknowledged write
 
 	Arrows []string     // the ordering constraints that form the cycle
 	Core   []history.Op // Ops and the writes that they read, in call order
 
-	Steps []Step // in place of Key, Arrows and Core, if the check is not of linearizability
+	Steps []Step // replaces Key, Arrows and Core in checks other than linearizability
 
 	Anomaly string       // formal name of an isolation anomaly, such as G2-item
 	Cycle   []Dependency // one for each of Steps, if they form a cycle of transactions
 }
 
-// Overtaken has the ids of an operation that saw an old state, and of the write that had been acknowledged before its
-// call.
+// Overtaken identifies an operation that missed a write. Op is the ID of the operation, which observed an old state.
+// Write is the ID of the write, which had been acknowledged before Op was called.
 type Overtaken struct{ Op, Write int64 }
 
 // An InvalidError reports a malformed history, which gets no verdict.
 type InvalidError struct {
-	Index int // of the operation in the history, from 0
+	Index int // the operation's position in the history, from 0
 	Op    int64
 	Why   string
 }
@@ -140,12 +157,12 @@ const never = math.MaxInt64
 // An op is an operation as the engines see it.
 type op struct {
 	*history.Op
-	ret int64 // [never], or a time by which it has certainly taken effect
+	ret int64 // the time by which the operation has certainly taken effect, or [never]
 }
 
 func (o *op) completed() bool { return o.Outcome == history.OK }
 
-// observes reports whether the client was told what it found.
+// observes reports whether o completed and returned the value that it found.
 func (o *op) observes() bool {
 	return o.completed() && (o.Kind == history.Get || o.Kind == history.CAS && !o.Blind)
 }
@@ -161,11 +178,11 @@ func (o *op) writes() bool {
 	return true
 }
 
-// bare reports a delete that leaves the key absent rather than a tombstone.
+// isBareDelete reports whether o is a delete that leaves the key absent instead of writing a tombstone value.
 func (o *op) bare() bool { return o.Kind == history.Delete && o.Value == nil }
 
-// Validate checks what every engine relies on: operation numbers are unique,
-// and a client has one operation at a time, the last of which may be unknown.
+// Validate checks the rules that every engine relies on: operation IDs are unique, a client has one operation in flight
+// at a time, and only a client's last operation may have an unknown outcome.
 func Validate(ops []history.Op) error {
 	r := newRules(ops)
 	for i := range ops {
@@ -176,7 +193,8 @@ func Validate(ops []history.Op) error {
 	return nil
 }
 
-// violation finds the rule that a history breaks, if any.
+// findInvalidOp returns an [*InvalidError] for an operation that breaks the rules of [Validate], or nil. Unlike a
+// [validator], it is exact for operations in any order.
 func violation(ops []history.Op) error {
 	seen := make(map[int64]int, len(ops))
 	order := make([]int, len(ops))
@@ -219,8 +237,8 @@ func violation(ops []history.Op) error {
 	return nil
 }
 
-// last is 1 for an operation without a known outcome, else 0: of several that took no time
-// at the same instant, it is the client's last.
+// unknownSortKey returns 1 for an operation with an unknown outcome, and 0 otherwise. It breaks ties between a client's
+// operations that have identical times, of which the unknown one must be the last.
 func last(o *history.Op) int {
 	if o.Outcome == history.Unknown {
 		return 1
@@ -228,31 +246,31 @@ func last(o *history.Op) int {
 	return 0
 }
 
-// rules watch a history go by, and know that it keeps all rules if it has the
-// operations of each client in their order, as recorders write them, and numbers
-// that lie close together. Else anything may be wrong or nothing.
+// A validator is the single-pass fast path of [Validate]. It accepts a valid history if each client's operations are in
+// order, as recorders write them, and the IDs are close together. If it rejects a history, the history may still be
+// valid, and [findInvalidOp] decides.
 type rules struct {
 	ops  []history.Op
-	seen map[int64]*[page]uint64 // bits by operation's number
-	at   int64                   // of recent
-	near *[page]uint64           // most numbers are in the page of the one before
-	last []before                // by client
-	far  map[int]before          // likewise, from farClient on
-	n    int                     // operations, at least so many
+	seen map[int64]*[page]uint64 // a bitmap of the operation IDs seen, by page number
+	at   int64                   // the page number of currentPage
+	near *[page]uint64           // the page of the previous ID, which usually holds the next ID too
+	last []before                // each client's previous operation, indexed by client number
+	far  map[int]before          // like lastOps, for client numbers from minSparseClient on
+	n    int                     // a lower bound on the number of operations in the history
 
 	touching touching
 }
 
 const (
-	page      = 1 << 10 // words
+	page      = 1 << 10 // 64-bit words in one page of the ID bitmap
 	farClient = 1 << 20
 )
 
-// before is what counts of a client's last operation.
+// A clientLastOp is what a validator keeps of a client's previous operation.
 type before struct {
 	ret  int64
-	some bool // there is one
-	open bool // its outcome is unknown
+	some bool // set if the client has a previous operation
+	open bool // set if that operation's outcome is unknown
 }
 
 func newRules(ops []history.Op) *rules {
@@ -261,7 +279,7 @@ func newRules(ops []history.Op) *rules {
 
 func (r *rules) keeps(i int) bool { return r.take(&r.ops[i]) }
 
-// take takes the next operation in.
+// accept processes the next operation. It returns false if the operation may break a rule.
 func (r *rules) take(o *history.Op) bool {
 	if o.ID < 0 || o.Client < 0 || o.Return < o.Call || foreign(o) {
 		return false
@@ -273,7 +291,7 @@ func (r *rules) take(o *history.Op) bool {
 		r.near = r.seen[at]
 		if r.near == nil {
 			if 4*page*len(r.seen) > 64*page+r.n {
-				return false // more room for bits than for operations
+				return false // the IDs are too sparse: the bitmap would be large for this many operations
 			}
 			r.near = new([page]uint64)
 			r.seen[at] = r.near
@@ -306,22 +324,22 @@ func (r *rules) take(o *history.Op) bool {
 	return true
 }
 
-// foreign reports whether an operation belongs to another workload than key-value.
+// isOtherWorkload reports whether an operation belongs to a workload other than key-value.
 func foreign(o *history.Op) bool { return o.Data != "" && !o.Kind.KeyValue() }
 
-// A keyed is the history of one key.
+// A keyHistory is the history of one key.
 type keyed struct {
 	key    string
-	ops    []op // may have happened: ok and unknown; unknown gets left out
+	ops    []op // the operations that may have taken effect: all with outcome OK, and unknown writes
 	failed []*history.Op
 
-	writes  int  // of ops
-	appends bool // some of them do
-	blind   bool // a refused swap did not say what it found
+	writes  int  // the number of ops that may write
+	appends bool // set if ops contains an append
+	blind   bool // set if ops contains a refused swap that did not return the value it found
 }
 
-// split divides a history by key. The order of the keys is that of their names,
-// that of each key's operations the history's.
+// splitByKey divides a history by key. The keys are sorted by name. Each key's operations keep their order in the
+// history.
 func split(ops []history.Op) []keyed {
 	s := newSplitter(ops)
 	for i := range ops {
@@ -330,24 +348,23 @@ func split(ops []history.Op) []keyed {
 	return s.split()
 }
 
-// A splitter sees a history go by and then divides it. There may be millions of
-// operations, and reading them again is what takes time: all that is asked of each
-// is noted on the way.
+// A splitter divides a history by key. It collects all that it needs in a single pass, because reading millions of
+// operations again would dominate the running time.
 type splitter struct {
 	ops    []history.Op
 	at     map[string]int32
 	keys   []keyed
-	all    []op    // that may have happened, of all keys
-	places []int32 // the key of each
-	sizes  []int   // how many each key has
-	k      int32   // the key of the operation before
+	all    []op    // the operations of all keys that may have taken effect
+	places []int32 // for each entry of all, the index of its key
+	sizes  []int   // the number of entries in all, by key index
+	k      int32   // the key index of the previous operation
 }
 
 func newSplitter(ops []history.Op) *splitter {
 	return &splitter{ops: ops, at: map[string]int32{}, all: make([]op, 0, len(ops)), places: make([]int32, 0, len(ops)), k: -1}
 }
 
-// place takes the next operation in.
+// add assigns operation i to its key.
 func (s *splitter) place(i int) {
 	o := &s.ops[i]
 	if s.k < 0 || s.keys[s.k].key != o.Key {
@@ -381,6 +398,7 @@ func (s *splitter) place(i int) {
 	k.blind = k.blind || o.Blind
 }
 
+// finish returns the history of each key, sorted by key.
 func (s *splitter) split() []keyed {
 	keys := s.keys
 	if len(keys) == 1 {
@@ -405,11 +423,10 @@ func sortOps(ops []op) {
 	})
 }
 
-// Check decides whether ops, in any order, is linearizable as a map of strings.
+// Check decides whether a history is linearizable with respect to a map of strings. The operations may be in any order.
 //
-// Its error is an [*InvalidError] for a history that breaks the rules, or ctx's
-// error; there is no verdict then. Running out of the budget is no error but
-// Unknown.
+// It returns an [*InvalidError] if the history breaks the rules of [Validate], or ctx's error. There is no verdict in
+// either case. Exceeding the budget is not an error, but gives the verdict Unknown.
 func Check(ctx context.Context, ops []history.Op, opt Options) (Result, error) {
 	opt = opt.withDefaults()
 	res := Result{Model: "kv", Engine: "blocks", Verdict: OK}
@@ -427,12 +444,12 @@ func Check(ctx context.Context, ops []history.Op, opt Options) (Result, error) {
 	return all.result(), nil
 }
 
-// verdicts sums up the answers for keys, in any order.
+// A resultBuilder combines the results of single keys, which can be added in any order.
 type verdicts struct {
 	res       Result
-	most      int // conflicts that are kept
+	most      int // the maximum number of conflicts to keep
 	undecided int
-	key, why  string // the first undecided key by name
+	key, why  string // the undecided key that sorts first, and the reason why it is undecided
 }
 
 func (v *verdicts) add(key string, a *answer) {
@@ -476,8 +493,8 @@ func (v *verdicts) result() Result {
 	return res
 }
 
-// survey validates, counts and divides a history. It is one pass over what may be
-// gigabytes, and a second one that divides.
+// validateAndSplit validates a history, counts its operations and divides it by key. A history may take gigabytes, so
+// all of this is done in one pass, plus a second pass that distributes the operations.
 func (res *Result) survey(ops []history.Op) (keys []keyed, who touching, err error) {
 	r := newRules(ops)
 	s := newSplitter(ops)
@@ -492,12 +509,12 @@ func (res *Result) survey(ops []history.Op) (keys []keyed, who touching, err err
 			return nil, who, err
 		}
 	}
-	r.touching.all = !kept // nobody looked
+	r.touching.all = !kept // the validator stopped early, so any client may have back-to-back operations
 	return s.split(), r.touching, nil
 }
 
-// count leaves out the state at the start, which a reader may tell as a write of a
-// client below 0.
+// countOp adds an operation to the counts. It skips the initial state, which a history parser may represent as a write
+// by a negative client number.
 func (res *Result) count(h *history.Op) {
 	if h.Client < 0 {
 		return
@@ -519,13 +536,13 @@ func (res *Result) count(h *history.Op) {
 	}
 }
 
-// An answer is the result for one key.
+// A keyResult is the result for one key.
 type answer struct {
 	verdict  Verdict
 	why      string
 	conflict Conflict
-	blocks   bool // the block engine judged it
-	unique   bool // it is linearizable, and each value that was found identifies its writes
+	blocks   bool // set if the key was decided without porcupine's search
+	unique   bool // set if the key is linearizable and each observed value identifies its writes
 	busy     time.Duration
 	pruned   int
 	bounded  int
@@ -533,8 +550,8 @@ type answer struct {
 	longest  int
 }
 
-// checkKeys judges every key, small ones first, so that a budget that ends
-// leaves as few keys undecided as possible.
+// checkKeys checks all keys in parallel. It starts with the smallest keys, so that as few as possible stay undecided if
+// the budget runs out.
 func checkKeys(keys []keyed, who touching, limit *limit, workers int) []answer {
 	order := make([]int, len(keys))
 	for i := range order {
@@ -558,13 +575,13 @@ func checkKeys(keys []keyed, who touching, limit *limit, workers int) []answer {
 	return answers
 }
 
-// tellWhole is how long a key may be to be looked at as a whole for the best
-// conflict to tell. In a longer one only what blocks found is looked at.
+// maxFullExplainOps is the largest number of operations for which a whole key is searched for the clearest conflict.
+// For a longer key, only the contradictions that the block engine found are searched.
 const tellWhole = 50_000
 
-// judgeKey judges one key: by its blocks where values are unique. Where they are not,
-// first the rules that prove a conflict in little time, then the search. A
-// conflict without a name yet gets a smallest counterexample.
+// checkKeyByTimes checks one key, using only call and return times to order its operations. The block engine decides if
+// the values are unique. Otherwise the fast conflict rules of explain.go run first, and then the search. A violation
+// that no rule explains is shrunk to a small counterexample.
 func judgeKey(k *keyed, limit *limit) answer {
 	r := decide(k, false)
 	if r.verdict == OK {
@@ -572,7 +589,7 @@ func judgeKey(k *keyed, limit *limit) answer {
 			verdict: OK, blocks: true, unique: true, pruned: r.dropped, bounded: r.bounded, pieces: 1, longest: len(k.ops),
 		}
 	}
-	sortOps(k.ops) // from here on the order counts
+	sortOps(k.ops) // the steps below need the operations in call order
 	if r.around != nil && len(k.ops) > tellWhole {
 		kept, words, _, _ := prune(r.around)
 		if c, ok := limit.explained(k, kept, words, r.verdict == Illegal); ok {
@@ -595,7 +612,7 @@ func judgeKey(k *keyed, limit *limit) answer {
 		a.longest = len(k.ops)
 		var done bool
 		a.conflict, done = shrink(k, piece{ops: r.whole}, limit)
-		if !done { // blocks have a few that will do
+		if !done { // shrinking ran out of time, so report the block engine's core
 			a.conflict = limit.contradiction(k, r)
 		}
 		a.conflict.Core = coreOf(a.conflict.Ops, kept, k.failed, words, limit)
@@ -623,7 +640,7 @@ func judgeKey(k *keyed, limit *limit) answer {
 	return a
 }
 
-// concurrency is the largest number of operations open at one time.
+// maxConcurrency returns the largest number of operations that are in flight at the same time.
 func concurrency(ops []op) int {
 	type event struct {
 		t    int64

@@ -15,7 +15,7 @@ import (
 	"brownout/internal/history"
 )
 
-// rounds returns the number of random histories to try: a sample of n, or n times BROWNOUT_ROUNDS as in `make fuzz`.
+// rounds returns the number of random histories to try: a fraction of n, or n times BROWNOUT_ROUNDS as in `make fuzz`.
 func rounds(t *testing.T, n int) int {
 	if testing.Short() {
 		return n / 10
@@ -62,8 +62,8 @@ func check(t *testing.T, ops []history.Op, opt Options) Result {
 	return res
 }
 
-// confirm checks that the operations a conflict names exist, that its core is illegal by
-// itself, and that an illegal beginning of the history really has been reached when it says so.
+// verifyConflicts checks that each conflict has a label and a text, that the operations it names exist on its key, and
+// that its core is not linearizable by itself. It passes shrunk counterexamples to verifyShrunkConflict.
 func confirm(t *testing.T, ops []history.Op, res Result) {
 	t.Helper()
 	for _, c := range res.Conflicts {
@@ -84,12 +84,12 @@ func confirm(t *testing.T, ops []history.Op, res Result) {
 	}
 }
 
-// core checks that a shrunk counterexample is illegal by itself, and that no
-// write was taken away whose value is still found.
+// verifyShrunkConflict checks that a shrunk counterexample is not linearizable by itself, and that it still contains
+// the write of every value that it reads.
 func core(t *testing.T, ops []history.Op, c Conflict) {
 	t.Helper()
 	if len(ops) > minPiece {
-		return // it may start from another state than an absent key
+		return // the counterexample may come from a segment that does not start with an absent key
 	}
 	var kept []history.Op
 	for _, o := range ops {
@@ -107,7 +107,8 @@ func core(t *testing.T, ops []history.Op, c Conflict) {
 	for _, o := range kept {
 		for _, w := range ops {
 			unique := w.Value != nil && strings.HasSuffix(*w.Value, ".")
-			if o.Result != nil && unique && w.Key == o.Key && w.Call < c.At && // at that time it may have come later
+			// a write called later is not part of the counterexample's prefix
+			if o.Result != nil && unique && w.Key == o.Key && w.Call < c.At &&
 				w.Outcome != history.Fail && strings.Contains(*o.Result, *w.Value) && !slices.Contains(c.Ops, w.ID) {
 				t.Errorf("operation %d of the counterexample %v found what %d wrote, which is not in it:\n%s", o.ID, c.Ops, w.ID, dump(ops))
 			}
@@ -130,8 +131,8 @@ var families = []struct {
 	{"long ones with quiet moments", genConfig{ops: 220, clients: 2, keys: 1, span: 6, gap: 30, unknown: 0.01, appends: true, deletes: true}},
 }
 
-// TestAgreesWithPlainPorcupine is the checker's licence: whatever is dropped,
-// bounded, cut or ruled must never change the answer.
+// TestAgreesWithPlainPorcupine is the checker's main correctness test. Dropping or bounding writes, cutting keys and
+// applying conflict rules must never change the verdict.
 func TestAgreesWithPlainPorcupine(t *testing.T) {
 	seed := newSeed(t)
 	for f, fam := range families {
@@ -188,7 +189,8 @@ func TestEveryPlantedBugIsFoundAtSize(t *testing.T) {
 	for i, b := range bugs {
 		t.Run(string(b), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, uint64(100+i)))
-			found, labels, runs := 0, map[string]int{}, max(rounds(t, 40), 24) // a bug is found in a third of the runs or more
+			// each bug is found in at least a third of the runs
+			found, labels, runs := 0, map[string]int{}, max(rounds(t, 40), 24)
 			for range runs {
 				ops, ok := generate(rng, c, b)
 				if !ok {
@@ -272,8 +274,8 @@ func TestValidateRefusesWhatIsNoHistory(t *testing.T) {
 	}
 }
 
-// TestRulesNeverKeepWhatBreaksThem: the quick look at a history that goes by, against
-// the thorough one, which is what decides when the quick one does not know.
+// The single-pass validator must never accept a history that findInvalidOp rejects. findInvalidOp decides whenever the
+// validator rejects a history.
 func TestRulesNeverKeepWhatBreaksThem(t *testing.T) {
 	rng := rand.New(rand.NewPCG(newSeed(t), 21))
 	ids := []int64{-1, 0, 1, 63, 64, 64*page - 1, 64 * page, 64*page + 1, 1 << 40}
@@ -317,8 +319,8 @@ func TestRulesNeverKeepWhatBreaksThem(t *testing.T) {
 	}
 }
 
-// TestRulesKnowWhatRecordersWrite: no second look at what generators and recorders
-// make, and not much room for numbers that lie far apart.
+// The validator must accept histories in the order that generators and recorders produce, without the slow path. It
+// must also use little memory for IDs that are far apart.
 func TestRulesKnowWhatRecordersWrite(t *testing.T) {
 	ops, _ := generate(rand.New(rand.NewPCG(1, 1)), genConfig{ops: 150_000, clients: 50, keys: 3, span: 100, gap: 100, unknown: 0.05}, noBug)
 	r := newRules(ops)
@@ -344,7 +346,7 @@ func TestRulesKnowWhatRecordersWrite(t *testing.T) {
 	}
 }
 
-// TestCounts: what an answer says of the history, and of who gave it.
+// A result must count the history's operations correctly, and name the engine that decided.
 func TestCounts(t *testing.T) {
 	h := with().put("s", -2, -1).by(-1, "").put("a", 0, 1).put("u", 2, 3).unknown().put("x", 2, 3).failed().get("a", 4, 5).get("a", 4, 5).unknown().
 		cas("a", "b", "a", 6, 7).cas("z", "c", "b", 8, 9).blind("q", 10, 11).del("d", 12, 13).app("+e", 14, 15).get("d+e", 16, 17)
@@ -376,11 +378,11 @@ func TestCounts(t *testing.T) {
 }
 
 func TestABudgetThatEndsIsUnknownAndSaysWhy(t *testing.T) {
-	// Repeated values, so that no rule applies, and many operations at once.
+	// The values repeat, so that no conflict rule applies, and many operations are concurrent.
 	rng := rand.New(rand.NewPCG(1, 1))
 	c := genConfig{ops: 600, clients: 40, keys: 1, span: 500, gap: 1, alphabet: []string{"a", "b", "c"}, appends: false}
 	ops, _ := generate(rng, c, noBug)
-	for i := range ops { // impossible, but only a search can tell
+	for i := range ops { // make the history illegal in a way that only a search can prove
 		if ops[i].Kind == history.Get && i > 500 {
 			ops[i].Result = ptr("b")
 		}
@@ -407,7 +409,7 @@ func TestABudgetThatEndsIsUnknownAndSaysWhy(t *testing.T) {
 	}
 }
 
-// TestTheModelAlone tries the model without the rules that go before it.
+// This test runs porcupine's search directly, without the block engine and the conflict rules that Check tries first.
 func TestTheModelAlone(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -453,8 +455,7 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// TestALongSearchTakesEveryStep: with one way through a history, a single step that
-// is refused would make it illegal.
+// The history has only one linearization, so the search would call it illegal if it wrongly refused a single step.
 func TestALongSearchTakesEveryStep(t *testing.T) {
 	s := with()
 	for i := range int64(5000) {

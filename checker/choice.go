@@ -2,46 +2,45 @@ package checker
 
 import "slices"
 
-// A chooser picks one alternative for each of several questions, such that no combination
-// that was forbidden comes up. It is a solver of Boolean formulas that learns from
-// dead ends (Marques-Silva and Sakallah 1996; two watched literals as in Chaff 2001), for
-// formulas whose clauses either ask for one of a question's alternatives or forbid a
-// combination. Forbidden combinations may be added between two calls of choose.
+// A choiceSolver picks one alternative for each of several queries, and avoids all forbidden combinations. It is a SAT
+// solver with conflict-driven clause learning (Marques-Silva and Sakallah 1996) and two watched literals (Chaff 2001).
+// Each input clause either requires one of a query's alternatives or forbids a combination. Forbidden combinations may
+// be added between calls of solve.
 type chooser struct {
 	questions []question
-	order     []int32 // questions, the most contended first
-	bumped    []int64 // by question: when it was last part of a dead end
+	order     []int32 // query indexes, the most recently conflicting first
+	bumped    []int64 // by query: the value of conflictCount when it was last part of a conflict
 	clock     int64
 
 	clauses [][]lit
-	size    int       // of all, in literals
-	watched [][]int32 // by literal: clauses that watch it
-	units   []lit     // clauses of one literal
-	value   []int8    // by alternative: 1 chosen, -1 ruled out, 0 open
-	level   []int32   // at which that was decided
-	reason  []int32   // the clause that forced it, or [unforced]
-	last    []bool    // chosen when it was last looked at
-	of      []int32   // the question of each alternative
+	size    int       // the total number of literals in clauses
+	watched [][]int32 // by literal: the clauses that watch it
+	units   []lit     // clauses with a single literal, which the next solve applies
+	value   []int8    // by alternative: 1 if chosen, -1 if ruled out, 0 if unassigned
+	level   []int32   // by alternative: the decision level at which it was assigned
+	reason  []int32   // by alternative: the clause that forced its value, or [noClause]
+	last    []bool    // by alternative: whether it was chosen when it was last assigned
+	of      []int32   // by alternative: the query that it belongs to
 	trail   []lit
-	ends    []int // of the trail, by level
-	asked   []int // of order, by level: all before it are answered
-	done    int   // of the trail, how much was propagated
-	never   bool  // there is no choice left
+	ends    []int // by decision level: the length of trail before the decision
+	asked   []int // by decision level: the position in order before which all queries are decided
+	done    int   // the number of trail entries that have been propagated
+	never   bool  // set once the clauses are known to have no solution
 }
 
-// A question has the alternatives from first to first+n-1, the most likely first.
+// A query is a choice among the alternatives numbered first to first+n-1. The most likely alternative comes first.
 type question struct{ first, n int32 }
 
-// A lit says that alternative l/2 is chosen, or that it is not if l is odd.
+// A literal l states that alternative l/2 is chosen if l is even, and that it is not chosen if l is odd.
 type lit int32
 
 func chosen(a int32) lit { return lit(2 * a) }
 func (l lit) not() lit   { return l ^ 1 }
 
-// unforced stands for no clause.
+// noClause is the clause index that stands for no clause. decideNext also uses it for no alternative.
 const unforced = -1
 
-// ask adds a question with n alternatives and returns the number of the first.
+// addQuery adds a query with n alternatives and returns the number of its first alternative.
 func (c *chooser) ask(n int) int32 {
 	first := int32(len(c.value))
 	q := int32(len(c.questions))
@@ -62,7 +61,7 @@ func (c *chooser) ask(n int) int32 {
 	return first
 }
 
-// forbid rules out that all of these are chosen together.
+// forbid adds the constraint that the given alternatives are not all chosen together.
 func (c *chooser) forbid(alternatives []int32) {
 	clause := make([]lit, len(alternatives))
 	for i, a := range alternatives {
@@ -92,7 +91,7 @@ func (c *chooser) watch(clause []lit) int32 {
 	return n
 }
 
-// is returns 1 if l holds, -1 if it does not, 0 if that is open.
+// truthValue returns 1 if l is true, -1 if it is false, and 0 if it is unassigned.
 func (c *chooser) is(l lit) int8 {
 	if l&1 == 1 {
 		return -c.value[l/2]
@@ -109,7 +108,7 @@ func (c *chooser) set(l lit, why int32) {
 	c.trail = append(c.trail, l)
 }
 
-// back forgets all that was decided above a level.
+// backtrack undoes all assignments above the given decision level.
 func (c *chooser) back(level int) {
 	if len(c.ends) <= level {
 		return
@@ -123,7 +122,7 @@ func (c *chooser) back(level int) {
 	c.done = len(c.trail)
 }
 
-// propagate draws all conclusions, and returns a clause that cannot hold, or none.
+// propagate performs unit propagation. It returns a clause whose literals are all false, or noClause.
 func (c *chooser) propagate() int32 {
 	for ; c.done < len(c.trail); c.done++ {
 		wrong := c.trail[c.done].not()
@@ -155,10 +154,11 @@ func (c *chooser) propagate() int32 {
 	return unforced
 }
 
-// choose answers all questions. Not ok: that cannot be done. stop ends it early.
+// solve chooses an alternative for every query. ok is false if that is impossible, or if stop returned true, which also
+// sets stopped.
 func (c *chooser) choose(stop func() bool) (ok, stopped bool) {
 	c.back(0)
-	c.done = 0 // clauses that were added since know nothing of what is certain
+	c.done = 0 // clauses added since the last call have not seen the level-0 assignments
 	for _, l := range c.units {
 		if c.is(l) == -1 {
 			c.never = true
@@ -187,7 +187,7 @@ func (c *chooser) choose(stop func() bool) (ok, stopped bool) {
 	return false, false
 }
 
-// decide answers the next open question. Not ok: unforced is open.
+// decideNext chooses an alternative for the next undecided query. It returns false if all queries are decided.
 func (c *chooser) decide() bool {
 	from := 0
 	if n := len(c.asked); n > 0 {
@@ -217,17 +217,19 @@ func (c *chooser) decide() bool {
 	return false
 }
 
-// learn finds the decision that a dead end comes from, and what it was together with.
+// learn analyzes a conflicting clause. It derives a new clause from the first unique implication point, backtracks, and
+// assigns the literal that the new clause forces.
 func (c *chooser) learn(bad int32) {
 	c.clock++
 	now := int32(len(c.ends))
-	clause := []lit{0} // the first is found last
+	clause := []lit{0} // a placeholder for the asserting literal, which is found last
 	seen := map[lit]bool{}
 	open := 0
 	at := len(c.trail)
 	for why := bad; ; {
 		for _, l := range c.clauses[why] {
-			if c.is(l) == 1 || seen[l/2] || c.level[l/2] == 0 { // what the clause concluded, or is known
+			// skip the clause's implied literal, visited literals and level-0 assignments
+			if c.is(l) == 1 || seen[l/2] || c.level[l/2] == 0 {
 				continue
 			}
 			seen[l/2] = true
@@ -253,7 +255,7 @@ func (c *chooser) learn(bad int32) {
 		c.set(clause[0], unforced)
 		return
 	}
-	for i := 2; i < len(clause); i++ { // the second was decided latest of the rest
+	for i := 2; i < len(clause); i++ { // move the remaining literal with the highest level to index 1
 		if c.level[clause[i]/2] > c.level[clause[1]/2] {
 			clause[1], clause[i] = clause[i], clause[1]
 		}
@@ -262,7 +264,7 @@ func (c *chooser) learn(bad int32) {
 	c.set(clause[0], c.watch(clause))
 }
 
-// answer returns the alternative chosen for question q, from 0.
+// chosenIndex returns the alternative that is chosen for query q, counted from the query's first alternative.
 func (c *chooser) answer(q int) int {
 	first := c.questions[q].first
 	for a := range c.questions[q].n {

@@ -7,13 +7,12 @@ import (
 	"brownout/internal/history"
 )
 
-// maxCore bounds the operations of a core: a list of a thousand elements would
-// bring all their writers.
+// maxCoreOps limits the size of a conflict's core. Without it, a read of a list with a thousand elements would pull in
+// all their writers.
 const maxCore = 64
 
-// coreOf returns the operations numbered ids, and with them the writers of all that they
-// found, or expected without saying what they found, as far as there are not too many. w are
-// the words of ops.
+// coreOf returns the operations with the given IDs, and the writers of the values that they found, up to maxCoreOps.
+// For a cas that returned no value, it adds the writers of the expected value. w must be the value index of ops.
 func coreOf(ids []int64, ops []op, failed []*history.Op, w *words, l *limit) []history.Op {
 	picked := map[int]bool{}
 	var todo []int
@@ -33,7 +32,7 @@ func coreOf(ids []int64, ops []op, failed []*history.Op, w *words, l *limit) []h
 		todo = todo[1:]
 		expected := o.Expect
 		if o.observes() {
-			expected = nil // what it found says it all
+			expected = nil // the value that the cas found is sufficient
 		}
 		for _, v := range []*string{o.Result, expected} {
 			for _, word := range w.parse(v).words {
@@ -64,7 +63,8 @@ func coreOf(ids []int64, ops []op, failed []*history.Op, w *words, l *limit) []h
 	return core
 }
 
-// lean leaves out of a core whom it does without, where several wrote the same.
+// dropRedundantWriters shrinks a core in which several operations wrote the same value. It removes each such writer
+// that is not in ids, provided that the core stays illegal.
 func lean(core []op, ids []int64, l *limit) []op {
 	until := time.Now().Add(50 * time.Millisecond)
 	for i := len(core) - 1; i >= 0; i-- {

@@ -6,25 +6,23 @@ import (
 	"brownout/internal/history"
 )
 
-// minPiece is how many operations a piece has at least, where there are so
-// many: below it the engine's fixed cost outweighs what a cut saves.
+// minSegmentOps is the minimum number of operations in a segment, except for a key's last segment. For smaller
+// segments, the engine's fixed cost outweighs what a cut saves.
 const minPiece = 48
 
-// A piece is a part of a key's history that is judged alone.
+// A segment is a part of a key's history that can be decided on its own.
 type piece struct {
-	init *string // the state it starts from; nil means absent
-	ops  []op    // by call
+	init *string // the initial state; nil means absent
+	ops  []op    // sorted by call time
 }
 
-// cut divides a key's operations at instants at which none is open and the
-// state is forced: the same in every linearization. It is exact, as every
-// linearization passes through that state at that instant. A piece has at least
-// so many operations, but for the last.
+// cutIntoSegments divides a key's operations at instants at which no operation is in flight and the state is the same
+// in every linearization. This cannot change the verdict, since every linearization passes through that state at that
+// instant. Every segment but the last has at least minOps operations.
 //
-// The state is forced after a write that overlaps no other write, unless it is
-// an append to a state that is not, and by a read that overlaps no write. What
-// a completed read found is forced whether or not it is right: a wrong one
-// makes its own piece illegal.
+// The state is known after a write that overlaps no other write, unless the write appends to an unknown state. It is
+// also known after a read that overlaps no write. The value of such a read is used even if it is wrong, because a wrong
+// read makes its own segment illegal.
 func cut(ops []op, least int) []piece {
 	var pieces []piece
 	s := forced{known: true, lastWrite: math.MinInt64, lastRead: math.MinInt64}
@@ -47,13 +45,12 @@ func cut(ops []op, least int) []piece {
 	return pieces
 }
 
-// forced follows the state that all linearizations share once all operations
-// taken so far have returned.
+// A stateTracker tracks the state that all linearizations share once all operations added so far have returned.
 type forced struct {
 	known     bool
 	state     *string
 	lastWrite int64 // the latest return of a write
-	lastRead  int64 // return of the read that told the state; -∞ if a write did
+	lastRead  int64 // the return of the read that revealed the state; math.MinInt64 if a write set it
 }
 
 func (s *forced) take(o *op) {
@@ -67,11 +64,11 @@ func (s *forced) take(o *op) {
 		}
 		return
 	case !alone:
-		s.known = false // two writes at once: either may be the last
-	case o.Kind != history.Append: // its effect does not depend on the state before it
+		s.known = false // of two concurrent writes, either may be the last
+	case o.Kind != history.Append: // the write's effect does not depend on the previous state
 		s.known = true
 		s.state = o.Value
-	case s.known && s.lastRead < o.Call: // else the read may have seen this append already
+	case s.known && s.lastRead < o.Call: // an overlapping read may already have seen this append
 		s.state = concat(s.state, *o.Value)
 	default:
 		s.known = false

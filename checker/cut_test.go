@@ -9,8 +9,8 @@ import (
 	"brownout/internal/history"
 )
 
-// TestCutsChangeNoAnswer cuts short histories wherever that is allowed: all pieces are
-// linearizable, each from the state that it begins with, if and only if the whole is.
+// This test cuts short histories at every allowed point. A history must be linearizable if and only if each of its
+// segments is, starting from the segment's initial state.
 func TestCutsChangeNoAnswer(t *testing.T) {
 	rng := rand.New(rand.NewPCG(newSeed(t), 11))
 	n, cuts, illegal, ties := rounds(t, 6000), 0, 0, 0
@@ -58,7 +58,7 @@ func TestCutsChangeNoAnswer(t *testing.T) {
 		if !right {
 			illegal++
 		}
-		for i := 1; i < len(ops); i++ { // there may be none: all failed
+		for i := 1; i < len(ops); i++ { // ops is empty if all operations failed
 			if ops[i-1].ret == ops[i].Call {
 				ties++
 			}
@@ -69,8 +69,7 @@ func TestCutsChangeNoAnswer(t *testing.T) {
 	}
 }
 
-// TestWhoWasToldNothingForcesNothing: after two writes at once, a swap that was refused
-// without a word leaves open which of them was the last.
+// After two concurrent writes, a refused swap that returned no value does not reveal which write was the last.
 func TestWhoWasToldNothingForcesNothing(t *testing.T) {
 	ops := split(with().put("a", 0, 5).put("b", 0, 5).blind("q", 6, 7).get("b", 8, 9).get("b", 10, 11).ops)[0].ops
 	if pieces := cut(ops, 1); len(pieces) != 2 || pieces[1].init == nil || *pieces[1].init != "b" || len(pieces[1].ops) != 1 {
@@ -78,7 +77,7 @@ func TestWhoWasToldNothingForcesNothing(t *testing.T) {
 	}
 }
 
-// linearizableFrom judges a piece with porcupine alone: its first state is written before it.
+// linearizableFrom checks a segment with plain porcupine. A synthetic put before the segment sets its initial state.
 func linearizableFrom(p piece) bool {
 	var ops []history.Op
 	if p.init != nil {
@@ -111,7 +110,7 @@ func TestCutHasPiecesOfASize(t *testing.T) {
 	}
 }
 
-// TestAReadForcesTheState after two writes at once, of which either may be the last.
+// Either of two concurrent writes may be the last. A later read reveals the state, which allows a cut.
 func TestAReadForcesTheState(t *testing.T) {
 	at := func(id int64, kind history.Kind, v string, call, ret int64) op {
 		o := &history.Op{ID: id, Client: int(id), Key: "k", Kind: kind, Outcome: history.OK, Call: call, Return: ret}
@@ -127,7 +126,7 @@ func TestAReadForcesTheState(t *testing.T) {
 	if len(pieces) != 2 || len(pieces[0].ops) != 3 || pieces[1].init == nil || *pieces[1].init != "a" {
 		t.Errorf("%+v", pieces)
 	}
-	ops[2].Call = 15 // it may have run beside the second write
+	ops[2].Call = 15 // the read may then be concurrent with the second write
 	if pieces := cut(ops, 1); len(pieces) != 1 {
 		t.Errorf("cut after a read beside a write: %+v", pieces)
 	}

@@ -13,31 +13,36 @@ import (
 // Lost is the verdict of [Durability] when an acknowledged write is gone.
 const Lost Verdict = "lost"
 
-// final is the phase of the reads after healing and quiescence.
+// finalPhase is the phase of the reads that run after all faults have healed and the load has stopped.
 const final = history.Final
 
-// maxLost bounds the lost writes that a result lists.
+// maxLost limits the lost writes that a result lists.
 const maxLost = 50_000
 
-// maxAudits bounds the audit reads, at each end of a key's history, that are compared with all of its writes. A loss
-// that only another one shows still violates linearizability.
+// maxAudits limits the audit reads that are compared with all writes of a key: only the first and the last maxAudits
+// are. A loss that only the other audit reads show still violates linearizability.
 const maxAudits = 64
 
 // A DurabilityResult compares acknowledged writes with the audit reads and the final reads.
 type DurabilityResult struct {
-	Verdict      Verdict // OK, Lost or Unknown
-	Acknowledged int     // puts, swapped cas, appends and deletes that were acknowledged, or read and then lost
+	Verdict Verdict // OK, Lost or Unknown
+	// Acknowledged counts the puts, successful swaps, appends and deletes that were acknowledged. It includes writes
+	// with an unknown outcome that were read and then lost.
+	Acknowledged int
 	Lost         []LostWrite
-	Unlisted     int    // lost writes beyond the 50 000 that Lost lists
-	Why          string // reason for Unknown
+	Unlisted     int    // the number of lost writes beyond the 50 000 that Lost lists
+	Why          string // the reason for an Unknown verdict
 
-	// Kept counts the acknowledged writes that such a read returned. No read could have shown the loss of the others.
+	// Kept counts the acknowledged writes that an audit read or a final read returned. No read could have shown the
+	// loss of the other writes.
 	Kept int
-	// Survived counts the writes of any outcome that were sent before a [Crash], and that such a read returned after it.
+	// Survived counts the writes of any outcome that were sent before a [Crash], and that an audit read or a final read
+	// returned after it.
 	Survived int
 }
 
-// A LostWrite is an acknowledged write that a later read proves lost, or one of unknown outcome that was read before.
+// A LostWrite is a write that a later read proves lost. The write was either acknowledged, or had an unknown outcome
+// and was returned by an earlier read.
 type LostWrite struct {
 	Op    int64
 	Key   string
@@ -46,14 +51,14 @@ type LostWrite struct {
 }
 
 // Durability returns the acknowledged writes that the reads of the phases "audit" and "final" prove lost. It has no
-// false positives. The loss of a write that is overwritten before such a read is invisible.
+// false positives. It cannot detect the loss of a write that is overwritten before such a read.
 //
-// Let such a read r return a base write b followed by appended elements. An acknowledged write w that is none of these
-// and returned before r was called must precede b. If w was called after b returned (or after an operation that saw b
-// returned), it cannot: w is lost. Without a base, the value grew from the absent key, and w must precede a delete that
-// left the key absent.
+// Suppose that such a read r returns a base write b followed by appended elements. An acknowledged write w that is not
+// part of this value, and that returned before r was called, must precede b. That is impossible if w was called after b
+// returned, or after an operation that observed b returned, so w is lost. If the value has no base, it was built from
+// the absent key, and w must precede a delete that left the key absent.
 func Durability(ops []history.Op) DurabilityResult {
-	res, _ := DurabilityContext(context.Background(), ops) // it only fails if its context ends
+	res, _ := DurabilityContext(context.Background(), ops) // the only error is cancellation
 	return res
 }
 
@@ -67,22 +72,23 @@ func DurabilityContext(ctx context.Context, ops []history.Op) (DurabilityResult,
 	return d.result(), nil
 }
 
-// durability sums up the durability of keys, in any order.
+// A durabilityCheck accumulates the durability results of keys, which can be added in any order.
 type durability struct {
 	res             DurabilityResult
 	unread, unclear keyList
 	crashes         []Crash
 	staleReads      bool
-	audited         map[int64]bool  // the first writes that audit reads prove lost
-	witnessed       bool            // the history has audit reads or final reads
+	audited         map[int64]bool  // the IDs of up to maxLost writes that audit reads prove lost
+	witnessed       bool            // set if the history has audit reads or final reads
 	lostKeys        map[string]bool // the keys with a lost write
 }
 
-// addKept counts a key's writes. It reports whether the key has reads to compare.
+// addCounts adds one key's write counts to the result. It reports whether the key has audit reads or final reads.
 func (d *durability) addKept(c writeCount) bool {
 	d.witnessed = d.witnessed || c.final+c.audits > 0
 	switch {
-	case c.final+c.audits == 0 && c.acked == c.preloaded: // the final reads may take a sample of the preloaded keys
+	case c.final+c.audits == 0 && c.acked == c.preloaded:
+		// the final reads may cover only a sample of the preloaded keys
 		return false
 	case c.final == 0 && c.acked > 0:
 		d.unread.add(c.key)
@@ -93,7 +99,7 @@ func (d *durability) addKept(c writeCount) bool {
 	return c.final+c.audits > 0
 }
 
-// addAll takes all operations of some keys.
+// addAll checks the keys in ops. ops must contain all operations of those keys.
 func (d *durability) addAll(ctx context.Context, ops []history.Op) {
 	for _, k := range split(ops) {
 		count := d.countWrites(k.ops)
@@ -123,7 +129,8 @@ func (d *durability) addAll(ctx context.Context, ops []history.Op) {
 	}
 }
 
-// missingAfter removes from the writes that an audit read lacks those that a later read returned: r was only stale.
+// stillMissing filters the writes that read r lacks. If r is an audit read, it removes those that a later read
+// returned, because r was merely stale for them.
 func missingAfter(r *op, lost []*op, ops []op, w *words) []*op {
 	if r.Phase == final || len(lost) == 0 {
 		return lost
@@ -139,8 +146,8 @@ func missingAfter(r *op, lost []*op, ops []op, w *words) []*op {
 	return slices.DeleteFunc(lost, func(x *op) bool { return x.Value != nil && found[*x.Value] })
 }
 
-// addLong takes a key that is too long to load. It loads the writes that made the final values, and compares the others
-// with them, n at a time.
+// addLongKey checks a key that is too long to load into memory. It loads only the writes that produced the values of
+// the audit reads and final reads, and compares the other writes with them in chunks of n operations.
 func (d *durability) addLong(ctx context.Context, key *history.Part, n int) {
 	count := writeCount{crashes: d.crashes}
 	var finals, makers keyed
@@ -196,10 +203,12 @@ func (d *durability) addLong(ctx context.Context, key *history.Part, n int) {
 	}
 }
 
-// lose lists the writes that r proves lost by finding p, unless they were told already.
+// recordLosses adds to the result the writes that read r proves lost, except those that are already in reported. p is
+// the parsed value that r found.
 func (d *durability) lose(lost []*op, r *op, p parse, told map[int64]bool) {
 	for _, x := range lost {
-		if told[x.ID] || d.staleReads && !x.completed() { // such a store may show a write before it is durable
+		// a store that allows stale reads may show a write before it is durable
+		if told[x.ID] || d.staleReads && !x.completed() {
 			continue
 		}
 		if d.audited == nil {
@@ -211,7 +220,7 @@ func (d *durability) lose(lost []*op, r *op, p parse, told map[int64]bool) {
 			d.audited[x.ID] = true
 		}
 		told[x.ID] = true
-		if !x.completed() { // a read confirmed it in place of a reply
+		if !x.completed() { // the write counts as acknowledged because a read returned it
 			d.res.Acknowledged++
 		}
 		if d.res.Unlisted > 0 && x.Key >= d.res.Lost[maxLost-1].Key {
@@ -225,7 +234,7 @@ func (d *durability) lose(lost []*op, r *op, p parse, told map[int64]bool) {
 	}
 }
 
-// trim orders the lost writes by key, and keeps the first.
+// trim sorts the lost writes by key, keeps the first maxLost, and counts the rest as unlisted.
 func (d *durability) trim() {
 	slices.SortStableFunc(d.res.Lost, func(a, b LostWrite) int { return strings.Compare(a.Key, b.Key) })
 	if n := len(d.res.Lost); n > maxLost {
@@ -251,14 +260,14 @@ func (d *durability) result() DurabilityResult {
 	return res
 }
 
-// lostBy returns the applied writes that read r proves lost, and how
-// what it found was made. Not clear: it cannot be traced to its writes.
+// writesLostBy returns the applied writes that read r proves lost, and the parsed value that r found. traceable is
+// false if that value does not identify its writes.
 func lostBy(r *op, ops []op, w *words) (lost []*op, p parse, clear bool) {
 	p = w.parse(r.Result)
 	if p.ways != 1 {
 		return nil, p, false
 	}
-	since := int64(math.MinInt64) // writes called later cannot precede the value's beginning
+	since := int64(math.MinInt64) // a write that is called after since cannot precede the value's base
 	switch {
 	case p.based:
 		for _, i := range w.owners[p.words[0]] {
@@ -280,7 +289,7 @@ func lostBy(r *op, ops []op, w *words) (lost []*op, p parse, clear bool) {
 		if !x.writes() || x.ret >= r.Call || x.Call <= since {
 			continue
 		}
-		// A bare delete that left nothing behind was called before since.
+		// A delete that explains an absent key was called before since, so it does not reach this point.
 		if x.Value == nil || !made[*x.Value] {
 			lost = append(lost, x)
 		}
@@ -288,7 +297,7 @@ func lostBy(r *op, ops []op, w *words) (lost []*op, p parse, clear bool) {
 	return lost, p, true
 }
 
-// tellLost puts the loss of x into words, which r proves by finding p.
+// describeLoss describes the loss of write x. Read r, whose parsed value is p, proves the loss.
 func tellLost(x, r *op, p parse) LostWrite {
 	why := "although nothing could have removed it"
 	if p.based && len(p.words) == 1 {
@@ -310,7 +319,7 @@ func tellLost(x, r *op, p parse) LostWrite {
 	return LostWrite{Op: x.ID, Key: x.Key, Text: describe(formatter{}), Brief: describe(formatter{brief: true})}
 }
 
-// A keyList counts keys, and names the first few in the order of their names.
+// A keyList counts keys, and keeps the few that sort first for a message.
 type keyList struct {
 	n     int
 	first []string

@@ -2,7 +2,7 @@ package checker
 
 import "fmt"
 
-// durable returns the finding [Durable]. After a crash, only the writes from before it are evidence.
+// durableFinding returns the finding [Durable]. If the run had a crash, only writes from before it count as evidence.
 func (k *KeyValue) durable(d DurabilityResult) Finding {
 	f := Finding{Name: Durable, Verdict: d.Verdict, Evidence: Evidence{d.Kept, "writes read back"}}
 	f.Main = k.durability.staleReads

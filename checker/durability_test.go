@@ -61,7 +61,7 @@ func TestDurability(t *testing.T) {
 	}
 }
 
-// TestLossesAreTold: what is gone, who found what instead, and why that proves it.
+// The text of a loss must name the lost write, the read and its value, and the reason why this proves the loss.
 func TestLossesAreTold(t *testing.T) {
 	for _, tt := range []struct {
 		h    *script

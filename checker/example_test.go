@@ -8,7 +8,7 @@ import (
 	"brownout/checker"
 )
 
-// A store acknowledged "b" and then answered "a".
+// The store acknowledges a write of "b", but a later read returns the older value "a".
 func ExampleCheck() {
 	a, b := "a", "b"
 	res, err := checker.Check(context.Background(), []checker.Operation{

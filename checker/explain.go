@@ -10,28 +10,28 @@ import (
 	"brownout/internal/history"
 )
 
-// A finder looks for operations of one key that contradict each other. Every
-// rule is a proof; none needs a search.
+// A conflictFinder looks for operations of one key that contradict each other. Each of its rules proves a violation
+// directly, without a search.
 type finder struct {
 	formatter
 	k      *keyed
 	ops    []op
 	w      *words
-	blocks map[*op]*block // by writer; nil key: the initial version
-	order  []*block       // those, in the order of their first appearance
+	blocks map[*op]*block // the versions by writer; the nil key is the initial version
+	order  []*block       // the values of blocks, in the order of their first appearance
 	found  []Conflict
-	told   map[*op]int    // by the operation that a conflict of pairs or chains ends with: its place in found
-	gone   map[int64]bool // acknowledged writes that a final read proves lost
-	more   int            // beyond maxTold, only counted
+	told   map[*op]int    // for each operation that reportLateObservation reported: the conflict's index in found
+	gone   map[int64]bool // the IDs of acknowledged writes that a final read proves lost
+	more   int            // the number of conflicts beyond maxDescribedConflicts, which are only counted
 
-	refused map[string]*op // by value, the first who was told that it was not written; see aborted
+	refused map[string]*op // by value: the first write of it that failed or was refused; built by reportAbortedWrite
 
-	stop  func() bool // reports that there is no time left to explain
+	stop  func() bool // reports whether the time for explanations has run out
 	steps int
 	ended bool
 }
 
-// outOfTime reports whether there is no time left. What was found until then is told.
+// outOfTime reports whether the time has run out. The conflicts found until then are still reported.
 func (f *finder) outOfTime() bool {
 	f.steps++
 	if f.steps&0x3f == 0 {
@@ -40,11 +40,11 @@ func (f *finder) outOfTime() bool {
 	return f.ended
 }
 
-// maxTold is how many conflicts of a key are put into words, to find the best.
+// maxDescribedConflicts limits the conflicts of one key that get a text and compete for being reported.
 const maxTold = 200
 
-// explain returns the most telling conflict that follows from a rule, of those
-// the earliest. It tells what it has found when stop says that the time is over.
+// findBestConflict applies the conflict rules to a key and returns the most severe conflict, the earliest among equals.
+// If stop returns true, it chooses among the conflicts found so far.
 func explain(k *keyed, ops []op, w *words, t formatter, stop func() bool) (Conflict, bool) {
 	w = w.apart()
 	f := &finder{
@@ -82,7 +82,8 @@ func explain(k *keyed, ops []op, w *words, t formatter, stop func() bool) (Confl
 	return best, true
 }
 
-// conflict notes one. at is when the last of ops made it certain.
+// addConflict records a conflict between ops, ignoring nil entries. at is the time at which the conflict became
+// certain.
 func (f *finder) conflict(label, text string, at int64, ops ...*op) {
 	ops = slices.DeleteFunc(ops, func(o *op) bool { return o == nil })
 	slices.SortFunc(ops, func(a, b *op) int { return cmp.Or(cmp.Compare(a.Call, b.Call), cmp.Compare(a.ID, b.ID)) })
@@ -95,14 +96,14 @@ func (f *finder) conflict(label, text string, at int64, ops ...*op) {
 	f.found = append(f.found, c)
 }
 
-// markOvertaken adds to the last conflict that o missed an acknowledged write.
+// markOvertaken records in the last conflict that o missed an acknowledged write.
 func (f *finder) markOvertaken(o, write *op) {
-	if write.Client >= 0 { // the initial state is no write
+	if write.Client >= 0 { // the initial state does not count as a write
 		f.found[len(f.found)-1].Overtaken = &Overtaken{Op: o.ID, Write: write.ID}
 	}
 }
 
-// casAnswers finds compare-and-set answers that contradict themselves.
+// findInconsistentCAS finds each cas that swapped on a mismatch, or did not swap on a match.
 func (f *finder) casAnswers() {
 	for i := range f.ops {
 		o := &f.ops[i]
@@ -118,9 +119,10 @@ func (f *finder) casAnswers() {
 	}
 }
 
-// strangers finds values that nobody wrote, or that were made by applying a write twice.
+// findImpossibleValues finds reads of values that no operation wrote, that come from a failed write, or that contain an
+// append twice or out of order.
 func (f *finder) strangers() {
-	var all *words // with those of failed writes
+	var all *words // an index that includes the failed writes; built on first use
 	start := slices.IndexFunc(f.ops, func(o op) bool { return o.Client < 0 })
 	for i := range f.ops {
 		o := &f.ops[i]
@@ -154,20 +156,21 @@ func (f *finder) strangers() {
 	}
 }
 
+// indexWithFailedWrites returns a value index that also contains the values of failed writes and refused swaps.
 func (f *finder) withFailed() *words {
 	ops := slices.Clone(f.ops)
 	for _, o := range f.undone() {
 		if o.Kind != history.Get {
 			failed := *o.Op
-			failed.Outcome = history.Unknown // so that it counts as the writer it wanted to be
+			failed.Outcome = history.Unknown // so that the index counts it as a writer
 			ops = append(ops, op{&failed, never})
 		}
 	}
 	return newWords(ops).apart()
 }
 
-// undone returns what was answered not to have been done: it failed, or a swap was refused.
-// Of a long key f.ops are only those around what is wrong.
+// rejectedOps returns the key's failed operations and refused swaps. It does not use f.ops, which for a long key holds
+// only the operations near the violation.
 func (f *finder) undone() []op {
 	var out []op
 	for _, o := range f.k.failed {
@@ -181,6 +184,7 @@ func (f *finder) undone() []op {
 	return out
 }
 
+// reportAbortedWrite reports that read o, whose parsed value is p, found the value of a failed write or a refused swap.
 func (f *finder) aborted(o *op, p parse) {
 	if f.refused == nil {
 		f.refused = map[string]*op{}
@@ -208,6 +212,7 @@ func (f *finder) aborted(o *op, p parse) {
 	}
 }
 
+// findDoubleApply reports a conflict if the value p that o found contains an element twice that was written only once.
 func (f *finder) twice(o *op, p parse) {
 	if len(p.words) < 2 {
 		return
@@ -223,7 +228,8 @@ func (f *finder) twice(o *op, p parse) {
 	}
 }
 
-// swapped finds a value in which an append comes after what was only written when it had returned.
+// findReorderedAppends reports a conflict if, in the value p that o found, an append follows a write that was called
+// only after the append had returned.
 func (f *finder) swapped(o *op, p parse) {
 	for n := 1; n < len(p.words); n++ {
 		i, only := f.w.owner(p.words[n-1])
@@ -238,7 +244,7 @@ func (f *finder) swapped(o *op, p parse) {
 	}
 }
 
-// version returns the block that o observed, or nil if it cannot be told.
+// blockOf returns the version that an observed value belongs to, or nil if the value does not identify one.
 func (f *finder) version(found *string) *block {
 	p := f.w.parse(found)
 	if p.ways != 1 {
@@ -253,10 +259,9 @@ func (f *finder) version(found *string) *block {
 	return nil
 }
 
-// places finds an append whose element is in two places, as different versions were there
-// when it took effect.
+// findAppendsInTwoPlaces finds appends whose element was observed directly after two different versions.
 func (f *finder) places() {
-	first := map[*op]*block{} // after which version it was found first
+	first := map[*op]*block{} // by append: the first version that it was found to follow
 	for _, b := range f.order {
 		for _, o := range b.next {
 			if o.Kind != history.Append || b.proof[o] == nil {
@@ -283,7 +288,7 @@ func (f *finder) places() {
 	}
 }
 
-// future finds reads that returned before a write of what they found was called.
+// findFutureReads finds reads that returned before a write of their value was called.
 func (f *finder) future() {
 	for i := range f.ops {
 		o := &f.ops[i]
@@ -307,7 +312,7 @@ func (f *finder) future() {
 	}
 }
 
-// successors finds two writes that both followed one version immediately.
+// findDoubleSuccessors finds two writes that both directly followed the same version.
 func (f *finder) successors() {
 	for _, b := range f.order {
 		for n, o := range b.next {
@@ -336,10 +341,10 @@ func (f *finder) successors() {
 	}
 }
 
-// arrows gives the last conflict what makes it one.
+// setArrows sets the ordering constraints that make up the last conflict.
 func (f *finder) arrows(texts ...string) { f.found[len(f.found)-1].Arrows = texts }
 
-// directly says how it is known that o came directly after version b.
+// describeSuccession returns a sentence that explains how it is known that o directly followed version b.
 func (f *finder) directly(b *block, o *op) string {
 	how := fmt.Sprintf("it is a cas that swapped %s", f.show(o.Expect))
 	if proof := b.proof[o]; proof != nil {
@@ -348,7 +353,7 @@ func (f *finder) directly(b *block, o *op) string {
 	return fmt.Sprintf("operation %d directly after %s: %s", o.ID, f.madeBy(b), strings.TrimSuffix(how, ","))
 }
 
-// madeBy names a version.
+// describeVersion returns the name of a version for a message.
 func (f *finder) madeBy(b *block) string {
 	if b.writer == nil {
 		return f.nothing()
@@ -362,10 +367,12 @@ func (f *finder) madeBy(b *block) string {
 	return fmt.Sprintf("%s of operation %d", f.show(b.writer.Value), b.writer.ID)
 }
 
-// pairs finds versions a and b of which each would have to precede the other:
-// an operation of a returned before one of b was called, and the reverse.
+// findConflictingPairs finds versions a and b that would each have to precede the other: an operation of a returned
+// before an operation of b was called, and vice versa.
 func (f *finder) pairs() {
-	var forward, backward []*block // held over a stretch; over an instant
+	// A forward version must have been current throughout an interval. A backward version may have been current for
+	// only an instant.
+	var forward, backward []*block
 	for _, b := range f.order {
 		switch {
 		case b.last == nil:
@@ -376,7 +383,7 @@ func (f *finder) pairs() {
 		}
 	}
 	slices.SortStableFunc(forward, func(a, b *block) int { return cmp.Compare(a.f, b.f) })
-	longest := make([]*block, len(forward)) // of forward[:i+1], the one with the largest s
+	longest := make([]*block, len(forward)) // longest[i] is the block in forward[:i+1] with the largest maxCall
 	for i, b := range forward {
 		longest[i] = b
 		if i > 0 {
@@ -396,26 +403,26 @@ func (f *finder) pairs() {
 	}
 }
 
-// pair tells of versions a and b with a.f < b.s and b.f < a.s.
+// reportPair reports versions a and b, for which a.minReturn < b.maxCall and b.minReturn < a.maxCall.
 func (f *finder) pair(a, b *block) {
 	if f.outOfTime() || f.full() {
 		return
 	}
-	// the first that prove it
+	// Use the earliest operations that prove the conflict.
 	x := b.after(a.f, nil)
 	z := a.after(b.f, nil)
 	if b.writer == nil || a.writer != nil && x.Call > z.Call {
 		a, b, x, z = b, a, z, x
 	}
 	if w := b.writer; w != nil && w.Call > a.f {
-		x = w // it is named in any case
+		x = w // prefer the writer, which the conflict names anyway
 	}
 	since := f.before(a, x.Call)
 	f.late(a, b, z, fmt.Sprintf("%s was visible before %s was called", f.held(a, since), f.did(x)), since, x)
 }
 
-// before returns the operation that shows that b was there before t: the acknowledged write
-// if it does, else the one that returned first.
+// proofBefore returns an operation that proves that version b existed before time t. That is b's write if it was
+// acknowledged before t, and otherwise the operation that returned first.
 func (f *finder) before(b *block, t int64) *op {
 	w := b.writer
 	if w != nil && w.completed() && w.ret < t {
@@ -429,8 +436,9 @@ func (f *finder) before(b *block, t int64) *op {
 	return b.first
 }
 
-// shows returns the operation whose return shows that a write had taken effect: the write, or
-// who found it, or what was made of it, if its outcome is unknown.
+// proofOfWrite returns the operation whose return proves that write x had taken effect. That is x itself if it
+// completed. If x's outcome is unknown, it is a read of x's value or of a value derived from it, or nil if there is no
+// such read.
 func (f *finder) shows(x *op) *op {
 	if x.completed() {
 		return x
@@ -442,7 +450,8 @@ func (f *finder) shows(x *op) *op {
 	return &f.ops[i]
 }
 
-// madeOf reports whether a value has a word in it, or was made by swaps of one that has.
+// derivesFrom reports whether value v contains the written value part, or results by swaps from a value that contains
+// it.
 func (f *finder) madeOf(v *string, word string) bool {
 	seen := map[string]bool{}
 	for todo := []*string{v}; len(todo) > 0; todo = todo[1:] {
@@ -462,7 +471,8 @@ func (f *finder) madeOf(v *string, word string) bool {
 	return false
 }
 
-// full reports that enough conflicts are in words; one more is only counted.
+// countIfFull reports whether maxDescribedConflicts is reached. If so, it counts one omitted conflict, which the caller
+// must not add.
 func (f *finder) full() bool {
 	if len(f.found) < maxTold {
 		return false
@@ -471,7 +481,8 @@ func (f *finder) full() bool {
 	return true
 }
 
-// held says since when a version was there, as an operation shows.
+// describeVisibility returns the start of a sentence that explains how operation since proves that version a was
+// visible.
 func (f *finder) held(a *block, since *op) string {
 	if since == nil {
 		return f.nothing()
@@ -486,11 +497,11 @@ func (f *finder) held(a *block, since *op) string {
 	return fmt.Sprintf("op %d had read the older value and returned at %s, so that value", since.ID, f.sec(since.ret))
 }
 
-// late tells of z, which observed version a although b had taken its place. Of several
-// ways to tell it, the one with the fewest operations stays.
+// reportLateObservation reports that z observed version a after version b had replaced it. If z is reported more than
+// once, the explanation with the fewest operations is kept.
 func (f *finder) late(a, b *block, z *op, because string, more ...*op) {
 	if b.writer != nil && b.writer.Value != nil && z.observes() && slices.Contains(f.w.parse(z.Result).words, *b.writer.Value) {
-		return // b is part of what z found: what is wrong is not that it was late
+		return // z's value includes b's write, so z did not miss it
 	}
 	shown := f.before(b, z.Call)
 	named := map[*op]bool{z: true, shown: true, a.writer: true, b.writer: true}
@@ -502,7 +513,7 @@ func (f *finder) late(a, b *block, z *op, because string, more ...*op) {
 	if told && len(named) >= len(f.found[n].Ops) {
 		return
 	}
-	var seen string // how it is known that b was in force
+	var seen string // describes the proof that b had taken effect
 	switch {
 	case shown == b.writer && b.writer.completed():
 		seen = fmt.Sprintf("%s had been acknowledged", f.did(shown))
@@ -536,7 +547,7 @@ func (f *finder) late(a, b *block, z *op, because string, more ...*op) {
 	f.told[z] = last
 }
 
-// chains finds versions that were observed after their successor was there.
+// findReadsOfReplacedVersions finds versions that were observed after their direct successor had taken effect.
 func (f *finder) chains() {
 	for _, a := range f.order {
 		for _, o := range a.next {
@@ -555,15 +566,15 @@ func (f *finder) chains() {
 	}
 }
 
-// maxComparisons bounds the search for missing elements on one key.
+// maxComparisons limits the work of findMissingWrites on one key.
 const maxComparisons = 4_000_000
 
-// missing finds reads of appended values that lack an acknowledged write.
+// findMissingWrites finds reads of values with appended elements that lack an acknowledged write.
 func (f *finder) missing() {
 	if len(f.w.elem) == 0 {
 		return
 	}
-	latest := map[string]*op{} // the last observer of each value
+	latest := map[string]*op{} // by value: the reader that was called last
 	var values []string
 	for i := range f.ops {
 		o := &f.ops[i]
@@ -589,7 +600,7 @@ func (f *finder) missing() {
 		for _, word := range p.words {
 			made[word] = true
 		}
-		// Operations are in the order of their calls: none called after z matters.
+		// The operations are sorted by call time. Those called after z cannot matter.
 		from, _ := slices.BinarySearchFunc(f.ops, since, func(o op, t int64) int { return cmp.Compare(o.Call, t+1) })
 		for i := from; i < len(f.ops) && f.ops[i].Call < z.Call; i++ {
 			left--
@@ -628,9 +639,9 @@ func (f *finder) missing() {
 	}
 }
 
-// derivation returns the time by which the base of an appended value was written, and who
-// shows it if the writer does not. Not ok: the value has no single derivation, or is none of
-// appends.
+// baseWriteTime returns the time by which the base of value v was written. If the base write's outcome is unknown,
+// proof is the read that shows that it took effect. ok is false if v has no appended elements, or if it does not
+// identify its writes.
 func (f *finder) derivation(v string) (since int64, shown *op, ok bool) {
 	p := f.w.parse(&v)
 	if p.ways != 1 || len(p.words) == 0 || !p.based && f.w.bare || p.based && len(p.words) == 1 {

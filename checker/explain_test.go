@@ -11,7 +11,7 @@ import (
 	"brownout/internal/history"
 )
 
-// A script builds a history by hand. Every operation is of a client of its own.
+// A script builds a test history, with times in ms. By default, every operation has its own client.
 type script struct{ ops []history.Op }
 
 func (s *script) add(kind history.Kind, call, ret int64, set func(*history.Op)) *script {
@@ -26,7 +26,7 @@ func (s *script) put(v string, call, ret int64) *script {
 	return s.add(history.Put, call, ret, func(o *history.Op) { o.Value = &v })
 }
 
-// del leaves a tombstone.
+// del adds a delete that writes the tombstone v.
 func (s *script) del(v string, call, ret int64) *script {
 	return s.add(history.Delete, call, ret, func(o *history.Op) { o.Value = &v })
 }
@@ -35,12 +35,12 @@ func (s *script) app(v string, call, ret int64) *script {
 	return s.add(history.Append, call, ret, func(o *history.Op) { o.Value = &v })
 }
 
-// get of "-" finds the key absent.
+// get adds a read that found v. The value "-" stands for an absent key.
 func (s *script) get(v string, call, ret int64) *script {
 	return s.add(history.Get, call, ret, func(o *history.Op) { o.Result = absentOr(v) })
 }
 
-// none leaves an operation without a value.
+// noValue is the setter to pass to script.add for an operation without a value.
 func none(*history.Op) {}
 
 func absentOr(v string) *string {
@@ -57,7 +57,7 @@ func (s *script) cas(expect, v, found string, call, ret int64) *script {
 	})
 }
 
-// blind adds a swap that was told only that expect was not there.
+// blindCAS adds a swap that was refused and did not return the value it found.
 func (s *script) blind(expect string, call, ret int64) *script {
 	return s.add(history.CAS, call, ret, func(o *history.Op) {
 		o.Expect, o.Value, o.Blind = absentOr(expect), absentOr("never"), true
@@ -400,10 +400,9 @@ func TestConflictsAreToldInWords(t *testing.T) {
 	}
 }
 
-// TestTheOperationsNamedAreIllegalByThemselves asks plain porcupine about what
-// a conflict names, on histories with unique values and single-word states, for
-// which the operations named, with the writes of what they found, are enough. (The
-// state of an append needs every write before it: TestCoresAreIllegalByThemselves.)
+// This test checks with plain porcupine that the operations that a conflict names are not linearizable by themselves.
+// It skips the cases with appends, because the state after an append depends on all earlier writes.
+// TestCoresAreIllegalByThemselves covers those.
 func TestNamedOperationsWithTheirWritesAreIllegal(t *testing.T) {
 	for _, tt := range stories {
 		if strings.Contains(tt.name, "append") {
@@ -435,7 +434,7 @@ func TestManyConflictsOnOneKeyAreCounted(t *testing.T) {
 	}
 }
 
-// TestConflictsOfLongKeysAreCounted: swapped versions that came back, and an overwritten one.
+// The key has four conflicts: three reads of a value that a swap had replaced, and one read of an overwritten value.
 func TestConflictsOfLongKeysAreCounted(t *testing.T) {
 	h := with()
 	for i := range int64(tellWhole) {
@@ -452,9 +451,8 @@ func TestConflictsOfLongKeysAreCounted(t *testing.T) {
 	}
 }
 
-// TestALongKeyKnowsWhoWasRefused: what is looked at of a long key is only what is around a
-// value that nobody wrote, and who wanted to write it may be far away. As many were refused
-// as are read.
+// For a long key, the conflict rules see only the operations near a value that was never written. The refused swap that
+// tried to write the value may be far away, and must still be found. The history has one refused swap for each read.
 func TestALongKeyKnowsWhoWasRefused(t *testing.T) {
 	h := with().put("v", 0, 1)
 	for i := range int64(tellWhole) {
@@ -480,8 +478,8 @@ func TestOnlyTheFirstBadKeysAreListed(t *testing.T) {
 }
 
 func TestShrunkCountersexamplesAreSmallAndIllegal(t *testing.T) {
-	// Repeated values, one of which an unknown swap might have written if what it expects had
-	// ever been there: no rule names the conflict, so it must be searched and shrunk.
+	// The values repeat, and a swap with an unknown outcome could have written "a" if its expected value had ever
+	// existed. No rule explains this conflict, so it must be found by the search and then shrunk.
 	h := with().cas("z", "a", "z", 0, 1).unknown()
 	for i := range int64(60) {
 		h.put([]string{"a", "b", "c"}[i%3], 10*i, 10*i+15)
@@ -499,7 +497,7 @@ func TestShrunkCountersexamplesAreSmallAndIllegal(t *testing.T) {
 	}
 }
 
-// What explains a conflict is a conflict by itself, for the search too.
+// The core of every conflict must be illegal by itself, according to porcupine's search too.
 func TestCoresAreIllegalByThemselves(t *testing.T) {
 	for _, tt := range stories {
 		t.Run(tt.name, func(t *testing.T) {
@@ -513,7 +511,7 @@ func TestCoresAreIllegalByThemselves(t *testing.T) {
 					t.Errorf("operation %d is not in the core", id)
 				}
 			}
-			// Whoever reads the core must not wonder where a value came from.
+			// The core must contain a writer of each value that it reads.
 			for _, o := range c.Core {
 				wrote := func(w history.Op) bool {
 					return o.Result != nil && w.Value != nil && w.Outcome != history.Fail && *o.Result == *w.Value
@@ -534,8 +532,8 @@ func TestCoresAreIllegalByThemselves(t *testing.T) {
 	}
 }
 
-// TestEveryConflictHasALeanCore: whatever found the conflict, and however many operations
-// or writers of the same value there are.
+// The core must be minimal regardless of which method found the conflict, of the history's length, and of how many
+// operations wrote the same value.
 func TestEveryConflictHasALeanCore(t *testing.T) {
 	long := with()
 	for i := range int64(tellWhole) {
@@ -579,7 +577,8 @@ func TestEveryConflictHasALeanCore(t *testing.T) {
 	}
 }
 
-// A picture of what no search can decide is drawn all the same.
+// The visualization must show each operation's kind, node, values and outcome, including failed operations and those
+// with an unknown outcome.
 func TestPictureShowsWhatEachOperationDid(t *testing.T) {
 	ops := with().put("a", 0, 1).get("a", 2, 3).cas("a", "b", "a", 4, 5).put("c", 4, 6).unknown().get("b", 7, 8).get("x", 7, 9).unknown().ops
 	ops[1].Node = ""
@@ -618,7 +617,7 @@ func TestPictureShowsWhatEachOperationDid(t *testing.T) {
 	}
 	want := []string{
 		`1: put@n1 "a" until 1000000`, `2: get found "a" until 3000000`, `3: cas@n3 "a"→"b" found "a" until 5000000`,
-		`4: put@n4 "c" (unknown) until 9900001`, // after all others
+		`4: put@n4 "c" (unknown) until 9900001`, // an unknown write is drawn as ending after all others
 		`5: get@n5 found "b" until 8000000`,
 		"and", `6: get@n6 (unknown)`, `7: put@n4 "c" (failed)`, "net.delay",
 		"order", `"a"`, `"a"`, `"b"`, `"b"`, `"c"`,
@@ -640,8 +639,8 @@ func TestVisualizeEnds(t *testing.T) {
 	}
 }
 
-// TestThePictureHasTheOrderThatWorks: two writes at once, of which the first to be tried is
-// the last to be seen, after a state in which there was nothing.
+// The key is deleted, and two concurrent writes follow. The write that the search tries first has to be linearized
+// last. The visualization must show the absent state and the valid order.
 func TestThePictureHasTheOrderThatWorks(t *testing.T) {
 	absent := with().put("x", 0, 1)
 	absent.ops[0].Kind, absent.ops[0].Value = history.Delete, nil
@@ -650,7 +649,7 @@ func TestThePictureHasTheOrderThatWorks(t *testing.T) {
 	if err := Visualize(h.ops, nil, &page); err != nil {
 		t.Fatal(err)
 	}
-	last := `"StateDescription":"\u0026#34;a\u0026#34;"` // "a" as HTML, in JSON
+	last := `"StateDescription":"\u0026#34;a\u0026#34;"` // "a" escaped as HTML, then as JSON
 	if !strings.Contains(page.String(), `"StateDescription":"absent"`) || strings.Count(page.String(), last) < 2 {
 		_, data, _ := strings.Cut(page.String(), "const data")
 		t.Errorf("the picture lacks a state: %.600s", data)

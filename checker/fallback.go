@@ -10,16 +10,19 @@ import (
 	"brownout/internal/history"
 )
 
-// A search that finds no order says nothing of why. But all was well until one operation
-// returned, and what it might have found instead, another search tells for each value.
+// This file explains violations that no conflict rule covers. A search that finds no linearization gives no reason.
+// However, the history was linearizable until one particular operation returned. One more search for each candidate
+// value shows which values that operation could have found instead.
 
-// maxInstead is how many values are tried.
+// maxCandidateValues limits the values that diagnoseOp tries.
 const maxInstead = 16
 
-// A verdict that no rule explains is told so: the label, and a sentence about who made it so.
+// A diagnosis explains a violation that no conflict rule covers. It has a label, and optionally a sentence about the
+// operation that caused the violation.
 type guilt struct{ label, text string }
 
-// instead looks at the shortest illegal beginning of a history, which ended at a time.
+// diagnose looks for the operation that caused a violation. ops is the shortest illegal prefix of a history, and at is
+// the time at which the prefix ends.
 func (l *limit) instead(init *string, ops []op, at int64) guilt {
 	stop := time.Now().Add(300 * time.Millisecond)
 	for i := range ops {
@@ -32,10 +35,11 @@ func (l *limit) instead(init *string, ops []op, at int64) guilt {
 	return guilt{label: "not linearizable"}
 }
 
-// blame asks what operation i can have found. Not guilty: what it says, or nobody knows.
+// diagnoseOp determines which values operation i could have found. responsible is false if the operation's actual
+// result was possible, or if the searches are inconclusive.
 func (l *limit) blame(init *string, ops []op, i int, stop time.Time) (g guilt, guilty bool) {
 	z := &ops[i]
-	// read searches with a get of v in place of z, called at a time.
+	// read decides the history with z replaced by a get that is called at time from and finds v.
 	read := func(v *string, from int64) Verdict {
 		o := *z.Op
 		o.Kind = history.Get
@@ -68,9 +72,9 @@ func (l *limit) blame(init *string, ops []op, i int, stop time.Time) (g guilt, g
 		found = func(v *string) bool { return !equal(v, z.Expect) }
 	}
 	switch there := slices.ContainsFunc(could, found); {
-	case len(could) == 0: // others are to blame that returned at the same time, or there are appends
+	case len(could) == 0: // another operation that returned at the same time is at fault, or there are appends
 		return g, false
-	case there && z.writes(): // what is wrong is that it replaced that
+	case there && z.writes(): // z could have found the value, but could not have replaced it
 		return l.rivals(z, ops), true
 	case there:
 		return g, false
@@ -98,8 +102,8 @@ func (l *limit) blame(init *string, ops []op, i int, stop time.Time) (g guilt, g
 	return g, true
 }
 
-// rivals tells of a swap that may have found what it says, but not have replaced it: others found
-// the same and replaced it, too.
+// diagnoseCompetingSwaps explains a swap z that can have found its value but cannot have replaced it, because other
+// swaps found and replaced the same value.
 func (l *limit) rivals(z *op, ops []op) guilt {
 	g := guilt{label: "lost update"}
 	who := []string{}
@@ -114,8 +118,8 @@ func (l *limit) rivals(z *op, ops []op) guilt {
 	return g
 }
 
-// states returns all states that there may be, or more than maxInstead of them: the one at the
-// start, and what was written. Appends make too many.
+// candidateValues returns the states that the key can have: the initial state and each written value. It stops once it
+// has more than maxCandidateValues. It returns nil if there are appends, which produce too many states.
 func states(init *string, ops []op) []*string {
 	out := []*string{init}
 	for i := range ops {
@@ -133,11 +137,11 @@ func states(init *string, ops []op) []*string {
 	return out
 }
 
-// maxListed is how many operations a sentence lists.
+// maxListed limits the operations that one sentence lists.
 const maxListed = 8
 
-// listed says that no order of these operations explains what was found. Who made it so comes
-// first, and is enough if they are many.
+// describeCounterexample returns a text that lists ops and states that no order of them explains their results. The
+// text of the diagnosis comes first, and replaces the list if there are more than maxListed operations.
 func (l *limit) listed(key string, init *string, g guilt, ops []op) string {
 	if key != "" {
 		key += ": "

@@ -6,10 +6,10 @@ import (
 	"fmt"
 )
 
-// A Checker judges one history, which it receives as a stream. [KeyValue] is one; the packages below this one have
-// those for the other workloads.
+// A Checker checks one history, which it receives one operation at a time. [KeyValue] is the Checker for key-value
+// histories. Subpackages provide those for other workloads.
 type Checker interface {
-	// Add takes the next operation, in the order of the calls. It retains neither the operation nor its texts.
+	// Add takes the next operation, in call order. It retains neither the operation nor its strings.
 	Add(*Operation)
 	// Findings is called once, after the last Add. It returns the most important finding first. An error means that the
 	// history is malformed, or that the context ended.
@@ -20,24 +20,25 @@ type Checker interface {
 
 // A Deriver is a [Checker] that measures latencies across operations, such as from a write to its delivery.
 type Deriver interface {
-	// Derived yields each latency as an operation, which the next one may overwrite. Call Findings first.
+	// Derived yields each latency as an operation, which is valid only until the next one is yielded. Call Findings
+	// first.
 	Derived(yield func(*Operation) bool)
 }
 
-// NotChecked is the verdict of a check that saw no violation, and could not have seen one.
+// NotChecked is the verdict of a check that found no violation, but had no evidence that could have shown one.
 const NotChecked Verdict = "not_checked"
 
 // A Finding is the result of checking one guarantee.
 type Finding struct {
 	Name      string
 	Verdict   Verdict // OK, Illegal, Unknown or NotChecked
-	Main      bool    // the history proves nothing unless this guarantee was checked
+	Main      bool    // set if the history proves nothing unless this guarantee was checked
 	Evidence  Evidence
-	Why       string // a phrase that can stand alone
+	Why       string // the reason for the verdict, as a phrase that can stand alone
 	Code      string // refines an Unknown verdict: [NeedsMonitoring], or ""
 	Missing   string // for NotChecked: the end of Why, which says what evidence is missing
 	Note      string // for OK: the remark in parentheses at the end of Why
-	Caveat    string // for OK: the violation that the history could not have shown
+	Caveat    string // for OK: a kind of violation that the history could not have shown
 	Conflicts []Conflict
 	Strongest string // the strongest isolation level that held, or "none"; only for transactions
 }
@@ -54,24 +55,24 @@ type Evidence struct {
 
 // A Step is an operation's part in a [Conflict].
 type Step struct {
-	Op   int64  // its id in the history
-	At   int64  // ns since the run's zero
-	Text string // what it did or saw, with the client and node
+	Op   int64  // the operation's ID in the history
+	At   int64  // the time of the step, in ns since the run's start
+	Text string // describes what the operation did or observed, including its client and node
 }
 
 // A Dependency is a transaction in a cycle, with the reason why it precedes the next one.
 type Dependency struct {
-	Name  string   // as in the texts, such as "T17"
-	Steps []string // its reads and appends
-	Kind  string   // ww, wr, rw or realtime
-	Key   string   // "" for realtime
+	Name  string   // the transaction's name in messages, such as "T17"
+	Steps []string // the transaction's reads and appends
+	Kind  string   // the kind of dependency: ww, wr, rw or realtime
+	Key   string   // the key that causes the dependency; "" for realtime
 }
 
-// A Span is a period in the times of a history, both ends included.
+// A Span is a time interval on a history's clock. Both ends are included.
 type Span struct{ Start, End int64 }
 
-// RequireEvidence turns an OK without evidence into [NotChecked]. Every finding goes through it. The optional text
-// says why the evidence is missing.
+// RequireEvidence turns an OK finding without evidence into [NotChecked]. Every finding must pass through it. missing
+// is optional, and explains why there is no evidence.
 func (f Finding) RequireEvidence(missing string) Finding {
 	if f.Verdict == OK && f.Evidence.N <= 0 {
 		f.Verdict = NotChecked
@@ -89,7 +90,7 @@ func (f Finding) WithNote(text string) string {
 	return text + " (" + f.Note + ")"
 }
 
-// Summary returns the conflict's text, and counts the others like it.
+// Summary returns the conflict's text, followed by the number of further conflicts if there are any.
 func (c Conflict) Summary() string {
 	switch {
 	case c.More == 0:

@@ -12,20 +12,20 @@ import (
 	"brownout/internal/history"
 )
 
-// A genConfig shapes random histories of a simulated register per key.
+// A genConfig configures random histories, in which each key is a simulated register.
 type genConfig struct {
 	ops, clients, keys int
-	span               int64 // longest operation; times are small, so that many are equal
-	gap                int64 // longest pause of a client
+	span               int64 // the maximum duration of an operation; small values make many timestamps equal
+	gap                int64 // the maximum pause between a client's operations
 	appends, deletes   bool
-	onlyAppends        bool // and reads
-	bare               bool // deletes leave the key absent
+	onlyAppends        bool // generate only appends and reads
+	bare               bool // deletes leave the key absent instead of writing a tombstone
 	unknown, fail      float64
-	alphabet           []string // values are drawn from it (not unique); nil makes unique ones
+	alphabet           []string // the values to choose from, with repeats; if nil, every value is unique
 	final              bool
 }
 
-// A bug is what the simulated register does wrong, once.
+// A bug is an error that the simulated register makes once in a history.
 type bug string
 
 const (
@@ -46,14 +46,14 @@ var bugs = []bug{staleRead, loseWrite, applyTwice, phantom, applyFailed, swapAny
 
 type planned struct {
 	op history.Op
-	at int64 // when it takes effect; never if not
+	at int64 // the time at which the operation takes effect, or never
 	n  int
 }
 
 func ptr(s string) *string { return &s }
 
-// generate simulates clients on a correct register (but for one bug) and
-// returns what they recorded, and whether the bug found something to spoil.
+// generate simulates clients of a register that is correct except for bug b, and returns their history. It returns
+// false if the history has no operation that the bug applies to.
 func generate(rng *rand.Rand, c genConfig, b bug) ([]history.Op, bool) {
 	plans := schedule(rng, c)
 	victim := -1
@@ -88,7 +88,7 @@ func generate(rng *rand.Rand, c genConfig, b bug) ([]history.Op, bool) {
 			bad = b
 		}
 		if p.op.Kind == history.CAS && p.op.Expect == nil && rng.IntN(4) > 0 {
-			p.op.Expect = state[p.op.Key] // often right
+			p.op.Expect = state[p.op.Key] // make most swaps expect the current value
 		}
 		if p.at != never || bad == applyFailed {
 			past[p.op.Key] = append(past[p.op.Key], state[p.op.Key])
@@ -119,7 +119,7 @@ func fits(b bug, o *history.Op) bool {
 	return false
 }
 
-// apply runs one operation on the state, with the given fault.
+// apply runs one operation on the state, with bug bad. past holds the key's earlier values.
 func apply(rng *rand.Rand, o *history.Op, state map[string]*string, past []*string, bad bug) {
 	now := state[o.Key]
 	set := func(v *string) { state[o.Key] = v }
@@ -182,7 +182,7 @@ func schedule(rng *rand.Rand, c genConfig) []planned {
 		clients[i] = client{i, rng.Int64N(c.gap + 1)}
 	}
 	next, last := c.clients, int64(0)
-	keys := make([]string, c.keys) // one text for each, as readers and recorders have
+	keys := make([]string, c.keys) // share one string per key, as history parsers and recorders do
 	for i := range keys {
 		keys[i] = fmt.Sprintf("k%d", i)
 	}
@@ -258,18 +258,19 @@ func value(rng *rand.Rand, c genConfig, n int) string {
 	return fmt.Sprintf("v%d.", n)
 }
 
-// reference judges a history with porcupine alone, a model written anew, and
-// nothing dropped, bounded or cut. A client's operation that was called when the one before
-// on the key returned comes after it: the state knows what was done.
+// referenceCheck reports whether a history is linearizable, using plain porcupine with an independent model. It drops,
+// bounds and cuts nothing. If a client calls an operation at the instant at which its previous operation on the key
+// returned, the two stay in that order: the model's state records which operations are done.
 func reference(ops []history.Op) bool { return alone(ops, true) }
 
-// byTime is [reference] without that order: what engines decide, which know times only.
+// referenceCheckByTime is [referenceCheck] without the order of each client's operations. Like the engines, it uses
+// only timestamps.
 func byTime(ops []history.Op) bool { return alone(ops, false) }
 
 func alone(ops []history.Op, ordered bool) bool {
 	type input struct {
 		*history.Op
-		after int64 // an operation, or 0
+		after int64 // the ID of the operation that must come first, or 0
 	}
 	before := map[int64]int64{}
 	mine := slices.Clone(ops)
@@ -350,7 +351,7 @@ func alone(ops []history.Op, ordered bool) bool {
 			}
 			ok, next := step(now.value, o.Op)
 			done := now.done
-			if waited[o.ID] { // in order, so that equal states are equal
+			if waited[o.ID] { // keep the IDs sorted, so that equal sets give equal states
 				all := append(strings.Fields(done), fmt.Sprint(o.ID))
 				slices.Sort(all)
 				done = " " + strings.Join(all, "  ") + " "

@@ -9,22 +9,22 @@ import (
 	"brownout/internal/history"
 )
 
-// A Crash is a moment at which a store could lose writes: the exit of a node, or a failover. It happened between From
-// and To, in the history's time.
+// A Crash is an event at which a store could lose writes: the exit of a node, or a failover. It happened between From
+// and To, on the history's clock.
 type Crash struct{ From, To int64 }
 
-// SetCrashes names the crashes for [DurabilityResult.Survived], in the order of their times.
+// SetCrashes sets the crashes that [DurabilityResult.Survived] refers to. They must be sorted by time.
 func (s *Survey) SetCrashes(crashes []Crash) { s.durability.crashes = crashes }
 
-// AllowStaleReads declares that only audit reads and final reads are current. [KeyValue] then reports no conflict that
-// a stale read explains, and a write of unknown outcome need not last although a read returned it.
+// AllowStaleReads declares that only audit reads and final reads must be up to date. [KeyValue] then reports no
+// conflict that a stale read explains. A write with an unknown outcome may then be lost even if a read returned it.
 func (s *Survey) AllowStaleReads() { s.durability.staleReads = true }
 
-// witness reports whether o is a read that checks durability.
+// isDurabilityRead reports whether o is a completed audit read or final read.
 func (o *op) witness() bool { return (o.Phase == final || o.Phase == history.Audit) && o.observes() }
 
-// A writeCount counts a key's acknowledged writes, its witnesses, and the writes that these returned. It takes the
-// operations in the order of their calls; in another order it counts too few as kept.
+// A writeCounter counts a key's acknowledged writes, its audit reads and final reads, and the writes that those reads
+// returned. Operations must be added in call order, or else it counts too few writes as kept.
 type writeCount struct {
 	crashes []Crash
 
@@ -34,7 +34,7 @@ type writeCount struct {
 	kept, survived   int
 
 	open []openWrite // includes every acknowledged write that is not certainly overwritten
-	full int         // the length of open at which the overwritten ones are removed
+	full int         // overwritten writes are removed when live grows beyond this length
 }
 
 type openWrite struct {
@@ -68,7 +68,7 @@ func (c *writeCount) add(o *op) {
 	c.open = append(c.open, w)
 }
 
-// forget removes the writes that were overwritten before a time.
+// dropOverwritten removes the writes that were certainly overwritten before the time now.
 func (c *writeCount) forget(now int64) {
 	last := int64(math.MinInt64)
 	for _, w := range c.open {
@@ -80,7 +80,7 @@ func (c *writeCount) forget(now int64) {
 	c.full = 2 * len(c.open)
 }
 
-// read counts the writes that a witness returned.
+// addRead counts an audit read or a final read, and the writes that it returned.
 func (c *writeCount) read(r *op) {
 	if r.Phase == final {
 		c.final++
@@ -92,7 +92,7 @@ func (c *writeCount) read(r *op) {
 	if r.Result != nil {
 		value = *r.Result
 	}
-	parts := map[string]bool{value: true} // "v1+a2" also has "v1" and "+a2"
+	parts := map[string]bool{value: true} // the parts of "v1+a2" are the whole value, "v1" and "+a2"
 	for rest := value; rest != ""; {
 		last := lastToken(&rest)
 		parts[last] = true
@@ -103,7 +103,7 @@ func (c *writeCount) read(r *op) {
 	})
 	for i := range c.open {
 		w := &c.open[i]
-		unmarked := w.appends && !strings.HasPrefix(w.value, "+") // in another tool's history
+		unmarked := w.appends && !strings.HasPrefix(w.value, "+") // other tools do not start elements with "+"
 		if w.unknown && w.value == "" || !w.unknown && w.ret >= r.Call {
 			continue
 		}
@@ -133,8 +133,8 @@ func (d *durability) countWrites(ops []op) writeCount {
 	return c
 }
 
-// relabel makes the labels of conflicts agree with the check of durability, if the history has reads for that check.
-// By itself, an audit read that proves a loss looks merely stale, and a stale final read can look like a loss.
+// relabel makes the labels of conflicts agree with the durability check, if the history has reads for that check. Seen
+// in isolation, an audit read that proves a loss looks merely stale, and a stale final read can look like a loss.
 func (d *durability) relabel(conflicts []Conflict) {
 	for i := range conflicts {
 		c := &conflicts[i]

@@ -15,7 +15,7 @@ func TestOnlyWritesThatWereReadBackCountAsKept(t *testing.T) {
 	two := func() *script { return with().put("a", 0, 1).put("b", 2, 3) }
 	for _, tt := range []struct {
 		name                 string
-		h                    *script // the crash is at 10; a last write and its final read follow
+		h                    *script // the crash is at 10 ms; the test appends a last write and its final read
 		kept, survived, lost int
 		label                string
 	}{
@@ -59,7 +59,7 @@ func TestFindingsAfterACrashAndWithStaleReads(t *testing.T) {
 		name        string
 		set         func(*KeyValue)
 		read, final string
-		want        [2]Verdict // linearizable, durable
+		want        [2]Verdict // the verdicts for linearizability and durability
 	}{
 		{"overwritten unread", crash, "b", "b", [2]Verdict{OK, NotChecked}},
 		{"in an older run", func(k *KeyValue) { crash(k); k.Unaudited = true }, "b", "b", [2]Verdict{OK, OK}},
@@ -81,7 +81,7 @@ func TestFindingsAfterACrashAndWithStaleReads(t *testing.T) {
 	}
 }
 
-// Two puts overlap, and a read sees the first before the second begins. Either may be the last, so nothing is lost.
+// Two puts overlap, and a read sees the first before the second begins. Either put may be the last, so nothing is lost.
 func TestAStaleFinalReadIsNotCalledALoss(t *testing.T) {
 	a, b := "a", "b"
 	k := NewKeyValue()

@@ -13,7 +13,8 @@ const (
 	Durable      = "durable"
 )
 
-// KeyValue is the [Checker] of registers. It skips range reads, which package watch checks by their revisions.
+// KeyValue is the [Checker] for key-value histories. It skips range reads, which package watch checks by their
+// revisions.
 type KeyValue struct {
 	*Survey
 	// Unaudited marks a history whose load sent no audit reads. Its final reads then count as evidence after a crash.
@@ -50,7 +51,8 @@ func (k *KeyValue) Findings(ctx context.Context, opt Options) (_ []Finding, err 
 	return []Finding{k.seen.linearizable(k.result, d), k.durable(d)}, nil
 }
 
-// staleExplains reports whether a stale read can cause a conflict. The check of durability decides what is lost.
+// staleExplains reports whether a stale read can cause conflict c. That includes apparent losses, because the
+// durability check decides which writes are really lost.
 func staleExplains(c Conflict) bool {
 	switch c.Label {
 	case labelStale, labelBackwards, "cas refused a match", "not linearizable", labelLostWrite, labelLostAppend,

@@ -6,21 +6,21 @@ import (
 	"brownout/internal/history"
 )
 
-// Labels of conflicts that leave open what became of the data.
+// Labels of conflicts in which a read was out of date, but no data is known to be lost.
 const (
 	labelStale     = "stale read"
 	labelBackwards = "non-monotonic read"
 )
 
-// Labels of other conflicts.
+// Labels of conflicts in which a write is missing.
 const (
 	labelLostWrite     = "lost acknowledged write"
 	labelLostAppend    = "lost append"
-	labelMissingAppend = "missing append" // a read lacks it, but the check of durability finds nothing lost
+	labelMissingAppend = "missing append" // a read lacks an append, but the durability check finds no loss
 )
 
-// rank puts first what says that data is gone or wrong, and last what may only
-// have been late.
+// labelRank returns the sort key of a conflict's label: 0 if data is lost or wrong, and 1 if a read may only have been
+// stale.
 func rank(label string) int {
 	if label == labelStale || label == labelBackwards {
 		return 1
@@ -28,7 +28,7 @@ func rank(label string) int {
 	return 0
 }
 
-// lostLabel names the loss of an acknowledged write.
+// lostLabel returns the label for the loss of acknowledged write x.
 func lostLabel(x *op) string {
 	if x.Kind == history.Append {
 		return labelLostAppend
@@ -36,7 +36,7 @@ func lostLabel(x *op) string {
 	return labelLostWrite
 }
 
-// lose notes what the final reads do not find any more.
+// markLostWrites records in f.lostWrites the writes that the final reads prove lost.
 func (f *finder) lose() {
 	for i := range f.ops {
 		if r := &f.ops[i]; r.Phase == final && r.observes() {
@@ -48,26 +48,26 @@ func (f *finder) lose() {
 	}
 }
 
-// lost reports whether the acknowledged write x, which came after version a, is
-// gone for good: the final reads say so, or something was written on top of that
-// version after x had returned.
+// isLost reports whether write x, which followed version a, was acknowledged and is permanently lost. Either the final
+// reads prove the loss, or a write that was called after x had returned was applied to version a.
 func (f *finder) lost(x *op, a *block) bool {
 	return x.completed() && (f.gone[x.ID] || a != nil && slices.ContainsFunc(a.next, func(o *op) bool { return o.Call > x.ret }))
 }
 
-// lateLabel names what z, which observed version a although b had taken its
-// place, shows.
+// lateObservationLabel returns the label for operation z, which observed version a after version b had replaced it.
 func (f *finder) lateLabel(a, b *block, z *op) string {
 	switch {
 	case z == a.writer:
 		return "read from the future"
 	case z.Kind == history.CAS && z.Swapped:
 		return "lost update"
-	case b.writer != nil && b.writer.Kind == history.Delete && b.s < z.Return && (f.gone[b.writer.ID] || f.cameBack(a, b, z)): // and nobody found it deleted again
+	case b.writer != nil && b.writer.Kind == history.Delete && b.s < z.Return && (f.gone[b.writer.ID] || f.cameBack(a, b, z)):
+		// a delete after which the old value returned, and no later read found the key deleted
 		return "resurrected value"
 	case b.writer != nil && f.gone[b.writer.ID]:
 		return lostLabel(b.writer)
-	case b.writer != nil && a.f < b.writer.Call && f.lost(b.writer, a): // else b's write may have come before a's
+	case b.writer != nil && a.f < b.writer.Call && f.lost(b.writer, a):
+		// without the time check, b's write might have preceded a's
 		return lostLabel(b.writer)
 	case f.before(b, z.Call) != b.writer:
 		return labelBackwards
@@ -77,8 +77,8 @@ func (f *finder) lateLabel(a, b *block, z *op) string {
 	return labelStale
 }
 
-// neverSeen reports whether no read from z on found anything newer than z did:
-// then b's write is gone, and not just late.
+// neverSeen reports whether b's write is lost rather than delayed. That is the case if z is a final read, or if after b
+// took effect there was no other write and every read found the same value as z.
 func (f *finder) neverSeen(b *block, z *op) bool {
 	if z.Phase == final {
 		return true
@@ -89,20 +89,20 @@ func (f *finder) neverSeen(b *block, z *op) bool {
 			return false
 		}
 		if o.writes() && o != b.writer && o.Call >= b.f {
-			return false // it may have been overwritten
+			return false // b may have been overwritten
 		}
 	}
 	return true
 }
 
-// cameBack reports whether the node that answered z had shown b, a deletion, before: then
-// what z found, version a, was not just late in going.
+// nodeShowedDeletion reports whether the node that served z had returned the deletion b before. In that case version a,
+// which z found, was resurrected; the node was not merely slow to apply the deletion.
 func (f *finder) cameBack(a, b *block, z *op) bool {
 	if !b.writer.bare() {
 		return slices.ContainsFunc(b.ops, func(o *op) bool { return o.observes() && o.Node == z.Node && o.ret < z.Call })
 	}
 	shown := false
-	for i := range f.ops { // who found the key absent is in no block: several deletions may have left it so
+	for i := range f.ops { // reads of an absent key are in no block, since any of several deletes may explain them
 		switch o := &f.ops[i]; {
 		case !o.observes() || o.Result != nil:
 		case o.Call > z.Return:
@@ -114,7 +114,7 @@ func (f *finder) cameBack(a, b *block, z *op) bool {
 	return shown
 }
 
-// after reports whether part of a value was written after x had returned.
+// hasPartWrittenAfter reports whether the write of some part of value p was called after x had returned.
 func (f *finder) after(p parse, x *op) bool {
 	return slices.ContainsFunc(p.words, func(v string) bool {
 		i, only := f.w.owner(v)

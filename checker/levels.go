@@ -18,10 +18,10 @@ type Level struct {
 	Mode  string
 	Reads int
 
-	Stale       int   // reads of a version that had been overwritten before they were called
-	StaleMax    int64 // greatest staleness, in ns
-	StaleP99    int64 // p99 staleness over all reads
-	VersionsMax int   // most writes that one read missed
+	Stale       int   // the number of reads of a version that was overwritten before the read was called
+	StaleMax    int64 // the maximum staleness, in ns
+	StaleP99    int64 // the 99th percentile of staleness over all reads, in ns
+	VersionsMax int   // the largest number of writes that a single read missed
 
 	ReadYourWrites    Guarantee // a client reads its own last write, or a newer one
 	MonotonicReads    Guarantee // a client never reads an older version than before
@@ -35,7 +35,8 @@ type Guarantee struct {
 	First           int64 // id of the first operation that violated it
 }
 
-// note counts a read. first is the key of g.First, which is the first of the broken keys by name.
+// record counts one read, which violated the guarantee if broken is set. g.First is taken from the violating key that
+// sorts first, and firstKey holds that key.
 func (g *Guarantee) note(broken bool, o *op, first *string) {
 	g.Checked++
 	if broken {
@@ -49,21 +50,22 @@ func (g *Guarantee) note(broken bool, o *op, first *string) {
 
 // A version is the state of a key from one write to the next.
 type version struct {
-	call   int64 // of its write; -∞ for what was there at the start
-	client int   // who wrote it; likewise
-	there  int64 // by then it had been written
-	seen   *version
+	call   int64 // the call time of the version's write; math.MinInt64 for the initial state
+	client int   // the client that wrote the version; math.MinInt for the initial state
+	there  int64 // the time by which the version had certainly been written
+	// writerLastRead is the version that the writing client had last read, or nil.
+	seen *version
 }
 
-// olderThan reports whether v was certainly replaced by w, or by what w replaced.
+// olderThan reports whether version v certainly came before version w.
 func (v *version) olderThan(w *version) bool { return v.there < w.call }
 
-// maxMissed bounds how many writes are counted that one read missed.
+// maxMissedWrites limits the missed writes that are counted for one read.
 const maxMissed = 1000
 
 // Levels returns the weaker consistency levels of each read mode, sorted by mode. mode returns "" for reads to skip.
 func Levels(ops []history.Op, mode func(*history.Op) string) []Level {
-	levels, _ := LevelsContext(context.Background(), ops, mode) // it only fails if its context ends
+	levels, _ := LevelsContext(context.Background(), ops, mode) // the only error is cancellation
 	return levels
 }
 
@@ -77,26 +79,26 @@ func LevelsContext(ctx context.Context, ops []history.Op, mode func(*history.Op)
 	return all.result(), nil
 }
 
-// levels sums up the levels of keys, in any order.
+// A levelAccumulator sums up the consistency levels of keys, which can be added in any order.
 type levels struct {
 	mode   func(*history.Op) string
-	tail   int // stale reads that decide a p99, at most
+	tail   int // the number of largest staleness values that are needed to compute the p99
 	byMode map[string]*levelSum
 }
 
-// A levelSum is the level of one mode so far.
+// A modeTotals is the [Level] of one read mode while it is being accumulated.
 type levelSum struct {
 	Level
-	stale []int64   // holds the greatest ones
-	keys  [4]string // where each guarantee's first violation is
+	stale []int64   // the largest staleness values so far, in ns
+	keys  [4]string // for each of the four guarantees, the key of its first violation
 }
 
-// newLevels takes an upper bound of the number of reads.
+// newLevelAccumulator returns an empty accumulator. reads is an upper bound on the number of reads.
 func newLevels(mode func(*history.Op) string, reads int) *levels {
 	return &levels{mode: mode, tail: reads/100 + 1, byMode: map[string]*levelSum{}}
 }
 
-// add takes all operations of some keys.
+// add accumulates the keys in ops. ops must contain all operations of those keys.
 func (all *levels) add(ctx context.Context, ops []history.Op) {
 	for _, k := range split(ops) {
 		levelsOfKey(ctx, &k, all)
@@ -128,18 +130,18 @@ func (all *levels) result() []Level {
 	return out
 }
 
-// A session is what one client did with one key.
+// A session tracks the reads and writes of one client on one key.
 type session struct {
-	wrote *version // its last acknowledged write
-	found *version // its last read
-	floor *version // of all it found, the one written last
+	wrote *version // the version of the client's last acknowledged write
+	found *version // the version that the client read last
+	floor *version // the most recently written of the versions that the client has read
 
-	newest map[int]*version  // by client, of what it wrote and this one found, the one written last
-	before map[*version]bool // what the writers of all that this one found had found before they wrote
-	latest *version          // of before, the one written last
+	newest map[int]*version  // like newestRead, but separately for each writing client
+	before map[*version]bool // for each version read, the version that its writer had last read
+	latest *version          // the most recently written version in dependencies
 }
 
-// find notes that the session found a version.
+// recordRead records that the session's client read version v.
 func (s *session) find(v *version) {
 	s.found = v
 	if s.floor == nil || s.floor.call < v.call {
@@ -162,7 +164,7 @@ func (s *session) find(v *version) {
 
 func levelsOfKey(ctx context.Context, k *keyed, all *levels) {
 	ops := k.ops
-	sortOps(ops) // sessions go by it, and so do versions
+	sortOps(ops) // sessions and version numbers rely on call order
 	found, ok := observed(k)
 	if !ok {
 		return
@@ -177,10 +179,11 @@ func levelsOfKey(ctx context.Context, k *keyed, all *levels) {
 	for i := range ops {
 		if n := found[i]; n > 0 {
 			v := &versions[n]
-			v.there = max(v.call, min(v.there, ops[i].Return)) // a read from the future does not make it older than its write
+			// a read from the future must not date the version before its write
+			v.there = max(v.call, min(v.there, ops[i].Return))
 		}
 	}
-	first := make([]int64, len(versions)+1) // from each version on, when the first one was there
+	first := make([]int64, len(versions)+1) // first[i] is the earliest visibleAt among versions[i:]
 	first[len(versions)] = math.MaxInt64
 	for i := len(versions) - 1; i > 0; i-- {
 		first[i] = min(first[i+1], versions[i].there)
@@ -236,8 +239,8 @@ func levelsOfKey(ctx context.Context, k *keyed, all *levels) {
 	}
 }
 
-// calledAfter returns the first version whose write was called after t, when version n was
-// there. It is close to n, mostly.
+// firstCalledAfter returns the index of the first version after n whose write was called after t. The result is usually
+// close to n, so the search starts there with growing steps.
 func calledAfter(versions []version, n int, t int64) int {
 	low, high := n+1, n+1
 	for step := 1; high < len(versions) && versions[high].call <= t; step *= 2 {
@@ -248,7 +251,7 @@ func calledAfter(versions []version, n int, t int64) int {
 	return low + i
 }
 
-// judge looks at a read of v within its session.
+// checkGuarantees checks the four session guarantees for operation o, which read version v in session s.
 func (l *levelSum) judge(s *session, v *version, o *op) {
 	if s.wrote != nil {
 		l.ReadYourWrites.note(v.olderThan(s.wrote), o, &l.keys[0])
@@ -268,13 +271,15 @@ func (l *levelSum) judge(s *session, v *version, o *op) {
 	}
 }
 
-// observed returns what each operation found: the number of the write that made it, from 1, 0
-// for what was there at the start, -1 if that cannot be told. Not ok: it never can.
+// observedVersions returns the version that each operation found: the number of its write, counted from 1, or 0 for the
+// initial state, or a negative number if it is unknown. ok is false if the key's values cannot identify their writes at
+// all.
 func observed(k *keyed) (found []int32, ok bool) {
 	ops := k.ops
 	found = make([]int32, len(ops))
 	if !k.appends {
-		if e := (blockEngine{ops: ops}); e.register(k.writes, k.appends, k.blind) == "" { // in half the time
+		// the block engine's table is twice as fast as a value index
+		if e := (blockEngine{ops: ops}); e.register(k.writes, k.appends, k.blind) == "" {
 			for i := range found {
 				found[i] = stranger
 				if f := &e.facts[i]; f.observes {

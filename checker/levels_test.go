@@ -9,7 +9,7 @@ import (
 	"brownout/internal/history"
 )
 
-// by gives the last operation of a script a client and a node.
+// byClient sets the client and the node of the script's last operation.
 func (s *script) by(client int, node string) *script {
 	o := &s.ops[len(s.ops)-1]
 	o.Client, o.Node = client, node
@@ -149,8 +149,8 @@ func TestLevels(t *testing.T) {
 	}
 }
 
-// TestLevelsOfOddKeys: an empty value is in every other, so nothing is told of its
-// key; and how many writes a read missed is counted so far.
+// An empty value is a substring of every value, so a key that has one is skipped. The count of the writes that one read
+// missed is capped at maxMissedWrites.
 func TestLevelsOfOddKeys(t *testing.T) {
 	mode := func(o *history.Op) string { return o.Node }
 	if got := Levels(with().put("", 0, 1).by(1, "n").get("-", 2, 3).by(2, "n").ops, mode); len(got) != 0 {
@@ -174,7 +174,7 @@ func TestLevelsAreByMode(t *testing.T) {
 	}
 }
 
-// TestLevelsDoNotDependOnTheOrderOfLines: sessions go by time, whoever wrote the file.
+// Sessions are ordered by time, not by the order of the operations in the history file.
 func TestLevelsDoNotDependOnTheOrderOfLines(t *testing.T) {
 	rng := rand.New(rand.NewPCG(newSeed(t), 31))
 	mode := func(*history.Op) string { return "all" }

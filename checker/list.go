@@ -7,22 +7,22 @@ import (
 	"brownout/internal/history"
 )
 
-// A key to which clients only append is decided in O(n log n) though elements repeat. Its states
-// are the beginnings of one list, each longer than the one before, so the longest list that was
-// found says which element came when, and each read has its place. Open is only which of several
-// appends of one element was which of its places.
+// This file decides a key whose writes are all appends in O(n log n), even if elements repeat. The key's states are the
+// growing prefixes of one list. So the longest observed list gives the order of the elements, and the position of each
+// read. It only remains to decide which append of a repeated element belongs to which position.
 //
-// So go through the list, and take for each place the append that returned first, of
-// those of the element that are left and may be next: no operation that is left may have returned
-// before it was called. Then the reads of the list so far come.
+// The algorithm is greedy. For each position in the list, it takes the append that returned first among the remaining
+// appends of that element that may come next. An operation may come next if no remaining operation returned before it
+// was called. The reads of the prefix up to that position follow.
 //
-// That is exact. Say a linearization has, at some place, a where this takes b, and b later or not at
-// all. Exchange them. What is between may follow b, as b may be next before all that are left. It
-// may precede a: it was called before b returned, and a returned no earlier. The rest sees
-// no difference. So there is also a linearization with b at this place, and so on for the next.
+// This is exact. Suppose that a linearization has append a at a position where the algorithm takes b, and has b later
+// or not at all. Exchange a and b. The operations between them may follow b, because b may precede all remaining
+// operations. They may precede a, because they were called before b returned, and a returned no earlier than b. No
+// other operation is affected. So there is also a linearization with b at this position, and the argument repeats for
+// the next position.
 
-// list decides a piece in which all writes are appends; Unknown if it has others, or if it
-// cannot be told which elements a list is made of.
+// decideAppendOnly decides a segment in which all writes are appends. It returns Unknown if there are other writes, or
+// if the longest list cannot be split into its elements unambiguously.
 func list(p piece) Verdict {
 	var longest *string
 	for i := range p.ops {
@@ -31,7 +31,7 @@ func list(p piece) Verdict {
 		case o.writes() && o.Kind != history.Append, o.Blind:
 			return Unknown
 		case !o.observes():
-		case o.Kind == history.CAS && equal(o.Expect, o.Result): // it was refused
+		case o.Kind == history.CAS && equal(o.Expect, o.Result): // the cas found its expected value but did not swap
 			return Illegal
 		case o.Result != nil && (longest == nil || len(*o.Result) > len(*longest)):
 			longest = o.Result
@@ -59,20 +59,21 @@ func list(p piece) Verdict {
 	return (&lister{ops: p.ops, words: made.words, start: start, init: p.init, longest: longest}).decide()
 }
 
+// An appendOnlyChecker holds the state of the greedy algorithm that is described at the top of this file.
 type lister struct {
 	ops     []op
-	words   []string // of the longest list, after what was there at the start
+	words   []string // the elements of the longest list that follow the initial value
 	start   string
 	init    *string
 	longest *string
 
-	left   []int32 // operations that must take place, by return; some have
+	left   []int32 // the operations that must be placed, sorted by return; some may be placed already
 	placed []bool
 }
 
 func (l *lister) decide() Verdict {
 	l.placed = make([]bool, len(l.ops))
-	reads := map[int][]int32{} // by the length of what they found; -1 if the key was absent
+	reads := map[int][]int32{} // by the length of the value found; -1 if the key was absent
 	writers := map[string][]int32{}
 	for i := range l.ops {
 		o := &l.ops[i]
@@ -119,13 +120,14 @@ func (l *lister) decide() Verdict {
 	for _, r := range reads {
 		known -= len(r)
 	}
-	if known != 0 { // a read found part of an element, or an absent key after the start
+	if known != 0 { // a read found part of an element, or found the key absent despite an initial value
 		return Illegal
 	}
 	return OK
 }
 
-// place lets an operation take effect next, if none that is left had returned before it was called.
+// tryPlace puts operation i next in the linearization, unless a pending operation returned before i was called. It
+// reports whether it did.
 func (l *lister) place(i int32) bool {
 	for len(l.left) > 0 && l.placed[l.left[0]] {
 		l.left = l.left[1:]

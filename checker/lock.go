@@ -9,15 +9,14 @@ import (
 	"brownout/internal/history"
 )
 
-// A lock is a register that is free or held: to acquire it is a swap from the one to the other,
-// to release it the way back. What is wrong with a lock is told by who held it.
+// A lock is modeled as a register that is either free or held. Acquiring it is a swap from free to held, and releasing
+// it is the reverse swap. Violations are described in terms of the clients that held the lock.
 
-// lock finds an acquisition of a held lock, or a release of a free one. By the return of one that
-// succeeded, all that have returned have taken effect, and of the others at most those
-// that were called. If more have acquired the lock than it was free at the start and
-// released since, it was held twice.
+// findLockViolation finds an acquisition of a held lock, or a release of a free lock. When a successful swap returns,
+// all swaps that have returned have taken effect, and of the others at most those that have been called. If there are
+// more acquisitions at that time than possible releases plus one, the lock was held twice.
 func (f *finder) lock() {
-	free := "" // as it is called; the lock starts free
+	free := "" // the value that means free, which is the lock's initial value
 	for i := range f.ops {
 		if o := &f.ops[i]; o.Client < 0 && o.Kind == history.Put {
 			free = *o.Value
@@ -36,7 +35,8 @@ func (f *finder) lock() {
 	}
 	slices.SortStableFunc(done, func(a, b *op) int { return cmp.Compare(a.ret, b.ret) })
 	acquires := func(o *op) bool { return *o.Expect == free }
-	// by whether they acquire: called, and completed
+	// Count the swaps that were called, and those that completed. The map key is true for acquisitions and false for
+	// releases.
 	next := 0
 	may := map[bool]int{}
 	has := map[bool]int{}
@@ -68,9 +68,9 @@ func (f *finder) lock() {
 	}
 }
 
-// holders are those of before who acquired the lock and had not begun to release it when z returned.
+// lockHolders returns the acquisitions in before whose client had not begun to release the lock when z returned.
 func (f *finder) holders(before, called []*op, z *op, acquires func(*op) bool) []*op {
-	holds := map[int]*op{} // by client
+	holds := map[int]*op{} // each client's last acquisition
 	for _, o := range before {
 		if o != z && acquires(o) {
 			holds[o.Client] = o

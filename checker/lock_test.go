@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestLocksAreToldByWhoHeldThem: acquire and release, each of its client.
+// With Options.Lock, a conflict must name the clients that acquired or released the lock.
 func TestLocksAreToldByWhoHeldThem(t *testing.T) {
 	begin := func() *script {
 		h := with().put("free", -2, -1)

@@ -11,18 +11,18 @@ import (
 	"strings"
 )
 
-// mostMemory is what a search may take where there is plenty.
+// maxSearchMemory is the default memory limit of a search, in bytes, on a host with plenty of memory.
 const mostMemory = 2 << 30
 
-// room is how much memory a search may take, and why not more.
+// A memoryAllowance is an amount of memory, with a description of the limit that it results from.
 type room struct {
 	bytes int64
 	why   string
 }
 
-// roomHere returns half of what this process can still get, as the kernel says, but not more than
-// [mostMemory]. The other half is for the garbage collector and for others. Where there is no
-// such kernel it is all of that.
+// searchAllowance returns half of the memory that the kernel reports as available to this process, but at most
+// [maxSearchMemory]. The other half is left for the garbage collector and for other processes. If the kernel reports no
+// limit, the result is maxSearchMemory.
 func roomHere(root fs.FS) room {
 	if r := freeHere(root); r.bytes/2 < mostMemory {
 		return room{r.bytes / 2, r.why}
@@ -38,7 +38,8 @@ func LimitMemory() {
 	}
 }
 
-// freeHere returns what this process can still get.
+// availableMemory returns how much more memory this process can allocate. It takes the minimum of the host's available
+// memory, the address space limit and the cgroup limits.
 func freeHere(root fs.FS) room {
 	r := room{math.MaxInt64, ""}
 	less := func(free int64, why string) {
@@ -72,13 +73,13 @@ func freeHere(root fs.FS) room {
 func read(root fs.FS, name string) string {
 	b, err := fs.ReadFile(root, name)
 	if err != nil {
-		return "" // not this kernel, or not ours to know
+		return "" // this kernel has no such file, or the process may not read it
 	}
 	return string(b)
 }
 
-// field returns the number after a name at the beginning of a line. Not ok: there is none, as where
-// it says "max" or "unlimited".
+// numberAfter returns the number that follows name at the start of a line. It returns false if there is no such number,
+// for example if the value is "max" or "unlimited".
 func field(text, name string) (int64, bool) {
 	for line := range strings.Lines(text) {
 		rest, ok := strings.CutPrefix(line, name)
@@ -93,15 +94,15 @@ func field(text, name string) (int64, bool) {
 	return 0, false
 }
 
-// A memoryGroup is where a hierarchy of control groups says how much memory this process may use.
+// A memoryCgroup locates the files in which one cgroup hierarchy reports this process's memory limit and usage.
 type memoryGroup struct {
-	top, dir             string // where it is mounted, and this process' group
+	top, dir             string // the hierarchy's mount point, and the directory of this process's cgroup
 	limit, usage, cached string
 }
 
-// memoryGroups returns those of version 1 and 2, as far as they are mounted.
+// memoryCgroups returns the mounted cgroup v1 and v2 hierarchies that can limit memory.
 func memoryGroups(root fs.FS) (out []memoryGroup) {
-	mine := map[bool]string{} // by whether it is version 2
+	mine := map[bool]string{} // this process's cgroup path: key true for cgroup v2, false for v1
 	for line := range strings.Lines(read(root, "proc/self/cgroup")) {
 		f := strings.SplitN(strings.TrimSpace(line), ":", 3)
 		if len(f) == 3 && (f[1] == "" || strings.Contains(","+f[1]+",", ",memory,")) {
@@ -126,7 +127,7 @@ func memoryGroups(root fs.FS) (out []memoryGroup) {
 			continue
 		}
 		below, inside := strings.CutPrefix(mine[kind[0] == "cgroup2"], strings.TrimSuffix(f[3], "/"))
-		if !inside { // a container shows only its own
+		if !inside { // a container mounts only its own cgroup
 			below = ""
 		}
 		g.dir = path.Join(g.top, below)
@@ -135,7 +136,7 @@ func memoryGroups(root fs.FS) (out []memoryGroup) {
 	return out
 }
 
-// memory is what a check may take.
+// memory returns the memory limit of a check.
 func (o Options) memory() room {
 	if o.Memory > 0 {
 		return room{o.Memory, ""}

@@ -15,7 +15,7 @@ func TestRoomHere(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		with map[string]string
-		want int64 // MB
+		want int64 // in MB
 		why  string
 	}{
 		{"plenty", nil, 2048, ""},

@@ -8,16 +8,16 @@ import (
 	"brownout/internal/history"
 )
 
-// A formatter puts operations into words.
+// A formatter formats operations, values and times for messages.
 type formatter struct {
-	untimed bool // times are places in a file
+	untimed bool // set if times are line numbers in a file
 	names   Names
 	isLock  bool
-	brief   bool   // operations get short names
-	clock   *clock // of the operations' times, if it is not the history's
+	brief   bool   // set to give operations short names
+	clock   *clock // converts the operations' times back to the history's; nil if they are unchanged
 }
 
-// did names an operation and what it saw or wrote.
+// nameWithValue returns an operation's name together with the value that it found or wrote.
 func (t formatter) did(o *op) string {
 	switch {
 	case o.observes():
@@ -28,7 +28,7 @@ func (t formatter) did(o *op) string {
 	return t.who(o) + " of " + t.show(o.Value)
 }
 
-// who names an operation: "client 3's get (op 23, n2, 1.204 to 1.206 s)".
+// opName returns an operation's name, such as "client 3's get (op 23, n2, 1.204 to 1.206 s)".
 func (t formatter) who(o *op) string {
 	if o.Client < 0 {
 		return "the initial state"
@@ -79,8 +79,8 @@ func (t formatter) sec(at int64) string {
 	return seconds(at) + " s"
 }
 
-// seconds prints a time; those of the first millisecond, where others' made-up times
-// are, in full.
+// formatSeconds formats a time in seconds. Times within the first millisecond get nanosecond precision, because the
+// synthetic timestamps of other tools fall there.
 func seconds(ns int64) string {
 	if ns > -1e6 && ns < 1e6 {
 		return fmt.Sprintf("%.9f", float64(ns)/1e9)
@@ -88,7 +88,7 @@ func seconds(ns int64) string {
 	return fmt.Sprintf("%.6f", float64(ns)/1e9)
 }
 
-// later says how much later something was.
+// formatGap returns a phrase for the time between from and to, such as "at least 7ms after".
 func (t formatter) later(from, to int64) string {
 	ns := t.clock.time(to) - t.clock.time(from)
 	switch {
@@ -102,7 +102,8 @@ func (t formatter) later(from, to int64) string {
 	return fmt.Sprintf("at least %s after", time.Duration(ns))
 }
 
-// show prints what was written, saw what was found, as the tool does that recorded it.
+// formatWritten formats a written value, and formatFound a key's whole value. Both use the notation of the tool that
+// recorded the history.
 func (t formatter) show(v *string) string { return t.value(v, false) }
 
 func (t formatter) saw(v *string) string { return t.value(v, true) }
@@ -116,7 +117,7 @@ func (t formatter) value(v *string, whole bool) string {
 	return show(v)
 }
 
-// nothing is the state before anything was written.
+// describeAbsent returns the name of a key's state before the first write.
 func (t formatter) nothing() string {
 	if s := t.saw(nil); s != show(nil) {
 		return s
@@ -124,7 +125,7 @@ func (t formatter) nothing() string {
 	return "the absent key"
 }
 
-// show prints a value, shortened.
+// quoteValue returns a value abbreviated and quoted, or "absent" for nil.
 func show(s *string) string {
 	if s == nil {
 		return "absent"

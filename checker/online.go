@@ -17,22 +17,23 @@ import (
 // It is not safe for concurrent use.
 type Online struct {
 	keys   map[string]*onlineKey
-	queue  []queued // versions in the order of their first appearance
-	recent []string // keys in that order
-	forgot bool     // a key was forgotten
+	queue  []queued // the remembered versions in the order of their first appearance, for eviction
+	recent []string // the remembered keys in the order of their first appearance, for eviction
+	forgot bool     // set once any key has been evicted
 }
 
-// Bounds of what is remembered, some 25 MB of it (BenchmarkOnline).
+// These limits keep the memory of an Online at about 25 MB (see BenchmarkOnline).
 const (
-	maxZones   = 50_000                       // versions, of all keys
-	zoneWidth  = int64(50 * time.Millisecond) // of a bucket of versions by the time they were there
-	maxBuckets = 200                          // of a key: 10 s, or longer where little is written
-	allBuckets = 120_000                      // of all keys, for many keys have fewer each
+	maxZones   = 50_000                       // versions of all keys together
+	zoneWidth  = int64(50 * time.Millisecond) // the range of minReturn times that one bucket covers
+	maxBuckets = 200                          // per key; covers 10 s, or more if writes are rare
+	allBuckets = 120_000                      // of all keys together; with many keys, each key gets fewer
 	minBuckets = 4
 	maxKeys    = 10_000
 )
 
-// A zone is what is known of a version: it was there by f, and still at s.
+// A zone is what an Online knows about one version of a key: the earliest return and the latest call of the operations
+// that wrote or read it. token identifies the version, see [lastToken].
 type zone struct {
 	token string
 	f, s  int64
@@ -43,16 +44,16 @@ type queued struct {
 	token string
 }
 
-// A bucket holds, of the zones with f in it, the two with the largest s.
+// A bucket covers the zones whose minReturn falls into one time range. It keeps the two with the largest maxCall.
 type bucket struct {
-	at, s int64 // s is the larger of theirs, or what it was
+	at, s int64 // the range's number (minReturn / bucketWidth), and the largest maxCall so far
 	top   [2]*zone
 }
 
 type onlineKey struct {
 	zones   map[string]*zone
-	buckets []bucket // ascending
-	blurred bool     // absent is no single version any more
+	buckets []bucket // sorted by index
+	blurred bool     // set if a delete may have left the key absent, so that absent is not a unique version
 }
 
 // NewOnline returns an empty Online.
@@ -89,15 +90,15 @@ func (c *Online) Add(o *history.Op) (text string, bad bool) {
 	return text, bad
 }
 
-// begin remembers a new key, and forgets the oldest for it if there are too many.
+// addKey starts to track a new key. It evicts the oldest key if there are more than maxKeys.
 func (c *Online) begin(key string) *onlineKey {
-	// A key that was forgotten may have had bare deletes.
+	// The key may have been evicted earlier, after a delete without a tombstone.
 	k := &onlineKey{zones: map[string]*zone{"": {f: math.MinInt64, s: math.MinInt64}}, blurred: c.forgot}
 	c.keys[key] = k
 	c.recent = append(c.recent, key)
 	if len(c.recent) > maxKeys {
 		old := c.keys[c.recent[0]]
-		// the queue may still know it
+		// zoneQueue may still point to the evicted key, so release the key's memory.
 		old.zones = nil
 		old.buckets = nil
 		delete(c.keys, c.recent[0])
@@ -108,10 +109,11 @@ func (c *Online) begin(key string) *onlineKey {
 	return k
 }
 
-// tail bounds how much of a value is searched, in bytes.
+// maxTailBytes limits the suffix of a value that is searched for a duplicated append.
 const tail = 4 << 10
 
-// amiss says what is wrong with an answer by itself; empty if nothing is.
+// checkReply describes a contradiction within a single reply: an inconsistent cas, or a duplicated append. It returns
+// "" if there is none.
 func amiss(o *history.Op) string {
 	if o.Kind == history.CAS && o.Swapped != equal(o.Expect, o.Result) {
 		return fmt.Sprintf("%s: the cas of operation %d found %s and expected %s, and swapped: %t", o.Key, o.ID, show(o.Result), show(o.Expect), o.Swapped)
@@ -121,13 +123,14 @@ func amiss(o *history.Op) string {
 		return ""
 	}
 	v := *o.Result
-	if end := v[max(0, len(v)-tail):]; strings.Contains(end, last+"+") { // the last one ends the value
+	// the last element ends the value, so a match followed by "+" is a second copy
+	if end := v[max(0, len(v)-tail):]; strings.Contains(end, last+"+") {
 		return fmt.Sprintf("%s: operation %d found %q twice (%s by client %d)", o.Key, o.ID, last, o.Kind, o.Client)
 	}
 	return ""
 }
 
-// lastToken names a version by the write that made it: "v1+a2+a3" by "+a3".
+// lastToken returns the last part of a value, which identifies the write that produced it: "+a3" for "v1+a2+a3".
 func lastToken(v *string) string {
 	if v == nil {
 		return ""
@@ -135,11 +138,12 @@ func lastToken(v *string) string {
 	return (*v)[max(0, strings.LastIndexByte(*v, '+')):]
 }
 
-// note says that a version was there by ret, and still, or not before, when o was called.
+// recordVersion extends the zone of the version token with o's call time and with ret, the time by which the version
+// existed. If the zone then contradicts another zone, it returns an explanation and true.
 func (c *Online) note(k *onlineKey, o *history.Op, token string, ret int64) (string, bool) {
 	z := k.zones[token]
 	if z == nil {
-		token = strings.Clone(token) // it may be the end of a long value
+		token = strings.Clone(token) // do not retain the long value that token may be a suffix of
 		z = &zone{token: token, f: never, s: math.MinInt64}
 		k.zones[token] = z
 		c.queue = append(c.queue, queued{k, token})
@@ -170,14 +174,14 @@ func name(z *zone) string {
 	return fmt.Sprintf("%q", z.token)
 }
 
-// against returns a zone that contradicts z, or nil.
+// findContradiction returns a zone that contradicts z, or nil.
 func (k *onlineKey) against(z *zone) *zone {
 	if first := k.zones[""]; first != z && !k.blurred && contradict(z, first) {
 		return first
 	}
 	for i := len(k.buckets) - 1; i >= 0; i-- {
 		if k.buckets[i].s <= z.f {
-			continue // none of these was there later than z
+			continue // no operation in this bucket was called after z existed
 		}
 		for _, other := range k.buckets[i].top {
 			if other != nil && other != z && contradict(z, other) {
@@ -188,9 +192,11 @@ func (k *onlineKey) against(z *zone) *zone {
 	return nil
 }
 
+// zonesContradict reports whether versions a and b must each precede the other.
 func contradict(a, b *zone) bool { return a.f < b.s && b.f < a.s }
 
-// offer puts a zone where others find it, in one of at most so many buckets.
+// addToBucket adds a zone to the bucket for its minReturn, where findContradiction can find it. The key keeps at most
+// bucketLimit buckets, and drops the oldest.
 func (k *onlineKey) offer(z *zone, most int) {
 	if z.f == math.MinInt64 {
 		return
@@ -202,7 +208,7 @@ func (k *onlineKey) offer(z *zone, most int) {
 	}
 	if i == 0 || k.buckets[i-1].at != at {
 		if i == 0 && len(k.buckets) >= most {
-			return // older than what is remembered
+			return // the zone is older than all remembered buckets
 		}
 		k.buckets = append(k.buckets, bucket{})
 		copy(k.buckets[i+1:], k.buckets[i:])
@@ -212,7 +218,7 @@ func (k *onlineKey) offer(z *zone, most int) {
 			k.buckets = append(k.buckets[:0], k.buckets[over:]...)
 			i -= over
 			if i <= 0 {
-				return // there was a rush of keys, and this one is older than what is left
+				return // new keys lowered the limit, and the zone is older than the remaining buckets
 			}
 		}
 	}

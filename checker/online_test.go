@@ -25,7 +25,7 @@ func online(ops []history.Op) bool {
 	return false
 }
 
-// What is found while a history grows is found in the whole of it too.
+// Every violation that Online reports must also be found by Check on the whole history.
 func TestOnlineHasNoFalseAlarms(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 9))
 	alarms, missed := 0, 0
@@ -80,7 +80,7 @@ func TestOnlineStories(t *testing.T) {
 	}
 }
 
-// Memory is bounded, and a long history is worked through quickly.
+// The numbers of remembered versions and buckets must stay within their limits on a long history.
 func TestOnlineForgets(t *testing.T) {
 	c := NewOnline()
 	for i := range int64(2*maxZones + 10) {
@@ -96,8 +96,8 @@ func TestOnlineForgets(t *testing.T) {
 	}
 }
 
-// BenchmarkOnline reports the share of a core that 20 000 operations a second would
-// take, and the memory that is held after as many operations as can be remembered, and more.
+// BenchmarkOnline reports the share of one core that 20 000 operations per second would take, and the memory that is
+// held after enough operations to reach the limits.
 func BenchmarkOnline(b *testing.B) {
 	const perSecond, enough = 20_000, 1_000_000
 	for _, keys := range []int{1, 1000, 30_000} {
@@ -131,7 +131,7 @@ func BenchmarkOnline(b *testing.B) {
 	}
 }
 
-// heap is what is alive, in bytes.
+// heapInUse returns the size of the live heap in bytes.
 func heapInUse() int64 {
 	runtime.GC()
 	var m runtime.MemStats
@@ -150,7 +150,7 @@ func TestOnlineForgetsKeys(t *testing.T) {
 	if len(c.keys) > maxKeys || len(c.recent) > maxKeys {
 		t.Errorf("%d keys are remembered", len(c.keys))
 	}
-	// The bare delete is forgotten; nobody may take an absent key for a contradiction after it.
+	// The delete without a tombstone has been evicted. A later read of an absent key must not count as a contradiction.
 	for i, o := range []history.Op{
 		{Kind: history.Put, Value: v(-1), Call: 1e6, Return: 1e6 + 1},
 		{Kind: history.Get, Call: 1e6 + 5, Return: 1e6 + 6},
@@ -162,12 +162,12 @@ func TestOnlineForgetsKeys(t *testing.T) {
 	}
 }
 
-// TestOnlineInAnyOrder: operations come in the order in which they are listed.
+// The operations are added in the listed order, which need not be the order of their times.
 func TestOnlineInAnyOrder(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		h    *script
-		want []string // of the text; nil: no alarm
+		want []string // substrings of the violation's text; nil if no violation is expected
 	}{
 		{"absent, and then who wrote before that", with().get("-", 20, 25).put("a", 0, 10), []string{`"a"`, "absent"}},
 		{"the same with a bare delete between", with().get("-", 20, 25).add(history.Delete, 12, 14, none).put("a", 0, 10), nil},
@@ -207,7 +207,7 @@ func TestOnlineInAnyOrder(t *testing.T) {
 	}
 }
 
-// TestOnlineBuckets holds the buckets against lists of all that was offered.
+// This test compares the buckets with a model that keeps every zone that was added.
 func TestOnlineBuckets(t *testing.T) {
 	rng := rand.New(rand.NewPCG(newSeed(t), 8))
 	for range rounds(t, 400) {
@@ -246,13 +246,13 @@ func TestOnlineBuckets(t *testing.T) {
 	}
 }
 
-// A bucketModel remembers all.
+// A bucketModel is a reference implementation of a bucket that keeps all of its zones.
 type bucketModel struct {
 	at int64
 	of map[*zone]bool
 }
 
-// best are the two largest ends, ascending.
+// largestMaxCalls returns the two largest maxCall values in ascending order.
 func (b bucketModel) best() []int64 {
 	var all []int64
 	for z := range b.of {
@@ -270,7 +270,7 @@ func offerModel(model []bucketModel, z *zone, most int) []bucketModel {
 		return model
 	}
 	if len(model) >= most && at < model[0].at {
-		return model // older than what is remembered
+		return model // the zone is older than all remembered buckets
 	}
 	model = append(model, bucketModel{at, map[*zone]bool{z: true}})
 	slices.SortFunc(model, func(a, b bucketModel) int { return cmp.Compare(a.at, b.at) })

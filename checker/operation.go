@@ -7,13 +7,13 @@ import (
 	"brownout/internal/history"
 )
 
-// These names are for other modules, which cannot import brownout's packages below internal.
+// The aliases in this file are for other modules, which cannot import brownout's internal packages.
 
 // An Operation is one client request with its reply. A history is a list of them, in any order. A client has one
 // operation in flight at a time, and continues under a new number after an unknown outcome.
 type Operation = history.Op
 
-// A Kind is what an operation does to its key.
+// A Kind is the type of an operation, such as a get or a put.
 type Kind = history.Kind
 
 // Kinds of operation.
@@ -21,18 +21,18 @@ const (
 	KindGet    = history.Get
 	KindPut    = history.Put
 	KindCAS    = history.CAS    // compare-and-set
-	KindAppend = history.Append // to the end of the value
+	KindAppend = history.Append // appends to the end of the value
 	KindDelete = history.Delete
 )
 
-// An Outcome says what a client knows about its operation.
+// An Outcome is what a client knows about the result of its operation.
 type Outcome = history.Outcome
 
-// Outcomes.
+// Outcomes of an operation.
 const (
 	OutcomeOK      = history.OK
-	OutcomeFail    = history.Fail    // it certainly did not happen
-	OutcomeUnknown = history.Unknown // it may have happened, or may happen later
+	OutcomeFail    = history.Fail    // the operation certainly did not take effect
+	OutcomeUnknown = history.Unknown // the operation may have taken effect, or may do so later
 )
 
 // ReadHistory reads a history as brownout records it: a JSON object per line, or history.bin.

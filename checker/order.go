@@ -6,25 +6,24 @@ import (
 	"slices"
 )
 
-// inOrder reports whether a key has a linearization in which each client's operations that touch
-// upon each other are in order. Not ok: blocks cannot tell.
+// decideWithClientOrder reports whether a key has a linearization that keeps each client's back-to-back operations in
+// order (see own.go). ok is false if the block engine cannot decide the key.
 //
-// Between two blocks there are then more reasons to come first than f(A) < s(B), see blocks.go:
-// an operation of A that comes before one of B. A linearization is an order of blocks
-// that follows all of them, so there is one unless they go round in a circle. Take away, one after the other, a
-// block that none that is left must precede, until there is none: it is the one with the smallest
-// s, or that with the smallest f, if any, as what keeps one of the others from being next keeps
-// these two as well.
+// In addition to the time constraint of blocks.go, block A must precede block B if an operation of A comes directly
+// before an operation of B in a back-to-back run. A linearization is an order of the blocks that satisfies all
+// constraints, so one exists unless the constraints form a cycle. The function repeatedly removes a block that no
+// remaining block must precede. It only needs to try the block with the smallest maxCall and the block with the
+// smallest minReturn, because a time constraint that holds back these two holds back all others as well.
 func inOrder(k *keyed, all []touch) (right, ok bool) {
 	e := &blockEngine{ops: k.ops}
 	if v := e.decide(k, false).verdict; v != OK {
 		return false, v == Illegal
 	}
 	blocks := e.chains()
-	// by version: its block, and where in it
+	// For each version, record its block and its position in the block's chain.
 	of := make([]int32, len(e.versions))
 	place := make([]int32, len(e.versions))
-	alone := map[int32]int32{} // by operation: an append that no read saw is a block of its own
+	alone := map[int32]int32{} // by operation: the block of an append that no read observed
 	for i := range of {
 		of[i] = -1
 	}
@@ -53,7 +52,7 @@ func inOrder(k *keyed, all []touch) (right, ok bool) {
 		for n := 1; n < len(t.ops); n++ {
 			a, b := t.ops[n-1], t.ops[n]
 			switch x, y := block(a), block(b); {
-			case x < 0 || y < 0: // one of them was never seen, and may be left out
+			case x < 0 || y < 0: // one of the two was never observed, and may be left out
 			case x != y:
 				then[x] = append(then[x], y)
 				waits[y]++
@@ -69,8 +68,9 @@ func inOrder(k *keyed, all []touch) (right, ok bool) {
 	return unwind(blocks, then, waits), true
 }
 
-// unwind takes blocks away as [inOrder] says. then are those that wait for each, waits says for how many
-// each does.
+// canOrderBlocks reports whether all blocks can be removed one by one, as [decideWithClientOrder] describes.
+// successors[b] lists the blocks that must follow b in client order, and waits[b] counts the blocks that must precede
+// b.
 func unwind(blocks []span, then [][]int32, waits []int32) bool {
 	byF := make([]int32, len(blocks))
 	next := &byCall{blocks: blocks}
@@ -83,7 +83,7 @@ func unwind(blocks []span, then [][]int32, waits []int32) bool {
 	slices.SortFunc(byF, func(a, b int32) int { return cmp.Compare(blocks[a].f, blocks[b].f) })
 	heap.Init(next)
 	gone := make([]bool, len(blocks))
-	// free reports whether none of the others that are left must precede b by its times.
+	// free reports whether the timestamps allow b to come before all other remaining blocks.
 	free := func(b int32) bool {
 		for _, other := range byF {
 			if !gone[other] && other != b {
@@ -119,7 +119,7 @@ func unwind(blocks []span, then [][]int32, waits []int32) bool {
 	return true
 }
 
-// byCall is a heap of blocks by s.
+// A blockHeap is a min-heap of block indexes, ordered by maxCall.
 type byCall struct {
 	blocks []span
 	all    []int32

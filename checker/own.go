@@ -8,33 +8,35 @@ import (
 	"brownout/internal/history"
 )
 
-// A clock of milliseconds often says that a client's next operation was called at the time at which
-// the one before returned. Operations that touch like that count as open at once, so a client
-// might overlook its own write. But a client does one thing after the other, whatever the
-// clock says.
+// With a coarse clock, such as one in milliseconds, a client's next operation is often called at the same timestamp at
+// which its previous operation returned. Such operations are called back-to-back here. By their times alone they are
+// concurrent, so a client could miss its own write without a violation. But a client runs its operations one at a time,
+// so this file enforces their order.
 //
-// Where values are unique, blocks decide with that order in addition to the times (order.go). To
-// say what is wrong, and where values repeat, a key is judged on a finer clock: at each time one
-// client's return comes before its next call, and all else is still at once. That adds
-// nothing that is not certain. Two clients at one time would be too much, as the first one's
-// return would come before the second one's call too. So there are as many clocks as clients that
-// did so at one time, and the key must be right on each of them. Where values repeat, an order of
-// several clients at one time that only contradicts itself as a whole is left to a search, which
-// keys of up to 1000 operations get; in a longer one it is not found.
+// If values are unique, the block engine decides with that order in addition to the times (order.go). To explain a
+// violation, and if values repeat, the key is checked on a finer clock. At each timestamp, the finer clock puts one
+// client's return before that client's next call, and keeps all other operations concurrent. This adds only constraints
+// that are certain. Ordering two clients at one timestamp would add too much, because the first client's return would
+// also precede the second client's call. So the key is checked on as many clocks as there are back-to-back clients at
+// one timestamp, and it must be linearizable on each clock.
+//
+// If values repeat, a violation that needs the order of several clients at one timestamp is left to a search. That
+// search runs only for keys with up to 1000 operations. In a longer key, such a violation is not found.
 
-// Bounds of that: clocks by which a key is judged, and operations of a key that is searched.
+// Limits on the number of finer clocks that a key is checked on, and on the operations of a key that is searched with
+// all clients' orders at once.
 const (
 	maxClocks   = 32
 	maxSearched = 1000
 )
 
-// A clock has several ticks for each time of a history.
+// A fineClock divides each distinct timestamp of a history into several ticks.
 type clock struct {
-	times []int64 // ascending
-	ticks int64   // for each
+	times []int64 // the history's distinct timestamps, in ascending order
+	ticks int64   // the number of ticks per timestamp
 }
 
-// time returns the history's time. Others than the clock's stay.
+// historyTime converts tick t back to the history's timestamp. It returns t unchanged if c is nil or t is out of range.
 func (c *clock) time(t int64) int64 {
 	if c == nil || t < 0 || t/c.ticks >= int64(len(c.times)) {
 		return t
@@ -42,7 +44,8 @@ func (c *clock) time(t int64) int64 {
 	return c.times[t/c.ticks]
 }
 
-// touching are clients that may have called an operation when the one before returned.
+// backToBackClients is the set of clients that may have called an operation at the timestamp at which their previous
+// operation returned.
 type touching struct {
 	all  bool
 	some map[int]bool
@@ -55,14 +58,15 @@ func (t *touching) add(client int) {
 	t.some[client] = true
 }
 
-// A touch are operations of one client on one key, each of which was called when the one before
-// returned.
+// A backToBackRun is a sequence of one client's operations on one key, each of which was called at the timestamp at
+// which the previous one returned.
 type touch struct {
 	at  int64
 	ops []int32
 }
 
-// touches returns those of a key, by time; at each time the clients in the order of their numbers.
+// findBackToBackRuns returns a key's back-to-back runs, sorted by time and then by client number. It returns nil if
+// their order cannot affect the verdict.
 func touches(k *keyed, who touching) []touch {
 	if !who.all && len(who.some) == 0 {
 		return nil
@@ -89,7 +93,7 @@ func touches(k *keyed, who touching) []touch {
 		} else {
 			out = append(out, touch{b.Call, []int32{order[n-1], order[n]}})
 		}
-		// A read of what the operation before it left is right in any case.
+		// The order does not matter for a read that found the state that the previous operation left.
 		matters = matters || b.writes() || !b.observes() || a.Blind || a.Kind == history.Append || !equal(left(a), b.Result)
 	}
 	if !matters {
@@ -99,7 +103,8 @@ func touches(k *keyed, who touching) []touch {
 	return out
 }
 
-// retime returns a key on a finer clock, on which some clients do one thing after the other.
+// onFineClock returns a copy of a key's history on a finer clock, on which the operations of each given run do not
+// overlap.
 func retime(k *keyed, some []touch) (*keyed, *clock) {
 	c := &clock{ticks: 2}
 	see := func(o *history.Op) { c.times = append(c.times, o.Call, o.Return) }
@@ -151,14 +156,14 @@ func retime(k *keyed, some []touch) (*keyed, *clock) {
 	return &out, c
 }
 
-// checkKey judges a key, and each client's operations as one after the other.
+// checkKey checks one key. In addition to the times, it enforces the order of each client's operations.
 func checkKey(k *keyed, l *limit, who touching) answer {
 	all := touches(k, who)
 	if len(all) == 0 {
 		return judgeKey(k, l)
 	}
 	right, known := inOrder(k, all)
-	if !known { // values repeat
+	if !known { // the values are not unique
 		strict, _ := retime(k, all)
 		sortOps(strict.ops)
 		v, _, _ := settle(piece{ops: strict.ops}, l, l.moment())
@@ -169,7 +174,7 @@ func checkKey(k *keyed, l *limit, who touching) answer {
 	}
 	a := answer{verdict: OK}
 	for n := range maxClocks {
-		var some []touch // the nth of each time
+		var some []touch // the nth run at each timestamp
 		for i := range all {
 			if i >= n && all[i-n].at == all[i].at && (i == n || all[i-n-1].at != all[i].at) {
 				some = append(some, all[i])
@@ -196,11 +201,12 @@ func checkKey(k *keyed, l *limit, who touching) answer {
 	return a
 }
 
-// moment is by when a search ends that only may help.
+// shortDeadline returns the deadline for an optional search: 200 ms from now, or the end of the budget if that is
+// earlier.
 func (l *limit) moment() time.Time { return earlier(time.Now().Add(200*time.Millisecond), l.deadline) }
 
-// disordered reports whether some operations of a key have no linearization that keeps touches, which are
-// those of all operations, in order.
+// violatesClientOrder reports whether subset, a part of a key's operations, is proven to have no linearization that
+// keeps back-to-back operations in order. The indexes in runs refer to all.
 func (l *limit) disordered(all []op, touches []touch, some []op) bool {
 	at := make(map[*history.Op]int32, len(some))
 	k := keyed{ops: some}
@@ -233,8 +239,8 @@ func (l *limit) disordered(all []op, touches []touch, some []op) bool {
 	return searchInOrder(some, before, l, l.moment()) == Illegal
 }
 
-// together tells of operations of several clients at one time that cannot all be in order, and of
-// as few as will do, as far as there is time.
+// clientOrderConflict describes a violation in which the back-to-back operations of several clients cannot all be in
+// order. It shrinks the counterexample for up to 500 ms.
 func (l *limit) together(k *keyed, touches []touch) Conflict {
 	stop := earlier(time.Now().Add(500*time.Millisecond), l.deadline)
 	illegal := func(some []op) bool { return len(some) > 0 && l.disordered(k.ops, touches, some) }
@@ -255,7 +261,7 @@ func (l *limit) together(k *keyed, touches []touch) Conflict {
 	return c
 }
 
-// on gives a conflict that was found on a clock the times of the history.
+// restoreTimes converts a conflict that was found on fine clock c back to the history's times.
 func (x *Conflict) on(k *keyed, c *clock) {
 	x.At = c.time(x.At)
 	byID := map[int64]*history.Op{}

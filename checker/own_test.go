@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// TestAClientsOperationsAreInOrder: on a clock on which its next one is called when the one before returned.
+// In these histories, a client calls its next operation at the timestamp at which its previous operation returned.
 func TestAClientsOperationsAreInOrder(t *testing.T) {
-	crowd := with() // none of these finds its own write, and all do it at once
+	crowd := with() // five clients each miss their own write, all at the same timestamp
 	for i := range 5 {
 		v := string(rune('a' + i))
 		crowd.put(v, 0, 5).by(i, "").get(string(rune('a'+(i+1)%5)), 5, 5).by(i, "")
@@ -45,14 +45,14 @@ func TestAClientsOperationsAreInOrder(t *testing.T) {
 	}
 }
 
-// TestOnlyAClientsOrderIsBroken: random histories that are right by their times, but not in the order of
-// their clients. Each is found, and what is told of it is wrong by itself.
+// The test keeps the random histories that are linearizable by their times, but not in each client's order. Check must
+// find each violation, and report a core that is illegal by itself.
 func TestOnlyAClientsOrderIsBroken(t *testing.T) {
 	rng := rand.New(rand.NewPCG(newSeed(t), 61))
 	found := 0
 	for range rounds(t, 4000) {
 		c := families[rng.IntN(len(families)-1)].c
-		c.gap, c.span, c.clients = 0, 3, 4 // most operations touch the one before
+		c.gap, c.span, c.clients = 0, 3, 4 // make most operations back-to-back
 		ops, ok := generate(rng, c, bugs[rng.IntN(len(bugs))])
 		if !ok || !byTime(ops) || reference(ops) {
 			continue

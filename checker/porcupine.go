@@ -20,14 +20,14 @@ import (
 	"brownout/internal/history"
 )
 
-// A limit is the budget that all searches of a check share.
+// A budget holds the time and memory limits that all searches of a check share.
 type limit struct {
 	formatter
 	ctx      context.Context
 	deadline time.Time
-	heap     uint64        // bytes of heap objects at the start
-	room     func() room   // that searches may add
-	explain  *atomic.Int64 // ns left for explanations
+	heap     uint64        // the size of the heap objects at the start of the check, in bytes
+	room     func() room   // returns the memory that the searches may add to baseHeap
+	explain  *atomic.Int64 // the time that remains for explanations, in ns
 }
 
 func newLimit(ctx context.Context, opt Options) *limit {
@@ -40,18 +40,18 @@ func newLimit(ctx context.Context, opt Options) *limit {
 	return l
 }
 
-// by returns the same budget for a key on a finer clock.
+// withClock returns a budget that shares l's limits, for a key whose times are on fine clock c.
 func (l *limit) by(c *clock) *limit {
 	same := *l
 	same.clock = c
 	return &same
 }
 
-// spent reports whether the time is over for good.
+// exhausted reports whether the context has ended or the deadline has passed.
 func (l *limit) spent() bool { return l.ctx.Err() != nil || time.Now().After(l.deadline) }
 
-// explained looks for the conflict to tell of a key, within the time for explanations and the budget.
-// Looking at a key that is certainly illegal, or that turns out to be, counts for the former.
+// explainByRules applies the conflict rules to a key, within both the budget and the time for explanations. The time
+// spent is charged to the latter only if the key is known to be illegal, or turns out to be.
 func (l *limit) explained(k *keyed, ops []op, w *words, illegal bool) (Conflict, bool) {
 	start := time.Now()
 	left := time.Duration(l.explain.Load())
@@ -62,15 +62,16 @@ func (l *limit) explained(k *keyed, ops []op, w *words, illegal bool) (Conflict,
 	return c, found
 }
 
-// heapBytes is the size of all objects on the heap, dead ones included until
-// the next collection: an upper bound of what is in use.
+// heapBytes returns the size of all heap objects, including garbage that is not yet collected. It is an upper bound on
+// the live heap.
 func heapBytes() uint64 {
 	s := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 	metrics.Read(s)
 	return s[0].Value.Uint64()
 }
 
-// A step is one operation in small numbers: values are numbers of texts, 0 is absent.
+// A modelOp is an operation as porcupine's model sees it. Its values are IDs from a [valueInterner], and 0 means
+// absent.
 type step struct {
 	kind                 history.Kind
 	value, expect, found int32
@@ -78,11 +79,11 @@ type step struct {
 	blind                bool
 }
 
-// texts numbers values, so that states are compared as integers.
+// A valueInterner assigns an ID to each distinct value, so that states can be compared as integers.
 type texts struct {
 	ids   map[string]int32
 	all   []string
-	boxed []any // each number as an interface, made once
+	boxed []any // each ID as an interface value, allocated only once
 	child map[[2]int32]int32
 }
 
@@ -104,7 +105,7 @@ func (t *texts) id(s *string) int32 {
 	return id
 }
 
-// append returns the number of state with elem after it; absent counts as empty.
+// append returns the ID of the value state with elem appended. An absent state counts as empty.
 func (t *texts) append(state, elem int32) int32 {
 	id, ok := t.child[[2]int32{state, elem}]
 	if !ok {
@@ -115,7 +116,8 @@ func (t *texts) append(state, elem int32) int32 {
 	return id
 }
 
-// apply is the model: a string that may be absent.
+// apply is the sequential model of a key, an optional string. It reports whether s is valid in state, and returns the
+// next state.
 func (t *texts) apply(state int32, s *step) (bool, int32) {
 	switch s.kind {
 	case history.Get:
@@ -125,7 +127,7 @@ func (t *texts) apply(state int32, s *step) (bool, int32) {
 	case history.Append:
 		return true, t.append(state, s.value)
 	}
-	// cas: what it does follows from the state; what it said must agree.
+	// For a cas, the state determines the effect, and the recorded result must agree with it.
 	match := state == s.expect
 	switch {
 	case s.unknown && match:
@@ -147,23 +149,24 @@ func (t *texts) step(o *op) *step {
 	}
 }
 
-// A watch stops a search from inside the model: porcupine has no other way in.
+// A searchMonitor stops a search that exceeds its budget. It is called from the model's step function, because
+// porcupine offers no other hook.
 type watch struct {
 	limit   *limit
 	until   time.Time
 	steps   uint64
-	entries uint64 // states accepted: an upper bound of porcupine's cache entries
-	size    uint64 // bytes of one entry
-	why     string // set once the search is to end
+	entries uint64 // the number of accepted steps, an upper bound on porcupine's cache entries
+	size    uint64 // the estimated size of one cache entry, in bytes
+	why     string // "" until the search has to stop
 
 	collected bool
 }
 
-// mayWaste is what a search may hold, in bytes, before anybody looks at the heap.
+// heapCheckThreshold is the estimated cache size, in bytes, above which a search starts to check the real heap size.
 const mayWaste = 4 << 20
 
-// full reports whether the searches hold more than they may. What is not in use any more does not
-// count, but is looked for once only.
+// overMemory reports whether the searches exceed their memory limit. The first time that they appear to, it runs the
+// garbage collector and measures again.
 func (w *watch) full() bool {
 	most := w.limit.heap + uint64(w.limit.room().bytes)
 	if heapBytes() <= most {
@@ -195,16 +198,17 @@ func (w *watch) stop() bool {
 	return w.why != ""
 }
 
-// search decides whether a piece is linearizable, and says why if it cannot.
+// search decides with porcupine whether a segment is linearizable. If the verdict is Unknown, it also returns the
+// reason.
 //
-// porcupine keeps one bit set of all operations per state it accepts, so its
-// memory grows with the square of the piece. Once the watch says stop, no step
-// is possible any more and the search backs out by itself.
+// porcupine keeps a bit set of all operations for each state that it accepts, so its memory grows with the square of
+// the segment's length. Once the monitor stops the search, the model refuses every step, and the search unwinds by
+// itself.
 func search(p piece, l *limit) (Verdict, string) { return searchUntil(p, l, l.deadline) }
 
-// settle decides whether a piece is linearizable, by blocks or by the search, and tells whether
-// it was the latter. Each is quick where the other is not: the search with few clients and few
-// values, blocks with many. So they take turns, each turn longer than the one before.
+// decideSegment decides whether a segment is linearizable. searched reports whether the result comes from porcupine's
+// search rather than the block engine. The search is fast with few clients and few values, and the block engine is fast
+// with many. So the two alternate, in time slices of increasing length.
 func settle(p piece, l *limit, until time.Time) (v Verdict, why string, searched bool) {
 	v = list(p)
 	if v != Unknown {
@@ -274,16 +278,16 @@ func searchUntil(p piece, l *limit, until time.Time) (Verdict, string) {
 	return Illegal, ""
 }
 
-// searchInOrder searches for a linearization in which operation before[i] comes before operation
-// i, where that is not -1.
+// searchInOrder searches for a linearization in which operation before[i] precedes operation i, for each i with
+// before[i] != -1.
 func searchInOrder(ops []op, before []int32, l *limit, until time.Time) Verdict {
 	type ordered struct {
 		state int32
-		done  string // bits of operations that others wait for
+		done  string // a bit set of the linearized operations that other operations must follow
 	}
 	type input struct {
 		*step
-		waits, bit int // numbers of bits, or -1
+		waits, bit int // the bit in done that must be set first, and the bit to set; -1 for none
 	}
 	t := newTexts()
 	bits := map[int32]int{}
@@ -335,14 +339,14 @@ func searchInOrder(ops []op, before []int32, l *limit, until time.Time) Verdict 
 	return Illegal
 }
 
-// A Mark is an event, such as a fault, to draw beside the operations.
+// A Mark is an event, such as a fault, to draw alongside the operations.
 type Mark struct {
-	Row        string // marks of one row are drawn on one line
+	Row        string // marks with the same Row are drawn on one line
 	Start, End int64
 	Text       string
 }
 
-// drawWithin bounds the search that a picture is of: it may be exponential.
+// drawTimeout limits the search behind a visualization, which can take exponential time.
 const drawWithin = 300 * time.Millisecond
 
 // Visualize writes porcupine's HTML visualization of a few operations on one key. It shows the longest valid partial
@@ -399,13 +403,15 @@ func Draw(ops []history.Op, marks []Mark, label Labels, to io.Writer) error {
 	for i := range ops {
 		o := &op{&ops[i], ops[i].Return}
 		at, known := rows[o.Client]
-		if !known || at.end >= o.Call { // porcupine draws those that touch upon each other
+		// start a new row, since porcupine would draw these operations on top of each other
+		if !known || at.end >= o.Call {
 			at.n = len(names)
 			names = append(names, label.Client(o.Client))
 		}
 		at.end = o.Return
 		rows[o.Client] = at
-		if o.Outcome == history.Fail || o.Outcome == history.Unknown && o.Kind == history.Get { // no part of the search, and perhaps of the story
+		// These operations are not part of the search, but may help the reader, so draw them as annotations.
+		if o.Outcome == history.Fail || o.Outcome == history.Unknown && o.Kind == history.Get {
 			notes = append(notes, porcupine.Annotation{ClientId: at.n, Start: o.Call, End: min(o.Return, end), Description: label.Operation(o.Op), BackgroundColor: "#dddddd"})
 			continue
 		}
@@ -429,9 +435,9 @@ func Draw(ops []history.Op, marks []Mark, label Labels, to io.Writer) error {
 	return nil
 }
 
-// named gives the rows of porcupine's page names. It only knows numbers from 0.
+// withRowNames patches porcupine's page to label its rows with names. porcupine itself only numbers them from 0.
 func named(page []byte, names []string) []byte {
-	list, err := json.Marshal(names) // in which < is escaped
+	list, err := json.Marshal(names) // Marshal escapes "<", so the list is safe inside a script element
 	if err != nil {
 		return page
 	}
@@ -441,12 +447,13 @@ func named(page []byte, names []string) []byte {
 	return bytes.Replace(page, []byte("<script>"), fmt.Appendf(nil, "<script>const clientNames = %s</script>\n<script>", list), 1)
 }
 
+// A drawnOp is the model's input in a visualization. It keeps the original operation for the label.
 type seenStep struct {
 	*step
 	op *op
 }
 
-// describe is an operation in a picture.
+// operationLabel returns the default label of an operation in a visualization.
 func describe(o *op) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d: %s", o.ID, o.Kind)

@@ -6,39 +6,32 @@ import (
 	"brownout/internal/history"
 )
 
-// prune drops unknown writes that nobody observed and bounds those that
-// somebody did. Both are exact: the history that is left is linearizable if
-// and only if the given one is. A porcupine that has to try every subset of
-// the unknown writes is thereby spared almost all of them.
+// pruneUnknownWrites drops the writes with an unknown outcome that were never observed, and bounds the return time of
+// those that were. Both steps are exact: the remaining history is linearizable if and only if the original is. Without
+// them, porcupine would have to try every subset of the unknown writes.
 //
-// Observed is the smallest set of values such that every word of a value that a
-// completed get or cas found is in it, and, with the value of an unknown cas,
-// every word of what that cas expects. (Where a found value can be taken apart
-// in several ways, the words of all ways count.)
+// The observed values are the smallest set that contains every part of a value that a completed get or cas found, and,
+// if it contains the new value of an unknown cas, every part of the value that this cas expects. If a value can be
+// parsed in several ways, the parts of all of them count.
 //
-// Dropping, where nobody was told only what was not there ([history.Op].Blind):
-// Let L be a linearization, and P the unknown writes whose value is
-// not observed. Call the state tainted while it is made of a word of P. No
-// completed get or cas takes place while it is, for what it found would be
-// observed. An unknown cas that swaps then expects a word of P, so it is in P
-// too. So what ends a taint is a put or a delete, which does not depend on the
-// state. Take P out of L, and move every unknown cas outside P that stood in a
-// tainted stretch (there it changed nothing, but may now) to the end of L,
-// which its open return allows and where nobody looks. Every other operation
-// that can see the state sees what it saw before. The other direction is
-// clear: an unknown write may be linearized after everything else.
+// Dropping applies only if the key has no blind cas ([history.Op].Blind). Let L be a linearization, and P the unknown
+// writes whose value is not observed. Call the state tainted while it contains the value of a write in P. No completed
+// get or cas runs on a tainted state, because the value would then be observed. An unknown cas that swaps a tainted
+// state expects a value of P, so it is in P too. So only a put or a delete ends a taint, and neither depends on the
+// state. Remove P from L. An unknown cas outside P that ran on a tainted state had no effect there, but could have one
+// after the removal. Move it to the end of L, which its unbounded return allows, and where no operation observes it.
+// Every other operation that can see the state then sees the same state as before. The converse is clear: an unknown
+// write can be linearized after all other operations.
 //
-// Bounding. If a value has one writer, and a completed read found a state that
-// can only be made with it, the write precedes that read in every
-// linearization, so it took effect before the read returned. Its own return
-// constrains nothing else. For an unknown cas that is bounded the same holds
-// of the writes it expects, as it swapped.
+// Bounding applies if a value has a single writer, and a completed read found a state that must contain that value. The
+// write precedes the read in every linearization, so it took effect before the read returned. The write's own return is
+// no constraint. A bounded unknown cas did swap, so the same bound applies to the writes of the value that it expects.
 func prune(ops []op) (kept []op, w *words, pruned, bounded int) {
 	w = newWords(ops)
 	if !slices.ContainsFunc(ops, func(o op) bool { return o.ret == never }) {
 		return ops, w, 0, 0
 	}
-	if w.empty { // the empty word is everywhere: nothing can be told
+	if w.empty { // the empty value is part of every value, so reads do not identify their writes
 		return ops, w, 0, 0
 	}
 	bound := observations(ops, w)
@@ -56,8 +49,8 @@ func prune(ops []op) (kept []op, w *words, pruned, bounded int) {
 				continue
 			}
 			if _, only := w.owner(*o.Value); only && at != never {
-				// A read that returned before the call is a conflict of its own,
-				// which this keeps: the value has no other writer.
+				// If the read returned before the write was called, that is a conflict. The bound preserves it, because
+				// the value has no other writer.
 				o.ret = max(at, o.Call)
 				bounded++
 			}
@@ -70,11 +63,11 @@ func prune(ops []op) (kept []op, w *words, pruned, bounded int) {
 	return kept, w, pruned, bounded
 }
 
-// observations returns the observed values, each with the earliest return of a
-// read before which it was certainly written, or [never].
+// observedBounds returns the observed values. It maps each to the earliest return of a read that its write certainly
+// precedes, or to [never].
 func observations(ops []op, w *words) map[string]int64 {
 	bound := map[string]int64{}
-	var again []string // values whose bound changed
+	var again []string // a worklist of the values whose bound changed
 	see := func(found *string, ret int64) {
 		p := w.parse(found)
 		if p.ways != 1 {

@@ -5,14 +5,14 @@ import (
 	"testing"
 )
 
-// TestWhatPruningKeeps: who is dropped, and by which time who is kept has certainly
-// taken effect. That it changes no verdict is held against the search elsewhere.
+// This test checks which operations are dropped, and which return time the others get. The comparisons with plain
+// porcupine check that pruning changes no verdict.
 func TestWhatPruningKeeps(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		h       *script
-		kept    []int64 // operations
-		rets    []int64 // their returns, ms
+		kept    []int64 // the IDs of the remaining operations
+		rets    []int64 // their return times after pruning, in ms
 		dropped int
 		bounded int
 	}{

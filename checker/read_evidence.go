@@ -10,17 +10,17 @@ import (
 // readEvidence counts the reads that could have shown a stale or lost write: those that found a written value, those
 // that found the initial state after a write had restored it, and each cas that swapped. The zero value is empty.
 type readEvidence struct {
-	start    *string // the initial value
+	start    *string // the initial value of the keys; nil means absent
 	n        int
 	restored map[string]int64 // by key: when the first write that restored the initial state returned
-	refusal  []byte           // the error of the last write that has one
+	refusal  []byte           // the error text of the last write that had an error
 }
 
 func (e *readEvidence) initial(v *string) bool {
 	return v == e.start || v != nil && e.start != nil && *v == *e.start
 }
 
-// add takes the next operation. It retains only the initial value, which other tools' histories may have.
+// add counts the next operation. It retains only the initial value, which histories from other tools can have.
 func (e *readEvidence) add(h *history.Op) {
 	if h.Client < 0 {
 		e.start = h.Value
@@ -42,7 +42,7 @@ func (e *readEvidence) add(h *history.Op) {
 	}
 }
 
-// missing says why a history has no evidence.
+// missingReason returns the explanation to use if a history has no evidence.
 func (e *readEvidence) missing(c Result) string {
 	switch {
 	case c.Ops == 0:
@@ -71,7 +71,7 @@ func (res *Result) Finding(ops []Operation) Finding {
 
 func (e *readEvidence) linearizable(c Result, d DurabilityResult) Finding {
 	f := Finding{Name: Linearizable, Verdict: c.Verdict, Main: true, Conflicts: c.Conflicts}
-	f.Evidence = Evidence{max(e.n, c.Found), "reads of written keys"} // a conflict may be a read that found nothing
+	f.Evidence = Evidence{max(e.n, c.Found), "reads of written keys"} // a read of an absent key can be a conflict too
 	switch c.Verdict {
 	case Illegal:
 		f.Why = "not linearizable"

@@ -26,8 +26,8 @@ func moduleDir(t *testing.T, path string) string {
 
 var kvLine = regexp.MustCompile(`^\{:process (\d+), :type :(invoke|ok), :f :(get|put|append), :key "(.*)", :value (nil|"(.*)")\}$`)
 
-// readKVLog reads the key-value logs that ship with porcupine: every call
-// returns; an absent key reads as the empty string. Times are line numbers.
+// readKVLog parses one of the key-value logs that ship with porcupine. In those logs every call returns, and an absent
+// key reads as the empty string. Line numbers serve as times.
 func readKVLog(t *testing.T, path string) []history.Op {
 	f, err := os.Open(path)
 	if err != nil {

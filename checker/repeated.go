@@ -9,13 +9,12 @@ import (
 	"brownout/internal/history"
 )
 
-// Where a value was written more than once, a read does not name its write. It is wrong for
-// certain all the same if whoever may have written what it found had returned before
-// something else was there, and that before the read was called. That needs no search, and
-// most of what is wrong with the registers of other tools, into which few different values
-// are written, is of this kind.
+// This file has the conflict rules for values that are written more than once, so that a read does not identify its
+// write. Such a read is still certainly wrong if all possible writers of its value returned before the key held a
+// different value, and the key held that value before the read was called. Proving this needs no search. It covers most
+// violations in the register histories of other tools, which write only a few distinct values.
 
-// left returns the state that an operation leaves.
+// stateAfter returns the key's value after an operation: the value that it wrote, or else the value that it found.
 func left(o *op) *string {
 	if o.writes() {
 		return o.Value
@@ -23,8 +22,8 @@ func left(o *op) *string {
 	return o.Result
 }
 
-// recent holds, of the operations that it was given, the one that was called last, and the one
-// that was called last of those that left another state.
+// A latestOps tracks two of the operations added to it: the one that was called last, and the last-called one among
+// those that left a different state than that one.
 type recent struct{ first, other *op }
 
 func (r *recent) add(o *op) {
@@ -42,7 +41,7 @@ func (r *recent) add(o *op) {
 	}
 }
 
-// not returns the one that was called last of those that did not leave v.
+// latestExcept returns the last-called operation that left a state other than v, or nil.
 func (r *recent) not(v *string) *op {
 	if r.first != nil && equal(left(r.first), v) {
 		return r.other
@@ -50,8 +49,8 @@ func (r *recent) not(v *string) *op {
 	return r.first
 }
 
-// writers are those of one value, in the order of their calls; last is, of those up to each
-// place, the one that returned last.
+// A valueWriters lists the writes of one value. all is in call order, and lastReturned[i] is the write in all[:i+1]
+// that returned last.
 type writers struct{ all, last []*op }
 
 func (w *writers) add(o *op) {
@@ -63,15 +62,15 @@ func (w *writers) add(o *op) {
 	w.last = append(w.last, last)
 }
 
-// repeated finds reads that no write of what they found explains, where there are several.
+// findRepeatedValueConflicts finds reads of a repeatedly written value that none of its writes can explain.
 func (f *finder) repeated() {
-	if len(f.w.elem) > 0 { // what was found may be made in many ways
+	if len(f.w.elem) > 0 { // with appends, an observed value can have many derivations
 		f.fewer()
 		return
 	}
 	of := map[string]*writers{}
 	var deletes writers
-	var done []*op // what was completed, in the order of returns
+	var done []*op // the completed operations, sorted by return time below
 	for i := range f.ops {
 		o := &f.ops[i]
 		if o.completed() {
@@ -90,7 +89,7 @@ func (f *finder) repeated() {
 	}
 	slices.SortStableFunc(done, func(a, b *op) int { return cmp.Compare(a.ret, b.ret) })
 	var puts, seen recent
-	refused := map[string]*op{} // by what was not there, a swap that was told so
+	refused := map[string]*op{} // by expected value: the last-called blind cas that was refused
 	for i := range f.ops {
 		z := &f.ops[i]
 		if f.outOfTime() {
@@ -118,7 +117,8 @@ func (f *finder) repeated() {
 		if z.Result != nil {
 			by = of[*z.Result]
 		}
-		if by == nil || len(by.all) < 2 && z.Result != nil || len(by.all) == 0 { // told by other rules
+		// the rules for unique values cover this read
+		if by == nil || len(by.all) < 2 && z.Result != nil || len(by.all) == 0 {
 			continue
 		}
 		n, _ := slices.BinarySearchFunc(by.all, z.Return+1, func(o *op, t int64) int { return cmp.Compare(o.Call, t) })
@@ -144,8 +144,8 @@ func (f *finder) repeated() {
 	}
 }
 
-// over tells of z, which found what n wrote, the last of whom to return was since, although
-// b had then found or written something else.
+// reportOverwrittenValue reports that z found a value after operation b had found or written a different one. n writes
+// of z's value were called before z returned, and lastWriter is the one that returned last.
 func (f *finder) over(z, since, b *op, n int) {
 	label := labelBackwards
 	what := fmt.Sprintf("%s had found %s", f.who(b), f.saw(left(b)))
@@ -186,11 +186,10 @@ func (f *finder) over(z, since, b *op, n int) {
 		fmt.Sprintf("operation %d before operation %d: it returned at %s, and the other was called at %s", b.ID, z.ID, f.sec(b.ret), f.sec(z.Call)))
 }
 
-// fewer finds reads of a list that lack an element which was appended several times: it is there fewer
-// times than it had been appended when the read was called. Only where clients do nothing but
-// append, so that nothing goes away.
+// findMissingRepeatedAppends finds reads of a list that contain a repeated element fewer times than it had been
+// appended when the read was called. It applies only if all writes are appends, so that no element can be removed.
 func (f *finder) fewer() {
-	appends := map[string][]*op{} // those that had certainly taken effect by their return, in that order
+	appends := map[string][]*op{} // by element: the appends that certainly took effect, sorted by return below
 	for i := range f.ops {
 		switch o := &f.ops[i]; {
 		case !o.writes():

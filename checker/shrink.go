@@ -10,10 +10,10 @@ import (
 	"brownout/internal/history"
 )
 
-// shrink reduces an illegal piece to a small illegal history, by taking away
-// what keeps it illegal when gone (delta debugging, Zeller and Hildebrandt
-// 2002). Only relaxing steps are taken: what is left is illegal because the
-// piece is, never because of the reduction. See [without]. Not done: there was no time for all.
+// shrink reduces an illegal segment to a small illegal history by delta debugging (Zeller and Hildebrandt 2002): it
+// removes operations as long as the rest stays illegal. Every step only relaxes constraints (see
+// [removeWithDependents]), so the reduction itself cannot introduce a violation. done is false if the time ran out
+// first.
 func shrink(k *keyed, p piece, l *limit) (c Conflict, done bool) {
 	stop := earlier(time.Now().Add(min(time.Duration(max(l.explain.Load(), 0)), time.Second)), l.deadline)
 	defer func(start time.Time) { l.explain.Add(-int64(time.Since(start))) }(time.Now())
@@ -40,7 +40,7 @@ func shrink(k *keyed, p piece, l *limit) (c Conflict, done bool) {
 	return c, time.Now().Before(stop)
 }
 
-// contradiction tells of the operations of a ruling without another look at them.
+// conflictFromCore builds a conflict from the block engine's core, without shrinking it.
 func (l *limit) contradiction(k *keyed, r ruling) Conflict {
 	c := Conflict{Key: k.key, Label: "not linearizable"}
 	byID := map[int64]*history.Op{}
@@ -50,7 +50,7 @@ func (l *limit) contradiction(k *keyed, r ruling) Conflict {
 	ops := make([]op, len(r.core))
 	for i := range r.core {
 		ops[i] = r.core[i]
-		ops[i].Op = byID[ops[i].ID] // without what was relaxed
+		ops[i].Op = byID[ops[i].ID] // use the original operation, since the core may have turned it into a put
 		c.Ops = append(c.Ops, ops[i].ID)
 		if ops[i].completed() {
 			c.At = max(c.At, ops[i].Return)
@@ -60,8 +60,8 @@ func (l *limit) contradiction(k *keyed, r ruling) Conflict {
 	return c
 }
 
-// start returns the state before a piece that began with init: the value at the start may be written
-// by an operation, which a counterexample need not have.
+// initialState returns the state to report as the start of a counterexample, for a segment that starts from init. The
+// key's initial value may come from a synthetic write, which the counterexample need not contain.
 func (k *keyed) start(init *string) *string {
 	if init != nil || slices.ContainsFunc(k.ops, func(o op) bool { return o.bare() }) {
 		return init
@@ -89,9 +89,9 @@ func (t formatter) tell(o *op) string {
 	return b.String()
 }
 
-// shortest returns the shortest illegal beginning of a history, with the
-// operations that were open at its end made unknown, and that end. A history
-// is linearizable only if its beginnings are (Herlihy and Wing 1990).
+// shortestIllegalPrefix returns the shortest illegal prefix of a history, and the time at which it ends. Writes that
+// are in flight at that time get an unknown outcome. A history is linearizable only if all its prefixes are (Herlihy
+// and Wing 1990).
 func shortest(ops []op, illegal func([]op) bool) ([]op, int64) {
 	var ends []int64
 	for i := range ops {
@@ -106,13 +106,14 @@ func shortest(ops []op, illegal func([]op) bool) ([]op, int64) {
 		}
 		return -1
 	})
-	if n >= len(ends) { // the oracle had no time
+	if n >= len(ends) { // the illegal callback ran out of time
 		return ops, ends[len(ends)-1]
 	}
 	return until(ops, ends[n]), ends[n]
 }
 
-// until returns what was known of a history at time t.
+// prefixAt returns the history as it was known at time t. Writes that are in flight at t get an unknown outcome, and
+// reads that are in flight are left out.
 func until(ops []op, t int64) []op {
 	var out []op
 	for _, o := range ops {
@@ -131,7 +132,7 @@ func until(ops []op, t int64) []op {
 	return out
 }
 
-// minimize takes away as much as keeps ops illegal, until the time is over.
+// minimize removes as many operations as it can while the rest stays illegal. It stops early if timedOut returns true.
 func minimize(ops []op, w *words, illegal func([]op) bool, over func() bool) []op {
 	for size := (len(ops) + 1) / 2; size > 0; {
 		smaller := false
@@ -152,13 +153,13 @@ func minimize(ops []op, w *words, illegal func([]op) bool, over func() bool) []o
 	return ops
 }
 
-// without removes ops[from:to], and with every write whatever observed or
-// expected its value. That is a relaxation: in a linearization of the whole,
-// no operation that is left stands where the state was made of the value, so
-// the linearization without them is one of the rest. Others that wrote the same
-// may stay, as nobody looks. Writes whose values cannot be told apart stay. What
-// was not there tells nothing of an order without a write, so with any write all
-// blind operations go.
+// removeWithDependents removes ops[from:to]. With each write, it also removes every operation that observed or expected
+// the write's value.
+//
+// This only relaxes the history. In a linearization of the whole history, no remaining operation depends on a state
+// that contains the removed value, so deleting the removed operations gives a linearization of the rest. Other writes
+// of the same value can stay, since no remaining operation observes them. Writes that cannot be identified by their
+// value are never removed. A blind cas may depend on any write, so all of them are removed if any write is.
 func without(ops []op, from, to int, w *words) []op {
 	gone := map[string]bool{}
 	drop := make([]bool, len(ops))
@@ -198,7 +199,7 @@ func without(ops []op, from, to int, w *words) []op {
 	return out
 }
 
-// uses reports whether a value may be made of a word in gone.
+// usesAny reports whether value v may contain a part that is in removed.
 func (w *words) uses(v *string, gone map[string]bool) bool {
 	return slices.ContainsFunc(w.parse(v).words, func(word string) bool { return gone[word] })
 }

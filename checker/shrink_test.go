@@ -17,7 +17,7 @@ func numbers(ops []op) (ids []int64) {
 	return ids
 }
 
-// TestWithoutRelaxes: with a write goes whatever depends on it, and nothing else.
+// Removing a write must remove the operations that depend on it, and no others.
 func TestWithoutRelaxes(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
@@ -49,7 +49,7 @@ func TestWithoutRelaxes(t *testing.T) {
 	}
 }
 
-// TestMinimizeLeavesNothingThatCanGo holds it against oracles that say which numbers matter.
+// This test runs minimize with fake predicates that require specific operation IDs.
 func TestMinimizeLeavesNothingThatCanGo(t *testing.T) {
 	all := func(ids ...int64) func([]int64) bool {
 		return func(have []int64) bool {
@@ -73,7 +73,7 @@ func TestMinimizeLeavesNothingThatCanGo(t *testing.T) {
 	} {
 		h := with()
 		for i := range tt.n {
-			h.get("-", tt.n-i, tt.n+10) // in the order of their numbers, not of their calls
+			h.get("-", tt.n-i, tt.n+10) // call times descend as the IDs ascend
 		}
 		ops, asked := split(h.ops)[0].ops, 0
 		got := minimize(ops, newWords(ops), func(rest []op) bool {
@@ -81,7 +81,7 @@ func TestMinimizeLeavesNothingThatCanGo(t *testing.T) {
 			return tt.illegal(numbers(rest))
 		}, func() bool { return false })
 		want := slices.Clone(tt.want)
-		slices.Reverse(want) // by call
+		slices.Reverse(want) // minimize sorts its result by call time
 		if !slices.Equal(numbers(got), want) {
 			t.Errorf("%s: %v are left, want %v", tt.name, numbers(got), want)
 		}
@@ -91,8 +91,8 @@ func TestMinimizeLeavesNothingThatCanGo(t *testing.T) {
 	}
 }
 
-// TestLeanLeavesOutWhoeverIsNotNamed: one of two that wrote what the stale read saw,
-// the first as well as the second.
+// Two operations wrote the value that a stale read found. The one that the conflict does not name must be dropped,
+// whether it is the first or the second.
 func TestLeanLeavesOutWhoeverIsNotNamed(t *testing.T) {
 	ops := split(with().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7).ops)[0].ops
 	for _, named := range []int64{1, 2} {
@@ -103,7 +103,7 @@ func TestLeanLeavesOutWhoeverIsNotNamed(t *testing.T) {
 	}
 }
 
-// TestUntil: what is known of a history at a time, ms.
+// The times in this test are in ms.
 func TestUntil(t *testing.T) {
 	ops := split(with().put("a", 0, 5).get("a", 1, 9).put("b", 2, 9).cas("a", "c", "a", 3, 9).cas("x", "d", "a", 4, 9).
 		put("e", 4, 6).unknown().put("f", 9, 12).get("a", 4, 5).app("g", 5, 9).cas("a", "h", "a", 5, 7).unknown().ops)[0].ops
@@ -155,8 +155,7 @@ func TestShortest(t *testing.T) {
 	}
 }
 
-// TestAVerdictNeedsNoExplanation: without any time for it there is a verdict, with the operations
-// that blocks name.
+// Even with no time for explanations, Check must return a verdict, with the operations of the block engine's core.
 func TestAVerdictNeedsNoExplanation(t *testing.T) {
 	h, list := with(), ""
 	for i := range int64(400) {
@@ -173,6 +172,7 @@ func TestAVerdictNeedsNoExplanation(t *testing.T) {
 	}
 }
 
+// -
 func TestTellingOfOperations(t *testing.T) {
 	for _, tt := range []struct {
 		h    *script
@@ -195,15 +195,15 @@ func TestTellingOfOperations(t *testing.T) {
 	}
 }
 
-// TestShrunkStories: what only a search proves is told with few operations. Where they are
-// many, who found what could not be there is enough.
+// A violation that only a search can prove must be reported with few operations. If many remain, the text only needs to
+// name the read that found an impossible value.
 func TestShrunkStories(t *testing.T) {
 	few := with().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).put("b", 6, 7)
 	for i := range int64(20) {
 		few.get("b", 10+2*i, 11+2*i)
 	}
 	few.get("a", 60, 61)
-	many := with() // each value twice at one time, and a read of neither between
+	many := with() // 12 concurrent puts of "a" cannot explain 13 reads of "a" that each follow a put of "b"
 	for range 12 {
 		many.put("a", 0, 100)
 	}
@@ -224,7 +224,8 @@ func TestShrunkStories(t *testing.T) {
 		}
 		told, who := strings.Count(got.Text, "; ")+
 			1, strings.Contains(got.Text, `found "a", but the only possible value was "b"`)
-		more := strings.Contains(got.Text, fmt.Sprintf("; and %d more", len(got.Ops)-8)) // a busy host has no time to tell who
+		// on a busy host the diagnosis can time out, and the text lists the operations instead
+		more := strings.Contains(got.Text, fmt.Sprintf("; and %d more", len(got.Ops)-8))
 		if tt.list && (!who || told != len(got.Ops)) || !tt.list && !(who && told == 1) && !(more && told == 9) {
 			t.Errorf("%s: %d told of %d: %s", tt.name, told, len(got.Ops), got.Text)
 		}

@@ -10,21 +10,21 @@ import (
 	"brownout/internal/history"
 )
 
-// A Survey checks a streamed history in bounded memory. It keeps the operations in a [history.Store], and judges a few
-// keys at a time; a key with more operations than that is judged through a sliding window (window.go).
+// A Survey checks a streamed history in bounded memory. It keeps the operations in a [history.Store], and checks a
+// batch of keys at a time. A key that is larger than a batch is checked with a sliding window (window.go).
 //
 // A history that breaks the rules of [Validate], or lists a client's operations out of order, is loaded whole.
 type Survey struct {
 	store  history.Store
 	res    Result
 	rules  *rules
-	broken bool // a rule may be
+	broken bool // set once the validator has rejected an operation
 
-	batch int // operations that are judged at a time
-	whole int // operations up to which a key that is not linearizable is explained from all of them
+	batch int // the number of operations that are checked at a time
+	whole int // the maximum length of an illegal key that is loaded whole to explain its conflict
 
 	durability durability
-	far        map[string][]history.Op // by key: see [evidence.far]
+	far        map[string][]history.Op // by key: see [violationExcerpt.distantWrites]
 }
 
 // NewSurvey returns an empty survey. The caller closes it.
@@ -43,13 +43,13 @@ func (s *Survey) Add(o *history.Op) {
 	s.store.Add(o)
 }
 
-// All returns the history that was added, in its order. Its memory grows with the history.
+// All returns the operations in the order in which they were added. It loads the whole history into memory.
 func (s *Survey) All() []history.Op { return s.store.All() }
 
 // Close releases the survey's temporary file.
 func (s *Survey) Close() { s.store.Close() }
 
-// Check decides as [Check] does whether the history is linearizable. No operation may be added afterwards.
+// Check decides whether the history is linearizable, like the function [Check]. No operation may be added afterwards.
 func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
 	if s.broken {
 		ops := s.store.All()
@@ -64,7 +64,7 @@ func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
 	opt = opt.withDefaults()
 	all, l := verdicts{res: s.res, most: opt.Keys}, newLimit(ctx, opt)
 	start := time.Now()
-	// The budget is for searches and explanations: the linear part of a long history does not use it up.
+	// The budget is for searches and explanations. Time spent in the linear-time steps extends the deadline.
 	judged := func(linear bool) {
 		if linear {
 			l.deadline = l.deadline.Add(time.Since(start))
@@ -115,11 +115,11 @@ func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
 	return res, nil
 }
 
-// Durability returns what [Durability] does for the history. Call [Survey.Check] first.
+// Durability returns the result of the function [Durability] for the history. Call [Survey.Check] first.
 func (s *Survey) Durability() DurabilityResult { return s.durability.result() }
 
-// Levels returns what [LevelsContext] does for the history. Call [Survey.Check] first. Of a very long key, it counts
-// only the reads whose write is near them or a part of the key's conflict.
+// Levels returns the result of [LevelsContext] for the history. Call [Survey.Check] first. For a very long key, it
+// counts only the reads whose write is nearby in the history, or is part of the key's conflict.
 func (s *Survey) Levels(ctx context.Context, mode func(*history.Op) string) ([]Level, error) {
 	all := newLevels(mode, s.res.Counts.Reads)
 	some := func(ops []history.Op) { all.add(ctx, ops) }
@@ -144,7 +144,8 @@ func (s *Survey) Levels(ctx context.Context, mode func(*history.Op) string) ([]L
 	return all.result(), nil
 }
 
-// each passes the whole history: short keys in batches, which the callee may overwrite, and then each long key.
+// forEachBatch iterates over the whole history. It passes batches of short keys to onBatch, which may overwrite the
+// slice, and each long key to onLongKey.
 func (s *Survey) each(ctx context.Context, some func([]history.Op), long func(*history.Part)) {
 	var ops []history.Op
 	parts := s.store.Parts(s.batch)
@@ -165,7 +166,7 @@ func (s *Survey) each(ctx context.Context, some func([]history.Op), long func(*h
 	}
 }
 
-// load appends the operations of a part.
+// appendOps appends the operations of part p to ops.
 func load(ops []history.Op, p *history.Part) []history.Op {
 	ops = slices.Grow(ops, p.Len())
 	for o := range p.Ops() {
@@ -174,7 +175,7 @@ func load(ops []history.Op, p *history.Part) []history.Op {
 	return ops
 }
 
-// chunks yields the operations of a part, n at a time. The next chunk overwrites the last.
+// chunks yields the operations of a part, n at a time. Each chunk overwrites the previous one.
 func chunks(p *history.Part, n int) iter.Seq[[]history.Op] {
 	return func(yield func([]history.Op) bool) {
 		ops := make([]history.Op, 0, n)

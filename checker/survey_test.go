@@ -13,7 +13,7 @@ import (
 	"brownout/internal/history"
 )
 
-// survey checks ops with these limits in place of the usual ones.
+// runSurvey checks ops with a Survey that has the given batchSize and maxWholeKeyOps.
 func survey(t *testing.T, ops []history.Op, batch, whole int) (*Survey, Result) {
 	t.Helper()
 	s := NewSurvey()
@@ -30,7 +30,8 @@ func survey(t *testing.T, ops []history.Op, batch, whole int) (*Survey, Result) 
 	return s, res
 }
 
-// randomHistory varies mix, concurrency and outcomes. Every other history has a bug; nil if it found no victim.
+// randomHistory generates a history with a random operation mix, concurrency and share of unknown outcomes. Odd seeds
+// add a bug. It returns nil if the bug applies to no operation.
 func randomHistory(seed uint64, ops, keys int) []history.Op {
 	rng := rand.New(rand.NewPCG(seed, 9))
 	c := genConfig{
@@ -79,7 +80,7 @@ func TestASurveyJudgesAsCheckDoes(t *testing.T) {
 	}
 }
 
-// swapsOnly returns a correct history whose writes are nearly all swaps, so that chains outlast the window.
+// swapHeavyHistory returns a correct history whose writes are nearly all swaps, so that chains outlast the window.
 func swapsOnly(rng *rand.Rand, n int) (ops []history.Op) {
 	var state *string
 	free := make([]int64, 6)
@@ -102,7 +103,8 @@ func swapsOnly(rng *rand.Rand, n int) (ops []history.Op) {
 	return ops
 }
 
-// spoil makes one change that may or may not break a history: a read of another value, or a put that nobody saw.
+// perturb makes one change that may or may not break a history: it changes a read's value, or adds a put that is never
+// read.
 func spoil(rng *rand.Rand, ops []history.Op) []history.Op {
 	i := rng.IntN(len(ops))
 	o, near := &ops[i], &ops[max(0, i-rng.IntN(1<<rng.IntN(8)))]
@@ -118,7 +120,8 @@ func spoil(rng *rand.Rand, ops []history.Op) []history.Op {
 	return ops
 }
 
-// A tiny window must give the verdict of the whole key, with a conflict that is one by itself.
+// Even a tiny window must give the same verdict as checking the whole key, and its conflict must consist of unchanged
+// operations.
 func TestTheWindowIsExact(t *testing.T) {
 	t.Parallel()
 	illegal, slid := 0, 0

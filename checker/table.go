@@ -2,24 +2,24 @@ package checker
 
 import "hash/maphash"
 
-// A table finds the version of a value that was written. Half the size of a map, it
-// misses the processor's caches once in a lookup.
+// A versionTable is an open-addressing hash table that maps a written value to its version. It is half the size of a Go
+// map, and a lookup costs one CPU cache miss.
 type table struct {
 	seed  maphash.Seed
-	slots []uint64  // half a hash above a version; 0: free
-	texts []*string // by version
+	slots []uint64  // the upper 32 bits of the hash, then the version; 0 marks a free slot
+	texts []*string // the written values, by version
 
-	fetched uint64 // so that the compiler does not leave the loads out
+	fetched uint64 // stores the prefetched data, so that the compiler keeps the loads
 }
 
-// together is how many values are looked for at a time: what a lookup costs is
-// waiting for memory, and many can wait at once.
+// lookupBatch is the number of values that are looked up together. The cost of a lookup is memory latency, and the
+// loads of a batch can overlap.
 const together = 128
 
-// newTable makes one for versions 1 to n-1.
+// newVersionTable returns a table with capacity for the versions 1 to n-1.
 func newTable(n int) *table {
 	size := 16
-	for 3*size < 4*n { // at most three quarters full
+	for 3*size < 4*n { // keep the table at most three quarters full
 		size *= 2
 	}
 	return &table{seed: maphash.MakeSeed(), slots: make([]uint64, size), texts: make([]*string, 1, n)}
@@ -27,7 +27,7 @@ func newTable(n int) *table {
 
 func (t *table) hash(v *string) uint64 { return maphash.String(t.seed, *v) }
 
-// fetchTexts has values brought near: no load waits for that of another value.
+// prefetchValues loads the given strings into the CPU cache. The loads are independent, so they can overlap.
 func (t *table) fetchTexts(vs []*string) {
 	all := byte(0)
 	for _, v := range vs {
@@ -38,7 +38,7 @@ func (t *table) fetchTexts(vs []*string) {
 	t.fetched = uint64(all)
 }
 
-// fetch has the places of values brought near.
+// prefetchSlots loads the slots for the given hashes into the CPU cache.
 func (t *table) fetch(hashes []uint64) {
 	mask := uint64(len(t.slots) - 1)
 	all := uint64(0)
@@ -48,7 +48,7 @@ func (t *table) fetch(hashes []uint64) {
 	t.fetched = all
 }
 
-// find returns the version of a value, 0 if nobody wrote it, and its place.
+// find returns the version of a value and its slot. If the value is not in the table, it returns 0 and a free slot.
 func (t *table) find(v *string, hash uint64) (id int32, at uint64) {
 	mask := uint64(len(t.slots) - 1)
 	for at = hash & mask; t.slots[at] != 0; at = (at + 1) & mask {
@@ -62,13 +62,13 @@ func (t *table) find(v *string, hash uint64) (id int32, at uint64) {
 	return 0, at
 }
 
-// version returns that of a value, 0 if nobody wrote it.
+// version returns the version of a value, or 0 if the value was not written.
 func (t *table) version(v *string) int32 {
 	id, _ := t.find(v, t.hash(v))
 	return id
 }
 
-// add gives a value the next version; 0: it has one.
+// add assigns the next version to a value and returns it. It returns 0 if the value is already in the table.
 func (t *table) add(v *string, hash uint64) (id int32) {
 	old, at := t.find(v, hash)
 	if old != 0 {

@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// TestTableKeepsValuesOfOneHash: values are told apart by what they are, wherever
-// their hashes send them.
+// The table must distinguish values by their content, even if their hashes or slots collide.
 func TestTableKeepsValuesOfOneHash(t *testing.T) {
 	const n = 50
 	for name, hash := range map[string]func(i int) uint64{

@@ -2,25 +2,25 @@ package checker
 
 import "slices"
 
-// words indexes the values written to a key. It parses an observed value into its writes: a base (put, cas or
-// tombstone) followed by appended elements.
+// A valueIndex indexes the values written to a key. It parses an observed value into parts, one for each write: a base
+// (put, cas or tombstone) followed by appended elements.
 type words struct {
-	owners map[string][]int // op indices by value, all roles
+	owners map[string][]int // by value: the indexes of the operations that wrote it, as a base or as an element
 	base   map[string]bool
 	elem   map[string]bool
-	lens   []int // of elements
-	blens  []int // of bases
-	bare   bool  // some delete leaves the key absent
-	empty  bool  // some value is "": nothing can be told apart
+	lens   []int // the distinct lengths of the appended elements
+	blens  []int // the distinct lengths of the base values
+	bare   bool  // set if some delete leaves the key absent
+	empty  bool  // set if some written value is "", which makes every parse ambiguous
 	cache  map[string]parse
-	engine *blockEngine // if set, its table takes the place of owners, base, elem and cache
+	engine *blockEngine // if set, its table replaces writers, bases, elems and cache
 }
 
-// A parse is how a value was put together.
+// A parsedValue is an observed value, split into the written values that it consists of.
 type parse struct {
-	ways  int      // 0, 1, or 2 for "several"
-	words []string // of the only way, in order; of several ways: all that may occur, in any order
-	based bool     // words[0] is a base (ways == 1)
+	ways  int      // the number of possible parses: 0, 1, or 2 for several
+	words []string // in order if there is one parse; otherwise the parts of all parses, in any order
+	based bool     // set if parts[0] is a base; meaningful only if there is one parse
 }
 
 func newWords(ops []op) *words {
@@ -48,7 +48,8 @@ func newWords(ops []op) *words {
 	return w
 }
 
-// engineWords returns words that can only parse, for a key whose writes are registered and unique.
+// newEngineValueIndex returns an index that is backed by the engine's table and supports only parsing. The engine's
+// writes must be registered and unique.
 func engineWords(e *blockEngine) *words {
 	w := &words{engine: e}
 	for _, v := range e.versions[1:] {
@@ -62,7 +63,7 @@ func engineWords(e *blockEngine) *words {
 	return w
 }
 
-// has reports whether a base, or else an element, was written.
+// wasWritten reports whether v was written as a base value or, if base is false, as an appended element.
 func (w *words) has(v string, base bool) bool {
 	switch e := w.engine; {
 	case e != nil:
@@ -74,8 +75,8 @@ func (w *words) has(v string, base bool) bool {
 	return w.elem[v]
 }
 
-// apart returns words with which values can be told apart though one is empty, if that can be: where
-// nothing is appended.
+// allowingEmptyValue returns an index that parses values even though an empty value was written. That is only possible
+// for a key without appends. In all other cases it returns w.
 func (w *words) apart() *words {
 	if !w.empty || len(w.elem) > 0 {
 		return w
@@ -93,7 +94,7 @@ func addLen(lens []int, n int) []int {
 	return append(lens, n)
 }
 
-// owner returns the index of the only write of value v.
+// soleWriter returns the index of the write of value v, and whether there is exactly one such write.
 func (w *words) owner(v string) (int, bool) {
 	if o := w.owners[v]; len(o) == 1 {
 		return o[0], true
@@ -101,7 +102,7 @@ func (w *words) owner(v string) (int, bool) {
 	return 0, false
 }
 
-// parse takes a value apart. The absent value is made of no words.
+// parse splits a value into the written values that it consists of. The absent value has no parts.
 func (w *words) parse(v *string) parse {
 	if v == nil {
 		return parse{ways: 1}
@@ -120,7 +121,7 @@ func (w *words) parse(v *string) parse {
 	return p
 }
 
-// An edge is a word at a place of the text.
+// A partRange is an occurrence of a written value at the bytes [from, to) of the text being parsed.
 type edge struct {
 	from, to int
 	base     bool
@@ -136,7 +137,7 @@ func (w *words) parseText(v string) parse {
 	if v == "" {
 		return parse{}
 	}
-	// Forward: all words at all places that can be reached from the start.
+	// Forward pass: find every written value at each offset that is reachable from the start.
 	reach := make([]bool, len(v)+1)
 	reach[0] = true
 	var edges []edge
@@ -159,15 +160,15 @@ func (w *words) parseText(v string) parse {
 			}
 		}
 	}
-	// Backward: in how many ways the end is reached from each place. An edge
-	// comes after all edges into its start, so one sweep is enough.
+	// Backward pass: count the ways to reach the end from each offset. An edge is listed after all edges that lead to
+	// its start, so one pass is enough.
 	ways := make([]uint8, len(v)+1)
 	ways[len(v)] = 1
 	for _, e := range slices.Backward(edges) {
 		ways[e.from] = min(2, ways[e.from]+ways[e.to])
 	}
 	p := parse{ways: int(ways[0])}
-	for _, e := range edges { // on a way to the end; with one way, exactly its words in order
+	for _, e := range edges { // keep the edges that lead to the end; for a single parse, they are in order
 		if ways[e.to] > 0 {
 			p.words = append(p.words, v[e.from:e.to])
 			p.based = p.based || e.base

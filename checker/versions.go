@@ -7,21 +7,20 @@ import (
 	"brownout/internal/history"
 )
 
-// A block is one version of a key: the state from the write that made it to
-// the next write. In any linearization it is one stretch of time, in which its
-// write comes first. first is the operation of the block with the earliest
-// return, last the one with the latest call; the version held from the one to
-// the other at least.
+// A block is one version of a key, as the conflict rules see it: the state from one write to the next. In any
+// linearization it is a single time interval that starts with its write. minReturnOp is the block's operation with the
+// earliest return, and maxCallOp the one with the latest call. The version was current at least from that return to
+// that call.
 //
-// (Zones of Gibbons and Korach 1997, Golab, Li and Shah 2011, with a version
-// named by its write instead of its value.)
+// (Blocks are the zones of Gibbons and Korach 1997 and of Golab, Li and Shah 2011, except that a version is identified
+// by its write instead of its value.)
 type block struct {
 	writer      *op // nil for the initial version
 	first, last *op // nil for an initial version that no read observed
 	f, s        int64
-	ops         []*op       // all of them
-	next        []*op       // writes known to follow immediately
-	proof       map[*op]*op // of next, the read that shows it; a cas shows it itself
+	ops         []*op       // the write and all reads of the version
+	next        []*op       // the writes that are known to follow this version directly
+	proof       map[*op]*op // by successor: the read that proves the succession; a cas needs none
 }
 
 func (b *block) add(o *op) {
@@ -36,7 +35,8 @@ func (b *block) add(o *op) {
 	b.ops = append(b.ops, o)
 }
 
-// after returns the operation of the block that was called first after t, other than not.
+// firstCalledAfter returns the block's first operation that was called after t, ignoring except. It returns nil if
+// there is none.
 func (b *block) after(t int64, not *op) *op {
 	var first *op
 	for _, o := range b.ops {
@@ -47,13 +47,13 @@ func (b *block) after(t int64, not *op) *op {
 	return first
 }
 
-// build collects the versions, who observed them, and which follow each other.
+// buildBlocks creates a block for each version, and records the version's readers and direct successors.
 func (f *finder) build() {
 	add := func(b *block) {
 		f.blocks[b.writer] = b
 		f.order = append(f.order, b)
 	}
-	if !f.w.bare { // else absent is no single version
+	if !f.w.bare { // otherwise the absent state is not a unique version
 		add(&block{f: math.MinInt64, s: math.MinInt64})
 	}
 	for i := range f.ops {
@@ -79,14 +79,15 @@ func (f *finder) build() {
 			}
 		}
 	}
-	for _, b := range f.order { // after the observers, so that they are preferred as witnesses
+	for _, b := range f.order { // add the writers last, so that readers win ties as witnesses
 		if b.writer != nil {
 			b.add(b.writer)
 		}
 	}
 }
 
-// adjacent notes which append follows which version, from one value found.
+// linkAppends records which append follows which version, according to the value that reader found. done holds the
+// values that were already processed.
 func (f *finder) adjacent(reader *op, done map[string]bool) {
 	found := reader.Result
 	if found == nil || len(f.w.elem) == 0 || done[*found] {

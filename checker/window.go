@@ -9,36 +9,36 @@ import (
 	"brownout/internal/history"
 )
 
-// A long key with unique values is decided exactly by the block engine (blocks.go) on a sliding window.
+// This file decides a long key with unique values exactly, by running the block engine (blocks.go) on a sliding window.
 //
-// No operation after the window was called before its horizon. A read that returned at the horizon or later may have
-// found a write that is not loaded yet, so it is held back; a swap that is held back counts as unknown meanwhile. If
-// the key is linearizable, so is the window.
+// The window's horizon is a lower bound on the call times of all operations after the window. A read that returned at
+// the horizon or later may have found a write that is not loaded yet, so it is held back. A swap that is held back
+// counts as having an unknown outcome in the meantime. If the key is linearizable, so is the window.
 //
-// The anchor is the acknowledged put, delete or swap that was called last, of those that returned before every held or
-// later operation was called. A version that existed before the anchor was called is overwritten by then, and a later
-// read of it is a violation. So such a version can leave the window if all its operations were called before the
-// anchor: a later read of it finds a value without a write, which is a violation as well. A block that had to precede
-// it existed before the anchor too, and the anchor stays.
+// The anchor is the last-called acknowledged put, delete or swap among those that returned before every held or later
+// operation was called. A version that existed before the anchor was called is overwritten by then, and a later read of
+// it is a violation. So such a version can leave the window if all its operations were called before the anchor: a
+// later read of it finds a value without a write, which is a violation as well. A block that had to precede it also
+// existed before the anchor, and the anchor stays in the window.
 //
-// A chain of swaps may last for the whole history. Its front leaves up to a swap, which stays as a put and keeps the
-// chain's earliest return. Writes of unknown outcome stay until they are observed, since they may take effect at any
-// time; they are the only part of the window that grows.
+// A chain of swaps may last for the whole history. The front of such a chain is removed up to some swap, which is
+// converted to a put and keeps the chain's earliest return. Writes with an unknown outcome stay until they are
+// observed, since they may take effect at any time. They are the only part of the window that grows.
 
 // A window holds the operations of a key that may still matter.
 type window struct {
-	size int // operations that are added between two decisions, at least
+	size int // the minimum number of operations that are added between two runs of the block engine
 	who  touching
 
 	ops     []history.Op
-	since   map[int64]int64 // by a swap that stays as a put: the earliest return of its chain
-	past    int64           // every version that left existed by then
+	since   map[int64]int64 // by the ID of a swap that was converted to a put: its chain's earliest return
+	past    int64           // the last anchor's call time; every removed version existed by then
 	horizon int64
 	writes  writeCount
 }
 
-// slide decides the key. Of Illegal it gives only the verdict, and leaves the window one step beyond the violation. Of
-// Unknown, the block engine cannot judge the key.
+// slide decides a key by moving the window over it. An Illegal result has no conflict, and the window stops one step
+// beyond the violation. Unknown means that the block engine cannot decide the key, or that ctx has ended.
 func (w *window) slide(ctx context.Context, p *history.Part) answer {
 	a := answer{verdict: OK, blocks: true, unique: true, pieces: 1}
 	w.since = map[int64]int64{}
@@ -86,7 +86,8 @@ func (w *window) slide(ctx context.Context, p *history.Part) answer {
 	return a
 }
 
-// admitted returns the operations that can be judged, and a time before which no other operation was called.
+// decidableOps returns the window's operations that are not held back. held is a lower bound on the call times of all
+// other operations, whether held back or not yet loaded.
 func (w *window) admitted() (k *keyed, held int64) {
 	k = &keyed{ops: make([]op, 0, len(w.ops))}
 	held = w.horizon
@@ -108,7 +109,7 @@ func (w *window) admitted() (k *keyed, held int64) {
 	return k, held
 }
 
-// add appends an operation that may have happened.
+// add appends an operation that may have taken effect.
 func (k *keyed) add(h *history.Op) {
 	o := op{h, h.Return}
 	if !o.completed() {
@@ -122,16 +123,16 @@ func (k *keyed) add(h *history.Op) {
 	k.appends = k.appends || h.Kind == history.Append
 }
 
-// relax turns a swap into the put of its value.
+// relaxToPut converts a swap to a put of its new value. The Swapped flag marks the put as a converted swap.
 func relax(o *history.Op) {
 	o.Kind = history.Put
 	o.Swapped = true
 }
 
-// relaxed reports whether a put stands for a swap.
+// isRelaxedSwap reports whether o is a swap that relaxToPut converted to a put.
 func relaxed(o *history.Op) bool { return o.Kind == history.Put && o.Swapped }
 
-// unrelaxed returns an operation as the history has it.
+// restoreSwap undoes relaxToPut. It returns other operations unchanged.
 func unrelaxed(o history.Op) history.Op {
 	if relaxed(&o) {
 		o.Kind = history.CAS
@@ -140,10 +141,10 @@ func unrelaxed(o history.Op) history.Op {
 	return o
 }
 
-// advance removes the versions before the anchor from a window that e found linearizable. It returns how many writes of
-// unknown outcome were among them.
+// advance removes the versions before the anchor from a window that e found linearizable. It returns the number of
+// removed writes that had an unknown outcome.
 func (w *window) advance(e *blockEngine, held int64) (unknown int) {
-	anchor := ever // its call
+	anchor := ever // the anchor's call time
 	for i := range e.ops {
 		if o := &e.ops[i]; o.completed() && o.writes() && o.Kind != history.Append && o.Return < held {
 			anchor = max(anchor, o.Call)
@@ -162,7 +163,7 @@ func (w *window) advance(e *blockEngine, held int64) (unknown int) {
 			if relaxed(o.Op) {
 				delete(w.since, o.ID)
 			}
-			o.Outcome = history.Fail // no other operation of the window has failed
+			o.Outcome = history.Fail // mark it for deletion; the window holds no failed operations otherwise
 		}
 	}
 	w.ops = slices.DeleteFunc(w.ops, func(o history.Op) bool { return o.Outcome == history.Fail })
@@ -170,13 +171,13 @@ func (w *window) advance(e *blockEngine, held int64) (unknown int) {
 	return unknown
 }
 
-// before returns the versions that can leave for an anchor that was called at t, and for each swap that then starts its
-// chain, the chain's earliest return.
+// removableVersions marks the versions that can leave the window if the anchor was called at t. fronts maps each swap
+// that then starts its chain to the chain's earliest return.
 func (e *blockEngine) before(t int64) (gone []bool, fronts map[int32]int64) {
 	gone = make([]bool, len(e.versions))
 	fronts = map[int32]int64{}
 	for root := range int32(len(e.versions)) {
-		if x := &e.versions[root]; !x.effective { // no operation observed it
+		if x := &e.versions[root]; !x.effective { // no operation observed this version
 			gone[root] = e.facts[x.writer].ret < t
 			continue
 		} else if x.linked {
@@ -232,20 +233,21 @@ func (e *blockEngine) before(t int64) (gone []bool, fronts map[int32]int64) {
 	return gone, fronts
 }
 
-// maxStrangers is the number of values whose writers are looked for outside a window.
+// maxDistantValues limits the values whose writers are looked for outside the window.
 const maxStrangers = 16
 
-// An evidence is a part of a long key's history that shows a violation.
+// A violationExcerpt is a part of a long key's history that shows a violation.
 type evidence struct {
 	k    *keyed
-	far  []history.Op // writes outside the window whose values were found in it
-	more int          // operations that were left out, because they found further such values
+	far  []history.Op // writes outside the window whose values were read inside it
+	more int          // the number of operations dropped or relaxed because of maxDistantValues
 }
 
-// evidence returns a window that is not linearizable, with the writes outside it that it refers to.
+// excerpt returns the operations of a window that is not linearizable, plus the writes outside the window whose values
+// they found or expected.
 func (w *window) evidence(p *history.Part) evidence {
 	k, _ := w.admitted()
-	// strange returns what an operation depends on, if no write among words made it.
+	// unresolved returns the value that o found or expected if no write in words produces it, and nil otherwise.
 	strange := func(o *op, words *words) *string {
 		v := o.Result
 		if !o.observes() {
@@ -294,14 +296,15 @@ func (w *window) evidence(p *history.Part) evidence {
 		e.k.add(&far)
 		e.far = append(e.far, far)
 		left := !slices.ContainsFunc(w.ops, func(x history.Op) bool { return x.ID == o.ID })
-		if o.Outcome == history.Unknown && o.Call < w.past && left { // it had been observed
+		// the write left the window, so it had been observed
+		if o.Outcome == history.Unknown && o.Call < w.past && left {
 			e.k.ops[len(e.k.ops)-1].ret = w.past - 1
 		}
 	}
 	return e
 }
 
-// partOf reports whether a write may have made a part of a value.
+// mayBePartOf reports whether write o may have produced a part of value.
 func partOf(o *history.Op, value string) bool {
 	if o.Kind == history.Append {
 		return strings.Contains(value, *o.Value)
@@ -309,7 +312,7 @@ func partOf(o *history.Op, value string) bool {
 	return strings.HasPrefix(value, *o.Value)
 }
 
-// explain judges the evidence as a key of its own.
+// explain checks the excerpt as if it were a whole key, to obtain a conflict.
 func (e evidence) explain(l *limit, who touching) answer {
 	a := checkKey(e.k, l, who)
 	a.conflict.More += e.more
