@@ -115,7 +115,8 @@ func exitCode(err error) int {
 	return exitUsage
 }
 
-// worstCode merges the exit codes of several runs: 3 > 1 > 4 > 5 > 0.
+// worstCode combines the exit codes of several runs. The precedence is 130 (interrupted), 2 (usage error), 3
+// (violation), 1 (fail), 4 (inconclusive), 5 (unsupported), 0 (pass).
 func worstCode(codes ...int) int {
 	for _, c := range []int{exitInterrupted, exitUsage, 3, 1, 4, exitUnsupported} {
 		for _, got := range codes {
