@@ -27,7 +27,8 @@ func Set(fields ...string) Option { return func(o *options) { o.set = append(o.s
 // SkipInconclusive makes [Check] skip the test after an inconclusive run, instead of failing it.
 func SkipInconclusive() Option { return func(o *options) { o.skipInconclusive = true } }
 
-// Check runs a scenario as [Run] does, and fails the test unless the verdict is [Pass], or the one that [Want] names.
+// Check runs a scenario as [Run] does, and fails the test unless the verdict is [Pass] or, with the option [Want], the
+// wanted verdict.
 func Check(t testing.TB, scenario string, opts ...Option) Result {
 	t.Helper()
 	o := newOptions(opts)
@@ -44,7 +45,7 @@ func newOptions(opts []Option) options {
 	return o
 }
 
-// require ends the test unless r has the wanted verdict.
+// requireVerdict fails or skips the test unless r has the wanted verdict.
 func (o options) require(t testing.TB, r Result) {
 	t.Helper()
 	switch {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// A recorder notes how a test ended.
+// A recordingTB is a [testing.TB] that records whether the test was skipped or failed.
 type recorder struct {
 	testing.TB
 	end string

@@ -7,8 +7,9 @@ import (
 
 // A Client sends operations to one node, one at a time. It must not resend a write, and must return when ctx ends.
 //
-// An error means that the outcome is unknown, unless it comes from [NotApplied] or [Redirect]. After an unknown outcome
-// the client is replaced, and closed if it is an [io.Closer], so that a late reply cannot answer the next operation.
+// An error means that the outcome is unknown, unless it comes from [NotApplied], [Redirect] or [Aborted]. After an
+// unknown outcome the client is replaced, and closed if it is an [io.Closer], so that a late reply cannot be mistaken
+// for the reply to the next operation.
 //
 // For more operations, also implement [Swapper], [Appender], [Deleter], [Transactor], [Queuer] or [Doer].
 type Client interface {
@@ -16,7 +17,7 @@ type Client interface {
 	Put(ctx context.Context, key, value string) error
 }
 
-// A Swapper is a [Client] that supports cas.
+// A Swapper is a [Client] that supports compare-and-swap, the operation cas.
 type Swapper interface {
 	// CAS writes value if the key holds expect. It returns what the key held before, or "" if the key was absent.
 	CAS(ctx context.Context, key, expect, value string) (previous string, swapped bool, err error)
@@ -42,24 +43,25 @@ type Request struct {
 	Op     string          `json:"op"`
 	Key    string          `json:"key"`
 	Value  string          `json:"value"`
-	Expect string          `json:"expect"` // of a cas
-	Data   json.RawMessage `json:"data"`   // the workload's arguments
+	Expect string          `json:"expect"` // the value that a cas expects the key to hold
+	Data   json.RawMessage `json:"data"`   // arguments that are specific to the workload
 
-	Isolation string `json:"isolation,omitempty"` // the SQL level of a transaction
+	Isolation string `json:"isolation,omitempty"` // the SQL isolation level of a transaction
 }
 
 // A Reply is the result of an operation that succeeded, with the fields that a client program returns.
 type Reply struct {
-	Result  *string         `json:"result,omitempty"`  // what a get or a cas found; nil for an absent key
-	Swapped bool            `json:"swapped,omitempty"` // of a cas
-	Data    json.RawMessage `json:"data,omitempty"`    // the workload's result
+	Result  *string         `json:"result,omitempty"`  // the value that a get or a cas found; nil for an absent key
+	Swapped bool            `json:"swapped,omitempty"` // whether a cas wrote its value
+	Data    json.RawMessage `json:"data,omitempty"`    // a result that is specific to the workload
 }
 
-// NotApplied marks err as the error of an operation that did not take effect and never will. If the operation may
-// have taken effect, the mark makes the checker blame the store. NotApplied returns nil if err is nil.
+// NotApplied marks err as the error of an operation that did not take effect and never will. Do not use it if the
+// operation may have taken effect, or the checker may report a false violation. NotApplied returns nil if err is nil.
 func NotApplied(err error) error { return Redirect("", err) }
 
-// Redirect is [NotApplied] for a node that names the leader, by name or address. The operation is sent there.
+// Redirect is like [NotApplied], for a node that replied with the leader's name or address. The operation is then sent
+// to that leader.
 func Redirect(leader string, err error) error {
 	if err == nil {
 		return nil
@@ -67,7 +69,7 @@ func Redirect(leader string, err error) error {
 	return &refusal{error: err, leader: leader}
 }
 
-// A refusal is the error of an operation with the outcome fail.
+// A notAppliedError is the error of an operation that certainly did not take effect.
 type refusal struct {
 	error
 	leader  string

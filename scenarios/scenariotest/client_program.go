@@ -15,10 +15,10 @@ import (
 // A dialer connects to the node at addr.
 type dialer func(ctx context.Context, addr string) (Client, error)
 
-// A clientProgram speaks the protocol of client programs for a registered [Client].
+// A clientProgram implements brownout's line protocol for client programs on top of a registered [Client].
 type clientProgram struct {
 	dial    dialer
-	clients map[string]Client // by address
+	clients map[string]Client // open clients, by node address
 }
 
 type requestLine struct {
@@ -34,10 +34,11 @@ type replyLine struct {
 	Error  string `json:"error,omitempty"`
 }
 
-// errNoMethod ends the program, so that the run blames the client and not the store.
+// errNoMethod means that the client does not implement an operation. It ends the client program, so that the run
+// attributes the failure to the client and not to the store.
 var errNoMethod = errors.New("add its method to the Go client, or remove it from workload.mix")
 
-// serveClient answers requests until in ends.
+// serveClient reads JSON requests from in and writes a reply for each to out, until in ends.
 func serveClient(dial dialer, in io.Reader, out io.Writer) error {
 	p := clientProgram{dial: dial, clients: map[string]Client{}}
 	replies := json.NewEncoder(out)
@@ -61,7 +62,7 @@ func serveClient(dial dialer, in io.Reader, out io.Writer) error {
 	return nil
 }
 
-// classify gives a method's results their outcome.
+// toReplyLine converts the results of a client method to a protocol reply with the matching outcome.
 func classify(reply Reply, err error) replyLine {
 	if err == nil {
 		return replyLine{Outcome: history.OK, Reply: reply}
@@ -90,7 +91,7 @@ func (p clientProgram) call(req requestLine) (Reply, error) {
 
 func (p clientProgram) drop(addr string) {
 	if c, ok := p.clients[addr].(io.Closer); ok {
-		_ = c.Close() // the connection has failed already
+		_ = c.Close() // the connection has already failed, so the error adds nothing
 	}
 	delete(p.clients, addr)
 }

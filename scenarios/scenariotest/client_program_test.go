@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A fakeClient answers by the key's name.
+// A fakeClient returns a canned result that depends on the key.
 type fakeClient struct{ closed *int }
 
 func (fakeClient) Get(_ context.Context, key string) (string, bool, error) {

@@ -10,13 +10,14 @@ import (
 	"brownout/internal/history/payload"
 )
 
-// A Queuer is a [Client] that supports the queue workload. Its Get and Put may return any error.
+// A Queuer is a [Client] that supports the queue workload. That workload does not call Get and Put, so they may return
+// any error.
 type Queuer interface {
 	// Enqueue adds a message to a queue, and returns when the store has confirmed it.
 	Enqueue(ctx context.Context, name, value string) error
 	// Dequeue returns the next messages of a queue, if there are any. It must not acknowledge them.
 	Dequeue(ctx context.Context, name string, pull queue.Pull) (queue.Pulled, error)
-	// Ack acknowledges exactly these deliveries, or with requeue returns them to the queue.
+	// Ack acknowledges exactly the deliveries in ids. If requeue is true, it returns them to the queue instead.
 	Ack(ctx context.Context, name string, ids []string, requeue bool) error
 }
 

@@ -9,7 +9,7 @@ import (
 	"brownout/checker/queue"
 )
 
-// An echoQueue returns its arguments.
+// An echoQueue is a [Queuer] that echoes its arguments in its results and errors.
 type echoQueue struct{ Client }
 
 func (echoQueue) Enqueue(_ context.Context, name, value string) error {

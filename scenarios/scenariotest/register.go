@@ -15,7 +15,7 @@ const (
 	serverRole = "scenariotest-server"
 )
 
-// Only TestMain writes these maps, before any test starts.
+// The registered clients and servers, by name. Only TestMain writes these maps, before any test starts.
 var (
 	clients = map[string]dialer{}
 	servers = map[string]func(args []string) error{}
@@ -52,7 +52,7 @@ func runRegistered(argv []string) (code int, ok bool) {
 	switch name := argv[2]; {
 	case argv[1] == clientRole && clients[name] != nil:
 		replies := os.Stdout
-		os.Stdout = os.Stderr // what the client prints goes to load.log
+		os.Stdout = os.Stderr // keep the client's output out of the protocol; stderr goes to load.log
 		err = serveClient(clients[name], os.Stdin, replies)
 	case argv[1] == serverRole && servers[name] != nil:
 		err = servers[name](argv[3:])
@@ -66,7 +66,7 @@ func runRegistered(argv []string) (code int, ok bool) {
 	return 0, true
 }
 
-// bindRegistered replaces the registered names in a target's commands with calls of the test binary.
+// bindRegistered replaces the registered names in a target's commands with invocations of the test binary.
 func bindRegistered(t plan.Target) error {
 	self, err := os.Executable()
 	if err != nil {

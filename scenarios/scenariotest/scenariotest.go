@@ -1,14 +1,14 @@
-// Package scenariotest runs scenarios from go test, also in modules of their own:
+// Package scenariotest runs brownout scenarios as Go tests. It can be imported from any module:
 //
 //	func TestMain(m *testing.M) { scenariotest.Main(m) }
 //
 //	func TestSlowDisk(t *testing.T) {
-//		scenariotest.Check(t, "testdata/slow-disk.yaml")
+//	\tscenariotest.Check(t, "testdata/slow-disk.yaml")
 //	}
 //
 // [RegisterServer] and [RegisterClient] let a scenario use a store and a client that are written in Go.
 //
-// Runs need Linux and root. Without them a test is skipped, with the reason.
+// A run needs Linux and root. Without them the test is skipped, and the skip message gives the reason.
 package scenariotest
 
 import (
@@ -26,15 +26,16 @@ import (
 	"brownout/scenarios"
 )
 
-// Result is a run's result.json: the Verdict, its reason Why, per-phase metrics, faults, expectations and diagnosis.
+// Result is the content of a run's result.json: the verdict and its reason (Verdict and Why), per-phase metrics,
+// faults, expectations and the diagnosis.
 type Result = run.Result
 
 // Verdicts of a run.
 const (
 	Pass         = run.Pass
-	Fail         = run.Fail         // an expectation was missed
+	Fail         = run.Fail         // an expectation was not met
 	Violation    = run.Violation    // a guarantee of the store was violated
-	Inconclusive = run.Inconclusive // the run cannot answer the question
+	Inconclusive = run.Inconclusive // the run gave too little evidence for another verdict
 )
 
 // Main runs a package's tests. TestMain must call it, since a run executes the test binary again for its nodes and
@@ -50,11 +51,12 @@ func Main(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// ready is set by Main.
+// mainCalled is true once Main has started the tests.
 var ready bool
 
-// Run runs a scenario and returns its result, whatever the verdict; [Check] also judges it. The scenario is YAML text,
-// a file or a built-in name. Each of set overrides a field, as in "seed=7" or "target.nodes=5".
+// Run runs a scenario and returns its result, whatever the verdict. Use [Check] to also require a verdict. The scenario
+// is YAML text, a file name or the name of a built-in scenario. Each element of set overrides a field, as in "seed=7"
+// or "target.nodes=5".
 //
 // The test is skipped if this host cannot run the scenario, and fails if the scenario is invalid or the run has no
 // verdict. The run directory, with report.html, is a test artifact: go test -artifacts keeps it.
@@ -74,7 +76,8 @@ func Run(t testing.TB, scenario string, set ...string) Result {
 	if err := bindRegistered(p.Target); err != nil {
 		t.Fatal(err)
 	}
-	needs.Host(t, needs.Need{Name: needs.Root.Name, Check: needs.Root.Check}) // -short is for the caller to interpret
+	// Unlike needs.Root itself, this copy does not skip under -short; the caller decides that.
+	needs.Host(t, needs.Need{Name: needs.Root.Name, Check: needs.Root.Check})
 	id := runner.NewID(p.Scenario)
 	dir := filepath.Join(t.ArtifactDir(), id)
 	out := runner.Run(t.Context(), runner.Options{

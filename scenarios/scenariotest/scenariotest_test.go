@@ -12,7 +12,8 @@ import (
 
 var example = regexp.MustCompile("(?ms)^```go\n(.*?)^```$")
 
-// TestInAModuleOfItsOwn does what docs/automate/go-api.md says, as root and as somebody else.
+// TestDocExampleRunsInAnotherModule builds the example of docs/automate/go-api.md in a separate module, and runs it as
+// root and as an unprivileged user.
 func TestInAModuleOfItsOwn(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds all of brownout for another module, and makes a run")
@@ -34,7 +35,8 @@ func TestInAModuleOfItsOwn(t *testing.T) {
 	}
 	dir := t.TempDir()
 	files := map[string][]byte{"store_test.go": found[1]}
-	for _, name := range []string{"go.mod", "go.sum"} { // what go mod tidy would find out with the module proxy
+	// copy these files, because go mod tidy would need the module proxy
+	for _, name := range []string{"go.mod", "go.sum"} {
 		if files[name], err = os.ReadFile(filepath.Join(here, name)); err != nil {
 			t.Fatal(err)
 		}
@@ -53,7 +55,7 @@ func TestInAModuleOfItsOwn(t *testing.T) {
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), name, args...)
 		cmd.Dir = dir
-		cmd.Env = append(os.Environ(), "GOPROXY=off", "BROWNOUT_REQUIRE=") // all is here already
+		cmd.Env = append(os.Environ(), "GOPROXY=off", "BROWNOUT_REQUIRE=") // all modules are already in the cache
 		out, err := cmd.CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
@@ -72,7 +74,7 @@ func TestInAModuleOfItsOwn(t *testing.T) {
 		return
 	}
 	checkTwins(t, dir)
-	for _, folder := range []string{dir, filepath.Dir(dir)} { // which are their maker's alone
+	for _, folder := range []string{dir, filepath.Dir(dir)} { // only their owner can access test directories
 		if err := os.Chmod(folder, 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -85,7 +87,7 @@ func TestInAModuleOfItsOwn(t *testing.T) {
 	}
 }
 
-// checkTwins runs the example's store with and without its fsync.
+// checkWithAndWithoutFsync runs the example's store with and without fsync, and expects the run without fsync to fail.
 func checkTwins(t *testing.T, dir string) {
 	cmd := exec.CommandContext(t.Context(), "./store.test", "-test.v", "-test.run", "TestTwin")
 	cmd.Dir = dir

@@ -8,7 +8,7 @@ import (
 	"brownout/scenarios"
 )
 
-// load reads a scenario from its text, its file or its built-in name.
+// load reads a scenario that is given as YAML text, a file name or the name of a built-in scenario.
 func load(scenario string, set []string) (*scenarios.Scenario, []byte, error) {
 	if !strings.Contains(scenario, "\n") && !strings.HasPrefix(scenario, "{") {
 		return scenarios.Load(scenario, set)
@@ -18,14 +18,14 @@ func load(scenario string, set []string) (*scenarios.Scenario, []byte, error) {
 	if err == nil {
 		return sc, source, nil
 	}
-	// With empty lines in front, the errors have the line numbers of the Go file.
+	// Load the text again with leading empty lines, so that the errors have the line numbers of the Go file.
 	if file, before := findLiteral(scenario); file != "" {
 		return scenarios.LoadText([]byte(strings.Repeat("\n", before)+text), file, set)
 	}
 	return nil, nil, err
 }
 
-// dedent removes the tabs that indent text as Go source, since YAML allows none.
+// dedent removes the leading tabs that text has as an indented Go literal, since YAML does not allow tabs.
 func dedent(text string) string {
 	first := strings.TrimLeft(text, "\r\n")
 	indent := strings.TrimSuffix(first, strings.TrimLeft(first, "\t"))
@@ -38,9 +38,9 @@ func dedent(text string) string {
 
 // findLiteral returns the Go file of the tested package that holds text, and the number of lines before the text.
 func findLiteral(text string) (file string, before int) {
-	files, _ := filepath.Glob("*.go") // the pattern is valid
+	files, _ := filepath.Glob("*.go") // Glob fails only for a malformed pattern
 	for _, file := range files {
-		src, _ := os.ReadFile(file) // an unreadable file holds no match
+		src, _ := os.ReadFile(file) // an unreadable file is treated as empty
 		if head, _, found := strings.Cut(string(src), text); found {
 			return file, strings.Count(head, "\n")
 		}
