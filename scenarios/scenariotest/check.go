@@ -33,7 +33,7 @@ func Check(t testing.TB, scenario string, opts ...Option) Result {
 	t.Helper()
 	o := newOptions(opts)
 	r := Run(t, scenario, o.set...)
-	o.require(t, r)
+	o.requireVerdict(t, r)
 	return r
 }
 
@@ -46,7 +46,7 @@ func newOptions(opts []Option) options {
 }
 
 // requireVerdict fails or skips the test unless r has the wanted verdict.
-func (o options) require(t testing.TB, r Result) {
+func (o options) requireVerdict(t testing.TB, r Result) {
 	t.Helper()
 	switch {
 	case r.Verdict == o.want:

@@ -8,19 +8,19 @@ import (
 )
 
 // A recordingTB is a [testing.TB] that records whether the test was skipped or failed.
-type recorder struct {
+type recordingTB struct {
 	testing.TB
-	end string
+	outcome string
 }
 
-func (r *recorder) Skipf(string, ...any)  { r.end = "skipped" }
-func (r *recorder) Fatalf(string, ...any) { r.end = "failed" }
+func (r *recordingTB) Skipf(string, ...any)  { r.outcome = "skipped" }
+func (r *recordingTB) Fatalf(string, ...any) { r.outcome = "failed" }
 
 func TestOnlyTheWantedVerdictPasses(t *testing.T) {
 	for i, tt := range []struct {
 		verdict Verdict
 		opts    []Option
-		end     string
+		outcome string
 	}{
 		{Pass, nil, "passed"},
 		{Fail, nil, "failed"},
@@ -32,15 +32,15 @@ func TestOnlyTheWantedVerdictPasses(t *testing.T) {
 		{Pass, []Option{Want(Violation)}, "failed"},
 		{Inconclusive, []Option{Want(Violation)}, "failed"},
 	} {
-		r := &recorder{TB: t, end: "passed"}
-		newOptions(tt.opts).require(r, Result{Verdict: tt.verdict})
-		if r.end != tt.end {
-			t.Errorf("case %d: after the verdict %s the test %s, want %s", i, tt.verdict, r.end, tt.end)
+		r := &recordingTB{TB: t, outcome: "passed"}
+		newOptions(tt.opts).requireVerdict(r, Result{Verdict: tt.verdict})
+		if r.outcome != tt.outcome {
+			t.Errorf("case %d: after the verdict %s the test %s, want %s", i, tt.verdict, r.outcome, tt.outcome)
 		}
 	}
 }
 
-func TestErrorsInTextHaveTheLineOfTheGoFile(t *testing.T) {
+func TestInlineScenarioErrorsCiteTheGoFileLine(t *testing.T) {
 	_, _, line, _ := runtime.Caller(0)
 	const scenario = `
 		version: 1

@@ -66,14 +66,14 @@ func Redirect(leader string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return &refusal{error: err, leader: leader}
+	return &notAppliedError{error: err, leader: leader}
 }
 
 // A notAppliedError is the error of an operation that certainly did not take effect.
-type refusal struct {
+type notAppliedError struct {
 	error
 	leader  string
 	aborted bool
 }
 
-func (r *refusal) Unwrap() error { return r.error }
+func (r *notAppliedError) Unwrap() error { return r.error }

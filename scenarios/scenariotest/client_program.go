@@ -51,23 +51,23 @@ func serveClient(dial dialer, in io.Reader, out io.Writer) error {
 		if errors.Is(err, errNoMethod) {
 			return err
 		}
-		line := classify(reply, err)
+		line := toReplyLine(reply, err)
 		if err := replies.Encode(line); err != nil {
 			return fmt.Errorf("write the reply to %s: %w", req.Op, err)
 		}
 		if line.Outcome == history.Unknown {
-			p.drop(req.Addr)
+			p.closeClient(req.Addr)
 		}
 	}
 	return nil
 }
 
 // toReplyLine converts the results of a client method to a protocol reply with the matching outcome.
-func classify(reply Reply, err error) replyLine {
+func toReplyLine(reply Reply, err error) replyLine {
 	if err == nil {
 		return replyLine{Outcome: history.OK, Reply: reply}
 	}
-	if r, ok := errors.AsType[*refusal](err); ok {
+	if r, ok := errors.AsType[*notAppliedError](err); ok {
 		if r.aborted {
 			return replyLine{Outcome: program.Abort, Error: err.Error()}
 		}
@@ -89,7 +89,7 @@ func (p clientProgram) call(req requestLine) (Reply, error) {
 	return dispatch(ctx, p.clients[req.Addr], req.Request)
 }
 
-func (p clientProgram) drop(addr string) {
+func (p clientProgram) closeClient(addr string) {
 	if c, ok := p.clients[addr].(io.Closer); ok {
 		_ = c.Close() // the connection has already failed, so the error adds nothing
 	}

@@ -26,19 +26,19 @@ var (
 // Each client of the load is a process of its own, which calls dial with the host and port of each node that it uses.
 // ctx bounds only the call of dial.
 func RegisterClient[C Client](name string, dial func(ctx context.Context, addr string) (C, error)) {
-	mustPrecedeMain()
+	panicIfMainCalled()
 	clients[name] = func(ctx context.Context, addr string) (Client, error) { return dial(ctx, addr) }
 }
 
 // RegisterServer lets a scenario run a Go function as a node's program, with "command: NAME ARGUMENTS". The command
 // cannot use shell syntax. serve runs in the node's own process. Call RegisterServer in TestMain, before [Main].
 func RegisterServer(name string, serve func(args []string) error) {
-	mustPrecedeMain()
+	panicIfMainCalled()
 	servers[name] = serve
 }
 
-func mustPrecedeMain() {
-	if ready {
+func panicIfMainCalled() {
+	if mainCalled {
 		panic("scenariotest: register clients and servers in TestMain, before scenariotest.Main")
 	}
 }

@@ -47,12 +47,12 @@ func Main(m *testing.M) {
 	if code, ok := runRegistered(os.Args); ok {
 		os.Exit(code)
 	}
-	ready = true
+	mainCalled = true
 	os.Exit(m.Run())
 }
 
 // mainCalled is true once Main has started the tests.
-var ready bool
+var mainCalled bool
 
 // Run runs a scenario and returns its result, whatever the verdict. Use [Check] to also require a verdict. The scenario
 // is YAML text, a file name or the name of a built-in scenario. Each element of set overrides a field, as in "seed=7"
@@ -62,7 +62,7 @@ var ready bool
 // verdict. The run directory, with report.html, is a test artifact: go test -artifacts keeps it.
 func Run(t testing.TB, scenario string, set ...string) Result {
 	t.Helper()
-	if !ready {
+	if !mainCalled {
 		t.Fatal("scenariotest: TestMain is missing: func TestMain(m *testing.M) { scenariotest.Main(m) }")
 	}
 	sc, source, err := load(scenario, set)

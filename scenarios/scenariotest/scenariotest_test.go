@@ -10,11 +10,11 @@ import (
 	"testing"
 )
 
-var example = regexp.MustCompile("(?ms)^```go\n(.*?)^```$")
+var goCodeBlock = regexp.MustCompile("(?ms)^```go\n(.*?)^```$")
 
 // TestDocExampleRunsInAnotherModule builds the example of docs/automate/go-api.md in a separate module, and runs it as
 // root and as an unprivileged user.
-func TestInAModuleOfItsOwn(t *testing.T) {
+func TestDocExampleRunsInAnotherModule(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds all of brownout for another module, and makes a run")
 	}
@@ -22,14 +22,14 @@ func TestInAModuleOfItsOwn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	found := example.FindSubmatch(page)
+	found := goCodeBlock.FindSubmatch(page)
 	if found == nil {
 		t.Fatal("the page has no example")
 	}
 	if lines := strings.Count(string(found[1]), "\n"); lines >= 50 {
 		t.Errorf("the example has %d lines, want fewer than 50", lines)
 	}
-	here, err := filepath.Abs("../..")
+	repoRoot, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func TestInAModuleOfItsOwn(t *testing.T) {
 	files := map[string][]byte{"store_test.go": found[1]}
 	// copy these files, because go mod tidy would need the module proxy
 	for _, name := range []string{"go.mod", "go.sum"} {
-		if files[name], err = os.ReadFile(filepath.Join(here, name)); err != nil {
+		if files[name], err = os.ReadFile(filepath.Join(repoRoot, name)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -62,10 +62,10 @@ func TestInAModuleOfItsOwn(t *testing.T) {
 		}
 		return string(out)
 	}
-	command("go", "mod", "edit", "-module", "example.com/store", "-require", "brownout@v0.0.0", "-replace", "brownout="+here)
+	command("go", "mod", "edit", "-module", "example.com/store", "-require", "brownout@v0.0.0", "-replace", "brownout="+repoRoot)
 	command("go", "list", "-test", "-deps", ".") // all imports resolve, and none is internal
 	// Go compiles a replaced module again, which takes minutes. A build from the checkout uses the cache.
-	command("go", "-C", here, "test", "-c", "-vet=off", "-o", filepath.Join(dir, "store.test"),
+	command("go", "-C", repoRoot, "test", "-c", "-vet=off", "-o", filepath.Join(dir, "store.test"),
 		filepath.Join(dir, "store.go"), filepath.Join(dir, "store_test.go"), filepath.Join(dir, "twins_test.go"))
 	if os.Geteuid() != 0 {
 		if out := command("./store.test", "-test.v"); !strings.Contains(out, "SKIP: TestPowerLoss") || !strings.Contains(out, "needs root") {
@@ -73,22 +73,22 @@ func TestInAModuleOfItsOwn(t *testing.T) {
 		}
 		return
 	}
-	checkTwins(t, dir)
-	for _, folder := range []string{dir, filepath.Dir(dir)} { // only their owner can access test directories
-		if err := os.Chmod(folder, 0o755); err != nil {
+	checkWithAndWithoutFsync(t, dir)
+	for _, path := range []string{dir, filepath.Dir(dir)} { // only their owner can access test directories
+		if err := os.Chmod(path, 0o755); err != nil {
 			t.Fatal(err)
 		}
 	}
-	nobody := exec.CommandContext(t.Context(), "./store.test", "-test.v")
-	nobody.Dir, nobody.Env = dir, append(os.Environ(), "BROWNOUT_REQUIRE=")
-	nobody.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
-	if b, err := nobody.CombinedOutput(); err != nil || !strings.Contains(string(b), "needs root") {
+	unprivileged := exec.CommandContext(t.Context(), "./store.test", "-test.v")
+	unprivileged.Dir, unprivileged.Env = dir, append(os.Environ(), "BROWNOUT_REQUIRE=")
+	unprivileged.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
+	if b, err := unprivileged.CombinedOutput(); err != nil || !strings.Contains(string(b), "needs root") {
 		t.Errorf("as nobody: %v\n%s", err, b)
 	}
 }
 
 // checkWithAndWithoutFsync runs the example's store with and without fsync, and expects the run without fsync to fail.
-func checkTwins(t *testing.T, dir string) {
+func checkWithAndWithoutFsync(t *testing.T, dir string) {
 	cmd := exec.CommandContext(t.Context(), "./store.test", "-test.v", "-test.run", "TestTwin")
 	cmd.Dir = dir
 	out, err := cmd.CombinedOutput()

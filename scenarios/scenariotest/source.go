@@ -19,8 +19,8 @@ func load(scenario string, set []string) (*scenarios.Scenario, []byte, error) {
 		return sc, source, nil
 	}
 	// Load the text again with leading empty lines, so that the errors have the line numbers of the Go file.
-	if file, before := findLiteral(scenario); file != "" {
-		return scenarios.LoadText([]byte(strings.Repeat("\n", before)+text), file, set)
+	if file, linesBefore := findLiteral(scenario); file != "" {
+		return scenarios.LoadText([]byte(strings.Repeat("\n", linesBefore)+text), file, set)
 	}
 	return nil, nil, err
 }
@@ -37,7 +37,7 @@ func dedent(text string) string {
 }
 
 // findLiteral returns the Go file of the tested package that holds text, and the number of lines before the text.
-func findLiteral(text string) (file string, before int) {
+func findLiteral(text string) (file string, linesBefore int) {
 	files, _ := filepath.Glob("*.go") // Glob fails only for a malformed pattern
 	for _, file := range files {
 		src, _ := os.ReadFile(file) // an unreadable file is treated as empty

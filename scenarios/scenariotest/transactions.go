@@ -28,7 +28,7 @@ func Aborted(err error) error {
 	if err == nil {
 		return nil
 	}
-	return &refusal{error: err, aborted: true}
+	return &notAppliedError{error: err, aborted: true}
 }
 
 func transact(ctx context.Context, t Transactor, req Request) (Reply, error) {
