@@ -55,9 +55,9 @@ func Quote(s string) string {
 	return strconv.Quote(s)
 }
 
-var plain = sync.OnceValue(func() *regexp.Regexp {
+var plainScalarPattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9 ./%_+-]*[A-Za-z0-9%])?$`)
 })
 
 // IsPlain reports whether text needs no quotes anywhere in YAML.
-func IsPlain(text string) bool { return plain().MatchString(text) }
+func IsPlain(text string) bool { return plainScalarPattern().MatchString(text) }

@@ -26,9 +26,9 @@ func (v Variable) Reference() string {
 // Inside braces or brackets, YAML would end an unquoted value at the punctuation in ${RATE:-500/s}. Before lexing, each
 // such character is therefore replaced by a Unicode noncharacter, which preserves all column numbers.
 var (
-	maskable = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\$\{[A-Za-z_][^{}"'#\\\n]*\}`) })
-	masker   = strings.NewReplacer("{", "\ufdd0", "}", "\ufdd1", ",", "\ufdd2", ":", "\ufdd3")
-	unmasker = strings.NewReplacer("\ufdd0", "{", "\ufdd1", "}", "\ufdd2", ",", "\ufdd3", ":")
+	referencePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\$\{[A-Za-z_][^{}"'#\\\n]*\}`) })
+	masker           = strings.NewReplacer("{", "\ufdd0", "}", "\ufdd1", ",", "\ufdd2", ":", "\ufdd3")
+	unmasker         = strings.NewReplacer("\ufdd0", "{", "\ufdd1", "}", "\ufdd2", ",", "\ufdd3", ":")
 )
 
 // maskReferences returns text with the punctuation of its variable references masked, and a function that restores any
@@ -37,5 +37,5 @@ func maskReferences(text string) (string, func(string) string) {
 	if !strings.Contains(text, "${") || strings.ContainsAny(text, "\ufdd0\ufdd1\ufdd2\ufdd3") {
 		return text, func(s string) string { return s }
 	}
-	return maskable().ReplaceAllStringFunc(text, masker.Replace), unmasker.Replace
+	return referencePattern().ReplaceAllStringFunc(text, masker.Replace), unmasker.Replace
 }

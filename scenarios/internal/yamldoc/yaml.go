@@ -25,10 +25,10 @@ import (
 
 // Limits of a scenario file. The YAML library's run time is quadratic in the number of tokens.
 const (
-	MaxBytes  = 1 << 20
-	maxTokens = 20_000
-	maxDepth  = 32
-	maxCopied = 4000 // total number of values that the aliases of a file may expand to
+	MaxBytes       = 1 << 20
+	maxTokens      = 20_000
+	maxDepth       = 32
+	maxAliasValues = 4000 // total number of values that the aliases of a file may expand to
 )
 
 // Normalize returns the text of a file with \n line ends and without a byte
@@ -68,7 +68,7 @@ func Parse(text string) (n *Node, err error) {
 	}
 	if len(file.Docs) > 1 && file.Docs[1].Body != nil {
 		return nil, &Error{
-			At:  placeOf(file.Docs[1].Body.GetToken()),
+			At:  positionOf(file.Docs[1].Body.GetToken()),
 			Msg: "a second document; a file holds one scenario",
 		}
 	}
@@ -116,17 +116,17 @@ func validateText(text string) error {
 func validateTokens(tokens token.Tokens) error {
 	if len(tokens) > maxTokens {
 		return &Error{
-			At:  placeOf(tokens[maxTokens]),
+			At:  positionOf(tokens[maxTokens]),
 			Msg: fmt.Sprintf("the file is too large: more than %d YAML tokens", maxTokens),
 		}
 	}
 	depth := 0
-	dashes := 0
+	lineDepth := 0
 	line := 0
 	for _, t := range tokens {
 		if t.Position.Line != line {
 			line = t.Position.Line
-			dashes = 0
+			lineDepth = 0
 		}
 		switch t.Type {
 		case token.MappingStartType, token.SequenceStartType:
@@ -134,20 +134,20 @@ func validateTokens(tokens token.Tokens) error {
 		case token.MappingEndType, token.SequenceEndType:
 			depth--
 		case token.SequenceEntryType, token.MappingKeyType, token.TagType, token.AnchorType:
-			dashes++
+			lineDepth++
 		}
-		if depth > maxDepth || dashes > maxDepth || t.Position.IndentLevel > maxDepth {
-			return &Error{At: placeOf(t), Msg: fmt.Sprintf("nested deeper than %d levels", maxDepth)}
+		if depth > maxDepth || lineDepth > maxDepth || t.Position.IndentLevel > maxDepth {
+			return &Error{At: positionOf(t), Msg: fmt.Sprintf("nested deeper than %d levels", maxDepth)}
 		}
 		switch t.Type {
 		case token.TagType, token.DirectiveType:
-			return &Error{At: placeOf(t), Msg: "YAML tags and directives are not supported"}
+			return &Error{At: positionOf(t), Msg: "YAML tags and directives are not supported"}
 		}
 	}
 	return nil
 }
 
-func placeOf(t *token.Token) Position {
+func positionOf(t *token.Token) Position {
 	if t == nil || t.Position == nil {
 		return Position{1, 1}
 	}
@@ -162,7 +162,7 @@ func syntaxError(err error) error {
 		if strings.Contains(y.GetMessage(), "mapping value is not allowed") {
 			hint = "check the indentation of this line and the next, and quote text that contains a colon"
 		}
-		return &Error{At: placeOf(y.GetToken()), Msg: unmasker.Replace(y.GetMessage()), Hint: hint}
+		return &Error{At: positionOf(y.GetToken()), Msg: unmasker.Replace(y.GetMessage()), Hint: hint}
 	}
 	return &Error{At: Position{1, 1}, Msg: err.Error()}
 }
@@ -170,16 +170,16 @@ func syntaxError(err error) error {
 // A converter turns the YAML library's syntax tree into a tree of [Node]. It replaces each alias with a copy of the
 // anchored value.
 type converter struct {
-	unmask        func(string) string
-	anchors       map[string]*Node
-	copied, bytes int // values and bytes that all aliases have expanded to so far
+	unmask                  func(string) string
+	anchors                 map[string]*Node
+	aliasValues, aliasBytes int // values and bytes that all aliases have expanded to so far
 }
 
 func (c *converter) convert(a ast.Node, depth int) (*Node, error) {
 	if depth > maxDepth {
-		return nil, &Error{At: placeOf(a.GetToken()), Msg: fmt.Sprintf("nested deeper than %d levels", maxDepth)}
+		return nil, &Error{At: positionOf(a.GetToken()), Msg: fmt.Sprintf("nested deeper than %d levels", maxDepth)}
 	}
-	n := &Node{At: placeOf(a.GetToken())}
+	n := &Node{At: positionOf(a.GetToken())}
 	switch a := a.(type) {
 	case *ast.MappingNode:
 		return n, c.fillMapping(n, a, depth)
@@ -191,13 +191,13 @@ func (c *converter) convert(a ast.Node, depth int) (*Node, error) {
 		}
 		return n, err
 	case *ast.AliasNode:
-		return c.alias(a.Value.GetToken().Value, n.At, depth)
+		return c.expandAlias(a.Value.GetToken().Value, n.At, depth)
 	case *ast.SequenceNode:
 		n.Kind = List
 		n.Flow = a.IsFlowStyle
-		n.At = placeOf(a.Start)
+		n.At = positionOf(a.Start)
 		if a.End != nil {
-			n.End = placeOf(a.End)
+			n.End = positionOf(a.End)
 		}
 		for _, v := range a.Values {
 			item, err := c.convert(v, depth+1)
@@ -211,7 +211,7 @@ func (c *converter) convert(a ast.Node, depth int) (*Node, error) {
 		n.Kind = Null
 		return n, nil
 	case *ast.LiteralNode:
-		n.At = placeOf(a.Start)
+		n.At = positionOf(a.Start)
 		n.Text = c.unmask(a.Value.Value)
 		return n, nil
 	case ast.ScalarNode:
@@ -236,7 +236,7 @@ func (c *converter) convert(a ast.Node, depth int) (*Node, error) {
 
 // expandAlias returns a copy of an anchored value. The copy has the position of the alias, and the nodes inside it keep
 // their positions in the anchored value.
-func (c *converter) alias(name string, at Position, depth int) (*Node, error) {
+func (c *converter) expandAlias(name string, at Position, depth int) (*Node, error) {
 	anchored, ok := c.anchors[name]
 	if !ok {
 		hint := cmp.Or(nearest.Hint(name, slices.Sorted(maps.Keys(c.anchors))),
@@ -244,15 +244,15 @@ func (c *converter) alias(name string, at Position, depth int) (*Node, error) {
 		return nil, &Error{At: at, Msg: "unknown anchor " + strconv.Quote(name), Hint: hint}
 	}
 	anchored.EachNode(func(n *Node) {
-		c.copied++
-		c.bytes += len(n.Text)
+		c.aliasValues++
+		c.aliasBytes += len(n.Text)
 		for _, e := range n.Keys {
-			c.bytes += len(e.Key)
+			c.aliasBytes += len(e.Key)
 		}
 	})
-	if c.copied > maxCopied || c.bytes > MaxBytes || depth+anchored.height() > maxDepth {
+	if c.aliasValues > maxAliasValues || c.aliasBytes > MaxBytes || depth+anchored.height() > maxDepth {
 		msg := fmt.Sprintf("aliases expand to more than %d values, %d bytes or %d levels",
-			maxCopied, MaxBytes, maxDepth)
+			maxAliasValues, MaxBytes, maxDepth)
 		return nil, &Error{At: at, Msg: msg}
 	}
 	n := anchored.Clone()
@@ -266,23 +266,23 @@ func (c *converter) fillMapping(n *Node, a *ast.MappingNode, depth int) error {
 	n.Kind = Mapping
 	n.Flow = a.IsFlowStyle
 	if a.IsFlowStyle && a.Start != nil {
-		n.At = placeOf(a.Start)
+		n.At = positionOf(a.Start)
 	}
 	if a.End != nil {
-		n.End = placeOf(a.End)
+		n.End = positionOf(a.End)
 	}
 	var merged []*Node
 	for i, v := range a.Values {
 		key, ok := v.Key.(ast.ScalarNode)
 		if t := v.Key.Type(); !ok || t == ast.AnchorType || t == ast.AliasType {
-			return &Error{At: placeOf(v.GetToken()), Msg: "a key must be a plain word"}
+			return &Error{At: positionOf(v.GetToken()), Msg: "a key must be a plain word"}
 		}
 		value, err := c.convert(v.Value, depth+1)
 		if err != nil {
 			return err
 		}
 		name := key.GetToken()
-		e := Entry{Key: c.unmask(name.Value), At: placeOf(name), Colon: placeOf(v.Start), Value: value}
+		e := Entry{Key: c.unmask(name.Value), At: positionOf(name), Colon: positionOf(v.Start), Value: value}
 		if i == 0 && !n.Flow {
 			n.At = e.At
 		}
