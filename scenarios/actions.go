@@ -22,11 +22,11 @@ const maxActions = 1000
 type Action = Fix
 
 func actionsSpec(t *Timeline) *spec {
-	return &spec{doc: "operator actions; they run one at a time", most: maxActions, item: func(int) *spec {
+	return &spec{doc: "operator actions; they run one at a time", maxItems: maxActions, item: func(int) *spec {
 		t.Actions = append(t.Actions, Action{})
 		a := &t.Actions[len(t.Actions)-1]
-		return entrySpec("action", plan.ActionKinds, a,
-			field{"at", true, duration("start time, from the end of the baseline", "2s", &a.At)},
+		return fixOrActionSpec("action", plan.ActionKinds, a,
+			field{"at", true, durationSpec("start time, from the end of the baseline", "2s", &a.At)},
 			field{"for", false, timeoutSpec("least length of its period, which lasts until it is done (default 1s)", &a.For)},
 		)
 	}}
@@ -34,26 +34,26 @@ func actionsSpec(t *Timeline) *spec {
 
 // commandFields returns the fields of an action kind that hold commands. inTargetActions is true for an entry of
 // target.actions and false for an entry of the timeline. commands returns the value in which the fields are stored.
-func commandFields(kind string, mapped bool, at func() *plan.Commands) (fields []field) {
-	run := scriptSpec("command to run in the node's sandbox", "mystore-cli compact", func() *[]string { return &at().Run })
+func commandFields(kind string, inTargetActions bool, commands func() *plan.Commands) (fields []field) {
+	run := scriptSpec("command to run in the node's sandbox", "mystore-cli compact", func() *[]string { return &commands().Run })
 	verify := scriptSpec("command that exits with 0 once the action has taken effect; repeated until it does",
-		"test -s /data/backup", func() *[]string { return &at().Verify })
+		"test -s /data/backup", func() *[]string { return &commands().Verify })
 	node := commandSpec("exec, compose: new command line of the node", "./mystore-v2 --data {data}",
-		func() *[]string { return &at().Node })
-	env := namedTexts("exec, compose: new environment variables of the node",
-		func() *map[string]string { return &at().Env })
+		func() *[]string { return &commands().Node })
+	env := stringMapSpec("exec, compose: new environment variables of the node",
+		func() *map[string]string { return &commands().Env })
 	switch {
 	case kind == plan.NodeRestart:
 		return []field{{"command", false, node}, {"env", false, env}, {"verify", false, verify}}
-	case kind == plan.MemberAdd && mapped:
+	case kind == plan.MemberAdd && inTargetActions:
 		return []field{
 			{"command", false, run},
 			{"verify", false, verify},
 			{"node_command", false, node},
 			{"env", false, env},
-			{"start_first", false, yesNo("start the node before the command runs", func(v bool) { at().StartFirst = v })},
+			{"start_first", false, boolSpec("start the node before the command runs", func(v bool) { commands().StartFirst = v })},
 		}
-	case kind == plan.Exec, mapped:
+	case kind == plan.Exec, inTargetActions:
 		return []field{{"command", true, run}, {"verify", false, verify}}
 	}
 	return nil
@@ -64,24 +64,24 @@ func targetActionsSpec(t *Target) *spec {
 	sp := &spec{
 		doc: "commands that perform operator actions; {node.name} and {node.ip} name the node that is added, " +
 			"removed or made the leader",
-		absent: map[string]string{
+		rejectedKeys: map[string]string{
 			plan.NodeRestart: "node.restart needs no command: brownout stops and starts the node",
 			plan.Exec:        "exec has its command in the timeline",
 		},
 	}
 	for _, k := range plan.ActionKinds {
-		if sp.absent[k.Name] != "" {
+		if sp.rejectedKeys[k.Name] != "" {
 			continue
 		}
-		one := &spec{doc: k.Doc, fields: commandFields(k.Name, true, func() *plan.Commands { return t.Actions[k.Name] })}
-		one.leaf = one.fields[0].spec.leaf
-		one.begin = func(*yamldoc.Node) {
+		action := &spec{doc: k.Doc, fields: commandFields(k.Name, true, func() *plan.Commands { return t.Actions[k.Name] })}
+		action.leaf = action.fields[0].spec.leaf
+		action.beforeDecode = func(*yamldoc.Node) {
 			if t.Actions == nil {
 				t.Actions = map[string]*plan.Commands{}
 			}
 			t.Actions[k.Name] = &plan.Commands{}
 		}
-		sp.fields = append(sp.fields, field{k.Name, false, one})
+		sp.fields = append(sp.fields, field{k.Name, false, action})
 	}
 	return sp
 }
@@ -97,13 +97,13 @@ func (s *Scenario) resolveActions(baselineEnd time.Duration) (out []plan.Action)
 		a.For = s.Timeline.Actions[i].length()
 		out = append(out, a)
 	}
-	once := len(out)
-	out = repeated(out, s.Timeline.repetitions(), func(a *plan.Action) (*string, *time.Duration, *time.Duration) {
+	perRepetition := len(out)
+	out = repeatEntries(out, s.Timeline.repetitions(), func(a *plan.Action) (*string, *time.Duration, *time.Duration) {
 		return &a.ID, &a.At, new(time.Duration)
 	})
-	fresh := s.newNodes()
-	for i := once; i < len(out); i++ {
-		if fresh[&s.Timeline.Actions[i%once]] != "" {
+	added := s.newNodes()
+	for i := perRepetition; i < len(out); i++ {
+		if added[&s.Timeline.Actions[i%perRepetition]] != "" {
 			out[i].On = "" // the first repetition has added the new node, so later ones re-add a removed node
 		}
 	}
@@ -111,7 +111,7 @@ func (s *Scenario) resolveActions(baselineEnd time.Duration) (out []plan.Action)
 }
 
 // actionsAndFixes returns the actions and fixes, sorted by start time.
-func (t *Timeline) operations() (all []*Fix) {
+func (t *Timeline) actionsAndFixes() (all []*Fix) {
 	for _, list := range [][]Fix{t.Actions, t.Fixes} {
 		for i := range list {
 			all = append(all, &list[i])
@@ -124,10 +124,10 @@ func (t *Timeline) operations() (all []*Fix) {
 // layout returns the target's nodes, including those that the timeline adds. added maps each member.add that creates a
 // node to the name of that node.
 func (s *Scenario) layout() (nodes plan.Layout, added map[*Fix]string) {
-	t := s.Target.planned()
+	t := s.Target.toPlan()
 	nodes = t.Layout()
 	added = map[*Fix]string{}
-	for _, f := range s.Timeline.operations() {
+	for _, f := range s.Timeline.actionsAndFixes() {
 		if f.Kind != plan.MemberAdd || len(added) > maxNodes {
 			continue
 		}
@@ -147,34 +147,34 @@ func (s *Scenario) newNodes() map[*Fix]string {
 
 // selectorCluster returns the cluster that the timeline's selectors are validated against. It includes the nodes that
 // the timeline adds.
-func (s *Scenario) extent() selector.Cluster {
+func (s *Scenario) selectorCluster() selector.Cluster {
 	nodes, _ := s.layout()
-	return selector.Cluster{Nodes: nodes, Shards: s.Target.planned().Shards()}
+	return selector.Cluster{Nodes: nodes, Shards: s.Target.toPlan().Shards()}
 }
 
 // actionProblems validates timeline.actions and target.actions.
 func (s *Scenario) actionProblems() (out []problem) {
 	for i := range s.Timeline.Actions {
 		a, path := &s.Timeline.Actions[i], fmt.Sprintf("timeline.actions[%d]", i)
-		found := validateTimes("at", a.At, longestRun)
+		found := checkTimeRange("at", a.At, maxRunLength)
 		if k, ok := plan.ActionNamed(a.Kind); ok {
-			found = slices.Concat(found, validateTimes("for", a.For, longestRun), s.validateOperation(a, k))
+			found = slices.Concat(found, checkTimeRange("for", a.For, maxRunLength), s.validateFixParams(a, k))
 		} else {
 			hint := nearest.Hint(a.Kind, namesOf(plan.ActionKinds))
 			found = append(found, problem{msg: fmt.Sprintf("unknown action %q", a.Kind), hint: hint})
 		}
-		out = append(out, below(path, found)...)
+		out = append(out, prefixPaths(path, found)...)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Target.Actions)) {
-		out = append(out, below(join("target.actions", name), s.validateCommands(name, s.Target.Actions[name]))...)
+		out = append(out, prefixPaths(joinPath("target.actions", name), s.validateCommands(name, s.Target.Actions[name]))...)
 	}
 	return out
 }
 
 // prefixPaths puts path in front of the path of each problem, in place, and returns problems.
-func below(path string, problems []problem) []problem {
+func prefixPaths(path string, problems []problem) []problem {
 	for i, p := range problems {
-		problems[i].path = strings.TrimSuffix(join(path, p.path), ".")
+		problems[i].path = strings.TrimSuffix(joinPath(path, p.path), ".")
 	}
 	return problems
 }
@@ -182,63 +182,63 @@ func below(path string, problems []problem) []problem {
 // validateAction validates an action, or a fix whose kind is also an action kind. The paths of the problems are
 // relative to the kind's mapping.
 func (s *Scenario) validateAction(f *Fix, k plan.FixKind) (out []problem) {
-	bad := func(name, hint, format string, a ...any) {
-		out = append(out, problem{path: name, msg: fmt.Sprintf(format, a...), hint: hint, needs: []string{"target"}})
+	reject := func(name, hint, format string, a ...any) {
+		out = append(out, problem{path: name, msg: fmt.Sprintf(format, a...), hint: hint, dependsOn: []string{"target"}})
 	}
 	t := &s.Target
 	on := cmp.Or(f.On, k.On)
-	groups := t.selectable(on)
+	groups := t.selectableGroups(on)
 	if len(groups) == 0 { // the selector names a node that does not exist yet
-		groups = t.selectable(selector.All)
+		groups = t.selectableGroups(selector.All)
 	}
 	for _, g := range groups {
-		of := t.planned().Of(g)
-		def, known := target.Named(of.Kind)
+		groupTarget := t.toPlan().Of(g)
+		def, known := target.Named(groupTarget.Kind)
 		switch {
 		case !known || out != nil:
 		case g.Job:
-			bad("on", "select nodes that keep running", "%s is a job: it has exited before the first action", g.Name)
+			reject("on", "select nodes that keep running", "%s is a job: it has exited before the first action", g.Name)
 		case k.Name == plan.NodeRestart:
-			out = validateRestart(f, def, of)
+			out = validateRestart(f, def, groupTarget)
 		case k.Name == plan.Exec:
 		case !g.Serves && !strings.HasPrefix(k.Name, "store."):
-			bad("on", "select replicas", "%s is not a replica of the store", g.Name)
+			reject("on", "select replicas", "%s is not a replica of the store", g.Name)
 		case t.Actions[k.Name] == nil && !slices.Contains(def.Actions, k.Name):
-			has := slices.Concat(def.Actions, []string{plan.NodeRestart, plan.Exec})
-			bad("", fmt.Sprintf("%s has %s; or map it to a command: target.actions: {%s: COMMAND}", def.Name,
-				strings.Join(has, ", "), k.Name), "the target %s has no %s", def.Name, k.Name)
+			supported := slices.Concat(def.Actions, []string{plan.NodeRestart, plan.Exec})
+			reject("", fmt.Sprintf("%s has %s; or map it to a command: target.actions: {%s: COMMAND}", def.Name,
+				strings.Join(supported, ", "), k.Name), "the target %s has no %s", def.Name, k.Name)
 		case t.Actions[k.Name] == nil && def.Refuses != nil:
-			if msg, hint := def.Refuses(k.Name, def.WithDefaults(of.Config), of.Nodes); msg != "" {
-				bad("", hint, "%s", msg)
+			if msg, hint := def.Refuses(k.Name, def.WithDefaults(groupTarget.Config), groupTarget.Nodes); msg != "" {
+				reject("", hint, "%s", msg)
 			}
 		}
 	}
 	if k.Name == plan.Exec && (f.Commands == nil || len(f.Commands.Run) == 0) {
-		bad("command", "write command: COMMAND", "exec has no command")
+		reject("command", "write command: COMMAND", "exec has no command")
 	}
 	return slices.Concat(out, s.validateCommands(k.Name, f.Commands), s.validateMembers(f, on))
 }
 
 // validateMembers checks an action against the cluster membership that results from the earlier actions and fixes.
 func (s *Scenario) validateMembers(f *Fix, on string) []problem {
-	bad := func(name, hint, format string, a ...any) []problem {
-		return []problem{{path: name, msg: fmt.Sprintf(format, a...), hint: hint, needs: inExtent}}
+	reject := func(name, hint, format string, a ...any) []problem {
+		return []problem{{path: name, msg: fmt.Sprintf(format, a...), hint: hint, dependsOn: clusterPaths}}
 	}
-	fresh := s.newNodes()
-	in := s.extent()
+	added := s.newNodes()
+	in := s.selectorCluster()
 	setOf := func(f *Fix) string {
-		nodes := in.Nodes.Candidates(selector.Parse(cmp.Or(f.On, fresh[f], selector.Leader)))
+		nodes := in.Nodes.Candidates(selector.Parse(cmp.Or(f.On, added[f], selector.Leader)))
 		return append(nodes, plan.Node{})[0].Set
 	}
 	peers := in.Nodes.InSet(setOf(f))
 	members := len(peers.Replicas())
 	maybeRemoved := false
-	later := map[string]bool{}
-	all := s.Timeline.operations()
+	addedLater := map[string]bool{}
+	all := s.Timeline.actionsAndFixes()
 	for i, o := range all {
 		switch from := selector.Parse(cmp.Or(o.On, selector.Follower)); {
 		case i >= slices.Index(all, f):
-			later[fresh[o]] = o != f
+			addedLater[added[o]] = o != f
 		case setOf(o) != setOf(f):
 		case o.Kind == plan.MemberAdd:
 			members++
@@ -251,8 +251,8 @@ func (s *Scenario) validateMembers(f *Fix, on string) []problem {
 	}
 	to := f.Params.String("to")
 	for _, w := range selector.Parse(on + "," + to).Words {
-		if w.Text != "" && later[w.Text] {
-			return bad("", "move this entry behind that member.add", "%s is added only later", w.Text)
+		if w.Text != "" && addedLater[w.Text] {
+			return reject("", "move this entry behind that member.add", "%s is added only later", w.Text)
 		}
 	}
 	isNode := func(name string) bool {
@@ -264,39 +264,39 @@ func (s *Scenario) validateMembers(f *Fix, on string) []problem {
 		other := peers.Where(func(n plan.Node) bool { return n.Name != cmp.Or(f.On, peers.Example(0)) }).Example(0)
 		switch {
 		case !in.Nodes.HasLeader():
-			return bad("", "set target.leader", "brownout cannot determine this program's leader")
+			return reject("", "set target.leader", "brownout cannot determine this program's leader")
 		case members == 1:
-			return bad("", "increase target.nodes", "a single node cannot transfer leadership")
+			return reject("", "increase target.nodes", "a single node cannot transfer leadership")
 		case to == "":
 		case in.CheckNode(to) != nil:
-			return bad("to", "write to: "+other, "%v", in.CheckNode(to))
+			return reject("to", "write to: "+other, "%v", in.CheckNode(to))
 		case !isNode(to):
-			return bad("to", "write to: "+other, "%q is not a node name", to)
+			return reject("to", "write to: "+other, "%q is not a node name", to)
 		case peers.Named(to) == nil:
-			return bad("to", "write to: "+other, "%s is not in the leader's replica set", to)
+			return reject("to", "write to: "+other, "%s is not in the leader's replica set", to)
 		case to == f.On:
-			return bad("to", "", "%s is both the source and the destination", to)
+			return reject("to", "", "%s is both the source and the destination", to)
 		}
 	case plan.MemberRemove:
 		if selector.Parse(on).Least(members) >= members {
-			return bad("on", "add a member first, or select fewer", "removing %s leaves no member", on)
+			return reject("on", "add a member first, or select fewer", "removing %s leaves no member", on)
 		}
 	case plan.MemberAdd:
 		const hint = "name a node that an earlier member.remove removes"
 		// the cache does not count toward maxNodes
 		counted := in.Nodes.Where(func(n plan.Node) bool { return n.Serves || !n.Shorthand })
 		switch {
-		case (fresh[f] != "" || on == "") && len(counted) > maxNodes:
-			return bad("", hint, "a cluster has at most %d nodes, removed ones included", maxNodes)
-		case fresh[f] != "":
+		case (added[f] != "" || on == "") && len(counted) > maxNodes:
+			return reject("", hint, "a cluster has at most %d nodes, removed ones included", maxNodes)
+		case added[f] != "":
 		case !isNode(on):
-			return bad("on", "omit it for a new node, or "+hint, "%q is neither a node nor the next new one", on)
+			return reject("on", "omit it for a new node, or "+hint, "%q is neither a node nor the next new one", on)
 		case !maybeRemoved:
-			return bad("on", "omit it for a new node, or "+hint, "%s is already a member", on)
+			return reject("on", "omit it for a new node, or "+hint, "%s is already a member", on)
 		}
 		def, _ := target.Named(s.Target.Kind)
-		if again := fresh[f] == "" || s.Timeline.Repeat != nil; again && def.NoRejoin != "" {
-			return bad("", "add a new node once: member.add: {}", "%s", def.NoRejoin)
+		if rejoins := added[f] == "" || s.Timeline.Repeat != nil; rejoins && def.NoRejoin != "" {
+			return reject("", "add a new node once: member.add: {}", "%s", def.NoRejoin)
 		}
 	}
 	return nil
@@ -304,7 +304,7 @@ func (s *Scenario) validateMembers(f *Fix, on string) []problem {
 
 // validateCommands checks an action's commands and their placeholders. c may be nil.
 func (s *Scenario) validateCommands(kind string, c *plan.Commands) (out []problem) {
-	places := program.Planned(s.Target.planned())
+	places := program.Planned(s.Target.toPlan())
 	if c == nil || len(places) == 0 {
 		return nil
 	}
@@ -317,12 +317,12 @@ func (s *Scenario) validateCommands(kind string, c *plan.Commands) (out []proble
 			hint: "write {command: COMMAND, verify: COMMAND}; verify must exit with 0 once the action has taken effect",
 		})
 	}
-	if (c.Node != nil || c.Env != nil) && kind == plan.MemberAdd && len(s.Target.programs()) == 0 {
+	if (c.Node != nil || c.Env != nil) && kind == plan.MemberAdd && len(s.Target.replicaPrograms()) == 0 {
 		out = append(out, problem{msg: "node_command and env need a target of kind exec or compose"})
 	}
 	for _, text := range slices.Concat(c.Run, c.Verify, c.Node, slices.Sorted(maps.Values(c.Env))) {
 		if _, err := program.Expand(program.About(text, places[0].Name), 0, places); err != nil {
-			out = append(out, problemAt("", err, inExtent...))
+			out = append(out, problemAt("", err, clusterPaths...))
 		}
 	}
 	return out

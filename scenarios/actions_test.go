@@ -12,15 +12,15 @@ import (
 )
 
 // scenarioWithActions returns a scenario file with the given target, and with all actions on line 6.
-func withActions(target, actions string) []byte {
+func scenarioWithActions(target, actions string) []byte {
 	const text = "version: 1\nname: acts\ntarget: {%s}\ntimeline:\n  baseline: 2s\n  actions: [%s]\n  recovery: 1s\n"
 	return fmt.Appendf(nil, text, target, actions)
 }
 
-const ownStore = "kind: exec, command: store, port: 7000, client: redis"
+const execTarget = "kind: exec, command: store, port: 7000, client: redis"
 
-func TestActionsInAPlan(t *testing.T) {
-	s, err := Parse(withActions(`kind: etcd, actions: {store.snapshot: {command: backup, verify: "test -s /data/b"}}`,
+func TestResolveActions(t *testing.T) {
+	s, err := Parse(scenarioWithActions(`kind: etcd, actions: {store.snapshot: {command: backup, verify: "test -s /data/b"}}`,
 		`{at: 3s, member.add: {}}, {at: 1s, member.add: {}}, {at: 4s, for: 2s, leader.move: {to: n5}}, `+
 			`{at: 0s, node.restart: {config: {version: 3.7, election: 2000ms}}}, {at: 0s, store.snapshot: {}}`), "x.yaml")
 	if err != nil {
@@ -53,12 +53,12 @@ func TestActionsInAPlan(t *testing.T) {
 	}
 }
 
-func TestMistakesInActions(t *testing.T) {
+func TestInvalidActionsAreRejected(t *testing.T) {
 	for _, tt := range []struct{ target, actions, msg string }{
 		{"kind: zookeeper", "{at: 0s, leader.move: {}}", "the target zookeeper has no leader.move"},
 		{"kind: redis", "{at: 0s, store.defragment: {}}", "the target redis has no store.defragment"},
-		{ownStore, "{at: 0s, store.compact: {}}", "target.actions: {store.compact: COMMAND}"},
-		{ownStore, "{at: 0s, node.restart: {config: {gc: g1}}}", "the target exec has no settings"},
+		{execTarget, "{at: 0s, store.compact: {}}", "target.actions: {store.compact: COMMAND}"},
+		{execTarget, "{at: 0s, node.restart: {config: {gc: g1}}}", "the target exec has no settings"},
 		{"kind: etcd", "{at: 0s, node.restart: {env: {A: b}}}", "command and env need a target of kind exec"},
 		{"kind: etcd", "{at: 0s, node.restart: {gogc: 400}}", "the target etcd has no gogc"},
 		{"kind: etcd", "{at: 0s, node.restart: {config: {reads: serializable}}}", "reads cannot change during a run"},
@@ -74,12 +74,12 @@ func TestMistakesInActions(t *testing.T) {
 		{"kind: etcd", `{at: 0s, exec: {command: "echo {nmae}"}}`, "unknown placeholder {nmae}"},
 		{"kind: etcd", "{at: 0s, load.thin: {to: 50%}}", "write it in timeline.fixes"},
 	} {
-		_, err := Parse(withActions(tt.target, tt.actions), "x.yaml")
+		_, err := Parse(scenarioWithActions(tt.target, tt.actions), "x.yaml")
 		if err == nil || !strings.Contains(err.Error(), "x.yaml:6:") || !strings.Contains(err.Error(), tt.msg) {
 			t.Errorf("%s, %s:\n%v\nwant %q in line 6", tt.target, tt.actions, err, tt.msg)
 		}
 	}
-	_, err := Parse(withActions(ownStore+", actions: {store.compact: compact}", "{at: 0s, store.compact: {}}"), "x.yaml")
+	_, err := Parse(scenarioWithActions(execTarget+", actions: {store.compact: compact}", "{at: 0s, store.compact: {}}"), "x.yaml")
 	if err == nil || !strings.Contains(err.Error(), "x.yaml:3:") || !strings.Contains(err.Error(), "cannot verify") {
 		t.Errorf("a mapped compaction without verify: %v", err)
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 //go:embed builtin
-var library embed.FS
+var builtinFS embed.FS
 
 // An Entry is one built-in scenario.
 type Entry struct {
@@ -26,7 +26,7 @@ const (
 	bugDir       = "bugs/"
 	lessonPrefix = "lesson-" // scenarios that show a cause of slowness, its diagnosis and a fix
 	lessonDir    = "culprits/"
-	plainDir     = "plain/" // scenarios without faults, which no List function returns
+	faultFreeDir = "plain/" // scenarios without faults, which no List function returns
 )
 
 // Steady is the name of the default scenario of `brownout compare`.
@@ -37,29 +37,29 @@ const Steady = "steady"
 const Hunted = "hunt"
 
 // List returns the general built-in scenarios: "quickstart" and "everything" first, then the others sorted by name.
-func List() []Entry { return entries(names()) }
+func List() []Entry { return entriesForNames(builtinNames()) }
 
 // ListBugs returns the scenarios that find planted bugs, sorted by name.
-func ListBugs() []Entry { return folder(bugDir, bugPrefix) }
+func ListBugs() []Entry { return listDir(bugDir, bugPrefix) }
 
 // ListLessons returns the scenarios of `brownout learn`, sorted by name.
-func ListLessons() []Entry { return folder(lessonDir, lessonPrefix) }
+func ListLessons() []Entry { return listDir(lessonDir, lessonPrefix) }
 
 // listDir returns the built-in scenarios in the subdirectory dir. Their names start with prefix.
-func folder(dir, prefix string) []Entry {
-	files, _ := fs.Glob(library, "builtin/"+dir+"*.yaml") // Glob fails only for a malformed pattern
+func listDir(dir, prefix string) []Entry {
+	files, _ := fs.Glob(builtinFS, "builtin/"+dir+"*.yaml") // Glob fails only for a malformed pattern
 	for i := range files {
 		files[i] = prefix + strings.TrimSuffix(filepath.Base(files[i]), ".yaml")
 	}
-	return entries(files)
+	return entriesForNames(files)
 }
 
 // entriesForNames returns an [Entry] for each of the named built-in scenarios.
-func entries(names []string) []Entry {
+func entriesForNames(names []string) []Entry {
 	var out []Entry
 	for _, name := range names {
 		src, _ := Get(name)
-		e := Entry{Name: name, Summary: summary(string(src)), Kinds: []string{}}
+		e := Entry{Name: name, Summary: firstCommentLine(string(src)), Kinds: []string{}}
 		if s, err := Parse(src, "builtin:"+name); err == nil { // a test ensures that every built-in scenario parses
 			e.Summary = cmp.Or(s.Description, e.Summary)
 			e.Tags = append(s.Tags, s.Target.Kind)
@@ -90,15 +90,15 @@ func Get(name string) ([]byte, bool) {
 	} else if lesson, ok := strings.CutPrefix(name, lessonPrefix); ok {
 		name = lessonDir + lesson
 	} else if name == Steady || name == Hunted {
-		name = plainDir + name
+		name = faultFreeDir + name
 	}
-	b, err := library.ReadFile("builtin/" + name + ".yaml")
+	b, err := builtinFS.ReadFile("builtin/" + name + ".yaml")
 	return b, err == nil
 }
 
 // builtinNames returns the names of the scenarios that [List] returns, in the same order.
-func names() []string {
-	files, _ := fs.Glob(library, "builtin/*.yaml") // Glob fails only for a malformed pattern
+func builtinNames() []string {
+	files, _ := fs.Glob(builtinFS, "builtin/*.yaml") // Glob fails only for a malformed pattern
 	out := []string{"quickstart", "everything"}
 	for _, f := range files {
 		if n := strings.TrimSuffix(filepath.Base(f), ".yaml"); !slices.Contains(out, n) {
@@ -110,7 +110,7 @@ func names() []string {
 
 // firstCommentLine returns the text of a scenario's first comment line, skipping the directive for the YAML language
 // server.
-func summary(src string) string {
+func firstCommentLine(src string) string {
 	for line := range strings.Lines(src) {
 		if text, ok := strings.CutPrefix(line, "# "); ok && !strings.HasPrefix(text, "yaml-language-server") {
 			return strings.TrimSpace(text)

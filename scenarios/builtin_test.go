@@ -10,10 +10,10 @@ import (
 	"brownout/internal/plan"
 )
 
-var reproducesIssue = regexp.MustCompile(`^sentinel-|^redis-lock-|^(etcd|nats|redis)-\d+(-[a-z]+)?$` +
+var issueScenarioPattern = regexp.MustCompile(`^sentinel-|^redis-lock-|^(etcd|nats|redis)-\d+(-[a-z]+)?$` +
 	`|^(galera|mariadb|postgresql)-|^(etcd|redis|zookeeper)-(directory|first|zeros)-|^nats-(new|endless)-`)
 
-func TestBuiltInScenariosAreSound(t *testing.T) {
+func TestBuiltInScenariosResolveAndFollowConventions(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -41,7 +41,7 @@ func TestBuiltInScenariosAreSound(t *testing.T) {
 		}
 		musts := []string{"linearizable", "no acknowledged write is lost", "recover"}
 		// such a scenario needs a specific store version and relies on its workload's checks
-		if reproducesIssue.MatchString(e.Name) {
+		if issueScenarioPattern.MatchString(e.Name) {
 			longest, musts = time.Minute, nil
 		}
 		if end := p.Phases[len(p.Phases)-1].End; end > longest {
@@ -65,7 +65,7 @@ func TestBuiltInScenariosAreSound(t *testing.T) {
 // TestEveryFaultKindHasABuiltInScenario checks that each fault kind is the only fault of some built-in scenario, apart
 // from a process.restart that exposes the nodes to it. It also checks that a scenario whose name ends in a role selects
 // that role.
-func TestEveryKindIsShown(t *testing.T) {
+func TestEveryFaultKindHasABuiltInScenario(t *testing.T) {
 	shown := map[string]bool{}
 	for _, e := range List() {
 		s, _, err := Load(e.Name, nil)

@@ -10,22 +10,22 @@ import (
 
 // Defaults of key distributions, of a profile and of a sweep.
 const (
-	defaultZipf    = 0.99
-	defaultHot     = 90  // percent of the operations that use the hot key
-	defaultDuty    = 0.5 // share of each flap period at full intensity
-	defaultLeast   = 3   // minimum number of runs per setting of a sweep
-	defaultMost    = 10
-	defaultRetries = 2 // retries of an inconclusive run of a sweep
+	defaultZipf       = 0.99
+	defaultHotPercent = 90  // percent of the operations that use the hot key
+	defaultDuty       = 0.5 // share of each flap period at full intensity
+	defaultMinRepeats = 3   // minimum number of runs per setting of a sweep
+	defaultMaxRepeats = 10
+	defaultRetries    = 2 // retries of an inconclusive run of a sweep
 )
 
 // withDefaults returns s with every zero field set to its default.
 func (s Scenario) withDefaults() Scenario {
 	s.Network = s.Network.WithProfile()
-	s = s.withRegions()
+	s = s.withRegionsExpanded()
 	s.Target.Kind = cmp.Or(s.Target.Kind, target.Default)
 	s.Target.Nodes = cmp.Or(s.Target.Nodes, 3)
 	s.Target = s.Target.withGroups().withSlots()
-	s.Timeline = s.Timeline.withRestarts()
+	s.Timeline = s.Timeline.withDefaultDowntimes()
 	s = s.withHTTPDefaults()
 	w := &s.Workload
 	row, _ := catalog.Named(w.Kind) // validation reports an unknown kind
@@ -49,7 +49,7 @@ func (s Scenario) withDefaults() Scenario {
 	}
 	if w.Load.Clients == 0 {
 		w.Load.Clients = s.defaultClients()
-		w.Load.MaxClients = cmp.Or(w.Load.MaxClients, s.maxClients())
+		w.Load.MaxClients = cmp.Or(w.Load.MaxClients, s.maxPoolSize())
 	}
 	if w.Retries > 0 {
 		w.Backoff = cmp.Or(w.Backoff, 20*time.Millisecond)

@@ -43,9 +43,9 @@ func (e *Error) Error() string {
 	case e.Path != "":
 		fmt.Fprintf(&b, "%s: ", e.Path)
 	}
-	b.WriteString(shortened(e.Msg))
+	b.WriteString(shortenMessage(e.Msg))
 	if e.Hint != "" {
-		b.WriteString(" — " + shortened(e.Hint))
+		b.WriteString(" — " + shortenMessage(e.Hint))
 	}
 	if e.Excerpt != "" {
 		b.WriteString("\n" + e.Excerpt)
@@ -57,20 +57,20 @@ func (e *Error) Unwrap() error { return e.Err }
 
 // maxMessageRunes is the maximum number of characters that are printed of a message. A message may quote arbitrarily
 // long text from a scenario or from a trace file.
-const maxMessage = 1000
+const maxMessageRunes = 1000
 
 // shortenMessage masks the secrets in s and omits the middle of an overlong message. It keeps both ends, because the
 // explanation comes before and after the quoted text.
-func shortened(s string) string {
+func shortenMessage(s string) string {
 	s = secret.Mask(s)
-	if len(s) <= maxMessage {
+	if len(s) <= maxMessageRunes {
 		return s
 	}
 	runes := []rune(s)
-	if len(runes) <= maxMessage {
+	if len(runes) <= maxMessageRunes {
 		return s
 	}
-	return string(runes[:maxMessage/2]) + " ... " + string(runes[len(runes)-maxMessage/2:])
+	return string(runes[:maxMessageRunes/2]) + " ... " + string(runes[len(runes)-maxMessageRunes/2:])
 }
 
 // Errors lists all problems of one scenario, in file order.
@@ -105,26 +105,26 @@ const excerptWidth = 100
 
 // excerpt returns the given source line, the line before it, and carets under the error. userLine converts a line
 // number to the number that is printed.
-func excerpt(lines []string, shown func(line int) int, line, col, width int) string {
+func excerpt(lines []string, userLine func(line int) int, line, col, width int) string {
 	if line < 1 || line > len(lines) || strings.TrimSpace(lines[line-1]) == "" {
 		return ""
 	}
 	from := max(0, col-1-excerptWidth*3/4) // show only the part of a long line that is around the carets
 	var b strings.Builder
-	if line > 1 && shown(line-1) > 0 && strings.TrimSpace(lines[line-2]) != "" {
-		fmt.Fprintf(&b, "%s\n", strings.TrimRight(fmt.Sprintf("%6d | %s", shown(line-1), window(lines[line-2], from)), " "))
+	if line > 1 && userLine(line-1) > 0 && strings.TrimSpace(lines[line-2]) != "" {
+		fmt.Fprintf(&b, "%s\n", strings.TrimRight(fmt.Sprintf("%6d | %s", userLine(line-1), printableWindow(lines[line-2], from)), " "))
 	}
-	text := window(lines[line-1], from)
+	text := printableWindow(lines[line-1], from)
 	at := min(col-1-from, len([]rune(text)))
 	width = min(max(width, 1), max(1, len([]rune(text))-at))
-	fmt.Fprintf(&b, ">%5d | %s\n", shown(line), text)
+	fmt.Fprintf(&b, ">%5d | %s\n", userLine(line), text)
 	fmt.Fprintf(&b, "%s%s", strings.Repeat(" ", 9+max(at, 0)), strings.Repeat("^", width))
 	return b.String()
 }
 
 // printableWindow returns at most excerptWidth characters of line, starting at index from, with secrets masked. It
 // replaces tabs and unprintable characters, which could misalign the carets or control the terminal.
-func window(line string, from int) string {
+func printableWindow(line string, from int) string {
 	runes := []rune(secret.MaskSource(line))
 	if from >= len(runes) {
 		return ""

@@ -23,39 +23,39 @@ const maxExtends = 16
 // chain, so that a line number alone identifies the file.
 type parent struct {
 	*document
-	before int // total number of lines in the preceding files
+	lineOffset int // total number of lines in the preceding files
 }
 
 // openDocument parses a scenario or sweep file and resolves its aliases, extends and variables.
-func open(src []byte, name string) (*document, Errors) {
-	return (&document{name: name, text: yamldoc.Normalize(src)}).open()
+func openDocument(src []byte, name string) (*document, Errors) {
+	return (&document{name: name, text: yamldoc.Normalize(src)}).parseAndExpand()
 }
 
 // parseAndExpand parses doc.text and resolves its aliases, extends and variables.
-func (doc *document) open() (*document, Errors) {
-	if err := doc.read(); err != nil {
-		return nil, Errors{doc.yamlMistake(err)}
+func (doc *document) parseAndExpand() (*document, Errors) {
+	if err := doc.parseText(); err != nil {
+		return nil, Errors{doc.yamlError(err)}
 	}
-	doc.root.EachNode(func(n *yamldoc.Node) { doc.composed = doc.composed || n.Aliased })
+	doc.root.EachNode(func(n *yamldoc.Node) { doc.treeDiffers = doc.treeDiffers || n.Aliased })
 	doc.hadSecrets = doc.findSecrets().Len() > 0
 	if e := doc.root.Entry("extends"); e != nil {
-		if doc.recorded {
+		if doc.analysisOnly {
 			return nil, Errors{doc.errorAt(e.Value, errors.New("a stored file cannot extend another"))}
 		}
-		doc.composed = true
-		doc.external = true
+		doc.treeDiffers = true
+		doc.hasExternalInput = true
 		doc.extendsLine = e.At.Line
 	}
 	keys := len(doc.root.Keys)
 	if err := doc.inherit(doc.root, []string{doc.name}); err != nil {
 		return nil, Errors{err}
 	}
-	doc.composed = doc.composed || len(doc.root.Keys) != keys // inherit has removed x- blocks
-	if errs := doc.substitute(); errs != nil {
+	doc.treeDiffers = doc.treeDiffers || len(doc.root.Keys) != keys // inherit has removed x- blocks
+	if errs := doc.substituteVariables(); errs != nil {
 		return nil, errs
 	}
-	if doc.composed {
-		doc.rebase()
+	if doc.treeDiffers {
+		doc.rebasePaths()
 	}
 	return doc, nil
 }
@@ -72,23 +72,23 @@ func (doc *document) inherit(root *yamldoc.Node, chain []string) *Error {
 	root.Keys = slices.Delete(root.Keys, i, i+1)
 	if e.Value.Kind != yamldoc.Scalar || root.Entry("extends") != nil {
 		at := &yamldoc.Node{At: e.At, Raw: e.Key}
-		return doc.errorAt(at, &hinted{"extends takes one file or built-in scenario", "write extends: base.yaml"})
+		return doc.errorAt(at, &hintedError{"extends takes one file or built-in scenario", "write extends: base.yaml"})
 	}
 	name, src, err := readParent(e.Value.Text, chain)
 	if err != nil {
 		return doc.errorAt(e.Value, err)
 	}
 	p := parent{&document{name: name, text: yamldoc.Normalize(src)}, len(doc.lines())}
-	if err := p.read(); err != nil {
-		return p.yamlMistake(err)
+	if err := p.parseText(); err != nil {
+		return p.yamlError(err)
 	}
 	if p.root.Kind != yamldoc.Mapping {
 		return doc.errorAt(e.Value, fmt.Errorf("%s is not a scenario: it has no fields", name))
 	}
 	if n := len(doc.parents); n > 0 {
-		p.before = doc.parents[n-1].before + len(doc.parents[n-1].lines())
+		p.lineOffset = doc.parents[n-1].lineOffset + len(doc.parents[n-1].lines())
 	}
-	p.root.EachNode(func(n *yamldoc.Node) { n.Shift(p.before) })
+	p.root.EachNode(func(n *yamldoc.Node) { n.Shift(p.lineOffset) })
 	doc.parents = append(doc.parents, p)
 	if err := doc.inherit(p.root, append(chain, name)); err != nil {
 		return err
@@ -99,7 +99,7 @@ func (doc *document) inherit(root *yamldoc.Node, chain []string) *Error {
 
 // readParent reads the built-in scenario or the file that the last file of chain extends.
 func readParent(written string, chain []string) (name string, src []byte, err error) {
-	if name, err = expand(written); err != nil {
+	if name, err = expandVariables(written); err != nil {
 		return "", nil, err
 	}
 	short := strings.TrimPrefix(name, "builtin:")
@@ -116,9 +116,9 @@ func readParent(written string, chain []string) (name string, src []byte, err er
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return "", nil, &hinted{
+		return "", nil, &hintedError{
 			"no such file or built-in scenario: " + name,
-			cmp.Or(nearest.Hint(short, names()), "the path is relative to the directory of this file"),
+			cmp.Or(nearest.Hint(short, builtinNames()), "the path is relative to the directory of this file"),
 		}
 	case err != nil:
 		return "", nil, err
@@ -135,10 +135,10 @@ func readParent(written string, chain []string) (name string, src []byte, err er
 
 // unmergedPaths lists the mappings whose fields make sense only together. A child's mapping replaces its parent's as a
 // whole.
-var replaced = []string{"workload.mix", "target.ready", "target.leader", "vary"}
+var unmergedPaths = []string{"workload.mix", "target.ready", "target.leader", "vary"}
 
 // scriptPaths lists the commands whose text may use shell syntax, and the commands of the readiness and leader probes.
-var scripts = []string{
+var scriptPaths = []string{
 	"target.init", "target.setup", "target.setup.command",
 	"target.ready.command", "target.ready.shell", "target.leader.command", "target.leader.shell",
 }
@@ -147,15 +147,15 @@ var scripts = []string{
 // the value in base, and null removes it.
 func merge(base, child *yamldoc.Node, path string) *yamldoc.Node {
 	if child.Kind == yamldoc.Mapping || path == "workload.load" {
-		base = longForm(base, path)
-		child = longForm(child, path)
+		base = expandShorthand(base, path)
+		child = expandShorthand(child, path)
 	}
-	if base.Kind != yamldoc.Mapping || child.Kind != yamldoc.Mapping || slices.Contains(replaced, ungrouped(path)) {
+	if base.Kind != yamldoc.Mapping || child.Kind != yamldoc.Mapping || slices.Contains(unmergedPaths, stripGroup(path)) {
 		return child
 	}
 	out := *child
 	out.Keys = slices.DeleteFunc(slices.Clone(base.Keys), func(e yamldoc.Entry) bool {
-		return superseded(base, child, path, e.Key)
+		return isSuperseded(base, child, path, e.Key)
 	})
 	for i, e := range child.Keys {
 		at := slices.IndexFunc(out.Keys, func(o yamldoc.Entry) bool { return o.Key == e.Key })
@@ -166,7 +166,7 @@ func merge(base, child *yamldoc.Node, path string) *yamldoc.Node {
 		case at >= 0 && e.Value.Kind == yamldoc.Null:
 			out.Keys = slices.Delete(out.Keys, at, at+1)
 		case at >= 0:
-			e.Value = merge(out.Keys[at].Value, e.Value, join(path, e.Key))
+			e.Value = merge(out.Keys[at].Value, e.Value, joinPath(path, e.Key))
 			out.Keys[at] = e
 		}
 	}
@@ -175,7 +175,7 @@ func merge(base, child *yamldoc.Node, path string) *yamldoc.Node {
 
 // expandShorthand returns the mapping that a shorthand stands for, such as {profile: wan} for network: wan. It returns
 // any other node unchanged.
-func longForm(n *yamldoc.Node, path string) *yamldoc.Node {
+func expandShorthand(n *yamldoc.Node, path string) *yamldoc.Node {
 	value := *n
 	key := "profile"
 	switch {
@@ -190,10 +190,10 @@ func longForm(n *yamldoc.Node, path string) *yamldoc.Node {
 }
 
 // isSuperseded reports whether the field key of base must be dropped because it conflicts with another field of child.
-func superseded(base, child *yamldoc.Node, path, key string) bool {
+func isSuperseded(base, child *yamldoc.Node, path, key string) bool {
 	value := func(n *yamldoc.Node, key string) string {
 		if e := n.Entry(key); e != nil {
-			text, _ := expand(e.Value.Text) // substituteVariables reports the error later
+			text, _ := expandVariables(e.Value.Text) // substituteVariables reports the error later
 			return strings.ToLower(text)
 		}
 		return ""
@@ -206,7 +206,7 @@ func superseded(base, child *yamldoc.Node, path, key string) bool {
 		return key != "nodes" && key != "disk" && kind != "" && kind != cmp.Or(value(base, "kind"), target.Default)
 	case "workload.load":
 		return key == "closed" && value(child, "rate") != "" ||
-			key == "rate" && slices.Contains(booleans[0], value(child, "closed"))
+			key == "rate" && slices.Contains(boolSpellings[0], value(child, "closed"))
 	}
 	return false
 }
@@ -214,8 +214,8 @@ func superseded(base, child *yamldoc.Node, path, key string) bool {
 // origin returns the file that a line belongs to and the line's number in that file.
 func (doc *document) origin(line int) (*document, int) {
 	for _, p := range slices.Backward(doc.parents) {
-		if line > p.before {
-			return p.document, line - p.before
+		if line > p.lineOffset {
+			return p.document, line - p.lineOffset
 		}
 	}
 	return doc, line
@@ -224,35 +224,35 @@ func (doc *document) origin(line int) (*document, int) {
 // rebasePaths rewrites relative file paths, which are relative to the file that contains them. Paths of traces become
 // absolute, so that the flattened source works in any directory. Paths of an exec target become relative to doc's
 // directory, because only a relative argument is mounted into the nodes.
-func (doc *document) rebase() {
-	home, _ := filepath.Abs(filepath.Dir(doc.name))
+func (doc *document) rebasePaths() {
+	docDir, _ := filepath.Abs(filepath.Dir(doc.name))
 	eachScalar(doc.root, "", func(n *yamldoc.Node, path string) {
 		from, _ := doc.origin(n.At.Line)
 		dir, _ := filepath.Abs(filepath.Dir(from.name))
-		moved := func(file string) string {
-			if rel, err := filepath.Rel(home, filepath.Join(dir, file)); err == nil && !filepath.IsAbs(file) {
+		rebase := func(file string) string {
+			if rel, err := filepath.Rel(docDir, filepath.Join(dir, file)); err == nil && !filepath.IsAbs(file) {
 				return "./" + filepath.ToSlash(rel)
 			}
 			return file
 		}
-		whole := strings.TrimPrefix(path, "vary.")
-		path = ungrouped(whole)
+		fullPath := strings.TrimPrefix(path, "vary.")
+		path = stripGroup(fullPath)
 		switch file, ok := strings.CutPrefix(n.Text, "@"); {
 		case ok && strings.HasSuffix(path, ".trace") && !filepath.IsAbs(file):
 			n.Text = "@" + filepath.Join(dir, file)
-		case dir == home:
+		case dir == docDir:
 		case path == "target.image" || path == "target.rootfs" || path == "target.show":
-			n.Text = moved(n.Text)
+			n.Text = rebase(n.Text)
 		case path == "target.command" || path == "target.client":
-			rebaseCommand(n, doc.root.Find(whole), dir, moved)
-		case slices.Contains(scripts, path):
-			n.Text = program.ReplacePaths(n.Text, dir, moved)
+			rebaseCommand(n, doc.root.Find(fullPath), dir, rebase)
+		case slices.Contains(scriptPaths, path):
+			n.Text = program.ReplacePaths(n.Text, dir, rebase)
 		}
 	})
 }
 
 // rebaseCommand applies rebase to the file paths in n, which is either the whole command or one word of it.
-func rebaseCommand(n, command *yamldoc.Node, dir string, moved func(string) string) {
+func rebaseCommand(n, command *yamldoc.Node, dir string, rebase func(string) string) {
 	if n == command {
 		words, err := program.Split(n.Text)
 		if err != nil {
@@ -266,8 +266,8 @@ func rebaseCommand(n, command *yamldoc.Node, dir string, moved func(string) stri
 		return
 	}
 	isProgram := command != nil && len(command.Items) > 0 && command.Items[0] == n && strings.Contains(n.Text, "/")
-	_, missing := os.Stat(filepath.Join(dir, n.Text))
-	if isProgram || missing == nil && (strings.HasPrefix(n.Text, "./") || strings.HasPrefix(n.Text, "../")) {
-		n.Text = moved(n.Text)
+	_, statErr := os.Stat(filepath.Join(dir, n.Text))
+	if isProgram || statErr == nil && (strings.HasPrefix(n.Text, "./") || strings.HasPrefix(n.Text, "../")) {
+		n.Text = rebase(n.Text)
 	}
 }

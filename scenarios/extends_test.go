@@ -16,7 +16,7 @@ import (
 
 // chdirWithFiles changes to a temporary directory and writes files there. The arguments alternate between name and
 // content.
-func inDir(t *testing.T, files ...string) {
+func chdirWithFiles(t *testing.T, files ...string) {
 	t.Helper()
 	t.Chdir(t.TempDir())
 	for pair := range slices.Chunk(files, 2) {
@@ -28,54 +28,56 @@ func inDir(t *testing.T, files ...string) {
 }
 
 // editedSmallScenario returns smallScenario with the given pairs of old and new text replaced.
-func edited(pairs ...string) string { return strings.NewReplacer(pairs...).Replace(small) }
+func editedSmallScenario(pairs ...string) string {
+	return strings.NewReplacer(pairs...).Replace(smallScenario)
+}
 
 const smallFault = "{at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}}"
 
 // TestExtendsAliasesAndVariables checks that each file parses to the same scenario as its expanded equivalent, that the
 // schema accepts it, and that its stored source parses to the same scenario in another directory and environment.
-func TestComposedFiles(t *testing.T) {
-	schema := schema(t)
+func TestExtendsAliasesAndVariables(t *testing.T) {
+	schema := decodedSchema(t)
 	const exec = "{kind: exec, command: %s, port: 1, client: redis, env: {A: '${RATE}'}, show: [%s]}"
 	for _, tt := range []struct {
 		name, src, want string
 		set             []string
 	}{
-		{name: "scalar alias", src: edited("warmup: 1s", "warmup: &t 1s", "recovery: 1s", "recovery: *t"), want: small},
+		{name: "scalar alias", src: editedSmallScenario("warmup: 1s", "warmup: &t 1s", "recovery: 1s", "recovery: *t"), want: smallScenario},
 		{
 			name: "merge keys",
 			src: "x-d: &d {on: leader, op: fsync, add: 1ms}\nx-f: &f\n  at: 0s\n  for: 3s\n" +
-				edited(smallFault, "<<: [*f, {for: 9s}]\n      disk.delay: {<<: *d, add: 20ms}"),
-			want: small,
+				editedSmallScenario(smallFault, "<<: [*f, {for: 9s}]\n      disk.delay: {<<: *d, add: 20ms}"),
+			want: smallScenario,
 		},
 		{
-			name: "an override changes one copy", src: edited(smallFault, "&f "+smallFault+"\n    - *f"),
+			name: "an override changes one copy", src: editedSmallScenario(smallFault, "&f "+smallFault+"\n    - *f"),
 			set: []string{"timeline.faults[0].disk.delay.add=5ms", "network.delay=1ms"},
-			want: edited(smallFault, strings.Replace(smallFault, "20ms", "5ms", 1)+"\n    - "+smallFault) +
+			want: editedSmallScenario(smallFault, strings.Replace(smallFault, "20ms", "5ms", 1)+"\n    - "+smallFault) +
 				"network: {delay: 1ms}",
 		},
 		{
 			name: "variables",
-			src: edited("100/s", "${RATE}/s", "nodes: 3", "nodes: ${EMPTY:-3}", "2s", "${UNSET-2s}", "3x",
+			src: editedSmallScenario("100/s", "${RATE}/s", "nodes: 3", "nodes: ${EMPTY:-3}", "2s", "${UNSET-2s}", "3x",
 				"${UNSET:-3}x") + "description: $${RATE} ${ODD}",
-			want: edited("100/s", "7/s") + `description: "$${RATE} a: {b, $${RATE}"`,
+			want: editedSmallScenario("100/s", "7/s") + `description: "$${RATE} a: {b, $${RATE}"`,
 		},
-		{name: "extends", src: "extends: lib/small.yaml", want: small},
+		{name: "extends", src: "extends: lib/small.yaml", want: smallScenario},
 		{
 			name: "two levels", src: "extends: ${UNSET:-lib/middle.yaml}\nname: child\nexpect: null\ntimeline: " +
 				"{warmup: 5s}\nworkload: {load: closed}",
-			want: strings.Split(edited("small", "child", "warmup: 1s", "warmup: 5s", "{rate: 100/s}",
+			want: strings.Split(editedSmallScenario("small", "child", "warmup: 1s", "warmup: 5s", "{rate: 100/s}",
 				"closed\n  mix: {get: 100%}"), "expect")[0] + "network: wan",
 		},
 		{
 			name: "shorthands and the mix",
 			src:  "extends: lib/middle.yaml\nnetwork: {mtu: 9000}\nworkload: {mix: {put: 100%}}",
-			want: edited("{rate: 100/s}", "{rate: 100/s}\n  mix: {put: 100%}") +
+			want: editedSmallScenario("{rate: 100/s}", "{rate: 100/s}\n  mix: {put: 100%}") +
 				"network: {profile: wan, mtu: 9000}\ndescription: d",
 		},
 		{
 			name: "a parent's paths", src: "extends: lib/exec.yaml",
-			want: edited("{kind: kvserver, nodes: 3}",
+			want: editedSmallScenario("{kind: kvserver, nodes: 3}",
 				fmt.Sprintf(exec, "./lib/store ./lib/d.txt ./none", "./lib/d.txt"),
 				"disk.delay: {on: leader, op: fsync, add: 20ms}",
 				`net.delay: {from: n1, trace: "5ms, 7ms", trace_name: d.txt}`),
@@ -83,14 +85,14 @@ func TestComposedFiles(t *testing.T) {
 		{
 			name: "another kind of target",
 			src:  "extends: lib/exec.yaml\ntarget: {kind: kvserver}\ntimeline: {faults: [" + smallFault + "]}",
-			want: small,
+			want: smallScenario,
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Setenv("RATE", "7")
 			t.Setenv("EMPTY", "")
 			t.Setenv("ODD", "a: {b, ${RATE}")
-			inDir(t, "x.yaml", tt.src, "lib/small.yaml", small, "lib/d.txt", "5ms\n7ms\n",
+			chdirWithFiles(t, "x.yaml", tt.src, "lib/small.yaml", smallScenario, "lib/d.txt", "5ms\n7ms\n",
 				"lib/middle.yaml", "extends: small.yaml\ndescription: d\nnetwork: wan\nworkload: {mix: {get: 100%}}",
 				"lib/exec.yaml", "extends: small.yaml\ntarget: "+fmt.Sprintf(exec, "./store ./d.txt ./none", "d.txt")+
 					"\ntimeline: {faults: [{at: 0s, for: 3s, net.delay: {from: n1, trace: '@d.txt'}}]}")
@@ -105,19 +107,19 @@ func TestComposedFiles(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if diff := cmp.Diff(meaning(want), meaning(got)); diff != "" {
+				if diff := cmp.Diff(withoutPositions(want), withoutPositions(got)); diff != "" {
 					t.Errorf("%s\n%s", text, diff)
 				}
 			}
 			n, _ := yamldoc.Parse(tt.src)
-			if why := invalid(schema, schema, n, ""); why != "" {
+			if why := schemaViolation(schema, schema, n, ""); why != "" {
 				t.Errorf("the schema refuses it: %s", why)
 			}
 		})
 	}
 }
 
-func TestErrorsInComposedFiles(t *testing.T) {
+func TestErrorPositionsWithExtendsAliasesAndVariables(t *testing.T) {
 	bomb := "x-0: &a0 [x, x, x, x]\n"
 	for i := range 12 {
 		bomb += fmt.Sprintf("x-%d: &a%[1]d [*a%d, *a%[2]d, *a%[2]d, *a%[2]d]\n", i+1, i)
@@ -138,21 +140,21 @@ func TestErrorsInComposedFiles(t *testing.T) {
 		},
 		{"extends: lib", "x.yaml:1:10  lib is not a regular file"},
 		{"extends: [a, b]", "x.yaml:1:1  extends takes one"},
-		{edited("100/s", "${UNSET}"), "x.yaml:6:16  the environment variable UNSET is not set"},
+		{editedSmallScenario("100/s", "${UNSET}"), "x.yaml:6:16  the environment variable UNSET is not set"},
 		{
-			edited("2s", "${UNSET:?the baseline}"),
+			editedSmallScenario("2s", "${UNSET:?the baseline}"),
 			"x.yaml:9:13  the environment variable UNSET is not set — the baseline",
 		},
-		{edited("2s", "${1}"), "x.yaml:9:13  invalid variable reference"},
-		{edited("nodes: 3", "nodes: ${UNSET:-3}, disk: x"), "x.yaml:3:52  "},
-		{edited("recovery: 1s", "recovery: *t"), `x.yaml:12:13  unknown anchor "t"`},
-		{"x-a: &a [*a]\n" + small, `x.yaml:1:10  unknown anchor "a"`},
-		{"x-a: &a soon\n" + edited("recovery: 1s", "recovery: *a"), `x.yaml:13:13  "soon" is not a duration`},
-		{"x-a: &a {count: many}\n" + edited("{count: 10}", "*a"), `x.yaml:1:17  "many" is not a count`},
-		{"x-a: &a 1\n" + edited("{count: 10}", "{<<: *a}"), "x.yaml:6:14  << merges mappings"},
-		{bomb + small, "aliases expand to more than"},
+		{editedSmallScenario("2s", "${1}"), "x.yaml:9:13  invalid variable reference"},
+		{editedSmallScenario("nodes: 3", "nodes: ${UNSET:-3}, disk: x"), "x.yaml:3:52  "},
+		{editedSmallScenario("recovery: 1s", "recovery: *t"), `x.yaml:12:13  unknown anchor "t"`},
+		{"x-a: &a [*a]\n" + smallScenario, `x.yaml:1:10  unknown anchor "a"`},
+		{"x-a: &a soon\n" + editedSmallScenario("recovery: 1s", "recovery: *a"), `x.yaml:13:13  "soon" is not a duration`},
+		{"x-a: &a {count: many}\n" + editedSmallScenario("{count: 10}", "*a"), `x.yaml:1:17  "many" is not a count`},
+		{"x-a: &a 1\n" + editedSmallScenario("{count: 10}", "{<<: *a}"), "x.yaml:6:14  << merges mappings"},
+		{bomb + smallScenario, "aliases expand to more than"},
 	} {
-		inDir(t, "x.yaml", tt[0], "lib/small.yaml", small, "lib/back.yaml", "extends: ../x.yaml", "lib/broken.yaml",
+		chdirWithFiles(t, "x.yaml", tt[0], "lib/small.yaml", smallScenario, "lib/back.yaml", "extends: ../x.yaml", "lib/broken.yaml",
 			"a: 1\nb: 'x",
 			"lib/wrong.yaml", "extends: small.yaml\nname: wrong\ntimeline: {baseline: 4}")
 		if _, _, err := Load("x.yaml", nil); err == nil || !strings.Contains(filepath.ToSlash(err.Error()), tt[1]) {
@@ -168,9 +170,9 @@ func TestInheritedEntriesHaveTheLineOfExtends(t *testing.T) {
 	}
 }
 
-func TestVariablesLeaveTextOfTheTargetAlone(t *testing.T) {
+func TestVariablesAreNotExpandedInTargetText(t *testing.T) {
 	t.Setenv("X", "1")
-	src := edited("{kind: kvserver, nodes: 3}", "{kind: redis, config: {conf: 'a ${X} $${Y'}}", "on: leader",
+	src := editedSmallScenario("{kind: kvserver, nodes: 3}", "{kind: redis, config: {conf: 'a ${X} $${Y'}}", "on: leader",
 		"on: 'leader of key ${X}'")
 	s, stored, err := parse([]byte(src), "x.yaml", nil)
 	if err != nil || s.Target.Config["conf"] != "a ${X} $${Y" || s.Timeline.Faults[0].On != "leader of key ${X}" ||
@@ -179,10 +181,10 @@ func TestVariablesLeaveTextOfTheTargetAlone(t *testing.T) {
 	}
 }
 
-func TestASweepThatExtendsAScenario(t *testing.T) {
+func TestSweepCanExtendAScenario(t *testing.T) {
 	const vary = "vary:\n  workload.value: [1k, '${UNSET:-2Ki}']\n  timeline.faults[0].disk.delay.on: [Leader, [n1, " +
 		"n2]]\nstanding: TRUE\nrepeats: 2-4\n"
-	inDir(t, "small.yaml", small, "sweep.yaml", "extends: small.yaml\n"+vary, "wrong.yaml",
+	chdirWithFiles(t, "small.yaml", smallScenario, "sweep.yaml", "extends: small.yaml\n"+vary, "wrong.yaml",
 		"extends: small.yaml\nvary: {seed: [1, x]}")
 	first, err := LoadSweep("sweep.yaml", []string{"seed=5"})
 	if err != nil {
@@ -191,7 +193,7 @@ func TestASweepThatExtendsAScenario(t *testing.T) {
 	if _, err := LoadSweep("wrong.yaml", nil); err == nil || !strings.HasPrefix(err.Error(), "wrong.yaml:2:18  ") {
 		t.Errorf("LoadSweep = %v", err)
 	}
-	inDir(t, "stored.yaml", string(first.Source))
+	chdirWithFiles(t, "stored.yaml", string(first.Source))
 	again, err := LoadSweep("stored.yaml", []string{"seed=5"})
 	if err != nil || again.Hash != first.Hash {
 		t.Fatalf("the stored sweep: %v\n%s", err, first.Source)
@@ -207,19 +209,19 @@ func TestASweepThatExtendsAScenario(t *testing.T) {
 			t.Errorf("Scenario = %+v, %v", sc, err)
 		}
 	}
-	s := schema(t)
+	s := decodedSchema(t)
 	for src, valid := range map[string]bool{
-		small + vary: true, small + "repeats: 3": false,
-		small + vary + "search: maybe": false,
+		smallScenario + vary: true, smallScenario + "repeats: 3": false,
+		smallScenario + vary + "search: maybe": false,
 	} {
-		if n, _ := yamldoc.Parse(src); (invalid(s, s, n, "") == "") != valid {
-			t.Errorf("the schema says %q of\n%s", invalid(s, s, n, ""), src)
+		if n, _ := yamldoc.Parse(src); (schemaViolation(s, s, n, "") == "") != valid {
+			t.Errorf("the schema says %q of\n%s", schemaViolation(s, s, n, ""), src)
 		}
 	}
 }
 
-func TestAClusterNeedsNoTimeline(t *testing.T) {
-	inDir(t, "x.yaml", "target: {nodes: 5}")
+func TestLoadClusterNeedsNoTimeline(t *testing.T) {
+	chdirWithFiles(t, "x.yaml", "target: {nodes: 5}")
 	if _, _, err := Load("x.yaml", nil); err == nil {
 		t.Error("Load accepts a file without a timeline")
 	}
@@ -239,20 +241,20 @@ func TestAClusterNeedsNoTimeline(t *testing.T) {
 func FuzzFlatten(f *testing.F) {
 	f.Add("extends: quickstart\nname: x\ntimeline: {baseline: ${UNSET:-1min}}\ndescription: \"$${a} " +
 		"\\t\\\"\"\ntags: [null1, 'no']")
-	f.Add("x-d: &d {on: [n1, n2], add: .5s}\n" + edited("{on: leader, op: fsync, add: 20ms}", "{<<: *d}"))
+	f.Add("x-d: &d {on: [n1, n2], add: .5s}\n" + editedSmallScenario("{on: leader, op: fsync, add: 20ms}", "{<<: *d}"))
 	f.Add("extends: steady\ntarget: {kind: exec, command: 'a ${B} -c', port: 1, client: redis, files: {'run/a " +
 		"b': \"x\\ny\"}}")
 	f.Fuzz(func(t *testing.T, src string) {
-		doc, errs := open([]byte(src), "x.yaml")
+		doc, errs := openDocument([]byte(src), "x.yaml")
 		if errs == nil {
-			doc.composed, doc.external = true, true
+			doc.treeDiffers, doc.hasExternalInput = true, true
 			s, flat, err := doc.load(nil, nil)
 			if errs, _ = err.(Errors); err == nil {
 				again, err := Parse(flat, "x.yaml")
 				if err != nil {
 					t.Fatalf("%v\n%s", err, flat)
 				}
-				if diff := cmp.Diff(meaning(s), meaning(again)); diff != "" {
+				if diff := cmp.Diff(withoutPositions(s), withoutPositions(again)); diff != "" {
 					t.Fatalf("%s\n%s", flat, diff)
 				}
 			}

@@ -16,33 +16,33 @@ import (
 )
 
 // placeholderFaultLength is the length with which a command-line fault is validated if it has no "for" argument.
-const handFault = time.Hour
+const placeholderFaultLength = time.Hour
 
 // ParseFault parses a fault from command-line arguments such as "on=leader", "add=20ms", "for=30s" and
 // "profile.flap=2s". It validates them as a scenario would for a cluster with the given nodes, shards and cache.
 // Without "for", End equals Start: the fault lasts until it is removed, or ends by itself if its kind is instant.
-func ParseFault(kind string, words []string, nodes, shards int, cache bool) (plan.Fault, error) {
+func ParseFault(kind string, args []string, nodes, shards int, cache bool) (plan.Fault, error) {
 	t := plan.Target{Kind: target.Default, Nodes: nodes, Config: map[string]string{"shards": strconv.Itoa(shards)}}
 	if cache {
 		t.Downstream = map[string]string{}
 	}
-	return ParseFaultFor(kind, words, t)
+	return ParseFaultFor(kind, args, t)
 }
 
 // ParseFaultFor is like [ParseFault], but validates the fault against the target of a running cluster, including its
 // groups and the faults that it supports.
-func ParseFaultFor(kind string, words []string, t plan.Target) (plan.Fault, error) {
+func ParseFaultFor(kind string, args []string, t plan.Target) (plan.Fault, error) {
 	kind = strings.ToLower(kind)
 	if _, ok := plan.KindNamed(kind); !ok {
 		err := fmt.Errorf("unknown fault %q", kind)
-		if hint := nearest.Hint(kind, kindNames()); hint != "" {
+		if hint := nearest.Hint(kind, faultKindNames()); hint != "" {
 			err = fmt.Errorf("%w — %s", err, hint)
 		}
 		return plan.Fault{}, err
 	}
 	length := ""
 	var body, profile []string
-	for _, w := range words {
+	for _, w := range args {
 		name, value, ok := strings.Cut(w, "=")
 		if !ok || name == "" || value == "" {
 			return plan.Fault{}, fmt.Errorf("fault %s: %q is not NAME=VALUE, such as on=leader or add=20ms", kind, w)
@@ -63,17 +63,17 @@ func ParseFaultFor(kind string, words []string, t plan.Target) (plan.Fault, erro
 			return plan.Fault{}, fmt.Errorf("fault %s: set a profile by its fields, such as profile.flap=2s", kind)
 		}
 		if field, ok := strings.CutPrefix(name, "profile."); ok {
-			profile = append(profile, fmt.Sprintf("%s: %s", field, quoted(value)))
+			profile = append(profile, fmt.Sprintf("%s: %s", field, quoteScalar(value)))
 			continue
 		}
-		body = append(body, fmt.Sprintf("%s: %s", name, quoted(value)))
+		body = append(body, fmt.Sprintf("%s: %s", name, quoteScalar(value)))
 	}
 	given := length
-	if given == "" && needsLength(kind, words) {
-		given = handFault.String()
+	if given == "" && needsLength(kind, args) {
+		given = placeholderFaultLength.String()
 	}
 	if given != "" {
-		given = "for: " + quoted(given) + ", "
+		given = "for: " + quoteScalar(given) + ", "
 	}
 	if profile != nil {
 		given += "profile: {" + strings.Join(profile, ", ") + "}, "
@@ -82,7 +82,7 @@ func ParseFaultFor(kind string, words []string, t plan.Target) (plan.Fault, erro
 		"timeline: {baseline: 1s, faults: [{at: 0s, %s%s: {%s}}]}\n", given, kind, strings.Join(body, ", "))
 	s, err := parseTimeline(src, t)
 	if err != nil {
-		return plan.Fault{}, byHand(kind, err)
+		return plan.Fault{}, commandLineError(kind, err)
 	}
 	f := s.Timeline.Faults[0].resolve(0, t.ShardSlots())
 	f.Line = 0
@@ -94,23 +94,23 @@ func ParseFaultFor(kind string, words []string, t plan.Target) (plan.Fault, erro
 
 // parseTimeline parses a scenario without a target, and validates its timeline for t.
 func parseTimeline(src string, t plan.Target) (*Scenario, error) {
-	doc, errs := open([]byte(src), "fault")
+	doc, errs := openDocument([]byte(src), "fault")
 	if errs != nil {
 		return nil, errs
 	}
-	d := &decoder{marks: map[string]mark{}}
-	s, errs := d.timeline(doc.root, t)
+	d := &decoder{spans: map[string]sourceSpan{}}
+	s, errs := d.decodeTimeline(doc.root, t)
 	if errs == nil {
 		return s, nil
 	}
-	return nil, verifyHints(doc.root, errs, d.offers, func(root *yamldoc.Node) Errors {
-		_, errs := (&decoder{marks: map[string]mark{}}).timeline(root, t)
+	return nil, verifyHints(doc.root, errs, d.corrections, func(root *yamldoc.Node) Errors {
+		_, errs := (&decoder{spans: map[string]sourceSpan{}}).decodeTimeline(root, t)
 		return errs
 	})
 }
 
 // decodeTimeline decodes root and returns the errors of decoding it and of validating its timeline for the target t.
-func (d *decoder) timeline(root *yamldoc.Node, t plan.Target) (*Scenario, Errors) {
+func (d *decoder) decodeTimeline(root *yamldoc.Node, t plan.Target) (*Scenario, Errors) {
 	s := &Scenario{ClusterOnly: true}
 	d.decode(root, scenarioSpec(s), "")
 	s.Target = Target{
@@ -119,7 +119,7 @@ func (d *decoder) timeline(root *yamldoc.Node, t plan.Target) (*Scenario, Errors
 	}
 	full := s.withDefaults()
 	for _, p := range full.problems() {
-		if strings.HasPrefix(p.path, "timeline") && !d.bad(p.path) && !slices.ContainsFunc(p.needs, d.bad) {
+		if strings.HasPrefix(p.path, "timeline") && !d.decodeFailed(p.path) && !slices.ContainsFunc(p.dependsOn, d.decodeFailed) {
 			d.errs = append(d.errs, &Error{Path: p.path, Msg: p.msg, Hint: p.hint})
 		}
 	}
@@ -127,23 +127,23 @@ func (d *decoder) timeline(root *yamldoc.Node, t plan.Target) (*Scenario, Errors
 }
 
 // needsLength reports whether a scenario file would require a "for" field for this fault.
-func needsLength(kind string, words []string) bool {
+func needsLength(kind string, args []string) bool {
 	k, ok := plan.KindNamed(kind)
 	if !ok || !k.Instant {
 		return true
 	}
-	for _, w := range words {
+	for _, w := range args {
 		if strings.HasPrefix(w, "every=") || strings.HasPrefix(w, "idle=") {
 			return true
 		}
 	}
-	_, restarts := param(k, "restart")
-	return restarts && !strings.Contains(strings.Join(words, " "), "restart=")
+	_, restarts := findParam(k, "restart")
+	return restarts && !strings.Contains(strings.Join(args, " "), "restart=")
 }
 
 // quoteScalar returns v as a single YAML scalar. It leaves plain words unquoted, so that numbers and booleans keep
 // their type.
-func quoted(v string) string {
+func quoteScalar(v string) string {
 	if strings.ContainsAny(v, ",:|{}[]#&*!%@`'\"\\\n\t ") {
 		return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\t", `\t`).Replace(v) + `"`
 	}
@@ -152,7 +152,7 @@ func quoted(v string) string {
 
 // commandLineError rewrites the errors of a command-line fault. It drops their positions, which refer to a generated
 // file, and converts YAML syntax in the messages to argument syntax.
-func byHand(kind string, err error) error {
+func commandLineError(kind string, err error) error {
 	list, ok := errors.AsType[Errors](err)
 	if !ok {
 		return fmt.Errorf("fault %s: %w", kind, err)
@@ -163,7 +163,7 @@ func byHand(kind string, err error) error {
 		if e.Hint != "" {
 			msg += " — " + e.Hint
 		}
-		out = append(out, fmt.Errorf("fault %s: %s", kind, asTyped(kind, msg)))
+		out = append(out, fmt.Errorf("fault %s: %s", kind, toArgSyntax(kind, msg)))
 	}
 	return errors.Join(out...)
 }
@@ -176,7 +176,7 @@ var (
 
 // toArgSyntax rewrites the YAML fields in a message as command-line arguments. For example, "length: 20ms" becomes
 // "length=20ms".
-func asTyped(kind, msg string) string {
+func toArgSyntax(kind, msg string) string {
 	known := []string{"on", "from", "to", "split", "plane", "for", "every", "follow", "provider"}
 	if k, ok := plan.KindNamed(kind); ok {
 		for _, p := range k.Params {
@@ -197,8 +197,8 @@ func asTyped(kind, msg string) string {
 		}
 		value = strings.TrimPrefix(value, " ")
 		// the next word is a conjunction and not a value, as in "from: and to:"
-		if and := strings.TrimPrefix(whole, name+": "); and == "and" || and == "or" {
-			return name + "= " + and
+		if word := strings.TrimPrefix(whole, name+": "); word == "and" || word == "or" {
+			return name + "= " + word
 		}
 		if strings.Contains(value, " ") && value[0] != '"' {
 			value = `"` + value + `"`

@@ -67,7 +67,7 @@ func TestParseFault(t *testing.T) {
 }
 
 // TestParseFaultErrorsUseArgumentSyntax checks that no error for a command-line fault shows a field in YAML syntax.
-func TestMessagesAreAsTyped(t *testing.T) {
+func TestParseFaultErrorsUseArgumentSyntax(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}

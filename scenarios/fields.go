@@ -21,23 +21,23 @@ const Version = 1
 
 // Upper limits for the values in a scenario.
 const (
-	maxNodes   = 25
-	maxFaults  = 300
-	maxFixes   = 20
-	maxExpect  = 200
-	maxTags    = 50
-	maxClients = 10_000
-	maxRetries = 10
-	maxKeys    = 1_000_000
-	maxValue   = 1 << 20
-	maxRate    = 1_000_000
-	longestRun = 24 * time.Hour
+	maxNodes        = 25
+	maxFaults       = 300
+	maxFixes        = 20
+	maxExpectations = 200
+	maxTags         = 50
+	maxClients      = 10_000
+	maxRetries      = 10
+	maxKeys         = 1_000_000
+	maxValueBytes   = 1 << 20
+	maxRate         = 1_000_000
+	maxRunLength    = 24 * time.Hour
 )
 
 // textSpec returns the spec of a non-empty string that is stored unchanged in v. If words is not empty, it lists the
 // allowed values.
-func text(doc, example string, v *string, words ...string) *spec {
-	return &spec{doc: doc, leaf: &leaf{example: example, words: words, set: func(s string) error {
+func textSpec(doc, example string, v *string, words ...string) *spec {
+	return &spec{doc: doc, leaf: &leaf{example: example, enum: words, set: func(s string) error {
 		if s == "" {
 			return errors.New("the value is empty")
 		}
@@ -47,13 +47,13 @@ func text(doc, example string, v *string, words ...string) *spec {
 }
 
 // lowerCased makes the scalar spec sp convert its value to lower case, and returns sp.
-func lowered(sp *spec) *spec {
-	sp.leaf.respell = strings.ToLower
+func lowerCased(sp *spec) *spec {
+	sp.leaf.normalize = strings.ToLower
 	return sp
 }
 
 // parsedSpec returns the spec of a scalar that is converted by parse and stored in v.
-func parsed[T any](doc, example, pattern string, v *T, parse func(string) (T, error)) *spec {
+func parsedSpec[T any](doc, example, pattern string, v *T, parse func(string) (T, error)) *spec {
 	return &spec{doc: doc, leaf: &leaf{example: example, pattern: pattern, set: func(s string) error {
 		got, err := parse(s)
 		if err == nil {
@@ -63,20 +63,20 @@ func parsed[T any](doc, example, pattern string, v *T, parse func(string) (T, er
 	}}}
 }
 
-func size(doc, example string, v *int64, parse func(string) (int64, error)) *spec {
-	sp := parsed(doc, example, sizePattern, v, parse)
-	sp.leaf.respell = quantity.AsSize
+func sizeSpec(doc, example string, v *int64, parse func(string) (int64, error)) *spec {
+	sp := parsedSpec(doc, example, sizePattern, v, parse)
+	sp.leaf.normalize = quantity.AsSize
 	return sp
 }
 
-func duration(doc, example string, v *time.Duration) *spec {
-	return parsed(doc, example, durationPattern, v, quantity.ParseDuration)
+func durationSpec(doc, example string, v *time.Duration) *spec {
+	return parsedSpec(doc, example, durationPattern, v, quantity.ParseDuration)
 }
 
 // intSpec returns the spec of an integer in the range [lo, hi]. format prints the value in the range error, as in "%d
 // nodes".
-func integer(doc, example, format string, least, most int64, set func(int)) *spec {
-	l := &leaf{example: example, integer: true, pattern: countPattern, least: least, most: most}
+func intSpec(doc, example, format string, lo, hi int64, set func(int)) *spec {
+	l := &leaf{example: example, isNumber: true, pattern: countPattern, minValue: lo, maxValue: hi}
 	l.set = func(s string) error {
 		v, err := strconv.ParseInt(s, 10, 64)
 		if err != nil {
@@ -85,8 +85,8 @@ func integer(doc, example, format string, least, most int64, set func(int)) *spe
 		switch {
 		case err != nil:
 			return fmt.Errorf("%q is not an integer, such as %s", s, example)
-		case v < least || v > most:
-			return fmt.Errorf("%s is out of range (%d to %d)", fmt.Sprintf(format, v), least, most)
+		case v < lo || v > hi:
+			return fmt.Errorf("%s is out of range (%d to %d)", fmt.Sprintf(format, v), lo, hi)
 		}
 		set(int(v))
 		return nil
@@ -97,32 +97,32 @@ func integer(doc, example, format string, least, most int64, set func(int)) *spe
 // scenarioSpec returns the spec of a whole scenario file. Decoding a file with it fills s.
 func scenarioSpec(s *Scenario) *spec {
 	return &spec{
-		doc: "A brownout scenario: which faults to inject, when, and what must hold.", absent: sweepFields(),
-		begin: s.Workload.presetKind,
+		doc: "A brownout scenario: which faults to inject, when, and what must hold.", rejectedKeys: sweepFieldErrors(),
+		beforeDecode: s.Workload.presetKind,
 		fields: []field{
 			{"version", true, versionSpec()},
-			{"name", true, text("scenario name, used in run directories and reports", "slow-leader-disk", &s.Name)},
+			{"name", true, textSpec("scenario name, used in run directories and reports", "slow-leader-disk", &s.Name)},
 			{"extends", false, &spec{doc: "parent scenario: a built-in name, or a path from this file", leaf: &leaf{
 				// only an override gets here, because openDocument removes the file's extends field
 				example: "quickstart", set: func(string) error {
-					return &hinted{"extends cannot be overridden", "write extends: ${BASE:-base.yaml} in the file"}
+					return &hintedError{"extends cannot be overridden", "write extends: ${BASE:-base.yaml} in the file"}
 				},
 			}}},
-			{"description", false, text("what the scenario tests, shown in reports", "A slow disk", &s.Description)},
+			{"description", false, textSpec("what the scenario tests, shown in reports", "A slow disk", &s.Description)},
 			{"tags", false, tagsSpec(&s.Tags)},
-			{"secrets", false, oneOrMore("further names of variables, flags and settings whose values are masked",
+			{"secrets", false, oneOrMoreSpec("further names of variables, flags and settings whose values are masked",
 				"LICENSE", func() *[]string { return &s.Secrets })},
 			{"target", false, targetSpec(&s.Target)},
 			{"network", false, networkSpec(&s.Network)},
 			{"workload", false, workloadSpec(&s.Workload)},
 			{"timeline", true, timelineSpec(&s.Timeline, &s.Workload)},
 			{"expect", false, &spec{
-				doc:  "assertions about the run; linearizability and durability are always checked",
-				most: maxExpect, item: func(int) *spec {
+				doc:      "assertions about the run; linearizability and durability are always checked",
+				maxItems: maxExpectations, item: func(int) *spec {
 					s.Expect = append(s.Expect, Expectation{})
 					e := &s.Expect[len(s.Expect)-1]
-					sp := text("an expectation", "p99(put) during disk.delay < 3x baseline", &e.Text)
-					sp.begin = func(n *yamldoc.Node) {
+					sp := textSpec("an expectation", "p99(put) during disk.delay < 3x baseline", &e.Text)
+					sp.beforeDecode = func(n *yamldoc.Node) {
 						e.Line = n.At.Line
 						e.Col = n.At.Col
 					}
@@ -132,7 +132,7 @@ func scenarioSpec(s *Scenario) *spec {
 			{"checks", false, checksSpec(&s.Checks)},
 			{"seed", false, &spec{
 				doc: "random seed (default 0)",
-				leaf: &leaf{example: "42", integer: true, most: 1<<63 - 1, set: func(t string) error {
+				leaf: &leaf{example: "42", isNumber: true, maxValue: 1<<63 - 1, set: func(t string) error {
 					v, err := strconv.ParseUint(strings.ReplaceAll(t, "_", ""), 10, 64)
 					if err != nil {
 						return fmt.Errorf("%q is not an integer from 0 to 18446744073709551615", t)
@@ -156,12 +156,12 @@ func tagsSpec(tags *[]string) *spec {
 		return nil
 	}}
 	item := func(int) *spec { return &spec{doc: "a label", leaf: tag} }
-	return &spec{doc: "labels of the scenario, shown in reports", leaf: tag, item: item, most: maxTags}
+	return &spec{doc: "labels of the scenario, shown in reports", leaf: tag, item: item, maxItems: maxTags}
 }
 
 func versionSpec() *spec {
 	return &spec{doc: "version of the scenario format", leaf: &leaf{
-		example: strconv.Itoa(Version), integer: true, least: Version, most: Version, set: func(t string) error {
+		example: strconv.Itoa(Version), isNumber: true, minValue: Version, maxValue: Version, set: func(t string) error {
 			if v, err := strconv.Atoi(t); err != nil || v != Version {
 				return fmt.Errorf("unsupported version %s; this brownout reads version %d", t, Version)
 			}
@@ -173,7 +173,7 @@ func versionSpec() *spec {
 func workloadSpec(w *Workload) *spec {
 	l := &w.Load
 	load := &spec{doc: "offered load: open loop (a rate with Poisson arrivals) or closed loop", fields: []field{
-		{"rate", false, parsed("operations per second, or a share of the calibrated maximum (default 500/s)", "2000/s",
+		{"rate", false, parsedSpec("operations per second, or a share of the calibrated maximum (default 500/s)", "2000/s",
 			ratePattern, new(quantity.Rate), func(t string) (quantity.Rate, error) {
 				r, err := quantity.ParseRate(t)
 				l.Rate = r.PerS
@@ -183,20 +183,20 @@ func workloadSpec(w *Workload) *spec {
 				}
 				return r, err
 			})},
-		{"clients", false, integer("number of client connections; the concurrency of a closed loop "+
+		{"clients", false, intSpec("number of client connections; the concurrency of a closed loop "+
 			"(default 16, and an open loop adds more as it needs them)", "16",
 			"%d clients", 1, maxClients, func(v int) { l.Clients = v })},
-		{"closed", false, yesNo("closed loop: each client waits for a response before its next request",
+		{"closed", false, boolSpec("closed loop: each client waits for a response before its next request",
 			func(v bool) { l.Closed = v })},
-		{"jitter", false, parsed("random variation of each retry's backoff, up or down (default 0%)", "20%",
+		{"jitter", false, parsedSpec("random variation of each retry's backoff, up or down (default 0%)", "20%",
 			percentPattern, &l.Jitter, quantity.ParsePercent)},
-		{"retry_budget", false, parsed("retries that all clients together may send, as a share of the operations "+
+		{"retry_budget", false, parsedSpec("retries that all clients together may send, as a share of the operations "+
 			"(default: no limit)", "10%", percentPattern, &l.RetryBudget, parseRetryBudget)},
 	}}
-	load.leaf = &leaf{example: "closed", words: []string{"closed"}, set: func(string) error { l.Closed = true; return nil }}
+	load.leaf = &leaf{example: "closed", enum: []string{"closed"}, set: func(string) error { l.Closed = true; return nil }}
 
 	const changes = "a load that changes belongs in the timeline: write timeline.load: "
-	load.absent = map[string]string{
+	load.rejectedKeys = map[string]string{
 		"profile": changes + "[{at: 0s, for: 10s, rate: 10x, profile: {ramp: 5s}}]",
 		"ramp":    changes + "[{at: 0s, for: 10s, rate: 10x, profile: {ramp: 5s}}]",
 		"burst":   changes + "[{at: 0s, for: 3s, rate: 10x}]",
@@ -209,24 +209,24 @@ func workloadSpec(w *Workload) *spec {
 		"retry_budget": "write workload.load.retry_budget",
 		"preload":      "write workload.keys.preload",
 	}
-	return &spec{doc: "client workload", absent: elsewhere, fields: append([]field{
-		{"kind", false, text("workload type (default "+catalog.Default+")", catalog.Default, &w.Kind,
+	return &spec{doc: "client workload", rejectedKeys: elsewhere, fields: append([]field{
+		{"kind", false, textSpec("workload type (default "+catalog.Default+")", catalog.Default, &w.Kind,
 			catalog.Names()...)},
 		{"keys", false, &spec{doc: "key space", fields: []field{
 			{"count", false, countSpec("number of keys (default 100)", "1000", &w.Keys.Count)},
 			{"dist", false, distSpec(&w.Keys)},
 			{"hot", false, hotSpec(&w.Keys)},
-			{"preload", false, yesNo("write every key once before the warm-up", func(v bool) { w.Keys.Preload = v })},
+			{"preload", false, boolSpec("write every key once before the warm-up", func(v bool) { w.Keys.Preload = v })},
 		}}},
 		{"value", false, valueSpec("size of a written value (default 256B)", &w.Value)},
-		{"compression", false, parsed("compression ratio of values (default 1x: random characters)", "3x",
+		{"compression", false, parsedSpec("compression ratio of values (default 1x: random characters)", "3x",
 			ratioPattern, &w.Compression, parseCompression)},
 		{"mix", false, mix},
 		{"load", false, load},
-		{"endpoints", false, lowered(text(
+		{"endpoints", false, lowerCased(textSpec(
 			"request routing: leader (default), any, round_robin, nearest, a node, a group, or client",
 			"leader", &w.Endpoints))},
-		{"timeout", false, parsed("timeout per operation (default 1s)", "1s", durationPattern, &w.Timeout,
+		{"timeout", false, parsedSpec("timeout per operation (default 1s)", "1s", durationPattern, &w.Timeout,
 			func(t string) (time.Duration, error) {
 				v, err := quantity.ParseDuration(t)
 				if err == nil && v == 0 {
@@ -234,18 +234,18 @@ func workloadSpec(w *Workload) *spec {
 				}
 				return v, err
 			})},
-		{"retries", false, integer("retries after a failure or timeout, each recorded as a new operation (default 0)",
+		{"retries", false, intSpec("retries after a failure or timeout, each recorded as a new operation (default 0)",
 			"3",
 			"%d retries", 0, maxRetries, func(v int) { w.Retries = v })},
-		{"backoff", false, parsed("delay before the first retry; doubles with each retry (default 20ms)", "20ms",
+		{"backoff", false, parsedSpec("delay before the first retry; doubles with each retry (default 20ms)", "20ms",
 			durationPattern, &w.Backoff, quantity.ParseDuration)},
 		{"keepalive", false, keepaliveSpec(&w.Keepalive)},
-	}, slices.Concat(kindFields(w), httpFields(w), toolFields(w))...)}
+	}, slices.Concat(workloadKindFields(w), httpFields(w), toolFields(w))...)}
 }
 
 func mixSpec(doc string, mix *[]plan.Share, w *Workload) *spec {
 	share := func(k string) *spec {
-		return parsed("share of "+k, "50%", percentPattern, new(float64), func(t string) (float64, error) {
+		return parsedSpec("share of "+k, "50%", percentPattern, new(float64), func(t string) (float64, error) {
 			p, err := quantity.ParsePercent(t)
 			if e, ok := errors.AsType[*quantity.UnitError](err); ok && strings.Contains(e.Number, ".") {
 				e.Choices = e.Choices[:1] // in a mix, 0.5 can only mean 50%
@@ -256,24 +256,24 @@ func mixSpec(doc string, mix *[]plan.Share, w *Workload) *spec {
 			return p, err
 		})
 	}
-	sp := &spec{anyCase: true, doc: doc, or: []*spec{{doc: "http: shares by request name", free: share}}}
+	sp := &spec{ignoreCase: true, doc: doc, otherForms: []*spec{{doc: "http: shares by request name", valueForKey: share}}}
 	for _, k := range catalog.Ops() {
 		sp.fields = append(sp.fields, field{k, false, share(k)})
 	}
-	sp.begin = func(*yamldoc.Node) {
+	sp.beforeDecode = func(*yamldoc.Node) {
 		if w.Kind == plan.HTTPKind {
 			sp.fields = nil
-			sp.free = share
+			sp.valueForKey = share
 		}
 	}
 	return sp
 }
 
 func valueSpec(doc string, bytes *int64) *spec {
-	return size(doc, "256B", bytes, func(t string) (int64, error) {
+	return sizeSpec(doc, "256B", bytes, func(t string) (int64, error) {
 		v, err := quantity.ParseSize(t)
-		if err == nil && (v < 1 || v > maxValue) {
-			err = fmt.Errorf("value size %s is out of range (1B to %s)", t, quantity.Size(maxValue))
+		if err == nil && (v < 1 || v > maxValueBytes) {
+			err = fmt.Errorf("value size %s is out of range (1B to %s)", t, quantity.Size(maxValueBytes))
 		}
 		return v, err
 	})
@@ -301,7 +301,7 @@ func (k *Keys) setHot(share string) error {
 func parseRetryBudget(t string) (float64, error) {
 	v, err := quantity.ParsePercent(t)
 	if err == nil && v == 0 {
-		err = &hinted{"a retry budget of 0% allows no retry", "remove it, and set workload.retries: 0"}
+		err = &hintedError{"a retry budget of 0% allows no retry", "remove it, and set workload.retries: 0"}
 	}
 	return v, err
 }
@@ -316,29 +316,29 @@ func parseCompression(t string) (float64, error) {
 }
 
 func countSpec(doc, example string, v *int64) *spec {
-	sp := parsed(doc, example, countPattern, v, func(t string) (int64, error) {
+	sp := parsedSpec(doc, example, countPattern, v, func(t string) (int64, error) {
 		n, err := quantity.ParseCount(t)
 		if err == nil && n < 1 {
 			err = fmt.Errorf("%s is less than 1", t)
 		}
 		return n, err
 	})
-	sp.leaf.integer = true
-	sp.leaf.least = 1
-	sp.leaf.most = maxKeys
+	sp.leaf.isNumber = true
+	sp.leaf.minValue = 1
+	sp.leaf.maxValue = maxKeys
 	return sp
 }
 
 func distSpec(k *Keys) *spec {
 	return &spec{doc: "key distribution: uniform (default), sequential, zipf with an exponent, " +
 		"or hot with the share of one key", leaf: &leaf{
-		example: "zipf 0.99", pattern: distPattern, respell: strings.ToLower,
+		example: "zipf 0.99", pattern: distPattern, normalize: strings.ToLower,
 		set: func(t string) error {
 			name, exp, _ := strings.Cut(strings.Join(strings.Fields(t), " "), " ")
 			switch {
 			case name == plan.HotDist || name == "hotspot":
 				k.Dist = plan.HotDist
-				return k.setHot(cmp.Or(exp, quantity.Percent(cmp.Or(k.Hot, defaultHot))))
+				return k.setHot(cmp.Or(exp, quantity.Percent(cmp.Or(k.Hot, defaultHotPercent))))
 			case k.Hot > 0 && t == "uniform":
 				return nil
 			case name == "zipf" || name == "zipfian":
@@ -357,13 +357,13 @@ func distSpec(k *Keys) *spec {
 				k.Dist = t
 				return nil
 			}
-			return &hinted{fmt.Sprintf("%q is not one of uniform, sequential, zipf 0.99, hot 90%%", t), ""}
+			return &hintedError{fmt.Sprintf("%q is not one of uniform, sequential, zipf 0.99, hot 90%%", t), ""}
 		},
 	}}
 }
 
-func yesNo(doc string, set func(bool)) *spec {
-	return &spec{doc: doc, leaf: &leaf{example: "true", words: []string{"true", "false"}, flag: true, set: func(t string) error {
+func boolSpec(doc string, set func(bool)) *spec {
+	return &spec{doc: doc, leaf: &leaf{example: "true", enum: []string{"true", "false"}, isBool: true, set: func(t string) error {
 		set(t == "true")
 		return nil
 	}}}
@@ -371,23 +371,23 @@ func yesNo(doc string, set func(bool)) *spec {
 
 func timelineSpec(t *Timeline, w *Workload) *spec {
 	return &spec{doc: "phases, faults and fixes of the run; at counts from the end of the baseline", fields: []field{
-		{"warmup", false, duration("length of the warm-up phase, which is excluded from comparisons", "2s", &t.Warmup)},
-		{"baseline", false, duration("length of the fault-free phase that the fault phase is compared with", "6s",
+		{"warmup", false, durationSpec("length of the warm-up phase, which is excluded from comparisons", "2s", &t.Warmup)},
+		{"baseline", false, durationSpec("length of the fault-free phase that the fault phase is compared with", "6s",
 			&t.Baseline)},
-		{"faults", false, &spec{doc: "faults to inject", most: maxFaults, item: func(int) *spec {
+		{"faults", false, &spec{doc: "faults to inject", maxItems: maxFaults, item: func(int) *spec {
 			t.Faults = append(t.Faults, Fault{})
 			return faultSpec(&t.Faults[len(t.Faults)-1])
 		}}},
 		{"load", false, loadEntriesSpec(&t.Load, w)},
 		{"actions", false, actionsSpec(t)},
 		{"fixes", false, &spec{
-			doc: "mitigations to apply while faults are active", most: maxFixes,
+			doc: "mitigations to apply while faults are active", maxItems: maxFixes,
 			item: func(int) *spec {
 				t.Fixes = append(t.Fixes, Fix{})
 				return fixSpec(&t.Fixes[len(t.Fixes)-1])
 			},
 		}},
 		{"repeat", false, repeatSpec(&t.Repeat)},
-		{"recovery", false, duration("length of the phase after the last fault", "6s", &t.Recovery)},
+		{"recovery", false, durationSpec("length of the phase after the last fault", "6s", &t.Recovery)},
 	}}
 }

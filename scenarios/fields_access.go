@@ -13,33 +13,33 @@ import (
 func authSpec(v **plan.Auth) *spec {
 	a := new(plan.Auth)
 	return &spec{
-		doc:   "login of brownout's clients, probes, scrapes and actions; a built-in target's nodes then require it",
-		begin: func(*yamldoc.Node) { *v = a },
+		doc:          "login of brownout's clients, probes, scrapes and actions; a built-in target's nodes then require it",
+		beforeDecode: func(*yamldoc.Node) { *v = a },
 		fields: []field{
-			{"user", false, textAt("user name (default: Redis's default, postgres, or root for etcd and mysql)", "app",
+			{"user", false, lazyTextSpec("user name (default: Redis's default, postgres, or root for etcd and mysql)", "app",
 				func() *string { return &a.User })},
-			{"password", false, textAt("password, which is masked in all output", "example",
+			{"password", false, lazyTextSpec("password, which is masked in all output", "example",
 				func() *string { return &a.Password })},
-			{"token", false, textAt("token in place of user and password; HTTP sends it as Bearer", "example",
+			{"token", false, lazyTextSpec("token in place of user and password; HTTP sends it as Bearer", "example",
 				func() *string { return &a.Token })},
 		},
-		absent: map[string]string{"username": "write user", "pass": "write password"},
+		rejectedKeys: map[string]string{"username": "write user", "pass": "write password"},
 	}
 }
 
 func tlsSpec(v **plan.TLS) *spec {
 	t := new(plan.TLS)
 	return &spec{
-		doc:   "TLS of brownout's clients, probes, scrapes and actions; a built-in target's nodes use the same files",
-		begin: func(*yamldoc.Node) { *v = t },
+		doc:          "TLS of brownout's clients, probes, scrapes and actions; a built-in target's nodes use the same files",
+		beforeDecode: func(*yamldoc.Node) { *v = t },
 		fields: []field{
-			{"ca", false, textAt("PEM file of the CA that signed the nodes' certificates (default: the host's CAs)",
+			{"ca", false, lazyTextSpec("PEM file of the CA that signed the nodes' certificates (default: the host's CAs)",
 				"./certs/ca.crt", func() *string { return &t.CA })},
-			{"cert", false, textAt("PEM file of the client certificate", "./certs/client.crt",
+			{"cert", false, lazyTextSpec("PEM file of the client certificate", "./certs/client.crt",
 				func() *string { return &t.Cert })},
-			{"key", false, textAt("PEM file of its unencrypted key", "./certs/client.key",
+			{"key", false, lazyTextSpec("PEM file of its unencrypted key", "./certs/client.key",
 				func() *string { return &t.Key })},
-			{"server_name", false, textAt("name that the nodes' certificates must have (default: any name)",
+			{"server_name", false, lazyTextSpec("name that the nodes' certificates must have (default: any name)",
 				"db.example.com", func() *string { return &t.ServerName })},
 		},
 	}
@@ -47,41 +47,41 @@ func tlsSpec(v **plan.TLS) *spec {
 
 // validateAuthAndTLS checks target.auth and target.tls, and that the nodes of a built-in target can be configured for
 // them.
-func (t *Target) validateAccess(k kind.Kind) (out []problem) {
-	bad := func(field, msg, hint string) {
-		out = append(out, problem{path: "target." + field, msg: msg, hint: hint, needs: []string{"target"}})
+func (t *Target) validateAuthAndTLS(k kind.Kind) (out []problem) {
+	reject := func(field, msg, hint string) {
+		out = append(out, problem{path: "target." + field, msg: msg, hint: hint, dependsOn: []string{"target"}})
 	}
 	// A user's program may support any login and TLS, even as a proxy in front of a built-in target.
-	lacks := k.Logins == nil && t.programs() == nil &&
+	unsupported := k.Logins == nil && t.replicaPrograms() == nil &&
 		!slices.ContainsFunc(t.Groups, func(g plan.Group) bool { return g.Program != nil })
 	sql := plan.ProtocolOf(t.protocol()).SQL
 	if !sql && t.protocol() != "amqp" && t.Program != nil && t.Program.Database != "" {
-		bad("database", "only client: postgres, mysql and amqp have a database", "remove database")
+		reject("database", "only client: postgres, mysql and amqp have a database", "remove database")
 	}
 	switch a := t.Auth; {
 	case a == nil:
-	case lacks:
-		bad("auth", k.Name+" has no logins", "remove auth")
+	case unsupported:
+		reject("auth", k.Name+" has no logins", "remove auth")
 	case a.Token != "" && a.User+a.Password != "":
-		bad("auth", "auth has both a token and a user or password", "remove one of them")
+		reject("auth", "auth has both a token and a user or password", "remove one of them")
 	case sql && a.Token != "":
-		bad("auth", t.protocol()+" has no login by a token", "write user and password")
+		reject("auth", t.protocol()+" has no login by a token", "write user and password")
 	case sql && a.User != "": // a user alone is valid, because the server may trust the client or its certificate
 	case a.Token+a.Password == "":
-		bad("auth", "auth has neither a password nor a token", "add one of them, or remove auth")
+		reject("auth", "auth has neither a password nor a token", "add one of them, or remove auth")
 	case k.Logins != nil && !slices.Contains(k.Logins, loginForm(a)):
-		bad("auth", fmt.Sprintf("%s has no login by a %s alone", k.Name, loginForm(a)), "write user and password")
+		reject("auth", fmt.Sprintf("%s has no login by a %s alone", k.Name, loginForm(a)), "write user and password")
 	}
 	switch c := t.TLS; {
 	case c == nil:
-	case lacks:
-		bad("tls", k.Name+" has no TLS", "remove tls")
+	case unsupported:
+		reject("tls", k.Name+" has no TLS", "remove tls")
 	case strings.Contains(c.CA+c.Cert+c.Key, "-----BEGIN"):
-		bad("tls", "ca, cert and key are paths, not PEM text", "write the text to a file, and name that")
+		reject("tls", "ca, cert and key are paths, not PEM text", "write the text to a file, and name that")
 	case (c.Cert == "") != (c.Key == ""):
-		bad("tls", "a client certificate needs both cert and key", "add the other, or remove it")
+		reject("tls", "a client certificate needs both cert and key", "add the other, or remove it")
 	case k.Logins != nil && (c.CA == "" || c.Cert == ""):
-		bad("tls", "the nodes of "+k.Name+" need a certificate", "write ca, cert and key; nodes and clients share them")
+		reject("tls", "the nodes of "+k.Name+" need a certificate", "write ca, cert and key; nodes and clients share them")
 	}
 	return out
 }

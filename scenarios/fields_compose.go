@@ -29,7 +29,7 @@ func composeFields(t *Target) []field {
 		}
 		return t.Compose
 	}
-	services := &spec{doc: "compose: overrides for single services, by name", free: func(name string) *spec {
+	services := &spec{doc: "compose: overrides for single services, by name", valueForKey: func(name string) *spec {
 		return serviceSpec(func(o ServiceOverride) {
 			if c().Services == nil {
 				c().Services = map[string]ServiceOverride{}
@@ -38,13 +38,13 @@ func composeFields(t *Target) []field {
 		})
 	}}
 	return []field{
-		{"file", false, oneOrMore("compose: compose file, or a list in which later files override earlier ones",
+		{"file", false, oneOrMoreSpec("compose: compose file, or a list in which later files override earlier ones",
 			"./compose.yaml", func() *[]string { return &c().Files })},
-		{"images", false, oneOrMore("compose: docker save archives and OCI layouts, each PATH or NAME=PATH",
+		{"images", false, oneOrMoreSpec("compose: docker save archives and OCI layouts, each PATH or NAME=PATH",
 			compose.DefaultArchive, func() *[]string { return &c().Images })},
-		{"profiles", false, oneOrMore("compose: profiles to enable", "debug",
+		{"profiles", false, oneOrMoreSpec("compose: profiles to enable", "debug",
 			func() *[]string { return &c().Profiles })},
-		{"env_fallback", false, oneOrMore("compose: env files that may be missing, each FILE or FILE=REPLACEMENT",
+		{"env_fallback", false, oneOrMoreSpec("compose: env files that may be missing, each FILE or FILE=REPLACEMENT",
 			".env=.env.example", func() *[]string { return &c().EnvFallback })},
 		{"services", false, services},
 	}
@@ -53,34 +53,34 @@ func composeFields(t *Target) []field {
 func serviceSpec(store func(ServiceOverride)) *spec {
 	var o ServiceOverride
 	flag := func(doc string, v **bool) *spec {
-		sp := text(doc, "true", new(string), "true", "false")
+		sp := textSpec(doc, "true", new(string), "true", "false")
 		check := sp.leaf.set
-		sp.leaf.flag, sp.leaf.set = true, func(t string) error {
+		sp.leaf.isBool, sp.leaf.set = true, func(t string) error {
 			*v = new(strings.EqualFold(t, "true"))
 			return check(t)
 		}
 		return sp
 	}
 	end := func() (string, error) { store(o); return "", nil }
-	return &spec{doc: "overrides for one service", end: end, fields: []field{
+	return &spec{doc: "overrides for one service", afterDecode: end, fields: []field{
 		{"replica", false, flag("clients address its nodes (default: inferred)", &o.Replica)},
 		{"job", false, flag("it runs once, and the load waits until it has exited (default: inferred)", &o.Job)},
-		{"nodes", false, integer("number of its nodes; 0 leaves the service out", "3", "%d nodes", 0, maxNodes,
+		{"nodes", false, intSpec("number of its nodes; 0 leaves the service out", "3", "%d nodes", 0, maxNodes,
 			func(v int) { o.Nodes = &v })},
-		{"port", false, integer("its client port", "7000", "port %d", 1, 65535, func(v int) { o.Port = v })},
-		{"set", false, setSpec(&o.Set)},
-		{"leader", false, text("its fixed primary (default: the target's leader)", "db", &o.Leader)},
+		{"port", false, intSpec("its client port", "7000", "port %d", 1, 65535, func(v int) { o.Port = v })},
+		{"set", false, replicaSetSpec(&o.Set)},
+		{"leader", false, textSpec("its fixed primary (default: the target's leader)", "db", &o.Leader)},
 		{"ready", false, readySpec(func() *plan.Question { return &o.Ready })},
 		{"metrics", false, metricsSpec("its Prometheus endpoint (default for replicas: the target's)", &o.Metrics)},
-		{"data", false, oneOrMore("directories that become volumes on the node's disk", "/var/lib/db",
+		{"data", false, oneOrMoreSpec("directories that become volumes on the node's disk", "/var/lib/db",
 			func() *[]string { return &o.Data })},
 	}}
 }
 
 // oneOrMoreSpec returns the spec of a list of strings that also accepts a single string.
-func oneOrMore(doc, example string, at func() *[]string) *spec {
-	sp := listOfTexts(doc, example, at)
-	sp.leaf = &leaf{example: example, set: func(t string) error { *at() = []string{t}; return nil }}
+func oneOrMoreSpec(doc, example string, dest func() *[]string) *spec {
+	sp := stringListSpec(doc, example, dest)
+	sp.leaf = &leaf{example: example, set: func(t string) error { *dest() = []string{t}; return nil }}
 	return sp
 }
 
@@ -168,12 +168,12 @@ func (doc *document) loadCompose(t *Target, d *decoder) (errs Errors) {
 		if e.File != "" {
 			continue
 		}
-		if m := d.mark(e.Path); e.Line == 0 {
+		if m := d.spanOf(e.Path); e.Line == 0 {
 			e.Line = m.at.Line
 			e.Col = m.at.Col
 			e.Width = m.width
 		}
-		errs[i] = doc.place(e)
+		errs[i] = doc.locateError(e)
 	}
 	return errs
 }
@@ -188,10 +188,10 @@ func (s *Scenario) validateCompose() (out []problem) {
 	if t.Kind != compose.Kind.Name {
 		return []problem{{path: "target", msg: "file, images, profiles and services are for kind: compose"}}
 	}
-	places := program.Planned(t.planned())
+	places := program.Planned(t.toPlan())
 	check := func(path string, ready, leader plan.Question) {
 		probes := &plan.Program{Command: []string{"unused"}, Port: 1, Ready: ready, Leader: leader}
-		out = append(out, problemsOf(path, program.Check(probes, 0, places))...)
+		out = append(out, mistakesToProblems(path, program.Check(probes, 0, places))...)
 	}
 	check("target.", t.Program.Ready, t.Program.Leader)
 	for _, name := range slices.Sorted(maps.Keys(t.Compose.Services)) {
@@ -206,7 +206,7 @@ func (s *Scenario) validateCompose() (out []problem) {
 		if !(&plan.Plan{Faults: []plan.Fault{{Kind: f.Kind}}}).HurtsDisks() {
 			continue
 		}
-		for _, g := range t.selectable(f.On) {
+		for _, g := range t.selectableGroups(f.On) {
 			if !isService(g) || !g.Program.Container.ReadOnly || compose.HasDisk(g.Program.Container) {
 				continue
 			}

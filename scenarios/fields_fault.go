@@ -14,26 +14,26 @@ import (
 
 // faultSpec returns the spec of one entry of timeline.faults.
 func faultSpec(fault *Fault) *spec {
-	sp := &spec{doc: "one fault", noun: "fault", absent: map[string]string{}, fields: []field{
-		{"at", true, duration("start time, from the end of the baseline; with when, the time from which the trigger "+
+	sp := &spec{doc: "one fault", oneOfNoun: "fault", rejectedKeys: map[string]string{}, fields: []field{
+		{"at", true, durationSpec("start time, from the end of the baseline; with when, the time from which the trigger "+
 			"is armed (default 0s)", "5s", &fault.At)},
 		{"when", false, triggerSpec(&fault.When)},
-		{"for", false, duration("duration of the fault", "10s", &fault.For)},
+		{"for", false, durationSpec("duration of the fault", "10s", &fault.For)},
 		{"profile", false, profileSpec(&fault.Profile)},
 	}}
 	for _, guess := range []string{"load", "load.burst", "load.ramp", "load.spike", "burst"} {
-		sp.absent[guess] = guess + " is not a fault: write timeline.load: [{at: 3s, for: 1s, rate: 5000/s}]"
+		sp.rejectedKeys[guess] = guess + " is not a fault: write timeline.load: [{at: 3s, for: 1s, rate: 5000/s}]"
 	}
-	sp.field("at").spec.unless = "when"
-	sp.begin = func(n *yamldoc.Node) { fault.Line = n.At.Line }
+	sp.field("at").spec.optionalWith = "when"
+	sp.beforeDecode = func(n *yamldoc.Node) { fault.Line = n.At.Line }
 	for _, k := range plan.Kinds {
 		sp.oneOf = append(sp.oneOf, k.Name)
-		sp.fields = append(sp.fields, field{k.Name, false, kindSpec(k, fault)})
+		sp.fields = append(sp.fields, field{k.Name, false, faultKindSpec(k, fault)})
 	}
 	return sp
 }
 
-func kindNames() []string {
+func faultKindNames() []string {
 	var names []string
 	for _, k := range plan.Kinds {
 		names = append(names, k.Name)
@@ -42,9 +42,9 @@ func kindNames() []string {
 }
 
 // faultKindSpec returns the spec of the mapping under a fault kind's name: its selectors, parameters and provider.
-func kindSpec(k plan.Kind, f *Fault) *spec {
-	sp := &spec{doc: k.Doc, choice: k.OneOf}
-	sp.begin = func(*yamldoc.Node) {
+func faultKindSpec(k plan.Kind, f *Fault) *spec {
+	sp := &spec{doc: k.Doc, validatedOneOf: k.OneOf}
+	sp.beforeDecode = func(*yamldoc.Node) {
 		f.Kind = k.Name
 		f.Params = plan.Params{}
 	}
@@ -54,7 +54,7 @@ func kindSpec(k plan.Kind, f *Fault) *spec {
 		add("on", true, selectorSpec(
 			"nodes: n1,n2, leader, one follower, followers, all but leader, minority, majority, "+
 				"all; a role may be of shard 1 or of key k7", "leader", &f.On))
-		sp.field("on").spec.checked = true
+		sp.field("on").spec.validatedLater = true
 	default:
 		add("from", false, selectorSpec("senders: a node selector, client, or every pair", "leader", &f.From))
 		add("to", false, selectorSpec("receivers: a node selector, or client", "followers", &f.To))
@@ -63,22 +63,22 @@ func kindSpec(k plan.Kind, f *Fault) *spec {
 				"groups of nodes that cannot reach each other; a node in no group reaches all",
 				"n1 | n2,n3", &f.Split, " | "))
 		}
-		add("plane", false, text("affected traffic: peer (between nodes, the default), client, or both", "peer",
+		add("plane", false, textSpec("affected traffic: peer (between nodes, the default), client, or both", "peer",
 			&f.Plane, "peer", "client", "both"))
 	}
 	for _, p := range k.Params {
 		add(p.Name, p.Required, paramSpec(k, p, &f.Params))
 		if p.Type == plan.Durations {
-			sp.end = func() (string, error) { return p.Name, f.readTrace(p) }
+			sp.afterDecode = func() (string, error) { return p.Name, f.readTrace(p) }
 		}
 		if p.Type == plan.Rates {
-			sp.end = func() (string, error) { return p.Name, f.readRates(p) }
+			sp.afterDecode = func() (string, error) { return p.Name, f.readRates(p) }
 		}
 	}
-	add("follow", false, text("role: move the fault when the role moves (default: stay on the node)", "role",
+	add("follow", false, textSpec("role: move the fault when the role moves (default: stay on the node)", "role",
 		&f.Follow, "role"))
 	names := plan.Providers[k.Name]
-	add("provider", false, text("injection mechanism (default: the first that works on this host)",
+	add("provider", false, textSpec("injection mechanism (default: the first that works on this host)",
 		slices.Concat(names, []string{"wire"})[0], &f.Provider, names...))
 	return sp
 }
@@ -111,7 +111,7 @@ func parseParam(p plan.Param, t string) (any, error) {
 func wrapAny[T any](v T, err error) (any, error) { return v, err }
 
 // checkBounds returns an error if v is outside the bounds of the parameter p.
-func outside(p plan.Param, v any) error {
+func checkBounds(p plan.Param, v any) error {
 	if p.Type == plan.CPUs {
 		_, err := plan.ParseCPUs(fmt.Sprint(v))
 		return err
@@ -121,7 +121,7 @@ func outside(p plan.Param, v any) error {
 		return err
 	}
 	if p.Type == plan.Rates {
-		return ratesOutside(p, fmt.Sprint(v))
+		return checkRateBounds(p, fmt.Sprint(v))
 	}
 	number := plan.Params{"v": v}.Float("v")
 	if p.Type == plan.Durations {
@@ -151,7 +151,7 @@ func outside(p plan.Param, v any) error {
 			return fmt.Errorf("bound of %s: %w", p.Name, err)
 		}
 		if b.out(plan.Params{"v": bound}.Float("v")) {
-			err := fmt.Errorf("%s is %s %s", printParam(p, v), b.word, b.text)
+			err := fmt.Errorf("%s is %s %s", formatParam(p, v), b.word, b.text)
 			if p.Min != "" && p.Max != "" {
 				err = fmt.Errorf("%w; the range is %s to %s", err, p.Min, p.Max)
 			}
@@ -162,7 +162,7 @@ func outside(p plan.Param, v any) error {
 }
 
 // formatParam formats a stored value in the syntax of a scenario file.
-func printParam(p plan.Param, v any) string {
+func formatParam(p plan.Param, v any) string {
 	number := plan.Params{"v": v}.Float("v")
 	switch p.Type {
 	case plan.Duration:
@@ -234,16 +234,16 @@ var paramPatterns = map[plan.Type]string{
 // 1ms.
 func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 	if p.Type == plan.Flag {
-		return yesNo(p.Doc, func(v bool) { (*params)[p.Name] = v })
+		return boolSpec(p.Doc, func(v bool) { (*params)[p.Name] = v })
 	}
-	jitter, spread := param(k, "jitter")
+	jitter, spread := findParam(k, "jitter")
 	spread = spread && p.Name == "add"
-	sp := &spec{doc: p.Doc, leaf: &leaf{example: paramExample(p), words: p.Words, pattern: paramPatterns[p.Type]}}
+	sp := &spec{doc: p.Doc, leaf: &leaf{example: paramExample(p), enum: p.Words, pattern: paramPatterns[p.Type]}}
 	if spread {
 		sp.leaf.pattern = spreadPattern
 	}
-	sp.leaf.respell = func(t string) string { return respellParam(k.Name, p, t) }
-	switch name := join(k.Name, p.Name); {
+	sp.leaf.normalize = func(t string) string { return normalizeParam(k.Name, p, t) }
+	switch name := joinPath(k.Name, p.Name); {
 	case slices.Contains(cpuParams, name):
 		sp.leaf.pattern = cpuPattern
 	case slices.Contains(rateParams, name):
@@ -254,9 +254,9 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 		sp.leaf.separators = []string{", "}
 	}
 	// YAML reads a value without a unit as a number, so the schema must accept numbers for these types.
-	sp.leaf.integer = slices.Contains([]plan.Type{plan.Text, plan.Count, plan.CPUs, plan.Limit, plan.Ports}, p.Type)
-	sp.leaf.least = 0
-	sp.leaf.most = 1 << 53
+	sp.leaf.isNumber = slices.Contains([]plan.Type{plan.Text, plan.Count, plan.CPUs, plan.Limit, plan.Ports}, p.Type)
+	sp.leaf.minValue = 0
+	sp.leaf.maxValue = 1 << 53
 	if p.Never {
 		sp.leaf.pattern += "|^" + plan.RestartNever + "$"
 	}
@@ -275,7 +275,7 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 					return fmt.Errorf("%s sets the jitter a second time", t)
 				}
 				(*params)[jitter.Key()] = int64(s.Dev)
-				if err := outside(jitter, int64(s.Dev)); err != nil {
+				if err := checkBounds(jitter, int64(s.Dev)); err != nil {
 					return err
 				}
 			}
@@ -291,12 +291,12 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 		v, err := parseParam(p, t)
 		if e, ok := errors.AsType[*quantity.UnitError](err); ok {
 			n, _ := strconv.ParseFloat(e.Number, 64)
-			if n > 1 && n <= 16 && slices.Contains(cpuParams, join(k.Name, p.Name)) {
+			if n > 1 && n <= 16 && slices.Contains(cpuParams, joinPath(k.Name, p.Name)) {
 				e.Choices = append(e.Choices, e.Number+" cores")
 			}
 			e.Keep(func(c string) bool {
-				v, err := parseParam(p, sp.leaf.respell(c))
-				return err == nil && outside(p, v) == nil
+				v, err := parseParam(p, sp.leaf.normalize(c))
+				return err == nil && checkBounds(p, v) == nil
 			})
 		}
 		if err != nil {
@@ -306,12 +306,12 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 		if p.Type.Recorded() {
 			return nil // readTrace or readRates checks the bounds, once the sibling fields are known
 		}
-		return outside(p, v)
+		return checkBounds(p, v)
 	}
 	return sp
 }
 
-func param(k plan.Kind, name string) (plan.Param, bool) {
+func findParam(k plan.Kind, name string) (plan.Param, bool) {
 	for _, p := range k.Params {
 		if p.Name == name {
 			return p, true

@@ -13,62 +13,62 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-const maxSteps = 100
+const maxSetupSteps = 100
 
 // groupsSpec returns a spec that validates target.groups but discards the values. Groups inherit fields that may come
 // later in the file, so [Target.readGroups] stores them once the rest of the target is known.
 func groupsSpec() *spec {
 	return &spec{
-		doc:  "node groups by name, in start order; a group overrides fields of the target, and its name is a selector",
-		free: func(string) *spec { return groupSpec(new(plan.Group), new(Target)) },
+		doc:         "node groups by name, in start order; a group overrides fields of the target, and its name is a selector",
+		valueForKey: func(string) *spec { return groupSpec(new(plan.Group), new(Target)) },
 	}
 }
 
 // groupSpec returns the spec of one group. Decoding stores the group in g, and its program and resources in
 // groupTarget.
-func groupSpec(g *plan.Group, of *Target) *spec {
+func groupSpec(g *plan.Group, groupTarget *Target) *spec {
 	var after []string
-	afterSpec := listOfTexts("groups whose nodes must be ready before this group starts", "primary",
+	afterSpec := stringListSpec("groups whose nodes must be ready before this group starts", "primary",
 		func() *[]string { return &after })
 	afterSpec.leaf = &leaf{example: "primary", set: func(t string) error {
 		after = strings.Fields(strings.ReplaceAll(t, ",", " "))
 		return nil
 	}}
-	config := namedTexts("settings that replace the target's", func() *map[string]string { return &g.Config })
+	config := stringMapSpec("settings that replace the target's", func() *map[string]string { return &g.Config })
 	sp := &spec{
 		doc: "a group of nodes",
 		fields: append([]field{
-			{"nodes", false, integer("number of nodes (default: target.nodes, or 1)", "2",
+			{"nodes", false, intSpec("number of nodes (default: target.nodes, or 1)", "2",
 				"%d nodes", 1, maxNodes, func(v int) { g.Count = v })},
 			{"after", false, afterSpec},
-			{"replica", false, yesNo("false keeps its nodes out of quorum selectors and replica checks (default true)",
+			{"replica", false, boolSpec("false keeps its nodes out of quorum selectors and replica checks (default true)",
 				func(v bool) { g.Serves = v })},
-			{"set", false, setSpec(&g.Set)},
+			{"set", false, replicaSetSpec(&g.Set)},
 			{"start_timeout", false, timeoutSpec("timeout from a node's start to its readiness, added to the target's",
 				&g.StartTimeout)},
 			{"kind", false, targetKindSpec(&g.Kind)},
 			{"config", false, config},
 			{"restart", false, restartSpec("restart policy that replaces the target's", &g.Restart)},
-			{"resources", false, limitsSpec("resources that replace the target's", &of.Resources, plan.AllNodes)},
+			{"resources", false, limitsSpec("resources that replace the target's", &groupTarget.Resources, plan.AllNodes)},
 			{"metrics", false, metricsSpec("Prometheus endpoint of its nodes (default for replicas: the target's)",
 				&g.Metrics)},
-		}, programFields(of)...),
-		absent: map[string]string{
+		}, programFields(groupTarget)...),
+		rejectedKeys: map[string]string{
 			"auth":       "all groups have the same login; set target.auth",
 			"tls":        "all groups have the same TLS; set target.tls",
 			"disk":       "all groups have the same kind of disk; set target.disk",
 			"downstream": "the cache belongs to the whole cluster; set target.downstream",
 			"setup":      "setup runs once for the whole cluster; write target.setup: [{on: GROUP, command: ...}]",
 		},
-		end: func() (string, error) {
+		afterDecode: func() (string, error) {
 			for _, name := range after {
 				g.After = append(g.After, plan.After{Group: name})
 			}
 			return "", nil
 		},
 	}
-	sp.field("port").spec = integer("client port of each node; 0 for a non-replica that has none", "7000",
-		"port %d", 0, 65535, func(v int) { of.program().Port = v })
+	sp.field("port").spec = intSpec("client port of each node; 0 for a non-replica that has none", "7000",
+		"port %d", 0, 65535, func(v int) { groupTarget.ensureProgram().Port = v })
 	return sp
 }
 
@@ -84,18 +84,18 @@ func (t *Target) readGroups(n *yamldoc.Node) (field string, err error) {
 	all := 0
 	for _, e := range e.Value.Keys {
 		g := plan.Group{Name: e.Key, Count: cmp.Or(t.Nodes, 1), Serves: true}
-		of := Target{}
+		groupTarget := Target{}
 		kind := e.Value.Entry("kind")
 		if p := t.Program; p != nil && (kind == nil || strings.EqualFold(kind.Value.Text, t.Kind)) {
-			of.Program = new(*p)
-			of.Program.Env = maps.Clone(p.Env)
-			of.Program.Files = maps.Clone(p.Files)
-			of.Program.Guarantees = maps.Clone(p.Guarantees)
+			groupTarget.Program = new(*p)
+			groupTarget.Program.Env = maps.Clone(p.Env)
+			groupTarget.Program.Files = maps.Clone(p.Files)
+			groupTarget.Program.Guarantees = maps.Clone(p.Guarantees)
 		}
 		// decoding with groupsSpec has already reported the errors
-		(&decoder{marks: map[string]mark{}}).decode(e.Value, groupSpec(&g, &of), "")
-		g.Program = of.Program
-		if r, ok := of.Resources[plan.AllNodes]; ok {
+		(&decoder{spans: map[string]sourceSpan{}}).decode(e.Value, groupSpec(&g, &groupTarget), "")
+		g.Program = groupTarget.Program
+		if r, ok := groupTarget.Resources[plan.AllNodes]; ok {
 			addResources(&t.Resources, g.Name, r)
 		}
 		if k, ok := target.Named(cmp.Or(g.Kind, t.Kind, target.Default)); ok {
@@ -115,9 +115,9 @@ func (t *Target) readGroups(n *yamldoc.Node) (field string, err error) {
 	}
 	switch {
 	case len(t.Groups) == 0:
-		return "groups", &hinted{"there are no groups", "write groups: {primary: {nodes: 1}}, or remove the field"}
+		return "groups", &hintedError{"there are no groups", "write groups: {primary: {nodes: 1}}, or remove the field"}
 	case t.Nodes != 0 && !inherited && t.Nodes != replicas && t.Nodes != all:
-		return "nodes", &hinted{
+		return "nodes", &hintedError{
 			fmt.Sprintf("nodes is %d, but the groups have %d", t.Nodes, all),
 			"remove it, and set target.groups.NAME.nodes",
 		}
@@ -128,25 +128,25 @@ func (t *Target) readGroups(n *yamldoc.Node) (field string, err error) {
 func setupSpec(steps *[]plan.Step) *spec {
 	const example = "psql -c 'create table t (i int)'"
 	doc := "commands that run once, in order, when all nodes are ready"
-	return &spec{doc: doc, most: maxSteps, item: func(int) *spec {
+	return &spec{doc: doc, maxItems: maxSetupSteps, item: func(int) *spec {
 		*steps = append(*steps, plan.Step{})
 		s := &(*steps)[len(*steps)-1]
 		command := scriptSpec("command to run in each selected node", example, func() *[]string { return &s.Command })
 		return &spec{doc: "a setup step, or only its command", leaf: command.leaf, fields: []field{
 			{"on", false, selectorSpec("nodes to run it on (default: the first replica)", "primary", &s.On)},
 			{"command", true, command},
-			{"retry", false, yesNo("repeat it until it succeeds, within start_timeout", func(v bool) { s.Retry = v })},
+			{"retry", false, boolSpec("repeat it until it succeeds, within start_timeout", func(v bool) { s.Retry = v })},
 		}}
 	}}
 }
 
 // timeoutSpec returns the spec of a positive duration of at most maxRunLength.
 func timeoutSpec(doc string, v *time.Duration) *spec {
-	sp := duration(doc, "2m", v)
+	sp := durationSpec(doc, "2m", v)
 	parse := sp.leaf.set
 	sp.leaf.set = func(t string) error {
 		err := parse(t)
-		if err == nil && (*v <= 0 || *v > longestRun) {
+		if err == nil && (*v <= 0 || *v > maxRunLength) {
 			return fmt.Errorf("%s is out of range (1ms to 24h)", t)
 		}
 		return err
@@ -156,7 +156,7 @@ func timeoutSpec(doc string, v *time.Duration) *spec {
 
 // stripGroup converts the path of a group's field to the path of the same field in the target. For example,
 // target.groups.pool.env becomes target.env.
-func ungrouped(path string) string {
+func stripGroup(path string) string {
 	if rest, ok := strings.CutPrefix(path, "target.groups."); ok {
 		if _, field, ok := strings.Cut(rest, "."); ok {
 			return "target." + field
@@ -179,7 +179,7 @@ func (t Target) withGroups() Target {
 }
 
 // toPlan converts t to a [plan.Target].
-func (t Target) planned() plan.Target {
+func (t Target) toPlan() plan.Target {
 	return plan.Target{
 		Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream, Program: t.Program, Disk: t.Disk,
 		Metrics: t.Metrics, Groups: t.Groups, Setup: t.Setup, StartTimeout: t.StartTimeout,

@@ -10,9 +10,9 @@ import (
 )
 
 // keepaliveSpec returns the spec of workload.keepalive.
-func keepaliveSpec(every *time.Duration) *spec {
+func keepaliveSpec(interval *time.Duration) *spec {
 	const doc = "TCP keepalive interval of the built-in clients, or never (default 15s)"
-	return parsed(doc, "15s", durationPattern+"|^(never|off)$", every, func(t string) (time.Duration, error) {
+	return parsedSpec(doc, "15s", durationPattern+"|^(never|off)$", interval, func(t string) (time.Duration, error) {
 		if slices.Contains([]string{"never", "off"}, strings.ToLower(t)) {
 			return -1, nil
 		}

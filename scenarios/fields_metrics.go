@@ -13,20 +13,20 @@ import (
 )
 
 const (
-	endpointExample = ":9100/metrics"
-	minScrapeEvery  = 100 * time.Millisecond
+	endpointExample   = ":9100/metrics"
+	minScrapeInterval = 100 * time.Millisecond
 )
 
 // metricsSpec returns the spec of a Prometheus endpoint, written either as a string or as a mapping with options.
 func metricsSpec(doc string, v **plan.Scrape) *spec {
-	at := func() *plan.Scrape {
+	scrape := func() *plan.Scrape {
 		if *v == nil {
 			*v = &plan.Scrape{}
 		}
 		return *v
 	}
 	endpoint := &leaf{example: endpointExample, set: func(t string) (err error) {
-		at().Port, at().Path, err = parseEndpoint(t)
+		scrape().Port, scrape().Path, err = parseEndpoint(t)
 		return err
 	}}
 	var every time.Duration
@@ -34,14 +34,14 @@ func metricsSpec(doc string, v **plan.Scrape) *spec {
 	parse := interval.leaf.set
 	interval.leaf.example, interval.leaf.set = "1s", func(t string) error {
 		err := parse(t)
-		at().Every = every
-		if err == nil && every < minScrapeEvery {
-			return &hinted{t + " is shorter than the sampling interval", "write 100ms or more"}
+		scrape().Every = every
+		if err == nil && every < minScrapeInterval {
+			return &hintedError{t + " is shorter than the sampling interval", "write 100ms or more"}
 		}
 		return err
 	}
-	keep := oneOrMore("metric names to record, in which * matches any text (default: all)", "etcd_disk_*",
-		func() *[]string { return &at().Keep })
+	keep := oneOrMoreSpec("metric names to record, in which * matches any text (default: all)", "etcd_disk_*",
+		func() *[]string { return &scrape().Keep })
 	return &spec{
 		doc: doc, leaf: endpoint,
 		fields: []field{
@@ -49,11 +49,11 @@ func metricsSpec(doc string, v **plan.Scrape) *spec {
 			{"interval", false, interval},
 			{"keep", false, keep},
 		},
-		end: func() (string, error) {
+		afterDecode: func() (string, error) {
 			name := regexp.MustCompile(`^[a-zA-Z0-9_:.*]+$`)
-			if i := slices.IndexFunc(at().Keep, func(s string) bool { return !name.MatchString(s) }); i >= 0 {
-				return "keep", &hinted{
-					fmt.Sprintf("%q is not a metric name", at().Keep[i]),
+			if i := slices.IndexFunc(scrape().Keep, func(s string) bool { return !name.MatchString(s) }); i >= 0 {
+				return "keep", &hintedError{
+					fmt.Sprintf("%q is not a metric name", scrape().Keep[i]),
 					"write a list of names without labels, as in [process_cpu_seconds_total, etcd_disk_*]",
 				}
 			}
@@ -67,7 +67,7 @@ func parseEndpoint(text string) (port int, path string, err error) {
 	hint := "write the node's own port and path, as in \"" + endpointExample + "\""
 	rest := strings.TrimPrefix(text, "http://")
 	if strings.HasPrefix(rest, "https://") {
-		return 0, "", &hinted{"an endpoint has no scheme: target.tls turns TLS on", hint}
+		return 0, "", &hintedError{"an endpoint has no scheme: target.tls turns TLS on", hint}
 	}
 	address, path, hasPath := strings.Cut(rest, "/")
 	path = "/" + path
@@ -77,11 +77,11 @@ func parseEndpoint(text string) (port int, path string, err error) {
 	colon := strings.LastIndexByte(address, ':')
 	port, err = strconv.Atoi(address[colon+1:])
 	if _, bad := url.ParseRequestURI(path); err != nil || port < 1 || port > 65535 || bad != nil {
-		return 0, "", &hinted{fmt.Sprintf("%q is not a port with a path", text), hint}
+		return 0, "", &hintedError{fmt.Sprintf("%q is not a port with a path", text), hint}
 	}
 	own := []string{"", "localhost", "127.0.0.1", "0.0.0.0", "[::1]", "{ip}", "{name}"}
 	if host := address[:max(colon, 0)]; !slices.Contains(own, host) {
-		return 0, "", &hinted{fmt.Sprintf("each node is scraped at its own address, not at %s", host), hint}
+		return 0, "", &hintedError{fmt.Sprintf("each node is scraped at its own address, not at %s", host), hint}
 	}
 	return port, path, nil
 }

@@ -21,21 +21,21 @@ func networkSpec(n *plan.Network) *spec {
 		docs = append(docs, p.Name+": "+p.Doc)
 	}
 	profile := func() *spec {
-		return text("named profile that supplies defaults for the other fields ("+strings.Join(docs, "; ")+")",
+		return textSpec("named profile that supplies defaults for the other fields ("+strings.Join(docs, "; ")+")",
 			names[0], &n.Profile, names...)
 	}
 	sp := profile()
 	sp.doc = "baseline latency and bandwidth of all links (default: an unshaped bridge)"
 	sp.fields = []field{
 		{"profile", false, profile()},
-		{"delay", false, duration("one-way latency of every link", "200us", &n.Delay)},
-		{"jitter", false, duration("variation of the delay; packets are never reordered", "20us", &n.Jitter)},
-		{"limit", false, parsed("bandwidth limit of every link", "100Mbit/s", bitRatePattern, &n.Rate,
+		{"delay", false, durationSpec("one-way latency of every link", "200us", &n.Delay)},
+		{"jitter", false, durationSpec("variation of the delay; packets are never reordered", "20us", &n.Jitter)},
+		{"limit", false, parsedSpec("bandwidth limit of every link", "100Mbit/s", bitRatePattern, &n.Rate,
 			quantity.ParseBitRate)},
-		{"queue", false, size("size of the queue before the rate limit; further packets are dropped",
+		{"queue", false, sizeSpec("size of the queue before the rate limit; further packets are dropped",
 			"256KiB", &n.Queue, quantity.ParseSize)},
 		{"congestion", false, &spec{doc: "TCP congestion control on every link (default cubic)", leaf: &leaf{
-			example: "cubic", pattern: congestionPattern, respell: strings.ToLower, set: func(t string) error {
+			example: "cubic", pattern: congestionPattern, normalize: strings.ToLower, set: func(t string) error {
 				if !validCongestion().MatchString(t) {
 					return fmt.Errorf("%q is not the name of a congestion control algorithm, such as cubic", t)
 				}
@@ -43,12 +43,12 @@ func networkSpec(n *plan.Network) *spec {
 				return nil
 			},
 		}}},
-		{"mtu", false, integer("maximum packet size in bytes (default 1500)", "1500",
-			"MTU %d", leastMTU, mostMTU, func(v int) { n.MTU = v })},
+		{"mtu", false, intSpec("maximum packet size in bytes (default 1500)", "1500",
+			"MTU %d", minMTU, maxMTU, func(v int) { n.MTU = v })},
 		{"regions", false, regionsSpec(n)},
 		{"delays", false, delaysSpec(n)},
 	}
-	sp.field("limit").spec.leaf.respell = quantity.AsBitRate
+	sp.field("limit").spec.leaf.normalize = quantity.AsBitRate
 	return sp
 }
 
@@ -63,7 +63,7 @@ func topologyOf(n *plan.Network) *plan.Topology {
 // namesSpec returns the spec of one name or a list of names.
 func namesSpec(doc, example string, set func([]string)) *spec {
 	return &spec{doc: doc, leaf: &leaf{example: example, separators: []string{","}, set: func(t string) error {
-		names := strings.Fields(strings.ReplaceAll(foldSelector(t), ",", " "))
+		names := strings.Fields(strings.ReplaceAll(normalizeSelector(t), ",", " "))
 		if len(names) == 0 {
 			return errors.New("the value is empty")
 		}
@@ -73,7 +73,7 @@ func namesSpec(doc, example string, set func([]string)) *spec {
 }
 
 func regionsSpec(n *plan.Network) *spec {
-	return &spec{doc: "regions by name, for delays and for the selectors of faults", free: func(name string) *spec {
+	return &spec{doc: "regions by name, for delays and for the selectors of faults", valueForKey: func(name string) *spec {
 		return namesSpec("nodes, groups, and client for the load", "n1, n2, client",
 			func(names []string) { topologyOf(n).Regions[name] = names })
 	}}
@@ -81,22 +81,22 @@ func regionsSpec(n *plan.Network) *spec {
 
 func delaysSpec(n *plan.Network) *spec {
 	const doc = "latency of particular links, in place of delay and jitter; the last entry for a link applies"
-	return &spec{doc: doc, most: maxDelays, item: func(int) *spec {
+	return &spec{doc: doc, maxItems: maxDelays, item: func(int) *spec {
 		top := topologyOf(n)
 		top.Delays = append(top.Delays, plan.LinkDelay{})
 		d := &top.Delays[len(top.Delays)-1]
-		return &spec{doc: "a link delay", oneOf: []string{"delay", "rtt"}, noun: "latency", fields: []field{
+		return &spec{doc: "a link delay", oneOf: []string{"delay", "rtt"}, oneOfNoun: "latency", fields: []field{
 			{"between", false, namesSpec("nodes, groups or regions: the links between any two, in both directions; "+
 				"with one name, the links among its members", "east, west", func(v []string) { d.Between = v })},
 			{"from", false, namesSpec("senders, for one direction only", "n1", func(v []string) { d.From = v })},
 			{"to", false, namesSpec("receivers, for one direction only", "n2", func(v []string) { d.To = v })},
-			{"delay", false, duration("one-way latency", "30ms", &d.Delay)},
-			{"rtt", false, parsed("round-trip time: twice the delay", "60ms", durationPattern, &d.Delay,
+			{"delay", false, durationSpec("one-way latency", "30ms", &d.Delay)},
+			{"rtt", false, parsedSpec("round-trip time: twice the delay", "60ms", durationPattern, &d.Delay,
 				func(t string) (time.Duration, error) {
 					rtt, err := quantity.ParseDuration(t)
 					return rtt / 2, err
 				})},
-			{"jitter", false, duration("variation of the one-way latency", "1ms", &d.Jitter)},
+			{"jitter", false, durationSpec("variation of the one-way latency", "1ms", &d.Jitter)},
 		}}
 	}}
 }
@@ -104,12 +104,12 @@ func delaysSpec(n *plan.Network) *spec {
 const (
 	maxDelays = (maxNodes + 1) * maxNodes // one entry for each directed link between the nodes and the client
 
-	congestionPattern   = `^[A-Za-z0-9_-]{1,15}$`
-	leastMTU, mostMTU   = 1280, 9000
-	defaultMTU          = 1500
-	leastRate, mostRate = 8_000, 100_000_000_000
-	leastQueue          = 3000
-	mostQueue           = 64 << 20
+	congestionPattern        = `^[A-Za-z0-9_-]{1,15}$`
+	minMTU, maxMTU           = 1280, 9000
+	defaultMTU               = 1500
+	minLinkRate, maxLinkRate = 8_000, 100_000_000_000
+	minQueueBytes            = 3000
+	maxQueueBytes            = 64 << 20
 )
 
 var validCongestion = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(congestionPattern) })
@@ -119,28 +119,28 @@ func networkProblems(n plan.Network) (out []problem) {
 	add := func(field, format string, a ...any) {
 		out = append(out, problem{path: "network." + field, msg: fmt.Sprintf(format, a...)})
 	}
-	out = append(out, validateTimes("network.delay", n.Delay, time.Minute)...)
-	out = append(out, validateTimes("network.jitter", n.Jitter, time.Minute)...)
+	out = append(out, checkTimeRange("network.delay", n.Delay, time.Minute)...)
+	out = append(out, checkTimeRange("network.jitter", n.Jitter, time.Minute)...)
 	if n.Jitter > n.Delay && n.Delay >= 0 {
 		add("jitter", "%s is more than the delay of %s, which would mean negative delays", quantity.Duration(n.Jitter), quantity.Duration(n.Delay))
-		out[len(out)-1].hint = "write " + setTo("jitter", n.Delay)
+		out[len(out)-1].hint = "write " + durationField("jitter", n.Delay)
 		if n.Jitter <= time.Minute {
-			out[len(out)-1].hint += ", or " + setTo("delay", n.Jitter)
+			out[len(out)-1].hint += ", or " + durationField("delay", n.Jitter)
 		}
 	}
-	if n.Rate != 0 && (n.Rate < leastRate || n.Rate > mostRate) {
+	if n.Rate != 0 && (n.Rate < minLinkRate || n.Rate > maxLinkRate) {
 		add("limit", "%s is out of range (%s to %s)",
-			quantity.BitRate(n.Rate), quantity.BitRate(leastRate), quantity.BitRate(mostRate))
+			quantity.BitRate(n.Rate), quantity.BitRate(minLinkRate), quantity.BitRate(maxLinkRate))
 	}
 	switch {
 	case n.Queue != 0 && n.Rate == 0:
 		add("queue", "a queue without a limit never fills")
-	case n.Queue != 0 && (n.Queue < leastQueue || n.Queue > mostQueue):
+	case n.Queue != 0 && (n.Queue < minQueueBytes || n.Queue > maxQueueBytes):
 		add("queue", "%s is out of range (%s to %s)",
-			quantity.Size(n.Queue), quantity.Size(leastQueue), quantity.Size(mostQueue))
+			quantity.Size(n.Queue), quantity.Size(minQueueBytes), quantity.Size(maxQueueBytes))
 	}
-	if n.MTU != 0 && (n.MTU < leastMTU || n.MTU > mostMTU) {
-		add("mtu", "%d is out of range (%d to %d)", n.MTU, leastMTU, mostMTU)
+	if n.MTU != 0 && (n.MTU < minMTU || n.MTU > maxMTU) {
+		add("mtu", "%d is out of range (%d to %d)", n.MTU, minMTU, maxMTU)
 	}
 	if n.Congestion != "" && !validCongestion().MatchString(n.Congestion) {
 		add("congestion", "%q is not the name of a congestion control algorithm", n.Congestion)
@@ -161,10 +161,10 @@ func (s *Scenario) mtuProblems() (out []problem) {
 	for i, f := range s.Timeline.Faults {
 		if size := int(f.Params.Float("size_bytes")); f.Kind == "net.mtu" && size >= mtu {
 			out = append(out, problem{
-				path:  fmt.Sprintf("timeline.faults[%d].net.mtu.size", i),
-				msg:   fmt.Sprintf("no packet is above %dB, since network.mtu is %d", size, mtu),
-				hint:  fmt.Sprintf("write size: %dB, or network.mtu: %d", mtu-100, mostMTU),
-				needs: []string{"network.mtu"},
+				path:      fmt.Sprintf("timeline.faults[%d].net.mtu.size", i),
+				msg:       fmt.Sprintf("no packet is above %dB, since network.mtu is %d", size, mtu),
+				hint:      fmt.Sprintf("write size: %dB, or network.mtu: %d", mtu-100, maxMTU),
+				dependsOn: []string{"network.mtu"},
 			})
 		}
 	}

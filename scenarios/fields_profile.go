@@ -15,36 +15,36 @@ import (
 
 // Limits of a profile. A change that is shorter than minChangePeriod cannot be measured.
 const (
-	shortestTurn = 100 * time.Millisecond
-	mostSteps    = 100
-	mostPoints   = 10_000
+	minChangePeriod  = 100 * time.Millisecond
+	maxProfileSteps  = 100
+	maxProfilePoints = 10_000
 )
 
 // profileSpec returns the spec of a profile, which describes a fault's intensity over time.
 func profileSpec(profile **plan.Profile) *spec {
 	p := &plan.Profile{}
 	sp := &spec{
-		doc: "fault intensity over time (default: constant full intensity)", noun: "profile",
+		doc: "fault intensity over time (default: constant full intensity)", oneOfNoun: "profile",
 		oneOf: []string{"ramp", "step", "sine", "flap", "trace"},
 	}
-	sp.begin = func(*yamldoc.Node) { *profile = p }
-	turn := func(doc, example string, v *time.Duration) *spec {
-		return parsed(doc, example, durationPattern, v, func(t string) (time.Duration, error) {
+	sp.beforeDecode = func(*yamldoc.Node) { *profile = p }
+	period := func(doc, example string, v *time.Duration) *spec {
+		return parsedSpec(doc, example, durationPattern, v, func(t string) (time.Duration, error) {
 			d, err := quantity.ParseDuration(t)
-			if err == nil && d < shortestTurn {
-				err = fmt.Errorf("%s is less than %s", t, quantity.Duration(shortestTurn))
+			if err == nil && d < minChangePeriod {
+				err = fmt.Errorf("%s is less than %s", t, quantity.Duration(minChangePeriod))
 			}
 			return d, err
 		})
 	}
 	sp.fields = []field{
-		{"ramp", false, turn("time to rise linearly from zero to full intensity, which then holds", "5s", &p.Ramp)},
-		{"step", false, integer("number of equal steps up to full intensity; requires every", "5",
-			"%d steps", 2, mostSteps, func(v int) { p.Step = v })},
-		{"every", false, turn("length of a step", "1s", &p.Every)},
-		{"sine", false, turn("period of a sine wave between zero and full intensity", "4s", &p.Sine)},
-		{"flap", false, turn("period of an on/off cycle", "1s", &p.Flap)},
-		{"duty", false, parsed("share of each flap period at full intensity (default 50%)", "50%",
+		{"ramp", false, period("time to rise linearly from zero to full intensity, which then holds", "5s", &p.Ramp)},
+		{"step", false, intSpec("number of equal steps up to full intensity; requires every", "5",
+			"%d steps", 2, maxProfileSteps, func(v int) { p.Step = v })},
+		{"every", false, period("length of a step", "1s", &p.Every)},
+		{"sine", false, period("period of a sine wave between zero and full intensity", "4s", &p.Sine)},
+		{"flap", false, period("period of an on/off cycle", "1s", &p.Flap)},
+		{"duty", false, parsedSpec("share of each flap period at full intensity (default 50%)", "50%",
 			percentPattern, &p.Duty, func(t string) (float64, error) {
 				v, err := quantity.ParsePercent(t)
 				if err == nil && !(v > 0 && v < 100) {
@@ -52,7 +52,7 @@ func profileSpec(profile **plan.Profile) *spec {
 				}
 				return v / 100, err
 			})},
-		{"trace", false, parsed("intensity curve: TIME SEVERITY, TIME SEVERITY, ... from the fault's start; the "+
+		{"trace", false, parsedSpec("intensity curve: TIME SEVERITY, TIME SEVERITY, ... from the fault's start; the "+
 			"last value holds", "0s 10%, 2s 100%, 4s 0%", "", &p.Trace, parseTrace)},
 	}
 	sp.field("trace").spec.leaf.separators = []string{", ", " "}
@@ -81,8 +81,8 @@ func parseTrace(text string) ([]plan.Point, error) {
 			return nil, fmt.Errorf("point %d: severity %s is out of range (0%% to 100%%)", i+1, quantity.Percent(v))
 		case i > 0 && t <= out[i-1].At:
 			return nil, fmt.Errorf("point %d: %s is not after %s", i+1, quantity.Duration(t), quantity.Duration(out[i-1].At))
-		case i == mostPoints:
-			return nil, fmt.Errorf("more than %d points", mostPoints)
+		case i == maxProfilePoints:
+			return nil, fmt.Errorf("more than %d points", maxProfilePoints)
 		}
 		out = append(out, plan.Point{At: t, Severity: v / 100})
 	}
@@ -98,23 +98,23 @@ func (f *Fault) validateProfile(k plan.Kind) (out []problem) {
 	if p == nil {
 		return nil
 	}
-	bad := func(field, msg string, remedies ...remedy) { out = append(out, profileProblem(field, msg, remedies)) }
+	reject := func(field, msg string, remedies ...remedy) { out = append(out, profileProblem(field, msg, remedies)) }
 	switch {
 	case f.Params.Has("idle_ns"):
-		bad("", "a fault with idle cannot have a profile", remedy{"no profile"})
+		reject("", "a fault with idle cannot have a profile", remedy{"no profile"})
 	case k.Name == "net.rate" && f.Params.Has("trace"):
-		bad("", "the trace already sets the rate over time", remedy{"no profile"})
+		reject("", "the trace already sets the rate over time", remedy{"no profile"})
 	case k.Instant:
-		bad("", fmt.Sprintf("%s is instantaneous and cannot have a profile", k.Name), remedy{"no profile"})
+		reject("", fmt.Sprintf("%s is instantaneous and cannot have a profile", k.Name), remedy{"no profile"})
 	case !p.OnOff() && !k.Scales():
-		bad("", fmt.Sprintf("%s is either on or off, so its intensity cannot vary", k.Name),
+		reject("", fmt.Sprintf("%s is either on or off, so its intensity cannot vary", k.Name),
 			remedy{"profile: {flap: 2s}"})
 	}
 	return append(out, profileProblems(p, f.For)...)
 }
 
 func profileProblem(field, msg string, remedies []remedy) problem {
-	return problem{path: join("profile", field), msg: msg, remedies: remedies, needs: []string{"profile"}}
+	return problem{path: joinPath("profile", field), msg: msg, remedies: remedies, dependsOn: []string{"profile"}}
 }
 
 // profileProblems validates the profile of a fault or load entry that lasts for length. Each problem has a remedy.
@@ -122,21 +122,21 @@ func profileProblems(p *plan.Profile, length time.Duration) (out []problem) {
 	if p == nil {
 		return nil
 	}
-	bad := func(field, msg string, remedies ...remedy) { out = append(out, profileProblem(field, msg, remedies)) }
+	reject := func(field, msg string, remedies ...remedy) { out = append(out, profileProblem(field, msg, remedies)) }
 	if (p.Step > 0) != (p.Every > 0) {
-		bad("", "step and every must be set together", remedy{"profile: {step: 5, every: 2s}"})
+		reject("", "step and every must be set together", remedy{"profile: {step: 5, every: 2s}"})
 	}
 	if p.Duty != 0 && p.Flap == 0 {
-		bad("duty", "duty requires flap", remedy{"profile: {flap: 2s, duty: 50%}"})
+		reject("duty", "duty requires flap", remedy{"profile: {flap: 2s, duty: 50%}"})
 	}
 	if length > 0 {
 		if longest := max(p.Ramp, p.Sine, p.Flap, time.Duration(p.Step)*p.Every); longest > length {
-			bad("", fmt.Sprintf("for %s is shorter than the profile's %s, so full intensity could not be verified",
-				quantity.Duration(length), quantity.Duration(longest)), lasting(longest))
+			reject("", fmt.Sprintf("for %s is shorter than the profile's %s, so full intensity could not be verified",
+				quantity.Duration(length), quantity.Duration(longest)), longerFor(longest))
 		}
 		if n := len(p.Trace); n > 0 && p.Trace[n-1].At >= length {
-			bad("trace", fmt.Sprintf("for %s ends before the trace's last point at %s", quantity.Duration(length),
-				quantity.Duration(p.Trace[n-1].At)), lasting(p.Trace[n-1].At+time.Second))
+			reject("trace", fmt.Sprintf("for %s ends before the trace's last point at %s", quantity.Duration(length),
+				quantity.Duration(p.Trace[n-1].At)), longerFor(p.Trace[n-1].At+time.Second))
 		}
 	}
 	return out

@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestProfiles(t *testing.T) {
+func TestParseFaultProfiles(t *testing.T) {
 	for _, tt := range []struct {
 		fault string
 		want  *plan.Profile
@@ -57,7 +57,7 @@ func TestProfiles(t *testing.T) {
 		{`profile: {flap: 2s}, process.pause: {on: leader, length: 20ms}`, nil, "process.pause is instantaneous"},
 	} {
 		t.Run(tt.fault, func(t *testing.T) {
-			src := strings.Replace(small, "- {at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}}", "- {at: 0s, "+tt.fault+"}", 1)
+			src := strings.Replace(smallScenario, "- {at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}}", "- {at: 0s, "+tt.fault+"}", 1)
 			s, err := Parse([]byte(src), "x.yaml")
 			if tt.err != "" {
 				if err == nil || !strings.Contains(err.Error(), tt.err) || !strings.Contains(err.Error(), "x.yaml:11:") {

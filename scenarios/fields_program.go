@@ -11,7 +11,7 @@ import (
 )
 
 // ensureProgram returns the target's program, and creates it on first use.
-func (t *Target) program() *plan.Program {
+func (t *Target) ensureProgram() *plan.Program {
 	if t.Program == nil {
 		t.Program = &plan.Program{}
 	}
@@ -20,7 +20,7 @@ func (t *Target) program() *plan.Program {
 
 // programFields returns the fields that describe a user's program, for kind: exec.
 func programFields(t *Target) []field {
-	p := t.program
+	p := t.ensureProgram
 	image := &leaf{example: "./rootfs", set: func(v string) error { p().Image = v; return nil }}
 	return []field{
 		{"command", false, commandSpec(
@@ -28,35 +28,35 @@ func programFields(t *Target) []field {
 			"./mystore --listen {ip}:7000", func() *[]string { return &p().Command })},
 		{"init", false, scriptSpec("exec: command that runs first whenever the node's disk is empty",
 			"initdb -D {data}", func() *[]string { return &p().Init })},
-		{"port", false, integer("exec: client port of each node", "7000",
+		{"port", false, intSpec("exec: client port of each node", "7000",
 			"port %d", 1, 65535, func(v int) { p().Port = v })},
 		{"client", false, commandSpec("exec: client protocol: "+strings.Join(program.Protocols, ", ")+
 			", or a command that reads operations and writes responses",
 			"redis", func() *[]string { return &p().Client })},
-		{"database", false, textAt("exec: database in which client: postgres or mysql creates its table "+
+		{"database", false, lazyTextSpec("exec: database in which client: postgres or mysql creates its table "+
 			"(default: postgres; for mysql, a new database brownout), or the virtual host of amqp (default: /)",
 			"app", func() *string { return &p().Database })},
-		{"env", false, namedTexts("exec: environment variables", func() *map[string]string { return &p().Env })},
-		{"files", false, namedTexts("exec: files to create in each node's sandbox, by path; may contain placeholders",
+		{"env", false, stringMapSpec("exec: environment variables", func() *map[string]string { return &p().Env })},
+		{"files", false, stringMapSpec("exec: files to create in each node's sandbox, by path; may contain placeholders",
 			func() *map[string]string { return &p().Files })},
 		{"ready", false, readySpec(func() *plan.Question { return &p().Ready })},
 		{"leader", false, leaderSpec(func() *plan.Question { return &p().Leader })},
 		{"leaders", false, leadersSpec(p)},
 		{"guarantees", false, guaranteesSpec(p)},
-		{"show", false, listOfTexts("exec: additional host files and directories to mount read-only", "./certificates",
+		{"show", false, stringListSpec("exec: additional host files and directories to mount read-only", "./certificates",
 			func() *[]string { return &p().Show })},
 		{"image", false, &spec{
 			doc: "exec: directory with an unpacked container image, used as the root file system", leaf: image,
 		}},
 		{"rootfs", false, &spec{doc: "exec: alias of image", leaf: image}},
-		{"tmp_size", false, memorySpec("exec: size of /tmp (default 1GiB)", func(v int64) { p().TmpBytes = v })},
-		{"shm_size", false, memorySpec("exec: size of /dev/shm (default 1GiB)", func(v int64) { p().ShmBytes = v })},
+		{"tmp_size", false, tmpfsSizeSpec("exec: size of /tmp (default 1GiB)", func(v int64) { p().TmpBytes = v })},
+		{"shm_size", false, tmpfsSizeSpec("exec: size of /dev/shm (default 1GiB)", func(v int64) { p().ShmBytes = v })},
 	}
 }
 
 // tmpfsSizeSpec returns the spec of the size of an in-memory file system.
-func memorySpec(doc string, set func(int64)) *spec {
-	return size(doc, "256MiB", new(int64), func(t string) (int64, error) {
+func tmpfsSizeSpec(doc string, set func(int64)) *spec {
+	return sizeSpec(doc, "256MiB", new(int64), func(t string) (int64, error) {
 		v, err := quantity.ParseSize(t)
 		if err == nil && v < 1<<20 {
 			err = fmt.Errorf("%s is less than 1MiB", t)
@@ -80,83 +80,83 @@ func guaranteesSpec(p func() *plan.Program) *spec {
 }
 
 // commandSpec returns the spec of a command, written as one string or as a list of words.
-func commandSpec(doc, example string, at func() *[]string) *spec {
-	sp := listOfTexts(doc, example, at)
+func commandSpec(doc, example string, dest func() *[]string) *spec {
+	sp := stringListSpec(doc, example, dest)
 	sp.leaf = &leaf{example: example, set: func(t string) (err error) {
-		*at(), err = program.Split(t)
+		*dest(), err = program.Split(t)
 		return err
 	}}
 	return sp
 }
 
 // scriptSpec returns the spec of a command that may use shell syntax if it is written as one string.
-func scriptSpec(doc, example string, at func() *[]string) *spec {
-	sp := commandSpec(doc+"; as a string it may use shell syntax", example, at)
+func scriptSpec(doc, example string, dest func() *[]string) *spec {
+	sp := commandSpec(doc+"; as a string it may use shell syntax", example, dest)
 	sp.leaf.set = func(t string) (err error) {
-		*at(), err = program.Script(t)
+		*dest(), err = program.Script(t)
 		return err
 	}
 	return sp
 }
 
 // stringListSpec returns the spec of a list of strings. Decoding replaces an inherited list.
-func listOfTexts(doc, example string, at func() *[]string) *spec {
-	return &spec{doc: doc, most: 1000, begin: func(*yamldoc.Node) { *at() = nil }, item: func(int) *spec {
+func stringListSpec(doc, example string, dest func() *[]string) *spec {
+	return &spec{doc: doc, maxItems: 1000, beforeDecode: func(*yamldoc.Node) { *dest() = nil }, item: func(int) *spec {
 		return &spec{doc: "list item", leaf: &leaf{example: example, set: func(t string) error {
-			*at() = append(*at(), t)
+			*dest() = append(*dest(), t)
 			return nil
 		}}}
 	}}
 }
 
 // stringMapSpec returns the spec of a mapping from user-chosen names to strings.
-func namedTexts(doc string, at func() *map[string]string) *spec {
-	return &spec{doc: doc, free: func(name string) *spec {
+func stringMapSpec(doc string, dest func() *map[string]string) *spec {
+	return &spec{doc: doc, valueForKey: func(name string) *spec {
 		return &spec{doc: "value", leaf: &leaf{example: "text", set: func(t string) error {
-			if *at() == nil {
-				*at() = map[string]string{}
+			if *dest() == nil {
+				*dest() = map[string]string{}
 			}
-			(*at())[name] = t
+			(*dest())[name] = t
 			return nil
 		}}}
 	}}
 }
 
-func readySpec(at func() *plan.Question) *spec {
-	sp := questionSpec("exec: readiness probe (default: a TCP connection to the port)", at)
+func readySpec(probe func() *plan.Question) *spec {
+	sp := probeSpec("exec: readiness probe (default: a TCP connection to the port)", probe)
 	sp.fields = append(sp.fields,
-		field{"tcp", false, integer("port that accepts connections once the node is ready", "8080",
-			"port %d", 1, 65535, func(v int) { at().TCP = v })},
-		field{"log", false, textAt("regular expression for a line that the process prints once it is ready",
-			"ready to accept connections", func() *string { return &at().Log })},
+		field{"tcp", false, intSpec("port that accepts connections once the node is ready", "8080",
+			"port %d", 1, 65535, func(v int) { probe().TCP = v })},
+		field{"log", false, lazyTextSpec("regular expression for a line that the process prints once it is ready",
+			"ready to accept connections", func() *string { return &probe().Log })},
 	)
 	return sp
 }
 
-func leaderSpec(at func() *plan.Question) *spec {
-	sp := questionSpec("exec: the fixed primaries (nodes or groups), or a query that returns leader, true or "+
-		"primary on the leader, or the leader's name or address", at)
-	sp.leaf = textAt("", "n1", func() *string { return &at().Node }).leaf
+func leaderSpec(probe func() *plan.Question) *spec {
+	sp := probeSpec("exec: the fixed primaries (nodes or groups), or a query that returns leader, true or "+
+		"primary on the leader, or the leader's name or address", probe)
+	sp.leaf = lazyTextSpec("", "n1", func() *string { return &probe().Node }).leaf
 	sp.leaf.separators = []string{","}
 	return sp
 }
 
 // probeSpec returns the spec of a readiness or leader probe. Decoding replaces an inherited probe as a whole.
-func questionSpec(doc string, at func() *plan.Question) *spec {
+func probeSpec(doc string, probe func() *plan.Question) *spec {
 	var q plan.Question
-	command := func() *[]string { return &at().Command }
+	command := func() *[]string { return &probe().Command }
 	return &spec{
-		doc: doc, begin: func(*yamldoc.Node) { *at() = plan.Question{} },
-		end: func() (string, error) { at().Timeout, at().Interval = q.Timeout, q.Interval; return "", nil },
+		doc: doc, beforeDecode: func(*yamldoc.Node) { *probe() = plan.Question{} },
+		afterDecode: func() (string, error) { probe().Timeout, probe().Interval = q.Timeout, q.Interval; return "", nil },
 		fields: []field{
-			{"http", false, textAt("port and path of a GET request to the node", ":8080/status",
-				func() *string { return &at().HTTP })},
-			{"field", false, textAt("field of the JSON response, such as raft.state (default: the whole response)",
-				"role", func() *string { return &at().Field })},
+			{"http", false, lazyTextSpec("port and path of a GET request to the node", ":8080/status",
+				func() *string { return &probe().HTTP })},
+			{"field", false, lazyTextSpec("field of the JSON response, such as raft.state (default: the whole response)",
+				"role", func() *string { return &probe().Field })},
 			{"command", false, commandSpec("command to run in the node's sandbox", "mystore-cli status", command)},
 			{"shell", false, scriptSpec("in place of command", "mystore-cli status | head -1", command)},
-			{"match", false, textAt("regular expression for the response; its first group, if any, is the answer",
-				`role:(\w+)`, func() *string { return &at().Match })},
+			{"match", false, lazyTextSpec("regular expression for the response; its first group, if any, is the answer",
+				`role:(\w+)`, func() *string { return &probe().Match })},
 			{"timeout", false, timeoutSpec("timeout of one run of the command (default 10s)", &q.Timeout)},
 			{"interval", false, timeoutSpec("pause between two runs (default: by their run time)", &q.Interval)},
 		},
@@ -165,6 +165,6 @@ func questionSpec(doc string, at func() *plan.Question) *spec {
 
 // lazyTextSpec returns the spec of a string. It calls dest only when the value is set, so dest may create the struct
 // that holds the string.
-func textAt(doc, example string, at func() *string) *spec {
-	return &spec{doc: doc, leaf: &leaf{example: example, set: func(t string) error { *at() = t; return nil }}}
+func lazyTextSpec(doc, example string, dest func() *string) *spec {
+	return &spec{doc: doc, leaf: &leaf{example: example, set: func(t string) error { *dest() = t; return nil }}}
 }

@@ -23,29 +23,29 @@ func (f *Fault) readRates(p plan.Param) error {
 			return err
 		}
 	case f.traceOptions() == delaytrace.Options{}:
-		return outside(p, text)
+		return checkBounds(p, text)
 	default:
 		name = p.Name
 	}
 	t, source, err := delaytrace.ReadRates(name, data, f.traceOptions())
 	if e, ok := errors.AsType[*delaytrace.Error](err); ok {
-		return &hinted{e.Error(), e.Hint}
+		return &hintedError{e.Error(), e.Hint}
 	}
-	if err := outside(p, t.String()); err != nil {
-		return &hinted{fmt.Sprintf("%s: %v", name, err), "check the unit and the column"}
+	if err := checkBounds(p, t.String()); err != nil {
+		return &hintedError{fmt.Sprintf("%s: %v", name, err), "check the unit and the column"}
 	}
 	f.setTrace(p, t.String(), source)
 	return nil
 }
 
 // checkRateBounds is [checkBounds] for a bandwidth trace. The bounds apply to the highest rate.
-func ratesOutside(p plan.Param, list string) error {
+func checkRateBounds(p plan.Param, list string) error {
 	t, err := plan.ParseRates(list)
 	if err != nil {
 		return err
 	}
 	p.Type = plan.BitRate
-	if err := outside(p, t.Peak()); err != nil {
+	if err := checkBounds(p, t.Peak()); err != nil {
 		return fmt.Errorf("the highest rate of the trace: %w", err)
 	}
 	return nil

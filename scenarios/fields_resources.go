@@ -13,8 +13,8 @@ import (
 func resourcesSpec(m *plan.ResourceMap) *spec {
 	sp := limitsSpec("CPU, memory, open files and disk of each node from its start; faults add to them", m, plan.AllNodes)
 	sp.fields = append(sp.fields, field{"overrides", false, &spec{
-		doc:  "resources of single nodes or groups, by name",
-		free: func(name string) *spec { return limitsSpec("resources of a node or a group", m, strings.ToLower(name)) },
+		doc:         "resources of single nodes or groups, by name",
+		valueForKey: func(name string) *spec { return limitsSpec("resources of a node or a group", m, strings.ToLower(name)) },
 	}})
 	return sp
 }
@@ -22,9 +22,9 @@ func resourcesSpec(m *plan.ResourceMap) *spec {
 // limitsSpec returns the spec of the resource limits of the node or group called name. Each limit accepts the same
 // values as the fault that uses the same mechanism.
 func limitsSpec(doc string, m *plan.ResourceMap, name string) *spec {
-	like := func(kind, parameter, doc, example string, of func(float64) plan.Resources) *spec {
+	faultParam := func(kind, parameter, doc, example string, toResources func(float64) plan.Resources) *spec {
 		k, _ := plan.KindNamed(kind)
-		p, _ := param(k, parameter)
+		p, _ := findParam(k, parameter)
 		k.Params = nil // a resource has no jitter
 		params := plan.Params{}
 		sp := paramSpec(k, p, &params)
@@ -33,23 +33,23 @@ func limitsSpec(doc string, m *plan.ResourceMap, name string) *spec {
 			if err := parse(t); err != nil {
 				return err
 			}
-			addResources(m, name, of(params.Float(p.Key())))
+			addResources(m, name, toResources(params.Float(p.Key())))
 			return nil
 		}
 		return sp
 	}
-	cpu := like("cpu.quota", "percent", "CPU limit: 1.5 (CPUs), 500m or 50%", "500m",
+	cpu := faultParam("cpu.quota", "percent", "CPU limit: 1.5 (CPUs), 500m or 50%", "500m",
 		func(v float64) plan.Resources { return plan.Resources{CPU: v} })
-	cpu.leaf.respell = func(t string) string { return quantity.AsCPUPercent(withUnit(t, " cpu")) }
-	cpu.or = []*spec{{leaf: &leaf{example: "1", integer: true, most: 64}}}
-	memory := like("memory.limit", "limit", "memory limit, page cache included; the node cannot swap", "512Mi",
+	cpu.leaf.normalize = func(t string) string { return quantity.AsCPUPercent(withUnit(t, " cpu")) }
+	cpu.otherForms = []*spec{{leaf: &leaf{example: "1", isNumber: true, maxValue: 64}}}
+	memory := faultParam("memory.limit", "limit", "memory limit, page cache included; the node cannot swap", "512Mi",
 		func(v float64) plan.Resources { return plan.Resources{MemoryBytes: int64(v)} })
-	memory.leaf.respell = func(t string) string { return quantity.AsSize(withUnit(t, "B")) }
-	memory.or = []*spec{{leaf: &leaf{example: "536870912", integer: true, most: 1 << 53}}}
-	bandwidth := like("disk.rate", "limit", "throughput of reads and writes together", "125MiB/s",
+	memory.leaf.normalize = func(t string) string { return quantity.AsSize(withUnit(t, "B")) }
+	memory.otherForms = []*spec{{leaf: &leaf{example: "536870912", isNumber: true, maxValue: 1 << 53}}}
+	bandwidth := faultParam("disk.rate", "limit", "throughput of reads and writes together", "125MiB/s",
 		func(v float64) plan.Resources { return plan.Resources{Bandwidth: int64(v)} })
 	bandwidth.leaf.pattern += "|^" + numberPattern + `[kmg]i(/s)?$`
-	bandwidth.leaf.respell = func(t string) string {
+	bandwidth.leaf.normalize = func(t string) string {
 		// Kubernetes notation, such as 125Mi
 		if size := strings.TrimSuffix(t, "/s"); strings.HasSuffix(strings.ToLower(size), "i") {
 			return size + "B/s"
@@ -58,18 +58,18 @@ func limitsSpec(doc string, m *plan.ResourceMap, name string) *spec {
 	}
 	pod := []field{{"cpu", false, cpu}, {"memory", false, memory}}
 	return &spec{
-		doc: doc, absent: map[string]string{"requests": "nodes have no reservations, only limits; remove requests"},
+		doc: doc, rejectedKeys: map[string]string{"requests": "nodes have no reservations, only limits; remove requests"},
 		fields: append(pod[:2:2],
 			field{"limits", false, &spec{doc: "cpu and memory, nested as in a Kubernetes pod", fields: pod}},
-			field{"files", false, integer("open file descriptors of each process, as ulimit -n or LimitNOFILE", "1024",
+			field{"files", false, intSpec("open file descriptors of each process, as ulimit -n or LimitNOFILE", "1024",
 				"%d files", 8, 1<<30, func(v int) { addResources(m, name, plan.Resources{Files: int64(v)}) })},
 			field{"disk", false, &spec{doc: "the node's volume", fields: []field{
-				{"latency", false, like("disk.delay", "add", "added to each fsync and each uncached read", "1ms",
+				{"latency", false, faultParam("disk.delay", "add", "added to each fsync and each uncached read", "1ms",
 					func(v float64) plan.Resources { return plan.Resources{Latency: time.Duration(v)} })},
-				{"iops", false, like("disk.iops", "limit", "file operations of all classes per second", "3000",
+				{"iops", false, faultParam("disk.iops", "limit", "file operations of all classes per second", "3000",
 					func(v float64) plan.Resources { return plan.Resources{IOPS: int64(v)} })},
 				{"bandwidth", false, bandwidth},
-			}, absent: map[string]string{"throughput": "write bandwidth"}}},
+			}, rejectedKeys: map[string]string{"throughput": "write bandwidth"}}},
 		),
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// planOf resolves a scenario whose third line is text.
-func planOf(text, faults string) (*plan.Plan, error) {
+// resolveWithLine resolves a scenario whose third line is text.
+func resolveWithLine(text, faults string) (*plan.Plan, error) {
 	s, err := Parse([]byte("version: 1\nname: x\n"+text+"\ntimeline: {baseline: 1s"+faults+"}\n"), "x.yaml")
 	if err != nil {
 		return nil, err
@@ -17,7 +17,7 @@ func planOf(text, faults string) (*plan.Plan, error) {
 	return resolve(s, 1, "", noOps)
 }
 
-func TestResources(t *testing.T) {
+func TestParseResourceLimits(t *testing.T) {
 	for _, tt := range []struct {
 		text string
 		want plan.Resources // expected resources of node n3
@@ -35,7 +35,7 @@ func TestResources(t *testing.T) {
 			plan.Resources{CPU: 25, IOPS: 100},
 		},
 	} {
-		p, err := planOf("target: {"+tt.text+"}", "")
+		p, err := resolveWithLine("target: {"+tt.text+"}", "")
 		if err != nil {
 			t.Errorf("%s: %v", tt.text, err)
 		} else if got := p.Target.Resources.Of("n3", "b"); got != tt.want || p.HurtsDisks() != got.LimitsDisk() {
@@ -45,7 +45,7 @@ func TestResources(t *testing.T) {
 }
 
 func TestLinkDelays(t *testing.T) {
-	p, err := planOf(`network:
+	p, err := resolveWithLine(`network:
   delay: 1ms
   regions: {east: [n1, n2, client], west: n3}
   delays:
@@ -86,7 +86,7 @@ func TestInvalidResourcesAndDelays(t *testing.T) {
 		"network: {delays: [{between: n1, delay: 1ms}]}":                  "applies to no link",
 		"network: {delays: [{between: [n1, n2], rtt: 2ms, jitter: 2ms}]}": "out of range",
 	} {
-		_, err := planOf(text, "")
+		_, err := resolveWithLine(text, "")
 		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "x.yaml:3") {
 			t.Errorf("%s: %v, want %q", text, err, want)
 		}

@@ -15,7 +15,7 @@ import (
 var restartPolicies = []string{plan.RestartOnFailure, plan.RestartAlways, plan.RestartNever}
 
 // restartPolicyAliases maps the policy names of Docker, systemd and Kubernetes to brownout's.
-var otherPolicies = map[string]string{
+var restartPolicyAliases = map[string]string{
 	"no": plan.RestartNever, "unless-stopped": plan.RestartAlways, "onfailure": plan.RestartOnFailure,
 }
 
@@ -23,8 +23,8 @@ var otherPolicies = map[string]string{
 func restartSpec(doc string, v **plan.Restart) *spec {
 	r := &plan.Restart{Policy: plan.RestartOnFailure}
 	policy := &leaf{
-		example: plan.RestartOnFailure, words: restartPolicies,
-		respell: func(t string) string { return cmp.Or(otherPolicies[strings.ToLower(t)], strings.ToLower(t)) },
+		example: plan.RestartOnFailure, enum: restartPolicies,
+		normalize: func(t string) string { return cmp.Or(restartPolicyAliases[strings.ToLower(t)], strings.ToLower(t)) },
 		set: func(t string) error {
 			r.Policy = t
 			*v = r
@@ -33,10 +33,10 @@ func restartSpec(doc string, v **plan.Restart) *spec {
 	}
 	delay := timeoutSpec("pause before each restart (default: from 100ms, doubled each time)", &r.Delay)
 	delay.leaf.example = "1s"
-	return &spec{doc: doc, leaf: policy, begin: func(*yamldoc.Node) { *v = r }, fields: []field{
+	return &spec{doc: doc, leaf: policy, beforeDecode: func(*yamldoc.Node) { *v = r }, fields: []field{
 		{"policy", false, &spec{doc: "on-failure (default) ignores exit code 0, and always does not", leaf: policy}},
 		{"delay", false, delay},
-		{"max", false, integer("limit of restarts in a row, until a process has run for 10s (default: none)", "5",
+		{"max", false, intSpec("limit of restarts in a row, until a process has run for 10s (default: none)", "5",
 			"%d restarts", 1, 1_000_000, func(n int) { r.Max = n })},
 	}}
 }
@@ -58,7 +58,7 @@ func (t *Target) validateRestarts() (out []problem) {
 }
 
 // staysDownLength is the default length of a fault with restart: never. It is long enough for a typical failover.
-const staysDownFor = 5 * time.Second
+const staysDownLength = 5 * time.Second
 
 // validateStaysDown rejects a fault with restart: never if it leaves no replica, or if a later fault names its node.
 func (s *Scenario) validateStaysDown() (out []problem) {
@@ -66,20 +66,20 @@ func (s *Scenario) validateStaysDown() (out []problem) {
 		if !f.Params.StaysDown() {
 			continue
 		}
-		bad := func(msg string) {
+		reject := func(msg string) {
 			out = append(out, problem{
 				path: fmt.Sprintf("timeline.faults[%d].%s.restart", i, f.Kind), msg: msg,
-				hint: "select another node, or write a downtime, as in restart: 3s", needs: []string{"target"},
+				hint: "select another node, or write a downtime, as in restart: 3s", dependsOn: []string{"target"},
 			})
 		}
-		serves := slices.ContainsFunc(s.Target.selectable(f.On), func(g plan.Group) bool { return g.Serves })
+		serves := slices.ContainsFunc(s.Target.selectableGroups(f.On), func(g plan.Group) bool { return g.Serves })
 		_, named := selector.Number(f.On)
 		later := slices.IndexFunc(s.Timeline.Faults, func(o Fault) bool { return named && o.On == f.On && o.At > f.At })
 		switch {
 		case f.On == selector.All || serves && s.Target.Nodes == 1:
-			bad("restart: never would leave no replica to judge")
+			reject("restart: never would leave no replica to judge")
 		case later >= 0:
-			bad(fmt.Sprintf("%s stays down, but the later fault %s selects it", f.On, faultID(later)))
+			reject(fmt.Sprintf("%s stays down, but the later fault %s selects it", f.On, faultID(later)))
 		}
 	}
 	return out

@@ -17,21 +17,21 @@ import (
 // shardsSpec returns the spec of a Redis Cluster's slot ranges, written either as their number or as a list of their
 // first slots.
 func shardsSpec(v *plan.Slots) *spec {
-	sp := integer("client: redis: number of a Redis Cluster's slot ranges, or the first slot of each (default: "+
+	sp := intSpec("client: redis: number of a Redis Cluster's slot ranges, or the first slot of each (default: "+
 		"from redis-cli --cluster create in a command). Only selectors and metrics of a shard need it", "3",
 		"%d shards", 1, slots.MaxShards, func(n int) { *v = redis.CreatedSlots(n) })
-	sp.most = slots.MaxShards
-	sp.begin = func(*yamldoc.Node) { *v = nil }
+	sp.maxItems = slots.MaxShards
+	sp.beforeDecode = func(*yamldoc.Node) { *v = nil }
 	sp.item = func(int) *spec {
-		return integer("first slot of a shard", "0", "slot %d", 0, plan.SlotCount-1, func(n int) { *v = append(*v, n) })
+		return intSpec("first slot of a shard", "0", "slot %d", 0, plan.SlotCount-1, func(n int) { *v = append(*v, n) })
 	}
 	return sp
 }
 
 // queriesRedisRoles reports whether the replicas run a user's program and brownout queries their roles with the Redis
 // protocol.
-func (t *Target) probesCluster() bool {
-	all := t.programs()
+func (t *Target) queriesRedisRoles() bool {
+	all := t.replicaPrograms()
 	return len(all) > 0 && t.protocol() == redis.Protocol && !all[0].Leader.Asked() &&
 		all[0].Leaders != cluster.NoLeader
 }
@@ -39,14 +39,14 @@ func (t *Target) probesCluster() bool {
 // withSlots returns t with the Redis Cluster slot ranges inferred from its commands and files, unless t declares the
 // ranges.
 func (t Target) withSlots() Target {
-	if t.Slots != nil || !t.probesCluster() {
+	if t.Slots != nil || !t.queriesRedisRoles() {
 		return t
 	}
 	var words []string
 	for _, step := range t.Setup {
 		words = append(words, step.Command...)
 	}
-	planned := t.planned()
+	planned := t.toPlan()
 	for _, g := range planned.NodeGroups() {
 		if p := planned.Of(g).Program; p != nil {
 			words = append(words, p.Command...)
@@ -60,23 +60,23 @@ func (t Target) withSlots() Target {
 }
 
 func (t *Target) validateShards(k kind.Kind) []problem {
-	bad := func(field, msg, hint string) []problem {
-		return []problem{{path: "target." + field, msg: msg, hint: hint, needs: []string{"target"}}}
+	reject := func(field, msg, hint string) []problem {
+		return []problem{{path: "target." + field, msg: msg, hint: hint, dependsOn: []string{"target"}}}
 	}
 	_, setting := k.Setting("shards")
-	shards := t.planned().Shards()
+	shards := t.toPlan().Shards()
 	switch {
 	case len(t.Slots) == 0 && shards > t.Nodes && (k.Name == redis.Kind.Name || k.Name == redis.ValkeyKind.Name):
-		return bad("config.shards",
+		return reject("config.shards",
 			fmt.Sprintf("%d shards need a primary each, and there are %d nodes", shards, t.Nodes),
 			fmt.Sprintf("write nodes: %d", min(2*shards, maxNodes)))
 	case len(t.Slots) == 0:
 	case setting:
-		return bad("shards", "shards is a setting of "+k.Name, fmt.Sprintf("write config: {shards: %d}", shards))
-	case !t.probesCluster():
-		return bad("shards", "shards describes a Redis Cluster, with client: redis and without leader", "remove shards")
+		return reject("shards", "shards is a setting of "+k.Name, fmt.Sprintf("write config: {shards: %d}", shards))
+	case !t.queriesRedisRoles():
+		return reject("shards", "shards describes a Redis Cluster, with client: redis and without leader", "remove shards")
 	case t.Slots[0] != 0 || !slices.IsSorted(t.Slots) || len(slices.Compact(slices.Clone(t.Slots))) < shards:
-		return bad("shards", "the first slots must ascend from 0", "write shards: [0, 5461, 10923]")
+		return reject("shards", "the first slots must ascend from 0", "write shards: [0, 5461, 10923]")
 	}
 	return nil
 }

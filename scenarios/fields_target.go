@@ -19,23 +19,23 @@ func targetSpec(t *Target) *spec {
 		}
 		t.Config[name] = value
 	}
-	through := func(name, value string) { t.Downstream[name] = value }
-	config := &spec{doc: "settings of the target", fields: anySettings(configOf, store)}
+	storeCache := func(name, value string) { t.Downstream[name] = value }
+	config := &spec{doc: "settings of the target", fields: allTargetSettings(configSettings, store)}
 	downstream := &spec{
-		doc:    "cache that the leader writes through to before it responds; {} uses the defaults",
-		begin:  func(*yamldoc.Node) { t.Downstream = map[string]string{} },
-		fields: anySettings(cacheOf, through),
+		doc:          "cache that the leader writes through to before it responds; {} uses the defaults",
+		beforeDecode: func(*yamldoc.Node) { t.Downstream = map[string]string{} },
+		fields:       allTargetSettings(cacheSettings, storeCache),
 	}
 	sp := &spec{doc: "system under test", fields: []field{
 		{"kind", false, targetKindSpec(&t.Kind)},
-		{"nodes", false, integer("number of nodes (default 3)", "3",
+		{"nodes", false, intSpec("number of nodes (default 3)", "3",
 			"%d nodes", 1, maxNodes, func(v int) { t.Nodes = v })},
 		{"config", false, config},
 		{"downstream", false, downstream},
-		{"disk", false, text("file system of the data: slowfs, which most disk faults need, or plain, the host's, "+
+		{"disk", false, textSpec("file system of the data: slowfs, which most disk faults need, or plain, the host's, "+
 			"which is faster (default: chosen by target and faults)", diskSlowFS, &t.Disk, diskSlowFS, diskPlain)},
 		{"resources", false, resourcesSpec(&t.Resources)},
-		{"placement", false, text("auto gives the testbed and each node CPUs of their own if the host has enough; "+
+		{"placement", false, textSpec("auto gives the testbed and each node CPUs of their own if the host has enough; "+
 			"off lets them share all CPUs", plan.PlacementAuto, &t.Placement, plan.PlacementAuto, plan.PlacementOff)},
 	}}
 	sp.fields = append(sp.fields, programFields(t)...)
@@ -53,18 +53,18 @@ func targetSpec(t *Target) *spec {
 			"(default 30s, plus 2s for each node above nine)", &t.StartTimeout)},
 	)
 	sp.fields = append(sp.fields, composeFields(t)...)
-	sp.begin = func(n *yamldoc.Node) {
-		sp.end = func() (string, error) { return t.readGroups(n) }
+	sp.beforeDecode = func(n *yamldoc.Node) {
+		sp.afterDecode = func() (string, error) { return t.readGroups(n) }
 		name := target.Default
 		if e := n.Entry("kind"); e != nil {
 			name = strings.ToLower(e.Value.Text)
 		}
 		if k, ok := target.Named(name); ok {
-			refuseProgram(sp, n, k.Name)
+			rejectProgramFields(sp, n, k.Name)
 			config.doc = "settings of " + k.Name
 			config.fields = settingFields(k.Settings, store)
 			if k.Cache != nil {
-				downstream.fields = settingFields(k.Cache, through)
+				downstream.fields = settingFields(k.Cache, storeCache)
 			}
 		}
 	}
@@ -72,7 +72,7 @@ func targetSpec(t *Target) *spec {
 }
 
 func targetKindSpec(v *string) *spec {
-	sp := lowered(text("target kind: "+strings.Join(target.Names(), ", "), target.Default, v))
+	sp := lowerCased(textSpec("target kind: "+strings.Join(target.Names(), ", "), target.Default, v))
 	sp.leaf.set = func(t string) error { *v = t; return validateTarget(t) }
 	return sp
 }
@@ -85,5 +85,5 @@ func validateTarget(kind string) error {
 	if hint == "" {
 		hint = "valid kinds: " + strings.Join(target.Names(), ", ") + "; exec runs any program"
 	}
-	return &hinted{fmt.Sprintf("unknown target %q", kind), hint}
+	return &hintedError{fmt.Sprintf("unknown target %q", kind), hint}
 }

@@ -33,7 +33,7 @@ func toolFields(w *Workload) []field {
 			"(default: JSON lines if it prints any, else the clients' link)",
 		leaf: &leaf{
 			example: plan.OutputJSON,
-			words:   append([]string{plan.OutputJSON, plan.OutputIgnored}, slices.Sorted(maps.Keys(plan.OutputPresets))...),
+			enum:    append([]string{plan.OutputJSON, plan.OutputIgnored}, slices.Sorted(maps.Keys(plan.OutputPresets))...),
 			set:     func(v string) error { t().Output.Format = v; return nil },
 		},
 		fields: []field{
@@ -44,16 +44,16 @@ func toolFields(w *Workload) []field {
 					set:     func(v string) error { t().Output.Regex = v; return nil },
 				},
 			}},
-			{"json", false, namedTexts("path in a JSON line, by measurement",
+			{"json", false, stringMapSpec("path in a JSON line, by measurement",
 				func() *map[string]string { return &t().Output.Keys })},
-			{"where", false, namedTexts("value that a JSON line must have to be measured, by path",
+			{"where", false, stringMapSpec("value that a JSON line must have to be measured, by path",
 				func() *map[string]string { return &t().Output.Where })},
 		},
 	}
 	return []field{
 		{"command", false, scriptSpec("load tool to run in place of the built-in clients; may use {leader}, {port} "+
 			"and {duration}", "pgbench -h {leader} -T {duration}", func() *[]string { return &t().Command })},
-		{"env", false, namedTexts("environment variables of the load tool, which checks inherit",
+		{"env", false, stringMapSpec("environment variables of the load tool, which checks inherit",
 			func() *map[string]string { return &t().Env })},
 		{"output", false, output},
 	}
@@ -61,7 +61,7 @@ func toolFields(w *Workload) []field {
 
 func checksSpec(checks *[]plan.Check) *spec {
 	return &spec{
-		doc: "commands that run after recovery; a non-zero exit code fails the run", most: maxChecks,
+		doc: "commands that run after recovery; a non-zero exit code fails the run", maxItems: maxChecks,
 		item: func(int) *spec {
 			*checks = append(*checks, plan.Check{})
 			c := &(*checks)[len(*checks)-1]
@@ -69,10 +69,10 @@ func checksSpec(checks *[]plan.Check) *spec {
 				func() *[]string { return &c.Command })
 			return &spec{doc: "a check", leaf: command.leaf, fields: []field{
 				{"command", true, command},
-				{"name", false, text("name in the result (default: checks[N])", "balances", &c.Name)},
-				{"on", false, text("nodes to run it on (default: the clients' namespace)", "leader", &c.On)},
-				{"env", false, namedTexts("environment variables", func() *map[string]string { return &c.Env })},
-				{"timeout", false, duration("time limit (default 1m)", "30s", &c.Timeout)},
+				{"name", false, textSpec("name in the result (default: checks[N])", "balances", &c.Name)},
+				{"on", false, textSpec("nodes to run it on (default: the clients' namespace)", "leader", &c.On)},
+				{"env", false, stringMapSpec("environment variables", func() *map[string]string { return &c.Env })},
+				{"timeout", false, durationSpec("time limit (default 1m)", "30s", &c.Timeout)},
 			}}
 		},
 	}
@@ -93,7 +93,7 @@ func (w Workload) toolLoad() plan.Load {
 }
 
 // checksWithDefaults returns a copy of s.Checks with default names and timeouts.
-func (s *Scenario) checks() []plan.Check {
+func (s *Scenario) checksWithDefaults() []plan.Check {
 	out := slices.Clone(s.Checks)
 	for i := range out {
 		out[i].Name = cmp.Or(out[i].Name, fmt.Sprintf("checks[%d]", i))
@@ -104,20 +104,20 @@ func (s *Scenario) checks() []plan.Check {
 
 // commandProblems validates the placeholders of a command that runs on a node, or in the clients' namespace.
 func (s *Scenario) commandProblems(path string, argv []string, env map[string]string, onNode bool) (out []problem) {
-	me := -1
-	places := program.Planned(s.Target.planned())
+	self := -1
+	places := program.Planned(s.Target.toPlan())
 	if onNode && len(places) > 0 {
-		me = 0
+		self = 0
 	}
 	expand := func(path, text string) {
-		if _, err := program.Expand(tool.Values{}.Expand(text), me, places); err != nil {
-			p := problemAt(path, err, inExtent...)
+		if _, err := program.Expand(tool.Values{}.Expand(text), self, places); err != nil {
+			p := problemAt(path, err, clusterPaths...)
 			p.hint = "load tools and checks also have {leader}, {port} and {duration}"
 			out = append(out, p)
 		}
 	}
 	if len(argv) == 0 || argv[0] == "" {
-		return []problem{{path: path + ".command", msg: "the command is missing", needs: []string{path}}}
+		return []problem{{path: path + ".command", msg: "the command is missing", dependsOn: []string{path}}}
 	}
 	for _, arg := range argv {
 		expand(path+".command", arg)
@@ -132,12 +132,12 @@ func (s *Scenario) checkProblems() (out []problem) {
 	for i, c := range s.Checks {
 		path := fmt.Sprintf("checks[%d]", i)
 		out = append(out, s.commandProblems(path, c.Command, c.Env, c.On != "")...)
-		out = append(out, validateTimes(path+".timeout", c.Timeout, longestRun)...)
+		out = append(out, checkTimeRange(path+".timeout", c.Timeout, maxRunLength)...)
 		if c.On == "" {
 			continue
 		}
-		if err := selector.Parse(c.On).Check(s.Target.extent()); err != nil {
-			out = append(out, problemAt(path+".on", err, inExtent...))
+		if err := selector.Parse(c.On).Check(s.Target.selectorCluster()); err != nil {
+			out = append(out, problemAt(path+".on", err, clusterPaths...))
 		}
 	}
 	return out
@@ -155,19 +155,19 @@ func (s *Scenario) toolProblems() (out []problem) {
 	if err := tool.CheckOutput(w.Tool.Output); err != nil {
 		out = append(out, problemAt("workload.output", err))
 	}
-	usual := Scenario{}.withDefaults().Workload
-	usual.Load.MaxClients = w.Load.MaxClients // a file cannot set MaxClients, so exclude it from the comparison
+	defaults := Scenario{}.withDefaults().Workload
+	defaults.Load.MaxClients = w.Load.MaxClients // a file cannot set MaxClients, so exclude it from the comparison
 	for _, f := range []struct {
 		name string
 		set  bool
 	}{
 		{"kind", w.Kind != ""},
-		{"keys", w.Keys != usual.Keys},
-		{"value", w.Value != usual.Value},
+		{"keys", w.Keys != defaults.Keys},
+		{"value", w.Value != defaults.Value},
 		{"compression", w.Compression != 0},
-		{"mix", !slices.Equal(w.Mix, usual.Mix)},
-		{"load", w.Load != usual.Load},
-		{"endpoints", w.Endpoints != usual.Endpoints},
+		{"mix", !slices.Equal(w.Mix, defaults.Mix)},
+		{"load", w.Load != defaults.Load},
+		{"endpoints", w.Endpoints != defaults.Endpoints},
 		{"retries", w.Retries != 0},
 		{"keepalive", w.Keepalive != 0},
 	} {

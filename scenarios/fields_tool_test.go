@@ -11,7 +11,7 @@ import (
 const toolScenario = "version: 1\nname: tool\ntimeline: {baseline: 2s}\n" +
 	"target: {kind: exec, nodes: 1, command: server, port: 80}\n"
 
-func TestALoadToolNeedsNoClient(t *testing.T) {
+func TestLoadToolNeedsNoClientProtocol(t *testing.T) {
 	s, err := Parse([]byte(toolScenario+`workload:
   command: curl -w '%{time_total}' {leader}:{port}/${PAGE} | tee out
 checks: ["verify {n1.ip}", {name: log, on: n1, command: "test -s {data}/log", timeout: 5s}]
@@ -32,7 +32,7 @@ checks: ["verify {n1.ip}", {name: log, on: n1, command: "test -s {data}/log", ti
 	}
 }
 
-func TestMistakesWithLoadTools(t *testing.T) {
+func TestInvalidLoadToolSettingsAreRejected(t *testing.T) {
 	const tool = "workload:\n  command: bench\n"
 	for text, want := range map[string]string{ // each case has its error on the last line
 		tool + "expect: [linearizable]":                  "not checked",

@@ -33,30 +33,30 @@ func (f *Fault) readTrace(p plan.Param) error {
 			return err
 		}
 	case o == delaytrace.Options{}:
-		f.Params[p.Name] = respellDurations(text)
-		return outside(p, f.Params[p.Name])
+		f.Params[p.Name] = normalizeDurations(text)
+		return checkBounds(p, f.Params[p.Name])
 	default:
 		name = p.Name
 	}
 	t, err := delaytrace.Read(name, data, o)
 	if e, ok := errors.AsType[*delaytrace.Error](err); ok {
-		return &hinted{e.Error(), e.Hint}
+		return &hintedError{e.Error(), e.Hint}
 	}
 	if len(t.Delays) > plan.MostDurations {
 		msg := fmt.Sprintf("%s:%d: the trace has %d delays; at most %d",
 			name, t.Lines[plan.MostDurations], len(t.Delays), plan.MostDurations)
-		return &hinted{msg, fmt.Sprintf("truncate it, for example with head -n %d", t.Lines[plan.MostDurations]-1)}
+		return &hintedError{msg, fmt.Sprintf("truncate it, for example with head -n %d", t.Lines[plan.MostDurations]-1)}
 	}
 	words := make([]string, len(t.Delays))
 	for i, d := range t.Delays {
 		words[i] = strings.Replace(d.String(), "µ", "u", 1)
 	}
 	list := strings.Join(words, ", ")
-	if err := outside(p, list); err != nil {
+	if err := checkBounds(p, list); err != nil {
 		longest := slices.Max(t.Delays)
 		msg := fmt.Sprintf("%s:%d: the longest delay of the trace: %v", name, t.Lines[slices.Index(t.Delays, longest)],
 			err)
-		return &hinted{msg, "check the unit and the column, which give " + quantity.Duration(longest)}
+		return &hintedError{msg, "check the unit and the column, which give " + quantity.Duration(longest)}
 	}
 	f.setTrace(p, list, t.Source)
 	return nil
@@ -89,7 +89,7 @@ func readTraceFile(name string) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(file, maxTraceBytes+1))
 	if err == nil && len(data) > maxTraceBytes {
 		msg := fmt.Sprintf("%s is larger than %s", name, quantity.Size(maxTraceBytes))
-		return nil, &hinted{msg, fmt.Sprintf("truncate it, for example with head -n %d", plan.MostDurations)}
+		return nil, &hintedError{msg, fmt.Sprintf("truncate it, for example with head -n %d", plan.MostDurations)}
 	}
 	return data, err
 }

@@ -35,7 +35,7 @@ func TestTraceFiles(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "d.csv"), []byte(tt.file), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		s, err := Parse([]byte(strings.Replace(small, "op: fsync, add: 20ms", tt.words, 1)),
+		s, err := Parse([]byte(strings.Replace(smallScenario, "op: fsync, add: 20ms", tt.words, 1)),
 			filepath.Join(dir, "x.yaml"))
 		switch {
 		case tt.err != "":
@@ -52,7 +52,7 @@ func TestTraceFiles(t *testing.T) {
 	}
 }
 
-func TestATraceIsDescribedAndNotPrinted(t *testing.T) {
+func TestLongTraceIsPrintedAsASummary(t *testing.T) {
 	got := quantity.Field("trace", strings.Repeat("5ms, ", 999)+"80ms")
 	if want := "trace of 1000 delays from 5ms to 80ms"; got != want {
 		t.Errorf("%.100q, want %q", got, want)

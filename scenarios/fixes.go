@@ -21,20 +21,20 @@ import (
 
 // fixSpec returns the spec of one entry of timeline.fixes.
 func fixSpec(fix *Fix) *spec {
-	return entrySpec("fix", plan.FixKinds, fix, field{"at", true, duration(
+	return fixOrActionSpec("fix", plan.FixKinds, fix, field{"at", true, durationSpec(
 		"time to apply the fix, from the end of the baseline; after a fault has begun", "8s", &fix.At)})
 }
 
 // fixOrActionSpec returns the spec of a fix or an action, which has the given time fields and exactly one of kinds.
-func entrySpec(noun string, kinds []plan.FixKind, f *Fix, when ...field) *spec {
-	sp := &spec{doc: "one " + noun, noun: noun, fields: when, oneOf: namesOf(kinds), absent: map[string]string{}}
-	sp.begin = func(n *yamldoc.Node) { f.Line = n.At.Line }
+func fixOrActionSpec(noun string, kinds []plan.FixKind, f *Fix, timeFields ...field) *spec {
+	sp := &spec{doc: "one " + noun, oneOfNoun: noun, fields: timeFields, oneOf: namesOf(kinds), rejectedKeys: map[string]string{}}
+	sp.beforeDecode = func(n *yamldoc.Node) { f.Line = n.At.Line }
 	for _, k := range kinds {
 		sp.fields = append(sp.fields, field{k.Name, false, fixKindSpec(k, f)})
 	}
 	for _, name := range fixNames() {
 		if !slices.Contains(sp.oneOf, name) {
-			sp.absent[name] = name + " is not an action; write it in timeline.fixes"
+			sp.rejectedKeys[name] = name + " is not an action; write it in timeline.fixes"
 		}
 	}
 	return sp
@@ -51,14 +51,14 @@ func namesOf(kinds []plan.FixKind) (names []string) {
 
 func fixKindSpec(k plan.FixKind, f *Fix) *spec {
 	sp := &spec{doc: k.Doc}
-	sp.begin = func(*yamldoc.Node) {
+	sp.beforeDecode = func(*yamldoc.Node) {
 		f.Kind = k.Name
 		f.Params = plan.Params{}
 	}
 	add := func(name string, required bool, s *spec) { sp.fields = append(sp.fields, field{name, required, s}) }
 	switch {
 	case k.Changes != plan.NoFault:
-		add("fault", true, lowered(text("id of the fault to change: f1 is the first in the file", "f1", &f.Fault)))
+		add("fault", true, lowerCased(textSpec("id of the fault to change: f1 is the first in the file", "f1", &f.Fault)))
 	case k.On != "":
 		add("on", false, selectorSpec("node selector (default "+k.On+")", k.On, &f.On))
 	case k.Name == plan.MemberAdd:
@@ -80,13 +80,13 @@ func fixKindSpec(k plan.FixKind, f *Fix) *spec {
 // restartConfigSpec returns a spec that accepts the settings of every target. A setting that several targets have is
 // stored as written, and checked once the target is known.
 func restartConfigSpec(f *Fix) *spec {
-	sp := &spec{doc: "new settings of the target", begin: func(*yamldoc.Node) { f.Config = map[string]string{} }}
-	sp.fields = anySettings(configOf, func(name, value string) { f.Config[name] = value })
-	for _, one := range sp.fields {
-		one.spec.leaf.example = cmp.Or(one.spec.leaf.example, "text")
-		if one.spec.or != nil {
-			*one.spec = spec{doc: one.name + " as in target.config", unchecked: true, leaf: &leaf{
-				example: one.spec.leaf.example, set: func(t string) error { f.Config[one.name] = t; return nil },
+	sp := &spec{doc: "new settings of the target", beforeDecode: func(*yamldoc.Node) { f.Config = map[string]string{} }}
+	sp.fields = allTargetSettings(configSettings, func(name, value string) { f.Config[name] = value })
+	for _, setting := range sp.fields {
+		setting.spec.leaf.example = cmp.Or(setting.spec.leaf.example, "text")
+		if setting.spec.otherForms != nil {
+			*setting.spec = spec{doc: setting.name + " as in target.config", schemaAcceptsAny: true, leaf: &leaf{
+				example: setting.spec.leaf.example, set: func(t string) error { f.Config[setting.name] = t; return nil },
 			}}
 		}
 	}
@@ -102,7 +102,7 @@ func (s *Scenario) fixProblems() (out []problem) {
 		out = append(out, problem{path: "timeline.fixes", msg: fmt.Sprintf("%d fixes; at most %d", n, maxFixes)})
 	}
 	for i := range s.Timeline.Fixes {
-		out = append(out, below(fmt.Sprintf("timeline.fixes[%d]", i), s.validateFix(&s.Timeline.Fixes[i]))...)
+		out = append(out, prefixPaths(fmt.Sprintf("timeline.fixes[%d]", i), s.validateFix(&s.Timeline.Fixes[i]))...)
 	}
 	return out
 }
@@ -113,41 +113,41 @@ func (s *Scenario) validateFix(f *Fix) (out []problem) {
 	if !ok {
 		return []problem{{msg: fmt.Sprintf("unknown fix %q", f.Kind), hint: nearest.Hint(f.Kind, fixNames())}}
 	}
-	out = validateTimes("at", f.At, longestRun)
+	out = checkTimeRange("at", f.At, maxRunLength)
 	t := s.Timeline
-	first, _ := t.once()
-	triggered := len(t.entries()) > 0
+	first, _ := t.entrySpan()
+	hasEntries := len(t.entries()) > 0
 	_, action := plan.ActionNamed(f.Kind)
-	when := problem{path: "at", needs: entryPaths}
+	timing := problem{path: "at", dependsOn: entryPaths}
 	switch end := t.Faulty() + t.Recovery; {
-	case triggered && f.At <= first, !triggered && !action:
+	case hasEntries && f.At <= first, !hasEntries && !action:
 		// a fix of an action kind is also valid in a timeline without faults
-		when.msg = "no fault is active at " + quantity.Duration(f.At)
-		when.hint = s.faultTimes()
+		timing.msg = "no fault is active at " + quantity.Duration(f.At)
+		timing.hint = s.faultTimesHint()
 		if action {
-			when.hint += "; timeline.actions needs no fault"
+			timing.hint += "; timeline.actions needs no fault"
 		}
-		out = append(out, when)
+		out = append(out, timing)
 	case f.At >= end:
-		when.msg = fmt.Sprintf("the run ends %s after the baseline, before this fix", quantity.Duration(end))
-		when.hint = "apply it earlier, or increase timeline.recovery"
-		out = append(out, when)
+		timing.msg = fmt.Sprintf("the run ends %s after the baseline, before this fix", quantity.Duration(end))
+		timing.hint = "apply it earlier, or increase timeline.recovery"
+		out = append(out, timing)
 	}
 	if k.Changes != plan.NoFault {
-		out = append(out, s.validateFixed(f, k)...)
+		out = append(out, s.validateChangedFault(f, k)...)
 	}
-	return append(out, s.validateOperation(f, k)...)
+	return append(out, s.validateFixParams(f, k)...)
 }
 
 // validateFixParams validates the parameters of a fix or an action. The paths of the problems are relative to the fix
 // or action.
-func (s *Scenario) validateOperation(f *Fix, k plan.FixKind) (out []problem) {
-	bad := func(name, hint, format string, a ...any) {
+func (s *Scenario) validateFixParams(f *Fix, k plan.FixKind) (out []problem) {
+	reject := func(name, hint, format string, a ...any) {
 		out = append(out, problem{path: name, msg: fmt.Sprintf(format, a...), hint: hint})
 	}
 	if on := cmp.Or(f.On, k.On); on != "" && k.Name != plan.MemberAdd {
-		if err := selector.Parse(on).Check(s.extent()); err != nil {
-			return []problem{problemAt(join(k.Name, "on"), err, inExtent...)}
+		if err := selector.Parse(on).Check(s.selectorCluster()); err != nil {
+			return []problem{problemAt(joinPath(k.Name, "on"), err, clusterPaths...)}
 		}
 	}
 	has := func(name string) bool {
@@ -158,54 +158,54 @@ func (s *Scenario) validateOperation(f *Fix, k plan.FixKind) (out []problem) {
 		v, given := f.Params[p.Key()]
 		switch {
 		case !given && p.Required:
-			bad(p.Name, "", "%s has no %s", k.Name, p.Name)
+			reject(p.Name, "", "%s has no %s", k.Name, p.Name)
 		case given && len(p.Words) > 0 && !slices.Contains(p.Words, f.Params.String(p.Name)):
-			bad(p.Name, "", "%v is not one of %s", v, strings.Join(p.Words, ", "))
+			reject(p.Name, "", "%v is not one of %s", v, strings.Join(p.Words, ", "))
 		case given && p.Type != plan.Word && p.Type != plan.Selector && p.Type != plan.Limit:
-			if err := outside(p, v); err != nil {
-				bad(p.Name, "", "%v", err)
+			if err := checkBounds(p, v); err != nil {
+				reject(p.Name, "", "%v", err)
 			}
 		}
 	}
 	if k.AnyOf != nil && !slices.ContainsFunc(k.AnyOf, has) {
-		bad("", "set at least one of them", "%s requires one of %s", k.Name, strings.Join(k.AnyOf, ", "))
+		reject("", "set at least one of them", "%s requires one of %s", k.Name, strings.Join(k.AnyOf, ", "))
 	}
 	if _, action := plan.ActionNamed(k.Name); action {
 		out = append(out, s.validateAction(f, k)...)
 	}
 	if l := s.Workload.Load; k.Name == "load.thin" && l.Closed && int(f.Params.Float("to")/100*float64(l.Clients)) < 1 {
-		bad("to", "increase workload.load.clients", "%s of %d clients is less than one",
+		reject("to", "increase workload.load.clients", "%s of %d clients is less than one",
 			quantity.Percent(f.Params.Float("to")), l.Clients)
 	}
-	return below(k.Name, out)
+	return prefixPaths(k.Name, out)
 }
 
 // validateRestart checks the changes that a node.restart makes to nodes that run groupTarget, whose kind is k.
-func validateRestart(f *Fix, k kind.Kind, of plan.Target) (out []problem) {
-	bad := func(path, hint, format string, a ...any) {
-		out = append(out, problem{path: path, msg: fmt.Sprintf(format, a...), hint: hint, needs: []string{"target"}})
+func validateRestart(f *Fix, k kind.Kind, groupTarget plan.Target) (out []problem) {
+	reject := func(path, hint, format string, a ...any) {
+		out = append(out, problem{path: path, msg: fmt.Sprintf(format, a...), hint: hint, dependsOn: []string{"target"}})
 	}
 	if (f.Params.Has("gogc") || f.Params.Has("memory_bytes")) && !k.Serves("/collector") {
-		bad("", "use config, or env for a target of kind exec", "the target %s has no gogc or memory", k.Name)
+		reject("", "use config, or env for a target of kind exec", "the target %s has no gogc or memory", k.Name)
 	}
-	if c := f.Commands; c != nil && (c.Node != nil || c.Env != nil) && of.Program == nil {
-		bad("", "use config", "command and env need a target of kind exec or compose, not %s", k.Name)
+	if c := f.Commands; c != nil && (c.Node != nil || c.Env != nil) && groupTarget.Program == nil {
+		reject("", "use config", "command and env need a target of kind exec or compose, not %s", k.Name)
 	}
-	if len(f.Config) > 0 && of.Program != nil {
-		bad("config", "use command or env", "the target %s has no settings", k.Name)
+	if len(f.Config) > 0 && groupTarget.Program != nil {
+		reject("config", "use command or env", "the target %s has no settings", k.Name)
 		return out
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.Config)) {
 		if k.Fixed == nil || slices.Contains(k.Fixed, name) {
-			bad(join("config", name), "", "%s cannot change during a run", name)
+			reject(joinPath("config", name), "", "%s cannot change during a run", name)
 		}
 	}
 	if len(f.Config) == 0 || out != nil {
 		return out
 	}
-	for _, p := range validateConfig(k, withSettings(of.Config, f.Config)) {
+	for _, p := range validateConfig(k, withSettings(groupTarget.Config, f.Config)) {
 		p.path = strings.TrimPrefix(p.path, "target.")
-		p.needs = []string{"target.config"}
+		p.dependsOn = []string{"target.config"}
 		out = append(out, p)
 	}
 	return out
@@ -223,49 +223,49 @@ func withSettings(base, config map[string]string) map[string]string {
 }
 
 // validateChangedFault checks the fault that a fix heals or whose limit it raises.
-func (s *Scenario) validateFixed(f *Fix, k plan.FixKind) (out []problem) {
-	bad := func(name, hint, format string, a ...any) []problem {
-		return append(out, problem{path: join(k.Name, name), msg: fmt.Sprintf(format, a...), hint: hint, needs: []string{"timeline.faults"}})
+func (s *Scenario) validateChangedFault(f *Fix, k plan.FixKind) (out []problem) {
+	reject := func(name, hint, format string, a ...any) []problem {
+		return append(out, problem{path: joinPath(k.Name, name), msg: fmt.Sprintf(format, a...), hint: hint, dependsOn: []string{"timeline.faults"}})
 	}
 	fault := s.faultNamed(f.Fault)
 	switch {
 	case fault == nil:
-		return bad("fault", s.faultHint(), "there is no fault %q in this timeline", f.Fault)
-	case !fault.lasts(f.At):
-		return bad("fault", s.faultTimes(), "%s is not active at %s", f.Fault, quantity.Duration(f.At))
+		return reject("fault", s.faultHint(), "there is no fault %q in this timeline", f.Fault)
+	case !fault.activeAt(f.At):
+		return reject("fault", s.faultTimesHint(), "%s is not active at %s", f.Fault, quantity.Duration(f.At))
 	case k.Changes != plan.LimitFault:
 		return nil
 	}
 	limit, ok := plan.LimitOf(fault.Kind)
 	switch {
 	case !ok:
-		return bad("fault", "", "%s %s has no limit to raise; these faults do: %s",
+		return reject("fault", "", "%s %s has no limit to raise; these faults do: %s",
 			f.Fault, fault.Kind, strings.Join(plan.Limits(), ", "))
 	case fault.Params.Has("trace"):
-		return bad("fault", "", "%s replays a trace, so its limit is not constant", f.Fault)
+		return reject("fault", "", "%s replays a trace, so its limit is not constant", f.Fault)
 	case fault.Profile != nil:
-		return bad("fault", "", "%s has a profile, so its limit is not constant", f.Fault)
+		return reject("fault", "", "%s has a profile, so its limit is not constant", f.Fault)
 	}
-	to, err := parseParam(limit, respellParam(fault.Kind, limit, f.Params.String("to")))
+	to, err := parseParam(limit, normalizeParam(fault.Kind, limit, f.Params.String("to")))
 	if err == nil {
-		err = outside(limit, to)
+		err = checkBounds(limit, to)
 	}
 	if err != nil {
 		hint := "write to: " + paramExample(limit)
 		if old, ok := fault.Params[limit.Key()]; ok { // the example value might not be above the current limit
-			hint = "write a limit above " + printParam(limit, old)
+			hint = "write a limit above " + formatParam(limit, old)
 		}
-		return bad("to", hint, "limit of %s: %v", fault.Kind, err)
+		return reject("to", hint, "limit of %s: %v", fault.Kind, err)
 	}
 	if old, ok := fault.Params[limit.Key()]; ok && (plan.Params{"v": to}).Float("v") <= (plan.Params{"v": old}).Float("v") {
-		return bad("to", "", "%s is not above the current limit %s of %s",
-			printParam(limit, to), printParam(limit, old), f.Fault)
+		return reject("to", "", "%s is not above the current limit %s of %s",
+			formatParam(limit, to), formatParam(limit, old), f.Fault)
 	}
 	return nil
 }
 
 // activeAt reports whether the fault has started before at and has not yet ended.
-func (f *Fault) lasts(at time.Duration) bool { return f.At < at && at < f.At+f.length() }
+func (f *Fault) activeAt(at time.Duration) bool { return f.At < at && at < f.At+f.length() }
 
 func (s *Scenario) faultNamed(id string) *Fault {
 	for i := range s.Timeline.Faults {
@@ -277,7 +277,7 @@ func (s *Scenario) faultNamed(id string) *Fault {
 }
 
 // faultTimesHint returns a hint that lists when each fault is active.
-func (s *Scenario) faultTimes() string {
+func (s *Scenario) faultTimesHint() string {
 	var words []string
 	for i, f := range s.Timeline.Faults {
 		words = append(words, fmt.Sprintf("%s is active from %s to %s",
@@ -293,7 +293,7 @@ func (s *Scenario) faultTimes() string {
 // and unit of the fault's parameter.
 func (s *Scenario) resolveFix(f *Fix, baselineEnd time.Duration) plan.Fix {
 	k, _ := plan.FixNamed(f.Kind) // validation has checked the kind
-	on := inShards(cmp.Or(f.On, k.On, s.newNodes()[f]), s.Target.planned().ShardSlots())
+	on := keysToShards(cmp.Or(f.On, k.On, s.newNodes()[f]), s.Target.toPlan().ShardSlots())
 	r := plan.Fix{
 		Kind: f.Kind, At: baselineEnd + f.At, For: f.For, On: on, Fault: f.Fault, Params: plan.Params{},
 		Config: maps.Clone(f.Config), Commands: cmp.Or(f.Commands, s.Target.Actions[f.Kind]), Line: f.Line,
@@ -308,7 +308,7 @@ func (s *Scenario) resolveFix(f *Fix, baselineEnd time.Duration) plan.Fix {
 	if k.Changes == plan.LimitFault {
 		kind := s.faultNamed(f.Fault).Kind
 		limit, _ := plan.LimitOf(kind)
-		to, err := parseParam(limit, respellParam(kind, limit, f.Params.String("to")))
+		to, err := parseParam(limit, normalizeParam(kind, limit, f.Params.String("to")))
 		if err != nil {
 			panic(errors.Join(errors.New("scenarios: limit of a checked fix"), err))
 		}
@@ -318,7 +318,7 @@ func (s *Scenario) resolveFix(f *Fix, baselineEnd time.Duration) plan.Fix {
 }
 
 // loadReductions returns the load reductions of the load.thin fixes, sorted by time.
-func thinOf(fixes []plan.Fix) (out []plan.Thin) {
+func loadReductions(fixes []plan.Fix) (out []plan.Thin) {
 	for _, f := range fixes {
 		if f.Kind == "load.thin" {
 			out = append(out, plan.Thin{At: f.At, To: f.Params.Float("to") / 100})

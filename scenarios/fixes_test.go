@@ -12,7 +12,7 @@ import (
 )
 
 // scenarioWithFixes returns a scenario file with two faults and the given fixes.
-func withFixes(fixes string) string {
+func scenarioWithFixes(fixes string) string {
 	return fmt.Sprintf(`version: 1
 name: fixed
 target: {kind: kvserver, nodes: 3, config: {lock: sharded, lock_shards: 8}}
@@ -29,8 +29,8 @@ expect: [p50(put) in fixed < 0.5x fault]
 `, fixes)
 }
 
-func TestFixesInAPlan(t *testing.T) {
-	s, err := Parse([]byte(withFixes(`    - {at: 8s, limit.raise: {fault: f1, to: 200%}}
+func TestResolveFixes(t *testing.T) {
+	s, err := Parse([]byte(scenarioWithFixes(`    - {at: 8s, limit.raise: {fault: f1, to: 200%}}
     - {at: 9s, leader.move: {to: n2}}
     - {at: 10s, node.restart: {config: {lock: rw, codec: json}, gogc: 400}}
     - {at: 11s, load.thin: {to: 50%}}
@@ -57,7 +57,7 @@ func TestFixesInAPlan(t *testing.T) {
 	}
 }
 
-func TestMistakesInFixes(t *testing.T) {
+func TestInvalidFixesAreRejected(t *testing.T) {
 	for _, tt := range []struct{ fix, at, msg string }{
 		{"{at: 17s, leader.move: {}}", "11:12", "the run ends 17s after the baseline, before this fix"},
 		{"{at: 0s, leader.move: {}}", "11:12", "no fault is active at 0s"},
@@ -76,7 +76,7 @@ func TestMistakesInFixes(t *testing.T) {
 		{"{at: 8s, collector.set: {}}", "11:31", "collector.set requires one of gogc, memory"},
 		{"{at: 8s, load.thin: {to: 100%}}", "11:32", "100% is more than 99%"},
 	} {
-		_, err := Parse([]byte(withFixes("    - "+tt.fix)), "x.yaml")
+		_, err := Parse([]byte(scenarioWithFixes("    - "+tt.fix)), "x.yaml")
 		if err == nil {
 			t.Errorf("%s: no error", tt.fix)
 			continue
@@ -87,8 +87,8 @@ func TestMistakesInFixes(t *testing.T) {
 	}
 }
 
-func TestSentencesAboutFixesNeedOne(t *testing.T) {
-	text := strings.Replace(withFixes(""), "  fixes:\n", "", 1)
+func TestExpectationAboutTheFixedPhaseRequiresAFix(t *testing.T) {
+	text := strings.Replace(scenarioWithFixes(""), "  fixes:\n", "", 1)
 	if _, err := Parse([]byte(text), "x.yaml"); err == nil || !strings.Contains(err.Error(), "the timeline has no fixes") {
 		t.Errorf("%v; want that there are no fixes", err)
 	}

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/plan"
 )
 
-const pooled = `version: 1
+const groupedScenario = `version: 1
 name: pooled
 target:
   kind: exec
@@ -35,7 +35,7 @@ timeline:
 `
 
 func TestGroupsInheritAndOverride(t *testing.T) {
-	s, _, err := parse([]byte(pooled), "s.yaml",
+	s, _, err := parse([]byte(groupedScenario), "s.yaml",
 		[]string{"target.groups.standby.nodes=3", "target.groups.pool.env.A=c"})
 	if err != nil {
 		t.Fatal(err)
@@ -62,7 +62,7 @@ func TestGroupsInheritAndOverride(t *testing.T) {
 			{Command: []string{"/bin/sh", "-ec", "echo ${X}"}},
 		},
 	}
-	if diff := cmp.Diff(want, s.Target.planned()); diff != "" {
+	if diff := cmp.Diff(want, s.Target.toPlan()); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -86,7 +86,7 @@ func TestMistakesInGroupsAreReportedOnceAtTheirLine(t *testing.T) {
 		{"  client: ./client\n", "", "has no client protocol"},
 		{"endpoints: pool", "endpoints: pol", `did you mean "pool"?`},
 	} {
-		_, err := Parse([]byte(strings.Replace(pooled, tt.old, tt.new, 1)), "s.yaml")
+		_, err := Parse([]byte(strings.Replace(groupedScenario, tt.old, tt.new, 1)), "s.yaml")
 		if errs, _ := err.(Errors); len(errs) != 1 || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %v\nwant only %s", tt.new, err, tt.want)
 		}
@@ -110,7 +110,7 @@ timeline: {baseline: 1s}
 	}
 	var got []string
 	for _, g := range s.Target.Groups {
-		of := s.Target.planned().Of(g)
+		of := s.Target.toPlan().Of(g)
 		got = append(got, of.Kind+" "+of.Config["log"])
 	}
 	if diff := cmp.Diff([]string{"kvserver bolt", "kvserver memory", "exec ", "redis "}, got); diff != "" {

@@ -14,7 +14,7 @@ import (
 
 // fieldSynonyms maps field names from other tools or other fault kinds to the fields that the user may mean. The value
 // that the user wrote determines which of them is suggested.
-var otherNames = map[string][]string{
+var fieldSynonyms = map[string][]string{
 	"on": {"from"}, "from": {"on"}, "node": {"on", "from"}, "nodes": {"on", "from"}, "target": {"on", "from"},
 	"source": {"from"}, "src": {"from"}, "destination": {"to"}, "dst": {"to"},
 	"delay": {"add"}, "latency": {"add"}, "by": {"add"}, "duration": {"length", "for", "baseline"}, "start": {"at"},
@@ -29,54 +29,54 @@ var otherNames = map[string][]string{
 
 // reportUnknownField records an error for the entry e of n, which is not a field of s, together with candidate
 // corrections.
-func (d *decoder) unknown(n *yamldoc.Node, e yamldoc.Entry, s *spec, path string) {
+func (d *decoder) reportUnknownField(n *yamldoc.Node, e yamldoc.Entry, s *spec, path string) {
 	from := location{path, e.Key}
 	key := strings.ToLower(e.Key)
-	why, known := s.absent[e.Key]
+	why, known := s.rejectedKeys[e.Key]
 	err := d.fail(from.path(), e.At, len([]rune(e.Key)), cmp.Or(why, fmt.Sprintf("unknown field %q", e.Key)), "")
 	if why == "" {
 		err.Code = UnknownField
 	}
-	words := nearest.Words(key, s.names())
+	words := nearest.Words(key, s.fieldNames())
 	if words != nil {
 		// the key is a misspelling of this field, so do not also report the field as missing
-		d.failed = append(d.failed, join(path, words[0]))
+		d.failed = append(d.failed, joinPath(path, words[0]))
 	}
 	if known {
-		d.offer("", s.instead[e.Key]...)
+		d.offerCorrections("", s.keyCorrections[e.Key]...)
 		return
 	}
 	if len(d.errs) > maxErrors {
 		return
 	}
-	all := slices.Concat(s.beside(n, e, from), d.around(from))
+	all := slices.Concat(s.movesIntoSiblings(n, e, from), d.movesToAncestors(from))
 	for _, w := range words {
 		c := correction{hint: nearest.Question([]string{w}), from: from, to: location{path, w}}
-		if s.field(w).spec.fits(e.Value) || n.Entry(w) == nil && d.places(key) == nil {
+		if s.field(w).spec.acceptsShape(e.Value) || n.Entry(w) == nil && d.nearestWithField(key) == nil {
 			c.name = w
 		}
 		all = append(all, c)
 	}
-	all = append(all, d.elsewhere(e, from, key)...)
-	for _, name := range otherNames[key] {
+	all = append(all, d.movesElsewhere(e, from, key)...)
+	for _, name := range fieldSynonyms[key] {
 		if s.field(name) != nil {
 			c := correction{from: from, to: location{path, name}}
-			c.hint = fmt.Sprintf("write %s: %s instead", name, sample(e.Value))
+			c.hint = fmt.Sprintf("write %s: %s instead", name, abbreviateValue(e.Value))
 			if n.Entry(name) == nil {
 				c.name = name
 			}
 			all = slices.Insert(all, 0, c)
 		}
-		all = append(all, d.elsewhere(e, from, name)...)
+		all = append(all, d.movesElsewhere(e, from, name)...)
 	}
-	d.offer("valid fields: "+strings.Join(s.names(), ", "), all...)
+	d.offerCorrections("valid fields: "+strings.Join(s.fieldNames(), ", "), all...)
 }
 
 // acceptsShape reports whether s accepts a node of n's kind: a mapping, a list or a scalar.
-func (s *spec) fits(n *yamldoc.Node) bool {
+func (s *spec) acceptsShape(n *yamldoc.Node) bool {
 	switch n.Kind {
 	case yamldoc.Mapping:
-		return s.fields != nil || s.free != nil
+		return s.fields != nil || s.valueForKey != nil
 	case yamldoc.List:
 		return s.item != nil || s.leaf != nil && s.leaf.separators != nil
 	}
@@ -84,7 +84,7 @@ func (s *spec) fits(n *yamldoc.Node) bool {
 }
 
 // abbreviateValue returns a scalar as it is written in the file, and a placeholder such as [...] for other values.
-func sample(n *yamldoc.Node) string {
+func abbreviateValue(n *yamldoc.Node) string {
 	switch n.Kind {
 	case yamldoc.List:
 		return "[...]"
@@ -96,35 +96,35 @@ func sample(n *yamldoc.Node) string {
 
 // movesIntoSiblings returns corrections that move the entry e of n into the sibling mappings that have a field of that
 // name.
-func (s *spec) beside(n *yamldoc.Node, e yamldoc.Entry, from location) (out []correction) {
+func (s *spec) movesIntoSiblings(n *yamldoc.Node, e yamldoc.Entry, from location) (out []correction) {
 	for _, f := range s.fields {
 		inner := f.spec.field(e.Key)
-		if inner == nil || n.Entry(f.name) == nil || !inner.spec.fits(e.Value) {
+		if inner == nil || n.Entry(f.name) == nil || !inner.spec.acceptsShape(e.Value) {
 			continue
 		}
-		to := location{join(from.parent, f.name), e.Key}
-		hint := fmt.Sprintf("%s is a field of %s: write %[2]s: {%[1]s: %[3]s, ...}", e.Key, f.name, sample(e.Value))
+		to := location{joinPath(from.parent, f.name), e.Key}
+		hint := fmt.Sprintf("%s is a field of %s: write %[2]s: {%[1]s: %[3]s, ...}", e.Key, f.name, abbreviateValue(e.Value))
 		out = append(out, correction{hint: hint, name: to.path(), from: from, to: to})
 	}
 	return out
 }
 
 // movesToAncestors returns corrections that move an entry into the enclosing mappings that have a field of that name.
-func (d *decoder) around(from location) (out []correction) {
-	for _, l := range slices.Backward(d.above[:len(d.above)-1]) {
+func (d *decoder) movesToAncestors(from location) (out []correction) {
+	for _, l := range slices.Backward(d.enclosing[:len(d.enclosing)-1]) {
 		if l.spec.field(from.key) == nil {
 			continue
 		}
 		c := correction{from: from, to: location{l.path, from.key}}
 		c.hint = fmt.Sprintf("%s is a field of %s, at the same level as %s",
-			from.key, last(l.path), next(l.path, from.parent))
+			from.key, lastName(l.path), nextName(l.path, from.parent))
 		if l.node.Entry(from.key) == nil {
 			// the key is one level too low, so do not also report it as missing
 			d.failed = append(d.failed, c.to.path())
 		}
 		// if the top level already has this key, such as name or version, the user meant something else
 		if l.node.Entry(from.key) == nil || l.path != "" {
-			c.name = from.key + " in " + last(l.path)
+			c.name = from.key + " in " + lastName(l.path)
 			out = append(out, c)
 		}
 	}
@@ -132,16 +132,16 @@ func (d *decoder) around(from location) (out []correction) {
 }
 
 // movesElsewhere returns corrections that move an entry to the other fields called name.
-func (d *decoder) elsewhere(e yamldoc.Entry, from location, name string) (out []correction) {
-	for _, l := range d.places(name) {
+func (d *decoder) movesElsewhere(e yamldoc.Entry, from location, name string) (out []correction) {
+	for _, l := range d.nearestWithField(name) {
 		// a name that contains a dot would make the suggested path ambiguous
 		if l.path == from.parent || strings.Contains(name, ".") {
 			continue
 		}
 		c := correction{from: from, to: location{l.path, name}}
 		c.hint = "did you mean " + c.to.path() + "?"
-		below := under(l.path, from.parent) && !strings.Contains(l.path, "[")
-		if below && strings.EqualFold(name, e.Key) && l.spec.field(name).spec.fits(e.Value) {
+		below := isUnder(l.path, from.parent) && !strings.Contains(l.path, "[")
+		if below && strings.EqualFold(name, e.Key) && l.spec.field(name).spec.acceptsShape(e.Value) {
 			c.name = c.to.path()
 		}
 		out = append(out, c)
@@ -150,14 +150,14 @@ func (d *decoder) elsewhere(e yamldoc.Entry, from location, name string) (out []
 }
 
 // maxFieldCandidates is the maximum number of fields of the same name that are tried as corrections.
-const mostPlaces = 6
+const maxFieldCandidates = 6
 
 // nearestWithField returns the mappings that have a field called name, the nearest first. Inside a list item, such as a
 // fault, the search does not leave that item.
-func (d *decoder) places(name string) (out []level) {
-	for _, l := range slices.Backward(d.above) {
-		for _, found := range l.spec.having(name, l.path) {
-			if !slices.ContainsFunc(out, func(o level) bool { return o.path == found.path }) {
+func (d *decoder) nearestWithField(name string) (out []mappingRef) {
+	for _, l := range slices.Backward(d.enclosing) {
+		for _, found := range l.spec.mappingsWithField(name, l.path) {
+			if !slices.ContainsFunc(out, func(o mappingRef) bool { return o.path == found.path }) {
 				out = append(out, found)
 			}
 		}
@@ -165,20 +165,20 @@ func (d *decoder) places(name string) (out []level) {
 			break
 		}
 	}
-	return out[:min(len(out), mostPlaces)]
+	return out[:min(len(out), maxFieldCandidates)]
 }
 
 // mappingsWithField returns the mappings at and below s that have a field called name, in breadth-first order. It does
 // not descend into lists or into the fields of oneOf, such as fault kinds.
-func (s *spec) having(name, path string) (out []level) {
-	for queue := []level{{spec: s, path: path}}; len(queue) > 0; queue = queue[1:] {
+func (s *spec) mappingsWithField(name, path string) (out []mappingRef) {
+	for queue := []mappingRef{{spec: s, path: path}}; len(queue) > 0; queue = queue[1:] {
 		l := queue[0]
 		if l.spec.field(name) != nil {
 			out = append(out, l)
 		}
 		for _, f := range l.spec.fields {
 			if !slices.Contains(l.spec.oneOf, f.name) {
-				queue = append(queue, level{spec: f.spec, path: join(l.path, f.name)})
+				queue = append(queue, mappingRef{spec: f.spec, path: joinPath(l.path, f.name)})
 			}
 		}
 	}
@@ -188,19 +188,19 @@ func (s *spec) having(name, path string) (out []level) {
 // offerShapeCorrections attaches corrections to the most recent error, which is about a value of the wrong shape. The
 // corrections wrap the value in a list, make it the first field of a mapping, or move it to another field of the same
 // name.
-func (d *decoder) reshape(n *yamldoc.Node, s *spec, path string) {
-	if len(d.above) == 0 || len(d.errs) > maxErrors || d.errs[len(d.errs)-1].Hint != "" {
+func (d *decoder) offerShapeCorrections(n *yamldoc.Node, s *spec, path string) {
+	if len(d.enclosing) == 0 || len(d.errs) > maxErrors || d.errs[len(d.errs)-1].Hint != "" {
 		return
 	}
-	from := location{d.above[len(d.above)-1].path, last(path)}
+	from := location{d.enclosing[len(d.enclosing)-1].path, lastName(path)}
 	if from.path() != path || s.item == nil && len(s.fields) == 0 {
 		return
 	}
-	all := d.elsewhere(yamldoc.Entry{Value: n}, from, from.key)
+	all := d.movesElsewhere(yamldoc.Entry{Value: n}, from, from.key)
 	wrap := func(text string, value *yamldoc.Node) {
 		all = append(all, correction{hint: "write " + from.key + ": " + text, to: location{parent: path}, value: value})
 	}
-	shown := sample(n)
+	shown := abbreviateValue(n)
 	if n.Kind == yamldoc.Scalar {
 		shown = n.Inline()
 	}
@@ -210,48 +210,48 @@ func (d *decoder) reshape(n *yamldoc.Node, s *spec, path string) {
 		first := yamldoc.Entry{Key: s.fields[0].name, Value: n}
 		wrap("{"+first.Key+": "+shown+"}", &yamldoc.Node{Kind: yamldoc.Mapping, Keys: []yamldoc.Entry{first}})
 	}
-	d.offer("", all...)
+	d.offerCorrections("", all...)
 }
 
 // reportMissingField records an error for the required field f, which n lacks.
-func (d *decoder) missing(n *yamldoc.Node, f field, path string) {
+func (d *decoder) reportMissingField(n *yamldoc.Node, f field, path string) {
 	to := location{path, f.name}
-	d.fail(to.path(), n.At, n.Width(), fmt.Sprintf("%s has no %s", last(path), f.name), "")
+	d.fail(to.path(), n.At, n.Width(), fmt.Sprintf("%s has no %s", lastName(path), f.name), "")
 	if f.spec.leaf == nil {
-		d.offer("add " + f.name + ", with " + f.spec.expected())
+		d.offerCorrections("add " + f.name + ", with " + f.spec.expected())
 		return
 	}
 	words := f.name + ": " + f.spec.leaf.example
 	hint := "write " + words
-	if last(path) == "memory.limit" { // no memory limit suits every store and load
+	if lastName(path) == "memory.limit" { // no memory limit suits every store and load
 		hint += " if the load fills that much; otherwise use memory.pressure, which needs no limit"
 	}
-	d.offer("", correction{hint: hint, name: words, to: to, value: scalar(f.spec.leaf.example)})
+	d.offerCorrections("", correction{hint: hint, name: words, to: to, value: scalarNode(f.spec.leaf.example)})
 }
 
 // rejectProgramFields removes the fields that describe a user's program from the spec of a built-in target. If such a
 // field were decoded, the target would be validated as a program whose other fields are missing.
-func refuseProgram(sp *spec, n *yamldoc.Node, kind string) {
+func rejectProgramFields(sp *spec, n *yamldoc.Node, kind string) {
 	if kind == program.Kind.Name || kind == compose.Kind.Name {
 		return
 	}
-	sp.absent = map[string]string{}
-	sp.instead = map[string][]correction{}
+	sp.rejectedKeys = map[string]string{}
+	sp.keyCorrections = map[string][]correction{}
 	for _, f := range programFields(new(Target)) {
 		e := n.Entry(f.name)
 		if e == nil || e.Value.Kind == yamldoc.Mapping && len(e.Value.Keys) == 0 {
 			continue
 		}
 		sp.fields = slices.DeleteFunc(sp.fields, func(o field) bool { return o.name == f.name })
-		sp.absent[f.name] = fmt.Sprintf("the target %s is started by brownout; %s is for kind: exec", kind, f.name)
-		exec := correction{hint: "write kind: exec", name: "kind: exec", value: scalar(program.Kind.Name)}
+		sp.rejectedKeys[f.name] = fmt.Sprintf("the target %s is started by brownout; %s is for kind: exec", kind, f.name)
+		exec := correction{hint: "write kind: exec", name: "kind: exec", value: scalarNode(program.Kind.Name)}
 		exec.to.parent = "target.kind"
 		if n.Entry("command") != nil || n.Entry("kind") == nil {
-			sp.instead[f.name] = []correction{exec}
+			sp.keyCorrections[f.name] = []correction{exec}
 		}
 		if n.Entry("command") == nil || n.Entry("kind") != nil {
 			remove := correction{hint: "remove " + f.name, name: "to remove it", from: location{"target", f.name}}
-			sp.instead[f.name] = append(sp.instead[f.name], remove)
+			sp.keyCorrections[f.name] = append(sp.keyCorrections[f.name], remove)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 // notFoundError returns the error for a name that is neither a file nor a built-in scenario. It suggests a similar
 // file, or else similar built-in scenarios.
-func notFound(arg string) *Error {
+func notFoundError(arg string) *Error {
 	dir, base := filepath.Split(arg)
 	stem := strings.TrimSuffix(base, filepath.Ext(base))
 	entries, _ := os.ReadDir(cmp.Or(dir, ".")) // if the directory is unreadable, no file is suggested
@@ -25,7 +25,7 @@ func notFound(arg string) *Error {
 		}
 	}
 	e := &Error{File: arg, Msg: "no such file or built-in scenario", Err: os.ErrNotExist}
-	similar := nearest.Names(stem, names())
+	similar := nearest.Names(stem, builtinNames())
 	if _, ok := Get(stem); ok {
 		similar = []string{stem}
 	}

@@ -10,41 +10,41 @@ import (
 )
 
 // An unknownPathError reports that an override's path contains an unknown field.
-type unknownPath struct {
-	hinted
-	guesses []guess // paths that the user may have meant, the most likely first
-	fields  string  // list of the valid fields, which is the hint if no guess applies
+type unknownPathError struct {
+	hintedError
+	guesses     []pathGuess // paths that the user may have meant, the most likely first
+	validFields string      // list of the valid fields, which is the hint if no guess applies
 }
 
-func (u *unknownPath) Unwrap() error { return &u.hinted }
+func (u *unknownPathError) Unwrap() error { return &u.hintedError }
 
 // A pathGuess is a path that the user may have meant. shown is the part of the path that a hint prints.
-type guess struct{ path, shown string }
+type pathGuess struct{ path, shown string }
 
-// unknownPath returns the error for a path whose prefix done exists but whose remainder rest does not. sp is the spec
+// unknownPathError returns the error for a path whose prefix done exists but whose remainder rest does not. sp is the spec
 // at done. The error's guesses are fields of the same name elsewhere, and fields of sp with a similar name.
-func (doc *document) unknownPath(sp *spec, rest, done string) *unknownPath {
+func (doc *document) unknownPath(sp *spec, rest, done string) *unknownPathError {
 	name := rest
 	if i := strings.IndexAny(rest, ".["); i > 0 {
 		name = rest[:i]
 	}
 	after := rest[len(name):]
-	u := &unknownPath{fields: "valid fields: " + strings.Join(sp.names(), ", ")}
-	add := func(path string) { u.guesses = append(u.guesses, guess{path, path}) }
-	if n := doc.root.Find(done); n != nil && sp.within(n, name) != "" {
-		add(join(join(done, sp.within(n, name)), rest))
+	u := &unknownPathError{validFields: "valid fields: " + strings.Join(sp.fieldNames(), ", ")}
+	add := func(path string) { u.guesses = append(u.guesses, pathGuess{path, path}) }
+	if n := doc.root.Find(done); n != nil && sp.siblingWithField(n, name) != "" {
+		add(joinPath(joinPath(done, sp.siblingWithField(n, name)), rest))
 	}
-	d := decoder{above: []level{{spec: scenarioSpec(new(Scenario))}, {spec: sp, path: done}}}
-	for _, other := range append([]string{name}, otherNames[name]...) {
-		for _, l := range d.places(other) {
-			add(join(l.path, other) + after)
+	d := decoder{enclosing: []mappingRef{{spec: scenarioSpec(new(Scenario))}, {spec: sp, path: done}}}
+	for _, other := range append([]string{name}, fieldSynonyms[name]...) {
+		for _, l := range d.nearestWithField(other) {
+			add(joinPath(l.path, other) + after)
 		}
 	}
-	for _, w := range nearest.Words(name, sp.names()) {
-		u.guesses = append(u.guesses, guess{join(done, w) + after, w})
+	for _, w := range nearest.Words(name, sp.fieldNames()) {
+		u.guesses = append(u.guesses, pathGuess{joinPath(done, w) + after, w})
 	}
 	u.msg = fmt.Sprintf("%s has no field %q", cmp.Or(done, "a scenario"), name)
-	u.hint = u.fields
+	u.hint = u.validFields
 	if len(u.guesses) > 0 {
 		u.hint = nearest.Question([]string{u.guesses[0].shown})
 	}
@@ -52,26 +52,26 @@ func (doc *document) unknownPath(sp *spec, rest, done string) *unknownPath {
 }
 
 // pathHint returns the hint for the first guess that accepts value without a new error.
-func (doc *document) pathHint(u *unknownPath, value string) string {
+func (doc *document) pathHint(u *unknownPathError, value string) string {
 	errorsOf := func(doc *document) Errors {
-		doc.besideIt()
-		return doc.errorsWith(doc.root)
+		doc.resolveTracePaths()
+		return doc.errorsWithTree(doc.root)
 	}
 	known := errorsOf(doc.clone())
 	closest := ""
 	for _, g := range u.guesses {
 		changed := doc.clone()
-		if err := changed.override(g.path + "=" + value); err != nil {
+		if err := changed.applyOverride(g.path + "=" + value); err != nil {
 			closest = cmp.Or(closest, notEnough(g.path, &Error{Msg: err.Error()}))
 			continue
 		}
-		fresh := slices.DeleteFunc(errorsOf(changed), func(e *Error) bool {
+		newErrs := slices.DeleteFunc(errorsOf(changed), func(e *Error) bool {
 			return slices.ContainsFunc(known, func(k *Error) bool { return k.Path == e.Path && k.Msg == e.Msg })
 		})
-		if len(fresh) == 0 {
+		if len(newErrs) == 0 {
 			return nearest.Question([]string{g.shown})
 		}
-		closest = cmp.Or(closest, notEnough(g.path, fresh[0]))
+		closest = cmp.Or(closest, notEnough(g.path, newErrs[0]))
 	}
-	return cmp.Or(closest, u.fields)
+	return cmp.Or(closest, u.validFields)
 }

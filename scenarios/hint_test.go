@@ -12,13 +12,13 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-func errorsIn(src string, set ...string) Errors {
+func parseErrors(src string, set ...string) Errors {
 	_, _, err := parse([]byte(src), "x.yaml", set)
 	errs, _ := errors.AsType[Errors](err)
 	return errs
 }
 
-func TestOneMistakeHasOneErrorAndItsHint(t *testing.T) {
+func TestSingleMistakeYieldsOneErrorWithAHint(t *testing.T) {
 	const timeline = "timeline: {baseline: 2s}\n"
 	fault := func(f string) string { return "timeline: {faults: [{at: 0s, for: 3s, " + f + "}]}\n" }
 	slow := fault("disk.delay: {on: leader, add: 5ms}")
@@ -45,7 +45,7 @@ func TestOneMistakeHasOneErrorAndItsHint(t *testing.T) {
 		{timeline, "timeout=2s", `did you mean "workload.timeout"?`},
 		{timeline, "load.rate=5/s", `did you mean "workload.load.rate"?`},
 	} {
-		errs := errorsIn("version: 1\nname: x\n"+tt.text, strings.Fields(tt.set)...)
+		errs := parseErrors("version: 1\nname: x\n"+tt.text, strings.Fields(tt.set)...)
 		if len(errs) != 1 || !strings.HasSuffix(errs[0].Msg+errs[0].Hint, tt.want) {
 			t.Errorf("%s %s: want one error that ends with %q, got:\n%v", tt.text, tt.set, tt.want, errs)
 		}
@@ -53,49 +53,49 @@ func TestOneMistakeHasOneErrorAndItsHint(t *testing.T) {
 }
 
 // A mutatedScenario is a scenario with one generated mistake, which is at key in the mapping at the path parent.
-type slip struct {
+type mutatedScenario struct {
 	root        *yamldoc.Node
 	parent, key string
 }
 
 // moved returns a copy of the scenario in which the entry has the given parent and key. If text is not empty, it
 // replaces the entry's value. If key is empty, the entry is removed.
-func (s slip) moved(parent, key, text string) slip {
+func (s mutatedScenario) moved(parent, key, text string) mutatedScenario {
 	root := s.root.Clone()
 	n := root.Find(s.parent)
-	value := scalar(text)
+	value := scalarNode(text)
 	if text == "" {
 		value = n.Entry(s.key).Value
 	}
 	n.Keys = slices.DeleteFunc(n.Keys, func(e yamldoc.Entry) bool { return e.Key == s.key })
 	if key == "" {
-		return slip{root, s.parent, s.key}
+		return mutatedScenario{root, s.parent, s.key}
 	}
-	to := ensure(root, parent)
+	to := ensurePath(root, parent)
 	to.Keys = append(to.Keys, yamldoc.Entry{Key: key, Value: value})
-	return slip{root, parent, key}
+	return mutatedScenario{root, parent, key}
 }
 
 // generateMistakes returns scenarios that each misspell, misplace or omit one field below path, misspell its value, or
 // drop its unit. It skips the fields in seen.
-func slips(root *yamldoc.Node, path string, above []string, seen map[string]bool) (out []slip) {
+func generateMistakes(root *yamldoc.Node, path string, above []string, seen map[string]bool) (out []mutatedScenario) {
 	n := root.Find(path)
 	for i := range n.Items {
-		out = append(out, slips(root, fmt.Sprintf("%s[%d]", path, i), above, seen)...)
+		out = append(out, generateMistakes(root, fmt.Sprintf("%s[%d]", path, i), above, seen)...)
 	}
 	for _, e := range n.Keys {
-		out = append(out, slips(root, join(path, e.Key), append(slices.Clip(above), path), seen)...)
-		id := strings.TrimRight(last(path), "[]0123456789") + " " + e.Key
+		out = append(out, generateMistakes(root, joinPath(path, e.Key), append(slices.Clip(above), path), seen)...)
+		id := strings.TrimRight(lastName(path), "[]0123456789") + " " + e.Key
 		if seen[id] {
 			continue
 		}
 		seen[id] = true
-		s := slip{root, path, e.Key}
+		s := mutatedScenario{root, path, e.Key}
 		out = append(out, s.moved(path, e.Key+"x", ""), s.moved(path, "", ""))
 		places := slices.Clone(above[max(0, len(above)-2):])
 		for _, other := range n.Keys {
 			if other.Key != e.Key && other.Value.Kind == yamldoc.Mapping {
-				places = append(places, join(path, other.Key))
+				places = append(places, joinPath(path, other.Key))
 			}
 		}
 		for _, p := range places {
@@ -114,58 +114,58 @@ func slips(root *yamldoc.Node, path string, above []string, seen map[string]bool
 
 // followHint returns the scenarios that a user would write after reading e, one for each suggested alternative. It uses
 // only the text of the error.
-func (s slip) followed(e *Error) (out []slip) {
+func (s mutatedScenario) followHint(e *Error) (out []mutatedScenario) {
 	var m []string
-	says := func(pattern string) bool {
+	matches := func(pattern string) bool {
 		m = regexp.MustCompile(pattern).FindStringSubmatch(strings.TrimSuffix(e.Msg+" — "+e.Hint, " — "))
 		return m != nil
 	}
 	switch {
-	case says(`^unknown field .* — did you mean "(.*)"\?$`), says(` — write (\w+): .* instead$`):
+	case matches(`^unknown field .* — did you mean "(.*)"\?$`), matches(` — write (\w+): .* instead$`):
 		out = append(out, s.moved(s.parent, m[1], ""))
-	case says(`^unknown field .* — did you mean (?:(.*)\.)?(\w+)\?$`):
+	case matches(`^unknown field .* — did you mean (?:(.*)\.)?(\w+)\?$`):
 		out = append(out, s.moved(m[1], m[2], ""))
-	case says(`is a field of (\S+): write`):
-		out = append(out, s.moved(join(s.parent, m[1]), s.key, ""))
-	case says(`at the same level as (\S+)$`):
+	case matches(`is a field of (\S+): write`):
+		out = append(out, s.moved(joinPath(s.parent, m[1]), s.key, ""))
+	case matches(`at the same level as (\S+)$`):
 		out = append(out, s.moved(strings.TrimSuffix(s.parent[:strings.LastIndex(s.parent, m[1])], "."), s.key, ""))
-	case says(` — remove ` + s.key + `$`):
+	case matches(` — remove ` + s.key + `$`):
 		out = append(out, s.moved("", "", ""))
-	case says(` — write ` + s.key + `: ([^,]+)$`), says(`has no unit; write (.*)$`):
-		for _, value := range alternatives.Split(m[1], -1) {
+	case matches(` — write ` + s.key + `: ([^,]+)$`), matches(`has no unit; write (.*)$`):
+		for _, value := range alternativeSeparator.Split(m[1], -1) {
 			out = append(out, s.moved(s.parent, s.key, value))
 		}
-	case says(`"(.*?)".* — did you mean "([^"]*)"\?$`):
+	case matches(`"(.*?)".* — did you mean "([^"]*)"\?$`):
 		out = append(out, s.moved(s.parent, s.key, strings.Replace(s.root.Find(e.Path).Text, m[1], m[2], 1)))
 	}
 	return out
 }
 
-var allSlips = flag.Bool("all-slips", false, "follow the hints of all generated mistakes, not of a fifth")
+var followAllHints = flag.Bool("all-slips", false, "follow the hints of all generated mistakes, not of a fifth")
 
 func TestFollowingAHintCausesNoNewError(t *testing.T) {
 	seen := map[string]bool{}
 	mistakes := 0
 	applied := 0
-	for _, name := range names() {
+	for _, name := range builtinNames() {
 		src, _ := Get(name)
-		doc, errs := open(src, "builtin:"+name)
+		doc, errs := openDocument(src, "builtin:"+name)
 		if errs != nil {
 			t.Fatal(errs)
 		}
-		for n, s := range slips(doc.root, "", nil, seen) {
-			if n%5 != 0 && !*allSlips {
+		for n, s := range generateMistakes(doc.root, "", nil, seen) {
+			if n%5 != 0 && !*followAllHints {
 				continue
 			}
-			before := errorsIn(s.root.Block(""))
-			i := slices.IndexFunc(before, func(e *Error) bool { return e.Path == join(s.parent, s.key) })
+			before := parseErrors(s.root.Block(""))
+			i := slices.IndexFunc(before, func(e *Error) bool { return e.Path == joinPath(s.parent, s.key) })
 			if i < 0 {
 				continue
 			}
 			mistakes++
-			for _, next := range s.followed(before[i]) {
+			for _, next := range s.followHint(before[i]) {
 				applied++
-				for _, e := range errorsIn(next.root.Block("")) {
+				for _, e := range parseErrors(next.root.Block("")) {
 					if !slices.ContainsFunc(before, func(b *Error) bool { return b != before[i] && b.Msg == e.Msg }) {
 						t.Errorf("%s: following\n%v\ngives\n%v", name, before[i], e)
 					}

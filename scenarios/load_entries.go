@@ -20,7 +20,7 @@ import (
 // Limits and defaults of timeline.load.
 const (
 	maxLoadEntries  = 1000
-	maxOfMax        = 10_000 // percent of the calibrated maximum throughput; above 100 to allow overload
+	maxPercentOfMax = 10_000 // percent of the calibrated maximum throughput; above 100 to allow overload
 	defaultClients  = 16
 	maxBurstClients = 256 // upper limit for the default number of clients
 )
@@ -46,7 +46,7 @@ type LoadEntry struct {
 func loadID(i int) string { return "l" + strconv.Itoa(i+1) }
 
 func loadEntriesSpec(entries *[]LoadEntry, w *Workload) *spec {
-	return &spec{doc: "load changes, such as bursts and ramps", most: maxLoadEntries, item: func(int) *spec {
+	return &spec{doc: "load changes, such as bursts and ramps", maxItems: maxLoadEntries, item: func(int) *spec {
 		*entries = append(*entries, LoadEntry{})
 		e := &(*entries)[len(*entries)-1]
 		profile := profileSpec(&e.Profile)
@@ -61,16 +61,16 @@ func loadEntriesSpec(entries *[]LoadEntry, w *Workload) *spec {
 			{"hot", false, hotSpec(&e.Keys)},
 		}}
 		return &spec{
-			doc: "one change of the load", begin: func(n *yamldoc.Node) { e.Line = n.At.Line },
-			absent: map[string]string{
+			doc: "one change of the load", beforeDecode: func(n *yamldoc.Node) { e.Line = n.At.Line },
+			rejectedKeys: map[string]string{
 				"dist":    "dist is a field of keys: write keys: {dist: zipf 1.2}",
 				"hot":     "hot is a field of keys: write keys: {hot: 90%}",
 				"clients": "the number of clients is constant: set workload.load.clients",
 			},
 			fields: []field{
-				{"at", true, duration("start time, from the end of the baseline", "2s", &e.At)},
-				{"for", true, duration("duration of the change", "3s", &e.For)},
-				{"name", false, lowered(text("name for expectations, as in during burst", "burst", &e.Name))},
+				{"at", true, durationSpec("start time, from the end of the baseline", "2s", &e.At)},
+				{"for", true, durationSpec("duration of the change", "3s", &e.For)},
+				{"name", false, lowerCased(textSpec("name for expectations, as in during burst", "burst", &e.Name))},
 				{"rate", false, rate},
 				{"mix", false, mixSpec("share of each operation, 100% in total", &e.Mix, w)},
 				{"value", false, valueSpec("size of a written value", &e.Value)},
@@ -99,22 +99,22 @@ func (e *LoadEntry) setRate(text string) error {
 
 // toLoadChange converts the entry to a [plan.LoadChange]. ops lists the workload's operations in the order that the mix
 // must have.
-func (e LoadEntry) change(ops []string) plan.LoadChange {
+func (e LoadEntry) toLoadChange(ops []string) plan.LoadChange {
 	c := plan.LoadChange{
-		Factor: e.Factor, Rate: e.Rate, OfMax: e.OfMax / 100, Idle: e.Idle, Mix: ordered(e.Mix, ops),
+		Factor: e.Factor, Rate: e.Rate, OfMax: e.OfMax / 100, Idle: e.Idle, Mix: sharesInOrder(e.Mix, ops),
 		ValueSize: int(e.Value), Keys: int(e.Keys.Count), Dist: e.Keys.Dist,
 	}
-	c.Zipf, c.Hot = e.Keys.parameters()
+	c.Zipf, c.Hot = e.Keys.distParams()
 	return c
 }
 
 // loadEntries returns the plan's load entries in the file's order.
-func (s *Scenario) loadEntries(zero time.Duration) (out []plan.LoadEntry) {
-	row, _ := s.Workload.row() // validation has checked the kind
+func (s *Scenario) loadEntries(baselineEnd time.Duration) (out []plan.LoadEntry) {
+	row, _ := s.Workload.catalogEntry() // validation has checked the kind
 	for i, e := range s.Timeline.Load {
 		out = append(out, plan.LoadEntry{
-			ID: loadID(i), Name: e.Name, Start: zero + e.At, End: zero + e.At + e.For,
-			LoadChange: e.change(row.Ops), Profile: withDuty(e.Profile), Line: e.Line,
+			ID: loadID(i), Name: e.Name, Start: baselineEnd + e.At, End: baselineEnd + e.At + e.For,
+			LoadChange: e.toLoadChange(row.Ops), Profile: withDefaultDuty(e.Profile), Line: e.Line,
 		})
 	}
 	return out
@@ -143,18 +143,18 @@ func (s *Scenario) defaultClients() int {
 }
 
 // conservativeMaxClients stays below the default connection limits of ZooKeeper (60) and PostgreSQL (100).
-const ordinaryMaxClients = 48
+const conservativeMaxClients = 48
 
-// maxClients returns the size to which the client pool may grow if workload.load.clients is not set, or 0 if the pool
+// maxPoolSize returns the size to which the client pool may grow if workload.load.clients is not set, or 0 if the pool
 // does not grow.
-func (s *Scenario) maxClients() int {
+func (s *Scenario) maxPoolSize() int {
 	switch {
 	case s.Workload.Load.Closed || !s.Workload.Source().Adjustable:
 		return 0
 	case slices.Contains([]string{"kvserver", "redis", "valkey", "etcd", "nats"}, s.Target.protocol()):
 		return maxBurstClients // these stores accept thousands of connections
 	}
-	return max(ordinaryMaxClients, s.Workload.Load.Clients)
+	return max(conservativeMaxClients, s.Workload.Load.Clients)
 }
 
 var validEntryName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z][a-z0-9_-]{0,31}$`) })
@@ -162,22 +162,22 @@ var validEntryName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCo
 // loadProblems validates timeline.load.
 func (s *Scenario) loadProblems() (out []problem) {
 	entries := s.Timeline.Load
-	whole := func(msg, hint string) []problem {
-		return []problem{{path: "timeline.load", msg: msg, hint: hint, needs: []string{"workload"}}}
+	reject := func(msg, hint string) []problem {
+		return []problem{{path: "timeline.load", msg: msg, hint: hint, dependsOn: []string{"workload"}}}
 	}
 	switch {
 	case len(entries) == 0:
 		return nil
 	case len(entries) > maxLoadEntries:
-		return whole(fmt.Sprintf("%d entries; at most %d", len(entries), maxLoadEntries), "")
+		return reject(fmt.Sprintf("%d entries; at most %d", len(entries), maxLoadEntries), "")
 	case !s.Workload.Source().Adjustable:
-		return whole("timeline.load cannot change the load of workload.command", "use the tool's own options")
+		return reject("timeline.load cannot change the load of workload.command", "use the tool's own options")
 	}
 	for i, e := range entries {
 		path := fmt.Sprintf("timeline.load[%d]", i)
 		for _, p := range e.problems(&s.Workload) {
-			p.path = strings.TrimSuffix(join(path, p.path), ".")
-			p.needs = []string{path, "workload"}
+			p.path = strings.TrimSuffix(joinPath(path, p.path), ".")
+			p.dependsOn = []string{path, "workload"}
 			out = append(out, p)
 		}
 	}
@@ -191,8 +191,8 @@ func (e LoadEntry) problems(w *Workload) (out []problem) {
 	add := func(path, hint, format string, a ...any) {
 		out = append(out, problem{path: path, hint: hint, msg: fmt.Sprintf(format, a...)})
 	}
-	out = slices.Concat(validateTimes("at", e.At, longestRun), validateTimes("for", e.For, longestRun))
-	if e.For >= 0 && e.For < shortestTurn {
+	out = slices.Concat(checkTimeRange("at", e.At, maxRunLength), checkTimeRange("for", e.For, maxRunLength))
+	if e.For >= 0 && e.For < minChangePeriod {
 		add("for", "write for: 1s", "for %s is too short to be verified", quantity.Duration(e.For))
 	}
 	if e.Name != "" && (!validEntryName().MatchString(e.Name) || metric.Reserved(e.Name)) {
@@ -209,12 +209,12 @@ func (e LoadEntry) problems(w *Workload) (out []problem) {
 		add("rate", "", "the entry has more than one rate")
 	case !(rate >= 0 && rate <= maxRate):
 		add("rate", "", "%s is out of range (0/s to %s)", quantity.PerSecond(rate), quantity.PerSecond(maxRate))
-	case !(e.OfMax >= 0 && e.OfMax <= maxOfMax):
-		add("rate", "", "%s of max is out of range (0%% to %d%%)", quantity.Percent(e.OfMax), maxOfMax)
+	case !(e.OfMax >= 0 && e.OfMax <= maxPercentOfMax):
+		add("rate", "", "%s of max is out of range (0%% to %d%%)", quantity.Percent(e.OfMax), maxPercentOfMax)
 	case len(rates) == 0 && e.Mix == nil && e.Value == 0 && e.Keys == Keys{}:
 		add("", "add rate, mix, value or keys, as in rate: 10x", "the entry changes nothing")
 	}
-	if kind, err := w.row(); err == nil && e.Mix != nil {
+	if kind, err := w.catalogEntry(); err == nil && e.Mix != nil {
 		out = append(out, mixProblems("mix", e.Mix, kind.Ops)...)
 	}
 	mix := e.Mix
@@ -222,13 +222,13 @@ func (e LoadEntry) problems(w *Workload) (out []problem) {
 		mix = w.Mix
 	}
 	switch {
-	case e.Value < 0 || e.Value > maxValue:
-		add("value", "", "value size %dB is out of range (1B to %s)", e.Value, quantity.Size(maxValue))
+	case e.Value < 0 || e.Value > maxValueBytes:
+		add("value", "", "value size %dB is out of range (1B to %s)", e.Value, quantity.Size(maxValueBytes))
 	case e.Value > 0 && w.Kind == plan.HTTPKind:
 		add("value", "add a request with a larger body, and select it with mix", "the size of {value} is constant")
 	case e.Value > 0 && w.Kind != "":
 		add("value", "remove value", "the values of the %s workload have no size", w.Kind)
-	case e.Value > 0 && ordered(mix, []string{"put", "cas"}) == nil:
+	case e.Value > 0 && sharesInOrder(mix, []string{"put", "cas"}) == nil:
 		add("value", "add mix: {put: 100%}", "value applies to put and cas, and the mix has neither")
 	}
 	if e.Keys.Count < 0 || e.Keys.Count > w.Keys.Count {
@@ -246,7 +246,7 @@ func (e LoadEntry) problems(w *Workload) (out []problem) {
 }
 
 // sendsOperation reports whether the mix of the workload or of a load entry contains the operation op.
-func (s *Scenario) sends(op string) bool {
-	return ordered(s.Workload.Mix, []string{op}) != nil ||
-		slices.ContainsFunc(s.Timeline.Load, func(e LoadEntry) bool { return ordered(e.Mix, []string{op}) != nil })
+func (s *Scenario) sendsOperation(op string) bool {
+	return sharesInOrder(s.Workload.Mix, []string{op}) != nil ||
+		slices.ContainsFunc(s.Timeline.Load, func(e LoadEntry) bool { return sharesInOrder(e.Mix, []string{op}) != nil })
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestAnIndexMayFollowADot(t *testing.T) {
+func TestOverridePathAcceptsADottedIndex(t *testing.T) {
 	s, _, err := Load("write-burst", []string{"timeline.load.0.rate=3x", "timeline.load[0].for=1s"})
 	if err != nil || s.Timeline.Load[0].Factor != 3 || s.Timeline.Load[0].For.Seconds() != 1 {
 		t.Fatalf("%+v, %v", s, err)

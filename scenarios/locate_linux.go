@@ -22,17 +22,17 @@ func Locate(err error, p *plan.Plan, source []byte) error {
 		all = slices.Clone(joined.Unwrap())
 	}
 	doc := &document{name: p.File, text: yamldoc.Normalize(source)}
-	if doc.read() != nil {
+	if doc.parseText() != nil {
 		return err // the plan did not come from a file
 	}
 	if e, ok := errors.AsType[*tool.MissingError](err); ok {
 		if n := doc.root.Find(e.Path); n != nil && !strings.HasPrefix(doc.text, flattenedHeader) {
 			n = cmp.Or(doc.root.Find(e.Path+".command"), n)
-			return doc.place(&Error{Path: e.Path, Line: n.At.Line, Col: n.At.Col, Width: n.Width(), Msg: e.Err.Error()})
+			return doc.locateError(&Error{Path: e.Path, Line: n.At.Line, Col: n.At.Col, Width: n.Width(), Msg: e.Err.Error()})
 		}
 	}
 	if field, ok := errors.AsType[*kind.FieldError](err); ok && !errors.As(err, new(*faults.Refusal)) {
-		return doc.refusedField(field, err)
+		return doc.locateFieldError(field, err)
 	}
 	for i, err := range all {
 		r, ok := errors.AsType[*faults.Refusal](err)
@@ -45,11 +45,11 @@ func Locate(err error, p *plan.Plan, source []byte) error {
 		}
 		var e *Error
 		if at := slices.IndexFunc(p.Faults, func(f plan.Fault) bool { return f.ID == r.Fault }); at >= 0 {
-			e = doc.asks(fmt.Sprintf("timeline.faults[%d]", at), p.Faults[at].Kind, p.Faults[at].Line)
+			e = doc.errorAtEntry(fmt.Sprintf("timeline.faults[%d]", at), p.Faults[at].Kind, p.Faults[at].Line)
 		} else if at := slices.IndexFunc(p.Fixes, func(f plan.Fix) bool { return f.ID == r.Fault }); at >= 0 {
-			e = doc.asks(fmt.Sprintf("timeline.fixes[%d]", at), p.Fixes[at].Kind, p.Fixes[at].Line)
+			e = doc.errorAtEntry(fmt.Sprintf("timeline.fixes[%d]", at), p.Fixes[at].Kind, p.Fixes[at].Line)
 		} else if at := slices.IndexFunc(p.Actions, func(a plan.Action) bool { return a.ID == r.Fault }); at >= 0 {
-			e = doc.asks(fmt.Sprintf("timeline.actions[%d]", at), p.Actions[at].Kind, p.Actions[at].Line)
+			e = doc.errorAtEntry(fmt.Sprintf("timeline.actions[%d]", at), p.Actions[at].Kind, p.Actions[at].Line)
 		}
 		if e != nil {
 			e.Msg = r.Error()
@@ -62,7 +62,7 @@ func Locate(err error, p *plan.Plan, source []byte) error {
 
 // locateFieldError adds a position to the error of a target field that this host cannot satisfy. It returns err if the
 // file lacks the field.
-func (doc *document) refusedField(field *kind.FieldError, err error) error {
+func (doc *document) locateFieldError(field *kind.FieldError, err error) error {
 	var path string
 	var n *yamldoc.Node
 	alias := strings.NewReplacer("image", "rootfs", ".command", ".shell").Replace(field.Field)
@@ -76,7 +76,7 @@ func (doc *document) refusedField(field *kind.FieldError, err error) error {
 	if n == nil || strings.HasPrefix(doc.text, flattenedHeader) {
 		return err
 	}
-	return doc.place(&Error{
+	return doc.locateError(&Error{
 		Path: path, Line: n.At.Line, Col: n.At.Col, Width: n.Width(), Msg: field.Err.Error(),
 		Err: field.Err,
 	})
@@ -85,7 +85,7 @@ func (doc *document) refusedField(field *kind.FieldError, err error) error {
 // errorAtEntry returns an Error without a message that points at the kind name in the timeline entry at path, or nil if
 // the text has no such entry. line is the entry's line in the user's file, which differs from its line in the text if
 // overrides have added lines above it.
-func (doc *document) asks(path, name string, line int) *Error {
+func (doc *document) errorAtEntry(path, name string, line int) *Error {
 	n := doc.root.Find(path)
 	if n == nil || line == 0 {
 		return nil
@@ -96,12 +96,12 @@ func (doc *document) asks(path, name string, line int) *Error {
 	}
 	// in a flattened source, only the entry's line in the user's file is known
 	if strings.HasPrefix(doc.text, flattenedHeader) {
-		return &Error{File: doc.name, Path: join(path, name), Line: line, Col: 1, Width: 1}
+		return &Error{File: doc.name, Path: joinPath(path, name), Line: line, Col: 1, Width: 1}
 	}
 	added := n.At.Line - line
-	shown := func(at int) int { return at - added }
+	userLine := func(at int) int { return at - added }
 	return &Error{
-		File: doc.name, Path: join(path, name), Line: shown(kind.At.Line), Col: kind.At.Col, Width: len(name),
-		Excerpt: excerpt(doc.lines(), shown, kind.At.Line, kind.At.Col, len(name)),
+		File: doc.name, Path: joinPath(path, name), Line: userLine(kind.At.Line), Col: kind.At.Col, Width: len(name),
+		Excerpt: excerpt(doc.lines(), userLine, kind.At.Line, kind.At.Col, len(name)),
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 // TestLocateAddsPositionsToRefusedFaults checks that the positions refer to the user's file, even if overrides add
 // lines.
-func TestRefusedFaultsAreToldWhereTheyAre(t *testing.T) {
+func TestLocateAddsPositionsToRefusedFaults(t *testing.T) {
 	const src = `version: 1
 name: big
 timeline:
@@ -66,7 +66,7 @@ timeline:
 	}
 }
 
-func TestARefusalInAFlattenedFileHasTheUsersLine(t *testing.T) {
+func TestLocateUsesTheOriginalLineForAFlattenedFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "x.yaml")
 	src := "version: 1\nextends: quickstart\nname: x\nexpect: [linearizable]\ntimeline:\n  faults:\n" +
 		"    - {at: 0s, for: 3s, memory.limit: {on: leader, limit: 1TiB}}\n"

@@ -10,7 +10,7 @@ import (
 )
 
 // maxOpsCacheEntries is the maximum size of the cache of [describeOps].
-const maxDescribed = 64
+const maxOpsCacheEntries = 64
 
 type loadAndSeed struct {
 	load string // the load encoded as JSON
@@ -18,8 +18,8 @@ type loadAndSeed struct {
 }
 
 var (
-	describedMu sync.Mutex // guards opsCache; not held while operations are hashed
-	described   = map[loadAndSeed]plan.Ops{}
+	opsCacheMu sync.Mutex // guards opsCache; not held while operations are hashed
+	opsCache   = map[loadAndSeed]plan.Ops{}
 )
 
 // describeOps is [workload.Describe] with a cache. Hashing the operations is most of the cost of a plan, and the plans
@@ -30,17 +30,17 @@ func describeOps(l plan.Load, seed uint64) plan.Ops {
 		return workload.Describe(l, seed)
 	}
 	key := loadAndSeed{string(encoded), seed}
-	describedMu.Lock()
-	ops, ok := described[key]
-	describedMu.Unlock()
+	opsCacheMu.Lock()
+	ops, ok := opsCache[key]
+	opsCacheMu.Unlock()
 	if !ok {
 		ops = workload.Describe(l, seed)
-		describedMu.Lock()
-		if len(described) >= maxDescribed {
-			clear(described)
+		opsCacheMu.Lock()
+		if len(opsCache) >= maxOpsCacheEntries {
+			clear(opsCache)
 		}
-		described[key] = ops
-		describedMu.Unlock()
+		opsCache[key] = ops
+		opsCacheMu.Unlock()
 	}
 	ops.Rows = slices.Clone(ops.Rows) // copy the rows, because the plan may modify them
 	return ops

@@ -22,16 +22,16 @@ type override struct {
 // applyOverrides writes each override into the document's text and parses the text again, so that the result is a
 // complete scenario file. Comments, field order and the user's line numbers are preserved. If the tree already differs
 // from the text, the overrides change only the tree.
-func (doc *document) apply(set []string) (errs Errors) {
+func (doc *document) applyOverrides(set []string) (errs Errors) {
 	maskOverrides(set)
 	for _, text := range set {
-		if err := doc.override(text); err != nil {
+		if err := doc.applyOverride(text); err != nil {
 			e := &Error{File: "--set " + text, Msg: err.Error()}
-			if h, ok := errors.AsType[*hinted](err); ok {
+			if h, ok := errors.AsType[*hintedError](err); ok {
 				e.Msg = h.msg
 				e.Hint = h.hint
 			}
-			if u, ok := err.(*unknownPath); ok {
+			if u, ok := err.(*unknownPathError); ok {
 				_, value, _ := strings.Cut(text, "=")
 				e.Hint = doc.pathHint(u, value)
 			}
@@ -42,13 +42,13 @@ func (doc *document) apply(set []string) (errs Errors) {
 }
 
 // applyOverride applies one PATH=VALUE override.
-func (doc *document) override(text string) error {
+func (doc *document) applyOverride(text string) error {
 	path, value, ok := strings.Cut(text, "=")
 	if !ok || path == "" {
-		return &hinted{"expected PATH=VALUE", "for example workload.load.rate=500/s"}
+		return &hintedError{"expected PATH=VALUE", "for example workload.load.rate=500/s"}
 	}
-	path = foldPath(path)
-	t, err := doc.locate(path)
+	path = normalizePath(path)
+	t, err := doc.findSite(path)
 	if err != nil {
 		return err
 	}
@@ -56,19 +56,19 @@ func (doc *document) override(text string) error {
 	if err != nil {
 		return err
 	}
-	if doc.composed {
-		if err := t.graft(yaml); err != nil {
+	if doc.treeDiffers {
+		if err := t.setInTree(yaml); err != nil {
 			return fmt.Errorf("%s is not valid here: %v", value, err)
 		}
-		foldOperations(doc.root)
-		doc.set = append(doc.set, override{path, text})
+		lowerCaseMixKeys(doc.root)
+		doc.overrides = append(doc.overrides, override{path, text})
 		return nil
 	}
 	before := *doc
-	if err := doc.splice(t, yaml); err != nil {
+	if err := doc.setInText(t, yaml); err != nil {
 		return err
 	}
-	if err := doc.read(); err != nil {
+	if err := doc.parseText(); err != nil {
 		*doc = before
 		return fmt.Errorf("%s is not valid here: %v", value, err)
 	}
@@ -76,12 +76,12 @@ func (doc *document) override(text string) error {
 		*doc = before
 		return fmt.Errorf("%s cannot be overridden in this file's layout", path)
 	}
-	doc.set = append(doc.set, override{path, text})
+	doc.overrides = append(doc.overrides, override{path, text})
 	return nil
 }
 
 // normalizePath converts an override's path to the spelling that the tree uses.
-func foldPath(path string) string {
+func normalizePath(path string) string {
 	path = strings.TrimSpace(path)
 	if strings.HasPrefix(path, "workload.mix.") {
 		return strings.ToLower(path)
@@ -96,12 +96,12 @@ var dottedIndex = sync.OnceValue(func() *regexp.Regexp {
 
 // setInTree puts a YAML value into the tree at t. The new nodes get the position of the node that they replace or are
 // added to.
-func (t spot) graft(yaml string) error {
+func (t overrideSite) setInTree(yaml string) error {
 	n, err := yamldoc.Parse(yaml)
 	if err != nil {
 		return err
 	}
-	for _, key := range slices.Backward(t.rest) {
+	for _, key := range slices.Backward(t.missing) {
 		n = &yamldoc.Node{Kind: yamldoc.Mapping, Keys: []yamldoc.Entry{{Key: key, Value: n}}}
 	}
 	n.EachNode(func(n *yamldoc.Node) {
@@ -112,7 +112,7 @@ func (t spot) graft(yaml string) error {
 			n.Keys[i].At = t.node.At
 		}
 	})
-	if len(t.rest) == 0 {
+	if len(t.missing) == 0 {
 		*t.node = *n
 	} else {
 		t.node.Keys = append(t.node.Keys, n.Keys...)
@@ -121,28 +121,28 @@ func (t spot) graft(yaml string) error {
 }
 
 // An overrideSite is the place in the tree to which an override applies.
-type spot struct {
-	node  *yamldoc.Node  // node to replace or, if missing is not empty, the mapping to add to
-	entry *yamldoc.Entry // entry that holds node; nil if node is not in a mapping
-	rest  []string       // fields of the path that do not yet exist below node
-	spec  *spec          // spec of the value
+type overrideSite struct {
+	node    *yamldoc.Node  // node to replace or, if missing is not empty, the mapping to add to
+	entry   *yamldoc.Entry // entry that holds node; nil if node is not in a mapping
+	missing []string       // fields of the path that do not yet exist below node
+	spec    *spec          // spec of the value
 }
 
 // findSite follows an override's path through both the scenario's spec and the document's tree.
-func (doc *document) locate(path string) (spot, error) {
+func (doc *document) findSite(path string) (overrideSite, error) {
 	sp := scenarioSpec(new(Scenario))
-	t := spot{node: doc.root}
+	t := overrideSite{node: doc.root}
 	for rest, done := path, ""; rest != ""; {
-		if len(sp.fields) == 0 && sp.item == nil && sp.free == nil {
+		if len(sp.fields) == 0 && sp.item == nil && sp.valueForKey == nil {
 			return t, fmt.Errorf("%s is a value and has no fields", done)
 		}
 		if sp.item != nil {
-			i, after, err := index(rest, done)
+			i, after, err := cutListIndex(rest, done)
 			if err != nil {
 				return t, err
 			}
 			n := 0
-			if len(t.rest) == 0 && t.node.Kind == yamldoc.List {
+			if len(t.missing) == 0 && t.node.Kind == yamldoc.List {
 				n = len(t.node.Items)
 			}
 			if i >= n {
@@ -157,16 +157,16 @@ func (doc *document) locate(path string) (spot, error) {
 			sp, done, rest = sp.item(i), path[:len(path)-len(after)], strings.TrimPrefix(after, ".")
 			continue
 		}
-		f, after := sp.match(rest)
+		f, after := sp.matchField(rest)
 		if f == nil {
 			return t, doc.unknownPath(sp, rest, done)
 		}
 		switch e := t.node.Entry(f.name); {
-		case len(t.rest) == 0 && e == nil && otherFault(t.node, f.name) != "":
-			is := otherFault(t.node, f.name)
-			return t, &hinted{fmt.Sprintf("%s is %s, not %s", done, is, f.name), fmt.Sprintf("name a field of %s, or set %s as a whole", is, done)}
-		case len(t.rest) > 0 || t.node.Kind == yamldoc.Mapping && e == nil:
-			t.rest = append(t.rest, f.name)
+		case len(t.missing) == 0 && e == nil && otherFaultKind(t.node, f.name) != "":
+			is := otherFaultKind(t.node, f.name)
+			return t, &hintedError{fmt.Sprintf("%s is %s, not %s", done, is, f.name), fmt.Sprintf("name a field of %s, or set %s as a whole", is, done)}
+		case len(t.missing) > 0 || t.node.Kind == yamldoc.Mapping && e == nil:
+			t.missing = append(t.missing, f.name)
 		case t.node.Kind != yamldoc.Mapping:
 			return t, fmt.Errorf("%s is %s in this file and has no %s; set it as a whole: %s={%s: ...}",
 				done, t.node.Kind, f.name, done, f.name)
@@ -182,8 +182,8 @@ func (doc *document) locate(path string) (spot, error) {
 
 // otherFaultKind returns the fault kind of the timeline entry n, for an override that names the fault kind requested.
 // It returns "" if requested is not a fault kind or if n has none.
-func otherFault(n *yamldoc.Node, asked string) string {
-	if _, ok := plan.KindNamed(asked); !ok {
+func otherFaultKind(n *yamldoc.Node, requested string) string {
+	if _, ok := plan.KindNamed(requested); !ok {
 		return ""
 	}
 	for _, e := range n.Keys {
@@ -196,12 +196,12 @@ func otherFault(n *yamldoc.Node, asked string) string {
 
 // matchField returns the field that path begins with, and the rest of the path. A field name may contain dots, as
 // disk.delay does.
-func (s *spec) match(path string) (*field, string) {
-	if s.free != nil { // a user-chosen key may contain dots, unless its value has fields
-		if i := strings.IndexByte(path, '.'); i > 0 && len(s.free("").fields) > 0 {
-			return &field{path[:i], false, s.free(path[:i])}, path[i:]
+func (s *spec) matchField(path string) (*field, string) {
+	if s.valueForKey != nil { // a user-chosen key may contain dots, unless its value has fields
+		if i := strings.IndexByte(path, '.'); i > 0 && len(s.valueForKey("").fields) > 0 {
+			return &field{path[:i], false, s.valueForKey(path[:i])}, path[i:]
 		}
-		return &field{path, false, s.free(path)}, ""
+		return &field{path, false, s.valueForKey(path)}, ""
 	}
 	for i := range s.fields {
 		if after, ok := strings.CutPrefix(path, s.fields[i].name); ok && (after == "" || after[0] == '.' || after[0] == '[') {
@@ -212,10 +212,10 @@ func (s *spec) match(path string) (*field, string) {
 }
 
 // cutListIndex parses "[2].more" and returns 2 and ".more". done is the path of the list, for the error message.
-func index(rest, done string) (int, string, error) {
+func cutListIndex(rest, done string) (int, string, error) {
 	i, after, ok := yamldoc.CutIndex(rest)
 	if !ok {
-		return 0, "", &hinted{fmt.Sprintf("%s is a list", done), fmt.Sprintf("add an index, such as %s[0]", done)}
+		return 0, "", &hintedError{fmt.Sprintf("%s is a list", done), fmt.Sprintf("add an index, such as %s[0]", done)}
 	}
 	return i, after, nil
 }
@@ -239,11 +239,11 @@ func asYAML(value string) (string, error) {
 }
 
 // setInText writes value into the document's text at t.
-func (doc *document) splice(t spot, value string) error {
-	if len(t.rest) > 0 {
-		return doc.insert(t, value)
+func (doc *document) setInText(t overrideSite, value string) error {
+	if len(t.missing) > 0 {
+		return doc.insertFields(t, value)
 	}
-	from, to, err := doc.extent(t)
+	from, to, err := doc.byteRange(t)
 	if err != nil {
 		return err
 	}
@@ -257,14 +257,14 @@ func (doc *document) splice(t spot, value string) error {
 
 // insertFields adds fields that the file lacks, either after the opening brace of a flow mapping or as a new line above
 // the first field of a block mapping.
-func (doc *document) insert(t spot, value string) error {
-	last := len(t.rest) - 1
-	added := t.rest[last] + ": " + value
+func (doc *document) insertFields(t overrideSite, value string) error {
+	last := len(t.missing) - 1
+	added := t.missing[last] + ": " + value
 	for i := last - 1; i >= 0; i-- {
-		added = t.rest[i] + ": {" + added + "}"
+		added = t.missing[i] + ": {" + added + "}"
 	}
 	if t.node.Kind != yamldoc.Mapping {
-		return fmt.Errorf("%s cannot be added to %s", strings.Join(t.rest, "."), t.node.Kind)
+		return fmt.Errorf("%s cannot be added to %s", strings.Join(t.missing, "."), t.node.Kind)
 	}
 	if t.node.Flow {
 		at := doc.offset(t.node.At) + 1
@@ -277,17 +277,17 @@ func (doc *document) insert(t spot, value string) error {
 	first := t.node.Keys[0].At
 	at := doc.offset(first)
 	doc.text = doc.text[:at] + added + "\n" + strings.Repeat(" ", first.Col-1) + doc.text[at:]
-	for i, l := range doc.inserted {
+	for i, l := range doc.insertedLines {
 		if l >= first.Line {
-			doc.inserted[i]++
+			doc.insertedLines[i]++
 		}
 	}
-	doc.inserted = append(doc.inserted, first.Line)
+	doc.insertedLines = append(doc.insertedLines, first.Line)
 	return nil
 }
 
 // byteRange returns the offsets in doc.text at which the value of t.node starts and ends.
-func (doc *document) extent(t spot) (from, to int, err error) {
+func (doc *document) byteRange(t overrideSite) (from, to int, err error) {
 	n := t.node
 	from = doc.offset(n.At)
 	switch {

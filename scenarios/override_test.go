@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-const styled = `# a comment stays
+const mixedStyleScenario = `# a comment stays
 version: 1
 name: "styled" # and this one
 target:
@@ -37,7 +37,7 @@ expect:
     write is lost
 `
 
-func TestOverridesChangeTextAndNothingElse(t *testing.T) {
+func TestOverridesPreserveTheRestOfTheFile(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		set      []string
@@ -62,9 +62,9 @@ func TestOverridesChangeTextAndNothingElse(t *testing.T) {
 		{"an entry of a list", []string{"expect[0]=errors in recovery = 0"}, "- linearizable", `- "errors in recovery = 0"`},
 		{"a list", []string{"timeline.faults[0]={at: 1s, process.kill: {on: n1, restart: 1s}}"}, `{at: 0s, for: 3s, disk.delay: {on: "one follower", add: 20ms}}`, "{at: 1s, process.kill: {on: n1, restart: 1s}}"},
 	} {
-		src := strings.Replace(styled, "  keys:\n", "  keys: {}\n", 1)
+		src := strings.Replace(mixedStyleScenario, "  keys:\n", "  keys: {}\n", 1)
 		if strings.Contains(tt.name, "empty field") {
-			src = styled
+			src = mixedStyleScenario
 		}
 		_, got, err := parse([]byte(src), "x.yaml", tt.set)
 		if err != nil {
@@ -85,7 +85,7 @@ func TestOverridesChangeTextAndNothingElse(t *testing.T) {
 }
 
 func TestOverridesKeepTheUsersLineNumbers(t *testing.T) {
-	src := strings.Replace(styled, "  keys:\n", "  keys: {}\n", 1)
+	src := strings.Replace(mixedStyleScenario, "  keys:\n", "  keys: {}\n", 1)
 	s, _, err := parse([]byte(src), "x.yaml", []string{"seed=9", "timeline.baseline=2s"})
 	if err != nil {
 		t.Fatal(err)
@@ -105,7 +105,7 @@ func TestOverridesKeepTheUsersLineNumbers(t *testing.T) {
 	}
 }
 
-func TestOverridesThatAreWrong(t *testing.T) {
+func TestInvalidOverridesAreRejected(t *testing.T) {
 	for _, tt := range []struct{ set, want string }{
 		{"seed", "--set seed  expected PATH=VALUE"},
 		{"=5", "expected PATH=VALUE"},
@@ -130,7 +130,7 @@ func TestOverridesThatAreWrong(t *testing.T) {
 		{"expect[1]=linearizable", "spans several lines"},
 		{"expect[0]=linearisable", `--set expect[0]=linearisable  unexpected "linearisable"`},
 	} {
-		src := strings.Replace(styled, "  keys:\n", "  keys: {}\n", 1)
+		src := strings.Replace(mixedStyleScenario, "  keys:\n", "  keys: {}\n", 1)
 		_, _, err := parse([]byte(src), "x.yaml", []string{tt.set})
 		if err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("--set %s: %v\nwant %s", tt.set, err, tt.want)
@@ -148,7 +148,7 @@ func FuzzOverride(f *testing.F) {
 	} {
 		f.Add(set)
 	}
-	src := strings.Replace(styled, "  keys:\n", "  keys: {}\n", 1)
+	src := strings.Replace(mixedStyleScenario, "  keys:\n", "  keys: {}\n", 1)
 	f.Fuzz(func(t *testing.T, set string) {
 		began := time.Now()
 		s, text, err := parse([]byte(src), "x.yaml", []string{set})
@@ -167,7 +167,7 @@ func FuzzOverride(f *testing.F) {
 			t.Fatalf("--set %q a second time: %v", set, err)
 		}
 		for _, other := range []*Scenario{again, twice} {
-			if diff := cmp.Diff(meaning(s), meaning(other)); diff != "" {
+			if diff := cmp.Diff(withoutPositions(s), withoutPositions(other)); diff != "" {
 				t.Fatalf("--set %q:\n%s", set, diff)
 			}
 		}
@@ -175,7 +175,7 @@ func FuzzOverride(f *testing.F) {
 }
 
 // withoutPositions returns a copy of s without its hash and without the positions of its faults and expectations.
-func meaning(s *Scenario) Scenario {
+func withoutPositions(s *Scenario) Scenario {
 	m := *s
 	m.Hash = ""
 	m.Timeline.Faults = append([]Fault(nil), s.Timeline.Faults...)

@@ -39,7 +39,7 @@ func LoadCluster(arg string, set []string) (*Scenario, []byte, error) {
 			return nil, nil, err
 		}
 	}
-	doc, errs := open(src, name)
+	doc, errs := openDocument(src, name)
 	if errs != nil {
 		return nil, nil, errs
 	}
@@ -60,7 +60,7 @@ func readScenario(arg string) (src []byte, name string, err error) {
 	}
 	src, err = readFile(arg)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, "", notFound(arg)
+		return nil, "", notFoundError(arg)
 	}
 	if e, ok := errors.AsType[*Error](err); ok {
 		return nil, "", Errors{e}
@@ -104,7 +104,7 @@ func Parse(src []byte, name string) (*Scenario, error) {
 }
 
 func parse(src []byte, name string, set []string) (*Scenario, []byte, error) {
-	doc, errs := open(src, name)
+	doc, errs := openDocument(src, name)
 	if errs != nil {
 		return nil, nil, errs
 	}
@@ -113,41 +113,41 @@ func parse(src []byte, name string, set []string) (*Scenario, []byte, error) {
 
 // A document is the text of a scenario file and its YAML tree, with the overrides that have been applied so far.
 type document struct {
-	name     string
-	text     string
-	root     *yamldoc.Node
-	set      []override // overrides that have been applied
-	inserted []int      // numbers of the lines that overrides have added to the text
+	name          string
+	text          string
+	root          *yamldoc.Node
+	overrides     []override // overrides that have been applied
+	insertedLines []int      // numbers of the lines that overrides have added to the text
 
-	composed    bool // the tree differs from the text, so overrides change the tree
-	external    bool // the tree depends on another file or on the environment
-	hadSecrets  bool // the text contains secrets, possibly only in x- blocks
-	recorded    bool // the document is a stored source that will not run, so its variable references are not expanded
-	clusterOnly bool // the document is loaded by [LoadCluster]
-	parents     []parent
+	treeDiffers      bool // the tree differs from the text, so overrides change the tree
+	hasExternalInput bool // the tree depends on another file or on the environment
+	hadSecrets       bool // the text contains secrets, possibly only in x- blocks
+	analysisOnly     bool // the document is a stored source that will not run, so its variable references are not expanded
+	clusterOnly      bool // the document is loaded by [LoadCluster]
+	parents          []parent
 	// extendsLine is the line of the file's extends field, or 0 if it has none.
-	extendsLine int
-	inherited   *secret.Set // secrets of the sweep that this document is a setting of; may be nil
+	extendsLine  int
+	sweepSecrets *secret.Set // secrets of the sweep that this document is a setting of; may be nil
 }
 
 // parseText parses doc.text into doc.root.
-func (doc *document) read() (err error) {
+func (doc *document) parseText() (err error) {
 	if doc.root, err = yamldoc.Parse(doc.text); err == nil {
-		foldOperations(doc.root)
+		lowerCaseMixKeys(doc.root)
 	}
 	return err
 }
 
 // load applies overrides and returns the scenario and its source. original is the file as it was read.
 func (doc *document) load(original []byte, set []string) (*Scenario, []byte, error) {
-	errs := doc.apply(set)
-	src := doc.source(original)
-	if doc.composed && errs == nil {
+	errs := doc.applyOverrides(set)
+	src := doc.storedSource(original)
+	if doc.treeDiffers && errs == nil {
 		if _, err := yamldoc.Parse(string(src)); err != nil { // the merged files may exceed the limits of a single file
 			errs = Errors{{File: doc.name, Line: 1, Col: 1, Msg: "after expansion, " + err.(*yamldoc.Error).Msg}}
 		}
 	}
-	s, more := doc.scenario()
+	s, more := doc.decodeScenario()
 	errs = append(errs, more...)
 	if len(errs) > 0 {
 		return nil, nil, errs
@@ -162,8 +162,8 @@ func (doc *document) load(original []byte, set []string) (*Scenario, []byte, err
 func (doc *document) clone() *document {
 	out := *doc
 	out.root = doc.root.Clone()
-	out.set = slices.Clone(doc.set)
-	out.inserted = slices.Clone(doc.inserted)
+	out.overrides = slices.Clone(doc.overrides)
+	out.insertedLines = slices.Clone(doc.insertedLines)
 	return &out
 }
 
@@ -171,15 +171,15 @@ func (doc *document) lines() []string { return strings.Split(doc.text, "\n") }
 
 // userLine converts a line number of the text to the line number in the user's file. It returns 0 for a line that an
 // override added, and the line of the extends field for an inherited line.
-func (doc *document) shown(line int) int {
+func (doc *document) userLine(line int) int {
 	if from, _ := doc.origin(line); from != doc {
 		return doc.extendsLine
 	}
-	if slices.Contains(doc.inserted, line) {
+	if slices.Contains(doc.insertedLines, line) {
 		return 0
 	}
 	before := 0
-	for _, l := range doc.inserted {
+	for _, l := range doc.insertedLines {
 		if l < line {
 			before++
 		}
@@ -189,7 +189,7 @@ func (doc *document) shown(line int) int {
 
 // yamlError converts a YAML syntax error to an [Error]. If a nearby line has a character that only looks like ASCII,
 // the error points at that character.
-func (doc *document) yamlMistake(err error) *Error {
+func (doc *document) yamlError(err error) *Error {
 	var y *yamldoc.Error
 	if !errors.As(err, &y) {
 		y = &yamldoc.Error{At: yamldoc.Position{Line: 1, Col: 1}, Msg: err.Error()}
@@ -201,28 +201,28 @@ func (doc *document) yamlMistake(err error) *Error {
 		if line < 1 || line > len(lines) {
 			continue
 		}
-		if col, _ := lookalikeIn(lines[line-1]); col > 0 {
+		if col, _ := findLookalike(lines[line-1]); col > 0 {
 			e.Line = line
 			e.Col = col
 			e.Hint = ""
 			break
 		}
 	}
-	return doc.place(e)
+	return doc.locateError(e)
 }
 
 // errorAt returns err with the position of n.
 func (doc *document) errorAt(n *yamldoc.Node, err error) *Error {
 	p := problemAt("", err)
-	return doc.place(&Error{Line: n.At.Line, Col: n.At.Col, Width: n.Width(), Msg: p.msg, Hint: p.hint})
+	return doc.locateError(&Error{Line: n.At.Line, Col: n.At.Col, Width: n.Width(), Msg: p.msg, Hint: p.hint})
 }
 
 // locateError completes an error whose Line and Col refer to doc.text: it sets the file name, the user's line number
 // and the excerpt. An error in an overridden value is attributed to the --set argument instead.
-func (doc *document) place(e *Error) *Error {
+func (doc *document) locateError(e *Error) *Error {
 	e.File = doc.name
-	for _, o := range doc.set {
-		if e.Path == o.path || under(e.Path, o.path) {
+	for _, o := range doc.overrides {
+		if e.Path == o.path || isUnder(e.Path, o.path) {
 			return &Error{File: "--set " + o.text, Path: e.Path, Msg: e.Msg, Hint: e.Hint}
 		}
 	}
@@ -231,9 +231,9 @@ func (doc *document) place(e *Error) *Error {
 	}
 	from, line := doc.origin(e.Line)
 	lines := from.lines()
-	e.File, e.Line, e.Excerpt = from.name, from.shown(line), excerpt(lines, from.shown, line, e.Col, e.Width)
+	e.File, e.Line, e.Excerpt = from.name, from.userLine(line), excerpt(lines, from.userLine, line, e.Col, e.Width)
 	if line <= len(lines) {
-		if _, hint := lookalikeIn(lines[line-1]); hint != "" {
+		if _, hint := findLookalike(lines[line-1]); hint != "" {
 			if e.Hint != "" {
 				hint += "; " + e.Hint
 			}
@@ -245,7 +245,7 @@ func (doc *document) place(e *Error) *Error {
 
 // resolveTracePaths makes the @FILE parameters of faults relative to the scenario's directory, so that they do not
 // depend on the working directory.
-func (doc *document) besideIt() {
+func (doc *document) resolveTracePaths() {
 	dir := filepath.Dir(doc.name)
 	faults := doc.root.Find("timeline.faults")
 	if faults == nil || strings.HasPrefix(doc.name, "builtin:") {
@@ -265,23 +265,23 @@ func (doc *document) besideIt() {
 	}
 }
 
-// scenario decodes and validates the tree, and verifies the hints of its errors.
-func (doc *document) scenario() (*Scenario, Errors) {
-	doc.besideIt()
-	d := &decoder{marks: map[string]mark{}}
-	s, errs := doc.check(d)
-	return s, verifyHints(doc.root, errs, d.offers, doc.errorsWith)
+// decodeScenario decodes and validates the tree, and verifies the hints of its errors.
+func (doc *document) decodeScenario() (*Scenario, Errors) {
+	doc.resolveTracePaths()
+	d := &decoder{spans: map[string]sourceSpan{}}
+	s, errs := doc.decodeAndValidate(d)
+	return s, verifyHints(doc.root, errs, d.corrections, doc.errorsWithTree)
 }
 
 // errorsWithTree returns the errors that the document would have if its tree were root.
-func (doc *document) errorsWith(root *yamldoc.Node) Errors {
+func (doc *document) errorsWithTree(root *yamldoc.Node) Errors {
 	changed := *doc
 	changed.root = root
-	_, errs := changed.check(&decoder{marks: map[string]mark{}})
+	_, errs := changed.decodeAndValidate(&decoder{spans: map[string]sourceSpan{}})
 	return errs
 }
 
-func (doc *document) check(d *decoder) (*Scenario, Errors) {
+func (doc *document) decodeAndValidate(d *decoder) (*Scenario, Errors) {
 	s := &Scenario{ClusterOnly: doc.clusterOnly}
 	d.decode(doc.root, scenarioSpec(s), "")
 	if errs := doc.loadCompose(&s.Target, d); errs != nil {
@@ -289,13 +289,13 @@ func (doc *document) check(d *decoder) (*Scenario, Errors) {
 	}
 	full := s.withDefaults()
 	for _, p := range full.problems() {
-		if d.bad(p.path) || slices.ContainsFunc(p.needs, d.bad) {
+		if d.decodeFailed(p.path) || slices.ContainsFunc(p.dependsOn, d.decodeFailed) {
 			continue // the decoder has already reported an error in this field or in one that it depends on
 		}
-		m := d.mark(p.path)
+		m := d.spanOf(p.path)
 		e := &Error{Path: p.path, Line: m.at.Line, Col: m.at.Col, Width: m.width, Msg: p.msg, Hint: p.hint}
 		if p.width > 0 {
-			e.Col, e.Width = inside(doc.root.Find(p.path), m, p)
+			e.Col, e.Width = spanInsideValue(doc.root.Find(p.path), m, p)
 		}
 		d.errs = append(d.errs, e)
 	}
@@ -306,35 +306,35 @@ func (doc *document) check(d *decoder) (*Scenario, Errors) {
 		return a.Col - b.Col
 	})
 	d.errs = slices.CompactFunc(d.errs, func(a, b *Error) bool { // an anchored value is decoded once for each alias
-		return doc.composed && a.Line == b.Line && a.Col == b.Col && a.Msg == b.Msg
+		return doc.treeDiffers && a.Line == b.Line && a.Col == b.Col && a.Msg == b.Msg
 	})
 	for i, e := range d.errs {
-		d.errs[i] = doc.place(e)
+		d.errs[i] = doc.locateError(e)
 	}
 	for i := range full.Expect {
-		full.Expect[i].Line = doc.shown(full.Expect[i].Line)
+		full.Expect[i].Line = doc.userLine(full.Expect[i].Line)
 	}
 	for i := range full.Timeline.Faults {
-		full.Timeline.Faults[i].Line = doc.shown(full.Timeline.Faults[i].Line)
+		full.Timeline.Faults[i].Line = doc.userLine(full.Timeline.Faults[i].Line)
 	}
 	for i := range full.Timeline.Load {
-		full.Timeline.Load[i].Line = doc.shown(full.Timeline.Load[i].Line)
+		full.Timeline.Load[i].Line = doc.userLine(full.Timeline.Load[i].Line)
 	}
-	for _, f := range full.Timeline.operations() {
-		f.Line = doc.shown(f.Line)
+	for _, f := range full.Timeline.actionsAndFixes() {
+		f.Line = doc.userLine(f.Line)
 	}
 	return &full, d.errs
 }
 
 // spanOf returns the position of the node at path, or of its nearest ancestor that exists.
-func (d *decoder) mark(path string) mark {
+func (d *decoder) spanOf(path string) sourceSpan {
 	for {
-		if m, ok := d.marks[path]; ok {
+		if m, ok := d.spans[path]; ok {
 			return m
 		}
 		i := strings.LastIndexAny(path, ".[")
 		if i < 0 {
-			return d.marks[""]
+			return d.spans[""]
 		}
 		path = path[:i]
 	}
@@ -342,7 +342,7 @@ func (d *decoder) mark(path string) mark {
 
 // spanInsideValue returns the column and width of a problem that concerns only part of the scalar n. It accounts for an
 // opening quote. If the value spans several lines, it returns the position of the whole value.
-func inside(n *yamldoc.Node, m mark, p problem) (col, width int) {
+func spanInsideValue(n *yamldoc.Node, m sourceSpan, p problem) (col, width int) {
 	if n == nil || n.Raw == "" {
 		return m.at.Col, m.width
 	}

@@ -15,7 +15,7 @@ import (
 	"brownout/internal/plan"
 )
 
-const small = `version: 1
+const smallScenario = `version: 1
 name: small
 target: {kind: kvserver, nodes: 3}
 workload:
@@ -32,7 +32,7 @@ expect:
   - p99(put) during f1 < 3x baseline
 `
 
-func TestParseWholeFormat(t *testing.T) {
+func TestParseFullScenario(t *testing.T) {
 	got, err := Parse([]byte(`version: 1
 name: whole
 target: {kind: kvserver, nodes: 5, config: {log: bolt, reads: lease, heartbeat: 300ms, lease: 200ms, snapshot_threshold: 10k, codec: xml, codec_bloat: 4KiB}}
@@ -116,9 +116,9 @@ func TestDefaultsAreFilledIn(t *testing.T) {
 	}
 }
 
-func TestClosedLoadHasTwoForms(t *testing.T) {
+func TestClosedLoadAcceptsShorthandAndMapping(t *testing.T) {
 	for _, load := range []string{"closed", "{closed: true, clients: 8}"} {
-		s, err := Parse([]byte(strings.Replace(small, "{rate: 100/s}", load, 1)), "x.yaml")
+		s, err := Parse([]byte(strings.Replace(smallScenario, "{rate: 100/s}", load, 1)), "x.yaml")
 		if err != nil || !s.Workload.Load.Closed || s.Workload.Load.Rate != 0 {
 			t.Errorf("load: %s = %+v, %v", load, s, err)
 		}
@@ -127,7 +127,7 @@ func TestClosedLoadHasTwoForms(t *testing.T) {
 
 // invalidEdits lists replacements that each make smallScenario invalid. The error must point at the text in the field
 // at.
-var mistakes = []struct{ old, new, at, msg, hint string }{
+var invalidEdits = []struct{ old, new, at, msg, hint string }{
 	{"recovery: 1s", "recovry: 1s", "recovry", `unknown field "recovry"`, `did you mean "recovery"?`},
 	{"name: small", "name: small\nname: other", "name", "duplicate field name; first defined on line 2", ""},
 	{"version: 1\n", "", "", "the scenario has no version", "write version: 1"},
@@ -410,12 +410,12 @@ var mistakes = []struct{ old, new, at, msg, hint string }{
 	{"name: small", "name: sm\xffall", "\xff", "not UTF-8", ""},
 }
 
-func TestMistakesAreFoundWhereTheyAre(t *testing.T) {
-	for _, tt := range mistakes {
-		if strings.Count(small, tt.old) != 1 {
-			t.Fatalf("%q is %d times in the scenario", tt.old, strings.Count(small, tt.old))
+func TestErrorsPointAtTheInvalidText(t *testing.T) {
+	for _, tt := range invalidEdits {
+		if strings.Count(smallScenario, tt.old) != 1 {
+			t.Fatalf("%q is %d times in the scenario", tt.old, strings.Count(smallScenario, tt.old))
 		}
-		src := strings.Replace(small, tt.old, tt.new, 1)
+		src := strings.Replace(smallScenario, tt.old, tt.new, 1)
 		_, err := Parse([]byte(src), "x.yaml")
 		var errs Errors
 		if !errors.As(err, &errs) || len(errs) == 0 {
@@ -441,10 +441,10 @@ func TestMistakesAreFoundWhereTheyAre(t *testing.T) {
 	}
 }
 
-// TestNodesHaveOneKindOfDisk checks that a provider that needs a loop device can be combined with disk faults that do
+// TestLoopDeviceAndSlowFSFaultsCannotBeCombined checks that a provider that needs a loop device can be combined with disk faults that do
 // not need slowfs, but not with those that do.
-func TestNodesHaveOneKindOfDisk(t *testing.T) {
-	for _, tt := range []struct{ beside, err string }{
+func TestLoopDeviceAndSlowFSFaultsCannotBeCombined(t *testing.T) {
+	for _, tt := range []struct{ otherFault, err string }{
 		{"disk.delay: {on: n1, add: 5ms}", ""},
 		{"disk.delay: {on: n1, add: 5ms, provider: seccomp}", ""},
 		{"disk.contend: {on: n1, rate: 10}", ""},
@@ -453,15 +453,15 @@ func TestNodesHaveOneKindOfDisk(t *testing.T) {
 		{"disk.full: {on: n1}", "ext4 needs a loop device but f2 disk.full needs slowfs"},
 	} {
 		const own = "{at: 0s, power.loss: {on: n2, restart: 1s, provider: ext4}}"
-		src := strings.Replace(small, "{at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}}", own+"\n    - {at: 0s, for: 3s, "+tt.beside+"}", 1)
+		src := strings.Replace(smallScenario, "{at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20ms}}", own+"\n    - {at: 0s, for: 3s, "+tt.otherFault+"}", 1)
 		if _, err := Parse([]byte(src), "x.yaml"); tt.err == "" && err != nil || tt.err != "" && (err == nil || !strings.Contains(err.Error(), "x.yaml:11:60  "+tt.err)) {
-			t.Errorf("%s: %v, want %q", tt.beside, err, tt.err)
+			t.Errorf("%s: %v, want %q", tt.otherFault, err, tt.err)
 		}
 	}
 }
 
 // TestPlainDiskRejectsFaultsThatNeedSlowFS checks which faults are accepted for each value of target.disk.
-func TestPlainDisks(t *testing.T) {
+func TestPlainDiskRejectsFaultsThatNeedSlowFS(t *testing.T) {
 	for _, tt := range []struct{ disk, fault, err string }{
 		{"plain", "disk.delay: {on: leader, add: 5ms}", ""},
 		{"plain", "net.delay: {from: leader, add: 5ms}", ""},
@@ -470,7 +470,7 @@ func TestPlainDisks(t *testing.T) {
 		{"slowfs", "disk.full: {on: leader}", ""},
 		{"plan", "disk.delay: {on: leader, add: 5ms}", `"plan" is not one of slowfs, plain`},
 	} {
-		src := strings.NewReplacer("nodes: 3", "nodes: 3, disk: "+tt.disk, "disk.delay: {on: leader, op: fsync, add: 20ms}", tt.fault).Replace(small)
+		src := strings.NewReplacer("nodes: 3", "nodes: 3, disk: "+tt.disk, "disk.delay: {on: leader, op: fsync, add: 20ms}", tt.fault).Replace(smallScenario)
 		s, err := Parse([]byte(src), "x.yaml")
 		if tt.err == "" && err != nil || tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err)) {
 			t.Errorf("disk: %s, %s: %v, want %q", tt.disk, tt.fault, err, tt.err)
@@ -487,7 +487,7 @@ func TestPlainDisks(t *testing.T) {
 
 // TestFaultsThatConflictWithTargetSettingsAreRejected covers faults that would have no effect, or could not be
 // verified, with the target's settings.
-func TestFaultsThatTheTargetsSettingsRuleOut(t *testing.T) {
+func TestFaultsThatConflictWithTargetSettingsAreRejected(t *testing.T) {
 	for _, tt := range []struct{ config, fault, err string }{
 		{"lock: lockfree-read", "lock.hold: {on: leader, add: 5ms}", ""},
 		{"lock: lockfree-read", "lock.hold: {on: leader, add: 5ms, which: both}", "readers hold no lock"},
@@ -497,15 +497,15 @@ func TestFaultsThatTheTargetsSettingsRuleOut(t *testing.T) {
 		{"codec: json", "codec.switch: {on: leader, codec: json, fields: 10}", ""},
 		{"codec: json", "codec.switch: {on: leader, codec: binary}", ""},
 	} {
-		src := strings.NewReplacer("nodes: 3", "nodes: 3, config: {"+tt.config+"}", "disk.delay: {on: leader, op: fsync, add: 20ms}", tt.fault).Replace(small)
+		src := strings.NewReplacer("nodes: 3", "nodes: 3, config: {"+tt.config+"}", "disk.delay: {on: leader, op: fsync, add: 20ms}", tt.fault).Replace(smallScenario)
 		if _, err := Parse([]byte(src), "x.yaml"); tt.err == "" && err != nil || tt.err != "" && (err == nil || !strings.Contains(err.Error(), tt.err)) {
 			t.Errorf("%s with %s: %v, want %q", tt.fault, tt.config, err, tt.err)
 		}
 	}
 }
 
-func TestAllMistakesAreToldAtOnce(t *testing.T) {
-	src := strings.NewReplacer("recovery: 1s", "recovry: 1s", "add: 20ms", "add: 20", "linearizable", "linearisable", "rate: 100/s", "rat: 100/s").Replace(small)
+func TestParseReportsAllErrorsAtOnce(t *testing.T) {
+	src := strings.NewReplacer("recovery: 1s", "recovry: 1s", "add: 20ms", "add: 20", "linearizable", "linearisable", "rate: 100/s", "rat: 100/s").Replace(smallScenario)
 	_, err := Parse([]byte(src), "many.yaml")
 	const want = `many.yaml:6:10  unknown field "rat" — did you mean "rate"?
      5 |   keys: {count: 10}
@@ -531,7 +531,7 @@ many.yaml:14:5  unexpected "linearisable"; expected linearizable, no acknowledge
 	}
 }
 
-func TestErrorsAreBounded(t *testing.T) {
+func TestNumberOfPrintedErrorsIsLimited(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("version: 1\nname: x\ntimeline: {baseline: 1s}\nexpect:\n")
 	for range 150 {
@@ -544,7 +544,7 @@ func TestErrorsAreBounded(t *testing.T) {
 }
 
 // TestLongErrorMessagesAreShortened covers a value of almost a megabyte, and a trace file with binary content.
-func TestMessagesAreBounded(t *testing.T) {
+func TestLongErrorMessagesAreShortened(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -558,7 +558,7 @@ func TestMessagesAreBounded(t *testing.T) {
 		{"  warmup", "  " + strings.Repeat("x", 900_000), "valid fields:"},
 		{"add: 20ms", "trace: '@" + noise + "'", "is not a duration"},
 	} {
-		_, err := Parse([]byte(strings.Replace(small, tt.old, tt.new, 1)), "x.yaml")
+		_, err := Parse([]byte(strings.Replace(smallScenario, tt.old, tt.new, 1)), "x.yaml")
 		if err == nil || !strings.Contains(err.Error(), tt.want) || len(err.Error()) > 10_000 {
 			t.Errorf("%.20s: %.2000v, want %q in no more than some lines", tt.new, err, tt.want)
 		}
@@ -567,13 +567,13 @@ func TestMessagesAreBounded(t *testing.T) {
 
 // TestTracePathIsRelativeToTheScenarioFile checks that a trace file is found in the scenario's directory, which is not
 // the working directory, and that its delays are embedded in the scenario.
-func TestRecordedDelaysAreReadBesideTheScenario(t *testing.T) {
+func TestTracePathIsRelativeToTheScenarioFile(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "delays.txt"), []byte("5ms\n5ms\n80ms\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	with := func(name string) string {
-		return strings.Replace(small, "disk.delay: {on: leader, op: fsync, add: 20ms}", "net.delay: {from: n1, to: n2, trace: '@"+name+"'}", 1)
+		return strings.Replace(smallScenario, "disk.delay: {on: leader, op: fsync, add: 20ms}", "net.delay: {from: n1, to: n2, trace: '@"+name+"'}", 1)
 	}
 	s, err := Parse([]byte(with("delays.txt")), filepath.Join(dir, "x.yaml"))
 	if err != nil {
@@ -587,14 +587,14 @@ func TestRecordedDelaysAreReadBesideTheScenario(t *testing.T) {
 	}
 }
 
-func TestFilesThatAreNoScenarios(t *testing.T) {
+func TestParseRejectsFilesThatAreNotScenarios(t *testing.T) {
 	for _, tt := range []struct{ name, src, msg string }{
 		{"an empty file", "", "the file is empty"},
 		{"only comments", "# nothing\n\n", "the file is empty"},
 		{"a list", "- a\n", "the scenario is a list"},
 		{"a word", "hello", "the scenario is a value"},
 		{"binary", "\x7fELF\x02\x01\x01\x00\x00", "control character"},
-		{"two documents", small + "---\n" + small, "a second document"},
+		{"two documents", smallScenario + "---\n" + smallScenario, "a second document"},
 		{"deep brackets", "a: " + strings.Repeat("[", 5000), "nested deeper"},
 		{"deep dashes", strings.Repeat("- ", 5000) + "a", "nested deeper"},
 		{"deep indentation", deepIndent(200), "nested deeper"},
@@ -614,7 +614,7 @@ func TestFilesThatAreNoScenarios(t *testing.T) {
 	}
 }
 
-func TestAFileThatIsTooLargeSaysHowLargeItIs(t *testing.T) {
+func TestOversizedFileErrorIncludesTheSize(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "x.yaml")
 	if err := os.WriteFile(name, []byte(strings.Repeat("# xxxxxxxx\n", 1_000_000)), 0o600); err != nil {
 		t.Fatal(err)
@@ -634,12 +634,12 @@ func deepIndent(n int) string {
 	return b.String()
 }
 
-func TestByteOrderMarkAndWindowsLinesAreRead(t *testing.T) {
-	plain, err := Parse([]byte(small), "x.yaml")
+func TestParseAcceptsByteOrderMarkAndCRLF(t *testing.T) {
+	plain, err := Parse([]byte(smallScenario), "x.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := Parse([]byte("\ufeff"+strings.ReplaceAll(small, "\n", "\r\n")), "x.yaml")
+	got, err := Parse([]byte("\ufeff"+strings.ReplaceAll(smallScenario, "\n", "\r\n")), "x.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -649,7 +649,7 @@ func TestByteOrderMarkAndWindowsLinesAreRead(t *testing.T) {
 	}
 }
 
-func TestLoadNamesWhatItCannotFind(t *testing.T) {
+func TestLoadExplainsMissingScenarios(t *testing.T) {
 	dir := t.TempDir()
 	for _, tt := range []struct{ arg, want string }{
 		{"quickstrat", `did you mean "quickstart"?`},
@@ -662,11 +662,11 @@ func TestLoadNamesWhatItCannotFind(t *testing.T) {
 		}
 	}
 	file := filepath.Join(dir, "small.yaml")
-	if err := os.WriteFile(file, []byte(small), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(smallScenario), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	s, src, err := Load(file, nil)
-	if err != nil || string(src) != small || s.File != file || len(s.Hash) != 64 {
+	if err != nil || string(src) != smallScenario || s.File != file || len(s.Hash) != 64 {
 		t.Errorf("Load(%s) = %+v, %q, %v", file, s, src, err)
 	}
 }

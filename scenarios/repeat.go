@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	maxRepeated = 20_000          // maximum number of timeline entries, counting all repetitions
-	defaultRest = 5 * time.Second // pause between repetitions if the timeline has no recovery phase
+	maxRepeatedEntries = 20_000          // maximum number of timeline entries, counting all repetitions
+	defaultRepeatGap   = 5 * time.Second // pause between repetitions if the timeline has no recovery phase
 )
 
 // Repeat repeats the timeline's faults, load entries and actions.
@@ -25,12 +25,12 @@ type Repeat struct {
 
 func repeatSpec(repeat **Repeat) *spec {
 	r := &Repeat{}
-	length := duration("how long the repetitions go on", "2h", &r.For)
+	length := durationSpec("how long the repetitions go on", "2h", &r.For)
 	return &spec{
 		doc:  "repeat the faults, load entries and actions, as in a soak test; a duration is short for {for: DURATION}",
-		leaf: length.leaf, begin: func(*yamldoc.Node) { *repeat = r }, fields: []field{
+		leaf: length.leaf, beforeDecode: func(*yamldoc.Node) { *repeat = r }, fields: []field{
 			{"for", true, length},
-			{"every", false, duration("time between the starts of two repetitions (default: until the last entry "+
+			{"every", false, durationSpec("time between the starts of two repetitions (default: until the last entry "+
 				"ends, plus the length of recovery)", "1m", &r.Every)},
 		},
 	}
@@ -42,8 +42,8 @@ func (t Timeline) repetitions() *plan.Repeat {
 	if t.Repeat == nil {
 		return nil
 	}
-	_, end := t.once()
-	every := max(cmp.Or(t.Repeat.Every, end+cmp.Or(t.Recovery, defaultRest)), 1)
+	_, end := t.entrySpan()
+	every := max(cmp.Or(t.Repeat.Every, end+cmp.Or(t.Recovery, defaultRepeatGap)), 1)
 	// An entry without a length must still start within the phase.
 	if slices.ContainsFunc(t.entries(), func(e timelineEntry) bool { return e.start == end }) {
 		end++
@@ -53,14 +53,14 @@ func (t Timeline) repetitions() *plan.Repeat {
 
 // repeatEntries returns all repetitions of entries, ordered by repetition. fieldsOf returns pointers to an entry's ID,
 // start and end.
-func repeated[T any](entries []T, r *plan.Repeat, places func(*T) (id *string, start, end *time.Duration)) []T {
+func repeatEntries[T any](entries []T, r *plan.Repeat, fieldsOf func(*T) (id *string, start, end *time.Duration)) []T {
 	if r == nil || len(entries) == 0 {
 		return entries
 	}
 	out := slices.Repeat(entries, r.Times)
 	for i := range out {
 		n := i / len(entries)
-		id, start, end := places(&out[i])
+		id, start, end := fieldsOf(&out[i])
 		*id = plan.RepeatedID(*id, n+1)
 		*start, *end = *start+time.Duration(n)*r.Every, *end+time.Duration(n)*r.Every
 	}
@@ -68,13 +68,13 @@ func repeated[T any](entries []T, r *plan.Repeat, places func(*T) (id *string, s
 }
 
 // addRepetitions adds the second and later repetitions to a plan, and sorts its load entries.
-func (t Timeline) repeat(p *plan.Plan) {
+func (t Timeline) addRepetitions(p *plan.Plan) {
 	p.Repeat = t.repetitions()
-	p.Faults = repeated(p.Faults, p.Repeat, func(f *plan.Fault) (*string, *time.Duration, *time.Duration) {
+	p.Faults = repeatEntries(p.Faults, p.Repeat, func(f *plan.Fault) (*string, *time.Duration, *time.Duration) {
 		return &f.ID, &f.Start, &f.End
 	})
-	places := func(e *plan.LoadEntry) (*string, *time.Duration, *time.Duration) { return &e.ID, &e.Start, &e.End }
-	p.Load.Entries = repeated(p.Load.Entries, p.Repeat, places)
+	fieldsOf := func(e *plan.LoadEntry) (*string, *time.Duration, *time.Duration) { return &e.ID, &e.Start, &e.End }
+	p.Load.Entries = repeatEntries(p.Load.Entries, p.Repeat, fieldsOf)
 	slices.SortStableFunc(p.Load.Entries, func(a, b plan.LoadEntry) int { return cmp.Compare(a.Start, b.Start) })
 }
 
@@ -83,34 +83,34 @@ func (t Timeline) repeatProblems() []problem {
 	if r == nil {
 		return nil
 	}
-	if out := slices.Concat(validateTimes("timeline.repeat.for", r.For, longestRun),
-		validateTimes("timeline.repeat.every", r.Every, longestRun)); out != nil {
+	if out := slices.Concat(checkTimeRange("timeline.repeat.for", r.For, maxRunLength),
+		checkTimeRange("timeline.repeat.every", r.Every, maxRunLength)); out != nil {
 		return out
 	}
-	bad := func(field, hint, format string, a ...any) []problem {
+	reject := func(field, hint, format string, a ...any) []problem {
 		return []problem{{
-			path: "timeline.repeat" + field, msg: fmt.Sprintf(format, a...), hint: hint, needs: []string{"timeline"},
+			path: "timeline.repeat" + field, msg: fmt.Sprintf(format, a...), hint: hint, dependsOn: []string{"timeline"},
 		}}
 	}
-	start, end := t.once()
+	start, end := t.entrySpan()
 	entries, all := len(t.entries()), t.repetitions()
 	switch show := quantity.Duration; {
 	case entries == 0:
-		return bad("", "for a long run without faults, write baseline: "+show(r.For),
+		return reject("", "for a long run without faults, write baseline: "+show(r.For),
 			"the timeline has no fault, load entry or action to repeat")
 	case len(t.Fixes) > 0:
-		return bad("", "remove fixes, or write them as actions", "a timeline with fixes cannot repeat")
-	case all.Every < max(end-start, shortestTurn):
-		return bad(".every", "write every: "+show(end+defaultRest),
+		return reject("", "remove fixes, or write them as actions", "a timeline with fixes cannot repeat")
+	case all.Every < max(end-start, minChangePeriod):
+		return reject(".every", "write every: "+show(end+defaultRepeatGap),
 			"every %s is shorter than the %s that one repetition takes",
-			show(all.Every), show(max(end-start, shortestTurn)))
+			show(all.Every), show(max(end-start, minChangePeriod)))
 	case r.For < max(end, 1):
-		return bad(".for", "write for: "+show(end+all.Every),
+		return reject(".for", "write for: "+show(end+all.Every),
 			"for %s ends before the first repetition does, at %s", show(r.For), show(end))
-	case all.Times*entries > maxRepeated:
-		every := r.For/time.Duration(maxRepeated/entries) + time.Second
-		return bad(".every", "write every: "+show(every.Truncate(time.Second)),
-			"%d repetitions make %d entries; at most %d", all.Times, all.Times*entries, maxRepeated)
+	case all.Times*entries > maxRepeatedEntries:
+		every := r.For/time.Duration(maxRepeatedEntries/entries) + time.Second
+		return reject(".every", "write every: "+show(every.Truncate(time.Second)),
+			"%d repetitions make %d entries; at most %d", all.Times, all.Times*entries, maxRepeatedEntries)
 	}
 	return nil
 }

@@ -9,15 +9,15 @@ import (
 )
 
 // replicaSetSpec returns the spec of the name of a group's or a service's replica set.
-func setSpec(v *string) *spec {
-	return text("its replica set; each set has its own leader, quorum and data, and its name is a selector "+
+func replicaSetSpec(v *string) *spec {
+	return textSpec("its replica set; each set has its own leader, quorum and data, and its name is a selector "+
 		"(default: one set for each fixed primary)", "east", v)
 }
 
 // leadersSpec returns the spec of the number of leaders in a program's replica set.
 func leadersSpec(p func() *plan.Program) *spec {
 	var value string
-	sp := text("exec: number of leaders in a replica set (default: one, or as many as leader names)", "many", &value,
+	sp := textSpec("exec: number of leaders in a replica set (default: one, or as many as leader names)", "many", &value,
 		string(selector.NoLeader), string(selector.OneLeader), string(selector.ManyLeaders))
 	parse := sp.leaf.set
 	sp.leaf.set = func(t string) error {
@@ -29,8 +29,8 @@ func leadersSpec(p func() *plan.Program) *spec {
 }
 
 // validateReplicaSets checks the replica sets and their leaders.
-func (t *Target) validateSets() (out []problem) {
-	planned := t.planned()
+func (t *Target) validateReplicaSets() (out []problem) {
+	planned := t.toPlan()
 	nodes := planned.Layout()
 	primaries := map[string][]string{} // names of the fixed primaries, by replica set
 	for _, g := range planned.NodeGroups() {
@@ -38,7 +38,7 @@ func (t *Target) validateSets() (out []problem) {
 		if own == nil {
 			continue
 		}
-		bad := func(field, hint, format string, a ...any) {
+		reject := func(field, hint, format string, a ...any) {
 			out = append(out, problem{path: t.pathOf(g, field), msg: fmt.Sprintf(format, a...), hint: hint})
 		}
 		set := own[0].Set
@@ -46,9 +46,9 @@ func (t *Target) validateSets() (out []problem) {
 		switch {
 		case g.Set == "":
 		case !g.Serves:
-			bad("set", "remove set, or write replica: true", "%s is not a replica, so it is in no replica set", g.Name)
-		case !selector.ValidGroup(set) || slices.Contains(routings, set) || nodes.Named(set).Where(outside) != nil:
-			bad("set", "use a-z, 0-9, _ and -, and no selector or name of other nodes",
+			reject("set", "remove set, or write replica: true", "%s is not a replica, so it is in no replica set", g.Name)
+		case !selector.ValidGroup(set) || slices.Contains(routingKeywords, set) || nodes.Named(set).Where(outside) != nil:
+			reject("set", "use a-z, 0-9, _ and -, and no selector or name of other nodes",
 				"%q cannot name a replica set", set)
 		}
 		p := planned.Of(g).Program
@@ -61,17 +61,17 @@ func (t *Target) validateSets() (out []problem) {
 		}
 		switch {
 		case p.Leaders == selector.NoLeader && p.Leader.Asked():
-			bad("leaders", "remove one of them", "leaders is none, but leader is set")
+			reject("leaders", "remove one of them", "leaders is none, but leader is set")
 		case p.Leaders == selector.OneLeader && len(fixed) > 1:
-			bad("leaders", "write leaders: many", "leaders is one, but leader names %d nodes", len(fixed))
+			reject("leaders", "write leaders: many", "leaders is one, but leader names %d nodes", len(fixed))
 		case p.Leaders != "" && p.Leaders != selector.NoLeader && own[0].Leaders == selector.NoLeader:
-			bad("leaders", "set target.leader", "brownout cannot determine this program's leaders")
+			reject("leaders", "set target.leader", "brownout cannot determine this program's leaders")
 		case fixed == nil:
 		case fixed.InSet(set) == nil:
-			bad("leader", "write leader: "+nodes.InSet(set).Example(0), "%s is not in the replica set %s",
+			reject("leader", "write leader: "+nodes.InSet(set).Example(0), "%s is not in the replica set %s",
 				p.Leader.Node, set)
 		case own[0].Leaders == selector.OneLeader && !slices.Equal(primaries[set], fixed.Names()):
-			bad("leader", "write leaders: many, or give the groups different sets",
+			reject("leader", "write leaders: many, or give the groups different sets",
 				"%s and %s are both the leader of one replica set", primaries[set][0], fixed[0].Name)
 		}
 	}

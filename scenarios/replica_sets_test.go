@@ -33,7 +33,7 @@ func TestReplicaSets(t *testing.T) {
 			"target: {kind: exec, command: store, port: 1, client: redis, %s}\n", tt.target), "sets.yaml")
 		got := fmt.Sprint(err)
 		if err == nil {
-			for _, n := range s.Target.planned().Layout() {
+			for _, n := range s.Target.toPlan().Layout() {
 				got += fmt.Sprintf(" %s/%s/%s", n.Name, n.Set, n.Leaders)
 			}
 		}
@@ -43,7 +43,7 @@ func TestReplicaSets(t *testing.T) {
 	}
 }
 
-func TestTheClusterHasThePlannedNodes(t *testing.T) {
+func TestClusterNodeNamesMatchThePlanLayout(t *testing.T) {
 	p := &plan.Plan{Target: plan.Target{Groups: []plan.Group{
 		{Name: "pool", Count: 2},
 		{Name: "db-2", Hostname: "db-2", Count: 1},

@@ -52,34 +52,34 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 	p := &plan.Plan{
 		Schema: plan.Schema, Scenario: full.Name, File: full.File, SHA256: full.Hash,
 		Seed: seed, Version: version, Description: strings.TrimSpace(full.Description), Tags: full.Tags,
-		Target:  full.Target.planned(),
-		Network: full.Network, Load: full.load(),
-		Faults: []plan.Fault{}, Expect: []plan.Expectation{}, Checks: full.checks(),
+		Target:  full.Target.toPlan(),
+		Network: full.Network, Load: full.planLoad(),
+		Faults: []plan.Fault{}, Expect: []plan.Expectation{}, Checks: full.checksWithDefaults(),
 	}
 	p.Target.Warnings = full.Target.Warnings
 	if p.SHA256 == "" {
 		p.SHA256 = literalHash(full)
 	}
-	zero := full.Timeline.Warmup + full.Timeline.Baseline
-	end := zero + full.Timeline.Faulty()
+	baselineEnd := full.Timeline.Warmup + full.Timeline.Baseline
+	end := baselineEnd + full.Timeline.Faulty()
 	for i, f := range full.Timeline.Faults {
-		r := f.resolve(zero, p.Target.ShardSlots())
+		r := f.resolve(baselineEnd, p.Target.ShardSlots())
 		r.ID = faultID(i)
 		r.When = full.Timeline.resolveTrigger(f, p.Target.ShardSlots())
 		p.Faults = append(p.Faults, r)
 	}
-	p.Actions = full.resolveActions(zero)
-	fixed := end
+	p.Actions = full.resolveActions(baselineEnd)
+	firstFix := end
 	for i := range full.Timeline.Fixes {
-		r := full.resolveFix(&full.Timeline.Fixes[i], zero)
+		r := full.resolveFix(&full.Timeline.Fixes[i], baselineEnd)
 		r.ID = fixID(i)
 		p.Fixes = append(p.Fixes, r)
-		fixed = min(fixed, r.At)
+		firstFix = min(firstFix, r.At)
 	}
-	p.Load.Thin = thinOf(p.Fixes)
-	p.Load.Entries = full.loadEntries(zero)
-	full.Timeline.repeat(p)
-	p.Phases = phases(full.Timeline.Warmup, zero, fixed, end, end+full.Timeline.Recovery)
+	p.Load.Thin = loadReductions(p.Fixes)
+	p.Load.Entries = full.loadEntries(baselineEnd)
+	full.Timeline.addRepetitions(p)
+	p.Phases = phases(full.Timeline.Warmup, baselineEnd, firstFix, end, end+full.Timeline.Recovery)
 	for _, e := range full.Expect {
 		p.Expect = append(p.Expect, plan.Expectation{Text: e.Text, Line: e.Line, Col: e.Col})
 	}
@@ -109,11 +109,11 @@ func phases(ends ...time.Duration) []plan.Phase {
 // in selectors are replaced by their shards.
 func (f Fault) resolve(baselineEnd time.Duration, shards plan.Slots) plan.Fault {
 	k, _ := plan.KindNamed(f.Kind) // validation has checked the kind
-	placed := func(words string) string { return inShards(words, shards) }
+	withShards := func(words string) string { return keysToShards(words, shards) }
 	r := plan.Fault{
 		Kind: f.Kind, Start: baselineEnd + f.At, End: baselineEnd + f.At + f.length(),
-		On: placed(f.On), From: placed(f.From), To: placed(f.To), Split: placed(f.Split), Plane: f.Plane, Follow: f.Follow,
-		Provider: f.Provider, Profile: withDuty(f.Profile), Params: plan.Params{}, Line: f.Line,
+		On: withShards(f.On), From: withShards(f.From), To: withShards(f.To), Split: withShards(f.Split), Plane: f.Plane, Follow: f.Follow,
+		Provider: f.Provider, Profile: withDefaultDuty(f.Profile), Params: plan.Params{}, Line: f.Line,
 	}
 	for _, p := range k.Params {
 		if v, ok := f.Params[p.Key()]; ok {
@@ -133,19 +133,19 @@ func (f Fault) resolve(baselineEnd time.Duration, shards plan.Slots) plan.Fault 
 	}
 	for _, shape := range []string{"isolate", "bridge"} {
 		if words := r.Params.String(shape); words != "" {
-			r.Params[shape] = placed(words)
+			r.Params[shape] = withShards(words)
 		}
 	}
 	return r
 }
 
 // keysToShards replaces the keys in a selector with their shards.
-func inShards(words string, shards plan.Slots) string {
+func keysToShards(words string, shards plan.Slots) string {
 	return selector.InShards(words, func(key string) int { return shards.Shard(slots.Of(key)) })
 }
 
 // withDefaultDuty returns a copy of a profile in which a flap has the default duty cycle if it sets none.
-func withDuty(p *plan.Profile) *plan.Profile {
+func withDefaultDuty(p *plan.Profile) *plan.Profile {
 	if p == nil {
 		return nil
 	}
@@ -160,7 +160,7 @@ func withDuty(p *plan.Profile) *plan.Profile {
 // not apply if p has no effect without another parameter that is missing, or if an alternative to p is given.
 func hasDefault(k plan.Kind, p plan.Param, given plan.Params) bool {
 	has := func(name string) bool {
-		other, _ := param(k, name)
+		other, _ := findParam(k, name)
 		return given.Has(other.Key())
 	}
 	return p.Default != "" && (p.With == nil || slices.ContainsFunc(p.With, has)) && (p.Unless == "" || !has(p.Unless))
@@ -168,7 +168,7 @@ func hasDefault(k plan.Kind, p plan.Param, given plan.Params) bool {
 
 // planLoad converts the workload to a [plan.Load]. The mix is put in the catalog's order, so that reordering the fields
 // of a file does not change the generated operations.
-func (s *Scenario) load() plan.Load {
+func (s *Scenario) planLoad() plan.Load {
 	w := s.Workload
 	if !w.Source().Adjustable {
 		return w.toolLoad()
@@ -180,27 +180,27 @@ func (s *Scenario) load() plan.Load {
 		Keepalive: w.Keepalive, MaxClients: w.Load.MaxClients,
 		Jitter: w.Load.Jitter / 100, RetryBudget: w.Load.RetryBudget / 100, Preload: w.Keys.Preload,
 	}
-	l.Zipf, l.Hot = w.Keys.parameters()
+	l.Zipf, l.Hot = w.Keys.distParams()
 	l.HTTP = w.httpLoad()
 	row, _ := catalog.For(l) // validation has checked the kind
-	l.Mix = ordered(w.Mix, row.Ops)
+	l.Mix = sharesInOrder(w.Mix, row.Ops)
 	l.Settings = row.WithDefaults(w.Settings)
 	return l
 }
 
 // distParams returns the zipf exponent and the hot key's share. Each is 0 for another distribution.
-func (k Keys) parameters() (zipf, hot float64) {
+func (k Keys) distParams() (zipf, hot float64) {
 	switch k.Dist {
 	case "zipf":
 		return cmp.Or(k.Zipf, defaultZipf), 0
 	case plan.HotDist:
-		return 0, cmp.Or(k.Hot, defaultHot) / 100
+		return 0, cmp.Or(k.Hot, defaultHotPercent) / 100
 	}
 	return 0, 0
 }
 
 // sharesInOrder returns the positive shares that mix has for the operations ops, in the order of ops.
-func ordered(mix []plan.Share, ops []string) (out []plan.Share) {
+func sharesInOrder(mix []plan.Share, ops []string) (out []plan.Share) {
 	for _, kind := range ops {
 		if i := slices.IndexFunc(mix, func(m plan.Share) bool { return m.Kind == kind && m.P > 0 }); i >= 0 {
 			out = append(out, mix[i])

@@ -29,8 +29,8 @@ func mustParse(t testing.TB, src string) *Scenario {
 
 // TestEncodedPlanMatchesGoldenFile pins the bytes of plan.json. Changing them changes the meaning of every recorded
 // run, so it needs a reason. The golden file has only the first operations; the digest covers the others.
-func TestPlanBytesStay(t *testing.T) {
-	p, err := Resolve(mustParse(t, small), 7, "v0")
+func TestEncodedPlanMatchesGoldenFile(t *testing.T) {
+	p, err := Resolve(mustParse(t, smallScenario), 7, "v0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,8 +51,8 @@ func TestPlanBytesStay(t *testing.T) {
 	}
 }
 
-func TestPlanDependsOnScenarioAndSeedAlone(t *testing.T) {
-	s := mustParse(t, small)
+func TestPlanDependsOnlyOnScenarioAndSeed(t *testing.T) {
+	s := mustParse(t, smallScenario)
 	var plans []*plan.Plan
 	for _, seed := range []uint64{7, 7, 8} {
 		p, err := Resolve(s, seed, "v0")
@@ -72,7 +72,7 @@ func TestPlanDependsOnScenarioAndSeedAlone(t *testing.T) {
 		t.Errorf("another seed moved the faults:\n%s", diff)
 	}
 	// Field order, comments and spaces must not change the operations.
-	other := mustParse(t, strings.Replace(small, "load: {rate: 100/s}", "mix: {put: 50%, get: 50%}   # swapped\n  load: {rate: 0.1k/s}", 1))
+	other := mustParse(t, strings.Replace(smallScenario, "load: {rate: 100/s}", "mix: {put: 50%, get: 50%}   # swapped\n  load: {rate: 0.1k/s}", 1))
 	d, err := Resolve(other, 7, "v0")
 	if err != nil {
 		t.Fatal(err)
@@ -82,8 +82,8 @@ func TestPlanDependsOnScenarioAndSeedAlone(t *testing.T) {
 	}
 }
 
-func TestEncodedPlanDecodesToThePlan(t *testing.T) {
-	p, err := Resolve(mustParse(t, small), 7, "v0")
+func TestPlanEncodingRoundTrips(t *testing.T) {
+	p, err := Resolve(mustParse(t, smallScenario), 7, "v0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,7 +104,7 @@ func TestEncodedPlanDecodesToThePlan(t *testing.T) {
 	}
 }
 
-func TestPhasesFollowEachOther(t *testing.T) {
+func TestResolveComputesPhaseBoundaries(t *testing.T) {
 	const s = time.Second
 	fault := func(at, length time.Duration) Fault {
 		return Fault{At: at, For: length, Kind: "disk.delay", On: "leader", Params: plan.Params{"add_ns": int64(1e6)}}
@@ -137,7 +137,7 @@ func TestPhasesFollowEachOther(t *testing.T) {
 	}
 }
 
-func TestDefaultsOfFaultsAreInThePlan(t *testing.T) {
+func TestPlanIncludesFaultParameterDefaults(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
@@ -184,7 +184,7 @@ func TestDefaultsOfFaultsAreInThePlan(t *testing.T) {
 
 // TestInapplicableDefaultsAreOmitted checks that a plan lacks the default of a parameter that has no effect with the
 // other parameters.
-func TestDefaultsSayNothingThatIsNotSo(t *testing.T) {
+func TestInapplicableDefaultsAreOmitted(t *testing.T) {
 	for _, tt := range []struct {
 		kind  string
 		given plan.Params
@@ -203,7 +203,7 @@ func TestDefaultsSayNothingThatIsNotSo(t *testing.T) {
 	}
 }
 
-func TestLiteralsAreCheckedAsFilesAre(t *testing.T) {
+func TestResolveValidatesGoLiterals(t *testing.T) {
 	ok := Scenario{Name: "x", Timeline: Timeline{Baseline: time.Second}}
 	if _, err := Resolve(&ok, 1, "v0"); err != nil {
 		t.Fatal(err)
@@ -267,14 +267,14 @@ func TestLiteralsAreCheckedAsFilesAre(t *testing.T) {
 // FuzzParse checks that no input panics or takes long, that every error has a position, and that a valid scenario
 // resolves to the same bytes twice.
 func FuzzParse(f *testing.F) {
-	f.Add(small)
-	f.Add(styled)
-	for _, name := range names() {
+	f.Add(smallScenario)
+	f.Add(mixedStyleScenario)
+	for _, name := range builtinNames() {
 		src, _ := Get(name)
 		f.Add(string(src))
 	}
-	for _, m := range mistakes {
-		f.Add(strings.Replace(small, m.old, m.new, 1))
+	for _, m := range invalidEdits {
+		f.Add(strings.Replace(smallScenario, m.old, m.new, 1))
 	}
 	f.Fuzz(func(t *testing.T, src string) {
 		began := time.Now()

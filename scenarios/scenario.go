@@ -178,7 +178,7 @@ func (t Timeline) Faulty() (end time.Duration) {
 	if t.Repeat != nil {
 		return t.Repeat.For + t.margin()
 	}
-	_, end = t.once()
+	_, end = t.entrySpan()
 	return end + t.margin()
 }
 
@@ -207,7 +207,7 @@ func (t Timeline) entries() (out []timelineEntry) {
 }
 
 // entrySpan returns the start of the first entry and the end of the last, without repetitions.
-func (t Timeline) once() (start, end time.Duration) {
+func (t Timeline) entrySpan() (start, end time.Duration) {
 	for i, e := range t.entries() {
 		if i == 0 || e.start < start {
 			start = e.start

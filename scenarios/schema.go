@@ -69,7 +69,7 @@ func Schema() ([]byte, error) {
 	s["patternProperties"] = object{"^x-": object{"description": "ignored: a place to define YAML anchors"}}
 	defs := object{}
 	for pattern, name := range patternNames {
-		defs[name] = object{"type": "string", "pattern": anyCase(pattern)}
+		defs[name] = object{"type": "string", "pattern": caseInsensitive(pattern)}
 	}
 	s["$defs"] = defs
 	s["$schema"] = "https://json-schema.org/draft/2020-12/schema"
@@ -91,23 +91,23 @@ func requires(name string) object { return object{"required": []string{name}} }
 // may be null, which removes the inherited value.
 func schemaOf(s *spec, inherited bool) object {
 	var forms []any
-	if s.unchecked {
+	if s.schemaAcceptsAny {
 		return object{"description": s.doc}
 	}
 	if s.leaf != nil {
-		forms = s.leaf.forms()
+		forms = s.leaf.schemaForms()
 	}
 	if len(s.fields) > 0 {
 		forms = append(forms, s.mappingSchema(inherited))
 	}
-	if s.free != nil {
-		forms = append(forms, object{"type": "object", "additionalProperties": schemaOf(s.free(""), inherited)})
+	if s.valueForKey != nil {
+		forms = append(forms, object{"type": "object", "additionalProperties": schemaOf(s.valueForKey(""), inherited)})
 	}
-	for _, other := range s.or {
+	for _, other := range s.otherForms {
 		forms = append(forms, schemaOf(other, false))
 	}
 	if s.item != nil {
-		forms = append(forms, object{"type": "array", "items": schemaOf(s.item(0), false), "maxItems": s.most})
+		forms = append(forms, object{"type": "array", "items": schemaOf(s.item(0), false), "maxItems": s.maxItems})
 	}
 	out := forms[0].(object)
 	switch {
@@ -129,22 +129,22 @@ func (s *spec) mappingSchema(inherited bool) object {
 	out := object{"type": "object", "properties": properties, "additionalProperties": false}
 	for _, f := range s.fields {
 		properties[f.name] = schemaOf(f.spec, inherited)
-		if s.anyCase {
-			patterns[anyCase("^"+f.name+"$")] = properties[f.name]
+		if s.ignoreCase {
+			patterns[caseInsensitive("^"+f.name+"$")] = properties[f.name]
 		}
-		if f.spec.unless != "" {
-			out["anyOf"] = []any{requires(f.name), requires(f.spec.unless)}
+		if f.spec.optionalWith != "" {
+			out["anyOf"] = []any{requires(f.name), requires(f.spec.optionalWith)}
 		} else if f.required {
 			required = append(required, f.name)
 		}
 	}
-	if s.anyCase {
+	if s.ignoreCase {
 		out["patternProperties"] = patterns
 	}
 	if len(required) > 0 {
 		out["required"] = required
 	}
-	if either := slices.Concat(s.oneOf, s.choice); len(either) > 0 {
+	if either := slices.Concat(s.oneOf, s.validatedOneOf); len(either) > 0 {
 		var one []any
 		for _, name := range either {
 			one = append(one, requires(name))
@@ -155,20 +155,20 @@ func (s *spec) mappingSchema(inherited bool) object {
 }
 
 // schemaForms returns one schema for each way in which the value may be written.
-func (l *leaf) forms() (out []any) {
+func (l *leaf) schemaForms() (out []any) {
 	switch {
-	case len(l.words) > 0:
-		out = l.wordForms()
-	case l.integer:
-		number := object{"type": "number", "minimum": l.least, "maximum": l.most}
+	case len(l.enum) > 0:
+		out = l.enumForms()
+	case l.isNumber:
+		number := object{"type": "number", "minimum": l.minValue, "maximum": l.maxValue}
 		if v, err := strconv.ParseInt(l.example, 10, 64); err == nil {
 			number["examples"] = []int64{v}
 		}
-		out = []any{number, matching(cmp.Or(l.pattern, countPattern), l.example)}
+		out = []any{number, patternSchema(cmp.Or(l.pattern, countPattern), l.example)}
 	case l.pattern == "":
 		out = []any{object{"type": []string{"string", "number", "boolean"}, "examples": []string{l.example}}}
 	default:
-		out = []any{matching(l.pattern, l.example)}
+		out = []any{patternSchema(l.pattern, l.example)}
 		if strings.HasSuffix(l.pattern, zeroPattern) || l.pattern == spreadPattern {
 			out = append(out, object{"type": "number", "minimum": 0, "maximum": 0})
 		}
@@ -181,34 +181,34 @@ func (l *leaf) forms() (out []any) {
 
 // enumForms returns the schemas of an enumeration. They list the allowed values for completion in an editor, and accept
 // their other spellings.
-func (l *leaf) wordForms() []any {
-	out := []any{object{"type": "string", "enum": l.words}}
-	if l.flag {
+func (l *leaf) enumForms() []any {
+	out := []any{object{"type": "string", "enum": l.enum}}
+	if l.isBool {
 		out = nil
 	}
 	var spellings []string
-	for _, w := range slices.Concat(l.words, booleans[0], booleans[1]) {
-		if _, ok := enumerated(w, l.words); ok {
+	for _, w := range slices.Concat(l.enum, boolSpellings[0], boolSpellings[1]) {
+		if _, ok := matchEnum(w, l.enum); ok {
 			spellings = append(spellings, regexp.QuoteMeta(strings.ToLower(w)))
 		}
 	}
-	if len(spellings) > len(l.words) {
+	if len(spellings) > len(l.enum) {
 		out = append(out, object{"type": "boolean"})
 	}
-	return append(out, object{"type": "string", "pattern": anyCase("^(" + strings.Join(spellings, "|") + ")$")})
+	return append(out, object{"type": "string", "pattern": caseInsensitive("^(" + strings.Join(spellings, "|") + ")$")})
 }
 
 // patternSchema returns the schema of a string that matches pattern.
-func matching(pattern, example string) object {
+func patternSchema(pattern, example string) object {
 	if name, ok := patternNames[pattern]; ok {
 		return object{"$ref": "#/$defs/" + name, "examples": []string{example}}
 	}
-	return object{"type": "string", "pattern": anyCase(pattern), "examples": []string{example}}
+	return object{"type": "string", "pattern": caseInsensitive(pattern), "examples": []string{example}}
 }
 
 // caseInsensitive makes the lower-case letters of a pattern match both cases, since JSON Schema has no flag for that. A
 // character class with a range of letters must list both cases itself.
-func anyCase(pattern string) string {
+func caseInsensitive(pattern string) string {
 	var b strings.Builder
 	inClass := false
 	for i, r := range pattern {

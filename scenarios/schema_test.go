@@ -12,7 +12,7 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-func schema(t testing.TB) object {
+func decodedSchema(t testing.TB) object {
 	t.Helper()
 	b, err := Schema()
 	if err != nil {
@@ -26,8 +26,8 @@ func schema(t testing.TB) object {
 }
 
 func TestSchemaAcceptsWhatTheParserAccepts(t *testing.T) {
-	s := schema(t)
-	sources := map[string]string{"small": small, "styled": strings.Replace(styled, "  keys:\n", "  keys: {}\n", 1)}
+	s := decodedSchema(t)
+	sources := map[string]string{"small": smallScenario, "styled": strings.Replace(mixedStyleScenario, "  keys:\n", "  keys: {}\n", 1)}
 	for _, e := range slices.Concat(List(), ListBugs(), ListLessons()) {
 		src, _ := Get(e.Name)
 		sources[e.Name] = string(src)
@@ -37,7 +37,7 @@ func TestSchemaAcceptsWhatTheParserAccepts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if why := invalid(s, s, n, ""); why != "" {
+		if why := schemaViolation(s, s, n, ""); why != "" {
 			t.Errorf("%s: %s", name, why)
 		}
 	}
@@ -45,11 +45,11 @@ func TestSchemaAcceptsWhatTheParserAccepts(t *testing.T) {
 
 // TestSchemaRejectsTypos checks that the schema rejects each of invalidEdits that is an error of form, as opposed to an
 // error of meaning.
-func TestSchemaRefusesTypos(t *testing.T) {
-	s := schema(t)
+func TestSchemaRejectsTypos(t *testing.T) {
+	s := decodedSchema(t)
 	refused := 0
-	for _, m := range mistakes {
-		n, err := yamldoc.Parse(strings.Replace(small, m.old, m.new, 1))
+	for _, m := range invalidEdits {
+		n, err := yamldoc.Parse(strings.Replace(smallScenario, m.old, m.new, 1))
 		if err != nil {
 			continue
 		}
@@ -60,7 +60,7 @@ func TestSchemaRefusesTypos(t *testing.T) {
 		if strings.Contains(m.new, "endpoints") || strings.Contains(m.msg, "closed load") {
 			form = false
 		}
-		why := invalid(s, s, n, "")
+		why := schemaViolation(s, s, n, "")
 		if form && why == "" {
 			t.Errorf("%q for %q is accepted", m.new, m.old)
 		}
@@ -75,13 +75,13 @@ func TestSchemaRefusesTypos(t *testing.T) {
 
 // schemaViolation returns why n is not valid against s, a subschema of root, or "" if n is valid. It implements only
 // the part of JSON Schema that Schema uses.
-func invalid(root, s object, n *yamldoc.Node, path string) string {
-	valid := func(s any) bool { return invalid(root, s.(object), n, path) == "" }
+func schemaViolation(root, s object, n *yamldoc.Node, path string) string {
+	valid := func(s any) bool { return schemaViolation(root, s.(object), n, path) == "" }
 	if ref, ok := s["$ref"].(string); ok {
 		s = root["$defs"].(object)[strings.TrimPrefix(ref, "#/$defs/")].(object)
 	}
 	if forms, ok := s["anyOf"].([]any); ok && !slices.ContainsFunc(forms, valid) {
-		return path + " has none of its forms; the first: " + invalid(root, forms[0].(object), n, path)
+		return path + " has none of its forms; the first: " + schemaViolation(root, forms[0].(object), n, path)
 	}
 	if cond, ok := s["if"]; ok && !valid(cond) && !valid(s["else"]) {
 		return path + " lacks a field"
@@ -104,7 +104,7 @@ func invalid(root, s object, n *yamldoc.Node, path string) string {
 			return path + " is too long"
 		}
 		for i, item := range n.Items {
-			if why := invalid(root, items, item, fmt.Sprintf("%s[%d]", path, i)); why != "" {
+			if why := schemaViolation(root, items, item, fmt.Sprintf("%s[%d]", path, i)); why != "" {
 				return why
 			}
 		}
@@ -115,7 +115,7 @@ func invalid(root, s object, n *yamldoc.Node, path string) string {
 	if one, ok := s["oneOf"].([]any); ok && len(slices.DeleteFunc(slices.Clone(one), valid)) != len(one)-1 {
 		return fmt.Sprintf("%s has not exactly one of %v", path, one)
 	}
-	return invalidFields(root, s, n, path)
+	return fieldsViolation(root, s, n, path)
 }
 
 func jsonType(n *yamldoc.Node) (string, float64) {
@@ -131,7 +131,7 @@ func jsonType(n *yamldoc.Node) (string, float64) {
 	return "string", 0
 }
 
-func invalidFields(root, s object, n *yamldoc.Node, path string) string {
+func fieldsViolation(root, s object, n *yamldoc.Node, path string) string {
 	properties, _ := s["properties"].(object)
 	patterns, _ := s["patternProperties"].(object)
 	dependent, _ := s["dependentSchemas"].(object)
@@ -148,10 +148,10 @@ func invalidFields(root, s object, n *yamldoc.Node, path string) string {
 		if named, ok := properties[e.Key]; ok {
 			p = named
 		}
-		if d, ok := dependent[e.Key].(object); p == false || ok && invalid(root, d, n, path) != "" {
+		if d, ok := dependent[e.Key].(object); p == false || ok && schemaViolation(root, d, n, path) != "" {
 			return path + " may not have " + e.Key
 		}
-		if why := invalid(root, p.(object), e.Value, join(path, e.Key)); why != "" {
+		if why := schemaViolation(root, p.(object), e.Value, joinPath(path, e.Key)); why != "" {
 			return why
 		}
 	}
@@ -165,26 +165,26 @@ func invalidFields(root, s object, n *yamldoc.Node, path string) string {
 }
 
 // TestEveryFieldHasADescriptionAndAValidExample walks the specs of all scenario fields.
-func TestEveryFieldIsExplained(t *testing.T) {
+func TestEveryFieldHasADescriptionAndAValidExample(t *testing.T) {
 	var walk func(s *spec, path string)
 	walk = func(s *spec, path string) {
 		if s.doc == "" {
 			t.Errorf("%s has no words of explanation", path)
 		}
-		if s.begin != nil {
-			s.begin(&yamldoc.Node{})
+		if s.beforeDecode != nil {
+			s.beforeDecode(&yamldoc.Node{})
 		}
 		for _, f := range s.fields {
-			walk(f.spec, join(path, f.name))
+			walk(f.spec, joinPath(path, f.name))
 		}
 		if s.item != nil {
 			walk(s.item(0), path+"[]")
 		}
-		if s.leaf != nil && len(s.leaf.words) == 0 && path != "extends" {
-			if msg, _ := s.leaf.read(s.leaf.example); msg != "" {
+		if s.leaf != nil && len(s.leaf.enum) == 0 && path != "extends" {
+			if msg, _ := s.leaf.parse(s.leaf.example); msg != "" {
 				t.Errorf("%s: the example %q is refused: %s", path, s.leaf.example, msg)
 			}
-			if p := s.leaf.pattern; p != "" && !regexp.MustCompile(anyCase(p)).MatchString(s.leaf.example) {
+			if p := s.leaf.pattern; p != "" && !regexp.MustCompile(caseInsensitive(p)).MatchString(s.leaf.example) {
 				t.Errorf("%s: the example %q does not match the schema's %s", path, s.leaf.example, p)
 			}
 		}

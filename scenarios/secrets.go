@@ -17,7 +17,7 @@ import (
 // preceding items.
 func eachField(n *yamldoc.Node, path, name string, before []string, visit func(*yamldoc.Node, string, secret.Field)) {
 	if n.Kind == yamldoc.Scalar {
-		if !isInput(path) {
+		if !isProgramInput(path) {
 			name = "" // the names of brownout's own fields, such as key, do not indicate a secret
 		}
 		login := secret.IsLogin(strings.Split(path, "."))
@@ -30,19 +30,19 @@ func eachField(n *yamldoc.Node, path, name string, before []string, visit func(*
 		earlier = append(earlier, text)
 	}
 	for _, e := range n.Keys {
-		eachField(e.Value, join(path, e.Key), e.Key, nil, visit)
+		eachField(e.Value, joinPath(path, e.Key), e.Key, nil, visit)
 	}
 }
 
 // isProgramInput reports whether the text at a path may reach a user's program.
-func isInput(path string) bool {
+func isProgramInput(path string) bool {
 	return secret.IsInput(strings.Split(path, ".")) || strings.HasPrefix(path, "x-") ||
 		strings.HasPrefix(path, "target.actions.")
 }
 
 // findSecrets returns the secrets in the tree, and registers them for masking. Their names depend only on the tree.
 func (doc *document) findSecrets() *secret.Set {
-	s := doc.inherited.Clone()
+	s := doc.sweepSecrets.Clone()
 	if e := doc.root.Entry("secrets"); e != nil {
 		eachScalar(e.Value, "", func(n *yamldoc.Node, _ string) {
 			secret.Mark(n.Text)
@@ -58,7 +58,7 @@ func (doc *document) findSecrets() *secret.Set {
 		}
 	})
 	eachField(doc.root, "", "", nil, func(_ *yamldoc.Node, path string, f secret.Field) {
-		if isInput(path) {
+		if isProgramInput(path) {
 			s.Learn(f)
 			return
 		}
@@ -83,7 +83,7 @@ func maskOverrides(set []string) (masked []string) {
 		path, value, _ := strings.Cut(text, "=")
 		f := secret.Field{Name: path[strings.LastIndexByte(path, '.')+1:], Text: value}
 		f.Secret = secret.IsLogin(strings.Split(path, "."))
-		if isInput(path) || f.Name != "key" && secret.Named(f.Name) {
+		if isProgramInput(path) || f.Name != "key" && secret.Named(f.Name) {
 			s.Learn(f)
 		}
 		masked = append(masked, path+"="+secret.Replace(value, s.Find(f, true), secretReference))
@@ -99,7 +99,7 @@ func secretReference(s secret.Span) string { return yamldoc.SecretPrefix + s.Nam
 func storedTree(n *yamldoc.Node, path string, secrets *secret.Set) (out *yamldoc.Node, masked bool) {
 	out = n.Clone()
 	eachField(out, path, path, nil, func(n *yamldoc.Node, path string, f secret.Field) {
-		found := secrets.Find(f, isInput(path) || path == "description")
+		found := secrets.Find(f, isProgramInput(path) || path == "description")
 		if path == "secrets" {
 			found = nil
 		}
@@ -118,7 +118,7 @@ func storedTree(n *yamldoc.Node, path string, secrets *secret.Set) (out *yamldoc
 		}
 		masked = masked || spans != nil
 		literal := "${"
-		if strings.Contains(n.Text, literal) && verbatim(path, n.Text) {
+		if strings.Contains(n.Text, literal) && keepsReferences(path, n.Text) {
 			literal = yamldoc.SecretPrefix
 		}
 		spans = append(spans, secret.Occurrences("$"+literal, n.Text, literal)...)
@@ -138,7 +138,7 @@ func registerSecrets(p *plan.Plan, names []string) {
 	// Plain data always encodes.
 	doc, _ := json.Marshal([]any{p.Target, p.Load, p.Checks, p.Fixes, actions})
 	s.LearnJSON(doc)
-	for _, name := range judgedNames(p) {
+	for _, name := range namesNeededForVerdict(p) {
 		s.Public(name)
 	}
 	s.Register()
@@ -148,7 +148,7 @@ var quotedText = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompil
 
 // namesNeededForVerdict returns the names by which the judge matches a stored plan with the history and the telemetry.
 // Masking such a name would change the verdict, and would hide nothing.
-func judgedNames(p *plan.Plan) []string {
+func namesNeededForVerdict(p *plan.Plan) []string {
 	names := []string{p.Scenario, p.Load.Endpoints}
 	for _, g := range p.Target.Groups {
 		names = append(names, g.Name)

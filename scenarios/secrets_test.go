@@ -9,7 +9,7 @@ import (
 	"brownout/internal/escape/secret"
 )
 
-const withSecrets = `version: 1
+const scenarioWithSecrets = `version: 1
 name: with-secrets
 secrets: [LICENCE]
 target:
@@ -22,7 +22,7 @@ target:
 timeline: {baseline: 1s}
 `
 
-func saved(t *testing.T, text string) string {
+func writeTempScenario(t *testing.T, text string) string {
 	t.Helper()
 	file := t.TempDir() + "/s.yaml"
 	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
@@ -31,7 +31,7 @@ func saved(t *testing.T, text string) string {
 	return file
 }
 
-func TestStoredSourceAsksForItsSecrets(t *testing.T) {
+func TestStoredSourceReadsSecretsFromTheEnvironment(t *testing.T) {
 	for name, tt := range map[string]struct{ more, keeps string }{
 		"literals":     {"# my comment\n", "# my comment"},
 		"variables":    {`checks: [{command: "true", env: {API_TOKEN: "${JOB}"}}]`, `"${JOB}"`},
@@ -39,7 +39,7 @@ func TestStoredSourceAsksForItsSecrets(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("JOB", "made-up-3")
-			first, source, err := Load(saved(t, withSecrets+tt.more), []string{"target.env.URL=db://u:made-up-5@h"})
+			first, source, err := Load(writeTempScenario(t, scenarioWithSecrets+tt.more), []string{"target.env.URL=db://u:made-up-5@h"})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -66,20 +66,20 @@ func TestStoredSourceAsksForItsSecrets(t *testing.T) {
 	}
 }
 
-func TestErrorsQuoteNoSecret(t *testing.T) {
+func TestErrorsDoNotLeakSecrets(t *testing.T) {
 	for text, set := range map[string][]string{
 		"target: {env: {TOKEN: made-up-6}": nil,
-		withSecrets:                        {"target.evn.TOKEN=made-up-7"},
-		withSecrets + "workload: {command: [a, --token, made-up-8], bad: 1}": nil,
+		scenarioWithSecrets:                {"target.evn.TOKEN=made-up-7"},
+		scenarioWithSecrets + "workload: {command: [a, --token, made-up-8], bad: 1}": nil,
 	} {
-		if _, _, err := Load(saved(t, text), set); err == nil || strings.Contains(err.Error(), "made-up") {
+		if _, _, err := Load(writeTempScenario(t, text), set); err == nil || strings.Contains(err.Error(), "made-up") {
 			t.Errorf("want an error without a secret, got %v", err)
 		}
 	}
 }
 
-func TestSweepStoresNoSecretAndRunsWithIt(t *testing.T) {
-	sw, err := LoadSweep(saved(t, withSecrets+"vary:\n  target.command: [a --token made-up-9, b --token made-up-9]\n"), nil)
+func TestSweepMasksStoredSecretsButRunsWithRealValues(t *testing.T) {
+	sw, err := LoadSweep(writeTempScenario(t, scenarioWithSecrets+"vary:\n  target.command: [a --token made-up-9, b --token made-up-9]\n"), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func TestSweepStoresNoSecretAndRunsWithIt(t *testing.T) {
 	if stored := string(sw.Source) + string(source) + levels[0]; strings.Contains(stored, "made-up") {
 		t.Errorf("a secret in:\n%s", stored)
 	}
-	back, err := LoadStoredSweep(saved(t, string(sw.Source)), nil)
+	back, err := LoadStoredSweep(writeTempScenario(t, string(sw.Source)), nil)
 	if err != nil || !reflect.DeepEqual(back.Factors[0].Levels, levels) {
 		t.Errorf("the stored sweep does not have the levels %q: %v", levels, err)
 	}

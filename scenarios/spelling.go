@@ -18,13 +18,13 @@ import (
 )
 
 // boolSpellings lists the spellings of true (index 0) and of false (index 1), as in YAML 1.1.
-var booleans = [2][]string{{"true", "yes", "on"}, {"false", "no", "off"}}
+var boolSpellings = [2][]string{{"true", "yes", "on"}, {"false", "no", "off"}}
 
 // matchEnum returns the element of words that text matches. It ignores letter case and treats all spellings of a
 // boolean as equal.
-func enumerated(text string, words []string) (string, bool) {
+func matchEnum(text string, words []string) (string, bool) {
 	spellings := []string{strings.ToLower(strings.TrimSpace(text))}
-	for _, same := range booleans {
+	for _, same := range boolSpellings {
 		if slices.Contains(same, spellings[0]) {
 			spellings = append(spellings, same...)
 		}
@@ -41,7 +41,7 @@ func enumerated(text string, words []string) (string, bool) {
 var keyInSelector = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?is)(\sof\s+key\s)([^,|]*)|.`) })
 
 // normalizeSelector returns a selector in lower case, except for the names of keys, and without the brackets of a list.
-func foldSelector(text string) string {
+func normalizeSelector(text string) string {
 	// a list on the command line, as in brownout fault add ... on=[n1,n2]
 	if inner, ok := strings.CutPrefix(text, "["); ok && strings.HasSuffix(inner, "]") {
 		text = strings.TrimSuffix(inner, "]")
@@ -56,21 +56,21 @@ func foldSelector(text string) string {
 // selectorSpec returns the spec of a node selector, written as a string or as a list. separators join the items of the
 // outer lists, and a comma joins those of the innermost list.
 func selectorSpec(doc, example string, v *string, separators ...string) *spec {
-	sp := text(doc, example, v)
-	sp.leaf.respell = foldSelector
+	sp := textSpec(doc, example, v)
+	sp.leaf.normalize = normalizeSelector
 	sp.leaf.separators = append(separators, ",")
 	return sp
 }
 
 // joinList returns the text of a scalar, or the items of a list joined by separators. It returns false if the list is
 // empty or if n cannot be joined.
-func joined(n *yamldoc.Node, separators []string) (string, bool) {
+func joinList(n *yamldoc.Node, separators []string) (string, bool) {
 	if n.Kind != yamldoc.List || len(separators) == 0 {
 		return n.Text, n.Kind == yamldoc.Scalar
 	}
 	var parts []string
 	for _, item := range n.Items {
-		part, ok := joined(item, separators[1:])
+		part, ok := joinList(item, separators[1:])
 		if !ok {
 			return "", false
 		}
@@ -86,8 +86,8 @@ var (
 )
 
 // normalizeParam converts the value of a fault parameter to the unit and spelling that the parameter's type expects.
-func respellParam(kind string, p plan.Param, t string) string {
-	switch name := join(kind, p.Name); {
+func normalizeParam(kind string, p plan.Param, t string) string {
+	switch name := joinPath(kind, p.Name); {
 	case slices.Contains(cpuParams, name):
 		return quantity.AsCPUPercent(t)
 	case slices.Contains(rateParams, name):
@@ -101,7 +101,7 @@ func respellParam(kind string, p plan.Param, t string) string {
 	case p.Type == plan.ByteSize:
 		return quantity.AsSize(t)
 	case p.Type == plan.Selector:
-		return foldSelector(t)
+		return normalizeSelector(t)
 	case p.Type == plan.CPUs || p.Type == plan.Ports:
 		return strings.Trim(strings.ReplaceAll(t, ", ", ","), "[]")
 	}
@@ -109,7 +109,7 @@ func respellParam(kind string, p plan.Param, t string) string {
 }
 
 // normalizeDurations rewrites each duration in a comma-separated list that time.ParseDuration would reject.
-func respellDurations(list string) string {
+func normalizeDurations(list string) string {
 	words := strings.Split(list, ",")
 	for i, w := range words {
 		if _, err := time.ParseDuration(strings.TrimSpace(w)); err != nil {
@@ -122,10 +122,10 @@ func respellDurations(list string) string {
 }
 
 // lowerCaseMixKeys converts the operation names of workload.mix to lower case, so that overrides find them.
-func foldOperations(root *yamldoc.Node) {
+func lowerCaseMixKeys(root *yamldoc.Node) {
 	if mix := root.Find("workload.mix"); mix != nil {
 		for i, e := range mix.Keys {
-			if op, ok := enumerated(e.Key, catalog.Ops()); ok {
+			if op, ok := matchEnum(e.Key, catalog.Ops()); ok {
 				mix.Keys[i].Key = op
 			}
 		}
@@ -144,7 +144,7 @@ var lookalikes = map[rune]struct{ name, instead string }{
 
 // findLookalike returns the column of the first invisible or lookalike character before a line's comment, and a hint
 // that names the character. col is 0 if there is none.
-func lookalikeIn(line string) (col int, hint string) {
+func findLookalike(line string) (col int, hint string) {
 	line, _, _ = strings.Cut(" "+line, " #")
 	for col, r := range []rune(line) {
 		like, ok := lookalikes[r]

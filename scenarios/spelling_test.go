@@ -14,15 +14,15 @@ import (
 
 // smallWithField returns smallScenario with the field at path set to value. The path "fault" replaces the scenario's
 // fault.
-func withField(t *testing.T, path, value string) string {
+func smallWithField(t *testing.T, path, value string) string {
 	t.Helper()
 	if path == "fault" {
-		return strings.Replace(small, "disk.delay: {on: leader, op: fsync, add: 20ms}", value, 1)
+		return strings.Replace(smallScenario, "disk.delay: {on: leader, op: fsync, add: 20ms}", value, 1)
 	}
-	doc, _ := open([]byte(small), "x.yaml")
-	at, err := doc.locate(path)
+	doc, _ := openDocument([]byte(smallScenario), "x.yaml")
+	at, err := doc.findSite(path)
 	if err == nil {
-		err = doc.splice(at, value)
+		err = doc.setInText(at, value)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -32,8 +32,8 @@ func withField(t *testing.T, path, value string) string {
 
 // TestAlternativeSpellings checks that each spelling parses to the same scenario as the usual one, and that the schema
 // accepts it.
-func TestSpellings(t *testing.T) {
-	s := schema(t)
+func TestAlternativeSpellings(t *testing.T) {
+	s := decodedSchema(t)
 	for _, tt := range [][3]string{
 		{"timeline.baseline", "1min", "1m"},
 		{"timeline.baseline", "4 Secs", "4s"},
@@ -82,24 +82,24 @@ func TestSpellings(t *testing.T) {
 		{"fault", "disk.rate: {on: n1, limit: 80Mbit/s}", "disk.rate: {on: n1, limit: 10MB/s}"},
 		{"timeline.faults[0].profile", "{trace: [0 10 %, 1 sec 100%]}", `{trace: "0s 10%, 1s 100%"}`},
 	} {
-		src := withField(t, tt[0], tt[1])
+		src := smallWithField(t, tt[0], tt[1])
 		got, err := Parse([]byte(src), "x.yaml")
-		want, wantErr := Parse([]byte(withField(t, tt[0], tt[2])), "x.yaml")
+		want, wantErr := Parse([]byte(smallWithField(t, tt[0], tt[2])), "x.yaml")
 		if err != nil || wantErr != nil {
 			t.Errorf("%s: %v, %v", tt[1], err, wantErr)
 			continue
 		}
-		if diff := cmp.Diff(meaning(want), meaning(got)); diff != "" {
+		if diff := cmp.Diff(withoutPositions(want), withoutPositions(got)); diff != "" {
 			t.Errorf("%s is not %s:\n%s", tt[1], tt[2], diff)
 		}
 		n, _ := yamldoc.Parse(src)
-		if why := invalid(s, s, n, ""); why != "" {
+		if why := schemaViolation(s, s, n, ""); why != "" {
 			t.Errorf("the schema refuses %s: %s", tt[1], why)
 		}
 	}
 }
 
-func TestHintsLeadToWhatWasMeant(t *testing.T) {
+func TestHintsSuggestTheIntendedValue(t *testing.T) {
 	for _, tt := range [][3]string{
 		{"timeline.baseline", "4", "write 4s"},
 		{"timeline.faults[0].for", "4", "write 4s"},
@@ -123,7 +123,7 @@ func TestHintsLeadToWhatWasMeant(t *testing.T) {
 		{"expect[1]", "diagnosis is disk@leeder", `did you mean "leader"?`},
 		{"expect[1]", "p101 < 5ms", "at most p100"},
 	} {
-		_, err := Parse([]byte(withField(t, tt[0], tt[1])), "x.yaml")
+		_, err := Parse([]byte(smallWithField(t, tt[0], tt[1])), "x.yaml")
 		e, ok := errors.AsType[*Error](err)
 		if !ok || !strings.HasSuffix(e.Msg, tt[2]) && !strings.Contains(e.Hint, tt[2]) {
 			t.Errorf("%s: %v\nwant %s", tt[1], err, tt[2])
@@ -131,30 +131,30 @@ func TestHintsLeadToWhatWasMeant(t *testing.T) {
 	}
 }
 
-func TestANoBreakSpaceIsNamedAfterEveryColon(t *testing.T) {
-	for i := range len(small) - 1 {
-		if small[i:i+2] != ": " {
+func TestHintIdentifiesNoBreakSpaceAfterAnyColon(t *testing.T) {
+	for i := range len(smallScenario) - 1 {
+		if smallScenario[i:i+2] != ": " {
 			continue
 		}
-		line := 1 + strings.Count(small[:i], "\n")
-		_, err := Parse([]byte(small[:i+1]+"\u00a0"+small[i+2:]), "x.yaml")
+		line := 1 + strings.Count(smallScenario[:i], "\n")
+		_, err := Parse([]byte(smallScenario[:i+1]+"\u00a0"+smallScenario[i+2:]), "x.yaml")
 		errs, _ := errors.AsType[Errors](err)
 		if err == nil { // inside braces, the YAML library treats it as a space
 			continue
 		}
 		if !slices.ContainsFunc(errs,
 			func(e *Error) bool { return e.Line == line && strings.Contains(e.Hint, "no-break space") }) {
-			t.Errorf("after %q: %v", small[max(0, i-10):i], err)
+			t.Errorf("after %q: %v", smallScenario[max(0, i-10):i], err)
 		}
 	}
 }
 
-func TestSpellingsOnTheCommandLine(t *testing.T) {
+func TestAlternativeSpellingsOnTheCommandLine(t *testing.T) {
 	f, err := ParseFault("CPU.Quota", []string{"on=[N1,n2]", "percent=250m", "for=1min"}, 3, 1, false)
 	if err != nil || f.On != "n1,n2" || f.Params.Float("percent") != 25 || f.End != time.Minute {
 		t.Errorf("ParseFault = %+v, %v", f, err)
 	}
-	src := withField(t, "workload.mix", "{GET: 10%, PUT: 90%}")
+	src := smallWithField(t, "workload.mix", "{GET: 10%, PUT: 90%}")
 	s, _, err := parse([]byte(src), "x.yaml",
 		[]string{"workload.mix.get=30%", "workload.mix.PUT=70%", "timeline.faults[0].disk.delay.on=[n1, n2]"})
 	if err != nil || s.Workload.Mix[0].P != 0.3 || s.Timeline.Faults[0].On != "n1,n2" {
@@ -162,8 +162,8 @@ func TestSpellingsOnTheCommandLine(t *testing.T) {
 	}
 }
 
-func TestALimitIsRaisedInItsFaultsUnits(t *testing.T) {
-	src := strings.Replace(withField(t, "fault", "cpu.quota: {on: n1, percent: 100m}"), "  recovery:",
+func TestLimitRaiseUsesTheUnitsOfItsFault(t *testing.T) {
+	src := strings.Replace(smallWithField(t, "fault", "cpu.quota: {on: n1, percent: 100m}"), "  recovery:",
 		"  fixes: [{at: 1s, limit.raise: {fault: F1, to: 2 CPUs}}]\n  recovery:", 1)
 	s, err := Parse([]byte(src), "x.yaml")
 	if err != nil {

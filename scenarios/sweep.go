@@ -34,9 +34,9 @@ type Sweep struct {
 	Rest     time.Duration // fault-free gap between two trials; if 0, the fault kind determines it
 	Stairs   time.Duration // length of each load step, if a single run steps up and down through all loads
 
-	whole *document // the whole sweep file
-	base  *document // the scenario without the sweep's fields, with the file's line numbers
-	vary  *yamldoc.Node
+	file *document // the whole sweep file
+	base *document // the scenario without the sweep's fields, with the file's line numbers
+	vary *yamldoc.Node
 
 	secrets  *secret.Set
 	unmasked map[string]string // maps each level in which secrets are masked to its real value
@@ -124,81 +124,81 @@ func LoadStoredSweep(file string, set []string) (*Sweep, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read sweep: %w", err)
 	}
-	whole, errs := (&document{name: file, text: yamldoc.Normalize(src), recorded: true}).open()
+	doc, errs := (&document{name: file, text: yamldoc.Normalize(src), analysisOnly: true}).parseAndExpand()
 	if errs != nil {
 		return nil, errs
 	}
-	return sweepOf(whole, src, set, MaxSettings)
+	return newSweep(doc, src, set, MaxSettings)
 }
 
-func parseSweep(src []byte, name string, set []string, settings int) (*Sweep, error) {
-	whole, errs := open(src, name)
+func parseSweep(src []byte, name string, set []string, maxValidated int) (*Sweep, error) {
+	file, errs := openDocument(src, name)
 	if errs != nil {
 		return nil, errs
 	}
-	return sweepOf(whole, src, set, settings)
+	return newSweep(file, src, set, maxValidated)
 }
 
 // newSweep builds and validates the sweep in file. It validates all levels only if the sweep has at most maxValidated
 // settings.
-func sweepOf(whole *document, src []byte, set []string, settings int) (*Sweep, error) {
+func newSweep(file *document, src []byte, set []string, maxValidated int) (*Sweep, error) {
 	maskedSet := maskOverrides(set)
 	// the sweep fields of a flow mapping cannot be removed line by line
-	whole.composed = whole.composed || whole.root.Flow
+	file.treeDiffers = file.treeDiffers || file.root.Flow
 	s := &Sweep{
-		File: whole.name, Repeats: Repeats{defaultLeast, defaultMost}, Retries: defaultRetries, whole: whole,
-		secrets: whole.findSecrets(), unmasked: map[string]string{},
+		File: file.name, Repeats: Repeats{defaultMinRepeats, defaultMaxRepeats}, Retries: defaultRetries, file: file,
+		secrets: file.findSecrets(), unmasked: map[string]string{},
 	}
-	if _, masked := storedTree(whole.root, "", s.secrets); masked {
-		whole.composed = true // the stored source will be flattened, and both must spell the levels alike
+	if _, masked := storedTree(file.root, "", s.secrets); masked {
+		file.treeDiffers = true // the stored source will be flattened, and both must spell the levels alike
 	}
 	if errs := s.decode(); len(errs) > 0 {
 		return nil, errs
 	}
-	if errs := s.override(set); len(errs) > 0 {
+	if errs := s.applyOverrides(set); len(errs) > 0 {
 		return nil, errs
 	}
-	s.Source = whole.source(src)
+	s.Source = file.storedSource(src)
 	sum := sha256.Sum256(append([]byte(strings.Join(maskedSet, "\n")), s.Source...))
 	s.Hash = hex.EncodeToString(sum[:])
-	return s, s.validateLevels(s.Settings() <= float64(settings))
+	return s, s.validateLevels(s.Settings() <= float64(maxValidated))
 }
 
 // decode reads the sweep's own fields and leaves the rest to be read as a scenario.
 func (s *Sweep) decode() Errors {
-	root := s.whole.root
+	root := s.file.root
 	if root.Kind != yamldoc.Mapping {
-		return Errors{s.mistake(root, "a sweep file must be a mapping of fields", "")}
+		return Errors{s.errorAt(root, "a sweep file must be a mapping of fields", "")}
 	}
 	sp := sweepSpec(s)
-	own := &yamldoc.Node{Kind: yamldoc.Mapping, At: root.At}
-	d := &decoder{marks: map[string]mark{}}
-	own.Keys = slices.DeleteFunc(slices.Clone(root.Keys), func(e yamldoc.Entry) bool { return sp.field(e.Key) == nil })
-	s.base = s.whole.without(own)
-	d.decode(own, sp, "")
+	sweepKeys := &yamldoc.Node{Kind: yamldoc.Mapping, At: root.At}
+	d := &decoder{spans: map[string]sourceSpan{}}
+	sweepKeys.Keys = slices.DeleteFunc(slices.Clone(root.Keys), func(e yamldoc.Entry) bool { return sp.field(e.Key) == nil })
+	s.base = s.file.withoutFields(sweepKeys)
+	d.decode(sweepKeys, sp, "")
 	for i, e := range d.errs {
-		d.errs[i] = s.whole.place(e)
+		d.errs[i] = s.file.locateError(e)
 	}
 	if len(d.errs) > 0 {
 		return d.errs
 	}
 	if s.base == nil {
-		return Errors{s.mistake(root, "the file has sweep fields but no scenario", "add extends: FILE")}
+		return Errors{s.errorAt(root, "the file has sweep fields but no scenario", "add extends: FILE")}
 	}
 	return s.readVary()
 }
 
 // withoutFields returns a copy of the document without the top-level fields that sweepKeys has, or nil if no field
 // remains.
-func (doc *document) without(own *yamldoc.Node) *document {
+func (doc *document) withoutFields(sweepKeys *yamldoc.Node) *document {
 	out := doc.clone()
 	keys := doc.root.Keys
-	out.root.Keys = slices.DeleteFunc(out.root.Keys, func(e yamldoc.Entry) bool { return own.Entry(e.Key) != nil })
+	out.root.Keys = slices.DeleteFunc(out.root.Keys, func(e yamldoc.Entry) bool { return sweepKeys.Entry(e.Key) != nil })
 	if len(out.root.Keys) == 0 {
 		return nil
 	}
-	out.external = true
-	if doc.composed { // the text does not match the tree, so there are no lines to remove
+	out.hasExternalInput = true
+	if doc.treeDiffers { // the text does not match the tree, so there are no lines to remove
 		return out
 	}
 	lines := doc.lines()
@@ -207,7 +207,7 @@ func (doc *document) without(own *yamldoc.Node) *document {
 		if i+1 < len(keys) {
 			end = keys[i+1].At.Line - 1
 		}
-		if own.Entry(e.Key) != nil {
+		if sweepKeys.Entry(e.Key) != nil {
 			clear(lines[e.At.Line-1 : end])
 		}
 	}
@@ -217,61 +217,61 @@ func (doc *document) without(own *yamldoc.Node) *document {
 
 // sweepSpec returns the spec of the fields that a sweep file has in addition to those of a scenario.
 func sweepSpec(s *Sweep) *spec {
-	sentence := func(doc, example string, to *Words) *spec {
-		sp := text(doc, example, &to.Text)
-		sp.begin = func(n *yamldoc.Node) { to.node = n }
+	expression := func(doc, example string, to *Words) *spec {
+		sp := textSpec(doc, example, &to.Text)
+		sp.beforeDecode = func(n *yamldoc.Node) { to.node = n }
 		return sp
 	}
-	value := anything(&spec{doc: "a value of a field, or a list of them", unchecked: true})
+	value := acceptAnyValue(&spec{doc: "a value of a field, or a list of them", schemaAcceptsAny: true})
 	return &spec{doc: "a sweep: a scenario with fields that vary", fields: []field{
 		{"vary", true, &spec{
-			doc:   "field paths, each with a list of values; or a list of explicit settings",
-			begin: func(n *yamldoc.Node) { s.vary = n },
-			free:  func(string) *spec { return value }, item: func(int) *spec { return value }, most: maxLevels,
+			doc:          "field paths, each with a list of values; or a list of explicit settings",
+			beforeDecode: func(n *yamldoc.Node) { s.vary = n },
+			valueForKey:  func(string) *spec { return value }, item: func(int) *spec { return value }, maxItems: maxLevels,
 		}},
-		{"until", false, sentence("metric and the confidence interval at which to stop repeating", "p50(put) ±5%",
+		{"until", false, expression("metric and the confidence interval at which to stop repeating", "p50(put) ±5%",
 			&s.Until)},
 		{"repeats", false, &spec{doc: "runs per setting: a number or a range (default 3 to 10)", leaf: &leaf{
-			example: "3 to 10", integer: true, least: 1, most: maxRepeats, pattern: repeatsPattern,
+			example: "3 to 10", isNumber: true, minValue: 1, maxValue: maxRepeats, pattern: repeatsPattern,
 			set: func(t string) (err error) {
 				s.Repeats, err = parseRepeats(t)
 				return err
 			},
 		}}},
-		{"retries", false, integer("retries of an inconclusive run (default 2)", "2",
+		{"retries", false, intSpec("retries of an inconclusive run (default 2)", "2",
 			"%d retries", 0, maxRepeats, func(v int) { s.Retries = v })},
 		{"limits", false, &spec{doc: "thresholds in the syntax of expect; the sweep reports the intensity " +
-			"that crosses each", most: maxExpect, item: func(int) *spec {
+			"that crosses each", maxItems: maxExpectations, item: func(int) *spec {
 			s.Limits = append(s.Limits, Words{})
-			return sentence("an expectation", "throughput < 90% of baseline", &s.Limits[len(s.Limits)-1])
+			return expression("an expectation", "throughput < 90% of baseline", &s.Limits[len(s.Limits)-1])
 		}}},
-		{"search", false, yesNo("search between the listed values for each threshold", func(v bool) { s.Search = v })},
-		{"stairs", false, duration("step through the values of workload.load.rate in one run, up and down, with "+
+		{"search", false, boolSpec("search between the listed values for each threshold", func(v bool) { s.Search = v })},
+		{"stairs", false, durationSpec("step through the values of workload.load.rate in one run, up and down, with "+
 			"steps of this length", "5s", &s.Stairs)},
-		{"standing", false, yesNo("run several settings in turn on one long-running cluster",
+		{"standing", false, boolSpec("run several settings in turn on one long-running cluster",
 			func(v bool) { s.Standing = v })},
-		{"rest", false, duration("fault-free gap between two trials on a long-running cluster", "1s", &s.Rest)},
+		{"rest", false, durationSpec("fault-free gap between two trials on a long-running cluster", "1s", &s.Rest)},
 	}}
 }
 
 // acceptAnyValue makes sp accept any YAML value, and returns sp. readVary validates those values later.
-func anything(sp *spec) *spec {
+func acceptAnyValue(sp *spec) *spec {
 	sp.leaf = &leaf{example: "[1ms, 10ms]", set: func(string) error { return nil }}
-	sp.free = func(string) *spec { return sp }
+	sp.valueForKey = func(string) *spec { return sp }
 	sp.item = func(int) *spec { return sp }
-	sp.most = maxLevels
+	sp.maxItems = maxLevels
 	return sp
 }
 
 func parseRepeats(t string) (r Repeats, err error) {
 	dashed := strings.NewReplacer("to", "-", "..", "-", "–", "-").Replace(strings.ToLower(t))
-	least, most, ranged := strings.Cut(dashed, "-")
+	lo, hi, ranged := strings.Cut(dashed, "-")
 	if !ranged {
-		most = least
+		hi = lo
 	}
 	var e1, e2 error
-	r.Least, e1 = strconv.Atoi(strings.TrimSpace(least))
-	r.Most, e2 = strconv.Atoi(strings.TrimSpace(most))
+	r.Least, e1 = strconv.Atoi(strings.TrimSpace(lo))
+	r.Most, e2 = strconv.Atoi(strings.TrimSpace(hi))
 	if e1 != nil || e2 != nil {
 		return r, fmt.Errorf("%q is not a number of runs, such as 5 or 3 to 10", t)
 	}
@@ -296,13 +296,13 @@ func (s *Sweep) readVary() (errs Errors) {
 			f := factor(e)
 			switch {
 			case f.nodes != nil:
-				errs = append(errs, s.mistake(e.Value, e.Key+" is defined twice", ""))
+				errs = append(errs, s.errorAt(e.Value, e.Key+" is defined twice", ""))
 			case e.Value.Kind != yamldoc.List || len(e.Value.Items) == 0:
-				errs = append(errs, s.mistake(e.Value, e.Key+" needs a list of values", "write "+e.Key+": [1ms, 10ms]"))
+				errs = append(errs, s.errorAt(e.Value, e.Key+" needs a list of values", "write "+e.Key+": [1ms, 10ms]"))
 			default:
 				for _, n := range e.Value.Items {
-					if !f.add(s, n) {
-						errs = append(errs, s.mistake(n, s.textOf(f.Path, n)+" is listed twice", ""))
+					if !f.addLevel(s, n) {
+						errs = append(errs, s.errorAt(n, s.levelText(f.Path, n)+" is listed twice", ""))
 					}
 				}
 			}
@@ -310,18 +310,18 @@ func (s *Sweep) readVary() (errs Errors) {
 	}
 	for _, row := range s.vary.Items {
 		if row.Kind != yamldoc.Mapping {
-			return append(errs, s.mistake(row, "expected a mapping of fields to values",
+			return append(errs, s.errorAt(row, "expected a mapping of fields to values",
 				"for example {target.nodes: 3, workload.load.rate: 500/s}"))
 		}
 		for _, e := range row.Keys {
-			factor(e).add(s, e.Value)
+			factor(e).addLevel(s, e.Value)
 		}
 	}
 	for _, row := range s.vary.Items {
 		setting := make([]string, len(s.Factors))
 		for i, f := range s.Factors {
 			if e := row.Entry(f.Path); e != nil {
-				setting[i] = s.textOf(f.Path, e.Value)
+				setting[i] = s.levelText(f.Path, e.Value)
 				continue
 			}
 			setting[i] = AsWritten
@@ -331,19 +331,19 @@ func (s *Sweep) readVary() (errs Errors) {
 			}
 		}
 		if slices.ContainsFunc(s.Listed, func(other []string) bool { return slices.Equal(other, setting) }) {
-			errs = append(errs, s.mistake(row, "this setting is listed twice", ""))
+			errs = append(errs, s.errorAt(row, "this setting is listed twice", ""))
 		}
 		s.Listed = append(s.Listed, setting)
 	}
 	if len(s.Factors) == 0 && len(errs) == 0 {
-		errs = append(errs, s.mistake(s.vary, "vary names no field", "write PATH: [VALUE, VALUE]"))
+		errs = append(errs, s.errorAt(s.vary, "vary names no field", "write PATH: [VALUE, VALUE]"))
 	}
 	return errs
 }
 
 // addLevel appends the value n as a level. It returns false if the factor already has that level.
-func (f *Factor) add(s *Sweep, n *yamldoc.Node) bool {
-	text := s.textOf(f.Path, n)
+func (f *Factor) addLevel(s *Sweep, n *yamldoc.Node) bool {
+	text := s.levelText(f.Path, n)
 	if slices.Contains(f.Levels, text) {
 		return false
 	}
@@ -354,37 +354,37 @@ func (f *Factor) add(s *Sweep, n *yamldoc.Node) bool {
 
 // levelText returns the level for the value n of the field at path. Levels are stored and shown, so secrets in them are
 // masked.
-func (s *Sweep) textOf(path string, n *yamldoc.Node) string {
+func (s *Sweep) levelText(path string, n *yamldoc.Node) string {
 	stored, masked := storedTree(n, path, s.secrets)
-	if !masked || s.whole.recorded {
-		return s.valueOf(path, n)
+	if !masked || s.file.analysisOnly {
+		return s.overrideValue(path, n)
 	}
-	level := s.valueOf(path, stored)
-	s.unmasked[level] = s.valueOf(path, n)
+	level := s.overrideValue(path, stored)
+	s.unmasked[level] = s.overrideValue(path, n)
 	return level
 }
 
 // overrideValue returns the value n of the field at path in the syntax of an override. It normalizes a unit that is
 // ambiguous without the field: 500m can be a share of a CPU, a size or a duration.
-func (s *Sweep) valueOf(path string, n *yamldoc.Node) string {
+func (s *Sweep) overrideValue(path string, n *yamldoc.Node) string {
 	switch {
-	case n.Flow && n.End.Line == n.At.Line && !s.whole.composed:
-		return s.whole.text[s.whole.offset(n.At) : s.whole.offset(n.End)+1]
+	case n.Flow && n.End.Line == n.At.Line && !s.file.treeDiffers:
+		return s.file.text[s.file.offset(n.At) : s.file.offset(n.End)+1]
 	case n.Kind == yamldoc.Mapping || n.Kind == yamldoc.List:
 		return n.Inline()
 	}
-	if t, err := s.base.locate(foldPath(path)); err == nil && t.spec.leaf != nil && t.spec.leaf.respell != nil {
-		return t.spec.leaf.respell(n.Text)
+	if t, err := s.base.findSite(normalizePath(path)); err == nil && t.spec.leaf != nil && t.spec.leaf.normalize != nil {
+		return t.spec.leaf.normalize(n.Text)
 	}
 	return n.Text
 }
 
 // applyOverrides applies the command line's overrides to the base scenario. It rejects overrides of fields that vary,
 // and factors whose path does not exist.
-func (s *Sweep) override(set []string) (errs Errors) {
+func (s *Sweep) applyOverrides(set []string) (errs Errors) {
 	for _, text := range set {
 		path, _, _ := strings.Cut(text, "=")
-		if slices.ContainsFunc(s.Factors, func(f Factor) bool { return f.Path == path || under(f.Path, path) || under(path, f.Path) }) {
+		if slices.ContainsFunc(s.Factors, func(f Factor) bool { return f.Path == path || isUnder(f.Path, path) || isUnder(path, f.Path) }) {
 			errs = append(errs, &Error{File: "--set " + text, Msg: path + " varies in this sweep"})
 		}
 	}
@@ -392,23 +392,23 @@ func (s *Sweep) override(set []string) (errs Errors) {
 		return errs
 	}
 	for _, f := range s.Factors {
-		if _, err := s.base.locate(foldPath(f.Path)); err != nil {
+		if _, err := s.base.findSite(normalizePath(f.Path)); err != nil {
 			e := &Error{Path: f.Path, Line: f.at.Line, Col: f.at.Col, Width: utf8.RuneCountInString(f.Path), Msg: err.Error()}
-			if h, ok := errors.AsType[*hinted](err); ok {
+			if h, ok := errors.AsType[*hintedError](err); ok {
 				e.Msg = h.msg
 				e.Hint = h.hint
 			}
-			errs = append(errs, s.whole.place(e))
+			errs = append(errs, s.file.locateError(e))
 		}
 	}
-	return append(errs, s.base.apply(set)...)
+	return append(errs, s.base.applyOverrides(set)...)
 }
 
 // validateLevels parses the scenario once with each level, so that every invalid level is reported. If all is false, it
 // parses only the first setting.
 func (s *Sweep) validateLevels(all bool) error {
 	var errs Errors
-	said := map[string]bool{}
+	reported := map[string]bool{}
 	check := func(setting []string) {
 		sc, _, err := s.Scenario(setting)
 		if err == nil {
@@ -417,8 +417,8 @@ func (s *Sweep) validateLevels(all bool) error {
 			return
 		}
 		for _, e := range err.(Errors) {
-			if !said[e.Error()] {
-				said[e.Error()] = true
+			if !reported[e.Error()] {
+				reported[e.Error()] = true
 				errs = append(errs, e)
 			}
 		}
@@ -465,20 +465,20 @@ func (s *Sweep) Scenario(setting []string) (*Scenario, []byte, error) {
 		}
 	}
 	doc := s.base.clone()
-	doc.inherited = s.secrets
+	doc.sweepSecrets = s.secrets
 	sc, src, err := doc.load(nil, given)
 	if err == nil {
 		return sc, src, nil
 	}
 	errs := err.(Errors)
 	for i, e := range errs {
-		errs[i] = s.relocate(e, set, setting)
+		errs[i] = s.relocateError(e, set, setting)
 	}
 	return nil, nil, errs
 }
 
 // relocateError moves an error in a factor's override to the position of that level in the sweep file.
-func (s *Sweep) relocate(e *Error, set, setting []string) *Error {
+func (s *Sweep) relocateError(e *Error, set, setting []string) *Error {
 	i := slices.IndexFunc(set, func(text string) bool { return e.File == "--set "+text })
 	if i < 0 {
 		return e
@@ -488,26 +488,26 @@ func (s *Sweep) relocate(e *Error, set, setting []string) *Error {
 	if k < 0 { // a search has generated this value, so it is not in the file
 		return e
 	}
-	moved := s.mistake(f.nodes[k], e.Msg, e.Hint)
+	moved := s.errorAt(f.nodes[k], e.Msg, e.Hint)
 	moved.Path = e.Path
 	moved.Err = e.Err
 	return moved
 }
 
 // Mistake returns an error at the position of w.
-func (s *Sweep) Mistake(w Words, msg, hint string) error { return Errors{s.mistake(w.node, msg, hint)} }
+func (s *Sweep) Mistake(w Words, msg, hint string) error { return Errors{s.errorAt(w.node, msg, hint)} }
 
 // TooMuch returns an error at the position of the vary field. It is for any problem of the sweep as a whole, such as
 // too many runs.
-func (s *Sweep) TooMuch(msg, hint string) error { return Errors{s.mistake(s.vary, msg, hint)} }
+func (s *Sweep) TooMuch(msg, hint string) error { return Errors{s.errorAt(s.vary, msg, hint)} }
 
-func (s *Sweep) mistake(n *yamldoc.Node, msg, hint string) *Error {
-	return s.whole.place(&Error{Line: n.At.Line, Col: n.At.Col, Width: n.Width(), Msg: msg, Hint: hint})
+func (s *Sweep) errorAt(n *yamldoc.Node, msg, hint string) *Error {
+	return s.file.locateError(&Error{Line: n.At.Line, Col: n.At.Col, Width: n.Width(), Msg: msg, Hint: hint})
 }
 
 // sweepFieldErrors returns an error message for each sweep field. If a sweep file is read as a scenario, these messages
 // replace "unknown field".
-func sweepFields() map[string]string {
+func sweepFieldErrors() map[string]string {
 	out := map[string]string{}
 	for _, f := range sweepSpec(new(Sweep)).fields {
 		out[f.name] = f.name + " is a sweep field; run this file with brownout sweep"

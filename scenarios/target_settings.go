@@ -16,7 +16,7 @@ func settingSpec(s kind.Setting, store func(string)) *spec {
 	l := &leaf{example: s.Default, set: func(t string) error {
 		v, err := s.Canonical(t)
 		if e, ok := err.(*kind.Error); ok {
-			return &hinted{e.Msg, e.Hint}
+			return &hintedError{e.Msg, e.Hint}
 		}
 		if err == nil {
 			store(v)
@@ -25,24 +25,24 @@ func settingSpec(s kind.Setting, store func(string)) *spec {
 	}}
 	switch s.Form {
 	case kind.Word:
-		l.words = s.Words
-		l.flag = slices.Equal(s.Words, []string{"true", "false"})
+		l.enum = s.Words
+		l.isBool = slices.Equal(s.Words, []string{"true", "false"})
 	case kind.Time:
 		l.pattern = durationPattern
 	case kind.Bytes:
 		l.pattern = sizePattern
-		l.respell = quantity.AsSize
-		l.integer = true
-		l.most = math.MaxInt64
+		l.normalize = quantity.AsSize
+		l.isNumber = true
+		l.maxValue = math.MaxInt64
 	case kind.Count:
-		l.integer = true
-		l.least = s.Least
-		l.most = s.Most
+		l.isNumber = true
+		l.minValue = s.Least
+		l.maxValue = s.Most
 		l.pattern = countPattern
 	case kind.Text:
 		// the value is either a word or a duration that the target parses itself
 		if _, err := time.ParseDuration(s.Default); err == nil {
-			l.respell = func(t string) string { return strings.ToLower(respellDurations(t)) }
+			l.normalize = func(t string) string { return strings.ToLower(normalizeDurations(t)) }
 		}
 	}
 	doc := s.Doc
@@ -62,12 +62,12 @@ func settingFields(settings []kind.Setting, store func(name, value string)) (fie
 
 // allTargetSettings returns the settings of all target kinds as fields. It is for the schema and for overrides, which
 // do not know the target's kind.
-func anySettings(of func(kind.Kind) []kind.Setting, store func(name, value string)) (fields []field) {
+func allTargetSettings(settingsOf func(kind.Kind) []kind.Setting, store func(name, value string)) (fields []field) {
 	for _, k := range target.Defs {
-		for _, f := range settingFields(of(k.Kind), store) {
+		for _, f := range settingFields(settingsOf(k.Kind), store) {
 			f.spec.doc = k.Name + ": " + f.spec.doc
 			if i := slices.IndexFunc(fields, func(o field) bool { return o.name == f.name }); i >= 0 {
-				fields[i].spec.or = append(fields[i].spec.or, f.spec)
+				fields[i].spec.otherForms = append(fields[i].spec.otherForms, f.spec)
 				continue
 			}
 			fields = append(fields, f)
@@ -76,8 +76,8 @@ func anySettings(of func(kind.Kind) []kind.Setting, store func(name, value strin
 	return fields
 }
 
-func configOf(k kind.Kind) []kind.Setting { return k.Settings }
-func cacheOf(k kind.Kind) []kind.Setting  { return k.Cache }
+func configSettings(k kind.Kind) []kind.Setting { return k.Settings }
+func cacheSettings(k kind.Kind) []kind.Setting  { return k.Cache }
 
 // validateConfig validates the settings of a target, individually and in combination.
 func validateConfig(k kind.Kind, config map[string]string) (out []problem) {
@@ -85,11 +85,11 @@ func validateConfig(k kind.Kind, config map[string]string) (out []problem) {
 	if k.Check != nil {
 		mistakes = append(mistakes, k.Check(config)...)
 	}
-	return problemsOf("target.config.", mistakes)
+	return mistakesToProblems("target.config.", mistakes)
 }
 
 // mistakesToProblems converts mistakes in settings to problems. path is the prefix for the name of each setting.
-func problemsOf(path string, mistakes []kind.Mistake) (out []problem) {
+func mistakesToProblems(path string, mistakes []kind.Mistake) (out []problem) {
 	for _, m := range mistakes {
 		out = append(out, problem{path: path + m.Setting, msg: m.Msg, hint: m.Hint})
 	}

@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	defaultWithin  = 30 * time.Second // counts from the start of the timeline's last entry
-	defaultRestart = time.Second      // downtime of a triggered crash that sets neither restart nor for
-	maxGlob        = 100              // limited because the name of a probe's file must hold a match
+	defaultTriggerTimeout = 30 * time.Second // counts from the start of the timeline's last entry
+	defaultDowntime       = time.Second      // downtime of a triggered crash that sets neither restart nor for
+	maxGlobBytes          = 100              // limited because the name of a probe's file must hold a match
 
 	// triggerMargin separates the end of the fault phase, which waits for triggers, from the end of its last entry.
 	triggerMargin = time.Millisecond
@@ -29,22 +29,22 @@ func triggerSpec(when **plan.Trigger) *spec {
 	t := &plan.Trigger{}
 	ops := append(slices.Clone(plan.FileOps), "all")
 	return &spec{
-		doc:   "inject the fault at an event: a file operation, a log line or a function call",
-		begin: func(*yamldoc.Node) { *when = t }, fields: []field{
+		doc:          "inject the fault at an event: a file operation, a log line or a function call",
+		beforeDecode: func(*yamldoc.Node) { *when = t }, fields: []field{
 			{"on", true, selectorSpec("nodes to watch; the first with the event fires it", "leader", &t.On)},
-			{"op", false, text("file operation (default: all); open includes create", "rename", &t.Op, ops...)},
-			{"file", false, text("glob for the file's name or, with a slash, its path in the data directory",
+			{"op", false, textSpec("file operation (default: all); open includes create", "rename", &t.Op, ops...)},
+			{"file", false, textSpec("glob for the file's name or, with a slash, its path in the data directory",
 				`"*.snap"`, &t.File)},
-			{"previous", false, text("the operation before it on the same file; none for the first since the node's "+
+			{"previous", false, textSpec("the operation before it on the same file; none for the first since the node's "+
 				"start", "write", &t.Previous, append(slices.Clone(plan.FileOps), plan.NoOp)...)},
-			{"hold", false, text("hold the call before (default) or after it takes effect", plan.HoldAfter, &t.Hold,
+			{"hold", false, textSpec("hold the call before (default) or after it takes effect", plan.HoldAfter, &t.Hold,
 				plan.HoldBefore, plan.HoldAfter)},
-			{"log", false, text("text or regular expression in a line of stdout or stderr", `"sending snapshot"`,
+			{"log", false, textSpec("text or regular expression in a line of stdout or stderr", `"sending snapshot"`,
 				&t.Log)},
-			{"function", false, text("the end of a function's name", "backend.defragdb", &t.Function)},
-			{"nth", false, integer("occurrence on one node that fires the trigger (default 1)", "2", "nth %d", 1, 1<<30,
+			{"function", false, textSpec("the end of a function's name", "backend.defragdb", &t.Function)},
+			{"nth", false, intSpec("occurrence on one node that fires the trigger (default 1)", "2", "nth %d", 1, 1<<30,
 				func(n int) { t.Nth = n })},
-			{"after", false, text("id of an earlier fault; the trigger is armed when that one has been injected", "f1",
+			{"after", false, textSpec("id of an earlier fault; the trigger is armed when that one has been injected", "f1",
 				&t.After)},
 			{"within", false, timeoutSpec("time from at until the trigger expires (default: until 30s after the "+
 				"start of the timeline's last entry)", &t.Within)},
@@ -60,41 +60,41 @@ func (s *Scenario) triggerProblems() (out []problem) {
 		}
 		t := f.When
 		at := fmt.Sprintf("timeline.faults[%d].when", i)
-		bad := func(field, hint, format string, a ...any) {
+		reject := func(field, hint, format string, a ...any) {
 			out = append(out, problem{
 				path: strings.TrimSuffix(at+"."+field, "."), msg: fmt.Sprintf(format, a...), hint: hint,
-				needs: []string{at, "target"},
+				dependsOn: []string{at, "target"},
 			})
 		}
-		if err := selector.Parse(t.On).Check(s.extent()); err != nil {
-			out = append(out, problemAt(at+".on", err, inExtent...))
+		if err := selector.Parse(t.On).Check(s.selectorCluster()); err != nil {
+			out = append(out, problemAt(at+".on", err, clusterPaths...))
 		}
 		events := slices.DeleteFunc([]string{t.Op + t.File, t.Log, t.Function}, func(s string) bool { return s == "" })
 		_, badLog := regexp.Compile(t.Log)
 		switch {
 		case len(events) == 0:
-			bad("", "add op and file, log, or function", "when names no event")
+			reject("", "add op and file, log, or function", "when names no event")
 		case len(events) > 1:
-			bad("", "keep one of op and file, log, and function", "when names %d kinds of event", len(events))
+			reject("", "keep one of op and file, log, and function", "when names %d kinds of event", len(events))
 		case !t.OnFile() && t.Hold+t.Previous != "":
-			bad("", "remove them", "hold and previous apply only to file operations")
+			reject("", "remove them", "hold and previous apply only to file operations")
 		case badLog != nil:
-			bad("log", `put a backslash before each of ( ) [ ] * + ?`, "%v", badLog)
+			reject("log", `put a backslash before each of ( ) [ ] * + ?`, "%v", badLog)
 		case t.OnFile() && s.Target.Disk == diskPlain:
-			bad("", "target: {disk: "+diskSlowFS+"}", "a trigger on a file requires slowfs, but the target has disk: "+
+			reject("", "target: {disk: "+diskSlowFS+"}", "a trigger on a file requires slowfs, but the target has disk: "+
 				diskPlain)
 		case t.Op != "" && t.Op != "all" && !slices.Contains(plan.FileOps, t.Op):
-			bad("op", "", "%q is not one of %s", t.Op, strings.Join(plan.FileOps, ", "))
+			reject("op", "", "%q is not one of %s", t.Op, strings.Join(plan.FileOps, ", "))
 		}
 		if err := checkGlob(t.File); err != nil {
 			out = append(out, problemAt(at+".file", err))
 		}
 		earlier := func(e timelineEntry) bool { return e.id == t.After }
 		if t.After != "" && !slices.ContainsFunc(s.Timeline.entries()[:i], earlier) {
-			bad("after", "faults are f1, f2, ...; to hold a call after its effect, write hold: after",
+			reject("after", "faults are f1, f2, ...; to hold a call after its effect, write hold: after",
 				"%q is not an earlier fault", t.After)
 		}
-		out = append(out, validateTimes(at+".within", t.Within, longestRun)...)
+		out = append(out, checkTimeRange(at+".within", t.Within, maxRunLength)...)
 	}
 	return out
 }
@@ -103,11 +103,11 @@ func (s *Scenario) triggerProblems() (out []problem) {
 func checkGlob(glob string) error {
 	switch _, err := path.Match(glob, ""); {
 	case err != nil:
-		return &hinted{fmt.Sprintf("%q is not a valid glob", glob), "use *, ? and [a-z], or a backslash before them"}
-	case len(glob) > maxGlob:
-		return &hinted{fmt.Sprintf("the glob has more than %d bytes", maxGlob), "match the file's name alone"}
+		return &hintedError{fmt.Sprintf("%q is not a valid glob", glob), "use *, ? and [a-z], or a backslash before them"}
+	case len(glob) > maxGlobBytes:
+		return &hintedError{fmt.Sprintf("the glob has more than %d bytes", maxGlobBytes), "match the file's name alone"}
 	case strings.HasPrefix(glob, "/") || slices.Contains(strings.Split(glob, "/"), ".."):
-		return &hinted{
+		return &hintedError{
 			fmt.Sprintf("%q is not relative to the node's data directory", glob),
 			fmt.Sprintf("write the name alone, as in %q", path.Base(glob)),
 		}
@@ -117,16 +117,16 @@ func checkGlob(glob string) error {
 
 // withDefaultDowntimes returns t with a default length for each triggered crash, disk.damage and fault with restart:
 // never that has no length.
-func (t Timeline) withRestarts() Timeline {
+func (t Timeline) withDefaultDowntimes() Timeline {
 	t.Faults = slices.Clone(t.Faults)
 	for i, f := range t.Faults {
 		k, _ := plan.KindNamed(f.Kind)
 		if f.Params.StaysDown() {
-			t.Faults[i].For = cmp.Or(f.For, staysDownFor)
+			t.Faults[i].For = cmp.Or(f.For, staysDownLength)
 			continue
 		}
-		if restart, ok := param(k, "restart"); ok && (f.When != nil || f.Kind == plan.DiskDamage) && f.length() == 0 {
-			t.Faults[i].Params = plan.Params{restart.Key(): int64(defaultRestart)}
+		if restart, ok := findParam(k, "restart"); ok && (f.When != nil || f.Kind == plan.DiskDamage) && f.length() == 0 {
+			t.Faults[i].Params = plan.Params{restart.Key(): int64(defaultDowntime)}
 			maps.Copy(t.Faults[i].Params, f.Params)
 		}
 	}
@@ -146,17 +146,17 @@ func (t Timeline) resolveTrigger(f Fault, shards plan.Slots) *plan.Trigger {
 	if f.When == nil {
 		return nil
 	}
-	within := defaultWithin
+	timeout := defaultTriggerTimeout
 	for _, e := range t.entries() {
-		within = max(within, e.start-f.At+defaultWithin)
+		timeout = max(timeout, e.start-f.At+defaultTriggerTimeout)
 	}
 	if r := t.repetitions(); r != nil {
-		within = max(r.Every-f.length(), time.Second)
+		timeout = max(r.Every-f.length(), time.Second)
 	}
 	w := *f.When
-	w.On = inShards(w.On, shards)
+	w.On = keysToShards(w.On, shards)
 	w.Nth = max(w.Nth, 1)
-	w.Within = cmp.Or(w.Within, within)
+	w.Within = cmp.Or(w.Within, timeout)
 	if w.OnFile() {
 		w.Hold = cmp.Or(w.Hold, plan.HoldBefore)
 	}

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestTriggersResolve(t *testing.T) {
+func TestResolveTriggers(t *testing.T) {
 	for entry, want := range map[string]struct {
 		when          string
 		start, length time.Duration
@@ -26,7 +26,7 @@ func TestTriggersResolve(t *testing.T) {
 			"after any operation on all", 2 * time.Second, 9 * time.Millisecond,
 		},
 	} {
-		s, err := Parse([]byte(strings.Replace(small, smallFault, entry, 1)), "x.yaml")
+		s, err := Parse([]byte(strings.Replace(smallScenario, smallFault, entry, 1)), "x.yaml")
 		var p *plan.Plan
 		if err == nil {
 			p, err = resolve(s, 1, "v0", noOps)
@@ -36,7 +36,7 @@ func TestTriggersResolve(t *testing.T) {
 			continue
 		}
 		f, phase := p.Faults[0], p.Phases[2]
-		if f.When.String() != want.when || f.When.Within != defaultWithin || f.Start != phase.Start+want.start ||
+		if f.When.String() != want.when || f.When.Within != defaultTriggerTimeout || f.Start != phase.Start+want.start ||
 			f.End != f.Start+want.length || phase.End <= f.End {
 			t.Errorf("%s: when %s within %v, from %v to %v in %+v", entry, f.When, f.When.Within, f.Start, f.End, phase)
 		}
@@ -60,7 +60,7 @@ func TestTriggersAndFiltersAreValidated(t *testing.T) {
 		"{at: 0s, disk.damage: {on: n1, how: truncate, bits: 2}}":             "only to how: flip",
 		"{at: 0s, for: 1s, disk.hang: {on: n1, file: db, provider: seccomp}}": "provider: fuse",
 	} {
-		_, err := Parse([]byte(strings.Replace(small, smallFault, entry, 1)), "x.yaml")
+		_, err := Parse([]byte(strings.Replace(smallScenario, smallFault, entry, 1)), "x.yaml")
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", entry, err, want)
 		}

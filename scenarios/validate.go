@@ -22,17 +22,17 @@ type problem struct {
 	remedies  []remedy // candidate changes to a fault; those that work replace the hint
 	start     int      // offset in characters, if the problem concerns only part of the value
 	width     int      // width of that part in characters; 0 for the whole value
-	needs     []string // paths that the problem depends on; it is not reported if one of them could not be decoded
+	dependsOn []string // paths that the problem depends on; it is not reported if one of them could not be decoded
 }
 
-func problemAt(path string, err error, needs ...string) problem {
+func problemAt(path string, err error, dependsOn ...string) problem {
 	switch e := err.(type) {
-	case *hinted:
-		return problem{path: path, msg: e.msg, hint: e.hint, needs: needs}
+	case *hintedError:
+		return problem{path: path, msg: e.msg, hint: e.hint, dependsOn: dependsOn}
 	case *selector.Error:
-		return problem{path: path, msg: e.Msg, hint: e.Hint, needs: needs}
+		return problem{path: path, msg: e.Msg, hint: e.Hint, dependsOn: dependsOn}
 	}
-	return problem{path: path, msg: err.Error(), needs: needs}
+	return problem{path: path, msg: err.Error(), dependsOn: dependsOn}
 }
 
 var validName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`) })
@@ -51,17 +51,17 @@ func (s *Scenario) validate() (out []problem) {
 		out = append(out, problem{path: "tags", msg: "a tag is empty"})
 	}
 	out = append(out, s.Target.problems()...)
-	out = append(out, s.abilities()...)
+	out = append(out, s.validateSupport()...)
 	out = append(out, s.validateStaysDown()...)
-	out = append(out, s.validatePlain()...)
+	out = append(out, s.validatePlainDisk()...)
 	out = append(out, s.validateCompose()...)
 	out = append(out, networkProblems(s.Network)...)
 	out = append(out, s.mtuProblems()...)
 	out = append(out, s.resourceProblems()...)
 	out = append(out, s.Workload.problems()...)
-	out = append(out, s.kindProblems()...)
-	out = append(out, s.validateEntry()...)
-	out = append(out, s.Timeline.problems(s.extent())...)
+	out = append(out, s.workloadKindProblems()...)
+	out = append(out, s.validateEndpoints()...)
+	out = append(out, s.Timeline.problems(s.selectorCluster())...)
 	for i, f := range s.Timeline.Faults {
 		for _, p := range f.validateSettings(s.Target.Config) {
 			p.path = fmt.Sprintf("timeline.faults[%d].%s", i, p.path)
@@ -75,18 +75,18 @@ func (s *Scenario) validate() (out []problem) {
 	out = append(out, s.toolProblems()...)
 	out = append(out, s.checkProblems()...)
 	for i, e := range s.Expect {
-		out = append(out, s.validateSentence(fmt.Sprintf("expect[%d]", i), e.Text)...)
+		out = append(out, s.validateExpectation(fmt.Sprintf("expect[%d]", i), e.Text)...)
 	}
 	return out
 }
 
 // checkTimeRange returns a problem if d is negative or above limit.
-func validateTimes(path string, d, most time.Duration) []problem {
+func checkTimeRange(path string, d, limit time.Duration) []problem {
 	switch {
 	case d < 0:
 		return []problem{{path: path, msg: fmt.Sprintf("%v is negative", d)}}
-	case d > most:
-		return []problem{{path: path, msg: fmt.Sprintf("%s is more than %s", quantity.Duration(d), quantity.Duration(most))}}
+	case d > limit:
+		return []problem{{path: path, msg: fmt.Sprintf("%s is more than %s", quantity.Duration(d), quantity.Duration(limit))}}
 	}
 	return nil
 }
@@ -99,13 +99,13 @@ func (w *Workload) problems() (out []problem) {
 		add("keys.count", "%d keys is out of range (1 to %s)", w.Keys.Count, quantity.Count(maxKeys))
 	}
 	out = append(out, w.Keys.distProblems("workload.keys.dist")...)
-	if w.Value < 1 || w.Value > maxValue {
-		add("value", "value size %dB is out of range (1B to %s)", w.Value, quantity.Size(maxValue))
+	if w.Value < 1 || w.Value > maxValueBytes {
+		add("value", "value size %dB is out of range (1B to %s)", w.Value, quantity.Size(maxValueBytes))
 	}
 	if bad := w.httpProblems(); bad != nil { // the mix is derived from the requests, so its errors would be redundant
 		return append(out, bad...)
 	}
-	kind, err := w.row()
+	kind, err := w.catalogEntry()
 	if w.Kind == plan.ToolKind {
 		return out // toolProblems reports this kind
 	}
@@ -153,7 +153,7 @@ func (k Keys) distProblems(path string) []problem {
 	if k.Hot != 0 && k.Dist != plan.HotDist {
 		return []problem{{path: path, msg: "the keys beside a hot key are uniform", hint: "remove dist or hot"}}
 	}
-	zipf, hot := k.parameters()
+	zipf, hot := k.distParams()
 	if slices.Contains([]string{"uniform", "sequential"}, k.Dist) || zipf > 0 && zipf <= 10 || hot > 0 && hot <= 1 {
 		return nil
 	}
@@ -175,7 +175,7 @@ func mixProblems(path string, mix []plan.Share, ops []string) (out []problem) {
 	}
 	if !(math.Abs(sum-1) <= 1e-9) {
 		out = append(out, problem{
-			path: path, needs: []string{path},
+			path: path, dependsOn: []string{path},
 			msg: fmt.Sprintf("the shares sum to %s, not 100%%", quantity.Percent(math.Round(sum*1e11)/1e9)),
 		})
 	}
@@ -187,10 +187,10 @@ func (t *Timeline) problems(in selector.Cluster) (out []problem) {
 		name string
 		d    time.Duration
 	}{{"warmup", t.Warmup}, {"baseline", t.Baseline}, {"recovery", t.Recovery}} {
-		out = append(out, validateTimes("timeline."+p.name, p.d, longestRun)...)
+		out = append(out, checkTimeRange("timeline."+p.name, p.d, maxRunLength)...)
 	}
 	if t.Warmup+t.Baseline+t.Recovery <= 0 && len(t.entries()) == 0 {
-		out = append(out, problem{path: "timeline", msg: "the timeline is empty, so nothing would be measured: set timeline.baseline or add faults", hint: "add baseline: 6s", needs: []string{"timeline"}})
+		out = append(out, problem{path: "timeline", msg: "the timeline is empty, so nothing would be measured: set timeline.baseline or add faults", hint: "add baseline: 6s", dependsOn: []string{"timeline"}})
 	}
 	if len(t.Faults) > maxFaults {
 		out = append(out, problem{path: "timeline.faults", msg: fmt.Sprintf("%d faults; at most %d", len(t.Faults), maxFaults)})
@@ -200,10 +200,10 @@ func (t *Timeline) problems(in selector.Cluster) (out []problem) {
 	for i := range t.Faults {
 		path := "timeline.faults[" + strconv.Itoa(i) + "]"
 		for _, p := range t.Faults[i].problems(in, true) {
-			p.path = join(path, p.path)
-			for j, n := range p.needs {
-				if !slices.Contains(inExtent, n) {
-					p.needs[j] = join(path, n)
+			p.path = joinPath(path, p.path)
+			for j, n := range p.dependsOn {
+				if !slices.Contains(clusterPaths, n) {
+					p.dependsOn[j] = joinPath(path, n)
 				}
 			}
 			p.path = strings.TrimSuffix(p.path, ".")

@@ -11,26 +11,26 @@ import (
 )
 
 // validateSupport rejects each fault and fix whose selector can pick a node that does not support it.
-func (s *Scenario) abilities() (out []problem) {
+func (s *Scenario) validateSupport() (out []problem) {
 	t := &s.Target
 	for i, f := range s.Timeline.Faults {
 		path := fmt.Sprintf("timeline.faults[%d].%s", i, f.Kind)
 		k, _ := plan.KindNamed(f.Kind)
 		if !k.Emulated || f.Provider == "agent" {
-			out = append(out, t.lacks(path, k.Name, f.On, k.Asks, k.Instead)...)
+			out = append(out, t.unsupportedProblems(path, k.Name, f.On, k.Asks, k.Instead)...)
 		}
-		for _, g := range t.selectable(f.On) {
+		for _, g := range t.selectableGroups(f.On) {
 			if g.Job && f.On != "" {
 				out = append(out, problem{
 					path: path + ".on", msg: g.Name + " is a job: it has exited before the first fault",
-					hint: "select nodes that keep running", needs: []string{"target"},
+					hint: "select nodes that keep running", dependsOn: []string{"target"},
 				})
 			}
 		}
 	}
 	for i, f := range s.Timeline.Fixes {
 		k, _ := plan.FixNamed(f.Kind)
-		out = append(out, t.lacks(fmt.Sprintf("timeline.fixes[%d].%s", i, f.Kind), k.Name, f.On, k.Asks,
+		out = append(out, t.unsupportedProblems(fmt.Sprintf("timeline.fixes[%d].%s", i, f.Kind), k.Name, f.On, k.Asks,
 			"fault.heal, limit.raise and load.thin work with every target")...)
 	}
 	return out
@@ -38,19 +38,19 @@ func (s *Scenario) abilities() (out []problem) {
 
 // unsupportedProblems returns a problem for the fault or fix at path if the selector on can pick a node whose admin
 // socket does not serve adminPath.
-func (t *Target) lacks(path, name, on, asks, instead string) []problem {
-	for _, g := range t.selectable(on) {
-		k, known := target.Named(t.planned().Of(g).Kind)
-		if !known || asks == "" || k.Serves(asks) {
+func (t *Target) unsupportedProblems(path, name, on, adminPath, instead string) []problem {
+	for _, g := range t.selectableGroups(on) {
+		k, known := target.Named(t.toPlan().Of(g).Kind)
+		if !known || adminPath == "" || k.Serves(adminPath) {
 			continue
 		}
-		who := k.Name
-		if who != t.Kind {
-			who = fmt.Sprintf("the group %s (%s)", g.Name, k.Name)
+		subject := k.Name
+		if subject != t.Kind {
+			subject = fmt.Sprintf("the group %s (%s)", g.Name, k.Name)
 		}
 		return []problem{{
-			path: path, msg: fmt.Sprintf("%s needs support from the target, which %s lacks", name, who),
-			hint: instead, needs: []string{"target"},
+			path: path, msg: fmt.Sprintf("%s needs support from the target, which %s lacks", name, subject),
+			hint: instead, dependsOn: []string{"target"},
 		}}
 	}
 	return nil
@@ -58,8 +58,8 @@ func (t *Target) lacks(path, name, on, asks, instead string) []problem {
 
 // selectableGroups returns the groups from which a selector can pick nodes. Nodes that are not replicas can be selected
 // only by name.
-func (t *Target) selectable(on string) []plan.Group {
-	planned := t.planned()
+func (t *Target) selectableGroups(on string) []plan.Group {
+	planned := t.toPlan()
 	nodes := planned.Layout().Candidates(selector.Parse(cmp.Or(on, selector.All)))
 	return slices.DeleteFunc(planned.NodeGroups(), func(g plan.Group) bool { return nodes.InGroup(g.Name) == nil })
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // TestFaultSupportDependsOnTheSelectedNodes covers both a scenario file and the arguments of brownout fault add.
-func TestAbilitiesAreThoseOfTheSelectableNodes(t *testing.T) {
+func TestFaultSupportDependsOnTheSelectedNodes(t *testing.T) {
 	const target = "version: 1\nname: x\ntarget: {kind: kvserver, groups: {store: {nodes: 3}, " +
 		"proxy: {nodes: 1, replica: false, command: /bin/proxy, port: 7000}}}\n"
 	s, err := Parse([]byte(target+"timeline: {baseline: 1s}"), "x.yaml")
@@ -27,8 +27,8 @@ func TestAbilitiesAreThoseOfTheSelectableNodes(t *testing.T) {
 		fault := "{at: 0s, for: 2s, " + tt.kind + ": {on: " + tt.on + ", " + tt.params + "}}"
 		_, inFile := Parse([]byte(target+"timeline: {baseline: 1s, faults: ["+fault+"]}"), "x.yaml")
 		words := strings.Split(strings.ReplaceAll("on: "+tt.on+", "+tt.params, ": ", "="), ", ")
-		_, byHand := ParseFaultFor(tt.kind, words, s.Target.planned())
-		for _, err := range []error{inFile, byHand} {
+		_, onCommandLine := ParseFaultFor(tt.kind, words, s.Target.toPlan())
+		for _, err := range []error{inFile, onCommandLine} {
 			if (err == nil) != (tt.refusal == "") || err != nil && !strings.Contains(err.Error(), tt.refusal) {
 				t.Errorf("%s: %v, want %q", fault, err, tt.refusal)
 			}

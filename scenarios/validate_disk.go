@@ -13,7 +13,7 @@ import (
 var loopProviders = []string{"ext4", "io.max", "blkio.throttle"}
 
 // seccompProvider intercepts the target's system calls, so it works with any kind of disk.
-const trapProvider = "seccomp"
+const seccompProvider = "seccomp"
 
 // needsSlowFS reports whether the fault can be injected only by slowfs or by a device below slowfs.
 func (f *Fault) needsSlowFS() bool {
@@ -22,13 +22,13 @@ func (f *Fault) needsSlowFS() bool {
 		f.Kind == plan.DiskDamage:
 		return false
 	case f.Provider == "":
-		return !slices.Contains(plan.Providers[f.Kind], trapProvider) || plan.Selects(f.Kind, f.Params) != ""
+		return !slices.Contains(plan.Providers[f.Kind], seccompProvider) || plan.Selects(f.Kind, f.Params) != ""
 	}
-	return f.Provider != trapProvider && !slices.Contains(loopProviders, f.Provider)
+	return f.Provider != seccompProvider && !slices.Contains(loopProviders, f.Provider)
 }
 
 // validatePlainDisk rejects the faults that need slowfs if the target has disk: plain.
-func (s *Scenario) validatePlain() (out []problem) {
+func (s *Scenario) validatePlainDisk() (out []problem) {
 	if s.Target.Disk != diskPlain {
 		return nil
 	}
@@ -37,7 +37,7 @@ func (s *Scenario) validatePlain() (out []problem) {
 			out = append(out, problem{
 				path: fmt.Sprintf("timeline.faults[%d].%s", i, f.Kind),
 				msg:  f.Kind + " requires slowfs, but the target has disk: " + diskPlain,
-				hint: "target: {disk: " + diskSlowFS + "}", needs: []string{"target.disk"},
+				hint: "target: {disk: " + diskSlowFS + "}", dependsOn: []string{"target.disk"},
 			})
 		}
 	}
@@ -53,7 +53,7 @@ func (t *Timeline) validateDisks() (out []problem) {
 				path: fmt.Sprintf("timeline.faults[%d].%s.provider", i, f.Kind),
 				msg: fmt.Sprintf("%s needs a loop device but %s %s needs slowfs, and a node has only one disk",
 					f.Provider, faultID(other), t.Faults[other].Kind),
-				hint: "use two scenarios", remedies: anyOf("provider: fuse"), needs: []string{"timeline.faults"},
+				hint: "use two scenarios", remedies: remediesOf("provider: fuse"), dependsOn: []string{"timeline.faults"},
 			})
 		}
 	}
@@ -63,15 +63,15 @@ func (t *Timeline) validateDisks() (out []problem) {
 // validateFiles checks a disk fault's glob, and the parameters of each kind of damage.
 func (f *Fault) validateFiles() (out []problem) {
 	if err := checkGlob(f.Params.String("file")); err != nil {
-		out = append(out, problemAt(join(f.Kind, "file"), err))
+		out = append(out, problemAt(joinPath(f.Kind, "file"), err))
 	}
 	for _, p := range []struct{ name, key, how string }{
 		{"bits", "bits", "flip"}, {"size", "size_bytes", "truncate"}, {"age", "age_ns", "stale"},
 	} {
 		if f.Kind == plan.DiskDamage && f.Params.Has(p.key) && cmp.Or(f.Params.String("how"), "flip") != p.how {
 			out = append(out, problem{
-				path: join(f.Kind, p.name), msg: p.name + " applies only to how: " + p.how,
-				remedies: anyOf("how: "+p.how, "no "+p.name),
+				path: joinPath(f.Kind, p.name), msg: p.name + " applies only to how: " + p.how,
+				remedies: remediesOf("how: "+p.how, "no "+p.name),
 			})
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 // TestValidationAgreesWithPackageFaultsOnDisks compares the disks that validation assumes for each provider with those
 // that package faults requests. Validation has its own lists because it must also work on systems other than Linux.
-func TestProvidersNeedTheDisksThatFilesAreCheckedFor(t *testing.T) {
+func TestValidationAgreesWithPackageFaultsOnDisks(t *testing.T) {
 	for _, k := range plan.Kinds {
 		for _, p := range k.Providers {
 			d := faults.Needs([]plan.Fault{{Kind: k.Name, Provider: p, Params: plan.Params{"op": "fsync"}}})
@@ -22,7 +22,7 @@ func TestProvidersNeedTheDisksThatFilesAreCheckedFor(t *testing.T) {
 			if got := slices.Contains(loopProviders, p); got != d.Loop {
 				t.Errorf("%s by %s: needs a file system of the node's own: %v, not %v", k.Name, p, got, d.Loop)
 			}
-			if got := p == trapProvider; got != (d.Trap != nil) {
+			if got := p == seccompProvider; got != (d.Trap != nil) {
 				t.Errorf("%s by %s: needs traps: %v, for %v", k.Name, p, got, d.Trap)
 			}
 		}

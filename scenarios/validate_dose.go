@@ -19,99 +19,99 @@ func (f *Fault) validateSettings(config map[string]string) []problem {
 	switch log := cmp.Or(config["log"], "wal"); {
 	case f.Kind == "lock.hold" && config["lock"] == "lockfree-read" && p.String("which") != "" && p.String("which") != "apply":
 		return []problem{{
-			path: join(f.Kind, "which"),
-			msg:  "readers hold no lock where target.config.lock is lockfree-read", remedies: anyOf("which: apply"),
-			needs: []string{"target.config"},
+			path: joinPath(f.Kind, "which"),
+			msg:  "readers hold no lock where target.config.lock is lockfree-read", remedies: remediesOf("which: apply"),
+			dependsOn: []string{"target.config"},
 		}}
 	case f.Kind == "codec.switch" && log != "wal":
 		return []problem{{path: f.Kind, msg: fmt.Sprintf("codec.switch can only be verified with log: wal, but "+
-			"target.config.log is %s", log), hint: "write log: wal in target.config", needs: []string{"target.config"}}}
+			"target.config.log is %s", log), hint: "write log: wal in target.config", dependsOn: []string{"target.config"}}}
 	case f.Kind == "codec.switch" && p.String("codec") == configured && p.Float("bloat_bytes") == 0 && p.Float("fields") == 0:
 		return []problem{{
-			path:     join(f.Kind, "codec"),
+			path:     joinPath(f.Kind, "codec"),
 			msg:      fmt.Sprintf("codec.switch would change nothing: the target's codec is %s already", configured),
-			remedies: []remedy{otherCodec}, needs: []string{"target.config"},
+			remedies: []remedy{switchCodecRemedy}, dependsOn: []string{"target.config"},
 		}}
 	}
 	return nil
 }
 
-var otherCodec = remedy{"codec: json", "codec: xml"}
+var switchCodecRemedy = remedy{"codec: json", "codec: xml"}
 
 // delayVerifyMargin is how much longer than its delay a fault must be active for the delay to be measured.
-const delayShows = 200 * time.Millisecond
+const delayVerifyMargin = 200 * time.Millisecond
 
 // validateFeasibility checks a fault's parameters against each other and against its length. It rejects a fault that no
 // mechanism can inject or no probe can verify, so that the error does not occur in the middle of a run.
-func (f *Fault) validateDose() (out []problem) {
+func (f *Fault) validateFeasibility() (out []problem) {
 	p := f.Params
 	d := quantity.Duration
-	bad := func(name string, remedies []remedy, format string, args ...any) {
-		out = append(out, problem{path: join(f.Kind, name), msg: fmt.Sprintf(format, args...), remedies: remedies})
+	reject := func(name string, remedies []remedy, format string, args ...any) {
+		out = append(out, problem{path: joinPath(f.Kind, name), msg: fmt.Sprintf(format, args...), remedies: remedies})
 	}
-	lasts := func(name string, what string) {
+	mustOutlast := func(name string, what string) {
 		if v := p.Duration(name); f.For > 0 && v >= f.For {
-			bad(name, []remedy{lasting(2 * v)}, "%s %s, but the fault ends after %s", what, d(v), d(f.For))
+			reject(name, []remedy{longerFor(2 * v)}, "%s %s, but the fault ends after %s", what, d(v), d(f.For))
 		}
 	}
-	out = append(out, f.validateNames()...)
+	out = append(out, f.validateDNS()...)
 	switch f.Kind {
 	case "cpu.steal":
 		percent := p.Float("percent")
 		burst := p.Duration("burst")
-		if most := time.Duration(percent / 100 * float64(cgroup.MaxPeriod)); most >= cgroup.MinQuota && burst > most {
-			bad("burst", anyOf(setTo("burst", most.Truncate(time.Millisecond))),
+		if limit := time.Duration(percent / 100 * float64(cgroup.MaxPeriod)); limit >= cgroup.MinQuota && burst > limit {
+			reject("burst", remediesOf(durationField("burst", limit.Truncate(time.Millisecond))),
 				"a burst of %s at %s needs a period above the kernel's maximum of %s", d(burst),
 				quantity.Percent(percent), d(cgroup.MaxPeriod))
 		}
 	case "disk.delay":
 		out = append(out, f.validateJitter()...)
-		lasts("add", "an operation takes")
+		mustOutlast("add", "an operation takes")
 	case "net.delay":
 		out = append(out, f.validateJitter()...)
-		on := f.For
+		activeFor := f.For
 		if f.Profile != nil && f.Profile.Flap > 0 {
-			on = min(on, time.Duration(float64(f.Profile.Flap)*cmp.Or(f.Profile.Duty, defaultDuty)))
+			activeFor = min(activeFor, time.Duration(float64(f.Profile.Flap)*cmp.Or(f.Profile.Duty, defaultDuty)))
 		}
 		// Packets that are in flight when the fault ends are released early, so they show less than the full delay.
-		if add := p.Duration("add"); on > 0 && add >= on/2 && add+delayShows > on {
-			bad("add", []remedy{
-				{lasting(add + time.Second)[0], fmt.Sprintf("profile: {flap: %s}", d(4*add))}, {setTo("add", on/4)},
+		if add := p.Duration("add"); activeFor > 0 && add >= activeFor/2 && add+delayVerifyMargin > activeFor {
+			reject("add", []remedy{
+				{longerFor(add + time.Second)[0], fmt.Sprintf("profile: {flap: %s}", d(4*add))}, {durationField("add", activeFor/4)},
 			},
-				"the fault is too short to verify: packets take %s and the fault ends after %s", d(add), d(on))
+				"the fault is too short to verify: packets take %s and the fault ends after %s", d(add), d(activeFor))
 		}
 	case "disk.hang":
 		if each := p.Duration("each"); f.For > 0 && each >= f.For {
-			bad("each", []remedy{{"no each"}, lasting(2 * each)},
+			reject("each", []remedy{{"no each"}, longerFor(2 * each)},
 				"each operation would hang for %s, but the fault ends after %s", d(each), d(f.For))
 		}
 	case "process.pause", "process.kill", "process.term":
 		switch {
 		case !p.Has("process"):
 		case p.String("process") == "":
-			bad("process", anyOf("no process"), "process needs a name")
+			reject("process", remediesOf("no process"), "process needs a name")
 		case p.StaysDown():
-			bad("restart", anyOf("restart: 1s", "no process"), "restart: never applies only to a whole node")
+			reject("restart", remediesOf("restart: 1s", "no process"), "restart: never applies only to a whole node")
 		}
 	case "process.restart":
 		switch older := p.String("data") == "older"; {
 		case p.Has("age_ns") && !older:
-			bad("age", anyOf("data: older", "no age"), "age requires data: older")
+			reject("age", remediesOf("data: older", "no age"), "age requires data: older")
 		case older && !p.Has("age_ns"):
 			kind, _ := plan.KindNamed(f.Kind)
-			age, _ := param(kind, "age")
+			age, _ := findParam(kind, "age")
 			if v, err := quantity.ParseDuration(age.Default); err == nil && f.For > 0 && v >= f.For {
-				bad("data", []remedy{lasting(10 * time.Second)},
+				reject("data", []remedy{longerFor(10 * time.Second)},
 					"the first node restarts with data that is %s old, but the fault ends after %s", age.Default,
 					d(f.For))
 			}
 		case older:
-			lasts("age", "the first node is restarted after")
+			mustOutlast("age", "the first node is restarted after")
 		}
-		lasts("down", "a node is down for")
+		mustOutlast("down", "a node is down for")
 	case "clock.skew":
 		if rate := p.Float("rate"); p.String("direction") == "back" && rate >= 100 {
-			bad("rate", anyOf("rate: 99%"), "a clock that loses %s would stop or run backwards", quantity.Percent(rate))
+			reject("rate", remediesOf("rate: 99%"), "a clock that loses %s would stop or run backwards", quantity.Percent(rate))
 		}
 	case "lock.convoy":
 		period := 100 * time.Millisecond
@@ -119,20 +119,20 @@ func (f *Fault) validateDose() (out []problem) {
 			period = p.Duration("period")
 		}
 		tasks := 1 + time.Duration(p.Float("contenders"))
-		if most := period * 9 / 10 / tasks; p.Duration("hold") > most { // the same limit that the target enforces
-			bad("hold", []remedy{
-				{setTo("hold", most.Truncate(time.Microsecond))},
-				{setTo("period", 2*tasks*p.Duration("hold")), "no contenders"},
+		if limit := period * 9 / 10 / tasks; p.Duration("hold") > limit { // the same limit that the target enforces
+			reject("hold", []remedy{
+				{durationField("hold", limit.Truncate(time.Microsecond))},
+				{durationField("period", 2*tasks*p.Duration("hold")), "no contenders"},
 			},
 				"holding the lock %d times for %s takes more than 90%% of the %s period",
 				int(tasks), d(p.Duration("hold")), d(period))
 		}
-		lasts("period", "the tasks run every")
+		mustOutlast("period", "the tasks run every")
 	case "codec.switch":
 		if word := p.String("codec"); (word == "" || word == "same") && p.Float("bloat_bytes") == 0 && p.Float("fields") == 0 {
 			out = append(out, problem{
 				path: f.Kind, msg: "codec.switch changes nothing",
-				remedies: []remedy{otherCodec, {"bloat: 1KiB"}, {"fields: 10"}}, needs: []string{f.Kind},
+				remedies: []remedy{switchCodecRemedy, {"bloat: 1KiB"}, {"fields: 10"}}, dependsOn: []string{f.Kind},
 			})
 		}
 	}
@@ -144,20 +144,20 @@ func (f *Fault) validateJitter() []problem {
 	add := f.Params.Duration("add")
 	jitter := f.Params.Duration("jitter")
 	// jitterScale is how far a delay can fall below add, as a multiple of jitter.
-	reach := 1.0
-	than := "more than"
+	jitterScale := 1.0
+	comparison := "more than"
 	if f.Params.String("dist") == "pareto" {
 		if f.Kind == "disk.delay" { // for disks, pareto jitter only lengthens the delay
 			return nil
 		}
-		reach = 1 / math.Sqrt(3)
-		than = "more than 1.73 times"
+		jitterScale = 1 / math.Sqrt(3)
+		comparison = "more than 1.73 times"
 	}
-	if !f.Params.Has("add_ns") || reach*float64(jitter) <= float64(add) {
+	if !f.Params.Has("add_ns") || jitterScale*float64(jitter) <= float64(add) {
 		return nil
 	}
-	remedies := anyOf(setTo("jitter", add), setTo("add", jitter), "dist: pareto")
-	return []problem{{path: join(f.Kind, "jitter"), remedies: remedies, msg: fmt.Sprintf(
-		"jitter %s is %s add %s, which would mean negative delays", quantity.Duration(jitter), than,
+	remedies := remediesOf(durationField("jitter", add), durationField("add", jitter), "dist: pareto")
+	return []problem{{path: joinPath(f.Kind, "jitter"), remedies: remedies, msg: fmt.Sprintf(
+		"jitter %s is %s add %s, which would mean negative delays", quantity.Duration(jitter), comparison,
 		quantity.Duration(add))}}
 }

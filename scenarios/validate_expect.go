@@ -20,14 +20,14 @@ import (
 // [Resolve], the scenario need not be valid.
 func MetricScope(s *Scenario) metric.Scope {
 	t := s.Timeline
-	load := s.load()
+	load := s.planLoad()
 	load.Entries = s.loadEntries(0)
 	scope := metric.Scope{
 		Repeats: t.Repeat != nil,
 		Ops:     metric.Operations(load),
 		Load:    load.Source(),
-		Cluster: s.extent(),
-		Target:  s.Target.planned(),
+		Cluster: s.selectorCluster(),
+		Target:  s.Target.toPlan(),
 	}
 	for _, e := range t.entries() {
 		scope.Entries = append(scope.Entries, metric.Entry{ID: e.id, Kind: e.kind, Name: e.name})
@@ -46,14 +46,14 @@ func MetricScope(s *Scenario) metric.Scope {
 }
 
 // validateExpectation validates one line of expect against this scenario.
-func (s *Scenario) validateSentence(path, text string) []problem {
+func (s *Scenario) validateExpectation(path, text string) []problem {
 	scope := MetricScope(s)
 	sentence, err := expect.Parse(text, scope.Ops...)
 	if e, ok := err.(*metric.Error); ok {
 		return []problem{{path: path, msg: e.Msg, hint: e.Hint, start: e.Start, width: e.Width}}
 	}
 	var out []problem
-	within := func(word, msg, hint string, needs ...string) {
+	report := func(word, msg, hint string, needs ...string) {
 		at := strings.Index(strings.Map(asciiLower, text), word)
 		width := len(word)
 		if word == "" || at < 0 {
@@ -61,22 +61,22 @@ func (s *Scenario) validateSentence(path, text string) []problem {
 			width = 0
 		}
 		at = utf8.RuneCountInString(text[:at])
-		out = append(out, problem{path: path, msg: msg, hint: hint, start: at, width: width, needs: needs})
+		out = append(out, problem{path: path, msg: msg, hint: hint, start: at, width: width, dependsOn: needs})
 	}
 	if sentence.NeedsFault() && scope.Entries == nil && sentence.Period.Name == "" && !sentence.IsSeries() &&
 		!sentence.FromHeal() {
-		within("", "this expectation applies to the fault phase, but the timeline has no fault",
+		report("", "this expectation applies to the fault phase, but the timeline has no fault",
 			s.Timeline.periodsHint(), entryPaths...)
 	}
-	s.validateCheckName(sentence, within)
+	s.validateCheckName(sentence, report)
 	for _, p := range sentence.Condition.Check(scope) {
-		within(p.Word, p.Msg, p.Hint, p.Fields...)
+		report(p.Word, p.Msg, p.Hint, p.Fields...)
 	}
 	if sentence.Check == expect.Recovery && s.Timeline.Recovery == 0 {
-		within("", "timeline.recovery is 0s, so recovery cannot be measured", "", "timeline.recovery")
+		report("", "timeline.recovery is 0s, so recovery cannot be measured", "", "timeline.recovery")
 	}
 	if msg, hint := locationProblem(sentence.At, scope.Cluster); msg != "" {
-		within(sentence.At, msg, hint, inExtent...)
+		report(sentence.At, msg, hint, clusterPaths...)
 	}
 	return out
 }
@@ -98,14 +98,14 @@ func locationProblem(at string, in selector.Cluster) (msg, hint string) {
 }
 
 // validateCheckName calls report if the expectation names a check that this scenario does not have.
-func (s *Scenario) validateCheckName(sentence expect.Sentence, within func(word, msg, hint string, needs ...string)) {
+func (s *Scenario) validateCheckName(sentence expect.Sentence, report func(word, msg, hint string, needs ...string)) {
 	workload := cmp.Or(s.Workload.Kind, catalog.Default)
 	names, known := expect.ChecksOf[workload]
 	if !s.Workload.Source().Keyed {
 		names = nil
 		known = sentence.Check == expect.Named // unkeyedProblems reports the built-in checks
 	}
-	for _, c := range s.checks() {
+	for _, c := range s.checksWithDefaults() {
 		names = append(slices.Clip(names), strings.ToLower(c.Name))
 	}
 	if name := sentence.CheckName(workload); known && name != "" && !slices.Contains(names, name) {
@@ -113,7 +113,7 @@ func (s *Scenario) validateCheckName(sentence expect.Sentence, within func(word,
 		if names != nil {
 			hint += ", or name one of: " + strings.Join(names, ", ")
 		}
-		within(name, fmt.Sprintf("this scenario has no check %q", name), hint, "workload.kind", "checks")
+		report(name, fmt.Sprintf("this scenario has no check %q", name), hint, "workload.kind", "checks")
 	}
 }
 

@@ -19,34 +19,34 @@ import (
 func (f *Fault) problems(in selector.Cluster, mustEnd bool) (out []problem) {
 	k, ok := plan.KindNamed(f.Kind)
 	if !ok {
-		return []problem{{path: "", msg: fmt.Sprintf("unknown fault %q", f.Kind), hint: nearest.Hint(f.Kind, kindNames())}}
+		return []problem{{path: "", msg: fmt.Sprintf("unknown fault %q", f.Kind), hint: nearest.Hint(f.Kind, faultKindNames())}}
 	}
-	out = append(out, validateTimes("at", f.At, longestRun)...)
-	out = append(out, validateTimes("for", f.For, longestRun)...)
+	out = append(out, checkTimeRange("at", f.At, maxRunLength)...)
+	out = append(out, checkTimeRange("for", f.For, maxRunLength)...)
 	out = append(out, f.validateParams(k)...)
 	out = append(out, f.validateDuration(k, mustEnd)...)
 	out = append(out, f.validateProfile(k)...)
 	out = append(out, f.validateNet()...)
 	out = append(out, f.validateQuota()...)
-	out = append(out, f.validateDose()...)
+	out = append(out, f.validateFeasibility()...)
 	out = append(out, f.validateFiles()...)
 	if names := plan.Providers[f.Kind]; f.Provider != "" && !slices.Contains(names, f.Provider) {
-		out = append(out, problem{path: join(k.Name, "provider"), msg: fmt.Sprintf("%[1]s has no provider %[2]q; its providers are %[3]s", k.Name, f.Provider, strings.Join(names, ", "))})
+		out = append(out, problem{path: joinPath(k.Name, "provider"), msg: fmt.Sprintf("%[1]s has no provider %[2]q; its providers are %[3]s", k.Name, f.Provider, strings.Join(names, ", "))})
 	}
 	if r := plan.Cannot(f.Kind, f.Provider, f.Params); r != nil {
-		path := join(k.Name, r.Param)
+		path := joinPath(k.Name, r.Param)
 		needs := []string(nil)
 		// the parameter has its default value, so point at the provider instead
-		if p, _ := param(k, r.Param); !f.Params.Has(p.Key()) {
-			path = join(k.Name, "provider")
+		if p, _ := findParam(k, r.Param); !f.Params.Has(p.Key()) {
+			path = joinPath(k.Name, "provider")
 			needs = []string{k.Name}
 		}
 		out = append(out, problem{
 			path: path, msg: fmt.Sprintf("%s cannot inject this %s: %s", f.Provider, k.Name, r.Why),
-			remedies: anyOf(strings.Split(r.Cure, ", or ")...), needs: needs,
+			remedies: remediesOf(strings.Split(r.Cure, ", or ")...), dependsOn: needs,
 		})
 	}
-	return append(out, f.validateWhere(k, in)...)
+	return append(out, f.validateSelectors(k, in)...)
 }
 
 // validateParams checks a fault's parameters and their combinations. It repeats the decoder's checks, because a Go
@@ -58,7 +58,7 @@ func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 		if p.Never && f.Params.StaysDown() && !f.Params.Has(p.Key()) {
 			known[p.Name] = true
 		}
-		path := join(k.Name, p.Name)
+		path := joinPath(k.Name, p.Name)
 		v, ok := f.Params[p.Key()]
 		switch {
 		case !ok && p.Required:
@@ -69,17 +69,17 @@ func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 				msg:  fmt.Sprintf("%v is not one of %s", v, strings.Join(p.Words, ", ")),
 			})
 		case ok && p.Type != plan.Flag && p.Type != plan.Word:
-			if err := outside(p, v); err != nil {
+			if err := checkBounds(p, v); err != nil {
 				out = append(out, problem{path: path, msg: err.Error()})
 			}
 		}
 	}
 	has := func(name string) bool {
-		p, _ := param(k, name)
+		p, _ := findParam(k, name)
 		return f.Params.Has(p.Key())
 	}
 	for _, p := range k.Params {
-		path := join(k.Name, p.Name)
+		path := joinPath(k.Name, p.Name)
 		switch {
 		case !has(p.Name):
 		case p.With != nil && !slices.ContainsFunc(p.With, has):
@@ -90,26 +90,26 @@ func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 		case p.Needs != "" && !has(p.Needs):
 			out = append(out, problem{
 				path: path, msg: fmt.Sprintf("%s requires %s", p.Name, p.Needs),
-				needs: []string{k.Name},
+				dependsOn: []string{k.Name},
 			})
 		}
 	}
 	var given []string
 	for _, name := range k.OneOf {
-		if p, _ := param(k, name); f.Params.Has(p.Key()) {
+		if p, _ := findParam(k, name); f.Params.Has(p.Key()) {
 			given = append(given, name)
 		}
 	}
 	switch {
 	case len(k.OneOf) > 0 && len(given) == 0:
 		out = append(out, problem{path: k.Name, msg: fmt.Sprintf("%s requires one of %s",
-			k.Name, strings.Join(k.OneOf, ", ")), hint: "set one of them", needs: []string{k.Name}})
-	case len(k.AnyOf) > 0 && !slices.ContainsFunc(k.AnyOf, func(name string) bool { p, _ := param(k, name); return f.Params.Has(p.Key()) }):
+			k.Name, strings.Join(k.OneOf, ", ")), hint: "set one of them", dependsOn: []string{k.Name}})
+	case len(k.AnyOf) > 0 && !slices.ContainsFunc(k.AnyOf, func(name string) bool { p, _ := findParam(k, name); return f.Params.Has(p.Key()) }):
 		out = append(out, problem{path: k.Name, msg: fmt.Sprintf("%s requires one of %s",
-			k.Name, strings.Join(k.AnyOf, ", ")), hint: "set at least one of them", needs: []string{k.Name}})
+			k.Name, strings.Join(k.AnyOf, ", ")), hint: "set at least one of them", dependsOn: []string{k.Name}})
 	case len(given) > 1:
 		out = append(out, problem{
-			path: join(k.Name, given[1]),
+			path: joinPath(k.Name, given[1]),
 			msg:  fmt.Sprintf("%s and %s are mutually exclusive; remove one", given[1], given[0]),
 		})
 	}
@@ -136,11 +136,11 @@ func (f *Fault) validateQuota() []problem {
 	}
 	q, err := cgroup.QuotaFor(percent, period)
 	if err != nil {
-		return []problem{{path: join(f.Kind, "percent"), msg: err.Error()}}
+		return []problem{{path: joinPath(f.Kind, "percent"), msg: err.Error()}}
 	}
 	if burst := f.Params.Duration("burst"); burst > q.Quota {
 		return []problem{{
-			path: join(f.Kind, "burst"),
+			path: joinPath(f.Kind, "burst"),
 			msg:  fmt.Sprintf("burst %v exceeds the kernel's maximum of %v, the quota of one period", burst, q.Quota),
 		}}
 	}
@@ -149,49 +149,49 @@ func (f *Fault) validateQuota() []problem {
 
 // validateNet checks the parameters of a network fault against each other and against the fault's length.
 func (f *Fault) validateNet() (out []problem) {
-	bad := func(name, format string, args ...any) {
-		out = append(out, problem{path: join(f.Kind, name), msg: fmt.Sprintf(format, args...)})
+	reject := func(name, format string, args ...any) {
+		out = append(out, problem{path: joinPath(f.Kind, name), msg: fmt.Sprintf(format, args...)})
 	}
-	offer := func(r ...remedy) { out[len(out)-1].remedies = r }
+	suggest := func(r ...remedy) { out[len(out)-1].remedies = r }
 	p := f.Params
 	if add := p.Duration("add"); (f.Kind == "net.delay" || f.Kind == "net.reorder") && f.For > 0 && add >= f.For {
-		bad("add", "packets delayed by %s arrive after the fault has ended (for: %s), so the fault could "+
+		reject("add", "packets delayed by %s arrive after the fault has ended (for: %s), so the fault could "+
 			"not be verified", quantity.Duration(add), quantity.Duration(f.For))
-		offer(lasting(add + time.Second))
+		suggest(longerFor(add + time.Second))
 	}
 	switch idle := p.Duration("idle"); {
 	case idle == 0:
 	case p.Has("every_ns"):
-		bad("idle", "idle and every are mutually exclusive: both set the time of a reset")
-		offer(anyOf("no every", "no idle")...)
+		reject("idle", "idle and every are mutually exclusive: both set the time of a reset")
+		suggest(remediesOf("no every", "no idle")...)
 	case p.String("new") == "drop":
-		bad("idle", "idle and new: drop are mutually exclusive: a new connection is not idle")
-		offer(anyOf("no new", "no idle")...)
+		reject("idle", "idle and new: drop are mutually exclusive: a new connection is not idle")
+		suggest(remediesOf("no new", "no idle")...)
 	case f.For > 0 && f.For < idle+time.Second:
-		bad("idle", "the fault ends too soon (for: %s) to verify that it drops a connection after %s",
+		reject("idle", "the fault ends too soon (for: %s) to verify that it drops a connection after %s",
 			quantity.Duration(f.For), quantity.Duration(idle))
-		offer(lasting(idle + 2*time.Second))
+		suggest(longerFor(idle + 2*time.Second))
 	}
 	switch f.Kind {
 	case "net.loss":
 		percent := p.Float("percent")
 		burst := p.Float("burst")
 		if burst > 0 && percent < 100 && percent/(100-percent) > burst {
-			bad("burst", "a mean burst length of %g cannot produce %g %% loss", burst, percent)
-			offer(anyOf(fmt.Sprintf("burst: %.0f", math.Ceil(percent/(100-percent))), "no burst")...)
+			reject("burst", "a mean burst length of %g cannot produce %g %% loss", burst, percent)
+			suggest(remediesOf(fmt.Sprintf("burst: %.0f", math.Ceil(percent/(100-percent))), "no burst")...)
 		}
 		if p.Has("to_bad") && p.Float("to_bad") > 0 && p.Has("bad") && p.Float("bad") == 0 && p.Float("good") == 0 {
-			bad("bad", "nothing is lost in either state")
+			reject("bad", "nothing is lost in either state")
 		}
 	case "net.rate":
 		if p.Has("queue_bytes") && p.Has("queue_time_ns") {
-			bad("queue_time", "queue_time and queue are mutually exclusive: both set the queue size; remove one")
+			reject("queue_time", "queue_time and queue are mutually exclusive: both set the queue size; remove one")
 		}
 		if limit := p.Float("limit_bits_per_s"); p.Has("queue_time_ns") && limit > 0 {
-			if room := p.Duration("queue_time").Seconds() * limit / 8; room < 1514 {
-				bad("queue_time", "in %s the link sends %.0f bytes, less than one packet of 1514",
-					quantity.Duration(p.Duration("queue_time")), room)
-				offer(remedy{setTo("queue_time", time.Duration(math.Ceil(1514*8*1000/limit))*time.Millisecond)})
+			if queueBytes := p.Duration("queue_time").Seconds() * limit / 8; queueBytes < 1514 {
+				reject("queue_time", "in %s the link sends %.0f bytes, less than one packet of 1514",
+					quantity.Duration(p.Duration("queue_time")), queueBytes)
+				suggest(remedy{durationField("queue_time", time.Duration(math.Ceil(1514*8*1000/limit))*time.Millisecond)})
 			}
 		}
 	}
@@ -213,46 +213,46 @@ func (f *Fault) validateDuration(k plan.Kind, mustEnd bool) (out []problem) {
 	length := f.Params.Duration("length")
 	every := f.Params.Duration("every")
 	restart := f.Params.Duration("restart")
-	_, hasLength := param(k, "length")
-	_, hasRestart := param(k, "restart")
+	_, hasLength := findParam(k, "length")
+	_, hasRestart := findParam(k, "restart")
 	switch {
 	case f.For == 0 && (!k.InstantWith(f.Params) || every != 0) && mustEnd:
 		out = append(out, problem{
 			path: "for", msg: fmt.Sprintf("%s does not end by itself: for is missing", k.Name),
-			remedies: []remedy{lasting(10 * time.Second)}, needs: []string{"for", join(k.Name, "every")},
+			remedies: []remedy{longerFor(10 * time.Second)}, dependsOn: []string{"for", joinPath(k.Name, "every")},
 		})
 	case f.length() == 0 && mustEnd && hasRestart:
 		out = append(out, problem{
 			path:     k.Name,
 			msg:      fmt.Sprintf("%s never ends: no restart time is set", k.Name),
-			remedies: anyOf("restart: 3s", "for: 10s"), needs: []string{k.Name, "for"},
+			remedies: remediesOf("restart: 3s", "for: 10s"), dependsOn: []string{k.Name, "for"},
 		})
 	case hasLength && f.For != 0 && f.For < length:
 		out = append(out, problem{path: "for", msg: fmt.Sprintf("for %s is shorter than the pause of %s",
-			quantity.Duration(f.For), quantity.Duration(length)), remedies: []remedy{lasting(length)}})
+			quantity.Duration(f.For), quantity.Duration(length)), remedies: []remedy{longerFor(length)}})
 	case hasLength && every != 0 && every <= length:
 		out = append(out, problem{
-			path: join(k.Name, "every"),
+			path: joinPath(k.Name, "every"),
 			msg: fmt.Sprintf("a pause of %s every %s would never end", quantity.Duration(length),
-				quantity.Duration(every)), remedies: anyOf(setTo("every", 2*length), "no every"),
+				quantity.Duration(every)), remedies: remediesOf(durationField("every", 2*length), "no every"),
 		})
 	case f.Params.String("dist") == "pareto" && every != 0 && every < 2*length:
 		// pareto pauses last 1.9 times their median on average
 		out = append(out, problem{
-			path: join(k.Name, "every"),
+			path: joinPath(k.Name, "every"),
 			msg: fmt.Sprintf("heavy-tailed pauses with a median of %s average nearly twice that, too long to "+
 				"repeat every %s", quantity.Duration(length), quantity.Duration(every)),
-			remedies: anyOf(setTo("every", 2*length)),
+			remedies: remediesOf(durationField("every", 2*length)),
 		})
 	case f.For != 0 && every >= f.For:
 		out = append(out, problem{
-			path: join(k.Name, "every"),
+			path: joinPath(k.Name, "every"),
 			msg: fmt.Sprintf("the fault ends after %s, before a second round could begin (every: %s)",
-				quantity.Duration(f.For), quantity.Duration(every)), remedies: []remedy{lasting(2 * every), {"no every"}},
+				quantity.Duration(f.For), quantity.Duration(every)), remedies: []remedy{longerFor(2 * every), {"no every"}},
 		})
 	case restart != 0 && f.For != 0 && f.For < restart:
 		out = append(out, problem{path: "for", msg: fmt.Sprintf("for %s ends before the restart after %s",
-			quantity.Duration(f.For), quantity.Duration(restart)), remedies: []remedy{lasting(restart)}})
+			quantity.Duration(f.For), quantity.Duration(restart)), remedies: []remedy{longerFor(restart)}})
 	}
 	return out
 }

@@ -15,51 +15,51 @@ import (
 )
 
 // routingKeywords are the values of workload.endpoints that cannot be used as the name of a group.
-var routings = []string{"leader", plan.RouteAny, "nearest", selector.Client}
+var routingKeywords = []string{"leader", plan.RouteAny, "nearest", selector.Client}
 
 // isRoutingKeyword reports whether a value of workload.endpoints is a routing mode, as opposed to a node or a group.
 // For compatibility, a group may be called round_robin, and the value then refers to that group.
-func (t *Target) isRouting(endpoints string) bool {
-	return slices.Contains(routings, endpoints) || (endpoints == plan.RouteRoundRobin && t.groupIndex(endpoints) < 0)
+func (t *Target) isRoutingKeyword(endpoints string) bool {
+	return slices.Contains(routingKeywords, endpoints) || (endpoints == plan.RouteRoundRobin && t.groupIndex(endpoints) < 0)
 }
 
 // validateGroups checks the groups, their programs and the setup steps.
 func (t *Target) validateGroups() (out []problem) {
-	planned := t.planned()
+	planned := t.toPlan()
 	total := 0
 	places := program.Planned(planned)
 	for i, g := range t.Groups {
-		bad := func(field, hint, format string, a ...any) {
+		reject := func(field, hint, format string, a ...any) {
 			path := strings.TrimSuffix("target.groups."+g.Name+"."+field, ".")
 			out = append(out, problem{path: path, msg: fmt.Sprintf(format, a...), hint: hint})
 		}
 		total += g.Count
-		switch of := planned.Of(g); {
-		case !selector.ValidGroup(g.Name) || slices.Contains(routings, g.Name):
-			bad("", "use a-z, 0-9, _ and -, and no node name or selector such as n1, leader or client",
+		switch groupTarget := planned.Of(g); {
+		case !selector.ValidGroup(g.Name) || slices.Contains(routingKeywords, g.Name):
+			reject("", "use a-z, 0-9, _ and -, and no node name or selector such as n1, leader or client",
 				"%q cannot name a group", g.Name)
 		case t.groupIndex(g.Name) < i || g.Name == plan.CacheGroup && t.Downstream != nil:
-			bad("", "rename one of them", "there are two groups called %s", g.Name)
+			reject("", "rename one of them", "there are two groups called %s", g.Name)
 		case g.Count < 1 || g.Count > maxNodes:
-			bad("nodes", "", "%d nodes is out of range (1 to %d)", g.Count, maxNodes)
-		case g.Serves && of.Kind != t.Kind:
-			bad("", "add replica: false, or write target.kind: "+of.Kind,
-				"the replicas run %s, so the group %s cannot run %s", t.Kind, g.Name, of.Kind)
+			reject("nodes", "", "%d nodes is out of range (1 to %d)", g.Count, maxNodes)
+		case g.Serves && groupTarget.Kind != t.Kind:
+			reject("", "add replica: false, or write target.kind: "+groupTarget.Kind,
+				"the replicas run %s, so the group %s cannot run %s", t.Kind, g.Name, groupTarget.Kind)
 		case g.Program != nil && g.Program.Container != nil:
-		case g.Program != nil && of.Kind != plan.ExecKind:
-			bad("kind", "remove kind", "%s is started by brownout; command and port are for kind: exec", of.Kind)
+		case g.Program != nil && groupTarget.Kind != plan.ExecKind:
+			reject("kind", "remove kind", "%s is started by brownout; command and port are for kind: exec", groupTarget.Kind)
 		default:
-			out = append(out, t.validateGroup(g, of, places)...)
+			out = append(out, t.validateGroup(g, groupTarget, places)...)
 		}
 		for _, after := range g.After {
 			if t.groupIndex(after.Group) < 0 {
 				names := slices.Sorted(slices.Values(planned.Layout().Groups()))
-				bad("after", cmp.Or(nearest.Hint(after.Group, names), "groups: "+strings.Join(names, ", ")),
+				reject("after", cmp.Or(nearest.Hint(after.Group, names), "groups: "+strings.Join(names, ", ")),
 					"there is no group %q", after.Group)
 			}
 		}
-		if cycle := t.cycle([]string{g.Name}, map[string]bool{}); cycle != nil && slices.Min(cycle) == g.Name {
-			bad("after", "remove one dependency", "after forms a cycle: %s", strings.Join(cycle, " → "))
+		if cycle := t.findCycle([]string{g.Name}, map[string]bool{}); cycle != nil && slices.Min(cycle) == g.Name {
+			reject("after", "remove one dependency", "after forms a cycle: %s", strings.Join(cycle, " → "))
 		}
 	}
 	if total > maxNodes {
@@ -72,9 +72,9 @@ func (t *Target) validateGroups() (out []problem) {
 		})
 	}
 	if out == nil {
-		out = t.validateSets()
+		out = t.validateReplicaSets()
 	}
-	out = slices.Concat(out, t.validateSetup(places), validateTimes("target.start_timeout", t.StartTimeout, longestRun))
+	out = slices.Concat(out, t.validateSetup(places), checkTimeRange("target.start_timeout", t.StartTimeout, maxRunLength))
 	seen := map[string]bool{} // remove duplicates, because several groups can inherit the same mistake
 	return slices.DeleteFunc(out, func(p problem) bool {
 		defer func() { seen[p.path+p.msg] = true }()
@@ -84,27 +84,27 @@ func (t *Target) validateGroups() (out []problem) {
 
 // validateGroup checks the settings and the program of a group's nodes. It reports an inherited mistake at the target's
 // field.
-func (t *Target) validateGroup(g plan.Group, of plan.Target, places []program.Place) (out []problem) {
+func (t *Target) validateGroup(g plan.Group, groupTarget plan.Target, places []program.Place) (out []problem) {
 	path := "target.groups." + g.Name + "."
-	if k, ok := target.Named(of.Kind); !ok {
-		return []problem{problemAt(path+"kind", validateTarget(of.Kind))}
+	if k, ok := target.Named(groupTarget.Kind); !ok {
+		return []problem{problemAt(path+"kind", validateTarget(groupTarget.Kind))}
 	} else if len(g.Config) > 0 {
-		for _, p := range validateConfig(k, of.Config) {
+		for _, p := range validateConfig(k, groupTarget.Config) {
 			p.path = path + strings.TrimPrefix(p.path, "target.")
 			out = append(out, p)
 		}
 	}
-	if of.Kind != plan.ExecKind {
+	if groupTarget.Kind != plan.ExecKind {
 		return out
 	}
-	me := slices.IndexFunc(places, func(p program.Place) bool { return p.Group == g.Name })
-	p := cmp.Or(of.Program, &plan.Program{})
+	self := slices.IndexFunc(places, func(p program.Place) bool { return p.Group == g.Name })
+	p := cmp.Or(groupTarget.Program, &plan.Program{})
 	base := cmp.Or(t.Program, &plan.Program{})
-	missing := program.Check(&plan.Program{}, me, places)
-	inherited := program.Check(base, me, places)
-	for _, m := range program.Check(p, me, places) {
-		at := problemsOf(path, []kind.Mistake{m})[0]
-		at.needs = []string{"target." + m.Setting}
+	missing := program.Check(&plan.Program{}, self, places)
+	inherited := program.Check(base, self, places)
+	for _, m := range program.Check(p, self, places) {
+		at := mistakesToProblems(path, []kind.Mistake{m})[0]
+		at.dependsOn = []string{"target." + m.Setting}
 		if slices.Contains(missing, m) {
 			if what, required := map[string]string{"command": "command", "port": "client port"}[m.Setting]; required {
 				at.msg = "the group " + g.Name + " has no " + what
@@ -114,7 +114,7 @@ func (t *Target) validateGroup(g plan.Group, of plan.Target, places []program.Pl
 		}
 		out = append(out, at)
 	}
-	if g.Serves && !slices.Equal(p.Client, t.programs()[0].Client) {
+	if g.Serves && !slices.Equal(p.Client, t.replicaPrograms()[0].Client) {
 		out = append(out, problem{path: path + "client", msg: "replicas differ in client", hint: "set target.client"})
 	}
 	return out
@@ -128,12 +128,12 @@ func (t *Target) validateSetup(places []program.Place) (out []problem) {
 		}
 		for _, a := range step.Command {
 			if _, err := program.Expand(a, 0, places); len(places) > 0 && err != nil {
-				out = append(out, problemAt(path+".command", err, inExtent...))
+				out = append(out, problemAt(path+".command", err, clusterPaths...))
 			}
 		}
 		on := selector.Parse(step.On)
-		if err := on.Check(t.extent()); step.On != "" && err != nil {
-			out = append(out, problemAt(path+".on", err, inExtent...))
+		if err := on.Check(t.selectorCluster()); step.On != "" && err != nil {
+			out = append(out, problemAt(path+".on", err, clusterPaths...))
 		}
 	}
 	return out
@@ -145,7 +145,7 @@ func (t *Target) groupIndex(name string) int {
 
 // findCycle extends a chain of groups along their after dependencies. It returns the chain if it leads back to the
 // first group, and nil otherwise.
-func (t *Target) cycle(chain []string, seen map[string]bool) []string {
+func (t *Target) findCycle(chain []string, seen map[string]bool) []string {
 	i := t.groupIndex(chain[len(chain)-1])
 	if i < 0 || seen[t.Groups[i].Name] {
 		return nil
@@ -155,7 +155,7 @@ func (t *Target) cycle(chain []string, seen map[string]bool) []string {
 		longer := append(slices.Clone(chain), after.Group)
 		if after.Group == chain[0] {
 			return longer
-		} else if found := t.cycle(longer, seen); found != nil {
+		} else if found := t.findCycle(longer, seen); found != nil {
 			return found
 		}
 	}
@@ -163,8 +163,8 @@ func (t *Target) cycle(chain []string, seen map[string]bool) []string {
 }
 
 // replicaPrograms returns the program of each group of replicas, or nil for a built-in target.
-func (t *Target) programs() (all []*plan.Program) {
-	planned := t.planned()
+func (t *Target) replicaPrograms() (all []*plan.Program) {
+	planned := t.toPlan()
 	for _, g := range planned.NodeGroups() {
 		if of := planned.Of(g); g.Serves && (of.Program != nil || of.Kind == plan.ExecKind) {
 			all = append(all, cmp.Or(of.Program, &plan.Program{}))
@@ -175,42 +175,42 @@ func (t *Target) programs() (all []*plan.Program) {
 
 // hasClient reports whether the replicas have a client protocol.
 func (t *Target) hasClient() bool {
-	all := t.programs()
+	all := t.replicaPrograms()
 	return len(all) == 0 || len(all[0].Client) > 0
 }
 
 // validateEndpoints checks that clients can reach the nodes that workload.endpoints names.
-func (s *Scenario) validateEntry() []problem {
+func (s *Scenario) validateEndpoints() []problem {
 	t := &s.Target
 	endpoints := s.Workload.Endpoints
-	planned := t.planned()
-	in := t.extent()
-	at := func(hint, format string, a ...any) []problem {
-		return []problem{{path: "workload.endpoints", msg: fmt.Sprintf(format, a...), hint: hint, needs: inExtent}}
+	planned := t.toPlan()
+	in := t.selectorCluster()
+	reject := func(hint, format string, a ...any) []problem {
+		return []problem{{path: "workload.endpoints", msg: fmt.Sprintf(format, a...), hint: hint, dependsOn: clusterPaths}}
 	}
 	places := program.Planned(planned)
 	entry := slices.IndexFunc(places, func(p program.Place) bool { return p.Name == endpoints || p.Group == endpoints })
-	if t.isRouting(endpoints) {
+	if t.isRoutingKeyword(endpoints) {
 		entry = slices.IndexFunc(places, func(p program.Place) bool { return !p.Auxiliary })
 	} else if err := in.CheckNode(endpoints); err != nil {
-		return []problem{problemAt("workload.endpoints", err, inExtent...)}
+		return []problem{problemAt("workload.endpoints", err, clusterPaths...)}
 	} else if entry < 0 || len(t.Groups) == 0 && !strings.HasPrefix(endpoints, "n") {
 		names := slices.Sorted(slices.Values(append(in.Nodes.Groups(), in.Nodes.Example(0))))
-		known := slices.Concat(routings[:3], []string{plan.RouteRoundRobin}, slices.Compact(names))
-		return at(nearest.Hint(endpoints, known), "%q is not one of %s", endpoints, strings.Join(known, ", "))
+		known := slices.Concat(routingKeywords[:3], []string{plan.RouteRoundRobin}, slices.Compact(names))
+		return reject(nearest.Hint(endpoints, known), "%q is not one of %s", endpoints, strings.Join(known, ", "))
 	}
 	if entry < 0 {
 		return nil // there are no replicas
 	}
 	groups := planned.NodeGroups()
-	of := planned.Of(groups[slices.IndexFunc(groups, func(g plan.Group) bool { return g.Name == places[entry].Group })])
-	p := cmp.Or(of.Program, &plan.Program{})
-	builtIn := of.Program == nil && of.Kind != plan.ExecKind
+	groupTarget := planned.Of(groups[slices.IndexFunc(groups, func(g plan.Group) bool { return g.Name == places[entry].Group })])
+	p := cmp.Or(groupTarget.Program, &plan.Program{})
+	builtIn := groupTarget.Program == nil && groupTarget.Kind != plan.ExecKind
 	switch {
 	case s.Workload.Kind == plan.HTTPKind:
-		return s.httpEntryProblems(of)
+		return s.httpEndpointProblems(groupTarget)
 	case !builtIn && places[entry].Auxiliary && p.Port == 0:
-		return at("set its port", "%s has no client port", endpoints)
+		return reject("set its port", "%s has no client port", endpoints)
 	case s.ClusterOnly || !s.Workload.Source().Adjustable:
 	case !builtIn && len(p.Client) == 0 && t.hasClient() && endpoints != selector.Client:
 		// a proxy uses the client protocol of the replicas
@@ -222,19 +222,19 @@ func (s *Scenario) validateEntry() []problem {
 		}}
 	case !builtIn && len(p.Client) == 0:
 		return []problem{{
-			path: "target.client", msg: "target " + of.Kind + " has no client protocol",
+			path: "target.client", msg: "target " + groupTarget.Kind + " has no client protocol",
 			hint: "write client: redis, or the command of a client program; " +
 				"or send requests with workload.kind: http, or run a load tool with workload.command",
 		}}
 	case endpoints == selector.Client &&
 		(builtIn || len(p.Client) == 1 && slices.Contains(program.Protocols, p.Client[0])):
-		return at("use leader, any, nearest, a node or a group", "endpoints: client needs a client program")
+		return reject("use leader, any, nearest, a node or a group", "endpoints: client needs a client program")
 	}
 	return nil
 }
 
 // selectorCluster returns the cluster that selectors are validated against.
-func (t Target) extent() selector.Cluster { return t.planned().Cluster() }
+func (t Target) selectorCluster() selector.Cluster { return t.toPlan().Cluster() }
 
 // clusterPaths are the fields that determine the result of [Target.selectorCluster].
-var inExtent = []string{"target.nodes", "target.groups", "target.config.shards", "target.downstream", "target.leader"}
+var clusterPaths = []string{"target.nodes", "target.groups", "target.config.shards", "target.downstream", "target.leader"}

@@ -12,10 +12,10 @@ import (
 )
 
 // loadEntryProblem returns a problem at the load entry i that results from its combination with other entries.
-func entryProblem(i int, field, hint, format string, a ...any) []problem {
+func loadEntryProblem(i int, field, hint, format string, a ...any) []problem {
 	return []problem{{
 		path: fmt.Sprintf("timeline.load[%d].%s", i, field), msg: fmt.Sprintf(format, a...), hint: hint,
-		needs: []string{"timeline.load", "workload"},
+		dependsOn: []string{"timeline.load", "workload"},
 	}}
 }
 
@@ -34,17 +34,17 @@ func (s *Scenario) overlapProblems() []problem {
 	for _, at := range slices.Compact(edges) {
 		rate := quantity.Rate{PerS: s.Workload.Load.Rate, OfMax: s.Workload.Load.OfMax}
 		var active []int
-		excess := func() bool { return rate.PerS > maxRate || rate.OfMax > maxOfMax }
-		var culprits []int // the active entries, up to the one after which the rate stays too high
+		excess := func() bool { return rate.PerS > maxRate || rate.OfMax > maxPercentOfMax }
+		var offenders []int // the active entries, up to the one after which the rate stays too high
 		var reached quantity.Rate
 		for _, i := range order {
 			if e := &entries[i]; e.At <= at && at < e.At+e.For {
 				active = append(active, i)
-				rate = e.peak(rate)
+				rate = e.peakRate(rate)
 				if !excess() {
-					culprits = nil
-				} else if culprits == nil {
-					culprits = active
+					offenders = nil
+				} else if offenders == nil {
+					offenders = active
 					reached = rate
 				}
 				// stop here: a later entry could not replace so high a rate without a rounding error
@@ -53,24 +53,24 @@ func (s *Scenario) overlapProblems() []problem {
 				}
 			}
 		}
-		if culprits != nil && len(active) > 1 {
-			return overlapProblem(culprits, reached)
+		if offenders != nil && len(active) > 1 {
+			return overlapProblem(offenders, reached)
 		}
 	}
 	return nil
 }
 
 // peakRate returns the highest rate during the entry, given the rate base that applies without the entry.
-func (e *LoadEntry) peak(below quantity.Rate) quantity.Rate {
-	full := below
+func (e *LoadEntry) peakRate(base quantity.Rate) quantity.Rate {
+	full := base
 	switch {
 	case e.Factor > 0:
-		full = quantity.Rate{PerS: below.PerS * e.Factor, OfMax: below.OfMax * e.Factor}
+		full = quantity.Rate{PerS: base.PerS * e.Factor, OfMax: base.OfMax * e.Factor}
 	case e.Rate > 0 || e.OfMax > 0 || e.Idle:
 		full = quantity.Rate{PerS: e.Rate, OfMax: e.OfMax}
 	}
 	if e.Profile != nil {
-		return quantity.Rate{PerS: max(full.PerS, below.PerS), OfMax: max(full.OfMax, below.OfMax)}
+		return quantity.Rate{PerS: max(full.PerS, base.PerS), OfMax: max(full.OfMax, base.OfMax)}
 	}
 	return full
 }
@@ -87,23 +87,23 @@ func overlapProblem(entries []int, rate quantity.Rate) []problem {
 	}
 	const hint = "factors of overlapping entries multiply; lower one, or write an absolute rate"
 	if rate.PerS > maxRate {
-		return entryProblem(last, "rate", hint, "%s %s; at most %s",
+		return loadEntryProblem(last, "rate", hint, "%s %s; at most %s",
 			subject, quantity.PerSecond(rate.PerS), quantity.PerSecond(maxRate))
 	}
-	return entryProblem(last, "rate", hint, "%s %s of max; at most %d%%", subject, quantity.Percent(rate.OfMax), maxOfMax)
+	return loadEntryProblem(last, "rate", hint, "%s %s of max; at most %d%%", subject, quantity.Percent(rate.OfMax), maxPercentOfMax)
 }
 
 // zipfProblems limits the total size of the load generator's zipf tables. Each distinct exponent needs a table with one
 // weight per key.
 func (s *Scenario) zipfProblems() []problem {
 	keys := s.Workload.Keys
-	base, _ := keys.parameters()
+	base, _ := keys.distParams()
 	seen := map[float64]bool{0: true, base: true}
 	for i, e := range s.Timeline.Load {
-		exponent, _ := e.Keys.parameters()
+		exponent, _ := e.Keys.distParams()
 		seen[exponent] = true
 		if tables := int64(len(seen) - 1); tables*keys.Count > workload.MaxKeys {
-			return entryProblem(i, "keys", "use an exponent again, or lower workload.keys.count",
+			return loadEntryProblem(i, "keys", "use an exponent again, or lower workload.keys.count",
 				"%d different zipf exponents over %d keys; at most %d", tables, keys.Count, workload.MaxKeys/keys.Count)
 		}
 	}

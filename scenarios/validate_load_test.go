@@ -9,7 +9,7 @@ import (
 	"brownout/internal/workload"
 )
 
-func TestLoadEntriesAreBoundedTogether(t *testing.T) {
+func TestLimitsApplyToCombinedLoadEntries(t *testing.T) {
 	const burst = "{at: 0s, for: 2s, rate: 1000x},"
 	var exponents string
 	for i := range 11 {
@@ -46,7 +46,7 @@ func TestSparseLoadHashesFewerOperations(t *testing.T) {
 	}
 }
 
-func TestComposeProjectIsBounded(t *testing.T) {
+func TestComposeRejectsCyclesAndUnboundedInput(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for text, want := range map[string]string{
 		"services: {a: {env_file: .}}":                         "is not a file of at most",

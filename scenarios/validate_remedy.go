@@ -16,7 +16,7 @@ import (
 type remedy []string
 
 // remediesOf returns one remedy for each candidate.
-func anyOf(candidates ...string) (out []remedy) {
+func remediesOf(candidates ...string) (out []remedy) {
 	for _, c := range candidates {
 		out = append(out, remedy{c})
 	}
@@ -24,21 +24,21 @@ func anyOf(candidates ...string) (out []remedy) {
 }
 
 // longerFor returns a remedy that sets the fault's "for" field to at least minLength, preferably to a round duration.
-func lasting(least time.Duration) (out remedy) {
+func longerFor(minLength time.Duration) (out remedy) {
 	const s, m = time.Second, time.Minute
 	for _, d := range []time.Duration{2 * s, 5 * s, 10 * s, 20 * s, 30 * s, m, 2 * m, 5 * m, 15 * m, 30 * m, 60 * m} {
-		if d >= least {
+		if d >= minLength {
 			out = append(out, "for: "+quantity.Duration(d))
 		}
 	}
-	return append(out, setTo("for", 2*least))
+	return append(out, durationField("for", 2*minLength))
 }
 
 // durationField formats a duration field in YAML syntax, such as "for: 2s".
-func setTo(field string, d time.Duration) string { return field + ": " + quantity.Duration(d) }
+func durationField(field string, d time.Duration) string { return field + ": " + quantity.Duration(d) }
 
 // maxCombinedChanges is the maximum number of candidates that one suggestion may combine.
-const mostChanges = 3
+const maxCombinedChanges = 3
 
 // problems returns all problems of a scenario whose defaults are filled in. It tries the remedies of each fault, and
 // suggests only those that cause no new problem.
@@ -53,7 +53,7 @@ func (s *Scenario) problems() []problem {
 		others := slices.Delete(slices.Clone(all), n, n+1)
 		var offered []string
 		for _, r := range p.remedies {
-			if words := s.try(i, r, others, mostChanges); words != "" && !slices.Contains(offered, words) {
+			if words := s.tryRemedy(i, r, others, maxCombinedChanges); words != "" && !slices.Contains(offered, words) {
 				offered = append(offered, words)
 			}
 		}
@@ -66,7 +66,7 @@ func (s *Scenario) problems() []problem {
 
 // tryRemedy returns the first candidate of r after which fault i has only the known problems, or "" if there is none.
 // If every candidate causes a new problem, it tries to combine a candidate with a remedy for that problem.
-func (s *Scenario) try(i int, r remedy, known []problem, changes int) string {
+func (s *Scenario) tryRemedy(i int, r remedy, known []problem, changes int) string {
 	type attempt struct {
 		words   string
 		changed *Scenario
@@ -76,7 +76,7 @@ func (s *Scenario) try(i int, r remedy, known []problem, changes int) string {
 	for _, words := range r {
 		changed := *s
 		changed.Timeline.Faults = slices.Clone(s.Timeline.Faults)
-		if !changed.Timeline.Faults[i].change(words) {
+		if !changed.Timeline.Faults[i].applyCandidate(words) {
 			continue
 		}
 		left := slices.DeleteFunc(changed.validate(), func(p problem) bool {
@@ -89,12 +89,12 @@ func (s *Scenario) try(i int, r remedy, known []problem, changes int) string {
 	}
 	// follow up at most two candidates, because the recursion grows exponentially
 	for _, a := range failed[:min(len(failed), 2)] {
-		if changes == 1 || !under(a.next.path, fmt.Sprintf("timeline.faults[%d]", i)) {
+		if changes == 1 || !isUnder(a.next.path, fmt.Sprintf("timeline.faults[%d]", i)) {
 			continue
 		}
 		field, _, _ := strings.Cut(strings.TrimPrefix(a.words, "no "), ":")
 		for _, next := range a.next.remedies {
-			more := a.changed.try(i, next, known, changes-1)
+			more := a.changed.tryRemedy(i, next, known, changes-1)
 			if more != "" && !strings.Contains(more, field+":") && !strings.Contains(more, "no "+field) {
 				return a.words + " and " + more
 			}
@@ -104,14 +104,14 @@ func (s *Scenario) try(i int, r remedy, known []problem, changes int) string {
 }
 
 // applyCandidate applies a candidate of a remedy to the fault, and reports whether its values are valid.
-func (f *Fault) change(words string) bool {
+func (f *Fault) applyCandidate(words string) bool {
 	k, _ := plan.KindNamed(f.Kind)
 	f.Params = f.Params.Clone()
 	if f.Params == nil {
 		f.Params = plan.Params{}
 	}
 	remove := func(name string) {
-		p, _ := param(k, name)
+		p, _ := findParam(k, name)
 		delete(f.Params, p.Key())
 	}
 	if name, ok := strings.CutPrefix(words, "no "); ok {
@@ -128,10 +128,10 @@ func (f *Fault) change(words string) bool {
 	if err != nil {
 		return false
 	}
-	d := &decoder{marks: map[string]mark{}}
+	d := &decoder{spans: map[string]sourceSpan{}}
 	for _, e := range root.Keys {
 		remove(e.Key)
-		at := kindSpec(k, f).field(e.Key)
+		at := faultKindSpec(k, f).field(e.Key)
 		if at == nil {
 			at = faultSpec(f).field(e.Key)
 		}

@@ -36,7 +36,7 @@ type faultEntry struct {
 var remedyField = regexp.MustCompile(`no (\w+)|(\w+): (\{[^}]*\}|"[^"]*"|every pair|[^ ,]+)`)
 
 // withRemedy returns a copy of e that is changed as a user would change it after reading the hint words.
-func (e faultEntry) with(words string) faultEntry {
+func (e faultEntry) withRemedy(words string) faultEntry {
 	fields := map[string]string{}
 	maps.Copy(fields, e.fields)
 	for _, m := range remedyField.FindAllStringSubmatch(words, -1) {
@@ -102,14 +102,14 @@ func TestRemediesAreAccepted(t *testing.T) {
 		{"{kind: kvserver, config: {codec: json}}", "codec.switch", "for: 2s, on: n1"},
 		{"{kind: kvserver, config: {lock: lockfree-read}}", "lock.hold", "for: 2s, on: n1, add: 1ms, which: read"},
 	} {
-		refused := faultEntry{kind: tt.kind}.with(tt.words)
+		refused := faultEntry{kind: tt.kind}.withRemedy(tt.words)
 		errs := refused.parse(tt.target)
 		if len(errs) != 1 || !strings.HasPrefix(errs[0].Hint, "write ") {
 			t.Errorf("%s {%s}: want one refusal with a remedy, got: %v", tt.kind, tt.words, errs)
 			continue
 		}
 		for alternative := range strings.SplitSeq(errs[0].Hint, ", or ") {
-			if again := refused.with(alternative).parse(tt.target); again != nil {
+			if again := refused.withRemedy(alternative).parse(tt.target); again != nil {
 				t.Errorf("%s {%s}: %q is refused too: %v", tt.kind, tt.words, alternative, again)
 			}
 		}
@@ -117,8 +117,8 @@ func TestRemediesAreAccepted(t *testing.T) {
 }
 
 // exampleFault returns a valid fault of kind k on n1, built from the example values that hints give for missing fields.
-func sampleOf(k plan.Kind) faultEntry {
-	e := faultEntry{kind: k.Name}.with("for: 5s, on: n1")
+func exampleFault(k plan.Kind) faultEntry {
+	e := faultEntry{kind: k.Name}.withRemedy("for: 5s, on: n1")
 	for _, p := range k.Params {
 		if p.Required || len(k.OneOf) > 0 && p.Name == k.OneOf[0] {
 			e.fields[p.Name] = paramExample(p)
@@ -135,7 +135,7 @@ func TestSuggestedFaultsAreAccepted(t *testing.T) {
 			if k.Asks == "" || k.Emulated {
 				continue
 			}
-			errs := sampleOf(k).parse(target)
+			errs := exampleFault(k).parse(target)
 			// the target supports this fault
 			if errs == nil || k.Name == "codec.switch" && strings.Contains(target, "kvserver") {
 				continue
@@ -152,9 +152,9 @@ func TestSuggestedFaultsAreAccepted(t *testing.T) {
 					continue
 				}
 				suggested++
-				e := sampleOf(other)
+				e := exampleFault(other)
 				if other.Where != plan.OnNodes {
-					e = e.with("no on, from: client, to: n1")
+					e = e.withRemedy("no on, from: client, to: n1")
 				}
 				if again := e.parse(target); again != nil {
 					t.Errorf("%s on %s suggests %s: %v", k.Name, target, other.Name, again)
@@ -179,21 +179,21 @@ func TestJitterIsRefusedOnlyIfDelaysWouldBeNegative(t *testing.T) {
 		{"net.delay", "from: n1, jitter: 6ms, dist: pareto", false},
 		{"net.delay", "from: n1, jitter: 4ms, dist: normal", false},
 	} {
-		e := faultEntry{kind: tt.kind}.with("for: 5s, add: 3ms, " + tt.words)
+		e := faultEntry{kind: tt.kind}.withRemedy("for: 5s, add: 3ms, " + tt.words)
 		if errs := e.parse("{kind: etcd}"); (errs == nil) != tt.ok {
 			t.Errorf("%s {%s}: %v", tt.kind, tt.words, errs)
 		}
 	}
 }
 
-func TestRemediesOfTheNetworksJitterAreAccepted(t *testing.T) {
+func TestNetworkJitterRemediesAreAccepted(t *testing.T) {
 	for _, fields := range []map[string]string{{"jitter": "1ms"}, {"profile": "az", "jitter": "4ms"}} {
 		parse := func(e faultEntry) error {
 			var words []string
 			for name, value := range e.fields {
 				words = append(words, name+": "+value)
 			}
-			_, err := Parse([]byte(small+"network: {"+strings.Join(words, ", ")+"}\n"), "x.yaml")
+			_, err := Parse([]byte(smallScenario+"network: {"+strings.Join(words, ", ")+"}\n"), "x.yaml")
 			return err
 		}
 		refused := faultEntry{fields: fields}
@@ -202,7 +202,7 @@ func TestRemediesOfTheNetworksJitterAreAccepted(t *testing.T) {
 			t.Fatalf("%v: %v", fields, errs)
 		}
 		for alternative := range strings.SplitSeq(errs[0].Hint, ", or ") {
-			if err := parse(refused.with(alternative)); err != nil {
+			if err := parse(refused.withRemedy(alternative)); err != nil {
 				t.Errorf("%v with %s: %v", fields, alternative, err)
 			}
 		}

@@ -17,7 +17,7 @@ import (
 
 // endpoints returns the target's nodes, and all names that select nodes: node names, group names and "all".
 func (t Target) endpoints() (nodes []plan.Endpoint, names []string) {
-	for _, p := range program.Planned(t.planned()) {
+	for _, p := range program.Planned(t.toPlan()) {
 		nodes = append(nodes, plan.Endpoint{Name: p.Name, Group: p.Group})
 		names = append(names, p.Name, p.Group)
 	}
@@ -25,9 +25,9 @@ func (t Target) endpoints() (nodes []plan.Endpoint, names []string) {
 	return nodes, append(slices.Compact(names), plan.AllNodes)
 }
 
-func unknownName(path, what, name string, names []string) problem {
+func unknownNameProblem(path, what, name string, names []string) problem {
 	return problem{
-		path: path, msg: fmt.Sprintf("there is no %s %q", what, name), needs: inExtent,
+		path: path, msg: fmt.Sprintf("there is no %s %q", what, name), dependsOn: clusterPaths,
 		hint: cmp.Or(nearest.Hint(name, names), "names: "+strings.Join(names, ", ")),
 	}
 }
@@ -42,7 +42,7 @@ func (s *Scenario) resourceProblems() (out []problem) {
 	for _, name := range slices.Sorted(maps.Keys(t.Resources)) {
 		r := t.Resources[name]
 		if !slices.Contains(names, name) {
-			out = append(out, unknownName("target.resources.overrides."+name, "node or group", name, names))
+			out = append(out, unknownNameProblem("target.resources.overrides."+name, "node or group", name, names))
 		}
 		if r.CPU < 0 || min(r.MemoryBytes, int64(r.Latency), r.IOPS, r.Bandwidth, r.Files) < 0 {
 			out = append(out, problem{path: "target.resources", msg: "a resource of " + name + " is negative"})
@@ -88,7 +88,7 @@ func (s *Scenario) topologyProblems() (out []problem) {
 		}
 		for _, name := range top.Regions[region] {
 			if !slices.Contains(names, name) {
-				out = append(out, unknownName(path, "node or group", name, names))
+				out = append(out, unknownNameProblem(path, "node or group", name, names))
 			}
 		}
 		for _, e := range ends {
@@ -113,21 +113,21 @@ func (s *Scenario) topologyProblems() (out []problem) {
 		before := len(out)
 		for _, name := range slices.Concat(d.Between, d.From, d.To) {
 			if !slices.Contains(names, name) {
-				out = append(out, unknownName(path, "node, group or region", name, names))
+				out = append(out, unknownNameProblem(path, "node, group or region", name, names))
 			}
 		}
-		out = append(out, validateTimes(path, d.Delay, time.Minute)...)
+		out = append(out, checkTimeRange(path, d.Delay, time.Minute)...)
 		switch {
 		case (d.Between == nil) == (d.From == nil) || (d.From == nil) != (d.To == nil):
-			out = append(out, problem{path: path, msg: "set either between, or from and to", needs: []string{path}})
+			out = append(out, problem{path: path, msg: "set either between, or from and to", dependsOn: []string{path}})
 		case d.Jitter < 0 || d.Jitter > max(d.Delay, 0):
 			out = append(out, problem{
-				path: path + ".jitter", hint: "write " + setTo("jitter", d.Delay), needs: []string{path},
+				path: path + ".jitter", hint: "write " + durationField("jitter", d.Delay), dependsOn: []string{path},
 				msg: fmt.Sprintf("%s is out of range (0s to the one-way delay)", quantity.Duration(d.Jitter)),
 			})
 		case len(out) == before && !applies[i]:
 			out = append(out, problem{
-				path: path, msg: "the entry applies to no link", needs: append([]string{"network"}, inExtent...),
+				path: path, msg: "the entry applies to no link", dependsOn: append([]string{"network"}, clusterPaths...),
 				hint: "name two different endpoints; a later entry replaces an earlier one, so put general ones first",
 			})
 		}
@@ -136,7 +136,7 @@ func (s *Scenario) topologyProblems() (out []problem) {
 }
 
 // withRegionsExpanded returns s with the regions in its faults' selectors replaced by their nodes.
-func (s Scenario) withRegions() Scenario {
+func (s Scenario) withRegionsExpanded() Scenario {
 	top := s.Network.Topology
 	if top == nil {
 		return s

@@ -10,37 +10,37 @@ import (
 )
 
 // validateSelectors checks the fault's selectors and its follow field against the cluster.
-func (f *Fault) validateWhere(k plan.Kind, in selector.Cluster) (out []problem) {
-	at := func(name string, err error) {
+func (f *Fault) validateSelectors(k plan.Kind, in selector.Cluster) (out []problem) {
+	report := func(name string, err error) {
 		if err != nil {
-			out = append(out, problemAt(join(k.Name, name), err, inExtent...))
+			out = append(out, problemAt(joinPath(k.Name, name), err, clusterPaths...))
 		}
 	}
 	if k.Where == plan.OnNodes {
 		if f.On == "" {
 			out = append(out, problem{
-				path: join(k.Name, "on"), msg: k.Name + " requires on",
+				path: joinPath(k.Name, "on"), msg: k.Name + " requires on",
 				remedies: []remedy{{"on: leader", "on: " + in.Nodes.Example(0)}},
 			})
 		} else {
-			at("on", selector.Parse(f.On).Check(in))
+			report("on", selector.Parse(f.On).Check(in))
 		}
 		if f.From+f.To+f.Split+f.Plane != "" {
 			out = append(out, problem{path: k.Name, msg: k.Name + " does not take from, to, split or plane"})
 		}
 	} else {
 		for _, p := range f.validateLinks(k, in) {
-			p.path = strings.TrimSuffix(join(k.Name, p.path), ".")
+			p.path = strings.TrimSuffix(joinPath(k.Name, p.path), ".")
 			out = append(out, p)
 		}
 	}
 	if f.Follow != "" && f.Follow != "role" {
 		out = append(out, problem{
-			path: join(k.Name, "follow"),
+			path: joinPath(k.Name, "follow"),
 			msg:  fmt.Sprintf("invalid follow %q; the only value is role", f.Follow),
 		})
 	} else if f.Follow != "" && !f.mayNameRole() {
-		out = append(out, problem{path: join(k.Name, "follow"), msg: "follow: role, but no selector names a role"})
+		out = append(out, problem{path: joinPath(k.Name, "follow"), msg: "follow: role, but no selector names a role"})
 	}
 	return out
 }
@@ -79,7 +79,7 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 			})
 		}
 		if err := selector.ParseSplit(f.Split).Check(in); err != nil {
-			out = append(out, problemAt("split", err, inExtent...))
+			out = append(out, problemAt("split", err, clusterPaths...))
 		}
 		return out
 	}
@@ -94,7 +94,7 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 		}
 		return append(out, problem{
 			msg: k.Name + " selects no links", remedies: remedies,
-			needs: []string{k.Name},
+			dependsOn: []string{k.Name},
 		})
 	}
 	senders := selector.Parse(f.From)
@@ -107,7 +107,7 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 			continue
 		}
 		if err := side.Check(in, selector.Client, selector.EveryPair); err != nil {
-			out = append(out, problemAt(side.name, err, inExtent...))
+			out = append(out, problemAt(side.name, err, clusterPaths...))
 		} else if side.Has(selector.Client) && !side.Is(selector.Client) {
 			out = append(out, problem{path: side.name, msg: "client cannot be combined with nodes in from or to"})
 		}
@@ -127,16 +127,16 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 	case from.Kind == selector.Fixed: // a fixed name, such as client or cache
 		out = append(out, problem{path: "to", msg: fmt.Sprintf("there is no link from %s to %[1]s", from.Name)})
 	case from.Kind == selector.Role:
-		out = append(out, problem{path: "to", msg: fmt.Sprintf("there is one %s, and no link from it to itself", from.Name), needs: []string{"target.nodes"}})
+		out = append(out, problem{path: "to", msg: fmt.Sprintf("there is one %s, and no link from it to itself", from.Name), dependsOn: []string{"target.nodes"}})
 	default:
 		out = append(out, problem{path: "to", msg: fmt.Sprintf("there is no link from %s to itself", from.Name)})
 	}
-	beside := func(w selector.Word) bool { return w.Name == selector.Client || w.Name == selector.Cache }
-	if in.Replicas() == 1 && len(in.Nodes.Groups()) < 2 && !beside(from) && !beside(to) &&
+	isClientOrCache := func(w selector.Word) bool { return w.Name == selector.Client || w.Name == selector.Cache }
+	if in.Replicas() == 1 && len(in.Nodes.Groups()) < 2 && !isClientOrCache(from) && !isClientOrCache(to) &&
 		(f.Plane == "" || f.Plane == "peer") && out == nil {
 		out = append(out, problem{
 			path: "", msg: "a single node has no peer links",
-			hint: "use plane: client, or more nodes", needs: []string{"target.nodes"},
+			hint: "use plane: client, or more nodes", dependsOn: []string{"target.nodes"},
 		})
 	}
 	return out
@@ -170,7 +170,7 @@ func (f *Fault) validatePartition(isolate, bridge string, in selector.Cluster) (
 		}
 		words := selector.Parse(s.words)
 		if err := words.Check(in); err != nil {
-			out = append(out, problemAt(s.name, err, inExtent...))
+			out = append(out, problemAt(s.name, err, clusterPaths...))
 		} else if words.Is(selector.All) && !withClient {
 			out = append(out, problem{path: s.name, msg: s.name + ": all leaves no node on the other side"})
 		}
@@ -184,11 +184,11 @@ func (f *Fault) validatePartition(isolate, bridge string, in selector.Cluster) (
 	}
 	if out == nil && len(in.Nodes.Groups()) < 2 && in.Replicas()-selector.Parse(words).Least(in.Replicas()) < groups {
 		out = append(out, problem{path: shape, msg: fmt.Sprintf("%s: %s of %d nodes does not leave two groups",
-			shape, words, in.Replicas()), hint: "increase target.nodes", needs: []string{"target.nodes"}})
+			shape, words, in.Replicas()), hint: "increase target.nodes", dependsOn: []string{"target.nodes"}})
 	}
 	if f.Split != "" {
 		if err := selector.ParseSplit(f.Split).Check(in); err != nil {
-			out = append(out, problemAt("split", err, inExtent...))
+			out = append(out, problemAt("split", err, clusterPaths...))
 		}
 	}
 	return out

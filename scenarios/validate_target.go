@@ -32,11 +32,11 @@ func (t *Target) problems() (out []problem) {
 	out = append(out, validateConfig(k, t.Config)...)
 	out = append(out, t.validateProgram()...)
 	out = append(out, t.validateGroups()...)
-	out = slices.Concat(out, t.validateAccess(k), t.validateRestarts(), t.validateShards(k))
+	out = slices.Concat(out, t.validateAuthAndTLS(k), t.validateRestarts(), t.validateShards(k))
 	if t.Downstream != nil && k.Cache == nil {
-		return append(out, problem{path: "target.downstream", msg: k.Name + " cannot write through to a cache", needs: []string{"target.kind"}})
+		return append(out, problem{path: "target.downstream", msg: k.Name + " cannot write through to a cache", dependsOn: []string{"target.kind"}})
 	}
-	return append(out, problemsOf("target.downstream.", kind.Check(k.Cache, t.Downstream, k.Name))...)
+	return append(out, mistakesToProblems("target.downstream.", kind.Check(k.Cache, t.Downstream, k.Name))...)
 }
 
 // validateProgram checks the fields that describe a user's program, and rejects them for a built-in target.
@@ -46,7 +46,7 @@ func (t *Target) validateProgram() []problem {
 			return nil // validateGroups checks the program of each group
 		}
 		planned := plan.Target{Nodes: max(t.Nodes, 1), Program: t.Program}
-		return problemsOf("target.", program.Check(cmp.Or(t.Program, &plan.Program{}), 0, program.Planned(planned)))
+		return mistakesToProblems("target.", program.Check(cmp.Or(t.Program, &plan.Program{}), 0, program.Planned(planned)))
 	}
 	if t.Program == nil || slices.ContainsFunc(t.Groups, isService) {
 		return nil

@@ -17,26 +17,26 @@ import (
 
 // referencePattern matches ${secret:NAME}, ${NAME}, ${NAME:-default}, ${NAME-default} and ${NAME:?message}, the escape
 // $${, and any other ${.
-var reference = sync.OnceValue(func() *regexp.Regexp {
+var referencePattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`\$\$\{(?:secret:)?|\$\{(?:(secret:)?([A-Za-z_]\w*)(?:(:?[-?])([^{}]*))?\})?`)
 })
 
 // expandVariables replaces the references to environment variables in text. A variable's value is never parsed as YAML
 // or expanded again.
-func expand(text string) (string, error) {
-	out, _, err := expandSome(text, func(string) bool { return true })
+func expandVariables(text string) (string, error) {
+	out, _, err := expandSelected(text, func(string) bool { return true })
 	return out, err
 }
 
 // expandSelected is like [expandVariables], but replaces only the references that wanted accepts. It also returns the
 // variables that it used.
-func expandSome(text string, wanted func(reference string) bool) (out string, used []yamldoc.Variable, failed error) {
+func expandSelected(text string, wanted func(reference string) bool) (out string, used []yamldoc.Variable, err error) {
 	size := 0
-	out = reference().ReplaceAllStringFunc(text, func(whole string) string {
+	out = referencePattern().ReplaceAllStringFunc(text, func(whole string) string {
 		if !wanted(whole) || size > yamldoc.MaxBytes {
 			return whole
 		}
-		m := reference().FindStringSubmatch(whole)
+		m := referencePattern().FindStringSubmatch(whole)
 		name := m[2]
 		operator := m[3]
 		operand := m[4]
@@ -52,30 +52,30 @@ func expandSome(text string, wanted func(reference string) bool) (out string, us
 		case strings.HasPrefix(whole, "$${"):
 			return whole[1:]
 		case name == "":
-			failed = &hinted{"invalid variable reference", "write ${NAME} or ${NAME:-default}, or $${ for a literal ${"}
+			err = &hintedError{"invalid variable reference", "write ${NAME} or ${NAME:-default}, or $${ for a literal ${"}
 		case set && (value != "" || !strings.HasPrefix(operator, ":")):
 			return use(value)
 		case strings.HasSuffix(operator, "-"):
 			return use(operand)
 		case m[1] != "":
 			hint := fmt.Sprintf("set the environment variable (sudo %s=VALUE brownout ...)", name)
-			failed = &hinted{"the secret " + name + " is not set", cmp.Or(operand, hint)}
+			err = &hintedError{"the secret " + name + " is not set", cmp.Or(operand, hint)}
 		default:
 			hint := fmt.Sprintf("set it (sudo %s=VALUE brownout ...), or write ${%[1]s:-DEFAULT}", name)
-			failed = &hinted{"the environment variable " + name + " is not set", cmp.Or(operand, hint)}
+			err = &hintedError{"the environment variable " + name + " is not set", cmp.Or(operand, hint)}
 		}
 		return ""
 	})
-	if failed == nil && (len(out) > yamldoc.MaxBytes || !utf8.ValidString(out)) {
-		failed = fmt.Errorf("the expanded value is not UTF-8 text of at most %d bytes", yamldoc.MaxBytes)
+	if err == nil && (len(out) > yamldoc.MaxBytes || !utf8.ValidString(out)) {
+		err = fmt.Errorf("the expanded value is not UTF-8 text of at most %d bytes", yamldoc.MaxBytes)
 	}
-	return out, used, failed
+	return out, used, err
 }
 
 // keepsReferences reports whether ${ is literal text in a value, because it may be meant for a shell or for the target.
 // path has no list indexes.
-func verbatim(path, value string) bool {
-	path = ungrouped(strings.TrimPrefix(path, "vary."))
+func keepsReferences(path, value string) bool {
+	path = stripGroup(strings.TrimPrefix(path, "vary."))
 	if path == "target.setup" || strings.HasPrefix(path, "target.setup") && strings.HasSuffix(path, ".command") {
 		return true
 	}
@@ -83,7 +83,7 @@ func verbatim(path, value string) bool {
 		return true
 	}
 	for _, f := range programFields(new(Target)) {
-		if top := "target." + f.name; path == top || under(path, top) {
+		if top := "target." + f.name; path == top || isUnder(path, top) {
 			if slices.Contains([]string{"port", "guarantees", "tmp_size", "shm_size"}, f.name) {
 				break
 			}
@@ -113,30 +113,30 @@ func eachScalar(n *yamldoc.Node, path string, visit func(n *yamldoc.Node, path s
 		eachScalar(item, path, visit)
 	}
 	for _, e := range n.Keys {
-		eachScalar(e.Value, join(path, e.Key), visit)
+		eachScalar(e.Value, joinPath(path, e.Key), visit)
 	}
 }
 
 // substituteVariables expands the variable references of the whole document.
-func (doc *document) substitute() (errs Errors) {
+func (doc *document) substituteVariables() (errs Errors) {
 	eachScalar(doc.root, "", func(n *yamldoc.Node, path string) {
 		if !strings.Contains(n.Text, "${") {
 			return
 		}
-		onlySecrets := verbatim(path, n.Text)
+		onlySecrets := keepsReferences(path, n.Text)
 		if onlySecrets && !strings.Contains(n.Text, yamldoc.SecretPrefix) {
 			return
 		}
 		wanted := func(reference string) bool {
 			return (!onlySecrets || strings.Contains(reference, yamldoc.SecretPrefix)) &&
-				(!doc.recorded || strings.HasPrefix(reference, "$$"))
+				(!doc.analysisOnly || strings.HasPrefix(reference, "$$"))
 		}
 		var err error
-		if n.Text, n.Variables, err = expandSome(n.Text, wanted); err != nil {
+		if n.Text, n.Variables, err = expandSelected(n.Text, wanted); err != nil {
 			errs = append(errs, doc.errorAt(n, err))
 		}
-		doc.composed = true
-		doc.external = true
+		doc.treeDiffers = true
+		doc.hasExternalInput = true
 	})
 	return errs
 }

@@ -53,7 +53,7 @@ func httpFields(w *Workload) []field {
 		return w.HTTP
 	}
 	requests := &spec{
-		doc: "http: the requests to send (default: GET /)", most: maxRequests,
+		doc: "http: the requests to send (default: GET /)", maxItems: maxRequests,
 		item: func(int) *spec {
 			h().Requests = append(h().Requests, Request{})
 			return requestSpec(&h().Requests[len(h().Requests)-1])
@@ -62,46 +62,46 @@ func httpFields(w *Workload) []field {
 	scheme := &spec{
 		doc: "http: protocol of the requests (default: https if target.tls is set)",
 		leaf: &leaf{
-			example: "http", words: []string{"http", "https"},
+			example: "http", enum: []string{"http", "https"},
 			set: func(v string) error { h().Scheme = v; return nil },
 		},
 	}
 	return []field{
 		{"requests", false, requests},
-		{"headers", false, namedTexts("http: headers of every request", func() *map[string]string { return &h().Headers })},
-		{"port", false, integer("http: port of the server (default: the client port of workload.endpoints)", "8080",
+		{"headers", false, stringMapSpec("http: headers of every request", func() *map[string]string { return &h().Headers })},
+		{"port", false, intSpec("http: port of the server (default: the client port of workload.endpoints)", "8080",
 			"port %d", 1, 65535, func(v int) { h().Port = v })},
 		{"scheme", false, scheme},
 	}
 }
 
 func requestSpec(r *Request) *spec {
-	weight := parsed("relative frequency; 0 for a request that only a mix selects (default 1)", "3", "", &r.Weight,
+	weight := parsedSpec("relative frequency; 0 for a request that only a mix selects (default 1)", "3", "", &r.Weight,
 		func(t string) (*float64, error) {
 			v, err := strconv.ParseFloat(strings.TrimSuffix(t, "%"), 64)
 			if err != nil {
-				return nil, &hinted{fmt.Sprintf("%q is not a number", t), "write weight: 3"}
+				return nil, &hintedError{fmt.Sprintf("%q is not a number", t), "write weight: 3"}
 			}
 			return &v, nil
 		})
 	const accepted = "the accepted statuses are in status: write status: [200, 404]"
 	return &spec{
 		doc: "a request; its path, headers and body may use " + httpload.Placeholders,
-		absent: map[string]string{
+		rejectedKeys: map[string]string{
 			"url":    "write path: /items; workload.endpoints and workload.port select the server",
 			"json":   `write the JSON as text: body: '{"id": {id}}'`,
 			"accept": accepted, "expect": accepted, "statuses": accepted,
 		},
 		fields: []field{
-			{"name", false, text("operation name, as in p99(checkout) (default: from the method and the path)",
+			{"name", false, textSpec("operation name, as in p99(checkout) (default: from the method and the path)",
 				"checkout", &r.Name)},
 			{"weight", false, weight},
-			{"method", false, text("HTTP method (default GET, or POST with a body)", "POST", &r.Method)},
-			{"path", true, text("path and query", "/items", &r.Path)},
-			{"headers", false, namedTexts("headers, beside workload.headers", func() *map[string]string { return &r.Headers })},
-			{"body", false, parsed("body; one that starts with { or [ is sent as application/json", "text", "", &r.Body,
+			{"method", false, textSpec("HTTP method (default GET, or POST with a body)", "POST", &r.Method)},
+			{"path", true, textSpec("path and query", "/items", &r.Path)},
+			{"headers", false, stringMapSpec("headers, beside workload.headers", func() *map[string]string { return &r.Headers })},
+			{"body", false, parsedSpec("body; one that starts with { or [ is sent as application/json", "text", "", &r.Body,
 				func(t string) (string, error) { return t, nil })},
-			{"status", false, oneOrMore("status codes and classes that count as success (default: 2xx and 3xx)", "2xx",
+			{"status", false, oneOrMoreSpec("status codes and classes that count as success (default: 2xx and 3xx)", "2xx",
 				func() *[]string { return &r.Status })},
 		},
 	}
@@ -116,7 +116,7 @@ func (w *Workload) presetKind(root *yamldoc.Node) {
 }
 
 // catalogEntry returns the catalog's description of the workload, which includes its operations.
-func (w *Workload) row() (catalog.Workload, error) {
+func (w *Workload) catalogEntry() (catalog.Workload, error) {
 	return catalog.For(plan.Load{Kind: w.Kind, HTTP: w.httpLoad()})
 }
 
@@ -136,14 +136,14 @@ func (w *Workload) httpLoad() *plan.HTTPLoad {
 	h := cmp.Or(w.HTTP, &HTTP{})
 	load := &plan.HTTPLoad{Port: h.Port, Scheme: h.Scheme}
 	for _, r := range w.requests() {
-		load.Requests = append(load.Requests, r.planned(h.Headers))
+		load.Requests = append(load.Requests, r.toPlan(h.Headers))
 	}
 	return load
 }
 
 // toPlan converts the request to its plan form, with defaults and with the shared headers that the request does not set
 // itself.
-func (r Request) planned(shared map[string]string) plan.HTTPRequest {
+func (r Request) toPlan(shared map[string]string) plan.HTTPRequest {
 	p := plan.HTTPRequest{Method: http.MethodGet, Path: r.Path, Body: r.Body, Headers: map[string]string{}}
 	if r.Body != "" {
 		p.Method = http.MethodPost
@@ -183,7 +183,7 @@ func (s Scenario) withHTTPDefaults() Scenario {
 	if w.Kind != plan.HTTPKind {
 		return s
 	}
-	if !slices.ContainsFunc(s.Target.programs(), func(p *plan.Program) bool { return p.Leader.Asked() }) {
+	if !slices.ContainsFunc(s.Target.replicaPrograms(), func(p *plan.Program) bool { return p.Leader.Asked() }) {
 		w.Endpoints = cmp.Or(w.Endpoints, "any")
 	}
 	if len(w.Mix) > 0 {
@@ -194,7 +194,7 @@ func (s Scenario) withHTTPDefaults() Scenario {
 		sum += r.weight()
 	}
 	for _, r := range w.requests() {
-		w.Mix = append(w.Mix, plan.Share{Kind: r.planned(nil).Name, P: r.weight() / cmp.Or(sum, 1)})
+		w.Mix = append(w.Mix, plan.Share{Kind: r.toPlan(nil).Name, P: r.weight() / cmp.Or(sum, 1)})
 	}
 	return s
 }
@@ -207,11 +207,11 @@ func (w *Workload) httpProblems() (out []problem) {
 		}
 		return []problem{{
 			path: "workload", msg: "requests, headers, port and scheme apply only to an HTTP load",
-			hint: "remove them, or write workload.kind: http without workload.command", needs: []string{"workload.kind"},
+			hint: "remove them, or write workload.kind: http without workload.command", dependsOn: []string{"workload.kind"},
 		}}
 	}
 	h := cmp.Or(w.HTTP, &HTTP{})
-	out = problemsOf("workload.", httpload.Check(Request{Path: "/"}.planned(h.Headers)))
+	out = mistakesToProblems("workload.", httpload.Check(Request{Path: "/"}.toPlan(h.Headers)))
 	var names []string
 	var sum float64
 	for i, r := range w.requests() {
@@ -219,12 +219,12 @@ func (w *Workload) httpProblems() (out []problem) {
 		add := func(field, hint, format string, a ...any) {
 			out = append(out, problem{path: path + field, msg: fmt.Sprintf(format, a...), hint: hint})
 		}
-		p := r.planned(nil)
-		out = append(out, problemsOf(path, httpload.Check(p))...)
+		p := r.toPlan(nil)
+		out = append(out, mistakesToProblems(path, httpload.Check(p))...)
 		switch {
 		case !validEntryName().MatchString(p.Name):
 			add("name", "write name: checkout", "invalid name %q; use a letter and at most 31 of a-z, 0-9, _ and -", p.Name)
-		case reservedOperation(history.Kind(p.Name)):
+		case isReservedOperation(history.Kind(p.Name)):
 			add("name", "write name: http_"+p.Name, "%s has a meaning of its own in metrics", p.Name)
 		case slices.Contains(names, p.Name):
 			add("name", "give each request its own name", "two requests are called %s", p.Name)
@@ -242,27 +242,27 @@ func (w *Workload) httpProblems() (out []problem) {
 }
 
 // isReservedOperation reports whether metrics treat an operation of this name differently from an ordinary request.
-func reservedOperation(name history.Kind) bool {
+func isReservedOperation(name history.Kind) bool {
 	special := []history.Kind{"all", history.CAS, history.ToolRequest, history.IntervalMean}
 	return slices.Contains(special, name) || name.Row().Background
 }
 
 // httpEndpointProblems validates the servers of an HTTP load: the nodes of workload.endpoints, which run groupTarget.
-func (s *Scenario) httpEntryProblems(of plan.Target) []problem {
+func (s *Scenario) httpEndpointProblems(groupTarget plan.Target) []problem {
 	load := s.Workload.httpLoad()
-	p := problem{path: "workload.endpoints", needs: []string{"target"}}
+	p := problem{path: "workload.endpoints", dependsOn: []string{"target"}}
 	switch {
-	case of.Program == nil && of.Kind != plan.ExecKind:
+	case groupTarget.Program == nil && groupTarget.Kind != plan.ExecKind:
 		p.path = "workload.kind"
-		p.msg = of.Kind + " does not support the workload http"
+		p.msg = groupTarget.Kind + " does not support the workload http"
 		p.hint = "it runs on exec and compose; or add the application to target.groups and name it in workload.endpoints"
 	case s.Workload.Endpoints == selector.Client:
 		p.msg = "endpoints: client needs a client program"
 		p.hint = "use leader, any, nearest, a node or a group"
-	case load.Port == 0 && of.Program != nil && of.Program.Port == 0 && !s.Target.isRouting(s.Workload.Endpoints):
+	case load.Port == 0 && groupTarget.Program != nil && groupTarget.Program.Port == 0 && !s.Target.isRoutingKeyword(s.Workload.Endpoints):
 		p.msg = s.Workload.Endpoints + " has no client port"
 		p.hint = "write workload.port: 8080"
-	case load.Scheme == "https" && s.Target.planned().TLS == nil:
+	case load.Scheme == "https" && s.Target.toPlan().TLS == nil:
 		p.path = "workload.scheme"
 		p.msg = "https needs target.tls"
 		p.hint = "write target.tls: {ca: ./ca.pem}"

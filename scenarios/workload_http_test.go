@@ -48,7 +48,7 @@ expect: ["p99(checkout) in baseline < 1s"]
 	}
 }
 
-func TestMistakesWithAnHTTPLoad(t *testing.T) {
+func TestInvalidHTTPLoadIsRejected(t *testing.T) {
 	const load = "workload:\n  requests:\n    - {name: home, path: /}\n"
 	for text, want := range map[string]string{ // each case has its error on the last line
 		load + "    - {path: 'http://shop/'}":           "does not start with /",

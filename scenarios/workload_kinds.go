@@ -15,7 +15,7 @@ import (
 )
 
 // workloadKindFields returns the fields of workload that only some workload kinds have.
-func kindFields(w *Workload) (fields []field) {
+func workloadKindFields(w *Workload) (fields []field) {
 	for _, row := range catalog.Workloads {
 		for _, s := range row.Settings {
 			doc := fmt.Sprintf("%s: %s (default %s)", row.Name, s.Doc, s.Default)
@@ -33,9 +33,9 @@ func kindFields(w *Workload) (fields []field) {
 			switch s.Form {
 			case catalog.Count:
 				l.pattern = countPattern
-				l.integer = true
-				l.least = s.Least
-				l.most = s.Most
+				l.isNumber = true
+				l.minValue = s.Least
+				l.maxValue = s.Most
 			case catalog.Duration:
 				l.pattern = durationPattern
 			case catalog.Word:
@@ -51,7 +51,7 @@ func kindFields(w *Workload) (fields []field) {
 
 // workloadKindProblems validates the settings of the workload's kind, and checks that the target's client supports that
 // kind.
-func (s *Scenario) kindProblems() (out []problem) {
+func (s *Scenario) workloadKindProblems() (out []problem) {
 	w := s.Workload
 	row, err := catalog.Named(w.Kind)
 	if err != nil {
@@ -80,20 +80,20 @@ func (s *Scenario) kindProblems() (out []problem) {
 		return out
 	}
 	if !slices.Contains(workloads, row.Name) {
-		hint := supporters(func(d target.Def) []string { return d.Workloads }, w.Kind)
+		hint := supportedByHint(func(d target.Def) []string { return d.Workloads }, w.Kind)
 		if !known {
 			hint = "write workload.kind: " + strings.Join(workloads, " or ")
 		}
 		return append(out, problem{
 			path: "workload.kind", msg: fmt.Sprintf("%s does not support the workload %s", k.Name, row.Name),
-			hint: hint, needs: []string{"target"},
+			hint: hint, dependsOn: []string{"target"},
 		})
 	}
 	for _, op := range row.Optional {
-		if s.sends(op) && !slices.Contains(k.Operations, op) {
+		if s.sendsOperation(op) && !slices.Contains(k.Operations, op) {
 			out = append(out, problem{
 				path: "workload.mix." + op, msg: fmt.Sprintf("%s does not support the operation %s", k.Name, op),
-				hint: supporters(func(d target.Def) []string { return d.Operations }, op), needs: []string{"target"},
+				hint: supportedByHint(func(d target.Def) []string { return d.Operations }, op), dependsOn: []string{"target"},
 			})
 		}
 	}
@@ -140,7 +140,7 @@ func settingProblems(row catalog.Workload, name, value string) []problem {
 	for _, other := range catalog.Workloads {
 		if slices.ContainsFunc(other.Settings, named) {
 			p.hint = "remove it, or write workload.kind: " + other.Name
-			p.needs = []string{"workload.kind"}
+			p.dependsOn = []string{"workload.kind"}
 		}
 	}
 	return []problem{p}
@@ -148,7 +148,7 @@ func settingProblems(row catalog.Workload, name, value string) []problem {
 
 // supportedByHint returns a hint that names the targets and client protocols that support the workload or operation
 // called name.
-func supporters(list func(target.Def) []string, name string) string {
+func supportedByHint(list func(target.Def) []string, name string) string {
 	var names []string
 	for _, d := range target.Defs {
 		if slices.Contains(list(d), name) {
@@ -166,7 +166,7 @@ func supporters(list func(target.Def) []string, name string) string {
 // protocol returns the name of the target kind or protocol whose client sends the operations. It returns "exec" for a
 // client program.
 func (t *Target) protocol() string {
-	if all := t.programs(); len(all) > 0 {
+	if all := t.replicaPrograms(); len(all) > 0 {
 		if c := all[0].Client; len(c) == 1 && slices.Contains(program.Protocols, c[0]) {
 			return c[0]
 		}
@@ -179,7 +179,7 @@ func (t *Target) protocol() string {
 func (s *Scenario) CheckWorkload() error {
 	loaded := *s
 	loaded.ClusterOnly = false
-	for _, p := range loaded.kindProblems() {
+	for _, p := range loaded.workloadKindProblems() {
 		if p.path == "workload.kind" {
 			return &Error{File: s.File, Path: p.path, Msg: p.path + ": " + p.msg, Hint: p.hint}
 		}
