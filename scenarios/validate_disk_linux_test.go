@@ -9,9 +9,9 @@ import (
 	"brownout/internal/plan"
 )
 
-// TestValidationAgreesWithPackageFaultsOnDisks compares the disks that validation assumes for each provider with those
+// TestProviderDiskListsMatchPackageFaults compares the disks that validation assumes for each provider with those
 // that package faults requests. Validation has its own lists because it must also work on systems other than Linux.
-func TestValidationAgreesWithPackageFaultsOnDisks(t *testing.T) {
+func TestProviderDiskListsMatchPackageFaults(t *testing.T) {
 	for _, k := range plan.Kinds {
 		for _, p := range k.Providers {
 			d := faults.Needs([]plan.Fault{{Kind: k.Name, Provider: p, Params: plan.Params{"op": "fsync"}}})
