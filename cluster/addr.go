@@ -9,7 +9,7 @@ import (
 	"brownout/internal/sys/nameserver"
 )
 
-// IP4 returns the IPv4 address of switch port i. The network is private to our namespaces.
+// IP4 returns the IPv4 address of switch port i. The network is private to the cluster's namespaces.
 func IP4(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 77, 0, byte(i + 1)}) }
 
 // IP6 returns the IPv6 address of port i of the switch.
@@ -19,7 +19,8 @@ func IP6(i int) netip.Addr {
 	return netip.AddrFrom16(a)
 }
 
-// portPrefixes returns the addresses of a switch port. The first two are its main ones, of IPv4 and of IPv6.
+// portPrefixes returns the addresses of a switch port. The first is its main IPv4 address, and the second its main IPv6
+// address.
 func portPrefixes(index int, static Instance) []netip.Prefix {
 	all := []netip.Prefix{netip.PrefixFrom(IP4(index), 24), netip.PrefixFrom(IP6(index), 64)}
 	for _, p := range static.Addresses {
@@ -56,6 +57,7 @@ func appendHost(b []byte, ip4, ip6 netip.Addr, names ...string) []byte {
 	return b
 }
 
+// hostLines returns the hosts file entries for one machine. Its IPv6 address gets only the name "ip6-" + names[0].
 func hostLines(ip4, ip6 netip.Addr, names []string) nameserver.Zone {
 	lines := nameserver.Zone{{Addr: ip4, Names: names}}
 	if HasIP6() {

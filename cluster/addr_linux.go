@@ -21,6 +21,7 @@ func (s *Switch) prefixes(p *port) []netip.Prefix {
 	})
 }
 
+// addAddresses assigns the port's addresses to its eth0 in the namespace portNS.
 func (s *Switch) addAddresses(p *port, tenant *os.File) error {
 	for _, ip := range s.prefixes(p) {
 		err := p.conn.Address(p.eth0, ip)
@@ -38,8 +39,8 @@ func (s *Switch) addAddresses(p *port, tenant *os.File) error {
 	return nil
 }
 
-// addNeighbour lets p reach every address of q. An address outside p's subnets gets a route of its own: with a default
-// route, a connection to any other address would hang and not fail at once.
+// addNeighbour lets port p reach every address of port q. An address outside p's subnets gets a host route. A default
+// route would make a connection to an unknown address hang instead of failing at once.
 func (s *Switch) addNeighbour(p, q *port) error {
 	own := s.prefixes(p)
 	for _, prefix := range s.prefixes(q) {

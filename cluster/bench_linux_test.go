@@ -11,14 +11,16 @@ import (
 	"brownout/internal/run"
 )
 
-// BenchmarkUpDown reports the median of each stage of coming up, in ms. The
-// target is this test binary, which elects nobody: what is left is ours.
+// BenchmarkUpDown reports the median duration of each stage of Up, in ms. The target is this test binary, which holds
+// no election, so the times are the testbed's own overhead.
 func BenchmarkUpDown(b *testing.B) {
 	needs.Host(b, needs.Root)
 	for _, nodes := range []int{3, 5} {
 		b.Run(fmt.Sprintf("%d nodes", nodes), func(b *testing.B) {
 			took := map[string][]time.Duration{}
-			dir := b.TempDir() // removed at the end only: ext4 is slow to make files where some were just removed
+			// The directory is removed only at the end, because ext4 is slow to create files where others were just
+			// removed.
+			dir := b.TempDir()
 			for b.Loop() {
 				cfg, _ := testConfigIn(b, filepath.Join(dir, fmt.Sprint(ids.Add(1))), nodes, testTarget{})
 				cfg.Emit = func(run.Event) {}

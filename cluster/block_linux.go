@@ -17,17 +17,17 @@ import (
 	"brownout/internal/undo"
 )
 
-// A block is a device of a node's own below its data: an ext4 on a device of the
-// device mapper, which can be changed under it, on a file in the node's
-// directory. It is removed with its last user, the mount in the node's sandbox.
+// A blockDevice is the device-mapper device that holds a node's data on ext4. It is backed by a file in the node's
+// directory, and its table can be replaced while it is mounted. The kernel removes it when its last user, the mount in
+// the node's sandbox, is gone.
 type block struct {
 	dev  dm.Device
-	loop string // what is below it
+	loop string // path of the loop device that backs dev
 }
 
 const (
 	blockFile    = "bo-disk.img"
-	blockBytes   = 256 << 20 // sparse
+	blockBytes   = 256 << 20 // size of blockFile, which is sparse
 	blockSectors = blockBytes / 512
 )
 
@@ -46,6 +46,7 @@ func ProbeBlock(targets ...string) error {
 	return err
 }
 
+// findMkfs returns the path of mkfs.ext4, or an unsupported error if it is not installed.
 func mkfs() (string, error) {
 	for _, name := range []string{"mkfs.ext4", "/usr/sbin/mkfs.ext4", "/sbin/mkfs.ext4"} {
 		if path, err := exec.LookPath(name); err == nil {
@@ -78,7 +79,7 @@ func makeExt4(ctx context.Context, file string, size int64, options ...string) e
 	return nil
 }
 
-// makeBlock makes the node's device with a file system for its user.
+// makeBlock creates the node's block device, with a file system whose root directory belongs to uid.
 func (c *Cluster) makeBlock(ctx context.Context, n *Node, uid int) error {
 	file := filepath.Join(n.dir, blockFile)
 	journal := "has_journal"
@@ -93,7 +94,7 @@ func (c *Cluster) makeBlock(ctx context.Context, n *Node, uid int) error {
 	if err != nil {
 		return err
 	}
-	defer loop.Close() // the device mapper uses it from then on
+	defer loop.Close() // the device mapper keeps the loop device open
 	b := &block{loop: loop.Path()}
 	name := c.owner.String() + "-" + n.name
 	record := undo.Record{Kind: undo.Mapped, Name: name, Run: c.owner.String()}
@@ -107,7 +108,7 @@ func (c *Cluster) makeBlock(ctx context.Context, n *Node, uid int) error {
 	return err
 }
 
-// mountBlock shows the device's file system at dir, in this mount namespace.
+// mountBlock mounts the device's file system at dir in the current mount namespace, and removes its lost+found.
 func mountBlock(device, dir string) error {
 	if err := unix.Mount(device, dir, "ext4", unix.MS_NOSUID|unix.MS_NODEV, ""); err != nil {
 		return fmt.Errorf("mount %s: %w", device, err)
@@ -115,10 +116,11 @@ func mountBlock(device, dir string) error {
 	return os.Remove(filepath.Join(dir, "lost+found"))
 }
 
+// table returns the device-mapper table that implements f.
 func (b *block) table(f BlockFault) dm.Table {
 	t := dm.Table{Sectors: blockSectors, Target: "linear", Args: b.loop + " 0"}
 	switch {
-	case f.FailWrites: // never up, for an hour down, and then again
+	case f.FailWrites: // dm-flakey with an up interval of 0 s and a down interval of 3600 s always fails
 		t.Target = "flakey"
 		t.Args = b.loop + " 0 0 3600 1 error_writes"
 	case f.Read > 0 || f.Flush > 0:

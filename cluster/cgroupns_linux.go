@@ -11,13 +11,14 @@ import (
 // On cgroup v2, a node's own cgroup is mounted at /sys/fs/cgroup. A JVM appends the path in /proc/self/cgroup to that
 // mount point, so the path must be "/". As in Docker, the node's processes therefore get a cgroup namespace.
 
-// needsCgroupNamespace is false for a node without a user: its processes are forked without CAP_SYS_ADMIN.
+// needsCgroupNamespace reports whether the node's processes get a cgroup namespace. A node without its own user gets
+// none, because its processes are forked without CAP_SYS_ADMIN.
 func (s *sandboxSpec) needsCgroupNamespace() bool {
 	return len(s.Cgroups) > 0 && len(s.Cgroups[0].Controllers) == 0 && s.UID != 0
 }
 
-// newCgroupNamespace returns a namespace whose root is the node's cgroup. Only a member of that cgroup can create one,
-// so it starts a launcher there and kills it.
+// newCgroupNamespace returns a namespace whose root is the node's cgroup. Only a member of that cgroup can create such
+// a namespace, so the function starts a launcher there and kills it afterwards.
 func newCgroupNamespace() (*os.File, error) {
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -32,14 +33,15 @@ func newCgroupNamespace() (*os.File, error) {
 		return nil, err
 	}
 	defer func() {
-		_ = syscall.Kill(pid, syscall.SIGKILL) // our own child
-		_, _ = syscall.Wait4(pid, nil, 0, nil) // if this is interrupted, reap collects it
+		_ = syscall.Kill(pid, syscall.SIGKILL) // cannot fail for a child that has not been reaped
+		_, _ = syscall.Wait4(pid, nil, 0, nil) // if the wait is interrupted, initProcess.reap collects the child
 	}()
 	return os.Open(fmt.Sprintf("/proc/%d/ns/cgroup", pid))
 }
 
-// useCgroupNamespace gives the next child of this thread the node's view of its cgroup. A child that is cloned into
-// the cgroup creates a namespace itself: with nsdelegate, the kernel refuses that clone from inside one.
+// useCgroupNamespace puts the next child of this thread into a cgroup namespace whose root is the node's cgroup. A
+// child that is cloned into the cgroup creates its own namespace, because with nsdelegate the kernel refuses that clone
+// from inside an existing cgroup namespace.
 func (in *initProcess) useCgroupNamespace(attr *syscall.SysProcAttr) error {
 	switch {
 	case in.cgroupNS == nil:

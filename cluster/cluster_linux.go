@@ -31,22 +31,22 @@ type Cluster struct {
 
 	cfg    Config
 	owner  undo.Owner
-	nodes  []*Node       // the serving ones, members or not
+	nodes  []*Node       // the nodes of the serving groups, including non-members
 	all    []*Node       // the nodes of all groups
-	groups *cgroup.Group // of the run, around those of the nodes
+	groups *cgroup.Group // the run's cgroup, the parent of the nodes' cgroups
 	sw     *Switch
 	client *os.File
 	parent *parentThread
 	reaper *reaper
-	audit  *lsm.AuditLog // nil if denials are not watched
-	mark   int           // in the journal: what was recorded since is ours
+	audit  *lsm.AuditLog // nil if denials by AppArmor or SELinux are not watched
+	mark   int           // journal position when Up began; Down reverts all later records
 	stages []stage
 
 	placement run.Placement
 	names     names
 
 	plugging   sync.Mutex     // held while a node is connected to the switch
-	background sync.WaitGroup // all goroutines but parent's
+	background sync.WaitGroup // tracks the goroutines that Down waits for
 	emitting   sync.Mutex     // held during Config.Emit
 	going      chan struct{}  // closed when Down begins
 	goOnce     sync.Once
@@ -54,9 +54,10 @@ type Cluster struct {
 	downErr    error
 
 	mu      sync.Mutex // guards the fields below
-	broken  error      // the testbed's own failure while it came up
-	leaders []lead     // by replica group
-	mech    map[string]string
+	broken  error      // the first failure of the testbed itself; nil if there was none
+	leaders []lead     // one entry for each replica group
+	// mechanisms holds the result of [Cluster.Mechanisms].
+	mech map[string]string
 }
 
 // A stage is a step of Up and how long it took.
@@ -65,8 +66,9 @@ type stage struct {
 	took time.Duration
 }
 
-// Up starts a cluster and returns when all nodes are ready and agree on a leader. On error it undoes everything; the
-// error has the node, the cause and the tail of its log. A failed init or setup step is a [*StepError].
+// Up starts a cluster and returns when all nodes are ready and agree on a leader. On error it undoes everything. If a
+// node failed, the error includes the node's name, the cause and the tail of its log. A failed init or setup step is a
+// [*StepError].
 func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	cfg, err = cfg.withDefaults()
 	if err != nil {
@@ -104,7 +106,8 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	if c.owner, err = undo.Self(cfg.ID); err != nil {
 		return nil, err
 	}
-	if c.owner.InUse() { // before the journal and the reaper learn a name that is another's
+	// Check this first, or the journal and the reaper would clean up the other cluster's resources.
+	if c.owner.InUse() {
 		return nil, fmt.Errorf("this process already has a cluster with run id %s", cfg.ID)
 	}
 	limit := cfg.Ready
@@ -140,35 +143,35 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	lap("ready")
 	c.markUp()
 	for _, n := range c.all {
-		if !n.Serves() && n.name != CacheName { // the diagnosis knows the cache by its name
+		if !n.Serves() && n.name != CacheName { // the diagnosis recognizes the cache by its name
 			n.emit(run.Event{Type: run.NonReplica, Group: n.GroupName()})
 		}
 	}
 	return c, nil
 }
 
-// build makes everything and starts the targets. What waits for the kernel or
-// for other processes overlaps: the switch is made beside the sandboxes, and a node
-// starts while the next one's sandbox is made.
+// build creates the switch, the cgroups and the sandboxes, and starts the targets. Steps that wait for the kernel or
+// for other processes overlap: the switch is created concurrently with the sandboxes, and a node starts while the next
+// node's sandbox is being created.
 func (c *Cluster) build(ctx context.Context) (err error) {
 	lap := c.stageTimer()
 	for _, n := range c.all {
 		n.sandbox.c = c
 	}
-	c.place() // before any child is started
+	c.place() // must precede all child processes, which inherit the CPU affinity
 	c.parent = newParentThread()
 	whole := ctx
 	g, ctx := errgroup.WithContext(ctx)
 	switched := make(chan struct{})
 	defer func() {
 		if err != nil {
-			// The error in hand is the cause: it stops the others, who are waited for.
+			// Fail the errgroup with this error, which cancels the other goroutines before the wait below.
 			g.Go(func() error { return err })
 		}
 		if e := g.Wait(); err == nil {
 			err = e
 		}
-		if err == nil { // those who saw the end of their time left the word to us
+		if err == nil { // goroutines that saw the context end returned nil, so report the cause here
 			err = context.Cause(whole)
 		}
 		lap("start")
@@ -192,7 +195,7 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 		return fmt.Errorf("make the nodes' directories: %w", err)
 	}
 	lap("dirs")
-	// First who cleans up after us, then what is to be cleaned up.
+	// Start the reaper before creating the resources that it removes.
 	if c.reaper, err = startReaper(c.cfg.Exe, c.owner); err != nil {
 		return fmt.Errorf("start reaper: %w", err)
 	}
@@ -211,7 +214,7 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 	}
 	for _, n := range c.all {
 		if ctx.Err() != nil {
-			return nil // whoever failed says why
+			return nil // the deferred function returns the cause
 		}
 		s := c.sandboxSpec(n, names)
 		if c.cfg.Block != "" {
@@ -235,12 +238,13 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 	return nil
 }
 
-// join plugs a sandbox into the switch, waits until it is built, and starts its target in its turn.
+// connectAndStart plugs a node's sandbox into the switch, waits until the sandbox is built, and starts the target once
+// its dependencies are met.
 func (c *Cluster) join(ctx context.Context, n *Node, started map[*Node]chan struct{}) error {
 	if ctx.Err() != nil {
 		return nil
 	}
-	c.plugging.Lock() // the kernel has one lock for all links anyway
+	c.plugging.Lock() // the kernel serializes all link changes anyway
 	_, err := c.sw.plug(ctx, n.index, n.name, n.sandbox.netns, n.instance)
 	c.plugging.Unlock()
 	if err != nil {
@@ -249,7 +253,8 @@ func (c *Cluster) join(ctx context.Context, n *Node, started map[*Node]chan stru
 	if _, err := n.sandbox.await(ctx, verbSetup, n.sandbox.built); err != nil {
 		return fmt.Errorf("%s: %w", n.name, err)
 	}
-	if n.sandbox.block != nil { // from here on it goes when the sandbox does, whatever happens to us
+	// The removal is deferred until the sandbox unmounts the device, and happens even if this process is killed.
+	if n.sandbox.block != nil {
 		if err := n.sandbox.block.dev.Remove(); err != nil {
 			return fmt.Errorf("%s: %w", n.name, err)
 		}
@@ -262,7 +267,8 @@ func (c *Cluster) join(ctx context.Context, n *Node, started map[*Node]chan stru
 	return c.startInTurn(ctx, n, started)
 }
 
-// stageTimer returns a function that notes how long the stage took that ends now.
+// stageTimer returns a function that records a stage. The stage lasts from the previous call, or from the timer's
+// creation.
 func (c *Cluster) stageTimer() func(stage string) {
 	last := time.Now()
 	return func(name string) {
@@ -278,13 +284,14 @@ func (c *Cluster) Target() Target { return c.nodes[0].Target() }
 // Nodes returns the store's current members in order.
 func (c *Cluster) Nodes() []*Node { return members(c.nodes) }
 
-// Group returns the run's cgroup, the parent of the nodes'. Its children are removed with it, even after kill -9.
+// Group returns the run's cgroup, which is the parent of the nodes' cgroups. Its children are removed with it, even
+// after kill -9.
 func (c *Cluster) Group() *cgroup.Group { return c.groups }
 
 // Owner identifies the run on this host. Helper processes carry it in [undo.RunEnv], so that orphans can be found.
 func (c *Cluster) Owner() undo.Owner { return c.owner }
 
-// Boxes returns the nodes of all groups in order, auxiliary ones included.
+// Boxes returns the nodes of all groups in order, including auxiliary nodes and non-members.
 func (c *Cluster) Boxes() []*Node { return c.all }
 
 // Node returns the node called name, of any group.
@@ -316,7 +323,7 @@ func (c *Cluster) Mechanisms() map[string]string {
 	return maps.Clone(c.mech)
 }
 
-// note records that something was made by other means than usual.
+// setMechanism records how the host provides a feature; see [Cluster.Mechanisms].
 func (c *Cluster) note(what, how string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -352,22 +359,21 @@ func (c *Cluster) auxiliaryStatuses() (sts []Status) {
 	for _, n := range c.all {
 		if !n.Serves() {
 			sts = append(sts, Status{Node: n.name, Group: n.GroupName(), Auxiliary: true, Ready: n.Running()})
-		} else if !n.IsMember() { // only its own name selects it
+		} else if !n.IsMember() { // with no group in its status, a non-member is selected only by name
 			sts = append(sts, Status{Node: n.name, Auxiliary: true})
 		}
 	}
 	return sts
 }
 
-// emit passes an event on. Its time is left to whoever writes it down, who
-// knows the run's zero.
+// emit passes an event to Config.Emit. The receiver sets the event's time, because only it knows when the run started.
 func (c *Cluster) emit(e run.Event) {
 	c.emitting.Lock()
 	defer c.emitting.Unlock()
 	c.cfg.Emit(e)
 }
 
-// failed records the first failure of the testbed itself.
+// recordFailure records the first failure of the testbed itself.
 func (c *Cluster) failed(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -382,6 +388,7 @@ func (c *Cluster) failure() error {
 	return c.broken
 }
 
+// goingDown reports whether Down has begun.
 func (c *Cluster) goingDown() bool {
 	select {
 	case <-c.going:

@@ -23,6 +23,7 @@ import (
 
 var ids atomic.Int64
 
+// testContext returns a context that ends after 20 s, or with the test.
 func deadline(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
@@ -30,6 +31,7 @@ func deadline(t *testing.T) context.Context {
 	return ctx
 }
 
+// inspect returns what the node's target sees of its sandbox. The target also tries to read forbiddenPaths.
 func inspect(t *testing.T, ctx context.Context, n *Node, foreign ...string) insight {
 	t.Helper()
 	answer, err := ask(ctx, n, "inspect "+strings.Join(foreign, " "))
@@ -43,6 +45,8 @@ func inspect(t *testing.T, ctx context.Context, n *Node, foreign ...string) insi
 	return in
 }
 
+// TestEachNodeHasAWorldOfItsOwn checks that each node has its own user, namespaces, disk and cgroup, and that nodes
+// reach each other only through the switch.
 func TestEachNodeHasAWorldOfItsOwn(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := deadline(t)
@@ -186,7 +190,7 @@ func TestKilledNodeKeepsItsDataAndCanBeRestarted(t *testing.T) {
 		}
 		pids, err := n.Pids()
 		for until := time.Now().Add(5 * time.Second); len(pids) != 0 && time.Now().Before(until); pids, err = n.Pids() {
-			time.Sleep(time.Millisecond) // its child was killed with it, and init is about to bury it
+			time.Sleep(time.Millisecond) // the target's child was killed too, and init is about to reap it
 		}
 		if err != nil || len(pids) != 0 {
 			t.Errorf("%s: pids = %v, %v; want the child gone, too", end.name, pids, err)
@@ -240,7 +244,7 @@ func TestUnexpectedExitIsReportedWithItsCause(t *testing.T) {
 	}
 }
 
-// await polls for what has no event to wait for.
+// waitUntil polls ok until it returns true, and fails the test if ctx ends first.
 func await(t *testing.T, ctx context.Context, what string, ok func() bool) {
 	t.Helper()
 	tick := time.NewTicker(2 * time.Millisecond)
@@ -288,11 +292,12 @@ func TestUpThatFailsSaysWhyAndLeavesNothing(t *testing.T) {
 	}
 }
 
+// A missingProgramTarget is a target whose program does not exist.
 type missing struct{ testTarget }
 
 func (missing) Command(*Node) Command { return Command{Argv: []string{"/usr/bin/no-such-program"}} }
 
-// leftovers are the things of run id, of live runs as of dead ones.
+// leftovers returns the host resources that belong to the run id, whether or not that run is still alive.
 func leftovers(t *testing.T, id string) []undo.Record {
 	t.Helper()
 	found, err := undo.Find(t.Context(), true)
@@ -379,7 +384,7 @@ func TestDiskObeysRules(t *testing.T) {
 	if got, err := ask(stuck, n, "write k v"); err == nil {
 		t.Errorf("a write under a delay of a minute came back: %s", got)
 	}
-	if err := n.Kill(ctx, syscall.SIGKILL); err != nil { // a process that waits for a slow disk can be killed
+	if err := n.Kill(ctx, syscall.SIGKILL); err != nil { // a process that waits for a slow disk must be killable
 		t.Error(err)
 	}
 	if err := n.SetDisk(ctx, faultfs.Rules{}); err != nil {
@@ -395,7 +400,7 @@ func TestDiskObeysRules(t *testing.T) {
 	stuck, cancel = context.WithTimeout(ctx, 100*time.Millisecond)
 	defer cancel()
 	_, _ = ask(stuck, n, "write k v")
-	down(t, c) // also with an operation under way
+	down(t, c) // Down must also work while a disk operation is in progress
 }
 
 func TestPlainDiskCannotBeHurt(t *testing.T) {

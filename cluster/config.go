@@ -23,41 +23,46 @@ type Config struct {
 	ID  string // short run id, [a-z0-9]{1,32}; part of the name of every created resource
 	Dir string // absolute run directory; nodes live in Dir/nodes/n1/{data/,stdout.log,stderr.log}
 	// Groups are started in order: a group's programs are executed after those of the groups before it, unless
-	// [Group.After] says otherwise.
+	// [Group.After] specifies another order.
 	Groups []Group
-	Setup  []Step // run in order when all nodes are ready, before the wait for a leader
-	Nodes  int    // shorthand in place of Groups, with Target: one serving group of 1..25 nodes
-	Target Target // the program on them
+	Setup  []Step // steps that run in order once all nodes are ready, before the wait for a leader
+	Nodes  int    // with Target, a shorthand for Groups: the size of one serving group, 1..25
+	Target Target // the program that those nodes run
 	Cache  bool   // shorthand for a second, auxiliary group of one node called cache, which also runs Target
 
-	Exe  string // path of this binary, /bin/brownout on the nodes; default /proc/self/exe
-	Disk string // backing of /data: slowfs (default), which supports disk faults; plain; any: slowfs if available
-	// Passthrough sends slowfs reads and writes directly to the backing files where the kernel can. It is nearly as
-	// fast as a plain disk, but read and write rules then miss files that are already open.
+	Exe string // path of this binary, which nodes call /bin/brownout; default /proc/self/exe
+	// Disk selects what backs /data: [DiskSlowFS] (the default), which supports disk faults; [DiskPlain]; or [DiskAny],
+	// which means slowfs if the host supports it.
+	Disk string
+	// Passthrough sends slowfs reads and writes directly to the backing files if the kernel supports that. It is nearly
+	// as fast as a plain disk, but fault rules for reads and writes then miss files that are already open.
 	Passthrough bool
 	Trap        []faultfs.Op // file operations to intercept with seccomp, on any disk; see [Node.SetTrap]
-	// Block is the file system of a per-node block device, for [Node.SetBlock]; slowfs may be on top of it.
+	// Block, if set, gives each node a block device with this file system, [BlockExt4] or [BlockBare]; see
+	// [Node.SetBlock]. slowfs may run on top of it.
 	Block string
 	Loop  bool // give each node an ext4 on a loop device, for [Node.ShutdownDisk]; Disk must be plain
 	// Keep makes slowfs track unsynced changes from the first start on, so that a power loss can drop what a node wrote
-	// during startup. Otherwise see [Node.KeepForLoss].
+	// during startup. If Keep is nil, tracking begins with [Node.KeepForLoss].
 	Keep *faultfs.Keep
 	// WatchFiles enables [Node.HoldFileOp] and [Node.FileOps] on slowfs. Passthrough would hide reads and writes.
 	WatchFiles bool
-	// LeanDisk makes slowfs cheaper where no latency is measured: it syncs nothing to the host's disk, and caches more.
-	// A power loss drops the same data. Block overrides it.
+	// LeanDisk makes slowfs cheaper for runs that measure no latency: it syncs nothing to the host's disk, and caches
+	// more. A power loss still drops the same data. LeanDisk is ignored if Block is set.
 	LeanDisk bool
-	// ResetClients ends the clients' connections to a node when its power returns, which spares them their timeouts.
+	// ResetClients resets the clients' connections to a node when its power returns, so that the clients need not wait
+	// for their timeouts.
 	ResetClients bool
-	// Parallel gives all nodes the CPU weight of one process, so that several clusters do not starve their supervisor.
+	// Parallel gives all nodes together the CPU weight of one process, so that several clusters do not starve their
+	// supervisor.
 	Parallel bool
-	// LayersOnDisk puts a container's writable layer on slowfs, except for programs and system directories, and so each
-	// shared volume that only one serving node writes. WatchFiles implies it.
+	// LayersOnDisk puts a container's writable layer on slowfs, except for programs and system directories. It also
+	// moves each shared volume that only one serving node writes to that node's disk. WatchFiles implies LayersOnDisk.
 	LayersOnDisk bool
 
-	Resources plan.ResourceMap // limits that nodes have from their start; one on a disk selects slowfs
-	// Place gives each node CPUs of its own and moves this process to the others until [Cluster.Down], if the host has
-	// enough. Unplaced overrides it, and is recorded as the reason; see [Cluster.Placement].
+	Resources plan.ResourceMap // limits that nodes have from their start; a disk limit selects slowfs
+	// Place gives each node dedicated CPUs and moves this process to the remaining CPUs until [Cluster.Down], if the
+	// host has enough. A non-empty Unplaced turns placement off and is recorded as the reason; see [Cluster.Placement].
 	Place    bool
 	Unplaced string
 
@@ -71,12 +76,12 @@ type Config struct {
 	DNS          bool // nodes resolve each other's names with a DNS server instead of /etc/hosts
 	NewAddresses bool // enables [Node.ChangeAddress]
 
-	// DisksFrom is the Dir of a [SaveDisks] with the same groups. Each node starts with a durable copy of its disk
-	// there. It excludes Block and Loop.
+	// DisksFrom is the Dir of an earlier [SaveDisks] call with the same groups. Each node starts with a durable copy of
+	// the disk that was saved there. DisksFrom cannot be combined with Block or Loop.
 	DisksFrom string
 
-	beforeSetup bool // Up returns when the first setup step is due
-	noUsers     bool // for tests: as on a host that has no spare users
+	beforeSetup bool // makes Up return just before the first setup step
+	noUsers     bool // makes tests behave as on a host that has no spare user IDs
 }
 
 // A Step is a command that [Up] runs once, on each selected node in turn.
@@ -84,7 +89,7 @@ type Step struct {
 	Name  string
 	On    string // selector, see [Select]; default: the first serving node
 	Argv  func(*Node) []string
-	Retry bool // repeat it until it succeeds or [Config.Ready] has passed
+	Retry bool // repeat the command until it succeeds or [Config.Ready] has passed
 }
 
 // A Disk holds the fields of [Config] that decide, before the nodes start, which disk faults are possible.
@@ -98,7 +103,8 @@ type Disk struct {
 	WatchFiles  bool
 }
 
-// Watched returns d with all that [Config.WatchFiles] needs. A loop device excludes it.
+// Watched returns d with WatchFiles and the settings that it needs. It returns d unchanged if d uses a loop device, on
+// which files cannot be watched.
 func (d Disk) Watched() Disk {
 	if !d.Loop {
 		d.Disk = DiskSlowFS
@@ -118,12 +124,12 @@ const (
 // Values of [Config.Block].
 const (
 	BlockExt4 = "ext4"                 // every fsync flushes the device's cache, once
-	BlockBare = "ext4 without journal" // survives failed writes, after which a journal would stay read-only
+	BlockBare = "ext4 without journal" // stays writable after failed writes; a journal would make it read-only
 )
 
 var validID = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9]{1,32}$`) })
 
-// withDefaults returns c with defaults filled in, or everything that is wrong with it at once.
+// withDefaults returns c with its defaults filled in. The error lists all invalid fields.
 func (c Config) withDefaults() (Config, error) {
 	var errs []error
 	if !validID().MatchString(c.ID) {

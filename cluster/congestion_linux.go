@@ -8,18 +8,17 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// Congestion controls of links, unless a scenario names one. Faults of loss
-// barely show with BBR, which many hosts default to.
+// The TCP congestion control algorithms for links whose configuration names none. The host's default is not used: it is
+// often BBR, with which packet loss has little effect.
 const (
 	usualCongestion  = "cubic"
-	kernelCongestion = "reno" // that every kernel has
+	kernelCongestion = "reno" // built into every kernel
 )
 
-// setCongestion sets a port's TCP congestion control and returns what is active.
+// setCongestion sets a port's TCP congestion control and returns the active algorithm.
 //
-// A namespace may make its default only what the host allows to everybody
-// (net.ipv4.tcp_allowed_congestion_control), and that may lack cubic. A route
-// may have any that the kernel knows, so the subnet's gets it.
+// A namespace's default must be listed in the host's net.ipv4.tcp_allowed_congestion_control, which may lack cubic. A
+// route can use any algorithm that the kernel has, so the fallback sets the algorithm on the subnet's route.
 func (s *Switch) setCongestion(p *port, tenant *os.File) (string, error) {
 	want := cmp.Or(s.cfg.Congestion, usualCongestion)
 	if got, err := link.Congestion(tenant, want); err == nil {
@@ -30,7 +29,7 @@ func (s *Switch) setCongestion(p *port, tenant *os.File) (string, error) {
 		if err == nil {
 			err = p.conn.RouteCongestion(p.eth0, prefix, want)
 		}
-		if err == nil { // a tenant's connections to itself
+		if err == nil { // also cover the namespace's connections to itself
 			err = p.conn.LocalCongestion(p.eth0, prefix.Addr(), want)
 		}
 	}

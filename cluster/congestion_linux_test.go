@@ -10,8 +10,8 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// TestTenantsUseOneCongestionControl looks at both ends of connections between
-// tenants and of a tenant to itself.
+// TestAllConnectionsUseThePortsCongestionControl checks both ends of connections between two ports and from a port to
+// itself.
 func TestTenantsUseOneCongestionControl(t *testing.T) {
 	r := newRig(t, 2)
 	want := r.Ports()[0].Congestion

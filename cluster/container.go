@@ -22,21 +22,21 @@ const (
 type Container struct {
 	// Root is the unpacked image, with owners shifted by [ContainerIDBase]. Nodes share it and never change it.
 	Root     string
-	UID, GID int // inside the container
+	UID, GID int // user and group of the commands, inside the container
 	Groups   []int
 	Dir      string // working directory, created if missing; default /
 	Mounts   []Mount
 	ReadOnly bool                // the root file system is read-only
 	Ulimits  map[string][2]int64 // soft and hard limit by name, such as nofile; -1 is unlimited
 
-	Instances []Instance // of the group's nodes, in order; optional
+	Instances []Instance // names and static addresses of the group's nodes, in order; optional
 	Omit      []string   // host paths that the copies of bind mounts leave out
 }
 
 // An Instance holds the name and the static addresses of one node of a [Container].
 type Instance = plan.Instance
 
-// instanceOf returns what a target's container specifies for node k of its group.
+// instanceOf returns the name and static addresses that a target's container specifies for node k of its group.
 func instanceOf(t Target, k int) Instance {
 	if f, ok := t.(Furnished); ok {
 		if c := f.Furniture().Container; c != nil && k < len(c.Instances) {
@@ -52,15 +52,15 @@ type Mount struct {
 	Target   string // absolute path in the container
 	Source   string
 	ReadOnly bool
-	NoCopy   bool        // a new volume does not get the image's content
+	NoCopy   bool        // if set, a new volume starts empty instead of with the image's content
 	Bytes    int64       // size of a tmpfs; default [DefaultTmpBytes]
-	Content  []byte      // of a file
-	Mode     fs.FileMode // of a file, default 0444, or of a tmpfs, default 1777
+	Content  []byte      // content of a [MountFile]
+	Mode     fs.FileMode // permissions of a file (default 0444) or a tmpfs (default 1777)
 	Subpath  string      // the part of a volume or bind mount to mount; created as a directory if missing
 	Shared   bool        // all nodes with this bind mount's Source use one copy, as with [MountShared]
 }
 
-// A MountKind says what backs a [Mount].
+// A MountKind specifies what backs a [Mount].
 type MountKind string
 
 // Values of [Mount.Kind].
@@ -68,10 +68,10 @@ const (
 	// MountVolume is a directory on the node's disk, named by Source. A new volume gets the content, owner and mode
 	// of the image's Target.
 	MountVolume MountKind = "volume"
-	// MountBind is a private copy of the host's file or directory Source. A writable directory is on the node's disk.
-	// A missing Source is an empty directory of the container's user.
+	// MountBind is a private copy of the host's file or directory Source. A writable directory is copied to the node's
+	// disk. If Source is missing, the mount is an empty directory that the container's user owns.
 	MountBind MountKind = "bind"
-	// MountShared is a volume of all nodes that name the same Source. For faults, see [Config.LayersOnDisk].
+	// MountShared is a volume that all nodes with the same Source share. For disk faults, see [Config.LayersOnDisk].
 	MountShared MountKind = "shared"
 	MountTmpfs  MountKind = "tmpfs"
 	MountFile   MountKind = "file"
@@ -93,11 +93,11 @@ const (
 // SearchPath is the PATH of a node's programs.
 const SearchPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-// NodeUser is the name of the user that runs a host's program, on every node.
+// NodeUser is the name of the user that runs the target on every node that is not a container.
 const NodeUser = "brownout"
 
-// A RestartPolicy says after which exits a node starts again by itself. It never applies to an exit that a fault or
-// the testbed caused.
+// A RestartPolicy specifies after which exits a node is restarted automatically. It never applies to an exit that a
+// fault or the testbed caused.
 type RestartPolicy string
 
 // Values of [Command.Restart]. The zero value never restarts.
@@ -106,7 +106,8 @@ const (
 	RestartAlways    RestartPolicy = "always"
 )
 
-// furniture returns what the node's target requests of its sandbox; ok is false if the target is not [Furnished].
+// sandboxOptions returns the mounts, names and limits that the node's target requests for its sandbox. ok is false if
+// the target is not [Furnished].
 func (n *Node) furniture() (f Furniture, ok bool) {
 	t, ok := n.Target().(Furnished)
 	if ok {
@@ -117,7 +118,7 @@ func (n *Node) furniture() (f Furniture, ok bool) {
 
 // hostNames returns the names that resolve to the node.
 func (n *Node) hostNames() []string {
-	if n.spare() { // its service's names must not resolve to a node that does not run yet
+	if n.spare() { // the service's names must not resolve to a spare, which does not run yet
 		return []string{n.name}
 	}
 	f, _ := n.furniture()

@@ -21,28 +21,30 @@ import (
 // A container node has the same sandbox as any other, so init and the probes find /data, /run and this binary in
 // the usual places. The container is assembled from containerDir for each command; see [containerSpec.enter].
 const (
-	layerDir      = "layer"      // in the node's directory: the writable layer and the copies of bind mounts
-	containerDir  = "/container" // layerDir in the sandbox
+	// subdirectory of the node's directory with the writable layer and the copies of bind mounts
+	layerDir      = "layer"
+	containerDir  = "/container" // where layerDir is mounted in the sandbox
 	containerRoot = containerDir + "/root"
-	sharedDir     = "shared" // in the run directory
+	sharedDir     = "shared" // subdirectory of the run directory with the shared volumes
 
 	memoryLayerBytes = 4 << 30 // size of a writable layer on tmpfs
 )
 
-// A containerSpec is a [Container] with all of its mounts located.
+// A containerSpec is a [Container] whose mounts have been resolved to paths in the sandbox.
 type containerSpec struct {
 	Container
-	Mounts     []mountSpec // parents first
-	RootOnDisk bool        // see splitRoot
+	Mounts     []mountSpec // sorted so that a directory precedes the mounts inside it
+	RootOnDisk bool        // the container's root is on the node's disk; see splitRoot
 }
 
-// A mountSpec is a [Mount] with the path of its content in the sandbox. It has no Kind if the sandbox provides that.
+// A mountSpec is a [Mount] with the path of its content in the sandbox, From. Kind is empty if the sandbox already
+// provides the content, as for /proc.
 type mountSpec struct {
 	Mount
 	From string
-	Host string // of a shared mount: the host's path that is mounted at From
+	Host string // for a shared mount, the host path that is mounted at From
 
-	owner bool // see adoptShared
+	owner bool // the shared directory is to be moved to this node's disk; see moveSharedToOwners
 }
 
 // onDisk reports whether the mount is on the node's disk.
@@ -66,7 +68,8 @@ func noUserNamespaces(err error) error {
 	}
 }
 
-// newContainerSpec validates c and adds the mounts that every container has. hosts is its /etc/hosts.
+// newContainerSpec validates f.Container and adds the mounts that every container has. hosts is the content of its
+// /etc/hosts.
 func newContainerSpec(f Furniture, hostname, hosts, runDir string) (*containerSpec, error) {
 	c := &containerSpec{Container: *f.Container}
 	c.Dir = filepath.Join("/", c.Dir)
@@ -110,19 +113,21 @@ func newContainerSpec(f Furniture, hostname, hosts, runDir string) (*containerSp
 	return c, nil
 }
 
+// sortMounts sorts the mounts by depth, so that a directory precedes the mounts inside it.
 func (c *containerSpec) sortMounts() {
 	slices.SortStableFunc(c.Mounts, func(a, b mountSpec) int {
 		return strings.Count(a.Target, "/") - strings.Count(b.Target, "/")
 	})
 }
 
-// hashedName returns a file name that stands for a path.
+// hashedName returns a file name that identifies a path: its base name and a short hash.
 func hashedName(path string) string {
 	sum := sha256.Sum256([]byte(path))
 	return fmt.Sprintf("%.40s-%x", filepath.Base(path), sum[:4])
 }
 
-// locate decides where a mount's content is: on the node's disk, or else at inLayer.
+// resolveMount validates a mount and decides where its content is in the sandbox: on the node's disk, or else at the
+// path inLayer.
 func locate(m Mount, inLayer, runDir string) (mountSpec, error) {
 	if m.Subpath != "" && !filepath.IsLocal(m.Subpath) {
 		return mountSpec{}, fmt.Errorf("subpath %q leaves the volume", m.Subpath)
@@ -160,7 +165,7 @@ func locate(m Mount, inLayer, runDir string) (mountSpec, error) {
 	return spec, nil
 }
 
-// diskPaths returns where the container sees the node's disk.
+// diskPaths returns the container's mount points, and for each whether it is on the node's disk.
 func (c *containerSpec) diskPaths() diskPaths {
 	paths := diskPaths{"/": c.RootOnDisk}
 	for _, m := range c.Mounts {
@@ -170,7 +175,8 @@ func (c *containerSpec) diskPaths() diskPaths {
 	return paths
 }
 
-// build fills the directory layer, in init's mount namespace. It returns how the writable layer is stored.
+// build creates the directory layer with the container's root and mounts, in init's mount namespace. It returns how the
+// writable layer is stored.
 func (c *containerSpec) build(layer string) (how rootLayer, err error) {
 	if err := makeOwned(layer, 0o700, ContainerIDBase, ContainerIDBase); err != nil {
 		return how, err
@@ -211,7 +217,7 @@ func (c *containerSpec) build(layer string) (how rootLayer, err error) {
 	return how, nil
 }
 
-// A layerKind is how a container's writable layer is stored.
+// A layerKind specifies how a container's writable layer is stored.
 type layerKind string
 
 const (
@@ -241,8 +247,8 @@ func (c *Cluster) containerLayer() layerKind {
 	return ""
 }
 
-// mountRoot makes layer/root a writable view of the image. Overlayfs refuses some file systems for the upper
-// directory, itself among them; the layer is then in memory. Without overlayfs the image is copied.
+// mountRoot makes layer/root a writable view of the image. Overlayfs refuses an upper directory on some file systems,
+// including overlayfs, and the writable layer is then kept in memory. If no overlay works, the image is copied.
 func (c *containerSpec) mountRoot(layer string) (how rootLayer, err error) {
 	root := filepath.Join(layer, "root")
 	memory := filepath.Join(layer, "memory")
@@ -276,7 +282,7 @@ func (m mountSpec) mountTmpfs(at string) error {
 		return err
 	}
 	mode := cmp.Or(m.Mode, 0o777|fs.ModeSticky)
-	if mode&0o1000 != 0 { // written as in chmod(1)
+	if mode&0o1000 != 0 { // accept the sticky bit in the octal notation of chmod(1)
 		mode |= fs.ModeSticky
 	}
 	return errors.Join(os.Chown(at, ContainerIDBase, ContainerIDBase), os.Chmod(at, mode))

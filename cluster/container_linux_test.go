@@ -24,7 +24,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A shellTarget is a target that runs shell code. It is ready once the shell code ready succeeds.
+// A shellTarget is a target that runs the shell script main. It is ready once the script ready succeeds.
 type shellTarget struct {
 	main, ready string
 	cmd         Command
@@ -46,7 +46,7 @@ func (s shellTarget) Status(ctx context.Context, n *Node) (Status, error) {
 	return Status{Ready: err == nil}, err
 }
 
-// testImage builds an image from a few programs of the host. /var/lib/db has a file of user 999.
+// testImage builds an image from a few of the host's programs. Its /var/lib/db holds a file that user 999 owns.
 func testImage(t *testing.T) string {
 	t.Helper()
 	needs.Host(t, needs.Root, needs.Program("setpriv"), needs.Program("ldd"))
@@ -63,7 +63,8 @@ func testImage(t *testing.T) string {
 	return root
 }
 
-// wantOutput runs shell code in a node and compares its output, with all white space as single blanks.
+// wantOutput runs shell code in a node and compares its output with want, after collapsing white space to single
+// spaces.
 func wantOutput(t *testing.T, n *Node, code, want string) {
 	t.Helper()
 	r, err := n.Exec(t.Context(), "sh", "-c", code)
@@ -79,7 +80,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// listing describes every file below dir.
+// describeFiles returns a line with the mode, size, modification time and owner of every file below dir.
 func listing(dir string) (text string) {
 	_ = filepath.Walk(dir, func(path string, st fs.FileInfo, err error) error {
 		if err == nil {
@@ -225,7 +226,8 @@ func TestContainerOnALoopDevice(t *testing.T) {
 	wantOutput(t, n, "cat /var/lib/db/seed /var/lib/db/kept", "seed kept")
 }
 
-// TestContainerRootFallsBack: overlayfs refuses an upper directory on overlayfs, and a lower one that is two deep.
+// TestContainerRootFallsBackToMemoryOrACopy relies on overlayfs refusing an upper directory on overlayfs, and a lower
+// directory that is already two overlays deep.
 func TestContainerRootFallsBack(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
@@ -315,7 +317,7 @@ func TestCopierSkipsRunsAndIsBounded(t *testing.T) {
 	if entries, err := os.ReadDir(to + "/runs/1"); err != nil || len(entries) > 0 {
 		t.Errorf("the copy of a run has %v, %v", entries, err)
 	}
-	shared := filepath.Join(from, "runs/2", sharedBindsDir) // precedes the nodes' directories
+	shared := filepath.Join(from, "runs/2", sharedBindsDir) // a run creates this directory before those of its nodes
 	must(t, os.MkdirAll(shared, 0o755))
 	must(t, (&copier{bounded: true}).copy(from, shared+"/copy"))
 	must(t, errors.Join(os.WriteFile(from+"/big", nil, 0o644), os.Truncate(from+"/big", maxBindBytes)))

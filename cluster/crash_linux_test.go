@@ -24,10 +24,12 @@ import (
 	"brownout/internal/undo"
 )
 
-// imageEnv names an image, for a supervisor whose clusters have a container.
+// imageEnv is the environment variable with the path of an image. If it is set, the supervisor's clusters include a
+// container.
 const imageEnv = "TEST_IMAGE"
 
-// supervisorMain brings clusters up and down below a directory until it is killed.
+// supervisorMain starts and stops clusters below a directory until it is killed. With the argument "stuck" it calls
+// holdStuckCluster instead.
 func supervisorMain(args []string) int {
 	dir, disk := args[0], args[1]
 	if disk == "stuck" {
@@ -44,6 +46,7 @@ func supervisorMain(args []string) int {
 	}
 }
 
+// runOneCluster starts a cluster in dir, lets it run for 20 ms and takes it down.
 func supervise(dir, disk string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -81,8 +84,8 @@ func supervise(dir, disk string) error {
 	return j.Unwind()
 }
 
-// stick holds a cluster in the states that are the hardest to clean up: a target
-// inside an operation of a disk that does not answer, and targets that are frozen.
+// holdStuckCluster holds a cluster in the states that are hardest to clean up: one target is blocked on a hung disk,
+// and the others are frozen.
 func stick(dir string) error {
 	j, err := undo.Create(filepath.Join(dir, run.CleanupFile), undo.Revert)
 	if err != nil {
@@ -111,7 +114,7 @@ func stick(dir string) error {
 			break
 		}
 	}
-	// And we are in one ourselves, as a probe of the disk is.
+	// Block the supervisor on the hung disk too, as a disk probe would.
 	go func() { _ = ours.Sync() }()
 	for {
 		if st, err := n[0].DiskStats(ctx); err != nil || st.Waiting > 1 {
@@ -132,7 +135,7 @@ func stick(dir string) error {
 	return ctx.Err()
 }
 
-// A victim is a supervisor to be killed.
+// A supervisorProcess is a supervisor in a child process, which the test kills.
 type victim struct {
 	cmd *exec.Cmd
 	out *bufio.Reader
@@ -153,6 +156,7 @@ func startVictim(t *testing.T, how string) *victim {
 	return &victim{cmd: cmd, out: bufio.NewReader(out)}
 }
 
+// expect fails the test unless the supervisor's next line of output is want.
 func (v *victim) expect(t *testing.T, want string) {
 	t.Helper()
 	line, err := v.out.ReadString('\n')
@@ -161,14 +165,13 @@ func (v *victim) expect(t *testing.T, want string) {
 	}
 }
 
-// kill is kill -9 of the supervisor's whole process group, as a shell or a
-// timeout command does it.
+// kill sends SIGKILL to the supervisor's whole process group, as a shell or the timeout command does.
 func (v *victim) kill() {
 	_ = syscall.Kill(-v.cmd.Process.Pid, syscall.SIGKILL)
 	_ = v.cmd.Wait()
 }
 
-// traces lists whatever a supervisor that is dead still has on this host.
+// supervisorLeftovers lists the processes and cgroups on this host that belong to the supervisor with this PID.
 func traces(pid int) []string {
 	var found []string
 	dirs, _ := os.ReadDir("/proc")
@@ -182,14 +185,14 @@ func traces(pid int) []string {
 			found = append(found, fmt.Sprintf("process %s %q", d.Name(), cmd))
 		}
 	}
-	for _, at := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/*"} { // v2 alone, and v1
+	for _, at := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/*"} { // the layouts of cgroup v2 and v1
 		groups, _ := filepath.Glob(fmt.Sprintf("%s/bo-crash-%d-*", at, pid))
 		found = append(found, groups...)
 	}
 	return found
 }
 
-// hostView is what the host shows of links, mounts and loops that could be ours.
+// hostResources lists the host's links and loop devices, and the mounts that a cluster could have created.
 func hostView() []string {
 	var view []string
 	links, _ := net.Interfaces()
@@ -251,7 +254,7 @@ func TestExclusiveKilledSupervisorLeavesNothing(t *testing.T) {
 	}
 }
 
-// awaitNoTraces waits until nothing is left of a killed supervisor.
+// waitForCleanup waits up to 5 s until nothing is left of a killed supervisor, and returns what remains.
 func awaitNoTraces(pid int) (left []string) {
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
@@ -277,8 +280,7 @@ func TestSupervisorKilledDuringFaultsLeavesNothing(t *testing.T) {
 	t.Logf("all traces gone after %v", time.Since(killed))
 }
 
-// TestAHangWithoutEndGoesWithTheCluster: nobody heals the disk, and a process
-// of the node is inside an operation of it.
+// TestDownEndsAProcessBlockedOnAHungDisk takes the cluster down without healing the disk first.
 func TestAHangWithoutEndGoesWithTheCluster(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := deadline(t)
@@ -331,7 +333,7 @@ func TestExclusiveSweepCleansUpAfterAKilledReaper(t *testing.T) {
 		v.expect(t, "begin")
 		<-time.After(30*time.Millisecond + time.Duration(rng.Uint64()%uint64(60*time.Millisecond)))
 		pid := v.cmd.Process.Pid
-		_ = syscall.Kill(pid, syscall.SIGSTOP) // so that it starts no other reaper meanwhile
+		_ = syscall.Kill(pid, syscall.SIGSTOP) // stop the supervisor so that it cannot start another reaper
 		if reaper := reaperOf(pid); reaper != 0 {
 			_ = syscall.Kill(reaper, syscall.SIGKILL)
 		}
@@ -355,6 +357,7 @@ func TestExclusiveSweepCleansUpAfterAKilledReaper(t *testing.T) {
 	t.Logf("%d of %d kills left cgroups; all swept", swept, rounds)
 }
 
+// reaperOf returns the PID of the reaper of the supervisor with this PID, or 0.
 func reaperOf(pid int) int {
 	dirs, _ := os.ReadDir("/proc")
 	for _, d := range dirs {

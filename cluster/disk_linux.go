@@ -11,24 +11,25 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// errPlain says that a node's disk cannot be hurt.
+// errPlainDisk means that a node's disk does not support fault injection.
 var errPlain = fmt.Errorf("the disk is %s, not slowfs: %w", DiskPlain, errors.ErrUnsupported)
 
 // A disk is init's slowfs server for /data. The supervisor sends no rules, arm or stats requests for a plain disk.
 type disk struct {
-	server      atomic.Pointer[faultfs.Server] // nil for nothing; the trap reads it, too
+	server      atomic.Pointer[faultfs.Server] // nil without slowfs; atomic because the seccomp trap also reads it
 	backing, at string
 	paths       diskPaths
 	options     faultfs.Options
-	rules       faultfs.Rules // active
-	keep        faultfs.Keep  // what it is armed for
-	ended       chan error
+	rules       faultfs.Rules // the active fault rules
+	keep        faultfs.Keep  // the kinds of unsynced changes that the server tracks
+	// ended receives the server's error if it exits for a reason other than a power loss.
+	ended chan error
 }
 
-// diskPaths say for the target's mount points whether they show the node's disk.
+// diskPaths maps each of the target's mount points to whether it is on the node's disk.
 type diskPaths map[string]bool
 
-// hold reports whether a path of the target is on the disk.
+// contains reports whether a path, as the target sees it, is on the node's disk.
 func (d diskPaths) hold(path string) bool {
 	for ; filepath.IsAbs(path); path = filepath.Dir(path) {
 		if onDisk, mounted := d[path]; mounted || path == "/" {
@@ -38,10 +39,10 @@ func (d diskPaths) hold(path string) bool {
 	return false
 }
 
-// isProbe reports whether path is a probe's file. Probes see the disk at /data, also beside a container.
+// isProbe reports whether path is a probe's file. Probes see the disk at /data even if the node is a container.
 func isProbe(path string) bool { return strings.HasPrefix(path, "/data/"+faultfs.Probing) }
 
-// mount shows the directory backing at another one.
+// mount serves the directory backing with slowfs at mountPoint.
 func (d *disk) mount(backing, at string, o faultfs.Options) (err error) {
 	d.backing = backing
 	d.at = at
@@ -50,13 +51,14 @@ func (d *disk) mount(backing, at string, o faultfs.Options) (err error) {
 	return d.again()
 }
 
+// startServer mounts slowfs with the stored paths and options.
 func (d *disk) again() error {
 	s, err := faultfs.Mount(d.backing, d.at, d.options)
 	if err != nil {
 		return err
 	}
 	d.server.Store(s)
-	go func() { // ends with the process
+	go func() { // this goroutine ends with the server or the process
 		if err := s.Wait(); !s.Lost() {
 			d.ended <- err
 		}
@@ -64,6 +66,7 @@ func (d *disk) again() error {
 	return nil
 }
 
+// arm starts tracking unsynced changes for a power loss. k adds to the kinds that are already tracked.
 func (d *disk) arm(k faultfs.Keep, provisioning bool) error {
 	d.server.Load().Provision(provisioning)
 	d.keep.Torn = d.keep.Torn || k.Torn
@@ -71,8 +74,8 @@ func (d *disk) arm(k faultfs.Keep, provisioning bool) error {
 	return d.server.Load().Arm(d.keep)
 }
 
-// lose is a power loss: what is left is mounted again, with the rules that were
-// active, and armed again.
+// losePower drops the unsynced data, as a power loss does. It then mounts the disk again, restores the active rules and
+// resumes tracking unsynced changes.
 func (d *disk) lose(torn *float64, names, zeros bool) (faultfs.Loss, error) {
 	if d.server.Load() == nil {
 		return faultfs.Loss{}, errPlain
@@ -141,7 +144,8 @@ func (n *Node) ArmDisk(ctx context.Context, torn bool) error {
 	return n.KeepForLoss(ctx, faultfs.Keep{Torn: torn})
 }
 
-// KeepForLoss is [Node.ArmDisk] for power losses of any kind.
+// KeepForLoss is like [Node.ArmDisk], but k selects all kinds of unsynced changes to track, including directory
+// entries.
 func (n *Node) KeepForLoss(ctx context.Context, k faultfs.Keep) error {
 	if n.sandbox.c.cfg.Disk == DiskPlain {
 		return fmt.Errorf("arm disk of %s: %w", n.name, errPlain)
@@ -162,17 +166,18 @@ func (n *Node) LoseDisk(ctx context.Context, torn float64) (faultfs.Loss, error)
 	return n.lose(ctx, request{Verb: verbLose, Torn: share(torn)})
 }
 
-// LoseNames is [Node.LoseDisk] that also drops every directory entry whose directory was not synced.
+// LoseNames is like [Node.LoseDisk], but also drops every directory entry whose directory was not synced.
 func (n *Node) LoseNames(ctx context.Context) (faultfs.Loss, error) {
 	return n.lose(ctx, request{Verb: verbLose, Names: true})
 }
 
-// LoseToZeros is [Node.LoseDisk], or with names [Node.LoseNames], except that a file that has grown keeps its size. Its
-// lost end reads as zeros.
+// LoseToZeros is like [Node.LoseDisk], or like [Node.LoseNames] if names is true, except that a file that has grown
+// keeps its size. The lost part reads as zeros.
 func (n *Node) LoseToZeros(ctx context.Context, torn float64, names bool) (faultfs.Loss, error) {
 	return n.lose(ctx, request{Verb: verbLose, Torn: share(torn), Names: names, Zeros: true})
 }
 
+// tornFraction returns the value for request.Torn: nil if torn is negative, which means no torn writes.
 func share(torn float64) *float64 {
 	if torn < 0 {
 		return nil

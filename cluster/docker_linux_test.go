@@ -101,7 +101,8 @@ type furnishedTarget struct{ testTarget }
 
 func (furnishedTarget) Furniture() Furniture { return Furniture{} }
 
-// TestNodeFindsItsCgroup looks where a JVM does. n2 has a limit of open files, so a launcher starts it.
+// TestNodeFindsItsCgroup checks the paths at which a JVM looks for its cgroup. n2 has a limit on open files, so it is
+// started through a launcher.
 func TestNodeFindsItsCgroup(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)

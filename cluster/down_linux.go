@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// downWithin bounds a Down whose caller did not.
+// downTimeout is the maximum duration of Down.
 const downWithin = 10 * time.Second
 
 // Down kills the nodes and removes all that [Up] created, except the run directory. It continues past errors and is
@@ -32,7 +32,7 @@ func (c *Cluster) takeDown(ctx context.Context) error {
 	}
 	for _, n := range c.all {
 		if n.sandbox.init != nil {
-			_ = n.sandbox.init.Process.Kill() // with init dies all that is in its PID namespace
+			_ = n.sandbox.init.Process.Kill() // this kills every process in init's PID namespace
 		}
 	}
 	for _, n := range c.all {
@@ -75,8 +75,8 @@ func (c *Cluster) takeDown(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// thaw lets a node's processes run again, whoever stopped them: what a v1
-// freezer holds does not die. That there is no freezer, or nothing to thaw, is fine.
+// thaw unfreezes a node's processes, because a process in a frozen v1 cgroup cannot die. It does nothing if the host
+// has no freezer or the node is not frozen.
 func (b *sandbox) thaw(ctx context.Context) {
 	if b.group == nil {
 		return
@@ -90,7 +90,7 @@ func (b *sandbox) thaw(ctx context.Context) {
 	}
 }
 
-// dropIfEmpty removes the log of an init that had nothing to say.
+// removeIfEmpty removes the file at path if it is empty.
 func dropIfEmpty(path string) {
 	if st, err := os.Stat(path); err == nil && st.Size() == 0 {
 		_ = os.Remove(path)

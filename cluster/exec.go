@@ -11,13 +11,13 @@ import (
 // An ExecResult is the outcome of a one-off command in a node; see [Node.Exec].
 type ExecResult struct {
 	Code   int    // exit code; 128 plus the number of a fatal signal; -1 if the command did not finish
-	Stdout []byte // the first MiB
+	Stdout []byte // the first MiB of standard output
 	Tail   string // the last 20 lines of stdout and stderr together
 }
 
 // A StepError reports a one-off command that failed or did not finish.
 type StepError struct {
-	Step   string // such as init or setup[0]
+	Step   string // name of the step, such as init or setup[0]
 	Node   string
 	Argv   []string
 	Result ExecResult
@@ -32,14 +32,14 @@ func (e *StepError) Error() string {
 	return fmt.Sprintf("%s failed on %s: %s (%s)%v", e.Step, e.Node, cause, shortCommand(e.Argv), e.Excerpt())
 }
 
-// Excerpt returns the end of the command's output, which the message quotes.
+// Excerpt returns the end of the command's output, which the error message quotes.
 func (e *StepError) Excerpt() run.Excerpt {
 	return run.Excerpt{Source: run.Output, Tail: e.Result.Tail}
 }
 
 // shortCommand returns the start of a command on one line, without secrets.
 func shortCommand(argv []string) string {
-	masked := secret.Mask(strings.Join(argv, " ")) // first, since a secret may contain spaces
+	masked := secret.Mask(strings.Join(argv, " ")) // mask first, because a secret may contain spaces
 	return fmt.Sprintf("%.100s", strings.Join(strings.Fields(masked), " "))
 }
 

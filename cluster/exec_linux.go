@@ -49,10 +49,10 @@ func (n *Node) Run(ctx context.Context, argv ...string) ([]byte, error) {
 	return r.Stdout, fmt.Errorf("run %s on %s: %w", argv[0], n.name, err)
 }
 
-// cancelWithin bounds the request that kills a one-off command.
+// cancelTimeout bounds the wait for a one-off command to be killed.
 const cancelWithin = time.Second
 
-// exec runs argv in the environment of the latest start.
+// exec runs argv with the environment variables of the target's latest start.
 func (n *Node) exec(ctx context.Context, v verb, argv []string) (ExecResult, error) {
 	b := &n.sandbox
 	b.mu.Lock()
@@ -66,6 +66,7 @@ func (n *Node) exec(ctx context.Context, v verb, argv []string) (ExecResult, err
 	return n.runJob(ctx, v, cmd)
 }
 
+// runJob asks init to run a one-off command and waits for the result. If ctx ends, it kills the command.
 func (n *Node) runJob(ctx context.Context, v verb, cmd Command) (ExecResult, error) {
 	b := &n.sandbox
 	id := b.jobs.Add(1)
@@ -74,7 +75,7 @@ func (n *Node) runJob(ctx context.Context, v verb, cmd Command) (ExecResult, err
 		err = context.Cause(ctx)
 		late, cancel := context.WithTimeout(context.WithoutCancel(ctx), cancelWithin)
 		defer cancel()
-		r, _ = b.call(late, request{Verb: verbCancel, Job: id}) // without a response, there is no output to show
+		r, _ = b.call(late, request{Verb: verbCancel, Job: id}) // if the request fails, the result has no output
 	}
 	if r.Result == nil {
 		return ExecResult{Code: -1}, err
@@ -82,19 +83,19 @@ func (n *Node) runJob(ctx context.Context, v verb, cmd Command) (ExecResult, err
 	return *r.Result, err
 }
 
-// A job is a one-off command, as init sees it.
+// A job is init's record of a running one-off command.
 type job struct {
 	id             int64
-	seq            int  // of the request that its exit answers
-	poll           bool // it runs outside the cgroup
+	seq            int  // sequence number of the request, which is answered when the command exits
+	poll           bool // the command runs outside the node's cgroup
 	output         jobOutput
 	stdout, stderr *drain
 }
 
-// errDeferred means that a request is answered later.
+// errDeferred means that the response to a request is sent later.
 var errDeferred = errors.New("deferred")
 
-// startJob starts a one-off command. reap answers the request.
+// startJob starts a one-off command. [initProcess.reap] sends the response when the command exits.
 func (in *initProcess) startJob(o request) error {
 	j := &job{id: o.Job, seq: o.Seq, poll: o.Verb == verbPoll}
 	var err error
@@ -120,18 +121,19 @@ func (j *job) result(code int) *ExecResult {
 	return j.output.result(code)
 }
 
-// cancelJob kills a job with its process group, and returns its output so far; nil if it has exited.
+// cancelJob kills a job's process group and returns the job's output so far, or nil if the job has already exited.
 func (in *initProcess) cancelJob(id int64) *ExecResult {
 	for pid, j := range in.jobs {
 		if j.id == id {
-			_ = syscall.Kill(-pid, syscall.SIGKILL) // it may be exiting
+			_ = syscall.Kill(-pid, syscall.SIGKILL) // the job may already be exiting
 			return j.result(-1)
 		}
 	}
 	return nil
 }
 
-// endJobs kills all jobs and waits briefly for them. A container's job would keep a disk mounted that has lost power.
+// killJobs kills all jobs and waits briefly for them to exit. A job in a container would otherwise keep the disk
+// mounted after a power loss.
 func (in *initProcess) endJobs() error {
 	var groups []int
 	for pid := range in.jobs {

@@ -9,31 +9,35 @@ import (
 	"brownout/internal/wire"
 )
 
-// packetFilters are a switch's impairments of selected packets. Switch.mu guards them.
+// packetFilters holds a switch's impairments that apply only to packets that match a filter. Switch.mu guards it.
 type packetFilters struct {
-	prog     *bpf.Filters // loaded when first needed
+	prog     *bpf.Filters // nil until the first filter is needed
 	attached map[*port]bool
 	pairs    map[[2]int]*filteredPair
-	devices  int // netem devices so far
+	devices  int // number of netem devices created so far
 }
 
+// A filteredPair holds the filters of one directed pair of ports.
 type filteredPair struct {
 	slots   filterSlots
-	classes map[uint8]*emulated    // netem devices, by the set of slots that their packets match
-	matched map[wire.Filter]uint64 // packets up to the reading in counted
+	classes map[uint8]*emulated    // netem devices, keyed by the bit mask of the slots that their packets match
+	matched map[wire.Filter]uint64 // packets that matched each filter, up to the reading in lastCounts
 	counted [bpf.Slots]uint64
 }
 
-// A filterSlot is the combined impairments that have one filter and one provider. The zero value is a free slot.
+// A filterSlot holds the combination of all impairments that have the same filter and the same provider (netem or the
+// link emulator). The zero value is a free slot.
 type filterSlot struct {
 	match wire.Filter
 	netem bool
 	imp   wire.Impairment
 }
 
-// filterSlots keep their places while they are in use, because frames in flight refer to them.
+// filterSlots holds the slots of one pair. A slot keeps its index while it is in use, because frames in flight refer to
+// that index.
 type filterSlots [wire.MaxFilters]filterSlot
 
+// action returns what the eBPF filter does with a packet that matches the slot.
 func (s filterSlot) action() bpf.Rule {
 	switch {
 	case s.imp == wire.Impairment{}:
@@ -46,7 +50,7 @@ func (s filterSlot) action() bpf.Rule {
 	return bpf.Wire
 }
 
-// onWire returns the wire's part of the slot.
+// wireImpairment returns the slot's impairment if the link emulator applies it, and the zero value otherwise.
 func (s filterSlot) onWire() wire.Impairment {
 	if s.action() != bpf.Wire {
 		return wire.Impairment{}
@@ -54,7 +58,7 @@ func (s filterSlot) onWire() wire.Impairment {
 	return s.imp
 }
 
-// mask returns the slots that have an action.
+// mask returns the bit mask of the slots whose action is action.
 func (all filterSlots) mask(action bpf.Rule) (mask uint8) {
 	for i, s := range all {
 		if s.action() == action {
@@ -64,7 +68,7 @@ func (all filterSlots) mask(action bpf.Rule) (mask uint8) {
 	return mask
 }
 
-// with returns the slots with imps in place of one provider's impairments.
+// replace returns the slots with one provider's impairments replaced by imps.
 func (all filterSlots) with(imps []wire.Impairment, netem bool) (filterSlots, error) {
 	byFilter := map[wire.Filter][]wire.Impairment{}
 	for _, imp := range imps {
@@ -91,7 +95,7 @@ func (all filterSlots) with(imps []wire.Impairment, netem bool) (filterSlots, er
 	return all, nil
 }
 
-// uses reports whether a filter of the pair has an action.
+// uses reports whether any filter of the pair has the given action.
 func (f *packetFilters) uses(pair [2]int, action bpf.Rule) bool {
 	return f.pairs[pair] != nil && f.pairs[pair].slots.mask(action) != 0
 }
@@ -115,8 +119,9 @@ func (s *Switch) PrepareFilters() error {
 	return nil
 }
 
-// ImpairMatching replaces the impairments of the packets from port src to port dst that their Match selects; none
-// heals. A packet meets the impairment of [Switch.Impair] first, and then each one that it matches.
+// ImpairMatching replaces the filtered impairments from port src to port dst. Each applies to the packets that its
+// Match selects, and an empty list heals. A packet passes through the impairment of [Switch.Impair] first, and then
+// through each impairment that it matches.
 func (s *Switch) ImpairMatching(ctx context.Context, src, dst int, imps []wire.Impairment) error {
 	if slices.ContainsFunc(imps, func(imp wire.Impairment) bool { return filterSlot{imp: imp}.action() == bpf.Wire }) {
 		if err := s.Prepare(ctx); err != nil {
@@ -131,6 +136,7 @@ func (s *Switch) EmulateMatching(ctx context.Context, src, dst int, imps []wire.
 	return s.filter(ctx, [2]int{src, dst}, imps, true)
 }
 
+// impairFiltered implements [Switch.ImpairMatching] and, if netem is true, [Switch.EmulateMatching].
 func (s *Switch) filter(ctx context.Context, pair [2]int, imps []wire.Impairment, netem bool) error {
 	if len(imps) > 0 {
 		if err := s.PrepareFilters(); err != nil {
@@ -159,7 +165,8 @@ func (s *Switch) filter(ctx context.Context, pair [2]int, imps []wire.Impairment
 	return nil
 }
 
-// setFilters prepares the wire or netem, and then has the port send packets there.
+// setFilters configures the link emulator or netem for the slots, and then makes the source port send matching packets
+// there.
 func (s *Switch) setFilters(ctx context.Context, pair [2]int, slots filterSlots) error {
 	whole := filterSlot{imp: s.active[pair]}
 	wired := whole.action() == bpf.Wire || slots.mask(bpf.Wire) != 0
@@ -176,7 +183,7 @@ func (s *Switch) setFilters(ctx context.Context, pair [2]int, slots filterSlots)
 	for i, slot := range slots {
 		if imp := slot.onWire(); imp != p.slots[i].onWire() {
 			err := s.wire.SetStage(ctx, pair[0], pair[1], i+1, imp)
-			if err != nil && slot.action() == bpf.Wire { // no error of the wire may stop a heal
+			if err != nil && slot.action() == bpf.Wire { // an error of the link emulator must not prevent a heal
 				return err
 			}
 		}
@@ -196,11 +203,11 @@ func (s *Switch) setFilters(ctx context.Context, pair [2]int, slots filterSlots)
 	return err
 }
 
-// count credits the packets since its last call to the filters that the pair's slots have now.
+// updateCounts adds the packets that matched since its last call to the totals of the filters now in the pair's slots.
 func (f *packetFilters) count(pair [2]int) {
 	p := f.pairs[pair]
 	now := f.prog.Matched(pair[0], pair[1])
-	packets := map[wire.Filter]uint64{} // two providers may have the same filter
+	packets := map[wire.Filter]uint64{} // take the maximum, because two providers may have the same filter
 	for i, slot := range p.slots {
 		packets[slot.match] = max(packets[slot.match], now[i]-p.counted[i])
 	}

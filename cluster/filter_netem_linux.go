@@ -9,11 +9,13 @@ import (
 	"brownout/internal/wire"
 )
 
-// firstClassIndex is the index of the first netem device for filtered packets, clear of those of whole pairs.
+// firstClassIndex is the base of the interface indexes of the netem devices for filtered packets. It lies above the
+// indexes of the devices for whole pairs.
 const firstClassIndex = 20_000
 
-// classesOf returns the impairment for each set of netem slots that one packet can match. A packet passes only one
-// netem, so each includes whole, the impairment of all of the pair's packets.
+// classesOf returns the impairment for each class, which is a set of netem slots that one packet can match together. A
+// packet passes through only one netem, so each class also includes pairImp, the impairment of all of the pair's
+// packets.
 func classesOf(slots filterSlots, whole wire.Impairment) (map[uint8]wire.Impairment, error) {
 	classes := map[uint8]wire.Impairment{}
 	all := slots.mask(bpf.Device)
@@ -80,7 +82,8 @@ func (s *Switch) emulateClasses(pair [2]int, slots filterSlots) (map[uint8]int, 
 	all := slots.mask(bpf.Device)
 	for set := all; set != 0; set = (set - 1) & all {
 		class := set
-		if _, ok := classes[set]; !ok { // from one filter's port to another's: the first filter applies
+		// Only a packet from one filter's port to another's matches this set. Apply the first filter.
+		if _, ok := classes[set]; !ok {
 			class = set & -set
 		}
 		devices[set] = p.classes[class].index
@@ -88,7 +91,7 @@ func (s *Switch) emulateClasses(pair [2]int, slots filterSlots) (map[uint8]int, 
 	return devices, s.segment(pair[0])
 }
 
-// netems returns the active netem devices of a pair.
+// activeNetems returns the active netem devices of a pair.
 func (s *Switch) netems(pair [2]int) (all []*emulated) {
 	if s.emu.active(pair) {
 		all = append(all, s.emu.pairs[pair])

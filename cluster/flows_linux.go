@@ -11,12 +11,12 @@ import (
 // A Flow is one direction of a TCP connection or, with both ports 0, any new connection between two addresses.
 type Flow = bpf.Flow
 
-// droppedFlows are the flows that a switch drops, whatever their links let pass.
+// droppedFlows holds the flows that a switch drops, regardless of the impairments of their links.
 type droppedFlows struct {
 	mu    sync.Mutex
-	prog  *bpf.Flows   // loaded when first needed
-	ports map[int]bool // that it is attached to
-	cut   map[Flow]int // port at which it is dropped
+	prog  *bpf.Flows   // nil until the first flow is cut
+	ports map[int]bool // the ports to which prog is attached
+	cut   map[Flow]int // the port at which each flow is dropped
 }
 
 // CutFlow drops the packets of a flow that port src sends. The eBPF filter is attached only while it is needed.
@@ -48,7 +48,7 @@ func (s *Switch) CutFlow(ctx context.Context, src int, f Flow) error {
 	}
 	if err := c.prog.Attach(s.conn, firstPortIndex+src); err != nil {
 		delete(c.cut, f)
-		_ = c.prog.Heal(f) // nothing is attached that would drop it
+		_ = c.prog.Heal(f) // the error is harmless: the filter is not attached to this port
 		return fmt.Errorf("cut flow at port %d: %w", src, err)
 	}
 	c.ports[src] = true

@@ -18,18 +18,19 @@ type Group struct {
 	Name   string
 	Count  int
 	Target Target
-	// Serves is true for replicas of the store: clients, role and quorum selectors and replica checks
-	// count only these. Other nodes, such as a proxy or a cache, are auxiliary.
+	// Serves is true for replicas of the store. Clients, role and quorum selectors, and replica checks consider only
+	// these nodes. Other nodes, such as a proxy or a cache, are auxiliary.
 	Serves bool
-	// Hostname names the group's only node; several are called NAME-1, NAME-2, ... Without it, nodes are numbered
-	// across all groups: n1, n2, ...
+	// Hostname is the name of the group's node, or the prefix of NAME-1, NAME-2, ... if there are several. If it is
+	// empty, nodes are numbered across all groups: n1, n2, ...
 	Hostname string
-	// Spares are further sandboxes, for members that are added later. Their names continue those of the other nodes.
+	// Spares is the number of extra sandboxes for members that are added later. Their names continue the numbering of
+	// the other nodes.
 	Spares int
 
 	// Set names the replica set of a serving group. Each set has its own members, leaders, quorum and data.
 	Set     string
-	Leaders Leadership // of its set; default one for each shard
+	Leaders Leadership // number of leaders in each shard of the set; default one
 
 	After        []After       // groups to wait for, in place of the order of [Config.Groups]
 	Job          bool          // its nodes are ready when they have exited with code 0; see [Command.OneShot]
@@ -39,10 +40,11 @@ type Group struct {
 	Access  *access.Access // login and TLS for connections to its nodes; optional
 }
 
-// An After delays a group's start until all nodes of another group are started, or by default ready.
+// An After delays a group's start until all nodes of another group are ready (the default) or have started.
 type After = plan.After
 
-// dependencies returns what g waits for. Without After, those are the starts of the earlier groups that have none.
+// dependencies returns the conditions for g's start. A group without After waits for the start of each earlier group
+// that has no After either.
 func dependencies(groups []Group, g Group) (all []After) {
 	if len(g.After) > 0 {
 		return g.After
@@ -61,7 +63,7 @@ func dependencies(groups []Group, g Group) (all []After) {
 // CacheName is the name of the group, and of its only node, that [Config.Cache] adds.
 const CacheName = plan.CacheGroup
 
-// shorthand returns the groups that the fields Nodes, Target and Cache of a [Config] stand for.
+// shorthandGroups returns the groups that the fields Nodes, Target and Cache of a [Config] stand for.
 func shorthand(nodes int, t Target, cache bool) []Group {
 	groups := []Group{{Name: plan.StoreGroup, Count: nodes, Target: t, Serves: true}}
 	if cache {
@@ -72,7 +74,7 @@ func shorthand(nodes int, t Target, cache bool) []Group {
 
 // validateGroups returns all errors in a cluster's groups.
 func validateGroups(groups []Group) (errs []error) {
-	owner := map[string]int{} // group number by group or host name
+	owner := map[string]int{} // maps a group or host name to its group's index plus 1
 	for i, g := range groups {
 		for _, name := range slices.Compact([]string{g.Name, cmp.Or(g.Hostname, g.Name)}) {
 			if !selector.ValidGroup(name) || owner[name] != 0 {
@@ -109,7 +111,7 @@ func validateGroups(groups []Group) (errs []error) {
 	return errs
 }
 
-// planned returns a target with the groups' names and sizes.
+// planTarget returns a [plan.Target] with the groups' names and sizes.
 func planned(groups []Group) (t plan.Target) {
 	for _, g := range groups {
 		t.Groups = append(t.Groups, plan.Group{Name: g.Name, Count: g.Count, Hostname: g.Hostname})
@@ -117,7 +119,8 @@ func planned(groups []Group) (t plan.Target) {
 	return t
 }
 
-// numbered returns the number of nodes that are called n1, n2, ... It is also the client's switch port.
+// countNumberedNodes returns the number of nodes that are called n1, n2, ... That number is also the client's switch
+// port.
 func numbered(groups []Group) (n int) {
 	for _, g := range groups {
 		if g.Hostname == "" {

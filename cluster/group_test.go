@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// idle is a target without a status that runs a shell command.
+// A statuslessTarget is a target that runs a shell command and reports no status.
 type idle string
 
 func (s idle) Command(*Node) Command { return Command{Argv: []string{"/bin/sh", "-c", string(s)}} }

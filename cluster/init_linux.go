@@ -16,8 +16,8 @@ import (
 	"brownout/internal/sys/wallclock"
 )
 
-// InitMain is PID 1 of a sandbox ("brownout _init"): it builds the sandbox, serves its disk, starts the target on
-// request, and reaps. It exits with its supervisor, which kills everything in the sandbox.
+// InitMain is PID 1 of a sandbox ("brownout _init"). It builds the sandbox, serves its disk, starts the target on
+// request, and reaps child processes. It exits when the supervisor does, which kills every process in the sandbox.
 func InitMain(args []string) int {
 	unix.Umask(0o022)
 	if len(args) > 0 {
@@ -32,8 +32,8 @@ func InitMain(args []string) int {
 			return enterMain(args[1:])
 		}
 	}
-	// Ends come from the supervisor, or from its end. Not signal.Ignore: the
-	// target would inherit that.
+	// Discard termination signals: init exits only when the supervisor kills it or exits. signal.Ignore is unsuitable,
+	// because the target would inherit the ignored signals.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
 	if err := closeOnExec(); err != nil {
 		fmt.Fprintln(os.Stderr, "init: set close-on-exec:", err)
@@ -47,8 +47,7 @@ func InitMain(args []string) int {
 	return 0
 }
 
-// closeOnExec keeps everything that init inherited from the target: with the
-// cgroups' files it could leave its limits.
+// closeOnExec keeps the target from inheriting init's files. With the cgroup files, the target could escape its limits.
 func closeOnExec() error {
 	err := unix.CloseRange(fdControl, ^uint(0), unix.CLOSE_RANGE_CLOEXEC)
 	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EINVAL) { // before Linux 5.11
@@ -60,24 +59,25 @@ func closeOnExec() error {
 	return err
 }
 
-// An initProcess is the state of process 1. Only the goroutine of run touches it.
+// An initProcess holds the state of a sandbox's PID 1. Only the goroutine that executes run accesses it.
 type initProcess struct {
-	conn   *os.File
-	out    *json.Encoder
-	setup  *sandboxSpec
-	disk   disk
-	trap   *trap // of the target's calls; nil if it has none
+	conn  *os.File
+	out   *json.Encoder
+	setup *sandboxSpec
+	disk  disk
+	trap  *trap // intercepts the target's system calls; nil if none are intercepted
+	// sidecars holds the PIDs of the programs of [Node.StartBeside].
 	beside map[int]bool
-	jobs   map[int]*job // by pid
-	target int          // pid, 0 if it does not run
+	jobs   map[int]*job // running one-off commands by PID
+	target int          // PID of the target; 0 if it is not running
 
 	watcher faultfs.Watcher
-	held    chan heldCall // from the disk's goroutines
+	held    chan heldCall // receives the calls that triggers hold, from the disk's goroutines
 
 	clock   nodeClock
-	replies chan response // to the requests of askClock
+	replies chan response // receives the deferred responses of sendClockRequest
 
-	stdout, stderr *drain   // of a foreign target
+	stdout, stderr *drain   // the target's output pipes; nil unless setup.Foreign is set
 	cgroupNS       *os.File // nil if the node needs none
 }
 
@@ -88,7 +88,7 @@ func (in *initProcess) run() error {
 	signal.Notify(children, syscall.SIGCHLD)
 	requests := make(chan request)
 	ended := make(chan error, 1)
-	go func() { // ends with the process
+	go func() { // this goroutine ends with the process
 		dec := json.NewDecoder(in.conn)
 		for {
 			var o request
@@ -99,7 +99,7 @@ func (in *initProcess) run() error {
 			requests <- o
 		}
 	}()
-	var lost <-chan error // the disk's server ended
+	var lost <-chan error // receives an error if the slowfs server exits
 	for {
 		select {
 		case o := <-requests:
@@ -115,7 +115,7 @@ func (in *initProcess) run() error {
 			}
 			if o.Verb == verbSetup {
 				if err != nil {
-					return err // there is no sandbox to be in
+					return err // the sandbox could not be built, so init exits
 				}
 				lost = in.disk.ended
 			}
@@ -145,6 +145,7 @@ func (in *initProcess) run() error {
 	}
 }
 
+// handle executes one request. It returns errDeferred if the response is sent later.
 func (in *initProcess) handle(o request) (response, error) {
 	switch o.Verb {
 	case verbSetup:
@@ -234,7 +235,8 @@ func (in *initProcess) handle(o request) (response, error) {
 		return response{Loss: &loss}, err
 	case verbHold:
 		in.watcher.Arm(int(o.Job), *o.Trigger, func(c faultfs.Call) {
-			go func() { in.held <- heldCall{int(o.Job), c} }() // the caller must keep polling for its death
+			// Do not block: the disk's goroutine must keep checking whether the calling process has died.
+			go func() { in.held <- heldCall{int(o.Job), c} }()
 		})
 		return response{}, nil
 	case verbRelease:
@@ -255,7 +257,7 @@ func (in *initProcess) handle(o request) (response, error) {
 	return response{}, fmt.Errorf("unknown request %q", o.Verb)
 }
 
-// build makes the sandbox and mounts its disk.
+// build creates the sandbox and mounts its disk.
 func (in *initProcess) build(s *sandboxSpec) error {
 	in.setup = s
 	in.beside = map[int]bool{}
@@ -303,7 +305,8 @@ func (in *initProcess) build(s *sandboxSpec) error {
 	return nil
 }
 
-// reap waits for every child that ended, orphans of the target included.
+// reap collects every child that has exited, including orphans of the target, and reports the relevant exits to the
+// supervisor.
 func (in *initProcess) reap() error {
 	for {
 		var ws syscall.WaitStatus
@@ -315,7 +318,7 @@ func (in *initProcess) reap() error {
 			continue
 		case err != nil || pid == 0:
 			return nil
-		case pid == in.clock.pid: // the node's processes cannot run without it
+		case pid == in.clock.pid: // the node's processes cannot run without the tracer
 			return fmt.Errorf("the clock tracer ended: %s", e)
 		case j != nil:
 			delete(in.jobs, pid)
@@ -325,7 +328,7 @@ func (in *initProcess) reap() error {
 			}
 		case pid == in.target:
 			in.target = 0
-			in.stdout.flush() // the supervisor looks for the cause in the logs
+			in.stdout.flush() // the supervisor searches the logs for the cause of the exit
 			in.stderr.flush()
 			news = response{Exit: &e}
 		case in.beside[pid]:

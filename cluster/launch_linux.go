@@ -25,14 +25,14 @@ const (
 	enterFlag  = "--enter"  // see enterMain
 )
 
-// lastLaunch holds the launch of a container's latest start, for enterMain.
+// lastLaunchFile holds the launchSpec of a container's latest start, which enterMain reads.
 const lastLaunch = private + "/launch.json"
 
-// A launch tells the launcher which command to execute.
+// A launchSpec describes the command that a launcher executes.
 //
-// The launcher does the steps of a start that can block, so that init never does: it uses the node's disk, which init
-// serves, and it runs in the node's cgroup, which a fault may have frozen. It waits for its launch, so init can move
-// it into the cgroup first. It keeps its PID when it executes the command.
+// The launcher is a helper process that performs the steps of a start that can block, so that init never blocks. The
+// launcher uses the node's disk, which init serves, and runs in the node's cgroup, which a fault may have frozen. It
+// waits for its launchSpec, so init can move it into the cgroup first. It keeps its PID when it executes the command.
 type launch struct {
 	Argv, Env []string
 	Container *containerSpec
@@ -41,9 +41,10 @@ type launch struct {
 
 var launcherArgv = []string{"brownout", "_init", launchFlag}
 
-// launchMain reads a launch from file 3 and executes it. Its exit codes are a shell's.
+// launchMain reads a launchSpec from file descriptor 3 and executes it. Like a shell, it exits with 127 if the program
+// is missing and with 126 on other errors.
 func launchMain() int {
-	runtime.LockOSThread() // the bounding set belongs to a thread
+	runtime.LockOSThread() // the capability bounding set is per thread
 	pipe := os.NewFile(3, "launch")
 	var l launch
 	err := errors.Join(json.NewDecoder(pipe).Decode(&l), pipe.Close())
@@ -92,8 +93,8 @@ func (l launch) searchPath() string {
 	return SearchPath
 }
 
-// program returns the file to execute. Outside a container, /bin/brownout is this binary: /bin belongs to the host
-// and cannot show it.
+// findProgram returns the path of the file to execute. Outside a container, /bin/brownout stands for this binary, which
+// cannot be placed in /bin because that is the host's directory.
 func (l launch) program() (string, error) {
 	name, path := l.Argv[0], l.searchPath()
 	if l.Container == nil && (name == "/bin/brownout" || name == "brownout") {
@@ -111,7 +112,8 @@ func (l launch) program() (string, error) {
 	return "", fmt.Errorf("find %s in %s: %w", name, path, os.ErrNotExist)
 }
 
-// inUserNamespace makes a new process the root of a container's user namespace, with mounts of its own.
+// inUserNamespace sets attr so that the new process is root in a container's user namespace and has its own mount
+// namespace.
 func inUserNamespace(attr *syscall.SysProcAttr) *syscall.SysProcAttr {
 	ids := []syscall.SysProcIDMap{{ContainerID: 0, HostID: ContainerIDBase, Size: ContainerIDs}}
 	attr.Cloneflags = syscall.CLONE_NEWUSER | syscall.CLONE_NEWNS
@@ -130,8 +132,8 @@ var containerCaps = []uintptr{
 	unix.CAP_SETFCAP,
 }
 
-// enter turns the launcher into a process of the container. The mounts exist in the launcher's own namespace only,
-// so none of them outlives the command or pins a disk that loses power.
+// enter turns the launcher into a process of the container. The mounts exist only in the launcher's own namespace, so
+// none of them outlives the command or keeps the disk mounted after a power loss.
 func (c *containerSpec) enter() error {
 	trees := make([]*os.File, len(c.Mounts))
 	for i, m := range c.Mounts {
@@ -151,8 +153,8 @@ func (c *containerSpec) enter() error {
 	if err := mount.Pivot(root); err != nil {
 		return err
 	}
-	var readOnly []string        // last, because mount points are created inside them
-	for i, m := range c.Mounts { // from here on, no link in the image can lead out of it
+	var readOnly []string        // made read-only last, because mount points are created inside them
+	for i, m := range c.Mounts { // after the pivot, no symlink in the image can lead out of it
 		at := resolveIn("/", m.Target)
 		if err := mount.Attach(trees[i], at); err != nil {
 			return fmt.Errorf("mount %s: %w", m.Target, err)
@@ -197,16 +199,16 @@ var rlimits = map[string]int{
 	"sigpending": unix.RLIMIT_SIGPENDING, "stack": unix.RLIMIT_STACK,
 }
 
-// allowedLimit lowers a soft and a hard limit to this process's hard limit; -1 is the highest of all.
+// allowedLimit caps a soft and a hard limit at this process's hard limit. A limit of -1 means unlimited.
 func allowedLimit(resource int, limit [2]int64) *syscall.Rlimit {
 	var now syscall.Rlimit
-	_ = syscall.Getrlimit(resource, &now) // the resource is valid
+	_ = syscall.Getrlimit(resource, &now) // cannot fail for a valid resource
 	hard := min(uint64(limit[1]), now.Max)
 	return &syscall.Rlimit{Cur: min(uint64(limit[0]), hard), Max: hard}
 }
 
-// Entered returns the command that runs argv as a node's own programs run: in its container, if it has one. The
-// calling thread must be in the node's namespaces.
+// Entered returns the command line that runs argv the way the node's own programs run: in the node's container, if it
+// has one. The calling thread must be in the node's namespaces.
 func Entered(argv []string) []string {
 	if _, err := os.Stat(lastLaunch); err != nil {
 		return argv
@@ -216,7 +218,8 @@ func Entered(argv []string) []string {
 
 // enterMain runs argv in the container with the target's environment and user, and returns its exit code.
 func enterMain(argv []string) int {
-	signal.Notify(make(chan os.Signal, 1), os.Interrupt, syscall.SIGQUIT) // the terminal sends them to the command, too
+	// Survive these signals, which the terminal also sends to the command.
+	signal.Notify(make(chan os.Signal, 1), os.Interrupt, syscall.SIGQUIT)
 	var l launch
 	text, err := os.ReadFile(lastLaunch)
 	if err == nil {
@@ -242,8 +245,8 @@ func enterMain(argv []string) int {
 	return 0
 }
 
-// send writes the launch to a launcher. It blocks while the pipe is full.
+// send writes l to a launcher's pipe and closes the pipe. It blocks while the pipe is full.
 func (l launch) send(pipe *os.File) {
-	_ = json.NewEncoder(pipe).Encode(l) // if the launcher was killed, its exit is reported
+	_ = json.NewEncoder(pipe).Encode(l) // fails only if the launcher was killed, and that exit is reported
 	pipe.Close()
 }

@@ -21,7 +21,7 @@ const diskRoot = "/data/" + faultfs.Layer
 // systemDirs always stay in the overlay.
 var systemDirs = []string{"/bin", "/etc", "/lib", "/lib32", "/lib64", "/libx32", "/nix", "/run", "/sbin", "/usr"}
 
-// Bounds of a top-level directory that is copied to the disk.
+// Limits on a top-level directory of the image. A directory that exceeds one is not copied to the disk.
 const (
 	maxLayerBytes    = 64 << 20
 	maxLayerFiles    = 5000
@@ -50,12 +50,12 @@ func (c *Cluster) moveToDisks() error {
 	return nil
 }
 
-// below reports whether path is one of dirs, or inside one.
+// isWithin reports whether path is one of dirs or is inside one of them.
 func below(path string, dirs ...string) bool {
 	return slices.ContainsFunc(dirs, func(dir string) bool { return path == dir || strings.HasPrefix(path, dir+"/") })
 }
 
-// covered returns the host's paths of the parts of the image that mounts hide.
+// hiddenPaths returns the host paths of the parts of the image that mounts hide.
 func (c *containerSpec) covered() (paths []string) {
 	for _, m := range c.Mounts {
 		paths = append(paths, filepath.Join(c.Root, resolveIn(c.Root, m.Target)))
@@ -83,7 +83,7 @@ func (c *containerSpec) splitRoot() {
 	c.RootOnDisk = true
 }
 
-// notCopied returns the programs and libraries below top, or top itself if it exceeds the bounds.
+// pathsToKeepInOverlay returns the programs and libraries below top, or top itself if it exceeds the limits for a copy.
 func notCopied(top string, covered []string) (programs []string) {
 	var files, size int64
 	err := filepath.Walk(top, func(path string, st fs.FileInfo, err error) error {
@@ -111,7 +111,8 @@ func isProgram(path string) bool {
 	return strings.HasSuffix(path, ".jar") || strings.HasPrefix(headOf(os.OpenFile, path), elfMagic)
 }
 
-// copyRoot creates the container's root at a path of the host.
+// copyRoot creates the container's root directory at the host path to, as a copy of the image without the parts that
+// mounts hide.
 func (c *containerSpec) copyRoot(to string) error {
 	err := (&copier{omit: c.covered()}).copy(c.Root, to)
 	if err == nil {

@@ -25,14 +25,15 @@ const (
 type ReplicaGroup struct {
 	Set      string
 	Shard    int
-	Name     string // "shard 1", "east" or "shard 1 of east"; "" if the cluster has no other
+	Name     string // "shard 1", "east" or "shard 1 of east"; "" if the cluster has only one group
 	Statuses []Status
 }
 
 // ReplicaGroups splits the replicas' statuses by set, and each set by shard.
 func ReplicaGroups(st []Status) []ReplicaGroup { return replicaGroups(st, nil) }
 
-// replicaGroups gives each set at least the number of shards in known: nodes that are down report none.
+// replicaGroups is like [ReplicaGroups], but gives each set at least the number of shards in knownShards, because nodes
+// that are down report no shards.
 func replicaGroups(st []Status, known map[string]int) (all []ReplicaGroup) {
 	sets := layoutOf(st).Sets()
 	for _, set := range sets {
@@ -92,7 +93,8 @@ func (g ReplicaGroup) Leaders() []string {
 	return nil
 }
 
-// Rivals returns the nodes that claim the group's one leadership, if there are several.
+// Rivals returns the nodes that claim to be the leader, if several do in a group that should have only one. Otherwise
+// it returns nil.
 func (g ReplicaGroup) Rivals() []string {
 	if claims := nodesOf(g.Statuses, leads); len(claims) > 1 && !g.many() {
 		return claims
@@ -100,7 +102,8 @@ func (g ReplicaGroup) Rivals() []string {
 	return nil
 }
 
-// Agreed reports whether the nodes are ready and the group has the leaders that it should. Nodes without roles agree.
+// Agreed reports whether the nodes are ready and the group has the expected leaders. Ready nodes without roles always
+// agree.
 func (g ReplicaGroup) Agreed() bool {
 	named := map[string]bool{}
 	for _, s := range g.Statuses {
@@ -141,7 +144,7 @@ func (g ReplicaGroup) Views() string {
 	return strings.Join(views, ", ")
 }
 
-// Disagreement returns the first group that has not [ReplicaGroup.Agreed].
+// Disagreement returns the first replica group for which [ReplicaGroup.Agreed] is false.
 func Disagreement(st []Status) (_ ReplicaGroup, found bool) {
 	for _, g := range ReplicaGroups(st) {
 		if !g.Agreed() {
@@ -153,9 +156,9 @@ func Disagreement(st []Status) (_ ReplicaGroup, found bool) {
 
 func leads(s Status) bool { return s.Err == nil && s.Role == RoleLeader }
 
-// leaderOf returns the node that claims leadership in the highest term. Without such a claim it returns the leader
-// that the nodes of that term report, unless that node denies it. A partitioned or paused leader that has not yet
-// learned of its replacement loses by its lower term.
+// leaderOf returns the node that claims leadership in the highest term. If no node does, it returns the leader that the
+// nodes in the highest term report, unless that node denies being the leader. A partitioned or paused leader that has
+// not yet learned of its replacement loses because its term is lower.
 func leaderOf(st []Status) (node string, term uint64) {
 	claimed := false
 	for _, s := range st {
@@ -176,8 +179,8 @@ func leaderOf(st []Status) (node string, term uint64) {
 	return node, term
 }
 
-// denies says whether a node that others believe to lead in a term says itself
-// that it does not: it stepped down, and they have not noticed.
+// deniesLeadership reports whether node reports a role other than leader in term or a later one. Such a node has
+// stepped down, even if the others have not noticed yet.
 func denies(st []Status, node string, term uint64) bool {
 	for _, s := range st {
 		if s.Node == node {

@@ -8,18 +8,20 @@ import (
 	"brownout/internal/run"
 )
 
-// rivalsAfter is how long several claims to one leadership must last to be noted. It is above the age of a cached
-// answer to a leader probe, which can overlap with the next leader's claim.
+// rivalsGracePeriod is how long several nodes must claim the same leadership before an event reports it. It exceeds the
+// age of a cached reply to a leader probe, which can overlap with the next leader's claim.
 const rivalsAfter = 4 * time.Second
 
-// A lead is the last observed state of a replica group.
+// A leaderState is the last observed leadership of a replica group.
 type lead struct {
 	ReplicaGroup
-	node string // the leader, "" for none; of many, the same one for as long as it leads
+	// node is the leader, or "" if there is none. With many leaders, it stays the same node for as long as that node
+	// leads.
+	node string
 	term uint64
 
-	contested time.Time // since when it has had rivals without a break; zero if it has none
-	noted     bool      // these rivals were reported
+	contested time.Time // start of the current period with rival leaders; zero if there are none
+	noted     bool      // an event has reported the current rivals
 }
 
 // next returns the state after another observation.
@@ -94,7 +96,8 @@ func (c *Cluster) leadOf(set string, shard int) lead {
 }
 
 // Leaders returns each shard's leader ("" for none) as last seen by [Cluster.WaitReady] or [Cluster.Watch]. The shards
-// of further replica sets follow those of the first. Of many leaders it returns one; see [Cluster.LeadersOf].
+// of further replica sets follow those of the first. If a shard has many leaders, it returns one of them; see
+// [Cluster.LeadersOf].
 func (c *Cluster) Leaders() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -108,7 +111,8 @@ func (c *Cluster) Leaders() []string {
 // LeadersOf returns all leaders of a shard of a replica set, as last seen.
 func (c *Cluster) LeadersOf(set string, shard int) []string { return c.leadOf(set, shard).Leaders() }
 
-// ContestedSince returns since when [Cluster.Watch] has seen several nodes claim one leadership, or the zero time.
+// ContestedSince returns the time since which [Cluster.Watch] has seen several nodes claim to be a shard's only leader,
+// or the zero time.
 func (c *Cluster) ContestedSince(set string, shard int) time.Time {
 	return c.leadOf(set, shard).contested
 }

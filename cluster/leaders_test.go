@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// replicaSet returns the statuses of nodes written as NAME or NAME>LEADER.
+// replicaSet returns the statuses of a replica set. A leader is written as NAME, and a follower as NAME>LEADER.
 func replicaSet(set string, leaders Leadership, nodes ...string) (st []Status) {
 	for _, n := range nodes {
 		s := Status{Node: n, Leader: n, Role: RoleLeader, Ready: true, Set: set, Leaders: leaders}
@@ -50,7 +50,7 @@ func TestDisagreement(t *testing.T) {
 
 func TestSelectWithinAReplicaSet(t *testing.T) {
 	st := slices.Concat(replicaSet("east", OneLeader, "a>b", "b", "c>b"), replicaSet("west", ManyLeaders, "x", "y", "z>x"))
-	for words, want := range map[string]string{ // every result that a seed gives
+	for words, want := range map[string]string{ // want lists the distinct results over all seeds
 		"leader": "b", "leaders": "bxy", "leader of west": "x y", "leaders of west": "xy", "followers": "ac",
 		"all but leader of west": "z", "minority": "a b c", "majority of west": "xy xz yz", "west": "xyz", "all": "abcxyz",
 	} {

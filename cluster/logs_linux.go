@@ -15,7 +15,7 @@ func (n *Node) log() nodelog.Log { return nodelog.Log{FS: os.DirFS(n.dir), Dir: 
 
 func (n *Node) logSizes() nodelog.Mark { return n.log().End() }
 
-// lastError is the line in which a program said why it ended, "" if none looks like it.
+// lastError returns the log line that explains why the process exited, or "" if no line seems to.
 func (n *Node) lastError(t *process) string {
 	return n.log().ExitReason(t.logs, t.exit.Signal == 0 && t.exit.Code != 0)
 }
@@ -38,10 +38,10 @@ func (n *Node) lastLogLine() (line string) {
 			line = strings.TrimSpace(tailOf(path, 1))
 		}
 	}
-	return secret.Mask(line) // before a caller shortens it
+	return secret.Mask(line) // mask secrets before a caller truncates the line
 }
 
-// tailOf returns the last lines of a file, at most 16 KiB of it.
+// tailOf returns the last lines of a file. It reads at most the last 16 KiB.
 func tailOf(path string, lines int) string {
 	f, err := os.Open(path)
 	if err != nil {

@@ -16,11 +16,11 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// A loop is an ext4 of the node's own in a file, on a loop device that goes away
-// with the last who uses it: the sandbox's init, and its mount.
+// With [Config.Loop], each node has its own ext4 in an image file on a loop device. The kernel detaches the device when
+// its last users, the sandbox's init and its mount, are gone.
 const (
 	loopImage = "disk.img"
-	loopBytes = 1 << 30 // sparse
+	loopBytes = 1 << 30 // size of loopImage, which is sparse
 )
 
 // ProbeLoop returns an error unless the host supports [Config.Loop].
@@ -42,8 +42,8 @@ func ProbeLoop() error {
 	return nil
 }
 
-// Creating a file durably commits ext4's journal, and with it all of the node's unsynced names. The
-// files that probes sync are therefore made before the node starts, beside its data.
+// Creating a file durably commits ext4's journal, and with it all of the node's unsynced directory entries. The files
+// that probes sync are therefore created before the node starts, next to its data directory.
 const (
 	loopProbes = 32
 	// ProbeFileBytes is the size of a [Node.ProbeFile].
@@ -58,8 +58,8 @@ func probeFile(root string, i int) string {
 // cannot see. An overwrite with fdatasync makes nothing else durable. Files repeat as i grows.
 func (n *Node) ProbeFile(i int) string { return probeFile(n.Root(), i) }
 
-// mountLoop mounts the file system of a loop device below a node's root, and shows its directory
-// data, which the node's user owns, at /data.
+// mountLoop mounts a loop device's file system below a node's root. It binds the file system's data directory, which
+// the node's user owns, to /data.
 func mountLoop(dev *dm.Loop, root string, uid int) error {
 	at := filepath.Join(root, backing)
 	if err := unix.Mount(dev.Source(), at, "ext4", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOATIME, ""); err != nil {
@@ -68,7 +68,7 @@ func mountLoop(dev *dm.Loop, root string, uid int) error {
 	data := filepath.Join(at, "data")
 	errs := []error{os.MkdirAll(data, 0o700), os.Lchown(data, uid, uid)}
 	for i := range loopProbes {
-		// The stat also loads the inode: the first fdatasync of one that is loaded later commits.
+		// The stat also loads the inode. If the inode were loaded later, its first fdatasync would commit the journal.
 		if _, err := os.Stat(probeFile(root, i)); err != nil {
 			errs = append(errs, os.WriteFile(probeFile(root, i), make([]byte, ProbeFileBytes), 0o600))
 		}
@@ -76,7 +76,7 @@ func mountLoop(dev *dm.Loop, root string, uid int) error {
 	return errors.Join(append(errs, syncOwn(root), mount.Bind(data, filepath.Join(root, "data")))...)
 }
 
-// syncOwn syncs the node's own file system.
+// syncLoopFS syncs the file system on the node's loop device.
 func syncOwn(root string) error {
 	dir, err := os.Open(filepath.Join(root, backing))
 	if err != nil {
@@ -86,14 +86,14 @@ func syncOwn(root string) error {
 	return os.NewSyscallError("syncfs", unix.Syncfs(int(dir.Fd())))
 }
 
-// Of the ext4 and xfs shutdown ioctl.
+// Constants of the shutdown ioctl of ext4 and XFS.
 const (
 	fsShutdown         = 0x8004587d // FS_IOC_SHUTDOWN
-	shutdownNoLogFlush = 2          // what the journal has not on the disk is lost
+	shutdownNoLogFlush = 2          // discard the journal entries that are not yet on the device
 )
 
-// shutdown is a power loss of a file system: nothing that is not on its device
-// gets there any more. It is mounted again.
+// shutdownLoopFS simulates a power loss of the node's ext4: it discards everything that has not reached the device, and
+// mounts the file system again.
 func shutdown(dev *dm.Loop, uid int) error {
 	dir, err := os.Open(backing)
 	if err != nil {
@@ -105,7 +105,7 @@ func shutdown(dev *dm.Loop, uid int) error {
 	if errno != 0 {
 		return fmt.Errorf("shut the file system down: %w", errno)
 	}
-	// Who has files open on it gets errors now, and shall close them.
+	// Processes with open files now get errors and should close them. Retry the unmount until they have.
 	for _, at := range []string{"/data", backing} {
 		for began := time.Now(); ; <-time.After(5 * time.Millisecond) {
 			err := unix.Unmount(at, 0)

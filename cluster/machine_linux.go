@@ -16,9 +16,11 @@ import (
 	"brownout/internal/sys/mount"
 )
 
-// This file gives a sandbox what ordinary servers expect of a machine. r is the sandbox's future root.
+// This file gives a sandbox the mounts and files that ordinary servers expect of a machine. The parameter r is the
+// sandbox's future root directory.
 
-// mountScratch gives /tmp, /var and /dev/shm their own sizes, so that a full one blocks neither the others nor /run.
+// mountScratch mounts a separate tmpfs at each of /tmp, /var and /dev/shm, so that filling one affects neither the
+// others nor /run.
 func mountScratch(r string, s *sandboxSpec) error {
 	const anyone = 0o777 | fs.ModeSticky
 	for _, d := range []struct {
@@ -37,7 +39,8 @@ func mountScratch(r string, s *sandboxSpec) error {
 // mountSys mounts a read-only /sys with the sandbox's own network devices and cgroup.
 func mountSys(r string, s *sandboxSpec) error {
 	const flags = unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
-	if unix.Mount("sysfs", filepath.Join(r, "sys"), "sysfs", flags, "") != nil { // refused in some containers
+	// some containers forbid mounting sysfs
+	if unix.Mount("sysfs", filepath.Join(r, "sys"), "sysfs", flags, "") != nil {
 		return mount.Part("/", r, "/sys/devices/system")
 	}
 	top := filepath.Join(r, "sys/fs/cgroup")
@@ -58,7 +61,7 @@ func mountSys(r string, s *sandboxSpec) error {
 	return mount.ReadOnly(top)
 }
 
-// showCgroup mounts a v1 cgroup as systemd would: at cpu,cpuacct, with a link for each controller.
+// mountV1Cgroup mounts a v1 cgroup as systemd would: at a name such as cpu,cpuacct, with a symlink for each controller.
 func showCgroup(top string, g cgroup.View) error {
 	name := strings.Join(g.Controllers, ",")
 	at := filepath.Join(top, name)
@@ -71,7 +74,7 @@ func showCgroup(top string, g cgroup.View) error {
 	return errors.Join(errs...)
 }
 
-// mountTerminals gives the sandbox pseudo-terminals of its own, if the kernel has any.
+// mountTerminals gives the sandbox its own pseudo-terminals, if the kernel supports them.
 func mountTerminals(dev string) error {
 	pts := filepath.Join(dev, "pts")
 	if err := os.Mkdir(pts, 0o755); err != nil {
@@ -84,10 +87,10 @@ func mountTerminals(dev string) error {
 	return os.Symlink("pts/ptmx", filepath.Join(dev, "ptmx"))
 }
 
-// makeServiceDirs creates, empty, the directories that the host's packages keep their sockets, logs and caches in,
-// such as /run/postgresql. It omits /var/lib: a store that wrote there would escape every disk fault.
+// makeServiceDirs creates empty copies of the directories in which the host's packages keep their sockets, logs and
+// caches, such as /run/postgresql. It omits /var/lib, because a store that wrote there would escape every disk fault.
 //
-// A directory that cannot be created is one that the scenario shows, so errors are ignored.
+// Errors are ignored: a directory that cannot be created is one that the scenario already mounts.
 func makeServiceDirs(r string, s *sandboxSpec) {
 	_ = os.Symlink("../run", filepath.Join(r, "var/run"))
 	dirs := []string{"/run/lock", "/var/log", "/var/cache"}
@@ -99,7 +102,7 @@ func makeServiceDirs(r string, s *sandboxSpec) {
 			}
 		}
 	}
-	// The host's /run has a service's directory only after systemd made it; see tmpfiles.d(5).
+	// The host's /run has a service's directory only once systemd has created it, so also read tmpfiles.d(5).
 	files, _ := filepath.Glob(filepath.Join("/", s.Image, "usr/lib/tmpfiles.d/*.conf"))
 	for _, file := range files {
 		text, _ := os.ReadFile(file)
@@ -112,17 +115,17 @@ func makeServiceDirs(r string, s *sandboxSpec) {
 		}
 	}
 	for _, dir := range dirs {
-		if dir != "/run/systemd" { // programs take it as a sign that systemd runs
+		if dir != "/run/systemd" { // programs take this directory as a sign that systemd is running
 			_ = makeOwned(filepath.Join(r, dir), 0o755, s.UID, s.UID)
 		}
 	}
 }
 
-// identity returns the files in /etc that describe the node and its user.
+// identityFiles returns the files in /etc that describe the node and its user, keyed by file name.
 func identity(s *sandboxSpec) map[string]string {
 	passwd := "root:x:0:0:root:/root:/bin/sh\n"
 	group := "root:x:0:\n"
-	for _, name := range []string{NodeUser, s.Name} { // the first name of an id is the one that programs report
+	for _, name := range []string{NodeUser, s.Name} { // programs report the first name that is listed for an ID
 		passwd += fmt.Sprintf("%s:x:%d:%[2]d:node:/data:/bin/sh\n", name, s.UID)
 		group += fmt.Sprintf("%s:x:%d:\n", name, s.UID)
 	}
@@ -138,8 +141,8 @@ func identity(s *sandboxSpec) map[string]string {
 	}
 }
 
-// relaxLimits lets any user bind any port and ping, and raises the limit of open files, as container runtimes do.
-// A host that refuses one of them keeps its default.
+// relaxLimits lets any user bind any port and send pings, and raises the limit on open files, as container runtimes do.
+// A setting that the host refuses keeps its default.
 func relaxLimits() {
 	_ = os.WriteFile("/proc/sys/net/ipv4/ip_unprivileged_port_start", []byte("0"), 0)
 	_ = os.WriteFile("/proc/sys/net/ipv4/ping_group_range", []byte("0 2147483647"), 0)

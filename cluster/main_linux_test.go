@@ -23,8 +23,8 @@ import (
 	"brownout/internal/undo"
 )
 
-// TestMain lets the test binary be started again as the helpers of a cluster,
-// as its target, and as a supervisor that gets killed.
+// TestMain lets the test binary be re-executed as a cluster's helper processes, as its target, and as a supervisor that
+// a test kills.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 {
 		switch args := os.Args[2:]; os.Args[1] {
@@ -43,11 +43,11 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// testTarget runs this binary on the nodes. Its first node leads for ever.
+// A testTarget runs this binary on the nodes. By default, n1 is always the leader.
 type testTarget struct {
-	args   []string // of targetMain
+	args   []string // arguments for targetMain
 	env    []string
-	leader *atomic.Pointer[Status] // what all nodes say, if it is set
+	leader *atomic.Pointer[Status] // if set, the leader and term that all nodes report
 }
 
 func (t testTarget) Command(n *Node) Command {
@@ -73,7 +73,7 @@ func (t testTarget) Status(ctx context.Context, n *Node) (Status, error) {
 	return st, nil
 }
 
-// ask sends the test target of a node one line and returns its answer.
+// askTarget sends one command line to a node's test target and returns its reply.
 func ask(ctx context.Context, n *Node, words string) (string, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", n.Admin())
 	if err != nil {
@@ -90,7 +90,7 @@ func ask(ctx context.Context, n *Node, words string) (string, error) {
 	return strings.TrimSpace(line), err
 }
 
-// insight is what a target sees of the world from inside its sandbox.
+// A sandboxView is what a target sees from inside its sandbox.
 type insight struct {
 	UID, GID, PID  int
 	Host           string
@@ -102,7 +102,7 @@ type insight struct {
 	DataFS         string // type of the file system at /data
 	Root           []string
 	Fds            []string
-	OwnedByOthers  []string // files of other nodes that it can read
+	OwnedByOthers  []string // the forbidden paths that the target was able to read
 	Conf           string
 	Hosts          string
 	EtcIsReadOnly  bool
@@ -110,7 +110,7 @@ type insight struct {
 	PeersReachable map[string]string
 }
 
-// targetMain is a program on a node: it serves on /run/admin.sock.
+// targetMain is the program of a testTarget. It serves the commands of askTarget on /run/admin.sock.
 func targetMain(args []string) int {
 	if len(args) > 0 && args[0] == "crash" {
 		fmt.Fprintln(os.Stderr, "starting", "\nbad configuration: no such thing")
@@ -124,7 +124,7 @@ func targetMain(args []string) int {
 		fmt.Fprintln(os.Stderr, "waiting for a quorum that never comes")
 		state = "starting"
 	}
-	l4, err := net.Listen("tcp", ":7000") // echo, over both IPs
+	l4, err := net.Listen("tcp", ":7000") // greets every connection, over IPv4 and IPv6
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
@@ -207,6 +207,7 @@ func targetMain(args []string) int {
 	}
 }
 
+// inspectSandbox returns what this process sees of its sandbox, and which of forbiddenPaths it can read.
 func look(foreign []string) insight {
 	in := insight{UID: os.Getuid(), GID: os.Getgid(), PID: os.Getpid(), Namespaces: map[string]string{}}
 	in.Host, _ = os.Hostname()
@@ -262,7 +263,7 @@ func look(foreign []string) insight {
 	return in
 }
 
-// events collects what a cluster tells.
+// An eventLog collects the events that a cluster emits.
 type events struct {
 	mu  sync.Mutex
 	all []run.Event
@@ -286,7 +287,7 @@ func (e *events) of(t run.EventType) []run.Event {
 	return found
 }
 
-// testConfig is that of a cluster of the test target, in a directory of the test's.
+// testConfig returns the configuration of a cluster in a temporary directory, and the log that receives its events.
 func testConfig(tb testing.TB, nodes int, target Target) (Config, *events) {
 	tb.Helper()
 	return testConfigIn(tb, tb.TempDir(), nodes, target)
@@ -313,7 +314,7 @@ func testConfigIn(tb testing.TB, dir string, nodes int, target Target) (Config, 
 	}, ev
 }
 
-// up brings a cluster up and down with the test.
+// startCluster starts a cluster and takes it down when the test ends.
 func up(tb testing.TB, cfg Config) *Cluster {
 	tb.Helper()
 	c, err := Up(tb.Context(), cfg)

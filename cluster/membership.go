@@ -8,11 +8,11 @@ type Membership int32
 // Values of [Membership].
 const (
 	Member  Membership = iota
-	Spare              // has a sandbox and has never run; see [Group.Spares]
-	Joining            // its addition was requested and is not yet verified
-	Leaving            // its removal was requested and is not yet verified
-	Removed            // keeps its data, and its process if that does not exit
-	Down               // left down by a fault; the store still lists it. An auxiliary node can be down, too
+	Spare              // the node has a sandbox but has never run; see [Group.Spares]
+	Joining            // the node's addition was requested and is not yet verified
+	Leaving            // the node's removal was requested and is not yet verified
+	Removed            // the node was removed; it keeps its data, and its process may keep running
+	Down               // a fault left the node down, and the store still lists it; also used for auxiliary nodes
 )
 
 func (m Membership) String() string {
@@ -31,15 +31,15 @@ func (n *Node) IsMember() bool {
 	return n.Serves() && (m == Member || m == Leaving)
 }
 
-// configured reports whether the store's configuration has the node.
+// inStoreConfig reports whether the store's configuration lists the node.
 func (n *Node) configured() bool { return n.IsMember() || n.Serves() && n.Membership() == Down }
 
-// Founder reports whether the node's data descend from the store's first start. Any other node must not bootstrap a
-// cluster: it is a spare, or was wiped to be added again.
+// Founder reports whether the node's data dates from the store's first start. A node that is not a founder must not
+// bootstrap a cluster: it is a spare, or was wiped in order to be added again.
 func (n *Node) Founder() bool { return !n.added.Load() }
 
-// AllowExit sets whether the node's processes may exit by themselves, as after a removal or with settings that the
-// program refuses. Such an exit is recorded as expected, and no [RestartPolicy] applies to it.
+// AllowExit sets whether the node's processes may exit on their own, for example after a removal or because the program
+// rejects its settings. Such an exit is recorded as expected, and no [RestartPolicy] applies to it.
 func (n *Node) AllowExit(allow bool) { n.mayExit.Store(allow) }
 
 // Replicas returns all nodes that are, were or may become members of n's replica set, in order; for an auxiliary node,

@@ -25,7 +25,7 @@ func (n *Node) ChangeMembership(m Membership) {
 // Status queries the node for at most 500 ms, whether or not it is a member.
 func (n *Node) Status(ctx context.Context) Status { return n.status(ctx) }
 
-// PeerStatuses returns those of [Cluster.Statuses] that belong to n's replica set.
+// PeerStatuses returns the statuses from [Cluster.Statuses] that belong to n's replica set.
 func (n *Node) PeerStatuses(ctx context.Context) []Status {
 	return InSet(n.sandbox.c.Statuses(ctx), n.Set())
 }
@@ -34,7 +34,7 @@ func (n *Node) PeerStatuses(ctx context.Context) []Status {
 func (n *Node) RunsWith(args ...string) error {
 	pids, err := n.Pids()
 	for _, pid := range pids {
-		line, _ := proc.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // it may have exited
+		line, _ := proc.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // the process may have exited
 		have := strings.Split(string(line), "\x00")
 		if !slices.ContainsFunc(args, func(a string) bool { return !slices.Contains(have, a) }) {
 			return nil
@@ -43,8 +43,8 @@ func (n *Node) RunsWith(args ...string) error {
 	return errors.Join(err, fmt.Errorf("no process of %s runs with %s", n.name, strings.Join(args, " ")))
 }
 
-// Listed reports whether the store counts n as a member, with the members that it reports. A majority of the other
-// members must agree.
+// Listed reports whether the store counts n as a member, and returns the member names that the store reports. It
+// returns an error unless a majority of the other members agree.
 func (n *Node) Listed(ctx context.Context) (listed bool, names []string, err error) {
 	others := slices.DeleteFunc(n.Peers(), func(o *Node) bool { return o == n })
 	ctx, cancel := context.WithTimeout(ctx, 2*statusWithin)
@@ -95,7 +95,7 @@ func (c *Cluster) Reconcile(ctx context.Context) (unknown []string) {
 	return unknown
 }
 
-// Successor returns the follower that has applied most of a shard's log.
+// Successor returns the ready peer of n that has applied the most entries of a shard's log.
 func (n *Node) Successor(ctx context.Context, shard int) (*Node, error) {
 	var best *Node
 	var most uint64

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// A furnished target runs a program of a user's directory.
+// A targetWithMounts is a testTarget that requests extra mounts or an image.
 type furnished struct {
 	testTarget
 	furniture Furniture
@@ -19,8 +19,8 @@ type furnished struct {
 
 func (f furnished) Furniture() Furniture { return f.furniture }
 
-// TestNodesSeeWhatTheirTargetNeeds: a directory of the host is there, read-only and at its place,
-// and an image stands in for the host's programs.
+// TestRequestedHostDirectoryIsMountedReadOnly checks that a directory in Furniture.Show appears at the same path in the
+// node and cannot be written.
 func TestNodesSeeWhatTheirTargetNeeds(t *testing.T) {
 	needs.Host(t, needs.Root)
 	dir := t.TempDir()
@@ -54,12 +54,12 @@ func TestAnImageStandsInForTheHostsPrograms(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// The test's own program may need libraries.
+	// Copy the test binary's shared libraries into the image.
 	exe, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	list, _ := exec.CommandContext(t.Context(), "ldd", exe).Output() // fails for a static one
+	list, _ := exec.CommandContext(t.Context(), "ldd", exe).Output() // fails for a static binary
 	for word := range strings.FieldsSeq(string(list)) {
 		if lib, err := os.ReadFile(word); err == nil && filepath.IsAbs(word) {
 			if err := errors.Join(os.MkdirAll(filepath.Join(image, filepath.Dir(word)), 0o755), os.WriteFile(filepath.Join(image, word), lib, 0o755)); err != nil {

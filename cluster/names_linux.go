@@ -14,16 +14,17 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// names are the places where a cluster publishes its nodes' addresses. The DNS servers run in this process, with their
-// sockets in the nodes' namespaces: no link fault reaches them, and they end with the process.
+// A nameService holds the DNS servers and hosts files through which a cluster publishes its nodes' addresses. The DNS
+// servers run in this process, with their sockets in the nodes' namespaces, so link faults do not affect them and they
+// end with the process.
 type names struct {
 	mu      sync.Mutex // guards the fields below, and orders the updates of zones and files
 	servers map[*Node]*nameserver.Server
 	files   []*os.File // see [Cluster.UpdateHosts]
 }
 
-// UseDNS is [Config.DNS] for a cluster that is up. A running program may use its cached /etc/hosts for some seconds
-// more. It is idempotent.
+// UseDNS enables [Config.DNS] in a running cluster. A running program may keep using its cached /etc/hosts for a few
+// seconds. UseDNS is idempotent.
 func (c *Cluster) UseDNS(ctx context.Context) error {
 	for _, n := range c.all {
 		if _, err := n.NameServer(ctx); err != nil {
@@ -59,7 +60,8 @@ func (n *Node) NameServer(ctx context.Context) (*nameserver.Server, error) {
 	return s, nil
 }
 
-// configureResolver takes the nodes' names, its own included, out of the node's /etc/hosts, and names the DNS server.
+// configureResolver removes all node names, including the node's own, from the node's /etc/hosts, and points its
+// resolver at the DNS server.
 func (n *Node) configureResolver() error {
 	root, err := os.OpenRoot(n.Root())
 	if err != nil {
@@ -74,7 +76,8 @@ func (n *Node) configureResolver() error {
 	} {
 		path := file.path
 		if spec := n.sandbox.container; spec != nil {
-			// The first mount is ours. A container's nsswitch.conf is its image's.
+			// The first mount at path is the one that newContainerSpec added. A container keeps its image's
+			// nsswitch.conf.
 			i := slices.IndexFunc(spec.Mounts, func(m mountSpec) bool { return m.Target == path })
 			if i < 0 || path == "/etc/nsswitch.conf" {
 				continue
@@ -88,7 +91,7 @@ func (n *Node) configureResolver() error {
 	return nil
 }
 
-// zone has the names of [hosts], and for each node the addresses of its latest start.
+// dnsZone returns the same names as [clusterHostsFile], with the addresses that each node had at its latest start.
 func (c *Cluster) zone() (z nameserver.Zone) {
 	client := numbered(c.cfg.Groups)
 	for _, n := range c.all {
@@ -114,7 +117,7 @@ func (c *Cluster) UpdateHosts(path string) error {
 	return nil
 }
 
-// publish makes the node's names resolve to its current addresses.
+// publishAddresses makes the node's names resolve to its current addresses.
 func (n *Node) publish() error {
 	c := n.sandbox.c
 	c.names.mu.Lock()

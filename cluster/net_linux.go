@@ -11,8 +11,8 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// makeSwitch makes the switch and plugs the load generator's namespace into it:
-// at the port after the nodes'.
+// makeSwitch creates the switch and the load generator's namespace, and plugs that namespace into the port after the
+// numbered nodes.
 func (c *Cluster) makeSwitch(ctx context.Context) (err error) {
 	c.sw, err = NewSwitch(ctx, SwitchConfig{
 		Run: c.owner.String(), Exe: c.cfg.Exe, Seed: c.cfg.Seed, MTU: c.cfg.MTU, Congestion: c.cfg.Congestion,
@@ -30,7 +30,7 @@ func (c *Cluster) makeSwitch(ctx context.Context) (err error) {
 	return err
 }
 
-// monitorWire tells when the wire ended before its time.
+// monitorWire returns a function that emits a testbed failure if the link emulator exits before the cluster goes down.
 func (c *Cluster) monitorWire(s *Switch) func() {
 	return func() {
 		select {
@@ -60,8 +60,7 @@ func (c *Cluster) Switch() *Switch { return c.sw }
 // ClientNetNS returns the load generator's network namespace, which is open for the cluster's lifetime.
 func (c *Cluster) ClientNetNS() *os.File { return c.client }
 
-// tcpSettings are the settings of a node's namespace that change how TCP meets
-// a fault of the network, below net/ipv4.
+// tcpSettings are the sysctls in net/ipv4 that affect how a node's TCP reacts to a network fault.
 var tcpSettings = []string{
 	"tcp_rmem", "tcp_wmem", "tcp_congestion_control", "tcp_sack", "tcp_timestamps", "tcp_window_scaling",
 	"tcp_slow_start_after_idle", "tcp_retries2", "tcp_keepalive_time", "tcp_early_retrans", "tcp_recovery",

@@ -13,27 +13,29 @@ import (
 	"brownout/internal/wire"
 )
 
-// An emulator is the kernel's own way to impair pairs, sch_netem, beside the
-// wire: each pair that needs it has a couple of devices of its own. The port's
-// program sends the pair's frames out of the one, where netem is the only queue,
-// and the program on the other takes them on to their destination. So pairs
-// know nothing of each other, there are no classes and filters to look through,
-// and netem may duplicate, which it refuses beside siblings on one device.
+// A netemState holds the devices that impair pairs of ports with the kernel's sch_netem, the alternative to the
+// userspace link emulator.
+//
+// Each impaired pair has its own veth pair. The source port's eBPF program sends the pair's frames out of one end,
+// whose only queue is netem, and the program on the other end forwards them to their destination. Pairs are therefore
+// independent, no tc classes or filters have to be searched, and netem may duplicate packets, which it refuses to do
+// next to other netems on the same device.
 type emulator struct {
 	conn  *qdisc.Conn
 	pairs map[[2]int]*emulated
-	segs  map[int]int // what ports took as one before, of those that are limited
+	segs  map[int]int // the original GSO segment limit of each port whose GSO is turned off
 }
 
+// A netemDevice is a veth device whose queue is a netem.
 type emulated struct {
-	index int             // of the device with netem
-	imp   wire.Impairment // active
+	index int             // interface index of the device
+	imp   wire.Impairment // the active impairment
 }
 
 var errTwoProviders = errors.New(
 	"the pair is impaired by netem and by the wire at once; give both faults the same provider")
 
-// Places of the couples' indices, clear of the ports'.
+// firstPairIndex is the base of the interface indexes of the pairs' netem devices. It lies above the ports' indexes.
 const firstPairIndex = 10_000
 
 func (e *emulator) active(pair [2]int) bool {
@@ -41,7 +43,7 @@ func (e *emulator) active(pair [2]int) bool {
 	return p != nil && p.imp != wire.Impairment{}
 }
 
-// rule is that of a pair which is not impaired otherwise.
+// rule returns the steering rule for a pair that has no impairment other than netem's.
 func (e *emulator) rule(pair [2]int) bpf.Rule {
 	if e.active(pair) {
 		return bpf.To(e.pairs[pair].index)
@@ -68,12 +70,12 @@ func ProbeNetem(ctx context.Context) (seeded bool, err error) {
 	return qdisc.Probe(ns)
 }
 
-// Emulate replaces the netem impairment from port src to port dst. A partition by [Switch.Impair] takes precedence; a
-// pair cannot use netem and the wire at once. It returns [errors.ErrUnsupported] for what netem cannot do exactly; see
-// [Emulable].
+// Emulate replaces the netem impairment from port src to port dst. A partition by [Switch.Impair] takes precedence. A
+// pair cannot use netem and the link emulator at the same time. Emulate returns [errors.ErrUnsupported] for an
+// impairment that netem cannot apply exactly; see [Emulable].
 //
-// While any pair of src has more than a constant delay, GSO is off for src, because netem treats a GSO packet as one.
-// Packets that are queued when a pair heals still arrive on schedule.
+// While any pair of src has more than a constant delay, GSO is off for src, because netem treats a GSO packet as a
+// single packet. Packets that are queued when a pair heals still arrive on schedule.
 func (s *Switch) Emulate(ctx context.Context, src, dst int, imp wire.Impairment) error {
 	err := Emulable(imp)
 	if err == nil {
@@ -85,7 +87,7 @@ func (s *Switch) Emulate(ctx context.Context, src, dst int, imp wire.Impairment)
 	return context.Cause(ctx)
 }
 
-// Emulable returns an error if netem cannot apply imp as exactly as the wire does.
+// Emulable returns an error if netem cannot apply imp as exactly as the link emulator does.
 func Emulable(imp wire.Impairment) error {
 	if err := imp.Validate(); err != nil {
 		return err
@@ -173,7 +175,7 @@ func (s *Switch) Emulated(src, dst int) wire.Impairment {
 	return wire.Impairment{}
 }
 
-// createNetemDevice makes the veth pair for one netem. It stays for the switch's life.
+// createNetemDevice creates the veth pair for one netem. The devices remain until the switch is closed.
 func (s *Switch) createNetemDevice(name string, index int) (*emulated, error) {
 	if s.emu.conn == nil {
 		conn, err := qdisc.At(s.ns)
@@ -193,12 +195,12 @@ func (s *Switch) createNetemDevice(name string, index int) (*emulated, error) {
 	return p, nil
 }
 
-// segment has a tenant send packets one by one if a pair needs that, and as
-// before otherwise.
+// updateGSO turns GSO off for port src if one of its netems applies more than a constant delay, and restores the
+// original setting otherwise.
 func (s *Switch) segment(src int) error {
 	port := s.ports[src]
 	if port == nil || port.conn == nil {
-		return nil // nobody sends
+		return nil // nothing is plugged into the port
 	}
 	single := false
 	for dst := range MaxPorts {
@@ -226,10 +228,10 @@ func (s *Switch) segment(src int) error {
 	return nil
 }
 
-// held bounds the packets that netem holds where no rate does.
+// maxNetemPackets is the length of netem's queue without a rate limit, and its upper bound with one.
 const held = 1 << 20
 
-// netem says an impairment in the kernel's words.
+// netemParams converts an impairment to netem's parameters.
 func netem(imp wire.Impairment, mtu int) qdisc.Netem {
 	n := qdisc.Netem{
 		Delay: imp.Delay, Jitter: imp.Jitter, Loss: imp.Loss, Duplicate: imp.Duplicate,
@@ -239,7 +241,8 @@ func netem(imp wire.Impairment, mtu int) qdisc.Netem {
 		n.Table = quantiles(imp.Dist)
 	}
 	if imp.GE != (wire.GE{}) {
-		// netem's model replaces its plain loss; in either state the two are independent.
+		// netem's Gilbert-Elliott model replaces its plain loss, so combine the two as independent losses in each
+		// state.
 		either := func(a, b float64) float64 { return a + b - a*b }
 		n.GE = &qdisc.GE{
 			ToBad: imp.GE.ToBad, ToGood: imp.GE.ToGood,
@@ -249,7 +252,7 @@ func netem(imp wire.Impairment, mtu int) qdisc.Netem {
 	}
 	if imp.RateBitsPerSec > 0 {
 		n.BytesPerSec = uint64(imp.RateBitsPerSec+7) / 8
-		// The room is counted in packets: as many full ones as fit, and those under way.
+		// netem's limit counts packets. Allow as many full frames as fit into the queue, plus those in flight.
 		frame := int64(mtu + 14)
 		queue := imp.QueueBytes
 		if queue == 0 {
@@ -261,7 +264,7 @@ func netem(imp wire.Impairment, mtu int) qdisc.Netem {
 	return n
 }
 
-// quantiles are those of a distribution of jitter as the wire draws it.
+// jitterQuantiles returns the quantiles of a jitter distribution, scaled as in the link emulator.
 func quantiles(d wire.Dist) []float64 {
 	table := make([]float64, qdisc.MaxTable)
 	for i := range table {

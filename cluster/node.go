@@ -12,35 +12,36 @@ import (
 // ClientName is the name of the load generator's switch port.
 const ClientName = "client"
 
-// A Node is a program in a sandbox: namespaces, a cgroup, a disk and an address. Its accessors return
-// values that are constant for the cluster's lifetime, unless a fault changes its address; methods that can block take
-// a context.
+// A Node is a program in a sandbox with its own namespaces, cgroup, disk and address. Its name, group and paths are
+// constant for the cluster's lifetime, and so are its addresses unless a fault changes them. Methods that can block
+// take a context.
 type Node struct {
 	name    string
 	index   int
-	dir     string // of its logs and data, on the host
+	dir     string // host directory with the node's logs and data
 	group   Group
-	all     []*Node // of all groups, n included
+	all     []*Node // the nodes of all groups, including this one
 	sandbox sandbox
 	ownCPUs int
 
 	instance Instance
 
-	probeIP   netip.Addr       // only with [Config.NewAddresses]
-	reserved  [][]netip.Prefix // likewise: its later addresses
-	changes   atomic.Int32     // how often its addresses were changed
-	published atomic.Int32     // changes at its latest start
+	probeIP   netip.Addr       // address for link probes; set only with [Config.NewAddresses]
+	reserved  [][]netip.Prefix // the addresses after each change; set only with [Config.NewAddresses]
+	changes   atomic.Int32     // number of address changes so far
+	published atomic.Int32     // value of addrChanges at the node's latest start
 
-	membership atomic.Int32 // a [Membership]
+	membership atomic.Int32 // the node's [Membership]
 	mayExit    atomic.Bool  // see [Node.AllowExit]
-	added      atomic.Bool  // see [Node.Founder]
-	awaited    atomic.Bool  // a wait for its readiness reports progress
+	added      atomic.Bool  // the node is a spare or has joined later; see [Node.Founder]
+	awaited    atomic.Bool  // a wait for the node's readiness is already emitting progress events
 }
 
 // NodeName returns the name of node i, counted from 0: n1, n2, ...
 func NodeName(i int) string { return plan.NodeName(i) }
 
-// NewNode returns one of so many replicas without a sandbox, for tests of targets; see [NewNodes].
+// NewNode returns the replica at index in a cluster of the given size, without a sandbox. It is for tests of targets;
+// see [NewNodes].
 func NewNode(dir string, index, nodes int) *Node {
 	return NewNodes(dir, shorthand(nodes, nil, false))[index]
 }
@@ -54,10 +55,11 @@ func (n *Node) GroupName() string { return n.group.Name }
 // Set returns the name of the node's replica set; see [Group.Set].
 func (n *Node) Set() string { return n.group.Set }
 
-// Target returns the program on the node. Optional interfaces, such as [Pinger], are asserted on it.
+// Target returns the program on the node. Callers check it for optional interfaces such as [Pinger].
 func (n *Node) Target() Target { return n.group.Target }
 
-// Access returns the login and TLS for connections to the node. It may be nil, which its methods accept.
+// Access returns the login and TLS settings for connections to the node. The result may be nil, and its methods accept
+// a nil receiver.
 func (n *Node) Access() *access.Access { return n.group.Access }
 
 // Serves reports whether the node is a replica of the store; see [Group].
@@ -71,7 +73,8 @@ func (n *Node) Members(name string) []*Node {
 // Name returns the node's host name, such as n1, which all nodes and the client can resolve.
 func (n *Node) Name() string { return n.name }
 
-// Index is the node's switch port: 0 for n1. The client follows the numbered nodes, then those with a hostname.
+// Index returns the node's switch port, which is 0 for n1. The numbered nodes come first, then the client, and then the
+// nodes that have a [Group.Hostname].
 func (n *Node) Index() int { return n.index }
 
 // Peers returns the current members of n's replica set in order, or for an auxiliary node its group. n is included.
@@ -82,14 +85,14 @@ func (n *Node) Peers() []*Node {
 	return slices.DeleteFunc(n.Replicas(), func(o *Node) bool { return o != n && !o.configured() })
 }
 
-// Rank is the node's position in [Node.Peers].
+// Rank returns the node's position in [Node.Peers].
 func (n *Node) Rank() int { return slices.Index(n.Peers(), n) }
 
 func serving(all []*Node) []*Node {
 	return slices.DeleteFunc(slices.Clone(all), func(n *Node) bool { return !n.Serves() })
 }
 
-// IP4 is the node's address on the switch.
+// IP4 returns the node's IPv4 address on the switch.
 func (n *Node) IP4() netip.Addr { return n.prefixes()[0].Addr() }
 
 // Addrs returns all addresses of the node: [Node.IP4], [Node.IP6], and any further static ones.
@@ -100,12 +103,12 @@ func (n *Node) Addrs() (all []netip.Addr) {
 	return all
 }
 
-// IP6 is the node's address on the switch.
+// IP6 returns the node's IPv6 address on the switch.
 func (n *Node) IP6() netip.Addr { return n.prefixes()[1].Addr() }
 
 // Addr returns the node's IPv4 address with a port.
 func (n *Node) Addr(port int) string { return netip.AddrPortFrom(n.IP4(), uint16(port)).String() }
 
-// Dir returns the node's directory on the host, with its logs and, in data, its disk's backing files. Writes there
-// bypass the node's file system; see [Node.Data].
+// Dir returns the node's directory on the host. It holds the node's logs and, in the subdirectory data, the backing
+// files of its disk. Writes there bypass the node's file system; see [Node.Data].
 func (n *Node) Dir() string { return n.dir }

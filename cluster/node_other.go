@@ -2,5 +2,5 @@
 
 package cluster
 
-// A sandbox exists on Linux only.
+// A sandbox is empty on this platform, because nodes run only on Linux.
 type sandbox struct{}

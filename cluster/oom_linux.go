@@ -17,19 +17,21 @@ const oomPollEvery = 200 * time.Millisecond
 type oomWatch struct {
 	start sync.Once
 
-	mu sync.Mutex // held until the event is emitted, so that it precedes the event of the exit
-	// The last two readings. The kernel counts a limit hit before its kill, so a reading may fall between the two.
+	mu sync.Mutex // held until the OOM event is emitted, so that it precedes the exit event
+	// previous and last are the two latest readings. The kernel counts a limit hit before the resulting kill, so a
+	// reading may fall between the two.
 	older, last cgroup.OOM
-	probes      uint64 // see [Node.AllowProbeKill]
+	probes      uint64 // number of kills to attribute to a probe; see [Node.AllowProbeKill]
 }
 
-// observe takes a reading and reports whether it has a new kill.
+// observe records a reading and reports whether it shows a new kill.
 func (w *oomWatch) observe(now cgroup.OOM) (d run.OOMData, killed bool) {
 	kills := now.Kills - w.last.Kills
 	killed = kills > w.probes
 	w.probes -= min(kills, w.probes)
 	if now.AtLimit > w.older.AtLimit {
-		for _, limit := range []int64{w.last.Limit, now.Limit} { // a fault may have begun or ended between them
+		// a fault may have changed the limit between the readings
+		for _, limit := range []int64{w.last.Limit, now.Limit} {
 			if limit > 0 && (d.Limit == 0 || limit < d.Limit) {
 				d.Limit = limit
 			}
@@ -40,8 +42,8 @@ func (w *oomWatch) observe(now cgroup.OOM) (d run.OOMData, killed bool) {
 	return d, killed
 }
 
-// AllowProbeKill announces a probe in the node's cgroup that the OOM killer takes first. Until end is called, one kill
-// is not reported as the node's.
+// AllowProbeKill declares that a probe runs in the node's cgroup, and that the OOM killer will choose it first. Until
+// end is called, one OOM kill is attributed to the probe and is not reported.
 func (n *Node) AllowProbeKill() (end func()) {
 	allow := func(kills uint64) {
 		n.checkOOM()
@@ -53,7 +55,7 @@ func (n *Node) AllowProbeKill() (end func()) {
 	return func() { allow(0) }
 }
 
-// watchOOM polls until the sandbox is gone.
+// watchOOM polls for OOM kills until the sandbox has exited.
 func (n *Node) watchOOM() {
 	tick := beat.New(oomPollEvery, 0)
 	defer tick.Stop()
@@ -72,6 +74,7 @@ func (n *Node) watchOOM() {
 // checkOOM emits an event if the kernel has killed a process of the running node since the last check.
 func (n *Node) checkOOM() { n.checkOOMBy(nil) }
 
+// checkOOMWith is like checkOOM, but reads the counters through files, which may be nil.
 func (n *Node) checkOOMBy(files *proc.Reader) {
 	b := &n.sandbox
 	b.oom.mu.Lock()

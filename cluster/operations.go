@@ -11,7 +11,7 @@ import (
 
 // A Rejection is a store's definite refusal of an operator's request. After any other error the outcome is unknown.
 type Rejection struct {
-	Message string // the store's own
+	Message string // the store's error message
 }
 
 func (e *Rejection) Error() string { return e.Message }
@@ -22,19 +22,19 @@ func Rejected(err error) bool {
 	return ok
 }
 
-// A Transferring target can move its leadership.
+// A Transferring target can transfer leadership to another node.
 type Transferring interface {
 	// TransferLeader asks the leader of a shard to hand over. If to is nil, the target chooses an up-to-date follower.
 	TransferLeader(ctx context.Context, leader, to *Node, shard int) error
 }
 
-// A Reconfigurable target can change its membership, in all shards. via is the leader of shard 0, or any member if the
-// store has no leader.
+// A Reconfigurable target can change its membership, in all shards. The parameter via is the node that receives the
+// request: the leader of shard 0, or any member if the store has no leader.
 type Reconfigurable interface {
-	// AddMember makes n a full member. n is [Joining] and has an empty disk. AddMember calls start when the store
-	// needs n's process; start does nothing if it runs, and does not wait for readiness.
+	// AddMember makes n a full member. n is [Joining] and has an empty disk. AddMember calls start when the store needs
+	// n's process. start does nothing if the process is running, and does not wait for readiness.
 	AddMember(ctx context.Context, via, n *Node, start func(context.Context) error) error
-	// RemoveMember removes n, which may be down, or be via. n's process may exit or keep running.
+	// RemoveMember removes n, which may be down and may be the same node as via. n's process may exit or keep running.
 	RemoveMember(ctx context.Context, via, n *Node) error
 	// MemberNames returns the names of the nodes that n regards as full members.
 	MemberNames(ctx context.Context, n *Node) ([]string, error)
@@ -50,7 +50,7 @@ const (
 	Defragment Maintenance = "store.defragment"
 )
 
-// A Maintained target has at least one kind of [Maintenance].
+// A Maintained target supports at least one kind of [Maintenance].
 type Maintained interface {
 	// Maintain starts the operation on n. It may return before the operation has finished.
 	Maintain(ctx context.Context, n *Node, op Maintenance) error
@@ -58,9 +58,9 @@ type Maintained interface {
 	Marker(ctx context.Context, n *Node, op Maintenance) (Marker, error)
 }
 
-// A Marker is evidence of a [Maintenance].
+// A Marker is a named value whose change shows that a [Maintenance] operation has finished.
 type Marker struct {
-	Name  string // in snake case, such as snapshot_index
+	Name  string // name of the value in snake case, such as snapshot_index
 	Value uint64
 }
 
@@ -71,8 +71,8 @@ type Upgradable interface {
 	Prepare(settings map[string]string) error
 }
 
-// An Overridable target runs a command of the user's, which a restart can replace.
+// An Overridable target runs a user-supplied command, which a restart can replace.
 type Overridable interface {
-	// Override replaces n's command line, unless command is nil, and environment variables from its next start on.
+	// Override replaces n's environment variables and, unless command is nil, its command line, from its next start on.
 	Override(n *Node, command []string, env map[string]string) (undo func())
 }

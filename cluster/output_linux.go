@@ -11,19 +11,19 @@ import (
 	"brownout/internal/escape/secret"
 )
 
-// A drain is a pipe for a program's output, which init copies to a writer. Unlike a log file, a pipe can be opened
-// again as /dev/stdout by any user, and is not truncated by that.
+// An outputPipe is a pipe for a program's output, which init copies to a writer. Unlike a log file, a pipe can be
+// reopened as /dev/stdout by any user, and reopening does not truncate it.
 type drain struct {
-	in  *os.File // the program's end
+	in  *os.File // the end that the program writes to
 	out *os.File
 	raw syscall.RawConn
 
-	mu  sync.Mutex // guards to and buf
+	mu  sync.Mutex // guards dst and buf
 	to  io.Writer
 	buf [16 << 10]byte
 }
 
-// newDrain copies to w until every holder of the pipe, the caller included, has closed it.
+// newOutputPipe returns a pipe whose data is copied to w until all writers, including the caller, have closed it.
 func newDrain(w io.Writer) (*drain, error) {
 	out, in, err := os.Pipe()
 	if err != nil {
@@ -32,11 +32,11 @@ func newDrain(w io.Writer) (*drain, error) {
 	return drainPipe(out, in, w)
 }
 
-// outputDir has the named pipes of a container's output, and covers its /proc/1/fd. In Docker the service is process 1,
-// so programs, cron jobs and health checks log to /proc/1/fd/1.
+// outputDir holds the named pipes for a container's output, and is mounted over the container's /proc/1/fd. In Docker
+// the service is process 1, so programs, cron jobs and health checks log to /proc/1/fd/1.
 const outputDir = "/dev/.output"
 
-// logDrain returns the drain for the target's file descriptor fd.
+// newLogPipe returns the output pipe for the target's file descriptor fd.
 func (s *sandboxSpec) logDrain(fd string, w io.Writer) (*drain, error) {
 	if s.Container == nil {
 		return newDrain(w)
@@ -45,7 +45,7 @@ func (s *sandboxSpec) logDrain(fd string, w io.Writer) (*drain, error) {
 	if err := errors.Join(os.MkdirAll(outputDir, 0o755), syscall.Mkfifo(path, 0o600)); err != nil {
 		return nil, err
 	}
-	out, err := os.OpenFile(path, os.O_RDWR, 0) // does not wait for a writer
+	out, err := os.OpenFile(path, os.O_RDWR, 0) // with O_RDWR, the open does not wait for a writer
 	if err != nil {
 		return nil, err
 	}
@@ -58,6 +58,7 @@ func (s *sandboxSpec) logDrain(fd string, w io.Writer) (*drain, error) {
 	return drainPipe(out, in, w)
 }
 
+// startCopying starts a goroutine that copies from the read end of a pipe to w.
 func drainPipe(out, in *os.File, w io.Writer) (d *drain, err error) {
 	d = &drain{in: in, out: out, to: w}
 	d.raw, err = out.SyscallConn()
@@ -67,7 +68,7 @@ func drainPipe(out, in *os.File, w io.Writer) (d *drain, err error) {
 	}
 	go func() {
 		for ended := false; !ended; {
-			// Read waits for the pipe after a false, so that must mean that the pipe is empty.
+			// After a false result, Read waits until the pipe is readable. Return false only if the pipe is empty.
 			err := d.raw.Read(func(fd uintptr) bool {
 				n, err := d.copyOnce(fd)
 				ended = n == 0 && err == nil
@@ -90,14 +91,14 @@ func (d *drain) copyOnce(fd uintptr) (int, error) {
 	return n, err
 }
 
-// flush returns when all that was written before has been copied. A nil drain has nothing to flush.
+// flush returns once all data that was written before the call has been copied. It does nothing on a nil receiver.
 func (d *drain) flush() {
 	if d == nil {
 		return
 	}
 	const largestPipe = 1 << 20 // bounds the loop while another process keeps writing
 
-	_ = d.raw.Control(func(fd uintptr) { // fails only after the last byte
+	_ = d.raw.Control(func(fd uintptr) { // fails only if the pipe is closed, after all data was copied
 		for left := largestPipe; left > 0; {
 			n, _ := d.copyOnce(fd)
 			if n <= 0 {
@@ -109,11 +110,11 @@ func (d *drain) flush() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if w, ok := d.to.(*secret.Writer); ok {
-		_ = w.Flush() // as in copyOnce
+		_ = w.Flush() // a full disk must not stop the program
 	}
 }
 
-// Bounds of an [ExecResult].
+// Limits on the output in an [ExecResult].
 const (
 	maxStdout = 1 << 20
 	maxTail   = 16 << 10
@@ -127,7 +128,7 @@ type jobOutput struct {
 	tail   []byte
 }
 
-// A jobStream is one stream of a jobOutput.
+// A jobStream writes a command's stdout or stderr to a jobOutput.
 type jobStream struct {
 	*jobOutput
 	isStdout bool

@@ -16,9 +16,9 @@ import (
 
 // An OutsideFile is a file that a node writes outside its disk, where no disk fault reaches it.
 type OutsideFile struct {
-	Path string    // as the node sees it
-	Head string    // its first bytes
-	Read time.Time // when it was last read or mapped, if that was after a change
+	Path string    // path as the node sees it
+	Head string    // the first KiB of the file
+	Read time.Time // access time: when the file was last read or mapped after a change
 }
 
 // OutsideFiles returns the files outside the disk that the node changed while it was ready, or has mapped for writing.
@@ -28,9 +28,9 @@ func (n *Node) OutsideFiles() (files []OutsideFile) {
 		return nil
 	}
 	mapped, output := n.filesInUse()
-	root, err := os.OpenRoot(n.Root()) // no link of the node leads out of it
+	root, err := os.OpenRoot(n.Root()) // os.Root keeps the node's symlinks from escaping its root
 	if err != nil {
-		return nil // the end of a sandbox is reported as a failure of the testbed
+		return nil // the sandbox has exited, which is reported as a testbed failure
 	}
 	defer root.Close()
 	for dir, seenAt := range n.writablePlaces() {
@@ -49,13 +49,14 @@ func (n *Node) OutsideFiles() (files []OutsideFile) {
 	return files
 }
 
-// writablePlaces maps the sandbox's mounts that outlast a restart, except the disk, to where the node sees them.
+// writableMounts returns the sandbox's writable mounts that survive a restart, except the disk. It maps the path of
+// each, relative to the sandbox's root, to the path at which the node sees it.
 func (n *Node) writablePlaces() map[string]string {
 	c := n.sandbox.container
 	if c == nil {
 		return map[string]string{".": "/", "tmp": "/tmp", "var": "/var", "dev/shm": "/dev/shm", notesDir: "/notes"}
 	}
-	layer := containerRoot // a copy of the image
+	layer := containerRoot // without an overlay, the root is a copy of the image
 	switch n.sandbox.c.containerLayer() {
 	case overlayOnDisk:
 		layer = containerDir + "/upper"
@@ -71,8 +72,8 @@ func (n *Node) writablePlaces() map[string]string {
 	return places
 }
 
-// walkMount visits the regular files at and below top that are on its file system. It never touches the disk, which
-// may hang.
+// walkMount visits the regular files at and below top that are on top's file system. It never accesses the node's disk,
+// which may hang.
 func walkMount(root *os.Root, top string, visit func(name string, st fs.FileInfo)) {
 	var device uint64
 	var walk func(name string)
@@ -81,7 +82,7 @@ func walkMount(root *os.Root, top string, visit func(name string, st fs.FileInfo
 			return
 		}
 		st, err := root.Lstat(name)
-		if err != nil { // the node has removed it
+		if err != nil { // the node has removed the file
 			return
 		}
 		on := st.Sys().(*syscall.Stat_t).Dev
@@ -96,7 +97,7 @@ func walkMount(root *os.Root, top string, visit func(name string, st fs.FileInfo
 		if err != nil {
 			return
 		}
-		children, _ := dir.Readdirnames(-1) // ReadDir would stat each
+		children, _ := dir.Readdirnames(-1) // ReadDir would stat each entry
 		dir.Close()
 		for _, child := range children {
 			walk(filepath.Join(name, child))
@@ -105,12 +106,12 @@ func walkMount(root *os.Root, top string, visit func(name string, st fs.FileInfo
 	walk(top)
 }
 
-// filesInUse returns the paths that the node's processes have mapped for writing, which need not change a file's
-// time, and those of their standard output and error.
+// filesInUse returns the paths that the node's processes have mapped for writing, and the paths of their standard
+// output and error. A write through a mapping need not change the file's modification time.
 func (n *Node) filesInUse() (mapped, output map[string]bool) {
 	mapped = map[string]bool{}
 	output = map[string]bool{}
-	pids, _ := n.Pids() // none while it is down, and each may exit at any time
+	pids, _ := n.Pids() // a node that is down has no processes, and any process may exit meanwhile
 	for _, pid := range pids {
 		for _, fd := range []int{1, 2} {
 			path, _ := os.Readlink(fmt.Sprintf("/proc/%d/fd/%d", pid, fd))
@@ -140,10 +141,11 @@ func headOf(open func(string, int, fs.FileMode) (*os.File, error), name string) 
 	return string(head[:size])
 }
 
-// A startup is the time from a start of the node until it is ready. The first one lasts until the cluster is up.
+// A startupPeriod is the time from a start of the node until it is ready. The first period lasts until the cluster is
+// up. to is zero while the period lasts.
 type startup struct{ from, to time.Time }
 
-// setStarting begins or ends a startup.
+// setStarting begins or ends a startup period.
 func (b *sandbox) setStarting(starting bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -153,14 +155,15 @@ func (b *sandbox) setStarting(starting bool) {
 		b.startups = []startup{{to: time.Now()}}
 	case starting && !b.startups[last].to.IsZero():
 		var now unix.Timespec
-		_ = unix.ClockGettime(unix.CLOCK_REALTIME_COARSE, &now) // the clock of file times, which lags
+		_ = unix.ClockGettime(unix.CLOCK_REALTIME_COARSE, &now) // file times use this clock, which lags behind time.Now
 		b.startups = append(b.startups, startup{from: time.Unix(now.Unix())})
 	case !starting && b.startups[last].to.IsZero():
 		b.startups[last].to = time.Now()
 	}
 }
 
-// wasStarting reports whether a time is in a startup, when scripts write configuration and programs unpack files.
+// wasStarting reports whether at lies in a startup period, during which scripts write configuration and programs unpack
+// files.
 func (b *sandbox) wasStarting(at time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

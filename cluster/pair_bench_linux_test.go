@@ -12,10 +12,9 @@ import (
 	"brownout/internal/wire"
 )
 
-// BenchmarkHealthyPair compares the round trip of a healthy pair while another
-// one is impaired and carries 2000 frames a second with the same where nothing
-// is impaired, and with that of a bridge without any program. They take turns,
-// on one CPU, so that no wake-up of another adds its own time.
+// BenchmarkHealthyPair measures the round-trip time of a healthy pair of ports in four cases: on a bridge without eBPF
+// programs, on an idle switch, while another pair carries 2000 frames a second, and while that other pair is also
+// impaired. The cases alternate. Both ends run on one CPU, so that the time to wake another CPU is not included.
 func BenchmarkHealthyPair(b *testing.B) {
 	r := newRig(b, 3)
 	bare := newRig(b, 0)
@@ -28,7 +27,7 @@ func BenchmarkHealthyPair(b *testing.B) {
 	without.rtts(200)
 	const bridge, clean, busy, impaired = 0, 1, 2, 3
 	var all [4][]time.Duration
-	var added, program []time.Duration // by rounds
+	var added, program []time.Duration // differences of the medians, one for each iteration
 	for b.Loop() {
 		var mid [4]time.Duration
 		round := func(i int, p *pingPong) {
@@ -71,9 +70,8 @@ func BenchmarkHealthyPair(b *testing.B) {
 	b.ReportMetric(float64(len(all[impaired])), "n")
 }
 
-// pingPong answers on one locked thread what another asks, by blocking system
-// calls, both on the first CPU: the Go poller, or a wake-up of another CPU, would
-// cost more than the links that are compared.
+// A pingPong is a UDP client and an echo server, each on a locked thread on the first CPU. Both use blocking system
+// calls, because the Go poller or waking another CPU would cost more than the links being compared.
 type pingPong struct{ ask, answer int }
 
 func (r *rig) pingPong(tb testing.TB, i, j int) *pingPong {
@@ -136,7 +134,7 @@ func (p *pingPong) rtts(n int) []time.Duration {
 	return all
 }
 
-// onFirstCPU keeps the calling goroutine on one CPU until it calls what is returned.
+// pinToFirstCPU keeps the calling goroutine on the first allowed CPU until it calls the returned function.
 func onFirstCPU() func() {
 	runtime.LockOSThread()
 	var was, one unix.CPUSet

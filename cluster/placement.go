@@ -12,15 +12,15 @@ type core struct {
 	numa int
 }
 
-// A layout assigns CPUs to the testbed and to each node.
+// A cpuLayout assigns CPUs to the testbed and to each node.
 type layout struct {
 	testbed []int
 	nodes   [][]int
 }
 
-// place divides whole cores between the testbed and nodes that need at least least CPUs each. The nodes get equally
-// many cores, within one NUMA node where that costs none of them a core. The testbed gets a quarter of the cores if the
-// nodes can spare them, and all that are left over. The error says why the host has too few.
+// assignCores divides whole cores between the testbed and the nodes, each of which needs at least minCPUs CPUs. All
+// nodes get the same number of cores, within one NUMA node where possible. The testbed gets a quarter of the cores if
+// the nodes can spare them, and all cores that are left over. If the host has too few cores, the error explains why.
 func place(cores []core, nodes, least int) (layout, error) {
 	if len(cores) <= nodes {
 		return layout{}, fmt.Errorf("%d nodes and the testbed need %d cores, and brownout may use %d",
@@ -31,7 +31,8 @@ func place(cores []core, nodes, least int) (layout, error) {
 	})
 	each := max(1, (len(free)-(len(free)+3)/4)/nodes)
 	l := layout{nodes: make([][]int, nodes)}
-	for i := nodes - 1; i >= 0; i-- { // from the end: the first core handles most of the host's interrupts
+	// assign from the end, because the first core handles most of the host's interrupts
+	for i := nodes - 1; i >= 0; i-- {
 		from := len(free) - each
 		for k := from; k > 0; k-- {
 			if free[k].numa == free[k+each-1].numa {

@@ -22,14 +22,15 @@ import (
 // The testbed is placed through the affinity of this process, which its children inherit. A node is placed through the
 // affinity of the thread that starts its programs; see spawn.
 
-// placed holds the placements of this process. Its clusters share the CPUs; those of other processes get no placement.
+// placements holds the CPU placements of this process's clusters, which share the CPUs. While it holds any, clusters of
+// other processes get no placement on the same CPUs.
 var placed struct {
 	sync.Mutex
 	lock    io.Closer // an abstract socket, which disappears with the process
 	testbed map[*Cluster][]int
 }
 
-// place assigns CPUs to the nodes and moves this process to the others, or records why not.
+// placeOnCPUs assigns CPUs to the nodes and moves this process to the remaining CPUs, or records why it cannot.
 func (c *Cluster) place() {
 	allowed := proc.AllowedCPUs()
 	c.placement = run.Placement{Allowed: plan.FormatCPUs(allowed)}
@@ -85,7 +86,8 @@ func readCores(dir string, cpus []int) (cores []core) {
 	return cores
 }
 
-// claim moves this process to the testbed's CPUs, unless another process has placed a cluster on the same CPUs.
+// claimCPUs moves this process to the testbed's CPUs. It fails if another process has placed a cluster on the same
+// CPUs.
 func (c *Cluster) claim(testbed []int) error {
 	placed.Lock()
 	defer placed.Unlock()
@@ -105,7 +107,7 @@ func (c *Cluster) claim(testbed []int) error {
 	return nil
 }
 
-// unplace returns the cluster's CPUs to this process.
+// releaseCPUs lets this process use the CPUs of the cluster's nodes again.
 func (c *Cluster) unplace() error {
 	placed.Lock()
 	defer placed.Unlock()
@@ -116,7 +118,7 @@ func (c *Cluster) unplace() error {
 	return pinTestbed()
 }
 
-// pinTestbed moves this process to the CPUs that no node has. Every layout leaves it the first core.
+// pinTestbed moves this process to the CPUs that are assigned to no node. Every layout leaves at least the first core.
 func pinTestbed() error {
 	cpus := proc.AllowedCPUs()
 	for _, testbed := range placed.testbed {
@@ -132,5 +134,5 @@ func pinTestbed() error {
 // Placement returns on which CPUs the testbed and the nodes run; see [Config.Place].
 func (c *Cluster) Placement() run.Placement { return c.placement }
 
-// CPUs returns those on which the node runs without a fault.
+// CPUs returns the CPUs on which the node runs when no fault is active.
 func (n *Node) CPUs() []int { return slices.Clone(n.sandbox.cpus) }

@@ -8,7 +8,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// hostCores numbers CPUs as Linux does on x86: all cores first, then their SMT siblings.
+// hostCores returns the cores of a simulated host. It numbers CPUs as Linux does on x86: all cores first, then their
+// SMT siblings.
 func hostCores(cpus, smt, numa int) (cores []core) {
 	count := cpus / smt
 	for i := range count {
@@ -64,6 +65,7 @@ func TestPlaceOnHostsOf2To128CPUs(t *testing.T) {
 	}
 }
 
+// placementViolation describes the first invariant that assignCores violates for these cores, or returns "".
 func misplaced(cores []core, nodes int) string {
 	l, err := place(cores, nodes, 1)
 	if (err == nil) != (len(cores) > nodes) {

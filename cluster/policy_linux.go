@@ -12,11 +12,11 @@ import (
 	"brownout/internal/undo"
 )
 
-// This file keeps the host's security policy from the nodes where it can. Elsewhere it records what the policy denies,
-// so that the judge does not blame the store.
+// This file exempts the nodes from the host's security policy where possible. Otherwise it records the accesses that
+// the policy denies, so that the judge does not blame the store.
 
-// leaveAppArmor makes the sandboxes start in an AppArmor namespace of the run, where the host's profiles do not attach.
-// It reports whether they will.
+// leaveAppArmor makes the sandboxes start in the run's own AppArmor namespace, where the host's profiles do not apply.
+// It reports whether it succeeded.
 //
 // Load tools, client programs and check commands stay under the host's profiles: they run as root on the host's files,
 // for which those profiles were written.
@@ -51,7 +51,7 @@ func (c *Cluster) watchDenials(nodesExempt bool) {
 		return
 	}
 	c.background.Go(func() {
-		const minInterval = time.Second // between two events about one profile
+		const minInterval = time.Second // minimum time between two events about the same profile
 		recorded := map[string]time.Time{}
 		c.audit.Watch(func(d lsm.Denial) {
 			if time.Since(recorded[d.Profile]) < minInterval || !mayBeDescendant(d.PID) {
@@ -79,7 +79,8 @@ func mayBeDescendant(pid int) bool {
 	return true
 }
 
-// reportUnusableFiles records the host's files that a node is shown but may not read or execute.
+// reportUnusableFiles emits an event for each host file that is mounted into a node but that the node may not read or
+// execute.
 func (c *Cluster) reportUnusableFiles() {
 	seen := map[string]bool{}
 	for _, n := range c.all {
@@ -99,8 +100,8 @@ func whyUnusable(path string) string {
 	st, err := os.Stat(path)
 	switch {
 	case err != nil:
-		return "" // mounting it reports that
-	case st.Mode()&0o004 == 0: // as with a umask of 027
+		return "" // the attempt to mount the path reports this error
+	case st.Mode()&0o004 == 0: // not world-readable, for example because of a umask of 027
 		return fmt.Sprintf("the nodes' users may not read %s (chmod -R a+rX %[1]s)", path)
 	case st.Mode().IsRegular() && st.Mode()&0o111 != 0 && mount.NoExec(path):
 		return path + " is on a file system that is mounted with noexec (move it to another one)"

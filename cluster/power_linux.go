@@ -14,13 +14,12 @@ import (
 	"brownout/internal/sys/tcpdiag"
 )
 
-// PowerOff makes the node as silent as a machine without power, until its next
-// [Node.Start]. No frame leaves it: no data, no FIN or RST for the sockets of processes
-// that are killed afterwards, and no reply of its kernel. Frames that it sent before still
-// arrive. PowerOff does not kill the node's processes.
+// PowerOff cuts the node off like a machine without power, until its next [Node.Start]. No frame leaves the node: no
+// data, no FIN or RST for the sockets of processes that are killed afterwards, and no reply from its kernel. Frames
+// that it sent earlier still arrive. PowerOff does not kill the node's processes.
 //
-// Sockets with [netns.ProbeMark] are exempt. They belong to the probes of network faults,
-// which measure a link whether or not the machine at its end has power.
+// Sockets with [netns.ProbeMark] are exempt. They belong to the probes of network faults, which measure a link whether
+// or not the machine at its end has power.
 func (n *Node) PowerOff() error {
 	b := &n.sandbox
 	b.power.Lock()
@@ -35,8 +34,8 @@ func (n *Node) PowerOff() error {
 	return nil
 }
 
-// PowerOn ends a [Node.PowerOff]. The node has forgotten the connections of its old
-// processes, so it answers their next segment with RST, as a rebooted machine does.
+// PowerOn ends a [Node.PowerOff]. The connections of the node's old processes no longer exist, so the node answers
+// their next segment with RST, as a rebooted machine does.
 func (n *Node) PowerOn() error {
 	b := &n.sandbox
 	b.power.Lock()
@@ -44,7 +43,7 @@ func (n *Node) PowerOn() error {
 	if !b.off {
 		return nil
 	}
-	err := n.dropOrphans() // first: the kernel sends RST for each
+	err := n.dropOrphans() // do this while still muted, because the kernel sends RST for each socket
 	if err == nil && b.c.cfg.ResetClients {
 		n.resetClients()
 	}
@@ -90,7 +89,7 @@ func (n *Node) dropOrphans() error {
 	return unsupported
 }
 
-// resetClients ends the clients' connections to the node. One that it cannot end times out as usual.
+// resetClients destroys the clients' connections to the node. A connection that cannot be destroyed times out as usual.
 func (n *Node) resetClients() {
 	diag, err := tcpdiag.Open(n.sandbox.c.client)
 	if err != nil {
@@ -105,9 +104,9 @@ func (n *Node) resetClients() {
 	}
 }
 
-// mute starts or stops dropping the frames that a port's tenant sends. They are dropped at
-// the tenant's own device, so the rules of pairs and the frames in transit are not affected.
-// Without eBPF, the port leaves the bridge.
+// mute starts or stops dropping the frames that a port's namespace sends. They are dropped at that namespace's own
+// device, so the rules of pairs and the frames in transit are not affected. Without eBPF, mute takes the port out of
+// the bridge instead.
 func (s *Switch) mute(index int, on bool) error {
 	s.mu.Lock()
 	p := s.ports[index]
@@ -125,11 +124,11 @@ func (s *Switch) mute(index int, on bool) error {
 	return p.conn.RemoveEgress(p.eth0)
 }
 
-// DialNode opens a probe's TCP connection from the clients' namespace. A reboot of the node
-// at addr closes the connection, and repeats an attempt that is in progress. A probe that
-// only waits for a reply would never learn that the node has forgotten it.
+// DialNode opens a probe's TCP connection from the clients' namespace. If the node at addr reboots, the connection is
+// closed, and a connection attempt in progress is repeated. Otherwise a probe that only waits for a reply would never
+// notice that the node has lost the connection.
 func (c *Cluster) DialNode(ctx context.Context, addr string) (net.Conn, error) {
-	to, _ := netip.ParseAddrPort(addr) // Dial reports a bad one
+	to, _ := netip.ParseAddrPort(addr) // Dial reports an invalid address
 	i := slices.IndexFunc(c.all, func(n *Node) bool { return slices.Contains(n.ReservedAddrs(), to.Addr()) })
 	if i < 0 {
 		return netns.Dial(ctx, c.client, "tcp", addr)
@@ -153,7 +152,7 @@ func (c *Cluster) DialNode(ctx context.Context, addr string) (net.Conn, error) {
 	}
 }
 
-// A nodeConn is a connection that its node's reboot closes.
+// A nodeConn is a connection that is closed when its node reboots.
 type nodeConn struct {
 	net.Conn
 	stop func() bool

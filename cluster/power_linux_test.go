@@ -20,6 +20,7 @@ import (
 	"brownout/internal/wire"
 )
 
+// startPlainNode starts a cluster of one node with a plain disk.
 func upPlain(t *testing.T) (*Cluster, *Node) {
 	t.Helper()
 	needs.Host(t, needs.Root)
@@ -37,7 +38,7 @@ func succeed(t *testing.T, errs ...error) {
 	}
 }
 
-// connection returns both ends of a connection from the clients to a listener in a node.
+// connectToNode returns both ends of a connection from the clients to a listener in a node.
 func connection(t *testing.T, c *Cluster, n *Node, ip netip.Addr) (client, node net.Conn) {
 	t.Helper()
 	l, err := netns.Listen(t.Context(), n.NetNS(), "tcp", netip.AddrPortFrom(ip, 0).String())
@@ -96,11 +97,11 @@ func TestNodeWithoutPowerSendsNothing(t *testing.T) {
 				}))
 				return frames
 			}
-			time.Sleep(10 * delay.Delay) // the handshakes are over
+			time.Sleep(10 * delay.Delay) // let the handshakes finish
 			fromNode()
 
 			succeed(t, n.PowerOff(), n.PowerOff())
-			for _, s := range servers { // orphans with data and a FIN to deliver
+			for _, s := range servers { // leave orphaned sockets with data and a FIN to deliver
 				_, err := s.Write([]byte("never sent"))
 				succeed(t, err, s.Close())
 			}
@@ -108,7 +109,8 @@ func TestNodeWithoutPowerSendsNothing(t *testing.T) {
 			for _, ip := range ips {
 				succeed(t, netns.Do(c.ClientNetNS(), func() error {
 					addr := netip.AddrPortFrom(ip, 7000).String()
-					if udp, err := net.Dial("udp", addr); err == nil { // provokes ICMP
+					// would provoke an ICMP reply from a node with power
+					if udp, err := net.Dial("udp", addr); err == nil {
 						fmt.Fprint(udp, "anyone?")
 						udp.Close()
 					}

@@ -14,16 +14,16 @@ import (
 	"brownout/internal/undo"
 )
 
-// capabilities are what [Up] cannot do without, see capabilities(7). A root
-// user in a container often has fewer than it seems.
+// requiredCapabilities are the capabilities that [Up] needs; see capabilities(7). Root in a container often lacks some
+// of them.
 var capabilities = []struct {
 	number int
 	name   string
 }{
-	{unix.CAP_SYS_ADMIN, "SYS_ADMIN"},   // namespaces, mounts
-	{unix.CAP_NET_ADMIN, "NET_ADMIN"},   // links
-	{unix.CAP_SYS_PTRACE, "SYS_PTRACE"}, // /proc/PID/root of processes that are another user's
-	{unix.CAP_SETUID, "SETUID"},         // a user for each node
+	{unix.CAP_SYS_ADMIN, "SYS_ADMIN"},   // to create namespaces and mounts
+	{unix.CAP_NET_ADMIN, "NET_ADMIN"},   // to create network links
+	{unix.CAP_SYS_PTRACE, "SYS_PTRACE"}, // to access /proc/PID/root of other users' processes
+	{unix.CAP_SETUID, "SETUID"},         // to run each node as its own user
 	{unix.CAP_SETGID, "SETGID"},
 }
 
@@ -51,7 +51,7 @@ func Probe(ctx context.Context) error {
 	return nil
 }
 
-// privileged says what privileges are missing.
+// checkPrivileges returns an unsupported error that names the missing privileges, or nil if none is missing.
 func privileged() error {
 	if os.Geteuid() != 0 {
 		return &unsupported.Error{What: "nodes", Why: "not running as root; namespaces, cgroups and links need it", Cure: "sudo"}

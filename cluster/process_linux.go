@@ -40,7 +40,7 @@ func (n *Node) targetEnded(e exit, cause string) {
 	if n.outlive(t, e, cause) {
 		return
 	}
-	// What it left running goes with it: a restart must not meet its own past.
+	// Kill the target's remaining processes, so that they cannot interfere with a restart.
 	n.killLeftovers()
 	b.mu.Lock()
 	t.exit, t.cause, b.last = e, cause, t
@@ -54,7 +54,8 @@ func (n *Node) targetEnded(e exit, cause string) {
 		cause += " (its restart policy starts it again)"
 	}
 	if !b.c.goingDown() {
-		// Services that start together crash until those that they need are up.
+		// An exit with a restart is expected during startup: services that start together crash until their
+		// dependencies are up.
 		n.emitExit(t, cause, expect || t.completed() || again && (faulted || !b.up.Load()), again)
 	}
 	if again && n.restart(t, wait) {
@@ -119,7 +120,7 @@ func (n *Node) Lives() int {
 	return b.starts
 }
 
-// startGrace is how long a start is waited for after its context has ended.
+// startGrace is how long a start still waits for init's response after its context has ended.
 const startGrace = 5 * time.Second
 
 // Start powers the node on, runs [Command.Init] if it is due, and executes the target, without waiting for readiness
@@ -127,7 +128,7 @@ const startGrace = 5 * time.Second
 func (n *Node) Start(ctx context.Context) error {
 	b := &n.sandbox
 	t := &process{cmd: n.command(), done: make(chan struct{}), ending: make(chan struct{})}
-	n.checkOOM() // earlier kills are not this process's
+	n.checkOOM() // attribute earlier OOM kills to the previous process
 	b.oom.start.Do(func() { go n.watchOOM() })
 	t.ooms, _ = b.group.OOMKills()
 	t.logs = n.logSizes()
@@ -141,10 +142,11 @@ func (n *Node) Start(ctx context.Context) error {
 	last := b.last
 	b.mu.Unlock()
 	if last != nil {
-		<-last.done // its exit must be recorded before this start, and with only its own log
+		<-last.done // the previous exit must be recorded before this start, and without the new process's log
 	}
 	b.setStarting(true)
-	err := n.PowerOn() // after the start was counted: a probe takes an earlier reply for a failed fault
+	// Power on only after counting the start: a probe treats an earlier reply as a fault that failed.
+	err := n.PowerOn()
 	if err == nil {
 		err = n.publish()
 	}
@@ -166,14 +168,15 @@ func (n *Node) Start(ctx context.Context) error {
 	return err
 }
 
-// execute has init start t's command.
+// execute asks init to start t's command.
 func (n *Node) execute(ctx context.Context, t *process) error {
 	b := &n.sandbox
 	b.mu.Lock()
 	t.began = time.Now()
 	offset := b.offset
 	b.mu.Unlock()
-	// The request cannot be taken back. Without its answer, the program would run and count as not running.
+	// The request cannot be cancelled, so keep waiting after ctx ends. Without the response, the program would run but
+	// be recorded as not running.
 	answer, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(startGrace, func() { cancel(context.Cause(ctx)) }) })()
@@ -195,7 +198,7 @@ func (n *Node) execute(ctx context.Context, t *process) error {
 	return nil
 }
 
-// abandon ends a process whose command could not be executed.
+// abandon marks a process as exited after its command could not be executed.
 func (n *Node) abandon(t *process) {
 	b := &n.sandbox
 	b.mu.Lock()
@@ -229,8 +232,8 @@ func (n *Node) Kill(ctx context.Context, sig syscall.Signal) error {
 	}
 }
 
-// ExpectEnd marks the running process's exit as expected, whatever its cause, and returns a channel that the exit
-// closes.
+// ExpectEnd marks the running process's exit as expected, whatever its cause, and returns a channel that is closed when
+// the process has exited.
 func (n *Node) ExpectEnd() (<-chan struct{}, error) {
 	b := &n.sandbox
 	b.mu.Lock()
@@ -242,7 +245,7 @@ func (n *Node) ExpectEnd() (<-chan struct{}, error) {
 	return b.target.done, nil
 }
 
-// end sends a signal and marks the end that follows as expected.
+// signalExit sends a signal to the target and marks the resulting exit as expected.
 func (n *Node) end(ctx context.Context, sig syscall.Signal) (*process, error) {
 	b := &n.sandbox
 	b.mu.Lock()
@@ -264,13 +267,13 @@ func (n *Node) end(ctx context.Context, sig syscall.Signal) (*process, error) {
 		sig = cmp.Or(t.cmd.StopSignal, sig)
 	}
 	_, err := b.call(ctx, request{Verb: verbSignal, Signal: sig})
-	if err != nil && err.Error() == syscall.ESRCH.Error() { // its first process has just exited
+	if err != nil && err.Error() == syscall.ESRCH.Error() { // the target's first process has just exited
 		err = nil
 	}
 	return t, err
 }
 
-// stopGrace is what a target has to end by itself.
+// stopGrace is how long a target has to exit after SIGTERM, and after the SIGKILL that follows.
 const stopGrace = 5 * time.Second
 
 // Stop is [Node.Terminate] with a grace period of 5 s.
@@ -292,16 +295,15 @@ func (n *Node) Terminate(ctx context.Context, grace time.Duration) error {
 	return nil
 }
 
-// leftoverWithin bounds the wait for killed processes. One that is blocked on a hung disk
-// cannot exit before the disk is healed.
+// leftoverTimeout bounds the wait for killed processes. A process that is blocked on a hung disk cannot exit before the
+// disk is healed.
 const leftoverWithin = 3 * time.Second
 
-// killLeftovers kills the processes that outlived the target's first one, and waits until
-// init has reaped them. Until then they hold ports, locks and shared memory that the next
-// start needs.
+// killLeftovers kills the processes that outlived the target's first process, and waits until init has reaped them.
+// Until then they hold ports, locks and shared memory that the next start needs.
 //
-// The cgroup cannot tell: it stops listing a process when the exit begins. But the
-// processes of a target whose first one is gone all descend from children of init.
+// The cgroup stops listing a process as soon as its exit begins, so killLeftovers polls init's children instead. Once
+// the target's first process is gone, all of its other processes descend from them.
 func (n *Node) killLeftovers() {
 	_ = n.sandbox.group.Kill()
 	tick := time.NewTicker(time.Millisecond)
@@ -320,8 +322,8 @@ func (n *Node) killLeftovers() {
 	}
 }
 
-// leftover reports whether a child of init is in the node's cgroup or is exiting. Cgroup v1
-// names no group for an exiting process, which has no command line any more.
+// isLeftover reports whether a child of init is in the node's cgroup or is exiting. Cgroup v1 reports no group for an
+// exiting process, so such a process is recognized by its empty command line.
 func (n *Node) leftover(pid int) bool {
 	groups, _ := proc.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 	if bytes.Contains(groups, []byte("/"+n.sandbox.group.Name()+"\n")) {

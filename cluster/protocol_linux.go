@@ -15,9 +15,9 @@ import (
 	"brownout/internal/sys/wallclock"
 )
 
-// What the supervisor and a sandbox's init say to each other over a socket pair:
-// JSON objects, one after the other. Requests are answered in order, each by a
-// response with the same number; number 0 is a notification.
+// This file defines the protocol between the supervisor and a sandbox's init: a stream of JSON objects over a socket
+// pair. Init handles requests in order, and each response carries its request's sequence number. A response with number
+// 0 is a notification.
 
 // A request is a command from the supervisor to init.
 type request struct {
@@ -26,61 +26,65 @@ type request struct {
 	Setup  *sandboxSpec   `json:"setup,omitempty"`
 	Run    *Command       `json:"run,omitempty"`
 	Signal syscall.Signal `json:"signal,omitempty"`
-	Offset time.Duration  `json:"offset_ns,omitempty"` // of the target's monotonic and boot time
+	Offset time.Duration  `json:"offset_ns,omitempty"` // offset of the target's monotonic and boot clocks
 	Rules  *faultfs.Rules `json:"rules,omitempty"`
 	PID    int            `json:"pid,omitempty"`
-	Job    int64          `json:"job,omitempty"`   // id of a one-off command
-	Torn   *float64       `json:"torn,omitempty"`  // of lose: share of last writes that survives; of arm: whether there is one
-	Brief  bool           `json:"brief,omitempty"` // of stats: without histograms
-	Names  bool           `json:"names,omitempty"` // of lose and arm: whether names go whose directory was not synced
-	Zeros  bool           `json:"zeros,omitempty"` // of lose: whether files keep their new size
+	Job    int64          `json:"job,omitempty"` // ID of a one-off command or a trigger
+	// For verbLose, Torn is the fraction of each file's last write that survives. For verbArm, any non-nil value
+	// enables torn writes.
+	Torn  *float64 `json:"torn,omitempty"`
+	Brief bool     `json:"brief,omitempty"` // for verbStats: omit the histograms
+	// For verbLose and verbArm, Names includes the directory entries whose directory was not synced.
+	Names bool `json:"names,omitempty"`
+	Zeros bool `json:"zeros,omitempty"` // for verbLose: files keep their new size
 
-	Trigger *faultfs.Trigger   `json:"trigger,omitempty"` // of hold; Job is its id
+	Trigger *faultfs.Trigger   `json:"trigger,omitempty"` // for verbHold: the trigger, whose ID is Job
 	Clock   *wallclock.Request `json:"clock,omitempty"`
 }
 
+// A verb is the kind of a request.
 type verb string
 
 const (
-	verbSetup   verb = "setup"   // build the sandbox; the first order
+	verbSetup   verb = "setup"   // build the sandbox; always the first request
 	verbStart   verb = "start"   // run the target
 	verbSignal  verb = "signal"  // send the target a signal
-	verbRules   verb = "rules"   // put new rules for the disk active
-	verbStats   verb = "stats"   // of the disk
-	verbTrap    verb = "trap"    // put new rules for the target's own calls active
-	verbTrapped verb = "trapped" // what those met of them
-	verbBeside  verb = "beside"  // run another program
-	verbKill    verb = "kill"    // end it
+	verbRules   verb = "rules"   // replace the disk's fault rules
+	verbStats   verb = "stats"   // return the disk's statistics
+	verbTrap    verb = "trap"    // replace the fault rules for intercepted system calls
+	verbTrapped verb = "trapped" // return how many intercepted calls those rules affected
+	verbBeside  verb = "beside"  // start another program outside the node's cgroup
+	verbKill    verb = "kill"    // kill a program that verbStartSidecar started
 	verbExec    verb = "exec"    // run a one-off command in the cgroup; answered when it exits
-	verbPoll    verb = "poll"    // the same outside the cgroup
+	verbPoll    verb = "poll"    // like verbExec, but outside the cgroup
 	verbCancel  verb = "cancel"  // kill a one-off command
-	verbShut    verb = "shut"    // lose what is not on the disk's own device
-	verbArm     verb = "arm"     // keep what the disk would lose with power
+	verbShut    verb = "shut"    // shut down and remount the ext4 on the loop device
+	verbArm     verb = "arm"     // start tracking unsynced changes for a power loss
 	verbSync    verb = "sync"    // make everything on the disk durable
-	verbLose    verb = "lose"    // lose it, and mount the disk again
+	verbLose    verb = "lose"    // drop the unsynced changes and remount the disk
 	verbHold    verb = "hold"    // arm a trigger on a file operation
-	verbRelease verb = "release" // disarm it, and let the operation continue
+	verbRelease verb = "release" // disarm a trigger and let its held operation continue
 	verbClock   verb = "clock"   // skew or read the wall clock
-	verbInit    verb = "init"    // verbExec, with triggers suspended until the next start
-	verbFileOps verb = "fileops" // list the kinds of file operation
+	verbInit    verb = "init"    // like verbExec, with triggers suspended until the next start
+	verbFileOps verb = "fileops" // list the kinds of file operation that the node has performed
 )
 
 // A sandboxSpec describes the sandbox that init builds.
 type sandboxSpec struct {
-	Name  string        `json:"name"`            // host name
-	Dir   string        `json:"dir"`             // of the node on the host, hidden below the sandbox's root while it is built
-	Disk  string        `json:"disk"`            // see Config
+	Name  string        `json:"name"`            // name of the node
+	Dir   string        `json:"dir"`             // the node's host directory; the new root is mounted over it
+	Disk  string        `json:"disk"`            // see Config.Disk
 	Hosts string        `json:"hosts"`           // content of /etc/hosts
-	UID   int           `json:"uid"`             // of the target; 0 if it cannot have its own
+	UID   int           `json:"uid"`             // user of the target; 0 if the host has no spare users
 	Pass  bool          `json:"pass"`            // see Config.Passthrough
-	Trap  []faultfs.Op  `json:"trap,omitempty"`  // see Config
-	Block string        `json:"block,omitempty"` // device that holds the data, if not Dir
-	Loop  bool          `json:"loop,omitempty"`  // see Config
-	Keep  *faultfs.Keep `json:"keep,omitempty"`  // see Config
-	Show  []string      `json:"show,omitempty"`  // see Furniture
-	Image string        `json:"image,omitempty"` // see Furniture
-	Joins int           `json:"joins"`           // number of inherited files of v1 hierarchies, from fdJoin on
-	Into  bool          `json:"into"`            // whether fdCgroup is inherited
+	Trap  []faultfs.Op  `json:"trap,omitempty"`  // see Config.Trap
+	Block string        `json:"block,omitempty"` // block device with the data; "" if the data is in Dir
+	Loop  bool          `json:"loop,omitempty"`  // see Config.Loop
+	Keep  *faultfs.Keep `json:"keep,omitempty"`  // see Config.Keep
+	Show  []string      `json:"show,omitempty"`  // see Furniture.Show
+	Image string        `json:"image,omitempty"` // see Furniture.Image
+	Joins int           `json:"joins"`           // number of inherited cgroup v1 tasks files, from fdFirstTasks on
+	Into  bool          `json:"into"`            // whether fdCgroup is a v2 cgroup directory
 
 	Procs int `json:"procs"` // number of inherited cgroup.procs files, after the tasks files
 
@@ -90,21 +94,22 @@ type sandboxSpec struct {
 	CPUs   []int          `json:"cpus"`            // see Node.CPUs
 	Files  int64          `json:"files,omitempty"` // see Config.Resources
 
-	Hostname  string         `json:"hostname"`
-	TmpBytes  int64          `json:"tmp_bytes"`
-	ShmBytes  int64          `json:"shm_bytes"`
-	Foreign   bool           `json:"foreign,omitempty"` // the target is not this binary, and needs more of a machine
-	Cgroups   []cgroup.View  `json:"cgroups,omitempty"` // to show in /sys/fs/cgroup
+	Hostname string `json:"hostname"`
+	TmpBytes int64  `json:"tmp_bytes"`
+	ShmBytes int64  `json:"shm_bytes"`
+	// Foreign is true for a [Furnished] target, which needs more of an ordinary machine than this binary does.
+	Foreign   bool           `json:"foreign,omitempty"`
+	Cgroups   []cgroup.View  `json:"cgroups,omitempty"` // the cgroups to mount at /sys/fs/cgroup
 	Container *containerSpec `json:"container,omitempty"`
 
-	layer rootLayer // how the container's writable layer is stored; init's own
-	loop  *dm.Loop  // device of its disk; init's own
+	layer rootLayer // how the container's writable layer is stored; set by init
+	loop  *dm.Loop  // loop device of the node's disk; set by init
 }
 
-// Files that init inherits.
+// File descriptors that init inherits.
 const (
-	fdControl = 3 + iota // socket pair
-	fdStdout             // of the target
+	fdControl = 3 + iota // init's end of the socket pair to the supervisor
+	fdStdout             // the target's stdout.log
 	fdStderr
 	fdExe    // detached mount of this binary
 	fdCgroup // directory of the target's v2 cgroup, or /dev/null
@@ -115,28 +120,30 @@ const (
 type response struct {
 	Seq    int                        `json:"seq,omitempty"`
 	Error  string                     `json:"error,omitempty"`
-	PID    int                        `json:"pid,omitempty"` // of the target, as the sandbox sees it
+	PID    int                        `json:"pid,omitempty"` // PID of the started program inside the sandbox
 	Stats  *faultfs.Stats             `json:"stats,omitempty"`
 	Own    map[faultfs.Op]faultfs.Own `json:"own,omitempty"`
 	Loss   *faultfs.Loss              `json:"loss,omitempty"`
 	Result *ExecResult                `json:"result,omitempty"`
-	Layer  rootLayer                  `json:"layer,omitzero"`  // of start: how a container's writable layer is stored
-	Exit   *exit                      `json:"exit,omitempty"`  // notification: the target ended
-	Disk   string                     `json:"disk,omitempty"`  // notification: the disk's server ended, and why
-	Notes  []string                   `json:"notes,omitempty"` // of setup: what could not be had
+	Layer  rootLayer                  `json:"layer,omitzero"` // for verbStart: how a container's layer is stored
+	Exit   *exit                      `json:"exit,omitempty"` // notification that the target has exited
+	Disk   string                     `json:"disk,omitempty"` // notification with the reason why slowfs exited
+	// Notes lists the privileges that could not be dropped when a program was started.
+	Notes []string `json:"notes,omitempty"`
 
-	ProbeCPU time.Duration `json:"probe_cpu_ns,omitempty"` // of a process outside the cgroup that has just exited
+	// ProbeCPU is the CPU time of a process outside the node's cgroup that has just exited.
+	ProbeCPU time.Duration `json:"probe_cpu_ns,omitempty"`
 
-	Held    *heldCall       `json:"held,omitempty"`    // notification: a trigger fired
-	Matched int             `json:"matched,omitempty"` // of release
+	Held    *heldCall       `json:"held,omitempty"`    // notification that a trigger has fired
+	Matched int             `json:"matched,omitempty"` // for verbRelease: number of calls that matched
 	FileOps []faultfs.Tally `json:"file_ops,omitempty"`
 
 	Clocks []wallclock.Reading `json:"clocks,omitempty"`
 }
 
-// An exit says how a target ended.
+// An exitInfo describes how a process exited.
 type exit struct {
-	PID    int            `json:"pid"` // as the sandbox sees it
+	PID    int            `json:"pid"` // PID inside the sandbox
 	Code   int            `json:"code"`
 	Signal syscall.Signal `json:"signal,omitempty"`
 	Core   bool           `json:"core,omitempty"`
@@ -149,7 +156,7 @@ func exitOf(pid int, ws syscall.WaitStatus) exit {
 	return exit{PID: pid, Code: ws.ExitStatus()}
 }
 
-// status is the exit code as a shell reports it.
+// shellCode returns the exit code as a shell reports it.
 func (e exit) status() int {
 	if e.Signal != 0 {
 		return 128 + int(e.Signal)
@@ -157,7 +164,7 @@ func (e exit) status() int {
 	return e.Code
 }
 
-// String is the cause in words.
+// String describes the exit, for example as "exit code 1" or "killed by SIGKILL".
 func (e exit) String() string {
 	switch {
 	case e.Signal != 0 && e.Core:

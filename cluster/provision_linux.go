@@ -13,7 +13,7 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-// sandboxSpec describes n's sandbox; hosts is the cluster's hosts file.
+// sandboxSpec returns the description of n's sandbox. hosts is the content of the cluster's hosts file.
 func (c *Cluster) sandboxSpec(n *Node, hosts string) sandboxSpec {
 	f, foreign := n.furniture()
 	s := sandboxSpec{
@@ -24,7 +24,7 @@ func (c *Cluster) sandboxSpec(n *Node, hosts string) sandboxSpec {
 		Volume: n.volume(), CPUs: n.sandbox.cpus, Watch: c.cfg.WatchFiles, Files: n.Resources().Files,
 		Lean: c.cfg.LeanDisk && c.cfg.Block == "",
 	}
-	if foreign { // kvserver's runtime must not adapt to a fault's CPU quota
+	if foreign { // kvserver sees no cgroup, because its runtime must not adapt to a fault's CPU quota
 		s.Cgroups = n.sandbox.group.Views()
 	}
 	return s
@@ -111,7 +111,8 @@ func (c *Cluster) makeCgroups() (err error) {
 		weight = 1
 	}
 	if err := setCPUWeight(c.groups, weight); err != nil {
-		c.note("cpu weight", err.Error()) // nodes come short on a busy host, which the host's noise tells
+		// The nodes then get less CPU on a busy host, which shows up in the measured host noise.
+		c.note("cpu weight", err.Error())
 	}
 	for _, n := range c.all {
 		n.sandbox.waiting = map[int]chan response{}
@@ -125,14 +126,14 @@ func (c *Cluster) makeCgroups() (err error) {
 	return nil
 }
 
-// setCPUWeight lets the run's group weigh as much as its nodes would on their own:
-// otherwise all of them together had the share of one process of the host.
+// setCPUWeight gives the run's cgroup the CPU weight of the given number of processes. By default, all nodes together
+// would get the share of a single host process.
 func setCPUWeight(g *cgroup.Group, nodes int) error {
 	dir, version, err := g.Dir("cpu")
 	if err != nil {
 		return err
 	}
-	// of v1: a group's default
+	// The default weight of a cgroup is 1024 in v1 and 100 in v2.
 	file := "cpu.shares"
 	each := 1024
 	if version == 2 {

@@ -5,15 +5,16 @@ import (
 	"slices"
 )
 
-// spareAddresses is how many new addresses a node can get before it gets the first of them again.
+// maxReservedAddresses is how many address changes a node can have before its first new address is reused.
 const spareAddresses = 16
 
 // probeIP returns the address at which link probes reach switch port i if nodes can change their addresses. It belongs
 // to no device, so programs do not find it. The range is reserved for benchmarks (RFC 2544).
 func probeIP(i int) netip.Addr { return netip.AddrFrom4([4]byte{198, 18, 0, byte(i + 1)}) }
 
-// reserveAddresses gives each node the addresses that it may get later, in the subnets of its first ones. An address
-// thus names the same node for the whole run. The usual addresses of so many switch ports stay free.
+// reserveAddresses gives each node the addresses that it may get later, in the subnets of its initial addresses. An
+// address thus identifies the same node for the whole run. The default addresses of the switch ports below ports are
+// not given out.
 func reserveAddresses(nodes []*Node, ports int) {
 	taken := map[netip.Addr]bool{}
 	for i := range ports {
@@ -39,8 +40,8 @@ func reserveAddresses(nodes []*Node, ports int) {
 	}
 }
 
-// takeAddress takes the next free address in p's subnet, or returns the zero value. The subnet's first address, its
-// usual gateway and its last address are never free.
+// takeAddress marks the next free address in p's subnet as taken and returns it, or the zero value if there is none.
+// The subnet's first address, its conventional gateway and its last address are never free.
 func takeAddress(p netip.Prefix, taken map[netip.Addr]bool) netip.Prefix {
 	for _, addr := range []netip.Addr{p.Addr(), p.Masked().Addr().Next().Next()} {
 		for ; p.Contains(addr.Next()); addr = addr.Next() {
@@ -53,7 +54,7 @@ func takeAddress(p netip.Prefix, taken map[netip.Addr]bool) netip.Prefix {
 	return netip.Prefix{}
 }
 
-// prefixesAfter returns the node's addresses after so many changes, in the order of [portPrefixes].
+// prefixesAfter returns the node's addresses after the given number of changes, in the order of [portPrefixes].
 func (n *Node) prefixesAfter(changes int32) []netip.Prefix {
 	if changes == 0 {
 		return portPrefixes(n.index, n.instance)
@@ -63,11 +64,12 @@ func (n *Node) prefixesAfter(changes int32) []netip.Prefix {
 
 func (n *Node) prefixes() []netip.Prefix { return n.prefixesAfter(n.changes.Load()) }
 
-// FirstIP4 is the address that the node had when the cluster started.
+// FirstIP4 returns the IPv4 address that the node had when the cluster started.
 func (n *Node) FirstIP4() netip.Addr { return n.prefixesAfter(0)[0].Addr() }
 
 // ReservedAddrs returns every address that the node has, had or may get; no other node ever gets one of them. The first
-// is the one for link probes, which always reaches the node. Without [Config.NewAddresses] they are [Node.Addrs].
+// is the address for link probes, which always reaches the node. Without [Config.NewAddresses] the result equals
+// [Node.Addrs].
 func (n *Node) ReservedAddrs() (all []netip.Addr) {
 	if n.probeIP.IsValid() {
 		all = append(all, n.probeIP)
@@ -78,7 +80,8 @@ func (n *Node) ReservedAddrs() (all []netip.Addr) {
 	return all
 }
 
-// NextAddrs returns those of [Node.ReservedAddrs] that the node has now and after each of its next changes.
+// NextAddrs returns the subset of [Node.ReservedAddrs] that the node has now or gets within the given number of address
+// changes.
 func (n *Node) NextAddrs(changes int) (all []netip.Addr) {
 	if n.probeIP.IsValid() {
 		all = append(all, n.probeIP)

@@ -35,8 +35,8 @@ func (c *Cluster) ProbeAddr(name string) netip.Addr {
 	return all[0]
 }
 
-// Host returns what peers should call the node: its name if the cluster was started for address changes, with
-// [Config.NewAddresses] and [Config.DNS], and otherwise its IPv4 address.
+// Host returns the host by which peers should address the node. This is its name if the cluster was started with
+// [Config.NewAddresses] and [Config.DNS], and its IPv4 address otherwise.
 func (n *Node) Host() string {
 	c := n.sandbox.c
 	if c != nil && c.cfg.NewAddresses && c.cfg.DNS {
@@ -74,8 +74,9 @@ func (n *Node) ChangeAddress(ctx context.Context) error {
 func (s *Switch) readdress(ctx context.Context, index int, tenant *os.File, addrs []netip.Prefix) error {
 	const conf = "ipv4/conf/" + tenantDevice
 	err := link.Sysctl(tenant,
-		link.Setting{Path: conf + "/promote_secondaries", Value: "1"}, // else the new address goes with the old
-		link.Setting{Path: conf + "/forwarding", Value: "0"})          // a namespace inherits the host's value
+		// Without promote_secondaries, removing the old address would also remove the new one.
+		link.Setting{Path: conf + "/promote_secondaries", Value: "1"},
+		link.Setting{Path: conf + "/forwarding", Value: "0"}) // a namespace inherits the host's setting
 	if err != nil {
 		return err
 	}
@@ -84,7 +85,7 @@ func (s *Switch) readdress(ctx context.Context, index int, tenant *os.File, addr
 	p := s.ports[index]
 	old := s.prefixes(p)
 	p.changed = addrs
-	// The new ones first: a device without an address loses its routes and neighbours.
+	// Add the new addresses first, because a device without an address loses its routes and neighbours.
 	if err := s.addAddresses(p, tenant); err != nil {
 		return err
 	}

@@ -9,8 +9,8 @@ func TestReservedAddressesAreUniqueAndStayInTheirSubnets(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		nodes  int
-		static string // of n1
-		want   int    // later addresses of n1
+		static string // static address of n1; "" for none
+		want   int    // number of addresses that are reserved for n1
 	}{
 		{"a small cluster", 3, "", spareAddresses},
 		{"the largest cluster", MaxNodes, "", 8},

@@ -11,15 +11,16 @@ func agreed(st []Status) bool {
 	return !found
 }
 
-// A MismatchError is the answer of a node that does not match its probe. The probe may be what is wrong.
+// A MismatchError means that a node's reply does not match what its probe expects. The probe's definition may be at
+// fault.
 type MismatchError struct {
-	Text string // the probe's field and expression, and the nearest line of the answer
+	Text string // the probe's field and expression, and the most similar line of the reply
 }
 
 func (e *MismatchError) Error() string { return e.Text }
 
-// A HintError says why a node is not ready, with a remedy that applies only if the node has finished starting. The
-// error of a wait that timed out has the hint, and its progress messages do not.
+// A HintError explains why a node is not ready, with a remedy that applies only if the node has finished starting. The
+// error of a wait that timed out includes the hint, and its progress messages do not.
 type HintError struct {
 	Err  error
 	Hint string
@@ -28,8 +29,8 @@ type HintError struct {
 func (e *HintError) Error() string { return e.Err.Error() + " (" + e.Hint + ")" }
 func (e *HintError) Unwrap() error { return e.Err }
 
-// A Prober is a target whose readiness can be checked apart from its role, which may depend on a setup step. Its
-// [Target.Status] may reuse a passed check.
+// A Prober is a target whose readiness can be checked separately from its role, which may depend on a setup step. Its
+// [Target.Status] may reuse the result of a successful readiness probe.
 type Prober interface {
 	// Ready returns nil if n has just passed its readiness probe.
 	Ready(ctx context.Context, n *Node) error
@@ -48,7 +49,7 @@ type NotReadyError struct {
 	Err  error
 
 	Auxiliary bool // Node is not a replica of the store; see [Group]
-	Unmatched bool // the nodes answer, but not as their probe expects; see [MismatchError]
+	Unmatched bool // the nodes reply, but not as their probe expects; see [MismatchError]
 
 	// Group is the replica group that agrees on no leader, if Node is "".
 	Group *ReplicaGroup

@@ -45,7 +45,7 @@ func (c *Cluster) waitAgreed(ctx context.Context, onReady func(*Node)) ([]Status
 	wait := StartWait(c.emit, "the nodes to be ready")
 	defer wait.End()
 	ready := map[string]bool{}
-	var last []Status // before ctx ended, after which no node seems to answer
+	var last []Status // the last statuses from before ctx ended; later queries all fail
 	for {
 		if err := c.failure(); err != nil {
 			return nil, err
@@ -79,12 +79,13 @@ func (c *Cluster) waitAgreed(ctx context.Context, onReady func(*Node)) ([]Status
 	}
 }
 
-// pollAfter returns the pause between two queries. They cost the nodes CPU time, so a long wait sends fewer.
+// pollDelay returns the pause before the next query of a wait that started at began. Queries cost the nodes CPU time,
+// so the pause grows with the wait.
 func pollAfter(began time.Time) time.Duration {
 	return min(max(time.Since(began)/50, readyPoll), watchPoll)
 }
 
-// awaited describes what nodes that have not agreed are waited for.
+// describeWait returns the progress message for nodes that are not ready or do not agree on a leader.
 func (c *Cluster) awaited(st []Status) string {
 	if i := slices.IndexFunc(st, unready); i >= 0 {
 		first := st[i]
@@ -106,7 +107,7 @@ func (c *Cluster) awaited(st []Status) string {
 
 func unready(s Status) bool { return s.Err != nil || !s.Ready }
 
-// explainNotReady says what keeps the cluster from being ready.
+// explainNotReady returns an error that explains why the cluster is not ready.
 func (c *Cluster) explainNotReady(ctx context.Context, st []Status) error {
 	if i := slices.IndexFunc(st, unready); i >= 0 {
 		n, _ := c.Node(st[i].Node)
@@ -123,8 +124,8 @@ func (c *Cluster) explainNotReady(ctx context.Context, st []Status) error {
 	return e
 }
 
-// watchPoll is the time between two questions to a node about its role, and watchAfter
-// when they come: not while others look at what its threads do.
+// watchPollInterval is the base time between two queries of a node's role. watchPollPhase shifts the queries, so that
+// they do not coincide with the sampling of the node's threads.
 const (
 	watchPoll  = 100 * time.Millisecond
 	watchAfter = watchPoll / 2
@@ -165,12 +166,12 @@ func (c *Cluster) Watch(ctx context.Context) error {
 			return nil
 		case st := <-answers:
 			if ctx.Err() != nil {
-				return nil // the poll was cut short
+				return nil // the cancellation interrupted this query
 			}
 			i := slices.IndexFunc(c.nodes, func(n *Node) bool { return n.name == st.Node })
 			last[i] = c.nodes[i].placed(st)
 			heard++
-			if heard >= len(c.nodes) { // not before everybody had a chance to speak
+			if heard >= len(c.nodes) { // wait for as many reports as there are nodes
 				c.recordLeaders(last)
 				stable.Store(!c.inFlux(last))
 			}
@@ -196,7 +197,8 @@ func (c *Cluster) WatchInterval() time.Duration {
 	return watchPoll * time.Duration(max((len(c.nodes)+8)/9, 1))
 }
 
-// pollStatus reports the node's status at an interval until ctx ends, also if the target ignores its timeout.
+// pollStatus passes the node's status to report at an interval until ctx ends. It reports on time even if the target
+// ignores the query's timeout.
 func (n *Node) pollStatus(ctx context.Context, every time.Duration, stable func() bool, report func(Status)) {
 	tick := beat.New(every, watchAfter)
 	defer tick.Stop()
@@ -224,10 +226,11 @@ func (n *Node) pollStatus(ctx context.Context, every time.Duration, stable func(
 	}
 }
 
-// readyPoll is the time between two questions to a target that is not ready.
+// readyPollInterval is the minimum time between two queries of a target that is not ready.
 const readyPoll = 3 * time.Millisecond
 
-// costlyPoll bounds the longer pause after a slow question: PostgreSQL forks for each, which delays its recovery.
+// maxSlowQueryPause bounds the longer pause that follows a slow query. PostgreSQL forks for each query, which delays
+// its recovery.
 const costlyPoll = 15 * time.Millisecond
 
 // WaitReady waits until the target reports ready. If the target exits, it fails at once with the tail of its log.
@@ -244,16 +247,16 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	return err
 }
 
-// waitFor polls ask until the node is ready.
+// waitFor polls getStatus until the node is ready.
 func (n *Node) waitFor(ctx context.Context, ask func(context.Context) Status) error {
 	emit := func(run.Event) {}
-	if n.awaited.CompareAndSwap(false, true) { // of several that wait for a node, the first reports it
+	if n.awaited.CompareAndSwap(false, true) { // of several concurrent waits, only the first reports progress
 		defer n.awaited.Store(false)
 		emit = n.sandbox.c.emit
 	}
 	wait := StartWait(emit, n.name+" to be ready")
 	defer wait.End()
-	var last Status // before ctx ended
+	var last Status // the last status from before ctx ended
 	for began := time.Now(); ; {
 		running := n.Running()
 		asked := time.Now()
@@ -295,13 +298,13 @@ func (n *Node) notReady(err error) error {
 	return &NotReadyError{Node: n.name, Err: err, Auxiliary: !n.Serves()}
 }
 
-// timedOut returns the error of a node that had a status when the wait for it ended.
+// timedOut returns the error for a wait that ended while the node's status was st.
 func (n *Node) timedOut(ctx context.Context, st Status) error {
 	_, unmatched := errors.AsType[*MismatchError](st.Err)
 	return &NotReadyError{Node: n.name, Err: n.notReadyCause(ctx, st), Auxiliary: !n.Serves(), Unmatched: unmatched}
 }
 
-// exitError says that a target ended before it was ready.
+// exitError returns the error for a target that exited before it was ready.
 func (n *Node) exitError() error {
 	n.sandbox.mu.Lock()
 	defer n.sandbox.mu.Unlock()
@@ -323,7 +326,7 @@ func whyNotReady(st Status) string {
 	if st.Err != nil {
 		why = st.Err.Error()
 	}
-	if e, ok := errors.AsType[*StepError](st.Err); ok { // a verdict quotes only the first line
+	if e, ok := errors.AsType[*StepError](st.Err); ok { // join the lines, because a verdict quotes only the first
 		short := *e
 		lines := strings.Split(strings.TrimSpace(e.Result.Tail), "\n")
 		short.Result.Tail = fmt.Sprintf("%.300s", strings.Join(lines[max(len(lines)-3, 0):], " | "))
@@ -346,7 +349,7 @@ func (n *Node) withLog(err error) error {
 	return &run.OutputError{Err: err, Quoted: run.Excerpt{Source: run.Log, Tail: n.LogTail(20)}}
 }
 
-// statusWithin bounds the question to one node.
+// statusTimeout bounds one status query of one node.
 const statusWithin = 500 * time.Millisecond
 
 var errNoAnswer = errors.New("no response")
@@ -354,7 +357,7 @@ var errNoAnswer = errors.New("no response")
 // status queries the target.
 func (n *Node) status(ctx context.Context) Status { return n.placed(n.query(ctx, n.Target().Status)) }
 
-// placed returns a status with the node's group and replica set.
+// withGroupInfo returns st with the node's group, replica set and leadership filled in.
 func (n *Node) placed(st Status) Status {
 	st.Group = n.group.Name
 	st.Set = n.group.Set
@@ -367,7 +370,7 @@ func (n *Node) placed(st Status) Status {
 	return st
 }
 
-// readiness is like status, but does not depend on the node's role if the target can tell the two apart.
+// readiness is like status, but ignores the node's role if the target has a separate readiness probe.
 func (n *Node) readiness(ctx context.Context) Status {
 	p, probes := n.Target().(Prober)
 	switch {
@@ -383,7 +386,7 @@ func (n *Node) readiness(ctx context.Context) Status {
 	})
 }
 
-// query returns in time even if ask does not.
+// queryWithTimeout calls getStatus, and returns within statusTimeout even if getStatus does not.
 func (n *Node) query(ctx context.Context, ask func(context.Context, *Node) (Status, error)) Status {
 	if !n.Running() {
 		return Status{Node: n.name, Err: ErrNotRunning}
@@ -400,7 +403,7 @@ func (n *Node) query(ctx context.Context, ask func(context.Context, *Node) (Stat
 	}
 }
 
-// answer calls ask and puts its error into the status.
+// callStatus calls getStatus and stores its error in the returned status.
 func (n *Node) answer(ctx context.Context, ask func(context.Context, *Node) (Status, error)) Status {
 	st, err := ask(ctx, n)
 	if errors.Is(err, errors.ErrUnsupported) {

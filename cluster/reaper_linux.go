@@ -14,12 +14,12 @@ import (
 	"brownout/internal/undo"
 )
 
-// A reaper outlives its supervisor's kill -9: it notices by the end of a pipe,
-// and removes the run's cgroups and AppArmor namespace, which the kernel does
-// not take away by itself.
+// A reaper is a helper process that cleans up after the supervisor, even after kill -9. It detects the supervisor's
+// exit by EOF on a pipe, and removes the run's cgroups and AppArmor namespace, which the kernel does not remove on its
+// own.
 type reaper struct {
 	cmd  *exec.Cmd
-	life *os.File // its other end is the reaper's; closed by us or by our death
+	life *os.File // write end of the reaper's pipe; closed by stop or when this process dies
 }
 
 func startReaper(exe string, owner undo.Owner) (*reaper, error) {
@@ -32,7 +32,7 @@ func startReaper(exe string, owner undo.Owner) (*reaper, error) {
 	cmd.Dir = "/"
 	cmd.Env = []string{undo.RunEnv + "=" + owner.String()}
 	cmd.ExtraFiles = []*os.File{r}
-	// Its own session: a kill of the supervisor's process group must spare it.
+	// Start a new session, so that the reaper survives a kill of the supervisor's process group.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
 		w.Close()
@@ -41,7 +41,7 @@ func startReaper(exe string, owner undo.Owner) (*reaper, error) {
 	return &reaper{cmd: cmd, life: w}, nil
 }
 
-// end lets the reaper go. It looks once more whether something is left.
+// stop makes the reaper remove anything that is left, and waits for it to exit.
 func (r *reaper) end(ctx context.Context) error {
 	r.life.Close()
 	done := make(chan error, 1)
@@ -68,8 +68,9 @@ func ReaperMain(args []string) int {
 		return 2
 	}
 	_, _ = io.Copy(io.Discard, os.NewFile(3, "supervisor"))
-	defer undo.Revert(undo.Record{Kind: undo.AppArmor, Name: args[0]}) // most hosts have none
-	const tries, pause = 40, 50 * time.Millisecond                     // a process may take its time to die
+	// most hosts have no AppArmor namespace to remove
+	defer undo.Revert(undo.Record{Kind: undo.AppArmor, Name: args[0]})
+	const tries, pause = 40, 50 * time.Millisecond // killed processes may be slow to exit
 	for range tries {
 		err := undo.Revert(undo.Record{Kind: undo.Cgroup, Name: args[0]})
 		if err == nil || errors.Is(err, os.ErrNotExist) {

@@ -23,7 +23,7 @@ func (n *Node) Limits() Limits {
 	return l
 }
 
-// tighter returns the lower of two limits, of which 0 is none.
+// tighterLimit returns the lower of two limits, where 0 means no limit.
 func tighter[T int64 | float64](a, b T) T {
 	if a == 0 || b == 0 {
 		return max(a, b)
@@ -31,6 +31,7 @@ func tighter[T int64 | float64](a, b T) T {
 	return min(a, b)
 }
 
+// diskLimits returns the latency, IOPS and bandwidth limits that the node's disk has without faults.
 func (n *Node) volume() faultfs.Volume {
 	r := n.Resources()
 	return faultfs.Volume{Latency: r.Latency, IOPS: r.IOPS, Bandwidth: r.Bandwidth}

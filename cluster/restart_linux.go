@@ -9,16 +9,18 @@ import (
 	"brownout/internal/run"
 )
 
-// The backoff of a [RestartPolicy] is Docker's: it doubles with each restart, until a process has run for stableAfter.
+// A [RestartPolicy] backs off as Docker does: the delay doubles with each restart, and is reset once a process has run
+// for stableUptime.
 const (
 	firstBackoff = 100 * time.Millisecond
 	maxBackoff   = time.Minute
 	stableAfter  = 10 * time.Second
 )
 
-// RestartHooks connect the restart policies with whatever injects faults.
+// RestartHooks connect the restart policies to the fault injector.
 type RestartHooks struct {
-	// Faulted reports whether a fault acts on a node. An exit that the node's policy restarts is then expected.
+	// Faulted reports whether a fault is active on a node. If so, an exit after which the policy restarts the node
+	// counts as expected.
 	Faulted func(node string) bool
 	// Restarted is called after a policy has started a node again.
 	Restarted func(ctx context.Context, node string)
@@ -27,6 +29,7 @@ type RestartHooks struct {
 // SetRestartHooks replaces the hooks. Both functions must be set.
 func (c *Cluster) SetRestartHooks(h RestartHooks) { c.restartHooks.Store(&h) }
 
+// hasActiveFault reports whether a fault is active on n, according to the restart hooks.
 func (c *Cluster) faulted(n *Node) bool {
 	h := c.restartHooks.Load()
 	return h != nil && h.Faulted(n.name)
@@ -43,8 +46,8 @@ func (n *Node) command() Command {
 	return cmd
 }
 
-// backoff returns the time until the policy restarts a process that exited by itself after running for uptime. ok is
-// false if it does not.
+// backoff returns the delay before the policy restarts a process that exited on its own after running for uptime. ok is
+// false if the policy does not restart it.
 func (t *process) backoff(e exit, uptime time.Duration) (wait time.Duration, ok bool) {
 	if uptime >= stableAfter {
 		t.restarts = 0
@@ -76,7 +79,7 @@ func (n *Node) restart(t *process, wait time.Duration) bool {
 	logs := n.logSizes()
 	cmd := n.Target().Command(n)
 	b.mu.Lock()
-	t.cmd.Argv = cmd.Argv // the other fields are read without the lock
+	t.cmd.Argv = cmd.Argv // update only these fields, because the others are read without the lock
 	t.cmd.Env = cmd.Env
 	t.cmd.Files = cmd.Files
 	t.exited = false
@@ -85,7 +88,7 @@ func (n *Node) restart(t *process, wait time.Duration) bool {
 	b.starts++
 	life := b.starts
 	b.mu.Unlock()
-	if err := n.execute(context.Background(), t); err != nil { // it returns when init is gone
+	if err := n.execute(context.Background(), t); err != nil { // no timeout is needed: the call returns if init exits
 		if !b.c.goingDown() {
 			n.emit(run.Event{Type: run.TestbedFailed}.WithError(fmt.Errorf("restart %s: %w", n.name, err)))
 		}
@@ -96,7 +99,8 @@ func (n *Node) restart(t *process, wait time.Duration) bool {
 	return true
 }
 
-// announceRestart emits [run.NodeReady] if a life that the policy began gets ready. It ends with that life.
+// announceRestart calls the Restarted hook and emits [run.NodeReady] once the restarted process is ready. startCount
+// identifies that process, and announceRestart returns when the process exits.
 func (n *Node) announceRestart(life int) {
 	c := n.sandbox.c
 	if h := c.restartHooks.Load(); h != nil {
@@ -117,7 +121,8 @@ func (n *Node) announceRestart(life int) {
 	}
 }
 
-// markUp ends the cluster's startup, during which an exit that a [RestartPolicy] restarts is expected.
+// markUp ends the cluster's startup. During startup, an exit that is followed by a restart by the [RestartPolicy]
+// counts as expected.
 func (c *Cluster) markUp() {
 	for _, n := range c.all {
 		n.sandbox.up.Store(true)

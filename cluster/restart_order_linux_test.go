@@ -46,7 +46,7 @@ func TestAnExitIsRecordedBeforeTheNextStart(t *testing.T) {
 	cfg.Emit = func(e run.Event) {
 		if e.Type == run.NodeExited {
 			exiting <- struct{}{}
-			time.Sleep(300 * time.Millisecond) // like the search of a long log
+			time.Sleep(300 * time.Millisecond) // simulate a slow search of a long log
 			recorded.Store(true)
 		}
 	}

@@ -15,23 +15,22 @@ import (
 	"brownout/internal/sys/mount"
 )
 
-// Places inside a sandbox that are the testbed's own. The target cannot look into private.
+// The testbed's own paths inside a sandbox. The target cannot access privateDir.
 const (
-	private   = "/.brownout"      // mode 0700
-	backing   = private + "/disk" // what /data is served from
-	hostEtc   = private + ".etc"  // the host's /etc, or the image's, read-only
-	brownout  = "/brownout"       // this binary; a Command calls it /bin/brownout, see program
-	rootBytes = 64 << 20          // of the sandbox's root file system: /run, /etc
+	private   = "/.brownout"      // owned by root, with mode 0700
+	backing   = private + "/disk" // the directory from which /data is served
+	hostEtc   = private + ".etc"  // read-only mount of the host's or the image's /etc
+	brownout  = "/brownout"       // this binary, which a Command calls /bin/brownout; see findProgram
+	rootBytes = 64 << 20          // size of the sandbox's root tmpfs, which holds /run and /etc
 )
 
-// hostTrees are seen read-only inside a sandbox, so that any program of the host runs there.
+// hostProgramDirs are mounted read-only in a sandbox, so that any program of the host can run there.
 var hostTrees = []string{"/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32", "/opt", "/nix"}
 
-// buildRoot gives this process, which is alone in a new mount namespace, a root
-// directory of its own, made of memory and read-only views of the host.
-// Nothing of it is seen outside, and it goes away with the namespace.
+// buildRoot gives this process, which is alone in a new mount namespace, its own root directory of tmpfs and read-only
+// views of the host. The mounts are invisible outside the namespace and disappear with it.
 func buildRoot(s *sandboxSpec) error {
-	r := s.Dir // an existing directory, covered in this namespace only
+	r := s.Dir // the new root is mounted over this existing directory, in this namespace only
 	if err := mount.Private(); err != nil {
 		return err
 	}
@@ -71,7 +70,7 @@ func buildRoot(s *sandboxSpec) error {
 	devices := []string{"null", "zero", "full", "random", "urandom", "tty"}
 	if s.Disk == DiskSlowFS {
 		disk = backing
-		devices = append(devices, "fuse") // for init alone
+		devices = append(devices, "fuse") // used only by init
 	}
 	at := func(p string) string { return filepath.Join(r, p) }
 	for _, step := range []func() error{
@@ -113,8 +112,8 @@ func buildRoot(s *sandboxSpec) error {
 	return nil
 }
 
-// showPrograms shows the host's programs and libraries, or those of an image, and what else the
-// target needs.
+// mountPrograms mounts the programs and libraries of the host or of an image, and the other host paths that the target
+// requests.
 func showPrograms(r string, s *sandboxSpec) error {
 	parts := hostTrees
 	if s.Image != "" {
@@ -124,7 +123,8 @@ func showPrograms(r string, s *sandboxSpec) error {
 		}
 		parts = nil
 		for _, e := range entries {
-			if _, err := os.Lstat(filepath.Join(r, e.Name())); err != nil { // what a sandbox has of its own stays: /etc, /tmp, ...
+			// Keep the directories that the sandbox already has, such as /etc and /tmp.
+			if _, err := os.Lstat(filepath.Join(r, e.Name())); err != nil {
 				parts = append(parts, e.Name())
 			}
 		}
@@ -134,7 +134,7 @@ func showPrograms(r string, s *sandboxSpec) error {
 			return err
 		}
 	}
-	for _, p := range slices.Sorted(slices.Values(s.Show)) { // a directory before what is in it
+	for _, p := range slices.Sorted(slices.Values(s.Show)) { // sorted so that a directory precedes its contents
 		if err := mount.Show(r, p); err != nil {
 			return fmt.Errorf("mount %s: %w", p, err)
 		}
@@ -142,6 +142,7 @@ func showPrograms(r string, s *sandboxSpec) error {
 	return nil
 }
 
+// makeRootDirs creates the top-level directories in the new root r.
 func makeDirs(r string, s *sandboxSpec) error {
 	for _, d := range []struct {
 		path string
@@ -155,10 +156,10 @@ func makeDirs(r string, s *sandboxSpec) error {
 		{"dev", 0o755, 0},
 		{"proc", 0o555, 0},
 		{"sys", 0o555, 0},
-		{"run", 0o755, s.UID}, // admin socket
+		{"run", 0o755, s.UID}, // holds the admin socket
 		{"data", 0o700, s.UID},
 		{notesDir, 0o755, s.UID},
-		{"root", 0o711, 0}, // programs of users may lie below it
+		{"root", 0o711, 0}, // the user's programs may be mounted below /root
 	} {
 		if err := makeOwned(filepath.Join(r, d.path), d.mode, d.uid, d.uid); err != nil {
 			return err
@@ -167,9 +168,8 @@ func makeDirs(r string, s *sandboxSpec) error {
 	return nil
 }
 
-// attachSelf shows this binary at a path. The path of our own program leads to
-// a mount of the namespace that we came from, which cannot be bound here: so
-// the supervisor gives us one that is mounted nowhere.
+// attachSelf mounts this binary at the path at. The binary's own path leads to a mount of the parent namespace, which
+// cannot be bind-mounted here, so the supervisor passes a detached mount as fdExe.
 func attachSelf(at string) error {
 	if err := os.WriteFile(at, nil, 0o555); err != nil {
 		return err
@@ -179,7 +179,7 @@ func attachSelf(at string) error {
 	if err := unix.Fstat(fdExe, &st); err != nil {
 		return fmt.Errorf("mount this binary: %w", err)
 	}
-	if st.Mode&0o005 != 0o005 { // as after a build with a umask of 027
+	if st.Mode&0o005 != 0o005 { // other users cannot run it, as after a build with a umask of 027
 		return attachCopy(at, st.Size)
 	}
 	if err := unix.MoveMount(fdExe, "", unix.AT_FDCWD, at, unix.MOVE_MOUNT_F_EMPTY_PATH); err != nil {
@@ -210,13 +210,14 @@ func attachCopy(at string, size int64) error {
 	return mount.BindReadOnly(to.Name(), at)
 }
 
-// detached returns a mount of path that is nowhere yet, for a child to attach.
+// detachedMount returns a read-only mount of path that is not attached anywhere, for a child process to attach.
 func detached(path string) (*os.File, error) {
 	fd, err := unix.OpenTree(unix.AT_FDCWD, path, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
 	if err != nil {
 		return nil, fmt.Errorf("detach a mount of %s: %w", path, err)
 	}
-	// Under systemd the clone is a peer of the host's mount, to which a mount on top of it would propagate.
+	// Under systemd the clone is a peer of the host's mount. Make it private, so that mounts on top of it do not
+	// propagate to the host.
 	attr := unix.MountAttr{Attr_set: unix.MOUNT_ATTR_RDONLY | unix.MOUNT_ATTR_NOSUID, Propagation: unix.MS_PRIVATE}
 	if err := unix.MountSetattr(fd, "", unix.AT_EMPTY_PATH, &attr); err != nil && !errors.Is(err, unix.ENOSYS) {
 		unix.Close(fd)
@@ -225,8 +226,7 @@ func detached(path string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), path), nil
 }
 
-// makeEtc fills /etc with links to the host's files, except for the few that
-// say who the sandbox is and how it finds others.
+// makeEtc fills /etc with symlinks to the files of the host or the image, except for the files from identityFiles.
 func makeEtc(r string, s *sandboxSpec) error {
 	own := identity(s)
 	etc := filepath.Join(r, "etc")
@@ -257,7 +257,7 @@ func makeEtc(r string, s *sandboxSpec) error {
 	return nil
 }
 
-// links makes those names in /dev that are links into /proc.
+// makeDevLinks creates the symlinks in /dev that point into /proc.
 func links(dev string) error {
 	for _, l := range [][2]string{{"/proc/self/fd", "fd"}, {"/proc/self/fd/0", "stdin"}, {"/proc/self/fd/1", "stdout"}, {"/proc/self/fd/2", "stderr"}} {
 		if err := os.Symlink(l[0], filepath.Join(dev, l[1])); err != nil {
@@ -267,7 +267,7 @@ func links(dev string) error {
 	return nil
 }
 
-// hosts is /etc/hosts of every sandbox and of the client: all nodes by name.
+// clusterHostsFile returns the content of /etc/hosts for the sandboxes, which lists all nodes and the client.
 func hosts(nodes []*Node, client int) string {
 	return string(appendHost(HostsFile(nodes), IP4(client), IP6(client), ClientName))
 }

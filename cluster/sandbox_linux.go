@@ -28,65 +28,65 @@ var ErrNotRunning = errors.New("not running")
 
 // A sandbox is the supervisor's view of a node: its init process and the state of its target.
 type sandbox struct {
-	block *block // below the data; nil if they are in the host's file system
+	block *block // holds the node's data; nil if the data is on the host's file system
 	c     *Cluster
 	group *cgroup.Group
-	files []*os.File // logs, closed when the cluster goes down
+	files []*os.File // log files, closed when the cluster goes down
 	netns *os.File
 	init  *exec.Cmd
-	gone  chan struct{} // closed when init has ended
-	ended error         // how; valid then
-	uid   int           // of the target; 0 if it has none of its own
+	gone  chan struct{} // closed when init has exited
+	ended error         // result of waiting for init; valid once initExited is closed
+	uid   int           // user of the target; 0 if it has no user of its own
 	conn  *os.File
 	cpus  []int // see [Node.CPUs]
 
-	container  *containerSpec // nil for a program of the host
-	unprepared bool           // the last prepareDisk did not finish; only one Start runs at a time
+	container  *containerSpec // nil if the node runs a program of the host
+	unprepared bool           // the last prepareDisk did not finish; needs no lock, as starts never overlap
 
 	remounts atomic.Int64 // see [Node.Remounts]
-	jobs     atomic.Int64 // id of the last one-off command or trigger
-	triggers sync.Map     // by id: the func(faultfs.Call) of [Node.HoldFileOp]
-	up       atomic.Bool  // see markUp
+	jobs     atomic.Int64 // ID of the latest one-off command or trigger
+	triggers sync.Map     // maps a trigger's ID to the func(faultfs.Call) of [Node.HoldFileOp]
+	up       atomic.Bool  // the cluster's startup has ended; see markUp
 	probeCPU atomic.Int64 // see [Node.ProbeCPU]
 
 	oom oomWatch
 
-	power  sync.Mutex      // guards the next three
+	power  sync.Mutex      // guards the next three fields
 	off    bool            // see [Node.PowerOff]
 	boot   context.Context // see untilReboot
 	reboot context.CancelFunc
 
 	mu       sync.Mutex
 	seq      int
-	built    chan response // gets setup's
+	built    chan response // receives the response to the setup request
 	waiting  map[int]chan response
-	target   *process // nil if it does not run
-	last     *process // the latest that ended
+	target   *process // the running process; nil if there is none
+	last     *process // the process that exited most recently
 	starts   int
 	startups []startup
-	offset   time.Duration // of the clocks of the next start
+	offset   time.Duration // offset of the monotonic and boot clocks for the next start
 }
 
-// A process is a node's program from a [Node.Start] to its end, restarts by its [RestartPolicy] included.
+// A process is a node's program from a [Node.Start] until its final exit, including restarts by its [RestartPolicy].
 type process struct {
 	cmd    Command
-	done   chan struct{} // closed when it has ended
-	ending chan struct{} // closed when a signal is to end it
+	done   chan struct{} // closed after the final exit
+	ending chan struct{} // closed when a signal is sent to end the process
 
-	// outOfMemory is set if the kernel killed the latest process for memory. Only the handler of its exit uses it.
+	// outOfMemory is set if the OOM killer caused the latest exit. Only the handler of that exit uses it.
 	outOfMemory bool
 
-	// These change only with sandbox.mu held.
-	exit     exit   // the latest
-	cause    string // of exit
-	expect   bool   // its end was requested
-	exited   bool   // its first process has exited
+	// The following fields change only while sandbox.mu is held.
+	exit     exit   // the latest exit
+	cause    string // description of the latest exit
+	expect   bool   // the exit was requested or is otherwise expected
+	exited   bool   // the target's first process has exited
 	began    time.Time
-	ooms     uint64   // OOM kills in the node's cgroup when it was started
-	logs     [2]int64 // sizes of its logs then
-	restarts int      // consecutive ones, by its policy
-	keepers  int      // unreleased calls of [Node.KeepSurvivors]
-	rejoined bool     // its latest start was beside survivors
+	ooms     uint64   // OOM kills in the node's cgroup before the latest start
+	logs     [2]int64 // sizes of stderr.log and stdout.log at the latest start
+	restarts int      // number of consecutive restarts by the policy
+	keepers  int      // number of unreleased calls of [Node.KeepSurvivors]
+	rejoined bool     // processes of the previous start were still running at the latest start
 	outlived bool     // see [Node.Outlived]
 }
 
@@ -102,16 +102,15 @@ func (t *process) isEnding() bool {
 
 func (t *process) completed() bool { return t.cmd.OneShot && t.exit.Code == 0 && t.exit.Signal == 0 }
 
-// uidBase is the first of the nodes' users: in a range that neither
-// distributions nor container managers give away (systemd.io/UIDS-GIDS).
+// uidBase is the user ID of the first node. It lies in a range that distributions and container managers leave unused
+// (systemd.io/UIDS-GIDS).
 const uidBase = 1_900_000_000
 
-// makeDirs makes the node's directories and gives its disk to its user. On a
-// host that does not let us (a user namespace without that range), all nodes
-// run as root without capabilities.
+// makeDirs creates the node's directories and makes uid the owner of its data and notes. The change of owner fails in a
+// user namespace that lacks uid; see [Cluster.makeDirs].
 func (n *Node) makeDirs(uid int) error {
 	n.sandbox.uid = uid
-	if err := os.MkdirAll(n.dir, 0o755); err != nil { // a run is read without root
+	if err := os.MkdirAll(n.dir, 0o755); err != nil { // a run directory must be readable without root
 		return err
 	}
 	for name, mode := range map[string]os.FileMode{"data": 0o700, notesDir: 0o755} {
@@ -126,12 +125,12 @@ func (n *Node) makeDirs(uid int) error {
 	return nil
 }
 
-// notesDir is what a target leaves for the run beside its data, below the
-// node's directory and seen in the sandbox as /notes. No fault touches it.
+// notesDir is the subdirectory of a node's directory in which the target can leave files other than its data. It is
+// mounted at /notes in the sandbox, and no fault affects it.
 const notesDir = "notes"
 
-// clone starts the sandbox's init in namespaces of its own and gives it the requests
-// that it can follow without anybody else: to build the sandbox.
+// startInit starts the sandbox's init process in new namespaces, and sends it the request to build the sandbox. It does
+// not wait for the response.
 func (n *Node) clone(s sandboxSpec) error {
 	b := &n.sandbox
 	ours, theirs, err := socketPair(n.name)
@@ -170,7 +169,7 @@ func (n *Node) clone(s sandboxSpec) error {
 	s.Joins = len(joins)
 	s.Procs = len(procs)
 	s.Into = into != nil
-	if into == nil { // its number must be taken
+	if into == nil { // fill the slot of fdCgroup, so that later descriptors keep their numbers
 		if into, err = os.Open(os.DevNull); err != nil {
 			return err
 		}
@@ -181,7 +180,7 @@ func (n *Node) clone(s sandboxSpec) error {
 		return err
 	}
 	defer exe.Close()
-	// It waits in the socket's buffer until init is there.
+	// The setup request waits in the socket's buffer until init reads it.
 	b.seq = 1
 	b.built = make(chan response, 1)
 	b.waiting[b.seq] = b.built
@@ -197,7 +196,7 @@ func (n *Node) clone(s sandboxSpec) error {
 		Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS |
 			syscall.CLONE_NEWIPC,
 		Pdeathsig: syscall.SIGKILL,
-		Setsid:    true, // a Ctrl-C is for the supervisor, which ends its nodes in order
+		Setsid:    true, // Ctrl-C must reach only the supervisor, which stops its nodes in order
 	}
 	if err := b.c.parent.start(b.init); err != nil {
 		b.init = nil
@@ -205,7 +204,7 @@ func (n *Node) clone(s sandboxSpec) error {
 	}
 	b.gone = make(chan struct{})
 	b.c.background.Go(func() {
-		n.listen() // until the socket's end, so that its last words were heard when it is gone
+		n.listen() // returns at EOF, so all responses are delivered before initExited is closed
 		b.ended = b.init.Wait()
 		close(b.gone)
 		n.sandboxEnded()
@@ -222,7 +221,7 @@ func closeAll(fs ...*os.File) {
 	}
 }
 
-// send gives init a request that is not waited for, or whose reply listen routes.
+// send writes a request to init without waiting for the response, which [Node.readResponses] delivers.
 func (b *sandbox) send(o request) error {
 	if err := b.conn.SetWriteDeadline(time.Now().Add(5 * time.Second)); err != nil {
 		return err
@@ -230,7 +229,7 @@ func (b *sandbox) send(o request) error {
 	return json.NewEncoder(b.conn).Encode(o)
 }
 
-// call gives init a request and waits for its response.
+// call sends init a request and waits for its response.
 func (b *sandbox) call(ctx context.Context, o request) (response, error) {
 	reply := make(chan response, 1)
 	b.mu.Lock()
@@ -250,7 +249,8 @@ func (b *sandbox) call(ctx context.Context, o request) (response, error) {
 	return b.await(ctx, o.Verb, reply)
 }
 
-// do sends init a request that has no result; what describes it in the error.
+// sendRequest sends init a request that has no result, and waits for it to complete. action describes the request in
+// the error.
 func (n *Node) do(ctx context.Context, what string, o request) error {
 	if _, err := n.sandbox.call(ctx, o); err != nil {
 		return fmt.Errorf("%s of %s: %w", what, n.name, err)
@@ -258,7 +258,7 @@ func (n *Node) do(ctx context.Context, what string, o request) error {
 	return nil
 }
 
-// await waits for the response to a request that was given.
+// awaitResponse waits for the response to a request that was already sent.
 func (b *sandbox) await(ctx context.Context, what verb, reply <-chan response) (response, error) {
 	select {
 	case r := <-reply:
@@ -268,7 +268,7 @@ func (b *sandbox) await(ctx context.Context, what verb, reply <-chan response) (
 		return r, nil
 	case <-b.gone:
 		select {
-		case r := <-reply: // its last words
+		case r := <-reply: // init may have sent an error just before it exited
 			if r.Error != "" {
 				return r, errors.New(r.Error)
 			}
@@ -287,7 +287,7 @@ func exitText(err error) string {
 	return err.Error()
 }
 
-// listen routes init's responses until it ends.
+// readResponses dispatches init's responses and notifications until init exits.
 func (n *Node) listen() {
 	b := &n.sandbox
 	dec := json.NewDecoder(b.conn)
@@ -299,7 +299,7 @@ func (n *Node) listen() {
 		b.probeCPU.Add(int64(r.ProbeCPU))
 		switch {
 		case r.Exit != nil:
-			// It waits for processes, which may wait for a request to init.
+			// Do not block this loop: targetEnded waits for processes, which may in turn wait for a request to init.
 			b.c.background.Go(func() { n.targetEnded(*r.Exit, r.Exit.String()) })
 		case r.Held != nil:
 			if held, ok := b.triggers.Load(r.Held.Trigger); ok {
@@ -320,7 +320,7 @@ func (n *Node) listen() {
 	}
 }
 
-// sandboxEnded is what happens when init is gone: by Down, or it is our failure.
+// handleInitExit handles the exit of the sandbox's init. Unless the cluster is going down, that is a testbed failure.
 func (n *Node) sandboxEnded() {
 	b := &n.sandbox
 	if b.c.goingDown() {
@@ -356,7 +356,7 @@ func (n *Node) Data() string { return n.Root() + "/data" }
 // Admin returns the host path of the target's admin socket.
 func (n *Node) Admin() string { return n.Root() + "/run/admin.sock" }
 
-// Group returns the cgroup that holds the target's processes and no others.
+// Group returns the node's cgroup, which holds the target's processes and the commands of [Node.Exec], but not init.
 func (n *Node) Group() *cgroup.Group { return n.sandbox.group }
 
 // Pids returns the host PIDs of the target's processes.
@@ -374,7 +374,8 @@ func newParentThread() *parentThread {
 	p := &parentThread{calls: make(chan func()), done: make(chan struct{})}
 	go func() {
 		defer close(p.done)
-		runtime.LockOSThread() // never unlocked: nobody else's work may end this thread, and it ends with us
+		// Never unlocked: no other goroutine can run on this thread and end it, and it exits with this goroutine.
+		runtime.LockOSThread()
 		for f := range p.calls {
 			f()
 		}
@@ -396,7 +397,7 @@ func (p *parentThread) start(cmd *exec.Cmd) error {
 	})
 }
 
-// end lets the thread go. Children that are left are killed by the kernel.
+// stop ends the thread. The kernel kills any of its children that are still running.
 func (p *parentThread) end() {
 	close(p.calls)
 	<-p.done

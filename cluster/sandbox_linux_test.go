@@ -6,13 +6,13 @@ import (
 	"testing"
 )
 
-// TestNotesCanBeReadWithoutRoot: what nodes noted is below directories that others
-// may enter, whichever of a node's directories was made first.
+// TestNotesCanBeReadWithoutRoot checks that other users can enter the directories that lead to a node's notes, in
+// whichever order makeDirs creates them.
 func TestNotesCanBeReadWithoutRoot(t *testing.T) {
 	for range 20 {
 		run := t.TempDir()
 		n := &Node{dir: filepath.Join(run, "nodes", "n1")}
-		for range 2 { // a cluster may come up again in the same place
+		for range 2 { // a cluster may be started again in the same directory
 			if err := n.makeDirs(os.Getuid()); err != nil {
 				t.Fatal(err)
 			}

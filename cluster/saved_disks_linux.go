@@ -21,8 +21,9 @@ const saveGrace = 15 * time.Second
 // SaveDisks starts the nodes for the first time and shuts them down, so that cfg.Dir can be the [Config.DisksFrom] of
 // other clusters. It runs no setup step, since a step may change only a node's memory.
 //
-// It then starts the groups in again from a copy. They must equal cfg.Groups, with targets of their own. SaveDisks
-// returns how long both starts took, or an error if the second one cannot stand in for the first.
+// To verify the saved disks, it then starts a second cluster from a copy of them. That cluster has the groups in
+// copyGroups, which must equal cfg.Groups but have their own targets. SaveDisks returns how long each start took, or an
+// error if a start from the copy cannot replace a first start.
 func SaveDisks(ctx context.Context, cfg Config, again []Group) (first, copied time.Duration, err error) {
 	for _, n := range NewNodes(cfg.Dir, cfg.Groups) {
 		if err := n.checkSavable(); err != nil {
@@ -46,7 +47,7 @@ func SaveDisks(ctx context.Context, cfg Config, again []Group) (first, copied ti
 	cfg.Ready = 2*first + 5*time.Second
 	copied, err = withCluster(ctx, cfg, func(c *Cluster) error {
 		present := c.filesOffDisks()
-		for _, file := range slices.Backward(needed) { // a file before its directory
+		for _, file := range slices.Backward(needed) { // reverse order reports a missing file before its directory
 			if !hasFile(present, file) {
 				return fmt.Errorf("only a first start creates %s, which is not on the node's disk", file)
 			}
@@ -67,7 +68,8 @@ func withCluster(ctx context.Context, cfg Config, use func(*Cluster) error) (tim
 	return took, errors.Join(use(c), c.Down(context.WithoutCancel(ctx)))
 }
 
-// checkSavable returns an error for a node that changes more than its own files.
+// checkSavable returns an error if the node may change state outside its own files, as a job or the writer of a shared
+// mount does.
 func (n *Node) checkSavable() error {
 	if n.group.Job {
 		return fmt.Errorf("the job %s would run twice", n.name)
@@ -83,7 +85,7 @@ func (n *Node) checkSavable() error {
 }
 
 // stopInReverse shuts the nodes down one at a time. The first node stops last, so it has the latest state when it
-// founds the cluster again.
+// bootstraps the cluster again.
 func (c *Cluster) stopInReverse(ctx context.Context) error {
 	for _, n := range slices.Backward(c.all) {
 		if n.spare() {
@@ -99,10 +101,10 @@ func (c *Cluster) stopInReverse(ctx context.Context) error {
 	return nil
 }
 
-// filesOffDisks returns the sorted NODE:PATH of all files that nodes can have created outside their disks.
+// filesOutsideDisks returns all files that the nodes may have created outside their disks, as sorted NODE:PATH strings.
 func (c *Cluster) filesOffDisks() (files []string) {
 	layer := c.containerLayer()
-	inOverlay := layer == overlayOnDisk || layer == overlayInMemory // its upper directory has the changes
+	inOverlay := layer == overlayOnDisk || layer == overlayInMemory // an overlay's upper directory holds all changes
 	for _, n := range c.all {
 		f, _ := n.furniture()
 		skipped := append([]string{containerDir + "/work", containerDir + "/memory/work"}, f.Show...)
@@ -113,7 +115,7 @@ func (c *Cluster) filesOffDisks() (files []string) {
 			_ = filepath.WalkDir(n.Root()+top, func(path string, e fs.DirEntry, err error) error {
 				path = strings.TrimPrefix(path, n.Root())
 				switch {
-				case err != nil: // the node has just removed it
+				case err != nil: // the node has just removed the file
 				case e.IsDir() && slices.Contains(skipped, path):
 					return fs.SkipDir
 				case e.Type() != fs.ModeSocket:

@@ -46,7 +46,7 @@ func SelectParsed(s selector.Selector, st []Status, rng *rand.Rand) ([]string, e
 	order := func(name string) int {
 		i := slices.IndexFunc(st, func(s Status) bool { return s.Node == name })
 		if i < 0 {
-			return len(st) // the client
+			return len(st) // the client sorts last
 		}
 		return i
 	}
@@ -73,7 +73,8 @@ func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 	everyone := nodes.Replicas().Names()
 	scope := nodes.Scope(w).Names()
 	name := w.Name
-	if w.Of != "" && (scope == nil || w.Kind == selector.Unknown || w.Key != "") { // the plan resolves keys
+	// the plan resolves selectors with keys beforehand
+	if w.Of != "" && (scope == nil || w.Kind == selector.Unknown || w.Key != "") {
 		name = ""
 	}
 	shard := max(w.Shard, 0)
@@ -95,7 +96,7 @@ func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 		if leaders == nil {
 			return nil, fmt.Errorf("no leader: %s", seen(st))
 		}
-		if name == selector.Leaders || len(leaders) == 1 { // a single leader takes no random number
+		if name == selector.Leaders || len(leaders) == 1 { // a single leader must not consume a random number
 			return leaders, nil
 		}
 		if rng == nil {
@@ -136,8 +137,8 @@ func nodesOf(st []Status, keep func(Status) bool) (names []string) {
 	return names
 }
 
-// draw returns n of names, every subset as likely as any other, in names' order.
-// It uses Uint64 alone, whose values are promised to stay across Go releases.
+// randomSubset returns a uniformly random subset of n names, in their original order. It uses only rng.Uint64, whose
+// values are guaranteed to be stable across Go releases.
 func draw(names []string, n int, rng *rand.Rand) []string {
 	left := slices.Clone(names)
 	var drawn []string
@@ -150,7 +151,7 @@ func draw(names []string, n int, rng *rand.Rand) []string {
 	return drawn
 }
 
-// seen puts what the nodes say in words.
+// describeStatuses summarizes the nodes' roles for an error message.
 func seen(st []Status) string {
 	if len(st) == 0 {
 		return "there are no nodes"

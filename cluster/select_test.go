@@ -9,7 +9,7 @@ import (
 	"brownout/internal/seed"
 )
 
-// five nodes of which n2 leads.
+// fiveNodes returns the statuses of five nodes whose leader is n2.
 func five() []Status {
 	st := make([]Status, 5)
 	for i := range st {
@@ -19,7 +19,7 @@ func five() []Status {
 	return st
 }
 
-// threeShards are five nodes of which n2, n3 and n4 lead a shard each.
+// threeShards returns the statuses of five nodes, of which n2, n3 and n4 each lead one shard.
 func threeShards() []Status {
 	st := five()
 	for i := range st {
@@ -34,6 +34,7 @@ func threeShards() []Status {
 	return st
 }
 
+// withStatus replaces the status of node i with s, keeping the node's name.
 func with(st []Status, i int, s Status) []Status {
 	s.Node = st[i].Node
 	st[i] = s
@@ -45,7 +46,7 @@ func TestSelect(t *testing.T) {
 		name  string
 		words string
 		st    []Status
-		want  string // names, or part of the error after "error: "
+		want  string // the selected names, or "error: " and a part of the error message
 	}{
 		{"a node is itself", "n3", five(), "n3"},
 		{"a list keeps the nodes' order and names nobody twice", "n3, n1,n3", five(), "n1 n3"},
@@ -131,7 +132,7 @@ func TestDrawsAreFairAndRepeatable(t *testing.T) {
 			}
 			want := float64(rounds*tt.size) / float64(len(tt.from))
 			for _, n := range tt.from {
-				// Five standard deviations of a binomial count.
+				// Allow five standard deviations of a binomial count.
 				if d := float64(count[n]) - want; d*d > 25*want {
 					t.Errorf("%s drawn %d times, want about %.0f", n, count[n], want)
 				}

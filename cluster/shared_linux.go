@@ -19,7 +19,7 @@ import (
 // sharedBindsDir, in the run directory, holds the shared copies of bind mounts until the cluster goes down.
 const sharedBindsDir = "bo-binds"
 
-// makeShared creates the container's shared mounts that no other node has created.
+// makeShared creates those of the container's shared volumes and bind mounts that no other node has created yet.
 func (c *containerSpec) makeShared() error {
 	for _, m := range c.Mounts {
 		if _, err := os.Lstat(m.Host); m.Host == "" || err == nil {
@@ -57,7 +57,8 @@ func (c *containerSpec) cloneMount(m mountSpec) (*os.File, error) {
 	return mount.Clone(fmt.Sprintf("/proc/self/fd/%d", part.Fd()))
 }
 
-// openSubpath opens a path below top, and follows no link out of top. Missing directories are created for a user.
+// openSubpath opens a path below top without following symlinks out of top. It creates missing directories with the
+// owner uid and gid.
 func openSubpath(top, subpath string, uid, gid int) (*os.File, error) {
 	root, err := os.OpenRoot(top)
 	if err != nil {
@@ -78,14 +79,15 @@ func openSubpath(top, subpath string, uid, gid int) (*os.File, error) {
 	return root.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
 }
 
-// A sharedUse is one node's mount of something shared.
+// A sharedMount is one node's mount of a shared volume or a shared bind mount.
 type sharedUse struct {
 	*mountSpec
 	node *Node
-	path string // of the mounted file or directory on the host, without links
+	path string // host path of the mounted file or directory, with symlinks resolved
 }
 
-// sharedUses returns the shared mounts of all nodes, parents first. They are valid until a mount is added.
+// sharedMounts returns the shared mounts of all nodes, parent directories first. The results point into the containers'
+// mount lists, so they are valid only until a mount is added.
 func (c *Cluster) sharedUses() (uses []sharedUse) {
 	for _, n := range c.all {
 		spec := n.sandbox.container
@@ -102,8 +104,8 @@ func (c *Cluster) sharedUses() (uses []sharedUse) {
 	return uses
 }
 
-// adoptShared moves each shared directory that has an owner to the owner's disk, where disk faults reach it. The other
-// nodes see the files behind that disk.
+// moveSharedToOwners moves each shared directory that only one node writes to that node's disk, where disk faults
+// affect it. The other nodes mount the disk's backing files.
 func (c *Cluster) adoptShared() error {
 	before := c.sharedUses()
 	for _, u := range before {
@@ -121,9 +123,9 @@ func (c *Cluster) adoptShared() error {
 	}
 }
 
-// owns reports whether u's node is the only one that writes to u's directory. Jobs do not count, nor do nodes that
-// mount a parent, such as the whole project. A socket would not connect the two views, so a directory in the usual
-// places of sockets has no owner.
+// isSoleWriter reports whether u's node is the only one that writes to u's directory. Jobs do not count, nor do nodes
+// that mount a parent directory, such as the whole project. It is false for a directory that is mounted where sockets
+// usually are, because a socket would not work between the disk and its backing files.
 func (u sharedUse) owns(all []sharedUse) bool {
 	if u.ReadOnly || u.node.group.Job || !u.node.Serves() && u.Kind != MountBind && u.Subpath == "" {
 		return false
@@ -137,7 +139,7 @@ func (u sharedUse) owns(all []sharedUse) bool {
 	})
 }
 
-// adopt moves u's directory to its node's disk, and points all mounts that show it there.
+// moveToDisk moves u's directory to its node's disk, and redirects all mounts that include the directory.
 func (u sharedUse) adopt(all []sharedUse) error {
 	own := *u.mountSpec
 	at := "/data/" + filepath.Base(own.Host)
@@ -161,7 +163,7 @@ func (u sharedUse) adopt(all []sharedUse) error {
 			if o.node == u.node {
 				o.Host = ""
 				o.From = at
-				o.Source = filepath.Join(own.Source, own.Subpath) // refills a bind mount on a new disk
+				o.Source = filepath.Join(own.Source, own.Subpath) // used to refill a bind mount on a new disk
 			}
 		case below(u.path, o.path):
 			target := o.Target + strings.TrimPrefix(u.path, o.path)

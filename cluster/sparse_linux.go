@@ -10,16 +10,18 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// minPunched is the size below which a file is not worth the write-back that looking for its holes starts.
+// minPunchBytes is the size of the smallest file that punchHoles processes. Searching a file for holes starts a
+// write-back, which is not worth it for smaller files.
 const minPunched = 1 << 20
 
-// punchHoles gives back the space in which a node that is down has written nothing: its
-// log is allocated in files of 64 MiB. They read as before. What fails stays as it is,
-// since a run that is kept may be larger than it need be.
+// punchHoles frees the space that a stopped node has allocated but never written, as in log files that are preallocated
+// with 64 MiB. The files' contents do not change. Errors are ignored, because they only leave the run directory larger
+// than necessary.
 //
-// evict also finds space that was only read. It starts a write-back, which a removal of the files would wait for.
+// If evict is set, it also frees unwritten space that was read. That starts a write-back, which a removal of the files
+// would have to wait for.
 func punchHoles(data string, evict bool) {
-	_ = os.RemoveAll(filepath.Join(data, faultfs.Trash)) // what a loss of power would have brought back
+	_ = os.RemoveAll(filepath.Join(data, faultfs.Trash)) // files kept only for a power loss to restore
 	_ = filepath.WalkDir(data, func(path string, e fs.DirEntry, err error) error {
 		if err != nil || !e.Type().IsRegular() {
 			return nil
@@ -43,11 +45,11 @@ func punchUnwritten(path string, evict bool) {
 	}
 	fd := int(f.Fd())
 	if evict {
-		_ = unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED) // what was only read counts as written while it is cached
+		_ = unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED) // cached pages count as data even if they were only read
 	}
 	for at := int64(0); at < st.Size(); {
 		written, err := unix.Seek(fd, at, unix.SEEK_DATA)
-		if err != nil { // ENXIO: none from here on
+		if err != nil { // ENXIO: the rest of the file has no data
 			written = st.Size()
 		}
 		if written > at && unix.Fallocate(fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, at, written-at) != nil {

@@ -12,7 +12,6 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// TestSaveSpace: a file that was allocated in full length takes the space of what is in it.
 func TestSaveSpace(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "wal", "1")

@@ -39,8 +39,8 @@ func (in *initProcess) start(o request, stdout, stderr uintptr) (pid int, notes 
 	}
 	defer null.Close()
 	attr := &syscall.ProcAttr{
-		// Not /data: the child goes there before its exec, while a thread of ours
-		// waits for it without giving way to the goroutines that serve the disk.
+		// The directory must not be /data. The child changes to it before its exec, while a thread of init waits for
+		// the child without yielding to the goroutines that serve the disk.
 		Dir:   "/",
 		Files: []uintptr{null.Fd(), stdout, stderr},
 		Sys:   &syscall.SysProcAttr{Setsid: true},
@@ -59,7 +59,7 @@ func (in *initProcess) start(o request, stdout, stderr uintptr) (pid int, notes 
 	argv := launcherArgv
 	ofNode := o.Verb == verbExec || o.Verb == verbStart
 	if ofNode {
-		l.Files = s.Files // a limit of init's own would also apply to slowfs
+		l.Files = s.Files // the launcher sets this limit, because in init it would also apply to slowfs
 	}
 	launched := l.Container != nil || l.Files > 0 || o.Verb == verbExec || mayUseDisk(l) || in.clock.skewed
 	if launched {
@@ -68,7 +68,7 @@ func (in *initProcess) start(o request, stdout, stderr uintptr) (pid int, notes 
 			return 0, nil, err
 		}
 		defer r.Close()
-		defer func() { in.release(pid, o.Verb, l, w) }() // after the launcher has joined the cgroup
+		defer func() { in.release(pid, o.Verb, l, w) }() // deferred until the launcher has joined the cgroup
 		attr.Files = append(attr.Files, r.Fd())
 	} else {
 		argv = l.Argv
@@ -83,7 +83,8 @@ func (in *initProcess) start(o request, stdout, stderr uintptr) (pid int, notes 
 		}
 	}
 	if l.Container != nil && trap != nil && len(trap.classes) > 0 {
-		// ForkExec keeps its P during a trapped write, so the trap needs another P and no stop of the world.
+		// ForkExec keeps its P while the child's write is intercepted, so the trap needs a second P, and the GC must
+		// not stop the world.
 		runtime.GOMAXPROCS(max(2, runtime.GOMAXPROCS(0)))
 		defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	}
@@ -114,7 +115,7 @@ func mayUseDisk(l launch) bool {
 	return slices.ContainsFunc(append(filepath.SplitList(l.searchPath()), l.Argv[0]), diskPaths{"/data": true}.hold)
 }
 
-// launchOf writes the files that a request's command needs, and returns what to execute.
+// prepareLaunch writes the files that a request's command needs, and returns what to execute.
 func (in *initProcess) launchOf(o request) (launch, error) {
 	s := in.setup
 	c := o.Run
@@ -137,7 +138,7 @@ func (in *initProcess) launchOf(o request) (launch, error) {
 	return l, errors.Join(err, os.WriteFile(lastLaunch, text, 0o600), s.Container.emptyTmpfs())
 }
 
-// joinCgroup moves a launcher into the node's cgroup, or kills it.
+// joinCgroup moves a launcher into the node's cgroup. If that fails, it kills the launcher.
 func (in *initProcess) joinCgroup(pid int) error {
 	for i := range in.setup.Procs {
 		if _, err := syscall.Write(fdJoin+in.setup.Joins+i, []byte(strconv.Itoa(pid))); err != nil {
@@ -148,9 +149,9 @@ func (in *initProcess) joinCgroup(pid int) error {
 	return nil
 }
 
-// shiftClocks puts the children of this thread into a time namespace whose
-// monotonic and boot time are off (time_namespaces(7)). The offsets are set
-// through the thread's own directory: /proc/self is the main thread's.
+// shiftClocks puts the future children of this thread into a time namespace whose monotonic and boot clocks are shifted
+// by offset; see time_namespaces(7). It sets the offsets through the thread's own /proc directory, because /proc/self
+// refers to the main thread.
 func shiftClocks(offset time.Duration) error {
 	if offset == 0 {
 		return nil
@@ -171,13 +172,12 @@ func shiftClocks(offset time.Duration) error {
 	return nil
 }
 
-// spawn gives this thread what the target shall have and forks it off. The
-// thread must not be used for anything else afterwards.
+// spawn gives this thread the cgroups, CPU affinity, privileges and seccomp filter that the program is to inherit, and
+// then forks and executes the program. The thread must not be used for anything else afterwards.
 //
-// What is inherited from a thread instead of set in a stub saves a program
-// start for every node. A thread joins v1 cgroups by itself through their
-// tasks files (60 µs for seven hierarchies); the v2 cgroup it cannot, there the
-// child is cloned into (clone3 with CLONE_INTO_CGROUP).
+// Inheriting from a thread, instead of using a stub program, saves one exec for every node. A thread can join v1
+// cgroups through their tasks files (60 µs for seven hierarchies). It cannot join a v2 cgroup on its own, so the child
+// is cloned into that cgroup (clone3 with CLONE_INTO_CGROUP).
 func spawn(
 	path string, argv []string, attr *syscall.ProcAttr, joins int, cpus []int, trap *trap,
 ) (pid int, notes []string, err error) {
@@ -187,9 +187,9 @@ func spawn(
 		}
 	}
 	if cpus != nil {
-		_ = proc.SetAffinity(0, cpus) // fails only while a fault's cpuset has none of them
+		_ = proc.SetAffinity(0, cpus) // fails only while a fault's cpuset excludes all of these CPUs
 	}
-	if attr.Sys.Credential == nil { // root, but without its powers
+	if attr.Sys.Credential == nil { // the program runs as root, but without capabilities
 		missing, err := proc.Drop(0, 0)
 		for _, m := range missing {
 			notes = append(notes, m.Error())
@@ -217,7 +217,7 @@ func spawn(
 	return pid, notes, err
 }
 
-// environ adds what every program expects.
+// withDefaultEnv returns env with defaults for the variables that every program expects, such as PATH and HOME.
 func environ(env []string) []string {
 	env = slices.Clone(env)
 	for _, kv := range []string{
@@ -231,8 +231,8 @@ func environ(env []string) []string {
 	return env
 }
 
-// writeFile writes one of a command's files. Where init serves /data itself, it
-// must not use it, and must not change what backs it behind the kernel's cache.
+// writeFile writes one of the files in [Command.Files]. On slowfs it refuses paths in /data: init must not use a file
+// system that it serves, and must not change the backing files without the kernel's cache noticing.
 func writeFile(name string, content []byte, uid int, slow bool) error {
 	p := filepath.Join("/", name)
 	if slow && strings.HasPrefix(p, "/data/") {
@@ -247,7 +247,8 @@ func writeFile(name string, content []byte, uid int, slow bool) error {
 			return fmt.Errorf("write %s: %w", name, err)
 		}
 	}
-	// In /tmp, fs.protected_regular denies even root O_CREAT on the node's file from an earlier start.
+	// Try without O_CREAT first. In /tmp, fs.protected_regular denies even root O_CREAT on the file that the node owns
+	// from an earlier start.
 	f, err := os.OpenFile(p, os.O_WRONLY|os.O_TRUNC, 0)
 	if errors.Is(err, os.ErrNotExist) {
 		f, err = os.OpenFile(p, os.O_WRONLY|os.O_CREATE, 0o640)

@@ -14,7 +14,8 @@ import (
 	"brownout/internal/sys/access"
 )
 
-// startInTurn starts n once its group's dependencies hold. started has a channel for each node that its start closes.
+// startAfterDependencies starts n once the dependencies of its group are met. started has a channel for each node,
+// which is closed when that node has started.
 func (c *Cluster) startInTurn(ctx context.Context, n *Node, started map[*Node]chan struct{}) error {
 	if n.spare() {
 		return nil
@@ -50,8 +51,8 @@ func (c *Cluster) startInTurn(ctx context.Context, n *Node, started map[*Node]ch
 	return nil
 }
 
-// awaitsReady reports whether another group starts when a group is ready. Each node of such a group is probed from its
-// own start on, which a probe with a schedule counts from.
+// hasReadinessDependents reports whether another group waits for this group to be ready. Each node of such a group is
+// probed from its own start on, because a probe's schedule counts from that moment.
 func (c *Cluster) awaitsReady(group string) bool {
 	return slices.ContainsFunc(c.all, func(n *Node) bool {
 		return !n.spare() && slices.Contains(n.group.After, plan.After{Group: group, Until: plan.UntilReady})
@@ -60,7 +61,7 @@ func (c *Cluster) awaitsReady(group string) bool {
 
 func startTimeout(limit time.Duration) error { return fmt.Errorf("not within %v", limit) }
 
-// setup runs the setup steps. It does not wait for a leader first, since a step may be what forms the cluster.
+// runSetup runs the setup steps. It does not wait for a leader first, because a step may be needed to form the cluster.
 func (c *Cluster) setup(ctx context.Context) error {
 	if len(c.cfg.Setup) == 0 {
 		return nil
@@ -114,7 +115,7 @@ func (c *Cluster) stepNodes(ctx context.Context, on string, rng *rand.Rand) ([]s
 	return SelectParsed(s, c.AllStatuses(ctx), rng)
 }
 
-// stepRetry is the pause before a failed step runs again.
+// stepRetryInterval is the pause before a failed step runs again.
 const stepRetry = 500 * time.Millisecond
 
 func (n *Node) runStep(ctx context.Context, step Step) error {
@@ -142,13 +143,14 @@ func (n *Node) runStep(ctx context.Context, step Step) error {
 	return nil
 }
 
-// cannotRun reports whether no retry changes err: a command is missing or not executable, or a login was refused.
+// isPermanent reports whether a retry cannot fix err: a command is missing or not executable, or a login was refused.
 func cannotRun(err error) bool {
 	e, ok := errors.AsType[*StepError](err)
 	return ok && (e.Result.Code == 126 || e.Result.Code == 127) || access.Refused(err)
 }
 
-// blameStep returns the error of a failed init without the [NotReadyError] around it: the target has not run yet.
+// unwrapInitError returns the error of a failed [Command.Init] without the [NotReadyError] around it, because the
+// target has not run yet. It returns other errors unchanged.
 func blameStep(err error) error {
 	if e, ok := errors.AsType[*StepError](err); ok && e.Step == "init" {
 		return e

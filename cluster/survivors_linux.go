@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// KeepSurvivors lets the node's other processes run on if its first process exits, and records that exit as expected.
-// The node counts as running while any process is left.
+// KeepSurvivors lets the node's other processes, the survivors, keep running if its first process exits, and records
+// that exit as expected. The node counts as running while any process is left.
 //
-// After the last release, a command that has exited starts again beside the survivors, as with systemd's
-// KillMode=process. If it exits there, or the node is a container, the survivors are killed and it starts without
-// them. A node without survivors is down until [Node.Start].
+// After the last release, a command that has exited is started again alongside the survivors, as with systemd's
+// KillMode=process. If it then exits within 10 s, or if the node is a container, the survivors are killed and the
+// command starts without them. A node without survivors stays down until [Node.Start].
 func (n *Node) KeepSurvivors() (release func(), err error) {
 	b := &n.sandbox
 	b.mu.Lock()
@@ -38,7 +38,7 @@ func (n *Node) Outlived() bool {
 
 const survivorPoll = 10 * time.Millisecond
 
-// outlive handles an exit to which [Node.KeepSurvivors] applies, and reports whether this is one.
+// handleExitWithSurvivors handles an exit to which [Node.KeepSurvivors] applies. It returns false for any other exit.
 func (n *Node) outlive(t *process, e exit, cause string) bool {
 	b := &n.sandbox
 	b.mu.Lock()
@@ -79,7 +79,7 @@ func (n *Node) outlive(t *process, e exit, cause string) bool {
 	return true
 }
 
-// awaitRelease waits for the end of [Node.KeepSurvivors]. It returns false if the node ends first.
+// awaitRelease waits until all calls of [Node.KeepSurvivors] are released. It returns false if the node stops first.
 func (n *Node) awaitRelease(t *process) bool {
 	b := &n.sandbox
 	tick := time.NewTicker(survivorPoll)

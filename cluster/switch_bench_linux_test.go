@@ -17,6 +17,7 @@ import (
 	"brownout/internal/wire"
 )
 
+// quantileMicros returns the quantile q of sorted durations, in µs.
 func quantile(sorted []time.Duration, q float64) float64 {
 	if len(sorted) == 0 {
 		return 0
@@ -24,8 +25,8 @@ func quantile(sorted []time.Duration, q float64) float64 {
 	return float64(sorted[min(int(q*float64(len(sorted))), len(sorted)-1)].Nanoseconds()) / 1e3
 }
 
-// BenchmarkSwitchBoot makes a switch with five ports: what the network adds to
-// the start of a cluster. The namespaces come with the nodes and are not counted.
+// BenchmarkSwitchBoot measures the creation of a switch with five ports, which is the network's share of a cluster's
+// start. The namespaces belong to the nodes and are not counted.
 func BenchmarkSwitchBoot(b *testing.B) {
 	newRig(b, 0)
 	const nodes = 5
@@ -56,7 +57,8 @@ func BenchmarkSwitchBoot(b *testing.B) {
 		for i := range ns {
 			ns[i].Close()
 		}
-		time.Sleep(100 * time.Millisecond) // the system takes namespaces down meanwhile, under the lock that boot needs
+		// Let the kernel destroy the namespaces, which holds a lock that the next iteration needs.
+		time.Sleep(100 * time.Millisecond)
 	}
 	slices.Sort(boots)
 	slices.Sort(closes)
@@ -65,7 +67,7 @@ func BenchmarkSwitchBoot(b *testing.B) {
 	b.ReportMetric(quantile(closes, 0.5)/1e3, "close-p50-ms")
 }
 
-// BenchmarkPrepare starts a wire and ends it with its switch.
+// BenchmarkPrepare measures starting the link emulator, and closing the switch with it.
 func BenchmarkPrepare(b *testing.B) {
 	newRig(b, 0)
 	var ready, closes []time.Duration
@@ -90,9 +92,8 @@ func BenchmarkPrepare(b *testing.B) {
 	b.ReportMetric(quantile(closes, 0.5)/1e3, "close-p50-ms")
 }
 
-// BenchmarkImpair changes a delay, cuts a link and heals it. An exchange of one
-// byte with a real-time thread takes turns with it: what the host adds to any
-// request that another process answers.
+// BenchmarkImpair measures how long it takes to change an impairment. As a baseline it also measures a one-byte
+// exchange with a real-time thread, which is the host's cost of any request to another process.
 func BenchmarkImpair(b *testing.B) {
 	r := newRig(b, 2)
 	ask := byteEcho(b)
@@ -127,8 +128,7 @@ func BenchmarkImpair(b *testing.B) {
 	}
 }
 
-// byteEcho returns a function that sends a byte to a real-time thread and waits
-// for its answer.
+// byteEcho returns a function that sends a byte to a real-time thread and waits for its reply.
 func byteEcho(tb testing.TB) func() {
 	tb.Helper()
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
@@ -144,7 +144,7 @@ func byteEcho(tb testing.TB) func() {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		runtime.LockOSThread() // for good: the thread ends with its scheduling
+		runtime.LockOSThread() // never unlocked, so the real-time thread exits with this goroutine
 		unix.SchedSetAttr(0, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_FIFO, Priority: 20, Flags: unix.SCHED_FLAG_RESET_ON_FORK}, 0)
 		b := make([]byte, 1)
 		for {
@@ -174,9 +174,8 @@ func byteEcho(tb testing.TB) func() {
 	}
 }
 
-// paced sends n datagrams of size bytes, gap apart, each with its number and
-// the time, and returns the one-way times of those that came in, by the
-// kernel's stamp, in the order of arrival.
+// sendPaced sends n timestamped datagrams of size bytes, gap apart. It returns the one-way latencies of those that
+// arrived, in order of arrival, measured with the kernel's receive timestamps.
 func (r *rig) paced(tb testing.TB, from, to, n, size int, gap time.Duration) []time.Duration {
 	tb.Helper()
 	in := r.udp(tb, to, IP4(to), echoPort)
@@ -225,13 +224,12 @@ func (r *rig) paced(tb testing.TB, from, to, n, size int, gap time.Duration) []t
 	return all
 }
 
-// sleeps measures, until it is called, how late this host lets a real-time
-// thread sleep that does nothing else: what no emulation can be better than,
-// but for spinning.
+// measureSleepOvershoot measures how late an otherwise idle real-time thread wakes up on this host, until the returned
+// function is called. No link emulator can be more precise than that without spinning.
 func sleeps(priority uint32) (late func() []time.Duration) {
 	stop, result := make(chan struct{}), make(chan []time.Duration)
 	go func() {
-		runtime.LockOSThread() // for good: the thread ends with its scheduling
+		runtime.LockOSThread() // never unlocked, so the real-time thread exits with this goroutine
 		limit := unix.Rlimit{Cur: 500_000, Max: 500_000}
 		unix.Setrlimit(unix.RLIMIT_RTTIME, &limit)
 		unix.SchedSetAttr(0, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_FIFO, Priority: priority, Flags: unix.SCHED_FLAG_RESET_ON_FORK}, 0)
@@ -254,8 +252,8 @@ func sleeps(priority uint32) (late func() []time.Duration) {
 	return func() []time.Duration { close(stop); return <-result }
 }
 
-// BenchmarkDelayError measures how much later than asked frames arrive, one way,
-// from the send call to the receiving kernel's stamp.
+// BenchmarkDelayError measures how much later than requested frames arrive, one way, from the send call to the kernel's
+// receive timestamp.
 func BenchmarkDelayError(b *testing.B) {
 	r := newRig(b, 2)
 	for _, delay := range []time.Duration{0, 1e6, 5e6, 10e6, 50e6, 100e6} {
@@ -318,7 +316,7 @@ func BenchmarkTCP(b *testing.B) {
 	}
 }
 
-// BenchmarkUDPRate offers 130 % of a rate and measures what comes out.
+// BenchmarkUDPRate sends at 130 % of a rate limit and measures the rate at the receiver.
 func BenchmarkUDPRate(b *testing.B) {
 	for _, rate := range []int64{1e6, 10e6, 100e6} {
 		b.Run(fmt.Sprintf("%dMbit", rate/1e6), func(b *testing.B) {
@@ -343,6 +341,8 @@ func BenchmarkUDPRate(b *testing.B) {
 	}
 }
 
+// receiveUntilIdle reads datagrams until none arrives for 500 ms. It returns the first and the last arrival time, and
+// the count.
 func stamps(in *net.UDPConn, payload int) (first, last time.Time, n int) {
 	buf := make([]byte, payload)
 	for {
@@ -358,6 +358,7 @@ func stamps(in *net.UDPConn, payload int) (first, last time.Time, n int) {
 	}
 }
 
+// flood sends datagrams of size bytes, gap apart, for the duration length.
 func (r *rig) flood(tb testing.TB, from, to, size int, gap, length time.Duration) {
 	out := r.udp(tb, from, IP4(from), 0)
 	buf := make([]byte, size)

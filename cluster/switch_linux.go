@@ -19,13 +19,13 @@ import (
 	"brownout/internal/wire"
 )
 
-// MaxPorts is the number of ports of a [Switch]: 0..62.
+// MaxPorts is the number of ports of a [Switch]. They are numbered from 0 to 62.
 const MaxPorts = bpf.MaxPorts
 
 // A SwitchConfig describes a switch. The zero value of an optional field selects its default.
 type SwitchConfig struct {
 	Run  string // owner that helper processes carry in their environment; optional
-	Exe  string // this binary, to be started as "_wire"; default /proc/self/exe
+	Exe  string // path of this binary, which is started as "_wire"; default /proc/self/exe
 	Seed uint64 // random seed of impairments
 	MTU  int    // MTU of all links; default 1500
 	// Congestion is the TCP congestion control; default cubic, or reno if the kernel lacks it.
@@ -37,56 +37,57 @@ type Port struct {
 	Index      int
 	Name       string // name of the node
 	MAC        net.HardwareAddr
-	IP4, IP6   netip.Addr // when it was plugged
+	IP4, IP6   netip.Addr // the addresses that the port had when it was plugged in
 	Congestion string     // active TCP congestion control
 }
 
-// A Switch connects network namespaces: a bridge in its own namespace, a veth pair per port, and an eBPF program on
-// each port that can drop the frames of a directed pair or send them through the wire, the userspace link emulator. It
-// is invisible on the host and dies with its process.
+// A Switch connects network namespaces. It consists of a bridge in its own namespace, a veth pair per port, and an eBPF
+// program on each port. The program can drop the frames of a directed pair of ports, or send them through the wire,
+// which is the userspace link emulator. A switch is invisible on the host and disappears with its process.
 //
 // Broadcast and multicast frames are dropped; ports have permanent neighbour entries for each other. A partition is
 // therefore complete, and no fault shows up as an ARP failure. Without eBPF the switch is a plain bridge, and
-// [Switch.Impair] returns what is missing.
+// [Switch.Impair] returns an error that names what the host lacks.
 type Switch struct {
 	cfg  SwitchConfig
 	ns   *os.File
 	conn *link.Conn
 	ipv6 bool
 
-	probeAddrs bool // ports have a [probeIP]; set before the first is plugged
+	probeAddrs bool // each port has a [probeIP]; must be set before the first port is plugged in
 
 	steer    *bpf.Steering // nil without eBPF
-	steerErr error         // why
+	steerErr error         // why steer is nil
 	flows    droppedFlows
 
-	mu      sync.Mutex // guards the fields below and the order of changes of one pair
+	mu      sync.Mutex // guards the fields below, and serializes changes to a pair
 	emu     emulator
 	filters packetFilters
 	ports   map[int]*port
-	active  map[[2]int]wire.Impairment // what is active; healthy pairs are not in it
-	wired   map[[2]int]bool            // pairs of which the wire knows
+	active  map[[2]int]wire.Impairment // active impairments; healthy pairs have no entry
+	wired   map[[2]int]bool            // pairs that are configured in the link emulator
 
 	wireOnce    sync.Once
 	wire        *wire.Client
 	wireErr     error
-	wireTimeout time.Duration // with the wire; see [wire.Process]
+	wireTimeout time.Duration // reply timeout of the link emulator; see [wire.Process]
 	tap         *os.File
 	tapIndex    int
-	dead        chan struct{} // closed when a wire that was started has ended, and not by Close
+	dead        chan struct{} // closed if the link emulator exits before Close
 	closing     chan struct{}
 	watch       sync.WaitGroup
 	close       func() error
 }
 
+// A port is the switch's record of a [Port].
 type port struct {
 	Port
-	conn   *link.Conn // in the tenant's namespace
+	conn   *link.Conn // netlink connection in the plugged-in namespace
 	eth0   int
 	joined bool
 	static Instance
 
-	changed []netip.Prefix // replaces its first addresses; guarded by the switch's mu
+	changed []netip.Prefix // if set, replaces the port's initial addresses; guarded by Switch.mu
 }
 
 // Names and indices inside the switch's own namespace.
@@ -95,7 +96,7 @@ const (
 	wireName                = "bo-wire"
 	firstPortIndex          = 100
 	tenantDevice            = "eth0"
-	tapQueue                = 10_000 // frames that wait for the wire to wake up
+	tapQueue                = 10_000 // number of frames that can wait for the link emulator to read them
 )
 
 // NewSwitch makes a switch without ports.
@@ -121,7 +122,7 @@ func NewSwitch(ctx context.Context, cfg SwitchConfig) (s *Switch, err error) {
 		}
 	}()
 	loaded := make(chan struct{})
-	go func() { // as long as the devices take
+	go func() { // load the eBPF programs while the bridge is created, which takes about as long
 		defer close(loaded)
 		s.steer, s.steerErr = bpf.Load()
 	}()
@@ -178,7 +179,7 @@ func (s *Switch) plug(
 	return p.Port, nil
 }
 
-// take reserves a port.
+// reservePort registers p under its index. It fails if the index is taken.
 func (s *Switch) take(p *port) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -211,8 +212,8 @@ func (s *Switch) Unplug(ctx context.Context, index int) error {
 	return errors.Join(errs...)
 }
 
-// leave undoes as much of a join as there was. Its own errors say less than the
-// one that led here.
+// removePort deletes a port's devices and frees its index, even if it was only partly connected. It ignores errors,
+// which would be less informative than the error that led to the removal.
 func (s *Switch) leave(p *port) {
 	s.conn.Delete(firstPortIndex + p.Index)
 	s.mu.Lock()
@@ -223,7 +224,7 @@ func (s *Switch) leave(p *port) {
 	delete(s.ports, p.Index)
 }
 
-// join makes a port's devices and introduces it to the others.
+// connectPort creates a port's devices, and adds neighbour entries between it and the other ports.
 func (s *Switch) join(ctx context.Context, p *port, tenant *os.File) error {
 	if err := s.createDevices(ctx, p, tenant); err != nil {
 		return err
@@ -242,7 +243,7 @@ func (s *Switch) join(ctx context.Context, p *port, tenant *os.File) error {
 	return nil
 }
 
-// createDevices makes the devices of a port on both ends.
+// createDevices creates and configures both ends of a port's veth pair.
 func (s *Switch) createDevices(ctx context.Context, p *port, tenant *os.File) error {
 	conn, err := link.At(tenant)
 	if err != nil {
@@ -257,7 +258,7 @@ func (s *Switch) createDevices(ctx context.Context, p *port, tenant *os.File) er
 		return err
 	}
 	if s.steer != nil {
-		// Before the tenant can send: no frame ever passes unseen.
+		// Attach the program before the namespace can send, so that no frame bypasses it.
 		if err := s.steer.AttachPort(s.conn, p.Index, firstPortIndex+p.Index); err != nil {
 			return err
 		}
@@ -266,7 +267,7 @@ func (s *Switch) createDevices(ctx context.Context, p *port, tenant *os.File) er
 		return err
 	}
 	if s.steer != nil {
-		// The hook for mute. Adding it to a device that is up would drop frames for a while.
+		// Add the tc hook that mute needs now. Adding it to a device that is up would drop frames for a while.
 		if err := p.conn.Ingress(p.eth0); err != nil {
 			return err
 		}
@@ -278,8 +279,8 @@ func (s *Switch) createDevices(ctx context.Context, p *port, tenant *os.File) er
 		func() error { return s.addAddresses(p, tenant) },
 		func() error { return p.conn.Up(p.eth0) },
 		func() error { return s.conn.Running(ctx, firstPortIndex+p.Index) },
-		// The other end too: until the kernel has told itself that this link is
-		// ready, IPv6 has no route to the subnet and answers are lost.
+		// Wait for the other end too. Until the kernel has marked this link as ready, IPv6 has no route to the subnet
+		// and replies are lost.
 		func() error { return p.conn.Running(ctx, p.eth0) },
 	}
 	for _, prefix := range s.prefixes(p) {
@@ -302,12 +303,13 @@ func (s *Switch) createDevices(ctx context.Context, p *port, tenant *os.File) er
 // Impair replaces the impairment from port src to port dst; the zero Impairment heals. The caller merges several faults
 // on one pair with [wire.Compose].
 //
-// A partition acts at once, also on frames queued in the wire, and needs no wire. Anything else routes the pair through
-// the wire, which is started if [Switch.Prepare] has not done so, and applies to every frame sent after Impair returns.
-// Healing works without the wire; for about 0.1 ms a frame may still take the wire and be overtaken.
+// A partition takes effect at once, also for frames queued in the link emulator, and does not need the emulator. Any
+// other impairment routes the pair through the emulator, which is started if [Switch.Prepare] has not done so, and
+// applies to every frame sent after Impair returns. Healing works without the emulator; for about 0.1 ms a frame may
+// still pass through it and be overtaken.
 //
-// The error is [errors.ErrUnsupported] if the host cannot do it, and [wire.ErrDead] if the wire has exited: pairs
-// routed through it then carry nothing until they are healed.
+// The error is [errors.ErrUnsupported] if the host cannot apply the impairment, and [wire.ErrDead] if the emulator has
+// exited. Pairs routed through it then carry nothing until they are healed.
 func (s *Switch) Impair(ctx context.Context, src, dst int, imp wire.Impairment) error {
 	if err := s.impair(ctx, src, dst, imp); err != nil {
 		return fmt.Errorf("impair %d to %d: %w", src, dst, err)
@@ -352,12 +354,11 @@ func (s *Switch) impair(ctx context.Context, src, dst int, imp wire.Impairment) 
 		if err := s.steer.Set(src, dst, bpf.Drop); err != nil {
 			return err
 		}
-		// What the wire still holds is dropped, so that nothing from before the
-		// partition turns up after it. The rest of what the wire does there
-		// goes on from where it was when the partition heals.
+		// Make the link emulator drop its queued frames, so that no frame from before the partition arrives after it.
+		// The emulator keeps the pair's other state, and continues from there when the partition heals.
 		s.rewire(ctx, pair, imp)
 	default:
-		s.rewire(ctx, pair, imp) // frames it holds go first
+		s.rewire(ctx, pair, imp) // release the queued frames before new frames bypass the link emulator
 		delete(s.wired, pair)
 		if err := s.steer.Set(src, dst, s.emu.rule(pair)); err != nil {
 			return err
@@ -371,11 +372,11 @@ func (s *Switch) impair(ctx context.Context, src, dst int, imp wire.Impairment) 
 	return nil
 }
 
-// rewire tells the wire of a pair that is taken off it, if it was on it. A wire
-// that is dead holds nothing.
+// updateWire passes imp to the link emulator if the pair is configured there. It is called when a pair is taken off the
+// emulator. An emulator that has exited holds no frames, so it needs no update.
 func (s *Switch) rewire(ctx context.Context, pair [2]int, imp wire.Impairment) {
 	if s.wired[pair] {
-		// No error of the wire may stop a heal: the rule in the port has the last word.
+		// An error of the link emulator must not prevent a heal. The port's rule decides where frames go.
 		_ = s.wire.Set(context.WithoutCancel(ctx), pair[0], pair[1], imp)
 	}
 }
@@ -387,13 +388,13 @@ func (s *Switch) Impairment(src, dst int) wire.Impairment {
 	return s.active[[2]int{src, dst}]
 }
 
-// Prepare starts the wire, so that the first Impair is as fast as later ones. It is idempotent. A wire that has exited
-// is not restarted: its queued frames are lost, which invalidates the run.
+// Prepare starts the link emulator, so that the first Impair is as fast as later ones. It is idempotent. An emulator
+// that has exited is not restarted: its queued frames are lost, which invalidates the run.
 func (s *Switch) Prepare(ctx context.Context) error {
 	if s.steer == nil {
 		return s.steerErr
 	}
-	// Not cut short by ctx: it is bounded, and half a wire could not be tried again.
+	// Ignore the cancellation of ctx: the start has its own timeout, and a partial start could not be retried.
 	s.wireOnce.Do(func() { s.wireErr = s.startWire(context.WithoutCancel(ctx)) })
 	if s.wireErr != nil {
 		return fmt.Errorf("start wire: %w", s.wireErr)
@@ -437,11 +438,11 @@ func (s *Switch) startWire(ctx context.Context) error {
 	return nil
 }
 
-// pulse is how often the wire is asked whether it is there, so that one that
-// hangs is found while nobody changes a fault.
+// wirePingInterval is the time between two pings of the link emulator. They detect a hung emulator even while no fault
+// changes.
 const pulse = time.Second
 
-// monitorWire waits for the end of the wire.
+// monitorWire pings the link emulator until it exits or the switch is closed. It closes s.wireExited in the first case.
 func (s *Switch) monitorWire(w *wire.Client) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -455,15 +456,16 @@ func (s *Switch) monitorWire(w *wire.Client) {
 		case <-s.closing:
 			return
 		case <-tick.C:
-			go w.Ping(ctx) // one that gets no answer ends the wire
+			go w.Ping(ctx) // a ping without a reply terminates the link emulator
 		}
 	}
 }
 
-// WireDone is closed if the wire exits before the switch is closed. Pairs routed through it then carry nothing.
+// WireDone returns a channel that is closed if the link emulator exits before the switch is closed. Pairs routed
+// through the emulator then carry nothing.
 func (s *Switch) WireDone() <-chan struct{} { return s.dead }
 
-// WireErr returns why the wire exited, or nil.
+// WireErr returns why the link emulator exited, or nil.
 func (s *Switch) WireErr() error {
 	select {
 	case <-s.dead:
@@ -473,7 +475,7 @@ func (s *Switch) WireErr() error {
 	}
 }
 
-// WireStats returns the wire's statistics since the last reset; ok is false if it was never started.
+// WireStats returns the link emulator's statistics since the last reset; ok is false if it was never started.
 func (s *Switch) WireStats(ctx context.Context, reset bool) (st wire.Stats, ok bool, err error) {
 	s.mu.Lock()
 	w := s.wire
@@ -499,7 +501,7 @@ func (s *Switch) Counters(src, dst int) (bpf.Counters, error) {
 	return s.steer.Counters(src, dst)
 }
 
-// Ports returns all ports in their order.
+// Ports returns all ports, sorted by index.
 func (s *Switch) Ports() []Port {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -514,7 +516,8 @@ func (s *Switch) Ports() []Port {
 // NetNS returns the switch's own namespace, where its ports can be captured.
 func (s *Switch) NetNS() *os.File { return s.ns }
 
-// Close stops the wire and releases the switch, whose devices go with the last namespace. It is idempotent.
+// Close stops the link emulator and releases the switch. The kernel removes the switch's devices with their namespace.
+// Close is idempotent.
 func (s *Switch) Close() error { return s.close() }
 
 func (s *Switch) closeAll() error {
@@ -559,7 +562,8 @@ func ProbeSwitch(ctx context.Context) error {
 	return bpf.Probe()
 }
 
-// ProbeWire returns [errors.ErrUnsupported] if this host cannot run the wire, which all other impairments need.
+// ProbeWire returns [errors.ErrUnsupported] if this host cannot run the link emulator, which [Switch.Impair] needs for
+// everything but partitions.
 func ProbeWire(ctx context.Context) error {
 	if err := ProbeSwitch(ctx); err != nil {
 		return err
@@ -567,7 +571,7 @@ func ProbeWire(ctx context.Context) error {
 	return link.ProbeTap()
 }
 
-// WirePID returns the wire's host PID, for CPU accounting, or 0 if it was never started.
+// WirePID returns the link emulator's host PID, for CPU accounting, or 0 if it was never started.
 func (s *Switch) WirePID() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -28,14 +28,14 @@ import (
 	"brownout/internal/wire"
 )
 
-// init lets the test binary be started again as the wire of a switch.
+// init lets the test binary be re-executed as a switch's link emulator.
 func init() {
 	if len(os.Args) > 1 && os.Args[1] == "_wire" {
 		os.Exit(wire.Main(os.Args[2:]))
 	}
 }
 
-// A rig is a switch with ports whose tenants are bare namespaces.
+// A testSwitch is a switch with an empty network namespace plugged into each port.
 type rig struct {
 	*Switch
 	ns []*os.File
@@ -66,6 +66,7 @@ func newRig(tb testing.TB, ports int) *rig {
 	return r
 }
 
+// addPort plugs a new namespace into port i.
 func (r *rig) add(tb testing.TB, i int) Port {
 	tb.Helper()
 	ns, err := netns.New()
@@ -89,7 +90,7 @@ func (r *rig) impair(tb testing.TB, src, dst int, imp wire.Impairment) {
 
 const echoPort = 7007
 
-// udp opens a socket at a port of the rig that stamps what it receives.
+// listenUDP opens a UDP socket with kernel receive timestamps in the namespace of port i.
 func (r *rig) udp(tb testing.TB, i int, ip netip.Addr, port int) *net.UDPConn {
 	tb.Helper()
 	p, err := netns.ListenPacket(tb.Context(), r.ns[i], "udp", netip.AddrPortFrom(ip, uint16(port)).String(),
@@ -106,7 +107,7 @@ func (r *rig) udp(tb testing.TB, i int, ip netip.Addr, port int) *net.UDPConn {
 	return p.(*net.UDPConn)
 }
 
-// echo answers every datagram at a port of the rig, over both IPs.
+// startEcho starts a UDP echo server at port i, over IPv4 and IPv6.
 func (r *rig) echo(tb testing.TB, i int) {
 	for _, ip := range []netip.Addr{IP4(i), IP6(i)} {
 		c := r.udp(tb, i, ip, echoPort)
@@ -125,8 +126,8 @@ func (r *rig) echo(tb testing.TB, i int) {
 	}
 }
 
-// rtts sends n datagrams one after the other and returns the sorted times of
-// those that were answered within wait.
+// roundTripTimes sends n datagrams one after the other, and returns the sorted round-trip times of those that were
+// answered within wait.
 func rtts(tb testing.TB, c *net.UDPConn, to netip.Addr, n int, wait time.Duration) []time.Duration {
 	tb.Helper()
 	var all []time.Duration
@@ -295,8 +296,8 @@ func TestRemovingADelayLetsHeldFramesOutInOrder(t *testing.T) {
 	}
 }
 
-// bulk sends over TCP for a while and returns the goodput in bit/s that the
-// receiver saw after the first quarter.
+// measureGoodput sends over TCP for the duration length, and returns the goodput in bit/s at the receiver. It ignores
+// the first quarter of that time.
 func (r *rig) bulk(tb testing.TB, from, to int, ip func(int) netip.Addr, length time.Duration) float64 {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(tb.Context(), length+20*time.Second)
@@ -368,8 +369,8 @@ func TestRateLimitsUDPAndTCP(t *testing.T) {
 	}
 }
 
-// train sends n datagrams back to back and returns when the first and the last
-// of those received came in, by the kernel's stamps.
+// sendBackToBack sends n datagrams without pauses. It returns the kernel's timestamps of the first and the last one
+// received, and the number received.
 func (r *rig) train(tb testing.TB, a, b *net.UDPConn, to, n, payload int) (first, last time.Time, got int) {
 	tb.Helper()
 	buf := make([]byte, payload)
@@ -418,7 +419,7 @@ func TestDeadWireFailsClosedAndIsReported(t *testing.T) {
 	}
 	c := r.udp(t, 0, IP4(0), 0)
 	r.impair(t, 0, 1, wire.Impairment{Delay: time.Millisecond})
-	r.impair(t, 0, 3, wire.Impairment{Delay: time.Millisecond}) // which goes on when the partition heals
+	r.impair(t, 0, 3, wire.Impairment{Delay: time.Millisecond}) // this delay stays configured during the partition
 	r.impair(t, 0, 3, wire.Impairment{Delay: time.Millisecond, Partition: true})
 	if got := rtts(t, c, IP4(1), 3, 5*time.Second); len(got) != 3 {
 		t.Fatal("the impaired pair does not work")
@@ -471,14 +472,14 @@ func TestImpossibleImpairmentsAreRefused(t *testing.T) {
 	}
 }
 
-// TestKilledOwnerLeavesNothing kills a process that has a switch with a wire,
-// and looks for the wire.
+// TestKilledOwnerLeavesNothing kills a process that owns a switch, and checks that its link emulator exits and the
+// host's links are unchanged.
 func TestKilledOwnerLeavesNothing(t *testing.T) {
 	if os.Getenv("BROWNOUT_TEST_CHILD") == t.Name() {
 		r := newRig(t, 2)
 		r.impair(t, 0, 1, wire.Impairment{Delay: time.Second})
 		fmt.Println("wire", r.wire.Pid())
-		io.Copy(io.Discard, os.Stdin) // until killed
+		io.Copy(io.Discard, os.Stdin) // block until the parent kills this process
 		return
 	}
 	needs.Host(t, needs.Root)
@@ -488,7 +489,7 @@ func TestKilledOwnerLeavesNothing(t *testing.T) {
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", "-test.run=^"+t.Name()+"$")
 	cmd.Env = append(os.Environ(), "BROWNOUT_TEST_CHILD="+t.Name())
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	runtime.LockOSThread() // of the death signal
+	runtime.LockOSThread() // Pdeathsig fires when the thread that forked the child exits
 	defer runtime.UnlockOSThread()
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -512,7 +513,7 @@ func TestKilledOwnerLeavesNothing(t *testing.T) {
 	deadline := time.Now().Add(5 * time.Second)
 	for unix.Kill(pid, 0) == nil {
 		if b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)); strings.Contains(string(b), ") Z ") {
-			break // dead, and whoever adopted it does not reap
+			break // the process has exited, but its new parent has not reaped it
 		}
 		if time.Now().After(deadline) {
 			t.Fatalf("wire %d outlives its owner", pid)
@@ -539,8 +540,8 @@ func hostLinks(t *testing.T) (names []string) {
 	return names
 }
 
-// TestLiveWireDoesWhatTheEngineSays sends numbered datagrams through a lossy
-// pair and compares who arrived with what the engine decides for the same seed.
+// TestWireDeliversTheSameFramesAsTheEngine sends numbered datagrams through a lossy pair, and compares those that
+// arrive with the engine's decisions for the same seed.
 func TestLiveWireDoesWhatTheEngineSays(t *testing.T) {
 	r := newRig(t, 2)
 	imp := wire.Impairment{Delay: time.Millisecond, Loss: 0.1, Duplicate: 0.05}
@@ -555,7 +556,7 @@ func TestLiveWireDoesWhatTheEngineSays(t *testing.T) {
 		}
 	}()
 	var want, got []uint32
-	e := wire.New(7, 1<<30) // the rig's seed
+	e := wire.New(7, 1<<30) // 7 is the seed of newTestSwitch
 	e.Set(0, 1, imp, 0)
 	for i := range n {
 		f := e.Alloc(64)
@@ -593,14 +594,15 @@ func TestLiveWireDoesWhatTheEngineSays(t *testing.T) {
 	}
 }
 
-// TestTrainsArriveAsTheirDatagrams has the wire take super-packets apart whose
-// segments are all due at once. It writes several by one call; receivers must
-// not notice, nor may the pair be counted otherwise.
+// TestTrainsArriveAsTheirDatagrams makes the link emulator split GSO packets whose segments are all due at once. The
+// emulator writes several segments with one call, as a "train". The receiver must still get the single datagrams, and
+// the pair's counters must count each of them.
 func TestTrainsArriveAsTheirDatagrams(t *testing.T) {
 	const segment, segments, sends = 100, 40, 25
 	for _, ip := range []func(int) netip.Addr{IP4, IP6} {
 		r := newRig(t, 2)
-		r.impair(t, 0, 1, wire.Impairment{Delay: time.Millisecond, Duplicate: 1e-12}) // a fate for each packet
+		// A tiny duplication rate forces a separate decision for each segment.
+		r.impair(t, 0, 1, wire.Impairment{Delay: time.Millisecond, Duplicate: 1e-12})
 		a, b := r.udp(t, 0, ip(0), 0), r.udp(t, 1, ip(1), echoPort)
 		raw, err := a.SyscallConn()
 		if err != nil {
@@ -644,8 +646,7 @@ func TestTrainsArriveAsTheirDatagrams(t *testing.T) {
 	}
 }
 
-// TestTCPSurvivesEverything sends a known stream through all impairments at
-// once, over both IPs: what arrives is what was sent.
+// TestTCPStreamIsIntactUnderAllImpairments sends a known stream through all impairments at once, over IPv4 and IPv6.
 func TestTCPSurvivesEverything(t *testing.T) {
 	r := newRig(t, 2)
 	imp := wire.Impairment{
@@ -734,7 +735,7 @@ func TestWireIsScheduledInRealTimeUnderAWatchdog(t *testing.T) {
 	}
 }
 
-// stop hangs the wire and returns when it does.
+// suspendWire sends the link emulator SIGSTOP and waits until it has stopped.
 func (r *rig) stop(tb testing.TB) {
 	tb.Helper()
 	unix.Kill(r.wire.Pid(), unix.SIGSTOP)
@@ -754,7 +755,7 @@ func TestWireThatHangsIsEndedAndSaysSo(t *testing.T) {
 	r.wireTimeout = 2 * time.Second
 	r.impair(t, 0, 1, wire.Impairment{Delay: time.Millisecond})
 	r.stop(t)
-	select { // nobody asks it anything
+	select { // the periodic ping must detect the hang without any other request
 	case <-r.WireDone():
 	case <-time.After(10 * time.Second):
 		t.Fatal("a wire that hangs goes on")
@@ -780,7 +781,7 @@ func TestWireSurvivesRequestsThatAreGivenUp(t *testing.T) {
 		t.Errorf("a request whose time is up: %v", err)
 	}
 	unix.Kill(r.wire.Pid(), unix.SIGCONT)
-	// The answer that came too late is not taken for that of the next request.
+	// The late reply must not be mistaken for the reply to the next request.
 	st, ok, err := r.WireStats(t.Context(), false)
 	if err != nil || !ok || len(st.Pairs) == 0 || st.Pairs[0].Impairment != (wire.Impairment{Delay: time.Millisecond}) {
 		t.Errorf("stats after that: %+v, %v", st.Pairs, err)
@@ -791,8 +792,8 @@ func TestWireSurvivesRequestsThatAreGivenUp(t *testing.T) {
 	}
 }
 
-// TestPartitionHealsToExactlyTheRest puts a partition over a loss that counts
-// packets and takes it away again: the count goes on.
+// TestPartitionPreservesTheStateOfOtherImpairments adds a partition on top of a loss that counts packets, and removes
+// it again. The count must continue where it stopped.
 func TestPartitionHealsToExactlyTheRest(t *testing.T) {
 	r := newRig(t, 2)
 	r.echo(t, 1)
@@ -821,8 +822,8 @@ func TestPartitionHealsToExactlyTheRest(t *testing.T) {
 	}
 }
 
-// TestNineNodesAreImpairedAtOnce delays every pair of nine ports by a time of its
-// own and looks that each has its own, and that all are healthy afterwards.
+// TestNineNodesAreImpairedAtOnce gives each port a different delay to each of the eight others. It checks the delays,
+// and that all pairs are healthy after the heal.
 func TestNineNodesAreImpairedAtOnce(t *testing.T) {
 	const n = 9
 	r := newRig(t, n)
@@ -936,8 +937,8 @@ func TestTenantOfAHostWithoutIPv6HasItAnyway(t *testing.T) {
 	}
 }
 
-// TestFaultsOverlapAndChangeUnderTraffic changes impairments of all pairs from
-// many goroutines while all ports talk. In the end all is healthy.
+// TestFaultsOverlapAndChangeUnderTraffic changes the impairments of all pairs from many goroutines while all ports
+// send. All pairs must be healthy at the end.
 func TestFaultsOverlapAndChangeUnderTraffic(t *testing.T) {
 	const n = 4
 	r := newRig(t, n)

@@ -13,10 +13,10 @@ import (
 	"syscall"
 )
 
-// The kernel does not tell a FUSE server of syncfs(2) and sync(2), and sync(2) would flush the disks
-// of all other nodes, too. Init therefore intercepts both calls (see trap) and syncs the node's disk.
+// The kernel does not forward syncfs(2) and sync(2) to a FUSE server, and sync(2) would also flush the disks of all
+// other nodes. Init therefore intercepts both calls (see trap) and syncs only the node's disk.
 
-// syncfs serves such a call of the target's thread tid.
+// syncfs handles a syncfs(2) or sync(2) call of the target's thread tid.
 func (d *disk) syncfs(tid int) syscall.Errno {
 	s := d.server.Load()
 	if s == nil {
@@ -29,6 +29,7 @@ func (d *disk) syncfs(tid int) syscall.Errno {
 	return flushed
 }
 
+// errnoOf returns the errno in err: 0 if err is nil, and EIO if err has no errno.
 func errnoOf(err error) syscall.Errno {
 	if errno, ok := errors.AsType[syscall.Errno](err); ok || err == nil {
 		return errno
@@ -39,9 +40,8 @@ func errnoOf(err error) syscall.Errno {
 // fsyncFlag makes "brownout _init" the helper of flushMappings.
 const fsyncFlag = "--fsync"
 
-// flushMappings fsyncs the files of slowfs that are mapped shared: their dirty pages are still in
-// the kernel. A helper process does it. If init were killed while it waited for its own file
-// system, it could never exit.
+// flushMappings fsyncs the slowfs files that have shared mappings, because their dirty pages are still in the kernel. A
+// helper process makes the calls: if init were killed while it waited for its own file system, it could never exit.
 func flushMappings(disk diskPaths) syscall.Errno {
 	files := mappedFiles(disk)
 	if len(files) == 0 {
@@ -71,7 +71,7 @@ func fsyncMain(files []string) int {
 	var errno syscall.Errno
 	for _, name := range files {
 		f, err := os.Open(name)
-		if err != nil { // it was removed
+		if err != nil { // the file was removed
 			continue
 		}
 		if err := f.Sync(); err != nil && !errors.Is(err, syscall.EINVAL) { // EINVAL: a mapping such as /[aio]
@@ -79,7 +79,7 @@ func fsyncMain(files []string) int {
 		}
 		f.Close()
 	}
-	_, _ = os.Stdout.Write([]byte{byte(errno)}) // init reports a missing answer
+	_, _ = os.Stdout.Write([]byte{byte(errno)}) // if the write fails, init reports the missing byte
 	return 0
 }
 
@@ -90,16 +90,16 @@ func mappedFiles(disk diskPaths) []string {
 	for _, list := range lists {
 		text, _ := os.ReadFile(list) // the process may have exited
 		for line := range strings.Lines(string(text)) {
-			// Addresses, permissions, offset, device, inode, path; see proc_pid_maps(5).
+			// The fields are addresses, permissions, offset, device, inode and path; see proc_pid_maps(5).
 			f := strings.SplitN(line, " ", 6)
 			if len(f) < 6 || !strings.HasSuffix(f[1], "s") {
 				continue
 			}
 			switch path := strings.TrimSpace(f[5]); {
 			case !disk.hold(path), isProbe(path):
-			case strings.HasSuffix(path, " (deleted)"): // it may have another link
+			case strings.HasSuffix(path, " (deleted)"): // the file may have another hard link
 				byInode[f[4]] = filepath.Join(filepath.Dir(list), "map_files", f[0])
-			default: // a container has a root of its own
+			default: // go through the process's root, because a container has its own
 				byInode[f[4]] = filepath.Join(filepath.Dir(list), "root", path)
 			}
 		}
@@ -107,8 +107,8 @@ func mappedFiles(disk diskPaths) []string {
 	return slices.Collect(maps.Values(byInode))
 }
 
-// SyncDisk makes everything on the node's disk durable, whatever faults are active. It is for
-// data that brownout itself put there.
+// SyncDisk makes everything on the node's disk durable, regardless of active faults. It is meant for data that brownout
+// itself wrote there.
 func (n *Node) SyncDisk(ctx context.Context) error {
 	return n.do(ctx, "sync the disk", request{Verb: verbSync})
 }

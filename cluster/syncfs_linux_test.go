@@ -16,7 +16,8 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// writers is a target whose nodes each write a file when they start, in a way of their own.
+// A writerTarget is a target whose nodes each write a file when they start. Element i names how node i syncs the file;
+// see writeAtStart.
 type writers []string
 
 func (w writers) Command(n *Node) Command {
@@ -70,8 +71,8 @@ func writeAtStart(way string) error {
 	return nil
 }
 
-// TestWritesAtStartNeedASync: a power loss takes what a node wrote while it started, unless the node
-// or brownout synced its file system.
+// TestWritesAtStartNeedASync checks that a power loss drops what a node wrote during startup, unless the node or
+// brownout synced the file system.
 func TestWritesAtStartNeedASync(t *testing.T) {
 	needs.Host(t, needs.Root)
 	want := map[string]string{
@@ -80,7 +81,8 @@ func TestWritesAtStartNeedASync(t *testing.T) {
 	}
 	for disk, ways := range map[string]writers{
 		"slowfs": {"nothing", "syncfs elsewhere", "syncfs", "sync", "sync in a child", "mmap, syncfs", "SyncDisk"},
-		"ext4":   {"sync", "SyncDisk"}, // any sync on the host would save what the other ways leave
+		// The unsynced cases are omitted, because any sync on the host would make their data durable.
+		"ext4": {"sync", "SyncDisk"},
 	} {
 		t.Run(disk, func(t *testing.T) {
 			ctx := deadline(t)
@@ -107,7 +109,7 @@ func TestWritesAtStartNeedASync(t *testing.T) {
 	}
 }
 
-// TestSyncfsObeysRules: for the faults of slowfs, a syncfs is an fsync.
+// TestSyncfsObeysFsyncRules checks that slowfs applies its fault rules for fsync to syncfs.
 func TestSyncfsObeysRules(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := deadline(t)
@@ -125,7 +127,7 @@ func TestSyncfsObeysRules(t *testing.T) {
 	}
 }
 
-// script is a target that writes files by a shell, before and after it is ready.
+// A scriptTarget is a target that writes files from a shell script, both before and after it is ready.
 type script struct{ writers }
 
 func (script) Command(*Node) Command {
@@ -137,8 +139,8 @@ func (script) Command(*Node) Command {
 		touch /run/done; exec sleep 3600`}}
 }
 
-// TestRedirectionsAreDurableOnlyWhileProvisioning: a start script's configuration survives a power
-// loss. What programs write does not, nor what a shell writes once the node was ready.
+// TestRedirectionsAreDurableOnlyWhileProvisioning checks that the files that a start script writes by redirection
+// survive a power loss. Writes by other programs, and by the shell once the node is ready, must be lost.
 func TestRedirectionsAreDurableOnlyWhileProvisioning(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := deadline(t)

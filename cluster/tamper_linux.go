@@ -27,7 +27,7 @@ func (s *Switch) Intact(ctx context.Context, src, dst int) error {
 	wired := !imp.Partition && (imp != wire.Impairment{} || s.filters.uses([2]int{src, dst}, bpf.Wire))
 	s.mu.Unlock()
 	if s.steer == nil || from == nil || to == nil {
-		return nil // nothing is there that could be undone
+		return nil // there is no eBPF or no such port, so there is nothing to verify
 	}
 	bad := func(format string, a ...any) error { return &TamperedError{fmt.Sprintf(format, a...)} }
 	for _, p := range []*port{from, to} {
@@ -70,7 +70,7 @@ func (s *Switch) Intact(ctx context.Context, src, dst int) error {
 	return nil
 }
 
-// steered looks whether a device has just those programs.
+// checkPrograms returns a [*TamperedError] unless the device has exactly the eBPF programs in want.
 func (s *Switch) steered(index int, where string, want []string) error {
 	got, err := s.conn.Programs(index)
 	if err != nil || slices.Equal(got, want) {
@@ -83,7 +83,7 @@ func (s *Switch) steered(index int, where string, want []string) error {
 		strings.Join(want, ", "))}
 }
 
-// A TamperedError describes an outside change to a switch.
+// A TamperedError describes a change that another process made to a switch.
 type TamperedError struct{ what string }
 
 func (e *TamperedError) Error() string { return e.what }

@@ -15,7 +15,7 @@ import (
 	"brownout/internal/wire"
 )
 
-// handle speaks to a namespace past the code under test.
+// netlinkHandle returns a netlink handle for a namespace, which bypasses the code under test.
 func handle(t *testing.T, ns *os.File) *netlink.Handle {
 	t.Helper()
 	h, err := netlink.NewHandleAt(vnetns.NsHandle(ns.Fd()), unix.NETLINK_ROUTE)
@@ -26,7 +26,7 @@ func handle(t *testing.T, ns *os.File) *netlink.Handle {
 	return h
 }
 
-// passing is a program that lets every frame pass, whatever others would do.
+// passAllProgram loads an eBPF program that accepts every frame, and returns its file descriptor.
 func passing(t *testing.T) int {
 	t.Helper()
 	p, err := ebpf.NewProgram(&ebpf.ProgramSpec{
@@ -39,8 +39,8 @@ func passing(t *testing.T) int {
 	return p.FD()
 }
 
-// TestIntactSeesWhatOthersChange: each way round a switch or through its programs
-// is seen, with words that say what it is; what the switch itself does is no such thing.
+// TestIntactDetectsExternalChanges checks that Intact describes each change that lets frames bypass the switch or its
+// programs, and that it accepts the switch's own changes.
 func TestIntactSeesWhatOthersChange(t *testing.T) {
 	port := func(i int) netlink.Link {
 		return &netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: firstPortIndex + i}}
@@ -54,7 +54,7 @@ func TestIntactSeesWhatOthersChange(t *testing.T) {
 		name string
 		imp  wire.Impairment
 		do   func(r *rig, inside, tenant *netlink.Handle) error
-		want string // "" for nothing
+		want string // part of the error message; "" if no error is expected
 	}{
 		{"nothing", wire.Impairment{Delay: time.Millisecond}, nil, ""},
 		{"a partition", wire.Impairment{Partition: true}, nil, ""},

@@ -15,14 +15,15 @@ type Command struct {
 	Env  []string
 	// Files are written before each start, owned by the node's user. Keys are paths relative to the sandbox's root.
 	Files map[string][]byte
-	// Init runs before Argv whenever the node's disk is empty, with the same Env and Files. What it writes is durable.
+	// Init is a command that runs before Argv whenever the node's disk is empty, with the same Env and Files. Its
+	// writes are made durable.
 	Init []string
 
 	Restart      RestartPolicy
 	MaxRestarts  int            // limit of consecutive restarts by the policy; 0 is no limit
 	RestartDelay time.Duration  // fixed pause before a restart by the policy; 0 for a backoff
 	OneShot      bool           // exit code 0 is expected; see [Node.Completed]
-	StopSignal   syscall.Signal // of [Node.Terminate]; default SIGTERM
+	StopSignal   syscall.Signal // signal that [Node.Terminate] sends first; default SIGTERM
 }
 
 // A Status is the state that a node reports at one instant.
@@ -30,23 +31,26 @@ type Status struct {
 	Node    string
 	Ready   bool   // the node serves requests, or knows which node does
 	Role    string // leader, follower or candidate; "" if the target has no roles
-	Leader  string // the node it regards as leader; "" for none
+	Leader  string // the node that this node regards as leader; "" for none
 	Term    uint64
 	Applied uint64
-	// Shards has one entry per Raft group, if there are several. Ready then covers all; the rest is shard 0's.
+	// Shards has one entry per Raft group, if there are several. Ready then covers all shards, and the other fields
+	// describe shard 0.
 	Shards []ShardStatus
 	Err    error // why the query failed
-	// RoleOnly is true if the node need not name its leader: one other node that claims to lead is enough.
+	// RoleOnly is true if the node reports only its role and need not name its leader. It counts as agreeing if any
+	// node claims to lead.
 	RoleOnly bool
-	// Unmatched describes an answer to the leader probe that was not understood. The node counts as a follower.
+	// Unmatched describes a reply to the leader probe that was not understood. The node then counts as a follower.
 	Unmatched string
-	// Absent is true if the node holds no copy of the shard. It names the leader, and has no role and no index.
+	// Absent is true if the node holds no copy of the shard. The node then names the leader, but has no role and no
+	// applied index.
 	Absent bool
 
-	Group     string     // name of its [Group]; set by the cluster
+	Group     string     // name of the node's [Group]; set by the cluster
 	Set       string     // see [Group.Set]; set by the cluster
 	Leaders   Leadership // see [Group.Leaders]; set by the cluster
-	Auxiliary bool       // its group does not serve; see [Cluster.AllStatuses]
+	Auxiliary bool       // the node is not a replica of the store; see [Cluster.AllStatuses]
 }
 
 // A ShardStatus is a node's state in one Raft group; see [Status].
@@ -99,8 +103,8 @@ type Target interface {
 	Status(ctx context.Context, n *Node) (Status, error)
 }
 
-// What follows are abilities that a target may have beside [Target]'s. A fault or a field
-// of a scenario that needs one is refused for a target without it, and says what is missing.
+// The following interfaces are optional capabilities of a [Target]. If a fault or a scenario field needs one that the
+// target lacks, it is rejected with an error that names the missing capability.
 
 // A Server is a target that accepts client connections.
 type Server interface {
@@ -108,25 +112,26 @@ type Server interface {
 	ClientPort() int
 }
 
-// A Speaker is a Server whose client protocol has options, or is not named after the target.
+// A Speaker is a [Server] that names its client protocol, because the protocol has options or its name differs from the
+// target's.
 type Speaker interface {
 	Server
 	// Protocol returns the name of the protocol's dialer and the options for its clients.
 	Protocol() (name string, options map[string]string)
 }
 
-// An Installed target runs a program of this host.
+// An Installed target runs a program that is installed on this host.
 type Installed interface {
 	// Program returns the program's host path and its version, "" if unknown.
 	Program() (path, version string)
 }
 
-// A Furnished target needs mounts in its sandboxes beyond the host's programs and libraries.
+// A Furnished target configures its sandboxes, for example with extra mounts or a container image; see [Furniture].
 type Furnished interface {
 	Furniture() Furniture
 }
 
-// Furniture describes a target's sandboxes: mounts, names and limits.
+// Furniture holds a target's options for its sandboxes: mounts, a container, host names and resource limits.
 type Furniture struct {
 	Show  []string // absolute paths of host files and directories, mounted at the same path
 	Image string   // root directory that replaces the host's programs, libraries and /etc; optional
@@ -134,13 +139,13 @@ type Furniture struct {
 	Container *Container // runs the target in an image, in place of Show and Image; optional
 
 	TmpBytes, ShmBytes int64    // sizes of /tmp and /dev/shm; default [DefaultTmpBytes] and [DefaultShmBytes]
-	Hostname           string   // what uname reports; default: the node's name
-	Aliases            []string // more names of the nodes, for all nodes and the clients
-	ExtraHosts         []string // more lines of these nodes' /etc/hosts, as in "10.0.0.1 db"
+	Hostname           string   // the host name that uname reports; default: the node's name
+	Aliases            []string // extra names for these nodes, which all nodes and the clients can resolve
+	ExtraHosts         []string // extra lines for these nodes' /etc/hosts, such as "10.0.0.1 db"
 	Limits             Limits
 }
 
-// A Pinger has a liveness request, which verifies faults that stop a node.
+// A Pinger is a [Server] with a liveness request, which probes use to verify faults that stop a node.
 type Pinger interface {
 	Server
 	Ping() Ping
@@ -159,9 +164,11 @@ type Ping struct {
 	Answers []string // accepted prefixes of the reply line; nil accepts any HTTP response
 }
 
-// An Administered target serves HTTP on [Node.Admin], to inject or verify faults inside its own process.
+// An Administered target serves HTTP on the socket [Node.Admin], through which faults inside its process are injected
+// or verified.
 type Administered interface {
-	// AdminPaths returns the endpoints that it implements as kvserver does: /fault/lock, /clock, ...
+	// AdminPaths returns the endpoints that the target implements in the same way as kvserver, such as /fault/lock and
+	// /clock.
 	AdminPaths() []string
 }
 
@@ -178,9 +185,10 @@ type Syncing interface {
 	Syncs(metrics map[string]float64) (n, ns float64, ok bool)
 }
 
-// A Configured target has settings.
+// A Configured target reports its settings.
 type Configured interface {
-	// Settings returns the active settings, defaults included, and those for the cache, nil without one.
+	// Settings returns the target's active settings, including defaults. downstream holds the settings for the cache,
+	// and is nil without a cache.
 	Settings() (config, downstream map[string]string, err error)
 }
 
@@ -189,7 +197,7 @@ type Resettable interface {
 	Configured
 	// Reset overrides settings from n's next start on, and returns them as InForce will report them.
 	Reset(n *Node, settings map[string]string) (map[string]string, error)
-	// InForce queries n's active settings.
+	// InForce queries n for its active settings.
 	InForce(ctx context.Context, n *Node) (map[string]string, error)
 }
 

@@ -23,14 +23,14 @@ type trap struct {
 	calls   map[int]faultfs.Op
 	epoch   time.Time
 	engine  atomic.Pointer[faultfs.Engine]
-	change  atomic.Pointer[chan struct{}] // closed when the rules change
+	change  atomic.Pointer[chan struct{}] // closed and replaced when the rules change
 	own     map[faultfs.Op]*faultfs.OwnCounts
-	syncfs  func(tid int) syscall.Errno // nil if the kernel serves these calls
-	missing error                       // why a trap without classes could not be installed
+	syncfs  func(tid int) syscall.Errno // serves syncfs(2) and sync(2); nil if the kernel does
+	missing error                       // why a trap without classes failed to install
 }
 
-// newTrap returns the trap for classes of operations; All is all that can be
-// trapped.
+// newTrap returns a trap for the given classes of operations. [faultfs.All] selects every class that can be
+// intercepted.
 func newTrap(classes []faultfs.Op, disk diskPaths, syncfs func(tid int) syscall.Errno) *trap {
 	t := &trap{
 		classes: classes, disk: disk, syncfs: syncfs, epoch: time.Now(),
@@ -58,7 +58,7 @@ func newTrap(classes []faultfs.Op, disk diskPaths, syncfs func(tid int) syscall.
 	add(faultfs.Rename, slices.Sorted(maps.Keys(seccomp.Renames)))
 	change := make(chan struct{})
 	t.change.Store(&change)
-	_ = t.set(faultfs.Rules{}) // they are valid
+	_ = t.set(faultfs.Rules{}) // empty rules are always valid
 	return t
 }
 
@@ -76,12 +76,13 @@ func (t *trap) set(r faultfs.Rules) error {
 	return nil
 }
 
-// install has this thread, and what it starts, trapped, and serves it until
-// all of them are gone.
+// install installs the seccomp filter on this thread and its future children, and serves their intercepted calls until
+// all of them have exited.
 func (t *trap) install() error {
 	nrs := slices.Sorted(maps.Keys(t.calls))
 	l, err := seccomp.Install(nrs)
-	if err != nil && len(t.classes) == 0 { // only a power loss needs it, and is refused then
+	// Such a trap is needed only for a power loss, so fail when the disk is armed instead.
+	if err != nil && len(t.classes) == 0 {
 		t.missing = err
 		return nil
 	}
@@ -90,11 +91,12 @@ func (t *trap) install() error {
 	}
 	go func() {
 		defer l.Close()
-		_ = l.Serve(func(c seccomp.Call) { t.decide(l, c) }) // it ends with the target
+		_ = l.Serve(func(c seccomp.Call) { t.decide(l, c) }) // Serve returns when the target has exited
 	}()
 	return nil
 }
 
+// handleCall applies the fault rules to one intercepted call. It does not block.
 func (t *trap) decide(l *seccomp.Listener, c seccomp.Call) {
 	op := t.calls[c.NR]
 	e := t.engine.Load()
@@ -104,7 +106,7 @@ func (t *trap) decide(l *seccomp.Listener, c seccomp.Call) {
 		return
 	}
 	go func() {
-		// What is not on the disk is nobody's business: sockets, pipes, logs.
+		// Let calls on files outside the disk continue, such as sockets, pipes and logs.
 		where, err := c.Where()
 		if c.NR != syscall.SYS_SYNC && (err != nil || !t.disk.hold(where) && !isProbe(where)) {
 			l.Continue(c.ID)
@@ -130,17 +132,17 @@ func (t *trap) decide(l *seccomp.Listener, c seccomp.Call) {
 		case errno == 0 && l.Waits(c.ID):
 			errno = t.syncfs(c.TID)
 		}
-		if c.NR == syscall.SYS_SYNC { // it reports no errors
+		if c.NR == syscall.SYS_SYNC { // sync(2) never returns an error
 			errno = 0
 		}
 		l.Fail(c.ID, errno)
 	}()
 }
 
-// wait lets time pass until end, or the rules no longer say so, or the caller
-// is gone.
+// wait blocks until end. It returns early if stillApplies is false for the current rules, or if the calling process is
+// gone.
 func (t *trap) wait(l *seccomp.Listener, id uint64, end time.Time, still func(*faultfs.Engine) bool) {
-	const look = 200 * time.Millisecond // for callers that were killed
+	const look = 200 * time.Millisecond // how often to check whether the caller was killed
 	for left := time.Until(end); left > faultfs.Tail; left = time.Until(end) {
 		change := *t.change.Load()
 		if !still(t.engine.Load()) || !l.Waits(id) {
@@ -176,11 +178,11 @@ func (n *Node) TrapStats(ctx context.Context) (map[faultfs.Op]faultfs.Own, error
 	return r.Own, nil
 }
 
-// Trapped returns the classes of operations that are trapped.
+// Trapped returns the classes of file operations that seccomp intercepts; see [Config.Trap].
 func (n *Node) Trapped() []faultfs.Op { return n.sandbox.c.cfg.Trap }
 
-// StartBeside starts a program in the sandbox, as the target's user and with its trap but outside its cgroup. It
-// returns the PID inside the sandbox.
+// StartBeside starts an extra program in the sandbox. The program runs as the target's user and with the same seccomp
+// filter, but outside the node's cgroup. StartBeside returns its PID inside the sandbox.
 func (n *Node) StartBeside(ctx context.Context, cmd Command) (pid int, err error) {
 	r, err := n.sandbox.call(ctx, request{Verb: verbBeside, Run: &cmd})
 	if err != nil {

@@ -87,12 +87,12 @@ func (n *Node) makeVolumes() (changed bool, err error) {
 	return changed, nil
 }
 
-// fill creates the path to with a mount's first content: a copy of the host's files, or of the image's.
+// populateMount creates the path to with a mount's initial content, which is a copy of the host's files or the image's.
 func (c *containerSpec) fill(m mountSpec, to string) error {
 	from := filepath.Join(c.Root, resolveIn(c.Root, m.Target))
 	cp := copier{}
 	if m.Kind == MountBind {
-		from, _ = filepath.EvalSymlinks(m.Source) // "" if it is missing
+		from, _ = filepath.EvalSymlinks(m.Source) // from is "" if the source is missing
 		cp.bounded = true
 		cp.omit = slices.DeleteFunc(slices.Clone(c.Omit), func(path string) bool { return path == from })
 	}
@@ -102,7 +102,7 @@ func (c *containerSpec) fill(m mountSpec, to string) error {
 	return cp.copy(from, to)
 }
 
-// makeOwned creates a directory, whatever the umask.
+// makeOwnedDir creates a directory with the given mode and owner, regardless of the umask.
 func makeOwned(dir string, mode fs.FileMode, uid, gid int) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
@@ -110,17 +110,19 @@ func makeOwned(dir string, mode fs.FileMode, uid, gid int) error {
 	return errors.Join(os.Lchown(dir, uid, gid), os.Chmod(dir, mode))
 }
 
-// Bounds of a bind mount's copy.
+// Limits on the size of a bind mount's copy.
 const (
 	maxBindBytes = 2 << 30
 	maxBindFiles = 200_000
 )
 
-// A copier copies directories, files and links for a container. It follows no link, and it skips sockets, devices and
-// run directories: the source of a bind mount often contains the run that the copy is in.
+// A copier copies directories, files and symlinks for a container. It does not follow symlinks. It skips sockets,
+// devices and the contents of run directories, because the source of a bind mount often contains the run directory that
+// receives the copy.
 type copier struct {
+	// bounded limits the copy to maxBindBytes and maxBindFiles.
 	bounded      bool
-	omit         []string // paths of the source
+	omit         []string // source paths to skip
 	files, bytes int64
 }
 
@@ -169,7 +171,7 @@ func (c *copier) copyDir(from, to string) error {
 	entries, err := os.ReadDir(from)
 	for _, e := range entries {
 		err := c.copy(filepath.Join(from, e.Name()), filepath.Join(to, e.Name()))
-		vanished := c.bounded && errors.Is(err, fs.ErrNotExist) // a campaign removes its runs meanwhile
+		vanished := c.bounded && errors.Is(err, fs.ErrNotExist) // a campaign may remove its runs during the copy
 		if err != nil && !vanished {
 			return err
 		}
@@ -196,13 +198,13 @@ func copyFile(from, to string) error {
 	return errors.Join(err, out.Close())
 }
 
-// hostID returns the host's id for a file's owner, so that a container sees the owner that it would see in Docker.
+// hostID maps a file's user or group ID to the host ID that a container sees as the same owner, as it would in Docker.
 func hostID(id uint32) int {
 	const nobody = 65534
 	switch {
 	case id < ContainerIDs:
 		return ContainerIDBase + int(id)
-	case id >= ContainerIDBase && id < ContainerIDBase+ContainerIDs: // from an image
+	case id >= ContainerIDBase && id < ContainerIDBase+ContainerIDs: // the IDs of an image's files are already shifted
 		return int(id)
 	}
 	return ContainerIDBase + nobody

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// A wait is reported after waitQuiet, and then every waitRepeat.
+// A wait is first reported after firstReportDelay, and then every reportInterval.
 const (
 	waitQuiet  = 3 * time.Second
 	waitRepeat = 15 * time.Second
@@ -44,10 +44,11 @@ func StartWait(emit func(run.Event), what string) *Wait {
 	return w
 }
 
-// For replaces what the wait is for.
+// For replaces the description of what is being waited for.
 func (w *Wait) For(what string) { w.describe(func() string { return what }) }
 
-// describe is [Wait.For] for a text that is costly to make. what is called only for a report.
+// describeLazily is like [Wait.For], for a description that is costly to compute. describe is called only when a report
+// is due.
 func (w *Wait) describe(what func() string) { w.what.Store(&what) }
 
 // End ends the wait. No event is emitted after it returns.

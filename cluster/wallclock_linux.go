@@ -26,7 +26,7 @@ func (n *Node) SkewWallClock(ctx context.Context, s wallclock.Skew) error {
 	return n.do(ctx, "skew the wall clock", request{Verb: verbClock, Clock: req})
 }
 
-// ReadWallClock has each of the node's processes read the time of day.
+// ReadWallClock makes each of the node's processes read the time of day, and returns the readings.
 func (n *Node) ReadWallClock(ctx context.Context) ([]wallclock.Reading, error) {
 	req := &wallclock.Request{Read: true, Restore: wallclock.CanRestore()}
 	r, err := n.sandbox.call(ctx, request{Verb: verbClock, Clock: req})
@@ -43,7 +43,8 @@ type nodeClock struct {
 	idle    chan struct{} // closed when the latest request is done
 }
 
-// askClock passes a request to the tracer. Init does not wait for the reply, and requests keep their order.
+// sendClockRequest passes a request to the tracer, which it starts if necessary. Init does not wait for the reply, and
+// requests keep their order.
 func (in *initProcess) askClock(o request) error {
 	c := &in.clock
 	if c.tracer == nil {
@@ -77,6 +78,7 @@ func (in *initProcess) askClock(o request) error {
 	return errDeferred
 }
 
+// enqueue sends req to the tracer after all earlier requests, and passes the result to onDone. It does not block.
 func (c *nodeClock) queue(req wallclock.Request, then func([]wallclock.Reading, error)) {
 	previous := c.idle
 	done := make(chan struct{})
@@ -91,7 +93,8 @@ func (c *nodeClock) queue(req wallclock.Request, then func([]wallclock.Reading, 
 	}()
 }
 
-// release sends a launcher its launch, once the launcher has the node's clock.
+// releaseLauncher sends a launcher its launchSpec. If the node's wall clock is skewed, it first applies the skew to the
+// launcher.
 func (in *initProcess) release(pid int, v verb, l launch, pipe *os.File) {
 	c := &in.clock
 	if pid == 0 || !c.skewed || v == verbBeside {
@@ -99,7 +102,7 @@ func (in *initProcess) release(pid int, v verb, l launch, pipe *os.File) {
 		return
 	}
 	c.queue(wallclock.Request{Roots: []int{pid}, Restore: c.restore}, func(_ []wallclock.Reading, err error) {
-		if err != nil { // the fault's probe reports it, too
+		if err != nil { // the fault's probe also reports this failure
 			fmt.Fprintln(os.Stderr, "init: skew the wall clock:", err)
 		}
 		l.send(pipe)

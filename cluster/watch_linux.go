@@ -10,7 +10,7 @@ import (
 
 var errUnwatched = fmt.Errorf("the node was started without slowfs or Config.WatchFiles: %w", errors.ErrUnsupported)
 
-// A heldCall is a file operation that a trigger holds.
+// A heldCall is a file operation that a trigger has paused.
 type heldCall struct {
 	Trigger int          `json:"trigger"`
 	Call    faultfs.Call `json:"call"`
@@ -19,9 +19,9 @@ type heldCall struct {
 // WatchesFiles reports whether [Node.HoldFileOp] and [Node.FileOps] work.
 func (n *Node) WatchesFiles() bool { return n.Slowable() && n.sandbox.c.cfg.WatchFiles }
 
-// HoldFileOp arms a trigger, which stays armed across restarts and power losses. It passes the selected call to held,
-// which must not block, and holds the call until release or the death of its caller. release also disarms the trigger,
-// and returns the number of calls that matched.
+// HoldFileOp arms a trigger that pauses a file operation. The trigger stays armed across restarts and power losses. The
+// selected call is passed to held, which must not block, and stays paused until release is called or the calling
+// process dies. release also disarms the trigger, and returns the number of calls that matched.
 func (n *Node) HoldFileOp(
 	ctx context.Context, t faultfs.Trigger, held func(faultfs.Call),
 ) (release func(context.Context) int, err error) {
@@ -33,7 +33,8 @@ func (n *Node) HoldFileOp(
 	b.triggers.Store(int(id), held)
 	release = func(ctx context.Context) int {
 		b.triggers.Delete(int(id))
-		r, _ := b.call(ctx, request{Verb: verbRelease, Job: id}) // a sandbox that is gone holds nothing
+		// if the sandbox has exited, there is no call to release
+		r, _ := b.call(ctx, request{Verb: verbRelease, Job: id})
 		return r.Matched
 	}
 	if err := n.do(ctx, "watch the files", request{Verb: verbHold, Job: id, Trigger: &t}); err != nil {

@@ -20,9 +20,9 @@ import (
 	"brownout/internal/wire"
 )
 
-// A bareEcho stands in the wire's place: a real-time thread that reads a TAP and
-// writes each frame back at once, with nothing between but the addresses. What
-// it carries, no wire can exceed that moves frames by system calls on one thread.
+// A bareEcho replaces the link emulator with a real-time thread that reads each frame from a TAP device, rewrites its
+// addresses and writes it back at once. Its throughput is an upper bound for any emulator that moves frames with system
+// calls on one thread.
 type bareEcho struct {
 	tap    *os.File
 	frames atomic.Uint64
@@ -59,11 +59,11 @@ func (r *rig) bareEcho(tb testing.TB) *bareEcho {
 	return e
 }
 
-// run echoes until stop. It rests as often as the wire does, or the kernel
-// would take it for stuck.
+// run echoes frames until e.stop is set. It sleeps as often as the link emulator does, or the kernel would consider the
+// real-time thread stuck.
 func (e *bareEcho) run(fd int) {
 	defer close(e.done)
-	runtime.LockOSThread() // for good: the thread ends with its scheduling
+	runtime.LockOSThread() // never unlocked, so the real-time thread exits with this goroutine
 	unix.SetNonblock(fd, true)
 	unix.SchedSetAttr(0, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_FIFO, Priority: 20, Flags: unix.SCHED_FLAG_RESET_ON_FORK}, 0)
 	b := make([]byte, 1<<17)
@@ -79,7 +79,7 @@ func (e *bareEcho) run(fd int) {
 		if err != nil {
 			continue
 		}
-		const header = 10 // of virtio-net
+		const header = 10 // size of the virtio-net header in bytes
 		dst, src := int(b[header])-1, int(b[header+1])-1
 		copy(b[header:], bpf.MAC(dst))
 		copy(b[header+6:], bpf.MAC(src))
@@ -99,12 +99,11 @@ func (e *bareEcho) account() {
 	}
 }
 
-// BenchmarkWireFrames floods small datagrams through a delay. They are sent as
-// super-packets of 60, or the sender would be the bottleneck: single ones are
-// taken apart by the kernel in front of the wire, which reads each, the others by
-// the wire. The receiver's IP stack runs inside the wire's write;
-// "sunk" frames end at the receiver's device instead. A bare echo takes turns
-// with it and says what this host's TAP and receive path carry at most.
+// BenchmarkWireFrames floods a delayed pair with small datagrams. They are sent as GSO packets of 60 segments, or the
+// sender would be the bottleneck. In the cases "single" and "sunk", the kernel splits the packets and the link emulator
+// reads each datagram. In "split", the emulator splits them. The receiver's IP stack runs inside the emulator's write,
+// except in "sunk", which drops the frames at the receiver's device. A bareEcho alternates with the emulator to measure
+// the maximum throughput of this host's TAP and receive path.
 func BenchmarkWireFrames(b *testing.B) {
 	for _, bb := range []struct {
 		name         string
@@ -116,7 +115,7 @@ func BenchmarkWireFrames(b *testing.B) {
 		{"split", false, false, wire.Impairment{Delay: time.Millisecond, Duplicate: 1e-12}},
 	} {
 		b.Run(bb.name, func(b *testing.B) {
-			const segment, sends = 64, 150 // 9000 frames: the TAP has room for all
+			const segment, sends = 64, 150 // 9000 frames, all of which fit into the TAP's queue
 			r := newRig(b, 2)
 			r.impair(b, 0, 1, bb.imp)
 			bare := newRig(b, 2)
@@ -132,7 +131,7 @@ func BenchmarkWireFrames(b *testing.B) {
 			if bb.single {
 				taps = append(taps, r.tap)
 			}
-			for _, tap := range taps { // nobody takes UDP super-packets: the kernel splits them
+			for _, tap := range taps { // turn UDP segmentation offload off, so that the kernel splits the packets
 				if err := unix.IoctlSetInt(int(tap.Fd()), unix.TUNSETOFFLOAD, unix.TUN_F_CSUM|unix.TUN_F_TSO4|unix.TUN_F_TSO6); err != nil {
 					b.Fatal(err)
 				}
@@ -148,7 +147,7 @@ func BenchmarkWireFrames(b *testing.B) {
 			echoed := func() (uint64, time.Duration) { return echo.frames.Load(), time.Duration(echo.cpu.Load()) }
 			var n [2]uint64
 			var cpu [2]time.Duration
-			var rates [2][]float64 // by turns: in some of them somebody else has the sender's core
+			var rates [2][]float64 // one rate per iteration, because in some another process takes the sender's core
 			for b.Loop() {
 				for i, count := range []func() (uint64, time.Duration){wired, echoed} {
 					n0, c0 := count()
@@ -172,14 +171,14 @@ func BenchmarkWireFrames(b *testing.B) {
 	}
 }
 
-// sink drops all that comes in at a port's device.
+// dropIncoming drops all frames that arrive at port i's device.
 func (r *rig) sink(tb testing.TB, i int) {
 	tb.Helper()
 	p, err := ebpf.NewProgram(&ebpf.ProgramSpec{Name: "bo_sink", Type: ebpf.SchedCLS, Instructions: asm.Instructions{asm.Mov.Imm(asm.R0, 2 /* TC_ACT_SHOT */), asm.Return()}})
 	if err != nil {
 		tb.Fatal(err)
 	}
-	defer p.Close() // the device holds it
+	defer p.Close() // the device keeps a reference to the program
 	c, err := link.At(r.ns[i])
 	if err != nil {
 		tb.Fatal(err)
@@ -194,8 +193,8 @@ func (r *rig) sink(tb testing.TB, i int) {
 	}
 }
 
-// burst returns a function that sends so many super-packets from port 0 to port
-// 1, where nobody reads: the receiver's work is not the wire's.
+// burstSender returns a function that sends the given number of GSO packets from port 0 to port 1. The receiving socket
+// is never read, so that the receiver's work is not counted as the link emulator's.
 func (r *rig) burst(tb testing.TB, segment, sends int) func() {
 	in := r.udp(tb, 1, IP4(1), echoPort)
 	in.SetReadBuffer(4096)
@@ -224,8 +223,8 @@ func (r *rig) burst(tb testing.TB, segment, sends int) func() {
 	}
 }
 
-// drained waits until a count no longer grows and returns it, and when it was
-// first seen to be complete.
+// waitUntilDrained waits until count stops growing. It returns the final count and CPU time, and the time at which that
+// count was first seen.
 func drained(count func() (uint64, time.Duration)) (n uint64, cpu time.Duration, at time.Time) {
 	const quiet = 5 * time.Millisecond
 	n, cpu = count()
@@ -241,8 +240,8 @@ func drained(count func() (uint64, time.Duration)) (n uint64, cpu time.Duration,
 	return n, cpu, at
 }
 
-// BenchmarkWireCPU sends 2000 frames a second through a delay of 10 ms, then
-// none, then as many past the wire while no pair is impaired.
+// BenchmarkWireCPU measures the link emulator's CPU usage in three phases: with 2000 frames a second through a delay of
+// 10 ms, without traffic, and with the same traffic while no pair is impaired.
 func BenchmarkWireCPU(b *testing.B) {
 	r := newRig(b, 2)
 	stats := func() wire.Stats {
@@ -277,16 +276,16 @@ func BenchmarkWireCPU(b *testing.B) {
 	b.ReportMetric(100*float64(spun)/float64(took[0]), "spun-%")
 }
 
-// BenchmarkShares sends 20 000 datagrams through each fault that happens to a
-// share of them, twice by the same seed, and counts at the receiver.
+// BenchmarkShares sends 20 000 datagrams through each impairment that affects a random fraction of packets, and
+// measures that fraction at the receiver. Each case runs twice with the same seed.
 func BenchmarkShares(b *testing.B) {
 	const n = 20_000
-	const held = 50 * time.Millisecond // more than a host may stand still: who took less was let by
+	const held = 50 * time.Millisecond // longer than a host stall, so any faster datagram was reordered
 	for _, bb := range []struct {
 		name    string
 		imp     wire.Impairment
 		share   float64
-		stretch float64 // of sigma, by correlation from one to the next
+		stretch float64 // factor by which correlation between packets increases sigma
 		happens func(copies int, way time.Duration) bool
 	}{
 		{"loss-5%", wire.Impairment{Loss: 0.05}, 0.05, 1, func(c int, _ time.Duration) bool { return c == 0 }},
@@ -334,8 +333,8 @@ func BenchmarkShares(b *testing.B) {
 	}
 }
 
-// numbered sends n datagrams in small bursts and returns how many copies of
-// each came in, and how long the first of them took, by the kernel's stamp.
+// sendNumbered sends n numbered datagrams in small bursts. For each, it returns how many copies arrived and the latency
+// of the first copy, measured with the kernel's receive timestamp.
 func (r *rig) numbered(tb testing.TB, from, to, n int) (copies []int, way []time.Duration) {
 	tb.Helper()
 	in, out := r.udp(tb, to, IP4(to), echoPort), r.udp(tb, from, IP4(from), 0)
