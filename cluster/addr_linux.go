@@ -12,7 +12,7 @@ import (
 
 // prefixes returns the addresses of a port that this host supports.
 func (s *Switch) prefixes(p *port) []netip.Prefix {
-	all := slices.Clone(p.changed)
+	all := slices.Clone(p.newAddrs)
 	if all == nil {
 		all = portPrefixes(p.Index, p.static)
 	}
@@ -22,12 +22,12 @@ func (s *Switch) prefixes(p *port) []netip.Prefix {
 }
 
 // addAddresses assigns the port's addresses to its eth0 in the namespace portNS.
-func (s *Switch) addAddresses(p *port, tenant *os.File) error {
+func (s *Switch) addAddresses(p *port, portNS *os.File) error {
 	for _, ip := range s.prefixes(p) {
 		err := p.conn.Address(p.eth0, ip)
 		if ip.Addr().Is6() && errors.Is(err, fs.ErrPermission) { // a host can disable IPv6 for new namespaces
-			on := link.Setting{Path: "ipv6/conf/" + tenantDevice + "/disable_ipv6", Value: "0"}
-			if err := link.Sysctl(tenant, on); err != nil {
+			on := link.Setting{Path: "ipv6/conf/" + eth0Name + "/disable_ipv6", Value: "0"}
+			if err := link.Sysctl(portNS, on); err != nil {
 				return err
 			}
 			err = p.conn.Address(p.eth0, ip)

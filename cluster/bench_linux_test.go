@@ -22,7 +22,7 @@ func BenchmarkUpDown(b *testing.B) {
 			// removed.
 			dir := b.TempDir()
 			for b.Loop() {
-				cfg, _ := testConfigIn(b, filepath.Join(dir, fmt.Sprint(ids.Add(1))), nodes, testTarget{})
+				cfg, _ := testConfigIn(b, filepath.Join(dir, fmt.Sprint(lastTestID.Add(1))), nodes, testTarget{})
 				cfg.Emit = func(run.Event) {}
 				began := time.Now()
 				c, err := Up(b.Context(), cfg)
@@ -30,11 +30,11 @@ func BenchmarkUpDown(b *testing.B) {
 					b.Fatal(err)
 				}
 				upped := time.Now()
-				down(b, c)
+				stopCluster(b, c)
 				took["up"] = append(took["up"], upped.Sub(began))
 				took["down"] = append(took["down"], time.Since(upped))
 				for _, s := range c.stages {
-					took[s.name] = append(took[s.name], s.took)
+					took[s.name] = append(took[s.name], s.duration)
 				}
 			}
 			for name, ts := range took {

@@ -20,9 +20,9 @@ import (
 // A blockDevice is the device-mapper device that holds a node's data on ext4. It is backed by a file in the node's
 // directory, and its table can be replaced while it is mounted. The kernel removes it when its last user, the mount in
 // the node's sandbox, is gone.
-type block struct {
-	dev  dm.Device
-	loop string // path of the loop device that backs dev
+type blockDevice struct {
+	dev      dm.Device
+	loopPath string // path of the loop device that backs dev
 }
 
 const (
@@ -42,12 +42,12 @@ func ProbeBlock(targets ...string) error {
 	if err := dm.Probe(append(targets, "linear")...); err != nil {
 		return err
 	}
-	_, err := mkfs()
+	_, err := findMkfs()
 	return err
 }
 
 // findMkfs returns the path of mkfs.ext4, or an unsupported error if it is not installed.
-func mkfs() (string, error) {
+func findMkfs() (string, error) {
 	for _, name := range []string{"mkfs.ext4", "/usr/sbin/mkfs.ext4", "/sbin/mkfs.ext4"} {
 		if path, err := exec.LookPath(name); err == nil {
 			return path, nil
@@ -61,7 +61,7 @@ func mkfs() (string, error) {
 
 // makeExt4 creates a sparse file that holds an ext4 file system.
 func makeExt4(ctx context.Context, file string, size int64, options ...string) error {
-	program, err := mkfs()
+	program, err := findMkfs()
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (c *Cluster) makeBlock(ctx context.Context, n *Node, uid int) error {
 		return err
 	}
 	defer loop.Close() // the device mapper keeps the loop device open
-	b := &block{loop: loop.Path()}
+	b := &blockDevice{loopPath: loop.Path()}
 	name := c.owner.String() + "-" + n.name
 	record := undo.Record{Kind: undo.Mapped, Name: name, Run: c.owner.String()}
 	err = c.cfg.Journal.Do(record, func() error {
@@ -117,15 +117,15 @@ func mountBlock(device, dir string) error {
 }
 
 // table returns the device-mapper table that implements f.
-func (b *block) table(f BlockFault) dm.Table {
-	t := dm.Table{Sectors: blockSectors, Target: "linear", Args: b.loop + " 0"}
+func (b *blockDevice) table(f BlockFault) dm.Table {
+	t := dm.Table{Sectors: blockSectors, Target: "linear", Args: b.loopPath + " 0"}
 	switch {
 	case f.FailWrites: // dm-flakey with an up interval of 0 s and a down interval of 3600 s always fails
 		t.Target = "flakey"
-		t.Args = b.loop + " 0 0 3600 1 error_writes"
+		t.Args = b.loopPath + " 0 0 3600 1 error_writes"
 	case f.Read > 0 || f.Flush > 0:
 		t.Target = "delay"
-		t.Args = fmt.Sprintf("%[1]s 0 %[2]d %[1]s 0 0 %[1]s 0 %[3]d", b.loop, f.Read.Milliseconds(), f.Flush.Milliseconds())
+		t.Args = fmt.Sprintf("%[1]s 0 %[2]d %[1]s 0 0 %[1]s 0 %[3]d", b.loopPath, f.Read.Milliseconds(), f.Flush.Milliseconds())
 	}
 	return t
 }

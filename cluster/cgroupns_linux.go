@@ -25,7 +25,7 @@ func newCgroupNamespace() (*os.File, error) {
 		return nil, err
 	}
 	defer closeAll(r, w)
-	pid, err := syscall.ForkExec(brownout, launcherArgv, &syscall.ProcAttr{
+	pid, err := syscall.ForkExec(selfPath, launcherArgv, &syscall.ProcAttr{
 		Files: []uintptr{0, 1, 2, r.Fd()},
 		Sys:   &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWCGROUP, UseCgroupFD: true, CgroupFD: fdCgroup},
 	})

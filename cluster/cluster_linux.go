@@ -29,41 +29,41 @@ type Cluster struct {
 	restartHooks atomic.Pointer[RestartHooks]
 	layerKind    atomic.Pointer[layerKind] // see [Cluster.containerLayer]
 
-	cfg    Config
-	owner  undo.Owner
-	nodes  []*Node       // the nodes of the serving groups, including non-members
-	all    []*Node       // the nodes of all groups
-	groups *cgroup.Group // the run's cgroup, the parent of the nodes' cgroups
-	sw     *Switch
-	client *os.File
-	parent *parentThread
-	reaper *reaper
-	audit  *lsm.AuditLog // nil if denials by AppArmor or SELinux are not watched
-	mark   int           // journal position when Up began; Down reverts all later records
-	stages []stage
+	cfg         Config
+	owner       undo.Owner
+	nodes       []*Node       // the nodes of the serving groups, including non-members
+	all         []*Node       // the nodes of all groups
+	runCgroup   *cgroup.Group // the run's cgroup, the parent of the nodes' cgroups
+	sw          *Switch
+	clientNS    *os.File
+	parent      *parentThread
+	reaper      *reaper
+	audit       *lsm.AuditLog // nil if denials by AppArmor or SELinux are not watched
+	journalMark int           // journal position when Up began; Down reverts all later records
+	stages      []stage
 
-	placement run.Placement
-	names     names
+	placement   run.Placement
+	nameService nameService
 
-	plugging   sync.Mutex     // held while a node is connected to the switch
-	background sync.WaitGroup // tracks the goroutines that Down waits for
-	emitting   sync.Mutex     // held during Config.Emit
-	going      chan struct{}  // closed when Down begins
-	goOnce     sync.Once
-	down       sync.Once
-	downErr    error
+	plugMu          sync.Mutex     // held while a node is connected to the switch
+	background      sync.WaitGroup // tracks the goroutines that Down waits for
+	emitMu          sync.Mutex     // held during Config.Emit
+	downStarted     chan struct{}  // closed when Down begins
+	downStartedOnce sync.Once
+	downOnce        sync.Once
+	downErr         error
 
-	mu      sync.Mutex // guards the fields below
-	broken  error      // the first failure of the testbed itself; nil if there was none
-	leaders []lead     // one entry for each replica group
+	mu         sync.Mutex    // guards the fields below
+	testbedErr error         // the first failure of the testbed itself; nil if there was none
+	leaders    []leaderState // one entry for each replica group
 	// mechanisms holds the result of [Cluster.Mechanisms].
-	mech map[string]string
+	mechanisms map[string]string
 }
 
 // A stage is a step of Up and how long it took.
 type stage struct {
-	name string
-	took time.Duration
+	name     string
+	duration time.Duration
 }
 
 // Up starts a cluster and returns when all nodes are ready and agree on a leader. On error it undoes everything. If a
@@ -74,7 +74,7 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := privileged(); err != nil {
+	if err := checkPrivileges(); err != nil {
 		return nil, err
 	}
 	if len(cfg.Trap) > 0 {
@@ -96,10 +96,10 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 		cfg.Disk, _, _ = strings.Cut(disk, ":")
 	}
 	c := &Cluster{
-		cfg: cfg, all: NewNodes(cfg.Dir, cfg.Groups), mark: cfg.Journal.Mark(),
-		going: make(chan struct{}), mech: map[string]string{"disk": disk},
+		cfg: cfg, all: NewNodes(cfg.Dir, cfg.Groups), journalMark: cfg.Journal.Mark(),
+		downStarted: make(chan struct{}), mechanisms: map[string]string{"disk": disk},
 	}
-	c.nodes = serving(c.all)
+	c.nodes = servingNodes(c.all)
 	if cfg.NewAddresses {
 		reserveAddresses(c.all, MaxPorts)
 	}
@@ -114,33 +114,33 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	for _, g := range cfg.Groups {
 		limit += g.StartTimeout
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, startTimeout(limit))
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, startTimeoutError(limit))
 	defer cancel()
 	defer func() {
 		if err == nil {
 			return
 		}
-		down, cancel := context.WithTimeout(context.WithoutCancel(ctx), downWithin)
+		downCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), downTimeout)
 		defer cancel()
-		err = errors.Join(err, c.Down(down))
+		err = errors.Join(err, c.Down(downCtx))
 	}()
 	if err := c.build(ctx); err != nil {
-		return nil, blameStep(err)
+		return nil, unwrapInitError(err)
 	}
-	lap := c.stageTimer()
-	if cfg.beforeSetup && len(cfg.Setup) > 0 {
+	endStage := c.stageTimer()
+	if cfg.stopBeforeSetup && len(cfg.Setup) > 0 {
 		if err := c.awaitSetup(ctx); err != nil {
 			return nil, err
 		}
 		return c, nil
 	}
-	if err := c.setup(ctx); err != nil {
+	if err := c.runSetup(ctx); err != nil {
 		return nil, err
 	}
 	if err := c.WaitReady(ctx); err != nil {
 		return nil, err
 	}
-	lap("ready")
+	endStage("ready")
 	c.markUp()
 	for _, n := range c.all {
 		if !n.Serves() && n.name != CacheName { // the diagnosis recognizes the cache by its name
@@ -154,15 +154,15 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 // for other processes overlap: the switch is created concurrently with the sandboxes, and a node starts while the next
 // node's sandbox is being created.
 func (c *Cluster) build(ctx context.Context) (err error) {
-	lap := c.stageTimer()
+	endStage := c.stageTimer()
 	for _, n := range c.all {
 		n.sandbox.c = c
 	}
-	c.place() // must precede all child processes, which inherit the CPU affinity
+	c.placeOnCPUs() // must precede all child processes, which inherit the CPU affinity
 	c.parent = newParentThread()
-	whole := ctx
+	parentCtx := ctx
 	g, ctx := errgroup.WithContext(ctx)
-	switched := make(chan struct{})
+	switchDone := make(chan struct{})
 	defer func() {
 		if err != nil {
 			// Fail the errgroup with this error, which cancels the other goroutines before the wait below.
@@ -172,13 +172,13 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 			err = e
 		}
 		if err == nil { // goroutines that saw the context end returned nil, so report the cause here
-			err = context.Cause(whole)
+			err = context.Cause(parentCtx)
 		}
-		lap("start")
+		endStage("start")
 	}()
 	var switchErr error
 	g.Go(func() error {
-		defer close(switched)
+		defer close(switchDone)
 		switchErr = c.makeSwitch(ctx)
 		return switchErr
 	})
@@ -194,20 +194,20 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("make the nodes' directories: %w", err)
 	}
-	lap("dirs")
+	endStage("dirs")
 	// Start the reaper before creating the resources that it removes.
 	if c.reaper, err = startReaper(c.cfg.Exe, c.owner); err != nil {
 		return fmt.Errorf("start reaper: %w", err)
 	}
-	lap("reaper")
+	endStage("reaper")
 	record := undo.Record{Kind: undo.Cgroup, Name: c.owner.String(), Run: c.owner.String()}
 	if err := c.cfg.Journal.Do(record, c.makeCgroups); err != nil {
 		return fmt.Errorf("make cgroups: %w", err)
 	}
-	lap("cgroups")
+	endStage("cgroups")
 	c.watchDenials(c.leaveAppArmor())
 	c.reportUnusableFiles()
-	names := hosts(c.all, numbered(c.cfg.Groups))
+	hostsFile := clusterHostsFile(c.all, countNumberedNodes(c.cfg.Groups))
 	started := map[*Node]chan struct{}{}
 	for _, n := range c.all {
 		started[n] = make(chan struct{})
@@ -216,41 +216,41 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 		if ctx.Err() != nil {
 			return nil // the deferred function returns the cause
 		}
-		s := c.sandboxSpec(n, names)
+		s := c.sandboxSpec(n, hostsFile)
 		if c.cfg.Block != "" {
-			if err := c.makeBlock(whole, n, s.UID); err != nil {
+			if err := c.makeBlock(parentCtx, n, s.UID); err != nil {
 				return fmt.Errorf("make block device of %s: %w", n.name, err)
 			}
 			s.Block = n.sandbox.block.dev.Path()
 		}
-		if err := n.clone(s); err != nil {
+		if err := n.startInit(s); err != nil {
 			return fmt.Errorf("%s: %w", n.name, err)
 		}
 		g.Go(func() error {
-			<-switched
+			<-switchDone
 			if switchErr != nil {
 				return switchErr
 			}
-			return c.join(ctx, n, started)
+			return c.connectAndStart(ctx, n, started)
 		})
 	}
-	lap("clone")
+	endStage("clone")
 	return nil
 }
 
 // connectAndStart plugs a node's sandbox into the switch, waits until the sandbox is built, and starts the target once
 // its dependencies are met.
-func (c *Cluster) join(ctx context.Context, n *Node, started map[*Node]chan struct{}) error {
+func (c *Cluster) connectAndStart(ctx context.Context, n *Node, started map[*Node]chan struct{}) error {
 	if ctx.Err() != nil {
 		return nil
 	}
-	c.plugging.Lock() // the kernel serializes all link changes anyway
+	c.plugMu.Lock() // the kernel serializes all link changes anyway
 	_, err := c.sw.plug(ctx, n.index, n.name, n.sandbox.netns, n.instance)
-	c.plugging.Unlock()
+	c.plugMu.Unlock()
 	if err != nil {
 		return err
 	}
-	if _, err := n.sandbox.await(ctx, verbSetup, n.sandbox.built); err != nil {
+	if _, err := n.sandbox.awaitResponse(ctx, verbSetup, n.sandbox.setupReply); err != nil {
 		return fmt.Errorf("%s: %w", n.name, err)
 	}
 	// The removal is deferred until the sandbox unmounts the device, and happens even if this process is killed.
@@ -264,7 +264,7 @@ func (c *Cluster) join(ctx context.Context, n *Node, started map[*Node]chan stru
 			return err
 		}
 	}
-	return c.startInTurn(ctx, n, started)
+	return c.startAfterDependencies(ctx, n, started)
 }
 
 // stageTimer returns a function that records a stage. The stage lasts from the previous call, or from the timer's
@@ -286,7 +286,7 @@ func (c *Cluster) Nodes() []*Node { return members(c.nodes) }
 
 // Group returns the run's cgroup, which is the parent of the nodes' cgroups. Its children are removed with it, even
 // after kill -9.
-func (c *Cluster) Group() *cgroup.Group { return c.groups }
+func (c *Cluster) Group() *cgroup.Group { return c.runCgroup }
 
 // Owner identifies the run on this host. Helper processes carry it in [undo.RunEnv], so that orphans can be found.
 func (c *Cluster) Owner() undo.Owner { return c.owner }
@@ -307,7 +307,7 @@ func (c *Cluster) Node(name string) (*Node, bool) {
 // Index returns the switch port of a node or of [ClientName].
 func (c *Cluster) Index(name string) (int, bool) {
 	if name == ClientName {
-		return numbered(c.cfg.Groups), true
+		return countNumberedNodes(c.cfg.Groups), true
 	}
 	n, ok := c.Node(name)
 	if !ok {
@@ -320,14 +320,14 @@ func (c *Cluster) Index(name string) (int, bool) {
 func (c *Cluster) Mechanisms() map[string]string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return maps.Clone(c.mech)
+	return maps.Clone(c.mechanisms)
 }
 
 // setMechanism records how the host provides a feature; see [Cluster.Mechanisms].
-func (c *Cluster) note(what, how string) {
+func (c *Cluster) setMechanism(feature, how string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.mech[what] = how
+	c.mechanisms[feature] = how
 }
 
 // Statuses queries the members concurrently, for at most 500 ms. The result is in node order; a failed query sets
@@ -368,30 +368,30 @@ func (c *Cluster) auxiliaryStatuses() (sts []Status) {
 
 // emit passes an event to Config.Emit. The receiver sets the event's time, because only it knows when the run started.
 func (c *Cluster) emit(e run.Event) {
-	c.emitting.Lock()
-	defer c.emitting.Unlock()
+	c.emitMu.Lock()
+	defer c.emitMu.Unlock()
 	c.cfg.Emit(e)
 }
 
 // recordFailure records the first failure of the testbed itself.
-func (c *Cluster) failed(err error) {
+func (c *Cluster) recordFailure(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.broken == nil {
-		c.broken = err
+	if c.testbedErr == nil {
+		c.testbedErr = err
 	}
 }
 
-func (c *Cluster) failure() error {
+func (c *Cluster) firstFailure() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.broken
+	return c.testbedErr
 }
 
 // goingDown reports whether Down has begun.
 func (c *Cluster) goingDown() bool {
 	select {
-	case <-c.going:
+	case <-c.downStarted:
 		return true
 	default:
 		return false

@@ -21,10 +21,10 @@ import (
 	"brownout/internal/undo"
 )
 
-var ids atomic.Int64
+var lastTestID atomic.Int64
 
 // testContext returns a context that ends after 20 s, or with the test.
-func deadline(t *testing.T) context.Context {
+func testContext(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	t.Cleanup(cancel)
@@ -32,74 +32,74 @@ func deadline(t *testing.T) context.Context {
 }
 
 // inspect returns what the node's target sees of its sandbox. The target also tries to read forbiddenPaths.
-func inspect(t *testing.T, ctx context.Context, n *Node, foreign ...string) insight {
+func inspect(t *testing.T, ctx context.Context, n *Node, forbiddenPaths ...string) sandboxView {
 	t.Helper()
-	answer, err := ask(ctx, n, "inspect "+strings.Join(foreign, " "))
+	answer, err := askTarget(ctx, n, "inspect "+strings.Join(forbiddenPaths, " "))
 	if err != nil {
 		t.Fatalf("%s: %v", n.Name(), err)
 	}
-	var in insight
-	if err := json.Unmarshal([]byte(answer), &in); err != nil {
+	var view sandboxView
+	if err := json.Unmarshal([]byte(answer), &view); err != nil {
 		t.Fatalf("%s: %v", n.Name(), err)
 	}
-	return in
+	return view
 }
 
 // TestEachNodeHasAWorldOfItsOwn checks that each node has its own user, namespaces, disk and cgroup, and that nodes
 // reach each other only through the switch.
 func TestEachNodeHasAWorldOfItsOwn(t *testing.T) {
 	needs.Host(t, needs.Root)
-	ctx := deadline(t)
+	ctx := testContext(t)
 	cfg, ev := testConfig(t, 3, testTarget{})
-	c := up(t, cfg)
+	c := startCluster(t, cfg)
 	own := map[string]string{}
 	for _, ns := range []string{"net", "mnt", "pid", "uts", "ipc"} {
 		own[ns], _ = os.Readlink("/proc/self/ns/" + ns)
 	}
 	seen := map[string]string{}
 	for _, n := range c.Nodes() {
-		if got, err := ask(ctx, n, "write secret of-"+n.Name()); err != nil || got != "<nil>" {
+		if got, err := askTarget(ctx, n, "write secret of-"+n.Name()); err != nil || got != "<nil>" {
 			t.Fatalf("%s writes to its disk: %s, %v", n.Name(), got, err)
 		}
 	}
 	for i, n := range c.Nodes() {
 		other := c.Nodes()[(i+1)%3]
-		in := inspect(t, ctx, n, filepath.Join(other.Dir(), "data/secret"), private+"/disk/secret", "/proc/1/environ", cfg.Dir+"/cleanup.json")
-		if in.UID != uidBase+i || in.GID != uidBase+i {
-			t.Errorf("%s runs as %d:%d, want its own user %d", n.Name(), in.UID, in.GID, uidBase+i)
+		view := inspect(t, ctx, n, filepath.Join(other.Dir(), "data/secret"), privateDir+"/disk/secret", "/proc/1/environ", cfg.Dir+"/cleanup.json")
+		if view.UID != uidBase+i || view.GID != uidBase+i {
+			t.Errorf("%s runs as %d:%d, want its own user %d", n.Name(), view.UID, view.GID, uidBase+i)
 		}
-		if in.Host != n.Name() {
-			t.Errorf("%s calls itself %q", n.Name(), in.Host)
+		if view.Host != n.Name() {
+			t.Errorf("%s calls itself %q", n.Name(), view.Host)
 		}
-		if in.Caps != "0000000000000000" || in.Bounding != "0000000000000000" || in.NoNewPrivs != "1" {
-			t.Errorf("%s has capabilities %s, bounding %s, no_new_privs %s", n.Name(), in.Caps, in.Bounding, in.NoNewPrivs)
+		if view.Caps != "0000000000000000" || view.Bounding != "0000000000000000" || view.NoNewPrivs != "1" {
+			t.Errorf("%s has capabilities %s, bounding %s, no_new_privs %s", n.Name(), view.Caps, view.Bounding, view.NoNewPrivs)
 		}
-		if want := []int{1, in.PID}; !slices.Equal(in.Pids, want) {
-			t.Errorf("%s sees processes %v, want its init and itself: %v", n.Name(), in.Pids, want)
+		if want := []int{1, view.PID}; !slices.Equal(view.Pids, want) {
+			t.Errorf("%s sees processes %v, want its init and itself: %v", n.Name(), view.Pids, want)
 		}
-		for ns, inode := range in.Namespaces {
+		for ns, inode := range view.Namespaces {
 			if inode == "" || inode == own[ns] || seen[inode] != "" {
 				t.Errorf("%s has the %s namespace %s of %q", n.Name(), ns, inode, seen[inode]+" or the host")
 			}
 			seen[inode] = n.Name()
 		}
-		if len(in.OwnedByOthers) > 0 {
-			t.Errorf("%s can read %v", n.Name(), in.OwnedByOthers)
+		if len(view.OwnedByOthers) > 0 {
+			t.Errorf("%s can read %v", n.Name(), view.OwnedByOthers)
 		}
-		for _, fd := range in.Fds {
+		for _, fd := range view.Fds {
 			if strings.Contains(fd, "cgroup") || strings.Contains(fd, "tasks") || strings.HasSuffix(fd, "box.log") {
 				t.Errorf("%s inherited %s", n.Name(), fd)
 			}
 		}
-		if in.Conf != n.Name() {
-			t.Errorf("%s has the file %q of its command", n.Name(), in.Conf)
+		if view.Conf != n.Name() {
+			t.Errorf("%s has the file %q of its command", n.Name(), view.Conf)
 		}
-		if !in.UsrIsReadOnly {
+		if !view.UsrIsReadOnly {
 			t.Errorf("%s may write to the host's /usr", n.Name())
 		}
 		for _, line := range []string{"10.77.0.1 n1\n", "fd77::3 ip6-n3\n", "10.77.0.4 client\n"} {
-			if !strings.Contains(in.Hosts, line) {
-				t.Errorf("%s: /etc/hosts lacks %q: %q", n.Name(), line, in.Hosts)
+			if !strings.Contains(view.Hosts, line) {
+				t.Errorf("%s: /etc/hosts lacks %q: %q", n.Name(), line, view.Hosts)
 			}
 		}
 		if b, err := os.ReadFile(n.Data() + "/secret"); err != nil || string(b) != "of-"+n.Name() {
@@ -108,8 +108,8 @@ func TestEachNodeHasAWorldOfItsOwn(t *testing.T) {
 		if b, err := os.ReadFile(filepath.Join(n.Dir(), "data/secret")); err != nil || string(b) != "of-"+n.Name() {
 			t.Errorf("%s's backing: %q, %v", n.Name(), b, err)
 		}
-		if in.DataFS == "" || cfg.Disk != DiskPlain && !strings.HasPrefix(in.DataFS, "fuse") {
-			t.Errorf("%s has %q at /data, want the slow file system", n.Name(), in.DataFS)
+		if view.DataFS == "" || cfg.Disk != DiskPlain && !strings.HasPrefix(view.DataFS, "fuse") {
+			t.Errorf("%s has %q at /data, want the slow file system", n.Name(), view.DataFS)
 		}
 		pids, err := n.Pids()
 		if err != nil || len(pids) != 1 {
@@ -122,7 +122,7 @@ func TestEachNodeHasAWorldOfItsOwn(t *testing.T) {
 	for _, from := range c.Nodes() {
 		for _, to := range c.Nodes() {
 			for _, addr := range []string{to.Name() + ":7000", "[" + to.IP6().String() + "]:7000"} {
-				if got, err := ask(ctx, from, "dial "+addr); err != nil || got != "hello from "+to.Name() {
+				if got, err := askTarget(ctx, from, "dial "+addr); err != nil || got != "hello from "+to.Name() {
 					t.Errorf("%s dials %s: %q, %v", from.Name(), addr, got, err)
 				}
 			}
@@ -148,24 +148,24 @@ func TestEachNodeHasAWorldOfItsOwn(t *testing.T) {
 	if err != nil || strings.Contains(string(mounts), cfg.Dir) || strings.Contains(string(mounts), "slowfs") {
 		t.Errorf("the host sees a mount of ours (%v):\n%s", err, mounts)
 	}
-	if got := len(ev.of(run.NodeReady)); got != 3 {
+	if got := len(ev.ofType(run.NodeReady)); got != 3 {
 		t.Errorf("%d nodes told that they are ready, want 3", got)
 	}
-	if got := ev.of(run.LeaderChanged); len(got) != 1 || got[0].Node != "n1" || c.Leaders()[0] != "n1" {
+	if got := ev.ofType(run.LeaderChanged); len(got) != 1 || got[0].Node != "n1" || c.Leaders()[0] != "n1" {
 		t.Errorf("leader events = %v, leader %q; want n1 once", got, c.Leaders()[0])
 	}
 }
 
 func TestKilledNodeKeepsItsDataAndCanBeRestarted(t *testing.T) {
 	needs.Host(t, needs.Root)
-	ctx := deadline(t)
+	ctx := testContext(t)
 	cfg, ev := testConfig(t, 1, testTarget{})
-	c := up(t, cfg)
+	c := startCluster(t, cfg)
 	n, _ := c.Node("n1")
-	if got, err := ask(ctx, n, "write k v1"); err != nil || got != "<nil>" {
+	if got, err := askTarget(ctx, n, "write k v1"); err != nil || got != "<nil>" {
 		t.Fatalf("write: %s, %v", got, err)
 	}
-	if got, err := ask(ctx, n, "child"); err != nil || !strings.HasSuffix(got, "<nil>") {
+	if got, err := askTarget(ctx, n, "child"); err != nil || !strings.HasSuffix(got, "<nil>") {
 		t.Fatalf("child: %s, %v", got, err)
 	}
 	if pids, err := n.Pids(); err != nil || len(pids) != 2 {
@@ -195,7 +195,7 @@ func TestKilledNodeKeepsItsDataAndCanBeRestarted(t *testing.T) {
 		if err != nil || len(pids) != 0 {
 			t.Errorf("%s: pids = %v, %v; want the child gone, too", end.name, pids, err)
 		}
-		exits := ev.of(run.NodeExited)
+		exits := ev.ofType(run.NodeExited)
 		last := exits[len(exits)-1]
 		if last.Node != "n1" || last.Data["expected"] != true || last.Data["signal"] != end.data["signal"] {
 			t.Errorf("%s: event %+v", end.name, last)
@@ -209,7 +209,7 @@ func TestKilledNodeKeepsItsDataAndCanBeRestarted(t *testing.T) {
 		if err := n.WaitReady(ctx); err != nil {
 			t.Fatalf("start after %s: %v", end.name, err)
 		}
-		if got, err := ask(ctx, n, "read k"); err != nil || got != "v1 <nil>" {
+		if got, err := askTarget(ctx, n, "read k"); err != nil || got != "v1 <nil>" {
 			t.Errorf("after %s it reads %q, %v", end.name, got, err)
 		}
 	}
@@ -225,12 +225,12 @@ func TestUnexpectedExitIsReportedWithItsCause(t *testing.T) {
 		{"a panic", "panic", "exit code 2", "panic: as asked"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			ctx := deadline(t)
+			ctx := testContext(t)
 			cfg, ev := testConfig(t, 1, testTarget{})
-			c := up(t, cfg)
-			_, _ = ask(ctx, c.Nodes()[0], tt.words)
-			await(t, ctx, "the event", func() bool { return len(ev.of(run.NodeExited)) > 0 })
-			e := ev.of(run.NodeExited)[0]
+			c := startCluster(t, cfg)
+			_, _ = askTarget(ctx, c.Nodes()[0], tt.words)
+			waitUntil(t, ctx, "the event", func() bool { return len(ev.ofType(run.NodeExited)) > 0 })
+			e := ev.ofType(run.NodeExited)[0]
 			if !strings.HasPrefix(e.Text, tt.want) || e.Data["expected"] != false || e.Node != "n1" {
 				t.Errorf("event = %+v, want %q, not expected", e, tt.want)
 			}
@@ -245,7 +245,7 @@ func TestUnexpectedExitIsReportedWithItsCause(t *testing.T) {
 }
 
 // waitUntil polls ok until it returns true, and fails the test if ctx ends first.
-func await(t *testing.T, ctx context.Context, what string, ok func() bool) {
+func waitUntil(t *testing.T, ctx context.Context, what string, ok func() bool) {
 	t.Helper()
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
@@ -258,7 +258,7 @@ func await(t *testing.T, ctx context.Context, what string, ok func() bool) {
 	}
 }
 
-func TestUpThatFailsSaysWhyAndLeavesNothing(t *testing.T) {
+func TestFailedUpReportsTheCauseAndCleansUp(t *testing.T) {
 	needs.Host(t, needs.Root)
 	for _, tt := range []struct {
 		name   string
@@ -271,7 +271,7 @@ func TestUpThatFailsSaysWhyAndLeavesNothing(t *testing.T) {
 			[]string{"exited before it was ready: exit code 3", "bad configuration: no such thing"},
 		},
 		{"a target that never gets ready", testTarget{args: []string{"sulk"}}, []string{"n1 is not ready", "not within 700ms", "waiting for a quorum that never comes"}},
-		{"a program that is not there", missing{}, []string{"start n", "execute /usr/bin/no-such-program", "no such file"}},
+		{"a program that is not there", missingProgramTarget{}, []string{"start n", "execute /usr/bin/no-such-program", "no such file"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			cfg, _ := testConfig(t, 2, tt.target)
@@ -293,9 +293,11 @@ func TestUpThatFailsSaysWhyAndLeavesNothing(t *testing.T) {
 }
 
 // A missingProgramTarget is a target whose program does not exist.
-type missing struct{ testTarget }
+type missingProgramTarget struct{ testTarget }
 
-func (missing) Command(*Node) Command { return Command{Argv: []string{"/usr/bin/no-such-program"}} }
+func (missingProgramTarget) Command(*Node) Command {
+	return Command{Argv: []string{"/usr/bin/no-such-program"}}
+}
 
 // leftovers returns the host resources that belong to the run id, whether or not that run is still alive.
 func leftovers(t *testing.T, id string) []undo.Record {
@@ -310,26 +312,26 @@ func leftovers(t *testing.T, id string) []undo.Record {
 	})
 }
 
-func TestAStartThatIsGivenUpLosesNoProgram(t *testing.T) {
+func TestCancelledStartStillTracksTheProcess(t *testing.T) {
 	needs.Host(t, needs.Root)
-	ctx := deadline(t)
+	ctx := testContext(t)
 	cfg, _ := testConfig(t, 1, testTarget{})
-	n := up(t, cfg).Nodes()[0]
+	n := startCluster(t, cfg).Nodes()[0]
 	if err := n.Kill(ctx, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	over, cancel := context.WithCancel(ctx)
+	cancelled, cancel := context.WithCancel(ctx)
 	cancel()
-	if err := errors.Join(n.Start(over), n.WaitReady(ctx), n.Kill(ctx, syscall.SIGKILL)); err != nil {
+	if err := errors.Join(n.Start(cancelled), n.WaitReady(ctx), n.Kill(ctx, syscall.SIGKILL)); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestNodeKilledForMemoryIsReportedAsSuch(t *testing.T) {
+func TestOOMKillIsReportedAsOutOfMemory(t *testing.T) {
 	needs.Host(t, needs.Root)
-	ctx := deadline(t)
+	ctx := testContext(t)
 	cfg, ev := testConfig(t, 1, testTarget{})
-	c := up(t, cfg)
+	c := startCluster(t, cfg)
 	n := c.Nodes()[0]
 	dir, version, err := n.Group().Dir("memory")
 	needs.Supported(t, err)
@@ -337,23 +339,23 @@ func TestNodeKilledForMemoryIsReportedAsSuch(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, file), []byte("67108864"), 0); err != nil {
 		t.Fatal(err)
 	}
-	_, _ = ask(ctx, n, "eat")
-	await(t, ctx, "exit", func() bool { return len(ev.of(run.NodeExited)) > 0 })
-	e := ev.of(run.NodeExited)[0]
+	_, _ = askTarget(ctx, n, "eat")
+	waitUntil(t, ctx, "exit", func() bool { return len(ev.ofType(run.NodeExited)) > 0 })
+	e := ev.ofType(run.NodeExited)[0]
 	if !strings.HasPrefix(e.Text, "killed by SIGKILL (out of memory)") || e.Data["expected"] != false {
 		t.Errorf("event = %+v", e)
 	}
 }
 
-func TestDiskObeysRules(t *testing.T) {
+func TestSetDiskDelaysFsyncOnOneNode(t *testing.T) {
 	needs.Host(t, needs.Root)
-	ctx := deadline(t)
+	ctx := testContext(t)
 	cfg, _ := testConfig(t, 2, testTarget{})
-	c := up(t, cfg)
+	c := startCluster(t, cfg)
 	n := c.Nodes()[0]
 	write := func(n *Node) time.Duration {
 		began := time.Now()
-		if got, err := ask(ctx, n, "write k v"); err != nil || got != "<nil>" {
+		if got, err := askTarget(ctx, n, "write k v"); err != nil || got != "<nil>" {
 			t.Fatalf("write: %s, %v", got, err)
 		}
 		return time.Since(began)
@@ -381,7 +383,7 @@ func TestDiskObeysRules(t *testing.T) {
 	}
 	stuck, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
 	defer cancel()
-	if got, err := ask(stuck, n, "write k v"); err == nil {
+	if got, err := askTarget(stuck, n, "write k v"); err == nil {
 		t.Errorf("a write under a delay of a minute came back: %s", got)
 	}
 	if err := n.Kill(ctx, syscall.SIGKILL); err != nil { // a process that waits for a slow disk must be killable
@@ -399,16 +401,16 @@ func TestDiskObeysRules(t *testing.T) {
 	}
 	stuck, cancel = context.WithTimeout(ctx, 100*time.Millisecond)
 	defer cancel()
-	_, _ = ask(stuck, n, "write k v")
-	down(t, c) // Down must also work while a disk operation is in progress
+	_, _ = askTarget(stuck, n, "write k v")
+	stopCluster(t, c) // Down must also work while a disk operation is in progress
 }
 
-func TestPlainDiskCannotBeHurt(t *testing.T) {
+func TestPlainDiskRejectsFaultRules(t *testing.T) {
 	needs.Host(t, needs.Root)
-	ctx := deadline(t)
+	ctx := testContext(t)
 	cfg, _ := testConfig(t, 1, testTarget{})
 	cfg.Disk = DiskPlain
-	c := up(t, cfg)
+	c := startCluster(t, cfg)
 	if in := inspect(t, ctx, c.Nodes()[0]); strings.HasPrefix(in.DataFS, "fuse") {
 		t.Errorf("/data is %s", in.DataFS)
 	}
@@ -420,13 +422,13 @@ func TestPlainDiskCannotBeHurt(t *testing.T) {
 	}
 }
 
-func TestFrozenNodesGoDown(t *testing.T) {
+func TestDownRemovesFrozenNodes(t *testing.T) {
 	needs.Host(t, needs.Root)
 	for _, version := range []int{1, 2} {
 		t.Run(fmt.Sprintf("by cgroup v%d", version), func(t *testing.T) {
-			ctx := deadline(t)
+			ctx := testContext(t)
 			cfg, _ := testConfig(t, 2, testTarget{})
-			c := up(t, cfg)
+			c := startCluster(t, cfg)
 			f, err := c.Nodes()[1].Group().Freezer(version)
 			needs.Supported(t, err)
 			if err := f.Freeze(ctx); err != nil {
@@ -436,7 +438,7 @@ func TestFrozenNodesGoDown(t *testing.T) {
 			if st[0].Err != nil || st[1].Err == nil {
 				t.Errorf("statuses = %+v; want only the frozen one not to answer", st)
 			}
-			down(t, c)
+			stopCluster(t, c)
 			if got := leftovers(t, cfg.ID); len(got) > 0 {
 				t.Errorf("left behind: %+v", got)
 			}
@@ -444,38 +446,38 @@ func TestFrozenNodesGoDown(t *testing.T) {
 	}
 }
 
-func TestRootWithoutPowersWhereThereAreNoUsers(t *testing.T) {
+func TestNodeRunsAsRootWithoutCapabilitiesIfHostHasNoSpareUsers(t *testing.T) {
 	needs.Host(t, needs.Root)
-	ctx := deadline(t)
+	ctx := testContext(t)
 	cfg, _ := testConfig(t, 1, testTarget{})
-	cfg.noUsers = true
-	c := up(t, cfg)
-	in := inspect(t, ctx, c.Nodes()[0], private+"/disk/x", "/etc/shadow")
+	cfg.noSpareUsers = true
+	c := startCluster(t, cfg)
+	in := inspect(t, ctx, c.Nodes()[0], privateDir+"/disk/x", "/etc/shadow")
 	if in.UID != 0 || in.Caps != "0000000000000000" || in.Bounding != "0000000000000000" || in.NoNewPrivs != "1" {
 		t.Errorf("uid %d has capabilities %s, bounding %s, no_new_privs %s", in.UID, in.Caps, in.Bounding, in.NoNewPrivs)
 	}
 	if got := c.Mechanisms()["uid"]; !strings.HasPrefix(got, "root without capabilities") {
 		t.Errorf("mechanism = %q", got)
 	}
-	if got, err := ask(ctx, c.Nodes()[0], "write k v"); err != nil || got != "<nil>" {
+	if got, err := askTarget(ctx, c.Nodes()[0], "write k v"); err != nil || got != "<nil>" {
 		t.Errorf("write: %s, %v", got, err)
 	}
 }
 
-func TestWatchTellsEveryChangeOfLeader(t *testing.T) {
+func TestWatchReportsEveryChangeOfLeader(t *testing.T) {
 	needs.Host(t, needs.Root)
-	ctx := deadline(t)
-	says := new(atomic.Pointer[Status])
-	says.Store(&Status{Leader: "n1", Term: 1})
-	cfg, ev := testConfig(t, 3, testTarget{leader: says})
-	c := up(t, cfg)
+	ctx := testContext(t)
+	reported := new(atomic.Pointer[Status])
+	reported.Store(&Status{Leader: "n1", Term: 1})
+	cfg, ev := testConfig(t, 3, testTarget{leader: reported})
+	c := startCluster(t, cfg)
 	watch, stop := context.WithCancel(ctx)
 	done := make(chan error, 1)
 	go func() { done <- c.Watch(watch) }()
 	for i, st := range []Status{{Leader: "n3", Term: 2}, {Leader: "n3", Term: 4}, {Leader: "", Term: 4}} {
-		says.Store(&st)
-		await(t, ctx, "leader event", func() bool { return len(ev.of(run.LeaderChanged)) == i+2 })
-		e := ev.of(run.LeaderChanged)[i+1]
+		reported.Store(&st)
+		waitUntil(t, ctx, "leader event", func() bool { return len(ev.ofType(run.LeaderChanged)) == i+2 })
+		e := ev.ofType(run.LeaderChanged)[i+1]
 		if e.Node != st.Leader || c.Leaders()[0] != st.Leader || st.Leader != "" && e.Data["term"] != float64(st.Term) {
 			t.Errorf("event %+v, leader %q; want %+v", e, c.Leaders()[0], st)
 		}
@@ -486,31 +488,31 @@ func TestWatchTellsEveryChangeOfLeader(t *testing.T) {
 	}
 }
 
-func TestTwoClustersAtOnce(t *testing.T) {
+func TestTwoClustersRunIndependently(t *testing.T) {
 	needs.Host(t, needs.Root)
-	ctx := deadline(t)
+	ctx := testContext(t)
 	one, _ := testConfig(t, 2, testTarget{})
 	two, _ := testConfig(t, 2, testTarget{})
-	a, b := up(t, one), up(t, two)
+	a, b := startCluster(t, one), startCluster(t, two)
 	for _, c := range []*Cluster{a, b} {
 		for _, n := range c.Nodes() {
-			if got, err := ask(ctx, n, "write k "+c.cfg.ID); err != nil || got != "<nil>" {
+			if got, err := askTarget(ctx, n, "write k "+c.cfg.ID); err != nil || got != "<nil>" {
 				t.Errorf("%s of %s: %s, %v", n.Name(), c.cfg.ID, got, err)
 			}
 		}
 	}
-	down(t, a)
+	stopCluster(t, a)
 	if got := leftovers(t, one.ID); len(got) > 0 {
 		t.Errorf("left behind by the first: %+v", got)
 	}
 	for _, n := range b.Nodes() {
-		if got, err := ask(ctx, n, "read k"); err != nil || got != two.ID+" <nil>" {
+		if got, err := askTarget(ctx, n, "read k"); err != nil || got != two.ID+" <nil>" {
 			t.Errorf("after the first went down, %s of the second reads %q, %v", n.Name(), got, err)
 		}
 	}
 	if _, err := Up(ctx, two); err == nil {
 		t.Error("a second cluster of the same run id came up")
-	} else if got, err := ask(ctx, b.Nodes()[0], "status"); err != nil || got != "ready" {
+	} else if got, err := askTarget(ctx, b.Nodes()[0], "status"); err != nil || got != "ready" {
 		t.Errorf("after that the first one is %q, %v", got, err)
 	}
 }

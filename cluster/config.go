@@ -80,8 +80,8 @@ type Config struct {
 	// the disk that was saved there. DisksFrom cannot be combined with Block or Loop.
 	DisksFrom string
 
-	beforeSetup bool // makes Up return just before the first setup step
-	noUsers     bool // makes tests behave as on a host that has no spare user IDs
+	stopBeforeSetup bool // makes Up return just before the first setup step
+	noSpareUsers    bool // makes tests behave as on a host that has no spare user IDs
 }
 
 // A Step is a command that [Up] runs once, on each selected node in turn.
@@ -139,7 +139,7 @@ func (c Config) withDefaults() (Config, error) {
 		errs = append(errs, fmt.Errorf("dir: %q is not an absolute path", c.Dir))
 	}
 	if len(c.Groups) == 0 {
-		c.Groups = shorthand(c.Nodes, c.Target, c.Cache)
+		c.Groups = shorthandGroups(c.Nodes, c.Target, c.Cache)
 	} else if c.Nodes != 0 || c.Target != nil || c.Cache {
 		errs = append(errs, errors.New("groups: cannot be combined with nodes, target or cache"))
 	}

@@ -11,20 +11,20 @@ import (
 // The TCP congestion control algorithms for links whose configuration names none. The host's default is not used: it is
 // often BBR, with which packet loss has little effect.
 const (
-	usualCongestion  = "cubic"
-	kernelCongestion = "reno" // built into every kernel
+	defaultCongestion  = "cubic"
+	fallbackCongestion = "reno" // built into every kernel
 )
 
 // setCongestion sets a port's TCP congestion control and returns the active algorithm.
 //
 // A namespace's default must be listed in the host's net.ipv4.tcp_allowed_congestion_control, which may lack cubic. A
 // route can use any algorithm that the kernel has, so the fallback sets the algorithm on the subnet's route.
-func (s *Switch) setCongestion(p *port, tenant *os.File) (string, error) {
-	want := cmp.Or(s.cfg.Congestion, usualCongestion)
-	if got, err := link.Congestion(tenant, want); err == nil {
+func (s *Switch) setCongestion(p *port, portNS *os.File) (string, error) {
+	want := cmp.Or(s.cfg.Congestion, defaultCongestion)
+	if got, err := link.Congestion(portNS, want); err == nil {
 		return got, nil
 	}
-	err := link.CongestionKnown(tenant, want)
+	err := link.CongestionKnown(portNS, want)
 	for _, prefix := range s.prefixes(p) {
 		if err == nil {
 			err = p.conn.RouteCongestion(p.eth0, prefix, want)
@@ -42,5 +42,5 @@ func (s *Switch) setCongestion(p *port, tenant *os.File) (string, error) {
 			Cure: "modprobe tcp_" + want + ", or choose one from sysctl net.ipv4.tcp_available_congestion_control",
 		}
 	}
-	return link.Congestion(tenant, kernelCongestion)
+	return link.Congestion(portNS, fallbackCongestion)
 }

@@ -12,8 +12,8 @@ import (
 
 // TestAllConnectionsUseThePortsCongestionControl checks both ends of connections between two ports and from a port to
 // itself.
-func TestTenantsUseOneCongestionControl(t *testing.T) {
-	r := newRig(t, 2)
+func TestAllConnectionsUseThePortsCongestionControl(t *testing.T) {
+	r := newTestSwitch(t, 2)
 	want := r.Ports()[0].Congestion
 	for _, tt := range []struct {
 		name     string

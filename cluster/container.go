@@ -108,7 +108,7 @@ const (
 
 // sandboxOptions returns the mounts, names and limits that the node's target requests for its sandbox. ok is false if
 // the target is not [Furnished].
-func (n *Node) furniture() (f Furniture, ok bool) {
+func (n *Node) sandboxOptions() (f Furniture, ok bool) {
 	t, ok := n.Target().(Furnished)
 	if ok {
 		f = t.Furniture()
@@ -118,10 +118,10 @@ func (n *Node) furniture() (f Furniture, ok bool) {
 
 // hostNames returns the names that resolve to the node.
 func (n *Node) hostNames() []string {
-	if n.spare() { // the service's names must not resolve to a spare, which does not run yet
+	if n.isSpare() { // the service's names must not resolve to a spare, which does not run yet
 		return []string{n.name}
 	}
-	f, _ := n.furniture()
+	f, _ := n.sandboxOptions()
 	var names []string
 	for _, name := range append([]string{n.name, f.Hostname, n.instance.Name}, f.Aliases...) {
 		if name != "" && !slices.Contains(names, name) {

@@ -44,7 +44,7 @@ type mountSpec struct {
 	From string
 	Host string // for a shared mount, the host path that is mounted at From
 
-	owner bool // the shared directory is to be moved to this node's disk; see moveSharedToOwners
+	soleWriter bool // the shared directory is to be moved to this node's disk; see moveSharedToOwners
 }
 
 // onDisk reports whether the mount is on the node's disk.
@@ -57,10 +57,10 @@ func probeContainers() error {
 	if errors.Is(err, syscall.ENOENT) {
 		return nil
 	}
-	return noUserNamespaces(err)
+	return userNamespaceError(err)
 }
 
-func noUserNamespaces(err error) error {
+func userNamespaceError(err error) error {
 	return &unsupported.Error{
 		What: "containers",
 		Why:  fmt.Sprintf("cannot create a user namespace with ids from %d: %v", ContainerIDBase, err),
@@ -103,7 +103,7 @@ func newContainerSpec(f Furniture, hostname, hosts, runDir string) (*containerSp
 		if !filepath.IsAbs(m.Target) || m.Target == "/" {
 			return nil, fmt.Errorf("mount at %q: the target must be an absolute path below /", m.Target)
 		}
-		spec, err := locate(m, fmt.Sprintf("%s/mount-%d", containerDir, i), runDir)
+		spec, err := resolveMount(m, fmt.Sprintf("%s/mount-%d", containerDir, i), runDir)
 		if err != nil {
 			return nil, fmt.Errorf("mount at %s: %w", m.Target, err)
 		}
@@ -128,7 +128,7 @@ func hashedName(path string) string {
 
 // resolveMount validates a mount and decides where its content is in the sandbox: on the node's disk, or else at the
 // path inLayer.
-func locate(m Mount, inLayer, runDir string) (mountSpec, error) {
+func resolveMount(m Mount, inLayer, runDir string) (mountSpec, error) {
 	if m.Subpath != "" && !filepath.IsLocal(m.Subpath) {
 		return mountSpec{}, fmt.Errorf("subpath %q leaves the volume", m.Subpath)
 	}
@@ -177,12 +177,12 @@ func (c *containerSpec) diskPaths() diskPaths {
 
 // build creates the directory layer with the container's root and mounts, in init's mount namespace. It returns how the
 // writable layer is stored.
-func (c *containerSpec) build(layer string) (how rootLayer, err error) {
-	if err := makeOwned(layer, 0o700, ContainerIDBase, ContainerIDBase); err != nil {
-		return how, err
+func (c *containerSpec) build(layer string) (storage rootLayer, err error) {
+	if err := makeOwnedDir(layer, 0o700, ContainerIDBase, ContainerIDBase); err != nil {
+		return storage, err
 	}
-	if how, err = c.mountRoot(layer); err != nil {
-		return how, err
+	if storage, err = c.mountRoot(layer); err != nil {
+		return storage, err
 	}
 	for _, m := range c.Mounts {
 		name, inLayer := strings.CutPrefix(m.From, containerDir)
@@ -201,20 +201,20 @@ func (c *containerSpec) build(layer string) (how rootLayer, err error) {
 		case m.Host != "":
 			err = attachShared(m.Host, at)
 		default:
-			err = c.fill(m, at)
+			err = c.populateMount(m, at)
 		}
 		if err != nil {
-			return how, fmt.Errorf("mount at %s: %w", m.Target, err)
+			return storage, fmt.Errorf("mount at %s: %w", m.Target, err)
 		}
 	}
 	for name, limit := range c.Ulimits { // only the host's root can raise a hard limit
-		var now syscall.Rlimit
-		if syscall.Getrlimit(rlimits[name], &now) == nil && now.Max < uint64(limit[1]) {
-			now.Max = uint64(limit[1])
-			_ = syscall.Setrlimit(rlimits[name], &now) // if the host refuses, its hard limit applies
+		var current syscall.Rlimit
+		if syscall.Getrlimit(rlimits[name], &current) == nil && current.Max < uint64(limit[1]) {
+			current.Max = uint64(limit[1])
+			_ = syscall.Setrlimit(rlimits[name], &current) // if the host refuses, its hard limit applies
 		}
 	}
-	return how, nil
+	return storage, nil
 }
 
 // A layerKind specifies how a container's writable layer is stored.
@@ -249,16 +249,16 @@ func (c *Cluster) containerLayer() layerKind {
 
 // mountRoot makes layer/root a writable view of the image. Overlayfs refuses an upper directory on some file systems,
 // including overlayfs, and the writable layer is then kept in memory. If no overlay works, the image is copied.
-func (c *containerSpec) mountRoot(layer string) (how rootLayer, err error) {
+func (c *containerSpec) mountRoot(layer string) (storage rootLayer, err error) {
 	root := filepath.Join(layer, "root")
 	memory := filepath.Join(layer, "memory")
 	if err := errors.Join(os.Mkdir(root, 0o700), os.Mkdir(memory, 0o700)); err != nil {
-		return how, err
+		return storage, err
 	}
 	overlay := func(dir string) error {
 		upper := filepath.Join(dir, "upper")
 		work := filepath.Join(dir, "work")
-		err := errors.Join(makeOwned(upper, 0o755, ContainerIDBase, ContainerIDBase), os.Mkdir(work, 0o700))
+		err := errors.Join(makeOwnedDir(upper, 0o755, ContainerIDBase, ContainerIDBase), os.Mkdir(work, 0o700))
 		if err != nil {
 			return err
 		}
@@ -270,11 +270,11 @@ func (c *containerSpec) mountRoot(layer string) (how rootLayer, err error) {
 	if mount.Tmpfs(memory, memoryLayerBytes, 0o700) == nil && overlay(memory) == nil {
 		return rootLayer{overlayInMemory, err.Error()}, nil
 	}
-	how = rootLayer{imageCopy, err.Error()}
+	storage = rootLayer{imageCopy, err.Error()}
 	if err := os.Remove(root); err != nil {
-		return how, err
+		return storage, err
 	}
-	return how, (&copier{}).copy(c.Root, root)
+	return storage, (&copier{}).copy(c.Root, root)
 }
 
 func (m mountSpec) mountTmpfs(at string) error {
@@ -288,8 +288,8 @@ func (m mountSpec) mountTmpfs(at string) error {
 	return errors.Join(os.Chown(at, ContainerIDBase, ContainerIDBase), os.Chmod(at, mode))
 }
 
-// emptyTmpfs gives the container new tmpfs mounts, as Docker does at each start.
-func (c *containerSpec) emptyTmpfs() error {
+// resetTmpfsMounts gives the container new tmpfs mounts, as Docker does at each start.
+func (c *containerSpec) resetTmpfsMounts() error {
 	for _, m := range c.Mounts {
 		if m.Kind != MountTmpfs {
 			continue

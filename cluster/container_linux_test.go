@@ -28,10 +28,10 @@ import (
 type shellTarget struct {
 	main, ready string
 	cmd         Command
-	furniture   Furniture
+	options     Furniture
 }
 
-func (s shellTarget) Furniture() Furniture { return s.furniture }
+func (s shellTarget) Furniture() Furniture { return s.options }
 
 func (s shellTarget) Command(*Node) Command {
 	s.cmd.Argv, s.cmd.Env = []string{"sh", "-ec", s.main}, []string{"PATH=/bin:/usr/bin", "COLOR=blue"}
@@ -81,7 +81,7 @@ func must(t *testing.T, err error) {
 }
 
 // describeFiles returns a line with the mode, size, modification time and owner of every file below dir.
-func listing(dir string) (text string) {
+func describeFiles(dir string) (text string) {
 	_ = filepath.Walk(dir, func(path string, st fs.FileInfo, err error) error {
 		if err == nil {
 			text += fmt.Sprintln(path, st.Mode(), st.Size(), st.ModTime(), st.Sys().(*syscall.Stat_t).Uid)
@@ -91,18 +91,18 @@ func listing(dir string) (text string) {
 	return text
 }
 
-func TestContainer(t *testing.T) {
+func TestContainerMountsUsersLimitsAndRestarts(t *testing.T) {
 	t.Parallel()
 	image, files := testImage(t), t.TempDir()
 	needs.Supported(t, probeContainers())
 	must(t, os.WriteFile(filepath.Join(files, "secret"), []byte("key\n"), 0o600))
-	before := listing(image) + listing(files)
+	before := describeFiles(image) + describeFiles(files)
 	target := shellTarget{
 		main: `chown -R 999:999 /data; echo life >> /lives
 			exec setpriv --reuid 999 --regid 999 --clear-groups sh -c \
 				'echo up > /dev/stderr; id -u > /var/run/t/ready; exec sleep 1000'`,
 		ready: "test -s /run/t/ready",
-		furniture: Furniture{
+		options: Furniture{
 			Hostname: "db.example", Aliases: []string{"db"},
 			Limits: Limits{CPUs: 1.5, MemoryBytes: 256 << 20, Pids: 200},
 			Container: &Container{
@@ -122,7 +122,7 @@ func TestContainer(t *testing.T) {
 	}
 	cfg, _ := testConfig(t, 2, target)
 	cfg.Keep = &faultfs.Keep{Names: true}
-	c := up(t, cfg)
+	c := startCluster(t, cfg)
 	n, other, ctx := c.Nodes()[0], c.Nodes()[1], t.Context()
 	must(t, n.KeepForLoss(ctx, *cfg.Keep))
 
@@ -192,8 +192,8 @@ func TestContainer(t *testing.T) {
 	restart(func() error { return os.RemoveAll(n.Data() + "/db") })
 	wantOutput(t, n, "ls /var/lib/db", "conf link seed")
 
-	down(t, c)
-	if after := listing(image) + listing(files); after != before {
+	stopCluster(t, c)
+	if after := describeFiles(image) + describeFiles(files); after != before {
 		t.Errorf("the image and the bind mount's source were\n%s\nand are\n%s", before, after)
 	}
 	if _, err := os.Stat(filepath.Join(n.Dir(), layerDir)); !errors.Is(err, fs.ErrNotExist) {
@@ -205,12 +205,12 @@ func TestContainerOnALoopDevice(t *testing.T) {
 	t.Parallel()
 	image := testImage(t)
 	needs.Supported(t, errors.Join(probeContainers(), ProbeLoop()))
-	cfg, _ := testConfig(t, 1, shellTarget{main: "exec sleep 1000", furniture: Furniture{Container: &Container{
+	cfg, _ := testConfig(t, 1, shellTarget{main: "exec sleep 1000", options: Furniture{Container: &Container{
 		Root: image, UID: 999, GID: 999, Groups: []int{5}, ReadOnly: true,
 		Mounts: []Mount{{Kind: MountVolume, Source: "db", Target: "/var/lib/db"}},
 	}}})
 	cfg.Disk, cfg.Loop, cfg.Trap = DiskPlain, true, []faultfs.Op{faultfs.All}
-	n, ctx := up(t, cfg).Nodes()[0], t.Context()
+	n, ctx := startCluster(t, cfg).Nodes()[0], t.Context()
 	wantOutput(t, n, "id -G; cd /var/lib/db; echo kept > kept; sync kept .; echo lost >> kept", "999 5")
 	wantOutput(t, n, "while read _ at _ o _; do [ $at != / ] || echo ${o%%,*}; done < /proc/mounts", "ro")
 	fail := faultfs.Error{ID: 1, Op: faultfs.Fsync, Errno: syscall.EIO, Share: 1}
@@ -228,7 +228,7 @@ func TestContainerOnALoopDevice(t *testing.T) {
 
 // TestContainerRootFallsBackToMemoryOrACopy relies on overlayfs refusing an upper directory on overlayfs, and a lower
 // directory that is already two overlays deep.
-func TestContainerRootFallsBack(t *testing.T) {
+func TestContainerRootFallsBackToMemoryOrACopy(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir := t.TempDir()
@@ -269,7 +269,7 @@ func TestContainerRootFallsBack(t *testing.T) {
 	}
 }
 
-func TestContainerErrors(t *testing.T) {
+func TestUpRejectsInvalidContainers(t *testing.T) {
 	t.Parallel()
 	image := testImage(t)
 	needs.Supported(t, probeContainers())
@@ -284,16 +284,16 @@ func TestContainerErrors(t *testing.T) {
 		"user.max_user_namespaces":         {},
 	} {
 		c.Root = image
-		cfg, _ := testConfig(t, 1, shellTarget{main: "sleep 1000", ready: "false", furniture: Furniture{Container: &c}})
-		cfg.noUsers = strings.HasPrefix(want, "user.")
+		cfg, _ := testConfig(t, 1, shellTarget{main: "sleep 1000", ready: "false", options: Furniture{Container: &c}})
+		cfg.noSpareUsers = strings.HasPrefix(want, "user.")
 		_, err := Up(t.Context(), cfg)
-		if !strings.Contains(fmt.Sprint(err), want) || errors.Is(err, errors.ErrUnsupported) != cfg.noUsers {
+		if !strings.Contains(fmt.Sprint(err), want) || errors.Is(err, errors.ErrUnsupported) != cfg.noSpareUsers {
 			t.Errorf("got %v, want an error with %q", err, want)
 		}
 	}
 }
 
-func TestResolveIn(t *testing.T) {
+func TestResolveInKeepsSymlinksInsideTheRoot(t *testing.T) {
 	root := t.TempDir()
 	for name, to := range map[string]string{"abs": "/a/b", "up": "../../..", "rel": "abs/c", "loop": "loop"} {
 		must(t, os.Symlink(to, filepath.Join(root, name)))
@@ -308,7 +308,7 @@ func TestResolveIn(t *testing.T) {
 	}
 }
 
-func TestCopierSkipsRunsAndIsBounded(t *testing.T) {
+func TestCopierSkipsRunDirectoriesAndLimitsSize(t *testing.T) {
 	needs.Host(t, needs.Root)
 	from := t.TempDir()
 	to := filepath.Join(from, "runs/1/nodes/copy")
@@ -334,7 +334,7 @@ func TestPowerLossReachesLayerAndSharedVolume(t *testing.T) {
 	service := func(readOnly bool) Target {
 		return shellTarget{
 			main: "echo x > /etc/conf; : > /dev/shm/up; exec sleep 1000", ready: "test -e /dev/shm/up",
-			furniture: Furniture{Container: &Container{Root: image, Mounts: []Mount{
+			options: Furniture{Container: &Container{Root: image, Mounts: []Mount{
 				{Kind: MountShared, Source: "one", Target: "/one", ReadOnly: readOnly},
 				{Kind: MountShared, Source: "both", Target: "/both"},
 			}}},
@@ -346,7 +346,7 @@ func TestPowerLossReachesLayerAndSharedVolume(t *testing.T) {
 		{Name: "backup", Count: 1, Serves: true, Target: service(true)},
 	}
 	cfg.Keep, cfg.LayersOnDisk = &faultfs.Keep{}, true
-	c, ctx := up(t, cfg), t.Context()
+	c, ctx := startCluster(t, cfg), t.Context()
 	n := c.Nodes()[0]
 	wantOutput(t, n, "mkdir /new; echo conf > /new/conf", "")
 	must(t, n.KeepForLoss(ctx, *cfg.Keep))

@@ -33,12 +33,12 @@ const imageEnv = "TEST_IMAGE"
 func supervisorMain(args []string) int {
 	dir, disk := args[0], args[1]
 	if disk == "stuck" {
-		fmt.Println(stick(dir))
+		fmt.Println(holdStuckCluster(dir))
 		return 1
 	}
 	for i := 0; ; i++ {
 		fmt.Println("begin")
-		if err := supervise(filepath.Join(dir, strconv.Itoa(i)), disk); err != nil {
+		if err := runOneCluster(filepath.Join(dir, strconv.Itoa(i)), disk); err != nil {
 			fmt.Println(err)
 			return 1
 		}
@@ -47,7 +47,7 @@ func supervisorMain(args []string) int {
 }
 
 // runOneCluster starts a cluster in dir, lets it run for 20 ms and takes it down.
-func supervise(dir, disk string) error {
+func runOneCluster(dir, disk string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func supervise(dir, disk string) error {
 	defer cancel()
 	app := shellTarget{
 		main: "echo x > /layer; echo x > /vol/x; exec sleep 1000",
-		furniture: Furniture{Container: &Container{
+		options: Furniture{Container: &Container{
 			Root: os.Getenv(imageEnv), Mounts: []Mount{{Kind: MountVolume, Source: "vol", Target: "/vol"}},
 		}},
 	}
@@ -86,7 +86,7 @@ func supervise(dir, disk string) error {
 
 // holdStuckCluster holds a cluster in the states that are hardest to clean up: one target is blocked on a hung disk,
 // and the others are frozen.
-func stick(dir string) error {
+func holdStuckCluster(dir string) error {
 	j, err := undo.Create(filepath.Join(dir, run.CleanupFile), undo.Revert)
 	if err != nil {
 		return err
@@ -101,21 +101,21 @@ func stick(dir string) error {
 		return err
 	}
 	n := c.Nodes()
-	ours, err := os.Create(filepath.Join(n[0].Data(), "ours"))
+	probeFile, err := os.Create(filepath.Join(n[0].Data(), "ours"))
 	if err != nil {
 		return err
 	}
 	if err := n[0].SetDisk(ctx, faultfs.Rules{Hang: []faultfs.Op{faultfs.All}}); err != nil {
 		return err
 	}
-	go func() { _, _ = ask(ctx, n[0], "write k v") }()
+	go func() { _, _ = askTarget(ctx, n[0], "write k v") }()
 	for {
 		if st, err := n[0].DiskStats(ctx); err != nil || st.Waiting > 0 {
 			break
 		}
 	}
 	// Block the supervisor on the hung disk too, as a disk probe would.
-	go func() { _ = ours.Sync() }()
+	go func() { _ = probeFile.Sync() }()
 	for {
 		if st, err := n[0].DiskStats(ctx); err != nil || st.Waiting > 1 {
 			break
@@ -136,14 +136,14 @@ func stick(dir string) error {
 }
 
 // A supervisorProcess is a supervisor in a child process, which the test kills.
-type victim struct {
+type supervisorProcess struct {
 	cmd *exec.Cmd
 	out *bufio.Reader
 }
 
-func startVictim(t *testing.T, how string) *victim {
+func startSupervisor(t *testing.T, mode string) *supervisorProcess {
 	t.Helper()
-	cmd := exec.Command("/proc/self/exe", "_supervisor", t.TempDir(), how)
+	cmd := exec.Command("/proc/self/exe", "_supervisor", t.TempDir(), mode)
 	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	out, err := cmd.StdoutPipe()
@@ -153,11 +153,11 @@ func startVictim(t *testing.T, how string) *victim {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	return &victim{cmd: cmd, out: bufio.NewReader(out)}
+	return &supervisorProcess{cmd: cmd, out: bufio.NewReader(out)}
 }
 
 // expect fails the test unless the supervisor's next line of output is want.
-func (v *victim) expect(t *testing.T, want string) {
+func (v *supervisorProcess) expect(t *testing.T, want string) {
 	t.Helper()
 	line, err := v.out.ReadString('\n')
 	if err != nil || strings.TrimSpace(line) != want {
@@ -166,13 +166,13 @@ func (v *victim) expect(t *testing.T, want string) {
 }
 
 // kill sends SIGKILL to the supervisor's whole process group, as a shell or the timeout command does.
-func (v *victim) kill() {
+func (v *supervisorProcess) kill() {
 	_ = syscall.Kill(-v.cmd.Process.Pid, syscall.SIGKILL)
 	_ = v.cmd.Wait()
 }
 
 // supervisorLeftovers lists the processes and cgroups on this host that belong to the supervisor with this PID.
-func traces(pid int) []string {
+func supervisorLeftovers(pid int) []string {
 	var found []string
 	dirs, _ := os.ReadDir("/proc")
 	for _, d := range dirs {
@@ -193,7 +193,7 @@ func traces(pid int) []string {
 }
 
 // hostResources lists the host's links and loop devices, and the mounts that a cluster could have created.
-func hostView() []string {
+func hostResources() []string {
 	var view []string
 	links, _ := net.Interfaces()
 	for _, l := range links {
@@ -214,8 +214,8 @@ func TestExclusiveKilledSupervisorLeavesNothing(t *testing.T) {
 	if probeContainers() == nil {
 		t.Setenv(imageEnv, testImage(t))
 	}
-	before := hostView()
-	v := startVictim(t, DiskSlowFS)
+	before := hostResources()
+	v := startSupervisor(t, DiskSlowFS)
 	v.expect(t, "begin")
 	began := time.Now()
 	v.expect(t, "end")
@@ -230,20 +230,20 @@ func TestExclusiveKilledSupervisorLeavesNothing(t *testing.T) {
 	rng := seed.Stream(uint64(time.Now().UnixNano()), "kill")
 	var slowest time.Duration
 	for i := range rounds {
-		v := startVictim(t, DiskSlowFS)
+		v := startSupervisor(t, DiskSlowFS)
 		v.expect(t, "begin")
 		at := time.Duration(rng.Uint64() % uint64(whole+whole/4))
 		<-time.After(at)
 		v.kill()
 		killed := time.Now()
-		left := awaitNoTraces(v.cmd.Process.Pid)
+		left := waitForCleanup(v.cmd.Process.Pid)
 		slowest = max(slowest, time.Since(killed))
 		if len(left) > 0 {
 			t.Fatalf("round %d: killed %v after its begin, left behind:\n%s", i, at, strings.Join(left, "\n"))
 		}
 	}
 	t.Logf("%d kills within %v of an up, hold and down: all traces gone after at most %v", rounds, whole+whole/4, slowest)
-	if after := hostView(); !slices.Equal(before, after) {
+	if after := hostResources(); !slices.Equal(before, after) {
 		t.Errorf("the host showed\n%s\nand shows\n%s", strings.Join(before, "\n"), strings.Join(after, "\n"))
 	}
 	found, err := undo.Find(t.Context(), false)
@@ -255,11 +255,11 @@ func TestExclusiveKilledSupervisorLeavesNothing(t *testing.T) {
 }
 
 // waitForCleanup waits up to 5 s until nothing is left of a killed supervisor, and returns what remains.
-func awaitNoTraces(pid int) (left []string) {
+func waitForCleanup(pid int) (left []string) {
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
 	for end := time.Now().Add(5 * time.Second); ; <-tick.C {
-		if left = traces(pid); len(left) == 0 || time.Now().After(end) {
+		if left = supervisorLeftovers(pid); len(left) == 0 || time.Now().After(end) {
 			return left
 		}
 	}
@@ -267,23 +267,23 @@ func awaitNoTraces(pid int) (left []string) {
 
 func TestSupervisorKilledDuringFaultsLeavesNothing(t *testing.T) {
 	needs.Host(t, needs.Root)
-	v := startVictim(t, "stuck")
+	v := startSupervisor(t, "stuck")
 	v.expect(t, "stuck")
-	if len(traces(v.cmd.Process.Pid)) == 0 {
+	if len(supervisorLeftovers(v.cmd.Process.Pid)) == 0 {
 		t.Error("there is nothing to leave behind")
 	}
 	v.kill()
 	killed := time.Now()
-	if left := awaitNoTraces(v.cmd.Process.Pid); len(left) > 0 {
+	if left := waitForCleanup(v.cmd.Process.Pid); len(left) > 0 {
 		t.Errorf("left behind:\n%s", strings.Join(left, "\n"))
 	}
 	t.Logf("all traces gone after %v", time.Since(killed))
 }
 
 // TestDownEndsAProcessBlockedOnAHungDisk takes the cluster down without healing the disk first.
-func TestAHangWithoutEndGoesWithTheCluster(t *testing.T) {
+func TestDownEndsAProcessBlockedOnAHungDisk(t *testing.T) {
 	needs.Host(t, needs.Root)
-	ctx := deadline(t)
+	ctx := testContext(t)
 	cfg, _ := testConfig(t, 1, testTarget{})
 	c, err := Up(ctx, cfg)
 	if err != nil {
@@ -293,7 +293,7 @@ func TestAHangWithoutEndGoesWithTheCluster(t *testing.T) {
 	if err := n.SetDisk(ctx, faultfs.Rules{Hang: []faultfs.Op{faultfs.All}}); err != nil {
 		t.Error(err)
 	}
-	go func() { _, _ = ask(ctx, n, "write k v") }()
+	go func() { _, _ = askTarget(ctx, n, "write k v") }()
 	for {
 		st, err := n.DiskStats(ctx)
 		if err != nil {
@@ -308,7 +308,7 @@ func TestAHangWithoutEndGoesWithTheCluster(t *testing.T) {
 		t.Errorf("Pids = %v, %v", pids, err)
 	}
 	began := time.Now()
-	down(t, c)
+	stopCluster(t, c)
 	t.Logf("down after %v", time.Since(began))
 	for _, pid := range pids {
 		if err := syscall.Kill(pid, 0); !errors.Is(err, syscall.ESRCH) {
@@ -329,7 +329,7 @@ func TestExclusiveSweepCleansUpAfterAKilledReaper(t *testing.T) {
 	rng := seed.Stream(uint64(time.Now().UnixNano()), "kill")
 	swept := 0
 	for range rounds {
-		v := startVictim(t, DiskSlowFS)
+		v := startSupervisor(t, DiskSlowFS)
 		v.expect(t, "begin")
 		<-time.After(30*time.Millisecond + time.Duration(rng.Uint64()%uint64(60*time.Millisecond)))
 		pid := v.cmd.Process.Pid
@@ -347,7 +347,7 @@ func TestExclusiveSweepCleansUpAfterAKilledReaper(t *testing.T) {
 				swept++
 			}
 		}
-		if left := traces(pid); len(left) > 0 {
+		if left := supervisorLeftovers(pid); len(left) > 0 {
 			t.Errorf("after the sweep: %s", strings.Join(left, "\n"))
 		}
 	}
@@ -372,13 +372,13 @@ func reaperOf(pid int) int {
 
 func TestExclusiveSweepSparesARunningCluster(t *testing.T) {
 	needs.Host(t, needs.Root)
-	ctx := deadline(t)
+	ctx := testContext(t)
 	cfg, _ := testConfig(t, 1, testTarget{})
-	c := up(t, cfg)
+	c := startCluster(t, cfg)
 	if _, err := undo.Sweep(ctx, false); err != nil {
 		t.Errorf("sweep: %v", err)
 	}
-	if got, err := ask(ctx, c.Nodes()[0], "status"); err != nil || got != "ready" {
+	if got, err := askTarget(ctx, c.Nodes()[0], "status"); err != nil || got != "ready" {
 		t.Errorf("after a sweep the node is %q, %v", got, err)
 	}
 	if got := leftovers(t, cfg.ID); len(got) == 0 {

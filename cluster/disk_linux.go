@@ -12,16 +12,16 @@ import (
 )
 
 // errPlainDisk means that a node's disk does not support fault injection.
-var errPlain = fmt.Errorf("the disk is %s, not slowfs: %w", DiskPlain, errors.ErrUnsupported)
+var errPlainDisk = fmt.Errorf("the disk is %s, not slowfs: %w", DiskPlain, errors.ErrUnsupported)
 
 // A disk is init's slowfs server for /data. The supervisor sends no rules, arm or stats requests for a plain disk.
 type disk struct {
-	server      atomic.Pointer[faultfs.Server] // nil without slowfs; atomic because the seccomp trap also reads it
-	backing, at string
-	paths       diskPaths
-	options     faultfs.Options
-	rules       faultfs.Rules // the active fault rules
-	keep        faultfs.Keep  // the kinds of unsynced changes that the server tracks
+	server              atomic.Pointer[faultfs.Server] // nil without slowfs; atomic because the seccomp trap also reads it
+	backing, mountPoint string
+	paths               diskPaths
+	options             faultfs.Options
+	rules               faultfs.Rules // the active fault rules
+	keep                faultfs.Keep  // the kinds of unsynced changes that the server tracks
 	// ended receives the server's error if it exits for a reason other than a power loss.
 	ended chan error
 }
@@ -30,7 +30,7 @@ type disk struct {
 type diskPaths map[string]bool
 
 // contains reports whether a path, as the target sees it, is on the node's disk.
-func (d diskPaths) hold(path string) bool {
+func (d diskPaths) contains(path string) bool {
 	for ; filepath.IsAbs(path); path = filepath.Dir(path) {
 		if onDisk, mounted := d[path]; mounted || path == "/" {
 			return onDisk
@@ -43,17 +43,17 @@ func (d diskPaths) hold(path string) bool {
 func isProbe(path string) bool { return strings.HasPrefix(path, "/data/"+faultfs.Probing) }
 
 // mount serves the directory backing with slowfs at mountPoint.
-func (d *disk) mount(backing, at string, o faultfs.Options) (err error) {
+func (d *disk) mount(backing, mountPoint string, o faultfs.Options) (err error) {
 	d.backing = backing
-	d.at = at
+	d.mountPoint = mountPoint
 	d.options = o
 	d.ended = make(chan error, 1)
-	return d.again()
+	return d.startServer()
 }
 
 // startServer mounts slowfs with the stored paths and options.
-func (d *disk) again() error {
-	s, err := faultfs.Mount(d.backing, d.at, d.options)
+func (d *disk) startServer() error {
+	s, err := faultfs.Mount(d.backing, d.mountPoint, d.options)
 	if err != nil {
 		return err
 	}
@@ -76,20 +76,20 @@ func (d *disk) arm(k faultfs.Keep, provisioning bool) error {
 
 // losePower drops the unsynced data, as a power loss does. It then mounts the disk again, restores the active rules and
 // resumes tracking unsynced changes.
-func (d *disk) lose(torn *float64, names, zeros bool) (faultfs.Loss, error) {
+func (d *disk) losePower(torn *float64, names, zeros bool) (faultfs.Loss, error) {
 	if d.server.Load() == nil {
-		return faultfs.Loss{}, errPlain
+		return faultfs.Loss{}, errPlainDisk
 	}
-	share := -1.0
+	fraction := -1.0
 	if torn != nil {
-		share = *torn
+		fraction = *torn
 	}
-	loss, err := d.server.Load().Lose(share, names, zeros)
+	loss, err := d.server.Load().Lose(fraction, names, zeros)
 	if err != nil {
 		return loss, err
 	}
 	d.options.Earlier = d.server.Load().Stats()
-	if err := d.again(); err != nil {
+	if err := d.startServer(); err != nil {
 		return loss, err
 	}
 	return loss, errors.Join(d.server.Load().SetRules(d.rules), d.server.Load().Arm(d.keep))
@@ -111,9 +111,9 @@ func (n *Node) Slowable() bool { return n.sandbox.c.cfg.Disk != DiskPlain }
 // [errors.ErrUnsupported] on a plain disk.
 func (n *Node) SetDisk(ctx context.Context, r faultfs.Rules) error {
 	if n.sandbox.c.cfg.Disk == DiskPlain {
-		return fmt.Errorf("set disk of %s: %w", n.name, errPlain)
+		return fmt.Errorf("set disk of %s: %w", n.name, errPlainDisk)
 	}
-	return n.do(ctx, "set disk", request{Verb: verbRules, Rules: &r})
+	return n.sendRequest(ctx, "set disk", request{Verb: verbDiskRules, Rules: &r})
 }
 
 // DiskStats returns the disk's statistics since it was mounted, or [errors.ErrUnsupported] on a plain disk.
@@ -126,11 +126,11 @@ func (n *Node) DiskCounts(ctx context.Context) (faultfs.Stats, error) {
 	return n.diskStats(ctx, request{Verb: verbStats, Brief: true})
 }
 
-func (n *Node) diskStats(ctx context.Context, o request) (faultfs.Stats, error) {
+func (n *Node) diskStats(ctx context.Context, req request) (faultfs.Stats, error) {
 	if n.sandbox.c.cfg.Disk == DiskPlain {
-		return faultfs.Stats{}, fmt.Errorf("statistics of %s's disk: %w", n.name, errPlain)
+		return faultfs.Stats{}, fmt.Errorf("statistics of %s's disk: %w", n.name, errPlainDisk)
 	}
-	r, err := n.sandbox.call(ctx, o)
+	r, err := n.sandbox.call(ctx, req)
 	if err != nil || r.Stats == nil {
 		return faultfs.Stats{}, fmt.Errorf("statistics of %s's disk: %w", n.name, err)
 	}
@@ -148,13 +148,13 @@ func (n *Node) ArmDisk(ctx context.Context, torn bool) error {
 // entries.
 func (n *Node) KeepForLoss(ctx context.Context, k faultfs.Keep) error {
 	if n.sandbox.c.cfg.Disk == DiskPlain {
-		return fmt.Errorf("arm disk of %s: %w", n.name, errPlain)
+		return fmt.Errorf("arm disk of %s: %w", n.name, errPlainDisk)
 	}
-	o := request{Verb: verbArm, Names: k.Names}
+	req := request{Verb: verbArm, Names: k.Names}
 	if k.Torn {
-		o.Torn = new(float64)
+		req.Torn = new(float64)
 	}
-	return n.do(ctx, "arm disk", o)
+	return n.sendRequest(ctx, "arm disk", req)
 }
 
 // Remounts returns a counter that [Node.LoseDisk] and [Node.ShutdownDisk] advance; it is odd during a remount.
@@ -163,32 +163,32 @@ func (n *Node) Remounts() int64 { return n.sandbox.remounts.Load() }
 // LoseDisk drops all unsynced data, as a power loss does, and remounts the disk, which invalidates open files. If torn
 // >= 0, that fraction of each file's last write survives. The disk must be armed and the target stopped.
 func (n *Node) LoseDisk(ctx context.Context, torn float64) (faultfs.Loss, error) {
-	return n.lose(ctx, request{Verb: verbLose, Torn: share(torn)})
+	return n.requestPowerLoss(ctx, request{Verb: verbLose, Torn: tornFraction(torn)})
 }
 
 // LoseNames is like [Node.LoseDisk], but also drops every directory entry whose directory was not synced.
 func (n *Node) LoseNames(ctx context.Context) (faultfs.Loss, error) {
-	return n.lose(ctx, request{Verb: verbLose, Names: true})
+	return n.requestPowerLoss(ctx, request{Verb: verbLose, Names: true})
 }
 
 // LoseToZeros is like [Node.LoseDisk], or like [Node.LoseNames] if names is true, except that a file that has grown
 // keeps its size. The lost part reads as zeros.
 func (n *Node) LoseToZeros(ctx context.Context, torn float64, names bool) (faultfs.Loss, error) {
-	return n.lose(ctx, request{Verb: verbLose, Torn: share(torn), Names: names, Zeros: true})
+	return n.requestPowerLoss(ctx, request{Verb: verbLose, Torn: tornFraction(torn), Names: names, Zeros: true})
 }
 
 // tornFraction returns the value for request.Torn: nil if torn is negative, which means no torn writes.
-func share(torn float64) *float64 {
+func tornFraction(torn float64) *float64 {
 	if torn < 0 {
 		return nil
 	}
 	return &torn
 }
 
-func (n *Node) lose(ctx context.Context, o request) (faultfs.Loss, error) {
+func (n *Node) requestPowerLoss(ctx context.Context, req request) (faultfs.Loss, error) {
 	n.sandbox.remounts.Add(1)
 	defer n.sandbox.remounts.Add(1)
-	r, err := n.sandbox.call(ctx, o)
+	r, err := n.sandbox.call(ctx, req)
 	if err != nil || r.Loss == nil {
 		return faultfs.Loss{}, fmt.Errorf("power loss of %s's disk: %w", n.name, err)
 	}

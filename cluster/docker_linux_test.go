@@ -24,10 +24,10 @@ func TestSharedMountsAndOutput(t *testing.T) {
 	needs.Supported(t, probeContainers())
 	project := t.TempDir()
 	must(t, os.WriteFile(project+"/conf", []byte("old\n"), 0o644))
-	before := listing(project)
+	before := describeFiles(project)
 	service := func(mounts ...Mount) Target {
 		c := &Container{Root: image, Mounts: mounts}
-		return shellTarget{main: "exec sleep 1000", furniture: Furniture{Container: c}}
+		return shellTarget{main: "exec sleep 1000", options: Furniture{Container: c}}
 	}
 	bind := func(target, subpath string) Mount {
 		return Mount{Kind: MountBind, Shared: true, Source: project, Target: target, Subpath: subpath}
@@ -44,7 +44,7 @@ func TestSharedMountsAndOutput(t *testing.T) {
 		}
 		cfg.Keep = &faultfs.Keep{}
 		cfg.LayersOnDisk = onDisk
-		c := up(t, cfg)
+		c := startCluster(t, cfg)
 		db, app := c.Boxes()[0], c.Boxes()[1]
 		must(t, db.KeepForLoss(t.Context(), *cfg.Keep))
 		wantOutput(t, db, "echo new > /conf", "")
@@ -60,16 +60,16 @@ func TestSharedMountsAndOutput(t *testing.T) {
 			must(t, err)
 			wantOutput(t, app, "cat /app/a/b/f /v/c/f", "kept kept")
 		}
-		down(t, c)
+		stopCluster(t, c)
 	}
-	if after := listing(project); after != before {
+	if after := describeFiles(project); after != before {
 		t.Errorf("the bind mount's source was\n%s\nand is\n%s", before, after)
 	}
 }
 
 func TestStaticAddresses(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, 1)
+	r := newTestSwitch(t, 1)
 	ns, err := netns.New()
 	must(t, err)
 	r.ns = append(r.ns, ns)
@@ -79,38 +79,38 @@ func TestStaticAddresses(t *testing.T) {
 	}
 	_, err = r.plug(t.Context(), 1, "db", ns, Instance{Addresses: static})
 	must(t, errors.Join(err, r.Intact(t.Context(), 0, 1)))
-	r.echo(t, 0)
+	r.startEcho(t, 0)
 	for _, from := range static {
-		c := r.udp(t, 1, from.Addr(), 0)
+		c := r.listenUDP(t, 1, from.Addr(), 0)
 		to := IP4(0)
 		if from.Addr().Is6() {
 			to = IP6(0)
 		}
-		if len(rtts(t, c, to, 1, time.Minute)) != 1 {
+		if len(roundTripTimes(t, c, to, 1, time.Minute)) != 1 {
 			t.Errorf("%s gets no reply", from)
 		}
 		r.impair(t, 1, 0, wire.Impairment{Partition: true})
-		if len(rtts(t, c, to, 1, 20*time.Millisecond)) != 0 {
+		if len(roundTripTimes(t, c, to, 1, 20*time.Millisecond)) != 0 {
 			t.Errorf("%s gets a reply through a partition", from)
 		}
 		r.impair(t, 1, 0, wire.Impairment{})
 	}
 }
 
-type furnishedTarget struct{ testTarget }
+type targetWithDefaultOptions struct{ testTarget }
 
-func (furnishedTarget) Furniture() Furniture { return Furniture{} }
+func (targetWithDefaultOptions) Furniture() Furniture { return Furniture{} }
 
 // TestNodeFindsItsCgroup checks the paths at which a JVM looks for its cgroup. n2 has a limit on open files, so it is
 // started through a launcher.
 func TestNodeFindsItsCgroup(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	cfg, _ := testConfig(t, 2, furnishedTarget{})
+	cfg, _ := testConfig(t, 2, targetWithDefaultOptions{})
 	cfg.Resources = plan.ResourceMap{"n2": {Files: 64}}
-	for _, n := range up(t, cfg).Nodes() {
+	for _, n := range startCluster(t, cfg).Nodes() {
 		read := func(path string) []string {
-			text, err := ask(t.Context(), n, "words "+path)
+			text, err := askTarget(t.Context(), n, "words "+path)
 			must(t, err)
 			return strings.Fields(text)
 		}

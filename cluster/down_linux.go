@@ -10,19 +10,19 @@ import (
 )
 
 // downTimeout is the maximum duration of Down.
-const downWithin = 10 * time.Second
+const downTimeout = 10 * time.Second
 
 // Down kills the nodes and removes all that [Up] created, except the run directory. It continues past errors and is
 // idempotent.
 func (c *Cluster) Down(ctx context.Context) error {
-	c.down.Do(func() { c.downErr = c.takeDown(ctx) })
+	c.downOnce.Do(func() { c.downErr = c.takeDown(ctx) })
 	return c.downErr
 }
 
 func (c *Cluster) takeDown(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, downWithin)
+	ctx, cancel := context.WithTimeout(ctx, downTimeout)
 	defer cancel()
-	c.goOnce.Do(func() { close(c.going) })
+	c.downStartedOnce.Do(func() { close(c.downStarted) })
 	if c.audit != nil {
 		c.audit.Stop()
 	}
@@ -40,30 +40,30 @@ func (c *Cluster) takeDown(ctx context.Context) error {
 			continue
 		}
 		select {
-		case <-n.sandbox.gone:
+		case <-n.sandbox.initExited:
 		case <-ctx.Done():
 			errs = append(errs, fmt.Errorf("stop %s: its init process does not exit: %w", n.name, context.Cause(ctx)))
 		}
 	}
-	errs = append(errs, c.names.close(), c.closeSwitch())
+	errs = append(errs, c.nameService.close(), c.closeSwitch())
 	for _, n := range c.all {
 		if n.sandbox.init != nil {
 			n.sandbox.conn.Close()
 		}
-		closeAll(append(n.sandbox.files, n.sandbox.netns)...)
-		dropIfEmpty(n.dir + "/box.log")
+		closeAll(append(n.sandbox.logFiles, n.sandbox.netns)...)
+		removeIfEmpty(n.dir + "/box.log")
 		if n.sandbox.container != nil {
 			errs = append(errs, os.RemoveAll(filepath.Join(n.dir, layerDir)))
 		}
 		punchHoles(filepath.Join(n.dir, "data"), !c.cfg.LeanDisk)
 	}
 	errs = append(errs, os.RemoveAll(filepath.Join(c.cfg.Dir, sharedBindsDir)))
-	errs = append(errs, c.cfg.Journal.UnwindTo(c.mark), c.unplace())
+	errs = append(errs, c.cfg.Journal.UnwindTo(c.journalMark), c.releaseCPUs())
 	if c.parent != nil {
-		c.parent.end()
+		c.parent.stop()
 	}
 	if c.reaper != nil {
-		errs = append(errs, c.reaper.end(ctx))
+		errs = append(errs, c.reaper.stop(ctx))
 	}
 	idle := make(chan struct{})
 	go func() { c.background.Wait(); close(idle) }()
@@ -91,7 +91,7 @@ func (b *sandbox) thaw(ctx context.Context) {
 }
 
 // removeIfEmpty removes the file at path if it is empty.
-func dropIfEmpty(path string) {
+func removeIfEmpty(path string) {
 	if st, err := os.Stat(path); err == nil && st.Size() == 0 {
 		_ = os.Remove(path)
 	}

@@ -23,7 +23,7 @@ func (n *Node) Poll(ctx context.Context, argv ...string) (ExecResult, error) {
 // ProbeCPU returns the CPU time of the finished commands that ran outside the node's cgroup, such as [Node.Poll]'s.
 func (n *Node) ProbeCPU() time.Duration { return time.Duration(n.sandbox.probeCPU.Load()) }
 
-func cpuOf(u syscall.Rusage) time.Duration { return time.Duration(u.Utime.Nano() + u.Stime.Nano()) }
+func cpuTimeOf(u syscall.Rusage) time.Duration { return time.Duration(u.Utime.Nano() + u.Stime.Nano()) }
 
 // Step is [Node.Exec] for a command that must succeed. Any failure is a [*StepError] that names the step.
 func (n *Node) Step(ctx context.Context, step string, argv ...string) error {
@@ -50,13 +50,13 @@ func (n *Node) Run(ctx context.Context, argv ...string) ([]byte, error) {
 }
 
 // cancelTimeout bounds the wait for a one-off command to be killed.
-const cancelWithin = time.Second
+const cancelTimeout = time.Second
 
 // exec runs argv with the environment variables of the target's latest start.
 func (n *Node) exec(ctx context.Context, v verb, argv []string) (ExecResult, error) {
 	b := &n.sandbox
 	b.mu.Lock()
-	t := cmp.Or(b.target, b.last)
+	t := cmp.Or(b.target, b.lastExited)
 	b.mu.Unlock()
 	if t != nil {
 		return n.runJob(ctx, v, Command{Argv: argv, Env: t.cmd.Env})
@@ -69,13 +69,13 @@ func (n *Node) exec(ctx context.Context, v verb, argv []string) (ExecResult, err
 // runJob asks init to run a one-off command and waits for the result. If ctx ends, it kills the command.
 func (n *Node) runJob(ctx context.Context, v verb, cmd Command) (ExecResult, error) {
 	b := &n.sandbox
-	id := b.jobs.Add(1)
+	id := b.lastJobID.Add(1)
 	r, err := b.call(ctx, request{Verb: v, Run: &cmd, Job: id})
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
-		late, cancel := context.WithTimeout(context.WithoutCancel(ctx), cancelWithin)
+		cancelCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cancelTimeout)
 		defer cancel()
-		r, _ = b.call(late, request{Verb: verbCancel, Job: id}) // if the request fails, the result has no output
+		r, _ = b.call(cancelCtx, request{Verb: verbCancel, Job: id}) // if the request fails, the result has no output
 	}
 	if r.Result == nil {
 		return ExecResult{Code: -1}, err
@@ -87,27 +87,27 @@ func (n *Node) runJob(ctx context.Context, v verb, cmd Command) (ExecResult, err
 type job struct {
 	id             int64
 	seq            int  // sequence number of the request, which is answered when the command exits
-	poll           bool // the command runs outside the node's cgroup
+	outsideCgroup  bool // the command runs outside the node's cgroup
 	output         jobOutput
-	stdout, stderr *drain
+	stdout, stderr *outputPipe
 }
 
 // errDeferred means that the response to a request is sent later.
 var errDeferred = errors.New("deferred")
 
 // startJob starts a one-off command. [initProcess.reap] sends the response when the command exits.
-func (in *initProcess) startJob(o request) error {
-	j := &job{id: o.Job, seq: o.Seq, poll: o.Verb == verbPoll}
+func (in *initProcess) startJob(req request) error {
+	j := &job{id: req.Job, seq: req.Seq, outsideCgroup: req.Verb == verbPoll}
 	var err error
-	if j.stdout, err = newDrain(jobStream{&j.output, true}); err != nil {
+	if j.stdout, err = newOutputPipe(jobStream{&j.output, true}); err != nil {
 		return err
 	}
-	defer j.stdout.in.Close()
-	if j.stderr, err = newDrain(jobStream{&j.output, false}); err != nil {
+	defer j.stdout.writeEnd.Close()
+	if j.stderr, err = newOutputPipe(jobStream{&j.output, false}); err != nil {
 		return err
 	}
-	defer j.stderr.in.Close()
-	pid, _, err := in.start(o, j.stdout.in.Fd(), j.stderr.in.Fd())
+	defer j.stderr.writeEnd.Close()
+	pid, _, err := in.start(req, j.stdout.writeEnd.Fd(), j.stderr.writeEnd.Fd())
 	if err != nil {
 		return err
 	}
@@ -134,14 +134,14 @@ func (in *initProcess) cancelJob(id int64) *ExecResult {
 
 // killJobs kills all jobs and waits briefly for them to exit. A job in a container would otherwise keep the disk
 // mounted after a power loss.
-func (in *initProcess) endJobs() error {
+func (in *initProcess) killJobs() error {
 	var groups []int
 	for pid := range in.jobs {
 		groups = append(groups, -pid)
 	}
-	late := time.Now().Add(cancelWithin)
+	deadline := time.Now().Add(cancelTimeout)
 	for _, group := range groups {
-		for syscall.Kill(group, syscall.SIGKILL) == nil && time.Now().Before(late) {
+		for syscall.Kill(group, syscall.SIGKILL) == nil && time.Now().Before(deadline) {
 			<-time.After(time.Millisecond)
 			if err := in.reap(); err != nil {
 				return err

@@ -16,11 +16,11 @@ import (
 	"brownout/internal/run"
 )
 
-func TestANodeLooksLikeAMachine(t *testing.T) {
+func TestSandboxHasStandardSystemFilesAndDirectories(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
-	cfg, _ := testConfig(t, 2, shellTarget{main: "exec sleep 1000", furniture: Furniture{TmpBytes: 8 << 20}})
-	n := up(t, cfg).Nodes()[1]
+	cfg, _ := testConfig(t, 2, shellTarget{main: "exec sleep 1000", options: Furniture{TmpBytes: 8 << 20}})
+	n := startCluster(t, cfg).Nodes()[1]
 	must(t, os.WriteFile(n.Data()+"/"+faultfs.Probing+"-1", nil, 0o600))
 	for _, step := range [][2]string{
 		{"test -s /sys/devices/system/cpu/possible && cat /sys/class/net/eth0/mtu", "1500"},
@@ -48,7 +48,7 @@ func TestOneOffCommands(t *testing.T) {
 		},
 	}})
 	cfg.Keep = &faultfs.Keep{Names: true}
-	n, ctx := up(t, cfg).Nodes()[0], t.Context()
+	n, ctx := startCluster(t, cfg).Nodes()[0], t.Context()
 	restart := func(between func() error) error {
 		must(t, n.Stop(ctx))
 		must(t, between())
@@ -70,7 +70,7 @@ func TestOneOffCommands(t *testing.T) {
 		t.Errorf("grep for the node's cgroup: Exec %+v, Poll %+v", inside, outside)
 	}
 	r, err := n.Exec(ctx, "sh", "-c", "sleep 1000 & seq 300000; kill -USR1 $$")
-	if err != nil || r.Code != 128+int(syscall.SIGUSR1) || len(r.Stdout) != maxStdout ||
+	if err != nil || r.Code != 128+int(syscall.SIGUSR1) || len(r.Stdout) != maxStdoutBytes ||
 		!strings.HasPrefix(r.Tail, "299981\n") {
 		t.Errorf("got code %d, %d bytes, tail %q, %v", r.Code, len(r.Stdout), r.Tail, err)
 	}
@@ -114,7 +114,7 @@ func TestRestartPolicy(t *testing.T) {
 			touch /tmp/ready; until rm /tmp/crash 2> /dev/null; do sleep 0.01; done; rm /tmp/ready; exit 5`,
 		ready: "test -e /tmp/ready", cmd: Command{Restart: RestartOnFailure, StopSignal: syscall.SIGINT},
 	}}}
-	c := up(t, cfg)
+	c := startCluster(t, cfg)
 	n, ctx := c.Nodes()[0], t.Context()
 	for i, faulted := range []bool{false, true} {
 		c.SetRestartHooks(RestartHooks{func(string) bool { return faulted }, func(context.Context, string) {}})
@@ -125,9 +125,9 @@ func TestRestartPolicy(t *testing.T) {
 		must(t, n.WaitReady(ctx))
 	}
 	must(t, n.Stop(ctx))
-	down(t, c)
+	stopCluster(t, c)
 	var got []run.ExitData
-	for _, e := range ev.of(run.NodeExited) {
+	for _, e := range ev.ofType(run.NodeExited) {
 		d, err := run.Unpack[run.ExitData](e)
 		must(t, err)
 		got = append(got, d)
@@ -148,16 +148,16 @@ func TestBackoff(t *testing.T) {
 	for _, tt := range []struct {
 		cmd          Command
 		restarts     int
-		exit         exit
+		exit         exitInfo
 		uptime, want time.Duration
 	}{
-		{Command{}, 0, exit{Code: 1}, 0, never},
-		{Command{Restart: RestartOnFailure}, 0, exit{}, 0, never},
-		{Command{Restart: RestartOnFailure}, 2, exit{Signal: syscall.SIGSEGV}, 0, 4 * firstBackoff},
-		{Command{Restart: RestartOnFailure, MaxRestarts: 2}, 2, exit{Code: 1}, 0, never},
-		{Command{Restart: RestartAlways}, 99, exit{}, 0, maxBackoff},
-		{Command{Restart: RestartAlways}, 99, exit{}, stableAfter, firstBackoff},
-		{Command{Restart: RestartAlways, OneShot: true}, 0, exit{}, 0, never},
+		{Command{}, 0, exitInfo{Code: 1}, 0, never},
+		{Command{Restart: RestartOnFailure}, 0, exitInfo{}, 0, never},
+		{Command{Restart: RestartOnFailure}, 2, exitInfo{Signal: syscall.SIGSEGV}, 0, 4 * firstBackoff},
+		{Command{Restart: RestartOnFailure, MaxRestarts: 2}, 2, exitInfo{Code: 1}, 0, never},
+		{Command{Restart: RestartAlways}, 99, exitInfo{}, 0, maxBackoff},
+		{Command{Restart: RestartAlways}, 99, exitInfo{}, stableUptime, firstBackoff},
+		{Command{Restart: RestartAlways, OneShot: true}, 0, exitInfo{}, 0, never},
 	} {
 		p := process{cmd: tt.cmd, restarts: tt.restarts}
 		if got, ok := p.backoff(tt.exit, tt.uptime); got != tt.want || ok != (tt.want != never) {

@@ -11,18 +11,18 @@ import (
 
 // packetFilters holds a switch's impairments that apply only to packets that match a filter. Switch.mu guards it.
 type packetFilters struct {
-	prog     *bpf.Filters // nil until the first filter is needed
-	attached map[*port]bool
-	pairs    map[[2]int]*filteredPair
-	devices  int // number of netem devices created so far
+	prog        *bpf.Filters // nil until the first filter is needed
+	attached    map[*port]bool
+	pairs       map[[2]int]*filteredPair
+	deviceCount int // number of netem devices created so far
 }
 
 // A filteredPair holds the filters of one directed pair of ports.
 type filteredPair struct {
-	slots   filterSlots
-	classes map[uint8]*emulated    // netem devices, keyed by the bit mask of the slots that their packets match
-	matched map[wire.Filter]uint64 // packets that matched each filter, up to the reading in lastCounts
-	counted [bpf.Slots]uint64
+	slots      filterSlots
+	classes    map[uint8]*netemDevice // netem devices, keyed by the bit mask of the slots that their packets match
+	matched    map[wire.Filter]uint64 // packets that matched each filter, up to the reading in lastCounts
+	lastCounts [bpf.Slots]uint64
 }
 
 // A filterSlot holds the combination of all impairments that have the same filter and the same provider (netem or the
@@ -51,7 +51,7 @@ func (s filterSlot) action() bpf.Rule {
 }
 
 // wireImpairment returns the slot's impairment if the link emulator applies it, and the zero value otherwise.
-func (s filterSlot) onWire() wire.Impairment {
+func (s filterSlot) wireImpairment() wire.Impairment {
 	if s.action() != bpf.Wire {
 		return wire.Impairment{}
 	}
@@ -69,7 +69,7 @@ func (all filterSlots) mask(action bpf.Rule) (mask uint8) {
 }
 
 // replace returns the slots with one provider's impairments replaced by imps.
-func (all filterSlots) with(imps []wire.Impairment, netem bool) (filterSlots, error) {
+func (all filterSlots) replace(imps []wire.Impairment, netem bool) (filterSlots, error) {
 	byFilter := map[wire.Filter][]wire.Impairment{}
 	for _, imp := range imps {
 		if err := imp.Validate(); err != nil {
@@ -128,16 +128,16 @@ func (s *Switch) ImpairMatching(ctx context.Context, src, dst int, imps []wire.I
 			return err
 		}
 	}
-	return s.filter(ctx, [2]int{src, dst}, imps, false)
+	return s.impairFiltered(ctx, [2]int{src, dst}, imps, false)
 }
 
 // EmulateMatching is [Switch.ImpairMatching] with netem. Call it again after each [Switch.Emulate] of the pair.
 func (s *Switch) EmulateMatching(ctx context.Context, src, dst int, imps []wire.Impairment) error {
-	return s.filter(ctx, [2]int{src, dst}, imps, true)
+	return s.impairFiltered(ctx, [2]int{src, dst}, imps, true)
 }
 
 // impairFiltered implements [Switch.ImpairMatching] and, if netem is true, [Switch.EmulateMatching].
-func (s *Switch) filter(ctx context.Context, pair [2]int, imps []wire.Impairment, netem bool) error {
+func (s *Switch) impairFiltered(ctx context.Context, pair [2]int, imps []wire.Impairment, netem bool) error {
 	if len(imps) > 0 {
 		if err := s.PrepareFilters(); err != nil {
 			return err
@@ -152,10 +152,10 @@ func (s *Switch) filter(ctx context.Context, pair [2]int, imps []wire.Impairment
 	case len(imps) > 0 && (s.ports[pair[0]] == nil || s.ports[pair[1]] == nil):
 		return fmt.Errorf("filter %d to %d: want two connected ports", pair[0], pair[1])
 	case p == nil:
-		p = &filteredPair{classes: map[uint8]*emulated{}, matched: map[wire.Filter]uint64{}}
+		p = &filteredPair{classes: map[uint8]*netemDevice{}, matched: map[wire.Filter]uint64{}}
 		s.filters.pairs[pair] = p
 	}
-	slots, err := p.slots.with(imps, netem)
+	slots, err := p.slots.replace(imps, netem)
 	if err == nil {
 		err = s.setFilters(ctx, pair, slots)
 	}
@@ -168,9 +168,9 @@ func (s *Switch) filter(ctx context.Context, pair [2]int, imps []wire.Impairment
 // setFilters configures the link emulator or netem for the slots, and then makes the source port send matching packets
 // there.
 func (s *Switch) setFilters(ctx context.Context, pair [2]int, slots filterSlots) error {
-	whole := filterSlot{imp: s.active[pair]}
-	wired := whole.action() == bpf.Wire || slots.mask(bpf.Wire) != 0
-	if wired && (s.emu.active(pair) || slots.mask(bpf.Device) != 0) {
+	pairSlot := filterSlot{imp: s.active[pair]}
+	wired := pairSlot.action() == bpf.Wire || slots.mask(bpf.Wire) != 0
+	if wired && (s.netem.active(pair) || slots.mask(bpf.Device) != 0) {
 		return errTwoProviders
 	}
 	devices, err := s.emulateClasses(pair, slots)
@@ -178,10 +178,10 @@ func (s *Switch) setFilters(ctx context.Context, pair [2]int, slots filterSlots)
 		return err
 	}
 	p := s.filters.pairs[pair]
-	s.filters.count(pair)
+	s.filters.updateCounts(pair)
 	var table [bpf.Slots]bpf.Slot
 	for i, slot := range slots {
-		if imp := slot.onWire(); imp != p.slots[i].onWire() {
+		if imp := slot.wireImpairment(); imp != p.slots[i].wireImpairment() {
 			err := s.wire.SetStage(ctx, pair[0], pair[1], i+1, imp)
 			if err != nil && slot.action() == bpf.Wire { // an error of the link emulator must not prevent a heal
 				return err
@@ -204,17 +204,17 @@ func (s *Switch) setFilters(ctx context.Context, pair [2]int, slots filterSlots)
 }
 
 // updateCounts adds the packets that matched since its last call to the totals of the filters now in the pair's slots.
-func (f *packetFilters) count(pair [2]int) {
+func (f *packetFilters) updateCounts(pair [2]int) {
 	p := f.pairs[pair]
 	now := f.prog.Matched(pair[0], pair[1])
 	packets := map[wire.Filter]uint64{} // take the maximum, because two providers may have the same filter
 	for i, slot := range p.slots {
-		packets[slot.match] = max(packets[slot.match], now[i]-p.counted[i])
+		packets[slot.match] = max(packets[slot.match], now[i]-p.lastCounts[i])
 	}
 	for match, n := range packets {
 		p.matched[match] += n
 	}
-	p.counted = now
+	p.lastCounts = now
 }
 
 // Matched returns how many packets from port src to port dst have matched a filter while it was active. Link probes do
@@ -226,6 +226,6 @@ func (s *Switch) Matched(src, dst int, f wire.Filter) uint64 {
 	if s.filters.pairs[pair] == nil {
 		return 0
 	}
-	s.filters.count(pair)
+	s.filters.updateCounts(pair)
 	return s.filters.pairs[pair].matched[f]
 }

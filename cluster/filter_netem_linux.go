@@ -16,12 +16,12 @@ const firstClassIndex = 20_000
 // classesOf returns the impairment for each class, which is a set of netem slots that one packet can match together. A
 // packet passes through only one netem, so each class also includes pairImp, the impairment of all of the pair's
 // packets.
-func classesOf(slots filterSlots, whole wire.Impairment) (map[uint8]wire.Impairment, error) {
+func classesOf(slots filterSlots, pairImp wire.Impairment) (map[uint8]wire.Impairment, error) {
 	classes := map[uint8]wire.Impairment{}
 	all := slots.mask(bpf.Device)
 sets:
 	for set := all; set != 0; set = (set - 1) & all {
-		imps := []wire.Impairment{whole}
+		imps := []wire.Impairment{pairImp}
 		for i, slot := range slots {
 			if set>>i&1 == 0 {
 				continue
@@ -34,7 +34,7 @@ sets:
 			imps = append(imps, slot.imp)
 		}
 		imp := wire.Compose(imps...)
-		if whole.RateBitsPerSec > 0 || imp.RateBitsPerSec > 0 && bits.OnesCount8(set) > 1 {
+		if pairImp.RateBitsPerSec > 0 || imp.RateBitsPerSec > 0 && bits.OnesCount8(set) > 1 {
 			return nil, &unsupported.Error{
 				What: "netem", Why: "packets with different faults cannot share one rate limit", Cure: "provider: wire",
 			}
@@ -49,19 +49,19 @@ sets:
 
 // emulateClasses configures a netem for each class of a pair's packets, and returns the device for each set of slots.
 func (s *Switch) emulateClasses(pair [2]int, slots filterSlots) (map[uint8]int, error) {
-	var whole wire.Impairment
-	if e := s.emu.pairs[pair]; e != nil {
-		whole = e.imp
+	var pairImp wire.Impairment
+	if e := s.netem.pairs[pair]; e != nil {
+		pairImp = e.imp
 	}
-	classes, err := classesOf(slots, whole)
+	classes, err := classesOf(slots, pairImp)
 	p := s.filters.pairs[pair]
 	if err != nil || len(classes)+len(p.classes) == 0 {
 		return nil, err
 	}
 	for set := range classes {
 		if p.classes[set] == nil {
-			s.filters.devices++
-			e, err := s.createNetemDevice(fmt.Sprint("f", s.filters.devices), firstClassIndex+s.filters.devices)
+			s.filters.deviceCount++
+			e, err := s.createNetemDevice(fmt.Sprint("f", s.filters.deviceCount), firstClassIndex+s.filters.deviceCount)
 			if err != nil {
 				return nil, err
 			}
@@ -70,9 +70,9 @@ func (s *Switch) emulateClasses(pair [2]int, slots filterSlots) (map[uint8]int, 
 	}
 	for set, e := range p.classes {
 		if imp, used := classes[set]; used && imp != e.imp {
-			n := netem(imp, s.cfg.MTU)
+			n := netemParams(imp, s.cfg.MTU)
 			n.Seed = s.cfg.Seed + uint64(pair[0])<<32 + uint64(set)<<16 + uint64(pair[1]) + 1
-			if err := s.emu.conn.Set(e.index, n); err != nil {
+			if err := s.netem.conn.Set(e.index, n); err != nil {
 				return nil, err
 			}
 		}
@@ -88,13 +88,13 @@ func (s *Switch) emulateClasses(pair [2]int, slots filterSlots) (map[uint8]int, 
 		}
 		devices[set] = p.classes[class].index
 	}
-	return devices, s.segment(pair[0])
+	return devices, s.updateGSO(pair[0])
 }
 
 // activeNetems returns the active netem devices of a pair.
-func (s *Switch) netems(pair [2]int) (all []*emulated) {
-	if s.emu.active(pair) {
-		all = append(all, s.emu.pairs[pair])
+func (s *Switch) activeNetems(pair [2]int) (all []*netemDevice) {
+	if s.netem.active(pair) {
+		all = append(all, s.netem.pairs[pair])
 	}
 	if p := s.filters.pairs[pair]; p != nil {
 		for _, e := range p.classes {

@@ -13,10 +13,10 @@ type Flow = bpf.Flow
 
 // droppedFlows holds the flows that a switch drops, regardless of the impairments of their links.
 type droppedFlows struct {
-	mu    sync.Mutex
-	prog  *bpf.Flows   // nil until the first flow is cut
-	ports map[int]bool // the ports to which prog is attached
-	cut   map[Flow]int // the port at which each flow is dropped
+	mu         sync.Mutex
+	prog       *bpf.Flows   // nil until the first flow is cut
+	ports      map[int]bool // the ports to which prog is attached
+	portByFlow map[Flow]int // the port at which each flow is dropped
 }
 
 // CutFlow drops the packets of a flow that port src sends. The eBPF filter is attached only while it is needed.
@@ -37,17 +37,17 @@ func (s *Switch) CutFlow(ctx context.Context, src int, f Flow) error {
 		}
 		c.prog = prog
 		c.ports = map[int]bool{}
-		c.cut = map[Flow]int{}
+		c.portByFlow = map[Flow]int{}
 	}
 	if err := c.prog.Cut(f); err != nil {
 		return err
 	}
-	c.cut[f] = src
+	c.portByFlow[f] = src
 	if c.ports[src] {
 		return nil
 	}
 	if err := c.prog.Attach(s.conn, firstPortIndex+src); err != nil {
-		delete(c.cut, f)
+		delete(c.portByFlow, f)
 		_ = c.prog.Heal(f) // the error is harmless: the filter is not attached to this port
 		return fmt.Errorf("cut flow at port %d: %w", src, err)
 	}
@@ -60,15 +60,15 @@ func (s *Switch) HealFlow(f Flow) error {
 	c := &s.flows
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	src, ok := c.cut[f]
+	src, ok := c.portByFlow[f]
 	if !ok {
 		return nil
 	}
 	if err := c.prog.Heal(f); err != nil {
 		return err
 	}
-	delete(c.cut, f)
-	for _, at := range c.cut {
+	delete(c.portByFlow, f)
+	for _, at := range c.portByFlow {
 		if at == src {
 			return nil
 		}
@@ -95,7 +95,7 @@ func (s *Switch) FlowDropped(f Flow) (n uint64, ok bool) {
 func (s *Switch) Flows() int {
 	s.flows.mu.Lock()
 	defer s.flows.mu.Unlock()
-	return len(s.flows.cut)
+	return len(s.flows.portByFlow)
 }
 
 func (c *droppedFlows) close() {

@@ -64,7 +64,7 @@ func dependencies(groups []Group, g Group) (all []After) {
 const CacheName = plan.CacheGroup
 
 // shorthandGroups returns the groups that the fields Nodes, Target and Cache of a [Config] stand for.
-func shorthand(nodes int, t Target, cache bool) []Group {
+func shorthandGroups(nodes int, t Target, cache bool) []Group {
 	groups := []Group{{Name: plan.StoreGroup, Count: nodes, Target: t, Serves: true}}
 	if cache {
 		groups = append(groups, Group{Name: CacheName, Count: 1, Target: t, Hostname: CacheName})
@@ -97,7 +97,7 @@ func validateGroups(groups []Group) (errs []error) {
 			errs = append(errs, fmt.Errorf("target: missing (group %s)", g.Name))
 		}
 	}
-	for _, n := range planned(groups).Layout() {
+	for _, n := range planTarget(groups).Layout() {
 		if owner[n.Name] != 0 && owner[n.Name] != owner[n.Group] {
 			errs = append(errs, fmt.Errorf("groups: name %q is used twice", n.Name))
 		}
@@ -105,14 +105,14 @@ func validateGroups(groups []Group) (errs []error) {
 	if !slices.ContainsFunc(groups, func(g Group) bool { return g.Serves }) {
 		errs = append(errs, errors.New("groups: none serves clients"))
 	}
-	if n := numbered(groups); len(groups) > 1 && (n > MaxNodes || len(groups) > MaxNodes) {
+	if n := countNumberedNodes(groups); len(groups) > 1 && (n > MaxNodes || len(groups) > MaxNodes) {
 		errs = append(errs, fmt.Errorf("groups: more than %d nodes in total", MaxNodes))
 	}
 	return errs
 }
 
 // planTarget returns a [plan.Target] with the groups' names and sizes.
-func planned(groups []Group) (t plan.Target) {
+func planTarget(groups []Group) (t plan.Target) {
 	for _, g := range groups {
 		t.Groups = append(t.Groups, plan.Group{Name: g.Name, Count: g.Count, Hostname: g.Hostname})
 	}
@@ -121,7 +121,7 @@ func planned(groups []Group) (t plan.Target) {
 
 // countNumberedNodes returns the number of nodes that are called n1, n2, ... That number is also the client's switch
 // port.
-func numbered(groups []Group) (n int) {
+func countNumberedNodes(groups []Group) (n int) {
 	for _, g := range groups {
 		if g.Hostname == "" {
 			n += g.Count + g.Spares
@@ -132,14 +132,14 @@ func numbered(groups []Group) (n int) {
 
 // NewNodes returns the nodes of groups, in order, with names, addresses and paths but without sandboxes.
 func NewNodes(dir string, groups []Group) (all []*Node) {
-	t := planned(groups)
+	t := planTarget(groups)
 	layout := t.Layout()
 	for i, g := range groups {
 		for range g.Spares {
 			layout = append(layout, t.Groups[i].Spare(layout))
 		}
 	}
-	port := numbered(groups)
+	port := countNumberedNodes(groups)
 	for _, at := range layout {
 		g := groups[slices.IndexFunc(groups, func(g Group) bool { return g.Name == at.Group })]
 		n := &Node{name: at.Name, group: g, dir: filepath.Join(dir, "nodes", at.Name)}
@@ -151,7 +151,7 @@ func NewNodes(dir string, groups []Group) (all []*Node) {
 			n.index = port
 		}
 		if at.Spare {
-			n.added.Store(true)
+			n.addedLater.Store(true)
 			n.SetMembership(Spare)
 		}
 		all = append(all, n)
@@ -167,7 +167,7 @@ func (n *Node) All() []*Node { return n.all }
 
 // NewCache adds a cache to nodes made by [NewNode], as [Config.Cache] does, and returns it.
 func NewCache(dir string, nodes []*Node) *Node {
-	cache := NewNodes(dir, shorthand(len(nodes), nil, true))[len(nodes)]
+	cache := NewNodes(dir, shorthandGroups(len(nodes), nil, true))[len(nodes)]
 	copy(cache.all, nodes)
 	for _, n := range nodes {
 		n.all = cache.all

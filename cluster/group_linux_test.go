@@ -16,11 +16,11 @@ func TestGroupsRunDifferentPrograms(t *testing.T) {
 	cfg.Disk = DiskPlain
 	cfg.Groups = []Group{
 		{Name: "store", Count: 3, Target: testTarget{}, Serves: true},
-		{Name: "proxy", Count: 2, Target: idle("exec sleep 600")},
+		{Name: "proxy", Count: 2, Target: statuslessTarget("exec sleep 600")},
 	}
-	c := up(t, cfg)
+	c := startCluster(t, cfg)
 	var started []string
-	for _, e := range ev.of(run.NodeStarted) {
+	for _, e := range ev.ofType(run.NodeStarted) {
 		n, _ := c.Node(e.Node)
 		started = append(started, n.GroupName())
 	}
@@ -36,7 +36,7 @@ func TestGroupsRunDifferentPrograms(t *testing.T) {
 	}
 	for _, name := range proxies {
 		n, _ := c.Node(name)
-		if _, err := ask(t.Context(), n, "status"); err == nil {
+		if _, err := askTarget(t.Context(), n, "status"); err == nil {
 			t.Errorf("%s runs the store's program", name)
 		}
 		if err := n.Kill(t.Context(), syscall.SIGKILL); err != nil {

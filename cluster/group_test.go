@@ -10,11 +10,15 @@ import (
 )
 
 // A statuslessTarget is a target that runs a shell command and reports no status.
-type idle string
+type statuslessTarget string
 
-func (s idle) Command(*Node) Command { return Command{Argv: []string{"/bin/sh", "-c", string(s)}} }
+func (s statuslessTarget) Command(*Node) Command {
+	return Command{Argv: []string{"/bin/sh", "-c", string(s)}}
+}
 
-func (idle) Status(context.Context, *Node) (Status, error) { return Status{}, errors.ErrUnsupported }
+func (statuslessTarget) Status(context.Context, *Node) (Status, error) {
+	return Status{}, errors.ErrUnsupported
+}
 
 func TestGroupsNameAndAddressTheirNodes(t *testing.T) {
 	nodes := NewNodes("/run", []Group{
@@ -39,7 +43,7 @@ func TestGroupsNameAndAddressTheirNodes(t *testing.T) {
 }
 
 func TestInvalidGroupsAreRefused(t *testing.T) {
-	store := Group{Name: "store", Count: 20, Target: idle(""), Serves: true}
+	store := Group{Name: "store", Count: 20, Target: statuslessTarget(""), Serves: true}
 	for want, cfg := range map[string]Config{
 		`"store" is invalid`:  {Groups: []Group{store, store}},
 		`"leader" is invalid`: {Groups: []Group{store, {Name: "leader"}}},

@@ -39,7 +39,7 @@ func InitMain(args []string) int {
 		fmt.Fprintln(os.Stderr, "init: set close-on-exec:", err)
 		return 1
 	}
-	in := initProcess{conn: os.NewFile(fdControl, "control"), held: make(chan heldCall), replies: make(chan response)}
+	in := initProcess{conn: os.NewFile(fdControl, "control"), heldCalls: make(chan heldCall), clockReplies: make(chan response)}
 	if err := in.run(); err != nil {
 		fmt.Fprintln(os.Stderr, "init:", err)
 		return 1
@@ -51,7 +51,7 @@ func InitMain(args []string) int {
 func closeOnExec() error {
 	err := unix.CloseRange(fdControl, ^uint(0), unix.CLOSE_RANGE_CLOEXEC)
 	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EINVAL) { // before Linux 5.11
-		for fd := fdControl; fd < fdJoin+64; fd++ {
+		for fd := fdControl; fd < fdFirstTasks+64; fd++ {
 			unix.CloseOnExec(fd)
 		}
 		return nil
@@ -61,24 +61,24 @@ func closeOnExec() error {
 
 // An initProcess holds the state of a sandbox's PID 1. Only the goroutine that executes run accesses it.
 type initProcess struct {
-	conn  *os.File
-	out   *json.Encoder
-	setup *sandboxSpec
-	disk  disk
-	trap  *trap // intercepts the target's system calls; nil if none are intercepted
+	conn *os.File
+	out  *json.Encoder
+	spec *sandboxSpec
+	disk disk
+	trap *trap // intercepts the target's system calls; nil if none are intercepted
 	// sidecars holds the PIDs of the programs of [Node.StartBeside].
-	beside map[int]bool
-	jobs   map[int]*job // running one-off commands by PID
-	target int          // PID of the target; 0 if it is not running
+	sidecars  map[int]bool
+	jobs      map[int]*job // running one-off commands by PID
+	targetPID int          // PID of the target; 0 if it is not running
 
-	watcher faultfs.Watcher
-	held    chan heldCall // receives the calls that triggers hold, from the disk's goroutines
+	watcher   faultfs.Watcher
+	heldCalls chan heldCall // receives the calls that triggers hold, from the disk's goroutines
 
-	clock   nodeClock
-	replies chan response // receives the deferred responses of sendClockRequest
+	clock        nodeClock
+	clockReplies chan response // receives the deferred responses of sendClockRequest
 
-	stdout, stderr *drain   // the target's output pipes; nil unless setup.Foreign is set
-	cgroupNS       *os.File // nil if the node needs none
+	stdout, stderr *outputPipe // the target's output pipes; nil unless setup.Foreign is set
+	cgroupNS       *os.File    // nil if the node needs none
 }
 
 // run handles requests until the supervisor is gone.
@@ -87,56 +87,56 @@ func (in *initProcess) run() error {
 	children := make(chan os.Signal, 1)
 	signal.Notify(children, syscall.SIGCHLD)
 	requests := make(chan request)
-	ended := make(chan error, 1)
+	readErr := make(chan error, 1)
 	go func() { // this goroutine ends with the process
 		dec := json.NewDecoder(in.conn)
 		for {
-			var o request
-			if err := dec.Decode(&o); err != nil {
-				ended <- err
+			var req request
+			if err := dec.Decode(&req); err != nil {
+				readErr <- err
 				return
 			}
-			requests <- o
+			requests <- req
 		}
 	}()
-	var lost <-chan error // receives an error if the slowfs server exits
+	var diskExited <-chan error // receives an error if the slowfs server exits
 	for {
 		select {
-		case o := <-requests:
-			rep, err := in.handle(o)
+		case req := <-requests:
+			rep, err := in.handle(req)
 			if errors.Is(err, errDeferred) {
 				continue
 			} else if err != nil {
 				rep.Error = err.Error()
 			}
-			rep.Seq = o.Seq
+			rep.Seq = req.Seq
 			if err := in.out.Encode(rep); err != nil {
 				return fmt.Errorf("send response: %w", err)
 			}
-			if o.Verb == verbSetup {
+			if req.Verb == verbSetup {
 				if err != nil {
 					return err // the sandbox could not be built, so init exits
 				}
-				lost = in.disk.ended
+				diskExited = in.disk.ended
 			}
 		case <-children:
 			if err := in.reap(); err != nil {
 				return err
 			}
-		case c := <-in.held:
+		case c := <-in.heldCalls:
 			if err := in.out.Encode(response{Held: &c}); err != nil {
 				return fmt.Errorf("send response: %w", err)
 			}
-		case r := <-in.replies:
+		case r := <-in.clockReplies:
 			if err := in.out.Encode(r); err != nil {
 				return fmt.Errorf("send response: %w", err)
 			}
-		case err := <-lost:
-			lost = nil
+		case err := <-diskExited:
+			diskExited = nil
 			if err := in.out.Encode(response{Disk: fmt.Sprint(err)}); err != nil {
 				return fmt.Errorf("send response: %w", err)
 			}
-		case err := <-ended:
+		case err := <-readErr:
 			if errors.Is(err, io.EOF) {
 				return nil // the supervisor is gone
 			}
@@ -146,106 +146,106 @@ func (in *initProcess) run() error {
 }
 
 // handle executes one request. It returns errDeferred if the response is sent later.
-func (in *initProcess) handle(o request) (response, error) {
-	switch o.Verb {
+func (in *initProcess) handle(req request) (response, error) {
+	switch req.Verb {
 	case verbSetup:
-		return response{}, in.build(o.Setup)
+		return response{}, in.build(req.Setup)
 	case verbStart:
-		if in.target != 0 {
+		if in.targetPID != 0 {
 			return response{}, errors.New("already running")
 		}
 		stdout := uintptr(fdStdout)
 		stderr := uintptr(fdStderr)
 		if in.stdout != nil {
-			stdout = in.stdout.in.Fd()
-			stderr = in.stderr.in.Fd()
+			stdout = in.stdout.writeEnd.Fd()
+			stderr = in.stderr.writeEnd.Fd()
 		}
 		in.watcher.Started()
-		pid, notes, err := in.start(o, stdout, stderr)
-		in.target = pid
-		return response{PID: pid, Notes: notes, Layer: in.setup.layer}, err
+		pid, notes, err := in.start(req, stdout, stderr)
+		in.targetPID = pid
+		return response{PID: pid, Notes: notes, Layer: in.spec.layer}, err
 	case verbInit:
 		in.watcher.Suspend()
-		o.Verb = verbExec
+		req.Verb = verbExec
 		fallthrough
 	case verbExec, verbPoll:
-		return response{}, in.startJob(o)
+		return response{}, in.startJob(req)
 	case verbClock:
-		return response{}, in.askClock(o)
+		return response{}, in.sendClockRequest(req)
 	case verbCancel:
-		return response{Result: in.cancelJob(o.Job)}, nil
+		return response{Result: in.cancelJob(req.Job)}, nil
 	case verbSignal:
-		if in.target == 0 {
+		if in.targetPID == 0 {
 			return response{}, syscall.ESRCH
 		}
-		return response{}, syscall.Kill(in.target, o.Signal)
-	case verbRules:
-		return response{}, in.disk.setRules(o.Rules)
-	case verbTrap:
-		return response{}, in.trap.set(*o.Rules)
-	case verbTrapped:
-		if len(in.setup.Trap) == 0 {
+		return response{}, syscall.Kill(in.targetPID, req.Signal)
+	case verbDiskRules:
+		return response{}, in.disk.setRules(req.Rules)
+	case verbTrapRules:
+		return response{}, in.trap.setRules(*req.Rules)
+	case verbTrapStats:
+		if len(in.spec.Trap) == 0 {
 			return response{}, errNoTrap
 		}
 		own := map[faultfs.Op]faultfs.Own{}
-		for op, c := range in.trap.own {
+		for op, c := range in.trap.counts {
 			own[op] = c.Stats()
 		}
 		return response{Own: own}, nil
-	case verbBeside:
-		pid, notes, err := in.start(o, fdStdout, fdStderr)
+	case verbStartSidecar:
+		pid, notes, err := in.start(req, fdStdout, fdStderr)
 		if err == nil {
-			in.beside[pid] = true
+			in.sidecars[pid] = true
 		}
 		return response{PID: pid, Notes: notes}, err
-	case verbKill:
-		if !in.beside[o.PID] {
+	case verbKillSidecar:
+		if !in.sidecars[req.PID] {
 			return response{}, syscall.ESRCH
 		}
-		return response{}, syscall.Kill(o.PID, syscall.SIGKILL)
-	case verbShut:
+		return response{}, syscall.Kill(req.PID, syscall.SIGKILL)
+	case verbShutdownDisk:
 		switch {
-		case in.setup.loop == nil:
-			return response{}, errPlain
-		case in.target != 0:
+		case in.spec.loop == nil:
+			return response{}, errPlainDisk
+		case in.targetPID != 0:
 			return response{}, errors.New("the target is still running")
 		}
-		if err := in.endJobs(); err != nil {
+		if err := in.killJobs(); err != nil {
 			return response{}, err
 		}
-		return response{}, shutdown(in.setup.loop, in.setup.UID)
+		return response{}, shutdownLoopFS(in.spec.loop, in.spec.UID)
 	case verbSync:
 		if s := in.disk.server.Load(); s != nil {
 			return response{}, s.MakeDurable()
-		} else if in.setup.Loop {
-			return response{}, syncOwn("/")
+		} else if in.spec.Loop {
+			return response{}, syncLoopFS("/")
 		}
 		return response{}, nil
 	case verbArm:
-		if in.trap != nil && in.trap.missing != nil {
+		if in.trap != nil && in.trap.installErr != nil {
 			return response{}, fmt.Errorf("slowfs cannot see sync(2) and syncfs(2), so it would lose synced data "+
-				"(use power.loss with provider: ext4): %w", in.trap.missing)
+				"(use power.loss with provider: ext4): %w", in.trap.installErr)
 		}
-		return response{}, in.disk.arm(faultfs.Keep{Torn: o.Torn != nil, Names: o.Names}, false)
+		return response{}, in.disk.arm(faultfs.Keep{Torn: req.Torn != nil, Names: req.Names}, false)
 	case verbLose:
-		if in.target != 0 {
+		if in.targetPID != 0 {
 			return response{}, errors.New("the target is still running")
 		}
-		loss, err := in.disk.lose(o.Torn, o.Names, o.Zeros)
+		loss, err := in.disk.losePower(req.Torn, req.Names, req.Zeros)
 		return response{Loss: &loss}, err
 	case verbHold:
-		in.watcher.Arm(int(o.Job), *o.Trigger, func(c faultfs.Call) {
+		in.watcher.Arm(int(req.Job), *req.Trigger, func(c faultfs.Call) {
 			// Do not block: the disk's goroutine must keep checking whether the calling process has died.
-			go func() { in.held <- heldCall{int(o.Job), c} }()
+			go func() { in.heldCalls <- heldCall{int(req.Job), c} }()
 		})
 		return response{}, nil
 	case verbRelease:
-		return response{Matched: in.watcher.Release(int(o.Job))}, nil
+		return response{Matched: in.watcher.Release(int(req.Job))}, nil
 	case verbFileOps:
 		return response{FileOps: in.watcher.Tallies()}, nil
 	case verbStats:
 		st := in.disk.server.Load().Stats()
-		if o.Brief {
+		if req.Brief {
 			for op, one := range st.Ops {
 				one.Delays = nil
 				one.Backings = nil
@@ -254,13 +254,13 @@ func (in *initProcess) handle(o request) (response, error) {
 		}
 		return response{Stats: &st}, nil
 	}
-	return response{}, fmt.Errorf("unknown request %q", o.Verb)
+	return response{}, fmt.Errorf("unknown request %q", req.Verb)
 }
 
 // build creates the sandbox and mounts its disk.
 func (in *initProcess) build(s *sandboxSpec) error {
-	in.setup = s
-	in.beside = map[int]bool{}
+	in.spec = s
+	in.sidecars = map[int]bool{}
 	in.jobs = map[int]*job{}
 	in.disk.paths = diskPaths{"/data": true}
 	if s.Container != nil {
@@ -277,8 +277,8 @@ func (in *initProcess) build(s *sandboxSpec) error {
 	if s.Foreign {
 		relaxLimits()
 		var err1, err2 error
-		in.stdout, err1 = s.logDrain("1", secret.NewWriter(os.NewFile(fdStdout, "stdout.log")))
-		in.stderr, err2 = s.logDrain("2", secret.NewWriter(os.NewFile(fdStderr, "stderr.log")))
+		in.stdout, err1 = s.newLogPipe("1", secret.NewWriter(os.NewFile(fdStdout, "stdout.log")))
+		in.stderr, err2 = s.newLogPipe("2", secret.NewWriter(os.NewFile(fdStderr, "stderr.log")))
 		if err := errors.Join(err1, err2); err != nil {
 			return fmt.Errorf("build sandbox: %w", err)
 		}
@@ -296,7 +296,7 @@ func (in *initProcess) build(s *sandboxSpec) error {
 	if s.Watch {
 		options.Watcher = &in.watcher
 	}
-	if err := in.disk.mount(backing, "/data", options); err != nil {
+	if err := in.disk.mount(backingDir, "/data", options); err != nil {
 		return fmt.Errorf("mount disk: %w", err)
 	}
 	if s.Keep != nil {
@@ -312,7 +312,7 @@ func (in *initProcess) reap() error {
 		var ws syscall.WaitStatus
 		var usage syscall.Rusage
 		pid, err := syscall.Wait4(-1, &ws, syscall.WNOHANG, &usage)
-		var news response
+		var resp response
 		switch e, j := exitOf(pid, ws), in.jobs[pid]; {
 		case errors.Is(err, syscall.EINTR):
 			continue
@@ -322,22 +322,22 @@ func (in *initProcess) reap() error {
 			return fmt.Errorf("the clock tracer ended: %s", e)
 		case j != nil:
 			delete(in.jobs, pid)
-			news = response{Seq: j.seq, Result: j.result(e.status())}
-			if j.poll {
-				news.ProbeCPU = cpuOf(usage)
+			resp = response{Seq: j.seq, Result: j.result(e.shellCode())}
+			if j.outsideCgroup {
+				resp.ProbeCPU = cpuTimeOf(usage)
 			}
-		case pid == in.target:
-			in.target = 0
+		case pid == in.targetPID:
+			in.targetPID = 0
 			in.stdout.flush() // the supervisor searches the logs for the cause of the exit
 			in.stderr.flush()
-			news = response{Exit: &e}
-		case in.beside[pid]:
-			delete(in.beside, pid)
-			news = response{ProbeCPU: cpuOf(usage)}
+			resp = response{Exit: &e}
+		case in.sidecars[pid]:
+			delete(in.sidecars, pid)
+			resp = response{ProbeCPU: cpuTimeOf(usage)}
 		default:
 			continue
 		}
-		if err := in.out.Encode(news); err != nil {
+		if err := in.out.Encode(resp); err != nil {
 			return fmt.Errorf("send response: %w", err)
 		}
 	}

@@ -26,14 +26,14 @@ const (
 )
 
 // lastLaunchFile holds the launchSpec of a container's latest start, which enterMain reads.
-const lastLaunch = private + "/launch.json"
+const lastLaunchFile = privateDir + "/launch.json"
 
 // A launchSpec describes the command that a launcher executes.
 //
 // The launcher is a helper process that performs the steps of a start that can block, so that init never blocks. The
 // launcher uses the node's disk, which init serves, and runs in the node's cgroup, which a fault may have frozen. It
 // waits for its launchSpec, so init can move it into the cgroup first. It keeps its PID when it executes the command.
-type launch struct {
+type launchSpec struct {
 	Argv, Env []string
 	Container *containerSpec
 	Files     int64 // limit of open files; 0 for none
@@ -46,7 +46,7 @@ var launcherArgv = []string{"brownout", "_init", launchFlag}
 func launchMain() int {
 	runtime.LockOSThread() // the capability bounding set is per thread
 	pipe := os.NewFile(3, "launch")
-	var l launch
+	var l launchSpec
 	err := errors.Join(json.NewDecoder(pipe).Decode(&l), pipe.Close())
 	if err == nil && l.Container != nil {
 		err = l.Container.enter()
@@ -58,12 +58,12 @@ func launchMain() int {
 		fmt.Fprintln(os.Stderr, "brownout: error:", err)
 		return 126
 	}
-	path, err := l.program()
+	path, err := l.findProgram()
 	if err == nil {
 		err = syscall.Exec(path, l.Argv, l.Env)
 	}
 	if errors.Is(err, os.ErrNotExist) {
-		if _, there := os.Stat(path); there == nil {
+		if _, statErr := os.Stat(path); statErr == nil {
 			err = errors.New("its interpreter or ELF loader does not exist")
 		}
 		fmt.Fprintf(os.Stderr, "brownout: error: execute %s: %v\n", l.Argv[0], err)
@@ -74,7 +74,7 @@ func launchMain() int {
 }
 
 // limitFiles sets the soft and the hard limit of open files. A container's own ulimit applies if it is lower.
-func (l launch) limitFiles() error {
+func (l launchSpec) limitFiles() error {
 	limit := allowedLimit(unix.RLIMIT_NOFILE, [2]int64{l.Files, l.Files})
 	if l.Container != nil {
 		if own, ok := l.Container.Ulimits["nofile"]; ok {
@@ -84,7 +84,7 @@ func (l launch) limitFiles() error {
 	return os.NewSyscallError("setrlimit", syscall.Setrlimit(unix.RLIMIT_NOFILE, limit))
 }
 
-func (l launch) searchPath() string {
+func (l launchSpec) searchPath() string {
 	for _, kv := range l.Env {
 		if path, ok := strings.CutPrefix(kv, "PATH="); ok {
 			return path
@@ -95,10 +95,10 @@ func (l launch) searchPath() string {
 
 // findProgram returns the path of the file to execute. Outside a container, /bin/brownout stands for this binary, which
 // cannot be placed in /bin because that is the host's directory.
-func (l launch) program() (string, error) {
+func (l launchSpec) findProgram() (string, error) {
 	name, path := l.Argv[0], l.searchPath()
 	if l.Container == nil && (name == "/bin/brownout" || name == "brownout") {
-		return brownout, nil
+		return selfPath, nil
 	}
 	if strings.Contains(name, "/") {
 		return name, nil
@@ -201,27 +201,27 @@ var rlimits = map[string]int{
 
 // allowedLimit caps a soft and a hard limit at this process's hard limit. A limit of -1 means unlimited.
 func allowedLimit(resource int, limit [2]int64) *syscall.Rlimit {
-	var now syscall.Rlimit
-	_ = syscall.Getrlimit(resource, &now) // cannot fail for a valid resource
-	hard := min(uint64(limit[1]), now.Max)
+	var current syscall.Rlimit
+	_ = syscall.Getrlimit(resource, &current) // cannot fail for a valid resource
+	hard := min(uint64(limit[1]), current.Max)
 	return &syscall.Rlimit{Cur: min(uint64(limit[0]), hard), Max: hard}
 }
 
 // Entered returns the command line that runs argv the way the node's own programs run: in the node's container, if it
 // has one. The calling thread must be in the node's namespaces.
 func Entered(argv []string) []string {
-	if _, err := os.Stat(lastLaunch); err != nil {
+	if _, err := os.Stat(lastLaunchFile); err != nil {
 		return argv
 	}
-	return slices.Concat([]string{brownout, "_init", enterFlag}, argv)
+	return slices.Concat([]string{selfPath, "_init", enterFlag}, argv)
 }
 
 // enterMain runs argv in the container with the target's environment and user, and returns its exit code.
 func enterMain(argv []string) int {
 	// Survive these signals, which the terminal also sends to the command.
 	signal.Notify(make(chan os.Signal, 1), os.Interrupt, syscall.SIGQUIT)
-	var l launch
-	text, err := os.ReadFile(lastLaunch)
+	var l launchSpec
+	text, err := os.ReadFile(lastLaunchFile)
 	if err == nil {
 		err = json.Unmarshal(text, &l)
 	}
@@ -231,12 +231,12 @@ func enterMain(argv []string) int {
 		l.Env = append(l.Env, "TERM="+os.Getenv("TERM"), "BROWNOUT_NODE="+os.Getenv("BROWNOUT_NODE"))
 		go l.send(w)
 		err = (&exec.Cmd{
-			Path: brownout, Args: launcherArgv, Env: []string{}, ExtraFiles: []*os.File{r},
+			Path: selfPath, Args: launcherArgv, Env: []string{}, ExtraFiles: []*os.File{r},
 			Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, SysProcAttr: inUserNamespace(&syscall.SysProcAttr{}),
 		}).Run()
 	}
 	if ended, ok := errors.AsType[*exec.ExitError](err); ok {
-		return exitOf(0, ended.Sys().(syscall.WaitStatus)).status()
+		return exitOf(0, ended.Sys().(syscall.WaitStatus)).shellCode()
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "brownout: enter the container:", err)
@@ -246,7 +246,7 @@ func enterMain(argv []string) int {
 }
 
 // send writes l to a launcher's pipe and closes the pipe. It blocks while the pipe is full.
-func (l launch) send(pipe *os.File) {
+func (l launchSpec) send(pipe *os.File) {
 	_ = json.NewEncoder(pipe).Encode(l) // fails only if the launcher was killed, and that exit is reported
 	pipe.Close()
 }

@@ -34,7 +34,7 @@ func (c *Cluster) moveToDisks() error {
 	if !layers && !c.cfg.Resources.LimitsDisk() || c.cfg.Disk != DiskSlowFS || c.cfg.Block != "" {
 		return nil
 	}
-	if err := c.adoptShared(); err != nil || !layers {
+	if err := c.moveSharedToOwners(); err != nil || !layers {
 		return err
 	}
 	for _, n := range c.all {
@@ -51,12 +51,12 @@ func (c *Cluster) moveToDisks() error {
 }
 
 // isWithin reports whether path is one of dirs or is inside one of them.
-func below(path string, dirs ...string) bool {
+func isWithin(path string, dirs ...string) bool {
 	return slices.ContainsFunc(dirs, func(dir string) bool { return path == dir || strings.HasPrefix(path, dir+"/") })
 }
 
 // hiddenPaths returns the host paths of the parts of the image that mounts hide.
-func (c *containerSpec) covered() (paths []string) {
+func (c *containerSpec) hiddenPaths() (paths []string) {
 	for _, m := range c.Mounts {
 		paths = append(paths, filepath.Join(c.Root, resolveIn(c.Root, m.Target)))
 	}
@@ -67,12 +67,12 @@ func (c *containerSpec) covered() (paths []string) {
 func (c *containerSpec) splitRoot() {
 	var mounts []mountSpec
 	root := filepath.Clean(c.Root)
-	covered := c.covered()
+	hidden := c.hiddenPaths()
 	entries, _ := os.ReadDir(root) // copyRoot reports the error
 	for _, e := range entries {
 		stay := []string{filepath.Join(root, e.Name())}
 		if !e.IsDir() || !slices.Contains(systemDirs, "/"+e.Name()) {
-			stay = notCopied(stay[0], covered)
+			stay = pathsToKeepInOverlay(stay[0], hidden)
 		}
 		for _, path := range stay {
 			path = strings.TrimPrefix(path, root)
@@ -84,11 +84,11 @@ func (c *containerSpec) splitRoot() {
 }
 
 // pathsToKeepInOverlay returns the programs and libraries below top, or top itself if it exceeds the limits for a copy.
-func notCopied(top string, covered []string) (programs []string) {
+func pathsToKeepInOverlay(top string, hidden []string) (programs []string) {
 	var files, size int64
 	err := filepath.Walk(top, func(path string, st fs.FileInfo, err error) error {
 		switch {
-		case err != nil || below(path, covered...):
+		case err != nil || isWithin(path, hidden...):
 			return err
 		case st.Mode().IsRegular() && isProgram(path):
 			programs = append(programs, path)
@@ -114,7 +114,7 @@ func isProgram(path string) bool {
 // copyRoot creates the container's root directory at the host path to, as a copy of the image without the parts that
 // mounts hide.
 func (c *containerSpec) copyRoot(to string) error {
-	err := (&copier{omit: c.covered()}).copy(c.Root, to)
+	err := (&copier{omit: c.hiddenPaths()}).copy(c.Root, to)
 	if err == nil {
 		err = errors.Join(os.Lchown(to, ContainerIDBase, ContainerIDBase), os.Chmod(to, 0o755))
 	}

@@ -34,11 +34,11 @@ func ReplicaGroups(st []Status) []ReplicaGroup { return replicaGroups(st, nil) }
 
 // replicaGroups is like [ReplicaGroups], but gives each set at least the number of shards in knownShards, because nodes
 // that are down report no shards.
-func replicaGroups(st []Status, known map[string]int) (all []ReplicaGroup) {
+func replicaGroups(st []Status, knownShards map[string]int) (all []ReplicaGroup) {
 	sets := layoutOf(st).Sets()
 	for _, set := range sets {
 		own := InSet(st, set)
-		shards := max(Shards(own), known[set])
+		shards := max(Shards(own), knownShards[set])
 		for shard := range shards {
 			var name []string
 			if shards > 1 {
@@ -78,14 +78,14 @@ func (g ReplicaGroup) Copies() []Status {
 	return slices.DeleteFunc(slices.Clone(g.Statuses), func(s Status) bool { return s.Absent })
 }
 
-func (g ReplicaGroup) many() bool {
+func (g ReplicaGroup) allowsManyLeaders() bool {
 	return slices.ContainsFunc(g.Statuses, func(s Status) bool { return s.Leaders == ManyLeaders })
 }
 
 // Leaders returns the group's leader, or with [ManyLeaders] every node that claims to lead.
 func (g ReplicaGroup) Leaders() []string {
-	if g.many() {
-		return nodesOf(g.Statuses, leads)
+	if g.allowsManyLeaders() {
+		return nodesOf(g.Statuses, claimsLeadership)
 	}
 	if node, _ := leaderOf(g.Statuses); node != "" {
 		return []string{node}
@@ -96,7 +96,7 @@ func (g ReplicaGroup) Leaders() []string {
 // Rivals returns the nodes that claim to be the leader, if several do in a group that should have only one. Otherwise
 // it returns nil.
 func (g ReplicaGroup) Rivals() []string {
-	if claims := nodesOf(g.Statuses, leads); len(claims) > 1 && !g.many() {
+	if claims := nodesOf(g.Statuses, claimsLeadership); len(claims) > 1 && !g.allowsManyLeaders() {
 		return claims
 	}
 	return nil
@@ -110,8 +110,8 @@ func (g ReplicaGroup) Agreed() bool {
 		switch {
 		case s.Err != nil || !s.Ready:
 			return false
-		case s.RoleOnly || g.many():
-			if s.Role != "" && !slices.ContainsFunc(g.Statuses, leads) {
+		case s.RoleOnly || g.allowsManyLeaders():
+			if s.Role != "" && !slices.ContainsFunc(g.Statuses, claimsLeadership) {
 				return false
 			}
 		case s.Role != "" && s.Leader == "":
@@ -154,7 +154,7 @@ func Disagreement(st []Status) (_ ReplicaGroup, found bool) {
 	return ReplicaGroup{}, false
 }
 
-func leads(s Status) bool { return s.Err == nil && s.Role == RoleLeader }
+func claimsLeadership(s Status) bool { return s.Err == nil && s.Role == RoleLeader }
 
 // leaderOf returns the node that claims leadership in the highest term. If no node does, it returns the leader that the
 // nodes in the highest term report, unless that node denies being the leader. A partitioned or paused leader that has
@@ -171,7 +171,7 @@ func leaderOf(st []Status) (node string, term uint64) {
 			node = s.Node
 			term = s.Term
 			claimed = true
-		case !claims && !claimed && s.Leader != "" && (node == "" || s.Term > term) && !denies(st, s.Leader, s.Term):
+		case !claims && !claimed && s.Leader != "" && (node == "" || s.Term > term) && !deniesLeadership(st, s.Leader, s.Term):
 			node = s.Leader
 			term = s.Term
 		}
@@ -181,7 +181,7 @@ func leaderOf(st []Status) (node string, term uint64) {
 
 // deniesLeadership reports whether node reports a role other than leader in term or a later one. Such a node has
 // stepped down, even if the others have not noticed yet.
-func denies(st []Status, node string, term uint64) bool {
+func deniesLeadership(st []Status, node string, term uint64) bool {
 	for _, s := range st {
 		if s.Node == node {
 			return s.Err == nil && s.Role != "" && s.Role != RoleLeader && s.Term >= term

@@ -10,30 +10,30 @@ import (
 
 // rivalsGracePeriod is how long several nodes must claim the same leadership before an event reports it. It exceeds the
 // age of a cached reply to a leader probe, which can overlap with the next leader's claim.
-const rivalsAfter = 4 * time.Second
+const rivalsGracePeriod = 4 * time.Second
 
 // A leaderState is the last observed leadership of a replica group.
-type lead struct {
+type leaderState struct {
 	ReplicaGroup
 	// node is the leader, or "" if there is none. With many leaders, it stays the same node for as long as that node
 	// leads.
 	node string
 	term uint64
 
-	contested time.Time // start of the current period with rival leaders; zero if there are none
-	noted     bool      // an event has reported the current rivals
+	contestedSince time.Time // start of the current period with rival leaders; zero if there are none
+	rivalsReported bool      // an event has reported the current rivals
 }
 
 // next returns the state after another observation.
-func (was lead) next(g ReplicaGroup, at time.Time) lead {
-	now := lead{ReplicaGroup: g}
+func (prev leaderState) next(g ReplicaGroup, at time.Time) leaderState {
+	now := leaderState{ReplicaGroup: g}
 	now.node, now.term = leaderOf(g.Statuses)
-	if g.many() && slices.Contains(g.Leaders(), was.node) {
-		now.node = was.node
+	if g.allowsManyLeaders() && slices.Contains(g.Leaders(), prev.node) {
+		now.node = prev.node
 	}
 	if g.Rivals() != nil {
-		now.contested = cmp.Or(was.contested, at)
-		now.noted = at.Sub(now.contested) > rivalsAfter
+		now.contestedSince = cmp.Or(prev.contestedSince, at)
+		now.rivalsReported = at.Sub(now.contestedSince) > rivalsGracePeriod
 	}
 	return now
 }
@@ -48,15 +48,15 @@ func (c *Cluster) recordLeaders(st []Status) {
 	}
 	groups := replicaGroups(st, shards)
 	for _, g := range groups {
-		i := c.leadIndex(g.Set, g.Shard)
+		i := c.leaderStateIndex(g.Set, g.Shard)
 		if i < 0 { // entries are only appended, so an index keeps its meaning in the events
 			i = len(c.leaders)
-			c.leaders = append(c.leaders, lead{})
+			c.leaders = append(c.leaders, leaderState{})
 		}
 		was := c.leaders[i]
 		now := was.next(g, time.Now())
 		c.leaders[i] = now
-		if now.noted && !was.noted {
+		if now.rivalsReported && !was.rivalsReported {
 			events = append(events, run.Event{Type: run.Note, Text: "leader     " + g.Views() + g.In()})
 		}
 		if slices.Equal(now.Leaders(), was.Leaders()) && (now.node == "" || now.term == was.term) {
@@ -70,7 +70,7 @@ func (c *Cluster) recordLeaders(st []Status) {
 			d.Set = g.Name
 		}
 		e := run.Event{Type: run.LeaderChanged, Node: now.node, Data: run.Pack(d)}
-		if g.many() {
+		if g.allowsManyLeaders() {
 			e.Nodes = g.Leaders()
 		}
 		events = append(events, e)
@@ -81,18 +81,18 @@ func (c *Cluster) recordLeaders(st []Status) {
 	}
 }
 
-// leadIndex returns the position of a replica group in c.leaders, or -1. The caller holds c.mu.
-func (c *Cluster) leadIndex(set string, shard int) int {
-	return slices.IndexFunc(c.leaders, func(l lead) bool { return l.Set == set && l.Shard == shard })
+// leaderStateIndex returns the position of a replica group in c.leaders, or -1. The caller holds c.mu.
+func (c *Cluster) leaderStateIndex(set string, shard int) int {
+	return slices.IndexFunc(c.leaders, func(l leaderState) bool { return l.Set == set && l.Shard == shard })
 }
 
-func (c *Cluster) leadOf(set string, shard int) lead {
+func (c *Cluster) leaderStateOf(set string, shard int) leaderState {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if i := c.leadIndex(set, shard); i >= 0 {
+	if i := c.leaderStateIndex(set, shard); i >= 0 {
 		return c.leaders[i]
 	}
-	return lead{}
+	return leaderState{}
 }
 
 // Leaders returns each shard's leader ("" for none) as last seen by [Cluster.WaitReady] or [Cluster.Watch]. The shards
@@ -109,12 +109,14 @@ func (c *Cluster) Leaders() []string {
 }
 
 // LeadersOf returns all leaders of a shard of a replica set, as last seen.
-func (c *Cluster) LeadersOf(set string, shard int) []string { return c.leadOf(set, shard).Leaders() }
+func (c *Cluster) LeadersOf(set string, shard int) []string {
+	return c.leaderStateOf(set, shard).Leaders()
+}
 
 // ContestedSince returns the time since which [Cluster.Watch] has seen several nodes claim to be a shard's only leader,
 // or the zero time.
 func (c *Cluster) ContestedSince(set string, shard int) time.Time {
-	return c.leadOf(set, shard).contested
+	return c.leaderStateOf(set, shard).contestedSince
 }
 
 // Watched returns the statuses from which each of [Cluster.Leaders] was last derived. Do not modify them.

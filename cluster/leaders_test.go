@@ -25,7 +25,7 @@ func replicaSet(set string, leaders Leadership, nodes ...string) (st []Status) {
 	return st
 }
 
-func TestDisagreement(t *testing.T) {
+func TestDisagreementFindsGroupsWithoutAnAgreedLeader(t *testing.T) {
 	east := replicaSet("east", OneLeader, "a", "b>a")
 	for _, tt := range []struct {
 		name string
@@ -69,7 +69,7 @@ func TestSelectWithinAReplicaSet(t *testing.T) {
 	}
 }
 
-func TestOnlyALongWaitIsReported(t *testing.T) {
+func TestStartWaitReportsOnlyLongWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got []string
 		for _, length := range []time.Duration{2 * time.Second, 20 * time.Second} {

@@ -17,7 +17,7 @@ func (n *Node) logSizes() nodelog.Mark { return n.log().End() }
 
 // lastError returns the log line that explains why the process exited, or "" if no line seems to.
 func (n *Node) lastError(t *process) string {
-	return n.log().ExitReason(t.logs, t.exit.Signal == 0 && t.exit.Code != 0)
+	return n.log().ExitReason(t.logOffsets, t.exit.Signal == 0 && t.exit.Code != 0)
 }
 
 // LogTail returns the last lines of the target's stderr, or of its stdout if stderr is empty.
@@ -48,10 +48,10 @@ func tailOf(path string, lines int) string {
 		return ""
 	}
 	defer f.Close()
-	const most = 16 << 10
-	if st, err := f.Stat(); err == nil && st.Size() > most {
-		_, _ = f.Seek(-most, io.SeekEnd)
+	const maxBytes = 16 << 10
+	if st, err := f.Stat(); err == nil && st.Size() > maxBytes {
+		_, _ = f.Seek(-maxBytes, io.SeekEnd)
 	}
-	b, _ := io.ReadAll(io.LimitReader(f, most))
+	b, _ := io.ReadAll(io.LimitReader(f, maxBytes))
 	return lastLines(string(b), lines)
 }

@@ -25,19 +25,19 @@ const (
 
 // ProbeLoop returns an error unless the host supports [Config.Loop].
 func ProbeLoop() error {
-	no := func(why, cure string) error {
+	unsupportedErr := func(why, cure string) error {
 		return &unsupported.Error{What: "an ext4 on a loop device", Why: why, Cure: cure}
 	}
-	if _, err := mkfs(); err != nil {
+	if _, err := findMkfs(); err != nil {
 		return err
 	}
 	f, err := os.OpenFile("/dev/loop-control", os.O_RDWR, 0)
 	if err != nil {
-		return no(err.Error(), "modprobe loop; in a container: --privileged")
+		return unsupportedErr(err.Error(), "modprobe loop; in a container: --privileged")
 	}
 	defer f.Close()
 	if _, err := unix.IoctlRetInt(int(f.Fd()), unix.LOOP_CTL_GET_FREE); err != nil {
-		return no("get a free loop device: "+err.Error(), "modprobe loop; in a container: --privileged")
+		return unsupportedErr("get a free loop device: "+err.Error(), "modprobe loop; in a container: --privileged")
 	}
 	return nil
 }
@@ -45,13 +45,13 @@ func ProbeLoop() error {
 // Creating a file durably commits ext4's journal, and with it all of the node's unsynced directory entries. The files
 // that probes sync are therefore created before the node starts, next to its data directory.
 const (
-	loopProbes = 32
+	probeFileCount = 32
 	// ProbeFileBytes is the size of a [Node.ProbeFile].
 	ProbeFileBytes = 64 << 10
 )
 
 func probeFile(root string, i int) string {
-	return filepath.Join(root, backing, fmt.Sprint("probe-", i%loopProbes))
+	return filepath.Join(root, backingDir, fmt.Sprint("probe-", i%probeFileCount))
 }
 
 // ProbeFile returns one of a few durable files on the node's own file system, which the node
@@ -61,24 +61,24 @@ func (n *Node) ProbeFile(i int) string { return probeFile(n.Root(), i) }
 // mountLoop mounts a loop device's file system below a node's root. It binds the file system's data directory, which
 // the node's user owns, to /data.
 func mountLoop(dev *dm.Loop, root string, uid int) error {
-	at := filepath.Join(root, backing)
+	at := filepath.Join(root, backingDir)
 	if err := unix.Mount(dev.Source(), at, "ext4", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOATIME, ""); err != nil {
 		return fmt.Errorf("mount an ext4 at %s: %w", at, err)
 	}
 	data := filepath.Join(at, "data")
 	errs := []error{os.MkdirAll(data, 0o700), os.Lchown(data, uid, uid)}
-	for i := range loopProbes {
+	for i := range probeFileCount {
 		// The stat also loads the inode. If the inode were loaded later, its first fdatasync would commit the journal.
 		if _, err := os.Stat(probeFile(root, i)); err != nil {
 			errs = append(errs, os.WriteFile(probeFile(root, i), make([]byte, ProbeFileBytes), 0o600))
 		}
 	}
-	return errors.Join(append(errs, syncOwn(root), mount.Bind(data, filepath.Join(root, "data")))...)
+	return errors.Join(append(errs, syncLoopFS(root), mount.Bind(data, filepath.Join(root, "data")))...)
 }
 
 // syncLoopFS syncs the file system on the node's loop device.
-func syncOwn(root string) error {
-	dir, err := os.Open(filepath.Join(root, backing))
+func syncLoopFS(root string) error {
+	dir, err := os.Open(filepath.Join(root, backingDir))
 	if err != nil {
 		return err
 	}
@@ -94,8 +94,8 @@ const (
 
 // shutdownLoopFS simulates a power loss of the node's ext4: it discards everything that has not reached the device, and
 // mounts the file system again.
-func shutdown(dev *dm.Loop, uid int) error {
-	dir, err := os.Open(backing)
+func shutdownLoopFS(dev *dm.Loop, uid int) error {
+	dir, err := os.Open(backingDir)
 	if err != nil {
 		return err
 	}
@@ -106,7 +106,7 @@ func shutdown(dev *dm.Loop, uid int) error {
 		return fmt.Errorf("shut the file system down: %w", errno)
 	}
 	// Processes with open files now get errors and should close them. Retry the unmount until they have.
-	for _, at := range []string{"/data", backing} {
+	for _, at := range []string{"/data", backingDir} {
 		for began := time.Now(); ; <-time.After(5 * time.Millisecond) {
 			err := unix.Unmount(at, 0)
 			if err == nil {
@@ -128,7 +128,7 @@ func (n *Node) ShutdownDisk(ctx context.Context) error {
 	}
 	n.sandbox.remounts.Add(1)
 	defer n.sandbox.remounts.Add(1)
-	return n.do(ctx, "shut down the disk", request{Verb: verbShut})
+	return n.sendRequest(ctx, "shut down the disk", request{Verb: verbShutdownDisk})
 }
 
 // OwnDisk reports whether the node has its own file system; see [Config.Loop].

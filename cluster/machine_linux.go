@@ -22,18 +22,18 @@ import (
 // mountScratch mounts a separate tmpfs at each of /tmp, /var and /dev/shm, so that filling one affects neither the
 // others nor /run.
 func mountScratch(r string, s *sandboxSpec) error {
-	const anyone = 0o777 | fs.ModeSticky
+	const worldWritable = 0o777 | fs.ModeSticky
 	for _, d := range []struct {
 		path  string
 		bytes int64
 		mode  fs.FileMode
-	}{{"tmp", s.TmpBytes, anyone}, {"var", s.TmpBytes, 0o755}, {"dev/shm", s.ShmBytes, anyone}} {
+	}{{"tmp", s.TmpBytes, worldWritable}, {"var", s.TmpBytes, 0o755}, {"dev/shm", s.ShmBytes, worldWritable}} {
 		at := filepath.Join(r, d.path)
 		if err := errors.Join(os.Mkdir(at, 0o700), mount.Tmpfs(at, d.bytes, 0o700), os.Chmod(at, d.mode)); err != nil {
 			return err
 		}
 	}
-	return makeOwned(filepath.Join(r, "var/tmp"), anyone, 0, 0)
+	return makeOwnedDir(filepath.Join(r, "var/tmp"), worldWritable, 0, 0)
 }
 
 // mountSys mounts a read-only /sys with the sandbox's own network devices and cgroup.
@@ -54,7 +54,7 @@ func mountSys(r string, s *sandboxSpec) error {
 		return err
 	}
 	for _, g := range s.Cgroups {
-		if err := showCgroup(top, g); err != nil {
+		if err := mountV1Cgroup(top, g); err != nil {
 			return err
 		}
 	}
@@ -62,7 +62,7 @@ func mountSys(r string, s *sandboxSpec) error {
 }
 
 // mountV1Cgroup mounts a v1 cgroup as systemd would: at a name such as cpu,cpuacct, with a symlink for each controller.
-func showCgroup(top string, g cgroup.View) error {
+func mountV1Cgroup(top string, g cgroup.View) error {
 	name := strings.Join(g.Controllers, ",")
 	at := filepath.Join(top, name)
 	errs := []error{os.Mkdir(at, 0o755), mount.BindReadOnly(g.Path, at)}
@@ -116,13 +116,13 @@ func makeServiceDirs(r string, s *sandboxSpec) {
 	}
 	for _, dir := range dirs {
 		if dir != "/run/systemd" { // programs take this directory as a sign that systemd is running
-			_ = makeOwned(filepath.Join(r, dir), 0o755, s.UID, s.UID)
+			_ = makeOwnedDir(filepath.Join(r, dir), 0o755, s.UID, s.UID)
 		}
 	}
 }
 
 // identityFiles returns the files in /etc that describe the node and its user, keyed by file name.
-func identity(s *sandboxSpec) map[string]string {
+func identityFiles(s *sandboxSpec) map[string]string {
 	passwd := "root:x:0:0:root:/root:/bin/sh\n"
 	group := "root:x:0:\n"
 	for _, name := range []string{NodeUser, s.Name} { // programs report the first name that is listed for an ID

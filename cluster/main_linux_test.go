@@ -59,7 +59,7 @@ func (t testTarget) Command(n *Node) Command {
 }
 
 func (t testTarget) Status(ctx context.Context, n *Node) (Status, error) {
-	answer, err := ask(ctx, n, "status")
+	answer, err := askTarget(ctx, n, "status")
 	if err != nil {
 		return Status{}, err
 	}
@@ -74,7 +74,7 @@ func (t testTarget) Status(ctx context.Context, n *Node) (Status, error) {
 }
 
 // askTarget sends one command line to a node's test target and returns its reply.
-func ask(ctx context.Context, n *Node, words string) (string, error) {
+func askTarget(ctx context.Context, n *Node, command string) (string, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", n.Admin())
 	if err != nil {
 		return "", err
@@ -83,7 +83,7 @@ func ask(ctx context.Context, n *Node, words string) (string, error) {
 	if d, ok := ctx.Deadline(); ok {
 		_ = conn.SetDeadline(d)
 	}
-	if _, err := fmt.Fprintln(conn, words); err != nil {
+	if _, err := fmt.Fprintln(conn, command); err != nil {
 		return "", err
 	}
 	line, err := bufio.NewReader(conn).ReadString('\n')
@@ -91,7 +91,7 @@ func ask(ctx context.Context, n *Node, words string) (string, error) {
 }
 
 // A sandboxView is what a target sees from inside its sandbox.
-type insight struct {
+type sandboxView struct {
 	UID, GID, PID  int
 	Host           string
 	Pids           []int
@@ -162,7 +162,7 @@ func targetMain(args []string) int {
 			case "status":
 				fmt.Fprintln(c, state)
 			case "inspect":
-				b, _ := json.Marshal(look(words[1:]))
+				b, _ := json.Marshal(inspectSandbox(words[1:]))
 				fmt.Fprintln(c, string(b))
 			case "write":
 				f, err := os.OpenFile("/data/"+words[1], os.O_CREATE|os.O_WRONLY, 0o600)
@@ -208,13 +208,13 @@ func targetMain(args []string) int {
 }
 
 // inspectSandbox returns what this process sees of its sandbox, and which of forbiddenPaths it can read.
-func look(foreign []string) insight {
-	in := insight{UID: os.Getuid(), GID: os.Getgid(), PID: os.Getpid(), Namespaces: map[string]string{}}
-	in.Host, _ = os.Hostname()
+func inspectSandbox(forbiddenPaths []string) sandboxView {
+	view := sandboxView{UID: os.Getuid(), GID: os.Getgid(), PID: os.Getpid(), Namespaces: map[string]string{}}
+	view.Host, _ = os.Hostname()
 	entries, _ := os.ReadDir("/proc")
 	for _, e := range entries {
 		if pid, err := strconv.Atoi(e.Name()); err == nil {
-			in.Pids = append(in.Pids, pid)
+			view.Pids = append(view.Pids, pid)
 		}
 	}
 	status, _ := os.ReadFile("/proc/self/status")
@@ -222,60 +222,60 @@ func look(foreign []string) insight {
 		k, v, _ := strings.Cut(strings.TrimSpace(line), ":\t")
 		switch k {
 		case "CapEff":
-			in.Caps = v
+			view.Caps = v
 		case "CapBnd":
-			in.Bounding = v
+			view.Bounding = v
 		case "NoNewPrivs":
-			in.NoNewPrivs = v
+			view.NoNewPrivs = v
 		}
 	}
 	for _, ns := range []string{"net", "mnt", "pid", "uts", "ipc"} {
-		in.Namespaces[ns], _ = os.Readlink("/proc/self/ns/" + ns)
+		view.Namespaces[ns], _ = os.Readlink("/proc/self/ns/" + ns)
 	}
 	mounts, _ := os.ReadFile("/proc/self/mountinfo")
 	for line := range strings.Lines(string(mounts)) {
 		switch f := strings.Fields(line); f[4] {
 		case "/data":
-			in.DataFS = f[slices.Index(f, "-")+1]
+			view.DataFS = f[slices.Index(f, "-")+1]
 		case "/usr":
-			in.UsrIsReadOnly = strings.HasPrefix(f[5], "ro")
+			view.UsrIsReadOnly = strings.HasPrefix(f[5], "ro")
 		}
 	}
 	entries, _ = os.ReadDir("/")
 	for _, e := range entries {
-		in.Root = append(in.Root, e.Name())
+		view.Root = append(view.Root, e.Name())
 	}
 	entries, _ = os.ReadDir("/proc/self/fd")
 	for _, e := range entries {
 		if to, err := os.Readlink("/proc/self/fd/" + e.Name()); err == nil {
-			in.Fds = append(in.Fds, to)
+			view.Fds = append(view.Fds, to)
 		}
 	}
-	for _, p := range foreign {
+	for _, p := range forbiddenPaths {
 		if _, err := os.ReadFile(p); err == nil {
-			in.OwnedByOthers = append(in.OwnedByOthers, p)
+			view.OwnedByOthers = append(view.OwnedByOthers, p)
 		}
 	}
 	b, _ := os.ReadFile("/run/node.conf")
-	in.Conf = string(b)
+	view.Conf = string(b)
 	b, _ = os.ReadFile("/etc/hosts")
-	in.Hosts = string(b)
-	return in
+	view.Hosts = string(b)
+	return view
 }
 
 // An eventLog collects the events that a cluster emits.
-type events struct {
+type eventLog struct {
 	mu  sync.Mutex
 	all []run.Event
 }
 
-func (e *events) emit(ev run.Event) {
+func (e *eventLog) emit(ev run.Event) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.all = append(e.all, ev)
 }
 
-func (e *events) of(t run.EventType) []run.Event {
+func (e *eventLog) ofType(t run.EventType) []run.Event {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	var found []run.Event
@@ -288,12 +288,12 @@ func (e *events) of(t run.EventType) []run.Event {
 }
 
 // testConfig returns the configuration of a cluster in a temporary directory, and the log that receives its events.
-func testConfig(tb testing.TB, nodes int, target Target) (Config, *events) {
+func testConfig(tb testing.TB, nodes int, target Target) (Config, *eventLog) {
 	tb.Helper()
 	return testConfigIn(tb, tb.TempDir(), nodes, target)
 }
 
-func testConfigIn(tb testing.TB, dir string, nodes int, target Target) (Config, *events) {
+func testConfigIn(tb testing.TB, dir string, nodes int, target Target) (Config, *eventLog) {
 	tb.Helper()
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		tb.Fatal(err)
@@ -307,25 +307,25 @@ func testConfigIn(tb testing.TB, dir string, nodes int, target Target) (Config, 
 			tb.Errorf("unwind: %v", err)
 		}
 	})
-	ev := new(events)
+	ev := new(eventLog)
 	return Config{
-		ID: fmt.Sprintf("t%d%d", os.Getpid(), ids.Add(1)), Dir: dir, Nodes: nodes, Target: target, Journal: j, Emit: ev.emit,
+		ID: fmt.Sprintf("t%d%d", os.Getpid(), lastTestID.Add(1)), Dir: dir, Nodes: nodes, Target: target, Journal: j, Emit: ev.emit,
 		Ready: 15 * time.Second, Disk: DiskSlowFS,
 	}, ev
 }
 
 // startCluster starts a cluster and takes it down when the test ends.
-func up(tb testing.TB, cfg Config) *Cluster {
+func startCluster(tb testing.TB, cfg Config) *Cluster {
 	tb.Helper()
 	c, err := Up(tb.Context(), cfg)
 	if err != nil {
 		tb.Fatal(err)
 	}
-	tb.Cleanup(func() { down(tb, c) })
+	tb.Cleanup(func() { stopCluster(tb, c) })
 	return c
 }
 
-func down(tb testing.TB, c *Cluster) {
+func stopCluster(tb testing.TB, c *Cluster) {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()

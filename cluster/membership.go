@@ -32,11 +32,11 @@ func (n *Node) IsMember() bool {
 }
 
 // inStoreConfig reports whether the store's configuration lists the node.
-func (n *Node) configured() bool { return n.IsMember() || n.Serves() && n.Membership() == Down }
+func (n *Node) inStoreConfig() bool { return n.IsMember() || n.Serves() && n.Membership() == Down }
 
 // Founder reports whether the node's data dates from the store's first start. A node that is not a founder must not
 // bootstrap a cluster: it is a spare, or was wiped in order to be added again.
-func (n *Node) Founder() bool { return !n.added.Load() }
+func (n *Node) Founder() bool { return !n.addedLater.Load() }
 
 // AllowExit sets whether the node's processes may exit on their own, for example after a removal or because the program
 // rejects its settings. Such an exit is recorded as expected, and no [RestartPolicy] applies to it.
@@ -45,11 +45,11 @@ func (n *Node) AllowExit(allow bool) { n.mayExit.Store(allow) }
 // Replicas returns all nodes that are, were or may become members of n's replica set, in order; for an auxiliary node,
 // those of all sets. Unlike [Node.Peers] it never changes.
 func (n *Node) Replicas() []*Node {
-	return slices.DeleteFunc(serving(n.all), func(o *Node) bool { return n.Serves() && o.Set() != n.Set() })
+	return slices.DeleteFunc(servingNodes(n.all), func(o *Node) bool { return n.Serves() && o.Set() != n.Set() })
 }
 
 func members(all []*Node) []*Node {
 	return slices.DeleteFunc(slices.Clone(all), func(n *Node) bool { return !n.IsMember() })
 }
 
-func (n *Node) spare() bool { return n.Membership() == Spare }
+func (n *Node) isSpare() bool { return n.Membership() == Spare }

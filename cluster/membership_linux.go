@@ -17,7 +17,7 @@ func (n *Node) ChangeMembership(m Membership) {
 	n.AllowExit(m != Member)
 	n.SetMembership(m)
 	if m == Joining {
-		n.added.Store(true)
+		n.addedLater.Store(true)
 	}
 	n.emit(run.Event{Type: run.MemberChanged, Kind: m.String()})
 }
@@ -47,7 +47,7 @@ func (n *Node) RunsWith(args ...string) error {
 // returns an error unless a majority of the other members agree.
 func (n *Node) Listed(ctx context.Context) (listed bool, names []string, err error) {
 	others := slices.DeleteFunc(n.Peers(), func(o *Node) bool { return o == n })
-	ctx, cancel := context.WithTimeout(ctx, 2*statusWithin)
+	ctx, cancel := context.WithTimeout(ctx, 2*statusTimeout)
 	defer cancel()
 	lists := make([][]string, len(others))
 	errs := make([]error, len(others))
@@ -98,11 +98,11 @@ func (c *Cluster) Reconcile(ctx context.Context) (unknown []string) {
 // Successor returns the ready peer of n that has applied the most entries of a shard's log.
 func (n *Node) Successor(ctx context.Context, shard int) (*Node, error) {
 	var best *Node
-	var most uint64
+	var maxApplied uint64
 	for _, s := range Shard(n.PeerStatuses(ctx), shard) {
-		if s.Node != n.name && s.Ready && !s.Absent && (best == nil || s.Applied > most) {
+		if s.Node != n.name && s.Ready && !s.Absent && (best == nil || s.Applied > maxApplied) {
 			best, _ = n.sandbox.c.Node(s.Node)
-			most = s.Applied
+			maxApplied = s.Applied
 		}
 	}
 	if best == nil {

@@ -12,23 +12,23 @@ import (
 )
 
 // A targetWithMounts is a testTarget that requests extra mounts or an image.
-type furnished struct {
+type targetWithMounts struct {
 	testTarget
-	furniture Furniture
+	options Furniture
 }
 
-func (f furnished) Furniture() Furniture { return f.furniture }
+func (f targetWithMounts) Furniture() Furniture { return f.options }
 
 // TestRequestedHostDirectoryIsMountedReadOnly checks that a directory in Furniture.Show appears at the same path in the
 // node and cannot be written.
-func TestNodesSeeWhatTheirTargetNeeds(t *testing.T) {
+func TestRequestedHostDirectoryIsMountedReadOnly(t *testing.T) {
 	needs.Host(t, needs.Root)
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "settings"), []byte("a=1\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	cfg, _ := testConfig(t, 1, furnished{furniture: Furniture{Show: []string{dir}}})
-	c := up(t, cfg)
+	cfg, _ := testConfig(t, 1, targetWithMounts{options: Furniture{Show: []string{dir}}})
+	c := startCluster(t, cfg)
 	n := c.Nodes()[0]
 	out, err := n.Run(t.Context(), "cat", filepath.Join(dir, "settings"))
 	if err != nil || string(out) != "a=1\n" {
@@ -42,7 +42,7 @@ func TestNodesSeeWhatTheirTargetNeeds(t *testing.T) {
 	}
 }
 
-func TestAnImageStandsInForTheHostsPrograms(t *testing.T) {
+func TestImageReplacesTheHostsPrograms(t *testing.T) {
 	needs.Host(t, needs.Root)
 	image := t.TempDir()
 	for name, text := range map[string]string{"app/version": "7\n", "etc/store.conf": "x\n"} {
@@ -67,8 +67,8 @@ func TestAnImageStandsInForTheHostsPrograms(t *testing.T) {
 			}
 		}
 	}
-	cfg, _ := testConfig(t, 1, furnished{furniture: Furniture{Image: image}})
-	root := up(t, cfg).Nodes()[0].Root()
+	cfg, _ := testConfig(t, 1, targetWithMounts{options: Furniture{Image: image}})
+	root := startCluster(t, cfg).Nodes()[0].Root()
 	for path, want := range map[string]bool{"/app/version": true, "/etc/store.conf": true, "/etc/hosts": true, "/usr/bin": false} {
 		if _, err := os.Lstat(root + path); (err == nil) != want {
 			t.Errorf("%s is there: %t, want %t", path, err == nil, want)

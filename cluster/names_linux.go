@@ -17,7 +17,7 @@ import (
 // A nameService holds the DNS servers and hosts files through which a cluster publishes its nodes' addresses. The DNS
 // servers run in this process, with their sockets in the nodes' namespaces, so link faults do not affect them and they
 // end with the process.
-type names struct {
+type nameService struct {
 	mu      sync.Mutex // guards the fields below, and orders the updates of zones and files
 	servers map[*Node]*nameserver.Server
 	files   []*os.File // see [Cluster.UpdateHosts]
@@ -37,26 +37,26 @@ func (c *Cluster) UseDNS(ctx context.Context) error {
 // NameServer returns the node's DNS server. The first call starts it, and makes the node use it.
 func (n *Node) NameServer(ctx context.Context) (*nameserver.Server, error) {
 	c := n.sandbox.c
-	c.names.mu.Lock()
-	defer c.names.mu.Unlock()
-	if s := c.names.servers[n]; s != nil {
+	c.nameService.mu.Lock()
+	defer c.nameService.mu.Unlock()
+	if s := c.nameService.servers[n]; s != nil {
 		return s, nil
 	}
 	conn, err := netns.ListenPacket(ctx, n.NetNS(), "udp4", nameserver.Addr, nil)
 	if err != nil {
 		return nil, fmt.Errorf("start the DNS server of %s: %w", n.name, err)
 	}
-	s, err := nameserver.Serve(conn, c.zone(), c.cfg.Seed, n.name)
+	s, err := nameserver.Serve(conn, c.dnsZone(), c.cfg.Seed, n.name)
 	if err != nil {
 		return nil, fmt.Errorf("start the DNS server of %s: %w", n.name, err)
 	}
 	if err := n.configureResolver(); err != nil {
 		return nil, errors.Join(fmt.Errorf("configure the resolver of %s: %w", n.name, err), s.Close())
 	}
-	if c.names.servers == nil {
-		c.names.servers = map[*Node]*nameserver.Server{}
+	if c.nameService.servers == nil {
+		c.nameService.servers = map[*Node]*nameserver.Server{}
 	}
-	c.names.servers[n] = s
+	c.nameService.servers[n] = s
 	return s, nil
 }
 
@@ -68,7 +68,7 @@ func (n *Node) configureResolver() error {
 		return err
 	}
 	defer root.Close()
-	f, _ := n.furniture()
+	f, _ := n.sandboxOptions()
 	for _, file := range []struct{ path, content string }{
 		{"/etc/resolv.conf", "nameserver " + nameserver.IP + "\noptions ndots:0\n"},
 		{"/etc/nsswitch.conf", "hosts: files dns\n"},
@@ -92,10 +92,10 @@ func (n *Node) configureResolver() error {
 }
 
 // dnsZone returns the same names as [clusterHostsFile], with the addresses that each node had at its latest start.
-func (c *Cluster) zone() (z nameserver.Zone) {
-	client := numbered(c.cfg.Groups)
+func (c *Cluster) dnsZone() (z nameserver.Zone) {
+	client := countNumberedNodes(c.cfg.Groups)
 	for _, n := range c.all {
-		addrs := n.prefixesAfter(n.published.Load())
+		addrs := n.prefixesAfter(n.publishedChanges.Load())
 		z = append(z, hostLines(addrs[0].Addr(), addrs[1].Addr(), n.hostNames())...)
 	}
 	return append(z, hostLines(IP4(client), IP6(client), []string{ClientName})...)
@@ -111,35 +111,35 @@ func (c *Cluster) UpdateHosts(path string) error {
 	if err != nil {
 		return err
 	}
-	c.names.mu.Lock()
-	defer c.names.mu.Unlock()
-	c.names.files = append(c.names.files, f)
+	c.nameService.mu.Lock()
+	defer c.nameService.mu.Unlock()
+	c.nameService.files = append(c.nameService.files, f)
 	return nil
 }
 
 // publishAddresses makes the node's names resolve to its current addresses.
-func (n *Node) publish() error {
+func (n *Node) publishAddresses() error {
 	c := n.sandbox.c
-	c.names.mu.Lock()
-	defer c.names.mu.Unlock()
-	changes := n.changes.Load()
-	if n.published.Swap(changes) == changes {
+	c.nameService.mu.Lock()
+	defer c.nameService.mu.Unlock()
+	changes := n.addrChanges.Load()
+	if n.publishedChanges.Swap(changes) == changes {
 		return nil
 	}
-	zone := c.zone()
-	for _, s := range c.names.servers {
+	zone := c.dnsZone()
+	for _, s := range c.nameService.servers {
 		s.SetZone(zone)
 	}
 	text := HostsFile(c.all)
 	var errs []error
-	for _, f := range c.names.files {
+	for _, f := range c.nameService.files {
 		_, err := f.WriteAt(text, 0)
 		errs = append(errs, err, f.Truncate(int64(len(text))))
 	}
 	return errors.Join(errs...)
 }
 
-func (ns *names) close() error {
+func (ns *nameService) close() error {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
 	closeAll(ns.files...)

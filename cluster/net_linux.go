@@ -22,11 +22,11 @@ func (c *Cluster) makeSwitch(ctx context.Context) (err error) {
 	}
 	c.sw.probeAddrs = c.cfg.NewAddresses
 	c.background.Go(c.monitorWire(c.sw))
-	if c.client, err = netns.New(); err != nil {
+	if c.clientNS, err = netns.New(); err != nil {
 		return fmt.Errorf("make the client's namespace: %w", err)
 	}
-	p, err := c.sw.Plug(ctx, numbered(c.cfg.Groups), ClientName, c.client)
-	c.note("congestion", p.Congestion)
+	p, err := c.sw.Plug(ctx, countNumberedNodes(c.cfg.Groups), ClientName, c.clientNS)
+	c.setMechanism("congestion", p.Congestion)
 	return err
 }
 
@@ -38,7 +38,7 @@ func (c *Cluster) monitorWire(s *Switch) func() {
 			if !c.goingDown() {
 				c.emit(run.Event{Type: run.TestbedFailed, Text: fmt.Sprintf("the wire ended: %v", s.WireErr())})
 			}
-		case <-c.going:
+		case <-c.downStarted:
 		}
 	}
 }
@@ -48,8 +48,8 @@ func (c *Cluster) closeSwitch() error {
 	if c.sw != nil {
 		err = c.sw.Close()
 	}
-	if c.client != nil {
-		c.client.Close()
+	if c.clientNS != nil {
+		c.clientNS.Close()
 	}
 	return err
 }
@@ -58,7 +58,7 @@ func (c *Cluster) closeSwitch() error {
 func (c *Cluster) Switch() *Switch { return c.sw }
 
 // ClientNetNS returns the load generator's network namespace, which is open for the cluster's lifetime.
-func (c *Cluster) ClientNetNS() *os.File { return c.client }
+func (c *Cluster) ClientNetNS() *os.File { return c.clientNS }
 
 // tcpSettings are the sysctls in net/ipv4 that affect how a node's TCP reacts to a network fault.
 var tcpSettings = []string{
@@ -72,8 +72,8 @@ func (c *Cluster) Network() run.Network {
 	for _, p := range c.sw.Ports() {
 		n.Congestion = p.Congestion
 	}
-	n.Offloads, _ = link.Offloads(c.client, tenantDevice)
-	_ = netns.Do(c.client, func() error {
+	n.Offloads, _ = link.Offloads(c.clientNS, eth0Name)
+	_ = netns.Do(c.clientNS, func() error {
 		for _, name := range tcpSettings {
 			if b, err := os.ReadFile("/proc/sys/net/ipv4/" + name); err == nil {
 				n.TCP[name] = strings.Join(strings.Fields(string(b)), " ")

@@ -20,14 +20,14 @@ import (
 // whose only queue is netem, and the program on the other end forwards them to their destination. Pairs are therefore
 // independent, no tc classes or filters have to be searched, and netem may duplicate packets, which it refuses to do
 // next to other netems on the same device.
-type emulator struct {
-	conn  *qdisc.Conn
-	pairs map[[2]int]*emulated
-	segs  map[int]int // the original GSO segment limit of each port whose GSO is turned off
+type netemState struct {
+	conn             *qdisc.Conn
+	pairs            map[[2]int]*netemDevice
+	savedGSOSegments map[int]int // the original GSO segment limit of each port whose GSO is turned off
 }
 
 // A netemDevice is a veth device whose queue is a netem.
-type emulated struct {
+type netemDevice struct {
 	index int             // interface index of the device
 	imp   wire.Impairment // the active impairment
 }
@@ -38,20 +38,20 @@ var errTwoProviders = errors.New(
 // firstPairIndex is the base of the interface indexes of the pairs' netem devices. It lies above the ports' indexes.
 const firstPairIndex = 10_000
 
-func (e *emulator) active(pair [2]int) bool {
+func (e *netemState) active(pair [2]int) bool {
 	p := e.pairs[pair]
 	return p != nil && p.imp != wire.Impairment{}
 }
 
 // rule returns the steering rule for a pair that has no impairment other than netem's.
-func (e *emulator) rule(pair [2]int) bpf.Rule {
+func (e *netemState) rule(pair [2]int) bpf.Rule {
 	if e.active(pair) {
 		return bpf.To(e.pairs[pair].index)
 	}
 	return bpf.Pass
 }
 
-func (e *emulator) close() {
+func (e *netemState) close() {
 	if e.conn != nil {
 		e.conn.Close()
 	}
@@ -93,8 +93,8 @@ func Emulable(imp wire.Impairment) error {
 		return err
 	}
 	for _, c := range []struct {
-		is  bool
-		why string
+		applies bool
+		why     string
 	}{
 		{imp.Partition, "partitions are applied by the switch"},
 		{imp.Trace != "", "netem draws random delays and cannot replay recorded ones"},
@@ -110,7 +110,7 @@ func Emulable(imp wire.Impairment) error {
 		{imp.Reorder > 0 && imp.Jitter > 0, "netem's jitter already reorders packets"},
 		{imp.Jitter > 0 && imp.RateBitsPerSec > 0, "with a rate limit, netem's delay varies less than requested"},
 	} {
-		if c.is {
+		if c.applies {
 			return &unsupported.Error{What: "netem", Why: c.why, Cure: "provider: wire"}
 		}
 	}
@@ -132,7 +132,7 @@ func (s *Switch) emulate(src, dst int, imp wire.Impairment) (err error) {
 	if imp != healthy && (other != healthy && !other.Partition || s.filters.uses(pair, bpf.Wire)) {
 		return errTwoProviders
 	}
-	p := s.emu.pairs[pair]
+	p := s.netem.pairs[pair]
 	switch {
 	case p == nil && imp == healthy:
 		return nil
@@ -140,13 +140,13 @@ func (s *Switch) emulate(src, dst int, imp wire.Impairment) (err error) {
 		if p, err = s.createNetemDevice(fmt.Sprintf("%d-%d", src, dst), firstPairIndex+MaxPorts*src+dst); err != nil {
 			return err
 		}
-		s.emu.pairs[pair] = p
+		s.netem.pairs[pair] = p
 	}
 	was := p.imp
-	n := netem(imp, s.cfg.MTU)
+	n := netemParams(imp, s.cfg.MTU)
 	n.Seed = s.cfg.Seed + uint64(src)<<32 + uint64(dst) + 1
 	if imp != healthy {
-		if err := s.emu.conn.Set(p.index, n); err != nil {
+		if err := s.netem.conn.Set(p.index, n); err != nil {
 			return err
 		}
 	}
@@ -156,35 +156,35 @@ func (s *Switch) emulate(src, dst int, imp wire.Impairment) (err error) {
 			p.imp = was
 		}
 	}()
-	if err := s.segment(src); err != nil {
+	if err := s.updateGSO(src); err != nil {
 		return err
 	}
 	if other.Partition {
 		return nil
 	}
-	return s.steer.Set(src, dst, s.emu.rule(pair))
+	return s.steer.Set(src, dst, s.netem.rule(pair))
 }
 
 // Emulated returns the active netem impairment from port src to port dst.
 func (s *Switch) Emulated(src, dst int) wire.Impairment {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if p := s.emu.pairs[[2]int{src, dst}]; p != nil {
+	if p := s.netem.pairs[[2]int{src, dst}]; p != nil {
 		return p.imp
 	}
 	return wire.Impairment{}
 }
 
 // createNetemDevice creates the veth pair for one netem. The devices remain until the switch is closed.
-func (s *Switch) createNetemDevice(name string, index int) (*emulated, error) {
-	if s.emu.conn == nil {
+func (s *Switch) createNetemDevice(name string, index int) (*netemDevice, error) {
+	if s.netem.conn == nil {
 		conn, err := qdisc.At(s.ns)
 		if err != nil {
 			return nil, err
 		}
-		s.emu = emulator{conn, map[[2]int]*emulated{}, map[int]int{}}
+		s.netem = netemState{conn, map[[2]int]*netemDevice{}, map[int]int{}}
 	}
-	p := &emulated{index: index}
+	p := &netemDevice{index: index}
 	out, err := s.conn.Couple("bo-e"+name, p.index, s.cfg.MTU, "bo-x"+name)
 	if err != nil {
 		return nil, err
@@ -197,48 +197,48 @@ func (s *Switch) createNetemDevice(name string, index int) (*emulated, error) {
 
 // updateGSO turns GSO off for port src if one of its netems applies more than a constant delay, and restores the
 // original setting otherwise.
-func (s *Switch) segment(src int) error {
+func (s *Switch) updateGSO(src int) error {
 	port := s.ports[src]
 	if port == nil || port.conn == nil {
 		return nil // nothing is plugged into the port
 	}
-	single := false
+	needsGSOOff := false
 	for dst := range MaxPorts {
-		for _, p := range s.netems([2]int{src, dst}) {
-			single = single || p.imp != wire.Impairment{Delay: p.imp.Delay}
+		for _, p := range s.activeNetems([2]int{src, dst}) {
+			needsGSOOff = needsGSOOff || p.imp != wire.Impairment{Delay: p.imp.Delay}
 		}
 	}
-	was, limited := s.emu.segs[src]
+	saved, limited := s.netem.savedGSOSegments[src]
 	switch {
-	case single && !limited:
-		was, err := port.conn.Segments(port.eth0)
+	case needsGSOOff && !limited:
+		saved, err := port.conn.Segments(port.eth0)
 		if err != nil {
 			return err
 		}
 		if err := port.conn.SetSegments(port.eth0, 1); err != nil {
 			return err
 		}
-		s.emu.segs[src] = was
-	case !single && limited:
-		if err := port.conn.SetSegments(port.eth0, was); err != nil {
+		s.netem.savedGSOSegments[src] = saved
+	case !needsGSOOff && limited:
+		if err := port.conn.SetSegments(port.eth0, saved); err != nil {
 			return err
 		}
-		delete(s.emu.segs, src)
+		delete(s.netem.savedGSOSegments, src)
 	}
 	return nil
 }
 
 // maxNetemPackets is the length of netem's queue without a rate limit, and its upper bound with one.
-const held = 1 << 20
+const maxNetemPackets = 1 << 20
 
 // netemParams converts an impairment to netem's parameters.
-func netem(imp wire.Impairment, mtu int) qdisc.Netem {
+func netemParams(imp wire.Impairment, mtu int) qdisc.Netem {
 	n := qdisc.Netem{
 		Delay: imp.Delay, Jitter: imp.Jitter, Loss: imp.Loss, Duplicate: imp.Duplicate,
-		Reorder: imp.Reorder, Corrupt: imp.Corrupt, Limit: held,
+		Reorder: imp.Reorder, Corrupt: imp.Corrupt, Limit: maxNetemPackets,
 	}
 	if imp.Jitter > 0 {
-		n.Table = quantiles(imp.Dist)
+		n.Table = jitterQuantiles(imp.Dist)
 	}
 	if imp.GE != (wire.GE{}) {
 		// netem's Gilbert-Elliott model replaces its plain loss, so combine the two as independent losses in each
@@ -258,14 +258,14 @@ func netem(imp wire.Impairment, mtu int) qdisc.Netem {
 		if queue == 0 {
 			queue = max(24<<10, imp.RateBitsPerSec/80)
 		}
-		underWay := imp.Delay.Seconds() * float64(n.BytesPerSec)
-		n.Limit = uint32(min(max(1, (queue+int64(underWay))/frame), held))
+		bytesInFlight := imp.Delay.Seconds() * float64(n.BytesPerSec)
+		n.Limit = uint32(min(max(1, (queue+int64(bytesInFlight))/frame), maxNetemPackets))
 	}
 	return n
 }
 
 // jitterQuantiles returns the quantiles of a jitter distribution, scaled as in the link emulator.
-func quantiles(d wire.Dist) []float64 {
+func jitterQuantiles(d wire.Dist) []float64 {
 	table := make([]float64, qdisc.MaxTable)
 	for i := range table {
 		p := (float64(i) + 0.5) / qdisc.MaxTable

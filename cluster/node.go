@@ -26,15 +26,15 @@ type Node struct {
 
 	instance Instance
 
-	probeIP   netip.Addr       // address for link probes; set only with [Config.NewAddresses]
-	reserved  [][]netip.Prefix // the addresses after each change; set only with [Config.NewAddresses]
-	changes   atomic.Int32     // number of address changes so far
-	published atomic.Int32     // value of addrChanges at the node's latest start
+	probeIP          netip.Addr       // address for link probes; set only with [Config.NewAddresses]
+	reservedAddrs    [][]netip.Prefix // the addresses after each change; set only with [Config.NewAddresses]
+	addrChanges      atomic.Int32     // number of address changes so far
+	publishedChanges atomic.Int32     // value of addrChanges at the node's latest start
 
-	membership atomic.Int32 // the node's [Membership]
-	mayExit    atomic.Bool  // see [Node.AllowExit]
-	added      atomic.Bool  // the node is a spare or has joined later; see [Node.Founder]
-	awaited    atomic.Bool  // a wait for the node's readiness is already emitting progress events
+	membership    atomic.Int32 // the node's [Membership]
+	mayExit       atomic.Bool  // see [Node.AllowExit]
+	addedLater    atomic.Bool  // the node is a spare or has joined later; see [Node.Founder]
+	reportingWait atomic.Bool  // a wait for the node's readiness is already emitting progress events
 }
 
 // NodeName returns the name of node i, counted from 0: n1, n2, ...
@@ -43,7 +43,7 @@ func NodeName(i int) string { return plan.NodeName(i) }
 // NewNode returns the replica at index in a cluster of the given size, without a sandbox. It is for tests of targets;
 // see [NewNodes].
 func NewNode(dir string, index, nodes int) *Node {
-	return NewNodes(dir, shorthand(nodes, nil, false))[index]
+	return NewNodes(dir, shorthandGroups(nodes, nil, false))[index]
 }
 
 // OwnCPUs returns how many CPUs the node has to itself; 0 if it shares the host's. See [Config.Place].
@@ -82,13 +82,13 @@ func (n *Node) Peers() []*Node {
 	if !n.Serves() {
 		return n.Members(n.group.Name)
 	}
-	return slices.DeleteFunc(n.Replicas(), func(o *Node) bool { return o != n && !o.configured() })
+	return slices.DeleteFunc(n.Replicas(), func(o *Node) bool { return o != n && !o.inStoreConfig() })
 }
 
 // Rank returns the node's position in [Node.Peers].
 func (n *Node) Rank() int { return slices.Index(n.Peers(), n) }
 
-func serving(all []*Node) []*Node {
+func servingNodes(all []*Node) []*Node {
 	return slices.DeleteFunc(slices.Clone(all), func(n *Node) bool { return !n.Serves() })
 }
 

@@ -11,25 +11,25 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-const oomPollEvery = 200 * time.Millisecond
+const oomPollInterval = 200 * time.Millisecond
 
 // An oomWatch finds the OOM kills in a node's cgroup, including those of child processes that the node survives.
 type oomWatch struct {
-	start sync.Once
+	startOnce sync.Once
 
 	mu sync.Mutex // held until the OOM event is emitted, so that it precedes the exit event
 	// previous and last are the two latest readings. The kernel counts a limit hit before the resulting kill, so a
 	// reading may fall between the two.
-	older, last cgroup.OOM
-	probes      uint64 // number of kills to attribute to a probe; see [Node.AllowProbeKill]
+	previous, last    cgroup.OOM
+	allowedProbeKills uint64 // number of kills to attribute to a probe; see [Node.AllowProbeKill]
 }
 
 // observe records a reading and reports whether it shows a new kill.
 func (w *oomWatch) observe(now cgroup.OOM) (d run.OOMData, killed bool) {
 	kills := now.Kills - w.last.Kills
-	killed = kills > w.probes
-	w.probes -= min(kills, w.probes)
-	if now.AtLimit > w.older.AtLimit {
+	killed = kills > w.allowedProbeKills
+	w.allowedProbeKills -= min(kills, w.allowedProbeKills)
+	if now.AtLimit > w.previous.AtLimit {
 		// a fault may have changed the limit between the readings
 		for _, limit := range []int64{w.last.Limit, now.Limit} {
 			if limit > 0 && (d.Limit == 0 || limit < d.Limit) {
@@ -37,7 +37,7 @@ func (w *oomWatch) observe(now cgroup.OOM) (d run.OOMData, killed bool) {
 			}
 		}
 	}
-	w.older = w.last
+	w.previous = w.last
 	w.last = now
 	return d, killed
 }
@@ -49,7 +49,7 @@ func (n *Node) AllowProbeKill() (end func()) {
 		n.checkOOM()
 		n.sandbox.oom.mu.Lock()
 		defer n.sandbox.oom.mu.Unlock()
-		n.sandbox.oom.probes = kills
+		n.sandbox.oom.allowedProbeKills = kills
 	}
 	allow(1)
 	return func() { allow(0) }
@@ -57,25 +57,25 @@ func (n *Node) AllowProbeKill() (end func()) {
 
 // watchOOM polls for OOM kills until the sandbox has exited.
 func (n *Node) watchOOM() {
-	tick := beat.New(oomPollEvery, 0)
+	tick := beat.New(oomPollInterval, 0)
 	defer tick.Stop()
 	files := proc.NewReader()
 	defer files.Close()
 	for {
 		select {
-		case <-n.sandbox.gone:
+		case <-n.sandbox.initExited:
 			return
 		case <-tick.C:
-			n.checkOOMBy(files)
+			n.checkOOMWith(files)
 		}
 	}
 }
 
 // checkOOM emits an event if the kernel has killed a process of the running node since the last check.
-func (n *Node) checkOOM() { n.checkOOMBy(nil) }
+func (n *Node) checkOOM() { n.checkOOMWith(nil) }
 
 // checkOOMWith is like checkOOM, but reads the counters through files, which may be nil.
-func (n *Node) checkOOMBy(files *proc.Reader) {
+func (n *Node) checkOOMWith(files *proc.Reader) {
 	b := &n.sandbox
 	b.oom.mu.Lock()
 	defer b.oom.mu.Unlock()
@@ -85,7 +85,7 @@ func (n *Node) checkOOMBy(files *proc.Reader) {
 	}
 	d, killed := b.oom.observe(now)
 	b.mu.Lock()
-	expected := b.target == nil || b.target.expect
+	expected := b.target == nil || b.target.exitExpected
 	b.mu.Unlock()
 	if !killed || expected || b.c.goingDown() {
 		return

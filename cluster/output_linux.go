@@ -13,23 +13,23 @@ import (
 
 // An outputPipe is a pipe for a program's output, which init copies to a writer. Unlike a log file, a pipe can be
 // reopened as /dev/stdout by any user, and reopening does not truncate it.
-type drain struct {
-	in  *os.File // the end that the program writes to
-	out *os.File
-	raw syscall.RawConn
+type outputPipe struct {
+	writeEnd *os.File // the end that the program writes to
+	readEnd  *os.File
+	raw      syscall.RawConn
 
 	mu  sync.Mutex // guards dst and buf
-	to  io.Writer
+	dst io.Writer
 	buf [16 << 10]byte
 }
 
 // newOutputPipe returns a pipe whose data is copied to w until all writers, including the caller, have closed it.
-func newDrain(w io.Writer) (*drain, error) {
+func newOutputPipe(w io.Writer) (*outputPipe, error) {
 	out, in, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
-	return drainPipe(out, in, w)
+	return startCopying(out, in, w)
 }
 
 // outputDir holds the named pipes for a container's output, and is mounted over the container's /proc/1/fd. In Docker
@@ -37,9 +37,9 @@ func newDrain(w io.Writer) (*drain, error) {
 const outputDir = "/dev/.output"
 
 // newLogPipe returns the output pipe for the target's file descriptor fd.
-func (s *sandboxSpec) logDrain(fd string, w io.Writer) (*drain, error) {
+func (s *sandboxSpec) newLogPipe(fd string, w io.Writer) (*outputPipe, error) {
 	if s.Container == nil {
-		return newDrain(w)
+		return newOutputPipe(w)
 	}
 	path := outputDir + "/" + fd
 	if err := errors.Join(os.MkdirAll(outputDir, 0o755), syscall.Mkfifo(path, 0o600)); err != nil {
@@ -55,12 +55,12 @@ func (s *sandboxSpec) logDrain(fd string, w io.Writer) (*drain, error) {
 		closeAll(in, out)
 		return nil, err
 	}
-	return drainPipe(out, in, w)
+	return startCopying(out, in, w)
 }
 
 // startCopying starts a goroutine that copies from the read end of a pipe to w.
-func drainPipe(out, in *os.File, w io.Writer) (d *drain, err error) {
-	d = &drain{in: in, out: out, to: w}
+func startCopying(out, in *os.File, w io.Writer) (d *outputPipe, err error) {
+	d = &outputPipe{writeEnd: in, readEnd: out, dst: w}
 	d.raw, err = out.SyscallConn()
 	if err = errors.Join(err, in.Chmod(0o666)); err != nil {
 		closeAll(in, out)
@@ -81,18 +81,18 @@ func drainPipe(out, in *os.File, w io.Writer) (d *drain, err error) {
 	return d, nil
 }
 
-func (d *drain) copyOnce(fd uintptr) (int, error) {
+func (d *outputPipe) copyOnce(fd uintptr) (int, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	n, err := syscall.Read(int(fd), d.buf[:])
 	if n > 0 {
-		_, _ = d.to.Write(d.buf[:n]) // a full disk must not stop the program
+		_, _ = d.dst.Write(d.buf[:n]) // a full disk must not stop the program
 	}
 	return n, err
 }
 
 // flush returns once all data that was written before the call has been copied. It does nothing on a nil receiver.
-func (d *drain) flush() {
+func (d *outputPipe) flush() {
 	if d == nil {
 		return
 	}
@@ -109,16 +109,16 @@ func (d *drain) flush() {
 	})
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if w, ok := d.to.(*secret.Writer); ok {
+	if w, ok := d.dst.(*secret.Writer); ok {
 		_ = w.Flush() // a full disk must not stop the program
 	}
 }
 
 // Limits on the output in an [ExecResult].
 const (
-	maxStdout = 1 << 20
-	maxTail   = 16 << 10
-	tailLines = 20
+	maxStdoutBytes = 1 << 20
+	maxTailBytes   = 16 << 10
+	tailLines      = 20
 )
 
 // A jobOutput keeps the output of a one-off command.
@@ -138,10 +138,10 @@ func (w jobStream) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.isStdout {
-		w.stdout = append(w.stdout, p[:min(len(p), maxStdout-len(w.stdout))]...)
+		w.stdout = append(w.stdout, p[:min(len(p), maxStdoutBytes-len(w.stdout))]...)
 	}
 	w.tail = append(w.tail, p...)
-	w.tail = w.tail[max(0, len(w.tail)-maxTail):]
+	w.tail = w.tail[max(0, len(w.tail)-maxTailBytes):]
 	return len(p), nil
 }
 

@@ -24,7 +24,7 @@ type OutsideFile struct {
 // OutsideFiles returns the files outside the disk that the node changed while it was ready, or has mapped for writing.
 // It omits programs, the node's redirected output, and a container's tmpfs, which each start empties.
 func (n *Node) OutsideFiles() (files []OutsideFile) {
-	if _, foreign := n.furniture(); !foreign {
+	if _, foreign := n.sandboxOptions(); !foreign {
 		return nil
 	}
 	mapped, output := n.filesInUse()
@@ -33,7 +33,7 @@ func (n *Node) OutsideFiles() (files []OutsideFile) {
 		return nil // the sandbox has exited, which is reported as a testbed failure
 	}
 	defer root.Close()
-	for dir, seenAt := range n.writablePlaces() {
+	for dir, seenAt := range n.writableMounts() {
 		walkMount(root, dir, func(name string, st fs.FileInfo) {
 			rel, _ := filepath.Rel(dir, name)
 			path := filepath.Join(seenAt, rel)
@@ -51,7 +51,7 @@ func (n *Node) OutsideFiles() (files []OutsideFile) {
 
 // writableMounts returns the sandbox's writable mounts that survive a restart, except the disk. It maps the path of
 // each, relative to the sandbox's root, to the path at which the node sees it.
-func (n *Node) writablePlaces() map[string]string {
+func (n *Node) writableMounts() map[string]string {
 	c := n.sandbox.container
 	if c == nil {
 		return map[string]string{".": "/", "tmp": "/tmp", "var": "/var", "dev/shm": "/dev/shm", notesDir: "/notes"}
@@ -78,19 +78,19 @@ func walkMount(root *os.Root, top string, visit func(name string, st fs.FileInfo
 	var device uint64
 	var walk func(name string)
 	walk = func(name string) {
-		if name == "data" || name == private[1:] {
+		if name == "data" || name == privateDir[1:] {
 			return
 		}
 		st, err := root.Lstat(name)
 		if err != nil { // the node has removed the file
 			return
 		}
-		on := st.Sys().(*syscall.Stat_t).Dev
-		device = cmp.Or(device, on)
-		if st.Mode().IsRegular() && on == device {
+		fileDevice := st.Sys().(*syscall.Stat_t).Dev
+		device = cmp.Or(device, fileDevice)
+		if st.Mode().IsRegular() && fileDevice == device {
 			visit(name, st)
 		}
-		if !st.IsDir() || on != device {
+		if !st.IsDir() || fileDevice != device {
 			return
 		}
 		dir, err := root.OpenFile(name, os.O_RDONLY|unix.O_DIRECTORY, 0)
@@ -143,20 +143,20 @@ func headOf(open func(string, int, fs.FileMode) (*os.File, error), name string) 
 
 // A startupPeriod is the time from a start of the node until it is ready. The first period lasts until the cluster is
 // up. to is zero while the period lasts.
-type startup struct{ from, to time.Time }
+type startupPeriod struct{ from, to time.Time }
 
 // setStarting begins or ends a startup period.
 func (b *sandbox) setStarting(starting bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch last := len(b.startups) - 1; {
-	case !b.up.Load():
+	case !b.clusterUp.Load():
 	case last < 0:
-		b.startups = []startup{{to: time.Now()}}
+		b.startups = []startupPeriod{{to: time.Now()}}
 	case starting && !b.startups[last].to.IsZero():
 		var now unix.Timespec
 		_ = unix.ClockGettime(unix.CLOCK_REALTIME_COARSE, &now) // file times use this clock, which lags behind time.Now
-		b.startups = append(b.startups, startup{from: time.Unix(now.Unix())})
+		b.startups = append(b.startups, startupPeriod{from: time.Unix(now.Unix())})
 	case !starting && b.startups[last].to.IsZero():
 		b.startups[last].to = time.Now()
 	}
@@ -167,7 +167,7 @@ func (b *sandbox) setStarting(starting bool) {
 func (b *sandbox) wasStarting(at time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return slices.ContainsFunc(b.startups, func(s startup) bool {
+	return slices.ContainsFunc(b.startups, func(s startupPeriod) bool {
 		return !at.Before(s.from) && (s.to.IsZero() || at.Before(s.to))
 	})
 }

@@ -16,31 +16,31 @@ import (
 // programs, on an idle switch, while another pair carries 2000 frames a second, and while that other pair is also
 // impaired. The cases alternate. Both ends run on one CPU, so that the time to wake another CPU is not included.
 func BenchmarkHealthyPair(b *testing.B) {
-	r := newRig(b, 3)
-	bare := newRig(b, 0)
+	r := newTestSwitch(b, 3)
+	bare := newTestSwitch(b, 0)
 	bare.steer.Close()
 	bare.steer = nil
-	bare.add(b, 0)
-	bare.add(b, 1)
-	with, without := r.pingPong(b, 0, 1), bare.pingPong(b, 0, 1)
-	with.rtts(200)
-	without.rtts(200)
+	bare.addPort(b, 0)
+	bare.addPort(b, 1)
+	with, without := r.newPingPong(b, 0, 1), bare.newPingPong(b, 0, 1)
+	with.roundTripTimes(200)
+	without.roundTripTimes(200)
 	const bridge, clean, busy, impaired = 0, 1, 2, 3
 	var all [4][]time.Duration
-	var added, program []time.Duration // differences of the medians, one for each iteration
+	var addedByFault, addedBySwitch []time.Duration // differences of the medians, one for each iteration
 	for b.Loop() {
-		var mid [4]time.Duration
+		var medians [4]time.Duration
 		round := func(i int, p *pingPong) {
-			got := p.rtts(500)
+			got := p.roundTripTimes(500)
 			slices.Sort(got)
-			mid[i] = got[len(got)/2]
+			medians[i] = got[len(got)/2]
 			all[i] = append(all[i], got...)
 		}
-		beside := func(i int) {
+		measureUnderTraffic := func(i int) {
 			traffic := make(chan struct{})
 			go func() {
 				defer close(traffic)
-				r.paced(b, 0, 2, 100, 64, 500*time.Microsecond)
+				r.sendPaced(b, 0, 2, 100, 64, 500*time.Microsecond)
 			}()
 			for done := false; !done; {
 				round(i, with)
@@ -53,28 +53,28 @@ func BenchmarkHealthyPair(b *testing.B) {
 		}
 		round(bridge, without)
 		round(clean, with)
-		beside(busy)
+		measureUnderTraffic(busy)
 		r.impair(b, 0, 2, wire.Impairment{Delay: 10 * time.Millisecond})
-		beside(impaired)
+		measureUnderTraffic(impaired)
 		r.impair(b, 0, 2, wire.Impairment{})
-		added, program = append(added, mid[impaired]-mid[busy]), append(program, mid[clean]-mid[bridge])
+		addedByFault, addedBySwitch = append(addedByFault, medians[impaired]-medians[busy]), append(addedBySwitch, medians[clean]-medians[bridge])
 	}
 	for i, name := range []string{"bridge-p50-µs", "clean-p50-µs", "busy-p50-µs", "impaired-p50-µs"} {
 		slices.Sort(all[i])
-		b.ReportMetric(quantile(all[i], 0.5), name)
+		b.ReportMetric(quantileMicros(all[i], 0.5), name)
 	}
-	slices.Sort(added)
-	slices.Sort(program)
-	b.ReportMetric(quantile(added, 0.5), "added-by-fault-µs")
-	b.ReportMetric(quantile(program, 0.5), "added-by-switch-µs")
+	slices.Sort(addedByFault)
+	slices.Sort(addedBySwitch)
+	b.ReportMetric(quantileMicros(addedByFault, 0.5), "added-by-fault-µs")
+	b.ReportMetric(quantileMicros(addedBySwitch, 0.5), "added-by-switch-µs")
 	b.ReportMetric(float64(len(all[impaired])), "n")
 }
 
 // A pingPong is a UDP client and an echo server, each on a locked thread on the first CPU. Both use blocking system
 // calls, because the Go poller or waking another CPU would cost more than the links being compared.
-type pingPong struct{ ask, answer int }
+type pingPong struct{ clientFD, serverFD int }
 
-func (r *rig) pingPong(tb testing.TB, i, j int) *pingPong {
+func (r *testSwitch) newPingPong(tb testing.TB, i, j int) *pingPong {
 	tb.Helper()
 	open := func(i, port int) (fd int) {
 		err := netns.Do(r.ns[i], func() (err error) {
@@ -90,14 +90,14 @@ func (r *rig) pingPong(tb testing.TB, i, j int) *pingPong {
 		}
 		return fd
 	}
-	p := &pingPong{ask: open(i, 0), answer: open(j, echoPort)}
-	if err := unix.Connect(p.ask, &unix.SockaddrInet4{Port: echoPort, Addr: IP4(j).As4()}); err != nil {
+	p := &pingPong{clientFD: open(i, 0), serverFD: open(j, echoPort)}
+	if err := unix.Connect(p.clientFD, &unix.SockaddrInet4{Port: echoPort, Addr: IP4(j).As4()}); err != nil {
 		tb.Fatal(err)
 	}
 	done, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(stopped)
-		defer onFirstCPU()()
+		defer pinToFirstCPU()()
 		buf := make([]byte, 64)
 		for {
 			select {
@@ -105,29 +105,29 @@ func (r *rig) pingPong(tb testing.TB, i, j int) *pingPong {
 				return
 			default:
 			}
-			n, from, err := unix.Recvfrom(p.answer, buf, 0)
+			n, from, err := unix.Recvfrom(p.serverFD, buf, 0)
 			if err == nil {
-				unix.Sendto(p.answer, buf[:n], 0, from)
+				unix.Sendto(p.serverFD, buf[:n], 0, from)
 			}
 		}
 	}()
 	tb.Cleanup(func() {
 		close(done)
 		<-stopped
-		unix.Close(p.ask)
-		unix.Close(p.answer)
+		unix.Close(p.clientFD)
+		unix.Close(p.serverFD)
 	})
 	return p
 }
 
-func (p *pingPong) rtts(n int) []time.Duration {
-	defer onFirstCPU()()
+func (p *pingPong) roundTripTimes(n int) []time.Duration {
+	defer pinToFirstCPU()()
 	all := make([]time.Duration, 0, n)
 	buf := make([]byte, 64)
 	for range n {
 		t0 := time.Now()
-		unix.Write(p.ask, buf)
-		if _, err := unix.Read(p.ask, buf); err == nil {
+		unix.Write(p.clientFD, buf)
+		if _, err := unix.Read(p.clientFD, buf); err == nil {
 			all = append(all, time.Since(t0))
 		}
 	}
@@ -135,7 +135,7 @@ func (p *pingPong) rtts(n int) []time.Duration {
 }
 
 // pinToFirstCPU keeps the calling goroutine on the first allowed CPU until it calls the returned function.
-func onFirstCPU() func() {
+func pinToFirstCPU() func() {
 	runtime.LockOSThread()
 	var was, one unix.CPUSet
 	unix.SchedGetaffinity(0, &was)

@@ -13,7 +13,7 @@ type core struct {
 }
 
 // A cpuLayout assigns CPUs to the testbed and to each node.
-type layout struct {
+type cpuLayout struct {
 	testbed []int
 	nodes   [][]int
 }
@@ -21,31 +21,31 @@ type layout struct {
 // assignCores divides whole cores between the testbed and the nodes, each of which needs at least minCPUs CPUs. All
 // nodes get the same number of cores, within one NUMA node where possible. The testbed gets a quarter of the cores if
 // the nodes can spare them, and all cores that are left over. If the host has too few cores, the error explains why.
-func place(cores []core, nodes, least int) (layout, error) {
+func assignCores(cores []core, nodes, minCPUs int) (cpuLayout, error) {
 	if len(cores) <= nodes {
-		return layout{}, fmt.Errorf("%d nodes and the testbed need %d cores, and brownout may use %d",
+		return cpuLayout{}, fmt.Errorf("%d nodes and the testbed need %d cores, and brownout may use %d",
 			nodes, nodes+1, len(cores))
 	}
 	free := slices.SortedFunc(slices.Values(cores), func(a, b core) int {
 		return cmp.Or(cmp.Compare(a.numa, b.numa), cmp.Compare(a.cpus[0], b.cpus[0]))
 	})
-	each := max(1, (len(free)-(len(free)+3)/4)/nodes)
-	l := layout{nodes: make([][]int, nodes)}
+	coresPerNode := max(1, (len(free)-(len(free)+3)/4)/nodes)
+	l := cpuLayout{nodes: make([][]int, nodes)}
 	// assign from the end, because the first core handles most of the host's interrupts
 	for i := nodes - 1; i >= 0; i-- {
-		from := len(free) - each
+		from := len(free) - coresPerNode
 		for k := from; k > 0; k-- {
-			if free[k].numa == free[k+each-1].numa {
+			if free[k].numa == free[k+coresPerNode-1].numa {
 				from = k
 				break
 			}
 		}
-		l.nodes[i] = cpusOf(free[from : from+each])
-		if len(l.nodes[i]) < least {
-			return layout{}, fmt.Errorf("a node's CPU limit needs %d CPUs, and each node would get %d",
-				least, len(l.nodes[i]))
+		l.nodes[i] = cpusOf(free[from : from+coresPerNode])
+		if len(l.nodes[i]) < minCPUs {
+			return cpuLayout{}, fmt.Errorf("a node's CPU limit needs %d CPUs, and each node would get %d",
+				minCPUs, len(l.nodes[i]))
 		}
-		free = slices.Delete(free, from, from+each)
+		free = slices.Delete(free, from, from+coresPerNode)
 	}
 	l.testbed = cpusOf(free)
 	return l, nil

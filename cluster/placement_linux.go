@@ -24,22 +24,22 @@ import (
 
 // placements holds the CPU placements of this process's clusters, which share the CPUs. While it holds any, clusters of
 // other processes get no placement on the same CPUs.
-var placed struct {
+var placements struct {
 	sync.Mutex
 	lock    io.Closer // an abstract socket, which disappears with the process
 	testbed map[*Cluster][]int
 }
 
 // placeOnCPUs assigns CPUs to the nodes and moves this process to the remaining CPUs, or records why it cannot.
-func (c *Cluster) place() {
+func (c *Cluster) placeOnCPUs() {
 	allowed := proc.AllowedCPUs()
 	c.placement = run.Placement{Allowed: plan.FormatCPUs(allowed)}
 	for _, n := range c.all {
 		n.sandbox.cpus = allowed
 	}
-	l, err := c.layout(allowed)
+	l, err := c.planCPULayout(allowed)
 	if err == nil {
-		err = c.claim(l.testbed)
+		err = c.claimCPUs(l.testbed)
 	}
 	if err != nil {
 		c.placement.Why = err.Error()
@@ -52,18 +52,18 @@ func (c *Cluster) place() {
 	}
 }
 
-func (c *Cluster) layout(allowed []int) (layout, error) {
+func (c *Cluster) planCPULayout(allowed []int) (cpuLayout, error) {
 	switch {
 	case c.cfg.Unplaced != "":
-		return layout{}, errors.New(c.cfg.Unplaced)
+		return cpuLayout{}, errors.New(c.cfg.Unplaced)
 	case !c.cfg.Place:
-		return layout{}, errors.New("not requested")
+		return cpuLayout{}, errors.New("not requested")
 	}
-	least := 1
+	minCPUs := 1
 	for _, n := range c.all {
-		least = max(least, int(math.Ceil(n.Limits().CPUs)))
+		minCPUs = max(minCPUs, int(math.Ceil(n.Limits().CPUs)))
 	}
-	return place(readCores("/sys/devices/system/cpu", allowed), len(c.all), least)
+	return assignCores(readCores("/sys/devices/system/cpu", allowed), len(c.all), minCPUs)
 }
 
 // readCores groups CPUs into cores. A CPU whose topology is unknown is a core of its own.
@@ -88,45 +88,45 @@ func readCores(dir string, cpus []int) (cores []core) {
 
 // claimCPUs moves this process to the testbed's CPUs. It fails if another process has placed a cluster on the same
 // CPUs.
-func (c *Cluster) claim(testbed []int) error {
-	placed.Lock()
-	defer placed.Unlock()
-	if placed.lock == nil {
+func (c *Cluster) claimCPUs(testbed []int) error {
+	placements.Lock()
+	defer placements.Unlock()
+	if placements.lock == nil {
 		lock, err := net.Listen("unix", fmt.Sprintf("@bo-cpus-%x", crc32.ChecksumIEEE([]byte(c.placement.Allowed))))
 		if err != nil {
 			return fmt.Errorf("another cluster on this host has these CPUs (%w)", err)
 		}
-		placed.lock = lock
-		placed.testbed = map[*Cluster][]int{}
+		placements.lock = lock
+		placements.testbed = map[*Cluster][]int{}
 	}
-	placed.testbed[c] = testbed
+	placements.testbed[c] = testbed
 	if err := pinTestbed(); err != nil {
-		delete(placed.testbed, c)
+		delete(placements.testbed, c)
 		return errors.Join(err, pinTestbed())
 	}
 	return nil
 }
 
 // releaseCPUs lets this process use the CPUs of the cluster's nodes again.
-func (c *Cluster) unplace() error {
-	placed.Lock()
-	defer placed.Unlock()
-	if placed.testbed[c] == nil {
+func (c *Cluster) releaseCPUs() error {
+	placements.Lock()
+	defer placements.Unlock()
+	if placements.testbed[c] == nil {
 		return nil
 	}
-	delete(placed.testbed, c)
+	delete(placements.testbed, c)
 	return pinTestbed()
 }
 
 // pinTestbed moves this process to the CPUs that are assigned to no node. Every layout leaves at least the first core.
 func pinTestbed() error {
 	cpus := proc.AllowedCPUs()
-	for _, testbed := range placed.testbed {
+	for _, testbed := range placements.testbed {
 		cpus = slices.DeleteFunc(cpus, func(cpu int) bool { return !slices.Contains(testbed, cpu) })
 	}
-	if len(placed.testbed) == 0 {
-		placed.lock.Close()
-		placed.lock = nil
+	if len(placements.testbed) == 0 {
+		placements.lock.Close()
+		placements.lock = nil
 	}
 	return proc.Pin(os.Getpid(), cpus)
 }

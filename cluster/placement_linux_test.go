@@ -36,7 +36,7 @@ func TestPlacementSurvivesARestartAndEndsWithTheCluster(t *testing.T) {
 	needs.Host(t, needs.Root)
 	cfg, _ := testConfig(t, 1, testTarget{})
 	cfg.Place = true
-	c := up(t, cfg)
+	c := startCluster(t, cfg)
 	p, n := c.Placement(), c.Nodes()[0]
 	if p.Why != "" {
 		needs.Supported(t, fmt.Errorf("%s: %w", p.Why, errors.ErrUnsupported))
@@ -65,6 +65,6 @@ func TestPlacementSurvivesARestartAndEndsWithTheCluster(t *testing.T) {
 	if cpus, _ := proc.Affinity(n.InitPid()); plan.FormatCPUs(cpus) != p.Testbed || p.Testbed == p.Nodes["n1"] {
 		t.Errorf("init may run on %v; placement %+v", cpus, p)
 	}
-	down(t, c)
+	stopCluster(t, c)
 	runsOn("the supervisor afterwards", os.Getpid(), p.Allowed)
 }

@@ -32,10 +32,10 @@ func (c *Cluster) leaveAppArmor() bool {
 		err = c.parent.do(func() error { return lsm.ExecIn(name) })
 	}
 	if err != nil {
-		c.note("apparmor", "the host's profiles apply: "+err.Error())
+		c.setMechanism("apparmor", "the host's profiles apply: "+err.Error())
 		return false
 	}
-	c.note("apparmor", "namespace")
+	c.setMechanism("apparmor", "namespace")
 	return true
 }
 
@@ -47,7 +47,7 @@ func (c *Cluster) watchDenials(nodesExempt bool) {
 	}
 	var err error
 	if c.audit, err = lsm.OpenAuditLog(); err != nil {
-		c.note("denials", err.Error())
+		c.setMechanism("denials", err.Error())
 		return
 	}
 	c.background.Go(func() {
@@ -84,7 +84,7 @@ func mayBeDescendant(pid int) bool {
 func (c *Cluster) reportUnusableFiles() {
 	seen := map[string]bool{}
 	for _, n := range c.all {
-		f, _ := n.furniture()
+		f, _ := n.sandboxOptions()
 		for _, path := range f.Show {
 			if why := whyUnusable(path); why != "" && !seen[path] {
 				seen[path] = true

@@ -22,15 +22,15 @@ import (
 // or not the machine at its end has power.
 func (n *Node) PowerOff() error {
 	b := &n.sandbox
-	b.power.Lock()
-	defer b.power.Unlock()
-	if b.off {
+	b.powerMu.Lock()
+	defer b.powerMu.Unlock()
+	if b.poweredOff {
 		return nil
 	}
 	if err := b.c.sw.mute(n.index, true); err != nil {
 		return fmt.Errorf("power off %s: %w", n.name, err)
 	}
-	b.off = true
+	b.poweredOff = true
 	return nil
 }
 
@@ -38,9 +38,9 @@ func (n *Node) PowerOff() error {
 // their next segment with RST, as a rebooted machine does.
 func (n *Node) PowerOn() error {
 	b := &n.sandbox
-	b.power.Lock()
-	defer b.power.Unlock()
-	if !b.off {
+	b.powerMu.Lock()
+	defer b.powerMu.Unlock()
+	if !b.poweredOff {
 		return nil
 	}
 	err := n.dropOrphans() // do this while still muted, because the kernel sends RST for each socket
@@ -48,7 +48,7 @@ func (n *Node) PowerOn() error {
 		n.resetClients()
 	}
 	if errors.Is(err, errors.ErrUnsupported) {
-		b.c.note("power", "a node's closing sockets survive its power loss: "+err.Error())
+		b.c.setMechanism("power", "a node's closing sockets survive its power loss: "+err.Error())
 		err = nil
 	}
 	if err == nil {
@@ -57,10 +57,10 @@ func (n *Node) PowerOn() error {
 	if err != nil {
 		return fmt.Errorf("power on %s: %w", n.name, err)
 	}
-	b.off = false
-	if b.boot != nil {
-		b.reboot()
-		b.boot = nil
+	b.poweredOff = false
+	if b.bootCtx != nil {
+		b.cancelBoot()
+		b.bootCtx = nil
 	}
 	return nil
 }
@@ -91,7 +91,7 @@ func (n *Node) dropOrphans() error {
 
 // resetClients destroys the clients' connections to the node. A connection that cannot be destroyed times out as usual.
 func (n *Node) resetClients() {
-	diag, err := tcpdiag.Open(n.sandbox.c.client)
+	diag, err := tcpdiag.Open(n.sandbox.c.clientNS)
 	if err != nil {
 		return
 	}
@@ -131,7 +131,7 @@ func (c *Cluster) DialNode(ctx context.Context, addr string) (net.Conn, error) {
 	to, _ := netip.ParseAddrPort(addr) // Dial reports an invalid address
 	i := slices.IndexFunc(c.all, func(n *Node) bool { return slices.Contains(n.ReservedAddrs(), to.Addr()) })
 	if i < 0 {
-		return netns.Dial(ctx, c.client, "tcp", addr)
+		return netns.Dial(ctx, c.clientNS, "tcp", addr)
 	}
 	for {
 		boot := c.all[i].sandbox.untilReboot()
@@ -140,7 +140,7 @@ func (c *Cluster) DialNode(ctx context.Context, addr string) (net.Conn, error) {
 		}
 		attempt, cancel := context.WithCancel(ctx)
 		stop := context.AfterFunc(boot, cancel)
-		conn, err := netns.Dial(attempt, c.client, "tcp", addr)
+		conn, err := netns.Dial(attempt, c.clientNS, "tcp", addr)
 		stop()
 		cancel()
 		if err == nil {
@@ -165,10 +165,10 @@ func (c nodeConn) Close() error {
 
 // untilReboot returns a context that ends when the node is next powered on.
 func (b *sandbox) untilReboot() context.Context {
-	b.power.Lock()
-	defer b.power.Unlock()
-	if b.boot == nil {
-		b.boot, b.reboot = context.WithCancel(context.Background())
+	b.powerMu.Lock()
+	defer b.powerMu.Unlock()
+	if b.bootCtx == nil {
+		b.bootCtx, b.cancelBoot = context.WithCancel(context.Background())
 	}
-	return b.boot
+	return b.bootCtx
 }

@@ -21,17 +21,17 @@ import (
 )
 
 // startPlainNode starts a cluster of one node with a plain disk.
-func upPlain(t *testing.T) (*Cluster, *Node) {
+func startPlainNode(t *testing.T) (*Cluster, *Node) {
 	t.Helper()
 	needs.Host(t, needs.Root)
 	needs.Supported(t, Probe(t.Context()))
 	cfg, _ := testConfig(t, 1, testTarget{})
 	cfg.Disk = DiskPlain
-	c := up(t, cfg)
+	c := startCluster(t, cfg)
 	return c, c.Nodes()[0]
 }
 
-func succeed(t *testing.T, errs ...error) {
+func mustSucceed(t *testing.T, errs ...error) {
 	t.Helper()
 	if err := errors.Join(errs...); err != nil {
 		t.Fatal(err)
@@ -39,15 +39,15 @@ func succeed(t *testing.T, errs ...error) {
 }
 
 // connectToNode returns both ends of a connection from the clients to a listener in a node.
-func connection(t *testing.T, c *Cluster, n *Node, ip netip.Addr) (client, node net.Conn) {
+func connectToNode(t *testing.T, c *Cluster, n *Node, ip netip.Addr) (client, node net.Conn) {
 	t.Helper()
 	l, err := netns.Listen(t.Context(), n.NetNS(), "tcp", netip.AddrPortFrom(ip, 0).String())
-	succeed(t, err)
+	mustSucceed(t, err)
 	defer l.Close()
 	client, err = netns.Dial(t.Context(), c.ClientNetNS(), "tcp", l.Addr().String())
-	succeed(t, err)
+	mustSucceed(t, err)
 	node, err = l.Accept()
-	succeed(t, err)
+	mustSucceed(t, err)
 	t.Cleanup(func() { client.Close(); node.Close() })
 	return client, node
 }
@@ -58,12 +58,12 @@ func TestNodeWithoutPowerSendsNothing(t *testing.T) {
 		"healthy link": func(*testing.T, *Switch) {},
 		"wire": func(t *testing.T, s *Switch) {
 			needs.Supported(t, ProbeWire(t.Context()))
-			succeed(t, s.Impair(t.Context(), 0, 1, delay))
+			mustSucceed(t, s.Impair(t.Context(), 0, 1, delay))
 		},
 		"netem": func(t *testing.T, s *Switch) {
 			_, err := ProbeNetem(t.Context())
 			needs.Supported(t, err)
-			succeed(t, s.Emulate(t.Context(), 0, 1, delay))
+			mustSucceed(t, s.Emulate(t.Context(), 0, 1, delay))
 		},
 		"no eBPF": func(t *testing.T, s *Switch) {
 			steer := s.steer
@@ -72,7 +72,7 @@ func TestNodeWithoutPowerSendsNothing(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, n := upPlain(t)
+			c, n := startPlainNode(t)
 			needs.Supported(t, tcpdiag.ProbeDestroy())
 			prepare(t, c.sw)
 			impaired := [2]wire.Impairment{c.sw.Impairment(0, 1), c.sw.Emulated(0, 1)}
@@ -82,15 +82,15 @@ func TestNodeWithoutPowerSendsNothing(t *testing.T) {
 			}
 			var clients, servers []net.Conn
 			for _, ip := range ips {
-				client, server := connection(t, c, n, ip)
+				client, server := connectToNode(t, c, n, ip)
 				clients, servers = append(clients, client), append(servers, server)
 			}
 			// Without eBPF, the node's port leaves the bridge, so listen at the clients' end.
-			heard, err := capture.Open(c.ClientNetNS(), tenantDevice)
-			succeed(t, err)
-			defer heard.Close()
+			captured, err := capture.Open(c.ClientNetNS(), eth0Name)
+			mustSucceed(t, err)
+			defer captured.Close()
 			fromNode := func() (frames int) {
-				succeed(t, heard.Read(func(f capture.Frame) {
+				mustSucceed(t, captured.Read(func(f capture.Frame) {
 					if !f.Out && slices.Equal(f.Data[6:12], c.sw.Ports()[0].MAC) {
 						frames++
 					}
@@ -100,14 +100,14 @@ func TestNodeWithoutPowerSendsNothing(t *testing.T) {
 			time.Sleep(10 * delay.Delay) // let the handshakes finish
 			fromNode()
 
-			succeed(t, n.PowerOff(), n.PowerOff())
+			mustSucceed(t, n.PowerOff(), n.PowerOff())
 			for _, s := range servers { // leave orphaned sockets with data and a FIN to deliver
 				_, err := s.Write([]byte("never sent"))
-				succeed(t, err, s.Close())
+				mustSucceed(t, err, s.Close())
 			}
-			succeed(t, n.Kill(t.Context(), syscall.SIGKILL))
+			mustSucceed(t, n.Kill(t.Context(), syscall.SIGKILL))
 			for _, ip := range ips {
-				succeed(t, netns.Do(c.ClientNetNS(), func() error {
+				mustSucceed(t, netns.Do(c.ClientNetNS(), func() error {
 					addr := netip.AddrPortFrom(ip, 7000).String()
 					// would provoke an ICMP reply from a node with power
 					if udp, err := net.Dial("udp", addr); err == nil {
@@ -120,9 +120,9 @@ func TestNodeWithoutPowerSendsNothing(t *testing.T) {
 					return nil
 				}))
 			}
-			succeed(t, n.Start(t.Context()), n.WaitReady(t.Context()))
+			mustSucceed(t, n.Start(t.Context()), n.WaitReady(t.Context()))
 			diag, err := tcpdiag.Open(n.NetNS())
-			succeed(t, err)
+			mustSucceed(t, err)
 			defer diag.Close()
 			if left, err := diag.Closing(); err != nil || len(left) > 0 {
 				t.Errorf("after the reboot, the node has the sockets %v (%v)", left, err)
@@ -132,9 +132,9 @@ func TestNodeWithoutPowerSendsNothing(t *testing.T) {
 			}
 
 			for _, client := range clients {
-				succeed(t, client.SetDeadline(time.Now().Add(10*time.Second)))
+				mustSucceed(t, client.SetDeadline(time.Now().Add(10*time.Second)))
 				_, err := client.Write([]byte("still there?"))
-				succeed(t, err)
+				mustSucceed(t, err)
 				if got, err := io.ReadAll(client); len(got) > 0 || !errors.Is(err, syscall.ECONNRESET) {
 					t.Errorf("old connection to %s: read %q, %v; want only a reset", client.RemoteAddr(), got, err)
 				}
@@ -145,49 +145,49 @@ func TestNodeWithoutPowerSendsNothing(t *testing.T) {
 			if now := [2]wire.Impairment{c.sw.Impairment(0, 1), c.sw.Emulated(0, 1)}; now != impaired {
 				t.Errorf("the link has %v, had %v", now, impaired)
 			}
-			succeed(t, c.sw.Intact(t.Context(), 0, 1))
+			mustSucceed(t, c.sw.Intact(t.Context(), 0, 1))
 		})
 	}
 }
 
-func TestProbesOutliveAPowerLoss(t *testing.T) {
-	c, n := upPlain(t)
+func TestProbeConnectsDuringPowerLossAndIsClosedAtReboot(t *testing.T) {
+	c, n := startPlainNode(t)
 	needs.Supported(t, ProbeSwitch(t.Context()))
 	l, err := netns.ListenProbe(t.Context(), n.NetNS(), "tcp", netip.AddrPortFrom(n.IP4(), 0).String())
-	succeed(t, err)
+	mustSucceed(t, err)
 	defer l.Close()
-	succeed(t, n.PowerOff())
+	mustSucceed(t, n.PowerOff())
 	waiting, err := c.DialNode(t.Context(), l.Addr().String())
 	if err != nil {
 		t.Fatalf("connect to the probe of a link: %v", err)
 	}
 	defer waiting.Close()
-	succeed(t, waiting.SetDeadline(time.Now().Add(10*time.Second)), n.PowerOn())
+	mustSucceed(t, waiting.SetDeadline(time.Now().Add(10*time.Second)), n.PowerOn())
 	if _, err := waiting.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("read across a reboot: %v, want %v", err, net.ErrClosed)
 	}
 }
 
 func TestNodeIsDownWhenItsLastProcessIsGone(t *testing.T) {
-	_, n := upPlain(t)
+	_, n := startPlainNode(t)
 	for _, sig := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM} {
 		for range 12 {
-			_, err := ask(t.Context(), n, "child")
-			succeed(t, err)
+			_, err := askTarget(t.Context(), n, "child")
+			mustSucceed(t, err)
 		}
 		pids, err := n.Pids()
-		succeed(t, err)
+		mustSucceed(t, err)
 		var all []*proc.Pidfd
 		for _, pid := range pids {
 			fd, err := proc.Open(pid)
-			succeed(t, err)
+			mustSucceed(t, err)
 			defer fd.Close()
 			all = append(all, fd)
 		}
-		succeed(t, n.Kill(t.Context(), sig))
+		mustSucceed(t, n.Kill(t.Context(), sig))
 		if alive := slices.DeleteFunc(all, (*proc.Pidfd).Ended); len(pids) != 13 || len(alive) > 0 {
 			t.Errorf("%v: %d of %d processes outlive Kill", sig, len(alive), len(pids))
 		}
-		succeed(t, n.Start(t.Context()), n.WaitReady(t.Context()))
+		mustSucceed(t, n.Start(t.Context()), n.WaitReady(t.Context()))
 	}
 }

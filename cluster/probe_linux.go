@@ -16,7 +16,7 @@ import (
 
 // requiredCapabilities are the capabilities that [Up] needs; see capabilities(7). Root in a container often lacks some
 // of them.
-var capabilities = []struct {
+var requiredCapabilities = []struct {
 	number int
 	name   string
 }{
@@ -30,7 +30,7 @@ var capabilities = []struct {
 // Probe checks privileges and cgroups, and returns [errors.ErrUnsupported] if this host cannot run a cluster. Fault
 // providers probe their own requirements.
 func Probe(ctx context.Context) error {
-	if err := privileged(); err != nil {
+	if err := checkPrivileges(); err != nil {
 		return err
 	}
 	host, err := cgroup.Discover()
@@ -52,7 +52,7 @@ func Probe(ctx context.Context) error {
 }
 
 // checkPrivileges returns an unsupported error that names the missing privileges, or nil if none is missing.
-func privileged() error {
+func checkPrivileges() error {
 	if os.Geteuid() != 0 {
 		return &unsupported.Error{What: "nodes", Why: "not running as root; namespaces, cgroups and links need it", Cure: "sudo"}
 	}
@@ -62,7 +62,7 @@ func privileged() error {
 		return fmt.Errorf("read capabilities: %w", err)
 	}
 	var missing []string
-	for _, c := range capabilities {
+	for _, c := range requiredCapabilities {
 		if data[c.number/32].Effective&(1<<(c.number%32)) == 0 {
 			missing = append(missing, c.name)
 		}

@@ -16,7 +16,7 @@ import (
 
 // targetEnded handles the exit of the target's first process. The node counts as running
 // until its last process is gone.
-func (n *Node) targetEnded(e exit, cause string) {
+func (n *Node) targetEnded(e exitInfo, cause string) {
 	b := &n.sandbox
 	b.mu.Lock()
 	t := b.target
@@ -25,10 +25,10 @@ func (n *Node) targetEnded(e exit, cause string) {
 		return
 	}
 	t.exited = true
-	expect := t.expect || n.mayExit.Load()
-	oomsBefore := t.ooms
+	expect := t.exitExpected || n.mayExit.Load()
+	oomsBefore := t.oomKillsAtStart
 	b.mu.Unlock()
-	faulted := b.c.faulted(n)
+	faulted := b.c.hasActiveFault(n)
 	n.checkOOM()
 	t.outOfMemory = false
 	if e.Signal == syscall.SIGKILL {
@@ -37,28 +37,28 @@ func (n *Node) targetEnded(e exit, cause string) {
 			t.outOfMemory = true
 		}
 	}
-	if n.outlive(t, e, cause) {
+	if n.handleExitWithSurvivors(t, e, cause) {
 		return
 	}
 	// Kill the target's remaining processes, so that they cannot interfere with a restart.
 	n.killLeftovers()
 	b.mu.Lock()
-	t.exit, t.cause, b.last = e, cause, t
-	wait, again := t.backoff(e, time.Since(t.began))
-	again = again && !expect && !b.c.goingDown()
-	if !again {
+	t.exit, t.cause, b.lastExited = e, cause, t
+	wait, willRestart := t.backoff(e, time.Since(t.startedAt))
+	willRestart = willRestart && !expect && !b.c.goingDown()
+	if !willRestart {
 		b.target = nil
 	}
 	b.mu.Unlock()
-	if again {
+	if willRestart {
 		cause += " (its restart policy starts it again)"
 	}
 	if !b.c.goingDown() {
 		// An exit with a restart is expected during startup: services that start together crash until their
 		// dependencies are up.
-		n.emitExit(t, cause, expect || t.completed() || again && (faulted || !b.up.Load()), again)
+		n.emitExit(t, cause, expect || t.completed() || willRestart && (faulted || !b.clusterUp.Load()), willRestart)
 	}
-	if again && n.restart(t, wait) {
+	if willRestart && n.restart(t, wait) {
 		return
 	}
 	b.mu.Lock()
@@ -101,7 +101,7 @@ func (n *Node) Crashed() bool {
 	b := &n.sandbox
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.target == nil && b.last != nil && !b.last.expect && !b.last.completed()
+	return b.target == nil && b.lastExited != nil && !b.lastExited.exitExpected && !b.lastExited.completed()
 }
 
 // Completed reports whether a [Command.OneShot] target has exited with code 0.
@@ -109,7 +109,7 @@ func (n *Node) Completed() bool {
 	b := &n.sandbox
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.target == nil && b.last != nil && b.last.completed()
+	return b.target == nil && b.lastExited != nil && b.lastExited.completed()
 }
 
 // Lives returns how many times the target has been started.
@@ -127,11 +127,11 @@ const startGrace = 5 * time.Second
 // (see [Node.WaitReady]). It fails if the target is already running.
 func (n *Node) Start(ctx context.Context) error {
 	b := &n.sandbox
-	t := &process{cmd: n.command(), done: make(chan struct{}), ending: make(chan struct{})}
+	t := &process{cmd: n.command(), done: make(chan struct{}), signalled: make(chan struct{})}
 	n.checkOOM() // attribute earlier OOM kills to the previous process
-	b.oom.start.Do(func() { go n.watchOOM() })
-	t.ooms, _ = b.group.OOMKills()
-	t.logs = n.logSizes()
+	b.oom.startOnce.Do(func() { go n.watchOOM() })
+	t.oomKillsAtStart, _ = b.group.OOMKills()
+	t.logOffsets = n.logSizes()
 	b.mu.Lock()
 	if b.target != nil {
 		b.mu.Unlock()
@@ -139,7 +139,7 @@ func (n *Node) Start(ctx context.Context) error {
 	}
 	b.target = t
 	b.starts++
-	last := b.last
+	last := b.lastExited
 	b.mu.Unlock()
 	if last != nil {
 		<-last.done // the previous exit must be recorded before this start, and without the new process's log
@@ -148,7 +148,7 @@ func (n *Node) Start(ctx context.Context) error {
 	// Power on only after counting the start: a probe treats an earlier reply as a fault that failed.
 	err := n.PowerOn()
 	if err == nil {
-		err = n.publish()
+		err = n.publishAddresses()
 	}
 	if err == nil {
 		err = n.prepareDisk(ctx, t.cmd)
@@ -162,7 +162,7 @@ func (n *Node) Start(ctx context.Context) error {
 	n.abandon(t)
 	if _, failed := errors.AsType[*StepError](err); !failed {
 		return fmt.Errorf("start %s: %w", n.name, err)
-	} else if t.isEnding() { // a fault killed the init step, and its heal starts the node again
+	} else if t.wasSignalled() { // a fault killed the init step, and its heal starts the node again
 		return nil
 	}
 	return err
@@ -172,27 +172,27 @@ func (n *Node) Start(ctx context.Context) error {
 func (n *Node) execute(ctx context.Context, t *process) error {
 	b := &n.sandbox
 	b.mu.Lock()
-	t.began = time.Now()
-	offset := b.offset
+	t.startedAt = time.Now()
+	offset := b.clockOffset
 	b.mu.Unlock()
 	// The request cannot be cancelled, so keep waiting after ctx ends. Without the response, the program would run but
 	// be recorded as not running.
-	answer, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+	replyCtx, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(startGrace, func() { cancel(context.Cause(ctx)) }) })()
-	r, err := b.call(answer, request{Verb: verbStart, Run: &t.cmd, Offset: offset})
+	r, err := b.call(replyCtx, request{Verb: verbStart, Run: &t.cmd, Offset: offset})
 	if err != nil {
 		return err
 	}
 	for _, note := range r.Notes {
-		b.c.note("uid", note)
+		b.c.setMechanism("uid", note)
 	}
 	if r.Layer.Kind != "" {
-		b.c.note("container root", r.Layer.String())
+		b.c.setMechanism("container root", r.Layer.String())
 		b.c.layerKind.Store(&r.Layer.Kind)
 	}
 	n.emit(run.Event{Type: run.NodeStarted})
-	if t.isEnding() { // the signal may have come before the process existed
+	if t.wasSignalled() { // the signal may have come before the process existed
 		return b.group.Kill()
 	}
 	return nil
@@ -214,13 +214,13 @@ func (n *Node) abandon(t *process) {
 func (n *Node) ShiftClocks(offset time.Duration) {
 	n.sandbox.mu.Lock()
 	defer n.sandbox.mu.Unlock()
-	n.sandbox.offset = offset
+	n.sandbox.clockOffset = offset
 }
 
 // Kill sends a fatal signal, waits until the target's last process is gone, and records the exit as expected. SIGKILL
 // goes to all of its processes at once. SIGTERM stands for [Command.StopSignal].
 func (n *Node) Kill(ctx context.Context, sig syscall.Signal) error {
-	t, err := n.end(ctx, sig)
+	t, err := n.signalExit(ctx, sig)
 	if err != nil {
 		return fmt.Errorf("kill %s: %w", n.name, err)
 	}
@@ -241,19 +241,19 @@ func (n *Node) ExpectEnd() (<-chan struct{}, error) {
 	if b.target == nil {
 		return nil, fmt.Errorf("%s: %w", n.name, ErrNotRunning)
 	}
-	b.target.expect = true
+	b.target.exitExpected = true
 	return b.target.done, nil
 }
 
 // signalExit sends a signal to the target and marks the resulting exit as expected.
-func (n *Node) end(ctx context.Context, sig syscall.Signal) (*process, error) {
+func (n *Node) signalExit(ctx context.Context, sig syscall.Signal) (*process, error) {
 	b := &n.sandbox
 	b.mu.Lock()
 	t := b.target
 	if t != nil {
-		t.expect = true
-		if !t.isEnding() {
-			close(t.ending)
+		t.exitExpected = true
+		if !t.wasSignalled() {
+			close(t.signalled)
 		}
 	}
 	b.mu.Unlock()
@@ -297,7 +297,7 @@ func (n *Node) Terminate(ctx context.Context, grace time.Duration) error {
 
 // leftoverTimeout bounds the wait for killed processes. A process that is blocked on a hung disk cannot exit before the
 // disk is healed.
-const leftoverWithin = 3 * time.Second
+const leftoverTimeout = 3 * time.Second
 
 // killLeftovers kills the processes that outlived the target's first process, and waits until init has reaped them.
 // Until then they hold ports, locks and shared memory that the next start needs.
@@ -308,15 +308,15 @@ func (n *Node) killLeftovers() {
 	_ = n.sandbox.group.Kill()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for late := time.After(leftoverWithin); ; {
-		if pids, err := proc.Children(n.InitPid()); err != nil || !slices.ContainsFunc(pids, n.leftover) {
+	for timeout := time.After(leftoverTimeout); ; {
+		if pids, err := proc.Children(n.InitPid()); err != nil || !slices.ContainsFunc(pids, n.isLeftover) {
 			return
 		}
 		select {
 		case <-tick.C:
-		case <-late:
+		case <-timeout:
 			return
-		case <-n.sandbox.c.going:
+		case <-n.sandbox.c.downStarted:
 			return
 		}
 	}
@@ -324,7 +324,7 @@ func (n *Node) killLeftovers() {
 
 // isLeftover reports whether a child of init is in the node's cgroup or is exiting. Cgroup v1 reports no group for an
 // exiting process, so such a process is recognized by its empty command line.
-func (n *Node) leftover(pid int) bool {
+func (n *Node) isLeftover(pid int) bool {
 	groups, _ := proc.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 	if bytes.Contains(groups, []byte("/"+n.sandbox.group.Name()+"\n")) {
 		return true

@@ -46,27 +46,27 @@ type request struct {
 type verb string
 
 const (
-	verbSetup   verb = "setup"   // build the sandbox; always the first request
-	verbStart   verb = "start"   // run the target
-	verbSignal  verb = "signal"  // send the target a signal
-	verbRules   verb = "rules"   // replace the disk's fault rules
-	verbStats   verb = "stats"   // return the disk's statistics
-	verbTrap    verb = "trap"    // replace the fault rules for intercepted system calls
-	verbTrapped verb = "trapped" // return how many intercepted calls those rules affected
-	verbBeside  verb = "beside"  // start another program outside the node's cgroup
-	verbKill    verb = "kill"    // kill a program that verbStartSidecar started
-	verbExec    verb = "exec"    // run a one-off command in the cgroup; answered when it exits
-	verbPoll    verb = "poll"    // like verbExec, but outside the cgroup
-	verbCancel  verb = "cancel"  // kill a one-off command
-	verbShut    verb = "shut"    // shut down and remount the ext4 on the loop device
-	verbArm     verb = "arm"     // start tracking unsynced changes for a power loss
-	verbSync    verb = "sync"    // make everything on the disk durable
-	verbLose    verb = "lose"    // drop the unsynced changes and remount the disk
-	verbHold    verb = "hold"    // arm a trigger on a file operation
-	verbRelease verb = "release" // disarm a trigger and let its held operation continue
-	verbClock   verb = "clock"   // skew or read the wall clock
-	verbInit    verb = "init"    // like verbExec, with triggers suspended until the next start
-	verbFileOps verb = "fileops" // list the kinds of file operation that the node has performed
+	verbSetup        verb = "setup"   // build the sandbox; always the first request
+	verbStart        verb = "start"   // run the target
+	verbSignal       verb = "signal"  // send the target a signal
+	verbDiskRules    verb = "rules"   // replace the disk's fault rules
+	verbStats        verb = "stats"   // return the disk's statistics
+	verbTrapRules    verb = "trap"    // replace the fault rules for intercepted system calls
+	verbTrapStats    verb = "trapped" // return how many intercepted calls those rules affected
+	verbStartSidecar verb = "beside"  // start another program outside the node's cgroup
+	verbKillSidecar  verb = "kill"    // kill a program that verbStartSidecar started
+	verbExec         verb = "exec"    // run a one-off command in the cgroup; answered when it exits
+	verbPoll         verb = "poll"    // like verbExec, but outside the cgroup
+	verbCancel       verb = "cancel"  // kill a one-off command
+	verbShutdownDisk verb = "shut"    // shut down and remount the ext4 on the loop device
+	verbArm          verb = "arm"     // start tracking unsynced changes for a power loss
+	verbSync         verb = "sync"    // make everything on the disk durable
+	verbLose         verb = "lose"    // drop the unsynced changes and remount the disk
+	verbHold         verb = "hold"    // arm a trigger on a file operation
+	verbRelease      verb = "release" // disarm a trigger and let its held operation continue
+	verbClock        verb = "clock"   // skew or read the wall clock
+	verbInit         verb = "init"    // like verbExec, with triggers suspended until the next start
+	verbFileOps      verb = "fileops" // list the kinds of file operation that the node has performed
 )
 
 // A sandboxSpec describes the sandbox that init builds.
@@ -111,9 +111,9 @@ const (
 	fdControl = 3 + iota // init's end of the socket pair to the supervisor
 	fdStdout             // the target's stdout.log
 	fdStderr
-	fdExe    // detached mount of this binary
-	fdCgroup // directory of the target's v2 cgroup, or /dev/null
-	fdJoin   // first of the tasks files of the target's v1 cgroups
+	fdExe        // detached mount of this binary
+	fdCgroup     // directory of the target's v2 cgroup, or /dev/null
+	fdFirstTasks // first of the tasks files of the target's v1 cgroups
 )
 
 // A response answers a request, or notifies the supervisor of an event.
@@ -126,7 +126,7 @@ type response struct {
 	Loss   *faultfs.Loss              `json:"loss,omitempty"`
 	Result *ExecResult                `json:"result,omitempty"`
 	Layer  rootLayer                  `json:"layer,omitzero"` // for verbStart: how a container's layer is stored
-	Exit   *exit                      `json:"exit,omitempty"` // notification that the target has exited
+	Exit   *exitInfo                  `json:"exit,omitempty"` // notification that the target has exited
 	Disk   string                     `json:"disk,omitempty"` // notification with the reason why slowfs exited
 	// Notes lists the privileges that could not be dropped when a program was started.
 	Notes []string `json:"notes,omitempty"`
@@ -142,22 +142,22 @@ type response struct {
 }
 
 // An exitInfo describes how a process exited.
-type exit struct {
+type exitInfo struct {
 	PID    int            `json:"pid"` // PID inside the sandbox
 	Code   int            `json:"code"`
 	Signal syscall.Signal `json:"signal,omitempty"`
 	Core   bool           `json:"core,omitempty"`
 }
 
-func exitOf(pid int, ws syscall.WaitStatus) exit {
+func exitOf(pid int, ws syscall.WaitStatus) exitInfo {
 	if ws.Signaled() {
-		return exit{PID: pid, Signal: ws.Signal(), Core: ws.CoreDump()}
+		return exitInfo{PID: pid, Signal: ws.Signal(), Core: ws.CoreDump()}
 	}
-	return exit{PID: pid, Code: ws.ExitStatus()}
+	return exitInfo{PID: pid, Code: ws.ExitStatus()}
 }
 
 // shellCode returns the exit code as a shell reports it.
-func (e exit) status() int {
+func (e exitInfo) shellCode() int {
 	if e.Signal != 0 {
 		return 128 + int(e.Signal)
 	}
@@ -165,7 +165,7 @@ func (e exit) status() int {
 }
 
 // String describes the exit, for example as "exit code 1" or "killed by SIGKILL".
-func (e exit) String() string {
+func (e exitInfo) String() string {
 	switch {
 	case e.Signal != 0 && e.Core:
 		return fmt.Sprintf("killed by %s (core dumped)", signalName(e.Signal))
@@ -181,7 +181,7 @@ func signalName(s syscall.Signal) string {
 
 // socketPair returns two connected stream sockets, both closed on exec. The
 // first is for this process and non-blocking, the second for a child.
-func socketPair(name string) (ours, theirs *os.File, err error) {
+func socketPair(name string) (parentEnd, childEnd *os.File, err error) {
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return nil, nil, fmt.Errorf("make socket pair: %w", err)

@@ -15,13 +15,13 @@ import (
 
 // sandboxSpec returns the description of n's sandbox. hosts is the content of the cluster's hosts file.
 func (c *Cluster) sandboxSpec(n *Node, hosts string) sandboxSpec {
-	f, foreign := n.furniture()
+	f, foreign := n.sandboxOptions()
 	s := sandboxSpec{
 		Name: n.name, Dir: n.dir, Disk: c.cfg.Disk, Pass: c.cfg.Passthrough, Trap: c.cfg.Trap, Loop: c.cfg.Loop,
 		Keep: c.cfg.Keep, Hosts: extraHosts(f) + hosts, Show: f.Show, Image: f.Image, UID: n.sandbox.uid,
 		Hostname: cmp.Or(f.Hostname, n.name), Foreign: foreign, Container: n.sandbox.container,
 		TmpBytes: cmp.Or(f.TmpBytes, DefaultTmpBytes), ShmBytes: cmp.Or(f.ShmBytes, DefaultShmBytes),
-		Volume: n.volume(), CPUs: n.sandbox.cpus, Watch: c.cfg.WatchFiles, Files: n.Resources().Files,
+		Volume: n.diskLimits(), CPUs: n.sandbox.cpus, Watch: c.cfg.WatchFiles, Files: n.Resources().Files,
 		Lean: c.cfg.LeanDisk && c.cfg.Block == "",
 	}
 	if foreign { // kvserver sees no cgroup, because its runtime must not adapt to a fault's CPU quota
@@ -41,17 +41,17 @@ func extraHosts(f Furniture) (lines string) {
 func (c *Cluster) makeContainers() error {
 	probe := sync.OnceValue(probeContainers)
 	for _, n := range c.all {
-		f, _ := n.furniture()
+		f, _ := n.sandboxOptions()
 		if f.Container == nil {
 			continue
 		}
-		if c.cfg.noUsers {
-			return noUserNamespaces(syscall.EPERM)
+		if c.cfg.noSpareUsers {
+			return userNamespaceError(syscall.EPERM)
 		}
 		if err := probe(); err != nil {
 			return err
 		}
-		names := extraHosts(f) + hosts(c.all, numbered(c.cfg.Groups))
+		names := extraHosts(f) + clusterHostsFile(c.all, countNumberedNodes(c.cfg.Groups))
 		spec, err := newContainerSpec(f, cmp.Or(f.Hostname, n.name), names, c.cfg.Dir)
 		if err == nil {
 			err = spec.makeShared()
@@ -64,24 +64,24 @@ func (c *Cluster) makeContainers() error {
 	return nil
 }
 
-// makeDirs gives each node a user and makes its directories. On a host without spare users, all nodes run as root
+// makeRootDirs gives each node a user and makes its directories. On a host without spare users, all nodes run as root
 // without capabilities.
 func (c *Cluster) makeDirs() error {
 	if err := c.makeContainers(); err != nil {
 		return err
 	}
-	c.note("uid", fmt.Sprintf("own, from %d", uidBase))
+	c.setMechanism("uid", fmt.Sprintf("own, from %d", uidBase))
 	for i, n := range c.all {
 		uid := uidBase + i
 		if n.sandbox.container != nil {
 			uid = ContainerIDBase
 		}
 		err := n.makeDirs(uid)
-		if c.cfg.noUsers {
+		if c.cfg.noSpareUsers {
 			err = syscall.EPERM
 		}
 		if errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.EPERM) {
-			c.note("uid", fmt.Sprintf("root without capabilities (%v)", err))
+			c.setMechanism("uid", fmt.Sprintf("root without capabilities (%v)", err))
 			for _, n := range c.all {
 				if err := n.makeDirs(0); err != nil {
 					return err
@@ -102,21 +102,21 @@ func (c *Cluster) makeCgroups() (err error) {
 	if err != nil {
 		return err
 	}
-	c.note("cgroup", string(host.Mode()))
-	if c.groups, err = host.Create(c.owner.String()); err != nil {
+	c.setMechanism("cgroup", string(host.Mode()))
+	if c.runCgroup, err = host.Create(c.owner.String()); err != nil {
 		return err
 	}
 	weight := len(c.all)
 	if c.cfg.Parallel {
 		weight = 1
 	}
-	if err := setCPUWeight(c.groups, weight); err != nil {
+	if err := setCPUWeight(c.runCgroup, weight); err != nil {
 		// The nodes then get less CPU on a busy host, which shows up in the measured host noise.
-		c.note("cpu weight", err.Error())
+		c.setMechanism("cpu weight", err.Error())
 	}
 	for _, n := range c.all {
-		n.sandbox.waiting = map[int]chan response{}
-		if n.sandbox.group, err = c.groups.Child(n.name); err != nil {
+		n.sandbox.pendingReplies = map[int]chan response{}
+		if n.sandbox.group, err = c.runCgroup.Child(n.name); err != nil {
 			return err
 		}
 		if err := n.sandbox.group.SetBaseline(cgroup.Baseline(n.Limits())); err != nil {
@@ -135,10 +135,10 @@ func setCPUWeight(g *cgroup.Group, nodes int) error {
 	}
 	// The default weight of a cgroup is 1024 in v1 and 100 in v2.
 	file := "cpu.shares"
-	each := 1024
+	defaultWeight := 1024
 	if version == 2 {
 		file = "cpu.weight"
-		each = 100
+		defaultWeight = 100
 	}
-	return os.WriteFile(filepath.Join(dir, file), []byte(strconv.Itoa(each*nodes)), 0)
+	return os.WriteFile(filepath.Join(dir, file), []byte(strconv.Itoa(defaultWeight*nodes)), 0)
 }

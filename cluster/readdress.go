@@ -6,7 +6,7 @@ import (
 )
 
 // maxReservedAddresses is how many address changes a node can have before its first new address is reused.
-const spareAddresses = 16
+const maxReservedAddresses = 16
 
 // probeIP returns the address at which link probes reach switch port i if nodes can change their addresses. It belongs
 // to no device, so programs do not find it. The range is reserved for benchmarks (RFC 2544).
@@ -27,14 +27,14 @@ func reserveAddresses(nodes []*Node, ports int) {
 			taken[addr] = true
 		}
 	}
-	for range spareAddresses {
+	for range maxReservedAddresses {
 		for _, n := range nodes {
 			var set []netip.Prefix
 			for _, first := range n.prefixesAfter(0) {
 				set = append(set, takeAddress(first, taken))
 			}
 			if !slices.Contains(set, netip.Prefix{}) {
-				n.reserved = append(n.reserved, set)
+				n.reservedAddrs = append(n.reservedAddrs, set)
 			}
 		}
 	}
@@ -59,10 +59,10 @@ func (n *Node) prefixesAfter(changes int32) []netip.Prefix {
 	if changes == 0 {
 		return portPrefixes(n.index, n.instance)
 	}
-	return n.reserved[int(changes-1)%len(n.reserved)]
+	return n.reservedAddrs[int(changes-1)%len(n.reservedAddrs)]
 }
 
-func (n *Node) prefixes() []netip.Prefix { return n.prefixesAfter(n.changes.Load()) }
+func (n *Node) prefixes() []netip.Prefix { return n.prefixesAfter(n.addrChanges.Load()) }
 
 // FirstIP4 returns the IPv4 address that the node had when the cluster started.
 func (n *Node) FirstIP4() netip.Addr { return n.prefixesAfter(0)[0].Addr() }
@@ -74,7 +74,7 @@ func (n *Node) ReservedAddrs() (all []netip.Addr) {
 	if n.probeIP.IsValid() {
 		all = append(all, n.probeIP)
 	}
-	for _, p := range append(n.prefixesAfter(0), slices.Concat(n.reserved...)...) {
+	for _, p := range append(n.prefixesAfter(0), slices.Concat(n.reservedAddrs...)...) {
 		all = append(all, p.Addr())
 	}
 	return all
@@ -86,8 +86,8 @@ func (n *Node) NextAddrs(changes int) (all []netip.Addr) {
 	if n.probeIP.IsValid() {
 		all = append(all, n.probeIP)
 	}
-	now := n.changes.Load()
-	for i := range int32(1 + min(changes, len(n.reserved))) {
+	now := n.addrChanges.Load()
+	for i := range int32(1 + min(changes, len(n.reservedAddrs))) {
 		for _, p := range n.prefixesAfter(now + i) {
 			all = append(all, p.Addr())
 		}

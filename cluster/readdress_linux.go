@@ -55,25 +55,25 @@ func (n *Node) ChangeAddress(ctx context.Context) error {
 	if err := c.UseDNS(ctx); err != nil {
 		return err
 	}
-	c.plugging.Lock()
-	defer c.plugging.Unlock()
-	next := n.changes.Load() + 1
-	if len(n.reserved) == 0 || slices.Equal(n.prefixesAfter(next), n.prefixes()) {
+	c.plugMu.Lock()
+	defer c.plugMu.Unlock()
+	next := n.addrChanges.Load() + 1
+	if len(n.reservedAddrs) == 0 || slices.Equal(n.prefixesAfter(next), n.prefixes()) {
 		return fmt.Errorf("change the address of %s: a subnet of %v has no free address; use a larger one",
 			n.name, n.prefixes())
 	}
 	if err := c.sw.readdress(ctx, n.index, n.NetNS(), n.prefixesAfter(next)); err != nil {
 		return fmt.Errorf("change the address of %s: %w", n.name, err)
 	}
-	n.changes.Store(next)
+	n.addrChanges.Store(next)
 	return nil
 }
 
 // readdress replaces a port's addresses. Its MAC address stays, and with it the faults of its links. The other ports
 // keep their neighbour entries for the old addresses, so their packets arrive and are dropped without an ICMP error.
-func (s *Switch) readdress(ctx context.Context, index int, tenant *os.File, addrs []netip.Prefix) error {
-	const conf = "ipv4/conf/" + tenantDevice
-	err := link.Sysctl(tenant,
+func (s *Switch) readdress(ctx context.Context, index int, portNS *os.File, addrs []netip.Prefix) error {
+	const conf = "ipv4/conf/" + eth0Name
+	err := link.Sysctl(portNS,
 		// Without promote_secondaries, removing the old address would also remove the new one.
 		link.Setting{Path: conf + "/promote_secondaries", Value: "1"},
 		link.Setting{Path: conf + "/forwarding", Value: "0"}) // a namespace inherits the host's setting
@@ -84,9 +84,9 @@ func (s *Switch) readdress(ctx context.Context, index int, tenant *os.File, addr
 	defer s.mu.Unlock()
 	p := s.ports[index]
 	old := s.prefixes(p)
-	p.changed = addrs
+	p.newAddrs = addrs
 	// Add the new addresses first, because a device without an address loses its routes and neighbours.
-	if err := s.addAddresses(p, tenant); err != nil {
+	if err := s.addAddresses(p, portNS); err != nil {
 		return err
 	}
 	var errs []error
@@ -97,11 +97,11 @@ func (s *Switch) readdress(ctx context.Context, index int, tenant *os.File, addr
 		errs = append(errs, p.conn.Local(ctx, prefix.Addr()))
 	}
 	for _, q := range s.ports {
-		if q != p && q.joined {
+		if q != p && q.connected {
 			errs = append(errs, s.addNeighbour(q, p))
 		}
 	}
-	_, err = s.setCongestion(p, tenant)
+	_, err = s.setCongestion(p, portNS)
 	return errors.Join(append(errs, err)...)
 }
 

@@ -12,18 +12,18 @@ func TestReservedAddressesAreUniqueAndStayInTheirSubnets(t *testing.T) {
 		static string // static address of n1; "" for none
 		want   int    // number of addresses that are reserved for n1
 	}{
-		{"a small cluster", 3, "", spareAddresses},
+		{"a small cluster", 3, "", maxReservedAddresses},
 		{"the largest cluster", MaxNodes, "", 8},
 		{"the end of a static subnet", 2, "172.28.0.6/29", 4},
 		{"a full subnet", 2, "172.28.0.2/30", 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			nodes := NewNodes(".", shorthand(tt.nodes, nil, false))
+			nodes := NewNodes(".", shorthandGroups(tt.nodes, nil, false))
 			if tt.static != "" {
 				nodes[0].instance.Addresses = []netip.Prefix{netip.MustParsePrefix(tt.static)}
 			}
 			reserveAddresses(nodes, 63)
-			if got := len(nodes[0].reserved); got != tt.want {
+			if got := len(nodes[0].reservedAddrs); got != tt.want {
 				t.Errorf("n1 can get %d addresses, want %d", got, tt.want)
 			}
 			owners := map[netip.Addr]string{IP4(tt.nodes): ClientName}
@@ -34,7 +34,7 @@ func TestReservedAddressesAreUniqueAndStayInTheirSubnets(t *testing.T) {
 					}
 					owners[addr] = n.name
 				}
-				for _, set := range n.reserved {
+				for _, set := range n.reservedAddrs {
 					if !n.prefixes()[0].Contains(set[0].Addr()) {
 						t.Errorf("%s is outside %s", set[0], n.prefixes()[0])
 					}

@@ -47,7 +47,7 @@ func (c *Cluster) waitAgreed(ctx context.Context, onReady func(*Node)) ([]Status
 	ready := map[string]bool{}
 	var last []Status // the last statuses from before ctx ended; later queries all fail
 	for {
-		if err := c.failure(); err != nil {
+		if err := c.firstFailure(); err != nil {
 			return nil, err
 		}
 		st := c.Statuses(ctx)
@@ -63,37 +63,37 @@ func (c *Cluster) waitAgreed(ctx context.Context, onReady func(*Node)) ([]Status
 		if agreed(st) {
 			return st, nil
 		}
-		wait.describe(func() string { return c.awaited(st) })
+		wait.describeLazily(func() string { return c.describeWait(st) })
 		for _, s := range st {
 			if n, _ := c.Node(s.Node); errors.Is(s.Err, ErrNotRunning) {
-				return nil, n.notReady(n.exitError())
-			} else if cannotRun(s.Err) {
+				return nil, n.notReadyError(n.exitError())
+			} else if isPermanent(s.Err) {
 				return nil, s.Err
 			}
 		}
 		select {
 		case <-ctx.Done():
 			return nil, c.explainNotReady(ctx, last)
-		case <-time.After(pollAfter(began) * c.WatchInterval() / watchPoll):
+		case <-time.After(pollDelay(began) * c.WatchInterval() / watchPollInterval):
 		}
 	}
 }
 
 // pollDelay returns the pause before the next query of a wait that started at began. Queries cost the nodes CPU time,
 // so the pause grows with the wait.
-func pollAfter(began time.Time) time.Duration {
-	return min(max(time.Since(began)/50, readyPoll), watchPoll)
+func pollDelay(began time.Time) time.Duration {
+	return min(max(time.Since(began)/50, readyPollInterval), watchPollInterval)
 }
 
 // describeWait returns the progress message for nodes that are not ready or do not agree on a leader.
-func (c *Cluster) awaited(st []Status) string {
-	if i := slices.IndexFunc(st, unready); i >= 0 {
+func (c *Cluster) describeWait(st []Status) string {
+	if i := slices.IndexFunc(st, isNotReady); i >= 0 {
 		first := st[i]
 		if hinted, ok := errors.AsType[*HintError](first.Err); ok {
 			first.Err = hinted.Err
 		}
 		why, _, _ := strings.Cut(whyNotReady(first), "\n")
-		text := fmt.Sprintf("%s to be ready: %s", strings.Join(nodesOf(st, unready), ", "), secret.Cut(why, 220))
+		text := fmt.Sprintf("%s to be ready: %s", strings.Join(nodesOf(st, isNotReady), ", "), secret.Cut(why, 220))
 		if n, ok := c.Node(first.Node); ok {
 			if line := n.lastLogLine(); line != "" {
 				text += fmt.Sprintf("; %s last logged: %s", n.name, line)
@@ -105,11 +105,11 @@ func (c *Cluster) awaited(st []Status) string {
 	return "the nodes to agree on a leader" + g.In() + ": " + g.Views()
 }
 
-func unready(s Status) bool { return s.Err != nil || !s.Ready }
+func isNotReady(s Status) bool { return s.Err != nil || !s.Ready }
 
 // explainNotReady returns an error that explains why the cluster is not ready.
 func (c *Cluster) explainNotReady(ctx context.Context, st []Status) error {
-	if i := slices.IndexFunc(st, unready); i >= 0 {
+	if i := slices.IndexFunc(st, isNotReady); i >= 0 {
 		n, _ := c.Node(st[i].Node)
 		return n.timedOut(ctx, st[i])
 	}
@@ -127,8 +127,8 @@ func (c *Cluster) explainNotReady(ctx context.Context, st []Status) error {
 // watchPollInterval is the base time between two queries of a node's role. watchPollPhase shifts the queries, so that
 // they do not coincide with the sampling of the node's threads.
 const (
-	watchPoll  = 100 * time.Millisecond
-	watchAfter = watchPoll / 2
+	watchPollInterval = 100 * time.Millisecond
+	watchPollPhase    = watchPollInterval / 2
 )
 
 // Watch polls each serving node's role, independently so that a hung node hides no other, and emits
@@ -139,7 +139,7 @@ func (c *Cluster) Watch(ctx context.Context) error {
 	c.background.Go(func() {
 		select {
 		case <-ctx.Done():
-		case <-c.going:
+		case <-c.downStarted:
 			stop()
 		}
 	})
@@ -157,9 +157,9 @@ func (c *Cluster) Watch(ctx context.Context) error {
 	}
 	last := make([]Status, len(c.nodes))
 	for i, n := range c.nodes {
-		last[i] = n.placed(Status{Node: n.name, Err: ErrNotRunning})
+		last[i] = n.withGroupInfo(Status{Node: n.name, Err: ErrNotRunning})
 	}
-	heard := 0
+	reports := 0
 	for {
 		select {
 		case <-ctx.Done():
@@ -169,18 +169,18 @@ func (c *Cluster) Watch(ctx context.Context) error {
 				return nil // the cancellation interrupted this query
 			}
 			i := slices.IndexFunc(c.nodes, func(n *Node) bool { return n.name == st.Node })
-			last[i] = c.nodes[i].placed(st)
-			heard++
-			if heard >= len(c.nodes) { // wait for as many reports as there are nodes
+			last[i] = c.nodes[i].withGroupInfo(st)
+			reports++
+			if reports >= len(c.nodes) { // wait for as many reports as there are nodes
 				c.recordLeaders(last)
-				stable.Store(!c.inFlux(last))
+				stable.Store(!c.leaderChangeLikely(last))
 			}
 		}
 	}
 }
 
-// inFlux reports whether a change of leader is likely: a member is not ready, or a leader is contested.
-func (c *Cluster) inFlux(last []Status) bool {
+// leaderChangeLikely reports whether a change of leader is likely: a member is not ready, or a leader is contested.
+func (c *Cluster) leaderChangeLikely(last []Status) bool {
 	for i, st := range last {
 		if c.nodes[i].IsMember() && (!st.Ready || st.Role == RoleCandidate) {
 			return true
@@ -188,19 +188,19 @@ func (c *Cluster) inFlux(last []Status) bool {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.ContainsFunc(c.leaders, func(l lead) bool { return !l.contested.IsZero() })
+	return slices.ContainsFunc(c.leaders, func(l leaderState) bool { return !l.contestedSince.IsZero() })
 }
 
 // WatchInterval returns the time between two polls of a node by [Cluster.Watch]. It grows with the cluster, so that
 // there are at most 90 polls a second. A stable cluster is polled half as often.
 func (c *Cluster) WatchInterval() time.Duration {
-	return watchPoll * time.Duration(max((len(c.nodes)+8)/9, 1))
+	return watchPollInterval * time.Duration(max((len(c.nodes)+8)/9, 1))
 }
 
 // pollStatus passes the node's status to report at an interval until ctx ends. It reports on time even if the target
 // ignores the query's timeout.
-func (n *Node) pollStatus(ctx context.Context, every time.Duration, stable func() bool, report func(Status)) {
-	tick := beat.New(every, watchAfter)
+func (n *Node) pollStatus(ctx context.Context, interval time.Duration, stable func() bool, report func(Status)) {
+	tick := beat.New(interval, watchPollPhase)
 	defer tick.Stop()
 	for {
 		select {
@@ -216,10 +216,10 @@ func (n *Node) pollStatus(ctx context.Context, every time.Duration, stable func(
 			continue
 		}
 		cost.Query(func() {
-			ask, cancel := context.WithTimeoutCause(ctx, statusWithin, errNoAnswer)
+			queryCtx, cancel := context.WithTimeoutCause(ctx, statusTimeout, errNoResponse)
 			defer cancel()
-			inTime := context.AfterFunc(ask, func() { report(Status{Node: n.name, Err: errNoAnswer}) })
-			if st := n.answer(ask, n.Target().Status); inTime() {
+			inTime := context.AfterFunc(queryCtx, func() { report(Status{Node: n.name, Err: errNoResponse}) })
+			if st := n.callStatus(queryCtx, n.Target().Status); inTime() {
 				report(st)
 			}
 		})
@@ -227,19 +227,19 @@ func (n *Node) pollStatus(ctx context.Context, every time.Duration, stable func(
 }
 
 // readyPollInterval is the minimum time between two queries of a target that is not ready.
-const readyPoll = 3 * time.Millisecond
+const readyPollInterval = 3 * time.Millisecond
 
 // maxSlowQueryPause bounds the longer pause that follows a slow query. PostgreSQL forks for each query, which delays
 // its recovery.
-const costlyPoll = 15 * time.Millisecond
+const maxSlowQueryPause = 15 * time.Millisecond
 
 // WaitReady waits until the target reports ready. If the target exits, it fails at once with the tail of its log.
 func (n *Node) WaitReady(ctx context.Context) error {
-	ask := n.status
+	getStatus := n.status
 	if !n.Serves() {
-		ask = n.readiness
+		getStatus = n.readiness
 	}
-	err := n.waitFor(ctx, ask)
+	err := n.waitFor(ctx, getStatus)
 	if err == nil {
 		n.sandbox.setStarting(false)
 		n.emit(run.Event{Type: run.NodeReady})
@@ -248,10 +248,10 @@ func (n *Node) WaitReady(ctx context.Context) error {
 }
 
 // waitFor polls getStatus until the node is ready.
-func (n *Node) waitFor(ctx context.Context, ask func(context.Context) Status) error {
+func (n *Node) waitFor(ctx context.Context, getStatus func(context.Context) Status) error {
 	emit := func(run.Event) {}
-	if n.awaited.CompareAndSwap(false, true) { // of several concurrent waits, only the first reports progress
-		defer n.awaited.Store(false)
+	if n.reportingWait.CompareAndSwap(false, true) { // of several concurrent waits, only the first reports progress
+		defer n.reportingWait.Store(false)
 		emit = n.sandbox.c.emit
 	}
 	wait := StartWait(emit, n.name+" to be ready")
@@ -260,7 +260,7 @@ func (n *Node) waitFor(ctx context.Context, ask func(context.Context) Status) er
 	for began := time.Now(); ; {
 		running := n.Running()
 		asked := time.Now()
-		st := ask(ctx)
+		st := getStatus(ctx)
 		if ctx.Err() == nil || last.Node == "" {
 			last = st
 		}
@@ -268,15 +268,15 @@ func (n *Node) waitFor(ctx context.Context, ask func(context.Context) Status) er
 		case st.Ready:
 			return nil
 		case !running:
-			return n.notReady(n.exitError())
-		case cannotRun(st.Err):
+			return n.notReadyError(n.exitError())
+		case isPermanent(st.Err):
 			return st.Err
 		}
-		wait.describe(func() string { return n.sandbox.c.awaited([]Status{st}) })
+		wait.describeLazily(func() string { return n.sandbox.c.describeWait([]Status{st}) })
 		select {
 		case <-ctx.Done():
 			return n.timedOut(ctx, last)
-		case <-time.After(max(pollAfter(began), min(2*time.Since(asked), costlyPoll))):
+		case <-time.After(max(pollDelay(began), min(2*time.Since(asked), maxSlowQueryPause))):
 		}
 	}
 }
@@ -288,13 +288,13 @@ func (n *Node) Starting() bool { return n.Running() && n.sandbox.wasStarting(tim
 func (n *Node) LogStart() (stderr, stdout int64) {
 	n.sandbox.mu.Lock()
 	defer n.sandbox.mu.Unlock()
-	if t := cmp.Or(n.sandbox.target, n.sandbox.last); t != nil {
-		return t.logs[0], t.logs[1]
+	if t := cmp.Or(n.sandbox.target, n.sandbox.lastExited); t != nil {
+		return t.logOffsets[0], t.logOffsets[1]
 	}
 	return 0, 0
 }
 
-func (n *Node) notReady(err error) error {
+func (n *Node) notReadyError(err error) error {
 	return &NotReadyError{Node: n.name, Err: err, Auxiliary: !n.Serves()}
 }
 
@@ -308,11 +308,11 @@ func (n *Node) timedOut(ctx context.Context, st Status) error {
 func (n *Node) exitError() error {
 	n.sandbox.mu.Lock()
 	defer n.sandbox.mu.Unlock()
-	if n.sandbox.last == nil {
+	if n.sandbox.lastExited == nil {
 		return fmt.Errorf("%s: %w", n.name, ErrNotRunning)
 	}
-	cause := n.sandbox.last.cause
-	if why := n.lastError(n.sandbox.last); why != "" {
+	cause := n.sandbox.lastExited.cause
+	if why := n.lastError(n.sandbox.lastExited); why != "" {
 		cause += ": " + why
 	}
 	return n.withLog(fmt.Errorf("%s exited before it was ready: %s", n.name, cause))
@@ -350,15 +350,17 @@ func (n *Node) withLog(err error) error {
 }
 
 // statusTimeout bounds one status query of one node.
-const statusWithin = 500 * time.Millisecond
+const statusTimeout = 500 * time.Millisecond
 
-var errNoAnswer = errors.New("no response")
+var errNoResponse = errors.New("no response")
 
 // status queries the target.
-func (n *Node) status(ctx context.Context) Status { return n.placed(n.query(ctx, n.Target().Status)) }
+func (n *Node) status(ctx context.Context) Status {
+	return n.withGroupInfo(n.queryWithTimeout(ctx, n.Target().Status))
+}
 
 // withGroupInfo returns st with the node's group, replica set and leadership filled in.
-func (n *Node) placed(st Status) Status {
+func (n *Node) withGroupInfo(st Status) Status {
 	st.Group = n.group.Name
 	st.Set = n.group.Set
 	st.Leaders = n.group.Leaders
@@ -381,20 +383,20 @@ func (n *Node) readiness(ctx context.Context) Status {
 	case !probes:
 		return n.status(ctx)
 	}
-	return n.query(ctx, func(ctx context.Context, n *Node) (Status, error) {
+	return n.queryWithTimeout(ctx, func(ctx context.Context, n *Node) (Status, error) {
 		return Status{Ready: true}, p.Ready(ctx, n)
 	})
 }
 
 // queryWithTimeout calls getStatus, and returns within statusTimeout even if getStatus does not.
-func (n *Node) query(ctx context.Context, ask func(context.Context, *Node) (Status, error)) Status {
+func (n *Node) queryWithTimeout(ctx context.Context, getStatus func(context.Context, *Node) (Status, error)) Status {
 	if !n.Running() {
 		return Status{Node: n.name, Err: ErrNotRunning}
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, statusWithin, errNoAnswer)
+	ctx, cancel := context.WithTimeoutCause(ctx, statusTimeout, errNoResponse)
 	defer cancel()
 	answer := make(chan Status, 1)
-	n.sandbox.c.background.Go(func() { answer <- n.answer(ctx, ask) })
+	n.sandbox.c.background.Go(func() { answer <- n.callStatus(ctx, getStatus) })
 	select {
 	case st := <-answer:
 		return st
@@ -404,14 +406,14 @@ func (n *Node) query(ctx context.Context, ask func(context.Context, *Node) (Stat
 }
 
 // callStatus calls getStatus and stores its error in the returned status.
-func (n *Node) answer(ctx context.Context, ask func(context.Context, *Node) (Status, error)) Status {
-	st, err := ask(ctx, n)
+func (n *Node) callStatus(ctx context.Context, getStatus func(context.Context, *Node) (Status, error)) Status {
+	st, err := getStatus(ctx, n)
 	if errors.Is(err, errors.ErrUnsupported) {
 		st = Status{Ready: n.Running()}
 		err = nil
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded) {
-		err = errNoAnswer
+		err = errNoResponse
 	}
 	if err != nil {
 		st = Status{Err: err}

@@ -2,7 +2,7 @@ package cluster
 
 import "testing"
 
-func TestOneClaimIsEnoughAmongNodesThatReportOnlyRoles(t *testing.T) {
+func TestRoleOnlyNodesNeedExactlyOneLeaderClaim(t *testing.T) {
 	leader := func(n string) Status { return Status{Node: n, Ready: true, Role: RoleLeader, Leader: n} }
 	silent := Status{Node: "n3", Ready: true, Role: RoleFollower, RoleOnly: true}
 	for name, tt := range map[string]struct {

@@ -19,7 +19,7 @@ import (
 // own.
 type reaper struct {
 	cmd  *exec.Cmd
-	life *os.File // write end of the reaper's pipe; closed by stop or when this process dies
+	pipe *os.File // write end of the reaper's pipe; closed by stop or when this process dies
 }
 
 func startReaper(exe string, owner undo.Owner) (*reaper, error) {
@@ -38,12 +38,12 @@ func startReaper(exe string, owner undo.Owner) (*reaper, error) {
 		w.Close()
 		return nil, err
 	}
-	return &reaper{cmd: cmd, life: w}, nil
+	return &reaper{cmd: cmd, pipe: w}, nil
 }
 
 // stop makes the reaper remove anything that is left, and waits for it to exit.
-func (r *reaper) end(ctx context.Context) error {
-	r.life.Close()
+func (r *reaper) stop(ctx context.Context) error {
+	r.pipe.Close()
 	done := make(chan error, 1)
 	go func() { done <- r.cmd.Wait() }()
 	select {

@@ -15,16 +15,16 @@ func (n *Node) Resources() plan.Resources {
 
 // Limits returns the node's limits without faults: the tighter of its container's and its [Node.Resources].
 func (n *Node) Limits() Limits {
-	f, _ := n.furniture()
+	f, _ := n.sandboxOptions()
 	l := f.Limits
 	r := n.Resources()
-	l.CPUs = tighter(l.CPUs, r.CPU/100)
-	l.MemoryBytes = tighter(l.MemoryBytes, r.MemoryBytes)
+	l.CPUs = tighterLimit(l.CPUs, r.CPU/100)
+	l.MemoryBytes = tighterLimit(l.MemoryBytes, r.MemoryBytes)
 	return l
 }
 
 // tighterLimit returns the lower of two limits, where 0 means no limit.
-func tighter[T int64 | float64](a, b T) T {
+func tighterLimit[T int64 | float64](a, b T) T {
 	if a == 0 || b == 0 {
 		return max(a, b)
 	}
@@ -32,7 +32,7 @@ func tighter[T int64 | float64](a, b T) T {
 }
 
 // diskLimits returns the latency, IOPS and bandwidth limits that the node's disk has without faults.
-func (n *Node) volume() faultfs.Volume {
+func (n *Node) diskLimits() faultfs.Volume {
 	r := n.Resources()
 	return faultfs.Volume{Latency: r.Latency, IOPS: r.IOPS, Bandwidth: r.Bandwidth}
 }

@@ -14,7 +14,7 @@ import (
 const (
 	firstBackoff = 100 * time.Millisecond
 	maxBackoff   = time.Minute
-	stableAfter  = 10 * time.Second
+	stableUptime = 10 * time.Second
 )
 
 // RestartHooks connect the restart policies to the fault injector.
@@ -30,7 +30,7 @@ type RestartHooks struct {
 func (c *Cluster) SetRestartHooks(h RestartHooks) { c.restartHooks.Store(&h) }
 
 // hasActiveFault reports whether a fault is active on n, according to the restart hooks.
-func (c *Cluster) faulted(n *Node) bool {
+func (c *Cluster) hasActiveFault(n *Node) bool {
 	h := c.restartHooks.Load()
 	return h != nil && h.Faulted(n.name)
 }
@@ -48,13 +48,13 @@ func (n *Node) command() Command {
 
 // backoff returns the delay before the policy restarts a process that exited on its own after running for uptime. ok is
 // false if the policy does not restart it.
-func (t *process) backoff(e exit, uptime time.Duration) (wait time.Duration, ok bool) {
-	if uptime >= stableAfter {
+func (t *process) backoff(e exitInfo, uptime time.Duration) (wait time.Duration, ok bool) {
+	if uptime >= stableUptime {
 		t.restarts = 0
 	}
 	switch c := t.cmd; {
-	case c.Restart != RestartAlways && (c.Restart != RestartOnFailure || e.status() == 0),
-		c.OneShot && e.status() == 0,
+	case c.Restart != RestartAlways && (c.Restart != RestartOnFailure || e.shellCode() == 0),
+		c.OneShot && e.shellCode() == 0,
 		c.MaxRestarts > 0 && t.restarts >= c.MaxRestarts:
 		return 0, false
 	}
@@ -70,9 +70,9 @@ func (n *Node) restart(t *process, wait time.Duration) bool {
 	defer timer.Stop()
 	select {
 	case <-timer.C:
-	case <-t.ending:
+	case <-t.signalled:
 		return false
-	case <-b.gone:
+	case <-b.initExited:
 		return false
 	}
 	ooms, _ := b.group.OOMKills()
@@ -83,36 +83,36 @@ func (n *Node) restart(t *process, wait time.Duration) bool {
 	t.cmd.Env = cmd.Env
 	t.cmd.Files = cmd.Files
 	t.exited = false
-	t.ooms = ooms
-	t.logs = logs
+	t.oomKillsAtStart = ooms
+	t.logOffsets = logs
 	b.starts++
-	life := b.starts
+	startCount := b.starts
 	b.mu.Unlock()
 	if err := n.execute(context.Background(), t); err != nil { // no timeout is needed: the call returns if init exits
 		if !b.c.goingDown() {
 			n.emit(run.Event{Type: run.TestbedFailed}.WithError(fmt.Errorf("restart %s: %w", n.name, err)))
 		}
 		n.abandon(t)
-	} else if b.up.Load() {
-		go n.announceRestart(life)
+	} else if b.clusterUp.Load() {
+		go n.announceRestart(startCount)
 	}
 	return true
 }
 
 // announceRestart calls the Restarted hook and emits [run.NodeReady] once the restarted process is ready. startCount
 // identifies that process, and announceRestart returns when the process exits.
-func (n *Node) announceRestart(life int) {
+func (n *Node) announceRestart(startCount int) {
 	c := n.sandbox.c
 	if h := c.restartHooks.Load(); h != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), startGrace)
 		h.Restarted(ctx, n.name)
 		cancel()
 	}
-	tick := time.NewTicker(watchPoll)
+	tick := time.NewTicker(watchPollInterval)
 	defer tick.Stop()
-	for ; n.Lives() == life && n.Running() && !c.goingDown(); <-tick.C {
-		ctx, cancel := context.WithTimeout(context.Background(), statusWithin)
-		st := n.answer(ctx, n.Target().Status)
+	for ; n.Lives() == startCount && n.Running() && !c.goingDown(); <-tick.C {
+		ctx, cancel := context.WithTimeout(context.Background(), statusTimeout)
+		st := n.callStatus(ctx, n.Target().Status)
 		cancel()
 		if st.Ready && !c.goingDown() {
 			n.emit(run.Event{Type: run.NodeReady})
@@ -125,7 +125,7 @@ func (n *Node) announceRestart(life int) {
 // counts as expected.
 func (c *Cluster) markUp() {
 	for _, n := range c.all {
-		n.sandbox.up.Store(true)
+		n.sandbox.clusterUp.Store(true)
 		n.sandbox.setStarting(false)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestATriggerSkipsInitAndHoldsTheStore(t *testing.T) {
+func TestHoldFileOpSkipsInitCommandAndPausesTheTarget(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	cfg, _ := testConfig(t, 1, shellTarget{
@@ -21,7 +21,7 @@ func TestATriggerSkipsInitAndHoldsTheStore(t *testing.T) {
 		cmd: Command{Init: []string{"mkdir", "/data/db"}},
 	})
 	cfg.WatchFiles = true
-	n := up(t, cfg).Nodes()[0]
+	n := startCluster(t, cfg).Nodes()[0]
 	must(t, n.Kill(t.Context(), syscall.SIGKILL))
 	must(t, os.RemoveAll(filepath.Join(n.Data(), "db")))
 	held := make(chan faultfs.Call, 1)
@@ -50,7 +50,7 @@ func TestAnExitIsRecordedBeforeTheNextStart(t *testing.T) {
 			recorded.Store(true)
 		}
 	}
-	n := up(t, cfg).Nodes()[0]
+	n := startCluster(t, cfg).Nodes()[0]
 	must(t, n.Group().Kill())
 	<-exiting
 	must(t, n.Start(t.Context()))

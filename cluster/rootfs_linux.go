@@ -17,15 +17,15 @@ import (
 
 // The testbed's own paths inside a sandbox. The target cannot access privateDir.
 const (
-	private   = "/.brownout"      // owned by root, with mode 0700
-	backing   = private + "/disk" // the directory from which /data is served
-	hostEtc   = private + ".etc"  // read-only mount of the host's or the image's /etc
-	brownout  = "/brownout"       // this binary, which a Command calls /bin/brownout; see findProgram
-	rootBytes = 64 << 20          // size of the sandbox's root tmpfs, which holds /run and /etc
+	privateDir = "/.brownout"         // owned by root, with mode 0700
+	backingDir = privateDir + "/disk" // the directory from which /data is served
+	hostEtcDir = privateDir + ".etc"  // read-only mount of the host's or the image's /etc
+	selfPath   = "/brownout"          // this binary, which a Command calls /bin/brownout; see findProgram
+	rootBytes  = 64 << 20             // size of the sandbox's root tmpfs, which holds /run and /etc
 )
 
 // hostProgramDirs are mounted read-only in a sandbox, so that any program of the host can run there.
-var hostTrees = []string{"/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32", "/opt", "/nix"}
+var hostProgramDirs = []string{"/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32", "/opt", "/nix"}
 
 // buildRoot gives this process, which is alone in a new mount namespace, its own root directory of tmpfs and read-only
 // views of the host. The mounts are invisible outside the namespace and disappear with it.
@@ -69,16 +69,16 @@ func buildRoot(s *sandboxSpec) error {
 	disk := "data"
 	devices := []string{"null", "zero", "full", "random", "urandom", "tty"}
 	if s.Disk == DiskSlowFS {
-		disk = backing
+		disk = backingDir
 		devices = append(devices, "fuse") // used only by init
 	}
 	at := func(p string) string { return filepath.Join(r, p) }
 	for _, step := range []func() error{
 		func() error { return mount.Tmpfs(r, rootBytes, 0o755) },
-		func() error { return makeDirs(r, s) },
+		func() error { return makeRootDirs(r, s) },
 		func() error { return mountScratch(r, s) },
 		func() error { return mountSys(r, s) },
-		func() error { return showPrograms(r, s) },
+		func() error { return mountPrograms(r, s) },
 		func() error {
 			if layer != nil {
 				return mount.Attach(layer, at(containerDir))
@@ -89,10 +89,10 @@ func buildRoot(s *sandboxSpec) error {
 		},
 		func() error { return makeEtc(r, s) },
 		func() error { return mount.Devices(at("dev"), devices...) },
-		func() error { return links(at("dev")) },
+		func() error { return makeDevLinks(at("dev")) },
 		func() error { return mountTerminals(at("dev")) },
 		func() error { return mount.Proc(at("proc")) },
-		func() error { return attachSelf(at(brownout)) },
+		func() error { return attachSelf(at(selfPath)) },
 		func() error {
 			if s.loop != nil {
 				return mountLoop(s.loop, r, s.UID)
@@ -114,8 +114,8 @@ func buildRoot(s *sandboxSpec) error {
 
 // mountPrograms mounts the programs and libraries of the host or of an image, and the other host paths that the target
 // requests.
-func showPrograms(r string, s *sandboxSpec) error {
-	parts := hostTrees
+func mountPrograms(r string, s *sandboxSpec) error {
+	parts := hostProgramDirs
 	if s.Image != "" {
 		entries, err := os.ReadDir(s.Image)
 		if err != nil {
@@ -143,15 +143,15 @@ func showPrograms(r string, s *sandboxSpec) error {
 }
 
 // makeRootDirs creates the top-level directories in the new root r.
-func makeDirs(r string, s *sandboxSpec) error {
+func makeRootDirs(r string, s *sandboxSpec) error {
 	for _, d := range []struct {
 		path string
 		mode os.FileMode
 		uid  int
 	}{
-		{private, 0o700, 0},
-		{backing, 0o700, s.UID},
-		{hostEtc, 0o755, 0},
+		{privateDir, 0o700, 0},
+		{backingDir, 0o700, s.UID},
+		{hostEtcDir, 0o755, 0},
 		{"etc", 0o755, 0},
 		{"dev", 0o755, 0},
 		{"proc", 0o555, 0},
@@ -161,7 +161,7 @@ func makeDirs(r string, s *sandboxSpec) error {
 		{notesDir, 0o755, s.UID},
 		{"root", 0o711, 0}, // the user's programs may be mounted below /root
 	} {
-		if err := makeOwned(filepath.Join(r, d.path), d.mode, d.uid, d.uid); err != nil {
+		if err := makeOwnedDir(filepath.Join(r, d.path), d.mode, d.uid, d.uid); err != nil {
 			return err
 		}
 	}
@@ -190,7 +190,7 @@ func attachSelf(at string) error {
 
 // attachCopy mounts a copy of this binary, which the node's user may execute.
 func attachCopy(at string, size int64) error {
-	dir := filepath.Join(filepath.Dir(at), private, "bin")
+	dir := filepath.Join(filepath.Dir(at), privateDir, "bin")
 	if err := errors.Join(os.Mkdir(dir, 0o700), mount.Tmpfs(dir, size, 0o700)); err != nil {
 		return err
 	}
@@ -211,7 +211,7 @@ func attachCopy(at string, size int64) error {
 }
 
 // detachedMount returns a read-only mount of path that is not attached anywhere, for a child process to attach.
-func detached(path string) (*os.File, error) {
+func detachedMount(path string) (*os.File, error) {
 	fd, err := unix.OpenTree(unix.AT_FDCWD, path, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC)
 	if err != nil {
 		return nil, fmt.Errorf("detach a mount of %s: %w", path, err)
@@ -228,7 +228,7 @@ func detached(path string) (*os.File, error) {
 
 // makeEtc fills /etc with symlinks to the files of the host or the image, except for the files from identityFiles.
 func makeEtc(r string, s *sandboxSpec) error {
-	own := identity(s)
+	own := identityFiles(s)
 	etc := filepath.Join(r, "etc")
 	for name, content := range own {
 		if err := os.WriteFile(filepath.Join(etc, name), []byte(content), 0o644); err != nil {
@@ -243,14 +243,14 @@ func makeEtc(r string, s *sandboxSpec) error {
 	if err != nil {
 		return err
 	}
-	if err := mount.BindReadOnly(from, filepath.Join(r, hostEtc)); err != nil {
+	if err := mount.BindReadOnly(from, filepath.Join(r, hostEtcDir)); err != nil {
 		return err
 	}
 	for _, e := range entries {
 		if _, is := own[e.Name()]; is {
 			continue
 		}
-		if err := os.Symlink(filepath.Join(hostEtc, e.Name()), filepath.Join(etc, e.Name())); err != nil {
+		if err := os.Symlink(filepath.Join(hostEtcDir, e.Name()), filepath.Join(etc, e.Name())); err != nil {
 			return err
 		}
 	}
@@ -258,7 +258,7 @@ func makeEtc(r string, s *sandboxSpec) error {
 }
 
 // makeDevLinks creates the symlinks in /dev that point into /proc.
-func links(dev string) error {
+func makeDevLinks(dev string) error {
 	for _, l := range [][2]string{{"/proc/self/fd", "fd"}, {"/proc/self/fd/0", "stdin"}, {"/proc/self/fd/1", "stdout"}, {"/proc/self/fd/2", "stderr"}} {
 		if err := os.Symlink(l[0], filepath.Join(dev, l[1])); err != nil {
 			return err
@@ -268,6 +268,6 @@ func links(dev string) error {
 }
 
 // clusterHostsFile returns the content of /etc/hosts for the sandboxes, which lists all nodes and the client.
-func hosts(nodes []*Node, client int) string {
+func clusterHostsFile(nodes []*Node, client int) string {
 	return string(appendHost(HostsFile(nodes), IP4(client), IP6(client), ClientName))
 }

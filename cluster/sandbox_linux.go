@@ -28,72 +28,72 @@ var ErrNotRunning = errors.New("not running")
 
 // A sandbox is the supervisor's view of a node: its init process and the state of its target.
 type sandbox struct {
-	block *block // holds the node's data; nil if the data is on the host's file system
-	c     *Cluster
-	group *cgroup.Group
-	files []*os.File // log files, closed when the cluster goes down
-	netns *os.File
-	init  *exec.Cmd
-	gone  chan struct{} // closed when init has exited
-	ended error         // result of waiting for init; valid once initExited is closed
-	uid   int           // user of the target; 0 if it has no user of its own
-	conn  *os.File
-	cpus  []int // see [Node.CPUs]
+	block      *blockDevice // holds the node's data; nil if the data is on the host's file system
+	c          *Cluster
+	group      *cgroup.Group
+	logFiles   []*os.File // log files, closed when the cluster goes down
+	netns      *os.File
+	init       *exec.Cmd
+	initExited chan struct{} // closed when init has exited
+	initErr    error         // result of waiting for init; valid once initExited is closed
+	uid        int           // user of the target; 0 if it has no user of its own
+	conn       *os.File
+	cpus       []int // see [Node.CPUs]
 
-	container  *containerSpec // nil if the node runs a program of the host
-	unprepared bool           // the last prepareDisk did not finish; needs no lock, as starts never overlap
+	container         *containerSpec // nil if the node runs a program of the host
+	prepareIncomplete bool           // the last prepareDisk did not finish; needs no lock, as starts never overlap
 
-	remounts atomic.Int64 // see [Node.Remounts]
-	jobs     atomic.Int64 // ID of the latest one-off command or trigger
-	triggers sync.Map     // maps a trigger's ID to the func(faultfs.Call) of [Node.HoldFileOp]
-	up       atomic.Bool  // the cluster's startup has ended; see markUp
-	probeCPU atomic.Int64 // see [Node.ProbeCPU]
+	remounts  atomic.Int64 // see [Node.Remounts]
+	lastJobID atomic.Int64 // ID of the latest one-off command or trigger
+	triggers  sync.Map     // maps a trigger's ID to the func(faultfs.Call) of [Node.HoldFileOp]
+	clusterUp atomic.Bool  // the cluster's startup has ended; see markUp
+	probeCPU  atomic.Int64 // see [Node.ProbeCPU]
 
 	oom oomWatch
 
-	power  sync.Mutex      // guards the next three fields
-	off    bool            // see [Node.PowerOff]
-	boot   context.Context // see untilReboot
-	reboot context.CancelFunc
+	powerMu    sync.Mutex      // guards the next three fields
+	poweredOff bool            // see [Node.PowerOff]
+	bootCtx    context.Context // see untilReboot
+	cancelBoot context.CancelFunc
 
-	mu       sync.Mutex
-	seq      int
-	built    chan response // receives the response to the setup request
-	waiting  map[int]chan response
-	target   *process // the running process; nil if there is none
-	last     *process // the process that exited most recently
-	starts   int
-	startups []startup
-	offset   time.Duration // offset of the monotonic and boot clocks for the next start
+	mu             sync.Mutex
+	seq            int
+	setupReply     chan response // receives the response to the setup request
+	pendingReplies map[int]chan response
+	target         *process // the running process; nil if there is none
+	lastExited     *process // the process that exited most recently
+	starts         int
+	startups       []startupPeriod
+	clockOffset    time.Duration // offset of the monotonic and boot clocks for the next start
 }
 
 // A process is a node's program from a [Node.Start] until its final exit, including restarts by its [RestartPolicy].
 type process struct {
-	cmd    Command
-	done   chan struct{} // closed after the final exit
-	ending chan struct{} // closed when a signal is sent to end the process
+	cmd       Command
+	done      chan struct{} // closed after the final exit
+	signalled chan struct{} // closed when a signal is sent to end the process
 
 	// outOfMemory is set if the OOM killer caused the latest exit. Only the handler of that exit uses it.
 	outOfMemory bool
 
 	// The following fields change only while sandbox.mu is held.
-	exit     exit   // the latest exit
-	cause    string // description of the latest exit
-	expect   bool   // the exit was requested or is otherwise expected
-	exited   bool   // the target's first process has exited
-	began    time.Time
-	ooms     uint64   // OOM kills in the node's cgroup before the latest start
-	logs     [2]int64 // sizes of stderr.log and stdout.log at the latest start
-	restarts int      // number of consecutive restarts by the policy
-	keepers  int      // number of unreleased calls of [Node.KeepSurvivors]
-	rejoined bool     // processes of the previous start were still running at the latest start
-	outlived bool     // see [Node.Outlived]
+	exit                 exitInfo // the latest exit
+	cause                string   // description of the latest exit
+	exitExpected         bool     // the exit was requested or is otherwise expected
+	exited               bool     // the target's first process has exited
+	startedAt            time.Time
+	oomKillsAtStart      uint64   // OOM kills in the node's cgroup before the latest start
+	logOffsets           [2]int64 // sizes of stderr.log and stdout.log at the latest start
+	restarts             int      // number of consecutive restarts by the policy
+	keepSurvivorsRefs    int      // number of unreleased calls of [Node.KeepSurvivors]
+	startedWithSurvivors bool     // processes of the previous start were still running at the latest start
+	onlySurvivorsRun     bool     // see [Node.Outlived]
 }
 
-// isEnding reports whether a signal was sent to end the process.
-func (t *process) isEnding() bool {
+// wasSignalled reports whether a signal was sent to end the process.
+func (t *process) wasSignalled() bool {
 	select {
-	case <-t.ending:
+	case <-t.signalled:
 		return true
 	default:
 		return false
@@ -106,8 +106,8 @@ func (t *process) completed() bool { return t.cmd.OneShot && t.exit.Code == 0 &&
 // (systemd.io/UIDS-GIDS).
 const uidBase = 1_900_000_000
 
-// makeDirs creates the node's directories and makes uid the owner of its data and notes. The change of owner fails in a
-// user namespace that lacks uid; see [Cluster.makeDirs].
+// makeRootDirs creates the node's directories and makes uid the owner of its data and notes. The change of owner fails in a
+// user namespace that lacks uid; see [Cluster.makeRootDirs].
 func (n *Node) makeDirs(uid int) error {
 	n.sandbox.uid = uid
 	if err := os.MkdirAll(n.dir, 0o755); err != nil { // a run directory must be readable without root
@@ -131,67 +131,67 @@ const notesDir = "notes"
 
 // startInit starts the sandbox's init process in new namespaces, and sends it the request to build the sandbox. It does
 // not wait for the response.
-func (n *Node) clone(s sandboxSpec) error {
+func (n *Node) startInit(s sandboxSpec) error {
 	b := &n.sandbox
-	ours, theirs, err := socketPair(n.name)
+	parentEnd, childEnd, err := socketPair(n.name)
 	if err != nil {
 		return err
 	}
-	defer theirs.Close()
-	b.conn = ours
+	defer childEnd.Close()
+	b.conn = parentEnd
 	open := func(name string) (*os.File, error) {
 		f, err := os.OpenFile(filepath.Join(n.dir, name), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 		if err == nil {
-			b.files = append(b.files, f)
+			b.logFiles = append(b.logFiles, f)
 		}
 		return f, err
 	}
 	stdout, err1 := open("stdout.log")
 	stderr, err2 := open("stderr.log")
-	own, err3 := open("box.log")
+	initLog, err3 := open("box.log")
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return err
 	}
-	into, err := b.group.V2Dir()
+	cgroupDir, err := b.group.V2Dir()
 	if err != nil {
 		return err
 	}
-	joins, err := b.group.TasksFiles()
+	tasksFiles, err := b.group.TasksFiles()
 	if err != nil {
 		return err
 	}
-	defer closeAll(append(joins, into)...)
+	defer closeAll(append(tasksFiles, cgroupDir)...)
 	procs, err := b.group.ProcsFiles()
 	if err != nil {
 		return err
 	}
 	defer closeAll(procs...)
-	s.Joins = len(joins)
+	s.Joins = len(tasksFiles)
 	s.Procs = len(procs)
-	s.Into = into != nil
-	if into == nil { // fill the slot of fdCgroup, so that later descriptors keep their numbers
-		if into, err = os.Open(os.DevNull); err != nil {
+	s.Into = cgroupDir != nil
+	if cgroupDir == nil { // fill the slot of fdCgroup, so that later descriptors keep their numbers
+		if cgroupDir, err = os.Open(os.DevNull); err != nil {
 			return err
 		}
-		defer into.Close()
+		defer cgroupDir.Close()
 	}
-	exe, err := detached(b.c.cfg.Exe)
+	exe, err := detachedMount(b.c.cfg.Exe)
 	if err != nil {
 		return err
 	}
 	defer exe.Close()
 	// The setup request waits in the socket's buffer until init reads it.
 	b.seq = 1
-	b.built = make(chan response, 1)
-	b.waiting[b.seq] = b.built
+	b.setupReply = make(chan response, 1)
+	b.pendingReplies[b.seq] = b.setupReply
 	if err := b.send(request{Seq: b.seq, Verb: verbSetup, Setup: &s}); err != nil {
 		return err
 	}
 	b.init = exec.Command(b.c.cfg.Exe, "_init", n.name)
 	b.init.Env = append(secret.Environ(), undo.RunEnv+"="+b.c.owner.String())
 	b.init.Dir = "/"
-	b.init.Stderr = own
-	b.init.ExtraFiles = slices.Concat([]*os.File{theirs, stdout, stderr, exe, into}, joins, procs)
+	b.init.Stderr = initLog
+	b.init.ExtraFiles = slices.Concat([]*os.File{childEnd, stdout, stderr, exe, cgroupDir}, tasksFiles, procs)
 	b.init.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS |
 			syscall.CLONE_NEWIPC,
@@ -202,12 +202,12 @@ func (n *Node) clone(s sandboxSpec) error {
 		b.init = nil
 		return fmt.Errorf("start init in new namespaces: %w", err)
 	}
-	b.gone = make(chan struct{})
+	b.initExited = make(chan struct{})
 	b.c.background.Go(func() {
-		n.listen() // returns at EOF, so all responses are delivered before initExited is closed
-		b.ended = b.init.Wait()
-		close(b.gone)
-		n.sandboxEnded()
+		n.readResponses() // returns at EOF, so all responses are delivered before initExited is closed
+		b.initErr = b.init.Wait()
+		close(b.initExited)
+		n.handleInitExit()
 	})
 	b.netns, err = os.Open(fmt.Sprintf("/proc/%d/ns/net", b.init.Process.Pid))
 	return err
@@ -222,51 +222,51 @@ func closeAll(fs ...*os.File) {
 }
 
 // send writes a request to init without waiting for the response, which [Node.readResponses] delivers.
-func (b *sandbox) send(o request) error {
+func (b *sandbox) send(req request) error {
 	if err := b.conn.SetWriteDeadline(time.Now().Add(5 * time.Second)); err != nil {
 		return err
 	}
-	return json.NewEncoder(b.conn).Encode(o)
+	return json.NewEncoder(b.conn).Encode(req)
 }
 
 // call sends init a request and waits for its response.
-func (b *sandbox) call(ctx context.Context, o request) (response, error) {
+func (b *sandbox) call(ctx context.Context, req request) (response, error) {
 	reply := make(chan response, 1)
 	b.mu.Lock()
 	b.seq++
-	o.Seq = b.seq
-	b.waiting[o.Seq] = reply
-	err := b.send(o)
+	req.Seq = b.seq
+	b.pendingReplies[req.Seq] = reply
+	err := b.send(req)
 	b.mu.Unlock()
 	defer func() {
 		b.mu.Lock()
-		delete(b.waiting, o.Seq)
+		delete(b.pendingReplies, req.Seq)
 		b.mu.Unlock()
 	}()
 	if err != nil {
-		return response{}, fmt.Errorf("%s: %w", o.Verb, err)
+		return response{}, fmt.Errorf("%s: %w", req.Verb, err)
 	}
-	return b.await(ctx, o.Verb, reply)
+	return b.awaitResponse(ctx, req.Verb, reply)
 }
 
 // sendRequest sends init a request that has no result, and waits for it to complete. action describes the request in
 // the error.
-func (n *Node) do(ctx context.Context, what string, o request) error {
-	if _, err := n.sandbox.call(ctx, o); err != nil {
-		return fmt.Errorf("%s of %s: %w", what, n.name, err)
+func (n *Node) sendRequest(ctx context.Context, action string, req request) error {
+	if _, err := n.sandbox.call(ctx, req); err != nil {
+		return fmt.Errorf("%s of %s: %w", action, n.name, err)
 	}
 	return nil
 }
 
 // awaitResponse waits for the response to a request that was already sent.
-func (b *sandbox) await(ctx context.Context, what verb, reply <-chan response) (response, error) {
+func (b *sandbox) awaitResponse(ctx context.Context, what verb, reply <-chan response) (response, error) {
 	select {
 	case r := <-reply:
 		if r.Error != "" {
 			return r, errors.New(r.Error)
 		}
 		return r, nil
-	case <-b.gone:
+	case <-b.initExited:
 		select {
 		case r := <-reply: // init may have sent an error just before it exited
 			if r.Error != "" {
@@ -274,7 +274,7 @@ func (b *sandbox) await(ctx context.Context, what verb, reply <-chan response) (
 			}
 		default:
 		}
-		return response{}, fmt.Errorf("%s: the sandbox exited: %s", what, exitText(b.ended))
+		return response{}, fmt.Errorf("%s: the sandbox exited: %s", what, exitText(b.initErr))
 	case <-ctx.Done():
 		return response{}, fmt.Errorf("%s: %w", what, context.Cause(ctx))
 	}
@@ -288,7 +288,7 @@ func exitText(err error) string {
 }
 
 // readResponses dispatches init's responses and notifications until init exits.
-func (n *Node) listen() {
+func (n *Node) readResponses() {
 	b := &n.sandbox
 	dec := json.NewDecoder(b.conn)
 	for {
@@ -308,12 +308,12 @@ func (n *Node) listen() {
 		case r.Disk != "":
 			text := fmt.Sprintf("%s: its slowfs server exited: %s", n.name, r.Disk)
 			n.emit(run.Event{Type: run.TestbedFailed, Text: text})
-			b.c.failed(errors.New(text)) // ends any wait for this node
+			b.c.recordFailure(errors.New(text)) // ends any wait for this node
 		default:
 			b.mu.Lock()
-			if reply, ok := b.waiting[r.Seq]; ok {
+			if reply, ok := b.pendingReplies[r.Seq]; ok {
 				reply <- r
-				delete(b.waiting, r.Seq)
+				delete(b.pendingReplies, r.Seq)
 			}
 			b.mu.Unlock()
 		}
@@ -321,19 +321,19 @@ func (n *Node) listen() {
 }
 
 // handleInitExit handles the exit of the sandbox's init. Unless the cluster is going down, that is a testbed failure.
-func (n *Node) sandboxEnded() {
+func (n *Node) handleInitExit() {
 	b := &n.sandbox
 	if b.c.goingDown() {
-		n.targetEnded(exit{Signal: syscall.SIGKILL}, "the cluster went down")
+		n.targetEnded(exitInfo{Signal: syscall.SIGKILL}, "the cluster went down")
 		return
 	}
-	text := fmt.Sprintf("%s: its init process exited: %s", n.name, exitText(b.ended))
+	text := fmt.Sprintf("%s: its init process exited: %s", n.name, exitText(b.initErr))
 	if tail := tailOf(filepath.Join(n.dir, "box.log"), 20); tail != "" {
 		text += "\n" + tail
 	}
 	n.emit(run.Event{Type: run.TestbedFailed, Text: text})
-	b.c.failed(errors.New(text))
-	n.targetEnded(exit{Signal: syscall.SIGKILL}, "its sandbox exited")
+	b.c.recordFailure(errors.New(text))
+	n.targetEnded(exitInfo{Signal: syscall.SIGKILL}, "its sandbox exited")
 }
 
 func (n *Node) emit(e run.Event) {
@@ -398,7 +398,7 @@ func (p *parentThread) start(cmd *exec.Cmd) error {
 }
 
 // stop ends the thread. The kernel kills any of its children that are still running.
-func (p *parentThread) end() {
+func (p *parentThread) stop() {
 	close(p.calls)
 	<-p.done
 }

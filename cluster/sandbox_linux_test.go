@@ -7,7 +7,7 @@ import (
 )
 
 // TestNotesCanBeReadWithoutRoot checks that other users can enter the directories that lead to a node's notes, in
-// whichever order makeDirs creates them.
+// whichever order makeRootDirs creates them.
 func TestNotesCanBeReadWithoutRoot(t *testing.T) {
 	for range 20 {
 		run := t.TempDir()

@@ -24,29 +24,29 @@ const saveGrace = 15 * time.Second
 // To verify the saved disks, it then starts a second cluster from a copy of them. That cluster has the groups in
 // copyGroups, which must equal cfg.Groups but have their own targets. SaveDisks returns how long each start took, or an
 // error if a start from the copy cannot replace a first start.
-func SaveDisks(ctx context.Context, cfg Config, again []Group) (first, copied time.Duration, err error) {
+func SaveDisks(ctx context.Context, cfg Config, copyGroups []Group) (first, copied time.Duration, err error) {
 	for _, n := range NewNodes(cfg.Dir, cfg.Groups) {
 		if err := n.checkSavable(); err != nil {
 			return 0, 0, err
 		}
 	}
-	cfg.beforeSetup = true
+	cfg.stopBeforeSetup = true
 	var needed []string
 	first, err = withCluster(ctx, cfg, func(c *Cluster) error {
-		running := c.filesOffDisks()
+		running := c.filesOutsideDisks()
 		err := c.stopInReverse(ctx)
-		needed = slices.DeleteFunc(c.filesOffDisks(), func(file string) bool { return !hasFile(running, file) })
+		needed = slices.DeleteFunc(c.filesOutsideDisks(), func(file string) bool { return !hasFile(running, file) })
 		return err
 	})
 	if err != nil {
 		return 0, 0, err
 	}
-	cfg.Groups = again
+	cfg.Groups = copyGroups
 	cfg.DisksFrom = cfg.Dir
 	cfg.Dir = filepath.Join(cfg.Dir, "copy")
 	cfg.Ready = 2*first + 5*time.Second
 	copied, err = withCluster(ctx, cfg, func(c *Cluster) error {
-		present := c.filesOffDisks()
+		present := c.filesOutsideDisks()
 		for _, file := range slices.Backward(needed) { // reverse order reports a missing file before its directory
 			if !hasFile(present, file) {
 				return fmt.Errorf("only a first start creates %s, which is not on the node's disk", file)
@@ -74,7 +74,7 @@ func (n *Node) checkSavable() error {
 	if n.group.Job {
 		return fmt.Errorf("the job %s would run twice", n.name)
 	}
-	if f, _ := n.furniture(); f.Container != nil {
+	if f, _ := n.sandboxOptions(); f.Container != nil {
 		for _, m := range f.Container.Mounts {
 			if (m.Kind == MountShared || m.Shared) && !m.ReadOnly {
 				return fmt.Errorf("%s shares %s with other nodes", n.name, m.Target)
@@ -88,7 +88,7 @@ func (n *Node) checkSavable() error {
 // bootstraps the cluster again.
 func (c *Cluster) stopInReverse(ctx context.Context) error {
 	for _, n := range slices.Backward(c.all) {
-		if n.spare() {
+		if n.isSpare() {
 			continue
 		}
 		ctx, cancel := context.WithTimeoutCause(ctx, saveGrace, fmt.Errorf("timeout after %v", saveGrace))
@@ -102,11 +102,11 @@ func (c *Cluster) stopInReverse(ctx context.Context) error {
 }
 
 // filesOutsideDisks returns all files that the nodes may have created outside their disks, as sorted NODE:PATH strings.
-func (c *Cluster) filesOffDisks() (files []string) {
+func (c *Cluster) filesOutsideDisks() (files []string) {
 	layer := c.containerLayer()
 	inOverlay := layer == overlayOnDisk || layer == overlayInMemory // an overlay's upper directory holds all changes
 	for _, n := range c.all {
-		f, _ := n.furniture()
+		f, _ := n.sandboxOptions()
 		skipped := append([]string{containerDir + "/work", containerDir + "/memory/work"}, f.Show...)
 		if inOverlay {
 			skipped = append(skipped, containerRoot)
@@ -154,6 +154,6 @@ func (c *Cluster) restoreDisks(ctx context.Context) error {
 			return fmt.Errorf("copy the saved disk of %s: %w: %s", saved.name, err, bytes.TrimSpace(output.Bytes()))
 		}
 	}
-	c.note("first start", "from a copy of saved disks")
+	c.setMechanism("first start", "from a copy of saved disks")
 	return nil
 }

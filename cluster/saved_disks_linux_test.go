@@ -30,10 +30,10 @@ func TestSavedDisksOfAContainer(t *testing.T) {
 			const script = "cd /var/lib/db; test -e lives || %s; echo life >> lives; echo > /run/up; exec sleep 1000"
 			target := shellTarget{
 				main: fmt.Sprintf(script, tt.firstStart), ready: "test -e /run/up",
-				furniture: Furniture{Container: &Container{Root: image, Mounts: []Mount{volume}}},
+				options: Furniture{Container: &Container{Root: image, Mounts: []Mount{volume}}},
 			}
 			saved, _ := testConfig(t, 0, nil)
-			saved.Groups = shorthand(1, target, false)
+			saved.Groups = shorthandGroups(1, target, false)
 			saved.LayersOnDisk = tt.layers
 			_, _, err := SaveDisks(t.Context(), saved, saved.Groups)
 			if tt.refusal != "" {
@@ -46,7 +46,7 @@ func TestSavedDisksOfAContainer(t *testing.T) {
 			cfg, _ := testConfig(t, 1, target)
 			cfg.LayersOnDisk = tt.layers
 			cfg.DisksFrom = saved.Dir
-			wantOutput(t, up(t, cfg).Nodes()[0], "cd /var/lib/db; cat lives link; stat -c %u:%a .",
+			wantOutput(t, startCluster(t, cfg).Nodes()[0], "cd /var/lib/db; cat lives link; stat -c %u:%a .",
 				"life life seed 999:750")
 		})
 	}

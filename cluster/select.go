@@ -70,7 +70,7 @@ func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 	if named := nodes.Named(w.Text); named != nil {
 		return named.Names(), nil
 	}
-	everyone := nodes.Replicas().Names()
+	replicas := nodes.Replicas().Names()
 	scope := nodes.Scope(w).Names()
 	name := w.Name
 	// the plan resolves selectors with keys beforehand
@@ -91,10 +91,10 @@ func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 	followers := nodesOf(st, func(s Status) bool { return s.Err == nil && s.Role == RoleFollower && !leading[s.Node] })
 	switch name {
 	case selector.All:
-		return everyone, nil
+		return replicas, nil
 	case selector.Leader, selector.Leaders:
 		if leaders == nil {
-			return nil, fmt.Errorf("no leader: %s", seen(st))
+			return nil, fmt.Errorf("no leader: %s", describeStatuses(st))
 		}
 		if name == selector.Leaders || len(leaders) == 1 { // a single leader must not consume a random number
 			return leaders, nil
@@ -102,29 +102,29 @@ func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 		if rng == nil {
 			return leaders[:1], nil
 		}
-		return draw(leaders, 1, rng), nil
+		return randomSubset(leaders, 1, rng), nil
 	case selector.AllButLeader:
 		led := func(n selector.Member) bool { return leading[n.Name] }
 		if len(st) == 0 || nodes.InSet(st[0].Set).Where(led) == nil {
-			return nil, fmt.Errorf("no leader: %s", seen(st))
+			return nil, fmt.Errorf("no leader: %s", describeStatuses(st))
 		}
 		return nodesOf(st, func(s Status) bool { return !leading[s.Node] }), nil
 	case selector.Follower, selector.OneFollower, selector.Followers:
 		if len(followers) == 0 {
-			return nil, fmt.Errorf("no follower: %s", seen(st))
+			return nil, fmt.Errorf("no follower: %s", describeStatuses(st))
 		}
 		if name == selector.Followers {
 			return followers, nil
 		}
-		return draw(followers, 1, rng), nil
+		return randomSubset(followers, 1, rng), nil
 	case selector.Minority:
-		return draw(scope, (len(scope)-1)/2, rng), nil
+		return randomSubset(scope, (len(scope)-1)/2, rng), nil
 	case selector.Majority:
-		return draw(scope, min(len(scope)/2+1, len(scope)), rng), nil
+		return randomSubset(scope, min(len(scope)/2+1, len(scope)), rng), nil
 	case selector.Client, selector.Cache:
 		return []string{name}, nil
 	}
-	return nil, fmt.Errorf("%q is not a node (%s), a group or one of: %s", w.Text, strings.Join(everyone, " "),
+	return nil, fmt.Errorf("%q is not a node (%s), a group or one of: %s", w.Text, strings.Join(replicas, " "),
 		SelectorWords)
 }
 
@@ -139,7 +139,7 @@ func nodesOf(st []Status, keep func(Status) bool) (names []string) {
 
 // randomSubset returns a uniformly random subset of n names, in their original order. It uses only rng.Uint64, whose
 // values are guaranteed to be stable across Go releases.
-func draw(names []string, n int, rng *rand.Rand) []string {
+func randomSubset(names []string, n int, rng *rand.Rand) []string {
 	left := slices.Clone(names)
 	var drawn []string
 	for range n {
@@ -152,7 +152,7 @@ func draw(names []string, n int, rng *rand.Rand) []string {
 }
 
 // describeStatuses summarizes the nodes' roles for an error message.
-func seen(st []Status) string {
+func describeStatuses(st []Status) string {
 	if len(st) == 0 {
 		return "there are no nodes"
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // fiveNodes returns the statuses of five nodes whose leader is n2.
-func five() []Status {
+func fiveNodes() []Status {
 	st := make([]Status, 5)
 	for i := range st {
 		st[i] = Status{Node: NodeName(i), Ready: true, Role: RoleFollower, Leader: "n2", Term: 7}
@@ -21,7 +21,7 @@ func five() []Status {
 
 // threeShards returns the statuses of five nodes, of which n2, n3 and n4 each lead one shard.
 func threeShards() []Status {
-	st := five()
+	st := fiveNodes()
 	for i := range st {
 		for shard := range 3 {
 			one := ShardStatus{Role: RoleFollower, Leader: NodeName(1 + shard), Term: uint64(7 + shard)}
@@ -35,7 +35,7 @@ func threeShards() []Status {
 }
 
 // withStatus replaces the status of node i with s, keeping the node's name.
-func with(st []Status, i int, s Status) []Status {
+func withStatus(st []Status, i int, s Status) []Status {
 	s.Node = st[i].Node
 	st[i] = s
 	return st
@@ -48,45 +48,45 @@ func TestSelect(t *testing.T) {
 		st    []Status
 		want  string // the selected names, or "error: " and a part of the error message
 	}{
-		{"a node is itself", "n3", five(), "n3"},
-		{"a list keeps the nodes' order and names nobody twice", "n3, n1,n3", five(), "n1 n3"},
-		{"all are all", "all", five(), "n1 n2 n3 n4 n5"},
-		{"the leader is who says so", "leader", five(), "n2"},
-		{"a deposed leader that does not know it is not the leader", "leader", with(five(), 4, Status{Role: RoleLeader, Leader: "n5", Term: 6}), "n2"},
-		{"a new leader wins over who has not heard yet", "leader", with(five(), 4, Status{Role: RoleLeader, Leader: "n5", Term: 8}), "n5"},
-		{"a leader that does not answer is who the others follow", "leader", with(five(), 1, Status{Err: errors.New("timeout")}), "n2"},
+		{"a node is itself", "n3", fiveNodes(), "n3"},
+		{"a list keeps the nodes' order and names nobody twice", "n3, n1,n3", fiveNodes(), "n1 n3"},
+		{"all are all", "all", fiveNodes(), "n1 n2 n3 n4 n5"},
+		{"the leader is who says so", "leader", fiveNodes(), "n2"},
+		{"a deposed leader that does not know it is not the leader", "leader", withStatus(fiveNodes(), 4, Status{Role: RoleLeader, Leader: "n5", Term: 6}), "n2"},
+		{"a new leader wins over who has not heard yet", "leader", withStatus(fiveNodes(), 4, Status{Role: RoleLeader, Leader: "n5", Term: 8}), "n5"},
+		{"a leader that does not answer is who the others follow", "leader", withStatus(fiveNodes(), 1, Status{Err: errors.New("timeout")}), "n2"},
 		{
 			"a leader that stepped down is none, whatever the others still believe", "leader",
-			with(five(), 1, Status{Role: RoleFollower, Term: 7}), "error: no leader: ",
+			withStatus(fiveNodes(), 1, Status{Role: RoleFollower, Term: 7}), "error: no leader: ",
 		},
-		{"followers follow", "followers", five(), "n1 n3 n4 n5"},
-		{"a candidate does not follow", "followers", with(five(), 0, Status{Role: RoleCandidate, Term: 8}), "n3 n4 n5"},
-		{"a node that cannot be asked is not known to follow", "followers", with(five(), 0, Status{Err: errors.New("refused")}), "n3 n4 n5"},
-		{"all but the leader include who does not answer", "all but leader", with(five(), 0, Status{Err: errors.New("refused")}), "n1 n3 n4 n5"},
-		{"spaces do not matter", " all  but  leader ", five(), "n1 n3 n4 n5"},
-		{"leader and a node are united", "leader,n1", five(), "n1 n2"},
-		{"the client is no node and comes last", "client,n5", five(), "n5 client"},
-		{"one node has no minority", "minority", five()[:1], ""},
-		{"one node is its majority", "majority", five()[:1], "n1"},
+		{"followers follow", "followers", fiveNodes(), "n1 n3 n4 n5"},
+		{"a candidate does not follow", "followers", withStatus(fiveNodes(), 0, Status{Role: RoleCandidate, Term: 8}), "n3 n4 n5"},
+		{"a node that cannot be asked is not known to follow", "followers", withStatus(fiveNodes(), 0, Status{Err: errors.New("refused")}), "n3 n4 n5"},
+		{"all but the leader include who does not answer", "all but leader", withStatus(fiveNodes(), 0, Status{Err: errors.New("refused")}), "n1 n3 n4 n5"},
+		{"spaces do not matter", " all  but  leader ", fiveNodes(), "n1 n3 n4 n5"},
+		{"leader and a node are united", "leader,n1", fiveNodes(), "n1 n2"},
+		{"the client is no node and comes last", "client,n5", fiveNodes(), "n5 client"},
+		{"one node has no minority", "minority", fiveNodes()[:1], ""},
+		{"one node is its majority", "majority", fiveNodes()[:1], "n1"},
 		{"nobody leads", "leader", []Status{{Node: "n1", Role: RoleCandidate, Term: 3}, {
 			Node: "n2",
 			Err:  errors.New("timeout"),
 		}}, "error: no leader: n1 is candidate in term 3, n2 did not respond (timeout)"},
 		{"no roles at all", "follower", []Status{{Node: "n1", Ready: true}}, "error: no follower: n1 has no role"},
-		{"a node that is not there", "n6", five(), `error: "n6" is not a node (n1 n2 n3 n4 n5), a group or one of: n1`},
+		{"a node that is not there", "n6", fiveNodes(), `error: "n6" is not a node (n1 n2 n3 n4 n5), a group or one of: n1`},
 		{"a shard's leader", "leader of shard 1", threeShards(), "n3"},
 		{"shard 0's, if none is named", "leader", threeShards(), "n2"},
 		{"leaders of several shards", "leader of  shard 2, leader of shard 0", threeShards(), "n2 n4"},
 		{"a shard's followers", "followers of shard 2", threeShards(), "n1 n2 n3 n5"},
 		{"all but a shard's leader", "all but leader of shard 1", threeShards(), "n1 n2 n4 n5"},
-		{"the one shard of who has no others", "leader of shard 0", five(), "n2"},
+		{"the one shard of who has no others", "leader of shard 0", fiveNodes(), "n2"},
 		{
 			"a shard that is not there", "leader of shard 3", threeShards(),
 			"error: no leader: n1 did not respond (it has no shard 3)",
 		},
 		{"a shard of who has no role", "minority of shard 1", threeShards(), "error: minority cannot take a shard"},
-		{"a word that does not exist", "bosses", five(), `error: "bosses" is not a node`},
-		{"nothing", "", five(), `error: "" is not a node`},
+		{"a word that does not exist", "bosses", fiveNodes(), `error: "bosses" is not a node`},
+		{"nothing", "", fiveNodes(), `error: "" is not a node`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := Select(tt.words, tt.st, seed.Stream(1, "select"))
@@ -103,7 +103,7 @@ func TestSelect(t *testing.T) {
 	}
 }
 
-func TestDrawsAreFairAndRepeatable(t *testing.T) {
+func TestRandomSelectorsAreUniformAndRepeatable(t *testing.T) {
 	for _, tt := range []struct {
 		words string
 		size  int
@@ -119,11 +119,11 @@ func TestDrawsAreFairAndRepeatable(t *testing.T) {
 			count := map[string]int{}
 			const rounds = 4000
 			for range rounds {
-				got, err := Select(tt.words, five(), rng)
+				got, err := Select(tt.words, fiveNodes(), rng)
 				if err != nil || len(got) != tt.size || !slices.IsSorted(got) || len(slices.Compact(slices.Clone(got))) != tt.size {
 					t.Fatalf("Select(%q) = %v, %v; want %d different nodes in order", tt.words, got, err, tt.size)
 				}
-				if same, _ := Select(tt.words, five(), again); !slices.Equal(got, same) {
+				if same, _ := Select(tt.words, fiveNodes(), again); !slices.Equal(got, same) {
 					t.Fatalf("the same stream drew %v and %v", got, same)
 				}
 				for _, n := range got {
@@ -144,22 +144,22 @@ func TestDrawsAreFairAndRepeatable(t *testing.T) {
 	}
 }
 
-func TestAgreed(t *testing.T) {
+func TestAgreedRequiresReadyNodesWithOneLeader(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		st   []Status
 		want bool
 	}{
-		{"all follow one", five(), true},
-		{"one is not ready", with(five(), 0, Status{Role: RoleFollower, Leader: "n2", Term: 7}), false},
-		{"one follows another", with(five(), 0, Status{Ready: true, Role: RoleFollower, Leader: "n3", Term: 7}), false},
+		{"all follow one", fiveNodes(), true},
+		{"one is not ready", withStatus(fiveNodes(), 0, Status{Role: RoleFollower, Leader: "n2", Term: 7}), false},
+		{"one follows another", withStatus(fiveNodes(), 0, Status{Ready: true, Role: RoleFollower, Leader: "n3", Term: 7}), false},
 		{"all follow one in each shard", threeShards(), true},
 		{"one follows another in one shard", func() []Status {
 			st := threeShards()
 			st[0].Shards[2].Leader = "n1"
 			return st
 		}(), false},
-		{"one cannot be asked", with(five(), 4, Status{Err: errors.New("refused")}), false},
+		{"one cannot be asked", withStatus(fiveNodes(), 4, Status{Err: errors.New("refused")}), false},
 		{"nobody leads yet", []Status{{Node: "n1", Ready: true, Role: RoleFollower}}, false},
 		{"a target without roles is agreed when it lives", []Status{{Node: "n1", Ready: true}, {Node: "n2", Ready: true}}, true},
 	} {
@@ -171,7 +171,7 @@ func TestAgreed(t *testing.T) {
 	}
 }
 
-func TestConfigTellsAllMistakesAtOnce(t *testing.T) {
+func TestConfigReportsAllInvalidFieldsAtOnce(t *testing.T) {
 	_, err := Config{ID: "A-b", Dir: "out", Nodes: 26, Disk: "ramdisk", Ready: -1}.withDefaults()
 	for _, part := range []string{"id: ", "dir: ", "nodes: 26 is not in 1..25", "target: missing", "journal: missing", "disk: ", "ready: "} {
 		if err == nil || !strings.Contains(err.Error(), part) {

@@ -25,7 +25,7 @@ func (c *containerSpec) makeShared() error {
 		if _, err := os.Lstat(m.Host); m.Host == "" || err == nil {
 			continue
 		}
-		if err := errors.Join(os.MkdirAll(filepath.Dir(m.Host), 0o700), c.fill(m, m.Host)); err != nil {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(m.Host), 0o700), c.populateMount(m, m.Host)); err != nil {
 			return fmt.Errorf("create the shared volume at %s: %w", m.Target, err)
 		}
 	}
@@ -80,7 +80,7 @@ func openSubpath(top, subpath string, uid, gid int) (*os.File, error) {
 }
 
 // A sharedMount is one node's mount of a shared volume or a shared bind mount.
-type sharedUse struct {
+type sharedMount struct {
 	*mountSpec
 	node *Node
 	path string // host path of the mounted file or directory, with symlinks resolved
@@ -88,7 +88,7 @@ type sharedUse struct {
 
 // sharedMounts returns the shared mounts of all nodes, parent directories first. The results point into the containers'
 // mount lists, so they are valid only until a mount is added.
-func (c *Cluster) sharedUses() (uses []sharedUse) {
+func (c *Cluster) sharedMounts() (uses []sharedMount) {
 	for _, n := range c.all {
 		spec := n.sandbox.container
 		if spec == nil {
@@ -96,28 +96,28 @@ func (c *Cluster) sharedUses() (uses []sharedUse) {
 		}
 		for i, m := range spec.Mounts {
 			if m.Host != "" {
-				uses = append(uses, sharedUse{&spec.Mounts[i], n, filepath.Join(m.Host, resolveIn(m.Host, m.Subpath))})
+				uses = append(uses, sharedMount{&spec.Mounts[i], n, filepath.Join(m.Host, resolveIn(m.Host, m.Subpath))})
 			}
 		}
 	}
-	slices.SortStableFunc(uses, func(a, b sharedUse) int { return len(a.path) - len(b.path) })
+	slices.SortStableFunc(uses, func(a, b sharedMount) int { return len(a.path) - len(b.path) })
 	return uses
 }
 
 // moveSharedToOwners moves each shared directory that only one node writes to that node's disk, where disk faults
 // affect it. The other nodes mount the disk's backing files.
-func (c *Cluster) adoptShared() error {
-	before := c.sharedUses()
+func (c *Cluster) moveSharedToOwners() error {
+	before := c.sharedMounts()
 	for _, u := range before {
-		u.owner = u.owns(before)
+		u.soleWriter = u.isSoleWriter(before)
 	}
 	for {
-		uses := c.sharedUses()
-		i := slices.IndexFunc(uses, func(u sharedUse) bool { return u.owner })
+		uses := c.sharedMounts()
+		i := slices.IndexFunc(uses, func(u sharedMount) bool { return u.soleWriter })
 		if i < 0 {
 			return nil
 		}
-		if err := uses[i].adopt(uses); err != nil {
+		if err := uses[i].moveToDisk(uses); err != nil {
 			return fmt.Errorf("%s: move %s to its disk: %w", uses[i].node.name, uses[i].Target, err)
 		}
 	}
@@ -126,21 +126,21 @@ func (c *Cluster) adoptShared() error {
 // isSoleWriter reports whether u's node is the only one that writes to u's directory. Jobs do not count, nor do nodes
 // that mount a parent directory, such as the whole project. It is false for a directory that is mounted where sockets
 // usually are, because a socket would not work between the disk and its backing files.
-func (u sharedUse) owns(all []sharedUse) bool {
+func (u sharedMount) isSoleWriter(all []sharedMount) bool {
 	if u.ReadOnly || u.node.group.Job || !u.node.Serves() && u.Kind != MountBind && u.Subpath == "" {
 		return false
 	}
 	if st, err := os.Lstat(u.path); err == nil && !st.IsDir() {
 		return false
 	}
-	return !slices.ContainsFunc(all, func(o sharedUse) bool {
+	return !slices.ContainsFunc(all, func(o sharedMount) bool {
 		writes := !o.ReadOnly && o.node != u.node && !o.node.group.Job
-		return below(o.path, u.path) && (writes || below(o.Target, "/run", "/var/run", "/tmp"))
+		return isWithin(o.path, u.path) && (writes || isWithin(o.Target, "/run", "/var/run", "/tmp"))
 	})
 }
 
 // moveToDisk moves u's directory to its node's disk, and redirects all mounts that include the directory.
-func (u sharedUse) adopt(all []sharedUse) error {
+func (u sharedMount) moveToDisk(all []sharedMount) error {
 	own := *u.mountSpec
 	at := "/data/" + filepath.Base(own.Host)
 	if own.Subpath != "" {
@@ -152,22 +152,22 @@ func (u sharedUse) adopt(all []sharedUse) error {
 		}
 		dir.Close()
 	}
-	behind := u.node.dir + at
+	backingPath := u.node.dir + at
 	nested := map[*containerSpec][]Mount{}
 	for _, o := range all {
 		switch spec := o.node.sandbox.container; {
-		case below(o.path, u.path):
+		case isWithin(o.path, u.path):
 			o.Subpath = strings.TrimPrefix(strings.TrimPrefix(o.path, u.path), "/")
-			o.Host = behind
-			o.owner = false
+			o.Host = backingPath
+			o.soleWriter = false
 			if o.node == u.node {
 				o.Host = ""
 				o.From = at
 				o.Source = filepath.Join(own.Source, own.Subpath) // used to refill a bind mount on a new disk
 			}
-		case below(u.path, o.path):
+		case isWithin(u.path, o.path):
 			target := o.Target + strings.TrimPrefix(u.path, o.path)
-			hides := func(m mountSpec) bool { return len(m.Target) > len(o.Target) && below(target, m.Target) }
+			hides := func(m mountSpec) bool { return len(m.Target) > len(o.Target) && isWithin(target, m.Target) }
 			if !slices.ContainsFunc(spec.Mounts, hides) {
 				nested[spec] = append(nested[spec], Mount{Kind: o.Kind, Target: target, ReadOnly: o.ReadOnly})
 			}
@@ -176,7 +176,7 @@ func (u sharedUse) adopt(all []sharedUse) error {
 	for spec, mounts := range nested {
 		for _, m := range mounts {
 			from := fmt.Sprintf("%s/nested-%d", containerDir, len(spec.Mounts))
-			made := mountSpec{Mount: m, From: from, Host: behind}
+			made := mountSpec{Mount: m, From: from, Host: backingPath}
 			if spec == u.node.sandbox.container {
 				made = mountSpec{Mount: m, From: at}
 			}
@@ -184,5 +184,5 @@ func (u sharedUse) adopt(all []sharedUse) error {
 		}
 		spec.sortMounts()
 	}
-	return os.Rename(u.path, behind)
+	return os.Rename(u.path, backingPath)
 }

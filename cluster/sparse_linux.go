@@ -12,7 +12,7 @@ import (
 
 // minPunchBytes is the size of the smallest file that punchHoles processes. Searching a file for holes starts a
 // write-back, which is not worth it for smaller files.
-const minPunched = 1 << 20
+const minPunchBytes = 1 << 20
 
 // punchHoles frees the space that a stopped node has allocated but never written, as in log files that are preallocated
 // with 64 MiB. The files' contents do not change. Errors are ignored, because they only leave the run directory larger
@@ -26,7 +26,7 @@ func punchHoles(data string, evict bool) {
 		if err != nil || !e.Type().IsRegular() {
 			return nil
 		}
-		if st, err := e.Info(); err == nil && st.Size() >= minPunched {
+		if st, err := e.Info(); err == nil && st.Size() >= minPunchBytes {
 			punchUnwritten(path, evict)
 		}
 		return nil

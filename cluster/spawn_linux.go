@@ -27,9 +27,9 @@ import (
 //	exec    yes     yes   yes
 //	poll    no      no    yes
 //	beside  no      yes   no
-func (in *initProcess) start(o request, stdout, stderr uintptr) (pid int, notes []string, err error) {
-	s := in.setup
-	l, err := in.launchOf(o)
+func (in *initProcess) start(req request, stdout, stderr uintptr) (pid int, notes []string, err error) {
+	s := in.spec
+	l, err := in.prepareLaunch(req)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -51,33 +51,33 @@ func (in *initProcess) start(o request, stdout, stderr uintptr) (pid int, notes 
 		attr.Sys.Credential = &syscall.Credential{Uid: uint32(s.UID), Gid: uint32(s.UID)}
 	}
 	trap := in.trap
-	joins := 0
-	if o.Verb == verbPoll {
+	numTasksFiles := 0
+	if req.Verb == verbPoll {
 		trap = nil
 	}
-	path := brownout
+	path := selfPath
 	argv := launcherArgv
-	ofNode := o.Verb == verbExec || o.Verb == verbStart
-	if ofNode {
+	inNodeCgroup := req.Verb == verbExec || req.Verb == verbStart
+	if inNodeCgroup {
 		l.Files = s.Files // the launcher sets this limit, because in init it would also apply to slowfs
 	}
-	launched := l.Container != nil || l.Files > 0 || o.Verb == verbExec || mayUseDisk(l) || in.clock.skewed
-	if launched {
+	useLauncher := l.Container != nil || l.Files > 0 || req.Verb == verbExec || mayUseDisk(l) || in.clock.skewed
+	if useLauncher {
 		r, w, err := os.Pipe()
 		if err != nil {
 			return 0, nil, err
 		}
 		defer r.Close()
-		defer func() { in.release(pid, o.Verb, l, w) }() // deferred until the launcher has joined the cgroup
+		defer func() { in.releaseLauncher(pid, req.Verb, l, w) }() // deferred until the launcher has joined the cgroup
 		attr.Files = append(attr.Files, r.Fd())
 	} else {
 		argv = l.Argv
 		attr.Env = l.Env
-		if path, err = l.program(); err != nil {
+		if path, err = l.findProgram(); err != nil {
 			return 0, nil, err
 		}
-		if o.Verb == verbStart {
-			joins = s.Joins
+		if req.Verb == verbStart {
+			numTasksFiles = s.Joins
 			attr.Sys.UseCgroupFD = s.Into
 			attr.Sys.CgroupFD = fdCgroup
 		}
@@ -89,19 +89,19 @@ func (in *initProcess) start(o request, stdout, stderr uintptr) (pid int, notes 
 		defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	}
 	var cpus []int
-	if ofNode {
+	if inNodeCgroup {
 		cpus = s.CPUs
 	}
 	proc.OnSpareThread(func() {
-		err = shiftClocks(o.Offset)
-		if err == nil && ofNode {
+		err = shiftClocks(req.Offset)
+		if err == nil && inNodeCgroup {
 			err = in.useCgroupNamespace(attr.Sys)
 		}
 		if err == nil {
-			pid, notes, err = spawn(path, argv, attr, joins, cpus, trap)
+			pid, notes, err = spawn(path, argv, attr, numTasksFiles, cpus, trap)
 		}
 	})
-	if err == nil && launched && ofNode {
+	if err == nil && useLauncher && inNodeCgroup {
 		err = in.joinCgroup(pid)
 	}
 	if err != nil {
@@ -111,41 +111,41 @@ func (in *initProcess) start(o request, stdout, stderr uintptr) (pid int, notes 
 }
 
 // mayUseDisk reports whether finding or executing a program may use the disk that init serves.
-func mayUseDisk(l launch) bool {
-	return slices.ContainsFunc(append(filepath.SplitList(l.searchPath()), l.Argv[0]), diskPaths{"/data": true}.hold)
+func mayUseDisk(l launchSpec) bool {
+	return slices.ContainsFunc(append(filepath.SplitList(l.searchPath()), l.Argv[0]), diskPaths{"/data": true}.contains)
 }
 
 // prepareLaunch writes the files that a request's command needs, and returns what to execute.
-func (in *initProcess) launchOf(o request) (launch, error) {
-	s := in.setup
-	c := o.Run
+func (in *initProcess) prepareLaunch(req request) (launchSpec, error) {
+	s := in.spec
+	c := req.Run
 	if len(c.Argv) == 0 {
-		return launch{}, errors.New("no program given")
+		return launchSpec{}, errors.New("no program given")
 	}
-	if s.Container == nil || o.Verb == verbBeside {
+	if s.Container == nil || req.Verb == verbStartSidecar {
 		for name, content := range c.Files {
 			if err := writeFile(name, content, s.UID, s.Disk == DiskSlowFS); err != nil {
-				return launch{}, err
+				return launchSpec{}, err
 			}
 		}
-		return launch{Argv: c.Argv, Env: environ(c.Env)}, nil
+		return launchSpec{Argv: c.Argv, Env: withDefaultEnv(c.Env)}, nil
 	}
-	l := launch{Argv: c.Argv, Env: c.Env, Container: s.Container}
-	if o.Verb != verbStart {
+	l := launchSpec{Argv: c.Argv, Env: c.Env, Container: s.Container}
+	if req.Verb != verbStart {
 		return l, nil
 	}
 	text, err := json.Marshal(l)
-	return l, errors.Join(err, os.WriteFile(lastLaunch, text, 0o600), s.Container.emptyTmpfs())
+	return l, errors.Join(err, os.WriteFile(lastLaunchFile, text, 0o600), s.Container.resetTmpfsMounts())
 }
 
 // joinCgroup moves a launcher into the node's cgroup. If that fails, it kills the launcher.
 func (in *initProcess) joinCgroup(pid int) error {
-	for i := range in.setup.Procs {
-		if _, err := syscall.Write(fdJoin+in.setup.Joins+i, []byte(strconv.Itoa(pid))); err != nil {
+	for i := range in.spec.Procs {
+		if _, err := syscall.Write(fdFirstTasks+in.spec.Joins+i, []byte(strconv.Itoa(pid))); err != nil {
 			return errors.Join(fmt.Errorf("join cgroup: %w", err), syscall.Kill(pid, syscall.SIGKILL))
 		}
 	}
-	_ = proc.Pin(pid, in.setup.CPUs) // before Linux 6.2, joining a cpuset resets the affinity; see spawn for errors
+	_ = proc.Pin(pid, in.spec.CPUs) // before Linux 6.2, joining a cpuset resets the affinity; see spawn for errors
 	return nil
 }
 
@@ -179,10 +179,10 @@ func shiftClocks(offset time.Duration) error {
 // cgroups through their tasks files (60 µs for seven hierarchies). It cannot join a v2 cgroup on its own, so the child
 // is cloned into that cgroup (clone3 with CLONE_INTO_CGROUP).
 func spawn(
-	path string, argv []string, attr *syscall.ProcAttr, joins int, cpus []int, trap *trap,
+	path string, argv []string, attr *syscall.ProcAttr, numTasksFiles int, cpus []int, trap *trap,
 ) (pid int, notes []string, err error) {
-	for i := range joins {
-		if _, err := syscall.Write(fdJoin+i, []byte("0")); err != nil {
+	for i := range numTasksFiles {
+		if _, err := syscall.Write(fdFirstTasks+i, []byte("0")); err != nil {
 			return 0, nil, fmt.Errorf("join cgroup: %w", err)
 		}
 	}
@@ -218,7 +218,7 @@ func spawn(
 }
 
 // withDefaultEnv returns env with defaults for the variables that every program expects, such as PATH and HOME.
-func environ(env []string) []string {
+func withDefaultEnv(env []string) []string {
 	env = slices.Clone(env)
 	for _, kv := range []string{
 		"PATH=" + SearchPath, "HOME=/data", "USER=" + NodeUser, "LOGNAME=" + NodeUser, "LANG=C.UTF-8", "TMPDIR=/tmp",
@@ -233,9 +233,9 @@ func environ(env []string) []string {
 
 // writeFile writes one of the files in [Command.Files]. On slowfs it refuses paths in /data: init must not use a file
 // system that it serves, and must not change the backing files without the kernel's cache noticing.
-func writeFile(name string, content []byte, uid int, slow bool) error {
+func writeFile(name string, content []byte, uid int, onSlowFS bool) error {
 	p := filepath.Join("/", name)
-	if slow && strings.HasPrefix(p, "/data/") {
+	if onSlowFS && strings.HasPrefix(p, "/data/") {
 		return fmt.Errorf("write %s: /data is reserved for the target; put generated files in /run", name)
 	}
 	dir := filepath.Dir(p)

@@ -16,12 +16,12 @@ import (
 
 // startAfterDependencies starts n once the dependencies of its group are met. started has a channel for each node,
 // which is closed when that node has started.
-func (c *Cluster) startInTurn(ctx context.Context, n *Node, started map[*Node]chan struct{}) error {
-	if n.spare() {
+func (c *Cluster) startAfterDependencies(ctx context.Context, n *Node, started map[*Node]chan struct{}) error {
+	if n.isSpare() {
 		return nil
 	}
 	for _, after := range dependencies(c.cfg.Groups, n.group) {
-		for _, other := range slices.DeleteFunc(n.Members(after.Group), (*Node).spare) {
+		for _, other := range slices.DeleteFunc(n.Members(after.Group), (*Node).isSpare) {
 			select {
 			case <-started[other]:
 			case <-ctx.Done():
@@ -38,14 +38,14 @@ func (c *Cluster) startInTurn(ctx context.Context, n *Node, started map[*Node]ch
 	limit := n.group.StartTimeout
 	if limit > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, limit, startTimeout(limit))
+		ctx, cancel = context.WithTimeoutCause(ctx, limit, startTimeoutError(limit))
 		defer cancel()
 	}
 	if err := n.Start(ctx); err != nil {
 		return err
 	}
 	close(started[n])
-	if limit > 0 || c.awaitsReady(n.group.Name) {
+	if limit > 0 || c.hasReadinessDependents(n.group.Name) {
 		return n.waitFor(ctx, n.readiness)
 	}
 	return nil
@@ -53,16 +53,16 @@ func (c *Cluster) startInTurn(ctx context.Context, n *Node, started map[*Node]ch
 
 // hasReadinessDependents reports whether another group waits for this group to be ready. Each node of such a group is
 // probed from its own start on, because a probe's schedule counts from that moment.
-func (c *Cluster) awaitsReady(group string) bool {
+func (c *Cluster) hasReadinessDependents(group string) bool {
 	return slices.ContainsFunc(c.all, func(n *Node) bool {
-		return !n.spare() && slices.Contains(n.group.After, plan.After{Group: group, Until: plan.UntilReady})
+		return !n.isSpare() && slices.Contains(n.group.After, plan.After{Group: group, Until: plan.UntilReady})
 	})
 }
 
-func startTimeout(limit time.Duration) error { return fmt.Errorf("not within %v", limit) }
+func startTimeoutError(limit time.Duration) error { return fmt.Errorf("not within %v", limit) }
 
 // runSetup runs the setup steps. It does not wait for a leader first, because a step may be needed to form the cluster.
-func (c *Cluster) setup(ctx context.Context) error {
+func (c *Cluster) runSetup(ctx context.Context) error {
 	if len(c.cfg.Setup) == 0 {
 		return nil
 	}
@@ -90,7 +90,7 @@ func (c *Cluster) setup(ctx context.Context) error {
 
 // awaitSetup waits until all nodes are ready for the setup steps.
 func (c *Cluster) awaitSetup(ctx context.Context) error {
-	for _, n := range slices.DeleteFunc(slices.Clone(c.all), (*Node).spare) {
+	for _, n := range slices.DeleteFunc(slices.Clone(c.all), (*Node).isSpare) {
 		if err := n.waitFor(ctx, n.readiness); err != nil {
 			return err
 		}
@@ -116,7 +116,7 @@ func (c *Cluster) stepNodes(ctx context.Context, on string, rng *rand.Rand) ([]s
 }
 
 // stepRetryInterval is the pause before a failed step runs again.
-const stepRetry = 500 * time.Millisecond
+const stepRetryInterval = 500 * time.Millisecond
 
 func (n *Node) runStep(ctx context.Context, step Step) error {
 	began := time.Now()
@@ -124,12 +124,12 @@ func (n *Node) runStep(ctx context.Context, step Step) error {
 	defer wait.End()
 	argv := step.Argv(n)
 	err := n.Step(ctx, step.Name, argv...)
-	for err != nil && step.Retry && !cannotRun(err) {
+	for err != nil && step.Retry && !isPermanent(err) {
 		wait.For("a step to succeed: " + whyNotReady(Status{Err: err}))
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
-		case <-time.After(stepRetry):
+		case <-time.After(stepRetryInterval):
 		}
 		if again := n.Step(ctx, step.Name, argv...); again == nil || ctx.Err() == nil {
 			err = again
@@ -144,14 +144,14 @@ func (n *Node) runStep(ctx context.Context, step Step) error {
 }
 
 // isPermanent reports whether a retry cannot fix err: a command is missing or not executable, or a login was refused.
-func cannotRun(err error) bool {
+func isPermanent(err error) bool {
 	e, ok := errors.AsType[*StepError](err)
 	return ok && (e.Result.Code == 126 || e.Result.Code == 127) || access.Refused(err)
 }
 
 // unwrapInitError returns the error of a failed [Command.Init] without the [NotReadyError] around it, because the
 // target has not run yet. It returns other errors unchanged.
-func blameStep(err error) error {
+func unwrapInitError(err error) error {
 	if e, ok := errors.AsType[*StepError](err); ok && e.Step == "init" {
 		return e
 	}

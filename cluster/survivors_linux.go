@@ -20,11 +20,11 @@ func (n *Node) KeepSurvivors() (release func(), err error) {
 	if t == nil {
 		return nil, fmt.Errorf("%s: %w", n.name, ErrNotRunning)
 	}
-	t.keepers++
+	t.keepSurvivorsRefs++
 	return sync.OnceFunc(func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		t.keepers--
+		t.keepSurvivorsRefs--
 	}), nil
 }
 
@@ -33,46 +33,46 @@ func (n *Node) Outlived() bool {
 	b := &n.sandbox
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.target != nil && b.target.outlived
+	return b.target != nil && b.target.onlySurvivorsRun
 }
 
-const survivorPoll = 10 * time.Millisecond
+const survivorPollInterval = 10 * time.Millisecond
 
 // handleExitWithSurvivors handles an exit to which [Node.KeepSurvivors] applies. It returns false for any other exit.
-func (n *Node) outlive(t *process, e exit, cause string) bool {
+func (n *Node) handleExitWithSurvivors(t *process, e exitInfo, cause string) bool {
 	b := &n.sandbox
 	b.mu.Lock()
-	kept := t.keepers > 0
-	refused := t.rejoined && time.Since(t.began) < stableAfter
-	t.rejoined = false
-	if !kept && !refused || t.expect || b.c.goingDown() {
+	kept := t.keepSurvivorsRefs > 0
+	exitedAmongSurvivors := t.startedWithSurvivors && time.Since(t.startedAt) < stableUptime
+	t.startedWithSurvivors = false
+	if !kept && !exitedAmongSurvivors || t.exitExpected || b.c.goingDown() {
 		b.mu.Unlock()
 		return false
 	}
 	t.exit = e
 	t.cause = cause
-	b.last = t
-	t.outlived = true
+	b.lastExited = t
+	t.onlySurvivorsRun = true
 	b.mu.Unlock()
 	if !kept {
 		cause += " (beside its surviving processes; it starts again without them)"
 	}
 	n.emitExit(t, cause, true, false)
-	again := !kept || n.awaitRelease(t)
-	rejoins := again && kept && b.container == nil
+	willRestart := !kept || n.awaitRelease(t)
+	rejoins := willRestart && kept && b.container == nil
 	if !rejoins {
 		n.killLeftovers()
 	}
 	b.mu.Lock()
-	t.rejoined = rejoins
-	t.outlived = false
+	t.startedWithSurvivors = rejoins
+	t.onlySurvivorsRun = false
 	b.mu.Unlock()
-	if again && n.restart(t, 0) {
+	if willRestart && n.restart(t, 0) {
 		return true
 	}
 	n.killLeftovers()
 	b.mu.Lock()
-	t.expect = true
+	t.exitExpected = true
 	b.target = nil
 	b.mu.Unlock()
 	close(t.done)
@@ -82,14 +82,14 @@ func (n *Node) outlive(t *process, e exit, cause string) bool {
 // awaitRelease waits until all calls of [Node.KeepSurvivors] are released. It returns false if the node stops first.
 func (n *Node) awaitRelease(t *process) bool {
 	b := &n.sandbox
-	tick := time.NewTicker(survivorPoll)
+	tick := time.NewTicker(survivorPollInterval)
 	defer tick.Stop()
 	for ; ; <-tick.C {
-		if pids, _ := n.Pids(); len(pids) == 0 || t.isEnding() || b.c.goingDown() {
+		if pids, _ := n.Pids(); len(pids) == 0 || t.wasSignalled() || b.c.goingDown() {
 			return false
 		}
 		b.mu.Lock()
-		kept := t.keepers > 0
+		kept := t.keepSurvivorsRefs > 0
 		b.mu.Unlock()
 		if !kept {
 			return true

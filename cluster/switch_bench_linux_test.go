@@ -18,7 +18,7 @@ import (
 )
 
 // quantileMicros returns the quantile q of sorted durations, in µs.
-func quantile(sorted []time.Duration, q float64) float64 {
+func quantileMicros(sorted []time.Duration, q float64) float64 {
 	if len(sorted) == 0 {
 		return 0
 	}
@@ -28,7 +28,7 @@ func quantile(sorted []time.Duration, q float64) float64 {
 // BenchmarkSwitchBoot measures the creation of a switch with five ports, which is the network's share of a cluster's
 // start. The namespaces belong to the nodes and are not counted.
 func BenchmarkSwitchBoot(b *testing.B) {
-	newRig(b, 0)
+	newTestSwitch(b, 0)
 	const nodes = 5
 	var boots, closes []time.Duration
 	for b.Loop() {
@@ -62,14 +62,14 @@ func BenchmarkSwitchBoot(b *testing.B) {
 	}
 	slices.Sort(boots)
 	slices.Sort(closes)
-	b.ReportMetric(quantile(boots, 0.5)/1e3, "boot-p50-ms")
-	b.ReportMetric(quantile(boots, 0.5)/1e3/nodes, "boot-p50-ms/node")
-	b.ReportMetric(quantile(closes, 0.5)/1e3, "close-p50-ms")
+	b.ReportMetric(quantileMicros(boots, 0.5)/1e3, "boot-p50-ms")
+	b.ReportMetric(quantileMicros(boots, 0.5)/1e3/nodes, "boot-p50-ms/node")
+	b.ReportMetric(quantileMicros(closes, 0.5)/1e3, "close-p50-ms")
 }
 
 // BenchmarkPrepare measures starting the link emulator, and closing the switch with it.
 func BenchmarkPrepare(b *testing.B) {
-	newRig(b, 0)
+	newTestSwitch(b, 0)
 	var ready, closes []time.Duration
 	for b.Loop() {
 		s, err := NewSwitch(b.Context(), SwitchConfig{})
@@ -88,14 +88,14 @@ func BenchmarkPrepare(b *testing.B) {
 	}
 	slices.Sort(ready)
 	slices.Sort(closes)
-	b.ReportMetric(quantile(ready, 0.5)/1e3, "ready-p50-ms")
-	b.ReportMetric(quantile(closes, 0.5)/1e3, "close-p50-ms")
+	b.ReportMetric(quantileMicros(ready, 0.5)/1e3, "ready-p50-ms")
+	b.ReportMetric(quantileMicros(closes, 0.5)/1e3, "close-p50-ms")
 }
 
 // BenchmarkImpair measures how long it takes to change an impairment. As a baseline it also measures a one-byte
 // exchange with a real-time thread, which is the host's cost of any request to another process.
 func BenchmarkImpair(b *testing.B) {
-	r := newRig(b, 2)
+	r := newTestSwitch(b, 2)
 	ask := byteEcho(b)
 	r.impair(b, 0, 1, wire.Impairment{Delay: time.Millisecond})
 	for _, bb := range []struct {
@@ -119,9 +119,9 @@ func BenchmarkImpair(b *testing.B) {
 			}
 			for name, took := range map[string][]time.Duration{"": all, "host-": host} {
 				slices.Sort(took)
-				b.ReportMetric(quantile(took, 0.5), name+"p50-µs")
-				b.ReportMetric(quantile(took, 0.99), name+"p99-µs")
-				b.ReportMetric(quantile(took, 1), name+"max-µs")
+				b.ReportMetric(quantileMicros(took, 0.5), name+"p50-µs")
+				b.ReportMetric(quantileMicros(took, 0.99), name+"p99-µs")
+				b.ReportMetric(quantileMicros(took, 1), name+"max-µs")
 			}
 			b.ReportMetric(float64(len(all)), "n")
 		})
@@ -176,11 +176,11 @@ func byteEcho(tb testing.TB) func() {
 
 // sendPaced sends n timestamped datagrams of size bytes, gap apart. It returns the one-way latencies of those that
 // arrived, in order of arrival, measured with the kernel's receive timestamps.
-func (r *rig) paced(tb testing.TB, from, to, n, size int, gap time.Duration) []time.Duration {
+func (r *testSwitch) sendPaced(tb testing.TB, from, to, n, size int, gap time.Duration) []time.Duration {
 	tb.Helper()
-	in := r.udp(tb, to, IP4(to), echoPort)
+	in := r.listenUDP(tb, to, IP4(to), echoPort)
 	defer in.Close()
-	out := r.udp(tb, from, IP4(from), 0)
+	out := r.listenUDP(tb, from, IP4(from), 0)
 	defer out.Close()
 	raw, err := out.SyscallConn()
 	if err != nil {
@@ -214,7 +214,7 @@ func (r *rig) paced(tb testing.TB, from, to, n, size int, gap time.Duration) []t
 	buf := make([]byte, size)
 	for len(all) < n {
 		in.SetReadDeadline(time.Now().Add(2 * time.Second))
-		at, err := readStamped(in, buf)
+		at, err := readWithTimestamp(in, buf)
 		if err != nil {
 			break
 		}
@@ -226,7 +226,7 @@ func (r *rig) paced(tb testing.TB, from, to, n, size int, gap time.Duration) []t
 
 // measureSleepOvershoot measures how late an otherwise idle real-time thread wakes up on this host, until the returned
 // function is called. No link emulator can be more precise than that without spinning.
-func sleeps(priority uint32) (late func() []time.Duration) {
+func measureSleepOvershoot(priority uint32) (late func() []time.Duration) {
 	stop, result := make(chan struct{}), make(chan []time.Duration)
 	go func() {
 		runtime.LockOSThread() // never unlocked, so the real-time thread exits with this goroutine
@@ -255,29 +255,29 @@ func sleeps(priority uint32) (late func() []time.Duration) {
 // BenchmarkDelayError measures how much later than requested frames arrive, one way, from the send call to the kernel's
 // receive timestamp.
 func BenchmarkDelayError(b *testing.B) {
-	r := newRig(b, 2)
+	r := newTestSwitch(b, 2)
 	for _, delay := range []time.Duration{0, 1e6, 5e6, 10e6, 50e6, 100e6} {
 		b.Run(fmt.Sprint(delay), func(b *testing.B) {
 			r.impair(b, 0, 1, wire.Impairment{Delay: delay})
 			r.WireStats(b.Context(), true)
 			var all []time.Duration
-			late := sleeps(20)
+			late := measureSleepOvershoot(20)
 			for b.Loop() {
-				all = append(all, r.paced(b, 0, 1, 1000, 64, 600*time.Microsecond)...)
+				all = append(all, r.sendPaced(b, 0, 1, 1000, 64, 600*time.Microsecond)...)
 			}
 			for i := range all {
 				all[i] -= delay
 			}
 			slices.Sort(all)
 			b.ReportMetric(float64(len(all)), "n")
-			b.ReportMetric(quantile(all, 0), "min-µs")
-			b.ReportMetric(quantile(all, 0.5), "p50-µs")
-			b.ReportMetric(quantile(all, 0.99), "p99-µs")
-			b.ReportMetric(quantile(all, 1), "max-µs")
+			b.ReportMetric(quantileMicros(all, 0), "min-µs")
+			b.ReportMetric(quantileMicros(all, 0.5), "p50-µs")
+			b.ReportMetric(quantileMicros(all, 0.99), "p99-µs")
+			b.ReportMetric(quantileMicros(all, 1), "max-µs")
 			host := late()
-			b.ReportMetric(quantile(host, 0.5), "host-p50-µs")
-			b.ReportMetric(quantile(host, 0.99), "host-p99-µs")
-			b.ReportMetric(quantile(host, 1), "host-max-µs")
+			b.ReportMetric(quantileMicros(host, 0.5), "host-p50-µs")
+			b.ReportMetric(quantileMicros(host, 0.99), "host-p99-µs")
+			b.ReportMetric(quantileMicros(host, 1), "host-max-µs")
 			if st, ok, err := r.WireStats(b.Context(), false); ok && err == nil {
 				b.ReportMetric(float64(st.Lateness.P50)/1e3, "self-p50-µs")
 				b.ReportMetric(float64(st.Lateness.P99)/1e3, "self-p99-µs")
@@ -300,12 +300,12 @@ func BenchmarkTCP(b *testing.B) {
 		{"rate-100Mbit", wire.Impairment{RateBitsPerSec: 100e6}},
 	} {
 		b.Run(bb.name, func(b *testing.B) {
-			r := newRig(b, 2)
+			r := newTestSwitch(b, 2)
 			r.impair(b, 0, 1, bb.imp)
 			var sum float64
 			n := 0
 			for b.Loop() {
-				sum += r.bulk(b, 0, 1, IP4, 4*time.Second)
+				sum += r.measureGoodput(b, 0, 1, IP4, 4*time.Second)
 				n++
 			}
 			b.ReportMetric(sum/float64(n)/1e6, "Mbit/s")
@@ -320,9 +320,9 @@ func BenchmarkTCP(b *testing.B) {
 func BenchmarkUDPRate(b *testing.B) {
 	for _, rate := range []int64{1e6, 10e6, 100e6} {
 		b.Run(fmt.Sprintf("%dMbit", rate/1e6), func(b *testing.B) {
-			r := newRig(b, 2)
+			r := newTestSwitch(b, 2)
 			r.impair(b, 0, 1, wire.Impairment{RateBitsPerSec: rate})
-			in := r.udp(b, 1, IP4(1), echoPort)
+			in := r.listenUDP(b, 1, IP4(1), echoPort)
 			const payload = 1400
 			frame := float64(payload+42) * 8
 			for b.Loop() {
@@ -331,7 +331,7 @@ func BenchmarkUDPRate(b *testing.B) {
 					defer close(stop)
 					r.flood(b, 0, 1, payload, time.Duration(frame*1e9/1.3/float64(rate)), 2*time.Second)
 				}()
-				first, last, n := stamps(in, payload)
+				first, last, n := receiveUntilIdle(in, payload)
 				<-stop
 				got := float64(n-1) * frame / last.Sub(first).Seconds()
 				b.ReportMetric(100*(got/float64(rate)-1), "error-%")
@@ -343,11 +343,11 @@ func BenchmarkUDPRate(b *testing.B) {
 
 // receiveUntilIdle reads datagrams until none arrives for 500 ms. It returns the first and the last arrival time, and
 // the count.
-func stamps(in *net.UDPConn, payload int) (first, last time.Time, n int) {
+func receiveUntilIdle(in *net.UDPConn, payload int) (first, last time.Time, n int) {
 	buf := make([]byte, payload)
 	for {
 		in.SetReadDeadline(time.Now().Add(500 * time.Millisecond))
-		at, err := readStamped(in, buf)
+		at, err := readWithTimestamp(in, buf)
 		if err != nil {
 			return first, last, n
 		}
@@ -359,8 +359,8 @@ func stamps(in *net.UDPConn, payload int) (first, last time.Time, n int) {
 }
 
 // flood sends datagrams of size bytes, gap apart, for the duration length.
-func (r *rig) flood(tb testing.TB, from, to, size int, gap, length time.Duration) {
-	out := r.udp(tb, from, IP4(from), 0)
+func (r *testSwitch) flood(tb testing.TB, from, to, size int, gap, length time.Duration) {
+	out := r.listenUDP(tb, from, IP4(from), 0)
 	buf := make([]byte, size)
 	start := time.Now()
 	for next := start; next.Sub(start) < length; next = next.Add(gap) {

@@ -60,12 +60,12 @@ type Switch struct {
 	steerErr error         // why steer is nil
 	flows    droppedFlows
 
-	mu      sync.Mutex // guards the fields below, and serializes changes to a pair
-	emu     emulator
-	filters packetFilters
-	ports   map[int]*port
-	active  map[[2]int]wire.Impairment // active impairments; healthy pairs have no entry
-	wired   map[[2]int]bool            // pairs that are configured in the link emulator
+	mu        sync.Mutex // guards the fields below, and serializes changes to a pair
+	netem     netemState
+	filters   packetFilters
+	ports     map[int]*port
+	active    map[[2]int]wire.Impairment // active impairments; healthy pairs have no entry
+	wirePairs map[[2]int]bool            // pairs that are configured in the link emulator
 
 	wireOnce    sync.Once
 	wire        *wire.Client
@@ -73,21 +73,21 @@ type Switch struct {
 	wireTimeout time.Duration // reply timeout of the link emulator; see [wire.Process]
 	tap         *os.File
 	tapIndex    int
-	dead        chan struct{} // closed if the link emulator exits before Close
+	wireExited  chan struct{} // closed if the link emulator exits before Close
 	closing     chan struct{}
-	watch       sync.WaitGroup
+	wireMonitor sync.WaitGroup
 	close       func() error
 }
 
 // A port is the switch's record of a [Port].
 type port struct {
 	Port
-	conn   *link.Conn // netlink connection in the plugged-in namespace
-	eth0   int
-	joined bool
-	static Instance
+	conn      *link.Conn // netlink connection in the plugged-in namespace
+	eth0      int
+	connected bool
+	static    Instance
 
-	changed []netip.Prefix // if set, replaces the port's initial addresses; guarded by Switch.mu
+	newAddrs []netip.Prefix // if set, replaces the port's initial addresses; guarded by Switch.mu
 }
 
 // Names and indices inside the switch's own namespace.
@@ -95,8 +95,8 @@ const (
 	bridgeName, bridgeIndex = "bo-switch", 2
 	wireName                = "bo-wire"
 	firstPortIndex          = 100
-	tenantDevice            = "eth0"
-	tapQueue                = 10_000 // number of frames that can wait for the link emulator to read them
+	eth0Name                = "eth0"
+	tapQueueLength          = 10_000 // number of frames that can wait for the link emulator to read them
 )
 
 // NewSwitch makes a switch without ports.
@@ -110,8 +110,8 @@ func NewSwitch(ctx context.Context, cfg SwitchConfig) (s *Switch, err error) {
 		return nil, fmt.Errorf("make switch: %w", err)
 	}
 	s = &Switch{
-		cfg: cfg, ports: map[int]*port{}, active: map[[2]int]wire.Impairment{}, wired: map[[2]int]bool{},
-		dead: make(chan struct{}), closing: make(chan struct{}),
+		cfg: cfg, ports: map[int]*port{}, active: map[[2]int]wire.Impairment{}, wirePairs: map[[2]int]bool{},
+		wireExited: make(chan struct{}), closing: make(chan struct{}),
 	}
 	s.close = sync.OnceValue(s.closeAll)
 	defer func() {
@@ -147,13 +147,13 @@ func NewSwitch(ctx context.Context, cfg SwitchConfig) (s *Switch, err error) {
 
 // Plug connects a namespace, which must have no eth0 yet, to port index. On return, its loopback and eth0 are up with
 // both addresses, and it can reach every earlier port.
-func (s *Switch) Plug(ctx context.Context, index int, name string, tenant *os.File) (Port, error) {
-	return s.plug(ctx, index, name, tenant, Instance{})
+func (s *Switch) Plug(ctx context.Context, index int, name string, portNS *os.File) (Port, error) {
+	return s.plug(ctx, index, name, portNS, Instance{})
 }
 
 // plug is [Switch.Plug] for a port that may have static addresses.
 func (s *Switch) plug(
-	ctx context.Context, index int, name string, tenant *os.File, static Instance,
+	ctx context.Context, index int, name string, portNS *os.File, static Instance,
 ) (_ Port, err error) {
 	defer func() {
 		if err != nil {
@@ -169,18 +169,18 @@ func (s *Switch) plug(
 	p := &port{static: static, Port: Port{
 		Index: index, Name: name, MAC: bpf.MAC(index), IP4: cmp.Or(static.IP4(), IP4(index)), IP6: IP6(index),
 	}}
-	if err := s.take(p); err != nil {
+	if err := s.reservePort(p); err != nil {
 		return Port{}, err
 	}
-	if err := s.join(ctx, p, tenant); err != nil {
-		s.leave(p)
+	if err := s.connectPort(ctx, p, portNS); err != nil {
+		s.removePort(p)
 		return Port{}, err
 	}
 	return p.Port, nil
 }
 
 // reservePort registers p under its index. It fails if the index is taken.
-func (s *Switch) take(p *port) error {
+func (s *Switch) reservePort(p *port) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if q := s.ports[p.Index]; q != nil {
@@ -208,13 +208,13 @@ func (s *Switch) Unplug(ctx context.Context, index int) error {
 	for _, l := range links {
 		errs = append(errs, s.Impair(ctx, l[0], l[1], wire.Impairment{}))
 	}
-	s.leave(p)
+	s.removePort(p)
 	return errors.Join(errs...)
 }
 
 // removePort deletes a port's devices and frees its index, even if it was only partly connected. It ignores errors,
 // which would be less informative than the error that led to the removal.
-func (s *Switch) leave(p *port) {
+func (s *Switch) removePort(p *port) {
 	s.conn.Delete(firstPortIndex + p.Index)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -225,34 +225,34 @@ func (s *Switch) leave(p *port) {
 }
 
 // connectPort creates a port's devices, and adds neighbour entries between it and the other ports.
-func (s *Switch) join(ctx context.Context, p *port, tenant *os.File) error {
-	if err := s.createDevices(ctx, p, tenant); err != nil {
+func (s *Switch) connectPort(ctx context.Context, p *port, portNS *os.File) error {
+	if err := s.createDevices(ctx, p, portNS); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, q := range s.ports {
-		if q == p || !q.joined {
+		if q == p || !q.connected {
 			continue
 		}
 		if err := errors.Join(s.addNeighbour(p, q), s.addNeighbour(q, p)); err != nil {
 			return err
 		}
 	}
-	p.joined = true
+	p.connected = true
 	return nil
 }
 
 // createDevices creates and configures both ends of a port's veth pair.
-func (s *Switch) createDevices(ctx context.Context, p *port, tenant *os.File) error {
-	conn, err := link.At(tenant)
+func (s *Switch) createDevices(ctx context.Context, p *port, portNS *os.File) error {
+	conn, err := link.At(portNS)
 	if err != nil {
 		return err
 	}
 	p.conn = conn
 	err = s.conn.Veth(link.Veth{
 		Name: fmt.Sprintf("bo-port%d", p.Index), Index: firstPortIndex + p.Index, Bridge: bridgeIndex, MTU: s.cfg.MTU,
-		Peer: tenantDevice, PeerMAC: p.MAC, PeerNS: tenant,
+		Peer: eth0Name, PeerMAC: p.MAC, PeerNS: portNS,
 	})
 	if err != nil {
 		return err
@@ -263,7 +263,7 @@ func (s *Switch) createDevices(ctx context.Context, p *port, tenant *os.File) er
 			return err
 		}
 	}
-	if p.eth0, err = p.conn.Index(tenantDevice); err != nil {
+	if p.eth0, err = p.conn.Index(eth0Name); err != nil {
 		return err
 	}
 	if s.steer != nil {
@@ -276,7 +276,7 @@ func (s *Switch) createDevices(ctx context.Context, p *port, tenant *os.File) er
 	steps := []func() error{
 		func() error { return p.conn.Up(loopback) },
 		func() error { return p.conn.NoLinkLocal(p.eth0) },
-		func() error { return s.addAddresses(p, tenant) },
+		func() error { return s.addAddresses(p, portNS) },
 		func() error { return p.conn.Up(p.eth0) },
 		func() error { return s.conn.Running(ctx, firstPortIndex+p.Index) },
 		// Wait for the other end too. Until the kernel has marked this link as ready, IPv6 has no route to the subnet
@@ -289,7 +289,7 @@ func (s *Switch) createDevices(ctx context.Context, p *port, tenant *os.File) er
 		}
 	}
 	steps = append(steps, func() (err error) {
-		p.Congestion, err = s.setCongestion(p, tenant)
+		p.Congestion, err = s.setCongestion(p, portNS)
 		return err
 	})
 	for _, step := range steps {
@@ -340,13 +340,13 @@ func (s *Switch) impair(ctx context.Context, src, dst int, imp wire.Impairment) 
 	defer s.mu.Unlock()
 	switch {
 	case throughWire:
-		if s.emu.active(pair) || s.filters.uses(pair, bpf.Device) {
+		if s.netem.active(pair) || s.filters.uses(pair, bpf.Device) {
 			return errTwoProviders
 		}
 		if err := s.wire.Set(ctx, src, dst, imp); err != nil {
 			return err
 		}
-		s.wired[pair] = true
+		s.wirePairs[pair] = true
 		if err := s.steer.Set(src, dst, bpf.Wire); err != nil {
 			return err
 		}
@@ -356,11 +356,11 @@ func (s *Switch) impair(ctx context.Context, src, dst int, imp wire.Impairment) 
 		}
 		// Make the link emulator drop its queued frames, so that no frame from before the partition arrives after it.
 		// The emulator keeps the pair's other state, and continues from there when the partition heals.
-		s.rewire(ctx, pair, imp)
+		s.updateWire(ctx, pair, imp)
 	default:
-		s.rewire(ctx, pair, imp) // release the queued frames before new frames bypass the link emulator
-		delete(s.wired, pair)
-		if err := s.steer.Set(src, dst, s.emu.rule(pair)); err != nil {
+		s.updateWire(ctx, pair, imp) // release the queued frames before new frames bypass the link emulator
+		delete(s.wirePairs, pair)
+		if err := s.steer.Set(src, dst, s.netem.rule(pair)); err != nil {
 			return err
 		}
 	}
@@ -374,8 +374,8 @@ func (s *Switch) impair(ctx context.Context, src, dst int, imp wire.Impairment) 
 
 // updateWire passes imp to the link emulator if the pair is configured there. It is called when a pair is taken off the
 // emulator. An emulator that has exited holds no frames, so it needs no update.
-func (s *Switch) rewire(ctx context.Context, pair [2]int, imp wire.Impairment) {
-	if s.wired[pair] {
+func (s *Switch) updateWire(ctx context.Context, pair [2]int, imp wire.Impairment) {
+	if s.wirePairs[pair] {
 		// An error of the link emulator must not prevent a heal. The port's rule decides where frames go.
 		_ = s.wire.Set(context.WithoutCancel(ctx), pair[0], pair[1], imp)
 	}
@@ -411,7 +411,7 @@ func (s *Switch) startWire(ctx context.Context) error {
 	if s.tapIndex, err = s.conn.Index(wireName); err != nil {
 		return err
 	}
-	if err := s.conn.Configure(s.tapIndex, s.cfg.MTU, tapQueue); err != nil {
+	if err := s.conn.Configure(s.tapIndex, s.cfg.MTU, tapQueueLength); err != nil {
 		return err
 	}
 	if err := s.conn.NoLinkLocal(s.tapIndex); err != nil {
@@ -434,24 +434,24 @@ func (s *Switch) startWire(ctx context.Context) error {
 	s.mu.Lock()
 	s.wire = w
 	s.mu.Unlock()
-	s.watch.Go(func() { s.monitorWire(w) })
+	s.wireMonitor.Go(func() { s.monitorWire(w) })
 	return nil
 }
 
 // wirePingInterval is the time between two pings of the link emulator. They detect a hung emulator even while no fault
 // changes.
-const pulse = time.Second
+const wirePingInterval = time.Second
 
 // monitorWire pings the link emulator until it exits or the switch is closed. It closes s.wireExited in the first case.
 func (s *Switch) monitorWire(w *wire.Client) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	tick := time.NewTicker(pulse)
+	tick := time.NewTicker(wirePingInterval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-w.Done():
-			close(s.dead)
+			close(s.wireExited)
 			return
 		case <-s.closing:
 			return
@@ -463,12 +463,12 @@ func (s *Switch) monitorWire(w *wire.Client) {
 
 // WireDone returns a channel that is closed if the link emulator exits before the switch is closed. Pairs routed
 // through the emulator then carry nothing.
-func (s *Switch) WireDone() <-chan struct{} { return s.dead }
+func (s *Switch) WireDone() <-chan struct{} { return s.wireExited }
 
 // WireErr returns why the link emulator exited, or nil.
 func (s *Switch) WireErr() error {
 	select {
-	case <-s.dead:
+	case <-s.wireExited:
 		return s.wire.Err()
 	default:
 		return nil
@@ -522,7 +522,7 @@ func (s *Switch) Close() error { return s.close() }
 
 func (s *Switch) closeAll() error {
 	close(s.closing)
-	s.watch.Wait()
+	s.wireMonitor.Wait()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var errs []error
@@ -532,7 +532,7 @@ func (s *Switch) closeAll() error {
 	if s.tap != nil {
 		errs = append(errs, s.tap.Close())
 	}
-	s.emu.close()
+	s.netem.close()
 	if s.filters.prog != nil {
 		s.filters.prog.Close()
 	}

@@ -36,12 +36,12 @@ func init() {
 }
 
 // A testSwitch is a switch with an empty network namespace plugged into each port.
-type rig struct {
+type testSwitch struct {
 	*Switch
 	ns []*os.File
 }
 
-func newRig(tb testing.TB, ports int) *rig {
+func newTestSwitch(tb testing.TB, ports int) *testSwitch {
 	tb.Helper()
 	needs.Host(tb, needs.Root)
 	if err := ProbeWire(tb.Context()); err != nil {
@@ -51,7 +51,7 @@ func newRig(tb testing.TB, ports int) *rig {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	r := &rig{Switch: s}
+	r := &testSwitch{Switch: s}
 	tb.Cleanup(func() {
 		if err := r.Close(); err != nil {
 			tb.Errorf("close switch: %v", err)
@@ -61,13 +61,13 @@ func newRig(tb testing.TB, ports int) *rig {
 		}
 	})
 	for i := range ports {
-		r.add(tb, i)
+		r.addPort(tb, i)
 	}
 	return r
 }
 
 // addPort plugs a new namespace into port i.
-func (r *rig) add(tb testing.TB, i int) Port {
+func (r *testSwitch) addPort(tb testing.TB, i int) Port {
 	tb.Helper()
 	ns, err := netns.New()
 	if err != nil {
@@ -81,7 +81,7 @@ func (r *rig) add(tb testing.TB, i int) Port {
 	return p
 }
 
-func (r *rig) impair(tb testing.TB, src, dst int, imp wire.Impairment) {
+func (r *testSwitch) impair(tb testing.TB, src, dst int, imp wire.Impairment) {
 	tb.Helper()
 	if err := r.Impair(tb.Context(), src, dst, imp); err != nil {
 		tb.Fatal(err)
@@ -91,7 +91,7 @@ func (r *rig) impair(tb testing.TB, src, dst int, imp wire.Impairment) {
 const echoPort = 7007
 
 // listenUDP opens a UDP socket with kernel receive timestamps in the namespace of port i.
-func (r *rig) udp(tb testing.TB, i int, ip netip.Addr, port int) *net.UDPConn {
+func (r *testSwitch) listenUDP(tb testing.TB, i int, ip netip.Addr, port int) *net.UDPConn {
 	tb.Helper()
 	p, err := netns.ListenPacket(tb.Context(), r.ns[i], "udp", netip.AddrPortFrom(ip, uint16(port)).String(),
 		func(_, _ string, c syscall.RawConn) error {
@@ -108,9 +108,9 @@ func (r *rig) udp(tb testing.TB, i int, ip netip.Addr, port int) *net.UDPConn {
 }
 
 // startEcho starts a UDP echo server at port i, over IPv4 and IPv6.
-func (r *rig) echo(tb testing.TB, i int) {
+func (r *testSwitch) startEcho(tb testing.TB, i int) {
 	for _, ip := range []netip.Addr{IP4(i), IP6(i)} {
-		c := r.udp(tb, i, ip, echoPort)
+		c := r.listenUDP(tb, i, ip, echoPort)
 		go func() {
 			b := make([]byte, 2048)
 			for {
@@ -128,7 +128,7 @@ func (r *rig) echo(tb testing.TB, i int) {
 
 // roundTripTimes sends n datagrams one after the other, and returns the sorted round-trip times of those that were
 // answered within wait.
-func rtts(tb testing.TB, c *net.UDPConn, to netip.Addr, n int, wait time.Duration) []time.Duration {
+func roundTripTimes(tb testing.TB, c *net.UDPConn, to netip.Addr, n int, wait time.Duration) []time.Duration {
 	tb.Helper()
 	var all []time.Duration
 	b := make([]byte, 64)
@@ -157,19 +157,19 @@ func rtts(tb testing.TB, c *net.UDPConn, to netip.Addr, n int, wait time.Duratio
 	return all
 }
 
-func TestPortsReachEachOtherAtOnceOverBothIPs(t *testing.T) {
-	r := newRig(t, 9)
+func TestNewPortsReachEachOtherOverIPv4AndIPv6(t *testing.T) {
+	r := newTestSwitch(t, 9)
 	for i := range r.ns {
-		r.echo(t, i)
+		r.startEcho(t, i)
 	}
 	for i := range r.ns {
 		for _, ip := range []func(int) netip.Addr{IP4, IP6} {
-			c := r.udp(t, i, ip(i), 0)
+			c := r.listenUDP(t, i, ip(i), 0)
 			for j := range r.ns {
 				if i == j {
 					continue
 				}
-				if got := rtts(t, c, ip(j), 1, 5*time.Second); len(got) != 1 {
+				if got := roundTripTimes(t, c, ip(j), 1, 5*time.Second); len(got) != 1 {
 					t.Errorf("%s does not reach %s", ip(i), ip(j))
 				}
 			}
@@ -181,12 +181,12 @@ func TestPortsReachEachOtherAtOnceOverBothIPs(t *testing.T) {
 }
 
 func TestDelayIsAddedOneWayAndHealed(t *testing.T) {
-	r := newRig(t, 3)
+	r := newTestSwitch(t, 3)
 	for i := range r.ns {
-		r.echo(t, i)
+		r.startEcho(t, i)
 	}
-	c := r.udp(t, 0, IP4(0), 0)
-	c6 := r.udp(t, 0, IP6(0), 0)
+	c := r.listenUDP(t, 0, IP4(0), 0)
+	c6 := r.listenUDP(t, 0, IP6(0), 0)
 	const delay = 20 * time.Millisecond
 	r.impair(t, 0, 1, wire.Impairment{Delay: delay})
 	for _, tt := range []struct {
@@ -199,7 +199,7 @@ func TestDelayIsAddedOneWayAndHealed(t *testing.T) {
 		{"the impaired pair over IPv6", c6, IP6(1), delay},
 		{"another pair", c, IP4(2), 0},
 	} {
-		got := rtts(t, tt.conn, tt.to, 20, 5*time.Second)
+		got := roundTripTimes(t, tt.conn, tt.to, 20, 5*time.Second)
 		if len(got) != 20 {
 			t.Fatalf("%s: %d of 20 answered", tt.name, len(got))
 		}
@@ -208,19 +208,19 @@ func TestDelayIsAddedOneWayAndHealed(t *testing.T) {
 		}
 	}
 	r.impair(t, 0, 1, wire.Impairment{})
-	if got := rtts(t, c, IP4(1), 20, 5*time.Second); len(got) != 20 || got[0] >= delay {
+	if got := roundTripTimes(t, c, IP4(1), 20, 5*time.Second); len(got) != 20 || got[0] >= delay {
 		t.Errorf("after the heal: %d answers, least RTT %v", len(got), got[0])
 	}
 	before, _ := r.Counters(0, 1)
-	rtts(t, c, IP4(1), 5, 5*time.Second)
+	roundTripTimes(t, c, IP4(1), 5, 5*time.Second)
 	if after, _ := r.Counters(0, 1); after.Wired != before.Wired || after.Seen != before.Seen+5 {
 		t.Errorf("after the heal: counters went from %+v to %+v, want 5 more seen and none through the wire", before, after)
 	}
 }
 
 func TestPartitionCutsOneDirectionExactly(t *testing.T) {
-	r := newRig(t, 2)
-	a, b := r.udp(t, 0, IP4(0), echoPort), r.udp(t, 1, IP4(1), echoPort)
+	r := newTestSwitch(t, 2)
+	a, b := r.listenUDP(t, 0, IP4(0), echoPort), r.listenUDP(t, 1, IP4(1), echoPort)
 	const n = 50
 	send := func(from *net.UDPConn, to int) {
 		for range n {
@@ -261,9 +261,9 @@ func TestPartitionCutsOneDirectionExactly(t *testing.T) {
 	}
 }
 
-func TestPartitionStopsWhatTheWireHoldsAndItNeverComesBack(t *testing.T) {
-	r := newRig(t, 2)
-	a, b := r.udp(t, 0, IP4(0), echoPort), r.udp(t, 1, IP4(1), echoPort)
+func TestPartitionDiscardsDelayedFrames(t *testing.T) {
+	r := newTestSwitch(t, 2)
+	a, b := r.listenUDP(t, 0, IP4(0), echoPort), r.listenUDP(t, 1, IP4(1), echoPort)
 	r.impair(t, 0, 1, wire.Impairment{Delay: time.Minute})
 	if _, err := a.WriteToUDPAddrPort([]byte("x"), netip.AddrPortFrom(IP4(1), echoPort)); err != nil {
 		t.Fatal(err)
@@ -276,9 +276,9 @@ func TestPartitionStopsWhatTheWireHoldsAndItNeverComesBack(t *testing.T) {
 	}
 }
 
-func TestRemovingADelayLetsHeldFramesOutInOrder(t *testing.T) {
-	r := newRig(t, 2)
-	a, b := r.udp(t, 0, IP4(0), echoPort), r.udp(t, 1, IP4(1), echoPort)
+func TestRemovingADelayDeliversQueuedFramesInOrder(t *testing.T) {
+	r := newTestSwitch(t, 2)
+	a, b := r.listenUDP(t, 0, IP4(0), echoPort), r.listenUDP(t, 1, IP4(1), echoPort)
 	r.impair(t, 0, 1, wire.Impairment{Delay: time.Minute})
 	const n = 100
 	for i := range n {
@@ -298,7 +298,7 @@ func TestRemovingADelayLetsHeldFramesOutInOrder(t *testing.T) {
 
 // measureGoodput sends over TCP for the duration length, and returns the goodput in bit/s at the receiver. It ignores
 // the first quarter of that time.
-func (r *rig) bulk(tb testing.TB, from, to int, ip func(int) netip.Addr, length time.Duration) float64 {
+func (r *testSwitch) measureGoodput(tb testing.TB, from, to int, ip func(int) netip.Addr, length time.Duration) float64 {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(tb.Context(), length+20*time.Second)
 	defer cancel()
@@ -347,13 +347,13 @@ func (r *rig) bulk(tb testing.TB, from, to int, ip func(int) netip.Addr, length 
 }
 
 func TestRateLimitsUDPAndTCP(t *testing.T) {
-	r := newRig(t, 2)
+	r := newTestSwitch(t, 2)
 	const rate = 10_000_000
 	r.impair(t, 0, 1, wire.Impairment{RateBitsPerSec: rate})
 	// The link is a hundred times as fast without its limit. `make bench` measures the accuracy.
-	a, b := r.udp(t, 0, IP4(0), 0), r.udp(t, 1, IP4(1), echoPort)
+	a, b := r.listenUDP(t, 0, IP4(0), 0), r.listenUDP(t, 1, IP4(1), echoPort)
 	const n, payload = 80, 1400
-	first, last, got := r.train(t, a, b, 1, n, payload)
+	first, last, got := r.sendBackToBack(t, a, b, 1, n, payload)
 	if got != n {
 		t.Fatalf("%d of %d received", got, n)
 	}
@@ -363,7 +363,7 @@ func TestRateLimitsUDPAndTCP(t *testing.T) {
 	}
 
 	for _, ip := range []func(int) netip.Addr{IP4, IP6} {
-		if got := r.bulk(t, 0, 1, ip, 1500*time.Millisecond); got <= 0 || got > 2*rate {
+		if got := r.measureGoodput(t, 0, 1, ip, 1500*time.Millisecond); got <= 0 || got > 2*rate {
 			t.Errorf("TCP to %s = %.2f Mbit/s, want about 9.5", ip(1), got/1e6)
 		}
 	}
@@ -371,7 +371,7 @@ func TestRateLimitsUDPAndTCP(t *testing.T) {
 
 // sendBackToBack sends n datagrams without pauses. It returns the kernel's timestamps of the first and the last one
 // received, and the number received.
-func (r *rig) train(tb testing.TB, a, b *net.UDPConn, to, n, payload int) (first, last time.Time, got int) {
+func (r *testSwitch) sendBackToBack(tb testing.TB, a, b *net.UDPConn, to, n, payload int) (first, last time.Time, got int) {
 	tb.Helper()
 	buf := make([]byte, payload)
 	for range n {
@@ -381,7 +381,7 @@ func (r *rig) train(tb testing.TB, a, b *net.UDPConn, to, n, payload int) (first
 	}
 	for got < n {
 		b.SetReadDeadline(time.Now().Add(time.Second))
-		at, err := readStamped(b, buf)
+		at, err := readWithTimestamp(b, buf)
 		if err != nil {
 			return first, last, got
 		}
@@ -393,8 +393,8 @@ func (r *rig) train(tb testing.TB, a, b *net.UDPConn, to, n, payload int) (first
 	return first, last, got
 }
 
-// readStamped reads a datagram and returns when the kernel received it.
-func readStamped(c *net.UDPConn, b []byte) (time.Time, error) {
+// readWithTimestamp reads a datagram and returns when the kernel received it.
+func readWithTimestamp(c *net.UDPConn, b []byte) (time.Time, error) {
 	oob := make([]byte, 128)
 	_, n, _, _, err := c.ReadMsgUDPAddrPort(b, oob)
 	if err != nil {
@@ -412,16 +412,16 @@ func readStamped(c *net.UDPConn, b []byte) (time.Time, error) {
 	return time.Time{}, errors.New("datagram has no time stamp")
 }
 
-func TestDeadWireFailsClosedAndIsReported(t *testing.T) {
-	r := newRig(t, 4)
+func TestLinkEmulatorExitBlocksItsPairsAndIsReported(t *testing.T) {
+	r := newTestSwitch(t, 4)
 	for i := range r.ns {
-		r.echo(t, i)
+		r.startEcho(t, i)
 	}
-	c := r.udp(t, 0, IP4(0), 0)
+	c := r.listenUDP(t, 0, IP4(0), 0)
 	r.impair(t, 0, 1, wire.Impairment{Delay: time.Millisecond})
 	r.impair(t, 0, 3, wire.Impairment{Delay: time.Millisecond}) // this delay stays configured during the partition
 	r.impair(t, 0, 3, wire.Impairment{Delay: time.Millisecond, Partition: true})
-	if got := rtts(t, c, IP4(1), 3, 5*time.Second); len(got) != 3 {
+	if got := roundTripTimes(t, c, IP4(1), 3, 5*time.Second); len(got) != 3 {
 		t.Fatal("the impaired pair does not work")
 	}
 	r.wire.Kill()
@@ -433,26 +433,26 @@ func TestDeadWireFailsClosedAndIsReported(t *testing.T) {
 	if err := r.WireErr(); !errors.Is(err, wire.ErrDead) || !strings.Contains(err.Error(), "killed") {
 		t.Errorf("reason = %v", err)
 	}
-	if got := rtts(t, c, IP4(1), 3, 100*time.Millisecond); len(got) != 0 {
+	if got := roundTripTimes(t, c, IP4(1), 3, 100*time.Millisecond); len(got) != 0 {
 		t.Errorf("%d of 3 passed a dead wire", len(got))
 	}
-	if got := rtts(t, c, IP4(3), 3, 100*time.Millisecond); len(got) != 0 {
+	if got := roundTripTimes(t, c, IP4(3), 3, 100*time.Millisecond); len(got) != 0 {
 		t.Errorf("%d of 3 passed a partition when the wire was dead", len(got))
 	}
-	if got := rtts(t, c, IP4(2), 3, 5*time.Second); len(got) != 3 {
+	if got := roundTripTimes(t, c, IP4(2), 3, 5*time.Second); len(got) != 3 {
 		t.Errorf("only %d of 3 passed on a healthy pair", len(got))
 	}
 	if err := r.Impair(t.Context(), 0, 2, wire.Impairment{Delay: 1}); !errors.Is(err, wire.ErrDead) {
 		t.Errorf("a new delay after death: %v", err)
 	}
 	r.impair(t, 0, 1, wire.Impairment{})
-	if got := rtts(t, c, IP4(1), 3, 5*time.Second); len(got) != 3 {
+	if got := roundTripTimes(t, c, IP4(1), 3, 5*time.Second); len(got) != 3 {
 		t.Errorf("only %d of 3 passed after the heal", len(got))
 	}
 }
 
-func TestImpossibleImpairmentsAreRefused(t *testing.T) {
-	r := newRig(t, 2)
+func TestImpairRejectsInvalidPortsAndImpairments(t *testing.T) {
+	r := newTestSwitch(t, 2)
 	for _, tt := range []struct {
 		name     string
 		src, dst int
@@ -472,11 +472,11 @@ func TestImpossibleImpairmentsAreRefused(t *testing.T) {
 	}
 }
 
-// TestKilledOwnerLeavesNothing kills a process that owns a switch, and checks that its link emulator exits and the
+// TestKilledSwitchOwnerLeavesNoProcessOrLink kills a process that owns a switch, and checks that its link emulator exits and the
 // host's links are unchanged.
-func TestKilledOwnerLeavesNothing(t *testing.T) {
+func TestKilledSwitchOwnerLeavesNoProcessOrLink(t *testing.T) {
 	if os.Getenv("BROWNOUT_TEST_CHILD") == t.Name() {
-		r := newRig(t, 2)
+		r := newTestSwitch(t, 2)
 		r.impair(t, 0, 1, wire.Impairment{Delay: time.Second})
 		fmt.Println("wire", r.wire.Pid())
 		io.Copy(io.Discard, os.Stdin) // block until the parent kills this process
@@ -542,11 +542,11 @@ func hostLinks(t *testing.T) (names []string) {
 
 // TestWireDeliversTheSameFramesAsTheEngine sends numbered datagrams through a lossy pair, and compares those that
 // arrive with the engine's decisions for the same seed.
-func TestLiveWireDoesWhatTheEngineSays(t *testing.T) {
-	r := newRig(t, 2)
+func TestWireDeliversTheSameFramesAsTheEngine(t *testing.T) {
+	r := newTestSwitch(t, 2)
 	imp := wire.Impairment{Delay: time.Millisecond, Loss: 0.1, Duplicate: 0.05}
 	r.impair(t, 0, 1, imp)
-	a, b := r.udp(t, 0, IP4(0), 0), r.udp(t, 1, IP4(1), echoPort)
+	a, b := r.listenUDP(t, 0, IP4(0), 0), r.listenUDP(t, 1, IP4(1), echoPort)
 	const n = 3000
 	go func() {
 		buf := make([]byte, 64)
@@ -600,10 +600,10 @@ func TestLiveWireDoesWhatTheEngineSays(t *testing.T) {
 func TestTrainsArriveAsTheirDatagrams(t *testing.T) {
 	const segment, segments, sends = 100, 40, 25
 	for _, ip := range []func(int) netip.Addr{IP4, IP6} {
-		r := newRig(t, 2)
+		r := newTestSwitch(t, 2)
 		// A tiny duplication rate forces a separate decision for each segment.
 		r.impair(t, 0, 1, wire.Impairment{Delay: time.Millisecond, Duplicate: 1e-12})
-		a, b := r.udp(t, 0, ip(0), 0), r.udp(t, 1, ip(1), echoPort)
+		a, b := r.listenUDP(t, 0, ip(0), 0), r.listenUDP(t, 1, ip(1), echoPort)
 		raw, err := a.SyscallConn()
 		if err != nil {
 			t.Fatal(err)
@@ -647,8 +647,8 @@ func TestTrainsArriveAsTheirDatagrams(t *testing.T) {
 }
 
 // TestTCPStreamIsIntactUnderAllImpairments sends a known stream through all impairments at once, over IPv4 and IPv6.
-func TestTCPSurvivesEverything(t *testing.T) {
-	r := newRig(t, 2)
+func TestTCPStreamIsIntactUnderAllImpairments(t *testing.T) {
+	r := newTestSwitch(t, 2)
 	imp := wire.Impairment{
 		Delay: time.Millisecond, Jitter: 300 * time.Microsecond, Dist: wire.Pareto, Loss: 0.01,
 		GE: wire.GE{ToBad: 0.002, ToGood: 0.5, LossBad: 1}, Duplicate: 0.01, Reorder: 0.02, Corrupt: 0.01, RateBitsPerSec: 1e9,
@@ -697,9 +697,9 @@ func TestTCPSurvivesEverything(t *testing.T) {
 	}
 }
 
-func TestBroadcastGoesNowhere(t *testing.T) {
-	r := newRig(t, 2)
-	a, b := r.udp(t, 0, IP4(0), 0), r.udp(t, 1, netip.IPv4Unspecified(), echoPort)
+func TestSwitchDropsBroadcasts(t *testing.T) {
+	r := newTestSwitch(t, 2)
+	a, b := r.listenUDP(t, 0, IP4(0), 0), r.listenUDP(t, 1, netip.IPv4Unspecified(), echoPort)
 	if _, err := a.WriteToUDPAddrPort([]byte("x"), netip.MustParseAddrPort("10.77.0.255:7007")); err != nil {
 		t.Fatal("broadcast: ", err)
 	}
@@ -712,8 +712,8 @@ func TestBroadcastGoesNowhere(t *testing.T) {
 	}
 }
 
-func TestWireIsScheduledInRealTimeUnderAWatchdog(t *testing.T) {
-	r := newRig(t, 2)
+func TestLinkEmulatorRunsInRealTimeWithACPUTimeLimit(t *testing.T) {
+	r := newTestSwitch(t, 2)
 	if err := r.Prepare(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -736,7 +736,7 @@ func TestWireIsScheduledInRealTimeUnderAWatchdog(t *testing.T) {
 }
 
 // suspendWire sends the link emulator SIGSTOP and waits until it has stopped.
-func (r *rig) stop(tb testing.TB) {
+func (r *testSwitch) suspendWire(tb testing.TB) {
 	tb.Helper()
 	unix.Kill(r.wire.Pid(), unix.SIGSTOP)
 	for start := time.Now(); ; time.Sleep(time.Millisecond) {
@@ -750,11 +750,11 @@ func (r *rig) stop(tb testing.TB) {
 	}
 }
 
-func TestWireThatHangsIsEndedAndSaysSo(t *testing.T) {
-	r := newRig(t, 2)
+func TestHungLinkEmulatorIsKilledAndReported(t *testing.T) {
+	r := newTestSwitch(t, 2)
 	r.wireTimeout = 2 * time.Second
 	r.impair(t, 0, 1, wire.Impairment{Delay: time.Millisecond})
-	r.stop(t)
+	r.suspendWire(t)
 	select { // the periodic ping must detect the hang without any other request
 	case <-r.WireDone():
 	case <-time.After(10 * time.Second):
@@ -765,16 +765,16 @@ func TestWireThatHangsIsEndedAndSaysSo(t *testing.T) {
 	}
 }
 
-func TestWireSurvivesRequestsThatAreGivenUp(t *testing.T) {
-	r := newRig(t, 2)
-	r.echo(t, 1)
+func TestLinkEmulatorSurvivesCancelledRequests(t *testing.T) {
+	r := newTestSwitch(t, 2)
+	r.startEcho(t, 1)
 	r.impair(t, 0, 1, wire.Impairment{Delay: time.Millisecond})
-	gone, cancel := context.WithCancel(t.Context())
+	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := r.Impair(gone, 0, 1, wire.Impairment{Loss: 1}); !errors.Is(err, context.Canceled) {
+	if err := r.Impair(cancelled, 0, 1, wire.Impairment{Loss: 1}); !errors.Is(err, context.Canceled) {
 		t.Errorf("a request that was given up before it was sent: %v", err)
 	}
-	r.stop(t)
+	r.suspendWire(t)
 	short, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if _, _, err := r.WireStats(short, false); !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, wire.ErrDead) {
@@ -786,38 +786,38 @@ func TestWireSurvivesRequestsThatAreGivenUp(t *testing.T) {
 	if err != nil || !ok || len(st.Pairs) == 0 || st.Pairs[0].Impairment != (wire.Impairment{Delay: time.Millisecond}) {
 		t.Errorf("stats after that: %+v, %v", st.Pairs, err)
 	}
-	c := r.udp(t, 0, IP4(0), 0)
-	if got := rtts(t, c, IP4(1), 3, 5*time.Second); len(got) != 3 {
+	c := r.listenUDP(t, 0, IP4(0), 0)
+	if got := roundTripTimes(t, c, IP4(1), 3, 5*time.Second); len(got) != 3 {
 		t.Errorf("%d of 3 answered", len(got))
 	}
 }
 
 // TestPartitionPreservesTheStateOfOtherImpairments adds a partition on top of a loss that counts packets, and removes
 // it again. The count must continue where it stopped.
-func TestPartitionHealsToExactlyTheRest(t *testing.T) {
-	r := newRig(t, 2)
-	r.echo(t, 1)
-	c := r.udp(t, 0, IP4(0), 0)
+func TestPartitionPreservesTheStateOfOtherImpairments(t *testing.T) {
+	r := newTestSwitch(t, 2)
+	r.startEcho(t, 1)
+	c := r.listenUDP(t, 0, IP4(0), 0)
 	first := wire.Impairment{Delay: time.Millisecond, LossFirst: 2}
 	r.impair(t, 0, 1, first)
-	if got := rtts(t, c, IP4(1), 1, 50*time.Millisecond); len(got) != 0 {
+	if got := roundTripTimes(t, c, IP4(1), 1, 50*time.Millisecond); len(got) != 0 {
 		t.Fatalf("the first packet passed")
 	}
 	cut := first
 	cut.Partition = true
 	r.impair(t, 0, 1, cut)
-	if got := rtts(t, c, IP4(1), 3, 50*time.Millisecond); len(got) != 0 {
+	if got := roundTripTimes(t, c, IP4(1), 3, 50*time.Millisecond); len(got) != 0 {
 		t.Fatalf("%d of 3 passed the partition", len(got))
 	}
 	r.impair(t, 0, 1, first)
-	if got := rtts(t, c, IP4(1), 1, 50*time.Millisecond); len(got) != 0 {
+	if got := roundTripTimes(t, c, IP4(1), 1, 50*time.Millisecond); len(got) != 0 {
 		t.Errorf("the second packet passed")
 	}
-	if got := rtts(t, c, IP4(1), 3, 5*time.Second); len(got) != 3 {
+	if got := roundTripTimes(t, c, IP4(1), 3, 5*time.Second); len(got) != 3 {
 		t.Errorf("%d of 3 passed afterwards", len(got))
 	}
 	r.impair(t, 0, 1, wire.Impairment{})
-	if got := rtts(t, c, IP4(1), 3, 5*time.Second); len(got) != 3 {
+	if got := roundTripTimes(t, c, IP4(1), 3, 5*time.Second); len(got) != 3 {
 		t.Errorf("%d of 3 passed after all was healed", len(got))
 	}
 }
@@ -826,10 +826,10 @@ func TestPartitionHealsToExactlyTheRest(t *testing.T) {
 // and that all pairs are healthy after the heal.
 func TestNineNodesAreImpairedAtOnce(t *testing.T) {
 	const n = 9
-	r := newRig(t, n)
+	r := newTestSwitch(t, n)
 	own := func(src, dst int) time.Duration { return time.Duration(5*((dst-src+n)%n)) * time.Millisecond }
 	for src := range n {
-		r.echo(t, src)
+		r.startEcho(t, src)
 		for dst := range n {
 			if src != dst {
 				r.impair(t, src, dst, wire.Impairment{Delay: own(src, dst)})
@@ -838,7 +838,7 @@ func TestNineNodesAreImpairedAtOnce(t *testing.T) {
 	}
 	for _, healthy := range []bool{false, true} {
 		for src := range n {
-			c := r.udp(t, src, IP4(src), 0)
+			c := r.listenUDP(t, src, IP4(src), 0)
 			for dst := range n {
 				if src == dst {
 					continue
@@ -850,7 +850,7 @@ func TestNineNodesAreImpairedAtOnce(t *testing.T) {
 					want = 0
 				}
 				before, _ := r.Counters(src, dst)
-				got := rtts(t, c, IP4(dst), 1, 5*time.Second)
+				got := roundTripTimes(t, c, IP4(dst), 1, 5*time.Second)
 				if len(got) != 1 {
 					t.Fatalf("%d to %d: no answer", src, dst)
 				}
@@ -864,11 +864,11 @@ func TestNineNodesAreImpairedAtOnce(t *testing.T) {
 	}
 }
 
-func TestWireThatCannotStartIsAnError(t *testing.T) {
-	r := newRig(t, 0)
+func TestImpairFailsIfTheLinkEmulatorCannotStart(t *testing.T) {
+	r := newTestSwitch(t, 0)
 	r.cfg.Exe = "/bin/false"
-	r.add(t, 0)
-	r.add(t, 1)
+	r.addPort(t, 0)
+	r.addPort(t, 1)
 	for range 2 {
 		if err := r.Impair(t.Context(), 0, 1, wire.Impairment{Delay: 1}); err == nil || !strings.Contains(err.Error(), "start wire") {
 			t.Errorf("err = %v", err)
@@ -879,13 +879,13 @@ func TestWireThatCannotStartIsAnError(t *testing.T) {
 }
 
 func TestSwitchWithoutBPFIsAPlainBridge(t *testing.T) {
-	r := newRig(t, 0)
+	r := newTestSwitch(t, 0)
 	r.steer.Close()
 	r.steer, r.steerErr = nil, &unsupported.Error{What: "eBPF steering", Why: "a test took it away", Cure: "none"}
-	r.add(t, 0)
-	r.add(t, 1)
-	r.echo(t, 1)
-	if got := rtts(t, r.udp(t, 0, IP4(0), 0), IP4(1), 3, 5*time.Second); len(got) != 3 {
+	r.addPort(t, 0)
+	r.addPort(t, 1)
+	r.startEcho(t, 1)
+	if got := roundTripTimes(t, r.listenUDP(t, 0, IP4(0), 0), IP4(1), 3, 5*time.Second); len(got) != 3 {
 		t.Errorf("%d of 3 answered", len(got))
 	}
 	if err := r.Impair(t.Context(), 0, 1, wire.Impairment{Partition: true}); !errors.Is(err, errors.ErrUnsupported) {
@@ -893,8 +893,8 @@ func TestSwitchWithoutBPFIsAPlainBridge(t *testing.T) {
 	}
 }
 
-func TestPlugRefusesWhatCannotBe(t *testing.T) {
-	r := newRig(t, 2)
+func TestPlugRejectsTakenAndOutOfRangePorts(t *testing.T) {
+	r := newTestSwitch(t, 2)
 	ns, err := netns.New()
 	if err != nil {
 		t.Fatal(err)
@@ -906,19 +906,19 @@ func TestPlugRefusesWhatCannotBe(t *testing.T) {
 	if _, err := r.Plug(t.Context(), MaxPorts, "n9", ns); err == nil {
 		t.Error("a port beyond the last was given")
 	}
-	r.echo(t, 1)
-	if got := rtts(t, r.udp(t, 0, IP4(0), 0), IP4(1), 3, 5*time.Second); len(got) != 3 {
+	r.startEcho(t, 1)
+	if got := roundTripTimes(t, r.listenUDP(t, 0, IP4(0), 0), IP4(1), 3, 5*time.Second); len(got) != 3 {
 		t.Errorf("after that, %d of 3 answered", len(got))
 	}
-	last := r.add(t, MaxPorts-1)
-	c := r.udp(t, 2, last.IP4, 0)
-	if got := rtts(t, c, IP4(1), 3, 5*time.Second); len(got) != 3 {
+	last := r.addPort(t, MaxPorts-1)
+	c := r.listenUDP(t, 2, last.IP4, 0)
+	if got := roundTripTimes(t, c, IP4(1), 3, 5*time.Second); len(got) != 3 {
 		t.Errorf("the last port reaches another %d of 3 times", len(got))
 	}
 }
 
-func TestTenantOfAHostWithoutIPv6HasItAnyway(t *testing.T) {
-	r := newRig(t, 1)
+func TestPlugEnablesIPv6InANamespaceThatDisablesIt(t *testing.T) {
+	r := newTestSwitch(t, 1)
 	ns, err := netns.New()
 	if err != nil {
 		t.Fatal(err)
@@ -931,8 +931,8 @@ func TestTenantOfAHostWithoutIPv6HasItAnyway(t *testing.T) {
 	if _, err := r.Plug(t.Context(), 1, "n2", ns); err != nil {
 		t.Fatal(err)
 	}
-	r.echo(t, 1)
-	if got := rtts(t, r.udp(t, 0, IP6(0), 0), IP6(1), 3, 5*time.Second); len(got) != 3 {
+	r.startEcho(t, 1)
+	if got := roundTripTimes(t, r.listenUDP(t, 0, IP6(0), 0), IP6(1), 3, 5*time.Second); len(got) != 3 {
 		t.Errorf("%d of 3 answered", len(got))
 	}
 }
@@ -941,9 +941,9 @@ func TestTenantOfAHostWithoutIPv6HasItAnyway(t *testing.T) {
 // send. All pairs must be healthy at the end.
 func TestFaultsOverlapAndChangeUnderTraffic(t *testing.T) {
 	const n = 4
-	r := newRig(t, n)
+	r := newTestSwitch(t, n)
 	for i := range n {
-		r.echo(t, i)
+		r.startEcho(t, i)
 	}
 	imps := []wire.Impairment{
 		{Delay: time.Millisecond},
@@ -959,7 +959,7 @@ func TestFaultsOverlapAndChangeUnderTraffic(t *testing.T) {
 			if src == dst {
 				continue
 			}
-			c := r.udp(t, src, IP4(src), 0)
+			c := r.listenUDP(t, src, IP4(src), 0)
 			wg.Go(func() {
 				for time.Now().Before(end) {
 					c.WriteToUDPAddrPort(make([]byte, 500), netip.AddrPortFrom(IP4(dst), echoPort))
@@ -982,12 +982,12 @@ func TestFaultsOverlapAndChangeUnderTraffic(t *testing.T) {
 	}
 	wg.Wait()
 	for src := range n {
-		c := r.udp(t, src, IP4(src), 0)
+		c := r.listenUDP(t, src, IP4(src), 0)
 		for dst := range n {
 			if src == dst {
 				continue
 			}
-			if got := rtts(t, c, IP4(dst), 3, 5*time.Second); len(got) != 3 {
+			if got := roundTripTimes(t, c, IP4(dst), 3, 5*time.Second); len(got) != 3 {
 				t.Errorf("%d to %d: %d of 3 answered after all was healed", src, dst, len(got))
 			}
 			if imp := r.Impairment(src, dst); imp != (wire.Impairment{}) {

@@ -20,7 +20,7 @@ import (
 func (d *disk) syncfs(tid int) syscall.Errno {
 	s := d.server.Load()
 	if s == nil {
-		return errnoOf(syncOwn("/"))
+		return errnoOf(syncLoopFS("/"))
 	}
 	flushed := flushMappings(d.paths)
 	if errno := s.Syncfs(tid); errno != 0 {
@@ -53,7 +53,7 @@ func flushMappings(disk diskPaths) syscall.Errno {
 	}
 	defer r.Close()
 	argv := append([]string{"brownout", "_init", fsyncFlag}, files...)
-	_, err = syscall.ForkExec(brownout, argv, &syscall.ProcAttr{Dir: "/", Files: []uintptr{0, w.Fd(), 2}})
+	_, err = syscall.ForkExec(selfPath, argv, &syscall.ProcAttr{Dir: "/", Files: []uintptr{0, w.Fd(), 2}})
 	w.Close()
 	var errno [1]byte
 	if err == nil { // init's main loop reaps the helper
@@ -96,7 +96,7 @@ func mappedFiles(disk diskPaths) []string {
 				continue
 			}
 			switch path := strings.TrimSpace(f[5]); {
-			case !disk.hold(path), isProbe(path):
+			case !disk.contains(path), isProbe(path):
 			case strings.HasSuffix(path, " (deleted)"): // the file may have another hard link
 				byInode[f[4]] = filepath.Join(filepath.Dir(list), "map_files", f[0])
 			default: // go through the process's root, because a container has its own
@@ -110,5 +110,5 @@ func mappedFiles(disk diskPaths) []string {
 // SyncDisk makes everything on the node's disk durable, regardless of active faults. It is meant for data that brownout
 // itself wrote there.
 func (n *Node) SyncDisk(ctx context.Context) error {
-	return n.do(ctx, "sync the disk", request{Verb: verbSync})
+	return n.sendRequest(ctx, "sync the disk", request{Verb: verbSync})
 }

@@ -18,19 +18,19 @@ import (
 
 // A writerTarget is a target whose nodes each write a file when they start. Element i names how node i syncs the file;
 // see writeAtStart.
-type writers []string
+type writerTarget []string
 
-func (w writers) Command(n *Node) Command {
+func (w writerTarget) Command(n *Node) Command {
 	return Command{Argv: []string{"/bin/brownout", "_writer", w[n.Index()]}}
 }
 
-func (writers) Status(_ context.Context, n *Node) (Status, error) {
+func (writerTarget) Status(_ context.Context, n *Node) (Status, error) {
 	_, err := os.Stat(n.Root() + "/run/written")
 	return Status{Ready: err == nil}, nil
 }
 
-func writerMain(way string) int {
-	if err := errors.Join(writeAtStart(way), os.WriteFile("/run/written", nil, 0o600)); err != nil {
+func writerMain(syncMethod string) int {
+	if err := errors.Join(writeAtStart(syncMethod), os.WriteFile("/run/written", nil, 0o600)); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
@@ -38,7 +38,7 @@ func writerMain(way string) int {
 	return 0
 }
 
-func writeAtStart(way string) error {
+func writeAtStart(syncMethod string) error {
 	f, err := os.Create("/data/f")
 	if err != nil {
 		return err
@@ -47,7 +47,7 @@ func writeAtStart(way string) error {
 	if _, err := f.WriteString("written"); err != nil {
 		return err
 	}
-	switch way {
+	switch syncMethod {
 	case "syncfs":
 		return unix.Syncfs(int(f.Fd()))
 	case "sync":
@@ -79,13 +79,13 @@ func TestWritesAtStartNeedASync(t *testing.T) {
 		"syncfs": "written", "sync": "written", "sync in a child": "written", "mmap, syncfs": "mmapped",
 		"SyncDisk": "written",
 	}
-	for disk, ways := range map[string]writers{
+	for disk, ways := range map[string]writerTarget{
 		"slowfs": {"nothing", "syncfs elsewhere", "syncfs", "sync", "sync in a child", "mmap, syncfs", "SyncDisk"},
 		// The unsynced cases are omitted, because any sync on the host would make their data durable.
 		"ext4": {"sync", "SyncDisk"},
 	} {
 		t.Run(disk, func(t *testing.T) {
-			ctx := deadline(t)
+			ctx := testContext(t)
 			cfg, _ := testConfig(t, len(ways), ways)
 			cfg.Keep = &faultfs.Keep{Names: true}
 			lose := func(n *Node) error { _, err := n.LoseNames(ctx); return err }
@@ -93,7 +93,7 @@ func TestWritesAtStartNeedASync(t *testing.T) {
 				needs.Supported(t, ProbeLoop())
 				cfg.Disk, cfg.Loop, lose = DiskPlain, true, func(n *Node) error { return n.ShutdownDisk(ctx) }
 			}
-			for i, n := range up(t, cfg).Nodes() {
+			for i, n := range startCluster(t, cfg).Nodes() {
 				var err error
 				if ways[i] == "SyncDisk" {
 					err = n.SyncDisk(ctx)
@@ -110,11 +110,11 @@ func TestWritesAtStartNeedASync(t *testing.T) {
 }
 
 // TestSyncfsObeysFsyncRules checks that slowfs applies its fault rules for fsync to syncfs.
-func TestSyncfsObeysRules(t *testing.T) {
+func TestSyncfsObeysFsyncRules(t *testing.T) {
 	needs.Host(t, needs.Root)
-	ctx := deadline(t)
-	cfg, _ := testConfig(t, 1, writers{"syncfs"})
-	n := up(t, cfg).Nodes()[0]
+	ctx := testContext(t)
+	cfg, _ := testConfig(t, 1, writerTarget{"syncfs"})
+	n := startCluster(t, cfg).Nodes()[0]
 	fail := faultfs.Rules{Error: []faultfs.Error{{ID: 1, Op: faultfs.Fsync, Errno: syscall.ENOSPC, Share: 1}}}
 	if err := errors.Join(n.Kill(ctx, syscall.SIGKILL), n.SetDisk(ctx, fail), n.Start(ctx)); err != nil {
 		t.Fatal(err)
@@ -128,9 +128,9 @@ func TestSyncfsObeysRules(t *testing.T) {
 }
 
 // A scriptTarget is a target that writes files from a shell script, both before and after it is ready.
-type script struct{ writers }
+type scriptTarget struct{ writerTarget }
 
-func (script) Command(*Node) Command {
+func (scriptTarget) Command(*Node) Command {
 	return Command{Argv: []string{"/bin/sh", "-c", `cd /data
 		echo conf >>conf; echo conf | cat >>piped; echo data | tee program; exec 3>>held
 		touch /run/written
@@ -143,10 +143,10 @@ func (script) Command(*Node) Command {
 // survive a power loss. Writes by other programs, and by the shell once the node is ready, must be lost.
 func TestRedirectionsAreDurableOnlyWhileProvisioning(t *testing.T) {
 	needs.Host(t, needs.Root)
-	ctx := deadline(t)
-	cfg, _ := testConfig(t, 1, script{})
+	ctx := testContext(t)
+	cfg, _ := testConfig(t, 1, scriptTarget{})
 	cfg.Keep = &faultfs.Keep{}
-	n := up(t, cfg).Nodes()[0]
+	n := startCluster(t, cfg).Nodes()[0]
 	must := func(errs ...error) {
 		t.Helper()
 		if err := errors.Join(errs...); err != nil {

@@ -20,9 +20,9 @@ func (s *Switch) Intact(ctx context.Context, src, dst int) error {
 	s.mu.Lock()
 	from, to := s.ports[src], s.ports[dst]
 	imp := s.active[[2]int{src, dst}]
-	var netems []*emulated
+	var netems []*netemDevice
 	if !imp.Partition {
-		netems = s.netems([2]int{src, dst})
+		netems = s.activeNetems([2]int{src, dst})
 	}
 	wired := !imp.Partition && (imp != wire.Impairment{} || s.filters.uses([2]int{src, dst}, bpf.Wire))
 	s.mu.Unlock()
@@ -52,11 +52,11 @@ func (s *Switch) Intact(ctx context.Context, src, dst int) error {
 		want = []string{"bo_flow", "bo_pair"}
 	}
 	s.flows.mu.Unlock()
-	if err := s.steered(firstPortIndex+src, "the port of "+from.Name, want); err != nil {
+	if err := s.checkPrograms(firstPortIndex+src, "the port of "+from.Name, want); err != nil {
 		return err
 	}
 	if wired {
-		return s.steered(s.tapIndex, "the wire", []string{"bo_out"})
+		return s.checkPrograms(s.tapIndex, "the wire", []string{"bo_out"})
 	}
 	for _, e := range netems {
 		kind, err := s.conn.Queue(e.index)
@@ -71,7 +71,7 @@ func (s *Switch) Intact(ctx context.Context, src, dst int) error {
 }
 
 // checkPrograms returns a [*TamperedError] unless the device has exactly the eBPF programs in want.
-func (s *Switch) steered(index int, where string, want []string) error {
+func (s *Switch) checkPrograms(index int, where string, want []string) error {
 	got, err := s.conn.Programs(index)
 	if err != nil || slices.Equal(got, want) {
 		return err
@@ -84,14 +84,14 @@ func (s *Switch) steered(index int, where string, want []string) error {
 }
 
 // A TamperedError describes a change that another process made to a switch.
-type TamperedError struct{ what string }
+type TamperedError struct{ message string }
 
-func (e *TamperedError) Error() string { return e.what }
+func (e *TamperedError) Error() string { return e.message }
 
 // Tampered returns the message of a [TamperedError], or "" for any other error.
 func Tampered(err error) string {
 	if t, ok := errors.AsType[*TamperedError](err); ok {
-		return t.what
+		return t.message
 	}
 	return ""
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // netlinkHandle returns a netlink handle for a namespace, which bypasses the code under test.
-func handle(t *testing.T, ns *os.File) *netlink.Handle {
+func netlinkHandle(t *testing.T, ns *os.File) *netlink.Handle {
 	t.Helper()
 	h, err := netlink.NewHandleAt(vnetns.NsHandle(ns.Fd()), unix.NETLINK_ROUTE)
 	if err != nil {
@@ -27,7 +27,7 @@ func handle(t *testing.T, ns *os.File) *netlink.Handle {
 }
 
 // passAllProgram loads an eBPF program that accepts every frame, and returns its file descriptor.
-func passing(t *testing.T) int {
+func passAllProgram(t *testing.T) int {
 	t.Helper()
 	p, err := ebpf.NewProgram(&ebpf.ProgramSpec{
 		Type: ebpf.SchedCLS, License: "GPL", Instructions: asm.Instructions{asm.Mov.Imm(asm.R0, 0), asm.Return()},
@@ -41,7 +41,7 @@ func passing(t *testing.T) int {
 
 // TestIntactDetectsExternalChanges checks that Intact describes each change that lets frames bypass the switch or its
 // programs, and that it accepts the switch's own changes.
-func TestIntactSeesWhatOthersChange(t *testing.T) {
+func TestIntactDetectsExternalChanges(t *testing.T) {
 	port := func(i int) netlink.Link {
 		return &netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: firstPortIndex + i}}
 	}
@@ -53,40 +53,40 @@ func TestIntactSeesWhatOthersChange(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		imp  wire.Impairment
-		do   func(r *rig, inside, tenant *netlink.Handle) error
+		do   func(r *testSwitch, inside, node *netlink.Handle) error
 		want string // part of the error message; "" if no error is expected
 	}{
 		{"nothing", wire.Impairment{Delay: time.Millisecond}, nil, ""},
 		{"a partition", wire.Impairment{Partition: true}, nil, ""},
-		{"a flow is cut", wire.Impairment{Delay: time.Millisecond}, func(r *rig, _, _ *netlink.Handle) error {
+		{"a flow is cut", wire.Impairment{Delay: time.Millisecond}, func(r *testSwitch, _, _ *netlink.Handle) error {
 			return r.CutFlow(t.Context(), 0, Flow{})
 		}, ""},
-		{"the programs of a port", wire.Impairment{Partition: true}, func(_ *rig, inside, _ *netlink.Handle) error {
+		{"the programs of a port", wire.Impairment{Partition: true}, func(_ *testSwitch, inside, _ *netlink.Handle) error {
 			return inside.QdiscDel(clsact(firstPortIndex))
 		}, "none, not bo_pair"},
-		{"a program before ours", wire.Impairment{Partition: true}, func(_ *rig, inside, _ *netlink.Handle) error {
-			return inside.FilterAdd(&netlink.BpfFilter{Name: "other", Fd: passing(t), DirectAction: true, FilterAttrs: netlink.FilterAttrs{
+		{"a program before ours", wire.Impairment{Partition: true}, func(_ *testSwitch, inside, _ *netlink.Handle) error {
+			return inside.FilterAdd(&netlink.BpfFilter{Name: "other", Fd: passAllProgram(t), DirectAction: true, FilterAttrs: netlink.FilterAttrs{
 				LinkIndex: firstPortIndex, Parent: netlink.HANDLE_MIN_INGRESS, Protocol: unix.ETH_P_ALL, Priority: 1,
 			}})
 		}, "other, bo_pair"},
-		{"the program of the wire", wire.Impairment{Delay: time.Millisecond}, func(r *rig, inside, _ *netlink.Handle) error {
+		{"the program of the wire", wire.Impairment{Delay: time.Millisecond}, func(r *testSwitch, inside, _ *netlink.Handle) error {
 			return inside.QdiscDel(clsact(r.tapIndex))
 		}, "on the wire are none"},
-		{"a link that is down", wire.Impairment{Delay: time.Millisecond}, func(_ *rig, inside, _ *netlink.Handle) error {
+		{"a link that is down", wire.Impairment{Delay: time.Millisecond}, func(_ *testSwitch, inside, _ *netlink.Handle) error {
 			return inside.LinkSetDown(port(1))
 		}, "the link of n2 is down"},
-		{"another way", wire.Impairment{Delay: time.Millisecond}, func(_ *rig, _, tenant *netlink.Handle) error {
-			return tenant.RouteAdd(&netlink.Route{Dst: netlink.NewIPNet(IP4(1).AsSlice()), Gw: IP4(2).AsSlice()})
+		{"another way", wire.Impairment{Delay: time.Millisecond}, func(_ *testSwitch, _, node *netlink.Handle) error {
+			return node.RouteAdd(&netlink.Route{Dst: netlink.NewIPNet(IP4(1).AsSlice()), Gw: IP4(2).AsSlice()})
 		}, "from n1 to n2 bypasses"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			r := newRig(t, 3)
+			r := newTestSwitch(t, 3)
 			r.impair(t, 0, 1, tt.imp)
 			if err := r.Intact(t.Context(), 0, 1); err != nil {
 				t.Fatalf("before anything was changed: %v", err)
 			}
 			if tt.do != nil {
-				if err := tt.do(r, handle(t, r.NetNS()), handle(t, r.ns[0])); err != nil {
+				if err := tt.do(r, netlinkHandle(t, r.NetNS()), netlinkHandle(t, r.ns[0])); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -18,15 +18,15 @@ import (
 // cannot be removed while the target runs; without rules a trapped call costs a few microseconds. It also serves
 // syncfs(2) and sync(2) on disks that can lose power.
 type trap struct {
-	classes []faultfs.Op
-	disk    diskPaths
-	calls   map[int]faultfs.Op
-	epoch   time.Time
-	engine  atomic.Pointer[faultfs.Engine]
-	change  atomic.Pointer[chan struct{}] // closed and replaced when the rules change
-	own     map[faultfs.Op]*faultfs.OwnCounts
-	syncfs  func(tid int) syscall.Errno // serves syncfs(2) and sync(2); nil if the kernel does
-	missing error                       // why a trap without classes failed to install
+	classes      []faultfs.Op
+	disk         diskPaths
+	calls        map[int]faultfs.Op
+	epoch        time.Time
+	engine       atomic.Pointer[faultfs.Engine]
+	rulesChanged atomic.Pointer[chan struct{}] // closed and replaced when the rules change
+	counts       map[faultfs.Op]*faultfs.OwnCounts
+	syncfs       func(tid int) syscall.Errno // serves syncfs(2) and sync(2); nil if the kernel does
+	installErr   error                       // why a trap without classes failed to install
 }
 
 // newTrap returns a trap for the given classes of operations. [faultfs.All] selects every class that can be
@@ -34,7 +34,7 @@ type trap struct {
 func newTrap(classes []faultfs.Op, disk diskPaths, syncfs func(tid int) syscall.Errno) *trap {
 	t := &trap{
 		classes: classes, disk: disk, syncfs: syncfs, epoch: time.Now(),
-		calls: map[int]faultfs.Op{}, own: map[faultfs.Op]*faultfs.OwnCounts{},
+		calls: map[int]faultfs.Op{}, counts: map[faultfs.Op]*faultfs.OwnCounts{},
 	}
 	if syncfs != nil {
 		for _, nr := range seccomp.Syncfs {
@@ -42,7 +42,7 @@ func newTrap(classes []faultfs.Op, disk diskPaths, syncfs func(tid int) syscall.
 		}
 	}
 	for _, op := range faultfs.Ops {
-		t.own[op] = new(faultfs.OwnCounts)
+		t.counts[op] = new(faultfs.OwnCounts)
 	}
 	add := func(op faultfs.Op, nrs []int) {
 		if slices.Contains(classes, op) || slices.Contains(classes, faultfs.All) {
@@ -57,12 +57,12 @@ func newTrap(classes []faultfs.Op, disk diskPaths, syncfs func(tid int) syscall.
 	add(faultfs.Open, slices.Sorted(maps.Keys(seccomp.Opens)))
 	add(faultfs.Rename, slices.Sorted(maps.Keys(seccomp.Renames)))
 	change := make(chan struct{})
-	t.change.Store(&change)
-	_ = t.set(faultfs.Rules{}) // empty rules are always valid
+	t.rulesChanged.Store(&change)
+	_ = t.setRules(faultfs.Rules{}) // empty rules are always valid
 	return t
 }
 
-func (t *trap) set(r faultfs.Rules) error {
+func (t *trap) setRules(r faultfs.Rules) error {
 	if len(r.Limit)+len(r.Corrupt)+len(r.Full)+len(r.Scoped) > 0 {
 		return fmt.Errorf("seccomp supports only delays, hangs and errors of all files")
 	}
@@ -72,7 +72,7 @@ func (t *trap) set(r faultfs.Rules) error {
 	}
 	t.engine.Store(e)
 	next := make(chan struct{})
-	close(*t.change.Swap(&next))
+	close(*t.rulesChanged.Swap(&next))
 	return nil
 }
 
@@ -83,7 +83,7 @@ func (t *trap) install() error {
 	l, err := seccomp.Install(nrs)
 	// Such a trap is needed only for a power loss, so fail when the disk is armed instead.
 	if err != nil && len(t.classes) == 0 {
-		t.missing = err
+		t.installErr = err
 		return nil
 	}
 	if err != nil {
@@ -91,13 +91,13 @@ func (t *trap) install() error {
 	}
 	go func() {
 		defer l.Close()
-		_ = l.Serve(func(c seccomp.Call) { t.decide(l, c) }) // Serve returns when the target has exited
+		_ = l.Serve(func(c seccomp.Call) { t.handleCall(l, c) }) // Serve returns when the target has exited
 	}()
 	return nil
 }
 
 // handleCall applies the fault rules to one intercepted call. It does not block.
-func (t *trap) decide(l *seccomp.Listener, c seccomp.Call) {
+func (t *trap) handleCall(l *seccomp.Listener, c seccomp.Call) {
 	op := t.calls[c.NR]
 	e := t.engine.Load()
 	serves := t.syncfs != nil && slices.Contains(seccomp.Syncfs, c.NR)
@@ -108,14 +108,14 @@ func (t *trap) decide(l *seccomp.Listener, c seccomp.Call) {
 	go func() {
 		// Let calls on files outside the disk continue, such as sockets, pipes and logs.
 		where, err := c.Where()
-		if c.NR != syscall.SYS_SYNC && (err != nil || !t.disk.hold(where) && !isProbe(where)) {
+		if c.NR != syscall.SYS_SYNC && (err != nil || !t.disk.contains(where) && !isProbe(where)) {
 			l.Continue(c.ID)
 			return
 		}
 		d := e.Decide(op, 0, time.Since(t.epoch))
 		if c.NR == syscall.SYS_SYNC || !isProbe(where) {
-			t.own[op].Begin(faultfs.Call{}, d)
-			defer t.own[op].End(d, d.Errno)
+			t.counts[op].Begin(faultfs.Call{}, d)
+			defer t.counts[op].End(d, d.Errno)
 		}
 		begin := time.Now()
 		switch {
@@ -141,14 +141,14 @@ func (t *trap) decide(l *seccomp.Listener, c seccomp.Call) {
 
 // wait blocks until end. It returns early if stillApplies is false for the current rules, or if the calling process is
 // gone.
-func (t *trap) wait(l *seccomp.Listener, id uint64, end time.Time, still func(*faultfs.Engine) bool) {
-	const look = 200 * time.Millisecond // how often to check whether the caller was killed
+func (t *trap) wait(l *seccomp.Listener, id uint64, end time.Time, stillApplies func(*faultfs.Engine) bool) {
+	const pollInterval = 200 * time.Millisecond // how often to check whether the caller was killed
 	for left := time.Until(end); left > faultfs.Tail; left = time.Until(end) {
-		change := *t.change.Load()
-		if !still(t.engine.Load()) || !l.Waits(id) {
+		change := *t.rulesChanged.Load()
+		if !stillApplies(t.engine.Load()) || !l.Waits(id) {
 			return
 		}
-		timer := time.NewTimer(min(left-faultfs.Tail, look))
+		timer := time.NewTimer(min(left-faultfs.Tail, pollInterval))
 		select {
 		case <-timer.C:
 		case <-change:
@@ -163,7 +163,7 @@ func (n *Node) SetTrap(ctx context.Context, r faultfs.Rules) error {
 	if len(n.sandbox.c.cfg.Trap) == 0 {
 		return fmt.Errorf("trap calls of %s: %w", n.name, errNoTrap)
 	}
-	return n.do(ctx, "trap calls", request{Verb: verbTrap, Rules: &r})
+	return n.sendRequest(ctx, "trap calls", request{Verb: verbTrapRules, Rules: &r})
 }
 
 var errNoTrap = fmt.Errorf("the node was started without the seccomp filter, which cannot be added later: %w",
@@ -171,7 +171,7 @@ var errNoTrap = fmt.Errorf("the node was started without the seccomp filter, whi
 
 // TrapStats returns how many of the node's own calls the rules of [Node.SetTrap] affected.
 func (n *Node) TrapStats(ctx context.Context) (map[faultfs.Op]faultfs.Own, error) {
-	r, err := n.sandbox.call(ctx, request{Verb: verbTrapped})
+	r, err := n.sandbox.call(ctx, request{Verb: verbTrapStats})
 	if err != nil {
 		return nil, fmt.Errorf("read the seccomp statistics of %s: %w", n.name, err)
 	}
@@ -184,7 +184,7 @@ func (n *Node) Trapped() []faultfs.Op { return n.sandbox.c.cfg.Trap }
 // StartBeside starts an extra program in the sandbox. The program runs as the target's user and with the same seccomp
 // filter, but outside the node's cgroup. StartBeside returns its PID inside the sandbox.
 func (n *Node) StartBeside(ctx context.Context, cmd Command) (pid int, err error) {
-	r, err := n.sandbox.call(ctx, request{Verb: verbBeside, Run: &cmd})
+	r, err := n.sandbox.call(ctx, request{Verb: verbStartSidecar, Run: &cmd})
 	if err != nil {
 		return 0, fmt.Errorf("start %s on %s: %w", strings.Join(cmd.Argv, " "), n.name, err)
 	}
@@ -193,6 +193,6 @@ func (n *Node) StartBeside(ctx context.Context, cmd Command) (pid int, err error
 
 // KillBeside kills a program that [Node.StartBeside] started.
 func (n *Node) KillBeside(ctx context.Context, pid int) error {
-	_, err := n.sandbox.call(ctx, request{Verb: verbKill, PID: pid})
+	_, err := n.sandbox.call(ctx, request{Verb: verbKillSidecar, PID: pid})
 	return err
 }

@@ -32,7 +32,7 @@ func (n *Node) prepareDisk(ctx context.Context, cmd Command) error {
 	for _, e := range entries {
 		switch {
 		case strings.HasPrefix(e.Name(), faultfs.Probing), e.Name() == faultfs.Layer:
-		case b.unprepared:
+		case b.prepareIncomplete:
 			err = errors.Join(err, os.RemoveAll(filepath.Join(n.Data(), e.Name())))
 		default:
 			empty = false
@@ -41,21 +41,21 @@ func (n *Node) prepareDisk(ctx context.Context, cmd Command) error {
 	if err != nil {
 		return fmt.Errorf("remove what an unfinished init left: %w", err)
 	}
-	b.unprepared = empty
+	b.prepareIncomplete = empty
 	changed, err := n.makeVolumes()
 	if err == nil && empty && len(cmd.Init) > 0 {
 		changed = true
 		cmd.Argv = cmd.Init
 		defer StartWait(b.c.emit, "init on "+n.name).End()
 		if r, cause := n.runJob(ctx, verbInit, cmd); cause != nil || r.Code != 0 {
-			err = n.notReady(&StepError{Step: "init", Node: n.name, Argv: cmd.Init, Result: r, Err: cause})
+			err = n.notReadyError(&StepError{Step: "init", Node: n.name, Argv: cmd.Init, Result: r, Err: cause})
 		}
 		n.killLeftovers()
 	}
 	if err == nil && changed {
 		err = n.SyncDisk(ctx)
 	}
-	b.unprepared = b.unprepared && err != nil
+	b.prepareIncomplete = b.prepareIncomplete && err != nil
 	return err
 }
 
@@ -80,7 +80,7 @@ func (n *Node) makeVolumes() (changed bool, err error) {
 			continue
 		}
 		changed = true
-		if err := c.fill(m, at); err != nil {
+		if err := c.populateMount(m, at); err != nil {
 			return true, errors.Join(fmt.Errorf("create the volume at %s: %w", m.Target, err), os.RemoveAll(at))
 		}
 	}
@@ -88,7 +88,7 @@ func (n *Node) makeVolumes() (changed bool, err error) {
 }
 
 // populateMount creates the path to with a mount's initial content, which is a copy of the host's files or the image's.
-func (c *containerSpec) fill(m mountSpec, to string) error {
+func (c *containerSpec) populateMount(m mountSpec, to string) error {
 	from := filepath.Join(c.Root, resolveIn(c.Root, m.Target))
 	cp := copier{}
 	if m.Kind == MountBind {
@@ -97,13 +97,13 @@ func (c *containerSpec) fill(m mountSpec, to string) error {
 		cp.omit = slices.DeleteFunc(slices.Clone(c.Omit), func(path string) bool { return path == from })
 	}
 	if st, err := os.Lstat(from); err != nil || m.Kind != MountBind && (m.NoCopy || m.Subpath != "" || !st.IsDir()) {
-		return makeOwned(to, 0o755, ContainerIDBase+c.UID, ContainerIDBase+c.GID)
+		return makeOwnedDir(to, 0o755, ContainerIDBase+c.UID, ContainerIDBase+c.GID)
 	}
 	return cp.copy(from, to)
 }
 
 // makeOwnedDir creates a directory with the given mode and owner, regardless of the umask.
-func makeOwned(dir string, mode fs.FileMode, uid, gid int) error {
+func makeOwnedDir(dir string, mode fs.FileMode, uid, gid int) error {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
@@ -165,7 +165,7 @@ func (c *copier) copyDir(from, to string) error {
 	if err := os.Mkdir(to, 0o700); err != nil {
 		return err
 	}
-	if isRun(from) {
+	if isRunDir(from) {
 		return nil
 	}
 	entries, err := os.ReadDir(from)
@@ -179,7 +179,7 @@ func (c *copier) copyDir(from, to string) error {
 	return err
 }
 
-func isRun(dir string) bool {
+func isRunDir(dir string) bool {
 	has := func(name string) bool { _, err := os.Lstat(filepath.Join(dir, name)); return err == nil }
 	return has(sharedBindsDir) || has("nodes") && (has(run.CleanupFile) || has(run.PlanFile))
 }

@@ -13,15 +13,15 @@ import (
 
 // A wait is first reported after firstReportDelay, and then every reportInterval.
 const (
-	waitQuiet  = 3 * time.Second
-	waitRepeat = 15 * time.Second
+	firstReportDelay = 3 * time.Second
+	reportInterval   = 15 * time.Second
 )
 
 // A Wait reports what brownout is waiting for, once that takes more than 3 s.
 type Wait struct {
-	what     atomic.Pointer[func() string]
-	ended    chan struct{}
-	reporter sync.WaitGroup
+	description atomic.Pointer[func() string]
+	ended       chan struct{}
+	reporter    sync.WaitGroup
 }
 
 // StartWait begins a wait for something, such as "n1 to be ready". The caller must end it.
@@ -30,13 +30,13 @@ func StartWait(emit func(run.Event), what string) *Wait {
 	w.For(what)
 	began := time.Now()
 	w.reporter.Go(func() {
-		for pause := waitQuiet; ; pause = waitRepeat {
+		for pause := firstReportDelay; ; pause = reportInterval {
 			select {
 			case <-w.ended:
 				return
 			case <-time.After(pause):
 			}
-			line, _, _ := strings.Cut((*w.what.Load())(), "\n")
+			line, _, _ := strings.Cut((*w.description.Load())(), "\n")
 			text := fmt.Sprintf("waiting    %v for %s", time.Since(began).Round(time.Second), secret.Cut(line, 400))
 			emit(run.Event{Type: run.Note, Text: text})
 		}
@@ -45,11 +45,11 @@ func StartWait(emit func(run.Event), what string) *Wait {
 }
 
 // For replaces the description of what is being waited for.
-func (w *Wait) For(what string) { w.describe(func() string { return what }) }
+func (w *Wait) For(what string) { w.describeLazily(func() string { return what }) }
 
 // describeLazily is like [Wait.For], for a description that is costly to compute. describe is called only when a report
 // is due.
-func (w *Wait) describe(what func() string) { w.what.Store(&what) }
+func (w *Wait) describeLazily(describe func() string) { w.description.Store(&describe) }
 
 // End ends the wait. No event is emitted after it returns.
 func (w *Wait) End() {

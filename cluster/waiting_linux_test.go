@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestTheWaitingLineHasTheLastLogLineAndNoHint(t *testing.T) {
+func TestProgressMessageHasTheLastLogLineAndNoHint(t *testing.T) {
 	n := &Node{name: "n1", dir: t.TempDir()}
 	c := &Cluster{all: []*Node{n}, nodes: []*Node{n}}
 	for i, log := range [][2]string{{"stderr.log", "a warning\n"}, {"stdout.log", "booting\nloading plugins\n"}} {
@@ -20,7 +20,7 @@ func TestTheWaitingLineHasTheLastLogLineAndNoHint(t *testing.T) {
 		}
 	}
 	st := Status{Node: "n1", Err: &HintError{Err: errors.New("refused"), Hint: "set target.port"}}
-	if got, want := c.awaited([]Status{st}), "n1 to be ready: refused; n1 last logged: loading plugins"; got != want {
+	if got, want := c.describeWait([]Status{st}), "n1 to be ready: refused; n1 last logged: loading plugins"; got != want {
 		t.Errorf("the waiting line is %q, want %q", got, want)
 	}
 	if err := n.timedOut(t.Context(), st); !strings.Contains(err.Error(), "set target.port") {

@@ -23,7 +23,7 @@ func ProbeWallClock(ctx context.Context) error {
 // SkewWallClock sets the time of day of the node's processes and commands, including those that start later.
 func (n *Node) SkewWallClock(ctx context.Context, s wallclock.Skew) error {
 	req := &wallclock.Request{Skew: &s, Restore: wallclock.CanRestore()}
-	return n.do(ctx, "skew the wall clock", request{Verb: verbClock, Clock: req})
+	return n.sendRequest(ctx, "skew the wall clock", request{Verb: verbClock, Clock: req})
 }
 
 // ReadWallClock makes each of the node's processes read the time of day, and returns the readings.
@@ -45,11 +45,11 @@ type nodeClock struct {
 
 // sendClockRequest passes a request to the tracer, which it starts if necessary. Init does not wait for the reply, and
 // requests keep their order.
-func (in *initProcess) askClock(o request) error {
+func (in *initProcess) sendClockRequest(msg request) error {
 	c := &in.clock
 	if c.tracer == nil {
 		cmd := &exec.Cmd{
-			Path: brownout, Args: []string{"brownout", "_init", clockFlag}, Dir: "/", Stderr: os.Stderr,
+			Path: selfPath, Args: []string{"brownout", "_init", clockFlag}, Dir: "/", Stderr: os.Stderr,
 			SysProcAttr: &syscall.SysProcAttr{Setsid: true},
 		}
 		var err error
@@ -62,24 +62,24 @@ func (in *initProcess) askClock(o request) error {
 	if err != nil {
 		return err
 	}
-	req := *o.Clock
-	req.Roots = slices.DeleteFunc(children, func(pid int) bool { return pid == c.pid || in.beside[pid] })
+	req := *msg.Clock
+	req.Roots = slices.DeleteFunc(children, func(pid int) bool { return pid == c.pid || in.sidecars[pid] })
 	c.restore = req.Restore
 	if req.Skew != nil {
 		c.skewed = !req.Skew.None()
 	}
-	c.queue(req, func(all []wallclock.Reading, err error) {
-		r := response{Seq: o.Seq, Clocks: all}
+	c.enqueue(req, func(all []wallclock.Reading, err error) {
+		r := response{Seq: msg.Seq, Clocks: all}
 		if err != nil {
 			r.Error = err.Error()
 		}
-		in.replies <- r
+		in.clockReplies <- r
 	})
 	return errDeferred
 }
 
 // enqueue sends req to the tracer after all earlier requests, and passes the result to onDone. It does not block.
-func (c *nodeClock) queue(req wallclock.Request, then func([]wallclock.Reading, error)) {
+func (c *nodeClock) enqueue(req wallclock.Request, onDone func([]wallclock.Reading, error)) {
 	previous := c.idle
 	done := make(chan struct{})
 	c.idle = done
@@ -89,19 +89,19 @@ func (c *nodeClock) queue(req wallclock.Request, then func([]wallclock.Reading, 
 		}
 		all, err := c.tracer.Do(req)
 		close(done)
-		then(all, err)
+		onDone(all, err)
 	}()
 }
 
 // releaseLauncher sends a launcher its launchSpec. If the node's wall clock is skewed, it first applies the skew to the
 // launcher.
-func (in *initProcess) release(pid int, v verb, l launch, pipe *os.File) {
+func (in *initProcess) releaseLauncher(pid int, v verb, l launchSpec, pipe *os.File) {
 	c := &in.clock
-	if pid == 0 || !c.skewed || v == verbBeside {
+	if pid == 0 || !c.skewed || v == verbStartSidecar {
 		go l.send(pipe)
 		return
 	}
-	c.queue(wallclock.Request{Roots: []int{pid}, Restore: c.restore}, func(_ []wallclock.Reading, err error) {
+	c.enqueue(wallclock.Request{Roots: []int{pid}, Restore: c.restore}, func(_ []wallclock.Reading, err error) {
 		if err != nil { // the fault's probe also reports this failure
 			fmt.Fprintln(os.Stderr, "init: skew the wall clock:", err)
 		}

@@ -29,7 +29,7 @@ func (n *Node) HoldFileOp(
 		return nil, fmt.Errorf("watch the files of %s: %w", n.name, errUnwatched)
 	}
 	b := &n.sandbox
-	id := b.jobs.Add(1)
+	id := b.lastJobID.Add(1)
 	b.triggers.Store(int(id), held)
 	release = func(ctx context.Context) int {
 		b.triggers.Delete(int(id))
@@ -37,7 +37,7 @@ func (n *Node) HoldFileOp(
 		r, _ := b.call(ctx, request{Verb: verbRelease, Job: id})
 		return r.Matched
 	}
-	if err := n.do(ctx, "watch the files", request{Verb: verbHold, Job: id, Trigger: &t}); err != nil {
+	if err := n.sendRequest(ctx, "watch the files", request{Verb: verbHold, Job: id, Trigger: &t}); err != nil {
 		release(ctx)
 		return nil, err
 	}

@@ -31,7 +31,7 @@ type bareEcho struct {
 	done   chan struct{}
 }
 
-func (r *rig) bareEcho(tb testing.TB) *bareEcho {
+func (r *testSwitch) startBareEcho(tb testing.TB) *bareEcho {
 	tb.Helper()
 	tap, err := link.Tap(r.Switch.ns, wireName)
 	if err != nil {
@@ -40,7 +40,7 @@ func (r *rig) bareEcho(tb testing.TB) *bareEcho {
 	index, err := r.conn.Index(wireName)
 	for _, step := range []func() error{
 		func() error { return err },
-		func() error { return r.conn.Configure(index, r.cfg.MTU, tapQueue) },
+		func() error { return r.conn.Configure(index, r.cfg.MTU, tapQueueLength) },
 		func() error { return r.conn.NoLinkLocal(index) },
 		func() error { return r.steer.AttachWire(r.conn, index) },
 		func() error { return r.conn.Up(index) },
@@ -71,7 +71,7 @@ func (e *bareEcho) run(fd int) {
 	for !e.stop.Load() {
 		n, err := unix.Read(fd, b)
 		if err == unix.EAGAIN {
-			e.account()
+			e.recordCPUTime()
 			unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 20)
 			rested = time.Now()
 			continue
@@ -89,10 +89,10 @@ func (e *bareEcho) run(fd int) {
 			rested = time.Now()
 		}
 	}
-	e.account()
+	e.recordCPUTime()
 }
 
-func (e *bareEcho) account() {
+func (e *bareEcho) recordCPUTime() {
 	var u unix.Rusage
 	if unix.Getrusage(unix.RUSAGE_THREAD, &u) == nil {
 		e.cpu.Store(unix.TimevalToNsec(u.Utime) + unix.TimevalToNsec(u.Stime))
@@ -116,14 +116,14 @@ func BenchmarkWireFrames(b *testing.B) {
 	} {
 		b.Run(bb.name, func(b *testing.B) {
 			const segment, sends = 64, 150 // 9000 frames, all of which fit into the TAP's queue
-			r := newRig(b, 2)
+			r := newTestSwitch(b, 2)
 			r.impair(b, 0, 1, bb.imp)
-			bare := newRig(b, 2)
+			bare := newTestSwitch(b, 2)
 			if bb.sunk {
-				r.sink(b, 1)
-				bare.sink(b, 1)
+				r.dropIncoming(b, 1)
+				bare.dropIncoming(b, 1)
 			}
-			echo := bare.bareEcho(b)
+			echo := bare.startBareEcho(b)
 			if err := bare.steer.Set(0, 1, bpf.Wire); err != nil {
 				b.Fatal(err)
 			}
@@ -136,7 +136,7 @@ func BenchmarkWireFrames(b *testing.B) {
 					b.Fatal(err)
 				}
 			}
-			offer := [2]func(){r.burst(b, segment, sends), bare.burst(b, segment, sends)}
+			offer := [2]func(){r.burstSender(b, segment, sends), bare.burstSender(b, segment, sends)}
 			wired := func() (uint64, time.Duration) {
 				st, _, err := r.WireStats(b.Context(), false)
 				if err != nil {
@@ -153,7 +153,7 @@ func BenchmarkWireFrames(b *testing.B) {
 					n0, c0 := count()
 					t0 := time.Now()
 					offer[i]()
-					n1, c1, idle := drained(count)
+					n1, c1, idle := waitUntilDrained(count)
 					n[i], cpu[i] = n[i]+n1-n0, cpu[i]+c1-c0
 					rates[i] = append(rates[i], float64(n1-n0)/idle.Sub(t0).Seconds())
 				}
@@ -172,7 +172,7 @@ func BenchmarkWireFrames(b *testing.B) {
 }
 
 // dropIncoming drops all frames that arrive at port i's device.
-func (r *rig) sink(tb testing.TB, i int) {
+func (r *testSwitch) dropIncoming(tb testing.TB, i int) {
 	tb.Helper()
 	p, err := ebpf.NewProgram(&ebpf.ProgramSpec{Name: "bo_sink", Type: ebpf.SchedCLS, Instructions: asm.Instructions{asm.Mov.Imm(asm.R0, 2 /* TC_ACT_SHOT */), asm.Return()}})
 	if err != nil {
@@ -195,10 +195,10 @@ func (r *rig) sink(tb testing.TB, i int) {
 
 // burstSender returns a function that sends the given number of GSO packets from port 0 to port 1. The receiving socket
 // is never read, so that the receiver's work is not counted as the link emulator's.
-func (r *rig) burst(tb testing.TB, segment, sends int) func() {
-	in := r.udp(tb, 1, IP4(1), echoPort)
+func (r *testSwitch) burstSender(tb testing.TB, segment, sends int) func() {
+	in := r.listenUDP(tb, 1, IP4(1), echoPort)
 	in.SetReadBuffer(4096)
-	out := r.udp(tb, 0, IP4(0), 0)
+	out := r.listenUDP(tb, 0, IP4(0), 0)
 	raw, err := out.SyscallConn()
 	if err != nil {
 		tb.Fatal(err)
@@ -225,7 +225,7 @@ func (r *rig) burst(tb testing.TB, segment, sends int) func() {
 
 // waitUntilDrained waits until count stops growing. It returns the final count and CPU time, and the time at which that
 // count was first seen.
-func drained(count func() (uint64, time.Duration)) (n uint64, cpu time.Duration, at time.Time) {
+func waitUntilDrained(count func() (uint64, time.Duration)) (n uint64, cpu time.Duration, at time.Time) {
 	const quiet = 5 * time.Millisecond
 	n, cpu = count()
 	at = time.Now()
@@ -243,7 +243,7 @@ func drained(count func() (uint64, time.Duration)) (n uint64, cpu time.Duration,
 // BenchmarkWireCPU measures the link emulator's CPU usage in three phases: with 2000 frames a second through a delay of
 // 10 ms, without traffic, and with the same traffic while no pair is impaired.
 func BenchmarkWireCPU(b *testing.B) {
-	r := newRig(b, 2)
+	r := newTestSwitch(b, 2)
 	stats := func() wire.Stats {
 		st, _, err := r.WireStats(b.Context(), false)
 		if err != nil {
@@ -265,10 +265,10 @@ func BenchmarkWireCPU(b *testing.B) {
 	}
 	for b.Loop() {
 		r.impair(b, 0, 1, wire.Impairment{Delay: 10 * time.Millisecond})
-		phase(0, func() { r.paced(b, 0, 1, frames, 64, gap) })
+		phase(0, func() { r.sendPaced(b, 0, 1, frames, 64, gap) })
 		phase(1, func() { time.Sleep(500 * time.Millisecond) })
 		r.impair(b, 0, 1, wire.Impairment{})
-		phase(2, func() { r.paced(b, 0, 1, frames, 64, gap) })
+		phase(2, func() { r.sendPaced(b, 0, 1, frames, 64, gap) })
 	}
 	for i, name := range []string{"cpu-%", "idle-cpu-%", "healthy-cpu-%"} {
 		b.ReportMetric(100*float64(cpu[i])/float64(took[i]), name)
@@ -280,13 +280,13 @@ func BenchmarkWireCPU(b *testing.B) {
 // measures that fraction at the receiver. Each case runs twice with the same seed.
 func BenchmarkShares(b *testing.B) {
 	const n = 20_000
-	const held = 50 * time.Millisecond // longer than a host stall, so any faster datagram was reordered
+	const reorderDelay = 50 * time.Millisecond // longer than a host stall, so any faster datagram was reordered
 	for _, bb := range []struct {
-		name    string
-		imp     wire.Impairment
-		share   float64
-		stretch float64 // factor by which correlation between packets increases sigma
-		happens func(copies int, way time.Duration) bool
+		name        string
+		imp         wire.Impairment
+		share       float64
+		sigmaFactor float64 // factor by which correlation between packets increases sigma
+		affected    func(copies int, latency time.Duration) bool
 	}{
 		{"loss-5%", wire.Impairment{Loss: 0.05}, 0.05, 1, func(c int, _ time.Duration) bool { return c == 0 }},
 		{
@@ -296,34 +296,34 @@ func BenchmarkShares(b *testing.B) {
 			func(c int, _ time.Duration) bool { return c == 0 },
 		},
 		{"duplicate-2%", wire.Impairment{Duplicate: 0.02}, 0.02, 1, func(c int, _ time.Duration) bool { return c == 2 }},
-		{"reorder-25%", wire.Impairment{Reorder: 0.25, Delay: held}, 0.25, 1, func(_ int, way time.Duration) bool { return way < held }},
+		{"reorder-25%", wire.Impairment{Reorder: 0.25, Delay: reorderDelay}, 0.25, 1, func(_ int, latency time.Duration) bool { return latency < reorderDelay }},
 	} {
 		b.Run(bb.name, func(b *testing.B) {
-			var fates [2][]bool
+			var outcomes [2][]bool
 			for b.Loop() {
-				for i := range fates {
-					r := newRig(b, 2)
+				for i := range outcomes {
+					r := newTestSwitch(b, 2)
 					r.impair(b, 0, 1, bb.imp)
-					fates[i] = make([]bool, n)
-					copies, way := r.numbered(b, 0, 1, n)
+					outcomes[i] = make([]bool, n)
+					copies, latency := r.sendNumbered(b, 0, 1, n)
 					for j := range n {
-						fates[i][j] = bb.happens(copies[j], way[j])
+						outcomes[i][j] = bb.affected(copies[j], latency[j])
 					}
 					r.Close()
 				}
 			}
 			k := 0
-			for _, hit := range fates[0] {
+			for _, hit := range outcomes[0] {
 				if hit {
 					k++
 				}
 			}
-			sigma := bb.stretch * math.Sqrt(bb.share*(1-bb.share)/n)
+			sigma := bb.sigmaFactor * math.Sqrt(bb.share*(1-bb.share)/n)
 			b.ReportMetric(100*float64(k)/n, "share-%")
 			b.ReportMetric(math.Abs(float64(k)/n-bb.share)/sigma, "off-sigmas")
 			differ := 0
 			for j := range n {
-				if fates[0][j] != fates[1][j] {
+				if outcomes[0][j] != outcomes[1][j] {
 					differ++
 				}
 			}
@@ -335,9 +335,9 @@ func BenchmarkShares(b *testing.B) {
 
 // sendNumbered sends n numbered datagrams in small bursts. For each, it returns how many copies arrived and the latency
 // of the first copy, measured with the kernel's receive timestamp.
-func (r *rig) numbered(tb testing.TB, from, to, n int) (copies []int, way []time.Duration) {
+func (r *testSwitch) sendNumbered(tb testing.TB, from, to, n int) (copies []int, latency []time.Duration) {
 	tb.Helper()
-	in, out := r.udp(tb, to, IP4(to), echoPort), r.udp(tb, from, IP4(from), 0)
+	in, out := r.listenUDP(tb, to, IP4(to), echoPort), r.listenUDP(tb, from, IP4(from), 0)
 	defer in.Close()
 	defer out.Close()
 	raw, err := out.SyscallConn()
@@ -345,7 +345,7 @@ func (r *rig) numbered(tb testing.TB, from, to, n int) (copies []int, way []time
 		tb.Fatal(err)
 	}
 	sent := make([]int64, n)
-	copies, way = make([]int, n), make([]time.Duration, n)
+	copies, latency = make([]int, n), make([]time.Duration, n)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -364,17 +364,17 @@ func (r *rig) numbered(tb testing.TB, from, to, n int) (copies []int, way []time
 	}()
 	buf := make([]byte, 64)
 	for {
-		wireTimeout := 500 * time.Millisecond
-		in.SetReadDeadline(time.Now().Add(wireTimeout))
-		at, err := readStamped(in, buf)
+		idleTimeout := 500 * time.Millisecond
+		in.SetReadDeadline(time.Now().Add(idleTimeout))
+		at, err := readWithTimestamp(in, buf)
 		if err != nil {
 			break
 		}
 		i := int(binary.LittleEndian.Uint64(buf))
 		if copies[i]++; copies[i] == 1 {
-			way[i] = time.Duration(at.UnixNano() - atomic.LoadInt64(&sent[i]))
+			latency[i] = time.Duration(at.UnixNano() - atomic.LoadInt64(&sent[i]))
 		}
 	}
 	<-done
-	return copies, way
+	return copies, latency
 }
