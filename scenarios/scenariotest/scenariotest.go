@@ -3,7 +3,7 @@
 //	func TestMain(m *testing.M) { scenariotest.Main(m) }
 //
 //	func TestSlowDisk(t *testing.T) {
-//	\tscenariotest.Check(t, "testdata/slow-disk.yaml")
+//		scenariotest.Check(t, "testdata/slow-disk.yaml")
 //	}
 //
 // [RegisterServer] and [RegisterClient] let a scenario use a store and a client that are written in Go.
