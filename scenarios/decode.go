@@ -24,10 +24,10 @@ type spec struct {
 	maxItems       int                   // maximum number of items in a list
 	leaf           *leaf                 // parser of a scalar; if fields is set too, the scalar is a shorthand for the mapping
 	beforeDecode   func(n *yamldoc.Node) // called with the node before the node is decoded
-	// called after a mapping is decoded, to process values that depend on several fields; on an error it returns the
-	// name of the invalid field
+	// afterDecode is called after a mapping is decoded, to process values that depend on several fields. On an error it
+	// returns the name of the invalid field.
 	afterDecode func() (string, error)
-	// keys that users often write but that are not fields of this mapping, each with its error message
+	// rejectedKeys maps keys that users often write, but that are not fields of this mapping, to their error messages.
 	rejectedKeys map[string]string
 	valueForKey  func(key string) *spec // returns the spec of a value in a mapping whose keys the user chooses
 	otherForms   []*spec                // further forms that the schema accepts, because it cannot know which form applies
@@ -37,8 +37,8 @@ type spec struct {
 
 	schemaAcceptsAny bool // the schema accepts any value
 	ignoreCase       bool // the field names of this mapping may be in any letter case
-	// if this required field is missing, validation reports it instead of the decoder, with a remedy that fits the
-	// target
+	// validatedLater marks a required field whose absence is reported by validation instead of the decoder, with a
+	// remedy that fits the target.
 	validatedLater bool
 }
 
@@ -56,7 +56,7 @@ type leaf struct {
 	pattern  string   // regular expression for the schema; "" accepts any text
 	isNumber bool     // the schema also accepts an unquoted number
 	isBool   bool     // the value is true or false
-	minValue int64    // minValue and maxValueBytes are the schema's bounds for a number.
+	minValue int64    // minValue and maxValue are the schema's bounds for a number.
 	maxValue int64
 	// set parses text and stores the value.
 	set func(text string) error

@@ -121,7 +121,7 @@ func (s *Scenario) validateFix(f *Fix) (out []problem) {
 	timing := problem{path: "at", dependsOn: entryPaths}
 	switch end := t.Faulty() + t.Recovery; {
 	case hasEntries && f.At <= first, !hasEntries && !action:
-		// a fix of an action kind is also valid in a timeline without faults
+		// A fix needs a fault, except that a fix of an action kind is also valid in an empty timeline.
 		timing.msg = "no fault is active at " + quantity.Duration(f.At)
 		timing.hint = s.faultTimesHint()
 		if action {

@@ -13,8 +13,8 @@ import (
 // A correction is a change to the file that might remove an error. It is suggested only if it causes no new error.
 type correction struct {
 	hint string // text of the suggestion
-	// what the correction introduces, for the hint "the closest is NAME" when it causes another error; "" to omit that
-	// hint
+	// name is the field or value that the correction introduces. If the correction causes another error, the hint
+	// becomes "the closest is NAME". An empty name suppresses that hint.
 	name  string
 	from  location      // the entry to remove, if any
 	to    location      // the entry to add, if any; with an empty key, the node to replace

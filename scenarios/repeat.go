@@ -19,7 +19,8 @@ const (
 // Repeat repeats the timeline's faults, load entries and actions.
 type Repeat struct {
 	For time.Duration // length of the fault phase; a repetition starts only if it fits completely
-	// time between the starts of two repetitions; default: the end of the last entry, plus the recovery phase or 5s
+	// Every is the time between the starts of two repetitions. The default is the end of the last entry, plus the
+	// length of the recovery phase or else 5s.
 	Every time.Duration
 }
 

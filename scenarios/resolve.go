@@ -37,7 +37,7 @@ func noOps(plan.Load, uint64) plan.Ops { return plan.Ops{} }
 
 func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, uint64) plan.Ops) (*plan.Plan, error) {
 	full := *s
-	// does nothing unless s is a Go literal; parsing has loaded the compose file otherwise
+	// Only a Go literal still needs its compose file to be loaded; parsing does that for a scenario file.
 	errs := full.Target.loadCompose(s.File)
 	if errs != nil {
 		return nil, errs

@@ -85,7 +85,7 @@ type Workload struct {
 	Compression float64 `json:",omitempty"` // compression ratio of values; default 1 (random data)
 	Kind        string  `json:",omitempty"` // workload type; "" means kv
 
-	// settings that only this Kind has, such as watchers, in the syntax of a scenario file
+	// Settings holds the settings that only this Kind has, such as watchers, in the syntax of a scenario file.
 	Settings map[string]string `json:",omitempty"`
 
 	Keepalive time.Duration `json:",omitempty"` // TCP keepalive interval of clients; default 15s, negative for none
@@ -147,7 +147,7 @@ type Fault struct {
 	Params   plan.Params
 	Line     int // line number in the file
 
-	// event at which to inject the fault; At is then the time at which the trigger is armed
+	// When is an event at which to inject the fault. If it is set, At is the time at which the trigger is armed.
 	When *plan.Trigger `json:",omitempty"`
 }
 

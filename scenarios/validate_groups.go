@@ -213,7 +213,7 @@ func (s *Scenario) validateEndpoints() []problem {
 		return reject("set its port", "%s has no client port", endpoints)
 	case s.ClusterOnly || !s.Workload.Source().Adjustable:
 	case !builtIn && len(p.Client) == 0 && t.hasClient() && endpoints != selector.Client:
-		// a proxy uses the client protocol of the replicas
+		// The client is missing only for a proxy, which uses the client protocol of the replicas.
 	case !builtIn && len(p.Client) == 0 && places[entry].Auxiliary && p.Container == nil:
 		name := places[entry].Group
 		return []problem{{

@@ -136,7 +136,7 @@ func TestSuggestedFaultsAreAccepted(t *testing.T) {
 				continue
 			}
 			errs := exampleFault(k).parse(target)
-			// the target supports this fault
+			// Skip the faults that the target supports.
 			if errs == nil || k.Name == "codec.switch" && strings.Contains(target, "kvserver") {
 				continue
 			}

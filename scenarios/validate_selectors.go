@@ -121,8 +121,8 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 		}
 		out = append(out, problem{path: path, msg: "there is no link from client to client", hint: "name the nodes: client is the other end on this plane"})
 	case f.Plane == "client":
-		// from selects the nodes that send to clients and to selects those that receive from clients, so both may be
-		// equal
+		// On the client plane, f.From selects the nodes that send to clients and f.To selects the nodes that receive
+		// from clients, so the two may be equal.
 	case from.Text == "" || from != to:
 	case from.Kind == selector.Fixed: // a fixed name, such as client or cache
 		out = append(out, problem{path: "to", msg: fmt.Sprintf("there is no link from %s to %[1]s", from.Name)})
