@@ -9,7 +9,7 @@ import (
 )
 
 // actionResults returns the outcome of each planned action, in the plan's order.
-func (rec *record) actions(phases []run.Phase) (out []run.Action) {
+func (rec *record) actionResults(phases []run.Phase) (out []run.Action) {
 	if len(rec.plan.Actions) == 0 {
 		return nil
 	}
@@ -19,14 +19,14 @@ func (rec *record) actions(phases []run.Phase) (out []run.Action) {
 			events[e.Fix] = append(events[e.Fix], e)
 		}
 	}
-	var before *run.Pace
-	if b, ok := phase(phases, "baseline"); ok {
-		before = rec.pace(b.Start, b.End)
+	var baseline *run.Pace
+	if b, ok := findPhase(phases, "baseline"); ok {
+		baseline = rec.performanceIn(b.Start, b.End)
 	}
 	for _, p := range rec.plan.Actions {
 		a := run.Action{
 			ID: p.ID, Kind: p.Kind, Start: int64(p.At), End: int64(p.At), Nodes: []string{}, Requested: p.Requested(),
-			Measured: map[string]any{}, Verified: run.BitUnmeasured, Why: "the run ended first", Before: before,
+			Measured: map[string]any{}, Verified: run.BitUnmeasured, Why: "the run ended first", Before: baseline,
 		}
 		for _, e := range events[p.ID] {
 			a.Nodes = append(a.Nodes[:0], e.Nodes...)
@@ -38,12 +38,12 @@ func (rec *record) actions(phases []run.Phase) (out []run.Action) {
 			a.End = max(e.T, a.Start+int64(p.For))
 			a.Verified = cmp.Or(e.Bit, run.BitUnmeasured)
 			a.Why = e.Text
-			a.Measured = cloneOr(e.Measured)
+			a.Measured = cloneOrEmpty(e.Measured)
 			a.Rejected, _ = a.Measured[run.RejectedKey].(string)
 			delete(a.Measured, run.RejectedKey)
 		}
-		a.During = rec.pace(a.Start, a.End)
-		for o := range rec.during(a.Start, a.End) {
+		a.During = rec.performanceIn(a.Start, a.End)
+		for o := range rec.opsDuring(a.Start, a.End) {
 			if (o.Outcome != history.OK || rec.index().deadline.Late(o)) && o.Due >= a.Start && o.Due < a.End {
 				a.Errors++
 			}
@@ -54,7 +54,7 @@ func (rec *record) actions(phases []run.Phase) (out []run.Action) {
 }
 
 // actionsAsLoadEntries converts actions to load entries, because expectations treat the periods of both alike.
-func asEntries(all []run.Action) (out []run.LoadEntry) {
+func actionsAsLoadEntries(all []run.Action) (out []run.LoadEntry) {
 	for _, a := range all {
 		out = append(out, run.LoadEntry{ID: a.ID, Start: a.Start, End: a.End, Verified: a.Verified, Why: a.Why})
 	}
@@ -80,21 +80,21 @@ func unverifiedAction(all []run.Action) finding {
 
 // unavailablePeriods returns the periods up to end in which the store may stall without a fault: a node is down, an
 // action is running, or the membership is unknown. A removed node counts as down only until its removal.
-func (rec *record) unavailable(end int64) (busy []span) {
+func (rec *record) unavailablePeriods(end int64) (busy []span) {
 	since := map[string]int64{}
 	removed := map[string]bool{}
-	begin := func(what string, t int64) {
-		if _, already := since[what]; !already {
-			since[what] = t
+	begin := func(key string, t int64) {
+		if _, already := since[key]; !already {
+			since[key] = t
 		}
 	}
-	finish := func(what string, t int64) {
-		if from, ok := since[what]; ok {
+	finish := func(key string, t int64) {
+		if from, ok := since[key]; ok {
 			busy = append(busy, span{from, t})
-			delete(since, what)
+			delete(since, key)
 		}
 	}
-	for _, e := range rec.index().sorted {
+	for _, e := range rec.index().sortedEvents {
 		switch {
 		case e.Type == run.NodeExited && !removed[e.Node]:
 			begin("down "+e.Node, e.T)
@@ -123,11 +123,11 @@ func (rec *record) unavailable(end int64) (busy []span) {
 }
 
 // performanceIn returns the latency and throughput in [start, end), or nil if that period is empty.
-func (rec *record) pace(start, end int64) *run.Pace {
+func (rec *record) performanceIn(start, end int64) *run.Pace {
 	if end <= start {
 		return nil
 	}
-	kinds, _ := rec.numbers(start, end)
+	kinds, _ := rec.opMetrics(start, end)
 	o := kinds[allKinds]
 	return &run.Pace{P50: o.Response.P50, P99: o.Response.P99, Throughput: o.Rate, N: o.Response.N}
 }

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestOnlyAVerifiedActionPasses(t *testing.T) {
+func TestRunPassesOnlyIfActionIsVerified(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		ended  run.Event
@@ -27,13 +27,13 @@ func TestOnlyAVerifiedActionPasses(t *testing.T) {
 			run.ActionRejected, "unhealthy cluster",
 		},
 	} {
-		st := healthy()
+		st := healthyRun()
 		st.plan.Actions = []plan.Action{{ID: "a1", Kind: plan.LeaderMove, At: 6 * time.Second, For: time.Second}}
 		st.plan.Expect = append(st.plan.Expect, plan.Expectation{Text: "p50 during leader.move < 1s", Line: 25})
-		st.add(run.Event{T: 6100 * ms, Type: run.ActionStarted, Fix: "a1", Kind: plan.LeaderMove})
+		st.addEvent(run.Event{T: 6100 * ms, Type: run.ActionStarted, Fix: "a1", Kind: plan.LeaderMove})
 		tt.ended.T, tt.ended.Type, tt.ended.Fix = 6200*ms, run.ActionEnded, "a1"
-		st.add(tt.ended)
-		res := judged(t, st.files(t))
+		st.addEvent(tt.ended)
+		res := mustJudge(t, st.files(t))
 		passed := res.Expectations[len(res.Expectations)-1].Verdict == run.Pass
 		if res.Reason != tt.reason || !strings.Contains(res.Why, tt.why) || passed != (tt.reason == run.Held) {
 			t.Errorf("%s: %s (%s), expectation passed: %v; want %s", tt.name, res.Reason, res.Why, passed, tt.reason)
@@ -44,7 +44,7 @@ func TestOnlyAVerifiedActionPasses(t *testing.T) {
 	}
 }
 
-func TestARemovedNodeExcusesNoLaterHang(t *testing.T) {
+func TestRemovedNodeCountsAsDownOnlyUntilRemoval(t *testing.T) {
 	member := func(at int64, kind string) run.Event {
 		return run.Event{T: at, Type: run.MemberChanged, Node: "n2", Kind: kind}
 	}
@@ -60,7 +60,7 @@ func TestARemovedNodeExcusesNoLaterHang(t *testing.T) {
 		{"unknown outcome", []run.Event{leaving}, [][2]int64{{1, 100}}},
 	} {
 		var got [][2]int64
-		for _, s := range (&record{events: tt.events}).unavailable(100) {
+		for _, s := range (&record{events: tt.events}).unavailablePeriods(100) {
 			got = append(got, [2]int64{s.start, s.end})
 		}
 		if diff := cmp.Diff(tt.want, got); diff != "" {

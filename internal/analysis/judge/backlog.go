@@ -11,9 +11,9 @@ import (
 
 // countAbandoned returns the number of requests that were sent in s and timed out. The store may still have them
 // queued.
-func (rec *record) abandoned(s span) (n int) {
-	for o := range rec.during(s.start, s.end) {
-		if s.has(o.Call) && o.Outcome == history.Unknown && 2*(o.Return-o.Call) >= int64(rec.plan.Load.Timeout) {
+func (rec *record) countAbandoned(s span) (n int) {
+	for o := range rec.opsDuring(s.start, s.end) {
+		if s.contains(o.Call) && o.Outcome == history.Unknown && 2*(o.Return-o.Call) >= int64(rec.plan.Load.Timeout) {
 			n++
 		}
 	}
@@ -24,43 +24,43 @@ func (rec *record) abandoned(s span) (n int) {
 // first replies after p have waited in the queue, so they arrive at the store's full rate. At that rate, the abandoned
 // requests must account for at least half of p. In contrast, a store that was stuck replies to all waiting requests at
 // once, or only to new ones.
-func (rec *record) drained(p run.Progress) bool {
+func (rec *record) drainedBacklog(p run.Progress) bool {
 	timeout := int64(rec.plan.Load.Timeout)
-	since := int64(0) // time of the last acknowledgement before p
-	for o := range rec.during(0, p.Start) {
-		if acknowledged(o) && o.Return <= p.Start {
-			since = max(since, o.Return)
+	lastAck := int64(0) // time of the last acknowledgement before p
+	for o := range rec.opsDuring(0, p.Start) {
+		if isAcknowledgedWrite(o) && o.Return <= p.Start {
+			lastAck = max(lastAck, o.Return)
 		}
 	}
-	trigger := rec.firstDisruption()
-	if timeout == 0 || trigger > p.Start {
+	disruptedAt := rec.firstDisruption()
+	if timeout == 0 || disruptedAt > p.Start {
 		return false
 	}
 	var service stats.Hist
-	for ns := range rec.latencies(metric.Ops{Kind: allKinds}, true, []metric.Span{{End: trigger}}) {
+	for ns := range rec.latencies(metric.Ops{Kind: allKinds}, true, []metric.Span{{End: disruptedAt}}) {
 		service.Record(ns)
 	}
-	usual := service.Quantile(0.5)
-	waited := min(max(timeout/10, 3*usual), timeout/2)
+	medianService := service.Quantile(0.5)
+	minQueueTime := min(max(timeout/10, 3*medianService), timeout/2)
 	var replies []int64
 	around := span{p.End - timeout, p.End + 2*timeout}
-	for o := range rec.during(around.start, around.end) {
-		if o.Outcome == history.OK && around.has(o.Return) && o.Return-o.Call >= waited {
+	for o := range rec.opsDuring(around.start, around.end) {
+		if o.Outcome == history.OK && around.contains(o.Return) && o.Return-o.Call >= minQueueTime {
 			replies = append(replies, o.Return)
 		}
 	}
-	if len(replies) < 3 || p.End >= rec.end() {
+	if len(replies) < 3 || p.End >= rec.loadEnd() {
 		return false
 	}
 	slices.Sort(replies)
 	middle := replies[len(replies)/4 : len(replies)-len(replies)/4]
-	each := (middle[len(middle)-1] - middle[0]) / int64(len(middle)-1)
-	return 2*each*int64(rec.abandoned(span{since - timeout, p.End})) >= p.End-p.Start
+	timePerReply := (middle[len(middle)-1] - middle[0]) / int64(len(middle)-1)
+	return 2*timePerReply*int64(rec.countAbandoned(span{lastAck - timeout, p.End})) >= p.End-p.Start
 }
 
 // firstDisruption returns the start of the first fault, action or load entry, or math.MaxInt64 if there is none.
 func (rec *record) firstDisruption() int64 {
-	first := always.end
+	first := allTime.end
 	for _, e := range rec.events {
 		if e.Type == run.FaultFired || e.Type == run.ActionStarted {
 			first = min(first, e.T)
@@ -74,8 +74,8 @@ func (rec *record) firstDisruption() int64 {
 
 // busyAfterLoad returns the time from the end of the load to the first successful final read, or 0 if that is unknown.
 func (rec *record) busyAfterLoad() int64 {
-	if e, ok := rec.last(run.LoadEnded); ok {
-		return max(rec.history.firstFinal-e.T, 0)
+	if e, ok := rec.lastEvent(run.LoadEnded); ok {
+		return max(rec.history.firstFinalReadAt-e.T, 0)
 	}
 	return 0
 }

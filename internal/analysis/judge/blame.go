@@ -18,21 +18,21 @@ import (
 // have caused the failure. They are far higher than the limits for latencies, because the wait is many times longer
 // than a correct store needs.
 const (
-	maxWaitLost    = 0.50 // a node or brownout was stopped, or waited for a CPU or the disk
-	maxWaitForeign = 0.75 // CPU use of other programs; applies if the nodes' own CPU wait is unknown
+	maxWaitLostShare  = 0.50 // a node or brownout was stopped, or waited for a CPU or the disk
+	maxWaitForeignCPU = 0.75 // CPU use of other programs; applies if the nodes' own CPU wait is unknown
 )
 
 // readFailure finds a store that did not start or recover, and the nodes that exited unexpectedly.
 func (rec *record) readFailure(fsys fs.FS) {
 	for _, e := range rec.events {
 		switch {
-		case e.Type == run.NodeExited && unexpected(e) && !rec.names(e.Node):
+		case e.Type == run.NodeExited && isUnexpectedExit(e) && !rec.isFailedNode(e.Node):
 			d, _ := run.Unpack[run.ExitData](e) // isUnexpectedExit has validated the data
 			node := nodelog.Of(fsys, e.Node).Exited(e.Node, "exited unexpectedly: "+d.Cause, d.LogError)
 			node.Exited = e.T
-			rec.failed = append(rec.failed, node)
+			rec.failedNodes = append(rec.failedNodes, node)
 		case e.Type == run.TestbedFailed && e.Kind == run.Unsettled:
-			rec.bed.failure = rec.unsettled(fsys, e)
+			rec.testbed.storeFailure = rec.legacyFailure(fsys, e)
 		}
 	}
 }
@@ -40,37 +40,37 @@ func (rec *record) readFailure(fsys fs.FS) {
 // confirmFailure discards the recorded store failure unless it is a failure to start or recover; see
 // [record.isRecoveryFailure]. Otherwise it adds the failure's nodes to rec.failedNodes.
 func (rec *record) confirmFailure(faults []run.Fault) {
-	f := rec.bed.failure
-	if f == nil || !rec.workedBefore(f.Stage, faults) {
-		rec.bed.failure = nil
+	f := rec.testbed.storeFailure
+	if f == nil || !rec.isRecoveryFailure(f.Stage, faults) {
+		rec.testbed.storeFailure = nil
 		return
 	}
 	for _, n := range f.Nodes {
-		if !rec.names(n.Node) {
-			rec.failed = append(rec.failed, n)
+		if !rec.isFailedNode(n.Node) {
+			rec.failedNodes = append(rec.failedNodes, n)
 		}
 	}
 }
 
-func (rec *record) names(node string) bool {
-	return slices.ContainsFunc(rec.failed, func(n run.FailedNode) bool { return n.Node == node })
+func (rec *record) isFailedNode(node string) bool {
+	return slices.ContainsFunc(rec.failedNodes, func(n run.FailedNode) bool { return n.Node == node })
 }
 
-func unexpected(e run.Event) bool {
+func isUnexpectedExit(e run.Event) bool {
 	d, err := run.Unpack[run.ExitData](e)
 	return err == nil && !d.Expected
 }
 
 // legacyFailure converts the event that older runs record for a store that did not recover. Those runs did not measure
 // the host during the wait, so the measurements from the end of the load are used instead.
-func (rec *record) unsettled(fsys fs.FS, e run.Event) *run.FailureData {
-	d := &run.FailureData{Still: run.Still{Start: rec.end(), End: e.T}, Stage: run.AtReady}
-	d.CPUWait = cpuWait(fsys, rec.end()-int64(hangAfter))
-	if hosts := rec.bed.hosts; len(hosts) > 0 {
+func (rec *record) legacyFailure(fsys fs.FS, e run.Event) *run.FailureData {
+	d := &run.FailureData{Still: run.Still{Start: rec.loadEnd(), End: e.T}, Stage: run.AtReady}
+	d.CPUWait = maxCPUWaitShare(fsys, rec.loadEnd()-int64(hangThreshold))
+	if hosts := rec.testbed.hosts; len(hosts) > 0 {
 		h := hosts[len(hosts)-1]
-		d.ForeignCPU = or0(h.ForeignCPU)
-		d.StolenCPU = or0(h.StolenCPU)
-		d.DiskStalled = or0(h.DiskStalled)
+		d.ForeignCPU = valueOrZero(h.ForeignCPU)
+		d.StolenCPU = valueOrZero(h.StolenCPU)
+		d.DiskStalled = valueOrZero(h.DiskStalled)
 	}
 	if e.Node != "" {
 		d.Nodes = []run.FailedNode{nodelog.Of(fsys, e.Node).Failed(e.Node, e.Text, nil)}
@@ -80,7 +80,7 @@ func (rec *record) unsettled(fsys fs.FS, e run.Event) *run.FailureData {
 
 // maxCPUWaitShare returns the largest fraction of the time since from that any node's threads spent waiting for a CPU.
 // It returns nil if the telemetry lacks this data.
-func cpuWait(fsys fs.FS, from int64) (most *float64) {
+func maxCPUWaitShare(fsys fs.FS, from int64) (maxShare *float64) {
 	first := map[string]run.Sample{}
 	shares := map[string]float64{}
 	for sample, err := range run.Samples(fsys) {
@@ -91,28 +91,28 @@ func cpuWait(fsys fs.FS, from int64) (most *float64) {
 		if !ok || sample.Source != run.SchedSource || sample.T < from {
 			continue
 		}
-		if was, ok := first[sample.Node]; !ok {
+		if earlier, ok := first[sample.Node]; !ok {
 			first[sample.Node] = sample
-		} else if sample.T > was.T {
-			shares[sample.Node] = (wait - was.Values[run.SchedWait]) / float64(sample.T-was.T)
+		} else if sample.T > earlier.T {
+			shares[sample.Node] = (wait - earlier.Values[run.SchedWait]) / float64(sample.T-earlier.T)
 		}
 	}
 	for _, share := range shares {
-		most = new(max(or0(most), share))
+		maxShare = new(max(valueOrZero(maxShare), share))
 	}
-	return most
+	return maxShare
 }
 
 // storeFailure judges a store that did not start or recover. It returns either the failure, or the reason why the run
 // is inconclusive instead. runProblem is the result of [judgement.runProblem].
-func (j *judgement) storeFailed(broken finding) (failed, doubt finding) {
-	f := j.rec.bed.failure
+func (j *judgement) storeFailure(runProblem finding) (failed, inconclusive finding) {
+	f := j.rec.testbed.storeFailure
 	if f == nil {
 		return finding{}, finding{}
 	}
-	switch broken.kind {
+	switch runProblem.kind {
 	case run.WasInterrupted, run.ChangedByHand, run.TestbedBroken, run.NodeEnded:
-		return finding{}, broken
+		return finding{}, runProblem
 	}
 	if failure := history.ClientFailureOf(f.RequestError); failure.Certain() {
 		crash, _ := j.rec.clientCrash()
@@ -120,7 +120,7 @@ func (j *judgement) storeFailed(broken finding) (failed, doubt finding) {
 		return finding{}, cmp.Or(crash, finding{clientReason(failure), f.RequestError})
 	}
 	failed = j.describeFailure(f)
-	excuse := cmp.Or(j.refusedDamage(f), starvedWait(f), j.stillActive(), j.rec.leftDown())
+	excuse := cmp.Or(j.damagedFilesExcuse(f), hostExcuse(f), j.unhealedFault(), j.rec.nodesLeftDownExcuse())
 	if f.Advancing {
 		excuse = cmp.Or(excuse, finding{run.TooLittle, "it was still catching up"})
 	}
@@ -133,22 +133,22 @@ func (j *judgement) storeFailed(broken finding) (failed, doubt finding) {
 // isRecoveryFailure reports whether a failure at the given stage counts as a failure to start or recover. For writes,
 // the store must have served some before, and none since the last fault; for reads, it must have served some before.
 // Otherwise it never worked, or it recovered and then failed for another reason.
-func (rec *record) workedBefore(stage run.Stage, faults []run.Fault) bool {
+func (rec *record) isRecoveryFailure(stage run.Stage, faults []run.Fault) bool {
 	switch stage {
 	case run.AtReads:
-		return rec.history.readOK
+		return rec.history.anyReadOK
 	case run.AtWrites:
 		if !rec.plan.Load.Source().Keyed { // the run probes only with a request that has succeeded before
 			return true
 		}
 		last := lastFault(faults, nil)
-		later := func(o *history.Op) bool { return acknowledged(o) && o.Call > last.End }
-		return last != nil && rec.find(always, acknowledged) != nil && rec.find(span{last.End, always.end}, later) == nil
+		later := func(o *history.Op) bool { return isAcknowledgedWrite(o) && o.Call > last.End }
+		return last != nil && rec.findOp(allTime, isAcknowledgedWrite) != nil && rec.findOp(span{last.End, allTime.end}, later) == nil
 	}
 	return true
 }
 
-func acknowledged(o *history.Op) bool {
+func isAcknowledgedWrite(o *history.Op) bool {
 	return !o.Kind.IsRead() && o.Outcome == history.OK && !o.Aborted() && (o.Kind != history.CAS || o.Swapped)
 }
 
@@ -178,7 +178,7 @@ func (j *judgement) describeFailure(f *run.FailureData) finding {
 		for _, n := range f.Nodes[1:] {
 			others = append(others, n.Node)
 		}
-		out.why += " (also failed: " + list(others) + ")"
+		out.why += " (also failed: " + joinWithAnd(others) + ")"
 	}
 	if first.FirstError != "" {
 		out.why += "; first error in " + first.Log + ": " + first.FirstError
@@ -189,7 +189,7 @@ func (j *judgement) describeFailure(f *run.FailureData) finding {
 }
 
 // damagedFilesExcuse returns an excuse for a node that is not ready after a fault damaged its files.
-func (j *judgement) refusedDamage(failure *run.FailureData) finding {
+func (j *judgement) damagedFilesExcuse(failure *run.FailureData) finding {
 	for _, f := range j.res.Faults {
 		for _, n := range failure.Nodes {
 			if f.Kind == plan.DiskDamage && slices.Contains(f.Nodes, n.Node) && failure.Stage == run.AtReady {
@@ -202,48 +202,48 @@ func (j *judgement) refusedDamage(failure *run.FailureData) finding {
 }
 
 // hostExcuse returns an excuse if the host kept the store from running while brownout waited for it.
-func starvedWait(f *run.FailureData) finding {
-	during := func(kind run.Reason, what string, share, limit float64) finding {
+func hostExcuse(f *run.FailureData) finding {
+	ifAboveLimit := func(kind run.Reason, what string, share, limit float64) finding {
 		if share <= limit {
 			return finding{}
 		}
 		why := fmt.Sprintf("%s for %.0f %% of that time (limit %.0f %%)", what, 100*min(share, 1), 100*limit)
 		return finding{kind, why}
 	}
-	cpu := during(run.HostBusy, "the host's CPUs were busy with other work", f.ForeignCPU, maxWaitForeign)
+	cpu := ifAboveLimit(run.HostBusy, "the host's CPUs were busy with other work", f.ForeignCPU, maxWaitForeignCPU)
 	if f.CPUWait != nil {
-		cpu = during(run.TestbedLate, "a node waited for a CPU", *f.CPUWait, maxWaitLost)
+		cpu = ifAboveLimit(run.TestbedLate, "a node waited for a CPU", *f.CPUWait, maxWaitLostShare)
 		if cpu.why != "" && f.ForeignCPU > maxForeignCPU {
 			cpu.kind = run.HostBusy
 		}
 	}
 	return cmp.Or(
-		during(run.NodesStood, "something other than a fault stopped or cut off a node", f.Stopped, maxWaitLost),
-		during(run.HostBusy, "an outer CPU quota throttled brownout", f.Throttled, maxWaitLost),
+		ifAboveLimit(run.NodesStood, "something other than a fault stopped or cut off a node", f.Stopped, maxWaitLostShare),
+		ifAboveLimit(run.HostBusy, "an outer CPU quota throttled brownout", f.Throttled, maxWaitLostShare),
 		cpu,
-		during(run.HostBusy, "the hypervisor stole the CPUs", f.StolenCPU, maxWaitLost),
-		during(run.HostBusy, "the host's disk stalled", f.DiskStalled, maxWaitLost),
-		during(run.TestbedLate, "brownout itself stalled", f.Unwatched, maxWaitLost),
+		ifAboveLimit(run.HostBusy, "the hypervisor stole the CPUs", f.StolenCPU, maxWaitLostShare),
+		ifAboveLimit(run.HostBusy, "the host's disk stalled", f.DiskStalled, maxWaitLostShare),
+		ifAboveLimit(run.TestbedLate, "brownout itself stalled", f.Unwatched, maxWaitLostShare),
 	)
 }
 
 // unhealedFault describes a fault that may still be active. The probe of a fault that ends a process waits for the node
 // to reply, so it cannot verify the heal if the node stays broken. For such a fault, the start of a new process proves
 // the heal.
-func (j *judgement) stillActive() finding {
+func (j *judgement) unhealedFault() finding {
 	for _, f := range j.res.Faults {
-		if !j.rec.fired(f.ID) || f.Healed == run.HealedYes {
+		if !j.rec.faultFired(f.ID) || f.Healed == run.HealedYes {
 			continue
 		}
 		restarted := slices.ContainsFunc(j.rec.events, func(e run.Event) bool {
-			return e.Type == run.NodeStarted && e.T >= f.Start-slack && slices.Contains(f.Nodes, e.Node)
+			return e.Type == run.NodeStarted && e.T >= f.Start-faultTimeSlack && slices.Contains(f.Nodes, e.Node)
 		})
 		probed := j.rec.hasEvent(f.ID, run.FaultVerified)
-		endsProcess := matches(f.Kind, "process", "power", "disk.torn", diskError, plan.DiskDamage, "memory.oom")
+		endsProcess := matchesKindOrFamily(f.Kind, "process", "power", "disk.torn", diskError, plan.DiskDamage, "memory.oom")
 		if !restarted || (probed && !endsProcess) {
 			return finding{
 				run.FaultNotHealed,
-				fmt.Sprintf("fault %s %s was not verified as healed%s", f.ID, f.Kind, explanation(f)),
+				fmt.Sprintf("fault %s %s was not verified as healed%s", f.ID, f.Kind, explanationSuffix(f)),
 			}
 		}
 	}
@@ -251,7 +251,7 @@ func (j *judgement) stillActive() finding {
 }
 
 // matchesKindOrFamily reports whether names contains a fault's kind (disk.delay) or its family (disk).
-func matches(kind string, names ...string) bool {
+func matchesKindOrFamily(kind string, names ...string) bool {
 	family, _, _ := strings.Cut(kind, ".")
 	return slices.Contains(names, kind) || slices.Contains(names, family)
 }
@@ -260,12 +260,12 @@ func matches(kind string, names ...string) bool {
 // nodes count.
 func lastFault(faults []run.Fault, nodes []run.FailedNode) (last *run.Fault) {
 	for i, f := range faults {
-		on := len(nodes) == 0 || slices.ContainsFunc(nodes, func(n run.FailedNode) bool {
+		onNodes := len(nodes) == 0 || slices.ContainsFunc(nodes, func(n run.FailedNode) bool {
 			return slices.ContainsFunc(f.Nodes, func(at string) bool { // at is a node, or a link such as "n1>n2"
 				return slices.Contains(strings.Split(at, ">"), n.Node)
 			})
 		})
-		if on && f.End > 0 && (last == nil || f.End >= last.End) {
+		if onNodes && f.End > 0 && (last == nil || f.End >= last.End) {
 			last = &faults[i]
 		}
 	}
@@ -275,16 +275,16 @@ func lastFault(faults []run.Fault, nodes []run.FailedNode) (last *run.Fault) {
 // markNotRecovered clears the recovery time of the faults from which a failed node did not recover, because the other
 // nodes may serve the clients well. These are the last fault on a failed node and all faults that were active from then
 // on.
-func (rec *record) markNotBack(faults []run.Fault) {
-	if rec.bed.failure == nil && rec.failed == nil {
+func (rec *record) markNotRecovered(faults []run.Fault) {
+	if rec.testbed.storeFailure == nil && rec.failedNodes == nil {
 		return
 	}
-	last := cmp.Or(lastFault(faults, rec.failed), lastFault(faults, nil))
+	last := cmp.Or(lastFault(faults, rec.failedNodes), lastFault(faults, nil))
 	if last == nil {
 		return
 	}
 	from := last.Start
-	if e := rec.bed.ended; e != nil && e.Type == run.NodeExited {
+	if e := rec.testbed.firstFailure; e != nil && e.Type == run.NodeExited {
 		from = min(from, e.T)
 	}
 	for i := range faults {

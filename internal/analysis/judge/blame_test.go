@@ -12,7 +12,7 @@ import (
 
 // addUnreadyFollower records a store failure in which follower n1 is still not ready 15 s after the load. change, if
 // not nil, edits the failure's data.
-func gaveUp(st *story, change func(*run.FailureData)) {
+func addUnreadyFollower(st *fakeRun, change func(*run.FailureData)) {
 	d := run.FailureData{
 		Still: run.Still{Start: 12 * s, End: 27 * s}, Stage: run.AtReady, CPUWait: new(0.01),
 		Nodes: []run.FailedNode{{
@@ -23,11 +23,11 @@ func gaveUp(st *story, change func(*run.FailureData)) {
 	if change != nil {
 		change(&d)
 	}
-	st.add(run.Event{T: d.End, Type: run.StoreFailed, Node: "n1", Data: run.Pack(d)})
+	st.addEvent(run.Event{T: d.End, Type: run.StoreFailed, Node: "n1", Data: run.Pack(d)})
 }
 
 // refuseWrites makes the store refuse the writes that are due in [from, to), and keeps the history linearizable.
-func refuseWrites(st *story, from, to int64) {
+func refuseWrites(st *fakeRun, from, to int64) {
 	state := map[string]*string{}
 	for i := range st.ops {
 		switch o := &st.ops[i]; {
@@ -42,21 +42,21 @@ func refuseWrites(st *story, from, to int64) {
 	st.plan.Expect = st.plan.Expect[:2]
 }
 
-func TestWhoseFailure(t *testing.T) {
+func TestVerdictWhenStoreDoesNotStartOrRecover(t *testing.T) {
 	type data = run.FailureData
-	killed := func(st *story) { // the node never came back, so no heal is recorded
+	killed := func(st *fakeRun) { // the node never came back, so no heal is recorded
 		st.plan.Faults[0].Kind, st.plan.Expect = "process.kill", nil
-		st.without(run.FaultHealed)
-		st.without(run.FaultVerified)
+		st.removeEvents(run.FaultHealed)
+		st.removeEvents(run.FaultVerified)
 	}
-	restarted := func(st *story) { killed(st); st.add(run.Event{T: 8 * s, Type: run.NodeStarted, Node: "n2"}) }
-	event := func(e run.Event) func(*story) { return func(st *story) { st.add(e) } }
-	exit := func(d run.ExitData) func(*story) {
+	restarted := func(st *fakeRun) { killed(st); st.addEvent(run.Event{T: 8 * s, Type: run.NodeStarted, Node: "n2"}) }
+	event := func(e run.Event) func(*fakeRun) { return func(st *fakeRun) { st.addEvent(e) } }
+	exit := func(d run.ExitData) func(*fakeRun) {
 		return event(run.Event{T: 6 * s, Type: run.NodeExited, Node: "n1", Text: "ended: boom", Data: run.Pack(d)})
 	}
 	for _, tt := range []struct {
 		name   string
-		spoil  func(*story)
+		modify func(*fakeRun)
 		change func(*data)
 		exit   int
 		reason run.Reason
@@ -70,14 +70,14 @@ func TestWhoseFailure(t *testing.T) {
 		{"a restarted node is never ready", restarted, nil, 1, run.NotRecovered, "f1 process.kill"},
 		{"the node was never started again", killed, nil, 4, run.FaultNotHealed, "but fault f1"},
 		{
-			"the fault is still there", func(st *story) { st.event(run.FaultVerified).Healed = run.HealedNo }, nil, 4,
+			"the fault is still there", func(st *fakeRun) { st.event(run.FaultVerified).Healed = run.HealedNo }, nil, 4,
 			run.FaultNotHealed, "",
 		},
-		{"a later fault found no leader", func(st *story) {
+		{"a later fault found no leader", func(st *fakeRun) {
 			st.plan.Faults = append(st.plan.Faults, plan.Fault{ID: "f2", Kind: "net.delay"})
 		}, nil, 1, run.NotRecovered, "after f1"},
 		{
-			"a violation outranks it", func(st *story) { st.ops[420].Result = st.ops[400].Value }, nil, 3,
+			"a violation outranks it", func(st *fakeRun) { st.ops[420].Result = st.ops[400].Value }, nil, 3,
 			run.NotLinearizable, "",
 		},
 		{"a node crashed", exit(run.ExitData{Code: 2}), nil, 1, run.NodeEnded, "boom"},
@@ -110,11 +110,11 @@ func TestWhoseFailure(t *testing.T) {
 		}, 1, run.NotRecovered, "n1 and n2 both claim to be the leader, since 6s"},
 		{"no read is answered", nil, func(d *data) { d.Stage = run.AtReads }, 1, run.NotRecovered, ""},
 		{
-			"no write since the fault", func(st *story) { refuseWrites(st, 7500*ms, 12*s) },
+			"no write since the fault", func(st *fakeRun) { refuseWrites(st, 7500*ms, 12*s) },
 			func(d *data) { d.Stage = run.AtWrites }, 1, run.NotRecovered, "",
 		},
 		{
-			"it recovered, then ran out of space", func(st *story) { refuseWrites(st, 10*s, 12*s) },
+			"it recovered, then ran out of space", func(st *fakeRun) { refuseWrites(st, 10*s, 12*s) },
 			func(d *data) { d.Stage = run.AtWrites }, 0, run.Held, "",
 		},
 		{"never ready", nil, func(d *data) { d.Stage = run.AtStart }, 1, run.NeverReady, "did not start: n1"},
@@ -124,12 +124,12 @@ func TestWhoseFailure(t *testing.T) {
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := healthy()
-			if tt.spoil != nil {
-				tt.spoil(st)
+			st := healthyRun()
+			if tt.modify != nil {
+				tt.modify(st)
 			}
-			gaveUp(st, tt.change)
-			res := judged(t, st.files(t))
+			addUnreadyFollower(st, tt.change)
+			res := mustJudge(t, st.files(t))
 			if res.ExitCode != tt.exit || res.Reason != tt.reason || !strings.Contains(res.Why, tt.why) {
 				t.Errorf("exit %d, %s: %s\nwant %d, %s: %s", res.ExitCode, res.Reason, res.Why, tt.exit, tt.reason,
 					tt.why)
@@ -147,18 +147,18 @@ func TestWhoseFailure(t *testing.T) {
 	}
 }
 
-func TestAnOlderRunThatDidNotSettle(t *testing.T) {
+func TestLegacyUnsettledEventIsJudgedAsNotRecovered(t *testing.T) {
 	for text, node := range map[string]string{
 		"n3 is not ready: it says that it is not: not within 15s; the end of its log:\nn1 5": "n3",
 		"applied indexes still differ after 15s: n1 580, n2 580, n3 12":                      "n3",
 		"applied indexes still differ after 15s: n1 580, n2 580, n3 does not answer":         "n3",
 	} {
-		st := healthy()
+		st := healthyRun()
 		text = "the nodes did not settle after the run: " + text
-		st.add(run.Event{T: 27 * s, Type: run.TestbedFailed, Kind: run.Unsettled, Text: text})
+		st.addEvent(run.Event{T: 27 * s, Type: run.TestbedFailed, Kind: run.Unsettled, Text: text})
 		files := st.files(t)
 		files["nodes/n3/stderr.log"] = &fstest.MapFile{Data: []byte("[ERR] dial tcp: i/o timeout\n[ERR] disabled\n")}
-		res := judged(t, files)
+		res := mustJudge(t, files)
 		if res.Reason != run.NotRecovered || res.FailedNodes[0].Node != node ||
 			!strings.HasSuffix(res.Why, "[ERR] disabled") {
 			t.Errorf("%s: %s: %s", text, res.Reason, res.Why)
@@ -166,8 +166,8 @@ func TestAnOlderRunThatDidNotSettle(t *testing.T) {
 	}
 }
 
-func TestNothingCheckedIsNotOK(t *testing.T) {
-	st := healthy()
+func TestChecksWithoutEvidenceReportNotChecked(t *testing.T) {
+	st := healthyRun()
 	st.ops = nil
 	st.events = []run.Event{
 		{
@@ -178,7 +178,7 @@ func TestNothingCheckedIsNotOK(t *testing.T) {
 	}
 	files := st.files(t)
 	files["nodes/n1/stdout.log"] = &fstest.MapFile{Data: []byte("ERROR one\ntwo\n")}
-	res := judged(t, files)
+	res := mustJudge(t, files)
 	for part, got := range map[string]string{
 		"consistency": res.Consistency.Verdict, "durability": res.Durability.Verdict, "replicas": res.Replicas.Verdict,
 		"progress": res.Progress.Verdict, "load": res.Load.Verdict, "diagnosis": string(res.Diagnosis.Answer),
@@ -193,20 +193,20 @@ func TestNothingCheckedIsNotOK(t *testing.T) {
 		}
 	}
 	n := res.FailedNodes[0]
-	if res.ExitCode != 1 || res.Host.Noise != unknown || n.FirstError != "ERROR one" || len(n.LogTail) != 2 {
+	if res.ExitCode != 1 || res.Host.Noise != verdictUnknown || n.FirstError != "ERROR one" || len(n.LogTail) != 2 {
 		t.Errorf("exit %d, host %s, node %+v", res.ExitCode, res.Host.Noise, n)
 	}
 
-	st = healthy()
+	st = healthyRun()
 	refuseWrites(st, 0, 12*s)
-	res = judged(t, st.files(t))
+	res = mustJudge(t, st.files(t))
 	if res.Consistency.Verdict != run.NotChecked || res.Durability.Verdict != run.NotChecked ||
 		res.Progress.Verdict == "ok" {
 		t.Errorf("without a write: %s, %s, %s", res.Consistency.Verdict, res.Durability.Verdict, res.Progress.Verdict)
 	}
 }
 
-func TestAPassWarnsOfRefusedWrites(t *testing.T) {
+func TestPassingRunWarnsAboutRefusedWrites(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		from, to int64
@@ -225,52 +225,54 @@ func TestAPassWarnsOfRefusedWrites(t *testing.T) {
 			"the store refused 250 of the 400 writes (62 %) of the run: space exceeded",
 		},
 	} {
-		st := healthy()
+		st := healthyRun()
 		refuseWrites(st, tt.from, tt.to)
-		if res := judged(t, st.files(t)); res.Verdict != run.Pass || strings.Join(res.Warnings, "\n") != tt.want {
+		if res := mustJudge(t, st.files(t)); res.Verdict != run.Pass || strings.Join(res.Warnings, "\n") != tt.want {
 			t.Errorf("%s: %s, warnings %q, want %q", tt.name, res.Verdict, res.Warnings, tt.want)
 		}
 	}
 }
 
-func TestAViolationSaysWhetherItWasPromised(t *testing.T) {
+func TestViolationReportsWhetherItBreaksADocumentedGuarantee(t *testing.T) {
 	yes, no := run.Claim{Promised: run.PromisedYes}, run.Claim{Promised: run.PromisedNo}
 	open := run.Claim{Promised: run.Undeclared}
 	except := func(what string) run.Claim { return run.Claim{Promised: run.PromisedYes, Except: []string{what}} }
-	stale := func(st *story) { st.ops[420].Result = st.ops[400].Value }
-	lost := func(st *story) { st.ops[604].Result = st.ops[4].Value }
-	phantom := func(st *story) { st.ops[420].Result = new("never written") }
-	after := func(spoil func(*story), e run.Event) func(*story) { return func(st *story) { spoil(st); st.add(e) } }
+	stale := func(st *fakeRun) { st.ops[420].Result = st.ops[400].Value }
+	lost := func(st *fakeRun) { st.ops[604].Result = st.ops[4].Value }
+	phantom := func(st *fakeRun) { st.ops[420].Result = new("never written") }
+	after := func(modify func(*fakeRun), e run.Event) func(*fakeRun) {
+		return func(st *fakeRun) { modify(st); st.addEvent(e) }
+	}
 	fault := func(at int64, kind, data string) run.Event {
 		return run.Event{T: at, Type: run.FaultFired, Fault: "f2", Kind: kind, Requested: map[string]any{"data": data}}
 	}
 	exit := run.Event{T: 6 * s, Type: run.NodeExited, Node: "n1", Data: run.Pack(run.ExitData{Expected: true})}
-	emptied := func(nodes ...string) func(*story) {
-		return func(st *story) {
+	emptied := func(nodes ...string) func(*fakeRun) {
+		return func(st *fakeRun) {
 			lost(st)
 			st.plan.Phases = st.plan.Phases[1:]
 			st.plan.Phases[0].Start = 0
 			for _, n := range nodes {
 				wipe, gone := fault(-300*ms, "process.restart", "lost"), exit
 				wipe.Nodes, gone.Node, gone.T = []string{n}, n, -200*ms
-				st.add(wipe)
-				st.add(gone)
+				st.addEvent(wipe)
+				st.addEvent(gone)
 			}
 		}
 	}
 	const broken, notPromised = run.GuaranteeBroken, run.GuaranteeNotPromised
 	for _, tt := range []struct {
 		name          string
-		spoil         func(*story)
+		modify        func(*fakeRun)
 		reads, writes run.Claim
 		want          string
 	}{
 		{"a stale read", stale, yes, yes, broken},
 		{"a stale read that is documented", stale, no, yes, notPromised},
 		{"a loss where only reads may be stale", lost, no, yes, broken},
-		{"a stale read beside a loss", func(st *story) { stale(st); lost(st) }, no, yes, broken},
+		{"a stale read beside a loss", func(st *fakeRun) { stale(st); lost(st) }, no, yes, broken},
 		{
-			"a loss that may be a stale final read", func(st *story) { lost(st); gaveUp(st, nil) }, no, yes,
+			"a loss that may be a stale final read", func(st *fakeRun) { lost(st); addUnreadyFollower(st, nil) }, no, yes,
 			run.GuaranteeUnknown,
 		},
 		{"a loss that is documented", lost, no, no, notPromised},
@@ -288,35 +290,35 @@ func TestAViolationSaysWhetherItWasPromised(t *testing.T) {
 		{"a value that no client wrote", phantom, no, no, broken},
 		{"a program that declares nothing", stale, open, open, run.GuaranteeUndeclared},
 	} {
-		st := healthy()
+		st := healthyRun()
 		st.manifest.Target.Guarantees = &run.Guarantees{Consistency: tt.reads, Durability: tt.writes}
-		tt.spoil(st)
-		if res := judged(t,
+		tt.modify(st)
+		if res := mustJudge(t,
 			st.files(t)); res.ExitCode != 3 || res.Guarantee == nil || res.Guarantee.Verdict != tt.want {
 			t.Errorf("%s: exit %d, %+v, want %s (%s)", tt.name, res.ExitCode, res.Guarantee, tt.want, res.Why)
 		}
 	}
 }
 
-func TestAFullStoreDoesNotHang(t *testing.T) {
+func TestStoreFilledByLoadIsNotReportedAsHang(t *testing.T) {
 	for _, tt := range []struct {
-		name, says string
-		from       int64
-		want       run.Reason
+		name, errorText string
+		from            int64
+		want            run.Reason
 	}{
 		{"the load filled it", "OOM command not allowed", 4 * s, run.Held},
 		{"it stays full after the fault", "OOM command not allowed", 2500 * ms, run.Hang},
 		{"it refuses for another reason", "no leader", 4 * s, run.Hang},
 	} {
-		st := healthy()
+		st := healthyRun()
 		st.event(run.FaultFired).T, st.event(run.FaultHealed).T = 2*s, 3*s
 		refuseWrites(st, tt.from, 12*s)
 		for i := range st.ops {
 			if st.ops[i].Error != "" {
-				st.ops[i].Error = tt.says
+				st.ops[i].Error = tt.errorText
 			}
 		}
-		if res := judged(t, st.files(t)); res.Reason != tt.want || !strings.Contains(res.Warnings[0], tt.says) {
+		if res := mustJudge(t, st.files(t)); res.Reason != tt.want || !strings.Contains(res.Warnings[0], tt.errorText) {
 			t.Errorf("%s: %s: %s, warnings %q", tt.name, res.Reason, res.Why, res.Warnings)
 		}
 	}

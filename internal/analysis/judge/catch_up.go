@@ -12,16 +12,16 @@ import (
 
 // A catchUpTracker follows one node's replication. The node has caught up when it has applied what the leader had at
 // the previous sample, because under load its lag may never be 0 at any instant.
-type catchUp struct {
-	heals            []int64 // sorted times of the heals after which the node has not caught up yet
-	leader, previous float64 // the leader's position in the latest and the previous sample
-	at               int64   // time of the leader's latest sample
-	slowest, n       int64
+type catchUpTracker struct {
+	pendingHeals             []int64 // sorted times of the heals after which the node has not caught up yet
+	leaderPos, prevLeaderPos float64 // the leader's position in the latest and the previous sample
+	sampledAt                int64   // time of the leader's latest sample
+	maxCatchUpTime, catchUps int64
 }
 
 // measureCatchUp returns the longest time that a selected node took to catch up after a heal. For each node it uses the
 // heals of the faults on that node, or of all faults if the node had none.
-func (rec *record) catchUp(s metric.Series, faults []metric.Fault) metric.Reading {
+func (rec *record) measureCatchUp(s metric.Series, faults []metric.Fault) metric.Reading {
 	if s.Nodes == "" {
 		for _, f := range faults {
 			for _, node := range f.Nodes {
@@ -31,29 +31,29 @@ func (rec *record) catchUp(s metric.Series, faults []metric.Fault) metric.Readin
 		s.Nodes = s.Nodes[min(len(s.Nodes), 1):]
 	}
 	selected := selector.Parse(s.Nodes)
-	nodes := map[string]*catchUp{}
-	err := run.ReadSeries(rec.fsys, func(of run.Series) run.Sink {
-		if of.Source != run.ReplicationSource {
+	nodes := map[string]*catchUpTracker{}
+	err := run.ReadSeries(rec.fsys, func(series run.Series) run.Sink {
+		if series.Source != run.ReplicationSource {
 			return nil
 		}
-		if nodes[of.Node] == nil {
-			c := &catchUp{leader: math.NaN(), heals: healsOf(of.Node, faults)}
-			c.heals = slices.DeleteFunc(c.heals, func(t int64) bool { return !rec.selects(selected, of, t) })
-			nodes[of.Node] = c
+		if nodes[series.Node] == nil {
+			c := &catchUpTracker{leaderPos: math.NaN(), pendingHeals: healTimesOf(series.Node, faults)}
+			c.pendingHeals = slices.DeleteFunc(c.pendingHeals, func(t int64) bool { return !rec.selectsNode(selected, series, t) })
+			nodes[series.Node] = c
 		}
-		switch c := nodes[of.Node]; of.Name { // in a sample, the leader's position precedes the node's
+		switch c := nodes[series.Node]; series.Name { // in a sample, the leader's position precedes the node's
 		case run.ReplicationLeader:
 			return func(t int64, v float64) {
-				c.previous = c.leader
-				c.leader = v
-				c.at = t
+				c.prevLeaderPos = c.leaderPos
+				c.leaderPos = v
+				c.sampledAt = t
 			}
 		case run.ReplicationPosition:
 			return func(t int64, v float64) {
-				caught := t == c.at && (v >= c.previous || v >= c.leader)
-				for ; caught && len(c.heals) > 0 && c.heals[0] <= t; c.heals = c.heals[1:] {
-					c.slowest = max(c.slowest, rec.undisturbed(c.heals[0], t))
-					c.n++
+				caught := t == c.sampledAt && (v >= c.prevLeaderPos || v >= c.leaderPos)
+				for ; caught && len(c.pendingHeals) > 0 && c.pendingHeals[0] <= t; c.pendingHeals = c.pendingHeals[1:] {
+					c.maxCatchUpTime = max(c.maxCatchUpTime, rec.undisturbedTime(c.pendingHeals[0], t))
+					c.catchUps++
 				}
 			}
 		}
@@ -70,21 +70,21 @@ func (rec *record) catchUp(s metric.Series, faults []metric.Fault) metric.Readin
 	out := metric.Reading{Problem: "telemetry has no replication position of these nodes after a heal"}
 	for _, node := range slices.Sorted(maps.Keys(nodes)) {
 		c := nodes[node]
-		high := float64(c.slowest)
-		if len(c.heals) > 0 {
-			if c.at <= c.heals[0] {
+		high := float64(c.maxCatchUpTime)
+		if len(c.pendingHeals) > 0 {
+			if c.sampledAt <= c.pendingHeals[0] {
 				return metric.Reading{Problem: "telemetry has no position of the leader after the heal"}
 			}
-			c.slowest = max(c.slowest, rec.undisturbed(c.heals[0], c.at))
+			c.maxCatchUpTime = max(c.maxCatchUpTime, rec.undisturbedTime(c.pendingHeals[0], c.sampledAt))
 			high = math.Inf(1)
-		} else if c.n == 0 {
+		} else if c.catchUps == 0 {
 			continue
 		}
-		if v := float64(c.slowest); out.Of == "" || high > out.High || high == out.High && v > out.Value {
+		if v := float64(c.maxCatchUpTime); out.Of == "" || high > out.High || high == out.High && v > out.Value {
 			out.Value = v
 			out.Of = node
 		}
-		out.Low = max(out.Low, float64(c.slowest))
+		out.Low = max(out.Low, float64(c.maxCatchUpTime))
 		out.High = max(out.High, high)
 		out.Problem = ""
 	}
@@ -92,14 +92,14 @@ func (rec *record) catchUp(s metric.Series, faults []metric.Fault) metric.Readin
 }
 
 // undisturbedTime returns the time between from and to, minus the time that rec.correction attributes to disturbances.
-func (rec *record) undisturbed(from, to int64) int64 {
-	if rec.lens == nil {
+func (rec *record) undisturbedTime(from, to int64) int64 {
+	if rec.correction == nil {
 		return to - from
 	}
-	return to - from - rec.lens.lost(from, to)
+	return to - from - rec.correction.lostTime(from, to)
 }
 
-func healsOf(node string, faults []metric.Fault) (heals []int64) {
+func healTimesOf(node string, faults []metric.Fault) (heals []int64) {
 	var all, own []metric.Span
 	for _, f := range faults {
 		all = append(all, metric.Span{Start: f.Start, End: f.End})

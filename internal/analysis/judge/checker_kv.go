@@ -9,11 +9,11 @@ import (
 )
 
 // maxCrashDetectionDelay bounds the time until the load notices a crash. Other nodes may acknowledge writes meanwhile.
-const noticeTakes = int64(250 * time.Millisecond)
+const maxCrashDetectionDelay = int64(250 * time.Millisecond)
 
 // keyValueChecker returns the checker of a run of the workload kv.
 func keyValueChecker(r Run) checker.Checker {
-	k := newKeyValue(watchOptions(r))
+	k := newRegisterChecker(watchOptions(r))
 	var load run.LoadStartData
 	if i := slices.IndexFunc(r.Events, func(e run.Event) bool { return e.Type == run.LoadStarted }); i >= 0 {
 		load, _ = run.Unpack[run.LoadStartData](r.Events[i]) // the events were validated when they were read
@@ -21,14 +21,14 @@ func keyValueChecker(r Run) checker.Checker {
 	if load.StaleReads {
 		k.AllowStaleReads()
 	}
-	k.SetCrashes(crashes(r))
+	k.SetCrashes(crashesDuringLoad(r))
 	k.Unaudited = !load.Audits
 	return k
 }
 
 // crashesDuringLoad returns the node exits and failovers during the load. It returns nil for a run that empties a disk,
 // because such a run may test a first start, before which there are no writes.
-func crashes(r Run) (all []checker.Crash) {
+func crashesDuringLoad(r Run) (all []checker.Crash) {
 	replicated := r.Plan.Target.Nodes > 1
 	for _, e := range r.Events {
 		switch {
@@ -40,7 +40,7 @@ func crashes(r Run) (all []checker.Crash) {
 		case e.Type == run.NodeExited, e.Type == run.LeaderChanged && e.Node != "" && replicated:
 			c := checker.Crash{From: e.T, To: e.T}
 			if replicated || len(r.Plan.Target.Groups) > 1 || r.Plan.Target.Downstream != nil {
-				c.To += noticeTakes
+				c.To += maxCrashDetectionDelay
 			}
 			all = append(all, c)
 		}

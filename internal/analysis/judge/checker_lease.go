@@ -14,7 +14,7 @@ import (
 // elections and restarts.
 func leaseChecker(r Run) checker.Checker {
 	opt := lease.Options{Monitored: true}
-	ended := func(start run.Event, end int64) {
+	addDisturbance := func(start run.Event, end int64) {
 		s := checker.Span{Start: start.T, End: end}
 		// A wrong wall clock excuses no violation. The store's documented guarantee decides whether it is to blame.
 		if start.Kind == "clock.skew" {
@@ -36,15 +36,15 @@ func leaseChecker(r Run) checker.Checker {
 			}
 		case run.FaultHealed, run.ActionEnded:
 			if start, ok := active[id]; ok {
-				ended(start, e.T)
+				addDisturbance(start, e.T)
 				delete(active, id)
 			}
 		case run.LeaderChanged, run.NodeStarted, run.NodeReady, run.NodeExited, run.NodeStood:
-			ended(e, e.T)
+			addDisturbance(e, e.T)
 		}
 	}
 	for _, start := range active {
-		ended(start, math.MaxInt64)
+		addDisturbance(start, math.MaxInt64)
 	}
 	return lease.New(opt)
 }

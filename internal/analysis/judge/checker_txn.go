@@ -37,15 +37,15 @@ func defaultLevel(r Run) txn.Level {
 
 // breachOfTransactions compares a violated check of the txn workload with the store's guarantees. Lost commits also
 // look like isolation anomalies, so if commits were lost, the durability guarantee decides.
-func (j *judgement) ofTransactions(g *run.Guarantees, c run.Check) run.Breach {
+func (j *judgement) breachOfTransactions(g *run.Guarantees, c run.Check) run.Breach {
 	switch {
 	case slices.ContainsFunc(j.checks, func(c run.Check) bool { return c.Reason == run.WriteLost }):
-		return j.against(g.Durability, math.MaxInt64)
+		return j.breachOfClaim(g.Durability, math.MaxInt64)
 	case g.Txn == nil:
 		const add = "to declare a level, add one such as target.guarantees: {isolation: serializable}"
-		return j.against(run.Claim{Promised: run.Undeclared, Text: add}, 0)
+		return j.breachOfClaim(run.Claim{Promised: run.Undeclared, Text: add}, 0)
 	case txn.Implies(txn.Level(c.Strongest), txn.Level(g.Isolation)):
-		return j.against(run.Claim{Promised: run.PromisedNo, Text: fmt.Sprintf("%s, which held", g.Txn.Text)}, 0)
+		return j.breachOfClaim(run.Claim{Promised: run.PromisedNo, Text: fmt.Sprintf("%s, which held", g.Txn.Text)}, 0)
 	}
-	return j.against(*g.Txn, c.Violations[0].At)
+	return j.breachOfClaim(*g.Txn, c.Violations[0].At)
 }

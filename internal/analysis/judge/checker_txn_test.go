@@ -9,11 +9,11 @@ import (
 	"brownout/internal/run"
 )
 
-func TestTheLevelToJudgeBy(t *testing.T) {
+func TestTxnCheckerSelectsIsolationLevels(t *testing.T) {
 	for _, tt := range []struct {
-		asked, documented string
-		expect            []string
-		want              string
+		requested, documented string
+		expect                []string
+		want                  string
 	}{
 		{"serializable", "", nil, "[serializable durable]"},
 		{"repeatable read", "", nil, "[read committed durable]"},
@@ -22,7 +22,7 @@ func TestTheLevelToJudgeBy(t *testing.T) {
 		{"", "", []string{"serializable", "linearizable"}, "[serializable strict serializable durable]"},
 	} {
 		r := Run{Plan: &plan.Plan{}, Manifest: &run.Manifest{}}
-		r.Plan.Load = plan.Load{Kind: "txn", Settings: map[string]string{"isolation": tt.asked}}
+		r.Plan.Load = plan.Load{Kind: "txn", Settings: map[string]string{"isolation": tt.requested}}
 		r.Manifest.Target.Guarantees = &run.Guarantees{Isolation: tt.documented}
 		for _, text := range tt.expect {
 			r.Plan.Expect = append(r.Plan.Expect, plan.Expectation{Text: text})
@@ -38,7 +38,7 @@ func TestTheLevelToJudgeBy(t *testing.T) {
 	}
 }
 
-func TestOnlyTheDocumentedLevelIsAGuarantee(t *testing.T) {
+func TestTxnGuaranteeIsBrokenOnlyIfDocumentedLevelIsViolated(t *testing.T) {
 	g := &run.Guarantees{
 		Txn: &run.Claim{Promised: run.PromisedYes}, Isolation: "snapshot isolation",
 		Durability: run.Claim{Promised: run.Undeclared},
@@ -54,7 +54,7 @@ func TestOnlyTheDocumentedLevelIsAGuarantee(t *testing.T) {
 		{"read uncommitted", run.WriteLost, run.GuaranteeUndeclared},
 	} {
 		j := &judgement{rec: &record{}, checks: []run.Check{{Reason: tt.other}}}
-		got := j.ofTransactions(g, run.Check{Strongest: tt.strongest, Violations: []run.Conflict{{}}})
+		got := j.breachOfTransactions(g, run.Check{Strongest: tt.strongest, Violations: []run.Conflict{{}}})
 		if got.Verdict != tt.want {
 			t.Errorf("%+v: %+v", tt, got)
 		}

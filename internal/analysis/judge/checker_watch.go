@@ -21,7 +21,7 @@ func streamChecker(Run) checker.Checker { return stream.New(stream.Options{Final
 func watchOptions(r Run) watch.Options {
 	p := r.Plan
 	g := r.Manifest.Target.Guarantees
-	opt := watch.Options{Consecutive: g != nil && g.Consecutive && soleWriter(p), Unwatched: true}
+	opt := watch.Options{Consecutive: g != nil && g.Consecutive && loadIsSoleWriter(p), Unwatched: true}
 	for name, count := range p.Load.Settings {
 		if strings.HasSuffix(name, "watchers") && count != "0" {
 			opt.Unwatched = false
@@ -31,12 +31,12 @@ func watchOptions(r Run) watch.Options {
 		!hasAction(p, plan.StoreCompact, plan.NodeRestart) &&
 		!strings.Contains(p.Target.Config["flags"], "auto-compaction")
 	opt.AllCuts = true
-	opt.Cuts = cuts(r)
+	opt.Cuts = silentCuts(r)
 	return opt
 }
 
 // silentCuts returns the periods and nodes in which a client's connection may have died without an error.
-func cuts(r Run) (all []watch.Cut) {
+func silentCuts(r Run) (all []watch.Cut) {
 	started := map[string]run.Event{} // start event by fault or action id
 	active := map[string][]int{}      // indexes into all, by fault or action id
 	for _, e := range r.Events {
@@ -46,7 +46,7 @@ func cuts(r Run) (all []watch.Cut) {
 				started[id] = e
 			}
 			for _, site := range e.Nodes {
-				node, ok := cutNode(started[id], site)
+				node, ok := silentlyCutNode(started[id], site)
 				if !ok {
 					continue
 				}
@@ -69,11 +69,11 @@ func cuts(r Run) (all []watch.Cut) {
 }
 
 // minCuttingLossPercent is the lowest packet loss at which TCP's backoff can outlast the timeout for a stalled watch.
-const cuttingLoss = 20
+const minCuttingLossPercent = 20
 
 // silentlyCutNode returns the node whose client connections a fault can cut without an error. site is the node or link
 // that the fault acts on. A kill or a reset is no silent cut, because the client gets an error.
-func cutNode(start run.Event, site string) (node string, ok bool) {
+func silentlyCutNode(start run.Event, site string) (node string, ok bool) {
 	if start.Requested["protocol"] == "udp" || start.Requested["icmp"] == true { // TCP connections keep working
 		return "", false
 	}
@@ -82,7 +82,7 @@ func cutNode(start run.Event, site string) (node string, ok bool) {
 		return site, true
 	case "net.loss", "net.corrupt":
 		p := plan.Params(start.Requested)
-		if p.Has("percent") && p.Float("percent") < cuttingLoss && !p.Has("burst") && !p.Has("profile") {
+		if p.Has("percent") && p.Float("percent") < minCuttingLossPercent && !p.Has("burst") && !p.Has("profile") {
 			return "", false
 		}
 	case "net.partition", "net.halfopen", "net.mtu":
@@ -97,7 +97,7 @@ func cutNode(start run.Event, site string) (node string, ok bool) {
 
 // loadIsSoleWriter reports whether the history contains all writes to the store. A history lacks the writes of a
 // calibration, of commands and of other services.
-func soleWriter(p *plan.Plan) bool {
+func loadIsSoleWriter(p *plan.Plan) bool {
 	return !p.Load.NeedsMax() && !hasAction(p, plan.Exec) &&
 		!slices.ContainsFunc(p.Target.Groups, func(g plan.Group) bool { return !g.Serves })
 }

@@ -41,7 +41,7 @@ func (rec *record) workloadName() string { return cmp.Or(rec.plan.Load.Kind, "kv
 // openChecker sets the checker of the plan's workload.
 func (rec *record) openChecker() error {
 	if !rec.plan.Load.Source().Keyed {
-		rec.checker = unchecked{}
+		rec.checker = noopChecker{}
 		return nil
 	}
 	open := Checkers[rec.workloadName()]
@@ -65,41 +65,41 @@ func (rec *record) hasKind(kind history.Kind) bool {
 }
 
 // noopChecker checks nothing. It is used for a load whose keys and values are unknown.
-type unchecked struct{}
+type noopChecker struct{}
 
-func (unchecked) Add(*history.Op) {}
-func (unchecked) Findings(context.Context, checker.Options) ([]checker.Finding, error) {
+func (noopChecker) Add(*history.Op) {}
+func (noopChecker) Findings(context.Context, checker.Options) ([]checker.Finding, error) {
 	return nil, nil
 }
-func (unchecked) Close() {}
+func (noopChecker) Close() {}
 
 // registerChecker checks keys as registers, and checks their revisions if the store has any.
-type keyValue struct {
+type registerChecker struct {
 	*checker.KeyValue
-	revisions checker.Checker
-	watched   bool // the workload is watch, so revisions also checks the watches
+	revisions  checker.Checker
+	hasWatches bool // the workload is watch, so revisions also checks the watches
 }
 
-func newKeyValue(opt watch.Options) keyValue {
-	return keyValue{KeyValue: checker.NewKeyValue(), revisions: watch.NewRevisions(opt)}
+func newRegisterChecker(opt watch.Options) registerChecker {
+	return registerChecker{KeyValue: checker.NewKeyValue(), revisions: watch.NewRevisions(opt)}
 }
 
 // watchAndKeysChecker also checks the keys of a watch workload as registers, if an expectation asks for that.
 func watchAndKeysChecker(r Run) checker.Checker {
-	asks := func(e expectation) bool { return e.Check == expect.Linearizable || e.Check == expect.Durable }
-	if !slices.ContainsFunc(parseExpectations(r.Plan), asks) {
+	needsRegisters := func(e expectation) bool { return e.Check == expect.Linearizable || e.Check == expect.Durable }
+	if !slices.ContainsFunc(parseExpectations(r.Plan), needsRegisters) {
 		return watchChecker(r)
 	}
-	k := keyValueChecker(r).(keyValue)
+	k := keyValueChecker(r).(registerChecker)
 	k.revisions = watchChecker(r)
-	k.watched = true
+	k.hasWatches = true
 	return k
 }
 
-func (k keyValue) Add(op *history.Op) {
+func (k registerChecker) Add(op *history.Op) {
 	k.revisions.Add(op)
 	switch {
-	case !k.watched, op.Kind == history.Get:
+	case !k.hasWatches, op.Kind == history.Get:
 		k.KeyValue.Add(op)
 	case op.Phase == history.Background, op.Phase == history.Final:
 		// skip watchers and the final marker, which no get reads
@@ -112,13 +112,13 @@ func (k keyValue) Add(op *history.Op) {
 	}
 }
 
-func (k keyValue) Derived(yield func(*history.Op) bool) {
+func (k registerChecker) Derived(yield func(*history.Op) bool) {
 	if d, ok := k.revisions.(checker.Deriver); ok {
 		d.Derived(yield)
 	}
 }
 
-func (k keyValue) Findings(ctx context.Context, opt checker.Options) ([]checker.Finding, error) {
+func (k registerChecker) Findings(ctx context.Context, opt checker.Options) ([]checker.Finding, error) {
 	found, err := k.KeyValue.Findings(ctx, opt)
 	if err != nil {
 		return nil, err
@@ -129,7 +129,7 @@ func (k keyValue) Findings(ctx context.Context, opt checker.Options) ([]checker.
 
 // checkFromFinding converts a checker's finding to the form that a result stores. A main check without evidence is
 // inconclusive.
-func checkOf(f checker.Finding) run.Check { return checkWithTimes(f, true) }
+func checkFromFinding(f checker.Finding) run.Check { return checkWithTimes(f, true) }
 
 // checkWithTimes is like checkFromFinding. timed is false for a history whose times are only line numbers.
 func checkWithTimes(f checker.Finding, timed bool) run.Check {

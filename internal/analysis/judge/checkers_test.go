@@ -19,7 +19,7 @@ func opLine(at int, kind, rest string) string {
 }
 
 // violatedChecks returns the names of the checks that a history violates in a run.
-func violations(t *testing.T, workload string, r Run, file string) (names []string) {
+func violatedChecks(t *testing.T, workload string, r Run, file string) (names []string) {
 	t.Helper()
 	r.Manifest = &run.Manifest{}
 	c := Checkers[workload](r)
@@ -30,7 +30,7 @@ func violations(t *testing.T, workload string, r Run, file string) (names []stri
 	for i := range ops {
 		c.Add(&ops[i])
 	}
-	checks, err := checksOf(t.Context(), c)
+	checks, err := findingsAndClose(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func violations(t *testing.T, workload string, r Run, file string) (names []stri
 	return names
 }
 
-func TestOnlyADisturbanceExcusesALease(t *testing.T) {
+func TestLeaseViolationIsExcusedOnlyByFaultOrElection(t *testing.T) {
 	acquired := opLine(1, "acquire", `"data":{"request":{"holder":"a","ttl_ms":500},"reply":{"acquired":true}}`)
 	early := acquired + opLine(100, "inspect", `"data":{"reply":{"holder":null}}`)
 	late := acquired
@@ -58,9 +58,9 @@ func TestOnlyADisturbanceExcusesALease(t *testing.T) {
 		}
 	}
 	for _, tt := range []struct {
-		name, file string
-		events     []run.Event
-		accused    bool
+		name, file    string
+		events        []run.Event
+		wantViolation bool
 	}{
 		{"late, undisturbed", late, nil, true},
 		{"late, in a partition", late, fault("net.partition", 0, 3*s), false},
@@ -72,33 +72,33 @@ func TestOnlyADisturbanceExcusesALease(t *testing.T) {
 		{"early, with a wrong time of day", early, fault("clock.skew", 0, 3*s), true},
 		{"late, with a wrong time of day", late, fault("clock.skew", 0, 3*s), true},
 	} {
-		got := violations(t, "lease", Run{Plan: &plan.Plan{}, Events: tt.events}, tt.file)
-		if (got != nil) != tt.accused {
-			t.Errorf("%s: violations %q, want any: %v", tt.name, got, tt.accused)
+		got := violatedChecks(t, "lease", Run{Plan: &plan.Plan{}, Events: tt.events}, tt.file)
+		if (got != nil) != tt.wantViolation {
+			t.Errorf("%s: violations %q, want any: %v", tt.name, got, tt.wantViolation)
 		}
 	}
 }
 
-func TestAWatchRunChecksItsKeysOnRequest(t *testing.T) {
+func TestWatchRunChecksLinearizabilityOnlyIfExpected(t *testing.T) {
 	writes := opLine(1, "put", `"value":"v1","data":{"reply":{"revision":1}}`) +
 		opLine(2, "txn", `"value":"v2","data":{"reply":{"revision":2}}`)
 	for _, tt := range []struct {
-		expect, read string
-		accused      bool
+		expect, read  string
+		wantViolation bool
 	}{
 		{"linearizable", "v2", false},
 		{"linearizable", "v1", true},
 		{"errors = 0", "v1", false},
 	} {
 		p := &plan.Plan{Expect: []plan.Expectation{{Text: tt.expect}}}
-		got := violations(t, "watch", Run{Plan: p}, writes+opLine(3, "get", `"result":"`+tt.read+`"`))
-		if slices.Contains(got, "linearizable") != tt.accused {
+		got := violatedChecks(t, "watch", Run{Plan: p}, writes+opLine(3, "get", `"result":"`+tt.read+`"`))
+		if slices.Contains(got, "linearizable") != tt.wantViolation {
 			t.Errorf("%+v: violations %q", tt, got)
 		}
 	}
 }
 
-func TestWhatAPlanLetsTheWatchCheckerAssume(t *testing.T) {
+func TestWatchOptionsAreDerivedFromPlan(t *testing.T) {
 	var m run.Manifest
 	m.Target.Guarantees = &run.Guarantees{Consecutive: true}
 	for _, tt := range []struct {
@@ -118,9 +118,9 @@ func TestWhatAPlanLetsTheWatchCheckerAssume(t *testing.T) {
 	}
 }
 
-func TestACutMayHitADriverOnAnyNode(t *testing.T) {
+func TestSilentCutAppliesToAllNodesWhenClientChoosesEndpoints(t *testing.T) {
 	lost := run.Event{Type: run.FaultFired, Fault: "f1", Kind: "power.loss", Nodes: []string{"n2"}}
-	got := cuts(Run{Plan: &plan.Plan{Load: plan.Load{Endpoints: "client"}}, Events: []run.Event{lost}})
+	got := silentCuts(Run{Plan: &plan.Plan{Load: plan.Load{Endpoints: "client"}}, Events: []run.Event{lost}})
 	if len(got) != 1 || got[0].Node != "" {
 		t.Errorf("%+v, want one cut without a node", got)
 	}
@@ -132,13 +132,13 @@ func TestAnEmptiedDiskNeedsNoEvidenceAcrossItsRestart(t *testing.T) {
 			{T: s, Type: run.NodeExited, Node: "n1"},
 			{T: s, Type: run.FaultFired, Kind: "process.restart", Requested: map[string]any{"data": data}},
 		}
-		if got := crashes(Run{Plan: &plan.Plan{}, Events: events}); len(got) != want {
+		if got := crashesDuringLoad(Run{Plan: &plan.Plan{}, Events: events}); len(got) != want {
 			t.Errorf("data %s: crashes %v, want %d", data, got, want)
 		}
 	}
 }
 
-func TestAssumptionsByName(t *testing.T) {
+func TestParseAssumptions(t *testing.T) {
 	for name, want := range map[string]Assumptions{
 		"consecutive-revisions": {Consecutive: true},
 		"all-compactions":       {SoleCompactor: true},
@@ -151,18 +151,18 @@ func TestAssumptionsByName(t *testing.T) {
 	}
 }
 
-func TestAHistoryFileIsJudgedInTheOrderOfItsCalls(t *testing.T) {
-	for second, accused := range map[int]bool{6: false, 4: true} {
+func TestUnsortedHistoryFileIsCheckedInCallOrder(t *testing.T) {
+	for second, wantViolation := range map[int]bool{6: false, 4: true} {
 		file := opLine(2, "put", fmt.Sprintf(`"value":"v2","data":{"reply":{"revision":%d}}`, second)) +
 			opLine(1, "put", `"value":"v1","data":{"reply":{"revision":5}}`)
 		c, err := History(t.Context(), strings.NewReader(file), foreign.Options{}, Options{})
-		if err != nil || (ConsistencyVerdict(c) == run.Violation) != accused {
+		if err != nil || (ConsistencyVerdict(c) == run.Violation) != wantViolation {
 			t.Errorf("revision %d after 5: %+v, error %v", second, c, err)
 		}
 	}
 }
 
-func TestAMalformedHistoryFileHasNoVerdict(t *testing.T) {
+func TestMalformedHistoryFileReturnsError(t *testing.T) {
 	inspect := opLine(1, "inspect", `"data":{"reply":{"holder":null}}`)
 	for want, file := range map[string]string{
 		"duplicate id":          inspect + inspect,

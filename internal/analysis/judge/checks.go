@@ -13,24 +13,24 @@ import (
 )
 
 // runChecks runs the checks of the plan's workload.
-func (rec *record) check(ctx context.Context, opt Options) (checks []run.Check, _ error) {
-	if rec.history.stray != nil {
-		return nil, rec.history.stray
+func (rec *record) runChecks(ctx context.Context, opt Options) (checks []run.Check, _ error) {
+	if rec.history.unknownKindErr != nil {
+		return nil, rec.history.unknownKindErr
 	}
-	findings, err := rec.checker.Findings(ctx, opt.checker())
+	findings, err := rec.checker.Findings(ctx, opt.checkerOptions())
 	if err != nil {
 		return nil, err
 	}
 	if d, ok := rec.checker.(checker.Deriver); ok {
 		for o := range d.Derived {
-			rec.beside.Add(o)
+			rec.backgroundOps.Add(o)
 		}
 	}
 	for _, f := range findings {
 		if f.Name == checker.Durable {
-			rec.durable = f
+			rec.durabilityFinding = f
 		}
-		checks = append(checks, checkOf(f))
+		checks = append(checks, checkFromFinding(f))
 	}
 	return checks, nil
 }
@@ -38,7 +38,7 @@ func (rec *record) check(ctx context.Context, opt Options) (checks []run.Check, 
 // addChecks stores the checks in res. The key-value checks go to res.Consistency and res.Durability, and all others to
 // res.Checks.
 func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.Check) {
-	kv, ok := rec.checker.(keyValue)
+	kv, ok := rec.checker.(registerChecker)
 	if !ok {
 		why := fmt.Sprintf("workload %s has its own checks", rec.workloadName())
 		if source := rec.plan.Load.Source(); !source.Adjustable {
@@ -57,12 +57,12 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.
 	c := kv.Consistency()
 	res.Consistency = consistencyOf(c)
 	res.Durability = durabilityOf(kv.Durability())
-	res.Durability.Losses = rec.losses(res.Durability.Lost)
+	res.Durability.Losses = rec.lossesByNode(res.Durability.Lost)
 	if c.Verdict == checker.Illegal {
 		res.Consistency.Levels = levelsOf(kv.Levels(ctx, rec.readMode()))
 	}
 	for i := range c.Conflicts {
-		rec.explain(&res.Consistency.Violations[i], &c.Conflicts[i], res.Faults)
+		rec.explainConflict(&res.Consistency.Violations[i], &c.Conflicts[i], res.Faults)
 	}
 	for _, check := range checks {
 		switch check.Name {
@@ -72,12 +72,12 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.
 			res.Durability.Evidence = check.Evidence
 			if check.Verdict == run.Pass {
 				res.Durability.Brief = fmt.Sprintf("%d read back", res.Durability.Kept)
-				res.Durability.Why = rec.durable.WithNote(res.Durability.Brief)
-				res.Durability.Caveat = rec.durable.Caveat
+				res.Durability.Why = rec.durabilityFinding.WithNote(res.Durability.Brief)
+				res.Durability.Caveat = rec.durabilityFinding.Caveat
 			}
 			if check.Reason == run.NothingSeen {
 				res.Durability.Verdict = run.NotChecked
-				res.Durability.Why = rec.durable.Missing
+				res.Durability.Why = rec.durabilityFinding.Missing
 			}
 		default:
 			res.Checks = append(res.Checks, check)
@@ -132,8 +132,8 @@ func consistencyOf(c checker.Result) run.Consistency {
 
 // levelsOf converts the checker's results for the weaker consistency levels. It returns nil if err is set.
 func levelsOf(all []checker.Level, err error) (out []run.Level) {
-	of := func(g checker.Guarantee) run.Guarantee {
-		v := unknown
+	convert := func(g checker.Guarantee) run.Guarantee {
+		v := verdictUnknown
 		switch {
 		case g.Broken > 0:
 			v = "no"
@@ -149,8 +149,8 @@ func levelsOf(all []checker.Level, err error) (out []run.Level) {
 		out = append(out, run.Level{
 			Mode: l.Mode, Reads: l.Reads, Stale: l.Stale, StaleMax: l.StaleMax, StaleP99: l.StaleP99,
 			VersionsMax:    l.VersionsMax,
-			ReadYourWrites: of(l.ReadYourWrites), MonotonicReads: of(l.MonotonicReads),
-			MonotonicWrites: of(l.MonotonicWrites), WritesFollowReads: of(l.WritesFollowReads),
+			ReadYourWrites: convert(l.ReadYourWrites), MonotonicReads: convert(l.MonotonicReads),
+			MonotonicWrites: convert(l.MonotonicWrites), WritesFollowReads: convert(l.WritesFollowReads),
 		})
 	}
 	return out
@@ -163,24 +163,24 @@ func (rec *record) readMode() func(*history.Op) string {
 	if reads == "" && rec.plan.Target.Kind == "kvserver" {
 		reads = "readindex" // the default, which older manifests do not record
 	}
-	by := func(who string) string { return strings.TrimSpace(reads + " by " + who) }
-	led := false
+	label := func(role string) string { return strings.TrimSpace(reads + " by " + role) }
+	hasLeader := false
 	all := make([][]leaderTerm, rec.plan.Target.Shards())
 	for shard := range all {
 		all[shard] = rec.leaderTerms(shard)
-		led = led || len(all[shard]) > 0
+		hasLeader = hasLeader || len(all[shard]) > 0
 	}
-	if !led {
-		return func(*history.Op) string { return by("any node") }
+	if !hasLeader {
+		return func(*history.Op) string { return label("any node") }
 	}
 	return func(o *history.Op) string {
 		leaderTerms := all[shardOf(&rec.plan.Target, o.Key)]
 		n, _ := slices.BinarySearchFunc(leaderTerms, o.Return+1,
 			func(r leaderTerm, t int64) int { return cmp.Compare(r.from, t) })
 		if n > 0 && leaderTerms[n-1].node == o.Node {
-			return by("the leader")
+			return label("the leader")
 		}
-		return by("others")
+		return label("others")
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // maxReportedErrors is the number of distinct client errors that a result lists.
-const mostErrors = 3
+const maxReportedErrors = 3
 
 // maxErrorTexts bounds the distinct errors that are counted. Later ones are too rare to be reported.
 const maxErrorTexts = 10_000
@@ -20,21 +20,21 @@ const maxErrorTexts = 10_000
 // error, and the first such text is reported.
 type errorTally struct {
 	byText map[string]*run.ClientError
-	key    []byte
+	keyBuf []byte
 }
 
 func (t *errorTally) add(o *history.Op) {
 	if o.Error == "" || o.Served() {
 		return
 	}
-	t.key = appendWithoutNumbers(append(t.key[:0], o.Outcome...), o.Error)
-	if e := t.byText[string(t.key)]; e != nil {
+	t.keyBuf = appendWithoutNumbers(append(t.keyBuf[:0], o.Outcome...), o.Error)
+	if e := t.byText[string(t.keyBuf)]; e != nil {
 		e.Count++
 	} else if len(t.byText) < maxErrorTexts {
 		if t.byText == nil {
 			t.byText = map[string]*run.ClientError{}
 		}
-		t.byText[string(t.key)] = &run.ClientError{Outcome: string(o.Outcome), Text: strings.Clone(o.Error), Count: 1}
+		t.byText[string(t.keyBuf)] = &run.ClientError{Outcome: string(o.Outcome), Text: strings.Clone(o.Error), Count: 1}
 	}
 }
 
@@ -62,10 +62,10 @@ func appendWithoutNumbers(b []byte, text string) []byte {
 	return b
 }
 
-func (t *errorTally) common() (out []run.ClientError) {
+func (t *errorTally) mostCommon() (out []run.ClientError) {
 	for _, key := range slices.Sorted(maps.Keys(t.byText)) {
 		out = append(out, *t.byText[key])
 	}
 	slices.SortStableFunc(out, func(a, b run.ClientError) int { return cmp.Compare(b.Count, a.Count) })
-	return out[:min(len(out), mostErrors)]
+	return out[:min(len(out), maxReportedErrors)]
 }

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestClientErrors(t *testing.T) {
+func TestErrorTallyGroupsAndRanksClientErrors(t *testing.T) {
 	ops := []history.Op{
 		{Outcome: history.OK, Error: "tried again"},
 		{Outcome: history.Unknown, Error: "no answer from n1 within 1.5s"},
@@ -27,7 +27,7 @@ func TestClientErrors(t *testing.T) {
 	for i := range ops {
 		all.add(&ops[i])
 	}
-	if diff := cmp.Diff(want, all.common()); diff != "" {
+	if diff := cmp.Diff(want, all.mostCommon()); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -12,10 +12,10 @@ import (
 // clientCrashes summarizes the operations, of any phase, on which the client failed: the user's program exited or broke
 // its protocol, or a built-in client could not represent the reply.
 type clientCrashes struct {
-	n     int
-	at    int64 // return time of the first failed operation
-	first string
-	kind  history.ClientFailure // kind of the first failure
+	n         int
+	firstAt   int64 // return time of the first failed operation
+	firstText string
+	firstKind history.ClientFailure // kind of the first failure
 }
 
 func (c *clientCrashes) add(o *history.Op) {
@@ -23,22 +23,22 @@ func (c *clientCrashes) add(o *history.Op) {
 		return
 	}
 	c.n++
-	if c.n == 1 || o.Return < c.at {
-		c.at = o.Return
-		c.kind = o.ClientFailure()
-		c.first = fmt.Sprintf("%s; the request was %s %s at %s", o.Error, o.Kind, o.Key, quantity.At(o.Call))
+	if c.n == 1 || o.Return < c.firstAt {
+		c.firstAt = o.Return
+		c.firstKind = o.ClientFailure()
+		c.firstText = fmt.Sprintf("%s; the request was %s %s at %s", o.Error, o.Kind, o.Key, quantity.At(o.Call))
 	}
 }
 
 // clientCrash describes the crashes of the client program. invalidatesRun is true if the program crashed while the
 // store was healthy. A program that only fails to handle a fault's errors is restarted, so the run can still pass.
-func (rec *record) clientCrash() (f finding, voids bool) {
+func (rec *record) clientCrash() (f finding, invalidatesRun bool) {
 	if c := rec.history.crashes; c.n > 0 {
-		why := fmt.Sprintf("%s (%d of %d requests ended that way)", c.first, c.n, rec.history.n)
-		return finding{clientReason(c.kind), why}, c.at < rec.firstDisruption()
+		why := fmt.Sprintf("%s (%d of %d requests ended that way)", c.firstText, c.n, rec.history.n)
+		return finding{clientReason(c.firstKind), why}, c.firstAt < rec.firstDisruption()
 	}
 	for _, t := range []run.EventType{run.TestbedFailed, run.RunEnded} {
-		e, _ := rec.last(t)
+		e, _ := rec.lastEvent(t)
 		if kind := history.ClientFailureOf(e.Text); kind.Certain() {
 			text := e.Text[strings.Index(e.Text, string(kind)):]
 			return finding{clientReason(kind), run.FirstLine(text) + "; the run ended early"}, true
@@ -56,9 +56,9 @@ func clientReason(f history.ClientFailure) run.Reason {
 
 // clientFailedMostWrites reports whether the client failed on at least half of the writes in p, a period without
 // acknowledged writes.
-func (rec *record) crashedWrites(p run.Progress) bool {
+func (rec *record) clientFailedMostWrites(p run.Progress) bool {
 	n := 0
-	for o := range rec.during(p.Start, p.End) {
+	for o := range rec.opsDuring(p.Start, p.End) {
 		if !o.Kind.IsRead() && o.ClientFailure().Certain() {
 			n++
 		}

@@ -10,15 +10,15 @@ import (
 	"brownout/internal/run"
 )
 
-func TestATestbedThatSaturatesItsOwnCPUsFailsNoStore(t *testing.T) {
-	timeouts := func(st *story) { st.spoilt(1*s, 5*s, history.Unknown, 200*ms, "i/o timeout") }
-	closed := func(st *story) { st.plan.Load.Closed = true }
+func TestSaturatedTestbedCPUsExcuseMissedExpectation(t *testing.T) {
+	timeouts := func(st *fakeRun) { st.setOutcomes(1*s, 5*s, history.Unknown, 200*ms, "i/o timeout") }
+	closed := func(st *fakeRun) { st.plan.Load.Closed = true }
 	const errors, ratio = "errors in baseline < 1%", "p99(put) during disk.delay < 5x baseline"
 	saturated := &run.CPUUse{Testbed: 1}
 	largeHost := run.CPUUse{Testbed: 0.25, Idle: 0.7}
 	for _, tt := range []struct {
 		name, expect string
-		spoil        func(*story)
+		modify       func(*fakeRun)
 		all          run.CPUUse
 		confined     *run.CPUUse
 		want         run.Reason
@@ -43,14 +43,14 @@ func TestATestbedThatSaturatesItsOwnCPUsFailsNoStore(t *testing.T) {
 		{"a closed loop misses a ratio to a saturated baseline", ratio, closed, largeHost, saturated, run.Missed},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := healthy()
-			st.watched()
+			st := healthyRun()
+			st.enableStallRecording()
 			st.plan.Load.Timeout = 200 * time.Millisecond
 			st.plan.Expect = []plan.Expectation{{Text: tt.expect}}
 			part := run.HostPart{Still: run.Still{Start: 1 * s, End: 5 * s}, Use: &tt.all, Confined: tt.confined}
-			st.hostIn("baseline", run.HostData{Parts: []run.HostPart{part}})
-			tt.spoil(st)
-			res := judged(t, st.files(t))
+			st.addHostData("baseline", run.HostData{Parts: []run.HostPart{part}})
+			tt.modify(st)
+			res := mustJudge(t, st.files(t))
 			if res.Reason != tt.want {
 				t.Fatalf("%s, %s: %s; want %s", res.Verdict, res.Reason, res.Why, tt.want)
 			}

@@ -14,11 +14,11 @@ import (
 type Deadline struct {
 	timeout int64
 	shardOf func(key string) int
-	outages func() map[service][]outage // has no entry for a service that was sent no operation
+	outages func() map[shardService][]outage // has no entry for a service that was sent no operation
 }
 
-// A service is a part of the store that can be down by itself: the reads or the writes of a shard.
-type service struct {
+// A shardService is a part of the store that can be down by itself: the reads or the writes of a shard.
+type shardService struct {
 	shard int
 	reads bool
 }
@@ -34,7 +34,7 @@ type outage struct {
 // late.
 func NewDeadline(ops *history.Table, p *plan.Plan) Deadline {
 	d := Deadline{timeout: int64(p.Load.Timeout), shardOf: func(key string) int { return shardOf(&p.Target, key) }}
-	d.outages = sync.OnceValue(func() map[service][]outage { return d.findOutages(ops) })
+	d.outages = sync.OnceValue(func() map[shardService][]outage { return d.findOutages(ops) })
 	return d
 }
 
@@ -44,28 +44,30 @@ func (d Deadline) Late(o *history.Op) bool {
 }
 
 // Queued reports whether an operation is an error only because it waited for one of brownout's clients.
-func (d Deadline) Queued(o *history.Op) bool { return d.heldBack(o) && d.ifSent(o) == history.OK }
+func (d Deadline) Queued(o *history.Op) bool {
+	return d.sentLateOrNever(o) && d.outcomeIfSentOnTime(o) == history.OK
+}
 
 // sentLateOrNever reports whether an operation was never sent, or was sent too late to get its reply within the
 // timeout.
-func (d Deadline) heldBack(o *history.Op) bool {
+func (d Deadline) sentLateOrNever(o *history.Op) bool {
 	if o.Kind == history.ToolRequest {
 		return false
 	}
-	return unsent(o) || d.Late(o) && o.ID < history.Again && o.Return-o.Call <= d.timeout
+	return isUnsent(o) || d.Late(o) && o.ID < history.Again && o.Return-o.Call <= d.timeout
 }
 
 // outcomeIfSentOnTime returns the outcome that an operation would have had if it had been sent when it was due.
-func (d Deadline) ifSent(o *history.Op) history.Outcome {
+func (d Deadline) outcomeIfSentOnTime(o *history.Op) history.Outcome {
 	outcome := history.OK
 	for _, reads := range []bool{true, false} {
-		all, sent := d.outages()[service{d.shardOf(o.Key), reads}]
+		all, sent := d.outages()[shardService{d.shardOf(o.Key), reads}]
 		// A dropped operation has no kind, so it may have been a read or a write.
 		if !sent || o.Kind != "" && o.Kind.IsRead() != reads {
 			continue
 		}
 		i := sort.Search(len(all), func(i int) bool { return all[i].end > o.Due })
-		if i == len(all) || !all[i].has(o.Due) {
+		if i == len(all) || !all[i].contains(o.Due) {
 			return history.OK
 		}
 		outcome = all[i].outcome
@@ -76,36 +78,36 @@ func (d Deadline) ifSent(o *history.Op) history.Outcome {
 // findOutages returns the outages of each service, treating the sent operations as samples of the store's availability.
 // A time is in an outage if the previous sample failed, and the next sample either failed too or had no reply one
 // timeout after that time.
-func (d Deadline) findOutages(ops *history.Table) map[service][]outage {
-	out := map[service][]outage{}
-	open := map[service]outage{} // the outage that starts at the latest sample, if that sample failed
-	keep := func(of service, o outage) {
-		all := out[of]
+func (d Deadline) findOutages(ops *history.Table) map[shardService][]outage {
+	out := map[shardService][]outage{}
+	open := map[shardService]outage{} // the outage that starts at the latest sample, if that sample failed
+	addOutage := func(service shardService, o outage) {
+		all := out[service]
 		if n := len(all) - 1; n >= 0 && all[n].end == o.start && all[n].outcome == o.outcome {
 			all[n].end = o.end
 		} else if o.outcome != "" && o.start < o.end {
 			all = append(all, o)
 		}
-		out[of] = all
+		out[service] = all
 	}
-	for o := range (&record{table: ops, history: recorded{unsorted: true}}).byCall() {
-		if unsent(o) {
+	for o := range (&record{measuredOps: ops, history: historySummary{unsorted: true}}).opsByCallTime() {
+		if isUnsent(o) {
 			continue
 		}
-		of := service{d.shardOf(o.Key), o.Kind.IsRead()}
-		before := open[of]
+		service := shardService{d.shardOf(o.Key), o.Kind.IsRead()}
+		before := open[service]
 		before.end = o.Call
 		if o.Outcome == history.OK {
 			before.start = max(before.start, o.Call-d.timeout)
 			before.end = max(before.start, min(o.Call, o.Return-d.timeout))
-			delete(open, of)
+			delete(open, service)
 		} else {
-			open[of] = outage{span{o.Call, math.MaxInt64}, o.Outcome}
+			open[service] = outage{span{o.Call, math.MaxInt64}, o.Outcome}
 		}
-		keep(of, before)
+		addOutage(service, before)
 	}
-	for of, o := range open {
-		keep(of, o)
+	for service, o := range open {
+		addOutage(service, o)
 	}
 	return out
 }

@@ -11,16 +11,16 @@ import (
 )
 
 // enableStallRecording makes the run one that records the times of testbed stalls, and adds quiet host measurements.
-func (st *story) watched() {
+func (st *fakeRun) enableStallRecording() {
 	st.event(run.LoadEnded).Data["still"] = []any{}
 	st.event(run.LoadEnded).Data["still_least_ns"] = 10 * ms
 	for _, phase := range []string{"baseline", "fault", "recovery"} {
-		st.hostIn(phase, run.HostData{ForeignCPU: new(0.04), StolenCPU: new(0.0)})
+		st.addHostData(phase, run.HostData{ForeignCPU: new(0.04), StolenCPU: new(0.0)})
 	}
 }
 
 // removeFaultEffect removes the latency that the fault adds, so that any slowness has another cause.
-func (st *story) mild() {
+func (st *fakeRun) removeFaultEffect() {
 	for i := range st.ops {
 		if o := &st.ops[i]; o.Due >= 5*s && o.Due < 8*s {
 			o.Return = o.Call + 2*ms
@@ -29,7 +29,7 @@ func (st *story) mild() {
 }
 
 // delayReplies delays every operation that is due in [from, to), or in flight at from, until after to.
-func (st *story) hold(from, to int64) {
+func (st *fakeRun) delayReplies(from, to int64) {
 	for i := range st.ops {
 		if o := &st.ops[i]; o.Due < to && o.Return > from && o.Phase == "" {
 			o.Return = to + o.Return - max(o.Call, from)
@@ -38,31 +38,31 @@ func (st *story) hold(from, to int64) {
 	}
 }
 
-func (st *story) loadStood(from, to int64) {
-	st.hold(from, to)
+func (st *fakeRun) stallLoadGenerator(from, to int64) {
+	st.delayReplies(from, to)
 	d := st.event(run.LoadEnded).Data
 	d["still"] = append(d["still"].([]any), run.Pack(run.Still{Start: from, End: to}))
 }
 
-func (st *story) nodesStood(how run.Standstill, from, to int64, nodes ...string) {
-	st.hold(from, to)
+func (st *fakeRun) stallNodes(how run.Standstill, from, to int64, nodes ...string) {
+	st.delayReplies(from, to)
 	for _, n := range nodes {
-		st.add(run.Event{T: to, Type: run.NodeStood, Node: n, Data: run.Pack(run.StoodData{Still: run.Still{Start: from, End: to}, How: how})})
+		st.addEvent(run.Event{T: to, Type: run.NodeStood, Node: n, Data: run.Pack(run.StoodData{Still: run.Still{Start: from, End: to}, How: how})})
 	}
 }
 
-func (st *story) hostIn(phase string, d run.HostData) {
-	st.add(run.Event{T: 9 * s, Type: run.HostNoise, Phase: phase, Data: run.Pack(d)})
+func (st *fakeRun) addHostData(phase string, d run.HostData) {
+	st.addEvent(run.Event{T: 9 * s, Type: run.HostNoise, Phase: phase, Data: run.Pack(d)})
 }
 
 // addForeignCPU records that other programs used a share of the host's CPU time in [from, to).
-func (st *story) busy(from, to int64, share float64) {
-	st.hostIn("fault", run.HostData{Parts: []run.HostPart{{Still: run.Still{Start: from, End: to}, ForeignCPU: share}}})
+func (st *fakeRun) addForeignCPU(from, to int64, share float64) {
+	st.addHostData("fault", run.HostData{Parts: []run.HostPart{{Still: run.Still{Start: from, End: to}, ForeignCPU: share}}})
 }
 
 // limitClients replays the load with a fixed number of clients, so that an operation is sent only when a client is
 // free. Operations that are due in [from, to) have the given latency.
-func (st *story) queued(clients int, took, from, to int64) {
+func (st *fakeRun) limitClients(clients int, latency, from, to int64) {
 	st.plan.Load.Clients = clients
 	free := make([]int64, clients)
 	for i := range st.ops {
@@ -79,7 +79,7 @@ func (st *story) queued(clients int, took, from, to int64) {
 		o.Call = max(o.Due+50_000, free[next]+1000)
 		o.Return = o.Call + 2*ms
 		if o.Due >= from && o.Due < to {
-			o.Return = o.Call + took
+			o.Return = o.Call + latency
 		}
 		free[next], o.Client = o.Return, next
 	}
@@ -87,117 +87,117 @@ func (st *story) queued(clients int, took, from, to int64) {
 
 // This test checks that a disturbance of the testbed, the host or the nodes makes an expectation inconclusive only if
 // it may have changed the verdict during the expectation's periods.
-func TestWhatNoFaultDidDoesNotDecide(t *testing.T) {
+func TestUnplannedDisturbanceMakesAffectedExpectationInconclusive(t *testing.T) {
 	const late = "; but the load generator stalled for 300ms at 6s"
 	for _, tt := range []struct {
 		name   string
 		expect string
-		spoil  func(*story)
+		modify func(*fakeRun)
 		want   run.Verdict
 		why    string
 	}{
-		{"a stall gives a mild fault no credit", "p99(put) during disk.delay > 5x baseline", func(st *story) { st.mild(); st.loadStood(6*s, 6300*ms) }, run.Inconclusive, late},
-		{"nor does it make it guilty", "p99(put) during disk.delay < 5x baseline", func(st *story) { st.mild(); st.loadStood(6*s, 6300*ms) }, run.Inconclusive, late},
-		{"a run of before it was known when says what it said", "p99(put) during disk.delay > 5x baseline", func(st *story) {
-			st.mild()
-			st.loadStood(6*s, 6300*ms)
+		{"a stall gives a mild fault no credit", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.removeFaultEffect(); st.stallLoadGenerator(6*s, 6300*ms) }, run.Inconclusive, late},
+		{"nor does it make it guilty", "p99(put) during disk.delay < 5x baseline", func(st *fakeRun) { st.removeFaultEffect(); st.stallLoadGenerator(6*s, 6300*ms) }, run.Inconclusive, late},
+		{"a run of before it was known when says what it said", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) {
+			st.removeFaultEffect()
+			st.stallLoadGenerator(6*s, 6300*ms)
 			delete(st.event(run.LoadEnded).Data, "still_least_ns")
 		}, run.Pass, ""},
-		{"a stall in the recovery", "p99(put) during disk.delay > 5x baseline", func(st *story) { st.loadStood(9*s, 9300*ms) }, run.Pass, ""},
-		{"a stall in the recovery, which is asked about", "p99(put) in recovery < 10ms", func(st *story) { st.loadStood(9*s, 9300*ms) }, run.Inconclusive, "300ms at 9s"},
-		{"a stall in the baseline hides a fault", "p99(put) during disk.delay > 5x baseline", func(st *story) { st.loadStood(3*s, 3300*ms) }, run.Inconclusive, "300ms at 3s"},
-		{"a stall that the median does not feel", "p50(put) during disk.delay > 5x baseline", func(st *story) { st.loadStood(6*s, 6300*ms) }, run.Pass, ""},
-		{"a stall that is too short to matter", "p99(put) during disk.delay < 20x baseline", func(st *story) { st.loadStood(6*s, 6015*ms) }, run.Pass, ""},
-		{"a late recovery", "time_to_recover(disk.delay) < 500ms", func(st *story) { st.loadStood(8500*ms, 8900*ms) }, run.Inconclusive, "400ms at 8.5s"},
-		{"the wire stood still", "p99(put) during disk.delay > 5x baseline", func(st *story) {
-			st.mild()
-			st.hold(6*s, 6300*ms)
+		{"a stall in the recovery", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.stallLoadGenerator(9*s, 9300*ms) }, run.Pass, ""},
+		{"a stall in the recovery, which is asked about", "p99(put) in recovery < 10ms", func(st *fakeRun) { st.stallLoadGenerator(9*s, 9300*ms) }, run.Inconclusive, "300ms at 9s"},
+		{"a stall in the baseline hides a fault", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.stallLoadGenerator(3*s, 3300*ms) }, run.Inconclusive, "300ms at 3s"},
+		{"a stall that the median does not feel", "p50(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.stallLoadGenerator(6*s, 6300*ms) }, run.Pass, ""},
+		{"a stall that is too short to matter", "p99(put) during disk.delay < 20x baseline", func(st *fakeRun) { st.stallLoadGenerator(6*s, 6015*ms) }, run.Pass, ""},
+		{"a late recovery", "time_to_recover(disk.delay) < 500ms", func(st *fakeRun) { st.stallLoadGenerator(8500*ms, 8900*ms) }, run.Inconclusive, "400ms at 8.5s"},
+		{"the wire stood still", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) {
+			st.removeFaultEffect()
+			st.delayReplies(6*s, 6300*ms)
 			st.event(run.WireReport).Data = run.Pack(run.WireData{StillLeast: 5 * ms, Still: []run.Still{{Start: 6 * s, End: 6300 * ms}}})
 		}, run.Inconclusive, "but the link emulator stalled for 300ms at 6s"},
-		{"all nodes were stopped", "p99(put) during disk.delay > 5x baseline", func(st *story) {
-			st.mild()
-			st.nodesStood(run.NodeStopped, 6*s, 6300*ms, "n3", "n1", "n2")
+		{"all nodes were stopped", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) {
+			st.removeFaultEffect()
+			st.stallNodes(run.NodeStopped, 6*s, 6300*ms, "n3", "n1", "n2")
 		}, run.Inconclusive, "but n1, n2 and n3 were stopped for 300ms at 6s, not by a planned fault"},
-		{"a node without an address", "p99(put) during disk.delay > 5x baseline", func(st *story) {
-			st.mild()
-			st.nodesStood(run.NodeUnreachable, 6*s, 6300*ms, "n2")
+		{"a node without an address", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) {
+			st.removeFaultEffect()
+			st.stallNodes(run.NodeUnreachable, 6*s, 6300*ms, "n2")
 		}, run.Inconclusive, "but n2 was unreachable for 300ms"},
-		{"a node that its fault stopped", "p99(put) during process.pause > 5x baseline", func(st *story) {
-			st.mild()
+		{"a node that its fault stopped", "p99(put) during process.pause > 5x baseline", func(st *fakeRun) {
+			st.removeFaultEffect()
 			st.plan.Faults[0].Kind = "process.pause"
-			st.nodesStood(run.NodeFrozen, 6*s, 6300*ms, "n2")
+			st.stallNodes(run.NodeFrozen, 6*s, 6300*ms, "n2")
 		}, run.Pass, ""},
-		{"another node than the one that the fault stopped", "p99(put) during process.pause > 5x baseline", func(st *story) {
-			st.mild()
+		{"another node than the one that the fault stopped", "p99(put) during process.pause > 5x baseline", func(st *fakeRun) {
+			st.removeFaultEffect()
 			st.plan.Faults[0].Kind = "process.pause"
-			st.nodesStood(run.NodeFrozen, 6*s, 6300*ms, "n3")
+			st.stallNodes(run.NodeFrozen, 6*s, 6300*ms, "n3")
 		}, run.Inconclusive, "but n3 was frozen for 300ms"},
-		{"an election after a node was stopped", "leader_changes during disk.delay = 1", func(st *story) {
-			st.nodesStood(run.NodeStopped, 6*s, 6300*ms, "n2")
-			st.add(run.Event{T: 6500 * ms, Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 3})})
+		{"an election after a node was stopped", "leader_changes during disk.delay = 1", func(st *fakeRun) {
+			st.stallNodes(run.NodeStopped, 6*s, 6300*ms, "n2")
+			st.addEvent(run.Event{T: 6500 * ms, Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 3})})
 		}, run.Inconclusive, "but n2 was stopped"},
-		{"others used the CPUs for a moment", "p99(put) during disk.delay > 5x baseline", func(st *story) {
-			st.mild()
-			st.hold(6*s, 6300*ms)
-			st.hostIn("fault", run.HostData{Parts: []run.HostPart{
+		{"others used the CPUs for a moment", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) {
+			st.removeFaultEffect()
+			st.delayReplies(6*s, 6300*ms)
+			st.addHostData("fault", run.HostData{Parts: []run.HostPart{
 				{Still: run.Still{Start: 5 * s, End: 6 * s}}, {Still: run.Still{Start: 6 * s, End: 6500 * ms}, ForeignCPU: 0.8}, {Still: run.Still{Start: 6500 * ms, End: 8 * s}},
 			}})
 		}, run.Inconclusive, "but other programs used 80 % of the host's CPU time for 500ms at 6s"},
-		{"a fault that passes in spite of a busy host", "p99(put) during disk.delay < 20x baseline", func(st *story) { st.busy(5*s, 8*s, 0.4) }, run.Pass, ""},
-		{"a fault that may pass because of a busy host", "p99(put) during disk.delay > 5x baseline", func(st *story) { st.busy(5*s, 8*s, 0.4) }, run.Inconclusive, "other programs used 40 %"},
-		{"a miss on a host that is a little busy", "p99(put) during disk.delay < 5x baseline", func(st *story) { st.busy(5*s, 8*s, 0.2) }, run.Inconclusive, "other programs used 20 % of the host's CPU time from 5.002s to 8.003s (more than 15 %)"},
-		{"a miss that a busy host made less likely", "p99(put) during disk.delay > 50x baseline", func(st *story) { st.busy(5*s, 8*s, 0.2) }, run.Fail, ""},
-		{"a miss with a busy baseline", "p99(put) during disk.delay > 50x baseline", func(st *story) { st.busy(1*s, 5*s, 0.2) }, run.Inconclusive, "other programs used 20 %"},
-		{"a leader that its fault killed on a busy host", "leader_changes during process.kill = 1", func(st *story) {
+		{"a fault that passes in spite of a busy host", "p99(put) during disk.delay < 20x baseline", func(st *fakeRun) { st.addForeignCPU(5*s, 8*s, 0.4) }, run.Pass, ""},
+		{"a fault that may pass because of a busy host", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.addForeignCPU(5*s, 8*s, 0.4) }, run.Inconclusive, "other programs used 40 %"},
+		{"a miss on a host that is a little busy", "p99(put) during disk.delay < 5x baseline", func(st *fakeRun) { st.addForeignCPU(5*s, 8*s, 0.2) }, run.Inconclusive, "other programs used 20 % of the host's CPU time from 5.002s to 8.003s (more than 15 %)"},
+		{"a miss that a busy host made less likely", "p99(put) during disk.delay > 50x baseline", func(st *fakeRun) { st.addForeignCPU(5*s, 8*s, 0.2) }, run.Fail, ""},
+		{"a miss with a busy baseline", "p99(put) during disk.delay > 50x baseline", func(st *fakeRun) { st.addForeignCPU(1*s, 5*s, 0.2) }, run.Inconclusive, "other programs used 20 %"},
+		{"a leader that its fault killed on a busy host", "leader_changes during process.kill = 1", func(st *fakeRun) {
 			st.plan.Faults[0].Kind = "process.kill"
-			st.busy(5*s, 8*s, 0.4)
-			st.add(run.Event{T: 6500 * ms, Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 3})})
+			st.addForeignCPU(5*s, 8*s, 0.4)
+			st.addEvent(run.Event{T: 6500 * ms, Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 3})})
 		}, run.Pass, ""},
-		{"a leader that changed on a busy host", "leader_changes during disk.delay = 1", func(st *story) {
-			st.busy(5*s, 8*s, 0.4)
-			st.add(run.Event{T: 6500 * ms, Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 3})})
+		{"a leader that changed on a busy host", "leader_changes during disk.delay = 1", func(st *fakeRun) {
+			st.addForeignCPU(5*s, 8*s, 0.4)
+			st.addEvent(run.Event{T: 6500 * ms, Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 3})})
 		}, run.Inconclusive, "other programs used 40 %"},
-		{"others used the CPUs when nothing is asked about", "p99(put) during disk.delay < 20x baseline", func(st *story) {
+		{"others used the CPUs when nothing is asked about", "p99(put) during disk.delay < 20x baseline", func(st *fakeRun) {
 			share := 0.4
-			st.hostIn("recovery", run.HostData{ForeignCPU: &share, Parts: []run.HostPart{{Still: run.Still{Start: 8100 * ms, End: 12 * s}, ForeignCPU: 0.4}}})
+			st.addHostData("recovery", run.HostData{ForeignCPU: &share, Parts: []run.HostPart{{Still: run.Still{Start: 8100 * ms, End: 12 * s}, ForeignCPU: 0.4}}})
 		}, run.Pass, ""},
-		{"the host's disk stalled", "p99(put) in recovery < 10ms", func(st *story) {
-			st.hold(9*s, 9100*ms)
-			st.hostIn("recovery", run.HostData{DiskStill: []run.Still{{Start: 9 * s, End: 9100 * ms}}})
+		{"the host's disk stalled", "p99(put) in recovery < 10ms", func(st *fakeRun) {
+			st.delayReplies(9*s, 9100*ms)
+			st.addHostData("recovery", run.HostData{DiskStill: []run.Still{{Start: 9 * s, End: 9100 * ms}}})
 		}, run.Inconclusive, "but the host's disk stalled for 100ms at 9s"},
-		{"a disk that stands still under a fault of disks", "p99(put) during disk.delay > 5x baseline", func(st *story) {
-			st.mild()
-			st.hold(6*s, 6300*ms)
-			st.hostIn("fault", run.HostData{DiskStill: []run.Still{{Start: 6 * s, End: 6300 * ms}}})
+		{"a disk that stands still under a fault of disks", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) {
+			st.removeFaultEffect()
+			st.delayReplies(6*s, 6300*ms)
+			st.addHostData("fault", run.HostData{DiskStill: []run.Still{{Start: 6 * s, End: 6300 * ms}}})
 		}, run.Pass, ""},
-		{"nobody could watch the nodes", "p99(put) during disk.delay > 5x baseline", func(st *story) {
-			st.mild()
-			st.nodesStood(run.NodesUnwatched, 6*s, 6300*ms, "")
+		{"nobody could watch the nodes", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) {
+			st.removeFaultEffect()
+			st.stallNodes(run.NodesUnwatched, 6*s, 6300*ms, "")
 		}, run.Inconclusive, "but brownout itself stalled for 300ms at 6s"},
-		{"a closed loop that stood still", "throughput during disk.delay > 95% of baseline", func(st *story) {
+		{"a closed loop that stood still", "throughput during disk.delay > 95% of baseline", func(st *fakeRun) {
 			st.plan.Load.Closed = true
-			st.mild()
-			st.ops = remove(st.ops, 6*s, 6300*ms)
-			st.loadStood(6*s, 6300*ms)
+			st.removeFaultEffect()
+			st.ops = withoutOpsDueIn(st.ops, 6*s, 6300*ms)
+			st.stallLoadGenerator(6*s, 6300*ms)
 		}, run.Inconclusive, late},
 		{
-			"too few clients for the throughput", "throughput during disk.delay > 80% of baseline", func(st *story) { st.queued(4, 200*ms, 5*s, 8*s) }, run.Inconclusive,
+			"too few clients for the throughput", "throughput during disk.delay > 80% of baseline", func(st *fakeRun) { st.limitClients(4, 200*ms, 5*s, 8*s) }, run.Inconclusive,
 			"but all 4 clients were busy for",
 		},
-		{"too few clients, and yet enough throughput", "throughput during disk.delay > 20% of baseline", func(st *story) { st.queued(4, 200*ms, 5*s, 8*s) }, run.Pass, ""},
-		{"response times hold the wait for a client", "p99(put) during disk.delay > 5x baseline", func(st *story) { st.queued(4, 200*ms, 5*s, 8*s) }, run.Pass, ""},
-		{"service times do not", "service p99(put) during disk.delay < 300ms", func(st *story) {
-			st.queued(4, 200*ms,
+		{"too few clients, and yet enough throughput", "throughput during disk.delay > 20% of baseline", func(st *fakeRun) { st.limitClients(4, 200*ms, 5*s, 8*s) }, run.Pass, ""},
+		{"response times hold the wait for a client", "p99(put) during disk.delay > 5x baseline", func(st *fakeRun) { st.limitClients(4, 200*ms, 5*s, 8*s) }, run.Pass, ""},
+		{"service times do not", "service p99(put) during disk.delay < 300ms", func(st *fakeRun) {
+			st.limitClients(4, 200*ms,
 				5*s, 8*s)
 		}, run.Inconclusive, "service times were measured at a lower concurrency than requested"},
-		{"no client would have had an answer", "throughput during disk.delay < 20% of baseline", func(st *story) { st.queued(4, 3500*ms, 5*s, 8*s) }, run.Pass, ""},
+		{"no client would have had an answer", "throughput during disk.delay < 20% of baseline", func(st *fakeRun) { st.limitClients(4, 3500*ms, 5*s, 8*s) }, run.Pass, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := healthy()
-			st.watched()
+			st := healthyRun()
+			st.enableStallRecording()
 			st.plan.Expect = []plan.Expectation{{Text: tt.expect, Line: 22, Col: 5}}
-			tt.spoil(st)
-			e := judged(t, st.files(t)).Expectations[0]
+			tt.modify(st)
+			e := mustJudge(t, st.files(t)).Expectations[0]
 			if e.Verdict != tt.want || !strings.Contains(e.Why, tt.why) {
 				t.Errorf("%s: %s\nwant %s: %s", e.Verdict, e.Why, tt.want, tt.why)
 			}
@@ -205,7 +205,7 @@ func TestWhatNoFaultDidDoesNotDecide(t *testing.T) {
 	}
 }
 
-func remove(ops []history.Op, from, to int64) (out []history.Op) {
+func withoutOpsDueIn(ops []history.Op, from, to int64) (out []history.Op) {
 	for _, o := range ops {
 		if o.Due < from || o.Due >= to {
 			out = append(out, o)
@@ -214,11 +214,11 @@ func remove(ops []history.Op, from, to int64) (out []history.Op) {
 	return out
 }
 
-func TestALoadThatWaitedForItsClientsSaysSo(t *testing.T) {
-	st := healthy()
-	st.watched()
-	st.queued(4, 200*ms, 5*s, 8*s)
-	got := judged(t, st.files(t)).Load
+func TestLoadResultReportsWaitForFreeClients(t *testing.T) {
+	st := healthyRun()
+	st.enableStallRecording()
+	st.limitClients(4, 200*ms, 5*s, 8*s)
+	got := mustJudge(t, st.files(t)).Load
 	if got.Verdict != loadWaited || !strings.Contains(got.Why, "in fault, 50/s were scheduled and 20/s were sent: "+
 		"requests waited for one of the 4 clients") || strings.Contains(got.Why, "baseline") {
 		t.Errorf("load = %s: %s", got.Verdict, got.Why)
@@ -230,7 +230,7 @@ func TestALoadThatWaitedForItsClientsSaysSo(t *testing.T) {
 
 // dropEveryNth removes every nth operation that was due in [from, to) from the history, like a load generator whose
 // queue is full.
-func (st *story) drop(n int, from, to int64) {
+func (st *fakeRun) dropEveryNth(n int, from, to int64) {
 	kept := st.ops[:0]
 	dropped := 0
 	for i, o := range st.ops {
@@ -245,7 +245,7 @@ func (st *story) drop(n int, from, to int64) {
 }
 
 // markUnsent marks the operations that were due in [from, to) as still waiting for a client when the load ended.
-func (st *story) unsend(from, to int64) {
+func (st *fakeRun) markUnsent(from, to int64) {
 	n := 0
 	for i := range st.ops {
 		if o := &st.ops[i]; o.Phase == "" && o.Due >= from && o.Due < to {
@@ -258,27 +258,27 @@ func (st *story) unsend(from, to int64) {
 }
 
 // An operation that was never sent could have had any latency and any outcome.
-func TestWhatWasNeverSent(t *testing.T) {
+func TestEffectOfUnsentOperationsOnExpectations(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		expect string
-		spoil  func(*story)
+		modify func(*fakeRun)
 		want   run.Verdict
 	}{
-		{"may have been the slowest", "p90(put) during disk.delay < 20x baseline", func(st *story) { st.drop(5, 5100*ms, 8*s) }, run.Inconclusive},
-		{"may have been the slowest, which the median does not feel", "p50(put) during disk.delay < 20x baseline", func(st *story) { st.drop(5, 5100*ms, 8*s) }, run.Pass},
-		{"cannot make a slow target quick", "p50(put) during disk.delay < 2x baseline", func(st *story) { st.drop(5, 5100*ms, 8*s) }, run.Fail},
-		{"is of another phase", "p90(put) during disk.delay < 20x baseline", func(st *story) { st.drop(5, 9*s, 12*s) }, run.Pass},
-		{"at the end of the load", "errors in recovery = 0", func(st *story) { st.drop(1, 11900*ms, 12*s) }, run.Inconclusive},
-		{"is no error of the target", "errors in recovery = 0", func(st *story) { st.unsend(11900*ms, 12*s) }, run.Inconclusive},
-		{"is of another phase than errors are asked of", "errors during disk.delay = 0", func(st *story) { st.unsend(11900*ms, 12*s) }, run.Pass},
+		{"may have been the slowest", "p90(put) during disk.delay < 20x baseline", func(st *fakeRun) { st.dropEveryNth(5, 5100*ms, 8*s) }, run.Inconclusive},
+		{"may have been the slowest, which the median does not feel", "p50(put) during disk.delay < 20x baseline", func(st *fakeRun) { st.dropEveryNth(5, 5100*ms, 8*s) }, run.Pass},
+		{"cannot make a slow target quick", "p50(put) during disk.delay < 2x baseline", func(st *fakeRun) { st.dropEveryNth(5, 5100*ms, 8*s) }, run.Fail},
+		{"is of another phase", "p90(put) during disk.delay < 20x baseline", func(st *fakeRun) { st.dropEveryNth(5, 9*s, 12*s) }, run.Pass},
+		{"at the end of the load", "errors in recovery = 0", func(st *fakeRun) { st.dropEveryNth(1, 11900*ms, 12*s) }, run.Inconclusive},
+		{"is no error of the target", "errors in recovery = 0", func(st *fakeRun) { st.markUnsent(11900*ms, 12*s) }, run.Inconclusive},
+		{"is of another phase than errors are asked of", "errors during disk.delay = 0", func(st *fakeRun) { st.markUnsent(11900*ms, 12*s) }, run.Pass},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := healthy()
-			st.watched()
+			st := healthyRun()
+			st.enableStallRecording()
 			st.plan.Expect = []plan.Expectation{{Text: tt.expect, Line: 22, Col: 5}}
-			tt.spoil(st)
-			res := judged(t, st.files(t))
+			tt.modify(st)
+			res := mustJudge(t, st.files(t))
 			e := res.Expectations[0]
 			if e.Verdict != tt.want || (e.Reason == run.LoadNotSent) != (tt.want == run.Inconclusive) {
 				t.Errorf("%s (%s): %s", e.Verdict, e.Reason, e.Why)
@@ -290,31 +290,31 @@ func TestWhatWasNeverSent(t *testing.T) {
 	}
 }
 
-func TestAnUnknownHostIsNotQuiet(t *testing.T) {
-	st := healthy()
-	st.watched()
+func TestUnmeasuredHostNoiseMakesRunInconclusive(t *testing.T) {
+	st := healthyRun()
+	st.enableStallRecording()
 	for i := range st.events {
 		if e := &st.events[i]; e.Type == run.HostNoise && e.Phase == "fault" {
 			delete(e.Data, "foreign_cpu")
 		}
 	}
-	res := judged(t, st.files(t))
-	if res.Host.Noise != unknown || res.Verdict != run.Inconclusive || res.Reason != run.HostUnknown {
+	res := mustJudge(t, st.files(t))
+	if res.Host.Noise != verdictUnknown || res.Verdict != run.Inconclusive || res.Reason != run.HostUnknown {
 		t.Errorf("host %+v, %s (%s): %s", res.Host, res.Verdict, res.Reason, res.Why)
 	}
 }
 
 func TestStoppedNodesAreNoHang(t *testing.T) {
-	st := healthy()
-	st.watched()
+	st := healthyRun()
+	st.enableStallRecording()
 	st.plan.Phases[3].End = 16 * time.Second
-	st.longer()
-	st.silence(8500*ms, 15*s)
-	if p := judged(t, st.files(t)).Progress; p.Verdict != hang {
+	st.extendLoad()
+	st.timeOutWrites(8500*ms, 15*s)
+	if p := mustJudge(t, st.files(t)).Progress; p.Verdict != progressHang {
 		t.Fatalf("progress = %+v", p)
 	}
-	st.nodesStood(run.NodeStopped, 8500*ms, 15*s, "n1", "n2", "n3")
-	if p := judged(t, st.files(t)).Progress; p.Verdict == hang {
+	st.stallNodes(run.NodeStopped, 8500*ms, 15*s, "n1", "n2", "n3")
+	if p := mustJudge(t, st.files(t)).Progress; p.Verdict == progressHang {
 		t.Errorf("progress = %+v", p)
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 // unexercisedReplicaWarnings returns a warning for each node that served requests before its last fault but none after
 // it, although the load is spread over all nodes. The checks then cannot show in what state the fault left the node.
-func (rec *record) unaskedReplicas(faults []run.Fault) (warnings []string) {
+func (rec *record) unexercisedReplicaWarnings(faults []run.Fault) (warnings []string) {
 	load := rec.plan.Load
 	if !load.Source().Keyed || (load.Endpoints != plan.RouteAny && load.Endpoints != plan.RouteRoundRobin) {
 		return nil
@@ -20,15 +20,15 @@ func (rec *record) unaskedReplicas(faults []run.Fault) (warnings []string) {
 	for _, n := range rec.nodes.Replicas() {
 		last := lastFault(faults, []run.FailedNode{{Node: n.Name}})
 		served := func(o *history.Op) bool { return o.Node == n.Name && o.Outcome == history.OK }
-		if last == nil || rec.find(span{0, last.Start}, served) == nil {
+		if last == nil || rec.findOp(span{0, last.Start}, served) == nil {
 			continue
 		}
 		after := func(o *history.Op) bool { return served(o) && o.Call >= last.End }
-		asked := rec.find(span{last.End, always.end}, after) != nil
-		for o := range rec.beside.During(last.End, always.end) {
-			asked = asked || after(o)
+		servedAfter := rec.findOp(span{last.End, allTime.end}, after) != nil
+		for o := range rec.backgroundOps.During(last.End, allTime.end) {
+			servedAfter = servedAfter || after(o)
 		}
-		if !asked {
+		if !servedAfter {
 			warnings = append(warnings, fmt.Sprintf("%s served no request after %s %s was healed, so the checks say "+
 				"nothing about its state; lengthen timeline.recovery", n.Name, last.ID, last.Kind))
 		}
@@ -38,7 +38,7 @@ func (rec *record) unaskedReplicas(faults []run.Fault) (warnings []string) {
 
 // clientProgramWarning returns a warning for a violation in a run that has a custom client program and no fault or
 // action, or "".
-func (rec *record) suspectClientProgram() string {
+func (rec *record) clientProgramWarning() string {
 	faulted := slices.ContainsFunc(rec.events, func(e run.Event) bool {
 		return e.Type == run.FaultFired || e.Type == run.ActionStarted
 	})

@@ -11,22 +11,22 @@ import (
 	"brownout/kvserver/slots"
 )
 
-func (st *story) expect(texts ...string) {
+func (st *fakeRun) setExpectations(texts ...string) {
 	st.plan.Expect = nil
 	for _, text := range texts {
 		st.plan.Expect = append(st.plan.Expect, plan.Expectation{Text: text})
 	}
 }
 
-func TestFirstAnswerEndsAtARefusal(t *testing.T) {
-	st := healthy()
+func TestFirstAnswerLatencyEndsAtFirstRefusal(t *testing.T) {
+	st := healthyRun()
 	for i := range st.ops {
 		if o := &st.ops[i]; o.Return-o.Call > 10*ms {
 			o.Resent = &history.Resent{Sends: 3, FirstAnswer: o.Call + ms, FirstError: "busy"}
 		}
 	}
-	st.expect("first_answer max during f1 < 10ms", "service max during f1 < 10ms")
-	res := judged(t, st.files(t))
+	st.setExpectations("first_answer max during f1 < 10ms", "service max during f1 < 10ms")
+	res := mustJudge(t, st.files(t))
 	if e := res.Expectations; e[0].Verdict != run.Pass || e[1].Verdict != run.Fail {
 		t.Errorf("%+v, want only the first to hold", e)
 	}
@@ -35,43 +35,43 @@ func TestFirstAnswerEndsAtARefusal(t *testing.T) {
 	}
 }
 
-func TestALateRestartVoidsOnlyExpectationsAboutTimes(t *testing.T) {
+func TestLateRestartMakesOnlyTimingExpectationsInconclusive(t *testing.T) {
 	for expectation, want := range map[string]run.Verdict{
 		"linearizable": run.Pass, "p50 in recovery < 1s": run.Inconclusive,
 	} {
-		st := healthy()
-		st.expect(expectation)
+		st := healthyRun()
+		st.setExpectations(expectation)
 		measured := st.event(run.FaultMeasured)
 		measured.Bit = run.BitNo
 		measured.Measured[run.OnlyLate] = true
-		if res := judged(t, st.files(t)); res.Verdict != want {
+		if res := mustJudge(t, st.files(t)); res.Verdict != want {
 			t.Errorf("%s: %s: %s; want %s", expectation, res.Verdict, res.Why, want)
 		}
 	}
 }
 
-func TestAHealthyShardIsNotChargedWithTheQueueOfADeadOne(t *testing.T) {
+func TestHealthyShardIsNotBlamedForQueueingBehindFailedShard(t *testing.T) {
 	for _, expectation := range []string{"errors of shard 1 during f1 < 1%", "p50 of shard 1 during f1 < 50ms"} {
-		st := healthy()
-		st.watched()
+		st := healthyRun()
+		st.enableStallRecording()
 		st.plan.Target.Config = map[string]string{"shards": "3"}
-		st.serve(4, func(o *history.Op) (int64, history.Outcome) {
+		st.simulateStore(4, func(o *history.Op) (int64, history.Outcome) {
 			if o.Call >= 5*s && o.Call < 8*s && slots.ShardOf(o.Key, 3) != 1 {
 				return o.Call + 990*ms, history.Fail
 			}
 			return o.Call + ms, history.OK
 		})
-		st.expect(expectation)
-		if e := judged(t, st.files(t)).Expectations[0]; e.Verdict != run.Inconclusive || e.Reason != run.LoadNotSent {
+		st.setExpectations(expectation)
+		if e := mustJudge(t, st.files(t)).Expectations[0]; e.Verdict != run.Inconclusive || e.Reason != run.LoadNotSent {
 			t.Errorf("%s: %s: %s", expectation, e.Verdict, e.Why)
 		}
 	}
 }
 
-func TestAStoreIsNotChargedWithAWaitWhileThePoolHadRoom(t *testing.T) {
+func TestStoreIsNotBlamedForQueueingWhileClientPoolIsNotFull(t *testing.T) {
 	for fullFor, want := range map[int64]run.Verdict{0: run.Inconclusive, s: run.Fail} {
-		st := healthy()
-		st.watched()
+		st := healthyRun()
+		st.enableStallRecording()
 		st.plan.Load.Clients = 8
 		st.event(run.LoadEnded).Data["pool"] = run.Pack(run.PoolData{Step: 12 * s, FullFor: []int64{fullFor}})
 		for i := range st.ops {
@@ -79,23 +79,23 @@ func TestAStoreIsNotChargedWithAWaitWhileThePoolHadRoom(t *testing.T) {
 				o.Due -= 100 * ms
 			}
 		}
-		st.expect("p50 during f1 < 50ms")
-		if e := judged(t, st.files(t)).Expectations[0]; e.Verdict != want {
+		st.setExpectations("p50 during f1 < 50ms")
+		if e := mustJudge(t, st.files(t)).Expectations[0]; e.Verdict != want {
 			t.Errorf("pool full for %d ns: %s (%s), want %s", fullFor, e.Verdict, e.Why, want)
 		}
 	}
 }
 
-func TestAReplicaThatWasNotAskedAfterItsFaultIsNamed(t *testing.T) {
+func TestWarnsAboutReplicaThatServedNothingAfterItsFault(t *testing.T) {
 	for returned, want := range map[bool]bool{true: false, false: true} {
-		st := healthy()
+		st := healthyRun()
 		st.plan.Load.Endpoints = plan.RouteAny
 		for i := range st.ops {
 			if o := &st.ops[i]; o.Due >= 5*s && !returned {
 				o.Node = "n1"
 			}
 		}
-		warnings := judged(t, st.files(t)).Warnings
+		warnings := mustJudge(t, st.files(t)).Warnings
 		got := slices.ContainsFunc(warnings, func(w string) bool { return strings.HasPrefix(w, "n2 served no request") })
 		if got != want {
 			t.Errorf("clients returned %t: warnings %q", returned, warnings)

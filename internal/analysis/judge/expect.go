@@ -26,10 +26,10 @@ type expectation struct {
 	err error // the parse error, such as for a plan written by another version
 }
 
-func parseExpectations(of *plan.Plan) []expectation {
-	out := make([]expectation, len(of.Expect))
-	for i, p := range of.Expect {
-		s, err := expect.Parse(p.Text, metric.Operations(of.Load)...)
+func parseExpectations(pl *plan.Plan) []expectation {
+	out := make([]expectation, len(pl.Expect))
+	for i, p := range pl.Expect {
+		s, err := expect.Parse(p.Text, metric.Operations(pl.Load)...)
 		out[i] = expectation{p, s, err}
 	}
 	return out
@@ -40,10 +40,10 @@ func (j *judgement) evaluate(p expectation) (run.Expectation, subject) {
 	if p.err != nil {
 		return run.Expectation{Text: p.Text, File: j.rec.plan.File, Line: p.Line, Verdict: run.Inconclusive, Reason: run.NotUnderstood, Why: oneLine(p.err.Error())}, aboutRun
 	}
-	if e, ok := j.named(p); ok {
+	if e, ok := j.evaluateNamedCheck(p); ok {
 		return e, aboutHistory
 	}
-	e := expect.Eval(p.Sentence, j.forSeries(p).numbersOf())
+	e := expect.Eval(p.Sentence, j.forSeries(p).metricSource())
 	e.Text = p.Text
 	e.File = j.rec.plan.File
 	e.Line = p.Line
@@ -58,10 +58,10 @@ func (j *judgement) evaluate(p expectation) (run.Expectation, subject) {
 
 // evaluateNamedCheck evaluates an expectation that names a check. It returns false for any other expectation, and for
 // the checks that the result stores as its consistency or durability.
-func (j *judgement) named(p expectation) (run.Expectation, bool) {
+func (j *judgement) evaluateNamedCheck(p expectation) (run.Expectation, bool) {
 	workload := j.rec.workloadName()
 	name := p.CheckName(workload)
-	_, registers := j.rec.checker.(keyValue)
+	_, registers := j.rec.checker.(registerChecker)
 	if name == "" || p.Check != expect.Named && (registers || !j.rec.plan.Load.Source().Keyed) {
 		return run.Expectation{}, false
 	}
@@ -72,8 +72,8 @@ func (j *judgement) named(p expectation) (run.Expectation, bool) {
 	if p.Check != expect.Named && name != checker.Durable {
 		e.Text = name // name the check that actually ran
 	}
-	if broken := j.broken(); e.Verdict == run.Fail && e.Reason == run.CheckFailed && broken.why != "" {
-		doubtful(&e, broken)
+	if broken := j.runProblem(); e.Verdict == run.Fail && e.Reason == run.CheckFailed && broken.why != "" {
+		markInconclusive(&e, broken)
 	}
 	return e, true
 }
@@ -81,14 +81,14 @@ func (j *judgement) named(p expectation) (run.Expectation, bool) {
 // forSeries returns j without its correction if a telemetry series was below the limit despite the disturbances. A
 // correction drops the disturbed samples, but a slow host can only raise durations and lag.
 func (j *judgement) forSeries(p expectation) *judgement {
-	if p.Check != expect.Telemetry || j.rec.lens == nil || p.Limit.Form == metric.Ratio {
+	if p.Check != expect.Telemetry || j.rec.correction == nil || p.Limit.Form == metric.Ratio {
 		return j
 	}
 	rec := *j.rec
-	rec.lens = nil
-	plain := &judgement{rec: &rec, res: j.res}
-	if passed := expect.Eval(p.Sentence, plain.numbersOf()).Verdict == run.Pass; passed != (p.Cmp[0] == '>') {
-		return plain
+	rec.correction = nil
+	uncorrected := &judgement{rec: &rec, res: j.res}
+	if passed := expect.Eval(p.Sentence, uncorrected.metricSource()).Verdict == run.Pass; passed != (p.Cmp[0] == '>') {
+		return uncorrected
 	}
 	return j
 }
@@ -96,12 +96,12 @@ func (j *judgement) forSeries(p expectation) *judgement {
 // addTimeline adds the telemetry functions to n, and the load entries and actions, which an expectation can name as
 // periods.
 func (j *judgement) addTimeline(n *metric.Source) {
-	n.Series = j.rec.series
-	n.CatchUp = j.rec.catchUp
-	entries := slices.Concat(j.rec.entries, asEntries(j.res.Actions))
-	if slices.ContainsFunc(j.rec.expected, func(p expectation) bool { return p.Metric.Name == "time_to_recover" }) {
+	n.Series = j.rec.measureSeries
+	n.CatchUp = j.rec.measureCatchUp
+	entries := slices.Concat(j.rec.entries, actionsAsLoadEntries(j.res.Actions))
+	if slices.ContainsFunc(j.rec.expectations, func(p expectation) bool { return p.Metric.Name == "time_to_recover" }) {
 		// Recompute the recovery times, because a correction or a part of the baseline may be in use.
-		entries = j.rec.withRecovery(entries, j.res.Phases)
+		entries = j.rec.withRecoveryTimes(entries, j.res.Phases)
 	}
 	n.Faults = append(n.Faults, metric.OfLoad(entries)...)
 	for i, a := range j.res.Actions {

@@ -14,7 +14,7 @@ import (
 
 // explainConflict adds context to a conflict: the faults that were active during its operations, the leaders at that
 // time, and the command that repeats the run.
-func (rec *record) explain(out *run.Conflict, c *checker.Conflict, faults []run.Fault) {
+func (rec *record) explainConflict(out *run.Conflict, c *checker.Conflict, faults []run.Fault) {
 	from, to := int64(math.MaxInt64), c.At
 	byID := map[int64]*history.Op{}
 	for i := range c.Core {
@@ -39,8 +39,8 @@ func (rec *record) explain(out *run.Conflict, c *checker.Conflict, faults []run.
 	if len(c.Core) > 0 {
 		shard = shardOf(&rec.plan.Target, c.Core[0].Key)
 	}
-	out.Context = append(out.Context, rec.leadersIn(shard, from, to)...)
-	if rec.splitBrain(c, shard, byID) {
+	out.Context = append(out.Context, rec.describeLeadersIn(shard, from, to)...)
+	if rec.isSplitBrain(c, shard, byID) {
 		const twoLeaders = "two leaders acknowledged writes at the same time: "
 		key := c.Key + ": "
 		out.Text = key + twoLeaders + strings.TrimPrefix(out.Text, key)
@@ -49,7 +49,7 @@ func (rec *record) explain(out *run.Conflict, c *checker.Conflict, faults []run.
 		}
 		out.Label = "split brain"
 	}
-	out.Again = rec.again()
+	out.Again = rec.rerunCommand()
 }
 
 // A leaderTerm records that a node was the leader in a term, starting at the time from.
@@ -62,7 +62,7 @@ type leaderTerm struct {
 // leaderTerms returns the leaders of a shard in chronological order.
 func (rec *record) leaderTerms(shard int) []leaderTerm {
 	var out []leaderTerm
-	for _, l := range rec.bed.leaders {
+	for _, l := range rec.testbed.leaders {
 		if l.node != "" && l.shard == shard {
 			out = append(out, leaderTerm{l.node, int64(l.term), l.at})
 		}
@@ -70,13 +70,13 @@ func (rec *record) leaderTerms(shard int) []leaderTerm {
 	return out
 }
 
-func (rec *record) leadersIn(shard int, from, to int64) (out []string) {
+func (rec *record) describeLeadersIn(shard int, from, to int64) (out []string) {
 	all := rec.leaderTerms(shard)
 	for i, r := range all {
 		if r.from > to || i+1 < len(all) && all[i+1].from < from {
 			continue
 		}
-		out = append(out, fmt.Sprintf("%s led%s in term %d, as reported from %s", r.node, rec.shardName(shard),
+		out = append(out, fmt.Sprintf("%s led%s in term %d, as reported from %s", r.node, rec.shardSuffix(shard),
 			r.term, quantity.At(r.from)))
 	}
 	return out
@@ -84,14 +84,14 @@ func (rec *record) leadersIn(shard int, from, to int64) (out []string) {
 
 // isSplitBrain reports whether two different leaders acknowledged the conflicting writes, and the leader of the older
 // term did so after the newer leader had been observed.
-func (rec *record) splitBrain(c *checker.Conflict, shard int, byID map[int64]*history.Op) bool {
+func (rec *record) isSplitBrain(c *checker.Conflict, shard int, byID map[int64]*history.Op) bool {
 	switch c.Label {
 	case "lost update", "diverging appends", "lost append", "missing append", "lost acknowledged write":
 	default:
 		return false
 	}
 	all := rec.leaderTerms(shard)
-	led := func(node string, t int64) (r leaderTerm, ok bool) {
+	lastTermOf := func(node string, t int64) (r leaderTerm, ok bool) {
 		for _, x := range all {
 			if x.node == node && x.from <= t {
 				r = x
@@ -110,9 +110,9 @@ func (rec *record) splitBrain(c *checker.Conflict, shard int, byID map[int64]*hi
 			if x.Return > y.Return {
 				x, y = y, x
 			}
-			old, ok1 := led(y.Node, y.Return)
-			young, ok2 := led(x.Node, x.Return)
-			if ok1 && ok2 && old.term < young.term && y.Return > young.from {
+			older, ok1 := lastTermOf(y.Node, y.Return)
+			newer, ok2 := lastTermOf(x.Node, x.Return)
+			if ok1 && ok2 && older.term < newer.term && y.Return > newer.from {
 				return true
 			}
 		}
@@ -122,12 +122,12 @@ func (rec *record) splitBrain(c *checker.Conflict, shard int, byID map[int64]*hi
 
 // rerunCommand returns the command that repeats the run, including the flags with which the original command line
 // changed the scenario.
-func (rec *record) again() string {
+func (rec *record) rerunCommand() string {
 	name := strings.TrimPrefix(rec.plan.File, "builtin:")
 	if name == "" {
 		name = run.ScenarioFile
 	}
-	words := []string{"brownout", "run", quoted(name)}
+	words := []string{"brownout", "run", shellQuote(name)}
 	changes := []string{"--set", "--nodes", "--target"}
 	argv := rec.manifest.Argv
 	for i, w := range argv {
@@ -135,16 +135,16 @@ func (rec *record) again() string {
 		switch {
 		case !slices.Contains(changes, flag):
 		case joined:
-			words = append(words, quoted(w))
+			words = append(words, shellQuote(w))
 		case i+1 < len(argv):
-			words = append(words, w, quoted(argv[i+1]))
+			words = append(words, w, shellQuote(argv[i+1]))
 		}
 	}
 	return strings.Join(append(words, "--seed", fmt.Sprint(rec.plan.Seed)), " ")
 }
 
 // shellQuote quotes w, if necessary, so that a shell reads it as one word.
-func quoted(w string) string {
+func shellQuote(w string) string {
 	if w != "" && !strings.ContainsAny(w, " \t\n'\"\\|&;<>()$`*?#~{}[]!") {
 		return w
 	}

@@ -14,37 +14,37 @@ import (
 // The fraction that a fix regained is meaningful only if a metric degraded by at least these factors relative to the
 // baseline, and if each period has enough operations.
 const (
-	lostP50        = 1.3
-	lostP99        = 1.5
-	lostThroughput = 0.9
+	degradedP50Factor        = 1.3
+	degradedP99Factor        = 1.5
+	degradedThroughputFactor = 0.9
 
-	fewestP50 = 20
-	fewestP99 = 100
+	minOpsForP50 = 20
+	minOpsForP99 = 100
 )
 
 // fixResults returns the outcome of each planned fix, in the plan's order.
-func (rec *record) fixes(phases []run.Phase) (out []run.Fix) {
+func (rec *record) fixResults(phases []run.Phase) (out []run.Fix) {
 	for _, p := range rec.plan.Fixes {
 		f := run.Fix{
 			ID: p.ID, Kind: p.Kind, At: int64(p.At), Nodes: []string{}, Fault: p.Fault, Requested: p.Requested(),
 			Measured: map[string]any{}, TookHold: run.BitUnmeasured,
 		}
-		rec.followFix(&f)
+		rec.readFixEvents(&f)
 		out = append(out, f)
 	}
-	inTime := slices.Clone(out)
-	slices.SortStableFunc(inTime, func(a, b run.Fix) int { return cmp.Compare(a.At, b.At) })
+	byTime := slices.Clone(out)
+	slices.SortStableFunc(byTime, func(a, b run.Fix) int { return cmp.Compare(a.At, b.At) })
 	for i := range out {
-		until := rec.compare(&out[i], inTime, phases)
+		until := rec.measureFixEffect(&out[i], byTime, phases)
 		if out[i].Kind == "load.thin" && out[i].Done > 0 {
-			rec.thinned(&out[i], until)
+			rec.verifyLoadThin(&out[i], until)
 		}
 	}
 	return out
 }
 
 // readFixEvents fills in f from the events of that fix.
-func (rec *record) followFix(f *run.Fix) {
+func (rec *record) readFixEvents(f *run.Fix) {
 	seen := false
 	for _, e := range rec.events {
 		if e.Fix != f.ID {
@@ -61,7 +61,7 @@ func (rec *record) followFix(f *run.Fix) {
 		case run.FixMeasured:
 			f.TookHold = cmp.Or(e.Bit, run.BitUnmeasured)
 			f.Why = e.Text
-			f.Measured = cloneOr(e.Measured)
+			f.Measured = cloneOrEmpty(e.Measured)
 		}
 	}
 	if !seen {
@@ -71,13 +71,13 @@ func (rec *record) followFix(f *run.Fix) {
 
 // measureFixEffect fills in the client performance in the baseline, before the fix and after the fix. It returns the
 // end of the period after the fix.
-func (rec *record) compare(f *run.Fix, all []run.Fix, phases []run.Phase) (until int64) {
-	if b, ok := phase(phases, "baseline"); ok {
-		f.Before = rec.pace(b.Start, b.End)
+func (rec *record) measureFixEffect(f *run.Fix, all []run.Fix, phases []run.Phase) (until int64) {
+	if b, ok := findPhase(phases, "baseline"); ok {
+		f.Before = rec.performanceIn(b.Start, b.End)
 	}
-	slow, hasSlow := phase(phases, "fault")
-	fixed, hasFixed := phase(phases, "fixed")
-	if after, ok := phase(phases, "recovery"); ok && f.At >= after.Start { // the fix came after the faults had ended
+	slow, hasSlow := findPhase(phases, "fault")
+	fixed, hasFixed := findPhase(phases, "fixed")
+	if after, ok := findPhase(phases, "recovery"); ok && f.At >= after.Start { // the fix came after the faults had ended
 		fixed = after
 		hasFixed = true
 		if hasSlow {
@@ -98,72 +98,72 @@ func (rec *record) compare(f *run.Fix, all []run.Fix, phases []run.Phase) (until
 			until = min(until, o.At)
 		}
 	}
-	f.Slow = rec.pace(from, f.At)
-	f.Fixed = rec.pace(f.Done, until)
-	f.Lost, f.Regained = regained(f.Before, f.Slow, f.Fixed)
+	f.Slow = rec.performanceIn(from, f.At)
+	f.Fixed = rec.performanceIn(f.Done, until)
+	f.Lost, f.Regained = regainedFraction(f.Before, f.Slow, f.Fixed)
 	return until
 }
 
 // regainedFraction returns the name of the first metric, of p50, p99 and throughput, that degraded significantly, and
 // the fraction of that degradation that the fix undid.
-func regained(before, slow, fixed *run.Pace) (lost string, share *float64) {
+func regainedFraction(before, slow, fixed *run.Pace) (lost string, share *float64) {
 	if before == nil || slow == nil || fixed == nil {
 		return "", nil
 	}
-	least := min(before.N, slow.N, fixed.N)
-	of := func(before, slow, fixed float64) *float64 { return new((slow - fixed) / (slow - before)) }
+	minOps := min(before.N, slow.N, fixed.N)
+	fraction := func(before, slow, fixed float64) *float64 { return new((slow - fixed) / (slow - before)) }
 	switch {
-	case least < fewestP50:
+	case minOps < minOpsForP50:
 		return "", nil
-	case float64(slow.P50) >= lostP50*float64(before.P50):
-		return "p50", of(float64(before.P50), float64(slow.P50), float64(fixed.P50))
-	case least >= fewestP99 && float64(slow.P99) >= lostP99*float64(before.P99):
-		return "p99", of(float64(before.P99), float64(slow.P99), float64(fixed.P99))
-	case slow.Throughput <= lostThroughput*before.Throughput:
-		return "throughput", of(before.Throughput, slow.Throughput, fixed.Throughput)
+	case float64(slow.P50) >= degradedP50Factor*float64(before.P50):
+		return "p50", fraction(float64(before.P50), float64(slow.P50), float64(fixed.P50))
+	case minOps >= minOpsForP99 && float64(slow.P99) >= degradedP99Factor*float64(before.P99):
+		return "p99", fraction(float64(before.P99), float64(slow.P99), float64(fixed.P99))
+	case slow.Throughput <= degradedThroughputFactor*before.Throughput:
+		return "throughput", fraction(before.Throughput, slow.Throughput, fixed.Throughput)
 	}
 	return "", nil
 }
 
 // verifyLoadThin verifies a load.thin fix: it checks that less load was offered between the fix and until, and records
 // the outcome in f.
-func (rec *record) thinned(f *run.Fix, until int64) {
+func (rec *record) verifyLoadThin(f *run.Fix, until int64) {
 	share := float64(0)
 	for _, p := range rec.plan.Fixes {
 		if p.ID == f.ID {
 			share = p.Params.Float("to") / 100
 		}
 	}
-	took := func(yes bool, format string, a ...any) {
+	setOutcome := func(verified bool, format string, a ...any) {
 		f.TookHold = run.BitNo
 		f.Why = fmt.Sprintf(format, a...)
-		if yes {
+		if verified {
 			f.TookHold = run.BitYes
 		}
 	}
 	first := int64(rec.plan.Load.Thin[0].At)
-	switch full, now := rec.countDue(0, first), rec.countDue(f.Done, until); {
-	case until <= f.Done || full < fewestP99 || now == 0:
+	switch dueBefore, dueAfter := rec.countDue(0, first), rec.countDue(f.Done, until); {
+	case until <= f.Done || dueBefore < minOpsForP99 || dueAfter == 0:
 		f.Why = "too few operations to verify it"
 	case rec.plan.Load.Closed:
-		clients := rec.clientsIn(f.Done+int64(rec.plan.Load.Timeout), until)
-		most := max(1, int(share*float64(rec.plan.Load.Clients)))
+		clients := rec.countActiveClients(f.Done+int64(rec.plan.Load.Timeout), until)
+		maxClients := max(1, int(share*float64(rec.plan.Load.Clients)))
 		f.Measured = map[string]any{"clients": clients}
-		took(clients <= most, "%d of %d clients stayed active", clients, rec.plan.Load.Clients)
+		setOutcome(clients <= maxClients, "%d of %d clients stayed active", clients, rec.plan.Load.Clients)
 	default:
-		got := float64(now) / float64(until-f.Done) / (float64(full) / float64(first))
-		if whole := rec.plan.Load.Calibrated(rec.bed.began.MaxPerS); whole.Entries != nil {
-			whole.Thin = nil
-			got = float64(now) / whole.Requested(time.Duration(f.Done), time.Duration(until))
+		got := float64(dueAfter) / float64(until-f.Done) / (float64(dueBefore) / float64(first))
+		if fullLoad := rec.plan.Load.Calibrated(rec.testbed.loadStart.MaxPerS); fullLoad.Entries != nil {
+			fullLoad.Thin = nil
+			got = float64(dueAfter) / fullLoad.Requested(time.Duration(f.Done), time.Duration(until))
 		}
 		f.Measured = map[string]any{"percent": math.Round(1000*got) / 10}
-		took(got <= (1+share)/2, "%.0f %% of the full load was scheduled", 100*got)
+		setOutcome(got <= (1+share)/2, "%.0f %% of the full load was scheduled", 100*got)
 	}
 }
 
 // countDue returns the number of operations that were due in [start, end).
 func (rec *record) countDue(start, end int64) (n int) {
-	for o := range rec.during(start, end) {
+	for o := range rec.opsDuring(start, end) {
 		if o.Due >= start && o.Due < end {
 			n++
 		}
@@ -173,10 +173,10 @@ func (rec *record) countDue(start, end int64) (n int) {
 
 // countActiveClients returns the number of clients that called operations in [start, end). A client continues under a
 // new id after an unknown outcome, and is counted only once.
-func (rec *record) clientsIn(start, end int64) int {
+func (rec *record) countActiveClients(start, end int64) int {
 	seen := map[int]bool{}
 	renamed := 0
-	for o := range rec.during(start, end) {
+	for o := range rec.opsDuring(start, end) {
 		if o.Call >= start && o.Call < end {
 			seen[o.Client] = true
 			if o.Outcome != history.OK && o.Outcome != history.Fail {

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestWhatComesBackIsAShareOfTheLoss(t *testing.T) {
+func TestRegainedFraction(t *testing.T) {
 	pace := func(p50, p99 int64, rate float64) *run.Pace {
 		return &run.Pace{P50: p50, P99: p99, Throughput: rate, N: 500}
 	}
@@ -26,7 +26,7 @@ func TestWhatComesBackIsAShareOfTheLoss(t *testing.T) {
 		{"nothing was lost", pace(2*ms, 4*ms, 500), pace(2*ms, 4*ms, 490), pace(2*ms, 4*ms, 500), "", math.NaN()},
 		{"no time after it", pace(2*ms, 4*ms, 500), pace(22*ms, 44*ms, 490), nil, "", math.NaN()},
 	} {
-		lost, share := regained(tt.before, tt.slow, tt.fixed)
+		lost, share := regainedFraction(tt.before, tt.slow, tt.fixed)
 		if lost != tt.lost || (share == nil) != math.IsNaN(tt.share) || share != nil && math.Abs(*share-tt.share) > 1e-9 {
 			t.Errorf("%s: %q %v, want %q %v", tt.name, lost, share, tt.lost, tt.share)
 		}
@@ -34,8 +34,8 @@ func TestWhatComesBackIsAShareOfTheLoss(t *testing.T) {
 }
 
 // healthyRunWithFix returns a healthy run whose fault lasts 3 s and is fixed after 1.5 s.
-func fixed() *story {
-	st := healthy()
+func healthyRunWithFix() *fakeRun {
+	st := healthyRun()
 	st.plan.Phases = []plan.Phase{
 		{Name: "warmup", End: time.Second},
 		{Name: "baseline", Start: time.Second, End: 5 * time.Second},
@@ -45,31 +45,31 @@ func fixed() *story {
 	}
 	st.plan.Fixes = []plan.Fix{{ID: "fix1", Kind: "leader.move", At: 6500 * time.Millisecond, On: "leader", Params: plan.Params{}}}
 	st.plan.Expect = append(st.plan.Expect, plan.Expectation{Text: "p50(put) in fixed < 5x fault", Line: 25})
-	st.add(run.Event{T: 6500 * ms, Type: run.PhaseStarted, Phase: "fixed"})
-	st.add(run.Event{T: 6600 * ms, Type: run.FixApplied, Fix: "fix1", Kind: "leader.move", Nodes: []string{"n2"}, Data: run.Pack(run.FixData{Began: 6500 * ms})})
-	st.add(run.Event{T: 6700 * ms, Type: run.FixMeasured, Fix: "fix1", Kind: "leader.move", Nodes: []string{"n2"}, Bit: run.BitYes, Text: "n1 leads now"})
+	st.addEvent(run.Event{T: 6500 * ms, Type: run.PhaseStarted, Phase: "fixed"})
+	st.addEvent(run.Event{T: 6600 * ms, Type: run.FixApplied, Fix: "fix1", Kind: "leader.move", Nodes: []string{"n2"}, Data: run.Pack(run.FixData{Began: 6500 * ms})})
+	st.addEvent(run.Event{T: 6700 * ms, Type: run.FixMeasured, Fix: "fix1", Kind: "leader.move", Nodes: []string{"n2"}, Bit: run.BitYes, Text: "n1 leads now"})
 	return st
 }
 
-func TestAFixThatDidNotTakeHoldProvesNothing(t *testing.T) {
+func TestUnverifiedFixMakesRunInconclusive(t *testing.T) {
 	for _, tt := range []struct {
-		name string
-		edit func(*story)
-		held run.Bit
-		want run.Verdict
+		name       string
+		edit       func(*fakeRun)
+		tookEffect run.Bit
+		want       run.Verdict
 	}{
-		{"it did", func(*story) {}, run.BitYes, run.Pass},
-		{"it did not", func(st *story) { st.event(run.FixMeasured).Bit = run.BitNo }, run.BitNo, run.Inconclusive},
-		{"nobody looked", func(st *story) { st.without(run.FixMeasured) }, run.BitUnmeasured, run.Inconclusive},
+		{"it did", func(*fakeRun) {}, run.BitYes, run.Pass},
+		{"it did not", func(st *fakeRun) { st.event(run.FixMeasured).Bit = run.BitNo }, run.BitNo, run.Inconclusive},
+		{"nobody looked", func(st *fakeRun) { st.removeEvents(run.FixMeasured) }, run.BitUnmeasured, run.Inconclusive},
 	} {
-		st := fixed()
+		st := healthyRunWithFix()
 		tt.edit(st)
-		res := judged(t, st.files(t))
+		res := mustJudge(t, st.files(t))
 		if len(res.Fixes) != 1 {
 			t.Fatalf("%s: %d fixes", tt.name, len(res.Fixes))
 		}
 		f, e := res.Fixes[0], res.Expectations[len(res.Expectations)-1]
-		if f.TookHold != tt.held || e.Verdict != tt.want || res.Verdict != tt.want || tt.want != run.Pass && (res.Reason != run.FixNotSeen || e.Reason != run.FixNotSeen) {
+		if f.TookHold != tt.tookEffect || e.Verdict != tt.want || res.Verdict != tt.want || tt.want != run.Pass && (res.Reason != run.FixNotSeen || e.Reason != run.FixNotSeen) {
 			t.Errorf("%s: took hold %s; %s: %s; run %s: %s (%s), want %s", tt.name, f.TookHold, e.Verdict, e.Why, res.Verdict, res.Why, res.Reason, tt.want)
 		}
 		if f.At != 6500*ms || f.Done != 6600*ms || f.Before == nil || f.Slow == nil || f.Fixed == nil || f.Nodes[0] != "n2" {

@@ -14,7 +14,7 @@ import (
 
 // guaranteeBreach compares the run's violations with the guarantees that the store documents. It returns nil if the run
 // did not record any guarantees. If there are several anomalies, one that breaks a guarantee takes precedence.
-func (j *judgement) breach() *run.Breach {
+func (j *judgement) guaranteeBreach() *run.Breach {
 	g := j.rec.manifest.Target.Guarantees
 	if g == nil {
 		return nil
@@ -32,11 +32,11 @@ func (j *judgement) breach() *run.Breach {
 		switch {
 		case c.Verdict != run.Violation:
 		case j.rec.workloadName() == "txn":
-			all = append(all, j.ofTransactions(g, c))
+			all = append(all, j.breachOfTransactions(g, c))
 		case claim != nil:
-			all = append(all, j.against(*claim, at))
+			all = append(all, j.breachOfClaim(*claim, at))
 		default:
-			all = append(all, j.against(run.Claim{
+			all = append(all, j.breachOfClaim(run.Claim{
 				Promised: run.Undeclared, Text: "the target declares none for the workload " + j.rec.workloadName(),
 			}, 0))
 		}
@@ -44,23 +44,23 @@ func (j *judgement) breach() *run.Breach {
 	for _, v := range j.res.Consistency.Violations {
 		switch v.Label {
 		case "stale read", "non-monotonic read", "cas refused a match", "not linearizable":
-			all = append(all, j.ofReads(g, v.At))
+			all = append(all, j.breachOfStaleRead(g, v.At))
 		case "phantom value", "read from the future":
-			all = append(all, j.ofInvented(g, v.At))
+			all = append(all, j.breachOfUnwrittenValue(g, v.At))
 		case "lost acknowledged write", "lost append", "missing append", "resurrected value":
-			all = append(all, j.ofMissing(g, v))
+			all = append(all, j.breachOfMissingWrite(g, v))
 		default:
-			all = append(all, j.against(g.Durability, v.At))
+			all = append(all, j.breachOfClaim(g.Durability, v.At))
 		}
 	}
 	if len(all) == 0 && j.res.Consistency.Verdict == string(checker.Illegal) {
-		all = append(all, j.ofReads(g, math.MaxInt64))
+		all = append(all, j.breachOfStaleRead(g, math.MaxInt64))
 	}
 	if len(j.res.Durability.Lost) > 0 {
-		all = append(all, j.ofMissing(g, run.Conflict{At: math.MaxInt64, Key: j.res.Durability.Lost[0].Key}))
+		all = append(all, j.breachOfMissingWrite(g, run.Conflict{At: math.MaxInt64, Key: j.res.Durability.Lost[0].Key}))
 	}
-	if j.res.Replicas.Verdict == diverged {
-		all = append(all, j.against(g.Durability, math.MaxInt64))
+	if j.res.Replicas.Verdict == replicasDiverged {
+		all = append(all, j.breachOfClaim(g.Durability, math.MaxInt64))
 	}
 	if len(all) == 0 {
 		return nil
@@ -69,14 +69,14 @@ func (j *judgement) breach() *run.Breach {
 	worst := slices.MinFunc(all, func(a, b run.Breach) int {
 		return slices.Index(order, a.Verdict) - slices.Index(order, b.Verdict)
 	})
-	return new(underStrictNames(worst, beforeViolation(j.res)))
+	return new(qualifyForStrictModel(worst, faultsBeforeViolation(j.res)))
 }
 
 // breachOfStaleRead judges an anomaly that a stale read explains. A lost write explains it too, so it breaks a
 // guarantee only if the store guarantees both consistency and durability.
-func (j *judgement) ofReads(g *run.Guarantees, at int64) run.Breach {
-	reads := j.against(g.Consistency, at)
-	writes := j.against(g.Durability, at)
+func (j *judgement) breachOfStaleRead(g *run.Guarantees, at int64) run.Breach {
+	reads := j.breachOfClaim(g.Consistency, at)
+	writes := j.breachOfClaim(g.Durability, at)
 	if reads.Verdict != run.GuaranteeNotPromised && writes.Verdict == run.GuaranteeNotPromised {
 		return writes
 	}
@@ -88,16 +88,16 @@ func (j *judgement) ofReads(g *run.Guarantees, at int64) run.Breach {
 
 // breachOfMissingWrite judges a write that later reads did not find. If the store allows stale reads, only the final
 // reads from nodes that had caught up prove that the write is lost.
-func (j *judgement) ofMissing(g *run.Guarantees, v run.Conflict) run.Breach {
-	writes := j.against(g.Durability, v.At)
-	if writes.Verdict != run.GuaranteeBroken || j.against(g.Consistency, v.At).Verdict == run.GuaranteeBroken {
+func (j *judgement) breachOfMissingWrite(g *run.Guarantees, v run.Conflict) run.Breach {
+	writes := j.breachOfClaim(g.Durability, v.At)
+	if writes.Verdict != run.GuaranteeBroken || j.breachOfClaim(g.Consistency, v.At).Verdict == run.GuaranteeBroken {
 		return writes
 	}
 	final := slices.ContainsFunc(j.res.Durability.Lost, func(l run.LostWrite) bool { return l.Key == v.Key })
 	switch {
 	case !final:
-		return j.against(g.Consistency, v.At)
-	case j.rec.bed.failure != nil && j.rec.bed.failure.Stage != run.AtWrites:
+		return j.breachOfClaim(g.Consistency, v.At)
+	case j.rec.testbed.storeFailure != nil && j.rec.testbed.storeFailure.Stage != run.AtWrites:
 		return run.Breach{Verdict: run.GuaranteeUnknown, Text: "this may violate a guarantee: " + g.Durability.Text +
 			", but the nodes had not caught up, so the final reads may be stale"}
 	}
@@ -105,20 +105,20 @@ func (j *judgement) ofMissing(g *run.Guarantees, v run.Conflict) run.Breach {
 }
 
 // breachOfUnwrittenValue judges a read of a value that no client had written, which even the weakest guarantee forbids.
-func (j *judgement) ofInvented(g *run.Guarantees, at int64) run.Breach {
+func (j *judgement) breachOfUnwrittenValue(g *run.Guarantees, at int64) run.Breach {
 	if g.Consistency.Promised == run.Undeclared && g.Durability.Promised == run.Undeclared {
-		return j.against(g.Consistency, at)
+		return j.breachOfClaim(g.Consistency, at)
 	}
-	return j.against(run.Claim{Promised: run.PromisedYes, Text: "a read returns only values that were written"}, at)
+	return j.breachOfClaim(run.Claim{Promised: run.PromisedYes, Text: "a read returns only values that were written"}, at)
 }
 
 // breachOfClaim returns whether an anomaly at the given time breaks a claim, and the explanation.
-func (j *judgement) against(c run.Claim, at int64) run.Breach {
+func (j *judgement) breachOfClaim(c run.Claim, at int64) run.Breach {
 	switch c.Promised {
 	case run.PromisedNo:
 		return run.Breach{Verdict: run.GuaranteeNotPromised, Text: "not guaranteed by the store: " + c.Text}
 	case run.PromisedYes:
-		if by := j.rec.voided(c, at); by != "" {
+		if by := j.rec.voidingEvent(c, at); by != "" {
 			return run.Breach{Verdict: run.GuaranteeNotPromised, Text: "not guaranteed by the store after " + by}
 		}
 		return run.Breach{Verdict: run.GuaranteeBroken, Text: "the store violated its guarantee: " + c.Text}
@@ -132,15 +132,15 @@ func emptiesDisk(e run.Event) bool {
 
 // isWipeBeforeLoad reports whether t precedes the first request, and all nodes exited and lost their data before that
 // request. The load then runs against a new cluster, to which all guarantees apply.
-func (rec *record) startsAnew(t int64) bool {
-	first := rec.first()
-	warmsUp := func(p plan.Phase) bool { return !counts(p.Name) && p.End > p.Start }
+func (rec *record) isWipeBeforeLoad(t int64) bool {
+	first := rec.firstOp()
+	warmsUp := func(p plan.Phase) bool { return !isJudgedPhase(p.Name) && p.End > p.Start }
 	if first == nil || t >= first.Due || rec.plan.Load.Preload || slices.ContainsFunc(rec.plan.Phases, warmsUp) {
 		return false
 	}
 	emptied := map[string]bool{}
 	exited := map[string]bool{}
-	for _, e := range rec.index().sorted {
+	for _, e := range rec.index().sortedEvents {
 		for _, node := range e.Nodes {
 			emptied[node] = emptied[node] || e.Type == run.FaultFired && emptiesDisk(e) && e.T < first.Due
 		}
@@ -154,18 +154,18 @@ func (rec *record) startsAnew(t int64) bool {
 
 // voidingEvent describes the first event up to the time at that voids a claim, and the reason. It returns "" if there
 // is none.
-func (rec *record) voided(c run.Claim, at int64) string {
-	for _, e := range rec.index().sorted {
+func (rec *record) voidingEvent(c run.Claim, at int64) string {
+	for _, e := range rec.index().sortedEvents {
 		name := cmp.Or(e.Fix, e.Fault) + " " + e.Kind
 		switch {
-		case e.T-slack > at:
+		case e.T-faultTimeSlack > at:
 			return ""
 		case e.Type == run.NodeExited && slices.Contains(c.Except, run.AnyExit):
 			return fmt.Sprintf("the exit of %s: %s", e.Node, c.Text)
 		case e.Type != run.FaultFired && e.Type != run.FixApplied && e.Type != run.ActionStarted:
-		case matches(e.Kind, c.Except...):
+		case matchesKindOrFamily(e.Kind, c.Except...):
 			return name + ": " + c.Text
-		case emptiesDisk(e) && rec.startsAnew(e.T):
+		case emptiesDisk(e) && rec.isWipeBeforeLoad(e.T):
 		case e.Kind == "disk.corrupt", e.Kind == "disk.damage", emptiesDisk(e),
 			e.Kind == "process.restart" && e.Requested["data"] == "older":
 			return name + ": its guarantees assume that a disk returns what was synced to it"

@@ -17,9 +17,9 @@ func History(ctx context.Context, r io.Reader, format foreign.Options, opt Optio
 	kv := checker.NewKeyValue()
 	defer kv.Close()
 	file := newHistoryFile(kv, format.Model, opt.Assume)
-	defer file.reads.Close()
+	defer file.rangeReads.Close()
 	format.NegativeBalances = opt.Assume.NegativeBalances
-	transactions := &txnFile{format: format, others: file.add}
+	transactions := &txnFile{format: format, addOther: file.add}
 	h, err := foreign.Stream(r, format, transactions.add)
 	if err == nil {
 		err = transactions.finish(&h)
@@ -28,7 +28,7 @@ func History(ctx context.Context, r io.Reader, format foreign.Options, opt Optio
 		return run.Consistency{}, err
 	}
 	if h.Own != nil {
-		return checkOwn(ctx, &h)
+		return checkWithOwnChecker(ctx, &h)
 	}
 	if file.model.IsWorkload() {
 		return file.checkWorkload(ctx, &h)
@@ -37,7 +37,7 @@ func History(ctx context.Context, r io.Reader, format foreign.Options, opt Optio
 	if err != nil {
 		return run.Consistency{}, err
 	}
-	limits := opt.checker()
+	limits := opt.checkerOptions()
 	limits.Untimed = h.Untimed
 	limits.Names = &h
 	limits.Lock = h.Model == foreign.Mutex
@@ -55,7 +55,7 @@ func History(ctx context.Context, r io.Reader, format foreign.Options, opt Optio
 		}
 	}
 	if e, ok := errors.AsType[*checker.InvalidError](err); ok {
-		return run.Consistency{}, &history.LineError{Line: h.Line(file.position(e.Index)), Err: fmt.Errorf("operation %d: %s", e.Op, e.Why)}
+		return run.Consistency{}, &history.LineError{Line: h.Line(file.filePosition(e.Index)), Err: fmt.Errorf("operation %d: %s", e.Op, e.Why)}
 	}
 	if err != nil {
 		return run.Consistency{}, err
@@ -66,7 +66,7 @@ func History(ctx context.Context, r io.Reader, format foreign.Options, opt Optio
 	c.Untimed = h.Untimed
 	c.NilReads = h.NilReads
 	c.OldReads = h.OldReads
-	c.Ops += len(file.ranges)
+	c.Ops += len(file.rangePositions)
 	c.Checks = revisions
 	for i := range c.Violations {
 		v := &c.Violations[i]
@@ -78,7 +78,7 @@ func History(ctx context.Context, r io.Reader, format foreign.Options, opt Optio
 	if res.Verdict == checker.Illegal && !h.Untimed {
 		c.Levels = levelsOf(weaker(ctx, func(*history.Op) string { return "all" }))
 	}
-	addEvidence(&c, checkOf(findings[0]))
+	addEvidence(&c, checkFromFinding(findings[0]))
 	return c, ctx.Err()
 }
 

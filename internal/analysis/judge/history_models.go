@@ -47,7 +47,7 @@ func ParseAssumptions(names []string) (a Assumptions, err error) {
 	return a, nil
 }
 
-func (a Assumptions) watch() watch.Options {
+func (a Assumptions) watchOptions() watch.Options {
 	return watch.Options{Consecutive: a.Consecutive, SoleCompactor: a.SoleCompactor, AllCuts: a.NoFaults}
 }
 
@@ -58,20 +58,20 @@ type historyFile struct {
 	model  foreign.Model // "" as long as all operations belong to the kv workload
 	assume Assumptions
 
-	n         int
-	ranges    []int // positions of the range reads in the file
-	reads     history.Store
-	revisions checker.Checker // valid only if unsorted is false
-	lastCall  int64
-	unsorted  bool
-	hasData   bool
-	watched   bool // the history has a watcher, or the user selected the watch model
+	n              int
+	rangePositions []int // positions of the range reads in the file
+	rangeReads     history.Store
+	revisions      checker.Checker // valid only if unsorted is false
+	lastCall       int64
+	unsorted       bool
+	hasData        bool
+	hasWatches     bool // the history has a watcher, or the user selected the watch model
 }
 
 func newHistoryFile(kv *checker.KeyValue, model foreign.Model, a Assumptions) *historyFile {
 	return &historyFile{
-		kv: kv, model: model, assume: a, revisions: watch.NewRevisions(a.watch()), lastCall: math.MinInt64,
-		watched: model == foreign.Watch,
+		kv: kv, model: model, assume: a, revisions: watch.NewRevisions(a.watchOptions()), lastCall: math.MinInt64,
+		hasWatches: model == foreign.Watch,
 	}
 }
 
@@ -79,7 +79,7 @@ func (f *historyFile) add(op *history.Op) {
 	if in := op.Kind.Row().Workloads; f.model == "" && len(in) == 1 && in[0] != "kv" {
 		f.model = foreign.Model(in[0])
 	}
-	f.watched = f.watched || op.Kind == history.Watch || op.Kind == history.Poll
+	f.hasWatches = f.hasWatches || op.Kind == history.Watch || op.Kind == history.Poll
 	f.hasData = f.hasData || op.Data != ""
 	f.unsorted = f.unsorted || op.Call < f.lastCall
 	f.lastCall = op.Call
@@ -87,16 +87,16 @@ func (f *historyFile) add(op *history.Op) {
 		f.revisions.Add(op)
 	}
 	if op.Kind == history.Range {
-		f.reads.Add(op)
-		f.ranges = append(f.ranges, f.n)
+		f.rangeReads.Add(op)
+		f.rangePositions = append(f.rangePositions, f.n)
 	}
 	f.kv.Add(op)
 	f.n++
 }
 
 // filePosition returns the position in the file of the key-value checker's operation i.
-func (f *historyFile) position(i int) int {
-	for _, at := range f.ranges {
+func (f *historyFile) filePosition(i int) int {
+	for _, at := range f.rangePositions {
 		if at <= i {
 			i++
 		}
@@ -106,7 +106,7 @@ func (f *historyFile) position(i int) int {
 
 // replay adds ops and the range reads to a checker, in the order of their calls.
 func (f *historyFile) replay(c checker.Checker, ops []history.Op) {
-	ops = append(ops, f.reads.All()...)
+	ops = append(ops, f.rangeReads.All()...)
 	slices.SortStableFunc(ops, func(a, b history.Op) int { return cmp.Compare(a.Call, b.Call) })
 	for i := range ops {
 		c.Add(&ops[i])
@@ -116,16 +116,16 @@ func (f *historyFile) replay(c checker.Checker, ops []history.Op) {
 // checkRevisions returns the check of a key-value history's revisions, if it has any.
 func (f *historyFile) checkRevisions(ctx context.Context) ([]run.Check, error) {
 	if f.unsorted && f.hasData {
-		f.revisions = watch.NewRevisions(f.assume.watch())
+		f.revisions = watch.NewRevisions(f.assume.watchOptions())
 		f.replay(f.revisions, f.kv.All())
 	}
-	return checksOf(ctx, f.revisions)
+	return findingsAndClose(ctx, f.revisions)
 }
 
 // checkWorkload checks a history of watches, leases or streams. Its verdict is that of the worst check.
 func (f *historyFile) checkWorkload(ctx context.Context, h *foreign.History) (run.Consistency, error) {
 	ops := f.kv.All()
-	if len(ops)+len(f.ranges) != f.n || f.reads.Err() != nil {
+	if len(ops)+len(f.rangePositions) != f.n || f.rangeReads.Err() != nil {
 		return run.Consistency{}, errors.New("cannot keep the history in a temporary file: check the space in $TMPDIR")
 	}
 	keys := map[string]bool{}
@@ -140,14 +140,14 @@ func (f *historyFile) checkWorkload(ctx context.Context, h *foreign.History) (ru
 			err = fmt.Errorf("operation %d: duplicate id", op.ID)
 		}
 		if err != nil {
-			return run.Consistency{}, &history.LineError{Line: h.Line(f.position(i)), Err: err}
+			return run.Consistency{}, &history.LineError{Line: h.Line(f.filePosition(i)), Err: err}
 		}
 		keys[op.Key] = true
 		ids[op.ID] = true
 	}
-	c := f.open()
+	c := f.newWorkloadChecker()
 	f.replay(c, ops)
-	checks, err := checksOf(ctx, c)
+	checks, err := findingsAndClose(ctx, c)
 	out := consistencyOfChecks(checks)
 	out.Format = string(h.Format)
 	out.Model = string(f.model)
@@ -173,7 +173,7 @@ func consistencyOfChecks(checks []run.Check) run.Consistency {
 	return run.Consistency{Verdict: string(verdict), Why: worst.Why, Violations: []run.Conflict{}, Checks: checks}
 }
 
-func (f *historyFile) open() checker.Checker {
+func (f *historyFile) newWorkloadChecker() checker.Checker {
 	switch f.model {
 	case foreign.Lease:
 		return lease.New(lease.Options{Monitored: f.assume.NoFaults})
@@ -182,18 +182,18 @@ func (f *historyFile) open() checker.Checker {
 	case foreign.Messages:
 		return stream.New(stream.Options{})
 	default:
-		opt := f.assume.watch()
-		opt.Unwatched = !f.watched
+		opt := f.assume.watchOptions()
+		opt.Unwatched = !f.hasWatches
 		return watch.New(opt)
 	}
 }
 
 // findingsAndClose returns a checker's findings as checks, and closes the checker.
-func checksOf(ctx context.Context, c checker.Checker) (checks []run.Check, err error) {
+func findingsAndClose(ctx context.Context, c checker.Checker) (checks []run.Check, err error) {
 	defer c.Close()
 	findings, err := c.Findings(ctx, checker.Options{})
 	for _, f := range findings {
-		checks = append(checks, checkOf(f))
+		checks = append(checks, checkFromFinding(f))
 	}
 	return checks, err
 }

@@ -16,11 +16,11 @@ import (
 // A txnFile receives a history in brownout's own format. The first operation shows whether the history consists of
 // transactions, which are checked without copying or sorting them.
 type txnFile struct {
-	format  foreign.Options
-	others  func(*history.Op) // receives the operations if the history is not transactional
-	checker *txn.Checker      // nil if the history is not transactional
-	n       int
-	stray   *checker.InvalidError
+	format    foreign.Options
+	addOther  func(*history.Op) // receives the operations if the history is not transactional
+	checker   *txn.Checker      // nil if the history is not transactional
+	n         int
+	invalidOp *checker.InvalidError
 }
 
 func (f *txnFile) add(op *history.Op) {
@@ -32,10 +32,10 @@ func (f *txnFile) add(op *history.Op) {
 	case isTxn && f.checker != nil:
 		f.checker.Add(op)
 	case !isTxn && f.checker == nil:
-		f.others(op)
-	case f.stray == nil:
+		f.addOther(op)
+	case f.invalidOp == nil:
 		why := fmt.Sprintf("kind %q: transact and query need model list-append, which has no other kind", op.Kind)
-		f.stray = &checker.InvalidError{Index: f.n, Op: op.ID, Why: why}
+		f.invalidOp = &checker.InvalidError{Index: f.n, Op: op.ID, Why: why}
 	}
 	f.n++
 }
@@ -44,8 +44,8 @@ func (f *txnFile) add(op *history.Op) {
 // or a misplaced --isolation flag.
 func (f *txnFile) finish(h *foreign.History) error {
 	switch {
-	case f.stray != nil:
-		return &history.LineError{Line: h.Line(f.stray.Index), Err: errors.New(f.stray.Why)}
+	case f.invalidOp != nil:
+		return &history.LineError{Line: h.Line(f.invalidOp.Index), Err: errors.New(f.invalidOp.Why)}
 	case f.checker != nil:
 		h.Model = foreign.ListAppend
 		h.Own = foreign.CheckOfTransactions(f.checker)
@@ -57,7 +57,7 @@ func (f *txnFile) finish(h *foreign.History) error {
 }
 
 // checkWithOwnChecker checks a history that comes with its own checker: transactions, bank accounts, sets or counters.
-func checkOwn(ctx context.Context, h *foreign.History) (run.Consistency, error) {
+func checkWithOwnChecker(ctx context.Context, h *foreign.History) (run.Consistency, error) {
 	findings, err := h.Own.Findings(ctx)
 	if e, ok := errors.AsType[*checker.InvalidError](err); ok {
 		return run.Consistency{}, &history.LineError{Line: h.Line(e.Index), Err: errors.New(e.Why)}

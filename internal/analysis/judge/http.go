@@ -23,23 +23,23 @@ type requestTally struct {
 
 // keptFailing reports whether the request failed up to the end of the load, for longer than a restart explains, and
 // more often in a row than before the first fault.
-func (t *requestTally) stopped() bool {
-	return t.streak >= hangTried && t.streak > t.longest && t.to-t.from >= int64(resumeWithin)/2
+func (t *requestTally) keptFailing() bool {
+	return t.streak >= minHangAttempts && t.streak > t.longest && t.to-t.from >= int64(resumeTimeout)/2
 }
 
 // httpProgress reports a stall if some request never succeeded, or kept failing at the end. Each request is judged
 // separately, since a working static page does not show that a checkout works. It never reports a hang: the probe after
 // the run decides that.
 func (rec *record) httpProgress(faults []run.Fault) run.Progress {
-	tallies := rec.tallyRequests(rec.quiet(faults))
-	anyOK := rec.find(always, func(o *history.Op) bool { return o.Outcome == history.OK }) != nil
+	tallies := rec.tallyRequests(rec.faultFreeSpans(faults))
+	anyOK := rec.findOp(allTime, func(o *history.Op) bool { return o.Outcome == history.OK }) != nil
 	for _, name := range rec.plan.Load.Kinds() {
 		t := tallies[history.Kind(name)]
-		p := run.Progress{Verdict: stalled, Start: t.lastOK, End: rec.end()}
+		p := run.Progress{Verdict: progressStalled, Start: t.lastOK, End: rec.loadEnd()}
 		switch {
-		case t.ok == 0 && (t.streak >= hangTried || t.failed > 0 && !anyOK):
+		case t.ok == 0 && (t.streak >= minHangAttempts || t.failed > 0 && !anyOK):
 			p.Why = fmt.Sprintf("request %s never succeeded in %d attempts (%s)", name, t.failed, t.lastError)
-		case t.stopped():
+		case t.keptFailing():
 			p.Why = fmt.Sprintf("request %s did not succeed from %s to the end, and failed %d times with no fault active (%s)",
 				name, quantity.At(t.lastOK), t.streak, t.lastError)
 		default:
@@ -48,20 +48,20 @@ func (rec *record) httpProgress(faults []run.Fault) run.Progress {
 		return p
 	}
 	if !anyOK {
-		return run.Progress{Verdict: stalled, End: rec.end(), Why: "no request was sent"}
+		return run.Progress{Verdict: progressStalled, End: rec.loadEnd(), Why: "no request was sent"}
 	}
-	return run.Progress{Verdict: progressOK}
+	return run.Progress{Verdict: verdictOK}
 }
 
-func (rec *record) tallyRequests(quiet []span) map[history.Kind]*requestTally {
+func (rec *record) tallyRequests(faultFree []span) map[history.Kind]*requestTally {
 	tallies := map[history.Kind]*requestTally{}
 	for _, name := range rec.plan.Load.Kinds() {
 		tallies[history.Kind(name)] = &requestTally{}
 	}
-	first := rec.firstFault()
-	for o := range rec.byCall() {
+	first := rec.firstFaultTime()
+	for o := range rec.opsByCallTime() {
 		t := tallies[o.Kind]
-		if t == nil || unsent(o) {
+		if t == nil || isUnsent(o) {
 			continue
 		}
 		if o.Outcome == history.OK {
@@ -76,7 +76,7 @@ func (rec *record) tallyRequests(quiet []span) map[history.Kind]*requestTally {
 		}
 		t.failed++
 		t.lastError = strings.TrimPrefix(o.Error, string(o.Kind)+": ")
-		if until := min(o.Return+1, rec.end()); until > o.Call && within(quiet, o.Call, until) == until-o.Call {
+		if until := min(o.Return+1, rec.loadEnd()); until > o.Call && overlapWith(faultFree, o.Call, until) == until-o.Call {
 			t.streak++
 			t.from = cmp.Or(t.from, o.Call)
 			t.to = o.Call

@@ -10,13 +10,13 @@ import (
 )
 
 // httpRun returns a healthy run with two HTTP requests, browse and checkout. Checkout fails in [from, to).
-func httpStory(from, to int64) *story {
-	st := healthy()
+func httpRun(from, to int64) *fakeRun {
+	st := healthyRun()
 	st.plan.Expect = nil
 	st.plan.Load.Kind = plan.HTTPKind
 	st.plan.Load.Mix = []plan.Share{{Kind: "browse", P: 0.5}, {Kind: "checkout", P: 0.5}}
 	st.plan.Load.HTTP = &plan.HTTPLoad{Requests: []plan.HTTPRequest{{Name: "browse"}, {Name: "checkout"}}}
-	st.ops = toolStory(run.Tool{}).ops
+	st.ops = toolRun(run.Tool{}).ops
 	for i := range st.ops {
 		o := &st.ops[i]
 		o.Kind = history.Kind(st.plan.Load.Mix[i%2].Kind)
@@ -29,37 +29,37 @@ func httpStory(from, to int64) *story {
 }
 
 func TestEachHTTPRequestMustSucceed(t *testing.T) {
-	down := httpStory(6*s, 12*s)
-	down.add(run.Event{T: 28 * s, Type: run.StoreFailed, Data: run.Pack(run.FailureData{
+	down := httpRun(6*s, 12*s)
+	down.addEvent(run.Event{T: 28 * s, Type: run.StoreFailed, Data: run.Pack(run.FailureData{
 		Stage: run.AtWrites, Still: run.Still{Start: 12 * s, End: 28 * s},
 		Nodes: []run.FailedNode{{Node: "n1", State: "serves no checkout"}},
 	})})
 	for _, tt := range []struct {
 		name   string
-		story  *story
+		input  *fakeRun
 		reason run.Reason
 		why    string
 	}{
-		{"errors during the fault", httpStory(5*s, 8*s), run.Held, "consistency not checked"},
-		{"a wrong path", httpStory(0, 12*s), run.RequestFailing, "checkout never succeeded"},
-		{"no success after the fault", httpStory(6*s, 12*s), run.RequestFailing, "no fault active (HTTP 404"},
+		{"errors during the fault", httpRun(5*s, 8*s), run.Held, "consistency not checked"},
+		{"a wrong path", httpRun(0, 12*s), run.RequestFailing, "checkout never succeeded"},
+		{"no success after the fault", httpRun(6*s, 12*s), run.RequestFailing, "no fault active (HTTP 404"},
 		{"nor of the probe", down, run.NotRecovered, "serves no checkout"},
 	} {
-		res := judged(t, tt.story.files(t))
+		res := mustJudge(t, tt.input.files(t))
 		if res.Reason != tt.reason || !strings.Contains(res.Why, tt.why) || res.Consistency.Verdict != run.NotChecked {
 			t.Errorf("%s: %s: %s; consistency %s", tt.name, res.Reason, res.Why, res.Consistency.Verdict)
 		}
 	}
 }
 
-func TestAClosedLoopsEntryIsVerifiedByItsMix(t *testing.T) {
+func TestClosedLoopLoadEntryIsVerifiedByOperationMix(t *testing.T) {
 	for share, want := range map[float64]run.Reason{0.5: run.Held, 1: run.LoadNotSent} {
-		st := httpStory(0, 0)
+		st := httpRun(0, 0)
 		st.plan.Load.Closed = true
 		st.plan.Load.Rate = 0
 		mix := []plan.Share{{Kind: "browse", P: share}, {Kind: "checkout", P: 1 - share}}
 		st.plan.Load.Entries = []plan.LoadEntry{{ID: "l1", Start: 5e9, End: 8e9, LoadChange: plan.LoadChange{Mix: mix}}}
-		if res := judged(t, st.files(t)); res.Reason != want {
+		if res := mustJudge(t, st.files(t)); res.Reason != want {
 			t.Errorf("browse %v: %s: %s", share, res.Reason, res.Why)
 		}
 	}

@@ -9,17 +9,17 @@ import (
 )
 
 // maxListedIgnoredKeys is the maximum number of ignored compose keys that a verdict lists.
-const maxIgnored = 4
+const maxListedIgnoredKeys = 4
 
 // withIgnoredKeys extends the finding for a failed start with the compose file's keys that brownout ignored. The keys
 // of the failed services come first.
 func (rec *record) withIgnoredKeys(found finding) finding {
 	if !slices.Contains([]run.Reason{run.NeverReady, run.SetupFailed, run.NodeEnded, run.RequestFailing}, found.kind) &&
-		(rec.bed.failure == nil || rec.bed.failure.Stage != run.AtStart) {
+		(rec.testbed.storeFailure == nil || rec.testbed.storeFailure.Stage != run.AtStart) {
 		return found
 	}
 	failed := rec.failedGroups()
-	var named, others []string
+	var ofFailed, others []string
 	for _, g := range rec.plan.Target.Groups {
 		if g.Program == nil || g.Program.Container == nil {
 			continue
@@ -27,15 +27,15 @@ func (rec *record) withIgnoredKeys(found finding) finding {
 		for _, key := range g.Program.Container.Ignored {
 			key += " of " + g.Program.Container.Service
 			if failed[g.Name] {
-				named = append(named, key)
+				ofFailed = append(ofFailed, key)
 			} else {
 				others = append(others, key)
 			}
 		}
 	}
-	keys := append(named, others...)
-	if len(keys) > maxIgnored {
-		keys = append(keys[:maxIgnored], fmt.Sprintf("%d more", len(keys)-maxIgnored))
+	keys := append(ofFailed, others...)
+	if len(keys) > maxListedIgnoredKeys {
+		keys = append(keys[:maxListedIgnoredKeys], fmt.Sprintf("%d more", len(keys)-maxListedIgnoredKeys))
 	}
 	if len(keys) > 0 {
 		found.why += "; possible cause: brownout ignores " + strings.Join(keys, ", ")
@@ -45,10 +45,10 @@ func (rec *record) withIgnoredKeys(found finding) finding {
 
 // failedGroups returns the groups with a node that failed, or on which a step failed.
 func (rec *record) failedGroups() map[string]bool {
-	step, _ := rec.last(run.StepFailed)
+	step, _ := rec.lastEvent(run.StepFailed)
 	groups := map[string]bool{}
 	for _, n := range rec.nodes {
-		if n.Name == step.Node || rec.names(n.Name) {
+		if n.Name == step.Node || rec.isFailedNode(n.Name) {
 			groups[n.Group] = true
 		}
 	}

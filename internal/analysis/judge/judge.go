@@ -37,47 +37,47 @@ type Options struct {
 	SkipDiagnosis func(run.Result) bool
 }
 
-func (o Options) checker() checker.Options {
+func (o Options) checkerOptions() checker.Options {
 	return checker.Options{Budget: o.Budget, Memory: o.Memory}
 }
 
 // A record is the parsed content of a run directory.
 type record struct {
-	manifest run.Manifest
-	plan     plan.Plan
-	nodes    plan.Layout   // the plan's node layout
-	expected []expectation // the plan's expectations, parsed
-	history  recorded
-	checker  checker.Checker // the workload's checker
-	durable  checker.Finding // the checker's finding on durability, if any
-	table    *history.Table  // the measured operations
-	beside   *history.Table  // the background operations, and the derived latencies
-	indexed  *index
-	fsys     fs.FS
-	events   []run.Event
-	bed      testbed
-	residue  []string
-	entries  []run.LoadEntry
-	failed   []run.FailedNode
-	lens     *lens  // removes disturbances from the metrics; nil for the measured values
-	crowd    *crowd // estimates the metrics with enough clients; nil for the measured values
+	manifest          run.Manifest
+	plan              plan.Plan
+	nodes             plan.Layout   // the plan's node layout
+	expectations      []expectation // the plan's expectations, parsed
+	history           historySummary
+	checker           checker.Checker // the workload's checker
+	durabilityFinding checker.Finding // the checker's finding on durability, if any
+	measuredOps       *history.Table  // the measured operations
+	backgroundOps     *history.Table  // the background operations, and the derived latencies
+	cachedIndex       *index
+	fsys              fs.FS
+	events            []run.Event
+	testbed           testbed
+	residue           []string
+	entries           []run.LoadEntry
+	failedNodes       []run.FailedNode
+	correction        *correction       // removes disturbances from the metrics; nil for the measured values
+	moreClients       *moreClientsModel // estimates the metrics with enough clients; nil for the measured values
 
 	// operations that were due but are not in the history; they have only times and a failed outcome
-	dropped *history.Table
-	served  []span    // periods whose operations count as having succeeded instantly
-	never   neverSent // how operations that were never sent are counted
+	dropped      *history.Table
+	assumeServed []span     // periods whose operations count as having succeeded instantly
+	unsentMode   unsentMode // how operations that were never sent are counted
 }
 
 // Judge returns the result of the run in fsys. An error names the missing or corrupt file, with the line if possible;
 // there is no verdict then. The same files give the same result, except for cpu_ns.
 func Judge(ctx context.Context, fsys fs.FS, opt Options) (run.Result, error) {
-	rec := &record{fsys: fsys, table: &history.Table{}, beside: &history.Table{}, dropped: &history.Table{}}
+	rec := &record{fsys: fsys, measuredOps: &history.Table{}, backgroundOps: &history.Table{}, dropped: &history.Table{}}
 	res, err := rec.judge(ctx, opt)
 	if rec.checker != nil {
 		rec.checker.Close()
 	}
-	if lost := cmp.Or(rec.table.Close(), rec.beside.Close(), rec.dropped.Close()); lost != nil {
-		return run.Result{}, lost
+	if closeErr := cmp.Or(rec.measuredOps.Close(), rec.backgroundOps.Close(), rec.dropped.Close()); closeErr != nil {
+		return run.Result{}, closeErr
 	}
 	return res, err
 }
@@ -87,16 +87,16 @@ func (rec *record) judge(ctx context.Context, opt Options) (run.Result, error) {
 		return run.Result{}, err
 	}
 	// The diagnosis runs concurrently with the checks and the metrics, until its result is needed.
-	diagnosis := sync.OnceValue(func() run.Diagnosis { return diagnose.Of(rec.fsys, rec.table, diagnose.Options{}) })
+	diagnosis := sync.OnceValue(func() run.Diagnosis { return diagnose.Of(rec.fsys, rec.measuredOps, diagnose.Options{}) })
 	if opt.SkipDiagnosis == nil {
 		go diagnosis()
 		defer diagnosis() // wait for it, since it reads the table that the caller closes
 	}
-	checks, err := rec.check(ctx, opt)
+	checks, err := rec.runChecks(ctx, opt)
 	if err != nil {
-		return run.Result{}, fmt.Errorf("%s: %w", run.HistoryFile, lined(err))
+		return run.Result{}, fmt.Errorf("%s: %w", run.HistoryFile, withLineNumber(err))
 	}
-	res := rec.result(ctx, checks, diagnosis)
+	res := rec.buildResult(ctx, checks, diagnosis)
 	skip := opt.SkipDiagnosis != nil && opt.SkipDiagnosis(res)
 	if !skip && res.Diagnosis.Answer == "" {
 		res.Diagnosis = diagnosis()
@@ -106,7 +106,7 @@ func (rec *record) judge(ctx context.Context, opt Options) (run.Result, error) {
 
 // withLineNumber converts the checker's error for an invalid operation to a [*history.LineError]. Other errors are
 // returned unchanged.
-func lined(err error) error {
+func withLineNumber(err error) error {
 	if e, ok := errors.AsType[*checker.InvalidError](err); ok {
 		return &history.LineError{Line: e.Index + 1, Err: fmt.Errorf("operation %d: %s", e.Op, e.Why)}
 	}
@@ -116,34 +116,34 @@ func lined(err error) error {
 func (rec *record) read() (err error) {
 	fsys := rec.fsys
 	if rec.manifest, err = run.ReadManifest(fsys); err != nil {
-		return missing(err)
+		return explainMissingFile(err)
 	}
 	if err = run.ReadJSON(fsys, run.PlanFile, &rec.plan); err != nil {
-		return missing(err)
+		return explainMissingFile(err)
 	}
 	rec.nodes = rec.plan.Layout()
 	if rec.plan.Schema != plan.Schema {
 		return fmt.Errorf("%s: schema %q, this program reads %q", run.PlanFile, rec.plan.Schema, plan.Schema)
 	}
-	rec.expected = parseExpectations(&rec.plan)
+	rec.expectations = parseExpectations(&rec.plan)
 	if rec.events, err = run.ReadEvents(fsys); err != nil {
-		return missing(err)
+		return explainMissingFile(err)
 	}
 	if rec.plan.Search != nil {
 		expectFailStops(rec.events)
 	}
-	if rec.bed, err = testbedOf(rec.events); err != nil {
+	if rec.testbed, err = parseTestbedEvents(rec.events); err != nil {
 		return err
 	}
 	if err := rec.openChecker(); err != nil {
 		return err
 	}
 	if err := rec.readHistory(); err != nil {
-		return missing(err)
+		return explainMissingFile(err)
 	}
 	rec.residue = run.Residue(fsys)
 	rec.readFailure(fsys)
-	if err := rec.whole(rec.table.Len()); err != nil {
+	if err := rec.checkHistoryComplete(rec.measuredOps.Len()); err != nil {
 		return fmt.Errorf("%s: %w", run.HistoryFile, err)
 	}
 	return nil
@@ -156,71 +156,71 @@ func Whole(fsys fs.FS, ops int) error {
 	if err != nil {
 		return nil // without the events, completeness cannot be checked
 	}
-	bed, err := testbedOf(events)
+	tb, err := parseTestbedEvents(events)
 	if err != nil {
 		return err
 	}
-	return (&record{events: events, bed: bed}).whole(ops)
+	return (&record{events: events, testbed: tb}).checkHistoryComplete(ops)
 }
 
 // checkHistoryComplete returns an error if the history has fewer operations than the load generator counted, since an
 // incomplete history can lead to any verdict. It skips a run that did not end normally, whose count may be unreliable.
-func (rec *record) whole(ops int) error {
-	if end, ended := rec.last(run.RunEnded); rec.bed.load == nil || !ended || end.Text != "" {
+func (rec *record) checkHistoryComplete(ops int) error {
+	if end, ended := rec.lastEvent(run.RunEnded); rec.testbed.load == nil || !ended || end.Text != "" {
 		return nil
 	}
-	if want := int(rec.bed.load.Sent + rec.bed.load.Unsent); ops < want {
+	if want := int(rec.testbed.load.Sent + rec.testbed.load.Unsent); ops < want {
 		return fmt.Errorf("%d operations, but the load generator recorded %d: the file is incomplete", ops, want)
 	}
 	return nil
 }
 
 // explainMissingFile rewrites a "file does not exist" error to say that the run directory is incomplete.
-func missing(err error) error {
+func explainMissingFile(err error) error {
 	if p, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s is missing: the run directory is incomplete", p.Path)
 	}
 	return err
 }
 
-func (rec *record) result(ctx context.Context, checks []run.Check, diagnosis func() run.Diagnosis) run.Result {
+func (rec *record) buildResult(ctx context.Context, checks []run.Check, diagnosis func() run.Diagnosis) run.Result {
 	res := run.Result{
 		Schema: run.ResultSchema, Run: rec.manifest.Run, Scenario: rec.plan.Scenario, Number: rec.manifest.Number, Seed: rec.plan.Seed,
-		Target:     rec.target(),
-		Phases:     rec.phases(),
+		Target:     rec.effectiveTarget(),
+		Phases:     rec.phaseResults(),
 		Cleanup:    run.Cleanup{Residue: rec.residue},
-		Wire:       rec.wire(),
-		Overhead:   rec.bed.overhead,
-		Downstream: rec.downstream(),
+		Wire:       rec.linkEmulatorMetrics(),
+		Overhead:   rec.testbed.overhead,
+		Downstream: rec.downstreamMetrics(),
 	}
 	rec.findDropped()
-	res.Load = rec.load(res.Phases)
-	res.Host = rec.noise(res.Phases)
-	res.Faults = rec.faults(res.Phases)
-	rec.entries = rec.loadEntries(res.Phases)
+	res.Load = rec.assessLoad(res.Phases)
+	res.Host = rec.assessHost(res.Phases)
+	res.Faults = rec.faultResults(res.Phases)
+	rec.entries = rec.verifyLoadEntries(res.Phases)
 	res.LoadEntries = rec.entries
 	rec.confirmFailure(res.Faults)
-	rec.markNotBack(res.Faults)
-	res.FailedNodes = rec.failed
-	res.Actions = rec.actions(res.Phases)
-	res.Periods = rec.periods(&res)
-	rec.addPlanned(res.Faults)
-	res.Fixes = rec.fixes(res.Phases)
-	res.Resources = rec.resources()
-	rec.overlap(res.Faults)
-	rec.overlapInstants(res.Faults)
+	rec.markNotRecovered(res.Faults)
+	res.FailedNodes = rec.failedNodes
+	res.Actions = rec.actionResults(res.Phases)
+	res.Periods = rec.entryPeriods(&res)
+	rec.addPlannedDetails(res.Faults)
+	res.Fixes = rec.fixResults(res.Phases)
+	res.Resources = rec.resourceResults()
+	rec.countOverlaps(res.Faults)
+	rec.countInstantOverlaps(res.Faults)
 	rec.addChecks(ctx, &res, checks)
-	res.Progress = rec.progress(res.Faults)
+	res.Progress = rec.assessProgress(res.Faults)
 	rec.classifyRecovery(&res)
 	rec.applySearchLimits(&res.Progress)
-	res.Replicas = rec.replicas()
+	res.Replicas = rec.compareReplicas()
 	for _, e := range rec.events {
 		res.Interrupted = res.Interrupted || e.Type == run.Interrupted
 	}
-	res.Stopped = rec.stopped()
+	res.Stopped = rec.earlyStop()
 	res.LeaderChanges = len(rec.leaderChanges())
-	res.ClientErrors = rec.history.errors.common()
-	if slices.ContainsFunc(rec.expected, func(e expectation) bool { return e.Check == expect.Diagnosis }) {
+	res.ClientErrors = rec.history.errors.mostCommon()
+	if slices.ContainsFunc(rec.expectations, func(e expectation) bool { return e.Check == expect.Diagnosis }) {
 		res.Diagnosis = diagnosis()
 	}
 	rec.markUnchecked(&res)
@@ -236,7 +236,7 @@ func (rec *record) result(ctx context.Context, checks []run.Check, diagnosis fun
 
 // effectiveTarget describes the target with the settings that it ran with. If the manifest does not record them, it
 // uses the scenario's settings.
-func (rec *record) target() run.Target {
+func (rec *record) effectiveTarget() run.Target {
 	t := rec.plan.Target
 	out := run.Target{Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream}
 	if m := rec.manifest.Target; m.Config != nil {
@@ -251,16 +251,16 @@ func (rec *record) target() run.Target {
 
 // earlyStop describes how a violation that was detected during the run stopped the run. It returns nil if that did not
 // happen.
-func (rec *record) stopped() *run.Stopped {
-	e, ok := rec.last(run.Violated)
+func (rec *record) earlyStop() *run.Stopped {
+	e, ok := rec.lastEvent(run.Violated)
 	if !ok {
 		return nil
 	}
-	v := rec.bed.violated
+	v := rec.testbed.violation
 	return &run.Stopped{Why: e.Text, Op: v.Op, Returned: v.Returned, Found: v.Found - v.Returned, StoppedIn: e.T - v.Returned}
 }
 
-func cloneOr(m map[string]any) map[string]any {
+func cloneOrEmpty(m map[string]any) map[string]any {
 	if m == nil {
 		return map[string]any{}
 	}

@@ -34,7 +34,7 @@ const (
 
 // A fakeRun is the content of a run directory that a test builds in memory. Tests start from [healthyRun] and modify
 // it.
-type story struct {
+type fakeRun struct {
 	manifest run.Manifest
 	plan     plan.Plan
 	ops      []history.Op
@@ -43,8 +43,8 @@ type story struct {
 
 // healthyRun returns a run of 12 s on a correct store: 1 s of warm-up, 4 s of baseline, a fault from 5 s to 8 s that
 // slows down puts, and 4 s of recovery.
-func healthy() *story {
-	st := &story{
+func healthyRun() *fakeRun {
+	st := &fakeRun{
 		manifest: run.Manifest{Schema: run.ManifestSchema, Run: "2026-01-02T03-04-05_slow-leader-disk_k7f2", Scenario: "slow-leader-disk", Seed: 7},
 		plan: plan.Plan{
 			Schema: plan.Schema, Scenario: "slow-leader-disk", File: "slow-leader-disk.yaml", Seed: 7,
@@ -106,7 +106,7 @@ func healthy() *story {
 	return st
 }
 
-func (st *story) event(t run.EventType) *run.Event {
+func (st *fakeRun) event(t run.EventType) *run.Event {
 	for i := range st.events {
 		if st.events[i].Type == t {
 			return &st.events[i]
@@ -115,14 +115,14 @@ func (st *story) event(t run.EventType) *run.Event {
 	panic("no event " + t)
 }
 
-func (st *story) without(t run.EventType) {
+func (st *fakeRun) removeEvents(t run.EventType) {
 	st.events = slices.DeleteFunc(st.events, func(e run.Event) bool { return e.Type == t })
 }
 
-func (st *story) add(e run.Event) { st.events = append(st.events, e) }
+func (st *fakeRun) addEvent(e run.Event) { st.events = append(st.events, e) }
 
 // files encodes the run as the files of a run directory.
-func (st *story) files(t testing.TB) fstest.MapFS {
+func (st *fakeRun) files(t testing.TB) fstest.MapFS {
 	t.Helper()
 	doc := func(v any) *fstest.MapFile {
 		b, err := json.MarshalIndent(v, "", " ")
@@ -147,7 +147,7 @@ func (st *story) files(t testing.TB) fstest.MapFS {
 	}
 }
 
-func judged(t *testing.T, fsys fs.FS) run.Result {
+func mustJudge(t *testing.T, fsys fs.FS) run.Result {
 	t.Helper()
 	res, err := Judge(t.Context(), fsys, Options{})
 	if err != nil {
@@ -157,12 +157,12 @@ func judged(t *testing.T, fsys fs.FS) run.Result {
 }
 
 // storedRuns maps the name of each run in testdata, one for each verdict, to the edit that generates it.
-var stored = map[string]func(*story){
-	"pass": func(*story) {},
-	"fail": func(st *story) {
+var storedRuns = map[string]func(*fakeRun){
+	"pass": func(*fakeRun) {},
+	"fail": func(st *fakeRun) {
 		st.plan.Expect[2].Text = "p99(put) during disk.delay < 3x baseline"
 	},
-	"violation": func(st *story) {
+	"violation": func(st *fakeRun) {
 		// One read returns a value that has already been overwritten.
 		o := &st.ops[420]
 		o.Result = st.ops[400].Value
@@ -170,7 +170,7 @@ var stored = map[string]func(*story){
 			panic("the story changed")
 		}
 	},
-	"inconclusive": func(st *story) {
+	"inconclusive": func(st *fakeRun) {
 		e := st.event(run.FaultMeasured)
 		e.Bit, e.Text, e.Measured = run.BitNo, "61 fsyncs took 0.1 ms longer, asked for 20ms", map[string]any{"p50_ns": 0.1e6, "n": 61.0}
 	},
@@ -183,13 +183,13 @@ var compactJSON = cmp.Transformer("compact", func(m json.RawMessage) string {
 	return b.String()
 })
 
-func TestStoredRunsGetTheVerdictTheyHad(t *testing.T) {
-	for name, spoil := range stored {
+func TestJudgeMatchesGoldenResults(t *testing.T) {
+	for name, modify := range storedRuns {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join("testdata", name)
 			if *update {
-				st := healthy()
-				spoil(st)
+				st := healthyRun()
+				modify(st)
 				if err := os.MkdirAll(dir, 0o755); err != nil {
 					t.Fatal(err)
 				}
@@ -198,7 +198,7 @@ func TestStoredRunsGetTheVerdictTheyHad(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				res := judged(t, os.DirFS(dir))
+				res := mustJudge(t, os.DirFS(dir))
 				res.Consistency.CPU = 0
 				if err := run.WriteResult(dir, res); err != nil {
 					t.Fatal(err)
@@ -209,7 +209,7 @@ func TestStoredRunsGetTheVerdictTheyHad(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got := judged(t, fsys)
+			got := mustJudge(t, fsys)
 			if string(got.Verdict) != name || got.ExitCode != got.Verdict.ExitCode() {
 				t.Errorf("verdict = %s (%s), exit code %d", got.Verdict, got.Why, got.ExitCode)
 			}
@@ -221,7 +221,7 @@ func TestStoredRunsGetTheVerdictTheyHad(t *testing.T) {
 }
 
 // wantReasons maps the names of some cases of TestVerdict to their expected reason codes.
-var reasons = map[string]run.Reason{
+var wantReasons = map[string]run.Reason{
 	"a healthy run passes":                                             run.Held,
 	"an expectation is missed":                                         run.Missed,
 	"an edited value is a violation":                                   run.NotLinearizable,
@@ -244,144 +244,144 @@ var reasons = map[string]run.Reason{
 }
 
 func TestVerdict(t *testing.T) {
-	starved := func(st *story) {
+	starved := func(st *fakeRun) {
 		for i := range st.ops {
 			if st.ops[i].Phase == "" && st.ops[i].Outcome == history.OK {
 				st.ops[i].Due -= 15 * ms // makes every call 15 ms late
 			}
 		}
 	}
-	stall := func(st *story, phase string) {
-		st.add(run.Event{T: 9 * s, Type: run.HostNoise, Phase: phase, Data: map[string]any{"disk_stalled": 0.04, "fsync_max_ns": 118e6}})
+	stall := func(st *fakeRun, phase string) {
+		st.addEvent(run.Event{T: 9 * s, Type: run.HostNoise, Phase: phase, Data: map[string]any{"disk_stalled": 0.04, "fsync_max_ns": 118e6}})
 	}
-	steal := func(st *story, share float64, phase string) {
-		st.add(run.Event{T: 9 * s, Type: run.HostNoise, Phase: phase, Data: map[string]any{"stolen_cpu": share}})
+	steal := func(st *fakeRun, share float64, phase string) {
+		st.addEvent(run.Event{T: 9 * s, Type: run.HostNoise, Phase: phase, Data: map[string]any{"stolen_cpu": share}})
 	}
-	missed := func(st *story) { st.plan.Expect[2].Text = "p99(put) during disk.delay < 1x baseline" }
+	missed := func(st *fakeRun) { st.plan.Expect[2].Text = "p99(put) during disk.delay < 1x baseline" }
 	for _, tt := range []struct {
-		name  string
-		spoil func(*story)
-		want  run.Verdict
-		why   string
+		name   string
+		modify func(*fakeRun)
+		want   run.Verdict
+		why    string
 	}{
-		{"a healthy run passes", func(*story) {}, run.Pass, "5 of 5 expectations met, linearizable (605 operations, 5 keys), 5 acknowledged writes kept"},
+		{"a healthy run passes", func(*fakeRun) {}, run.Pass, "5 of 5 expectations met, linearizable (605 operations, 5 keys), 5 acknowledged writes kept"},
 		{"an expectation is missed", missed, run.Fail, "p99(put) during disk.delay < 1x baseline: "},
-		{"an edited value is a violation", func(st *story) { st.ops[420].Result = st.ops[1].Value }, run.Violation, "not linearizable: phantom value: k0: "},
-		{"a lost write is a violation, even where no expectation names it", func(st *story) {
+		{"an edited value is a violation", func(st *fakeRun) { st.ops[420].Result = st.ops[1].Value }, run.Violation, "not linearizable: phantom value: k0: "},
+		{"a lost write is a violation, even where no expectation names it", func(st *fakeRun) {
 			st.plan.Expect = nil
 			st.ops[604].Result = st.ops[4].Value
 		}, run.Violation, "not linearizable, 79 of 400 acknowledged writes lost: lost acknowledged write: k4: "},
-		{"a violation stands even if the testbed was starved", func(st *story) { starved(st); st.ops[420].Result = nil }, run.Violation, "not linearizable"},
-		{"a missed expectation of a starved testbed proves nothing", func(st *story) { starved(st); missed(st) }, run.Inconclusive, "testbed starved: the load generator was late by 15.1ms at p99 (limit 10ms)"},
+		{"a violation stands even if the testbed was starved", func(st *fakeRun) { starved(st); st.ops[420].Result = nil }, run.Violation, "not linearizable"},
+		{"a missed expectation of a starved testbed proves nothing", func(st *fakeRun) { starved(st); missed(st) }, run.Inconclusive, "testbed starved: the load generator was late by 15.1ms at p99 (limit 10ms)"},
 		{
-			"dropped operations starve", func(st *story) { st.event(run.LoadEnded).Data["dropped"] = 20 },
+			"dropped operations starve", func(st *fakeRun) { st.event(run.LoadEnded).Data["dropped"] = 20 },
 			run.Inconclusive, "testbed starved: 20 of 620 scheduled operations were never sent",
 		},
-		{"a noisy host", func(st *story) {
+		{"a noisy host", func(st *fakeRun) {
 			st.event(run.HostNoise).Data["foreign_cpu"] = 0.41
 			st.event(run.HostNoise).Phase = "baseline"
 			missed(st)
 		}, run.Inconclusive, "host too noisy: other programs used 41 % of the host's CPU time in baseline (limit 30 %)"},
-		{"a noisy host, where only the history is asked about", func(st *story) {
+		{"a noisy host, where only the history is asked about", func(st *fakeRun) {
 			st.event(run.HostNoise).Data["foreign_cpu"] = 0.41
 			st.event(run.HostNoise).Phase = "baseline"
 			starved(st)
 			st.plan.Expect = st.plan.Expect[:2]
 		}, run.Pass, "2 of 2 expectations met, linearizable"},
-		{"a part of the testbed died, where only the history is asked about", func(st *story) {
-			st.add(run.Event{T: 9 * s, Type: run.TestbedFailed, Text: "the wire exited"})
+		{"a part of the testbed died, where only the history is asked about", func(st *fakeRun) {
+			st.addEvent(run.Event{T: 9 * s, Type: run.TestbedFailed, Text: "the wire exited"})
 			st.plan.Expect = st.plan.Expect[:2]
 		}, run.Inconclusive, "the testbed failed: the wire exited"},
-		{"noise before anything is judged", func(st *story) {
+		{"noise before anything is judged", func(st *fakeRun) {
 			st.event(run.HostNoise).Data["foreign_cpu"] = 0.9
 			st.event(run.HostNoise).Phase = "before"
 		}, run.Pass, "5 of 5 expectations met"},
-		{"a missed expectation on a host that is busy", func(st *story) {
+		{"a missed expectation on a host that is busy", func(st *fakeRun) {
 			st.event(run.HostNoise).Data["foreign_cpu"] = 0.2
 			st.event(run.HostNoise).Phase = "recovery"
 			missed(st)
 		}, run.Inconclusive, "p99(put) during disk.delay < 1x baseline: "},
-		{"more than the baseline's was wanted, in which the disk stalled", func(st *story) {
+		{"more than the baseline's was wanted, in which the disk stalled", func(st *fakeRun) {
 			stall(st, "baseline")
 			st.plan.Expect[2].Text = "p99(put) during disk.delay > 1000x baseline"
 		}, run.Inconclusive, "but the host's disk stalled for 4.0 % of the time in baseline (more than 1 %): a probe " +
 			"fsync took 118ms"},
-		{"less was wanted, which such a baseline makes easier", func(st *story) { stall(st, "baseline"); missed(st) }, run.Fail, "p99(put) during disk.delay < 1x baseline: "},
+		{"less was wanted, which such a baseline makes easier", func(st *fakeRun) { stall(st, "baseline"); missed(st) }, run.Fail, "p99(put) during disk.delay < 1x baseline: "},
 		{
 			"a missed expectation on a host whose CPUs are stolen",
-			func(st *story) { steal(st, 0.2, "baseline"); missed(st) }, run.Inconclusive,
+			func(st *fakeRun) { steal(st, 0.2, "baseline"); missed(st) }, run.Inconclusive,
 			"but CPU steal was 20 % of the demanded CPU time in baseline (more than 15 %)",
 		},
-		{"met expectations on a host whose CPUs are stolen", func(st *story) { steal(st, 0.2, "baseline") }, run.Pass, "5 of 5 expectations met"},
+		{"met expectations on a host whose CPUs are stolen", func(st *fakeRun) { steal(st, 0.2, "baseline") }, run.Pass, "5 of 5 expectations met"},
 		{
-			"a host whose CPUs are mostly stolen", func(st *story) { steal(st, 0.6, "recovery") }, run.Inconclusive,
+			"a host whose CPUs are mostly stolen", func(st *fakeRun) { steal(st, 0.6, "recovery") }, run.Inconclusive,
 			"host too noisy: CPU steal was 60 % of the demanded CPU time in recovery (limit 50 %)",
 		},
-		{"CPU time withheld from a fault that burns it", func(st *story) {
+		{"CPU time withheld from a fault that burns it", func(st *fakeRun) {
 			steal(st, 0.6, "fault")
 			st.plan.Faults[0].Kind, st.plan.Expect[2].Text = "cpu.contend", "p99(put) during cpu.contend < 1x baseline"
 		}, run.Fail, "p99(put) during cpu.contend < 1x baseline: "},
-		{"a disk that stands still under a fault of disks", func(st *story) { stall(st, "fault"); missed(st) }, run.Fail, "p99(put) during disk.delay < 1x baseline: "},
-		{"met expectations on a host whose disk stands still", func(st *story) { stall(st, "baseline") }, run.Pass, "5 of 5 expectations met"},
-		{"met expectations on a host that is busy", func(st *story) { st.event(run.HostNoise).Data["foreign_cpu"] = 0.2 }, run.Pass, "5 of 5 expectations met"},
+		{"a disk that stands still under a fault of disks", func(st *fakeRun) { stall(st, "fault"); missed(st) }, run.Fail, "p99(put) during disk.delay < 1x baseline: "},
+		{"met expectations on a host whose disk stands still", func(st *fakeRun) { stall(st, "baseline") }, run.Pass, "5 of 5 expectations met"},
+		{"met expectations on a host that is busy", func(st *fakeRun) { st.event(run.HostNoise).Data["foreign_cpu"] = 0.2 }, run.Pass, "5 of 5 expectations met"},
 		{
-			"a late wire", func(st *story) { st.event(run.WireReport).Data["lateness_p99_ns"] = 7e6 }, run.Inconclusive,
+			"a late wire", func(st *fakeRun) { st.event(run.WireReport).Data["lateness_p99_ns"] = 7e6 }, run.Inconclusive,
 			"testbed starved: the link emulator delivered packets 7ms late at p99 (limit 5ms)",
 		},
 		{
-			"a wire that lost packets", func(st *story) { st.event(run.WireReport).Data["lost"] = 3.0 }, run.Inconclusive,
+			"a wire that lost packets", func(st *fakeRun) { st.event(run.WireReport).Data["lost"] = 3.0 }, run.Inconclusive,
 			"testbed starved: the link emulator was overloaded and dropped 3 packets",
 		},
-		{"a part of the testbed died", func(st *story) { st.add(run.Event{T: 9 * s, Type: run.TestbedFailed, Text: "the wire exited"}) }, run.Inconclusive, "the testbed failed: the wire exited"},
-		{"a part of the testbed died, and said more than a line", func(st *story) {
-			st.add(run.Event{T: 9 * s, Type: run.TestbedFailed, Text: "n1 is not ready: it does not answer; the end of its log:\nline\nline"})
+		{"a part of the testbed died", func(st *fakeRun) { st.addEvent(run.Event{T: 9 * s, Type: run.TestbedFailed, Text: "the wire exited"}) }, run.Inconclusive, "the testbed failed: the wire exited"},
+		{"a part of the testbed died, and said more than a line", func(st *fakeRun) {
+			st.addEvent(run.Event{T: 9 * s, Type: run.TestbedFailed, Text: "n1 is not ready: it does not answer; the end of its log:\nline\nline"})
 		}, run.Inconclusive, "the testbed failed: n1 is not ready: it does not answer"},
-		{"a node that nobody killed died", func(st *story) {
-			st.add(run.Event{T: 6 * s, Type: run.NodeExited, Node: "n2", Text: "exit code 2\npanic: boom", Data: run.Pack(run.ExitData{Code: 2})})
-			st.add(run.Event{T: 13 * s, Type: run.TestbedFailed, Text: "the nodes did not settle"})
+		{"a node that nobody killed died", func(st *fakeRun) {
+			st.addEvent(run.Event{T: 6 * s, Type: run.NodeExited, Node: "n2", Text: "exit code 2\npanic: boom", Data: run.Pack(run.ExitData{Code: 2})})
+			st.addEvent(run.Event{T: 13 * s, Type: run.TestbedFailed, Text: "the nodes did not settle"})
 			missed(st)
 		}, run.Fail, "n2 exited unexpectedly at 6s: exit code 2; its log is in nodes/n2/"},
 		{
-			"a crash on a node whose fault another program undid", func(st *story) { crashAfterUndo(st, "n2") },
+			"a crash on a node whose fault another program undid", func(st *fakeRun) { crashAfterUndo(st, "n2") },
 			run.Inconclusive, "n2 exited unexpectedly at 7s",
 		},
-		{"a crash on another node", func(st *story) { crashAfterUndo(st, "n3") }, run.Fail, "n3 exited unexpectedly"},
-		{"a node that something else killed died", func(st *story) {
-			st.add(run.Event{T: 6 * s, Type: run.NodeExited, Node: "n2", Text: "killed by SIGKILL", Data: run.Pack(run.ExitData{Signal: "SIGKILL"})})
+		{"a crash on another node", func(st *fakeRun) { crashAfterUndo(st, "n3") }, run.Fail, "n3 exited unexpectedly"},
+		{"a node that something else killed died", func(st *fakeRun) {
+			st.addEvent(run.Event{T: 6 * s, Type: run.NodeExited, Node: "n2", Text: "killed by SIGKILL", Data: run.Pack(run.ExitData{Signal: "SIGKILL"})})
 		}, run.Inconclusive, "n2 exited unexpectedly at 6s: killed by SIGKILL; its log is in nodes/n2/"},
-		{"a node that a fault killed died", func(st *story) {
-			st.add(run.Event{T: 6 * s, Type: run.NodeExited, Node: "n2", Text: "killed by SIGKILL", Data: run.Pack(run.ExitData{Expected: true})})
+		{"a node that a fault killed died", func(st *fakeRun) {
+			st.addEvent(run.Event{T: 6 * s, Type: run.NodeExited, Node: "n2", Text: "killed by SIGKILL", Data: run.Pack(run.ExitData{Expected: true})})
 		}, run.Pass, "5 of 5"},
-		{"interrupted", func(st *story) { st.add(run.Event{T: 9 * s, Type: run.Interrupted, Text: "Ctrl-C"}); missed(st) }, run.Inconclusive, "interrupted: Ctrl-C"},
-		{"a fault that the user healed", func(st *story) {
-			st.add(run.Event{T: 9 * s, Type: run.FaultRemoved, Fault: "f1", Kind: "disk.delay", Nodes: []string{"n3"}})
+		{"interrupted", func(st *fakeRun) { st.addEvent(run.Event{T: 9 * s, Type: run.Interrupted, Text: "Ctrl-C"}); missed(st) }, run.Inconclusive, "interrupted: Ctrl-C"},
+		{"a fault that the user healed", func(st *fakeRun) {
+			st.addEvent(run.Event{T: 9 * s, Type: run.FaultRemoved, Fault: "f1", Kind: "disk.delay", Nodes: []string{"n3"}})
 			missed(st)
 		}, run.Inconclusive, "changed by hand: the user healed f1 disk.delay early, at 9s"},
-		{"a run that never ended", func(st *story) { st.without(run.RunEnded) }, run.Inconclusive, "the run did not finish"},
-		{"a run that ended early", func(st *story) { st.event(run.RunEnded).Text = "no leader in 30s" }, run.Inconclusive, "the run ended early: no leader in 30s"},
+		{"a run that never ended", func(st *fakeRun) { st.removeEvents(run.RunEnded) }, run.Inconclusive, "the run did not finish"},
+		{"a run that ended early", func(st *fakeRun) { st.event(run.RunEnded).Text = "no leader in 30s" }, run.Inconclusive, "the run ended early: no leader in 30s"},
 		{
 			"a fault that did not take effect as requested",
-			func(st *story) { st.event(run.FaultMeasured).Bit = run.BitNo }, run.Inconclusive,
+			func(st *fakeRun) { st.event(run.FaultMeasured).Bit = run.BitNo }, run.Inconclusive,
 			"fault f1 disk.delay did not take effect as requested",
 		},
 		{
-			"a fault without a measurement", func(st *story) { st.without(run.FaultMeasured) }, run.Inconclusive,
+			"a fault without a measurement", func(st *fakeRun) { st.removeEvents(run.FaultMeasured) }, run.Inconclusive,
 			"fault f1 disk.delay could not be verified",
 		},
-		{"a fault that was never injected", func(st *story) {
+		{"a fault that was never injected", func(st *fakeRun) {
 			st.plan.Faults = append(st.plan.Faults, plan.Fault{ID: "f2", Kind: "net.delay"})
 		}, run.Inconclusive, "fault f2 net.delay was never injected"},
 		{
 			"a fault that was not verified as healed",
-			func(st *story) { st.event(run.FaultVerified).Healed = run.HealedNo }, run.Inconclusive,
+			func(st *fakeRun) { st.event(run.FaultVerified).Healed = run.HealedNo }, run.Inconclusive,
 			"fault f1 disk.delay was not verified as healed",
 		},
 		{
-			"a fault whose heal nobody looked at", func(st *story) { st.without(run.FaultVerified) }, run.Inconclusive,
+			"a fault whose heal nobody looked at", func(st *fakeRun) { st.removeEvents(run.FaultVerified) }, run.Inconclusive,
 			"fault f1 disk.delay was not verified as healed",
 		},
-		{"no final read of a key", func(st *story) { st.ops = st.ops[:604] }, run.Inconclusive, "durability undecided: no final read of 1 keys with acknowledged writes: [k4]"},
-		{"a workload that reads nothing", func(st *story) {
+		{"no final read of a key", func(st *fakeRun) { st.ops = st.ops[:604] }, run.Inconclusive, "durability undecided: no final read of 1 keys with acknowledged writes: [k4]"},
+		{"a workload that reads nothing", func(st *fakeRun) {
 			for i := range st.ops {
 				if o := &st.ops[i]; o.Phase == "" && (o.Kind == history.Get || o.Kind == history.CAS) {
 					o.Outcome, o.Result, o.Swapped, o.Error = history.Fail, nil, false, "refused"
@@ -389,18 +389,18 @@ func TestVerdict(t *testing.T) {
 			}
 			st.plan.Expect = st.plan.Expect[:2]
 		}, run.Inconclusive, "nothing observed: none of the workload's 600 operations was a completed read"},
-		{"a store that refuses everything", func(st *story) {
+		{"a store that refuses everything", func(st *fakeRun) {
 			for i := range st.ops {
 				o := &st.ops[i]
 				o.Outcome, o.Result, o.Swapped, o.Error = history.Fail, nil, false, "DENIED protected mode"
 			}
 			st.plan.Expect = nil
 		}, run.Inconclusive, "the last write failed with: DENIED protected mode"},
-		{"an empty history", func(st *story) { st.ops, st.plan.Expect = nil, nil }, run.Inconclusive, "nothing observed: the history is empty"},
-		{"no completed read", func(st *story) {
+		{"an empty history", func(st *fakeRun) { st.ops, st.plan.Expect = nil, nil }, run.Inconclusive, "nothing observed: the history is empty"},
+		{"no completed read", func(st *fakeRun) {
 			st.ops = slices.DeleteFunc(st.ops, func(o history.Op) bool { return o.Kind == history.Get })
 		}, run.Inconclusive, "durability undecided: "},
-		{"an unsteady baseline does not matter to what each third of it says alike", func(st *story) {
+		{"an unsteady baseline does not matter to what each third of it says alike", func(st *fakeRun) {
 			st.plan.Expect = st.plan.Expect[:3]
 			st.plan.Expect[2].Text = "p50(put) during disk.delay < 20x baseline"
 			for i := range st.ops {
@@ -409,7 +409,7 @@ func TestVerdict(t *testing.T) {
 				}
 			}
 		}, run.Pass, "3 of 3 expectations met"},
-		{"an unsteady baseline matters where something is compared with it", func(st *story) {
+		{"an unsteady baseline matters where something is compared with it", func(st *fakeRun) {
 			st.ops = slices.DeleteFunc(st.ops, func(o history.Op) bool { return o.Phase == "" && o.Due > 2*s && o.Due < 4*s && o.Kind == history.Get })
 			for i := range st.ops {
 				if o := &st.ops[i]; o.Due > 3*s && o.Due < 5*s {
@@ -417,12 +417,12 @@ func TestVerdict(t *testing.T) {
 				}
 			}
 		}, run.Inconclusive, "the baseline was not steady: "},
-		{"an expectation that nobody understands", func(st *story) { st.plan.Expect[2].Text = "p99(put) is nice" }, run.Inconclusive, "p99(put) is nice: "},
+		{"an expectation that nobody understands", func(st *fakeRun) { st.plan.Expect[2].Text = "p99(put) is nice" }, run.Inconclusive, "p99(put) is nice: "},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := healthy()
-			tt.spoil(st)
-			res := judged(t, st.files(t))
+			st := healthyRun()
+			tt.modify(st)
+			res := mustJudge(t, st.files(t))
 			if res.Verdict != tt.want || !strings.Contains(res.Why, tt.why) || strings.Contains(res.Why, "\n") ||
 				strings.Count(res.Why, "was never injected") > 1 {
 				t.Errorf("verdict = %s: %s\nwant %s: %s", res.Verdict, res.Why, tt.want, tt.why)
@@ -430,7 +430,7 @@ func TestVerdict(t *testing.T) {
 			if res.ExitCode != tt.want.ExitCode() {
 				t.Errorf("exit code = %d, want %d", res.ExitCode, tt.want.ExitCode())
 			}
-			if want, ok := reasons[tt.name]; res.Reason == "" || ok && res.Reason != want {
+			if want, ok := wantReasons[tt.name]; res.Reason == "" || ok && res.Reason != want {
 				t.Errorf("reason = %q, want %q", res.Reason, want)
 			}
 		})
@@ -438,11 +438,11 @@ func TestVerdict(t *testing.T) {
 }
 
 // The command that repeats a run includes the flags that changed its scenario.
-func TestARunCanBeRepeated(t *testing.T) {
-	st := healthy()
+func TestViolationIncludesRerunCommand(t *testing.T) {
+	st := healthyRun()
 	st.ops[420].Result = st.ops[400].Value
 	st.manifest.Argv = []string{"/opt/brownout", "run", "x.yaml", "--out", "o", "--set", "workload.load.rate=50% of max", "--nodes=5", "--keep", "--set", "a.b=it's"}
-	res := judged(t, st.files(t))
+	res := mustJudge(t, st.files(t))
 	want := `brownout run slow-leader-disk.yaml --set 'workload.load.rate=50% of max' --nodes=5 --set 'a.b=it'\''s' --seed 7`
 	if v := res.Consistency.Violations; len(v) == 0 || v[0].Again != want {
 		t.Errorf("violations %+v, want again %s", v, want)
@@ -451,11 +451,11 @@ func TestARunCanBeRepeated(t *testing.T) {
 
 // If a violation stopped the run, the result reports how quickly, and the last phase ends at the stop. If the checker
 // does not confirm the violation, the run is inconclusive.
-func TestAStoppedRun(t *testing.T) {
-	st := healthy()
-	st.add(run.Event{T: 7*s + 3*ms, Type: run.Violated, Text: "k0: …", Data: map[string]any{"op": 350, "returned_ns": 7 * s, "found_ns": 7*s + ms}})
+func TestResultOfRunStoppedEarlyByViolation(t *testing.T) {
+	st := healthyRun()
+	st.addEvent(run.Event{T: 7*s + 3*ms, Type: run.Violated, Text: "k0: …", Data: map[string]any{"op": 350, "returned_ns": 7 * s, "found_ns": 7*s + ms}})
 	st.event(run.RunEnded).Text = "a violation was seen"
-	res := judged(t, st.files(t))
+	res := mustJudge(t, st.files(t))
 	want := &run.Stopped{Why: "k0: …", Op: 350, Returned: 7 * s, Found: ms, StoppedIn: 3 * ms}
 	if d := cmp.Diff(want, res.Stopped); d != "" {
 		t.Errorf("stopped (-want +got):\n%s", d)
@@ -468,8 +468,8 @@ func TestAStoppedRun(t *testing.T) {
 	}
 }
 
-func TestNumbers(t *testing.T) {
-	res := judged(t, healthy().files(t))
+func TestPhaseAndFaultMetricsOfHealthyRun(t *testing.T) {
+	res := mustJudge(t, healthyRun().files(t))
 	names := []string{}
 	for _, p := range res.Phases {
 		names = append(names, p.Name)
@@ -497,24 +497,24 @@ func TestNumbers(t *testing.T) {
 }
 
 func TestLeaderChangesCountFromTheStartOfTheLoad(t *testing.T) {
-	st := healthy() // n2 leads in term 2
+	st := healthyRun() // n2 leads in term 2
 	// The events are: a repeated report, no leader, a new leader, a repeated report, no leader, a re-election and a new
 	// leader.
 	for i, e := range []struct {
 		node string
 		term float64
 	}{{"n2", 2}, {"", 0}, {"n3", 3}, {"n3", 3}, {"", 0}, {"n3", 4}, {"n2", 5}} {
-		st.add(run.Event{T: 6*s + int64(i)*ms, Type: run.LeaderChanged, Node: e.node, Data: map[string]any{"term": e.term}})
+		st.addEvent(run.Event{T: 6*s + int64(i)*ms, Type: run.LeaderChanged, Node: e.node, Data: map[string]any{"term": e.term}})
 	}
-	if got := judged(t, st.files(t)).LeaderChanges; got != 3 {
+	if got := mustJudge(t, st.files(t)).LeaderChanges; got != 3 {
 		t.Errorf("leader changes = %d, want 3", got)
 	}
 }
 
 // In this test, only the keys of one shard are slow during the fault.
-func TestNumbersOfAShard(t *testing.T) {
-	st := healthy()
-	sharded(st)
+func TestPerShardMetricsAndExpectations(t *testing.T) {
+	st := healthyRun()
+	useThreeShards(st)
 	slow := slots.ShardOf(st.ops[0].Key, 3)
 	for i := range st.ops {
 		o := &st.ops[i]
@@ -530,7 +530,7 @@ func TestNumbersOfAShard(t *testing.T) {
 	for shard := range 3 {
 		st.plan.Expect = append(st.plan.Expect, plan.Expectation{Text: fmt.Sprintf("p50(put) of shard %d during disk.delay < 20ms", shard), Line: 30 + shard, Col: 5})
 	}
-	res := judged(t, st.files(t))
+	res := mustJudge(t, st.files(t))
 	for _, p := range res.Phases {
 		sum := int64(0)
 		for shard, o := range p.Shards {
@@ -561,37 +561,37 @@ func TestNumbersOfAShard(t *testing.T) {
 	}
 }
 
-func TestLeaderChangesOfShards(t *testing.T) {
-	st := healthy()
-	sharded(st)
+func TestLeaderChangesAreTrackedPerShard(t *testing.T) {
+	st := healthyRun()
+	useThreeShards(st)
 	for i, e := range []struct {
 		shard float64
 		node  string
 		term  float64
 	}{{1, "n1", 2}, {2, "n3", 2}, {1, "n1", 2}, {0, "n2", 2}, {2, "n1", 3}} { // only the last event is a leader change
-		st.add(run.Event{T: 6*s + int64(i)*ms, Type: run.LeaderChanged, Node: e.node, Data: map[string]any{"term": e.term, "shard": e.shard}})
+		st.addEvent(run.Event{T: 6*s + int64(i)*ms, Type: run.LeaderChanged, Node: e.node, Data: map[string]any{"term": e.term, "shard": e.shard}})
 	}
-	if got := judged(t, st.files(t)).LeaderChanges; got != 1 {
+	if got := mustJudge(t, st.files(t)).LeaderChanges; got != 1 {
 		t.Errorf("leader changes = %d, want 1", got)
 	}
 }
 
-func TestJudgingTwiceGivesTheSame(t *testing.T) {
-	st := healthy()
+func TestJudgeIsDeterministic(t *testing.T) {
+	st := healthyRun()
 	st.ops[420].Result = nil
 	fsys := st.files(t)
-	a, b := judged(t, fsys), judged(t, fsys)
+	a, b := mustJudge(t, fsys), mustJudge(t, fsys)
 	a.Consistency.CPU, b.Consistency.CPU = 0, 0
 	if d := cmp.Diff(a, b); d != "" {
 		t.Error(d)
 	}
 }
 
-func TestADamagedRunIsAnErrorThatNamesTheFile(t *testing.T) {
+func TestCorruptRunDirectoryErrorNamesTheFile(t *testing.T) {
 	for _, tt := range []struct {
-		name  string
-		spoil func(fstest.MapFS)
-		want  string
+		name   string
+		modify func(fstest.MapFS)
+		want   string
 	}{
 		{
 			"no plan", func(f fstest.MapFS) { delete(f, run.PlanFile) },
@@ -630,8 +630,8 @@ func TestADamagedRunIsAnErrorThatNamesTheFile(t *testing.T) {
 		}, "trailing data after the document"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			fsys := healthy().files(t)
-			tt.spoil(fsys)
+			fsys := healthyRun().files(t)
+			tt.modify(fsys)
 			_, err := Judge(t.Context(), fsys, Options{})
 			if err == nil || !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("Judge = %v, want %q", err, tt.want)
@@ -641,21 +641,21 @@ func TestADamagedRunIsAnErrorThatNamesTheFile(t *testing.T) {
 }
 
 // This test removes whole lines from the history, so the file is still well-formed.
-func TestALostTailIsDamage(t *testing.T) {
-	st := healthy()
+func TestHistoryWithMissingOperationsReturnsError(t *testing.T) {
+	st := healthyRun()
 	st.event(run.LoadEnded).Data["sent"], st.event(run.LoadEnded).Data["unsent"] = 590, 10
-	judged(t, st.files(t))
+	mustJudge(t, st.files(t))
 	st.ops = st.ops[5:]
 	if _, err := Judge(t.Context(), st.files(t), Options{}); err == nil || !strings.Contains(err.Error(), "history.jsonl: 595 operations, but the load generator recorded 600") {
 		t.Errorf("Judge = %v", err)
 	}
 	st.event(run.RunEnded).Text = "the load generator ended" // the count of a generator that failed is not checked
-	judged(t, st.files(t))
+	mustJudge(t, st.files(t))
 }
 
-func TestResidueIsWhatTheJournalDoesNotUndo(t *testing.T) {
-	fsys := healthy().files(t)
-	if left := judged(t, fsys).Cleanup.Residue; len(left) != 0 {
+func TestResidueListsCleanupJournalEntriesNotReverted(t *testing.T) {
+	fsys := healthyRun().files(t)
+	if left := mustJudge(t, fsys).Cleanup.Residue; len(left) != 0 {
 		t.Errorf("without a journal: %q", left)
 	}
 	fsys[run.CleanupFile] = &fstest.MapFile{Data: []byte(`{"kind":"cgroup","name":"bo-a-1-2","run":"bo-a-1-2","state":"undone"}
@@ -667,17 +667,17 @@ func TestResidueIsWhatTheJournalDoesNotUndo(t *testing.T) {
 		"cgroup bo-b-1-2: not recorded as undone; brownout clean removes it if it still exists",
 		"cleanup.json:4: the line is truncated",
 	}
-	if d := cmp.Diff(want, judged(t, fsys).Cleanup.Residue); d != "" {
+	if d := cmp.Diff(want, mustJudge(t, fsys).Cleanup.Residue); d != "" {
 		t.Error(d)
 	}
 }
 
-func TestHistoryAlone(t *testing.T) {
+func TestStandaloneHistoryVerdicts(t *testing.T) {
 	const put = `{"op":1,"client":1,"key":"k","kind":"put","value":"a","outcome":"ok","due_ns":0,"call_ns":0,"return_ns":1,"node":"n1"}` + "\n"
 	get := func(v string) string {
 		return `{"op":2,"client":1,"key":"k","kind":"get","result":` + v + `,"outcome":"ok","due_ns":2,"call_ns":2,"return_ns":3,"node":"n1"}` + "\n"
 	}
-	maybe := func(n int) string {
+	unknownPut := func(n int) string {
 		return fmt.Sprintf(`{"op":%d,"client":%d,"key":"k","kind":"put","value":"a","outcome":"unknown","due_ns":0,"call_ns":0,"return_ns":1,"node":"n1"}`+"\n", 10+n, 10+n)
 	}
 	for _, tt := range []struct {
@@ -688,8 +688,8 @@ func TestHistoryAlone(t *testing.T) {
 		{"a stale read", put + get(`null`), run.Violation},
 		{"no read", put, run.Inconclusive},
 		{"nothing", "", run.Inconclusive},
-		{"a read of one of two unknown writes", maybe(1) + maybe(2) + get(`"a"`), run.Pass},
-		{"unknown writes that nobody saw", maybe(1) + maybe(2) + get(`null`), run.Inconclusive},
+		{"a read of one of two unknown writes", unknownPut(1) + unknownPut(2) + get(`"a"`), run.Pass},
+		{"unknown writes that nobody saw", unknownPut(1) + unknownPut(2) + get(`null`), run.Inconclusive},
 		{"what was there at the start", "{:process 1 :type :invoke :f :read} {:process 1 :type :ok :f :read :value 0}", run.Inconclusive},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -705,18 +705,18 @@ func TestHistoryAlone(t *testing.T) {
 }
 
 // A conflict shows values in the notation of the history file.
-func TestAConflictHasTheWordsOfItsFile(t *testing.T) {
-	did := func(process int, f, asked, answered string) string {
+func TestConflictTextUsesNotationOfHistoryFile(t *testing.T) {
+	opPair := func(process int, f, asked, answered string) string {
 		return fmt.Sprintf("{:process %[1]d :type :invoke :f :%[2]s :value %[3]s}\n{:process %[1]d :type :ok :f :%[2]s :value %[4]s}\n", process, f, asked, answered)
 	}
 	for _, tt := range []struct{ name, in, want string }{
-		{"a string", did(1, "write", `"x"`, `"x"`) + did(1, "write", `"y"`, `"y"`) + did(2, "read", "nil", `"x"`), `process 2's read (op 5, line 5 to 6) found "x" `},
-		{"a number", did(1, "write", "1", "1") + did(2, "read", "nil", "0"), "found 0 "},
-		{"nil, by key", did(1, "write", "[7 1]", "[7 1]") + did(2, "read", "[7 nil]", "[7 nil]"), "found nil "},
-		{"a list", did(1, "append", "1", "1") + did(1, "append", "2", "2") + did(2, "read", "nil", "[2 1]"), "found [2 1], where 2 of "},
-		{"an element", did(1, "append", "1", "1") + did(2, "read", "nil", "[1 1]"), "found 1 twice"},
-		{"a swap of what never was", did(1, "cas", "[nil 1]", "[nil 1]"), "found nil, but the initial value was 0"},
-		{"two swaps of one value", did(1, "write", "1", "1") + did(1, "write", "1", "1") + "{:process 1 :type :invoke :f :cas :value [1 2]}" + did(2, "cas", "[1 2]", "[1 2]") + "{:process 1 :type :ok :f :cas :value [1 2]}", "from 0, no order"},
+		{"a string", opPair(1, "write", `"x"`, `"x"`) + opPair(1, "write", `"y"`, `"y"`) + opPair(2, "read", "nil", `"x"`), `process 2's read (op 5, line 5 to 6) found "x" `},
+		{"a number", opPair(1, "write", "1", "1") + opPair(2, "read", "nil", "0"), "found 0 "},
+		{"nil, by key", opPair(1, "write", "[7 1]", "[7 1]") + opPair(2, "read", "[7 nil]", "[7 nil]"), "found nil "},
+		{"a list", opPair(1, "append", "1", "1") + opPair(1, "append", "2", "2") + opPair(2, "read", "nil", "[2 1]"), "found [2 1], where 2 of "},
+		{"an element", opPair(1, "append", "1", "1") + opPair(2, "read", "nil", "[1 1]"), "found 1 twice"},
+		{"a swap of what never was", opPair(1, "cas", "[nil 1]", "[nil 1]"), "found nil, but the initial value was 0"},
+		{"two swaps of one value", opPair(1, "write", "1", "1") + opPair(1, "write", "1", "1") + "{:process 1 :type :invoke :f :cas :value [1 2]}" + opPair(2, "cas", "[1 2]", "[1 2]") + "{:process 1 :type :ok :f :cas :value [1 2]}", "from 0, no order"},
 	} {
 		c, err := History(t.Context(), strings.NewReader(tt.in), foreign.Options{}, Options{})
 		if err != nil || len(c.Violations) == 0 || !strings.Contains(c.Violations[0].Text, tt.want) {
@@ -725,21 +725,21 @@ func TestAConflictHasTheWordsOfItsFile(t *testing.T) {
 	}
 }
 
-func TestTheCachesNumbersAreInTheResult(t *testing.T) {
-	st := healthy()
-	if got := judged(t, st.files(t)).Downstream; got != nil {
+func TestResultIncludesDownstreamCacheMetrics(t *testing.T) {
+	st := healthyRun()
+	if got := mustJudge(t, st.files(t)).Downstream; got != nil {
 		t.Errorf("without a cache: %+v", got)
 	}
-	st.add(run.Event{T: 13 * s, Type: run.CacheReport, Data: map[string]any{
+	st.addEvent(run.Event{T: 13 * s, Type: run.CacheReport, Data: map[string]any{
 		"writes": 900.0, "failed": 7.0, "dropped": 2.0, "retried": 11.0, "late": 5.0, "wait_mean_ns": 3e6, "wait_max_ns": 9e6,
 	}})
 	want := run.Downstream{Writes: 900, Failed: 7, Dropped: 2, Retried: 11, Late: 5, WaitMean: 3e6, WaitMax: 9e6}
-	if got := judged(t, st.files(t)).Downstream; got == nil || *got != want {
+	if got := mustJudge(t, st.files(t)).Downstream; got == nil || *got != want {
 		t.Errorf("Downstream = %+v, want %+v", got, want)
 	}
 }
 
-func TestSlowPhasesMakeSomeSentencesHarderToMeet(t *testing.T) {
+func TestSlowPhaseMakesExpectationHarderToMeet(t *testing.T) {
 	for _, tt := range []struct {
 		text, phase string
 		want        bool
@@ -761,15 +761,15 @@ func TestSlowPhasesMakeSomeSentencesHarderToMeet(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := slowed(s, tt.phase); got != tt.want {
+		if got := harderIfSlowIn(s, tt.phase); got != tt.want {
 			t.Errorf("%s, slow in %s: harder = %v, want %v", tt.text, tt.phase, got, tt.want)
 		}
 	}
 }
 
 // crashAfterUndo marks the run's fault, which is on n2, as reverted by another program, and then crashes a node.
-func crashAfterUndo(st *story, node string) {
+func crashAfterUndo(st *fakeRun, node string) {
 	e := st.event(run.FaultMeasured)
 	e.Bit, e.Measured = run.BitNo, run.Undone.Mark(e.Measured)
-	st.add(run.Event{T: 7 * s, Type: run.NodeExited, Node: node, Text: "exit 1", Data: run.Pack(run.ExitData{Code: 1})})
+	st.addEvent(run.Event{T: 7 * s, Type: run.NodeExited, Node: node, Text: "exit 1", Data: run.Pack(run.ExitData{Code: 1})})
 }

@@ -17,16 +17,16 @@ import (
 
 // Limits above which the testbed or the host distorts the measurements too much.
 const (
-	maxLateness     = 10 * time.Millisecond // maximum p99 of the load generator's own delay
-	maxLatenessPart = 0.5                   // or this fraction of the baseline's p99 latency of puts, if that is larger
-	maxDropped      = 0.001                 // fraction of the operations that were due but never sent
-	maxForeignCPU   = 0.30                  // CPU share of other programs in a phase above which no timing is trusted
-	busyForeignCPU  = 0.15                  // their share above which they may explain a missed expectation
+	maxLateness         = 10 * time.Millisecond // maximum p99 of the load generator's own delay
+	maxLatenessFraction = 0.5                   // or this fraction of the baseline's p99 latency of puts, if that is larger
+	maxDroppedShare     = 0.001                 // fraction of the operations that were due but never sent
+	maxForeignCPU       = 0.30                  // CPU share of other programs in a phase above which no timing is trusted
+	busyForeignCPU      = 0.15                  // their share above which they may explain a missed expectation
 	// fraction of the demanded CPU time lost to steal; at 0.5, work takes twice as long
-	maxStolenCPU    = 0.50
-	busyStolenCPU   = 0.15                 // steal above which it may explain a missed expectation
-	maxDiskStalled  = 0.01                 // fraction of a phase with a stalled host disk; enough to move a p99
-	maxWireLateness = 5 * time.Millisecond // maximum p99 of the link emulator's delivery delay
+	maxStolenCPU            = 0.50
+	busyStolenCPU           = 0.15                 // steal above which it may explain a missed expectation
+	maxDiskStalled          = 0.01                 // fraction of a phase with a stalled host disk; enough to move a p99
+	maxLinkEmulatorLateness = 5 * time.Millisecond // maximum p99 of the link emulator's delivery delay
 )
 
 // Values of run.Load.Verdict and run.Noise.Noise.
@@ -34,8 +34,8 @@ const (
 	loadOK      = "ok"
 	loadStarved = "starved"
 	loadWaited  = "waited" // requests waited for free clients, so the load was not an open loop
-	quiet       = "quiet"
-	noisy       = "noisy" // the third value for the host is verdictUnknown
+	hostQuiet   = "quiet"
+	hostNoisy   = "noisy" // the third value for the host is verdictUnknown
 )
 
 // assessLoad judges the load generator by the lateness that it reported: the time from due to sent if a client was
@@ -43,14 +43,14 @@ const (
 // because the run was cut short, it uses the time from due to call in the baseline, where clients are mostly free. If
 // the generator also recorded when it stalled, each expectation is checked against those stalls instead; see
 // [judgement.decisiveDisturbance].
-func (rec *record) load(phases []run.Phase) run.Load {
+func (rec *record) assessLoad(phases []run.Phase) run.Load {
 	out := run.Load{Verdict: loadOK}
-	if b := rec.bed.began; b != nil {
+	if b := rec.testbed.loadStart; b != nil {
 		out.OfferedPerS = b.RatePerS
 		out.MaxPerS = b.MaxPerS
 	}
-	b, based := phase(phases, "baseline")
-	if l := rec.bed.load; l != nil {
+	b, hasBaseline := findPhase(phases, "baseline")
+	if l := rec.testbed.load; l != nil {
 		out.Dropped = l.Dropped
 		out.Lateness = run.Quantiles(l.Lateness)
 		if l.Pool != nil {
@@ -60,8 +60,8 @@ func (rec *record) load(phases []run.Phase) run.Load {
 	}
 	if out.Lateness.N == 0 {
 		var base stats.Hist
-		for o := range rec.during(b.Start, b.End) {
-			if based && o.Due >= b.Start && o.Due < b.End {
+		for o := range rec.opsDuring(b.Start, b.End) {
+			if hasBaseline && o.Due >= b.Start && o.Due < b.End {
 				base.Record(o.Call - o.Due)
 			}
 		}
@@ -71,25 +71,25 @@ func (rec *record) load(phases []run.Phase) run.Load {
 	if !ok {
 		puts = b.Ops[allKinds]
 	}
-	limit := max(maxLateness, time.Duration(maxLatenessPart*float64(puts.Response.P99)))
+	limit := max(maxLateness, time.Duration(maxLatenessFraction*float64(puts.Response.P99)))
 	late := time.Duration(out.Lateness.P99)
-	total := int64(rec.table.Len()) + out.Dropped
-	out.Waited = rec.waited(phases)
+	total := int64(rec.measuredOps.Len()) + out.Dropped
+	out.Waited = rec.clientLimitedPhases(phases)
 	starvation, starved := rec.starvedBaseline(phases)
 	switch {
 	case starved:
 		out.Verdict = loadStarved
 		out.Why = starvation.why
-	case late > limit && !rec.bed.byPeriod():
+	case late > limit && !rec.testbed.hasStallTimes():
 		out.Verdict = loadStarved
 		out.Why = fmt.Sprintf("the load generator was late by %s at p99 (limit %s)", quantity.Time(int64(late)), quantity.Time(int64(limit)))
-	case !rec.bed.byPeriod() && total > 0 && float64(out.Dropped) > maxDropped*float64(total):
+	case !rec.testbed.hasStallTimes() && total > 0 && float64(out.Dropped) > maxDroppedShare*float64(total):
 		out.Verdict = loadStarved
 		out.Why = fmt.Sprintf("%d of %d scheduled operations were never sent (limit %.1f %%)", out.Dropped, total,
-			maxDropped*100)
+			maxDroppedShare*100)
 	case len(out.Waited) > 0:
 		out.Verdict = loadWaited
-		out.Why = rec.waitedWhy(out.Waited, phases)
+		out.Why = rec.explainClientLimit(out.Waited, phases)
 	}
 	return out
 }
@@ -97,27 +97,27 @@ func (rec *record) load(phases []run.Phase) run.Load {
 // diskStallExcuse returns a finding if the host's disk stalled in a phase in which that may explain a missed
 // expectation on timing. A stall that made the expectation easier to meet does not count. It applies only to older
 // runs, which record stalls per phase.
-func (rec *record) stalled(p expectation) finding {
-	if p.err != nil || p.Check != expect.Compare || rec.bed.byPeriod() {
+func (rec *record) diskStallExcuse(p expectation) finding {
+	if p.err != nil || p.Check != expect.Compare || rec.testbed.hasStallTimes() {
 		return finding{}
 	}
-	for _, h := range rec.bed.hosts {
-		if f := or0(h.DiskStalled); f > maxDiskStalled && rec.blameless(h.phase, writers) && slowed(p.Sentence, h.phase) {
+	for _, h := range rec.testbed.hosts {
+		if f := valueOrZero(h.DiskStalled); f > maxDiskStalled && rec.judgedWithoutFaults(h.phase, diskStallingFaults) && harderIfSlowIn(p.Sentence, h.phase) {
 			return finding{run.HostBusy, fmt.Sprintf("the host's disk stalled for %.1f %% of the time %s (more than "+
 				"%.0f %%): a probe fsync took %s",
-				f*100, during(h.phase), maxDiskStalled*100, quantity.Time(or0(h.FsyncMax)))}
+				f*100, phaseText(h.phase), maxDiskStalled*100, quantity.Time(valueOrZero(h.FsyncMax)))}
 		}
 	}
 	return finding{}
 }
 
 // harderIfSlowIn reports whether a comparison is harder to meet if everything is slower in the given phase.
-func slowed(s expect.Sentence, phase string) bool {
-	quick := wantsFast(s)
+func harderIfSlowIn(s expect.Sentence, phase string) bool {
+	favorsFast := favorsFastPeriod(s)
 	switch {
 	case phase == "baseline" && s.NeedsBaseline(), phase == s.Reference():
-		return !quick
-	case !quick:
+		return !favorsFast
+	case !favorsFast:
 		return false
 	case s.Metric.Name == "time_to_recover":
 		return phase != "baseline"
@@ -128,37 +128,37 @@ func slowed(s expect.Sentence, phase string) bool {
 }
 
 // favorsFastPeriod reports whether a comparison is harder to meet the slower its own period is.
-func wantsFast(s expect.Sentence) bool {
+func favorsFastPeriod(s expect.Sentence) bool {
 	return strings.HasPrefix(s.Cmp, ">") == (s.Metric.Name == "throughput")
 }
 
 // Fault families that can themselves cause CPU steal, or stall the host's disk.
 var (
-	cpuFaults = []string{"cpu", "memory", "gc", "codec", "neighbour"}
-	writers   = []string{"cpu", "memory", "disk", "power", "process", "clock", "codec", "neighbour"}
+	cpuHeavyFaults     = []string{"cpu", "memory", "gc", "codec", "neighbour"}
+	diskStallingFaults = []string{"cpu", "memory", "disk", "power", "process", "clock", "codec", "neighbour"}
 )
 
 // judgedWithoutFaults reports whether a phase is judged and no fault of the given families can explain a slow host in
 // it.
-func (rec *record) blameless(phase string, families []string) bool {
-	return phase == "baseline" || counts(phase) && !slices.ContainsFunc(rec.plan.Faults, func(f plan.Fault) bool {
+func (rec *record) judgedWithoutFaults(phase string, families []string) bool {
+	return phase == "baseline" || isJudgedPhase(phase) && !slices.ContainsFunc(rec.plan.Faults, func(f plan.Fault) bool {
 		family, _, _ := strings.Cut(f.Kind, ".")
 		return slices.Contains(families, family)
 	})
 }
 
 // isJudgedPhase reports whether measurements from a phase affect the verdict.
-func counts(phase string) bool { return phase != "before" && phase != "warmup" }
+func isJudgedPhase(phase string) bool { return phase != "before" && phase != "warmup" }
 
-func during(phase string) string {
+func phaseText(phase string) string {
 	if phase == "" {
 		return "during the run"
 	}
 	return "in " + phase
 }
 
-func (rec *record) downstream() *run.Downstream {
-	c := rec.bed.cache
+func (rec *record) downstreamMetrics() *run.Downstream {
+	c := rec.testbed.cache
 	if c == nil {
 		return nil
 	}
@@ -168,8 +168,8 @@ func (rec *record) downstream() *run.Downstream {
 	}
 }
 
-func (rec *record) wire() run.Wire {
-	d := rec.bed.wire
+func (rec *record) linkEmulatorMetrics() run.Wire {
+	d := rec.testbed.linkEmulator
 	if d == nil {
 		return run.Wire{}
 	}
@@ -185,25 +185,25 @@ func (rec *record) wire() run.Wire {
 
 // timingProblem returns a finding if none of the run's timings can be trusted. If the run recorded when the testbed
 // stalled, stalls and host noise are checked for each expectation instead.
-func (rec *record) unfit(res *run.Result) finding {
+func (rec *record) timingProblem(res *run.Result) finding {
 	if n, ok := rec.starvedProbe(res.Faults); ok && res.Load.Verdict != loadStarved {
-		n.mark(&res.Host)
+		n.markNoisy(&res.Host)
 		res.Load.Verdict = loadStarved
 		res.Load.Why = n.why
 	}
 	switch {
 	case res.Load.Verdict == loadStarved:
 		return finding{run.TestbedLate, "testbed starved: " + res.Load.Why}
-	case res.Host.Noise == unknown:
+	case res.Host.Noise == verdictUnknown:
 		return finding{run.HostUnknown, res.Host.Why}
-	case rec.bed.byPeriod():
+	case rec.testbed.hasStallTimes():
 		return finding{}
-	case res.Host.Noise == noisy:
+	case res.Host.Noise == hostNoisy:
 		return finding{run.HostBusy, "host too noisy: " + res.Host.Why}
-	case res.Wire.LatenessP99 > int64(maxWireLateness):
+	case res.Wire.LatenessP99 > int64(maxLinkEmulatorLateness):
 		return finding{run.TestbedLate, fmt.Sprintf("testbed starved: "+
 			"the link emulator delivered packets %s late at p99 (limit %s)",
-			quantity.Time(res.Wire.LatenessP99), quantity.Time(int64(maxWireLateness)))}
+			quantity.Time(res.Wire.LatenessP99), quantity.Time(int64(maxLinkEmulatorLateness)))}
 	}
 	return finding{}
 }

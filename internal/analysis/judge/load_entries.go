@@ -16,16 +16,16 @@ import (
 
 // Tolerances for verifying a load entry.
 const (
-	entryTolerance  = 0.03 // relative error of the operation count over the whole entry
-	secondTolerance = 0.10 // relative error in one second; a stall of 100 ms can shift that many into the next
-	shareTolerance  = 0.01 // absolute error of a share, in addition to its sampling error
-	hotShare        = "hot key"
+	entryTolerance     = 0.03 // relative error of the operation count over the whole entry
+	perSecondTolerance = 0.10 // relative error in one second; a stall of 100 ms can shift that many into the next
+	shareTolerance     = 0.01 // absolute error of a share, in addition to its sampling error
+	hotShare           = "hot key"
 )
 
-// loadEntries verifies the plan's load entries against the history.
-func (rec *record) loadEntries(phases []run.Phase) (out []run.LoadEntry) {
-	load, end := rec.plan.Load, rec.end()
-	if b := rec.bed.began; b != nil {
+// verifyLoadEntries verifies the plan's load entries against the history.
+func (rec *record) verifyLoadEntries(phases []run.Phase) (out []run.LoadEntry) {
+	load, end := rec.plan.Load, rec.loadEnd()
+	if b := rec.testbed.loadStart; b != nil {
 		load = load.Calibrated(b.MaxPerS)
 	}
 	for i, p := range load.Entries {
@@ -33,18 +33,18 @@ func (rec *record) loadEntries(phases []run.Phase) (out []run.LoadEntry) {
 			ID: p.ID, Name: p.Name, Requested: rec.plan.Load.Entries[i].Text(), Verified: run.BitUnmeasured,
 			Seconds: []run.LoadSecond{}, Why: "the run ended before it started",
 		}
-		if rec.bed.began != nil && int64(p.Start) < end {
+		if rec.testbed.loadStart != nil && int64(p.Start) < end {
 			e.Start, e.End = int64(p.Start), min(int64(p.End), end)
 			rec.verifyEntry(&e, load, p)
 		}
 		out = append(out, e)
 	}
-	return rec.withRecovery(out, phases)
+	return rec.withRecoveryTimes(out, phases)
 }
 
 // withRecoveryTimes returns a copy of entries in which Recovery is the time from each entry's end until the clients
 // were back at the baseline.
-func (rec *record) withRecovery(entries []run.LoadEntry, phases []run.Phase) []run.LoadEntry {
+func (rec *record) withRecoveryTimes(entries []run.LoadEntry, phases []run.Phase) []run.LoadEntry {
 	if entries == nil {
 		return nil
 	}
@@ -57,7 +57,7 @@ func (rec *record) withRecovery(entries []run.LoadEntry, phases []run.Phase) []r
 			ended = append(ended, recoveryTime{e.End, &e.Recovery})
 		}
 	}
-	rec.timeRecoveries(ended, phases)
+	rec.setRecoveryTimes(ended, phases)
 	return entries
 }
 
@@ -66,12 +66,12 @@ type entryTally struct {
 	start, end int64
 	seconds    []struct{ requested, offered, sent float64 }
 	requested  map[string]float64 // requested operations by kind, and for [hotShare]
-	found      map[string]float64
+	observed   map[string]float64
 	due        float64 // number of operations that were due during the entry
 }
 
 // secondIndex returns the index in t.seconds of the second that contains at, or -1.
-func (t *entryTally) second(at int64) int {
+func (t *entryTally) secondIndex(at int64) int {
 	if at < t.start || at >= t.end {
 		return -1
 	}
@@ -79,24 +79,24 @@ func (t *entryTally) second(at int64) int {
 }
 
 // addRequested adds up the operations that the load's schedule requests during the entry.
-func (t *entryTally) request(load plan.Load) {
+func (t *entryTally) addRequested(load plan.Load) {
 	schedule := load.Schedule(time.Duration(t.start))
 	for slot := schedule.Next(); int64(slot.Start) < t.end; slot = schedule.Next() {
 		from, to := int64(slot.Start), min(int64(slot.End), t.end)
 		cut := min(to, t.start+((from-t.start)/1e9+1)*1e9)
-		t.seconds[t.second(from)].requested += slot.Rate * float64(cut-from) / 1e9
-		t.seconds[t.second(to-1)].requested += slot.Rate * float64(to-cut) / 1e9
-		t.requestShares(load, slot, slot.Rate*float64(to-from)/1e9)
+		t.seconds[t.secondIndex(from)].requested += slot.Rate * float64(cut-from) / 1e9
+		t.seconds[t.secondIndex(to-1)].requested += slot.Rate * float64(to-cut) / 1e9
+		t.addRequestedShares(load, slot, slot.Rate*float64(to-from)/1e9)
 	}
 }
 
 // addRequestedClosedLoop is like addRequested for a closed loop. A closed loop has no rate, so the operations that
 // occurred in each slot count as requested.
-func (t *entryTally) requestClosed(load plan.Load, ops iter.Seq[*history.Op]) {
+func (t *entryTally) addRequestedClosedLoop(load plan.Load, ops iter.Seq[*history.Op]) {
 	schedule := load.Schedule(time.Duration(t.start))
 	slot := schedule.Next()
 	for o := range ops {
-		i := t.second(o.Due)
+		i := t.secondIndex(o.Due)
 		if i < 0 || o.ID >= history.Again {
 			continue
 		}
@@ -104,12 +104,12 @@ func (t *entryTally) requestClosed(load plan.Load, ops iter.Seq[*history.Op]) {
 			slot = schedule.Next()
 		}
 		t.seconds[i].requested++
-		t.requestShares(load, slot, 1)
+		t.addRequestedShares(load, slot, 1)
 	}
 }
 
 // addRequestedShares divides ops requested operations of a slot among the operation kinds and the hot key.
-func (t *entryTally) requestShares(load plan.Load, slot plan.Slot, ops float64) {
+func (t *entryTally) addRequestedShares(load plan.Load, slot plan.Slot, ops float64) {
 	mixLeft := ops
 	keysLeft := mixLeft
 	for _, l := range slices.Backward(slot.Layers) {
@@ -142,42 +142,42 @@ func (t *entryTally) add(o *history.Op, stalls []run.Still) {
 	if i < len(stalls) && stalls[i].Start <= o.Due {
 		offered = min(stalls[i].End, o.Call)
 	}
-	if i := t.second(offered); i >= 0 {
+	if i := t.secondIndex(offered); i >= 0 {
 		t.seconds[i].offered++
 	}
-	if i := t.second(o.Call); i >= 0 && !unsent(o) {
+	if i := t.secondIndex(o.Call); i >= 0 && !isUnsent(o) {
 		t.seconds[i].sent++
 	}
-	if t.second(o.Due) >= 0 {
+	if t.secondIndex(o.Due) >= 0 {
 		t.due++
-		t.found[string(o.Kind)]++
+		t.observed[string(o.Kind)]++
 		if o.Key == plan.HotKey {
-			t.found[hotShare]++
+			t.observed[hotShare]++
 		}
 	}
 }
 
 func (rec *record) verifyEntry(e *run.LoadEntry, load plan.Load, p plan.LoadEntry) {
-	t := entryTally{start: e.Start, end: e.End, requested: map[string]float64{}, found: map[string]float64{}}
+	t := entryTally{start: e.Start, end: e.End, requested: map[string]float64{}, observed: map[string]float64{}}
 	t.seconds = make([]struct{ requested, offered, sent float64 }, max(1, (e.End-e.Start)/1e9))
 	if load.Source().Scheduled {
-		t.request(load)
+		t.addRequested(load)
 	} else {
-		t.requestClosed(load, rec.during(e.Start, e.End))
+		t.addRequestedClosedLoop(load, rec.opsDuring(e.Start, e.End))
 	}
 	var stalls []run.Still
-	if rec.bed.load != nil {
-		stalls = rec.bed.load.Still
+	if rec.testbed.load != nil {
+		stalls = rec.testbed.load.Still
 	}
-	for o := range rec.during(e.Start, e.End) {
+	for o := range rec.opsDuring(e.Start, e.End) {
 		t.add(o, stalls)
 	}
 	rates := func(from, to int64, requested, offered, sent float64) run.LoadRates {
-		s := float64(max(rec.offered(to)-rec.offered(from), 1)) / 1e9
+		s := float64(max(rec.offeredTime(to)-rec.offeredTime(from), 1)) / 1e9
 		return run.LoadRates{RequestedPerS: requested / s, OfferedPerS: offered / s, SentPerS: sent / s}
 	}
 	var requested, offered, sent float64
-	var miss string
+	var mismatch string
 	for i, s := range t.seconds {
 		from, to := e.Start+int64(i)*1e9, e.Start+int64(i+1)*1e9
 		if i == len(t.seconds)-1 {
@@ -191,26 +191,26 @@ func (rec *record) verifyEntry(e *run.LoadEntry, load plan.Load, p plan.LoadEntr
 		if off := math.Abs(s.offered - s.requested); off > 1 { // ignore rounding to whole operations
 			e.Deviation = max(e.Deviation, off/max(s.requested, 1))
 		}
-		if miss == "" && !near(s.offered, s.requested, secondTolerance) {
-			miss = offeredWords(second.LoadRates) + " in the second from " + quantity.At(from)
+		if mismatch == "" && !withinTolerance(s.offered, s.requested, perSecondTolerance) {
+			mismatch = describeRates(second.LoadRates) + " in the second from " + quantity.At(from)
 		}
 	}
 	e.LoadRates = rates(e.Start, e.End, requested, offered, sent)
-	if miss == "" && !near(offered, requested, max(entryTolerance, secondTolerance/float64(len(t.seconds)))) {
-		miss = offeredWords(e.LoadRates)
+	if mismatch == "" && !withinTolerance(offered, requested, max(entryTolerance, perSecondTolerance/float64(len(t.seconds)))) {
+		mismatch = describeRates(e.LoadRates)
 	}
-	if miss != "" {
-		miss += ": the load generator fell behind, or its queue was full; use a lower rate"
+	if mismatch != "" {
+		mismatch += ": the load generator fell behind, or its queue was full; use a lower rate"
 	}
-	miss = cmp.Or(miss, t.shares(e, p, requested))
+	mismatch = cmp.Or(mismatch, t.verifyShares(e, p, requested))
 	switch {
 	case e.End < int64(p.End):
 		e.Why = "the run ended before the entry did"
-	case rec.offered(e.End) == rec.offered(e.Start):
+	case rec.offeredTime(e.End) == rec.offeredTime(e.Start):
 		e.Why = "the entry lies within time slices of the other run of the comparison; use a longer entry"
-	case miss != "":
+	case mismatch != "":
 		e.Verified = run.BitNo
-		e.Why = miss
+		e.Why = mismatch
 	case t.due == 0 && !p.Idle:
 		e.Why = "no operation was due during the entry; use a longer entry or a higher rate"
 	case load.Closed:
@@ -218,23 +218,23 @@ func (rec *record) verifyEntry(e *run.LoadEntry, load plan.Load, p plan.LoadEntr
 		e.Why = fmt.Sprintf("%.0f operations in a closed loop", t.due)
 	default:
 		e.Verified = run.BitYes
-		e.Why = fmt.Sprintf("%s, within %.1f %% in each second", offeredWords(e.LoadRates), 100*e.Deviation)
+		e.Why = fmt.Sprintf("%s, within %.1f %% in each second", describeRates(e.LoadRates), 100*e.Deviation)
 	}
 }
 
 // withinTolerance reports whether offered is within a relative tolerance of requested. It allows two more operations,
 // which can fall on either side of a boundary at random.
-func near(offered, requested, tolerance float64) bool {
+func withinTolerance(offered, requested, tolerance float64) bool {
 	return math.Abs(offered-requested) <= tolerance*requested+2
 }
 
-func offeredWords(r run.LoadRates) string {
+func describeRates(r run.LoadRates) string {
 	return fmt.Sprintf("offered %.0f/s (requested %.0f/s)", r.OfferedPerS, r.RequestedPerS)
 }
 
 // verifyShares records in e the operation mix and the hot key's share that an entry sets. It describes the first share
 // that differs from the request, or returns "".
-func (t *entryTally) shares(e *run.LoadEntry, p plan.LoadEntry, requested float64) (miss string) {
+func (t *entryTally) verifyShares(e *run.LoadEntry, p plan.LoadEntry, requested float64) (mismatch string) {
 	if t.due == 0 || requested == 0 {
 		return ""
 	}
@@ -246,18 +246,18 @@ func (t *entryTally) shares(e *run.LoadEntry, p plan.LoadEntry, requested float6
 		names = append(names, hotShare)
 	}
 	for _, name := range names {
-		s := run.LoadShare{Name: name, Requested: min(t.requested[name]/requested, 1), Offered: t.found[name] / t.due}
+		s := run.LoadShare{Name: name, Requested: min(t.requested[name]/requested, 1), Offered: t.observed[name] / t.due}
 		e.Shares = append(e.Shares, s)
 		off := s.Offered - s.Requested
 		if name == hotShare {
 			off = min(off, 0) // other distributions also choose that key, so an excess is fine
 		}
 		if math.Abs(off) > shareTolerance+5*math.Sqrt(s.Requested*(1-s.Requested)/t.due)+1/t.due {
-			miss = cmp.Or(miss, fmt.Sprintf("%s was %.1f %% of the operations (requested %.1f %%)",
+			mismatch = cmp.Or(mismatch, fmt.Sprintf("%s was %.1f %% of the operations (requested %.1f %%)",
 				name, 100*s.Offered, 100*s.Requested))
 		}
 	}
-	return miss
+	return mismatch
 }
 
 // unverifiedLoad returns the first load entry that is not verified.

@@ -24,7 +24,7 @@ func TestLoadEntriesAreVerifiedAgainstTheHistory(t *testing.T) {
 		"no hot key":   {plan.LoadChange{Rate: 50, Dist: plan.HotDist, Hot: 0.9}, nil, run.BitNo, "hot key was 20"},
 		"late":         {plan.LoadChange{Rate: 50}, []run.Still{{Start: 6500 * ms, End: 7 * s}}, run.BitNo, "from 6s"},
 	} {
-		st := healthy()
+		st := healthyRun()
 		st.plan.Load.Rate = 25
 		st.plan.Load.Entries = []plan.LoadEntry{
 			{ID: "l1", Name: "burst", Start: 5 * time.Second, End: 8 * time.Second, LoadChange: c.change},
@@ -36,7 +36,7 @@ func TestLoadEntriesAreVerifiedAgainstTheHistory(t *testing.T) {
 				st.ops[i].Call, st.ops[i].Return, st.ops[i].Client = stall.End, stall.End+ms, int(i)
 			}
 		}
-		res := judged(t, st.files(t))
+		res := mustJudge(t, st.files(t))
 		if e := res.LoadEntries[0]; e.Verified != c.want || !strings.Contains(e.Why, c.why) {
 			t.Errorf("%s: %s, %s; want %s, %q", name, e.Verified, e.Why, c.want, c.why)
 		}

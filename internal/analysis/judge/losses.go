@@ -10,7 +10,7 @@ import (
 )
 
 // lossesByNode groups the lost writes of the load by the node that acknowledged them.
-func (rec *record) losses(lost []run.LostWrite) (out []run.Loss) {
+func (rec *record) lossesByNode(lost []run.LostWrite) (out []run.Loss) {
 	if len(lost) == 0 {
 		return nil
 	}
@@ -18,7 +18,7 @@ func (rec *record) losses(lost []run.LostWrite) (out []run.Loss) {
 	for _, l := range lost {
 		ids[l.Op] = true
 	}
-	for o := range rec.table.All() {
+	for o := range rec.measuredOps.All() {
 		if !ids[o.ID] || o.Outcome != history.OK {
 			continue
 		}

@@ -8,14 +8,14 @@ import (
 	"brownout/internal/run"
 )
 
-func TestLossesAreGroupedByNode(t *testing.T) {
-	rec := &record{table: &history.Table{}}
-	defer rec.table.Close()
+func TestLostWritesAreGroupedByNode(t *testing.T) {
+	rec := &record{measuredOps: &history.Table{}}
+	defer rec.measuredOps.Close()
 	for i, node := range []string{"n2", "n1", "n1", "n1", "n1"} {
 		id := int64(i)
-		rec.table.Add(&history.Op{ID: id, Kind: history.Put, Node: node, Outcome: history.OK, Return: 10 + id})
+		rec.measuredOps.Add(&history.Op{ID: id, Kind: history.Put, Node: node, Outcome: history.OK, Return: 10 + id})
 	}
-	got := rec.losses([]run.LostWrite{{Op: 3}, {Op: 0}, {Op: 1}, {Op: 99}})
+	got := rec.lossesByNode([]run.LostWrite{{Op: 3}, {Op: 0}, {Op: 1}, {Op: 99}})
 	want := []run.Loss{{Node: "n1", Writes: 2, First: 11, Last: 13}, {Node: "n2", Writes: 1, First: 10, Last: 10}}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)

@@ -13,10 +13,10 @@ import (
 
 // metricSource returns the source from which expectations are evaluated. Its metrics are always computed from the
 // individual operations.
-func (j *judgement) numbersOf() metric.Source {
+func (j *judgement) metricSource() metric.Source {
 	n := metric.Source{
-		Latencies: j.rec.latencies, Count: j.rec.count, Completed: j.rec.completed,
-		Length: j.rec.length, LeaderChanges: j.rec.changesIn,
+		Latencies: j.rec.latencies, Count: j.rec.countOutcomes, Completed: j.rec.countCompleted,
+		Length: j.rec.measurableTime, LeaderChanges: j.rec.countLeaderChanges,
 		Phases: j.res.Phases, Fixes: j.res.Fixes, Consistency: j.res.Consistency, Durability: j.res.Durability, Diagnosis: j.res.Diagnosis,
 	}
 	n.Recovery = j.res.Recovery
@@ -24,22 +24,22 @@ func (j *judgement) numbersOf() metric.Source {
 	n.Load.PerRequest = j.res.Load.PerRequest()
 	if t := j.res.Load.Tool; t != nil && t.Source == run.FromIntervals {
 		n.Interval = t.Interval
-		j.rec.byWholeIntervals(&n)
+		j.rec.useWholeIntervals(&n)
 		j.rec.useRoundTrips(&n)
 	}
 	faults := slices.Clone(j.res.Faults)
-	j.rec.markNotBack(faults) // the faults may have been recomputed, such as with a correction
+	j.rec.markNotRecovered(faults) // the faults may have been recomputed, such as with a correction
 	for _, f := range faults {
-		n.Faults = append(n.Faults, metric.Fault{Fault: f, Fired: j.rec.fired(f.ID)})
+		n.Faults = append(n.Faults, metric.Fault{Fault: f, Fired: j.rec.faultFired(f.ID)})
 	}
 	j.addTimeline(&n)
 	return n
 }
 
-func (rec *record) fired(id string) bool { return rec.hasEvent(id, run.FaultFired) }
+func (rec *record) faultFired(id string) bool { return rec.hasEvent(id, run.FaultFired) }
 
 // opFilter returns a function that reports whether ops selects an operation.
-func (rec *record) of(ops metric.Ops) func(o *history.Op) bool {
+func (rec *record) opFilter(ops metric.Ops) func(o *history.Op) bool {
 	if ops.Kind == roundTrips {
 		ops.Kind = allKinds
 	}
@@ -57,22 +57,22 @@ func (rec *record) of(ops metric.Ops) func(o *history.Op) bool {
 // stands for an operation that was never sent.
 func (rec *record) latencies(ops metric.Ops, service bool, spans []metric.Span) iter.Seq[int64] {
 	return func(yield func(int64) bool) {
-		of := rec.of(ops)
-		for o := range rec.dueOf(ops, spans) {
-			if !of(o) {
+		selected := rec.opFilter(ops)
+		for o := range rec.dueOpsOfKind(ops, spans) {
+			if !selected(o) {
 				continue
 			}
 			from := o.Due
 			if service {
-				from = rec.crowd.sentFrom(o, rec.lens.called(o))
+				from = rec.moreClients.serviceStart(o, rec.correction.callTime(o))
 			}
-			until := rec.lens.returned(o)
+			until := rec.correction.returnTime(o)
 			if ops.Answer {
-				from = rec.lens.called(o) // more clients would not change the time to the first reply
+				from = rec.correction.callTime(o) // more clients would not change the time to the first reply
 				until = min(until, o.FirstAnswer())
 			}
 			ns := max(until-from, 0)
-			if rec.never == asSlowest && unsent(o) {
+			if rec.unsentMode == asSlowest && isUnsent(o) {
 				ns = math.MaxInt64
 			}
 			if !yield(ns) {
@@ -82,28 +82,28 @@ func (rec *record) latencies(ops metric.Ops, service bool, spans []metric.Span) 
 	}
 }
 
-func (rec *record) count(ops metric.Ops, spans []metric.Span) metric.Counts {
+func (rec *record) countOutcomes(ops metric.Ops, spans []metric.Span) metric.Counts {
 	var c metric.Counts
 	deadline := rec.index().deadline
-	scheduled := !rec.background(ops.Kind)
+	scheduled := !rec.isBackgroundKind(ops.Kind)
 	due := rec
 	if ops == (metric.Ops{Kind: allKinds}) { // the kind and key of a dropped operation are not known
-		due = rec.with(asSlowest)
+		due = rec.withUnsentMode(asSlowest)
 	}
-	of := rec.of(ops)
-	for o := range due.dueOf(ops, spans) {
-		if !of(o) {
+	selected := rec.opFilter(ops)
+	for o := range due.dueOpsOfKind(ops, spans) {
+		if !selected(o) {
 			continue
 		}
 		if scheduled && deadline.Queued(o) {
 			c.Queued++
 		}
-		outcome := rec.lens.outcome(o)
+		outcome := rec.correction.outcome(o)
 		switch {
 		case !scheduled:
-		case rec.never == asSent && deadline.heldBack(o):
-			outcome = deadline.ifSent(o)
-		case deadline.Late(o) && rec.lens.returned(o)-o.Due > deadline.timeout:
+		case rec.unsentMode == asSentOnTime && deadline.sentLateOrNever(o):
+			outcome = deadline.outcomeIfSentOnTime(o)
+		case deadline.Late(o) && rec.correction.returnTime(o)-o.Due > deadline.timeout:
 			c.Late++
 		}
 		switch {
@@ -120,69 +120,69 @@ func (rec *record) count(ops metric.Ops, spans []metric.Span) metric.Counts {
 	return c
 }
 
-func (rec *record) completed(ops metric.Ops, spans []metric.Span) int64 {
+func (rec *record) countCompleted(ops metric.Ops, spans []metric.Span) int64 {
 	n := int64(0)
-	crowded := int64(0)
-	of := rec.of(ops)
-	during := rec.during
-	if rec.background(ops.Kind) {
-		during = rec.beside.During
+	clientLimited := int64(0)
+	selected := rec.opFilter(ops)
+	during := rec.opsDuring
+	if rec.isBackgroundKind(ops.Kind) {
+		during = rec.backgroundOps.During
 	}
-	for s, has := range nearby(spans) {
+	for s, has := range groupNearbySpans(spans) {
 		for o := range during(s.start, s.end) {
-			switch at := rec.lens.returned(o); {
-			case rec.lens.outcome(o) != history.OK || o.Aborted() || !of(o) || !has(at):
-			case rec.crowd.in(at):
-				crowded++
+			switch at := rec.correction.returnTime(o); {
+			case rec.correction.outcome(o) != history.OK || o.Aborted() || !selected(o) || !has(at):
+			case rec.moreClients.covers(at):
+				clientLimited++
 			default:
 				n++
 			}
 		}
 	}
-	if crowded > 0 {
-		n += int64(rec.crowd.more * float64(crowded))
+	if clientLimited > 0 {
+		n += int64(rec.moreClients.replyFactor * float64(clientLimited))
 	}
 	return n
 }
 
 // leaderChanges returns the changes of each shard's leader node or term since the start of the load. The first election
 // does not count.
-func (rec *record) leaderChanges() (out []change) {
-	last := map[int]leader{} // the latest leader, by shard
+func (rec *record) leaderChanges() (out []leaderChange) {
+	last := map[int]leaderEvent{} // the latest leader, by shard
 	hasLed := map[string]bool{}
-	for _, now := range rec.bed.leaders {
-		for _, node := range now.many { // with several leaders, only a node's first leadership is a change
-			if !hasLed[node] && now.at >= 0 {
-				out = append(out, change{now.at, strconv.Itoa(now.shard)})
+	for _, event := range rec.testbed.leaders {
+		for _, node := range event.allLeaders { // with several leaders, only a node's first leadership is a change
+			if !hasLed[node] && event.at >= 0 {
+				out = append(out, leaderChange{event.at, strconv.Itoa(event.shard)})
 			}
 			hasLed[node] = true
 		}
-		if now.node == "" || now.many != nil {
+		if event.node == "" || event.allLeaders != nil {
 			continue
 		}
-		if was, led := last[now.shard]; led && (now.node != was.node || now.term != was.term) && now.at >= 0 {
-			out = append(out, change{now.at, strconv.Itoa(now.shard)})
+		if previous, hasPrevious := last[event.shard]; hasPrevious && (event.node != previous.node || event.term != previous.term) && event.at >= 0 {
+			out = append(out, leaderChange{event.at, strconv.Itoa(event.shard)})
 		}
-		last[now.shard] = now
+		last[event.shard] = event
 	}
 	return out
 }
 
 // A leaderChange is the time at which a shard's leader changed.
-type change struct {
+type leaderChange struct {
 	at    int64
 	shard string
 }
 
-func (rec *record) changesIn(shard string, spans []metric.Span) int {
+func (rec *record) countLeaderChanges(shard string, spans []metric.Span) int {
 	n := 0
-	periods := united(spans)
+	periods := mergeSpans(spans)
 	for _, c := range rec.leaderChanges() {
 		byFault := func() bool {
-			return rec.faulty("", run.Still{Start: c.at - int64(hangAfter), End: c.at},
+			return rec.faultActive("", run.Still{Start: c.at - int64(hangThreshold), End: c.at},
 				slices.Concat(stopFaults, partitionFaults))
 		}
-		if within(periods, c.at, c.at+1) > 0 && !rec.lens.moved(c.at, byFault) && (shard == "" || shard == c.shard) {
+		if overlapWith(periods, c.at, c.at+1) > 0 && !rec.correction.explainsLeaderChange(c.at, byFault) && (shard == "" || shard == c.shard) {
 			n++
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 func TestMeanLatency(t *testing.T) {
 	rec := &record{
-		table: history.NewTable([]history.Op{
+		measuredOps: history.NewTable([]history.Op{
 			{Kind: history.Put, Due: 0, Call: 2, Return: 10},
 			{Kind: history.Put, Due: 10, Call: 14, Return: 40},
 			{Kind: history.Get, Due: 20, Call: 20, Return: 22},
@@ -21,7 +21,7 @@ func TestMeanLatency(t *testing.T) {
 	for _, tt := range []struct {
 		kind    string
 		service bool
-		never   neverSent
+		never   unsentMode
 		ns, n   int64
 	}{
 		{"put", false, asRecorded, 20, 2},
@@ -31,7 +31,7 @@ func TestMeanLatency(t *testing.T) {
 		{"put", false, asSlowest, math.MaxInt64, 3},
 	} {
 		q := metric.Query{Metric: metric.Metric{Name: metric.Mean, Op: tt.kind, Service: tt.service}}
-		src := metric.Source{Latencies: rec.with(tt.never).latencies}
+		src := metric.Source{Latencies: rec.withUnsentMode(tt.never).latencies}
 		if m := q.Over(src, metric.Policy{}, []metric.Span{{End: 100}}, ""); m.Value != float64(tt.ns) || m.N != tt.n {
 			t.Errorf("%+v: mean %v of %d operations", tt, m.Value, m.N)
 		}

@@ -31,33 +31,33 @@ func newNoise(metric, period string, s span, share, limit float64) noise {
 }
 
 // describe formats the measurement. periodText describes its period.
-func (n noise) used(when string) string {
+func (n noise) describe(periodText string) string {
 	percent := fmt.Sprintf("%.0f %%", n.Share*100)
 	if math.Round(n.Share*100) == math.Round(n.Limit*100) { // add a digit to avoid "30 % (limit 30 %)"
 		percent = fmt.Sprintf("%.1f %%", n.Share*100)
 	}
 	switch n.Metric {
 	case stolenCPU:
-		return fmt.Sprintf("CPU steal was %s of the demanded CPU time %s", percent, when)
+		return fmt.Sprintf("CPU steal was %s of the demanded CPU time %s", percent, periodText)
 	case testbedCPU:
-		return fmt.Sprintf("brownout itself used %s of the CPU time %s", percent, when)
+		return fmt.Sprintf("brownout itself used %s of the CPU time %s", percent, periodText)
 	}
-	return fmt.Sprintf("other programs used %s of the host's CPU time %s", percent, when)
+	return fmt.Sprintf("other programs used %s of the host's CPU time %s", percent, periodText)
 }
 
 // withLimitMessage returns n with the message for a measurement above its threshold. limitLabel precedes the threshold
 // in the message.
-func (n noise) exceeding(when, word string) noise {
-	n.why = fmt.Sprintf("%s (%s %.0f %%)", n.used(when), word, n.Limit*100)
+func (n noise) withLimitMessage(periodText, limitLabel string) noise {
+	n.why = fmt.Sprintf("%s (%s %.0f %%)", n.describe(periodText), limitLabel, n.Limit*100)
 	return n
 }
 
 // markNoisy records n as the cause of a noisy host in h, unless h already has a cause.
-func (n noise) mark(h *run.Noise) {
-	if h.Noise == noisy {
+func (n noise) markNoisy(h *run.Noise) {
+	if h.Noise == hostNoisy {
 		return
 	}
-	h.Noise = noisy
+	h.Noise = hostNoisy
 	h.Why = n.why
 	h.Cause = &n.NoiseCause
 	if n.Expectation != "" {
@@ -65,102 +65,102 @@ func (n noise) mark(h *run.Noise) {
 	}
 }
 
-func fromTo(s span) string {
+func spanText(s span) string {
 	return fmt.Sprintf("from %s to %s", quantity.At(s.start), quantity.At(s.end))
 }
 
 // assessHost judges the host's noise by the worst phase of each host measurement.
-func (rec *record) noise(phases []run.Phase) run.Noise {
-	out := run.Noise{Noise: quiet}
+func (rec *record) assessHost(phases []run.Phase) run.Noise {
+	out := run.Noise{Noise: hostQuiet}
 	for _, p := range phases {
-		known := slices.ContainsFunc(rec.bed.hosts, func(h hostNoise) bool {
+		known := slices.ContainsFunc(rec.testbed.hosts, func(h hostNoise) bool {
 			return h.phase == p.Name && h.ForeignCPU != nil && h.StolenCPU != nil
 		})
-		if !known && counts(p.Name) && p.End > p.Start && rec.bed.byPeriod() {
-			out.Noise = unknown
+		if !known && isJudgedPhase(p.Name) && p.End > p.Start && rec.testbed.hasStallTimes() {
+			out.Noise = verdictUnknown
 			out.Why = "the CPU use of other programs on the host was not measured in " + p.Name
 			break
 		}
 	}
 	var foreign, stolen, testbed noise
-	for _, h := range rec.bed.hosts {
-		p, _ := phase(phases, h.phase)
-		keep := func(worst *noise, metric string, share, limit float64) {
+	for _, h := range rec.testbed.hosts {
+		p, _ := findPhase(phases, h.phase)
+		keepWorst := func(worst *noise, metric string, share, limit float64) {
 			if share > worst.Share {
 				*worst = newNoise(metric, h.phase, span{p.Start, p.End}, share, limit)
 			}
 		}
-		out.CPUPressure = max(out.CPUPressure, or0(h.CPUPressure))
-		if counts(h.phase) {
-			keep(&foreign, foreignCPU, or0(h.ForeignCPU), maxForeignCPU)
-			keep(&testbed, testbedCPU, mean(rec.usages(h)).host.Testbed, maxTestbedCPU)
+		out.CPUPressure = max(out.CPUPressure, valueOrZero(h.CPUPressure))
+		if isJudgedPhase(h.phase) {
+			keepWorst(&foreign, foreignCPU, valueOrZero(h.ForeignCPU), maxForeignCPU)
+			keepWorst(&testbed, testbedCPU, meanCPUUsage(rec.cpuUsages(h)).host.Testbed, maxTestbedCPU)
 		}
-		if rec.blameless(h.phase, cpuFaults) {
-			keep(&stolen, stolenCPU, or0(h.StolenCPU), maxStolenCPU)
+		if rec.judgedWithoutFaults(h.phase, cpuHeavyFaults) {
+			keepWorst(&stolen, stolenCPU, valueOrZero(h.StolenCPU), maxStolenCPU)
 		}
-		if f := or0(h.FsyncP50); f > 0 && out.FsyncP50 == 0 {
+		if f := valueOrZero(h.FsyncP50); f > 0 && out.FsyncP50 == 0 {
 			out.FsyncP50 = f
 		}
-		if rec.blameless(h.phase, writers) {
-			out.DiskStalled = max(out.DiskStalled, or0(h.DiskStalled))
-			out.FsyncMax = max(out.FsyncMax, or0(h.FsyncMax))
+		if rec.judgedWithoutFaults(h.phase, diskStallingFaults) {
+			out.DiskStalled = max(out.DiskStalled, valueOrZero(h.DiskStalled))
+			out.FsyncMax = max(out.FsyncMax, valueOrZero(h.FsyncMax))
 		}
 	}
 	out.ForeignCPU = foreign.Share
 	out.StolenCPU = stolen.Share
 	out.TestbedCPU = testbed.Share
-	quota, exceeded := rec.throttled([]span{{0, rec.end()}}, maxThrottled)
+	quota, exceeded := rec.throttlingIn([]span{{0, rec.loadEnd()}}, maxThrottled)
 	out.Throttled = quota.Share
 	if exceeded {
-		quota.mark(&out)
+		quota.markNoisy(&out)
 	}
 	for _, n := range []noise{foreign, stolen} {
 		if n.Share > n.Limit {
-			n.exceeding(during(n.Period), "limit").mark(&out)
+			n.withLimitMessage(phaseText(n.Period), "limit").markNoisy(&out)
 		}
 	}
 	if n, ok := rec.starvedBaseline(phases); ok {
-		n.mark(&out)
+		n.markNoisy(&out)
 	}
-	if out.Noise == quiet {
-		out.Why = quietDespite(foreign, stolen, testbed)
+	if out.Noise == hostQuiet {
+		out.Why = describeToleratedNoise(foreign, stolen, testbed)
 	}
 	return out
 }
 
 // describeToleratedNoise describes the measurements that did not make this run's host count as noisy, but are high
 // enough that they might in another run.
-func quietDespite(foreign, stolen, testbed noise) string {
+func describeToleratedNoise(foreign, stolen, testbed noise) string {
 	var all []string
 	note := func(n noise, busy float64) {
 		if n.Share > busy {
 			all = append(all, fmt.Sprintf(
 				"%s (limit %.0f %% for a phase, %.0f %% for the period of a missed expectation)",
-				n.used(during(n.Period)), n.Limit*100, busy*100))
+				n.describe(phaseText(n.Period)), n.Limit*100, busy*100))
 		}
 	}
 	note(foreign, busyForeignCPU)
 	note(stolen, busyStolenCPU)
 	if testbed.Share > maxTestbedCPU {
 		all = append(all, fmt.Sprintf("%s (limit %.0f %%, only where saturated CPUs may explain a missed expectation)",
-			testbed.used(during(testbed.Period)), maxTestbedCPU*100))
+			testbed.describe(phaseText(testbed.Period)), maxTestbedCPU*100))
 	}
 	return strings.Join(all, "; ")
 }
 
 // busyHostExcuse returns a finding if other programs or CPU steal took enough CPU time in some phase to explain a
 // missed expectation on timing. This threshold is lower than the one that invalidates met expectations.
-func (rec *record) busy() finding {
-	for _, h := range rec.bed.hosts {
+func (rec *record) busyHostExcuse() finding {
+	for _, h := range rec.testbed.hosts {
 		var n noise
-		if f := or0(h.ForeignCPU); f > busyForeignCPU && counts(h.phase) {
+		if f := valueOrZero(h.ForeignCPU); f > busyForeignCPU && isJudgedPhase(h.phase) {
 			n = newNoise(foreignCPU, h.phase, span{}, f, busyForeignCPU)
-		} else if f := or0(h.StolenCPU); f > busyStolenCPU && rec.blameless(h.phase, cpuFaults) {
+		} else if f := valueOrZero(h.StolenCPU); f > busyStolenCPU && rec.judgedWithoutFaults(h.phase, cpuHeavyFaults) {
 			n = newNoise(stolenCPU, h.phase, span{}, f, busyStolenCPU)
 		} else {
 			continue
 		}
-		return finding{run.HostBusy, n.exceeding(during(h.phase), "more than").why}
+		return finding{run.HostBusy, n.withLimitMessage(phaseText(h.phase), "more than").why}
 	}
 	return finding{}
 }
@@ -168,20 +168,20 @@ func (rec *record) busy() finding {
 // contentionIn reports whether other programs, CPU steal or an outer quota took enough CPU time in spans to explain a
 // missed expectation. It finds nothing in runs that did not record when contention occurred. An expectation that passed
 // despite contention needs no excuse, and [judgement.decisiveDisturbance] finds one that passed because of it.
-func (rec *record) crowded(spans []span) (noise, bool) {
-	if n, ok := rec.throttled(spans, busyThrottled); ok {
+func (rec *record) contentionIn(spans []span) (noise, bool) {
+	if n, ok := rec.throttlingIn(spans, busyThrottled); ok {
 		return n, true
 	}
 	var all, foreign, stolen float64
-	for _, h := range rec.bed.hosts {
+	for _, h := range rec.testbed.hosts {
 		for _, p := range h.Parts {
-			d := float64(within(spans, p.Start, p.End))
+			d := float64(overlapWith(spans, p.Start, p.End))
 			if d == 0 {
 				continue
 			}
 			all += d
 			foreign += d * p.ForeignCPU
-			if !rec.faulty("", p.Still, cpuFaults) {
+			if !rec.faultActive("", p.Still, cpuHeavyFaults) {
 				stolen += d * p.StolenCPU
 			}
 		}
@@ -190,9 +190,9 @@ func (rec *record) crowded(spans []span) (noise, bool) {
 		return noise{}, false
 	}
 	s := span{spans[0].start, spans[len(spans)-1].end}
-	n := newNoise(foreignCPU, fromTo(s), s, foreign/all, busyForeignCPU)
+	n := newNoise(foreignCPU, spanText(s), s, foreign/all, busyForeignCPU)
 	if n.Share <= n.Limit {
-		n = newNoise(stolenCPU, fromTo(s), s, stolen/all, busyStolenCPU)
+		n = newNoise(stolenCPU, spanText(s), s, stolen/all, busyStolenCPU)
 	}
-	return n.exceeding(n.Period, "more than"), n.Share > n.Limit
+	return n.withLimitMessage(n.Period, "more than"), n.Share > n.Limit
 }

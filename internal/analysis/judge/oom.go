@@ -20,8 +20,8 @@ func (j *judgement) oomKills() (declared, outside finding) {
 		d, _ := run.Unpack[run.OOMData](e) // the event was validated when it was read
 		active := func(kinds ...string) int {
 			return slices.IndexFunc(j.res.Faults, func(f run.Fault) bool {
-				return matches(f.Kind, kinds...) && slices.Contains(f.Nodes, e.Node) &&
-					f.Start-slack <= e.T && e.T <= f.End+burst
+				return matchesKindOrFamily(f.Kind, kinds...) && slices.Contains(f.Nodes, e.Node) &&
+					f.Start-faultTimeSlack <= e.T && e.T <= f.End+maxBurst
 			})
 		}
 		when := "at " + quantity.At(e.T)
@@ -30,7 +30,7 @@ func (j *judgement) oomKills() (declared, outside finding) {
 		}
 		switch {
 		case active("memory.oom", "memory.pressure", "memory.stall") >= 0:
-		case d.Limit > 0 && j.rec.restartedAfter(e):
+		case d.Limit > 0 && j.rec.restartedAfterOOMKill(e):
 		case d.Limit == 0:
 			outside = cmp.Or(outside, finding{run.NodeEnded, fmt.Sprintf("a process of %s was OOM-killed %s because "+
 				"the host, or a cgroup around brownout, ran out of memory", e.Node, when)})
@@ -42,7 +42,7 @@ func (j *judgement) oomKills() (declared, outside finding) {
 				source = "the compose file or " + source
 			}
 			victim := "one of its processes was"
-			if x := j.rec.bed.ended; x != nil && x.Node == e.Node && x.T-e.T < burst {
+			if x := j.rec.testbed.firstFailure; x != nil && x.Node == e.Node && x.T-e.T < maxBurst {
 				victim = "was"
 			}
 			declared = cmp.Or(declared, finding{run.MemoryExceeded, fmt.Sprintf(

@@ -10,30 +10,30 @@ import (
 )
 
 // ampleFileLimit is the limit of open files that servers usually request. A store that exhausts it has a leak.
-const ampleFiles = 65535
+const ampleFileLimit = 65535
 
 // excuseFileLimit makes a run inconclusive if a process ran out of open files under a low limit that it inherited from
 // brownout's caller. It does not change a violation, or a failure under a limit that the scenario sets.
 func (j *judgement) excuseFileLimit() {
 	res := j.res
 	limit := j.rec.manifest.Host.FileLimit
-	if limit == 0 || limit >= ampleFiles || res.Verdict == run.Pass || res.Verdict == run.Violation {
+	if limit == 0 || limit >= ampleFileLimit || res.Verdict == run.Pass || res.Verdict == run.Violation {
 		return
 	}
 	if res.Reason == run.WasInterrupted || res.Reason == run.DiskFull {
 		return
 	}
-	chosen := res.Reason != run.TestbedBroken && limitsFiles(j.rec.plan.Target)
-	if chosen || !ranOutOfFiles(res) {
+	setByScenario := res.Reason != run.TestbedBroken && limitsFiles(j.rec.plan.Target)
+	if setByScenario || !ranOutOfFiles(res) {
 		return
 	}
 	why := fmt.Sprintf("a process ran out of open files under the host's limit of %d", limit)
-	if res.Progress.Verdict == hang {
-		res.Progress.Verdict = unknown
-		res.Progress.Why = join(res.Progress.Why, "but "+why)
+	if res.Progress.Verdict == progressHang {
+		res.Progress.Verdict = verdictUnknown
+		res.Progress.Why = joinReasons(res.Progress.Why, "but "+why)
 	}
 	res.HiddenReason = ""
-	j.excuse(finding{run.FileLimit, why})
+	j.makeRunInconclusive(finding{run.FileLimit, why})
 }
 
 // limitsFiles reports whether a scenario sets a limit of open files for any node.

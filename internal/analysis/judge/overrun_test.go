@@ -6,7 +6,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestRecoveryBeginsAfterAFaultThatOverran(t *testing.T) {
+func TestRecoveryPhaseStartsAfterOverrunningFaultEnds(t *testing.T) {
 	for _, tt := range []struct {
 		name         string
 		healed, want int64
@@ -19,12 +19,12 @@ func TestRecoveryBeginsAfterAFaultThatOverran(t *testing.T) {
 		{"after the load", 12*s + 500*ms, 12 * s, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := healthy()
+			st := healthyRun()
 			e := st.event(run.FaultHealed)
 			e.T, e.Data = tt.healed, run.Pack(run.HealData{Overran: tt.overran})
-			phases := judged(t, st.files(t)).Phases
-			faults, _ := phase(phases, "fault")
-			recovery, _ := phase(phases, "recovery")
+			phases := mustJudge(t, st.files(t)).Phases
+			faults, _ := findPhase(phases, "fault")
+			recovery, _ := findPhase(phases, "recovery")
 			if faults.End != tt.want || recovery.Start != tt.want || recovery.End != 12*s {
 				t.Errorf("fault ends at %d, recovery is %d to %d; want %d as the boundary",
 					faults.End, recovery.Start, recovery.End, tt.want)

@@ -10,7 +10,7 @@ import (
 )
 
 // entryPeriods returns the operation metrics during each fault, load entry and action that started.
-func (rec *record) periods(res *run.Result) (out []run.Period) {
+func (rec *record) entryPeriods(res *run.Result) (out []run.Period) {
 	spans := map[string][]metric.Span{}
 	add := func(id, kind string, start, end int64) {
 		if end <= start {
@@ -32,30 +32,30 @@ func (rec *record) periods(res *run.Result) (out []run.Period) {
 		add(a.ID, a.Kind, a.Start, a.End)
 	}
 	for i := range out {
-		out[i].Ops = rec.opsIn(spans[out[i].ID])
+		out[i].Ops = rec.opMetricsIn(spans[out[i].ID])
 	}
 	return out
 }
 
 // opMetricsIn is like [Numbers] for all kinds of operations together, over several spans.
-func (rec *record) opsIn(spans []metric.Span) run.Ops {
-	var t tally
+func (rec *record) opMetricsIn(spans []metric.Span) run.Ops {
+	var t opTally
 	deadline := rec.index().deadline
-	for s, has := range nearby(spans) {
-		for o := range rec.table.During(s.start, s.end) {
+	for s, has := range groupNearbySpans(spans) {
+		for o := range rec.measuredOps.During(s.start, s.end) {
 			if has(o.Due) {
 				t.add(o, deadline)
 			}
 			if o.Outcome == history.OK && !o.Aborted() && has(o.Return) {
-				t.done++
+				t.completed++
 			}
 		}
 	}
-	return rec.withRoundTrips(t.ops(float64(rec.length(spans))/1e9), spans)
+	return rec.withRoundTrips(t.metrics(float64(rec.measurableTime(spans))/1e9), spans)
 }
 
 // addPlannedDetails adds the scenario's selector and planned time to faults, which must be in the plan's order.
-func (rec *record) addPlanned(faults []run.Fault) {
+func (rec *record) addPlannedDetails(faults []run.Fault) {
 	origin := int64(0)
 	for _, p := range rec.plan.Phases {
 		if p.Name == "warmup" || p.Name == "baseline" {

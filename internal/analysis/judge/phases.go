@@ -16,9 +16,9 @@ import (
 // phaseResults returns the run's phases with their actual times and their metrics. Each phase lasts until the next one
 // starts. The last phase ends as planned, or with the load if the run was interrupted. The recovery phase does not
 // start while a fault overruns.
-func (rec *record) phases() []run.Phase {
+func (rec *record) phaseResults() []run.Phase {
 	out := []run.Phase{}
-	for _, e := range rec.index().sorted {
+	for _, e := range rec.index().sortedEvents {
 		if e.Type == run.PhaseStarted && e.Phase != "" {
 			if n := len(out); n > 0 {
 				out[n-1].End = e.T
@@ -27,15 +27,15 @@ func (rec *record) phases() []run.Phase {
 		}
 	}
 	if n := len(out); n > 0 {
-		out[n-1].End = max(rec.end(), out[n-1].Start)
+		out[n-1].End = max(rec.loadEnd(), out[n-1].Start)
 	}
 	if i := len(out) - 1; i > 0 && out[i].Name == "recovery" && out[i-1].Name != "baseline" {
-		out[i].Start = min(max(out[i].Start, rec.overrun()), out[i].End)
+		out[i].Start = min(max(out[i].Start, rec.overrunEnd()), out[i].End)
 		out[i-1].End = out[i].Start
 	}
-	out = rec.fromTrigger(withFaultPhase(out, rec.index().sorted))
+	out = rec.extendBaselineToTrigger(withFaultPhase(out, rec.index().sortedEvents))
 	for i := range out {
-		out[i].Ops, out[i].Shards = rec.numbers(out[i].Start, out[i].End)
+		out[i].Ops, out[i].Shards = rec.opMetrics(out[i].Start, out[i].End)
 	}
 	return out
 }
@@ -44,12 +44,12 @@ func (rec *record) phases() []run.Phase {
 // waits for such an entry, for example a restart, and that time must not count as baseline. events must be sorted by
 // time.
 func withFaultPhase(phases []run.Phase, events []run.Event) []run.Phase {
-	const instant = 1e8 // ns; a shorter wait does not postpone the recovery phase
+	const minFaultPhase = 1e8 // ns; a shorter wait does not postpone the recovery phase
 	first := slices.IndexFunc(events, func(e run.Event) bool {
 		return e.Type == run.FaultFired || e.Type == run.ActionStarted
 	})
 	i := slices.IndexFunc(phases, func(p run.Phase) bool { return p.Name != "warmup" && p.Name != "baseline" })
-	if first < 0 || i < 0 || phases[i].Name != "recovery" || phases[i].Start-events[first].T < instant {
+	if first < 0 || i < 0 || phases[i].Name != "recovery" || phases[i].Start-events[first].T < minFaultPhase {
 		return phases
 	}
 	fault := run.Phase{Name: "fault", Start: events[first].T, End: phases[i].Start}
@@ -62,9 +62,9 @@ func withFaultPhase(phases []run.Phase, events []run.Event) []run.Phase {
 
 // extendBaselineToTrigger adds the wait for the first trigger to the baseline, unless another entry starts the fault
 // phase.
-func (rec *record) fromTrigger(phases []run.Phase) []run.Phase {
+func (rec *record) extendBaselineToTrigger(phases []run.Phase) []run.Phase {
 	i := slices.IndexFunc(phases, func(p run.Phase) bool { return p.Name == "fault" })
-	events := rec.index().sorted
+	events := rec.index().sortedEvents
 	fired := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == run.TriggerFired })
 	if i < 0 || fired < 0 {
 		return phases
@@ -91,7 +91,7 @@ func (rec *record) fromTrigger(phases []run.Phase) []run.Phase {
 }
 
 // overrunEnd returns the end of the last fault that was active well past its planned end, or 0.
-func (rec *record) overrun() (end int64) {
+func (rec *record) overrunEnd() (end int64) {
 	for _, e := range rec.events {
 		if e.Type != run.FaultHealed {
 			continue
@@ -104,23 +104,23 @@ func (rec *record) overrun() (end int64) {
 }
 
 // loadEnd returns the time at which the load ended, either as planned or earlier.
-func (rec *record) end() int64 { return rec.index().end() }
+func (rec *record) loadEnd() int64 { return rec.index().loadEnd() }
 
-func (rec *record) findEnd() int64 {
+func (rec *record) findLoadEnd() int64 {
 	end := int64(math.MaxInt64)
 	if n := len(rec.plan.Phases); n > 0 {
 		end = int64(rec.plan.Phases[n-1].End)
-		if e, ok := rec.last(run.PhaseStarted); ok && e.Phase == "recovery" { // recovery starts after the last heal
+		if e, ok := rec.lastEvent(run.PhaseStarted); ok && e.Phase == "recovery" { // recovery starts after the last heal
 			// recorded times are at least 1, even if planned for 0
 			if late := e.T - int64(rec.plan.Phases[n-1].Start); late > 1 {
 				end += late
 			}
 		}
 	}
-	if e, ok := rec.last(run.Violated); ok { // after a violation, the load only waited for replies
+	if e, ok := rec.lastEvent(run.Violated); ok { // after a violation, the load only waited for replies
 		end = min(end, e.T)
 	}
-	if e, ok := rec.last(run.LoadEnded); ok {
+	if e, ok := rec.lastEvent(run.LoadEnded); ok {
 		return min(end, e.T)
 	}
 	for _, e := range rec.events {
@@ -130,7 +130,7 @@ func (rec *record) findEnd() int64 {
 	}
 	if end == math.MaxInt64 {
 		end = 0
-		for o := range rec.table.All() {
+		for o := range rec.measuredOps.All() {
 			end = max(end, o.Return)
 		}
 	}
@@ -138,15 +138,15 @@ func (rec *record) findEnd() int64 {
 }
 
 // An opTally accumulates the counts and latencies of operations in an interval.
-type tally struct {
-	ok, fail, unknown, done int64
-	late, queued, aborts    int64
-	resent, sends           int64
-	response, service       stats.Hist
-	means, meanSum          int64 // count and latency sum of the requests derived from interval summaries
+type opTally struct {
+	ok, fail, unknown, completed int64
+	late, queued, aborts         int64
+	resent, sends                int64
+	response, service            stats.Hist
+	means, meanSum               int64 // count and latency sum of the requests derived from interval summaries
 }
 
-func (t *tally) add(o *history.Op, d Deadline) {
+func (t *opTally) add(o *history.Op, d Deadline) {
 	if d.Late(o) {
 		t.late++
 	}
@@ -176,7 +176,7 @@ func (t *tally) add(o *history.Op, d Deadline) {
 	t.service.Record(o.Return - o.Call)
 }
 
-func (t *tally) ops(seconds float64) run.Ops {
+func (t *opTally) metrics(seconds float64) run.Ops {
 	out := run.Ops{OK: t.ok, Fail: t.fail, Unknown: t.unknown, Response: quantiles(&t.response), Service: quantiles(&t.service)}
 	out.Late = t.late
 	out.Aborts = t.aborts
@@ -185,7 +185,7 @@ func (t *tally) ops(seconds float64) run.Ops {
 	out.ResentSends = t.sends
 	out.Mean = t.meanSum / max(t.means, 1)
 	if seconds > 0 {
-		out.Rate = float64(t.done) / seconds
+		out.Rate = float64(t.completed) / seconds
 	}
 	return out
 }
@@ -201,19 +201,19 @@ const allKinds = "all"
 // are several. The rate counts completions in the interval, whenever they were due, so a backlog is not credited to the
 // stall that caused it.
 func Numbers(
-	ops *history.Table, d Deadline, ofShards int, start, end int64,
+	ops *history.Table, d Deadline, numShards int, start, end int64,
 ) (kinds map[string]run.Ops, shards []run.Ops) {
-	return numbersIn(ops, d, &plan.Target{Config: map[string]string{"shards": strconv.Itoa(ofShards)}}, start, end)
+	return opMetricsForTarget(ops, d, &plan.Target{Config: map[string]string{"shards": strconv.Itoa(numShards)}}, start, end)
 }
 
 // opMetricsForTarget is like [Numbers], but takes the shards from a target.
-func numbersIn(
+func opMetricsForTarget(
 	ops *history.Table, d Deadline, target *plan.Target, start, end int64,
 ) (kinds map[string]run.Ops, shards []run.Ops) {
-	ofShards := target.Shards()
-	tallies := map[string]*tally{allKinds: {}}
+	numShards := target.Shards()
+	tallies := map[string]*opTally{allKinds: {}}
 	all := tallies[allKinds]
-	byShard := make([]tally, ofShards)
+	byShard := make([]opTally, numShards)
 	for o := range ops.During(start, end) {
 		due := o.Due >= start && o.Due < end
 		done := o.Outcome == history.OK && !o.Aborted() && o.Return >= start && o.Return < end
@@ -221,33 +221,33 @@ func numbersIn(
 			continue
 		}
 		if tallies[string(o.Kind)] == nil {
-			tallies[string(o.Kind)] = &tally{}
+			tallies[string(o.Kind)] = &opTally{}
 		}
-		into := []*tally{tallies[string(o.Kind)], all, &byShard[shardOf(target, o.Key)]}
-		for _, t := range into[:min(ofShards+1, len(into))] { // skip the per-shard tally if there is only one shard
+		into := []*opTally{tallies[string(o.Kind)], all, &byShard[shardOf(target, o.Key)]}
+		for _, t := range into[:min(numShards+1, len(into))] { // skip the per-shard tally if there is only one shard
 			if due {
 				t.add(o, d)
 			}
 			if done {
-				t.done++
+				t.completed++
 			}
 		}
 	}
 	seconds := float64(end-start) / 1e9
 	kinds = map[string]run.Ops{}
 	for kind, t := range tallies {
-		kinds[kind] = t.ops(seconds)
+		kinds[kind] = t.metrics(seconds)
 	}
 	if len(byShard) > 1 {
 		for i := range byShard {
-			shards = append(shards, byShard[i].ops(seconds))
+			shards = append(shards, byShard[i].metrics(seconds))
 		}
 	}
 	return kinds, shards
 }
 
 // findPhase returns the phase called name.
-func phase(phases []run.Phase, name string) (run.Phase, bool) {
+func findPhase(phases []run.Phase, name string) (run.Phase, bool) {
 	i := slices.IndexFunc(phases, func(p run.Phase) bool { return p.Name == name })
 	if i < 0 {
 		return run.Phase{}, false
@@ -256,20 +256,20 @@ func phase(phases []run.Phase, name string) (run.Phase, bool) {
 }
 
 // faultResults returns the outcome of each planned fault, in the plan's order.
-func (rec *record) faults(phases []run.Phase) []run.Fault {
+func (rec *record) faultResults(phases []run.Phase) []run.Fault {
 	out := make([]run.Fault, 0, len(rec.plan.Faults))
 	var ended []recoveryTime
 	for _, p := range rec.plan.Faults {
 		f := run.Fault{
-			ID: p.ID, Kind: p.Kind, Nodes: []string{}, Requested: cloneOr(p.Params), Measured: map[string]any{},
+			ID: p.ID, Kind: p.Kind, Nodes: []string{}, Requested: cloneOrEmpty(p.Params), Measured: map[string]any{},
 			Bit: run.BitUnmeasured, Healed: run.HealedNo, Recovery: -1,
 		}
-		fired, healed := rec.follow(&f)
+		fired, healed := rec.readFaultEvents(&f)
 		switch {
 		case !fired:
 			f.Why = cmp.Or(f.Why, run.NeverInjected)
 		case !healed:
-			f.End = max(rec.end(), f.Start)
+			f.End = max(rec.loadEnd(), f.Start)
 		}
 		if healed {
 			f.Restart = rec.restartTime(&f)
@@ -280,7 +280,7 @@ func (rec *record) faults(phases []run.Phase) []run.Fault {
 			ended = append(ended, recoveryTime{f.End, &out[len(out)-1].Recovery})
 		}
 	}
-	rec.timeRecoveries(ended, phases)
+	rec.setRecoveryTimes(ended, phases)
 	return out
 }
 
@@ -290,12 +290,12 @@ func (rec *record) restartTime(f *run.Fault) (longest int64) {
 	if !strings.HasPrefix(f.Kind, "process.") && f.Kind != "power.loss" {
 		return 0
 	}
-	events := rec.index().sorted
+	events := rec.index().sortedEvents
 	first, _ := slices.BinarySearchFunc(events, f.Start, func(e run.Event, t int64) int { return cmp.Compare(e.T, t) })
 	started := map[string]int64{}
 	for _, e := range events[first:] {
 		switch at, starting := started[e.Node]; {
-		case e.T > f.End+slack:
+		case e.T > f.End+faultTimeSlack:
 			return longest
 		case e.Type == run.NodeStarted && slices.Contains(f.Nodes, e.Node):
 			started[e.Node] = e.T
@@ -308,7 +308,7 @@ func (rec *record) restartTime(f *run.Fault) (longest int64) {
 }
 
 // readFaultEvents fills in f from the events of that fault.
-func (rec *record) follow(f *run.Fault) (fired, healed bool) {
+func (rec *record) readFaultEvents(f *run.Fault) (fired, healed bool) {
 	for _, e := range rec.index().byFault[f.ID] {
 		switch e.Type {
 		case run.FaultFired:
@@ -317,10 +317,10 @@ func (rec *record) follow(f *run.Fault) (fired, healed bool) {
 			f.Provider = e.Provider
 			f.Nodes = append(f.Nodes[:0], e.Nodes...)
 			if len(e.Requested) > 0 {
-				f.Requested = cloneOr(e.Requested)
+				f.Requested = cloneOrEmpty(e.Requested)
 			}
 		case run.FaultMeasured:
-			f.Measured = cloneOr(e.Measured)
+			f.Measured = cloneOrEmpty(e.Measured)
 			f.Bit = cmp.Or(e.Bit, run.BitUnmeasured)
 			f.Why = e.Text
 		case run.FaultHealed:
@@ -329,7 +329,7 @@ func (rec *record) follow(f *run.Fault) (fired, healed bool) {
 		case run.FaultVerified:
 			f.Healed = cmp.Or(e.Healed, run.HealedNo)
 			if f.Healed != run.HealedYes {
-				f.Why = join(f.Why, "healing not verified: "+e.Text)
+				f.Why = joinReasons(f.Why, "healing not verified: "+e.Text)
 				if c := run.CauseOf(e.Measured); c != "" && f.Bit == run.BitYes {
 					f.Measured = c.Mark(f.Measured)
 				}
@@ -342,13 +342,13 @@ func (rec *record) follow(f *run.Fault) (fired, healed bool) {
 				f.Why = e.Text
 			}
 		case run.FaultFailed:
-			f.Why = join(f.Why, e.Text)
+			f.Why = joinReasons(f.Why, e.Text)
 			f.Remedy = cmp.Or(f.Remedy, e.Remedy)
 		case run.RoleMoved:
-			f.RoleMoved = join(f.RoleMoved, e.Text)
+			f.RoleMoved = joinReasons(f.RoleMoved, e.Text)
 		case run.FaultChanged:
 			if len(e.Nodes) > 0 {
-				f.RoleMoved = join(f.RoleMoved, "the fault moved to "+strings.Join(e.Nodes, ","))
+				f.RoleMoved = joinReasons(f.RoleMoved, "the fault moved to "+strings.Join(e.Nodes, ","))
 				f.Nodes = append(f.Nodes, slices.DeleteFunc(slices.Clone(e.Nodes), func(n string) bool { return slices.Contains(f.Nodes, n) })...)
 			}
 		}
@@ -356,7 +356,7 @@ func (rec *record) follow(f *run.Fault) (fired, healed bool) {
 	return fired, healed
 }
 
-func join(a, b string) string {
+func joinReasons(a, b string) string {
 	if a == "" || b == "" {
 		return a + b
 	}

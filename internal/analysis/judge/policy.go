@@ -25,11 +25,11 @@ func (j *judgement) excuseHostPolicy() {
 		return
 	}
 	denial := finding{run.HostPolicy, oneLine(denials[i].Text)}
-	if res.Progress.Verdict == hang {
-		res.Progress.Verdict = unknown
-		res.Progress.Why = join(res.Progress.Why, "but "+denial.why)
+	if res.Progress.Verdict == progressHang {
+		res.Progress.Verdict = verdictUnknown
+		res.Progress.Why = joinReasons(res.Progress.Why, "but "+denial.why)
 	}
-	j.excuse(denial)
+	j.makeRunInconclusive(denial)
 }
 
 // mayExplainVerdict reports whether a denial affected the component that the verdict blames, at a time when it could
@@ -40,9 +40,9 @@ func (j *judgement) mayExplainVerdict(denial run.Event) bool {
 	case run.ToolBroken, run.ClientBroken, run.CheckNotRun, run.SetupFailed, run.TestbedBroken:
 		return true
 	case run.CheckFailed:
-		return j.res.Verdict == run.Fail && denial.T >= j.rec.end()
+		return j.res.Verdict == run.Fail && denial.T >= j.rec.loadEnd()
 	case run.NeverReady, run.NodeEnded, run.NotRecovered, run.Hang, run.RequestFailing:
-		load, started := j.rec.last(run.LoadStarted)
+		load, started := j.rec.lastEvent(run.LoadStarted)
 		return d.Nodes && (!started || denial.T >= load.T)
 	case run.Missed:
 		return d.Nodes && denial.T >= 0 && len(j.res.ClientErrors) > 0

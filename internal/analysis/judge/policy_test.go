@@ -7,16 +7,16 @@ import (
 	"brownout/internal/run"
 )
 
-func TestHostPolicyIsNotTheStoresFailure(t *testing.T) {
+func TestHostSecurityPolicyDenialExcusesRelatedFailure(t *testing.T) {
 	const text = "the AppArmor profile p denied an access"
 	denied := func(at int64, nodes bool) edit {
 		data := run.DenialData{Policy: "AppArmor", Nodes: nodes}
-		return records(run.Event{T: at, Type: run.PolicyDenied, Text: text, Data: run.Pack(data)})
+		return withEvent(run.Event{T: at, Type: run.PolicyDenied, Text: text, Data: run.Pack(data)})
 	}
 	var (
 		node, tool = true, false
-		down       = notReady("n1", "is not ready")
-		check      = expects("check sum")
+		down       = nodeNotReady("n1", "is not ready")
+		check      = withExpectation("check sum")
 	)
 	for _, tt := range []struct {
 		name  string
@@ -29,16 +29,16 @@ func TestHostPolicyIsNotTheStoresFailure(t *testing.T) {
 		{"a node stays down, and the load tool was denied", []edit{down, denied(6*s, tool)}, run.NotRecovered},
 		{"a denied check fails", []edit{checkExits(1), check, denied(13*s, tool)}, run.HostPolicy},
 		{"a check fails, and the load tool was denied", []edit{checkExits(1), check, denied(s, tool)}, run.CheckFailed},
-		{"slow without errors", []edit{expects("p99(put) during f1 < 10ms"), denied(6*s, node)}, run.Missed},
+		{"slow without errors", []edit{withExpectation("p99(put) during f1 < 10ms"), denied(6*s, node)}, run.Missed},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := healthy()
-			st.watched()
-			expects("linearizable")(st)
+			st := healthyRun()
+			st.enableStallRecording()
+			withExpectation("linearizable")(st)
 			for _, apply := range tt.edits {
 				apply(st)
 			}
-			res := judged(t, st.files(t))
+			res := mustJudge(t, st.files(t))
 			excused := tt.want == run.HostPolicy
 			if res.Reason != tt.want || excused != (res.Verdict == run.Inconclusive) {
 				t.Errorf("%s, %s: %s; want %s", res.Verdict, res.Reason, res.Why, tt.want)

@@ -13,14 +13,14 @@ import (
 // happen on common file systems.
 func withPowerModel(v run.Verdict, f finding, faults []run.Fault) finding {
 	if v == run.Violation || v == run.Fail && f.kind != run.Missed {
-		f.why = join(f.why, powerModel(faults))
+		f.why = joinReasons(f.why, describePowerModel(faults))
 	}
 	return f
 }
 
 // faultsBeforeViolation returns the faults that started before a run's first violation, or all faults if the time of
 // the violation is unknown.
-func beforeViolation(res *run.Result) []run.Fault {
+func faultsBeforeViolation(res *run.Result) []run.Fault {
 	at := int64(math.MaxInt64)
 	for _, v := range res.Consistency.Violations {
 		if v.At > 0 {
@@ -39,7 +39,7 @@ func beforeViolation(res *run.Result) []run.Fault {
 
 // qualifyForStrictModel notes that a guarantee was broken under the strict power loss model (`names: synced`), if that
 // model reverted directory entries that common file systems keep.
-func underStrictNames(b run.Breach, faults []run.Fault) run.Breach {
+func qualifyForStrictModel(b run.Breach, faults []run.Fault) run.Breach {
 	strictOnly := func(f run.Fault) bool { n, _ := f.Measured["strict_only_n"].(float64); return n > 0 }
 	if b.Verdict == run.GuaranteeBroken && slices.ContainsFunc(faults, strictOnly) {
 		b.Text = "on a file system that keeps no more than POSIX requires (names: synced), " + b.Text
@@ -49,30 +49,30 @@ func underStrictNames(b run.Breach, faults []run.Fault) run.Breach {
 
 // describePowerModel explains which power loss model the run's losses require. It returns "" if the run had no power
 // loss or did not record that information.
-func powerModel(faults []run.Fault) string {
-	var measured, strict, unmeasured, common bool
+func describePowerModel(faults []run.Fault) string {
+	var measured, strict, unmeasured, defaultModelLoses bool
 	var names, files string
 	for _, f := range faults {
 		if f.Kind != "power.loss" || f.Provider == "" { // a fault without a provider never fired
 			continue
 		}
 		synced := f.Requested["names"] == "synced"
-		only, ok := f.Measured["strict_only_n"].(float64)
+		strictOnly, ok := f.Measured["strict_only_n"].(float64)
 		lost, _ := f.Measured["default_lost_n"].(float64)
 		measured = measured || ok
 		strict = strict || synced
 		unmeasured = unmeasured || synced && !ok
-		common = common || lost > 0 || !ok || f.Provider == "ext4" // ext4 does not report what it lost
+		defaultModelLoses = defaultModelLoses || lost > 0 || !ok || f.Provider == "ext4" // ext4 does not report what it lost
 		if list, ok := f.Measured["unsynced_files"].(string); ok && files == "" {
 			files = "; unsynced data was lost in " + list
 		}
-		if only > 0 && names == "" {
+		if strictOnly > 0 && names == "" {
 			names = fmt.Sprint(f.Measured["strict_only"])
 		}
 	}
 	const gap = "a POSIX compliance gap, not data loss on common file systems"
 	switch {
-	case names != "" && !common:
+	case names != "" && !defaultModelLoses:
 		return fmt.Sprintf("this requires names: synced, which reverted %s; the default model loses nothing here: %s",
 			names, gap)
 	case names != "":
@@ -83,7 +83,7 @@ func powerModel(faults []run.Fault) string {
 	case strict:
 		return "this does not require names: synced: the default model loses the same data, " +
 			"as common file systems can" + files
-	case measured && common:
+	case measured && defaultModelLoses:
 		return "the power loss discarded only what common file systems can lose (names: ordered)" + files
 	}
 	return ""

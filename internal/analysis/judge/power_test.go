@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestVerdictNamesThePowerModel(t *testing.T) {
+func TestVerdictNamesThePowerLossModel(t *testing.T) {
 	unmeasured := func(names string) run.Fault {
 		return run.Fault{Kind: "power.loss", Provider: "fuse", Requested: map[string]any{"names": names}}
 	}
@@ -73,23 +73,23 @@ func TestVerdictNamesThePowerModel(t *testing.T) {
 	}
 }
 
-func TestAGuaranteeBrokenUnderStrictNamesSaysSo(t *testing.T) {
+func TestBrokenGuaranteeMentionsPOSIXUnderStrictPowerLossModel(t *testing.T) {
 	broken := run.Breach{Verdict: run.GuaranteeBroken, Text: "the store violated its guarantee"}
 	for names, want := range map[float64]bool{0: false, 2: true} {
-		got := underStrictNames(broken, []run.Fault{{Kind: "power.loss", Measured: map[string]any{"strict_only_n": names}}})
+		got := qualifyForStrictModel(broken, []run.Fault{{Kind: "power.loss", Measured: map[string]any{"strict_only_n": names}}})
 		if strings.Contains(got.Text, "POSIX") != want {
 			t.Errorf("with %v names that only the strict model took: %q", names, got.Text)
 		}
 	}
 }
 
-func TestAPowerLossAfterTheViolationDoesNotQualifyIt(t *testing.T) {
+func TestFaultsBeforeViolationExcludesLaterFaults(t *testing.T) {
 	res := &run.Result{Faults: []run.Fault{{ID: "f1", Start: 2}, {ID: "f2", Start: 9}}}
-	if got := beforeViolation(res); len(got) != 2 {
+	if got := faultsBeforeViolation(res); len(got) != 2 {
 		t.Errorf("without a time: %+v", got)
 	}
 	res.Consistency.Violations = []run.Conflict{{At: 12}, {At: 6}}
-	if got := beforeViolation(res); len(got) != 1 || got[0].ID != "f1" {
+	if got := faultsBeforeViolation(res); len(got) != 1 || got[0].ID != "f1" {
 		t.Errorf("before a violation at 6: %+v", got)
 	}
 }

@@ -15,23 +15,23 @@ import (
 // Even a healthy cluster needs some time for an election, and clients need time to find the leader. A longer period
 // without acknowledged writes is a hang.
 const (
-	hangAfter = 5 * time.Second
-	hangTried = 3 // minimum number of attempted writes for a hang
+	hangThreshold   = 5 * time.Second
+	minHangAttempts = 3 // minimum number of attempted writes for a hang
 )
 
 // Verdicts of run.Progress and run.Replicas.
 const (
-	progressOK = "ok"
-	stalled    = "stalled"
-	hang       = "hang"
-	diverged   = "diverged"
-	unknown    = "unknown"
+	verdictOK        = "ok"
+	progressStalled  = "stalled"
+	progressHang     = "hang"
+	replicasDiverged = "diverged"
+	verdictUnknown   = "unknown"
 )
 
 // assessProgress finds the longest period in which writes were attempted and none was acknowledged. If it lasted
 // hangThreshold while no fault was active and all nodes were up, it is a hang. Each shard is examined separately,
 // because one shard may hang while the others work.
-func (rec *record) progress(faults []run.Fault) run.Progress {
+func (rec *record) assessProgress(faults []run.Fault) run.Progress {
 	switch source := rec.plan.Load.Source(); {
 	case !source.Adjustable:
 		return rec.toolProgress(faults)
@@ -39,112 +39,112 @@ func (rec *record) progress(faults []run.Fault) run.Progress {
 		return rec.httpProgress(faults)
 	}
 	worst := run.Progress{Verdict: run.NotChecked, Why: "no write was attempted"}
-	severity := []string{progressOK, stalled, unknown, hang}
-	any := false
-	whole := rec.silences(span{always.start, rec.end()})
-	inQuiet := make([][]silence, len(whole)) // the write gaps in each fault-free period, by shard
-	long := slices.ContainsFunc(whole, func(s silence) bool {
-		return s.longest.End-s.longest.Start >= int64(hangAfter)
+	severity := []string{verdictOK, progressStalled, verdictUnknown, progressHang}
+	found := false
+	wholeRun := rec.writeGapsByShard(span{allTime.start, rec.loadEnd()})
+	faultFreeGaps := make([][]writeGaps, len(wholeRun)) // the write gaps in each fault-free period, by shard
+	hasLongGap := slices.ContainsFunc(wholeRun, func(s writeGaps) bool {
+		return s.longest.End-s.longest.Start >= int64(hangThreshold)
 	})
-	for _, quiet := range rec.quiet(faults) {
-		if quiet.end-quiet.start < int64(hangAfter) || !long && quiet.end <= rec.end() {
+	for _, period := range rec.faultFreeSpans(faults) {
+		if period.end-period.start < int64(hangThreshold) || !hasLongGap && period.end <= rec.loadEnd() {
 			continue // this period cannot contain a hang
 		}
-		for shard, s := range rec.silences(quiet) {
-			inQuiet[shard] = append(inQuiet[shard], s)
+		for shard, s := range rec.writeGapsByShard(period) {
+			faultFreeGaps[shard] = append(faultFreeGaps[shard], s)
 		}
 	}
-	for shard, s := range whole {
-		if !s.tried && rec.findWrite(shard, attempted) == nil {
+	for shard, s := range wholeRun {
+		if !s.anyAttempt && rec.findWriteAtLoadEnd(shard, isAttemptedWrite) == nil {
 			continue
 		}
-		s.acked = s.acked || rec.findWrite(shard, acknowledged) != nil
+		s.anyAck = s.anyAck || rec.findWriteAtLoadEnd(shard, isAcknowledgedWrite) != nil
 		noWrite := "no write"
 		if rec.plan.Target.Shards() > 1 {
 			noWrite = fmt.Sprint("no write to shard ", shard)
 		}
-		p := rec.progressOf(s, inQuiet[shard], noWrite)
+		p := rec.shardProgress(s, faultFreeGaps[shard], noWrite)
 		p.Shard = shard
-		graver := cmp.Or(slices.Index(severity, p.Verdict)-slices.Index(severity, worst.Verdict), int(p.End-p.Start-(worst.End-worst.Start)))
-		if !any || graver > 0 {
+		order := cmp.Or(slices.Index(severity, p.Verdict)-slices.Index(severity, worst.Verdict), int(p.End-p.Start-(worst.End-worst.Start)))
+		if !found || order > 0 {
 			worst = p
-			any = true
+			found = true
 		}
 	}
 	return worst
 }
 
 // isAttemptedWrite reports whether an operation is a write that was sent.
-func attempted(o *history.Op) bool {
+func isAttemptedWrite(o *history.Op) bool {
 	return !o.Kind.IsRead() && (o.Error == "" || o.Return > o.Call)
 }
 
 // findWriteAtLoadEnd returns the first matching write to a shard that was still unfinished when the load ended.
-func (rec *record) findWrite(shard int, match func(*history.Op) bool) *history.Op {
-	return rec.find(span{rec.end(), always.end}, func(o *history.Op) bool {
+func (rec *record) findWriteAtLoadEnd(shard int, match func(*history.Op) bool) *history.Op {
+	return rec.findOp(span{rec.loadEnd(), allTime.end}, func(o *history.Op) bool {
 		return match(o) && shardOf(&rec.plan.Target, o.Key) == shard
 	})
 }
 
 // shardProgress judges a shard by its write gaps in the whole run and in the fault-free periods. noWrite starts its
 // messages, as in "no write to shard 1".
-func (rec *record) progressOf(whole silence, inQuiet []silence, noWrite string) run.Progress {
+func (rec *record) shardProgress(wholeRun writeGaps, faultFreeGaps []writeGaps, noWrite string) run.Progress {
 	var longest, excused, drained run.Progress
-	for _, s := range inQuiet {
+	for _, s := range faultFreeGaps {
 		p := s.longest
-		silent := p.End - p.Start
-		if silent < int64(hangAfter) || p.Tried < hangTried || rec.ranFull(s) {
+		gapLength := p.End - p.Start
+		if gapLength < int64(hangThreshold) || p.Tried < minHangAttempts || rec.storeRanOutOfSpace(s) {
 			continue
 		}
-		if rec.drained(p) {
+		if rec.drainedBacklog(p) {
 			drained = p
 			continue
 		}
-		if rec.crashedWrites(p) {
+		if rec.clientFailedMostWrites(p) {
 			excused = p
-			excused.Verdict = unknown
-			excused.Why = "the client failed on most writes " + fromTo(span{p.Start, p.End})
+			excused.Verdict = verdictUnknown
+			excused.Why = "the client failed on most writes " + spanText(span{p.Start, p.End})
 			continue
 		}
-		stood := rec.stood(span{p.Start, p.End})
-		starved := rec.starvedWrites(span{p.Start, p.End})
-		quota, _ := rec.throttled([]span{{p.Start, p.End}}, 0)
-		starved = max(starved, int64(quota.Share*float64(silent)))
-		if silent-stood-starved < int64(hangAfter) {
+		stallTime := rec.generatorStallTime(span{p.Start, p.End})
+		starved := rec.starvedWriteTime(span{p.Start, p.End})
+		quota, _ := rec.throttlingIn([]span{{p.Start, p.End}}, 0)
+		starved = max(starved, int64(quota.Share*float64(gapLength)))
+		if gapLength-stallTime-starved < int64(hangThreshold) {
 			excuse := "the load generator itself stalled"
-			if starved > stood {
+			if starved > stallTime {
 				excuse = "the testbed starved the nodes of CPU time"
 			}
-			p.Verdict = unknown
+			p.Verdict = verdictUnknown
 			p.Why = fmt.Sprintf("%s was acknowledged for %s starting at %s, but %s for %s of that time", noWrite,
-				quantity.Time(silent), quantity.At(p.Start), excuse, quantity.Time(max(stood, starved)))
-			if silent > excused.End-excused.Start {
+				quantity.Time(gapLength), quantity.At(p.Start), excuse, quantity.Time(max(stallTime, starved)))
+			if gapLength > excused.End-excused.Start {
 				excused = p
 			}
 			continue
 		}
-		if silent > longest.End-longest.Start {
+		if gapLength > longest.End-longest.Start {
 			longest = p
 		}
 	}
 	switch {
 	case longest.End > longest.Start:
-		longest.Verdict = hang
+		longest.Verdict = progressHang
 		longest.Why = fmt.Sprintf("hang: %s was acknowledged for %s starting at %s (%d attempted), "+
 			"with no fault active and a quorum up", noWrite,
 			quantity.Time(longest.End-longest.Start), quantity.At(longest.Start), longest.Tried)
 		return longest
 	case excused.End > excused.Start:
 		return excused
-	case drained.End > drained.Start && drained.End == whole.longest.End:
-		drained.Verdict = stalled
-		drained.Why = noWrite + " was acknowledged " + fromTo(span{drained.Start, drained.End}) + ", while a backlog drained"
+	case drained.End > drained.Start && drained.End == wholeRun.longest.End:
+		drained.Verdict = progressStalled
+		drained.Why = noWrite + " was acknowledged " + spanText(span{drained.Start, drained.End}) + ", while a backlog drained"
 		return drained
 	}
-	longest = whole.longest
-	longest.Verdict = progressOK
-	if longest.End-longest.Start >= int64(hangAfter) && longest.Tried >= hangTried || !whole.acked {
-		longest.Verdict = stalled
+	longest = wholeRun.longest
+	longest.Verdict = verdictOK
+	if longest.End-longest.Start >= int64(hangThreshold) && longest.Tried >= minHangAttempts || !wholeRun.anyAck {
+		longest.Verdict = progressStalled
 		longest.Why = fmt.Sprintf("%s was acknowledged for %s starting at %s", noWrite,
 			quantity.Time(longest.End-longest.Start), quantity.At(longest.Start))
 	}
@@ -153,8 +153,8 @@ func (rec *record) progressOf(whole silence, inQuiet []silence, noWrite string) 
 
 // generatorStallTime returns how long the load generator stalled during s, according to its own records. Older runs
 // lack those records, so for them it assumes that the generator's maximum lateness fell within s.
-func (rec *record) stood(s span) (sum int64) {
-	l := rec.bed.load
+func (rec *record) generatorStallTime(s span) (sum int64) {
+	l := rec.testbed.load
 	switch {
 	case l == nil:
 		return 0
@@ -171,58 +171,58 @@ func (rec *record) stood(s span) (sum int64) {
 type span struct{ start, end int64 }
 
 // A writeGaps tracks the longest time without an acknowledged write on one shard in a period.
-type silence struct {
-	longest      run.Progress // the longest gap: from a write's call to the next acknowledgement or the period's end
-	open         run.Progress // the gap since the last acknowledgement
-	tried, acked bool
-	firstAck     int64
+type writeGaps struct {
+	longest            run.Progress // the longest gap: from a write's call to the next acknowledgement or the period's end
+	current            run.Progress // the gap since the last acknowledgement
+	anyAttempt, anyAck bool
+	firstAck           int64
 }
 
-func (s *silence) call(at int64) {
-	if s.open.Tried == 0 {
-		s.open.Start = at
+func (s *writeGaps) recordCall(at int64) {
+	if s.current.Tried == 0 {
+		s.current.Start = at
 	}
-	s.open.Tried++
-	s.tried = true
+	s.current.Tried++
+	s.anyAttempt = true
 }
 
-func (s *silence) end(at int64) {
-	s.open.End = at
-	if s.open.Tried > 0 && at-s.open.Start > s.longest.End-s.longest.Start {
-		s.longest = s.open
+func (s *writeGaps) endGap(at int64) {
+	s.current.End = at
+	if s.current.Tried > 0 && at-s.current.Start > s.longest.End-s.longest.Start {
+		s.longest = s.current
 	}
-	s.open = run.Progress{}
+	s.current = run.Progress{}
 }
 
 // merge processes sorted call and acknowledgement times. If both are equal, the acknowledgement comes first.
-func (s *silence) merge(calls, acks []int64) {
-	if len(acks) > 0 && !s.acked {
-		s.acked = true
+func (s *writeGaps) merge(calls, acks []int64) {
+	if len(acks) > 0 && !s.anyAck {
+		s.anyAck = true
 		s.firstAck = acks[0]
 	}
 	for _, ack := range acks {
 		for ; len(calls) > 0 && calls[0] < ack; calls = calls[1:] {
-			s.call(calls[0])
+			s.recordCall(calls[0])
 		}
-		s.end(ack)
+		s.endGap(ack)
 	}
 	for _, at := range calls {
-		s.call(at)
+		s.recordCall(at)
 	}
 }
 
 // writeGapsByShard returns the write gaps of each shard in a period.
-func (rec *record) silences(period span) []silence {
-	out := make([]silence, rec.plan.Target.Shards())
+func (rec *record) writeGapsByShard(period span) []writeGaps {
+	out := make([]writeGaps, rec.plan.Target.Shards())
 	calls := make([][]int64, len(out))
 	acks := make([][]int64, len(out))
-	for part := range rec.parts(period) {
-		for o := range rec.during(part.start, part.end) {
+	for part := range rec.sortableParts(period) {
+		for o := range rec.opsDuring(part.start, part.end) {
 			shard := shardOf(&rec.plan.Target, o.Key)
-			if part.has(o.Return) && acknowledged(o) {
+			if part.contains(o.Return) && isAcknowledgedWrite(o) {
 				acks[shard] = append(acks[shard], o.Return)
 			}
-			if part.has(o.Call) && attempted(o) {
+			if part.contains(o.Call) && isAttemptedWrite(o) {
 				calls[shard] = append(calls[shard], o.Call)
 			}
 		}
@@ -235,14 +235,14 @@ func (rec *record) silences(period span) []silence {
 		}
 	}
 	for i := range out {
-		out[i].end(period.end)
+		out[i].endGap(period.end)
 	}
 	return out
 }
 
 // faultFreeSpans returns the periods of the run in which no fault was active, and every node was up and not stalled.
-func (rec *record) quiet(faults []run.Fault) []span {
-	end := rec.end()
+func (rec *record) faultFreeSpans(faults []run.Fault) []span {
+	end := rec.loadEnd()
 	busy := []span{}
 	for _, f := range faults {
 		if f.End > 0 {
@@ -255,11 +255,11 @@ func (rec *record) quiet(faults []run.Fault) []span {
 		}
 	}
 	for _, d := range rec.nodeStalls() {
-		if d.of == ofNodes {
+		if d.source == sourceNodes {
 			busy = append(busy, d.span)
 		}
 	}
-	busy = append(busy, rec.unavailable(end)...)
+	busy = append(busy, rec.unavailablePeriods(end)...)
 	slices.SortFunc(busy, func(a, b span) int { return cmp.Compare(a.start, b.start) })
 	var out []span
 	at := int64(0)
@@ -276,15 +276,15 @@ func (rec *record) quiet(faults []run.Fault) []span {
 }
 
 // compareReplicas compares the digests that the nodes reported for their states.
-func (rec *record) replicas() run.Replicas {
-	out := run.Replicas{Verdict: progressOK, States: []run.Replica{}}
+func (rec *record) compareReplicas() run.Replicas {
+	out := run.Replicas{Verdict: verdictOK, States: []run.Replica{}}
 	var missing []string
-	for _, r := range rec.bed.replicas {
+	for _, r := range rec.testbed.replicas {
 		if r.SHA256 == "" {
 			missing = append(missing, r.node+": "+r.why)
 			continue
 		}
-		out.States = append(out.States, run.Replica{Node: r.node, Shard: or0(r.Shard), Applied: int64(r.Applied), SHA256: r.SHA256})
+		out.States = append(out.States, run.Replica{Node: r.node, Shard: valueOrZero(r.Shard), Applied: int64(r.Applied), SHA256: r.SHA256})
 	}
 	sets := map[string]string{} // replica set by node name
 	for _, n := range rec.nodes {
@@ -304,14 +304,14 @@ func (rec *record) replicas() run.Replicas {
 			}
 			compared++
 			if a.SHA256 != b.SHA256 {
-				of := rec.shardName(a.Shard)
-				if of != "" {
-					of = " of" + of
+				shardText := rec.shardSuffix(a.Shard)
+				if shardText != "" {
+					shardText = " of" + shardText
 				}
-				out.Verdict = diverged
+				out.Verdict = replicasDiverged
 				out.Why = fmt.Sprintf("replicas differ: %s and %s both applied the log%s up to %d, "+
 					"but their states differ (sha256 %.12s… and %.12s…)",
-					b.Node, a.Node, of, a.Applied, b.SHA256, a.SHA256)
+					b.Node, a.Node, shardText, a.Applied, b.SHA256, a.SHA256)
 				return out
 			}
 		}
@@ -319,19 +319,19 @@ func (rec *record) replicas() run.Replicas {
 	}
 	switch {
 	case len(missing) > 0:
-		out.Verdict = unknown
+		out.Verdict = verdictUnknown
 		out.Why = "state digest unavailable: " + strings.Join(missing, "; ")
 	case compared < wanted:
-		out.Verdict = unknown
+		out.Verdict = verdictUnknown
 		out.Why = "the nodes were at different applied log indexes when their digests were read"
 	case len(out.States) == 0:
-		out.Verdict = unknown // no digests were requested
+		out.Verdict = verdictUnknown // no digests were requested
 	}
 	return out
 }
 
 // shardSuffix returns " shard N" if the target has several shards, or else "".
-func (rec *record) shardName(shard int) string {
+func (rec *record) shardSuffix(shard int) string {
 	if rec.plan.Target.Shards() == 1 {
 		return ""
 	}
@@ -339,13 +339,13 @@ func (rec *record) shardName(shard int) string {
 }
 
 // countOverlaps counts the operations that were in flight while each fault was active.
-func (rec *record) overlap(faults []run.Fault) {
+func (rec *record) countOverlaps(faults []run.Fault) {
 	for i := range faults {
 		f := &faults[i]
 		if f.End == 0 && f.Start == 0 {
 			continue
 		}
-		for o := range rec.during(f.Start, f.End) {
+		for o := range rec.opsDuring(f.Start, f.End) {
 			if o.Call <= f.End && o.Return >= f.Start {
 				f.Overlap++
 				if o.Outcome == history.OK && o.Return <= f.End {
@@ -353,7 +353,7 @@ func (rec *record) overlap(faults []run.Fault) {
 				}
 			}
 		}
-		if f.Overlap == 0 && rec.stalledBy(f) {
+		if f.Overlap == 0 && rec.toolActiveJustBefore(f) {
 			f.Overlap = 1
 		}
 	}

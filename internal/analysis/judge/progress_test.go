@@ -9,12 +9,12 @@ import (
 	"brownout/kvserver/slots"
 )
 
-func state(node string, applied float64, sum string) run.Event {
+func digestEvent(node string, applied float64, sum string) run.Event {
 	return run.Event{T: 13 * s, Type: run.ReplicaState, Node: node, Data: map[string]any{"applied": applied, "sha256": sum}}
 }
 
 // timeOutWrites makes all writes that were called in [from, to) time out with an unknown outcome.
-func (st *story) silence(from, to int64) {
+func (st *fakeRun) timeOutWrites(from, to int64) {
 	for i := range st.ops {
 		if o := &st.ops[i]; o.Call >= from && o.Call < to && o.Kind != history.Get {
 			o.Outcome, o.Error, o.Return = history.Unknown, "timeout", o.Call+s
@@ -23,10 +23,10 @@ func (st *story) silence(from, to int64) {
 	}
 }
 
-func sharded(st *story) { st.plan.Target.Config = map[string]string{"shards": "3"} }
+func useThreeShards(st *fakeRun) { st.plan.Target.Config = map[string]string{"shards": "3"} }
 
 // timeOutShardWrites is like timeOutWrites for the writes to one of three shards.
-func (st *story) silenceShard(shard int, from, to int64) {
+func (st *fakeRun) timeOutShardWrites(shard int, from, to int64) {
 	rest := st.ops
 	st.ops = nil
 	for i := range rest {
@@ -34,7 +34,7 @@ func (st *story) silenceShard(shard int, from, to int64) {
 			st.ops = append(st.ops, rest[i])
 		}
 	}
-	st.silence(from, to)
+	st.timeOutWrites(from, to)
 	silent := map[int64]history.Op{}
 	for _, o := range st.ops {
 		silent[o.ID] = o
@@ -47,113 +47,113 @@ func (st *story) silenceShard(shard int, from, to int64) {
 	st.ops = rest
 }
 
-func shardState(node string, shard, applied float64, sum string) run.Event {
-	e := state(node, applied, sum)
+func shardDigestEvent(node string, shard, applied float64, sum string) run.Event {
+	e := digestEvent(node, applied, sum)
 	e.Data["shard"] = shard
 	return e
 }
 
-func TestProgressAndReplicas(t *testing.T) {
+func TestProgressAndReplicaVerdicts(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
-		spoil    func(*story)
+		modify   func(*fakeRun)
 		progress string
 		replicas string
 		want     run.Verdict
 		why      string
 	}{
-		{"nothing wrong", func(*story) {}, progressOK, unknown, run.Pass, ""},
-		{"equal states", func(st *story) { st.add(state("n1", 9, "aa")); st.add(state("n2", 9, "aa")) }, progressOK, progressOK, run.Pass, ""},
-		{"states that differ", func(st *story) { st.add(state("n1", 9, "aa")); st.add(state("n2", 9, "ab")) }, progressOK, diverged, run.Violation, "replicas differ: n1 and n2"},
-		{"states of different times", func(st *story) { st.add(state("n1", 9, "aa")); st.add(state("n2", 8, "ab")) }, progressOK, unknown, run.Pass, ""},
-		{"a node without a state", func(st *story) {
-			st.add(state("n1", 9, "aa"))
-			st.add(run.Event{Type: run.ReplicaState, Node: "n2", Text: "no answer"})
-		}, progressOK, unknown, run.Pass, ""},
-		{"a hang after the fault", func(st *story) { st.plan.Phases[3].End *= 2; st.longer(); st.silence(8500*ms, 15*s) }, hang, unknown, run.Fail, "hang: no write was acknowledged for"},
-		{"a standstill while a node is killed twice before it is ready", func(st *story) {
+		{"nothing wrong", func(*fakeRun) {}, verdictOK, verdictUnknown, run.Pass, ""},
+		{"equal states", func(st *fakeRun) { st.addEvent(digestEvent("n1", 9, "aa")); st.addEvent(digestEvent("n2", 9, "aa")) }, verdictOK, verdictOK, run.Pass, ""},
+		{"states that differ", func(st *fakeRun) { st.addEvent(digestEvent("n1", 9, "aa")); st.addEvent(digestEvent("n2", 9, "ab")) }, verdictOK, replicasDiverged, run.Violation, "replicas differ: n1 and n2"},
+		{"states of different times", func(st *fakeRun) { st.addEvent(digestEvent("n1", 9, "aa")); st.addEvent(digestEvent("n2", 8, "ab")) }, verdictOK, verdictUnknown, run.Pass, ""},
+		{"a node without a state", func(st *fakeRun) {
+			st.addEvent(digestEvent("n1", 9, "aa"))
+			st.addEvent(run.Event{Type: run.ReplicaState, Node: "n2", Text: "no answer"})
+		}, verdictOK, verdictUnknown, run.Pass, ""},
+		{"a hang after the fault", func(st *fakeRun) { st.plan.Phases[3].End *= 2; st.extendLoad(); st.timeOutWrites(8500*ms, 15*s) }, progressHang, verdictUnknown, run.Fail, "hang: no write was acknowledged for"},
+		{"a standstill while a node is killed twice before it is ready", func(st *fakeRun) {
 			st.plan.Phases[3].End *= 2
-			st.longer()
-			st.silence(8500*ms, 15*s)
+			st.extendLoad()
+			st.timeOutWrites(8500*ms, 15*s)
 			for _, at := range []int64{8500 * ms, 14500 * ms} {
-				st.add(run.Event{T: at, Type: run.NodeExited, Node: "n1", Data: run.Pack(run.ExitData{Expected: true, Signal: "SIGKILL"})})
+				st.addEvent(run.Event{T: at, Type: run.NodeExited, Node: "n1", Data: run.Pack(run.ExitData{Expected: true, Signal: "SIGKILL"})})
 			}
-			st.add(run.Event{T: 15 * s, Type: run.NodeReady, Node: "n1"})
-		}, stalled, unknown, "", ""},
-		{"a hang after a restart that no probe saw", func(st *story) {
+			st.addEvent(run.Event{T: 15 * s, Type: run.NodeReady, Node: "n1"})
+		}, progressStalled, verdictUnknown, "", ""},
+		{"a hang after a restart that no probe saw", func(st *fakeRun) {
 			st.plan.Phases[3].End *= 2
-			st.longer()
-			st.silence(8500*ms, 15*s)
+			st.extendLoad()
+			st.timeOutWrites(8500*ms, 15*s)
 			st.event(run.FaultFired).Requested = map[string]any{"restart_ns": 3e9}
 			st.event(run.FaultVerified).Healed = run.HealedNo
-		}, hang, unknown, run.Fail, "hang: no write was acknowledged for"},
-		{"a standstill as long as the fault", func(st *story) { st.longFault(); st.silence(5*s, 11*s) }, stalled, unknown, "", ""},
-		{"a hang of a testbed that stood still", func(st *story) {
+		}, progressHang, verdictUnknown, run.Fail, "hang: no write was acknowledged for"},
+		{"a standstill as long as the fault", func(st *fakeRun) { st.extendFault(); st.timeOutWrites(5*s, 11*s) }, progressStalled, verdictUnknown, "", ""},
+		{"a hang of a testbed that stood still", func(st *fakeRun) {
 			st.plan.Phases[3].End *= 2
-			st.longer()
-			st.silence(8500*ms, 15*s)
+			st.extendLoad()
+			st.timeOutWrites(8500*ms, 15*s)
 			st.event(run.LoadEnded).Data["lateness_max_ns"] = float64(4 * s)
-		}, unknown, unknown, "", ""},
-		{"a hang of one shard while the others go on", func(st *story) {
-			sharded(st)
+		}, verdictUnknown, verdictUnknown, "", ""},
+		{"a hang of one shard while the others go on", func(st *fakeRun) {
+			useThreeShards(st)
 			st.plan.Phases[3].End *= 2
-			st.longer()
-			st.silenceShard(1, 8500*ms, 15*s)
-		}, hang, unknown, run.Fail, "hang: no write to shard 1 was acknowledged for"},
-		{"equal states of each shard", func(st *story) {
-			sharded(st)
+			st.extendLoad()
+			st.timeOutShardWrites(1, 8500*ms, 15*s)
+		}, progressHang, verdictUnknown, run.Fail, "hang: no write to shard 1 was acknowledged for"},
+		{"equal states of each shard", func(st *fakeRun) {
+			useThreeShards(st)
 			for _, shard := range []float64{0, 1, 2} {
-				st.add(shardState("n1", shard, 9+shard, "aa"))
-				st.add(shardState("n2", shard, 9+shard, "aa"))
+				st.addEvent(shardDigestEvent("n1", shard, 9+shard, "aa"))
+				st.addEvent(shardDigestEvent("n2", shard, 9+shard, "aa"))
 			}
-		}, progressOK, progressOK, run.Pass, ""},
-		{"states of one shard differ", func(st *story) {
-			sharded(st)
+		}, verdictOK, verdictOK, run.Pass, ""},
+		{"states of one shard differ", func(st *fakeRun) {
+			useThreeShards(st)
 			for shard, sum := range []string{"aa", "ab"} {
-				st.add(shardState("n1", float64(shard), 9, "aa"))
-				st.add(shardState("n2", float64(shard), 9, sum))
+				st.addEvent(shardDigestEvent("n1", float64(shard), 9, "aa"))
+				st.addEvent(shardDigestEvent("n2", float64(shard), 9, sum))
 			}
-		}, progressOK, diverged, run.Violation, "replicas differ: n1 and n2 both applied the log of shard 1 up to 9"},
-		{"states of different shards are not compared", func(st *story) {
-			sharded(st)
-			st.add(shardState("n1", 0, 9, "aa"))
-			st.add(shardState("n2", 0, 9, "aa"))
-			st.add(shardState("n1", 1, 9, "bb"))
-			st.add(shardState("n2", 1, 9, "bb"))
-		}, progressOK, progressOK, run.Pass, ""},
-		{"a shard at different times", func(st *story) {
-			sharded(st)
-			st.add(shardState("n1", 0, 9, "aa"))
-			st.add(shardState("n2", 0, 9, "aa"))
-			st.add(shardState("n1", 1, 9, "bb"))
-			st.add(shardState("n2", 1, 8, "aa"))
-		}, progressOK, unknown, run.Pass, ""},
-		{"a hang beside an older standstill of the testbed", func(st *story) {
+		}, verdictOK, replicasDiverged, run.Violation, "replicas differ: n1 and n2 both applied the log of shard 1 up to 9"},
+		{"states of different shards are not compared", func(st *fakeRun) {
+			useThreeShards(st)
+			st.addEvent(shardDigestEvent("n1", 0, 9, "aa"))
+			st.addEvent(shardDigestEvent("n2", 0, 9, "aa"))
+			st.addEvent(shardDigestEvent("n1", 1, 9, "bb"))
+			st.addEvent(shardDigestEvent("n2", 1, 9, "bb"))
+		}, verdictOK, verdictOK, run.Pass, ""},
+		{"a shard at different times", func(st *fakeRun) {
+			useThreeShards(st)
+			st.addEvent(shardDigestEvent("n1", 0, 9, "aa"))
+			st.addEvent(shardDigestEvent("n2", 0, 9, "aa"))
+			st.addEvent(shardDigestEvent("n1", 1, 9, "bb"))
+			st.addEvent(shardDigestEvent("n2", 1, 8, "aa"))
+		}, verdictOK, verdictUnknown, run.Pass, ""},
+		{"a hang beside an older standstill of the testbed", func(st *fakeRun) {
 			st.plan.Phases[3].End *= 2
-			st.longer()
-			st.silence(8500*ms, 15*s)
-			st.stills(1*s, 4*s)
-		}, hang, unknown, run.Fail, "hang: no write was acknowledged for"},
-		{"a hang of a testbed that stood still for a part of it", func(st *story) {
+			st.extendLoad()
+			st.timeOutWrites(8500*ms, 15*s)
+			st.setGeneratorStalls(1*s, 4*s)
+		}, progressHang, verdictUnknown, run.Fail, "hang: no write was acknowledged for"},
+		{"a hang of a testbed that stood still for a part of it", func(st *fakeRun) {
 			st.plan.Phases[3].End *= 2
-			st.longer()
-			st.silence(8500*ms, 15*s)
-			st.stills(9*s, 10*s, 12*s, 13*s)
-		}, unknown, unknown, run.Inconclusive, "no write was acknowledged for"},
-		{"a hang of a testbed that stood still for less than can explain it", func(st *story) {
+			st.extendLoad()
+			st.timeOutWrites(8500*ms, 15*s)
+			st.setGeneratorStalls(9*s, 10*s, 12*s, 13*s)
+		}, verdictUnknown, verdictUnknown, run.Inconclusive, "no write was acknowledged for"},
+		{"a hang of a testbed that stood still for less than can explain it", func(st *fakeRun) {
 			st.plan.Phases[3].End *= 2
-			st.longer()
-			st.silence(8500*ms, 15*s)
-			st.stills(9*s, 10*s)
-		}, hang, unknown, run.Fail, "hang: no write was acknowledged for"},
-		{"nothing open during the fault", func(st *story) {
+			st.extendLoad()
+			st.timeOutWrites(8500*ms, 15*s)
+			st.setGeneratorStalls(9*s, 10*s)
+		}, progressHang, verdictUnknown, run.Fail, "hang: no write was acknowledged for"},
+		{"nothing open during the fault", func(st *fakeRun) {
 			st.ops = st.ops[:200]
-			st.without(run.LoadEnded)
-		}, progressOK, unknown, "", ""},
+			st.removeEvents(run.LoadEnded)
+		}, verdictOK, verdictUnknown, "", ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := healthy()
-			tt.spoil(st)
+			st := healthyRun()
+			tt.modify(st)
 			res, err := Judge(t.Context(), st.files(t), Options{})
 			if err != nil {
 				t.Fatal(err)
@@ -169,7 +169,7 @@ func TestProgressAndReplicas(t *testing.T) {
 }
 
 // setGeneratorStalls records stalls of the load generator. times holds pairs of start and end times.
-func (st *story) stills(times ...int64) {
+func (st *fakeRun) setGeneratorStalls(times ...int64) {
 	var all []any
 	for i := 0; i < len(times); i += 2 {
 		all = append(all, map[string]any{"start_ns": times[i], "end_ns": times[i+1]})
@@ -178,7 +178,7 @@ func (st *story) stills(times ...int64) {
 }
 
 // extendLoad extends the load until 16 s.
-func (st *story) longer() {
+func (st *fakeRun) extendLoad() {
 	st.event(run.LoadEnded).T = 16 * s
 	n := len(st.ops)
 	for i := range int64(180) {
@@ -193,7 +193,7 @@ func (st *story) longer() {
 }
 
 // extendFault extends the fault until 11 s.
-func (st *story) longFault() {
+func (st *fakeRun) extendFault() {
 	st.event(run.FaultHealed).T = 11 * s
 	st.event(run.FaultVerified).T = 11*s + 200*ms
 }

@@ -16,12 +16,12 @@ const (
 
 // throttlingIn measures the throttling by an outer CPU quota in spans, which must be sorted and disjoint. It reports
 // whether the throttled fraction exceeds limit.
-func (rec *record) throttled(spans []span, limit float64) (noise, bool) {
+func (rec *record) throttlingIn(spans []span, limit float64) (noise, bool) {
 	var all, lost float64
 	quota := ""
-	for _, h := range rec.bed.hosts {
+	for _, h := range rec.testbed.hosts {
 		for _, p := range h.Parts {
-			d := float64(within(spans, p.Start, p.End))
+			d := float64(overlapWith(spans, p.Start, p.End))
 			all += d
 			if d > 0 && p.Throttled > 0 {
 				lost += d * p.Throttled
@@ -38,7 +38,7 @@ func (rec *record) throttled(spans []span, limit float64) (noise, bool) {
 }
 
 func quotaNoise(quota string, s span, lost, all float64) noise {
-	n := newNoise(run.OuterQuota, fromTo(s), s, lost/all, maxThrottled)
+	n := newNoise(run.OuterQuota, spanText(s), s, lost/all, maxThrottled)
 	n.why = fmt.Sprintf("%s throttled brownout for %s %s (%.0f %% of the time)",
 		quota, quantity.Time(int64(lost)), n.Period, 100*n.Share)
 	return n
@@ -46,13 +46,13 @@ func quotaNoise(quota string, s span, lost, all float64) noise {
 
 // quotaStalls returns the periods in which an outer CPU quota throttled brownout.
 func (rec *record) quotaStalls() (out []disturbance) {
-	for _, h := range rec.bed.hosts {
+	for _, h := range rec.testbed.hosts {
 		for _, p := range h.Parts {
 			if p.Throttled > maxThrottled {
 				s := span{p.Start, p.End}
 				length := float64(p.End - p.Start)
 				n := quotaNoise(p.Quota, s, p.Throttled*length, length)
-				out = append(out, disturbance{span: s, of: ofQuota, why: n.why, share: p.Throttled, cause: n.NoiseCause})
+				out = append(out, disturbance{span: s, source: sourceQuota, why: n.why, lostCPUShare: p.Throttled, cause: n.NoiseCause})
 			}
 		}
 	}

@@ -27,57 +27,57 @@ type Recording struct {
 
 // Open reads as much of the run in fsys as the queries need. res is the run's result.
 func Open(ctx context.Context, fsys fs.FS, res run.Result, queries ...metric.Query) (*Recording, error) {
-	rec := &record{fsys: fsys, table: &history.Table{}, beside: &history.Table{}, dropped: &history.Table{}}
+	rec := &record{fsys: fsys, measuredOps: &history.Table{}, backgroundOps: &history.Table{}, dropped: &history.Table{}}
 	r := &Recording{rec: rec}
-	if err := rec.readFor(ctx, queries); err != nil {
-		return nil, errors.Join(missing(err), r.Close())
+	if err := rec.readForQueries(ctx, queries); err != nil {
+		return nil, errors.Join(explainMissingFile(err), r.Close())
 	}
 	rec.findDropped()
 	rec.entries = res.LoadEntries
-	r.Source = (&judgement{rec: rec, res: &res}).numbersOf()
+	r.Source = (&judgement{rec: rec, res: &res}).metricSource()
 	r.Interval = 0 // time slices and trials split a tool's summaries, so partial summaries count
 	r.RecoveryShown = stats.RecoveryShown
 	if turns := rec.plan.Load.Turns; turns != nil { // only the load's own time slices confirm a recovery
-		from := max(rec.offered(rec.end())-stats.RecoveryShown, 0)
-		r.RecoveryShown = rec.end() - int64(turns.When(time.Duration(from)))
+		from := max(rec.offeredTime(rec.loadEnd())-stats.RecoveryShown, 0)
+		r.RecoveryShown = rec.loadEnd() - int64(turns.When(time.Duration(from)))
 	}
 	r.Latencies = r.latencies
 	r.Means = r.latencies
 	rec.useRoundTrips(&r.Source)
-	r.Count = func(ops metric.Ops, s []metric.Span) metric.Counts { return rec.count(ops, rec.ownSlices(s)) }
-	r.Completed = func(ops metric.Ops, s []metric.Span) int64 { return rec.completed(ops, rec.ownSlices(s)) }
+	r.Count = func(ops metric.Ops, s []metric.Span) metric.Counts { return rec.countOutcomes(ops, rec.ownSlices(s)) }
+	r.Completed = func(ops metric.Ops, s []metric.Span) int64 { return rec.countCompleted(ops, rec.ownSlices(s)) }
 	r.Length = func(s []metric.Span) int64 { return metric.Total(rec.ownSlices(s)) }
 	return r, nil
 }
 
 // Close removes the temporary files. An error means that measurements may have missed operations.
 func (r *Recording) Close() error {
-	return cmp.Or(r.rec.table.Close(), r.rec.beside.Close(), r.rec.dropped.Close())
+	return cmp.Or(r.rec.measuredOps.Close(), r.rec.backgroundOps.Close(), r.rec.dropped.Close())
 }
 
 // Scheduled returns the operations of the load.
-func (r *Recording) Scheduled() *history.Table { return r.rec.table }
+func (r *Recording) Scheduled() *history.Table { return r.rec.measuredOps }
 
 // readForQueries reads the plan, the events and the history. It runs the workload's checker only if a query needs an
 // operation that the checker derives.
-func (rec *record) readFor(ctx context.Context, queries []metric.Query) (err error) {
+func (rec *record) readForQueries(ctx context.Context, queries []metric.Query) (err error) {
 	if err = run.ReadJSON(rec.fsys, run.PlanFile, &rec.plan); err != nil {
 		return err
 	}
 	if rec.events, err = run.ReadEvents(rec.fsys); err != nil {
 		return err
 	}
-	if rec.bed, err = testbedOf(rec.events); err != nil {
+	if rec.testbed, err = parseTestbedEvents(rec.events); err != nil {
 		return err
 	}
 	for _, q := range queries {
 		var e expectation
 		e.Query = q
-		rec.expected = append(rec.expected, e)
+		rec.expectations = append(rec.expectations, e)
 	}
-	derived := func(q metric.Query) bool { return rec.background(q.Op) || q.Name == metric.Redeliveries }
+	derived := func(q metric.Query) bool { return rec.isBackgroundKind(q.Op) || q.Name == metric.Redeliveries }
 	if !slices.ContainsFunc(queries, derived) {
-		rec.checker = unchecked{}
+		rec.checker = noopChecker{}
 		return rec.readHistory()
 	}
 	if rec.manifest, err = run.ReadManifest(rec.fsys); err != nil {
@@ -90,17 +90,17 @@ func (rec *record) readFor(ctx context.Context, queries []metric.Query) (err err
 	if err = rec.readHistory(); err != nil {
 		return err
 	}
-	_, err = rec.check(ctx, Options{})
+	_, err = rec.runChecks(ctx, Options{})
 	return err
 }
 
 // Operations yields the selected operations, of the load or the background, that were due or in flight in a span.
 func (r *Recording) Operations(ops metric.Ops, s metric.Span) iter.Seq[*history.Op] {
-	table := r.rec.table
-	if r.rec.background(ops.Kind) {
-		table = r.rec.beside
+	table := r.rec.measuredOps
+	if r.rec.isBackgroundKind(ops.Kind) {
+		table = r.rec.backgroundOps
 	}
-	selected := r.rec.of(ops)
+	selected := r.rec.opFilter(ops)
 	return func(yield func(*history.Op) bool) {
 		for o := range table.During(s.Start, s.End) {
 			if selected(o) && !yield(o) {
@@ -125,8 +125,8 @@ func (r *Recording) Latency(o *history.Op, service bool) (start, ns int64) {
 
 func (r *Recording) latencies(ops metric.Ops, service bool, spans []metric.Span) iter.Seq[int64] {
 	return func(yield func(int64) bool) {
-		selected := r.rec.of(ops)
-		for o := range r.rec.dueOf(ops, r.rec.ownSlices(spans)) {
+		selected := r.rec.opFilter(ops)
+		for o := range r.rec.dueOpsOfKind(ops, r.rec.ownSlices(spans)) {
 			if _, ns := r.Latency(o, service); selected(o) && !yield(ns) {
 				return
 			}
@@ -136,7 +136,7 @@ func (r *Recording) latencies(ops metric.Ops, service bool, spans []metric.Span)
 
 // sliceHandoverTime is the time at the start of a time slice that is not measured, because the other cluster's last
 // operations may still be in flight.
-const handover = int64(50 * time.Millisecond)
+const sliceHandoverTime = int64(50 * time.Millisecond)
 
 // ownSlices returns the parts of spans in which the load had the host to itself.
 func (rec *record) ownSlices(spans []metric.Span) (own []metric.Span) {
@@ -147,7 +147,7 @@ func (rec *record) ownSlices(spans []metric.Span) (own []metric.Span) {
 	slice := int64(turns.Slice)
 	for _, s := range spans {
 		for at := s.Start / slice * slice; at < s.End; at += slice {
-			part := metric.Span{Start: max(at+handover, s.Start), End: min(at+slice, s.End)}
+			part := metric.Span{Start: max(at+sliceHandoverTime, s.Start), End: min(at+slice, s.End)}
 			if turns.Has(time.Duration(at)) && part.Start < part.End {
 				own = append(own, part)
 			}

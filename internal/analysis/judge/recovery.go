@@ -16,23 +16,23 @@ import (
 // classifyRecovery sets res.Recovery from the period after the last fault, load entry or action. It also reclassifies a
 // hang that overload explains.
 func (rec *record) classifyRecovery(res *run.Result) {
-	during, triggered := phase(res.Phases, "fault")
-	after, ok := phase(res.Phases, "recovery")
-	if !triggered || !ok || after.End <= after.Start {
+	faultPhase, hasFaultPhase := findPhase(res.Phases, "fault")
+	after, ok := findPhase(res.Phases, "recovery")
+	if !hasFaultPhase || !ok || after.End <= after.Start {
 		return
 	}
-	base, based := phase(res.Phases, "baseline")
-	if !based {
-		base = run.Phase{Start: during.Start, End: firstTrigger(res, during.End)}
+	base, hasBaseline := findPhase(res.Phases, "baseline")
+	if !hasBaseline {
+		base = run.Phase{Start: faultPhase.Start, End: firstEntryStart(res, faultPhase.End)}
 	}
 	load := rec.plan.Load
 	meter := recovery.NewMeter(load.Timeout, after.End)
-	for o := range rec.table.All() {
+	for o := range rec.measuredOps.All() {
 		meter.Add(o)
 	}
 	r := recovery.Run{
 		Baseline: [2]int64{base.Start, base.End}, Start: after.Start, End: after.End,
-		Closed: !load.Source().Scheduled, Clients: load.PoolSize(), Queue: storeQueue(rec.fsys, after),
+		Closed: !load.Source().Scheduled, Clients: load.PoolSize(), Queue: storeQueueLength(rec.fsys, after),
 		Busy: rec.busyAfterLoad(),
 	}
 	var beforeFix *run.Recovery
@@ -48,7 +48,7 @@ func (rec *record) classifyRecovery(res *run.Result) {
 		}
 		r.Start = f.At
 	}
-	if _, failed := rec.last(run.StoreFailed); failed || rec.bed.failure != nil || rec.failed != nil {
+	if _, failed := rec.lastEvent(run.StoreFailed); failed || rec.testbed.storeFailure != nil || rec.failedNodes != nil {
 		r.Stuck = "it was not serving when the run ended"
 	}
 	_, r.Leaderless = rec.leaderlessSince(span{(r.Start + r.End) / 2, r.End})
@@ -57,72 +57,72 @@ func (rec *record) classifyRecovery(res *run.Result) {
 	if res.Recovery.Class == run.Unavailable {
 		res.Recovery.Why += rec.explainOutage(r, r.Start+res.Recovery.Time)
 	}
-	if f := rec.bed.failure; f != nil && run.Rivals(f.Nodes) != nil && res.Recovery.Class == run.Recovered {
+	if f := rec.testbed.storeFailure; f != nil && run.Rivals(f.Nodes) != nil && res.Recovery.Class == run.Recovered {
 		res.Recovery.Why += ", but " + run.RivalClaims(run.Rivals(f.Nodes))
 	}
 	crashed := func(o *history.Op) bool { return o.ClientFailure().Certain() }
-	if res.Recovery.Class != run.Recovered && rec.find(span{(r.Start + r.End) / 2, r.End}, crashed) != nil {
+	if res.Recovery.Class != run.Recovered && rec.findOp(span{(r.Start + r.End) / 2, r.End}, crashed) != nil {
 		res.Recovery = &run.Recovery{
 			Class: run.RecoveryUnknown, Why: "the client kept failing", Start: r.Start, End: r.End,
 		}
 	}
-	if p := &res.Progress; p.Verdict == hang && res.Recovery.Class == run.Recovered && p.End > after.Start {
+	if p := &res.Progress; p.Verdict == progressHang && res.Recovery.Class == run.Recovered && p.End > after.Start {
 		r.Start, r.End = after.Start, p.End
 		if meter.Classify(r).Class == run.Draining {
-			p.Verdict = stalled
-			p.Why = "no write was acknowledged " + fromTo(span{p.Start, p.End}) +
+			p.Verdict = progressStalled
+			p.Why = "no write was acknowledged " + spanText(span{p.Start, p.End}) +
 				", while a backlog drained"
 		}
 	}
-	rec.explainHang(res)
+	rec.reclassifyHang(res)
 }
 
 // explainOutage describes the clients' errors in an outage that lasted at least to the time until, and when the outage
 // ended.
 func (rec *record) explainOutage(r recovery.Run, until int64) (why string) {
-	late := span{(r.Start + until) / 2, until}
+	secondHalf := span{(r.Start + until) / 2, until}
 	var tally errorTally
-	for o := range rec.during(late.start, late.end) {
-		if !unsent(o) {
+	for o := range rec.opsDuring(secondHalf.start, secondHalf.end) {
+		if !isUnsent(o) {
 			tally.add(o)
 		}
 	}
-	if common := tally.common(); len(common) > 0 {
+	if common := tally.mostCommon(); len(common) > 0 {
 		why += fmt.Sprintf(" (commonest error: %.200s)", run.FirstLine(common[0].Text))
 	}
-	if since, leaderless := rec.leaderlessSince(span{late.start, late.start}); leaderless {
+	if since, leaderless := rec.leaderlessSince(span{secondHalf.start, secondHalf.start}); leaderless {
 		why += "; it had no leader since " + quantity.At(since)
 	}
-	back := always.end
+	servedAt := allTime.end
 	if r.Busy > 0 {
-		back = r.End + r.Busy
+		servedAt = r.End + r.Busy
 	}
-	for o := range rec.during(until, always.end) {
+	for o := range rec.opsDuring(until, allTime.end) {
 		if o.Outcome == history.OK && o.Return >= until {
-			back = min(back, o.Return)
+			servedAt = min(servedAt, o.Return)
 		}
 	}
-	if back == always.end {
+	if servedAt == allTime.end {
 		return why + "; lengthen timeline.recovery"
 	}
 	return why + fmt.Sprintf("; it served again %s after the trigger ended: lengthen timeline.recovery",
-		quantity.Time(back-r.Start))
+		quantity.Time(servedAt-r.Start))
 }
 
 // leaderlessSince reports whether a store with one shard had no leader during all of s, and returns the time at which
 // it lost its leader.
 func (rec *record) leaderlessSince(s span) (since int64, leaderless bool) {
-	for _, l := range rec.bed.leaders {
+	for _, l := range rec.testbed.leaders {
 		if l.at <= s.end {
 			since = l.at
-			leaderless = l.node == "" && l.many == nil && l.at > 0
+			leaderless = l.node == "" && l.allLeaders == nil && l.at > 0
 		}
 	}
-	return since, leaderless && since <= s.start && rec.bed.shards == 1
+	return since, leaderless && since <= s.start && rec.testbed.shards == 1
 }
 
 // firstEntryStart returns the start of the first fault, load entry or action, or latest if that is earlier.
-func firstTrigger(res *run.Result, latest int64) int64 {
+func firstEntryStart(res *run.Result, latest int64) int64 {
 	for _, f := range res.Faults {
 		latest = min(latest, f.Start)
 	}
@@ -141,9 +141,9 @@ func (rec *record) unlessHostBusy(r run.Recovery, base run.Phase) *run.Recovery 
 	if r.SustainedBy != run.ByLostCapacity {
 		return &r
 	}
-	now, crowded := rec.crowded([]span{{(r.Start + r.End) / 2, r.End}})
-	before, was := rec.crowded([]span{{base.Start, base.End}})
-	if crowded && (!was || now.Share > before.Share+busyForeignCPU) {
+	now, contended := rec.contentionIn([]span{{(r.Start + r.End) / 2, r.End}})
+	before, contendedBefore := rec.contentionIn([]span{{base.Start, base.End}})
+	if contended && (!contendedBefore || now.Share > before.Share+busyForeignCPU) {
 		r.Class = run.RecoveryUnknown
 		r.SustainedBy = ""
 		r.Why = run.WithCaveat(r.Why, now.why)
@@ -154,45 +154,45 @@ func (rec *record) unlessHostBusy(r run.Recovery, base run.Phase) *run.Recovery 
 // reclassifyHang revises the verdict on a period without acknowledged writes after the faults ended. An overloaded
 // store does not count as hung, but a metastable failure still fails the run unless a fix ended it or the scenario
 // expects it.
-func (rec *record) explainHang(res *run.Result) {
+func (rec *record) reclassifyHang(res *run.Result) {
 	p := &res.Progress
 	r := res.Recovery
 	fixed := r.BeforeFix != nil && r.Class == run.Recovered && p.Start < r.Start
 	if fixed {
 		r = r.BeforeFix
 	}
-	if p.Verdict == hang && (r.Class == run.Overloaded || r.Class == run.Unavailable) {
+	if p.Verdict == progressHang && (r.Class == run.Overloaded || r.Class == run.Unavailable) {
 		p.Why += "; " + r.Why
 	}
-	if p.Verdict == hang && r.Abandoned > 0 && p.End >= r.End && 2*rec.abandoned(span{p.Start, p.End}) > p.Tried {
-		p.Verdict = unknown
-		p.Why = "no write was acknowledged " + fromTo(span{p.Start, p.End}) + ": " + r.Why
+	if p.Verdict == progressHang && r.Abandoned > 0 && p.End >= r.End && 2*rec.countAbandoned(span{p.Start, p.End}) > p.Tried {
+		p.Verdict = verdictUnknown
+		p.Why = "no write was acknowledged " + spanText(span{p.Start, p.End}) + ": " + r.Why
 		if fixed {
-			p.Verdict = stalled
+			p.Verdict = progressStalled
 		} else {
 			p.Reason = run.TooLittle
 		}
 	}
-	if p.Verdict != hang && p.Verdict != unknown || p.End <= r.Start ||
+	if p.Verdict != progressHang && p.Verdict != verdictUnknown || p.End <= r.Start ||
 		(r.Class != run.Metastable && r.Class != run.Draining && !(fixed && r.Class == run.Unavailable)) {
 		return
 	}
-	expected := slices.ContainsFunc(rec.expected, func(e expectation) bool {
+	expected := slices.ContainsFunc(rec.expectations, func(e expectation) bool {
 		return e.Check == expect.Recovery && e.Class == run.Metastable
 	})
-	why := "no write was acknowledged " + fromTo(span{p.Start, p.End}) + ": the recovery is " + string(r.Class)
+	why := "no write was acknowledged " + spanText(span{p.Start, p.End}) + ": the recovery is " + string(r.Class)
 	switch {
 	case fixed || expected || r.Class == run.Draining:
-		p.Verdict = stalled
+		p.Verdict = progressStalled
 		p.Why = why
-	case p.Verdict == hang && r.SustainedBy == run.ByRetries:
+	case p.Verdict == progressHang && r.SustainedBy == run.ByRetries:
 		p.Why = why + ": " + r.Why
 	}
 }
 
 // storeQueueLength returns a function that gives the mean length of the store's longest internal queue in a part of
 // phase p. The function reads the telemetry on its first call, since few runs need it.
-func storeQueue(fsys fs.FS, p run.Phase) func(start, end int64) (float64, bool) {
+func storeQueueLength(fsys fs.FS, p run.Phase) func(start, end int64) (float64, bool) {
 	const step = int64(100e6)
 	type sum struct{ total, n float64 }
 	var series []map[int64]sum

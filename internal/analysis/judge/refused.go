@@ -12,14 +12,14 @@ import (
 )
 
 // minWritesForShare is the minimum number of writes for which a failure rate is meaningful.
-const fewWrites = 10
+const minWritesForShare = 10
 
 // refusedWritesWarning returns a warning if most writes failed, either over the whole run or from some time to its end.
 // Otherwise it returns "". The warning matters because such a store passes every check of its history.
-func (rec *record) refusedWrites() string {
+func (rec *record) refusedWritesWarning() string {
 	// A cas that found a different value counts as a read.
 	isWrite := func(o *history.Op) bool {
-		return (o.Outcome != history.OK || acknowledged(o)) && !o.Kind.IsRead() && !unsent(o) &&
+		return (o.Outcome != history.OK || isAcknowledgedWrite(o)) && !o.Kind.IsRead() && !isUnsent(o) &&
 			!o.ClientFailure().Certain()
 	}
 	// The onset is the write from which on failed writes outnumber acknowledged ones by the largest margin.
@@ -30,7 +30,7 @@ func (rec *record) refusedWrites() string {
 	var recent uint // one bit for each recent write, set if the write failed
 	writes := 0
 	lead := 0
-	for o := range rec.byCall() {
+	for o := range rec.opsByCallTime() {
 		if !isWrite(o) {
 			continue
 		}
@@ -47,20 +47,20 @@ func (rec *record) refusedWrites() string {
 			recent = recent | 1
 		}
 	}
-	recovered := writes >= fewWrites && 2*bits.OnesCount(recent%(1<<fewWrites)) <= fewWrites
+	recovered := writes >= minWritesForShare && 2*bits.OnesCount(recent%(1<<minWritesForShare)) <= minWritesForShare
 	when := "of the run"
 	skip := 0
 	switch {
-	case !recovered && lead-onset.lead >= fewWrites && onset.index > 0:
+	case !recovered && lead-onset.lead >= minWritesForShare && onset.index > 0:
 		when = "from " + quantity.At(onset.call) + " to the end of the load"
 		skip = onset.index
-	case lead <= 0 || writes < fewWrites:
+	case lead <= 0 || writes < minWritesForShare:
 		return ""
 	}
 	writes -= skip
 	var tally errorTally
 	failed := 0
-	for o := range rec.byCall() {
+	for o := range rec.opsByCallTime() {
 		if !isWrite(o) {
 			continue
 		}
@@ -71,42 +71,42 @@ func (rec *record) refusedWrites() string {
 		}
 	}
 	verb := "refused"
-	said := ""
-	if errs := tally.common(); len(errs) > 0 {
-		said = fmt.Sprintf(": %.200s", run.FirstLine(errs[0].Text))
+	errorText := ""
+	if errs := tally.mostCommon(); len(errs) > 0 {
+		errorText = fmt.Sprintf(": %.200s", run.FirstLine(errs[0].Text))
 		if errs[0].Outcome != string(history.Fail) {
 			verb = "did not acknowledge"
 		}
 	}
 	return fmt.Sprintf("the store %s %d of the %d writes (%d %%) %s%s",
-		verb, failed, writes, 100*failed/writes, when, said)
+		verb, failed, writes, 100*failed/writes, when, errorText)
 }
 
-var full = sync.OnceValue(func() *regexp.Regexp {
+var storeFullPattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?i)\bOOM\b|maxmemory|quota|no space|is full|insufficient (storage|resources)` +
 		`|(space|bytes|messages|limits?) exceeded`)
 })
 
 // storeRanOutOfSpace reports whether writes stopped because the load filled the store: the store had accepted writes
 // since the last fault, and then replied that it is full. A store that enforces its limit does not count as hung.
-func (rec *record) ranFull(s silence) bool {
+func (rec *record) storeRanOutOfSpace(s writeGaps) bool {
 	p := s.longest
-	if !s.acked || s.firstAck > p.Start {
+	if !s.anyAck || s.firstAck > p.Start {
 		return false
 	}
-	noRoom := 0
+	fullErrors := 0
 	text := ""
 	matches := false
-	for o := range rec.during(p.Start, p.End) {
+	for o := range rec.opsDuring(p.Start, p.End) {
 		if o.Kind.IsRead() || o.Call < p.Start || o.Call >= p.End {
 			continue
 		}
 		if o.Error != text {
-			text, matches = o.Error, full().MatchString(o.Error)
+			text, matches = o.Error, storeFullPattern().MatchString(o.Error)
 		}
 		if matches {
-			noRoom++
+			fullErrors++
 		}
 	}
-	return noRoom > p.Tried/2
+	return fullErrors > p.Tried/2
 }

@@ -11,13 +11,13 @@ import (
 
 // resourceResults returns the last verification result of each resource limit and link delay that applies to the whole
 // run.
-func (rec *record) resources() (out []run.Resource) {
+func (rec *record) resourceResults() (out []run.Resource) {
 	for _, e := range rec.events {
 		if e.Type != run.ResourceMeasured {
 			continue
 		}
 		r := run.Resource{
-			Name: e.Kind, Nodes: e.Nodes, Requested: cloneOr(e.Requested), Measured: cloneOr(e.Measured),
+			Name: e.Kind, Nodes: e.Nodes, Requested: cloneOrEmpty(e.Requested), Measured: cloneOrEmpty(e.Measured),
 			Verified: cmp.Or(e.Bit, run.BitUnmeasured), Why: e.Text,
 		}
 		same := func(o run.Resource) bool { return o.Name == r.Name && slices.Equal(o.Nodes, r.Nodes) }
@@ -32,7 +32,7 @@ func (rec *record) resources() (out []run.Resource) {
 
 // unverifiedResource returns the first resource of the plan that no probe verified.
 func (rec *record) unverifiedResource() finding {
-	all := rec.resources()
+	all := rec.resourceResults()
 	top := rec.plan.Network.Topology
 	if all == nil && (len(rec.plan.Target.Resources) > 0 || top != nil && len(top.Delays) > 0) {
 		return finding{run.ResourceNotSeen, "the scenario's resources and link delays were never measured"}

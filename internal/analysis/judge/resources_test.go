@@ -18,14 +18,14 @@ func TestAnUnverifiedResourceIsInconclusive(t *testing.T) {
 		{"removed during the run", []run.Bit{run.BitYes, run.BitNo}, run.Inconclusive},
 		{"no event", nil, run.Inconclusive},
 	} {
-		st := healthy()
+		st := healthyRun()
 		st.plan.Target.Resources = plan.ResourceMap{"n1": {CPU: 50}}
 		for i, bit := range tt.bits {
-			st.add(run.Event{
+			st.addEvent(run.Event{
 				T: int64(i) * ms, Type: run.ResourceMeasured, Kind: "cpu", Nodes: []string{"n1"}, Bit: bit,
 			})
 		}
-		res := judged(t, st.files(t))
+		res := mustJudge(t, st.files(t))
 		if res.Verdict != tt.want || (res.Reason == run.ResourceNotSeen) != (tt.want != run.Pass) ||
 			len(res.Resources) != min(1, len(tt.bits)) {
 			t.Errorf("%s: %s (%s), resources %+v", tt.name, res.Verdict, res.Why, res.Resources)

@@ -12,7 +12,7 @@ import (
 
 // isPolicyRestart reports whether an event is a node exit during the load after which a restart policy restarted the
 // node.
-func restarted(e run.Event) bool {
+func isPolicyRestart(e run.Event) bool {
 	if e.Type != run.NodeExited || e.T <= 0 {
 		return false
 	}
@@ -24,7 +24,7 @@ func restarted(e run.Event) bool {
 func (rec *record) countRestarts(res *run.Result) {
 	counts := map[string]int{}
 	for _, e := range rec.events {
-		if restarted(e) {
+		if isPolicyRestart(e) {
 			counts[e.Node]++
 			res.Restarts++
 		}
@@ -40,9 +40,9 @@ func (rec *record) countRestarts(res *run.Result) {
 
 // restartedAfterOOMKill reports whether the exit that followed an OOM kill was expected, and a restart policy restarted
 // the node.
-func (rec *record) restartedAfter(kill run.Event) bool {
+func (rec *record) restartedAfterOOMKill(kill run.Event) bool {
 	return slices.ContainsFunc(rec.events, func(e run.Event) bool {
-		return e.Node == kill.Node && e.T >= kill.T && e.T-kill.T < burst && restarted(e) && !unexpected(e)
+		return e.Node == kill.Node && e.T >= kill.T && e.T-kill.T < maxBurst && isPolicyRestart(e) && !isUnexpectedExit(e)
 	})
 }
 
@@ -52,9 +52,9 @@ func (j *judgement) restartHint(e run.Event) string {
 	i := slices.IndexFunc(j.res.Faults, func(f run.Fault) bool {
 		family, _, _ := strings.Cut(f.Kind, ".")
 		return (family == "disk" || family == "memory") && f.Kind != plan.DiskDamage &&
-			slices.Contains(f.Nodes, e.Node) && f.Start-slack <= e.T && e.T <= f.End+burst
+			slices.Contains(f.Nodes, e.Node) && f.Start-faultTimeSlack <= e.T && e.T <= f.End+maxBurst
 	})
-	if i < 0 || t.Restart != nil || restarted(e) {
+	if i < 0 || t.Restart != nil || isPolicyRestart(e) {
 		return ""
 	}
 	return fmt.Sprintf("; if a supervisor would restart it under %s, write target.restart: on-failure",
@@ -63,7 +63,7 @@ func (j *judgement) restartHint(e run.Event) string {
 
 // nodesLeftDownExcuse returns an excuse for a store that did not recover, if the policy "restart: never" may have cost
 // it a quorum or a whole shard.
-func (rec *record) leftDown() finding {
+func (rec *record) nodesLeftDownExcuse() finding {
 	t := rec.plan.Target
 	var down []string
 	for _, e := range rec.events {

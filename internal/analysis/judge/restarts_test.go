@@ -8,20 +8,20 @@ import (
 	"brownout/internal/run"
 )
 
-func TestOnlyAnExpectedRestartPasses(t *testing.T) {
+func TestPolicyRestartPassesOnlyIfExitWasExpected(t *testing.T) {
 	for expected, want := range map[bool]run.Verdict{true: run.Pass, false: run.Fail} {
-		st := healthy()
+		st := healthyRun()
 		st.events = append(st.events, run.Event{
 			T: 6 * s, Type: run.NodeExited, Node: "n2", Text: "exit code 1",
 			Data: run.Pack(run.ExitData{Expected: expected, Code: 1, Restarted: true}),
 		})
-		if res := judged(t, st.files(t)); res.Verdict != want || res.Restarts != 1 {
+		if res := mustJudge(t, st.files(t)); res.Verdict != want || res.Restarts != 1 {
 			t.Errorf("expected %v: %s (%s), %d restarts, want %s", expected, res.Verdict, res.Why, res.Restarts, want)
 		}
 	}
 }
 
-func TestNodesLeftDownExcuseOnlyALostQuorum(t *testing.T) {
+func TestNodesLeftDownExcuseFailureOnlyIfQuorumIsLost(t *testing.T) {
 	sharded := map[string]string{"shards": "3"}
 	for _, tt := range []struct {
 		target  plan.Target
@@ -39,7 +39,7 @@ func TestNodesLeftDownExcuseOnlyALostQuorum(t *testing.T) {
 			rec.events = append(rec.events,
 				run.Event{Type: run.MemberChanged, Kind: run.MemberDown, Node: fmt.Sprint(i)})
 		}
-		if got := rec.leftDown(); (got.why != "") != tt.excused {
+		if got := rec.nodesLeftDownExcuse(); (got.why != "") != tt.excused {
 			t.Errorf("%d down of %+v: %q, want excused = %v", tt.down, tt.target, got.why, tt.excused)
 		}
 	}

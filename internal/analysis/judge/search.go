@@ -23,7 +23,7 @@ const (
 // call is correct, provided that it starts again and has kept all acknowledged writes.
 func expectFailStops(events []run.Event) {
 	for i, e := range events {
-		if e.Type != run.NodeExited || !unexpected(e) || !underDiskError(events, e) {
+		if e.Type != run.NodeExited || !isUnexpectedExit(e) || !underDiskError(events, e) {
 			continue
 		}
 		d, _ := run.Unpack[run.ExitData](e) // isUnexpectedExit has validated the data
@@ -65,16 +65,16 @@ func (rec *record) applySearchLimits(p *run.Progress) {
 	if limits == nil {
 		return
 	}
-	if p.Verdict == hang && time.Duration(p.End-p.Start) < limits.Recover {
-		p.Verdict = stalled
-		p.Why = "no write was acknowledged " + fromTo(span{p.Start, p.End})
+	if p.Verdict == progressHang && time.Duration(p.End-p.Start) < limits.Recover {
+		p.Verdict = progressStalled
+		p.Why = "no write was acknowledged " + spanText(span{p.Start, p.End})
 	}
-	if p.Verdict != hang && !rec.stalledTooLong(*p) {
+	if p.Verdict != progressHang && !rec.stalledTooLong(*p) {
 		return
 	}
-	from := p.Start + rec.heldDown(*p)
-	if n, _ := rec.crowded([]span{{from, from + int64(limits.Recover)}}); n.Share > maxSearchForeignCPU {
-		p.Verdict = unknown
+	from := p.Start + rec.timeHeldDown(*p)
+	if n, _ := rec.contentionIn([]span{{from, from + int64(limits.Recover)}}); n.Share > maxSearchForeignCPU {
+		p.Verdict = verdictUnknown
 		p.Reason = run.HostBusy
 		p.Why = run.WithCaveat(p.Why, n.why)
 	}
@@ -84,18 +84,18 @@ func (rec *record) applySearchLimits(p *run.Progress) {
 // node was not ready. An HTTP request may never succeed because it is wrong, so only the probe after the load judges it.
 func (rec *record) stalledTooLong(p run.Progress) bool {
 	limits := rec.plan.Search
-	if limits == nil || p.Verdict != stalled || rec.plan.Load.Kind == plan.HTTPKind {
+	if limits == nil || p.Verdict != progressStalled || rec.plan.Load.Kind == plan.HTTPKind {
 		return false
 	}
-	return time.Duration(p.End-p.Start-rec.heldDown(p)) > limits.MaxStall
+	return time.Duration(p.End-p.Start-rec.timeHeldDown(p)) > limits.MaxStall
 }
 
 // timeHeldDown returns the time from the start of a stall until the testbed last started a node during it. A node that
 // exits after a failed call stays down until the plan's next restart, and a crash during a recovery restarts the
 // recovery.
-func (rec *record) heldDown(stall run.Progress) (held int64) {
+func (rec *record) timeHeldDown(stall run.Progress) (held int64) {
 	for _, e := range rec.events {
-		if e.Type == run.TrialStarted && time.Duration(e.T-stall.Start) > hangAfter {
+		if e.Type == run.TrialStarted && time.Duration(e.T-stall.Start) > hangThreshold {
 			break // the store should have recovered before this trial
 		}
 		if e.Type == run.NodeStarted && e.T <= stall.End {
@@ -107,7 +107,7 @@ func (rec *record) heldDown(stall run.Progress) (held int64) {
 
 // longStallVerdict returns the verdict on a stall that exceeds the limit of a search. With a load tool the verdict is
 // inconclusive, because the tool itself may be stuck.
-func (j *judgement) longStall() (run.Verdict, finding) {
+func (j *judgement) longStallVerdict() (run.Verdict, finding) {
 	p := j.res.Progress
 	if !j.rec.stalledTooLong(p) {
 		return run.Pass, finding{}

@@ -9,10 +9,10 @@ import (
 )
 
 // searchRun returns a healthy run of a search. Its load lasts until 16 s, and its fault is healed at 8 s.
-func searchRun(recovery, maxStall time.Duration) *story {
-	st := healthy()
+func searchRun(recovery, maxStall time.Duration) *fakeRun {
+	st := healthyRun()
 	st.plan.Phases[3].End *= 2
-	st.longer()
+	st.extendLoad()
 	st.plan.Expect = st.plan.Expect[:2]
 	st.plan.Search = &plan.Search{Recover: recovery, MaxStall: maxStall}
 	return st
@@ -23,7 +23,7 @@ func exitOfN2(at int64, expected bool) run.Event {
 	return run.Event{T: at, Type: run.NodeExited, Node: "n2", Text: "exit code 1", Data: data}
 }
 
-func TestSearchLimitsDecideAStall(t *testing.T) {
+func TestSearchLimitsDetermineVerdictOfStall(t *testing.T) {
 	down := exitOfN2(8*s, true)
 	started := func(at int64) run.Event { return run.Event{T: at, Type: run.NodeStarted, Node: "n2"} }
 	ready := run.Event{T: 15 * s, Type: run.NodeReady, Node: "n2"}
@@ -39,25 +39,25 @@ func TestSearchLimitsDecideAStall(t *testing.T) {
 		progress           string
 		want               run.Reason
 	}{
-		{"a hang", short, long, nil, hang, run.Hang},
-		{"a hang within the recovery timeout", long, long, nil, stalled, run.Undecided},
-		{"a short hang hides no crash", long, long, []run.Event{exitOfN2(15500*ms, false)}, stalled, run.NodeEnded},
-		{"a hang on a busy host", short, long, []run.Event{busyHost}, unknown, run.HostBusy},
-		{"a slow restart", short, long, []run.Event{down, started(9 * s), ready}, stalled, run.Undecided},
-		{"a restart beyond the limit", short, short, []run.Event{down, started(9 * s), ready}, stalled, run.NotRecovered},
-		{"the plan left the node down", short, short, []run.Event{down, started(14 * s), ready}, stalled, run.Undecided},
+		{"a hang", short, long, nil, progressHang, run.Hang},
+		{"a hang within the recovery timeout", long, long, nil, progressStalled, run.Undecided},
+		{"a short hang hides no crash", long, long, []run.Event{exitOfN2(15500*ms, false)}, progressStalled, run.NodeEnded},
+		{"a hang on a busy host", short, long, []run.Event{busyHost}, verdictUnknown, run.HostBusy},
+		{"a slow restart", short, long, []run.Event{down, started(9 * s), ready}, progressStalled, run.Undecided},
+		{"a restart beyond the limit", short, short, []run.Event{down, started(9 * s), ready}, progressStalled, run.NotRecovered},
+		{"the plan left the node down", short, short, []run.Event{down, started(14 * s), ready}, progressStalled, run.Undecided},
 		{
 			"a later plan restarts the node", short, short,
 			[]run.Event{down, laterTrial, started(14 * s), ready},
-			stalled, run.NotRecovered,
+			progressStalled, run.NotRecovered,
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			st := searchRun(tt.recovery, tt.maxStall)
-			st.silence(8500*ms, 15*s)
+			st.timeOutWrites(8500*ms, 15*s)
 			st.events = append(st.events, tt.events...)
 			// The run has no final read of its last key, so it is undecided unless it fails.
-			if res := judged(t, st.files(t)); res.Progress.Verdict != tt.progress || res.Reason != tt.want {
+			if res := mustJudge(t, st.files(t)); res.Progress.Verdict != tt.progress || res.Reason != tt.want {
 				t.Errorf("progress %s, reason %s (%s); want %s, %s", res.Progress.Verdict, res.Reason, res.Why,
 					tt.progress, tt.want)
 			}
@@ -65,38 +65,38 @@ func TestSearchLimitsDecideAStall(t *testing.T) {
 	}
 }
 
-func TestASearchExpectsAnExitUnderDiskError(t *testing.T) {
+func TestSearchRunToleratesNodeExitDuringDiskError(t *testing.T) {
 	restarted := run.Event{T: 9 * s, Type: run.NodeStarted, Node: "n2"}
 	for _, tt := range []struct {
 		name   string
-		change func(*story)
+		change func(*fakeRun)
 		want   run.Reason
 	}{
-		{"an exit under the fault", func(st *story) { st.add(exitOfN2(6*s, false)) }, run.Held},
-		{"an exit after the heal, in the same process", func(st *story) { st.add(exitOfN2(9*s, false)) }, run.Held},
-		{"an exit before the fault", func(st *story) { st.add(exitOfN2(4*s, false)) }, run.NodeEnded},
-		{"an exit after the restart", func(st *story) {
+		{"an exit under the fault", func(st *fakeRun) { st.addEvent(exitOfN2(6*s, false)) }, run.Held},
+		{"an exit after the heal, in the same process", func(st *fakeRun) { st.addEvent(exitOfN2(9*s, false)) }, run.Held},
+		{"an exit before the fault", func(st *fakeRun) { st.addEvent(exitOfN2(4*s, false)) }, run.NodeEnded},
+		{"an exit after the restart", func(st *fakeRun) {
 			st.events = append(st.events, exitOfN2(6*s, false), restarted, exitOfN2(10*s, false))
 		}, run.NodeEnded},
-		{"no recovery after the restart", func(st *story) {
+		{"no recovery after the restart", func(st *fakeRun) {
 			st.events = append(st.events, exitOfN2(6*s, false), restarted)
 			st.event(run.FaultVerified).Healed = run.HealedNo
-			gaveUp(st, nil)
+			addUnreadyFollower(st, nil)
 		}, run.NotRecovered},
-		{"an ordinary run", func(st *story) {
-			st.add(exitOfN2(6*s, false))
+		{"an ordinary run", func(st *fakeRun) {
+			st.addEvent(exitOfN2(6*s, false))
 			st.plan.Search = nil
 		}, run.NodeEnded},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := healthy()
+			st := healthyRun()
 			st.plan.Expect = st.plan.Expect[:2]
 			st.plan.Search = &plan.Search{Recover: time.Minute, MaxStall: time.Minute}
 			st.plan.Faults[0].Kind = diskError
 			st.event(run.FaultFired).Kind = diskError
 			st.event(run.FaultHealed).Kind = diskError
 			tt.change(st)
-			if res := judged(t, st.files(t)); res.Reason != tt.want {
+			if res := mustJudge(t, st.files(t)); res.Reason != tt.want {
 				t.Errorf("reason = %s (%s), want %s", res.Reason, res.Why, tt.want)
 			}
 		})

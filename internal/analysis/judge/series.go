@@ -17,23 +17,23 @@ import (
 )
 
 // sampleInterval is the time between two samples of a node's telemetry, in ns.
-const sampleEvery = int64(100e6)
+const sampleInterval = int64(100e6)
 
 // A seriesScan computes one statistic in one pass over the telemetry. It keeps a gauge's values only for a percentile.
 type seriesScan struct {
 	metric.Series
-	rec   *record
-	nodes selector.Selector
-	spans []span
-	lens  *lens // nil for a series that a slow host does not affect
+	rec        *record
+	nodes      selector.Selector
+	spans      []span
+	correction *correction // nil for a series that a slow host does not affect
 
-	gauges   map[string]*gauge     // keyed by node and labels
-	hists    map[string]*histogram // keyed by node
-	changes  []*growth
-	seen     map[string]bool // the nodes that have data
-	names    map[string]bool // names of all scraped metrics, for spelling suggestions
-	quantile bool            // the gauges hold a quantile of a Prometheus summary
-	atEnd    []func()
+	gauges       map[string]*gauge     // keyed by node and labels
+	hists        map[string]*histogram // keyed by node
+	increases    []*seriesIncrease
+	seenNodes    map[string]bool // the nodes that have data
+	scrapedNames map[string]bool // names of all scraped metrics, for spelling suggestions
+	isSummary    bool            // the gauges hold a quantile of a Prometheus summary
+	finishFuncs  []func()
 }
 
 type gauge struct {
@@ -43,20 +43,20 @@ type gauge struct {
 }
 
 // A seriesIncrease is the total increase of one series, the time over which it was observed, and the number of samples.
-type growth struct {
-	by float64
-	ns int64
-	n  int64
+type seriesIncrease struct {
+	total    float64
+	duration int64
+	n        int64
 }
 
 // measureSeries computes a statistic of a telemetry series over spans.
-func (rec *record) series(s metric.Series, spans []metric.Span) metric.Reading {
+func (rec *record) measureSeries(s metric.Series, spans []metric.Span) metric.Reading {
 	scan := &seriesScan{
-		Series: s, rec: rec, nodes: selector.Parse(s.Nodes), spans: united(spans),
-		gauges: map[string]*gauge{}, hists: map[string]*histogram{}, seen: map[string]bool{}, names: map[string]bool{},
+		Series: s, rec: rec, nodes: selector.Parse(s.Nodes), spans: mergeSpans(spans),
+		gauges: map[string]*gauge{}, hists: map[string]*histogram{}, seenNodes: map[string]bool{}, scrapedNames: map[string]bool{},
 	}
 	if (s.Unit == run.Nanoseconds || s.Name == run.ReplicationLag) && s.Stat != metric.Increase {
-		scan.lens = rec.lens
+		scan.correction = rec.correction
 	}
 	var err error
 	if s.Source == run.PrometheusSource {
@@ -67,7 +67,7 @@ func (rec *record) series(s metric.Series, spans []metric.Span) metric.Reading {
 	if err != nil {
 		return metric.Reading{Problem: oneLine(err.Error())}
 	}
-	for _, f := range scan.atEnd {
+	for _, f := range scan.finishFuncs {
 		f()
 	}
 	return scan.reading()
@@ -75,39 +75,39 @@ func (rec *record) series(s metric.Series, spans []metric.Span) metric.Reading {
 
 // selectsNode reports whether a selector matches the node of a series at time t. Roles such as leader are resolved at
 // t.
-func (rec *record) selects(nodes selector.Selector, of run.Series, t int64) bool {
+func (rec *record) selectsNode(nodes selector.Selector, series run.Series, t int64) bool {
 	return slices.ContainsFunc(nodes.Words, func(w selector.Word) bool {
 		if w.Text == "" || w.Text == selector.All {
-			return of.Node != selector.Client
+			return series.Node != selector.Client
 		}
-		if w.Text == of.Node || w.Text == of.Group {
+		if w.Text == series.Node || w.Text == series.Group {
 			return true
 		}
-		n, _ := rec.nodes.Find(of.Node)
+		n, _ := rec.nodes.Find(series.Node)
 		switch w.Text {
 		case selector.Leader:
-			return rec.leads(of.Node, 0, t)
+			return rec.isLeaderAt(series.Node, 0, t)
 		case selector.Leaders:
-			for shard := range rec.bed.shards {
-				if rec.leads(of.Node, shard, t) {
+			for shard := range rec.testbed.shards {
+				if rec.isLeaderAt(series.Node, shard, t) {
 					return true
 				}
 			}
 		case selector.Follower, selector.Followers, selector.AllButLeader:
 			first := slices.IndexFunc(rec.nodes, func(n plan.Node) bool { return n.Serves })
-			return n.Serves && n.Set == rec.nodes[first].Set && !rec.leads(of.Node, 0, t)
+			return n.Serves && n.Set == rec.nodes[first].Set && !rec.isLeaderAt(series.Node, 0, t)
 		}
 		return w.Text == n.Set
 	})
 }
 
 // isLeaderAt reports whether a node was a leader of a shard at time t.
-func (rec *record) leads(node string, shard int, t int64) bool {
-	all := rec.bed.leaders
-	after, _ := slices.BinarySearchFunc(all, t+1, func(l leader, t int64) int { return cmp.Compare(l.at, t) })
+func (rec *record) isLeaderAt(node string, shard int, t int64) bool {
+	all := rec.testbed.leaders
+	after, _ := slices.BinarySearchFunc(all, t+1, func(l leaderEvent, t int64) int { return cmp.Compare(l.at, t) })
 	for _, l := range slices.Backward(all[:after]) {
 		if l.shard == shard {
-			return l.node == node || slices.Contains(l.many, node)
+			return l.node == node || slices.Contains(l.allLeaders, node)
 		}
 	}
 	return false
@@ -115,34 +115,34 @@ func (rec *record) leads(node string, shard int, t int64) bool {
 
 // acceptSample reports whether to include an observation that was made between from and to and is attributed to the
 // time at. If so, it marks the node as having data.
-func (s *seriesScan) counts(of run.Series, at, from, to int64) bool {
-	if within(s.spans, at, at+1) == 0 || !s.rec.selects(s.nodes, of, at) || s.lens != nil && s.lens.lost(from, to) > 0 {
+func (s *seriesScan) acceptSample(series run.Series, at, from, to int64) bool {
+	if overlapWith(s.spans, at, at+1) == 0 || !s.rec.selectsNode(s.nodes, series, at) || s.correction != nil && s.correction.lostTime(from, to) > 0 {
 		return false
 	}
-	s.seen[of.Node] = true
+	s.seenNodes[series.Node] = true
 	return true
 }
 
-func (s *seriesScan) subscribe(of run.Series) run.Sink {
+func (s *seriesScan) subscribe(series run.Series) run.Sink {
 	switch {
-	case of.Source != s.Source:
+	case series.Source != s.Source:
 	case s.Name == metric.Fsync:
-		return s.fsyncSink(of)
-	case of.Name == s.Name:
-		return s.sink(of, of.Node)
+		return s.fsyncSink(series)
+	case series.Name == s.Name:
+		return s.newSink(series, series.Node)
 	}
 	return nil
 }
 
 // newSink returns the sink that accumulates the samples of a gauge or a counter.
-func (s *seriesScan) sink(of run.Series, label string) run.Sink {
+func (s *seriesScan) newSink(series run.Series, label string) run.Sink {
 	if s.Stat == metric.RateOf || s.Stat == metric.Increase {
-		g := &growth{}
-		s.changes = append(s.changes, g)
-		return differences(s.Counter, func(from, to int64, by float64) {
-			if s.counts(of, (from+to)/2, from, to) {
-				g.by += by
-				g.ns = g.ns + to - from
+		g := &seriesIncrease{}
+		s.increases = append(s.increases, g)
+		return differenceSink(s.Counter, func(from, to int64, delta float64) {
+			if s.acceptSample(series, (from+to)/2, from, to) {
+				g.total += delta
+				g.duration = g.duration + to - from
 				g.n++
 			}
 		})
@@ -151,7 +151,7 @@ func (s *seriesScan) sink(of run.Series, label string) run.Sink {
 	g := &gauge{min: math.Inf(1), max: math.Inf(-1)}
 	s.gauges[label] = g
 	return func(t int64, v float64) {
-		if !s.counts(of, t, t-sampleEvery, t) {
+		if !s.acceptSample(series, t, t-sampleInterval, t) {
 			return
 		}
 		g.n++
@@ -167,7 +167,7 @@ func (s *seriesScan) sink(of run.Series, label string) run.Sink {
 
 // differenceSink returns a sink that passes the change between consecutive samples to emit. A counter that decreases is
 // assumed to have restarted from 0.
-func differences(counter bool, take func(from, to int64, by float64)) run.Sink {
+func differenceSink(counter bool, emit func(from, to int64, delta float64)) run.Sink {
 	var at int64
 	last := math.NaN()
 	return func(t int64, v float64) {
@@ -175,7 +175,7 @@ func differences(counter bool, take func(from, to int64, by float64)) run.Sink {
 			last = 0
 		}
 		if !math.IsNaN(last) {
-			take(at, t, v-last)
+			emit(at, t, v-last)
 		}
 		at = t
 		last = v
@@ -183,40 +183,40 @@ func differences(counter bool, take func(from, to int64, by float64)) run.Sink {
 }
 
 // fsyncSink returns a sink that counts each fsync in the period in which it started, as far as the samples show that.
-func (s *seriesScan) fsyncSink(of run.Series) run.Sink {
-	h := s.histogram(of.Node)
+func (s *seriesScan) fsyncSink(series run.Series) run.Sink {
+	h := s.histogram(series.Node)
 	add := func(t int64, b bucket, n float64) {
-		if t > h.last && h.last > 0 {
-			h.every = min(cmp.Or(h.every, int64(1e9)), t-h.last)
+		if t > h.lastSampleAt && h.lastSampleAt > 0 {
+			h.minInterval = min(cmp.Or(h.minInterval, int64(1e9)), t-h.lastSampleAt)
 		}
-		h.last = t
+		h.lastSampleAt = t
 		// An fsync in a sample that straddles the start of the period may have started before the period.
 		started := t - int64(b.lo)
-		every := max(h.every, sampleEvery)
-		before := started > t-every && within(s.spans, t-every, t) < every
-		if !before && s.counts(of, started, started-every, t) {
+		interval := max(h.minInterval, sampleInterval)
+		before := started > t-interval && overlapWith(s.spans, t-interval, t) < interval
+		if !before && s.acceptSample(series, started, started-interval, t) {
 			h.counts[b] += n
 		}
 	}
-	if lo, hi, ok := run.FsyncBucket(of.Name); ok {
+	if lo, hi, ok := run.FsyncBucket(series.Name); ok {
 		b := bucket{float64(lo), float64(hi)}
 		if hi == math.MaxInt64 {
 			b.hi = math.Inf(1)
 		}
 		return func(t int64, n float64) { add(t, b, n) }
 	}
-	switch of.Name { // in a sample, the fsync count precedes the fsync time
+	switch series.Name { // in a sample, the fsync count precedes the fsync time
 	case run.DeviceSyncs:
-		return differences(true, func(_, _ int64, by float64) { h.completed = by > 0 })
+		return differenceSink(true, func(_, _ int64, delta float64) { h.completed = delta > 0 })
 	case run.DeviceSync: // an fsync that never completes is in no bucket, but the total time grows
 		var pending, until int64
-		s.atEnd = append(s.atEnd, func() {
-			if pending > sampleEvery {
+		s.finishFuncs = append(s.finishFuncs, func() {
+			if pending > sampleInterval {
 				add(until, bucket{float64(pending), math.Inf(1)}, 1)
 			}
 		})
-		return differences(true, func(from, to int64, by float64) {
-			pending = pending + min(int64(by), to-from)
+		return differenceSink(true, func(from, to int64, delta float64) {
+			pending = pending + min(int64(delta), to-from)
 			until = to
 			if h.completed {
 				pending = 0
@@ -228,7 +228,7 @@ func (s *seriesScan) fsyncSink(of run.Series) run.Sink {
 
 func (s *seriesScan) histogram(node string) *histogram {
 	if s.hists[node] == nil {
-		s.hists[node] = &histogram{counts: map[bucket]float64{}, upTo: map[float64]float64{}}
+		s.hists[node] = &histogram{counts: map[bucket]float64{}, cumulative: map[float64]float64{}}
 	}
 	return s.hists[node]
 }
@@ -247,7 +247,7 @@ func (s *seriesScan) readScraped() error {
 			return false
 		}
 		base, _, _ := strings.Cut(name, "{")
-		s.names[base] = true
+		s.scrapedNames[base] = true
 		return strings.HasPrefix(name, family) || name == run.ScrapeUp
 	}, func(v run.Value) {
 		if _, ok := first[v.Node]; !ok && (v.Name != run.ScrapeUp || v.V == 1) {
@@ -256,12 +256,12 @@ func (s *seriesScan) readScraped() error {
 		if last[v.Node][1] != v.T {
 			last[v.Node] = [2]int64{last[v.Node][1], v.T}
 		}
-		of := run.Series{Node: v.Node, Source: v.Source, Group: v.Group, Name: v.Name}
-		sink, known := sinks[of]
+		series := run.Series{Node: v.Node, Source: v.Source, Group: v.Group, Name: v.Name}
+		sink, known := sinks[series]
 		if !known {
 			var cumulative bool
-			sink, cumulative = s.scrapedSink(of, family, wanted)
-			sinks[of] = sink
+			sink, cumulative = s.scrapedSink(series, family, wanted)
+			sinks[series] = sink
 			if cumulative && v.T > first[v.Node] {
 				sink(last[v.Node][0], 0) // many counters are exported only after their first increment
 			}
@@ -272,19 +272,19 @@ func (s *seriesScan) readScraped() error {
 	})
 }
 
-func (s *seriesScan) scrapedSink(of run.Series, family string, wanted map[string]string) (_ run.Sink, cumulative bool) {
-	name, labels, _ := run.ParseSeries(of.Name)
+func (s *seriesScan) scrapedSink(series run.Series, family string, wanted map[string]string) (_ run.Sink, cumulative bool) {
+	name, labels, _ := run.ParseSeries(series.Name)
 	for label, value := range wanted {
 		if label, negated := strings.CutSuffix(label, "!"); (labels[strings.TrimSpace(label)] == value) == negated {
 			return nil, false
 		}
 	}
 	// A histogram's observation counts only if the scrapes before and after it are both in the period.
-	observed := func(add func(h *histogram, by float64)) (run.Sink, bool) {
-		h := s.histogram(of.Node)
-		return differences(true, func(from, to int64, by float64) {
-			if within(s.spans, from, to) == to-from && s.counts(of, (from+to)/2, from, to) {
-				add(h, by)
+	observed := func(add func(h *histogram, delta float64)) (run.Sink, bool) {
+		h := s.histogram(series.Node)
+		return differenceSink(true, func(from, to int64, delta float64) {
+			if overlapWith(s.spans, from, to) == to-from && s.acceptSample(series, (from+to)/2, from, to) {
+				add(h, delta)
 			}
 		}), true
 	}
@@ -294,18 +294,18 @@ func (s *seriesScan) scrapedSink(of run.Series, family string, wanted map[string
 		if own, err := strconv.ParseFloat(labels["quantile"], 64); err != nil || !percentile || own != q {
 			return nil, false
 		}
-		s.quantile = true
+		s.isSummary = true
 		fallthrough
 	case suffix == "":
-		return s.sink(of, of.Node+strings.TrimPrefix(of.Name, family)), s.Counter
+		return s.newSink(series, series.Node+strings.TrimPrefix(series.Name, family)), s.Counter
 	case suffix == "_bucket" && percentile:
 		if bound, err := strconv.ParseFloat(labels["le"], 64); err == nil {
-			return observed(func(h *histogram, by float64) { h.upTo[bound] += by })
+			return observed(func(h *histogram, delta float64) { h.cumulative[bound] += delta })
 		}
 	case suffix == "_sum" && s.Stat == metric.Mean:
-		return observed(func(h *histogram, by float64) { h.sum += by })
+		return observed(func(h *histogram, delta float64) { h.sum += delta })
 	case suffix == "_count" && s.Stat == metric.Mean:
-		return observed(func(h *histogram, by float64) { h.count += by })
+		return observed(func(h *histogram, delta float64) { h.count += delta })
 	}
 	return nil, false
 }
@@ -315,12 +315,12 @@ func (s *seriesScan) scrapedSink(of run.Series, family string, wanted map[string
 func (s *seriesScan) reading() metric.Reading {
 	out := metric.Reading{What: "samples"}
 	var all int64
-	take := func(of string, r metric.Reading) {
+	merge := func(label string, r metric.Reading) {
 		all += r.N
 		if r.N == 0 {
 			return
 		}
-		r.Of = of
+		r.Of = label
 		if out.N == 0 {
 			out = r
 			return
@@ -338,19 +338,19 @@ func (s *seriesScan) reading() metric.Reading {
 		out.Low, out.High = low, high
 	}
 	for _, label := range slices.Sorted(maps.Keys(s.gauges)) {
-		take(label, s.ofGauge(s.gauges[label]))
+		merge(label, s.gaugeReading(s.gauges[label]))
 	}
 	if out.N == 0 { // prefer a gauge, which may share its name with _count or _sum series
 		for _, node := range slices.Sorted(maps.Keys(s.hists)) {
-			take(node, s.hists[node].reading(s.Series))
+			merge(node, s.hists[node].reading(s.Series))
 		}
 	}
-	for _, g := range s.changes {
-		by := g.by
+	for _, g := range s.increases {
+		delta := g.total
 		if s.Stat == metric.RateOf {
-			by *= 1e9 / float64(s.covered(g))
+			delta *= 1e9 / float64(s.rateDuration(g))
 		}
-		out.Value += by
+		out.Value += delta
 		out.N += g.n
 		all += g.n
 		out.Low, out.High = out.Value, out.Value
@@ -358,20 +358,20 @@ func (s *seriesScan) reading() metric.Reading {
 	out.Value = out.Value * s.Scale
 	out.Low = out.Low * s.Scale
 	out.High = out.High * s.Scale
-	out.Problem = s.missing(all)
+	out.Problem = s.noDataReason(all)
 	return out
 }
 
 // rateDuration returns the time by which an increase is divided to give a rate. A role moves from node to node, so for
 // a role the nodes' increases add up over the whole period.
-func (s *seriesScan) covered(g *growth) int64 {
+func (s *seriesScan) rateDuration(g *seriesIncrease) int64 {
 	if !slices.ContainsFunc(s.nodes.Words, func(w selector.Word) bool { return w.Kind == selector.Role }) {
-		return max(slices.MaxFunc(s.changes, func(a, b *growth) int { return cmp.Compare(a.ns, b.ns) }).ns, 1)
+		return max(slices.MaxFunc(s.increases, func(a, b *seriesIncrease) int { return cmp.Compare(a.duration, b.duration) }).duration, 1)
 	}
-	return max(g.ns, within(s.spans, math.MinInt64/2, math.MaxInt64/2))
+	return max(g.duration, overlapWith(s.spans, math.MinInt64/2, math.MaxInt64/2))
 }
 
-func (s *seriesScan) ofGauge(g *gauge) metric.Reading {
+func (s *seriesScan) gaugeReading(g *gauge) metric.Reading {
 	if g.n == 0 {
 		return metric.Reading{}
 	}
@@ -379,7 +379,7 @@ func (s *seriesScan) ofGauge(g *gauge) metric.Reading {
 	switch q, _ := s.Quantile(); {
 	case s.Stat == metric.Min:
 		r.Value = g.min
-	case s.quantile:
+	case s.isSummary:
 		r.Value = g.max
 		r.What = "scrapes of a summary; its highest value, over the program's own window"
 	case s.Stat == metric.Mean:
@@ -397,16 +397,16 @@ func (s *seriesScan) ofGauge(g *gauge) metric.Reading {
 }
 
 // noDataReason returns the reason why a scan with n observations has no value, or "" if it has one.
-func (s *seriesScan) missing(n int64) string {
+func (s *seriesScan) noDataReason(n int64) string {
 	family, _, _ := run.ParseSeries(s.Name)
 	switch scraped := s.Source == run.PrometheusSource; {
 	case n > 0:
-	case scraped && len(s.names) <= 1:
+	case scraped && len(s.scrapedNames) <= 1:
 		return "no scrape of target.metrics succeeded"
-	case scraped && !s.names[family] && !s.names[family+"_count"]:
-		return join("the endpoint has no such metric, or target.metrics.keep omits it",
-			nearest.Hint(family, slices.Sorted(maps.Keys(s.names))))
-	case scraped && !s.names[family] && (s.Counter || s.Stat == metric.Last):
+	case scraped && !s.scrapedNames[family] && !s.scrapedNames[family+"_count"]:
+		return joinReasons("the endpoint has no such metric, or target.metrics.keep omits it",
+			nearest.Hint(family, slices.Sorted(maps.Keys(s.scrapedNames))))
+	case scraped && !s.scrapedNames[family] && (s.Counter || s.Stat == metric.Last):
 		return fmt.Sprintf("it is a histogram; write %s(%s_count), a percentile or mean", s.Stat, family)
 	case scraped:
 		return "no series with these labels has an observation between two scrapes in that period"
@@ -416,7 +416,7 @@ func (s *seriesScan) missing(n int64) string {
 		return "telemetry has no such sample; the target may not report this series"
 	}
 	for _, w := range s.nodes.Words {
-		if w.Kind == selector.Node && !s.seen[w.Name] {
+		if w.Kind == selector.Node && !s.seenNodes[w.Name] {
 			return "telemetry has no such sample of " + w.Name
 		}
 	}
@@ -429,12 +429,12 @@ type bucket struct{ lo, hi float64 }
 // A histogram holds one node's observations in a period.
 type histogram struct {
 	counts     map[bucket]float64
-	upTo       map[float64]float64 // for a Prometheus histogram: cumulative counts by upper bound
+	cumulative map[float64]float64 // for a Prometheus histogram: cumulative counts by upper bound
 	sum, count float64             // for a Prometheus histogram: the totals that give its mean
 	completed  bool                // an fsync completed in the node's latest sample
 	// lastSampleAt is the time of the latest sample with fsyncs, and minInterval the shortest time between such
 	// samples.
-	last, every int64
+	lastSampleAt, minInterval int64
 }
 
 // reading computes the statistic by interpolating within a bucket, as Prometheus does. The bucket's bounds become the
@@ -451,10 +451,10 @@ func (h *histogram) reading(s metric.Series) metric.Reading {
 		return r
 	}
 	var lo, below, n float64
-	for _, hi := range slices.Sorted(maps.Keys(h.upTo)) {
-		if h.upTo[hi] > below {
-			h.counts[bucket{min(lo, hi), hi}] = h.upTo[hi] - below
-			below = h.upTo[hi]
+	for _, hi := range slices.Sorted(maps.Keys(h.cumulative)) {
+		if h.cumulative[hi] > below {
+			h.counts[bucket{min(lo, hi), hi}] = h.cumulative[hi] - below
+			below = h.cumulative[hi]
 		}
 		lo = hi
 	}
@@ -462,7 +462,7 @@ func (h *histogram) reading(s metric.Series) metric.Reading {
 	for _, b := range buckets {
 		n += h.counts[b]
 	}
-	at := func(b bucket, share float64) float64 {
+	interpolate := func(b bucket, share float64) float64 {
 		if math.IsInf(b.hi, 1) {
 			return b.lo
 		}
@@ -474,13 +474,13 @@ func (h *histogram) reading(s metric.Series) metric.Reading {
 	for _, b := range buckets {
 		c := h.counts[b]
 		if !percentile {
-			r.Value = r.Value + at(b, 0.5)*c/n
+			r.Value = r.Value + interpolate(b, 0.5)*c/n
 			r.Low += b.lo * c / n
 			r.High += b.hi * c / n
 		} else {
 			below += c
 			if below >= q*n {
-				r.Value = at(b, max(1-(below-q*n)/c, 0.01))
+				r.Value = interpolate(b, max(1-(below-q*n)/c, 0.01))
 				r.Low = b.lo
 				r.High = b.hi
 				break

@@ -89,14 +89,14 @@ func TestExpectationsOnTelemetry(t *testing.T) {
 		{`rate(rpc_total{code="OK"}) in baseline < 11/s`, run.Pass, ""},
 		{"max(wal_secnds) < 1", run.Inconclusive, "no such metric"},
 	}
-	st := healthy()
+	st := healthyRun()
 	st.plan.Expect = nil
 	for _, c := range cases {
 		st.plan.Expect = append(st.plan.Expect, plan.Expectation{Text: c.text})
 	}
 	files := st.files(t)
 	files[run.TelemetryFile] = storeTelemetry(t)
-	for i, e := range judged(t, files).Expectations {
+	for i, e := range mustJudge(t, files).Expectations {
 		if c := cases[i]; e.Verdict != c.want || !strings.Contains(e.Why, c.why) {
 			t.Errorf("%s: %s, %s; want %s, %q", c.text, e.Verdict, e.Why, c.want, c.why)
 		}

@@ -8,13 +8,13 @@ import (
 )
 
 // A diskShortage records that the host's disk ran out of space during a run.
-type shortage struct {
+type diskShortage struct {
 	since   int64 // the last time at which there was enough space
 	stopped bool
 	why     string
 }
 
-func (rec *record) shortage() (s shortage, ok bool) {
+func (rec *record) findDiskShortage() (s diskShortage, ok bool) {
 	for _, e := range rec.events {
 		if e.Type != run.SpaceShort || s.stopped {
 			continue
@@ -36,17 +36,17 @@ func (rec *record) shortage() (s shortage, ok bool) {
 // excuseFullDisk makes a run inconclusive if it ended or failed after the host's disk had run out of space. It does not
 // change a violation, or a crash or hang that happened earlier.
 func (j *judgement) excuseFullDisk() {
-	s, ok := j.rec.shortage()
+	s, ok := j.rec.findDiskShortage()
 	if !ok {
 		return
 	}
 	res := j.res
 	earlier := func(r run.Reason) bool {
-		return r == run.NodeEnded && j.rec.bed.ended != nil && j.rec.bed.ended.T < s.since ||
-			r == run.Hang && res.Progress.Start+int64(hangAfter) < s.since
+		return r == run.NodeEnded && j.rec.testbed.firstFailure != nil && j.rec.testbed.firstFailure.T < s.since ||
+			r == run.Hang && res.Progress.Start+int64(hangThreshold) < s.since
 	}
-	if res.Progress.Verdict == hang && !earlier(run.Hang) {
-		res.Progress.Verdict = unknown
+	if res.Progress.Verdict == progressHang && !earlier(run.Hang) {
+		res.Progress.Verdict = verdictUnknown
 		res.Progress.Why = run.WithCaveat(res.Progress.Why, s.why)
 	}
 	if !earlier(res.HiddenReason) {
@@ -58,7 +58,7 @@ func (j *judgement) excuseFullDisk() {
 		res.Warnings = append(res.Warnings, s.why)
 		return
 	}
-	j.excuse(finding{run.DiskFull, s.why})
+	j.makeRunInconclusive(finding{run.DiskFull, s.why})
 	if s.stopped {
 		res.Why = s.why + "; the run was stopped, and what it recorded shows no violation"
 	}
@@ -66,11 +66,11 @@ func (j *judgement) excuseFullDisk() {
 
 // makeRunInconclusive makes the run's verdict and its failed expectations and checks inconclusive, because cause, a
 // problem of the host, may explain them.
-func (j *judgement) excuse(cause finding) {
+func (j *judgement) makeRunInconclusive(cause finding) {
 	res := j.res
 	for i := range res.Expectations {
 		if e := &res.Expectations[i]; e.Verdict == run.Fail {
-			doubtful(e, cause)
+			markInconclusive(e, cause)
 		}
 	}
 	for i := range res.Checks {

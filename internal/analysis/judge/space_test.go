@@ -7,13 +7,13 @@ import (
 	"brownout/internal/run"
 )
 
-func TestAFullDiskIsNotTheStoresFailure(t *testing.T) {
-	crash := func(at int64) func(*story) {
-		return func(st *story) {
-			st.add(run.Event{T: at, Type: run.NodeExited, Node: "n1", Text: "exit 1", Data: run.Pack(run.ExitData{})})
+func TestFullHostDiskExcusesLaterStoreFailure(t *testing.T) {
+	crash := func(at int64) func(*fakeRun) {
+		return func(st *fakeRun) {
+			st.addEvent(run.Event{T: at, Type: run.NodeExited, Node: "n1", Text: "exit 1", Data: run.Pack(run.ExitData{})})
 		}
 	}
-	phantom := func(st *story) {
+	phantom := func(st *fakeRun) {
 		for i := range st.ops {
 			if op, never := &st.ops[i], "v99999"; op.Kind == history.Get && op.Due > 2*s {
 				op.Result = &never
@@ -24,21 +24,21 @@ func TestAFullDiskIsNotTheStoresFailure(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		stopped bool
-		spoil   func(*story)
+		modify  func(*fakeRun)
 		want    run.Reason
 	}{
-		{"stopped", true, func(*story) {}, run.DiskFull},
-		{"low and harmless", false, func(*story) {}, run.Held},
+		{"stopped", true, func(*fakeRun) {}, run.DiskFull},
+		{"low and harmless", false, func(*fakeRun) {}, run.Held},
 		{"a crash just before it was noticed", false, crash(9*s - 100*ms), run.DiskFull},
 		{"an earlier crash", true, crash(8 * s), run.NodeEnded},
 		{"a violation", true, phantom, run.NotLinearizable},
 	} {
-		st := healthy()
-		st.add(run.Event{T: 9 * s, Type: run.SpaceShort, Text: "full", Data: run.Pack(run.SpaceData{
+		st := healthyRun()
+		st.addEvent(run.Event{T: 9 * s, Type: run.SpaceShort, Text: "full", Data: run.Pack(run.SpaceData{
 			Within: 200 * ms, Stopped: tt.stopped,
 		})})
-		tt.spoil(st)
-		if res := judged(t, st.files(t)); res.Reason != tt.want || res.HiddenReason != "" {
+		tt.modify(st)
+		if res := mustJudge(t, st.files(t)); res.Reason != tt.want || res.HiddenReason != "" {
 			t.Errorf("%s: %s, hiding %q: %s; want %s", tt.name, res.Reason, res.HiddenReason, res.Why, tt.want)
 		}
 	}

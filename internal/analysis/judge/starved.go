@@ -19,10 +19,10 @@ import (
 // request passes through its load generator, links and disks. A store is not excused if it is slow while CPU time is
 // available, or if it uses up the CPU time itself.
 const (
-	minIdleCPU    = 0.20 // idle share below which CPUs are saturated; threads that wait for each other leave some idle
-	maxTestbedCPU = 0.30 // CPU share of the testbed and steal together
-	maxStarvedOps = 0.10 // fraction of a period's operations that may time out because of starvation
-	spareCPU      = 0.35 // idle share from which the CPUs could serve more clients
+	minIdleCPU            = 0.20 // idle share below which CPUs are saturated; threads that wait for each other leave some idle
+	maxTestbedCPU         = 0.30 // CPU share of the testbed and steal together
+	maxStarvedOps         = 0.10 // fraction of a period's operations that may time out because of starvation
+	minIdleForMoreClients = 0.35 // idle share from which the CPUs could serve more clients
 
 	// maxConfinedLoss caps the fraction of a closed loop's time that is attributed to starvation when the testbed is
 	// confined to some CPUs. Such a testbed can use all of its CPU time, and a period with no time left would have no
@@ -31,7 +31,7 @@ const (
 )
 
 // A cpuUsage is the breakdown of the CPU time in a period.
-type usage struct {
+type cpuUsage struct {
 	span
 	run.CPUUse            // fractions of the CPU time that is available to the testbed
 	confined   bool       // the testbed can use only a part of the host's CPU time
@@ -39,33 +39,33 @@ type usage struct {
 	foreign    float64    // fraction of all CPU time that other programs used
 }
 
-func (u usage) taken() float64 { return u.Testbed + u.Stolen }
+func (u cpuUsage) testbedAndSteal() float64 { return u.Testbed + u.Stolen }
 
 // lostShare returns the fraction of a closed loop's time that starvation may have cost.
-func (u usage) loss() float64 {
+func (u cpuUsage) lostShare() float64 {
 	if u.confined {
-		return min(u.taken(), maxConfinedLoss)
+		return min(u.testbedAndSteal(), maxConfinedLoss)
 	}
-	return u.taken()
+	return u.testbedAndSteal()
 }
 
 // starved reports whether the testbed and CPU steal saturated the CPUs. Saturation that other programs mostly caused is
 // handled by the rules for a busy host instead.
-func (u usage) starved() bool {
-	return u.Idle < minIdleCPU && u.taken() > maxTestbedCPU && u.taken() >= u.foreign
+func (u cpuUsage) starved() bool {
+	return u.Idle < minIdleCPU && u.testbedAndSteal() > maxTestbedCPU && u.testbedAndSteal() >= u.foreign
 }
 
 // cpuUsages returns the CPU usage in each part of a phase, or nil if the run did not measure it.
-func (rec *record) usages(h hostNoise) (out []usage) {
+func (rec *record) cpuUsages(h hostNoise) (out []cpuUsage) {
 	for _, p := range h.Parts {
 		if p.Use == nil {
 			continue
 		}
-		u := usage{
+		u := cpuUsage{
 			span: span{p.Start, p.End}, CPUUse: *cmp.Or(p.Confined, p.Use), confined: p.Confined != nil,
 			host: *p.Use, foreign: p.ForeignCPU,
 		}
-		if u.Stolen > 0 && rec.faulty("", p.Still, cpuFaults) {
+		if u.Stolen > 0 && rec.faultActive("", p.Still, cpuHeavyFaults) {
 			u.Stolen = 0 // the fault may have caused the steal
 		}
 		out = append(out, u)
@@ -74,7 +74,7 @@ func (rec *record) usages(h hostNoise) (out []usage) {
 }
 
 // meanCPUUsage returns the time-weighted mean of all, or the zero value if all is empty.
-func mean(all []usage) (m usage) {
+func meanCPUUsage(all []cpuUsage) (m cpuUsage) {
 	var sum float64
 	for _, u := range all {
 		d := float64(u.end - u.start)
@@ -88,7 +88,7 @@ func mean(all []usage) (m usage) {
 		m.confined = m.confined || u.confined
 	}
 	if sum == 0 {
-		return usage{}
+		return cpuUsage{}
 	}
 	m.span = span{all[0].start, all[len(all)-1].end}
 	m.Testbed = m.Testbed / sum
@@ -102,23 +102,23 @@ func mean(all []usage) (m usage) {
 
 // fitsOnOneCPU reports whether all work on the host in spans, steal included, would have left idle time on a single
 // CPU. In that case no thread can have been short of CPU time. It returns false for a run that did not measure this.
-func (rec *record) unsaturated(spans []span) bool {
-	var parts []usage
-	for _, h := range rec.bed.hosts {
-		for _, u := range rec.usages(h) {
-			if within(spans, u.start, u.end) > 0 {
+func (rec *record) fitsOnOneCPU(spans []span) bool {
+	var parts []cpuUsage
+	for _, h := range rec.testbed.hosts {
+		for _, u := range rec.cpuUsages(h) {
+			if overlapWith(spans, u.start, u.end) > 0 {
 				parts = append(parts, u)
 			}
 		}
 	}
 	cpus := float64(rec.manifest.Host.CPUs)
-	return cpus > 0 && (1-mean(parts).host.Idle)*cpus < 1-minIdleCPU
+	return cpus > 0 && (1-meanCPUUsage(parts).host.Idle)*cpus < 1-minIdleCPU
 }
 
 // starvedPartsIn returns the starved parts of the run that substantially overlap spans, sorted by start.
-func (rec *record) starvation(spans []span) (out []usage) {
-	for _, u := range rec.index().starvation() {
-		if 2*within(spans, u.start, u.end) >= min(u.end-u.start, spans[len(spans)-1].end-spans[0].start) {
+func (rec *record) starvedPartsIn(spans []span) (out []cpuUsage) {
+	for _, u := range rec.index().starvedParts() {
+		if 2*overlapWith(spans, u.start, u.end) >= min(u.end-u.start, spans[len(spans)-1].end-spans[0].start) {
 			out = append(out, u)
 		}
 	}
@@ -126,10 +126,10 @@ func (rec *record) starvation(spans []span) (out []usage) {
 }
 
 // findStarvedParts returns all starved parts of the run. In a phase that was starved on average, every part counts.
-func (rec *record) findStarvation() (out []usage) {
-	for _, h := range rec.bed.hosts {
-		parts := rec.usages(h)
-		phase := mean(parts)
+func (rec *record) findStarvedParts() (out []cpuUsage) {
+	for _, h := range rec.testbed.hosts {
+		parts := rec.cpuUsages(h)
+		phase := meanCPUUsage(parts)
 		for _, u := range parts {
 			if !u.starved() && phase.starved() {
 				u.CPUUse = phase.CPUUse
@@ -139,16 +139,16 @@ func (rec *record) findStarvation() (out []usage) {
 			out = append(out, u)
 		}
 	}
-	slices.SortFunc(out, func(a, b usage) int { return cmp.Compare(a.start, b.start) })
+	slices.SortFunc(out, func(a, b cpuUsage) int { return cmp.Compare(a.start, b.start) })
 	return out
 }
 
-func spansOf(parts []usage) []span {
+func spansOf(parts []cpuUsage) []span {
 	var all []metric.Span
 	for _, u := range parts {
 		all = append(all, metric.Span{Start: u.start, End: u.end})
 	}
-	return united(all)
+	return mergeSpans(all)
 }
 
 // overloadErrors are substrings of the errors that a lack of CPU time can cause, such as timeouts and elections.
@@ -156,29 +156,29 @@ var overloadErrors = []string{"timeout", "timed out", "deadline", "no answer", "
 
 // failedByStarvation reports whether an operation may have failed because of starvation in spans. A store that refuses
 // an operation for a reason of its own is not excused.
-func (rec *record) starvedOp(o *history.Op, spans []span) bool {
+func (rec *record) failedByStarvation(o *history.Op, spans []span) bool {
 	if o.Outcome == history.OK {
 		return false
 	}
-	if unsent(o) {
-		return within(spans, o.Due, o.Return+1) > 0
+	if isUnsent(o) {
+		return overlapWith(spans, o.Due, o.Return+1) > 0
 	}
 	took := o.Return - o.Call
 	text := strings.ToLower(o.Error)
 	timedOut := o.Outcome == history.Unknown && 2*took >= int64(rec.plan.Load.Timeout)
-	return 2*within(spans, o.Call, o.Return+1) > took &&
+	return 2*overlapWith(spans, o.Call, o.Return+1) > took &&
 		(timedOut || slices.ContainsFunc(overloadErrors, func(w string) bool { return strings.Contains(text, w) }))
 }
 
 // starvationFailureShare returns the fraction of the selected operations in s that may have failed because of
 // starvation.
-func (rec *record) starvedShare(s span, starved []span, of func(*history.Op) bool) float64 {
+func (rec *record) starvationFailureShare(s span, starved []span, selected func(*history.Op) bool) float64 {
 	all := 0
 	failed := 0
-	for o := range rec.during(s.start, s.end) {
-		if of(o) && s.has(o.Call) {
+	for o := range rec.opsDuring(s.start, s.end) {
+		if selected(o) && s.contains(o.Call) {
 			all++
-			if rec.starvedOp(o, starved) {
+			if rec.failedByStarvation(o, starved) {
 				failed++
 			}
 		}
@@ -187,11 +187,11 @@ func (rec *record) starvedShare(s span, starved []span, of func(*history.Op) boo
 }
 
 // starvedWriteTime returns how long during s the testbed starved the nodes so that most writes timed out.
-func (rec *record) starvedWrites(s span) (sum int64) {
-	starved := spansOf(rec.starvation([]span{s}))
+func (rec *record) starvedWriteTime(s span) (sum int64) {
+	starved := spansOf(rec.starvedPartsIn([]span{s}))
 	for _, part := range starved {
 		part = span{max(part.start, s.start), min(part.end, s.end)}
-		if rec.starvedShare(part, starved, func(o *history.Op) bool { return !o.Kind.IsRead() }) > 0.5 {
+		if rec.starvationFailureShare(part, starved, func(o *history.Op) bool { return !o.Kind.IsRead() }) > 0.5 {
 			sum += part.end - part.start
 		}
 	}
@@ -200,7 +200,7 @@ func (rec *record) starvedWrites(s span) (sum int64) {
 
 // starvedBaseline reports whether the load overloaded the host already in the baseline, before any fault.
 func (rec *record) starvedBaseline(phases []run.Phase) (noise, bool) {
-	b, ok := phase(phases, "baseline")
+	b, ok := findPhase(phases, "baseline")
 	if !ok {
 		return noise{}, false
 	}
@@ -214,7 +214,7 @@ func (rec *record) starvedProbe(faults []run.Fault) (noise, bool) {
 			continue
 		}
 		// Widen the period, because a probe also measures before the fault and waits for its effect to end.
-		if n, ok := rec.starvedIn(span{f.Start - burst, f.End + burst}, "the operations around "+f.ID); ok {
+		if n, ok := rec.starvedIn(span{f.Start - maxBurst, f.End + maxBurst}, "the operations around "+f.ID); ok {
 			return n, true
 		}
 	}
@@ -223,37 +223,37 @@ func (rec *record) starvedProbe(faults []run.Fault) (noise, bool) {
 
 // starvedIn reports whether more than maxStarvedOps of the operations in s timed out because of starvation. opsText
 // describes those operations in the message.
-func (rec *record) starvedIn(s span, which string) (noise, bool) {
-	parts := rec.starvation([]span{s})
+func (rec *record) starvedIn(s span, opsText string) (noise, bool) {
+	parts := rec.starvedPartsIn([]span{s})
 	if parts == nil {
 		return noise{}, false
 	}
-	share := rec.starvedShare(s, spansOf(parts), func(*history.Op) bool { return true })
-	n := starvedNoise(parts)
-	n.why += fmt.Sprintf(", and %.0f %% of %s timed out", share*100, which)
+	share := rec.starvationFailureShare(s, spansOf(parts), func(*history.Op) bool { return true })
+	n := starvationNoise(parts)
+	n.why += fmt.Sprintf(", and %.0f %% of %s timed out", share*100, opsText)
 	return n, share > maxStarvedOps
 }
 
 // starvationExcuse reports whether starvation may explain a missed expectation. On saturated CPUs an open loop queues
 // without bound, so all of the starved time is discounted. A closed loop only slows down by the share of CPU time that
 // it lost.
-func (j *judgement) starvedMiss(p expectation, v run.Verdict) (noise, bool) {
+func (j *judgement) starvationExcuse(p expectation, v run.Verdict) (noise, bool) {
 	if p.err != nil || v != run.Fail {
 		return noise{}, false
 	}
-	own, base := expect.Periods(p.Sentence, j.numbersOf())
+	own, base := expect.Periods(p.Sentence, j.metricSource())
 	closed := j.rec.plan.Load.Closed
 	periods := own
 	if closed { // a closed loop saturates the CPUs in every period
 		periods = slices.Concat(own, base)
-	} else if !wantsFast(p.Sentence) {
+	} else if !favorsFastPeriod(p.Sentence) {
 		periods = base
 	}
-	spans := united(periods)
+	spans := mergeSpans(periods)
 	if spans == nil {
 		return noise{}, false
 	}
-	parts := j.rec.starvation(spans)
+	parts := j.rec.starvedPartsIn(spans)
 	if parts == nil {
 		return noise{}, false
 	}
@@ -261,41 +261,41 @@ func (j *judgement) starvedMiss(p expectation, v run.Verdict) (noise, bool) {
 	if !closed {
 		starved = withBacklog(starved)
 	}
-	l := &lens{closed: closed, off: starved, shaken: starved}
-	l.excused = func(o *history.Op) bool { return j.rec.starvedOp(o, starved) }
+	c := &correction{closedLoop: closed, stalls: starved, afterOtherDisturbances: starved}
+	c.excusesFailure = func(o *history.Op) bool { return j.rec.failedByStarvation(o, starved) }
 	if closed {
-		l.off = nil
+		c.stalls = nil
 		for _, u := range parts {
-			l.part = append(l.part, disturbance{span: u.span, share: u.loss()})
+			c.slowdowns = append(c.slowdowns, disturbance{span: u.span, lostCPUShare: u.lostShare()})
 		}
 	}
-	if j.through(p, l) != v {
-		return starvedNoise(parts), true
+	if j.verdictWithCorrection(p, c) != v {
+		return starvationNoise(parts), true
 	}
 	// Without starvation, an open loop's throughput would equal the rate of its due operations.
-	return starvedNoise(parts), !closed && p.Metric.Name == "throughput" &&
-		j.as(p, func(rec *record) { rec.served = starved }) != v
+	return starvationNoise(parts), !closed && p.Metric.Name == "throughput" &&
+		j.verdictWithChange(p, func(rec *record) { rec.assumeServed = starved }) != v
 }
 
 // withBacklog extends each span by the time needed to drain its backlog; see [disturbance.backlogEnd].
 func withBacklog(spans []span) []span {
 	var all []metric.Span
 	for _, s := range spans {
-		all = append(all, metric.Span{Start: s.start, End: (&disturbance{span: s}).tail()})
+		all = append(all, metric.Span{Start: s.start, End: (&disturbance{span: s}).backlogEnd()})
 	}
-	return united(all)
+	return mergeSpans(all)
 }
 
 // opsAsIfServed yields the operations in [from, to], including dropped ones. Those due in rec.assumeServed are changed
 // to have succeeded instantly, unless the store refused them.
-func (rec *record) asServed(from, to int64) iter.Seq[*history.Op] {
+func (rec *record) opsAsIfServed(from, to int64) iter.Seq[*history.Op] {
 	return func(yield func(*history.Op) bool) {
 		var o history.Op
-		for _, t := range []*history.Table{rec.table, rec.dropped} {
+		for _, t := range []*history.Table{rec.measuredOps, rec.dropped} {
 			for recorded := range t.During(from, to) {
 				o = *recorded
-				starved := within(rec.served, o.Due, o.Due+1) > 0
-				if starved && (o.Outcome == history.OK || rec.starvedOp(&o, rec.served)) {
+				starved := overlapWith(rec.assumeServed, o.Due, o.Due+1) > 0
+				if starved && (o.Outcome == history.OK || rec.failedByStarvation(&o, rec.assumeServed)) {
 					o.Outcome = history.OK
 					o.Call = o.Due
 					o.Return = o.Due
@@ -309,35 +309,35 @@ func (rec *record) asServed(from, to int64) iter.Seq[*history.Op] {
 }
 
 // cpuLabel returns the name that messages use for the CPUs that u describes.
-func (u usage) cpus() string {
+func (u cpuUsage) cpuLabel() string {
 	if u.confined {
 		return "the testbed's CPUs"
 	}
 	return "the CPUs"
 }
 
-func starvedNoise(parts []usage) noise {
-	m := mean(parts)
-	n := newNoise(testbedCPU, fromTo(m.span), m.span, m.taken(), maxTestbedCPU)
+func starvationNoise(parts []cpuUsage) noise {
+	m := meanCPUUsage(parts)
+	n := newNoise(testbedCPU, spanText(m.span), m.span, m.testbedAndSteal(), maxTestbedCPU)
 	n.why = fmt.Sprintf("%s were saturated for %s %s: brownout itself used %.0f %% of their time "+
-		"and CPU steal was %.0f %% (limit %.0f %% together)", m.cpus(),
-		quantity.Time(within(spansOf(parts), m.start, m.end)), n.Period, m.Testbed*100, m.Stolen*100, maxTestbedCPU*100)
+		"and CPU steal was %.0f %% (limit %.0f %% together)", m.cpuLabel(),
+		quantity.Time(overlapWith(spansOf(parts), m.start, m.end)), n.Period, m.Testbed*100, m.Stolen*100, maxTestbedCPU*100)
 	return n
 }
 
 // clientWaitAdvice returns the remedy for operations that waited for a client in spans. More clients help only if there
 // is CPU time for them.
-func (rec *record) moreLoadAdvice(spans []span) string {
+func (rec *record) clientWaitAdvice(spans []span) string {
 	if m, spare := rec.cpuHeadroom(spans); !spare {
-		return fmt.Sprintf("use a lower rate, as %s were %.0f %% busy", m.cpus(), (1-m.Idle)*100)
+		return fmt.Sprintf("use a lower rate, as %s were %.0f %% busy", m.cpuLabel(), (1-m.Idle)*100)
 	}
 	return "use more clients or a lower rate"
 }
 
 // moreClientsWouldHelp reports whether operations waited for a full pool while the host had CPU time to spare.
 func (rec *record) moreClientsWouldHelp() bool {
-	waiting := rec.index().waiting()
-	if (len(waiting) == 0 || rec.poolHadRoom(waiting)) && !rec.history.unsent && rec.dropped.Len() == 0 {
+	waiting := rec.index().queuedSpans()
+	if (len(waiting) == 0 || rec.poolNeverFull(waiting)) && !rec.history.anyUnsent && rec.dropped.Len() == 0 {
 		return false
 	}
 	_, spare := rec.cpuHeadroom(waiting)
@@ -346,18 +346,18 @@ func (rec *record) moreClientsWouldHelp() bool {
 
 // cpuHeadroom returns the usage in spans of the testbed's CPUs or of all CPUs, whichever is busier, and whether enough
 // is idle for more clients.
-func (rec *record) cpuHeadroom(spans []span) (_ usage, spare bool) {
-	var parts []usage
-	for _, h := range rec.bed.hosts {
-		for _, u := range rec.usages(h) {
-			if within(spans, u.start, u.end) > 0 {
+func (rec *record) cpuHeadroom(spans []span) (_ cpuUsage, spare bool) {
+	var parts []cpuUsage
+	for _, h := range rec.testbed.hosts {
+		for _, u := range rec.cpuUsages(h) {
+			if overlapWith(spans, u.start, u.end) > 0 {
 				parts = append(parts, u)
 			}
 		}
 	}
-	m := mean(parts)
+	m := meanCPUUsage(parts)
 	if m.host.Idle < m.Idle {
-		m = usage{CPUUse: m.host}
+		m = cpuUsage{CPUUse: m.host}
 	}
-	return m, parts == nil || m.Idle >= spareCPU
+	return m, parts == nil || m.Idle >= minIdleForMoreClients
 }

@@ -11,21 +11,21 @@ import (
 )
 
 // addCPUUse records the given CPU use for [from, to), in parts of half a second.
-func (st *story) cpus(phase string, from, to int64, use run.CPUUse) {
+func (st *fakeRun) addCPUUse(phase string, from, to int64, use run.CPUUse) {
 	var parts []run.HostPart
 	for at := from; at < to; at += 500 * ms {
 		parts = append(parts, run.HostPart{Still: run.Still{Start: at, End: at + 500*ms}, Use: &use})
 	}
-	st.hostIn(phase, run.HostData{Parts: parts})
+	st.addHostData(phase, run.HostData{Parts: parts})
 }
 
 // setOutcomes sets the outcome, latency and error of the operations that are due in [from, to). It then updates the
 // reads so that they return only successful writes.
-func (st *story) spoilt(from, to int64, outcome history.Outcome, took int64, why string) {
+func (st *fakeRun) setOutcomes(from, to int64, outcome history.Outcome, latency int64, why string) {
 	for i := range st.ops {
 		o := &st.ops[i]
 		if o.Due >= from && o.Due < to && o.Phase == "" {
-			o.Outcome, o.Return, o.Error, o.Result, o.Client = outcome, o.Call+took, why, nil, 1000+i
+			o.Outcome, o.Return, o.Error, o.Result, o.Client = outcome, o.Call+latency, why, nil, 1000+i
 		}
 	}
 	state := map[string]*string{}
@@ -38,17 +38,17 @@ func (st *story) spoilt(from, to int64, outcome history.Outcome, took int64, why
 	}
 }
 
-func TestTheTestbedsOverloadNeverFailsAStore(t *testing.T) {
+func TestTestbedCPUStarvationIsNotBlamedOnStore(t *testing.T) {
 	starved := run.CPUUse{Testbed: 0.6, Idle: 0.02}
-	timeouts := func(from, to int64) func(*story) {
-		return func(st *story) { st.spoilt(from, to, history.Unknown, 200*ms, "i/o timeout") }
+	timeouts := func(from, to int64) func(*fakeRun) {
+		return func(st *fakeRun) { st.setOutcomes(from, to, history.Unknown, 200*ms, "i/o timeout") }
 	}
-	refusals := func(st *story) { st.spoilt(1*s, 12*s, history.Fail, 190*ms, "MISCONF cannot write to disk") }
-	closed := func(st *story) { st.plan.Load.Closed = true }
+	refusals := func(st *fakeRun) { st.setOutcomes(1*s, 12*s, history.Fail, 190*ms, "MISCONF cannot write to disk") }
+	closed := func(st *fakeRun) { st.plan.Load.Closed = true }
 	const errors, latency = "errors in baseline < 1%", "p99(put) during disk.delay < 5x baseline"
 	for _, tt := range []struct {
 		name, expect string
-		spoil        func(*story)
+		modify       func(*fakeRun)
 		from, to     int64 // the period to which use applies
 		use          run.CPUUse
 		want         run.Reason
@@ -65,37 +65,37 @@ func TestTheTestbedsOverloadNeverFailsAStore(t *testing.T) {
 		{"starved at another time", errors, timeouts(1*s, 5*s), 8 * s, 12 * s, starved, run.Missed},
 		{"refusals are the store's", errors, refusals, 1 * s, 5 * s, starved, run.Missed},
 		{"a pass against a starved baseline", latency, timeouts(1*s, 5*s), 1 * s, 5 * s, starved, run.TestbedLate},
-		{"latency on starved CPUs", latency, func(*story) {}, 5 * s, 8 * s, starved, run.TestbedLate},
-		{"a slow fault after a starved baseline", latency, func(*story) {}, 1 * s, 5 * s, starved, run.Missed},
+		{"latency on starved CPUs", latency, func(*fakeRun) {}, 5 * s, 8 * s, starved, run.TestbedLate},
+		{"a slow fault after a starved baseline", latency, func(*fakeRun) {}, 1 * s, 5 * s, starved, run.Missed},
 		{"a closed loop is slowed by its share only", latency, closed, 1 * s, 12 * s, starved, run.Missed},
 		{"and passes", "p99(put) during disk.delay > 5x baseline", closed, 1 * s, 12 * s, starved, run.Held},
 		{
 			"a fault that is not verified on starved CPUs", errors,
-			func(st *story) { st.event(run.FaultMeasured).Bit = run.BitNo; timeouts(5*s, 8*s)(st) },
+			func(st *fakeRun) { st.event(run.FaultMeasured).Bit = run.BitNo; timeouts(5*s, 8*s)(st) },
 			5 * s, 8 * s, starved, run.TestbedLate,
 		},
 		{"throughput", "throughput in recovery > 40/s", timeouts(8*s, 12*s), 8 * s, 12 * s, starved, run.TestbedLate},
 		{
 			"no hang on starved CPUs", "linearizable",
-			func(st *story) { st.noFault(); timeouts(5*s, 12*s)(st) }, 5 * s, 12 * s, starved, run.TestbedLate,
+			func(st *fakeRun) { st.removeFault(); timeouts(5*s, 12*s)(st) }, 5 * s, 12 * s, starved, run.TestbedLate,
 		},
 		{
 			"a hang by refusals", "linearizable",
-			func(st *story) { st.noFault(); refusals(st) }, 1 * s, 12 * s, starved, run.Hang,
+			func(st *fakeRun) { st.removeFault(); refusals(st) }, 1 * s, 12 * s, starved, run.Hang,
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := healthy()
-			st.watched()
+			st := healthyRun()
+			st.enableStallRecording()
 			st.plan.Load.Timeout = 200 * time.Millisecond
 			st.plan.Expect = []plan.Expectation{{Text: tt.expect}}
-			st.cpus("baseline", tt.from, tt.to, tt.use)
-			tt.spoil(st)
-			res := judged(t, st.files(t))
+			st.addCPUUse("baseline", tt.from, tt.to, tt.use)
+			tt.modify(st)
+			res := mustJudge(t, st.files(t))
 			if res.Reason != tt.want {
 				t.Fatalf("%s, %s: %s; want %s", res.Verdict, res.Reason, res.Why, tt.want)
 			}
-			blamed := res.Host.Noise == noisy && res.Host.Cause.Metric == testbedCPU && res.Load.Verdict == loadStarved
+			blamed := res.Host.Noise == hostNoisy && res.Host.Cause.Metric == testbedCPU && res.Load.Verdict == loadStarved
 			if tt.expect != "linearizable" && blamed != (tt.want == run.TestbedLate) {
 				t.Errorf("host %+v, load %+v", res.Host, res.Load)
 			}
@@ -103,14 +103,14 @@ func TestTheTestbedsOverloadNeverFailsAStore(t *testing.T) {
 	}
 }
 
-func (st *story) noFault() {
+func (st *fakeRun) removeFault() {
 	st.plan.Faults = nil
 	for _, t := range []run.EventType{run.FaultFired, run.FaultMeasured, run.FaultHealed, run.FaultVerified} {
-		st.without(t)
+		st.removeEvents(t)
 	}
 }
 
-func TestNoiseNamesItsPeriodAndThreshold(t *testing.T) {
+func TestHostNoiseReportsPeriodAndThreshold(t *testing.T) {
 	const met, missed = "p99(put) during disk.delay < 20x baseline", "p99(put) during disk.delay < 5x baseline"
 	for _, tt := range []struct {
 		expect string
@@ -127,13 +127,13 @@ func TestNoiseNamesItsPeriodAndThreshold(t *testing.T) {
 		},
 		{met, 0.302, "fault", 0.30, "30.2 % of the host's CPU time in fault (limit 30 %)"},
 	} {
-		st := healthy()
-		st.watched()
+		st := healthyRun()
+		st.enableStallRecording()
 		st.plan.Expect = []plan.Expectation{{Text: tt.expect}}
 		part := run.HostPart{Still: run.Still{Start: 5 * s, End: 8 * s}, ForeignCPU: tt.share}
-		st.hostIn("fault", run.HostData{ForeignCPU: &tt.share, Parts: []run.HostPart{part}})
-		h := judged(t, st.files(t)).Host
-		if (h.Noise == noisy) != (tt.limit > 0) || !strings.Contains(h.Why, tt.why) || (h.Why == "") != (tt.why == "") {
+		st.addHostData("fault", run.HostData{ForeignCPU: &tt.share, Parts: []run.HostPart{part}})
+		h := mustJudge(t, st.files(t)).Host
+		if (h.Noise == hostNoisy) != (tt.limit > 0) || !strings.Contains(h.Why, tt.why) || (h.Why == "") != (tt.why == "") {
 			t.Errorf("%v: %s: %s; want %s", tt.share, h.Noise, h.Why, tt.why)
 		}
 		if c := h.Cause; (c != nil) != (tt.limit > 0) || c != nil && (c.Period != tt.period || c.Limit != tt.limit) {
@@ -142,14 +142,14 @@ func TestNoiseNamesItsPeriodAndThreshold(t *testing.T) {
 	}
 }
 
-func TestMoreClientsAreAdvisedOnlyWithCPUsToSpare(t *testing.T) {
+func TestMoreClientsAreAdvisedOnlyIfCPUsAreIdle(t *testing.T) {
 	for idle, want := range map[float64]bool{0.6: true, 0.15: false} {
-		st := healthy()
-		st.watched()
+		st := healthyRun()
+		st.enableStallRecording()
 		st.plan.Expect = []plan.Expectation{{Text: "throughput during disk.delay > 80% of baseline"}}
-		st.queued(4, 200*ms, 5*s, 8*s)
-		st.cpus("fault", 5*s, 12*s, run.CPUUse{Testbed: 0.2, Idle: idle})
-		res := judged(t, st.files(t))
+		st.limitClients(4, 200*ms, 5*s, 8*s)
+		st.addCPUUse("fault", 5*s, 12*s, run.CPUUse{Testbed: 0.2, Idle: idle})
+		res := mustJudge(t, st.files(t))
 		for _, why := range []string{res.Expectations[0].Why, res.Load.Why} {
 			if !strings.Contains(why, "lower rate") || strings.Contains(why, "more clients") != want {
 				t.Errorf("%.0f %% idle: %s", idle*100, why)

@@ -17,38 +17,38 @@ import (
 // every metric is a pass over one period of the table.
 
 // allTime is the span that contains every operation.
-var always = span{math.MinInt64, math.MaxInt64}
+var allTime = span{math.MinInt64, math.MaxInt64}
 
 // A historySummary holds facts about the whole history, collected while it is read.
-type recorded struct {
-	n        int        // number of operations in all phases
-	readOK   bool       // at least one read succeeded, in any phase
-	unsorted bool       // the measured operations are not sorted by call time
-	lastCall int64      // call time of the most recently read measured operation
-	unsent   bool       // some measured operations were never sent
-	errors   errorTally // errors of the measured operations
-	stray    error      // error for the first operation whose kind the workload does not have
+type historySummary struct {
+	n              int        // number of operations in all phases
+	anyReadOK      bool       // at least one read succeeded, in any phase
+	unsorted       bool       // the measured operations are not sorted by call time
+	lastCall       int64      // call time of the most recently read measured operation
+	anyUnsent      bool       // some measured operations were never sent
+	errors         errorTally // errors of the measured operations
+	unknownKindErr error      // error for the first operation whose kind the workload does not have
 
-	crashes    clientCrashes
-	firstFinal int64 // when the first final read succeeded; 0 if none did
+	crashes          clientCrashes
+	firstFinalReadAt int64 // when the first final read succeeded; 0 if none did
 }
 
 // readHistory parses the history file in a single pass.
 func (rec *record) readHistory() error {
-	_, err := history.Scan(rec.fsys, rec.take, run.HistoryFile, run.SpoolFile)
+	_, err := history.Scan(rec.fsys, rec.addOp, run.HistoryFile, run.SpoolFile)
 	return err
 }
 
-func (rec *record) take(o *history.Op) {
+func (rec *record) addOp(o *history.Op) {
 	h := &rec.history
 	h.n++
 	h.crashes.add(o)
 	if o.Phase == history.Final && o.Outcome == history.OK {
-		h.firstFinal = min(cmp.Or(h.firstFinal, o.Return), o.Return)
+		h.firstFinalReadAt = min(cmp.Or(h.firstFinalReadAt, o.Return), o.Return)
 	}
-	h.readOK = h.readOK || o.Outcome == history.OK && o.Kind.IsRead()
-	if h.stray == nil && !rec.hasKind(o.Kind) {
-		h.stray = &history.LineError{
+	h.anyReadOK = h.anyReadOK || o.Outcome == history.OK && o.Kind.IsRead()
+	if h.unknownKindErr == nil && !rec.hasKind(o.Kind) {
+		h.unknownKindErr = &history.LineError{
 			Line: h.n, Err: fmt.Errorf("workload %s has no operation %q", rec.workloadName(), o.Kind),
 		}
 	}
@@ -56,28 +56,28 @@ func (rec *record) take(o *history.Op) {
 	if o.Phase == "" {
 		h.unsorted = h.unsorted || o.Call < h.lastCall
 		h.lastCall = o.Call
-		h.unsent = h.unsent || unsent(o)
+		h.anyUnsent = h.anyUnsent || isUnsent(o)
 		h.errors.add(o)
-		rec.table.Add(o)
+		rec.measuredOps.Add(o)
 	} else if o.Phase == history.Background {
-		rec.beside.Add(o)
+		rec.backgroundOps.Add(o)
 	}
 }
 
 // isBackgroundKind reports whether operations of a kind run in the background instead of being scheduled by the load.
-func (rec *record) background(kind string) bool {
+func (rec *record) isBackgroundKind(kind string) bool {
 	return kind == roundTrips || history.Kind(kind).Row().Background
 }
 
 // dueOpsOfKind yields the operations that were due in spans, from the measured or the background table, whichever holds
 // the kind that ops selects. It does not filter by kind.
-func (rec *record) dueOf(ops metric.Ops, spans []metric.Span) iter.Seq[*history.Op] {
-	if !rec.background(ops.Kind) {
-		return rec.dueIn(spans)
+func (rec *record) dueOpsOfKind(ops metric.Ops, spans []metric.Span) iter.Seq[*history.Op] {
+	if !rec.isBackgroundKind(ops.Kind) {
+		return rec.opsDueIn(spans)
 	}
 	return func(yield func(*history.Op) bool) {
-		for s, has := range nearby(spans) {
-			for o := range rec.beside.During(s.start, s.end) {
+		for s, has := range groupNearbySpans(spans) {
+			for o := range rec.backgroundOps.During(s.start, s.end) {
 				if has(o.Due) && !yield(o) {
 					return
 				}
@@ -87,16 +87,16 @@ func (rec *record) dueOf(ops metric.Ops, spans []metric.Span) iter.Seq[*history.
 }
 
 // opsDuring yields the measured operations that were due or in flight at some time in [from, to], without their values.
-func (rec *record) during(from, to int64) iter.Seq[*history.Op] {
-	if rec.served != nil {
-		return rec.asServed(from, to)
+func (rec *record) opsDuring(from, to int64) iter.Seq[*history.Op] {
+	if rec.assumeServed != nil {
+		return rec.opsAsIfServed(from, to)
 	}
-	return rec.table.During(from, to)
+	return rec.measuredOps.During(from, to)
 }
 
 // findOp returns the first measured operation in s for which match is true, or nil.
-func (rec *record) find(s span, match func(*history.Op) bool) *history.Op {
-	for o := range rec.during(s.start, s.end) {
+func (rec *record) findOp(s span, match func(*history.Op) bool) *history.Op {
+	for o := range rec.opsDuring(s.start, s.end) {
 		if match(o) {
 			return o
 		}
@@ -105,25 +105,25 @@ func (rec *record) find(s span, match func(*history.Op) bool) *history.Op {
 }
 
 // firstOp returns the first measured operation, or nil.
-func (rec *record) first() *history.Op {
-	return rec.find(always, func(*history.Op) bool { return true })
+func (rec *record) firstOp() *history.Op {
+	return rec.findOp(allTime, func(*history.Op) bool { return true })
 }
 
-func (s span) has(t int64) bool { return t >= s.start && t < s.end }
+func (s span) contains(t int64) bool { return t >= s.start && t < s.end }
 
 // groupNearbySpans groups spans that are close enough to be read in one pass, such as those of a repeated fault. It
 // yields the period of each group, and a function that reports whether a time is in one of the group's spans.
-func nearby(spans []metric.Span) iter.Seq2[span, func(int64) bool] {
+func groupNearbySpans(spans []metric.Span) iter.Seq2[span, func(int64) bool] {
 	const gap = int64(time.Second)
 	return func(yield func(span, func(int64) bool) bool) {
-		for rest := united(spans); len(rest) > 0; {
+		for rest := mergeSpans(spans); len(rest) > 0; {
 			n := 1
 			for n < len(rest) && rest[n].start-rest[n-1].end < gap {
 				n++
 			}
 			group := rest[:n]
 			period := span{rest[0].start, rest[n-1].end}
-			has := func(t int64) bool { return period.has(t) && (len(group) == 1 || within(group, t, t+1) > 0) }
+			has := func(t int64) bool { return period.contains(t) && (len(group) == 1 || overlapWith(group, t, t+1) > 0) }
 			rest = rest[n:]
 			if !yield(period, has) {
 				return
@@ -133,9 +133,9 @@ func nearby(spans []metric.Span) iter.Seq2[span, func(int64) bool] {
 }
 
 // sortableParts divides a period into parts whose operations are few enough to sort in memory.
-func (rec *record) parts(s span) iter.Seq[span] {
+func (rec *record) sortableParts(s span) iter.Seq[span] {
 	return func(yield func(span) bool) {
-		for _, cut := range rec.table.Cuts(s.start, s.end) {
+		for _, cut := range rec.measuredOps.Cuts(s.start, s.end) {
 			if !yield(span{s.start, cut}) {
 				return
 			}
@@ -146,16 +146,16 @@ func (rec *record) parts(s span) iter.Seq[span] {
 }
 
 // opsByCallTime yields the measured operations sorted by call time. Equal times keep the file's order.
-func (rec *record) byCall() iter.Seq[*history.Op] {
+func (rec *record) opsByCallTime() iter.Seq[*history.Op] {
 	if !rec.history.unsorted {
-		return rec.table.All()
+		return rec.measuredOps.All()
 	}
 	return func(yield func(*history.Op) bool) {
 		var ops []history.Op
-		for part := range rec.parts(always) {
+		for part := range rec.sortableParts(allTime) {
 			ops = ops[:0]
-			for o := range rec.during(part.start, part.end) {
-				if part.has(o.Call) {
+			for o := range rec.opsDuring(part.start, part.end) {
+				if part.contains(o.Call) {
 					ops = append(ops, *o)
 				}
 			}

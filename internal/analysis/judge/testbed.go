@@ -9,38 +9,38 @@ import (
 
 // A testbed holds the recorded events about brownout itself, the host and the nodes.
 type testbed struct {
-	began    *run.LoadStartData
-	cache    *run.CacheData // nil if the target has no cache
-	violated *run.ViolatedData
-	replicas []replica
-	load     *run.LoadData // nil if the load generator did not report
-	overhead *run.Overhead
-	wire     *run.WireData // nil if there was no link emulator or it did not report
-	hosts    []hostNoise
-	stood    []nodeStood
-	final    *run.FinalReadsData
-	leaders  []leader   // sorted by time
-	shards   int        // number of shards, derived from the leader events
-	ended    *run.Event // the first testbed failure or unexpected node exit
+	loadStart    *run.LoadStartData
+	cache        *run.CacheData // nil if the target has no cache
+	violation    *run.ViolatedData
+	replicas     []replicaState
+	load         *run.LoadData // nil if the load generator did not report
+	overhead     *run.Overhead
+	linkEmulator *run.WireData // nil if there was no link emulator or it did not report
+	hosts        []hostNoise
+	nodeStalls   []nodeStall
+	finalReads   *run.FinalReadsData
+	leaders      []leaderEvent // sorted by time
+	shards       int           // number of shards, derived from the leader events
+	firstFailure *run.Event    // the first testbed failure or unexpected node exit
 
-	tool   *run.Tool // nil until a load tool has ended
-	exits  []toolExit
-	checks []checkRun
+	tool      *run.Tool // nil until a load tool has ended
+	toolExits []toolExit
+	checks    []checkRun
 
-	failure *run.FailureData // set if the store did not start or recover
+	storeFailure *run.FailureData // set if the store did not start or recover
 }
 
 // A leaderEvent records the leader of a shard from the time at on. node is "" if the shard had no leader.
-type leader struct {
-	at    int64
-	node  string
-	shard int
-	term  uint64
-	many  []string // all leaders, if the replica set has several
+type leaderEvent struct {
+	at         int64
+	node       string
+	shard      int
+	term       uint64
+	allLeaders []string // all leaders, if the replica set has several
 }
 
 // A replicaState is the state of one shard on a node.
-type replica struct {
+type replicaState struct {
 	node, why string // why explains a missing digest
 	run.ReplicaData
 }
@@ -53,26 +53,26 @@ type hostNoise struct {
 
 // A nodeStall is a period in which a node did not run. node is "" for a stall of the supervisor, which monitors all
 // nodes.
-type nodeStood struct {
+type nodeStall struct {
 	node string
 	run.StoodData
 }
 
 // parseTestbedEvents collects the data of the testbed's events. An error names the event whose data could not be
 // decoded.
-func testbedOf(events []run.Event) (t testbed, err error) {
+func parseTestbedEvents(events []run.Event) (t testbed, err error) {
 	for _, e := range events {
 		switch e.Type {
 		case run.LoadStarted:
-			t.began, err = unpack[run.LoadStartData](e)
+			t.loadStart, err = unpack[run.LoadStartData](e)
 		case run.CacheReport:
 			t.cache, err = unpack[run.CacheData](e)
 		case run.Violated:
-			t.violated, err = unpack[run.ViolatedData](e)
+			t.violation, err = unpack[run.ViolatedData](e)
 		case run.ReplicaState:
 			var d *run.ReplicaData
 			if d, err = unpack[run.ReplicaData](e); err == nil {
-				t.replicas = append(t.replicas, replica{e.Node, e.Text, *d})
+				t.replicas = append(t.replicas, replicaState{e.Node, e.Text, *d})
 			}
 		case run.LoadEnded:
 			t.load, err = unpack[run.LoadData](e)
@@ -81,7 +81,7 @@ func testbedOf(events []run.Event) (t testbed, err error) {
 		case run.ToolExited:
 			var d *run.ToolExitData
 			if d, err = unpack[run.ToolExitData](e); err == nil && d.Code != 0 {
-				t.exits = append(t.exits, toolExit{e.T, *d})
+				t.toolExits = append(t.toolExits, toolExit{e.T, *d})
 			}
 		case run.CheckRan:
 			var d *run.CheckData
@@ -91,25 +91,25 @@ func testbedOf(events []run.Event) (t testbed, err error) {
 		case run.OverheadReport:
 			t.overhead, err = unpack[run.Overhead](e)
 		case run.WireReport:
-			t.wire, err = unpack[run.WireData](e)
+			t.linkEmulator, err = unpack[run.WireData](e)
 		case run.FinalReads:
-			t.final, err = unpack[run.FinalReadsData](e)
+			t.finalReads, err = unpack[run.FinalReadsData](e)
 		case run.LeaderChanged:
 			var d *run.LeaderData
 			if d, err = unpack[run.LeaderData](e); err == nil {
-				t.leaders = append(t.leaders, leader{e.T, e.Node, or0(d.Shard), d.Term, e.Nodes})
-				t.shards = max(t.shards, or0(d.Shard)+1)
+				t.leaders = append(t.leaders, leaderEvent{e.T, e.Node, valueOrZero(d.Shard), d.Term, e.Nodes})
+				t.shards = max(t.shards, valueOrZero(d.Shard)+1)
 			}
 		case run.TestbedFailed:
 			if e.Kind != run.Unsettled {
-				t.ended = cmp.Or(t.ended, &e)
+				t.firstFailure = cmp.Or(t.firstFailure, &e)
 			}
 		case run.StoreFailed:
-			t.failure, err = unpack[run.FailureData](e)
+			t.storeFailure, err = unpack[run.FailureData](e)
 		case run.NodeExited:
 			var d *run.ExitData
 			if d, err = unpack[run.ExitData](e); err == nil && !d.Expected {
-				t.ended = cmp.Or(t.ended, &e)
+				t.firstFailure = cmp.Or(t.firstFailure, &e)
 			}
 		case run.HostNoise:
 			var d *run.HostData
@@ -119,14 +119,14 @@ func testbedOf(events []run.Event) (t testbed, err error) {
 		case run.NodeStood:
 			var d *run.StoodData
 			if d, err = unpack[run.StoodData](e); err == nil {
-				t.stood = append(t.stood, nodeStood{e.Node, *d})
+				t.nodeStalls = append(t.nodeStalls, nodeStall{e.Node, *d})
 			}
 		}
 		if err != nil {
 			return t, err
 		}
 	}
-	slices.SortStableFunc(t.leaders, func(a, b leader) int { return cmp.Compare(a.at, b.at) })
+	slices.SortStableFunc(t.leaders, func(a, b leaderEvent) int { return cmp.Compare(a.at, b.at) })
 	return t, nil
 }
 
@@ -137,10 +137,10 @@ func unpack[T any](e run.Event) (*T, error) {
 
 // hasStallTimes reports whether the run recorded when its testbed stalled. Older runs recorded only the overall
 // lateness, so their timings are trusted either entirely or not at all.
-func (t *testbed) byPeriod() bool { return t.load != nil && t.load.StillLeast > 0 }
+func (t *testbed) hasStallTimes() bool { return t.load != nil && t.load.StillLeast > 0 }
 
 // valueOrZero returns *v, or 0 if v is nil because the value was not measured.
-func or0[T int | int64 | float64](v *T) T {
+func valueOrZero[T int | int64 | float64](v *T) T {
 	if v == nil {
 		return 0
 	}

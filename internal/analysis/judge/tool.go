@@ -18,11 +18,11 @@ import (
 
 const (
 	// brokenToolExits is the number of failed exits before any fault at which a load tool counts as broken.
-	toolFailures = 3
+	brokenToolExits = 3
 	// resumeTimeout is the minimum fault-free time that a load tool is given to complete a request again.
-	resumeWithin = 2 * time.Second
+	resumeTimeout = 2 * time.Second
 	// maxCaptureDropShare is the fraction of packets that the packet capture may drop.
-	maxUncaptured = 0.001
+	maxCaptureDropShare = 0.001
 )
 
 // A toolExit is an exit of the load tool with a non-zero code.
@@ -38,18 +38,18 @@ type checkRun struct {
 }
 
 // outputTail formats the last two lines of a command's output as a suffix for a one-line reason.
-func lastWords(all []string) string {
-	if len(all) == 0 {
+func outputTail(lines []string) string {
+	if len(lines) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; its output ends: %.300s", strings.Join(all[max(len(all)-2, 0):], " | "))
+	return fmt.Sprintf("; its output ends: %.300s", strings.Join(lines[max(len(lines)-2, 0):], " | "))
 }
 
 // commandChecks judges the recorded outcomes of the plan's check commands.
 func (rec *record) commandChecks() (out []run.Check) {
 	for i, p := range rec.plan.Checks {
 		before := len(out)
-		for _, r := range rec.bed.checks {
+		for _, r := range rec.testbed.checks {
 			if r.Index == i {
 				out = append(out, r.judge(p.Name))
 			}
@@ -82,35 +82,35 @@ func (r checkRun) judge(name string) run.Check {
 		c.Reason = run.CheckFailed
 		c.Brief = fmt.Sprintf("failed with exit code %d", r.Code)
 	default:
-		return checkOf(checker.Finding{
+		return checkFromFinding(checker.Finding{
 			Name: name, Verdict: checker.OK, Evidence: ran, Why: "exit code 0 after " + quantity.Time(r.Took),
 		})
 	}
-	c.Why = "check " + name + " " + c.Brief + lastWords(run.Lines(r.Output))
+	c.Why = "check " + name + " " + c.Brief + outputTail(run.Lines(r.Output))
 	return c
 }
 
 // firstCommandWith returns the finding of the first check command with the verdict v. It returns the zero finding if
 // runProblem is set.
-func (j *judgement) command(v run.Verdict, doubt finding) finding {
+func (j *judgement) firstCommandWith(v run.Verdict, runProblem finding) finding {
 	i := slices.IndexFunc(j.commands, func(c run.Check) bool { return c.Verdict == v })
-	if i < 0 || doubt.why != "" {
+	if i < 0 || runProblem.why != "" {
 		return finding{}
 	}
 	return finding{j.commands[i].Reason, j.commands[i].Why}
 }
 
 // hasIntervalSummaries reports whether the history was derived from a load tool's interval summaries.
-func (rec *record) summarized() bool {
-	o := rec.first()
+func (rec *record) hasIntervalSummaries() bool {
+	o := rec.firstOp()
 	return o != nil && o.Kind == history.IntervalMean
 }
 
 // useWholeIntervals excludes from means and rates each summary that crosses a boundary of the period, since it mixes
 // two periods. Errors are always counted.
-func (rec *record) byWholeIntervals(n *metric.Source) {
-	intervals := rec.index().intervals()
-	whole := func(spans []metric.Span) (out []metric.Span) {
+func (rec *record) useWholeIntervals(n *metric.Source) {
+	intervals := rec.index().summaryIntervals()
+	trimToIntervals := func(spans []metric.Span) (out []metric.Span) {
 		for _, s := range spans {
 			cut := s
 			for _, i := range intervals {
@@ -128,10 +128,10 @@ func (rec *record) byWholeIntervals(n *metric.Source) {
 		return out
 	}
 	n.Means = func(ops metric.Ops, service bool, s []metric.Span) iter.Seq[int64] {
-		return rec.latencies(ops, service, whole(s))
+		return rec.latencies(ops, service, trimToIntervals(s))
 	}
-	n.Completed = func(ops metric.Ops, s []metric.Span) int64 { return rec.completed(ops, whole(s)) }
-	n.Length = func(s []metric.Span) int64 { return rec.length(whole(s)) }
+	n.Completed = func(ops metric.Ops, s []metric.Span) int64 { return rec.countCompleted(ops, trimToIntervals(s)) }
+	n.Length = func(s []metric.Span) int64 { return rec.measurableTime(trimToIntervals(s)) }
 }
 
 // roundTrips is a pseudo operation kind. It selects the requests captured on the clients' link, which a history holds
@@ -140,7 +140,7 @@ const roundTrips = "round trips"
 
 // useRoundTrips makes n use the latencies captured on the clients' link, which a tool's summaries lack.
 func (rec *record) useRoundTrips(n *metric.Source) {
-	t := rec.bed.tool
+	t := rec.testbed.tool
 	if t == nil || !t.LinkLatency {
 		return
 	}
@@ -155,13 +155,13 @@ func (rec *record) useRoundTrips(n *metric.Source) {
 
 // withRoundTrips is like [record.useRoundTrips] for the metrics of one period.
 func (rec *record) withRoundTrips(all run.Ops, period []metric.Span) run.Ops {
-	t := rec.bed.tool
+	t := rec.testbed.tool
 	if t == nil || !t.LinkLatency {
 		return all
 	}
-	var trips tally
+	var trips opTally
 	var sum int64
-	for o := range rec.dueOf(metric.Ops{Kind: roundTrips}, period) {
+	for o := range rec.dueOpsOfKind(metric.Ops{Kind: roundTrips}, period) {
 		trips.add(o, Deadline{})
 		sum += o.Return - o.Due
 	}
@@ -174,9 +174,9 @@ func (rec *record) withRoundTrips(all run.Ops, period []metric.Span) run.Ops {
 }
 
 // findSummaryIntervals returns the span that each interval summary covers, keyed by the summary's number.
-func (rec *record) intervals() map[int]span {
+func (rec *record) findSummaryIntervals() map[int]span {
 	all := map[int]span{}
-	for o := range rec.table.All() {
+	for o := range rec.measuredOps.All() {
 		s, seen := all[o.Client]
 		if !seen {
 			s = span{o.Return, o.Return}
@@ -187,8 +187,8 @@ func (rec *record) intervals() map[int]span {
 }
 
 // firstFaultTime returns the time at which the first fault was injected, or the end of the load if there was none.
-func (rec *record) firstFault() int64 {
-	first := rec.end()
+func (rec *record) firstFaultTime() int64 {
+	first := rec.loadEnd()
 	for _, e := range rec.events {
 		if e.Type == run.FaultFired {
 			first = min(first, e.T)
@@ -206,37 +206,37 @@ func (j *judgement) assessTool() {
 	if planned == nil {
 		return
 	}
-	t := rec.bed.tool
+	t := rec.testbed.tool
 	if t == nil { // the run was killed, or the tool never worked
 		t = &run.Tool{Command: strings.Join(planned.Command, " "), Source: run.FromLink}
-		if rec.summarized() {
+		if rec.hasIntervalSummaries() {
 			t.Source = run.FromIntervals
-		} else if o := rec.first(); o != nil && o.Node == "" {
+		} else if o := rec.firstOp(); o != nil && o.Node == "" {
 			t.Source = run.FromRequests
 		}
 	}
 	res.Load.Tool = t
 	res.Load.Lateness = run.Quantiles{}
-	if e, ok := rec.last(run.ToolFailed); ok {
+	if e, ok := rec.lastEvent(run.ToolFailed); ok {
 		res.Load.Output = run.Lines(e.Text)[1:]
 		return
 	}
 	warn := func(format string, a ...any) { res.Warnings = append(res.Warnings, oneLine(fmt.Sprintf(format, a...))) }
-	first := rec.firstFault()
-	early := slices.DeleteFunc(slices.Clone(rec.bed.exits), func(e toolExit) bool { return e.at >= first })
+	first := rec.firstFaultTime()
+	early := slices.DeleteFunc(slices.Clone(rec.testbed.toolExits), func(e toolExit) bool { return e.at >= first })
 	switch n := len(early); {
-	case n >= toolFailures:
+	case n >= brokenToolExits:
 		res.Load.Output = run.Lines(early[n-1].Output)
-		j.tool = finding{run.ToolBroken, fmt.Sprintf(
+		j.toolProblem = finding{run.ToolBroken, fmt.Sprintf(
 			"the load tool failed %d times before any fault, with exit code %d%s",
-			n, early[n-1].Code, lastWords(run.Lines(early[n-1].Output)))}
-	case first == rec.end() && rec.find(always, acknowledged) == nil:
-		j.tool = finding{run.ToolBroken, "the load tool completed no request during the timeline"}
+			n, early[n-1].Code, outputTail(run.Lines(early[n-1].Output)))}
+	case first == rec.loadEnd() && rec.findOp(allTime, isAcknowledgedWrite) == nil:
+		j.toolProblem = finding{run.ToolBroken, "the load tool completed no request during the timeline"}
 	case n > 0:
 		warn("the load tool exited with code %d at %s, before any fault%s", early[0].Code, quantity.At(early[0].at),
-			lastWords(run.Lines(early[0].Output)))
+			outputTail(run.Lines(early[0].Output)))
 	}
-	if float64(t.Dropped) > maxUncaptured*float64(t.Packets+t.Dropped) {
+	if float64(t.Dropped) > maxCaptureDropShare*float64(t.Packets+t.Dropped) {
 		res.Load.Verdict = loadStarved
 		res.Load.Why = fmt.Sprintf("the capture on the clients' link dropped %d of %d packets, so requests are missing",
 			t.Dropped, t.Packets+t.Dropped)
@@ -245,7 +245,7 @@ func (j *judgement) assessTool() {
 		warn("the load tool speaks HTTP/2, whose replies cannot be matched to requests on the link; " +
 			"take latency from its output (workload.output)")
 	}
-	if planned.Output.Expected() && t.Source == run.FromLink && rec.plan.Load.Turns == nil && rec.bed.tool != nil {
+	if planned.Output.Expected() && t.Source == run.FromLink && rec.plan.Load.Turns == nil && rec.testbed.tool != nil {
 		needs := ""
 		if preset, ok := plan.OutputPresets[planned.Output.Format]; ok {
 			needs = "; " + planned.Output.Format + " needs " + preset.Needs
@@ -257,24 +257,24 @@ func (j *judgement) assessTool() {
 
 // toolDownExcuse returns a reason if an expectation on errors or latency passed in a period in which the load tool
 // failed. The tool's output has no record of the requests that it could not send then.
-func (j *judgement) toolWasDown(p expectation, v run.Verdict) string {
+func (j *judgement) toolDownExcuse(p expectation, v run.Verdict) string {
 	t := j.res.Load.Tool
-	if t == nil || t.Source == run.FromLink || p.err != nil || v != run.Pass || !wantsFast(p.Sentence) ||
+	if t == nil || t.Source == run.FromLink || p.err != nil || v != run.Pass || !favorsFastPeriod(p.Sentence) ||
 		!(p.countsErrors() || p.Metric.IsLatency()) {
 		return ""
 	}
-	own, _ := expect.Periods(p.Sentence, j.numbersOf())
-	for _, e := range j.rec.bed.exits {
+	own, _ := expect.Periods(p.Sentence, j.metricSource())
+	for _, e := range j.rec.testbed.toolExits {
 		if e.Code == 0 {
 			continue
 		}
-		back := j.rec.end()
-		if o := j.rec.find(span{e.at, back}, func(o *history.Op) bool { return o.Served() && o.Call > e.at }); o != nil {
-			back = o.Call
+		resumedAt := j.rec.loadEnd()
+		if o := j.rec.findOp(span{e.at, resumedAt}, func(o *history.Op) bool { return o.Served() && o.Call > e.at }); o != nil {
+			resumedAt = o.Call
 		}
-		if within(united(own), e.at, max(back, e.at+1)) > 0 {
+		if overlapWith(mergeSpans(own), e.at, max(resumedAt, e.at+1)) > 0 {
 			return fmt.Sprintf("the load tool exited with code %d at %s and completed nothing until %s, "+
-				"which its output does not count as errors", e.Code, quantity.At(e.at), quantity.At(back))
+				"which its output does not count as errors", e.Code, quantity.At(e.at), quantity.At(resumedAt))
 		}
 	}
 	return ""
@@ -283,65 +283,65 @@ func (j *judgement) toolWasDown(p expectation, v run.Verdict) string {
 // toolProgress checks whether a load tool's requests succeeded up to the end. It never reports a hang, because the tool
 // may be stuck on a dead connection or connected to a former leader.
 func (rec *record) toolProgress(faults []run.Fault) run.Progress {
-	quiet := rec.quiet(faults)
-	end := rec.end()
-	first := rec.firstFault()
-	if rec.bed.tool == nil || len(rec.plan.Phases) == 0 {
+	faultFree := rec.faultFreeSpans(faults)
+	end := rec.loadEnd()
+	first := rec.firstFaultTime()
+	if rec.testbed.tool == nil || len(rec.plan.Phases) == 0 {
 		return run.Progress{Verdict: run.NotChecked, Why: "the load tool did not run to the end"}
 	}
 	// last is the time of the last success, and normalGap the longest time between successes before any fault.
 	last := int64(0)
-	pace := rec.bed.tool.Interval
+	normalGap := rec.testbed.tool.Interval
 	var acks []int64
-	for part := range rec.parts(always) {
+	for part := range rec.sortableParts(allTime) {
 		acks = acks[:0]
-		for o := range rec.during(part.start, part.end) {
-			if o.Outcome == history.OK && part.has(o.Return) {
+		for o := range rec.opsDuring(part.start, part.end) {
+			if o.Outcome == history.OK && part.contains(o.Return) {
 				acks = append(acks, o.Return)
 			}
 		}
 		slices.Sort(acks)
 		for _, at := range acks {
 			if at < first {
-				pace = max(pace, at-last)
+				normalGap = max(normalGap, at-last)
 			}
 			last = at
 		}
 	}
-	if len(quiet) == 0 || quiet[len(quiet)-1].end != end {
+	if len(faultFree) == 0 || faultFree[len(faultFree)-1].end != end {
 		recovery := rec.plan.Phases[len(rec.plan.Phases)-1].Name == "recovery"
-		if recovery && end-last >= max(int64(time.Second), 3*pace) {
-			return run.Progress{Verdict: stalled, Start: last, End: end, Why: fmt.Sprintf("the load tool completed no "+
+		if recovery && end-last >= max(int64(time.Second), 3*normalGap) {
+			return run.Progress{Verdict: progressStalled, Start: last, End: end, Why: fmt.Sprintf("the load tool completed no "+
 				"request in the last %s, and the timeline ended before the nodes were back", quantity.Time(end-last))}
 		}
 		return run.Progress{Verdict: run.NotChecked, Why: "a fault lasted to the end of the load"}
 	}
-	since := max(last, quiet[len(quiet)-1].start)
-	silent := end-since >= max(int64(resumeWithin), 3*pace)
+	since := max(last, faultFree[len(faultFree)-1].start)
+	silent := end-since >= max(int64(resumeTimeout), 3*normalGap)
 	// A tool that keeps failing completes some requests each time that it connects.
-	failing := slices.DeleteFunc(slices.Clone(rec.bed.exits), func(e toolExit) bool {
-		return e.at < max(quiet[len(quiet)-1].start, end-int64(hangAfter))
+	failing := slices.DeleteFunc(slices.Clone(rec.testbed.toolExits), func(e toolExit) bool {
+		return e.at < max(faultFree[len(faultFree)-1].start, end-int64(hangThreshold))
 	})
-	p := run.Progress{Verdict: stalled, Start: last, End: end}
+	p := run.Progress{Verdict: progressStalled, Start: last, End: end}
 	switch n := len(failing); {
-	case n >= 2 && end-failing[n-1].at < int64(resumeWithin)*3/5 && failing[n-1].at-failing[0].at >= int64(time.Second):
+	case n >= 2 && end-failing[n-1].at < int64(resumeTimeout)*3/5 && failing[n-1].at-failing[0].at >= int64(time.Second):
 		p.Start = failing[0].at
 		p.Why = fmt.Sprintf("the load tool kept failing from %s to the end, with no fault active%s",
-			quantity.At(p.Start), lastWords(run.Lines(failing[n-1].Output)))
+			quantity.At(p.Start), outputTail(run.Lines(failing[n-1].Output)))
 	case silent:
 		p.Why = fmt.Sprintf("the load tool completed no request in the last %s, although no fault was active for %s",
 			quantity.Time(end-last), quantity.Time(end-since))
 	default:
-		return run.Progress{Verdict: progressOK}
+		return run.Progress{Verdict: verdictOK}
 	}
 	return p
 }
 
 // loadNotResumed returns a finding if the requests of an HTTP load or a load tool were not succeeding at the end.
 // Either the load or the store may be the cause.
-func (j *judgement) notResumed() finding {
+func (j *judgement) loadNotResumed() finding {
 	switch source := j.rec.plan.Load.Source(); {
-	case source.Keyed || j.res.Progress.Verdict != stalled:
+	case source.Keyed || j.res.Progress.Verdict != progressStalled:
 		return finding{}
 	case source.Adjustable:
 		return finding{run.RequestFailing, j.res.Progress.Why}
@@ -351,11 +351,11 @@ func (j *judgement) notResumed() finding {
 
 // toolActiveJustBefore reports whether a load tool completed a request just before a fault. If so, its requests in
 // flight overlapped the fault, even though its output does not show them.
-func (rec *record) stalledBy(f *run.Fault) bool {
-	t := rec.bed.tool
+func (rec *record) toolActiveJustBefore(f *run.Fault) bool {
+	t := rec.testbed.tool
 	if t == nil {
 		return false
 	}
 	before := span{f.Start - t.Interval - int64(100*time.Millisecond), f.Start + 1}
-	return rec.find(before, func(o *history.Op) bool { return before.has(o.Return) }) != nil
+	return rec.findOp(before, func(o *history.Op) bool { return before.contains(o.Return) }) != nil
 }

@@ -13,8 +13,8 @@ import (
 )
 
 // toolRun returns a healthy run whose requests come from a load tool.
-func toolStory(report run.Tool, expect ...string) *story {
-	st := healthy()
+func toolRun(report run.Tool, expect ...string) *fakeRun {
+	st := healthyRun()
 	st.plan.Load = plan.Load{Kind: plan.ToolKind, Closed: true, Tool: &plan.Tool{Command: []string{"bench"}}}
 	st.plan.Expect = nil
 	for _, text := range expect {
@@ -31,19 +31,19 @@ func toolStory(report run.Tool, expect ...string) *story {
 			Client: int((o.Due + s/2) / s),
 		}
 	}
-	st.add(run.Event{T: 12 * s, Type: run.ToolReport, Data: run.Pack(report)})
+	st.addEvent(run.Event{T: 12 * s, Type: run.ToolReport, Data: run.Pack(report)})
 	return st
 }
 
-func (st *story) silent(from, to int64) *story {
+func (st *fakeRun) removeRequests(from, to int64) *fakeRun {
 	st.ops = slices.DeleteFunc(st.ops, func(o history.Op) bool { return o.Due >= from && o.Due < to })
 	return st
 }
 
-func (st *story) exits(times ...int64) *story {
+func (st *fakeRun) addToolExits(times ...int64) *fakeRun {
 	data := run.Pack(run.ToolExitData{Code: 2, Output: "no such table"})
 	for _, at := range times {
-		st.add(run.Event{T: at, Type: run.ToolExited, Data: data})
+		st.addEvent(run.Event{T: at, Type: run.ToolExited, Data: data})
 	}
 	return st
 }
@@ -52,45 +52,45 @@ func TestLoadToolVerdicts(t *testing.T) {
 	link, summaries := run.Tool{Source: run.FromLink, Packets: 1000}, run.Tool{Source: run.FromIntervals, Interval: s}
 	coarse, lossy := summaries, link
 	coarse.Interval, lossy.Dropped = 5*s, 50
-	never := toolStory(link, "throughput > 1/s").silent(0, 12*s)
-	never.add(run.Event{Type: run.ToolFailed, Text: "the load tool failed; the end of its output:\nbad option"})
-	mixed := toolStory(summaries, "mean in recovery < 2x baseline")
+	never := toolRun(link, "throughput > 1/s").removeRequests(0, 12*s)
+	never.addEvent(run.Event{Type: run.ToolFailed, Text: "the load tool failed; the end of its output:\nbad option"})
+	mixed := toolRun(summaries, "mean in recovery < 2x baseline")
 	for i := range mixed.ops {
 		if o := &mixed.ops[i]; o.Client == 8 { // the interval in which the fault ends
 			o.Due, o.Call = o.Return-100*ms, o.Return-100*ms
 		}
 	}
-	late := toolStory(link).silent(6*s, 12*s)
+	late := toolRun(link).removeRequests(6*s, 12*s)
 	late.event(run.FaultHealed).T = 13 * s
 	for _, tt := range []struct {
 		name   string
-		story  *story
+		input  *fakeRun
 		reason run.Reason
 		why    string
 	}{
-		{"percentiles from the link", toolStory(link, "p50 > 10ms"), run.Held, ""},
-		{"the mean from summaries", toolStory(summaries, "mean > 10ms"), run.Held, ""},
-		{"no percentiles from summaries", toolStory(summaries, "p50 < 1s"), run.NoPercentiles, "p50 is unknown"},
+		{"percentiles from the link", toolRun(link, "p50 > 10ms"), run.Held, ""},
+		{"the mean from summaries", toolRun(summaries, "mean > 10ms"), run.Held, ""},
+		{"no percentiles from summaries", toolRun(summaries, "p50 < 1s"), run.NoPercentiles, "p50 is unknown"},
 		{"a summary of two phases", mixed, run.Held, ""},
-		{"long intervals", toolStory(coarse, "mean < 1s"), run.NoPercentiles, "too seldom"},
-		{"a stall", toolStory(summaries, "throughput > 10/s").silent(5*s, 8*s+3*ms), run.Missed, "0/s"},
-		{"dropped packets", toolStory(lossy, "p50 > 10ms"), run.TestbedLate, "dropped 50"},
-		{"restarts during a fault", toolStory(link).exits(5500*ms, 6*s, 7*s), run.Held, ""},
+		{"long intervals", toolRun(coarse, "mean < 1s"), run.NoPercentiles, "too seldom"},
+		{"a stall", toolRun(summaries, "throughput > 10/s").removeRequests(5*s, 8*s+3*ms), run.Missed, "0/s"},
+		{"dropped packets", toolRun(lossy, "p50 > 10ms"), run.TestbedLate, "dropped 50"},
+		{"restarts during a fault", toolRun(link).addToolExits(5500*ms, 6*s, 7*s), run.Held, ""},
 		{
 			"an outage that the summaries omit",
-			toolStory(summaries, "errors in run = 0").silent(6*s, 8*s).exits(6 * s), run.NoPercentiles, "exited with code 2",
+			toolRun(summaries, "errors in run = 0").removeRequests(6*s, 8*s).addToolExits(6 * s), run.NoPercentiles, "exited with code 2",
 		},
 		{
 			"an outage in another period",
-			toolStory(summaries, "errors in baseline = 0").silent(6*s, 8*s).exits(6 * s), run.Held, "",
+			toolRun(summaries, "errors in baseline = 0").removeRequests(6*s, 8*s).addToolExits(6 * s), run.Held, "",
 		},
 		{"never works", never, run.ToolBroken, "bad option"},
-		{"fails without a fault", toolStory(link, "p50 < 1ms").exits(s, 2*s, 3*s), run.ToolBroken, "no such table"},
-		{"keeps failing", toolStory(link).exits(9*s, 10*s, 11*s), run.ToolBroken, "kept failing"},
+		{"fails without a fault", toolRun(link, "p50 < 1ms").addToolExits(s, 2*s, 3*s), run.ToolBroken, "no such table"},
+		{"keeps failing", toolRun(link).addToolExits(9*s, 10*s, 11*s), run.ToolBroken, "kept failing"},
 		{"the nodes return too late", late, run.ToolBroken, "before the nodes were back"},
-		{"does not resume", toolStory(link).silent(6*s, 12*s), run.ToolBroken, "completed no request"},
+		{"does not resume", toolRun(link).removeRequests(6*s, 12*s), run.ToolBroken, "completed no request"},
 	} {
-		res := judged(t, tt.story.files(t))
+		res := mustJudge(t, tt.input.files(t))
 		if res.Reason != tt.reason || !strings.Contains(res.Why, tt.why) {
 			t.Errorf("%s: %s: %s; want %s: %s", tt.name, res.Reason, res.Why, tt.reason, tt.why)
 		}
@@ -104,10 +104,10 @@ func TestLoadToolVerdicts(t *testing.T) {
 	}
 }
 
-func TestPercentilesBesideSummariesComeFromTheLink(t *testing.T) {
+func TestLoadToolWithSummariesTakesPercentilesFromLinkCapture(t *testing.T) {
 	for linkMean, mean := range map[bool]string{false: "mean > 10ms", true: "mean < 1ms"} {
 		report := run.Tool{Source: run.FromIntervals, Interval: s, LinkLatency: true, LinkMean: linkMean}
-		st := toolStory(report, "p90 < 1ms", mean)
+		st := toolRun(report, "p90 < 1ms", mean)
 		for _, o := range slices.Clone(st.ops) {
 			o.ID += history.BackgroundIDs
 			o.Kind = history.ToolRequest
@@ -115,15 +115,15 @@ func TestPercentilesBesideSummariesComeFromTheLink(t *testing.T) {
 			o.Return = o.Due + 100
 			st.ops = append(st.ops, o)
 		}
-		res := judged(t, st.files(t))
+		res := mustJudge(t, st.files(t))
 		if all := res.Phases[1].Ops["all"]; res.Reason != run.Held || all.Response.P50 != 100 || all.OK != all.Response.N {
 			t.Errorf("%s: %s: %s; %+v", mean, res.Reason, res.Why, all)
 		}
 	}
 }
 
-func TestChecksAreJudgedFromTheRecord(t *testing.T) {
-	witness := filepath.Join(t.TempDir(), "executed")
+func TestCheckCommandsAreJudgedFromEventsWithoutRerunning(t *testing.T) {
+	markerFile := filepath.Join(t.TempDir(), "executed")
 	for _, tt := range []struct {
 		recorded *run.CheckData
 		verdict  run.Verdict
@@ -135,16 +135,16 @@ func TestChecksAreJudgedFromTheRecord(t *testing.T) {
 		{&run.CheckData{Code: 137, Error: "timeout after 1s"}, run.Inconclusive, "timeout after 1s"},
 		{nil, run.Inconclusive, "did not run"},
 	} {
-		st := healthy()
-		st.plan.Checks = []plan.Check{{Name: "sum", Command: []string{"touch", witness}}}
+		st := healthyRun()
+		st.plan.Checks = []plan.Check{{Name: "sum", Command: []string{"touch", markerFile}}}
 		if tt.recorded != nil {
-			st.add(run.Event{T: 13 * s, Type: run.CheckRan, Node: "n1", Data: run.Pack(*tt.recorded)})
+			st.addEvent(run.Event{T: 13 * s, Type: run.CheckRan, Node: "n1", Data: run.Pack(*tt.recorded)})
 		}
-		if res := judged(t, st.files(t)); res.Verdict != tt.verdict || !strings.Contains(res.Why, tt.why) {
+		if res := mustJudge(t, st.files(t)); res.Verdict != tt.verdict || !strings.Contains(res.Why, tt.why) {
 			t.Errorf("%+v: %s: %s", tt.recorded, res.Verdict, res.Why)
 		}
 	}
-	if _, err := os.Stat(witness); err == nil {
+	if _, err := os.Stat(markerFile); err == nil {
 		t.Error("judging executed a check")
 	}
 }

@@ -15,7 +15,7 @@ import (
 // offeredTime returns how long the load had been offered at run time t. That is t itself, unless the load alternated in
 // time slices with the load of another cluster. The other cluster's slices do not count, since they show nothing about
 // this target.
-func (rec *record) offered(t int64) int64 {
+func (rec *record) offeredTime(t int64) int64 {
 	if turns := rec.plan.Load.Turns; turns != nil {
 		return int64(turns.Offered(time.Duration(t)))
 	}
@@ -23,33 +23,33 @@ func (rec *record) offered(t int64) int64 {
 }
 
 // opMetrics is like [Numbers] for this run, with rates relative to the time in which its load was offered.
-func (rec *record) numbers(start, end int64) (kinds map[string]run.Ops, shards []run.Ops) {
-	kinds, shards = numbersIn(rec.table, rec.index().deadline, &rec.plan.Target, start, end)
+func (rec *record) opMetrics(start, end int64) (kinds map[string]run.Ops, shards []run.Ops) {
+	kinds, shards = opMetricsForTarget(rec.measuredOps, rec.index().deadline, &rec.plan.Target, start, end)
 	kinds[allKinds] = rec.withRoundTrips(kinds[allKinds], []metric.Span{{Start: start, End: end}})
-	offered := rec.offered(end) - rec.offered(start)
+	offered := rec.offeredTime(end) - rec.offeredTime(start)
 	if offered == end-start || offered == 0 {
 		return kinds, shards
 	}
-	more := float64(end-start) / float64(offered)
+	scale := float64(end-start) / float64(offered)
 	for kind, n := range kinds {
-		n.Rate *= more
+		n.Rate *= scale
 		kinds[kind] = n
 	}
 	for i := range shards {
-		shards[i].Rate *= more
+		shards[i].Rate *= scale
 	}
 	return kinds, shards
 }
 
 // measurableTime returns the time in spans that counts toward a rate. It excludes the time slices of another load, and
 // time that rec.correction removes.
-func (rec *record) length(spans []metric.Span) int64 {
+func (rec *record) measurableTime(spans []metric.Span) int64 {
 	var all, offered int64
 	for _, s := range spans {
 		all += s.End - s.Start
-		offered += rec.offered(s.End) - rec.offered(s.Start)
+		offered += rec.offeredTime(s.End) - rec.offeredTime(s.Start)
 	}
-	length := rec.lens.length(spans)
+	length := rec.correction.measurableTime(spans)
 	if offered == all {
 		return length
 	}
@@ -63,14 +63,14 @@ func (rec *record) samples(from, to int64) iter.Seq[stats.Sample] {
 		if from > 0 {
 			from = int64(turns.When(time.Duration(from - 1)))
 		} else {
-			from = always.start
+			from = allTime.start
 		}
 	}
 	return func(yield func(stats.Sample) bool) {
-		for o := range rec.during(from, to) {
-			done := rec.lens.returned(o)
-			ok := rec.lens.outcome(o) == history.OK
-			if !yield(stats.Sample{Due: rec.offered(o.Due), Done: rec.offered(done), Latency: done - o.Due, OK: ok}) {
+		for o := range rec.opsDuring(from, to) {
+			done := rec.correction.returnTime(o)
+			ok := rec.correction.outcome(o) == history.OK
+			if !yield(stats.Sample{Due: rec.offeredTime(o.Due), Done: rec.offeredTime(done), Latency: done - o.Due, OK: ok}) {
 				return
 			}
 		}
@@ -79,11 +79,11 @@ func (rec *record) samples(from, to int64) iter.Seq[stats.Sample] {
 
 // baselineBand returns the performance band of a baseline. The band is cached unless the record has been modified to
 // discount disturbances.
-func (rec *record) band(base span) stats.Band {
-	measured := rec.lens == nil && rec.served == nil
+func (rec *record) baselineBand(base span) stats.Band {
+	measured := rec.correction == nil && rec.assumeServed == nil
 	band, known := rec.index().bands[base]
 	if !known || !measured {
-		band = stats.NewBand(rec.samples, rec.offered(base.start), rec.offered(base.end))
+		band = stats.NewBand(rec.samples, rec.offeredTime(base.start), rec.offeredTime(base.end))
 	}
 	if measured {
 		rec.index().bands[base] = band
@@ -94,37 +94,37 @@ func (rec *record) band(base span) stats.Band {
 // maxHealsSearched is the number of later heals across which a recovery is searched for. If the clients have not
 // recovered by then, their recovery from that later fault is used, which keeps the search linear in a run of repeated
 // faults.
-const followedFaults = 32
+const maxHealsSearched = 32
 
 // A recoveryTime holds the end of a fault or load entry, and a pointer to the field that receives its recovery time.
 type recoveryTime struct {
-	end  int64
-	took *int64
+	end    int64
+	result *int64
 }
 
 // setRecoveryTimes stores, for each element of all, the time from its end until the clients were back at the baseline,
 // or -1 if no recovery was observed.
-func (rec *record) timeRecoveries(all []recoveryTime, phases []run.Phase) {
-	base, ok := phase(phases, "baseline")
+func (rec *record) setRecoveryTimes(all []recoveryTime, phases []run.Phase) {
+	base, ok := findPhase(phases, "baseline")
 	if !ok || all == nil {
 		return
 	}
-	band := rec.band(span{base.Start, base.End})
+	band := rec.baselineBand(span{base.Start, base.End})
 	slices.SortStableFunc(all, func(a, b recoveryTime) int { return cmp.Compare(b.end, a.end) })
 	for i, r := range all {
-		from := rec.offered(r.end)
-		until := rec.offered(rec.end())
+		from := rec.offeredTime(r.end)
+		until := rec.offeredTime(rec.loadEnd())
 		var later recoveryTime
-		if i >= followedFaults {
-			later = all[i-followedFaults]
-			until = min(until, rec.offered(later.end)+stats.RecoveryShown)
+		if i >= maxHealsSearched {
+			later = all[i-maxHealsSearched]
+			until = min(until, rec.offeredTime(later.end)+stats.RecoveryShown)
 		}
-		*r.took = band.Recovery(rec.samples, from, until)
-		if turns := rec.plan.Load.Turns; turns != nil && *r.took > 0 {
-			*r.took = int64(turns.When(time.Duration(from+*r.took))) - r.end
+		*r.result = band.Recovery(rec.samples, from, until)
+		if turns := rec.plan.Load.Turns; turns != nil && *r.result > 0 {
+			*r.result = int64(turns.When(time.Duration(from+*r.result))) - r.end
 		}
-		if *r.took < 0 && later.took != nil && *later.took >= 0 {
-			*r.took = later.end + *later.took - r.end
+		if *r.result < 0 && later.result != nil && *later.result >= 0 {
+			*r.result = later.end + *later.result - r.end
 		}
 	}
 }

@@ -4,7 +4,7 @@ import "brownout/internal/run"
 
 // markUnchecked replaces each "ok" verdict in res for which there is no evidence.
 func (rec *record) markUnchecked(res *run.Result) {
-	if r := &res.Replicas; r.Verdict == progressOK && rec.plan.Target.Nodes == 1 {
+	if r := &res.Replicas; r.Verdict == verdictOK && rec.plan.Target.Nodes == 1 {
 		r.Verdict = run.NotChecked
 		r.Why = "there is only one replica"
 	}
@@ -15,12 +15,12 @@ func (rec *record) markUnchecked(res *run.Result) {
 	res.Load.Verdict = run.NotChecked
 	res.Load.Why = why
 	res.Diagnosis = run.Diagnosis{Answer: run.NotChecked, Text: "not checked: " + why, Suspects: []run.Suspect{}}
-	if res.Replicas.Verdict != diverged {
+	if res.Replicas.Verdict != replicasDiverged {
 		res.Replicas.Verdict = run.NotChecked
 		res.Replicas.Why = why
 	}
-	if len(rec.bed.hosts) == 0 {
-		res.Host.Noise = unknown
+	if len(rec.testbed.hosts) == 0 {
+		res.Host.Noise = verdictUnknown
 		res.Host.Why = "the run ended before the host was measured"
 	}
 }

@@ -17,39 +17,39 @@ import (
 // errors. A verdict is certain if it would be the same with enough clients.
 
 // An unsentMode selects how the metrics count operations that were never sent.
-type neverSent int
+type unsentMode int
 
 const (
-	asRecorded neverSent = iota
-	asSlowest            // all of them count as failed, with infinite latency
-	asSent               // unsent and late operations count as sent when due; see [Deadline.ifSent]
+	asRecorded   unsentMode = iota
+	asSlowest               // all of them count as failed, with infinite latency
+	asSentOnTime            // unsent and late operations count as sent when due; see [Deadline.outcomeIfSentOnTime]
 )
 
 // isUnsent reports whether an operation was never sent.
-func unsent(o *history.Op) bool {
+func isUnsent(o *history.Op) bool {
 	return o.Kind == "" || o.Outcome == history.Fail && o.Return <= o.Call && o.Error != ""
 }
 
 // opsWithDropped yields the operations that were due or in flight in s. It includes the dropped operations if
 // rec.unsentMode is asSlowest.
-func (rec *record) due(s span) iter.Seq[*history.Op] {
+func (rec *record) opsWithDropped(s span) iter.Seq[*history.Op] {
 	return func(yield func(*history.Op) bool) {
-		for o := range rec.during(s.start, s.end) {
+		for o := range rec.opsDuring(s.start, s.end) {
 			if !yield(o) {
 				return
 			}
 		}
-		if rec.never == asSlowest && rec.dropped != nil {
+		if rec.unsentMode == asSlowest && rec.dropped != nil {
 			rec.dropped.During(s.start, s.end)(yield)
 		}
 	}
 }
 
 // opsDueIn is like opsWithDropped, but yields only the operations that were due in spans.
-func (rec *record) dueIn(spans []metric.Span) iter.Seq[*history.Op] {
+func (rec *record) opsDueIn(spans []metric.Span) iter.Seq[*history.Op] {
 	return func(yield func(*history.Op) bool) {
-		for s, has := range nearby(spans) {
-			for o := range rec.due(s) {
+		for s, has := range groupNearbySpans(spans) {
+			for o := range rec.opsWithDropped(s) {
 				if has(o.Due) && !yield(o) {
 					return
 				}
@@ -61,11 +61,11 @@ func (rec *record) dueIn(spans []metric.Span) iter.Seq[*history.Op] {
 // findDropped estimates the due times of the operations that the load generator dropped, and adds them to rec.dropped.
 // They show as gaps in the operation ids, or as ids that end too soon.
 func (rec *record) findDropped() {
-	if !rec.bed.byPeriod() || rec.bed.load.Dropped == 0 {
+	if !rec.testbed.hasStallTimes() || rec.testbed.load.Dropped == 0 {
 		return
 	}
-	left := rec.bed.load.Dropped
-	lose := func(n, from, to int64) { // adds n operations, evenly spaced between from and to
+	left := rec.testbed.load.Dropped
+	addDropped := func(n, from, to int64) { // adds n operations, evenly spaced between from and to
 		n = min(n, left)
 		left -= n
 		for i := range n {
@@ -76,60 +76,60 @@ func (rec *record) findDropped() {
 	type mark struct{ id, due int64 }
 	var last mark
 	var marks []mark
-	for part := range rec.parts(always) { // ids increase with due times
+	for part := range rec.sortableParts(allTime) { // ids increase with due times
 		marks = marks[:0]
-		for o := range rec.during(part.start, part.end) {
-			if o.ID < history.Again && part.has(o.Due) {
+		for o := range rec.opsDuring(part.start, part.end) {
+			if o.ID < history.Again && part.contains(o.Due) {
 				marks = append(marks, mark{o.ID, o.Due})
 			}
 		}
 		slices.SortFunc(marks, func(a, b mark) int { return cmp.Compare(a.id, b.id) })
 		for _, m := range marks {
-			lose(max(m.id-last.id-1, 0), last.due, m.due)
+			addDropped(max(m.id-last.id-1, 0), last.due, m.due)
 			last = m
 		}
 	}
-	lose(left, last.due, max(last.due, rec.end()))
+	addDropped(left, last.due, max(last.due, rec.loadEnd()))
 }
 
 // unsentOpsExcuse returns a reason if operations that were sent too late or never may have changed an expectation's
 // verdict, or "".
-func (j *judgement) notSent(p expectation, v run.Verdict) string {
-	if p.err != nil || !j.rec.bed.byPeriod() {
+func (j *judgement) unsentOpsExcuse(p expectation, v run.Verdict) string {
+	if p.err != nil || !j.rec.testbed.hasStallTimes() {
 		return ""
 	}
-	counted := p.countsErrors()
-	if l := j.rec.bed.load; l.Dropped+l.Unsent == 0 && (!counted || j.shaken(p, v).of == ofLoad) {
+	countsErrors := p.countsErrors()
+	if l := j.rec.testbed.load; l.Dropped+l.Unsent == 0 && (!countsErrors || j.decisiveDisturbance(p, v).source == sourceLoadGenerator) {
 		return ""
 	}
 	what := "never sent"
-	if counted {
+	if countsErrors {
 		what = "sent too late or never"
 	}
-	own, base := expect.Periods(p.Sentence, j.numbersOf())
+	own, base := expect.Periods(p.Sentence, j.metricSource())
 	spans := slices.Concat(own, base)
 	n := 0
-	for o := range j.rec.with(asSlowest).dueIn(spans) {
-		if unsent(o) || counted && j.rec.index().deadline.heldBack(o) {
+	for o := range j.rec.withUnsentMode(asSlowest).opsDueIn(spans) {
+		if isUnsent(o) || countsErrors && j.rec.index().deadline.sentLateOrNever(o) {
 			n++
 		}
 	}
 	if n == 0 {
 		return ""
 	}
-	for _, how := range []neverSent{asSlowest, asSent} {
-		if j.as(p, func(rec *record) { rec.never = how }) != v {
+	for _, mode := range []unsentMode{asSlowest, asSentOnTime} {
+		if j.verdictWithChange(p, func(rec *record) { rec.unsentMode = mode }) != v {
 			return fmt.Sprintf("%d operations scheduled in that period were %s "+
-				"because all clients were busy: %s", n, what, j.rec.moreLoadAdvice(united(spans)))
+				"because all clients were busy: %s", n, what, j.rec.clientWaitAdvice(mergeSpans(spans)))
 		}
 	}
 	return ""
 }
 
 // withUnsentMode returns a shallow copy of the record that counts unsent operations according to mode.
-func (rec *record) with(how neverSent) *record {
+func (rec *record) withUnsentMode(mode unsentMode) *record {
 	out := *rec
-	out.never = how
+	out.unsentMode = mode
 	return &out
 }
 

@@ -23,12 +23,12 @@ import (
 //     expectations are about the history.
 //  4. pass.
 type judgement struct {
-	rec      *record
-	res      *run.Result
-	checks   []run.Check // the workload's checks
-	commands []run.Check // the plan's check commands
-	tool     finding     // set if the load tool was broken, so that its requests prove nothing
-	timed    bool        // at least one expectation is about timings or counts
+	rec         *record
+	res         *run.Result
+	checks      []run.Check // the workload's checks
+	commands    []run.Check // the plan's check commands
+	toolProblem finding     // set if the load tool was broken, so that its requests prove nothing
+	needsTiming bool        // at least one expectation is about timings or counts
 }
 
 // A finding is a reason for a verdict: a reason code and a message. The zero value means that nothing was found.
@@ -39,67 +39,67 @@ type finding struct {
 
 func (j *judgement) decide() {
 	res := j.res
-	broken := j.broken()
-	late := j.rec.unfit(res)
-	failed, excused := j.storeFailed(broken)
-	broken = cmp.Or(excused, broken, j.tool)
+	runProblem := j.runProblem()
+	timingProblem := j.rec.timingProblem(res)
+	failed, excused := j.storeFailure(runProblem)
+	runProblem = cmp.Or(excused, runProblem, j.toolProblem)
 	crash, _ := j.rec.clientCrash()
-	j.expectations(cmp.Or(broken, crash, late))
-	if !j.timed {
-		late = finding{}
+	j.evaluateExpectations(cmp.Or(runProblem, crash, timingProblem))
+	if !j.needsTiming {
+		timingProblem = finding{}
 	}
-	doubt := j.withFault(cmp.Or(broken, late))
+	uncertainty := j.withUnverifiedFault(cmp.Or(runProblem, timingProblem))
 	verdict := run.Pass
 	found := finding{}
-	note := func(v run.Verdict, f finding) {
+	consider := func(v run.Verdict, f finding) {
 		if f.why != "" && run.Worst(verdict, v) != verdict {
 			verdict = v
 			found = f
 		}
 	}
-	note(run.Violation, j.violated())
+	consider(run.Violation, j.firstViolation())
 	oom, outsideOOM := j.oomKills()
-	note(run.Fail, oom)
-	if res.Progress.Verdict == hang && outsideOOM.why == "" {
-		note(run.Fail, finding{run.Hang, res.Progress.Why})
+	consider(run.Fail, oom)
+	if res.Progress.Verdict == progressHang && outsideOOM.why == "" {
+		consider(run.Fail, finding{run.Hang, res.Progress.Why})
 	}
-	note(run.Fail, j.crashed())
-	note(run.Fail, failed)
-	if broken.why == "" {
-		note(j.longStall())
+	consider(run.Fail, j.nodeCrash())
+	consider(run.Fail, failed)
+	if runProblem.why == "" {
+		consider(j.longStallVerdict())
 	}
-	note(run.Fail, j.command(run.Fail, j.broken()))
-	note(run.Fail, j.missed(run.Fail))
-	note(run.Inconclusive, doubt)
-	note(run.Inconclusive, j.notResumed())
-	note(run.Inconclusive, j.command(run.Inconclusive, finding{}))
-	note(run.Inconclusive, j.excusedSilence())
-	note(run.Inconclusive, j.undecided())
-	note(run.Inconclusive, finding{run.NothingSeen, j.unread()})
-	note(run.Inconclusive, j.rec.unverifiedResource())
+	consider(run.Fail, j.firstCommandWith(run.Fail, j.runProblem()))
+	consider(run.Fail, j.firstExpectationWith(run.Fail))
+	consider(run.Inconclusive, uncertainty)
+	consider(run.Inconclusive, j.loadNotResumed())
+	consider(run.Inconclusive, j.firstCommandWith(run.Inconclusive, finding{}))
+	consider(run.Inconclusive, j.excusedWriteGap())
+	consider(run.Inconclusive, j.inconclusiveCheck())
+	consider(run.Inconclusive, finding{run.NothingSeen, j.noReadsReason()})
+	consider(run.Inconclusive, j.rec.unverifiedResource())
 	for i := range res.Faults {
 		f := res.Faults[i]
 		// A restart that the host delayed changes latencies, but the crash that the checks need still happened.
-		if f.Bit != run.BitYes && f.Measured[run.OnlyLate] == true && !j.timed {
+		if f.Bit != run.BitYes && f.Measured[run.OnlyLate] == true && !j.needsTiming {
 			warning := fmt.Sprintf("fault %s %s took effect, but the restart was late: %s", f.ID, f.Kind, f.Why)
 			res.Warnings = append(res.Warnings, oneLine(warning))
 			f.Bit = run.BitYes
 		}
-		note(run.Inconclusive, unverifiedFault(&f))
+		consider(run.Inconclusive, unverifiedFault(&f))
 	}
-	note(run.Inconclusive, unverifiedLoad(j.rec.entries))
-	note(run.Inconclusive, unverifiedAction(res.Actions))
+	consider(run.Inconclusive, unverifiedLoad(j.rec.entries))
+	consider(run.Inconclusive, unverifiedAction(res.Actions))
 	for i := range res.Fixes {
-		note(run.Inconclusive, unverifiedFix(&res.Fixes[i]))
+		consider(run.Inconclusive, unverifiedFix(&res.Fixes[i]))
 	}
-	note(run.Inconclusive, j.missed(run.Inconclusive))
+	consider(run.Inconclusive, j.firstExpectationWith(run.Inconclusive))
 	if found.why == "" {
-		found = finding{run.Held, j.passed()}
+		found = finding{run.Held, j.passMessage()}
 	}
 	// If a more severe reason outranks a crash or a failure to recover, report that as a warning.
-	if also := cmp.Or(j.crashed(), failed); also.why != "" && also != found {
-		res.Warnings = append(res.Warnings, oneLine(also.why))
-		res.HiddenReason = also.kind
+	if hidden := cmp.Or(j.nodeCrash(), failed); hidden.why != "" && hidden != found {
+		res.Warnings = append(res.Warnings, oneLine(hidden.why))
+		res.HiddenReason = hidden.kind
 	}
 	if crash.why != "" && found.kind != crash.kind {
 		res.Warnings = append(res.Warnings, oneLine(crash.why))
@@ -107,7 +107,7 @@ func (j *judgement) decide() {
 	if c := res.Host.Cause; c != nil && c.Metric == run.OuterQuota && !strings.Contains(found.why, res.Host.Why) {
 		res.Warnings = append(res.Warnings, res.Host.Why)
 	}
-	if refused := j.rec.refusedWrites(); refused != "" && j.rec.plan.Load.Source().Keyed {
+	if refused := j.rec.refusedWritesWarning(); refused != "" && j.rec.plan.Load.Source().Keyed {
 		res.Warnings = append(res.Warnings, oneLine(refused))
 	}
 	for _, e := range j.rec.events {
@@ -117,17 +117,17 @@ func (j *judgement) decide() {
 	}
 	j.rec.countRestarts(res)
 	if verdict == run.Violation {
-		res.Guarantee = j.breach()
-		if warning := j.rec.suspectClientProgram(); warning != "" {
+		res.Guarantee = j.guaranteeBreach()
+		if warning := j.rec.clientProgramWarning(); warning != "" {
 			res.Warnings = append(res.Warnings, oneLine(warning))
 		}
 	} else if verdict == run.Pass {
-		res.Warnings = append(res.Warnings, j.rec.unaskedReplicas(res.Faults)...)
+		res.Warnings = append(res.Warnings, j.rec.unexercisedReplicaWarnings(res.Faults)...)
 	}
-	found = withPowerModel(verdict, found, beforeViolation(res))
+	found = withPowerModel(verdict, found, faultsBeforeViolation(res))
 	found = j.rec.withIgnoredKeys(found)
 	res.Verdict, res.ExitCode, res.Reason, res.Why = verdict, verdict.ExitCode(), found.kind, oneLine(found.why)
-	if e, _ := j.rec.last(run.StepFailed); found.kind == run.SetupFailed {
+	if e, _ := j.rec.lastEvent(run.StepFailed); found.kind == run.SetupFailed {
 		res.FailedStep = e.Kind
 	}
 	res.Load.MoreClients = found.kind == run.LoadNotSent && j.rec.moreClientsWouldHelp()
@@ -138,12 +138,12 @@ func (j *judgement) decide() {
 
 // excusedWriteGap returns the reason why a gap in acknowledged writes that was long enough for a hang may not be one.
 // It returns the zero finding if there was no such gap.
-func (j *judgement) excusedSilence() finding {
+func (j *judgement) excusedWriteGap() finding {
 	p := j.res.Progress
 	switch {
-	case p.Verdict != unknown || p.End <= p.Start: // an empty period means that no write was attempted
+	case p.Verdict != verdictUnknown || p.End <= p.Start: // an empty period means that no write was attempted
 		return finding{}
-	case j.rec.history.crashes.n > 0 && j.rec.crashedWrites(p):
+	case j.rec.history.crashes.n > 0 && j.rec.clientFailedMostWrites(p):
 		crash, _ := j.rec.clientCrash()
 		return crash
 	}
@@ -155,45 +155,45 @@ func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
 
 // runProblem returns a finding if the run itself did not go as planned, for example because it was interrupted or the
 // testbed failed. The outcome of such a run is unknown.
-func (j *judgement) broken() finding {
-	if e, ok := j.rec.last(run.Interrupted); ok {
+func (j *judgement) runProblem() finding {
+	if e, ok := j.rec.lastEvent(run.Interrupted); ok {
 		if e.Text == "" {
 			return finding{run.WasInterrupted, "interrupted"}
 		}
 		return finding{run.WasInterrupted, "interrupted: " + e.Text}
 	}
-	if e, ok := j.rec.last(run.FaultRemoved); ok {
+	if e, ok := j.rec.lastEvent(run.FaultRemoved); ok {
 		return finding{
 			run.ChangedByHand,
 			fmt.Sprintf("changed by hand: the user healed %s %s early, at %s", e.Fault, e.Kind, quantity.At(e.T)),
 		}
 	}
-	if e, ok := j.rec.last(run.PhaseHeld); ok {
+	if e, ok := j.rec.lastEvent(run.PhaseHeld); ok {
 		return finding{
 			run.ChangedByHand,
 			fmt.Sprintf("changed by hand: the user held the phase %s at %s", e.Phase, quantity.At(e.T)),
 		}
 	}
-	if e, ok := j.rec.last(run.ToolFailed); ok && j.rec.bed.ended == nil {
-		return finding{run.ToolBroken, e.Text + lastWords(e.Tail)}
+	if e, ok := j.rec.lastEvent(run.ToolFailed); ok && j.rec.testbed.firstFailure == nil {
+		return finding{run.ToolBroken, e.Text + outputTail(e.Tail)}
 	}
-	if e, ok := j.rec.last(run.StepFailed); ok && e.Kind == string(run.LoginRefused) {
+	if e, ok := j.rec.lastEvent(run.StepFailed); ok && e.Kind == string(run.LoginRefused) {
 		return finding{run.LoginRefused, e.Text}
 	} else if ok {
-		return finding{run.SetupFailed, e.Text + lastWords(e.Tail)}
+		return finding{run.SetupFailed, e.Text + outputTail(e.Tail)}
 	}
 	if _, outside := j.oomKills(); outside.why != "" {
 		return outside
 	}
-	if crash, voids := j.rec.clientCrash(); voids && (j.rec.bed.ended == nil || j.rec.bed.ended.Type != run.NodeExited) {
+	if crash, invalidatesRun := j.rec.clientCrash(); invalidatesRun && (j.rec.testbed.firstFailure == nil || j.rec.testbed.firstFailure.Type != run.NodeExited) {
 		return crash
 	}
-	if e := j.rec.bed.ended; e != nil && e.Type == run.TestbedFailed {
+	if e := j.rec.testbed.firstFailure; e != nil && e.Type == run.TestbedFailed {
 		return finding{run.TestbedBroken, "the testbed failed: " + run.FirstLine(e.Text)}
 	} else if e != nil {
-		return finding{run.NodeEnded, ended(*e)}
+		return finding{run.NodeEnded, describeUnexpectedExit(*e)}
 	}
-	if e, ok := j.rec.last(run.RunEnded); !ok {
+	if e, ok := j.rec.lastEvent(run.RunEnded); !ok {
 		return finding{run.EndedEarly, "the run did not finish: its event log has no end"}
 	} else if e.Text != "" {
 		return finding{run.EndedEarly, "the run ended early: " + run.FirstLine(e.Text)}
@@ -209,11 +209,11 @@ func (j *judgement) broken() finding {
 
 // nodeCrash returns a finding for a node whose process exited by itself or exceeded its memory limit. The store is not
 // blamed if another program killed the process, or interfered with a fault on that node.
-func (j *judgement) crashed() finding {
+func (j *judgement) nodeCrash() finding {
 	if declared, outside := j.oomKills(); declared.why != "" || outside.why != "" {
 		return declared
 	}
-	e := j.rec.bed.ended
+	e := j.rec.testbed.firstFailure
 	if e == nil || e.Type != run.NodeExited {
 		return finding{}
 	}
@@ -224,29 +224,29 @@ func (j *judgement) crashed() finding {
 	if err != nil || !d.Crashed() || tampered {
 		return finding{}
 	}
-	return finding{run.NodeEnded, ended(*e) + j.restartHint(*e)}
+	return finding{run.NodeEnded, describeUnexpectedExit(*e) + j.restartHint(*e)}
 }
 
 // describeUnexpectedExit returns the message for a node whose process exited unexpectedly.
-func ended(e run.Event) string {
+func describeUnexpectedExit(e run.Event) string {
 	return fmt.Sprintf("%s exited unexpectedly at %s: %s; its log is in %s/%s/", e.Node, quantity.At(e.T),
 		run.FirstLine(e.Text), run.NodesDir, e.Node)
 }
 
-func (j *judgement) violated() finding {
+func (j *judgement) firstViolation() finding {
 	for _, c := range j.checks {
 		if c.Verdict == run.Violation {
 			return finding{c.Reason, c.Why}
 		}
 	}
-	if j.res.Replicas.Verdict == diverged {
+	if j.res.Replicas.Verdict == replicasDiverged {
 		return finding{run.ReplicasDiffer, j.res.Replicas.Why}
 	}
 	return finding{}
 }
 
 // firstExpectationWith returns the finding of the first expectation with the verdict v.
-func (j *judgement) missed(v run.Verdict) finding {
+func (j *judgement) firstExpectationWith(v run.Verdict) finding {
 	for _, e := range j.res.Expectations {
 		if e.Verdict == v {
 			return finding{cmp.Or(e.Reason, run.Missed), fmt.Sprintf("%s: %s", e.Text, e.Why)}
@@ -257,12 +257,12 @@ func (j *judgement) missed(v run.Verdict) finding {
 
 // inconclusiveCheck returns the first inconclusive check. It prefers a check that could not decide to one that had no
 // evidence.
-func (j *judgement) undecided() (other finding) {
+func (j *judgement) inconclusiveCheck() (other finding) {
 	for _, c := range j.checks {
 		if c.Verdict != run.Inconclusive {
 			continue
 		}
-		if f := j.rec.bed.final; c.Name == "durable" && f != nil && f.Unread > 0 {
+		if f := j.rec.testbed.finalReads; c.Name == "durable" && f != nil && f.Unread > 0 {
 			c.Why += fmt.Sprintf("; %d of %d written keys could not be read within %s after the run", f.Unread,
 				f.Keys, quantity.Time(f.Took))
 		}
@@ -275,43 +275,43 @@ func (j *judgement) undecided() (other finding) {
 }
 
 // noReadsReason returns a reason if linearizability is expected but no read completed during the load, or "".
-func (j *judgement) unread() string {
-	looked := j.rec.find(always, func(o *history.Op) bool {
+func (j *judgement) noReadsReason() string {
+	anyRead := j.rec.findOp(allTime, func(o *history.Op) bool {
 		return o.Outcome == history.OK && (o.Kind == history.Get || o.Kind == history.CAS || o.Kind == history.Range)
 	}) != nil
-	asked := slices.ContainsFunc(j.rec.expected, func(p expectation) bool { return p.err == nil && p.Check == expect.Linearizable })
-	if looked || !asked || j.rec.plan.Load.Kind != "" {
+	expected := slices.ContainsFunc(j.rec.expectations, func(p expectation) bool { return p.err == nil && p.Check == expect.Linearizable })
+	if anyRead || !expected || j.rec.plan.Load.Kind != "" {
 		return ""
 	}
 	return fmt.Sprintf("nothing observed: none of the workload's %d operations was a completed read, "+
-		"and the final reads check only the end state", j.rec.table.Len())
+		"and the final reads check only the end state", j.rec.measuredOps.Len())
 }
 
 // withUnverifiedFault appends the first unverified fault to a reason for an inconclusive verdict, since the fault may
 // be its cause or its consequence.
-func (j *judgement) withFault(doubt finding) finding {
-	if doubt.kind == run.SetupFailed || doubt.kind == run.ToolBroken || doubt.kind == run.LoginRefused {
-		return doubt // the message ends with a command's output or a remedy
+func (j *judgement) withUnverifiedFault(cause finding) finding {
+	if cause.kind == run.SetupFailed || cause.kind == run.ToolBroken || cause.kind == run.LoginRefused {
+		return cause // the message ends with a command's output or a remedy
 	}
-	if doubt.kind == run.FaultNotHealed {
-		return doubt // the message already names the fault
+	if cause.kind == run.FaultNotHealed {
+		return cause // the message already names the fault
 	}
-	if _, ended := j.rec.last(run.Interrupted); doubt.why == "" || ended {
-		return doubt // an interrupt already explains unfinished faults
+	if _, interrupted := j.rec.lastEvent(run.Interrupted); cause.why == "" || interrupted {
+		return cause // an interrupt already explains unfinished faults
 	}
 	for i := range j.res.Faults {
 		if f := unverifiedFault(&j.res.Faults[i]); f.why != "" {
-			return finding{doubt.kind, doubt.why + "; " + f.why}
+			return finding{cause.kind, cause.why + "; " + f.why}
 		}
 	}
-	return doubt
+	return cause
 }
 
 // unverifiedFault returns a finding if a fault was not injected, not verified, overlapped no operation or was not
 // healed.
 func unverifiedFault(f *run.Fault) finding {
 	name := f.ID + " " + f.Kind
-	because := explanation(*f)
+	because := explanationSuffix(*f)
 	switch {
 	case f.Provider == "" && f.End == 0 && f.Start == 0:
 		return finding{run.FaultNotFired, fmt.Sprintf("fault %s was never injected%s", name, because)}
@@ -331,14 +331,14 @@ func unverifiedFault(f *run.Fault) finding {
 }
 
 // explanationSuffix returns the fault's explanation prefixed with ": ", or "" if it has none.
-func explanation(f run.Fault) string {
+func explanationSuffix(f run.Fault) string {
 	if f.Explanation() == "" {
 		return ""
 	}
 	return ": " + f.Explanation()
 }
 
-func (j *judgement) passed() string {
+func (j *judgement) passMessage() string {
 	why := fmt.Sprintf("%d of %[1]d expectations met", len(j.res.Expectations))
 	if len(j.res.Expectations) == 0 {
 		why = "no expectations"
@@ -361,39 +361,39 @@ func (j *judgement) passed() string {
 
 // evaluateExpectations evaluates every expectation, and makes those inconclusive whose result cannot be trusted.
 // runProblem, if set, excuses every missed expectation on timings or counts.
-func (j *judgement) expectations(doubt finding) {
-	unsteady := j.unsteady()
-	excuse := doubt
+func (j *judgement) evaluateExpectations(runProblem finding) {
+	unsteady := j.unsteadyBaselineReason()
+	excuse := runProblem
 	// TooLittle means a backlog, which the store caused
-	if silence := j.excusedSilence(); silence.kind != run.TooLittle {
-		excuse = cmp.Or(excuse, silence)
+	if gap := j.excusedWriteGap(); gap.kind != run.TooLittle {
+		excuse = cmp.Or(excuse, gap)
 	}
-	if !j.rec.bed.byPeriod() {
-		excuse = cmp.Or(excuse, j.rec.busy())
+	if !j.rec.testbed.hasStallTimes() {
+		excuse = cmp.Or(excuse, j.rec.busyHostExcuse())
 	}
 	j.res.Expectations = []run.Expectation{}
-	for _, p := range j.rec.expected {
+	for _, p := range j.rec.expectations {
 		e, about := j.evaluate(p)
-		j.timed = j.timed || about != aboutHistory
-		why := cmp.Or(excuse, j.rec.stalled(p))
+		j.needsTiming = j.needsTiming || about != aboutHistory
+		why := cmp.Or(excuse, j.rec.diskStallExcuse(p))
 		switch {
 		case about == aboutHistory || e.Verdict == run.Inconclusive:
 		case e.Verdict == run.Fail && why.why != "":
-			doubtful(&e, why)
-		case j.disturbed(p, &e):
-		case about == aboutBaseline && unsteady != "" && j.holdsByParts(p, e.Verdict):
-			e.Why = join(e.Why, fmt.Sprintf("the baseline was not steady (%s), but each third of it gives the same result", unsteady))
+			markInconclusive(&e, why)
+		case j.excuseIfDisturbed(p, &e):
+		case about == aboutBaseline && unsteady != "" && j.sameVerdictForBaselineThirds(p, e.Verdict):
+			e.Why = joinReasons(e.Why, fmt.Sprintf("the baseline was not steady (%s), but each third of it gives the same result", unsteady))
 		case about == aboutBaseline && unsteady != "":
 			e.Verdict = run.Inconclusive
 			e.Reason = run.Unsteady
-			e.Why = join(e.Why, "the baseline was not steady: "+unsteady)
+			e.Why = joinReasons(e.Why, "the baseline was not steady: "+unsteady)
 		}
 		j.res.Expectations = append(j.res.Expectations, e)
 	}
 }
 
 // markInconclusive makes an expectation inconclusive because f may explain its result.
-func doubtful(e *run.Expectation, f finding) {
+func markInconclusive(e *run.Expectation, f finding) {
 	e.Verdict = run.Inconclusive
 	e.Reason = f.kind
 	e.AddCaveat(f.why)
@@ -401,8 +401,8 @@ func doubtful(e *run.Expectation, f finding) {
 
 // sameVerdictForBaselineThirds reports whether an expectation has the verdict v with each third of the baseline as its
 // reference. If so, the verdict is reliable even though the baseline was not steady.
-func (j *judgement) holdsByParts(p expectation, v run.Verdict) bool {
-	b, ok := phase(j.res.Phases, "baseline")
+func (j *judgement) sameVerdictForBaselineThirds(p expectation, v run.Verdict) bool {
+	b, ok := findPhase(j.res.Phases, "baseline")
 	if !ok {
 		return false
 	}
@@ -419,7 +419,7 @@ func (j *judgement) holdsByParts(p expectation, v run.Verdict) bool {
 		part := *j.res
 		part.Phases = phases
 		if p.Metric.Name == "time_to_recover" {
-			part.Faults = j.rec.faults(phases)
+			part.Faults = j.rec.faultResults(phases)
 		}
 		if e, _ := (&judgement{rec: j.rec, res: &part}).evaluate(p); e.Verdict != v {
 			return false
@@ -429,11 +429,11 @@ func (j *judgement) holdsByParts(p expectation, v run.Verdict) bool {
 }
 
 // unsteadyBaselineReason returns the reason why the baseline is too unsteady to compare with, or "" if it is steady.
-func (j *judgement) unsteady() string {
-	b, ok := phase(j.res.Phases, "baseline")
+func (j *judgement) unsteadyBaselineReason() string {
+	b, ok := findPhase(j.res.Phases, "baseline")
 	if !ok {
 		return "the run has no baseline phase"
 	}
-	_, why := stats.Steady(j.rec.samples, j.rec.offered(b.Start), j.rec.offered(b.End))
+	_, why := stats.Steady(j.rec.samples, j.rec.offeredTime(b.Start), j.rec.offeredTime(b.End))
 	return why
 }

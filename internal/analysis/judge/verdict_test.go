@@ -15,99 +15,99 @@ import (
 )
 
 // An edit modifies a fakeRun.
-type edit = func(*story)
+type edit = func(*fakeRun)
 
-func expects(text string) edit {
-	return func(st *story) { st.plan.Expect = []plan.Expectation{{Text: text}} }
+func withExpectation(text string) edit {
+	return func(st *fakeRun) { st.plan.Expect = []plan.Expectation{{Text: text}} }
 }
 
-func records(e run.Event) edit { return func(st *story) { st.add(e) } }
+func withEvent(e run.Event) edit { return func(st *fakeRun) { st.addEvent(e) } }
 
 func checkExits(code int) edit {
-	return func(st *story) {
+	return func(st *fakeRun) {
 		st.plan.Checks = []plan.Check{{Name: "sum", Command: []string{"true"}}}
-		st.add(run.Event{T: 13 * s, Type: run.CheckRan, Node: "n1", Data: run.Pack(run.CheckData{Code: code})})
+		st.addEvent(run.Event{T: 13 * s, Type: run.CheckRan, Node: "n1", Data: run.Pack(run.CheckData{Code: code})})
 	}
 }
 
 func hostDiskFull(at int64) edit {
-	return records(run.Event{T: at, Type: run.SpaceShort, Text: "full", Data: run.Pack(run.SpaceData{Stopped: true})})
+	return withEvent(run.Event{T: at, Type: run.SpaceShort, Text: "full", Data: run.Pack(run.SpaceData{Stopped: true})})
 }
 
-func silentFrom(at int64, why string) edit {
-	return func(st *story) { st.spoilt(at, 12*s, history.Unknown, 200*ms, why) }
+func unknownOutcomesFrom(at int64, why string) edit {
+	return func(st *fakeRun) { st.setOutcomes(at, 12*s, history.Unknown, 200*ms, why) }
 }
 
-func notReady(node, state string) edit {
+func nodeNotReady(node, state string) edit {
 	d := run.FailureData{
 		Still: run.Still{Start: 12 * s, End: 27 * s}, Stage: run.AtReady, CPUWait: new(0.01),
 		Nodes: []run.FailedNode{{Node: node, State: state}},
 	}
-	return records(run.Event{T: d.End, Type: run.StoreFailed, Node: node, Data: run.Pack(d)})
+	return withEvent(run.Event{T: d.End, Type: run.StoreFailed, Node: node, Data: run.Pack(d)})
 }
 
 // fixAt returns an edit that adds a verified fix at the given time.
 func fixAt(at int64, kind string, params plan.Params) edit {
-	return func(st *story) {
+	return func(st *fakeRun) {
 		st.plan.Fixes = []plan.Fix{{ID: "fix1", Kind: kind, At: time.Duration(at), Params: params}}
-		st.add(run.Event{T: at, Type: run.FixApplied, Fix: "fix1", Data: run.Pack(run.FixData{Began: at})})
+		st.addEvent(run.Event{T: at, Type: run.FixApplied, Fix: "fix1", Data: run.Pack(run.FixData{Began: at})})
 		if kind != "load.thin" { // the judge verifies load.thin from the history
-			st.add(run.Event{T: at, Type: run.FixMeasured, Fix: "fix1", Bit: run.BitYes})
+			st.addEvent(run.Event{T: at, Type: run.FixMeasured, Fix: "fix1", Bit: run.BitYes})
 		}
 	}
 }
 
 // halveLoad returns an edit that requests half the load from 9 s on. active is the number of the eight clients that
 // keep sending.
-func halved(active int) edit {
-	return func(st *story) {
+func halveLoad(active int) edit {
+	return func(st *fakeRun) {
 		fixAt(9*s, "load.thin", plan.Params{"to": 50.0})(st)
 		st.plan.Load.Clients = 8
 		st.plan.Load.Thin = []plan.Thin{{At: 9 * time.Second, To: 0.5}}
 		st.ops = slices.DeleteFunc(st.ops, func(o history.Op) bool {
 			return o.Phase == "" && o.Due >= 9*s && o.Client >= active
 		})
-		st.spoilt(0, 0, history.OK, 0, "") // only updates the reads to match the remaining writes
+		st.setOutcomes(0, 0, history.OK, 0, "") // only updates the reads to match the remaining writes
 	}
 }
 
-func loadEntry(start, end time.Duration) edit {
-	return func(st *story) {
+func withLoadEntry(start, end time.Duration) edit {
+	return func(st *fakeRun) {
 		st.plan.Load.Rate = 50
 		st.plan.Load.Entries = []plan.LoadEntry{{ID: "l1", Start: start, End: end, LoadChange: plan.LoadChange{Rate: 50}}}
 	}
 }
 
 // The cases come in groups that differ in one fact, which decides the verdict.
-func TestOneFactDecides(t *testing.T) {
+func TestReasonForRunsThatDifferInOneDetail(t *testing.T) {
 	var (
-		earlyFault = oneQueue(ms/10, 4*s)
-		noFault    = (*story).noFault
-		closed     = func(st *story) { st.plan.Load.Closed = true }
-		damage     = func(st *story) { st.plan.Faults[0].Kind = plan.DiskDamage }
-		tool       = func(st *story) { *st = *toolStory(run.Tool{Source: run.FromLink, Packets: 1000}) }
-		noRequests = func(st *story) { st.silent(0, 12*s) }
-		oneExit    = func(st *story) { st.exits(s) }
-		slow       = expects("p99(put) during f1 < 10ms")
+		earlyFault = singleQueueStore(ms/10, 4*s)
+		noFault    = (*fakeRun).removeFault
+		closed     = func(st *fakeRun) { st.plan.Load.Closed = true }
+		damage     = func(st *fakeRun) { st.plan.Faults[0].Kind = plan.DiskDamage }
+		tool       = func(st *fakeRun) { *st = *toolRun(run.Tool{Source: run.FromLink, Packets: 1000}) }
+		noRequests = func(st *fakeRun) { st.removeRequests(0, 12*s) }
+		oneExit    = func(st *fakeRun) { st.addToolExits(s) }
+		slow       = withExpectation("p99(put) during f1 < 10ms")
 		clientGone = string(history.ClientExited) + ": KeyError"
 		unreadable = history.ErrUnreadable.Error() + ": entry id"
 	)
-	stood := run.StoodData{Still: run.Still{Start: 5500 * ms, End: 5700 * ms}, How: run.NodeStopped}
-	stopped := records(run.Event{T: stood.End, Type: run.NodeStood, Node: "n2", Data: run.Pack(stood)})
-	elected := records(run.Event{T: 7 * s, Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 3})})
-	outage := func(st *story) {
-		expects("errors during f1 < 1%")(st)
-		st.spoilt(stood.Start, 7*s, history.Fail, ms, "no leader")
+	stall := run.StoodData{Still: run.Still{Start: 5500 * ms, End: 5700 * ms}, How: run.NodeStopped}
+	stopped := withEvent(run.Event{T: stall.End, Type: run.NodeStood, Node: "n2", Data: run.Pack(stall)})
+	elected := withEvent(run.Event{T: 7 * s, Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 3})})
+	outage := func(st *fakeRun) {
+		withExpectation("errors during f1 < 1%")(st)
+		st.setOutcomes(stall.Start, 7*s, history.Fail, ms, "no leader")
 	}
-	failed := func(text string) edit { return records(run.Event{T: 12 * s, Type: run.TestbedFailed, Text: text}) }
+	failed := func(text string) edit { return withEvent(run.Event{T: 12 * s, Type: run.TestbedFailed, Text: text}) }
 	for _, tt := range []struct {
 		name  string
 		edits []edit
 		want  run.Reason
 	}{
-		{"a named check passes", []edit{checkExits(0), expects("check sum")}, run.Held},
-		{"a named check fails", []edit{checkExits(1), expects("check sum")}, run.CheckFailed},
-		{"it fails on a broken testbed", []edit{checkExits(1), expects("check sum"), failed("x")}, run.TestbedBroken},
+		{"a named check passes", []edit{checkExits(0), withExpectation("check sum")}, run.Held},
+		{"a named check fails", []edit{checkExits(1), withExpectation("check sum")}, run.CheckFailed},
+		{"it fails on a broken testbed", []edit{checkExits(1), withExpectation("check sum"), failed("x")}, run.TestbedBroken},
 		{"it fails on a full host disk", []edit{checkExits(1), hostDiskFull(9 * s)}, run.DiskFull},
 
 		{"an outage outlasts an unplanned stop", []edit{stopped, outage}, run.Missed},
@@ -116,83 +116,83 @@ func TestOneFactDecides(t *testing.T) {
 		{"slow", []edit{slow}, run.Missed},
 		{"slow on a full host disk", []edit{slow, hostDiskFull(6 * s)}, run.DiskFull},
 
-		{"silence", []edit{earlyFault, silentFrom(5*s, "timeout")}, run.Hang},
-		{"silence on a full host disk", []edit{earlyFault, silentFrom(5*s, "timeout"), hostDiskFull(5 * s)}, run.DiskFull},
-		{"silence of a crashing client", []edit{earlyFault, silentFrom(5*s, clientGone)}, run.ClientBroken},
-		{"silence of unreadable replies", []edit{earlyFault, silentFrom(5*s, unreadable)}, run.ReplyUnreadable},
+		{"silence", []edit{earlyFault, unknownOutcomesFrom(5*s, "timeout")}, run.Hang},
+		{"silence on a full host disk", []edit{earlyFault, unknownOutcomesFrom(5*s, "timeout"), hostDiskFull(5 * s)}, run.DiskFull},
+		{"silence of a crashing client", []edit{earlyFault, unknownOutcomesFrom(5*s, clientGone)}, run.ClientBroken},
+		{"silence of unreadable replies", []edit{earlyFault, unknownOutcomesFrom(5*s, unreadable)}, run.ReplyUnreadable},
 
 		{"the load failed", []edit{failed("load: killed")}, run.TestbedBroken},
 		{"its client program failed", []edit{failed("load: " + clientGone)}, run.ClientBroken},
 
-		{"not ready without a fault", []edit{noFault, notReady("n1", "is not ready")}, run.NotRecovered},
-		{"not ready for a crashed client", []edit{notReady("n1", "serves no read: "+clientGone)}, run.ClientBroken},
-		{"a damaged node refuses to run", []edit{damage, notReady("n2", "is not ready")}, run.FaultNotHealed},
-		{"an undamaged one does", []edit{damage, notReady("n1", "is not ready")}, run.NotRecovered},
+		{"not ready without a fault", []edit{noFault, nodeNotReady("n1", "is not ready")}, run.NotRecovered},
+		{"not ready for a crashed client", []edit{nodeNotReady("n1", "serves no read: "+clientGone)}, run.ClientBroken},
+		{"a damaged node refuses to run", []edit{damage, nodeNotReady("n2", "is not ready")}, run.FaultNotHealed},
+		{"an undamaged one does", []edit{damage, nodeNotReady("n1", "is not ready")}, run.NotRecovered},
 
-		{"an open loop is halved", []edit{halved(4)}, run.Held},
-		{"an open loop with entries is halved", []edit{loadEntry(5*time.Second, 8*time.Second), halved(4)}, run.Held},
-		{"an open loop is not", []edit{halved(8)}, run.FixNotSeen},
-		{"an open loop stops", []edit{halved(0)}, run.FixNotSeen},
-		{"a closed loop is halved", []edit{closed, halved(4)}, run.Held},
-		{"a closed loop is not", []edit{closed, halved(6)}, run.FixNotSeen},
+		{"an open loop is halved", []edit{halveLoad(4)}, run.Held},
+		{"an open loop with entries is halved", []edit{withLoadEntry(5*time.Second, 8*time.Second), halveLoad(4)}, run.Held},
+		{"an open loop is not", []edit{halveLoad(8)}, run.FixNotSeen},
+		{"an open loop stops", []edit{halveLoad(0)}, run.FixNotSeen},
+		{"a closed loop is halved", []edit{closed, halveLoad(4)}, run.Held},
+		{"a closed loop is not", []edit{closed, halveLoad(6)}, run.FixNotSeen},
 
-		{"a load entry ends", []edit{loadEntry(5*time.Second, 12*time.Second)}, run.Held},
-		{"the run ends first", []edit{loadEntry(5*time.Second, time.Minute)}, run.LoadNotSent},
+		{"a load entry ends", []edit{withLoadEntry(5*time.Second, 12*time.Second)}, run.Held},
+		{"the run ends first", []edit{withLoadEntry(5*time.Second, time.Minute)}, run.LoadNotSent},
 
 		{"a tool exits once", []edit{tool, noFault, oneExit}, run.Held},
 		{"a tool completes no request", []edit{tool, noFault, noRequests}, run.ToolBroken},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			st := healthy()
-			st.watched()
-			expects("linearizable")(st)
+			st := healthyRun()
+			st.enableStallRecording()
+			withExpectation("linearizable")(st)
 			for _, apply := range tt.edits {
 				apply(st)
 			}
-			if res := judged(t, st.files(t)); res.Reason != tt.want {
+			if res := mustJudge(t, st.files(t)); res.Reason != tt.want {
 				t.Errorf("%s, %s: %s; want %s", res.Verdict, res.Reason, res.Why, tt.want)
 			}
 		})
 	}
 }
 
-func TestWhichSilenceAfterATriggerIsAHang(t *testing.T) {
+func TestMetastableFailureIsHangUnlessExpectedOrFixed(t *testing.T) {
 	metastable := run.Recovery{Class: run.Metastable, SustainedBy: run.ByRetries, Start: 4 * s, End: 9 * s}
 	for _, tt := range []struct {
 		name, expect string
 		recovery     run.Recovery
 		want         string
 	}{
-		{"metastable", "linearizable", metastable, hang},
-		{"expected", "recovery is metastable", metastable, stalled},
-		{"fixed", "linearizable", run.Recovery{Class: run.Recovered, Start: 9 * s, BeforeFix: &metastable}, stalled},
-		{"not fixed", "linearizable", run.Recovery{Class: run.Metastable, Start: 9 * s, BeforeFix: &metastable}, hang},
+		{"metastable", "linearizable", metastable, progressHang},
+		{"expected", "recovery is metastable", metastable, progressStalled},
+		{"fixed", "linearizable", run.Recovery{Class: run.Recovered, Start: 9 * s, BeforeFix: &metastable}, progressStalled},
+		{"not fixed", "linearizable", run.Recovery{Class: run.Metastable, Start: 9 * s, BeforeFix: &metastable}, progressHang},
 	} {
-		rec := record{expected: parseExpectations(&plan.Plan{Expect: []plan.Expectation{{Text: tt.expect}}})}
-		res := run.Result{Recovery: &tt.recovery, Progress: run.Progress{Verdict: hang, Start: 4 * s, End: 10 * s}}
-		rec.explainHang(&res)
+		rec := record{expectations: parseExpectations(&plan.Plan{Expect: []plan.Expectation{{Text: tt.expect}}})}
+		res := run.Result{Recovery: &tt.recovery, Progress: run.Progress{Verdict: progressHang, Start: 4 * s, End: 10 * s}}
+		rec.reclassifyHang(&res)
 		if res.Progress.Verdict != tt.want {
 			t.Errorf("%s: %+v, want %s", tt.name, res.Progress, tt.want)
 		}
 	}
 }
 
-func TestThroughputThatTheTestbedDelayed(t *testing.T) {
+func TestStarvationExcusesThroughputOnlyUpToOfferedRate(t *testing.T) {
 	for limit, want := range map[string]run.Reason{"45/s": run.TestbedLate, "80/s": run.Missed} {
-		st := healthy()
-		st.watched()
+		st := healthyRun()
+		st.enableStallRecording()
 		st.plan.Load.Timeout = 200 * time.Millisecond
-		expects("throughput in recovery > " + limit)(st)
-		st.cpus("recovery", 9*s, 10*s, run.CPUUse{Testbed: 0.6, Idle: 0.02})
-		st.spoilt(9*s, 10*s, history.Unknown, 200*ms, "i/o timeout")
-		if res := judged(t, st.files(t)); res.Reason != want {
+		withExpectation("throughput in recovery > " + limit)(st)
+		st.addCPUUse("recovery", 9*s, 10*s, run.CPUUse{Testbed: 0.6, Idle: 0.02})
+		st.setOutcomes(9*s, 10*s, history.Unknown, 200*ms, "i/o timeout")
+		if res := mustJudge(t, st.files(t)); res.Reason != want {
 			t.Errorf("a load of 50/s, limit %s: %s: %s; want %s", limit, res.Reason, res.Why, want)
 		}
 	}
 }
 
 // sampledTelemetry returns telemetry of n1 with one sample every 100 ms up to the time until.
-func sampled(t *testing.T, source string, until int64, values func(at int64) map[string]float64) *fstest.MapFile {
+func sampledTelemetry(t *testing.T, source string, until int64, values func(at int64) map[string]float64) *fstest.MapFile {
 	var file bytes.Buffer
 	for at := 50 * ms; at < until; at += 100 * ms {
 		if err := json.NewEncoder(&file).Encode(run.Sample{T: at, Node: "n1", Source: source, Values: values(at)}); err != nil {
@@ -202,9 +202,9 @@ func sampled(t *testing.T, source string, until int64, values func(at int64) map
 	return &fstest.MapFile{Data: file.Bytes()}
 }
 
-func TestTelemetryThatIsMissingNeverPasses(t *testing.T) {
+func TestExpectationOnMissingTelemetryDoesNotPass(t *testing.T) {
 	fsyncs := func(hangsAt int64) *fstest.MapFile {
-		return sampled(t, run.DeviceSource, 12*s, func(at int64) map[string]float64 {
+		return sampledTelemetry(t, run.DeviceSource, 12*s, func(at int64) map[string]float64 {
 			done := min(at, hangsAt) / (100 * ms)
 			values := map[string]float64{run.DeviceSyncs: float64(done), run.DeviceSync: float64(done*ms + max(at-hangsAt, 0))}
 			if at < hangsAt {
@@ -214,7 +214,7 @@ func TestTelemetryThatIsMissingNeverPasses(t *testing.T) {
 		})
 	}
 	positions := func(until int64) *fstest.MapFile {
-		return sampled(t, run.ReplicationSource, until, func(at int64) map[string]float64 {
+		return sampledTelemetry(t, run.ReplicationSource, until, func(at int64) map[string]float64 {
 			return map[string]float64{run.ReplicationLeader: 9, run.ReplicationPosition: 9, run.ReplicationLag: float64(at / s)}
 		})
 	}
@@ -237,30 +237,30 @@ func TestTelemetryThatIsMissingNeverPasses(t *testing.T) {
 		{"last(wal_seconds) < 1s", storeTelemetry(t), run.Inconclusive, "histogram"},
 		{`increase(rpc_total{code="Aborted"}) > 0`, storeTelemetry(t), run.Inconclusive, "labels"},
 	} {
-		st := healthy()
-		expects(tt.expect)(st)
+		st := healthyRun()
+		withExpectation(tt.expect)(st)
 		files := st.files(t)
 		files[run.TelemetryFile] = tt.telemetry
-		if e := judged(t, files).Expectations[0]; e.Verdict != tt.want || !strings.Contains(e.Why, tt.why) {
+		if e := mustJudge(t, files).Expectations[0]; e.Verdict != tt.want || !strings.Contains(e.Why, tt.why) {
 			t.Errorf("%s: %s, %s; want %s, %q", tt.expect, e.Verdict, e.Why, tt.want, tt.why)
 		}
 	}
 }
 
-func TestCPUWaitCountsFromTheStartOfTheWait(t *testing.T) {
-	files := fstest.MapFS{run.TelemetryFile: sampled(t, run.SchedSource, 12*s, func(at int64) map[string]float64 {
+func TestCPUWaitShareIgnoresEarlierSamples(t *testing.T) {
+	files := fstest.MapFS{run.TelemetryFile: sampledTelemetry(t, run.SchedSource, 12*s, func(at int64) map[string]float64 {
 		return map[string]float64{run.SchedWait: float64(max(at-8*s, 0) / 2)}
 	})}
-	if got := or0(cpuWait(files, 8*s)); got != 0.5 {
+	if got := valueOrZero(maxCPUWaitShare(files, 8*s)); got != 0.5 {
 		t.Errorf("share %v, want 0.5", got)
 	}
 }
 
-func TestAQueueIsUnknownOnceANodeStopsReporting(t *testing.T) {
-	files := fstest.MapFS{run.TelemetryFile: sampled(t, run.RuntimeSource, 10*s, func(at int64) map[string]float64 {
+func TestStoreQueueLengthIsUnknownAfterNodeStopsReporting(t *testing.T) {
+	files := fstest.MapFS{run.TelemetryFile: sampledTelemetry(t, run.RuntimeSource, 10*s, func(at int64) map[string]float64 {
 		return map[string]float64{run.KVQueued: float64(at / s)}
 	})}
-	queue := storeQueue(files, run.Phase{Start: 8 * s, End: 12 * s})
+	queue := storeQueueLength(files, run.Phase{Start: 8 * s, End: 12 * s})
 	if length, known := queue(8*s, 10*s); !known || length != 8.5 {
 		t.Errorf("while n1 reports: %v, known %v; want 8.5", length, known)
 	}
@@ -269,7 +269,7 @@ func TestAQueueIsUnknownOnceANodeStopsReporting(t *testing.T) {
 	}
 }
 
-func TestWhichGuaranteeAViolationBreaks(t *testing.T) {
+func TestGuaranteeVerdictForEachKindOfViolation(t *testing.T) {
 	yes := run.Claim{Promised: run.PromisedYes}
 	no := run.Claim{Promised: run.PromisedNo}
 	undeclared := run.Claim{Promised: run.Undeclared}
@@ -285,7 +285,7 @@ func TestWhichGuaranteeAViolationBreaks(t *testing.T) {
 	}{
 		{"revisions of a durable store", revisions, no, yes, run.GuaranteeBroken},
 		{"revisions of another", revisions, yes, no, run.GuaranteeNotPromised},
-		{"replicas", run.Result{Replicas: run.Replicas{Verdict: diverged}}, no, yes, run.GuaranteeBroken},
+		{"replicas", run.Result{Replicas: run.Replicas{Verdict: replicasDiverged}}, no, yes, run.GuaranteeBroken},
 		{"a stale read may be a loss", labelled("stale read"), yes, undeclared, run.GuaranteeUndeclared},
 		{"a loss may be a stale read", labelled("lost acknowledged write"), no, yes, run.GuaranteeNotPromised},
 		{"a phantom", labelled("phantom value"), no, no, run.GuaranteeBroken},
@@ -293,7 +293,7 @@ func TestWhichGuaranteeAViolationBreaks(t *testing.T) {
 	} {
 		j := judgement{rec: &record{}, res: &tt.res}
 		j.rec.manifest.Target.Guarantees = &run.Guarantees{Consistency: tt.reads, Durability: tt.writes}
-		if got := j.breach(); got == nil || got.Verdict != tt.want {
+		if got := j.guaranteeBreach(); got == nil || got.Verdict != tt.want {
 			t.Errorf("%s: %+v, want %s", tt.name, got, tt.want)
 		}
 	}
