@@ -11,20 +11,21 @@ import (
 )
 
 const (
-	// baseline is the load before the first fault of a run.
+	// baselineTime is the duration of the load before the first fault of a run.
 	baseline = time.Second
-	// checkTime is the time for the next fault's probe to take its baseline in an ordinary run.
+	// probeBaselineTime is the time that the next fault's probe needs to measure its baseline in an ordinary run.
 	checkTime = time.Second
 )
 
-// A slot is the part of a run that tests one point, or that crashes the nodes without a trigger.
+// A slot is the part of a run that tests one crash point, or that crashes the nodes without a trigger.
 type slot struct {
-	point                // zero without a trigger
-	entries []hunt.Fault // from 0s on
-	main    int          // index of the triggered fault
+	point                // the tested crash point; zero for a slot without a trigger
+	entries []hunt.Fault // faults and actions, with times relative to the slot's start
+	main    int          // index in entries of the triggered fault
 }
 
-// lasting reports whether the slot changes the cluster for good, so that no other slot can follow.
+// changesMembership reports whether the slot adds or removes a member. The change is permanent, so no other slot can
+// follow.
 func (s slot) lasting() bool {
 	return slices.ContainsFunc(s.entries, func(f hunt.Fault) bool {
 		return f.Kind == plan.MemberAdd || f.Kind == plan.MemberRemove
@@ -35,8 +36,8 @@ func (s slot) lasting() bool {
 type batch struct {
 	hunt.Case
 	slots  []slot
-	starts []time.Duration // of the slots, as events count
-	ids    []string        // of their triggered faults
+	starts []time.Duration // start time of each slot, on the same clock as the run's events
+	ids    []string        // ID of each slot's triggered fault; "" if it has none
 }
 
 // newBatch schedules slots. settle is the time that the store gets after each crash in an ordinary run.
@@ -68,7 +69,7 @@ func newBatch(like hunt.Case, slots []slot, settle time.Duration) batch {
 	return b
 }
 
-// withBaseline returns the batch with so much load before its first fault.
+// withBaseline returns the batch with a load of duration d before its first fault.
 func (b batch) withBaseline(d time.Duration) batch {
 	b.starts = slices.Clone(b.starts)
 	for i := range b.starts {
@@ -78,10 +79,10 @@ func (b batch) withBaseline(d time.Duration) batch {
 	return b
 }
 
-// hurried returns the batch for a run that waits for its first writes instead of a baseline.
+// withShortBaseline returns the batch for a run that waits only for its first writes, not for a latency baseline.
 func (b batch) hurried() batch { return b.withBaseline(min(b.Before, baseline/10)) }
 
-// asPlayed returns the batch with the slots that its run has started, at their real times.
+// withStartedSlots returns the batch with only the slots that its run has started, at their actual start times.
 func (b batch) asPlayed(events []run.Event) batch {
 	out := batch{Case: b.Case}
 	for _, t := range hunt.Begun(events) {
@@ -92,7 +93,7 @@ func (b batch) asPlayed(events []run.Event) batch {
 	return out
 }
 
-// end returns the time at which a slot was over.
+// slotEnd returns the time at which a slot ended: the start of the next slot, or atEnd for the last one.
 func (b batch) end(slot int) int64 {
 	if slot == len(b.slots)-1 {
 		return atEnd
@@ -100,12 +101,13 @@ func (b batch) end(slot int) int64 {
 	return int64(b.starts[slot+1])
 }
 
-// reading returns the event that verifies the fault of a slot that has passed.
+// verifyingEvent returns the event that verifies the fault of a slot. The slot must have passed.
 func (b batch) reading(slot int, events []run.Event) run.Event {
 	return events[slices.IndexFunc(events, func(e run.Event) bool { return e.Fault == b.ids[slot] && hunt.Verified(e) })]
 }
 
-// crashAfter returns the slot in which a node first exited after a time; -1 if there is none or the time is 0.
+// slotOfNextCrash returns the index of the slot that contains the first node exit after time t. It returns -1 if there
+// is no such exit or t is 0.
 func (b batch) crashAfter(t int64, events []run.Event) int {
 	i := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == run.NodeExited && e.T > t })
 	if t == 0 || i < 0 {
@@ -115,8 +117,8 @@ func (b batch) crashAfter(t int64, events []run.Event) int {
 	return next - 1
 }
 
-// results returns what the events say of each slot that had begun at a time. The last slot that injected a fault is
-// the culprit of a failure; it is -1 if there is none.
+// results returns the result of each slot that had begun by the time until. culprit is the index of the last slot that
+// injected a fault, which is blamed for a failure. It is -1 if no slot injected one.
 func (b batch) results(events []run.Event, until int64) (counts []Count, culprit int) {
 	culprit = -1
 	for i, id := range b.ids {
@@ -147,8 +149,9 @@ func (b batch) results(events []run.Event, until int64) (counts []Count, culprit
 	return counts, culprit
 }
 
-// causes returns the parts of the run. Only a crash of a serving node has a recovery that is worth recording: after a
-// failed or hung call, or a crash in a recovery, the setup would grow without bound.
+// causes returns one cause for each slot. Only a slot without a trigger, or a crash of a serving node, has a recovery
+// that is worth recording. After a failed or hung call, or a crash during a recovery, the setup would grow without
+// bound.
 func (b batch) causes() (out []cause) {
 	for i, s := range b.slots {
 		c := cause{from: int64(b.starts[i]), to: b.end(i), setup: s.entries}
@@ -160,8 +163,8 @@ func (b batch) causes() (out []cause) {
 	return out
 }
 
-// timedAsPlayed returns a slot whose last crash covers the time at which its triggered fault ended in the run. An
-// ordinary run would wait for the trigger's time limit, in which the store may repair its files.
+// withObservedTiming returns slot i with its final crash moved to the time at which the triggered fault ended in the
+// run. Otherwise an ordinary run would wait for the trigger's time limit, during which the store may repair its files.
 func (b batch) timedAsPlayed(i int, events []run.Event) slot {
 	const margin = 100 * time.Millisecond
 	s := b.slots[i]
@@ -175,9 +178,14 @@ func (b batch) timedAsPlayed(i int, events []run.Event) slot {
 	return s
 }
 
-// suspects returns candidate reproductions of a failure in the slot culprit, smallest first: the load alone, that slot,
-// the slot after a restart, the slot twice (a second crash may expose the damage of the first), an earlier slot that
-// may have lost the write, the last two slots, and all.
+// suspects returns candidate reproductions of a failure in the slot with index culprit, smallest first:
+//   - the load alone
+//   - the culprit slot
+//   - the culprit slot after a restart
+//   - the culprit slot twice, since a second crash may expose the damage of the first
+//   - an earlier slot that may have lost the write
+//   - the last two slots
+//   - all slots
 func (b batch) suspects(culprit int, o hunt.Played) [][]slot {
 	slots := b.slots[:culprit+1]
 	n := len(slots)

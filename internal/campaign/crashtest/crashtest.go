@@ -3,8 +3,8 @@
 //	recording run ─fileops.json─► kinds ─× variants─► queue of points ─► batches ─hunt.Lab─► Report, findings
 //	                                ▲──────────────── new kinds ────────────┘
 //
-// The report is the only state, and the next attempt at a point is a function of it and the seed, so a crashtest
-// resumes.
+// The report is the only state. The next attempt at a crash point depends only on the report and the seed, so a
+// crashtest can resume.
 package crashtest
 
 import (
@@ -26,11 +26,11 @@ type Tester struct {
 	hunt.Lab
 	Seed    uint64
 	Actions []hunt.Fault // operator actions whose file operations are tested too
-	Report  Report       // of the crashtest to resume; zero for a new one
+	Report  Report       // report of the crashtest to resume; zero for a new crashtest
 
 	variants    []variant
 	strictNames bool
-	unrecorded  error // why a recording run that failed has no file operations either
+	unrecorded  error // why a failed recording run yielded no file operations; ends the crashtest
 	schedule
 }
 
@@ -42,7 +42,8 @@ const (
 	untriggered = "a power loss without a trigger"
 )
 
-// UseVariants selects the faults for which can accepts an example. It reports whether a crashtest is possible.
+// UseVariants selects the fault variants for which can, called with an example fault, returns true. It reports whether
+// a crashtest is possible.
 func (t *Tester) UseVariants(can func(hunt.Fault) bool, strictNames bool) bool {
 	t.strictNames = strictNames
 	replicas := t.Like.Nodes.Replicas().Names()
@@ -73,7 +74,8 @@ func (t *Tester) Run(ctx context.Context) (Report, error) {
 	return t.Report, err
 }
 
-// take adds the results of a run's points to the report. Only a run that passed is removed.
+// recordRun adds the results of a run's crash points to the report. It removes the run's directory only if the run
+// passed.
 func (t *Tester) take(b batch, r hunt.Round, o hunt.Played) (tested bool, err error) {
 	if !o.Known() && !o.Excused {
 		t.AddUnjudged(&t.Report.Findings, r, o.Why)
@@ -103,8 +105,8 @@ func (t *Tester) take(b batch, r hunt.Round, o hunt.Played) (tested bool, err er
 	return tested || !t.Continues(0), os.RemoveAll(r.Dir)
 }
 
-// takeFailure fails the culprit's point. The points before it are tried again: the final reads and checks, which may be
-// all that shows their damage, need a store that works.
+// recordFailure marks the crash point of the culprit slot as failed. The points before it will be tried again, because
+// their damage may show only in the final reads and checks, which need a working store.
 func (t *Tester) takeFailure(b batch, counts []Count, culprit int, r hunt.Round, o hunt.Played) (bool, error) {
 	where := untriggered
 	for i, c := range counts {
@@ -123,7 +125,7 @@ func (t *Tester) takeFailure(b batch, counts []Count, culprit int, r hunt.Round,
 	return where != untriggered, t.Suspect(&t.Report.Findings, f)
 }
 
-// Dismiss implements [hunt.Search]. The point is open again.
+// Dismiss implements [hunt.Search]. It marks the failed crash point as unverified, so that it can be tried again.
 func (t *Tester) Dismiss(name string) {
 	for _, k := range t.Report.Kinds {
 		for _, v := range t.variants {
@@ -134,7 +136,7 @@ func (t *Tester) Dismiss(name string) {
 	}
 }
 
-// failure describes a run that failed after the slot culprit.
+// newFailure returns the failure of a run, with its candidate reproductions. culprit is the index of the blamed slot.
 func (t *Tester) failure(b batch, culprit int, r hunt.Round, o hunt.Played) hunt.Failure {
 	f := hunt.Failure{
 		Finding: o.Finding(r.Dir, t.Took(), t.Report.Tested), Seed: r.Seed,
@@ -159,15 +161,15 @@ func (t *Tester) failure(b batch, culprit int, r hunt.Round, o hunt.Played) hunt
 	return f
 }
 
-// learn adds the kinds that a run has seen for the first time.
+// addNewKinds adds the kinds of file operation that a run observed to the report, and creates their crash points.
 func (t *Tester) learn(ops []run.FileOp, events []run.Event, causes []cause, recording bool) {
 	for _, seen := range sightings(ops, events, causes, func(k Key) bool { return t.Report.kind(k) != nil }) {
-		n, planned := t.Like.Nodes.Find(seen.Nodes[0]) // any other node is a new member
+		n, planned := t.Like.Nodes.Find(seen.Nodes[0]) // a node that is not in the plan is a new member
 		seen.NonReplica = planned && !n.Serves
-		if n.Job || seen.NonReplica && seen.Phase == Start { // only the replicas repeat their first start
+		if n.Job || seen.NonReplica && seen.Phase == Start { // only the replicas can repeat their first start
 			continue
 		}
-		if !recording || len(t.Like.Nodes) > 1 { // the disks of other nodes differ from call to call
+		if !recording || len(t.Like.Nodes) > 1 { // with several nodes, the other nodes' disks differ from call to call
 			seen.RecordedStart = 0
 			seen.Durable = [2]uint64{}
 		}
@@ -177,7 +179,7 @@ func (t *Tester) learn(ops []run.FileOp, events []run.Event, causes []cause, rec
 	}
 }
 
-// addPoints gives a kind those of its points that belong to this shard.
+// addPoints adds the crash points of kind k that belong to this shard.
 func (t *Tester) addPoints(k *Kind) {
 	for _, v := range t.variants {
 		p := point{k, v}

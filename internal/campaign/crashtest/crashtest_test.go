@@ -23,14 +23,14 @@ import (
 
 const ms = int64(time.Millisecond)
 
-// A model is a testbed without nodes. Its store creates "wal" at the first start, writes and syncs it under load, reads
-// it in recovery, and once renames "rare", which no trigger ever sees again.
+// A fakeTestbed is a testbed without nodes. Its store creates "wal" at the first start, writes and syncs it under load,
+// and reads it in recovery. The store also renames "rare" once, so triggers on that file never fire.
 type model struct {
-	loses   func(hunt.Fault) bool // whether a fault loses a write; may be nil
-	jobs    int                   // default 1
-	reading map[string]any        // of every probe
+	loses   func(hunt.Fault) bool // reports whether a fault loses a write; may be nil
+	jobs    int                   // number of parallel runs; 0 means 1
+	reading map[string]any        // the measured values that every probe returns
 	actions []hunt.Fault
-	stalls  func(hunt.Fault) bool // whether an entry blocks its run until an interrupt; may be nil
+	stalls  func(hunt.Fault) bool // reports whether an entry blocks its run until an interrupt; may be nil
 	mu      sync.Mutex
 	cases   []string // timelines of all runs
 }
@@ -117,7 +117,7 @@ func (m *model) Run(ctx context.Context, r hunt.Round) (run.Result, error) {
 		run.WriteDocument(filepath.Join(r.Dir, run.FileOpsFile), ops))
 }
 
-// test runs or resumes a crashtest in dir.
+// runCrashtest runs or resumes a crashtest in dir.
 func (m *model) test(t *testing.T, dir string, limit time.Duration, part shard.Shard) Report {
 	t.Helper()
 	c := &Tester{Seed: 1, Actions: m.actions, Lab: hunt.Lab{
@@ -141,8 +141,8 @@ func (m *model) test(t *testing.T, dir string, limit time.Duration, part shard.S
 	return r
 }
 
-// whole is the coverage of the model: 2 points of the first start, 7 of the write, 6 of the fsync, 1 of the read, and
-// 5 of the rename that never fire.
+// fullCoverage is the coverage of a complete crashtest on fakeTestbed. It has 2 points for the first start, 7 for the
+// write, 6 for the fsync, 1 for the read, and 5 for the rename, which never fire.
 var whole = Coverage{Seen: 5, Tried: 4, NeverFired: 1, Points: 21, PointsTried: 16}
 
 func TestCoverageText(t *testing.T) {

@@ -11,23 +11,25 @@ import (
 	"brownout/internal/run"
 )
 
-// A trigger cannot be armed before a cluster's first start. So a run repeats that start: before any load, it kills all
-// nodes and empties their disks. Not every store can be set up again that way, which a control run finds out.
+// A trigger cannot be armed before a cluster's first start. A run therefore repeats that start: before any load, it
+// kills all nodes and empties their disks. Not every store can be set up again that way, so a control run tests this
+// first.
 
 const (
-	// wipeTime is the time to kill the nodes and to empty their disks, and for the baseline of a probe afterwards.
+	// wipeTime is the time for killing the nodes and emptying their disks, and for a probe to measure its baseline
+	// afterwards.
 	wipeTime = 1100 * time.Millisecond
-	// syncTime is the least time for the nodes to sync all their files.
+	// minSyncTime is the minimum time that the nodes get to sync all their files.
 	syncTime = 3 * time.Second
-	// controlTime is the least search time that is worth a control run.
+	// minControlTime is the minimum remaining search time for which a control run is worthwhile.
 	controlTime = 10 * time.Second
-	// initWithin is the time for the scenario's init command in the control run.
+	// initTimeout is the time that the scenario's init command gets in the control run.
 	initWithin = maxWait
-	// repeatable is the [Report.FirstStart] of a store that passed the control run.
+	// firstStartRepeatable is the [Report.FirstStart] of a store that passed the control run.
 	repeatable = "repeatable"
 )
 
-// wipe returns the faults that make nodes start on empty disks.
+// wipeFaults returns the faults that restart the nodes on empty disks.
 func wipe(nodes plan.Layout) (faults []hunt.Fault) {
 	for _, n := range nodes {
 		faults = append(faults, hunt.Fault{
@@ -40,9 +42,10 @@ func wipe(nodes plan.Layout) (faults []hunt.Fault) {
 
 func (s slot) wipes() bool { return slices.ContainsFunc(s.entries, hunt.Fault.Wipes) }
 
-// firstCrash returns the slots that make the names of the first start durable, like those of an old installation: a
-// power loss with the default model. A store that has failed without a trigger syncs its files first, or the same
-// failure would end every run before its points.
+// firstCrash returns the slots that precede a run's crash points. They inject a power loss with the default model,
+// which makes the file names from the first start durable, as in an old installation. If the store has already failed
+// without a trigger, the nodes sync their files first. Otherwise the same failure would end every run before its
+// points.
 func (t *Tester) firstCrash() []slot {
 	sync := hunt.Fault{Kind: plan.Exec, For: max(t.Report.Settle, syncTime), Params: `on: all, command: "sync"`}
 	synced := []slot{{entries: []hunt.Fault{sync}}, {entries: []hunt.Fault{powerLoss}}}
@@ -55,7 +58,8 @@ func (t *Tester) firstCrash() []slot {
 	return synced[1:]
 }
 
-// control returns the run that repeats the first start without a crash; nil if the scenario rules that out.
+// controlJob returns the control run, which repeats the first start without a crash. It returns nil if the scenario
+// does not allow such a run.
 func (t *Tester) control() *hunt.Job {
 	if !t.Like.Load.Scheduled {
 		t.Report.FirstStart = "not repeatable: this load has no rate, so it cannot pause while the disks are emptied"
@@ -75,12 +79,13 @@ func (t *Tester) control() *hunt.Job {
 	return job
 }
 
-// takeControl gives the kinds of the first start their points if the store has passed the control run.
+// recordControlRun records the result of the control run. If the store passed, it adds the crash points of the first
+// start.
 func (t *Tester) takeControl(_ batch, r hunt.Round, o hunt.Played) (bool, error) {
 	t.controlling = false
 	t.controls++
 	if !o.Known() && t.controls < hunt.MaxUnjudged {
-		return true, os.RemoveAll(r.Dir) // the next run repeats it
+		return true, os.RemoveAll(r.Dir) // inconclusive: the control run will be repeated
 	}
 	if !o.Kept {
 		t.Report.FirstStart = "not repeatable: the store failed after a restart on empty disks: " + o.Why
@@ -93,7 +98,7 @@ func (t *Tester) takeControl(_ batch, r hunt.Round, o hunt.Played) (bool, error)
 	return true, os.RemoveAll(r.Dir)
 }
 
-// initTime returns the whole seconds by which the preparation of empty disks delayed the restart in a control run.
+// initTime returns how long the preparation of empty disks delayed the restart in a control run, rounded to seconds.
 func initTime(events []run.Event) (longest time.Duration) {
 	for _, lives := range livesOf(events) {
 		if len(lives) > 1 {
@@ -103,7 +108,8 @@ func initTime(events []run.Event) (longest time.Duration) {
 	return longest.Round(time.Second)
 }
 
-// addStartPoints needs both the recording run and the control run, which end in any order.
+// addStartPoints adds the crash points of the first start. It needs the results of both the recording run and the
+// control run, which can end in either order, so it is called after each.
 func (t *Tester) addStartPoints() {
 	for _, k := range t.Report.Kinds {
 		if k.Phase == Start && t.Report.FirstStart == repeatable {

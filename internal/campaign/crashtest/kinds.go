@@ -14,12 +14,12 @@ import (
 // A Phase is the state of a node in which it performs a kind of file operation.
 type Phase string
 
-// Phases.
+// The phases in which a node performs file operations.
 const (
 	Load     Phase = "load"     // while the node serves the workload
-	Recovery Phase = "recovery" // while it starts after a crash
+	Recovery Phase = "recovery" // while the node starts after a crash
 	Action   Phase = "action"   // during an operator action
-	Start    Phase = "start"    // while it starts for the first time, on an empty disk
+	Start    Phase = "start"    // while the node starts for the first time, on an empty disk
 )
 
 var phases = []Phase{Load, Recovery, Action, Start}
@@ -29,7 +29,7 @@ type Key struct {
 	Phase    Phase  `json:"phase"`
 	Op       string `json:"op"`
 	File     string `json:"file"`     // glob with * for generated parts
-	Previous string `json:"previous"` // the operation before it on the same file, or "none"
+	Previous string `json:"previous"` // the previous operation on the same file, or "none"
 }
 
 func (k Key) String() string {
@@ -42,16 +42,17 @@ func (k Key) String() string {
 // A Kind is a kind of file operation, the way to make the store perform it, and the results of its crash points.
 type Kind struct {
 	Key
-	Example string           `json:"example"`         // a real path
-	Nodes   []string         `json:"nodes"`           // nodes that performed it
-	Calls   int              `json:"calls"`           // calls to expect on one node within Wait
-	Wait    time.Duration    `json:"wait_ns"`         // time limit of its triggers
-	Setup   []hunt.Fault     `json:"setup,omitempty"` // the crash or the actions that cause it
-	Points  map[string]Count `json:"points"`          // by variant; only those of this shard
+	Example string           `json:"example"`         // the actual path of one matching file
+	Nodes   []string         `json:"nodes"`           // nodes that performed the operation
+	Calls   int              `json:"calls"`           // number of calls to expect on one node within Wait
+	Wait    time.Duration    `json:"wait_ns"`         // time limit of the kind's triggers
+	Setup   []hunt.Fault     `json:"setup,omitempty"` // the crash or the actions that cause the operation
+	Points  map[string]Count `json:"points"`          // results by variant name, for this shard's points only
 
-	NonReplica bool `json:"non_replica,omitempty"` // no replica performs it, so its faults hit Nodes
+	NonReplica bool `json:"non_replica,omitempty"` // no replica performs the operation, so its faults target Nodes
 
-	// Of a single node's recovery in the recording run; see [run.FileOp].
+	// RecordedStart and Durable are [run.FileOp.Start] and [run.FileOp.Durable] of the operation in the recording run.
+	// They are set only for the recovery of a single-node cluster.
 	RecordedStart int       `json:"recorded_start,omitempty"`
 	Durable       [2]uint64 `json:"durable,omitzero"`
 }
@@ -63,7 +64,8 @@ type Count struct {
 	Missed     int `json:"never_fired"` // the trigger expired
 	Unverified int `json:"unverified"`  // the trigger fired, but the probe did not verify the fault
 
-	Identical int `json:"identical,omitempty"` // those of Passed that another point stood for; see twins.go
+	// number of passes that were credited from another point with the same disk; see twins.go
+	Identical int `json:"identical,omitempty"`
 }
 
 func (c Count) plus(o Count) Count {
@@ -89,11 +91,11 @@ func (k *Kind) total() (sum Count) {
 const (
 	minWait = 500 * time.Millisecond
 	maxWait = 16 * time.Second
-	// afterReady is how long after a node is ready its first use of a file still belongs to its start.
+	// startupGrace is how long after a node is ready its first use of a file still counts as part of its start.
 	afterReady = int64(time.Second)
 )
 
-// coarse rounds a measured time up to a few values, so that noise seldom changes a plan.
+// roundUpCoarsely rounds a measured time up to one of a few values, so that noise seldom changes a plan.
 func coarse(d time.Duration) time.Duration {
 	step := minWait
 	for step < d && step < maxWait {
@@ -105,10 +107,10 @@ func coarse(d time.Duration) time.Duration {
 	return step
 }
 
-// A life is the time from one start of a node to its next.
+// A lifetime holds the times at which one process of a node started, became ready and ended.
 type life struct{ start, ready, end int64 }
 
-// livesOf returns the lives of each node. One that never became ready has ready == end.
+// lifetimesOf returns the process lifetimes of each node. A process that never became ready has ready == end.
 func livesOf(events []run.Event) map[string][]life {
 	lives := map[string][]life{}
 	last := int64(0)
@@ -131,7 +133,8 @@ func livesOf(events []run.Event) map[string][]life {
 	return lives
 }
 
-// A cause is a part of a run whose file operations can be repeated by repeating its setup.
+// A cause is a time span of a run, with the actions or crashes (its setup) that caused the file operations in that
+// span. Repeating the setup repeats those operations.
 type cause struct {
 	phase    Phase // Action or Recovery; "" for a part that cannot be repeated
 	from, to int64
@@ -147,10 +150,11 @@ func causeAt(causes []cause, t int64) (cause, bool) {
 	return causes[i], true
 }
 
-// wait returns the time limit of a trigger for a call that the cause led to. Later runs share the host.
+// triggerTimeout returns the time limit of a trigger for an operation that the cause led to at the time call. It
+// doubles the observed delay, because later runs share the host.
 func (c cause) wait(call int64) time.Duration { return coarse(2*time.Duration(call-c.from) + minWait) }
 
-// restarted reports whether the cause had restarted some node at a time.
+// restartedBy reports whether any node started between the start of the cause and the time t.
 func (c cause) restarted(t int64, lives map[string][]life) bool {
 	for _, own := range lives {
 		if slices.ContainsFunc(own, func(l life) bool { return c.from <= l.start && l.start <= t }) {
@@ -160,7 +164,8 @@ func (c cause) restarted(t int64, lives map[string][]life) bool {
 	return false
 }
 
-// onlyInActions returns the first call of op after a time, if all those calls belong to actions.
+// onlyInActions reports whether op has calls after the given time and all of them happen during actions. first is the
+// time of the earliest of these calls.
 func onlyInActions(op run.FileOp, after int64, causes []cause) (first int64, ok bool) {
 	for _, t := range append(slices.Clip(op.Again), op.Last) {
 		if t <= after {
@@ -177,7 +182,8 @@ func onlyInActions(op run.FileOp, after int64, causes []cause) (first int64, ok 
 	return first, ok
 }
 
-// sightings returns the kinds of a run's file operations, without points.
+// observedKinds classifies a run's file operations by phase, and returns them as kinds without crash points. known
+// reports whether the report already has a kind.
 func sightings(ops []run.FileOp, events []run.Event, causes []cause, known func(Key) bool) (out []Kind) {
 	lives := livesOf(events)
 	seen := map[Key]bool{}
@@ -189,7 +195,7 @@ func sightings(ops []run.FileOp, events []run.Event, causes []cause, known func(
 		}
 		l := lives[op.Node][op.Start-1]
 		if op.Start == 1 {
-			l.ready = 0 // the load begins
+			l.ready = 0 // the first start lasts until the load begins
 		}
 		key := func(p Phase) Key { return Key{p, op.Op, op.File, op.Previous} }
 		add := func(p Phase, wait time.Duration, calls int64, setup []hunt.Fault) {
@@ -209,7 +215,8 @@ func sightings(ops []run.FileOp, events []run.Event, causes []cause, known func(
 		usual := isLoad || isKnown(key(Action))
 		early := op.First < l.ready+afterReady
 		starting := op.First <= l.ready || !usual && !recurs && early
-		// An election or a catch-up follows a restart at any delay, and also on the nodes that did not crash.
+		// An election or a catch-up can follow a restart after any delay, and also involves the nodes that did not
+		// crash.
 		recovering := c.phase == Recovery && (starting || !usual && !recurs) &&
 			c.restarted(max(op.First, l.start), lives)
 		switch {
@@ -218,14 +225,14 @@ func sightings(ops []run.FileOp, events []run.Event, causes []cause, known func(
 			continue
 		case recovering:
 			add(Recovery, max(c.wait(op.First), coarse(hunt.Span(c.setup))), min(op.Count, maxNth), c.setup)
-			if op.First <= l.ready { // later, the load decides what is durable
+			if op.First <= l.ready { // once the node is ready, the durable data depend on the load
 				out[len(out)-1].RecordedStart = op.Start
 				out[len(out)-1].Durable = op.Durable
 			}
 		case starting && op.Start == 1:
 			add(Start, 0, 1, nil)
 		}
-		// A store may write at its start what it otherwise writes only on request.
+		// A store may perform an operation at its start that it otherwise performs only during an operator action.
 		if t, ok := onlyInActions(op, settled, causes); ok && early && !usual {
 			c, _ = causeAt(causes, t)
 			add(Action, c.wait(t), 1, onNode(c.setup, op.Node))

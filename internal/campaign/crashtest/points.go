@@ -17,27 +17,31 @@ import (
 
 // A variant is a fault to inject at a kind of file operation.
 type variant struct {
-	name    string
-	kind    string
-	hold    string
-	params  string // besides on; a disk fault also gets the operation and the file
-	suits   func(Key) bool
-	alone   bool           // on the node of the event only; else on all nodes, since a quorum hides one node's loss
-	atStart func(Key) bool // narrows suits at the first start, where each point costs a run; nil for no kind
+	name   string
+	kind   string
+	hold   string
+	params string // parameters other than on; a disk fault also gets the operation and the file
+	suits  func(Key) bool
+	// singleNode injects the fault only on the node that performs the operation. Otherwise it hits all nodes, since a
+	// quorum hides one node's loss.
+	alone bool
+	// appliesAtStart further restricts appliesTo in the first start, where each point costs a whole run. If it is nil,
+	// the variant is not used in the first start.
+	atStart func(Key) bool
 }
 
 const (
 	downtime = 30 * time.Millisecond
-	// lagTime is the downtime of a single node, which must then catch up with the others.
+	// lagTime is the downtime of a single-node crash, after which the node must catch up with the others.
 	lagTime = 2 * time.Second
-	// maxNth is the latest call of a kind that a trigger waits for.
+	// maxNth is the highest call number (nth) that a trigger waits for.
 	maxNth = 20
 )
 
-// lengths holds how long the faults last that are no crashes.
+// faultLengths holds the duration of each kind of fault that is not a crash.
 var lengths = map[string]time.Duration{
-	"disk.hang":  time.Second,     // beyond most election timeouts
-	"disk.delay": 2 * time.Second, // for several rounds of slow commits
+	"disk.hang":  time.Second,     // longer than most election timeouts
+	"disk.delay": 2 * time.Second, // long enough for several rounds of slow commits
 	"disk.error": 300 * time.Millisecond,
 }
 
@@ -49,13 +53,13 @@ func serving(k Key) bool { return k.Phase == Load || k.Phase == Action }
 
 func commitsLoad(k Key) bool { return commits(k) && k.Phase == Load }
 
-// shows reports whether an operation changes what a process finds after a kill.
+// visibleAfterKill reports whether an operation changes the files that a process finds after it was killed.
 func shows(k Key) bool { return changes(k) && k.Op != "fsync" }
 
-// syncs reports whether an operation can change what a power loss leaves; a write does so with O_SYNC.
+// canPersist reports whether an operation can change the data that survive a power loss. A write can do so with O_SYNC.
 func syncs(k Key) bool { return k.Op == "fsync" || k.Op == "write" }
 
-// Names of the variants that may leave the same disk; see [milder].
+// Names of the variants that may leave the same disk; see [milderVariants].
 const (
 	strictLoss  = "power.loss after, names: synced"
 	defaultLoss = "power.loss after"
@@ -82,7 +86,7 @@ var variants = []variant{
 
 func (v variant) crashes() bool { return lengths[v.kind] == 0 }
 
-// fault returns the variant on some nodes, without a trigger.
+// fault returns the variant as a fault without a trigger. on selects the nodes.
 func (v variant) fault(k Key, on string) hunt.Fault {
 	f := hunt.Fault{Kind: v.kind, For: downtime, Params: "on: " + on}
 	if v.params != "" {
@@ -107,7 +111,7 @@ func powerLossOn(nodes string) hunt.Fault {
 	return hunt.Fault{Kind: "power.loss", For: downtime, Params: "on: " + nodes + ", restart: {for}"}
 }
 
-// A point is a variant at a kind of file operation.
+// A point is a crash point: one variant injected at one kind of file operation.
 type point struct {
 	kind *Kind
 	variant
@@ -123,23 +127,26 @@ func (p point) count() Count { return p.kind.Points[p.name] }
 
 func (p point) add(c Count) { p.kind.Points[p.name] = p.count().plus(c) }
 
-// number assigns the point to a shard. It does not depend on the other kinds, which may differ between hosts.
+// shardHash returns the number that assigns the point to a shard. It does not depend on the other kinds, which may
+// differ between hosts.
 func (p point) number() int {
 	h := fnv.New32a()
 	fmt.Fprint(h, p)
 	return int(h.Sum32() >> 8)
 }
 
-// maxMisses is how often a trigger may expire, or a fault go unverified, before the crashtest gives up on it.
+// maxMisses is how often a point's trigger may expire, or its fault go unverified, before the crashtest gives up on the
+// point. Each pass allows one more miss.
 const maxMisses = 2
 
-// open reports whether another attempt may tell something new.
+// isOpen reports whether another attempt at the point may give new information.
 func (p point) open() bool {
 	c := p.count()
 	return c.Failed == 0 && c.Missed+c.Unverified < maxMisses+c.Passed && cmp.Or(p.kind.scout(), p.name) == p.name
 }
 
-// scout returns the only variant to attempt while all triggers of the kind have expired; "" if all may be attempted.
+// onlyVariantToRetry returns the name of the one variant that is retried while all triggers of the kind have expired.
+// It returns "" if all variants may be attempted.
 func (k *Kind) scout() string {
 	i := slices.IndexFunc(variants, func(v variant) bool { return k.Points[v.name].Missed > 0 })
 	if !k.neverFired() || i < 0 {
@@ -148,7 +155,8 @@ func (k *Kind) scout() string {
 	return variants[i].name
 }
 
-// slot returns the point's next attempt. The first waits for the first call, and later ones for a random one.
+// slot returns the slot for the point's next attempt. The first attempt triggers on the first matching call, and
+// attempts after a pass trigger on a random one.
 func (p point) slot(campaign uint64) slot {
 	k, c := p.kind, p.count()
 	r := seed.Stream(campaign, fmt.Sprint("crashtest ", p, c.attempts()))
@@ -179,7 +187,8 @@ func (p point) slot(campaign uint64) slot {
 	case Action:
 		last := entries[main-1]
 		f.At = last.At
-		if k.total().Missed > 0 && slices.Contains(maintenance, last.Kind) { // it may need the files of an earlier one
+		// repeat the action: it may need the files of an earlier one
+		if k.total().Missed > 0 && slices.Contains(maintenance, last.Kind) {
 			last.At += last.For
 			entries = append(entries, last)
 			main++
@@ -189,7 +198,8 @@ func (p point) slot(campaign uint64) slot {
 	}
 	entries = append(entries, f)
 	if p.variant.kind == "disk.error" {
-		// A store may exit or refuse writes after a failed call. What it has acknowledged must survive all the same.
+		// A store may exit or refuse writes after a failed call. Its acknowledged writes must still survive a power
+		// loss.
 		restart := powerLossOn(everyone)
 		restart.At = hunt.Span(entries)
 		entries = append(entries, restart)
@@ -202,8 +212,8 @@ var opRank = []string{
 	"fsync", "rename", "unlink", "write", "truncate", "create", "link", "fallocate", "mkdir", "rmdir", "open", "read",
 }
 
-// inOrder sorts kinds so that neighbours differ: the first kind of each file comes before the second of any, and the
-// phases alternate.
+// orderForVariety sorts kinds so that neighbours differ: the first kind of each file comes before the second kind of
+// any file, and the phases alternate.
 func inOrder(kinds []*Kind) []*Kind {
 	kinds = slices.SortedFunc(slices.Values(kinds), func(a, b *Kind) int {
 		return cmp.Or(cmp.Compare(slices.Index(opRank, a.Op), slices.Index(opRank, b.Op)),
@@ -237,7 +247,8 @@ func commitPoint(kinds []*Kind) (most *Kind) {
 	return most
 }
 
-// firstPass returns the pass of the [queue] in which a kind begins. A trigger in a recovery adds no waiting.
+// firstPass returns the pass of the [queue] in which a kind's first point is tried. The longer its trigger waits, the
+// later the pass. A trigger in a recovery adds no waiting time.
 func (k *Kind) firstPass() int {
 	const waitPerPass = 4 * time.Second
 	if k.Phase == Recovery {
@@ -246,9 +257,10 @@ func (k *Kind) firstPass() int {
 	return int(k.Wait / waitPerPass)
 }
 
-// queue returns the open points, the least tried first. Each pass tries every kind once, and successive kinds of a
-// phase begin with successive variants, so that a short crashtest has tried all phases, files and variants. The first
-// pass has all variants of the [commitPoint]. A rare call begins in a later pass, since its trigger waits long.
+// queue returns the open points, those with the fewest attempts first. Each pass tries every kind once, and successive
+// kinds of a phase begin with successive variants, so that even a short crashtest covers all phases, files and
+// variants. All variants of the [commitPoint] come first. A rare operation begins in a later pass, since its trigger
+// waits long.
 func queue(kinds []*Kind, variants []variant) []point {
 	var all []point
 	pass := map[*Kind]map[string]int{}

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// recordTime is the load of the recording run before its actions and crashes.
+	// recordTime is the duration of the recording run's load before its actions and crashes.
 	recordTime = 2 * time.Second
 	// maintenanceTime is the time for each of the default actions.
 	maintenanceTime = 700 * time.Millisecond
@@ -22,7 +22,8 @@ const (
 
 var maintenance = []string{plan.StoreSnapshot, plan.StoreCompact, plan.StoreDefragment}
 
-// Maintenance returns those of a snapshot, a compaction and a defragmentation of all nodes that valid accepts.
+// Maintenance returns the default actions: a snapshot, a compaction and a defragmentation on all nodes. It omits each
+// action for which valid returns false.
 func Maintenance(valid func([]hunt.Fault) bool) (actions []hunt.Fault) {
 	for _, kind := range maintenance {
 		a := hunt.Fault{At: hunt.Span(actions), For: maintenanceTime, Kind: kind, Params: "on: all"}
@@ -36,9 +37,10 @@ func Maintenance(valid func([]hunt.Fault) bool) (actions []hunt.Fault) {
 // Recording returns the case of the first run.
 func (t *Tester) Recording() hunt.Case { return t.recording().Case }
 
-// recording runs the load, the actions and a power loss of all nodes. It repeats both if it can: a store removes old
-// files only the second time, and a faulty recovery often shows only in the next one. The second power loss
-// has the strict model.
+// recording returns the batch of the recording run: the load, the actions and a power loss of all nodes. Unless the
+// actions change the membership, it runs the actions and the power loss twice, because a store removes old files only
+// the second time, and a faulty recovery often shows only in the next recovery. The second power loss uses the strict
+// model if that is enabled.
 func (t *Tester) recording() batch {
 	crash := powerLoss
 	crash.At = hunt.Span(t.Actions)
@@ -63,15 +65,15 @@ func (t *Tester) recordingJob() *hunt.Job {
 	})
 }
 
-// previewJob returns a recording of only the load and one power loss. Its points are tested while the recording run
-// is still in its actions.
+// previewJob returns a short recording run with only the load and one power loss. Its crash points can be tested while
+// the full recording run is still executing its actions.
 func (t *Tester) previewJob() *hunt.Job {
 	t.previewed = true
 	b := newBatch(t.Like, []slot{{entries: []hunt.Fault{powerLoss}}}, t.Like.Recover).withBaseline(recordTime)
 	return t.job(b, t.takeRecording)
 }
 
-// takeRecording learns the kinds of file operation and the recovery time.
+// recordRecordingRun extracts the kinds of file operation and the recovery time from a recording run.
 func (t *Tester) takeRecording(b batch, r hunt.Round, o hunt.Played) (bool, error) {
 	if !o.Known() {
 		t.AddUnjudged(&t.Report.Findings, r, o.Why)
@@ -88,12 +90,12 @@ func (t *Tester) takeRecording(b batch, r hunt.Round, o hunt.Played) (bool, erro
 		} else if e.Type != run.FaultFired {
 			continue
 		}
-		if n := len(causes); n > 0 { // a store may finish an action in the background
+		if n := len(causes); n > 0 { // a cause lasts until the next one: a store may finish an action in the background
 			causes[n-1].to = e.T
 		}
 		causes = append(causes, c)
 	}
-	if t.Report.Settle == 0 { // a later recording shares the host
+	if t.Report.Settle == 0 { // keep the first measurement: a later recording run shares the host
 		t.Report.Settle = coarse(recoveryTime(o.Events))
 		if !t.Like.Load.Adjustable {
 			t.Report.Settle += toolRestart
@@ -122,7 +124,7 @@ func (t *Tester) takeRecording(b batch, r hunt.Round, o hunt.Played) (bool, erro
 	return true, os.RemoveAll(r.Dir)
 }
 
-// recoveryTime returns the time from the nodes' last restart until all were ready and one of them led.
+// recoveryTime returns the time from the nodes' last restart until all were ready and a leader was elected.
 func recoveryTime(events []run.Event) (longest time.Duration) {
 	for _, lives := range livesOf(events) {
 		if len(lives) == 1 { // a sidecar or a job, which was not restarted
@@ -138,7 +140,8 @@ func recoveryTime(events []run.Event) (longest time.Duration) {
 	return longest
 }
 
-// setupOf returns the last action alone from 0s on, or all if it may depend on a change of the members.
+// setupOf returns the setup that repeats the last of the actions. That is the last action alone, moved to time 0, or
+// all actions if they include a membership change that it may depend on.
 func setupOf(actions []hunt.Fault) []hunt.Fault {
 	if (slot{entries: actions}).lasting() {
 		return slices.Clone(actions)
@@ -148,7 +151,8 @@ func setupOf(actions []hunt.Fault) []hunt.Fault {
 	return []hunt.Fault{last}
 }
 
-// onNode returns a setup whose maintenance action selects one node. Such an action ends when that node crashes.
+// onNode returns a copy of setup whose final maintenance action targets only node. Such an action ends when that node
+// crashes.
 func onNode(setup []hunt.Fault, node string) []hunt.Fault {
 	setup = slices.Clone(setup)
 	if last := &setup[len(setup)-1]; slices.Contains(maintenance, last.Kind) {

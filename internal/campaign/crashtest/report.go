@@ -22,15 +22,17 @@ type Report struct {
 	Seed     uint64         `json:"seed"`
 	Took     int64          `json:"took_ns"` // search time, not counting reproducing and shrinking
 	Runs     int            `json:"runs"`
-	Tested   int            `json:"points_tested"` // attempts with a verdict, including repetitions
+	Tested   int            `json:"points_tested"` // number of attempts with a verdict, including repetitions
 	PerHour  int            `json:"points_per_hour"`
 	Settle   time.Duration  `json:"settle_ns"` // time that the store gets after each crash in a finding's scenario
-	// FirstStart tells whether a run can repeat the nodes' first start: "repeatable", why not, or "" if unknown.
-	FirstStart string         `json:"first_start,omitempty"`
-	Init       time.Duration  `json:"init_ns,omitempty"`   // time that the scenario's init adds to a first start
-	Recording  bool           `json:"recording,omitempty"` // the recording run has not ended, so kinds are missing
-	Coverage   Coverage       `json:"coverage"`
-	Time       hunt.TimeSplit `json:"time,omitzero"` // summed over all runs
+	// FirstStart records whether a run can repeat the nodes' first start: "repeatable", the reason why not, or "" if
+	// unknown.
+	FirstStart string `json:"first_start,omitempty"`
+	// time that the scenario's init command adds to a first start
+	Init      time.Duration  `json:"init_ns,omitempty"`
+	Recording bool           `json:"recording,omitempty"` // the recording run has not ended, so kinds are missing
+	Coverage  Coverage       `json:"coverage"`
+	Time      hunt.TimeSplit `json:"time,omitzero"` // wall time breakdown, summed over all runs
 	hunt.Findings
 	Kinds []*Kind `json:"kinds"`
 }
@@ -38,12 +40,14 @@ type Report struct {
 // Coverage counts kinds of file operation and their crash points.
 type Coverage struct {
 	Seen        int `json:"kinds_seen"`
-	Tried       int `json:"kinds_tried"`       // at least one point has a verdict
-	NeverFired  int `json:"kinds_never_fired"` // all triggers expired
+	Tried       int `json:"kinds_tried"`       // number of kinds of which at least one point has a verdict
+	NeverFired  int `json:"kinds_never_fired"` // number of kinds whose triggers all expired
 	Points      int `json:"points"`
 	PointsTried int `json:"points_tried"`
-	Unverified  int `json:"points_unverified"` // the trigger fired, but the fault was never verified
-	Identical   int `json:"points_identical"`  // those of PointsTried that another point with the same disk stood for
+	// number of points whose trigger fired but whose fault was never verified
+	Unverified int `json:"points_unverified"`
+	// number of tried points that were credited from another point with the same disk
+	Identical int `json:"points_identical"`
 }
 
 // Read returns the report in a crashtest's directory, with paths that are valid from the working directory.
@@ -91,10 +95,10 @@ func Merge(set shard.Set[Report], dir string) (all Report, err error) {
 	return all, run.WriteDocument(filepath.Join(dir, ReportFile), all)
 }
 
-// Verdict returns a pass only if some point was tested and the store recovered from all.
+// Verdict returns a pass only if some point was tested and the store recovered from every point.
 func (r Report) Verdict() run.Verdict { return r.VerdictOf(r.Runs, r.Tested) }
 
-// maxListed is the number of kinds of each list that the text names.
+// maxListed is the maximum number of items in each list of the text report.
 const maxListed = 10
 
 // WriteText prints the report as text.
@@ -141,7 +145,8 @@ func printList(line hunt.Printer, head string, items []string) {
 	}
 }
 
-// failedPoints lists the points after which a run failed. One finding stands for all with its symptom.
+// failedPoints lists the points after which a run failed. There can be more of them than findings, because one finding
+// covers all points with the same symptom.
 func (r Report) failedPoints() (failed []string) {
 	for _, k := range r.Kinds {
 		for _, v := range variants {
@@ -192,7 +197,7 @@ func coverageOf(kinds []*Kind) Coverage {
 	return c
 }
 
-// sum derives the totals from the kinds.
+// updateTotals recomputes the totals from the kinds.
 func (r *Report) sum() {
 	r.Kinds, r.Coverage, r.Tested = append([]*Kind{}, r.Kinds...), coverageOf(r.Kinds), 0
 	for _, k := range r.Kinds {
@@ -208,14 +213,15 @@ func (r *Report) kind(key Key) *Kind {
 	return nil
 }
 
-// add returns the report's kind with the key of seen, after adding the kind without points or adding its nodes.
+// addKind merges an observed kind into the report, and returns the report's entry for its key. A new entry has no
+// points. An existing entry gains the nodes of seen.
 func (r *Report) add(seen Kind) *Kind {
 	k := r.kind(seen.Key)
 	if k == nil {
 		k = new(seen)
 		k.Points, r.Kinds = map[string]Count{}, append(r.Kinds, k)
 	}
-	switch { // of a kind that replicas and other nodes share, the replicas are tested
+	switch { // if replicas and other nodes share a kind, only the replicas are tested
 	case seen.NonReplica && !k.NonReplica:
 		return k
 	case k.NonReplica && !seen.NonReplica:

@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	// nodesPerCPU bounds the clusters that run at a time. A cluster spends most of a crash point waiting for a trigger,
-	// a restart or an election.
+	// nodesPerCPU limits the number of clusters that run at a time. It is high because a cluster spends most of a crash
+	// point waiting for a trigger, a restart or an election.
 	nodesPerCPU = 18
-	// Bounds of the points in one run. A long run saves starts, but is slow to reproduce as a whole.
+	// Limits on the number of points in one run. A long run saves cluster starts, but is slow to reproduce as a whole.
 	minPoints = 4
 	maxPoints = 30
 )
 
-// A pointID names a point in a map.
+// A pointID identifies a point, for use as a map key.
 type pointID struct {
 	Key
 	variant string
@@ -28,18 +28,19 @@ func (p point) id() pointID { return pointID{p.kind.Key, p.name} }
 
 // A schedule is the state of the runs in progress.
 type schedule struct {
-	started     int               // number of runs, also those of earlier invocations
-	assigned    map[pointID]point // to a run in progress
-	begun       atomic.Int64      // those of them that have begun and have no verdict from an earlier run
-	starved     atomic.Bool       // the host has room, but all points are assigned: a run should hand some back
-	records     bool              // the recording run is in progress
-	previewed   bool              // see [Tester.previewJob]
-	controlling bool              // the control run of the first start is in progress
-	controls    int               // control runs that have ended
-	tested      bool              // this invocation has started a run with points
+	started  int               // number of runs started, including those of earlier invocations
+	assigned map[pointID]point // points that belong to a run in progress
+	begun    atomic.Int64      // number of assigned points that have begun and have no verdict from an earlier run
+	// the host has spare capacity but all points are assigned, so a run should end early and release some
+	starved     atomic.Bool
+	records     bool // the recording run is in progress
+	previewed   bool // [Tester.previewJob] has been started
+	controlling bool // the control run of the first start is in progress
+	controls    int  // number of control runs that have ended
+	tested      bool // this invocation has started a run with points
 }
 
-// limit returns the largest number of parallel runs.
+// maxParallelRuns returns the maximum number of parallel runs.
 func (t *Tester) limit() int {
 	most := max(1, nodesPerCPU*runtime.GOMAXPROCS(0)/max(len(t.Like.Nodes), 2))
 	if t.Jobs > 0 {
@@ -72,23 +73,24 @@ func (t *Tester) Next(int) *hunt.Job {
 	return t.pointsJob(newBatch(t.Like, slots, t.Report.Settle))
 }
 
-// job returns the next run, and passes it to take when it has ended.
+// newJob returns the job that runs a batch. onEnd is called with the started slots when the run has ended.
 func (t *Tester) job(b batch, take func(batch, hunt.Round, hunt.Played) (bool, error)) *hunt.Job {
 	r := t.Round(b.Case, t.Seed, t.started)
 	r.FileOps = true
 	r.Trials = t.Like.Trials(b.starts)
-	r.Trials.Recover = max(r.Trials.Recover, 3*t.Report.Settle) // the runs share the host
+	r.Trials.Recover = max(r.Trials.Recover, 3*t.Report.Settle) // allow extra time, because the runs share the host
 	r.Trials.Heal = r.Trials.Recover + 5*t.Report.Init
 	t.started++
 	runs := t.started
 	return &hunt.Job{Round: r, Take: func(o hunt.Played) (bool, error) {
-		t.Report.Runs = max(t.Report.Runs, runs) // the next run must not get the directory of one that is kept
+		t.Report.Runs = max(t.Report.Runs, runs) // a resumed crashtest must not reuse the directory of a saved run
 		t.Report.Time = t.Report.Time.Plus(o.Time)
 		return take(b.asPlayed(o.Events), r, o)
 	}}
 }
 
-// pointsJob returns a run that tests points until the time limit. Each invocation tests at least one.
+// pointsJob returns a run that tests points until the time limit. Each invocation of the crashtest tests at least one
+// point.
 func (t *Tester) pointsJob(b batch) *hunt.Job {
 	untried := make([]bool, len(b.slots))
 	for i, s := range b.slots {
@@ -127,7 +129,8 @@ func (t *Tester) pointsJob(b batch) *hunt.Job {
 	return job
 }
 
-// openPoints returns the points for the next run. Spare time repeats points, once no untried one is left.
+// openPoints returns the candidate points for the next run, in order of priority. With a time limit, points are
+// repeated once no untried point is left.
 func (t *Tester) openPoints() []point {
 	points := queue(t.Report.Kinds, t.variants)
 	tried := func(p point) bool { return p.count().tried() > 0 }
@@ -150,11 +153,11 @@ func (t *Tester) openPoints() []point {
 	return append(first, others...)
 }
 
-// nextSlots returns a run's share of some points.
+// nextSlots returns the slots of the next run, which takes its share of the given points.
 func (t *Tester) nextSlots(points []point) (slots []slot) {
 	others := slices.DeleteFunc(slices.Clone(points), point.inFirstStart)
-	// A point of the first start needs a new cluster, and has no write to lose. Unless one node starts at once, those
-	// wait for half of the others.
+	// A point of the first start needs a new cluster, and has no write to lose. Such points are deferred until half of
+	// all points are tried or assigned, unless the cluster is a single node that starts quickly.
 	c := t.Report.Coverage
 	quick := t.Report.Init+t.Report.Settle <= minWait && len(t.Like.Nodes) == 1
 	due := quick || 2*(c.PointsTried+len(t.assigned)) >= c.Points
@@ -167,7 +170,7 @@ func (t *Tester) nextSlots(points []point) (slots []slot) {
 	}
 	slots = append(slots, t.firstCrash()...)
 	share := (len(others) + len(t.assigned)) / min(t.limit(), 2*runtime.GOMAXPROCS(0))
-	if slots[0].wipes() { // so many clusters start anyway
+	if slots[0].wipes() { // each first-start point needs its own cluster, so spread the other points over those
 		share = len(others) / (len(points) - len(others))
 	}
 	share = min(max(share, minPoints), maxPoints)

@@ -7,28 +7,32 @@ import (
 	"brownout/internal/run"
 )
 
-// Twins are crash points that leave the same disk, so one restart tests them all. slowfs's journal shows two sorts:
+// Twins are crash points that leave the same disk contents, so one restart tests them all. slowfs's journal reveals two
+// cases:
 //
-//   - Crashes after one call differ only in the unsynced changes that they drop. There may be none to drop.
-//   - Power losses at different calls of one recovery are the same if nothing became durable between those calls.
+//   - Crashes after the same call differ only in the unsynced changes that they drop. There may be none to drop.
+//   - Power losses at different calls of one recovery are equivalent if nothing became durable between those calls.
 
-// milder lists, for a variant, those that drop less, with the count in its probe's reading that they differ by.
+// milderVariants maps a variant to the variants that drop less data. The inner value names the probe's count of the
+// changes in which the two differ. If that count is 0, the points are twins.
 var milder = map[string]map[string]string{
 	strictLoss:  {defaultLoss: "strict_only_n", kill: "node_lost_n"},
 	defaultLoss: {kill: "node_lost_n"},
 }
 
-// A disk is what a power loss leaves of a recovery.
+// A diskState identifies the disk contents that a power loss during a recovery leaves.
 type disk struct {
 	start   int
 	version uint64
 	strict  bool
 }
 
-// disk returns false if the recording does not predict the point's disk.
+// predictedDisk returns the disk state that the point will leave, according to the recording run. It returns false if
+// the recording does not predict the state.
 func (p point) disk() (disk, bool) { return p.diskIn(p.kind.RecordedStart, p.kind.Durable) }
 
-// diskIn returns the point's disk in a start of the node, from the versions before and after its call.
+// diskIn returns the disk state that the point leaves in the given start of the node. versions holds the disk's
+// versions before and after the point's call. The boolean reports whether the state is known.
 func (p point) diskIn(start int, versions [2]uint64) (disk, bool) {
 	d := disk{start, versions[0], p.name == strictLoss}
 	if p.hold == plan.HoldAfter {
@@ -37,7 +41,7 @@ func (p point) diskIn(start int, versions [2]uint64) (disk, bool) {
 	return d, p.variant.kind == "power.loss" && !p.alone && d.version > 0
 }
 
-// untouched returns the open points without an attempt, in the order of their recording.
+// unattemptedPoints returns the open points without an attempt, in the order in which they were recorded.
 func untouched(kinds []*Kind, variants []variant) (points []point) {
 	for _, k := range kinds {
 		for _, v := range variants {
@@ -49,9 +53,10 @@ func untouched(kinds []*Kind, variants []variant) (points []point) {
 	return points
 }
 
-// awaitingTwins returns the points that another point may stand for, and those that are known to stand for others. Of
-// the points with one disk, that is the latest: the node may have replied to more by then. The [commitPoint] waits for
-// none.
+// awaitingTwins finds the points that may not need a run. waiting holds the points whose result may be credited from a
+// twin, and awaited holds the points that are known to have such a twin. Among points with the same disk state, the
+// latest is awaited, because the node may have acknowledged more requests by then. The points of the [commitPoint]
+// never wait.
 func awaitingTwins(kinds []*Kind, variants []variant) (waiting, awaited map[pointID]bool) {
 	waiting = map[pointID]bool{}
 	awaited = map[pointID]bool{}
@@ -72,7 +77,7 @@ func awaitingTwins(kinds []*Kind, variants []variant) (waiting, awaited map[poin
 	return waiting, awaited
 }
 
-// versionsAt returns [run.FileOp.Durable] for the calls of the recovery that a fault's trigger has interrupted.
+// versionsAt returns [run.FileOp.Durable] for the calls of the recovery that a fault's trigger interrupted.
 func versionsAt(fault string, events []run.Event, ops []run.FileOp) map[Key][2]uint64 {
 	i := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == run.TriggerFired && e.Fault == fault })
 	if i < 0 {
@@ -89,8 +94,8 @@ func versionsAt(fault string, events []run.Event, ops []run.FileOp) map[Key][2]u
 	return versions
 }
 
-// passTwins credits the twins of a point that has passed for the first time. The evidence is from that trial: the
-// reading of its probe, and the versions of the disk at the calls up to the crash.
+// passTwins marks the twins of p as passed, after p has passed for the first time. The evidence comes from that
+// attempt: the probe's reading, and the versions of the disk at the calls up to the crash.
 func (t *Tester) passTwins(p point, reading run.Event, versions map[Key][2]uint64) {
 	left, known := p.diskIn(0, versions[p.kind.Key])
 	for _, twin := range untouched(t.Report.Kinds, t.variants) {

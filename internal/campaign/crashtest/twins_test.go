@@ -25,7 +25,8 @@ func TestOnePowerLossStandsForAllWithItsDisk(t *testing.T) {
 			restarts++
 		}
 	}
-	// Two versions in two models, and the three power losses of the call without a version.
+	// The 7 restarts are two disk versions in two power-loss models, and three power losses for the call without a
+	// version.
 	if got := coverageOf(c.Report.Kinds); restarts != 7 || got.Identical != 5 || got.PointsTried != got.Points {
 		t.Errorf("%d restarts: %#v", restarts, got)
 	}
