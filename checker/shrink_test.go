@@ -172,7 +172,6 @@ func TestAVerdictNeedsNoExplanation(t *testing.T) {
 	}
 }
 
-// -
 func TestTellingOfOperations(t *testing.T) {
 	for _, tt := range []struct {
 		h    *script

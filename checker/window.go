@@ -247,7 +247,7 @@ type evidence struct {
 // they found or expected.
 func (w *window) evidence(p *history.Part) evidence {
 	k, _ := w.admitted()
-	// unresolved returns the value that o found or expected if no write in words produces it, and nil otherwise.
+	// unresolved returns the value that o found or expected if the indexed writes cannot produce it, and nil otherwise.
 	strange := func(o *op, words *words) *string {
 		v := o.Result
 		if !o.observes() {
