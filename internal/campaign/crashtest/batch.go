@@ -12,21 +12,21 @@ import (
 
 const (
 	// baselineTime is the duration of the load before the first fault of a run.
-	baseline = time.Second
+	baselineTime = time.Second
 	// probeBaselineTime is the time that the next fault's probe needs to measure its baseline in an ordinary run.
-	checkTime = time.Second
+	probeBaselineTime = time.Second
 )
 
 // A slot is the part of a run that tests one crash point, or that crashes the nodes without a trigger.
 type slot struct {
-	point                // the tested crash point; zero for a slot without a trigger
-	entries []hunt.Fault // faults and actions, with times relative to the slot's start
-	main    int          // index in entries of the triggered fault
+	point                  // the tested crash point; zero for a slot without a trigger
+	entries   []hunt.Fault // faults and actions, with times relative to the slot's start
+	mainIndex int          // index in entries of the triggered fault
 }
 
 // changesMembership reports whether the slot adds or removes a member. The change is permanent, so no other slot can
 // follow.
-func (s slot) lasting() bool {
+func (s slot) changesMembership() bool {
 	return slices.ContainsFunc(s.entries, func(f hunt.Fault) bool {
 		return f.Kind == plan.MemberAdd || f.Kind == plan.MemberRemove
 	})
@@ -35,19 +35,19 @@ func (s slot) lasting() bool {
 // A batch is one run of several slots, each followed by a checkpoint.
 type batch struct {
 	hunt.Case
-	slots  []slot
-	starts []time.Duration // start time of each slot, on the same clock as the run's events
-	ids    []string        // ID of each slot's triggered fault; "" if it has none
+	slots      []slot
+	slotStarts []time.Duration // start time of each slot, on the same clock as the run's events
+	faultIDs   []string        // ID of each slot's triggered fault; "" if it has none
 }
 
 // newBatch schedules slots. settle is the time that the store gets after each crash in an ordinary run.
 func newBatch(like hunt.Case, slots []slot, settle time.Duration) batch {
 	b := batch{Case: like, slots: slots}
-	b.Before = baseline
+	b.Before = baselineTime
 	if len(slots) > 0 && slots[0].wipes() {
 		b.Before = 0
 	}
-	b.After = max(settle+checkTime/2, checkTime)
+	b.After = max(settle+probeBaselineTime/2, probeBaselineTime)
 	at := time.Duration(0)
 	faults := 0
 	for _, s := range slots {
@@ -57,13 +57,13 @@ func newBatch(like hunt.Case, slots []slot, settle time.Duration) batch {
 			if !f.IsAction() {
 				faults++
 			}
-			if i == s.main && s.kind != nil {
+			if i == s.mainIndex && s.kind != nil {
 				id = fmt.Sprint("f", faults)
 			}
 			b.Faults = append(b.Faults, f)
 		}
-		b.starts = append(b.starts, b.Before+at)
-		b.ids = append(b.ids, id)
+		b.slotStarts = append(b.slotStarts, b.Before+at)
+		b.faultIDs = append(b.faultIDs, id)
 		at += hunt.Span(s.entries) + b.After
 	}
 	return b
@@ -71,49 +71,49 @@ func newBatch(like hunt.Case, slots []slot, settle time.Duration) batch {
 
 // withBaseline returns the batch with a load of duration d before its first fault.
 func (b batch) withBaseline(d time.Duration) batch {
-	b.starts = slices.Clone(b.starts)
-	for i := range b.starts {
-		b.starts[i] += d - b.Before
+	b.slotStarts = slices.Clone(b.slotStarts)
+	for i := range b.slotStarts {
+		b.slotStarts[i] += d - b.Before
 	}
 	b.Before = d
 	return b
 }
 
 // withShortBaseline returns the batch for a run that waits only for its first writes, not for a latency baseline.
-func (b batch) hurried() batch { return b.withBaseline(min(b.Before, baseline/10)) }
+func (b batch) withShortBaseline() batch { return b.withBaseline(min(b.Before, baselineTime/10)) }
 
 // withStartedSlots returns the batch with only the slots that its run has started, at their actual start times.
-func (b batch) asPlayed(events []run.Event) batch {
+func (b batch) withStartedSlots(events []run.Event) batch {
 	out := batch{Case: b.Case}
 	for _, t := range hunt.Begun(events) {
 		out.slots = append(out.slots, b.slots[t.Trial])
-		out.ids = append(out.ids, b.ids[t.Trial])
-		out.starts = append(out.starts, time.Duration(t.Start))
+		out.faultIDs = append(out.faultIDs, b.faultIDs[t.Trial])
+		out.slotStarts = append(out.slotStarts, time.Duration(t.Start))
 	}
 	return out
 }
 
 // slotEnd returns the time at which a slot ended: the start of the next slot, or atEnd for the last one.
-func (b batch) end(slot int) int64 {
+func (b batch) slotEnd(slot int) int64 {
 	if slot == len(b.slots)-1 {
 		return atEnd
 	}
-	return int64(b.starts[slot+1])
+	return int64(b.slotStarts[slot+1])
 }
 
 // verifyingEvent returns the event that verifies the fault of a slot. The slot must have passed.
-func (b batch) reading(slot int, events []run.Event) run.Event {
-	return events[slices.IndexFunc(events, func(e run.Event) bool { return e.Fault == b.ids[slot] && hunt.Verified(e) })]
+func (b batch) verifyingEvent(slot int, events []run.Event) run.Event {
+	return events[slices.IndexFunc(events, func(e run.Event) bool { return e.Fault == b.faultIDs[slot] && hunt.Verified(e) })]
 }
 
 // slotOfNextCrash returns the index of the slot that contains the first node exit after time t. It returns -1 if there
 // is no such exit or t is 0.
-func (b batch) crashAfter(t int64, events []run.Event) int {
+func (b batch) slotOfNextCrash(t int64, events []run.Event) int {
 	i := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == run.NodeExited && e.T > t })
 	if t == 0 || i < 0 {
 		return -1
 	}
-	next, _ := slices.BinarySearch(b.starts, time.Duration(events[i].T))
+	next, _ := slices.BinarySearch(b.slotStarts, time.Duration(events[i].T))
 	return next - 1
 }
 
@@ -121,12 +121,12 @@ func (b batch) crashAfter(t int64, events []run.Event) int {
 // injected a fault, which is blamed for a failure. It is -1 if no slot injected one.
 func (b batch) results(events []run.Event, until int64) (counts []Count, culprit int) {
 	culprit = -1
-	for i, id := range b.ids {
-		if int64(b.starts[i]) > until {
+	for i, id := range b.faultIDs {
+		if int64(b.slotStarts[i]) > until {
 			break
 		}
-		has := func(is func(run.Event) bool) bool {
-			return id != "" && slices.ContainsFunc(events, func(e run.Event) bool { return e.Fault == id && is(e) })
+		has := func(match func(run.Event) bool) bool {
+			return id != "" && slices.ContainsFunc(events, func(e run.Event) bool { return e.Fault == id && match(e) })
 		}
 		var c Count
 		switch {
@@ -137,10 +137,10 @@ func (b batch) results(events []run.Event, until int64) (counts []Count, culprit
 		case has(func(e run.Event) bool { return e.Type == run.TriggerFired || e.Type == run.FaultFailed }):
 			c.Unverified = 1
 		}
-		end := min(b.end(i)-1, until)
+		end := min(b.slotEnd(i)-1, until)
 		if slices.ContainsFunc(events, func(e run.Event) bool {
 			injects := e.Type == run.FaultFired || e.Type == run.TriggerFired || e.Type == run.ActionStarted
-			return injects && int64(b.starts[i]) <= e.T && e.T <= end
+			return injects && int64(b.slotStarts[i]) <= e.T && e.T <= end
 		}) {
 			culprit = i
 		}
@@ -154,8 +154,8 @@ func (b batch) results(events []run.Event, until int64) (counts []Count, culprit
 // bound.
 func (b batch) causes() (out []cause) {
 	for i, s := range b.slots {
-		c := cause{from: int64(b.starts[i]), to: b.end(i), setup: s.entries}
-		if s.kind == nil || serving(s.kind.Key) && s.variant.crashes() && !s.lasting() {
+		c := cause{from: int64(b.slotStarts[i]), to: b.slotEnd(i), setup: s.entries}
+		if s.kind == nil || whileServing(s.kind.Key) && s.variant.crashes() && !s.changesMembership() {
 			c.phase = Recovery
 		}
 		out = append(out, c)
@@ -165,14 +165,14 @@ func (b batch) causes() (out []cause) {
 
 // withObservedTiming returns slot i with its final crash moved to the time at which the triggered fault ended in the
 // run. Otherwise an ordinary run would wait for the trigger's time limit, during which the store may repair its files.
-func (b batch) timedAsPlayed(i int, events []run.Event) slot {
+func (b batch) withObservedTiming(i int, events []run.Event) slot {
 	const margin = 100 * time.Millisecond
 	s := b.slots[i]
 	last := len(s.entries) - 1
-	healed := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == run.FaultHealed && e.Fault == b.ids[i] })
-	if healed >= 0 && last > s.main {
+	healed := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == run.FaultHealed && e.Fault == b.faultIDs[i] })
+	if healed >= 0 && last > s.mainIndex {
 		s.entries = slices.Clone(s.entries)
-		s.entries[last].At = (time.Duration(events[healed].T) - b.starts[i] - margin).Round(margin / 10)
+		s.entries[last].At = (time.Duration(events[healed].T) - b.slotStarts[i] - margin).Round(margin / 10)
 		s.entries[last].For = 5 * margin
 	}
 	return s
@@ -189,13 +189,13 @@ func (b batch) timedAsPlayed(i int, events []run.Event) slot {
 func (b batch) suspects(culprit int, o hunt.Played) [][]slot {
 	slots := b.slots[:culprit+1]
 	n := len(slots)
-	losing := b.crashAfter(o.LostFrom, o.Events)
+	losing := b.slotOfNextCrash(o.LostFrom, o.Events)
 	lists := [][]slot{nil}
 	if n > 0 {
 		lists = append(lists, slots[n-1:])
-		if last := slots[n-1]; !last.lasting() && !last.wipes() {
+		if last := slots[n-1]; !last.changesMembership() && !last.wipes() {
 			restart := slot{entries: []hunt.Fault{powerLoss}}
-			lists = append(lists, []slot{restart, b.timedAsPlayed(culprit, o.Events)}, []slot{last, last})
+			lists = append(lists, []slot{restart, b.withObservedTiming(culprit, o.Events)}, []slot{last, last})
 		}
 	}
 	if 0 <= losing && losing < n-1 {

@@ -28,9 +28,9 @@ type Tester struct {
 	Actions []hunt.Fault // operator actions whose file operations are tested too
 	Report  Report       // report of the crashtest to resume; zero for a new crashtest
 
-	variants    []variant
-	strictNames bool
-	unrecorded  error // why a failed recording run yielded no file operations; ends the crashtest
+	variants     []variant
+	strictNames  bool
+	recordingErr error // why a failed recording run yielded no file operations; ends the crashtest
 	schedule
 }
 
@@ -38,8 +38,8 @@ const atEnd = math.MaxInt64
 
 // Values of [hunt.Finding.Point] besides the crash points.
 const (
-	atRecording = "the actions and power losses of the recording run"
-	untriggered = "a power loss without a trigger"
+	atRecordingRun    = "the actions and power losses of the recording run"
+	atUntriggeredLoss = "a power loss without a trigger"
 )
 
 // UseVariants selects the fault variants for which can, called with an example fault, returns true. It reports whether
@@ -50,7 +50,7 @@ func (t *Tester) UseVariants(can func(hunt.Fault) bool, strictNames bool) bool {
 	t.variants = slices.DeleteFunc(slices.Clone(variants), func(v variant) bool {
 		k := &Kind{Key: Key{Load, "write", "log", plan.NoOp}, Nodes: replicas[:1], Calls: 1, Wait: minWait}
 		f := point{k, v}.slot(t.Seed).entries[0]
-		return v.alone && len(replicas) == 1 || !strictNames && f.Strict() || !can(f)
+		return v.singleNode && len(replicas) == 1 || !strictNames && f.Strict() || !can(f)
 	})
 	return len(t.variants) > 0 && can(powerLoss)
 }
@@ -63,10 +63,10 @@ func (t *Tester) Run(ctx context.Context) (Report, error) {
 	t.Report.Seed = t.Seed
 	t.Report.Resume()
 	t.Report.NotChecked = t.NotChecked
-	t.started = t.Report.Runs
+	t.runsStarted = t.Report.Runs
 	t.assigned = map[pointID]point{}
-	err := t.Drive(ctx, t, &t.Report.Findings, t.limit())
-	err = errors.Join(err, t.unrecorded)
+	err := t.Drive(ctx, t, &t.Report.Findings, t.maxParallelRuns())
+	err = errors.Join(err, t.recordingErr)
 	if err != nil {
 		t.Report.Stopped = err.Error()
 	}
@@ -76,14 +76,14 @@ func (t *Tester) Run(ctx context.Context) (Report, error) {
 
 // recordRun adds the results of a run's crash points to the report. It removes the run's directory only if the run
 // passed.
-func (t *Tester) take(b batch, r hunt.Round, o hunt.Played) (tested bool, err error) {
+func (t *Tester) recordRun(b batch, r hunt.Round, o hunt.Played) (tested bool, err error) {
 	if !o.Known() && !o.Excused {
 		t.AddUnjudged(&t.Report.Findings, r, o.Why)
 		return false, nil
 	}
 	counts, culprit := b.results(o.Events, o.At)
 	if !o.Kept {
-		return t.takeFailure(b, counts, culprit, r, o)
+		return t.recordFailure(b, counts, culprit, r, o)
 	}
 	ops, err := run.ReadFileOps(run.FS(r.Dir))
 	if err != nil {
@@ -94,35 +94,35 @@ func (t *Tester) take(b batch, r hunt.Round, o hunt.Played) (tested bool, err er
 			s.add(c)
 			tested = tested || c.attempts() > 0
 			if c.Passed > 0 && s.count().Passed == 1 {
-				t.passTwins(s.point, b.reading(i, o.Events), versionsAt(b.ids[i], o.Events, ops))
+				t.passTwins(s.point, b.verifyingEvent(i, o.Events), versionsAt(b.faultIDs[i], o.Events, ops))
 			}
 		}
 	}
 	if o.EndedEarly != "" {
 		t.Logf("%s: ended early: %s", r.Label, o.EndedEarly)
 	}
-	t.learn(ops, o.Events, b.causes(), false)
+	t.addNewKinds(ops, o.Events, b.causes(), false)
 	return tested || !t.Continues(0), os.RemoveAll(r.Dir)
 }
 
 // recordFailure marks the crash point of the culprit slot as failed. The points before it will be tried again, because
 // their damage may show only in the final reads and checks, which need a working store.
-func (t *Tester) takeFailure(b batch, counts []Count, culprit int, r hunt.Round, o hunt.Played) (bool, error) {
-	where := untriggered
+func (t *Tester) recordFailure(b batch, counts []Count, culprit int, r hunt.Round, o hunt.Played) (bool, error) {
+	pointName := atUntriggeredLoss
 	for i, c := range counts {
 		switch s := b.slots[i]; {
 		case s.kind == nil:
 		case i == culprit:
 			s.add(Count{Failed: 1})
-			where = s.point.String()
+			pointName = s.point.String()
 		case c.Passed == 0:
 			s.add(c)
 		}
 	}
-	t.sum()
-	f := t.failure(b, culprit, r, o)
-	f.Point = where
-	return where != untriggered, t.Suspect(&t.Report.Findings, f)
+	t.updateReport()
+	f := t.newFailure(b, culprit, r, o)
+	f.Point = pointName
+	return pointName != atUntriggeredLoss, t.Suspect(&t.Report.Findings, f)
 }
 
 // Dismiss implements [hunt.Search]. It marks the failed crash point as unverified, so that it can be tried again.
@@ -137,17 +137,17 @@ func (t *Tester) Dismiss(name string) {
 }
 
 // newFailure returns the failure of a run, with its candidate reproductions. culprit is the index of the blamed slot.
-func (t *Tester) failure(b batch, culprit int, r hunt.Round, o hunt.Played) hunt.Failure {
+func (t *Tester) newFailure(b batch, culprit int, r hunt.Round, o hunt.Played) hunt.Failure {
 	f := hunt.Failure{
 		Finding: o.Finding(r.Dir, t.Took(), t.Report.Tested), Seed: r.Seed,
 		Stuck: o.Unrecovered() || o.Excused, Excused: o.Excused,
 	}
 	slots := b.slots[:culprit+1]
 	settle := t.Report.Settle
-	after := settle + 2*checkTime
+	after := settle + 2*probeBaselineTime
 	lists := b.suspects(culprit, o)
 	if f.Stuck {
-		after = t.Like.Recover + checkTime
+		after = t.Like.Recover + probeBaselineTime
 		lists = [][]slot{slots[max(culprit, 0):]}
 		if culprit > 0 {
 			lists = append(lists, slots)
@@ -162,8 +162,8 @@ func (t *Tester) failure(b batch, culprit int, r hunt.Round, o hunt.Played) hunt
 }
 
 // addNewKinds adds the kinds of file operation that a run observed to the report, and creates their crash points.
-func (t *Tester) learn(ops []run.FileOp, events []run.Event, causes []cause, recording bool) {
-	for _, seen := range sightings(ops, events, causes, func(k Key) bool { return t.Report.kind(k) != nil }) {
+func (t *Tester) addNewKinds(ops []run.FileOp, events []run.Event, causes []cause, recording bool) {
+	for _, seen := range observedKinds(ops, events, causes, func(k Key) bool { return t.Report.findKind(k) != nil }) {
 		n, planned := t.Like.Nodes.Find(seen.Nodes[0]) // a node that is not in the plan is a new member
 		seen.NonReplica = planned && !n.Serves
 		if n.Job || seen.NonReplica && seen.Phase == Start { // only the replicas can repeat their first start
@@ -174,7 +174,7 @@ func (t *Tester) learn(ops []run.FileOp, events []run.Event, causes []cause, rec
 			seen.Durable = [2]uint64{}
 		}
 		if seen.Phase != Start || recording {
-			t.addPoints(t.Report.add(seen))
+			t.addPoints(t.Report.addKind(seen))
 		}
 	}
 }
@@ -183,20 +183,20 @@ func (t *Tester) learn(ops []run.FileOp, events []run.Event, causes []cause, rec
 func (t *Tester) addPoints(k *Kind) {
 	for _, v := range t.variants {
 		p := point{k, v}
-		reachable := k.Phase != Start || k.Setup != nil && v.atStart != nil && v.atStart(k.Key)
-		if reachable && (!v.alone || !k.NonReplica) && v.suits(k.Key) && t.Campaign.Shard.Has(p.number()) {
+		reachable := k.Phase != Start || k.Setup != nil && v.appliesAtStart != nil && v.appliesAtStart(k.Key)
+		if reachable && (!v.singleNode || !k.NonReplica) && v.appliesTo(k.Key) && t.Campaign.Shard.Has(p.shardHash()) {
 			p.add(Count{})
 		}
 	}
 }
 
-func (t *Tester) sum() {
+func (t *Tester) updateReport() {
 	t.Report.Took = int64(t.Took())
-	t.Report.sum()
+	t.Report.updateTotals()
 }
 
 // Store implements [hunt.Search].
 func (t *Tester) Store() {
-	t.sum()
+	t.updateReport()
 	t.Save(ReportFile, t.Report, t.Report.Runs > 0 || t.Report.Begun())
 }

@@ -25,25 +25,25 @@ const ms = int64(time.Millisecond)
 
 // A fakeTestbed is a testbed without nodes. Its store creates "wal" at the first start, writes and syncs it under load,
 // and reads it in recovery. The store also renames "rare" once, so triggers on that file never fire.
-type model struct {
-	loses   func(hunt.Fault) bool // reports whether a fault loses a write; may be nil
-	jobs    int                   // number of parallel runs; 0 means 1
-	reading map[string]any        // the measured values that every probe returns
-	actions []hunt.Fault
-	stalls  func(hunt.Fault) bool // reports whether an entry blocks its run until an interrupt; may be nil
-	mu      sync.Mutex
-	cases   []string // timelines of all runs
+type fakeTestbed struct {
+	losesWrite func(hunt.Fault) bool // reports whether a fault loses a write; may be nil
+	jobs       int                   // number of parallel runs; 0 means 1
+	measured   map[string]any        // the measured values that every probe returns
+	actions    []hunt.Fault
+	stalls     func(hunt.Fault) bool // reports whether an entry blocks its run until an interrupt; may be nil
+	mu         sync.Mutex
+	timelines  []string // timelines of all runs
 }
 
-func (*model) Source(c hunt.Case, _ ...string) ([]byte, error) {
+func (*fakeTestbed) Source(c hunt.Case, _ ...string) ([]byte, error) {
 	return []byte(strings.Replace(strings.Join(c.Set(nil), "\n"), "timeline=", "timeline: ", 1)), nil
 }
 
-func (m *model) Run(ctx context.Context, r hunt.Round) (run.Result, error) {
+func (m *fakeTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) {
 	began := time.Now()
 	recording := r.Trials != nil && !r.Trials.Hurry
 	m.mu.Lock()
-	m.cases = append(m.cases, fmt.Sprint(r.Faults))
+	m.timelines = append(m.timelines, fmt.Sprint(r.Faults))
 	m.mu.Unlock()
 	if m.stalls != nil && slices.ContainsFunc(r.Faults, m.stalls) {
 		<-ctx.Done()
@@ -66,7 +66,7 @@ func (m *model) Run(ctx context.Context, r hunt.Round) (run.Result, error) {
 	trial := 0
 	for i, f := range r.Faults {
 		e := run.Event{T: int64(r.Before + f.At), Fault: fmt.Sprint("f", i+1), Kind: f.Kind, Bit: run.BitYes}
-		e.Measured = m.reading
+		e.Measured = m.measured
 		<-time.After(time.Duration(e.T) - time.Since(began))
 		if r.Trials != nil && trial < len(r.Trials.Starts) && e.T >= int64(r.Trials.Starts[trial]) {
 			if !r.Trials.Begin(trial) {
@@ -97,7 +97,7 @@ func (m *model) Run(ctx context.Context, r hunt.Round) (run.Result, error) {
 			start++
 			ops = append(ops, op(start, "read", "wal", 5, e.T-50*ms, e.T-40*ms))
 		}
-		if m.loses != nil && m.loses(f) {
+		if m.losesWrite != nil && m.losesWrite(f) {
 			res = run.Result{Verdict: run.Violation, Reason: run.WriteLost, Why: "a write was lost"}
 			break
 		}
@@ -118,7 +118,7 @@ func (m *model) Run(ctx context.Context, r hunt.Round) (run.Result, error) {
 }
 
 // runCrashtest runs or resumes a crashtest in dir.
-func (m *model) test(t *testing.T, dir string, limit time.Duration, part shard.Shard) Report {
+func (m *fakeTestbed) runCrashtest(t *testing.T, dir string, limit time.Duration, part shard.Shard) Report {
 	t.Helper()
 	c := &Tester{Seed: 1, Actions: m.actions, Lab: hunt.Lab{
 		Options: hunt.Options{Dir: dir, For: limit, Shrink: time.Hour, Tries: 3, Jobs: max(m.jobs, 1)},
@@ -143,12 +143,12 @@ func (m *model) test(t *testing.T, dir string, limit time.Duration, part shard.S
 
 // fullCoverage is the coverage of a complete crashtest on fakeTestbed. It has 2 points for the first start, 7 for the
 // write, 6 for the fsync, 1 for the read, and 5 for the rename, which never fire.
-var whole = Coverage{Seen: 5, Tried: 4, NeverFired: 1, Points: 21, PointsTried: 16}
+var fullCoverage = Coverage{Seen: 5, Tried: 4, NeverFired: 1, Points: 21, PointsTried: 16}
 
 func TestCoverageText(t *testing.T) {
 	for c, want := range map[Coverage]string{
-		whole:     "4 of 5 kinds of file operation, 16 of 21 crash points; 1 kind never fired",
-		{Seen: 1}: "1 kind of file operation, no crash points",
+		fullCoverage: "4 of 5 kinds of file operation, 16 of 21 crash points; 1 kind never fired",
+		{Seen: 1}:    "1 kind of file operation, no crash points",
 	} {
 		if got := c.String(); got != want {
 			t.Errorf("got %q, want %q", got, want)
@@ -156,31 +156,31 @@ func TestCoverageText(t *testing.T) {
 	}
 }
 
-func TestEveryPointIsTriedOnce(t *testing.T) {
+func TestCrashtestTriesEveryPointOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var first, second model
-		r := first.test(t, t.TempDir(), 0, shard.Shard{})
+		var first, second fakeTestbed
+		r := first.runCrashtest(t, t.TempDir(), 0, shard.Shard{})
 		var text strings.Builder
 		r.WriteText(&text)
-		if r.Coverage != whole || r.Tested != whole.PointsTried || r.Verdict() != run.Pass ||
+		if r.Coverage != fullCoverage || r.Tested != fullCoverage.PointsTried || r.Verdict() != run.Pass ||
 			!strings.Contains(text.String(), "Not fired  load      rename rare") {
 			t.Errorf("%s:\n%s", r.Verdict(), &text)
 		}
-		if second.test(t, t.TempDir(), 0, shard.Shard{}); !slices.Equal(first.cases, second.cases) {
-			t.Errorf("one seed gave two plans:\n%q\n%q", first.cases, second.cases)
+		if second.runCrashtest(t, t.TempDir(), 0, shard.Shard{}); !slices.Equal(first.timelines, second.timelines) {
+			t.Errorf("one seed gave two plans:\n%q\n%q", first.timelines, second.timelines)
 		}
 	})
 }
 
 func TestParallelRunsTryEachPointOnceAndEndSooner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		one := new(model).test(t, t.TempDir(), 0, shard.Shard{})
-		three := (&model{jobs: 3}).test(t, t.TempDir(), 0, shard.Shard{})
-		if three.Coverage != whole || three.Tested != whole.PointsTried || three.Took >= one.Took {
+		one := new(fakeTestbed).runCrashtest(t, t.TempDir(), 0, shard.Shard{})
+		three := (&fakeTestbed{jobs: 3}).runCrashtest(t, t.TempDir(), 0, shard.Shard{})
+		if three.Coverage != fullCoverage || three.Tested != fullCoverage.PointsTried || three.Took >= one.Took {
 			t.Errorf("%d tested in %d ns, against %d ns: %s", three.Tested, three.Took, one.Took, three.Coverage)
 		}
-		m := model{jobs: 3, loses: func(f hunt.Fault) bool { return f.Kind == "disk.torn" }}
-		if r := m.test(t, t.TempDir(), 0, shard.Shard{}); len(r.Found) != 1 || r.Found[0].Failed != 3 {
+		m := fakeTestbed{jobs: 3, losesWrite: func(f hunt.Fault) bool { return f.Kind == "disk.torn" }}
+		if r := m.runCrashtest(t, t.TempDir(), 0, shard.Shard{}); len(r.Found) != 1 || r.Found[0].Failed != 3 {
 			t.Errorf("%+v", r.Found)
 		}
 	})
@@ -190,40 +190,40 @@ func TestPointsAreTestedBeforeTheRecordingEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		actions := []hunt.Fault{{Kind: plan.StoreCompact, For: time.Second}}
-		interrupted := model{jobs: 3, actions: actions, stalls: hunt.Fault.IsAction}
-		if r := interrupted.test(t, dir, 0, shard.Shard{}); r.Tested == 0 || !r.Recording {
+		interrupted := fakeTestbed{jobs: 3, actions: actions, stalls: hunt.Fault.IsAction}
+		if r := interrupted.runCrashtest(t, dir, 0, shard.Shard{}); r.Tested == 0 || !r.Recording {
 			t.Errorf("%d points tested; recording: %v", r.Tested, r.Recording)
 		}
-		resumed := model{actions: actions}
-		if r := resumed.test(t, dir, 0, shard.Shard{}); r.Recording || !strings.Contains(fmt.Sprint(resumed.cases), "compact") {
-			t.Errorf("the resumed crashtest did not record the actions: %q", resumed.cases)
+		resumed := fakeTestbed{actions: actions}
+		if r := resumed.runCrashtest(t, dir, 0, shard.Shard{}); r.Recording || !strings.Contains(fmt.Sprint(resumed.timelines), "compact") {
+			t.Errorf("the resumed crashtest did not record the actions: %q", resumed.timelines)
 		}
 	})
 }
 
-func TestTheControlRunEndsAtTheTimeLimit(t *testing.T) {
+func TestControlRunIsCancelledAtTheTimeLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := model{jobs: 3, stalls: hunt.Fault.Wipes}
-		r := m.test(t, t.TempDir(), time.Minute, shard.Shard{})
+		m := fakeTestbed{jobs: 3, stalls: hunt.Fault.Wipes}
+		r := m.runCrashtest(t, t.TempDir(), time.Minute, shard.Shard{})
 		if took := time.Duration(r.Took); took > 2*time.Minute || r.FirstStart != "" || r.Verdict() != run.Pass {
 			t.Errorf("%s after %v; first start: %q", r.Verdict(), took, r.FirstStart)
 		}
 	})
 }
 
-func TestOnlyIdenticalDisksAreSkipped(t *testing.T) {
+func TestPointIsSkippedOnlyIfItLeavesAnIdenticalDisk(t *testing.T) {
 	for _, tt := range []struct {
 		strictOnly, lost float64
 		identical        int
 	}{{1, 1, 0}, {0, 1, 1}, {0, 0, 2}} {
 		synctest.Test(t, func(t *testing.T) {
-			m := model{reading: map[string]any{"strict_only_n": tt.strictOnly, "node_lost_n": tt.lost}}
-			r := m.test(t, t.TempDir(), 0, shard.Shard{})
-			want := whole
+			m := fakeTestbed{measured: map[string]any{"strict_only_n": tt.strictOnly, "node_lost_n": tt.lost}}
+			r := m.runCrashtest(t, t.TempDir(), 0, shard.Shard{})
+			want := fullCoverage
 			want.Identical = tt.identical
-			killed := strings.Contains(fmt.Sprint(m.cases), `write, file: "wal", previous: none, hold: after, within: 500ms}, process.kill`)
+			killed := strings.Contains(fmt.Sprint(m.timelines), `write, file: "wal", previous: none, hold: after, within: 500ms}, process.kill`)
 			if r.Coverage != want || killed != (tt.lost > 0) {
-				t.Errorf("%v: %#v; killed after the write: %v", m.reading, r.Coverage, killed)
+				t.Errorf("%v: %#v; killed after the write: %v", m.measured, r.Coverage, killed)
 			}
 		})
 	}
@@ -232,24 +232,24 @@ func TestOnlyIdenticalDisksAreSkipped(t *testing.T) {
 func TestResume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		part := new(model).test(t, dir, 25*time.Second, shard.Shard{})
-		rest := new(model).test(t, dir, 0, shard.Shard{})
-		if part.Tested == 0 || part.Tested >= rest.Tested || rest.Coverage != whole || rest.Tested != whole.PointsTried {
+		part := new(fakeTestbed).runCrashtest(t, dir, 25*time.Second, shard.Shard{})
+		rest := new(fakeTestbed).runCrashtest(t, dir, 0, shard.Shard{})
+		if part.Tested == 0 || part.Tested >= rest.Tested || rest.Coverage != fullCoverage || rest.Tested != fullCoverage.PointsTried {
 			t.Errorf("%d points, then %d: %s", part.Tested, rest.Tested, rest.Coverage)
 		}
-		var spare model
-		if r := spare.test(t, dir, 5*time.Minute, shard.Shard{}); r.Tested < 2*rest.Tested ||
-			!strings.Contains(fmt.Sprint(spare.cases), "nth: ") {
-			t.Errorf("spare time tested %d points: %q", r.Tested-rest.Tested, spare.cases)
+		var spare fakeTestbed
+		if r := spare.runCrashtest(t, dir, 5*time.Minute, shard.Shard{}); r.Tested < 2*rest.Tested ||
+			!strings.Contains(fmt.Sprint(spare.timelines), "nth: ") {
+			t.Errorf("spare time tested %d points: %q", r.Tested-rest.Tested, spare.timelines)
 		}
 	})
 }
 
-func TestShardsMergeToTheWhole(t *testing.T) {
+func TestMergedShardsHaveFullCoverage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dirs := []string{t.TempDir(), t.TempDir()}
 		for i, dir := range dirs {
-			new(model).test(t, dir, 0, shard.Shard{I: i + 1, Of: 2})
+			new(fakeTestbed).runCrashtest(t, dir, 0, shard.Shard{I: i + 1, Of: 2})
 		}
 		for n, want := range []run.Verdict{run.Inconclusive, run.Pass} {
 			set, err := shard.Gather(dirs[:n+1], Read)
@@ -257,18 +257,18 @@ func TestShardsMergeToTheWhole(t *testing.T) {
 				t.Fatal(err)
 			}
 			r, err := Merge(set, t.TempDir())
-			if err != nil || r.Verdict() != want || (r.Coverage == whole) != (want == run.Pass) ||
-				r.Tested > whole.PointsTried {
+			if err != nil || r.Verdict() != want || (r.Coverage == fullCoverage) != (want == run.Pass) ||
+				r.Tested > fullCoverage.PointsTried {
 				t.Errorf("%d shards: %s, %v, %d tested, %s", n+1, r.Verdict(), err, r.Tested, r.Coverage)
 			}
 		}
 	})
 }
 
-func TestAFailureBecomesAScenarioOfItsPoint(t *testing.T) {
+func TestFailureWritesScenarioWithOnlyTheFailedPoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := model{loses: func(f hunt.Fault) bool { return f.Kind == "disk.torn" }}
-		r := m.test(t, t.TempDir(), 0, shard.Shard{})
+		m := fakeTestbed{losesWrite: func(f hunt.Fault) bool { return f.Kind == "disk.torn" }}
+		r := m.runCrashtest(t, t.TempDir(), 0, shard.Shard{})
 		if len(r.Found) != 1 || r.Found[0].Point != "disk.torn after at write wal, in load" || r.Found[0].Failed != 3 {
 			t.Fatalf("%+v", r.Found)
 		}
@@ -280,4 +280,6 @@ func TestAFailureBecomesAScenarioOfItsPoint(t *testing.T) {
 	})
 }
 
-func (*model) Judge(context.Context, string) (run.Result, error) { return run.Result{}, os.ErrNotExist }
+func (*fakeTestbed) Judge(context.Context, string) (run.Result, error) {
+	return run.Result{}, os.ErrNotExist
+}

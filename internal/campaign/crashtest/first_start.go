@@ -20,17 +20,17 @@ const (
 	// afterwards.
 	wipeTime = 1100 * time.Millisecond
 	// minSyncTime is the minimum time that the nodes get to sync all their files.
-	syncTime = 3 * time.Second
+	minSyncTime = 3 * time.Second
 	// minControlTime is the minimum remaining search time for which a control run is worthwhile.
-	controlTime = 10 * time.Second
+	minControlTime = 10 * time.Second
 	// initTimeout is the time that the scenario's init command gets in the control run.
-	initWithin = maxWait
+	initTimeout = maxWait
 	// firstStartRepeatable is the [Report.FirstStart] of a store that passed the control run.
-	repeatable = "repeatable"
+	firstStartRepeatable = "repeatable"
 )
 
 // wipeFaults returns the faults that restart the nodes on empty disks.
-func wipe(nodes plan.Layout) (faults []hunt.Fault) {
+func wipeFaults(nodes plan.Layout) (faults []hunt.Fault) {
 	for _, n := range nodes {
 		faults = append(faults, hunt.Fault{
 			Kind: "process.restart", For: wipeTime + 200*time.Millisecond,
@@ -47,9 +47,9 @@ func (s slot) wipes() bool { return slices.ContainsFunc(s.entries, hunt.Fault.Wi
 // without a trigger, the nodes sync their files first. Otherwise the same failure would end every run before its
 // points.
 func (t *Tester) firstCrash() []slot {
-	sync := hunt.Fault{Kind: plan.Exec, For: max(t.Report.Settle, syncTime), Params: `on: all, command: "sync"`}
+	sync := hunt.Fault{Kind: plan.Exec, For: max(t.Report.Settle, minSyncTime), Params: `on: all, command: "sync"`}
 	synced := []slot{{entries: []hunt.Fault{sync}}, {entries: []hunt.Fault{powerLoss}}}
-	withoutTrigger := func(f hunt.Finding) bool { return f.Point == atRecording || f.Point == untriggered }
+	withoutTrigger := func(f hunt.Finding) bool { return f.Point == atRecordingRun || f.Point == atUntriggeredLoss }
 	if slices.ContainsFunc(slices.Concat(t.Report.Found, t.Report.Suspected()), withoutTrigger) {
 		if _, err := t.Testbed.Source(newBatch(t.Like, synced, t.Report.Settle).Case); err == nil {
 			return synced
@@ -60,31 +60,31 @@ func (t *Tester) firstCrash() []slot {
 
 // controlJob returns the control run, which repeats the first start without a crash. It returns nil if the scenario
 // does not allow such a run.
-func (t *Tester) control() *hunt.Job {
+func (t *Tester) controlJob() *hunt.Job {
 	if !t.Like.Load.Scheduled {
 		t.Report.FirstStart = "not repeatable: this load has no rate, so it cannot pause while the disks are emptied"
 		return nil
 	}
-	b := newBatch(t.Like, []slot{{entries: wipe(t.Like.Nodes.Replicas())}}, 2*t.Report.Settle)
-	b.After += checkTime
+	b := newBatch(t.Like, []slot{{entries: wipeFaults(t.Like.Nodes.Replicas())}}, 2*t.Report.Settle)
+	b.After += probeBaselineTime
 	if _, err := t.Testbed.Source(b.Case); err != nil {
 		t.Report.FirstStart = "not repeatable: " + run.FirstLine(run.Summary(err))
 		return nil
 	}
-	t.controlling = true
-	job := t.job(b, t.takeControl)
+	t.controlActive = true
+	job := t.newJob(b, t.recordControlRun)
 	job.Optional = true
 	job.Trials.Hurry = true
-	job.Trials.Heal += initWithin
+	job.Trials.Heal += initTimeout
 	return job
 }
 
 // recordControlRun records the result of the control run. If the store passed, it adds the crash points of the first
 // start.
-func (t *Tester) takeControl(_ batch, r hunt.Round, o hunt.Played) (bool, error) {
-	t.controlling = false
-	t.controls++
-	if !o.Known() && t.controls < hunt.MaxUnjudged {
+func (t *Tester) recordControlRun(_ batch, r hunt.Round, o hunt.Played) (bool, error) {
+	t.controlActive = false
+	t.controlRuns++
+	if !o.Known() && t.controlRuns < hunt.MaxUnjudged {
 		return true, os.RemoveAll(r.Dir) // inconclusive: the control run will be repeated
 	}
 	if !o.Kept {
@@ -92,7 +92,7 @@ func (t *Tester) takeControl(_ batch, r hunt.Round, o hunt.Played) (bool, error)
 		t.Logf("%s: the first start gets no crash points, since it is %s", r.Label, t.Report.FirstStart)
 		return true, nil
 	}
-	t.Report.FirstStart = repeatable
+	t.Report.FirstStart = firstStartRepeatable
 	t.Report.Init = initTime(o.Events)
 	t.addStartPoints()
 	return true, os.RemoveAll(r.Dir)
@@ -100,9 +100,9 @@ func (t *Tester) takeControl(_ batch, r hunt.Round, o hunt.Played) (bool, error)
 
 // initTime returns how long the preparation of empty disks delayed the restart in a control run, rounded to seconds.
 func initTime(events []run.Event) (longest time.Duration) {
-	for _, lives := range livesOf(events) {
-		if len(lives) > 1 {
-			longest = max(longest, time.Duration(lives[1].start-lives[0].end)-wipeTime)
+	for _, lifetimes := range lifetimesOf(events) {
+		if len(lifetimes) > 1 {
+			longest = max(longest, time.Duration(lifetimes[1].start-lifetimes[0].end)-wipeTime)
 		}
 	}
 	return longest.Round(time.Second)
@@ -112,9 +112,9 @@ func initTime(events []run.Event) (longest time.Duration) {
 // control run, which can end in either order, so it is called after each.
 func (t *Tester) addStartPoints() {
 	for _, k := range t.Report.Kinds {
-		if k.Phase == Start && t.Report.FirstStart == repeatable {
-			k.Setup = wipe(t.Like.Nodes.Replicas())
-			k.Wait = coarse(minWait + t.Report.Settle + 2*t.Report.Init)
+		if k.Phase == Start && t.Report.FirstStart == firstStartRepeatable {
+			k.Setup = wipeFaults(t.Like.Nodes.Replicas())
+			k.Wait = roundUpCoarsely(minWait + t.Report.Settle + 2*t.Report.Init)
 			t.addPoints(k)
 		}
 	}

@@ -92,11 +92,11 @@ const (
 	minWait = 500 * time.Millisecond
 	maxWait = 16 * time.Second
 	// startupGrace is how long after a node is ready its first use of a file still counts as part of its start.
-	afterReady = int64(time.Second)
+	startupGrace = int64(time.Second)
 )
 
 // roundUpCoarsely rounds a measured time up to one of a few values, so that noise seldom changes a plan.
-func coarse(d time.Duration) time.Duration {
+func roundUpCoarsely(d time.Duration) time.Duration {
 	step := minWait
 	for step < d && step < maxWait {
 		step *= 2
@@ -108,20 +108,20 @@ func coarse(d time.Duration) time.Duration {
 }
 
 // A lifetime holds the times at which one process of a node started, became ready and ended.
-type life struct{ start, ready, end int64 }
+type lifetime struct{ start, ready, end int64 }
 
 // lifetimesOf returns the process lifetimes of each node. A process that never became ready has ready == end.
-func livesOf(events []run.Event) map[string][]life {
-	lives := map[string][]life{}
+func lifetimesOf(events []run.Event) map[string][]lifetime {
+	lifetimes := map[string][]lifetime{}
 	last := int64(0)
 	for _, e := range events {
 		last = max(last, e.T)
 	}
 	for _, e := range events {
-		own := lives[e.Node]
+		own := lifetimes[e.Node]
 		switch n := len(own) - 1; {
 		case e.Type == run.NodeStarted:
-			lives[e.Node] = append(own, life{e.T, last, last})
+			lifetimes[e.Node] = append(own, lifetime{e.T, last, last})
 		case n < 0:
 		case e.Type == run.NodeReady:
 			own[n].ready = min(own[n].ready, e.T)
@@ -130,7 +130,7 @@ func livesOf(events []run.Event) map[string][]life {
 			own[n].end = e.T
 		}
 	}
-	return lives
+	return lifetimes
 }
 
 // A cause is a time span of a run, with the actions or crashes (its setup) that caused the file operations in that
@@ -152,12 +152,14 @@ func causeAt(causes []cause, t int64) (cause, bool) {
 
 // triggerTimeout returns the time limit of a trigger for an operation that the cause led to at the time call. It
 // doubles the observed delay, because later runs share the host.
-func (c cause) wait(call int64) time.Duration { return coarse(2*time.Duration(call-c.from) + minWait) }
+func (c cause) triggerTimeout(call int64) time.Duration {
+	return roundUpCoarsely(2*time.Duration(call-c.from) + minWait)
+}
 
 // restartedBy reports whether any node started between the start of the cause and the time t.
-func (c cause) restarted(t int64, lives map[string][]life) bool {
-	for _, own := range lives {
-		if slices.ContainsFunc(own, func(l life) bool { return c.from <= l.start && l.start <= t }) {
+func (c cause) restartedBy(t int64, lifetimes map[string][]lifetime) bool {
+	for _, own := range lifetimes {
+		if slices.ContainsFunc(own, func(l lifetime) bool { return c.from <= l.start && l.start <= t }) {
 			return true
 		}
 	}
@@ -184,16 +186,16 @@ func onlyInActions(op run.FileOp, after int64, causes []cause) (first int64, ok 
 
 // observedKinds classifies a run's file operations by phase, and returns them as kinds without crash points. known
 // reports whether the report already has a kind.
-func sightings(ops []run.FileOp, events []run.Event, causes []cause, known func(Key) bool) (out []Kind) {
-	lives := livesOf(events)
+func observedKinds(ops []run.FileOp, events []run.Event, causes []cause, known func(Key) bool) (out []Kind) {
+	lifetimes := lifetimesOf(events)
 	seen := map[Key]bool{}
 	isKnown := func(k Key) bool { return seen[k] || known(k) }
 	byTime := func(a, b run.FileOp) int { return cmp.Compare(a.First, b.First) }
 	for _, op := range slices.SortedFunc(slices.Values(ops), byTime) {
-		if op.Start < 1 || op.Start > len(lives[op.Node]) || !slices.Contains(plan.FileOps, op.Op) {
+		if op.Start < 1 || op.Start > len(lifetimes[op.Node]) || !slices.Contains(plan.FileOps, op.Op) {
 			continue
 		}
-		l := lives[op.Node][op.Start-1]
+		l := lifetimes[op.Node][op.Start-1]
 		if op.Start == 1 {
 			l.ready = 0 // the first start lasts until the load begins
 		}
@@ -210,21 +212,21 @@ func sightings(ops []run.FileOp, events []run.Event, causes []cause, known func(
 			continue
 		}
 		isLoad := isKnown(key(Load))
-		settled := max(l.ready, op.First) + afterReady/2
+		settled := max(l.ready, op.First) + startupGrace/2
 		recurs := op.Last > settled
-		usual := isLoad || isKnown(key(Action))
-		early := op.First < l.ready+afterReady
-		starting := op.First <= l.ready || !usual && !recurs && early
+		knownOutsideStart := isLoad || isKnown(key(Action))
+		early := op.First < l.ready+startupGrace
+		starting := op.First <= l.ready || !knownOutsideStart && !recurs && early
 		// An election or a catch-up can follow a restart after any delay, and also involves the nodes that did not
 		// crash.
-		recovering := c.phase == Recovery && (starting || !usual && !recurs) &&
-			c.restarted(max(op.First, l.start), lives)
+		recovering := c.phase == Recovery && (starting || !knownOutsideStart && !recurs) &&
+			c.restartedBy(max(op.First, l.start), lifetimes)
 		switch {
 		case c.phase == Action && !isLoad:
-			add(Action, c.wait(op.First), op.Count, onNode(c.setup, op.Node))
+			add(Action, c.triggerTimeout(op.First), op.Count, onNode(c.setup, op.Node))
 			continue
 		case recovering:
-			add(Recovery, max(c.wait(op.First), coarse(hunt.Span(c.setup))), min(op.Count, maxNth), c.setup)
+			add(Recovery, max(c.triggerTimeout(op.First), roundUpCoarsely(hunt.Span(c.setup))), min(op.Count, maxNth), c.setup)
 			if op.First <= l.ready { // once the node is ready, the durable data depend on the load
 				out[len(out)-1].RecordedStart = op.Start
 				out[len(out)-1].Durable = op.Durable
@@ -233,15 +235,15 @@ func sightings(ops []run.FileOp, events []run.Event, causes []cause, known func(
 			add(Start, 0, 1, nil)
 		}
 		// A store may perform an operation at its start that it otherwise performs only during an operator action.
-		if t, ok := onlyInActions(op, settled, causes); ok && early && !usual {
+		if t, ok := onlyInActions(op, settled, causes); ok && early && !knownOutsideStart {
 			c, _ = causeAt(causes, t)
-			add(Action, c.wait(t), 1, onNode(c.setup, op.Node))
+			add(Action, c.triggerTimeout(t), 1, onNode(c.setup, op.Node))
 		}
 		acting := slices.ContainsFunc(c.setup, hunt.Fault.IsAction)
 		if (recurs || !starting && !recovering) && (isLoad || !acting) &&
 			!isKnown(key(Action)) && !(early && known(key(Recovery))) {
 			gap := time.Duration(max((l.end-l.ready)/op.Count, op.First-l.ready, 1))
-			wait := coarse(2 * gap)
+			wait := roundUpCoarsely(2 * gap)
 			add(Load, wait, int64(wait/gap/4), nil)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestPhasesOfACallThatRecursAfterTheStart(t *testing.T) {
+func TestObservedKindsClassifiesOperationThatRecursAfterStartup(t *testing.T) {
 	events := []run.Event{{T: -200 * ms, Type: run.NodeStarted, Node: "n1"}, {T: 5000 * ms, Type: run.LoadEnded}}
 	causes := []cause{{Action, 3000 * ms, 4000 * ms, []hunt.Fault{{Kind: plan.StoreCompact}}}}
 	for _, tt := range []struct {
@@ -26,7 +26,7 @@ func TestPhasesOfACallThatRecursAfterTheStart(t *testing.T) {
 			First: -100 * ms, Again: tt.again, Last: slices.Max(tt.again),
 		}
 		var got []Phase
-		for _, k := range sightings([]run.FileOp{op}, events, causes, func(Key) bool { return false }) {
+		for _, k := range observedKinds([]run.FileOp{op}, events, causes, func(Key) bool { return false }) {
 			got = append(got, k.Phase)
 		}
 		if !slices.Equal(got, tt.want) {
@@ -35,7 +35,7 @@ func TestPhasesOfACallThatRecursAfterTheStart(t *testing.T) {
 	}
 }
 
-func TestASingleCallAfterARestartBelongsToTheRecovery(t *testing.T) {
+func TestObservedKindsAssignsSingleCallAfterRestartToRecovery(t *testing.T) {
 	events := []run.Event{
 		{T: -200 * ms, Type: run.NodeStarted, Node: "n1"},
 		{T: -200 * ms, Type: run.NodeStarted, Node: "n2"},
@@ -59,7 +59,7 @@ func TestASingleCallAfterARestartBelongsToTheRecovery(t *testing.T) {
 		op := run.FileOp{
 			Node: tt.node, Start: tt.start, Op: "fsync", File: "vote", Count: 1, First: tt.first * ms, Last: tt.last * ms,
 		}
-		got := sightings([]run.FileOp{op}, events, causes, func(Key) bool { return false })
+		got := observedKinds([]run.FileOp{op}, events, causes, func(Key) bool { return false })
 		if len(got) != 1 || got[0].Phase != tt.want {
 			t.Errorf("%s: %+v, want one kind in %s", tt.name, got, tt.want)
 		}

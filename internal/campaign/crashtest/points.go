@@ -17,17 +17,17 @@ import (
 
 // A variant is a fault to inject at a kind of file operation.
 type variant struct {
-	name   string
-	kind   string
-	hold   string
-	params string // parameters other than on; a disk fault also gets the operation and the file
-	suits  func(Key) bool
+	name      string
+	kind      string
+	hold      string
+	params    string // parameters other than on; a disk fault also gets the operation and the file
+	appliesTo func(Key) bool
 	// singleNode injects the fault only on the node that performs the operation. Otherwise it hits all nodes, since a
 	// quorum hides one node's loss.
-	alone bool
+	singleNode bool
 	// appliesAtStart further restricts appliesTo in the first start, where each point costs a whole run. If it is nil,
 	// the variant is not used in the first start.
-	atStart func(Key) bool
+	appliesAtStart func(Key) bool
 }
 
 const (
@@ -39,52 +39,52 @@ const (
 )
 
 // faultLengths holds the duration of each kind of fault that is not a crash.
-var lengths = map[string]time.Duration{
+var faultLengths = map[string]time.Duration{
 	"disk.hang":  time.Second,     // longer than most election timeouts
 	"disk.delay": 2 * time.Second, // long enough for several rounds of slow commits
 	"disk.error": 300 * time.Millisecond,
 }
 
-func always(Key) bool    { return true }
-func changes(k Key) bool { return k.Op != "read" && k.Op != "open" }
-func commits(k Key) bool { return k.Op == "fsync" }
-func writes(k Key) bool  { return k.Op == "write" }
-func serving(k Key) bool { return k.Phase == Load || k.Phase == Action }
+func anyOp(Key) bool          { return true }
+func isMutation(k Key) bool   { return k.Op != "read" && k.Op != "open" }
+func isFsync(k Key) bool      { return k.Op == "fsync" }
+func isWrite(k Key) bool      { return k.Op == "write" }
+func whileServing(k Key) bool { return k.Phase == Load || k.Phase == Action }
 
-func commitsLoad(k Key) bool { return commits(k) && k.Phase == Load }
+func isLoadFsync(k Key) bool { return isFsync(k) && k.Phase == Load }
 
 // visibleAfterKill reports whether an operation changes the files that a process finds after it was killed.
-func shows(k Key) bool { return changes(k) && k.Op != "fsync" }
+func visibleAfterKill(k Key) bool { return isMutation(k) && k.Op != "fsync" }
 
 // canPersist reports whether an operation can change the data that survive a power loss. A write can do so with O_SYNC.
-func syncs(k Key) bool { return k.Op == "fsync" || k.Op == "write" }
+func canPersist(k Key) bool { return k.Op == "fsync" || k.Op == "write" }
 
 // Names of the variants that may leave the same disk; see [milderVariants].
 const (
 	strictLoss  = "power.loss after, names: synced"
 	defaultLoss = "power.loss after"
-	kill        = "process.kill after"
+	killAfter   = "process.kill after"
 )
 
 var variants = []variant{
 	{
 		name: strictLoss, kind: "power.loss", hold: plan.HoldAfter,
-		params: "names: synced", suits: changes,
+		params: "names: synced", appliesTo: isMutation,
 	},
-	{name: "disk.hang", kind: "disk.hang", hold: plan.HoldBefore, suits: serving},
-	{name: "power.loss before", kind: "power.loss", hold: plan.HoldBefore, suits: syncs},
+	{name: "disk.hang", kind: "disk.hang", hold: plan.HoldBefore, appliesTo: whileServing},
+	{name: "power.loss before", kind: "power.loss", hold: plan.HoldBefore, appliesTo: canPersist},
 	{
 		name: "disk.error", kind: "disk.error", hold: plan.HoldBefore,
-		params: "percent: 100%", suits: always, atStart: changes,
+		params: "percent: 100%", appliesTo: anyOp, appliesAtStart: isMutation,
 	},
-	{name: defaultLoss, kind: "power.loss", hold: plan.HoldAfter, suits: changes, atStart: commits},
-	{name: kill, kind: "process.kill", hold: plan.HoldAfter, suits: shows, atStart: shows},
-	{name: "disk.torn after", kind: "disk.torn", hold: plan.HoldAfter, suits: writes},
-	{name: "power.loss after, one node", kind: "power.loss", hold: plan.HoldAfter, suits: changes, alone: true},
-	{name: "disk.delay", kind: "disk.delay", hold: plan.HoldBefore, params: "add: 150ms", suits: commitsLoad},
+	{name: defaultLoss, kind: "power.loss", hold: plan.HoldAfter, appliesTo: isMutation, appliesAtStart: isFsync},
+	{name: killAfter, kind: "process.kill", hold: plan.HoldAfter, appliesTo: visibleAfterKill, appliesAtStart: visibleAfterKill},
+	{name: "disk.torn after", kind: "disk.torn", hold: plan.HoldAfter, appliesTo: isWrite},
+	{name: "power.loss after, one node", kind: "power.loss", hold: plan.HoldAfter, appliesTo: isMutation, singleNode: true},
+	{name: "disk.delay", kind: "disk.delay", hold: plan.HoldBefore, params: "add: 150ms", appliesTo: isLoadFsync},
 }
 
-func (v variant) crashes() bool { return lengths[v.kind] == 0 }
+func (v variant) crashes() bool { return faultLengths[v.kind] == 0 }
 
 // fault returns the variant as a fault without a trigger. on selects the nodes.
 func (v variant) fault(k Key, on string) hunt.Fault {
@@ -92,13 +92,13 @@ func (v variant) fault(k Key, on string) hunt.Fault {
 	if v.params != "" {
 		f.Params += ", " + v.params
 	}
-	if v.alone {
+	if v.singleNode {
 		f.For = lagTime
 	}
 	if v.crashes() {
 		f.Params += ", restart: {for}"
 	} else {
-		f.For = lengths[v.kind]
+		f.For = faultLengths[v.kind]
 		f.Params += fmt.Sprintf(", op: %s, file: %s", k.Op, strconv.Quote(k.File))
 	}
 	return f
@@ -129,7 +129,7 @@ func (p point) add(c Count) { p.kind.Points[p.name] = p.count().plus(c) }
 
 // shardHash returns the number that assigns the point to a shard. It does not depend on the other kinds, which may
 // differ between hosts.
-func (p point) number() int {
+func (p point) shardHash() int {
 	h := fnv.New32a()
 	fmt.Fprint(h, p)
 	return int(h.Sum32() >> 8)
@@ -140,14 +140,14 @@ func (p point) number() int {
 const maxMisses = 2
 
 // isOpen reports whether another attempt at the point may give new information.
-func (p point) open() bool {
+func (p point) isOpen() bool {
 	c := p.count()
-	return c.Failed == 0 && c.Missed+c.Unverified < maxMisses+c.Passed && cmp.Or(p.kind.scout(), p.name) == p.name
+	return c.Failed == 0 && c.Missed+c.Unverified < maxMisses+c.Passed && cmp.Or(p.kind.onlyVariantToRetry(), p.name) == p.name
 }
 
 // onlyVariantToRetry returns the name of the one variant that is retried while all triggers of the kind have expired.
 // It returns "" if all variants may be attempted.
-func (k *Kind) scout() string {
+func (k *Kind) onlyVariantToRetry() string {
 	i := slices.IndexFunc(variants, func(v variant) bool { return k.Points[v.name].Missed > 0 })
 	if !k.neverFired() || i < 0 {
 		return ""
@@ -157,15 +157,15 @@ func (k *Kind) scout() string {
 
 // slot returns the slot for the point's next attempt. The first attempt triggers on the first matching call, and
 // attempts after a pass trigger on a random one.
-func (p point) slot(campaign uint64) slot {
+func (p point) slot(campaignSeed uint64) slot {
 	k, c := p.kind, p.count()
-	r := seed.Stream(campaign, fmt.Sprint("crashtest ", p, c.attempts()))
-	everyone := "all"
+	r := seed.Stream(campaignSeed, fmt.Sprint("crashtest ", p, c.attempts()))
+	allNodes := "all"
 	if k.NonReplica {
-		everyone = strconv.Quote(strings.Join(k.Nodes, ","))
+		allNodes = strconv.Quote(strings.Join(k.Nodes, ","))
 	}
-	on := everyone
-	if p.alone || c.Passed%2 == 1 && !p.crashes() {
+	on := allNodes
+	if p.singleNode || c.Passed%2 == 1 && !p.crashes() {
 		on = k.Nodes[r.IntN(len(k.Nodes))]
 	}
 	f := p.fault(k.Key, on)
@@ -188,7 +188,7 @@ func (p point) slot(campaign uint64) slot {
 		last := entries[main-1]
 		f.At = last.At
 		// repeat the action: it may need the files of an earlier one
-		if k.total().Missed > 0 && slices.Contains(maintenance, last.Kind) {
+		if k.total().Missed > 0 && slices.Contains(maintenanceActions, last.Kind) {
 			last.At += last.For
 			entries = append(entries, last)
 			main++
@@ -200,7 +200,7 @@ func (p point) slot(campaign uint64) slot {
 	if p.variant.kind == "disk.error" {
 		// A store may exit or refuse writes after a failed call. Its acknowledged writes must still survive a power
 		// loss.
-		restart := powerLossOn(everyone)
+		restart := powerLossOn(allNodes)
 		restart.At = hunt.Span(entries)
 		entries = append(entries, restart)
 	}
@@ -214,7 +214,7 @@ var opRank = []string{
 
 // orderForVariety sorts kinds so that neighbours differ: the first kind of each file comes before the second kind of
 // any file, and the phases alternate.
-func inOrder(kinds []*Kind) []*Kind {
+func orderForVariety(kinds []*Kind) []*Kind {
 	kinds = slices.SortedFunc(slices.Values(kinds), func(a, b *Kind) int {
 		return cmp.Or(cmp.Compare(slices.Index(opRank, a.Op), slices.Index(opRank, b.Op)),
 			cmp.Compare(a.File, b.File), cmp.Compare(a.Previous, b.Previous),
@@ -228,23 +228,23 @@ func inOrder(kinds []*Kind) []*Kind {
 // interleave reorders kinds round-robin by their groups.
 func interleave(kinds []*Kind, group func(*Kind) string) {
 	seen := map[string]int{}
-	turn := map[*Kind]int{}
+	round := map[*Kind]int{}
 	for _, k := range kinds {
-		turn[k] = seen[group(k)]
+		round[k] = seen[group(k)]
 		seen[group(k)]++
 	}
-	slices.SortStableFunc(kinds, func(a, b *Kind) int { return cmp.Compare(turn[a], turn[b]) })
+	slices.SortStableFunc(kinds, func(a, b *Kind) int { return cmp.Compare(round[a], round[b]) })
 }
 
 // commitPoint returns the most frequent fsync under load, which acknowledged writes depend on; nil if there is none.
-func commitPoint(kinds []*Kind) (most *Kind) {
+func commitPoint(kinds []*Kind) (busiest *Kind) {
 	rate := func(k *Kind) float64 { return float64(k.Calls) / k.Wait.Seconds() }
 	for _, k := range kinds {
-		if commitsLoad(k.Key) && (most == nil || rate(k) > rate(most)) {
-			most = k
+		if isLoadFsync(k.Key) && (busiest == nil || rate(k) > rate(busiest)) {
+			busiest = k
 		}
 	}
-	return most
+	return busiest
 }
 
 // firstPass returns the pass of the [queue] in which a kind's first point is tried. The longer its trigger waits, the
@@ -266,7 +266,7 @@ func queue(kinds []*Kind, variants []variant) []point {
 	pass := map[*Kind]map[string]int{}
 	first := map[Phase]int{}
 	commit := commitPoint(kinds)
-	for _, k := range inOrder(kinds) {
+	for _, k := range orderForVariety(kinds) {
 		pass[k] = map[string]int{}
 		from := first[k.Phase]
 		for i := range variants {
@@ -278,7 +278,7 @@ func queue(kinds []*Kind, variants []variant) []point {
 				first[k.Phase] = from + i + 1
 			}
 			pass[k][p.name] = len(pass[k]) + k.firstPass()
-			if p.open() {
+			if p.isOpen() {
 				all = append(all, p)
 			}
 			if k == commit {

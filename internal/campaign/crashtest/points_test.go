@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-func TestFaultsHitTheNodesThatPerformAKind(t *testing.T) {
+func TestSlotTargetsTheNodesThatPerformTheOperation(t *testing.T) {
 	failedCall := variants[slices.IndexFunc(variants, func(v variant) bool { return v.kind == "disk.error" })]
 	for nodes, want := range map[string]string{
 		"db": "on: all,", "log-1 log-2": `on: "log-1,log-2",`, "log-1 db": "on: all,", "db log-1": "on: all,",
 	} {
 		var r Report
 		for _, n := range strings.Fields(nodes) {
-			r.add(Kind{Key: Key{Load, "write", "log", "none"}, Nodes: []string{n}, Calls: 1, NonReplica: n != "db"})
+			r.addKind(Kind{Key: Key{Load, "write", "log", "none"}, Nodes: []string{n}, Calls: 1, NonReplica: n != "db"})
 		}
 		entries := point{r.Kinds[0], failedCall}.slot(1).entries
 		for _, params := range []string{entries[0].When, entries[0].Params, entries[1].Params} {
@@ -25,9 +25,9 @@ func TestFaultsHitTheNodesThatPerformAKind(t *testing.T) {
 	}
 }
 
-func TestARareCallWaitsForTheFrequentOnes(t *testing.T) {
+func TestQueuePutsFrequentOperationsBeforeRareOnes(t *testing.T) {
 	kind := func(file string, wait time.Duration) *Kind {
-		return &Kind{Key: Key{Load, "write", file, "none"}, Wait: wait, Points: map[string]Count{kill: {}, defaultLoss: {}}}
+		return &Kind{Key: Key{Load, "write", file, "none"}, Wait: wait, Points: map[string]Count{killAfter: {}, defaultLoss: {}}}
 	}
 	var got []string
 	for _, p := range queue([]*Kind{kind("archive", maxWait), kind("log", minWait)}, variants) {

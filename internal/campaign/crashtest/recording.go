@@ -16,16 +16,16 @@ const (
 	recordTime = 2 * time.Second
 	// maintenanceTime is the time for each of the default actions.
 	maintenanceTime = 700 * time.Millisecond
-	// toolRestart is the longest pause before a load tool that has lost its connection is started again.
-	toolRestart = time.Second
+	// toolRestartDelay is the longest pause before a load tool that has lost its connection is started again.
+	toolRestartDelay = time.Second
 )
 
-var maintenance = []string{plan.StoreSnapshot, plan.StoreCompact, plan.StoreDefragment}
+var maintenanceActions = []string{plan.StoreSnapshot, plan.StoreCompact, plan.StoreDefragment}
 
 // Maintenance returns the default actions: a snapshot, a compaction and a defragmentation on all nodes. It omits each
 // action for which valid returns false.
 func Maintenance(valid func([]hunt.Fault) bool) (actions []hunt.Fault) {
-	for _, kind := range maintenance {
+	for _, kind := range maintenanceActions {
 		a := hunt.Fault{At: hunt.Span(actions), For: maintenanceTime, Kind: kind, Params: "on: all"}
 		if valid([]hunt.Fault{a}) {
 			actions = append(actions, a)
@@ -45,7 +45,7 @@ func (t *Tester) recording() batch {
 	crash := powerLoss
 	crash.At = hunt.Span(t.Actions)
 	slots := []slot{{entries: append(slices.Clone(t.Actions), crash)}}
-	if !slots[0].lasting() {
+	if !slots[0].changesMembership() {
 		if t.strictNames {
 			crash.Params += ", names: synced"
 		}
@@ -56,25 +56,25 @@ func (t *Tester) recording() batch {
 
 // recordingJob returns the recording run.
 func (t *Tester) recordingJob() *hunt.Job {
-	t.records = true
+	t.recordingActive = true
 	t.Report.Recording = true
-	return t.job(t.recording(), func(b batch, r hunt.Round, o hunt.Played) (bool, error) {
-		t.records = false
+	return t.newJob(t.recording(), func(b batch, r hunt.Round, o hunt.Played) (bool, error) {
+		t.recordingActive = false
 		t.Report.Recording = !o.Known()
-		return t.takeRecording(b, r, o)
+		return t.recordRecordingRun(b, r, o)
 	})
 }
 
 // previewJob returns a short recording run with only the load and one power loss. Its crash points can be tested while
 // the full recording run is still executing its actions.
 func (t *Tester) previewJob() *hunt.Job {
-	t.previewed = true
+	t.previewStarted = true
 	b := newBatch(t.Like, []slot{{entries: []hunt.Fault{powerLoss}}}, t.Like.Recover).withBaseline(recordTime)
-	return t.job(b, t.takeRecording)
+	return t.newJob(b, t.recordRecordingRun)
 }
 
 // recordRecordingRun extracts the kinds of file operation and the recovery time from a recording run.
-func (t *Tester) takeRecording(b batch, r hunt.Round, o hunt.Played) (bool, error) {
+func (t *Tester) recordRecordingRun(b batch, r hunt.Round, o hunt.Played) (bool, error) {
 	if !o.Known() {
 		t.AddUnjudged(&t.Report.Findings, r, o.Why)
 		return false, nil
@@ -96,13 +96,13 @@ func (t *Tester) takeRecording(b batch, r hunt.Round, o hunt.Played) (bool, erro
 		causes = append(causes, c)
 	}
 	if t.Report.Settle == 0 { // keep the first measurement: a later recording run shares the host
-		t.Report.Settle = coarse(recoveryTime(o.Events))
+		t.Report.Settle = roundUpCoarsely(recoveryTime(o.Events))
 		if !t.Like.Load.Adjustable {
-			t.Report.Settle += toolRestart
+			t.Report.Settle += toolRestartDelay
 		}
 	}
 	ops, err := run.ReadFileOps(run.FS(r.Dir))
-	t.learn(ops, o.Events, causes, true)
+	t.addNewKinds(ops, o.Events, causes, true)
 	t.addStartPoints()
 	if err != nil {
 		err = fmt.Errorf("%s: %w", r.Dir, err)
@@ -111,26 +111,26 @@ func (t *Tester) takeRecording(b batch, r hunt.Round, o hunt.Played) (bool, erro
 	}
 	if !o.Kept {
 		_, culprit := b.results(o.Events, o.At)
-		f := t.failure(b, culprit, r, o)
-		f.Point = atRecording
-		t.unrecorded = err
+		f := t.newFailure(b, culprit, r, o)
+		f.Point = atRecordingRun
+		t.recordingErr = err
 		return true, t.Suspect(&t.Report.Findings, f)
 	}
 	if err != nil {
 		return true, err
 	}
-	t.sum()
+	t.updateReport()
 	t.Logf("%s: recorded %d kinds of file operation", r.Label, t.Report.Coverage.Seen)
 	return true, os.RemoveAll(r.Dir)
 }
 
 // recoveryTime returns the time from the nodes' last restart until all were ready and a leader was elected.
 func recoveryTime(events []run.Event) (longest time.Duration) {
-	for _, lives := range livesOf(events) {
-		if len(lives) == 1 { // a sidecar or a job, which was not restarted
+	for _, lifetimes := range lifetimesOf(events) {
+		if len(lifetimes) == 1 { // a sidecar or a job, which was not restarted
 			continue
 		}
-		l := lives[len(lives)-1]
+		l := lifetimes[len(lifetimes)-1]
 		leads := func(e run.Event) bool { return e.Type == run.LeaderChanged && e.Node != "" && e.T > l.start }
 		if i := slices.IndexFunc(events, leads); i >= 0 {
 			l.ready = max(l.ready, events[i].T)
@@ -143,7 +143,7 @@ func recoveryTime(events []run.Event) (longest time.Duration) {
 // setupOf returns the setup that repeats the last of the actions. That is the last action alone, moved to time 0, or
 // all actions if they include a membership change that it may depend on.
 func setupOf(actions []hunt.Fault) []hunt.Fault {
-	if (slot{entries: actions}).lasting() {
+	if (slot{entries: actions}).changesMembership() {
 		return slices.Clone(actions)
 	}
 	last := actions[len(actions)-1]
@@ -155,7 +155,7 @@ func setupOf(actions []hunt.Fault) []hunt.Fault {
 // crashes.
 func onNode(setup []hunt.Fault, node string) []hunt.Fault {
 	setup = slices.Clone(setup)
-	if last := &setup[len(setup)-1]; slices.Contains(maintenance, last.Kind) {
+	if last := &setup[len(setup)-1]; slices.Contains(maintenanceActions, last.Kind) {
 		last.Params = "on: " + node
 	}
 	return setup

@@ -82,13 +82,13 @@ func Merge(set shard.Set[Report], dir string) (all Report, err error) {
 		all.FirstStart = cmp.Or(all.FirstStart, r.FirstStart)
 		parts = append(parts, r.Findings)
 		for _, k := range r.Kinds {
-			sum := all.add(*k)
+			sum := all.addKind(*k)
 			for name, c := range k.Points {
 				sum.Points[name] = sum.Points[name].plus(c)
 			}
 		}
 	}
-	all.sum()
+	all.updateTotals()
 	if all.Findings, err = hunt.MergeFindings(parts, set.Missing, dir); err != nil {
 		return all, err
 	}
@@ -108,15 +108,15 @@ func (r Report) WriteText(w io.Writer) {
 		hunt.Counted(r.Tested, "crash point"), hunt.Counted(r.Runs, "cluster"), hunt.Seconds(r.Took), r.PerHour)
 	line("Coverage", "%s", r.Coverage)
 	for _, phase := range phases {
-		of := slices.DeleteFunc(slices.Clone(r.Kinds), func(k *Kind) bool { return k.Phase != phase })
-		if len(of) > 0 {
-			line("", "%-9s %s", phase, coverageOf(of))
+		kinds := slices.DeleteFunc(slices.Clone(r.Kinds), func(k *Kind) bool { return k.Phase != phase })
+		if len(kinds) > 0 {
+			line("", "%-9s %s", phase, coverageOf(kinds))
 		}
 	}
 	if n := r.Coverage.Identical; n > 0 {
 		line("Identical", "%s needed no restart, since another point left the same disk", hunt.Counted(n, "point"))
 	}
-	if r.FirstStart != "" && r.FirstStart != repeatable {
+	if r.FirstStart != "" && r.FirstStart != firstStartRepeatable {
 		line("Start", "%s", r.FirstStart)
 	}
 	if n := r.Coverage.Unverified; n > 0 {
@@ -198,7 +198,7 @@ func coverageOf(kinds []*Kind) Coverage {
 }
 
 // updateTotals recomputes the totals from the kinds.
-func (r *Report) sum() {
+func (r *Report) updateTotals() {
 	r.Kinds, r.Coverage, r.Tested = append([]*Kind{}, r.Kinds...), coverageOf(r.Kinds), 0
 	for _, k := range r.Kinds {
 		r.Tested += k.total().tried()
@@ -206,7 +206,7 @@ func (r *Report) sum() {
 	r.PerHour = int(float64(r.Tested) / time.Duration(max(r.Took, 1)).Hours())
 }
 
-func (r *Report) kind(key Key) *Kind {
+func (r *Report) findKind(key Key) *Kind {
 	if i := slices.IndexFunc(r.Kinds, func(k *Kind) bool { return k.Key == key }); i >= 0 {
 		return r.Kinds[i]
 	}
@@ -215,8 +215,8 @@ func (r *Report) kind(key Key) *Kind {
 
 // addKind merges an observed kind into the report, and returns the report's entry for its key. A new entry has no
 // points. An existing entry gains the nodes of seen.
-func (r *Report) add(seen Kind) *Kind {
-	k := r.kind(seen.Key)
+func (r *Report) addKind(seen Kind) *Kind {
+	k := r.findKind(seen.Key)
 	if k == nil {
 		k = new(seen)
 		k.Points, r.Kinds = map[string]Count{}, append(r.Kinds, k)

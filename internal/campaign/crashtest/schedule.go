@@ -28,45 +28,45 @@ func (p point) id() pointID { return pointID{p.kind.Key, p.name} }
 
 // A schedule is the state of the runs in progress.
 type schedule struct {
-	started  int               // number of runs started, including those of earlier invocations
-	assigned map[pointID]point // points that belong to a run in progress
-	begun    atomic.Int64      // number of assigned points that have begun and have no verdict from an earlier run
+	runsStarted      int               // number of runs started, including those of earlier invocations
+	assigned         map[pointID]point // points that belong to a run in progress
+	pointsInProgress atomic.Int64      // number of assigned points that have begun and have no verdict from an earlier run
 	// the host has spare capacity but all points are assigned, so a run should end early and release some
-	starved     atomic.Bool
-	records     bool // the recording run is in progress
-	previewed   bool // [Tester.previewJob] has been started
-	controlling bool // the control run of the first start is in progress
-	controls    int  // number of control runs that have ended
-	tested      bool // this invocation has started a run with points
+	needsPoints     atomic.Bool
+	recordingActive bool // the recording run is in progress
+	previewStarted  bool // [Tester.previewJob] has been started
+	controlActive   bool // the control run of the first start is in progress
+	controlRuns     int  // number of control runs that have ended
+	pointsStarted   bool // this invocation has started a run with points
 }
 
 // maxParallelRuns returns the maximum number of parallel runs.
-func (t *Tester) limit() int {
-	most := max(1, nodesPerCPU*runtime.GOMAXPROCS(0)/max(len(t.Like.Nodes), 2))
+func (t *Tester) maxParallelRuns() int {
+	maxRuns := max(1, nodesPerCPU*runtime.GOMAXPROCS(0)/max(len(t.Like.Nodes), 2))
 	if t.Jobs > 0 {
-		return min(t.Jobs, most)
+		return min(t.Jobs, maxRuns)
 	}
-	return most
+	return maxRuns
 }
 
 // Next implements [hunt.Search].
 func (t *Tester) Next(int) *hunt.Job {
 	switch {
-	case t.unrecorded != nil:
+	case t.recordingErr != nil:
 		return nil
-	case (len(t.Report.Kinds) == 0 || t.Report.Recording) && !t.records:
+	case (len(t.Report.Kinds) == 0 || t.Report.Recording) && !t.recordingActive:
 		return t.recordingJob()
-	case len(t.Report.Kinds) == 0 && len(t.Actions) > 0 && !t.previewed:
+	case len(t.Report.Kinds) == 0 && len(t.Actions) > 0 && !t.previewStarted:
 		return t.previewJob()
-	case t.tested && !t.Continues(t.Report.Settle):
+	case t.pointsStarted && !t.Continues(t.Report.Settle):
 		return nil
-	case t.Report.FirstStart == "" && !t.controlling && t.Continues(controlTime):
-		if job := t.control(); job != nil {
+	case t.Report.FirstStart == "" && !t.controlActive && t.Continues(minControlTime):
+		if job := t.controlJob(); job != nil {
 			return job
 		}
 	}
 	slots := t.nextSlots(t.openPoints())
-	t.starved.Store(slots == nil)
+	t.needsPoints.Store(slots == nil)
 	if slots == nil {
 		return nil
 	}
@@ -74,18 +74,18 @@ func (t *Tester) Next(int) *hunt.Job {
 }
 
 // newJob returns the job that runs a batch. onEnd is called with the started slots when the run has ended.
-func (t *Tester) job(b batch, take func(batch, hunt.Round, hunt.Played) (bool, error)) *hunt.Job {
-	r := t.Round(b.Case, t.Seed, t.started)
+func (t *Tester) newJob(b batch, onEnd func(batch, hunt.Round, hunt.Played) (bool, error)) *hunt.Job {
+	r := t.Round(b.Case, t.Seed, t.runsStarted)
 	r.FileOps = true
-	r.Trials = t.Like.Trials(b.starts)
+	r.Trials = t.Like.Trials(b.slotStarts)
 	r.Trials.Recover = max(r.Trials.Recover, 3*t.Report.Settle) // allow extra time, because the runs share the host
 	r.Trials.Heal = r.Trials.Recover + 5*t.Report.Init
-	t.started++
-	runs := t.started
+	t.runsStarted++
+	runs := t.runsStarted
 	return &hunt.Job{Round: r, Take: func(o hunt.Played) (bool, error) {
 		t.Report.Runs = max(t.Report.Runs, runs) // a resumed crashtest must not reuse the directory of a saved run
 		t.Report.Time = t.Report.Time.Plus(o.Time)
-		return take(b.asPlayed(o.Events), r, o)
+		return onEnd(b.withStartedSlots(o.Events), r, o)
 	}}
 }
 
@@ -100,9 +100,9 @@ func (t *Tester) pointsJob(b batch) *hunt.Job {
 		}
 	}
 	begun := int64(0)
-	job := t.job(b.hurried(), func(played batch, r hunt.Round, o hunt.Played) (bool, error) {
-		t.begun.Add(-begun)
-		tested, err := t.take(played, r, o)
+	job := t.newJob(b.withShortBaseline(), func(played batch, r hunt.Round, o hunt.Played) (bool, error) {
+		t.pointsInProgress.Add(-begun)
+		tested, err := t.recordRun(played, r, o)
 		for _, s := range b.slots {
 			if s.kind != nil {
 				delete(t.assigned, s.id())
@@ -111,18 +111,18 @@ func (t *Tester) pointsJob(b batch) *hunt.Job {
 		return tested, err
 	})
 	required := 0
-	if !t.tested {
+	if !t.pointsStarted {
 		required = slices.IndexFunc(b.slots, func(s slot) bool { return s.kind != nil })
 	}
-	t.tested = true
+	t.pointsStarted = true
 	skipping := false
 	job.Trials.Hurry = true
 	job.Trials.Begin = func(i int) bool {
 		splittable := i > minPoints && len(b.slots)-i > minPoints
-		skipping = skipping || i > required && !t.Continues(0) || splittable && t.starved.Swap(false)
+		skipping = skipping || i > required && !t.Continues(0) || splittable && t.needsPoints.Swap(false)
 		if !skipping && untried[i] {
 			begun++
-			t.begun.Add(1)
+			t.pointsInProgress.Add(1)
 		}
 		return !skipping
 	}
@@ -135,7 +135,7 @@ func (t *Tester) openPoints() []point {
 	points := queue(t.Report.Kinds, t.variants)
 	tried := func(p point) bool { return p.count().tried() > 0 }
 	untried := slices.DeleteFunc(slices.Clone(points), tried)
-	if t.For == 0 || len(untried) > 0 || t.controlling || t.records {
+	if t.For == 0 || len(untried) > 0 || t.controlActive || t.recordingActive {
 		points = untried
 	}
 	waiting, awaited := awaitingTwins(t.Report.Kinds, t.variants)
@@ -169,14 +169,14 @@ func (t *Tester) nextSlots(points []point) (slots []slot) {
 		return slots
 	}
 	slots = append(slots, t.firstCrash()...)
-	share := (len(others) + len(t.assigned)) / min(t.limit(), 2*runtime.GOMAXPROCS(0))
+	share := (len(others) + len(t.assigned)) / min(t.maxParallelRuns(), 2*runtime.GOMAXPROCS(0))
 	if slots[0].wipes() { // each first-start point needs its own cluster, so spread the other points over those
 		share = len(others) / (len(points) - len(others))
 	}
 	share = min(max(share, minPoints), maxPoints)
 	for _, p := range others[:min(share, len(others))] {
 		slots = append(slots, p.slot(t.Seed))
-		if slots[len(slots)-1].lasting() {
+		if slots[len(slots)-1].changesMembership() {
 			break
 		}
 	}
@@ -189,7 +189,7 @@ func (t *Tester) Progress() (coverage string, done float64) {
 	if c.Points == 0 {
 		return "recording the file operations", 0
 	}
-	begun := int(t.begun.Load())
+	begun := int(t.pointsInProgress.Load())
 	coverage = fmt.Sprintf("%d of %d crash points tried", c.PointsTried, c.Points)
 	if begun > 0 {
 		coverage += fmt.Sprintf(", %d in progress", begun)

@@ -15,13 +15,13 @@ import (
 
 // milderVariants maps a variant to the variants that drop less data. The inner value names the probe's count of the
 // changes in which the two differ. If that count is 0, the points are twins.
-var milder = map[string]map[string]string{
-	strictLoss:  {defaultLoss: "strict_only_n", kill: "node_lost_n"},
-	defaultLoss: {kill: "node_lost_n"},
+var milderVariants = map[string]map[string]string{
+	strictLoss:  {defaultLoss: "strict_only_n", killAfter: "node_lost_n"},
+	defaultLoss: {killAfter: "node_lost_n"},
 }
 
 // A diskState identifies the disk contents that a power loss during a recovery leaves.
-type disk struct {
+type diskState struct {
 	start   int
 	version uint64
 	strict  bool
@@ -29,23 +29,25 @@ type disk struct {
 
 // predictedDisk returns the disk state that the point will leave, according to the recording run. It returns false if
 // the recording does not predict the state.
-func (p point) disk() (disk, bool) { return p.diskIn(p.kind.RecordedStart, p.kind.Durable) }
+func (p point) predictedDisk() (diskState, bool) {
+	return p.diskIn(p.kind.RecordedStart, p.kind.Durable)
+}
 
 // diskIn returns the disk state that the point leaves in the given start of the node. versions holds the disk's
 // versions before and after the point's call. The boolean reports whether the state is known.
-func (p point) diskIn(start int, versions [2]uint64) (disk, bool) {
-	d := disk{start, versions[0], p.name == strictLoss}
+func (p point) diskIn(start int, versions [2]uint64) (diskState, bool) {
+	d := diskState{start, versions[0], p.name == strictLoss}
 	if p.hold == plan.HoldAfter {
 		d.version = versions[1]
 	}
-	return d, p.variant.kind == "power.loss" && !p.alone && d.version > 0
+	return d, p.variant.kind == "power.loss" && !p.singleNode && d.version > 0
 }
 
 // unattemptedPoints returns the open points without an attempt, in the order in which they were recorded.
-func untouched(kinds []*Kind, variants []variant) (points []point) {
+func unattemptedPoints(kinds []*Kind, variants []variant) (points []point) {
 	for _, k := range kinds {
 		for _, v := range variants {
-			if c, own := k.Points[v.name]; own && c.attempts() == 0 && (point{k, v}).open() {
+			if c, own := k.Points[v.name]; own && c.attempts() == 0 && (point{k, v}).isOpen() {
 				points = append(points, point{k, v})
 			}
 		}
@@ -60,16 +62,16 @@ func untouched(kinds []*Kind, variants []variant) (points []point) {
 func awaitingTwins(kinds []*Kind, variants []variant) (waiting, awaited map[pointID]bool) {
 	waiting = map[pointID]bool{}
 	awaited = map[pointID]bool{}
-	latest := map[disk]point{}
+	latest := map[diskState]point{}
 	commit := commitPoint(kinds)
-	for _, p := range slices.Backward(untouched(kinds, variants)) {
-		if d, ok := p.disk(); ok && latest[d].kind != nil {
+	for _, p := range slices.Backward(unattemptedPoints(kinds, variants)) {
+		if d, ok := p.predictedDisk(); ok && latest[d].kind != nil {
 			awaited[latest[d].id()] = true
 			waiting[p.id()] = true
 		} else if ok {
 			latest[d] = p
 		} else if p.kind != commit {
-			for name := range milder[p.name] {
+			for name := range milderVariants[p.name] {
 				waiting[pointID{p.kind.Key, name}] = true
 			}
 		}
@@ -84,7 +86,7 @@ func versionsAt(fault string, events []run.Event, ops []run.FileOp) map[Key][2]u
 		return nil
 	}
 	fired := events[i]
-	start := 1 + slices.IndexFunc(livesOf(events)[fired.Node], func(l life) bool { return fired.T <= l.end })
+	start := 1 + slices.IndexFunc(lifetimesOf(events)[fired.Node], func(l lifetime) bool { return fired.T <= l.end })
 	versions := map[Key][2]uint64{}
 	for _, op := range ops {
 		if op.Node == fired.Node && op.Start == start {
@@ -97,14 +99,14 @@ func versionsAt(fault string, events []run.Event, ops []run.FileOp) map[Key][2]u
 // passTwins marks the twins of p as passed, after p has passed for the first time. The evidence comes from that
 // attempt: the probe's reading, and the versions of the disk at the calls up to the crash.
 func (t *Tester) passTwins(p point, reading run.Event, versions map[Key][2]uint64) {
-	left, known := p.diskIn(0, versions[p.kind.Key])
-	for _, twin := range untouched(t.Report.Kinds, t.variants) {
-		_, predicted := twin.disk()
+	disk, known := p.diskIn(0, versions[p.kind.Key])
+	for _, twin := range unattemptedPoints(t.Report.Kinds, t.variants) {
+		_, predicted := twin.predictedDisk()
 		d, _ := twin.diskIn(0, versions[twin.kind.Key])
 		notReached := twin.kind == p.kind && p.hold == plan.HoldBefore // the call never took effect
-		sameDisk := known && predicted && !notReached && d == left
-		sameCall := twin.kind == p.kind && reading.Measured[milder[p.name][twin.name]] == 0.0
-		if _, runs := t.assigned[twin.id()]; (sameDisk || sameCall) && !runs {
+		sameDisk := known && predicted && !notReached && d == disk
+		sameCall := twin.kind == p.kind && reading.Measured[milderVariants[p.name][twin.name]] == 0.0
+		if _, inProgress := t.assigned[twin.id()]; (sameDisk || sameCall) && !inProgress {
 			twin.add(Count{Passed: 1, Identical: 1})
 		}
 	}

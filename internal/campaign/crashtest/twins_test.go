@@ -10,7 +10,7 @@ import (
 func TestOnePowerLossStandsForAllWithItsDisk(t *testing.T) {
 	c := &Tester{variants: variants}
 	for i, durable := range [][2]uint64{{1, 1}, {1, 2}, {2, 2}, {}} {
-		c.addPoints(c.Report.add(Kind{Key: Key{Recovery, "fsync", fmt.Sprint(i), "none"}, Durable: durable}))
+		c.addPoints(c.Report.addKind(Kind{Key: Key{Recovery, "fsync", fmt.Sprint(i), "none"}, Durable: durable}))
 	}
 	versions := map[Key][2]uint64{}
 	for _, k := range c.Report.Kinds {
@@ -21,7 +21,7 @@ func TestOnePowerLossStandsForAllWithItsDisk(t *testing.T) {
 		p := open[0]
 		p.add(Count{Passed: 1})
 		c.passTwins(p, run.Event{}, versions)
-		if p.variant.kind == "power.loss" && !p.alone {
+		if p.variant.kind == "power.loss" && !p.singleNode {
 			restarts++
 		}
 	}
