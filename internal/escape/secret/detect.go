@@ -7,37 +7,41 @@ import (
 	"sync"
 )
 
+// lazyRegexp returns a function that compiles expr on first use.
 func lazy(expr string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
 }
 
 var (
-	// hints are parts of every secret name. They keep most text away from the regular expressions.
+	// nameHints are substrings of which every secret name contains at least one. Checking for them first avoids running
+	// the regular expressions on most text.
 	hints = strings.Fields("pass pwd secret token key auth credential bearer cookie")
-	// attributes end the name of a fact about a secret, as in PASSWORD_FILE.
+	// attributeSuffixes are final words of names that describe a secret but do not hold it, as in PASSWORD_FILE.
 	attributes = strings.Fields(`algorithm bits buffer bytes cfg conf config count dir disabled dist distribution enable
 		enabled encryption endpoint expiry field file format host ini interval js json len length limit local max
 		maximum mechanism method min minimum mode name path pattern plugin policy port prefix provider py range rate
 		required serializer sh size sock space sql timeout toml ttl type uri url user username warning xml yaml yml`)
-	// switches are settings, whatever their name.
+	// switchValues are values of on/off and mode settings. They are never secret, whatever the setting's name.
 	switches = strings.Fields("0 1 true false yes no on off none null nil enabled disabled trust md5 scram-sha-256")
 
 	camelCase    = lazy(`([a-z])([A-Z])`)
 	passwordWord = lazy(`^(.*(password|passwd|passphrase|secret)s?|(require|db|pg|ssh|store|key|root|admin)?pass|pwd)$`)
 	keyWord      = lazy(`^(.*token|(api|access|secret|private|auth|master|license)?key|(master|basic|o)?auth|` +
 		`authorization|credentials?|bearer)$`)
-	// indirect matches a variable, a placeholder, a path, and a value that is masked already.
+	// indirectValue matches a value that does not hold the secret itself: a variable, a placeholder, a path, or a
+	// masked value.
 	indirect = lazy(`^(\$+([{(]|[A-Z_0-9]+$|[a-z_]+$)|\{[a-z0-9._-]+\}|\.{0,2}/[a-z0-9._/{}-]*$|\*+$|%[sv]$)|\$\{\w`)
 	amount   = lazy(`^[0-9.]{1,9}(%|x|/s|[mun]?s|[mh]|[kKMG]i?B?|B)?$`)
 )
 
-// Named reports whether the name of a variable, flag or setting says that its value is secret.
+// Named reports whether the name of a variable, flag or setting indicates that its value is secret.
 func Named(name string) bool {
 	named, _ := classify(name)
 	return named
 }
 
-// classify also reports whether even a short number is secret under that name.
+// classifyName reports whether name indicates a secret, and whether it names a password. Even a short number is secret
+// as the value of a password.
 func classify(name string) (named, password bool) {
 	if isMarked(name) {
 		return true, true
@@ -49,26 +53,27 @@ func classify(name string) (named, password bool) {
 	lower = strings.ToLower(camelCase().ReplaceAllString(name, "$1 $2"))
 	words := strings.FieldsFunc(lower, func(r rune) bool { return r < 'a' || r > 'z' })
 	if words[0] == "no" || slices.Contains(words, "idempotency") || slices.Contains(attributes, words[len(words)-1]) ||
-		strings.HasSuffix(strings.Join(words, " "), "initial cluster token") { // etcd's name for a cluster
+		strings.HasSuffix(strings.Join(words, " "), "initial cluster token") { // this etcd token only names a cluster
 		return false, false
 	}
 	password = slices.ContainsFunc(words, passwordWord().MatchString)
 	return password || words[len(words)-1] == "cookie" || slices.ContainsFunc(words, keyWord().MatchString), password
 }
 
-// Is reports whether a value is secret under a name.
+// Is reports whether value is a secret when it is assigned to name.
 func Is(name, value string) bool {
 	named, password := classify(name)
 	return named && strings.TrimSpace(value) != "" && !slices.Contains(switches, strings.ToLower(value)) &&
 		!indirect().MatchString(value) && (password || !amount().MatchString(value))
 }
 
-// argument is a quoted or a bare value. One of its groups matches.
+// argumentPattern matches a quoted or a bare value. Exactly one of its groups captures the value.
 const argument = `(?:\\"([^"\\\n]*)\\"|"((?:[^"\\\n]|\\.)*)"|'([^'\n]*)'|([^\s"']*[^\s"',;)}\]\\]))`
 
 var (
 	assignment = lazy(`^(\\?["']?[ \t]*(?::-|=>|[=:])[ \t]*|[ \t]+|>)(?:(?i:bearer|basic|token) )?` + argument)
-	// idioms are the places of a password that has no name. Each applies to text that contains its hint.
+	// passwordIdioms match passwords that appear without a name, such as in a URL or after a short flag. Each
+	// expression is tried only on text that contains its hint.
 	idioms = []struct {
 		hint string
 		expr func() *regexp.Regexp
@@ -112,8 +117,8 @@ func detect(text string) (spans []Span) {
 	return spans
 }
 
-// valueAfter returns the value of the name text[start:end], or an empty span if the name is only a word of prose or
-// of a script.
+// valueAfter returns the span of the value that follows the name text[start:end]. It returns an empty span if the name
+// is only a word in prose or in a script.
 func valueAfter(text string, start, end int) Span {
 	m := assignment().FindStringSubmatchIndex(text[end:])
 	if m == nil {
@@ -147,7 +152,7 @@ func valueAfter(text string, start, end int) Span {
 		wholeLine := (indented == "" || strings.HasSuffix(indented, "\n")) && (s.End == len(text) || text[s.End] == '\n')
 		directive := slices.Contains([]string{"requirepass", "masterauth", "AUTH", "Bearer"}, name)
 		declared = !strings.ContainsAny(value[:1], "-&|<>=") && (name[0] == '-' || wholeLine || directive)
-	default: // not a JSON number, an expression, or a host with its port
+	default: // exclude a JSON number, an expression, and a host with its port
 		declared = !strings.Contains(separator, `"`) && !strings.ContainsAny(value, "([{|") && value != "=" &&
 			(separator != ":" || !amount().MatchString(value))
 	}
@@ -157,7 +162,7 @@ func valueAfter(text string, start, end int) Span {
 	return s
 }
 
-// lastGroup returns the last group that took part in a match.
+// lastGroup returns the span of the last capture group that took part in a match, shifted by offset.
 func lastGroup(name string, match []int, offset int) Span {
 	for match[len(match)-1] < 0 {
 		match = match[:len(match)-2]
@@ -167,15 +172,15 @@ func lastGroup(name string, match []int, offset int) Span {
 
 func isAlnum(c byte) bool { return c >= '0' && c <= '9' || c|0x20 >= 'a' && c|0x20 <= 'z' }
 
-// A Field is a text of a structured document.
+// A Field is a string value in a structured document, with the context that shows whether it is secret.
 type Field struct {
-	Name   string   // its key in a mapping
-	Before []string // the earlier items of its list, which may be a command
+	Name   string   // the value's key in a mapping
+	Before []string // the earlier items of the value's list, which may be a command line
 	Text   string
-	Secret bool // all of Text is secret, whatever it looks like
+	Secret bool // all of Text is secret, regardless of its name and content
 }
 
-// declared returns the places of the secrets that the field declares.
+// declaredSecrets returns the spans of the secrets that the field declares.
 func (f Field) declared() []Span {
 	name := f.Name
 	context := ""

@@ -8,13 +8,13 @@ import (
 )
 
 var (
-	// inputs are the fields of scenarios and plans whose text goes to a user's program.
+	// inputFields are the fields of scenarios and plans whose text is passed to a user's program.
 	inputs = strings.Fields(`command commands shell init setup checks env files content client ready leader metrics
 		auth config exec run node verify requests headers`)
-	// quotations are the other fields with free text.
+	// freeTextFields are the other fields that hold free text.
 	quotations = strings.Fields(`argv set a b description warnings text output error why first_error log reason requested
 		tail brief caveat remedy log_error request_error`)
-	// identifiers are never masked: the files of a run refer to each other by them.
+	// identifierFields are never masked, because the files of a run use them to refer to each other.
 	identifiers = strings.Fields("schema run scenario scenario_hash sweep_hash hash sha256 type kind node group phase verdict")
 )
 
@@ -34,7 +34,7 @@ func hasAny(path, keys []string) bool {
 	return slices.ContainsFunc(path, func(key string) bool { return slices.Contains(keys, key) })
 }
 
-// LearnJSON adds the secrets that the inputs of a plan declare.
+// LearnJSON adds the secrets that are declared in the input fields of a plan in JSON.
 func (s *Set) LearnJSON(doc []byte) {
 	rewrite(doc, func(path []string, f Field) string {
 		if IsInput(path) {
@@ -44,7 +44,7 @@ func (s *Set) LearnJSON(doc []byte) {
 	})
 }
 
-// MaskJSON masks the string values of a JSON document. Its keys, numbers and layout stay.
+// MaskJSON masks the string values of a JSON document. Its keys, numbers and layout are unchanged.
 func MaskJSON(doc []byte) []byte {
 	s := registered()
 	if s.Len() == 0 {
@@ -54,17 +54,18 @@ func MaskJSON(doc []byte) []byte {
 		switch {
 		case slices.Contains(identifiers, f.Name) && !slices.Contains(path, "env"):
 			return f.Text
-		case f.Name == "content" && s.Has(strings.TrimRight(f.Text, "\r\n")): // a compose secret
+		case f.Name == "content" && s.Has(strings.TrimRight(f.Text, "\r\n")): // the content of a Compose secret file
 			return Masked
 		case IsFree(path):
 			return Replace(f.Text, s.inText(f), stars)
 		}
-		f.Name = "" // "key" is a key of the store here
+		f.Name = "" // here a field named "key" holds a key of the store, not a secret
 		return Replace(f.Text, s.Find(f, false), stars)
 	})
 }
 
-// rewrite replaces each string value of valid JSON. path has the key at each level, and "" for a list.
+// rewriteStrings replaces each string value of a valid JSON document with the result of replace. path holds the key at
+// each level, and "" for a list.
 func rewrite(doc []byte, with func(path []string, f Field) string) []byte {
 	var out bytes.Buffer
 	enc := json.NewEncoder(&out)

@@ -16,12 +16,12 @@ import (
 	"unicode/utf8"
 )
 
-// Masked stands in for a secret.
+// Masked is the text that replaces a secret.
 const Masked = "***"
 
 var (
 	registering sync.Mutex
-	registry    atomic.Pointer[Set] // a stored set is never changed
+	registry    atomic.Pointer[Set] // the registered secrets; a stored Set is never modified
 	marked      sync.Map            // names that scenarios declare secret
 	none        Set
 )
@@ -33,7 +33,7 @@ func registered() *Set {
 	return &none
 }
 
-// environment returns the secrets among brownout's own variables, which load tools and checks inherit.
+// envSecrets returns the secrets in brownout's own environment variables, which load tools and checks inherit.
 var environment = sync.OnceValue(func() *Set {
 	s := new(Set)
 	for _, variable := range os.Environ() {
@@ -69,7 +69,7 @@ func Mark(name string) { marked.Store(strings.TrimLeft(name, "-"), true) }
 
 func isMarked(name string) bool {
 	_, whole := marked.Load(strings.TrimLeft(name, "-"))
-	_, last := marked.Load(name[strings.LastIndexByte(name, '.')+1:]) // of a path, as in --set
+	_, last := marked.Load(name[strings.LastIndexByte(name, '.')+1:]) // the last part of a dotted path, as in --set
 	return whole || last
 }
 
@@ -78,17 +78,18 @@ func stars(Span) string { return Masked }
 // Mask masks free text: a command, a program's output or an error message.
 func Mask(text string) string { return Replace(text, registered().inText(Field{Text: text}), stars) }
 
-// Cut masks free text and returns its first n characters. Text that is cut first may end in a part of a secret, which
-// no later masking recognizes.
+// Cut masks free text and returns its first n characters. Masking must come first: truncated text may end in a part of
+// a secret, which later masking would not recognize.
 func Cut(text string, n int) string { return fmt.Sprintf("%.*s", n, Mask(text)) }
 
-// MaskOutput masks text that may have a structure. A secret that could be one of brownout's own words or numbers is
-// masked only where the text declares it.
+// MaskOutput masks text that may be structured, such as JSON. A secret that could also be one of brownout's own words
+// or numbers is masked only where the text declares it.
 func MaskOutput(text string) string {
 	return Replace(text, registered().Find(Field{Text: text}, false), stars)
 }
 
-// MaskSource masks a line of a file that may not have loaded, and keeps its columns.
+// MaskSource masks a line of a scenario file, even one that did not load and so registered no secrets. It preserves the
+// line's column positions.
 func MaskSource(line string) string {
 	spans := append(detect(line), registered().inText(Field{Text: line})...)
 	return Replace(line, spans, func(s Span) string {
@@ -111,11 +112,11 @@ func Pattern(expr string) string {
 	return "(?:" + expr + ")|" + masked
 }
 
-// Variables that hand secrets and marked names to a helper process.
+// Environment variables that pass secrets and marked names to a helper process.
 const (
 	valuePrefix = "BROWNOUT_MASK_"
 	namePrefix  = "BROWNOUT_MARK_"
-	maxHanded   = 32 << 10 // bytes of one value; the kernel limits the size of a variable
+	maxHanded   = 32 << 10 // maximum size of one value; the kernel limits the size of a variable
 )
 
 // Environ returns the variables from which a helper process inherits the scenarios' secrets.
@@ -136,7 +137,7 @@ func Inherit() {
 	var s Set
 	for _, variable := range os.Environ() {
 		name, encoded, _ := strings.Cut(variable, "=")
-		b, _ := hex.DecodeString(encoded) // only ours are used
+		b, _ := hex.DecodeString(encoded) // ignore the error: only variables written by Environ are used
 		switch {
 		case strings.HasPrefix(name, valuePrefix) && len(b) > 1:
 			s.values = append(s.values, value{forms: formsOf(string(b[1:])), reach: reach(b[0])})
@@ -145,7 +146,7 @@ func Inherit() {
 		default:
 			continue
 		}
-		_ = os.Unsetenv(name) // the name is valid
+		_ = os.Unsetenv(name) // cannot fail, since the name is valid
 	}
 	if s.Len() > 0 {
 		s.Register()

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// only makes the values the only registered secrets.
+// setSecrets replaces the registered secrets with values for the duration of the test.
 func only(t *testing.T, values ...string) {
 	s := new(Set)
 	for _, v := range values {
@@ -19,7 +19,7 @@ func only(t *testing.T, values ...string) {
 }
 
 func TestDetect(t *testing.T) {
-	// Secrets stand between « and ».
+	// The expected secrets are enclosed in « and ».
 	for _, want := range []string{
 		"redis-server --requirepass «pw» --masterauth «a,b»", "db --api-key=«abc» --port 1", "PGPASSWORD=«1234» psql",
 		"db --password '«two words»'", "postgres://u:«p@ss»@h/db?token=«t1»&x=1", "redis://:«pw»@{leader}:6379",

@@ -12,17 +12,18 @@ import (
 	"unicode/utf16"
 )
 
-// A reach says where a value is masked. The likelier it is to occur in other text, the fewer places.
+// A maskScope determines where a secret is masked. The more likely the value is to occur in unrelated text, the
+// narrower its scope.
 type reach int
 
 const (
-	whereDeclared reach = iota // short or common: only after a secret name, and as a URL's password
-	inFreeText                 // a word or a number: also in commands, logs and messages
+	whereDeclared reach = iota // a short or common value, masked only after a secret name and as a URL's password
+	inFreeText                 // a word or a number, also masked in commands, logs and messages
 	everywhere
 )
 
 var (
-	// common are default passwords, and the words by which brownout classifies errors and logs.
+	// commonWords are default passwords, and the words by which brownout classifies errors and logs.
 	common = strings.Fields(`baseline brownout cassandra clickhouse client closed cluster connection database deadline
 		default docker elastic example exited failed follower grafana killed kvserver leader localhost mariadb master
 		memory mongodb passwd password postgres postgresql primary rabbitmq recovery refused replica replication
@@ -41,15 +42,15 @@ func reachOf(text string) reach {
 	return everywhere
 }
 
-// A value is one secret.
+// A secretValue is one secret in a Set.
 type value struct {
 	name    string   // a variable name, unique in its set
 	forms   []string // the value itself, then its escaped forms
 	reach   reach
-	ambient bool // of brownout's own environment; no scenario uses it
+	ambient bool // the secret comes from brownout's own environment, and no scenario uses it
 }
 
-// formsOf returns text and the ways in which programs quote it.
+// encodedForms returns text, followed by the quoted, escaped and encoded forms in which programs may print it.
 func formsOf(text string) []string {
 	inner := func(quoted string) string { return quoted[1 : len(quoted)-1] }
 	encoded, _ := json.Marshal(text) // a string always encodes
@@ -57,7 +58,7 @@ func formsOf(text string) []string {
 	query := url.QueryEscape(text)
 	markup := html.EscapeString(text)
 	percent := strings.ReplaceAll(query, "+", "%20")
-	decoded, _ := url.PathUnescape(text) // "" if it is not encoded
+	decoded, _ := url.PathUnescape(text) // "" if text is not validly URL-encoded
 	unquoted, _ := strconv.Unquote(`"` + text + `"`)
 	others := []string{
 		inner(string(encoded)), quoted, inner(strconv.Quote(quoted)), strings.ReplaceAll(quoted, "/", `\/`),
@@ -67,7 +68,8 @@ func formsOf(text string) []string {
 		strings.ReplaceAll(markup, "&#34;", "&quot;"), strings.NewReplacer("&#34;", `"`, "&#39;", "'").Replace(markup),
 		strings.ReplaceAll(text, "'", `'\''`), base64.RawStdEncoding.EncodeToString([]byte(text)),
 	}
-	for line := range strings.Lines(text) { // a logger puts a prefix before each line of a key
+	// match each line separately, since a logger prefixes each line of a multi-line key
+	for line := range strings.Lines(text) {
 		if line := strings.TrimSpace(line); len(line) >= 16 && len(others) < 200 {
 			others = append(others, line)
 		}
@@ -77,6 +79,7 @@ func formsOf(text string) []string {
 	return append([]string{text}, slices.Compact(others)...)
 }
 
+// asciiJSON replaces the non-ASCII characters of text with JSON's Unicode escapes.
 func asciiJSON(text string) string {
 	var b strings.Builder
 	for _, unit := range utf16.Encode([]rune(text)) {
@@ -105,7 +108,7 @@ func (s *Set) index(text string) int {
 // Has reports whether text is one of the secrets.
 func (s *Set) Has(text string) bool { return s.index(text) >= 0 }
 
-// Add adds a secret, whatever its name.
+// Add adds text as a secret, even if name does not look like that of a secret.
 func (s *Set) Add(name, text string) {
 	text = strings.TrimRight(text, "\r\n")
 	if text == "" || s.Has(text) {
@@ -121,7 +124,7 @@ func (s *Set) Add(name, text string) {
 	s.values = append(s.values, value{name: name, forms: formsOf(text), reach: reachOf(text)})
 }
 
-// Learn adds the secrets that a field declares, and those of brownout's environment that it contains.
+// Learn adds the secrets that a field declares, and any secrets from brownout's environment that the field contains.
 func (s *Set) Learn(f Field) {
 	for _, span := range f.declared() {
 		s.Add(span.Name, f.Text[span.Start:span.End])
@@ -133,8 +136,8 @@ func (s *Set) Learn(f Field) {
 	}
 }
 
-// Public declares a name that identifies something, such as a scenario or a node. A secret that is part of it counts
-// as common, so that the name stays intact.
+// Public declares an identifier, such as the name of a scenario or a node, that must not be masked. A secret that is a
+// substring of name is then masked only where it is declared.
 func (s *Set) Public(name string) {
 	for i, v := range s.values {
 		if strings.Contains(name, v.forms[0]) {
@@ -149,8 +152,8 @@ type Span struct {
 	Start, End int
 }
 
-// Find returns the places of the secrets in a field, each with a variable name for exactly that text. free says that
-// the field is free text.
+// Find returns the spans of the secrets in a field. Each span's Name is a variable name that identifies exactly the
+// matched text. free must be true if the field is free text.
 func (s *Set) Find(f Field, free bool) (spans []Span) {
 	unsure := false
 	for _, v := range s.values {
@@ -180,7 +183,7 @@ func (s *Set) Find(f Field, free bool) (spans []Span) {
 	return spans
 }
 
-// Occurrences returns the places of part in text, under a name.
+// Occurrences returns a span with the given name for each occurrence of part in text.
 func Occurrences(name, text, part string) (spans []Span) {
 	for from := 0; part != ""; {
 		i := strings.Index(text[from:], part)
@@ -197,10 +200,10 @@ func standsAlone(text string, s Span) bool {
 	return (s.Start == 0 || !isAlnum(text[s.Start-1])) && (s.End == len(text) || !isAlnum(text[s.End]))
 }
 
-// headBytes is the length from which the start of a secret identifies it.
+// minPrefixBytes is the minimum length at which a prefix of a secret is recognized as that secret.
 const headBytes = 12
 
-// inText is [Set.Find] for free text, in which a quotation may also cut a secret short.
+// findInText is like [Set.Find] for free text, but also finds secrets that a truncated quotation has cut short.
 func (s *Set) inText(f Field) []Span {
 	spans := s.Find(f, true)
 	for _, v := range s.values {
@@ -220,8 +223,8 @@ func (s *Set) inText(f Field) []Span {
 	return spans
 }
 
-// Replace replaces the spans of text. Of spans that start together the longest counts, and of equal ones the first.
-// No byte of any span remains.
+// Replace replaces each span of text with the result of with. Among spans with the same start, the longest is used, and
+// among equal spans, the first. No byte of any span remains in the result.
 func Replace(text string, spans []Span, with func(Span) string) string {
 	if len(spans) == 0 {
 		return text

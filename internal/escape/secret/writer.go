@@ -6,19 +6,19 @@ import (
 )
 
 const (
-	// holdFrom is the length from which the start of a secret waits for the next write. Shorter ones are written at
-	// once, because a readiness probe may be waiting for a line that has no end yet.
+	// minHoldBytes is the minimum length at which a possible prefix of a secret is held back until the next write.
+	// Shorter prefixes are written at once, because a readiness probe may be waiting for an unterminated line.
 	holdFrom = 4
-	// contextBytes bounds the written text in which a secret or its name may have begun.
+	// contextBytes is how much already written text is kept, since a secret or its name may have begun in it.
 	contextBytes = 128
 )
 
-// A Writer applies [Mask] to a program's output. However the output is split into writes, fewer than holdFrom bytes of
-// a secret get through. It is not safe for concurrent use.
+// A Writer applies [Mask] to a program's output. However the output is split into writes, fewer than minHoldBytes bytes
+// of a secret get through. It is not safe for concurrent use.
 type Writer struct {
 	to      io.Writer
-	context string // the end of what was written, unmasked
-	held    string // follows context, and may be the start of a secret
+	context string // the unmasked tail of the text already written
+	held    string // unwritten text after context that may be the start of a secret
 }
 
 // NewWriter returns a Writer that writes to w. Call [Writer.Flush] when the program has exited.
@@ -33,13 +33,13 @@ func (w *Writer) Write(p []byte) (int, error) {
 	return len(p), w.emit(text, max(len(w.context), s.unfinished(text)))
 }
 
-// Flush writes what is held back.
+// Flush writes any text that is held back.
 func (w *Writer) Flush() error {
 	text := w.context + w.held
 	return w.emit(text, len(text))
 }
 
-// emit writes text from the end of the context up to end, and holds the rest.
+// emit masks and writes text[len(w.context):end], and holds back the rest.
 func (w *Writer) emit(text string, end int) error {
 	from := len(w.context)
 	var spans []Span
@@ -57,7 +57,8 @@ func (w *Writer) emit(text string, end int) error {
 	return err
 }
 
-// unfinished returns the start of the earliest secret that more text could complete, or the length of text.
+// partialSecretStart returns the offset of the earliest secret that more text could complete, or len(text) if there is
+// none.
 func (s *Set) unfinished(text string) int {
 	first := len(text)
 	for _, v := range s.values {
