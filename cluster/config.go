@@ -27,7 +27,7 @@ type Config struct {
 	Groups []Group
 	Setup  []Step // steps that run in order once all nodes are ready, before the wait for a leader
 	Nodes  int    // with Target, a shorthand for Groups: the size of one serving group, 1..25
-	Target Target // the program that those nodes run
+	Target Target // with Nodes, a shorthand for Groups: the program of that serving group
 	Cache  bool   // shorthand for a second, auxiliary group of one node called cache, which also runs Target
 
 	Exe string // path of this binary, which nodes call /bin/brownout; default /proc/self/exe

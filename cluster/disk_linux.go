@@ -16,7 +16,8 @@ var errPlainDisk = fmt.Errorf("the disk is %s, not slowfs: %w", DiskPlain, error
 
 // A disk is init's slowfs server for /data. The supervisor sends no rules, arm or stats requests for a plain disk.
 type disk struct {
-	server              atomic.Pointer[faultfs.Server] // nil without slowfs; atomic because the seccomp trap also reads it
+	// server is nil without slowfs. It is atomic because the seccomp trap also reads it.
+	server              atomic.Pointer[faultfs.Server]
 	backing, mountPoint string
 	paths               diskPaths
 	options             faultfs.Options

@@ -64,7 +64,7 @@ func (c *Cluster) makeContainers() error {
 	return nil
 }
 
-// makeRootDirs gives each node a user and makes its directories. On a host without spare users, all nodes run as root
+// makeDirs gives each node a user and creates its directories. On a host without spare users, all nodes run as root
 // without capabilities.
 func (c *Cluster) makeDirs() error {
 	if err := c.makeContainers(); err != nil {

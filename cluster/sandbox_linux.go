@@ -106,8 +106,8 @@ func (t *process) completed() bool { return t.cmd.OneShot && t.exit.Code == 0 &&
 // (systemd.io/UIDS-GIDS).
 const uidBase = 1_900_000_000
 
-// makeRootDirs creates the node's directories and makes uid the owner of its data and notes. The change of owner fails in a
-// user namespace that lacks uid; see [Cluster.makeRootDirs].
+// makeDirs creates the node's directories and makes uid the owner of its data and notes. The change of owner fails in a
+// user namespace that lacks uid; see [Cluster.makeDirs].
 func (n *Node) makeDirs(uid int) error {
 	n.sandbox.uid = uid
 	if err := os.MkdirAll(n.dir, 0o755); err != nil { // a run directory must be readable without root

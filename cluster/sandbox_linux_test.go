@@ -7,7 +7,7 @@ import (
 )
 
 // TestNotesCanBeReadWithoutRoot checks that other users can enter the directories that lead to a node's notes, in
-// whichever order makeRootDirs creates them.
+// whichever order makeDirs creates them.
 func TestNotesCanBeReadWithoutRoot(t *testing.T) {
 	for range 20 {
 		run := t.TempDir()

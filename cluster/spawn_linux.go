@@ -19,14 +19,14 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// start runs the command of a request as the node's user, and returns its pid as the sandbox sees it. The verb
-// decides the rest:
+// start runs the command of a request as the node's user, and returns its PID inside the sandbox. The verb decides
+// whether the command runs in the node's cgroup, under its seccomp trap and in its container:
 //
-//	        cgroup  trap  container
-//	start   yes     yes   yes
-//	exec    yes     yes   yes
-//	poll    no      no    yes
-//	beside  no      yes   no
+//	                  cgroup  trap  container
+//	verbStart         yes     yes   yes
+//	verbExec          yes     yes   yes
+//	verbPoll          no      no    yes
+//	verbStartSidecar  no      yes   no
 func (in *initProcess) start(req request, stdout, stderr uintptr) (pid int, notes []string, err error) {
 	s := in.spec
 	l, err := in.prepareLaunch(req)

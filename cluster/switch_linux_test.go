@@ -472,8 +472,8 @@ func TestImpairRejectsInvalidPortsAndImpairments(t *testing.T) {
 	}
 }
 
-// TestKilledSwitchOwnerLeavesNoProcessOrLink kills a process that owns a switch, and checks that its link emulator exits and the
-// host's links are unchanged.
+// TestKilledSwitchOwnerLeavesNoProcessOrLink kills a process that owns a switch, and checks that its link emulator
+// exits and the host's links are unchanged.
 func TestKilledSwitchOwnerLeavesNoProcessOrLink(t *testing.T) {
 	if os.Getenv("BROWNOUT_TEST_CHILD") == t.Name() {
 		r := newTestSwitch(t, 2)
