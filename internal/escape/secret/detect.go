@@ -8,51 +8,51 @@ import (
 )
 
 // lazyRegexp returns a function that compiles expr on first use.
-func lazy(expr string) func() *regexp.Regexp {
+func lazyRegexp(expr string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
 }
 
 var (
 	// nameHints are substrings of which every secret name contains at least one. Checking for them first avoids running
 	// the regular expressions on most text.
-	hints = strings.Fields("pass pwd secret token key auth credential bearer cookie")
+	nameHints = strings.Fields("pass pwd secret token key auth credential bearer cookie")
 	// attributeSuffixes are final words of names that describe a secret but do not hold it, as in PASSWORD_FILE.
-	attributes = strings.Fields(`algorithm bits buffer bytes cfg conf config count dir disabled dist distribution enable
+	attributeSuffixes = strings.Fields(`algorithm bits buffer bytes cfg conf config count dir disabled dist distribution enable
 		enabled encryption endpoint expiry field file format host ini interval js json len length limit local max
 		maximum mechanism method min minimum mode name path pattern plugin policy port prefix provider py range rate
 		required serializer sh size sock space sql timeout toml ttl type uri url user username warning xml yaml yml`)
 	// switchValues are values of on/off and mode settings. They are never secret, whatever the setting's name.
-	switches = strings.Fields("0 1 true false yes no on off none null nil enabled disabled trust md5 scram-sha-256")
+	switchValues = strings.Fields("0 1 true false yes no on off none null nil enabled disabled trust md5 scram-sha-256")
 
-	camelCase    = lazy(`([a-z])([A-Z])`)
-	passwordWord = lazy(`^(.*(password|passwd|passphrase|secret)s?|(require|db|pg|ssh|store|key|root|admin)?pass|pwd)$`)
-	keyWord      = lazy(`^(.*token|(api|access|secret|private|auth|master|license)?key|(master|basic|o)?auth|` +
+	camelCase    = lazyRegexp(`([a-z])([A-Z])`)
+	passwordWord = lazyRegexp(`^(.*(password|passwd|passphrase|secret)s?|(require|db|pg|ssh|store|key|root|admin)?pass|pwd)$`)
+	keyWord      = lazyRegexp(`^(.*token|(api|access|secret|private|auth|master|license)?key|(master|basic|o)?auth|` +
 		`authorization|credentials?|bearer)$`)
 	// indirectValue matches a value that does not hold the secret itself: a variable, a placeholder, a path, or a
 	// masked value.
-	indirect = lazy(`^(\$+([{(]|[A-Z_0-9]+$|[a-z_]+$)|\{[a-z0-9._-]+\}|\.{0,2}/[a-z0-9._/{}-]*$|\*+$|%[sv]$)|\$\{\w`)
-	amount   = lazy(`^[0-9.]{1,9}(%|x|/s|[mun]?s|[mh]|[kKMG]i?B?|B)?$`)
+	indirectValue = lazyRegexp(`^(\$+([{(]|[A-Z_0-9]+$|[a-z_]+$)|\{[a-z0-9._-]+\}|\.{0,2}/[a-z0-9._/{}-]*$|\*+$|%[sv]$)|\$\{\w`)
+	quantityValue = lazyRegexp(`^[0-9.]{1,9}(%|x|/s|[mun]?s|[mh]|[kKMG]i?B?|B)?$`)
 )
 
 // Named reports whether the name of a variable, flag or setting indicates that its value is secret.
 func Named(name string) bool {
-	named, _ := classify(name)
+	named, _ := classifyName(name)
 	return named
 }
 
 // classifyName reports whether name indicates a secret, and whether it names a password. Even a short number is secret
 // as the value of a password.
-func classify(name string) (named, password bool) {
+func classifyName(name string) (named, password bool) {
 	if isMarked(name) {
 		return true, true
 	}
 	lower := strings.ToLower(name)
-	if !slices.ContainsFunc(hints, func(h string) bool { return strings.Contains(lower, h) }) || name == "PWD" {
+	if !slices.ContainsFunc(nameHints, func(h string) bool { return strings.Contains(lower, h) }) || name == "PWD" {
 		return false, false
 	}
 	lower = strings.ToLower(camelCase().ReplaceAllString(name, "$1 $2"))
 	words := strings.FieldsFunc(lower, func(r rune) bool { return r < 'a' || r > 'z' })
-	if words[0] == "no" || slices.Contains(words, "idempotency") || slices.Contains(attributes, words[len(words)-1]) ||
+	if words[0] == "no" || slices.Contains(words, "idempotency") || slices.Contains(attributeSuffixes, words[len(words)-1]) ||
 		strings.HasSuffix(strings.Join(words, " "), "initial cluster token") { // this etcd token only names a cluster
 		return false, false
 	}
@@ -62,29 +62,29 @@ func classify(name string) (named, password bool) {
 
 // Is reports whether value is a secret when it is assigned to name.
 func Is(name, value string) bool {
-	named, password := classify(name)
-	return named && strings.TrimSpace(value) != "" && !slices.Contains(switches, strings.ToLower(value)) &&
-		!indirect().MatchString(value) && (password || !amount().MatchString(value))
+	named, password := classifyName(name)
+	return named && strings.TrimSpace(value) != "" && !slices.Contains(switchValues, strings.ToLower(value)) &&
+		!indirectValue().MatchString(value) && (password || !quantityValue().MatchString(value))
 }
 
 // argumentPattern matches a quoted or a bare value. Exactly one of its groups captures the value.
-const argument = `(?:\\"([^"\\\n]*)\\"|"((?:[^"\\\n]|\\.)*)"|'([^'\n]*)'|([^\s"']*[^\s"',;)}\]\\]))`
+const argumentPattern = `(?:\\"([^"\\\n]*)\\"|"((?:[^"\\\n]|\\.)*)"|'([^'\n]*)'|([^\s"']*[^\s"',;)}\]\\]))`
 
 var (
-	assignment = lazy(`^(\\?["']?[ \t]*(?::-|=>|[=:])[ \t]*|[ \t]+|>)(?:(?i:bearer|basic|token) )?` + argument)
+	assignment = lazyRegexp(`^(\\?["']?[ \t]*(?::-|=>|[=:])[ \t]*|[ \t]+|>)(?:(?i:bearer|basic|token) )?` + argumentPattern)
 	// passwordIdioms match passwords that appear without a name, such as in a URL or after a short flag. Each
 	// expression is tried only on text that contains its hint.
-	idioms = []struct {
+	passwordIdioms = []struct {
 		hint string
 		expr func() *regexp.Regexp
 	}{
-		{"://", lazy(`://[^/\s:"']*:([^\s/"]+)@`)},
-		{"@tcp(", lazy(`\w:([^\s"']+)@tcp\(`)},
-		{" -a ", lazy(`(?:redis|valkey|keydb|memtier)[-_]\w+(?: [^\n;|&]*?)? -a +` + argument)},
-		{" -p", lazy(`(?:mysql|mariadb)(?:-?admin|-?dump|-?slap)?(?: [^\n;|&]*?)? -p` + argument)},
-		{" -u ", lazy(`curl(?: [^\n;|&]*?)? -u +["']?[^\s:]*:([^\s"';]+)`)},
-		{"--user", lazy(`(?:curl|etcdctl)(?: [^\n;|&]*?)? --user[= ]["']?[^\s:]*:([^\s"';]+)`)},
-		{" '", lazy(`(?i)identified (?:with \w+ )?by '([^'\n]+)'`)},
+		{"://", lazyRegexp(`://[^/\s:"']*:([^\s/"]+)@`)},
+		{"@tcp(", lazyRegexp(`\w:([^\s"']+)@tcp\(`)},
+		{" -a ", lazyRegexp(`(?:redis|valkey|keydb|memtier)[-_]\w+(?: [^\n;|&]*?)? -a +` + argumentPattern)},
+		{" -p", lazyRegexp(`(?:mysql|mariadb)(?:-?admin|-?dump|-?slap)?(?: [^\n;|&]*?)? -p` + argumentPattern)},
+		{" -u ", lazyRegexp(`curl(?: [^\n;|&]*?)? -u +["']?[^\s:]*:([^\s"';]+)`)},
+		{"--user", lazyRegexp(`(?:curl|etcdctl)(?: [^\n;|&]*?)? --user[= ]["']?[^\s:]*:([^\s"';]+)`)},
+		{" '", lazyRegexp(`(?i)identified (?:with \w+ )?by '([^'\n]+)'`)},
 	}
 )
 
@@ -95,7 +95,7 @@ func detect(text string) (spans []Span) {
 			spans = append(spans, s)
 		}
 	}
-	for _, idiom := range idioms {
+	for _, idiom := range passwordIdioms {
 		if strings.Contains(text, idiom.hint) {
 			for _, m := range idiom.expr().FindAllStringSubmatchIndex(text, -1) {
 				add(lastGroup("password", m, 0))
@@ -154,7 +154,7 @@ func valueAfter(text string, start, end int) Span {
 		declared = !strings.ContainsAny(value[:1], "-&|<>=") && (name[0] == '-' || wholeLine || directive)
 	default: // exclude a JSON number, an expression, and a host with its port
 		declared = !strings.Contains(separator, `"`) && !strings.ContainsAny(value, "([{|") && value != "=" &&
-			(separator != ":" || !amount().MatchString(value))
+			(separator != ":" || !quantityValue().MatchString(value))
 	}
 	if !declared {
 		return Span{}
@@ -181,7 +181,7 @@ type Field struct {
 }
 
 // declaredSecrets returns the spans of the secrets that the field declares.
-func (f Field) declared() []Span {
+func (f Field) declaredSecrets() []Span {
 	name := f.Name
 	context := ""
 	if n := len(f.Before); n > 0 {

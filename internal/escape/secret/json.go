@@ -9,17 +9,17 @@ import (
 
 var (
 	// inputFields are the fields of scenarios and plans whose text is passed to a user's program.
-	inputs = strings.Fields(`command commands shell init setup checks env files content client ready leader metrics
+	inputFields = strings.Fields(`command commands shell init setup checks env files content client ready leader metrics
 		auth config exec run node verify requests headers`)
 	// freeTextFields are the other fields that hold free text.
-	quotations = strings.Fields(`argv set a b description warnings text output error why first_error log reason requested
+	freeTextFields = strings.Fields(`argv set a b description warnings text output error why first_error log reason requested
 		tail brief caveat remedy log_error request_error`)
 	// identifierFields are never masked, because the files of a run use them to refer to each other.
-	identifiers = strings.Fields("schema run scenario scenario_hash sweep_hash hash sha256 type kind node group phase verdict")
+	identifierFields = strings.Fields("schema run scenario scenario_hash sweep_hash hash sha256 type kind node group phase verdict")
 )
 
 // IsInput reports whether the field at a path of a scenario or plan may declare secrets.
-func IsInput(path []string) bool { return hasAny(path, inputs) }
+func IsInput(path []string) bool { return hasAny(path, inputFields) }
 
 // IsLogin reports whether a path is that of the password or the token in target.auth.
 func IsLogin(path []string) bool {
@@ -28,7 +28,7 @@ func IsLogin(path []string) bool {
 }
 
 // IsFree reports whether the field at a path is free text.
-func IsFree(path []string) bool { return hasAny(path, inputs) || hasAny(path, quotations) }
+func IsFree(path []string) bool { return hasAny(path, inputFields) || hasAny(path, freeTextFields) }
 
 func hasAny(path, keys []string) bool {
 	return slices.ContainsFunc(path, func(key string) bool { return slices.Contains(keys, key) })
@@ -36,7 +36,7 @@ func hasAny(path, keys []string) bool {
 
 // LearnJSON adds the secrets that are declared in the input fields of a plan in JSON.
 func (s *Set) LearnJSON(doc []byte) {
-	rewrite(doc, func(path []string, f Field) string {
+	rewriteStrings(doc, func(path []string, f Field) string {
 		if IsInput(path) {
 			s.Learn(f)
 		}
@@ -46,27 +46,27 @@ func (s *Set) LearnJSON(doc []byte) {
 
 // MaskJSON masks the string values of a JSON document. Its keys, numbers and layout are unchanged.
 func MaskJSON(doc []byte) []byte {
-	s := registered()
+	s := registeredSet()
 	if s.Len() == 0 {
 		return doc
 	}
-	return rewrite(doc, func(path []string, f Field) string {
+	return rewriteStrings(doc, func(path []string, f Field) string {
 		switch {
-		case slices.Contains(identifiers, f.Name) && !slices.Contains(path, "env"):
+		case slices.Contains(identifierFields, f.Name) && !slices.Contains(path, "env"):
 			return f.Text
 		case f.Name == "content" && s.Has(strings.TrimRight(f.Text, "\r\n")): // the content of a Compose secret file
 			return Masked
 		case IsFree(path):
-			return Replace(f.Text, s.inText(f), stars)
+			return Replace(f.Text, s.findInText(f), maskSpan)
 		}
 		f.Name = "" // here a field named "key" holds a key of the store, not a secret
-		return Replace(f.Text, s.Find(f, false), stars)
+		return Replace(f.Text, s.Find(f, false), maskSpan)
 	})
 }
 
 // rewriteStrings replaces each string value of a valid JSON document with the result of replace. path holds the key at
 // each level, and "" for a list.
-func rewrite(doc []byte, with func(path []string, f Field) string) []byte {
+func rewriteStrings(doc []byte, replace func(path []string, f Field) string) []byte {
 	var out bytes.Buffer
 	enc := json.NewEncoder(&out)
 	enc.SetEscapeHTML(false)
@@ -97,7 +97,7 @@ func rewrite(doc []byte, with func(path []string, f Field) string) []byte {
 				continue
 			}
 			field := Field{Name: path[len(path)-1], Before: before, Text: text, Secret: IsLogin(path)}
-			if masked := with(path, field); masked != text {
+			if masked := replace(path, field); masked != text {
 				out.Write(doc[done:start])
 				_ = enc.Encode(masked) // a string always encodes
 				out.Truncate(out.Len() - 1)

@@ -20,63 +20,65 @@ import (
 const Masked = "***"
 
 var (
-	registering sync.Mutex
+	registerMu  sync.Mutex
 	registry    atomic.Pointer[Set] // the registered secrets; a stored Set is never modified
-	marked      sync.Map            // names that scenarios declare secret
-	none        Set
+	markedNames sync.Map            // names that scenarios declare secret
+	emptySet    Set
 )
 
-func registered() *Set {
+func registeredSet() *Set {
 	if s := registry.Load(); s != nil {
 		return s
 	}
-	return &none
+	return &emptySet
 }
 
 // envSecrets returns the secrets in brownout's own environment variables, which load tools and checks inherit.
-var environment = sync.OnceValue(func() *Set {
+var envSecrets = sync.OnceValue(func() *Set {
 	s := new(Set)
 	for _, variable := range os.Environ() {
 		name, text, _ := strings.Cut(variable, "=")
-		for _, span := range (Field{Name: name, Text: text}).declared() {
+		for _, span := range (Field{Name: name, Text: text}).declaredSecrets() {
 			s.Add(span.Name, text[span.Start:span.End])
 		}
 	}
 	for i := range s.values {
-		s.values[i].ambient = true
+		s.values[i].envOnly = true
 	}
 	return s
 })
 
 // Register makes this process mask the secrets of s, and those of its environment.
 func (s *Set) Register() {
-	registering.Lock()
-	defer registering.Unlock()
-	all := &Set{slices.Clone(registered().values)}
-	for _, v := range slices.Concat(s.values, environment().values) {
+	registerMu.Lock()
+	defer registerMu.Unlock()
+	all := &Set{slices.Clone(registeredSet().values)}
+	for _, v := range slices.Concat(s.values, envSecrets().values) {
 		if i := all.index(v.forms[0]); i < 0 {
 			all.values = append(all.values, v)
-		} else if !v.ambient {
-			all.values[i].ambient = false
-			all.values[i].reach = min(all.values[i].reach, v.reach)
+		} else if !v.envOnly {
+			all.values[i].envOnly = false
+			all.values[i].scope = min(all.values[i].scope, v.scope)
 		}
 	}
 	registry.Store(all)
 }
 
 // Mark declares the name of a variable, flag or setting secret.
-func Mark(name string) { marked.Store(strings.TrimLeft(name, "-"), true) }
+func Mark(name string) { markedNames.Store(strings.TrimLeft(name, "-"), true) }
 
 func isMarked(name string) bool {
-	_, whole := marked.Load(strings.TrimLeft(name, "-"))
-	_, last := marked.Load(name[strings.LastIndexByte(name, '.')+1:]) // the last part of a dotted path, as in --set
+	_, whole := markedNames.Load(strings.TrimLeft(name, "-"))
+	_, last := markedNames.Load(name[strings.LastIndexByte(name, '.')+1:]) // the last part of a dotted path, as in --set
 	return whole || last
 }
 
-func stars(Span) string { return Masked }
+func maskSpan(Span) string { return Masked }
 
 // Mask masks free text: a command, a program's output or an error message.
-func Mask(text string) string { return Replace(text, registered().inText(Field{Text: text}), stars) }
+func Mask(text string) string {
+	return Replace(text, registeredSet().findInText(Field{Text: text}), maskSpan)
+}
 
 // Cut masks free text and returns its first n characters. Masking must come first: truncated text may end in a part of
 // a secret, which later masking would not recognize.
@@ -85,13 +87,13 @@ func Cut(text string, n int) string { return fmt.Sprintf("%.*s", n, Mask(text)) 
 // MaskOutput masks text that may be structured, such as JSON. A secret that could also be one of brownout's own words
 // or numbers is masked only where the text declares it.
 func MaskOutput(text string) string {
-	return Replace(text, registered().Find(Field{Text: text}, false), stars)
+	return Replace(text, registeredSet().Find(Field{Text: text}, false), maskSpan)
 }
 
 // MaskSource masks a line of a scenario file, even one that did not load and so registered no secrets. It preserves the
 // line's column positions.
 func MaskSource(line string) string {
-	spans := append(detect(line), registered().inText(Field{Text: line})...)
+	spans := append(detect(line), registeredSet().findInText(Field{Text: line})...)
 	return Replace(line, spans, func(s Span) string {
 		return strings.Repeat("*", utf8.RuneCountInString(line[s.Start:s.End]))
 	})
@@ -99,8 +101,8 @@ func MaskSource(line string) string {
 
 // Pattern extends a regular expression that contains a secret, so that it also matches a masked log.
 func Pattern(expr string) string {
-	spans := registered().Find(Field{Text: expr}, true)
-	for _, v := range registered().values {
+	spans := registeredSet().Find(Field{Text: expr}, true)
+	for _, v := range registeredSet().values {
 		spans = append(spans, Occurrences(v.name, expr, regexp.QuoteMeta(v.forms[0]))...)
 	}
 	masked := Replace(expr, spans, func(s Span) string {
@@ -114,19 +116,19 @@ func Pattern(expr string) string {
 
 // Environment variables that pass secrets and marked names to a helper process.
 const (
-	valuePrefix = "BROWNOUT_MASK_"
-	namePrefix  = "BROWNOUT_MARK_"
-	maxHanded   = 32 << 10 // maximum size of one value; the kernel limits the size of a variable
+	valuePrefix      = "BROWNOUT_MASK_"
+	namePrefix       = "BROWNOUT_MARK_"
+	maxEnvValueBytes = 32 << 10 // maximum size of one value; the kernel limits the size of a variable
 )
 
 // Environ returns the variables from which a helper process inherits the scenarios' secrets.
 func Environ() (env []string) {
-	for _, v := range registered().values {
-		if text := v.forms[0]; !v.ambient {
-			env = append(env, fmt.Sprintf("%s%d=%02x%x", valuePrefix, len(env), v.reach, text[:min(len(text), maxHanded)]))
+	for _, v := range registeredSet().values {
+		if text := v.forms[0]; !v.envOnly {
+			env = append(env, fmt.Sprintf("%s%d=%02x%x", valuePrefix, len(env), v.scope, text[:min(len(text), maxEnvValueBytes)]))
 		}
 	}
-	for name := range marked.Range {
+	for name := range markedNames.Range {
 		env = append(env, fmt.Sprintf("%s%d=%x", namePrefix, len(env), name))
 	}
 	return env
@@ -140,7 +142,7 @@ func Inherit() {
 		b, _ := hex.DecodeString(encoded) // ignore the error: only variables written by Environ are used
 		switch {
 		case strings.HasPrefix(name, valuePrefix) && len(b) > 1:
-			s.values = append(s.values, value{forms: formsOf(string(b[1:])), reach: reach(b[0])})
+			s.values = append(s.values, secretValue{forms: encodedForms(string(b[1:])), scope: maskScope(b[0])})
 		case strings.HasPrefix(name, namePrefix):
 			Mark(string(b))
 		default:

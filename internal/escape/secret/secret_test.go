@@ -9,7 +9,7 @@ import (
 )
 
 // setSecrets replaces the registered secrets with values for the duration of the test.
-func only(t *testing.T, values ...string) {
+func setSecrets(t *testing.T, values ...string) {
 	s := new(Set)
 	for _, v := range values {
 		s.Add("password", v)
@@ -41,7 +41,7 @@ func TestDetect(t *testing.T) {
 }
 
 func TestMask(t *testing.T) {
-	only(t, `made"up <&/é`, "postgres", "swordfish", "made-up-long-token-1")
+	setSecrets(t, `made"up <&/é`, "postgres", "swordfish", "made-up-long-token-1")
 	for text, want := range map[string]string{
 		`made"up <&/é made\"up \u003c\u0026/é made\"up <&/\u00e9`:      "*** *** ***",
 		`made%22up+%3C%26%2F%C3%A9 made&quot;up &lt;&amp;/é`:           "*** ***",
@@ -58,7 +58,7 @@ func TestMask(t *testing.T) {
 }
 
 func TestMaskJSONKeepsTheStructure(t *testing.T) {
-	only(t, "pass", "uniform", "100000", "k1")
+	setSecrets(t, "pass", "uniform", "100000", "k1")
 	const same = `{"verdict":"pass","dist":"uniform","uniform":100000,"key":"k1",`
 	got := MaskJSON([]byte(same + `"env":{"TOKEN":"k1","N":"k1"},"command":["redis-cli","-a","pass","uniform"]}`))
 	want := same + `"env":{"TOKEN":"***","N":"k1"},"command":["redis-cli","-a","***","***"]}`
@@ -68,7 +68,7 @@ func TestMaskJSONKeepsTheStructure(t *testing.T) {
 }
 
 func TestWriterMasksAcrossWrites(t *testing.T) {
-	only(t, "made-up-long-token-1")
+	setSecrets(t, "made-up-long-token-1")
 	const text = "a made-up-long-token-1 b made"
 	want := regexp.MustCompile(`^a m?a?d?\*\*\* b made$`)
 	for cut := range text {
@@ -82,11 +82,11 @@ func TestWriterMasksAcrossWrites(t *testing.T) {
 	}
 }
 
-func TestHelpersInherit(t *testing.T) {
-	only(t, "made-up-1")
+func TestInheritRegistersSecretsFromEnviron(t *testing.T) {
+	setSecrets(t, "made-up-1")
 	name, encoded, _ := strings.Cut(Environ()[0], "=")
 	t.Setenv(name, encoded)
-	only(t)
+	setSecrets(t)
 	Inherit()
 	if got := Mask("made-up-1"); got != Masked || os.Getenv(name) != "" {
 		t.Errorf("got %q, and %s=%q", got, name, os.Getenv(name))
@@ -97,9 +97,9 @@ func FuzzMaskJSON(f *testing.F) {
 	f.Add(`--token "a\"b" x://u:p@h password ""`, `<\`)
 	f.Fuzz(func(t *testing.T, text, tail string) {
 		value := "Z9-" + strings.ToValidUTF8(tail, "") + "-Z9"
-		only(t, value)
+		setSecrets(t, value)
 		doc, _ := json.Marshal(map[string][]string{"command": {text, text + value + text}})
-		registered().LearnJSON(doc)
+		registeredSet().LearnJSON(doc)
 		var back map[string][]string
 		if err := json.Unmarshal(MaskJSON(doc), &back); err != nil || strings.Contains(back["command"][1], value) {
 			t.Errorf("%s became %q, %v", doc, back, err)

@@ -14,44 +14,44 @@ import (
 
 // A maskScope determines where a secret is masked. The more likely the value is to occur in unrelated text, the
 // narrower its scope.
-type reach int
+type maskScope int
 
 const (
-	whereDeclared reach = iota // a short or common value, masked only after a secret name and as a URL's password
-	inFreeText                 // a word or a number, also masked in commands, logs and messages
-	everywhere
+	scopeDeclared maskScope = iota // a short or common value, masked only after a secret name and as a URL's password
+	scopeFreeText                  // a word or a number, also masked in commands, logs and messages
+	scopeEverywhere
 )
 
 var (
 	// commonWords are default passwords, and the words by which brownout classifies errors and logs.
-	common = strings.Fields(`baseline brownout cassandra clickhouse client closed cluster connection database deadline
+	commonWords = strings.Fields(`baseline brownout cassandra clickhouse client closed cluster connection database deadline
 		default docker elastic example exited failed follower grafana killed kvserver leader localhost mariadb master
 		memory mongodb passwd password postgres postgresql primary rabbitmq recovery refused replica replication
 		replicator secret server signal standby system testing timeout unknown valkey zookeeper 127.0.0.1`)
-	wordOrNumber = lazy(`^([A-Za-z][a-z_.]{0,18}|[a-z]{1,8}-[a-z]{1,8}|[0-9.]{1,19})$`)
-	notInName    = lazy(`[^A-Za-z0-9]+`)
+	wordOrNumber = lazyRegexp(`^([A-Za-z][a-z_.]{0,18}|[a-z]{1,8}-[a-z]{1,8}|[0-9.]{1,19})$`)
+	nonAlnum     = lazyRegexp(`[^A-Za-z0-9]+`)
 )
 
-func reachOf(text string) reach {
+func scopeOf(text string) maskScope {
 	switch {
-	case len(text) < 6 || slices.Contains(common, strings.ToLower(text)):
-		return whereDeclared
+	case len(text) < 6 || slices.Contains(commonWords, strings.ToLower(text)):
+		return scopeDeclared
 	case wordOrNumber().MatchString(text):
-		return inFreeText
+		return scopeFreeText
 	}
-	return everywhere
+	return scopeEverywhere
 }
 
 // A secretValue is one secret in a Set.
-type value struct {
+type secretValue struct {
 	name    string   // a variable name, unique in its set
 	forms   []string // the value itself, then its escaped forms
-	reach   reach
-	ambient bool // the secret comes from brownout's own environment, and no scenario uses it
+	scope   maskScope
+	envOnly bool // the secret comes from brownout's own environment, and no scenario uses it
 }
 
 // encodedForms returns text, followed by the quoted, escaped and encoded forms in which programs may print it.
-func formsOf(text string) []string {
+func encodedForms(text string) []string {
 	inner := func(quoted string) string { return quoted[1 : len(quoted)-1] }
 	encoded, _ := json.Marshal(text) // a string always encodes
 	quoted := inner(strconv.Quote(text))
@@ -74,7 +74,7 @@ func formsOf(text string) []string {
 			others = append(others, line)
 		}
 	}
-	others = slices.DeleteFunc(others, func(f string) bool { return f == text || reachOf(f) < reachOf(text) || f == "" })
+	others = slices.DeleteFunc(others, func(f string) bool { return f == text || scopeOf(f) < scopeOf(text) || f == "" })
 	slices.Sort(others)
 	return append([]string{text}, slices.Compact(others)...)
 }
@@ -93,16 +93,16 @@ func asciiJSON(text string) string {
 }
 
 // A Set holds the secrets of one scenario. The zero value is empty.
-type Set struct{ values []value }
+type Set struct{ values []secretValue }
 
 // Clone returns a copy of s, which may be nil.
-func (s *Set) Clone() *Set { return &Set{slices.Clone(cmp.Or(s, &none).values)} }
+func (s *Set) Clone() *Set { return &Set{slices.Clone(cmp.Or(s, &emptySet).values)} }
 
 // Len returns the number of secrets.
 func (s *Set) Len() int { return len(s.values) }
 
 func (s *Set) index(text string) int {
-	return slices.IndexFunc(s.values, func(v value) bool { return v.forms[0] == text })
+	return slices.IndexFunc(s.values, func(v secretValue) bool { return v.forms[0] == text })
 }
 
 // Has reports whether text is one of the secrets.
@@ -114,23 +114,23 @@ func (s *Set) Add(name, text string) {
 	if text == "" || s.Has(text) {
 		return
 	}
-	name = strings.ToUpper(strings.Trim(notInName().ReplaceAllString(name, "_"), "_"))
+	name = strings.ToUpper(strings.Trim(nonAlnum().ReplaceAllString(name, "_"), "_"))
 	if name == "" || name[0] <= '9' {
 		name = "SECRET" + name
 	}
-	for slices.ContainsFunc(s.values, func(v value) bool { return v.name == name }) {
+	for slices.ContainsFunc(s.values, func(v secretValue) bool { return v.name == name }) {
 		name += "_" + strconv.Itoa(len(s.values)+1)
 	}
-	s.values = append(s.values, value{name: name, forms: formsOf(text), reach: reachOf(text)})
+	s.values = append(s.values, secretValue{name: name, forms: encodedForms(text), scope: scopeOf(text)})
 }
 
 // Learn adds the secrets that a field declares, and any secrets from brownout's environment that the field contains.
 func (s *Set) Learn(f Field) {
-	for _, span := range f.declared() {
+	for _, span := range f.declaredSecrets() {
 		s.Add(span.Name, f.Text[span.Start:span.End])
 	}
-	for _, v := range environment().values {
-		if v.reach > whereDeclared && strings.Contains(f.Text, v.forms[0]) {
+	for _, v := range envSecrets().values {
+		if v.scope > scopeDeclared && strings.Contains(f.Text, v.forms[0]) {
 			s.Add(v.name, v.forms[0])
 		}
 	}
@@ -141,7 +141,7 @@ func (s *Set) Learn(f Field) {
 func (s *Set) Public(name string) {
 	for i, v := range s.values {
 		if strings.Contains(name, v.forms[0]) {
-			s.values[i].reach = whereDeclared
+			s.values[i].scope = scopeDeclared
 		}
 	}
 }
@@ -155,10 +155,10 @@ type Span struct {
 // Find returns the spans of the secrets in a field. Each span's Name is a variable name that identifies exactly the
 // matched text. free must be true if the field is free text.
 func (s *Set) Find(f Field, free bool) (spans []Span) {
-	unsure := false
+	checkDeclared := false
 	for _, v := range s.values {
-		unsure = unsure || v.reach != everywhere && strings.Contains(f.Text, v.forms[0])
-		if v.reach == whereDeclared || v.reach == inFreeText && !free {
+		checkDeclared = checkDeclared || v.scope != scopeEverywhere && strings.Contains(f.Text, v.forms[0])
+		if v.scope == scopeDeclared || v.scope == scopeFreeText && !free {
 			continue
 		}
 		for i, form := range v.forms {
@@ -166,16 +166,16 @@ func (s *Set) Find(f Field, free bool) (spans []Span) {
 				if i > 0 {
 					span.Name += "_ENCODED_" + strconv.Itoa(i)
 				}
-				if v.reach == everywhere || len(form) > 8 || standsAlone(f.Text, span) {
+				if v.scope == scopeEverywhere || len(form) > 8 || isWholeWord(f.Text, span) {
 					spans = append(spans, span)
 				}
 			}
 		}
 	}
-	if !unsure {
+	if !checkDeclared {
 		return spans
 	}
-	for _, span := range f.declared() {
+	for _, span := range f.declaredSecrets() {
 		if i := s.index(f.Text[span.Start:span.End]); i >= 0 {
 			spans = append(spans, Span{s.values[i].name, span.Start, span.End})
 		}
@@ -196,22 +196,22 @@ func Occurrences(name, text, part string) (spans []Span) {
 	return spans
 }
 
-func standsAlone(text string, s Span) bool {
+func isWholeWord(text string, s Span) bool {
 	return (s.Start == 0 || !isAlnum(text[s.Start-1])) && (s.End == len(text) || !isAlnum(text[s.End]))
 }
 
 // minPrefixBytes is the minimum length at which a prefix of a secret is recognized as that secret.
-const headBytes = 12
+const minPrefixBytes = 12
 
 // findInText is like [Set.Find] for free text, but also finds secrets that a truncated quotation has cut short.
-func (s *Set) inText(f Field) []Span {
+func (s *Set) findInText(f Field) []Span {
 	spans := s.Find(f, true)
 	for _, v := range s.values {
 		whole := v.forms[0]
-		if v.reach != everywhere || len(whole) <= headBytes {
+		if v.scope != scopeEverywhere || len(whole) <= minPrefixBytes {
 			continue
 		}
-		for _, span := range Occurrences(v.name, f.Text, whole[:headBytes]) {
+		for _, span := range Occurrences(v.name, f.Text, whole[:minPrefixBytes]) {
 			for span.End < min(len(f.Text), span.Start+len(whole)) && f.Text[span.End] == whole[span.End-span.Start] {
 				span.End++
 			}

@@ -8,7 +8,7 @@ import (
 const (
 	// minHoldBytes is the minimum length at which a possible prefix of a secret is held back until the next write.
 	// Shorter prefixes are written at once, because a readiness probe may be waiting for an unterminated line.
-	holdFrom = 4
+	minHoldBytes = 4
 	// contextBytes is how much already written text is kept, since a secret or its name may have begun in it.
 	contextBytes = 128
 )
@@ -16,21 +16,21 @@ const (
 // A Writer applies [Mask] to a program's output. However the output is split into writes, fewer than minHoldBytes bytes
 // of a secret get through. It is not safe for concurrent use.
 type Writer struct {
-	to      io.Writer
+	out     io.Writer
 	context string // the unmasked tail of the text already written
 	held    string // unwritten text after context that may be the start of a secret
 }
 
 // NewWriter returns a Writer that writes to w. Call [Writer.Flush] when the program has exited.
-func NewWriter(w io.Writer) *Writer { return &Writer{to: w} }
+func NewWriter(w io.Writer) *Writer { return &Writer{out: w} }
 
 func (w *Writer) Write(p []byte) (int, error) {
-	s := registered()
+	s := registeredSet()
 	if s.Len() == 0 {
-		return w.to.Write(p)
+		return w.out.Write(p)
 	}
 	text := w.context + w.held + string(p)
-	return len(p), w.emit(text, max(len(w.context), s.unfinished(text)))
+	return len(p), w.emit(text, max(len(w.context), s.partialSecretStart(text)))
 }
 
 // Flush writes any text that is held back.
@@ -43,7 +43,7 @@ func (w *Writer) Flush() error {
 func (w *Writer) emit(text string, end int) error {
 	from := len(w.context)
 	var spans []Span
-	for _, s := range registered().inText(Field{Text: text}) {
+	for _, s := range registeredSet().findInText(Field{Text: text}) {
 		if s.End > from && s.Start < end {
 			spans = append(spans, Span{s.Name, max(s.Start, from) - from, min(s.End, end) - from})
 		}
@@ -53,20 +53,20 @@ func (w *Writer) emit(text string, end int) error {
 	if end == from {
 		return nil
 	}
-	_, err := io.WriteString(w.to, Replace(text[from:end], spans, stars))
+	_, err := io.WriteString(w.out, Replace(text[from:end], spans, maskSpan))
 	return err
 }
 
 // partialSecretStart returns the offset of the earliest secret that more text could complete, or len(text) if there is
 // none.
-func (s *Set) unfinished(text string) int {
+func (s *Set) partialSecretStart(text string) int {
 	first := len(text)
 	for _, v := range s.values {
-		if v.reach == whereDeclared {
+		if v.scope == scopeDeclared {
 			continue
 		}
 		for _, form := range v.forms {
-			for i := max(0, len(text)-len(form)+1); i < first && i <= len(text)-holdFrom; i++ {
+			for i := max(0, len(text)-len(form)+1); i < first && i <= len(text)-minHoldBytes; i++ {
 				if strings.HasPrefix(form, text[i:]) {
 					first = i
 				}
