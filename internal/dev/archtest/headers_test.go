@@ -8,10 +8,11 @@ import (
 	"testing"
 )
 
-// outcome matches the names of variables that hold whether a call succeeded.
+// errorVarName matches the names of variables that hold whether a call succeeded.
 var outcome = regexp.MustCompile(`(?i)(err|errno|\bok)$`)
 
-// hidesAction reports whether an if header does more than declare, or assign the outcome that it tests.
+// hasHiddenSideEffect reports whether the init statement of an if does anything other than declare variables or assign
+// the error (or ok) variable that the condition tests.
 func hidesAction(n *ast.IfStmt) bool {
 	assign, ok := n.Init.(*ast.AssignStmt)
 	if !ok {

@@ -13,20 +13,20 @@ import (
 
 const module = "brownout"
 
-// judging is the half that reads a run's files and nothing else.
+// judgingPackages are the packages that analyse a run. They read only the run's files.
 var judging = names(`checker internal/analysis internal/campaign/compare internal/escape internal/history internal/plan
 	internal/quantity internal/report/export internal/report/html internal/report/otlp internal/report/plot
 	internal/report/serve internal/report/text internal/run internal/selector internal/stats internal/workload/catalog`)
 
-// engine is the part of the live half that executes plans.
+// enginePackages are the live packages that execute plans.
 var engine = names("internal/observe internal/session internal/standing internal/testbed")
 
-// live is the half that needs Linux and root.
+// livePackages are the packages that need Linux and root.
 var live = append(names(`cluster faults kvserver scenarios internal/faultfs internal/sys internal/target
 	internal/telemetry internal/undo internal/wire internal/workload/tool`), engine...)
 
-// A rule forbids packages to depend on others, directly or through others. A
-// name stands for itself and everything below it.
+// An importRule forbids the packages in from to depend on the packages in to, directly or transitively. Each path
+// matches that package and all packages below it.
 type rule struct {
 	from, to []string
 	why      string
@@ -83,36 +83,35 @@ var forbidden = []rule{
 	{names("internal checker cluster faults kvserver scenarios"), names("cmd"), "commands sit on top"},
 }
 
-// allowed are exceptions to forbidden, each with its reason.
+// allowedImports lists the exceptions to forbiddenImports, each with its reason.
 var allowed = map[[2]string]string{
-	// The cluster's configuration holds the wire's and the slow disk's own
-	// types: a node's links and mounts are made with them, and a second set of
-	// the same types would have to be kept equal by hand.
+	// The cluster's configuration uses the types of the link emulator and of slowfs directly. A node's links and mounts
+	// are created from them, and duplicate types would have to be kept in sync by hand.
 	{"cluster", "internal/wire"}:    "types of links",
 	{"cluster", "internal/faultfs"}: "types of mounts",
-	// What other modules' tests call is on top of both halves, as commands are.
+	// scenariotest is called by other modules' tests. Like a command, it may use both the live and the judging
+	// packages.
 	{"scenarios/scenariotest", "internal/analysis/judge"}: "it returns verdicts",
 	{"scenarios/scenariotest", "internal/report/text"}:    "it prints them",
 	{"internal/run", "internal/escape/secret"}:            "its files are masked as they are written",
 	{"internal/plan", "internal/selector"}:                "selectors are validated against its list of nodes",
 	{"internal/plan", "internal/nearest"}:                 "through selector, for its hints",
 	{"internal/plan", "internal/quantity"}:                "a load entry prints its rate and sizes",
-	// Which of the target's shards a key belongs to is arithmetic that the target,
-	// its clients and its judges must do alike.
+	// The target, its clients and the judge must all compute a key's shard in the same way.
 	{"internal/analysis/judge", "kvserver/slots"}:   "arithmetic",
 	{"internal/campaign/compare", "kvserver/slots"}: "through the judge, which counts late operations",
 	{"internal/report/html", "kvserver/slots"}:      "through the judge",
 	{"internal/report/serve", "kvserver/slots"}:     "through the judge",
-	// The format of kvserver's trace records, without the recorder.
+	// stagefile defines the format of kvserver's trace records, and does not include the recorder.
 	{"internal/analysis", "kvserver/stages/stagefile"}:         "a file format",
 	{"internal/report", "kvserver/stages/stagefile"}:           "a file format",
 	{"internal/campaign/compare", "kvserver/stages/stagefile"}: "through the judge",
-	// A fault probes kvserver with its client, and clients are part of the load generator.
+	// A fault's probe uses the kvserver client, and clients are part of the load generator.
 	{"faults", "checker"}: "the load generator checks operations as they return",
 }
 
-// owners are the packages that may import a dependency: one each, so that it
-// can be changed in one place.
+// dependencyOwners lists the packages that may import each third-party dependency. Each dependency normally has one
+// owner, so that it can be changed in one place.
 var owners = []struct {
 	dependency string
 	by         []string
@@ -165,7 +164,7 @@ type pkg struct {
 	Error      *struct{ Err string }
 }
 
-// packages lists our packages as built for an operating system.
+// listPackages lists the module's packages as built for an operating system.
 func packages(t *testing.T, goos string) []pkg {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "go", "list", "-e", "-json=ImportPath,Imports,Deps,Error", module+"/...")
@@ -190,8 +189,8 @@ func packages(t *testing.T, goos string) []pkg {
 	}
 }
 
-// within reports whether path is one of names, or below one. A name without a
-// dot in its first part is ours: the standard library has an internal, too.
+// matchesAny reports whether path is one of names, or below one of them. A name without a dot in its first element is
+// relative to this module, so that "internal" does not match the standard library's internal packages.
 func within(path string, names []string) bool {
 	return slices.ContainsFunc(names, func(n string) bool {
 		if first, _, _ := strings.Cut(n, "/"); !strings.Contains(first, ".") {
@@ -229,8 +228,8 @@ func TestImportRules(t *testing.T) {
 	}
 }
 
-// same reports a dependency within one of the rule's own names, as of one part
-// of internal/sys on another: a rule speaks of others.
+// inSameSubtree reports whether both packages are under the same entry of r.from, such as two parts of internal/sys. A
+// rule does not forbid such a dependency.
 func same(from, to string, r rule) bool {
 	return slices.ContainsFunc(r.from, func(n string) bool {
 		return n != "internal" && within(from, []string{n}) && within(to, []string{n})
@@ -252,7 +251,7 @@ func TestEveryDependencyHasOneOwner(t *testing.T) {
 	}
 }
 
-// TestNameMatching tests how rules match import paths.
+// TestImportPathMatching tests how rules match import paths.
 func TestNameMatching(t *testing.T) {
 	for _, tt := range []struct {
 		path  string
@@ -275,7 +274,7 @@ func TestNameMatching(t *testing.T) {
 	}
 }
 
-// TestInternalShowsTheArchitecture keeps the listing of internal/ short enough to read.
+// TestInternalDirectoryHasFewEntries keeps the listing of internal/ short enough to show the architecture.
 func TestInternalShowsTheArchitecture(t *testing.T) {
 	entries, err := os.ReadDir("../..")
 	if err != nil || len(entries) > 26 {

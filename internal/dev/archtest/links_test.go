@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestStoredDirectoriesAreConfined keeps the code that handles stored runs and campaigns from following links.
+// Code that handles stored runs and campaigns must not use file functions that follow symbolic links.
 func TestStoredDirectoriesAreConfined(t *testing.T) {
 	follows := regexp.MustCompile(`\bos\.(DirFS|WriteFile|Create)\(`)
 	namedByUser := map[string]bool{"cmd/brownout/pcap_linux.go": true, "internal/campaign/suite/patterns.go": true}

@@ -13,20 +13,20 @@ import (
 	"testing"
 )
 
-// foreignMessageReaders may search a message, because it is another program's or that of an older brownout. An entry
-// is a path prefix, or FILE:FUNCTION.
+// foreignMessageReaders lists the code that may search the text of a message, because the message comes from another
+// program or an older brownout. An entry is a path prefix, or FILE:FUNCTION.
 var foreignMessageReaders = []string{
-	"internal/run/upgrade.go", // stored runs
-	"internal/target/",        // the stores
-	"internal/run/nodelog/",   // their logs
-	"internal/sys/nospace/",   // the kernel
-	"cmd/brownout/usage.go",   // cobra and the kernel
+	"internal/run/upgrade.go", // messages in stored runs
+	"internal/target/",        // errors of the stores under test
+	"internal/run/nodelog/",   // logs of the stores under test
+	"internal/sys/nospace/",   // errors of the kernel
+	"cmd/brownout/usage.go",   // errors of cobra and the kernel
 
-	"internal/analysis/foreign/etcd_report.go", // encoding/json
-	"kvserver/config.go",                       // encoding/json
+	"internal/analysis/foreign/etcd_report.go", // errors of encoding/json
+	"kvserver/config.go",                       // errors of encoding/json
 }
 
-// sentenceParsers still search a message of brownout's own. The list only shrinks.
+// knownMessageParsers lists the functions that search the text of brownout's own messages. Do not add entries.
 var sentenceParsers = []string{
 	"scenarios/hint.go:notEnough",
 	"scenarios/hint.go:values",
@@ -38,8 +38,8 @@ var searchFunctions = []string{
 	"TrimPrefix", "TrimSuffix", "Split", "SplitN", "SplitSeq",
 }
 
-// isMessage reports whether an expression contains a message for people: a reason, a hint, the text of an event or of
-// an error.
+// isMessage reports whether an expression contains a human-readable message: a reason, a hint, or the text of an event
+// or of an error.
 func isMessage(e ast.Expr, hasEvents bool) bool {
 	return contains(e, func(n ast.Node) bool {
 		switch n := n.(type) {
@@ -55,8 +55,8 @@ func isMessage(e ast.Expr, hasEvents bool) bool {
 	})
 }
 
-// isWording reports whether a pattern depends on how a message is worded. Another field does not, even with punctuation
-// around it, and neither does a line break.
+// isWording reports whether a search pattern depends on how a message is worded. A pattern built from another field
+// does not, even with punctuation around it, and neither does a line break.
 func isWording(pattern ast.Expr) bool {
 	hasWords := contains(pattern, func(n ast.Node) bool {
 		literal, ok := n.(*ast.BasicLit)
@@ -70,7 +70,7 @@ func isWording(pattern ast.Expr) bool {
 	return hasWords || (onlyLiteral && literal.Value != `"\n"`)
 }
 
-// parsesSentence reports whether a call searches a message for its wording.
+// parsesMessage reports whether a call searches a message for its wording.
 func parsesSentence(call *ast.CallExpr, hasEvents bool) bool {
 	fun, ok := call.Fun.(*ast.SelectorExpr)
 	if !ok || len(call.Args) == 0 || !isMessage(call.Args[0], hasEvents) {
@@ -79,12 +79,12 @@ func parsesSentence(call *ast.CallExpr, hasEvents bool) bool {
 	if pkg, ok := fun.X.(*ast.Ident); ok && pkg.Name == "strings" {
 		return slices.Contains(searchFunctions, fun.Sel.Name) && isWording(call.Args[1])
 	}
-	name := fun.Sel.Name // a method of a regular expression
+	name := fun.Sel.Name // otherwise, look for the methods of regexp.Regexp
 	return name == "MatchString" || strings.HasPrefix(name, "FindString") || strings.HasPrefix(name, "FindAllString") ||
 		strings.HasPrefix(name, "ReplaceAllString")
 }
 
-// sentencesParsedIn returns FILE:FUNCTION for each function of a file that parses a message.
+// findMessageParsers returns FILE:FUNCTION for each function of a file that parses a message.
 func sentencesParsedIn(name string, src []byte) (sites []string, err error) {
 	f, err := parser.ParseFile(token.NewFileSet(), name, src, parser.SkipObjectResolution)
 	if err != nil {

@@ -55,6 +55,7 @@ func isErrNotNil(n ast.Node) bool {
 	return ok && b.Op == token.NEQ && isErr(b.X)
 }
 
+// containsNode reports whether match returns true for any node in the tree under root.
 func contains(root ast.Node, match func(ast.Node) bool) bool {
 	for n := range ast.Preorder(root) {
 		if match(n) {

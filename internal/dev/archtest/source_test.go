@@ -15,21 +15,21 @@ import (
 	"testing"
 )
 
-// seeded are the names of math/rand and math/rand/v2 that draw from no hidden source.
+// seededRandNames are the names in math/rand and math/rand/v2 that do not use the global random source.
 var seeded = []string{"New", "NewPCG", "NewChaCha8", "NewZipf", "NewSource", "Rand", "Source", "PCG", "ChaCha8", "Zipf"}
 
-// slowOnPurpose is the one package that may sleep.
+// sleepingPackage is the only package that may call time.Sleep. It is slow on purpose.
 const slowOnPurpose = "internal/dev/brokenstore"
 
-// kernelFile says which names a file must have that touches the kernel.
+// isKernelFile reports whether name has the suffix required of a file that uses kernel interfaces.
 func kernelFile(name string) bool {
 	return strings.HasSuffix(name, "_linux.go") || strings.HasSuffix(name, "_unix.go")
 }
 
-// kernelImports are the imports that touch the kernel.
+// kernelImports are the prefixes of the imports that use kernel interfaces.
 var kernelImports = []string{"golang.org/x/sys/unix", "github.com/vishvananda/", "github.com/cilium/ebpf", "github.com/containerd/cgroups", "github.com/hanwen/go-fuse"}
 
-// check returns what a source file does that none may do.
+// checkSource returns the violations of the source rules in one file.
 func check(name string, src []byte) []string {
 	fset := token.NewFileSet()
 	f, err := parser.ParseFile(fset, name, src, parser.ParseComments|parser.SkipObjectResolution)
@@ -40,7 +40,7 @@ func check(name string, src []byte) []string {
 	say := func(at token.Pos, format string, a ...any) {
 		wrong = append(wrong, fmt.Sprintf("%s: %s", fset.Position(at), fmt.Sprintf(format, a...)))
 	}
-	local := map[string]string{} // name in this file → import path
+	local := map[string]string{} // maps each package name in this file to its import path
 	for _, imp := range f.Imports {
 		path, _ := strconv.Unquote(imp.Path.Value)
 		as := strings.TrimSuffix(path, "/v2")
@@ -61,7 +61,8 @@ func check(name string, src []byte) []string {
 			say(imp.Pos(), "imports porcupine outside porcupine.go")
 		}
 	}
-	events := slices.Contains(slices.Collect(maps.Values(local)), module+"/internal/run") // and not their own package
+	// false for package run itself
+	events := slices.Contains(slices.Collect(maps.Values(local)), module+"/internal/run")
 	ast.Inspect(f, func(n ast.Node) bool {
 		if what := rawData(n); what != nil && events {
 			say(what.Pos(), "data of an event by the names of their fields: a renamed one would be 0; use the struct, run.Pack and run.Unpack")
@@ -101,11 +102,11 @@ func check(name string, src []byte) []string {
 	return wrong
 }
 
-// notEvents are the variable names of other types that have a field Data.
+// nonEventVars are the names of variables that have a Data field but are not events.
 var notEvents = []string{"op", "req", "rep", "row", "frame"}
 
-// rawData returns the part of n that takes an event's data for a map: e.Data["x"],
-// e.Data given to a function, or Data: map[string]any{}.
+// untypedEventData returns the part of n that treats an event's data as a map: e.Data["x"], e.Data passed to a
+// function, or Data: map[string]any{}. It returns nil if there is none.
 func rawData(n ast.Node) ast.Node {
 	data := func(x ast.Expr) bool {
 		s, ok := x.(*ast.SelectorExpr)
