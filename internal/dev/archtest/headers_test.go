@@ -9,11 +9,11 @@ import (
 )
 
 // errorVarName matches the names of variables that hold whether a call succeeded.
-var outcome = regexp.MustCompile(`(?i)(err|errno|\bok)$`)
+var errorVarName = regexp.MustCompile(`(?i)(err|errno|\bok)$`)
 
 // hasHiddenSideEffect reports whether the init statement of an if does anything other than declare variables or assign
 // the error (or ok) variable that the condition tests.
-func hidesAction(n *ast.IfStmt) bool {
+func hasHiddenSideEffect(n *ast.IfStmt) bool {
 	assign, ok := n.Init.(*ast.AssignStmt)
 	if !ok {
 		return n.Init != nil
@@ -22,14 +22,14 @@ func hidesAction(n *ast.IfStmt) bool {
 		return false
 	}
 	last := types.ExprString(assign.Lhs[len(assign.Lhs)-1])
-	tested := contains(n.Cond, func(n ast.Node) bool {
+	tested := containsNode(n.Cond, func(n ast.Node) bool {
 		e, ok := n.(ast.Expr)
 		return ok && types.ExprString(e) == last
 	})
-	return !tested || !outcome.MatchString(last)
+	return !tested || !errorVarName.MatchString(last)
 }
 
-func TestHeaderRule(t *testing.T) {
+func TestCheckSourceRejectsSideEffectsInIfHeaders(t *testing.T) {
 	for header, refused := range map[string]bool{
 		"n > 0":                    false,
 		"n := f(); n > 0":          false,
@@ -40,7 +40,7 @@ func TestHeaderRule(t *testing.T) {
 		"n = f(); n > 0":           true,
 		"err = f(); done":          true,
 	} {
-		got := check("a.go", []byte("package a\nfunc f() { if "+header+" {} }"))
+		got := checkSource("a.go", []byte("package a\nfunc f() { if "+header+" {} }"))
 		if (len(got) > 0) != refused {
 			t.Errorf("if %s: check = %q, want refused = %v", header, got, refused)
 		}

@@ -14,77 +14,77 @@ import (
 const module = "brownout"
 
 // judgingPackages are the packages that analyse a run. They read only the run's files.
-var judging = names(`checker internal/analysis internal/campaign/compare internal/escape internal/history internal/plan
+var judgingPackages = paths(`checker internal/analysis internal/campaign/compare internal/escape internal/history internal/plan
 	internal/quantity internal/report/export internal/report/html internal/report/otlp internal/report/plot
 	internal/report/serve internal/report/text internal/run internal/selector internal/stats internal/workload/catalog`)
 
 // enginePackages are the live packages that execute plans.
-var engine = names("internal/observe internal/session internal/standing internal/testbed")
+var enginePackages = paths("internal/observe internal/session internal/standing internal/testbed")
 
 // livePackages are the packages that need Linux and root.
-var live = append(names(`cluster faults kvserver scenarios internal/faultfs internal/sys internal/target
-	internal/telemetry internal/undo internal/wire internal/workload/tool`), engine...)
+var livePackages = append(paths(`cluster faults kvserver scenarios internal/faultfs internal/sys internal/target
+	internal/telemetry internal/undo internal/wire internal/workload/tool`), enginePackages...)
 
 // An importRule forbids the packages in from to depend on the packages in to, directly or transitively. Each path
 // matches that package and all packages below it.
-type rule struct {
+type importRule struct {
 	from, to []string
 	why      string
 }
 
-func names(s string) []string { return strings.Fields(s) }
+func paths(s string) []string { return strings.Fields(s) }
 
-var forbidden = []rule{
-	{judging, live, "judging must work on a laptop, from a run's files alone"},
-	{judging, names("golang.org/x/sys/unix"), "judging must work on any system"},
+var forbiddenImports = []importRule{
+	{judgingPackages, livePackages, "judging must work on a laptop, from a run's files alone"},
+	{judgingPackages, paths("golang.org/x/sys/unix"), "judging must work on any system"},
 	{
-		names("internal/analysis/diagnose internal/analysis/causes"), names("internal/plan"),
+		paths("internal/analysis/diagnose internal/analysis/causes"), paths("internal/plan"),
 		"a diagnosis that can read the plan is no diagnosis",
 	},
-	{names("internal/run internal/history internal/plan internal/stats internal/seed internal/escape"), names("checker cluster faults internal scenarios"), "leaves that both halves share hold plain types and import nothing of ours"},
+	{paths("internal/run internal/history internal/plan internal/stats internal/seed internal/escape"), paths("checker cluster faults internal scenarios"), "leaves that both halves share hold plain types and import nothing of ours"},
 	{
-		names("internal/selector"), names("internal/run internal/plan internal/analysis/judge internal/analysis/expect"),
+		paths("internal/selector"), paths("internal/run internal/plan internal/analysis/judge internal/analysis/expect"),
 		"selectors are words that both halves read: what they mean in a run is decided elsewhere",
 	},
 	{
-		names("checker"), names("internal/run internal/plan internal/analysis/judge"),
+		paths("checker"), paths("internal/run internal/plan internal/analysis/judge"),
 		"the checker can be used without brownout: it needs histories only",
 	},
-	{names("kvserver"), names("checker cluster faults scenarios internal"), "the target must not know that it is being tested"},
-	{names("internal/wire internal/faultfs"), names("cluster faults scenarios"), "the engines must stay testable without a cluster"},
-	{names("cluster"), names("faults scenarios internal/target kvserver"), "a cluster knows nodes; what runs on them and what is done to them comes from outside"},
+	{paths("kvserver"), paths("checker cluster faults scenarios internal"), "the target must not know that it is being tested"},
+	{paths("internal/wire internal/faultfs"), paths("cluster faults scenarios"), "the engines must stay testable without a cluster"},
+	{paths("cluster"), paths("faults scenarios internal/target kvserver"), "a cluster knows nodes; what runs on them and what is done to them comes from outside"},
 	{
-		names("faults"), names("scenarios internal/analysis/judge internal/report/text checker"),
+		paths("faults"), paths("scenarios internal/analysis/judge internal/report/text checker"),
 		"a fault neither knows the scenario nor judges",
 	},
 	{
-		live, names("internal/analysis/judge internal/report/text"),
+		livePackages, paths("internal/analysis/judge internal/report/text"),
 		"the live half records; internal/runner, which sits on both halves, has the record judged and reported",
 	},
 	{
-		names("internal/report/tui"), names("cluster faults scenarios charm.land/bubbletea"),
+		paths("internal/report/tui"), paths("cluster faults scenarios charm.land/bubbletea"),
 		"what people see of a run comes as events and samples, and is tested as text",
 	},
 	{
-		append(names("internal/runner"), engine...), names("scenarios"),
+		append(paths("internal/runner"), enginePackages...), paths("scenarios"),
 		"a plan flows one way: scenarios, runner, session",
 	},
 	{
-		names("internal/observe"), names("cluster faults internal/target internal/plan"),
+		paths("internal/observe"), paths("cluster faults internal/target internal/plan"),
 		"observation works on any process",
 	},
 	{
-		names("internal/report internal/analysis"), names("internal/campaign"),
+		paths("internal/report internal/analysis"), paths("internal/campaign"),
 		"campaigns are made of runs, not the reverse",
 	},
-	{names("internal/analysis checker"), names("internal/workload"), "a history is judged without its generator"},
-	{names("cmd/brownout"), names("internal/dev"), "developer tools are in cmd/brownout-dev"},
-	{names("internal/sys"), names("cluster faults internal/run internal/wire internal/faultfs"), "kernel mechanisms know none of our nouns"},
-	{names("internal checker cluster faults kvserver scenarios"), names("cmd"), "commands sit on top"},
+	{paths("internal/analysis checker"), paths("internal/workload"), "a history is judged without its generator"},
+	{paths("cmd/brownout"), paths("internal/dev"), "developer tools are in cmd/brownout-dev"},
+	{paths("internal/sys"), paths("cluster faults internal/run internal/wire internal/faultfs"), "kernel mechanisms know none of our nouns"},
+	{paths("internal checker cluster faults kvserver scenarios"), paths("cmd"), "commands sit on top"},
 }
 
 // allowedImports lists the exceptions to forbiddenImports, each with its reason.
-var allowed = map[[2]string]string{
+var allowedImports = map[[2]string]string{
 	// The cluster's configuration uses the types of the link emulator and of slowfs directly. A node's links and mounts
 	// are created from them, and duplicate types would have to be kept in sync by hand.
 	{"cluster", "internal/wire"}:    "types of links",
@@ -112,46 +112,46 @@ var allowed = map[[2]string]string{
 
 // dependencyOwners lists the packages that may import each third-party dependency. Each dependency normally has one
 // owner, so that it can be changed in one place.
-var owners = []struct {
+var dependencyOwners = []struct {
 	dependency string
 	by         []string
 	why        string
 }{
-	{"github.com/anishathalye/porcupine", names("checker"), "one engine among others, behind one file"},
-	{"github.com/vishvananda/netlink", names("internal/sys"), "kernel mechanisms are in internal/sys"},
-	{"github.com/vishvananda/netns", names("internal/sys"), "kernel mechanisms are in internal/sys"},
-	{"github.com/miekg/dns", names("internal/sys/nameserver"), "one package speaks DNS"},
-	{"github.com/cilium/ebpf", names("internal/sys"), "kernel mechanisms are in internal/sys"},
-	{"github.com/containerd/cgroups", names("internal/sys"), "kernel mechanisms are in internal/sys"},
-	{"github.com/hanwen/go-fuse", names("internal/faultfs"), "the slow disk is the only filesystem"},
-	{"github.com/rabbitmq/amqp091-go", names("internal/target/amqp"), "one client speaks AMQP"},
-	{"github.com/spf13/cobra", names("cmd"), "only commands parse flags"},
-	{"github.com/mattn/go-isatty", names("cmd"), "only commands ask for a terminal"},
-	{"charm.land/bubbletea", names("cmd"), "only commands have a terminal"},
-	{"charm.land/lipgloss", names("internal/report/tui"), "the live view's text is made in one place"},
-	{"github.com/goccy/go-yaml", names("scenarios"), "YAML is the scenario's form and nobody else's"},
-	{"github.com/hashicorp/raft", names("kvserver"), "the target is the only one that knows Raft"},
-	{"github.com/hashicorp/raft-wal", names("kvserver"), "the target is the only one that knows Raft"},
-	{"go.etcd.io/bbolt", names("kvserver"), "the target's log store"},
-	{"github.com/hamba/avro/v2", names("kvserver"), "one of the target's codecs"},
-	{"github.com/hashicorp/go-msgpack/v2", names("kvserver"), "one of the target's codecs"},
-	{"google.golang.org/protobuf", names("kvserver"), "one of the target's codecs"},
-	{"github.com/jackc/pgx", names("internal/target/sqldb"), "the driver for PostgreSQL"},
-	{"github.com/go-sql-driver/mysql", names("internal/target/sqldb"), "the driver for MySQL"},
-	{"google.golang.org/grpc", names("internal/target/etcd"), "how etcd is spoken to"},
-	{"go.etcd.io/etcd", names("internal/target/etcd"), "how etcd is spoken to"},
+	{"github.com/anishathalye/porcupine", paths("checker"), "one engine among others, behind one file"},
+	{"github.com/vishvananda/netlink", paths("internal/sys"), "kernel mechanisms are in internal/sys"},
+	{"github.com/vishvananda/netns", paths("internal/sys"), "kernel mechanisms are in internal/sys"},
+	{"github.com/miekg/dns", paths("internal/sys/nameserver"), "one package speaks DNS"},
+	{"github.com/cilium/ebpf", paths("internal/sys"), "kernel mechanisms are in internal/sys"},
+	{"github.com/containerd/cgroups", paths("internal/sys"), "kernel mechanisms are in internal/sys"},
+	{"github.com/hanwen/go-fuse", paths("internal/faultfs"), "the slow disk is the only filesystem"},
+	{"github.com/rabbitmq/amqp091-go", paths("internal/target/amqp"), "one client speaks AMQP"},
+	{"github.com/spf13/cobra", paths("cmd"), "only commands parse flags"},
+	{"github.com/mattn/go-isatty", paths("cmd"), "only commands ask for a terminal"},
+	{"charm.land/bubbletea", paths("cmd"), "only commands have a terminal"},
+	{"charm.land/lipgloss", paths("internal/report/tui"), "the live view's text is made in one place"},
+	{"github.com/goccy/go-yaml", paths("scenarios"), "YAML is the scenario's form and nobody else's"},
+	{"github.com/hashicorp/raft", paths("kvserver"), "the target is the only one that knows Raft"},
+	{"github.com/hashicorp/raft-wal", paths("kvserver"), "the target is the only one that knows Raft"},
+	{"go.etcd.io/bbolt", paths("kvserver"), "the target's log store"},
+	{"github.com/hamba/avro/v2", paths("kvserver"), "one of the target's codecs"},
+	{"github.com/hashicorp/go-msgpack/v2", paths("kvserver"), "one of the target's codecs"},
+	{"google.golang.org/protobuf", paths("kvserver"), "one of the target's codecs"},
+	{"github.com/jackc/pgx", paths("internal/target/sqldb"), "the driver for PostgreSQL"},
+	{"github.com/go-sql-driver/mysql", paths("internal/target/sqldb"), "the driver for MySQL"},
+	{"google.golang.org/grpc", paths("internal/target/etcd"), "how etcd is spoken to"},
+	{"go.etcd.io/etcd", paths("internal/target/etcd"), "how etcd is spoken to"},
 	{"github.com/parquet-go/parquet-go", nil, "for tests only: it adds a sixth to the build time"},
-	{"github.com/klauspost/compress", names("internal/report/export internal/target/compose"), "Parquet and images"},
-	{"github.com/compose-spec/compose-go", names("internal/target/compose"), "compose files"},
-	{"github.com/google/go-containerregistry", names("internal/target/compose"), "container images"},
-	{"github.com/HdrHistogram/hdrhistogram-go", names("internal/stats internal/wire"), "distributions are in internal/stats; the wire keeps its own so that it stays one file's worth of process"},
+	{"github.com/klauspost/compress", paths("internal/report/export internal/target/compose"), "Parquet and images"},
+	{"github.com/compose-spec/compose-go", paths("internal/target/compose"), "compose files"},
+	{"github.com/google/go-containerregistry", paths("internal/target/compose"), "container images"},
+	{"github.com/HdrHistogram/hdrhistogram-go", paths("internal/stats internal/wire"), "distributions are in internal/stats; the wire keeps its own so that it stays one file's worth of process"},
 	{
-		"github.com/ianlancetaylor/demangle", names("internal/sys/symbols"),
+		"github.com/ianlancetaylor/demangle", paths("internal/sys/symbols"),
 		"functions get their names in internal/sys/symbols",
 	},
-	{"github.com/aclements/go-moremath", names("internal/stats"), "distributions are in internal/stats"},
-	{"codeberg.org/go-pdf/fpdf", names("internal/report/plot"), "charts are drawn in one place"},
-	{"github.com/prometheus", names("internal/telemetry/scrape"), "Prometheus' text format is parsed in one place"},
+	{"github.com/aclements/go-moremath", paths("internal/stats"), "distributions are in internal/stats"},
+	{"codeberg.org/go-pdf/fpdf", paths("internal/report/plot"), "charts are drawn in one place"},
+	{"github.com/prometheus", paths("internal/telemetry/scrape"), "Prometheus' text format is parsed in one place"},
 	{"github.com/google/go-cmp", nil, "for tests only"},
 	{"github.com/charmbracelet/x/ansi", nil, "for tests only"},
 	{"github.com/rogpeppe/go-internal", nil, "for tests only"},
@@ -165,7 +165,7 @@ type pkg struct {
 }
 
 // listPackages lists the module's packages as built for an operating system.
-func packages(t *testing.T, goos string) []pkg {
+func listPackages(t *testing.T, goos string) []pkg {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "go", "list", "-e", "-json=ImportPath,Imports,Deps,Error", module+"/...")
 	cmd.Env = append(os.Environ(), "GOOS="+goos, "CGO_ENABLED=0")
@@ -191,7 +191,7 @@ func packages(t *testing.T, goos string) []pkg {
 
 // matchesAny reports whether path is one of names, or below one of them. A name without a dot in its first element is
 // relative to this module, so that "internal" does not match the standard library's internal packages.
-func within(path string, names []string) bool {
+func matchesAny(path string, names []string) bool {
 	return slices.ContainsFunc(names, func(n string) bool {
 		if first, _, _ := strings.Cut(n, "/"); !strings.Contains(first, ".") {
 			n = module + "/" + n
@@ -200,9 +200,9 @@ func within(path string, names []string) bool {
 	})
 }
 
-func excused(from, to string) bool {
-	for pair := range allowed {
-		if within(from, pair[:1]) && within(to, pair[1:]) {
+func isAllowedImport(from, to string) bool {
+	for pair := range allowedImports {
+		if matchesAny(from, pair[:1]) && matchesAny(to, pair[1:]) {
 			return true
 		}
 	}
@@ -213,14 +213,14 @@ func TestImportRules(t *testing.T) {
 	if testing.Short() {
 		t.Skip("asks the go command")
 	}
-	for _, p := range packages(t, "linux") {
-		for _, r := range forbidden {
-			if !within(p.ImportPath, r.from) {
+	for _, p := range listPackages(t, "linux") {
+		for _, r := range forbiddenImports {
+			if !matchesAny(p.ImportPath, r.from) {
 				continue
 			}
 			for _, d := range p.Deps {
-				self := within(d, []string{strings.TrimPrefix(p.ImportPath, module+"/")})
-				if within(d, r.to) && !self && !excused(p.ImportPath, d) && !same(p.ImportPath, d, r) {
+				self := matchesAny(d, []string{strings.TrimPrefix(p.ImportPath, module+"/")})
+				if matchesAny(d, r.to) && !self && !isAllowedImport(p.ImportPath, d) && !inSameSubtree(p.ImportPath, d, r) {
 					t.Errorf("%s depends on %s: %s", p.ImportPath, d, r.why)
 				}
 			}
@@ -230,20 +230,20 @@ func TestImportRules(t *testing.T) {
 
 // inSameSubtree reports whether both packages are under the same entry of r.from, such as two parts of internal/sys. A
 // rule does not forbid such a dependency.
-func same(from, to string, r rule) bool {
+func inSameSubtree(from, to string, r importRule) bool {
 	return slices.ContainsFunc(r.from, func(n string) bool {
-		return n != "internal" && within(from, []string{n}) && within(to, []string{n})
+		return n != "internal" && matchesAny(from, []string{n}) && matchesAny(to, []string{n})
 	})
 }
 
-func TestEveryDependencyHasOneOwner(t *testing.T) {
+func TestDependenciesAreImportedOnlyByTheirOwners(t *testing.T) {
 	if testing.Short() {
 		t.Skip("asks the go command")
 	}
-	for _, p := range packages(t, "linux") {
-		for _, o := range owners {
+	for _, p := range listPackages(t, "linux") {
+		for _, o := range dependencyOwners {
 			for _, d := range p.Imports {
-				if (d == o.dependency || strings.HasPrefix(d, o.dependency+"/")) && !within(p.ImportPath, o.by) {
+				if (d == o.dependency || strings.HasPrefix(d, o.dependency+"/")) && !matchesAny(p.ImportPath, o.by) {
 					t.Errorf("%s imports %s, which belongs to %v: %s", p.ImportPath, d, o.by, o.why)
 				}
 			}
@@ -252,30 +252,30 @@ func TestEveryDependencyHasOneOwner(t *testing.T) {
 }
 
 // TestImportPathMatching tests how rules match import paths.
-func TestNameMatching(t *testing.T) {
+func TestImportPathMatching(t *testing.T) {
 	for _, tt := range []struct {
 		path  string
 		names []string
 		want  bool
 	}{
-		{"brownout/internal/wire", names("internal/wire"), true},
-		{"brownout/internal/wire/bpf", names("internal/wire"), true},
-		{"brownout/internal/wireless", names("internal/wire"), false},
-		{"brownout/cluster", names("internal cluster"), true},
-		{"internal/abi", names("internal"), false},
-		{"golang.org/x/sys/unix", names("golang.org/x/sys/unix"), true},
+		{"brownout/internal/wire", paths("internal/wire"), true},
+		{"brownout/internal/wire/bpf", paths("internal/wire"), true},
+		{"brownout/internal/wireless", paths("internal/wire"), false},
+		{"brownout/cluster", paths("internal cluster"), true},
+		{"internal/abi", paths("internal"), false},
+		{"golang.org/x/sys/unix", paths("golang.org/x/sys/unix"), true},
 	} {
-		if got := within(tt.path, tt.names); got != tt.want {
+		if got := matchesAny(tt.path, tt.names); got != tt.want {
 			t.Errorf("within(%q, %v) = %v, want %v", tt.path, tt.names, got, tt.want)
 		}
 	}
-	if !excused("brownout/cluster", "brownout/internal/wire") || excused("brownout/checker", "brownout/internal/wire") {
+	if !isAllowedImport("brownout/cluster", "brownout/internal/wire") || isAllowedImport("brownout/checker", "brownout/internal/wire") {
 		t.Error("exceptions do not match as meant")
 	}
 }
 
 // TestInternalDirectoryHasFewEntries keeps the listing of internal/ short enough to show the architecture.
-func TestInternalShowsTheArchitecture(t *testing.T) {
+func TestInternalDirectoryHasFewEntries(t *testing.T) {
 	entries, err := os.ReadDir("../..")
 	if err != nil || len(entries) > 26 {
 		t.Errorf("internal/ has %d entries (%v), want at most 26: put a new package below its layer", len(entries), err)

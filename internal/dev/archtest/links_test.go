@@ -9,7 +9,7 @@ import (
 )
 
 // Code that handles stored runs and campaigns must not use file functions that follow symbolic links.
-func TestStoredDirectoriesAreConfined(t *testing.T) {
+func TestCodeForStoredRunsDoesNotFollowSymlinks(t *testing.T) {
 	follows := regexp.MustCompile(`\bos\.(DirFS|WriteFile|Create)\(`)
 	namedByUser := map[string]bool{"cmd/brownout/pcap_linux.go": true, "internal/campaign/suite/patterns.go": true}
 	tree := os.DirFS("../../..")
@@ -23,7 +23,7 @@ func TestStoredDirectoriesAreConfined(t *testing.T) {
 		}
 		return err
 	}
-	dirs := names("cmd/brownout internal/analysis internal/campaign internal/report internal/run internal/runner")
+	dirs := paths("cmd/brownout internal/analysis internal/campaign internal/report internal/run internal/runner")
 	for _, dir := range dirs {
 		if err := fs.WalkDir(tree, dir, visit); err != nil {
 			t.Fatal(err)

@@ -27,7 +27,7 @@ var foreignMessageReaders = []string{
 }
 
 // knownMessageParsers lists the functions that search the text of brownout's own messages. Do not add entries.
-var sentenceParsers = []string{
+var knownMessageParsers = []string{
 	"scenarios/hint.go:notEnough",
 	"scenarios/hint.go:values",
 }
@@ -41,7 +41,7 @@ var searchFunctions = []string{
 // isMessage reports whether an expression contains a human-readable message: a reason, a hint, or the text of an event
 // or of an error.
 func isMessage(e ast.Expr, hasEvents bool) bool {
-	return contains(e, func(n ast.Node) bool {
+	return containsNode(e, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.CallExpr:
 			method, ok := n.Fun.(*ast.SelectorExpr)
@@ -58,7 +58,7 @@ func isMessage(e ast.Expr, hasEvents bool) bool {
 // isWording reports whether a search pattern depends on how a message is worded. A pattern built from another field
 // does not, even with punctuation around it, and neither does a line break.
 func isWording(pattern ast.Expr) bool {
-	hasWords := contains(pattern, func(n ast.Node) bool {
+	hasWords := containsNode(pattern, func(n ast.Node) bool {
 		literal, ok := n.(*ast.BasicLit)
 		if !ok || literal.Kind != token.STRING {
 			return false
@@ -71,7 +71,7 @@ func isWording(pattern ast.Expr) bool {
 }
 
 // parsesMessage reports whether a call searches a message for its wording.
-func parsesSentence(call *ast.CallExpr, hasEvents bool) bool {
+func parsesMessage(call *ast.CallExpr, hasEvents bool) bool {
 	fun, ok := call.Fun.(*ast.SelectorExpr)
 	if !ok || len(call.Args) == 0 || !isMessage(call.Args[0], hasEvents) {
 		return false
@@ -85,16 +85,16 @@ func parsesSentence(call *ast.CallExpr, hasEvents bool) bool {
 }
 
 // findMessageParsers returns FILE:FUNCTION for each function of a file that parses a message.
-func sentencesParsedIn(name string, src []byte) (sites []string, err error) {
+func findMessageParsers(name string, src []byte) (sites []string, err error) {
 	f, err := parser.ParseFile(token.NewFileSet(), name, src, parser.SkipObjectResolution)
 	if err != nil {
 		return nil, err
 	}
 	hasEvents := strings.Contains(string(src), "run.Event") || strings.Contains(string(src), "rec.events")
 	for _, decl := range f.Decls {
-		parses := contains(decl, func(n ast.Node) bool {
+		parses := containsNode(decl, func(n ast.Node) bool {
 			call, ok := n.(*ast.CallExpr)
-			return ok && parsesSentence(call, hasEvents)
+			return ok && parsesMessage(call, hasEvents)
 		})
 		if fn, ok := decl.(*ast.FuncDecl); ok && parses {
 			sites = append(sites, name+":"+fn.Name.Name)
@@ -105,7 +105,7 @@ func sentencesParsedIn(name string, src []byte) (sites []string, err error) {
 	return sites, nil
 }
 
-func TestNoCodeParsesAMessageOfBrownout(t *testing.T) {
+func TestNoCodeParsesBrownoutsOwnMessages(t *testing.T) {
 	tree := os.DirFS("../../..")
 	var found []string
 	err := fs.WalkDir(tree, ".", func(path string, d fs.DirEntry, err error) error {
@@ -121,7 +121,7 @@ func TestNoCodeParsesAMessageOfBrownout(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		sites, err := sentencesParsedIn(path, src)
+		sites, err := findMessageParsers(path, src)
 		found = append(found, sites...)
 		return err
 	})
@@ -130,18 +130,18 @@ func TestNoCodeParsesAMessageOfBrownout(t *testing.T) {
 	}
 	for _, site := range found {
 		covers := func(prefix string) bool { return strings.HasPrefix(site, prefix) }
-		if !slices.ContainsFunc(foreignMessageReaders, covers) && !slices.Contains(sentenceParsers, site) {
+		if !slices.ContainsFunc(foreignMessageReaders, covers) && !slices.Contains(knownMessageParsers, site) {
 			t.Errorf("%s searches a message for its wording: add a field or a code, and read that", site)
 		}
 	}
-	for _, site := range sentenceParsers {
+	for _, site := range knownMessageParsers {
 		if !slices.Contains(found, site) {
 			t.Errorf("%s parses no message: remove it from sentenceParsers", site)
 		}
 	}
 }
 
-func TestSentenceRule(t *testing.T) {
+func TestFindMessageParsers(t *testing.T) {
 	for call, refused := range map[string]bool{
 		`strings.Contains(r.Why, "more clients")`:             true,
 		`strings.Contains(strings.ToLower(r.Why), "clients")`: true,
@@ -153,7 +153,7 @@ func TestSentenceRule(t *testing.T) {
 		`strings.Cut(err.Error(), "\n")`:                      false,
 		`strings.HasPrefix(f.Kind, "net.")`:                   false,
 	} {
-		sites, err := sentencesParsedIn("a.go", fmt.Appendf(nil, "package a\nfunc f(e run.Event) { %s }", call))
+		sites, err := findMessageParsers("a.go", fmt.Appendf(nil, "package a\nfunc f(e run.Event) { %s }", call))
 		if err != nil || (len(sites) > 0) != refused {
 			t.Errorf("%s: found %q, %v; want refused = %v", call, sites, err, refused)
 		}

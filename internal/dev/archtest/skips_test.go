@@ -21,12 +21,12 @@ func skipsOnAnyError(name string, src []byte) (places []string) {
 		places = append(places, fmt.Sprintf("%s: skips on any error: use needs.Supported", fset.Position(n.Pos())))
 	}
 	ast.Inspect(f, func(n ast.Node) bool {
-		if call, ok := n.(*ast.CallExpr); ok && isSkip(call) && contains(call, isErr) {
+		if call, ok := n.(*ast.CallExpr); ok && isSkip(call) && containsNode(call, isErr) {
 			report(n)
 		}
-		if branch, ok := n.(*ast.IfStmt); ok && contains(branch.Cond, isErrNotNil) {
+		if branch, ok := n.(*ast.IfStmt); ok && containsNode(branch.Cond, isErrNotNil) {
 			for _, stmt := range branch.Body.List {
-				if e, ok := stmt.(*ast.ExprStmt); ok && isSkip(e.X) && !contains(e, isErr) {
+				if e, ok := stmt.(*ast.ExprStmt); ok && isSkip(e.X) && !containsNode(e, isErr) {
 					report(e)
 				}
 			}
@@ -56,7 +56,7 @@ func isErrNotNil(n ast.Node) bool {
 }
 
 // containsNode reports whether match returns true for any node in the tree under root.
-func contains(root ast.Node, match func(ast.Node) bool) bool {
+func containsNode(root ast.Node, match func(ast.Node) bool) bool {
 	for n := range ast.Preorder(root) {
 		if match(n) {
 			return true
@@ -65,7 +65,7 @@ func contains(root ast.Node, match func(ast.Node) bool) bool {
 	return false
 }
 
-func TestSkipRule(t *testing.T) {
+func TestSkipsOnAnyError(t *testing.T) {
 	for _, tt := range []struct {
 		body string
 		want int

@@ -16,13 +16,13 @@ import (
 )
 
 // seededRandNames are the names in math/rand and math/rand/v2 that do not use the global random source.
-var seeded = []string{"New", "NewPCG", "NewChaCha8", "NewZipf", "NewSource", "Rand", "Source", "PCG", "ChaCha8", "Zipf"}
+var seededRandNames = []string{"New", "NewPCG", "NewChaCha8", "NewZipf", "NewSource", "Rand", "Source", "PCG", "ChaCha8", "Zipf"}
 
 // sleepingPackage is the only package that may call time.Sleep. It is slow on purpose.
-const slowOnPurpose = "internal/dev/brokenstore"
+const sleepingPackage = "internal/dev/brokenstore"
 
 // isKernelFile reports whether name has the suffix required of a file that uses kernel interfaces.
-func kernelFile(name string) bool {
+func isKernelFile(name string) bool {
 	return strings.HasSuffix(name, "_linux.go") || strings.HasSuffix(name, "_unix.go")
 }
 
@@ -30,17 +30,17 @@ func kernelFile(name string) bool {
 var kernelImports = []string{"golang.org/x/sys/unix", "github.com/vishvananda/", "github.com/cilium/ebpf", "github.com/containerd/cgroups", "github.com/hanwen/go-fuse"}
 
 // checkSource returns the violations of the source rules in one file.
-func check(name string, src []byte) []string {
+func checkSource(name string, src []byte) []string {
 	fset := token.NewFileSet()
 	f, err := parser.ParseFile(fset, name, src, parser.ParseComments|parser.SkipObjectResolution)
 	if err != nil {
 		return []string{err.Error()}
 	}
-	var wrong []string
-	say := func(at token.Pos, format string, a ...any) {
-		wrong = append(wrong, fmt.Sprintf("%s: %s", fset.Position(at), fmt.Sprintf(format, a...)))
+	var violations []string
+	report := func(at token.Pos, format string, a ...any) {
+		violations = append(violations, fmt.Sprintf("%s: %s", fset.Position(at), fmt.Sprintf(format, a...)))
 	}
-	local := map[string]string{} // maps each package name in this file to its import path
+	imports := map[string]string{} // maps each package name in this file to its import path
 	for _, imp := range f.Imports {
 		path, _ := strconv.Unquote(imp.Path.Value)
 		as := strings.TrimSuffix(path, "/v2")
@@ -48,24 +48,24 @@ func check(name string, src []byte) []string {
 		if imp.Name != nil {
 			as = imp.Name.Name
 		}
-		local[as] = path
+		imports[as] = path
 		dir := filepath.ToSlash(filepath.Dir(name))
 		if path == "testing" && !strings.HasSuffix(dir, "test") && !strings.HasSuffix(dir, "internal/dev/needs") {
-			say(imp.Pos(), "imports testing: product code must not carry flags and hooks of tests")
+			report(imp.Pos(), "imports testing: product code must not carry flags and hooks of tests")
 		}
 		if slices.ContainsFunc(kernelImports, func(k string) bool { return strings.HasPrefix(path, k) }) &&
-			!kernelFile(name) {
-			say(imp.Pos(), "imports %s: files that touch the kernel end in _linux.go (or _unix.go)", path)
+			!isKernelFile(name) {
+			report(imp.Pos(), "imports %s: files that touch the kernel end in _linux.go (or _unix.go)", path)
 		}
 		if path == "github.com/anishathalye/porcupine" && filepath.Base(name) != "porcupine.go" {
-			say(imp.Pos(), "imports porcupine outside porcupine.go")
+			report(imp.Pos(), "imports porcupine outside porcupine.go")
 		}
 	}
 	// false for package run itself
-	events := slices.Contains(slices.Collect(maps.Values(local)), module+"/internal/run")
+	importsRun := slices.Contains(slices.Collect(maps.Values(imports)), module+"/internal/run")
 	ast.Inspect(f, func(n ast.Node) bool {
-		if what := rawData(n); what != nil && events {
-			say(what.Pos(), "data of an event by the names of their fields: a renamed one would be 0; use the struct, run.Pack and run.Unpack")
+		if node := untypedEventData(n); node != nil && importsRun {
+			report(node.Pos(), "data of an event by the names of their fields: a renamed one would be 0; use the struct, run.Pack and run.Unpack")
 		}
 		switch n := n.(type) {
 		case *ast.SelectorExpr:
@@ -73,19 +73,19 @@ func check(name string, src []byte) []string {
 			if !ok {
 				return true
 			}
-			switch path := local[x.Name]; {
-			case path == "time" && n.Sel.Name == "Sleep" && filepath.Dir(name) != slowOnPurpose:
-				say(n.Pos(), "time.Sleep: wait for the event, or poll with a ticker and a context")
-			case (path == "math/rand" || path == "math/rand/v2") && !slices.Contains(seeded, n.Sel.Name):
-				say(n.Pos(), "rand.%s draws from a global source: take a stream of internal/seed", n.Sel.Name)
+			switch path := imports[x.Name]; {
+			case path == "time" && n.Sel.Name == "Sleep" && filepath.Dir(name) != sleepingPackage:
+				report(n.Pos(), "time.Sleep: wait for the event, or poll with a ticker and a context")
+			case (path == "math/rand" || path == "math/rand/v2") && !slices.Contains(seededRandNames, n.Sel.Name):
+				report(n.Pos(), "rand.%s draws from a global source: take a stream of internal/seed", n.Sel.Name)
 			}
 		case *ast.IfStmt:
-			if hidesAction(n) {
-				say(n.Pos(), "an if header only declares, or assigns the error that it tests: put this on its own line")
+			if hasHiddenSideEffect(n) {
+				report(n.Pos(), "an if header only declares, or assigns the error that it tests: put this on its own line")
 			}
 		case *ast.BasicLit:
 			if n.Kind == token.STRING && (strings.HasPrefix(n.Value, `"failed to `) || strings.HasPrefix(n.Value, "`failed to ")) {
-				say(n.Pos(), "%.30s...: errors are a path of verbs, that it failed is known", n.Value)
+				report(n.Pos(), "%.30s...: errors are a path of verbs, that it failed is known", n.Value)
 			}
 		}
 		return true
@@ -94,27 +94,27 @@ func check(name string, src []byte) []string {
 		for _, c := range group.List {
 			for _, w := range []string{"TODO", "FIXME", "XXX"} {
 				if strings.HasPrefix(strings.TrimLeft(c.Text, "/* \t"), w) {
-					say(c.Pos(), "%s: do it, or open an issue", w)
+					report(c.Pos(), "%s: do it, or open an issue", w)
 				}
 			}
 		}
 	}
-	return wrong
+	return violations
 }
 
 // nonEventVars are the names of variables that have a Data field but are not events.
-var notEvents = []string{"op", "req", "rep", "row", "frame"}
+var nonEventVars = []string{"op", "req", "rep", "row", "frame"}
 
 // untypedEventData returns the part of n that treats an event's data as a map: e.Data["x"], e.Data passed to a
 // function, or Data: map[string]any{}. It returns nil if there is none.
-func rawData(n ast.Node) ast.Node {
+func untypedEventData(n ast.Node) ast.Node {
 	data := func(x ast.Expr) bool {
 		s, ok := x.(*ast.SelectorExpr)
 		if !ok || s.Sel.Name != "Data" {
 			return false
 		}
 		owner, named := s.X.(*ast.Ident)
-		return !named || !slices.Contains(notEvents, owner.Name)
+		return !named || !slices.Contains(nonEventVars, owner.Name)
 	}
 	switch n := n.(type) {
 	case *ast.IndexExpr:
@@ -131,8 +131,8 @@ func rawData(n ast.Node) ast.Node {
 		}
 	case *ast.KeyValueExpr:
 		key, ok := n.Key.(*ast.Ident)
-		lit, made := n.Value.(*ast.CompositeLit)
-		if !ok || !made || key.Name != "Data" {
+		lit, isLiteral := n.Value.(*ast.CompositeLit)
+		if !ok || !isLiteral || key.Name != "Data" {
 			return nil
 		}
 		if _, isMap := lit.Type.(*ast.MapType); isMap {
@@ -142,7 +142,7 @@ func rawData(n ast.Node) ast.Node {
 	return nil
 }
 
-func TestSourceRules(t *testing.T) {
+func TestRepositoryFollowsSourceRules(t *testing.T) {
 	root, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)
@@ -167,7 +167,7 @@ func TestSourceRules(t *testing.T) {
 		}
 		files++
 		rel, _ := filepath.Rel(root, path)
-		rules := check
+		rules := checkSource
 		if strings.HasSuffix(path, "_test.go") {
 			rules = skipsOnAnyError
 		}
@@ -181,7 +181,7 @@ func TestSourceRules(t *testing.T) {
 	}
 }
 
-func TestSourceRulesMatch(t *testing.T) {
+func TestCheckSourceDetectsEachViolation(t *testing.T) {
 	for _, tt := range []struct{ name, file, src, want string }{
 		{"a global draw", "a.go", "package a\nimport \"math/rand/v2\"\nvar x = rand.IntN(3)", "draws from a global source"},
 		{"a global draw under another name", "a.go", "package a\nimport r \"math/rand\"\nvar x = r.Float64()", "draws from a global source"},
@@ -202,7 +202,7 @@ func TestSourceRulesMatch(t *testing.T) {
 		{"porcupine elsewhere", "checker/check.go", "package a\nimport \"github.com/anishathalye/porcupine\"\nvar x = porcupine.Ok", "outside porcupine.go"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got := strings.Join(check(tt.file, []byte(tt.src)), "\n")
+			got := strings.Join(checkSource(tt.file, []byte(tt.src)), "\n")
 			if (got == "") != (tt.want == "") || !strings.Contains(got, tt.want) {
 				t.Errorf("check = %q, want %q", got, tt.want)
 			}
