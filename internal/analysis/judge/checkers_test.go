@@ -126,7 +126,7 @@ func TestSilentCutAppliesToAllNodesWhenClientChoosesEndpoints(t *testing.T) {
 	}
 }
 
-func TestAnEmptiedDiskNeedsNoEvidenceAcrossItsRestart(t *testing.T) {
+func TestNodeRestartWithDataLossIsNotCountedAsCrash(t *testing.T) {
 	for data, want := range map[string]int{"kept": 1, "lost": 0} {
 		events := []run.Event{
 			{T: s, Type: run.NodeExited, Node: "n1"},

@@ -304,7 +304,7 @@ func TestUnmeasuredHostNoiseMakesRunInconclusive(t *testing.T) {
 	}
 }
 
-func TestStoppedNodesAreNoHang(t *testing.T) {
+func TestNodesStoppedWithoutAFaultAreNotReportedAsHang(t *testing.T) {
 	st := healthyRun()
 	st.enableStallRecording()
 	st.plan.Phases[3].End = 16 * time.Second
