@@ -38,53 +38,53 @@ import (
 // Limits of the assignment method: the derivations of one observed list, the alternatives of all queries, and the
 // literals in forbidden or learned clauses (about 100 MB).
 const (
-	maxWays         = 64
-	maxAlternatives = 1_000_000
-	maxForbidden    = 16 << 20
+	maxDerivations    = 64
+	maxAlternatives   = 1_000_000
+	maxClauseLiterals = 16 << 20
 )
 
 // An assignment is the problem of matching each read to the write that it observed.
 type assignment struct {
-	piece piece
+	segment segment
 	// ops holds the segment's operations, except for blind ones. If the segment has an initial value, the last entry is
 	// a synthetic put of that value.
 	ops []op
 	// uniqueValues holds, for each of ops, the unique value that replaces the value it wrote.
-	names []*string
+	uniqueValues []*string
 
-	questions []int32     // by query: the index in ops of the operation that the query is about
-	choices   chooser     // chooses one alternative for each query
-	made      [][][]int32 // by query and alternative: the writes that produce the value, base first
-	first     []int32     // by query: the solver's number for its first alternative
-	at        []int32     // by operation: the index of its query, or -1 if it has none
+	queryOps         []int32      // by query: the index in ops of the operation that the query is about
+	solver           choiceSolver // chooses one alternative for each query
+	candidates       [][][]int32  // by query and alternative: the writes that produce the value, base first
+	firstAlternative []int32      // by query: the solver's number for its first alternative
+	queryOf          []int32      // by operation: the index of its query, or -1 if it has none
 }
 
 // newAssignment lists the candidate writes of each read in a segment. applicable is false if the block engine cannot
 // decide the segment.
-func assign(p piece) (a *assignment, able bool) {
-	a = &assignment{piece: p}
-	return a, a.begin()
+func newAssignment(p segment) (a *assignment, applicable bool) {
+	a = &assignment{segment: p}
+	return a, a.buildQueries()
 }
 
 // decide tries assignments until it has a verdict or stop returns true. After a stop, it can be called again to
 // continue. applicable is false, and the verdict is Unknown, if the block engine cannot decide this segment.
-func (a *assignment) decide(stop func() bool) (v Verdict, able bool) {
+func (a *assignment) decide(stop func() bool) (v Verdict, applicable bool) {
 	for {
-		ok, stopped := a.choices.choose(stop)
+		ok, stopped := a.solver.solve(stop)
 		switch {
 		case stopped:
 			return Unknown, true
 		case !ok:
 			return Illegal, true
-		case a.choices.size > maxForbidden:
+		case a.solver.literalCount > maxClauseLiterals:
 			return Unknown, false
 		}
-		k := a.answered()
-		e := &blockEngine{ops: k.ops, every: true}
-		r := e.decide(k, a.blind())
+		k := a.withUniqueValues()
+		e := &blockEngine{ops: k.ops, collectAll: true}
+		r := e.decide(k, a.hasBlindCAS())
 		switch r.verdict {
 		case OK:
-			if a.blind() && !a.fit(k.ops, r.order) {
+			if a.hasBlindCAS() && !a.canPlaceBlindCAS(k.ops, r.order) {
 				return Unknown, false
 			}
 			return OK, true
@@ -93,26 +93,26 @@ func (a *assignment) decide(stop func() bool) (v Verdict, able bool) {
 		}
 		var forbidden [][]int32
 		for _, core := range e.cores {
-			forbidden = append(forbidden, a.answers(core, func(i int32) bool { return e.relaxed(i, core) }))
+			forbidden = append(forbidden, a.chosenAlternatives(core, func(i int32) bool { return e.lacksPredecessor(i, core) }))
 		}
-		for _, c := range e.clashes {
-			forbidden = append(forbidden, a.answers(c, nil))
+		for _, c := range e.elementClashes {
+			forbidden = append(forbidden, a.chosenAlternatives(c, nil))
 		}
 		// Forbid only after all combinations are collected, because forbid undoes the solver's current choices.
 		for _, f := range forbidden {
-			a.choices.forbid(f)
+			a.solver.forbid(f)
 		}
 	}
 }
 
-func (a *assignment) blind() bool {
-	return slices.ContainsFunc(a.piece.ops, func(o op) bool { return o.Blind })
+func (a *assignment) hasBlindCAS() bool {
+	return slices.ContainsFunc(a.segment.ops, func(o op) bool { return o.Blind })
 }
 
 // buildQueries creates the queries and their alternatives. applicable is false if there are too many alternatives, or
 // if an append has an empty value.
-func (a *assignment) begin() (able bool) {
-	p := a.piece
+func (a *assignment) buildQueries() (applicable bool) {
+	p := a.segment
 	appends := false
 	for i := range p.ops {
 		if o := &p.ops[i]; !o.Blind {
@@ -126,95 +126,95 @@ func (a *assignment) begin() (able bool) {
 	if p.init != nil {
 		a.ops = append(a.ops, op{&history.Op{Kind: history.Put, Value: p.init, Outcome: history.OK, Call: math.MinInt64, Return: math.MinInt64}, math.MinInt64})
 	}
-	a.names = make([]*string, len(a.ops))
-	a.at = make([]int32, len(a.ops))
+	a.uniqueValues = make([]*string, len(a.ops))
+	a.queryOf = make([]int32, len(a.ops))
 	for i := range a.ops {
 		name := fmt.Sprintf("%07d", i)
-		a.names[i] = &name
-		a.at[i] = -1
+		a.uniqueValues[i] = &name
+		a.queryOf[i] = -1
 	}
-	f := newMakers(a.ops, p.init == nil, appends)
+	index := newWriteIndex(a.ops, p.init == nil, appends)
 	total := 0
 	for i := range a.ops {
 		o := &a.ops[i]
-		found, asks := o.Result, o.observes()
+		found, needsQuery := o.Result, o.observes()
 		if o.Kind == history.CAS && !o.completed() {
 			found = o.Expect
-			asks = true
+			needsQuery = true
 		}
-		if !asks {
+		if !needsQuery {
 			continue
 		}
-		ways, all := f.ways(int32(i), found)
+		ways, complete := index.derivations(int32(i), found)
 		total += len(ways)
-		if !all || total > maxAlternatives {
+		if !complete || total > maxAlternatives {
 			return false
 		}
 		if len(ways) == 0 && o.completed() {
-			a.choices.forbid(nil) // an empty clause: no write can have produced the observed value
+			a.solver.forbid(nil) // an empty clause: no write can have produced the observed value
 			return true
 		}
 		if len(ways) == 0 {
 			continue // a swap with an unknown outcome that cannot have taken effect
 		}
-		a.at[i] = int32(len(a.questions))
-		a.questions = append(a.questions, int32(i))
-		a.made = append(a.made, ways)
-		a.first = append(a.first, a.choices.ask(len(ways)))
+		a.queryOf[i] = int32(len(a.queryOps))
+		a.queryOps = append(a.queryOps, int32(i))
+		a.candidates = append(a.candidates, ways)
+		a.firstAlternative = append(a.firstAlternative, a.solver.addQuery(len(ways)))
 	}
 	return true
 }
 
 // withUniqueValues returns the history in which every write has a unique value, and every read has the value of the
 // writes that are currently chosen for it.
-func (a *assignment) answered() *keyed {
-	k := &keyed{ops: make([]op, len(a.ops))}
-	room := make([]history.Op, len(a.ops))
+func (a *assignment) withUniqueValues() *keyHistory {
+	k := &keyHistory{ops: make([]op, len(a.ops))}
+	copies := make([]history.Op, len(a.ops))
 	unwritten := "?"
 	for i := range a.ops {
-		o := &room[i]
+		o := &copies[i]
 		*o = *a.ops[i].Op
 		matches := equal(o.Expect, o.Result)
 		if o.Value != nil || o.Kind == history.Delete {
-			o.Value = a.names[i]
+			o.Value = a.uniqueValues[i]
 		}
-		made := &unwritten
-		if q := a.at[i]; q >= 0 {
-			made = a.join(a.made[q][a.choices.answer(int(q))])
+		observedValue := &unwritten
+		if q := a.queryOf[i]; q >= 0 {
+			observedValue = a.joinValues(a.candidates[q][a.solver.chosenIndex(int(q))])
 		}
 		switch {
 		case o.Kind != history.Get && o.Kind != history.CAS:
 		case o.Outcome == history.OK:
-			o.Result = made
+			o.Result = observedValue
 			if o.Kind == history.CAS {
 				o.Expect = &unwritten
 				if matches {
-					o.Expect = made
+					o.Expect = observedValue
 				}
 			}
 		case o.Kind == history.CAS:
-			o.Expect = made
+			o.Expect = observedValue
 		}
 		k.ops[i] = op{o, a.ops[i].ret}
 		if k.ops[i].writes() {
-			k.writes++
+			k.numWrites++
 		}
-		k.appends = k.appends || o.Kind == history.Append
+		k.hasAppends = k.hasAppends || o.Kind == history.Append
 	}
 	return k
 }
 
 // joinValues concatenates the unique values of the given writes. It returns nil (absent) if there are none.
-func (a *assignment) join(made []int32) *string {
-	switch len(made) {
+func (a *assignment) joinValues(writes []int32) *string {
+	switch len(writes) {
 	case 0:
 		return nil
 	case 1:
-		return a.names[made[0]]
+		return a.uniqueValues[writes[0]]
 	}
 	var b strings.Builder
-	for _, i := range made {
-		b.WriteString(*a.names[i])
+	for _, i := range writes {
+		b.WriteString(*a.uniqueValues[i])
 	}
 	v := b.String()
 	return &v
@@ -222,47 +222,47 @@ func (a *assignment) join(made []int32) *string {
 
 // chosenAlternatives returns the current choices on which the contradiction between the operations in core depends. It
 // skips queries that have only one alternative, and operations for which ignore returns true.
-func (a *assignment) answers(core map[int32]bool, without func(int32) bool) []int32 {
+func (a *assignment) chosenAlternatives(core map[int32]bool, ignore func(int32) bool) []int32 {
 	var out []int32
 	for i := range core {
-		q := a.at[i]
-		if q < 0 || len(a.made[q]) == 1 || without != nil && without(i) {
+		q := a.queryOf[i]
+		if q < 0 || len(a.candidates[q]) == 1 || ignore != nil && ignore(i) {
 			continue
 		}
-		out = append(out, a.first[q]+int32(a.choices.answer(int(q))))
+		out = append(out, a.firstAlternative[q]+int32(a.solver.chosenIndex(int(q))))
 	}
 	slices.Sort(out)
 	return out
 }
 
 // A writeIndex finds the writes that can have produced an observed value.
-type makers struct {
-	ops     []op
-	absent  bool               // the key was absent at the start
-	appends bool               // set if some operations append; then no write is ruled out as overwritten
-	bases   map[string][]int32 // the writes that replace the whole value, by value
-	deletes []int32            // the deletes that leave the key absent
-	elems   map[string][]int32 // the appends, by appended element
-	long    []int              // the distinct lengths of the appended elements
-	since   []int64            // the result of [overwriteBounds]; nil if hasAppends is set
+type writeIndex struct {
+	ops               []op
+	startsAbsent      bool               // the key was absent at the start
+	hasAppends        bool               // set if some operations append; then no write is ruled out as overwritten
+	bases             map[string][]int32 // the writes that replace the whole value, by value
+	deletes           []int32            // the deletes that leave the key absent
+	elems             map[string][]int32 // the appends, by appended element
+	elemLens          []int              // the distinct lengths of the appended elements
+	overwrittenBefore []int64            // the result of [overwriteBounds]; nil if hasAppends is set
 }
 
-func newMakers(ops []op, absent, appends bool) *makers {
-	f := &makers{ops: ops, absent: absent, appends: appends, bases: map[string][]int32{}, elems: map[string][]int32{}}
+func newWriteIndex(ops []op, absent, appends bool) *writeIndex {
+	f := &writeIndex{ops: ops, startsAbsent: absent, hasAppends: appends, bases: map[string][]int32{}, elems: map[string][]int32{}}
 	for i := range ops {
 		switch o := &ops[i]; {
 		case !o.writes():
-		case o.bare():
+		case o.isBareDelete():
 			f.deletes = append(f.deletes, int32(i))
 		case o.Kind == history.Append:
 			f.elems[*o.Value] = append(f.elems[*o.Value], int32(i))
-			f.long = addLen(f.long, len(*o.Value))
+			f.elemLens = addDistinctLen(f.elemLens, len(*o.Value))
 		default:
 			f.bases[*o.Value] = append(f.bases[*o.Value], int32(i))
 		}
 	}
 	if !appends {
-		f.since = overwritten(ops)
+		f.overwrittenBefore = overwriteBounds(ops)
 	}
 	return f
 }
@@ -270,26 +270,26 @@ func newMakers(ops []op, absent, appends bool) *makers {
 // overwriteBounds returns a time for each read: the read cannot have observed a write that returned before that time.
 // The time is the latest call among the operations that returned before the read was called, and that left or found a
 // different state than the read found.
-func overwritten(ops []op) []int64 {
-	var done, asked []int32
+func overwriteBounds(ops []op) []int64 {
+	var done, byCallTime []int32
 	for i := range ops {
 		if ops[i].completed() {
 			done = append(done, int32(i))
 		}
-		asked = append(asked, int32(i))
+		byCallTime = append(byCallTime, int32(i))
 	}
 	slices.SortFunc(done, func(a, b int32) int { return cmp.Compare(ops[a].ret, ops[b].ret) })
-	slices.SortFunc(asked, func(a, b int32) int { return cmp.Compare(ops[a].Call, ops[b].Call) })
+	slices.SortFunc(byCallTime, func(a, b int32) int { return cmp.Compare(ops[a].Call, ops[b].Call) })
 	since := make([]int64, len(ops))
-	var seen recent
-	for _, i := range asked {
+	var seen latestOps
+	for _, i := range byCallTime {
 		z := &ops[i]
 		for ; len(done) > 0 && ops[done[0]].ret < z.Call; done = done[1:] {
 			seen.add(&ops[done[0]])
 		}
 		since[i] = math.MinInt64
 		if z.observes() {
-			if o := seen.not(z.Result); o != nil {
+			if o := seen.latestExcept(z.Result); o != nil {
 				since[i] = o.Call
 			}
 		}
@@ -299,45 +299,45 @@ func overwritten(ops []op) []int64 {
 
 // derivations returns every sequence of writes that can have produced the value that operation i found, the most likely
 // first. complete is false if there are too many.
-func (f *makers) ways(i int32, found *string) (ways [][]int32, all bool) {
+func (f *writeIndex) derivations(i int32, found *string) (ways [][]int32, complete bool) {
 	z := &f.ops[i]
-	may := func(w int32) bool {
+	isCandidate := func(w int32) bool {
 		o := &f.ops[w]
-		return w != i && o.Call <= z.ret && (f.appends || o.ret >= f.since[i])
+		return w != i && o.Call <= z.ret && (f.hasAppends || o.ret >= f.overwrittenBefore[i])
 	}
 	if found == nil {
-		if f.absent && (f.appends || f.since[i] == math.MinInt64) {
+		if f.startsAbsent && (f.hasAppends || f.overwrittenBefore[i] == math.MinInt64) {
 			ways = append(ways, nil)
 		}
 		for _, w := range f.deletes {
-			if may(w) {
+			if isCandidate(w) {
 				ways = append(ways, []int32{w})
 			}
 		}
-		f.sort(z, ways)
+		f.sortByLikelihood(z, ways)
 		return ways, true
 	}
-	if !f.appends {
+	if !f.hasAppends {
 		for _, w := range f.bases[*found] {
-			if may(w) {
+			if isCandidate(w) {
 				ways = append(ways, []int32{w})
 			}
 		}
-		f.sort(z, ways)
+		f.sortByLikelihood(z, ways)
 		return ways, true
 	}
-	var grow func(made []int32, rest string) bool
-	grow = func(made []int32, rest string) bool {
-		if rest == "" && len(made) > 0 {
-			ways = append(ways, slices.Clone(made))
-			return len(ways) <= maxWays
+	var grow func(writes []int32, rest string) bool
+	grow = func(writes []int32, rest string) bool {
+		if rest == "" && len(writes) > 0 {
+			ways = append(ways, slices.Clone(writes))
+			return len(ways) <= maxDerivations
 		}
-		for _, n := range f.long {
+		for _, n := range f.elemLens {
 			if n > len(rest) {
 				continue
 			}
 			for _, w := range f.elems[rest[:n]] {
-				if may(w) && !slices.Contains(made, w) && !grow(append(made, w), rest[n:]) {
+				if isCandidate(w) && !slices.Contains(writes, w) && !grow(append(writes, w), rest[n:]) {
 					return false
 				}
 			}
@@ -346,48 +346,48 @@ func (f *makers) ways(i int32, found *string) (ways [][]int32, all bool) {
 	}
 	for n := range len(*found) + 1 {
 		for _, w := range f.bases[(*found)[:n]] {
-			if may(w) && !grow([]int32{w}, (*found)[n:]) {
+			if isCandidate(w) && !grow([]int32{w}, (*found)[n:]) {
 				return ways, false
 			}
 		}
 	}
 	if *found != "" {
-		if f.absent && !grow(nil, *found) {
+		if f.startsAbsent && !grow(nil, *found) {
 			return ways, false
 		}
 		for _, w := range f.deletes {
-			if may(w) && !grow([]int32{w}, *found) {
+			if isCandidate(w) && !grow([]int32{w}, *found) {
 				return ways, false
 			}
 		}
 	}
-	f.sort(z, ways)
+	f.sortByLikelihood(z, ways)
 	return ways, true
 }
 
 // sortByLikelihood orders the derivations by how long the value must have lasted for z to observe it. The shortest
 // comes first, because it constrains the other operations least.
-func (f *makers) sort(z *op, ways [][]int32) {
-	lasted := func(made []int32) float64 {
-		if len(made) == 0 {
+func (f *writeIndex) sortByLikelihood(z *op, ways [][]int32) {
+	minLifetime := func(writes []int32) float64 {
+		if len(writes) == 0 {
 			return float64(z.Call) - math.MinInt64
 		}
-		o := &f.ops[made[len(made)-1]]
+		o := &f.ops[writes[len(writes)-1]]
 		return float64(max(o.Call, z.Call)) - float64(min(o.ret, z.ret))
 	}
 	if len(ways) > 1 {
-		slices.SortStableFunc(ways, func(a, b []int32) int { return cmp.Compare(lasted(a), lasted(b)) })
+		slices.SortStableFunc(ways, func(a, b []int32) int { return cmp.Compare(minLifetime(a), minLifetime(b)) })
 	}
 }
 
 // canPlaceBlindCAS reports whether every blind cas overlaps a moment at which the state differed from its expected
 // value. The other operations take effect in the given order, each at the latest call time up to that point.
-func (a *assignment) fit(ops []op, order []int32) bool {
+func (a *assignment) canPlaceBlindCAS(ops []op, order []int32) bool {
 	type moment struct {
 		from  int64
 		state *string
 	}
-	p := a.piece
+	p := a.segment
 	values := make([]*string, len(ops)) // the original values, not the unique ones
 	n := 0
 	for i := range p.ops {
@@ -416,11 +416,11 @@ func (a *assignment) fit(ops []op, order []int32) bool {
 			continue
 		}
 		at, _ := slices.BinarySearchFunc(times, o.Call, func(m moment, t int64) int { return cmp.Compare(m.from, t) })
-		there := false
-		for j := max(at-1, 0); j < len(times) && times[j].from <= o.Return && !there; j++ {
-			there = !equal(times[j].state, o.Expect)
+		differs := false
+		for j := max(at-1, 0); j < len(times) && times[j].from <= o.Return && !differs; j++ {
+			differs = !equal(times[j].state, o.Expect)
 		}
-		if !there {
+		if !differs {
 			return false
 		}
 	}

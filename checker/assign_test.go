@@ -8,19 +8,19 @@ import (
 )
 
 // repeatedValueFamilies configure random histories that write only a few distinct values.
-var repeating = []struct {
+var repeatedValueFamilies = []struct {
 	name string
 	c    genConfig
 }{
-	{"registers", genConfig{ops: 12, clients: 5, keys: 1, span: 9, gap: 2, unknown: 0.1, fail: 0.05, alphabet: []string{"a", "b", "c", ""}}},
-	{"one value mostly", genConfig{ops: 12, clients: 4, keys: 1, span: 6, gap: 2, unknown: 0.2, deletes: true, alphabet: []string{"a", "a", "a", "b", "c", "d"}}},
-	{"bare deletes", genConfig{ops: 12, clients: 5, keys: 1, span: 8, gap: 2, unknown: 0.15, deletes: true, bare: true, alphabet: []string{"a", "b", "c"}}},
-	{"appends", genConfig{ops: 10, clients: 4, keys: 1, span: 6, gap: 2, unknown: 0.15, appends: true, deletes: true, bare: true, alphabet: []string{"a", "b", "ab", "c"}}},
-	{"appends that can be told apart", genConfig{ops: 10, clients: 4, keys: 1, span: 8, gap: 2, unknown: 0.15, appends: true, deletes: true, alphabet: []string{"1,", "2,", "3,", "4,", "5,", "6,"}}},
+	{"registers", genConfig{ops: 12, clients: 5, keys: 1, maxDuration: 9, maxPause: 2, unknown: 0.1, fail: 0.05, alphabet: []string{"a", "b", "c", ""}}},
+	{"one value mostly", genConfig{ops: 12, clients: 4, keys: 1, maxDuration: 6, maxPause: 2, unknown: 0.2, deletes: true, alphabet: []string{"a", "a", "a", "b", "c", "d"}}},
+	{"bare deletes", genConfig{ops: 12, clients: 5, keys: 1, maxDuration: 8, maxPause: 2, unknown: 0.15, deletes: true, bareDeletes: true, alphabet: []string{"a", "b", "c"}}},
+	{"appends", genConfig{ops: 10, clients: 4, keys: 1, maxDuration: 6, maxPause: 2, unknown: 0.15, appends: true, deletes: true, bareDeletes: true, alphabet: []string{"a", "b", "ab", "c"}}},
+	{"appends that can be told apart", genConfig{ops: 10, clients: 4, keys: 1, maxDuration: 8, maxPause: 2, unknown: 0.15, appends: true, deletes: true, alphabet: []string{"1,", "2,", "3,", "4,", "5,", "6,"}}},
 }
 
 // hideCASResults makes about half of the refused swaps blind: it removes the value that they found.
-func blindfold(rng *rand.Rand, ops []history.Op) {
+func hideCASResults(rng *rand.Rand, ops []history.Op) {
 	for i := range ops {
 		if o := &ops[i]; o.Kind == history.CAS && o.Outcome == history.OK && !o.Swapped && !equal(o.Expect, o.Result) && rng.IntN(2) == 0 {
 			o.Blind, o.Result = true, nil
@@ -32,10 +32,10 @@ func blindfold(rng *rand.Rand, ops []history.Op) {
 func TestAssignmentsAgreeWithPorcupine(t *testing.T) {
 	seed := newSeed(t)
 	never := func() bool { return false }
-	for f, fam := range repeating {
+	for f, fam := range repeatedValueFamilies {
 		t.Run(fam.name, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, uint64(2000+f)))
-			judged, illegal, unfit := 0, 0, 0
+			judged, illegal, undecided := 0, 0, 0
 			for range rounds(t, 3000) {
 				b := noBug
 				if rng.IntN(5) < 3 {
@@ -49,27 +49,27 @@ func TestAssignmentsAgreeWithPorcupine(t *testing.T) {
 					scramble(rng, ops)
 				}
 				if rng.IntN(3) == 0 {
-					blindfold(rng, ops)
+					hideCASResults(rng, ops)
 				}
-				k := split(ops)[0]
-				a, able := assign(piece{ops: k.ops})
+				k := splitByKey(ops)[0]
+				a, applicable := newAssignment(segment{ops: k.ops})
 				got := Unknown
-				if able {
+				if applicable {
 					got, _ = a.decide(never)
 				}
 				if got == Unknown {
-					unfit++
+					undecided++
 					continue
 				}
 				judged++
-				if want := byTime(ops); (got == OK) != want {
+				if want := referenceCheckByTime(ops); (got == OK) != want {
 					t.Fatalf("blocks say %s, porcupine says linearizable = %v\n%s", got, want, dump(ops))
 				}
 				if got == Illegal {
 					illegal++
 				}
 			}
-			t.Logf("%d judged, %d illegal; %d not judged", judged, illegal, unfit)
+			t.Logf("%d judged, %d illegal; %d not judged", judged, illegal, undecided)
 			if illegal*20 < judged || judged == 0 {
 				t.Errorf("only %d of %d were illegal", illegal, judged)
 			}
@@ -79,9 +79,9 @@ func TestAssignmentsAgreeWithPorcupine(t *testing.T) {
 
 // A client's retry can write a value twice. With this many concurrent operations porcupine's search does not finish, so
 // the block engine has to decide.
-func TestAValueWrittenTwiceAmongManyClients(t *testing.T) {
+func TestBlockEngineDecidesDuplicateValuesWithManyClients(t *testing.T) {
 	rng := rand.New(rand.NewPCG(newSeed(t), 41))
-	c := genConfig{ops: 300, clients: 30, keys: 1, span: 1000, gap: 20}
+	c := genConfig{ops: 300, clients: 30, keys: 1, maxDuration: 1000, maxPause: 20}
 	for n := range 20 {
 		ops, _ := generate(rng, c, noBug)
 		var written []int
@@ -91,7 +91,7 @@ func TestAValueWrittenTwiceAmongManyClients(t *testing.T) {
 			}
 		}
 		for range 1 + n%5 { // make up to five values occur twice
-			again(ops, written[rng.IntN(len(written))], written[rng.IntN(len(written))])
+			duplicateValue(ops, written[rng.IntN(len(written))], written[rng.IntN(len(written))])
 		}
 		if res := check(t, ops, Options{}); res.Verdict != OK || res.Engine != "blocks" {
 			t.Fatalf("%s by %s: %s %v\n%s", res.Verdict, res.Engine, res.Why, res.Conflicts, dump(ops))
@@ -105,7 +105,7 @@ func TestAValueWrittenTwiceAmongManyClients(t *testing.T) {
 
 // duplicateValue replaces the value of write j with the value of write i, also in every operation that found or
 // expected it.
-func again(ops []history.Op, i, j int) {
+func duplicateValue(ops []history.Op, i, j int) {
 	from, to := *ops[j].Value, ops[i].Value
 	for n := range ops {
 		for _, v := range []**string{&ops[n].Value, &ops[n].Expect, &ops[n].Result} {
@@ -120,11 +120,11 @@ func again(ops []history.Op, i, j int) {
 }
 
 // The histories have only appends and reads, with few distinct elements.
-func TestListsAgreeWithPorcupine(t *testing.T) {
+func TestAppendOnlyVerdictsAgreeWithPorcupine(t *testing.T) {
 	rng := rand.New(rand.NewPCG(newSeed(t), 51))
 	verdicts := map[Verdict]int{}
 	for range rounds(t, 6000) {
-		c := genConfig{ops: 4 + rng.IntN(9), clients: 2 + rng.IntN(4), keys: 1, span: 1 + rng.Int64N(12), gap: 3, unknown: 0.15, onlyAppends: true, alphabet: []string{"1,", "2,", "3,", "4,"}[:1+rng.IntN(4)]}
+		c := genConfig{ops: 4 + rng.IntN(9), clients: 2 + rng.IntN(4), keys: 1, maxDuration: 1 + rng.Int64N(12), maxPause: 3, unknown: 0.15, onlyAppends: true, alphabet: []string{"1,", "2,", "3,", "4,"}[:1+rng.IntN(4)]}
 		ops, ok := generate(rng, c, append(bugs, noBug, noBug, noBug, noBug)[rng.IntN(len(bugs)+4)])
 		if !ok {
 			continue
@@ -132,22 +132,22 @@ func TestListsAgreeWithPorcupine(t *testing.T) {
 		if rng.IntN(4) == 0 {
 			scramble(rng, ops)
 		}
-		p := piece{ops: split(ops)[0].ops}
+		p := segment{ops: splitByKey(ops)[0].ops}
 		sortOps(p.ops)
 		if rng.IntN(2) == 0 {
-			p.ops, _, _, _ = prune(p.ops)
+			p.ops, _, _, _ = pruneUnknownWrites(p.ops)
 		}
-		got := list(p)
+		got := decideAppendOnly(p)
 		verdicts[got]++
-		if want := byTime(ops); got == Unknown || (got == OK) != want {
+		if want := referenceCheckByTime(ops); got == Unknown || (got == OK) != want {
 			t.Fatalf("list says %s, porcupine says linearizable = %v\n%s", got, want, dump(ops))
 		}
 		if got != OK {
 			continue
 		}
-		for _, q := range cut(p.ops, 2) { // these segments can start from a non-empty list
-			if v := list(q); v != OK {
-				t.Fatalf("a part of it is %s, from %s\n%s", v, show(q.init), dump(ops))
+		for _, q := range cutIntoSegments(p.ops, 2) { // these segments can start from a non-empty list
+			if v := decideAppendOnly(q); v != OK {
+				t.Fatalf("a part of it is %s, from %s\n%s", v, quoteValue(q.init), dump(ops))
 			}
 		}
 	}

@@ -19,36 +19,36 @@ import (
 )
 
 // millionOpsConfig configures the history that the performance goals refer to: a million operations on one key.
-func million(clients int, unknown float64) genConfig {
-	return genConfig{ops: 1_000_000, clients: clients, keys: 1, span: 1000, gap: 1000, unknown: unknown}
+func millionOpsConfig(clients int, unknown float64) genConfig {
+	return genConfig{ops: 1_000_000, clients: clients, keys: 1, maxDuration: 1000, maxPause: 1000, unknown: unknown}
 }
 
 // BenchmarkCheck checks histories that are already in memory. All are linearizable, except one with a stale read, whose
 // time includes the explanation.
 func BenchmarkCheck(b *testing.B) {
-	huge := million(50, 0.05)
+	huge := millionOpsConfig(50, 0.05)
 	huge.ops *= 10
 	for _, bb := range []struct {
 		name string
 		c    genConfig
 		bug  bug
 	}{
-		{"100k operations, 1000 keys, 64 clients, 2% unknown", genConfig{ops: 100_000, clients: 64, keys: 1000, span: 1000, gap: 1000, unknown: 0.02, appends: true}, noBug},
-		{"1M operations, 1 key, 50 clients, 5% unknown", million(50, 0.05), noBug},
-		{"1M operations, 1 key, 50 clients, all known", million(50, 0), noBug},
-		{"1M operations, 1 key, 50 clients, 10% unknown", million(50, 0.1), noBug},
-		{"1M operations, 1 key, 5 clients, 5% unknown", million(5, 0.05), noBug},
-		{"1M operations, 1 key, 500 clients, 5% unknown", million(500, 0.05), noBug},
-		{"1M operations, 1 key, 50 clients, 5% unknown, a stale read", million(50, 0.05), staleRead},
-		{"1M operations, 1000 keys, 50 clients, 5% unknown", genConfig{ops: 1_000_000, clients: 50, keys: 1000, span: 1000, gap: 1000, unknown: 0.05}, noBug},
-		{"100k operations, 1 key, 3 at once, 2% unknown", genConfig{ops: 100_000, clients: 6, keys: 1, span: 1000, gap: 1000, unknown: 0.02}, noBug},
+		{"100k operations, 1000 keys, 64 clients, 2% unknown", genConfig{ops: 100_000, clients: 64, keys: 1000, maxDuration: 1000, maxPause: 1000, unknown: 0.02, appends: true}, noBug},
+		{"1M operations, 1 key, 50 clients, 5% unknown", millionOpsConfig(50, 0.05), noBug},
+		{"1M operations, 1 key, 50 clients, all known", millionOpsConfig(50, 0), noBug},
+		{"1M operations, 1 key, 50 clients, 10% unknown", millionOpsConfig(50, 0.1), noBug},
+		{"1M operations, 1 key, 5 clients, 5% unknown", millionOpsConfig(5, 0.05), noBug},
+		{"1M operations, 1 key, 500 clients, 5% unknown", millionOpsConfig(500, 0.05), noBug},
+		{"1M operations, 1 key, 50 clients, 5% unknown, a stale read", millionOpsConfig(50, 0.05), staleRead},
+		{"1M operations, 1000 keys, 50 clients, 5% unknown", genConfig{ops: 1_000_000, clients: 50, keys: 1000, maxDuration: 1000, maxPause: 1000, unknown: 0.05}, noBug},
+		{"100k operations, 1 key, 3 at once, 2% unknown", genConfig{ops: 100_000, clients: 6, keys: 1, maxDuration: 1000, maxPause: 1000, unknown: 0.02}, noBug},
 		{"10M operations, 1 key, 50 clients, 5% unknown", huge, noBug},
 	} {
 		b.Run(bb.name, func(b *testing.B) {
-			ops := recorded(b, bb.c, bb.bug)
+			ops := generateRecorded(b, bb.c, bb.bug)
 			want := map[bool]Verdict{true: OK, false: Illegal}[bb.bug == noBug]
 			base := heapInUse()
-			most := watchHeap(b)
+			peak := watchHeap(b)
 			var cpu time.Duration
 			named := 0
 			for b.Loop() {
@@ -65,7 +65,7 @@ func BenchmarkCheck(b *testing.B) {
 			}
 			// The CPU time is that of the whole process, so it includes garbage collection.
 			b.ReportMetric(float64(cpu.Milliseconds())/float64(b.N), "cpu-ms")
-			b.ReportMetric(float64(most()-base)/1e6, "MB-more")
+			b.ReportMetric(float64(peak()-base)/1e6, "MB-more")
 			b.ReportMetric(float64(named), "ops-named")
 			b.ReportMetric(0, "ns/op")
 		})
@@ -74,7 +74,7 @@ func BenchmarkCheck(b *testing.B) {
 
 // generateRecorded generates a history in which the bug, if any, causes a violation. The operations are sorted by
 // return time, as recorders write them.
-func recorded(b *testing.B, c genConfig, bg bug) []history.Op {
+func generateRecorded(b *testing.B, c genConfig, bg bug) []history.Op {
 	if free := memAvailable(); free < int64(c.ops)*800 {
 		b.Skipf("%d operations take some %d MB, and %d are free", c.ops, c.ops*800>>20, free>>20)
 	}
@@ -96,7 +96,7 @@ func recorded(b *testing.B, c genConfig, bg bug) []history.Op {
 }
 
 // watchHeap samples the heap size every 20 ms. The returned function stops the sampling and returns the peak in bytes.
-func watchHeap(b *testing.B) (most func() int64) {
+func watchHeap(b *testing.B) (peak func() int64) {
 	stop, done := make(chan struct{}), make(chan int64)
 	go func() {
 		tick := time.NewTicker(20 * time.Millisecond)
@@ -134,7 +134,7 @@ func memAvailable() int64 {
 
 // BenchmarkCheckFiles parses and checks a history of a million operations, in both file formats.
 func BenchmarkCheckFiles(b *testing.B) {
-	ops := recorded(b, million(50, 0.05), noBug)
+	ops := generateRecorded(b, millionOpsConfig(50, 0.05), noBug)
 	var lines, spool bytes.Buffer
 	w, rec := history.NewWriter(&lines), history.NewRecorder(&spool)
 	log := rec.Log()

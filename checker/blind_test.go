@@ -18,8 +18,8 @@ func TestBlindCASAgreesWithTheSearch(t *testing.T) {
 	for range 20_000 {
 		ops := blindHistory(rng)
 		res := check(t, ops, Options{})
-		k := split(ops)[0]
-		want, _ := search(piece{ops: k.ops}, newLimit(t.Context(), Options{}.withDefaults()))
+		k := splitByKey(ops)[0]
+		want, _ := search(segment{ops: k.ops}, newBudget(t.Context(), Options{}.withDefaults()))
 		if res.Verdict != want {
 			t.Fatalf("Check = %s %v, the search says %s: %+v", res.Verdict, res.Conflicts, want, ops)
 		}

@@ -12,7 +12,7 @@ import (
 
 // verifyLinearization returns the reason why order is not a linearization of ops, or "" if it is one. It is independent
 // of the block engine: it applies the operations one by one to an optional string, and checks their times.
-func replay(ops []op, order []int32) string {
+func verifyLinearization(ops []op, order []int32) string {
 	state := (*string)(nil)
 	same := func(a, b *string) bool { return a == nil && b == nil || a != nil && b != nil && *a == *b }
 	placed := make([]bool, len(ops))
@@ -62,21 +62,21 @@ func replay(ops []op, order []int32) string {
 // the engine returns, and confirms every contradiction with a search.
 func TestBlocksAgreeWithPorcupine(t *testing.T) {
 	seed := newSeed(t)
-	all := append(slices.Clone(families),
+	all := append(slices.Clone(historyFamilies),
 		struct {
 			name string
 			c    genConfig
-		}{"many swaps", genConfig{ops: 10, clients: 5, keys: 1, span: 4, gap: 1, unknown: 0.3}},
+		}{"many swaps", genConfig{ops: 10, clients: 5, keys: 1, maxDuration: 4, maxPause: 1, unknown: 0.3}},
 		struct {
 			name string
 			c    genConfig
-		}{"crowded, with appends", genConfig{ops: 9, clients: 6, keys: 1, span: 10, gap: 1, unknown: 0.25, appends: true, deletes: true}},
+		}{"crowded, with appends", genConfig{ops: 9, clients: 6, keys: 1, maxDuration: 10, maxPause: 1, unknown: 0.25, appends: true, deletes: true}},
 	)
 	judged := 0
 	for f, fam := range all {
 		t.Run(fam.name, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, uint64(1000+f)))
-			n, illegal, unfit, small := rounds(t, 3000), 0, 0, 0
+			n, illegal, undecided, small := rounds(t, 3000), 0, 0, 0
 			if fam.c.ops > 100 {
 				n /= 10
 			}
@@ -92,33 +92,33 @@ func TestBlocksAgreeWithPorcupine(t *testing.T) {
 				if rng.IntN(3) == 0 {
 					scramble(rng, ops)
 				}
-				for _, k := range split(ops) {
-					r := decide(&k, true)
+				for _, k := range splitByKey(ops) {
+					r := decideByBlocks(&k, true)
 					if r.verdict == Unknown {
-						unfit++
+						undecided++
 						continue
 					}
 					judged++
-					want := byTime(ofKey(ops, k.key))
+					want := referenceCheckByTime(opsOfKey(ops, k.key))
 					if (r.verdict == OK) != want {
-						t.Fatalf("blocks say %s (%s), porcupine says linearizable = %v\n%s", r.verdict, r.why, want, dump(ofKey(ops, k.key)))
+						t.Fatalf("blocks say %s (%s), porcupine says linearizable = %v\n%s", r.verdict, r.why, want, dump(opsOfKey(ops, k.key)))
 					}
 					if r.verdict == OK {
-						if wrong := replay(k.ops, r.order); wrong != "" {
-							t.Fatalf("the order %v is no linearization: %s\n%s", r.order, wrong, dump(ofKey(ops, k.key)))
+						if wrong := verifyLinearization(k.ops, r.order); wrong != "" {
+							t.Fatalf("the order %v is no linearization: %s\n%s", r.order, wrong, dump(opsOfKey(ops, k.key)))
 						}
 						continue
 					}
 					illegal++
-					if v, why := search(piece{ops: r.core}, newLimit(t.Context(), Options{}.withDefaults())); v != Illegal {
-						t.Fatalf("the core of %q is %s %s by itself: %v\n%s", r.why, v, why, r.core, dump(ofKey(ops, k.key)))
+					if v, why := search(segment{ops: r.core}, newBudget(t.Context(), Options{}.withDefaults())); v != Illegal {
+						t.Fatalf("the core of %q is %s %s by itself: %v\n%s", r.why, v, why, r.core, dump(opsOfKey(ops, k.key)))
 					}
 					if len(r.core) <= 5 {
 						small++
 					}
 				}
 			}
-			t.Logf("%d histories: %d keys not for blocks, %d illegal, of these %d with a core of at most 5 operations", n, unfit, illegal, small)
+			t.Logf("%d histories: %d keys not for blocks, %d illegal, of these %d with a core of at most 5 operations", n, undecided, illegal, small)
 		})
 	}
 	if judged < min(rounds(t, 10_000), 10_000) && !testing.Short() {
@@ -126,7 +126,7 @@ func TestBlocksAgreeWithPorcupine(t *testing.T) {
 	}
 }
 
-func ofKey(ops []history.Op, key string) (out []history.Op) {
+func opsOfKey(ops []history.Op, key string) (out []history.Op) {
 	for _, o := range ops {
 		if o.Key == key {
 			out = append(out, o)
@@ -155,7 +155,7 @@ func scramble(rng *rand.Rand, ops []history.Op) {
 	}
 }
 
-func TestBlocksRefuseWhatTheyCannotJudge(t *testing.T) {
+func TestBlockEngineReturnsUnknownForUnsupportedKeys(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		ops  []history.Op
@@ -189,13 +189,13 @@ func TestBlocksRefuseWhatTheyCannotJudge(t *testing.T) {
 			{ID: 5, Client: 5, Key: "k", Kind: history.Get, Result: ptr("c"), Outcome: history.OK, Return: 1},
 		}, "two ways"},
 	} {
-		if r := decide(&split(tt.ops)[0], false); r.verdict != Unknown || !strings.Contains(r.why, tt.why) {
+		if r := decideByBlocks(&splitByKey(tt.ops)[0], false); r.verdict != Unknown || !strings.Contains(r.why, tt.why) {
 			t.Errorf("%s: %s %q, want it refused with %q", tt.name, r.verdict, r.why, tt.why)
 		}
 	}
 }
 
-func TestBlocksCountWhatTheyDropAndBound(t *testing.T) {
+func TestBlockEngineCountsDroppedAndBoundedWrites(t *testing.T) {
 	put := func(id int64, v string, outcome history.Outcome, at int64) history.Op {
 		return history.Op{ID: id, Client: int(id), Key: "k", Kind: history.Put, Value: &v, Outcome: outcome, Call: at, Return: at + 1}
 	}
@@ -207,13 +207,13 @@ func TestBlocksCountWhatTheyDropAndBound(t *testing.T) {
 		put(1, "a", history.Unknown, 0), put(2, "b", history.OK, 10), put(3, "c", history.Unknown, 20),
 		put(4, "d", history.Unknown, 30), get(5, "d", 40),
 	}
-	if r := decide(&split(ops)[0], false); r.verdict != OK || r.dropped != 2 || r.bounded != 1 {
+	if r := decideByBlocks(&splitByKey(ops)[0], false); r.verdict != OK || r.dropped != 2 || r.bounded != 1 {
 		t.Errorf("%s, %d dropped, %d bounded; want ok, 2, 1", r.verdict, r.dropped, r.bounded)
 	}
 }
 
 // Each stale read counts as one contradiction, no matter how many writes it missed.
-func TestBlocksCountWhatTheyDoNotTell(t *testing.T) {
+func TestBlockEngineCountsOmittedContradictions(t *testing.T) {
 	const n = maxCollisions + 8
 	var ops []history.Op
 	at := int64(0)
@@ -229,8 +229,8 @@ func TestBlocksCountWhatTheyDoNotTell(t *testing.T) {
 		add(history.Put, fmt.Sprint("b", i))
 		add(history.Get, fmt.Sprint("a", i))
 	}
-	if r := decide(&split(ops)[0], false); r.verdict != Illegal || r.more != n-maxCollisions || len(r.around) != 3*maxCollisions {
-		t.Errorf("%d reads of old values: %s, %d operations told of, and %d contradictions more", n, r.verdict, len(r.around), r.more)
+	if r := decideByBlocks(&splitByKey(ops)[0], false); r.verdict != Illegal || r.omitted != n-maxCollisions || len(r.relevantOps) != 3*maxCollisions {
+		t.Errorf("%d reads of old values: %s, %d operations told of, and %d contradictions more", n, r.verdict, len(r.relevantOps), r.omitted)
 	}
 	ops = nil
 	add(history.Put, "a")
@@ -238,40 +238,40 @@ func TestBlocksCountWhatTheyDoNotTell(t *testing.T) {
 		add(history.Put, fmt.Sprint("b", i))
 	}
 	add(history.Get, "a")
-	if r := decide(&split(ops)[0], false); r.verdict != Illegal || r.more != 0 || len(r.around) != 3 {
-		t.Errorf("one read of an old value: %s, %d operations told of, and %d contradictions more", r.verdict, len(r.around), r.more)
+	if r := decideByBlocks(&splitByKey(ops)[0], false); r.verdict != Illegal || r.omitted != 0 || len(r.relevantOps) != 3 {
+		t.Errorf("one read of an old value: %s, %d operations told of, and %d contradictions more", r.verdict, len(r.relevantOps), r.omitted)
 	}
 }
 
 // A core leaves out the writes that an append was applied to. The append then becomes a put of the whole value, so that
 // the omission adds no other contradiction.
-func TestACoreStandsAlone(t *testing.T) {
+func TestCoreReplacesAppendWithPutOfWholeValue(t *testing.T) {
 	ops := []history.Op{
 		{ID: 1, Client: 1, Key: "k", Kind: history.Put, Value: ptr("v1"), Outcome: history.OK, Call: 1, Return: 2},
 		{ID: 2, Client: 1, Key: "k", Kind: history.Append, Value: ptr("+a2"), Outcome: history.OK, Call: 3, Return: 4},
 		{ID: 3, Client: 2, Key: "k", Kind: history.Get, Result: ptr("v1+a2+a3"), Outcome: history.OK, Call: 5, Return: 6},
 		{ID: 4, Client: 1, Key: "k", Kind: history.Append, Value: ptr("+a3"), Outcome: history.OK, Call: 7, Return: 8},
 	}
-	r := decide(&split(ops)[0], false)
+	r := decideByBlocks(&splitByKey(ops)[0], false)
 	if r.verdict != Illegal || len(r.core) != 2 || r.core[0].ID != 3 || r.core[1].Kind != history.Put || *r.core[1].Value != "v1+a2+a3" {
 		t.Errorf("%s, core %s", r.verdict, dump(ops))
 	}
-	if len(r.whole) != 4 || r.whole[3].Kind != history.Append {
-		t.Errorf("%d operations of the whole, want all 4, as they were", len(r.whole))
+	if len(r.fullCore) != 4 || r.fullCore[3].Kind != history.Append {
+		t.Errorf("%d operations of the whole, want all 4, as they were", len(r.fullCore))
 	}
 }
 
 // On a key with appends, a read of the empty string must not be parsed as a read of the absent key.
-func TestBlocksTellNothingFromAnEmptyValue(t *testing.T) {
+func TestBlockEngineDistinguishesEmptyValueFromAbsentKey(t *testing.T) {
 	ops := []history.Op{
 		{ID: 1, Client: 1, Key: "k", Kind: history.Append, Value: ptr("+a1"), Outcome: history.OK, Call: 5, Return: 9},
 		{ID: 2, Client: 2, Key: "k", Kind: history.Get, Result: ptr(""), Outcome: history.OK, Call: 1, Return: 2},
 	}
-	if r := decide(&split(ops)[0], false); r.verdict != Illegal {
+	if r := decideByBlocks(&splitByKey(ops)[0], false); r.verdict != Illegal {
 		t.Errorf("an absent key read as an empty string is %s", r.verdict)
 	}
 	ops[1].Result = nil
-	if r := decide(&split(ops)[0], false); r.verdict != OK {
+	if r := decideByBlocks(&splitByKey(ops)[0], false); r.verdict != OK {
 		t.Errorf("an absent key read as absent is %s", r.verdict)
 	}
 }

@@ -179,15 +179,15 @@ func (o *op) writes() bool {
 }
 
 // isBareDelete reports whether o is a delete that leaves the key absent instead of writing a tombstone value.
-func (o *op) bare() bool { return o.Kind == history.Delete && o.Value == nil }
+func (o *op) isBareDelete() bool { return o.Kind == history.Delete && o.Value == nil }
 
 // Validate checks the rules that every engine relies on: operation IDs are unique, a client has one operation in flight
 // at a time, and only a client's last operation may have an unknown outcome.
 func Validate(ops []history.Op) error {
-	r := newRules(ops)
+	r := newValidator(ops)
 	for i := range ops {
-		if !r.keeps(i) {
-			return violation(ops)
+		if !r.acceptAt(i) {
+			return findInvalidOp(ops)
 		}
 	}
 	return nil
@@ -195,7 +195,7 @@ func Validate(ops []history.Op) error {
 
 // findInvalidOp returns an [*InvalidError] for an operation that breaks the rules of [Validate], or nil. Unlike a
 // [validator], it is exact for operations in any order.
-func violation(ops []history.Op) error {
+func findInvalidOp(ops []history.Op) error {
 	seen := make(map[int64]int, len(ops))
 	order := make([]int, len(ops))
 	for i := range ops {
@@ -205,7 +205,7 @@ func violation(ops []history.Op) error {
 		if ops[i].Return < ops[i].Call {
 			return &InvalidError{i, ops[i].ID, "it returned before it was called"}
 		}
-		if foreign(&ops[i]) {
+		if isOtherWorkload(&ops[i]) {
 			return &InvalidError{
 				i, ops[i].ID,
 				fmt.Sprintf("%q is not a key-value operation; use the checker of its workload", ops[i].Kind),
@@ -216,7 +216,7 @@ func violation(ops []history.Op) error {
 	}
 	slices.SortFunc(order, func(a, b int) int {
 		x, y := &ops[a], &ops[b]
-		return cmp.Or(cmp.Compare(x.Client, y.Client), cmp.Compare(x.Call, y.Call), cmp.Compare(x.Return, y.Return), cmp.Compare(last(x), last(y)), cmp.Compare(a, b))
+		return cmp.Or(cmp.Compare(x.Client, y.Client), cmp.Compare(x.Call, y.Call), cmp.Compare(x.Return, y.Return), cmp.Compare(unknownSortKey(x), unknownSortKey(y)), cmp.Compare(a, b))
 	})
 	for n := 1; n < len(order); n++ {
 		a, b := &ops[order[n-1]], &ops[order[n]]
@@ -239,7 +239,7 @@ func violation(ops []history.Op) error {
 
 // unknownSortKey returns 1 for an operation with an unknown outcome, and 0 otherwise. It breaks ties between a client's
 // operations that have identical times, of which the unknown one must be the last.
-func last(o *history.Op) int {
+func unknownSortKey(o *history.Op) int {
 	if o.Outcome == history.Unknown {
 		return 1
 	}
@@ -249,134 +249,134 @@ func last(o *history.Op) int {
 // A validator is the single-pass fast path of [Validate]. It accepts a valid history if each client's operations are in
 // order, as recorders write them, and the IDs are close together. If it rejects a history, the history may still be
 // valid, and [findInvalidOp] decides.
-type rules struct {
-	ops  []history.Op
-	seen map[int64]*[page]uint64 // a bitmap of the operation IDs seen, by page number
-	at   int64                   // the page number of currentPage
-	near *[page]uint64           // the page of the previous ID, which usually holds the next ID too
-	last []before                // each client's previous operation, indexed by client number
-	far  map[int]before          // like lastOps, for client numbers from minSparseClient on
-	n    int                     // a lower bound on the number of operations in the history
+type validator struct {
+	ops           []history.Op
+	seenIDs       map[int64]*[wordsPerPage]uint64 // a bitmap of the operation IDs seen, by page number
+	pageNumber    int64                           // the page number of currentPage
+	currentPage   *[wordsPerPage]uint64           // the page of the previous ID, which usually holds the next ID too
+	lastOps       []clientLastOp                  // each client's previous operation, indexed by client number
+	sparseLastOps map[int]clientLastOp            // like lastOps, for client numbers from minSparseClient on
+	opCount       int                             // a lower bound on the number of operations in the history
 
-	touching touching
+	backToBack backToBackClients
 }
 
 const (
-	page      = 1 << 10 // 64-bit words in one page of the ID bitmap
-	farClient = 1 << 20
+	wordsPerPage    = 1 << 10 // 64-bit words in one page of the ID bitmap
+	minSparseClient = 1 << 20
 )
 
 // A clientLastOp is what a validator keeps of a client's previous operation.
-type before struct {
-	ret  int64
-	some bool // set if the client has a previous operation
-	open bool // set if that operation's outcome is unknown
+type clientLastOp struct {
+	ret     int64
+	exists  bool // set if the client has a previous operation
+	unknown bool // set if that operation's outcome is unknown
 }
 
-func newRules(ops []history.Op) *rules {
-	return &rules{ops: ops, n: len(ops), seen: map[int64]*[page]uint64{}, far: map[int]before{}}
+func newValidator(ops []history.Op) *validator {
+	return &validator{ops: ops, opCount: len(ops), seenIDs: map[int64]*[wordsPerPage]uint64{}, sparseLastOps: map[int]clientLastOp{}}
 }
 
-func (r *rules) keeps(i int) bool { return r.take(&r.ops[i]) }
+func (r *validator) acceptAt(i int) bool { return r.accept(&r.ops[i]) }
 
 // accept processes the next operation. It returns false if the operation may break a rule.
-func (r *rules) take(o *history.Op) bool {
-	if o.ID < 0 || o.Client < 0 || o.Return < o.Call || foreign(o) {
+func (r *validator) accept(o *history.Op) bool {
+	if o.ID < 0 || o.Client < 0 || o.Return < o.Call || isOtherWorkload(o) {
 		return false
 	}
-	at := o.ID / (64 * page)
-	word := o.ID / 64 % page
+	at := o.ID / (64 * wordsPerPage)
+	word := o.ID / 64 % wordsPerPage
 	bit := uint64(1) << (o.ID % 64)
-	if r.near == nil || at != r.at {
-		r.near = r.seen[at]
-		if r.near == nil {
-			if 4*page*len(r.seen) > 64*page+r.n {
+	if r.currentPage == nil || at != r.pageNumber {
+		r.currentPage = r.seenIDs[at]
+		if r.currentPage == nil {
+			if 4*wordsPerPage*len(r.seenIDs) > 64*wordsPerPage+r.opCount {
 				return false // the IDs are too sparse: the bitmap would be large for this many operations
 			}
-			r.near = new([page]uint64)
-			r.seen[at] = r.near
+			r.currentPage = new([wordsPerPage]uint64)
+			r.seenIDs[at] = r.currentPage
 		}
-		r.at = at
+		r.pageNumber = at
 	}
-	if r.near[word]&bit != 0 {
+	if r.currentPage[word]&bit != 0 {
 		return false
 	}
-	r.near[word] |= bit
-	var last before
-	if now := (before{o.Return, true, o.Outcome == history.Unknown}); o.Client >= farClient {
-		last = r.far[o.Client]
-		r.far[o.Client] = now
+	r.currentPage[word] |= bit
+	var last clientLastOp
+	if now := (clientLastOp{o.Return, true, o.Outcome == history.Unknown}); o.Client >= minSparseClient {
+		last = r.sparseLastOps[o.Client]
+		r.sparseLastOps[o.Client] = now
 	} else {
-		if o.Client >= len(r.last) {
-			r.last = append(r.last, make([]before, o.Client+1-len(r.last))...)
+		if o.Client >= len(r.lastOps) {
+			r.lastOps = append(r.lastOps, make([]clientLastOp, o.Client+1-len(r.lastOps))...)
 		}
-		last = r.last[o.Client]
-		r.last[o.Client] = now
+		last = r.lastOps[o.Client]
+		r.lastOps[o.Client] = now
 	}
-	if last.some {
-		if last.open || o.Call < last.ret {
+	if last.exists {
+		if last.unknown || o.Call < last.ret {
 			return false
 		}
 		if o.Call == last.ret {
-			r.touching.add(o.Client)
+			r.backToBack.add(o.Client)
 		}
 	}
 	return true
 }
 
 // isOtherWorkload reports whether an operation belongs to a workload other than key-value.
-func foreign(o *history.Op) bool { return o.Data != "" && !o.Kind.KeyValue() }
+func isOtherWorkload(o *history.Op) bool { return o.Data != "" && !o.Kind.KeyValue() }
 
 // A keyHistory is the history of one key.
-type keyed struct {
+type keyHistory struct {
 	key    string
 	ops    []op // the operations that may have taken effect: all with outcome OK, and unknown writes
 	failed []*history.Op
 
-	writes  int  // the number of ops that may write
-	appends bool // set if ops contains an append
-	blind   bool // set if ops contains a refused swap that did not return the value it found
+	numWrites   int  // the number of ops that may write
+	hasAppends  bool // set if ops contains an append
+	hasBlindCAS bool // set if ops contains a refused swap that did not return the value it found
 }
 
 // splitByKey divides a history by key. The keys are sorted by name. Each key's operations keep their order in the
 // history.
-func split(ops []history.Op) []keyed {
+func splitByKey(ops []history.Op) []keyHistory {
 	s := newSplitter(ops)
 	for i := range ops {
-		s.place(i)
+		s.add(i)
 	}
-	return s.split()
+	return s.finish()
 }
 
 // A splitter divides a history by key. It collects all that it needs in a single pass, because reading millions of
 // operations again would dominate the running time.
 type splitter struct {
-	ops    []history.Op
-	at     map[string]int32
-	keys   []keyed
-	all    []op    // the operations of all keys that may have taken effect
-	places []int32 // for each entry of all, the index of its key
-	sizes  []int   // the number of entries in all, by key index
-	k      int32   // the key index of the previous operation
+	ops      []history.Op
+	keyIndex map[string]int32
+	keys     []keyHistory
+	all      []op    // the operations of all keys that may have taken effect
+	keyOf    []int32 // for each entry of all, the index of its key
+	sizes    []int   // the number of entries in all, by key index
+	lastKey  int32   // the key index of the previous operation
 }
 
 func newSplitter(ops []history.Op) *splitter {
-	return &splitter{ops: ops, at: map[string]int32{}, all: make([]op, 0, len(ops)), places: make([]int32, 0, len(ops)), k: -1}
+	return &splitter{ops: ops, keyIndex: map[string]int32{}, all: make([]op, 0, len(ops)), keyOf: make([]int32, 0, len(ops)), lastKey: -1}
 }
 
 // add assigns operation i to its key.
-func (s *splitter) place(i int) {
+func (s *splitter) add(i int) {
 	o := &s.ops[i]
-	if s.k < 0 || s.keys[s.k].key != o.Key {
+	if s.lastKey < 0 || s.keys[s.lastKey].key != o.Key {
 		var ok bool
-		if s.k, ok = s.at[o.Key]; !ok {
-			s.k = int32(len(s.keys))
-			s.at[o.Key] = s.k
-			s.keys = append(s.keys, keyed{key: o.Key})
+		if s.lastKey, ok = s.keyIndex[o.Key]; !ok {
+			s.lastKey = int32(len(s.keys))
+			s.keyIndex[o.Key] = s.lastKey
+			s.keys = append(s.keys, keyHistory{key: o.Key})
 			s.sizes = append(s.sizes, 0)
 		}
 	}
-	k := &s.keys[s.k]
+	k := &s.keys[s.lastKey]
 	p := op{o, o.Return}
 	switch {
 	case o.Outcome == history.Fail:
@@ -389,31 +389,31 @@ func (s *splitter) place(i int) {
 		p.ret = never
 	}
 	s.all = append(s.all, p)
-	s.places = append(s.places, s.k)
-	s.sizes[s.k]++
+	s.keyOf = append(s.keyOf, s.lastKey)
+	s.sizes[s.lastKey]++
 	if p.writes() {
-		k.writes++
+		k.numWrites++
 	}
-	k.appends = k.appends || o.Kind == history.Append
-	k.blind = k.blind || o.Blind
+	k.hasAppends = k.hasAppends || o.Kind == history.Append
+	k.hasBlindCAS = k.hasBlindCAS || o.Blind
 }
 
 // finish returns the history of each key, sorted by key.
-func (s *splitter) split() []keyed {
+func (s *splitter) finish() []keyHistory {
 	keys := s.keys
 	if len(keys) == 1 {
 		keys[0].ops = s.all
 		return keys
 	}
-	room := make([]op, len(s.all))
+	backing := make([]op, len(s.all))
 	for i, n := range s.sizes {
-		keys[i].ops = room[:0:n]
-		room = room[n:]
+		keys[i].ops = backing[:0:n]
+		backing = backing[n:]
 	}
-	for i, k := range s.places {
+	for i, k := range s.keyOf {
 		keys[k].ops = append(keys[k].ops, s.all[i])
 	}
-	slices.SortFunc(keys, func(a, b keyed) int { return strings.Compare(a.key, b.key) })
+	slices.SortFunc(keys, func(a, b keyHistory) int { return strings.Compare(a.key, b.key) })
 	return keys
 }
 
@@ -430,12 +430,12 @@ func sortOps(ops []op) {
 func Check(ctx context.Context, ops []history.Op, opt Options) (Result, error) {
 	opt = opt.withDefaults()
 	res := Result{Model: "kv", Engine: "blocks", Verdict: OK}
-	keys, who, err := res.survey(ops)
+	keys, backToBack, err := res.validateAndSplit(ops)
 	if err != nil {
 		return Result{}, err
 	}
-	all := verdicts{res: res, most: opt.Keys}
-	for i, a := range checkKeys(keys, who, newLimit(ctx, opt), opt.Workers) {
+	all := resultBuilder{res: res, maxConflicts: opt.Keys}
+	for i, a := range checkKeys(keys, backToBack, newBudget(ctx, opt), opt.Workers) {
 		all.add(keys[i].key, &a)
 	}
 	if err := ctx.Err(); err != nil {
@@ -445,33 +445,33 @@ func Check(ctx context.Context, ops []history.Op, opt Options) (Result, error) {
 }
 
 // A resultBuilder combines the results of single keys, which can be added in any order.
-type verdicts struct {
-	res       Result
-	most      int // the maximum number of conflicts to keep
-	undecided int
-	key, why  string // the undecided key that sorts first, and the reason why it is undecided
+type resultBuilder struct {
+	res          Result
+	maxConflicts int // the maximum number of conflicts to keep
+	undecided    int
+	key, why     string // the undecided key that sorts first, and the reason why it is undecided
 }
 
-func (v *verdicts) add(key string, a *answer) {
+func (v *resultBuilder) add(key string, a *keyResult) {
 	res := &v.res
 	res.Keys++
 	res.CPU += a.busy
-	if !a.blocks {
+	if !a.byBlocks {
 		res.Engine = "porcupine"
 	}
 	res.Counts.Pruned += a.pruned
 	res.Counts.Bounded += a.bounded
-	res.Counts.Pieces += a.pieces
-	res.Counts.Longest = max(res.Counts.Longest, a.longest)
+	res.Counts.Pieces += a.segments
+	res.Counts.Longest = max(res.Counts.Longest, a.longestSegment)
 	switch a.verdict {
 	case Illegal:
 		res.Illegal++
 		res.Found += 1 + a.conflict.More
 		i, _ := slices.BinarySearchFunc(res.Conflicts, a.conflict, func(a, b Conflict) int {
-			return cmp.Or(cmp.Compare(rank(a.Label), rank(b.Label)), cmp.Compare(a.At, b.At), cmp.Compare(a.Key, b.Key))
+			return cmp.Or(cmp.Compare(labelRank(a.Label), labelRank(b.Label)), cmp.Compare(a.At, b.At), cmp.Compare(a.Key, b.Key))
 		})
 		res.Conflicts = slices.Insert(res.Conflicts, i, a.conflict)
-		res.Conflicts = res.Conflicts[:min(len(res.Conflicts), v.most)]
+		res.Conflicts = res.Conflicts[:min(len(res.Conflicts), v.maxConflicts)]
 	case Unknown:
 		v.undecided++
 		if v.undecided == 1 || key < v.key {
@@ -481,7 +481,7 @@ func (v *verdicts) add(key string, a *answer) {
 	}
 }
 
-func (v *verdicts) result() Result {
+func (v *resultBuilder) result() Result {
 	res := v.res
 	if v.undecided > 0 {
 		res.Verdict = Unknown
@@ -495,27 +495,27 @@ func (v *verdicts) result() Result {
 
 // validateAndSplit validates a history, counts its operations and divides it by key. A history may take gigabytes, so
 // all of this is done in one pass, plus a second pass that distributes the operations.
-func (res *Result) survey(ops []history.Op) (keys []keyed, who touching, err error) {
-	r := newRules(ops)
+func (res *Result) validateAndSplit(ops []history.Op) (keys []keyHistory, backToBack backToBackClients, err error) {
+	r := newValidator(ops)
 	s := newSplitter(ops)
-	kept := true
+	accepted := true
 	for i := range ops {
-		kept = kept && r.keeps(i)
-		s.place(i)
-		res.count(&ops[i])
+		accepted = accepted && r.acceptAt(i)
+		s.add(i)
+		res.countOp(&ops[i])
 	}
-	if !kept {
-		if err := violation(ops); err != nil {
-			return nil, who, err
+	if !accepted {
+		if err := findInvalidOp(ops); err != nil {
+			return nil, backToBack, err
 		}
 	}
-	r.touching.all = !kept // the validator stopped early, so any client may have back-to-back operations
-	return s.split(), r.touching, nil
+	r.backToBack.all = !accepted // the validator stopped early, so any client may have back-to-back operations
+	return s.finish(), r.backToBack, nil
 }
 
 // countOp adds an operation to the counts. It skips the initial state, which a history parser may represent as a write
 // by a negative client number.
-func (res *Result) count(h *history.Op) {
+func (res *Result) countOp(h *history.Op) {
 	if h.Client < 0 {
 		return
 	}
@@ -537,28 +537,28 @@ func (res *Result) count(h *history.Op) {
 }
 
 // A keyResult is the result for one key.
-type answer struct {
-	verdict  Verdict
-	why      string
-	conflict Conflict
-	blocks   bool // set if the key was decided without porcupine's search
-	unique   bool // set if the key is linearizable and each observed value identifies its writes
-	busy     time.Duration
-	pruned   int
-	bounded  int
-	pieces   int
-	longest  int
+type keyResult struct {
+	verdict        Verdict
+	why            string
+	conflict       Conflict
+	byBlocks       bool // set if the key was decided without porcupine's search
+	uniqueValues   bool // set if the key is linearizable and each observed value identifies its writes
+	busy           time.Duration
+	pruned         int
+	bounded        int
+	segments       int
+	longestSegment int
 }
 
 // checkKeys checks all keys in parallel. It starts with the smallest keys, so that as few as possible stay undecided if
 // the budget runs out.
-func checkKeys(keys []keyed, who touching, limit *limit, workers int) []answer {
+func checkKeys(keys []keyHistory, backToBack backToBackClients, limit *budget, workers int) []keyResult {
 	order := make([]int, len(keys))
 	for i := range order {
 		order[i] = i
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(len(keys[a].ops), len(keys[b].ops)) })
-	answers := make([]answer, len(keys))
+	results := make([]keyResult, len(keys))
 	var next atomic.Int64
 	var wg sync.WaitGroup
 	for range min(workers, len(keys)) {
@@ -566,73 +566,73 @@ func checkKeys(keys []keyed, who touching, limit *limit, workers int) []answer {
 			for n := next.Add(1); n <= int64(len(order)); n = next.Add(1) {
 				i := order[n-1]
 				start := time.Now()
-				answers[i] = checkKey(&keys[i], limit, who)
-				answers[i].busy = time.Since(start)
+				results[i] = checkKey(&keys[i], limit, backToBack)
+				results[i].busy = time.Since(start)
 			}
 		})
 	}
 	wg.Wait()
-	return answers
+	return results
 }
 
 // maxFullExplainOps is the largest number of operations for which a whole key is searched for the clearest conflict.
 // For a longer key, only the contradictions that the block engine found are searched.
-const tellWhole = 50_000
+const maxFullExplainOps = 50_000
 
 // checkKeyByTimes checks one key, using only call and return times to order its operations. The block engine decides if
 // the values are unique. Otherwise the fast conflict rules of explain.go run first, and then the search. A violation
 // that no rule explains is shrunk to a small counterexample.
-func judgeKey(k *keyed, limit *limit) answer {
-	r := decide(k, false)
+func checkKeyByTimes(k *keyHistory, limit *budget) keyResult {
+	r := decideByBlocks(k, false)
 	if r.verdict == OK {
-		return answer{
-			verdict: OK, blocks: true, unique: true, pruned: r.dropped, bounded: r.bounded, pieces: 1, longest: len(k.ops),
+		return keyResult{
+			verdict: OK, byBlocks: true, uniqueValues: true, pruned: r.dropped, bounded: r.bounded, segments: 1, longestSegment: len(k.ops),
 		}
 	}
 	sortOps(k.ops) // the steps below need the operations in call order
-	if r.around != nil && len(k.ops) > tellWhole {
-		kept, words, _, _ := prune(r.around)
-		if c, ok := limit.explained(k, kept, words, r.verdict == Illegal); ok {
-			c.More += r.more
-			c.Core = coreOf(c.Ops, kept, k.failed, words, limit)
-			return answer{verdict: Illegal, conflict: c, blocks: true, pieces: 1, longest: len(k.ops)}
+	if r.relevantOps != nil && len(k.ops) > maxFullExplainOps {
+		kept, values, _, _ := pruneUnknownWrites(r.relevantOps)
+		if c, ok := limit.explainByRules(k, kept, values, r.verdict == Illegal); ok {
+			c.More += r.omitted
+			c.Core = coreOf(c.Ops, kept, k.failed, values, limit)
+			return keyResult{verdict: Illegal, conflict: c, byBlocks: true, segments: 1, longestSegment: len(k.ops)}
 		}
 	}
-	kept, words, pruned, bounded := prune(k.ops)
-	a := answer{verdict: OK, pruned: pruned, bounded: bounded, blocks: true}
-	if c, ok := limit.explained(k, kept, words, r.verdict == Illegal); ok {
-		c.Core = coreOf(c.Ops, kept, k.failed, words, limit)
+	kept, values, pruned, bounded := pruneUnknownWrites(k.ops)
+	a := keyResult{verdict: OK, pruned: pruned, bounded: bounded, byBlocks: true}
+	if c, ok := limit.explainByRules(k, kept, values, r.verdict == Illegal); ok {
+		c.Core = coreOf(c.Ops, kept, k.failed, values, limit)
 		a.verdict = Illegal
 		a.conflict = c
 		return a
 	}
 	if r.verdict == Illegal {
 		a.verdict = Illegal
-		a.pieces = 1
-		a.longest = len(k.ops)
+		a.segments = 1
+		a.longestSegment = len(k.ops)
 		var done bool
-		a.conflict, done = shrink(k, piece{ops: r.whole}, limit)
+		a.conflict, done = shrink(k, segment{ops: r.fullCore}, limit)
 		if !done { // shrinking ran out of time, so report the block engine's core
-			a.conflict = limit.contradiction(k, r)
+			a.conflict = limit.conflictFromCore(k, r)
 		}
-		a.conflict.Core = coreOf(a.conflict.Ops, kept, k.failed, words, limit)
+		a.conflict.Core = coreOf(a.conflict.Ops, kept, k.failed, values, limit)
 		return a
 	}
-	for _, p := range cut(kept, minPiece) {
-		a.pieces++
-		a.longest = max(a.longest, len(p.ops))
-		v, why, searched := settle(p, limit, limit.deadline)
-		a.blocks = a.blocks && !searched
+	for _, p := range cutIntoSegments(kept, minSegmentOps) {
+		a.segments++
+		a.longestSegment = max(a.longestSegment, len(p.ops))
+		v, why, searched := decideSegment(p, limit, limit.deadline)
+		a.byBlocks = a.byBlocks && !searched
 		switch v {
 		case Illegal:
 			a.verdict = Illegal
 			a.conflict, _ = shrink(k, p, limit)
-			a.conflict.Core = coreOf(a.conflict.Ops, kept, k.failed, words, limit)
+			a.conflict.Core = coreOf(a.conflict.Ops, kept, k.failed, values, limit)
 			return a
 		case Unknown:
 			a.verdict = Unknown
-			a.why = fmt.Sprintf("%s at %d operations, up to %d concurrent", why, len(p.ops), concurrency(p.ops))
-			if limit.spent() {
+			a.why = fmt.Sprintf("%s at %d operations, up to %d concurrent", why, len(p.ops), maxConcurrency(p.ops))
+			if limit.exhausted() {
 				return a
 			}
 		}
@@ -641,7 +641,7 @@ func judgeKey(k *keyed, limit *limit) answer {
 }
 
 // maxConcurrency returns the largest number of operations that are in flight at the same time.
-func concurrency(ops []op) int {
+func maxConcurrency(ops []op) int {
 	type event struct {
 		t    int64
 		open int
@@ -652,10 +652,10 @@ func concurrency(ops []op) int {
 	}
 	slices.SortFunc(events, func(a, b event) int { return cmp.Or(cmp.Compare(a.t, b.t), cmp.Compare(b.open, a.open)) })
 	open := 0
-	most := 0
+	peak := 0
 	for _, e := range events {
 		open += e.open
-		most = max(most, open)
+		peak = max(peak, open)
 	}
-	return most
+	return peak
 }

@@ -64,16 +64,16 @@ func check(t *testing.T, ops []history.Op, opt Options) Result {
 
 // verifyConflicts checks that each conflict has a label and a text, that the operations it names exist on its key, and
 // that its core is not linearizable by itself. It passes shrunk counterexamples to verifyShrunkConflict.
-func confirm(t *testing.T, ops []history.Op, res Result) {
+func verifyConflicts(t *testing.T, ops []history.Op, res Result) {
 	t.Helper()
 	for _, c := range res.Conflicts {
 		if c.Label == "" || c.Text == "" || len(c.Ops) == 0 {
 			t.Errorf("conflict without label, text or operations: %+v\n%s", c, dump(ops))
 		}
 		if c.Label == "not linearizable" || strings.Contains(c.Text, "the value only possible value was") {
-			core(t, ops, c)
+			verifyShrunkConflict(t, ops, c)
 		}
-		if reference(c.Core) {
+		if referenceCheck(c.Core) {
 			t.Errorf("the core of %q is none: %s\nof\n%s", c.Text, dump(c.Core), dump(ops))
 		}
 		for _, id := range c.Ops {
@@ -86,9 +86,9 @@ func confirm(t *testing.T, ops []history.Op, res Result) {
 
 // verifyShrunkConflict checks that a shrunk counterexample is not linearizable by itself, and that it still contains
 // the write of every value that it reads.
-func core(t *testing.T, ops []history.Op, c Conflict) {
+func verifyShrunkConflict(t *testing.T, ops []history.Op, c Conflict) {
 	t.Helper()
-	if len(ops) > minPiece {
+	if len(ops) > minSegmentOps {
 		return // the counterexample may come from a segment that does not start with an absent key
 	}
 	var kept []history.Op
@@ -101,7 +101,7 @@ func core(t *testing.T, ops []history.Op, c Conflict) {
 		}
 		kept = append(kept, o)
 	}
-	if reference(kept) {
+	if referenceCheck(kept) {
 		t.Errorf("the shrunk counterexample %v is linearizable:\n%s", c.Ops, dump(ops))
 	}
 	for _, o := range kept {
@@ -116,26 +116,26 @@ func core(t *testing.T, ops []history.Op, c Conflict) {
 	}
 }
 
-var families = []struct {
+var historyFamilies = []struct {
 	name string
 	c    genConfig
 }{
-	{"registers", genConfig{ops: 12, clients: 4, keys: 1, span: 8, gap: 3, unknown: 0.15, fail: 0.1}},
-	{"registers with tombstones and appends", genConfig{ops: 11, clients: 4, keys: 1, span: 8, gap: 3, unknown: 0.2, fail: 0.1, appends: true, deletes: true, final: true}},
-	{"bare deletes", genConfig{ops: 11, clients: 3, keys: 1, span: 8, gap: 3, unknown: 0.15, appends: true, deletes: true, bare: true, final: true}},
-	{"two keys, mostly unknown", genConfig{ops: 14, clients: 4, keys: 2, span: 6, gap: 4, unknown: 0.5, appends: true, final: true}},
-	{"values that repeat and cannot be told apart", genConfig{ops: 10, clients: 3, keys: 1, span: 6, gap: 3, unknown: 0.2, fail: 0.1, appends: true, deletes: true, alphabet: []string{"a", "aa", "b", "ab", "ba"}, final: true}},
-	{"registers whose values repeat", genConfig{ops: 11, clients: 3, keys: 1, span: 6, gap: 3, unknown: 0.1, fail: 0.1, deletes: true, bare: true, alphabet: []string{"a", "b", "c", ""}, final: true}},
-	{"values that repeat, with empty ones", genConfig{ops: 9, clients: 3, keys: 1, span: 6, gap: 3, unknown: 0.2, appends: true, alphabet: []string{"", "a", "b"}, final: true}},
-	{"unique values made of each other", genConfig{ops: 9, clients: 3, keys: 1, span: 8, gap: 2, unknown: 0.3, appends: true, deletes: true, alphabet: []string{"1", "2", "3", "11", "12", "21", "112", "31", "131", "1112"}}},
-	{"long ones with quiet moments", genConfig{ops: 220, clients: 2, keys: 1, span: 6, gap: 30, unknown: 0.01, appends: true, deletes: true}},
+	{"registers", genConfig{ops: 12, clients: 4, keys: 1, maxDuration: 8, maxPause: 3, unknown: 0.15, fail: 0.1}},
+	{"registers with tombstones and appends", genConfig{ops: 11, clients: 4, keys: 1, maxDuration: 8, maxPause: 3, unknown: 0.2, fail: 0.1, appends: true, deletes: true, finalReads: true}},
+	{"bare deletes", genConfig{ops: 11, clients: 3, keys: 1, maxDuration: 8, maxPause: 3, unknown: 0.15, appends: true, deletes: true, bareDeletes: true, finalReads: true}},
+	{"two keys, mostly unknown", genConfig{ops: 14, clients: 4, keys: 2, maxDuration: 6, maxPause: 4, unknown: 0.5, appends: true, finalReads: true}},
+	{"values that repeat and cannot be told apart", genConfig{ops: 10, clients: 3, keys: 1, maxDuration: 6, maxPause: 3, unknown: 0.2, fail: 0.1, appends: true, deletes: true, alphabet: []string{"a", "aa", "b", "ab", "ba"}, finalReads: true}},
+	{"registers whose values repeat", genConfig{ops: 11, clients: 3, keys: 1, maxDuration: 6, maxPause: 3, unknown: 0.1, fail: 0.1, deletes: true, bareDeletes: true, alphabet: []string{"a", "b", "c", ""}, finalReads: true}},
+	{"values that repeat, with empty ones", genConfig{ops: 9, clients: 3, keys: 1, maxDuration: 6, maxPause: 3, unknown: 0.2, appends: true, alphabet: []string{"", "a", "b"}, finalReads: true}},
+	{"unique values made of each other", genConfig{ops: 9, clients: 3, keys: 1, maxDuration: 8, maxPause: 2, unknown: 0.3, appends: true, deletes: true, alphabet: []string{"1", "2", "3", "11", "12", "21", "112", "31", "131", "1112"}}},
+	{"long ones with quiet moments", genConfig{ops: 220, clients: 2, keys: 1, maxDuration: 6, maxPause: 30, unknown: 0.01, appends: true, deletes: true}},
 }
 
 // TestAgreesWithPlainPorcupine is the checker's main correctness test. Dropping or bounding writes, cutting keys and
 // applying conflict rules must never change the verdict.
 func TestAgreesWithPlainPorcupine(t *testing.T) {
 	seed := newSeed(t)
-	for f, fam := range families {
+	for f, fam := range historyFamilies {
 		t.Run(fam.name, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, uint64(f)))
 			n, illegal, lost, labels := rounds(t, 3000), 0, 0, map[string]int{}
@@ -151,7 +151,7 @@ func TestAgreesWithPlainPorcupine(t *testing.T) {
 				if !ok {
 					continue
 				}
-				want := reference(ops)
+				want := referenceCheck(ops)
 				res := check(t, ops, Options{Workers: 1})
 				if got := res.Verdict == OK; got != want || res.Verdict == Unknown {
 					t.Fatalf("Check = %s %v, porcupine alone says linearizable = %v, bug %q\n%s", res.Verdict, res.Conflicts, want, b, dump(ops))
@@ -159,7 +159,7 @@ func TestAgreesWithPlainPorcupine(t *testing.T) {
 				if b == noBug && !want {
 					t.Fatalf("the generator made an illegal history without a bug\n%s", dump(ops))
 				}
-				confirm(t, ops, res)
+				verifyConflicts(t, ops, res)
 				d := Durability(ops)
 				if d.Verdict == Lost {
 					lost++
@@ -180,12 +180,12 @@ func TestAgreesWithPlainPorcupine(t *testing.T) {
 	}
 }
 
-func TestEveryPlantedBugIsFoundAtSize(t *testing.T) {
+func TestCheckFindsEveryInjectedBugInLargeHistories(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
 	seed := newSeed(t)
-	c := genConfig{ops: 2000, clients: 8, keys: 4, span: 900, gap: 2000, unknown: 0.03, fail: 0.02, appends: true, deletes: true, final: true}
+	c := genConfig{ops: 2000, clients: 8, keys: 4, maxDuration: 900, maxPause: 2000, unknown: 0.03, fail: 0.02, appends: true, deletes: true, finalReads: true}
 	for i, b := range bugs {
 		t.Run(string(b), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, uint64(100+i)))
@@ -197,7 +197,7 @@ func TestEveryPlantedBugIsFoundAtSize(t *testing.T) {
 					continue
 				}
 				res := check(t, ops, Options{Budget: 20 * time.Second})
-				confirm(t, ops, res)
+				verifyConflicts(t, ops, res)
 				switch res.Verdict {
 				case Illegal:
 					found++
@@ -214,11 +214,11 @@ func TestEveryPlantedBugIsFoundAtSize(t *testing.T) {
 	}
 }
 
-func TestNoFalseAlarmAtSize(t *testing.T) {
+func TestNoFalseAlarmInLargeHistories(t *testing.T) {
 	rng := rand.New(rand.NewPCG(newSeed(t), 7))
 	n := rounds(t, 600)
 	for range n {
-		c := genConfig{ops: 300 + rng.IntN(900), clients: 1 + rng.IntN(10), keys: 1 + rng.IntN(4), span: 1 + rng.Int64N(500), gap: rng.Int64N(3000), unknown: rng.Float64() * 0.1, fail: 0.02, appends: rng.IntN(2) == 0, deletes: rng.IntN(2) == 0, final: true}
+		c := genConfig{ops: 300 + rng.IntN(900), clients: 1 + rng.IntN(10), keys: 1 + rng.IntN(4), maxDuration: 1 + rng.Int64N(500), maxPause: rng.Int64N(3000), unknown: rng.Float64() * 0.1, fail: 0.02, appends: rng.IntN(2) == 0, deletes: rng.IntN(2) == 0, finalReads: true}
 		ops, _ := generate(rng, c, noBug)
 		res := check(t, ops, Options{Budget: 10 * time.Second})
 		if res.Verdict == Illegal {
@@ -230,7 +230,7 @@ func TestNoFalseAlarmAtSize(t *testing.T) {
 	}
 }
 
-func TestValidateRefusesWhatIsNoHistory(t *testing.T) {
+func TestCheckRejectsMalformedHistories(t *testing.T) {
 	put := func(id int64, client int, call, ret int64, out history.Outcome) history.Op {
 		return history.Op{ID: id, Client: client, Key: "k", Kind: history.Put, Value: ptr(fmt.Sprint(id)), Outcome: out, Call: call, Return: ret}
 	}
@@ -276,9 +276,9 @@ func TestValidateRefusesWhatIsNoHistory(t *testing.T) {
 
 // The single-pass validator must never accept a history that findInvalidOp rejects. findInvalidOp decides whenever the
 // validator rejects a history.
-func TestRulesNeverKeepWhatBreaksThem(t *testing.T) {
+func TestValidatorNeverAcceptsAnInvalidHistory(t *testing.T) {
 	rng := rand.New(rand.NewPCG(newSeed(t), 21))
-	ids := []int64{-1, 0, 1, 63, 64, 64*page - 1, 64 * page, 64*page + 1, 1 << 40}
+	ids := []int64{-1, 0, 1, 63, 64, 64*wordsPerPage - 1, 64 * wordsPerPage, 64*wordsPerPage + 1, 1 << 40}
 	sure, wrong := 0, 0
 	for range rounds(t, 20_000) {
 		ops := make([]history.Op, 1+rng.IntN(6))
@@ -293,18 +293,18 @@ func TestRulesNeverKeepWhatBreaksThem(t *testing.T) {
 				ops[i].Client = -1
 			}
 		}
-		r, kept := newRules(ops), true
+		r, kept := newValidator(ops), true
 		for i := range ops {
-			kept = kept && r.keeps(i)
+			kept = kept && r.acceptAt(i)
 		}
-		err := violation(ops)
+		err := findInvalidOp(ops)
 		if kept && err != nil {
 			t.Fatalf("the quick look keeps what is %v\n%s", err, dump(ops))
 		}
 		if got := Validate(ops); (got == nil) != (err == nil) {
 			t.Fatalf("Validate = %v, the thorough look says %v", got, err)
 		}
-		if _, _, got := new(Result).survey(ops); (got == nil) != (err == nil) {
+		if _, _, got := new(Result).validateAndSplit(ops); (got == nil) != (err == nil) {
 			t.Fatalf("survey = %v, the thorough look says %v", got, err)
 		}
 		if kept {
@@ -321,25 +321,25 @@ func TestRulesNeverKeepWhatBreaksThem(t *testing.T) {
 
 // The validator must accept histories in the order that generators and recorders produce, without the slow path. It
 // must also use little memory for IDs that are far apart.
-func TestRulesKnowWhatRecordersWrite(t *testing.T) {
-	ops, _ := generate(rand.New(rand.NewPCG(1, 1)), genConfig{ops: 150_000, clients: 50, keys: 3, span: 100, gap: 100, unknown: 0.05}, noBug)
-	r := newRules(ops)
+func TestValidatorAcceptsRecordedOrderWithBoundedMemory(t *testing.T) {
+	ops, _ := generate(rand.New(rand.NewPCG(1, 1)), genConfig{ops: 150_000, clients: 50, keys: 3, maxDuration: 100, maxPause: 100, unknown: 0.05}, noBug)
+	r := newValidator(ops)
 	for i := range ops {
-		if !r.keeps(i) {
+		if !r.acceptAt(i) {
 			t.Fatalf("operation on place %d of what is right needs a second look", i)
 		}
 	}
 	for i := range ops {
-		ops[i].ID *= 64 * page
+		ops[i].ID *= 64 * wordsPerPage
 	}
-	r = newRules(ops)
+	r = newValidator(ops)
 	for i := range ops {
-		if !r.keeps(i) {
+		if !r.acceptAt(i) {
 			break
 		}
 	}
-	if most := len(ops)/(4*page) + 17; len(r.seen) > most {
-		t.Errorf("%d pages for %d numbers, want %d at most", len(r.seen), len(ops), most)
+	if maxPages := len(ops)/(4*wordsPerPage) + 17; len(r.seenIDs) > maxPages {
+		t.Errorf("%d pages for %d numbers, want %d at most", len(r.seenIDs), len(ops), maxPages)
 	}
 	if err := Validate(ops); err != nil {
 		t.Errorf("numbers that lie far apart: %v", err)
@@ -347,9 +347,9 @@ func TestRulesKnowWhatRecordersWrite(t *testing.T) {
 }
 
 // A result must count the history's operations correctly, and name the engine that decided.
-func TestCounts(t *testing.T) {
-	h := with().put("s", -2, -1).by(-1, "").put("a", 0, 1).put("u", 2, 3).unknown().put("x", 2, 3).failed().get("a", 4, 5).get("a", 4, 5).unknown().
-		cas("a", "b", "a", 6, 7).cas("z", "c", "b", 8, 9).blind("q", 10, 11).del("d", 12, 13).app("+e", 14, 15).get("d+e", 16, 17)
+func TestResultReportsCountsAndEngine(t *testing.T) {
+	h := newScript().put("s", -2, -1).byClient(-1, "").put("a", 0, 1).put("u", 2, 3).unknown().put("x", 2, 3).failed().get("a", 4, 5).get("a", 4, 5).unknown().
+		cas("a", "b", "a", 6, 7).cas("z", "c", "b", 8, 9).blindCAS("q", 10, 11).del("d", 12, 13).append("+e", 14, 15).get("d+e", 16, 17)
 	h.ops[1].ID, h.ops[1].Client = 0, 0
 	res := check(t, h.ops, Options{})
 	if res.Verdict != OK || res.Ops != 11 || res.Keys != 1 {
@@ -364,12 +364,12 @@ func TestCounts(t *testing.T) {
 		engine  string
 		verdict Verdict
 	}{
-		{"values are unique", with().put("a", 0, 1).get("a", 2, 3), "blocks", OK},
-		{"unique, and a stale read", with().put("a", 0, 1).put("b", 2, 3).get("a", 4, 5), "blocks", Illegal},
-		{"one is written twice", with().put("a", 0, 1).put("a", 2, 3).get("a", 4, 5), "blocks", OK},
-		{"nothing is appended", with().app("a", 0, 1).app("", 2, 3).get("a", 4, 5), "porcupine", OK},
-		{"written twice, and a stale read", with().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).put("b", 6, 7).get("a", 8, 9), "blocks", Illegal},
-		{"one of two keys", &script{append(with().put("a", 0, 1).app("", 2, 3).ops, history.Op{ID: 9, Client: 9, Key: "other", Kind: history.Get, Outcome: history.OK})}, "porcupine", OK},
+		{"values are unique", newScript().put("a", 0, 1).get("a", 2, 3), "blocks", OK},
+		{"unique, and a stale read", newScript().put("a", 0, 1).put("b", 2, 3).get("a", 4, 5), "blocks", Illegal},
+		{"one is written twice", newScript().put("a", 0, 1).put("a", 2, 3).get("a", 4, 5), "blocks", OK},
+		{"nothing is appended", newScript().append("a", 0, 1).append("", 2, 3).get("a", 4, 5), "porcupine", OK},
+		{"written twice, and a stale read", newScript().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).put("b", 6, 7).get("a", 8, 9), "blocks", Illegal},
+		{"one of two keys", &script{append(newScript().put("a", 0, 1).append("", 2, 3).ops, history.Op{ID: 9, Client: 9, Key: "other", Kind: history.Get, Outcome: history.OK})}, "porcupine", OK},
 	} {
 		if res := check(t, tt.h.ops, Options{}); res.Engine != tt.engine || res.Verdict != tt.verdict {
 			t.Errorf("%s: %v by %s, want %v by %s", tt.name, res.Verdict, res.Engine, tt.verdict, tt.engine)
@@ -377,10 +377,10 @@ func TestCounts(t *testing.T) {
 	}
 }
 
-func TestABudgetThatEndsIsUnknownAndSaysWhy(t *testing.T) {
+func TestExhaustedBudgetGivesUnknownWithAReason(t *testing.T) {
 	// The values repeat, so that no conflict rule applies, and many operations are concurrent.
 	rng := rand.New(rand.NewPCG(1, 1))
-	c := genConfig{ops: 600, clients: 40, keys: 1, span: 500, gap: 1, alphabet: []string{"a", "b", "c"}, appends: false}
+	c := genConfig{ops: 600, clients: 40, keys: 1, maxDuration: 500, maxPause: 1, alphabet: []string{"a", "b", "c"}, appends: false}
 	ops, _ := generate(rng, c, noBug)
 	for i := range ops { // make the history illegal in a way that only a search can prove
 		if ops[i].Kind == history.Get && i > 500 {
@@ -410,29 +410,29 @@ func TestABudgetThatEndsIsUnknownAndSaysWhy(t *testing.T) {
 }
 
 // This test runs porcupine's search directly, without the block engine and the conflict rules that Check tries first.
-func TestTheModelAlone(t *testing.T) {
+func TestSearchModelSemantics(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		h    *script
 		want Verdict
 	}{
-		{"a swap says what it found", with().put("a", 0, 1).cas("a", "b", "a", 2, 3).get("b", 4, 5), OK},
-		{"a swap that found something else", with().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
+		{"a swap says what it found", newScript().put("a", 0, 1).cas("a", "b", "a", 2, 3).get("b", 4, 5), OK},
+		{"a swap that found something else", newScript().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
 			o.Expect, o.Value, o.Result, o.Swapped = ptr("a"), ptr("b"), ptr("z"), true
 		}), Illegal},
-		{"no swap on a mismatch", with().put("a", 0, 1).cas("z", "b", "a", 2, 3).get("a", 4, 5), OK},
-		{"no swap on a match", with().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
+		{"no swap on a mismatch", newScript().put("a", 0, 1).cas("z", "b", "a", 2, 3).get("a", 4, 5), OK},
+		{"no swap on a match", newScript().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
 			o.Expect, o.Value, o.Result = ptr("a"), ptr("b"), ptr("a")
 		}), Illegal},
-		{"an unknown swap may have happened", with().put("a", 0, 1).cas("a", "b", "a", 2, 3).unknown().get("b", 4, 5), OK},
-		{"or not", with().put("a", 0, 1).cas("a", "b", "a", 2, 3).unknown().get("a", 4, 5), OK},
-		{"but not on a mismatch", with().put("a", 0, 1).cas("z", "b", "z", 2, 3).unknown().get("b", 4, 5), Illegal},
-		{"absent counts as empty for an append", with().app("a", 0, 1).get("a", 2, 3), OK},
-		{"a bare delete", with().put("a", 0, 1).add(history.Delete, 2, 3, none).get("-", 4, 5), OK},
-		{"a tombstone is a value", with().put("a", 0, 1).add(history.Delete, 2, 3, func(o *history.Op) { o.Value = ptr("t") }).get("t", 4, 5), OK},
+		{"an unknown swap may have happened", newScript().put("a", 0, 1).cas("a", "b", "a", 2, 3).unknown().get("b", 4, 5), OK},
+		{"or not", newScript().put("a", 0, 1).cas("a", "b", "a", 2, 3).unknown().get("a", 4, 5), OK},
+		{"but not on a mismatch", newScript().put("a", 0, 1).cas("z", "b", "z", 2, 3).unknown().get("b", 4, 5), Illegal},
+		{"absent counts as empty for an append", newScript().append("a", 0, 1).get("a", 2, 3), OK},
+		{"a bare delete", newScript().put("a", 0, 1).add(history.Delete, 2, 3, noValue).get("-", 4, 5), OK},
+		{"a tombstone is a value", newScript().put("a", 0, 1).add(history.Delete, 2, 3, func(o *history.Op) { o.Value = ptr("t") }).get("t", 4, 5), OK},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			var p piece
+			var p segment
 			for i := range tt.h.ops {
 				o := op{&tt.h.ops[i], tt.h.ops[i].Return}
 				if !o.completed() {
@@ -440,7 +440,7 @@ func TestTheModelAlone(t *testing.T) {
 				}
 				p.ops = append(p.ops, o)
 			}
-			if got, why := search(p, newLimit(t.Context(), Options{}.withDefaults())); got != tt.want {
+			if got, why := search(p, newBudget(t.Context(), Options{}.withDefaults())); got != tt.want {
 				t.Errorf("search = %s %s, want %s", got, why, tt.want)
 			}
 		})
@@ -456,12 +456,12 @@ func cpuTime() time.Duration {
 }
 
 // The history has only one linearization, so the search would call it illegal if it wrongly refused a single step.
-func TestALongSearchTakesEveryStep(t *testing.T) {
-	s := with()
+func TestSearchAcceptsALongSequentialHistory(t *testing.T) {
+	s := newScript()
 	for i := range int64(5000) {
 		s.put(fmt.Sprint(i%7), 2*i, 2*i+1)
 	}
-	if got, why := search(piece{ops: split(s.ops)[0].ops}, newLimit(t.Context(), Options{}.withDefaults())); got != OK {
+	if got, why := search(segment{ops: splitByKey(s.ops)[0].ops}, newBudget(t.Context(), Options{}.withDefaults())); got != OK {
 		t.Errorf("search = %v, %s", got, why)
 	}
 }

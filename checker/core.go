@@ -9,15 +9,15 @@ import (
 
 // maxCoreOps limits the size of a conflict's core. Without it, a read of a list with a thousand elements would pull in
 // all their writers.
-const maxCore = 64
+const maxCoreOps = 64
 
 // coreOf returns the operations with the given IDs, and the writers of the values that they found, up to maxCoreOps.
 // For a cas that returned no value, it adds the writers of the expected value. w must be the value index of ops.
-func coreOf(ids []int64, ops []op, failed []*history.Op, w *words, l *limit) []history.Op {
+func coreOf(ids []int64, ops []op, failed []*history.Op, w *valueIndex, l *budget) []history.Op {
 	picked := map[int]bool{}
 	var todo []int
 	pick := func(i int) {
-		if !picked[i] && len(picked) < maxCore {
+		if !picked[i] && len(picked) < maxCoreOps {
 			picked[i] = true
 			todo = append(todo, i)
 		}
@@ -35,9 +35,9 @@ func coreOf(ids []int64, ops []op, failed []*history.Op, w *words, l *limit) []h
 			expected = nil // the value that the cas found is sufficient
 		}
 		for _, v := range []*string{o.Result, expected} {
-			for _, word := range w.parse(v).words {
-				for _, i := range w.owners[word] {
-					if ops[i].Call <= o.ret || len(w.owners[word]) == 1 {
+			for _, part := range w.parse(v).parts {
+				for _, i := range w.writers[part] {
+					if ops[i].Call <= o.ret || len(w.writers[part]) == 1 {
 						pick(i)
 					}
 				}
@@ -49,7 +49,7 @@ func coreOf(ids []int64, ops []op, failed []*history.Op, w *words, l *limit) []h
 		out = append(out, ops[i])
 	}
 	sortOps(out)
-	out = lean(out, ids, l)
+	out = dropRedundantWriters(out, ids, l)
 	for _, o := range failed {
 		if slices.Contains(ids, o.ID) {
 			out = append(out, op{o, never})
@@ -65,7 +65,7 @@ func coreOf(ids []int64, ops []op, failed []*history.Op, w *words, l *limit) []h
 
 // dropRedundantWriters shrinks a core in which several operations wrote the same value. It removes each such writer
 // that is not in ids, provided that the core stays illegal.
-func lean(core []op, ids []int64, l *limit) []op {
+func dropRedundantWriters(core []op, ids []int64, l *budget) []op {
 	until := time.Now().Add(50 * time.Millisecond)
 	for i := len(core) - 1; i >= 0; i-- {
 		o := &core[i]
@@ -74,7 +74,7 @@ func lean(core []op, ids []int64, l *limit) []op {
 			continue
 		}
 		rest := slices.Delete(slices.Clone(core), i, i+1)
-		if v, _, _ := settle(piece{ops: rest}, l, until); v == Illegal {
+		if v, _, _ := decideSegment(segment{ops: rest}, l, until); v == Illegal {
 			core = rest
 		}
 	}

@@ -8,10 +8,10 @@ import (
 
 // minSegmentOps is the minimum number of operations in a segment, except for a key's last segment. For smaller
 // segments, the engine's fixed cost outweighs what a cut saves.
-const minPiece = 48
+const minSegmentOps = 48
 
 // A segment is a part of a key's history that can be decided on its own.
-type piece struct {
+type segment struct {
 	init *string // the initial state; nil means absent
 	ops  []op    // sorted by call time
 }
@@ -23,37 +23,37 @@ type piece struct {
 // The state is known after a write that overlaps no other write, unless the write appends to an unknown state. It is
 // also known after a read that overlaps no write. The value of such a read is used even if it is wrong, because a wrong
 // read makes its own segment illegal.
-func cut(ops []op, least int) []piece {
-	var pieces []piece
-	s := forced{known: true, lastWrite: math.MinInt64, lastRead: math.MinInt64}
+func cutIntoSegments(ops []op, minOps int) []segment {
+	var segments []segment
+	s := stateTracker{known: true, lastWrite: math.MinInt64, lastRead: math.MinInt64}
 	start := 0
 	init := (*string)(nil)
-	open := int64(math.MinInt64) // the latest return so far
+	lastReturn := int64(math.MinInt64) // the latest return so far
 	for i := range ops {
 		o := &ops[i]
-		if s.known && open < o.Call && i-start >= least {
-			pieces = append(pieces, piece{init, ops[start:i]})
+		if s.known && lastReturn < o.Call && i-start >= minOps {
+			segments = append(segments, segment{init, ops[start:i]})
 			start = i
 			init = s.state
 		}
-		s.take(o)
-		open = max(open, o.ret)
+		s.add(o)
+		lastReturn = max(lastReturn, o.ret)
 	}
 	if start < len(ops) {
-		pieces = append(pieces, piece{init, ops[start:]})
+		segments = append(segments, segment{init, ops[start:]})
 	}
-	return pieces
+	return segments
 }
 
 // A stateTracker tracks the state that all linearizations share once all operations added so far have returned.
-type forced struct {
+type stateTracker struct {
 	known     bool
 	state     *string
 	lastWrite int64 // the latest return of a write
 	lastRead  int64 // the return of the read that revealed the state; math.MinInt64 if a write set it
 }
 
-func (s *forced) take(o *op) {
+func (s *stateTracker) add(o *op) {
 	alone := o.Call > s.lastWrite
 	switch {
 	case !o.writes():

@@ -11,11 +11,11 @@ import (
 
 // This test cuts short histories at every allowed point. A history must be linearizable if and only if each of its
 // segments is, starting from the segment's initial state.
-func TestCutsChangeNoAnswer(t *testing.T) {
+func TestCuttingIntoSegmentsPreservesTheVerdict(t *testing.T) {
 	rng := rand.New(rand.NewPCG(newSeed(t), 11))
 	n, cuts, illegal, ties := rounds(t, 6000), 0, 0, 0
 	for i := range n {
-		c := genConfig{ops: 4 + rng.IntN(9), clients: 1 + rng.IntN(3), keys: 1, span: 1 + rng.Int64N(4), gap: rng.Int64N(5), unknown: 0.02, fail: 0.05, appends: rng.IntN(3) > 0, deletes: rng.IntN(3) == 0, bare: rng.IntN(2) == 0}
+		c := genConfig{ops: 4 + rng.IntN(9), clients: 1 + rng.IntN(3), keys: 1, maxDuration: 1 + rng.Int64N(4), maxPause: rng.Int64N(5), unknown: 0.02, fail: 0.05, appends: rng.IntN(3) > 0, deletes: rng.IntN(3) == 0, bareDeletes: rng.IntN(2) == 0}
 		if rng.IntN(2) == 0 {
 			c.alphabet = []string{"a", "b", "ab"}
 		}
@@ -40,22 +40,22 @@ func TestCutsChangeNoAnswer(t *testing.T) {
 			ops = append(ops, op{o, ret})
 		}
 		sortOps(ops)
-		pieces := cut(ops, 1)
+		pieces := cutIntoSegments(ops, 1)
 		cuts += len(pieces) - 1
-		right, told := true, 0
+		linearizable, covered := true, 0
 		for _, p := range pieces {
-			told += len(p.ops)
+			covered += len(p.ops)
 			if !linearizableFrom(p) {
-				right = false
+				linearizable = false
 			}
 		}
-		if told != len(ops) {
-			t.Fatalf("%d of %d operations are in pieces\n%s", told, len(ops), dump(all))
+		if covered != len(ops) {
+			t.Fatalf("%d of %d operations are in pieces\n%s", covered, len(ops), dump(all))
 		}
-		if want := reference(all); right != want {
-			t.Fatalf("the whole is linearizable: %t, its %d pieces: %t\n%s", want, len(pieces), right, dump(all))
+		if want := referenceCheck(all); linearizable != want {
+			t.Fatalf("the whole is linearizable: %t, its %d pieces: %t\n%s", want, len(pieces), linearizable, dump(all))
 		}
-		if !right {
+		if !linearizable {
 			illegal++
 		}
 		for i := 1; i < len(ops); i++ { // ops is empty if all operations failed
@@ -70,15 +70,15 @@ func TestCutsChangeNoAnswer(t *testing.T) {
 }
 
 // After two concurrent writes, a refused swap that returned no value does not reveal which write was the last.
-func TestWhoWasToldNothingForcesNothing(t *testing.T) {
-	ops := split(with().put("a", 0, 5).put("b", 0, 5).blind("q", 6, 7).get("b", 8, 9).get("b", 10, 11).ops)[0].ops
-	if pieces := cut(ops, 1); len(pieces) != 2 || pieces[1].init == nil || *pieces[1].init != "b" || len(pieces[1].ops) != 1 {
+func TestBlindCASDoesNotAllowACut(t *testing.T) {
+	ops := splitByKey(newScript().put("a", 0, 5).put("b", 0, 5).blindCAS("q", 6, 7).get("b", 8, 9).get("b", 10, 11).ops)[0].ops
+	if pieces := cutIntoSegments(ops, 1); len(pieces) != 2 || pieces[1].init == nil || *pieces[1].init != "b" || len(pieces[1].ops) != 1 {
 		t.Errorf("cut into %d pieces: %+v; want a cut after the first get alone", len(pieces), pieces)
 	}
 }
 
 // linearizableFrom checks a segment with plain porcupine. A synthetic put before the segment sets its initial state.
-func linearizableFrom(p piece) bool {
+func linearizableFrom(p segment) bool {
 	var ops []history.Op
 	if p.init != nil {
 		first := slices.MinFunc(p.ops, func(a, b op) int { return int(a.Call - b.Call) }).Call
@@ -87,31 +87,31 @@ func linearizableFrom(p piece) bool {
 	for _, o := range p.ops {
 		ops = append(ops, *o.Op)
 	}
-	return reference(ops)
+	return referenceCheck(ops)
 }
 
-func TestCutHasPiecesOfASize(t *testing.T) {
+func TestCutRespectsMinimumSegmentSize(t *testing.T) {
 	var ops []op
 	for i := range int64(10) {
 		v := fmt.Sprint("v", i)
 		ops = append(ops, op{&history.Op{ID: i, Key: "k", Kind: history.Put, Value: &v, Outcome: history.OK, Call: 10 * i, Return: 10*i + 5}, 10*i + 5})
 	}
-	for least, want := range map[int]string{1: "1 1 1 1 1 1 1 1 1 1", 3: "3 3 3 1", 5: "5 5", 10: "10", 11: "10"} {
+	for minOps, want := range map[int]string{1: "1 1 1 1 1 1 1 1 1 1", 3: "3 3 3 1", 5: "5 5", 10: "10", 11: "10"} {
 		got := ""
-		for _, p := range cut(ops, least) {
+		for _, p := range cutIntoSegments(ops, minOps) {
 			got += fmt.Sprint(len(p.ops), " ")
 		}
 		if got != want+" " {
-			t.Errorf("pieces of at least %d: %s, want %s", least, got, want)
+			t.Errorf("pieces of at least %d: %s, want %s", minOps, got, want)
 		}
 	}
-	if len(cut(nil, 1)) != 0 {
+	if len(cutIntoSegments(nil, 1)) != 0 {
 		t.Error("nothing has a piece")
 	}
 }
 
 // Either of two concurrent writes may be the last. A later read reveals the state, which allows a cut.
-func TestAReadForcesTheState(t *testing.T) {
+func TestReadAfterConcurrentWritesAllowsACut(t *testing.T) {
 	at := func(id int64, kind history.Kind, v string, call, ret int64) op {
 		o := &history.Op{ID: id, Client: int(id), Key: "k", Kind: kind, Outcome: history.OK, Call: call, Return: ret}
 		if kind == history.Get {
@@ -122,12 +122,12 @@ func TestAReadForcesTheState(t *testing.T) {
 		return op{o, ret}
 	}
 	ops := []op{at(1, history.Put, "a", 0, 10), at(2, history.Put, "b", 5, 15), at(3, history.Get, "a", 20, 30), at(4, history.Get, "a", 40, 50)}
-	pieces := cut(ops, 1)
+	pieces := cutIntoSegments(ops, 1)
 	if len(pieces) != 2 || len(pieces[0].ops) != 3 || pieces[1].init == nil || *pieces[1].init != "a" {
 		t.Errorf("%+v", pieces)
 	}
 	ops[2].Call = 15 // the read may then be concurrent with the second write
-	if pieces := cut(ops, 1); len(pieces) != 1 {
+	if pieces := cutIntoSegments(ops, 1); len(pieces) != 1 {
 		t.Errorf("cut after a read beside a write: %+v", pieces)
 	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // Porcupine's page inserts a state as HTML and the label of an operation as text.
-func TestVisualizeEscapesStatesAndNothingElse(t *testing.T) {
+func TestVisualizeEscapesStatesButNotOperationLabels(t *testing.T) {
 	value := "<b id=inj>"
 	var page strings.Builder
 	put := history.Op{ID: 1, Key: "k", Kind: history.Put, Value: &value, Outcome: history.OK, Call: 1, Return: 2}

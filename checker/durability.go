@@ -14,7 +14,7 @@ import (
 const Lost Verdict = "lost"
 
 // finalPhase is the phase of the reads that run after all faults have healed and the load has stopped.
-const final = history.Final
+const finalPhase = history.Final
 
 // maxLost limits the lost writes that a result lists.
 const maxLost = 50_000
@@ -64,7 +64,7 @@ func Durability(ops []history.Op) DurabilityResult {
 
 // DurabilityContext is [Durability] with cancellation. Its only error is ctx's.
 func DurabilityContext(ctx context.Context, ops []history.Op) (DurabilityResult, error) {
-	var d durability
+	var d durabilityCheck
 	d.addAll(ctx, ops)
 	if ctx.Err() != nil {
 		return DurabilityResult{}, ctx.Err()
@@ -73,72 +73,72 @@ func DurabilityContext(ctx context.Context, ops []history.Op) (DurabilityResult,
 }
 
 // A durabilityCheck accumulates the durability results of keys, which can be added in any order.
-type durability struct {
-	res             DurabilityResult
-	unread, unclear keyList
-	crashes         []Crash
-	staleReads      bool
-	audited         map[int64]bool  // the IDs of up to maxLost writes that audit reads prove lost
-	witnessed       bool            // set if the history has audit reads or final reads
-	lostKeys        map[string]bool // the keys with a lost write
+type durabilityCheck struct {
+	res                         DurabilityResult
+	unreadKeys, untraceableKeys keyList
+	crashes                     []Crash
+	staleReads                  bool
+	lostInAudit                 map[int64]bool  // the IDs of up to maxLost writes that audit reads prove lost
+	hasDurabilityReads          bool            // set if the history has audit reads or final reads
+	lostKeys                    map[string]bool // the keys with a lost write
 }
 
 // addCounts adds one key's write counts to the result. It reports whether the key has audit reads or final reads.
-func (d *durability) addKept(c writeCount) bool {
-	d.witnessed = d.witnessed || c.final+c.audits > 0
+func (d *durabilityCheck) addCounts(c writeCounter) bool {
+	d.hasDurabilityReads = d.hasDurabilityReads || c.finalReads+c.auditReads > 0
 	switch {
-	case c.final+c.audits == 0 && c.acked == c.preloaded:
+	case c.finalReads+c.auditReads == 0 && c.acked == c.preloaded:
 		// the final reads may cover only a sample of the preloaded keys
 		return false
-	case c.final == 0 && c.acked > 0:
-		d.unread.add(c.key)
+	case c.finalReads == 0 && c.acked > 0:
+		d.unreadKeys.add(c.key)
 	}
 	d.res.Acknowledged += c.acked
 	d.res.Kept += c.kept
 	d.res.Survived += c.survived
-	return c.final+c.audits > 0
+	return c.finalReads+c.auditReads > 0
 }
 
 // addAll checks the keys in ops. ops must contain all operations of those keys.
-func (d *durability) addAll(ctx context.Context, ops []history.Op) {
-	for _, k := range split(ops) {
+func (d *durabilityCheck) addAll(ctx context.Context, ops []history.Op) {
+	for _, k := range splitByKey(ops) {
 		count := d.countWrites(k.ops)
-		if ctx.Err() != nil || !d.addKept(count) {
+		if ctx.Err() != nil || !d.addCounts(count) {
 			continue
 		}
-		kept, w, _, _ := prune(k.ops)
-		told := map[int64]bool{}
+		kept, w, _, _ := pruneUnknownWrites(k.ops)
+		reported := map[int64]bool{}
 		audits := 0
 		for i := range kept {
 			r := &kept[i]
-			if !r.witness() || ctx.Err() != nil {
+			if !r.isDurabilityRead() || ctx.Err() != nil {
 				continue
 			}
 			if r.Phase == history.Audit {
 				audits++
-				if audits > maxAudits && audits <= count.audits-maxAudits {
+				if audits > maxAudits && audits <= count.auditReads-maxAudits {
 					continue
 				}
 			}
-			lost, p, clear := lostBy(r, kept, w)
-			if !clear && r.Phase == final && count.acked > 0 {
-				d.unclear.add(k.key)
+			lost, p, traceable := writesLostBy(r, kept, w)
+			if !traceable && r.Phase == finalPhase && count.acked > 0 {
+				d.untraceableKeys.add(k.key)
 			}
-			d.lose(missingAfter(r, lost, kept, w), r, p, told)
+			d.recordLosses(stillMissing(r, lost, kept, w), r, p, reported)
 		}
 	}
 }
 
 // stillMissing filters the writes that read r lacks. If r is an audit read, it removes those that a later read
 // returned, because r was merely stale for them.
-func missingAfter(r *op, lost []*op, ops []op, w *words) []*op {
-	if r.Phase == final || len(lost) == 0 {
+func stillMissing(r *op, lost []*op, ops []op, w *valueIndex) []*op {
+	if r.Phase == finalPhase || len(lost) == 0 {
 		return lost
 	}
 	found := map[string]bool{}
 	for i := range ops {
 		if o := &ops[i]; o.observes() && o.Call > r.Return {
-			for _, v := range w.parse(o.Result).words {
+			for _, v := range w.parse(o.Result).parts {
 				found[v] = true
 			}
 		}
@@ -148,85 +148,85 @@ func missingAfter(r *op, lost []*op, ops []op, w *words) []*op {
 
 // addLongKey checks a key that is too long to load into memory. It loads only the writes that produced the values of
 // the audit reads and final reads, and compares the other writes with them in chunks of n operations.
-func (d *durability) addLong(ctx context.Context, key *history.Part, n int) {
-	count := writeCount{crashes: d.crashes}
-	var finals, makers keyed
+func (d *durabilityCheck) addLongKey(ctx context.Context, key *history.Part, n int) {
+	count := writeCounter{crashes: d.crashes}
+	var finals, sources keyHistory
 	for o := range key.Ops() {
 		x := op{Op: o}
 		count.add(&x)
-		if x.witness() {
+		if x.isDurabilityRead() {
 			finals.add(new(*o))
-			if len(finals.ops) > maxAudits && finals.ops[0].Phase != final {
+			if len(finals.ops) > maxAudits && finals.ops[0].Phase != finalPhase {
 				finals.ops = finals.ops[1:]
 			}
 		}
 	}
-	if !d.addKept(count) {
+	if !d.addCounts(count) {
 		return
 	}
 	for o := range key.Ops() {
 		x := op{Op: o}
-		made := func(r op) bool { return x.bare() || r.Result != nil && partOf(o, *r.Result) }
-		if o.Outcome != history.Fail && x.writes() && slices.ContainsFunc(finals.ops, made) {
-			makers.add(new(*o))
+		contributesTo := func(r op) bool { return x.isBareDelete() || r.Result != nil && mayBePartOf(o, *r.Result) }
+		if o.Outcome != history.Fail && x.writes() && slices.ContainsFunc(finals.ops, contributesTo) {
+			sources.add(new(*o))
 		}
 	}
-	w := newWords(makers.ops)
+	w := newValueIndex(sources.ops)
 	for o := range key.Ops() { // a write of unknown outcome took effect before the first read of it returned
-		grew := func(r op) bool { return r.Result != nil && strings.HasPrefix(*r.Result, *o.Result) }
-		if !(&op{Op: o}).observes() || o.Result == nil || !slices.ContainsFunc(finals.ops, grew) {
+		extends := func(r op) bool { return r.Result != nil && strings.HasPrefix(*r.Result, *o.Result) }
+		if !(&op{Op: o}).observes() || o.Result == nil || !slices.ContainsFunc(finals.ops, extends) {
 			continue
 		}
-		if p := w.parse(o.Result); p.ways == 1 {
-			if i, only := w.owner(p.words[0]); only && !makers.ops[i].completed() {
-				makers.ops[i].ret = min(makers.ops[i].ret, max(o.Return, makers.ops[i].Call))
+		if p := w.parse(o.Result); p.parseCount == 1 {
+			if i, only := w.soleWriter(p.parts[0]); only && !sources.ops[i].completed() {
+				sources.ops[i].ret = min(sources.ops[i].ret, max(o.Return, sources.ops[i].Call))
 			}
 		}
 	}
 	for _, r := range finals.ops {
-		if r.Phase == final && count.acked > 0 && w.parse(r.Result).ways != 1 {
-			d.unclear.add(r.Key)
+		if r.Phase == finalPhase && count.acked > 0 && w.parse(r.Result).parseCount != 1 {
+			d.untraceableKeys.add(r.Key)
 		}
 	}
-	isMaker := func(x *op) bool { return slices.ContainsFunc(makers.ops, func(m op) bool { return m.Op == x.Op }) }
+	isSource := func(x *op) bool { return slices.ContainsFunc(sources.ops, func(m op) bool { return m.Op == x.Op }) }
 	for ops := range chunks(key, n) {
 		if ctx.Err() != nil {
 			return
 		}
-		all := append(slices.Clip(makers.ops), split(ops)[0].ops...)
-		told := map[int64]bool{}
+		all := append(slices.Clip(sources.ops), splitByKey(ops)[0].ops...)
+		reported := map[int64]bool{}
 		for i := range finals.ops {
-			lost, p, _ := lostBy(&finals.ops[i], all, w)
-			lost = missingAfter(&finals.ops[i], slices.DeleteFunc(lost, isMaker), finals.ops, w)
-			d.lose(lost, &finals.ops[i], p, told)
+			lost, p, _ := writesLostBy(&finals.ops[i], all, w)
+			lost = stillMissing(&finals.ops[i], slices.DeleteFunc(lost, isSource), finals.ops, w)
+			d.recordLosses(lost, &finals.ops[i], p, reported)
 		}
 	}
 }
 
 // recordLosses adds to the result the writes that read r proves lost, except those that are already in reported. p is
 // the parsed value that r found.
-func (d *durability) lose(lost []*op, r *op, p parse, told map[int64]bool) {
+func (d *durabilityCheck) recordLosses(lost []*op, r *op, p parsedValue, reported map[int64]bool) {
 	for _, x := range lost {
 		// a store that allows stale reads may show a write before it is durable
-		if told[x.ID] || d.staleReads && !x.completed() {
+		if reported[x.ID] || d.staleReads && !x.completed() {
 			continue
 		}
-		if d.audited == nil {
-			d.audited = map[int64]bool{}
+		if d.lostInAudit == nil {
+			d.lostInAudit = map[int64]bool{}
 			d.lostKeys = map[string]bool{}
 		}
 		d.lostKeys[strings.Clone(x.Key)] = true
-		if r.Phase == history.Audit && len(d.audited) < maxLost {
-			d.audited[x.ID] = true
+		if r.Phase == history.Audit && len(d.lostInAudit) < maxLost {
+			d.lostInAudit[x.ID] = true
 		}
-		told[x.ID] = true
+		reported[x.ID] = true
 		if !x.completed() { // the write counts as acknowledged because a read returned it
 			d.res.Acknowledged++
 		}
 		if d.res.Unlisted > 0 && x.Key >= d.res.Lost[maxLost-1].Key {
 			d.res.Unlisted++
 		} else {
-			d.res.Lost = append(d.res.Lost, tellLost(x, r, p))
+			d.res.Lost = append(d.res.Lost, describeLoss(x, r, p))
 			if len(d.res.Lost) == 2*maxLost {
 				d.trim()
 			}
@@ -235,7 +235,7 @@ func (d *durability) lose(lost []*op, r *op, p parse, told map[int64]bool) {
 }
 
 // trim sorts the lost writes by key, keeps the first maxLost, and counts the rest as unlisted.
-func (d *durability) trim() {
+func (d *durabilityCheck) trim() {
 	slices.SortStableFunc(d.res.Lost, func(a, b LostWrite) int { return strings.Compare(a.Key, b.Key) })
 	if n := len(d.res.Lost); n > maxLost {
 		d.res.Lost = d.res.Lost[:maxLost]
@@ -243,46 +243,46 @@ func (d *durability) trim() {
 	}
 }
 
-func (d *durability) result() DurabilityResult {
+func (d *durabilityCheck) result() DurabilityResult {
 	d.trim()
 	res := d.res
 	res.Verdict = OK
 	switch {
 	case len(res.Lost) > 0:
 		res.Verdict = Lost
-	case d.unread.n > 0:
+	case d.unreadKeys.n > 0:
 		res.Verdict = Unknown
-		res.Why = fmt.Sprintf("no final read of %d keys with acknowledged writes: %s", d.unread.n, d.unread)
-	case d.unclear.n > 0:
+		res.Why = fmt.Sprintf("no final read of %d keys with acknowledged writes: %s", d.unreadKeys.n, d.unreadKeys)
+	case d.untraceableKeys.n > 0:
 		res.Verdict = Unknown
-		res.Why = fmt.Sprintf("the final value of %d keys does not identify its writes: %s", d.unclear.n, d.unclear)
+		res.Why = fmt.Sprintf("the final value of %d keys does not identify its writes: %s", d.untraceableKeys.n, d.untraceableKeys)
 	}
 	return res
 }
 
 // writesLostBy returns the applied writes that read r proves lost, and the parsed value that r found. traceable is
 // false if that value does not identify its writes.
-func lostBy(r *op, ops []op, w *words) (lost []*op, p parse, clear bool) {
+func writesLostBy(r *op, ops []op, w *valueIndex) (lost []*op, p parsedValue, traceable bool) {
 	p = w.parse(r.Result)
-	if p.ways != 1 {
+	if p.parseCount != 1 {
 		return nil, p, false
 	}
 	since := int64(math.MinInt64) // a write that is called after since cannot precede the value's base
 	switch {
-	case p.based:
-		for _, i := range w.owners[p.words[0]] {
+	case p.hasBase:
+		for _, i := range w.writers[p.parts[0]] {
 			since = max(since, ops[i].ret)
 		}
-	case w.bare:
+	case w.hasBareDelete:
 		for i := range ops {
-			if ops[i].bare() {
+			if ops[i].isBareDelete() {
 				since = max(since, ops[i].ret)
 			}
 		}
 	}
-	made := make(map[string]bool, len(p.words))
-	for _, v := range p.words {
-		made[v] = true
+	inValue := make(map[string]bool, len(p.parts))
+	for _, v := range p.parts {
+		inValue[v] = true
 	}
 	for i := range ops {
 		x := &ops[i]
@@ -290,7 +290,7 @@ func lostBy(r *op, ops []op, w *words) (lost []*op, p parse, clear bool) {
 			continue
 		}
 		// A delete that explains an absent key was called before since, so it does not reach this point.
-		if x.Value == nil || !made[*x.Value] {
+		if x.Value == nil || !inValue[*x.Value] {
 			lost = append(lost, x)
 		}
 	}
@@ -298,23 +298,23 @@ func lostBy(r *op, ops []op, w *words) (lost []*op, p parse, clear bool) {
 }
 
 // describeLoss describes the loss of write x. Read r, whose parsed value is p, proves the loss.
-func tellLost(x, r *op, p parse) LostWrite {
+func describeLoss(x, r *op, p parsedValue) LostWrite {
 	why := "although nothing could have removed it"
-	if p.based && len(p.words) == 1 {
+	if p.hasBase && len(p.parts) == 1 {
 		why = "an older value"
-	} else if p.based {
-		why = fmt.Sprintf("which starts with the earlier write %s", show(&p.words[0]))
+	} else if p.hasBase {
+		why = fmt.Sprintf("which starts with the earlier write %s", quoteValue(&p.parts[0]))
 	}
 	known := "acknowledged"
 	if !x.completed() {
 		known = "returned by a read"
 	}
 	describe := func(t formatter) string {
-		write := t.who(x)
+		write := t.opName(x)
 		if x.Value != nil {
-			write = show(x.Value) + " of " + write
+			write = quoteValue(x.Value) + " of " + write
 		}
-		return fmt.Sprintf("%s: %s was %s, but %s found %s, %s", x.Key, write, known, t.who(r), show(r.Result), why)
+		return fmt.Sprintf("%s: %s was %s, but %s found %s, %s", x.Key, write, known, t.opName(r), quoteValue(r.Result), why)
 	}
 	return LostWrite{Op: x.ID, Key: x.Key, Text: describe(formatter{}), Brief: describe(formatter{brief: true})}
 }
@@ -326,9 +326,9 @@ type keyList struct {
 }
 
 func (l *keyList) add(key string) {
-	const most = 5
+	const maxNamed = 5
 	i, _ := slices.BinarySearch(l.first, key)
-	l.n, l.first = l.n+1, slices.Insert(l.first, i, key)[:min(l.n+1, most)]
+	l.n, l.first = l.n+1, slices.Insert(l.first, i, key)[:min(l.n+1, maxNamed)]
 }
 
 func (l keyList) String() string {

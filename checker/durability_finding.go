@@ -3,7 +3,7 @@ package checker
 import "fmt"
 
 // durableFinding returns the finding [Durable]. If the run had a crash, only writes from before it count as evidence.
-func (k *KeyValue) durable(d DurabilityResult) Finding {
+func (k *KeyValue) durableFinding(d DurabilityResult) Finding {
 	f := Finding{Name: Durable, Verdict: d.Verdict, Evidence: Evidence{d.Kept, "writes read back"}}
 	f.Main = k.durability.staleReads
 	missing := "no acknowledged write was read back"

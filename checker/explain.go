@@ -12,82 +12,82 @@ import (
 
 // A conflictFinder looks for operations of one key that contradict each other. Each of its rules proves a violation
 // directly, without a search.
-type finder struct {
+type conflictFinder struct {
 	formatter
-	k      *keyed
-	ops    []op
-	w      *words
-	blocks map[*op]*block // the versions by writer; the nil key is the initial version
-	order  []*block       // the values of blocks, in the order of their first appearance
-	found  []Conflict
-	told   map[*op]int    // for each operation that reportLateObservation reported: the conflict's index in found
-	gone   map[int64]bool // the IDs of acknowledged writes that a final read proves lost
-	more   int            // the number of conflicts beyond maxDescribedConflicts, which are only counted
+	keyHist       *keyHistory
+	ops           []op
+	values        *valueIndex
+	blocks        map[*op]*block // the versions by writer; the nil key is the initial version
+	blockOrder    []*block       // the values of blocks, in the order of their first appearance
+	found         []Conflict
+	conflictIndex map[*op]int    // for each operation that reportLateObservation reported: the conflict's index in found
+	lostWrites    map[int64]bool // the IDs of acknowledged writes that a final read proves lost
+	omitted       int            // the number of conflicts beyond maxDescribedConflicts, which are only counted
 
-	refused map[string]*op // by value: the first write of it that failed or was refused; built by reportAbortedWrite
+	rejectedWrites map[string]*op // by value: the first write of it that failed or was refused; built by reportAbortedWrite
 
-	stop  func() bool // reports whether the time for explanations has run out
-	steps int
-	ended bool
+	stop     func() bool // reports whether the time for explanations has run out
+	steps    int
+	timedOut bool
 }
 
 // outOfTime reports whether the time has run out. The conflicts found until then are still reported.
-func (f *finder) outOfTime() bool {
+func (f *conflictFinder) outOfTime() bool {
 	f.steps++
 	if f.steps&0x3f == 0 {
-		f.ended = f.ended || f.stop()
+		f.timedOut = f.timedOut || f.stop()
 	}
-	return f.ended
+	return f.timedOut
 }
 
 // maxDescribedConflicts limits the conflicts of one key that get a text and compete for being reported.
-const maxTold = 200
+const maxDescribedConflicts = 200
 
 // findBestConflict applies the conflict rules to a key and returns the most severe conflict, the earliest among equals.
 // If stop returns true, it chooses among the conflicts found so far.
-func explain(k *keyed, ops []op, w *words, t formatter, stop func() bool) (Conflict, bool) {
-	w = w.apart()
-	f := &finder{
-		formatter: t, stop: stop, k: k, ops: ops, w: w, blocks: map[*op]*block{}, told: map[*op]int{},
-		gone: map[int64]bool{},
+func findBestConflict(k *keyHistory, ops []op, w *valueIndex, t formatter, stop func() bool) (Conflict, bool) {
+	w = w.allowingEmptyValue()
+	f := &conflictFinder{
+		formatter: t, stop: stop, keyHist: k, ops: ops, values: w, blocks: map[*op]*block{}, conflictIndex: map[*op]int{},
+		lostWrites: map[int64]bool{},
 	}
-	f.casAnswers()
+	f.findInconsistentCAS()
 	if f.isLock && len(f.found) == 0 {
-		f.lock()
+		f.findLockViolation()
 	}
-	if !w.empty && len(f.found) == 0 {
-		f.strangers()
-		f.build()
-		f.lose()
-		f.future()
-		f.places()
-		f.successors()
-		f.chains()
-		f.pairs()
-		f.missing()
+	if !w.hasEmptyValue && len(f.found) == 0 {
+		f.findImpossibleValues()
+		f.buildBlocks()
+		f.markLostWrites()
+		f.findFutureReads()
+		f.findAppendsInTwoPlaces()
+		f.findDoubleSuccessors()
+		f.findReadsOfReplacedVersions()
+		f.findConflictingPairs()
+		f.findMissingWrites()
 	}
 	if !f.isLock || len(f.found) == 0 {
-		f.repeated()
+		f.findRepeatedValueConflicts()
 	}
 	if len(f.found) == 0 {
 		return Conflict{}, false
 	}
 	best := slices.MinFunc(f.found, func(a, b Conflict) int {
-		return cmp.Or(cmp.Compare(rank(a.Label), rank(b.Label)), cmp.Compare(a.At, b.At), cmp.Compare(len(a.Ops), len(b.Ops)))
+		return cmp.Or(cmp.Compare(labelRank(a.Label), labelRank(b.Label)), cmp.Compare(a.At, b.At), cmp.Compare(len(a.Ops), len(b.Ops)))
 	})
-	if f.k.key != "" {
-		best.Text = f.k.key + ": " + best.Text
+	if f.keyHist.key != "" {
+		best.Text = f.keyHist.key + ": " + best.Text
 	}
-	best.More = len(f.found) - 1 + f.more
+	best.More = len(f.found) - 1 + f.omitted
 	return best, true
 }
 
 // addConflict records a conflict between ops, ignoring nil entries. at is the time at which the conflict became
 // certain.
-func (f *finder) conflict(label, text string, at int64, ops ...*op) {
+func (f *conflictFinder) addConflict(label, text string, at int64, ops ...*op) {
 	ops = slices.DeleteFunc(ops, func(o *op) bool { return o == nil })
 	slices.SortFunc(ops, func(a, b *op) int { return cmp.Or(cmp.Compare(a.Call, b.Call), cmp.Compare(a.ID, b.ID)) })
-	c := Conflict{Key: f.k.key, Label: label, Text: text, At: at}
+	c := Conflict{Key: f.keyHist.key, Label: label, Text: text, At: at}
 	for _, o := range ops {
 		if !slices.Contains(c.Ops, o.ID) {
 			c.Ops = append(c.Ops, o.ID)
@@ -97,14 +97,14 @@ func (f *finder) conflict(label, text string, at int64, ops ...*op) {
 }
 
 // markOvertaken records in the last conflict that o missed an acknowledged write.
-func (f *finder) markOvertaken(o, write *op) {
+func (f *conflictFinder) markOvertaken(o, write *op) {
 	if write.Client >= 0 { // the initial state does not count as a write
 		f.found[len(f.found)-1].Overtaken = &Overtaken{Op: o.ID, Write: write.ID}
 	}
 }
 
 // findInconsistentCAS finds each cas that swapped on a mismatch, or did not swap on a match.
-func (f *finder) casAnswers() {
+func (f *conflictFinder) findInconsistentCAS() {
 	for i := range f.ops {
 		o := &f.ops[i]
 		if o.Kind != history.CAS || !o.observes() {
@@ -112,17 +112,17 @@ func (f *finder) casAnswers() {
 		}
 		switch same := equal(o.Expect, o.Result); {
 		case o.Swapped && !same:
-			f.conflict("cas ignored its expectation", fmt.Sprintf("%s swapped although it found %s and expected %s", f.who(o), f.saw(o.Result), f.show(o.Expect)), o.Return, o)
+			f.addConflict("cas ignored its expectation", fmt.Sprintf("%s swapped although it found %s and expected %s", f.opName(o), f.formatFound(o.Result), f.formatWritten(o.Expect)), o.Return, o)
 		case !o.Swapped && same:
-			f.conflict("cas refused a match", fmt.Sprintf("%s did not swap although it found what it expected, %s", f.who(o), f.saw(o.Result)), o.Return, o)
+			f.addConflict("cas refused a match", fmt.Sprintf("%s did not swap although it found what it expected, %s", f.opName(o), f.formatFound(o.Result)), o.Return, o)
 		}
 	}
 }
 
 // findImpossibleValues finds reads of values that no operation wrote, that come from a failed write, or that contain an
 // append twice or out of order.
-func (f *finder) strangers() {
-	var all *words // an index that includes the failed writes; built on first use
+func (f *conflictFinder) findImpossibleValues() {
+	var all *valueIndex // an index that includes the failed writes; built on first use
 	start := slices.IndexFunc(f.ops, func(o op) bool { return o.Client < 0 })
 	for i := range f.ops {
 		o := &f.ops[i]
@@ -132,52 +132,52 @@ func (f *finder) strangers() {
 		if !o.observes() {
 			continue
 		}
-		if o.Result == nil && start >= 0 && !f.w.bare {
-			f.conflict("phantom value", fmt.Sprintf("%s found %s, but the initial value was %s, "+
-				"and no operation had replaced it", f.who(o), f.saw(nil), f.saw(f.ops[start].Value)), o.Return, o)
+		if o.Result == nil && start >= 0 && !f.values.hasBareDelete {
+			f.addConflict("phantom value", fmt.Sprintf("%s found %s, but the initial value was %s, "+
+				"and no operation had replaced it", f.opName(o), f.formatFound(nil), f.formatFound(f.ops[start].Value)), o.Return, o)
 			continue
 		}
-		p := f.w.parse(o.Result)
-		if p.ways == 1 {
-			f.twice(o, p)
-			f.swapped(o, p)
+		p := f.values.parse(o.Result)
+		if p.parseCount == 1 {
+			f.findDoubleApply(o, p)
+			f.findReorderedAppends(o, p)
 		}
-		if p.ways != 0 {
+		if p.parseCount != 0 {
 			continue
 		}
 		if all == nil {
-			all = f.withFailed()
+			all = f.indexWithFailedWrites()
 		}
-		if q := all.parse(o.Result); q.ways > 0 && !all.empty {
-			f.aborted(o, q)
+		if q := all.parse(o.Result); q.parseCount > 0 && !all.hasEmptyValue {
+			f.reportAbortedWrite(o, q)
 			continue
 		}
-		f.conflict("phantom value", fmt.Sprintf("%s found %s, which no operation wrote", f.who(o), f.saw(o.Result)), o.Return, o)
+		f.addConflict("phantom value", fmt.Sprintf("%s found %s, which no operation wrote", f.opName(o), f.formatFound(o.Result)), o.Return, o)
 	}
 }
 
 // indexWithFailedWrites returns a value index that also contains the values of failed writes and refused swaps.
-func (f *finder) withFailed() *words {
+func (f *conflictFinder) indexWithFailedWrites() *valueIndex {
 	ops := slices.Clone(f.ops)
-	for _, o := range f.undone() {
+	for _, o := range f.rejectedOps() {
 		if o.Kind != history.Get {
 			failed := *o.Op
 			failed.Outcome = history.Unknown // so that the index counts it as a writer
 			ops = append(ops, op{&failed, never})
 		}
 	}
-	return newWords(ops).apart()
+	return newValueIndex(ops).allowingEmptyValue()
 }
 
 // rejectedOps returns the key's failed operations and refused swaps. It does not use f.ops, which for a long key holds
 // only the operations near the violation.
-func (f *finder) undone() []op {
+func (f *conflictFinder) rejectedOps() []op {
 	var out []op
-	for _, o := range f.k.failed {
+	for _, o := range f.keyHist.failed {
 		out = append(out, op{o, o.Return})
 	}
-	for i := range f.k.ops {
-		if o := &f.k.ops[i]; o.Kind == history.CAS && !o.writes() {
+	for i := range f.keyHist.ops {
+		if o := &f.keyHist.ops[i]; o.Kind == history.CAS && !o.writes() {
 			out = append(out, *o)
 		}
 	}
@@ -185,43 +185,43 @@ func (f *finder) undone() []op {
 }
 
 // reportAbortedWrite reports that read o, whose parsed value is p, found the value of a failed write or a refused swap.
-func (f *finder) aborted(o *op, p parse) {
-	if f.refused == nil {
-		f.refused = map[string]*op{}
-		undone := f.undone()
-		for i := range undone {
-			if v := undone[i].Value; v != nil && f.refused[*v] == nil {
-				f.refused[*v] = &undone[i]
+func (f *conflictFinder) reportAbortedWrite(o *op, p parsedValue) {
+	if f.rejectedWrites == nil {
+		f.rejectedWrites = map[string]*op{}
+		rejected := f.rejectedOps()
+		for i := range rejected {
+			if v := rejected[i].Value; v != nil && f.rejectedWrites[*v] == nil {
+				f.rejectedWrites[*v] = &rejected[i]
 			}
 		}
 	}
-	for _, word := range p.words {
-		bad := f.refused[word]
+	for _, part := range p.parts {
+		bad := f.rejectedWrites[part]
 		if bad == nil {
 			continue
 		}
-		if f.full() {
+		if f.countIfFull() {
 			return
 		}
 		why := "reported as failed"
 		if bad.completed() {
 			why = "reported as not swapped"
 		}
-		f.conflict("aborted write observed", fmt.Sprintf("%s found %s, the value of %s, which was %s", f.who(o), f.show(bad.Value), f.who(bad), why), o.Return, o, bad)
+		f.addConflict("aborted write observed", fmt.Sprintf("%s found %s, the value of %s, which was %s", f.opName(o), f.formatWritten(bad.Value), f.opName(bad), why), o.Return, o, bad)
 		return
 	}
 }
 
 // findDoubleApply reports a conflict if the value p that o found contains an element twice that was written only once.
-func (f *finder) twice(o *op, p parse) {
-	if len(p.words) < 2 {
+func (f *conflictFinder) findDoubleApply(o *op, p parsedValue) {
+	if len(p.parts) < 2 {
 		return
 	}
 	seen := map[string]bool{}
-	for _, v := range p.words {
-		i, only := f.w.owner(v)
+	for _, v := range p.parts {
+		i, only := f.values.soleWriter(v)
 		if seen[v] && only {
-			f.conflict("double apply", fmt.Sprintf("%s found %s twice, which was written once, by %s", f.who(o), f.show(&v), f.who(&f.ops[i])), o.Return, o, &f.ops[i])
+			f.addConflict("double apply", fmt.Sprintf("%s found %s twice, which was written once, by %s", f.opName(o), f.formatWritten(&v), f.opName(&f.ops[i])), o.Return, o, &f.ops[i])
 			return
 		}
 		seen[v] = true
@@ -230,40 +230,40 @@ func (f *finder) twice(o *op, p parse) {
 
 // findReorderedAppends reports a conflict if, in the value p that o found, an append follows a write that was called
 // only after the append had returned.
-func (f *finder) swapped(o *op, p parse) {
-	for n := 1; n < len(p.words); n++ {
-		i, only := f.w.owner(p.words[n-1])
-		j, too := f.w.owner(p.words[n])
+func (f *conflictFinder) findReorderedAppends(o *op, p parsedValue) {
+	for n := 1; n < len(p.parts); n++ {
+		i, only := f.values.soleWriter(p.parts[n-1])
+		j, too := f.values.soleWriter(p.parts[n])
 		if !only || !too || !f.ops[j].completed() || f.ops[j].ret >= f.ops[i].Call {
 			continue
 		}
 		x, y := &f.ops[i], &f.ops[j]
-		f.conflict("reordered appends", fmt.Sprintf("%s found %s, where %s of %s comes before %s of %s, although the latter had returned before the former was called",
-			f.who(o), f.saw(o.Result), f.show(x.Value), f.who(x), f.show(y.Value), f.who(y)), o.Return, o, x, y)
+		f.addConflict("reordered appends", fmt.Sprintf("%s found %s, where %s of %s comes before %s of %s, although the latter had returned before the former was called",
+			f.opName(o), f.formatFound(o.Result), f.formatWritten(x.Value), f.opName(x), f.formatWritten(y.Value), f.opName(y)), o.Return, o, x, y)
 		return
 	}
 }
 
 // blockOf returns the version that an observed value belongs to, or nil if the value does not identify one.
-func (f *finder) version(found *string) *block {
-	p := f.w.parse(found)
-	if p.ways != 1 {
+func (f *conflictFinder) blockOf(found *string) *block {
+	p := f.values.parse(found)
+	if p.parseCount != 1 {
 		return nil
 	}
-	if len(p.words) == 0 {
+	if len(p.parts) == 0 {
 		return f.blocks[nil]
 	}
-	if i, only := f.w.owner(p.words[len(p.words)-1]); only {
+	if i, only := f.values.soleWriter(p.parts[len(p.parts)-1]); only {
 		return f.blocks[&f.ops[i]]
 	}
 	return nil
 }
 
 // findAppendsInTwoPlaces finds appends whose element was observed directly after two different versions.
-func (f *finder) places() {
+func (f *conflictFinder) findAppendsInTwoPlaces() {
 	first := map[*op]*block{} // by append: the first version that it was found to follow
-	for _, b := range f.order {
-		for _, o := range b.next {
+	for _, b := range f.blockOrder {
+		for _, o := range b.successors {
 			if o.Kind != history.Append || b.proof[o] == nil {
 				continue
 			}
@@ -272,7 +272,7 @@ func (f *finder) places() {
 				first[o] = b
 				continue
 			}
-			if f.outOfTime() || f.full() {
+			if f.outOfTime() || f.countIfFull() {
 				return
 			}
 			p := a.proof[o]
@@ -280,16 +280,16 @@ func (f *finder) places() {
 			if p.ret > q.ret {
 				a, b, p, q = b, a, q, p
 			}
-			f.conflict("append in two places",
+			f.addConflict("append in two places",
 				fmt.Sprintf("%s ran once, but %s found %s, where it follows %s, and %s found %s, where it follows %s",
-					f.did(o), f.who(p), f.saw(p.Result), f.madeBy(a), f.who(q), f.saw(q.Result), f.madeBy(b)), max(p.ret, q.ret), o, p, q, a.writer, b.writer)
-			f.arrows(f.directly(a, o), f.directly(b, o))
+					f.nameWithValue(o), f.opName(p), f.formatFound(p.Result), f.describeVersion(a), f.opName(q), f.formatFound(q.Result), f.describeVersion(b)), max(p.ret, q.ret), o, p, q, a.writer, b.writer)
+			f.setArrows(f.describeSuccession(a, o), f.describeSuccession(b, o))
 		}
 	}
 }
 
 // findFutureReads finds reads that returned before a write of their value was called.
-func (f *finder) future() {
+func (f *conflictFinder) findFutureReads() {
 	for i := range f.ops {
 		o := &f.ops[i]
 		if f.outOfTime() {
@@ -298,14 +298,14 @@ func (f *finder) future() {
 		if !o.observes() {
 			continue
 		}
-		p := f.w.parse(o.Result)
-		if p.ways != 1 {
+		p := f.values.parse(o.Result)
+		if p.parseCount != 1 {
 			continue
 		}
-		for _, v := range p.words {
-			if n, only := f.w.owner(v); only && o.Return < f.ops[n].Call && !f.full() {
+		for _, v := range p.parts {
+			if n, only := f.values.soleWriter(v); only && o.Return < f.ops[n].Call && !f.countIfFull() {
 				w := &f.ops[n]
-				f.conflict("read from the future", fmt.Sprintf("%s found %s before it was written by %s", f.who(o), f.show(&v), f.who(w)), w.Call, o, w)
+				f.addConflict("read from the future", fmt.Sprintf("%s found %s before it was written by %s", f.opName(o), f.formatWritten(&v), f.opName(w)), w.Call, o, w)
 				break
 			}
 		}
@@ -313,137 +313,137 @@ func (f *finder) future() {
 }
 
 // findDoubleSuccessors finds two writes that both directly followed the same version.
-func (f *finder) successors() {
-	for _, b := range f.order {
-		for n, o := range b.next {
+func (f *conflictFinder) findDoubleSuccessors() {
+	for _, b := range f.blockOrder {
+		for n, o := range b.successors {
 			if f.outOfTime() {
 				return
 			}
-			if n == 0 || slices.Contains(b.next[:n], o) || f.full() {
+			if n == 0 || slices.Contains(b.successors[:n], o) || f.countIfFull() {
 				continue
 			}
-			prev := b.next[0]
+			prev := b.successors[0]
 			label := "lost update"
 			switch {
-			case f.lost(prev, b):
+			case f.isLost(prev, b):
 				label = lostLabel(prev)
 			case o.Kind == history.Append && prev.Kind == history.Append:
 				label = "diverging appends"
 			}
 			seen := ""
 			if p, q := b.proof[prev], b.proof[o]; p != nil && q != nil {
-				seen = fmt.Sprintf(": %s found %s, but %s found %s", f.who(p), f.saw(p.Result), f.who(q), f.saw(q.Result))
+				seen = fmt.Sprintf(": %s found %s, but %s found %s", f.opName(p), f.formatFound(p.Result), f.opName(q), f.formatFound(q.Result))
 			}
-			f.conflict(label, fmt.Sprintf("%s and %s both took effect on the same version, %s%s", f.who(prev), f.who(o), f.madeBy(b), seen),
-				max(prev.ret, o.ret), prev, o, b.writer, b.proof[prev], b.proof[o], f.shows(prev), f.shows(o))
-			f.arrows(f.directly(b, prev), f.directly(b, o))
+			f.addConflict(label, fmt.Sprintf("%s and %s both took effect on the same version, %s%s", f.opName(prev), f.opName(o), f.describeVersion(b), seen),
+				max(prev.ret, o.ret), prev, o, b.writer, b.proof[prev], b.proof[o], f.proofOfWrite(prev), f.proofOfWrite(o))
+			f.setArrows(f.describeSuccession(b, prev), f.describeSuccession(b, o))
 		}
 	}
 }
 
 // setArrows sets the ordering constraints that make up the last conflict.
-func (f *finder) arrows(texts ...string) { f.found[len(f.found)-1].Arrows = texts }
+func (f *conflictFinder) setArrows(texts ...string) { f.found[len(f.found)-1].Arrows = texts }
 
 // describeSuccession returns a sentence that explains how it is known that o directly followed version b.
-func (f *finder) directly(b *block, o *op) string {
-	how := fmt.Sprintf("it is a cas that swapped %s", f.show(o.Expect))
+func (f *conflictFinder) describeSuccession(b *block, o *op) string {
+	how := fmt.Sprintf("it is a cas that swapped %s", f.formatWritten(o.Expect))
 	if proof := b.proof[o]; proof != nil {
-		how = f.did(proof)
+		how = f.nameWithValue(proof)
 	}
-	return fmt.Sprintf("operation %d directly after %s: %s", o.ID, f.madeBy(b), strings.TrimSuffix(how, ","))
+	return fmt.Sprintf("operation %d directly after %s: %s", o.ID, f.describeVersion(b), strings.TrimSuffix(how, ","))
 }
 
 // describeVersion returns the name of a version for a message.
-func (f *finder) madeBy(b *block) string {
+func (f *conflictFinder) describeVersion(b *block) string {
 	if b.writer == nil {
-		return f.nothing()
+		return f.describeAbsent()
 	}
-	if b.writer.bare() {
+	if b.writer.isBareDelete() {
 		return fmt.Sprintf("the deletion by operation %d", b.writer.ID)
 	}
 	if b.writer.Client < 0 {
-		return fmt.Sprintf("%s, the initial value", f.show(b.writer.Value))
+		return fmt.Sprintf("%s, the initial value", f.formatWritten(b.writer.Value))
 	}
-	return fmt.Sprintf("%s of operation %d", f.show(b.writer.Value), b.writer.ID)
+	return fmt.Sprintf("%s of operation %d", f.formatWritten(b.writer.Value), b.writer.ID)
 }
 
 // findConflictingPairs finds versions a and b that would each have to precede the other: an operation of a returned
 // before an operation of b was called, and vice versa.
-func (f *finder) pairs() {
+func (f *conflictFinder) findConflictingPairs() {
 	// A forward version must have been current throughout an interval. A backward version may have been current for
 	// only an instant.
 	var forward, backward []*block
-	for _, b := range f.order {
+	for _, b := range f.blockOrder {
 		switch {
-		case b.last == nil:
-		case b.f < b.s:
+		case b.maxCallOp == nil:
+		case b.minReturn < b.maxCall:
 			forward = append(forward, b)
 		default:
 			backward = append(backward, b)
 		}
 	}
-	slices.SortStableFunc(forward, func(a, b *block) int { return cmp.Compare(a.f, b.f) })
+	slices.SortStableFunc(forward, func(a, b *block) int { return cmp.Compare(a.minReturn, b.minReturn) })
 	longest := make([]*block, len(forward)) // longest[i] is the block in forward[:i+1] with the largest maxCall
 	for i, b := range forward {
 		longest[i] = b
 		if i > 0 {
-			if a := longest[i-1]; a.s > b.f {
-				f.pair(a, b)
+			if a := longest[i-1]; a.maxCall > b.minReturn {
+				f.reportPair(a, b)
 			}
-			if longest[i-1].s > b.s {
+			if longest[i-1].maxCall > b.maxCall {
 				longest[i] = longest[i-1]
 			}
 		}
 	}
 	for _, b := range backward {
-		n, _ := slices.BinarySearchFunc(forward, b.s, func(a *block, s int64) int { return cmp.Compare(a.f, s) })
-		if n > 0 && longest[n-1].s > b.f {
-			f.pair(longest[n-1], b)
+		n, _ := slices.BinarySearchFunc(forward, b.maxCall, func(a *block, s int64) int { return cmp.Compare(a.minReturn, s) })
+		if n > 0 && longest[n-1].maxCall > b.minReturn {
+			f.reportPair(longest[n-1], b)
 		}
 	}
 }
 
 // reportPair reports versions a and b, for which a.minReturn < b.maxCall and b.minReturn < a.maxCall.
-func (f *finder) pair(a, b *block) {
-	if f.outOfTime() || f.full() {
+func (f *conflictFinder) reportPair(a, b *block) {
+	if f.outOfTime() || f.countIfFull() {
 		return
 	}
 	// Use the earliest operations that prove the conflict.
-	x := b.after(a.f, nil)
-	z := a.after(b.f, nil)
+	x := b.firstCalledAfter(a.minReturn, nil)
+	z := a.firstCalledAfter(b.minReturn, nil)
 	if b.writer == nil || a.writer != nil && x.Call > z.Call {
 		a, b, x, z = b, a, z, x
 	}
-	if w := b.writer; w != nil && w.Call > a.f {
+	if w := b.writer; w != nil && w.Call > a.minReturn {
 		x = w // prefer the writer, which the conflict names anyway
 	}
-	since := f.before(a, x.Call)
-	f.late(a, b, z, fmt.Sprintf("%s was visible before %s was called", f.held(a, since), f.did(x)), since, x)
+	since := f.proofBefore(a, x.Call)
+	f.reportLateObservation(a, b, z, fmt.Sprintf("%s was visible before %s was called", f.describeVisibility(a, since), f.nameWithValue(x)), since, x)
 }
 
 // proofBefore returns an operation that proves that version b existed before time t. That is b's write if it was
 // acknowledged before t, and otherwise the operation that returned first.
-func (f *finder) before(b *block, t int64) *op {
+func (f *conflictFinder) proofBefore(b *block, t int64) *op {
 	w := b.writer
 	if w != nil && w.completed() && w.ret < t {
 		return w
 	}
-	if b.first != nil && b.first == w {
-		if by := f.shows(w); by != nil {
+	if b.minReturnOp != nil && b.minReturnOp == w {
+		if by := f.proofOfWrite(w); by != nil {
 			return by
 		}
 	}
-	return b.first
+	return b.minReturnOp
 }
 
 // proofOfWrite returns the operation whose return proves that write x had taken effect. That is x itself if it
 // completed. If x's outcome is unknown, it is a read of x's value or of a value derived from it, or nil if there is no
 // such read.
-func (f *finder) shows(x *op) *op {
+func (f *conflictFinder) proofOfWrite(x *op) *op {
 	if x.completed() {
 		return x
 	}
-	i := slices.IndexFunc(f.ops, func(o op) bool { return o.observes() && o.Return == x.ret && f.madeOf(o.Result, *x.Value) })
+	i := slices.IndexFunc(f.ops, func(o op) bool { return o.observes() && o.Return == x.ret && f.derivesFrom(o.Result, *x.Value) })
 	if i < 0 {
 		return nil
 	}
@@ -452,18 +452,18 @@ func (f *finder) shows(x *op) *op {
 
 // derivesFrom reports whether value v contains the written value part, or results by swaps from a value that contains
 // it.
-func (f *finder) madeOf(v *string, word string) bool {
+func (f *conflictFinder) derivesFrom(v *string, part string) bool {
 	seen := map[string]bool{}
 	for todo := []*string{v}; len(todo) > 0; todo = todo[1:] {
-		for _, w := range f.w.parse(todo[0]).words {
-			if w == word {
+		for _, w := range f.values.parse(todo[0]).parts {
+			if w == part {
 				return true
 			}
 			if seen[w] {
 				continue
 			}
 			seen[w] = true
-			for _, i := range f.w.owners[w] {
+			for _, i := range f.values.writers[w] {
 				todo = append(todo, f.ops[i].Expect)
 			}
 		}
@@ -473,93 +473,93 @@ func (f *finder) madeOf(v *string, word string) bool {
 
 // countIfFull reports whether maxDescribedConflicts is reached. If so, it counts one omitted conflict, which the caller
 // must not add.
-func (f *finder) full() bool {
-	if len(f.found) < maxTold {
+func (f *conflictFinder) countIfFull() bool {
+	if len(f.found) < maxDescribedConflicts {
 		return false
 	}
-	f.more++
+	f.omitted++
 	return true
 }
 
 // describeVisibility returns the start of a sentence that explains how operation since proves that version a was
 // visible.
-func (f *finder) held(a *block, since *op) string {
+func (f *conflictFinder) describeVisibility(a *block, since *op) string {
 	if since == nil {
-		return f.nothing()
+		return f.describeAbsent()
 	}
 	if since.Client < 0 {
 		return "that was the initial value, so it"
 	}
 	if since == a.writer {
 		return fmt.Sprintf("the older value's write (op %d) had returned at %s, so that value", since.ID,
-			f.sec(since.ret))
+			f.formatTime(since.ret))
 	}
-	return fmt.Sprintf("op %d had read the older value and returned at %s, so that value", since.ID, f.sec(since.ret))
+	return fmt.Sprintf("op %d had read the older value and returned at %s, so that value", since.ID, f.formatTime(since.ret))
 }
 
 // reportLateObservation reports that z observed version a after version b had replaced it. If z is reported more than
 // once, the explanation with the fewest operations is kept.
-func (f *finder) late(a, b *block, z *op, because string, more ...*op) {
-	if b.writer != nil && b.writer.Value != nil && z.observes() && slices.Contains(f.w.parse(z.Result).words, *b.writer.Value) {
+func (f *conflictFinder) reportLateObservation(a, b *block, z *op, because string, more ...*op) {
+	if b.writer != nil && b.writer.Value != nil && z.observes() && slices.Contains(f.values.parse(z.Result).parts, *b.writer.Value) {
 		return // z's value includes b's write, so z did not miss it
 	}
-	shown := f.before(b, z.Call)
-	named := map[*op]bool{z: true, shown: true, a.writer: true, b.writer: true}
+	proof := f.proofBefore(b, z.Call)
+	named := map[*op]bool{z: true, proof: true, a.writer: true, b.writer: true}
 	for _, o := range more {
 		named[o] = true
 	}
 	delete(named, nil)
-	n, told := f.told[z]
-	if told && len(named) >= len(f.found[n].Ops) {
+	n, reported := f.conflictIndex[z]
+	if reported && len(named) >= len(f.found[n].Ops) {
 		return
 	}
 	var seen string // describes the proof that b had taken effect
 	switch {
-	case shown == b.writer && b.writer.completed():
-		seen = fmt.Sprintf("%s had been acknowledged", f.did(shown))
-	case shown == b.writer:
-		seen = fmt.Sprintf("%s had taken effect, as a read shows,", f.did(shown))
+	case proof == b.writer && b.writer.completed():
+		seen = fmt.Sprintf("%s had been acknowledged", f.nameWithValue(proof))
+	case proof == b.writer:
+		seen = fmt.Sprintf("%s had taken effect, as a read shows,", f.nameWithValue(proof))
 	default:
-		seen = fmt.Sprintf("%s had found %s", f.who(shown), f.saw(shown.Result))
+		seen = fmt.Sprintf("%s had found %s", f.opName(proof), f.formatFound(proof.Result))
 	}
-	verb := "found " + f.saw(z.Result)
+	verb := "found " + f.formatFound(z.Result)
 	if z == a.writer {
-		verb = "wrote " + f.show(z.Value)
+		verb = "wrote " + f.formatWritten(z.Value)
 	}
-	text := fmt.Sprintf("%s %s %s %s; %s", f.who(z), verb, f.later(shown.ret, z.Call), seen, because)
+	text := fmt.Sprintf("%s %s %s %s; %s", f.opName(z), verb, f.formatGap(proof.ret, z.Call), seen, because)
 	at := z.Return
 	for _, o := range more {
 		if o != nil && o.ret != never {
 			at = max(at, o.ret)
 		}
 	}
-	f.conflict(f.lateLabel(a, b, z), text, at, append(more, z, shown, a.writer, b.writer)...)
-	if shown == b.writer && b.writer.completed() {
-		f.markOvertaken(z, shown)
+	f.addConflict(f.lateObservationLabel(a, b, z), text, at, append(more, z, proof, a.writer, b.writer)...)
+	if proof == b.writer && b.writer.completed() {
+		f.markOvertaken(z, proof)
 	}
-	f.arrows(fmt.Sprintf("%s before %s: %s", f.madeBy(a), f.madeBy(b), because),
-		fmt.Sprintf("%s before %s: operation %d returned at %s, before operation %d was called at %s", f.madeBy(b), f.madeBy(a), shown.ID, f.sec(shown.ret), z.ID, f.sec(z.Call)))
+	f.setArrows(fmt.Sprintf("%s before %s: %s", f.describeVersion(a), f.describeVersion(b), because),
+		fmt.Sprintf("%s before %s: operation %d returned at %s, before operation %d was called at %s", f.describeVersion(b), f.describeVersion(a), proof.ID, f.formatTime(proof.ret), z.ID, f.formatTime(z.Call)))
 	last := len(f.found) - 1
-	if told {
+	if reported {
 		f.found[n], f.found = f.found[last], f.found[:last]
 		return
 	}
-	f.told[z] = last
+	f.conflictIndex[z] = last
 }
 
 // findReadsOfReplacedVersions finds versions that were observed after their direct successor had taken effect.
-func (f *finder) chains() {
-	for _, a := range f.order {
-		for _, o := range a.next {
+func (f *conflictFinder) findReadsOfReplacedVersions() {
+	for _, a := range f.blockOrder {
+		for _, o := range a.successors {
 			if f.outOfTime() {
 				return
 			}
 			b := f.blocks[o]
-			if b == nil || b.first == nil || a.s <= b.f {
+			if b == nil || b.minReturnOp == nil || a.maxCall <= b.minReturn {
 				continue
 			}
-			if z := a.after(b.f, o); z != nil && z != a.writer && !f.full() {
-				f.late(a, b, z, fmt.Sprintf("%s directly replaced that version, so it cannot reappear", f.who(o)), o,
+			if z := a.firstCalledAfter(b.minReturn, o); z != nil && z != a.writer && !f.countIfFull() {
+				f.reportLateObservation(a, b, z, fmt.Sprintf("%s directly replaced that version, so it cannot reappear", f.opName(o)), o,
 					a.proof[o])
 			}
 		}
@@ -570,8 +570,8 @@ func (f *finder) chains() {
 const maxComparisons = 4_000_000
 
 // findMissingWrites finds reads of values with appended elements that lack an acknowledged write.
-func (f *finder) missing() {
-	if len(f.w.elem) == 0 {
+func (f *conflictFinder) findMissingWrites() {
+	if len(f.values.elems) == 0 {
 		return
 	}
 	latest := map[string]*op{} // by value: the reader that was called last
@@ -590,15 +590,15 @@ func (f *finder) missing() {
 	}
 	left := maxComparisons
 	for _, v := range values {
-		since, begun, ok := f.derivation(v)
+		since, baseProof, ok := f.baseWriteTime(v)
 		if !ok {
 			continue
 		}
-		p := f.w.parse(&v)
+		p := f.values.parse(&v)
 		z := latest[v]
-		made := make(map[string]bool, len(p.words))
-		for _, word := range p.words {
-			made[word] = true
+		inValue := make(map[string]bool, len(p.parts))
+		for _, word := range p.parts {
+			inValue[word] = true
 		}
 		// The operations are sorted by call time. Those called after z cannot matter.
 		from, _ := slices.BinarySearchFunc(f.ops, since, func(o op, t int64) int { return cmp.Compare(o.Call, t+1) })
@@ -608,32 +608,32 @@ func (f *finder) missing() {
 				return
 			}
 			x := &f.ops[i]
-			if !x.writes() || x.ret >= z.Call || x.Call <= since || x.Value != nil && made[*x.Value] || x.bare() && !p.based {
+			if !x.writes() || x.ret >= z.Call || x.Call <= since || x.Value != nil && inValue[*x.Value] || x.isBareDelete() && !p.hasBase {
 				continue
 			}
-			done := f.shows(x)
-			if done == nil {
+			writeProof := f.proofOfWrite(x)
+			if writeProof == nil {
 				continue
 			}
 			label := labelStale
-			if f.lost(x, f.version(&v)) || x.completed() && f.after(p, x) {
+			if f.isLost(x, f.blockOf(&v)) || x.completed() && f.hasPartWrittenAfter(p, x) {
 				label = lostLabel(x)
 			}
-			f.conflict(label, fmt.Sprintf("%s found %s, which lacks %s of %s, "+
+			f.addConflict(label, fmt.Sprintf("%s found %s, which lacks %s of %s, "+
 				"although that write completed after the base value was written and before the read",
-				f.who(z), f.saw(z.Result), f.show(x.Value), f.who(x)), z.Return, z, x, begun, done)
-			beginning := "the base value is " + f.nothing()
-			if p.based {
-				beginning = fmt.Sprintf("the base value is %s, written no later than %s", f.show(&p.words[0]),
-					f.sec(since))
+				f.opName(z), f.formatFound(z.Result), f.formatWritten(x.Value), f.opName(x)), z.Return, z, x, baseProof, writeProof)
+			beginning := "the base value is " + f.describeAbsent()
+			if p.hasBase {
+				beginning = fmt.Sprintf("the base value is %s, written no later than %s", f.formatWritten(&p.parts[0]),
+					f.formatTime(since))
 			}
 			before := "it"
-			if done != x {
-				before = fmt.Sprintf("operation %d, which found it,", done.ID)
+			if writeProof != x {
+				before = fmt.Sprintf("operation %d, which found it,", writeProof.ID)
 			}
-			f.arrows(fmt.Sprintf("operation %d after the base value: %s, and operation %d was called at %s", x.ID,
-				beginning, x.ID, f.sec(x.Call)),
-				fmt.Sprintf("operation %d before operation %d: %s returned at %s, and the other was called at %s", x.ID, z.ID, before, f.sec(x.ret), f.sec(z.Call)))
+			f.setArrows(fmt.Sprintf("operation %d after the base value: %s, and operation %d was called at %s", x.ID,
+				beginning, x.ID, f.formatTime(x.Call)),
+				fmt.Sprintf("operation %d before operation %d: %s returned at %s, and the other was called at %s", x.ID, z.ID, before, f.formatTime(x.ret), f.formatTime(z.Call)))
 			break
 		}
 	}
@@ -642,24 +642,24 @@ func (f *finder) missing() {
 // baseWriteTime returns the time by which the base of value v was written. If the base write's outcome is unknown,
 // proof is the read that shows that it took effect. ok is false if v has no appended elements, or if it does not
 // identify its writes.
-func (f *finder) derivation(v string) (since int64, shown *op, ok bool) {
-	p := f.w.parse(&v)
-	if p.ways != 1 || len(p.words) == 0 || !p.based && f.w.bare || p.based && len(p.words) == 1 {
+func (f *conflictFinder) baseWriteTime(v string) (since int64, proof *op, ok bool) {
+	p := f.values.parse(&v)
+	if p.parseCount != 1 || len(p.parts) == 0 || !p.hasBase && f.values.hasBareDelete || p.hasBase && len(p.parts) == 1 {
 		return 0, nil, false
 	}
-	if !p.based {
+	if !p.hasBase {
 		return math.MinInt64 + 1, nil, true
 	}
-	i, only := f.w.owner(p.words[0])
+	i, only := f.values.soleWriter(p.parts[0])
 	if !only {
 		return 0, nil, false
 	}
 	base := &f.ops[i]
-	shown = f.shows(base)
-	if shown == base {
+	proof = f.proofOfWrite(base)
+	if proof == base {
 		return base.ret, nil, true
 	}
-	return base.ret, shown, shown != nil
+	return base.ret, proof, proof != nil
 }
 
 func equal(a, b *string) bool { return a == b || a != nil && b != nil && *a == *b }

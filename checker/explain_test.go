@@ -31,7 +31,7 @@ func (s *script) del(v string, call, ret int64) *script {
 	return s.add(history.Delete, call, ret, func(o *history.Op) { o.Value = &v })
 }
 
-func (s *script) app(v string, call, ret int64) *script {
+func (s *script) append(v string, call, ret int64) *script {
 	return s.add(history.Append, call, ret, func(o *history.Op) { o.Value = &v })
 }
 
@@ -41,7 +41,7 @@ func (s *script) get(v string, call, ret int64) *script {
 }
 
 // noValue is the setter to pass to script.add for an operation without a value.
-func none(*history.Op) {}
+func noValue(*history.Op) {}
 
 func absentOr(v string) *string {
 	if v == "-" {
@@ -58,7 +58,7 @@ func (s *script) cas(expect, v, found string, call, ret int64) *script {
 }
 
 // blindCAS adds a swap that was refused and did not return the value it found.
-func (s *script) blind(expect string, call, ret int64) *script {
+func (s *script) blindCAS(expect string, call, ret int64) *script {
 	return s.add(history.CAS, call, ret, func(o *history.Op) {
 		o.Expect, o.Value, o.Blind = absentOr(expect), absentOr("never"), true
 	})
@@ -75,7 +75,7 @@ func (s *script) failed() *script {
 	return s
 }
 
-func (s *script) at(node string) *script {
+func (s *script) onNode(node string) *script {
 	s.ops[len(s.ops)-1].Node = node
 	return s
 }
@@ -85,9 +85,9 @@ func (s *script) final() *script {
 	return s
 }
 
-func with() *script { return &script{} }
+func newScript() *script { return &script{} }
 
-var stories = []struct {
+var conflictCases = []struct {
 	name  string
 	h     *script
 	label string
@@ -95,298 +95,298 @@ var stories = []struct {
 	text  string
 }{
 	{
-		"a read of what was overwritten", with().put("a", 0, 1).put("b", 2, 3).get("a", 10, 11).get("b", 12, 13),
+		"a read of what was overwritten", newScript().put("a", 0, 1).put("b", 2, 3).get("a", 10, 11).get("b", 12, 13),
 		"stale read",
 		[]int64{1, 2, 3},
 		`client 3's get (op 3, n3, 0.010000 to 0.011000 s) found "a" at least 7ms after client 2's put (op 2, n2, 0.002000 to 0.003000 s) of "b" had been acknowledged`,
 	},
 	{
-		"what was written and read, and overwritten by what was read, too", with().put("a", 0, 2).get("a", 0, 1).put("b", 3, 5).get("b", 3, 4).get("a", 10, 11).get("b", 12, 13),
+		"what was written and read, and overwritten by what was read, too", newScript().put("a", 0, 2).get("a", 0, 1).put("b", 3, 5).get("b", 3, 4).get("a", 10, 11).get("b", 12, 13),
 		"stale read",
 		[]int64{1, 3, 5},
 		`found "a" at least 5ms after client 3's put`,
 	},
 	{
-		"an acknowledged write that nobody ever sees", with().put("a", 0, 1).put("b", 2, 3).get("a", 10, 11).final(),
+		"an acknowledged write that nobody ever sees", newScript().put("a", 0, 1).put("b", 2, 3).get("a", 10, 11).final(),
 		"lost acknowledged write",
 		[]int64{1, 2, 3},
 		`of "b" had been acknowledged`,
 	},
 	{
-		"a first write that is lost", with().put("a", 0, 1).get("-", 5, 6),
+		"a first write that is lost", newScript().put("a", 0, 1).get("-", 5, 6),
 		"lost acknowledged write",
 		[]int64{1, 2},
 		"found absent",
 	},
 	{
-		"two reads in the wrong order of two writes at once", with().put("a", 0, 9).put("b", 0, 9).get("a", 1, 2).get("b", 3, 4).get("a", 5, 6),
+		"two reads in the wrong order of two writes at once", newScript().put("a", 0, 9).put("b", 0, 9).get("a", 1, 2).get("b", 3, 4).get("a", 5, 6),
 		"non-monotonic read",
 		[]int64{1, 2, 3, 4, 5},
 		`found "a" at least 1ms after client 4's get (op 4, n4, 0.003000 to 0.004000 s) had found "b"`,
 	},
 	{
-		"a write unknown to its client, seen and then unseen", with().put("a", 0, 1).put("b", 2, 3).unknown().get("b", 4, 5).get("a", 8, 9),
+		"a write unknown to its client, seen and then unseen", newScript().put("a", 0, 1).put("b", 2, 3).unknown().get("b", 4, 5).get("a", 8, 9),
 		"non-monotonic read",
 		[]int64{1, 2, 3, 4},
 		`had found "b"`,
 	},
 	{
-		"a value that nobody wrote", with().put("a", 0, 1).get("z", 2, 3),
+		"a value that nobody wrote", newScript().put("a", 0, 1).get("z", 2, 3),
 		"phantom value",
 		[]int64{2},
 		`found "z", which no operation wrote`,
 	},
 	{
-		"a value whose write certainly did not happen", with().put("a", 0, 1).put("b", 2, 3).failed().get("b", 4, 5),
+		"a value whose write certainly did not happen", newScript().put("a", 0, 1).put("b", 2, 3).failed().get("b", 4, 5),
 		"aborted write observed",
 		[]int64{2, 3},
 		`found "b", the value of client 2's put`,
 	},
 	{
-		"a failed append that shows", with().app("a,", 0, 1).app("b,", 2, 3).failed().get("a,b,", 4, 5),
+		"a failed append that shows", newScript().append("a,", 0, 1).append("b,", 2, 3).failed().get("a,b,", 4, 5),
 		"aborted write observed",
 		[]int64{2, 3},
 		`found "b,"`,
 	},
 	{
-		"an append applied twice", with().app("a,", 0, 1).app("b,", 2, 3).get("a,b,b,", 4, 5),
+		"an append applied twice", newScript().append("a,", 0, 1).append("b,", 2, 3).get("a,b,b,", 4, 5),
 		"double apply",
 		[]int64{2, 3},
 		`found "b," twice`,
 	},
 	{
-		"an append that is missing", with().app("a,", 0, 1).app("b,", 2, 3).app("c,", 4, 5).get("a,c,", 6, 7),
+		"an append that is missing", newScript().append("a,", 0, 1).append("b,", 2, 3).append("c,", 4, 5).get("a,c,", 6, 7),
 		"lost append",
 		[]int64{2, 4},
 		`which lacks "b,"`,
 	},
 	{
-		"two swaps from one value", with().put("a", 0, 1).cas("a", "b", "a", 2, 9).cas("a", "c", "a", 3, 8),
+		"two swaps from one value", newScript().put("a", 0, 1).cas("a", "b", "a", 2, 9).cas("a", "c", "a", 3, 8),
 		"lost update",
 		[]int64{1, 2, 3},
 		`both took effect on the same version, "a" of operation 1`,
 	},
 	{
-		"a swap that found what was overwritten before", with().put("a", 0, 1).put("b", 2, 3).cas("a", "c", "a", 5, 6),
+		"a swap that found what was overwritten before", newScript().put("a", 0, 1).put("b", 2, 3).cas("a", "c", "a", 5, 6),
 		"lost update",
 		[]int64{1, 2, 3},
 		`found "a" at least 2ms after`,
 	},
 	{
-		"appends in two orders", with().put("x", 0, 1).app("a,", 2, 9).app("b,", 2, 9).get("xa,b,", 3, 20).get("xb,a,", 3, 20),
+		"appends in two orders", newScript().put("x", 0, 1).append("a,", 2, 9).append("b,", 2, 9).get("xa,b,", 3, 20).get("xb,a,", 3, 20),
 		"diverging appends",
 		[]int64{1, 2, 3, 4, 5},
 		"both took effect on the same version",
 	},
 	{
-		"an append that one read lacks and a later one has", with().app("a,", 0, 1).app("b,", 2, 3).get("a,", 4, 5).get("a,b,", 6, 7),
+		"an append that one read lacks and a later one has", newScript().append("a,", 0, 1).append("b,", 2, 3).get("a,", 4, 5).get("a,b,", 6, 7),
 		"stale read",
 		[]int64{2, 3},
 		`found "a,"`,
 	},
 	{
-		"an append on top of a version without the one before", with().put("x", 0, 1).app("a,", 2, 3).app("b,", 4, 5).get("xb,", 6, 7),
+		"an append on top of a version without the one before", newScript().put("x", 0, 1).append("a,", 2, 3).append("b,", 4, 5).get("xb,", 6, 7),
 		"lost append",
 		[]int64{2, 4},
 		`which lacks "a,"`,
 	},
 	{
-		"a swap of what had been swapped away long before", with().put("a", 0, 1).cas("a", "b", "a", 2, 3).cas("a", "c", "a", 4, 5),
+		"a swap of what had been swapped away long before", newScript().put("a", 0, 1).cas("a", "b", "a", 2, 3).cas("a", "c", "a", 4, 5),
 		"lost acknowledged write",
 		[]int64{1, 2, 3},
 		"both took effect on the same version",
 	},
 	{
-		"what a final read lacks is lost, whoever saw it first to be late", with().put("a", 0, 1).put("b", 2, 3).get("a", 4, 5).get("b", 6, 7).get("a", 8, 9).final(),
+		"what a final read lacks is lost, whoever saw it first to be late", newScript().put("a", 0, 1).put("b", 2, 3).get("a", 4, 5).get("b", 6, 7).get("a", 8, 9).final(),
 		"lost acknowledged write",
 		[]int64{1, 2, 3},
 		`of "b" had been acknowledged`,
 	},
 	{
-		"an old value at a node that may be late with a delete", with().put("a", 0, 1).del("x", 2, 3).at("n1").get("a", 4, 5).at("n2").put("c", 6, 7).get("c", 8, 9),
+		"an old value at a node that may be late with a delete", newScript().put("a", 0, 1).del("x", 2, 3).onNode("n1").get("a", 4, 5).onNode("n2").put("c", 6, 7).get("c", 8, 9),
 		"stale read",
 		[]int64{1, 2, 3},
 		`found "a"`,
 	},
 	{
-		"an old value at a node that had shown the delete", with().put("a", 0, 1).del("x", 2, 3).get("x", 3, 4).at("n2").get("a", 5, 6).at("n2").put("c", 7, 8).get("c", 9, 10),
+		"an old value at a node that had shown the delete", newScript().put("a", 0, 1).del("x", 2, 3).get("x", 3, 4).onNode("n2").get("a", 5, 6).onNode("n2").put("c", 7, 8).get("c", 9, 10),
 		"resurrected value",
 		nil,
 		`found "a"`,
 	},
 	{
-		"an old value of two that were written at once", with().put("a", 0, 9).put("b", 0, 8).get("b", 10, 11).get("a", 12, 13).app("+c", 14, 15).get("a+c", 16, 17).get("b", 18, 19),
+		"an old value of two that were written at once", newScript().put("a", 0, 9).put("b", 0, 8).get("b", 10, 11).get("a", 12, 13).append("+c", 14, 15).get("a+c", 16, 17).get("b", 18, 19),
 		"stale read",
 		nil,
 		`found "a"`,
 	},
 	{
-		"a read before its write", with().get("a", 0, 1).put("a", 2, 3),
+		"a read before its write", newScript().get("a", 0, 1).put("a", 2, 3),
 		"read from the future",
 		[]int64{1, 2},
 		"before it was written",
 	},
-	{"a swap on a mismatch", with().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
+	{"a swap on a mismatch", newScript().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
 		o.Expect, o.Value, o.Result, o.Swapped = ptr("z"), ptr("b"), ptr("a"), true
 	}), "cas ignored its expectation", []int64{2}, `swapped although it found "a" and expected "z"`},
-	{"no swap on a match", with().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
+	{"no swap on a match", newScript().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
 		o.Expect, o.Value, o.Result = ptr("a"), ptr("b"), ptr("a")
 	}), "cas refused a match", []int64{2}, `did not swap although it found what it expected, "a"`},
 	{
-		"a read of what a swap replaced", with().put("a", 0, 9).cas("a", "b", "a", 1, 2).get("a", 3, 4).get("b", 5, 6),
+		"a read of what a swap replaced", newScript().put("a", 0, 9).cas("a", "b", "a", 1, 2).get("a", 3, 4).get("b", 5, 6),
 		"stale read",
 		[]int64{1, 2, 3},
 		"directly replaced that version",
 	},
 	{
-		"a value that two wrote, after a third", with().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7).get("b", 8, 9),
+		"a value that two wrote, after a third", newScript().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7).get("b", 8, 9),
 		"stale read",
 		[]int64{2, 3, 4},
 		`of "b" had been acknowledged; the 2 operations that had written "a" by then all returned before that operation was called, the last, op 2, at 0.003000 s`,
 	},
 	{
-		"and nobody finds the third", with().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7),
+		"and nobody finds the third", newScript().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7),
 		"lost acknowledged write",
 		[]int64{2, 3, 4},
 		`of "b" had been acknowledged`,
 	},
 	{
-		"a value that was written again later", with().put("a", 0, 1).put("b", 2, 3).get("a", 4, 5).put("a", 6, 7),
+		"a value that was written again later", newScript().put("a", 0, 1).put("b", 2, 3).get("a", 4, 5).put("a", 6, 7),
 		"stale read",
 		[]int64{1, 2, 3},
 		`only op 1 had written "a" by then`,
 	},
 	{
-		"a swap of a value that two wrote", with().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).cas("a", "c", "a", 6, 7),
+		"a swap of a value that two wrote", newScript().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).cas("a", "c", "a", 6, 7),
 		"lost update",
 		[]int64{2, 3, 4},
 		`found "a" at least 1ms after`,
 	},
 	{
-		"a value that two wrote, after another was found", with().put("a", 0, 1).put("a", 2, 3).put("b", 2, 20).get("b", 5, 6).get("a", 7, 8),
+		"a value that two wrote, after another was found", newScript().put("a", 0, 1).put("a", 2, 3).put("b", 2, 20).get("b", 5, 6).get("a", 7, 8),
 		"non-monotonic read",
 		[]int64{2, 4, 5},
 		`at least 1ms after client 4's get (op 4, n4, 0.005000 to 0.006000 s) had found "b"`,
 	},
 	{
-		"a value that two wrote, after a swap did not find it", with().put("a", 0, 1).put("a", 2, 3).put("b", 2, 20).blind("a", 5, 6).get("a", 7, 8),
+		"a value that two wrote, after a swap did not find it", newScript().put("a", 0, 1).put("a", 2, 3).put("b", 2, 20).blindCAS("a", 5, 6).get("a", 7, 8),
 		"stale read",
 		[]int64{2, 4, 5},
 		`had been rejected because the value was not "a"`,
 	},
 	{
-		"a read before two writes", with().get("a", 0, 1).put("a", 2, 3).put("a", 4, 5),
+		"a read before two writes", newScript().get("a", 0, 1).put("a", 2, 3).put("a", 4, 5),
 		"read from the future",
 		[]int64{1, 2},
 		"before it was written, first by client 2's put",
 	},
 	{
-		"an absent key after a deletion and a write", with().put("a", 0, 1).add(history.Delete, 2, 3, none).put("b", 4, 5).get("-", 6, 7).get("b", 8, 9),
+		"an absent key after a deletion and a write", newScript().put("a", 0, 1).add(history.Delete, 2, 3, noValue).put("b", 4, 5).get("-", 6, 7).get("b", 8, 9),
 		"stale read",
 		[]int64{2, 3, 4},
 		"only op 2 had deleted the key by then",
 	},
 	{
-		"an absent key after a write, deleted later", with().put("a", 0, 1).get("-", 2, 3).add(history.Delete, 4, 5, none),
+		"an absent key after a write, deleted later", newScript().put("a", 0, 1).get("-", 2, 3).add(history.Delete, 4, 5, noValue),
 		"stale read",
 		[]int64{1, 2},
 		"no operation had deleted the key by then",
 	},
 	{
-		"a value that came back after a deletion", with().put("a", 0, 1).add(history.Delete, 2, 3, none).get("-", 4, 5).at("n2").get("a", 6, 7).at("n2"),
+		"a value that came back after a deletion", newScript().put("a", 0, 1).add(history.Delete, 2, 3, noValue).get("-", 4, 5).onNode("n2").get("a", 6, 7).onNode("n2"),
 		"resurrected value",
 		[]int64{1, 2, 4},
 		`found "a" at least 3ms after client 2's delete (op 2, n2, 0.002000 to 0.003000 s) had been acknowledged`,
 	},
 	{
-		"a value that a node shows that is late with a deletion", with().put("a", 0, 1).add(history.Delete, 2, 3, none).get("-", 4, 5).at("n2").get("a", 6, 7).at("n2").get("-", 8, 9).at("n2"),
+		"a value that a node shows that is late with a deletion", newScript().put("a", 0, 1).add(history.Delete, 2, 3, noValue).get("-", 4, 5).onNode("n2").get("a", 6, 7).onNode("n2").get("-", 8, 9).onNode("n2"),
 		"stale read",
 		[]int64{1, 2, 4},
 		`found "a"`,
 	},
 	{
-		"the value of a swap that was refused", with().put("a", 0, 1).cas("z", "b", "a", 2, 3).get("b", 4, 5),
+		"the value of a swap that was refused", newScript().put("a", 0, 1).cas("z", "b", "a", 2, 3).get("b", 4, 5),
 		"aborted write observed",
 		[]int64{2, 3},
 		"which was reported as not swapped",
 	},
 	{
-		"appends in two orders, of two reads", with().app("+1", 0, 9).app("+2", 0, 9).get("+1+2", 10, 11).get("+2+1", 12, 13),
+		"appends in two orders, of two reads", newScript().append("+1", 0, 9).append("+2", 0, 9).get("+1+2", 10, 11).get("+2+1", 12, 13),
 		"diverging appends",
 		[]int64{1, 2, 3, 4},
 		`both took effect on the same version, the absent key: client 3's get (op 3, n3, 0.010000 to 0.011000 s) found "+1+2", but client 4's get (op 4, n4, 0.012000 to 0.013000 s) found "+2+1"`,
 	},
 	{
-		"an append after a put and before it", with().app("a", 28, 44).put("c", 31, 56).get("ca", 41, 54).get("a", 50, 57),
+		"an append after a put and before it", newScript().append("a", 28, 44).put("c", 31, 56).get("ca", 41, 54).get("a", 50, 57),
 		"append in two places",
 		[]int64{1, 2, 3, 4},
 		`client 3's get (op 3, n3, 0.041000 to 0.054000 s) found "ca", where it follows "c" of operation 2, and client 4's get (op 4, n4, 0.050000 to 0.057000 s) found "a", where it follows the absent key`,
 	},
 	{
 		"a write that is there, below an append that was visible before",
-		with().app("+2", 20, 40).get("+2", 21, 22).put("v1", 35, 45).get("v1+2", 50, 60),
+		newScript().append("+2", 20, 40).get("+2", 21, 22).put("v1", 35, 45).get("v1+2", 50, 60),
 		"append in two places",
 		[]int64{1, 2, 3, 4},
 		`of "+2" ran once`,
 	},
 	{
-		"two swaps of a value that two wrote", with().put("a", 0, 1).put("a", 2, 3).cas("a", "b", "a", 4, 6).cas("a", "b", "a", 4, 7),
+		"two swaps of a value that two wrote", newScript().put("a", 0, 1).put("a", 2, 3).cas("a", "b", "a", 4, 6).cas("a", "b", "a", 4, 7),
 		"lost update",
 		[]int64{1, 2, 3, 4},
 		`client 3's cas (op 3, n3, 0.004000 to 0.006000 s) and client 4's cas (op 4, n4, 0.004000 to 0.007000 s) each found "a" and replaced it, but the key cannot have held it for all of them`,
 	},
 	{
-		"an element that was appended twice and is there once", with().app("5,", 0, 1).app("5,", 2, 3).get("5,5,", 4, 5).get("5,", 6, 7),
+		"an element that was appended twice and is there once", newScript().append("5,", 0, 1).append("5,", 2, 3).get("5,5,", 4, 5).get("5,", 6, 7),
 		"stale read",
 		[]int64{1, 2, 4},
 		`client 4's get (op 4, n4, 0.006000 to 0.007000 s) found "5,", which has "5," once, although it had been appended twice before, the last time by client 2's append`,
 	},
 	{
-		"and is never there twice", with().app("5,", 0, 1).app("5,", 2, 3).get("5,", 6, 7),
+		"and is never there twice", newScript().append("5,", 0, 1).append("5,", 2, 3).get("5,", 6, 7),
 		"lost append",
 		[]int64{1, 2, 3},
 		`had been appended twice before`,
 	},
 	{
-		"a value that nobody wrote, beside an empty one", with().put("", 0, 1).get("z", 2, 3),
+		"a value that nobody wrote, beside an empty one", newScript().put("", 0, 1).get("z", 2, 3),
 		"phantom value",
 		[]int64{2},
 		`found "z", which no operation wrote`,
 	},
 	{
-		"a read that is right, when a wrong swap returned", with().put("a", 0, 1).put("a", 2, 3).cas("a", "b", "a", 4, 6).get("b", 4, 9).cas("a", "b", "a", 4, 9),
+		"a read that is right, when a wrong swap returned", newScript().put("a", 0, 1).put("a", 2, 3).cas("a", "b", "a", 4, 6).get("b", 4, 9).cas("a", "b", "a", 4, 9),
 		"lost update",
 		nil,
 		`each found "a" and replaced it`,
 	},
 	{
-		"an append before one that was done", with().app("a,", 0, 1).app("b,", 2, 3).get("b,a,", 4, 5),
+		"an append before one that was done", newScript().append("a,", 0, 1).append("b,", 2, 3).get("b,a,", 4, 5),
 		"reordered appends",
 		[]int64{1, 2, 3},
 		`where "b," of client 2's append`,
 	},
 	{
-		"a value that only a search can tell to be old", with().put("a", 0, 1).put("b", 2, 3).cas("c", "a", "c", 4, 5).unknown().get("a", 6, 7),
+		"a value that only a search can tell to be old", newScript().put("a", 0, 1).put("b", 2, 3).cas("c", "a", "c", 4, 5).unknown().get("a", 6, 7),
 		"stale read", nil, `client 4's get (op 4, n4, 0.006000 to 0.007000 s) found "a", but the only possible value was "b": starting from absent, no order of these operations explains their results`,
 	},
 	{
-		"a swap that only a search can tell to be late", with().put("a", 0, 1).put("b", 2, 3).cas("c", "a", "c", 4, 5).unknown().cas("a", "d", "a", 6, 7),
+		"a swap that only a search can tell to be late", newScript().put("a", 0, 1).put("b", 2, 3).cas("c", "a", "c", 4, 5).unknown().cas("a", "d", "a", 6, 7),
 		"lost update", nil, `found "a", but the only possible value was "b"`,
 	},
 	{
-		"a swap that was refused what it expected", with().put("a", 0, 1).put("a", 2, 3).blind("a", 4, 5),
+		"a swap that was refused what it expected", newScript().put("a", 0, 1).put("a", 2, 3).blindCAS("a", 4, 5),
 		"cas refused a match", nil, `was rejected, but the key must have held the expected value, "a"`,
 	},
 }
 
-func TestConflictsAreToldInWords(t *testing.T) {
-	for _, tt := range stories {
+func TestConflictLabelsAndMessages(t *testing.T) {
+	for _, tt := range conflictCases {
 		t.Run(tt.name, func(t *testing.T) {
 			res := check(t, tt.h.ops, Options{})
 			if res.Verdict != Illegal || len(res.Conflicts) != 1 {
 				t.Fatalf("Check = %s, %d conflicts; want one illegal key\n%s", res.Verdict, len(res.Conflicts), dump(tt.h.ops))
 			}
-			if reference(tt.h.ops) {
+			if referenceCheck(tt.h.ops) {
 				t.Fatal("porcupine takes it for linearizable")
 			}
 			c := res.Conflicts[0]
@@ -403,8 +403,8 @@ func TestConflictsAreToldInWords(t *testing.T) {
 // This test checks with plain porcupine that the operations that a conflict names are not linearizable by themselves.
 // It skips the cases with appends, because the state after an append depends on all earlier writes.
 // TestCoresAreIllegalByThemselves covers those.
-func TestNamedOperationsWithTheirWritesAreIllegal(t *testing.T) {
-	for _, tt := range stories {
+func TestOperationsNamedByAConflictAreNotLinearizable(t *testing.T) {
+	for _, tt := range conflictCases {
 		if strings.Contains(tt.name, "append") {
 			continue
 		}
@@ -416,7 +416,7 @@ func TestNamedOperationsWithTheirWritesAreIllegal(t *testing.T) {
 					core = append(core, o)
 				}
 			}
-			if reference(core) {
+			if referenceCheck(core) {
 				t.Errorf("the core alone is linearizable:\n%s", dump(core))
 			}
 		})
@@ -424,7 +424,7 @@ func TestNamedOperationsWithTheirWritesAreIllegal(t *testing.T) {
 }
 
 func TestManyConflictsOnOneKeyAreCounted(t *testing.T) {
-	h := with().put("a", 0, 1).put("b", 2, 3)
+	h := newScript().put("a", 0, 1).put("b", 2, 3)
 	for i := range int64(30) {
 		h.get("z", 10+10*i, 11+10*i)
 	}
@@ -436,15 +436,15 @@ func TestManyConflictsOnOneKeyAreCounted(t *testing.T) {
 
 // The key has four conflicts: three reads of a value that a swap had replaced, and one read of an overwritten value.
 func TestConflictsOfLongKeysAreCounted(t *testing.T) {
-	h := with()
-	for i := range int64(tellWhole) {
+	h := newScript()
+	for i := range int64(maxFullExplainOps) {
 		v := fmt.Sprint("v", i)
 		h.put(v, 10*i, 10*i+1)
 		if i == 100 || i == 200 || i == 300 {
 			h.cas(v, v+"x", v, 10*i+2, 10*i+3).get(v, 10*i+5, 10*i+6)
 		}
 	}
-	h.get("v7", 20*tellWhole, 20*tellWhole+1)
+	h.get("v7", 20*maxFullExplainOps, 20*maxFullExplainOps+1)
 	res := check(t, h.ops, Options{})
 	if res.Found != 4 || res.Conflicts[0].Key != "k7" {
 		t.Errorf("%d conflicts, want 4: %+v", res.Found, res.Conflicts)
@@ -453,20 +453,20 @@ func TestConflictsOfLongKeysAreCounted(t *testing.T) {
 
 // For a long key, the conflict rules see only the operations near a value that was never written. The refused swap that
 // tried to write the value may be far away, and must still be found. The history has one refused swap for each read.
-func TestALongKeyKnowsWhoWasRefused(t *testing.T) {
-	h := with().put("v", 0, 1)
-	for i := range int64(tellWhole) {
+func TestAbortedWriteIsIdentifiedInALongKey(t *testing.T) {
+	h := newScript().put("v", 0, 1)
+	for i := range int64(maxFullExplainOps) {
 		h.cas("other", fmt.Sprint("c", i), "v", 10*i+2, 10*i+3)
 	}
-	for i := range int64(tellWhole) {
-		h.get(fmt.Sprint("c", i), 10*(tellWhole+i), 10*(tellWhole+i)+1)
+	for i := range int64(maxFullExplainOps) {
+		h.get(fmt.Sprint("c", i), 10*(maxFullExplainOps+i), 10*(maxFullExplainOps+i)+1)
 	}
 	if res := check(t, h.ops, Options{}); res.Verdict != Illegal || res.Conflicts[0].Label != "aborted write observed" {
 		t.Errorf("%s: %+v", res.Verdict, res.Conflicts)
 	}
 }
 
-func TestOnlyTheFirstBadKeysAreListed(t *testing.T) {
+func TestOptionsKeysLimitsTheListedConflicts(t *testing.T) {
 	var ops []history.Op
 	for i := range int64(30) {
 		ops = append(ops, history.Op{ID: i, Client: int(i), Key: fmt.Sprint("k", i), Kind: history.Get, Outcome: history.OK, Result: ptr("z"), Call: 100 - i, Return: 100 - i})
@@ -477,10 +477,10 @@ func TestOnlyTheFirstBadKeysAreListed(t *testing.T) {
 	}
 }
 
-func TestShrunkCountersexamplesAreSmallAndIllegal(t *testing.T) {
+func TestShrunkCounterexamplesAreSmallAndIllegal(t *testing.T) {
 	// The values repeat, and a swap with an unknown outcome could have written "a" if its expected value had ever
 	// existed. No rule explains this conflict, so it must be found by the search and then shrunk.
-	h := with().cas("z", "a", "z", 0, 1).unknown()
+	h := newScript().cas("z", "a", "z", 0, 1).unknown()
 	for i := range int64(60) {
 		h.put([]string{"a", "b", "c"}[i%3], 10*i, 10*i+15)
 	}
@@ -499,7 +499,7 @@ func TestShrunkCountersexamplesAreSmallAndIllegal(t *testing.T) {
 
 // The core of every conflict must be illegal by itself, according to porcupine's search too.
 func TestCoresAreIllegalByThemselves(t *testing.T) {
-	for _, tt := range stories {
+	for _, tt := range conflictCases {
 		t.Run(tt.name, func(t *testing.T) {
 			res := check(t, tt.h.ops, Options{})
 			if len(res.Conflicts) == 0 {
@@ -520,8 +520,8 @@ func TestCoresAreIllegalByThemselves(t *testing.T) {
 					t.Errorf("operation %d found %s, and none of those who wrote that is in the core", o.ID, *o.Result)
 				}
 			}
-			k := split(c.Core)[0]
-			if v, _ := search(piece{ops: k.ops}, newLimit(t.Context(), Options{}.withDefaults())); v != Illegal {
+			k := splitByKey(c.Core)[0]
+			if v, _ := search(segment{ops: k.ops}, newBudget(t.Context(), Options{}.withDefaults())); v != Illegal {
 				t.Errorf("the core of %q is %s by itself: %+v", c.Text, v, c.Core)
 			}
 			var page strings.Builder
@@ -534,23 +534,23 @@ func TestCoresAreIllegalByThemselves(t *testing.T) {
 
 // The core must be minimal regardless of which method found the conflict, of the history's length, and of how many
 // operations wrote the same value.
-func TestEveryConflictHasALeanCore(t *testing.T) {
-	long := with()
-	for i := range int64(tellWhole) {
+func TestConflictCoresAreMinimal(t *testing.T) {
+	long := newScript()
+	for i := range int64(maxFullExplainOps) {
 		long.put(fmt.Sprint("v", i), 2*i, 2*i+1)
 	}
-	long.get("v7", 3*tellWhole, 3*tellWhole+1)
-	same := with().put("b", 0, 1)
+	long.get("v7", 3*maxFullExplainOps, 3*maxFullExplainOps+1)
+	same := newScript().put("b", 0, 1)
 	for i := range int64(5) {
 		same.put("a", 10+i, 20)
 	}
 	same.cas("a", "c", "a", 30, 31)
 	same.ops[len(same.ops)-1].Swapped = false
-	at := with().put("a", 5, 6).put("a", 50, 51).cas("a", "c", "a", 3, 5)
+	at := newScript().put("a", 5, 6).put("a", 50, 51).cas("a", "c", "a", 3, 5)
 	at.ops[2].Swapped = false
-	later := with().put("a", 10, 11).cas("a", "c", "a", 3, 5)
+	later := newScript().put("a", 10, 11).cas("a", "c", "a", 3, 5)
 	later.ops[1].Swapped = false
-	itself := with().put("a", 0, 1).cas("a", "a", "a", 3, 5)
+	itself := newScript().put("a", 0, 1).cas("a", "a", "a", 3, 5)
 	itself.ops[1].Swapped = false
 	for _, tt := range []struct {
 		name string
@@ -561,9 +561,9 @@ func TestEveryConflictHasALeanCore(t *testing.T) {
 		{"a value that was being written at that instant, and later again", at, 2},
 		{"a value that was written later", later, 2},
 		{"a long history", long, 3},
-		{"one without a rule", with().cas("-", "a", "-", 0, 9).cas("a", "b", "a", 9, 10).unknown().app("x", 25, 35).get("b", 51, 52), 4},
+		{"one without a rule", newScript().cas("-", "a", "-", 0, 9).cas("a", "b", "a", 9, 10).unknown().append("x", 25, 35).get("b", 51, 52), 4},
 		{"a value that five wrote", same, 2},
-		{"a swap that expected what was gone", with().put("a", 0, 1).put("b", 2, 3).put("c", 4, 5).cas("c", "d", "a", 6, 7), 3},
+		{"a swap that expected what was gone", newScript().put("a", 0, 1).put("b", 2, 3).put("c", 4, 5).cas("c", "d", "a", 6, 7), 3},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			res := check(t, tt.h.ops, Options{})
@@ -579,8 +579,8 @@ func TestEveryConflictHasALeanCore(t *testing.T) {
 
 // The visualization must show each operation's kind, node, values and outcome, including failed operations and those
 // with an unknown outcome.
-func TestPictureShowsWhatEachOperationDid(t *testing.T) {
-	ops := with().put("a", 0, 1).get("a", 2, 3).cas("a", "b", "a", 4, 5).put("c", 4, 6).unknown().get("b", 7, 8).get("x", 7, 9).unknown().ops
+func TestVisualizeLabelsEachOperation(t *testing.T) {
+	ops := newScript().put("a", 0, 1).get("a", 2, 3).cas("a", "b", "a", 4, 5).put("c", 4, 6).unknown().get("b", 7, 8).get("x", 7, 9).unknown().ops
 	ops[1].Node = ""
 	failed := ops[3]
 	failed.ID, failed.Outcome = 7, history.Fail
@@ -627,10 +627,10 @@ func TestPictureShowsWhatEachOperationDid(t *testing.T) {
 	}
 }
 
-func TestVisualizeEnds(t *testing.T) {
-	h := with()
+func TestVisualizeTerminatesWithManyConcurrentAppends(t *testing.T) {
+	h := newScript()
 	for i := range 60 {
-		h.app(fmt.Sprintf("+%02d", i), 0, 100)
+		h.append(fmt.Sprintf("+%02d", i), 0, 100)
 	}
 	h.get("+03+05+01", 200, 201)
 	var page strings.Builder
@@ -641,8 +641,8 @@ func TestVisualizeEnds(t *testing.T) {
 
 // The key is deleted, and two concurrent writes follow. The write that the search tries first has to be linearized
 // last. The visualization must show the absent state and the valid order.
-func TestThePictureHasTheOrderThatWorks(t *testing.T) {
-	absent := with().put("x", 0, 1)
+func TestVisualizeShowsAValidLinearization(t *testing.T) {
+	absent := newScript().put("x", 0, 1)
 	absent.ops[0].Kind, absent.ops[0].Value = history.Delete, nil
 	h := absent.put("a", 10, 20).put("b", 10, 20).get("a", 30, 31)
 	var page strings.Builder

@@ -15,29 +15,29 @@ import (
 // value shows which values that operation could have found instead.
 
 // maxCandidateValues limits the values that diagnoseOp tries.
-const maxInstead = 16
+const maxCandidateValues = 16
 
 // A diagnosis explains a violation that no conflict rule covers. It has a label, and optionally a sentence about the
 // operation that caused the violation.
-type guilt struct{ label, text string }
+type diagnosis struct{ label, text string }
 
 // diagnose looks for the operation that caused a violation. ops is the shortest illegal prefix of a history, and at is
 // the time at which the prefix ends.
-func (l *limit) instead(init *string, ops []op, at int64) guilt {
+func (l *budget) diagnose(init *string, ops []op, at int64) diagnosis {
 	stop := time.Now().Add(300 * time.Millisecond)
 	for i := range ops {
-		if o := &ops[i]; o.completed() && o.Return == at && (o.observes() || o.Blind) && l.explain.Load() > 0 {
-			if g, guilty := l.blame(init, ops, i, stop); guilty {
+		if o := &ops[i]; o.completed() && o.Return == at && (o.observes() || o.Blind) && l.explainTimeLeft.Load() > 0 {
+			if g, responsible := l.diagnoseOp(init, ops, i, stop); responsible {
 				return g
 			}
 		}
 	}
-	return guilt{label: "not linearizable"}
+	return diagnosis{label: "not linearizable"}
 }
 
 // diagnoseOp determines which values operation i could have found. responsible is false if the operation's actual
 // result was possible, or if the searches are inconclusive.
-func (l *limit) blame(init *string, ops []op, i int, stop time.Time) (g guilt, guilty bool) {
+func (l *budget) diagnoseOp(init *string, ops []op, i int, stop time.Time) (g diagnosis, responsible bool) {
 	z := &ops[i]
 	// read decides the history with z replaced by a get that is called at time from and finds v.
 	read := func(v *string, from int64) Verdict {
@@ -49,20 +49,20 @@ func (l *limit) blame(init *string, ops []op, i int, stop time.Time) (g guilt, g
 		o.Blind = false
 		o.Swapped = false
 		o.Call = from
-		with := slices.Clone(ops)
-		with[i] = op{&o, o.Return}
-		answer, _, _ := settle(piece{init, with}, l, stop)
+		modified := slices.Clone(ops)
+		modified[i] = op{&o, o.Return}
+		answer, _, _ := decideSegment(segment{init, modified}, l, stop)
 		return answer
 	}
-	values := states(init, ops)
-	if len(values) > maxInstead {
+	values := candidateValues(init, ops)
+	if len(values) > maxCandidateValues {
 		return g, false
 	}
-	var could []*string
+	var possible []*string
 	for _, v := range values {
 		switch read(v, z.Call) {
 		case OK:
-			could = append(could, v)
+			possible = append(possible, v)
 		case Unknown:
 			return g, false
 		}
@@ -71,27 +71,27 @@ func (l *limit) blame(init *string, ops []op, i int, stop time.Time) (g guilt, g
 	if z.Blind {
 		found = func(v *string) bool { return !equal(v, z.Expect) }
 	}
-	switch there := slices.ContainsFunc(could, found); {
-	case len(could) == 0: // another operation that returned at the same time is at fault, or there are appends
+	switch wasPossible := slices.ContainsFunc(possible, found); {
+	case len(possible) == 0: // another operation that returned at the same time is at fault, or there are appends
 		return g, false
-	case there && z.writes(): // z could have found the value, but could not have replaced it
-		return l.rivals(z, ops), true
-	case there:
+	case wasPossible && z.writes(): // z could have found the value, but could not have replaced it
+		return l.diagnoseCompetingSwaps(z, ops), true
+	case wasPossible:
 		return g, false
 	}
 	var names []string
-	for _, v := range could {
-		names = append(names, l.saw(v))
+	for _, v := range possible {
+		names = append(names, l.formatFound(v))
 	}
 	only := strings.Join(names, " or ")
 	if z.Blind {
-		return guilt{
+		return diagnosis{
 			"cas refused a match",
-			fmt.Sprintf("%s was rejected, but the key must have held the expected value, %s", l.who(z), only),
+			fmt.Sprintf("%s was rejected, but the key must have held the expected value, %s", l.opName(z), only),
 		}, true
 	}
-	g = guilt{"not linearizable", fmt.Sprintf("%s found %s, but the only possible value was %s", l.who(z),
-		l.saw(z.Result), only)}
+	g = diagnosis{"not linearizable", fmt.Sprintf("%s found %s, but the only possible value was %s", l.opName(z),
+		l.formatFound(z.Result), only)}
 	switch {
 	case read(z.Result, math.MinInt64) != OK:
 	case z.writes():
@@ -104,30 +104,30 @@ func (l *limit) blame(init *string, ops []op, i int, stop time.Time) (g guilt, g
 
 // diagnoseCompetingSwaps explains a swap z that can have found its value but cannot have replaced it, because other
 // swaps found and replaced the same value.
-func (l *limit) rivals(z *op, ops []op) guilt {
-	g := guilt{label: "lost update"}
-	who := []string{}
+func (l *budget) diagnoseCompetingSwaps(z *op, ops []op) diagnosis {
+	g := diagnosis{label: "lost update"}
+	names := []string{}
 	for i := range ops {
 		if o := &ops[i]; o.Kind == history.CAS && o.completed() && o.Swapped && equal(o.Result, z.Result) {
-			who = append(who, l.who(o))
+			names = append(names, l.opName(o))
 		}
 	}
-	if n := len(who); n > 1 && n <= maxListed {
-		g.text = fmt.Sprintf("%s and %s each found %s and replaced it, but the key cannot have held it for all of them", strings.Join(who[:n-1], ", "), who[n-1], l.saw(z.Result))
+	if n := len(names); n > 1 && n <= maxListed {
+		g.text = fmt.Sprintf("%s and %s each found %s and replaced it, but the key cannot have held it for all of them", strings.Join(names[:n-1], ", "), names[n-1], l.formatFound(z.Result))
 	}
 	return g
 }
 
 // candidateValues returns the states that the key can have: the initial state and each written value. It stops once it
 // has more than maxCandidateValues. It returns nil if there are appends, which produce too many states.
-func states(init *string, ops []op) []*string {
+func candidateValues(init *string, ops []op) []*string {
 	out := []*string{init}
 	for i := range ops {
 		o := &ops[i]
 		switch {
 		case o.Kind == history.Append:
 			return nil
-		case len(out) > maxInstead:
+		case len(out) > maxCandidateValues:
 			return out
 		}
 		if o.writes() && !slices.ContainsFunc(out, func(v *string) bool { return equal(v, o.Value) }) {
@@ -142,7 +142,7 @@ const maxListed = 8
 
 // describeCounterexample returns a text that lists ops and states that no order of them explains their results. The
 // text of the diagnosis comes first, and replaces the list if there are more than maxListed operations.
-func (l *limit) listed(key string, init *string, g guilt, ops []op) string {
+func (l *budget) describeCounterexample(key string, init *string, g diagnosis, ops []op) string {
 	if key != "" {
 		key += ": "
 	}
@@ -154,7 +154,7 @@ func (l *limit) listed(key string, init *string, g guilt, ops []op) string {
 	}
 	var lines []string
 	for i := range ops[:min(len(ops), maxListed)] {
-		lines = append(lines, l.tell(&ops[i]))
+		lines = append(lines, l.describeOp(&ops[i]))
 	}
 	if more := len(ops) - len(lines); more > 0 {
 		lines = append(lines, fmt.Sprintf("and %d more", more))
@@ -162,6 +162,6 @@ func (l *limit) listed(key string, init *string, g guilt, ops []op) string {
 	if g.text != "" {
 		key += g.text + ": "
 	}
-	return key + fmt.Sprintf("starting from %s, no order of these operations explains their results: %s", l.saw(init),
+	return key + fmt.Sprintf("starting from %s, no order of these operations explains their results: %s", l.formatFound(init),
 		strings.Join(lines, "; "))
 }

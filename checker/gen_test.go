@@ -15,36 +15,36 @@ import (
 // A genConfig configures random histories, in which each key is a simulated register.
 type genConfig struct {
 	ops, clients, keys int
-	span               int64 // the maximum duration of an operation; small values make many timestamps equal
-	gap                int64 // the maximum pause between a client's operations
+	maxDuration        int64 // the maximum duration of an operation; small values make many timestamps equal
+	maxPause           int64 // the maximum pause between a client's operations
 	appends, deletes   bool
 	onlyAppends        bool // generate only appends and reads
-	bare               bool // deletes leave the key absent instead of writing a tombstone
+	bareDeletes        bool // deletes leave the key absent instead of writing a tombstone
 	unknown, fail      float64
 	alphabet           []string // the values to choose from, with repeats; if nil, every value is unique
-	final              bool
+	finalReads         bool
 }
 
 // A bug is an error that the simulated register makes once in a history.
 type bug string
 
 const (
-	noBug         bug = ""
-	staleRead     bug = "stale read"
-	loseWrite     bug = "lose an acknowledged write"
-	applyTwice    bug = "apply an append twice"
-	phantom       bug = "make a value up"
-	applyFailed   bug = "apply a failed write"
-	swapAnyway    bug = "swap without looking"
-	refuseSwap    bug = "refuse a match"
-	dropElement   bug = "forget an appended element"
-	reorderTwo    bug = "take effect before the call"
-	resurrectDead bug = "bring an old value back"
+	noBug           bug = ""
+	staleRead       bug = "stale read"
+	loseWrite       bug = "lose an acknowledged write"
+	applyTwice      bug = "apply an append twice"
+	phantomValue    bug = "make a value up"
+	applyFailed     bug = "apply a failed write"
+	swapOnMismatch  bug = "swap without looking"
+	refuseSwap      bug = "refuse a match"
+	dropElement     bug = "forget an appended element"
+	applyBeforeCall bug = "take effect before the call"
+	restoreOldValue bug = "bring an old value back"
 )
 
-var bugs = []bug{staleRead, loseWrite, applyTwice, phantom, applyFailed, swapAnyway, refuseSwap, dropElement, reorderTwo, resurrectDead}
+var bugs = []bug{staleRead, loseWrite, applyTwice, phantomValue, applyFailed, swapOnMismatch, refuseSwap, dropElement, applyBeforeCall, restoreOldValue}
 
-type planned struct {
+type plannedOp struct {
 	op history.Op
 	at int64 // the time at which the operation takes effect, or never
 	n  int
@@ -57,26 +57,26 @@ func ptr(s string) *string { return &s }
 func generate(rng *rand.Rand, c genConfig, b bug) ([]history.Op, bool) {
 	plans := schedule(rng, c)
 	victim := -1
-	slices.SortStableFunc(plans, func(a, b planned) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.n, b.n)) })
+	slices.SortStableFunc(plans, func(a, b plannedOp) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.n, b.n)) })
 	if b != noBug {
-		var may []int
+		var candidates []int
 		for i := range plans {
-			if fits(b, &plans[i].op) {
-				may = append(may, i)
+			if bugAppliesTo(b, &plans[i].op) {
+				candidates = append(candidates, i)
 			}
 		}
-		if len(may) == 0 {
+		if len(candidates) == 0 {
 			return nil, false
 		}
-		victim = may[rng.IntN(len(may))]
-		if b == reorderTwo || b == applyFailed {
+		victim = candidates[rng.IntN(len(candidates))]
+		if b == applyBeforeCall || b == applyFailed {
 			v := &plans[victim]
 			victim, v.at = v.n, rng.Int64N(v.op.Call+1)
 			if b == applyFailed {
 				v.at = v.op.Call
 			}
-			slices.SortStableFunc(plans, func(a, b planned) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.n, b.n)) })
-			victim = slices.IndexFunc(plans, func(p planned) bool { return p.n == victim })
+			slices.SortStableFunc(plans, func(a, b plannedOp) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.n, b.n)) })
+			victim = slices.IndexFunc(plans, func(p plannedOp) bool { return p.n == victim })
 		}
 	}
 	state, past := map[string]*string{}, map[string][]*string{}
@@ -99,7 +99,7 @@ func generate(rng *rand.Rand, c genConfig, b bug) ([]history.Op, bool) {
 	return ops, true
 }
 
-func fits(b bug, o *history.Op) bool {
+func bugAppliesTo(b bug, o *history.Op) bool {
 	if o.Outcome == history.Fail {
 		return b == applyFailed && o.Kind != history.Get
 	}
@@ -107,13 +107,13 @@ func fits(b bug, o *history.Op) bool {
 		return false
 	}
 	switch b {
-	case staleRead, phantom:
+	case staleRead, phantomValue:
 		return o.Kind == history.Get
-	case loseWrite, reorderTwo, resurrectDead:
+	case loseWrite, applyBeforeCall, restoreOldValue:
 		return o.Kind == history.Put || o.Kind == history.Append || o.Kind == history.Delete
 	case applyTwice, dropElement:
 		return o.Kind == history.Append
-	case swapAnyway, refuseSwap:
+	case swapOnMismatch, refuseSwap:
 		return o.Kind == history.CAS
 	}
 	return false
@@ -128,7 +128,7 @@ func apply(rng *rand.Rand, o *history.Op, state map[string]*string, past []*stri
 		if bad == staleRead {
 			now = past[rng.IntN(len(past))]
 		}
-		if bad == phantom {
+		if bad == phantomValue {
 			now = ptr("nobody wrote this")
 		}
 		if o.Outcome == history.OK {
@@ -139,7 +139,7 @@ func apply(rng *rand.Rand, o *history.Op, state map[string]*string, past []*stri
 		if bad == loseWrite {
 			return
 		}
-		if bad == resurrectDead {
+		if bad == restoreOldValue {
 			set(past[rng.IntN(len(past))])
 			return
 		}
@@ -152,12 +152,12 @@ func apply(rng *rand.Rand, o *history.Op, state map[string]*string, past []*stri
 		if bad == applyTwice {
 			set(concat(state[o.Key], *o.Value))
 		}
-		if bad == resurrectDead {
+		if bad == restoreOldValue {
 			set(past[rng.IntN(len(past))])
 		}
 	case history.CAS:
 		match := equal(now, o.Expect)
-		if bad == swapAnyway {
+		if bad == swapOnMismatch {
 			match = true
 		}
 		if bad == refuseSwap || bad == applyFailed && rng.IntN(2) == 0 {
@@ -172,21 +172,21 @@ func apply(rng *rand.Rand, o *history.Op, state map[string]*string, past []*stri
 	}
 }
 
-func schedule(rng *rand.Rand, c genConfig) []planned {
+func schedule(rng *rand.Rand, c genConfig) []plannedOp {
 	type client struct {
 		id   int
 		free int64
 	}
 	clients := make([]client, c.clients)
 	for i := range clients {
-		clients[i] = client{i, rng.Int64N(c.gap + 1)}
+		clients[i] = client{i, rng.Int64N(c.maxPause + 1)}
 	}
 	next, last := c.clients, int64(0)
 	keys := make([]string, c.keys) // share one string per key, as history parsers and recorders do
 	for i := range keys {
 		keys[i] = fmt.Sprintf("k%d", i)
 	}
-	var plans []planned
+	var plans []plannedOp
 	for n := range c.ops {
 		cl := &clients[rng.IntN(len(clients))]
 		o := history.Op{
@@ -194,17 +194,17 @@ func schedule(rng *rand.Rand, c genConfig) []planned {
 			Call: cl.free, Node: "n1", Kind: randomKind(rng, c),
 		}
 		o.Due = o.Call
-		o.Return = o.Call + rng.Int64N(c.span+1)
-		switch v := value(rng, c, n); o.Kind {
+		o.Return = o.Call + rng.Int64N(c.maxDuration+1)
+		switch v := randomValue(rng, c, n); o.Kind {
 		case history.Put, history.Append, history.CAS:
 			o.Value = &v
 		case history.Delete:
-			if !c.bare {
+			if !c.bareDeletes {
 				o.Value = &v
 			}
 		}
 		if o.Kind == history.CAS && rng.IntN(3) == 0 && n > 0 {
-			v := value(rng, c, rng.IntN(n))
+			v := randomValue(rng, c, rng.IntN(n))
 			o.Expect = &v
 		}
 		at := o.Call + rng.Int64N(o.Return-o.Call+1)
@@ -212,26 +212,26 @@ func schedule(rng *rand.Rand, c genConfig) []planned {
 		case x < c.unknown:
 			o.Outcome = history.Unknown
 			if at = never; rng.IntN(2) == 0 {
-				at = o.Call + rng.Int64N(4*c.span+1)
+				at = o.Call + rng.Int64N(4*c.maxDuration+1)
 			}
 			cl.id = next
 			next++
 		case x < c.unknown+c.fail:
 			o.Outcome, at = history.Fail, never
 		}
-		cl.free = o.Return + rng.Int64N(c.gap+1)
+		cl.free = o.Return + rng.Int64N(c.maxPause+1)
 		last = max(last, cl.free)
-		plans = append(plans, planned{o, at, n})
+		plans = append(plans, plannedOp{o, at, n})
 	}
-	if c.final {
-		last += 5 * c.span
+	if c.finalReads {
+		last += 5 * c.maxDuration
 		for k := range c.keys {
 			n := len(plans)
 			o := history.Op{
 				ID: int64(n + 1), Client: next + k, Key: keys[k], Kind: history.Get, Outcome: history.OK,
 				Due: last, Call: last, Return: last + 1, Node: "n1", Phase: "final",
 			}
-			plans = append(plans, planned{o, last + 1, n})
+			plans = append(plans, plannedOp{o, last + 1, n})
 		}
 	}
 	return plans
@@ -251,7 +251,7 @@ func randomKind(rng *rand.Rand, c genConfig) history.Kind {
 	return kinds[rng.IntN(len(kinds))]
 }
 
-func value(rng *rand.Rand, c genConfig, n int) string {
+func randomValue(rng *rand.Rand, c genConfig, n int) string {
 	if c.alphabet != nil {
 		return c.alphabet[rng.IntN(len(c.alphabet))]
 	}
@@ -261,28 +261,28 @@ func value(rng *rand.Rand, c genConfig, n int) string {
 // referenceCheck reports whether a history is linearizable, using plain porcupine with an independent model. It drops,
 // bounds and cuts nothing. If a client calls an operation at the instant at which its previous operation on the key
 // returned, the two stay in that order: the model's state records which operations are done.
-func reference(ops []history.Op) bool { return alone(ops, true) }
+func referenceCheck(ops []history.Op) bool { return checkWithPorcupine(ops, true) }
 
 // referenceCheckByTime is [referenceCheck] without the order of each client's operations. Like the engines, it uses
 // only timestamps.
-func byTime(ops []history.Op) bool { return alone(ops, false) }
+func referenceCheckByTime(ops []history.Op) bool { return checkWithPorcupine(ops, false) }
 
-func alone(ops []history.Op, ordered bool) bool {
+func checkWithPorcupine(ops []history.Op, ordered bool) bool {
 	type input struct {
 		*history.Op
 		after int64 // the ID of the operation that must come first, or 0
 	}
 	before := map[int64]int64{}
-	mine := slices.Clone(ops)
-	slices.SortStableFunc(mine, func(a, b history.Op) int {
-		return cmp.Or(strings.Compare(a.Key, b.Key), cmp.Compare(a.Client, b.Client), cmp.Compare(a.Call, b.Call), cmp.Compare(a.Return, b.Return), cmp.Compare(last(&a), last(&b)))
+	byClient := slices.Clone(ops)
+	slices.SortStableFunc(byClient, func(a, b history.Op) int {
+		return cmp.Or(strings.Compare(a.Key, b.Key), cmp.Compare(a.Client, b.Client), cmp.Compare(a.Call, b.Call), cmp.Compare(a.Return, b.Return), cmp.Compare(unknownSortKey(&a), unknownSortKey(&b)))
 	})
-	mine = slices.DeleteFunc(mine, func(o history.Op) bool {
+	byClient = slices.DeleteFunc(byClient, func(o history.Op) bool {
 		return o.Outcome == history.Fail || o.Outcome == history.Unknown && o.Kind == history.Get
 	})
 	waited := map[int64]bool{}
-	for i := 1; i < len(mine); i++ {
-		if a, b := &mine[i-1], &mine[i]; a.Key == b.Key && a.Client == b.Client && a.Outcome == history.OK && a.Return == b.Call && ordered {
+	for i := 1; i < len(byClient); i++ {
+		if a, b := &byClient[i-1], &byClient[i]; a.Key == b.Key && a.Client == b.Client && a.Outcome == history.OK && a.Return == b.Call && ordered {
 			before[b.ID], waited[a.ID] = a.ID, true
 		}
 	}

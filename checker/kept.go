@@ -21,33 +21,35 @@ func (s *Survey) SetCrashes(crashes []Crash) { s.durability.crashes = crashes }
 func (s *Survey) AllowStaleReads() { s.durability.staleReads = true }
 
 // isDurabilityRead reports whether o is a completed audit read or final read.
-func (o *op) witness() bool { return (o.Phase == final || o.Phase == history.Audit) && o.observes() }
+func (o *op) isDurabilityRead() bool {
+	return (o.Phase == finalPhase || o.Phase == history.Audit) && o.observes()
+}
 
 // A writeCounter counts a key's acknowledged writes, its audit reads and final reads, and the writes that those reads
 // returned. Operations must be added in call order, or else it counts too few writes as kept.
-type writeCount struct {
+type writeCounter struct {
 	crashes []Crash
 
-	key              string
-	acked, preloaded int
-	audits, final    int
-	kept, survived   int
+	key                    string
+	acked, preloaded       int
+	auditReads, finalReads int
+	kept, survived         int
 
-	open []openWrite // includes every acknowledged write that is not certainly overwritten
-	full int         // overwritten writes are removed when live grows beyond this length
+	live    []liveWrite // includes every acknowledged write that is not certainly overwritten
+	pruneAt int         // overwritten writes are removed when live grows beyond this length
 }
 
-type openWrite struct {
+type liveWrite struct {
 	value            string // "" for a delete without a tombstone
 	call, ret        int64
 	appends, unknown bool
 	kept, survived   bool
 }
 
-func (c *writeCount) add(o *op) {
+func (c *writeCounter) add(o *op) {
 	c.key = o.Key
-	if o.witness() {
-		c.read(o)
+	if o.isDurabilityRead() {
+		c.addRead(o)
 	}
 	if !o.writes() {
 		return
@@ -58,36 +60,36 @@ func (c *writeCount) add(o *op) {
 			c.preloaded++
 		}
 	}
-	if len(c.open) > c.full {
-		c.forget(o.Call)
+	if len(c.live) > c.pruneAt {
+		c.dropOverwritten(o.Call)
 	}
-	w := openWrite{call: o.Call, ret: o.Return, appends: o.Kind == history.Append, unknown: !o.completed()}
+	w := liveWrite{call: o.Call, ret: o.Return, appends: o.Kind == history.Append, unknown: !o.completed()}
 	if o.Value != nil {
 		w.value = *o.Value
 	}
-	c.open = append(c.open, w)
+	c.live = append(c.live, w)
 }
 
 // dropOverwritten removes the writes that were certainly overwritten before the time now.
-func (c *writeCount) forget(now int64) {
+func (c *writeCounter) dropOverwritten(now int64) {
 	last := int64(math.MinInt64)
-	for _, w := range c.open {
+	for _, w := range c.live {
 		if !w.appends && !w.unknown && w.ret < now {
 			last = max(last, w.call)
 		}
 	}
-	c.open = slices.DeleteFunc(c.open, func(w openWrite) bool { return w.ret < last })
-	c.full = 2 * len(c.open)
+	c.live = slices.DeleteFunc(c.live, func(w liveWrite) bool { return w.ret < last })
+	c.pruneAt = 2 * len(c.live)
 }
 
 // addRead counts an audit read or a final read, and the writes that it returned.
-func (c *writeCount) read(r *op) {
-	if r.Phase == final {
-		c.final++
+func (c *writeCounter) addRead(r *op) {
+	if r.Phase == finalPhase {
+		c.finalReads++
 	} else {
-		c.audits++
+		c.auditReads++
 	}
-	c.forget(r.Call)
+	c.dropOverwritten(r.Call)
 	var value string
 	if r.Result != nil {
 		value = *r.Result
@@ -101,8 +103,8 @@ func (c *writeCount) read(r *op) {
 	before, _ := slices.BinarySearchFunc(c.crashes, r.Return, func(x Crash, t int64) int {
 		return cmp.Compare(x.From, t)
 	})
-	for i := range c.open {
-		w := &c.open[i]
+	for i := range c.live {
+		w := &c.live[i]
 		unmarked := w.appends && !strings.HasPrefix(w.value, "+") // other tools do not start elements with "+"
 		if w.unknown && w.value == "" || !w.unknown && w.ret >= r.Call {
 			continue
@@ -121,12 +123,12 @@ func (c *writeCount) read(r *op) {
 	}
 }
 
-func (d *durability) countWrites(ops []op) writeCount {
+func (d *durabilityCheck) countWrites(ops []op) writeCounter {
 	byCall := func(a, b op) int { return cmp.Compare(a.Call, b.Call) }
 	if !slices.IsSortedFunc(ops, byCall) {
 		ops = slices.SortedStableFunc(slices.Values(ops), byCall)
 	}
-	c := writeCount{crashes: d.crashes}
+	c := writeCounter{crashes: d.crashes}
 	for i := range ops {
 		c.add(&ops[i])
 	}
@@ -135,17 +137,17 @@ func (d *durability) countWrites(ops []op) writeCount {
 
 // relabel makes the labels of conflicts agree with the durability check, if the history has reads for that check. Seen
 // in isolation, an audit read that proves a loss looks merely stale, and a stale final read can look like a loss.
-func (d *durability) relabel(conflicts []Conflict) {
+func (d *durabilityCheck) relabel(conflicts []Conflict) {
 	for i := range conflicts {
 		c := &conflicts[i]
 		switch {
-		case rank(c.Label) > 0:
+		case labelRank(c.Label) > 0:
 			for j := range c.Core {
-				if o := (op{Op: &c.Core[j]}); o.completed() && d.audited[o.ID] {
+				if o := (op{Op: &c.Core[j]}); o.completed() && d.lostInAudit[o.ID] {
 					c.Label = lostLabel(&o)
 				}
 			}
-		case !d.witnessed || d.lostKeys[c.Key]:
+		case !d.hasDurabilityReads || d.lostKeys[c.Key]:
 		case c.Label == labelLostWrite:
 			c.Label = labelStale
 		case c.Label == labelLostAppend:

@@ -12,7 +12,7 @@ func (s *script) audit() *script {
 }
 
 func TestOnlyWritesThatWereReadBackCountAsKept(t *testing.T) {
-	two := func() *script { return with().put("a", 0, 1).put("b", 2, 3) }
+	two := func() *script { return newScript().put("a", 0, 1).put("b", 2, 3) }
 	for _, tt := range []struct {
 		name                 string
 		h                    *script // the crash is at 10 ms; the test appends a last write and its final read
@@ -23,13 +23,13 @@ func TestOnlyWritesThatWereReadBackCountAsKept(t *testing.T) {
 		{"read first", two().get("b", 11, 12).audit(), 2, 1, 0, ""},
 		{"read twice", two().get("b", 4, 5).audit().get("b", 11, 12).audit(), 2, 1, 0, ""},
 		{"read before the crash", two().get("b", 4, 5).audit(), 2, 0, 0, ""},
-		{"appends", two().app("+c", 4, 5).get("b+c", 11, 12).audit(), 3, 2, 0, ""},
-		{"a delete", two().add("delete", 4, 5, none).get("-", 11, 12).audit(), 2, 1, 0, ""},
+		{"appends", two().append("+c", 4, 5).get("b+c", 11, 12).audit(), 3, 2, 0, ""},
+		{"a delete", two().add("delete", 4, 5, noValue).get("-", 11, 12).audit(), 2, 1, 0, ""},
 		{"lost", two().get("a", 11, 12).audit(), 1, 0, 1, "lost acknowledged write"},
 		{"only stale", two().get("a", 11, 12).audit().get("b", 13, 14), 1, 0, 0, labelStale},
 		{"unknown and unseen", two().unknown().get("a", 11, 12).audit(), 2, 1, 0, ""},
 		{"unknown and read back", two().unknown().get("b", 11, 12).audit(), 1, 1, 0, ""},
-		{"unknown and seen", two().unknown().get("b", 4, 5).get("a", 11, 12).audit(), 2, 1, 1, labelBackwards},
+		{"unknown and seen", two().unknown().get("b", 4, 5).get("a", 11, 12).audit(), 2, 1, 1, labelNonMonotonic},
 	} {
 		s := NewSurvey()
 		defer s.Close()
@@ -71,7 +71,7 @@ func TestFindingsAfterACrashAndWithStaleReads(t *testing.T) {
 		k := NewKeyValue()
 		defer k.Close()
 		tt.set(k)
-		for _, o := range with().put("a", 0, 1).put("b", 3, 4).get(tt.read, 5, 6).get(tt.final, 7, 8).final().ops {
+		for _, o := range newScript().put("a", 0, 1).put("b", 3, 4).get(tt.read, 5, 6).get(tt.final, 7, 8).final().ops {
 			k.Add(&o)
 		}
 		f, err := k.Findings(t.Context(), Options{})
@@ -82,7 +82,7 @@ func TestFindingsAfterACrashAndWithStaleReads(t *testing.T) {
 }
 
 // Two puts overlap, and a read sees the first before the second begins. Either put may be the last, so nothing is lost.
-func TestAStaleFinalReadIsNotCalledALoss(t *testing.T) {
+func TestStaleFinalReadIsNotLabeledAsALoss(t *testing.T) {
 	a, b := "a", "b"
 	k := NewKeyValue()
 	defer k.Close()

@@ -20,8 +20,8 @@ type KeyValue struct {
 	// Unaudited marks a history whose load sent no audit reads. Its final reads then count as evidence after a crash.
 	Unaudited bool
 
-	seen   readEvidence
-	result Result
+	evidence readEvidence
+	result   Result
 }
 
 // NewKeyValue returns a checker without operations. The caller closes it.
@@ -31,7 +31,7 @@ func NewKeyValue() *KeyValue { return &KeyValue{Survey: NewSurvey()} }
 func (k *KeyValue) Add(op *Operation) {
 	if op.Kind != history.Range {
 		k.Survey.Add(op)
-		k.seen.add(op)
+		k.evidence.add(op)
 	}
 }
 
@@ -45,17 +45,17 @@ func (k *KeyValue) Findings(ctx context.Context, opt Options) (_ []Finding, err 
 		k.result.Conflicts = slices.DeleteFunc(k.result.Conflicts, staleExplains)
 		if len(k.result.Conflicts) == 0 {
 			allowed := Finding{Name: Linearizable, Verdict: NotChecked, Why: "stale reads allowed as declared"}
-			return []Finding{allowed, k.durable(d)}, nil
+			return []Finding{allowed, k.durableFinding(d)}, nil
 		}
 	}
-	return []Finding{k.seen.linearizable(k.result, d), k.durable(d)}, nil
+	return []Finding{k.evidence.linearizableFinding(k.result, d), k.durableFinding(d)}, nil
 }
 
 // staleExplains reports whether a stale read can cause conflict c. That includes apparent losses, because the
 // durability check decides which writes are really lost.
 func staleExplains(c Conflict) bool {
 	switch c.Label {
-	case labelStale, labelBackwards, "cas refused a match", "not linearizable", labelLostWrite, labelLostAppend,
+	case labelStale, labelNonMonotonic, "cas refused a match", "not linearizable", labelLostWrite, labelLostAppend,
 		labelMissingAppend, "resurrected value":
 		return true
 	}

@@ -8,8 +8,8 @@ import (
 
 // Labels of conflicts in which a read was out of date, but no data is known to be lost.
 const (
-	labelStale     = "stale read"
-	labelBackwards = "non-monotonic read"
+	labelStale        = "stale read"
+	labelNonMonotonic = "non-monotonic read"
 )
 
 // Labels of conflicts in which a write is missing.
@@ -21,8 +21,8 @@ const (
 
 // labelRank returns the sort key of a conflict's label: 0 if data is lost or wrong, and 1 if a read may only have been
 // stale.
-func rank(label string) int {
-	if label == labelStale || label == labelBackwards {
+func labelRank(label string) int {
+	if label == labelStale || label == labelNonMonotonic {
 		return 1
 	}
 	return 0
@@ -37,12 +37,12 @@ func lostLabel(x *op) string {
 }
 
 // markLostWrites records in f.lostWrites the writes that the final reads prove lost.
-func (f *finder) lose() {
+func (f *conflictFinder) markLostWrites() {
 	for i := range f.ops {
-		if r := &f.ops[i]; r.Phase == final && r.observes() {
-			lost, _, _ := lostBy(r, f.ops, f.w)
+		if r := &f.ops[i]; r.Phase == finalPhase && r.observes() {
+			lost, _, _ := writesLostBy(r, f.ops, f.values)
 			for _, x := range lost {
-				f.gone[x.ID] = x.completed()
+				f.lostWrites[x.ID] = x.completed()
 			}
 		}
 	}
@@ -50,28 +50,28 @@ func (f *finder) lose() {
 
 // isLost reports whether write x, which followed version a, was acknowledged and is permanently lost. Either the final
 // reads prove the loss, or a write that was called after x had returned was applied to version a.
-func (f *finder) lost(x *op, a *block) bool {
-	return x.completed() && (f.gone[x.ID] || a != nil && slices.ContainsFunc(a.next, func(o *op) bool { return o.Call > x.ret }))
+func (f *conflictFinder) isLost(x *op, a *block) bool {
+	return x.completed() && (f.lostWrites[x.ID] || a != nil && slices.ContainsFunc(a.successors, func(o *op) bool { return o.Call > x.ret }))
 }
 
 // lateObservationLabel returns the label for operation z, which observed version a after version b had replaced it.
-func (f *finder) lateLabel(a, b *block, z *op) string {
+func (f *conflictFinder) lateObservationLabel(a, b *block, z *op) string {
 	switch {
 	case z == a.writer:
 		return "read from the future"
 	case z.Kind == history.CAS && z.Swapped:
 		return "lost update"
-	case b.writer != nil && b.writer.Kind == history.Delete && b.s < z.Return && (f.gone[b.writer.ID] || f.cameBack(a, b, z)):
+	case b.writer != nil && b.writer.Kind == history.Delete && b.maxCall < z.Return && (f.lostWrites[b.writer.ID] || f.nodeShowedDeletion(a, b, z)):
 		// a delete after which the old value returned, and no later read found the key deleted
 		return "resurrected value"
-	case b.writer != nil && f.gone[b.writer.ID]:
+	case b.writer != nil && f.lostWrites[b.writer.ID]:
 		return lostLabel(b.writer)
-	case b.writer != nil && a.f < b.writer.Call && f.lost(b.writer, a):
+	case b.writer != nil && a.minReturn < b.writer.Call && f.isLost(b.writer, a):
 		// without the time check, b's write might have preceded a's
 		return lostLabel(b.writer)
-	case f.before(b, z.Call) != b.writer:
-		return labelBackwards
-	case a.f < b.writer.Call && b.writer.completed() && f.neverSeen(b, z):
+	case f.proofBefore(b, z.Call) != b.writer:
+		return labelNonMonotonic
+	case a.minReturn < b.writer.Call && b.writer.completed() && f.neverSeen(b, z):
 		return lostLabel(b.writer)
 	}
 	return labelStale
@@ -79,16 +79,16 @@ func (f *finder) lateLabel(a, b *block, z *op) string {
 
 // neverSeen reports whether b's write is lost rather than delayed. That is the case if z is a final read, or if after b
 // took effect there was no other write and every read found the same value as z.
-func (f *finder) neverSeen(b *block, z *op) bool {
-	if z.Phase == final {
+func (f *conflictFinder) neverSeen(b *block, z *op) bool {
+	if z.Phase == finalPhase {
 		return true
 	}
 	for i := range f.ops {
 		o := &f.ops[i]
-		if o.observes() && o.Call >= b.f && !equal(o.Result, z.Result) {
+		if o.observes() && o.Call >= b.minReturn && !equal(o.Result, z.Result) {
 			return false
 		}
-		if o.writes() && o != b.writer && o.Call >= b.f {
+		if o.writes() && o != b.writer && o.Call >= b.minReturn {
 			return false // b may have been overwritten
 		}
 	}
@@ -97,8 +97,8 @@ func (f *finder) neverSeen(b *block, z *op) bool {
 
 // nodeShowedDeletion reports whether the node that served z had returned the deletion b before. In that case version a,
 // which z found, was resurrected; the node was not merely slow to apply the deletion.
-func (f *finder) cameBack(a, b *block, z *op) bool {
-	if !b.writer.bare() {
+func (f *conflictFinder) nodeShowedDeletion(a, b *block, z *op) bool {
+	if !b.writer.isBareDelete() {
 		return slices.ContainsFunc(b.ops, func(o *op) bool { return o.observes() && o.Node == z.Node && o.ret < z.Call })
 	}
 	shown := false
@@ -107,7 +107,7 @@ func (f *finder) cameBack(a, b *block, z *op) bool {
 		case !o.observes() || o.Result != nil:
 		case o.Call > z.Return:
 			return false
-		case o.Node == z.Node && a.f < o.Call && o.ret < z.Call:
+		case o.Node == z.Node && a.minReturn < o.Call && o.ret < z.Call:
 			shown = true
 		}
 	}
@@ -115,9 +115,9 @@ func (f *finder) cameBack(a, b *block, z *op) bool {
 }
 
 // hasPartWrittenAfter reports whether the write of some part of value p was called after x had returned.
-func (f *finder) after(p parse, x *op) bool {
-	return slices.ContainsFunc(p.words, func(v string) bool {
-		i, only := f.w.owner(v)
+func (f *conflictFinder) hasPartWrittenAfter(p parsedValue, x *op) bool {
+	return slices.ContainsFunc(p.parts, func(v string) bool {
+		i, only := f.values.soleWriter(v)
 		return only && f.ops[i].Call > x.ret
 	})
 }

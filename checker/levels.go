@@ -37,31 +37,31 @@ type Guarantee struct {
 
 // record counts one read, which violated the guarantee if broken is set. g.First is taken from the violating key that
 // sorts first, and firstKey holds that key.
-func (g *Guarantee) note(broken bool, o *op, first *string) {
+func (g *Guarantee) record(broken bool, o *op, firstKey *string) {
 	g.Checked++
 	if broken {
 		g.Broken++
-		if g.Broken == 1 || o.Key < *first {
+		if g.Broken == 1 || o.Key < *firstKey {
 			g.First = o.ID
-			*first = o.Key
+			*firstKey = o.Key
 		}
 	}
 }
 
 // A version is the state of a key from one write to the next.
 type version struct {
-	call   int64 // the call time of the version's write; math.MinInt64 for the initial state
-	client int   // the client that wrote the version; math.MinInt for the initial state
-	there  int64 // the time by which the version had certainly been written
+	call      int64 // the call time of the version's write; math.MinInt64 for the initial state
+	client    int   // the client that wrote the version; math.MinInt for the initial state
+	visibleAt int64 // the time by which the version had certainly been written
 	// writerLastRead is the version that the writing client had last read, or nil.
-	seen *version
+	writerLastRead *version
 }
 
 // olderThan reports whether version v certainly came before version w.
-func (v *version) olderThan(w *version) bool { return v.there < w.call }
+func (v *version) olderThan(w *version) bool { return v.visibleAt < w.call }
 
 // maxMissedWrites limits the missed writes that are counted for one read.
-const maxMissed = 1000
+const maxMissedWrites = 1000
 
 // Levels returns the weaker consistency levels of each read mode, sorted by mode. mode returns "" for reads to skip.
 func Levels(ops []history.Op, mode func(*history.Op) string) []Level {
@@ -71,7 +71,7 @@ func Levels(ops []history.Op, mode func(*history.Op) string) []Level {
 
 // LevelsContext is [Levels] with cancellation. Its only error is ctx's.
 func LevelsContext(ctx context.Context, ops []history.Op, mode func(*history.Op) string) ([]Level, error) {
-	all := newLevels(mode, len(ops))
+	all := newLevelAccumulator(mode, len(ops))
 	all.add(ctx, ops)
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
@@ -80,48 +80,48 @@ func LevelsContext(ctx context.Context, ops []history.Op, mode func(*history.Op)
 }
 
 // A levelAccumulator sums up the consistency levels of keys, which can be added in any order.
-type levels struct {
-	mode   func(*history.Op) string
-	tail   int // the number of largest staleness values that are needed to compute the p99
-	byMode map[string]*levelSum
+type levelAccumulator struct {
+	mode     func(*history.Op) string
+	tailSize int // the number of largest staleness values that are needed to compute the p99
+	byMode   map[string]*modeTotals
 }
 
 // A modeTotals is the [Level] of one read mode while it is being accumulated.
-type levelSum struct {
+type modeTotals struct {
 	Level
-	stale []int64   // the largest staleness values so far, in ns
-	keys  [4]string // for each of the four guarantees, the key of its first violation
+	staleness []int64   // the largest staleness values so far, in ns
+	firstKeys [4]string // for each of the four guarantees, the key of its first violation
 }
 
 // newLevelAccumulator returns an empty accumulator. reads is an upper bound on the number of reads.
-func newLevels(mode func(*history.Op) string, reads int) *levels {
-	return &levels{mode: mode, tail: reads/100 + 1, byMode: map[string]*levelSum{}}
+func newLevelAccumulator(mode func(*history.Op) string, reads int) *levelAccumulator {
+	return &levelAccumulator{mode: mode, tailSize: reads/100 + 1, byMode: map[string]*modeTotals{}}
 }
 
 // add accumulates the keys in ops. ops must contain all operations of those keys.
-func (all *levels) add(ctx context.Context, ops []history.Op) {
-	for _, k := range split(ops) {
-		levelsOfKey(ctx, &k, all)
+func (all *levelAccumulator) add(ctx context.Context, ops []history.Op) {
+	for _, k := range splitByKey(ops) {
+		addKeyLevels(ctx, &k, all)
 	}
 }
 
-func (l *levelSum) addStale(ns int64, tail int) {
+func (l *modeTotals) addStale(ns int64, tail int) {
 	l.Stale++
-	l.stale = append(l.stale, ns)
-	if len(l.stale) > 2*tail {
-		slices.Sort(l.stale)
-		l.stale = slices.Delete(l.stale, 0, len(l.stale)-tail)
+	l.staleness = append(l.staleness, ns)
+	if len(l.staleness) > 2*tail {
+		slices.Sort(l.staleness)
+		l.staleness = slices.Delete(l.staleness, 0, len(l.staleness)-tail)
 	}
 }
 
-func (all *levels) result() []Level {
+func (all *levelAccumulator) result() []Level {
 	out := []Level{}
 	for _, l := range all.byMode {
-		slices.Sort(l.stale)
-		if n := len(l.stale); n > 0 {
-			l.StaleMax = l.stale[n-1]
+		slices.Sort(l.staleness)
+		if n := len(l.staleness); n > 0 {
+			l.StaleMax = l.staleness[n-1]
 			if late := n - 1 - l.Reads/100; late >= 0 {
-				l.StaleP99 = l.stale[late]
+				l.StaleP99 = l.staleness[late]
 			}
 		}
 		out = append(out, l.Level)
@@ -132,61 +132,61 @@ func (all *levels) result() []Level {
 
 // A session tracks the reads and writes of one client on one key.
 type session struct {
-	wrote *version // the version of the client's last acknowledged write
-	found *version // the version that the client read last
-	floor *version // the most recently written of the versions that the client has read
+	lastWrite  *version // the version of the client's last acknowledged write
+	lastRead   *version // the version that the client read last
+	newestRead *version // the most recently written of the versions that the client has read
 
-	newest map[int]*version  // like newestRead, but separately for each writing client
-	before map[*version]bool // for each version read, the version that its writer had last read
-	latest *version          // the most recently written version in dependencies
+	newestByWriter   map[int]*version  // like newestRead, but separately for each writing client
+	dependencies     map[*version]bool // for each version read, the version that its writer had last read
+	newestDependency *version          // the most recently written version in dependencies
 }
 
 // recordRead records that the session's client read version v.
-func (s *session) find(v *version) {
-	s.found = v
-	if s.floor == nil || s.floor.call < v.call {
-		s.floor = v
+func (s *session) recordRead(v *version) {
+	s.lastRead = v
+	if s.newestRead == nil || s.newestRead.call < v.call {
+		s.newestRead = v
 	}
-	if s.newest == nil {
-		s.newest = map[int]*version{}
-		s.before = map[*version]bool{}
+	if s.newestByWriter == nil {
+		s.newestByWriter = map[int]*version{}
+		s.dependencies = map[*version]bool{}
 	}
-	if n := s.newest[v.client]; n == nil || n.call < v.call {
-		s.newest[v.client] = v
+	if n := s.newestByWriter[v.client]; n == nil || n.call < v.call {
+		s.newestByWriter[v.client] = v
 	}
-	if p := v.seen; p != nil {
-		s.before[p] = true
-		if s.latest == nil || s.latest.call < p.call {
-			s.latest = p
+	if p := v.writerLastRead; p != nil {
+		s.dependencies[p] = true
+		if s.newestDependency == nil || s.newestDependency.call < p.call {
+			s.newestDependency = p
 		}
 	}
 }
 
-func levelsOfKey(ctx context.Context, k *keyed, all *levels) {
+func addKeyLevels(ctx context.Context, k *keyHistory, all *levelAccumulator) {
 	ops := k.ops
 	sortOps(ops) // sessions and version numbers rely on call order
-	found, ok := observed(k)
+	found, ok := observedVersions(k)
 	if !ok {
 		return
 	}
 	versions := make([]version, 1, len(ops)+1)
-	versions[0] = version{call: math.MinInt64, client: math.MinInt, there: math.MinInt64}
+	versions[0] = version{call: math.MinInt64, client: math.MinInt, visibleAt: math.MinInt64}
 	for i := range ops {
 		if o := &ops[i]; o.writes() {
-			versions = append(versions, version{call: o.Call, client: o.Client, there: o.ret})
+			versions = append(versions, version{call: o.Call, client: o.Client, visibleAt: o.ret})
 		}
 	}
 	for i := range ops {
 		if n := found[i]; n > 0 {
 			v := &versions[n]
 			// a read from the future must not date the version before its write
-			v.there = max(v.call, min(v.there, ops[i].Return))
+			v.visibleAt = max(v.call, min(v.visibleAt, ops[i].Return))
 		}
 	}
 	first := make([]int64, len(versions)+1) // first[i] is the earliest visibleAt among versions[i:]
 	first[len(versions)] = math.MaxInt64
 	for i := len(versions) - 1; i > 0; i-- {
-		first[i] = min(first[i+1], versions[i].there)
+		first[i] = min(first[i+1], versions[i].visibleAt)
 	}
 	sessions := map[int]*session{}
 	wrote := 0
@@ -209,31 +209,31 @@ func levelsOfKey(ctx context.Context, k *keyed, all *levels) {
 			if name != "" {
 				l := all.byMode[name]
 				if l == nil {
-					l = &levelSum{Level: Level{Mode: name}}
+					l = &modeTotals{Level: Level{Mode: name}}
 					all.byMode[name] = l
 				}
 				l.Reads++
-				after := calledAfter(versions, int(n), v.there)
+				after := firstCalledAfter(versions, int(n), v.visibleAt)
 				if since := first[after]; since < o.Call {
-					l.addStale(o.Call-since, all.tail)
+					l.addStale(o.Call-since, all.tailSize)
 					missed := 0
-					for n := after; n < len(versions) && versions[n].call < o.Call && missed < maxMissed; n++ {
-						if versions[n].there < o.Call {
+					for n := after; n < len(versions) && versions[n].call < o.Call && missed < maxMissedWrites; n++ {
+						if versions[n].visibleAt < o.Call {
 							missed++
 						}
 					}
 					l.VersionsMax = max(l.VersionsMax, missed)
 				}
-				l.judge(s, v, o)
+				l.checkGuarantees(s, v, o)
 			}
-			s.find(v)
+			s.recordRead(v)
 		}
 		if o.writes() {
 			wrote++
 			v := &versions[wrote]
-			v.seen = s.found
+			v.writerLastRead = s.lastRead
 			if o.completed() {
-				s.wrote = v
+				s.lastWrite = v
 			}
 		}
 	}
@@ -241,7 +241,7 @@ func levelsOfKey(ctx context.Context, k *keyed, all *levels) {
 
 // firstCalledAfter returns the index of the first version after n whose write was called after t. The result is usually
 // close to n, so the search starts there with growing steps.
-func calledAfter(versions []version, n int, t int64) int {
+func firstCalledAfter(versions []version, n int, t int64) int {
 	low, high := n+1, n+1
 	for step := 1; high < len(versions) && versions[high].call <= t; step *= 2 {
 		low, high = high+1, high+step
@@ -252,45 +252,45 @@ func calledAfter(versions []version, n int, t int64) int {
 }
 
 // checkGuarantees checks the four session guarantees for operation o, which read version v in session s.
-func (l *levelSum) judge(s *session, v *version, o *op) {
-	if s.wrote != nil {
-		l.ReadYourWrites.note(v.olderThan(s.wrote), o, &l.keys[0])
+func (l *modeTotals) checkGuarantees(s *session, v *version, o *op) {
+	if s.lastWrite != nil {
+		l.ReadYourWrites.record(v.olderThan(s.lastWrite), o, &l.firstKeys[0])
 	}
-	if s.floor == nil {
+	if s.newestRead == nil {
 		return
 	}
-	l.MonotonicReads.note(v.olderThan(s.floor), o, &l.keys[1])
-	if v == s.found {
+	l.MonotonicReads.record(v.olderThan(s.newestRead), o, &l.firstKeys[1])
+	if v == s.lastRead {
 		return
 	}
-	if n := s.newest[v.client]; n != nil && n != v {
-		l.MonotonicWrites.note(v.call < n.call, o, &l.keys[2])
+	if n := s.newestByWriter[v.client]; n != nil && n != v {
+		l.MonotonicWrites.record(v.call < n.call, o, &l.firstKeys[2])
 	}
-	if s.latest != nil {
-		l.WritesFollowReads.note(s.before[v] || v.olderThan(s.latest), o, &l.keys[3])
+	if s.newestDependency != nil {
+		l.WritesFollowReads.record(s.dependencies[v] || v.olderThan(s.newestDependency), o, &l.firstKeys[3])
 	}
 }
 
 // observedVersions returns the version that each operation found: the number of its write, counted from 1, or 0 for the
 // initial state, or a negative number if it is unknown. ok is false if the key's values cannot identify their writes at
 // all.
-func observed(k *keyed) (found []int32, ok bool) {
+func observedVersions(k *keyHistory) (found []int32, ok bool) {
 	ops := k.ops
 	found = make([]int32, len(ops))
-	if !k.appends {
+	if !k.hasAppends {
 		// the block engine's table is twice as fast as a value index
-		if e := (blockEngine{ops: ops}); e.register(k.writes, k.appends, k.blind) == "" {
+		if e := (blockEngine{ops: ops}); e.registerVersions(k.numWrites, k.hasAppends, k.hasBlindCAS) == "" {
 			for i := range found {
-				found[i] = stranger
-				if f := &e.facts[i]; f.observes {
+				found[i] = unwrittenValue
+				if f := &e.packed[i]; f.observes {
 					found[i] = f.found
 				}
 			}
 			return found, true
 		}
 	}
-	w := newWords(ops)
-	if w.empty {
+	w := newValueIndex(ops)
+	if w.hasEmptyValue {
 		return nil, false
 	}
 	numbers := make([]int32, len(ops))
@@ -303,15 +303,15 @@ func observed(k *keyed) (found []int32, ok bool) {
 	}
 	for i := range ops {
 		found[i] = -1
-		if o := &ops[i]; !o.observes() || o.Result == nil && w.bare {
+		if o := &ops[i]; !o.observes() || o.Result == nil && w.hasBareDelete {
 			continue
 		}
 		switch p := w.parse(ops[i].Result); {
-		case p.ways != 1:
-		case len(p.words) == 0:
+		case p.parseCount != 1:
+		case len(p.parts) == 0:
 			found[i] = 0
 		default:
-			if by, only := w.owner(p.words[len(p.words)-1]); only {
+			if by, only := w.soleWriter(p.parts[len(p.parts)-1]); only {
 				found[i] = numbers[by]
 			}
 		}

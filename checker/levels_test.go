@@ -10,7 +10,7 @@ import (
 )
 
 // byClient sets the client and the node of the script's last operation.
-func (s *script) by(client int, node string) *script {
+func (s *script) byClient(client int, node string) *script {
 	o := &s.ops[len(s.ops)-1]
 	o.Client, o.Node = client, node
 	return s
@@ -26,27 +26,27 @@ func TestLevels(t *testing.T) {
 	}{
 		{
 			"what is linearizable keeps all",
-			with().put("a", 0, 1).by(1, "n").get("a", 2, 3).by(1, "n").put("b", 4, 5).by(2, "n").get("b", 6, 7).by(1, "n"),
+			newScript().put("a", 0, 1).byClient(1, "n").get("a", 2, 3).byClient(1, "n").put("b", 4, 5).byClient(2, "n").get("b", 6, 7).byClient(1, "n"),
 			Level{Reads: 2, ReadYourWrites: held(2), MonotonicReads: held(1)},
 		},
 		{
 			"a stale read, by how much",
-			with().put("a", 0, 1).by(1, "n").put("b", 2, 3).by(1, "n").put("c", 4, 5).by(1, "n").get("a", 10, 11).by(2, "n"),
+			newScript().put("a", 0, 1).byClient(1, "n").put("b", 2, 3).byClient(1, "n").put("c", 4, 5).byClient(1, "n").get("a", 10, 11).byClient(2, "n"),
 			Level{Reads: 1, Stale: 1, StaleMax: 7e6, StaleP99: 7e6, VersionsMax: 2},
 		},
 		{
 			"two writes at once may be in either order",
-			with().put("a", 0, 5).by(1, "n").put("b", 0, 5).by(2, "n").get("a", 10, 11).by(3, "n"),
+			newScript().put("a", 0, 5).byClient(1, "n").put("b", 0, 5).byClient(2, "n").get("a", 10, 11).byClient(3, "n"),
 			Level{Reads: 1},
 		},
 		{
 			"unless a read has seen one",
-			with().put("a", 0, 9).by(1, "n").get("a", 1, 2).by(3, "n").put("b", 3, 9).by(2, "n").get("a", 10, 11).by(4, "n"),
+			newScript().put("a", 0, 9).byClient(1, "n").get("a", 1, 2).byClient(3, "n").put("b", 3, 9).byClient(2, "n").get("a", 10, 11).byClient(4, "n"),
 			Level{Reads: 2, Stale: 1, StaleMax: 1e6, StaleP99: 1e6, VersionsMax: 1},
 		},
 		{
 			"not one's own write",
-			with().put("a", 0, 1).by(1, "n").put("b", 2, 3).by(1, "n").get("a", 4, 5).by(1, "n").get("-", 6, 7).by(1, "n"),
+			newScript().put("a", 0, 1).byClient(1, "n").put("b", 2, 3).byClient(1, "n").get("a", 4, 5).byClient(1, "n").get("-", 6, 7).byClient(1, "n"),
 			Level{
 				Reads: 2, Stale: 2, StaleMax: 5e6, StaleP99: 5e6, VersionsMax: 2,
 				ReadYourWrites: broken(2, 2, 3), MonotonicReads: broken(1, 1, 4),
@@ -55,87 +55,87 @@ func TestLevels(t *testing.T) {
 		},
 		{
 			"back in time",
-			with().put("a", 0, 1).by(1, "n").put("b", 2, 3).by(2, "n").get("b", 4, 5).by(3, "n").get("a", 6, 7).by(3, "n"),
+			newScript().put("a", 0, 1).byClient(1, "n").put("b", 2, 3).byClient(2, "n").get("b", 4, 5).byClient(3, "n").get("a", 6, 7).byClient(3, "n"),
 			Level{Reads: 2, Stale: 1, StaleMax: 3e6, StaleP99: 3e6, VersionsMax: 1, MonotonicReads: broken(1, 1, 4)},
 		},
 		{
 			"a client's writes in the wrong order",
-			with().put("a", 0, 1).by(1, "n").put("b", 2, 3).by(1, "n").get("b", 4, 5).by(3, "n").get("a", 6, 7).by(3, "n"),
+			newScript().put("a", 0, 1).byClient(1, "n").put("b", 2, 3).byClient(1, "n").get("b", 4, 5).byClient(3, "n").get("a", 6, 7).byClient(3, "n"),
 			Level{Reads: 2, Stale: 1, StaleMax: 3e6, StaleP99: 3e6, VersionsMax: 1, MonotonicReads: broken(1, 1, 4), MonotonicWrites: broken(1, 1, 4)},
 		},
 		{
 			"a client's writes in the wrong order, with another's between",
-			with().put("a1", 0, 1).by(1, "n").get("a1", 2, 3).by(9, "n").put("a2", 4, 5).by(1, "n").get("a2", 6, 7).by(9, "n").put("b", 8, 9).by(2, "n").get("b", 10, 11).by(9, "n").get("a1", 12, 13).by(9, "n"),
+			newScript().put("a1", 0, 1).byClient(1, "n").get("a1", 2, 3).byClient(9, "n").put("a2", 4, 5).byClient(1, "n").get("a2", 6, 7).byClient(9, "n").put("b", 8, 9).byClient(2, "n").get("b", 10, 11).byClient(9, "n").get("a1", 12, 13).byClient(9, "n"),
 			Level{Reads: 4, Stale: 1, StaleMax: 7e6, StaleP99: 7e6, VersionsMax: 2, MonotonicReads: broken(3, 1, 7), MonotonicWrites: broken(2, 1, 7)},
 		},
 		{
 			"what was read before a write, after it and another",
-			with().put("a", 0, 1).by(1, "n").get("a", 2, 3).by(2, "n").put("b", 4, 5).by(2, "n").get("b", 6, 7).by(3, "n").put("c", 8, 9).by(4, "n").get("c", 10, 11).by(3, "n").get("a", 12, 13).by(3, "n"),
+			newScript().put("a", 0, 1).byClient(1, "n").get("a", 2, 3).byClient(2, "n").put("b", 4, 5).byClient(2, "n").get("b", 6, 7).byClient(3, "n").put("c", 8, 9).byClient(4, "n").get("c", 10, 11).byClient(3, "n").get("a", 12, 13).byClient(3, "n"),
 			Level{Reads: 4, Stale: 1, StaleMax: 7e6, StaleP99: 7e6, VersionsMax: 2, MonotonicReads: broken(2, 1, 7), WritesFollowReads: broken(2, 1, 7)},
 		},
 		{
 			"what was read before a write, after it",
-			with().put("a", 0, 1).by(1, "n").get("a", 2, 3).by(2, "n").put("b", 4, 5).by(2, "n").get("b", 6, 7).by(3, "n").get("a", 8, 9).by(3, "n"),
+			newScript().put("a", 0, 1).byClient(1, "n").get("a", 2, 3).byClient(2, "n").put("b", 4, 5).byClient(2, "n").get("b", 6, 7).byClient(3, "n").get("a", 8, 9).byClient(3, "n"),
 			Level{Reads: 3, Stale: 1, StaleMax: 3e6, StaleP99: 3e6, VersionsMax: 1, MonotonicReads: broken(1, 1, 5), WritesFollowReads: broken(1, 1, 5)},
 		},
 		{
 			"appends",
-			with().app("a", 0, 1).by(1, "n").app("b", 2, 3).by(1, "n").get("ab", 4, 5).by(2, "n").get("a", 6, 7).by(2, "n"),
+			newScript().append("a", 0, 1).byClient(1, "n").append("b", 2, 3).byClient(1, "n").get("ab", 4, 5).byClient(2, "n").get("a", 6, 7).byClient(2, "n"),
 			Level{Reads: 2, Stale: 1, StaleMax: 3e6, StaleP99: 3e6, VersionsMax: 1, MonotonicReads: broken(1, 1, 4), MonotonicWrites: broken(1, 1, 4)},
 		},
 		{
 			"what was visible before any append",
-			with().get("-", 0, 1).by(2, "n").app("a", 2, 3).by(1, "n").get("-", 10, 11).by(2, "n"),
+			newScript().get("-", 0, 1).byClient(2, "n").append("a", 2, 3).byClient(1, "n").get("-", 10, 11).byClient(2, "n"),
 			Level{Reads: 2, Stale: 1, StaleMax: 7e6, StaleP99: 7e6, VersionsMax: 1, MonotonicReads: held(1)},
 		},
 		{
 			"what was deleted",
-			with().put("a", 0, 1).by(1, "n").add("delete", 2, 3, func(*history.Op) {}).by(2, "n").get("a", 10, 11).by(2, "n").get("-", 12, 13).by(2, "n"),
+			newScript().put("a", 0, 1).byClient(1, "n").add("delete", 2, 3, func(*history.Op) {}).byClient(2, "n").get("a", 10, 11).byClient(2, "n").get("-", 12, 13).byClient(2, "n"),
 			Level{Reads: 1, Stale: 1, StaleMax: 7e6, StaleP99: 7e6, VersionsMax: 1, ReadYourWrites: broken(1, 1, 3)},
 		},
 		{
 			"what nobody wrote is not judged, nor what two wrote",
-			with().put("a", 0, 1).by(1, "n").get("z", 2, 3).by(1, "n").put("d", 4, 5).by(1, "n").put("d", 4, 5).by(2, "n").get("d", 6, 7).by(1, "n").get("a", 6, 7).by(3, "n"),
+			newScript().put("a", 0, 1).byClient(1, "n").get("z", 2, 3).byClient(1, "n").put("d", 4, 5).byClient(1, "n").put("d", 4, 5).byClient(2, "n").get("d", 6, 7).byClient(1, "n").get("a", 6, 7).byClient(3, "n"),
 			Level{Reads: 1, Stale: 1, StaleMax: 1e6, StaleP99: 1e6, VersionsMax: 2},
 		},
 		{
 			"what a swap finds counts for its client, and is no read",
-			with().put("a", 0, 1).by(1, "n").put("b", 2, 3).by(1, "n").cas("b", "c", "b", 4, 5).by(2, "n").get("a", 6, 7).by(2, "n"),
+			newScript().put("a", 0, 1).byClient(1, "n").put("b", 2, 3).byClient(1, "n").cas("b", "c", "b", 4, 5).byClient(2, "n").get("a", 6, 7).byClient(2, "n"),
 			Level{Reads: 1, Stale: 1, StaleMax: 3e6, StaleP99: 3e6, VersionsMax: 2, ReadYourWrites: broken(1, 1, 4), MonotonicReads: broken(1, 1, 4), MonotonicWrites: broken(1, 1, 4)},
 		},
 		{
 			"who returned when it was called may come after it",
-			with().put("a", 0, 4).by(1, "n").put("b", 4, 5).by(2, "n").get("b", 5, 6).by(3, "n").get("a", 5, 6).by(4, "n").get("a", 6, 7).by(3, "n"),
+			newScript().put("a", 0, 4).byClient(1, "n").put("b", 4, 5).byClient(2, "n").get("b", 5, 6).byClient(3, "n").get("a", 5, 6).byClient(4, "n").get("a", 6, 7).byClient(3, "n"),
 			Level{Reads: 3, MonotonicReads: held(1)},
 		},
 		{
 			"a read when the next write returned is not stale",
-			with().put("a", 0, 1).by(1, "n").put("b", 2, 4).by(2, "n").put("c", 2, 3).by(3, "n").get("a", 4, 5).by(4, "n"),
+			newScript().put("a", 0, 1).byClient(1, "n").put("b", 2, 4).byClient(2, "n").put("c", 2, 3).byClient(3, "n").get("a", 4, 5).byClient(4, "n"),
 			Level{Reads: 1, Stale: 1, StaleMax: 1e6, StaleP99: 1e6, VersionsMax: 1},
 		},
 		{
 			"nor is one that was called at that instant, if there is no other write",
-			with().put("a", 0, 1).by(1, "n").put("b", 2, 4).by(2, "n").get("a", 4, 5).by(4, "n"),
+			newScript().put("a", 0, 1).byClient(1, "n").put("b", 2, 4).byClient(2, "n").get("a", 4, 5).byClient(4, "n"),
 			Level{Reads: 1},
 		},
 		{
 			"what is older than what was read before a write, after it",
-			with().put("a", 0, 1).by(1, "n").put("b", 2, 3).by(1, "n").get("b", 4, 5).by(2, "n").put("c", 6, 7).by(2, "n").get("c", 8, 9).by(3, "n").get("a", 10, 11).by(3, "n"),
+			newScript().put("a", 0, 1).byClient(1, "n").put("b", 2, 3).byClient(1, "n").get("b", 4, 5).byClient(2, "n").put("c", 6, 7).byClient(2, "n").get("c", 8, 9).byClient(3, "n").get("a", 10, 11).byClient(3, "n"),
 			Level{Reads: 3, Stale: 1, StaleMax: 7e6, StaleP99: 7e6, VersionsMax: 2, MonotonicReads: broken(1, 1, 6), WritesFollowReads: broken(1, 1, 6)},
 		},
 		{
 			"found before it was written, and again",
-			with().get("a", 0, 1).by(2, "n").put("a", 4, 5).by(1, "n").get("a", 6, 7).by(2, "n"),
+			newScript().get("a", 0, 1).byClient(2, "n").put("a", 4, 5).byClient(1, "n").get("a", 6, 7).byClient(2, "n"),
 			Level{Reads: 2, MonotonicReads: held(1)},
 		},
 		{
 			"the newest that was found counts, in whatever order",
-			with().put("a", 0, 1).by(1, "n").put("b", 2, 3).by(2, "n").get("a", 2, 3).by(3, "n").get("b", 4, 5).by(3, "n").get("a", 6, 7).by(3, "n").get("a", 8, 9).by(3, "n"),
+			newScript().put("a", 0, 1).byClient(1, "n").put("b", 2, 3).byClient(2, "n").get("a", 2, 3).byClient(3, "n").get("b", 4, 5).byClient(3, "n").get("a", 6, 7).byClient(3, "n").get("a", 8, 9).byClient(3, "n"),
 			Level{Reads: 4, Stale: 2, StaleMax: 5e6, StaleP99: 5e6, VersionsMax: 1, MonotonicReads: broken(3, 2, 5)},
 		},
 		{
 			"absent, then there, then the same again",
-			with().get("-", 0, 1).by(3, "n").put("a", 2, 3).by(1, "n").get("a", 4, 5).by(3, "n").get("a", 6, 7).by(3, "n"),
+			newScript().get("-", 0, 1).byClient(3, "n").put("a", 2, 3).byClient(1, "n").get("a", 4, 5).byClient(3, "n").get("a", 6, 7).byClient(3, "n"),
 			Level{Reads: 3, MonotonicReads: held(2)},
 		},
 	} {
@@ -151,23 +151,23 @@ func TestLevels(t *testing.T) {
 
 // An empty value is a substring of every value, so a key that has one is skipped. The count of the writes that one read
 // missed is capped at maxMissedWrites.
-func TestLevelsOfOddKeys(t *testing.T) {
+func TestLevelsSkipEmptyValuesAndCapMissedWrites(t *testing.T) {
 	mode := func(o *history.Op) string { return o.Node }
-	if got := Levels(with().put("", 0, 1).by(1, "n").get("-", 2, 3).by(2, "n").ops, mode); len(got) != 0 {
+	if got := Levels(newScript().put("", 0, 1).byClient(1, "n").get("-", 2, 3).byClient(2, "n").ops, mode); len(got) != 0 {
 		t.Errorf("of a key with an empty value: %+v", got)
 	}
-	h := with().put("first", 0, 1).by(1, "n")
-	for i := range int64(maxMissed + 5) {
-		h.put(fmt.Sprint(i), 2+2*i, 3+2*i).by(1, "n")
+	h := newScript().put("first", 0, 1).byClient(1, "n")
+	for i := range int64(maxMissedWrites + 5) {
+		h.put(fmt.Sprint(i), 2+2*i, 3+2*i).byClient(1, "n")
 	}
-	h.get("first", 9000, 9001).by(2, "n")
-	if got := Levels(h.ops, mode); len(got) != 1 || got[0].VersionsMax != maxMissed {
-		t.Errorf("a read that missed %d writes: %+v", maxMissed+5, got)
+	h.get("first", 9000, 9001).byClient(2, "n")
+	if got := Levels(h.ops, mode); len(got) != 1 || got[0].VersionsMax != maxMissedWrites {
+		t.Errorf("a read that missed %d writes: %+v", maxMissedWrites+5, got)
 	}
 }
 
-func TestLevelsAreByMode(t *testing.T) {
-	h := with().put("a", 0, 1).by(1, "n1").put("b", 2, 3).by(1, "n1").get("b", 4, 5).by(2, "n1").get("a", 6, 7).by(3, "n2").get("a", 6, 7).by(4, "")
+func TestLevelsAreReportedPerReadMode(t *testing.T) {
+	h := newScript().put("a", 0, 1).byClient(1, "n1").put("b", 2, 3).byClient(1, "n1").get("b", 4, 5).byClient(2, "n1").get("a", 6, 7).byClient(3, "n2").get("a", 6, 7).byClient(4, "")
 	got := Levels(h.ops, func(o *history.Op) string { return o.Node })
 	if len(got) != 2 || got[0].Mode != "n1" || got[0].Stale != 0 || got[1].Mode != "n2" || got[1].Stale != 1 {
 		t.Errorf("Levels = %+v", got)
@@ -175,22 +175,22 @@ func TestLevelsAreByMode(t *testing.T) {
 }
 
 // Sessions are ordered by time, not by the order of the operations in the history file.
-func TestLevelsDoNotDependOnTheOrderOfLines(t *testing.T) {
+func TestLevelsDoNotDependOnInputOrder(t *testing.T) {
 	rng := rand.New(rand.NewPCG(newSeed(t), 31))
 	mode := func(*history.Op) string { return "all" }
-	told := 0
+	violations := 0
 	for n := range rounds(t, 500) {
-		ops, _ := generate(rng, genConfig{ops: 30, clients: 4, keys: 2, span: 8, gap: 3, unknown: 0.1, appends: n%2 == 0, deletes: true}, staleRead)
+		ops, _ := generate(rng, genConfig{ops: 30, clients: 4, keys: 2, maxDuration: 8, maxPause: 3, unknown: 0.1, appends: n%2 == 0, deletes: true}, staleRead)
 		want := Levels(ops, mode)
 		rng.Shuffle(len(ops), func(i, j int) { ops[i], ops[j] = ops[j], ops[i] })
 		if got := Levels(ops, mode); !slices.Equal(got, want) {
 			t.Fatalf("Levels = %+v, and %+v before lines were exchanged\n%s", got, want, dump(ops))
 		}
 		if len(want) > 0 && want[0].ReadYourWrites.Broken+want[0].MonotonicReads.Broken > 0 {
-			told++
+			violations++
 		}
 	}
-	if told == 0 {
+	if violations == 0 {
 		t.Error("no session guarantee was ever broken")
 	}
 }

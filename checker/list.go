@@ -23,7 +23,7 @@ import (
 
 // decideAppendOnly decides a segment in which all writes are appends. It returns Unknown if there are other writes, or
 // if the longest list cannot be split into its elements unambiguously.
-func list(p piece) Verdict {
+func decideAppendOnly(p segment) Verdict {
 	var longest *string
 	for i := range p.ops {
 		o := &p.ops[i]
@@ -41,44 +41,44 @@ func list(p piece) Verdict {
 	if p.init != nil {
 		start = *p.init
 	}
-	w := newWords(p.ops)
-	if w.empty || longest != nil && len(*longest) < len(start) {
+	w := newValueIndex(p.ops)
+	if w.hasEmptyValue || longest != nil && len(*longest) < len(start) {
 		return Unknown
 	}
-	var made parse
+	var parsed parsedValue
 	if longest != nil && *longest != start {
 		rest := (*longest)[len(start):]
-		made = w.parse(&rest)
-		if made.ways > 1 || (*longest)[:len(start)] != start {
+		parsed = w.parse(&rest)
+		if parsed.parseCount > 1 || (*longest)[:len(start)] != start {
 			return Unknown
 		}
-		if made.ways == 0 {
+		if parsed.parseCount == 0 {
 			return Illegal
 		}
 	}
-	return (&lister{ops: p.ops, words: made.words, start: start, init: p.init, longest: longest}).decide()
+	return (&appendOnlyChecker{ops: p.ops, elements: parsed.parts, start: start, init: p.init, longest: longest}).decide()
 }
 
 // An appendOnlyChecker holds the state of the greedy algorithm that is described at the top of this file.
-type lister struct {
-	ops     []op
-	words   []string // the elements of the longest list that follow the initial value
-	start   string
-	init    *string
-	longest *string
+type appendOnlyChecker struct {
+	ops      []op
+	elements []string // the elements of the longest list that follow the initial value
+	start    string
+	init     *string
+	longest  *string
 
-	left   []int32 // the operations that must be placed, sorted by return; some may be placed already
-	placed []bool
+	pending []int32 // the operations that must be placed, sorted by return; some may be placed already
+	placed  []bool
 }
 
-func (l *lister) decide() Verdict {
+func (l *appendOnlyChecker) decide() Verdict {
 	l.placed = make([]bool, len(l.ops))
 	reads := map[int][]int32{} // by the length of the value found; -1 if the key was absent
 	writers := map[string][]int32{}
 	for i := range l.ops {
 		o := &l.ops[i]
 		if o.ret != never {
-			l.left = append(l.left, int32(i))
+			l.pending = append(l.pending, int32(i))
 		}
 		switch {
 		case o.writes():
@@ -92,7 +92,7 @@ func (l *lister) decide() Verdict {
 		}
 	}
 	byReturn := func(a, b int32) int { return cmp.Compare(l.ops[a].ret, l.ops[b].ret) }
-	slices.SortFunc(l.left, byReturn)
+	slices.SortFunc(l.pending, byReturn)
 	for _, w := range writers {
 		slices.SortFunc(w, byReturn)
 	}
@@ -103,19 +103,19 @@ func (l *lister) decide() Verdict {
 	}
 	for n := 0; ; n++ {
 		for _, r := range reads[at] {
-			if !l.place(r) {
+			if !l.tryPlace(r) {
 				return Illegal
 			}
 			known++
 		}
-		if n == len(l.words) {
+		if n == len(l.elements) {
 			break
 		}
-		next := slices.IndexFunc(writers[l.words[n]], func(i int32) bool { return !l.placed[i] && l.place(i) })
+		next := slices.IndexFunc(writers[l.elements[n]], func(i int32) bool { return !l.placed[i] && l.tryPlace(i) })
 		if next < 0 {
 			return Illegal
 		}
-		at = max(at, 0) + len(l.words[n])
+		at = max(at, 0) + len(l.elements[n])
 	}
 	for _, r := range reads {
 		known -= len(r)
@@ -128,11 +128,11 @@ func (l *lister) decide() Verdict {
 
 // tryPlace puts operation i next in the linearization, unless a pending operation returned before i was called. It
 // reports whether it did.
-func (l *lister) place(i int32) bool {
-	for len(l.left) > 0 && l.placed[l.left[0]] {
-		l.left = l.left[1:]
+func (l *appendOnlyChecker) tryPlace(i int32) bool {
+	for len(l.pending) > 0 && l.placed[l.pending[0]] {
+		l.pending = l.pending[1:]
 	}
-	if len(l.left) > 0 && l.ops[l.left[0]].ret < l.ops[i].Call {
+	if len(l.pending) > 0 && l.ops[l.pending[0]].ret < l.ops[i].Call {
 		return false
 	}
 	l.placed[i] = true

@@ -15,7 +15,7 @@ import (
 // findLockViolation finds an acquisition of a held lock, or a release of a free lock. When a successful swap returns,
 // all swaps that have returned have taken effect, and of the others at most those that have been called. If there are
 // more acquisitions at that time than possible releases plus one, the lock was held twice.
-func (f *finder) lock() {
+func (f *conflictFinder) findLockViolation() {
 	free := "" // the value that means free, which is the lock's initial value
 	for i := range f.ops {
 		if o := &f.ops[i]; o.Client < 0 && o.Kind == history.Put {
@@ -38,38 +38,38 @@ func (f *finder) lock() {
 	// Count the swaps that were called, and those that completed. The map key is true for acquisitions and false for
 	// releases.
 	next := 0
-	may := map[bool]int{}
-	has := map[bool]int{}
+	calledCount := map[bool]int{}
+	doneCount := map[bool]int{}
 	for n, z := range done {
 		for ; next < len(called) && called[next].Call <= z.ret; next++ {
-			may[acquires(called[next])]++
+			calledCount[acquires(called[next])]++
 		}
-		has[acquires(z)]++
+		doneCount[acquires(z)]++
 		if n+1 < len(done) && done[n+1].ret == z.ret {
 			continue
 		}
 		switch before := done[:n]; {
-		case has[true] > may[false]+1:
-			holders := f.holders(before, called[:next], z, acquires)
+		case doneCount[true] > calledCount[false]+1:
+			holders := f.lockHolders(before, called[:next], z, acquires)
 			if len(holders) == 0 {
 				return
 			}
-			var who []string
+			var names []string
 			for _, h := range holders {
-				who = append(who, f.who(h))
+				names = append(names, f.opName(h))
 			}
-			f.conflict("lock held twice", fmt.Sprintf("%s acquired the lock although it was held: %s had acquired it, "+
-				"with no release since", f.who(z), strings.Join(who, " and ")), z.ret, append(holders, z)...)
+			f.addConflict("lock held twice", fmt.Sprintf("%s acquired the lock although it was held: %s had acquired it, "+
+				"with no release since", f.opName(z), strings.Join(names, " and ")), z.ret, append(holders, z)...)
 			return
-		case has[false] > may[true]:
-			f.conflict("release of a free lock", fmt.Sprintf("%s succeeded although the lock was free: it had been released as often as acquired", f.who(z)), z.ret, slices.Clone(done[:n+1])...)
+		case doneCount[false] > calledCount[true]:
+			f.addConflict("release of a free lock", fmt.Sprintf("%s succeeded although the lock was free: it had been released as often as acquired", f.opName(z)), z.ret, slices.Clone(done[:n+1])...)
 			return
 		}
 	}
 }
 
 // lockHolders returns the acquisitions in before whose client had not begun to release the lock when z returned.
-func (f *finder) holders(before, called []*op, z *op, acquires func(*op) bool) []*op {
+func (f *conflictFinder) lockHolders(before, called []*op, z *op, acquires func(*op) bool) []*op {
 	holds := map[int]*op{} // each client's last acquisition
 	for _, o := range before {
 		if o != z && acquires(o) {

@@ -7,9 +7,9 @@ import (
 )
 
 // With Options.Lock, a conflict must name the clients that acquired or released the lock.
-func TestLocksAreToldByWhoHeldThem(t *testing.T) {
+func TestLockConflictsNameTheHolders(t *testing.T) {
 	begin := func() *script {
-		h := with().put("free", -2, -1)
+		h := newScript().put("free", -2, -1)
 		h.ops[0].Client, h.ops[0].ID = -1, 0
 		return h
 	}
@@ -55,7 +55,7 @@ func TestLocksAreToldByWhoHeldThem(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			res := check(t, tt.h.ops, Options{Lock: true})
-			if want := reference(tt.h.ops); want != (tt.label == "") || (res.Verdict == OK) != want {
+			if want := referenceCheck(tt.h.ops); want != (tt.label == "") || (res.Verdict == OK) != want {
 				t.Fatalf("Check = %s, porcupine says linearizable = %v", res.Verdict, want)
 			}
 			if tt.label == "" {
@@ -65,7 +65,7 @@ func TestLocksAreToldByWhoHeldThem(t *testing.T) {
 			if c.Label != tt.label || !slices.Equal(c.Ops, tt.ops) || !strings.Contains(c.Text, tt.text) {
 				t.Errorf("%s %v: %s\nwant %s %v: %s", c.Label, c.Ops, c.Text, tt.label, tt.ops, tt.text)
 			}
-			if reference(c.Core) {
+			if referenceCheck(c.Core) {
 				t.Errorf("the core is none:\n%s", dump(c.Core))
 			}
 		})
@@ -73,9 +73,9 @@ func TestLocksAreToldByWhoHeldThem(t *testing.T) {
 }
 
 func (s *script) acquire(client int, call, ret int64) *script {
-	return s.cas("free", "held", "free", call, ret).by(client, "")
+	return s.cas("free", "held", "free", call, ret).byClient(client, "")
 }
 
 func (s *script) release(client int, call, ret int64) *script {
-	return s.cas("held", "free", "held", call, ret).by(client, "")
+	return s.cas("held", "free", "held", call, ret).byClient(client, "")
 }

@@ -6,7 +6,7 @@ import (
 	"testing/fstest"
 )
 
-func TestRoomHere(t *testing.T) {
+func TestSearchMemoryAllowance(t *testing.T) {
 	machine := map[string]string{
 		"proc/meminfo":     "MemTotal: 9000000 kB\nMemAvailable:    8388608 kB\n",
 		"proc/self/limits": "Limit                     Soft Limit           Hard Limit           Units     \nMax address space         unlimited            unlimited            bytes     \n",
@@ -42,12 +42,12 @@ func TestRoomHere(t *testing.T) {
 				root[name] = &fstest.MapFile{Data: []byte(text)}
 			}
 		}
-		got := roomHere(root)
-		if got.bytes>>20 != tt.want || !strings.Contains(got.why, tt.why) {
-			t.Errorf("%s: %v, as %q; want %d MB, as %q", tt.name, got, got.why, tt.want, tt.why)
+		got := searchAllowance(root)
+		if got.bytes>>20 != tt.want || !strings.Contains(got.limitedBy, tt.why) {
+			t.Errorf("%s: %v, as %q; want %d MB, as %q", tt.name, got, got.limitedBy, tt.want, tt.why)
 		}
 	}
-	if got := roomHere(fstest.MapFS{}); got.bytes != mostMemory {
+	if got := searchAllowance(fstest.MapFS{}); got.bytes != maxSearchMemory {
 		t.Errorf("where no kernel says: %v", got)
 	}
 }

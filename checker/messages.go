@@ -13,29 +13,29 @@ type formatter struct {
 	untimed bool // set if times are line numbers in a file
 	names   Names
 	isLock  bool
-	brief   bool   // set to give operations short names
-	clock   *clock // converts the operations' times back to the history's; nil if they are unchanged
+	brief   bool       // set to give operations short names
+	clock   *fineClock // converts the operations' times back to the history's; nil if they are unchanged
 }
 
 // nameWithValue returns an operation's name together with the value that it found or wrote.
-func (t formatter) did(o *op) string {
+func (t formatter) nameWithValue(o *op) string {
 	switch {
 	case o.observes():
-		return t.who(o) + ", which found " + t.saw(o.Result) + ","
-	case o.bare():
-		return t.who(o)
+		return t.opName(o) + ", which found " + t.formatFound(o.Result) + ","
+	case o.isBareDelete():
+		return t.opName(o)
 	}
-	return t.who(o) + " of " + t.show(o.Value)
+	return t.opName(o) + " of " + t.formatWritten(o.Value)
 }
 
 // opName returns an operation's name, such as "client 3's get (op 23, n2, 1.204 to 1.206 s)".
-func (t formatter) who(o *op) string {
+func (t formatter) opName(o *op) string {
 	if o.Client < 0 {
 		return "the initial state"
 	}
-	call := t.clock.time(o.Call)
-	ret := t.clock.time(o.Return)
-	from, to := seconds(call), seconds(ret)+" s"
+	call := t.clock.historyTime(o.Call)
+	ret := t.clock.historyTime(o.Return)
+	from, to := formatSeconds(call), formatSeconds(ret)+" s"
 	if t.untimed {
 		from, to = fmt.Sprintf("line %d", call), fmt.Sprint(ret)
 	}
@@ -46,7 +46,7 @@ func (t formatter) who(o *op) string {
 	if o.Node != "" {
 		node = ", " + o.Node
 	}
-	h := unrelaxed(*o.Op)
+	h := restoreSwap(*o.Op)
 	if t.brief {
 		return fmt.Sprintf("%s %d (%s)", h.Kind, o.ID, strings.TrimPrefix(node+", "+from+"s", ", "))
 	}
@@ -63,7 +63,7 @@ func (c Conflict) Brief() string {
 	var pairs []string
 	for i := range c.Core {
 		o := &op{Op: &c.Core[i]}
-		pairs = append(pairs, formatter{}.who(o), formatter{brief: true}.who(o))
+		pairs = append(pairs, formatter{}.opName(o), formatter{brief: true}.opName(o))
 	}
 	if brief := strings.NewReplacer(pairs...).Replace(c.Summary()); brief != c.Summary() {
 		return brief
@@ -71,17 +71,17 @@ func (c Conflict) Brief() string {
 	return ""
 }
 
-func (t formatter) sec(at int64) string {
-	at = t.clock.time(at)
+func (t formatter) formatTime(at int64) string {
+	at = t.clock.historyTime(at)
 	if t.untimed {
 		return fmt.Sprintf("line %d", at)
 	}
-	return seconds(at) + " s"
+	return formatSeconds(at) + " s"
 }
 
 // formatSeconds formats a time in seconds. Times within the first millisecond get nanosecond precision, because the
 // synthetic timestamps of other tools fall there.
-func seconds(ns int64) string {
+func formatSeconds(ns int64) string {
 	if ns > -1e6 && ns < 1e6 {
 		return fmt.Sprintf("%.9f", float64(ns)/1e9)
 	}
@@ -89,8 +89,8 @@ func seconds(ns int64) string {
 }
 
 // formatGap returns a phrase for the time between from and to, such as "at least 7ms after".
-func (t formatter) later(from, to int64) string {
-	ns := t.clock.time(to) - t.clock.time(from)
+func (t formatter) formatGap(from, to int64) string {
+	ns := t.clock.historyTime(to) - t.clock.historyTime(from)
 	switch {
 	case ns == 0:
 		return "after"
@@ -104,39 +104,39 @@ func (t formatter) later(from, to int64) string {
 
 // formatWritten formats a written value, and formatFound a key's whole value. Both use the notation of the tool that
 // recorded the history.
-func (t formatter) show(v *string) string { return t.value(v, false) }
+func (t formatter) formatWritten(v *string) string { return t.formatValue(v, false) }
 
-func (t formatter) saw(v *string) string { return t.value(v, true) }
+func (t formatter) formatFound(v *string) string { return t.formatValue(v, true) }
 
-func (t formatter) value(v *string, whole bool) string {
+func (t formatter) formatValue(v *string, whole bool) string {
 	if n, ok := t.names.(Values); ok {
 		if s := n.Value(v, whole); s != "" {
-			return short(s)
+			return abbreviate(s)
 		}
 	}
-	return show(v)
+	return quoteValue(v)
 }
 
 // describeAbsent returns the name of a key's state before the first write.
-func (t formatter) nothing() string {
-	if s := t.saw(nil); s != show(nil) {
+func (t formatter) describeAbsent() string {
+	if s := t.formatFound(nil); s != quoteValue(nil) {
 		return s
 	}
 	return "the absent key"
 }
 
 // quoteValue returns a value abbreviated and quoted, or "absent" for nil.
-func show(s *string) string {
+func quoteValue(s *string) string {
 	if s == nil {
 		return "absent"
 	}
-	return fmt.Sprintf("%q", short(*s))
+	return fmt.Sprintf("%q", abbreviate(*s))
 }
 
-func short(v string) string {
-	const most = 40
-	if len(v) <= most {
+func abbreviate(v string) string {
+	const maxLen = 40
+	if len(v) <= maxLen {
 		return v
 	}
-	return strings.ToValidUTF8(v[:most/2], "") + "…" + strings.ToValidUTF8(v[len(v)-most/2:], "")
+	return strings.ToValidUTF8(v[:maxLen/2], "") + "…" + strings.ToValidUTF8(v[len(v)-maxLen/2:], "")
 }

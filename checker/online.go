@@ -16,44 +16,44 @@ import (
 //
 // It is not safe for concurrent use.
 type Online struct {
-	keys   map[string]*onlineKey
-	queue  []queued // the remembered versions in the order of their first appearance, for eviction
-	recent []string // the remembered keys in the order of their first appearance, for eviction
-	forgot bool     // set once any key has been evicted
+	keys       map[string]*onlineKey
+	zoneQueue  []queuedZone // the remembered versions in the order of their first appearance, for eviction
+	keyQueue   []string     // the remembered keys in the order of their first appearance, for eviction
+	evictedKey bool         // set once any key has been evicted
 }
 
 // These limits keep the memory of an Online at about 25 MB (see BenchmarkOnline).
 const (
-	maxZones   = 50_000                       // versions of all keys together
-	zoneWidth  = int64(50 * time.Millisecond) // the range of minReturn times that one bucket covers
-	maxBuckets = 200                          // per key; covers 10 s, or more if writes are rare
-	allBuckets = 120_000                      // of all keys together; with many keys, each key gets fewer
-	minBuckets = 4
-	maxKeys    = 10_000
+	maxZones        = 50_000                       // versions of all keys together
+	bucketWidth     = int64(50 * time.Millisecond) // the range of minReturn times that one bucket covers
+	maxBuckets      = 200                          // per key; covers 10 s, or more if writes are rare
+	maxTotalBuckets = 120_000                      // of all keys together; with many keys, each key gets fewer
+	minBuckets      = 4
+	maxKeys         = 10_000
 )
 
 // A zone is what an Online knows about one version of a key: the earliest return and the latest call of the operations
 // that wrote or read it. token identifies the version, see [lastToken].
 type zone struct {
-	token string
-	f, s  int64
+	token              string
+	minReturn, maxCall int64
 }
 
-type queued struct {
+type queuedZone struct {
 	key   *onlineKey
 	token string
 }
 
 // A bucket covers the zones whose minReturn falls into one time range. It keeps the two with the largest maxCall.
 type bucket struct {
-	at, s int64 // the range's number (minReturn / bucketWidth), and the largest maxCall so far
-	top   [2]*zone
+	index, maxCall int64 // the range's number (minReturn / bucketWidth), and the largest maxCall so far
+	top            [2]*zone
 }
 
 type onlineKey struct {
-	zones   map[string]*zone
-	buckets []bucket // sorted by index
-	blurred bool     // set if a delete may have left the key absent, so that absent is not a unique version
+	zones           map[string]*zone
+	buckets         []bucket // sorted by index
+	absentAmbiguous bool     // set if a delete may have left the key absent, so that absent is not a unique version
 }
 
 // NewOnline returns an empty Online.
@@ -66,14 +66,14 @@ func (c *Online) Add(o *history.Op) (text string, bad bool) {
 	}
 	k := c.keys[o.Key]
 	if k == nil {
-		k = c.begin(o.Key)
+		k = c.addKey(o.Key)
 	}
 	x := op{Op: o}
-	if x.bare() {
-		k.blurred = true
+	if x.isBareDelete() {
+		k.absentAmbiguous = true
 	}
 	if x.observes() {
-		if text := amiss(o); text != "" {
+		if text := checkReply(o); text != "" {
 			return text, true
 		}
 	}
@@ -82,41 +82,41 @@ func (c *Online) Add(o *history.Op) (text string, bad bool) {
 		if x.completed() {
 			ret = o.Return
 		}
-		text, bad = c.note(k, o, lastToken(o.Value), ret)
+		text, bad = c.recordVersion(k, o, lastToken(o.Value), ret)
 	}
-	if x.observes() && !(o.Result == nil && k.blurred) && !bad {
-		text, bad = c.note(k, o, lastToken(o.Result), o.Return)
+	if x.observes() && !(o.Result == nil && k.absentAmbiguous) && !bad {
+		text, bad = c.recordVersion(k, o, lastToken(o.Result), o.Return)
 	}
 	return text, bad
 }
 
 // addKey starts to track a new key. It evicts the oldest key if there are more than maxKeys.
-func (c *Online) begin(key string) *onlineKey {
+func (c *Online) addKey(key string) *onlineKey {
 	// The key may have been evicted earlier, after a delete without a tombstone.
-	k := &onlineKey{zones: map[string]*zone{"": {f: math.MinInt64, s: math.MinInt64}}, blurred: c.forgot}
+	k := &onlineKey{zones: map[string]*zone{"": {minReturn: math.MinInt64, maxCall: math.MinInt64}}, absentAmbiguous: c.evictedKey}
 	c.keys[key] = k
-	c.recent = append(c.recent, key)
-	if len(c.recent) > maxKeys {
-		old := c.keys[c.recent[0]]
+	c.keyQueue = append(c.keyQueue, key)
+	if len(c.keyQueue) > maxKeys {
+		old := c.keys[c.keyQueue[0]]
 		// zoneQueue may still point to the evicted key, so release the key's memory.
 		old.zones = nil
 		old.buckets = nil
-		delete(c.keys, c.recent[0])
-		c.recent[0] = ""
-		c.recent = c.recent[1:]
-		c.forgot = true
+		delete(c.keys, c.keyQueue[0])
+		c.keyQueue[0] = ""
+		c.keyQueue = c.keyQueue[1:]
+		c.evictedKey = true
 	}
 	return k
 }
 
 // maxTailBytes limits the suffix of a value that is searched for a duplicated append.
-const tail = 4 << 10
+const maxTailBytes = 4 << 10
 
 // checkReply describes a contradiction within a single reply: an inconsistent cas, or a duplicated append. It returns
 // "" if there is none.
-func amiss(o *history.Op) string {
+func checkReply(o *history.Op) string {
 	if o.Kind == history.CAS && o.Swapped != equal(o.Expect, o.Result) {
-		return fmt.Sprintf("%s: the cas of operation %d found %s and expected %s, and swapped: %t", o.Key, o.ID, show(o.Result), show(o.Expect), o.Swapped)
+		return fmt.Sprintf("%s: the cas of operation %d found %s and expected %s, and swapped: %t", o.Key, o.ID, quoteValue(o.Result), quoteValue(o.Expect), o.Swapped)
 	}
 	last := lastToken(o.Result)
 	if !strings.HasPrefix(last, "+") {
@@ -124,7 +124,7 @@ func amiss(o *history.Op) string {
 	}
 	v := *o.Result
 	// the last element ends the value, so a match followed by "+" is a second copy
-	if end := v[max(0, len(v)-tail):]; strings.Contains(end, last+"+") {
+	if end := v[max(0, len(v)-maxTailBytes):]; strings.Contains(end, last+"+") {
 		return fmt.Sprintf("%s: operation %d found %q twice (%s by client %d)", o.Key, o.ID, last, o.Kind, o.Client)
 	}
 	return ""
@@ -140,34 +140,34 @@ func lastToken(v *string) string {
 
 // recordVersion extends the zone of the version token with o's call time and with ret, the time by which the version
 // existed. If the zone then contradicts another zone, it returns an explanation and true.
-func (c *Online) note(k *onlineKey, o *history.Op, token string, ret int64) (string, bool) {
+func (c *Online) recordVersion(k *onlineKey, o *history.Op, token string, ret int64) (string, bool) {
 	z := k.zones[token]
 	if z == nil {
 		token = strings.Clone(token) // do not retain the long value that token may be a suffix of
-		z = &zone{token: token, f: never, s: math.MinInt64}
+		z = &zone{token: token, minReturn: never, maxCall: math.MinInt64}
 		k.zones[token] = z
-		c.queue = append(c.queue, queued{k, token})
-		if len(c.queue) > maxZones {
-			delete(c.queue[0].key.zones, c.queue[0].token)
-			c.queue[0] = queued{}
-			c.queue = c.queue[1:]
+		c.zoneQueue = append(c.zoneQueue, queuedZone{k, token})
+		if len(c.zoneQueue) > maxZones {
+			delete(c.zoneQueue[0].key.zones, c.zoneQueue[0].token)
+			c.zoneQueue[0] = queuedZone{}
+			c.zoneQueue = c.zoneQueue[1:]
 		}
 	}
-	z.f = min(z.f, ret)
-	z.s = max(z.s, o.Call)
-	if z.f == never {
+	z.minReturn = min(z.minReturn, ret)
+	z.maxCall = max(z.maxCall, o.Call)
+	if z.minReturn == never {
 		return "", false
 	}
-	k.offer(z, max(min(maxBuckets, allBuckets/len(c.keys)), minBuckets))
-	other := k.against(z)
+	k.addToBucket(z, max(min(maxBuckets, maxTotalBuckets/len(c.keys)), minBuckets))
+	other := k.findContradiction(z)
 	if other == nil {
 		return "", false
 	}
 	return fmt.Sprintf("%s: %s and %s must each precede the other, as operation %d shows (%s by client %d)",
-		o.Key, name(z), name(other), o.ID, o.Kind, o.Client), true
+		o.Key, zoneName(z), zoneName(other), o.ID, o.Kind, o.Client), true
 }
 
-func name(z *zone) string {
+func zoneName(z *zone) string {
 	if z.token == "" {
 		return "absent"
 	}
@@ -175,16 +175,16 @@ func name(z *zone) string {
 }
 
 // findContradiction returns a zone that contradicts z, or nil.
-func (k *onlineKey) against(z *zone) *zone {
-	if first := k.zones[""]; first != z && !k.blurred && contradict(z, first) {
+func (k *onlineKey) findContradiction(z *zone) *zone {
+	if first := k.zones[""]; first != z && !k.absentAmbiguous && zonesContradict(z, first) {
 		return first
 	}
 	for i := len(k.buckets) - 1; i >= 0; i-- {
-		if k.buckets[i].s <= z.f {
+		if k.buckets[i].maxCall <= z.minReturn {
 			continue // no operation in this bucket was called after z existed
 		}
 		for _, other := range k.buckets[i].top {
-			if other != nil && other != z && contradict(z, other) {
+			if other != nil && other != z && zonesContradict(z, other) {
 				return other
 			}
 		}
@@ -193,28 +193,28 @@ func (k *onlineKey) against(z *zone) *zone {
 }
 
 // zonesContradict reports whether versions a and b must each precede the other.
-func contradict(a, b *zone) bool { return a.f < b.s && b.f < a.s }
+func zonesContradict(a, b *zone) bool { return a.minReturn < b.maxCall && b.minReturn < a.maxCall }
 
 // addToBucket adds a zone to the bucket for its minReturn, where findContradiction can find it. The key keeps at most
 // bucketLimit buckets, and drops the oldest.
-func (k *onlineKey) offer(z *zone, most int) {
-	if z.f == math.MinInt64 {
+func (k *onlineKey) addToBucket(z *zone, bucketLimit int) {
+	if z.minReturn == math.MinInt64 {
 		return
 	}
-	at := z.f / zoneWidth
+	at := z.minReturn / bucketWidth
 	i := len(k.buckets)
-	for i > 0 && k.buckets[i-1].at > at {
+	for i > 0 && k.buckets[i-1].index > at {
 		i--
 	}
-	if i == 0 || k.buckets[i-1].at != at {
-		if i == 0 && len(k.buckets) >= most {
+	if i == 0 || k.buckets[i-1].index != at {
+		if i == 0 && len(k.buckets) >= bucketLimit {
 			return // the zone is older than all remembered buckets
 		}
 		k.buckets = append(k.buckets, bucket{})
 		copy(k.buckets[i+1:], k.buckets[i:])
-		k.buckets[i] = bucket{at: at, s: math.MinInt64}
+		k.buckets[i] = bucket{index: at, maxCall: math.MinInt64}
 		i++
-		if over := len(k.buckets) - most; over > 0 {
+		if over := len(k.buckets) - bucketLimit; over > 0 {
 			k.buckets = append(k.buckets[:0], k.buckets[over:]...)
 			i -= over
 			if i <= 0 {
@@ -223,7 +223,7 @@ func (k *onlineKey) offer(z *zone, most int) {
 		}
 	}
 	b := &k.buckets[i-1]
-	b.s = max(b.s, z.s)
+	b.maxCall = max(b.maxCall, z.maxCall)
 	top := &b.top
 	switch {
 	case top[0] == z || top[1] == z:
@@ -231,9 +231,9 @@ func (k *onlineKey) offer(z *zone, most int) {
 		top[0] = z
 	case top[1] == nil:
 		top[1] = z
-	case top[0].s < top[1].s && top[0].s < z.s:
+	case top[0].maxCall < top[1].maxCall && top[0].maxCall < z.maxCall:
 		top[0] = z
-	case top[0].s >= top[1].s && top[1].s < z.s:
+	case top[0].maxCall >= top[1].maxCall && top[1].maxCall < z.maxCall:
 		top[1] = z
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"brownout/internal/history"
 )
 
-func online(ops []history.Op) bool {
+func onlineFindsViolation(ops []history.Op) bool {
 	ops = slices.Clone(ops)
 	slices.SortStableFunc(ops, func(a, b history.Op) int { return cmp.Compare(a.Return, b.Return) })
 	c := NewOnline()
@@ -30,14 +30,14 @@ func TestOnlineHasNoFalseAlarms(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 9))
 	alarms, missed := 0, 0
 	for i := range 4000 {
-		c := genConfig{ops: 2 + rng.IntN(30), clients: 1 + rng.IntN(5), keys: 1 + rng.IntN(2), span: 12, gap: 6, deletes: i%2 == 0, unknown: 0.1, fail: 0.05}
+		c := genConfig{ops: 2 + rng.IntN(30), clients: 1 + rng.IntN(5), keys: 1 + rng.IntN(2), maxDuration: 12, maxPause: 6, deletes: i%2 == 0, unknown: 0.1, fail: 0.05}
 		b := noBug
 		if rng.IntN(2) == 0 {
-			b = []bug{staleRead, loseWrite, resurrectDead}[rng.IntN(3)]
+			b = []bug{staleRead, loseWrite, restoreOldValue}[rng.IntN(3)]
 		}
 		ops, _ := generate(rng, c, b)
 		illegal := check(t, ops, Options{}).Verdict == Illegal
-		switch found := online(ops); {
+		switch found := onlineFindsViolation(ops); {
 		case found && !illegal:
 			t.Fatalf("a false alarm: %+v", ops)
 		case found:
@@ -52,36 +52,36 @@ func TestOnlineHasNoFalseAlarms(t *testing.T) {
 	t.Logf("%d found, %d missed", alarms, missed)
 }
 
-func TestOnlineStories(t *testing.T) {
+func TestOnlineDetectsViolationsInScriptedHistories(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		h    *script
 		want bool
 	}{
-		{"a stale read", with().put("a", 0, 1).put("b", 2, 3).get("a", 10, 11), true},
-		{"a fresh read", with().put("a", 0, 1).put("b", 2, 3).get("b", 10, 11), false},
-		{"an old version after an append", with().put("v1", 0, 1).app("+a2", 2, 3).get("v1+a2", 4, 5).get("v1", 6, 7), true},
-		{"absent after a write", with().put("a", 0, 1).get("-", 2, 3), true},
-		{"absent after a delete that left a tombstone", with().put("a", 0, 1).del("t", 2, 3).get("-", 4, 5), true},
-		{"absent after a bare delete", with().put("a", 0, 1).add(history.Delete, 2, 3, none).get("-", 4, 5), false},
-		{"an append that is there twice", with().put("v1", 0, 1).app("+a2", 2, 3).get("v1+a2+a2", 4, 5), true},
-		{"an append whose name begins with another's", with().put("v1", 0, 1).app("+a2", 2, 3).app("+a25", 4, 5).get("v1+a2+a25", 6, 7), false},
-		{"the same the other way round", with().put("v1", 0, 1).app("+a25", 2, 3).app("+a2", 4, 5).get("v1+a25+a2", 6, 7), false},
-		{"a swap on a mismatch", with().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
+		{"a stale read", newScript().put("a", 0, 1).put("b", 2, 3).get("a", 10, 11), true},
+		{"a fresh read", newScript().put("a", 0, 1).put("b", 2, 3).get("b", 10, 11), false},
+		{"an old version after an append", newScript().put("v1", 0, 1).append("+a2", 2, 3).get("v1+a2", 4, 5).get("v1", 6, 7), true},
+		{"absent after a write", newScript().put("a", 0, 1).get("-", 2, 3), true},
+		{"absent after a delete that left a tombstone", newScript().put("a", 0, 1).del("t", 2, 3).get("-", 4, 5), true},
+		{"absent after a bare delete", newScript().put("a", 0, 1).add(history.Delete, 2, 3, noValue).get("-", 4, 5), false},
+		{"an append that is there twice", newScript().put("v1", 0, 1).append("+a2", 2, 3).get("v1+a2+a2", 4, 5), true},
+		{"an append whose name begins with another's", newScript().put("v1", 0, 1).append("+a2", 2, 3).append("+a25", 4, 5).get("v1+a2+a25", 6, 7), false},
+		{"the same the other way round", newScript().put("v1", 0, 1).append("+a25", 2, 3).append("+a2", 4, 5).get("v1+a25+a2", 6, 7), false},
+		{"a swap on a mismatch", newScript().put("a", 0, 1).add(history.CAS, 2, 3, func(o *history.Op) {
 			o.Expect, o.Value, o.Result, o.Swapped = ptr("z"), ptr("b"), ptr("a"), true
 		}), true},
-		{"a swap on a match", with().put("a", 0, 1).cas("a", "b", "a", 2, 3), false},
-		{"no swap on a mismatch", with().put("a", 0, 1).cas("z", "b", "a", 2, 3), false},
-		{"unknown, seen, then unseen", with().put("a", 0, 1).put("b", 2, 3).unknown().get("b", 4, 5).get("a", 8, 9), true},
+		{"a swap on a match", newScript().put("a", 0, 1).cas("a", "b", "a", 2, 3), false},
+		{"no swap on a mismatch", newScript().put("a", 0, 1).cas("z", "b", "a", 2, 3), false},
+		{"unknown, seen, then unseen", newScript().put("a", 0, 1).put("b", 2, 3).unknown().get("b", 4, 5).get("a", 8, 9), true},
 	} {
-		if got := online(tt.h.ops); got != tt.want {
+		if got := onlineFindsViolation(tt.h.ops); got != tt.want {
 			t.Errorf("%s: found %v, want %v", tt.name, got, tt.want)
 		}
 	}
 }
 
 // The numbers of remembered versions and buckets must stay within their limits on a long history.
-func TestOnlineForgets(t *testing.T) {
+func TestOnlineEvictsOldVersions(t *testing.T) {
 	c := NewOnline()
 	for i := range int64(2*maxZones + 10) {
 		v := "v" + string(rune('a'+i%26)) + strconv.FormatInt(i, 10)
@@ -91,8 +91,8 @@ func TestOnlineForgets(t *testing.T) {
 		}
 	}
 	k := c.keys["k"]
-	if len(k.zones) > maxZones+1 || len(k.buckets) > maxBuckets || len(c.queue) > maxZones {
-		t.Errorf("%d versions, %d buckets, %d queued", len(k.zones), len(k.buckets), len(c.queue))
+	if len(k.zones) > maxZones+1 || len(k.buckets) > maxBuckets || len(c.zoneQueue) > maxZones {
+		t.Errorf("%d versions, %d buckets, %d queued", len(k.zones), len(k.buckets), len(c.zoneQueue))
 	}
 }
 
@@ -139,7 +139,7 @@ func heapInUse() int64 {
 	return int64(m.HeapAlloc)
 }
 
-func TestOnlineForgetsKeys(t *testing.T) {
+func TestOnlineEvictsOldKeys(t *testing.T) {
 	c := NewOnline()
 	v := func(i int) *string { return ptr(fmt.Sprintf("v%d.", i)) }
 	gone := history.Op{ID: 1, Key: "first", Kind: history.Delete, Outcome: history.OK, Call: 1, Return: 2}
@@ -147,7 +147,7 @@ func TestOnlineForgetsKeys(t *testing.T) {
 	for i := range 3 * maxKeys {
 		c.Add(&history.Op{ID: int64(i), Key: fmt.Sprint("k", i), Kind: history.Put, Value: v(i), Outcome: history.OK, Call: int64(10 + i), Return: int64(20 + i)})
 	}
-	if len(c.keys) > maxKeys || len(c.recent) > maxKeys {
+	if len(c.keys) > maxKeys || len(c.keyQueue) > maxKeys {
 		t.Errorf("%d keys are remembered", len(c.keys))
 	}
 	// The delete without a tombstone has been evicted. A later read of an absent key must not count as a contradiction.
@@ -163,83 +163,83 @@ func TestOnlineForgetsKeys(t *testing.T) {
 }
 
 // The operations are added in the listed order, which need not be the order of their times.
-func TestOnlineInAnyOrder(t *testing.T) {
+func TestOnlineAcceptsOperationsInAnyOrder(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		h    *script
 		want []string // substrings of the violation's text; nil if no violation is expected
 	}{
-		{"absent, and then who wrote before that", with().get("-", 20, 25).put("a", 0, 10), []string{`"a"`, "absent"}},
-		{"the same with a bare delete between", with().get("-", 20, 25).add(history.Delete, 12, 14, none).put("a", 0, 10), nil},
-		{"absent after a bare delete that failed", with().put("a", 0, 1).add(history.Delete, 2, 3, none).failed().get("-", 4, 5), []string{"absent", `"a"`}},
-		{"stale after a bare delete of later", with().put("a", 0, 1).put("b", 2, 3).add(history.Delete, 4, 5, none).put("c", 6, 7).get("a", 10, 11), []string{`"a"`}},
+		{"absent, and then who wrote before that", newScript().get("-", 20, 25).put("a", 0, 10), []string{`"a"`, "absent"}},
+		{"the same with a bare delete between", newScript().get("-", 20, 25).add(history.Delete, 12, 14, noValue).put("a", 0, 10), nil},
+		{"absent after a bare delete that failed", newScript().put("a", 0, 1).add(history.Delete, 2, 3, noValue).failed().get("-", 4, 5), []string{"absent", `"a"`}},
+		{"stale after a bare delete of later", newScript().put("a", 0, 1).put("b", 2, 3).add(history.Delete, 4, 5, noValue).put("c", 6, 7).get("a", 10, 11), []string{`"a"`}},
 		{
 			"a swap to what was visible before, from what was not",
-			with().get("x", 0, 1).put("c", 5, 6).cas("b", "x", "b", 10, 11),
+			newScript().get("x", 0, 1).put("c", 5, 6).cas("b", "x", "b", 10, 11),
 			[]string{`"x"`, `"c"`},
 		},
-		{"a write of unknown outcome contradicts nobody", with().put("u", 0, 1).unknown().put("a", 2, 3).put("b", 4, 5), nil},
+		{"a write of unknown outcome contradicts nobody", newScript().put("u", 0, 1).unknown().put("a", 2, 3).put("b", 4, 5), nil},
 	} {
-		c, told := NewOnline(), ""
+		c, reported := NewOnline(), ""
 		for i := range tt.h.ops {
 			text, bad := c.Add(&tt.h.ops[i])
 			if bad != (text != "") {
 				t.Errorf("%s: bad is %t, and said is %q", tt.name, bad, text)
 			}
 			if bad {
-				told = text
+				reported = text
 				break
 			}
 		}
-		if tt.want == nil && told != "" || tt.want != nil && told == "" {
-			t.Errorf("%s: told %q, want %q", tt.name, told, tt.want)
+		if tt.want == nil && reported != "" || tt.want != nil && reported == "" {
+			t.Errorf("%s: told %q, want %q", tt.name, reported, tt.want)
 		}
 		for _, w := range tt.want {
-			if !strings.Contains(told, w) {
-				t.Errorf("%s: told %q, want %q in it", tt.name, told, w)
+			if !strings.Contains(reported, w) {
+				t.Errorf("%s: told %q, want %q in it", tt.name, reported, w)
 			}
 		}
 	}
 	c := NewOnline()
-	c.Add(&with().put("u", 0, 1).unknown().ops[0])
+	c.Add(&newScript().put("u", 0, 1).unknown().ops[0])
 	if n := len(c.keys["k7"].buckets); n != 0 {
 		t.Errorf("a write of which nobody knows when it was there is in %d buckets", n)
 	}
 }
 
 // This test compares the buckets with a model that keeps every zone that was added.
-func TestOnlineBuckets(t *testing.T) {
+func TestOnlineBucketsMatchAReferenceModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(newSeed(t), 8))
 	for range rounds(t, 400) {
 		k := &onlineKey{zones: map[string]*zone{}}
 		var model []bucketModel
 		var all []*zone
-		most := 1 + rng.IntN(6)
+		bucketLimit := 1 + rng.IntN(6)
 		for n := range 60 {
-			if n > 30 && most > 1 && rng.IntN(10) == 0 {
-				most--
+			if n > 30 && bucketLimit > 1 && rng.IntN(10) == 0 {
+				bucketLimit--
 			}
-			z := &zone{f: rng.Int64N(12) * zoneWidth, s: rng.Int64N(9)}
+			z := &zone{minReturn: rng.Int64N(12) * bucketWidth, maxCall: rng.Int64N(9)}
 			if len(all) > 0 && rng.IntN(4) == 0 {
 				z = all[rng.IntN(len(all))]
 			}
 			all = append(all, z)
-			k.offer(z, most)
-			model = offerModel(model, z, most)
+			k.addToBucket(z, bucketLimit)
+			model = addToModel(model, z, bucketLimit)
 			if len(k.buckets) != len(model) {
-				t.Fatalf("%d buckets of %d at most, want %d", len(k.buckets), most, len(model))
+				t.Fatalf("%d buckets of %d at most, want %d", len(k.buckets), bucketLimit, len(model))
 			}
 			for i, b := range k.buckets {
 				var got []int64
 				for _, z := range b.top {
 					if z != nil {
-						got = append(got, z.s)
+						got = append(got, z.maxCall)
 					}
 				}
 				slices.Sort(got)
-				want := model[i].best()
-				if b.at != model[i].at || !slices.Equal(got, want) || b.s != want[len(want)-1] || b.top[0] == b.top[1] {
-					t.Fatalf("bucket %d is of %d with %v and %d, want %d with %v", i, b.at, got, b.s, model[i].at, want)
+				want := model[i].largestMaxCalls()
+				if b.index != model[i].index || !slices.Equal(got, want) || b.maxCall != want[len(want)-1] || b.top[0] == b.top[1] {
+					t.Fatalf("bucket %d is of %d with %v and %d, want %d with %v", i, b.index, got, b.maxCall, model[i].index, want)
 				}
 			}
 		}
@@ -248,31 +248,31 @@ func TestOnlineBuckets(t *testing.T) {
 
 // A bucketModel is a reference implementation of a bucket that keeps all of its zones.
 type bucketModel struct {
-	at int64
-	of map[*zone]bool
+	index int64
+	zones map[*zone]bool
 }
 
 // largestMaxCalls returns the two largest maxCall values in ascending order.
-func (b bucketModel) best() []int64 {
+func (b bucketModel) largestMaxCalls() []int64 {
 	var all []int64
-	for z := range b.of {
-		all = append(all, z.s)
+	for z := range b.zones {
+		all = append(all, z.maxCall)
 	}
 	slices.Sort(all)
 	return all[max(0, len(all)-2):]
 }
 
-func offerModel(model []bucketModel, z *zone, most int) []bucketModel {
-	at := z.f / zoneWidth
-	i := slices.IndexFunc(model, func(b bucketModel) bool { return b.at == at })
+func addToModel(model []bucketModel, z *zone, bucketLimit int) []bucketModel {
+	at := z.minReturn / bucketWidth
+	i := slices.IndexFunc(model, func(b bucketModel) bool { return b.index == at })
 	if i >= 0 {
-		model[i].of[z] = true
+		model[i].zones[z] = true
 		return model
 	}
-	if len(model) >= most && at < model[0].at {
+	if len(model) >= bucketLimit && at < model[0].index {
 		return model // the zone is older than all remembered buckets
 	}
 	model = append(model, bucketModel{at, map[*zone]bool{z: true}})
-	slices.SortFunc(model, func(a, b bucketModel) int { return cmp.Compare(a.at, b.at) })
-	return model[max(0, len(model)-most):]
+	slices.SortFunc(model, func(a, b bucketModel) int { return cmp.Compare(a.index, b.index) })
+	return model[max(0, len(model)-bucketLimit):]
 }

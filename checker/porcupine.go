@@ -21,43 +21,43 @@ import (
 )
 
 // A budget holds the time and memory limits that all searches of a check share.
-type limit struct {
+type budget struct {
 	formatter
-	ctx      context.Context
-	deadline time.Time
-	heap     uint64        // the size of the heap objects at the start of the check, in bytes
-	room     func() room   // returns the memory that the searches may add to baseHeap
-	explain  *atomic.Int64 // the time that remains for explanations, in ns
+	ctx             context.Context
+	deadline        time.Time
+	baseHeap        uint64                 // the size of the heap objects at the start of the check, in bytes
+	memoryLimit     func() memoryAllowance // returns the memory that the searches may add to baseHeap
+	explainTimeLeft *atomic.Int64          // the time that remains for explanations, in ns
 }
 
-func newLimit(ctx context.Context, opt Options) *limit {
-	l := &limit{
+func newBudget(ctx context.Context, opt Options) *budget {
+	l := &budget{
 		formatter: formatter{untimed: opt.Untimed, names: opt.Names, isLock: opt.Lock}, ctx: ctx,
-		explain: new(atomic.Int64), deadline: time.Now().Add(opt.Budget), heap: heapBytes(),
-		room: sync.OnceValue(opt.memory),
+		explainTimeLeft: new(atomic.Int64), deadline: time.Now().Add(opt.Budget), baseHeap: heapBytes(),
+		memoryLimit: sync.OnceValue(opt.memory),
 	}
-	l.explain.Store(int64(opt.Explain))
+	l.explainTimeLeft.Store(int64(opt.Explain))
 	return l
 }
 
 // withClock returns a budget that shares l's limits, for a key whose times are on fine clock c.
-func (l *limit) by(c *clock) *limit {
+func (l *budget) withClock(c *fineClock) *budget {
 	same := *l
 	same.clock = c
 	return &same
 }
 
 // exhausted reports whether the context has ended or the deadline has passed.
-func (l *limit) spent() bool { return l.ctx.Err() != nil || time.Now().After(l.deadline) }
+func (l *budget) exhausted() bool { return l.ctx.Err() != nil || time.Now().After(l.deadline) }
 
 // explainByRules applies the conflict rules to a key, within both the budget and the time for explanations. The time
 // spent is charged to the latter only if the key is known to be illegal, or turns out to be.
-func (l *limit) explained(k *keyed, ops []op, w *words, illegal bool) (Conflict, bool) {
+func (l *budget) explainByRules(k *keyHistory, ops []op, w *valueIndex, illegal bool) (Conflict, bool) {
 	start := time.Now()
-	left := time.Duration(l.explain.Load())
-	c, found := explain(k, ops, w, l.formatter, func() bool { return l.spent() || time.Since(start) > left })
+	left := time.Duration(l.explainTimeLeft.Load())
+	c, found := findBestConflict(k, ops, w, l.formatter, func() bool { return l.exhausted() || time.Since(start) > left })
 	if illegal || found {
-		l.explain.Add(-int64(time.Since(start)))
+		l.explainTimeLeft.Add(-int64(time.Since(start)))
 	}
 	return c, found
 }
@@ -72,7 +72,7 @@ func heapBytes() uint64 {
 
 // A modelOp is an operation as porcupine's model sees it. Its values are IDs from a [valueInterner], and 0 means
 // absent.
-type step struct {
+type modelOp struct {
 	kind                 history.Kind
 	value, expect, found int32
 	swapped, unknown     bool
@@ -80,45 +80,45 @@ type step struct {
 }
 
 // A valueInterner assigns an ID to each distinct value, so that states can be compared as integers.
-type texts struct {
-	ids   map[string]int32
-	all   []string
-	boxed []any // each ID as an interface value, allocated only once
-	child map[[2]int32]int32
+type valueInterner struct {
+	ids         map[string]int32
+	values      []string
+	boxed       []any // each ID as an interface value, allocated only once
+	appendCache map[[2]int32]int32
 }
 
-func newTexts() *texts {
-	return &texts{ids: map[string]int32{}, all: []string{""}, boxed: []any{int32(0)}, child: map[[2]int32]int32{}}
+func newValueInterner() *valueInterner {
+	return &valueInterner{ids: map[string]int32{}, values: []string{""}, boxed: []any{int32(0)}, appendCache: map[[2]int32]int32{}}
 }
 
-func (t *texts) id(s *string) int32 {
+func (t *valueInterner) id(s *string) int32 {
 	if s == nil {
 		return 0
 	}
 	id, ok := t.ids[*s]
 	if !ok {
-		id = int32(len(t.all))
+		id = int32(len(t.values))
 		t.ids[*s] = id
-		t.all = append(t.all, *s)
+		t.values = append(t.values, *s)
 		t.boxed = append(t.boxed, id)
 	}
 	return id
 }
 
 // append returns the ID of the value state with elem appended. An absent state counts as empty.
-func (t *texts) append(state, elem int32) int32 {
-	id, ok := t.child[[2]int32{state, elem}]
+func (t *valueInterner) append(state, elem int32) int32 {
+	id, ok := t.appendCache[[2]int32{state, elem}]
 	if !ok {
-		s := t.all[state] + t.all[elem]
+		s := t.values[state] + t.values[elem]
 		id = t.id(&s)
-		t.child[[2]int32{state, elem}] = id
+		t.appendCache[[2]int32{state, elem}] = id
 	}
 	return id
 }
 
 // apply is the sequential model of a key, an optional string. It reports whether s is valid in state, and returns the
 // next state.
-func (t *texts) apply(state int32, s *step) (bool, int32) {
+func (t *valueInterner) apply(state int32, s *modelOp) (bool, int32) {
 	switch s.kind {
 	case history.Get:
 		return state == s.found, state
@@ -142,8 +142,8 @@ func (t *texts) apply(state int32, s *step) (bool, int32) {
 	return !match && s.found == state, state
 }
 
-func (t *texts) step(o *op) *step {
-	return &step{
+func (t *valueInterner) encodeOp(o *op) *modelOp {
+	return &modelOp{
 		kind: o.Kind, value: t.id(o.Value), expect: t.id(o.Expect), found: t.id(o.Result),
 		swapped: o.Swapped, unknown: !o.completed(), blind: o.Blind,
 	}
@@ -151,36 +151,36 @@ func (t *texts) step(o *op) *step {
 
 // A searchMonitor stops a search that exceeds its budget. It is called from the model's step function, because
 // porcupine offers no other hook.
-type watch struct {
-	limit   *limit
-	until   time.Time
-	steps   uint64
-	entries uint64 // the number of accepted steps, an upper bound on porcupine's cache entries
-	size    uint64 // the estimated size of one cache entry, in bytes
-	why     string // "" until the search has to stop
+type searchMonitor struct {
+	budget     *budget
+	deadline   time.Time
+	steps      uint64
+	entries    uint64 // the number of accepted steps, an upper bound on porcupine's cache entries
+	entrySize  uint64 // the estimated size of one cache entry, in bytes
+	stopReason string // "" until the search has to stop
 
-	collected bool
+	ranGC bool
 }
 
 // heapCheckThreshold is the estimated cache size, in bytes, above which a search starts to check the real heap size.
-const mayWaste = 4 << 20
+const heapCheckThreshold = 4 << 20
 
 // overMemory reports whether the searches exceed their memory limit. The first time that they appear to, it runs the
 // garbage collector and measures again.
-func (w *watch) full() bool {
-	most := w.limit.heap + uint64(w.limit.room().bytes)
-	if heapBytes() <= most {
+func (w *searchMonitor) overMemory() bool {
+	maxHeap := w.budget.baseHeap + uint64(w.budget.memoryLimit().bytes)
+	if heapBytes() <= maxHeap {
 		return false
 	}
-	if !w.collected {
-		w.collected = true
+	if !w.ranGC {
+		w.ranGC = true
 		runtime.GC()
 	}
-	return heapBytes() > most
+	return heapBytes() > maxHeap
 }
 
-func (w *watch) stop() bool {
-	if w.why != "" {
+func (w *searchMonitor) shouldStop() bool {
+	if w.stopReason != "" {
 		return true
 	}
 	w.steps++
@@ -188,14 +188,14 @@ func (w *watch) stop() bool {
 		return false
 	}
 	switch {
-	case w.limit.ctx.Err() != nil:
-		w.why = "interrupted"
-	case time.Now().After(w.until):
-		w.why = "time budget exceeded"
-	case w.entries*w.size > mayWaste && w.full():
-		w.why = fmt.Sprintf("out of memory (%v)", w.limit.room())
+	case w.budget.ctx.Err() != nil:
+		w.stopReason = "interrupted"
+	case time.Now().After(w.deadline):
+		w.stopReason = "time budget exceeded"
+	case w.entries*w.entrySize > heapCheckThreshold && w.overMemory():
+		w.stopReason = fmt.Sprintf("out of memory (%v)", w.budget.memoryLimit())
 	}
-	return w.why != ""
+	return w.stopReason != ""
 }
 
 // search decides with porcupine whether a segment is linearizable. If the verdict is Unknown, it also returns the
@@ -204,31 +204,31 @@ func (w *watch) stop() bool {
 // porcupine keeps a bit set of all operations for each state that it accepts, so its memory grows with the square of
 // the segment's length. Once the monitor stops the search, the model refuses every step, and the search unwinds by
 // itself.
-func search(p piece, l *limit) (Verdict, string) { return searchUntil(p, l, l.deadline) }
+func search(p segment, l *budget) (Verdict, string) { return searchUntil(p, l, l.deadline) }
 
 // decideSegment decides whether a segment is linearizable. searched reports whether the result comes from porcupine's
 // search rather than the block engine. The search is fast with few clients and few values, and the block engine is fast
 // with many. So the two alternate, in time slices of increasing length.
-func settle(p piece, l *limit, until time.Time) (v Verdict, why string, searched bool) {
-	v = list(p)
+func decideSegment(p segment, l *budget, until time.Time) (v Verdict, why string, searched bool) {
+	v = decideAppendOnly(p)
 	if v != Unknown {
 		return v, "", false
 	}
-	a, able := assign(p)
-	for turn := 50 * time.Millisecond; ; turn *= 4 {
-		if able {
-			end := earlier(time.Now().Add(turn), until)
-			v, able = a.decide(func() bool { return l.ctx.Err() != nil || time.Now().After(end) })
+	a, applicable := newAssignment(p)
+	for slice := 50 * time.Millisecond; ; slice *= 4 {
+		if applicable {
+			end := earlier(time.Now().Add(slice), until)
+			v, applicable = a.decide(func() bool { return l.ctx.Err() != nil || time.Now().After(end) })
 			if v != Unknown {
 				return v, "", false
 			}
 		}
 		end := until
-		if able {
-			end = earlier(time.Now().Add(turn), until)
+		if applicable {
+			end = earlier(time.Now().Add(slice), until)
 		}
 		v, why = searchUntil(p, l, end)
-		if v != Unknown || !able || !time.Now().Before(until) || l.ctx.Err() != nil {
+		if v != Unknown || !applicable || !time.Now().Before(until) || l.ctx.Err() != nil {
 			return v, why, true
 		}
 	}
@@ -241,20 +241,20 @@ func earlier(a, b time.Time) time.Time {
 	return b
 }
 
-func searchUntil(p piece, l *limit, until time.Time) (Verdict, string) {
-	t := newTexts()
+func searchUntil(p segment, l *budget, until time.Time) (Verdict, string) {
+	t := newValueInterner()
 	init := t.id(p.init)
-	w := &watch{limit: l, until: until, size: uint64(len(p.ops)/8 + 96)}
+	w := &searchMonitor{budget: l, deadline: until, entrySize: uint64(len(p.ops)/8 + 96)}
 	if l.ctx.Err() != nil || time.Now().After(until) {
 		return Unknown, "time budget exceeded"
 	}
 	model := porcupine.Model{
 		Init: func() any { return t.boxed[init] },
 		Step: func(state, input, _ any) (bool, any) {
-			if w.stop() {
+			if w.shouldStop() {
 				return false, state
 			}
-			ok, next := t.apply(state.(int32), input.(*step))
+			ok, next := t.apply(state.(int32), input.(*modelOp))
 			if ok {
 				w.entries++
 			}
@@ -266,46 +266,46 @@ func searchUntil(p piece, l *limit, until time.Time) (Verdict, string) {
 	ops := make([]porcupine.Operation, len(p.ops))
 	for i := range p.ops {
 		o := &p.ops[i]
-		ops[i] = porcupine.Operation{ClientId: o.Client, Input: t.step(o), Call: o.Call, Return: o.ret}
+		ops[i] = porcupine.Operation{ClientId: o.Client, Input: t.encodeOp(o), Call: o.Call, Return: o.ret}
 	}
 	res := porcupine.CheckOperationsTimeout(model, ops, 0)
 	switch {
 	case res == porcupine.Ok:
 		return OK, ""
-	case w.why != "":
-		return Unknown, w.why
+	case w.stopReason != "":
+		return Unknown, w.stopReason
 	}
 	return Illegal, ""
 }
 
 // searchInOrder searches for a linearization in which operation before[i] precedes operation i, for each i with
 // before[i] != -1.
-func searchInOrder(ops []op, before []int32, l *limit, until time.Time) Verdict {
+func searchInOrder(ops []op, before []int32, l *budget, until time.Time) Verdict {
 	type ordered struct {
 		state int32
 		done  string // a bit set of the linearized operations that other operations must follow
 	}
 	type input struct {
-		*step
+		*modelOp
 		waits, bit int // the bit in done that must be set first, and the bit to set; -1 for none
 	}
-	t := newTexts()
+	t := newValueInterner()
 	bits := map[int32]int{}
 	for _, i := range before {
 		if _, known := bits[i]; i >= 0 && !known {
 			bits[i] = len(bits)
 		}
 	}
-	w := &watch{limit: l, until: until, size: uint64(len(ops)/8 + len(bits)/8 + 128)}
+	w := &searchMonitor{budget: l, deadline: until, entrySize: uint64(len(ops)/8 + len(bits)/8 + 128)}
 	model := porcupine.Model{
 		Init: func() any { return ordered{done: string(make([]byte, len(bits)/8+1))} },
 		Step: func(s, in, _ any) (bool, any) {
 			now := s.(ordered)
 			o := in.(input)
-			if w.stop() || o.waits >= 0 && now.done[o.waits/8]>>(o.waits%8)&1 == 0 {
+			if w.shouldStop() || o.waits >= 0 && now.done[o.waits/8]>>(o.waits%8)&1 == 0 {
 				return false, s
 			}
-			ok, next := t.apply(now.state, o.step)
+			ok, next := t.apply(now.state, o.modelOp)
 			if !ok {
 				return false, s
 			}
@@ -321,7 +321,7 @@ func searchInOrder(ops []op, before []int32, l *limit, until time.Time) Verdict 
 	}
 	in := make([]porcupine.Operation, len(ops))
 	for i := range ops {
-		o := input{t.step(&ops[i]), -1, -1}
+		o := input{t.encodeOp(&ops[i]), -1, -1}
 		if before[i] >= 0 {
 			o.waits = bits[before[i]]
 		}
@@ -333,7 +333,7 @@ func searchInOrder(ops []op, before []int32, l *limit, until time.Time) Verdict 
 	switch {
 	case porcupine.CheckOperationsTimeout(model, in, 0) == porcupine.Ok:
 		return OK
-	case w.why != "":
+	case w.stopReason != "":
 		return Unknown
 	}
 	return Illegal
@@ -347,15 +347,15 @@ type Mark struct {
 }
 
 // drawTimeout limits the search behind a visualization, which can take exponential time.
-const drawWithin = 300 * time.Millisecond
+const drawTimeout = 300 * time.Millisecond
 
 // Visualize writes porcupine's HTML visualization of a few operations on one key. It shows the longest valid partial
 // orders that a brief search finds, with one row for each client.
 func Visualize(ops []history.Op, marks []Mark, to io.Writer) error {
 	return Draw(ops, marks, Labels{
 		Client:    func(client int) string { return fmt.Sprint("client ", client) },
-		Operation: func(o *Operation) string { return describe(&op{o, o.Return}) },
-		State:     show,
+		Operation: func(o *Operation) string { return operationLabel(&op{o, o.Return}) },
+		State:     quoteValue,
 	}, to)
 }
 
@@ -368,7 +368,7 @@ type Labels struct {
 
 // Draw is [Visualize] with custom labels.
 func Draw(ops []history.Op, marks []Mark, label Labels, to io.Writer) error {
-	t := newTexts()
+	t := newValueInterner()
 	end := int64(math.MinInt64)
 	for i := range ops {
 		end = max(end, ops[i].Return)
@@ -379,15 +379,15 @@ func Draw(ops []history.Op, marks []Mark, label Labels, to io.Writer) error {
 	model := porcupine.Model{
 		Init: func() any { return int32(0) },
 		Step: func(state, input, _ any) (bool, any) {
-			ok, next := t.apply(state.(int32), input.(seenStep).step)
+			ok, next := t.apply(state.(int32), input.(drawnOp).modelOp)
 			return ok, next
 		},
 		Equal:             func(a, b any) bool { return a.(int32) == b.(int32) },
-		DescribeOperation: func(input, _ any) string { return label.Operation(input.(seenStep).op.Op) },
+		DescribeOperation: func(input, _ any) string { return label.Operation(input.(drawnOp).op.Op) },
 		// The page inserts a state as HTML, and every other label as text.
 		DescribeState: func(state any) string {
 			if n := state.(int32); n > 0 {
-				return escape.HTML(label.State(&t.all[n]))
+				return escape.HTML(label.State(&t.values[n]))
 			}
 			return escape.HTML(label.State(nil))
 		},
@@ -418,9 +418,9 @@ func Draw(ops []history.Op, marks []Mark, label Labels, to io.Writer) error {
 		if o.Outcome == history.Unknown {
 			o.ret = end + (end-ops[0].Call)/10 + 1
 		}
-		events = append(events, porcupine.Operation{ClientId: at.n, Input: seenStep{t.step(o), o}, Call: o.Call, Return: o.ret})
+		events = append(events, porcupine.Operation{ClientId: at.n, Input: drawnOp{t.encodeOp(o), o}, Call: o.Call, Return: o.ret})
 	}
-	_, info := porcupine.CheckOperationsVerbose(model, events, drawWithin)
+	_, info := porcupine.CheckOperationsVerbose(model, events, drawTimeout)
 	for _, m := range marks {
 		notes = append(notes, porcupine.Annotation{Tag: m.Row, Start: m.Start, End: min(m.End, end), Description: m.Text, BackgroundColor: "#f3d9d9"})
 	}
@@ -429,14 +429,14 @@ func Draw(ops []history.Op, marks []Mark, label Labels, to io.Writer) error {
 	if err := porcupine.Visualize(model, info, &page); err != nil {
 		return fmt.Errorf("draw: %w", err)
 	}
-	if _, err := to.Write(named(page.Bytes(), names)); err != nil {
+	if _, err := to.Write(withRowNames(page.Bytes(), names)); err != nil {
 		return fmt.Errorf("draw: %w", err)
 	}
 	return nil
 }
 
 // withRowNames patches porcupine's page to label its rows with names. porcupine itself only numbers them from 0.
-func named(page []byte, names []string) []byte {
+func withRowNames(page []byte, names []string) []byte {
 	list, err := json.Marshal(names) // Marshal escapes "<", so the list is safe inside a script element
 	if err != nil {
 		return page
@@ -448,22 +448,22 @@ func named(page []byte, names []string) []byte {
 }
 
 // A drawnOp is the model's input in a visualization. It keeps the original operation for the label.
-type seenStep struct {
-	*step
+type drawnOp struct {
+	*modelOp
 	op *op
 }
 
 // operationLabel returns the default label of an operation in a visualization.
-func describe(o *op) string {
+func operationLabel(o *op) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d: %s", o.ID, o.Kind)
 	if o.Node != "" {
 		fmt.Fprintf(&b, "@%s", o.Node)
 	}
 	if o.Kind == history.CAS {
-		fmt.Fprintf(&b, " %s→%s", show(o.Expect), show(o.Value))
+		fmt.Fprintf(&b, " %s→%s", quoteValue(o.Expect), quoteValue(o.Value))
 	} else if o.Value != nil {
-		fmt.Fprintf(&b, " %s", show(o.Value))
+		fmt.Fprintf(&b, " %s", quoteValue(o.Value))
 	}
 	switch {
 	case o.Outcome == history.Unknown:
@@ -473,7 +473,7 @@ func describe(o *op) string {
 	case o.Blind:
 		b.WriteString(" refused")
 	case o.observes():
-		fmt.Fprintf(&b, " found %s", show(o.Result))
+		fmt.Fprintf(&b, " found %s", quoteValue(o.Result))
 	}
 	return b.String()
 }

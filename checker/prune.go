@@ -26,15 +26,15 @@ import (
 // Bounding applies if a value has a single writer, and a completed read found a state that must contain that value. The
 // write precedes the read in every linearization, so it took effect before the read returned. The write's own return is
 // no constraint. A bounded unknown cas did swap, so the same bound applies to the writes of the value that it expects.
-func prune(ops []op) (kept []op, w *words, pruned, bounded int) {
-	w = newWords(ops)
+func pruneUnknownWrites(ops []op) (kept []op, w *valueIndex, pruned, bounded int) {
+	w = newValueIndex(ops)
 	if !slices.ContainsFunc(ops, func(o op) bool { return o.ret == never }) {
 		return ops, w, 0, 0
 	}
-	if w.empty { // the empty value is part of every value, so reads do not identify their writes
+	if w.hasEmptyValue { // the empty value is part of every value, so reads do not identify their writes
 		return ops, w, 0, 0
 	}
-	bound := observations(ops, w)
+	bound := observedBounds(ops, w)
 	blind := slices.ContainsFunc(ops, func(o op) bool { return o.Blind })
 	kept = make([]op, 0, len(ops))
 	for i := range ops {
@@ -48,7 +48,7 @@ func prune(ops []op) (kept []op, w *words, pruned, bounded int) {
 				pruned++
 				continue
 			}
-			if _, only := w.owner(*o.Value); only && at != never {
+			if _, only := w.soleWriter(*o.Value); only && at != never {
 				// If the read returned before the write was called, that is a conflict. The bound preserves it, because
 				// the value has no other writer.
 				o.ret = max(at, o.Call)
@@ -58,25 +58,25 @@ func prune(ops []op) (kept []op, w *words, pruned, bounded int) {
 		kept = append(kept, o)
 	}
 	if pruned > 0 {
-		w = newWords(kept)
+		w = newValueIndex(kept)
 	}
 	return kept, w, pruned, bounded
 }
 
 // observedBounds returns the observed values. It maps each to the earliest return of a read that its write certainly
 // precedes, or to [never].
-func observations(ops []op, w *words) map[string]int64 {
+func observedBounds(ops []op, w *valueIndex) map[string]int64 {
 	bound := map[string]int64{}
-	var again []string // a worklist of the values whose bound changed
+	var worklist []string // a worklist of the values whose bound changed
 	see := func(found *string, ret int64) {
 		p := w.parse(found)
-		if p.ways != 1 {
+		if p.parseCount != 1 {
 			ret = never
 		}
-		for _, v := range p.words {
+		for _, v := range p.parts {
 			if old, ok := bound[v]; !ok || ret < old {
 				bound[v] = ret
-				again = append(again, v)
+				worklist = append(worklist, v)
 			}
 		}
 	}
@@ -85,13 +85,13 @@ func observations(ops []op, w *words) map[string]int64 {
 			see(ops[i].Result, ops[i].Return)
 		}
 	}
-	for len(again) > 0 {
-		v := again[len(again)-1]
-		again = again[:len(again)-1]
-		for _, i := range w.owners[v] {
+	for len(worklist) > 0 {
+		v := worklist[len(worklist)-1]
+		worklist = worklist[:len(worklist)-1]
+		for _, i := range w.writers[v] {
 			if o := &ops[i]; o.Kind == history.CAS && o.Outcome == history.Unknown {
 				at := bound[v]
-				if len(w.owners[v]) > 1 {
+				if len(w.writers[v]) > 1 {
 					at = never
 				}
 				see(o.Expect, at)

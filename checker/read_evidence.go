@@ -10,31 +10,31 @@ import (
 // readEvidence counts the reads that could have shown a stale or lost write: those that found a written value, those
 // that found the initial state after a write had restored it, and each cas that swapped. The zero value is empty.
 type readEvidence struct {
-	start    *string // the initial value of the keys; nil means absent
-	n        int
-	restored map[string]int64 // by key: when the first write that restored the initial state returned
-	refusal  []byte           // the error text of the last write that had an error
+	initialValue   *string // the initial value of the keys; nil means absent
+	count          int
+	restored       map[string]int64 // by key: when the first write that restored the initial state returned
+	lastWriteError []byte           // the error text of the last write that had an error
 }
 
-func (e *readEvidence) initial(v *string) bool {
-	return v == e.start || v != nil && e.start != nil && *v == *e.start
+func (e *readEvidence) isInitial(v *string) bool {
+	return v == e.initialValue || v != nil && e.initialValue != nil && *v == *e.initialValue
 }
 
 // add counts the next operation. It retains only the initial value, which histories from other tools can have.
 func (e *readEvidence) add(h *history.Op) {
 	if h.Client < 0 {
-		e.start = h.Value
+		e.initialValue = h.Value
 		return
 	}
 	if h.Kind != history.Get && h.Error != "" {
-		e.refusal = append(e.refusal[:0], h.Error...)
+		e.lastWriteError = append(e.lastWriteError[:0], h.Error...)
 	}
 	o := op{Op: h}
 	at, restored := e.restored[h.Key]
-	if o.observes() && (!e.initial(h.Result) || h.Swapped || restored && at <= h.Call) {
-		e.n++
+	if o.observes() && (!e.isInitial(h.Result) || h.Swapped || restored && at <= h.Call) {
+		e.count++
 	}
-	if !restored && o.completed() && o.writes() && e.initial(h.Value) {
+	if !restored && o.completed() && o.writes() && e.isInitial(h.Value) {
 		if e.restored == nil {
 			e.restored = map[string]int64{}
 		}
@@ -43,14 +43,14 @@ func (e *readEvidence) add(h *history.Op) {
 }
 
 // missingReason returns the explanation to use if a history has no evidence.
-func (e *readEvidence) missing(c Result) string {
+func (e *readEvidence) missingReason(c Result) string {
 	switch {
 	case c.Ops == 0:
 		return "the history is empty"
 	case c.Counts.Writes == 0:
 		why := fmt.Sprintf("none of %d operations was an acknowledged write, "+
 			"and no read found the value of another write", c.Ops)
-		if line, _, _ := strings.Cut(string(e.refusal), "\n"); e.refusal != nil {
+		if line, _, _ := strings.Cut(string(e.lastWriteError), "\n"); e.lastWriteError != nil {
 			why += fmt.Sprintf("; the last write failed with: %.200s", line)
 		}
 		return why
@@ -66,12 +66,12 @@ func (res *Result) Finding(ops []Operation) Finding {
 	for i := range ops {
 		seen.add(&ops[i])
 	}
-	return seen.linearizable(*res, DurabilityResult{})
+	return seen.linearizableFinding(*res, DurabilityResult{})
 }
 
-func (e *readEvidence) linearizable(c Result, d DurabilityResult) Finding {
+func (e *readEvidence) linearizableFinding(c Result, d DurabilityResult) Finding {
 	f := Finding{Name: Linearizable, Verdict: c.Verdict, Main: true, Conflicts: c.Conflicts}
-	f.Evidence = Evidence{max(e.n, c.Found), "reads of written keys"} // a read of an absent key can be a conflict too
+	f.Evidence = Evidence{max(e.count, c.Found), "reads of written keys"} // a read of an absent key can be a conflict too
 	switch c.Verdict {
 	case Illegal:
 		f.Why = "not linearizable"
@@ -86,5 +86,5 @@ func (e *readEvidence) linearizable(c Result, d DurabilityResult) Finding {
 	default:
 		f.Why = fmt.Sprintf("linearizable (%d operations, %d keys)", c.Ops, c.Keys)
 	}
-	return f.RequireEvidence(e.missing(c))
+	return f.RequireEvidence(e.missingReason(c))
 }

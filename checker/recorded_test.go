@@ -80,7 +80,7 @@ func TestRecordedHistoriesGetTheirKnownVerdicts(t *testing.T) {
 			ops := readKVLog(t, filepath.Join(dir, tt.file))
 			start := time.Now()
 			res := check(t, ops, Options{Budget: 60 * time.Second})
-			t.Logf("%d operations, %d keys, %d pieces, the longest of %d, in %v: %s %v", res.Ops, res.Keys, res.Counts.Pieces, res.Counts.Longest, time.Since(start).Round(time.Microsecond), res.Verdict, labels(res))
+			t.Logf("%d operations, %d keys, %d pieces, the longest of %d, in %v: %s %v", res.Ops, res.Keys, res.Counts.Pieces, res.Counts.Longest, time.Since(start).Round(time.Microsecond), res.Verdict, countLabels(res))
 			if res.Verdict != tt.want {
 				t.Errorf("Check(%s) = %s (%s), want %s", tt.file, res.Verdict, res.Why, tt.want)
 			}
@@ -91,7 +91,7 @@ func TestRecordedHistoriesGetTheirKnownVerdicts(t *testing.T) {
 	}
 }
 
-func labels(res Result) map[string]int {
+func countLabels(res Result) map[string]int {
 	out := map[string]int{}
 	for _, c := range res.Conflicts {
 		out[c.Label]++

@@ -15,7 +15,7 @@ import (
 // violations in the register histories of other tools, which write only a few distinct values.
 
 // stateAfter returns the key's value after an operation: the value that it wrote, or else the value that it found.
-func left(o *op) *string {
+func stateAfter(o *op) *string {
 	if o.writes() {
 		return o.Value
 	}
@@ -24,52 +24,52 @@ func left(o *op) *string {
 
 // A latestOps tracks two of the operations added to it: the one that was called last, and the last-called one among
 // those that left a different state than that one.
-type recent struct{ first, other *op }
+type latestOps struct{ latest, latestOther *op }
 
-func (r *recent) add(o *op) {
+func (r *latestOps) add(o *op) {
 	switch {
-	case r.first == nil:
-		r.first = o
-	case equal(left(o), left(r.first)):
-		if o.Call > r.first.Call {
-			r.first = o
+	case r.latest == nil:
+		r.latest = o
+	case equal(stateAfter(o), stateAfter(r.latest)):
+		if o.Call > r.latest.Call {
+			r.latest = o
 		}
-	case o.Call > r.first.Call:
-		r.first, r.other = o, r.first
-	case r.other == nil || o.Call > r.other.Call:
-		r.other = o
+	case o.Call > r.latest.Call:
+		r.latest, r.latestOther = o, r.latest
+	case r.latestOther == nil || o.Call > r.latestOther.Call:
+		r.latestOther = o
 	}
 }
 
 // latestExcept returns the last-called operation that left a state other than v, or nil.
-func (r *recent) not(v *string) *op {
-	if r.first != nil && equal(left(r.first), v) {
-		return r.other
+func (r *latestOps) latestExcept(v *string) *op {
+	if r.latest != nil && equal(stateAfter(r.latest), v) {
+		return r.latestOther
 	}
-	return r.first
+	return r.latest
 }
 
 // A valueWriters lists the writes of one value. all is in call order, and lastReturned[i] is the write in all[:i+1]
 // that returned last.
-type writers struct{ all, last []*op }
+type valueWriters struct{ all, lastReturned []*op }
 
-func (w *writers) add(o *op) {
+func (w *valueWriters) add(o *op) {
 	last := o
-	if n := len(w.last); n > 0 && w.last[n-1].ret > o.ret {
-		last = w.last[n-1]
+	if n := len(w.lastReturned); n > 0 && w.lastReturned[n-1].ret > o.ret {
+		last = w.lastReturned[n-1]
 	}
 	w.all = append(w.all, o)
-	w.last = append(w.last, last)
+	w.lastReturned = append(w.lastReturned, last)
 }
 
 // findRepeatedValueConflicts finds reads of a repeatedly written value that none of its writes can explain.
-func (f *finder) repeated() {
-	if len(f.w.elem) > 0 { // with appends, an observed value can have many derivations
-		f.fewer()
+func (f *conflictFinder) findRepeatedValueConflicts() {
+	if len(f.values.elems) > 0 { // with appends, an observed value can have many derivations
+		f.findMissingRepeatedAppends()
 		return
 	}
-	of := map[string]*writers{}
-	var deletes writers
+	writersByValue := map[string]*valueWriters{}
+	var deletes valueWriters
 	var done []*op // the completed operations, sorted by return time below
 	for i := range f.ops {
 		o := &f.ops[i]
@@ -78,17 +78,17 @@ func (f *finder) repeated() {
 		}
 		switch {
 		case !o.writes():
-		case o.bare():
+		case o.isBareDelete():
 			deletes.add(o)
 		default:
-			if of[*o.Value] == nil {
-				of[*o.Value] = &writers{}
+			if writersByValue[*o.Value] == nil {
+				writersByValue[*o.Value] = &valueWriters{}
 			}
-			of[*o.Value].add(o)
+			writersByValue[*o.Value].add(o)
 		}
 	}
 	slices.SortStableFunc(done, func(a, b *op) int { return cmp.Compare(a.ret, b.ret) })
-	var puts, seen recent
+	var puts, seen latestOps
 	refused := map[string]*op{} // by expected value: the last-called blind cas that was refused
 	for i := range f.ops {
 		z := &f.ops[i]
@@ -113,9 +113,9 @@ func (f *finder) repeated() {
 			continue
 		}
 		by := &deletes
-		since := (*op)(nil)
+		lastWriter := (*op)(nil)
 		if z.Result != nil {
-			by = of[*z.Result]
+			by = writersByValue[*z.Result]
 		}
 		// the rules for unique values cover this read
 		if by == nil || len(by.all) < 2 && z.Result != nil || len(by.all) == 0 {
@@ -123,21 +123,21 @@ func (f *finder) repeated() {
 		}
 		n, _ := slices.BinarySearchFunc(by.all, z.Return+1, func(o *op, t int64) int { return cmp.Compare(o.Call, t) })
 		if n == 0 && z.Result != nil {
-			if !f.full() {
-				f.conflict("read from the future", fmt.Sprintf("%s found %s before it was written, first by %s", f.who(z), f.saw(z.Result), f.who(by.all[0])), by.all[0].Call, z, by.all[0])
+			if !f.countIfFull() {
+				f.addConflict("read from the future", fmt.Sprintf("%s found %s before it was written, first by %s", f.opName(z), f.formatFound(z.Result), f.opName(by.all[0])), by.all[0].Call, z, by.all[0])
 			}
 			continue
 		}
 		if n > 0 {
-			since = by.last[n-1]
+			lastWriter = by.lastReturned[n-1]
 		}
-		blocks := []*op{puts.not(z.Result), seen.not(z.Result)}
+		intervening := []*op{puts.latestExcept(z.Result), seen.latestExcept(z.Result)}
 		if z.Result != nil {
-			blocks = append(blocks, refused[*z.Result])
+			intervening = append(intervening, refused[*z.Result])
 		}
-		for _, b := range blocks {
-			if b != nil && (since == nil || since.ret < b.Call) && !f.full() {
-				f.over(z, since, b, n)
+		for _, b := range intervening {
+			if b != nil && (lastWriter == nil || lastWriter.ret < b.Call) && !f.countIfFull() {
+				f.reportOverwrittenValue(z, lastWriter, b, n)
 				break
 			}
 		}
@@ -146,25 +146,25 @@ func (f *finder) repeated() {
 
 // reportOverwrittenValue reports that z found a value after operation b had found or written a different one. n writes
 // of z's value were called before z returned, and lastWriter is the one that returned last.
-func (f *finder) over(z, since, b *op, n int) {
-	label := labelBackwards
-	what := fmt.Sprintf("%s had found %s", f.who(b), f.saw(left(b)))
+func (f *conflictFinder) reportOverwrittenValue(z, lastWriter, b *op, n int) {
+	label := labelNonMonotonic
+	what := fmt.Sprintf("%s had found %s", f.opName(b), f.formatFound(stateAfter(b)))
 	switch {
 	case b.Blind:
 		label = labelStale
-		what = fmt.Sprintf("%s had been rejected because the value was not %s", f.who(b),
-			f.show(b.Expect))
+		what = fmt.Sprintf("%s had been rejected because the value was not %s", f.opName(b),
+			f.formatWritten(b.Expect))
 	case b.writes():
 		label = labelStale
-		what = f.did(b) + " had been acknowledged"
-		if f.neverSeen(&block{writer: b, f: b.ret}, z) {
+		what = f.nameWithValue(b) + " had been acknowledged"
+		if f.neverSeen(&block{writer: b, minReturn: b.ret}, z) {
 			label = lostLabel(b)
 		}
 	}
 	if z.writes() {
 		label = "lost update"
 	}
-	wrote, past := "wrote "+f.saw(z.Result), "written "+f.saw(z.Result)
+	wrote, past := "wrote "+f.formatFound(z.Result), "written "+f.formatFound(z.Result)
 	if z.Result == nil {
 		wrote = "deleted the key"
 		past = "deleted the key"
@@ -173,29 +173,29 @@ func (f *finder) over(z, since, b *op, n int) {
 	switch {
 	case n == 1:
 		before = fmt.Sprintf("only op %d had %s by then, and it returned at %s, before that operation was called",
-			since.ID, past, f.sec(since.ret))
+			lastWriter.ID, past, f.formatTime(lastWriter.ret))
 	case n > 1:
 		before = fmt.Sprintf("the %d operations that had %s by then all returned before that operation was called, "+
-			"the last, op %d, at %s", n, past, since.ID, f.sec(since.ret))
+			"the last, op %d, at %s", n, past, lastWriter.ID, f.formatTime(lastWriter.ret))
 	}
-	f.conflict(label, fmt.Sprintf("%s found %s %s %s; %s", f.who(z), f.saw(z.Result), f.later(b.ret, z.Call), what, before), z.Return, z, since, b)
+	f.addConflict(label, fmt.Sprintf("%s found %s %s %s; %s", f.opName(z), f.formatFound(z.Result), f.formatGap(b.ret, z.Call), what, before), z.Return, z, lastWriter, b)
 	if !b.Blind && b.writes() {
 		f.markOvertaken(z, b)
 	}
-	f.arrows(fmt.Sprintf("an operation that %s before operation %d: %s", wrote, b.ID, before),
-		fmt.Sprintf("operation %d before operation %d: it returned at %s, and the other was called at %s", b.ID, z.ID, f.sec(b.ret), f.sec(z.Call)))
+	f.setArrows(fmt.Sprintf("an operation that %s before operation %d: %s", wrote, b.ID, before),
+		fmt.Sprintf("operation %d before operation %d: it returned at %s, and the other was called at %s", b.ID, z.ID, f.formatTime(b.ret), f.formatTime(z.Call)))
 }
 
 // findMissingRepeatedAppends finds reads of a list that contain a repeated element fewer times than it had been
 // appended when the read was called. It applies only if all writes are appends, so that no element can be removed.
-func (f *finder) fewer() {
+func (f *conflictFinder) findMissingRepeatedAppends() {
 	appends := map[string][]*op{} // by element: the appends that certainly took effect, sorted by return below
 	for i := range f.ops {
 		switch o := &f.ops[i]; {
 		case !o.writes():
 		case o.Kind != history.Append:
 			return
-		case o.ret != never && len(f.w.owners[*o.Value]) > 1:
+		case o.ret != never && len(f.values.writers[*o.Value]) > 1:
 			appends[*o.Value] = append(appends[*o.Value], o)
 		}
 	}
@@ -207,17 +207,17 @@ func (f *finder) fewer() {
 		if len(appends) == 0 || f.outOfTime() {
 			return
 		}
-		p := f.w.parse(z.Result)
-		if !z.observes() || p.ways != 1 {
+		p := f.values.parse(z.Result)
+		if !z.observes() || p.parseCount != 1 {
 			continue
 		}
 		has := map[string]int{}
-		for _, v := range p.words {
+		for _, v := range p.parts {
 			has[v]++
 		}
 		for v, by := range appends {
 			n, _ := slices.BinarySearchFunc(by, z.Call, func(o *op, t int64) int { return cmp.Compare(o.ret, t) })
-			if n <= has[v] || f.full() {
+			if n <= has[v] || f.countIfFull() {
 				continue
 			}
 			label := "lost append"
@@ -226,13 +226,13 @@ func (f *finder) fewer() {
 			}) {
 				label = labelStale
 			}
-			f.conflict(label, fmt.Sprintf("%s found %s, which has %s %s, although it had been appended %s before, the last time by %s",
-				f.who(z), f.saw(z.Result), f.show(&v), times(has[v]), times(n), f.who(by[n-1])), z.Return, append([]*op{z}, by[:n]...)...)
+			f.addConflict(label, fmt.Sprintf("%s found %s, which has %s %s, although it had been appended %s before, the last time by %s",
+				f.opName(z), f.formatFound(z.Result), f.formatWritten(&v), formatCount(has[v]), formatCount(n), f.opName(by[n-1])), z.Return, append([]*op{z}, by[:n]...)...)
 		}
 	}
 }
 
-func times(n int) string {
+func formatCount(n int) string {
 	switch n {
 	case 0:
 		return "not at all"

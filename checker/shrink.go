@@ -14,9 +14,9 @@ import (
 // removes operations as long as the rest stays illegal. Every step only relaxes constraints (see
 // [removeWithDependents]), so the reduction itself cannot introduce a violation. done is false if the time ran out
 // first.
-func shrink(k *keyed, p piece, l *limit) (c Conflict, done bool) {
-	stop := earlier(time.Now().Add(min(time.Duration(max(l.explain.Load(), 0)), time.Second)), l.deadline)
-	defer func(start time.Time) { l.explain.Add(-int64(time.Since(start))) }(time.Now())
+func shrink(k *keyHistory, p segment, l *budget) (c Conflict, done bool) {
+	stop := earlier(time.Now().Add(min(time.Duration(max(l.explainTimeLeft.Load(), 0)), time.Second)), l.deadline)
+	defer func(start time.Time) { l.explainTimeLeft.Add(-int64(time.Since(start))) }(time.Now())
 	illegal := func(ops []op) bool {
 		now := time.Now()
 		if len(ops) == 0 || now.After(stop) {
@@ -26,14 +26,14 @@ func shrink(k *keyed, p piece, l *limit) (c Conflict, done bool) {
 		if until.After(stop) {
 			until = stop
 		}
-		v, _, _ := settle(piece{p.init, ops}, l, until)
+		v, _, _ := decideSegment(segment{p.init, ops}, l, until)
 		return v == Illegal
 	}
-	ops, at := shortest(p.ops, illegal)
+	ops, at := shortestIllegalPrefix(p.ops, illegal)
 	known := ops
-	ops = minimize(ops, newWords(k.ops), illegal, func() bool { return l.ctx.Err() != nil || time.Now().After(stop) })
-	g := l.instead(p.init, known, at)
-	c = Conflict{Key: k.key, Label: g.label, At: at, Text: l.listed(k.key, k.start(p.init), g, ops)}
+	ops = minimize(ops, newValueIndex(k.ops), illegal, func() bool { return l.ctx.Err() != nil || time.Now().After(stop) })
+	g := l.diagnose(p.init, known, at)
+	c = Conflict{Key: k.key, Label: g.label, At: at, Text: l.describeCounterexample(k.key, k.initialState(p.init), g, ops)}
 	for i := range ops {
 		c.Ops = append(c.Ops, ops[i].ID)
 	}
@@ -41,7 +41,7 @@ func shrink(k *keyed, p piece, l *limit) (c Conflict, done bool) {
 }
 
 // conflictFromCore builds a conflict from the block engine's core, without shrinking it.
-func (l *limit) contradiction(k *keyed, r ruling) Conflict {
+func (l *budget) conflictFromCore(k *keyHistory, r blockResult) Conflict {
 	c := Conflict{Key: k.key, Label: "not linearizable"}
 	byID := map[int64]*history.Op{}
 	for i := range k.ops {
@@ -56,14 +56,14 @@ func (l *limit) contradiction(k *keyed, r ruling) Conflict {
 			c.At = max(c.At, ops[i].Return)
 		}
 	}
-	c.Text = l.listed(k.key, k.start(nil), guilt{}, ops)
+	c.Text = l.describeCounterexample(k.key, k.initialState(nil), diagnosis{}, ops)
 	return c
 }
 
 // initialState returns the state to report as the start of a counterexample, for a segment that starts from init. The
 // key's initial value may come from a synthetic write, which the counterexample need not contain.
-func (k *keyed) start(init *string) *string {
-	if init != nil || slices.ContainsFunc(k.ops, func(o op) bool { return o.bare() }) {
+func (k *keyHistory) initialState(init *string) *string {
+	if init != nil || slices.ContainsFunc(k.ops, func(o op) bool { return o.isBareDelete() }) {
 		return init
 	}
 	if at := slices.IndexFunc(k.ops, func(o op) bool { return o.Client < 0 }); at >= 0 {
@@ -72,16 +72,16 @@ func (k *keyed) start(init *string) *string {
 	return nil
 }
 
-func (t formatter) tell(o *op) string {
+func (t formatter) describeOp(o *op) string {
 	var b strings.Builder
-	b.WriteString(t.who(o))
+	b.WriteString(t.opName(o))
 	if o.Kind == history.CAS {
-		fmt.Fprintf(&b, " %s→%s", t.show(o.Expect), t.show(o.Value))
+		fmt.Fprintf(&b, " %s→%s", t.formatWritten(o.Expect), t.formatWritten(o.Value))
 	} else if o.Value != nil {
-		fmt.Fprintf(&b, " %s", t.show(o.Value))
+		fmt.Fprintf(&b, " %s", t.formatWritten(o.Value))
 	}
 	if o.observes() {
-		fmt.Fprintf(&b, " found %s", t.saw(o.Result))
+		fmt.Fprintf(&b, " found %s", t.formatFound(o.Result))
 	}
 	if o.completed() && o.Kind == history.CAS && !o.Swapped {
 		b.WriteString(", not swapped")
@@ -92,7 +92,7 @@ func (t formatter) tell(o *op) string {
 // shortestIllegalPrefix returns the shortest illegal prefix of a history, and the time at which it ends. Writes that
 // are in flight at that time get an unknown outcome. A history is linearizable only if all its prefixes are (Herlihy
 // and Wing 1990).
-func shortest(ops []op, illegal func([]op) bool) ([]op, int64) {
+func shortestIllegalPrefix(ops []op, illegal func([]op) bool) ([]op, int64) {
 	var ends []int64
 	for i := range ops {
 		if ops[i].completed() {
@@ -101,7 +101,7 @@ func shortest(ops []op, illegal func([]op) bool) ([]op, int64) {
 	}
 	slices.Sort(ends)
 	n, _ := slices.BinarySearchFunc(ends, true, func(t int64, _ bool) int {
-		if illegal(until(ops, t)) {
+		if illegal(prefixAt(ops, t)) {
 			return 0
 		}
 		return -1
@@ -109,12 +109,12 @@ func shortest(ops []op, illegal func([]op) bool) ([]op, int64) {
 	if n >= len(ends) { // the illegal callback ran out of time
 		return ops, ends[len(ends)-1]
 	}
-	return until(ops, ends[n]), ends[n]
+	return prefixAt(ops, ends[n]), ends[n]
 }
 
 // prefixAt returns the history as it was known at time t. Writes that are in flight at t get an unknown outcome, and
 // reads that are in flight are left out.
-func until(ops []op, t int64) []op {
+func prefixAt(ops []op, t int64) []op {
 	var out []op
 	for _, o := range ops {
 		switch {
@@ -133,11 +133,11 @@ func until(ops []op, t int64) []op {
 }
 
 // minimize removes as many operations as it can while the rest stays illegal. It stops early if timedOut returns true.
-func minimize(ops []op, w *words, illegal func([]op) bool, over func() bool) []op {
+func minimize(ops []op, w *valueIndex, illegal func([]op) bool, timedOut func() bool) []op {
 	for size := (len(ops) + 1) / 2; size > 0; {
 		smaller := false
-		for at := 0; at < len(ops) && !over(); {
-			rest := without(ops, at, min(at+size, len(ops)), w)
+		for at := 0; at < len(ops) && !timedOut(); {
+			rest := removeWithDependents(ops, at, min(at+size, len(ops)), w)
 			if len(rest) < len(ops) && illegal(rest) {
 				ops = rest
 				smaller = true
@@ -160,16 +160,16 @@ func minimize(ops []op, w *words, illegal func([]op) bool, over func() bool) []o
 // that contains the removed value, so deleting the removed operations gives a linearization of the rest. Other writes
 // of the same value can stay, since no remaining operation observes them. Writes that cannot be identified by their
 // value are never removed. A blind cas may depend on any write, so all of them are removed if any write is.
-func without(ops []op, from, to int, w *words) []op {
-	gone := map[string]bool{}
+func removeWithDependents(ops []op, from, to int, w *valueIndex) []op {
+	removed := map[string]bool{}
 	drop := make([]bool, len(ops))
 	take := func(i int) {
 		o := &ops[i]
 		if o.writes() {
-			if w.empty || o.Value == nil {
+			if w.hasEmptyValue || o.Value == nil {
 				return
 			}
-			gone[*o.Value] = true
+			removed[*o.Value] = true
 		}
 		drop[i] = true
 	}
@@ -177,13 +177,13 @@ func without(ops []op, from, to int, w *words) []op {
 		take(i)
 	}
 	for i := range ops {
-		drop[i] = drop[i] || len(gone) > 0 && ops[i].Blind
+		drop[i] = drop[i] || len(removed) > 0 && ops[i].Blind
 	}
 	for changed := true; changed; {
 		changed = false
 		for i := range ops {
 			o := &ops[i]
-			if drop[i] || !w.uses(o.Result, gone) && !w.uses(o.Expect, gone) {
+			if drop[i] || !w.usesAny(o.Result, removed) && !w.usesAny(o.Expect, removed) {
 				continue
 			}
 			take(i)
@@ -200,6 +200,6 @@ func without(ops []op, from, to int, w *words) []op {
 }
 
 // usesAny reports whether value v may contain a part that is in removed.
-func (w *words) uses(v *string, gone map[string]bool) bool {
-	return slices.ContainsFunc(w.parse(v).words, func(word string) bool { return gone[word] })
+func (w *valueIndex) usesAny(v *string, removed map[string]bool) bool {
+	return slices.ContainsFunc(w.parse(v).parts, func(part string) bool { return removed[part] })
 }

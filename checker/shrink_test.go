@@ -10,7 +10,7 @@ import (
 	"brownout/internal/history"
 )
 
-func numbers(ops []op) (ids []int64) {
+func opIDs(ops []op) (ids []int64) {
 	for i := range ops {
 		ids = append(ids, ops[i].ID)
 	}
@@ -18,39 +18,39 @@ func numbers(ops []op) (ids []int64) {
 }
 
 // Removing a write must remove the operations that depend on it, and no others.
-func TestWithoutRelaxes(t *testing.T) {
+func TestRemoveWithDependents(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		h        *script
 		from, to int
 		left     []int64
 	}{
-		{"a read", with().put("a", 0, 1).get("a", 2, 3).get("a", 4, 5), 1, 2, []int64{1, 3}},
-		{"a write and who read it", with().put("a", 0, 1).get("a", 2, 3).put("b", 4, 5).get("b", 6, 7), 0, 1, []int64{3, 4}},
-		{"all of them", with().put("a", 0, 1).get("a", 2, 3), 0, 2, nil},
-		{"none of them", with().put("a", 0, 1).get("a", 2, 3), 1, 1, []int64{1, 2}},
-		{"what was swapped for it, and who read that", with().put("a", 0, 1).cas("a", "b", "a", 2, 3).get("b", 4, 5).put("c", 6, 7), 0, 1, []int64{4}},
-		{"a swap of unknown outcome that expects it", with().put("a", 0, 1).cas("a", "b", "a", 2, 3).unknown().put("c", 6, 7), 0, 1, []int64{3}},
-		{"who expected it and found another", with().put("a", 0, 1).put("c", 2, 3).cas("a", "b", "c", 4, 5).get("c", 6, 7), 0, 1, []int64{2, 4}},
-		{"an element and who found it", with().put("v1", 0, 1).app("+a2", 2, 3).get("v1+a2", 4, 5).get("v1", 2, 3), 1, 2, []int64{1, 4}},
-		{"what elements were put after", with().put("v1", 0, 1).app("+a2", 2, 3).get("v1+a2", 4, 5), 0, 1, []int64{2}},
-		{"one of two that wrote the same, and who found that", with().put("a", 0, 1).put("a", 2, 3).get("a", 4, 5), 0, 1, []int64{2}},
-		{"one of two that wrote the same, and another", with().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("b", 6, 7), 1, 3, []int64{1}},
-		{"a delete that leaves nothing stays", with().put("a", 0, 1).add(history.Delete, 2, 3, none).get("-", 4, 5), 1, 2, []int64{1, 2, 3}},
-		{"where a value is empty all writes stay", with().put("", 0, 1).put("a", 2, 3).get("a", 4, 5), 1, 2, []int64{1, 2, 3}},
-		{"what was swapped for it, and who read that of another", with().put("a", 0, 1).cas("a", "b", "a", 2, 3).put("b", 4, 5).get("b", 6, 7), 0, 1, []int64{3}},
-		{"who was told what was not there goes with any write", with().put("a", 0, 1).put("b", 2, 3).blind("q", 4, 5).get("b", 6, 7), 0, 1, []int64{2, 4}},
-		{"and stays without one", with().put("a", 0, 1).get("a", 2, 3).blind("q", 4, 5), 1, 2, []int64{1, 3}},
+		{"a read", newScript().put("a", 0, 1).get("a", 2, 3).get("a", 4, 5), 1, 2, []int64{1, 3}},
+		{"a write and who read it", newScript().put("a", 0, 1).get("a", 2, 3).put("b", 4, 5).get("b", 6, 7), 0, 1, []int64{3, 4}},
+		{"all of them", newScript().put("a", 0, 1).get("a", 2, 3), 0, 2, nil},
+		{"none of them", newScript().put("a", 0, 1).get("a", 2, 3), 1, 1, []int64{1, 2}},
+		{"what was swapped for it, and who read that", newScript().put("a", 0, 1).cas("a", "b", "a", 2, 3).get("b", 4, 5).put("c", 6, 7), 0, 1, []int64{4}},
+		{"a swap of unknown outcome that expects it", newScript().put("a", 0, 1).cas("a", "b", "a", 2, 3).unknown().put("c", 6, 7), 0, 1, []int64{3}},
+		{"who expected it and found another", newScript().put("a", 0, 1).put("c", 2, 3).cas("a", "b", "c", 4, 5).get("c", 6, 7), 0, 1, []int64{2, 4}},
+		{"an element and who found it", newScript().put("v1", 0, 1).append("+a2", 2, 3).get("v1+a2", 4, 5).get("v1", 2, 3), 1, 2, []int64{1, 4}},
+		{"what elements were put after", newScript().put("v1", 0, 1).append("+a2", 2, 3).get("v1+a2", 4, 5), 0, 1, []int64{2}},
+		{"one of two that wrote the same, and who found that", newScript().put("a", 0, 1).put("a", 2, 3).get("a", 4, 5), 0, 1, []int64{2}},
+		{"one of two that wrote the same, and another", newScript().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("b", 6, 7), 1, 3, []int64{1}},
+		{"a delete that leaves nothing stays", newScript().put("a", 0, 1).add(history.Delete, 2, 3, noValue).get("-", 4, 5), 1, 2, []int64{1, 2, 3}},
+		{"where a value is empty all writes stay", newScript().put("", 0, 1).put("a", 2, 3).get("a", 4, 5), 1, 2, []int64{1, 2, 3}},
+		{"what was swapped for it, and who read that of another", newScript().put("a", 0, 1).cas("a", "b", "a", 2, 3).put("b", 4, 5).get("b", 6, 7), 0, 1, []int64{3}},
+		{"who was told what was not there goes with any write", newScript().put("a", 0, 1).put("b", 2, 3).blindCAS("q", 4, 5).get("b", 6, 7), 0, 1, []int64{2, 4}},
+		{"and stays without one", newScript().put("a", 0, 1).get("a", 2, 3).blindCAS("q", 4, 5), 1, 2, []int64{1, 3}},
 	} {
-		k := split(tt.h.ops)[0]
-		if got := numbers(without(k.ops, tt.from, tt.to, newWords(k.ops))); !slices.Equal(got, tt.left) {
+		k := splitByKey(tt.h.ops)[0]
+		if got := opIDs(removeWithDependents(k.ops, tt.from, tt.to, newValueIndex(k.ops))); !slices.Equal(got, tt.left) {
 			t.Errorf("%s: %v are left, want %v", tt.name, got, tt.left)
 		}
 	}
 }
 
 // This test runs minimize with fake predicates that require specific operation IDs.
-func TestMinimizeLeavesNothingThatCanGo(t *testing.T) {
+func TestMinimizeKeepsOnlyRequiredOperations(t *testing.T) {
 	all := func(ids ...int64) func([]int64) bool {
 		return func(have []int64) bool {
 			return !slices.ContainsFunc(ids, func(id int64) bool { return !slices.Contains(have, id) })
@@ -71,19 +71,19 @@ func TestMinimizeLeavesNothingThatCanGo(t *testing.T) {
 		}, []int64{1}},
 		{"alone", 1, all(1), []int64{1}},
 	} {
-		h := with()
+		h := newScript()
 		for i := range tt.n {
 			h.get("-", tt.n-i, tt.n+10) // call times descend as the IDs ascend
 		}
-		ops, asked := split(h.ops)[0].ops, 0
-		got := minimize(ops, newWords(ops), func(rest []op) bool {
+		ops, asked := splitByKey(h.ops)[0].ops, 0
+		got := minimize(ops, newValueIndex(ops), func(rest []op) bool {
 			asked++
-			return tt.illegal(numbers(rest))
+			return tt.illegal(opIDs(rest))
 		}, func() bool { return false })
 		want := slices.Clone(tt.want)
 		slices.Reverse(want) // minimize sorts its result by call time
-		if !slices.Equal(numbers(got), want) {
-			t.Errorf("%s: %v are left, want %v", tt.name, numbers(got), want)
+		if !slices.Equal(opIDs(got), want) {
+			t.Errorf("%s: %v are left, want %v", tt.name, opIDs(got), want)
 		}
 		if asked > 200 {
 			t.Errorf("%s: %d questions for %d operations", tt.name, asked, tt.n)
@@ -93,10 +93,10 @@ func TestMinimizeLeavesNothingThatCanGo(t *testing.T) {
 
 // Two operations wrote the value that a stale read found. The one that the conflict does not name must be dropped,
 // whether it is the first or the second.
-func TestLeanLeavesOutWhoeverIsNotNamed(t *testing.T) {
-	ops := split(with().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7).ops)[0].ops
+func TestDropRedundantWritersKeepsTheNamedWriter(t *testing.T) {
+	ops := splitByKey(newScript().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).get("a", 6, 7).ops)[0].ops
 	for _, named := range []int64{1, 2} {
-		got := numbers(lean(slices.Clone(ops), []int64{named, 4}, newLimit(t.Context(), Options{Budget: time.Minute, Memory: 1 << 40})))
+		got := opIDs(dropRedundantWriters(slices.Clone(ops), []int64{named, 4}, newBudget(t.Context(), Options{Budget: time.Minute, Memory: 1 << 40})))
 		if want := []int64{named, 3, 4}; !slices.Equal(got, want) {
 			t.Errorf("of a core that names %d are left %v, want %v", named, got, want)
 		}
@@ -104,9 +104,9 @@ func TestLeanLeavesOutWhoeverIsNotNamed(t *testing.T) {
 }
 
 // The times in this test are in ms.
-func TestUntil(t *testing.T) {
-	ops := split(with().put("a", 0, 5).get("a", 1, 9).put("b", 2, 9).cas("a", "c", "a", 3, 9).cas("x", "d", "a", 4, 9).
-		put("e", 4, 6).unknown().put("f", 9, 12).get("a", 4, 5).app("g", 5, 9).cas("a", "h", "a", 5, 7).unknown().ops)[0].ops
+func TestPrefixAt(t *testing.T) {
+	ops := splitByKey(newScript().put("a", 0, 5).get("a", 1, 9).put("b", 2, 9).cas("a", "c", "a", 3, 9).cas("x", "d", "a", 4, 9).
+		put("e", 4, 6).unknown().put("f", 9, 12).get("a", 4, 5).append("g", 5, 9).cas("a", "h", "a", 5, 7).unknown().ops)[0].ops
 	for _, tt := range []struct {
 		at   int64
 		want map[int64]history.Outcome
@@ -117,9 +117,9 @@ func TestUntil(t *testing.T) {
 		{8, map[int64]history.Outcome{1: history.OK, 3: history.Unknown, 4: history.Unknown, 6: history.Unknown, 8: history.OK, 9: history.Unknown, 10: history.Unknown}},
 		{9, map[int64]history.Outcome{1: history.OK, 2: history.OK, 3: history.OK, 4: history.OK, 5: history.OK, 6: history.Unknown, 7: history.Unknown, 8: history.OK, 9: history.OK, 10: history.Unknown}},
 	} {
-		got := until(ops, tt.at*1e6)
+		got := prefixAt(ops, tt.at*1e6)
 		if len(got) != len(tt.want) {
-			t.Errorf("at %d ms: %v are known, want %v", tt.at, numbers(got), tt.want)
+			t.Errorf("at %d ms: %v are known, want %v", tt.at, opIDs(got), tt.want)
 		}
 		for i := range got {
 			o := &got[i]
@@ -127,16 +127,16 @@ func TestUntil(t *testing.T) {
 				t.Errorf("at %d ms: operation %d is %v, want %v", tt.at, o.ID, o.Outcome, want)
 			}
 			if open := o.Outcome == history.Unknown; open && (o.Result != nil || o.Swapped || o.ret != never) {
-				t.Errorf("at %d ms: operation %d is open and has %s, swapped %t, until %d", tt.at, o.ID, show(o.Result), o.Swapped, o.ret)
+				t.Errorf("at %d ms: operation %d is open and has %s, swapped %t, until %d", tt.at, o.ID, quoteValue(o.Result), o.Swapped, o.ret)
 			}
 		}
 	}
 }
 
-func TestShortest(t *testing.T) {
-	ops := split(with().put("a", 0, 1).put("b", 2, 3).get("b", 4, 5).get("a", 6, 7).get("b", 8, 9).put("u", 8, 9).unknown().ops)[0].ops
+func TestShortestIllegalPrefix(t *testing.T) {
+	ops := splitByKey(newScript().put("a", 0, 1).put("b", 2, 3).get("b", 4, 5).get("a", 6, 7).get("b", 8, 9).put("u", 8, 9).unknown().ops)[0].ops
 	from := func(n int64) func([]op) bool {
-		return func(some []op) bool { return slices.Contains(numbers(some), n) }
+		return func(some []op) bool { return slices.Contains(opIDs(some), n) }
 	}
 	for _, tt := range []struct {
 		name    string
@@ -149,18 +149,18 @@ func TestShortest(t *testing.T) {
 		{"by the last", from(5), []int64{1, 2, 3, 4, 5, 6}, 9},
 		{"the oracle had no time", func([]op) bool { return false }, []int64{1, 2, 3, 4, 5, 6}, 9},
 	} {
-		if got, at := shortest(ops, tt.illegal); !slices.Equal(numbers(got), tt.want) || at != tt.at*1e6 {
-			t.Errorf("%s: %v until %d ns, want %v until %d ms", tt.name, numbers(got), at, tt.want, tt.at)
+		if got, at := shortestIllegalPrefix(ops, tt.illegal); !slices.Equal(opIDs(got), tt.want) || at != tt.at*1e6 {
+			t.Errorf("%s: %v until %d ns, want %v until %d ms", tt.name, opIDs(got), at, tt.want, tt.at)
 		}
 	}
 }
 
 // Even with no time for explanations, Check must return a verdict, with the operations of the block engine's core.
-func TestAVerdictNeedsNoExplanation(t *testing.T) {
-	h, list := with(), ""
+func TestCheckReturnsAVerdictWithoutTimeToExplain(t *testing.T) {
+	h, list := newScript(), ""
 	for i := range int64(400) {
 		v := fmt.Sprintf("+%d", i)
-		h.app(v, 10*i, 10*i+5)
+		h.append(v, 10*i, 10*i+5)
 		list += v
 	}
 	h.get(strings.Replace(list, "+5+6+", "+6+5+", 1), 5000, 5001)
@@ -172,23 +172,23 @@ func TestAVerdictNeedsNoExplanation(t *testing.T) {
 	}
 }
 
-func TestTellingOfOperations(t *testing.T) {
+func TestDescribeOp(t *testing.T) {
 	for _, tt := range []struct {
 		h    *script
 		want string
 	}{
-		{with().put("a", 0, 1), ` "a"`},
-		{with().get("a", 0, 1), ` found "a"`},
-		{with().get("-", 0, 1), " found " + show(nil)},
-		{with().get("a", 0, 1).unknown(), ""},
-		{with().cas("a", "b", "a", 0, 1), ` "a"→"b" found "a"`},
-		{with().cas("a", "b", "c", 0, 1), ` "a"→"b" found "c", not swapped`},
-		{with().cas("a", "b", "c", 0, 1).unknown(), ` "a"→"b"`},
-		{with().add(history.Delete, 0, 1, none), ""},
+		{newScript().put("a", 0, 1), ` "a"`},
+		{newScript().get("a", 0, 1), ` found "a"`},
+		{newScript().get("-", 0, 1), " found " + quoteValue(nil)},
+		{newScript().get("a", 0, 1).unknown(), ""},
+		{newScript().cas("a", "b", "a", 0, 1), ` "a"→"b" found "a"`},
+		{newScript().cas("a", "b", "c", 0, 1), ` "a"→"b" found "c", not swapped`},
+		{newScript().cas("a", "b", "c", 0, 1).unknown(), ` "a"→"b"`},
+		{newScript().add(history.Delete, 0, 1, noValue), ""},
 	} {
 		o := op{&tt.h.ops[0], never}
-		who := formatter{}.who(&o)
-		if got := (formatter{}).tell(&o); got != who+tt.want {
+		who := formatter{}.opName(&o)
+		if got := (formatter{}).describeOp(&o); got != who+tt.want {
 			t.Errorf("told: %q, want %q", got, who+tt.want)
 		}
 	}
@@ -196,13 +196,13 @@ func TestTellingOfOperations(t *testing.T) {
 
 // A violation that only a search can prove must be reported with few operations. If many remain, the text only needs to
 // name the read that found an impossible value.
-func TestShrunkStories(t *testing.T) {
-	few := with().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).put("b", 6, 7)
+func TestShrinkLimitsTheOperationsInAMessage(t *testing.T) {
+	few := newScript().put("a", 0, 1).put("a", 2, 3).put("b", 4, 5).put("b", 6, 7)
 	for i := range int64(20) {
 		few.get("b", 10+2*i, 11+2*i)
 	}
 	few.get("a", 60, 61)
-	many := with() // 12 concurrent puts of "a" cannot explain 13 reads of "a" that each follow a put of "b"
+	many := newScript() // 12 concurrent puts of "a" cannot explain 13 reads of "a" that each follow a put of "b"
 	for range 12 {
 		many.put("a", 0, 100)
 	}
@@ -210,23 +210,23 @@ func TestShrunkStories(t *testing.T) {
 		many.put("b", 1+8*i, 2+8*i).get("a", 3+8*i, 4+8*i)
 	}
 	for _, tt := range []struct {
-		name string
-		h    *script
-		most int
-		list bool
+		name   string
+		h      *script
+		maxOps int
+		list   bool
 	}{{"few", few, 5, true}, {"many", many, 40, false}} {
-		c := split(tt.h.ops)[0]
+		c := splitByKey(tt.h.ops)[0]
 		sortOps(c.ops)
-		got, _ := shrink(&c, piece{ops: c.ops}, newLimit(t.Context(), Options{}.withDefaults()))
-		if len(got.Ops) == 0 || len(got.Ops) > tt.most {
-			t.Errorf("%s: %d operations are told of, want 1..%d: %s", tt.name, len(got.Ops), tt.most, got.Text)
+		got, _ := shrink(&c, segment{ops: c.ops}, newBudget(t.Context(), Options{}.withDefaults()))
+		if len(got.Ops) == 0 || len(got.Ops) > tt.maxOps {
+			t.Errorf("%s: %d operations are told of, want 1..%d: %s", tt.name, len(got.Ops), tt.maxOps, got.Text)
 		}
-		told, who := strings.Count(got.Text, "; ")+
+		listed, diagnosed := strings.Count(got.Text, "; ")+
 			1, strings.Contains(got.Text, `found "a", but the only possible value was "b"`)
 		// on a busy host the diagnosis can time out, and the text lists the operations instead
 		more := strings.Contains(got.Text, fmt.Sprintf("; and %d more", len(got.Ops)-8))
-		if tt.list && (!who || told != len(got.Ops)) || !tt.list && !(who && told == 1) && !(more && told == 9) {
-			t.Errorf("%s: %d told of %d: %s", tt.name, told, len(got.Ops), got.Text)
+		if tt.list && (!diagnosed || listed != len(got.Ops)) || !tt.list && !(diagnosed && listed == 1) && !(more && listed == 9) {
+			t.Errorf("%s: %d told of %d: %s", tt.name, listed, len(got.Ops), got.Text)
 		}
 	}
 }

@@ -15,31 +15,31 @@ import (
 //
 // A history that breaks the rules of [Validate], or lists a client's operations out of order, is loaded whole.
 type Survey struct {
-	store  history.Store
-	res    Result
-	rules  *rules
-	broken bool // set once the validator has rejected an operation
+	store        history.Store
+	res          Result
+	validator    *validator
+	mayBeInvalid bool // set once the validator has rejected an operation
 
-	batch int // the number of operations that are checked at a time
-	whole int // the maximum length of an illegal key that is loaded whole to explain its conflict
+	batchSize      int // the number of operations that are checked at a time
+	maxWholeKeyOps int // the maximum length of an illegal key that is loaded whole to explain its conflict
 
-	durability durability
-	far        map[string][]history.Op // by key: see [violationExcerpt.distantWrites]
+	durability    durabilityCheck
+	distantWrites map[string][]history.Op // by key: see [violationExcerpt.distantWrites]
 }
 
 // NewSurvey returns an empty survey. The caller closes it.
 func NewSurvey() *Survey {
 	return &Survey{
-		res: Result{Model: "kv", Engine: "blocks", Verdict: OK}, rules: newRules(nil), batch: 1 << 14, whole: 200_000,
-		far: map[string][]history.Op{},
+		res: Result{Model: "kv", Engine: "blocks", Verdict: OK}, validator: newValidator(nil), batchSize: 1 << 14, maxWholeKeyOps: 200_000,
+		distantWrites: map[string][]history.Op{},
 	}
 }
 
 // Add adds the next operation. It does not retain o.
 func (s *Survey) Add(o *history.Op) {
-	s.rules.n++
-	s.broken = s.broken || !s.rules.take(o)
-	s.res.count(o)
+	s.validator.opCount++
+	s.mayBeInvalid = s.mayBeInvalid || !s.validator.accept(o)
+	s.res.countOp(o)
 	s.store.Add(o)
 }
 
@@ -51,7 +51,7 @@ func (s *Survey) Close() { s.store.Close() }
 
 // Check decides whether the history is linearizable, like the function [Check]. No operation may be added afterwards.
 func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
-	if s.broken {
+	if s.mayBeInvalid {
 		ops := s.store.All()
 		res, err := Check(ctx, ops, opt)
 		if err != nil {
@@ -62,50 +62,50 @@ func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
 		return res, cmp.Or(s.store.Err(), ctx.Err())
 	}
 	opt = opt.withDefaults()
-	all, l := verdicts{res: s.res, most: opt.Keys}, newLimit(ctx, opt)
+	all, l := resultBuilder{res: s.res, maxConflicts: opt.Keys}, newBudget(ctx, opt)
 	start := time.Now()
 	// The budget is for searches and explanations. Time spent in the linear-time steps extends the deadline.
-	judged := func(linear bool) {
+	endStep := func(linear bool) {
 		if linear {
 			l.deadline = l.deadline.Add(time.Since(start))
 		}
 		start = time.Now()
 	}
-	some := func(ops []history.Op) {
-		keys := split(ops)
-		hard := map[string]bool{}
-		for i, a := range checkKeys(keys, s.rules.touching, l, opt.Workers) {
+	checkBatch := func(ops []history.Op) {
+		keys := splitByKey(ops)
+		needsLossCheck := map[string]bool{}
+		for i, a := range checkKeys(keys, s.validator.backToBack, l, opt.Workers) {
 			all.add(keys[i].key, &a)
-			if a.verdict == OK && a.unique {
-				s.durability.addKept(s.durability.countWrites(keys[i].ops))
+			if a.verdict == OK && a.uniqueValues {
+				s.durability.addCounts(s.durability.countWrites(keys[i].ops))
 			} else {
-				hard[keys[i].key] = true
+				needsLossCheck[keys[i].key] = true
 			}
 		}
-		s.durability.addAll(ctx, slices.DeleteFunc(ops, func(o history.Op) bool { return !hard[o.Key] }))
-		judged(len(hard) == 0)
+		s.durability.addAll(ctx, slices.DeleteFunc(ops, func(o history.Op) bool { return !needsLossCheck[o.Key] }))
+		endStep(len(needsLossCheck) == 0)
 	}
-	s.each(ctx, some, func(p *history.Part) {
-		w := window{size: s.batch, who: s.rules.touching, writes: writeCount{crashes: s.durability.crashes}}
+	s.forEachBatch(ctx, checkBatch, func(p *history.Part) {
+		w := window{size: s.batchSize, backToBack: s.validator.backToBack, writes: writeCounter{crashes: s.durability.crashes}}
 		a := w.slide(ctx, p)
 		a.busy = time.Since(start)
-		judged(true)
-		if a.verdict == Illegal && p.Len() > s.whole {
-			e := w.evidence(p)
-			judged(true)
-			a = e.explain(l, w.who)
+		endStep(true)
+		if a.verdict == Illegal && p.Len() > s.maxWholeKeyOps {
+			e := w.excerpt(p)
+			endStep(true)
+			a = e.explain(l, w.backToBack)
 			if a.verdict == Illegal {
-				s.far[p.Key()] = e.far
-				s.durability.addLong(ctx, p, s.batch)
+				s.distantWrites[p.Key()] = e.distantWrites
+				s.durability.addLongKey(ctx, p, s.batchSize)
 				all.add(p.Key(), &a)
 				return
 			}
 		} else if a.verdict == OK {
-			s.durability.addKept(w.writes)
+			s.durability.addCounts(w.writes)
 			all.add(p.Key(), &a)
 			return
 		}
-		some(load(nil, p))
+		checkBatch(appendOps(nil, p))
 	})
 	if err := cmp.Or(ctx.Err(), s.store.Err()); err != nil {
 		return Result{}, err
@@ -121,21 +121,21 @@ func (s *Survey) Durability() DurabilityResult { return s.durability.result() }
 // Levels returns the result of [LevelsContext] for the history. Call [Survey.Check] first. For a very long key, it
 // counts only the reads whose write is nearby in the history, or is part of the key's conflict.
 func (s *Survey) Levels(ctx context.Context, mode func(*history.Op) string) ([]Level, error) {
-	all := newLevels(mode, s.res.Counts.Reads)
-	some := func(ops []history.Op) { all.add(ctx, ops) }
-	s.each(ctx, some, func(p *history.Part) {
-		if p.Len() <= s.whole {
-			some(load(nil, p))
+	all := newLevelAccumulator(mode, s.res.Counts.Reads)
+	addBatch := func(ops []history.Op) { all.add(ctx, ops) }
+	s.forEachBatch(ctx, addBatch, func(p *history.Part) {
+		if p.Len() <= s.maxWholeKeyOps {
+			addBatch(appendOps(nil, p))
 			return
 		}
-		far := s.far[p.Key()]
-		for ops := range chunks(p, 4*s.batch) {
-			for _, o := range far {
+		distant := s.distantWrites[p.Key()]
+		for ops := range chunks(p, 4*s.batchSize) {
+			for _, o := range distant {
 				if !slices.ContainsFunc(ops, func(x history.Op) bool { return x.ID == o.ID }) {
 					ops = append(ops, o)
 				}
 			}
-			some(ops)
+			addBatch(ops)
 		}
 	})
 	if err := cmp.Or(ctx.Err(), s.store.Err()); err != nil {
@@ -146,20 +146,20 @@ func (s *Survey) Levels(ctx context.Context, mode func(*history.Op) string) ([]L
 
 // forEachBatch iterates over the whole history. It passes batches of short keys to onBatch, which may overwrite the
 // slice, and each long key to onLongKey.
-func (s *Survey) each(ctx context.Context, some func([]history.Op), long func(*history.Part)) {
+func (s *Survey) forEachBatch(ctx context.Context, onBatch func([]history.Op), onLongKey func(*history.Part)) {
 	var ops []history.Op
-	parts := s.store.Parts(s.batch)
+	parts := s.store.Parts(s.batchSize)
 	for i, p := range parts {
 		switch {
 		case ctx.Err() != nil:
 			return
-		case p.Len() > s.batch:
+		case p.Len() > s.batchSize:
 			ops = nil
-			long(p)
+			onLongKey(p)
 		default:
-			ops = load(ops, p)
-			if i+1 == len(parts) || len(ops)+parts[i+1].Len() > s.batch {
-				some(ops)
+			ops = appendOps(ops, p)
+			if i+1 == len(parts) || len(ops)+parts[i+1].Len() > s.batchSize {
+				onBatch(ops)
 				ops = ops[:0]
 			}
 		}
@@ -167,7 +167,7 @@ func (s *Survey) each(ctx context.Context, some func([]history.Op), long func(*h
 }
 
 // appendOps appends the operations of part p to ops.
-func load(ops []history.Op, p *history.Part) []history.Op {
+func appendOps(ops []history.Op, p *history.Part) []history.Op {
 	ops = slices.Grow(ops, p.Len())
 	for o := range p.Ops() {
 		ops = append(ops, *o)

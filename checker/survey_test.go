@@ -14,11 +14,11 @@ import (
 )
 
 // runSurvey checks ops with a Survey that has the given batchSize and maxWholeKeyOps.
-func survey(t *testing.T, ops []history.Op, batch, whole int) (*Survey, Result) {
+func runSurvey(t *testing.T, ops []history.Op, batch, whole int) (*Survey, Result) {
 	t.Helper()
 	s := NewSurvey()
 	t.Cleanup(s.Close)
-	s.batch, s.whole = batch, whole
+	s.batchSize, s.maxWholeKeyOps = batch, whole
 	for _, op := range ops {
 		s.Add(&op)
 	}
@@ -35,7 +35,7 @@ func survey(t *testing.T, ops []history.Op, batch, whole int) (*Survey, Result) 
 func randomHistory(seed uint64, ops, keys int) []history.Op {
 	rng := rand.New(rand.NewPCG(seed, 9))
 	c := genConfig{
-		ops: ops, clients: 1 + rng.IntN(6), keys: keys, span: 100, gap: 1 + rng.Int64N(100), final: true,
+		ops: ops, clients: 1 + rng.IntN(6), keys: keys, maxDuration: 100, maxPause: 1 + rng.Int64N(100), finalReads: true,
 		appends: rng.IntN(2) == 0, deletes: rng.IntN(2) == 0, unknown: 0.1 * float64(rng.IntN(3)), fail: 0.05,
 	}
 	b := noBug
@@ -50,7 +50,7 @@ func randomHistory(seed uint64, ops, keys int) []history.Op {
 	return all
 }
 
-func TestASurveyJudgesAsCheckDoes(t *testing.T) {
+func TestSurveyGivesTheSameResultsAsCheck(t *testing.T) {
 	t.Parallel()
 	illegal := 0
 	all := func(*history.Op) string { return "all" }
@@ -63,10 +63,10 @@ func TestASurveyJudgesAsCheckDoes(t *testing.T) {
 		if want.CPU = 0; err != nil {
 			t.Fatal(err)
 		}
-		var whole durability
+		var whole durabilityCheck
 		whole.addAll(t.Context(), ops)
 		whole.relabel(want.Conflicts)
-		s, got := survey(t, ops, 60, len(ops))
+		s, got := runSurvey(t, ops, 60, len(ops))
 		levels, err := s.Levels(t.Context(), all)
 		if d := cmp.Diff([]any{want, Durability(ops), Levels(ops, all)}, []any{got, s.Durability(), levels}); d != "" {
 			t.Fatalf("seed %d: %v (-whole +survey):\n%s", seed, err, d)
@@ -81,7 +81,7 @@ func TestASurveyJudgesAsCheckDoes(t *testing.T) {
 }
 
 // swapHeavyHistory returns a correct history whose writes are nearly all swaps, so that chains outlast the window.
-func swapsOnly(rng *rand.Rand, n int) (ops []history.Op) {
+func swapHeavyHistory(rng *rand.Rand, n int) (ops []history.Op) {
 	var state *string
 	free := make([]int64, 6)
 	for i := range int64(n) {
@@ -105,7 +105,7 @@ func swapsOnly(rng *rand.Rand, n int) (ops []history.Op) {
 
 // perturb makes one change that may or may not break a history: it changes a read's value, or adds a put that is never
 // read.
-func spoil(rng *rand.Rand, ops []history.Op) []history.Op {
+func perturb(rng *rand.Rand, ops []history.Op) []history.Op {
 	i := rng.IntN(len(ops))
 	o, near := &ops[i], &ops[max(0, i-rng.IntN(1<<rng.IntN(8)))]
 	switch {
@@ -122,12 +122,12 @@ func spoil(rng *rand.Rand, ops []history.Op) []history.Op {
 
 // Even a tiny window must give the same verdict as checking the whole key, and its conflict must consist of unchanged
 // operations.
-func TestTheWindowIsExact(t *testing.T) {
+func TestTheWindowIsExactComparedWithCheckingTheWholeKey(t *testing.T) {
 	t.Parallel()
 	illegal, slid := 0, 0
 	for seed := range uint64(*windowSeeds) {
 		rng := rand.New(rand.NewPCG(seed, 3))
-		ops := swapsOnly(rng, 200)
+		ops := swapHeavyHistory(rng, 200)
 		if seed%3 != 0 {
 			ops = randomHistory(seed, 200, 1)
 		}
@@ -135,15 +135,15 @@ func TestTheWindowIsExact(t *testing.T) {
 			continue
 		}
 		if seed%2 == 0 {
-			ops = spoil(rng, ops)
+			ops = perturb(rng, ops)
 		}
 		slices.SortStableFunc(ops, func(a, b history.Op) int { return int(a.Call - b.Call) })
 		want, err := Check(t.Context(), ops, Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, got := survey(t, ops, 1+rng.IntN(12), 0)
-		w := window{size: s.batch, who: s.rules.touching}
+		s, got := runSurvey(t, ops, 1+rng.IntN(12), 0)
+		w := window{size: s.batchSize, backToBack: s.validator.backToBack}
 		if v := w.slide(t.Context(), s.store.Parts(1)[0]).verdict; got.Verdict != want.Verdict || v != want.Verdict {
 			t.Fatalf("seed %d: verdict %s, of the window %s; want %s", seed, got.Verdict, v, want.Verdict)
 		}
@@ -184,7 +184,7 @@ func TestPreloadedKeysNeedNoFinalRead(t *testing.T) {
 		}
 	}
 	ops := []history.Op{put(1, "a", history.Preload, -9), put(2, "b", history.Preload, -5)}
-	read := history.Op{ID: 3, Key: "a", Kind: history.Get, Outcome: history.OK, Call: 7, Return: 8, Phase: final}
+	read := history.Op{ID: 3, Key: "a", Kind: history.Get, Outcome: history.OK, Call: 7, Return: 8, Phase: finalPhase}
 	kept := read
 	kept.Result = ptr("v")
 	for _, tt := range []struct {
@@ -192,7 +192,7 @@ func TestPreloadedKeysNeedNoFinalRead(t *testing.T) {
 		last history.Op
 		want Verdict
 	}{{"kept", kept, OK}, {"lost", read, Lost}, {"written by the load", put(3, "c", "", 7), Unknown}} {
-		if s, _ := survey(t, append(ops[:2:2], tt.last), 10, 10); s.Durability().Verdict != tt.want {
+		if s, _ := runSurvey(t, append(ops[:2:2], tt.last), 10, 10); s.Durability().Verdict != tt.want {
 			t.Errorf("%s: %+v, want %s", tt.name, s.Durability(), tt.want)
 		}
 	}
@@ -200,13 +200,13 @@ func TestPreloadedKeysNeedNoFinalRead(t *testing.T) {
 
 func TestLostWritesBeyondTheListAreCounted(t *testing.T) {
 	t.Parallel()
-	var d durability
+	var d durabilityCheck
 	lost := make([]*op, maxLost+7)
 	for _, key := range []string{"b", "a", "c"} {
 		for i := range lost {
 			lost[i] = &op{Op: &history.Op{ID: int64(i), Key: key, Kind: history.Delete}}
 		}
-		d.lose(lost, lost[0], parse{}, map[int64]bool{})
+		d.recordLosses(lost, lost[0], parsedValue{}, map[int64]bool{})
 	}
 	if res := d.result(); len(res.Lost) != maxLost || res.Unlisted != 2*maxLost+21 || res.Lost[maxLost-1].Key != "a" {
 		t.Errorf("%d listed up to key %s, %d unlisted", len(res.Lost), res.Lost[len(res.Lost)-1].Key, res.Unlisted)

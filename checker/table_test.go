@@ -6,7 +6,7 @@ import (
 )
 
 // The table must distinguish values by their content, even if their hashes or slots collide.
-func TestTableKeepsValuesOfOneHash(t *testing.T) {
+func TestVersionTableHandlesHashCollisions(t *testing.T) {
 	const n = 50
 	for name, hash := range map[string]func(i int) uint64{
 		"their own": nil,
@@ -15,7 +15,7 @@ func TestTableKeepsValuesOfOneHash(t *testing.T) {
 		"the last":  func(int) uint64 { return 1<<64 - 1 },
 	} {
 		t.Run(name, func(t *testing.T) {
-			tb := newTable(n + 1)
+			tb := newVersionTable(n + 1)
 			if got := len(tb.slots); 3*got < 4*(n+1) || got >= 4*n {
 				t.Errorf("%d places for %d values", got, n)
 			}

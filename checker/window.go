@@ -27,28 +27,28 @@ import (
 
 // A window holds the operations of a key that may still matter.
 type window struct {
-	size int // the minimum number of operations that are added between two runs of the block engine
-	who  touching
+	size       int // the minimum number of operations that are added between two runs of the block engine
+	backToBack backToBackClients
 
-	ops     []history.Op
-	since   map[int64]int64 // by the ID of a swap that was converted to a put: its chain's earliest return
-	past    int64           // the last anchor's call time; every removed version existed by then
-	horizon int64
-	writes  writeCount
+	ops            []history.Op
+	chainMinReturn map[int64]int64 // by the ID of a swap that was converted to a put: its chain's earliest return
+	lastAnchor     int64           // the last anchor's call time; every removed version existed by then
+	horizon        int64
+	writes         writeCounter
 }
 
 // slide decides a key by moving the window over it. An Illegal result has no conflict, and the window stops one step
 // beyond the violation. Unknown means that the block engine cannot decide the key, or that ctx has ended.
-func (w *window) slide(ctx context.Context, p *history.Part) answer {
-	a := answer{verdict: OK, blocks: true, unique: true, pieces: 1}
-	w.since = map[int64]int64{}
+func (w *window) slide(ctx context.Context, p *history.Part) keyResult {
+	a := keyResult{verdict: OK, byBlocks: true, uniqueValues: true, segments: 1}
+	w.chainMinReturn = map[int64]int64{}
 	w.ops = make([]history.Op, 0, w.size+w.size/4)
 	full := w.size
 	for o, horizon := range p.Ops() {
 		if o.Outcome == history.OK || o.Outcome == history.Unknown && o.Kind != history.Get {
 			w.ops = append(w.ops, *o)
 			w.writes.add(&op{Op: o})
-			a.longest++
+			a.longestSegment++
 		}
 		w.horizon = horizon
 		if len(w.ops) < full && horizon != never {
@@ -57,23 +57,23 @@ func (w *window) slide(ctx context.Context, p *history.Part) answer {
 		if a.verdict == Illegal {
 			break
 		}
-		k, held := w.admitted()
+		k, held := w.decidableOps()
 		for i := range k.ops {
-			if o := &k.ops[i]; relaxed(o.Op) {
-				o.ret = w.since[o.ID]
+			if o := &k.ops[i]; isRelaxedSwap(o.Op) {
+				o.ret = w.chainMinReturn[o.ID]
 			}
 		}
 		e := &blockEngine{ops: k.ops}
 		r := e.decide(k, false)
-		if all := touches(k, w.who); r.verdict == OK && all != nil {
-			if right, _ := inOrder(k, all); !right {
+		if all := findBackToBackRuns(k, w.backToBack); r.verdict == OK && all != nil {
+			if linearizable, _ := decideWithClientOrder(k, all); !linearizable {
 				r.verdict = Illegal
 			}
 		}
 		a.verdict = r.verdict
 		switch {
 		case a.verdict == Unknown || ctx.Err() != nil:
-			return answer{verdict: Unknown}
+			return keyResult{verdict: Unknown}
 		case a.verdict == Illegal:
 		case horizon == never:
 			a.pruned = r.dropped
@@ -88,8 +88,8 @@ func (w *window) slide(ctx context.Context, p *history.Part) answer {
 
 // decidableOps returns the window's operations that are not held back. held is a lower bound on the call times of all
 // other operations, whether held back or not yet loaded.
-func (w *window) admitted() (k *keyed, held int64) {
-	k = &keyed{ops: make([]op, 0, len(w.ops))}
+func (w *window) decidableOps() (k *keyHistory, held int64) {
+	k = &keyHistory{ops: make([]op, 0, len(w.ops))}
 	held = w.horizon
 	for i := range w.ops {
 		o := op{&w.ops[i], w.ops[i].Return}
@@ -110,7 +110,7 @@ func (w *window) admitted() (k *keyed, held int64) {
 }
 
 // add appends an operation that may have taken effect.
-func (k *keyed) add(h *history.Op) {
+func (k *keyHistory) add(h *history.Op) {
 	o := op{h, h.Return}
 	if !o.completed() {
 		o.ret = never
@@ -118,23 +118,23 @@ func (k *keyed) add(h *history.Op) {
 	k.key = h.Key
 	k.ops = append(k.ops, o)
 	if o.writes() {
-		k.writes++
+		k.numWrites++
 	}
-	k.appends = k.appends || h.Kind == history.Append
+	k.hasAppends = k.hasAppends || h.Kind == history.Append
 }
 
 // relaxToPut converts a swap to a put of its new value. The Swapped flag marks the put as a converted swap.
-func relax(o *history.Op) {
+func relaxToPut(o *history.Op) {
 	o.Kind = history.Put
 	o.Swapped = true
 }
 
 // isRelaxedSwap reports whether o is a swap that relaxToPut converted to a put.
-func relaxed(o *history.Op) bool { return o.Kind == history.Put && o.Swapped }
+func isRelaxedSwap(o *history.Op) bool { return o.Kind == history.Put && o.Swapped }
 
 // restoreSwap undoes relaxToPut. It returns other operations unchanged.
-func unrelaxed(o history.Op) history.Op {
-	if relaxed(&o) {
+func restoreSwap(o history.Op) history.Op {
+	if isRelaxedSwap(&o) {
 		o.Kind = history.CAS
 		o.Swapped = o.Outcome == history.OK
 	}
@@ -144,41 +144,41 @@ func unrelaxed(o history.Op) history.Op {
 // advance removes the versions before the anchor from a window that e found linearizable. It returns the number of
 // removed writes that had an unknown outcome.
 func (w *window) advance(e *blockEngine, held int64) (unknown int) {
-	anchor := ever // the anchor's call time
+	anchor := minTime // the anchor's call time
 	for i := range e.ops {
 		if o := &e.ops[i]; o.completed() && o.writes() && o.Kind != history.Append && o.Return < held {
 			anchor = max(anchor, o.Call)
 		}
 	}
-	gone, fronts := e.before(anchor)
+	gone, fronts := e.removableVersions(anchor)
 	for i, since := range fronts {
-		relax(e.ops[i].Op)
-		w.since[e.ops[i].ID] = since
+		relaxToPut(e.ops[i].Op)
+		w.chainMinReturn[e.ops[i].ID] = since
 	}
-	for i := range e.facts {
-		if o := e.ops[i]; gone[e.facts[i].version()] {
+	for i := range e.packed {
+		if o := e.ops[i]; gone[e.packed[i].version()] {
 			if !o.completed() {
 				unknown++
 			}
-			if relaxed(o.Op) {
-				delete(w.since, o.ID)
+			if isRelaxedSwap(o.Op) {
+				delete(w.chainMinReturn, o.ID)
 			}
 			o.Outcome = history.Fail // mark it for deletion; the window holds no failed operations otherwise
 		}
 	}
 	w.ops = slices.DeleteFunc(w.ops, func(o history.Op) bool { return o.Outcome == history.Fail })
-	w.past = anchor
+	w.lastAnchor = anchor
 	return unknown
 }
 
 // removableVersions marks the versions that can leave the window if the anchor was called at t. fronts maps each swap
 // that then starts its chain to the chain's earliest return.
-func (e *blockEngine) before(t int64) (gone []bool, fronts map[int32]int64) {
+func (e *blockEngine) removableVersions(t int64) (gone []bool, fronts map[int32]int64) {
 	gone = make([]bool, len(e.versions))
 	fronts = map[int32]int64{}
 	for root := range int32(len(e.versions)) {
 		if x := &e.versions[root]; !x.effective { // no operation observed this version
-			gone[root] = e.facts[x.writer].ret < t
+			gone[root] = e.packed[x.writer].ret < t
 			continue
 		} else if x.linked {
 			continue
@@ -187,33 +187,33 @@ func (e *blockEngine) before(t int64) (gone []bool, fronts map[int32]int64) {
 		swap := int32(0)
 		front := int32(0)
 		if root == 0 {
-			first = ever
+			first = minTime
 		}
 		whole := false
 		for v := root; ; v = e.versions[v].succ {
 			x := &e.versions[v]
-			f := int64(math.MaxInt64)
-			s := ever
+			minReturn := int64(math.MaxInt64)
+			maxCall := minTime
 			if x.writer >= 0 {
-				f = e.facts[x.writer].ret
-				s = e.facts[x.writer].call
+				minReturn = e.packed[x.writer].ret
+				maxCall = e.packed[x.writer].call
 			}
-			if x.least >= 0 {
-				f = min(f, e.facts[x.least].ret)
-				s = max(s, e.facts[x.latest].call)
+			if x.firstReader >= 0 {
+				minReturn = min(minReturn, e.packed[x.firstReader].ret)
+				maxCall = max(maxCall, e.packed[x.lastReader].call)
 			}
-			if s >= t {
+			if maxCall >= t {
 				break
 			}
-			first = min(first, f)
-			if x.writer >= 0 && v != root && e.facts[x.writer].swapped {
+			first = min(first, minReturn)
+			if x.writer >= 0 && v != root && e.packed[x.writer].swapped {
 				swap = v
 			}
-			if f < t {
+			if minReturn < t {
 				front = swap
 			}
 			if x.succ == 0 {
-				whole = f < t
+				whole = minReturn < t
 				break
 			}
 		}
@@ -234,78 +234,78 @@ func (e *blockEngine) before(t int64) (gone []bool, fronts map[int32]int64) {
 }
 
 // maxDistantValues limits the values whose writers are looked for outside the window.
-const maxStrangers = 16
+const maxDistantValues = 16
 
 // A violationExcerpt is a part of a long key's history that shows a violation.
-type evidence struct {
-	k    *keyed
-	far  []history.Op // writes outside the window whose values were read inside it
-	more int          // the number of operations dropped or relaxed because of maxDistantValues
+type violationExcerpt struct {
+	keyHist       *keyHistory
+	distantWrites []history.Op // writes outside the window whose values were read inside it
+	omitted       int          // the number of operations dropped or relaxed because of maxDistantValues
 }
 
 // excerpt returns the operations of a window that is not linearizable, plus the writes outside the window whose values
 // they found or expected.
-func (w *window) evidence(p *history.Part) evidence {
-	k, _ := w.admitted()
+func (w *window) excerpt(p *history.Part) violationExcerpt {
+	k, _ := w.decidableOps()
 	// unresolved returns the value that o found or expected if the indexed writes cannot produce it, and nil otherwise.
-	strange := func(o *op, words *words) *string {
+	unresolved := func(o *op, values *valueIndex) *string {
 		v := o.Result
 		if !o.observes() {
 			v = o.Expect
 		}
-		if (o.observes() || o.Kind == history.CAS) && words.parse(v).ways == 0 {
+		if (o.observes() || o.Kind == history.CAS) && values.parse(v).parseCount == 0 {
 			return v
 		}
 		return nil
 	}
-	kept, words, _, _ := prune(k.ops)
+	kept, values, _, _ := pruneUnknownWrites(k.ops)
 	var wanted []string
-	e := evidence{k: &keyed{}}
+	e := violationExcerpt{keyHist: &keyHistory{}}
 	inside := map[int64]bool{}
 	for i := range kept {
 		o := &kept[i]
-		switch v := strange(o, words); {
+		switch v := unresolved(o, values); {
 		case v == nil || slices.Contains(wanted, *v):
-		case len(wanted) < maxStrangers:
+		case len(wanted) < maxDistantValues:
 			wanted = append(wanted, *v)
 		case o.writes():
-			relax(o.Op)
-			e.more++
+			relaxToPut(o.Op)
+			e.omitted++
 		default:
-			e.more++
+			e.omitted++
 			continue
 		}
-		e.k.add(o.Op)
+		e.keyHist.add(o.Op)
 		inside[o.ID] = true
 	}
 	for o := range p.Ops() {
 		if len(wanted) == 0 {
 			break
 		}
-		if o.Value == nil || inside[o.ID] || !slices.ContainsFunc(wanted, func(v string) bool { return partOf(o, v) }) {
+		if o.Value == nil || inside[o.ID] || !slices.ContainsFunc(wanted, func(v string) bool { return mayBePartOf(o, v) }) {
 			continue
 		}
-		far := *o
+		distant := *o
 		if o.Outcome == history.Fail || !(&op{Op: o}).writes() {
-			e.k.failed = append(e.k.failed, &far)
+			e.keyHist.failed = append(e.keyHist.failed, &distant)
 			continue
 		}
-		if far.Kind == history.CAS {
-			relax(&far)
+		if distant.Kind == history.CAS {
+			relaxToPut(&distant)
 		}
-		e.k.add(&far)
-		e.far = append(e.far, far)
+		e.keyHist.add(&distant)
+		e.distantWrites = append(e.distantWrites, distant)
 		left := !slices.ContainsFunc(w.ops, func(x history.Op) bool { return x.ID == o.ID })
 		// the write left the window, so it had been observed
-		if o.Outcome == history.Unknown && o.Call < w.past && left {
-			e.k.ops[len(e.k.ops)-1].ret = w.past - 1
+		if o.Outcome == history.Unknown && o.Call < w.lastAnchor && left {
+			e.keyHist.ops[len(e.keyHist.ops)-1].ret = w.lastAnchor - 1
 		}
 	}
 	return e
 }
 
 // mayBePartOf reports whether write o may have produced a part of value.
-func partOf(o *history.Op, value string) bool {
+func mayBePartOf(o *history.Op, value string) bool {
 	if o.Kind == history.Append {
 		return strings.Contains(value, *o.Value)
 	}
@@ -313,11 +313,11 @@ func partOf(o *history.Op, value string) bool {
 }
 
 // explain checks the excerpt as if it were a whole key, to obtain a conflict.
-func (e evidence) explain(l *limit, who touching) answer {
-	a := checkKey(e.k, l, who)
-	a.conflict.More += e.more
+func (e violationExcerpt) explain(l *budget, backToBack backToBackClients) keyResult {
+	a := checkKey(e.keyHist, l, backToBack)
+	a.conflict.More += e.omitted
 	for i := range a.conflict.Core {
-		a.conflict.Core[i] = unrelaxed(a.conflict.Core[i])
+		a.conflict.Core[i] = restoreSwap(a.conflict.Core[i])
 	}
 	return a
 }
