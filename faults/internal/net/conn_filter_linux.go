@@ -14,18 +14,18 @@ import (
 	"brownout/internal/wire"
 )
 
-// ofTarget reports whether a socket is the target's or a client's, and not a probe's.
+// isTargetConn reports whether a socket belongs to the target or to a client, and not to a probe.
 func ofTarget(c linkConn) bool { return c.Mark != netns.ProbeMark && c.Mark != netns.OwnMark }
 
 func flowOf(c linkConn) cluster.Flow { return cluster.Flow{Src: c.Local, Dst: c.Remote} }
 
-// connFilterOf is [filterOf] for a fault on TCP connections, for which only ports make a difference.
+// connFilterOf is like [filterOf] for a fault on TCP connections, for which only the ports matter.
 func connFilterOf(d fault.Dose) (wire.Filter, error) {
 	f, err := filterOf(d)
 	return wire.Filter{Ports: f.Ports}, err
 }
 
-// watchSelected watches the connections that a dose selects on links.
+// watchSelected returns a watch on the TCP connections on links that the fault's parameters d select.
 func (b *Bench) watchSelected(links []fault.Link, d fault.Dose) (*tcpWatch, error) {
 	f, err := connFilterOf(d)
 	if err != nil {
@@ -48,7 +48,8 @@ func (b *Bench) watchSelected(links []fault.Link, d fault.Dose) (*tcpWatch, erro
 	return w, nil
 }
 
-// newConnMeter is [newLinkMeter] for a fault on TCP connections, which selects none of the meter's packet probes.
+// newConnMeter is like [newLinkMeter] for a fault on TCP connections. Its filter applies only to connections, not to
+// the meter's packet probes.
 func newConnMeter(b *Bench, site fault.Site, d fault.Dose) (m linkMeter, err error) {
 	if m, err = newLinkMeter(b, site, nil); err == nil {
 		m.filter, err = connFilterOf(d)
@@ -56,8 +57,8 @@ func newConnMeter(b *Bench, site fault.Site, d fault.Dose) (m linkMeter, err err
 	return m, err
 }
 
-// dropCounts count what faults on connections did. With an idle time, that is the target's dropped connections.
-// Without one, it is the rounds in which all selected connections were dropped.
+// dropCounts counts the effects of faults on TCP connections. For a key with an idle time, it counts the target's
+// dropped connections. For a key without one, it counts how often all selected connections were dropped together.
 type dropCounts struct {
 	mu sync.Mutex
 	n  map[dropKey]int
@@ -78,6 +79,7 @@ func (c *dropCounts) add(k dropKey) {
 	c.n[k]++
 }
 
+// addRound counts one drop of all the connections that w selects.
 func (c *dropCounts) addRound(w *tcpWatch) {
 	for _, l := range w.links {
 		c.add(dropKey{link: l.Link, filter: w.filter})
@@ -93,19 +95,19 @@ func (c *dropCounts) count(links []fault.Link, f wire.Filter, idle time.Duration
 	return n
 }
 
-// A connFilterMeter verifies that a fault on connections spares those that are busy or on another port, and that the
-// target has a connection that it could drop.
+// A connFilterMeter wraps the meter of a fault on TCP connections. It also verifies that the fault spares connections
+// that are busy or on another port, and that the target has a connection that the fault could drop.
 type connFilterMeter struct {
 	wrapped
 	idle     time.Duration
 	watch    *tcpWatch
-	selected int // most connections of the target at one time
+	selected int // highest number of the target's selected connections at one time
 	busy     *canarySet
 	began    time.Time
-	rounds   int // of faults without a filter, before the baseline
+	rounds   int // result of unfilteredRounds at the baseline
 }
 
-// withConnFilter returns meters that also verify the dose's ports and idle time, if it has any.
+// withConnFilter wraps create so that its meters also verify the fault's ports and idle time, if it has any.
 func withConnFilter(create meterFunc) meterFunc {
 	return func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		inner, err := create(b, site, d)
@@ -136,6 +138,7 @@ func (m *connFilterMeter) Baseline(ctx context.Context) (r fault.Reading, err er
 	return r, err
 }
 
+// unfilteredRounds returns how often faults without a filter have dropped all connections on the meter's links.
 func (m *connFilterMeter) unfilteredRounds() int {
 	return m.b.drops.count(bothWays(m.links), wire.Filter{}, 0)
 }
@@ -151,7 +154,7 @@ func (m *connFilterMeter) Fires() {
 	m.wrapped.Fires()
 }
 
-// disturbed reports whether another fault may have stopped a probe connection.
+// disturbed reports whether another fault may have stopped the probe connection c.
 func (m *connFilterMeter) disturbed(c *canary) bool {
 	view := linkMeter{b: m.b, packet: wire.Packet{Protocol: wire.TCP, Port: c.port}}
 	for _, l := range bothWays([]fault.Link{c.link}) {
@@ -166,7 +169,7 @@ func (m *connFilterMeter) disturbed(c *canary) bool {
 
 func (m *connFilterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	var sampling sync.WaitGroup
-	if m.idle > 0 || d.Has("every_ns") { // these also act on later connections
+	if m.idle > 0 || d.Has("every_ns") { // such faults also drop connections that are opened later
 		sampling.Go(func() {
 			for m.selected == 0 && fault.Sleep(ctx, fault.WatchEvery) {
 				m.sample()

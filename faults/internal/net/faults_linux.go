@@ -17,12 +17,13 @@ type Bench struct {
 	netems fault.Ledger[fault.Link, wire.Impairment]
 	flows  fault.Ledger[portFlow, bool]
 	lifts  fault.Ledger[fault.Link, bool]
-	lifted sync.Map // by link: whether [Bench.Lift] is in effect
+	lifted sync.Map // maps a link to whether [Bench.Lift] is in effect on it
 
 	planned plannedFilters
 	drops   dropCounts
 }
 
+// At returns the network faults' state on b, and creates it on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(at *fault.Bench) *Bench {
@@ -111,7 +112,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	},
 })
 
-// Doses of the network's calibration.
+// Intensities at which network faults are calibrated.
 var (
 	delayDoses = append(fault.Times("add", 1, 5, 10, 50, 100),
 		fault.Dose{"add_ns": int64(20 * time.Millisecond), "jitter_ns": int64(5 * time.Millisecond), "dist": "uniform"},
@@ -145,14 +146,14 @@ func reorders(shares ...float64) (out []fault.Dose) {
 
 func rates(bits ...int64) (out []fault.Dose) {
 	for _, b := range bits {
-		// Room for trains that last long enough to be timed.
+		// The queue must hold a packet train that is long enough to be timed.
 		out = append(out, fault.Dose{"limit_bits_per_s": b, "queue_bytes": max(int64(256<<10), b/8/100)})
 	}
 	return out
 }
 
-// trialLinks are the links on which a dose of the network is calibrated:
-// one, unless a partition is to have a shape.
+// calibrationLinks returns the links on which a network fault is calibrated. That is a single link, unless d specifies
+// the shape of a partition.
 func trialLinks(names []string, d fault.Dose) []fault.Link {
 	first, last := names[:1], names[len(names)-1:]
 	switch d.String("shape") {
@@ -166,12 +167,14 @@ func trialLinks(names []string, d fault.Dose) []fault.Link {
 	return fault.AppendLinks(nil, first, last)
 }
 
-const shareSure = 0.85 // of the probes asked for that are sure to come on a host of two CPUs
+const shareSure = 0.85 // fraction of the requested probe rate that a host with two CPUs reliably reaches
 
+// packetSampling is the [fault.Trial.Share] of faults that affect a percentage of the packets.
 func shareOfPackets(d fault.Dose) (share, stretch, perSecond float64) {
 	return d.Float("percent") / 100, 1, shareIdle * shareSure
 }
 
+// lossSampling is the [fault.Trial.Share] of net.loss. It returns zeros if the loss is not random.
 func shareOfLoss(d fault.Dose) (share, stretch, perSecond float64) {
 	m := shareMeter{kind: kindLost}
 	m.ask = lossOf
@@ -183,7 +186,7 @@ func shareOfLoss(d fault.Dose) (share, stretch, perSecond float64) {
 }
 
 func printDelay(r *fault.Row, d, v fault.Dose) {
-	own, _ := delayOf(d) // it was injected
+	own, _ := delayOf(d) // d was injected, so it is valid
 	want := distributionOf(own)(0.5)
 	r.Requested = fault.Short(d.Duration("add"))
 	if d.Duration("jitter") > 0 {
@@ -209,7 +212,7 @@ func printShare(r *fault.Row, d, v fault.Dose) {
 	if d.Float("first") > 0 {
 		r.Requested = fmt.Sprintf("first %.0f packets", d.Float("first"))
 		r.MeasuredP50 = fmt.Sprintf("%.0f probes lost", v.Float("hits"))
-		return // of which the link's own traffic had the others
+		return // the other lost packets belonged to the link's own traffic
 	}
 	percent := func(name string) string { return fmt.Sprintf("%.4g%%", v.Float(name)) }
 	r.Requested, r.MeasuredP50, r.Sigma = percent("expected_percent"), percent("percent"), percent("sigma_percent")

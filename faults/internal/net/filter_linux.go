@@ -14,7 +14,7 @@ import (
 
 var protocols = map[string]uint8{"tcp": wire.TCP, "udp": wire.UDP}
 
-// filterOf returns the packets that a dose selects.
+// filterOf returns the filter for the packets that a fault's parameters select.
 func filterOf(d fault.Dose) (wire.Filter, error) {
 	f := wire.Filter{Protocol: protocols[d.String("protocol")], Above: int(d.Float("size_bytes"))}
 	if !d.Has("port") {
@@ -25,10 +25,10 @@ func filterOf(d fault.Dose) (wire.Filter, error) {
 	return f, err
 }
 
-// An impairmentFunc returns what a dose does to the packets that it selects.
+// An impairmentFunc converts a fault's parameters to the impairment of the packets that the fault selects.
 type impairmentFunc = func(fault.Dose) (wire.Impairment, error)
 
-// matching adds the dose's filter to an impairment.
+// withFilter wraps impairment so that its result also has the fault's packet filter.
 func matching(impairment impairmentFunc) impairmentFunc {
 	return func(d fault.Dose) (imp wire.Impairment, err error) {
 		if imp, err = impairment(d); err == nil {
@@ -38,7 +38,7 @@ func matching(impairment impairmentFunc) impairmentFunc {
 	}
 }
 
-// byFilter separates the impairments of all packets from those with a filter.
+// splitByFilter separates the impairments that apply to all packets from those that have a filter.
 func byFilter(imps []wire.Impairment) (whole, filtered []wire.Impairment) {
 	for _, imp := range imps {
 		if imp.Match == (wire.Filter{}) {
@@ -50,7 +50,7 @@ func byFilter(imps []wire.Impairment) (whole, filtered []wire.Impairment) {
 	return whole, filtered
 }
 
-// describe names what a filter selects, as in "TCP packets on port 2380".
+// describeFilter describes what a filter selects, as in "TCP packets on port 2380".
 func describe(f wire.Filter, noun string) string {
 	text := map[uint8]string{wire.TCP: "TCP ", wire.UDP: "UDP "}[f.Protocol] + noun
 	if f.Above > 0 {
@@ -66,7 +66,8 @@ func joinPorts(ports []uint16) string {
 	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ports), "[]"), " ", ", ")
 }
 
-// plannedFilters are the filters of a run's faults. Probes avoid those of other faults, which would mask their own.
+// plannedFilters holds the filters of all of a run's faults. A meter's probes avoid the filters of other faults, since
+// those faults would mask the one being measured.
 type plannedFilters struct {
 	mu  sync.Mutex
 	all []wire.Filter
@@ -78,7 +79,7 @@ func (p *plannedFilters) list() []wire.Filter {
 	return slices.Clone(p.all)
 }
 
-// prepareFilter starts what the filter of a planned dose needs, if it has one.
+// prepareFilter records the filter of a planned fault, if it has one, and prepares the switch for it.
 func (b *Bench) prepareFilter(ctx context.Context, d fault.Dose) error {
 	f, err := filterOf(d)
 	if err != nil || f == (wire.Filter{}) {
@@ -95,15 +96,15 @@ func (b *Bench) prepareFilter(ctx context.Context, d fault.Dose) error {
 
 // unlistedPort returns a port that no filter lists.
 func unlistedPort(filters []wire.Filter) uint16 {
-	port := uint16(9) // discard
+	port := uint16(9) // the port of the discard service
 	for slices.ContainsFunc(filters, func(f wire.Filter) bool { return slices.Contains(f.PortList(), port) }) {
 		port++
 	}
 	return port
 }
 
-// probePacket returns a packet that matches own and the fewest of the planned filters. Port 0 stands for an ordinary
-// UDP socket, which is preferred if there is no filter.
+// probePacket returns a packet that matches the filter own and as few of the planned filters as possible. Port 0 stands
+// for an ordinary UDP socket, which is preferred if own is empty.
 func probePacket(own wire.Filter, planned []wire.Filter) (best wire.Packet) {
 	var candidates []wire.Packet
 	if own == (wire.Filter{}) {
@@ -125,7 +126,7 @@ func probePacket(own wire.Filter, planned []wire.Filter) (best wire.Packet) {
 	return best
 }
 
-// largestProbe returns the largest payload that the link's MTU and all planned ones let through.
+// maxProbeSize returns the largest UDP payload that fits the link's MTU and all planned size limits.
 func (b *Bench) largestProbe() int {
 	size := min(mtu, b.linkMTU())
 	for _, f := range b.planned.list() {

@@ -13,8 +13,8 @@ import (
 func TestOnlySilentConnectionsExpire(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
-		packets []uint32 // at each poll
-		want    []int    // polls at which it expires
+		packets []uint32 // the connection's packet counter at each poll
+		want    []int    // indexes of the polls at which the connection expires
 	}{
 		{"silent", []uint32{1, 1, 1, 1, 1}, []int{2}},
 		{"keepalives", []uint32{1, 1, 3, 3, 5, 5}, nil},
@@ -39,7 +39,7 @@ func TestAConstantRateMatchesOnlyOneStepOfATrace(t *testing.T) {
 	var probes []datagram
 	for _, step := range trace {
 		at := step.At + time.Second/2
-		for i := range time.Duration(8) { // 1000 bytes each millisecond
+		for i := range time.Duration(8) { // a train of 1000 bytes per millisecond, or 8 Mbit/s
 			probes = append(probes,
 				datagram{sent: fired.Add(at), wall: at, arrived: at + i*time.Millisecond, size: 1000 - headers})
 		}

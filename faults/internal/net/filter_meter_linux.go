@@ -16,7 +16,8 @@ import (
 // A meterFunc creates the meter of a fault.
 type meterFunc = func(*Bench, fault.Site, fault.Dose) (fault.Meter, error)
 
-// A wrapped meter measures the selected traffic for a meter that adds the checks of a filter.
+// A meterWrapper is the common part of the meters that add the checks of a filter to another meter. The embedded meter
+// measures the traffic that the filter selects.
 type wrapped struct {
 	fault.Meter
 	b      *Bench
@@ -24,10 +25,11 @@ type wrapped struct {
 	filter wire.Filter
 }
 
+// About returns the wrapped meter.
 func (w *wrapped) About() fault.Meter { return w.Meter }
 
 func (w *wrapped) Undone(ctx context.Context, d fault.Dose) string {
-	return w.Meter.(fault.UndoDetector).Undone(ctx, d) // each has a linkMeter
+	return w.Meter.(fault.UndoDetector).Undone(ctx, d) // every wrapped meter embeds a linkMeter
 }
 
 func (w *wrapped) Fires() {
@@ -43,14 +45,15 @@ func (w *wrapped) Relapse(ctx context.Context) string {
 	return ""
 }
 
-// unmatched returns the results of a fault whose filter selected nothing of the target's.
+// noMatch returns the results of a fault whose filter selected none of the target's traffic.
 func (w *wrapped) unmatched(r fault.Reading, what string) (fault.Reading, fault.Answer, error) {
 	var found fault.Findings
 	found.NoEffect(run.NotCalled, "the target %s on these links%s", what, w.portsInUse())
 	return found.Answer(r.Values, "")
 }
 
-// portsInUse names the server ports of the target's connections on the links, if the filter has ports.
+// portsInUse returns a hint that lists the server ports of the target's connections on the links. It returns "" if the
+// filter has no ports.
 func (w *wrapped) portsInUse() string {
 	if len(w.filter.PortList()) == 0 {
 		return ""
@@ -60,7 +63,7 @@ func (w *wrapped) portsInUse() string {
 	var ports []uint16
 	conns := watch.onLinks()
 	for node, diag := range watch.diag {
-		listening, _ := diag.Listening() // without them, there is no hint
+		listening, _ := diag.Listening() // after an error, the hint is omitted
 		for _, at := range listening {
 			accepted := func(c linkConn) bool {
 				return c.link.From == node && c.Local.Port() == at.Port() && ofTarget(c)
@@ -86,25 +89,26 @@ func bothWays(links []fault.Link) []fault.Link {
 	return all
 }
 
-// A filterMeter verifies that a fault spares the packets outside its filter, and that the target sent some inside it.
+// A filterMeter verifies that a fault spares the packets that its filter does not select, and that the target sent some
+// packets that it does select.
 type filterMeter struct {
 	wrapped
 	controls []*control
-	before   uint64 // packets that had matched before the fault
+	before   uint64 // number of packets that had matched the filter before the fault
 }
 
-// A control sends probes that miss one condition of a filter.
+// A controlProbe sends packets that fail one condition of a filter, and so must stay unaffected.
 type control struct {
 	linkMeter
 	name        string
 	size, batch int
 }
 
-// withPacketFilter returns meters that also verify the dose's filter, if it has one.
+// withPacketFilter wraps create so that its meters also verify the fault's filter, if it has one.
 func withPacketFilter(create meterFunc) meterFunc {
 	return func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		inner, err := create(b, site, d)
-		f, _ := filterOf(d) // create has checked it
+		f, _ := filterOf(d) // create has already validated the filter
 		if err != nil || f == (wire.Filter{}) {
 			return inner, err
 		}
@@ -112,7 +116,7 @@ func withPacketFilter(create meterFunc) meterFunc {
 		hit := probePacket(f, b.planned.list())
 		size := max(probeSize, hit.Size-ipHeaders)
 		batch := 1
-		if limit, err := rateOf(atPeak(d)); err == nil { // only a train is delayed by a rate limit
+		if limit, err := rateOf(atPeak(d)); err == nil { // a rate limit delays only a train, not a single packet
 			shape := b.trainsFor(float64(limit.RateBitsPerSec), 0, hit)
 			size = shape.size
 			batch = min(shape.count, controlTrain)
@@ -136,7 +140,7 @@ func withPacketFilter(create meterFunc) meterFunc {
 	}
 }
 
-const controlTrain = 32 // packets, at most
+const controlTrain = 32 // maximum number of packets in a control probe's train
 
 func (m *filterMeter) Baseline(ctx context.Context) (r fault.Reading, _ error) {
 	var g errgroup.Group
@@ -156,6 +160,7 @@ func (m *filterMeter) Baseline(ctx context.Context) (r fault.Reading, _ error) {
 	return r, err
 }
 
+// matchedPackets returns how many packets on the links have matched the filter so far.
 func (m *filterMeter) matched() (packets uint64) {
 	for _, l := range m.links {
 		if from, to, err := m.b.ports(l); err == nil {
@@ -165,7 +170,7 @@ func (m *filterMeter) matched() (packets uint64) {
 	return packets
 }
 
-// Fires starts the count again: an earlier fault may have had the same filter.
+// Fires restarts the count of matched packets, because an earlier fault may have had the same filter.
 func (m *filterMeter) Fires() {
 	m.before = m.matched()
 	m.wrapped.Fires()
@@ -205,7 +210,7 @@ func (m *filterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	return fault.Judge(r.Values, why, bad)
 }
 
-// check returns the number of probes that no fault selects, and how they were affected nevertheless.
+// check returns the number of control probes that no fault selected, and describes any effect on them.
 func (c *control) check() (n int, bad []string) {
 	if !c.sure {
 		c.settle()
@@ -223,7 +228,7 @@ func (c *control) check() (n int, bad []string) {
 	return n, bad
 }
 
-// Again forgets the controls of the fault before.
+// Again discards the control probes' measurements of the previous fault.
 func (m *filterMeter) Again() {
 	for _, c := range m.controls {
 		c.forget()

@@ -21,17 +21,17 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// A floodPlan tells the process what its files are: of each link a UDP socket
-// at both ends, then TCP connections, near end before far end.
+// A floodPlan describes the sockets that the flood process inherits. For each link they are the sending and the
+// receiving UDP socket, followed by both ends of each TCP connection, sender first.
 type floodPlan struct {
 	Links int     `json:"links"`
 	Flows int     `json:"flows"`
-	UDP   float64 `json:"udp_bits_per_s"` // on each link
+	UDP   float64 `json:"udp_bits_per_s"` // UDP rate on each link
 }
 
 const (
-	floodFirst    = 3    // number of the first file
-	floodDatagram = 1400 // bytes of payload
+	floodFirst    = 3    // file descriptor of the first inherited socket
+	floodDatagram = 1400 // bytes of payload per UDP datagram
 	floodChunk    = 64 << 10
 	floodTick     = 2 * time.Millisecond
 )
@@ -49,7 +49,7 @@ func (b *Bench) injectFlood(ctx context.Context, site fault.Site, d fault.Dose) 
 	return x, nil
 }
 
-// Flooding is a flood in force.
+// A floodInjection is an active net.flood.
 type flooding struct {
 	b     *Bench
 	links []fault.Link
@@ -59,7 +59,7 @@ type flooding struct {
 	group  *cgroup.Group
 }
 
-// start opens the sockets and lets the process go.
+// start opens the sockets and starts the flood process.
 func (x *flooding) start(ctx context.Context, d fault.Dose) (err error) {
 	limit := d.Float("limit_bits_per_s")
 	udp := d.Float("udp") / 100
@@ -91,7 +91,8 @@ func (x *flooding) start(ctx context.Context, d fault.Dose) (err error) {
 	return x.run(ctx, string(plan), files)
 }
 
-// sockets opens the flows of one link. The kernel itself paces TCP.
+// openSockets opens the UDP flow and the TCP flows of one link. The kernel paces each TCP flow to flowRate bits per
+// second.
 func (x *flooding) sockets(ctx context.Context, l fault.Link, flows int, each float64) (files []*os.File, err error) {
 	keep := func(c interface{ File() (*os.File, error) }) error {
 		f, err := c.File()
@@ -150,7 +151,7 @@ func (x *flooding) sockets(ctx context.Context, l fault.Link, flows int, each fl
 	return files, nil
 }
 
-// run starts the process in a cgroup of its own, and then lets it send.
+// startSender starts the flood process in its own cgroup, and then signals it to send.
 func (x *flooding) run(ctx context.Context, plan string, files []*os.File) error {
 	group, err := x.b.Cluster.Group().Child(fmt.Sprintf("flood%d", x.b.links.ID()))
 	if err != nil {
@@ -170,7 +171,7 @@ func (x *flooding) run(ctx context.Context, plan string, files []*os.File) error
 	return nil
 }
 
-// Set starts another flood in place of this one: its sockets have their pace.
+// Set replaces the flood with a new one, because the rate is fixed when the sockets are opened.
 func (x *flooding) Set(ctx context.Context, d fault.Dose) error {
 	if err := x.Heal(ctx); err != nil {
 		return err
@@ -178,14 +179,15 @@ func (x *flooding) Set(ctx context.Context, d fault.Dose) error {
 	return x.start(ctx, d)
 }
 
-// Heal ends the process and takes its cgroup away.
+// Heal ends the flood process and deletes its cgroup.
 func (x *flooding) Heal(ctx context.Context) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.sender == nil {
 		return nil
 	}
-	if err := x.group.Delete(ctx); err != nil && !errors.Is(err, os.ErrNotExist) { // kills it, even if frozen
+	// Deleting the cgroup kills the process, even if it is frozen.
+	if err := x.group.Delete(ctx); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("end flood: %w", err)
 	}
 	x.sender.End()
@@ -211,7 +213,8 @@ func FloodMain(args []string) int {
 		f.Close()
 		conns[i] = c
 	}
-	if _, err := os.Stdin.Read(make([]byte, 1)); err != nil { // in its cgroup now
+	// wait until the parent has moved this process to its cgroup
+	if _, err := os.Stdin.Read(make([]byte, 1)); err != nil {
 		return 0
 	}
 	for l := range p.Links {
@@ -223,12 +226,12 @@ func FloodMain(args []string) int {
 			go drain(of[3+2*i], floodChunk)
 		}
 	}
-	_, _ = io.Copy(io.Discard, os.Stdin) // until whoever started it is done
+	_, _ = io.Copy(io.Discard, os.Stdin) // run until the parent closes stdin
 	return 0
 }
 
-// sendUDP sends bits bits a second, counted as on an Ethernet link. After a
-// stall it does not make up for more than a few ticks.
+// sendUDP sends at a rate of bits per second, including Ethernet headers. After a stall it catches up on at most a few
+// ticks.
 func sendUDP(c net.Conn, bits float64) {
 	if bits <= 0 {
 		return
@@ -243,7 +246,7 @@ func sendUDP(c net.Conn, bits float64) {
 			next = now
 		}
 		for ; !next.After(now); next = next.Add(gap) {
-			_, _ = c.Write(buf) // what is refused is lost, as UDP is
+			_, _ = c.Write(buf) // a failed write is just a lost datagram
 		}
 		<-time.After(max(time.Until(next), floodTick))
 	}
@@ -265,7 +268,7 @@ func drain(c net.Conn, size int) {
 	}
 }
 
-// Undone looks whether the process that floods is there.
+// Undone checks that the flood process is still running.
 func (x *flooding) Undone(context.Context, fault.Dose) string {
 	x.mu.Lock()
 	defer x.mu.Unlock()

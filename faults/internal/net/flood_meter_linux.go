@@ -14,23 +14,22 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// A floodMeter measures what comes in at the receivers' devices beyond what came
-// in before, and what that costs those who were there first: the delay and the
-// loss of probes.
+// A floodMeter measures how much more traffic than at the baseline arrives at the receivers' network devices. It also
+// measures the effect on other traffic, as the delay and loss of probes.
 type floodMeter struct {
 	linkMeter
-	capacity float64 // bits per second of the slowest link, if trains can tell; else 0
+	capacity float64 // bits per second of the slowest link, measured by packet trains; 0 if unknown
 	shape    trainShape
 	receive  []place
-	load     []float64 // before, bits per second, by receiver
+	load     []float64 // each receiver's traffic at the baseline, in bits per second
 	sum      flooded
 }
 
-// Flooded is what was counted over all looks.
+// floodTotals are the counts summed over all measurements of a flood.
 type flooded struct {
-	came []float64 // bits at each receiver
+	came []float64 // bits that arrived at each receiver
 	took time.Duration
-	sent float64 // bits that the switch saw on the links; 0 if it does not count
+	sent float64 // bits that the switch saw on the links; 0 if it has no counters
 }
 
 func meterFlood(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -47,8 +46,8 @@ func meterFlood(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 }
 
 const (
-	floodShare  = 0.2 // of the dose that may be missing
-	floodFaster = 1.2 // times the limit, above which a link's own capacity does not matter
+	floodShare  = 0.2 // fraction of the requested rate that may be missing
+	floodFaster = 1.2 // a link's capacity is ignored if it is at least this multiple of the flood's rate
 )
 
 func (m *floodMeter) Baseline(ctx context.Context) (fault.Reading, error) {
@@ -68,7 +67,7 @@ func (m *floodMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	for i := range after {
 		m.load = append(m.load, (after[i]-bits[i])/time.Since(from).Seconds())
 	}
-	// After that, so that the trains are no load.
+	// Measure the capacity last, so that its packet trains do not count as baseline traffic.
 	for i, l := range m.links {
 		c, err := m.train(ctx, i)
 		if err != nil {
@@ -82,7 +81,7 @@ func (m *floodMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	return r, nil
 }
 
-// train measures the capacity of a link before the flood.
+// measureCapacity measures the capacity of link i in bits per second, before the flood.
 func (m *floodMeter) train(ctx context.Context, i int) (float64, error) {
 	const tries = 3
 	var got []float64
@@ -112,7 +111,7 @@ func (m *floodMeter) train(ctx context.Context, i int) (float64, error) {
 	return stats.Quantile(got, 0.5), ctx.Err()
 }
 
-// came is how many bits came in at each receiver's device, ever.
+// receivedBits returns the total number of bits that each receiver's devices have received.
 func (m *floodMeter) came() (bits []float64, err error) {
 	for _, p := range m.receive {
 		n, err := received(p.ns)
@@ -124,7 +123,7 @@ func (m *floodMeter) came() (bits []float64, err error) {
 	return bits, nil
 }
 
-// offered is how many bits the switch saw on the links; 0 if it does not count.
+// offeredBits returns the total number of bits that the switch saw on the links, or 0 if it has no counters.
 func (m *floodMeter) offered() (bits float64) {
 	for _, l := range m.links {
 		from, to, err := m.b.ports(l)
@@ -153,7 +152,7 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	took := time.Since(from)
-	if len(m.looks) == 1 { // the first, or what was seen before was in other company
+	if len(m.looks) == 1 { // a new measurement: the first one, or other faults have changed
 		m.sum = flooded{came: make([]float64, len(m.receive))}
 	}
 	m.sum.took += took
@@ -164,13 +163,13 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	}
 	limit := d.Float("limit_bits_per_s")
 	capacity := m.capacity
-	for _, with := range m.with { // another fault may have come since
+	for _, with := range m.with { // a rate limit may have been injected since the baseline
 		if r := float64(with.now.RateBitsPerSec); r > 0 {
 			capacity = min(capacity, r)
 		}
 	}
 	each := limit
-	if capacity < floodFaster*limit { // no more can get through
+	if capacity < floodFaster*limit { // the link's capacity limits the flood
 		each = min(capacity, limit)
 	}
 	seconds := m.sum.took.Seconds()
@@ -181,7 +180,7 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		got, want := m.sum.came[i]/seconds, each*float64(links[p.name])
 		extra := got - m.load[i]
 		if each < limit {
-			extra = got // the flood and those before it share what there is
+			extra = got // the flood shares the saturated link with the baseline traffic
 		}
 		goodput += extra
 		asked += want
@@ -232,7 +231,7 @@ func (m *floodMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		return r, answer, err
 	}
 	for i, p := range m.receive {
-		// A target that is let go may send more than before for a while.
+		// After the heal, the target may send more than at the baseline for a while.
 		if got, was := (after[i]-before[i])/time.Since(from).Seconds(), m.sum.came[i]/max(m.sum.took.Seconds(), 1e-3); got > max(was, 2*m.load[i])/2+1e6 {
 			return fault.No(r.Values, "%s still receives %s", p.name, fault.Rate(got))
 		}
@@ -240,7 +239,7 @@ func (m *floodMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	return r, answer, nil
 }
 
-// received is how many bytes came in at the devices of a namespace but loopback.
+// receivedBytes returns how many bytes the devices of a network namespace have received, excluding loopback.
 func received(ns *os.File) (n int64, err error) {
 	err = netns.Do(ns, func() error {
 		b, err := os.ReadFile("/proc/thread-self/net/dev")
@@ -252,7 +251,7 @@ func received(ns *os.File) (n int64, err error) {
 	return n, err
 }
 
-// receivedIn reads /proc/net/dev.
+// parseReceivedBytes sums the received bytes in the text of /proc/net/dev, excluding loopback.
 func receivedIn(text string) (sum int64, err error) {
 	for line := range strings.Lines(text) {
 		name, rest, ok := strings.Cut(line, ":")

@@ -15,7 +15,7 @@ import (
 
 func (b *Bench) probeSwitch(ctx context.Context) error { return cluster.ProbeSwitch(ctx) }
 
-// A portFlow is a flow at the port where it comes in.
+// A portFlow is a flow together with the switch port at which its packets enter.
 type portFlow struct {
 	port int
 	cluster.Flow
@@ -52,16 +52,17 @@ func (b *Bench) cutFlows(ctx context.Context, flows []portFlow) (fault.Injection
 	return b.flows.Inject(ctx, flows, nil, func(fault.Dose) (bool, error) { return true, nil })
 }
 
-// directions returns a flow on a link, and its reverse unless the dose is one_way.
+// directions returns the flow f on a link, and its reverse unless the fault is one_way.
 func (b *Bench) directions(l fault.Link, f cluster.Flow, d fault.Dose) []portFlow {
-	src, dst, _ := b.ports(l) // watchSelected has checked it
+	src, dst, _ := b.ports(l) // watchSelected has already validated the link
 	if d.Bool("one_way") {
 		return []portFlow{{src, f}}
 	}
 	return []portFlow{{src, f}, {dst, cluster.Flow{Src: f.Dst, Dst: f.Src}}}
 }
 
-// newFlows returns the flows that match the SYN packets of a link from or to some ports, or all without any.
+// synFlows returns the flows that match the SYN packets on a link from or to the given ports, or on any port if there
+// are none.
 func (b *Bench) newFlows(l fault.Link, ports []uint16) (flows []cluster.Flow) {
 	if len(ports) == 0 {
 		ports = []uint16{0}
@@ -87,7 +88,7 @@ func (b *Bench) newFlows(l fault.Link, ports []uint16) (flows []cluster.Flow) {
 	return flows
 }
 
-// setFlow has the switch drop a flow while anybody asks for it.
+// setFlow makes the switch drop a flow as long as any fault requests it.
 func (b *Bench) setFlow(ctx context.Context, f portFlow, asked []bool) error {
 	if len(asked) == 0 {
 		return b.Cluster.Switch().HealFlow(f.Flow)
@@ -95,7 +96,8 @@ func (b *Bench) setFlow(ctx context.Context, f portFlow, asked []bool) error {
 	return b.Cluster.Switch().CutFlow(ctx, f.port, f.Flow)
 }
 
-// A halfOpenMeter checks that connections opened before the fault carry no data and stay open, and tries new ones.
+// A halfOpenMeter checks that connections opened before the fault stay open but carry no data. It also checks whether
+// new connections can be opened.
 type halfOpenMeter struct {
 	linkMeter
 	dose  fault.Dose
@@ -107,7 +109,7 @@ type halfOpenMeter struct {
 	dials []dial
 }
 
-// A dial is one attempt to connect anew.
+// A dialAttempt is one attempt to open a new connection.
 type dial struct {
 	from, to time.Time
 	link     fault.Link
@@ -128,9 +130,10 @@ func meterHalfOpen(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 }
 
 const (
-	dialPace   = 150 * time.Millisecond // between attempts on each link
-	halfLate   = 2                      // bytes that were there before, and are read only now
-	halfPasses = 0.8                    // of probes and attempts, where they are to pass
+	dialPace = 150 * time.Millisecond // time between connection attempts on each link
+	halfLate = 2                      // bytes that may have arrived before the fault and be read only after it began
+	// fraction of UDP probes and connection attempts that must succeed if unaffected
+	halfPasses = 0.8
 )
 
 func (m *halfOpenMeter) Baseline(ctx context.Context) (r fault.Reading, err error) {
@@ -138,7 +141,8 @@ func (m *halfOpenMeter) Baseline(ctx context.Context) (r fault.Reading, err erro
 	if err != nil {
 		return r, err
 	}
-	if m.old, err = openCanaries(ctx, m.b, m.links, m.filter.Ports[0]); err != nil { // after the real ones were counted
+	// Open the probe connections only after begin has counted the target's connections.
+	if m.old, err = openCanaries(ctx, m.b, m.links, m.filter.Ports[0]); err != nil {
 		return r, err
 	}
 	for _, l := range m.links {
@@ -156,7 +160,7 @@ func (m *halfOpenMeter) Baseline(ctx context.Context) (r fault.Reading, err erro
 	return r, nil
 }
 
-// dialOn tries to connect anew, again and again.
+// dialLoop repeatedly tries to open a new connection on l and records the results, until ctx ends.
 func (m *halfOpenMeter) dialOn(ctx context.Context, l fault.Link) {
 	for fault.Sleep(ctx, dialPace) {
 		d := dial{from: time.Now(), link: l}
@@ -175,7 +179,7 @@ func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 	var bad []string
 	silent := 0
 	for _, c := range m.old.canaries {
-		// What was on its way when it was cut, on a slow link for long.
+		// Ignore bytes that were in flight at the injection. On a slow link they take a while to arrive.
 		under := m.b.slowness(c.link) + m.b.slowness(fault.Link{From: c.link.To, To: c.link.From})
 		c.mu.Lock()
 		there := m.looks.Past(under).Count(c.there)

@@ -10,26 +10,28 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// idlePoll is the interval at which connections are checked. One is dropped at most two intervals late, never early.
+// idlePollInterval returns the interval at which connections are checked. A connection is dropped at most two intervals
+// late, and never early.
 func idlePoll(idle time.Duration) time.Duration {
 	return min(max(idle/50, 25*time.Millisecond), 100*time.Millisecond)
 }
 
 // An idleTable tracks for how long connections have carried no packet, as a NAT gateway does.
-type idleTable map[uint64]*idleConn // by socket
+type idleTable map[uint64]*idleConn // keyed by socket cookie
 
 type idleConn struct {
 	packets uint32
 	quiet   time.Duration
 }
 
-// expire takes the connections that exist after some more time, and returns those that have just reached the timeout.
+// expire updates the table with the current connections, elapsed after the previous call. It returns the connections
+// that have just reached the idle timeout.
 func (t idleTable) expire(conns []linkConn, elapsed, timeout time.Duration) (expired []linkConn) {
 	alive := map[uint64]bool{}
 	for _, c := range conns {
 		alive[c.Cookie] = true
 		switch was := t[c.Cookie]; {
-		case was != nil && was.quiet >= timeout: // dropped already
+		case was != nil && was.quiet >= timeout: // already dropped
 		case was == nil || was.packets != c.Packets:
 			t[c.Cookie] = &idleConn{packets: c.Packets}
 		default:
@@ -43,7 +45,7 @@ func (t idleTable) expire(conns []linkConn, elapsed, timeout time.Duration) (exp
 	return expired
 }
 
-// An idleTimeout resets or blackholes idle connections. Only its loop uses it, and then heal.
+// An idleTimeout resets or blackholes idle connections. It needs no lock: heal runs only after run has returned.
 type idleTimeout struct {
 	b     *Bench
 	watch *tcpWatch
@@ -52,6 +54,7 @@ type idleTimeout struct {
 	holes map[cluster.Flow]blackhole
 }
 
+// A blackhole is the injection that drops the packets of one connection, with that connection's socket cookie.
 type blackhole struct {
 	fault.Injection
 	socket uint64
@@ -75,19 +78,20 @@ func (x *idleTimeout) run(ctx context.Context) {
 		polled := time.Now()
 		for _, c := range conns {
 			hole, ok := x.holes[flowOf(c)]
-			if ok && hole.socket != c.Cookie && hole.Heal(ctx) == nil { // a new connection has the same ports
+			// A new connection has reused the ports of a blackholed one.
+			if ok && hole.socket != c.Cookie && hole.Heal(ctx) == nil {
 				delete(x.holes, flowOf(c))
 			}
 		}
 		for _, c := range table.expire(conns, elapsed, idle) {
 			if x.drop(ctx, c) != nil {
-				delete(table, c.Cookie) // it is gone, or the meter sees that it survived
+				delete(table, c.Cookie) // either the connection has closed, or the meter sees that it survived
 			}
 		}
 		if !fault.Sleep(ctx, idlePoll(idle)) {
 			return
 		}
-		// While the whole host stalls, no keepalive can be sent.
+		// Do not count a stall of the whole host as idle time, since no keepalive can be sent during it.
 		elapsed = min(time.Since(polled), 4*idlePoll(idle))
 	}
 }

@@ -13,32 +13,32 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// An idleMeter verifies that silent probe connections are dropped: one from before the fault, and then new ones in
-// turn. Its [connFilterMeter] has the busy ones.
+// An idleMeter verifies that silent probe connections are dropped: first one that was opened before the fault, and then
+// new ones, one at a time. The [connFilterMeter] that wraps it checks that busy connections survive.
 type idleMeter struct {
 	linkMeter
 	idle    time.Duration
 	reset   bool
 	silent  []*silentProbe
-	dropped int // connections of the target, before the fault
+	dropped int // number of the target's connections that were dropped before this fault
 	stop    context.CancelFunc
 	probing sync.WaitGroup
 }
 
-// A silentProbe is the connections of one link. Only its goroutine uses next.
+// A silentProbe holds the silent connections of one link and their outcomes. Only the link's goroutine uses next.
 type silentProbe struct {
-	next, spare       *fresh // spare stays silent until the heal
+	next, spare       *fresh // next is the connection under test; spare stays silent until the heal
 	dropped, survived atomic.Int64
 }
 
-const idleReply = 150 * time.Millisecond // wait for a byte on a healthy link
+const idleReply = 150 * time.Millisecond // how long to wait for a byte on a healthy link
 
 func meterIdle(b *Bench, site fault.Site, d fault.Dose, reset bool) (fault.Meter, error) {
 	m, err := newConnMeter(b, site, d)
 	return &idleMeter{linkMeter: m, idle: d.Duration("idle"), reset: reset}, err
 }
 
-// silence is how long a probe waits until it must have been dropped.
+// silenceTime returns how long a probe connection must stay silent to be certainly dropped.
 func (m *idleMeter) silence() time.Duration {
 	return m.idle + 2*idlePoll(m.idle) + 250*time.Millisecond
 }
@@ -60,11 +60,12 @@ func (m *idleMeter) Baseline(ctx context.Context) (r fault.Reading, err error) {
 
 func (m *idleMeter) Fires() { m.dropped = m.b.drops.count(m.links, m.filter, m.idle) }
 
-// isDropped sends a byte, and reports whether the connection has ended in the way of the fault.
+// isDropped sends a byte, and reports whether the connection was dropped in the way the fault requests: reset or
+// blackholed.
 func (m *idleMeter) isDropped(f *fresh) bool {
-	_, _ = f.near.Write([]byte{1}) // the far end shows the outcome
+	_, _ = f.near.Write([]byte{1}) // the read at the far end shows the outcome
 	var err error
-	for range 2 { // the first deadline may pass while this process stalls
+	for range 2 { // retry once, since the first deadline may pass while this process is stalled
 		f.far.SetReadDeadline(time.Now().Add(idleReply + m.b.slowness(f.c.link)))
 		if _, err = f.far.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
 			return m.reset && (errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.ECONNABORTED))
@@ -83,7 +84,7 @@ func (m *idleMeter) probe(ctx context.Context, l fault.Link, p *silentProbe) {
 			p.survived.Add(1)
 		}
 		p.next.close()
-		p.next, _ = m.openFresh(ctx, l) // another fault may prevent it
+		p.next, _ = m.openFresh(ctx, l) // another fault may prevent connecting; next is then nil
 	}
 }
 
@@ -132,7 +133,7 @@ func (m *idleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 	return fault.Yes(values, "all %d probe connections carry data again", len(m.silent))
 }
 
-// Relapse waits for one more timeout, unless that is long.
+// Relapse waits for one more idle timeout, unless that is too long, and checks that the silent connections survive it.
 func (m *idleMeter) Relapse(ctx context.Context) string {
 	if m.silence() > fault.RelapseWithin || !fault.Sleep(ctx, m.silence()) {
 		return ""

@@ -12,25 +12,26 @@ import (
 	"brownout/internal/wire"
 )
 
-// A netFault is a provider whose mechanism is an impairment of links.
+// A linkProvider injects a fault by impairing links on the switch.
 type netFault struct {
 	b          *Bench
 	probe      func(context.Context) error
-	wired      bool // it needs the wire, which had better be up before the first fault
+	wired      bool // the fault needs the userspace link emulator, which Probe starts in advance
 	impairment func(fault.Dose) (wire.Impairment, error)
 }
 
-// newWire makes providers whose mechanism is the wire.
+// newWire returns a constructor of providers that use the wire, the userspace link emulator.
 func newWire(impairment func(fault.Dose) (wire.Impairment, error)) func(*Bench) fault.Provider {
 	return func(b *Bench) fault.Provider { return &netFault{b, cluster.ProbeWire, true, impairment} }
 }
 
-// newPartition is the switch's own program, which decides at the source's port:
-// no helper process that could fail open.
+// newPartition returns a provider that uses the switch's own BPF program, which drops packets at the sender's port. It
+// needs no helper process that could fail open.
 func newPartition(b *Bench) fault.Provider {
 	return &netFault{b, cluster.ProbeSwitch, false, dropOf}
 }
 
+// delayOf converts the parameters of net.delay to an impairment.
 func delayOf(d fault.Dose) (wire.Impairment, error) {
 	imp := wire.Impairment{
 		Delay: d.Duration("add"), Jitter: d.Duration("jitter"), Dist: wire.Dist(d.String("dist")),
@@ -49,8 +50,9 @@ func delayOf(d fault.Dose) (wire.Impairment, error) {
 	return imp, imp.Validate()
 }
 
-const leastQueue = 3000 // bytes
+const leastQueue = 3000 // smallest queue that a queue_time can result in
 
+// rateOf converts the parameters of net.rate to an impairment.
 func rateOf(d fault.Dose) (wire.Impairment, error) {
 	imp := wire.Impairment{RateBitsPerSec: int64(d.Float("limit_bits_per_s")), QueueBytes: int64(d.Float("queue_bytes"))}
 	if t := d.Duration("queue_time"); t > 0 {
@@ -82,8 +84,7 @@ func (f *netFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (f
 
 func (f *netFault) Prepare(ctx context.Context, d fault.Dose) error { return f.b.prepareFilter(ctx, d) }
 
-// impair puts impairments on a link, on top of what a healthy link is, and
-// reads back.
+// impair applies impairments to a link, on top of its fault-free state, and reads the result back.
 func (b *Bench) impair(ctx context.Context, l fault.Link, imps []wire.Impairment) error {
 	whole, filtered := byFilter(imps)
 	imp := wire.Compose(append(whole, b.healthy(l))...)
@@ -100,14 +101,14 @@ func (b *Bench) impair(ctx context.Context, l fault.Link, imps []wire.Impairment
 	return b.Cluster.Switch().ImpairMatching(ctx, from, to, filtered)
 }
 
-// healthyLink is what a link is without any fault.
+// healthyLink returns the impairment that the scenario's network settings give a link without any fault.
 func healthyLink(n plan.Network) wire.Impairment {
 	return wire.Impairment{
 		Delay: n.Delay, Jitter: n.Jitter, Ordered: n.Jitter > 0, RateBitsPerSec: n.Rate, QueueBytes: n.Queue,
 	}
 }
 
-// healthy returns the state of one link without any fault.
+// healthy returns the impairment of a link without any fault.
 func (b *Bench) healthy(l fault.Link) wire.Impairment {
 	if lifted, _ := b.lifted.Load(l); lifted == true {
 		return wire.Impairment{}
@@ -131,7 +132,7 @@ func (b *Bench) ApplyProfile(ctx context.Context) error {
 	return b.links.Renew(ctx, slices.DeleteFunc(b.allLinks(), bare))
 }
 
-// lossOf is what a dose of net.loss asks for.
+// lossOf converts the parameters of net.loss to an impairment.
 func lossOf(d fault.Dose) (wire.Impairment, error) {
 	imp := wire.Impairment{LossEvery: int64(d.Float("every")), LossFirst: int64(d.Float("first"))}
 	share := func(name string, absent float64) float64 {
@@ -145,8 +146,8 @@ func lossOf(d fault.Dose) (wire.Impairment, error) {
 	case d.Has("to_bad"):
 		imp.GE = wire.GE{ToBad: share("to_bad", 0), ToGood: share("to_good", 0), LossBad: share("bad", 1), LossGood: share("good", 0)}
 	case burst > 0 && percent < 1:
-		// A burst ends before each packet with probability r, so that it is 1/r long;
-		// the share of the bad state is p/(p+r).
+		// Gilbert-Elliott model: a burst ends before each packet with probability r, so its mean length is 1/r. With p
+		// as the probability that a burst begins, the fraction of packets in bursts is p/(p+r).
 		r := 1 / burst
 		imp.GE = wire.GE{ToBad: min(r*percent/(1-percent), 1), ToGood: r, LossBad: 1}
 	default:
@@ -186,13 +187,13 @@ func (b *Bench) allLinks() []fault.Link {
 	return fault.AppendLinks(nil, names, names)
 }
 
-// A netemFault impairs links by the kernel's own emulator.
+// A netemProvider impairs links with netem, the kernel's network emulator.
 type netemFault struct {
 	b          *Bench
 	impairment func(fault.Dose) (wire.Impairment, error)
 }
 
-// newNetem gives what a provider by the wire gives for the same dose.
+// newNetem is like [newWire] for providers that use netem.
 func newNetem(impairment func(fault.Dose) (wire.Impairment, error)) func(*Bench) fault.Provider {
 	return func(b *Bench) fault.Provider { return &netemFault{b, impairment} }
 }
@@ -216,9 +217,8 @@ func (f *netemFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) 
 	})
 }
 
-// emulate puts impairments on a link, and reads back. netem knows nothing of
-// the healthy state of links, which is the wire's: where there is one, the
-// switch refuses.
+// emulate applies impairments to a link with netem, and reads the result back. netem cannot include a link's fault-free
+// impairment, which the userspace link emulator applies. The switch returns an error for a link that has one.
 func (b *Bench) emulate(ctx context.Context, l fault.Link, imps []wire.Impairment) error {
 	from, to, err := b.ports(l)
 	if err != nil {

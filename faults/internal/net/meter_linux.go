@@ -20,29 +20,32 @@ import (
 // on control links that must stay unaffected.
 type linkMeter struct {
 	b      *Bench
-	links  []fault.Link                              // of the fault
-	others []fault.Link                              // that are not
-	ask    func(fault.Dose) (wire.Impairment, error) // what the fault does to them; nil if that is no impairment
-	filter wire.Filter                               // of the fault
-	packet wire.Packet                               // what filters see of the probes; see probePacket
+	links  []fault.Link // the links with the fault, or a sample of them
+	others []fault.Link // links without the fault, which must stay unaffected
+	// converts the fault's parameters to an impairment; nil if the fault is not an impairment
+	ask    func(fault.Dose) (wire.Impairment, error)
+	filter wire.Filter // the fault's packet filter
+	// the protocol, port and size of the probes, as filters see them; see probePacket
+	packet wire.Packet
 	probes *prober
-	base   [][]time.Duration // delays before the fault, by link
-	before []share           // of probes that were lost then, by link
+	base   [][]time.Duration // probe delays at the baseline, by link
+	before []share           // lost probes at the baseline, by link
 	tcp    *tcpWatch
-	looks  fault.Spans
-	late   []time.Duration // of a sleeper meanwhile
-	with   []overlap       // what the links have beside the fault, those of the fault first
-	began  time.Time
-	ready  time.Time    // the baseline's end
-	sure   bool         // that all probes of the baseline have arrived which will
-	owed   int          // see prober
-	keep   int          // as well; 0 for the default
-	paths  []fault.Link // that the fault needs, for Undone
-	next   int          // of them
-	laws   map[wire.Impairment]fault.Distribution
+	// spans are the time ranges in which the fault was measured.
+	looks fault.Spans
+	late  []time.Duration // the host's wake-up latencies during the measurement
+	with  []overlap       // all impairments of each probed link, in the order of probes.links
+	began time.Time
+	ready time.Time    // when the baseline ended
+	sure  bool         // every baseline probe has had the time to arrive
+	owed  int          // value for prober.maxCatchUp
+	keep  int          // value for prober.maxKept; 0 for the default
+	paths []fault.Link // all links that the fault depends on, which Undone checks
+	next  int          // index in paths of the next link that Undone checks
+	laws  map[wire.Impairment]fault.Distribution
 }
 
-// law is distributionOf, which may take a while, remembered.
+// delayDist returns distributionOf(imp). It caches the result, which can be slow to compute.
 func (m *linkMeter) law(imp wire.Impairment) fault.Distribution {
 	l, ok := m.laws[imp]
 	if !ok {
@@ -55,7 +58,7 @@ func (m *linkMeter) law(imp wire.Impairment) fault.Distribution {
 	return l
 }
 
-// newLinkMeter looks at the site's links and their reverses.
+// newLinkMeter returns a meter for the site's links, with their reverse directions as control links.
 func newLinkMeter(b *Bench, site fault.Site, d fault.Dose) (linkMeter, error) {
 	f, err := filterOf(d)
 	m := linkMeter{b: b, links: site.Links, paths: site.Links, filter: f, packet: probePacket(f, b.planned.list())}
@@ -76,14 +79,14 @@ func newLinkMeter(b *Bench, site fault.Site, d fault.Dose) (linkMeter, error) {
 const (
 	netBase  = 400 * time.Millisecond
 	netHeal  = 200 * time.Millisecond
-	arriveBy = 100 * time.Millisecond // more than a healthy link takes on a busy host
+	arriveBy = 100 * time.Millisecond // longer than a packet takes on a healthy link on a busy host
 
-	sparseRead  = 100 * time.Millisecond // a run sends a few hundred probes in this time
+	sparseRead  = 100 * time.Millisecond // a run sends only a few hundred probes in this time
 	linksAtOnce = 4
 )
 
-// begin opens the probes and takes the baseline: batches of so many probes with
-// size bytes of payload, so many probes a second on each link.
+// startProbing opens the probes and takes the baseline. It sends perLink probes per second on each link, in batches of
+// batch probes with size bytes of payload.
 func (m *linkMeter) begin(ctx context.Context, perLink float64, batch, size int) (fault.Reading, error) {
 	m.packet.Size = size + ipHeaders
 	if err := m.open(); err != nil {
@@ -95,7 +98,8 @@ func (m *linkMeter) begin(ctx context.Context, perLink float64, batch, size int)
 	if !m.b.Idle {
 		m.probes.readEvery = sparseRead
 	}
-	// Links take turns, so that the probes are no burst. A few share a wake-up, which costs more than a probe.
+	// Send on the links in rotation, to avoid bursts. A few links share each tick, since a wake-up costs more than a
+	// probe.
 	together := min(all, linksAtOnce)
 	m.probes.start(perLink*float64(all)/float64(batch*together), func(n int) {
 		for i := range together {
@@ -116,8 +120,8 @@ func (m *linkMeter) begin(ctx context.Context, perLink float64, batch, size int)
 	return fault.Reading{Values: values}, nil
 }
 
-// settle takes the baseline from the probes that were sent before the fault, in the
-// longest time in which nobody changed their link, and have had time to arrive.
+// computeBaseline derives each link's baseline from the probes that were sent before the fault and have had the time to
+// arrive. It uses the longest period in which the link's impairments did not change.
 func (m *linkMeter) settle() {
 	now := time.Now()
 	m.base = nil
@@ -140,13 +144,14 @@ func (m *linkMeter) settle() {
 	}
 }
 
-// probeAll is the number of links up to which each is probed: all pairs of ten endpoints fit.
+// maxFullyProbedLinks is the number of links up to which every link is probed. It covers all pairs of ten endpoints.
 const probeAll = 100
 
-// tcpSample is the number of sampled links whose TCP connections are read.
+// maxTCPWatchedLinks is how many links have their TCP connections read if the fault's links are sampled.
 const tcpSample = 8
 
-// sampleLinks returns about two outgoing and two incoming links of each endpoint, if there are too many to probe all.
+// sampleLinks returns links unchanged if all can be probed. Otherwise it returns about two outgoing and two incoming
+// links of each endpoint.
 func sampleLinks(links []fault.Link) (some []fault.Link) {
 	if len(links) <= probeAll {
 		return links
@@ -167,7 +172,8 @@ func sampleLinks(links []fault.Link) (some []fault.Link) {
 	return some
 }
 
-// probed describes n of the fault's links, and how many the fault has if they are a sample.
+// describeProbed formats a count of n probed links. If the links are a sample, it adds the fault's total, as in "50 of
+// 600 links".
 func (m *linkMeter) probed(n int, noun string) string {
 	if len(m.links) < len(m.paths) {
 		return fmt.Sprintf("%d of %s", n, fault.Plural(len(m.paths), noun))
@@ -176,7 +182,7 @@ func (m *linkMeter) probed(n int, noun string) string {
 }
 
 func (m *linkMeter) open() (err error) {
-	if m.ask != nil { // an impairment is the same on each link; [linkMeter.Undone] still visits all
+	if m.ask != nil { // an impairment is the same on each link, so a sample is enough; Undone checks all
 		m.links = sampleLinks(m.links)
 		m.others = sampleLinks(m.others)
 	}
@@ -184,7 +190,8 @@ func (m *linkMeter) open() (err error) {
 		return err
 	}
 	watched := m.links
-	if m.ask != nil && len(m.paths) > probeAll { // each sender costs a walk of the host's connection table
+	// reading each sender's connections walks the host's whole connection table
+	if m.ask != nil && len(m.paths) > probeAll {
 		watched = watched[:min(tcpSample, len(watched))]
 	}
 	m.tcp = watchTCP(m.b, watched)
@@ -201,12 +208,11 @@ func (m *linkMeter) Close() error {
 	return nil
 }
 
-// lookAtOnce is how many links Undone looks at: some tenths of a millisecond each.
+// linksPerCheck is how many links one call of Undone checks. Each takes a few tenths of a millisecond.
 const lookAtOnce = 2
 
-// Undone looks whether the links still go through the switch, and through what it
-// has there. Probes alone do not tell: most of them have passed when somebody
-// undoes a fault near its end, and what is lost on the way may be anybody's.
+// Undone checks that the links still pass through the switch and its impairments. Probes alone cannot show this: if the
+// fault is reverted near its end, most of them have already been counted, and a lost probe may have any cause.
 func (m *linkMeter) Undone(ctx context.Context, _ fault.Dose) string {
 	for range min(lookAtOnce, len(m.paths)) {
 		l := m.paths[m.next%len(m.paths)]
@@ -215,15 +221,15 @@ func (m *linkMeter) Undone(ctx context.Context, _ fault.Dose) string {
 			return ""
 		}
 		if why := cluster.Tampered(m.b.Cluster.Switch().Intact(ctx, from, to)); why != "" {
-			return why // it is looked at again next time
+			return why // the next call checks the same link again
 		}
 		m.next++
 	}
 	return ""
 }
 
-// watch waits for the end of ctx and notes the span, and what else was on the
-// links. What was seen in other company counts no more.
+// observe waits until ctx ends, and records that time in m.spans and the links' impairments in m.overlaps. If the
+// impairments have changed since the previous call, it discards the earlier spans.
 func (m *linkMeter) watch(ctx context.Context, d fault.Dose) {
 	from := time.Now()
 	<-ctx.Done()
@@ -234,7 +240,7 @@ func (m *linkMeter) watch(ctx context.Context, d fault.Dose) {
 	}
 	var own wire.Impairment
 	if m.ask != nil {
-		own, _ = m.ask(d) // it was injected, so that it is valid
+		own, _ = m.ask(d) // d was injected, so it is valid
 	}
 	if m.with == nil {
 		m.with = make([]overlap, len(m.links))
@@ -254,19 +260,19 @@ func (m *linkMeter) watch(ctx context.Context, d fault.Dose) {
 		m.late = nil
 	}
 	if last := len(m.looks) - 1; last >= 0 && m.unchanged(m.looks[last].From, to) {
-		m.looks[last].To = to // one look: a packet may take longer than either part of it
+		m.looks[last].To = to // merge the spans, since a packet may take longer than either of them
 		return
 	}
 	m.looks.Add(from, to)
 }
 
-// unchanged reports whether nobody changed what is asked for on the fault's links.
+// unchanged reports whether the impairments of the fault's links stayed the same between from and to.
 func (m *linkMeter) unchanged(from, to time.Time) bool {
 	return !slices.ContainsFunc(m.links, func(l fault.Link) bool { return len(m.onLink(l, from, to)) != 1 })
 }
 
-// host is what a link takes by itself: the baseline without what was asked for
-// then. Quantile by quantile, since a delay may have more than one usual value.
+// hostDelay returns the delay of link i that no impairment causes: the baseline minus the delay requested at that time.
+// It compares quantile by quantile, since the distribution may have several modes.
 func (m *linkMeter) host(i int) time.Duration {
 	sorted := slices.Sorted(slices.Values(m.base[i]))
 	then := m.law(m.with[i].then)
@@ -280,21 +286,21 @@ func (m *linkMeter) host(i int) time.Duration {
 	return stats.Quantile(off, 0.5)
 }
 
-// own are the parts of delays on a link that neither the host nor other faults
-// add: theirs may spread, and is taken off by its median.
+// faultDelays returns the part of each delay on link i that is due to the meter's fault. It subtracts the host's delay
+// and the median delay of the other impairments.
 func (m *linkMeter) own(i int, ds []time.Duration) []time.Duration {
 	return beyond(ds, m.host(i)+m.law(m.with[i].now)(0.5))
 }
 
-// wanted is the distribution that they shall have.
+// expectedFaultDelay returns the distribution that the results of [linkMeter.faultDelays] should have on link i.
 func (m *linkMeter) wanted(i int) fault.Distribution {
 	all := m.law(m.with[i].all)
 	others := m.law(m.with[i].now)(0.5)
 	return func(q float64) time.Duration { return all(q) - others }
 }
 
-// noise is what the host itself adds to delays now and then, and how well the
-// baseline is known where others make it spread.
+// noise returns the extra tolerance for delays on link i. It covers the host's own jitter, and the uncertainty of a
+// baseline that was taken with the jitter of other faults.
 func (m *linkMeter) noise(i int) time.Duration {
 	then := m.law(m.with[i].then)
 	spread := stats.Quantile(m.base[i], 0.9) - stats.Quantile(m.base[i], 0.5) - (then(0.9) - then(0.5))
@@ -302,7 +308,7 @@ func (m *linkMeter) noise(i int) time.Duration {
 	return min(max(spread, 0), 2*time.Millisecond) + time.Duration(unsure)
 }
 
-// settled is [fault.Judge] for a probe that may have had too few samples.
+// judgeWithFindings is like [fault.Judge], but also takes the findings that make the measurement inconclusive.
 func settled(v map[string]any, why string, bad []string, few *fault.Findings) (fault.Reading, fault.Answer, error) {
 	for _, b := range bad {
 		few.Wrong("%s", b)
@@ -310,25 +316,25 @@ func settled(v map[string]any, why string, bad []string, few *fault.Findings) (f
 	return few.Answer(v, why)
 }
 
-// Tolerances of one-way delays. The wire is late by tens of microseconds, the
-// probes' own way varies as much on a busy host.
+// Tolerances of one-way delays, and probe rates. The link emulator is late by tens of microseconds, and the probes' own
+// path varies as much on a busy host.
 const (
 	delayShare  = 0.05
 	delayLeast  = 300 * time.Microsecond
-	otherMost   = time.Millisecond // on links that are to be left alone
-	probePace   = 200              // probes a second on a link,
-	probeIdle   = 1000             // where nobody is disturbed,
+	otherMost   = time.Millisecond // added delay that a control link may have
+	probePace   = 200              // probes per second on one link
+	probeIdle   = 1000             // probes per second on one link if the cluster has no load
 	probePaceLo = 10
-	probeSum    = 1000 // and on all links of a fault together
+	probeSum    = 1000 // probes per second on all links of a fault together
 )
 
-// pace shares so many probes a second among links.
+// ratePerLink divides a total of sum probes per second among the links, and clamps the result to the range lo..hi.
 func pace(links int, lo, hi, sum float64) float64 {
 	return min(hi, max(lo, sum/float64(max(links, 1))))
 }
 
-// inRow is the correlation of a packet's delay with the next one's. A recorded
-// trace changes slowly more often than not, and may be played only in part.
+// delayCorrelation returns the correlation between the delays of consecutive packets. It assumes a high value for a
+// recorded trace, which usually changes slowly and may be replayed only in part.
 func inRow(imp wire.Impairment) float64 {
 	const traces = 0.95
 	if imp.Trace != "" {
@@ -337,17 +343,17 @@ func inRow(imp wire.Impairment) float64 {
 	return imp.Corr
 }
 
-// fits compares delays with a law, quantile by quantile. The quantile of n
-// delays lies where the law has it up to 3.5 standard errors of its rank, which
-// correlation from one packet to the next makes larger; least comes on top, and
-// what a busy host adds, which never makes a packet faster.
+// fitsDistribution compares measured delays with the distribution want, quantile by quantile, and describes the first
+// mismatch. A quantile may be off by 3.5 standard errors of its rank, which grow with the correlation corr of
+// consecutive delays. The larger of the tolerances relTol and absTol is added to that. host is the extra delay of a
+// busy host, and raises only the upper bound.
 func fits(
 	want fault.Distribution, got []time.Duration, corr float64, ordered bool, share float64, least time.Duration,
 	host fault.Distribution,
 ) (string, bool) {
 	got = slices.Sorted(slices.Values(got))
 	qs := []float64{0.5, 0.25, 0.75}
-	if want(0.9)-want(0.1) > least { // it has a shape, whose upper end the host's own noise blurs
+	if want(0.9)-want(0.1) > least { // want has a spread: check more quantiles, but not the top, which host noise blurs
 		qs = []float64{0.5, 0.02, 0.1, 0.25, 0.75, 0.9}
 	}
 	n := float64(len(got)) * (1 - corr) / (1 + corr)
@@ -355,7 +361,7 @@ func fits(
 		err := 3.5 * math.Sqrt(q*(1-q)/n)
 		tol := max(time.Duration(share*float64(want(q))), least)
 		lo, hi := want(max(q-err, 0))-tol, want(min(q+err, 1))+tol+host(q)
-		if ordered { // behind slower ones of other traffic
+		if ordered { // packets may queue behind slower ones of other traffic
 			hi = want(1) + tol + host(q)
 		}
 		if x := fault.Nearest(got, q); x < lo || x > hi {
@@ -386,7 +392,7 @@ func (m *delayMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	return m.begin(ctx, each, 1, probeSize)
 }
 
-// delayProbes are the fewest that tell.
+// minProbes is the smallest number of probes on a link that allows a conclusion.
 const delayProbes = 3
 
 func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -394,7 +400,7 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	wakeups := fault.StartWakeupProbe(true) // as the wire
+	wakeups := fault.StartWakeupProbe(true) // real-time priority, like the link emulator
 	m.watch(ctx, d)
 	m.late = append(m.late, wakeups.Stop()...)
 	var sum []time.Duration
@@ -462,7 +468,8 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	return settled(values, why, bad, m.alsoHidden(few, hidden))
 }
 
-// alsoHidden adds to what was too little to tell that other faults cut all links.
+// noteIfAllMasked records an inconclusive finding if other faults partition all of the meter's links, and returns
+// findings.
 func (m *linkMeter) alsoHidden(few *fault.Findings, hidden int) *fault.Findings {
 	if hidden == len(m.links) {
 		few.Unknown(run.Overlapped, "another fault partitions all of its links and masks it")
@@ -470,8 +477,8 @@ func (m *linkMeter) alsoHidden(few *fault.Findings, hidden int) *fault.Findings 
 	return few
 }
 
-// vanish reports whether more probes are gone than are lost by what is on a link,
-// and were before. A rate drops what its queue has no room for.
+// hasUnexpectedLoss reports whether link i lost more probes than its impairments and its baseline loss explain. It is
+// false under a rate limit, whose full queue drops packets.
 func (m *linkMeter) vanish(i int, lost share) bool {
 	const most = 0.05
 	with := m.with[i]
@@ -483,8 +490,8 @@ func (m *linkMeter) vanish(i int, lost share) bool {
 	return lost.of() > expect+4*lossError(with.all, expect, lost.n)+most
 }
 
-// leftAlone looks at links which the fault must leave alone, while no other one is
-// there, and returns their median beyond the baseline.
+// checkControlDelays appends to bad each control link whose delay rose while it had no fault. It returns the median
+// added delay of the control links.
 func (m *linkMeter) leftAlone(bad *[]string) time.Duration {
 	var sum []time.Duration
 	for j, l := range m.others {
@@ -507,7 +514,7 @@ func (m *delayMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	return m.healed(ctx, max(min(m.law(own)(0.5)/4, 10*time.Millisecond), delayLeast))
 }
 
-// slowest is how long packets take on the links by what is asked for there now.
+// maxDelay returns the highest p99.9 delay that the current impairments cause on any of the fault's links.
 func (m *linkMeter) slowest() (d time.Duration) {
 	now := time.Now()
 	for _, l := range m.links {
@@ -518,12 +525,12 @@ func (m *linkMeter) slowest() (d time.Duration) {
 	return d
 }
 
-// healed looks whether probes arrive again and within most of the baseline, but for what
-// other faults did to the link when each was sent.
+// checkDelayHealed checks that probes arrive again, and that their median delay is at most tolerance above the
+// baseline. It allows for the other faults that were on the link when each probe was sent.
 func (m *linkMeter) healed(ctx context.Context, most time.Duration) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
 	patience := min(arriveBy, most+netHeal/4) + m.slowest()
-	// So few probes pass on one of many links that it takes a while to see some.
+	// With many links each gets few probes, so wait long enough for about four.
 	per := pace(len(m.links)+len(m.others), probePaceLo, probePace, probeSum)
 	fault.Sleep(ctx, max(netHeal, time.Duration(4/per*float64(time.Second)))+patience)
 	to := time.Now()
@@ -562,8 +569,8 @@ func (m *linkMeter) healed(ctx context.Context, most time.Duration) (fault.Readi
 		"latency %s over baseline (p50, n=%d)", fault.Signed(stats.Quantile(sum, 0.5)), len(sum))
 }
 
-// A partitionMeter looks whether nothing passes where it is cut, and everything
-// where it is not: it probes every pair of the cluster.
+// A partitionMeter checks that no packet passes a partitioned link, and that packets pass all other links. So it probes
+// every pair of endpoints.
 type partitionMeter struct{ linkMeter }
 
 func meterPartition(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -577,7 +584,7 @@ func meterPartition(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error
 }
 
 const (
-	passes  = 0.9 // of the probes arrive where nothing is cut
+	passes  = 0.9 // fraction of the probes that must arrive on a link without a partition
 	cutSlip = 5 * time.Millisecond
 )
 
@@ -597,11 +604,11 @@ func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 	few := &fault.Findings{}
 	for i, l := range m.probes.links {
 		patience := max(arriveBy/2, 2*stats.Quantile(m.base[i], 1))
-		if i < len(m.links) { // what is dropped never comes, and what slips through does so at once
+		if i < len(m.links) { // a dropped probe never arrives, and a leaked one arrives at once
 			patience = cutSlip + m.law(m.with[i].then)(0.999)
 		}
 		if i >= len(m.links) {
-			if len(m.base[i]) == 0 { // another fault's
+			if len(m.base[i]) == 0 { // another fault cut this link at the baseline
 				continue
 			}
 			seen := m.untouched(i, patience)
@@ -650,7 +657,7 @@ func (m *partitionMeter) Healed(ctx context.Context) (fault.Reading, fault.Answe
 	return m.healed(ctx, 10*time.Millisecond)
 }
 
-// A share is k of n probes.
+// A proportion is a count of k out of n probes.
 type share struct{ k, n int }
 
 func shareOf(ps []datagram, is func(*datagram) bool) (s share) {
@@ -665,18 +672,19 @@ func shareOf(ps []datagram, is func(*datagram) bool) (s share) {
 
 func (s share) of() float64 { return float64(s.k) / float64(max(s.n, 1)) }
 
+// reset discards the measurements of the previous fault, but keeps the baseline.
 func (m *linkMeter) forget() {
 	m.looks = nil
 	m.late = nil
 	if m.tcp != nil {
 		for _, c := range m.tcp.conns() {
-			m.tcp.base[c.Cookie] = c // what it sent again from now on
+			m.tcp.base[c.Cookie] = c // count only the retransmits from now on
 		}
 	}
 }
 
-// Again has the links measured anew.
+// Again resets the meter for the next fault on the same links.
 func (m *delayMeter) Again() { m.forget() }
 
-// Again has the cuts measured anew.
+// Again resets the meter for the next fault on the same links.
 func (m *partitionMeter) Again() { m.forget() }

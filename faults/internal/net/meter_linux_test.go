@@ -17,7 +17,7 @@ const testTick = time.Millisecond
 
 func calm(float64) time.Duration { return 0 }
 
-// drawn are delays as the engine of the wire draws them, in virtual time.
+// emulatedDelays returns the delays that the link emulator gives n packets, in virtual time.
 func drawn(t *testing.T, imp wire.Impairment, n int) []time.Duration {
 	t.Helper()
 	e := wire.New(7, 1<<30)
@@ -25,7 +25,7 @@ func drawn(t *testing.T, imp wire.Impairment, n int) []time.Duration {
 	var out []time.Duration
 	now := time.Duration(0)
 	for range n {
-		now += time.Second // nobody overtakes
+		now += time.Second // far enough apart that packets are not reordered
 		f := e.Alloc(100)
 		clear(f)
 		e.Push(0, 1, f, now)
@@ -39,8 +39,8 @@ func drawn(t *testing.T, imp wire.Impairment, n int) []time.Duration {
 	return out
 }
 
-// TestEveryTraceOfAPlanCanBePlayed: what is too long for the wire must be refused
-// when the scenario is read.
+// TestEmulatorAcceptsEveryValidDelayTrace checks that a trace that is too long for the link emulator is already
+// rejected when the scenario is parsed.
 func TestEveryTraceOfAPlanCanBePlayed(t *testing.T) {
 	for n := 1000; ; n += 1000 {
 		trace := "59s" + strings.Repeat(", 59s", n-1)
@@ -56,12 +56,13 @@ func TestEveryTraceOfAPlanCanBePlayed(t *testing.T) {
 	}
 }
 
-// TestLawIsWhatTheWireDraws: the distributions that a meter expects are those
-// that are asked for, and no others.
+// TestExpectedDelaysMatchEmulator checks that the emulator's delays fit the distribution that a meter expects, and no
+// other.
 func TestLawIsWhatTheWireDraws(t *testing.T) {
 	const add = 20 * testTick
 	for _, dist := range []wire.Dist{wire.Uniform, wire.Normal, wire.Pareto} {
-		for _, jitter := range []time.Duration{4 * testTick, 15 * testTick} { // the normal one is cut off at zero
+		// the larger jitter makes the normal distribution clip at zero
+		for _, jitter := range []time.Duration{4 * testTick, 15 * testTick} {
 			t.Run(fmt.Sprint(dist, " ", jitter), func(t *testing.T) {
 				got := drawn(t, wire.Impairment{Delay: add, Jitter: jitter, Dist: dist}, 2000)
 				dose := func(add, jitter time.Duration, dist wire.Dist) fault.Distribution {
@@ -83,7 +84,7 @@ func TestLawIsWhatTheWireDraws(t *testing.T) {
 			})
 		}
 	}
-	// A host that is busy now and then makes some packets slower, but none faster.
+	// A host that is sometimes busy makes some packets slower, but none faster.
 	blurred := drawn(t, wire.Impairment{Delay: add}, 400)
 	for i := range blurred {
 		blurred[i] += time.Duration(i%3/2) * 3 * testTick
@@ -191,8 +192,8 @@ func TestSNMPCounters(t *testing.T) {
 	}
 }
 
-// TestATrainCountsIfItCameInWithinATurn: however long it waited before the
-// limit, and not if the turn, and the limit with it, was over before its end.
+// TestTrainCountsOnlyIfItArrivesWithinTheSpan checks that a train counts however long it was queued, but not if the
+// span, and with it the rate limit, ended before its last packet arrived.
 func TestATrainCountsIfItCameInWithinATurn(t *testing.T) {
 	const gap = 500 * time.Microsecond
 	m := &rateMeter{
@@ -208,8 +209,8 @@ func TestATrainCountsIfItCameInWithinATurn(t *testing.T) {
 			m.probes.sent[0] = append(m.probes.sent[0], datagram{sent: sent, wall: wall, arrived: wall + waits + time.Duration(k)*gap, copies: 1})
 		}
 	}
-	send(10*testTick, 700*testTick)  // most of the turn
-	send(200*testTick, 799*testTick) // its last packet comes in after the turn
+	send(10*testTick, 700*testTick)  // queued for most of the span
+	send(200*testTick, 799*testTick) // the last packet arrives after the span
 	send(990*testTick, 900*testTick)
 	var turn fault.Spans
 	turn.Add(begin, begin.Add(time.Second))
@@ -219,8 +220,8 @@ func TestATrainCountsIfItCameInWithinATurn(t *testing.T) {
 	}
 }
 
-// TestLawOfWhatIsMixed: recorded delays, jitter and overtaking together have no
-// formula, and several faults on one link are what the wire makes of them.
+// TestDistributionOfCombinedImpairments covers combinations of traces, jitter and reordering, which have no closed
+// formula. The expected distribution must match what the link emulator produces.
 func TestLawOfWhatIsMixed(t *testing.T) {
 	trace := wire.MakeTrace([]time.Duration{5 * testTick, 5 * testTick, 30 * testTick})
 	for name, imp := range map[string]wire.Impairment{

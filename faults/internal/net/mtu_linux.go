@@ -10,7 +10,7 @@ import (
 	"brownout/internal/wire"
 )
 
-// dropOf is what net.partition and net.mtu do to the packets that they select.
+// dropOf converts the parameters of net.partition or net.mtu to an impairment that drops the selected packets.
 func dropOf(d fault.Dose) (wire.Impairment, error) {
 	imp := wire.Impairment{Partition: true}
 	if d.Bool("icmp") {
@@ -21,14 +21,14 @@ func dropOf(d fault.Dose) (wire.Impairment, error) {
 
 func (b *Bench) linkMTU() int { return cmp.Or(b.Network.MTU, mtu) }
 
-// A reportedMTU is a net.mtu whose senders learn the size by ICMP.
+// An icmpMTUInjection is an active net.mtu whose senders learn the MTU through ICMP.
 type reportedMTU struct {
 	fault.Injection
 	b     *Bench
 	links []fault.Link
 }
 
-// Heal also has the senders forget the IPv4 path MTU, which their kernels would keep for ten minutes.
+// Heal ends the fault and flushes the senders' cached IPv4 path MTU, which their kernels would keep for ten minutes.
 func (r reportedMTU) Heal(ctx context.Context) error {
 	if err := r.Injection.Heal(ctx); err != nil {
 		return err

@@ -9,27 +9,28 @@ import (
 	"brownout/internal/wire"
 )
 
-// A meter sees all that is on a link, and not its own fault alone: others may
-// begin with it, or be there before and go. So it knows what they ask for, and
-// looks for the whole, as [wire.Compose] has it.
+// A meter sees the effect of all faults on a link, not only of its own. Other faults may begin together with its fault,
+// or be active at the baseline and then end. So the meter looks up their impairments, and expects the combined effect
+// as [wire.Compose] computes it.
 
-// An overlap is what a link had beside the fault of a meter.
+// An overlap holds the impairments of one link at the baseline and during the measurement of a fault.
 type overlap struct {
-	then wire.Impairment // at the baseline: other faults, and what a healthy link is
-	now  wire.Impairment // the same, while it was looked at
-	all  wire.Impairment // now, and the fault itself
+	then wire.Impairment // the fault-free impairment combined with the other faults at the baseline
+	now  wire.Impairment // the fault-free impairment combined with the other faults during the measurement
+	all  wire.Impairment // others combined with the meter's own fault
 }
 
-// hidden reports whether another fault cuts the link.
+// masked reports whether another fault partitions the link.
 func (c overlap) hidden() bool { return c.now.Partition }
 
-// onLink returns what faults asked for on a link in a time, stretch by stretch.
+// impairmentHistory returns the impairments that faults requested on a link between from and to, as stretches without a
+// change.
 func (b *Bench) onLink(l fault.Link, from, to time.Time) []fault.Stretch[wire.Impairment] {
 	return fault.Together(b.links.Timeline(l).Between(from, to), b.netems.Timeline(l).Between(from, to))
 }
 
-// steady returns the longest part of a time in which nobody changed what is asked
-// for on a link, and what that was.
+// longestStable returns the longest period between from and to in which the impairments of a link did not change, and
+// those impairments.
 func (b *Bench) steady(l fault.Link, from, to time.Time) (start, end time.Time, asked []wire.Impairment) {
 	if s, ok := fault.Longest(b.onLink(l, from, to)); ok {
 		return s.From, s.To, s.Asked
@@ -37,12 +38,12 @@ func (b *Bench) steady(l fault.Link, from, to time.Time) (start, end time.Time, 
 	return from, from, slices.Concat(b.links.Timeline(l).At(from), b.netems.Timeline(l).At(from))
 }
 
-// onLink is [Bench.onLink] for the faults that select the meter's probes.
+// impairmentHistory is like [Bench.impairmentHistory], but only for the faults whose filters select the meter's probes.
 func (m *linkMeter) onLink(l fault.Link, from, to time.Time) []fault.Stretch[wire.Impairment] {
 	return m.selecting(m.b.onLink(l, from, to))
 }
 
-// steady is [Bench.steady] for the faults that select the meter's probes.
+// longestStable is like [Bench.longestStable], but only for the faults whose filters select the meter's probes.
 func (m *linkMeter) steady(l fault.Link, from, to time.Time) (start, end time.Time, asked []wire.Impairment) {
 	if s, ok := fault.Longest(m.onLink(l, from, to)); ok {
 		return s.From, s.To, s.Asked
@@ -51,7 +52,7 @@ func (m *linkMeter) steady(l fault.Link, from, to time.Time) (start, end time.Ti
 	return from, from, m.selecting([]fault.Stretch[wire.Impairment]{{Asked: asked}})[0].Asked
 }
 
-// selecting keeps the impairments that apply to the meter's probes, and removes their filters.
+// affectingProbes keeps the impairments that apply to the meter's probes, and removes their filters.
 func (m *linkMeter) selecting(all []fault.Stretch[wire.Impairment]) []fault.Stretch[wire.Impairment] {
 	all = without(all, func(imp wire.Impairment) bool { return !imp.Match.Matches(m.packet) })
 	for _, s := range all {
@@ -62,7 +63,8 @@ func (m *linkMeter) selecting(all []fault.Stretch[wire.Impairment]) []fault.Stre
 	return all
 }
 
-// without returns a copy of stretches without some impairments. Neighbours that differ only in those are joined.
+// omitRequests returns a copy of the stretches without the requests for which omit returns true. Adjacent stretches
+// that differ only in those requests are merged.
 func without[V comparable](all []fault.Stretch[V], omit func(V) bool) (out []fault.Stretch[V]) {
 	for i, s := range all {
 		omitted := i > 0 && (slices.ContainsFunc(s.Asked, omit) || slices.ContainsFunc(all[i-1].Asked, omit))
@@ -76,16 +78,16 @@ func without[V comparable](all []fault.Stretch[V], omit func(V) bool) (out []fau
 	return out
 }
 
-// An overlapPeriod is a time in which all packets sent on a link met the same.
+// An overlapPeriod is a time range in which all packets sent on a link had the same impairment.
 type overlapPeriod struct {
 	fault.Spans
-	with wire.Impairment // other faults, and what a healthy link is
-	free bool            // there was no other fault
+	with wire.Impairment // the fault-free impairment combined with the active faults
+	free bool            // true if no fault was active
 }
 
-// periods are those of a time on link i of the probes. What is sent right before a
-// change is left out, since that meets it, and what is sent behind packets that a
-// fault still holds when it is gone.
+// periods returns the periods of constant impairment on probed link i between from and to. It leaves out the time just
+// before a change, because packets sent then may be affected by the change. It also leaves out the time after a change
+// in which packets queue behind those that an ended fault still delays.
 func (m *linkMeter) periods(i int, from, to time.Time) (out []overlapPeriod) {
 	all := m.onLink(m.probes.links[i], fault.Earliest(m.began, from), to)
 	var held time.Duration
@@ -97,7 +99,7 @@ func (m *linkMeter) periods(i int, from, to time.Time) (out []overlapPeriod) {
 			end = end.Add(-slowest - probeSkip)
 		}
 		held = 0
-		if with.Jitter > 0 || with.Trace != "" { // others leave with their fault
+		if with.Jitter > 0 || with.Trace != "" { // with a constant delay, the held packets leave when the fault ends
 			held = slowest
 		}
 		start, end = fault.Latest(start, from), fault.Earliest(end, to)
@@ -108,8 +110,7 @@ func (m *linkMeter) periods(i int, from, to time.Time) (out []overlapPeriod) {
 	return out
 }
 
-// untouched returns the probes of link i that were sent while the meter looked and no
-// fault was on that link.
+// faultFreeProbes returns the probes of link i that were sent during the measurement while that link had no fault.
 func (m *linkMeter) untouched(i int, patience time.Duration) []datagram {
 	if len(m.looks) == 0 {
 		return nil
@@ -123,20 +124,19 @@ func (m *linkMeter) untouched(i int, patience time.Duration) []datagram {
 	return m.probes.sentIn(i, m.looks.And(free), patience)
 }
 
-// beside returns what is on a link beside one fault, and all of it, given what
-// was asked for there.
+// composeImpairments returns the combined impairment of a link without and with the fault own, given the requests of
+// all active faults. Both results include the link's fault-free impairment.
 func (b *Bench) beside(l fault.Link, asked []wire.Impairment, own wire.Impairment) (others, all wire.Impairment) {
 	healthy := b.healthy(l)
 	i := slices.Index(asked, own)
-	if i < 0 || own == (wire.Impairment{}) { // a provider that does nothing asks for nothing
+	if i < 0 || own == (wire.Impairment{}) { // own is not among the requests if its provider did nothing
 		return wire.Compose(append(slices.Clone(asked), healthy)...), wire.Compose(append(slices.Clone(asked), own, healthy)...)
 	}
 	rest := slices.Delete(slices.Clone(asked), i, i+1)
 	return wire.Compose(append(rest, healthy)...), wire.Compose(append(slices.Clone(asked), healthy)...)
 }
 
-// slowness is how long hardly any packet takes on a link, by what is asked for
-// there now.
+// linkDelay returns the p99.9 delay that the current impairments cause on a link.
 func (b *Bench) slowness(l fault.Link) time.Duration {
 	now := time.Now()
 	_, _, asked := b.steady(l, now, now)
@@ -144,15 +144,15 @@ func (b *Bench) slowness(l fault.Link) time.Duration {
 	return distributionOf(with)(0.999)
 }
 
-// distributionOf returns the distribution of the delay of a link.
+// distributionOf returns the distribution of the delay that an impairment causes.
 func distributionOf(imp wire.Impairment) fault.Distribution {
-	spread := func(q float64) time.Duration { // around the mean
+	spread := func(q float64) time.Duration { // quantile function of the jitter, centered on the mean
 		q = min(max(q, 1e-6), 1-1e-6)
-		var of float64 // in units of jitter
+		var of float64 // in multiples of imp.Jitter
 		switch imp.Dist {
 		case wire.Normal:
 			of = math.Sqrt2 * math.Erfinv(2*q-1)
-		case wire.Pareto: // shape 3, moved to mean 0 and standard deviation 1
+		case wire.Pareto: // shape 3, normalized to mean 0 and standard deviation 1
 			of = (math.Cbrt(1/(1-q)) - 1.5) / (math.Sqrt(3) / 2)
 		default:
 			of = 2*q - 1
@@ -163,7 +163,8 @@ func distributionOf(imp wire.Impairment) fault.Distribution {
 	if trace == nil && imp.Reorder == 0 {
 		return func(q float64) time.Duration { return max(0, imp.Delay+spread(q)) }
 	}
-	// What is mixed has no formula. Points that fill a square evenly stand for draws.
+	// A mix with a trace or with reordering has no closed formula. Tabulate it with a low-discrepancy sequence, whose
+	// points cover the unit square evenly, in place of random samples.
 	const points, a1, a2 = 1 << 13, 0.7548776662466927, 0.5698402909980532
 	table := make([]time.Duration, max(points, len(trace)))
 	for i := range table {
@@ -182,8 +183,8 @@ func distributionOf(imp wire.Impairment) fault.Distribution {
 
 func frac(x float64) float64 { return x - math.Floor(x) }
 
-// lostBy is the share of packets that an impairment keeps from their receiver,
-// damaged ones among them, but for what a full queue drops.
+// lossRate returns the fraction of packets that an impairment drops or corrupts. It does not include drops from a full
+// queue.
 func lostBy(imp wire.Impairment) float64 {
 	pass := (1 - imp.Loss) * (1 - imp.GE.Mean()) * (1 - imp.Corrupt)
 	if imp.LossEvery > 0 {
@@ -192,21 +193,21 @@ func lostBy(imp wire.Impairment) float64 {
 	return 1 - pass
 }
 
-// twinnedBy is the share of those that arrive twice among those that arrive:
-// each copy may be damaged by itself.
+// duplicateRate returns the fraction of the arriving packets that arrive twice. It allows for each copy being corrupted
+// independently.
 func twinnedBy(imp wire.Impairment) float64 {
 	p := imp.Duplicate
 	c := imp.Corrupt
 	return p * (1 - c) / (1 + p*c)
 }
 
-// scrambled reports whether packets overtake each other whatever else is asked for.
+// jitterReorders reports whether the jitter or the delay trace of an impairment reorders packets.
 func scrambled(imp wire.Impairment) bool {
 	return !imp.Ordered && (imp.Jitter > 0 || imp.Trace != "")
 }
 
-// burstiness widens the error of a mean: the state of the link at one packet
-// tells of the next.
+// burstiness returns the factor by which bursty loss increases the standard error of a loss rate, since consecutive
+// packets are then correlated.
 func burstiness(imp wire.Impairment) float64 {
 	if imp.GE.ToBad <= 0 {
 		return 1
@@ -215,7 +216,7 @@ func burstiness(imp wire.Impairment) float64 {
 	return math.Sqrt((1 + keep) / (1 - keep))
 }
 
-// lossError is the standard error of a share p of n that is lost, part of it in bursts.
+// lossStdErr returns the standard error of a loss rate p measured on n packets, allowing for the bursts of imp.
 func lossError(imp wire.Impairment, p float64, n int) float64 {
 	inBursts := (burstiness(imp)*burstiness(imp) - 1) * imp.GE.Mean() * (1 - imp.GE.Mean())
 	return math.Sqrt((p*(1-p) + inBursts) / float64(max(n, 1)))

@@ -11,8 +11,8 @@ import (
 	"brownout/internal/wire"
 )
 
-// TestSteadyIsTheLongestTimeWithoutAChange: a baseline during which another fault
-// came is that of the longer part, and knows what was there then.
+// TestLongestStableFindsLongestUnchangedPeriod checks that, if another fault changes during a baseline, the longest
+// unchanged part is returned together with its impairments.
 func TestSteadyIsTheLongestTimeWithoutAChange(t *testing.T) {
 	l, begin := fault.Link{From: "n1", To: "n2"}, time.Now()
 	at := func(ms int) time.Time { return begin.Add(time.Duration(ms) * time.Millisecond) }
@@ -41,8 +41,8 @@ func TestSteadyIsTheLongestTimeWithoutAChange(t *testing.T) {
 	}
 }
 
-// TestBesideIsTheOthers: a fault that nobody applied is no part of what is there,
-// but of what is looked for.
+// TestComposeImpairmentsSeparatesOwnFaultFromOthers checks that the meter's own fault is part of the expected total and
+// not of the others, even if its provider never applied it.
 func TestBesideIsTheOthers(t *testing.T) {
 	own, other := wire.Impairment{Delay: 20 * testTick}, wire.Impairment{Delay: 7 * testTick}
 	b := &Bench{Bench: &fault.Bench{Bed: fault.Bed{Network: plan.Network{Delay: testTick}}}}
@@ -54,8 +54,8 @@ func TestBesideIsTheOthers(t *testing.T) {
 	}
 }
 
-// TestExpectationTellsAFaultFromItsAbsence in packets that are lost by chance,
-// and says when so few cannot.
+// TestExpectedRatesDistinguishFaultFromItsAbsence simulates random packet loss. It also checks that a sample that is
+// too small is recognized.
 func TestExpectationTellsAFaultFromItsAbsence(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
@@ -107,8 +107,8 @@ func TestExpectationTellsAFaultFromItsAbsence(t *testing.T) {
 	}
 }
 
-// TestManyLinksOfWhichNoneLosesAnything: each has too few probes to tell, and all
-// together have enough.
+// TestMissingLossIsDetectedAcrossManyLinks uses links that each have too few probes for a conclusion, but enough
+// together.
 func TestManyLinksOfWhichNoneLosesAnything(t *testing.T) {
 	m := &shareMeter{kind: kindLost}
 	m.before = []share{{0, 100}}
@@ -133,7 +133,8 @@ func TestManyLinksOfWhichNoneLosesAnything(t *testing.T) {
 	}
 }
 
-// TestSlopeOfTrainsThatOvertake: each alone tells nothing, all of them do.
+// TestMeanSlopeOfReorderedTrainsGivesPacketGap checks that the mean slope of many trains is right, although jitter
+// makes each single one unreliable.
 func TestSlopeOfTrainsThatOvertake(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	const gap, jitter, trains = 1.2e6, 5e6, 200
@@ -142,7 +143,7 @@ func TestSlopeOfTrainsThatOvertake(t *testing.T) {
 		var run []datagram
 		for i := range 10 {
 			d := datagram{arrived: time.Duration(20e6 + gap*float64(i) + jitter*(2*rng.Float64()-1))}
-			if i == 4 { // lost before the limit: the next one had its place
+			if i == 4 { // lost before the rate limit, so the next packet took its place in the queue
 				run = append(run, datagram{})
 			}
 			run = append(run, d)

@@ -18,12 +18,13 @@ import (
 type Place struct {
 	Index int        // port on the switch
 	NetNS *os.File   // network namespace
-	IP4   netip.Addr // static address; zero for that of the port
+	IP4   netip.Addr // static address; if zero, the address is derived from Index
 }
 
 // Places are a cluster's endpoints by name.
 type Places map[string]Place
 
+// Endpoint returns the switch port and the network namespace of the named endpoint.
 func (p Places) Endpoint(name string) (int, *os.File, error) {
 	at, ok := p[name]
 	if !ok {
@@ -51,7 +52,8 @@ type Path struct {
 	Unmeasured string  `json:"goodput_why,omitempty"`        // why goodput was not measured
 	Measured   int64   `json:"goodput_over_ns,omitempty"`
 	Retrans    int     `json:"goodput_retrans,omitempty"` // retransmits of that connection
-	RTT        int64   `json:"goodput_rtt_ns,omitempty"`  // its RTT, including its own queueing
+	// RTT of that connection, including the queueing that it causes
+	RTT int64 `json:"goodput_rtt_ns,omitempty"`
 }
 
 // PathOptions configure [ProbePath]. A duration of 0 skips that measurement.
@@ -97,7 +99,7 @@ func ProbePath(ctx context.Context, at Places, a, b string, opt PathOptions) ([]
 		if opt.Goodput <= 0 {
 			break
 		}
-		// A link that carries no TCP is an answer, and no reason to hide the others.
+		// A link that carries no TCP is a valid result, so go on to measure the other link.
 		if err := out[i].stream(ctx, at, l, opt.Goodput); err != nil {
 			if ctx.Err() != nil {
 				return out, context.Cause(ctx)
@@ -108,7 +110,7 @@ func ProbePath(ctx context.Context, at Places, a, b string, opt PathOptions) ([]
 	return out, nil
 }
 
-// settle waits for probes that are on their way, as long as some still come in.
+// awaitInFlight waits for the probes that are still in flight, as long as more of them keep arriving.
 func (p *prober) settle(ctx context.Context) {
 	const patience = 300 * time.Millisecond
 	last := -1
@@ -133,6 +135,7 @@ func (p *prober) settle(ctx context.Context) {
 	}
 }
 
+// addProbeStats fills in the counts and the latency statistics from the probes ps.
 func (x *Path) fill(ps []datagram) {
 	var latest time.Duration
 	for _, p := range ps {
@@ -158,11 +161,11 @@ func (x *Path) fill(ps []datagram) {
 	x.Deviation = int64(fault.Deviation(ds))
 }
 
-// streamDial bounds an attempt to connect: the kernel sends a lost SYN again after a second.
+// goodputDialTimeout is the timeout for connecting. The kernel retransmits a lost SYN after one second.
 const streamDial = 2500 * time.Millisecond
 
-// stream sends on one TCP connection, and counts what the other end reads after
-// the first quarter of the time, which belongs to slow start.
+// measureGoodput sends on one TCP connection for length, and counts the bytes that the other end reads. It skips the
+// first quarter of that time, because of slow start.
 func (x *Path) stream(ctx context.Context, at endpoints, l fault.Link, length time.Duration) error {
 	c, err := newCanary(ctx, at, l)
 	if err != nil {

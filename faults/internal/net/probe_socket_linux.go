@@ -10,7 +10,7 @@ import (
 
 // A probeSocket is a prober's socket at one endpoint. All sockets of a prober have the same type.
 type probeSocket interface {
-	// send sends frames, which are the consecutive parts of all.
+	// send sends frames to the socket to. The frames are consecutive slices of the buffer all.
 	send(to probeSocket, all []byte, frames [][]byte)
 	Receive(func(datagram []byte, at time.Duration))
 	Close() error
@@ -33,7 +33,7 @@ func (s craftedSocket) send(to probeSocket, _ []byte, frames [][]byte) {
 
 var lastFlow atomic.Uint32
 
-// flow returns the flow of the meter's probes; the zero value for ordinary UDP sockets.
+// probeFlow returns the flow of the meter's probes, or the zero value if they use ordinary UDP sockets.
 func (m *linkMeter) flow() stamp.Flow {
 	if m.packet.Port == 0 {
 		return stamp.Flow{}
@@ -58,10 +58,10 @@ func openProbeSocket(at endpoints, name string, flow stamp.Flow) (probeSocket, e
 	if err != nil {
 		return nil, err
 	}
-	return udpSocket{s}, s.MarkProbe() // a link is measured even if the node at its end has no power
+	return udpSocket{s}, s.MarkProbe() // the mark lets probes pass even if the node has lost power
 }
 
-// trainsFor is the function of that name for probes like p, within the sizes that they can have on this bench.
+// trainsFor calls the function trainsFor with the minimum and maximum size that probes like p can have on this bench.
 func (b *Bench) trainsFor(limit float64, queue int, p wire.Packet) trainShape {
 	least := leastProbe
 	if p.Port != 0 {

@@ -20,47 +20,48 @@ import (
 // (C. Dovrolis et al., IEEE/ACM Trans. Networking 12(6), 2004).
 type rateMeter struct {
 	linkMeter
-	limit  float64 // bits per second
-	before float64 // the same, at the baseline
+	limit  float64 // requested rate limit, in bits per second
+	before float64 // bandwidth of the slowest link at the baseline, in bits per second
 	trainShape
-	tick   func(link int) // sends the periodic trains, from one goroutine
+	tick   func(link int) // sends the periodic train on a link; called from one goroutine
 	starts [][]train
-	mu     sync.Mutex // guards starts
-	one    sync.Mutex // train at a time
+	mu     sync.Mutex // guards trains
+	one    sync.Mutex // ensures that only one train is sent at a time
 }
 
-// A trainShape is how the trains for one rate are made.
+// A trainShape describes the packet trains that measure one rate.
 type trainShape struct {
-	size, count int     // bytes of payload of each packet, packets of a train
-	perSecond   float64 // trains
+	size, count int     // payload bytes per packet, and packets per train
+	perSecond   float64 // trains per second on each link
 }
 
-// A train is a run of probes of one link.
+// A train is a series of probes that were sent back to back on one link. first is the sequence number of its first
+// probe.
 type train struct {
 	sent  time.Time
 	first uint32
 }
 
-// Trains last long enough to be timed to a percent where the queue lets them,
-// and take at most a twentieth of the link, but a tenth of a slow one.
+// Parameters of packet trains. A train lasts long enough to be timed to within 1 %, if the queue can hold it. Trains
+// use at most 5 % of a link's rate, or 10 % on a slow link.
 const (
 	trainLasts  = 5 * time.Millisecond
-	trainLeast  = 4 // packets
+	trainLeast  = 4 // minimum length of a train
 	trainMost   = 1 << 20
 	trainShare  = 0.05
-	trainRarest = 2.0 // a second
+	trainRarest = 2.0 // trains per second, unless that exceeds maxTrainLoadSlowLink
 	trainSlowly = 0.1
 	rateShare   = 0.05
-	rateTrains  = 3                      // are the fewest that tell
-	rateVague   = 0.35                   // beyond which nothing can be said where packets overtake each other
-	trainTimed  = 100 * time.Microsecond // that the first or the last packet may be off
+	rateTrains  = 3                      // fewest trains that allow a conclusion
+	rateVague   = 0.35                   // a measurement with a larger relative error is inconclusive
+	trainTimed  = 100 * time.Microsecond // timing error of a train's first or last packet
 )
 
-// trainsFor shapes the trains for a link of limit bits per second with a queue
-// of so many bytes. Their packets have between least and most bytes of payload.
+// trainsFor returns the shape of the trains for a link with a rate of limit bits per second and a queue of queue bytes.
+// Each packet has between minSize and maxSize bytes of payload.
 func trainsFor(limit float64, queue, least, most int) trainShape {
 	bytes := limit * trainLasts.Seconds() / 8
-	s := trainShape{size: min(most, max(int(bytes/8)-headers, least))} // eight packets
+	s := trainShape{size: min(most, max(int(bytes/8)-headers, least))} // aim for eight packets per train
 	frame := s.size + headers
 	room := trainMost
 	if queue > 0 {
@@ -72,7 +73,7 @@ func trainsFor(limit float64, queue, least, most int) trainShape {
 	return s
 }
 
-// queueOf is how many bytes may wait before a limit; 0 if that is not said.
+// queueOf returns the queue size of a rate limit in bytes, or 0 if d does not specify one.
 func queueOf(d fault.Dose) int {
 	if t := d.Duration("queue_time"); t > 0 {
 		return int(d.Float("limit_bits_per_s") * t.Seconds() / 8)
@@ -103,10 +104,9 @@ func (m *rateMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		return fault.Reading{}, err
 	}
 	m.trains()
-	m.trains() // so that there is a baseline even if trains are rare
+	m.trains() // send twice, so that there is a baseline even if periodic trains are rare
 	perSecond := m.perSecond * float64(len(m.links))
-	// On a link that is much faster than its limit will be, trains of the limit's
-	// size are no burden: the baseline has more of them.
+	// Before the limit applies, trains of this size are a negligible load, so the baseline sends extra ones.
 	m.probes.start(perSecond, func(n int) { m.tick(n % len(m.links)) })
 	for range 3 {
 		if !fault.Sleep(ctx, netBase/4) {
@@ -137,7 +137,7 @@ func (m *rateMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	return fault.Reading{Values: values}, nil
 }
 
-// trains sends one on every link.
+// sendTrains sends one train on every link.
 func (m *rateMeter) trains() {
 	for i := range m.links {
 		m.train(i)
@@ -151,14 +151,14 @@ func (m *rateMeter) train(i int) {
 	t.first = m.probes.send(i, m.size, m.count)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(m.starts[i]) == maxProbes/m.count+1 { // older ones are forgotten
+	if len(m.starts[i]) == maxProbes/m.count+1 { // drop the oldest train
 		m.starts[i] = m.starts[i][1:]
 	}
 	m.starts[i] = append(m.starts[i], t)
 }
 
-// trainsOf are those of a link that were sent, and came in, within one span of w:
-// how long they waited in the queue does not matter.
+// trainsIn returns the trains of link i that were sent and received within one span of w. It does not matter how long
+// they were queued.
 func (m *rateMeter) trainsOf(i int, w fault.Spans) (out [][]datagram) {
 	m.mu.Lock()
 	starts := slices.Clone(m.starts[i])
@@ -179,7 +179,7 @@ func (m *rateMeter) trainsOf(i int, w fault.Spans) (out [][]datagram) {
 	return out
 }
 
-// ratesOf are what the trains of a link say.
+// trainRates returns the rate in bits per second that each train of link i measured within w.
 func (m *rateMeter) ratesOf(i int, w fault.Spans) (out []float64) {
 	for _, run := range m.trainsOf(i, w) {
 		if r, ok := dispersion(run, m.size+headers); ok {
@@ -189,19 +189,18 @@ func (m *rateMeter) ratesOf(i int, w fault.Spans) (out []float64) {
 	return out
 }
 
-// An outflow is how fast a link lets packets out.
+// A rateEstimate is the measured bandwidth of a link.
 type outflow struct {
-	bits, sd float64 // per second
-	off      float64 // share by which that may be wrong
-	n        int     // trains that told
+	bits, sd float64 // the rate and its standard deviation, in bits per second
+	off      float64 // relative error that bits may have
+	n        int     // number of usable trains
 }
 
-// outflowOf measures a link. Where packets overtake each other, one train tells
-// nothing, but each is a line through arrivals that are scattered round it, and
-// the slope of many such lines does.
+// estimateRate returns the bandwidth of link i, from its trains within w. If packets are reordered, the dispersion of a
+// train is meaningless. It then fits a line to each train's arrival times, and uses the mean slope.
 func (m *rateMeter) outflowOf(i int, w fault.Spans) outflow {
 	with := m.with[i].all
-	// Copies take room before the limit as well, and so did what was damaged behind it.
+	// Duplicates also use up the limited rate, and so do packets that are corrupted after the queue.
 	more := (1 + with.Duplicate) / max(1-with.Corrupt, 0.01)
 	if !scrambled(with) && with.Reorder == 0 {
 		got := m.ratesOf(i, w)
@@ -226,12 +225,12 @@ func (m *rateMeter) outflowOf(i int, w fault.Spans) outflow {
 	}
 	off := 4 * math.Sqrt(sum/(n-1)/n)
 	bits := more * float64((m.size+headers)*8) * 1e9
-	mean = max(mean, off/4, 1) // an unlimited link's is none
+	mean = max(mean, off/4, 1) // keep the divisor positive: an unlimited link has a slope of about 0
 	return outflow{bits / mean, bits / mean * math.Sqrt(sum/(n-1)) / mean, rateShare + off/mean, len(slopes)}
 }
 
-// slope is the time from packet to packet of a train in ns, by least squares. As
-// in dispersion, what did not arrive was never before the limit.
+// slope returns the time between consecutive packets of a train in nanoseconds, by a least-squares fit. Like
+// dispersion, it assumes that lost packets never entered the queue.
 func slope(run []datagram) (ns float64, ok bool) {
 	var xs, ys []float64
 	for _, p := range run {
@@ -254,8 +253,8 @@ func slope(run []datagram) (ns float64, ok bool) {
 	return xy / xx, true
 }
 
-// dispersion is the rate at which a train's packets of so many bytes came in.
-// What a full queue dropped was never in it: those that passed left at its rate.
+// dispersion returns the rate at which the packets of a train arrived; frame is their size in bytes. It ignores lost
+// packets: a full queue drops them on entry, and the others still leave at the link's rate.
 func dispersion(run []datagram, frame int) (bitsPerSec float64, ok bool) {
 	var came int
 	var first, last time.Duration
@@ -272,12 +271,12 @@ func dispersion(run []datagram, frame int) (bitsPerSec float64, ok bool) {
 	if came < 3 || came*2 < len(run) {
 		return 0, false
 	}
-	const least = time.Microsecond // the kernel may hand a train over as one packet
+	const least = time.Microsecond // the kernel may deliver a train as one packet
 	return float64((came-1)*frame*8) / max(last-first, least).Seconds(), true
 }
 
-// spreadOf is half the distance of the quartiles in standard deviations of a
-// normal distribution: trains that a busy host tore apart do not count.
+// robustStdDev estimates the standard deviation from the interquartile range, assuming a normal distribution. So trains
+// that a busy host has interrupted do not affect it.
 func spreadOf(xs []float64) float64 {
 	if len(xs) < 4 {
 		return 0
@@ -286,8 +285,8 @@ func spreadOf(xs []float64) float64 {
 	return (fault.Nearest(xs, 0.75) - fault.Nearest(xs, 0.25)) / 1.349
 }
 
-// tolerance is the share by which a link's median of n trains may be off: what
-// their own scatter explains, and the timing of a train that is short.
+// tolerance returns the relative error that the median of the train rates got may have. It allows for their scatter,
+// and for the timing error of a short train.
 func (m *rateMeter) tolerance(got []float64) float64 {
 	lasts := float64((m.count-1)*(m.size+headers)*8) / m.limit
 	scatter := 4 * 1.25 * spreadOf(got) / math.Sqrt(float64(max(len(got), 1))) / m.limit
@@ -298,7 +297,8 @@ func (m *rateMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	m.limit = d.Float("limit_bits_per_s")
 	var early sync.WaitGroup
 	if len(m.looks) == 0 && m.perSecond < trainRarest {
-		// On so slow a link the store soon fills the queue, and later trains are dropped or outlast the fault.
+		// Send some trains at once: on such a slow link the store soon fills the queue, and later trains are dropped or
+		// outlast the fault.
 		early.Go(func() {
 			for i := 0; i <= rateTrains && fault.Sleep(ctx, trainLasts); i++ {
 				m.trains()
@@ -352,7 +352,7 @@ func (m *rateMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	return settled(values, why, bad, m.alsoHidden(few, hidden))
 }
 
-// timeForTrains is how long it takes until enough trains have passed a full queue of so many bytes.
+// timeForTrains returns how long it takes until enough trains have passed a full queue of queue bytes.
 func (m *rateMeter) timeForTrains(queue int) time.Duration {
 	return time.Duration(((rateTrains+1)/m.perSecond + float64(8*queue)/m.limit) * float64(time.Second))
 }
@@ -376,7 +376,7 @@ func (m *rateMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 	n := 0
 	var all []float64
 	for i, l := range m.links {
-		start, end, asked := m.steady(l, from, to) // others may have come or gone
+		start, end, asked := m.steady(l, from, to) // other faults may have begun or ended meanwhile
 		m.with[i].all, _ = m.b.beside(l, asked, wire.Impairment{})
 		got := m.outflowOf(i, fault.Spans{{From: start, To: end}})
 		n += got.n
@@ -395,10 +395,10 @@ func (m *rateMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		"bandwidth %s (the limit was %s, n=%d)", fault.Rate(stats.Quantile(all, 0.5)), fault.Rate(m.limit), n)
 }
 
-// Again has the rate measured anew.
+// Again resets the meter for the next fault on the same links.
 func (m *rateMeter) Again() { m.forget() }
 
-// Raised sends trains until some of each link came in faster than the old limit lets them.
+// Raised sends trains until every link is clearly faster than the old limit, or until ctx ends.
 func (m *rateMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	const pause = 100 * time.Millisecond
 	from := time.Now()

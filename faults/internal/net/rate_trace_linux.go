@@ -9,7 +9,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// atPeak returns the dose of a bandwidth trace as a constant limit at its peak, and any other dose unchanged.
+// atPeak converts the parameters of a bandwidth trace to those of a constant limit at the trace's peak. It returns
+// parameters without a trace unchanged.
 func atPeak(d fault.Dose) fault.Dose {
 	trace, err := plan.ParseRates(d.String("trace"))
 	if err != nil {
@@ -17,22 +18,22 @@ func atPeak(d fault.Dose) fault.Dose {
 	}
 	d = d.Clone()
 	d["limit_bits_per_s"] = trace.Peak()
-	if queue := queueOf(d); queue > 0 { // its size stays when the rate changes
+	if queue := queueOf(d); queue > 0 { // fix the queue size, so that it does not change with the rate
 		d["queue_bytes"] = int64(max(queue, leastQueue))
 	}
 	delete(d, "queue_time_ns")
 	return d
 }
 
-// atRate returns the dose for one step of a trace. 1 bit/s stands for 0, which would be no limit: packets wait, and
-// leave at the next rate.
+// atRate returns the parameters for one step of a trace. A rate of 0 becomes 1 bit/s, because 0 would mean no limit.
+// Packets then wait in the queue, and leave at the rate of the next step.
 func atRate(peak fault.Dose, bits int64) fault.Dose {
 	d := peak.Clone()
 	d["limit_bits_per_s"] = max(bits, 1)
 	return d
 }
 
-// A rateFault is the wire's net.rate, which can also replay a trace.
+// A rateProvider injects net.rate with the userspace link emulator. It can also replay a bandwidth trace.
 type rateFault struct{ *netFault }
 
 func newRate(b *Bench) fault.Provider { return rateFault{newWire(rateOf)(b).(*netFault)} }
@@ -55,12 +56,13 @@ func (f rateFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (f
 		for _, end := trace.At(0); fault.Sleep(ctx, end-time.Since(began)); {
 			var step plan.RateStep
 			step, end = trace.At(time.Since(began))
-			_ = limit.Set(ctx, atRate(peak, step.Bits)) // the meter sees a step that is missing
+			_ = limit.Set(ctx, atRate(peak, step.Bits)) // the meter detects a step that failed
 		}
 	}), nil
 }
 
-// A looping injection has a goroutine that keeps changing the fault. heal runs only after that has ended.
+// A loopInjection is an injection with a goroutine that keeps changing the fault. heal runs only after that goroutine
+// has ended.
 type looping struct {
 	cancel context.CancelFunc
 	done   chan struct{}
@@ -83,6 +85,6 @@ func (l *looping) Set(context.Context, fault.Dose) error {
 
 func (l *looping) Heal(ctx context.Context) error {
 	l.cancel()
-	<-l.done // each of its steps has a timeout
+	<-l.done // the wait is bounded, since each step of the loop has a timeout
 	return l.heal(ctx)
 }

@@ -17,22 +17,22 @@ import (
 	"brownout/internal/wire"
 )
 
-// A traceMeter compares the dispersion of each probe train with the rate that the trace has when the train arrives. It
-// keeps its own time, from the injection on.
+// A traceMeter compares the dispersion of each probe train with the rate that the trace specifies when the train
+// arrives. It tracks the position in the trace itself, from the time of the injection.
 type traceMeter struct {
-	fault.Meter // rate, for the baseline and the heal
+	fault.Meter // the same meter as rate; provides Baseline and Close
 	rate        *rateMeter
 	trace       plan.RateTrace
 	peak        fault.Dose
-	fired       atomic.Pointer[time.Time] // nil while the trace is not replayed
+	fired       atomic.Pointer[time.Time] // when the replay began; nil while the trace is not replayed
 }
 
 const (
-	traceSlack  = 30 * time.Millisecond // by which a step may begin late
-	traceTrains = 17.0                  // a second at most, in step with no usual trace
-	traceMisses = 0.1                   // share of the steps that may be off, since each has only a few trains
-	traceOutage = 100e3                 // bit/s for which trains are shaped while the rate is 0
-	traceShown  = 6                     // steps in the summary
+	traceSlack  = 30 * time.Millisecond // how late a step may begin
+	traceTrains = 17.0                  // per second; an odd rate, so that trains do not synchronize with the steps
+	traceMisses = 0.1                   // fraction of the steps that may be wrong, since each has few trains
+	traceOutage = 100e3                 // rate in bit/s that sizes the trains while the trace's rate is 0
+	traceShown  = 6                     // number of steps that the summary lists
 )
 
 func meterTrace(m *rateMeter, d fault.Dose) (fault.Meter, error) {
@@ -40,7 +40,7 @@ func meterTrace(m *rateMeter, d fault.Dose) (fault.Meter, error) {
 	t := &traceMeter{Meter: m, rate: m, trace: trace, peak: d}
 	usual := m.trainShape
 	m.perSecond = traceTrains
-	due := make([]float64, len(m.links)) // trains, by link
+	due := make([]float64, len(m.links)) // trains that are due on each link, including fractions
 	m.tick = func(i int) {
 		shape := usual
 		if fired := t.fired.Load(); fired != nil {
@@ -65,17 +65,19 @@ func (t *traceMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	return t.rate.Healed(ctx)
 }
 
-// A stepReading is what the trains say about one step of a trace on one link.
+// A stepReading holds the rates that trains measured during one step of a trace on one link.
 type stepReading struct {
 	plan.RateStep
 	rates []float64
-	off   int // trains beyond the tolerance
+	off   int // number of trains outside the tolerance
 }
 
-// wrong reports whether most of the step's trains contradict it. A sender that is interrupted stretches single ones.
+// contradicted reports whether most of the step's trains are outside the tolerance. Single trains are ignored, because
+// an interrupted sender stretches them.
 func (s *stepReading) wrong() bool { return 2*s.off > len(s.rates) }
 
-// readSteps assigns trains to the steps of a trace that began at fired. others is what else is on the link.
+// readSteps assigns trains to the steps of a trace that began at fired. others is the link's impairment without the
+// trace.
 func readSteps(trace plan.RateTrace, fired time.Time, probes []datagram, others wire.Impairment) []*stepReading {
 	steps := map[time.Duration]*stepReading{}
 	add := func(step plan.RateStep, bits float64, off bool) {
@@ -96,7 +98,7 @@ func readSteps(trace plan.RateTrace, fired time.Time, probes []datagram, others 
 		train := probes[:n]
 		probes = probes[n:]
 		sent := train[0].sent.Sub(fired)
-		left := beyond(delays(train), others.Delay-sent) // when they left the queue
+		left := beyond(delays(train), others.Delay-sent) // when each packet left the queue, relative to fired
 		frame := int(train[0].size) + headers
 		bits, timed := dispersion(train, frame)
 		if step, end := trace.At(sent); step.Bits == 0 && sent >= step.At+traceSlack && sent < end-traceSlack {
@@ -124,11 +126,11 @@ func readSteps(trace plan.RateTrace, fired time.Time, probes []datagram, others 
 	return slices.SortedFunc(maps.Values(steps), func(a, b *stepReading) int { return cmp.Compare(a.At, b.At) })
 }
 
-// others returns the longest time since the injection in which only the trace changed on a link, and what else was on
-// the link then.
+// otherImpairments returns the longest span since the injection in which only the trace changed on a link, and the
+// link's impairment without the trace during that span.
 func (t *traceMeter) others(l fault.Link, fired time.Time) (fault.Spans, wire.Impairment) {
 	own := map[wire.Impairment]bool{}
-	limit, _ := rateOf(t.peak) // it was injected
+	limit, _ := rateOf(t.peak) // the parameters were injected, so they are valid
 	for _, step := range t.trace {
 		limit.RateBitsPerSec = max(step.Bits, 1)
 		own[limit] = true
@@ -139,7 +141,7 @@ func (t *traceMeter) others(l fault.Link, fired time.Time) (fault.Spans, wire.Im
 	return fault.Spans{{From: s.From, To: s.To}}, others
 }
 
-// flowed reports whether the trace has had a rate above 0 by a time.
+// hadNonzeroRate reports whether the trace has a step with a rate above 0 that begins before the time by.
 func (t *traceMeter) flowed(by time.Duration) bool {
 	return slices.ContainsFunc(t.trace, func(s plan.RateStep) bool { return s.Bits > 0 && s.At < by })
 }

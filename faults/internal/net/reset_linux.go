@@ -40,7 +40,7 @@ func (b *Bench) injectReset(ctx context.Context, site fault.Site, d fault.Dose) 
 	return r, nil
 }
 
-// Resetting is a reset, once or again and again.
+// A resetInjection resets the selected connections, once or periodically.
 type resetting struct {
 	watch  *tcpWatch
 	drops  *dropCounts
@@ -60,15 +60,15 @@ func (r *resetting) run(ctx context.Context) {
 	for {
 		select {
 		case <-t.C:
-			_ = r.reset() // one less, which the meter sees
+			_ = r.reset() // the meter detects a missing reset
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// reset ends all connections of the links. One that ends meanwhile by itself is
-// as good as reset.
+// reset destroys all selected connections on the links. It is no error if a connection closes by itself in the
+// meantime.
 func (r *resetting) reset() error {
 	var errs []error
 	r.drops.addRound(r.watch)
@@ -80,10 +80,10 @@ func (r *resetting) reset() error {
 	return errors.Join(errs...)
 }
 
-// Set changes nothing: a reset has no degrees.
+// Set does nothing, since a reset has no intensity.
 func (r *resetting) Set(context.Context, fault.Dose) error { return nil }
 
-// Heal ends the resets. Who was reset connects anew by itself, or not at all.
+// Heal stops the periodic resets. Reconnecting is up to the target.
 func (r *resetting) Heal(ctx context.Context) error {
 	r.cancel()
 	select {
@@ -94,12 +94,12 @@ func (r *resetting) Heal(ctx context.Context) error {
 	}
 }
 
-// A onceReset is over at once.
+// A singleReset is a reset that does not repeat, and so is done at once.
 type onceReset struct{ *resetting }
 
 func (r onceReset) Done() <-chan struct{} { return r.done }
 
-// A resetMeter looks whether connections end, and how.
+// A resetMeter checks that probe connections end, and that they end with a reset.
 type resetMeter struct {
 	linkMeter
 	every time.Duration
@@ -119,22 +119,22 @@ func (m *resetMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	m.tcp = watchTCP(m.b, m.links)
 	m.tcp.filter = m.filter
 	values := map[string]any{"n": len(m.links)}
-	m.tcp.baseline(values) // before there are any of ours
+	m.tcp.baseline(values) // before opening probe connections, so that only the target's are counted
 	var err error
 	m.conns, err = openCanaries(ctx, m.b, m.links, m.filter.Ports[0])
 	return fault.Reading{Values: values}, err
 }
 
-// Undone says nothing: who resets is no part of the switch.
+// Undone always returns "", because resets do not depend on the state of the switch.
 func (m *resetMeter) Undone(context.Context, fault.Dose) string { return "" }
 
-// resetWithin is how long after a reset both ends know of it, and more.
+// resetNoticeTimeout is a generous limit on the time until both ends of a connection notice a reset.
 const resetWithin = time.Second
 
 func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	if m.every > 0 {
 		m.watch(ctx, d)
-	} else { // over already, or about to be
+	} else { // a single reset has already happened, or is about to
 		for end := time.Now().Add(resetWithin); time.Now().Before(end) && m.fewest() == 0; {
 			fault.Sleep(context.WithoutCancel(ctx), canaryRedial)
 		}
@@ -142,7 +142,7 @@ func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	resets := 0
 	polite := 0
 	fewest := -1
-	turn := m.looks.Length() // from one reset to the next
+	turn := m.looks.Length() // time from one reset to the next
 	var bad []string
 	for _, c := range m.conns.canaries {
 		n := 0
@@ -187,7 +187,7 @@ func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	return fault.Judge(values, why, bad)
 }
 
-// fewest is how often the canary that was reset least was reset.
+// minEndings returns the lowest number of ended connections that any canary has seen.
 func (m *resetMeter) fewest() int {
 	fewest := -1
 	for _, c := range m.conns.canaries {
@@ -200,7 +200,8 @@ func (m *resetMeter) fewest() int {
 	return fewest
 }
 
-// Relapse waits for the next reset where resets are so rare that Healed may have looked between two of them.
+// Relapse waits for one more interval and reports a reset in it. It does so only if resets are so rare that Healed may
+// have checked between two of them.
 func (m *resetMeter) Relapse(ctx context.Context) string {
 	if m.every <= time.Second/2 {
 		return ""

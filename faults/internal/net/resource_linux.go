@@ -58,7 +58,8 @@ func (m *topologyMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 			found.TooFew(time.Second, "%s: only %d probes arrived", l, len(got))
 		} else if why, ok := fits(want, got, 0, healthy.Ordered, delayShare, delayLeast, host); !ok {
 			found.Wrong("%s: %s (n=%d)", l, why, len(got))
-		} else if p50 := stats.Quantile(got, 0.5); p50 < want(0) { // a short delay is within the tolerance of none
+		} else if p50 := stats.Quantile(got, 0.5); p50 < want(0) {
+			// the tolerance alone would accept a short delay that is missing
 			found.Wrong("%s: p50 %s (n=%d)", l, fault.Short(p50), len(got))
 		}
 	}

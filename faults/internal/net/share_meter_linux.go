@@ -17,26 +17,25 @@ import (
 	"brownout/internal/wire"
 )
 
-// A shareMeter measures what happens to a share of the packets: loss,
-// duplicates, overtaking, damage. It counts probes, which are sent in bursts so
-// that those who hold them wake up seldom.
+// A packetEffectMeter measures an effect on a fraction of the packets: loss, duplication, reordering or corruption. It
+// counts probes, which it sends in bursts so that the emulator that delays them wakes up less often.
 type shareMeter struct {
 	linkMeter
 	kind   shareKind
-	did    wire.Impairment // what the last dose asked for
-	rate   float64         // probes a second on each link
-	damage *damage         // for corruption only
+	did    wire.Impairment // the fault's impairment, from the latest call of requestedRate
+	rate   float64         // probes per second on each link
+	damage *damage         // nil unless the meter measures corruption
 }
 
-// A shareKind is what is counted, and of how much of it something can be said.
+// A packetEffect is an effect on packets that probes can count.
 type shareKind struct {
-	word string // of a probe that it happened to
+	word string // describes an affected probe in messages, such as "lost"
 	of   func([]datagram) share
-	// by is the share that is seen of what an impairment asks for.
+	// expectedRate returns the fraction of probes on which an impairment's effect is visible.
 	by func(wire.Impairment) float64
 }
 
-// burst is the number of probes sent back to back.
+// burstLen is the number of probes sent back to back.
 const burst = 10
 
 var (
@@ -55,10 +54,10 @@ var (
 	kindAhead = shareKind{"reordered", overtaking, func(imp wire.Impairment) float64 { return overtakes(imp.Reorder) }}
 )
 
-// overtaking counts probes that arrived before one of the same burst that was
-// sent earlier. The first of a burst has nobody to overtake.
+// countReordered counts the probes that arrived before an earlier probe of the same burst. The first probe of a burst
+// cannot overtake any, and is left out.
 func overtaking(ps []datagram) (s share) {
-	var latest time.Duration // arrival in this burst so far
+	var latest time.Duration // latest arrival in this burst so far
 	for i, p := range ps {
 		if i == 0 || p.wall != ps[i-1].wall {
 			latest = 0
@@ -77,9 +76,8 @@ func overtaking(ps []datagram) (s share) {
 	return s
 }
 
-// overtakes is the share of all but the first of a burst that overtake one,
-// where each skips the delay with probability p: it is seen unless all before
-// it skipped as well.
+// visibleReorderRate returns the expected result of countReordered if each packet skips the delay with probability p.
+// Such a packet counts as reordered unless all earlier packets of its burst skipped the delay too.
 func overtakes(p float64) (mean float64) {
 	for i := 1; i < burst; i++ {
 		mean += p * (1 - math.Pow(p, float64(i))) / (burst - 1)
@@ -87,18 +85,18 @@ func overtakes(p float64) (mean float64) {
 	return mean
 }
 
-// Paces of bursts, in probes a second: to see a share of p within some seconds
-// takes so many, on one link, at least and at most, and on all of them.
+// Probe rates and limits of a packetEffectMeter. It aims at targetHitsPerSecond affected probes, within a minimum and a
+// maximum rate per link and a total for all links. Rates are in probes per second.
 const (
 	shareSeen  = 40.0
 	sharePace  = 2000
 	sharePaceL = 400
 	shareSum   = 4000
-	shareIdle  = 16_000  // where nobody is disturbed,
-	shareOwed  = 32      // with bursts that a busy host delays sent together,
-	shareKeep  = 1 << 19 // and all of them kept
-	shareCount = 8       // of expected hits are the fewest that tell
-	shareLeast = 0.002   // of all probes: what a busy host does by itself
+	shareIdle  = 16_000  // probe rate per link if the cluster has no load
+	shareOwed  = 32      // without load: missed bursts that are sent at once to catch up
+	shareKeep  = 1 << 19 // without load: probes kept per link, enough for all of them
+	shareCount = 8       // fewest expected hits that allow a conclusion
+	shareLeast = 0.002   // fraction of probes that a busy host may affect without any fault
 )
 
 func newShareMeter(b *Bench, site fault.Site, kind shareKind, ask func(fault.Dose) (wire.Impairment, error), d fault.Dose) (*shareMeter, error) {
@@ -121,8 +119,8 @@ func newShareMeter(b *Bench, site fault.Site, kind shareKind, ask func(fault.Dos
 	return s, nil
 }
 
-// asks returns what share a dose asks for, and how much its bursts widen the
-// error of a mean.
+// requestedRate returns the fraction of packets that the parameters d affect, and the factor by which bursts increase
+// its standard error. It also stores the impairment in m.own.
 func (m *shareMeter) asks(d fault.Dose) (want, stretch float64, err error) {
 	imp, err := m.ask(d)
 	if err != nil {
@@ -149,16 +147,17 @@ func (m *shareMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	return r, err
 }
 
-// An expectation is the share that is seen on a link with a fault, and that which
-// would be seen without it.
+// expectedRates holds the fraction of affected probes that is expected on a link with a fault and without it, and the
+// standard error of each.
 type expectation struct{ with, without, err, errWithout float64 }
 
-// expect says what n probes on a link will show.
+// expect returns the expected rates for n probes on link i.
 func (m *shareMeter) expect(i, n int) (e expectation) {
 	c := m.with[i]
 	usual := 0.0
 	err := 0.0
-	if m.kind.word == kindLost.word { // what the host loses by itself is known no better than it was measured
+	// allow for the host's own loss, and for the error with which the baseline measured it
+	if m.kind.word == kindLost.word {
 		was := m.before[i]
 		err = lossError(c.then, was.of(), was.n)
 		if off := was.of() - m.kind.by(c.then); off > 3*lossError(c.then, m.kind.by(c.then), was.n) {
@@ -179,7 +178,7 @@ func (m *shareMeter) expect(i, n int) (e expectation) {
 	return e
 }
 
-// and adds the expectation of n more probes to that of so many.
+// merge returns the weighted mean of e, which covers count probes, and f, which covers n probes.
 func (e expectation) and(of int, f expectation, n int) expectation {
 	a, b := float64(of)/float64(max(of+n, 1)), float64(n)/float64(max(of+n, 1))
 	return expectation{
@@ -188,16 +187,17 @@ func (e expectation) and(of int, f expectation, n int) expectation {
 	}
 }
 
-// tells reports whether the errors let the fault be told from its absence.
+// distinguishable reports whether the standard errors are small enough to tell the fault from its absence.
 func (e expectation) tells() bool { return e.with-e.without >= 2*(e.err+e.errWithout) }
 
-// nearer reports whether a share speaks for the fault rather than for its absence.
+// indicatesFault reports whether the measured fraction got is closer to the rate with the fault than to the rate
+// without it, in standard errors.
 func (e expectation) nearer(got float64) bool {
 	return got > e.without+(e.with-e.without)*e.errWithout/max(e.err+e.errWithout, 1e-12)
 }
 
-// doubt says why a share does not speak for the fault: because it speaks against
-// it, or because it is too little to speak at all.
+// evaluate returns why the measurement s does not verify the fault. bad is set if s is evidence against the fault, and
+// tooFew if there are too few probes for a conclusion. Both are "" if s verifies the fault.
 func (e expectation) doubt(s share, word string) (bad, few string) {
 	switch {
 	case float64(s.n)*(e.with-e.without) < shareCount:
@@ -242,7 +242,7 @@ func (m *shareMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		way = append(way, delays(seen)...)
 		damaged += float64(s.n) * m.with[i].all.Corrupt * (1 - e.without)
 		tol := 4*e.err + shareLeast
-		against, _ := e.doubt(s, m.kind.word) // all links together tell more
+		against, _ := e.doubt(s, m.kind.word) // too few probes are checked below, for all links together
 		switch {
 		case len(m.base[i]) == 0:
 			bad = append(bad, fmt.Sprintf("%s: no probe arrived at baseline", l))
@@ -260,7 +260,8 @@ func (m *shareMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	}
 	want := sum.with
 	sd := sum.err
-	if bad == nil && few.None() && hidden < len(m.links) && m.damage == nil { // of damage, checksums tell
+	// Check all links together. Corruption is verified by checksum errors instead.
+	if bad == nil && few.None() && hidden < len(m.links) && m.damage == nil {
 		against, little := sum.doubt(all, m.kind.word)
 		if against != "" {
 			bad = append(bad, against)
@@ -283,12 +284,12 @@ func (m *shareMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	return settled(values, why, bad, m.alsoHidden(few, hidden))
 }
 
-// timeFor is how long the fault has to last until the probes of all links, n so far, tell it from its absence on
-// link i.
+// timeNeeded returns how long the fault must last until the probes of all links can distinguish it from its absence. n
+// is the number of probes so far, and i the link whose delay to allow for.
 func (m *shareMeter) timeFor(i int, e expectation, n int) time.Duration {
 	diff := max(e.with-e.without, 1e-6)
 	want := shareCount / diff
-	if e.without > 0 { // the errors fall with the root of n
+	if e.without > 0 { // the standard errors shrink with the square root of n
 		want = max(want, float64(n)*math.Pow(2*(e.err+e.errWithout)/diff, 2))
 	}
 	perSecond := m.rate * float64(len(m.links))
@@ -298,9 +299,10 @@ func (m *shareMeter) timeFor(i int, e expectation, n int) time.Duration {
 	return m.patience(i) + fault.LongEnough(time.Second, perSecond, want)
 }
 
-// look waits for no probe longer than the links were slow before.
+// measuredProbes returns the probes of link i that were sent during the measurement and had the time to arrive.
 func (m *shareMeter) look(i int) []datagram { return m.probes.look(i, m.looks, m.patience(i)) }
 
+// arrivalTimeout returns how long a probe on link i may take before it counts as lost.
 func (m *shareMeter) patience(i int) time.Duration {
 	late := 2 * stats.Quantile(m.base[i], 1)
 	if i < len(m.links) {
@@ -309,7 +311,7 @@ func (m *shareMeter) patience(i int) time.Duration {
 	return arriveBy + late
 }
 
-// elsewhere looks at the links that are to be left alone.
+// checkControlLinks appends to bad each control link that shows the effect although it has no fault.
 func (m *shareMeter) elsewhere(asked float64, bad *[]string) {
 	for j, l := range m.others {
 		i := len(m.links) + j
@@ -322,7 +324,7 @@ func (m *shareMeter) elsewhere(asked float64, bad *[]string) {
 
 func (m *shareMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
-	// Long enough to see the share if it were still there.
+	// Measure long enough to detect the effect if the fault were still active.
 	links := float64(len(m.links))
 	var with, without float64
 	for i, l := range m.links {
@@ -354,7 +356,7 @@ func (m *shareMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		return fault.CannotTell(run.Overlapped, values.Values,
 			"other faults partition its links or change them too often")
 	}
-	// Without a hit, a look that got far fewer probes than planned proves nothing.
+	// Zero hits prove nothing if far fewer probes than planned were sent.
 	planned := min(shareCount, (with-without)*m.rate*links*to.Sub(from).Seconds()/4)
 	if due := float64(all.n) * (sum.with - sum.without); all.k == 0 && all.n > 0 && due < planned {
 		return fault.CannotTell(run.ProbeStarved, values.Values, "the fault would hit only %.1f of %d probes", due,
@@ -364,16 +366,19 @@ func (m *shareMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	return values, fault.Answer{Yes: all.n > 0 && all.of() <= (sum.with+sum.without)/2, Why: why}, nil
 }
 
-// expectBeside says what n probes on a link will show beside what others do to it.
+// expectWithOthers returns the expected rates for n probes on link i, if the link's impairment without the fault is
+// others. It updates m.overlaps[i].
 func (m *shareMeter) expectBeside(i, n int, others wire.Impairment) expectation {
 	m.with[i].now, m.with[i].all = others, wire.Compose(others, m.did)
 	return m.expect(i, n)
 }
 
+// MeterDuplicate returns a meter for the fraction of packets that arrive twice.
 func MeterDuplicate(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return newShareMeter(b, site, kindTwin, duplicateOf, d)
 }
 
+// MeterReorder returns a meter for the fraction of packets that arrive out of order.
 func MeterReorder(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return newShareMeter(b, site, kindAhead, reorderOf, d)
 }
@@ -402,13 +407,13 @@ func MeterLoss(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return newShareMeter(b, site, kindLost, lossOf, d)
 }
 
-// A firstMeter measures a loss of the first packets and no more: probes share
-// them with the link's own traffic, so at least one of a fast train and at most
-// all are lost, none of them late.
+// A firstLossMeter verifies a fault that drops only the first packets of a link. Some of these packets may be the
+// link's own traffic. So at least one probe and at most the requested number must be lost, and the losses must stop
+// early.
 type firstMeter struct {
 	linkMeter
 	first int
-	from  time.Time // the baseline's end
+	from  time.Time // when the baseline ended
 }
 
 func (m *firstMeter) Baseline(ctx context.Context) (fault.Reading, error) {
@@ -457,21 +462,21 @@ func (m *firstMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	return m.healed(ctx, delayLeast)
 }
 
-// damage counts what the receivers' kernels threw away because a checksum was
-// wrong, and what their checksums let through.
+// A checksumCounter counts the packets that the receivers discarded because of a wrong checksum.
 type damage struct {
 	at     []place
 	probes *prober
 	before int64
 }
 
+// A receiver is the endpoint at which a link ends, with its network namespace.
 type place struct {
 	name string
 	ns   *os.File
 }
 
-// damageSize is the payload of a probe that is to be damaged: of one this long
-// nearly all bits are UDP's.
+// corruptProbeSize is the payload size of the probes that measure corruption. At this size, nearly all bits of a frame
+// belong to the UDP datagram.
 const damageSize = 512
 
 func (d *damage) begin(b *Bench, links []fault.Link) (err error) {
@@ -497,7 +502,8 @@ func (b *Bench) receivers(links []fault.Link) (all []place, err error) {
 
 func (d *damage) count() (sum int64, err error) {
 	for _, p := range d.at {
-		if s, ok := d.probes.ends[p.name].(craftedSocket); ok { // the kernel does not check these
+		// the kernel does not verify the checksums of crafted probes
+		if s, ok := d.probes.ends[p.name].(craftedSocket); ok {
 			sum += s.Corrupted.Load()
 			continue
 		}
@@ -510,8 +516,8 @@ func (d *damage) count() (sum int64, err error) {
 	return sum, nil
 }
 
-// judge compares how many probes should have been damaged with what checksums
-// caught since the baseline.
+// check appends to bad if the checksum errors since the baseline are fewer than half of the expected number of
+// corrupted probes.
 func (d *damage) judge(asked float64, values map[string]any, bad *[]string) {
 	now, err := d.count()
 	if err != nil {
@@ -526,7 +532,7 @@ func (d *damage) judge(asked float64, values map[string]any, bad *[]string) {
 	}
 }
 
-// checksumErrors are the IPv4 and UDP packets that a namespace threw away as damaged.
+// checksumErrors returns the number of IPv4 and UDP packets that a network namespace discarded as corrupted.
 func checksumErrors(ns *os.File) (n int64, err error) {
 	err = netns.Do(ns, func() error {
 		b, err := os.ReadFile("/proc/thread-self/net/snmp")
@@ -543,8 +549,8 @@ func checksumErrors(ns *os.File) (n int64, err error) {
 	return n, err
 }
 
-// snmp returns a counter of /proc/net/snmp or netstat: of each group there is a
-// line of names and a line of numbers. 0 if it is not there.
+// snmpCounter returns a counter from the text of /proc/net/snmp or /proc/net/netstat, or 0 if it is missing. Each group
+// in these files has a line of names followed by a line of values.
 func snmp(text, group, name string) int64 {
 	var names []string
 	for line := range strings.Lines(text) {
@@ -566,7 +572,7 @@ func snmp(text, group, name string) int64 {
 	return 0
 }
 
-// Again has packets counted anew.
+// Again resets the meter for the next fault on the same links.
 func (m *shareMeter) Again() {
 	m.forget()
 	if m.damage != nil {
@@ -576,5 +582,5 @@ func (m *shareMeter) Again() {
 	}
 }
 
-// Again has the first packets waited for anew.
+// Again resets the meter for the next fault on the same links.
 func (m *firstMeter) Again() { m.forget(); m.from = time.Now() }

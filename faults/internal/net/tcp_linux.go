@@ -12,15 +12,14 @@ import (
 	"brownout/internal/wire"
 )
 
-// A tcpWatch reads what the kernel's own TCP says of the real connections on
-// links: evidence beside the probes, which no fault is judged by, because a
-// target may use a link or not. A nil one sees nothing.
+// A tcpWatch reads the kernel's statistics of the real TCP connections on links. They add to the evidence of the
+// probes, but do not verify an impairment, because the target may not use a link. A nil tcpWatch can be closed.
 type tcpWatch struct {
 	links  []tcpLink
 	filter wire.Filter // selects connections by port
 	diag   map[string]*tcpdiag.Socket
 	base   map[uint64]tcpdiag.Conn
-	rtt    time.Duration // median of smoothed round-trip times at the baseline
+	rtt    time.Duration // median smoothed round-trip time at the baseline
 }
 
 type tcpLink struct {
@@ -53,7 +52,7 @@ func (w *tcpWatch) close() {
 	}
 }
 
-// A linkConn is a connection as the sender of a link sees it.
+// A linkConn is a TCP connection on a link, as seen from the link's sender.
 type linkConn struct {
 	tcpdiag.Conn
 	link fault.Link
@@ -62,7 +61,7 @@ type linkConn struct {
 // onLinks returns the established connections on the links.
 func (w *tcpWatch) onLinks() (out []linkConn) {
 	for from, s := range w.diag {
-		all, _ := s.Conns() // none is no evidence
+		all, _ := s.Conns() // an error only means that this evidence is missing
 		for _, c := range all {
 			if w.filter.Protocol == wire.UDP ||
 				!w.filter.HasPort(c.Local.Port()) && !w.filter.HasPort(c.Remote.Port()) {
@@ -78,7 +77,7 @@ func (w *tcpWatch) onLinks() (out []linkConn) {
 	return out
 }
 
-// conns are all of them.
+// conns is like onLinks, but returns the connections without their links.
 func (w *tcpWatch) conns() (out []tcpdiag.Conn) {
 	for _, c := range w.onLinks() {
 		out = append(out, c.Conn)
@@ -95,6 +94,7 @@ func rtts(cs []tcpdiag.Conn) (ds []time.Duration) {
 	return ds
 }
 
+// recordBaseline remembers the current connections and their RTT, and adds both to values.
 func (w *tcpWatch) baseline(values map[string]any) {
 	cs := w.conns()
 	for _, c := range cs {
@@ -107,8 +107,8 @@ func (w *tcpWatch) baseline(values map[string]any) {
 	}
 }
 
-// measured adds to a reading what the connections of the baseline felt since,
-// and says it in words. Where there were none, those that are there now tell.
+// summarize adds to values the RTT of the baseline's connections and their retransmits since the baseline, and returns
+// the same as a suffix for a message. If the baseline had no connections, it uses the current ones.
 func (w *tcpWatch) measured(values map[string]any) string {
 	all := w.conns()
 	cs := w.surviving(all)
@@ -130,7 +130,7 @@ func (w *tcpWatch) measured(values map[string]any) string {
 		fault.Short(rtt), fault.Short(w.rtt), again)
 }
 
-// surviving returns those of all that were established at the baseline.
+// surviving returns the connections in all that already existed at the baseline.
 func (w *tcpWatch) surviving(all []tcpdiag.Conn) []tcpdiag.Conn {
 	return slices.DeleteFunc(slices.Clone(all), func(c tcpdiag.Conn) bool { _, was := w.base[c.Cookie]; return !was })
 }

@@ -16,45 +16,45 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// A canary is a probe TCP connection between a link's namespaces, which a fault affects as it does the target's. It
-// sends a byte periodically, and the far end echoes it.
+// A canary is a probe TCP connection between the namespaces of a link. A fault affects it like the target's
+// connections. The near (dialing) end sends a byte periodically, and the far (listening) end echoes it.
 type canary struct {
 	link   fault.Link
-	ns     *os.File // of the near end
-	port   uint16   // of the near end; 0 for any
+	ns     *os.File // network namespace of the near end
+	port   uint16   // local port of the near end; 0 for any
 	listen net.Listener
-	// patience bounds an attempt to connect.
+	// dialTimeout is the timeout of one attempt to connect.
 	patience time.Duration
 
 	mu    sync.Mutex
 	up    bool
-	there []time.Time // when bytes came in at the far end
-	back  []time.Time // and back at the near one
+	there []time.Time // when bytes arrived at the far end
+	back  []time.Time // when their echoes arrived at the near end
 	ends  []ending
 
-	unanswered atomic.Int64 // bytes sent since the last one came back
+	unanswered atomic.Int64 // bytes sent since the last echo arrived
 }
 
-// An ending is how a canary's connection ended.
+// A connEnding records when and how a canary's connection ended.
 type ending struct {
 	at        time.Time
-	near, far error // what the two programs were told
+	near, far error // the errors that the two ends received
 }
 
-// reset reports whether the far end got RST, and not a polite end; where both
-// ends are reset, its own kernel may have ended it before.
+// isReset reports whether the far end got an RST rather than an orderly close. If the fault resets both ends, the far
+// end's own kernel may have aborted the connection first, which also counts.
 func (e ending) reset(both bool) bool {
 	return errors.Is(e.far, syscall.ECONNRESET) || both && errors.Is(e.far, syscall.ECONNABORTED)
 }
 
 const (
 	canaryPace   = 20 * time.Millisecond
-	canaryDial   = 300 * time.Millisecond // the usual patience
+	canaryDial   = 300 * time.Millisecond // on a link without delay
 	canaryRedial = 5 * time.Millisecond
-	canaryMost   = 1 << 14 // times kept
+	canaryMost   = 1 << 14 // arrival times kept per direction
 )
 
-// newCanary listens at the far end of a link.
+// newCanary returns a canary that listens at the far end of a link, but is not connected yet.
 func newCanary(ctx context.Context, at endpoints, l fault.Link) (*canary, error) {
 	_, near, err := at.Endpoint(l.From)
 	if err != nil {
@@ -72,7 +72,7 @@ func newCanary(ctx context.Context, at endpoints, l fault.Link) (*canary, error)
 	c := &canary{link: l, ns: near, listen: ln, patience: canaryDial}
 	if b, ok := at.(interface {
 		slowness(fault.Link) time.Duration
-	}); ok { // it may be slow by another fault
+	}); ok { // allow for the delay of other faults
 		c.patience += 2 * (b.slowness(l) + b.slowness(fault.Link{From: l.To, To: l.From}))
 	}
 	return c, nil
@@ -93,7 +93,7 @@ func (c *canary) connect(ctx context.Context) (near, far *net.TCPConn, err error
 		near.Close()
 		return nil, nil, err
 	}
-	for { // past those who were given up while they were on their way
+	for { // skip the connections of earlier attempts that timed out
 		conn, err := c.listen.Accept()
 		if err != nil {
 			near.Close()
@@ -106,8 +106,8 @@ func (c *canary) connect(ctx context.Context) (near, far *net.TCPConn, err error
 	}
 }
 
-// keep has a connection until ctx ends, and another whenever it breaks. ready is
-// called when there is the first.
+// run keeps a connection open until ctx ends, and reconnects whenever it breaks. It calls ready after each successful
+// connect.
 func (c *canary) keep(ctx context.Context, ready func()) {
 	for ctx.Err() == nil {
 		near, far, err := c.connect(ctx)
@@ -131,13 +131,13 @@ func (c *canary) keep(ctx context.Context, ready func()) {
 	}
 }
 
-// talk sends bytes there and back until either end is told of an end.
+// echoLoop sends bytes and echoes them until either end gets an error or ctx ends.
 func (c *canary) talk(ctx context.Context, near, far *net.TCPConn) (e ending) {
 	defer context.AfterFunc(ctx, func() { near.SetDeadline(time.Unix(1, 0)); far.SetDeadline(time.Unix(1, 0)) })()
 	var once sync.Once
 	over := make(chan struct{})
 	note := func() { once.Do(func() { e.at = time.Now(); close(over) }) }
-	// The other end may hear of it a moment later, or never.
+	// After one end fails, the other may notice a moment later, or never.
 	const later = 500 * time.Millisecond
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -146,7 +146,7 @@ func (c *canary) talk(ctx context.Context, near, far *net.TCPConn) (e ending) {
 			n, err := far.Read(buf)
 			if err == nil {
 				c.note(&c.there)
-				_, err = far.Write(buf[:n]) // whichever comes next hears of a reset, and only one of them
+				_, err = far.Write(buf[:n]) // a reset is reported only once, to the next Read or Write
 			}
 			if err != nil {
 				e.far = err
@@ -173,7 +173,7 @@ func (c *canary) talk(ctx context.Context, near, far *net.TCPConn) (e ending) {
 	defer tick.Stop()
 	for {
 		c.unanswered.Add(1)
-		_, _ = near.Write([]byte{1}) // Read will tell
+		_, _ = near.Write([]byte{1}) // the Read above reports any failure
 		select {
 		case <-tick.C:
 			continue
@@ -186,6 +186,7 @@ func (c *canary) talk(ctx context.Context, near, far *net.TCPConn) (e ending) {
 	return e
 }
 
+// recordArrival appends the current time to times, and drops the older half of a full list.
 func (c *canary) note(times *[]time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -202,14 +203,14 @@ func (c *canary) intact() bool {
 	return len(c.ends) == 0 && time.Duration(c.unanswered.Load())*canaryPace < c.patience
 }
 
-// A fresh connection sends nothing until it is tested, not even keepalives. So no retransmission timer has backed off
-// when it is to show that a fault is healed.
+// A quietConn is a probe connection that sends nothing until it is tested, not even keepalives. So its retransmission
+// timer has not backed off by the time it is used to verify a heal.
 type fresh struct {
 	c         *canary
 	near, far *net.TCPConn
 }
 
-// openFresh opens a connection that the meter's filter selects.
+// openQuietConn opens a connection on l that the meter's filter selects.
 func (m *linkMeter) openFresh(ctx context.Context, l fault.Link) (*fresh, error) {
 	c, err := newCanary(ctx, m.b, l)
 	if err != nil {
@@ -223,7 +224,7 @@ func (m *linkMeter) openFresh(ctx context.Context, l fault.Link) (*fresh, error)
 	}
 	for _, end := range []*net.TCPConn{f.near, f.far} {
 		end.SetKeepAlive(false)
-		end.SetLinger(0) // leaves nothing behind
+		end.SetLinger(0) // close with an RST, which leaves no socket behind
 	}
 	return f, nil
 }
@@ -250,14 +251,14 @@ func (f *fresh) close() {
 	}
 }
 
-// A canarySet is a canary on each link.
+// A canarySet holds one canary for each of several links.
 type canarySet struct {
 	canaries []*canary
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
 }
 
-// openCanaries opens a connection on every link and returns when all are there.
+// openCanaries starts a canary on every link, and returns when all are connected.
 func openCanaries(ctx context.Context, at endpoints, links []fault.Link, port uint16) (_ *canarySet, err error) {
 	f := &canarySet{}
 	own, cancel := context.WithCancel(context.WithoutCancel(ctx))

@@ -20,20 +20,20 @@ import (
 	"brownout/internal/sys/stamp"
 )
 
-// Probes are UDP datagrams between sockets opened inside the very namespaces
-// whose links are hurt. They carry their number; the time at which they arrived
-// is the receiving kernel's (SO_TIMESTAMPNS), so that it does not matter how late
-// this process is told. Both times are the host's clock.
+// Probes are UDP datagrams between sockets in the namespaces at the ends of the impaired links. Each carries a sequence
+// number. The arrival time comes from the receiving kernel (SO_TIMESTAMPNS), so it does not matter how late this
+// process reads the probe. Send and arrival times both use the host's clock.
 const (
 	probeMagic  = 0xb0b0_0001
-	probeHead   = 12                    // bytes of payload that name the probe; the others are a pattern
-	probeSize   = 64                    // bytes of payload
-	maxProbes   = 1 << 16               // kept for each link, by default; older ones are forgotten
-	probeSkip   = time.Millisecond      // before the end of a look: on their way when it ended
-	probeRead   = 10 * time.Millisecond // between two looks at what arrived
-	probeBuffer = 4 << 20               // of a receiver, for what arrives in between
-	segmentFrom = 32 << 10              // bytes from which on a train is sent in few calls: a busy host would tear it
-	// headers of a probe: Ethernet, IPv4, UDP.
+	probeHead   = 12                    // bytes of payload that identify the probe; the rest is a fixed pattern
+	probeSize   = 64                    // default payload size in bytes
+	maxProbes   = 1 << 16               // default number of probes kept per link; older ones are dropped
+	probeSkip   = time.Millisecond      // the end of a measurement that is ignored, since probes are in flight
+	probeRead   = 10 * time.Millisecond // interval at which received probes are read
+	probeBuffer = 4 << 20               // receive buffer, which holds the probes between two reads
+	// Trains of this many bytes or more are sent with few system calls, since a busy host would interrupt them.
+	segmentFrom = 32 << 10
+	// frameHeaders is the size of a probe's Ethernet, IPv4 and UDP headers.
 	headers    = 14 + ipHeaders
 	ipHeaders  = 20 + 8
 	leastProbe = 60 - headers // payload of the shortest Ethernet frame
@@ -46,35 +46,34 @@ type prober struct {
 	ends  map[string]probeSocket
 
 	mu    sync.Mutex
-	sent  [][]datagram // by link
-	keep  int          // of them, of each link
-	first []uint32     // number of the first probe that is kept
-	bytes int64        // sent in all, Ethernet headers included
+	sent  [][]datagram // the probes sent on each link, oldest first
+	keep  int          // maximum number of probes in sent, per link
+	first []uint32     // sequence number of the oldest probe in sent, per link
+	bytes int64        // total bytes sent, including Ethernet headers
 
-	// owed is how many ticks that were missed, because this process was late, are
-	// made up for at once.
+	// maxCatchUp is how many missed ticks are sent at once after this process was delayed.
 	owed int
 
-	readEvery time.Duration // must not let the receive buffers overflow
+	readEvery time.Duration // must be short enough that the receive buffers do not overflow
 
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 }
 
-// A datagram is one probe and its fate.
+// A datagram records one probe: when it was sent, and whether and when it arrived.
 type datagram struct {
-	sent    time.Time     // monotonic
-	wall    time.Duration // CLOCK_REALTIME
-	arrived time.Duration // CLOCK_REALTIME, of the first copy; 0 while none has
+	sent    time.Time     // send time on the monotonic clock
+	wall    time.Duration // send time on CLOCK_REALTIME
+	arrived time.Duration // arrival time of the first copy on CLOCK_REALTIME; 0 until a copy arrives
 	copies  int
 	size    int32 // bytes of payload
-	damaged bool  // arrived, and is not what was sent
+	damaged bool  // the probe arrived with a changed payload
 }
 
 func (p *datagram) lost() bool           { return p.arrived == 0 }
 func (p *datagram) delay() time.Duration { return p.arrived - p.wall }
 
-// endpoints are where the ends of links are.
+// endpoints looks up the ends of links, which are nodes or the client, by name.
 type endpoints interface {
 	// Endpoint returns the port on the switch and the namespace of a node or of the client.
 	Endpoint(name string) (index int, ns *os.File, err error)
@@ -82,7 +81,7 @@ type endpoints interface {
 	addrs(name string) []netip.Addr
 }
 
-// openProbes opens sockets at all ends of links, at the same time.
+// openProbes returns a prober with a socket at every endpoint of links. It opens the sockets concurrently.
 func openProbes(at endpoints, links []fault.Link, flow stamp.Flow) (_ *prober, err error) {
 	p := &prober{
 		links: links, ends: map[string]probeSocket{},
@@ -116,8 +115,8 @@ func openProbes(at endpoints, links []fault.Link, flow stamp.Flow) (_ *prober, e
 	return p, err
 }
 
-// start collects what arrives, and sends with tick, which is called so many
-// times a second, one goroutine for all links.
+// start starts two goroutines. One reads the probes that arrive. The other calls tick perSecond times per second, to
+// send the probes of all links.
 func (p *prober) start(perSecond float64, tick func(n int)) {
 	ctx, cancel := context.WithCancel(context.Background())
 	p.cancel = cancel
@@ -135,7 +134,8 @@ func (p *prober) start(perSecond float64, tick func(n int)) {
 	})
 	p.wg.Go(func() {
 		every := time.Duration(float64(time.Second) / perSecond)
-		t := time.NewTicker(every) // not a beat: the trains of two meters on one link would always collide
+		// not beat.New: with aligned ticks, the trains of two meters on one link would always collide
+		t := time.NewTicker(every)
 		defer t.Stop()
 		due := time.Now().Add(every)
 		for n := 0; ; {
@@ -151,7 +151,7 @@ func (p *prober) start(perSecond float64, tick func(n int)) {
 				due = due.Add(every)
 			}
 			if due.Before(now) {
-				due = now // no more is made up for
+				due = now // drop the remaining missed ticks
 			}
 		}
 	})
@@ -164,7 +164,7 @@ func (p *prober) close() {
 	p.wg.Wait()
 	for _, s := range p.ends {
 		if s != nil {
-			p.wg.Go(func() { s.Close() }) // a packet socket waits for an RCU grace period
+			p.wg.Go(func() { s.Close() }) // concurrently, since closing a packet socket waits for an RCU grace period
 		}
 	}
 	p.wg.Wait()
@@ -172,9 +172,8 @@ func (p *prober) close() {
 
 func wallNow() time.Duration { return time.Duration(time.Now().UnixNano()) }
 
-// send sends count probes with size bytes of payload on link i, back to back,
-// and returns the number of the first. One that cannot be sent is one that does
-// not arrive.
+// send sends count probes with size bytes of payload on link i, back to back, and returns the sequence number of the
+// first. A probe that cannot be sent counts as lost.
 func (p *prober) send(i, size, count int) uint32 {
 	l := p.links[i]
 	p.mu.Lock()
@@ -205,18 +204,19 @@ func (p *prober) send(i, size, count int) uint32 {
 	return number
 }
 
-// pattern is byte j of probe number: what checksums let through damaged is seen.
+// patternByte returns byte j of the payload of the probe with this sequence number. The pattern reveals corruption that
+// the checksums missed.
 func pattern(number uint32, j int) byte { return byte(number) ^ byte(j*31) }
 
-// read takes all that has arrived.
+// read records all probes that have arrived.
 func (p *prober) read() {
 	for name, s := range p.ends {
 		s.Receive(func(d []byte, at time.Duration) { p.take(name, d, at) })
 	}
 }
 
-// take notes the arrival of a datagram at an end. What is not ours, or came to a
-// wrong place, is nobody's.
+// recordArrival records a datagram that arrived at the endpoint name. It ignores datagrams that are not this prober's
+// probes, or that arrived at the wrong endpoint.
 func (p *prober) take(name string, d []byte, at time.Duration) {
 	if len(d) < probeHead || binary.BigEndian.Uint32(d) != probeMagic {
 		return
@@ -243,9 +243,8 @@ func (p *prober) take(name string, d []byte, at time.Duration) {
 	}
 }
 
-// look returns the probes of a link that were sent within one of the spans, and
-// had patience to arrive in it: of those that were sent later, the fast would be
-// counted and the slow not.
+// completedIn returns the probes of link i that were sent within one of the spans, at least timeout before its end.
+// Including later probes would bias the result, since only the fast ones would arrive in time.
 func (p *prober) look(i int, w fault.Spans, patience time.Duration) (out []datagram) {
 	p.read()
 	p.mu.Lock()
@@ -258,8 +257,7 @@ func (p *prober) look(i int, w fault.Spans, patience time.Duration) (out []datag
 	return out
 }
 
-// sentIn returns the probes of a link that were sent within one of the spans, and had
-// patience to arrive by now.
+// sentIn returns the probes of link i that were sent within one of the spans, at least timeout ago.
 func (p *prober) sentIn(i int, w fault.Spans, patience time.Duration) (out []datagram) {
 	last := time.Now().Add(-patience)
 	p.read()
@@ -273,7 +271,7 @@ func (p *prober) sentIn(i int, w fault.Spans, patience time.Duration) (out []dat
 	return out
 }
 
-// delays are those of probes that arrived.
+// delays returns the one-way delays of the probes that arrived.
 func delays(ps []datagram) (ds []time.Duration) {
 	for _, p := range ps {
 		if !p.lost() {
@@ -283,7 +281,7 @@ func delays(ps []datagram) (ds []time.Duration) {
 	return ds
 }
 
-// beyond takes a delay away from each.
+// subtractDelay returns a copy of ds with base subtracted from each element.
 func beyond(ds []time.Duration, base time.Duration) []time.Duration {
 	out := make([]time.Duration, len(ds))
 	for i, d := range ds {

@@ -8,8 +8,8 @@ import (
 	"brownout/internal/wire"
 )
 
-// Lift removes the scenario's delay and bandwidth limit from these links until the result is healed. It also returns
-// the sum of the removed delays.
+// Lift removes the scenario's fault-free delay and bandwidth limit from these links, until the returned injection is
+// healed. It also returns the sum of the removed delays.
 func (b *Bench) Lift(ctx context.Context, links []fault.Link) (_ fault.Injection, removed time.Duration, err error) {
 	for _, l := range links {
 		removed += b.healthy(l).Delay
@@ -23,7 +23,7 @@ func (b *Bench) setLifted(ctx context.Context, l fault.Link, asked []bool) error
 	return b.links.Renew(ctx, []fault.Link{l})
 }
 
-// Delay adds latency to these links until the result is healed.
+// Delay adds latency to these links until the returned injection is healed.
 func (b *Bench) Delay(ctx context.Context, links []fault.Link, add time.Duration) (fault.Injection, error) {
 	return b.links.Inject(ctx, links, nil, func(fault.Dose) (wire.Impairment, error) {
 		return wire.Impairment{Delay: add}, nil
