@@ -15,7 +15,7 @@ import (
 )
 
 // isTargetConn reports whether a socket belongs to the target or to a client, and not to a probe.
-func ofTarget(c linkConn) bool { return c.Mark != netns.ProbeMark && c.Mark != netns.OwnMark }
+func isTargetConn(c linkConn) bool { return c.Mark != netns.ProbeMark && c.Mark != netns.OwnMark }
 
 func flowOf(c linkConn) cluster.Flow { return cluster.Flow{Src: c.Local, Dst: c.Remote} }
 
@@ -98,13 +98,13 @@ func (c *dropCounts) count(links []fault.Link, f wire.Filter, idle time.Duration
 // A connFilterMeter wraps the meter of a fault on TCP connections. It also verifies that the fault spares connections
 // that are busy or on another port, and that the target has a connection that the fault could drop.
 type connFilterMeter struct {
-	wrapped
-	idle     time.Duration
-	watch    *tcpWatch
-	selected int // highest number of the target's selected connections at one time
-	busy     *canarySet
-	began    time.Time
-	rounds   int // result of unfilteredRounds at the baseline
+	meterWrapper
+	idle             time.Duration
+	watch            *tcpWatch
+	maxSelected      int // highest number of the target's selected connections at one time
+	controlConns     *canarySet
+	began            time.Time
+	roundsAtBaseline int // result of unfilteredRounds at the baseline
 }
 
 // withConnFilter wraps create so that its meters also verify the fault's ports and idle time, if it has any.
@@ -118,8 +118,8 @@ func withConnFilter(create meterFunc) meterFunc {
 		if err != nil {
 			return nil, err
 		}
-		w := wrapped{inner, b, site.Links, watch.filter}
-		return &connFilterMeter{wrapped: w, idle: d.Duration("idle"), watch: watch}, nil
+		w := meterWrapper{inner, b, site.Links, watch.filter}
+		return &connFilterMeter{meterWrapper: w, idle: d.Duration("idle"), watch: watch}, nil
 	}
 }
 
@@ -128,13 +128,13 @@ func (m *connFilterMeter) Baseline(ctx context.Context) (r fault.Reading, err er
 		return r, err
 	}
 	m.began = time.Now()
-	m.rounds = m.unfilteredRounds()
+	m.roundsAtBaseline = m.unfilteredRounds()
 	var port uint16
 	if m.idle > 0 {
 		port = m.filter.Ports[0]
 	}
-	m.busy, err = openCanaries(ctx, m.b, m.links, port)
-	m.sample()
+	m.controlConns, err = openCanaries(ctx, m.b, m.links, port)
+	m.countSelected()
 	return r, err
 }
 
@@ -143,23 +143,23 @@ func (m *connFilterMeter) unfilteredRounds() int {
 	return m.b.drops.count(bothWays(m.links), wire.Filter{}, 0)
 }
 
-func (m *connFilterMeter) sample() {
-	conns := slices.DeleteFunc(m.watch.onLinks(), func(c linkConn) bool { return !ofTarget(c) })
-	m.selected = max(m.selected, len(conns))
+func (m *connFilterMeter) countSelected() {
+	conns := slices.DeleteFunc(m.watch.onLinks(), func(c linkConn) bool { return !isTargetConn(c) })
+	m.maxSelected = max(m.maxSelected, len(conns))
 }
 
 func (m *connFilterMeter) Fires() {
-	m.selected = 0
-	m.sample()
-	m.wrapped.Fires()
+	m.maxSelected = 0
+	m.countSelected()
+	m.meterWrapper.Fires()
 }
 
 // disturbed reports whether another fault may have stopped the probe connection c.
 func (m *connFilterMeter) disturbed(c *canary) bool {
 	view := linkMeter{b: m.b, packet: wire.Packet{Protocol: wire.TCP, Port: c.port}}
 	for _, l := range bothWays([]fault.Link{c.link}) {
-		for _, s := range view.onLink(l, m.began, time.Now()) {
-			if imp := wire.Compose(s.Asked...); imp.Partition || lostBy(imp) > 0 || imp.RateBitsPerSec > 0 {
+		for _, s := range view.impairmentHistory(l, m.began, time.Now()) {
+			if imp := wire.Compose(s.Asked...); imp.Partition || lossRate(imp) > 0 || imp.RateBitsPerSec > 0 {
 				return true
 			}
 		}
@@ -171,8 +171,8 @@ func (m *connFilterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Read
 	var sampling sync.WaitGroup
 	if m.idle > 0 || d.Has("every_ns") { // such faults also drop connections that are opened later
 		sampling.Go(func() {
-			for m.selected == 0 && fault.Sleep(ctx, fault.WatchEvery) {
-				m.sample()
+			for m.maxSelected == 0 && fault.Sleep(ctx, fault.WatchEvery) {
+				m.countSelected()
 			}
 		})
 	}
@@ -187,8 +187,8 @@ func (m *connFilterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Read
 	}
 	var bad []string
 	spared := 0
-	overlapped := m.unfilteredRounds() > m.rounds
-	for _, c := range m.busy.canaries {
+	overlapped := m.unfilteredRounds() > m.roundsAtBaseline
+	for _, c := range m.controlConns.canaries {
 		switch {
 		case c.intact():
 			spared++
@@ -197,15 +197,15 @@ func (m *connFilterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Read
 		}
 	}
 	r.Values["control_n"] = spared
-	if bad == nil && m.selected == 0 && m.b.Played {
-		return m.unmatched(r, "had no "+describe(m.filter, "TCP connection"))
+	if bad == nil && m.maxSelected == 0 && m.b.Played {
+		return m.noMatch(r, "had no "+describeFilter(m.filter, "TCP connection"))
 	}
-	why := fmt.Sprintf("%s; %d of %d %s were unaffected", answer.Why, spared, len(m.busy.canaries), name)
+	why := fmt.Sprintf("%s; %d of %d %s were unaffected", answer.Why, spared, len(m.controlConns.canaries), name)
 	return fault.Judge(r.Values, why, bad)
 }
 
 func (m *connFilterMeter) Close() error {
-	m.busy.close()
+	m.controlConns.close()
 	m.watch.close()
 	return m.Meter.Close()
 }

@@ -13,24 +13,24 @@ import (
 // A Bench holds the state of network faults on one cluster.
 type Bench struct {
 	*fault.Bench
-	links  fault.Ledger[fault.Link, wire.Impairment]
-	netems fault.Ledger[fault.Link, wire.Impairment]
-	flows  fault.Ledger[portFlow, bool]
-	lifts  fault.Ledger[fault.Link, bool]
-	lifted sync.Map // maps a link to whether [Bench.Lift] is in effect on it
+	linkFaults  fault.Ledger[fault.Link, wire.Impairment]
+	netemFaults fault.Ledger[fault.Link, wire.Impairment]
+	flowFaults  fault.Ledger[portFlow, bool]
+	lifts       fault.Ledger[fault.Link, bool]
+	lifted      sync.Map // maps a link to whether [Bench.Lift] is in effect on it
 
-	planned plannedFilters
-	drops   dropCounts
+	plannedFilters plannedFilters
+	drops          dropCounts
 }
 
 // At returns the network faults' state on b, and creates it on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
-func newBench(at *fault.Bench) *Bench {
-	b := &Bench{Bench: at}
-	b.links.Apply = b.impair
-	b.netems.Apply = b.emulate
-	b.flows.Apply = b.setFlow
+func newBench(base *fault.Bench) *Bench {
+	b := &Bench{Bench: base}
+	b.linkFaults.Apply = b.impair
+	b.netemFaults.Apply = b.emulate
+	b.flowFaults.Apply = b.setFlow
 	b.lifts.Apply = b.setLifted
 	return b
 }
@@ -40,17 +40,17 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "net.reset", Meter: withConnFilter(meterReset),
 		Sources: []fault.Source[Bench]{fault.Via("sock_diag", (*Bench).probeReset, (*Bench).injectReset, nil)},
-		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Times("every", 50, 100, 200, 500), Links: trialLinks, Print: printResets},
+		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Times("every", 50, 100, 200, 500), Links: calibrationLinks, Print: printResets},
 	},
 	{
 		Kind: "net.halfopen", Meter: withConnFilter(meterHalfOpen),
 		Sources: []fault.Source[Bench]{fault.Via("ebpf", (*Bench).probeSwitch, (*Bench).injectHalfOpen, nil)},
-		Trial:   fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: halfOpenDoses, Links: trialLinks, Print: printHalfOpen},
+		Trial:   fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: halfOpenDoses, Links: calibrationLinks, Print: printHalfOpen},
 	},
 	{
 		Kind: "net.flood", Meter: meterFlood,
 		Sources: []fault.Source[Bench]{fault.Via("flows", nil, (*Bench).injectFlood, nil)},
-		Trial:   fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: floodDoses, Links: trialLinks, Print: printFlood},
+		Trial:   fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: floodDoses, Links: calibrationLinks, Print: printFlood},
 	},
 	{
 		Kind: "net.delay", Meter: withPacketFilter(meterDelay),
@@ -58,7 +58,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("wire", newWire(delayOf)),
 			fault.By("netem", newNetem(delayOf)),
 		},
-		Trial: fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: delayDoses, Links: trialLinks, Print: printDelay},
+		Trial: fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: delayDoses, Links: calibrationLinks, Print: printDelay},
 	},
 	{
 		Kind: "net.loss", Meter: withPacketFilter(MeterLoss),
@@ -66,7 +66,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("wire", newWire(lossOf)),
 			fault.By("netem", newNetem(lossOf)),
 		},
-		Trial: fault.Trial[Bench]{Hold: 3200 * time.Millisecond, Doses: lossDoses, Links: trialLinks, Share: shareOfLoss, Print: printShare},
+		Trial: fault.Trial[Bench]{Hold: 3200 * time.Millisecond, Doses: lossDoses, Links: calibrationLinks, Share: lossSampling, Print: printPacketEffect},
 	},
 	{
 		Kind: "net.duplicate", Meter: withPacketFilter(MeterDuplicate),
@@ -74,7 +74,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("wire", newWire(duplicateOf)),
 			fault.By("netem", newNetem(duplicateOf)),
 		},
-		Trial: fault.Trial[Bench]{Hold: 3200 * time.Millisecond, Doses: fault.Percents(1, 2, 5, 10, 50), Links: trialLinks, Share: shareOfPackets, Print: printShare},
+		Trial: fault.Trial[Bench]{Hold: 3200 * time.Millisecond, Doses: fault.Percents(1, 2, 5, 10, 50), Links: calibrationLinks, Share: packetSampling, Print: printPacketEffect},
 	},
 	{
 		Kind: "net.reorder", Meter: withPacketFilter(MeterReorder),
@@ -82,7 +82,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("wire", newWire(reorderOf)),
 			fault.By("netem", newNetem(reorderOf)),
 		},
-		Trial: fault.Trial[Bench]{Hold: 3200 * time.Millisecond, Doses: reorders(5, 10, 25, 50, 75), Links: trialLinks, Share: shareOfPackets, Print: printShare},
+		Trial: fault.Trial[Bench]{Hold: 3200 * time.Millisecond, Doses: reorderDoses(5, 10, 25, 50, 75), Links: calibrationLinks, Share: packetSampling, Print: printPacketEffect},
 	},
 	{
 		Kind: "net.corrupt", Meter: withPacketFilter(MeterCorrupt),
@@ -90,7 +90,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("wire", newWire(corruptOf)),
 			fault.By("netem", newNetem(corruptOf)),
 		},
-		Trial: fault.Trial[Bench]{Hold: 3200 * time.Millisecond, Doses: fault.Percents(1, 2, 5, 10, 50), Links: trialLinks, Share: shareOfPackets, Print: printShare},
+		Trial: fault.Trial[Bench]{Hold: 3200 * time.Millisecond, Doses: fault.Percents(1, 2, 5, 10, 50), Links: calibrationLinks, Share: packetSampling, Print: printPacketEffect},
 	},
 	{
 		Kind: "net.rate", Meter: withPacketFilter(meterRate),
@@ -98,17 +98,17 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("wire", newRate),
 			fault.By("netem", newNetem(rateOf)),
 		},
-		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: rates(1e6, 10e6, 100e6, 500e6, 1e9), Links: trialLinks, Print: printRate},
+		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: rateDoses(1e6, 10e6, 100e6, 500e6, 1e9), Links: calibrationLinks, Print: printRate},
 	},
 	{
 		Kind: "net.mtu", Meter: withPacketFilter(meterMTU),
 		Sources: []fault.Source[Bench]{fault.By("ebpf", newPartition)},
-		Trial:   fault.Trial[Bench]{Hold: time.Second, Doses: mtuDoses, Links: trialLinks, Print: printMTU},
+		Trial:   fault.Trial[Bench]{Hold: time.Second, Doses: mtuDoses, Links: calibrationLinks, Print: printMTU},
 	},
 	{
 		Kind: "net.partition", Meter: withPacketFilter(meterPartition),
 		Sources: []fault.Source[Bench]{fault.By("ebpf", newPartition)},
-		Trial:   fault.Trial[Bench]{Hold: time.Second, Doses: partitionDoses, Links: trialLinks, Print: printPartition},
+		Trial:   fault.Trial[Bench]{Hold: time.Second, Doses: partitionDoses, Links: calibrationLinks, Print: printPartition},
 	},
 })
 
@@ -130,21 +130,21 @@ var (
 	}
 	partitionDoses = []fault.Dose{{"shape": "one way"}, {"shape": "pair"}, {"shape": "node"}, {"shape": "all"}}
 	halfOpenDoses  = []fault.Dose{{"new": "pass"}, {"new": "pass", "one_way": true}, {"new": "drop"}, {"new": "drop", "one_way": true}}
-	floodDoses     = []fault.Dose{flood(10e6, 20), flood(50e6, 20), flood(100e6, 20), flood(50e6, 0), flood(50e6, 100)}
+	floodDoses     = []fault.Dose{floodDose(10e6, 20), floodDose(50e6, 20), floodDose(100e6, 20), floodDose(50e6, 0), floodDose(50e6, 100)}
 )
 
-func flood(bits int64, udp float64) fault.Dose {
+func floodDose(bits int64, udp float64) fault.Dose {
 	return fault.Dose{"limit_bits_per_s": bits, "flows": int64(4), "udp": udp}
 }
 
-func reorders(shares ...float64) (out []fault.Dose) {
-	for _, p := range shares {
+func reorderDoses(percents ...float64) (out []fault.Dose) {
+	for _, p := range percents {
 		out = append(out, fault.Dose{"percent": p, "add_ns": int64(5 * time.Millisecond)})
 	}
 	return out
 }
 
-func rates(bits ...int64) (out []fault.Dose) {
+func rateDoses(bits ...int64) (out []fault.Dose) {
 	for _, b := range bits {
 		// The queue must hold a packet train that is long enough to be timed.
 		out = append(out, fault.Dose{"limit_bits_per_s": b, "queue_bytes": max(int64(256<<10), b/8/100)})
@@ -154,7 +154,7 @@ func rates(bits ...int64) (out []fault.Dose) {
 
 // calibrationLinks returns the links on which a network fault is calibrated. That is a single link, unless d specifies
 // the shape of a partition.
-func trialLinks(names []string, d fault.Dose) []fault.Link {
+func calibrationLinks(names []string, d fault.Dose) []fault.Link {
 	first, last := names[:1], names[len(names)-1:]
 	switch d.String("shape") {
 	case "pair":
@@ -167,22 +167,22 @@ func trialLinks(names []string, d fault.Dose) []fault.Link {
 	return fault.AppendLinks(nil, first, last)
 }
 
-const shareSure = 0.85 // fraction of the requested probe rate that a host with two CPUs reliably reaches
+const achievableProbeFraction = 0.85 // fraction of the requested probe rate that a host with two CPUs reliably reaches
 
 // packetSampling is the [fault.Trial.Share] of faults that affect a percentage of the packets.
-func shareOfPackets(d fault.Dose) (share, stretch, perSecond float64) {
-	return d.Float("percent") / 100, 1, shareIdle * shareSure
+func packetSampling(d fault.Dose) (share, errorFactor, perSecond float64) {
+	return d.Float("percent") / 100, 1, idleBurstProbeRate * achievableProbeFraction
 }
 
 // lossSampling is the [fault.Trial.Share] of net.loss. It returns zeros if the loss is not random.
-func shareOfLoss(d fault.Dose) (share, stretch, perSecond float64) {
-	m := shareMeter{kind: kindLost}
-	m.ask = lossOf
-	share, stretch, err := m.asks(d)
+func lossSampling(d fault.Dose) (share, errorFactor, perSecond float64) {
+	m := packetEffectMeter{effect: effectLost}
+	m.impairmentOf = lossOf
+	share, errorFactor, err := m.requestedRate(d)
 	if d.Has("every") || err != nil {
 		return 0, 0, 0
 	}
-	return share, stretch, shareIdle * shareSure
+	return share, errorFactor, idleBurstProbeRate * achievableProbeFraction
 }
 
 func printDelay(r *fault.Row, d, v fault.Dose) {
@@ -208,7 +208,7 @@ func printRate(r *fault.Row, d, v fault.Dose) {
 	}
 }
 
-func printShare(r *fault.Row, d, v fault.Dose) {
+func printPacketEffect(r *fault.Row, d, v fault.Dose) {
 	if d.Float("first") > 0 {
 		r.Requested = fmt.Sprintf("first %.0f packets", d.Float("first"))
 		r.MeasuredP50 = fmt.Sprintf("%.0f probes lost", v.Float("hits"))

@@ -29,7 +29,7 @@ func filterOf(d fault.Dose) (wire.Filter, error) {
 type impairmentFunc = func(fault.Dose) (wire.Impairment, error)
 
 // withFilter wraps impairment so that its result also has the fault's packet filter.
-func matching(impairment impairmentFunc) impairmentFunc {
+func withFilter(impairment impairmentFunc) impairmentFunc {
 	return func(d fault.Dose) (imp wire.Impairment, err error) {
 		if imp, err = impairment(d); err == nil {
 			imp.Match, err = filterOf(d)
@@ -39,19 +39,19 @@ func matching(impairment impairmentFunc) impairmentFunc {
 }
 
 // splitByFilter separates the impairments that apply to all packets from those that have a filter.
-func byFilter(imps []wire.Impairment) (whole, filtered []wire.Impairment) {
+func splitByFilter(imps []wire.Impairment) (unfiltered, filtered []wire.Impairment) {
 	for _, imp := range imps {
 		if imp.Match == (wire.Filter{}) {
-			whole = append(whole, imp)
+			unfiltered = append(unfiltered, imp)
 		} else {
 			filtered = append(filtered, imp)
 		}
 	}
-	return whole, filtered
+	return unfiltered, filtered
 }
 
 // describeFilter describes what a filter selects, as in "TCP packets on port 2380".
-func describe(f wire.Filter, noun string) string {
+func describeFilter(f wire.Filter, noun string) string {
 	text := map[uint8]string{wire.TCP: "TCP ", wire.UDP: "UDP "}[f.Protocol] + noun
 	if f.Above > 0 {
 		text += fmt.Sprintf(" above %dB", f.Above)
@@ -85,9 +85,9 @@ func (b *Bench) prepareFilter(ctx context.Context, d fault.Dose) error {
 	if err != nil || f == (wire.Filter{}) {
 		return err
 	}
-	b.planned.mu.Lock()
-	b.planned.all = append(b.planned.all, f)
-	b.planned.mu.Unlock()
+	b.plannedFilters.mu.Lock()
+	b.plannedFilters.all = append(b.plannedFilters.all, f)
+	b.plannedFilters.mu.Unlock()
 	if err := b.Cluster.Switch().PrepareFilters(); err != nil || !d.Bool("icmp") {
 		return err
 	}
@@ -127,12 +127,12 @@ func probePacket(own wire.Filter, planned []wire.Filter) (best wire.Packet) {
 }
 
 // maxProbeSize returns the largest UDP payload that fits the link's MTU and all planned size limits.
-func (b *Bench) largestProbe() int {
+func (b *Bench) maxProbeSize() int {
 	size := min(mtu, b.linkMTU())
-	for _, f := range b.planned.list() {
+	for _, f := range b.plannedFilters.list() {
 		if f.Above > 0 {
 			size = min(size, f.Above)
 		}
 	}
-	return size - ipHeaders
+	return size - ipUDPHeaders
 }

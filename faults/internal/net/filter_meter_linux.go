@@ -18,7 +18,7 @@ type meterFunc = func(*Bench, fault.Site, fault.Dose) (fault.Meter, error)
 
 // A meterWrapper is the common part of the meters that add the checks of a filter to another meter. The embedded meter
 // measures the traffic that the filter selects.
-type wrapped struct {
+type meterWrapper struct {
 	fault.Meter
 	b      *Bench
 	links  []fault.Link
@@ -26,19 +26,19 @@ type wrapped struct {
 }
 
 // About returns the wrapped meter.
-func (w *wrapped) About() fault.Meter { return w.Meter }
+func (w *meterWrapper) About() fault.Meter { return w.Meter }
 
-func (w *wrapped) Undone(ctx context.Context, d fault.Dose) string {
+func (w *meterWrapper) Undone(ctx context.Context, d fault.Dose) string {
 	return w.Meter.(fault.UndoDetector).Undone(ctx, d) // every wrapped meter embeds a linkMeter
 }
 
-func (w *wrapped) Fires() {
+func (w *meterWrapper) Fires() {
 	if m, ok := w.Meter.(fault.Firing); ok {
 		m.Fires()
 	}
 }
 
-func (w *wrapped) Relapse(ctx context.Context) string {
+func (w *meterWrapper) Relapse(ctx context.Context) string {
 	if m, ok := w.Meter.(fault.Recurring); ok {
 		return m.Relapse(ctx)
 	}
@@ -46,7 +46,7 @@ func (w *wrapped) Relapse(ctx context.Context) string {
 }
 
 // noMatch returns the results of a fault whose filter selected none of the target's traffic.
-func (w *wrapped) unmatched(r fault.Reading, what string) (fault.Reading, fault.Answer, error) {
+func (w *meterWrapper) noMatch(r fault.Reading, what string) (fault.Reading, fault.Answer, error) {
 	var found fault.Findings
 	found.NoEffect(run.NotCalled, "the target %s on these links%s", what, w.portsInUse())
 	return found.Answer(r.Values, "")
@@ -54,7 +54,7 @@ func (w *wrapped) unmatched(r fault.Reading, what string) (fault.Reading, fault.
 
 // portsInUse returns a hint that lists the server ports of the target's connections on the links. It returns "" if the
 // filter has no ports.
-func (w *wrapped) portsInUse() string {
+func (w *meterWrapper) portsInUse() string {
 	if len(w.filter.PortList()) == 0 {
 		return ""
 	}
@@ -66,7 +66,7 @@ func (w *wrapped) portsInUse() string {
 		listening, _ := diag.Listening() // after an error, the hint is omitted
 		for _, at := range listening {
 			accepted := func(c linkConn) bool {
-				return c.link.From == node && c.Local.Port() == at.Port() && ofTarget(c)
+				return c.link.From == node && c.Local.Port() == at.Port() && isTargetConn(c)
 			}
 			if slices.ContainsFunc(conns, accepted) {
 				ports = append(ports, at.Port())
@@ -92,13 +92,13 @@ func bothWays(links []fault.Link) []fault.Link {
 // A filterMeter verifies that a fault spares the packets that its filter does not select, and that the target sent some
 // packets that it does select.
 type filterMeter struct {
-	wrapped
-	controls []*control
-	before   uint64 // number of packets that had matched the filter before the fault
+	meterWrapper
+	controls      []*controlProbe
+	matchedBefore uint64 // number of packets that had matched the filter before the fault
 }
 
 // A controlProbe sends packets that fail one condition of a filter, and so must stay unaffected.
-type control struct {
+type controlProbe struct {
 	linkMeter
 	name        string
 	size, batch int
@@ -112,42 +112,42 @@ func withPacketFilter(create meterFunc) meterFunc {
 		if err != nil || f == (wire.Filter{}) {
 			return inner, err
 		}
-		m := &filterMeter{wrapped: wrapped{inner, b, site.Links, f}}
-		hit := probePacket(f, b.planned.list())
-		size := max(probeSize, hit.Size-ipHeaders)
+		m := &filterMeter{meterWrapper: meterWrapper{inner, b, site.Links, f}}
+		matchingPacket := probePacket(f, b.plannedFilters.list())
+		size := max(probeSize, matchingPacket.Size-ipUDPHeaders)
 		batch := 1
 		if limit, err := rateOf(atPeak(d)); err == nil { // a rate limit delays only a train, not a single packet
-			shape := b.trainsFor(float64(limit.RateBitsPerSec), 0, hit)
+			shape := b.trainsFor(float64(limit.RateBitsPerSec), 0, matchingPacket)
 			size = shape.size
-			batch = min(shape.count, controlTrain)
+			batch = min(shape.count, maxControlTrainLen)
 		}
 		add := func(name string, protocol uint8, port uint16, size int) {
 			probes := linkMeter{
-				b: b, others: sampleLinks(site.Links), filter: f, packet: wire.Packet{Protocol: protocol, Port: port},
+				b: b, controlLinks: sampleLinks(site.Links), filter: f, packet: wire.Packet{Protocol: protocol, Port: port},
 			}
-			m.controls = append(m.controls, &control{probes, name, size, batch})
+			m.controls = append(m.controls, &controlProbe{probes, name, size, batch})
 		}
 		if len(f.PortList()) > 0 {
-			add("another port", hit.Protocol, unlistedPort(append(b.planned.list(), f)), size)
+			add("another port", matchingPacket.Protocol, unlistedPort(append(b.plannedFilters.list(), f)), size)
 		}
 		if f.Protocol != 0 {
-			add("another protocol", wire.TCP+wire.UDP-f.Protocol, hit.Port, size)
+			add("another protocol", wire.TCP+wire.UDP-f.Protocol, matchingPacket.Port, size)
 		}
 		if f.Above > 0 {
-			add(fmt.Sprintf("%dB", f.Above), hit.Protocol, hit.Port, f.Above-ipHeaders)
+			add(fmt.Sprintf("%dB", f.Above), matchingPacket.Protocol, matchingPacket.Port, f.Above-ipUDPHeaders)
 		}
 		return m, nil
 	}
 }
 
-const controlTrain = 32 // maximum number of packets in a control probe's train
+const maxControlTrainLen = 32 // maximum number of packets in a control probe's train
 
 func (m *filterMeter) Baseline(ctx context.Context) (r fault.Reading, _ error) {
 	var g errgroup.Group
 	for _, c := range m.controls {
 		g.Go(func() error {
-			each := max(pace(len(c.others), probePaceLo, probePace/2, probeSum/2), float64(probePaceLo*c.batch))
-			_, err := c.begin(ctx, each, c.batch, c.size)
+			each := max(ratePerLink(len(c.controlLinks), minProbeRate, probeRate/2, totalProbeRate/2), float64(minProbeRate*c.batch))
+			_, err := c.startProbing(ctx, each, c.batch, c.size)
 			return err
 		})
 	}
@@ -156,12 +156,12 @@ func (m *filterMeter) Baseline(ctx context.Context) (r fault.Reading, _ error) {
 		return err
 	})
 	err := g.Wait()
-	m.before = m.matched()
+	m.matchedBefore = m.matchedPackets()
 	return r, err
 }
 
 // matchedPackets returns how many packets on the links have matched the filter so far.
-func (m *filterMeter) matched() (packets uint64) {
+func (m *filterMeter) matchedPackets() (packets uint64) {
 	for _, l := range m.links {
 		if from, to, err := m.b.ports(l); err == nil {
 			packets += m.b.Cluster.Switch().Matched(from, to, m.filter)
@@ -172,22 +172,22 @@ func (m *filterMeter) matched() (packets uint64) {
 
 // Fires restarts the count of matched packets, because an earlier fault may have had the same filter.
 func (m *filterMeter) Fires() {
-	m.before = m.matched()
-	m.wrapped.Fires()
+	m.matchedBefore = m.matchedPackets()
+	m.meterWrapper.Fires()
 }
 
 func (m *filterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
 	r, answer, err := m.Meter.Measure(ctx, d)
 	for _, c := range m.controls {
-		c.looks.Add(from, time.Now())
+		c.spans.Add(from, time.Now())
 	}
 	if err != nil || !answer.Yes {
 		return r, answer, err
 	}
-	matched := m.matched() - m.before
+	matched := m.matchedPackets() - m.matchedBefore
 	r.Values["matched_packets"] = int64(matched)
-	why := fmt.Sprintf("%s; the target sent %d %s", answer.Why, matched, describe(m.filter, "packets"))
+	why := fmt.Sprintf("%s; the target sent %d %s", answer.Why, matched, describeFilter(m.filter, "packets"))
 	var bad []string
 	spared := 0
 	for _, c := range m.controls {
@@ -205,23 +205,23 @@ func (m *filterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	}
 	r.Values["control_n"] = spared
 	if bad == nil && matched == 0 && m.b.Played {
-		return m.unmatched(r, "sent no "+describe(m.filter, "packets"))
+		return m.noMatch(r, "sent no "+describeFilter(m.filter, "packets"))
 	}
 	return fault.Judge(r.Values, why, bad)
 }
 
 // check returns the number of control probes that no fault selected, and describes any effect on them.
-func (c *control) check() (n int, bad []string) {
-	if !c.sure {
-		c.settle()
+func (c *controlProbe) check() (n int, bad []string) {
+	if !c.baselineComplete {
+		c.computeBaseline()
 	}
-	c.leftAlone(&bad)
-	for i, l := range c.others {
+	c.checkControlDelays(&bad)
+	for i, l := range c.controlLinks {
 		healthy := c.b.healthy(l)
-		seen := c.untouched(i, arriveBy+c.law(healthy)(0.999))
+		seen := c.faultFreeProbes(i, arrivalTimeout+c.delayDist(healthy)(0.999))
 		n += len(seen)
-		s := shareOf(seen, func(p *datagram) bool { return p.copies != 1 })
-		if s.k > delayProbes && s.of() > shareLeast && (healthy.RateBitsPerSec == 0 || s.k == s.n) {
+		s := countProbes(seen, func(p *datagram) bool { return p.copies != 1 })
+		if s.k > minProbes && s.fraction() > hostNoiseFraction && (healthy.RateBitsPerSec == 0 || s.k == s.n) {
 			bad = append(bad, fmt.Sprintf("%s should be unaffected, but lost or duplicated %d of %d", l, s.k, s.n))
 		}
 	}
@@ -231,7 +231,7 @@ func (c *control) check() (n int, bad []string) {
 // Again discards the control probes' measurements of the previous fault.
 func (m *filterMeter) Again() {
 	for _, c := range m.controls {
-		c.forget()
+		c.reset()
 	}
 }
 

@@ -30,10 +30,10 @@ type floodPlan struct {
 }
 
 const (
-	floodFirst    = 3    // file descriptor of the first inherited socket
-	floodDatagram = 1400 // bytes of payload per UDP datagram
-	floodChunk    = 64 << 10
-	floodTick     = 2 * time.Millisecond
+	floodFirstFD      = 3    // file descriptor of the first inherited socket
+	floodDatagramSize = 1400 // bytes of payload per UDP datagram
+	floodTCPChunkSize = 64 << 10
+	floodTickInterval = 2 * time.Millisecond
 )
 
 // injectFlood sends real traffic. The sockets are opened in the nodes' namespaces and passed to a process in a
@@ -42,7 +42,7 @@ func (b *Bench) injectFlood(ctx context.Context, site fault.Site, d fault.Dose) 
 	if len(site.Links) == 0 {
 		return nil, errors.New("no links to flood")
 	}
-	x := &flooding{b: b, links: site.Links}
+	x := &floodInjection{b: b, links: site.Links}
 	if err := x.start(ctx, d); err != nil {
 		return nil, err
 	}
@@ -50,7 +50,7 @@ func (b *Bench) injectFlood(ctx context.Context, site fault.Site, d fault.Dose) 
 }
 
 // A floodInjection is an active net.flood.
-type flooding struct {
+type floodInjection struct {
 	b     *Bench
 	links []fault.Link
 
@@ -60,7 +60,7 @@ type flooding struct {
 }
 
 // start opens the sockets and starts the flood process.
-func (x *flooding) start(ctx context.Context, d fault.Dose) (err error) {
+func (x *floodInjection) start(ctx context.Context, d fault.Dose) (err error) {
 	limit := d.Float("limit_bits_per_s")
 	udp := d.Float("udp") / 100
 	p := floodPlan{Links: len(x.links), Flows: max(int(d.Float("flows")), 0), UDP: limit * udp}
@@ -78,7 +78,7 @@ func (x *flooding) start(ctx context.Context, d fault.Dose) (err error) {
 		}
 	}()
 	for _, l := range x.links {
-		some, err := x.sockets(ctx, l, p.Flows, (limit-p.UDP)/float64(max(p.Flows, 1)))
+		some, err := x.openSockets(ctx, l, p.Flows, (limit-p.UDP)/float64(max(p.Flows, 1)))
 		files = append(files, some...)
 		if err != nil {
 			return fmt.Errorf("open flood on %s: %w", l, err)
@@ -88,12 +88,12 @@ func (x *flooding) start(ctx context.Context, d fault.Dose) (err error) {
 	if err != nil {
 		return err
 	}
-	return x.run(ctx, string(plan), files)
+	return x.startSender(ctx, string(plan), files)
 }
 
 // openSockets opens the UDP flow and the TCP flows of one link. The kernel paces each TCP flow to flowRate bits per
 // second.
-func (x *flooding) sockets(ctx context.Context, l fault.Link, flows int, each float64) (files []*os.File, err error) {
+func (x *floodInjection) openSockets(ctx context.Context, l fault.Link, flows int, flowRate float64) (files []*os.File, err error) {
 	keep := func(c interface{ File() (*os.File, error) }) error {
 		f, err := c.File()
 		if err == nil {
@@ -137,7 +137,7 @@ func (x *flooding) sockets(ctx context.Context, l fault.Link, flows int, each fl
 		if err == nil {
 			var set error
 			err = raw.Control(func(fd uintptr) {
-				set = unix.SetsockoptUint64(int(fd), unix.SOL_SOCKET, unix.SO_MAX_PACING_RATE, uint64(max(each/8, 1)))
+				set = unix.SetsockoptUint64(int(fd), unix.SOL_SOCKET, unix.SO_MAX_PACING_RATE, uint64(max(flowRate/8, 1)))
 			})
 			err = errors.Join(err, set)
 		}
@@ -152,8 +152,8 @@ func (x *flooding) sockets(ctx context.Context, l fault.Link, flows int, each fl
 }
 
 // startSender starts the flood process in its own cgroup, and then signals it to send.
-func (x *flooding) run(ctx context.Context, plan string, files []*os.File) error {
-	group, err := x.b.Cluster.Group().Child(fmt.Sprintf("flood%d", x.b.links.ID()))
+func (x *floodInjection) startSender(ctx context.Context, plan string, files []*os.File) error {
+	group, err := x.b.Cluster.Group().Child(fmt.Sprintf("flood%d", x.b.linkFaults.ID()))
 	if err != nil {
 		return err
 	}
@@ -172,7 +172,7 @@ func (x *flooding) run(ctx context.Context, plan string, files []*os.File) error
 }
 
 // Set replaces the flood with a new one, because the rate is fixed when the sockets are opened.
-func (x *flooding) Set(ctx context.Context, d fault.Dose) error {
+func (x *floodInjection) Set(ctx context.Context, d fault.Dose) error {
 	if err := x.Heal(ctx); err != nil {
 		return err
 	}
@@ -180,7 +180,7 @@ func (x *flooding) Set(ctx context.Context, d fault.Dose) error {
 }
 
 // Heal ends the flood process and deletes its cgroup.
-func (x *flooding) Heal(ctx context.Context) error {
+func (x *floodInjection) Heal(ctx context.Context) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.sender == nil {
@@ -204,7 +204,7 @@ func FloodMain(args []string) int {
 	}
 	conns := make([]net.Conn, p.Links*(2+2*p.Flows))
 	for i := range conns {
-		f := os.NewFile(uintptr(floodFirst+i), "flow")
+		f := os.NewFile(uintptr(floodFirstFD+i), "flow")
 		c, err := net.FileConn(f)
 		if err != nil {
 			fmt.Fprintln(os.Stderr, "flood:", err)
@@ -218,12 +218,12 @@ func FloodMain(args []string) int {
 		return 0
 	}
 	for l := range p.Links {
-		of := conns[l*(2+2*p.Flows):]
-		go sendUDP(of[0], p.UDP)
-		go drain(of[1], floodDatagram)
+		linkConns := conns[l*(2+2*p.Flows):]
+		go sendUDP(linkConns[0], p.UDP)
+		go drain(linkConns[1], floodDatagramSize)
 		for i := range p.Flows {
-			go sendTCP(of[2+2*i])
-			go drain(of[3+2*i], floodChunk)
+			go sendTCP(linkConns[2+2*i])
+			go drain(linkConns[3+2*i], floodTCPChunkSize)
 		}
 	}
 	_, _ = io.Copy(io.Discard, os.Stdin) // run until the parent closes stdin
@@ -236,24 +236,24 @@ func sendUDP(c net.Conn, bits float64) {
 	if bits <= 0 {
 		return
 	}
-	buf := make([]byte, floodDatagram)
-	const frame = (floodDatagram + headers) * 8
+	buf := make([]byte, floodDatagramSize)
+	const frame = (floodDatagramSize + frameHeaders) * 8
 	gap := time.Duration(float64(frame) / bits * float64(time.Second))
 	next := time.Now()
 	for {
 		now := time.Now()
-		if late := now.Sub(next); late > 10*floodTick+10*gap {
+		if late := now.Sub(next); late > 10*floodTickInterval+10*gap {
 			next = now
 		}
 		for ; !next.After(now); next = next.Add(gap) {
 			_, _ = c.Write(buf) // a failed write is just a lost datagram
 		}
-		<-time.After(max(time.Until(next), floodTick))
+		<-time.After(max(time.Until(next), floodTickInterval))
 	}
 }
 
 func sendTCP(c net.Conn) {
-	for buf := make([]byte, floodChunk); ; {
+	for buf := make([]byte, floodTCPChunkSize); ; {
 		if _, err := c.Write(buf); err != nil {
 			return
 		}
@@ -269,7 +269,7 @@ func drain(c net.Conn, size int) {
 }
 
 // Undone checks that the flood process is still running.
-func (x *flooding) Undone(context.Context, fault.Dose) string {
+func (x *floodInjection) Undone(context.Context, fault.Dose) string {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.sender == nil {

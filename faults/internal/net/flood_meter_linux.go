@@ -18,18 +18,18 @@ import (
 // measures the effect on other traffic, as the delay and loss of probes.
 type floodMeter struct {
 	linkMeter
-	capacity float64 // bits per second of the slowest link, measured by packet trains; 0 if unknown
-	shape    trainShape
-	receive  []place
-	load     []float64 // each receiver's traffic at the baseline, in bits per second
-	sum      flooded
+	capacity      float64 // bits per second of the slowest link, measured by packet trains; 0 if unknown
+	shape         trainShape
+	receivers     []receiver
+	baselineRates []float64 // each receiver's traffic at the baseline, in bits per second
+	totals        floodTotals
 }
 
 // floodTotals are the counts summed over all measurements of a flood.
-type flooded struct {
-	came []float64 // bits that arrived at each receiver
-	took time.Duration
-	sent float64 // bits that the switch saw on the links; 0 if it has no counters
+type floodTotals struct {
+	received []float64 // bits that arrived at each receiver
+	elapsed  time.Duration
+	sent     float64 // bits that the switch saw on the links; 0 if it has no counters
 }
 
 func meterFlood(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -38,38 +38,38 @@ func meterFlood(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		return nil, err
 	}
 	f := &floodMeter{linkMeter: m, shape: b.trainsFor(d.Float("limit_bits_per_s"), 0, m.packet)}
-	if f.receive, err = b.receivers(m.links); err != nil {
+	if f.receivers, err = b.receivers(m.links); err != nil {
 		return nil, err
 	}
-	f.sum.came = make([]float64, len(f.receive))
+	f.totals.received = make([]float64, len(f.receivers))
 	return f, nil
 }
 
 const (
-	floodShare  = 0.2 // fraction of the requested rate that may be missing
-	floodFaster = 1.2 // a link's capacity is ignored if it is at least this multiple of the flood's rate
+	floodTolerance      = 0.2 // fraction of the requested rate that may be missing
+	ampleCapacityFactor = 1.2 // a link's capacity is ignored if it is at least this multiple of the flood's rate
 )
 
 func (m *floodMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	from := time.Now()
-	bits, err := m.came()
+	bits, err := m.receivedBits()
 	if err != nil {
 		return fault.Reading{}, err
 	}
-	r, err := m.begin(ctx, pace(len(m.links)+len(m.others), probePaceLo, probePace/2, probeSum), 1, probeSize)
+	r, err := m.startProbing(ctx, ratePerLink(len(m.links)+len(m.controlLinks), minProbeRate, probeRate/2, totalProbeRate), 1, probeSize)
 	if err != nil {
 		return r, err
 	}
-	after, err := m.came()
+	after, err := m.receivedBits()
 	if err != nil {
 		return r, err
 	}
 	for i := range after {
-		m.load = append(m.load, (after[i]-bits[i])/time.Since(from).Seconds())
+		m.baselineRates = append(m.baselineRates, (after[i]-bits[i])/time.Since(from).Seconds())
 	}
 	// Measure the capacity last, so that its packet trains do not count as baseline traffic.
 	for i, l := range m.links {
-		c, err := m.train(ctx, i)
+		c, err := m.measureCapacity(ctx, i)
 		if err != nil {
 			return r, fmt.Errorf("%s: %w", l, err)
 		}
@@ -82,7 +82,7 @@ func (m *floodMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 }
 
 // measureCapacity measures the capacity of link i in bits per second, before the flood.
-func (m *floodMeter) train(ctx context.Context, i int) (float64, error) {
+func (m *floodMeter) measureCapacity(ctx context.Context, i int) (float64, error) {
 	const tries = 3
 	var got []float64
 	for range tries {
@@ -90,12 +90,12 @@ func (m *floodMeter) train(ctx context.Context, i int) (float64, error) {
 		for end := time.Now().Add(time.Second); ; {
 			m.probes.read()
 			m.probes.mu.Lock()
-			at := int(first - m.probes.first[i])
+			at := int(first - m.probes.firstSeq[i])
 			run := append([]datagram(nil), m.probes.sent[i][at:at+m.shape.count]...)
 			m.probes.mu.Unlock()
-			here := len(delays(run))
-			if here == len(run) || here > 0 && time.Since(run[0].sent) > arriveBy {
-				if r, ok := dispersion(run, m.shape.size+headers); ok {
+			arrived := len(delays(run))
+			if arrived == len(run) || arrived > 0 && time.Since(run[0].sent) > arrivalTimeout {
+				if r, ok := dispersion(run, m.shape.size+frameHeaders); ok {
 					got = append(got, r)
 				}
 				break
@@ -112,9 +112,9 @@ func (m *floodMeter) train(ctx context.Context, i int) (float64, error) {
 }
 
 // receivedBits returns the total number of bits that each receiver's devices have received.
-func (m *floodMeter) came() (bits []float64, err error) {
-	for _, p := range m.receive {
-		n, err := received(p.ns)
+func (m *floodMeter) receivedBits() (bits []float64, err error) {
+	for _, p := range m.receivers {
+		n, err := receivedBytes(p.ns)
 		if err != nil {
 			return nil, fmt.Errorf("read the receive counters of %s: %w", p.name, err)
 		}
@@ -124,7 +124,7 @@ func (m *floodMeter) came() (bits []float64, err error) {
 }
 
 // offeredBits returns the total number of bits that the switch saw on the links, or 0 if it has no counters.
-func (m *floodMeter) offered() (bits float64) {
+func (m *floodMeter) offeredBits() (bits float64) {
 	for _, l := range m.links {
 		from, to, err := m.b.ports(l)
 		if err != nil {
@@ -141,75 +141,75 @@ func (m *floodMeter) offered() (bits float64) {
 
 func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
-	sent := m.offered()
-	before, err := m.came()
+	sent := m.offeredBits()
+	before, err := m.receivedBits()
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	m.watch(ctx, d)
-	after, err := m.came()
+	m.observe(ctx, d)
+	after, err := m.receivedBits()
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	took := time.Since(from)
-	if len(m.looks) == 1 { // a new measurement: the first one, or other faults have changed
-		m.sum = flooded{came: make([]float64, len(m.receive))}
+	if len(m.spans) == 1 { // a new measurement: the first one, or other faults have changed
+		m.totals = floodTotals{received: make([]float64, len(m.receivers))}
 	}
-	m.sum.took += took
-	m.sum.sent += m.offered() - sent
+	m.totals.elapsed += took
+	m.totals.sent += m.offeredBits() - sent
 	links := map[string]int{}
 	for _, l := range m.links {
 		links[l.To]++
 	}
 	limit := d.Float("limit_bits_per_s")
 	capacity := m.capacity
-	for _, with := range m.with { // a rate limit may have been injected since the baseline
-		if r := float64(with.now.RateBitsPerSec); r > 0 {
+	for _, state := range m.overlaps { // a rate limit may have been injected since the baseline
+		if r := float64(state.others.RateBitsPerSec); r > 0 {
 			capacity = min(capacity, r)
 		}
 	}
-	each := limit
-	if capacity < floodFaster*limit { // the link's capacity limits the flood
-		each = min(capacity, limit)
+	ratePerFloodedLink := limit
+	if capacity < ampleCapacityFactor*limit { // the link's capacity limits the flood
+		ratePerFloodedLink = min(capacity, limit)
 	}
-	seconds := m.sum.took.Seconds()
-	var goodput, asked float64
+	seconds := m.totals.elapsed.Seconds()
+	var goodput, expected float64
 	var bad []string
-	for i, p := range m.receive {
-		m.sum.came[i] += after[i] - before[i]
-		got, want := m.sum.came[i]/seconds, each*float64(links[p.name])
-		extra := got - m.load[i]
-		if each < limit {
+	for i, p := range m.receivers {
+		m.totals.received[i] += after[i] - before[i]
+		got, want := m.totals.received[i]/seconds, ratePerFloodedLink*float64(links[p.name])
+		extra := got - m.baselineRates[i]
+		if ratePerFloodedLink < limit {
 			extra = got // the flood shares the saturated link with the baseline traffic
 		}
 		goodput += extra
-		asked += want
-		if extra < (1-floodShare)*want {
+		expected += want
+		if extra < (1-floodTolerance)*want {
 			bad = append(bad, fmt.Sprintf("%s received %s of flood traffic (expected %s)", p.name, fault.Rate(extra),
 				fault.Rate(want)))
 		}
 	}
-	var late []time.Duration
-	var gone share
+	var addedDelays []time.Duration
+	var lost proportion
 	for i := range m.links {
-		seen := m.probes.look(i, m.looks, time.Second/2)
-		s := shareOf(seen, (*datagram).lost)
-		gone.k += s.k
-		gone.n += s.n
-		late = append(late, beyond(delays(seen), stats.Quantile(m.base[i], 0.5))...)
+		seen := m.probes.completedIn(i, m.spans, time.Second/2)
+		s := countProbes(seen, (*datagram).lost)
+		lost.k += s.k
+		lost.n += s.n
+		addedDelays = append(addedDelays, subtractDelay(delays(seen), stats.Quantile(m.baselineDelays[i], 0.5))...)
 	}
 	values := map[string]any{
-		"bits_per_s": goodput, "asked_bits_per_s": asked, "sent_bits_per_s": m.sum.sent / seconds, "capacity_bits_per_s": capacity,
-		"p50_ns": int64(stats.Quantile(late, 0.5)), "p99_ns": int64(stats.Quantile(late,
-			0.99)), "lost_percent": 100 * gone.of(), "n": gone.n,
+		"bits_per_s": goodput, "asked_bits_per_s": expected, "sent_bits_per_s": m.totals.sent / seconds, "capacity_bits_per_s": capacity,
+		"p50_ns": int64(stats.Quantile(addedDelays, 0.5)), "p99_ns": int64(stats.Quantile(addedDelays,
+			0.99)), "lost_percent": 100 * lost.fraction(), "n": lost.n,
 	}
 	why := fmt.Sprintf("flood %s (requested %s); link capacity %s; probe latency %s (p50), %s (p99), "+
 		"%d of %d probes lost%s",
 		fault.Rate(goodput), fault.Rate(limit*float64(len(m.links))), fault.Rate(capacity),
-		fault.Signed(stats.Quantile(late, 0.5)), fault.Signed(stats.Quantile(late, 0.99)), gone.k, gone.n,
-		m.tcp.measured(values))
-	if each < limit {
-		taken := 100 * goodput / (each * float64(len(m.links)))
+		fault.Signed(stats.Quantile(addedDelays, 0.5)), fault.Signed(stats.Quantile(addedDelays, 0.99)), lost.k, lost.n,
+		m.tcp.summarize(values))
+	if ratePerFloodedLink < limit {
+		taken := 100 * goodput / (ratePerFloodedLink * float64(len(m.links)))
 		values["taken_percent"] = taken
 		why += fmt.Sprintf("; the flood uses %.0f%% of the capacity", taken)
 	}
@@ -217,22 +217,22 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 }
 
 func (m *floodMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	before, err := m.came()
+	before, err := m.receivedBits()
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	from := time.Now()
-	r, answer, err := m.healed(ctx, 10*time.Millisecond)
+	r, answer, err := m.checkDelayHealed(ctx, 10*time.Millisecond)
 	if err != nil || !answer.Yes {
 		return r, answer, err
 	}
-	after, err := m.came()
+	after, err := m.receivedBits()
 	if err != nil {
 		return r, answer, err
 	}
-	for i, p := range m.receive {
+	for i, p := range m.receivers {
 		// After the heal, the target may send more than at the baseline for a while.
-		if got, was := (after[i]-before[i])/time.Since(from).Seconds(), m.sum.came[i]/max(m.sum.took.Seconds(), 1e-3); got > max(was, 2*m.load[i])/2+1e6 {
+		if got, was := (after[i]-before[i])/time.Since(from).Seconds(), m.totals.received[i]/max(m.totals.elapsed.Seconds(), 1e-3); got > max(was, 2*m.baselineRates[i])/2+1e6 {
 			return fault.No(r.Values, "%s still receives %s", p.name, fault.Rate(got))
 		}
 	}
@@ -240,11 +240,11 @@ func (m *floodMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 }
 
 // receivedBytes returns how many bytes the devices of a network namespace have received, excluding loopback.
-func received(ns *os.File) (n int64, err error) {
+func receivedBytes(ns *os.File) (n int64, err error) {
 	err = netns.Do(ns, func() error {
 		b, err := os.ReadFile("/proc/thread-self/net/dev")
 		if err == nil {
-			n, err = receivedIn(string(b))
+			n, err = parseReceivedBytes(string(b))
 		}
 		return err
 	})
@@ -252,7 +252,7 @@ func received(ns *os.File) (n int64, err error) {
 }
 
 // parseReceivedBytes sums the received bytes in the text of /proc/net/dev, excluding loopback.
-func receivedIn(text string) (sum int64, err error) {
+func parseReceivedBytes(text string) (sum int64, err error) {
 	for line := range strings.Lines(text) {
 		name, rest, ok := strings.Cut(line, ":")
 		if f := strings.Fields(rest); ok && strings.TrimSpace(name) != "lo" && len(f) > 0 {

@@ -38,7 +38,7 @@ func (b *Bench) injectHalfOpen(ctx context.Context, site fault.Site, d fault.Dos
 	}
 	if d.String("new") == "drop" {
 		for _, l := range site.Links {
-			for _, f := range b.newFlows(l, watch.filter.PortList()) {
+			for _, f := range b.synFlows(l, watch.filter.PortList()) {
 				flows = append(flows, b.directions(l, f, d)...)
 			}
 		}
@@ -49,7 +49,7 @@ func (b *Bench) injectHalfOpen(ctx context.Context, site fault.Site, d fault.Dos
 }
 
 func (b *Bench) cutFlows(ctx context.Context, flows []portFlow) (fault.Injection, error) {
-	return b.flows.Inject(ctx, flows, nil, func(fault.Dose) (bool, error) { return true, nil })
+	return b.flowFaults.Inject(ctx, flows, nil, func(fault.Dose) (bool, error) { return true, nil })
 }
 
 // directions returns the flow f on a link, and its reverse unless the fault is one_way.
@@ -63,7 +63,7 @@ func (b *Bench) directions(l fault.Link, f cluster.Flow, d fault.Dose) []portFlo
 
 // synFlows returns the flows that match the SYN packets on a link from or to the given ports, or on any port if there
 // are none.
-func (b *Bench) newFlows(l fault.Link, ports []uint16) (flows []cluster.Flow) {
+func (b *Bench) synFlows(l fault.Link, ports []uint16) (flows []cluster.Flow) {
 	if len(ports) == 0 {
 		ports = []uint16{0}
 	}
@@ -89,8 +89,8 @@ func (b *Bench) newFlows(l fault.Link, ports []uint16) (flows []cluster.Flow) {
 }
 
 // setFlow makes the switch drop a flow as long as any fault requests it.
-func (b *Bench) setFlow(ctx context.Context, f portFlow, asked []bool) error {
-	if len(asked) == 0 {
+func (b *Bench) setFlow(ctx context.Context, f portFlow, requests []bool) error {
+	if len(requests) == 0 {
 		return b.Cluster.Switch().HealFlow(f.Flow)
 	}
 	return b.Cluster.Switch().CutFlow(ctx, f.port, f.Flow)
@@ -100,17 +100,17 @@ func (b *Bench) setFlow(ctx context.Context, f portFlow, asked []bool) error {
 // new connections can be opened.
 type halfOpenMeter struct {
 	linkMeter
-	dose  fault.Dose
-	old   *canarySet
-	fresh []*fresh
-	stop  context.CancelFunc
-	tries sync.WaitGroup
-	mu    sync.Mutex
-	dials []dial
+	dose        fault.Dose
+	established *canarySet
+	quietConns  []*quietConn
+	stop        context.CancelFunc
+	dialers     sync.WaitGroup
+	mu          sync.Mutex
+	dials       []dialAttempt
 }
 
 // A dialAttempt is one attempt to open a new connection.
-type dial struct {
+type dialAttempt struct {
 	from, to time.Time
 	link     fault.Link
 	ok       bool
@@ -130,41 +130,41 @@ func meterHalfOpen(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 }
 
 const (
-	dialPace = 150 * time.Millisecond // time between connection attempts on each link
-	halfLate = 2                      // bytes that may have arrived before the fault and be read only after it began
+	dialInterval = 150 * time.Millisecond // time between connection attempts on each link
+	maxLateBytes = 2                      // bytes that may have arrived before the fault and be read only after it began
 	// fraction of UDP probes and connection attempts that must succeed if unaffected
-	halfPasses = 0.8
+	minHalfOpenPassRate = 0.8
 )
 
 func (m *halfOpenMeter) Baseline(ctx context.Context) (r fault.Reading, err error) {
-	r, err = m.begin(ctx, pace(len(m.links)+len(m.others), probePaceLo, probePace/2, probeSum), 1, probeSize)
+	r, err = m.startProbing(ctx, ratePerLink(len(m.links)+len(m.controlLinks), minProbeRate, probeRate/2, totalProbeRate), 1, probeSize)
 	if err != nil {
 		return r, err
 	}
 	// Open the probe connections only after begin has counted the target's connections.
-	if m.old, err = openCanaries(ctx, m.b, m.links, m.filter.Ports[0]); err != nil {
+	if m.established, err = openCanaries(ctx, m.b, m.links, m.filter.Ports[0]); err != nil {
 		return r, err
 	}
 	for _, l := range m.links {
-		f, err := m.openFresh(ctx, l)
+		f, err := m.openQuietConn(ctx, l)
 		if err != nil {
 			return r, err
 		}
-		m.fresh = append(m.fresh, f)
+		m.quietConns = append(m.quietConns, f)
 	}
-	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	dialCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	m.stop = cancel
 	for _, l := range m.links {
-		m.tries.Go(func() { m.dialOn(own, l) })
+		m.dialers.Go(func() { m.dialLoop(dialCtx, l) })
 	}
 	return r, nil
 }
 
 // dialLoop repeatedly tries to open a new connection on l and records the results, until ctx ends.
-func (m *halfOpenMeter) dialOn(ctx context.Context, l fault.Link) {
-	for fault.Sleep(ctx, dialPace) {
-		d := dial{from: time.Now(), link: l}
-		f, err := m.openFresh(ctx, l)
+func (m *halfOpenMeter) dialLoop(ctx context.Context, l fault.Link) {
+	for fault.Sleep(ctx, dialInterval) {
+		d := dialAttempt{from: time.Now(), link: l}
+		f, err := m.openQuietConn(ctx, l)
 		f.close()
 		d.ok = err == nil
 		d.to = time.Now()
@@ -175,36 +175,36 @@ func (m *halfOpenMeter) dialOn(ctx context.Context, l fault.Link) {
 }
 
 func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	m.watch(ctx, d)
+	m.observe(ctx, d)
 	var bad []string
 	silent := 0
-	for _, c := range m.old.canaries {
+	for _, c := range m.established.canaries {
 		// Ignore bytes that were in flight at the injection. On a slow link they take a while to arrive.
-		under := m.b.slowness(c.link) + m.b.slowness(fault.Link{From: c.link.To, To: c.link.From})
+		inFlightTime := m.b.linkDelay(c.link) + m.b.linkDelay(fault.Link{From: c.link.To, To: c.link.From})
 		c.mu.Lock()
-		there := m.looks.Past(under).Count(c.there)
-		back := m.looks.Past(under).Count(c.back)
+		delivered := m.spans.Past(inFlightTime).Count(c.delivered)
+		echoed := m.spans.Past(inFlightTime).Count(c.echoed)
 		switch {
-		case there > halfLate:
-			bad = append(bad, fmt.Sprintf("%s: an established connection still delivered %d bytes", c.link, there))
-		case back > halfLate && !d.Bool("one_way"):
-			bad = append(bad, fmt.Sprintf("%s: an established connection still returned %d bytes", c.link, back))
-		case len(c.ends) > 0:
+		case delivered > maxLateBytes:
+			bad = append(bad, fmt.Sprintf("%s: an established connection still delivered %d bytes", c.link, delivered))
+		case echoed > maxLateBytes && !d.Bool("one_way"):
+			bad = append(bad, fmt.Sprintf("%s: an established connection still returned %d bytes", c.link, echoed))
+		case len(c.endings) > 0:
 			bad = append(bad, fmt.Sprintf("%s: an established connection was closed: %v locally, %v remotely", c.link,
-				c.ends[0].near, c.ends[0].far))
+				c.endings[0].near, c.endings[0].far))
 		default:
 			silent++
 		}
 		c.mu.Unlock()
 	}
 	tried := 0
-	made := 0
+	succeeded := 0
 	m.mu.Lock()
 	for _, at := range m.dials {
-		if m.looks.Hold(at.from, at.to) {
+		if m.spans.Hold(at.from, at.to) {
 			tried++
 			if at.ok {
-				made++
+				succeeded++
 			}
 		}
 	}
@@ -212,50 +212,50 @@ func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 	drop := d.String("new") == "drop"
 	switch {
 	case tried == 0:
-		bad = append(bad, fmt.Sprintf("no connection attempt in %s", fault.Short(m.looks.Length())))
-	case drop && made > 0:
-		bad = append(bad, fmt.Sprintf("%d of %d connection attempts succeeded", made, tried))
-	case !drop && float64(made) < halfPasses*float64(tried):
-		bad = append(bad, fmt.Sprintf("only %d of %d connection attempts succeeded", made, tried))
+		bad = append(bad, fmt.Sprintf("no connection attempt in %s", fault.Short(m.spans.Length())))
+	case drop && succeeded > 0:
+		bad = append(bad, fmt.Sprintf("%d of %d connection attempts succeeded", succeeded, tried))
+	case !drop && float64(succeeded) < minHalfOpenPassRate*float64(tried):
+		bad = append(bad, fmt.Sprintf("only %d of %d connection attempts succeeded", succeeded, tried))
 	}
-	var udp share
+	var udp proportion
 	for i := range m.probes.links {
-		s := shareOf(m.untouched(i, arriveBy), func(p *datagram) bool { return !p.lost() })
+		s := countProbes(m.faultFreeProbes(i, arrivalTimeout), func(p *datagram) bool { return !p.lost() })
 		udp.k += s.k
 		udp.n += s.n
 	}
-	if udp.n > 0 && udp.of() < halfPasses {
+	if udp.n > 0 && udp.fraction() < minHalfOpenPassRate {
 		bad = append(bad, fmt.Sprintf("only %d of %d UDP probes arrived, so more than TCP is affected", udp.k, udp.n))
 	}
 	left := len(m.tcp.surviving(m.tcp.conns()))
 	values := map[string]any{
-		"silent": silent, "n": len(m.old.canaries), "connects": made, "connects_n": tried,
-		"udp_passed": udp.k, "udp_n": udp.n, "tcp_conns": len(m.tcp.base), "tcp_open": left,
+		"silent": silent, "n": len(m.established.canaries), "connects": succeeded, "connects_n": tried,
+		"udp_passed": udp.k, "udp_n": udp.n, "tcp_conns": len(m.tcp.baselineConns), "tcp_open": left,
 	}
 	why := fmt.Sprintf("%d of %d probe connections are half-open; %d of %d new connections succeeded, %d of %d UDP "+
-		"probes arrived; %d of the target's %d connections are still open", silent, len(m.old.canaries), made, tried,
-		udp.k, udp.n, left, len(m.tcp.base))
+		"probes arrived; %d of the target's %d connections are still open", silent, len(m.established.canaries), succeeded, tried,
+		udp.k, udp.n, left, len(m.tcp.baselineConns))
 	return fault.Judge(values, why, bad)
 }
 
 func (m *halfOpenMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	for _, f := range m.fresh {
+	for _, f := range m.quietConns {
 		if err := f.echo(); err != nil {
-			return fault.No(map[string]any{"n": len(m.fresh)}, "%s: a blackholed connection still carries no data: %v",
+			return fault.No(map[string]any{"n": len(m.quietConns)}, "%s: a blackholed connection still carries no data: %v",
 				f.c.link, err)
 		}
 	}
-	why := fmt.Sprintf("all %d blackholed probe connections carry data again", len(m.fresh))
-	return fault.Reading{Values: map[string]any{"n": len(m.fresh)}}, fault.Answer{Yes: true, Why: why}, ctx.Err()
+	why := fmt.Sprintf("all %d blackholed probe connections carry data again", len(m.quietConns))
+	return fault.Reading{Values: map[string]any{"n": len(m.quietConns)}}, fault.Answer{Yes: true, Why: why}, ctx.Err()
 }
 
 func (m *halfOpenMeter) Close() error {
 	if m.stop != nil {
 		m.stop()
 	}
-	m.tries.Wait()
-	m.old.close()
-	for _, f := range m.fresh {
+	m.dialers.Wait()
+	m.established.close()
+	for _, f := range m.quietConns {
 		f.close()
 	}
 	return m.linkMeter.Close()

@@ -12,7 +12,7 @@ import (
 
 // idlePollInterval returns the interval at which connections are checked. A connection is dropped at most two intervals
 // late, and never early.
-func idlePoll(idle time.Duration) time.Duration {
+func idlePollInterval(idle time.Duration) time.Duration {
 	return min(max(idle/50, 25*time.Millisecond), 100*time.Millisecond)
 }
 
@@ -21,7 +21,7 @@ type idleTable map[uint64]*idleConn // keyed by socket cookie
 
 type idleConn struct {
 	packets uint32
-	quiet   time.Duration
+	idleFor time.Duration
 }
 
 // expire updates the table with the current connections, elapsed after the previous call. It returns the connections
@@ -31,12 +31,12 @@ func (t idleTable) expire(conns []linkConn, elapsed, timeout time.Duration) (exp
 	for _, c := range conns {
 		alive[c.Cookie] = true
 		switch was := t[c.Cookie]; {
-		case was != nil && was.quiet >= timeout: // already dropped
+		case was != nil && was.idleFor >= timeout: // already dropped
 		case was == nil || was.packets != c.Packets:
 			t[c.Cookie] = &idleConn{packets: c.Packets}
 		default:
-			was.quiet += elapsed
-			if was.quiet >= timeout {
+			was.idleFor += elapsed
+			if was.idleFor >= timeout {
 				expired = append(expired, c)
 			}
 		}
@@ -47,11 +47,11 @@ func (t idleTable) expire(conns []linkConn, elapsed, timeout time.Duration) (exp
 
 // An idleTimeout resets or blackholes idle connections. It needs no lock: heal runs only after run has returned.
 type idleTimeout struct {
-	b     *Bench
-	watch *tcpWatch
-	dose  fault.Dose
-	reset bool
-	holes map[cluster.Flow]blackhole
+	b          *Bench
+	watch      *tcpWatch
+	dose       fault.Dose
+	reset      bool
+	blackholes map[cluster.Flow]blackhole
 }
 
 // A blackhole is the injection that drops the packets of one connection, with that connection's socket cookie.
@@ -77,10 +77,10 @@ func (x *idleTimeout) run(ctx context.Context) {
 		conns := x.watch.onLinks()
 		polled := time.Now()
 		for _, c := range conns {
-			hole, ok := x.holes[flowOf(c)]
+			hole, ok := x.blackholes[flowOf(c)]
 			// A new connection has reused the ports of a blackholed one.
 			if ok && hole.socket != c.Cookie && hole.Heal(ctx) == nil {
-				delete(x.holes, flowOf(c))
+				delete(x.blackholes, flowOf(c))
 			}
 		}
 		for _, c := range table.expire(conns, elapsed, idle) {
@@ -88,11 +88,11 @@ func (x *idleTimeout) run(ctx context.Context) {
 				delete(table, c.Cookie) // either the connection has closed, or the meter sees that it survived
 			}
 		}
-		if !fault.Sleep(ctx, idlePoll(idle)) {
+		if !fault.Sleep(ctx, idlePollInterval(idle)) {
 			return
 		}
 		// Do not count a stall of the whole host as idle time, since no keepalive can be sent during it.
-		elapsed = min(time.Since(polled), 4*idlePoll(idle))
+		elapsed = min(time.Since(polled), 4*idlePollInterval(idle))
 	}
 }
 
@@ -107,9 +107,9 @@ func (x *idleTimeout) drop(ctx context.Context, c linkConn) error {
 		if err != nil {
 			return err
 		}
-		x.holes[flowOf(c)] = blackhole{hole, c.Cookie}
+		x.blackholes[flowOf(c)] = blackhole{hole, c.Cookie}
 	}
-	if _, counted := x.holes[cluster.Flow{Src: c.Remote, Dst: c.Local}]; !counted && ofTarget(c) {
+	if _, counted := x.blackholes[cluster.Flow{Src: c.Remote, Dst: c.Local}]; !counted && isTargetConn(c) {
 		x.b.drops.add(dropKey{l, x.watch.filter, x.dose.Duration("idle")})
 	}
 	return nil
@@ -117,7 +117,7 @@ func (x *idleTimeout) drop(ctx context.Context, c linkConn) error {
 
 func (x *idleTimeout) heal(ctx context.Context) error {
 	var errs []error
-	for _, hole := range x.holes {
+	for _, hole := range x.blackholes {
 		errs = append(errs, hole.Heal(ctx))
 	}
 	return errors.Join(errs...)

@@ -17,21 +17,21 @@ import (
 // new ones, one at a time. The [connFilterMeter] that wraps it checks that busy connections survive.
 type idleMeter struct {
 	linkMeter
-	idle    time.Duration
-	reset   bool
-	silent  []*silentProbe
-	dropped int // number of the target's connections that were dropped before this fault
-	stop    context.CancelFunc
-	probing sync.WaitGroup
+	idle          time.Duration
+	reset         bool
+	silent        []*silentProbe
+	droppedBefore int // number of the target's connections that were dropped before this fault
+	stop          context.CancelFunc
+	probing       sync.WaitGroup
 }
 
 // A silentProbe holds the silent connections of one link and their outcomes. Only the link's goroutine uses next.
 type silentProbe struct {
-	next, spare       *fresh // next is the connection under test; spare stays silent until the heal
+	next, spare       *quietConn // next is the connection under test; spare stays silent until the heal
 	dropped, survived atomic.Int64
 }
 
-const idleReply = 150 * time.Millisecond // how long to wait for a byte on a healthy link
+const idleReplyTimeout = 150 * time.Millisecond // how long to wait for a byte on a healthy link
 
 func meterIdle(b *Bench, site fault.Site, d fault.Dose, reset bool) (fault.Meter, error) {
 	m, err := newConnMeter(b, site, d)
@@ -39,18 +39,18 @@ func meterIdle(b *Bench, site fault.Site, d fault.Dose, reset bool) (fault.Meter
 }
 
 // silenceTime returns how long a probe connection must stay silent to be certainly dropped.
-func (m *idleMeter) silence() time.Duration {
-	return m.idle + 2*idlePoll(m.idle) + 250*time.Millisecond
+func (m *idleMeter) silenceTime() time.Duration {
+	return m.idle + 2*idlePollInterval(m.idle) + 250*time.Millisecond
 }
 
 func (m *idleMeter) Baseline(ctx context.Context) (r fault.Reading, err error) {
 	for _, l := range m.links {
 		p := new(silentProbe)
 		m.silent = append(m.silent, p)
-		if p.next, err = m.openFresh(ctx, l); err != nil {
+		if p.next, err = m.openQuietConn(ctx, l); err != nil {
 			return r, err
 		}
-		if p.spare, err = m.openFresh(ctx, l); err != nil {
+		if p.spare, err = m.openQuietConn(ctx, l); err != nil {
 			return r, err
 		}
 	}
@@ -58,15 +58,15 @@ func (m *idleMeter) Baseline(ctx context.Context) (r fault.Reading, err error) {
 	return fault.Reading{Values: map[string]any{"n": len(m.links)}}, nil
 }
 
-func (m *idleMeter) Fires() { m.dropped = m.b.drops.count(m.links, m.filter, m.idle) }
+func (m *idleMeter) Fires() { m.droppedBefore = m.b.drops.count(m.links, m.filter, m.idle) }
 
 // isDropped sends a byte, and reports whether the connection was dropped in the way the fault requests: reset or
 // blackholed.
-func (m *idleMeter) isDropped(f *fresh) bool {
+func (m *idleMeter) isDropped(f *quietConn) bool {
 	_, _ = f.near.Write([]byte{1}) // the read at the far end shows the outcome
 	var err error
 	for range 2 { // retry once, since the first deadline may pass while this process is stalled
-		f.far.SetReadDeadline(time.Now().Add(idleReply + m.b.slowness(f.c.link)))
+		f.far.SetReadDeadline(time.Now().Add(idleReplyTimeout + m.b.linkDelay(f.c.link)))
 		if _, err = f.far.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
 			return m.reset && (errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.ECONNABORTED))
 		}
@@ -75,7 +75,7 @@ func (m *idleMeter) isDropped(f *fresh) bool {
 }
 
 func (m *idleMeter) probe(ctx context.Context, l fault.Link, p *silentProbe) {
-	for fault.Sleep(ctx, m.silence()+m.b.slowness(l)) {
+	for fault.Sleep(ctx, m.silenceTime()+m.b.linkDelay(l)) {
 		switch {
 		case p.next == nil:
 		case m.isDropped(p.next):
@@ -84,16 +84,16 @@ func (m *idleMeter) probe(ctx context.Context, l fault.Link, p *silentProbe) {
 			p.survived.Add(1)
 		}
 		p.next.close()
-		p.next, _ = m.openFresh(ctx, l) // another fault may prevent connecting; next is then nil
+		p.next, _ = m.openQuietConn(ctx, l) // another fault may prevent connecting; next is then nil
 	}
 }
 
 func (m *idleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	if m.stop == nil {
-		own, stop := context.WithCancel(context.WithoutCancel(ctx))
+		probeCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 		m.stop = stop
 		for i, p := range m.silent {
-			m.probing.Go(func() { m.probe(own, m.links[i], p) })
+			m.probing.Go(func() { m.probe(probeCtx, m.links[i], p) })
 		}
 	}
 	<-ctx.Done()
@@ -105,12 +105,12 @@ func (m *idleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		dropped += gone
 		all += n
 		if n == 0 {
-			found.TooFew(m.silence()+time.Second, "%s: no probe connection was silent for long enough", m.links[i])
+			found.TooFew(m.silenceTime()+time.Second, "%s: no probe connection was silent for long enough", m.links[i])
 		} else if 2*gone <= n {
 			found.Wrong("%s: %d of %d silent probe connections survived", m.links[i], n-gone, n)
 		}
 	}
-	target := m.b.drops.count(m.links, m.filter, m.idle) - m.dropped
+	target := m.b.drops.count(m.links, m.filter, m.idle) - m.droppedBefore
 	return found.Answer(map[string]any{"silent": dropped, "n": all, "tcp_dropped": target},
 		fmt.Sprintf("dropped %d of the target's connections and %d of %d silent probes", target, dropped, all))
 }
@@ -121,7 +121,7 @@ func (m *idleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		var err error
 		if p.spare == nil || m.reset {
 			p.spare.close()
-			p.spare, err = m.openFresh(ctx, m.links[i])
+			p.spare, err = m.openQuietConn(ctx, m.links[i])
 		}
 		if err == nil {
 			err = p.spare.echo()
@@ -135,7 +135,7 @@ func (m *idleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 
 // Relapse waits for one more idle timeout, unless that is too long, and checks that the silent connections survive it.
 func (m *idleMeter) Relapse(ctx context.Context) string {
-	if m.silence() > fault.RelapseWithin || !fault.Sleep(ctx, m.silence()) {
+	if m.silenceTime() > fault.RelapseWithin || !fault.Sleep(ctx, m.silenceTime()) {
 		return ""
 	}
 	for i, p := range m.silent {

@@ -13,22 +13,22 @@ import (
 )
 
 // A linkProvider injects a fault by impairing links on the switch.
-type netFault struct {
-	b          *Bench
-	probe      func(context.Context) error
-	wired      bool // the fault needs the userspace link emulator, which Probe starts in advance
-	impairment func(fault.Dose) (wire.Impairment, error)
+type linkProvider struct {
+	b             *Bench
+	probe         func(context.Context) error
+	needsEmulator bool // the fault needs the userspace link emulator, which Probe starts in advance
+	impairment    func(fault.Dose) (wire.Impairment, error)
 }
 
 // newWire returns a constructor of providers that use the wire, the userspace link emulator.
 func newWire(impairment func(fault.Dose) (wire.Impairment, error)) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &netFault{b, cluster.ProbeWire, true, impairment} }
+	return func(b *Bench) fault.Provider { return &linkProvider{b, cluster.ProbeWire, true, impairment} }
 }
 
 // newPartition returns a provider that uses the switch's own BPF program, which drops packets at the sender's port. It
 // needs no helper process that could fail open.
 func newPartition(b *Bench) fault.Provider {
-	return &netFault{b, cluster.ProbeSwitch, false, dropOf}
+	return &linkProvider{b, cluster.ProbeSwitch, false, dropOf}
 }
 
 // delayOf converts the parameters of net.delay to an impairment.
@@ -50,13 +50,13 @@ func delayOf(d fault.Dose) (wire.Impairment, error) {
 	return imp, imp.Validate()
 }
 
-const leastQueue = 3000 // smallest queue that a queue_time can result in
+const minQueueBytes = 3000 // smallest queue that a queue_time can result in
 
 // rateOf converts the parameters of net.rate to an impairment.
 func rateOf(d fault.Dose) (wire.Impairment, error) {
 	imp := wire.Impairment{RateBitsPerSec: int64(d.Float("limit_bits_per_s")), QueueBytes: int64(d.Float("queue_bytes"))}
 	if t := d.Duration("queue_time"); t > 0 {
-		imp.QueueBytes = max(int64(t.Seconds()*float64(imp.RateBitsPerSec)/8), leastQueue)
+		imp.QueueBytes = max(int64(t.Seconds()*float64(imp.RateBitsPerSec)/8), minQueueBytes)
 	}
 	if imp.RateBitsPerSec <= 0 {
 		return imp, fmt.Errorf("net.rate of %d bit/s: the rate must be above 0", imp.RateBitsPerSec)
@@ -64,29 +64,31 @@ func rateOf(d fault.Dose) (wire.Impairment, error) {
 	return imp, imp.Validate()
 }
 
-func (f *netFault) Probe(ctx context.Context) error {
+func (f *linkProvider) Probe(ctx context.Context) error {
 	if err := f.probe(ctx); err != nil {
 		return err
 	}
-	if f.b.Bench != nil && f.wired {
+	if f.b.Bench != nil && f.needsEmulator {
 		return f.b.Cluster.Switch().Prepare(ctx)
 	}
 	return nil
 }
 
-func (f *netFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	inj, err := f.b.links.Inject(ctx, site.Links, d, matching(f.impairment))
+func (f *linkProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	inj, err := f.b.linkFaults.Inject(ctx, site.Links, d, withFilter(f.impairment))
 	if err == nil && d.Bool("icmp") {
-		inj = reportedMTU{inj, f.b, site.Links}
+		inj = icmpMTUInjection{inj, f.b, site.Links}
 	}
 	return inj, err
 }
 
-func (f *netFault) Prepare(ctx context.Context, d fault.Dose) error { return f.b.prepareFilter(ctx, d) }
+func (f *linkProvider) Prepare(ctx context.Context, d fault.Dose) error {
+	return f.b.prepareFilter(ctx, d)
+}
 
 // impair applies impairments to a link, on top of its fault-free state, and reads the result back.
 func (b *Bench) impair(ctx context.Context, l fault.Link, imps []wire.Impairment) error {
-	whole, filtered := byFilter(imps)
+	whole, filtered := splitByFilter(imps)
 	imp := wire.Compose(append(whole, b.healthy(l))...)
 	from, to, err := b.ports(l)
 	if err != nil {
@@ -129,7 +131,7 @@ func (b *Bench) endpoint(name string) plan.Endpoint {
 // ApplyProfile applies the baseline network profile to all links.
 func (b *Bench) ApplyProfile(ctx context.Context) error {
 	bare := func(l fault.Link) bool { return b.healthy(l) == wire.Impairment{} }
-	return b.links.Renew(ctx, slices.DeleteFunc(b.allLinks(), bare))
+	return b.linkFaults.Renew(ctx, slices.DeleteFunc(b.allLinks(), bare))
 }
 
 // lossOf converts the parameters of net.loss to an impairment.
@@ -188,28 +190,28 @@ func (b *Bench) allLinks() []fault.Link {
 }
 
 // A netemProvider impairs links with netem, the kernel's network emulator.
-type netemFault struct {
+type netemProvider struct {
 	b          *Bench
 	impairment func(fault.Dose) (wire.Impairment, error)
 }
 
 // newNetem is like [newWire] for providers that use netem.
 func newNetem(impairment func(fault.Dose) (wire.Impairment, error)) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &netemFault{b, impairment} }
+	return func(b *Bench) fault.Provider { return &netemProvider{b, impairment} }
 }
 
-func (f *netemFault) Probe(ctx context.Context) error {
+func (f *netemProvider) Probe(ctx context.Context) error {
 	_, err := cluster.ProbeNetem(ctx)
 	return err
 }
 
-func (f *netemFault) Prepare(ctx context.Context, d fault.Dose) error {
+func (f *netemProvider) Prepare(ctx context.Context, d fault.Dose) error {
 	return f.b.prepareFilter(ctx, d)
 }
 
-func (f *netemFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return f.b.netems.Inject(ctx, site.Links, d, func(d fault.Dose) (wire.Impairment, error) {
-		imp, err := matching(f.impairment)(d)
+func (f *netemProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+	return f.b.netemFaults.Inject(ctx, site.Links, d, func(d fault.Dose) (wire.Impairment, error) {
+		imp, err := withFilter(f.impairment)(d)
 		if err == nil {
 			err = cluster.Emulable(imp)
 		}
@@ -224,7 +226,7 @@ func (b *Bench) emulate(ctx context.Context, l fault.Link, imps []wire.Impairmen
 	if err != nil {
 		return err
 	}
-	whole, filtered := byFilter(imps)
+	whole, filtered := splitByFilter(imps)
 	imp := wire.Compose(whole...)
 	if err := b.Cluster.Switch().Emulate(ctx, from, to, imp); err != nil {
 		return err

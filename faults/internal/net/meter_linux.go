@@ -19,41 +19,41 @@ import (
 // A linkMeter is the common part of network meters. From the baseline on, it sends UDP probes on the fault's links and
 // on control links that must stay unaffected.
 type linkMeter struct {
-	b      *Bench
-	links  []fault.Link // the links with the fault, or a sample of them
-	others []fault.Link // links without the fault, which must stay unaffected
+	b            *Bench
+	links        []fault.Link // the links with the fault, or a sample of them
+	controlLinks []fault.Link // links without the fault, which must stay unaffected
 	// converts the fault's parameters to an impairment; nil if the fault is not an impairment
-	ask    func(fault.Dose) (wire.Impairment, error)
-	filter wire.Filter // the fault's packet filter
+	impairmentOf func(fault.Dose) (wire.Impairment, error)
+	filter       wire.Filter // the fault's packet filter
 	// the protocol, port and size of the probes, as filters see them; see probePacket
-	packet wire.Packet
-	probes *prober
-	base   [][]time.Duration // probe delays at the baseline, by link
-	before []share           // lost probes at the baseline, by link
-	tcp    *tcpWatch
+	packet         wire.Packet
+	probes         *prober
+	baselineDelays [][]time.Duration // probe delays at the baseline, by link
+	baselineLoss   []proportion      // lost probes at the baseline, by link
+	tcp            *tcpWatch
 	// spans are the time ranges in which the fault was measured.
-	looks fault.Spans
-	late  []time.Duration // the host's wake-up latencies during the measurement
-	with  []overlap       // all impairments of each probed link, in the order of probes.links
-	began time.Time
-	ready time.Time    // when the baseline ended
-	sure  bool         // every baseline probe has had the time to arrive
-	owed  int          // value for prober.maxCatchUp
-	keep  int          // value for prober.maxKept; 0 for the default
-	paths []fault.Link // all links that the fault depends on, which Undone checks
-	next  int          // index in paths of the next link that Undone checks
-	laws  map[wire.Impairment]fault.Distribution
+	spans            fault.Spans
+	wakeupLatencies  []time.Duration // the host's wake-up latencies during the measurement
+	overlaps         []overlap       // all impairments of each probed link, in the order of probes.links
+	began            time.Time
+	baselineEnd      time.Time    // when the baseline ended
+	baselineComplete bool         // every baseline probe has had the time to arrive
+	maxCatchUp       int          // value for prober.maxCatchUp
+	maxKept          int          // value for prober.maxKept; 0 for the default
+	paths            []fault.Link // all links that the fault depends on, which Undone checks
+	nextPath         int          // index in paths of the next link that Undone checks
+	delayDists       map[wire.Impairment]fault.Distribution
 }
 
 // delayDist returns distributionOf(imp). It caches the result, which can be slow to compute.
-func (m *linkMeter) law(imp wire.Impairment) fault.Distribution {
-	l, ok := m.laws[imp]
+func (m *linkMeter) delayDist(imp wire.Impairment) fault.Distribution {
+	l, ok := m.delayDists[imp]
 	if !ok {
-		if m.laws == nil {
-			m.laws = map[wire.Impairment]fault.Distribution{}
+		if m.delayDists == nil {
+			m.delayDists = map[wire.Impairment]fault.Distribution{}
 		}
 		l = distributionOf(imp)
-		m.laws[imp] = l
+		m.delayDists[imp] = l
 	}
 	return l
 }
@@ -61,7 +61,7 @@ func (m *linkMeter) law(imp wire.Impairment) fault.Distribution {
 // newLinkMeter returns a meter for the site's links, with their reverse directions as control links.
 func newLinkMeter(b *Bench, site fault.Site, d fault.Dose) (linkMeter, error) {
 	f, err := filterOf(d)
-	m := linkMeter{b: b, links: site.Links, paths: site.Links, filter: f, packet: probePacket(f, b.planned.list())}
+	m := linkMeter{b: b, links: site.Links, paths: site.Links, filter: f, packet: probePacket(f, b.plannedFilters.list())}
 	if err != nil {
 		return m, err
 	}
@@ -70,90 +70,90 @@ func newLinkMeter(b *Bench, site fault.Site, d fault.Dose) (linkMeter, error) {
 	}
 	for _, l := range m.links {
 		if r := (fault.Link{From: l.To, To: l.From}); !slices.Contains(m.links, r) {
-			m.others = append(m.others, r)
+			m.controlLinks = append(m.controlLinks, r)
 		}
 	}
 	return m, nil
 }
 
 const (
-	netBase  = 400 * time.Millisecond
-	netHeal  = 200 * time.Millisecond
-	arriveBy = 100 * time.Millisecond // longer than a packet takes on a healthy link on a busy host
+	baselineDuration  = 400 * time.Millisecond
+	healCheckDuration = 200 * time.Millisecond
+	arrivalTimeout    = 100 * time.Millisecond // longer than a packet takes on a healthy link on a busy host
 
-	sparseRead  = 100 * time.Millisecond // a run sends only a few hundred probes in this time
-	linksAtOnce = 4
+	sparseReadInterval = 100 * time.Millisecond // a run sends only a few hundred probes in this time
+	linksPerTick       = 4
 )
 
 // startProbing opens the probes and takes the baseline. It sends perLink probes per second on each link, in batches of
 // batch probes with size bytes of payload.
-func (m *linkMeter) begin(ctx context.Context, perLink float64, batch, size int) (fault.Reading, error) {
-	m.packet.Size = size + ipHeaders
+func (m *linkMeter) startProbing(ctx context.Context, perLink float64, batch, size int) (fault.Reading, error) {
+	m.packet.Size = size + ipUDPHeaders
 	if err := m.open(); err != nil {
 		return fault.Reading{}, err
 	}
 	all := len(m.probes.links)
-	m.probes.owed = m.owed
-	m.probes.keep = cmp.Or(m.keep, maxProbes)
+	m.probes.maxCatchUp = m.maxCatchUp
+	m.probes.maxKept = cmp.Or(m.maxKept, maxProbes)
 	if !m.b.Idle {
-		m.probes.readEvery = sparseRead
+		m.probes.readInterval = sparseReadInterval
 	}
 	// Send on the links in rotation, to avoid bursts. A few links share each tick, since a wake-up costs more than a
 	// probe.
-	together := min(all, linksAtOnce)
+	together := min(all, linksPerTick)
 	m.probes.start(perLink*float64(all)/float64(batch*together), func(n int) {
 		for i := range together {
 			m.probes.send((n*together+i)%all, size, batch)
 		}
 	})
-	if !fault.Sleep(ctx, netBase) {
+	if !fault.Sleep(ctx, baselineDuration) {
 		return fault.Reading{}, ctx.Err()
 	}
-	m.ready = time.Now()
-	m.settle()
+	m.baselineEnd = time.Now()
+	m.computeBaseline()
 	var sum []time.Duration
-	for _, ds := range m.base {
+	for _, ds := range m.baselineDelays {
 		sum = append(sum, ds...)
 	}
 	values := map[string]any{"p50_ns": int64(stats.Quantile(sum, 0.5)), "n": len(sum)}
-	m.tcp.baseline(values)
+	m.tcp.recordBaseline(values)
 	return fault.Reading{Values: values}, nil
 }
 
 // computeBaseline derives each link's baseline from the probes that were sent before the fault and have had the time to
 // arrive. It uses the longest period in which the link's impairments did not change.
-func (m *linkMeter) settle() {
+func (m *linkMeter) computeBaseline() {
 	now := time.Now()
-	m.base = nil
-	m.before = nil
-	m.with = nil
-	m.sure = true
+	m.baselineDelays = nil
+	m.baselineLoss = nil
+	m.overlaps = nil
+	m.baselineComplete = true
 	for i, l := range m.probes.links {
-		start, end, asked := m.steady(l, m.began, m.ready)
-		then, _ := m.b.beside(l, asked, wire.Impairment{})
-		patience := netBase/8 + m.law(then)(0.999)
-		if last := now.Add(-patience); end.After(last) {
+		start, end, asked := m.longestStable(l, m.began, m.baselineEnd)
+		atBaseline, _ := m.b.composeImpairments(l, asked, wire.Impairment{})
+		timeout := baselineDuration/8 + m.delayDist(atBaseline)(0.999)
+		if last := now.Add(-timeout); end.After(last) {
 			end = last
-			m.sure = false
+			m.baselineComplete = false
 		}
 		w := fault.Spans{{From: start, To: end}}
-		seen := m.probes.look(i, w, 0)
-		m.base = append(m.base, delays(seen))
-		m.before = append(m.before, shareOf(seen, (*datagram).lost))
-		m.with = append(m.with, overlap{then: then})
+		seen := m.probes.completedIn(i, w, 0)
+		m.baselineDelays = append(m.baselineDelays, delays(seen))
+		m.baselineLoss = append(m.baselineLoss, countProbes(seen, (*datagram).lost))
+		m.overlaps = append(m.overlaps, overlap{atBaseline: atBaseline})
 	}
 }
 
 // maxFullyProbedLinks is the number of links up to which every link is probed. It covers all pairs of ten endpoints.
-const probeAll = 100
+const maxFullyProbedLinks = 100
 
 // maxTCPWatchedLinks is how many links have their TCP connections read if the fault's links are sampled.
-const tcpSample = 8
+const maxTCPWatchedLinks = 8
 
 // sampleLinks returns links unchanged if all can be probed. Otherwise it returns about two outgoing and two incoming
 // links of each endpoint.
 func sampleLinks(links []fault.Link) (some []fault.Link) {
-	if len(links) <= probeAll {
+	if len(links) <= maxFullyProbedLinks {
 		return links
 	}
 	out := map[string]int{}
@@ -174,7 +174,7 @@ func sampleLinks(links []fault.Link) (some []fault.Link) {
 
 // describeProbed formats a count of n probed links. If the links are a sample, it adds the fault's total, as in "50 of
 // 600 links".
-func (m *linkMeter) probed(n int, noun string) string {
+func (m *linkMeter) describeProbed(n int, noun string) string {
 	if len(m.links) < len(m.paths) {
 		return fmt.Sprintf("%d of %s", n, fault.Plural(len(m.paths), noun))
 	}
@@ -182,17 +182,17 @@ func (m *linkMeter) probed(n int, noun string) string {
 }
 
 func (m *linkMeter) open() (err error) {
-	if m.ask != nil { // an impairment is the same on each link, so a sample is enough; Undone checks all
+	if m.impairmentOf != nil { // an impairment is the same on each link, so a sample is enough; Undone checks all
 		m.links = sampleLinks(m.links)
-		m.others = sampleLinks(m.others)
+		m.controlLinks = sampleLinks(m.controlLinks)
 	}
-	if m.probes, err = openProbes(m.b, slices.Concat(m.links, m.others), m.flow()); err != nil {
+	if m.probes, err = openProbes(m.b, slices.Concat(m.links, m.controlLinks), m.probeFlow()); err != nil {
 		return err
 	}
 	watched := m.links
 	// reading each sender's connections walks the host's whole connection table
-	if m.ask != nil && len(m.paths) > probeAll {
-		watched = watched[:min(tcpSample, len(watched))]
+	if m.impairmentOf != nil && len(m.paths) > maxFullyProbedLinks {
+		watched = watched[:min(maxTCPWatchedLinks, len(watched))]
 	}
 	m.tcp = watchTCP(m.b, watched)
 	m.tcp.filter = m.filter
@@ -209,13 +209,13 @@ func (m *linkMeter) Close() error {
 }
 
 // linksPerCheck is how many links one call of Undone checks. Each takes a few tenths of a millisecond.
-const lookAtOnce = 2
+const linksPerCheck = 2
 
 // Undone checks that the links still pass through the switch and its impairments. Probes alone cannot show this: if the
 // fault is reverted near its end, most of them have already been counted, and a lost probe may have any cause.
 func (m *linkMeter) Undone(ctx context.Context, _ fault.Dose) string {
-	for range min(lookAtOnce, len(m.paths)) {
-		l := m.paths[m.next%len(m.paths)]
+	for range min(linksPerCheck, len(m.paths)) {
+		l := m.paths[m.nextPath%len(m.paths)]
 		from, to, err := m.b.ports(l)
 		if err != nil {
 			return ""
@@ -223,122 +223,122 @@ func (m *linkMeter) Undone(ctx context.Context, _ fault.Dose) string {
 		if why := cluster.Tampered(m.b.Cluster.Switch().Intact(ctx, from, to)); why != "" {
 			return why // the next call checks the same link again
 		}
-		m.next++
+		m.nextPath++
 	}
 	return ""
 }
 
 // observe waits until ctx ends, and records that time in m.spans and the links' impairments in m.overlaps. If the
 // impairments have changed since the previous call, it discards the earlier spans.
-func (m *linkMeter) watch(ctx context.Context, d fault.Dose) {
+func (m *linkMeter) observe(ctx context.Context, d fault.Dose) {
 	from := time.Now()
 	<-ctx.Done()
-	to := time.Now().Add(-probeSkip)
-	if !m.sure && m.base != nil {
-		m.settle()
-		m.sure = true
+	to := time.Now().Add(-inFlightMargin)
+	if !m.baselineComplete && m.baselineDelays != nil {
+		m.computeBaseline()
+		m.baselineComplete = true
 	}
 	var own wire.Impairment
-	if m.ask != nil {
-		own, _ = m.ask(d) // d was injected, so it is valid
+	if m.impairmentOf != nil {
+		own, _ = m.impairmentOf(d) // d was injected, so it is valid
 	}
-	if m.with == nil {
-		m.with = make([]overlap, len(m.links))
+	if m.overlaps == nil {
+		m.overlaps = make([]overlap, len(m.links))
 	}
 	same := true
 	for i, l := range m.links {
-		start, end, asked := m.steady(l, from, to)
+		start, end, asked := m.longestStable(l, from, to)
 		if end.After(start) {
 			from, to = fault.Latest(from, start), fault.Earliest(to, end)
 		}
-		was := m.with[i]
-		m.with[i].now, m.with[i].all = m.b.beside(l, asked, own)
-		same = same && m.with[i] == was
+		was := m.overlaps[i]
+		m.overlaps[i].others, m.overlaps[i].combined = m.b.composeImpairments(l, asked, own)
+		same = same && m.overlaps[i] == was
 	}
 	if !same {
-		m.looks = nil
-		m.late = nil
+		m.spans = nil
+		m.wakeupLatencies = nil
 	}
-	if last := len(m.looks) - 1; last >= 0 && m.unchanged(m.looks[last].From, to) {
-		m.looks[last].To = to // merge the spans, since a packet may take longer than either of them
+	if last := len(m.spans) - 1; last >= 0 && m.unchanged(m.spans[last].From, to) {
+		m.spans[last].To = to // merge the spans, since a packet may take longer than either of them
 		return
 	}
-	m.looks.Add(from, to)
+	m.spans.Add(from, to)
 }
 
 // unchanged reports whether the impairments of the fault's links stayed the same between from and to.
 func (m *linkMeter) unchanged(from, to time.Time) bool {
-	return !slices.ContainsFunc(m.links, func(l fault.Link) bool { return len(m.onLink(l, from, to)) != 1 })
+	return !slices.ContainsFunc(m.links, func(l fault.Link) bool { return len(m.impairmentHistory(l, from, to)) != 1 })
 }
 
 // hostDelay returns the delay of link i that no impairment causes: the baseline minus the delay requested at that time.
 // It compares quantile by quantile, since the distribution may have several modes.
-func (m *linkMeter) host(i int) time.Duration {
-	sorted := slices.Sorted(slices.Values(m.base[i]))
-	then := m.law(m.with[i].then)
+func (m *linkMeter) hostDelay(i int) time.Duration {
+	sorted := slices.Sorted(slices.Values(m.baselineDelays[i]))
+	requested := m.delayDist(m.overlaps[i].atBaseline)
 	if len(sorted) == 0 {
 		return 0
 	}
-	var off []time.Duration
+	var excess []time.Duration
 	for q := 0.1; q < 0.95; q += 0.1 {
-		off = append(off, fault.Nearest(sorted, q)-then(q))
+		excess = append(excess, fault.Nearest(sorted, q)-requested(q))
 	}
-	return stats.Quantile(off, 0.5)
+	return stats.Quantile(excess, 0.5)
 }
 
 // faultDelays returns the part of each delay on link i that is due to the meter's fault. It subtracts the host's delay
 // and the median delay of the other impairments.
-func (m *linkMeter) own(i int, ds []time.Duration) []time.Duration {
-	return beyond(ds, m.host(i)+m.law(m.with[i].now)(0.5))
+func (m *linkMeter) faultDelays(i int, ds []time.Duration) []time.Duration {
+	return subtractDelay(ds, m.hostDelay(i)+m.delayDist(m.overlaps[i].others)(0.5))
 }
 
 // expectedFaultDelay returns the distribution that the results of [linkMeter.faultDelays] should have on link i.
-func (m *linkMeter) wanted(i int) fault.Distribution {
-	all := m.law(m.with[i].all)
-	others := m.law(m.with[i].now)(0.5)
+func (m *linkMeter) expectedFaultDelay(i int) fault.Distribution {
+	all := m.delayDist(m.overlaps[i].combined)
+	others := m.delayDist(m.overlaps[i].others)(0.5)
 	return func(q float64) time.Duration { return all(q) - others }
 }
 
 // noise returns the extra tolerance for delays on link i. It covers the host's own jitter, and the uncertainty of a
 // baseline that was taken with the jitter of other faults.
 func (m *linkMeter) noise(i int) time.Duration {
-	then := m.law(m.with[i].then)
-	spread := stats.Quantile(m.base[i], 0.9) - stats.Quantile(m.base[i], 0.5) - (then(0.9) - then(0.5))
-	unsure := 3.5 * 1.25 * float64(then(0.84)-then(0.16)) / 2 / math.Sqrt(float64(max(len(m.base[i]), 1)))
-	return min(max(spread, 0), 2*time.Millisecond) + time.Duration(unsure)
+	requested := m.delayDist(m.overlaps[i].atBaseline)
+	spread := stats.Quantile(m.baselineDelays[i], 0.9) - stats.Quantile(m.baselineDelays[i], 0.5) - (requested(0.9) - requested(0.5))
+	uncertainty := 3.5 * 1.25 * float64(requested(0.84)-requested(0.16)) / 2 / math.Sqrt(float64(max(len(m.baselineDelays[i]), 1)))
+	return min(max(spread, 0), 2*time.Millisecond) + time.Duration(uncertainty)
 }
 
 // judgeWithFindings is like [fault.Judge], but also takes the findings that make the measurement inconclusive.
-func settled(v map[string]any, why string, bad []string, few *fault.Findings) (fault.Reading, fault.Answer, error) {
+func judgeWithFindings(v map[string]any, why string, bad []string, findings *fault.Findings) (fault.Reading, fault.Answer, error) {
 	for _, b := range bad {
-		few.Wrong("%s", b)
+		findings.Wrong("%s", b)
 	}
-	return few.Answer(v, why)
+	return findings.Answer(v, why)
 }
 
 // Tolerances of one-way delays, and probe rates. The link emulator is late by tens of microseconds, and the probes' own
 // path varies as much on a busy host.
 const (
-	delayShare  = 0.05
-	delayLeast  = 300 * time.Microsecond
-	otherMost   = time.Millisecond // added delay that a control link may have
-	probePace   = 200              // probes per second on one link
-	probeIdle   = 1000             // probes per second on one link if the cluster has no load
-	probePaceLo = 10
-	probeSum    = 1000 // probes per second on all links of a fault together
+	delayRelTolerance = 0.05
+	delayAbsTolerance = 300 * time.Microsecond
+	maxControlDelay   = time.Millisecond // added delay that a control link may have
+	probeRate         = 200              // probes per second on one link
+	idleProbeRate     = 1000             // probes per second on one link if the cluster has no load
+	minProbeRate      = 10
+	totalProbeRate    = 1000 // probes per second on all links of a fault together
 )
 
 // ratePerLink divides a total of sum probes per second among the links, and clamps the result to the range lo..hi.
-func pace(links int, lo, hi, sum float64) float64 {
+func ratePerLink(links int, lo, hi, sum float64) float64 {
 	return min(hi, max(lo, sum/float64(max(links, 1))))
 }
 
 // delayCorrelation returns the correlation between the delays of consecutive packets. It assumes a high value for a
 // recorded trace, which usually changes slowly and may be replayed only in part.
-func inRow(imp wire.Impairment) float64 {
-	const traces = 0.95
+func delayCorrelation(imp wire.Impairment) float64 {
+	const traceCorrelation = 0.95
 	if imp.Trace != "" {
-		return traces
+		return traceCorrelation
 	}
 	return imp.Corr
 }
@@ -347,19 +347,19 @@ func inRow(imp wire.Impairment) float64 {
 // mismatch. A quantile may be off by 3.5 standard errors of its rank, which grow with the correlation corr of
 // consecutive delays. The larger of the tolerances relTol and absTol is added to that. host is the extra delay of a
 // busy host, and raises only the upper bound.
-func fits(
-	want fault.Distribution, got []time.Duration, corr float64, ordered bool, share float64, least time.Duration,
+func fitsDistribution(
+	want fault.Distribution, got []time.Duration, corr float64, ordered bool, relTol float64, absTol time.Duration,
 	host fault.Distribution,
 ) (string, bool) {
 	got = slices.Sorted(slices.Values(got))
 	qs := []float64{0.5, 0.25, 0.75}
-	if want(0.9)-want(0.1) > least { // want has a spread: check more quantiles, but not the top, which host noise blurs
+	if want(0.9)-want(0.1) > absTol { // want has a spread: check more quantiles, but not the top, which host noise blurs
 		qs = []float64{0.5, 0.02, 0.1, 0.25, 0.75, 0.9}
 	}
 	n := float64(len(got)) * (1 - corr) / (1 + corr)
 	for _, q := range qs {
 		err := 3.5 * math.Sqrt(q*(1-q)/n)
-		tol := max(time.Duration(share*float64(want(q))), least)
+		tol := max(time.Duration(relTol*float64(want(q))), absTol)
 		lo, hi := want(max(q-err, 0))-tol, want(min(q+err, 1))+tol+host(q)
 		if ordered { // packets may queue behind slower ones of other traffic
 			hi = want(1) + tol + host(q)
@@ -380,20 +380,20 @@ type delayMeter struct {
 
 func meterDelay(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	m, err := newLinkMeter(b, site, d)
-	m.ask = delayOf
+	m.impairmentOf = delayOf
 	return &delayMeter{m, d}, err
 }
 
 func (m *delayMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	each := pace(len(m.links)+len(m.others), probePaceLo, probePace, probeSum)
+	each := ratePerLink(len(m.links)+len(m.controlLinks), minProbeRate, probeRate, totalProbeRate)
 	if m.b.Idle {
-		each = probeIdle
+		each = idleProbeRate
 	}
-	return m.begin(ctx, each, 1, probeSize)
+	return m.startProbing(ctx, each, 1, probeSize)
 }
 
 // minProbes is the smallest number of probes on a link that allows a conclusion.
-const delayProbes = 3
+const minProbes = 3
 
 func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	own, err := delayOf(d)
@@ -401,105 +401,105 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	wakeups := fault.StartWakeupProbe(true) // real-time priority, like the link emulator
-	m.watch(ctx, d)
-	m.late = append(m.late, wakeups.Stop()...)
+	m.observe(ctx, d)
+	m.wakeupLatencies = append(m.wakeupLatencies, wakeups.Stop()...)
 	var sum []time.Duration
 	var bad []string
-	few := &fault.Findings{}
-	var gone share
-	hidden := 0
-	host := fault.DoubleWakeupJitter(m.late)
+	findings := &fault.Findings{}
+	var totalLost proportion
+	masked := 0
+	host := fault.DoubleWakeupJitter(m.wakeupLatencies)
 	for i, l := range m.links {
-		with := m.with[i]
-		if with.hidden() {
-			hidden++
+		state := m.overlaps[i]
+		if state.masked() {
+			masked++
 			continue
 		}
-		seen := m.probes.look(i, m.looks, m.law(with.all)(0.999)+arriveBy)
-		extra := m.own(i, delays(seen))
-		lost := share{len(seen) - len(extra), len(seen)}
-		gone.k += lost.k
-		gone.n += lost.n
+		seen := m.probes.completedIn(i, m.spans, m.delayDist(state.combined)(0.999)+arrivalTimeout)
+		extra := m.faultDelays(i, delays(seen))
+		lost := proportion{len(seen) - len(extra), len(seen)}
+		totalLost.k += lost.k
+		totalLost.n += lost.n
 		sum = append(sum, extra...)
 		switch {
-		case len(m.base[i]) == 0:
+		case len(m.baselineDelays[i]) == 0:
 			bad = append(bad, fmt.Sprintf("%s: no probe arrived at baseline", l))
-		case len(seen) < delayProbes:
-			each := m.law(with.all)(0.999) + arriveBy
-			few.TooFew(each+time.Second, "%s: only %d probes in %s, and each needs %s to arrive",
-				l, len(seen), fault.Short(max(m.looks.Length(), 0)), fault.Short(each))
-		case len(extra) < delayProbes:
-			bad = append(bad, fmt.Sprintf("%s: %d of %d probes arrived in %s", l, len(extra), len(seen), fault.Short(m.looks.Length())))
-		case m.vanish(i, lost):
+		case len(seen) < minProbes:
+			each := m.delayDist(state.combined)(0.999) + arrivalTimeout
+			findings.TooFew(each+time.Second, "%s: only %d probes in %s, and each needs %s to arrive",
+				l, len(seen), fault.Short(max(m.spans.Length(), 0)), fault.Short(each))
+		case len(extra) < minProbes:
+			bad = append(bad, fmt.Sprintf("%s: %d of %d probes arrived in %s", l, len(extra), len(seen), fault.Short(m.spans.Length())))
+		case m.hasUnexpectedLoss(i, lost):
 			bad = append(bad, fmt.Sprintf("%s: %d of %d probes were lost, although no loss was requested", l, lost.k,
 				lost.n))
 		default:
-			if why, ok := fits(m.wanted(i), extra, inRow(with.all), with.all.Ordered, delayShare, delayLeast+m.noise(i), host); !ok {
+			if why, ok := fitsDistribution(m.expectedFaultDelay(i), extra, delayCorrelation(state.combined), state.combined.Ordered, delayRelTolerance, delayAbsTolerance+m.noise(i), host); !ok {
 				bad = append(bad, fmt.Sprintf("%s: %s (n=%d)", l, why, len(extra)))
 			}
 		}
 	}
-	back := m.leftAlone(&bad)
+	reverseDelay := m.checkControlDelays(&bad)
 	values := map[string]any{
 		"p50_ns": int64(stats.Quantile(sum, 0.5)), "p99_ns": int64(stats.Quantile(sum,
 			0.99)), "max_ns": int64(stats.Quantile(sum, 1)),
 		"sd_ns": int64(fault.Deviation(sum)), "n": len(sum),
 	}
-	if gone.k > 0 {
-		values["lost"] = gone.k
+	if totalLost.k > 0 {
+		values["lost"] = totalLost.k
 	}
-	if m.others != nil {
-		values["reverse_p50_ns"] = int64(back)
+	if m.controlLinks != nil {
+		values["reverse_p50_ns"] = int64(reverseDelay)
 	}
 	why := fmt.Sprintf("one-way latency %s (requested +%s); p99 %s, sd %s, n=%d on %s%s",
-		fault.Signed(stats.Quantile(sum, 0.5)), fault.Short(m.law(own)(0.5)), fault.Signed(stats.Quantile(sum, 0.99)),
+		fault.Signed(stats.Quantile(sum, 0.5)), fault.Short(m.delayDist(own)(0.5)), fault.Signed(stats.Quantile(sum, 0.99)),
 		fault.Short(fault.Deviation(sum)), len(sum),
-		m.probed(len(m.links)-hidden, "link"), m.tcp.measured(values))
+		m.describeProbed(len(m.links)-masked, "link"), m.tcp.summarize(values))
 	if own.Ordered {
 		why += "; order: keep, so packets queue behind slower ones"
 	}
-	if m.others != nil && bad == nil {
-		why += fmt.Sprintf("; reverse direction %s", fault.Signed(back))
+	if m.controlLinks != nil && bad == nil {
+		why += fmt.Sprintf("; reverse direction %s", fault.Signed(reverseDelay))
 	}
 	if bad != nil {
-		bad[len(bad)-1] += fmt.Sprintf("; tolerance %.0f%% or %s, plus host noise", 100*delayShare,
-			fault.Short(delayLeast))
+		bad[len(bad)-1] += fmt.Sprintf("; tolerance %.0f%% or %s, plus host noise", 100*delayRelTolerance,
+			fault.Short(delayAbsTolerance))
 	}
-	return settled(values, why, bad, m.alsoHidden(few, hidden))
+	return judgeWithFindings(values, why, bad, m.noteIfAllMasked(findings, masked))
 }
 
 // noteIfAllMasked records an inconclusive finding if other faults partition all of the meter's links, and returns
 // findings.
-func (m *linkMeter) alsoHidden(few *fault.Findings, hidden int) *fault.Findings {
-	if hidden == len(m.links) {
-		few.Unknown(run.Overlapped, "another fault partitions all of its links and masks it")
+func (m *linkMeter) noteIfAllMasked(findings *fault.Findings, masked int) *fault.Findings {
+	if masked == len(m.links) {
+		findings.Unknown(run.Overlapped, "another fault partitions all of its links and masks it")
 	}
-	return few
+	return findings
 }
 
 // hasUnexpectedLoss reports whether link i lost more probes than its impairments and its baseline loss explain. It is
 // false under a rate limit, whose full queue drops packets.
-func (m *linkMeter) vanish(i int, lost share) bool {
-	const most = 0.05
-	with := m.with[i]
-	if with.all.RateBitsPerSec > 0 {
+func (m *linkMeter) hasUnexpectedLoss(i int, lost proportion) bool {
+	const tolerance = 0.05
+	state := m.overlaps[i]
+	if state.combined.RateBitsPerSec > 0 {
 		return false
 	}
-	usual := max(m.before[i].of()-lostBy(with.then), 0)
-	expect := 1 - (1-usual)*(1-lostBy(with.all))
-	return lost.of() > expect+4*lossError(with.all, expect, lost.n)+most
+	hostLoss := max(m.baselineLoss[i].fraction()-lossRate(state.atBaseline), 0)
+	expect := 1 - (1-hostLoss)*(1-lossRate(state.combined))
+	return lost.fraction() > expect+4*lossStdErr(state.combined, expect, lost.n)+tolerance
 }
 
 // checkControlDelays appends to bad each control link whose delay rose while it had no fault. It returns the median
 // added delay of the control links.
-func (m *linkMeter) leftAlone(bad *[]string) time.Duration {
+func (m *linkMeter) checkControlDelays(bad *[]string) time.Duration {
 	var sum []time.Duration
-	for j, l := range m.others {
+	for j, l := range m.controlLinks {
 		i := len(m.links) + j
-		healthy := m.law(m.b.healthy(l))(0.5)
-		extra := beyond(delays(m.untouched(i, arriveBy)), m.host(i)+healthy)
+		healthy := m.delayDist(m.b.healthy(l))(0.5)
+		extra := subtractDelay(delays(m.faultFreeProbes(i, arrivalTimeout)), m.hostDelay(i)+healthy)
 		sum = append(sum, extra...)
-		if got := stats.Quantile(extra, 0.5); len(extra) >= delayProbes && got > otherMost+m.noise(i) {
+		if got := stats.Quantile(extra, 0.5); len(extra) >= minProbes && got > maxControlDelay+m.noise(i) {
 			*bad = append(*bad, fmt.Sprintf("%s should be unaffected, but has %s more latency", l, fault.Short(got)))
 		}
 	}
@@ -511,43 +511,43 @@ func (m *delayMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	return m.healed(ctx, max(min(m.law(own)(0.5)/4, 10*time.Millisecond), delayLeast))
+	return m.checkDelayHealed(ctx, max(min(m.delayDist(own)(0.5)/4, 10*time.Millisecond), delayAbsTolerance))
 }
 
 // maxDelay returns the highest p99.9 delay that the current impairments cause on any of the fault's links.
-func (m *linkMeter) slowest() (d time.Duration) {
+func (m *linkMeter) maxDelay() (d time.Duration) {
 	now := time.Now()
 	for _, l := range m.links {
-		_, _, asked := m.steady(l, now, now)
-		with, _ := m.b.beside(l, asked, wire.Impairment{})
-		d = max(d, m.law(with)(0.999))
+		_, _, asked := m.longestStable(l, now, now)
+		imp, _ := m.b.composeImpairments(l, asked, wire.Impairment{})
+		d = max(d, m.delayDist(imp)(0.999))
 	}
 	return d
 }
 
 // checkDelayHealed checks that probes arrive again, and that their median delay is at most tolerance above the
 // baseline. It allows for the other faults that were on the link when each probe was sent.
-func (m *linkMeter) healed(ctx context.Context, most time.Duration) (fault.Reading, fault.Answer, error) {
+func (m *linkMeter) checkDelayHealed(ctx context.Context, tolerance time.Duration) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
-	patience := min(arriveBy, most+netHeal/4) + m.slowest()
+	timeout := min(arrivalTimeout, tolerance+healCheckDuration/4) + m.maxDelay()
 	// With many links each gets few probes, so wait long enough for about four.
-	per := pace(len(m.links)+len(m.others), probePaceLo, probePace, probeSum)
-	fault.Sleep(ctx, max(netHeal, time.Duration(4/per*float64(time.Second)))+patience)
+	per := ratePerLink(len(m.links)+len(m.controlLinks), minProbeRate, probeRate, totalProbeRate)
+	fault.Sleep(ctx, max(healCheckDuration, time.Duration(4/per*float64(time.Second)))+timeout)
 	to := time.Now()
 	var sum []time.Duration
 	for i, l := range m.links {
 		var extra []time.Duration
-		var sent, pass, blur float64
+		var sent, pass, jitter float64
 		for _, s := range m.periods(i, from, to) {
-			if s.with.Partition {
+			if s.impairment.Partition {
 				continue
 			}
-			seen := m.probes.sentIn(i, s.Spans, patience)
-			usual := m.law(s.with)
-			extra = append(extra, beyond(delays(seen), m.host(i)+usual(0.5))...)
+			seen := m.probes.sentIn(i, s.Spans, timeout)
+			expected := m.delayDist(s.impairment)
+			extra = append(extra, subtractDelay(delays(seen), m.hostDelay(i)+expected(0.5))...)
 			sent += float64(len(seen))
-			pass += float64(len(seen)) * (1 - lostBy(s.with))
-			blur = max(blur, float64(usual(0.84)-usual(0.16))/2)
+			pass += float64(len(seen)) * (1 - lossRate(s.impairment))
+			jitter = max(jitter, float64(expected(0.84)-expected(0.16))/2)
 		}
 		if pass < 2 && ctx.Err() == nil {
 			return fault.CannotTell(run.Overlapped, map[string]any{"n": len(extra)},
@@ -556,7 +556,7 @@ func (m *linkMeter) healed(ctx context.Context, most time.Duration) (fault.Readi
 		}
 		sum = append(sum, extra...)
 		values := fault.Reading{Values: map[string]any{"p50_ns": int64(stats.Quantile(extra, 0.5)), "n": len(extra)}}
-		tol := most + m.noise(i) + time.Duration(3.5*1.25*blur/math.Sqrt(float64(max(len(extra), 1))))
+		tol := tolerance + m.noise(i) + time.Duration(3.5*1.25*jitter/math.Sqrt(float64(max(len(extra), 1))))
 		switch got := stats.Quantile(extra, 0.5); {
 		case float64(len(extra))*2 <= pass:
 			return fault.No(values.Values, "%s: %d of %.0f probes arrived", l, len(extra), sent)
@@ -578,113 +578,113 @@ func meterPartition(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error
 	if err != nil {
 		return nil, err
 	}
-	m.others = slices.DeleteFunc(b.allLinks(), func(l fault.Link) bool { return slices.Contains(m.links, l) })
-	m.ask = dropOf
+	m.controlLinks = slices.DeleteFunc(b.allLinks(), func(l fault.Link) bool { return slices.Contains(m.links, l) })
+	m.impairmentOf = dropOf
 	return &partitionMeter{m}, nil
 }
 
 const (
-	passes  = 0.9 // fraction of the probes that must arrive on a link without a partition
-	cutSlip = 5 * time.Millisecond
+	minPassRate          = 0.9 // fraction of the probes that must arrive on a link without a partition
+	partitionLeakTimeout = 5 * time.Millisecond
 )
 
 func (m *partitionMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	size := max(probeSize, m.filter.Above+1-ipHeaders)
-	return m.begin(ctx, pace(len(m.links)+len(m.others), probePaceLo, probePace/2, probeSum), 1, size)
+	size := max(probeSize, m.filter.Above+1-ipUDPHeaders)
+	return m.startProbing(ctx, ratePerLink(len(m.links)+len(m.controlLinks), minProbeRate, probeRate/2, totalProbeRate), 1, size)
 }
 
 func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	m.watch(ctx, d)
+	m.observe(ctx, d)
 	n := 0
-	through := 0
+	leaked := 0
 	pass := 0
 	passN := 0
-	hidden := 0
+	masked := 0
 	var bad []string
-	few := &fault.Findings{}
+	findings := &fault.Findings{}
 	for i, l := range m.probes.links {
-		patience := max(arriveBy/2, 2*stats.Quantile(m.base[i], 1))
+		timeout := max(arrivalTimeout/2, 2*stats.Quantile(m.baselineDelays[i], 1))
 		if i < len(m.links) { // a dropped probe never arrives, and a leaked one arrives at once
-			patience = cutSlip + m.law(m.with[i].then)(0.999)
+			timeout = partitionLeakTimeout + m.delayDist(m.overlaps[i].atBaseline)(0.999)
 		}
 		if i >= len(m.links) {
-			if len(m.base[i]) == 0 { // another fault cut this link at the baseline
+			if len(m.baselineDelays[i]) == 0 { // another fault cut this link at the baseline
 				continue
 			}
-			seen := m.untouched(i, patience)
-			came := len(delays(seen))
-			pass += came
+			seen := m.faultFreeProbes(i, timeout)
+			arrived := len(delays(seen))
+			pass += arrived
 			passN += len(seen)
-			if lost := len(seen) - came; lost > delayProbes && float64(came) < passes*float64(len(seen)) {
-				bad = append(bad, fmt.Sprintf("%s should be unaffected, but lost %d of %d probes", l, len(seen)-came,
+			if lost := len(seen) - arrived; lost > minProbes && float64(arrived) < minPassRate*float64(len(seen)) {
+				bad = append(bad, fmt.Sprintf("%s should be unaffected, but lost %d of %d probes", l, len(seen)-arrived,
 					len(seen)))
 			}
 			continue
 		}
-		seen := m.probes.look(i, m.looks, patience)
-		came := len(delays(seen))
+		seen := m.probes.completedIn(i, m.spans, timeout)
+		arrived := len(delays(seen))
 		n += len(seen)
-		through += came
+		leaked += arrived
 		switch {
-		case came > 0:
-			bad = append(bad, fmt.Sprintf("%s: %d of %d probes arrived", l, came, len(seen)))
-		case m.with[i].hidden() || m.with[i].then.Partition:
-			hidden++
-		case len(m.base[i]) == 0:
+		case arrived > 0:
+			bad = append(bad, fmt.Sprintf("%s: %d of %d probes arrived", l, arrived, len(seen)))
+		case m.overlaps[i].masked() || m.overlaps[i].atBaseline.Partition:
+			masked++
+		case len(m.baselineDelays[i]) == 0:
 			bad = append(bad, fmt.Sprintf("%s: no probe arrived at baseline either", l))
 		case len(seen) < 3:
-			few.TooFew(fault.LongEnough(m.looks.Length(), float64(len(seen)), delayProbes)+patience,
-				"%s: only %d probes in %s", l, len(seen), fault.Short(max(m.looks.Length(), 0)))
+			findings.TooFew(fault.LongEnough(m.spans.Length(), float64(len(seen)), minProbes)+timeout,
+				"%s: only %d probes in %s", l, len(seen), fault.Short(max(m.spans.Length(), 0)))
 		}
 	}
 	values := map[string]any{
-		"lost_percent": 100 * float64(n-through) / float64(max(n, 1)), "n": n, "links": len(m.paths), "passed": pass, "passed_n": passN,
+		"lost_percent": 100 * float64(n-leaked) / float64(max(n, 1)), "n": n, "links": len(m.paths), "passed": pass, "passed_n": passN,
 	}
 	noun := "partitioned link"
 	if m.filter != (wire.Filter{}) {
 		noun = "link"
 	}
-	why := fmt.Sprintf("%d of %d %s lost on %s", n-through, n, describe(m.filter, "probes"),
-		m.probed(len(m.links), noun))
-	if len(m.others) > 0 {
+	why := fmt.Sprintf("%d of %d %s lost on %s", n-leaked, n, describeFilter(m.filter, "probes"),
+		m.describeProbed(len(m.links), noun))
+	if len(m.controlLinks) > 0 {
 		why += fmt.Sprintf("; %d of %d arrived on the others", pass, passN)
 	}
-	why += m.tcp.measured(values)
-	return settled(values, why, bad, m.alsoHidden(few, hidden))
+	why += m.tcp.summarize(values)
+	return judgeWithFindings(values, why, bad, m.noteIfAllMasked(findings, masked))
 }
 
 func (m *partitionMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	return m.healed(ctx, 10*time.Millisecond)
+	return m.checkDelayHealed(ctx, 10*time.Millisecond)
 }
 
 // A proportion is a count of k out of n probes.
-type share struct{ k, n int }
+type proportion struct{ k, n int }
 
-func shareOf(ps []datagram, is func(*datagram) bool) (s share) {
+func countProbes(ps []datagram, match func(*datagram) bool) (s proportion) {
 	for i := range ps {
 		s.n++
-		if is(&ps[i]) {
+		if match(&ps[i]) {
 			s.k++
 		}
 	}
 	return s
 }
 
-func (s share) of() float64 { return float64(s.k) / float64(max(s.n, 1)) }
+func (s proportion) fraction() float64 { return float64(s.k) / float64(max(s.n, 1)) }
 
 // reset discards the measurements of the previous fault, but keeps the baseline.
-func (m *linkMeter) forget() {
-	m.looks = nil
-	m.late = nil
+func (m *linkMeter) reset() {
+	m.spans = nil
+	m.wakeupLatencies = nil
 	if m.tcp != nil {
 		for _, c := range m.tcp.conns() {
-			m.tcp.base[c.Cookie] = c // count only the retransmits from now on
+			m.tcp.baselineConns[c.Cookie] = c // count only the retransmits from now on
 		}
 	}
 }
 
 // Again resets the meter for the next fault on the same links.
-func (m *delayMeter) Again() { m.forget() }
+func (m *delayMeter) Again() { m.reset() }
 
 // Again resets the meter for the next fault on the same links.
-func (m *partitionMeter) Again() { m.forget() }
+func (m *partitionMeter) Again() { m.reset() }

@@ -15,10 +15,10 @@ import (
 
 const testTick = time.Millisecond
 
-func calm(float64) time.Duration { return 0 }
+func noHostNoise(float64) time.Duration { return 0 }
 
 // emulatedDelays returns the delays that the link emulator gives n packets, in virtual time.
-func drawn(t *testing.T, imp wire.Impairment, n int) []time.Duration {
+func emulatedDelays(t *testing.T, imp wire.Impairment, n int) []time.Duration {
 	t.Helper()
 	e := wire.New(7, 1<<30)
 	e.Set(0, 1, imp, 0)
@@ -41,7 +41,7 @@ func drawn(t *testing.T, imp wire.Impairment, n int) []time.Duration {
 
 // TestEmulatorAcceptsEveryValidDelayTrace checks that a trace that is too long for the link emulator is already
 // rejected when the scenario is parsed.
-func TestEveryTraceOfAPlanCanBePlayed(t *testing.T) {
+func TestEmulatorAcceptsEveryValidDelayTrace(t *testing.T) {
 	for n := 1000; ; n += 1000 {
 		trace := "59s" + strings.Repeat(", 59s", n-1)
 		if _, err := plan.ParseDurations(trace); err != nil {
@@ -58,17 +58,17 @@ func TestEveryTraceOfAPlanCanBePlayed(t *testing.T) {
 
 // TestExpectedDelaysMatchEmulator checks that the emulator's delays fit the distribution that a meter expects, and no
 // other.
-func TestLawIsWhatTheWireDraws(t *testing.T) {
+func TestExpectedDelaysMatchEmulator(t *testing.T) {
 	const add = 20 * testTick
 	for _, dist := range []wire.Dist{wire.Uniform, wire.Normal, wire.Pareto} {
 		// the larger jitter makes the normal distribution clip at zero
 		for _, jitter := range []time.Duration{4 * testTick, 15 * testTick} {
 			t.Run(fmt.Sprint(dist, " ", jitter), func(t *testing.T) {
-				got := drawn(t, wire.Impairment{Delay: add, Jitter: jitter, Dist: dist}, 2000)
+				got := emulatedDelays(t, wire.Impairment{Delay: add, Jitter: jitter, Dist: dist}, 2000)
 				dose := func(add, jitter time.Duration, dist wire.Dist) fault.Distribution {
 					return distributionOf(wire.Impairment{Delay: add, Jitter: jitter, Dist: dist})
 				}
-				if why, ok := fits(dose(add, jitter, dist), got, 0, false, delayShare, delayLeast, calm); !ok {
+				if why, ok := fitsDistribution(dose(add, jitter, dist), got, 0, false, delayRelTolerance, delayAbsTolerance, noHostNoise); !ok {
 					t.Error(why)
 				}
 				for name, wrong := range map[string]fault.Distribution{
@@ -77,7 +77,7 @@ func TestLawIsWhatTheWireDraws(t *testing.T) {
 					"twice of it": dose(add, 2*jitter, dist),
 					"more delay":  dose(add+5*testTick, jitter, dist),
 				} {
-					if _, ok := fits(wrong, got, 0, false, delayShare, delayLeast, calm); ok {
+					if _, ok := fitsDistribution(wrong, got, 0, false, delayRelTolerance, delayAbsTolerance, noHostNoise); ok {
 						t.Errorf("%s is taken for it", name)
 					}
 				}
@@ -85,7 +85,7 @@ func TestLawIsWhatTheWireDraws(t *testing.T) {
 		}
 	}
 	// A host that is sometimes busy makes some packets slower, but none faster.
-	blurred := drawn(t, wire.Impairment{Delay: add}, 400)
+	blurred := emulatedDelays(t, wire.Impairment{Delay: add}, 400)
 	for i := range blurred {
 		blurred[i] += time.Duration(i%3/2) * 3 * testTick
 	}
@@ -99,37 +99,37 @@ func TestLawIsWhatTheWireDraws(t *testing.T) {
 		asked time.Duration
 		host  fault.Distribution
 		want  bool
-	}{{add, busy, true}, {add, calm, false}, {add - 3*testTick, busy, false}, {add + 3*testTick, busy, false}} {
-		if why, ok := fits(distributionOf(wire.Impairment{Delay: tt.asked}), blurred, 0, false, delayShare, delayLeast,
+	}{{add, busy, true}, {add, noHostNoise, false}, {add - 3*testTick, busy, false}, {add + 3*testTick, busy, false}} {
+		if why, ok := fitsDistribution(distributionOf(wire.Impairment{Delay: tt.asked}), blurred, 0, false, delayRelTolerance, delayAbsTolerance,
 			tt.host); ok != tt.want {
 			t.Errorf("%v of a busy host, %v asked: %v, want %v; %s", add, tt.asked, ok, tt.want, why)
 		}
 	}
-	uniform := drawn(t, wire.Impairment{Delay: add, Jitter: 15 * testTick}, 2000)
-	if _, ok := fits(distributionOf(wire.Impairment{Delay: add, Jitter: 8700 * time.Microsecond, Dist: wire.Normal}),
-		uniform, 0, false, delayShare, delayLeast, calm); ok {
+	uniform := emulatedDelays(t, wire.Impairment{Delay: add, Jitter: 15 * testTick}, 2000)
+	if _, ok := fitsDistribution(distributionOf(wire.Impairment{Delay: add, Jitter: 8700 * time.Microsecond, Dist: wire.Normal}),
+		uniform, 0, false, delayRelTolerance, delayAbsTolerance, noHostNoise); ok {
 		t.Error("a uniform distribution is taken for a normal one of the same deviation")
 	}
 }
 
-func TestOvertakingIsSeenButByTheFirst(t *testing.T) {
+func TestCountReorderedMatchesVisibleReorderRate(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, p := range []float64{0.05, 0.25, 0.8} {
 		var all []datagram
 		for b := range 3000 {
 			at := time.Duration(b+1) * 20 * testTick
-			for i := range burst {
-				d := datagram{wall: at, arrived: at + 5*testTick + time.Duration(i)}
+			for i := range burstLen {
+				d := datagram{sentWall: at, arrived: at + 5*testTick + time.Duration(i)}
 				if rng.Float64() < p {
 					d.arrived = at + time.Duration(i)
 				}
 				all = append(all, d)
 			}
 		}
-		s := overtaking(all)
-		want := overtakes(p)
-		if math.Abs(s.of()-want) > 4*fault.Sigma(want, s.n) {
-			t.Errorf("of %v: %v overtake, want %v", p, s.of(), want)
+		s := countReordered(all)
+		want := visibleReorderRate(p)
+		if math.Abs(s.fraction()-want) > 4*fault.Sigma(want, s.n) {
+			t.Errorf("of %v: %v overtake, want %v", p, s.fraction(), want)
 		}
 	}
 }
@@ -162,18 +162,18 @@ func TestDispersion(t *testing.T) {
 	}
 }
 
-func TestTrainsFitTheirLinkAndItsQueue(t *testing.T) {
+func TestPacketTrainsFitLinkRateAndQueue(t *testing.T) {
 	for _, limit := range []float64{8e3, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10} {
 		for _, queue := range []int{3000, 256 << 10, 64 << 20} {
-			s := trainsFor(limit, queue, leastProbe, mtu-ipHeaders)
-			frame := s.size + headers
-			if s.count < trainLeast || s.size < 18 || frame > mtu+14 {
+			s := trainsFor(limit, queue, minProbeSize, mtu-ipUDPHeaders)
+			frame := s.size + frameHeaders
+			if s.count < minTrainPackets || s.size < 18 || frame > mtu+14 {
 				t.Errorf("%s, queue %d: %+v", fault.Rate(limit), queue, s)
 			}
-			if bytes := s.count * frame; bytes > queue && s.count > trainLeast {
+			if bytes := s.count * frame; bytes > queue && s.count > minTrainPackets {
 				t.Errorf("%s: a train of %d bytes does not fit into a queue of %d", fault.Rate(limit), bytes, queue)
 			}
-			if load := s.perSecond * float64(s.count*frame*8) / limit; load > trainSlowly+1e-9 {
+			if load := s.perSecond * float64(s.count*frame*8) / limit; load > maxTrainLoadSlowLink+1e-9 {
 				t.Errorf("%s, queue %d: trains take %.2f of the link", fault.Rate(limit), queue, load)
 			}
 			if limit >= 1e6 && limit <= 1e9 && queue >= 256<<10 && s.perSecond < 2 {
@@ -186,7 +186,7 @@ func TestTrainsFitTheirLinkAndItsQueue(t *testing.T) {
 func TestSNMPCounters(t *testing.T) {
 	const text = "Ip: Forwarding DefaultTTL InHdrErrors\nIp: 2 64 7\nIcmp: InMsgs\nIcmp: 0\nUdp: InDatagrams NoPorts InErrors InCsumErrors\nUdp: 1 2 3 4\nUdpLite: InErrors\nUdpLite: 9\n"
 	for name, want := range map[[2]string]int64{{"Ip", "InHdrErrors"}: 7, {"Udp", "InErrors"}: 3, {"Udp", "Nothing"}: 0, {"Tcp", "InErrs"}: 0} {
-		if got := snmp(text, name[0], name[1]); got != want {
+		if got := snmpCounter(text, name[0], name[1]); got != want {
 			t.Errorf("%s %s = %d, want %d", name[0], name[1], got, want)
 		}
 	}
@@ -194,35 +194,35 @@ func TestSNMPCounters(t *testing.T) {
 
 // TestTrainCountsOnlyIfItArrivesWithinTheSpan checks that a train counts however long it was queued, but not if the
 // span, and with it the rate limit, ended before its last packet arrived.
-func TestATrainCountsIfItCameInWithinATurn(t *testing.T) {
+func TestTrainCountsOnlyIfItArrivesWithinTheSpan(t *testing.T) {
 	const gap = 500 * time.Microsecond
 	m := &rateMeter{
-		linkMeter:  linkMeter{links: []fault.Link{{From: "n1", To: "n2"}}, probes: &prober{sent: make([][]datagram, 1), first: make([]uint32, 1)}},
-		trainShape: trainShape{size: 83, count: 5}, starts: make([][]train, 1),
+		linkMeter:  linkMeter{links: []fault.Link{{From: "n1", To: "n2"}}, probes: &prober{sent: make([][]datagram, 1), firstSeq: make([]uint32, 1)}},
+		trainShape: trainShape{size: 83, count: 5}, trains: make([][]train, 1),
 	}
 	begin := time.Now()
 	send := func(at, waits time.Duration) {
 		sent := begin.Add(at)
-		m.starts[0] = append(m.starts[0], train{sent, uint32(len(m.probes.sent[0]))})
+		m.trains[0] = append(m.trains[0], train{sent, uint32(len(m.probes.sent[0]))})
 		for k := range m.count {
 			wall := time.Duration(sent.UnixNano())
-			m.probes.sent[0] = append(m.probes.sent[0], datagram{sent: sent, wall: wall, arrived: wall + waits + time.Duration(k)*gap, copies: 1})
+			m.probes.sent[0] = append(m.probes.sent[0], datagram{sent: sent, sentWall: wall, arrived: wall + waits + time.Duration(k)*gap, copies: 1})
 		}
 	}
 	send(10*testTick, 700*testTick)  // queued for most of the span
 	send(200*testTick, 799*testTick) // the last packet arrives after the span
 	send(990*testTick, 900*testTick)
-	var turn fault.Spans
-	turn.Add(begin, begin.Add(time.Second))
-	const want = (83 + headers) * 8 / 500e-6
-	if got := m.ratesOf(0, turn); len(got) != 1 || math.Abs(got[0]-want) > 1 {
+	var span fault.Spans
+	span.Add(begin, begin.Add(time.Second))
+	const want = (83 + frameHeaders) * 8 / 500e-6
+	if got := m.trainRates(0, span); len(got) != 1 || math.Abs(got[0]-want) > 1 {
 		t.Errorf("rates %v, want %v once", got, want)
 	}
 }
 
 // TestDistributionOfCombinedImpairments covers combinations of traces, jitter and reordering, which have no closed
 // formula. The expected distribution must match what the link emulator produces.
-func TestLawOfWhatIsMixed(t *testing.T) {
+func TestDistributionOfCombinedImpairments(t *testing.T) {
 	trace := wire.MakeTrace([]time.Duration{5 * testTick, 5 * testTick, 30 * testTick})
 	for name, imp := range map[string]wire.Impairment{
 		"a jitter on a distant link": wire.Compose(
@@ -233,24 +233,24 @@ func TestLawOfWhatIsMixed(t *testing.T) {
 		"overtaking":                   {Delay: 20 * testTick, Reorder: 0.3},
 		"overtaking on a distant link": wire.Compose(wire.Impairment{Delay: 20 * testTick, Reorder: 0.3}, wire.Impairment{Delay: 33 * testTick, Jitter: testTick}),
 	} {
-		got := drawn(t, imp, 3000)
-		if why, ok := fits(distributionOf(imp), got, 0, false, delayShare, delayLeast, calm); !ok {
+		got := emulatedDelays(t, imp, 3000)
+		if why, ok := fitsDistribution(distributionOf(imp), got, 0, false, delayRelTolerance, delayAbsTolerance, noHostNoise); !ok {
 			t.Errorf("%s: %s", name, why)
 		}
 		off := imp
 		off.Delay += 3 * testTick
-		if _, ok := fits(distributionOf(off), got, 0, false, 0.01, delayLeast, calm); ok {
+		if _, ok := fitsDistribution(distributionOf(off), got, 0, false, 0.01, delayAbsTolerance, noHostNoise); ok {
 			t.Errorf("%s: 3 ms more are taken for it", name)
 		}
 	}
 }
 
-func TestManyLinksAreSampledAtEveryEndpoint(t *testing.T) {
+func TestSampleLinksCoversEveryEndpoint(t *testing.T) {
 	for _, tt := range []struct {
-		name  string
-		nodes int
-		has   func(from, to int) bool
-		most  int
+		name     string
+		nodes    int
+		has      func(from, to int) bool
+		maxLinks int
 	}{
 		{"all pairs of 10", 10, func(from, to int) bool { return from != to }, 90},
 		{"all pairs of 25", 25, func(from, to int) bool { return from != to }, 51},
@@ -267,8 +267,8 @@ func TestManyLinksAreSampledAtEveryEndpoint(t *testing.T) {
 		for _, l := range some {
 			senders[l.From], receivers[l.To], distinct[l] = true, true, true
 		}
-		if len(some) > tt.most || len(distinct) != len(some) || len(senders) != tt.nodes || len(receivers) != tt.nodes ||
-			len(links) <= probeAll && len(some) != len(links) {
+		if len(some) > tt.maxLinks || len(distinct) != len(some) || len(senders) != tt.nodes || len(receivers) != tt.nodes ||
+			len(links) <= maxFullyProbedLinks && len(some) != len(links) {
 			t.Errorf("%s: %d of %d links, from %d to %d nodes", tt.name, len(some), len(links), len(senders), len(receivers))
 		}
 	}

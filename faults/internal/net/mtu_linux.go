@@ -22,14 +22,14 @@ func dropOf(d fault.Dose) (wire.Impairment, error) {
 func (b *Bench) linkMTU() int { return cmp.Or(b.Network.MTU, mtu) }
 
 // An icmpMTUInjection is an active net.mtu whose senders learn the MTU through ICMP.
-type reportedMTU struct {
+type icmpMTUInjection struct {
 	fault.Injection
 	b     *Bench
 	links []fault.Link
 }
 
 // Heal ends the fault and flushes the senders' cached IPv4 path MTU, which their kernels would keep for ten minutes.
-func (r reportedMTU) Heal(ctx context.Context) error {
+func (r icmpMTUInjection) Heal(ctx context.Context) error {
 	if err := r.Injection.Heal(ctx); err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func meterMTU(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		return nil, fault.Refuse("lower size", "no packet is above %dB, since network.mtu is %d",
 			m.filter.Above, b.linkMTU())
 	}
-	m.ask = dropOf
+	m.impairmentOf = dropOf
 	return &mtuMeter{partitionMeter{m}}, nil
 }
 
@@ -68,7 +68,7 @@ func (m *mtuMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 	}
 	var bad []string
 	for _, l := range m.links {
-		if m.probes.ends[l.From].(craftedSocket).TooBig.Load() == 0 {
+		if m.probes.sockets[l.From].(craftedSocket).TooBig.Load() == 0 {
 			bad = append(bad, fmt.Sprintf("%s: the sender got no ICMP message", l))
 		}
 	}

@@ -15,46 +15,46 @@ import (
 
 // An overlap holds the impairments of one link at the baseline and during the measurement of a fault.
 type overlap struct {
-	then wire.Impairment // the fault-free impairment combined with the other faults at the baseline
-	now  wire.Impairment // the fault-free impairment combined with the other faults during the measurement
-	all  wire.Impairment // others combined with the meter's own fault
+	atBaseline wire.Impairment // the fault-free impairment combined with the other faults at the baseline
+	others     wire.Impairment // the fault-free impairment combined with the other faults during the measurement
+	combined   wire.Impairment // others combined with the meter's own fault
 }
 
 // masked reports whether another fault partitions the link.
-func (c overlap) hidden() bool { return c.now.Partition }
+func (c overlap) masked() bool { return c.others.Partition }
 
 // impairmentHistory returns the impairments that faults requested on a link between from and to, as stretches without a
 // change.
-func (b *Bench) onLink(l fault.Link, from, to time.Time) []fault.Stretch[wire.Impairment] {
-	return fault.Together(b.links.Timeline(l).Between(from, to), b.netems.Timeline(l).Between(from, to))
+func (b *Bench) impairmentHistory(l fault.Link, from, to time.Time) []fault.Stretch[wire.Impairment] {
+	return fault.Together(b.linkFaults.Timeline(l).Between(from, to), b.netemFaults.Timeline(l).Between(from, to))
 }
 
 // longestStable returns the longest period between from and to in which the impairments of a link did not change, and
 // those impairments.
-func (b *Bench) steady(l fault.Link, from, to time.Time) (start, end time.Time, asked []wire.Impairment) {
-	if s, ok := fault.Longest(b.onLink(l, from, to)); ok {
+func (b *Bench) longestStable(l fault.Link, from, to time.Time) (start, end time.Time, asked []wire.Impairment) {
+	if s, ok := fault.Longest(b.impairmentHistory(l, from, to)); ok {
 		return s.From, s.To, s.Asked
 	}
-	return from, from, slices.Concat(b.links.Timeline(l).At(from), b.netems.Timeline(l).At(from))
+	return from, from, slices.Concat(b.linkFaults.Timeline(l).At(from), b.netemFaults.Timeline(l).At(from))
 }
 
 // impairmentHistory is like [Bench.impairmentHistory], but only for the faults whose filters select the meter's probes.
-func (m *linkMeter) onLink(l fault.Link, from, to time.Time) []fault.Stretch[wire.Impairment] {
-	return m.selecting(m.b.onLink(l, from, to))
+func (m *linkMeter) impairmentHistory(l fault.Link, from, to time.Time) []fault.Stretch[wire.Impairment] {
+	return m.affectingProbes(m.b.impairmentHistory(l, from, to))
 }
 
 // longestStable is like [Bench.longestStable], but only for the faults whose filters select the meter's probes.
-func (m *linkMeter) steady(l fault.Link, from, to time.Time) (start, end time.Time, asked []wire.Impairment) {
-	if s, ok := fault.Longest(m.onLink(l, from, to)); ok {
+func (m *linkMeter) longestStable(l fault.Link, from, to time.Time) (start, end time.Time, asked []wire.Impairment) {
+	if s, ok := fault.Longest(m.impairmentHistory(l, from, to)); ok {
 		return s.From, s.To, s.Asked
 	}
-	_, _, asked = m.b.steady(l, from, from)
-	return from, from, m.selecting([]fault.Stretch[wire.Impairment]{{Asked: asked}})[0].Asked
+	_, _, asked = m.b.longestStable(l, from, from)
+	return from, from, m.affectingProbes([]fault.Stretch[wire.Impairment]{{Asked: asked}})[0].Asked
 }
 
 // affectingProbes keeps the impairments that apply to the meter's probes, and removes their filters.
-func (m *linkMeter) selecting(all []fault.Stretch[wire.Impairment]) []fault.Stretch[wire.Impairment] {
-	all = without(all, func(imp wire.Impairment) bool { return !imp.Match.Matches(m.packet) })
+func (m *linkMeter) affectingProbes(all []fault.Stretch[wire.Impairment]) []fault.Stretch[wire.Impairment] {
+	all = omitRequests(all, func(imp wire.Impairment) bool { return !imp.Match.Matches(m.packet) })
 	for _, s := range all {
 		for i := range s.Asked {
 			s.Asked[i].Match = wire.Filter{}
@@ -65,7 +65,7 @@ func (m *linkMeter) selecting(all []fault.Stretch[wire.Impairment]) []fault.Stre
 
 // omitRequests returns a copy of the stretches without the requests for which omit returns true. Adjacent stretches
 // that differ only in those requests are merged.
-func without[V comparable](all []fault.Stretch[V], omit func(V) bool) (out []fault.Stretch[V]) {
+func omitRequests[V comparable](all []fault.Stretch[V], omit func(V) bool) (out []fault.Stretch[V]) {
 	for i, s := range all {
 		omitted := i > 0 && (slices.ContainsFunc(s.Asked, omit) || slices.ContainsFunc(all[i-1].Asked, omit))
 		s.Asked = slices.DeleteFunc(slices.Clone(s.Asked), omit)
@@ -81,83 +81,83 @@ func without[V comparable](all []fault.Stretch[V], omit func(V) bool) (out []fau
 // An overlapPeriod is a time range in which all packets sent on a link had the same impairment.
 type overlapPeriod struct {
 	fault.Spans
-	with wire.Impairment // the fault-free impairment combined with the active faults
-	free bool            // true if no fault was active
+	impairment wire.Impairment // the fault-free impairment combined with the active faults
+	faultFree  bool            // true if no fault was active
 }
 
 // periods returns the periods of constant impairment on probed link i between from and to. It leaves out the time just
 // before a change, because packets sent then may be affected by the change. It also leaves out the time after a change
 // in which packets queue behind those that an ended fault still delays.
 func (m *linkMeter) periods(i int, from, to time.Time) (out []overlapPeriod) {
-	all := m.onLink(m.probes.links[i], fault.Earliest(m.began, from), to)
+	all := m.impairmentHistory(m.probes.links[i], fault.Earliest(m.began, from), to)
 	var held time.Duration
 	for k, s := range all {
-		with, _ := m.b.beside(m.probes.links[i], s.Asked, wire.Impairment{})
-		slowest := m.law(with)(0.999)
+		imp, _ := m.b.composeImpairments(m.probes.links[i], s.Asked, wire.Impairment{})
+		slowest := m.delayDist(imp)(0.999)
 		start, end := s.From.Add(held), s.To
 		if k+1 < len(all) {
-			end = end.Add(-slowest - probeSkip)
+			end = end.Add(-slowest - inFlightMargin)
 		}
 		held = 0
-		if with.Jitter > 0 || with.Trace != "" { // with a constant delay, the held packets leave when the fault ends
+		if imp.Jitter > 0 || imp.Trace != "" { // with a constant delay, the held packets leave when the fault ends
 			held = slowest
 		}
 		start, end = fault.Latest(start, from), fault.Earliest(end, to)
 		if end.After(start) {
-			out = append(out, overlapPeriod{fault.Spans{{From: start, To: end}}, with, len(s.Asked) == 0})
+			out = append(out, overlapPeriod{fault.Spans{{From: start, To: end}}, imp, len(s.Asked) == 0})
 		}
 	}
 	return out
 }
 
 // faultFreeProbes returns the probes of link i that were sent during the measurement while that link had no fault.
-func (m *linkMeter) untouched(i int, patience time.Duration) []datagram {
-	if len(m.looks) == 0 {
+func (m *linkMeter) faultFreeProbes(i int, timeout time.Duration) []datagram {
+	if len(m.spans) == 0 {
 		return nil
 	}
 	var free fault.Spans
-	for _, s := range m.periods(i, m.looks[0].From, m.looks[len(m.looks)-1].To) {
-		if s.free {
+	for _, s := range m.periods(i, m.spans[0].From, m.spans[len(m.spans)-1].To) {
+		if s.faultFree {
 			free = append(free, s.Spans...)
 		}
 	}
-	return m.probes.sentIn(i, m.looks.And(free), patience)
+	return m.probes.sentIn(i, m.spans.And(free), timeout)
 }
 
 // composeImpairments returns the combined impairment of a link without and with the fault own, given the requests of
 // all active faults. Both results include the link's fault-free impairment.
-func (b *Bench) beside(l fault.Link, asked []wire.Impairment, own wire.Impairment) (others, all wire.Impairment) {
+func (b *Bench) composeImpairments(l fault.Link, requests []wire.Impairment, own wire.Impairment) (others, all wire.Impairment) {
 	healthy := b.healthy(l)
-	i := slices.Index(asked, own)
+	i := slices.Index(requests, own)
 	if i < 0 || own == (wire.Impairment{}) { // own is not among the requests if its provider did nothing
-		return wire.Compose(append(slices.Clone(asked), healthy)...), wire.Compose(append(slices.Clone(asked), own, healthy)...)
+		return wire.Compose(append(slices.Clone(requests), healthy)...), wire.Compose(append(slices.Clone(requests), own, healthy)...)
 	}
-	rest := slices.Delete(slices.Clone(asked), i, i+1)
-	return wire.Compose(append(rest, healthy)...), wire.Compose(append(slices.Clone(asked), healthy)...)
+	rest := slices.Delete(slices.Clone(requests), i, i+1)
+	return wire.Compose(append(rest, healthy)...), wire.Compose(append(slices.Clone(requests), healthy)...)
 }
 
 // linkDelay returns the p99.9 delay that the current impairments cause on a link.
-func (b *Bench) slowness(l fault.Link) time.Duration {
+func (b *Bench) linkDelay(l fault.Link) time.Duration {
 	now := time.Now()
-	_, _, asked := b.steady(l, now, now)
-	with, _ := b.beside(l, asked, wire.Impairment{})
-	return distributionOf(with)(0.999)
+	_, _, asked := b.longestStable(l, now, now)
+	imp, _ := b.composeImpairments(l, asked, wire.Impairment{})
+	return distributionOf(imp)(0.999)
 }
 
 // distributionOf returns the distribution of the delay that an impairment causes.
 func distributionOf(imp wire.Impairment) fault.Distribution {
 	spread := func(q float64) time.Duration { // quantile function of the jitter, centered on the mean
 		q = min(max(q, 1e-6), 1-1e-6)
-		var of float64 // in multiples of imp.Jitter
+		var deviation float64 // in multiples of imp.Jitter
 		switch imp.Dist {
 		case wire.Normal:
-			of = math.Sqrt2 * math.Erfinv(2*q-1)
+			deviation = math.Sqrt2 * math.Erfinv(2*q-1)
 		case wire.Pareto: // shape 3, normalized to mean 0 and standard deviation 1
-			of = (math.Cbrt(1/(1-q)) - 1.5) / (math.Sqrt(3) / 2)
+			deviation = (math.Cbrt(1/(1-q)) - 1.5) / (math.Sqrt(3) / 2)
 		default:
-			of = 2*q - 1
+			deviation = 2*q - 1
 		}
-		return time.Duration(of * float64(imp.Jitter))
+		return time.Duration(deviation * float64(imp.Jitter))
 	}
 	trace := imp.Recorded()
 	if trace == nil && imp.Reorder == 0 {
@@ -185,7 +185,7 @@ func frac(x float64) float64 { return x - math.Floor(x) }
 
 // lossRate returns the fraction of packets that an impairment drops or corrupts. It does not include drops from a full
 // queue.
-func lostBy(imp wire.Impairment) float64 {
+func lossRate(imp wire.Impairment) float64 {
 	pass := (1 - imp.Loss) * (1 - imp.GE.Mean()) * (1 - imp.Corrupt)
 	if imp.LossEvery > 0 {
 		pass *= 1 - 1/float64(imp.LossEvery)
@@ -195,14 +195,14 @@ func lostBy(imp wire.Impairment) float64 {
 
 // duplicateRate returns the fraction of the arriving packets that arrive twice. It allows for each copy being corrupted
 // independently.
-func twinnedBy(imp wire.Impairment) float64 {
+func duplicateRate(imp wire.Impairment) float64 {
 	p := imp.Duplicate
 	c := imp.Corrupt
 	return p * (1 - c) / (1 + p*c)
 }
 
 // jitterReorders reports whether the jitter or the delay trace of an impairment reorders packets.
-func scrambled(imp wire.Impairment) bool {
+func jitterReorders(imp wire.Impairment) bool {
 	return !imp.Ordered && (imp.Jitter > 0 || imp.Trace != "")
 }
 
@@ -217,7 +217,7 @@ func burstiness(imp wire.Impairment) float64 {
 }
 
 // lossStdErr returns the standard error of a loss rate p measured on n packets, allowing for the bursts of imp.
-func lossError(imp wire.Impairment, p float64, n int) float64 {
+func lossStdErr(imp wire.Impairment, p float64, n int) float64 {
 	inBursts := (burstiness(imp)*burstiness(imp) - 1) * imp.GE.Mean() * (1 - imp.GE.Mean())
 	return math.Sqrt((p*(1-p) + inBursts) / float64(max(n, 1)))
 }

@@ -13,12 +13,12 @@ import (
 
 // TestLongestStableFindsLongestUnchangedPeriod checks that, if another fault changes during a baseline, the longest
 // unchanged part is returned together with its impairments.
-func TestSteadyIsTheLongestTimeWithoutAChange(t *testing.T) {
+func TestLongestStableFindsLongestUnchangedPeriod(t *testing.T) {
 	l, begin := fault.Link{From: "n1", To: "n2"}, time.Now()
 	at := func(ms int) time.Time { return begin.Add(time.Duration(ms) * time.Millisecond) }
 	a, b := wire.Impairment{Delay: 5 * testTick}, wire.Impairment{Loss: 0.1}
 	bench := &Bench{Bench: &fault.Bench{}}
-	bench.links.Past = map[fault.Link]*fault.Timeline[wire.Impairment]{l: {Changes: []fault.Change[wire.Impairment]{
+	bench.linkFaults.Past = map[fault.Link]*fault.Timeline[wire.Impairment]{l: {Changes: []fault.Change[wire.Impairment]{
 		{Begun: at(100), Done: at(101), Asked: []wire.Impairment{a}},
 		{Begun: at(300), Done: at(302), Asked: []wire.Impairment{a, b}},
 		{Begun: at(900), Done: at(901), Asked: nil},
@@ -34,7 +34,7 @@ func TestSteadyIsTheLongestTimeWithoutAChange(t *testing.T) {
 		{950, 950, 950, 950, 0},
 		{400, 400, 400, 400, 2},
 	} {
-		start, end, asked := bench.steady(l, at(tt.from), at(tt.to))
+		start, end, asked := bench.longestStable(l, at(tt.from), at(tt.to))
 		if !start.Equal(at(tt.start)) || !end.Equal(at(tt.end)) || len(asked) != tt.asked {
 			t.Errorf("in %d..%d: %v..%v, %d asked for; want %d..%d, %d", tt.from, tt.to, start.Sub(begin), end.Sub(begin), len(asked), tt.start, tt.end, tt.asked)
 		}
@@ -43,11 +43,11 @@ func TestSteadyIsTheLongestTimeWithoutAChange(t *testing.T) {
 
 // TestComposeImpairmentsSeparatesOwnFaultFromOthers checks that the meter's own fault is part of the expected total and
 // not of the others, even if its provider never applied it.
-func TestBesideIsTheOthers(t *testing.T) {
+func TestComposeImpairmentsSeparatesOwnFaultFromOthers(t *testing.T) {
 	own, other := wire.Impairment{Delay: 20 * testTick}, wire.Impairment{Delay: 7 * testTick}
 	b := &Bench{Bench: &fault.Bench{Bed: fault.Bed{Network: plan.Network{Delay: testTick}}}}
 	for _, asked := range [][]wire.Impairment{{own, other}, {other}} {
-		others, all := b.beside(fault.Link{}, asked, own)
+		others, all := b.composeImpairments(fault.Link{}, asked, own)
 		if others.Delay != 8*testTick || all.Delay != 28*testTick {
 			t.Errorf("of %v: others %v, all %v; want 8ms and 28ms", asked, others.Delay, all.Delay)
 		}
@@ -56,33 +56,33 @@ func TestBesideIsTheOthers(t *testing.T) {
 
 // TestExpectedRatesDistinguishFaultFromItsAbsence simulates random packet loss. It also checks that a sample that is
 // too small is recognized.
-func TestExpectationTellsAFaultFromItsAbsence(t *testing.T) {
+func TestExpectedRatesDistinguishFaultFromItsAbsence(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
 	rng := rand.New(rand.NewPCG(3, 4))
 	for _, tt := range []struct {
-		name       string
-		own, other float64
-		n          int
-		tells      bool
+		name            string
+		own, other      float64
+		n               int
+		distinguishable bool
 	}{
 		{"alone", 0.05, 0, 500, true},
 		{"beside as much", 0.05, 0.05, 4000, true},
 		{"beside much more", 0.01, 0.3, 4000, false},
 		{"beside much more, for longer", 0.01, 0.3, 200_000, true},
 	} {
-		m := &shareMeter{kind: kindLost}
-		m.before = []share{{0, 1000}}
-		m.with = []overlap{{
-			now: wire.Impairment{Loss: tt.other},
-			all: wire.Compose(wire.Impairment{Loss: tt.own}, wire.Impairment{Loss: tt.other}),
+		m := &packetEffectMeter{effect: effectLost}
+		m.baselineLoss = []proportion{{0, 1000}}
+		m.overlaps = []overlap{{
+			others:   wire.Impairment{Loss: tt.other},
+			combined: wire.Compose(wire.Impairment{Loss: tt.own}, wire.Impairment{Loss: tt.other}),
 		}}
 		e := m.expect(0, tt.n)
-		if e.tells() != tt.tells {
-			t.Errorf("%s: tells = %v, want %v (%+v)", tt.name, e.tells(), tt.tells, e)
+		if e.distinguishable() != tt.distinguishable {
+			t.Errorf("%s: tells = %v, want %v (%+v)", tt.name, e.distinguishable(), tt.distinguishable, e)
 		}
-		if !tt.tells {
+		if !tt.distinguishable {
 			continue
 		}
 		const rounds = 300
@@ -90,14 +90,14 @@ func TestExpectationTellsAFaultFromItsAbsence(t *testing.T) {
 		for range rounds {
 			with, without := 0, 0
 			for range tt.n {
-				if rng.Float64() < e.with {
+				if rng.Float64() < e.withFault {
 					with++
 				}
-				if rng.Float64() < e.without {
+				if rng.Float64() < e.withoutFault {
 					without++
 				}
 			}
-			if !e.nearer(float64(with)/float64(tt.n)) || e.nearer(float64(without)/float64(tt.n)) {
+			if !e.indicatesFault(float64(with)/float64(tt.n)) || e.indicatesFault(float64(without)/float64(tt.n)) {
 				wrong++
 			}
 		}
@@ -109,33 +109,33 @@ func TestExpectationTellsAFaultFromItsAbsence(t *testing.T) {
 
 // TestMissingLossIsDetectedAcrossManyLinks uses links that each have too few probes for a conclusion, but enough
 // together.
-func TestManyLinksOfWhichNoneLosesAnything(t *testing.T) {
-	m := &shareMeter{kind: kindLost}
-	m.before = []share{{0, 100}}
-	m.with = []overlap{{all: wire.Impairment{Loss: 0.01}}}
+func TestMissingLossIsDetectedAcrossManyLinks(t *testing.T) {
+	m := &packetEffectMeter{effect: effectLost}
+	m.baselineLoss = []proportion{{0, 100}}
+	m.overlaps = []overlap{{combined: wire.Impairment{Loss: 0.01}}}
 	const n = 400
-	var sum expectation
+	var sum expectedRates
 	for i := range 6 {
 		e := m.expect(0, n)
-		if bad, few := e.doubt(share{0, n}, "lost"); bad != "" || few == "" {
+		if bad, few := e.evaluate(proportion{0, n}, "lost"); bad != "" || few == "" {
 			t.Errorf("one link: %q, %q; want too few", bad, few)
 		}
-		sum = sum.and(i*n, e, n)
+		sum = sum.merge(i*n, e, n)
 	}
-	if bad, few := sum.doubt(share{0, 6 * n}, "lost"); bad == "" || few != "" {
+	if bad, few := sum.evaluate(proportion{0, 6 * n}, "lost"); bad == "" || few != "" {
 		t.Errorf("all links: %q, %q; want that nothing is lost", bad, few)
 	}
-	if bad, few := sum.doubt(share{20, 6 * n}, "lost"); bad+few != "" {
+	if bad, few := sum.evaluate(proportion{20, 6 * n}, "lost"); bad+few != "" {
 		t.Errorf("all links, of which some lose: %q, %q", bad, few)
 	}
-	if one := m.expect(0, 6*n); math.Abs(sum.err-one.err) > 1e-9 {
-		t.Errorf("the error of six links is %v, of one with as many probes %v", sum.err, one.err)
+	if one := m.expect(0, 6*n); math.Abs(sum.stdErrWith-one.stdErrWith) > 1e-9 {
+		t.Errorf("the error of six links is %v, of one with as many probes %v", sum.stdErrWith, one.stdErrWith)
 	}
 }
 
 // TestMeanSlopeOfReorderedTrainsGivesPacketGap checks that the mean slope of many trains is right, although jitter
 // makes each single one unreliable.
-func TestSlopeOfTrainsThatOvertake(t *testing.T) {
+func TestMeanSlopeOfReorderedTrainsGivesPacketGap(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	const gap, jitter, trains = 1.2e6, 5e6, 200
 	var mean float64

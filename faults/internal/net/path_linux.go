@@ -79,7 +79,7 @@ func ProbePath(ctx context.Context, at Places, a, b string, opt PathOptions) ([]
 			return nil, err
 		}
 		defer p.close()
-		perSecond := 2 * cmp.Or(opt.Pace, probePace)
+		perSecond := 2 * cmp.Or(opt.Pace, probeRate)
 		p.start(float64(perSecond), func(n int) {
 			if n < int(opt.Ping.Seconds()*float64(perSecond)) {
 				p.send(n%2, probeSize, 1)
@@ -88,10 +88,10 @@ func ProbePath(ctx context.Context, at Places, a, b string, opt PathOptions) ([]
 		if !fault.Sleep(ctx, opt.Ping) {
 			return nil, ctx.Err()
 		}
-		p.settle(ctx)
+		p.awaitInFlight(ctx)
 		for i := range out {
 			p.mu.Lock()
-			out[i].fill(p.sent[i])
+			out[i].addProbeStats(p.sent[i])
 			p.mu.Unlock()
 		}
 	}
@@ -100,7 +100,7 @@ func ProbePath(ctx context.Context, at Places, a, b string, opt PathOptions) ([]
 			break
 		}
 		// A link that carries no TCP is a valid result, so go on to measure the other link.
-		if err := out[i].stream(ctx, at, l, opt.Goodput); err != nil {
+		if err := out[i].measureGoodput(ctx, at, l, opt.Goodput); err != nil {
 			if ctx.Err() != nil {
 				return out, context.Cause(ctx)
 			}
@@ -111,32 +111,32 @@ func ProbePath(ctx context.Context, at Places, a, b string, opt PathOptions) ([]
 }
 
 // awaitInFlight waits for the probes that are still in flight, as long as more of them keep arriving.
-func (p *prober) settle(ctx context.Context) {
-	const patience = 300 * time.Millisecond
+func (p *prober) awaitInFlight(ctx context.Context) {
+	const quietTimeout = 300 * time.Millisecond
 	last := -1
 	at := time.Now()
-	for time.Since(at) < patience && fault.Sleep(ctx, probeRead) {
+	for time.Since(at) < quietTimeout && fault.Sleep(ctx, probeReadInterval) {
 		p.read()
 		p.mu.Lock()
-		came := 0
+		arrived := 0
 		all := 0
 		for _, ps := range p.sent {
-			came += len(delays(ps))
+			arrived += len(delays(ps))
 			all += len(ps)
 		}
 		p.mu.Unlock()
-		if came == all {
+		if arrived == all {
 			return
 		}
-		if came != last {
-			last = came
+		if arrived != last {
+			last = arrived
 			at = time.Now()
 		}
 	}
 }
 
 // addProbeStats fills in the counts and the latency statistics from the probes ps.
-func (x *Path) fill(ps []datagram) {
+func (x *Path) addProbeStats(ps []datagram) {
 	var latest time.Duration
 	for _, p := range ps {
 		x.Sent++
@@ -151,7 +151,7 @@ func (x *Path) fill(ps []datagram) {
 		if p.copies > 1 {
 			x.Duplicated++
 		}
-		if p.damaged {
+		if p.corrupted {
 			x.Damaged++
 		}
 	}
@@ -162,20 +162,20 @@ func (x *Path) fill(ps []datagram) {
 }
 
 // goodputDialTimeout is the timeout for connecting. The kernel retransmits a lost SYN after one second.
-const streamDial = 2500 * time.Millisecond
+const goodputDialTimeout = 2500 * time.Millisecond
 
 // measureGoodput sends on one TCP connection for length, and counts the bytes that the other end reads. It skips the
 // first quarter of that time, because of slow start.
-func (x *Path) stream(ctx context.Context, at endpoints, l fault.Link, length time.Duration) error {
+func (x *Path) measureGoodput(ctx context.Context, at endpoints, l fault.Link, length time.Duration) error {
 	c, err := newCanary(ctx, at, l)
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	c.patience = streamDial
+	c.dialTimeout = goodputDialTimeout
 	near, far, err := c.connect(ctx)
 	if err != nil {
-		return fmt.Errorf("no connection within %s: %w", fault.Short(streamDial), err)
+		return fmt.Errorf("no connection within %s: %w", fault.Short(goodputDialTimeout), err)
 	}
 	defer near.Close()
 	defer far.Close()

@@ -19,7 +19,7 @@ type probeSocket interface {
 type udpSocket struct{ *stamp.Socket }
 
 func (s udpSocket) send(to probeSocket, all []byte, frames [][]byte) {
-	if addr := to.(udpSocket).Addr(); len(all) < segmentFrom || !s.SendSegments(addr, all, len(frames[0])) {
+	if addr := to.(udpSocket).Addr(); len(all) < minSegmentedBytes || !s.SendSegments(addr, all, len(frames[0])) {
 		s.Send(addr, frames)
 	}
 }
@@ -31,15 +31,15 @@ func (s craftedSocket) send(to probeSocket, _ []byte, frames [][]byte) {
 	s.Send(to.(craftedSocket).Crafted, frames)
 }
 
-var lastFlow atomic.Uint32
+var lastFlowID atomic.Uint32
 
 // probeFlow returns the flow of the meter's probes, or the zero value if they use ordinary UDP sockets.
-func (m *linkMeter) flow() stamp.Flow {
+func (m *linkMeter) probeFlow() stamp.Flow {
 	if m.packet.Port == 0 {
 		return stamp.Flow{}
 	}
-	ports := [2]uint16{m.packet.Port, unlistedPort(append(m.b.planned.list(), m.filter))}
-	return stamp.Flow{ID: uint16(lastFlow.Add(1)), Protocol: m.packet.Protocol, Ports: ports}
+	ports := [2]uint16{m.packet.Port, unlistedPort(append(m.b.plannedFilters.list(), m.filter))}
+	return stamp.Flow{ID: uint16(lastFlowID.Add(1)), Protocol: m.packet.Protocol, Ports: ports}
 }
 
 func openProbeSocket(at endpoints, name string, flow stamp.Flow) (probeSocket, error) {
@@ -48,13 +48,13 @@ func openProbeSocket(at endpoints, name string, flow stamp.Flow) (probeSocket, e
 		return nil, err
 	}
 	if flow != (stamp.Flow{}) {
-		s, err := stamp.OpenCrafted(ns, "eth0", flow, probeBuffer)
+		s, err := stamp.OpenCrafted(ns, "eth0", flow, probeBufferSize)
 		if err != nil {
 			return nil, err
 		}
 		return craftedSocket{s}, nil
 	}
-	s, err := stamp.Open(ns, addrOf(at, name), probeBuffer)
+	s, err := stamp.Open(ns, addrOf(at, name), probeBufferSize)
 	if err != nil {
 		return nil, err
 	}
@@ -63,9 +63,9 @@ func openProbeSocket(at endpoints, name string, flow stamp.Flow) (probeSocket, e
 
 // trainsFor calls the function trainsFor with the minimum and maximum size that probes like p can have on this bench.
 func (b *Bench) trainsFor(limit float64, queue int, p wire.Packet) trainShape {
-	least := leastProbe
+	minSize := minProbeSize
 	if p.Port != 0 {
-		least = probeHead + stamp.TCPExtra
+		minSize = probeHeaderSize + stamp.TCPExtra
 	}
-	return trainsFor(limit, queue, least, b.largestProbe())
+	return trainsFor(limit, queue, minSize, b.maxProbeSize())
 }

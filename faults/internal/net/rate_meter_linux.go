@@ -20,13 +20,13 @@ import (
 // (C. Dovrolis et al., IEEE/ACM Trans. Networking 12(6), 2004).
 type rateMeter struct {
 	linkMeter
-	limit  float64 // requested rate limit, in bits per second
-	before float64 // bandwidth of the slowest link at the baseline, in bits per second
+	limit        float64 // requested rate limit, in bits per second
+	baselineRate float64 // bandwidth of the slowest link at the baseline, in bits per second
 	trainShape
 	tick   func(link int) // sends the periodic train on a link; called from one goroutine
-	starts [][]train
+	trains [][]train
 	mu     sync.Mutex // guards trains
-	one    sync.Mutex // ensures that only one train is sent at a time
+	sendMu sync.Mutex // ensures that only one train is sent at a time
 }
 
 // A trainShape describes the packet trains that measure one rate.
@@ -45,31 +45,31 @@ type train struct {
 // Parameters of packet trains. A train lasts long enough to be timed to within 1 %, if the queue can hold it. Trains
 // use at most 5 % of a link's rate, or 10 % on a slow link.
 const (
-	trainLasts  = 5 * time.Millisecond
-	trainLeast  = 4 // minimum length of a train
-	trainMost   = 1 << 20
-	trainShare  = 0.05
-	trainRarest = 2.0 // trains per second, unless that exceeds maxTrainLoadSlowLink
-	trainSlowly = 0.1
-	rateShare   = 0.05
-	rateTrains  = 3                      // fewest trains that allow a conclusion
-	rateVague   = 0.35                   // a measurement with a larger relative error is inconclusive
-	trainTimed  = 100 * time.Microsecond // timing error of a train's first or last packet
+	trainDuration        = 5 * time.Millisecond
+	minTrainPackets      = 4 // minimum length of a train
+	maxTrainBytes        = 1 << 20
+	maxTrainLoad         = 0.05
+	minTrainRate         = 2.0 // trains per second, unless that exceeds maxTrainLoadSlowLink
+	maxTrainLoadSlowLink = 0.1
+	rateTolerance        = 0.05
+	minTrains            = 3                      // fewest trains that allow a conclusion
+	maxRateError         = 0.35                   // a measurement with a larger relative error is inconclusive
+	trainTimingError     = 100 * time.Microsecond // timing error of a train's first or last packet
 )
 
 // trainsFor returns the shape of the trains for a link with a rate of limit bits per second and a queue of queue bytes.
 // Each packet has between minSize and maxSize bytes of payload.
-func trainsFor(limit float64, queue, least, most int) trainShape {
-	bytes := limit * trainLasts.Seconds() / 8
-	s := trainShape{size: min(most, max(int(bytes/8)-headers, least))} // aim for eight packets per train
-	frame := s.size + headers
-	room := trainMost
+func trainsFor(limit float64, queue, minSize, maxSize int) trainShape {
+	bytes := limit * trainDuration.Seconds() / 8
+	s := trainShape{size: min(maxSize, max(int(bytes/8)-frameHeaders, minSize))} // aim for eight packets per train
+	frame := s.size + frameHeaders
+	maxBytes := maxTrainBytes
 	if queue > 0 {
-		room = min(room, queue*2/3)
+		maxBytes = min(maxBytes, queue*2/3)
 	}
-	s.count = max(min(int(bytes)/frame+1, room/frame), trainLeast)
+	s.count = max(min(int(bytes)/frame+1, maxBytes/frame), minTrainPackets)
 	bits := float64(s.count * frame * 8)
-	s.perSecond = min(max(limit*trainShare/bits, min(trainRarest, limit*trainSlowly/bits)), 20)
+	s.perSecond = min(max(limit*maxTrainLoad/bits, min(minTrainRate, limit*maxTrainLoadSlowLink/bits)), 20)
 	return s
 }
 
@@ -86,13 +86,13 @@ func meterRate(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.others = nil
-	m.ask = rateOf
+	m.controlLinks = nil
+	m.impairmentOf = rateOf
 	d = atPeak(d)
-	r := &rateMeter{linkMeter: m, limit: d.Float("limit_bits_per_s"), starts: make([][]train, len(m.links))}
+	r := &rateMeter{linkMeter: m, limit: d.Float("limit_bits_per_s"), trains: make([][]train, len(m.links))}
 	r.trainShape = b.trainsFor(r.limit, queueOf(d), m.packet)
-	r.packet.Size = r.size + ipHeaders
-	r.tick = r.train
+	r.packet.Size = r.size + ipUDPHeaders
+	r.tick = r.sendTrain
 	if d.Has("trace") {
 		return meterTrace(r, d)
 	}
@@ -103,71 +103,71 @@ func (m *rateMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	if err := m.open(); err != nil {
 		return fault.Reading{}, err
 	}
-	m.trains()
-	m.trains() // send twice, so that there is a baseline even if periodic trains are rare
+	m.sendTrains()
+	m.sendTrains() // send twice, so that there is a baseline even if periodic trains are rare
 	perSecond := m.perSecond * float64(len(m.links))
 	// Before the limit applies, trains of this size are a negligible load, so the baseline sends extra ones.
 	m.probes.start(perSecond, func(n int) { m.tick(n % len(m.links)) })
 	for range 3 {
-		if !fault.Sleep(ctx, netBase/4) {
+		if !fault.Sleep(ctx, baselineDuration/4) {
 			return fault.Reading{}, ctx.Err()
 		}
-		m.trains()
+		m.sendTrains()
 	}
-	if !fault.Sleep(ctx, netBase/4) {
+	if !fault.Sleep(ctx, baselineDuration/4) {
 		return fault.Reading{}, ctx.Err()
 	}
 	w := fault.Spans{{From: m.began, To: time.Now()}}
 	n := 0
 	for i, l := range m.links {
-		_, _, asked := m.steady(l, m.began, time.Now())
-		then, _ := m.b.beside(l, asked, wire.Impairment{})
-		m.with = append(m.with, overlap{then: then, now: then, all: then})
-		got := m.outflowOf(i, w)
+		_, _, asked := m.longestStable(l, m.began, time.Now())
+		imp, _ := m.b.composeImpairments(l, asked, wire.Impairment{})
+		m.overlaps = append(m.overlaps, overlap{atBaseline: imp, others: imp, combined: imp})
+		got := m.estimateRate(i, w)
 		n += got.n
-		if got.n > 0 && (m.before == 0 || got.bits < m.before) {
-			m.before = got.bits
+		if got.n > 0 && (m.baselineRate == 0 || got.bits < m.baselineRate) {
+			m.baselineRate = got.bits
 		}
 	}
 	if n == 0 {
 		return fault.Reading{}, errors.New("no probe train arrived")
 	}
-	values := map[string]any{"bits_per_s": m.before, "n": n}
-	m.tcp.baseline(values)
+	values := map[string]any{"bits_per_s": m.baselineRate, "n": n}
+	m.tcp.recordBaseline(values)
 	return fault.Reading{Values: values}, nil
 }
 
 // sendTrains sends one train on every link.
-func (m *rateMeter) trains() {
+func (m *rateMeter) sendTrains() {
 	for i := range m.links {
-		m.train(i)
+		m.sendTrain(i)
 	}
 }
 
-func (m *rateMeter) train(i int) {
-	m.one.Lock()
-	defer m.one.Unlock()
+func (m *rateMeter) sendTrain(i int) {
+	m.sendMu.Lock()
+	defer m.sendMu.Unlock()
 	t := train{sent: time.Now()}
 	t.first = m.probes.send(i, m.size, m.count)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(m.starts[i]) == maxProbes/m.count+1 { // drop the oldest train
-		m.starts[i] = m.starts[i][1:]
+	if len(m.trains[i]) == maxProbes/m.count+1 { // drop the oldest train
+		m.trains[i] = m.trains[i][1:]
 	}
-	m.starts[i] = append(m.starts[i], t)
+	m.trains[i] = append(m.trains[i], t)
 }
 
 // trainsIn returns the trains of link i that were sent and received within one span of w. It does not matter how long
 // they were queued.
-func (m *rateMeter) trainsOf(i int, w fault.Spans) (out [][]datagram) {
+func (m *rateMeter) trainsIn(i int, w fault.Spans) (out [][]datagram) {
 	m.mu.Lock()
-	starts := slices.Clone(m.starts[i])
+	starts := slices.Clone(m.trains[i])
 	m.mu.Unlock()
 	m.probes.read()
 	m.probes.mu.Lock()
 	defer m.probes.mu.Unlock()
 	for _, t := range starts {
-		at := int(t.first) - int(m.probes.first[i])
+		at := int(t.first) - int(m.probes.firstSeq[i])
 		if at < 0 || at+m.count > len(m.probes.sent[i]) {
 			continue
 		}
@@ -180,9 +180,9 @@ func (m *rateMeter) trainsOf(i int, w fault.Spans) (out [][]datagram) {
 }
 
 // trainRates returns the rate in bits per second that each train of link i measured within w.
-func (m *rateMeter) ratesOf(i int, w fault.Spans) (out []float64) {
-	for _, run := range m.trainsOf(i, w) {
-		if r, ok := dispersion(run, m.size+headers); ok {
+func (m *rateMeter) trainRates(i int, w fault.Spans) (out []float64) {
+	for _, run := range m.trainsIn(i, w) {
+		if r, ok := dispersion(run, m.size+frameHeaders); ok {
 			out = append(out, r)
 		}
 	}
@@ -190,30 +190,30 @@ func (m *rateMeter) ratesOf(i int, w fault.Spans) (out []float64) {
 }
 
 // A rateEstimate is the measured bandwidth of a link.
-type outflow struct {
+type rateEstimate struct {
 	bits, sd float64 // the rate and its standard deviation, in bits per second
-	off      float64 // relative error that bits may have
+	relError float64 // relative error that bits may have
 	n        int     // number of usable trains
 }
 
 // estimateRate returns the bandwidth of link i, from its trains within w. If packets are reordered, the dispersion of a
 // train is meaningless. It then fits a line to each train's arrival times, and uses the mean slope.
-func (m *rateMeter) outflowOf(i int, w fault.Spans) outflow {
-	with := m.with[i].all
+func (m *rateMeter) estimateRate(i int, w fault.Spans) rateEstimate {
+	imp := m.overlaps[i].combined
 	// Duplicates also use up the limited rate, and so do packets that are corrupted after the queue.
-	more := (1 + with.Duplicate) / max(1-with.Corrupt, 0.01)
-	if !scrambled(with) && with.Reorder == 0 {
-		got := m.ratesOf(i, w)
-		return outflow{more * stats.Quantile(got, 0.5), more * spreadOf(got), m.tolerance(got), len(got)}
+	overheadFactor := (1 + imp.Duplicate) / max(1-imp.Corrupt, 0.01)
+	if !jitterReorders(imp) && imp.Reorder == 0 {
+		got := m.trainRates(i, w)
+		return rateEstimate{overheadFactor * stats.Quantile(got, 0.5), overheadFactor * robustStdDev(got), m.tolerance(got), len(got)}
 	}
 	var slopes []float64
-	for _, run := range m.trainsOf(i, w) {
+	for _, run := range m.trainsIn(i, w) {
 		if s, ok := slope(run); ok {
 			slopes = append(slopes, s)
 		}
 	}
-	if len(slopes) < rateTrains {
-		return outflow{}
+	if len(slopes) < minTrains {
+		return rateEstimate{}
 	}
 	var mean, sum float64
 	n := float64(len(slopes))
@@ -224,9 +224,9 @@ func (m *rateMeter) outflowOf(i int, w fault.Spans) outflow {
 		sum += (s - mean) * (s - mean)
 	}
 	off := 4 * math.Sqrt(sum/(n-1)/n)
-	bits := more * float64((m.size+headers)*8) * 1e9
+	bits := overheadFactor * float64((m.size+frameHeaders)*8) * 1e9
 	mean = max(mean, off/4, 1) // keep the divisor positive: an unlimited link has a slope of about 0
-	return outflow{bits / mean, bits / mean * math.Sqrt(sum/(n-1)) / mean, rateShare + off/mean, len(slopes)}
+	return rateEstimate{bits / mean, bits / mean * math.Sqrt(sum/(n-1)) / mean, rateTolerance + off/mean, len(slopes)}
 }
 
 // slope returns the time between consecutive packets of a train in nanoseconds, by a least-squares fit. Like
@@ -256,28 +256,28 @@ func slope(run []datagram) (ns float64, ok bool) {
 // dispersion returns the rate at which the packets of a train arrived; frame is their size in bytes. It ignores lost
 // packets: a full queue drops them on entry, and the others still leave at the link's rate.
 func dispersion(run []datagram, frame int) (bitsPerSec float64, ok bool) {
-	var came int
+	var arrived int
 	var first, last time.Duration
 	for _, p := range run {
 		if p.lost() {
 			continue
 		}
-		came++
+		arrived++
 		if first == 0 || p.arrived < first {
 			first = p.arrived
 		}
 		last = max(last, p.arrived)
 	}
-	if came < 3 || came*2 < len(run) {
+	if arrived < 3 || arrived*2 < len(run) {
 		return 0, false
 	}
-	const least = time.Microsecond // the kernel may deliver a train as one packet
-	return float64((came-1)*frame*8) / max(last-first, least).Seconds(), true
+	const minSpread = time.Microsecond // the kernel may deliver a train as one packet
+	return float64((arrived-1)*frame*8) / max(last-first, minSpread).Seconds(), true
 }
 
 // robustStdDev estimates the standard deviation from the interquartile range, assuming a normal distribution. So trains
 // that a busy host has interrupted do not affect it.
-func spreadOf(xs []float64) float64 {
+func robustStdDev(xs []float64) float64 {
 	if len(xs) < 4 {
 		return 0
 	}
@@ -288,101 +288,101 @@ func spreadOf(xs []float64) float64 {
 // tolerance returns the relative error that the median of the train rates got may have. It allows for their scatter,
 // and for the timing error of a short train.
 func (m *rateMeter) tolerance(got []float64) float64 {
-	lasts := float64((m.count-1)*(m.size+headers)*8) / m.limit
-	scatter := 4 * 1.25 * spreadOf(got) / math.Sqrt(float64(max(len(got), 1))) / m.limit
-	return min(rateShare+max(scatter, trainTimed.Seconds()/lasts), 2*rateShare)
+	trainSeconds := float64((m.count-1)*(m.size+frameHeaders)*8) / m.limit
+	scatter := 4 * 1.25 * robustStdDev(got) / math.Sqrt(float64(max(len(got), 1))) / m.limit
+	return min(rateTolerance+max(scatter, trainTimingError.Seconds()/trainSeconds), 2*rateTolerance)
 }
 
 func (m *rateMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	m.limit = d.Float("limit_bits_per_s")
 	var early sync.WaitGroup
-	if len(m.looks) == 0 && m.perSecond < trainRarest {
+	if len(m.spans) == 0 && m.perSecond < minTrainRate {
 		// Send some trains at once: on such a slow link the store soon fills the queue, and later trains are dropped or
 		// outlast the fault.
 		early.Go(func() {
-			for i := 0; i <= rateTrains && fault.Sleep(ctx, trainLasts); i++ {
-				m.trains()
+			for i := 0; i <= minTrains && fault.Sleep(ctx, trainDuration); i++ {
+				m.sendTrains()
 			}
 		})
 	}
-	m.watch(ctx, d)
+	m.observe(ctx, d)
 	early.Wait()
 	m.probes.mu.Lock()
 	bytes := m.probes.bytes
 	m.probes.mu.Unlock()
 	var bad []string
-	few := &fault.Findings{}
+	findings := &fault.Findings{}
 	var all, sds []float64
-	hidden := 0
+	masked := 0
 	n := 0
-	if m.before < m.limit*(1+2*rateShare) {
-		few.Unknown(run.NotReached, "the baseline bandwidth of %s is not clearly above the limit",
-			fault.Rate(m.before))
+	if m.baselineRate < m.limit*(1+2*rateTolerance) {
+		findings.Unknown(run.NotReached, "the baseline bandwidth of %s is not clearly above the limit",
+			fault.Rate(m.baselineRate))
 	}
 	for i, l := range m.links {
-		if m.with[i].hidden() {
-			hidden++
+		if m.overlaps[i].masked() {
+			masked++
 			continue
 		}
-		got := m.outflowOf(i, m.looks)
+		got := m.estimateRate(i, m.spans)
 		n += got.n
 		all = append(all, got.bits)
 		sds = append(sds, got.sd)
-		switch other := m.with[i].now.RateBitsPerSec; {
+		switch other := m.overlaps[i].others.RateBitsPerSec; {
 		case other > 0 && float64(other) <= m.limit:
-			few.Unknown(run.Overlapped, "%s: another limit of %s masks this one",
+			findings.Unknown(run.Overlapped, "%s: another limit of %s masks this one",
 				l, fault.Rate(float64(other)))
-		case got.n < rateTrains:
-			few.TooFew(max(m.timeForTrains(queueOf(d)), 2*m.looks.Length()),
-				"%s: only %d probe trains arrived in %s", l, got.n, fault.Short(max(m.looks.Length(), 0)))
-		case got.off > rateVague:
-			few.TooFew(fault.LongEnough(m.looks.Length(), 1, math.Pow(got.off/rateVague, 2)),
+		case got.n < minTrains:
+			findings.TooFew(max(m.timeForTrains(queueOf(d)), 2*m.spans.Length()),
+				"%s: only %d probe trains arrived in %s", l, got.n, fault.Short(max(m.spans.Length(), 0)))
+		case got.relError > maxRateError:
+			findings.TooFew(fault.LongEnough(m.spans.Length(), 1, math.Pow(got.relError/maxRateError, 2)),
 				"%s: packets are reordered, and %d probe trains are too few to measure the rate within %.0f%%",
-				l, got.n, 100*rateVague)
-		case got.bits > m.limit*(1+got.off) || got.bits < m.limit*(1-got.off):
+				l, got.n, 100*maxRateError)
+		case got.bits > m.limit*(1+got.relError) || got.bits < m.limit*(1-got.relError):
 			bad = append(bad, fmt.Sprintf("%s: %s (p50, n=%d), tolerance %.2g%%", l, fault.Rate(got.bits), got.n,
-				100*got.off))
+				100*got.relError))
 		}
 	}
 	values := map[string]any{"bits_per_s": stats.Quantile(all, 0.5), "sd_bits_per_s": stats.Quantile(sds,
 		0.5), "n": n, "packets": m.count, "probe_bytes": bytes}
 	why := fmt.Sprintf("bandwidth %s (requested %s); %d probe trains of %d packets, sd %s, %d bytes sent%s",
 		fault.Rate(stats.Quantile(all, 0.5)), fault.Rate(m.limit), n, m.count, fault.Rate(stats.Quantile(sds, 0.5)),
-		bytes, m.tcp.measured(values))
-	return settled(values, why, bad, m.alsoHidden(few, hidden))
+		bytes, m.tcp.summarize(values))
+	return judgeWithFindings(values, why, bad, m.noteIfAllMasked(findings, masked))
 }
 
 // timeForTrains returns how long it takes until enough trains have passed a full queue of queue bytes.
 func (m *rateMeter) timeForTrains(queue int) time.Duration {
-	return time.Duration(((rateTrains+1)/m.perSecond + float64(8*queue)/m.limit) * float64(time.Second))
+	return time.Duration(((minTrains+1)/m.perSecond + float64(8*queue)/m.limit) * float64(time.Second))
 }
 
 func (m *rateMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
-	rounds := rateTrains
+	rounds := minTrains
 	for i, l := range m.links {
-		_, _, asked := m.steady(l, from, from)
-		m.with[i].all, _ = m.b.beside(l, asked, wire.Impairment{})
-		if scrambled(m.with[i].all) {
-			rounds = 4 * rateTrains
+		_, _, asked := m.longestStable(l, from, from)
+		m.overlaps[i].combined, _ = m.b.composeImpairments(l, asked, wire.Impairment{})
+		if jitterReorders(m.overlaps[i].combined) {
+			rounds = 4 * minTrains
 		}
 	}
 	for range rounds {
-		m.trains()
+		m.sendTrains()
 		fault.Sleep(ctx, 30*time.Millisecond)
 	}
-	fault.Sleep(ctx, m.slowest())
+	fault.Sleep(ctx, m.maxDelay())
 	to := time.Now()
 	n := 0
 	var all []float64
 	for i, l := range m.links {
-		start, end, asked := m.steady(l, from, to) // other faults may have begun or ended meanwhile
-		m.with[i].all, _ = m.b.beside(l, asked, wire.Impairment{})
-		got := m.outflowOf(i, fault.Spans{{From: start, To: end}})
+		start, end, asked := m.longestStable(l, from, to) // other faults may have begun or ended meanwhile
+		m.overlaps[i].combined, _ = m.b.composeImpairments(l, asked, wire.Impairment{})
+		got := m.estimateRate(i, fault.Spans{{From: start, To: end}})
 		n += got.n
 		all = append(all, got.bits)
-		need := min(2*m.limit, (m.before+m.limit)/2)
-		if other := m.with[i].all; got.n == 0 && !end.Equal(to) || other.Partition || other.RateBitsPerSec > 0 && float64(other.RateBitsPerSec) < need {
+		need := min(2*m.limit, (m.baselineRate+m.limit)/2)
+		if other := m.overlaps[i].combined; got.n == 0 && !end.Equal(to) || other.Partition || other.RateBitsPerSec > 0 && float64(other.RateBitsPerSec) < need {
 			return fault.CannotTell(run.Overlapped, map[string]any{"n": got.n},
 				"%s: other faults mask its bandwidth", l)
 		}
@@ -396,33 +396,33 @@ func (m *rateMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 }
 
 // Again resets the meter for the next fault on the same links.
-func (m *rateMeter) Again() { m.forget() }
+func (m *rateMeter) Again() { m.reset() }
 
 // Raised sends trains until every link is clearly faster than the old limit, or until ctx ends.
 func (m *rateMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	const pause = 100 * time.Millisecond
 	from := time.Now()
 	for {
-		m.trains()
+		m.sendTrains()
 		more := fault.Sleep(ctx, pause)
 		n := 0
-		least := 0.0
+		minRate := 0.0
 		slow := ""
 		for i, l := range m.links {
-			got := m.outflowOf(i, fault.Spans{{From: from, To: time.Now()}})
+			got := m.estimateRate(i, fault.Spans{{From: from, To: time.Now()}})
 			n += got.n
-			if i == 0 || got.bits < least {
-				least = got.bits
+			if i == 0 || got.bits < minRate {
+				minRate = got.bits
 			}
-			if got.n < rateTrains || got.bits <= m.limit*(1+2*rateShare) {
+			if got.n < minTrains || got.bits <= m.limit*(1+2*rateTolerance) {
 				slow = fmt.Sprintf("%s: bandwidth %s over %d probe trains (old limit %s)", l, fault.Rate(got.bits),
 					got.n, fault.Rate(m.limit))
 			}
 		}
-		r := fault.Reading{Values: map[string]any{"bits_per_s": least, "n": n}}
+		r := fault.Reading{Values: map[string]any{"bits_per_s": minRate, "n": n}}
 		switch {
 		case slow == "":
-			return fault.Yes(r.Values, "bandwidth %s over %d probe trains (old limit %s)", fault.Rate(least), n,
+			return fault.Yes(r.Values, "bandwidth %s over %d probe trains (old limit %s)", fault.Rate(minRate), n,
 				fault.Rate(m.limit))
 		case !more:
 			return r, fault.Answer{Why: slow}, nil

@@ -19,7 +19,7 @@ func atPeak(d fault.Dose) fault.Dose {
 	d = d.Clone()
 	d["limit_bits_per_s"] = trace.Peak()
 	if queue := queueOf(d); queue > 0 { // fix the queue size, so that it does not change with the rate
-		d["queue_bytes"] = int64(max(queue, leastQueue))
+		d["queue_bytes"] = int64(max(queue, minQueueBytes))
 	}
 	delete(d, "queue_time_ns")
 	return d
@@ -34,13 +34,13 @@ func atRate(peak fault.Dose, bits int64) fault.Dose {
 }
 
 // A rateProvider injects net.rate with the userspace link emulator. It can also replay a bandwidth trace.
-type rateFault struct{ *netFault }
+type rateProvider struct{ *linkProvider }
 
-func newRate(b *Bench) fault.Provider { return rateFault{newWire(rateOf)(b).(*netFault)} }
+func newRate(b *Bench) fault.Provider { return rateProvider{newWire(rateOf)(b).(*linkProvider)} }
 
-func (f rateFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+func (f rateProvider) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	if !d.Has("trace") {
-		return f.netFault.Inject(ctx, site, d)
+		return f.linkProvider.Inject(ctx, site, d)
 	}
 	began := time.Now()
 	trace, err := plan.ParseRates(d.String("trace"))
@@ -48,7 +48,7 @@ func (f rateFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (f
 		return nil, err
 	}
 	peak := atPeak(d)
-	limit, err := f.netFault.Inject(ctx, site, atRate(peak, trace[0].Bits))
+	limit, err := f.linkProvider.Inject(ctx, site, atRate(peak, trace[0].Bits))
 	if err != nil {
 		return nil, err
 	}
@@ -63,15 +63,15 @@ func (f rateFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (f
 
 // A loopInjection is an injection with a goroutine that keeps changing the fault. heal runs only after that goroutine
 // has ended.
-type looping struct {
+type loopInjection struct {
 	cancel context.CancelFunc
 	done   chan struct{}
 	heal   func(context.Context) error
 }
 
-func startLoop(ctx context.Context, heal func(context.Context) error, loop func(context.Context)) *looping {
+func startLoop(ctx context.Context, heal func(context.Context) error, loop func(context.Context)) *loopInjection {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	l := &looping{cancel, make(chan struct{}), heal}
+	l := &loopInjection{cancel, make(chan struct{}), heal}
 	go func() {
 		defer close(l.done)
 		loop(ctx)
@@ -79,11 +79,11 @@ func startLoop(ctx context.Context, heal func(context.Context) error, loop func(
 	return l
 }
 
-func (l *looping) Set(context.Context, fault.Dose) error {
+func (l *loopInjection) Set(context.Context, fault.Dose) error {
 	return errors.New("a fault with trace or idle cannot be changed; remove it and add another")
 }
 
-func (l *looping) Heal(ctx context.Context) error {
+func (l *loopInjection) Heal(ctx context.Context) error {
 	l.cancel()
 	<-l.done // the wait is bounded, since each step of the loop has a timeout
 	return l.heal(ctx)

@@ -28,26 +28,26 @@ type traceMeter struct {
 }
 
 const (
-	traceSlack  = 30 * time.Millisecond // how late a step may begin
-	traceTrains = 17.0                  // per second; an odd rate, so that trains do not synchronize with the steps
-	traceMisses = 0.1                   // fraction of the steps that may be wrong, since each has few trains
-	traceOutage = 100e3                 // rate in bit/s that sizes the trains while the trace's rate is 0
-	traceShown  = 6                     // number of steps that the summary lists
+	traceStepSlack       = 30 * time.Millisecond // how late a step may begin
+	maxTraceTrainRate    = 17.0                  // per second; an odd rate, so that trains do not synchronize with the steps
+	maxWrongStepFraction = 0.1                   // fraction of the steps that may be wrong, since each has few trains
+	outageTrainRate      = 100e3                 // rate in bit/s that sizes the trains while the trace's rate is 0
+	maxStepsShown        = 6                     // number of steps that the summary lists
 )
 
 func meterTrace(m *rateMeter, d fault.Dose) (fault.Meter, error) {
 	trace, err := plan.ParseRates(d.String("trace"))
 	t := &traceMeter{Meter: m, rate: m, trace: trace, peak: d}
 	usual := m.trainShape
-	m.perSecond = traceTrains
+	m.perSecond = maxTraceTrainRate
 	due := make([]float64, len(m.links)) // trains that are due on each link, including fractions
 	m.tick = func(i int) {
 		shape := usual
 		if fired := t.fired.Load(); fired != nil {
 			step, _ := trace.At(time.Since(*fired))
-			shape = m.b.trainsFor(cmp.Or(float64(step.Bits), traceOutage), queueOf(d), m.packet)
+			shape = m.b.trainsFor(cmp.Or(float64(step.Bits), outageTrainRate), queueOf(d), m.packet)
 		}
-		due[i] += min(shape.perSecond/traceTrains, 1)
+		due[i] += min(shape.perSecond/maxTraceTrainRate, 1)
 		if due[i] >= 1 {
 			due[i]--
 			m.probes.send(i, shape.size, shape.count)
@@ -68,13 +68,13 @@ func (t *traceMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 // A stepReading holds the rates that trains measured during one step of a trace on one link.
 type stepReading struct {
 	plan.RateStep
-	rates []float64
-	off   int // number of trains outside the tolerance
+	rates    []float64
+	outliers int // number of trains outside the tolerance
 }
 
 // contradicted reports whether most of the step's trains are outside the tolerance. Single trains are ignored, because
 // an interrupted sender stretches them.
-func (s *stepReading) wrong() bool { return 2*s.off > len(s.rates) }
+func (s *stepReading) contradicted() bool { return 2*s.outliers > len(s.rates) }
 
 // readSteps assigns trains to the steps of a trace that began at fired. others is the link's impairment without the
 // trace.
@@ -87,22 +87,22 @@ func readSteps(trace plan.RateTrace, fired time.Time, probes []datagram, others 
 		s := steps[step.At]
 		s.rates = append(s.rates, bits)
 		if off {
-			s.off++
+			s.outliers++
 		}
 	}
 	for len(probes) > 0 {
 		n := 1
-		for n < len(probes) && probes[n].wall == probes[0].wall {
+		for n < len(probes) && probes[n].sentWall == probes[0].sentWall {
 			n++
 		}
 		train := probes[:n]
 		probes = probes[n:]
 		sent := train[0].sent.Sub(fired)
-		left := beyond(delays(train), others.Delay-sent) // when each packet left the queue, relative to fired
-		frame := int(train[0].size) + headers
+		departures := subtractDelay(delays(train), others.Delay-sent) // when each packet left the queue, relative to fired
+		frame := int(train[0].size) + frameHeaders
 		bits, timed := dispersion(train, frame)
-		if step, end := trace.At(sent); step.Bits == 0 && sent >= step.At+traceSlack && sent < end-traceSlack {
-			if len(left) > 0 && slices.Min(left) < end-traceSlack {
+		if step, end := trace.At(sent); step.Bits == 0 && sent >= step.At+traceStepSlack && sent < end-traceStepSlack {
+			if len(departures) > 0 && slices.Min(departures) < end-traceStepSlack {
 				add(step, bits, true)
 			} else {
 				add(step, 0, false)
@@ -111,14 +111,14 @@ func readSteps(trace plan.RateTrace, fired time.Time, probes []datagram, others 
 		if !timed {
 			continue
 		}
-		step, end := trace.At(slices.Min(left))
+		step, end := trace.At(slices.Min(departures))
 		if other := others.RateBitsPerSec; other > 0 && other <= step.Bits || step.Bits == 0 {
 			continue
 		}
 		want := float64(step.Bits)
-		lasts := float64((len(left)-1)*frame*8) / want
-		tolerance := 2*rateShare + trainTimed.Seconds()/lasts
-		if slices.Min(left) >= step.At+traceSlack && slices.Max(left) < end && tolerance < rateVague {
+		trainSeconds := float64((len(departures)-1)*frame*8) / want
+		tolerance := 2*rateTolerance + trainTimingError.Seconds()/trainSeconds
+		if slices.Min(departures) >= step.At+traceStepSlack && slices.Max(departures) < end && tolerance < maxRateError {
 			bits *= (1 + others.Duplicate) / max(1-others.Corrupt, 0.01)
 			add(step, bits, bits < want*(1-tolerance) || bits > want*(1+tolerance))
 		}
@@ -128,21 +128,21 @@ func readSteps(trace plan.RateTrace, fired time.Time, probes []datagram, others 
 
 // otherImpairments returns the longest span since the injection in which only the trace changed on a link, and the
 // link's impairment without the trace during that span.
-func (t *traceMeter) others(l fault.Link, fired time.Time) (fault.Spans, wire.Impairment) {
+func (t *traceMeter) otherImpairments(l fault.Link, fired time.Time) (fault.Spans, wire.Impairment) {
 	own := map[wire.Impairment]bool{}
 	limit, _ := rateOf(t.peak) // the parameters were injected, so they are valid
 	for _, step := range t.trace {
 		limit.RateBitsPerSec = max(step.Bits, 1)
 		own[limit] = true
 	}
-	all := t.rate.onLink(l, fired, time.Now())
-	s, _ := fault.Longest(without(all, func(imp wire.Impairment) bool { return own[imp] }))
-	others, _ := t.rate.b.beside(l, s.Asked, wire.Impairment{})
+	all := t.rate.impairmentHistory(l, fired, time.Now())
+	s, _ := fault.Longest(omitRequests(all, func(imp wire.Impairment) bool { return own[imp] }))
+	others, _ := t.rate.b.composeImpairments(l, s.Asked, wire.Impairment{})
 	return fault.Spans{{From: s.From, To: s.To}}, others
 }
 
 // hadNonzeroRate reports whether the trace has a step with a rate above 0 that begins before the time by.
-func (t *traceMeter) flowed(by time.Duration) bool {
+func (t *traceMeter) hadNonzeroRate(by time.Duration) bool {
 	return slices.ContainsFunc(t.trace, func(s plan.RateStep) bool { return s.Bits > 0 && s.At < by })
 }
 
@@ -155,22 +155,22 @@ func (t *traceMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	var requested, measured float64
 	var steps, trains, missed int
 	for i, l := range t.rate.links {
-		span, others := t.others(l, fired)
-		if others.Partition || scrambled(others) || others.Reorder > 0 || others.Jitter > 0 {
+		span, others := t.otherImpairments(l, fired)
+		if others.Partition || jitterReorders(others) || others.Reorder > 0 || others.Jitter > 0 {
 			found.Unknown(run.Overlapped, "%s: jitter, reordering or a partition masks the rate", l)
 			continue
 		}
-		read := readSteps(t.trace, fired, t.rate.probes.look(i, span, others.Delay+arriveBy), others)
+		read := readSteps(t.trace, fired, t.rate.probes.completedIn(i, span, others.Delay+arrivalTimeout), others)
 		var wrong []string
 		n := 0
 		for _, s := range read {
 			got := stats.Quantile(s.rates, 0.5)
 			text := fmt.Sprintf("%s at %s (requested %s)", fault.Rate(got), fault.Short(s.At),
 				fault.Rate(float64(s.Bits)))
-			if s.wrong() {
+			if s.contradicted() {
 				wrong = append(wrong, text)
 			}
-			if i == 0 && len(shown) < traceShown {
+			if i == 0 && len(shown) < maxStepsShown {
 				shown = append(shown, text)
 			}
 			n += len(s.rates)
@@ -181,11 +181,11 @@ func (t *traceMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		trains += n
 		missed += len(wrong)
 		switch {
-		case n < rateTrains:
+		case n < minTrains:
 			found.TooFew(2*time.Since(fired), "%s: only %d probe trains could be timed", l, n)
-		case float64(len(wrong)) > traceMisses*float64(len(read)):
+		case float64(len(wrong)) > maxWrongStepFraction*float64(len(read)):
 			found.Wrong("%s: %d of %d steps are beyond the tolerance, first %s", l, len(wrong), len(read), wrong[0])
-		case t.flowed(time.Since(fired)) && !slices.ContainsFunc(read, func(s *stepReading) bool { return s.Bits > 0 }):
+		case t.hadNonzeroRate(time.Since(fired)) && !slices.ContainsFunc(read, func(s *stepReading) bool { return s.Bits > 0 }):
 			found.TooFew(2*time.Since(fired), "%s: no probe train could be timed at a rate above 0", l)
 		}
 	}
@@ -197,5 +197,5 @@ func (t *traceMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	if len(shown) > 0 {
 		why += "; " + strings.Join(shown, ", ")
 	}
-	return found.Answer(values, fmt.Sprintf("%s; %d probe trains%s", why, trains, t.rate.tcp.measured(values)))
+	return found.Answer(values, fmt.Sprintf("%s; %d probe trains%s", why, trains, t.rate.tcp.summarize(values)))
 }

@@ -23,7 +23,7 @@ func (b *Bench) injectReset(ctx context.Context, site fault.Site, d fault.Dose) 
 	if err != nil {
 		return nil, err
 	}
-	r := &resetting{watch: watch, drops: &b.drops, done: make(chan struct{}), every: d.Duration("every")}
+	r := &resetInjection{watch: watch, drops: &b.drops, done: make(chan struct{}), interval: d.Duration("every")}
 	if err = ctx.Err(); err == nil {
 		err = r.reset()
 	}
@@ -31,31 +31,31 @@ func (b *Bench) injectReset(ctx context.Context, site fault.Site, d fault.Dose) 
 		r.watch.close()
 		return nil, err
 	}
-	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	loopCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	r.cancel = cancel
-	go r.run(own)
-	if r.every <= 0 {
-		return onceReset{r}, nil
+	go r.run(loopCtx)
+	if r.interval <= 0 {
+		return singleReset{r}, nil
 	}
 	return r, nil
 }
 
 // A resetInjection resets the selected connections, once or periodically.
-type resetting struct {
-	watch  *tcpWatch
-	drops  *dropCounts
-	every  time.Duration
-	cancel context.CancelFunc
-	done   chan struct{}
+type resetInjection struct {
+	watch    *tcpWatch
+	drops    *dropCounts
+	interval time.Duration
+	cancel   context.CancelFunc
+	done     chan struct{}
 }
 
-func (r *resetting) run(ctx context.Context) {
+func (r *resetInjection) run(ctx context.Context) {
 	defer close(r.done)
 	defer r.watch.close()
-	if r.every <= 0 {
+	if r.interval <= 0 {
 		return
 	}
-	t := time.NewTicker(r.every)
+	t := time.NewTicker(r.interval)
 	defer t.Stop()
 	for {
 		select {
@@ -69,7 +69,7 @@ func (r *resetting) run(ctx context.Context) {
 
 // reset destroys all selected connections on the links. It is no error if a connection closes by itself in the
 // meantime.
-func (r *resetting) reset() error {
+func (r *resetInjection) reset() error {
 	var errs []error
 	r.drops.addRound(r.watch)
 	for _, c := range r.watch.onLinks() {
@@ -81,10 +81,10 @@ func (r *resetting) reset() error {
 }
 
 // Set does nothing, since a reset has no intensity.
-func (r *resetting) Set(context.Context, fault.Dose) error { return nil }
+func (r *resetInjection) Set(context.Context, fault.Dose) error { return nil }
 
 // Heal stops the periodic resets. Reconnecting is up to the target.
-func (r *resetting) Heal(ctx context.Context) error {
+func (r *resetInjection) Heal(ctx context.Context) error {
 	r.cancel()
 	select {
 	case <-r.done:
@@ -95,15 +95,15 @@ func (r *resetting) Heal(ctx context.Context) error {
 }
 
 // A singleReset is a reset that does not repeat, and so is done at once.
-type onceReset struct{ *resetting }
+type singleReset struct{ *resetInjection }
 
-func (r onceReset) Done() <-chan struct{} { return r.done }
+func (r singleReset) Done() <-chan struct{} { return r.done }
 
 // A resetMeter checks that probe connections end, and that they end with a reset.
 type resetMeter struct {
 	linkMeter
-	every time.Duration
-	conns *canarySet
+	interval time.Duration
+	conns    *canarySet
 }
 
 func meterReset(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -111,15 +111,15 @@ func meterReset(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		return meterIdle(b, site, d, true)
 	}
 	m, err := newConnMeter(b, site, d)
-	m.others = nil
-	return &resetMeter{linkMeter: m, every: d.Duration("every")}, err
+	m.controlLinks = nil
+	return &resetMeter{linkMeter: m, interval: d.Duration("every")}, err
 }
 
 func (m *resetMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	m.tcp = watchTCP(m.b, m.links)
 	m.tcp.filter = m.filter
 	values := map[string]any{"n": len(m.links)}
-	m.tcp.baseline(values) // before opening probe connections, so that only the target's are counted
+	m.tcp.recordBaseline(values) // before opening probe connections, so that only the target's are counted
 	var err error
 	m.conns, err = openCanaries(ctx, m.b, m.links, m.filter.Ports[0])
 	return fault.Reading{Values: values}, err
@@ -129,36 +129,36 @@ func (m *resetMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 func (m *resetMeter) Undone(context.Context, fault.Dose) string { return "" }
 
 // resetNoticeTimeout is a generous limit on the time until both ends of a connection notice a reset.
-const resetWithin = time.Second
+const resetNoticeTimeout = time.Second
 
 func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	if m.every > 0 {
-		m.watch(ctx, d)
+	if m.interval > 0 {
+		m.observe(ctx, d)
 	} else { // a single reset has already happened, or is about to
-		for end := time.Now().Add(resetWithin); time.Now().Before(end) && m.fewest() == 0; {
-			fault.Sleep(context.WithoutCancel(ctx), canaryRedial)
+		for end := time.Now().Add(resetNoticeTimeout); time.Now().Before(end) && m.minEndings() == 0; {
+			fault.Sleep(context.WithoutCancel(ctx), canaryRedialDelay)
 		}
 	}
 	resets := 0
-	polite := 0
+	orderlyCloses := 0
 	fewest := -1
-	turn := m.looks.Length() // time from one reset to the next
+	measuredInterval := m.spans.Length() // time from one reset to the next
 	var bad []string
 	for _, c := range m.conns.canaries {
 		n := 0
 		both := slices.Contains(m.links, fault.Link{From: c.link.To, To: c.link.From})
 		c.mu.Lock()
-		for _, e := range c.ends {
-			if e.reset(both) {
+		for _, e := range c.endings {
+			if e.isReset(both) {
 				n++
 				continue
 			}
-			polite++
+			orderlyCloses++
 			bad = append(bad, fmt.Sprintf("%s: a connection closed without a reset: %v locally, %v remotely", c.link,
 				e.near, e.far))
 		}
-		if last := len(c.ends) - 1; last > 0 {
-			turn = c.ends[last].at.Sub(c.ends[0].at) / time.Duration(last)
+		if last := len(c.endings) - 1; last > 0 {
+			measuredInterval = c.endings[last].at.Sub(c.endings[0].at) / time.Duration(last)
 		}
 		c.mu.Unlock()
 		resets += n
@@ -169,30 +169,30 @@ func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			bad = append(bad, fmt.Sprintf("%s: the probe connection was not reset", c.link))
 		}
 	}
-	if want := int(m.looks.Length()/max(m.every, 1)) * 2 / 3; m.every > 0 && fewest < want {
+	if want := int(m.spans.Length()/max(m.interval, 1)) * 2 / 3; m.interval > 0 && fewest < want {
 		bad = append(bad, fmt.Sprintf("a probe connection had only %d resets in %s (requested every %s)", fewest,
-			fault.Short(m.looks.Length()), fault.Short(m.every)))
+			fault.Short(m.spans.Length()), fault.Short(m.interval)))
 	}
 	left := len(m.tcp.surviving(m.tcp.conns()))
 	if left > 0 {
-		bad = append(bad, fmt.Sprintf("%d of the target's %d connections survived", left, len(m.tcp.base)))
+		bad = append(bad, fmt.Sprintf("%d of the target's %d connections survived", left, len(m.tcp.baselineConns)))
 	}
 	values := map[string]any{
-		"resets": resets, "looked_ns": int64(m.looks.Length()), "every_ns": int64(turn),
-		"n": len(m.conns.canaries), "tcp_conns": len(m.tcp.base), "tcp_gone": len(m.tcp.base) - left,
+		"resets": resets, "looked_ns": int64(m.spans.Length()), "every_ns": int64(measuredInterval),
+		"n": len(m.conns.canaries), "tcp_conns": len(m.tcp.baselineConns), "tcp_gone": len(m.tcp.baselineConns) - left,
 	}
 	why := fmt.Sprintf("%s on %s; %d of the target's %d connections were closed",
-		fault.Plural(resets, "reset"), fault.Plural(len(m.conns.canaries), "probe connection"), len(m.tcp.base)-left,
-		len(m.tcp.base))
+		fault.Plural(resets, "reset"), fault.Plural(len(m.conns.canaries), "probe connection"), len(m.tcp.baselineConns)-left,
+		len(m.tcp.baselineConns))
 	return fault.Judge(values, why, bad)
 }
 
 // minEndings returns the lowest number of ended connections that any canary has seen.
-func (m *resetMeter) fewest() int {
+func (m *resetMeter) minEndings() int {
 	fewest := -1
 	for _, c := range m.conns.canaries {
 		c.mu.Lock()
-		if n := len(c.ends); fewest < 0 || n < fewest {
+		if n := len(c.endings); fewest < 0 || n < fewest {
 			fewest = n
 		}
 		c.mu.Unlock()
@@ -203,14 +203,14 @@ func (m *resetMeter) fewest() int {
 // Relapse waits for one more interval and reports a reset in it. It does so only if resets are so rare that Healed may
 // have checked between two of them.
 func (m *resetMeter) Relapse(ctx context.Context) string {
-	if m.every <= time.Second/2 {
+	if m.interval <= time.Second/2 {
 		return ""
 	}
 	from := time.Now()
-	fault.Sleep(ctx, min(m.every, fault.RelapseWithin))
+	fault.Sleep(ctx, min(m.interval, fault.RelapseWithin))
 	for _, c := range m.conns.canaries {
 		c.mu.Lock()
-		again := len(c.ends) > 0 && c.ends[len(c.ends)-1].at.After(from)
+		again := len(c.endings) > 0 && c.endings[len(c.endings)-1].at.After(from)
 		c.mu.Unlock()
 		if again {
 			return fmt.Sprintf("%s: the probe connection was reset after the heal", c.link)
@@ -221,22 +221,22 @@ func (m *resetMeter) Relapse(ctx context.Context) string {
 
 func (m *resetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
-	fault.Sleep(ctx, max(netHeal, min(2*m.every, time.Second)))
+	fault.Sleep(ctx, max(healCheckDuration, min(2*m.interval, time.Second)))
 	w := fault.Spans{{From: from, To: time.Now()}}
 	n := 0
 	for _, c := range m.conns.canaries {
 		c.mu.Lock()
-		came := w.Count(c.back)
-		for _, e := range c.ends {
+		echoed := w.Count(c.echoed)
+		for _, e := range c.endings {
 			if w.Hold(e.at, e.at) {
-				came = 0
+				echoed = 0
 			}
 		}
 		c.mu.Unlock()
-		if came == 0 {
+		if echoed == 0 {
 			return fault.No(map[string]any{"n": n}, "%s: the probe connection does not stay up", c.link)
 		}
-		n += came
+		n += echoed
 	}
 	return fault.Yes(map[string]any{"n": n}, "new connections stay up (%d bytes echoed)", n)
 }

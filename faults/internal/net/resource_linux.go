@@ -44,19 +44,19 @@ type topologyMeter struct{ delayMeter }
 
 func (m *topologyMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	healthy := m.b.healthy(m.links[0])
-	want := m.law(healthy)
+	want := m.delayDist(healthy)
 	wakeups := fault.StartWakeupProbe(true)
-	fault.Sleep(ctx, want(1)+arriveBy)
+	fault.Sleep(ctx, want(1)+arrivalTimeout)
 	host := fault.DoubleWakeupJitter(wakeups.Stop())
 	sent := fault.Spans{{From: m.began, To: time.Now()}}
 	var found fault.Findings
 	var all []time.Duration
 	for i, l := range m.links {
-		got := delays(m.probes.look(i, sent, want(1)+arriveBy))
+		got := delays(m.probes.completedIn(i, sent, want(1)+arrivalTimeout))
 		all = append(all, got...)
-		if len(got) < delayProbes {
+		if len(got) < minProbes {
 			found.TooFew(time.Second, "%s: only %d probes arrived", l, len(got))
-		} else if why, ok := fits(want, got, 0, healthy.Ordered, delayShare, delayLeast, host); !ok {
+		} else if why, ok := fitsDistribution(want, got, 0, healthy.Ordered, delayRelTolerance, delayAbsTolerance, host); !ok {
 			found.Wrong("%s: %s (n=%d)", l, why, len(got))
 		} else if p50 := stats.Quantile(got, 0.5); p50 < want(0) {
 			// the tolerance alone would accept a short delay that is missing
@@ -67,5 +67,5 @@ func (m *topologyMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 	p99 := stats.Quantile(all, 0.99)
 	return found.Answer(map[string]any{"p50_ns": int64(p50), "p99_ns": int64(p99), "n": len(all)},
 		fmt.Sprintf("one-way latency %s (requested %s); p99 %s, n=%d on %s", fault.Short(p50),
-			fault.Short(healthy.Delay), fault.Short(p99), len(all), m.probed(len(m.links), "link")))
+			fault.Short(healthy.Delay), fault.Short(p99), len(all), m.describeProbed(len(m.links), "link")))
 }

@@ -19,28 +19,28 @@ import (
 
 // A packetEffectMeter measures an effect on a fraction of the packets: loss, duplication, reordering or corruption. It
 // counts probes, which it sends in bursts so that the emulator that delays them wakes up less often.
-type shareMeter struct {
+type packetEffectMeter struct {
 	linkMeter
-	kind   shareKind
-	did    wire.Impairment // the fault's impairment, from the latest call of requestedRate
-	rate   float64         // probes per second on each link
-	damage *damage         // nil unless the meter measures corruption
+	effect    packetEffect
+	own       wire.Impairment  // the fault's impairment, from the latest call of requestedRate
+	rate      float64          // probes per second on each link
+	checksums *checksumCounter // nil unless the meter measures corruption
 }
 
 // A packetEffect is an effect on packets that probes can count.
-type shareKind struct {
-	word string // describes an affected probe in messages, such as "lost"
-	of   func([]datagram) share
+type packetEffect struct {
+	adjective string // describes an affected probe in messages, such as "lost"
+	count     func([]datagram) proportion
 	// expectedRate returns the fraction of probes on which an impairment's effect is visible.
-	by func(wire.Impairment) float64
+	expectedRate func(wire.Impairment) float64
 }
 
 // burstLen is the number of probes sent back to back.
-const burst = 10
+const burstLen = 10
 
 var (
-	kindLost = shareKind{"lost", func(ps []datagram) share { return shareOf(ps, (*datagram).lost) }, lostBy}
-	kindTwin = shareKind{"duplicated", func(ps []datagram) (s share) {
+	effectLost       = packetEffect{"lost", func(ps []datagram) proportion { return countProbes(ps, (*datagram).lost) }, lossRate}
+	effectDuplicated = packetEffect{"duplicated", func(ps []datagram) (s proportion) {
 		for _, p := range ps {
 			if !p.lost() {
 				s.n++
@@ -50,16 +50,16 @@ var (
 			}
 		}
 		return s
-	}, twinnedBy}
-	kindAhead = shareKind{"reordered", overtaking, func(imp wire.Impairment) float64 { return overtakes(imp.Reorder) }}
+	}, duplicateRate}
+	effectReordered = packetEffect{"reordered", countReordered, func(imp wire.Impairment) float64 { return visibleReorderRate(imp.Reorder) }}
 )
 
 // countReordered counts the probes that arrived before an earlier probe of the same burst. The first probe of a burst
 // cannot overtake any, and is left out.
-func overtaking(ps []datagram) (s share) {
+func countReordered(ps []datagram) (s proportion) {
 	var latest time.Duration // latest arrival in this burst so far
 	for i, p := range ps {
-		if i == 0 || p.wall != ps[i-1].wall {
+		if i == 0 || p.sentWall != ps[i-1].sentWall {
 			latest = 0
 		}
 		if p.lost() {
@@ -78,9 +78,9 @@ func overtaking(ps []datagram) (s share) {
 
 // visibleReorderRate returns the expected result of countReordered if each packet skips the delay with probability p.
 // Such a packet counts as reordered unless all earlier packets of its burst skipped the delay too.
-func overtakes(p float64) (mean float64) {
-	for i := 1; i < burst; i++ {
-		mean += p * (1 - math.Pow(p, float64(i))) / (burst - 1)
+func visibleReorderRate(p float64) (mean float64) {
+	for i := 1; i < burstLen; i++ {
+		mean += p * (1 - math.Pow(p, float64(i))) / (burstLen - 1)
 	}
 	return mean
 }
@@ -88,308 +88,312 @@ func overtakes(p float64) (mean float64) {
 // Probe rates and limits of a packetEffectMeter. It aims at targetHitsPerSecond affected probes, within a minimum and a
 // maximum rate per link and a total for all links. Rates are in probes per second.
 const (
-	shareSeen  = 40.0
-	sharePace  = 2000
-	sharePaceL = 400
-	shareSum   = 4000
-	shareIdle  = 16_000  // probe rate per link if the cluster has no load
-	shareOwed  = 32      // without load: missed bursts that are sent at once to catch up
-	shareKeep  = 1 << 19 // without load: probes kept per link, enough for all of them
-	shareCount = 8       // fewest expected hits that allow a conclusion
-	shareLeast = 0.002   // fraction of probes that a busy host may affect without any fault
+	targetHitsPerSecond = 40.0
+	maxBurstProbeRate   = 2000
+	minBurstProbeRate   = 400
+	totalBurstProbeRate = 4000
+	idleBurstProbeRate  = 16_000  // probe rate per link if the cluster has no load
+	idleMaxCatchUp      = 32      // without load: missed bursts that are sent at once to catch up
+	idleMaxKeptProbes   = 1 << 19 // without load: probes kept per link, enough for all of them
+	minExpectedHits     = 8       // fewest expected hits that allow a conclusion
+	hostNoiseFraction   = 0.002   // fraction of probes that a busy host may affect without any fault
 )
 
-func newShareMeter(b *Bench, site fault.Site, kind shareKind, ask func(fault.Dose) (wire.Impairment, error), d fault.Dose) (*shareMeter, error) {
+func newPacketEffectMeter(b *Bench, site fault.Site, effect packetEffect, impairmentOf func(fault.Dose) (wire.Impairment, error), d fault.Dose) (*packetEffectMeter, error) {
 	m, err := newLinkMeter(b, site, d)
 	if err != nil {
 		return nil, err
 	}
-	m.ask = ask
-	s := &shareMeter{linkMeter: m, kind: kind}
-	want, _, err := s.asks(d)
+	m.impairmentOf = impairmentOf
+	s := &packetEffectMeter{linkMeter: m, effect: effect}
+	want, _, err := s.requestedRate(d)
 	if err != nil {
 		return nil, err
 	}
-	s.rate = min(pace(len(m.links)+len(m.others), 50, sharePace, shareSum), max(sharePaceL, shareSeen/want))
+	s.rate = min(ratePerLink(len(m.links)+len(m.controlLinks), 50, maxBurstProbeRate, totalBurstProbeRate), max(minBurstProbeRate, targetHitsPerSecond/want))
 	if b.Idle {
-		s.rate = shareIdle
-		s.owed = shareOwed
-		s.keep = shareKeep
+		s.rate = idleBurstProbeRate
+		s.maxCatchUp = idleMaxCatchUp
+		s.maxKept = idleMaxKeptProbes
 	}
 	return s, nil
 }
 
 // requestedRate returns the fraction of packets that the parameters d affect, and the factor by which bursts increase
 // its standard error. It also stores the impairment in m.own.
-func (m *shareMeter) asks(d fault.Dose) (want, stretch float64, err error) {
-	imp, err := m.ask(d)
+func (m *packetEffectMeter) requestedRate(d fault.Dose) (want, errorFactor float64, err error) {
+	imp, err := m.impairmentOf(d)
 	if err != nil {
 		return 0, 0, err
 	}
-	m.did = imp
-	want = max(lostBy(imp), imp.Duplicate, imp.Reorder)
+	m.own = imp
+	want = max(lossRate(imp), imp.Duplicate, imp.Reorder)
 	if !(want > 0 && want <= 1) {
 		return 0, 0, fmt.Errorf("a packet share of %v cannot be measured", want)
 	}
 	return want, burstiness(imp), nil
 }
 
-func (m *shareMeter) Baseline(ctx context.Context) (fault.Reading, error) {
+func (m *packetEffectMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	size := probeSize
-	if m.damage != nil {
-		size = damageSize
+	if m.checksums != nil {
+		size = corruptProbeSize
 	}
-	r, err := m.begin(ctx, m.rate, burst, size)
-	if err == nil && m.damage != nil {
-		m.damage.probes = m.probes
-		err = m.damage.begin(m.b, m.links)
+	r, err := m.startProbing(ctx, m.rate, burstLen, size)
+	if err == nil && m.checksums != nil {
+		m.checksums.probes = m.probes
+		err = m.checksums.takeBaseline(m.b, m.links)
 	}
 	return r, err
 }
 
 // expectedRates holds the fraction of affected probes that is expected on a link with a fault and without it, and the
 // standard error of each.
-type expectation struct{ with, without, err, errWithout float64 }
+type expectedRates struct{ withFault, withoutFault, stdErrWith, stdErrWithout float64 }
 
 // expect returns the expected rates for n probes on link i.
-func (m *shareMeter) expect(i, n int) (e expectation) {
-	c := m.with[i]
-	usual := 0.0
+func (m *packetEffectMeter) expect(i, n int) (e expectedRates) {
+	c := m.overlaps[i]
+	hostLoss := 0.0
 	err := 0.0
 	// allow for the host's own loss, and for the error with which the baseline measured it
-	if m.kind.word == kindLost.word {
-		was := m.before[i]
-		err = lossError(c.then, was.of(), was.n)
-		if off := was.of() - m.kind.by(c.then); off > 3*lossError(c.then, m.kind.by(c.then), was.n) {
-			usual = off
+	if m.effect.adjective == effectLost.adjective {
+		was := m.baselineLoss[i]
+		err = lossStdErr(c.atBaseline, was.fraction(), was.n)
+		if off := was.fraction() - m.effect.expectedRate(c.atBaseline); off > 3*lossStdErr(c.atBaseline, m.effect.expectedRate(c.atBaseline), was.n) {
+			hostLoss = off
 		} else {
 			err = 0
 		}
 	}
 	total := func(imp wire.Impairment) (float64, float64) {
-		p := 1 - (1-usual)*(1-m.kind.by(imp))
-		if m.kind.word != kindLost.word {
+		p := 1 - (1-hostLoss)*(1-m.effect.expectedRate(imp))
+		if m.effect.adjective != effectLost.adjective {
 			return p, fault.Sigma(p, n)
 		}
-		return p, math.Hypot(lossError(imp, p, n), err)
+		return p, math.Hypot(lossStdErr(imp, p, n), err)
 	}
-	e.with, e.err = total(c.all)
-	e.without, e.errWithout = total(c.now)
+	e.withFault, e.stdErrWith = total(c.combined)
+	e.withoutFault, e.stdErrWithout = total(c.others)
 	return e
 }
 
 // merge returns the weighted mean of e, which covers count probes, and f, which covers n probes.
-func (e expectation) and(of int, f expectation, n int) expectation {
-	a, b := float64(of)/float64(max(of+n, 1)), float64(n)/float64(max(of+n, 1))
-	return expectation{
-		with: a*e.with + b*f.with, without: a*e.without + b*f.without,
-		err: math.Hypot(a*e.err, b*f.err), errWithout: math.Hypot(a*e.errWithout, b*f.errWithout),
+func (e expectedRates) merge(count int, f expectedRates, n int) expectedRates {
+	a, b := float64(count)/float64(max(count+n, 1)), float64(n)/float64(max(count+n, 1))
+	return expectedRates{
+		withFault: a*e.withFault + b*f.withFault, withoutFault: a*e.withoutFault + b*f.withoutFault,
+		stdErrWith: math.Hypot(a*e.stdErrWith, b*f.stdErrWith), stdErrWithout: math.Hypot(a*e.stdErrWithout, b*f.stdErrWithout),
 	}
 }
 
 // distinguishable reports whether the standard errors are small enough to tell the fault from its absence.
-func (e expectation) tells() bool { return e.with-e.without >= 2*(e.err+e.errWithout) }
+func (e expectedRates) distinguishable() bool {
+	return e.withFault-e.withoutFault >= 2*(e.stdErrWith+e.stdErrWithout)
+}
 
 // indicatesFault reports whether the measured fraction got is closer to the rate with the fault than to the rate
 // without it, in standard errors.
-func (e expectation) nearer(got float64) bool {
-	return got > e.without+(e.with-e.without)*e.errWithout/max(e.err+e.errWithout, 1e-12)
+func (e expectedRates) indicatesFault(got float64) bool {
+	return got > e.withoutFault+(e.withFault-e.withoutFault)*e.stdErrWithout/max(e.stdErrWith+e.stdErrWithout, 1e-12)
 }
 
 // evaluate returns why the measurement s does not verify the fault. bad is set if s is evidence against the fault, and
 // tooFew if there are too few probes for a conclusion. Both are "" if s verifies the fault.
-func (e expectation) doubt(s share, word string) (bad, few string) {
+func (e expectedRates) evaluate(s proportion, word string) (bad, tooFew string) {
 	switch {
-	case float64(s.n)*(e.with-e.without) < shareCount:
-		return "", fmt.Sprintf("%d probes are too few to detect a rate of %.3g%%", s.n, 100*(e.with-e.without))
-	case e.without > 0 && !e.tells():
+	case float64(s.n)*(e.withFault-e.withoutFault) < minExpectedHits:
+		return "", fmt.Sprintf("%d probes are too few to detect a rate of %.3g%%", s.n, 100*(e.withFault-e.withoutFault))
+	case e.withoutFault > 0 && !e.distinguishable():
 		return "", fmt.Sprintf("%d probes are too few to distinguish %.3g%% from the %.3g%% without this fault", s.n,
-			100*e.with, 100*e.without)
-	case !e.nearer(s.of()):
+			100*e.withFault, 100*e.withoutFault)
+	case !e.indicatesFault(s.fraction()):
 		return fmt.Sprintf("%d of %d %s (%.3g%%), expected %.3g%% with this fault and %.3g%% without", s.k, s.n, word,
-			100*s.of(), 100*e.with, 100*e.without), ""
+			100*s.fraction(), 100*e.withFault, 100*e.withoutFault), ""
 	}
 	return "", ""
 }
 
-func (m *shareMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	asked, _, err := m.asks(d)
+func (m *packetEffectMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	asked, _, err := m.requestedRate(d)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	m.watch(ctx, d)
-	var all share
-	var sum expectation
+	m.observe(ctx, d)
+	var all proportion
+	var sum expectedRates
 	var damaged float64
 	var bad []string
-	few := &fault.Findings{}
-	var way []time.Duration
-	hidden := 0
+	findings := &fault.Findings{}
+	var allDelays []time.Duration
+	masked := 0
 	for i, l := range m.links {
-		if m.with[i].hidden() {
-			hidden++
+		if m.overlaps[i].masked() {
+			masked++
 			continue
 		}
-		seen := m.look(i)
-		if s := shareOf(seen, func(p *datagram) bool { return p.damaged }); s.k > 0 {
+		seen := m.measuredProbes(i)
+		if s := countProbes(seen, func(p *datagram) bool { return p.corrupted }); s.k > 0 {
 			bad = append(bad, fmt.Sprintf("%s: %d probes arrived corrupted, undetected by checksums", l, s.k))
 		}
-		s := m.kind.of(seen)
+		s := m.effect.count(seen)
 		e := m.expect(i, s.n)
-		sum = sum.and(all.n, e, s.n)
+		sum = sum.merge(all.n, e, s.n)
 		all.k += s.k
 		all.n += s.n
-		way = append(way, delays(seen)...)
-		damaged += float64(s.n) * m.with[i].all.Corrupt * (1 - e.without)
-		tol := 4*e.err + shareLeast
-		against, _ := e.doubt(s, m.kind.word) // too few probes are checked below, for all links together
+		allDelays = append(allDelays, delays(seen)...)
+		damaged += float64(s.n) * m.overlaps[i].combined.Corrupt * (1 - e.withoutFault)
+		tol := 4*e.stdErrWith + hostNoiseFraction
+		against, _ := e.evaluate(s, m.effect.adjective) // too few probes are checked below, for all links together
 		switch {
-		case len(m.base[i]) == 0:
+		case len(m.baselineDelays[i]) == 0:
 			bad = append(bad, fmt.Sprintf("%s: no probe arrived at baseline", l))
-		case m.kind.word == kindAhead.word && scrambled(m.with[i].now):
-			few.Unknown(run.Overlapped, "%s: the jitter of another fault reorders packets, too", l)
-		case float64(s.n)*e.with < shareCount/float64(len(m.links)):
-			few.TooFew(m.timeFor(i, e, s.n*len(m.links)), "%s: %d probes in %s are too few to detect a rate of %.3g%%",
-				l, s.n, fault.Short(max(m.looks.Length(), 0)), 100*e.with)
-		case math.Abs(s.of()-e.with) > tol:
+		case m.effect.adjective == effectReordered.adjective && jitterReorders(m.overlaps[i].others):
+			findings.Unknown(run.Overlapped, "%s: the jitter of another fault reorders packets, too", l)
+		case float64(s.n)*e.withFault < minExpectedHits/float64(len(m.links)):
+			findings.TooFew(m.timeNeeded(i, e, s.n*len(m.links)), "%s: %d probes in %s are too few to detect a rate of %.3g%%",
+				l, s.n, fault.Short(max(m.spans.Length(), 0)), 100*e.withFault)
+		case math.Abs(s.fraction()-e.withFault) > tol:
 			bad = append(bad, fmt.Sprintf("%s: %d of %d %s (%.3g%%), expected %.3g%%, tolerance %.2g", l, s.k, s.n,
-				m.kind.word, 100*s.of(), 100*e.with, 100*tol))
-		case against != "" && m.damage == nil:
+				m.effect.adjective, 100*s.fraction(), 100*e.withFault, 100*tol))
+		case against != "" && m.checksums == nil:
 			bad = append(bad, fmt.Sprintf("%s: %s", l, against))
 		}
 	}
-	want := sum.with
-	sd := sum.err
+	want := sum.withFault
+	sd := sum.stdErrWith
 	// Check all links together. Corruption is verified by checksum errors instead.
-	if bad == nil && few.None() && hidden < len(m.links) && m.damage == nil {
-		against, little := sum.doubt(all, m.kind.word)
+	if bad == nil && findings.None() && masked < len(m.links) && m.checksums == nil {
+		against, tooFew := sum.evaluate(all, m.effect.adjective)
 		if against != "" {
 			bad = append(bad, against)
 		}
-		if little != "" {
-			few.TooFew(m.timeFor(0, sum, all.n), "%s", little)
+		if tooFew != "" {
+			findings.TooFew(m.timeNeeded(0, sum, all.n), "%s", tooFew)
 		}
 	}
-	m.elsewhere(asked, &bad)
+	m.checkControlLinks(asked, &bad)
 	values := map[string]any{
-		"percent": 100 * all.of(), "hits": all.k, "n": all.n, "expected_percent": 100 * want, "sigma_percent": 100 * sd,
-		"off_sigmas": (all.of() - want) / max(sd, 1e-9), "p50_ns": int64(stats.Quantile(way, 0.5)),
+		"percent": 100 * all.fraction(), "hits": all.k, "n": all.n, "expected_percent": 100 * want, "sigma_percent": 100 * sd,
+		"off_sigmas": (all.fraction() - want) / max(sd, 1e-9), "p50_ns": int64(stats.Quantile(allDelays, 0.5)),
 	}
 	why := fmt.Sprintf("%.4g%% of probes %s (requested %.4g%%); %d of %d, expected %.3g%%, sigma %.2g, %s%s",
-		100*all.of(), m.kind.word, 100*asked, all.k, all.n, 100*want, 100*sd, fault.Plural(len(m.links)-hidden, "link"),
-		m.tcp.measured(values))
-	if m.damage != nil {
-		m.damage.judge(damaged, values, &bad)
+		100*all.fraction(), m.effect.adjective, 100*asked, all.k, all.n, 100*want, 100*sd, fault.Plural(len(m.links)-masked, "link"),
+		m.tcp.summarize(values))
+	if m.checksums != nil {
+		m.checksums.check(damaged, values, &bad)
 	}
-	return settled(values, why, bad, m.alsoHidden(few, hidden))
+	return judgeWithFindings(values, why, bad, m.noteIfAllMasked(findings, masked))
 }
 
 // timeNeeded returns how long the fault must last until the probes of all links can distinguish it from its absence. n
 // is the number of probes so far, and i the link whose delay to allow for.
-func (m *shareMeter) timeFor(i int, e expectation, n int) time.Duration {
-	diff := max(e.with-e.without, 1e-6)
-	want := shareCount / diff
-	if e.without > 0 { // the standard errors shrink with the square root of n
-		want = max(want, float64(n)*math.Pow(2*(e.err+e.errWithout)/diff, 2))
+func (m *packetEffectMeter) timeNeeded(i int, e expectedRates, n int) time.Duration {
+	diff := max(e.withFault-e.withoutFault, 1e-6)
+	want := minExpectedHits / diff
+	if e.withoutFault > 0 { // the standard errors shrink with the square root of n
+		want = max(want, float64(n)*math.Pow(2*(e.stdErrWith+e.stdErrWithout)/diff, 2))
 	}
 	perSecond := m.rate * float64(len(m.links))
-	if counted := m.looks.Length() - m.patience(i); n > 0 && counted > 0 {
+	if counted := m.spans.Length() - m.arrivalTimeout(i); n > 0 && counted > 0 {
 		perSecond = min(perSecond, float64(n)/counted.Seconds())
 	}
-	return m.patience(i) + fault.LongEnough(time.Second, perSecond, want)
+	return m.arrivalTimeout(i) + fault.LongEnough(time.Second, perSecond, want)
 }
 
 // measuredProbes returns the probes of link i that were sent during the measurement and had the time to arrive.
-func (m *shareMeter) look(i int) []datagram { return m.probes.look(i, m.looks, m.patience(i)) }
+func (m *packetEffectMeter) measuredProbes(i int) []datagram {
+	return m.probes.completedIn(i, m.spans, m.arrivalTimeout(i))
+}
 
 // arrivalTimeout returns how long a probe on link i may take before it counts as lost.
-func (m *shareMeter) patience(i int) time.Duration {
-	late := 2 * stats.Quantile(m.base[i], 1)
+func (m *packetEffectMeter) arrivalTimeout(i int) time.Duration {
+	late := 2 * stats.Quantile(m.baselineDelays[i], 1)
 	if i < len(m.links) {
-		late = max(late, m.law(m.with[i].all)(0.999))
+		late = max(late, m.delayDist(m.overlaps[i].combined)(0.999))
 	}
-	return arriveBy + late
+	return arrivalTimeout + late
 }
 
 // checkControlLinks appends to bad each control link that shows the effect although it has no fault.
-func (m *shareMeter) elsewhere(asked float64, bad *[]string) {
-	for j, l := range m.others {
+func (m *packetEffectMeter) checkControlLinks(asked float64, bad *[]string) {
+	for j, l := range m.controlLinks {
 		i := len(m.links) + j
-		s := m.kind.of(m.untouched(i, m.patience(i)))
-		if base := m.before[i].of(); s.of() > base+asked/2 && s.k >= shareCount {
-			*bad = append(*bad, fmt.Sprintf("%s should be unaffected: %d of %d probes %s", l, s.k, s.n, m.kind.word))
+		s := m.effect.count(m.faultFreeProbes(i, m.arrivalTimeout(i)))
+		if base := m.baselineLoss[i].fraction(); s.fraction() > base+asked/2 && s.k >= minExpectedHits {
+			*bad = append(*bad, fmt.Sprintf("%s should be unaffected: %d of %d probes %s", l, s.k, s.n, m.effect.adjective))
 		}
 	}
 }
 
-func (m *shareMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+func (m *packetEffectMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
 	// Measure long enough to detect the effect if the fault were still active.
 	links := float64(len(m.links))
 	var with, without float64
 	for i, l := range m.links {
-		_, _, asked := m.steady(l, from, from)
-		others, _ := m.b.beside(l, asked, wire.Impairment{})
-		e := m.expectBeside(i, 1, others)
-		with += e.with / links
-		without += e.without / links
+		_, _, asked := m.longestStable(l, from, from)
+		others, _ := m.b.composeImpairments(l, asked, wire.Impairment{})
+		e := m.expectWithOthers(i, 1, others)
+		with += e.withFault / links
+		without += e.withoutFault / links
 	}
-	need := time.Duration(2 * shareCount / (max(with-without, 1e-4) * m.rate * links) * float64(time.Second))
-	patience := arriveBy + m.slowest()
-	fault.Sleep(ctx, min(max(need, netHeal), 4*time.Second)+patience)
+	need := time.Duration(2 * minExpectedHits / (max(with-without, 1e-4) * m.rate * links) * float64(time.Second))
+	timeout := arrivalTimeout + m.maxDelay()
+	fault.Sleep(ctx, min(max(need, healCheckDuration), 4*time.Second)+timeout)
 	to := time.Now()
-	var all share
-	var sum expectation
+	var all proportion
+	var sum expectedRates
 	for i := range m.links {
 		for _, s := range m.periods(i, from, to) {
-			if s.with.Partition {
+			if s.impairment.Partition {
 				continue
 			}
-			got := m.kind.of(m.probes.sentIn(i, s.Spans, patience))
-			sum = sum.and(all.n, m.expectBeside(i, got.n, s.with), got.n)
+			got := m.effect.count(m.probes.sentIn(i, s.Spans, timeout))
+			sum = sum.merge(all.n, m.expectWithOthers(i, got.n, s.impairment), got.n)
 			all.k += got.k
 			all.n += got.n
 		}
 	}
-	values := fault.Reading{Values: map[string]any{"percent": 100 * all.of(), "n": all.n}}
+	values := fault.Reading{Values: map[string]any{"percent": 100 * all.fraction(), "n": all.n}}
 	if all.n == 0 && ctx.Err() == nil {
 		return fault.CannotTell(run.Overlapped, values.Values,
 			"other faults partition its links or change them too often")
 	}
 	// Zero hits prove nothing if far fewer probes than planned were sent.
-	planned := min(shareCount, (with-without)*m.rate*links*to.Sub(from).Seconds()/4)
-	if due := float64(all.n) * (sum.with - sum.without); all.k == 0 && all.n > 0 && due < planned {
+	planned := min(minExpectedHits, (with-without)*m.rate*links*to.Sub(from).Seconds()/4)
+	if due := float64(all.n) * (sum.withFault - sum.withoutFault); all.k == 0 && all.n > 0 && due < planned {
 		return fault.CannotTell(run.ProbeStarved, values.Values, "the fault would hit only %.1f of %d probes", due,
 			all.n)
 	}
-	why := fmt.Sprintf("%d of %d probes %s", all.k, all.n, m.kind.word)
-	return values, fault.Answer{Yes: all.n > 0 && all.of() <= (sum.with+sum.without)/2, Why: why}, nil
+	why := fmt.Sprintf("%d of %d probes %s", all.k, all.n, m.effect.adjective)
+	return values, fault.Answer{Yes: all.n > 0 && all.fraction() <= (sum.withFault+sum.withoutFault)/2, Why: why}, nil
 }
 
 // expectWithOthers returns the expected rates for n probes on link i, if the link's impairment without the fault is
 // others. It updates m.overlaps[i].
-func (m *shareMeter) expectBeside(i, n int, others wire.Impairment) expectation {
-	m.with[i].now, m.with[i].all = others, wire.Compose(others, m.did)
+func (m *packetEffectMeter) expectWithOthers(i, n int, others wire.Impairment) expectedRates {
+	m.overlaps[i].others, m.overlaps[i].combined = others, wire.Compose(others, m.own)
 	return m.expect(i, n)
 }
 
 // MeterDuplicate returns a meter for the fraction of packets that arrive twice.
 func MeterDuplicate(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	return newShareMeter(b, site, kindTwin, duplicateOf, d)
+	return newPacketEffectMeter(b, site, effectDuplicated, duplicateOf, d)
 }
 
 // MeterReorder returns a meter for the fraction of packets that arrive out of order.
 func MeterReorder(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	return newShareMeter(b, site, kindAhead, reorderOf, d)
+	return newPacketEffectMeter(b, site, effectReordered, reorderOf, d)
 }
 
 // MeterCorrupt measures corruption as loss, and checks that checksum errors explain it.
 func MeterCorrupt(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	m, err := newShareMeter(b, site, kindLost, corruptOf, d)
+	m, err := newPacketEffectMeter(b, site, effectLost, corruptOf, d)
 	if err != nil {
 		return nil, err
 	}
-	m.damage = new(damage)
+	m.checksums = new(checksumCounter)
 	return m, nil
 }
 
@@ -401,39 +405,39 @@ func MeterLoss(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	}
 	if imp.LossFirst > 0 {
 		m, err := newLinkMeter(b, site, d)
-		m.ask = lossOf
-		return &firstMeter{linkMeter: m, first: int(imp.LossFirst)}, err
+		m.impairmentOf = lossOf
+		return &firstLossMeter{linkMeter: m, requestedLosses: int(imp.LossFirst)}, err
 	}
-	return newShareMeter(b, site, kindLost, lossOf, d)
+	return newPacketEffectMeter(b, site, effectLost, lossOf, d)
 }
 
 // A firstLossMeter verifies a fault that drops only the first packets of a link. Some of these packets may be the
 // link's own traffic. So at least one probe and at most the requested number must be lost, and the losses must stop
 // early.
-type firstMeter struct {
+type firstLossMeter struct {
 	linkMeter
-	first int
-	from  time.Time // when the baseline ended
+	requestedLosses int
+	from            time.Time // when the baseline ended
 }
 
-func (m *firstMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	r, err := m.begin(ctx, pace(len(m.links)+len(m.others), 50, sharePace, shareSum), 1, probeSize)
+func (m *firstLossMeter) Baseline(ctx context.Context) (fault.Reading, error) {
+	r, err := m.startProbing(ctx, ratePerLink(len(m.links)+len(m.controlLinks), 50, maxBurstProbeRate, totalBurstProbeRate), 1, probeSize)
 	m.from = time.Now()
 	return r, err
 }
 
-func (m *firstMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	m.watch(ctx, d)
-	w := fault.Spans{{From: m.from, To: time.Now().Add(-probeSkip)}}
-	var all share
+func (m *firstLossMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
+	m.observe(ctx, d)
+	w := fault.Spans{{From: m.from, To: time.Now().Add(-inFlightMargin)}}
+	var all proportion
 	var bad []string
 	few := &fault.Findings{}
 	for i, l := range m.links {
-		if lostBy(m.with[i].now) > 0 || m.with[i].hidden() {
+		if lossRate(m.overlaps[i].others) > 0 || m.overlaps[i].masked() {
 			few.Unknown(run.Overlapped, "%s: another fault drops packets, too", l)
 			continue
 		}
-		seen := m.probes.look(i, w, arriveBy+2*stats.Quantile(m.base[i], 1))
+		seen := m.probes.completedIn(i, w, arrivalTimeout+2*stats.Quantile(m.baselineDelays[i], 1))
 		lost := 0
 		last := -1
 		for j, p := range seen {
@@ -447,63 +451,63 @@ func (m *firstMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		switch {
 		case lost == 0:
 			bad = append(bad, fmt.Sprintf("%s: none of %d probes lost", l, len(seen)))
-		case lost > m.first:
-			bad = append(bad, fmt.Sprintf("%s: %d probes lost, more than the requested %d packets", l, lost, m.first))
-		case len(seen)-1-last < lost && len(seen) > 2*m.first:
+		case lost > m.requestedLosses:
+			bad = append(bad, fmt.Sprintf("%s: %d probes lost, more than the requested %d packets", l, lost, m.requestedLosses))
+		case len(seen)-1-last < lost && len(seen) > 2*m.requestedLosses:
 			bad = append(bad, fmt.Sprintf("%s: losses continue up to probe %d of %d", l, last+1, len(seen)))
 		}
 	}
 	values := map[string]any{"hits": all.k, "n": all.n}
-	return settled(values, fmt.Sprintf("%d of %d probes lost (requested the first %d packets); %s", all.k, all.n,
-		m.first, fault.Plural(len(m.links), "link")), bad, few)
+	return judgeWithFindings(values, fmt.Sprintf("%d of %d probes lost (requested the first %d packets); %s", all.k, all.n,
+		m.requestedLosses, fault.Plural(len(m.links), "link")), bad, few)
 }
 
-func (m *firstMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	return m.healed(ctx, delayLeast)
+func (m *firstLossMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+	return m.checkDelayHealed(ctx, delayAbsTolerance)
 }
 
 // A checksumCounter counts the packets that the receivers discarded because of a wrong checksum.
-type damage struct {
-	at     []place
-	probes *prober
-	before int64
+type checksumCounter struct {
+	receivers []receiver
+	probes    *prober
+	baseline  int64
 }
 
 // A receiver is the endpoint at which a link ends, with its network namespace.
-type place struct {
+type receiver struct {
 	name string
 	ns   *os.File
 }
 
 // corruptProbeSize is the payload size of the probes that measure corruption. At this size, nearly all bits of a frame
 // belong to the UDP datagram.
-const damageSize = 512
+const corruptProbeSize = 512
 
-func (d *damage) begin(b *Bench, links []fault.Link) (err error) {
-	if d.at, err = b.receivers(links); err == nil {
-		d.before, err = d.count()
+func (d *checksumCounter) takeBaseline(b *Bench, links []fault.Link) (err error) {
+	if d.receivers, err = b.receivers(links); err == nil {
+		d.baseline, err = d.count()
 	}
 	return err
 }
 
 // receivers returns the distinct receiving ends of links.
-func (b *Bench) receivers(links []fault.Link) (all []place, err error) {
+func (b *Bench) receivers(links []fault.Link) (all []receiver, err error) {
 	for _, l := range links {
 		_, ns, err := b.Endpoint(l.To)
 		if err != nil {
 			return nil, err
 		}
-		if !slices.ContainsFunc(all, func(p place) bool { return p.name == l.To }) {
-			all = append(all, place{l.To, ns})
+		if !slices.ContainsFunc(all, func(p receiver) bool { return p.name == l.To }) {
+			all = append(all, receiver{l.To, ns})
 		}
 	}
 	return all, nil
 }
 
-func (d *damage) count() (sum int64, err error) {
-	for _, p := range d.at {
+func (d *checksumCounter) count() (sum int64, err error) {
+	for _, p := range d.receivers {
 		// the kernel does not verify the checksums of crafted probes
-		if s, ok := d.probes.ends[p.name].(craftedSocket); ok {
+		if s, ok := d.probes.sockets[p.name].(craftedSocket); ok {
 			sum += s.Corrupted.Load()
 			continue
 		}
@@ -518,16 +522,16 @@ func (d *damage) count() (sum int64, err error) {
 
 // check appends to bad if the checksum errors since the baseline are fewer than half of the expected number of
 // corrupted probes.
-func (d *damage) judge(asked float64, values map[string]any, bad *[]string) {
+func (d *checksumCounter) check(expected float64, values map[string]any, bad *[]string) {
 	now, err := d.count()
 	if err != nil {
 		*bad = append(*bad, err.Error())
 		return
 	}
-	caught := now - d.before
+	caught := now - d.baseline
 	values["checksum_errors"] = caught
-	if float64(caught)*2 < asked {
-		*bad = append(*bad, fmt.Sprintf("expected %.0f corrupted probes, but counted only %d checksum errors", asked,
+	if float64(caught)*2 < expected {
+		*bad = append(*bad, fmt.Sprintf("expected %.0f corrupted probes, but counted only %d checksum errors", expected,
 			caught))
 	}
 }
@@ -539,10 +543,10 @@ func checksumErrors(ns *os.File) (n int64, err error) {
 		if err != nil {
 			return err
 		}
-		n = snmp(string(b), "Ip", "InHdrErrors") + snmp(string(b), "Ip", "InAddrErrors") + snmp(string(b), "Udp", "InErrors")
+		n = snmpCounter(string(b), "Ip", "InHdrErrors") + snmpCounter(string(b), "Ip", "InAddrErrors") + snmpCounter(string(b), "Udp", "InErrors")
 		b, err = os.ReadFile("/proc/thread-self/net/netstat")
 		if err == nil {
-			n += snmp(string(b), "IpExt", "InCsumErrors")
+			n += snmpCounter(string(b), "IpExt", "InCsumErrors")
 		}
 		return err
 	})
@@ -551,7 +555,7 @@ func checksumErrors(ns *os.File) (n int64, err error) {
 
 // snmpCounter returns a counter from the text of /proc/net/snmp or /proc/net/netstat, or 0 if it is missing. Each group
 // in these files has a line of names followed by a line of values.
-func snmp(text, group, name string) int64 {
+func snmpCounter(text, group, name string) int64 {
 	var names []string
 	for line := range strings.Lines(text) {
 		f := strings.Fields(line)
@@ -573,14 +577,14 @@ func snmp(text, group, name string) int64 {
 }
 
 // Again resets the meter for the next fault on the same links.
-func (m *shareMeter) Again() {
-	m.forget()
-	if m.damage != nil {
-		if now, err := m.damage.count(); err == nil {
-			m.damage.before = now
+func (m *packetEffectMeter) Again() {
+	m.reset()
+	if m.checksums != nil {
+		if now, err := m.checksums.count(); err == nil {
+			m.checksums.baseline = now
 		}
 	}
 }
 
 // Again resets the meter for the next fault on the same links.
-func (m *firstMeter) Again() { m.forget(); m.from = time.Now() }
+func (m *firstLossMeter) Again() { m.reset(); m.from = time.Now() }

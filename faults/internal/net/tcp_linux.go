@@ -15,11 +15,11 @@ import (
 // A tcpWatch reads the kernel's statistics of the real TCP connections on links. They add to the evidence of the
 // probes, but do not verify an impairment, because the target may not use a link. A nil tcpWatch can be closed.
 type tcpWatch struct {
-	links  []tcpLink
-	filter wire.Filter // selects connections by port
-	diag   map[string]*tcpdiag.Socket
-	base   map[uint64]tcpdiag.Conn
-	rtt    time.Duration // median smoothed round-trip time at the baseline
+	links         []tcpLink
+	filter        wire.Filter // selects connections by port
+	diag          map[string]*tcpdiag.Socket
+	baselineConns map[uint64]tcpdiag.Conn
+	rtt           time.Duration // median smoothed round-trip time at the baseline
 }
 
 type tcpLink struct {
@@ -28,7 +28,7 @@ type tcpLink struct {
 }
 
 func watchTCP(at endpoints, links []fault.Link) *tcpWatch {
-	w := &tcpWatch{diag: map[string]*tcpdiag.Socket{}, base: map[uint64]tcpdiag.Conn{}}
+	w := &tcpWatch{diag: map[string]*tcpdiag.Socket{}, baselineConns: map[uint64]tcpdiag.Conn{}}
 	for _, l := range links {
 		w.links = append(w.links, tcpLink{l, at.addrs(l.To)})
 		if w.diag[l.From] != nil {
@@ -95,10 +95,10 @@ func rtts(cs []tcpdiag.Conn) (ds []time.Duration) {
 }
 
 // recordBaseline remembers the current connections and their RTT, and adds both to values.
-func (w *tcpWatch) baseline(values map[string]any) {
+func (w *tcpWatch) recordBaseline(values map[string]any) {
 	cs := w.conns()
 	for _, c := range cs {
-		w.base[c.Cookie] = c
+		w.baselineConns[c.Cookie] = c
 	}
 	w.rtt = stats.Quantile(rtts(cs), 0.5)
 	if len(cs) > 0 {
@@ -109,28 +109,28 @@ func (w *tcpWatch) baseline(values map[string]any) {
 
 // summarize adds to values the RTT of the baseline's connections and their retransmits since the baseline, and returns
 // the same as a suffix for a message. If the baseline had no connections, it uses the current ones.
-func (w *tcpWatch) measured(values map[string]any) string {
+func (w *tcpWatch) summarize(values map[string]any) string {
 	all := w.conns()
 	cs := w.surviving(all)
-	if len(w.base) == 0 {
+	if len(w.baselineConns) == 0 {
 		cs = all
 	}
 	if len(cs) == 0 {
 		return ""
 	}
-	var again uint32
+	var retransmits uint32
 	for _, c := range cs {
-		again += c.Retrans - w.base[c.Cookie].Retrans
+		retransmits += c.Retrans - w.baselineConns[c.Cookie].Retrans
 	}
 	rtt := stats.Quantile(rtts(cs), 0.5)
 	values["tcp_rtt_ns"] = int64(rtt)
 	values["tcp_conns"] = len(cs)
-	values["tcp_retrans"] = int(again)
+	values["tcp_retrans"] = int(retransmits)
 	return fmt.Sprintf("; %d TCP connections of the target: RTT %s (baseline %s), %d retransmits", len(cs),
-		fault.Short(rtt), fault.Short(w.rtt), again)
+		fault.Short(rtt), fault.Short(w.rtt), retransmits)
 }
 
 // surviving returns the connections in all that already existed at the baseline.
 func (w *tcpWatch) surviving(all []tcpdiag.Conn) []tcpdiag.Conn {
-	return slices.DeleteFunc(slices.Clone(all), func(c tcpdiag.Conn) bool { _, was := w.base[c.Cookie]; return !was })
+	return slices.DeleteFunc(slices.Clone(all), func(c tcpdiag.Conn) bool { _, was := w.baselineConns[c.Cookie]; return !was })
 }

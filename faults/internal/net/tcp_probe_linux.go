@@ -19,39 +19,39 @@ import (
 // A canary is a probe TCP connection between the namespaces of a link. A fault affects it like the target's
 // connections. The near (dialing) end sends a byte periodically, and the far (listening) end echoes it.
 type canary struct {
-	link   fault.Link
-	ns     *os.File // network namespace of the near end
-	port   uint16   // local port of the near end; 0 for any
-	listen net.Listener
+	link     fault.Link
+	ns       *os.File // network namespace of the near end
+	port     uint16   // local port of the near end; 0 for any
+	listener net.Listener
 	// dialTimeout is the timeout of one attempt to connect.
-	patience time.Duration
+	dialTimeout time.Duration
 
-	mu    sync.Mutex
-	up    bool
-	there []time.Time // when bytes arrived at the far end
-	back  []time.Time // when their echoes arrived at the near end
-	ends  []ending
+	mu        sync.Mutex
+	connected bool
+	delivered []time.Time // when bytes arrived at the far end
+	echoed    []time.Time // when their echoes arrived at the near end
+	endings   []connEnding
 
 	unanswered atomic.Int64 // bytes sent since the last echo arrived
 }
 
 // A connEnding records when and how a canary's connection ended.
-type ending struct {
+type connEnding struct {
 	at        time.Time
 	near, far error // the errors that the two ends received
 }
 
 // isReset reports whether the far end got an RST rather than an orderly close. If the fault resets both ends, the far
 // end's own kernel may have aborted the connection first, which also counts.
-func (e ending) reset(both bool) bool {
+func (e connEnding) isReset(both bool) bool {
 	return errors.Is(e.far, syscall.ECONNRESET) || both && errors.Is(e.far, syscall.ECONNABORTED)
 }
 
 const (
-	canaryPace   = 20 * time.Millisecond
-	canaryDial   = 300 * time.Millisecond // on a link without delay
-	canaryRedial = 5 * time.Millisecond
-	canaryMost   = 1 << 14 // arrival times kept per direction
+	canarySendInterval  = 20 * time.Millisecond
+	canaryDialTimeout   = 300 * time.Millisecond // on a link without delay
+	canaryRedialDelay   = 5 * time.Millisecond
+	maxCanaryTimestamps = 1 << 14 // arrival times kept per direction
 )
 
 // newCanary returns a canary that listens at the far end of a link, but is not connected yet.
@@ -69,32 +69,32 @@ func newCanary(ctx context.Context, at endpoints, l fault.Link) (*canary, error)
 	if err != nil {
 		return nil, fmt.Errorf("listen at %s: %w", l.To, err)
 	}
-	c := &canary{link: l, ns: near, listen: ln, patience: canaryDial}
+	c := &canary{link: l, ns: near, listener: ln, dialTimeout: canaryDialTimeout}
 	if b, ok := at.(interface {
-		slowness(fault.Link) time.Duration
+		linkDelay(fault.Link) time.Duration
 	}); ok { // allow for the delay of other faults
-		c.patience += 2 * (b.slowness(l) + b.slowness(fault.Link{From: l.To, To: l.From}))
+		c.dialTimeout += 2 * (b.linkDelay(l) + b.linkDelay(fault.Link{From: l.To, To: l.From}))
 	}
 	return c, nil
 }
 
-func (c *canary) close() { c.listen.Close() }
+func (c *canary) close() { c.listener.Close() }
 
 // connect opens a connection and returns both ends of it.
 func (c *canary) connect(ctx context.Context) (near, far *net.TCPConn, err error) {
-	ctx, cancel := context.WithTimeout(ctx, c.patience)
+	ctx, cancel := context.WithTimeout(ctx, c.dialTimeout)
 	defer cancel()
-	conn, err := netns.DialProbeFrom(ctx, c.ns, c.port, c.listen.Addr().String())
+	conn, err := netns.DialProbeFrom(ctx, c.ns, c.port, c.listener.Addr().String())
 	if err != nil {
 		return nil, nil, err
 	}
 	near = conn.(*net.TCPConn)
-	if err := c.listen.(*net.TCPListener).SetDeadline(time.Now().Add(c.patience)); err != nil {
+	if err := c.listener.(*net.TCPListener).SetDeadline(time.Now().Add(c.dialTimeout)); err != nil {
 		near.Close()
 		return nil, nil, err
 	}
 	for { // skip the connections of earlier attempts that timed out
-		conn, err := c.listen.Accept()
+		conn, err := c.listener.Accept()
 		if err != nil {
 			near.Close()
 			return nil, nil, err
@@ -108,44 +108,44 @@ func (c *canary) connect(ctx context.Context) (near, far *net.TCPConn, err error
 
 // run keeps a connection open until ctx ends, and reconnects whenever it breaks. It calls ready after each successful
 // connect.
-func (c *canary) keep(ctx context.Context, ready func()) {
+func (c *canary) run(ctx context.Context, ready func()) {
 	for ctx.Err() == nil {
 		near, far, err := c.connect(ctx)
 		if err != nil {
-			fault.Sleep(ctx, canaryRedial)
+			fault.Sleep(ctx, canaryRedialDelay)
 			continue
 		}
 		c.mu.Lock()
-		c.up = true
+		c.connected = true
 		c.mu.Unlock()
 		ready()
-		e := c.talk(ctx, near, far)
+		e := c.echoLoop(ctx, near, far)
 		near.Close()
 		far.Close()
 		c.mu.Lock()
-		c.up = false
+		c.connected = false
 		if ctx.Err() == nil {
-			c.ends = append(c.ends, e)
+			c.endings = append(c.endings, e)
 		}
 		c.mu.Unlock()
 	}
 }
 
 // echoLoop sends bytes and echoes them until either end gets an error or ctx ends.
-func (c *canary) talk(ctx context.Context, near, far *net.TCPConn) (e ending) {
+func (c *canary) echoLoop(ctx context.Context, near, far *net.TCPConn) (e connEnding) {
 	defer context.AfterFunc(ctx, func() { near.SetDeadline(time.Unix(1, 0)); far.SetDeadline(time.Unix(1, 0)) })()
 	var once sync.Once
-	over := make(chan struct{})
-	note := func() { once.Do(func() { e.at = time.Now(); close(over) }) }
+	failed := make(chan struct{})
+	markFailed := func() { once.Do(func() { e.at = time.Now(); close(failed) }) }
 	// After one end fails, the other may notice a moment later, or never.
-	const later = 500 * time.Millisecond
+	const otherEndTimeout = 500 * time.Millisecond
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		buf := make([]byte, 64)
 		for {
 			n, err := far.Read(buf)
 			if err == nil {
-				c.note(&c.there)
+				c.recordArrival(&c.delivered)
 				_, err = far.Write(buf[:n]) // a reset is reported only once, to the next Read or Write
 			}
 			if err != nil {
@@ -153,8 +153,8 @@ func (c *canary) talk(ctx context.Context, near, far *net.TCPConn) (e ending) {
 				break
 			}
 		}
-		note()
-		near.SetReadDeadline(time.Now().Add(later))
+		markFailed()
+		near.SetReadDeadline(time.Now().Add(otherEndTimeout))
 	})
 	wg.Go(func() {
 		buf := make([]byte, 64)
@@ -163,13 +163,13 @@ func (c *canary) talk(ctx context.Context, near, far *net.TCPConn) (e ending) {
 				e.near = err
 				break
 			}
-			c.note(&c.back)
+			c.recordArrival(&c.echoed)
 			c.unanswered.Store(0)
 		}
-		note()
-		far.SetReadDeadline(time.Now().Add(later))
+		markFailed()
+		far.SetReadDeadline(time.Now().Add(otherEndTimeout))
 	})
-	tick := time.NewTicker(canaryPace)
+	tick := time.NewTicker(canarySendInterval)
 	defer tick.Stop()
 	for {
 		c.unanswered.Add(1)
@@ -177,7 +177,7 @@ func (c *canary) talk(ctx context.Context, near, far *net.TCPConn) (e ending) {
 		select {
 		case <-tick.C:
 			continue
-		case <-over:
+		case <-failed:
 		case <-ctx.Done():
 		}
 		break
@@ -187,11 +187,11 @@ func (c *canary) talk(ctx context.Context, near, far *net.TCPConn) (e ending) {
 }
 
 // recordArrival appends the current time to times, and drops the older half of a full list.
-func (c *canary) note(times *[]time.Time) {
+func (c *canary) recordArrival(times *[]time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(*times) == canaryMost {
-		*times = append((*times)[:0], (*times)[canaryMost/2:]...)
+	if len(*times) == maxCanaryTimestamps {
+		*times = append((*times)[:0], (*times)[maxCanaryTimestamps/2:]...)
 	}
 	*times = append(*times, time.Now())
 }
@@ -200,25 +200,25 @@ func (c *canary) note(times *[]time.Time) {
 func (c *canary) intact() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.ends) == 0 && time.Duration(c.unanswered.Load())*canaryPace < c.patience
+	return len(c.endings) == 0 && time.Duration(c.unanswered.Load())*canarySendInterval < c.dialTimeout
 }
 
 // A quietConn is a probe connection that sends nothing until it is tested, not even keepalives. So its retransmission
 // timer has not backed off by the time it is used to verify a heal.
-type fresh struct {
+type quietConn struct {
 	c         *canary
 	near, far *net.TCPConn
 }
 
 // openQuietConn opens a connection on l that the meter's filter selects.
-func (m *linkMeter) openFresh(ctx context.Context, l fault.Link) (*fresh, error) {
+func (m *linkMeter) openQuietConn(ctx context.Context, l fault.Link) (*quietConn, error) {
 	c, err := newCanary(ctx, m.b, l)
 	if err != nil {
 		return nil, err
 	}
 	defer c.close()
 	c.port = m.filter.Ports[0]
-	f := &fresh{c: c}
+	f := &quietConn{c: c}
 	if f.near, f.far, err = c.connect(ctx); err != nil {
 		return nil, fmt.Errorf("%s: %w", l, err)
 	}
@@ -230,7 +230,7 @@ func (m *linkMeter) openFresh(ctx context.Context, l fault.Link) (*fresh, error)
 }
 
 // echo sends a byte in each direction.
-func (f *fresh) echo() error {
+func (f *quietConn) echo() error {
 	buf := []byte{1}
 	for _, ends := range [][2]*net.TCPConn{{f.near, f.far}, {f.far, f.near}} {
 		ends[1].SetReadDeadline(time.Now().Add(time.Second))
@@ -244,7 +244,7 @@ func (f *fresh) echo() error {
 	return nil
 }
 
-func (f *fresh) close() {
+func (f *quietConn) close() {
 	if f != nil {
 		f.near.Close()
 		f.far.Close()
@@ -261,7 +261,7 @@ type canarySet struct {
 // openCanaries starts a canary on every link, and returns when all are connected.
 func openCanaries(ctx context.Context, at endpoints, links []fault.Link, port uint16) (_ *canarySet, err error) {
 	f := &canarySet{}
-	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	runCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	f.cancel = cancel
 	defer func() {
 		if err != nil {
@@ -277,7 +277,7 @@ func openCanaries(ctx context.Context, at endpoints, links []fault.Link, port ui
 		c.port = port
 		f.canaries = append(f.canaries, c)
 		ready.Add(1)
-		f.wg.Go(func() { c.keep(own, sync.OnceFunc(ready.Done)) })
+		f.wg.Go(func() { c.run(runCtx, sync.OnceFunc(ready.Done)) })
 	}
 	all := make(chan struct{})
 	go func() { ready.Wait(); close(all) }()
@@ -289,7 +289,7 @@ func openCanaries(ctx context.Context, at endpoints, links []fault.Link, port ui
 	for _, c := range f.canaries {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if !c.up {
+		if !c.connected {
 			return nil, fmt.Errorf("%s: no connection: %w", c.link, ctx.Err())
 		}
 	}

@@ -24,37 +24,37 @@ import (
 // number. The arrival time comes from the receiving kernel (SO_TIMESTAMPNS), so it does not matter how late this
 // process reads the probe. Send and arrival times both use the host's clock.
 const (
-	probeMagic  = 0xb0b0_0001
-	probeHead   = 12                    // bytes of payload that identify the probe; the rest is a fixed pattern
-	probeSize   = 64                    // default payload size in bytes
-	maxProbes   = 1 << 16               // default number of probes kept per link; older ones are dropped
-	probeSkip   = time.Millisecond      // the end of a measurement that is ignored, since probes are in flight
-	probeRead   = 10 * time.Millisecond // interval at which received probes are read
-	probeBuffer = 4 << 20               // receive buffer, which holds the probes between two reads
+	probeMagic        = 0xb0b0_0001
+	probeHeaderSize   = 12                    // bytes of payload that identify the probe; the rest is a fixed pattern
+	probeSize         = 64                    // default payload size in bytes
+	maxProbes         = 1 << 16               // default number of probes kept per link; older ones are dropped
+	inFlightMargin    = time.Millisecond      // the end of a measurement that is ignored, since probes are in flight
+	probeReadInterval = 10 * time.Millisecond // interval at which received probes are read
+	probeBufferSize   = 4 << 20               // receive buffer, which holds the probes between two reads
 	// Trains of this many bytes or more are sent with few system calls, since a busy host would interrupt them.
-	segmentFrom = 32 << 10
+	minSegmentedBytes = 32 << 10
 	// frameHeaders is the size of a probe's Ethernet, IPv4 and UDP headers.
-	headers    = 14 + ipHeaders
-	ipHeaders  = 20 + 8
-	leastProbe = 60 - headers // payload of the shortest Ethernet frame
-	mtu        = 1500
+	frameHeaders = 14 + ipUDPHeaders
+	ipUDPHeaders = 20 + 8
+	minProbeSize = 60 - frameHeaders // payload of the shortest Ethernet frame
+	mtu          = 1500
 )
 
 // A prober sends UDP probes on links and records their arrival. Each endpoint has one socket for all its links.
 type prober struct {
-	links []fault.Link
-	ends  map[string]probeSocket
+	links   []fault.Link
+	sockets map[string]probeSocket
 
-	mu    sync.Mutex
-	sent  [][]datagram // the probes sent on each link, oldest first
-	keep  int          // maximum number of probes in sent, per link
-	first []uint32     // sequence number of the oldest probe in sent, per link
-	bytes int64        // total bytes sent, including Ethernet headers
+	mu       sync.Mutex
+	sent     [][]datagram // the probes sent on each link, oldest first
+	maxKept  int          // maximum number of probes in sent, per link
+	firstSeq []uint32     // sequence number of the oldest probe in sent, per link
+	bytes    int64        // total bytes sent, including Ethernet headers
 
 	// maxCatchUp is how many missed ticks are sent at once after this process was delayed.
-	owed int
+	maxCatchUp int
 
-	readEvery time.Duration // must be short enough that the receive buffers do not overflow
+	readInterval time.Duration // must be short enough that the receive buffers do not overflow
 
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
@@ -62,16 +62,16 @@ type prober struct {
 
 // A datagram records one probe: when it was sent, and whether and when it arrived.
 type datagram struct {
-	sent    time.Time     // send time on the monotonic clock
-	wall    time.Duration // send time on CLOCK_REALTIME
-	arrived time.Duration // arrival time of the first copy on CLOCK_REALTIME; 0 until a copy arrives
-	copies  int
-	size    int32 // bytes of payload
-	damaged bool  // the probe arrived with a changed payload
+	sent      time.Time     // send time on the monotonic clock
+	sentWall  time.Duration // send time on CLOCK_REALTIME
+	arrived   time.Duration // arrival time of the first copy on CLOCK_REALTIME; 0 until a copy arrives
+	copies    int
+	size      int32 // bytes of payload
+	corrupted bool  // the probe arrived with a changed payload
 }
 
 func (p *datagram) lost() bool           { return p.arrived == 0 }
-func (p *datagram) delay() time.Duration { return p.arrived - p.wall }
+func (p *datagram) delay() time.Duration { return p.arrived - p.sentWall }
 
 // endpoints looks up the ends of links, which are nodes or the client, by name.
 type endpoints interface {
@@ -84,9 +84,9 @@ type endpoints interface {
 // openProbes returns a prober with a socket at every endpoint of links. It opens the sockets concurrently.
 func openProbes(at endpoints, links []fault.Link, flow stamp.Flow) (_ *prober, err error) {
 	p := &prober{
-		links: links, ends: map[string]probeSocket{},
-		sent: make([][]datagram, len(links)), first: make([]uint32, len(links)), keep: maxProbes,
-		readEvery: probeRead,
+		links: links, sockets: map[string]probeSocket{},
+		sent: make([][]datagram, len(links)), firstSeq: make([]uint32, len(links)), maxKept: maxProbes,
+		readInterval: probeReadInterval,
 	}
 	defer func() {
 		if err != nil {
@@ -94,10 +94,10 @@ func openProbes(at endpoints, links []fault.Link, flow stamp.Flow) (_ *prober, e
 		}
 	}()
 	for _, l := range links {
-		p.ends[l.From] = nil
-		p.ends[l.To] = nil
+		p.sockets[l.From] = nil
+		p.sockets[l.To] = nil
 	}
-	names := slices.Collect(maps.Keys(p.ends))
+	names := slices.Collect(maps.Keys(p.sockets))
 	sockets := make([]probeSocket, len(names))
 	var g errgroup.Group
 	for i, name := range names {
@@ -110,7 +110,7 @@ func openProbes(at endpoints, links []fault.Link, flow stamp.Flow) (_ *prober, e
 	}
 	err = g.Wait()
 	for i, name := range names {
-		p.ends[name] = sockets[i]
+		p.sockets[name] = sockets[i]
 	}
 	return p, err
 }
@@ -121,7 +121,7 @@ func (p *prober) start(perSecond float64, tick func(n int)) {
 	ctx, cancel := context.WithCancel(context.Background())
 	p.cancel = cancel
 	p.wg.Go(func() {
-		t := beat.New(p.readEvery, 0)
+		t := beat.New(p.readInterval, 0)
 		defer t.Stop()
 		for {
 			select {
@@ -145,7 +145,7 @@ func (p *prober) start(perSecond float64, tick func(n int)) {
 			case <-t.C:
 			}
 			now := time.Now()
-			for made := 0; made == 0 || made <= p.owed && !due.After(now); made++ {
+			for made := 0; made == 0 || made <= p.maxCatchUp && !due.After(now); made++ {
 				tick(n)
 				n++
 				due = due.Add(every)
@@ -162,7 +162,7 @@ func (p *prober) close() {
 		p.cancel()
 	}
 	p.wg.Wait()
-	for _, s := range p.ends {
+	for _, s := range p.sockets {
 		if s != nil {
 			p.wg.Go(func() { s.Close() }) // concurrently, since closing a packet socket waits for an RCU grace period
 		}
@@ -177,11 +177,11 @@ func wallNow() time.Duration { return time.Duration(time.Now().UnixNano()) }
 func (p *prober) send(i, size, count int) uint32 {
 	l := p.links[i]
 	p.mu.Lock()
-	if len(p.sent[i])+count > p.keep {
-		p.sent[i] = append(p.sent[i][:0], p.sent[i][p.keep/2:]...)
-		p.first[i] += uint32(p.keep / 2)
+	if len(p.sent[i])+count > p.maxKept {
+		p.sent[i] = append(p.sent[i][:0], p.sent[i][p.maxKept/2:]...)
+		p.firstSeq[i] += uint32(p.maxKept / 2)
 	}
-	number := p.first[i] + uint32(len(p.sent[i]))
+	number := p.firstSeq[i] + uint32(len(p.sent[i]))
 	all := make([]byte, size*count)
 	frames := make([][]byte, count)
 	for k := range frames {
@@ -189,36 +189,36 @@ func (p *prober) send(i, size, count int) uint32 {
 		binary.BigEndian.PutUint32(b[0:], probeMagic)
 		binary.BigEndian.PutUint32(b[4:], uint32(i))
 		binary.BigEndian.PutUint32(b[8:], number+uint32(k))
-		for j := probeHead; j < size; j++ {
-			b[j] = pattern(number+uint32(k), j)
+		for j := probeHeaderSize; j < size; j++ {
+			b[j] = patternByte(number+uint32(k), j)
 		}
 		frames[k] = b
 	}
-	p.bytes += int64(count * (size + headers))
+	p.bytes += int64(count * (size + frameHeaders))
 	now := time.Now()
 	for range count {
-		p.sent[i] = append(p.sent[i], datagram{sent: now, wall: time.Duration(now.UnixNano()), size: int32(size)})
+		p.sent[i] = append(p.sent[i], datagram{sent: now, sentWall: time.Duration(now.UnixNano()), size: int32(size)})
 	}
 	p.mu.Unlock()
-	p.ends[l.From].send(p.ends[l.To], all, frames)
+	p.sockets[l.From].send(p.sockets[l.To], all, frames)
 	return number
 }
 
 // patternByte returns byte j of the payload of the probe with this sequence number. The pattern reveals corruption that
 // the checksums missed.
-func pattern(number uint32, j int) byte { return byte(number) ^ byte(j*31) }
+func patternByte(number uint32, j int) byte { return byte(number) ^ byte(j*31) }
 
 // read records all probes that have arrived.
 func (p *prober) read() {
-	for name, s := range p.ends {
-		s.Receive(func(d []byte, at time.Duration) { p.take(name, d, at) })
+	for name, s := range p.sockets {
+		s.Receive(func(d []byte, at time.Duration) { p.recordArrival(name, d, at) })
 	}
 }
 
 // recordArrival records a datagram that arrived at the endpoint name. It ignores datagrams that are not this prober's
 // probes, or that arrived at the wrong endpoint.
-func (p *prober) take(name string, d []byte, at time.Duration) {
-	if len(d) < probeHead || binary.BigEndian.Uint32(d) != probeMagic {
+func (p *prober) recordArrival(name string, d []byte, at time.Duration) {
+	if len(d) < probeHeaderSize || binary.BigEndian.Uint32(d) != probeMagic {
 		return
 	}
 	if at == 0 {
@@ -227,17 +227,17 @@ func (p *prober) take(name string, d []byte, at time.Duration) {
 	i, number := int(binary.BigEndian.Uint32(d[4:])), binary.BigEndian.Uint32(d[8:])
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if i >= len(p.links) || p.links[i].To != name || number < p.first[i] || number-p.first[i] >= uint32(len(p.sent[i])) {
+	if i >= len(p.links) || p.links[i].To != name || number < p.firstSeq[i] || number-p.firstSeq[i] >= uint32(len(p.sent[i])) {
 		return
 	}
-	pr := &p.sent[i][number-p.first[i]]
+	pr := &p.sent[i][number-p.firstSeq[i]]
 	pr.copies++
 	if pr.lost() || at < pr.arrived {
 		pr.arrived = at
 	}
-	for j := probeHead; j < len(d); j++ {
-		if d[j] != pattern(number, j) {
-			pr.damaged = true
+	for j := probeHeaderSize; j < len(d); j++ {
+		if d[j] != patternByte(number, j) {
+			pr.corrupted = true
 			return
 		}
 	}
@@ -245,12 +245,12 @@ func (p *prober) take(name string, d []byte, at time.Duration) {
 
 // completedIn returns the probes of link i that were sent within one of the spans, at least timeout before its end.
 // Including later probes would bias the result, since only the fast ones would arrive in time.
-func (p *prober) look(i int, w fault.Spans, patience time.Duration) (out []datagram) {
+func (p *prober) completedIn(i int, w fault.Spans, timeout time.Duration) (out []datagram) {
 	p.read()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, pr := range p.sent[i] {
-		if w.Hold(pr.sent, pr.sent.Add(patience)) {
+		if w.Hold(pr.sent, pr.sent.Add(timeout)) {
 			out = append(out, pr)
 		}
 	}
@@ -258,8 +258,8 @@ func (p *prober) look(i int, w fault.Spans, patience time.Duration) (out []datag
 }
 
 // sentIn returns the probes of link i that were sent within one of the spans, at least timeout ago.
-func (p *prober) sentIn(i int, w fault.Spans, patience time.Duration) (out []datagram) {
-	last := time.Now().Add(-patience)
+func (p *prober) sentIn(i int, w fault.Spans, timeout time.Duration) (out []datagram) {
+	last := time.Now().Add(-timeout)
 	p.read()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -282,7 +282,7 @@ func delays(ps []datagram) (ds []time.Duration) {
 }
 
 // subtractDelay returns a copy of ds with base subtracted from each element.
-func beyond(ds []time.Duration, base time.Duration) []time.Duration {
+func subtractDelay(ds []time.Duration, base time.Duration) []time.Duration {
 	out := make([]time.Duration, len(ds))
 	for i, d := range ds {
 		out[i] = d - base

@@ -20,12 +20,12 @@ func (b *Bench) Lift(ctx context.Context, links []fault.Link) (_ fault.Injection
 
 func (b *Bench) setLifted(ctx context.Context, l fault.Link, asked []bool) error {
 	b.lifted.Store(l, len(asked) > 0)
-	return b.links.Renew(ctx, []fault.Link{l})
+	return b.linkFaults.Renew(ctx, []fault.Link{l})
 }
 
 // Delay adds latency to these links until the returned injection is healed.
 func (b *Bench) Delay(ctx context.Context, links []fault.Link, add time.Duration) (fault.Injection, error) {
-	return b.links.Inject(ctx, links, nil, func(fault.Dose) (wire.Impairment, error) {
+	return b.linkFaults.Inject(ctx, links, nil, func(fault.Dose) (wire.Impairment, error) {
 		return wire.Impairment{Delay: add}, nil
 	})
 }
