@@ -25,7 +25,8 @@ func (b *Bench) injectCodec(ctx context.Context, site fault.Site, d fault.Dose) 
 	return b.codecs.Inject(ctx, site.Nodes, d, codecOf)
 }
 
-// codecOf reads a dose, of which a profile may leave nothing.
+// codecOf converts the parameters of codec.switch to a request. The request may be empty, since a profile can scale the
+// parameters down to zero.
 func codecOf(d fault.Dose) (kvserver.CodecRequest, error) {
 	r := kvserver.CodecRequest{Codec: d.String("codec"), BloatBytes: int(d.Float("bloat_bytes")), Fields: int(d.Float("fields"))}
 	if r.Codec == "same" {
@@ -37,8 +38,8 @@ func codecOf(d fault.Dose) (kvserver.CodecRequest, error) {
 	return r, nil
 }
 
-// setCodec tells a node's program how to encode: as the last fault asks, with all
-// that any of them adds.
+// setCodec sends a node the combination of all codec requests: the codec of the latest one that names a codec, and the
+// sums of their extra bytes and fields.
 func (b *Bench) setCodec(ctx context.Context, node string, asked []kvserver.CodecRequest) error {
 	var all kvserver.CodecRequest
 	for _, r := range asked {
@@ -54,9 +55,8 @@ func (b *Bench) setCodec(ctx context.Context, node string, asked []kvserver.Code
 	return nil
 }
 
-// A codecMeter reads the nodes' logs from their disks: what form entries have
-// there, and how many bytes for each command. It writes a little itself, so that
-// there is something to be read.
+// A codecMeter reads the nodes' logs from their disks, and checks the encoding of the entries and their size per
+// command. It sends a few writes itself, so that there are entries to read.
 type codecMeter struct {
 	b     *Bench
 	names []string
@@ -67,33 +67,33 @@ type codecMeter struct {
 	begun bool
 }
 
-// A codecNode is a node that is looked at.
+// A codecNode is the state that a codecMeter keeps for one node.
 type codecNode struct {
 	*cluster.Node
 	tail   *kvserver.LogTail
-	own    kvserver.Codec // as configured, and what coding had cost before the fault
-	before kvserver.Codec // the latter when it began
+	own    kvserver.Codec // the node's configured codec and its metrics at the baseline
+	before kvserver.Codec // the node's codec metrics when the measurement began
 	saw    codecSeen
 }
 
-// A codecSeen is what was seen of a node's log, and what was expected of it.
+// codecStats summarizes the entries that were read from a node's log.
 type codecSeen struct {
-	entries, asked, own int // all; as asked for; as configured
+	entries, asked, own int // number of entries: in total, in the requested encoding, in the configured encoding
 	commands, bytes     int
-	askedBytes          int // of the same commands, as asked for
+	askedBytes          int // size that the same commands would have in the requested encoding
 	ownBytes            int
-	codec               string // of the last
+	codec               string // codec of the last entry
 }
 
-// Bounds of what is looked at.
+// Limits and tolerances of a codecMeter.
 const (
-	codecLeast = 5 // entries
+	codecLeast = 5 // per node, for a conclusion
 	codecBase  = 200 * time.Millisecond
 	codecEvery = 100 * time.Millisecond
-	codecLook  = 16 << 10        // bytes at a time, or one entry
-	codecWait  = 5 * time.Second // for so many entries
-	codecAlike = 0.02            // gob numbers types as they come, which may take a byte more
-	codecShare = 0.9             // of entries: some are on their way when the fault comes
+	codecLook  = 16 << 10        // bytes of entries decoded per poll; always at least one entry
+	codecWait  = 5 * time.Second // how long to wait for minCodecEntries entries
+	codecAlike = 0.02            // relative; gob numbers its types in order of use, which may take a byte more
+	codecShare = 0.9             // below 1, since some entries are in flight at the injection
 )
 
 func meterCodec(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -112,7 +112,7 @@ func (m *codecMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) 
 		if c.own, err = codecAccount(ctx, n); err != nil {
 			return fault.Reading{}, err
 		}
-		// The backing of a node's disk is on the host, unless it has a device of its own.
+		// A node's data is stored in a directory on the host, unless the node has its own block device.
 		for _, dir := range []string{filepath.Join(n.Dir(), "data"), n.Data()} {
 			c.tail = kvserver.TailLog(dir)
 			if err = c.tail.Next(func([]byte) {}); !errors.Is(err, kvserver.ErrNoLog) {
@@ -139,7 +139,7 @@ func (m *codecMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) 
 	return fault.Reading{Values: values}, nil
 }
 
-// codecAccount asks a node what coding costs it.
+// readCodecMetrics returns a node's codec settings and the time that it has spent on encoding and decoding.
 func codecAccount(ctx context.Context, n *cluster.Node) (kvserver.Codec, error) {
 	var got kvserver.Metrics
 	if err := admin.Of(n).Call(ctx, http.MethodGet, "/metrics", nil, &got); err != nil {
@@ -148,8 +148,8 @@ func codecAccount(ctx context.Context, n *cluster.Node) (kvserver.Codec, error) 
 	return got.Codec, nil
 }
 
-// watch looks at what is appended for a time, and longer, up to most, until
-// there is enough of it.
+// collectEntries resets the nodes' stats, and samples their new log entries every interval until each has enough. It
+// fails after the timeout.
 func (m *codecMeter) watch(ctx context.Context, least, most time.Duration) error {
 	for _, c := range m.nodes {
 		if err := c.tail.Next(func([]byte) {}); err != nil {
@@ -180,8 +180,8 @@ func (m *codecMeter) watch(ctx context.Context, least, most time.Duration) error
 	}
 }
 
-// look takes a few of the entries that a node has appended to its log since the
-// last look: to read them costs as much as it costs the node.
+// sampleEntries adds to c.stats a few of the entries that the node has appended to its log since the last call. It
+// takes only a few, because decoding them costs as much CPU as it costs the node.
 func (m *codecMeter) look(c *codecNode) error {
 	var some [][]byte
 	taken := 0
@@ -229,14 +229,14 @@ func alike(a, b int) bool { return a == b || max(a, b)-min(a, b) <= int(codecAli
 
 func (l *codecSeen) perCommand(bytes int) int { return bytes / max(l.commands, 1) }
 
-// same reports whether what is asked for is what was seen before.
+// allAsRequested reports whether all entries have the requested encoding.
 func (l *codecSeen) same() bool { return l.asked == l.entries }
 
 func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	short, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	if ask, err := codecOf(d); err == nil && ask != m.ask {
-		// what was seen was of another dose
+		// The parameters have changed, so the earlier samples no longer apply.
 		m.ask = ask
 		m.begun = false
 	}
@@ -253,7 +253,7 @@ func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			c.saw = codecSeen{}
 		}
 	}
-	for fault.Sleep(ctx, codecEvery) { // not later: the fault may be over then
+	for fault.Sleep(ctx, codecEvery) { // do not sample after ctx has ended, since the fault may be healed by then
 		for _, c := range m.nodes {
 			if err := m.look(c); err != nil {
 				return fault.Reading{}, fault.Answer{}, err
@@ -280,7 +280,8 @@ func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	return fault.Judge(values, why, bads)
 }
 
-// judge says what was seen of a node, and what of it is not as asked for, "" for nothing.
+// judge adds a node's measurements to values and summarizes them in why. bad describes a deviation from the request,
+// and is "" if there is none.
 func (c *codecNode) judge(now kvserver.Codec, values map[string]any) (why, bad string) {
 	s := &c.saw
 	got := s.perCommand(s.bytes)
@@ -305,9 +306,9 @@ func (c *codecNode) judge(now kvserver.Codec, values map[string]any) (why, bad s
 	return why, bad
 }
 
-// perCommand is the mean of what was counted since.
+// codingTimePerCommand returns the mean coding time per command between the readings was and now.
 func perCommand(now, was kvserver.Coding) time.Duration {
-	if now.Commands < was.Commands { // a new process
+	if now.Commands < was.Commands { // the node has restarted, which resets its counters
 		was = kvserver.Coding{}
 	}
 	return time.Duration((now.Entry.SumNS - was.Entry.SumNS) / max(int64(now.Commands-was.Commands), 1))
@@ -321,7 +322,7 @@ func (m *codecMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	for _, c := range m.nodes {
 		values["bytes"] = c.saw.perCommand(c.saw.bytes)
 		values["n"] = c.saw.commands
-		if c.saw.own < c.saw.entries-1 { // one may have been on its way
+		if c.saw.own < c.saw.entries-1 { // one entry may have been in flight during the heal
 			return fault.No(values, "%s: only %d of %d entries use the configured encoding; %d bytes per command",
 				c.Name(), c.saw.own, c.saw.entries, c.saw.perCommand(c.saw.bytes))
 		}

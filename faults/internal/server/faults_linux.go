@@ -18,9 +18,10 @@ type Bench struct {
 	codecs fault.Ledger[string, kvserver.CodecRequest]
 	Storms fault.Ledger[string, kvserver.StormRequest]
 	skews  fault.Ledger[string, kvserver.ClockRequest]
-	drifts map[string]drift // by node; of skews
+	drifts map[string]drift // accumulated clock drift by node; guarded by the lock of skews
 }
 
+// At returns the state of target-injected faults on b, and creates it on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(at *fault.Bench) *Bench {
@@ -35,7 +36,7 @@ func newBench(at *fault.Bench) *Bench {
 	return b
 }
 
-// agent returns the only source of a kind of fault that the target injects itself, on request.
+// agentSource returns the source "agent" for a kind of fault that the target injects itself on request.
 func agent(kind string, inject fault.InjectFunc[Bench], bound fault.Check) []fault.Source[Bench] {
 	probe := func(b *Bench, ctx context.Context) error { return b.probeAdmin(ctx, kind) }
 	return []fault.Source[Bench]{fault.Via("agent", probe, inject, bound)}
@@ -128,7 +129,7 @@ func printCodec(r *fault.Row, _, v fault.Dose) {
 }
 
 func printSkew(r *fault.Row, d, v fault.Dose) {
-	ask, _ := skewOf(d) // it was injected
+	ask, _ := skewOf(d) // d was injected, so it is valid
 	if ask.Rate == 0 {
 		r.Compare(float64(clock.Signed(d)), v.Float("off_ns"), fault.Nanos)
 		return

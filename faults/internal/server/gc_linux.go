@@ -15,8 +15,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// probeAdmin asks whether the target has an admin socket that serves what a kind of fault asks
-// for, as faults do that only a program itself can give.
+// probeAdmin checks that the target has an admin socket that serves the endpoint for a kind of fault. Faults that only
+// the target itself can inject need that endpoint.
 func (b *Bench) probeAdmin(ctx context.Context, kind string) error {
 	if b.Bench == nil {
 		return nil
@@ -38,7 +38,7 @@ func (b *Bench) probeAdmin(ctx context.Context, kind string) error {
 		case errors.As(err, &status) && status.Code == http.StatusNotFound, errors.Is(err, admin.ErrNoSocket):
 			return no(n.Name() + " has no admin socket")
 		case err == nil:
-			return nil // one node that answers is enough
+			return nil // one node that replies is enough
 		}
 	}
 	return errors.New("no node answers on its admin socket")
@@ -51,7 +51,7 @@ func (b *Bench) injectGCPause(ctx context.Context, site fault.Site, d fault.Dose
 		return nil, err
 	}
 	processes := process.At(b.Bench)
-	if !process.CanPauseGC(nodes) { // a group with another program
+	if !process.CanPauseGC(nodes) { // some nodes run a program that cannot pause its GC on request
 		return process.NewGCEmulation(processes).Inject(ctx, site, d)
 	}
 	processes.SetEmulated(site.Nodes, false)
@@ -59,7 +59,7 @@ func (b *Bench) injectGCPause(ctx context.Context, site fault.Site, d fault.Dose
 	for _, n := range nodes {
 		clients = append(clients, admin.Of(n))
 	}
-	for i, c := range clients { // so that what cannot work is an error now
+	for i, c := range clients { // fail now if a node is unreachable, not at its first pause
 		if err := c.Call(ctx, http.MethodGet, "/status", nil, nil); err != nil {
 			return nil, fmt.Errorf("read the status of %s: %w", nodes[i].Name(), err)
 		}
@@ -67,10 +67,10 @@ func (b *Bench) injectGCPause(ctx context.Context, site fault.Site, d fault.Dose
 	return process.StartPulses(ctx, d, nil, processes.PauseLengths(site.Nodes), nil,
 		func(ctx context.Context, d fault.Dose, begun func()) error {
 			length := d.Duration("length")
-			// It cannot be cut short: the world of who should hear of it has stopped.
+			// A pause cannot be cancelled, because the process that would get the cancellation is stopped.
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), length+10*time.Second)
 			defer cancel()
-			// What is refused is refused at once.
+			// A node rejects a request at once, so the pause has begun if there is no error after a moment.
 			defer time.AfterFunc(min(length/2, 5*time.Millisecond), begun).Stop()
 			errs := make([]error, len(clients))
 			var wg sync.WaitGroup

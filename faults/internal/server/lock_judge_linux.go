@@ -10,9 +10,9 @@ import (
 	"brownout/kvserver"
 )
 
-// Tolerances of held locks. The account is exact where the host has CPUs to
-// spare. A client waits for its own turn and, among others, for theirs: at
-// least one hold, and a few at most.
+// Tolerances of lock.hold. The hold time in the target's metrics is exact if the host has spare CPUs. A client's
+// latency includes its own hold and those of the requests ahead of it, so it rises by at least one hold and at most a
+// few.
 const (
 	holdEarlyShare = 0.1
 	holdEarlyLeast = 60 * time.Microsecond
@@ -20,12 +20,12 @@ const (
 	holdLateLeast  = time.Millisecond
 	waitEarlyShare = 0.25
 	waitEarlyLeast = 150 * time.Microsecond
-	waitMost       = 4 // holds, and
+	waitMost       = 4 // latency may rise by this many hold times, plus maxWaitSlack
 	waitMostLeast  = 30 * time.Millisecond
-	lockBusy       = 0.8 // share of the time that a saturated lock is held, at least
+	lockBusy       = 0.8 // a lock that is held for more than this fraction of the time is saturated
 )
 
-// A holdJudge judges lock.hold.
+// A holdJudge is the [lockJudge] of lock.hold.
 type holdJudge struct{ ask kvserver.LockHold }
 
 func meterHold(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -49,7 +49,7 @@ func (j holdJudge) judge(was, is lockSample, values map[string]any) (why, bad st
 		if j.ask.Which != side.which && j.ask.Which != "both" {
 			continue
 		}
-		// Of those that are held, if not all are, the median is compared.
+		// Compare at the median of the delayed requests, which may be only a share of all requests.
 		q := 1 - j.ask.Share/200
 		outside := stats.Quantile(side.is, q) - stats.Quantile(side.was, q)
 		inside := mean(side.now) - mean(side.before)
@@ -73,8 +73,9 @@ func (j holdJudge) judge(was, is lockSample, values map[string]any) (why, bad st
 	return strings.Join(whys, ", "), strings.Join(bads, ", ")
 }
 
-// compare says what is wrong with what was seen of n requests. Of a saturated lock the
-// dose is what one holder takes: how long the queue before it is was not asked for.
+// compare describes how the added latency and hold time of n requests deviate from the requested ones, or returns "". A
+// saturated lock has no upper limit on latency, since the fault specifies only the hold time and not the length of the
+// queue.
 func (j holdJudge) compare(outside, inside time.Duration, n int, saturated bool) string {
 	add := time.Duration(j.ask.AddNS)
 	wait := fault.Tolerance(add, waitEarlyShare, waitEarlyLeast)
@@ -95,7 +96,7 @@ func (j holdJudge) compare(outside, inside time.Duration, n int, saturated bool)
 	return ""
 }
 
-// round allows for a request that waits for the hold before its own.
+// cycleTime returns two hold times, since a request may have to wait for the previous hold.
 func (j holdJudge) round() time.Duration { return 2 * time.Duration(j.ask.AddNS) }
 
 func (j holdJudge) healed(was, is lockSample) string {
@@ -117,29 +118,30 @@ func (j holdJudge) healed(was, is lockSample) string {
 	return ""
 }
 
-// pause is between two writes of a probe that looks for convoys: most shall meet the first
-// half of a long one.
+// probeInterval returns the time between two probe writes. It is short enough that most long convoys get a write in
+// their first half.
 func (j convoyJudge) pause() time.Duration {
 	return min(max(time.Duration(j.ask.HoldNS*(1+j.ask.Contenders))/5, 3*time.Millisecond), 10*time.Millisecond)
 }
 
-// least is how many writes have to have waited in some rounds: half of those that came in time to.
+// minBlockedWrites returns how many writes must have been blocked in the given number of periods: half of those that
+// are expected to arrive in the first half of a convoy.
 func (j convoyJudge) least(usual, want time.Duration, rounds int) int {
 	meets := min(1, float64(want/2)/float64(usual+j.pause()))
 	return max(1, int(meets*float64(rounds-1)/2))
 }
 
-// Tolerances of convoys.
+// Relative and absolute tolerances of lock.convoy, below and above the requested blocking time.
 const (
 	convoyEarlyShare = 0.35
 	convoyEarlyLeast = 4 * time.Millisecond
 	convoyLateShare  = 0.4
 	convoyLateLeast  = 20 * time.Millisecond
 	convoyLong       = 10 * time.Millisecond
-	convoyGone       = 200 * time.Microsecond // that applying waits in a period when there is none
+	convoyGone       = 200 * time.Microsecond // apply lock wait per period that is normal without a convoy
 )
 
-// A convoyJudge judges lock.convoy.
+// A convoyJudge is the [lockJudge] of lock.convoy.
 type convoyJudge struct{ ask kvserver.LockConvoy }
 
 func meterConvoy(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -151,7 +153,7 @@ func meterConvoy(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return newLockMeter(b, site, pauses{j.pause(), 20 * time.Millisecond}, j)
 }
 
-// length is how long all tasks together keep who applies out.
+// blockTime returns how long the tasks of one convoy together block the applying of writes.
 func (j convoyJudge) length(l kvserver.Locks) time.Duration {
 	return time.Duration(j.ask.HoldNS*(1+j.ask.Contenders)) / time.Duration(max(l.Shards, 1))
 }
@@ -162,7 +164,7 @@ func (j convoyJudge) judge(was, is lockSample, values map[string]any) (why, bad 
 	usual := stats.Quantile(was.writes, 0.5)
 	held := fault.Stalls(is.writes, usual, want, rounds)
 	got := stats.Quantile(held, 0.5) + j.missed(usual, want)
-	// All that applying waited for, by round: the tasks keep it out for so long at most.
+	// The total added wait for the apply lock, per period. It is at most the time for which the tasks hold the lock.
 	inside := time.Duration(is.locks.ApplyWait.SumNS-mean(was.locks.ApplyWait).Nanoseconds()*is.locks.ApplyWait.Count) / time.Duration(rounds)
 	values["asked_ns"] = int64(want)
 	values["p50_ns"] = int64(got)
@@ -175,15 +177,15 @@ func (j convoyJudge) judge(was, is lockSample, values map[string]any) (why, bad 
 		fault.Short(inside))
 	early := fault.Tolerance(want, convoyEarlyShare, convoyEarlyLeast)
 	late := fault.Tolerance(want, convoyLateShare, convoyLateLeast)
-	// The probe's own writes meet nearly all of a long convoy. On a busy host a client's
-	// time has others' waits in it, which the account has not: it knows half a dose.
+	// The probe's writes wait for nearly all of a long convoy. On a busy host a client's latency includes other waits,
+	// but the target's metrics do not, so they can detect a convoy of half the requested length.
 	least := want / 2
 	if want < convoyLong {
 		least = want / 3
 	}
 	if shards := time.Duration(is.locks.Shards); shards > 1 {
-		// Who applies may meet the tasks in one shard after the other, for as long
-		// as they take through all, or just leave a shard when it comes.
+		// With several shards, an apply may meet the tasks in one shard after another, and wait until they have passed
+		// through all. Or it may reach a shard just as they leave it.
 		late += time.Duration(j.ask.HoldNS) * (shards - 1) / shards
 		least = want / 8
 	}
@@ -201,9 +203,9 @@ func (j convoyJudge) judge(was, is lockSample, values map[string]any) (why, bad 
 	return why, bad
 }
 
-// missed is how much of a convoy a probe has missed that waits for it: half of
-// the time from one of its requests to the next, as the convoy begins at any moment
-// in between. One as short as that is not seen by its length.
+// missedTime estimates how much of a convoy has passed before a probe write arrives. That is half of the time between
+// two writes, since the convoy can begin at any moment between them. The result is capped, because a convoy that short
+// cannot be measured by its length.
 func (j convoyJudge) missed(usual, want time.Duration) time.Duration {
 	return min(usual+j.pause(), want/2) / 2
 }
@@ -216,7 +218,7 @@ func (j convoyJudge) healed(was, is lockSample) string {
 	rounds := int(is.looked/time.Duration(j.ask.PeriodNS)) + 1
 	held := fault.Stalls(is.writes, usual, want, rounds)
 	inside := time.Duration(is.locks.ApplyWait.SumNS) / time.Duration(rounds)
-	if inside > max(want/8, convoyGone) { // a probe's few writes may come between convoys
+	if inside > max(want/8, convoyGone) { // use the metrics, since the probe's few writes may all fall between convoys
 		return fmt.Sprintf("%d writes were still blocked for %s; apply lock wait %s per period", len(held),
 			fault.Short(stats.Quantile(held, 0.5)), fault.Short(inside))
 	}

@@ -9,8 +9,8 @@ import (
 	"brownout/kvserver"
 )
 
-// TestLocksAreJudgedFromBothSides: what a client feels and what the target says
-// must both be what was asked for.
+// TestLockJudgesNeedBothLatencyAndMetrics checks that both the client's latency and the target's lock metrics must
+// match the request.
 func TestLocksAreJudgedFromBothSides(t *testing.T) {
 	const ms = time.Millisecond
 	all := func(n int, d time.Duration) (out []time.Duration) {
@@ -31,7 +31,7 @@ func TestLocksAreJudgedFromBothSides(t *testing.T) {
 		name  string
 		judge lockJudge
 		is    lockSample
-		want  string // "" for yes
+		want  string // part of the expected deviation; "" if the fault must be verified
 	}{
 		{
 			"as asked", hold(100),
@@ -147,7 +147,7 @@ func TestLocksAreJudgedFromBothSides(t *testing.T) {
 	}
 }
 
-// TestAnAccountOfANewProcessIsAllNew: a node that was started again counts from 0.
+// TestLockMetricsSinceHandlesRestart checks the metrics of a restarted node, whose counters begin at 0.
 func TestAnAccountOfANewProcessIsAllNew(t *testing.T) {
 	was := kvserver.Locks{ApplyHold: kvserver.Latency{Count: 100, SumNS: 1000}, ReadWait: kvserver.Latency{Count: 5, SumNS: 50}}
 	now := kvserver.Locks{ApplyHold: kvserver.Latency{Count: 7, SumNS: 70}, ReadWait: kvserver.Latency{Count: 8, SumNS: 110}}
@@ -157,8 +157,8 @@ func TestAnAccountOfANewProcessIsAllNew(t *testing.T) {
 	}
 }
 
-// TestConvoyIsMeasuredWhole: a probe comes at any moment of a convoy, and still
-// says how long it is.
+// TestConvoyJudgeEstimatesFullLength checks that the estimate is right although probe writes arrive at any moment of a
+// convoy.
 func TestConvoyIsMeasuredWhole(t *testing.T) {
 	const ms, rounds = time.Millisecond, 1000
 	for _, want := range []time.Duration{5 * ms, 10 * ms, 80 * ms} {
@@ -170,7 +170,7 @@ func TestConvoyIsMeasuredWhole(t *testing.T) {
 			begin := time.Duration(r)*150*ms + 40*ms
 			end := begin + want
 			for now < end+20*ms {
-				d := usual // all of it before the lock
+				d := usual // the typical latency is all spent before the write reaches the lock
 				if at := now + d; at >= begin && at < end {
 					d += end - at
 				}

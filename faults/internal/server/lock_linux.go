@@ -18,6 +18,7 @@ func (b *Bench) injectConvoy(ctx context.Context, site fault.Site, d fault.Dose)
 	return b.locks.Inject(ctx, site.Nodes, d, convoyOf)
 }
 
+// holdOf converts the parameters of lock.hold to a request.
 func holdOf(d fault.Dose) (kvserver.LockRequest, error) {
 	h := kvserver.LockHold{AddNS: int64(d.Duration("add")), Which: d.String("which"), Share: 100, Busy: d.Bool("busy")}
 	if h.Which == "" {
@@ -33,6 +34,7 @@ func holdOf(d fault.Dose) (kvserver.LockRequest, error) {
 	return kvserver.LockRequest{Holds: []kvserver.LockHold{h}}, nil
 }
 
+// convoyOf converts the parameters of lock.convoy to a request.
 func convoyOf(d fault.Dose) (kvserver.LockRequest, error) {
 	c := kvserver.LockConvoy{
 		HoldNS: int64(d.Duration("hold")), PeriodNS: int64(d.Duration("period")), Contenders: int64(d.Float("contenders")), Busy: d.Bool("busy"),
@@ -45,7 +47,7 @@ func convoyOf(d fault.Dose) (kvserver.LockRequest, error) {
 	return kvserver.LockRequest{Convoys: []kvserver.LockConvoy{c}}, nil
 }
 
-// setLocks tells a node's program all that its locks are to suffer.
+// setLocks sends a node the holds and convoys of all its active lock faults.
 func (b *Bench) setLocks(ctx context.Context, node string, asked []kvserver.LockRequest) error {
 	var all kvserver.LockRequest
 	for _, r := range asked {

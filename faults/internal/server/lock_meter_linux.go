@@ -18,7 +18,7 @@ import (
 )
 
 // A lockMeter measures lock contention by a probe client's latency and by the target's lock metrics. Both must agree:
-// latency has many causes, and metrics can be wrong. For the load that it adds, see [pauses].
+// latency has many causes, and metrics can be wrong. For the load that it adds, see [probeIntervals].
 type lockMeter struct {
 	b     *Bench
 	names []string
@@ -28,35 +28,35 @@ type lockMeter struct {
 	nodes  []*cluster.Node
 	probes []*lockProbe
 	before []lockSample
-	inside []kvserver.Locks // when Measure began
+	inside []kvserver.Locks // each node's lock metrics when Measure began
 	begun  time.Time
-	lives  []int // of the nodes' programs then
+	lives  []int // how often each node had been started when Measure began
 
-	asked fault.WatchPeriod // of Undone
+	asked fault.WatchPeriod // tracks the calls of Undone
 }
 
-// A lockSample is what was seen of a node in some time.
+// A lockSample holds one node's request latencies and lock metrics over a period of time.
 type lockSample struct {
 	reads, writes []time.Duration
-	locks         kvserver.Locks // at its end: all since the process began
+	locks         kvserver.Locks // how much the lock metrics grew during the period
 	looked        time.Duration
 }
 
-// A lockJudge compares what was seen with a healthy node. It says what is not
-// as it was asked for, "" for nothing.
+// A lockJudge compares a sample with the node's baseline, during a lock fault and after its heal. Its methods describe
+// a deviation from the expected state in bad, which is "" if there is none.
 type lockJudge interface {
 	judge(was, is lockSample, values map[string]any) (why, bad string)
 	healed(was, is lockSample) (bad string)
-	// round is the time in which the fault slows down at least one request.
+	// cycleTime returns the time within which the fault slows down at least one request.
 	round() time.Duration
 }
 
-// Times that nodes are looked at before a fault and after it.
+// How long a lockMeter observes before a fault and after it, and how much evidence it needs.
 const (
 	lockBase   = 400 * time.Millisecond
 	lockHealed = 300 * time.Millisecond
-	lockLeast  = 5 // requests
-	lockRounds = 4 // of a fault, before its absence counts
+	lockLeast  = 5 // fewest reads, and fewest writes, that a sample needs
+	lockRounds = 4 // cycles of a fault that must pass before a missing effect counts against it
 )
 
 func newLockMeter(b *Bench, site fault.Site, pause pauses, j lockJudge) (fault.Meter, error) {
@@ -92,13 +92,13 @@ func (m *lockMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) {
 		0.5)), "read_p50_ns": int64(stats.Quantile(r, 0.5)), "n": len(w)}}, nil
 }
 
-// enough reports whether what is usual is known of all nodes.
+// hasBaseline reports whether the baselines of all nodes have enough requests.
 func (m *lockMeter) enough() bool {
 	return !slices.ContainsFunc(m.before,
 		func(l lockSample) bool { return min(len(l.reads), len(l.writes)) < lockLeast })
 }
 
-// locks asks all nodes for their accounts.
+// readLockMetrics returns the current time and the lock metrics of all nodes.
 func (m *lockMeter) locks(ctx context.Context) (at time.Time, all []kvserver.Locks, err error) {
 	at = time.Now()
 	for _, n := range m.nodes {
@@ -112,7 +112,7 @@ func (m *lockMeter) locks(ctx context.Context) (at time.Time, all []kvserver.Loc
 	return at, all, nil
 }
 
-// look returns what was seen since a time.
+// sampleSince returns each node's sample for the time since from. was holds the lock metrics at that time.
 func (m *lockMeter) look(ctx context.Context, from time.Time, was []kvserver.Locks) ([]lockSample, error) {
 	to, locks, err := m.locks(ctx)
 	if err != nil {
@@ -133,7 +133,8 @@ func (m *lockMeter) look(ctx context.Context, from time.Time, was []kvserver.Loc
 	return all, nil
 }
 
-// since is what an account has grown by; that of a new process is all new.
+// lockMetricsSince returns how much the lock metrics grew from was to now. A counter that has decreased belongs to a
+// restarted process, and is returned unchanged.
 func since(now, was kvserver.Locks) kvserver.Locks {
 	less := func(a *kvserver.Latency, b kvserver.Latency) {
 		if b.Count <= a.Count {
@@ -153,7 +154,8 @@ func mean(l kvserver.Latency) time.Duration { return time.Duration(l.SumNS / max
 func (m *lockMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	short, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
-	if lives := admin.LivesOf(m.nodes); m.begun.IsZero() || !slices.Equal(lives, m.lives) { // a new program has an account of its own
+	// Start over after a restart, which resets the node's metrics.
+	if lives := admin.LivesOf(m.nodes); m.begun.IsZero() || !slices.Equal(lives, m.lives) {
 		at, inside, err := m.locks(short)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
@@ -172,7 +174,7 @@ func (m *lockMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 	}
 	values := map[string]any{}
 	var whys, bad []string
-	// So few rounds can verify the fault, but they are no evidence against it.
+	// A shorter measurement can verify the fault, but is no evidence against it.
 	needs := lockRounds * m.judge.round()
 	for i, n := range m.nodes {
 		why, wrong := m.judge.judge(m.before[i], all[i], values)
@@ -196,11 +198,11 @@ func (m *lockMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	var all []lockSample
-	if j, ok := m.judge.(convoyJudge); ok { // with a long period, none may come within a short look
+	if j, ok := m.judge.(convoyJudge); ok { // with a long period, a short check could fall between two convoys
 		fault.Sleep(ctx, min(j.round(), fault.RelapseWithin)-lockHealed)
 	}
 	few := false
-	for try := 0; ; try++ { // it may take a while until somebody leads and serves again
+	for try := 0; ; try++ { // it may take a while until a leader is elected and serves again
 		fault.Sleep(ctx, lockHealed)
 		if all, err = m.look(ctx, from, locks); err != nil {
 			return fault.Reading{}, fault.Answer{}, err
@@ -238,14 +240,14 @@ func (m *lockMeter) Close() error {
 	return nil
 }
 
-// convoyRounds is how many convoys may pass unnoticed, beside pauseSlack.
+// maxUnseenConvoys is how many periods may pass without a blocked write, in addition to [fault.PauseSlack].
 const convoyRounds = 5
 
-// Undone looks whether convoys, which come again and again, still keep writes waiting.
+// Undone checks that the periodic convoys of a lock.convoy still block writes.
 func (m *lockMeter) Undone(context.Context, fault.Dose) string {
 	j, ok := m.judge.(convoyJudge)
 	if !ok {
-		return "" // its mean tells
+		return "" // for lock.hold, the mean hold time shows whether the fault was reverted
 	}
 	now := time.Now()
 	began := m.asked.Since(now)

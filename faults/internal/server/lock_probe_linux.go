@@ -24,47 +24,48 @@ import (
 // complete once that node can serve it, so the probe sees whatever blocks that node's applies or reads.
 type lockProbe struct {
 	c      *cluster.Cluster
-	node   string   // its clients' address
-	all    []string // all nodes'
+	node   string   // client address of the probed node
+	all    []string // client addresses of all nodes that may be the leader
 	key    string
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
 	mu            sync.Mutex
 	reads, writes series
-	err           error // the last
+	err           error // the latest error of either request loop
 }
 
-// A series are requests of one kind, one after the other.
+// A requestLog records a sequence of requests of one kind.
 type series struct {
 	done []asked
-	now  time.Time // since when one is under way; zero: none is
+	now  time.Time // start of the request in progress; zero if there is none
 }
 
-// asked is one request.
+// A timedRequest is the start time and the latency of one completed request.
 type asked struct {
 	at   time.Time
 	took time.Duration
 }
 
-// lockProbes numbers the probes: two must not write to one key.
+// lastProbeID numbers the probes, so that each writes to its own key.
 var lockProbes atomic.Int64
 
-// A node is asked for a new value so many times without a pause, and then again and again.
+// A probe polls a follower for a new value maxImmediatePolls times without a pause, and then every
+// followerPollInterval.
 const (
 	askAtOnce = 30
 	askAgain  = 200 * time.Microsecond
 )
 
-// maxAsked bounds the memory of a probe; later requests push out earlier ones.
+// maxLoggedRequests limits the memory of a requestLog. A full log drops its older half.
 const maxAsked = 1 << 15
 
-// Pauses are the times between a probe's requests of a kind; 0: it sends none. Each write costs
-// all nodes an fsync, so that some hundred a second would slow clients down more than many a
-// fault does.
+// probeIntervals are the pauses between a probe's writes and between its reads. If reads is 0, the probe sends no
+// reads. Each write costs every node an fsync, so a few hundred writes per second would slow clients down more than
+// many faults do.
 type pauses struct{ writes, reads time.Duration }
 
-// startLockProbe begins to ask a node. The nodes are where writes may go.
+// startLockProbe starts probing the node n. The probe writes to whichever of nodes is the leader.
 func startLockProbe(b *Bench, n *cluster.Node, nodes []*cluster.Node, pause pauses) *lockProbe {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &lockProbe{
@@ -81,7 +82,7 @@ func startLockProbe(b *Bench, n *cluster.Node, nodes []*cluster.Node, pause paus
 	return p
 }
 
-// again does what ends with an error, again and again until ctx ends.
+// startLoop starts a goroutine that runs do, and restarts it after each error until ctx ends.
 func (p *lockProbe) again(ctx context.Context, s *series, pause time.Duration, do func(context.Context, time.Duration) error) {
 	p.wg.Go(func() {
 		for ctx.Err() == nil {
@@ -100,7 +101,8 @@ func (p *lockProbe) close() {
 	p.wg.Wait()
 	ctx, cancel := context.WithTimeout(context.Background(), liveness.DialWithin)
 	defer cancel()
-	if c, err := p.leader(ctx); err == nil { // it would be in nobody's way
+	// Connecting deletes the probe's key. This is best effort, since a leftover key does no harm.
+	if c, err := p.leader(ctx); err == nil {
 		c.Close()
 	}
 }
@@ -146,19 +148,19 @@ func (p *lockProbe) keepWriting(ctx context.Context, pause time.Duration) error 
 			return err
 		}
 		if lead.addr != p.node {
-			// A follower hears with the next entry that the last one is committed.
+			// A follower learns that an entry is committed only with the next entry.
 			if _, err := lead.do("SET", p.key, strconv.FormatInt(n+1, 10)); err != nil {
 				return err
 			}
 			for got, tries := int64(0), 0; got < n; tries++ {
-				if tries > askAtOnce && !fault.Sleep(ctx, askAgain) { // it is kept from applying
+				if tries > askAtOnce && !fault.Sleep(ctx, askAgain) { // the follower is blocked from applying
 					return ctx.Err()
 				}
 				text, err := here.do("GET", p.key)
 				if err != nil {
 					return err
 				}
-				got, _ = strconv.ParseInt(text, 10, 64) // nothing is there at first
+				got, _ = strconv.ParseInt(text, 10, 64) // the key is empty at first, which parses as 0
 			}
 		}
 		p.end(&p.writes)
@@ -168,12 +170,11 @@ func (p *lockProbe) keepWriting(ctx context.Context, pause time.Duration) error 
 	}
 }
 
-// leader returns a connection to the node that takes writes, where the key has
-// been deleted.
+// dialLeader returns a connection to the node that accepts writes. It finds that node by deleting the probe's key.
 func (p *lockProbe) leader(ctx context.Context) (*line, error) {
 	err := errors.New("no nodes")
 	for _, addr := range p.all {
-		for range 2 { // there, and where it points to
+		for range 2 { // try this address, and then the one that it redirects to
 			var c *line
 			if c, err = p.dial(ctx, addr); err != nil {
 				break
@@ -208,9 +209,9 @@ func (p *lockProbe) end(s *series) {
 	s.now = time.Time{}
 }
 
-// took returns how long the requests took that were begun in a time. If none has
-// come to its end, it is the one under way, with the time it has taken so far, and
-// the last error, if there is none.
+// latencies returns the latencies of the completed requests that began between from and to. If there are none, it
+// returns the time that the request in progress has taken so far. If there is no such request either, it returns the
+// latest error.
 func (p *lockProbe) took(s *series, from, to time.Time) (ds []time.Duration, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -228,7 +229,7 @@ func (p *lockProbe) took(s *series, from, to time.Time) (ds []time.Duration, err
 	return nil, p.err
 }
 
-// A line is a connection that speaks the Redis protocol. It closes with its ctx.
+// A respConn is a connection that speaks the Redis protocol (RESP). It is closed when the context passed to dial ends.
 type line struct {
 	net.Conn
 	addr string
@@ -252,7 +253,7 @@ func (l *line) Close() error {
 	return l.Conn.Close()
 }
 
-// do asks, and returns the text of the answer; an error is one.
+// do sends a command and returns the text of the reply. An error reply is returned as an error.
 func (l *line) do(words ...string) (string, error) {
 	l.out = kvload.Append(l.out[:0], words...)
 	if _, err := l.Write(l.out); err != nil {

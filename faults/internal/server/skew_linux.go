@@ -21,6 +21,7 @@ import (
 	"brownout/kvserver"
 )
 
+// skewOf converts the parameters of clock.skew to a request for the target.
 func skewOf(d fault.Dose) (kvserver.ClockRequest, error) {
 	rate := d.Float("rate") / 100
 	if d.String("direction") == "back" {
@@ -41,7 +42,7 @@ func (b *Bench) injectSkew(ctx context.Context, site fault.Site, d fault.Dose) (
 	if err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(nodes, lacksClockHook) { // a group with another program
+	if slices.ContainsFunc(nodes, lacksClockHook) { // some nodes run a program that cannot skew its own clock
 		return b.injectWall(ctx, site, d)
 	}
 	return b.skews.Inject(ctx, site.Nodes, d, skewOf)
@@ -51,6 +52,7 @@ func lacksClockHook(n *cluster.Node) bool { return !cluster.Serves(n.Target(), "
 
 func (*Bench) probeWall(ctx context.Context) error { return cluster.ProbeWallClock(ctx) }
 
+// injectWall skews the wall clock of the nodes' processes from outside, for targets that cannot do it themselves.
 func (b *Bench) injectWall(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	return clock.At(b.Bench).Walls.Inject(ctx, site.Nodes, d, wallOf)
 }
@@ -61,17 +63,17 @@ func wallOf(d fault.Dose) (wallclock.Skew, error) {
 	return s, errors.Join(err, clock.Possible(s))
 }
 
-// A drift is what a node's clock has gained while it ran at a wrong rate. A clock
-// goes on when a program ends: the next one is told.
+// A drift is the offset that a node's clock has accumulated while it ran at a wrong rate. A real clock keeps its offset
+// when a process restarts, so the offset is passed on to the next process.
 type drift struct {
-	life   int // of the program that was told last
+	life   int // the node's start count when it last got a request
 	told   time.Duration
-	gained time.Duration // until since
+	gained time.Duration // offset accumulated up to the time since
 	rate   float64
 	since  time.Time
 }
 
-// setSkew tells a node's program how wrong its clock is in all.
+// setSkew sends a node the combined offset and rate of all its active skews.
 func (b *Bench) setSkew(ctx context.Context, n *cluster.Node, asked []kvserver.ClockRequest) error {
 	var sum kvserver.ClockRequest
 	for _, r := range asked {
@@ -90,7 +92,7 @@ func (b *Bench) setSkew(ctx context.Context, n *cluster.Node, asked []kvserver.C
 	}
 	d.rate = sum.Rate
 	d.since = now
-	sum.OffsetNS += int64(d.told) // what it has gained since, it knows itself
+	sum.OffsetNS += int64(d.told) // the process itself tracks the drift since it started
 	if err := admin.Tell(ctx, b.Bench, n.Name(), "/fault/clock", sum); err != nil {
 		return err
 	}
@@ -98,15 +100,16 @@ func (b *Bench) setSkew(ctx context.Context, n *cluster.Node, asked []kvserver.C
 	return nil
 }
 
-// A skewMeter asks kvserver for the time as a client does, and has the processes of other programs read it.
+// A skewMeter measures the nodes' wall clocks. It asks kvserver for the time as a client does. For other programs, it
+// makes their processes read the clock.
 type skewMeter struct {
 	b     *Bench
 	nodes []*cluster.Node
 	base  []clock.Sample
-	first []clock.Sample // in force
-	last  time.Time      // until when it was looked at since then
-	seen  fault.Reading  // by the latest look,
-	said  fault.Answer   // and what that says
+	first []clock.Sample // the first samples since the fault became active
+	last  time.Time      // when the latest Measure ended
+	seen  fault.Reading  // reading of the latest Measure
+	said  fault.Answer   // answer of the latest Measure
 }
 
 func meterSkew(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -117,14 +120,15 @@ func meterSkew(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return &skewMeter{b: b, nodes: nodes}, err
 }
 
-// look reads the clock of one node.
+// readClock reads the clock of node i.
 func (m *skewMeter) look(ctx context.Context, i int) (clock.Sample, error) {
 	if lacksClockHook(m.nodes[i]) {
 		return clock.At(m.b.Bench).ReadWall(ctx, m.nodes[i])
 	}
 	addr := m.b.ClientAddr(m.nodes[i])
 	c, err := m.b.Cluster.DialNode(ctx, addr)
-	for errors.Is(err, syscall.ECONNREFUSED) && fault.Sleep(ctx, admin.TellPoll) { // another fault may have killed it, and it comes back
+	// Another fault may have killed the node, so wait for its restart.
+	for errors.Is(err, syscall.ECONNREFUSED) && fault.Sleep(ctx, admin.TellPoll) {
 		c, err = m.b.Cluster.DialNode(ctx, addr)
 	}
 	if err != nil {
@@ -141,7 +145,7 @@ func (m *skewMeter) look(ctx context.Context, i int) (clock.Sample, error) {
 	})
 }
 
-// tolerance is by how much a sample of a node may differ from its baseline plus the requested offset.
+// tolerance returns by how much a sample of node i may differ from its baseline plus the requested offset.
 func (m *skewMeter) tolerance(i int, s clock.Sample) time.Duration {
 	if s.Processes > 0 {
 		return s.Err + m.base[i].Err + clock.LeastInProcess
@@ -149,7 +153,7 @@ func (m *skewMeter) tolerance(i int, s clock.Sample) time.Duration {
 	return s.Err + m.base[i].Err + clock.Least
 }
 
-// active counts the skews of the meter's nodes. It waits for a change in progress.
+// activeSkews returns the number of active skews on the meter's nodes. It waits for a change in progress.
 func (m *skewMeter) active() (count int) {
 	for _, n := range m.nodes {
 		count += m.b.skews.Asks(n.Name()) + clock.At(m.b.Bench).Walls.Asks(n.Name())
@@ -157,7 +161,7 @@ func (m *skewMeter) active() (count int) {
 	return count
 }
 
-// all asks every node.
+// readAllClocks reads the clock of every node.
 func (m *skewMeter) all(ctx context.Context) ([]clock.Sample, error) {
 	looks := make([]clock.Sample, len(m.nodes))
 	for i, n := range m.nodes {
@@ -169,7 +173,7 @@ func (m *skewMeter) all(ctx context.Context) ([]clock.Sample, error) {
 	return looks, nil
 }
 
-// parseTime reads the answer to TIME: two strings, seconds and microseconds.
+// parseTime reads the reply to TIME, an array of seconds and microseconds, and returns it in nanoseconds.
 func parseTime(in *bufio.Reader) (int64, error) {
 	var fields []string
 	for range 5 {
@@ -199,14 +203,14 @@ func (m *skewMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	return fault.Reading{Values: map[string]any{"off_ns": int64(m.base[0].Off)}}, nil
 }
 
-const ratePoints = 0.05 // percentage points that are neither here nor there
+const ratePoints = 0.05 // percentage points of drift that are too few to matter
 
 func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	ask, err := skewOf(d)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	if ctx.Err() != nil && m.said.Yes { // another fault of this clock left no time for one more look
+	if ctx.Err() != nil && m.said.Yes { // another fault on this clock left no time for a new sample
 		return m.seen, m.said, nil
 	}
 	active := m.active()
@@ -215,23 +219,24 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	if m.first == nil || began.Sub(m.last) > fault.WatchEvery { // not asked for a while: it was not in force
+	// a gap between the calls means that the fault was inactive
+	if m.first == nil || began.Sub(m.last) > fault.WatchEvery {
 		m.first = now
 	}
-	// The last look is to be over with the time that there is: the fault ends then. If
-	// that is cut short, by another fault of this clock, the look before it counts.
+	// Take a last sample just before the deadline, at which the fault ends. If another fault on this clock ends ctx
+	// early, the sample above is used.
 	if end, ok := ctx.Deadline(); ok && fault.Sleep(ctx, time.Until(end)-3*time.Since(began)) {
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
 		switch latest, err := m.all(last); {
-		case m.active() != active: // the heal overtook it
+		case m.active() != active: // a heal happened during the sample, so discard it
 		case err != nil:
 			return fault.Reading{}, fault.Answer{}, err
 		default:
 			now = latest
 		}
 	}
-	<-ctx.Done() // who returns before has seen enough, and is asked no more
+	<-ctx.Done() // returning early would tell the nemesis to stop measuring
 	if ask.Rate != 0 && !now[0].When.After(m.first[0].When) {
 		return fault.TooShort(2*time.Second, "a drift needs two samples")
 	}

@@ -22,6 +22,8 @@ import (
 	"brownout/kvserver"
 )
 
+// StormOf converts the parameters of gc.storm to a request. It fails if the heap exceeds half of the host's available
+// memory.
 func StormOf(d fault.Dose) (kvserver.StormRequest, error) {
 	req := kvserver.StormRequest{
 		HeapBytes: int64(d.Float("heap_bytes")), GOGC: int64(d.Float("gogc")),
@@ -46,7 +48,7 @@ func (b *Bench) injectStorm(ctx context.Context, site fault.Site, d fault.Dose) 
 	return b.Storms.Inject(ctx, site.Nodes, d, StormOf)
 }
 
-// setStorm tells a node's program which storm to make: the last one asked for.
+// setStorm sends a node the latest of its GC storm requests, or an empty request if there is none.
 func (b *Bench) setStorm(ctx context.Context, node string, asked []kvserver.StormRequest) error {
 	var last kvserver.StormRequest
 	if len(asked) > 0 {
@@ -66,19 +68,19 @@ type stormMeter struct {
 
 	liveness.Monitors
 	before []stormSample
-	last   []stormSample // of Measure
+	last   []stormSample // the samples of the latest Measure
 	begun  time.Time
-	grown  map[string]int // of Undone, by node: in which life of the program the ballast was there
+	grown  map[string]int // by node: its start count when Undone last saw the ballast in memory
 }
 
-// A stormSample is what is known of a node's memory and collector at a time.
+// A stormSample is the state of a node's memory and garbage collector at one time.
 type stormSample struct {
 	when   time.Time
 	rss    int64
-	follow int64 // bytes that the collector follows for pointers
+	follow int64 // bytes of heap that the GC scans for pointers
 	cycles int64
 	gogc   uint64
-	used   time.Duration // CPU
+	used   time.Duration // total CPU time of the node
 }
 
 func meterStorm(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -106,7 +108,7 @@ func lookAtStorm(ctx context.Context, n *cluster.Node) (stormSample, error) {
 	return l, err
 }
 
-// resident is the memory of a node's processes as the kernel counts it.
+// residentBytes returns the total RSS of a node's processes.
 func resident(n *cluster.Node) (sum int64, err error) {
 	pids, err := n.Pids()
 	for _, pid := range pids {
@@ -136,21 +138,22 @@ func (m *stormMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	return fault.Reading{Values: map[string]any{"resident_bytes": m.before[0].rss}}, nil
 }
 
-// Limits of what is taken for a storm: what the collector follows for pointers
-// grew by the ballast, all of it is resident, and collections do come.
+// Thresholds for verifying a GC storm. The scannable heap must grow by the ballast (the heap that the fault requests),
+// the ballast must be resident, and GC cycles must be frequent.
 const (
 	ballastShare = 0.1
 	ballastLeast = 4 << 20
-	rssSlack     = 48 << 20 // after a heal: what the runtime has not given back yet
-	stormRate    = 1.0      // cycles a second
-	stormCPU     = 0.25     // share of a CPU that marks a storm whose cycles are too long for that rate
+	rssSlack     = 48 << 20 // memory that the runtime may not have released yet after a heal
+	stormRate    = 1.0      // GC cycles per second
+	// fraction of a CPU that counts as a storm if its cycles are too long to reach minStormGCRate
+	stormCPU = 0.25
 )
 
-// stormAhead is how long before the end nodes are asked: under a storm they take
-// their time to answer, and would tell how they are when it is over.
+// stormSampleLead is how long before the end of a measurement the nodes are sampled. They reply slowly during a storm,
+// and a late reply would show their state after the heal.
 const stormAhead = 400 * time.Millisecond
 
-// look asks all nodes at once.
+// sampleAll samples all nodes concurrently.
 func (m *stormMeter) look(ctx context.Context) ([]stormSample, error) {
 	all := make([]stormSample, len(m.Nodes))
 	errs := make([]error, len(m.Nodes))
@@ -201,18 +204,19 @@ func (m *stormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		whys = append(whys, fmt.Sprintf("%s: scannable heap %+.1f MiB (requested +%.0f MiB); RSS %+.0f MiB, %.1f GC "+
 			"cycles/s (n=%d), CPU %.0f%%, longest ping gap %s", n.Name(), follow/(1<<20), heap/(1<<20), grown/(1<<20),
 			cycles, now.cycles-was.cycles, cpu, fault.Short(worst)))
-		// What the node itself makes between two collections is followed in the next.
+		// The next GC cycle also scans what the node allocates between two cycles.
 		own := d.Float("gogc") / 100 * heap
 		if off := follow - heap; off < -max(ballastShare*heap, ballastLeast) || off > max(ballastShare*heap, ballastLeast)+own || grown < (1-ballastShare)*heap {
 			bad = append(bad, n.Name()+": the heap growth does not match the requested ballast")
-			if grown < (1-ballastShare)*heap && float64(now.rss-m.last[i].rss) > ballastShare*grown { // it still grows
+			// the heap is still growing
+			if grown < (1-ballastShare)*heap && float64(now.rss-m.last[i].rss) > ballastShare*grown {
 				values = run.MarkTooShort(values, fault.LongEnough(now.when.Sub(m.begun), max(grown, heap/10), 2*heap))
 			}
 		}
 		if now.gogc != uint64(d.Float("gogc")) {
 			bad = append(bad, fmt.Sprintf("%s: GOGC is %d (requested %v)", n.Name(), now.gogc, d.Float("gogc")))
 		}
-		// A storm that has ended must not live on in the mean.
+		// Also check the recent rate, since the overall mean could hide that the storm has ended.
 		lately := float64(now.cycles-m.last[i].cycles) / now.when.Sub(m.last[i].when).Seconds()
 		busy := (now.used - m.last[i].used).Seconds() / now.when.Sub(m.last[i].when).Seconds()
 		m.last[i] = now
@@ -256,9 +260,9 @@ func (m *stormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	return r, a, nil
 }
 
-// stormLeft says what is left of a storm between the looks from and now, "" for nothing. On a starved host a storm has
-// few collections and builds its ballast slowly, so their absence proves nothing. The storm is known to be over only if
-// something that it changed has changed back: GOGC, or the heap that the collector scanned during it.
+// stormRemains describes what remains of a storm between the samples from and now, or returns "". On a starved host a
+// storm has few GC cycles and builds its ballast slowly, so their absence proves nothing. The storm is known to be over
+// only if something that it changed has changed back: GOGC, or the heap that the GC scanned during it.
 func stormLeft(ask kvserver.StormRequest, before, during, from, now stormSample) (still string, known bool) {
 	switch {
 	case now.cycles-from.cycles > 3:
@@ -282,14 +286,14 @@ func stormLeft(ask kvserver.StormRequest, before, during, from, now stormSample)
 
 func (m *stormMeter) Close() error { m.Stop(); return nil }
 
-// Undone looks whether the ballast, once it was there, still is in memory.
+// Undone checks that the ballast is still in memory, once it has been seen there.
 func (m *stormMeter) Undone(_ context.Context, d fault.Dose) string {
 	heap := d.Float("heap_bytes")
 	if m.grown == nil {
 		m.grown = map[string]int{}
 	}
 	for i, n := range m.Nodes {
-		life := n.Lives() // another fault may have killed the program, and the next one begins anew
+		life := n.Lives() // after a restart by another fault, the ballast has to grow again
 		if !n.Running() {
 			continue
 		}

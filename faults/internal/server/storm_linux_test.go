@@ -6,7 +6,7 @@ import (
 	"brownout/kvserver"
 )
 
-// On a starved host a storm has few collections and little ballast. That does not make it a healed one.
+// On a starved host a storm has few GC cycles and little ballast. It must not count as healed because of that.
 func TestAStarvedStormIsNotHealed(t *testing.T) {
 	const heap = 32 << 20
 	idle := stormSample{gogc: 100}
