@@ -40,9 +40,9 @@ func codecOf(d fault.Dose) (kvserver.CodecRequest, error) {
 
 // setCodec sends a node the combination of all codec requests: the codec of the latest one that names a codec, and the
 // sums of their extra bytes and fields.
-func (b *Bench) setCodec(ctx context.Context, node string, asked []kvserver.CodecRequest) error {
+func (b *Bench) setCodec(ctx context.Context, node string, requests []kvserver.CodecRequest) error {
 	var all kvserver.CodecRequest
-	for _, r := range asked {
+	for _, r := range requests {
 		if r.Codec != "" {
 			all.Codec = r.Codec
 		}
@@ -58,47 +58,47 @@ func (b *Bench) setCodec(ctx context.Context, node string, asked []kvserver.Code
 // A codecMeter reads the nodes' logs from their disks, and checks the encoding of the entries and their size per
 // command. It sends a few writes itself, so that there are entries to read.
 type codecMeter struct {
-	b     *Bench
-	names []string
-	ask   kvserver.CodecRequest
+	b       *Bench
+	names   []string
+	request kvserver.CodecRequest
 
-	probe *lockProbe
-	nodes []*codecNode
-	begun bool
+	probe     *lockProbe
+	nodes     []*codecNode
+	measuring bool
 }
 
 // A codecNode is the state that a codecMeter keeps for one node.
 type codecNode struct {
 	*cluster.Node
-	tail   *kvserver.LogTail
-	own    kvserver.Codec // the node's configured codec and its metrics at the baseline
-	before kvserver.Codec // the node's codec metrics when the measurement began
-	saw    codecSeen
+	tail       *kvserver.LogTail
+	configured kvserver.Codec // the node's configured codec and its metrics at the baseline
+	atStart    kvserver.Codec // the node's codec metrics when the measurement began
+	stats      codecStats
 }
 
 // codecStats summarizes the entries that were read from a node's log.
-type codecSeen struct {
-	entries, asked, own int // number of entries: in total, in the requested encoding, in the configured encoding
-	commands, bytes     int
-	askedBytes          int // size that the same commands would have in the requested encoding
-	ownBytes            int
-	codec               string // codec of the last entry
+type codecStats struct {
+	entries, asRequested, asConfigured int // number of entries: in total, in the requested encoding, in the configured encoding
+	commands, bytes                    int
+	requestedBytes                     int // size that the same commands would have in the requested encoding
+	configuredBytes                    int
+	codec                              string // codec of the last entry
 }
 
 // Limits and tolerances of a codecMeter.
 const (
-	codecLeast = 5 // per node, for a conclusion
-	codecBase  = 200 * time.Millisecond
-	codecEvery = 100 * time.Millisecond
-	codecLook  = 16 << 10        // bytes of entries decoded per poll; always at least one entry
-	codecWait  = 5 * time.Second // how long to wait for minCodecEntries entries
-	codecAlike = 0.02            // relative; gob numbers its types in order of use, which may take a byte more
-	codecShare = 0.9             // below 1, since some entries are in flight at the injection
+	minCodecEntries       = 5 // per node, for a conclusion
+	codecBaselineInterval = 200 * time.Millisecond
+	codecPollInterval     = 100 * time.Millisecond
+	maxSampledBytes       = 16 << 10        // bytes of entries decoded per poll; always at least one entry
+	codecEntriesTimeout   = 5 * time.Second // how long to wait for minCodecEntries entries
+	entrySizeTolerance    = 0.02            // relative; gob numbers its types in order of use, which may take a byte more
+	minRequestedFraction  = 0.9             // below 1, since some entries are in flight at the injection
 )
 
 func meterCodec(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	ask, err := codecOf(d)
-	return &codecMeter{b: b, names: site.Nodes, ask: ask}, err
+	return &codecMeter{b: b, names: site.Nodes, request: ask}, err
 }
 
 func (m *codecMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) {
@@ -106,10 +106,10 @@ func (m *codecMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) 
 	if err != nil {
 		return fault.Reading{}, err
 	}
-	m.probe = startLockProbe(m.b, nodes[0], m.b.Cluster.Nodes(), pauses{writes: 25 * time.Millisecond})
+	m.probe = startLockProbe(m.b, nodes[0], m.b.Cluster.Nodes(), probeIntervals{writes: 25 * time.Millisecond})
 	for _, n := range nodes {
 		c := &codecNode{Node: n}
-		if c.own, err = codecAccount(ctx, n); err != nil {
+		if c.configured, err = readCodecMetrics(ctx, n); err != nil {
 			return fault.Reading{}, err
 		}
 		// A node's data is stored in a directory on the host, unless the node has its own block device.
@@ -124,23 +124,23 @@ func (m *codecMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) 
 		}
 		m.nodes = append(m.nodes, c)
 	}
-	if err := m.watch(ctx, codecBase, codecWait); err != nil {
+	if err := m.collectEntries(ctx, codecBaselineInterval, codecEntriesTimeout); err != nil {
 		return fault.Reading{}, err
 	}
 	values := map[string]any{}
 	for _, c := range m.nodes {
-		values["bytes"] = c.saw.perCommand(c.saw.bytes)
-		values["n"] = c.saw.commands
-		if c.saw.same() {
+		values["bytes"] = c.stats.perCommand(c.stats.bytes)
+		values["n"] = c.stats.commands
+		if c.stats.allAsRequested() {
 			return fault.Reading{}, fmt.Errorf("%s already uses the requested encoding: %s, %d bytes per command",
-				c.Name(), c.saw.codec, c.saw.perCommand(c.saw.bytes))
+				c.Name(), c.stats.codec, c.stats.perCommand(c.stats.bytes))
 		}
 	}
 	return fault.Reading{Values: values}, nil
 }
 
 // readCodecMetrics returns a node's codec settings and the time that it has spent on encoding and decoding.
-func codecAccount(ctx context.Context, n *cluster.Node) (kvserver.Codec, error) {
+func readCodecMetrics(ctx context.Context, n *cluster.Node) (kvserver.Codec, error) {
 	var got kvserver.Metrics
 	if err := admin.Of(n).Call(ctx, http.MethodGet, "/metrics", nil, &got); err != nil {
 		return kvserver.Codec{}, fmt.Errorf("read the codec metrics of %s: %w", n.Name(), err)
@@ -150,62 +150,62 @@ func codecAccount(ctx context.Context, n *cluster.Node) (kvserver.Codec, error) 
 
 // collectEntries resets the nodes' stats, and samples their new log entries every interval until each has enough. It
 // fails after the timeout.
-func (m *codecMeter) watch(ctx context.Context, least, most time.Duration) error {
+func (m *codecMeter) collectEntries(ctx context.Context, interval, timeout time.Duration) error {
 	for _, c := range m.nodes {
 		if err := c.tail.Next(func([]byte) {}); err != nil {
 			return err
 		}
-		c.saw = codecSeen{}
+		c.stats = codecStats{}
 	}
 	for begun := time.Now(); ; {
-		if !fault.Sleep(ctx, least) {
+		if !fault.Sleep(ctx, interval) {
 			return ctx.Err()
 		}
-		few := ""
+		tooFew := ""
 		for _, c := range m.nodes {
-			if err := m.look(c); err != nil {
+			if err := m.sampleEntries(c); err != nil {
 				return err
 			}
-			if c.saw.entries < codecLeast {
-				few = fmt.Sprintf("only %d entries were appended to %s's log in %v", c.saw.entries, c.Name(),
+			if c.stats.entries < minCodecEntries {
+				tooFew = fmt.Sprintf("only %d entries were appended to %s's log in %v", c.stats.entries, c.Name(),
 					time.Since(begun).Round(time.Millisecond))
 			}
 		}
-		if few == "" {
+		if tooFew == "" {
 			return nil
 		}
-		if time.Since(begun) > most {
-			return errors.New(few)
+		if time.Since(begun) > timeout {
+			return errors.New(tooFew)
 		}
 	}
 }
 
 // sampleEntries adds to c.stats a few of the entries that the node has appended to its log since the last call. It
 // takes only a few, because decoding them costs as much CPU as it costs the node.
-func (m *codecMeter) look(c *codecNode) error {
-	var some [][]byte
+func (m *codecMeter) sampleEntries(c *codecNode) error {
+	var sampled [][]byte
 	taken := 0
 	err := c.tail.Next(func(entry []byte) {
-		if taken < codecLook {
-			some = append(some, bytes.Clone(entry))
+		if taken < maxSampledBytes {
+			sampled = append(sampled, bytes.Clone(entry))
 			taken += len(entry)
 		}
 	})
 	if err != nil {
 		return err
 	}
-	s := &c.saw
-	for _, entry := range some {
+	s := &c.stats
+	for _, entry := range sampled {
 		e, err := kvserver.ReadEntry(entry)
 		if err != nil {
 			return fmt.Errorf("an entry in %s's log: %w", c.Name(), err)
 		}
-		own, err := e.As(c.own.Name, c.own.BloatBytes, c.own.Fields)
+		configuredSize, err := e.As(c.configured.Name, c.configured.BloatBytes, c.configured.Fields)
 		if err != nil {
 			return err
 		}
-		codec := cmp.Or(m.ask.Codec, c.own.Name)
-		asked, err := e.As(codec, c.own.BloatBytes+m.ask.BloatBytes, c.own.Fields+m.ask.Fields)
+		codec := cmp.Or(m.request.Codec, c.configured.Name)
+		requestedSize, err := e.As(codec, c.configured.BloatBytes+m.request.BloatBytes, c.configured.Fields+m.request.Fields)
 		if err != nil {
 			return err
 		}
@@ -213,49 +213,51 @@ func (m *codecMeter) look(c *codecNode) error {
 		s.commands += e.Commands
 		s.bytes += e.Bytes
 		s.codec = e.Codec
-		s.ownBytes += own
-		s.askedBytes += asked
-		if e.Codec == c.own.Name && alike(e.Bytes, own) {
-			s.own++
+		s.configuredBytes += configuredSize
+		s.requestedBytes += requestedSize
+		if e.Codec == c.configured.Name && similarSize(e.Bytes, configuredSize) {
+			s.asConfigured++
 		}
-		if e.Codec == codec && alike(e.Bytes, asked) {
-			s.asked++
+		if e.Codec == codec && similarSize(e.Bytes, requestedSize) {
+			s.asRequested++
 		}
 	}
 	return nil
 }
 
-func alike(a, b int) bool { return a == b || max(a, b)-min(a, b) <= int(codecAlike*float64(max(a, b))) }
+func similarSize(a, b int) bool {
+	return a == b || max(a, b)-min(a, b) <= int(entrySizeTolerance*float64(max(a, b)))
+}
 
-func (l *codecSeen) perCommand(bytes int) int { return bytes / max(l.commands, 1) }
+func (l *codecStats) perCommand(bytes int) int { return bytes / max(l.commands, 1) }
 
 // allAsRequested reports whether all entries have the requested encoding.
-func (l *codecSeen) same() bool { return l.asked == l.entries }
+func (l *codecStats) allAsRequested() bool { return l.asRequested == l.entries }
 
 func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	short, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	readCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
-	if ask, err := codecOf(d); err == nil && ask != m.ask {
+	if ask, err := codecOf(d); err == nil && ask != m.request {
 		// The parameters have changed, so the earlier samples no longer apply.
-		m.ask = ask
-		m.begun = false
+		m.request = ask
+		m.measuring = false
 	}
-	if !m.begun {
-		m.begun = true
+	if !m.measuring {
+		m.measuring = true
 		for _, c := range m.nodes {
 			err := c.tail.Next(func([]byte) {})
 			if err == nil {
-				c.before, err = codecAccount(short, c.Node)
+				c.atStart, err = readCodecMetrics(readCtx, c.Node)
 			}
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
-			c.saw = codecSeen{}
+			c.stats = codecStats{}
 		}
 	}
-	for fault.Sleep(ctx, codecEvery) { // do not sample after ctx has ended, since the fault may be healed by then
+	for fault.Sleep(ctx, codecPollInterval) { // do not sample after ctx has ended, since the fault may be healed by then
 		for _, c := range m.nodes {
-			if err := m.look(c); err != nil {
+			if err := m.sampleEntries(c); err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
 		}
@@ -263,13 +265,13 @@ func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	values := map[string]any{}
 	var whys, bads []string
 	for _, c := range m.nodes {
-		now, err := codecAccount(short, c.Node)
+		now, err := readCodecMetrics(readCtx, c.Node)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		why, bad := c.judge(now, values)
 		whys = append(whys, c.Name()+": "+why)
-		if c.saw.entries < codecLeast {
+		if c.stats.entries < minCodecEntries {
 			values = run.NotCalled.Mark(values)
 		}
 		if bad != "" {
@@ -283,12 +285,12 @@ func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 // judge adds a node's measurements to values and summarizes them in why. bad describes a deviation from the request,
 // and is "" if there is none.
 func (c *codecNode) judge(now kvserver.Codec, values map[string]any) (why, bad string) {
-	s := &c.saw
+	s := &c.stats
 	got := s.perCommand(s.bytes)
-	want := s.perCommand(s.askedBytes)
-	usual := s.perCommand(s.ownBytes)
-	encode := perCommand(now.Encode, c.before.Encode)
-	decode := perCommand(now.Decode, c.before.Decode)
+	want := s.perCommand(s.requestedBytes)
+	usual := s.perCommand(s.configuredBytes)
+	encode := codingTimePerCommand(now.Encode, c.atStart.Encode)
+	decode := codingTimePerCommand(now.Decode, c.atStart.Decode)
 	values["bytes"] = got
 	values["asked_bytes"] = want
 	values["usual_bytes"] = usual
@@ -298,16 +300,16 @@ func (c *codecNode) judge(now kvserver.Codec, values map[string]any) (why, bad s
 	why = fmt.Sprintf("%d bytes per command in %s (baseline %d); n=%d in %d log entries; the target reports %s to "+
 		"encode and %s to decode", got, s.codec, usual, s.commands, s.entries, fault.Short(encode), fault.Short(decode))
 	switch {
-	case s.entries < codecLeast:
+	case s.entries < minCodecEntries:
 		bad = fmt.Sprintf("only %d entries were appended to its log", s.entries)
-	case float64(s.asked) < codecShare*float64(s.entries):
-		bad = fmt.Sprintf("%d of %d entries have the requested %d bytes per command", s.asked, s.entries, want)
+	case float64(s.asRequested) < minRequestedFraction*float64(s.entries):
+		bad = fmt.Sprintf("%d of %d entries have the requested %d bytes per command", s.asRequested, s.entries, want)
 	}
 	return why, bad
 }
 
 // codingTimePerCommand returns the mean coding time per command between the readings was and now.
-func perCommand(now, was kvserver.Coding) time.Duration {
+func codingTimePerCommand(now, was kvserver.Coding) time.Duration {
 	if now.Commands < was.Commands { // the node has restarted, which resets its counters
 		was = kvserver.Coding{}
 	}
@@ -315,16 +317,16 @@ func perCommand(now, was kvserver.Coding) time.Duration {
 }
 
 func (m *codecMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	if err := m.watch(ctx, codecBase, codecWait); err != nil {
+	if err := m.collectEntries(ctx, codecBaselineInterval, codecEntriesTimeout); err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	values := map[string]any{}
 	for _, c := range m.nodes {
-		values["bytes"] = c.saw.perCommand(c.saw.bytes)
-		values["n"] = c.saw.commands
-		if c.saw.own < c.saw.entries-1 { // one entry may have been in flight during the heal
+		values["bytes"] = c.stats.perCommand(c.stats.bytes)
+		values["n"] = c.stats.commands
+		if c.stats.asConfigured < c.stats.entries-1 { // one entry may have been in flight during the heal
 			return fault.No(values, "%s: only %d of %d entries use the configured encoding; %d bytes per command",
-				c.Name(), c.saw.own, c.saw.entries, c.saw.perCommand(c.saw.bytes))
+				c.Name(), c.stats.asConfigured, c.stats.entries, c.stats.perCommand(c.stats.bytes))
 		}
 	}
 	return fault.Yes(values, "entries use the configured encoding, %d bytes per command (n=%d)", values["bytes"],

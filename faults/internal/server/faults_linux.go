@@ -24,20 +24,20 @@ type Bench struct {
 // At returns the state of target-injected faults on b, and creates it on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
-func newBench(at *fault.Bench) *Bench {
-	b := &Bench{Bench: at, drifts: map[string]drift{}}
+func newBench(base *fault.Bench) *Bench {
+	b := &Bench{Bench: base, drifts: map[string]drift{}}
 	b.locks.Apply = b.setLocks
 	b.codecs.Apply = b.setCodec
 	b.Storms.Apply = b.setStorm
-	b.skews.Apply = fault.PerNode(at, b.setSkew)
-	for _, again := range []func(context.Context, string) error{b.locks.Again, b.codecs.Again, b.skews.Again, b.Storms.Again} {
-		b.OnStart(again)
+	b.skews.Apply = fault.PerNode(base, b.setSkew)
+	for _, reapply := range []func(context.Context, string) error{b.locks.Again, b.codecs.Again, b.skews.Again, b.Storms.Again} {
+		b.OnStart(reapply)
 	}
 	return b
 }
 
 // agentSource returns the source "agent" for a kind of fault that the target injects itself on request.
-func agent(kind string, inject fault.InjectFunc[Bench], bound fault.Check) []fault.Source[Bench] {
+func agentSource(kind string, inject fault.InjectFunc[Bench], bound fault.Check) []fault.Source[Bench] {
 	probe := func(b *Bench, ctx context.Context) error { return b.probeAdmin(ctx, kind) }
 	return []fault.Source[Bench]{fault.Via("agent", probe, inject, bound)}
 }
@@ -46,7 +46,7 @@ func agent(kind string, inject fault.InjectFunc[Bench], bound fault.Check) []fau
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
 		Kind: "lock.hold", Meter: meterHold,
-		Sources: agent("lock.hold", (*Bench).injectHold, nil),
+		Sources: agentSource("lock.hold", (*Bench).injectHold, nil),
 		Trial: fault.Trial[Bench]{
 			Hold: 1500 * time.Millisecond, Leader: true,
 			Doses: append(fault.Times("add", 1, 2, 5, 20, 100),
@@ -55,15 +55,15 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "lock.convoy", Meter: meterConvoy,
-		Sources: agent("lock.convoy", (*Bench).injectConvoy, nil),
+		Sources: agentSource("lock.convoy", (*Bench).injectConvoy, nil),
 		Trial: fault.Trial[Bench]{
 			Hold: 2 * time.Second, Leader: true, Print: printConvoy,
-			Doses: []fault.Dose{convoys(5, 0), convoys(5, 3), convoys(10, 0), convoys(20, 1), convoys(80, 0)},
+			Doses: []fault.Dose{convoyDose(5, 0), convoyDose(5, 3), convoyDose(10, 0), convoyDose(20, 1), convoyDose(80, 0)},
 		},
 	},
 	{
 		Kind: "codec.switch", Meter: meterCodec,
-		Sources: agent("codec.switch", (*Bench).injectCodec, nil),
+		Sources: agentSource("codec.switch", (*Bench).injectCodec, nil),
 		Trial: fault.Trial[Bench]{
 			Hold: time.Second, Leader: true, Print: printCodec,
 			Doses: []fault.Dose{
@@ -83,7 +83,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "clock.skew", Meter: meterSkew,
-		Sources: append(agent("clock.skew", (*Bench).injectSkew, nil),
+		Sources: append(agentSource("clock.skew", (*Bench).injectSkew, nil),
 			fault.Via("vdso", (*Bench).probeWall, (*Bench).injectWall, fault.Valid(wallOf))),
 		Trial: fault.Trial[Bench]{
 			Hold: time.Second, Print: printSkew,
@@ -93,24 +93,24 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	},
 	{
 		Kind: "gc.pause", Meter: meterGCPause,
-		Sources: append(agent("gc.pause", (*Bench).injectGCPause, nil), fault.By("emulated", emulateGCPause)),
+		Sources: append(agentSource("gc.pause", (*Bench).injectGCPause, nil), fault.By("emulated", emulateGCPause)),
 		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Times("length", 20, 50, 100, 200, 500)},
 	},
 	{
 		Kind: "gc.storm", Meter: meterStorm,
-		Sources: agent("gc.storm", (*Bench).injectStorm, fault.Valid(StormOf)),
-		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: storms(8, 16, 32, 64, 128), Print: printStorm},
+		Sources: agentSource("gc.storm", (*Bench).injectStorm, fault.Valid(StormOf)),
+		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: stormDoses(8, 16, 32, 64, 128), Print: printStorm},
 	},
 })
 
-func storms(mib ...int64) (out []fault.Dose) {
+func stormDoses(mib ...int64) (out []fault.Dose) {
 	for _, m := range mib {
 		out = append(out, fault.Dose{"heap_bytes": m << 20, "gogc": int64(10), "alloc_bytes_per_s": m << 20})
 	}
 	return out
 }
 
-func convoys(millis, contenders int64) fault.Dose {
+func convoyDose(millis, contenders int64) fault.Dose {
 	return fault.Dose{"hold_ns": millis * int64(time.Millisecond), "period_ns": int64(100 * time.Millisecond), "contenders": contenders}
 }
 

@@ -21,22 +21,22 @@ func (b *Bench) probeAdmin(ctx context.Context, kind string) error {
 	if b.Bench == nil {
 		return nil
 	}
-	words, _ := plan.KindNamed(kind)
-	no := func(why string) error {
-		return &fault.Unsupported{What: kind + " by agent", Why: why, Cure: "target: kvserver; " + words.Instead}
+	spec, _ := plan.KindNamed(kind)
+	unsupported := func(why string) error {
+		return &fault.Unsupported{What: kind + " by agent", Why: why, Cure: "target: kvserver; " + spec.Instead}
 	}
-	if b.Lacking(fault.LacksPath(words.Asks)) != "" {
-		return no("the target has no admin socket that serves this fault")
+	if b.Lacking(fault.LacksPath(spec.Asks)) != "" {
+		return unsupported("the target has no admin socket that serves this fault")
 	}
 	for _, n := range b.Cluster.Boxes() {
-		if !cluster.Serves(n.Target(), words.Asks) {
+		if !cluster.Serves(n.Target(), spec.Asks) {
 			continue
 		}
 		err := admin.Of(n).Call(ctx, http.MethodGet, "/metrics", nil, nil)
 		var status *admin.StatusError
 		switch {
 		case errors.As(err, &status) && status.Code == http.StatusNotFound, errors.Is(err, admin.ErrNoSocket):
-			return no(n.Name() + " has no admin socket")
+			return unsupported(n.Name() + " has no admin socket")
 		case err == nil:
 			return nil // one node that replies is enough
 		}

@@ -14,59 +14,59 @@ import (
 // latency includes its own hold and those of the requests ahead of it, so it rises by at least one hold and at most a
 // few.
 const (
-	holdEarlyShare = 0.1
-	holdEarlyLeast = 60 * time.Microsecond
-	holdLateShare  = 0.25
-	holdLateLeast  = time.Millisecond
-	waitEarlyShare = 0.25
-	waitEarlyLeast = 150 * time.Microsecond
-	waitMost       = 4 // latency may rise by this many hold times, plus maxWaitSlack
-	waitMostLeast  = 30 * time.Millisecond
-	lockBusy       = 0.8 // a lock that is held for more than this fraction of the time is saturated
+	holdLowRelTolerance  = 0.1
+	holdLowAbsTolerance  = 60 * time.Microsecond
+	holdHighRelTolerance = 0.25
+	holdHighAbsTolerance = time.Millisecond
+	waitLowRelTolerance  = 0.25
+	waitLowAbsTolerance  = 150 * time.Microsecond
+	maxWaitHolds         = 4 // latency may rise by this many hold times, plus maxWaitSlack
+	maxWaitSlack         = 30 * time.Millisecond
+	saturationThreshold  = 0.8 // a lock that is held for more than this fraction of the time is saturated
 )
 
 // A holdJudge is the [lockJudge] of lock.hold.
-type holdJudge struct{ ask kvserver.LockHold }
+type holdJudge struct{ request kvserver.LockHold }
 
 func meterHold(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	r, err := holdOf(d)
 	if err != nil {
 		return nil, err
 	}
-	return newLockMeter(b, site, pauses{15 * time.Millisecond, 15 * time.Millisecond}, holdJudge{r.Holds[0]})
+	return newLockMeter(b, site, probeIntervals{15 * time.Millisecond, 15 * time.Millisecond}, holdJudge{r.Holds[0]})
 }
 
-func (j holdJudge) judge(was, is lockSample, values map[string]any) (why, bad string) {
+func (j holdJudge) judge(baseline, current lockSample, values map[string]any) (why, bad string) {
 	var whys, bads []string
 	for _, side := range []struct {
-		which, requests string
-		was, is         []time.Duration
-		before, now     kvserver.Latency
+		which, requests   string
+		baseline, current []time.Duration
+		before, now       kvserver.Latency
 	}{
-		{"apply", "write", was.writes, is.writes, was.locks.ApplyHold, is.locks.ApplyHold},
-		{"read", "read", was.reads, is.reads, was.locks.ReadHold, is.locks.ReadHold},
+		{"apply", "write", baseline.writes, current.writes, baseline.locks.ApplyHold, current.locks.ApplyHold},
+		{"read", "read", baseline.reads, current.reads, baseline.locks.ReadHold, current.locks.ReadHold},
 	} {
-		if j.ask.Which != side.which && j.ask.Which != "both" {
+		if j.request.Which != side.which && j.request.Which != "both" {
 			continue
 		}
 		// Compare at the median of the delayed requests, which may be only a share of all requests.
-		q := 1 - j.ask.Share/200
-		outside := stats.Quantile(side.is, q) - stats.Quantile(side.was, q)
-		inside := mean(side.now) - mean(side.before)
-		values["p50_ns"] = int64(outside)
-		values["hold_ns"] = int64(inside)
-		values["n"] = len(side.is)
+		q := 1 - j.request.Share/200
+		addedLatency := stats.Quantile(side.current, q) - stats.Quantile(side.baseline, q)
+		addedHold := meanLatency(side.now) - meanLatency(side.before)
+		values["p50_ns"] = int64(addedLatency)
+		values["hold_ns"] = int64(addedHold)
+		values["n"] = len(side.current)
 		values["turns"] = side.now.Count
 		whys = append(whys, fmt.Sprintf("%s latency %s (p%g, n=%d), mean lock hold time %s (requested +%s, n=%d)",
-			side.requests, fault.Signed(outside), 100*q, len(side.is), fault.Signed(inside),
-			fault.Short(time.Duration(float64(j.ask.AddNS)*j.ask.Share/100)), side.now.Count))
-		busy := float64(side.now.SumNS) / float64(is.looked*time.Duration(max(is.locks.Shards, 1)))
-		saturated := is.looked > 0 && busy > lockBusy && outside > waitMost*time.Duration(j.ask.AddNS)
+			side.requests, fault.Signed(addedLatency), 100*q, len(side.current), fault.Signed(addedHold),
+			fault.Short(time.Duration(float64(j.request.AddNS)*j.request.Share/100)), side.now.Count))
+		busy := float64(side.now.SumNS) / float64(current.duration*time.Duration(max(current.locks.Shards, 1)))
+		saturated := current.duration > 0 && busy > saturationThreshold && addedLatency > maxWaitHolds*time.Duration(j.request.AddNS)
 		if saturated {
 			whys = append(whys, fmt.Sprintf("the lock is saturated: it is held %.0f%% of the time, "+
 				"and requests queue for it", 100*min(busy, 1)))
 		}
-		if b := j.compare(outside, inside, len(side.is), saturated); b != "" {
+		if b := j.compare(addedLatency, addedHold, len(side.current), saturated); b != "" {
 			bads = append(bads, side.requests+"s: "+b)
 		}
 	}
@@ -76,43 +76,43 @@ func (j holdJudge) judge(was, is lockSample, values map[string]any) (why, bad st
 // compare describes how the added latency and hold time of n requests deviate from the requested ones, or returns "". A
 // saturated lock has no upper limit on latency, since the fault specifies only the hold time and not the length of the
 // queue.
-func (j holdJudge) compare(outside, inside time.Duration, n int, saturated bool) string {
-	add := time.Duration(j.ask.AddNS)
-	wait := fault.Tolerance(add, waitEarlyShare, waitEarlyLeast)
-	most := waitMost*add + waitMostLeast
-	want := time.Duration(float64(add) * j.ask.Share / 100)
-	early := fault.Tolerance(want, holdEarlyShare, holdEarlyLeast)
-	late := fault.Tolerance(want, holdLateShare, holdLateLeast)
+func (j holdJudge) compare(addedLatency, addedHold time.Duration, n int, saturated bool) string {
+	add := time.Duration(j.request.AddNS)
+	wait := fault.Tolerance(add, waitLowRelTolerance, waitLowAbsTolerance)
+	maxLatency := maxWaitHolds*add + maxWaitSlack
+	want := time.Duration(float64(add) * j.request.Share / 100)
+	lowTol := fault.Tolerance(want, holdLowRelTolerance, holdLowAbsTolerance)
+	highTol := fault.Tolerance(want, holdHighRelTolerance, holdHighAbsTolerance)
 	switch {
 	case n == 0:
 		return fmt.Sprintf("no request completed (requested +%s)", fault.Short(add))
-	case outside < add-wait || outside > most && !saturated:
-		return fmt.Sprintf("latency %s (requested +%s), expected %s to %s", fault.Signed(outside), fault.Short(add),
-			fault.Short(add-wait), fault.Short(most))
-	case inside < want-early || inside > want+late:
-		return fmt.Sprintf("mean hold time %s (requested +%s), tolerance -%s +%s", fault.Signed(inside),
-			fault.Short(want), fault.Short(early), fault.Short(late))
+	case addedLatency < add-wait || addedLatency > maxLatency && !saturated:
+		return fmt.Sprintf("latency %s (requested +%s), expected %s to %s", fault.Signed(addedLatency), fault.Short(add),
+			fault.Short(add-wait), fault.Short(maxLatency))
+	case addedHold < want-lowTol || addedHold > want+highTol:
+		return fmt.Sprintf("mean hold time %s (requested +%s), tolerance -%s +%s", fault.Signed(addedHold),
+			fault.Short(want), fault.Short(lowTol), fault.Short(highTol))
 	}
 	return ""
 }
 
 // cycleTime returns two hold times, since a request may have to wait for the previous hold.
-func (j holdJudge) round() time.Duration { return 2 * time.Duration(j.ask.AddNS) }
+func (j holdJudge) cycleTime() time.Duration { return 2 * time.Duration(j.request.AddNS) }
 
-func (j holdJudge) healed(was, is lockSample) string {
-	add := time.Duration(j.ask.AddNS)
+func (j holdJudge) checkHealed(baseline, current lockSample) string {
+	add := time.Duration(j.request.AddNS)
 	limit := max(add/2, 5*time.Millisecond)
-	inside := mean(is.locks.ApplyHold) - mean(was.locks.ApplyHold)
-	outside := stats.Quantile(is.writes, 0.5) - stats.Quantile(was.writes, 0.5)
-	if j.ask.Which != "apply" {
-		inside = max(inside, mean(is.locks.ReadHold)-mean(was.locks.ReadHold))
-		outside = max(outside, stats.Quantile(is.reads, 0.5)-stats.Quantile(was.reads, 0.5))
+	addedHold := meanLatency(current.locks.ApplyHold) - meanLatency(baseline.locks.ApplyHold)
+	addedLatency := stats.Quantile(current.writes, 0.5) - stats.Quantile(baseline.writes, 0.5)
+	if j.request.Which != "apply" {
+		addedHold = max(addedHold, meanLatency(current.locks.ReadHold)-meanLatency(baseline.locks.ReadHold))
+		addedLatency = max(addedLatency, stats.Quantile(current.reads, 0.5)-stats.Quantile(baseline.reads, 0.5))
 	}
-	if want := time.Duration(float64(add) * j.ask.Share / 100); inside > max(want/2, holdLateLeast/10) {
-		return fmt.Sprintf("lock hold time is still %s above baseline", fault.Short(inside))
+	if want := time.Duration(float64(add) * j.request.Share / 100); addedHold > max(want/2, holdHighAbsTolerance/10) {
+		return fmt.Sprintf("lock hold time is still %s above baseline", fault.Short(addedHold))
 	}
-	if outside > limit {
-		return fmt.Sprintf("request latency is still %s above baseline (tolerance %s)", fault.Short(outside),
+	if addedLatency > limit {
+		return fmt.Sprintf("request latency is still %s above baseline (tolerance %s)", fault.Short(addedLatency),
 			fault.Short(limit))
 	}
 	return ""
@@ -120,29 +120,29 @@ func (j holdJudge) healed(was, is lockSample) string {
 
 // probeInterval returns the time between two probe writes. It is short enough that most long convoys get a write in
 // their first half.
-func (j convoyJudge) pause() time.Duration {
-	return min(max(time.Duration(j.ask.HoldNS*(1+j.ask.Contenders))/5, 3*time.Millisecond), 10*time.Millisecond)
+func (j convoyJudge) probeInterval() time.Duration {
+	return min(max(time.Duration(j.request.HoldNS*(1+j.request.Contenders))/5, 3*time.Millisecond), 10*time.Millisecond)
 }
 
 // minBlockedWrites returns how many writes must have been blocked in the given number of periods: half of those that
 // are expected to arrive in the first half of a convoy.
-func (j convoyJudge) least(usual, want time.Duration, rounds int) int {
-	meets := min(1, float64(want/2)/float64(usual+j.pause()))
-	return max(1, int(meets*float64(rounds-1)/2))
+func (j convoyJudge) minBlockedWrites(typical, want time.Duration, rounds int) int {
+	hitRate := min(1, float64(want/2)/float64(typical+j.probeInterval()))
+	return max(1, int(hitRate*float64(rounds-1)/2))
 }
 
 // Relative and absolute tolerances of lock.convoy, below and above the requested blocking time.
 const (
-	convoyEarlyShare = 0.35
-	convoyEarlyLeast = 4 * time.Millisecond
-	convoyLateShare  = 0.4
-	convoyLateLeast  = 20 * time.Millisecond
-	convoyLong       = 10 * time.Millisecond
-	convoyGone       = 200 * time.Microsecond // apply lock wait per period that is normal without a convoy
+	convoyLowRelTolerance  = 0.35
+	convoyLowAbsTolerance  = 4 * time.Millisecond
+	convoyHighRelTolerance = 0.4
+	convoyHighAbsTolerance = 20 * time.Millisecond
+	minLongConvoy          = 10 * time.Millisecond
+	maxHealthyApplyWait    = 200 * time.Microsecond // apply lock wait per period that is normal without a convoy
 )
 
 // A convoyJudge is the [lockJudge] of lock.convoy.
-type convoyJudge struct{ ask kvserver.LockConvoy }
+type convoyJudge struct{ request kvserver.LockConvoy }
 
 func meterConvoy(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	r, err := convoyOf(d)
@@ -150,54 +150,54 @@ func meterConvoy(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		return nil, err
 	}
 	j := convoyJudge{r.Convoys[0]}
-	return newLockMeter(b, site, pauses{j.pause(), 20 * time.Millisecond}, j)
+	return newLockMeter(b, site, probeIntervals{j.probeInterval(), 20 * time.Millisecond}, j)
 }
 
 // blockTime returns how long the tasks of one convoy together block the applying of writes.
-func (j convoyJudge) length(l kvserver.Locks) time.Duration {
-	return time.Duration(j.ask.HoldNS*(1+j.ask.Contenders)) / time.Duration(max(l.Shards, 1))
+func (j convoyJudge) blockTime(l kvserver.Locks) time.Duration {
+	return time.Duration(j.request.HoldNS*(1+j.request.Contenders)) / time.Duration(max(l.Shards, 1))
 }
 
-func (j convoyJudge) judge(was, is lockSample, values map[string]any) (why, bad string) {
-	want := j.length(is.locks)
-	rounds := int(is.looked/time.Duration(j.ask.PeriodNS)) + 1
-	usual := stats.Quantile(was.writes, 0.5)
-	held := fault.Stalls(is.writes, usual, want, rounds)
-	got := stats.Quantile(held, 0.5) + j.missed(usual, want)
+func (j convoyJudge) judge(baseline, current lockSample, values map[string]any) (why, bad string) {
+	want := j.blockTime(current.locks)
+	rounds := int(current.duration/time.Duration(j.request.PeriodNS)) + 1
+	typical := stats.Quantile(baseline.writes, 0.5)
+	blocked := fault.Stalls(current.writes, typical, want, rounds)
+	got := stats.Quantile(blocked, 0.5) + j.missedTime(typical, want)
 	// The total added wait for the apply lock, per period. It is at most the time for which the tasks hold the lock.
-	inside := time.Duration(is.locks.ApplyWait.SumNS-mean(was.locks.ApplyWait).Nanoseconds()*is.locks.ApplyWait.Count) / time.Duration(rounds)
+	applyWait := time.Duration(current.locks.ApplyWait.SumNS-meanLatency(baseline.locks.ApplyWait).Nanoseconds()*current.locks.ApplyWait.Count) / time.Duration(rounds)
 	values["asked_ns"] = int64(want)
 	values["p50_ns"] = int64(got)
-	values["max_ns"] = int64(stats.Quantile(held, 1))
-	values["n"] = len(held)
-	values["wait_ns"] = int64(inside)
-	values["read_max_ns"] = int64(stats.Quantile(is.reads, 1))
+	values["max_ns"] = int64(stats.Quantile(blocked, 1))
+	values["n"] = len(blocked)
+	values["wait_ns"] = int64(applyWait)
+	values["read_max_ns"] = int64(stats.Quantile(current.reads, 1))
 	why = fmt.Sprintf("writes blocked for %s (requested %s); p50 estimated from %d writes in %d periods; the target "+
-		"reports an apply lock wait of %s per period", fault.Short(got), fault.Short(want), len(held), rounds,
-		fault.Short(inside))
-	early := fault.Tolerance(want, convoyEarlyShare, convoyEarlyLeast)
-	late := fault.Tolerance(want, convoyLateShare, convoyLateLeast)
+		"reports an apply lock wait of %s per period", fault.Short(got), fault.Short(want), len(blocked), rounds,
+		fault.Short(applyWait))
+	lowTol := fault.Tolerance(want, convoyLowRelTolerance, convoyLowAbsTolerance)
+	highTol := fault.Tolerance(want, convoyHighRelTolerance, convoyHighAbsTolerance)
 	// The probe's writes wait for nearly all of a long convoy. On a busy host a client's latency includes other waits,
 	// but the target's metrics do not, so they can detect a convoy of half the requested length.
-	least := want / 2
-	if want < convoyLong {
-		least = want / 3
+	minApplyWait := want / 2
+	if want < minLongConvoy {
+		minApplyWait = want / 3
 	}
-	if shards := time.Duration(is.locks.Shards); shards > 1 {
+	if shards := time.Duration(current.locks.Shards); shards > 1 {
 		// With several shards, an apply may meet the tasks in one shard after another, and wait until they have passed
 		// through all. Or it may reach a shard just as they leave it.
-		late += time.Duration(j.ask.HoldNS) * (shards - 1) / shards
-		least = want / 8
+		highTol += time.Duration(j.request.HoldNS) * (shards - 1) / shards
+		minApplyWait = want / 8
 	}
 	switch {
-	case len(held) < j.least(usual, want, rounds):
-		bad = fmt.Sprintf("only %d writes were blocked for at least half of %s in %d periods", len(held),
+	case len(blocked) < j.minBlockedWrites(typical, want, rounds):
+		bad = fmt.Sprintf("only %d writes were blocked for at least half of %s in %d periods", len(blocked),
 			fault.Short(want), rounds)
-	case got < want-early || got > want+late:
+	case got < want-lowTol || got > want+highTol:
 		bad = fmt.Sprintf("writes blocked for %s (requested %s), tolerance -%s +%s", fault.Short(got),
-			fault.Short(want), fault.Short(early), fault.Short(late))
-	case inside < least:
-		bad = fmt.Sprintf("the target reports an apply lock wait of %s per period (requested %s)", fault.Short(inside),
+			fault.Short(want), fault.Short(lowTol), fault.Short(highTol))
+	case applyWait < minApplyWait:
+		bad = fmt.Sprintf("the target reports an apply lock wait of %s per period (requested %s)", fault.Short(applyWait),
 			fault.Short(want))
 	}
 	return why, bad
@@ -206,21 +206,21 @@ func (j convoyJudge) judge(was, is lockSample, values map[string]any) (why, bad 
 // missedTime estimates how much of a convoy has passed before a probe write arrives. That is half of the time between
 // two writes, since the convoy can begin at any moment between them. The result is capped, because a convoy that short
 // cannot be measured by its length.
-func (j convoyJudge) missed(usual, want time.Duration) time.Duration {
-	return min(usual+j.pause(), want/2) / 2
+func (j convoyJudge) missedTime(typical, want time.Duration) time.Duration {
+	return min(typical+j.probeInterval(), want/2) / 2
 }
 
-func (j convoyJudge) round() time.Duration { return time.Duration(j.ask.PeriodNS) }
+func (j convoyJudge) cycleTime() time.Duration { return time.Duration(j.request.PeriodNS) }
 
-func (j convoyJudge) healed(was, is lockSample) string {
-	want := j.length(is.locks)
-	usual := stats.Quantile(was.writes, 0.5)
-	rounds := int(is.looked/time.Duration(j.ask.PeriodNS)) + 1
-	held := fault.Stalls(is.writes, usual, want, rounds)
-	inside := time.Duration(is.locks.ApplyWait.SumNS) / time.Duration(rounds)
-	if inside > max(want/8, convoyGone) { // use the metrics, since the probe's few writes may all fall between convoys
-		return fmt.Sprintf("%d writes were still blocked for %s; apply lock wait %s per period", len(held),
-			fault.Short(stats.Quantile(held, 0.5)), fault.Short(inside))
+func (j convoyJudge) checkHealed(baseline, current lockSample) string {
+	want := j.blockTime(current.locks)
+	typical := stats.Quantile(baseline.writes, 0.5)
+	rounds := int(current.duration/time.Duration(j.request.PeriodNS)) + 1
+	blocked := fault.Stalls(current.writes, typical, want, rounds)
+	applyWait := time.Duration(current.locks.ApplyWait.SumNS) / time.Duration(rounds)
+	if applyWait > max(want/8, maxHealthyApplyWait) { // use the metrics, since the probe's few writes may all fall between convoys
+		return fmt.Sprintf("%d writes were still blocked for %s; apply lock wait %s per period", len(blocked),
+			fault.Short(stats.Quantile(blocked, 0.5)), fault.Short(applyWait))
 	}
 	return ""
 }

@@ -11,155 +11,155 @@ import (
 
 // TestLockJudgesNeedBothLatencyAndMetrics checks that both the client's latency and the target's lock metrics must
 // match the request.
-func TestLocksAreJudgedFromBothSides(t *testing.T) {
+func TestLockJudgesNeedBothLatencyAndMetrics(t *testing.T) {
 	const ms = time.Millisecond
-	all := func(n int, d time.Duration) (out []time.Duration) {
+	repeat := func(n int, d time.Duration) (out []time.Duration) {
 		for range n {
 			out = append(out, d)
 		}
 		return out
 	}
-	account := func(n int64, each time.Duration) kvserver.Latency {
+	metric := func(n int64, each time.Duration) kvserver.Latency {
 		return kvserver.Latency{Count: n, SumNS: n * int64(each)}
 	}
 	hold := func(share float64) lockJudge {
 		return holdJudge{kvserver.LockHold{AddNS: int64(10 * ms), Which: "apply", Share: share}}
 	}
 	convoy := convoyJudge{kvserver.LockConvoy{HoldNS: int64(10 * ms), PeriodNS: int64(100 * ms), Contenders: 2}}
-	usual := lockSample{writes: all(50, 2*ms), locks: kvserver.Locks{ApplyHold: account(50, ms/10)}}
+	baseline := lockSample{writes: repeat(50, 2*ms), locks: kvserver.Locks{ApplyHold: metric(50, ms/10)}}
 	for _, tt := range []struct {
-		name  string
-		judge lockJudge
-		is    lockSample
-		want  string // part of the expected deviation; "" if the fault must be verified
+		name    string
+		judge   lockJudge
+		current lockSample
+		want    string // part of the expected deviation; "" if the fault must be verified
 	}{
 		{
 			"as asked", hold(100),
-			lockSample{writes: all(50, 12*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}},
+			lockSample{writes: repeat(50, 12*ms), locks: kvserver.Locks{ApplyHold: metric(80, 10*ms)}},
 			"",
 		},
 		{
 			"behind another's turn", hold(100),
-			lockSample{writes: all(50, 22*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}},
+			lockSample{writes: repeat(50, 22*ms), locks: kvserver.Locks{ApplyHold: metric(80, 10*ms)}},
 			"",
 		},
 		{"the account only", hold(100), lockSample{
-			writes: all(50, 2*ms),
-			locks:  kvserver.Locks{ApplyHold: account(80, 10*ms)},
+			writes: repeat(50, 2*ms),
+			locks:  kvserver.Locks{ApplyHold: metric(80, 10*ms)},
 		}, "expected 7.5ms to 70ms"},
 		{
 			"clients only", hold(100),
-			lockSample{writes: all(50, 12*ms), locks: kvserver.Locks{ApplyHold: account(80, ms/10)}},
+			lockSample{writes: repeat(50, 12*ms), locks: kvserver.Locks{ApplyHold: metric(80, ms/10)}},
 			"mean hold time",
 		},
 		{"half of it", hold(100), lockSample{
-			writes: all(50, 7*ms),
-			locks:  kvserver.Locks{ApplyHold: account(80, 5*ms)},
+			writes: repeat(50, 7*ms),
+			locks:  kvserver.Locks{ApplyHold: metric(80, 5*ms)},
 		}, "expected 7.5ms to 70ms"},
 		{"another slowness beside it", hold(100), lockSample{
-			writes: all(50, 120*ms),
-			locks:  kvserver.Locks{ApplyHold: account(80, 10*ms)},
+			writes: repeat(50, 120*ms),
+			locks:  kvserver.Locks{ApplyHold: metric(80, 10*ms)},
 		}, "expected 7.5ms to 70ms"},
 		{"a queue before it", hold(100), lockSample{
-			looked: 850 * ms, writes: all(50, 120*ms),
-			locks: kvserver.Locks{ApplyHold: account(80, 10*ms)},
+			duration: 850 * ms, writes: repeat(50, 120*ms),
+			locks: kvserver.Locks{ApplyHold: metric(80, 10*ms)},
 		}, ""},
 		{"a queue before one that is held for too long", hold(100), lockSample{
-			looked: 2 * time.Second,
-			writes: all(50, 220*ms), locks: kvserver.Locks{ApplyHold: account(80, 25*ms)},
+			duration: 2 * time.Second,
+			writes:   repeat(50, 220*ms), locks: kvserver.Locks{ApplyHold: metric(80, 25*ms)},
 		}, "mean hold time"},
 		{"another slowness beside it, the lock mostly free", hold(100), lockSample{
-			looked: 4 * time.Second,
-			writes: all(50, 120*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)},
+			duration: 4 * time.Second,
+			writes:   repeat(50, 120*ms), locks: kvserver.Locks{ApplyHold: metric(80, 10*ms)},
 		}, "expected 7.5ms to 70ms"},
 		{"nothing came through", hold(100), lockSample{}, "no request"},
 		{"a fifth", hold(20), lockSample{
-			writes: append(all(40, 2*ms), all(10, 12*ms)...),
-			locks:  kvserver.Locks{ApplyHold: account(50, 2*ms)},
+			writes: append(repeat(40, 2*ms), repeat(10, 12*ms)...),
+			locks:  kvserver.Locks{ApplyHold: metric(50, 2*ms)},
 		}, ""},
 		{
 			"all instead of a fifth", hold(20),
-			lockSample{writes: all(50, 12*ms), locks: kvserver.Locks{ApplyHold: account(50, 10*ms)}},
+			lockSample{writes: repeat(50, 12*ms), locks: kvserver.Locks{ApplyHold: metric(50, 10*ms)}},
 			"mean hold time",
 		},
 
 		{"a convoy", convoy, lockSample{
-			looked: time.Second, writes: append(all(90, 2*ms), all(10, 28*ms)...),
-			locks: kvserver.Locks{ApplyWait: account(100, 3*ms)},
+			duration: time.Second, writes: append(repeat(90, 2*ms), repeat(10, 28*ms)...),
+			locks: kvserver.Locks{ApplyWait: metric(100, 3*ms)},
 		}, ""},
 		{"its account only", convoy, lockSample{
-			looked: time.Second, writes: all(100, 2*ms),
-			locks: kvserver.Locks{ApplyWait: account(100, 3*ms)},
+			duration: time.Second, writes: repeat(100, 2*ms),
+			locks: kvserver.Locks{ApplyWait: metric(100, 3*ms)},
 		}, "only 0 writes were blocked"},
 		{
 			"its clients only", convoy,
-			lockSample{looked: time.Second, writes: append(all(90, 2*ms), all(10, 28*ms)...)},
+			lockSample{duration: time.Second, writes: append(repeat(90, 2*ms), repeat(10, 28*ms)...)},
 			"apply lock wait",
 		},
 		{"too seldom", convoy, lockSample{
-			looked: time.Second, writes: append(all(90, 2*ms), all(3, 28*ms)...),
-			locks: kvserver.Locks{ApplyWait: account(100, 3*ms)},
+			duration: time.Second, writes: append(repeat(90, 2*ms), repeat(3, 28*ms)...),
+			locks: kvserver.Locks{ApplyWait: metric(100, 3*ms)},
 		}, "only 3 writes were blocked"},
 		{"too long", convoy, lockSample{
-			looked: time.Second, writes: append(all(90, 2*ms), all(10, 90*ms)...),
-			locks: kvserver.Locks{ApplyWait: account(100, 9*ms)},
+			duration: time.Second, writes: append(repeat(90, 2*ms), repeat(10, 90*ms)...),
+			locks: kvserver.Locks{ApplyWait: metric(100, 9*ms)},
 		}, "tolerance"},
-		{"from one lock to the next", convoy, lockSample{looked: time.Second, writes: append(all(90, 2*ms),
-			all(10, 35*ms)...), locks: kvserver.Locks{Shards: 4, ApplyWait: account(15, ms)}}, ""},
-		{"longer than through all locks", convoy, lockSample{looked: time.Second, writes: append(all(90, 2*ms),
-			all(10, 47*ms)...), locks: kvserver.Locks{Shards: 4, ApplyWait: account(15, ms)}}, "tolerance"},
+		{"from one lock to the next", convoy, lockSample{duration: time.Second, writes: append(repeat(90, 2*ms),
+			repeat(10, 35*ms)...), locks: kvserver.Locks{Shards: 4, ApplyWait: metric(15, ms)}}, ""},
+		{"longer than through all locks", convoy, lockSample{duration: time.Second, writes: append(repeat(90, 2*ms),
+			repeat(10, 47*ms)...), locks: kvserver.Locks{Shards: 4, ApplyWait: metric(15, ms)}}, "tolerance"},
 		{"no lock waited for", convoy, lockSample{
-			looked: time.Second, writes: append(all(90, 2*ms), all(10, 9*ms)...),
-			locks: kvserver.Locks{Shards: 4, ApplyWait: account(5, ms)},
+			duration: time.Second, writes: append(repeat(90, 2*ms), repeat(10, 9*ms)...),
+			locks: kvserver.Locks{Shards: 4, ApplyWait: metric(5, ms)},
 		}, "apply lock wait"},
 		{"shared among locks", convoy, lockSample{
-			looked: time.Second, writes: append(all(90, 2*ms), all(10, 9*ms)...),
-			locks: kvserver.Locks{Shards: 4, ApplyWait: account(100, ms)},
+			duration: time.Second, writes: append(repeat(90, 2*ms), repeat(10, 9*ms)...),
+			locks: kvserver.Locks{Shards: 4, ApplyWait: metric(100, ms)},
 		}, ""},
 	} {
-		why, bad := tt.judge.judge(usual, tt.is, map[string]any{})
+		why, bad := tt.judge.judge(baseline, tt.current, map[string]any{})
 		if (bad == "") != (tt.want == "") || !strings.Contains(bad, tt.want) {
 			t.Errorf("%s: %q (%s), want %q", tt.name, bad, why, tt.want)
 		}
 	}
 	for _, tt := range []struct {
-		name  string
-		judge lockJudge
-		is    lockSample
-		want  bool
+		name    string
+		judge   lockJudge
+		current lockSample
+		want    bool
 	}{
-		{"no more hold", hold(100), usual, true},
+		{"no more hold", hold(100), baseline, true},
 		{
 			"hold time is still", hold(100),
-			lockSample{writes: all(50, 12*ms), locks: kvserver.Locks{ApplyHold: account(80, 10*ms)}},
+			lockSample{writes: repeat(50, 12*ms), locks: kvserver.Locks{ApplyHold: metric(80, 10*ms)}},
 			false,
 		},
-		{"still slow", hold(100), lockSample{writes: all(50, 12*ms), locks: usual.locks}, false},
-		{"no more convoy", convoy, usual, true},
+		{"still slow", hold(100), lockSample{writes: repeat(50, 12*ms), locks: baseline.locks}, false},
+		{"no more convoy", convoy, baseline, true},
 		{"still a convoy", convoy, lockSample{
-			looked: 300 * ms, writes: append(all(20, 2*ms), all(3, 28*ms)...),
-			locks: kvserver.Locks{ApplyWait: account(30, 3*ms)},
+			duration: 300 * ms, writes: append(repeat(20, 2*ms), repeat(3, 28*ms)...),
+			locks: kvserver.Locks{ApplyWait: metric(30, 3*ms)},
 		}, false},
 	} {
-		if bad := tt.judge.healed(usual, tt.is); (bad == "") != tt.want {
+		if bad := tt.judge.checkHealed(baseline, tt.current); (bad == "") != tt.want {
 			t.Errorf("%s: %q", tt.name, bad)
 		}
 	}
 }
 
 // TestLockMetricsSinceHandlesRestart checks the metrics of a restarted node, whose counters begin at 0.
-func TestAnAccountOfANewProcessIsAllNew(t *testing.T) {
+func TestLockMetricsSinceHandlesRestart(t *testing.T) {
 	was := kvserver.Locks{ApplyHold: kvserver.Latency{Count: 100, SumNS: 1000}, ReadWait: kvserver.Latency{Count: 5, SumNS: 50}}
 	now := kvserver.Locks{ApplyHold: kvserver.Latency{Count: 7, SumNS: 70}, ReadWait: kvserver.Latency{Count: 8, SumNS: 110}}
-	got := since(now, was)
-	if mean(got.ApplyHold) != 10 || mean(got.ReadWait) != 20 || mean(got.ApplyWait) != 0 {
+	got := lockMetricsSince(now, was)
+	if meanLatency(got.ApplyHold) != 10 || meanLatency(got.ReadWait) != 20 || meanLatency(got.ApplyWait) != 0 {
 		t.Errorf("%+v", got)
 	}
 }
 
 // TestConvoyJudgeEstimatesFullLength checks that the estimate is right although probe writes arrive at any moment of a
 // convoy.
-func TestConvoyIsMeasuredWhole(t *testing.T) {
+func TestConvoyJudgeEstimatesFullLength(t *testing.T) {
 	const ms, rounds = time.Millisecond, 1000
 	for _, want := range []time.Duration{5 * ms, 10 * ms, 80 * ms} {
 		usual, now, rng := ms/2, time.Duration(0), rand.New(rand.NewPCG(1, 2))
@@ -175,13 +175,13 @@ func TestConvoyIsMeasuredWhole(t *testing.T) {
 					d += end - at
 				}
 				took = append(took, d)
-				now += d + j.pause()
+				now += d + j.probeInterval()
 			}
 		}
 		values := map[string]any{}
 		_, bad := j.judge(lockSample{writes: []time.Duration{usual}},
 			lockSample{
-				writes: took, looked: (rounds - 1) * 150 * ms,
+				writes: took, duration: (rounds - 1) * 150 * ms,
 				locks: kvserver.Locks{ApplyWait: kvserver.Latency{Count: rounds, SumNS: rounds * int64(want)}},
 			}, values)
 		if got := time.Duration(values["p50_ns"].(int64)); (got-want).Abs() > 100*time.Microsecond+want/100 || bad != "" {

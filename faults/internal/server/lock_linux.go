@@ -48,9 +48,9 @@ func convoyOf(d fault.Dose) (kvserver.LockRequest, error) {
 }
 
 // setLocks sends a node the holds and convoys of all its active lock faults.
-func (b *Bench) setLocks(ctx context.Context, node string, asked []kvserver.LockRequest) error {
+func (b *Bench) setLocks(ctx context.Context, node string, requests []kvserver.LockRequest) error {
 	var all kvserver.LockRequest
-	for _, r := range asked {
+	for _, r := range requests {
 		all.Holds = append(all.Holds, r.Holds...)
 		all.Convoys = append(all.Convoys, r.Convoys...)
 	}

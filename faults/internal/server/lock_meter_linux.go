@@ -20,47 +20,47 @@ import (
 // A lockMeter measures lock contention by a probe client's latency and by the target's lock metrics. Both must agree:
 // latency has many causes, and metrics can be wrong. For the load that it adds, see [probeIntervals].
 type lockMeter struct {
-	b     *Bench
-	names []string
-	pause pauses
-	judge lockJudge
+	b         *Bench
+	names     []string
+	intervals probeIntervals
+	judge     lockJudge
 
-	nodes  []*cluster.Node
-	probes []*lockProbe
-	before []lockSample
-	inside []kvserver.Locks // each node's lock metrics when Measure began
-	begun  time.Time
-	lives  []int // how often each node had been started when Measure began
+	nodes        []*cluster.Node
+	probes       []*lockProbe
+	baseline     []lockSample
+	startMetrics []kvserver.Locks // each node's lock metrics when Measure began
+	begun        time.Time
+	startCounts  []int // how often each node had been started when Measure began
 
-	asked fault.WatchPeriod // tracks the calls of Undone
+	watchPeriod fault.WatchPeriod // tracks the calls of Undone
 }
 
 // A lockSample holds one node's request latencies and lock metrics over a period of time.
 type lockSample struct {
 	reads, writes []time.Duration
 	locks         kvserver.Locks // how much the lock metrics grew during the period
-	looked        time.Duration
+	duration      time.Duration
 }
 
 // A lockJudge compares a sample with the node's baseline, during a lock fault and after its heal. Its methods describe
 // a deviation from the expected state in bad, which is "" if there is none.
 type lockJudge interface {
-	judge(was, is lockSample, values map[string]any) (why, bad string)
-	healed(was, is lockSample) (bad string)
+	judge(baseline, current lockSample, values map[string]any) (why, bad string)
+	checkHealed(baseline, current lockSample) (bad string)
 	// cycleTime returns the time within which the fault slows down at least one request.
-	round() time.Duration
+	cycleTime() time.Duration
 }
 
 // How long a lockMeter observes before a fault and after it, and how much evidence it needs.
 const (
-	lockBase   = 400 * time.Millisecond
-	lockHealed = 300 * time.Millisecond
-	lockLeast  = 5 // fewest reads, and fewest writes, that a sample needs
-	lockRounds = 4 // cycles of a fault that must pass before a missing effect counts against it
+	lockBaselineDuration  = 400 * time.Millisecond
+	lockHealCheckDuration = 300 * time.Millisecond
+	minLockRequests       = 5 // fewest reads, and fewest writes, that a sample needs
+	minLockCycles         = 4 // cycles of a fault that must pass before a missing effect counts against it
 )
 
-func newLockMeter(b *Bench, site fault.Site, pause pauses, j lockJudge) (fault.Meter, error) {
-	return &lockMeter{b: b, names: site.Nodes, pause: pause, judge: j}, nil
+func newLockMeter(b *Bench, site fault.Site, pause probeIntervals, j lockJudge) (fault.Meter, error) {
+	return &lockMeter{b: b, names: site.Nodes, intervals: pause, judge: j}, nil
 }
 
 func (m *lockMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) {
@@ -68,38 +68,38 @@ func (m *lockMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) {
 		return fault.Reading{}, err
 	}
 	for _, n := range m.nodes {
-		m.probes = append(m.probes, startLockProbe(m.b, n, n.Peers(), m.pause))
+		m.probes = append(m.probes, startLockProbe(m.b, n, n.Peers(), m.intervals))
 	}
-	from, locks, err := m.locks(ctx)
-	for end := time.Now().Add(lockBase); err == nil; {
-		if !fault.Sleep(ctx, lockBase/4) {
+	from, locks, err := m.readLockMetrics(ctx)
+	for end := time.Now().Add(lockBaselineDuration); err == nil; {
+		if !fault.Sleep(ctx, lockBaselineDuration/4) {
 			err = ctx.Err()
 			break
 		}
-		if m.before, err = m.look(ctx, from, locks); err != nil || !time.Now().Before(end) && m.enough() {
+		if m.baseline, err = m.sampleSince(ctx, from, locks); err != nil || !time.Now().Before(end) && m.hasBaseline() {
 			break
 		}
-		if time.Since(end) > 10*lockBase {
+		if time.Since(end) > 10*lockBaselineDuration {
 			err = errors.New("no node serves writes and reads")
 		}
 	}
 	if err != nil {
 		return fault.Reading{}, err
 	}
-	w := m.before[0].writes
-	r := m.before[0].reads
+	w := m.baseline[0].writes
+	r := m.baseline[0].reads
 	return fault.Reading{Values: map[string]any{"write_p50_ns": int64(stats.Quantile(w,
 		0.5)), "read_p50_ns": int64(stats.Quantile(r, 0.5)), "n": len(w)}}, nil
 }
 
 // hasBaseline reports whether the baselines of all nodes have enough requests.
-func (m *lockMeter) enough() bool {
-	return !slices.ContainsFunc(m.before,
-		func(l lockSample) bool { return min(len(l.reads), len(l.writes)) < lockLeast })
+func (m *lockMeter) hasBaseline() bool {
+	return !slices.ContainsFunc(m.baseline,
+		func(l lockSample) bool { return min(len(l.reads), len(l.writes)) < minLockRequests })
 }
 
 // readLockMetrics returns the current time and the lock metrics of all nodes.
-func (m *lockMeter) locks(ctx context.Context) (at time.Time, all []kvserver.Locks, err error) {
+func (m *lockMeter) readLockMetrics(ctx context.Context) (at time.Time, all []kvserver.Locks, err error) {
 	at = time.Now()
 	for _, n := range m.nodes {
 		var got kvserver.Metrics
@@ -113,21 +113,21 @@ func (m *lockMeter) locks(ctx context.Context) (at time.Time, all []kvserver.Loc
 }
 
 // sampleSince returns each node's sample for the time since from. was holds the lock metrics at that time.
-func (m *lockMeter) look(ctx context.Context, from time.Time, was []kvserver.Locks) ([]lockSample, error) {
-	to, locks, err := m.locks(ctx)
+func (m *lockMeter) sampleSince(ctx context.Context, from time.Time, was []kvserver.Locks) ([]lockSample, error) {
+	to, locks, err := m.readLockMetrics(ctx)
 	if err != nil {
 		return nil, err
 	}
 	all := make([]lockSample, len(m.nodes))
 	for i, p := range m.probes {
 		l := &all[i]
-		l.locks = since(locks[i], was[i])
-		l.looked = to.Sub(from)
+		l.locks = lockMetricsSince(locks[i], was[i])
+		l.duration = to.Sub(from)
 		var rerr, werr error
-		l.reads, rerr = p.took(&p.reads, from, to)
-		l.writes, werr = p.took(&p.writes, from, to)
-		if errors.Join(rerr, werr) != nil && m.begun.IsZero() && to.Sub(from) > 2*lockBase {
-			return nil, fmt.Errorf("probe %s: %w", p.node, errors.Join(rerr, werr))
+		l.reads, rerr = p.latencies(&p.reads, from, to)
+		l.writes, werr = p.latencies(&p.writes, from, to)
+		if errors.Join(rerr, werr) != nil && m.begun.IsZero() && to.Sub(from) > 2*lockBaselineDuration {
+			return nil, fmt.Errorf("probe %s: %w", p.nodeAddr, errors.Join(rerr, werr))
 		}
 	}
 	return all, nil
@@ -135,98 +135,98 @@ func (m *lockMeter) look(ctx context.Context, from time.Time, was []kvserver.Loc
 
 // lockMetricsSince returns how much the lock metrics grew from was to now. A counter that has decreased belongs to a
 // restarted process, and is returned unchanged.
-func since(now, was kvserver.Locks) kvserver.Locks {
-	less := func(a *kvserver.Latency, b kvserver.Latency) {
+func lockMetricsSince(now, was kvserver.Locks) kvserver.Locks {
+	subtract := func(a *kvserver.Latency, b kvserver.Latency) {
 		if b.Count <= a.Count {
 			a.Count -= b.Count
 			a.SumNS -= b.SumNS
 		}
 	}
-	less(&now.ApplyWait, was.ApplyWait)
-	less(&now.ApplyHold, was.ApplyHold)
-	less(&now.ReadWait, was.ReadWait)
-	less(&now.ReadHold, was.ReadHold)
+	subtract(&now.ApplyWait, was.ApplyWait)
+	subtract(&now.ApplyHold, was.ApplyHold)
+	subtract(&now.ReadWait, was.ReadWait)
+	subtract(&now.ReadHold, was.ReadHold)
 	return now
 }
 
-func mean(l kvserver.Latency) time.Duration { return time.Duration(l.SumNS / max(l.Count, 1)) }
+func meanLatency(l kvserver.Latency) time.Duration { return time.Duration(l.SumNS / max(l.Count, 1)) }
 
 func (m *lockMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	short, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	readCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	// Start over after a restart, which resets the node's metrics.
-	if lives := admin.LivesOf(m.nodes); m.begun.IsZero() || !slices.Equal(lives, m.lives) {
-		at, inside, err := m.locks(short)
+	if lives := admin.LivesOf(m.nodes); m.begun.IsZero() || !slices.Equal(lives, m.startCounts) {
+		at, metrics, err := m.readLockMetrics(readCtx)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		m.begun = at
-		m.inside = inside
-		m.lives = lives
+		m.startMetrics = metrics
+		m.startCounts = lives
 	}
 	<-ctx.Done()
-	all, err := m.look(short, m.begun, m.inside)
+	all, err := m.sampleSince(readCtx, m.begun, m.startMetrics)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	if !slices.Equal(admin.LivesOf(m.nodes), m.lives) {
+	if !slices.Equal(admin.LivesOf(m.nodes), m.startCounts) {
 		return fault.Reading{}, fault.Answer{}, errors.New("a node restarted during the lock measurement")
 	}
 	values := map[string]any{}
 	var whys, bad []string
 	// A shorter measurement can verify the fault, but is no evidence against it.
-	needs := lockRounds * m.judge.round()
+	needs := minLockCycles * m.judge.cycleTime()
 	for i, n := range m.nodes {
-		why, wrong := m.judge.judge(m.before[i], all[i], values)
+		why, wrong := m.judge.judge(m.baseline[i], all[i], values)
 		whys = append(whys, n.Name()+": "+why)
 		if wrong != "" {
 			bad = append(bad, n.Name()+": "+wrong)
 		}
 	}
 	why := strings.Join(whys, "; ")
-	if bad != nil && all[0].looked < needs {
+	if bad != nil && all[0].duration < needs {
 		var found fault.Findings
-		found.TooFew(needs+time.Second, "%s in only %s", strings.Join(bad, "; "), fault.Short(all[0].looked))
+		found.TooFew(needs+time.Second, "%s in only %s", strings.Join(bad, "; "), fault.Short(all[0].duration))
 		return found.Answer(values, why)
 	}
 	return fault.Judge(values, why, bad)
 }
 
 func (m *lockMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	from, locks, err := m.locks(ctx)
+	from, locks, err := m.readLockMetrics(ctx)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	var all []lockSample
 	if j, ok := m.judge.(convoyJudge); ok { // with a long period, a short check could fall between two convoys
-		fault.Sleep(ctx, min(j.round(), fault.RelapseWithin)-lockHealed)
+		fault.Sleep(ctx, min(j.cycleTime(), fault.RelapseWithin)-lockHealCheckDuration)
 	}
-	few := false
+	tooFew := false
 	for try := 0; ; try++ { // it may take a while until a leader is elected and serves again
-		fault.Sleep(ctx, lockHealed)
-		if all, err = m.look(ctx, from, locks); err != nil {
+		fault.Sleep(ctx, lockHealCheckDuration)
+		if all, err = m.sampleSince(ctx, from, locks); err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		few = slices.ContainsFunc(all, func(l lockSample) bool { return min(len(l.writes), len(l.reads)) < lockLeast })
-		if !few || try == 4 {
+		tooFew = slices.ContainsFunc(all, func(l lockSample) bool { return min(len(l.writes), len(l.reads)) < minLockRequests })
+		if !tooFew || try == 4 {
 			break
 		}
 	}
 	values := map[string]any{}
 	for i, n := range m.nodes {
 		values["write_p50_ns"], values["hold_ns"], values["wait_ns"] = int64(stats.Quantile(all[i].writes,
-			0.5)), int64(mean(all[i].locks.ApplyHold)), int64(mean(all[i].locks.ApplyWait))
+			0.5)), int64(meanLatency(all[i].locks.ApplyHold)), int64(meanLatency(all[i].locks.ApplyWait))
 		values["n"] = len(all[i].writes)
 		bad := "no write or no read completed"
 		if len(all[i].writes) > 0 && len(all[i].reads) > 0 {
-			bad = m.judge.healed(m.before[i], all[i])
+			bad = m.judge.checkHealed(m.baseline[i], all[i])
 		}
 		if bad != "" {
 			return fault.Reading{Values: values}, fault.Answer{Why: n.Name() + ": " + bad}, nil
 		}
 	}
-	if few {
-		return fault.CannotTell(run.ProbeStarved, values, "fewer than %d writes or reads completed", lockLeast)
+	if tooFew {
+		return fault.CannotTell(run.ProbeStarved, values, "fewer than %d writes or reads completed", minLockRequests)
 	}
 	return fault.Yes(values, "request latency is back at baseline; mean lock hold time %s",
 		fault.Short(time.Duration(values["hold_ns"].(int64))))
@@ -241,7 +241,7 @@ func (m *lockMeter) Close() error {
 }
 
 // maxUnseenConvoys is how many periods may pass without a blocked write, in addition to [fault.PauseSlack].
-const convoyRounds = 5
+const maxUnseenConvoys = 5
 
 // Undone checks that the periodic convoys of a lock.convoy still block writes.
 func (m *lockMeter) Undone(context.Context, fault.Dose) string {
@@ -250,19 +250,19 @@ func (m *lockMeter) Undone(context.Context, fault.Dose) string {
 		return "" // for lock.hold, the mean hold time shows whether the fault was reverted
 	}
 	now := time.Now()
-	began := m.asked.Since(now)
-	patience := convoyRounds*time.Duration(j.ask.PeriodNS) + fault.PauseSlack
-	from := now.Add(-patience)
+	began := m.watchPeriod.Since(now)
+	window := maxUnseenConvoys*time.Duration(j.request.PeriodNS) + fault.PauseSlack
+	from := now.Add(-window)
 	if from.Before(began) {
 		return ""
 	}
 	for i, p := range m.probes {
-		want := j.length(m.before[i].locks)
-		usual := stats.Quantile(m.before[i].writes, 0.5)
-		writes, _ := p.took(&p.writes, from, now)
-		if len(writes) >= lockLeast && len(fault.Stalls(writes, usual, want, 1)) == 0 {
+		want := j.blockTime(m.baseline[i].locks)
+		usual := stats.Quantile(m.baseline[i].writes, 0.5)
+		writes, _ := p.latencies(&p.writes, from, now)
+		if len(writes) >= minLockRequests && len(fault.Stalls(writes, usual, want, 1)) == 0 {
 			return fmt.Sprintf("%s: none of %d writes was blocked in %s", m.nodes[i].Name(), len(writes),
-				fault.Short(patience))
+				fault.Short(window))
 		}
 	}
 	return ""

@@ -66,17 +66,17 @@ func wallOf(d fault.Dose) (wallclock.Skew, error) {
 // A drift is the offset that a node's clock has accumulated while it ran at a wrong rate. A real clock keeps its offset
 // when a process restarts, so the offset is passed on to the next process.
 type drift struct {
-	life   int // the node's start count when it last got a request
-	told   time.Duration
-	gained time.Duration // offset accumulated up to the time since
-	rate   float64
-	since  time.Time
+	startCount    int // the node's start count when it last got a request
+	offsetAtStart time.Duration
+	accumulated   time.Duration // offset accumulated up to the time since
+	rate          float64
+	since         time.Time
 }
 
 // setSkew sends a node the combined offset and rate of all its active skews.
-func (b *Bench) setSkew(ctx context.Context, n *cluster.Node, asked []kvserver.ClockRequest) error {
+func (b *Bench) setSkew(ctx context.Context, n *cluster.Node, requests []kvserver.ClockRequest) error {
 	var sum kvserver.ClockRequest
-	for _, r := range asked {
+	for _, r := range requests {
 		sum.OffsetNS += r.OffsetNS
 		sum.Rate += r.Rate
 	}
@@ -84,15 +84,15 @@ func (b *Bench) setSkew(ctx context.Context, n *cluster.Node, asked []kvserver.C
 	d := drift{}
 	if was, ok := b.drifts[n.Name()]; ok && sum.Rate != 0 {
 		d = was
-		d.gained += time.Duration(d.rate * float64(now.Sub(d.since)))
+		d.accumulated += time.Duration(d.rate * float64(now.Sub(d.since)))
 	}
-	if life := n.Lives(); d.life != life {
-		d.life = life
-		d.told = d.gained
+	if startCount := n.Lives(); d.startCount != startCount {
+		d.startCount = startCount
+		d.offsetAtStart = d.accumulated
 	}
 	d.rate = sum.Rate
 	d.since = now
-	sum.OffsetNS += int64(d.told) // the process itself tracks the drift since it started
+	sum.OffsetNS += int64(d.offsetAtStart) // the process itself tracks the drift since it started
 	if err := admin.Tell(ctx, b.Bench, n.Name(), "/fault/clock", sum); err != nil {
 		return err
 	}
@@ -103,13 +103,13 @@ func (b *Bench) setSkew(ctx context.Context, n *cluster.Node, asked []kvserver.C
 // A skewMeter measures the nodes' wall clocks. It asks kvserver for the time as a client does. For other programs, it
 // makes their processes read the clock.
 type skewMeter struct {
-	b     *Bench
-	nodes []*cluster.Node
-	base  []clock.Sample
-	first []clock.Sample // the first samples since the fault became active
-	last  time.Time      // when the latest Measure ended
-	seen  fault.Reading  // reading of the latest Measure
-	said  fault.Answer   // answer of the latest Measure
+	b            *Bench
+	nodes        []*cluster.Node
+	base         []clock.Sample
+	first        []clock.Sample // the first samples since the fault became active
+	lastMeasured time.Time      // when the latest Measure ended
+	lastReading  fault.Reading  // reading of the latest Measure
+	lastAnswer   fault.Answer   // answer of the latest Measure
 }
 
 func meterSkew(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -121,7 +121,7 @@ func meterSkew(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 }
 
 // readClock reads the clock of node i.
-func (m *skewMeter) look(ctx context.Context, i int) (clock.Sample, error) {
+func (m *skewMeter) readClock(ctx context.Context, i int) (clock.Sample, error) {
 	if lacksClockHook(m.nodes[i]) {
 		return clock.At(m.b.Bench).ReadWall(ctx, m.nodes[i])
 	}
@@ -154,7 +154,7 @@ func (m *skewMeter) tolerance(i int, s clock.Sample) time.Duration {
 }
 
 // activeSkews returns the number of active skews on the meter's nodes. It waits for a change in progress.
-func (m *skewMeter) active() (count int) {
+func (m *skewMeter) activeSkews() (count int) {
 	for _, n := range m.nodes {
 		count += m.b.skews.Asks(n.Name()) + clock.At(m.b.Bench).Walls.Asks(n.Name())
 	}
@@ -162,15 +162,15 @@ func (m *skewMeter) active() (count int) {
 }
 
 // readAllClocks reads the clock of every node.
-func (m *skewMeter) all(ctx context.Context) ([]clock.Sample, error) {
-	looks := make([]clock.Sample, len(m.nodes))
+func (m *skewMeter) readAllClocks(ctx context.Context) ([]clock.Sample, error) {
+	samples := make([]clock.Sample, len(m.nodes))
 	for i, n := range m.nodes {
 		var err error
-		if looks[i], err = m.look(ctx, i); err != nil {
+		if samples[i], err = m.readClock(ctx, i); err != nil {
 			return nil, fmt.Errorf("read the time of %s: %w", n.Name(), err)
 		}
 	}
-	return looks, nil
+	return samples, nil
 }
 
 // parseTime reads the reply to TIME, an array of seconds and microseconds, and returns it in nanoseconds.
@@ -197,30 +197,30 @@ func parseTime(in *bufio.Reader) (int64, error) {
 
 func (m *skewMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	var err error
-	if m.base, err = m.all(ctx); err != nil {
+	if m.base, err = m.readAllClocks(ctx); err != nil {
 		return fault.Reading{}, err
 	}
 	return fault.Reading{Values: map[string]any{"off_ns": int64(m.base[0].Off)}}, nil
 }
 
-const ratePoints = 0.05 // percentage points of drift that are too few to matter
+const minDriftTolerance = 0.05 // percentage points of drift that are too few to matter
 
 func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	ask, err := skewOf(d)
+	request, err := skewOf(d)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	if ctx.Err() != nil && m.said.Yes { // another fault on this clock left no time for a new sample
-		return m.seen, m.said, nil
+	if ctx.Err() != nil && m.lastAnswer.Yes { // another fault on this clock left no time for a new sample
+		return m.lastReading, m.lastAnswer, nil
 	}
-	active := m.active()
+	active := m.activeSkews()
 	began := time.Now()
-	now, err := m.all(ctx)
+	now, err := m.readAllClocks(ctx)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	// a gap between the calls means that the fault was inactive
-	if m.first == nil || began.Sub(m.last) > fault.WatchEvery {
+	if m.first == nil || began.Sub(m.lastMeasured) > fault.WatchEvery {
 		m.first = now
 	}
 	// Take a last sample just before the deadline, at which the fault ends. If another fault on this clock ends ctx
@@ -228,8 +228,8 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	if end, ok := ctx.Deadline(); ok && fault.Sleep(ctx, time.Until(end)-3*time.Since(began)) {
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
-		switch latest, err := m.all(last); {
-		case m.active() != active: // a heal happened during the sample, so discard it
+		switch latest, err := m.readAllClocks(last); {
+		case m.activeSkews() != active: // a heal happened during the sample, so discard it
 		case err != nil:
 			return fault.Reading{}, fault.Answer{}, err
 		default:
@@ -237,10 +237,10 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		}
 	}
 	<-ctx.Done() // returning early would tell the nemesis to stop measuring
-	if ask.Rate != 0 && !now[0].When.After(m.first[0].When) {
+	if request.Rate != 0 && !now[0].When.After(m.first[0].When) {
 		return fault.TooShort(2*time.Second, "a drift needs two samples")
 	}
-	m.last = time.Now()
+	m.lastMeasured = time.Now()
 	values := map[string]any{}
 	samples := 0
 	var bad, whys []string
@@ -251,8 +251,8 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		if l.Processes > 0 {
 			source = "read by " + fault.Plural(l.Processes, "process")
 		}
-		if ask.Rate == 0 {
-			got, want := l.Off-m.base[i].Off, time.Duration(ask.OffsetNS)
+		if request.Rate == 0 {
+			got, want := l.Off-m.base[i].Off, time.Duration(request.OffsetNS)
 			values["off_ns"] = int64(got)
 			whys = append(whys, fmt.Sprintf("%s: clock offset %s (requested %s); %s", n.Name(),
 				fault.Short(got), want, source))
@@ -265,15 +265,15 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		got := 100 * float64(l.Off-m.first[i].Off) / float64(max(took, 1))
 		values["percent"] = got
 		whys = append(whys, fmt.Sprintf("%s: clock drift %+.4g%% (requested %+.4g%%) over %s", n.Name(), got,
-			100*ask.Rate, fault.Short(took)))
-		known := 100 * float64(l.Err+m.first[i].Err) / float64(max(took, 1))
-		tol := max(100*clock.Share*math.Abs(ask.Rate), known)
+			100*request.Rate, fault.Short(took)))
+		uncertainty := 100 * float64(l.Err+m.first[i].Err) / float64(max(took, 1))
+		tol := max(100*clock.Share*math.Abs(request.Rate), uncertainty)
 		if l.Processes == 0 {
-			tol = max(tol, ratePoints)
-		} else if tol > 100*math.Abs(ask.Rate)/2 {
+			tol = max(tol, minDriftTolerance)
+		} else if tol > 100*math.Abs(request.Rate)/2 {
 			return fault.TooShort(4*took, "the drift is within the uncertainty of its samples")
 		}
-		if math.Abs(got-100*ask.Rate) > tol {
+		if math.Abs(got-100*request.Rate) > tol {
 			bad = append(bad, fmt.Sprintf("%s: tolerance %.3g percentage points", n.Name(), tol))
 		}
 	}
@@ -282,15 +282,15 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	if bad != nil {
 		why += ": " + strings.Join(bad, "; ")
 	}
-	m.seen = fault.Reading{Values: values}
-	m.said = fault.Answer{Yes: bad == nil, Why: why}
-	return m.seen, m.said, nil
+	m.lastReading = fault.Reading{Values: values}
+	m.lastAnswer = fault.Answer{Yes: bad == nil, Why: why}
+	return m.lastReading, m.lastAnswer, nil
 }
 
 func (m *skewMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	values := map[string]any{}
 	for i, n := range m.nodes {
-		l, err := m.look(ctx, i)
+		l, err := m.readClock(ctx, i)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}

@@ -37,9 +37,9 @@ func StormOf(d fault.Dose) (kvserver.StormRequest, error) {
 	if err != nil {
 		return req, err
 	}
-	if most := int64(m.Available / 2); req.HeapBytes > most {
+	if maxHeap := int64(m.Available / 2); req.HeapBytes > maxHeap {
 		return req, fmt.Errorf("heap of %d MiB: the maximum is %d MiB, half of this host's available memory",
-			req.HeapBytes>>20, most>>20)
+			req.HeapBytes>>20, maxHeap>>20)
 	}
 	return req, nil
 }
@@ -49,10 +49,10 @@ func (b *Bench) injectStorm(ctx context.Context, site fault.Site, d fault.Dose) 
 }
 
 // setStorm sends a node the latest of its GC storm requests, or an empty request if there is none.
-func (b *Bench) setStorm(ctx context.Context, node string, asked []kvserver.StormRequest) error {
+func (b *Bench) setStorm(ctx context.Context, node string, requests []kvserver.StormRequest) error {
 	var last kvserver.StormRequest
-	if len(asked) > 0 {
-		last = asked[len(asked)-1]
+	if len(requests) > 0 {
+		last = requests[len(requests)-1]
 	}
 	if err := admin.Tell(ctx, b.Bench, node, "/fault/gcstorm", last); err != nil {
 		return fmt.Errorf("request a GC storm on %s: %w", node, err)
@@ -62,33 +62,33 @@ func (b *Bench) setStorm(ctx context.Context, node string, asked []kvserver.Stor
 
 // A stormMeter measures a GC storm by the kernel's RSS, the runtime's GC cycles and the gaps between pings.
 type stormMeter struct {
-	b     *Bench
-	names []string
-	ask   kvserver.StormRequest
+	b       *Bench
+	names   []string
+	request kvserver.StormRequest
 
 	liveness.Monitors
-	before []stormSample
-	last   []stormSample // the samples of the latest Measure
-	begun  time.Time
-	grown  map[string]int // by node: its start count when Undone last saw the ballast in memory
+	baseline    []stormSample
+	last        []stormSample // the samples of the latest Measure
+	begun       time.Time
+	ballastSeen map[string]int // by node: its start count when Undone last saw the ballast in memory
 }
 
 // A stormSample is the state of a node's memory and garbage collector at one time.
 type stormSample struct {
-	when   time.Time
-	rss    int64
-	follow int64 // bytes of heap that the GC scans for pointers
-	cycles int64
-	gogc   uint64
-	used   time.Duration // total CPU time of the node
+	when      time.Time
+	rss       int64
+	scanBytes int64 // bytes of heap that the GC scans for pointers
+	cycles    int64
+	gogc      uint64
+	cpuTime   time.Duration // total CPU time of the node
 }
 
 func meterStorm(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	ask, err := StormOf(d)
-	return &stormMeter{b: b, names: site.Nodes, ask: ask}, err
+	return &stormMeter{b: b, names: site.Nodes, request: ask}, err
 }
 
-func lookAtStorm(ctx context.Context, n *cluster.Node) (stormSample, error) {
+func sampleStorm(ctx context.Context, n *cluster.Node) (stormSample, error) {
 	l := stormSample{when: time.Now()}
 	acc, err := process.GCStatsOf(ctx, n)
 	if err != nil {
@@ -99,17 +99,17 @@ func lookAtStorm(ctx context.Context, n *cluster.Node) (stormSample, error) {
 	if err := admin.Of(n).Call(ctx, http.MethodGet, "/metrics", nil, &m); err != nil {
 		return l, fmt.Errorf("read the scannable heap of %s: %w", n.Name(), err)
 	}
-	l.follow = int64(m.Runtime.ScanBytes)
+	l.scanBytes = int64(m.Runtime.ScanBytes)
 	l.gogc = m.Runtime.GOGC
-	if l.used, err = n.Group().CPUUsage(); err != nil {
+	if l.cpuTime, err = n.Group().CPUUsage(); err != nil {
 		return l, err
 	}
-	l.rss, err = resident(n)
+	l.rss, err = residentBytes(n)
 	return l, err
 }
 
 // residentBytes returns the total RSS of a node's processes.
-func resident(n *cluster.Node) (sum int64, err error) {
+func residentBytes(n *cluster.Node) (sum int64, err error) {
 	pids, err := n.Pids()
 	for _, pid := range pids {
 		st, err := proc.ReadStatus(pid)
@@ -127,39 +127,39 @@ func (m *stormMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		return fault.Reading{}, err
 	}
 	for _, n := range m.Nodes {
-		l, err := lookAtStorm(ctx, n)
+		l, err := sampleStorm(ctx, n)
 		if err != nil {
 			return fault.Reading{}, err
 		}
-		m.before = append(m.before, l)
+		m.baseline = append(m.baseline, l)
 	}
 	m.begun = time.Now()
-	m.last = slices.Clone(m.before)
-	return fault.Reading{Values: map[string]any{"resident_bytes": m.before[0].rss}}, nil
+	m.last = slices.Clone(m.baseline)
+	return fault.Reading{Values: map[string]any{"resident_bytes": m.baseline[0].rss}}, nil
 }
 
 // Thresholds for verifying a GC storm. The scannable heap must grow by the ballast (the heap that the fault requests),
 // the ballast must be resident, and GC cycles must be frequent.
 const (
-	ballastShare = 0.1
-	ballastLeast = 4 << 20
-	rssSlack     = 48 << 20 // memory that the runtime may not have released yet after a heal
-	stormRate    = 1.0      // GC cycles per second
+	ballastRelTolerance = 0.1
+	ballastAbsTolerance = 4 << 20
+	rssSlack            = 48 << 20 // memory that the runtime may not have released yet after a heal
+	minStormGCRate      = 1.0      // GC cycles per second
 	// fraction of a CPU that counts as a storm if its cycles are too long to reach minStormGCRate
-	stormCPU = 0.25
+	minStormCPU = 0.25
 )
 
 // stormSampleLead is how long before the end of a measurement the nodes are sampled. They reply slowly during a storm,
 // and a late reply would show their state after the heal.
-const stormAhead = 400 * time.Millisecond
+const stormSampleLead = 400 * time.Millisecond
 
 // sampleAll samples all nodes concurrently.
-func (m *stormMeter) look(ctx context.Context) ([]stormSample, error) {
+func (m *stormMeter) sampleAll(ctx context.Context) ([]stormSample, error) {
 	all := make([]stormSample, len(m.Nodes))
 	errs := make([]error, len(m.Nodes))
 	var wg sync.WaitGroup
 	for i, n := range m.Nodes {
-		wg.Go(func() { all[i], errs[i] = lookAtStorm(ctx, n) })
+		wg.Go(func() { all[i], errs[i] = sampleStorm(ctx, n) })
 	}
 	wg.Wait()
 	return all, errors.Join(errs...)
@@ -168,61 +168,61 @@ func (m *stormMeter) look(ctx context.Context) ([]stormSample, error) {
 func (m *stormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	if at, ok := ctx.Deadline(); ok {
 		left := time.Until(at)
-		fault.Sleep(ctx, left-min(stormAhead, left/3))
+		fault.Sleep(ctx, left-min(stormSampleLead, left/3))
 	} else {
 		<-ctx.Done()
 	}
-	within, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	readCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
-	all, err := m.look(within)
+	all, err := m.sampleAll(readCtx)
 	<-ctx.Done()
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	heap := d.Float("heap_bytes")
-	m.ask.HeapBytes = int64(heap)
-	m.ask.GOGC = int64(d.Float("gogc"))
+	m.request.HeapBytes = int64(heap)
+	m.request.GOGC = int64(d.Float("gogc"))
 	values := map[string]any{}
 	var bad, whys []string
 	for i, n := range m.Nodes {
 		now := all[i]
-		was := m.before[i]
+		was := m.baseline[i]
 		took := now.when.Sub(m.begun).Seconds()
-		grown := float64(now.rss - was.rss)
-		follow := float64(now.follow - was.follow)
+		rssGrowth := float64(now.rss - was.rss)
+		scanGrowth := float64(now.scanBytes - was.scanBytes)
 		cycles := float64(now.cycles-was.cycles) / took
-		cpu := 100 * (now.used - was.used).Seconds() / took
+		cpu := 100 * (now.cpuTime - was.cpuTime).Seconds() / took
 		gaps, usual, _ := m.Of[i].State(m.begun)
 		worst := liveness.Longest(gaps)
-		values["resident_bytes"] = int64(grown)
-		values["heap_bytes"] = int64(follow)
+		values["resident_bytes"] = int64(rssGrowth)
+		values["heap_bytes"] = int64(scanGrowth)
 		values["cycles_per_s"] = fault.Round1(cycles)
 		values["n"] = int(now.cycles - was.cycles)
 		values["cpu_percent"] = fault.Round1(cpu)
 		values["gap_max_ns"] = int64(worst)
 		values["gap_p50_ns"] = int64(usual)
 		whys = append(whys, fmt.Sprintf("%s: scannable heap %+.1f MiB (requested +%.0f MiB); RSS %+.0f MiB, %.1f GC "+
-			"cycles/s (n=%d), CPU %.0f%%, longest ping gap %s", n.Name(), follow/(1<<20), heap/(1<<20), grown/(1<<20),
+			"cycles/s (n=%d), CPU %.0f%%, longest ping gap %s", n.Name(), scanGrowth/(1<<20), heap/(1<<20), rssGrowth/(1<<20),
 			cycles, now.cycles-was.cycles, cpu, fault.Short(worst)))
 		// The next GC cycle also scans what the node allocates between two cycles.
-		own := d.Float("gogc") / 100 * heap
-		if off := follow - heap; off < -max(ballastShare*heap, ballastLeast) || off > max(ballastShare*heap, ballastLeast)+own || grown < (1-ballastShare)*heap {
+		allocBetweenCycles := d.Float("gogc") / 100 * heap
+		if off := scanGrowth - heap; off < -max(ballastRelTolerance*heap, ballastAbsTolerance) || off > max(ballastRelTolerance*heap, ballastAbsTolerance)+allocBetweenCycles || rssGrowth < (1-ballastRelTolerance)*heap {
 			bad = append(bad, n.Name()+": the heap growth does not match the requested ballast")
 			// the heap is still growing
-			if grown < (1-ballastShare)*heap && float64(now.rss-m.last[i].rss) > ballastShare*grown {
-				values = run.MarkTooShort(values, fault.LongEnough(now.when.Sub(m.begun), max(grown, heap/10), 2*heap))
+			if rssGrowth < (1-ballastRelTolerance)*heap && float64(now.rss-m.last[i].rss) > ballastRelTolerance*rssGrowth {
+				values = run.MarkTooShort(values, fault.LongEnough(now.when.Sub(m.begun), max(rssGrowth, heap/10), 2*heap))
 			}
 		}
 		if now.gogc != uint64(d.Float("gogc")) {
 			bad = append(bad, fmt.Sprintf("%s: GOGC is %d (requested %v)", n.Name(), now.gogc, d.Float("gogc")))
 		}
 		// Also check the recent rate, since the overall mean could hide that the storm has ended.
-		lately := float64(now.cycles-m.last[i].cycles) / now.when.Sub(m.last[i].when).Seconds()
-		busy := (now.used - m.last[i].used).Seconds() / now.when.Sub(m.last[i].when).Seconds()
+		recentRate := float64(now.cycles-m.last[i].cycles) / now.when.Sub(m.last[i].when).Seconds()
+		busy := (now.cpuTime - m.last[i].cpuTime).Seconds() / now.when.Sub(m.last[i].when).Seconds()
 		m.last[i] = now
-		if min(cycles, lately) < stormRate && (cycles == 0 || busy < stormCPU) {
+		if min(cycles, recentRate) < minStormGCRate && (cycles == 0 || busy < minStormCPU) {
 			bad = append(bad, fmt.Sprintf("%s: too few GC cycles for a storm: %.1f/s overall, %.1f/s recently",
-				n.Name(), cycles, lately))
+				n.Name(), cycles, recentRate))
 		}
 	}
 	return fault.Judge(values, strings.Join(whys, "; "), bad)
@@ -231,7 +231,7 @@ func (m *stormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 func (m *stormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	var from []stormSample
 	for _, n := range m.Nodes {
-		l, err := lookAtStorm(ctx, n)
+		l, err := sampleStorm(ctx, n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
@@ -242,13 +242,13 @@ func (m *stormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		return r, a, err
 	}
 	for i, n := range m.Nodes {
-		now, err := lookAtStorm(ctx, n)
+		now, err := sampleStorm(ctx, n)
 		if err != nil {
 			return r, fault.Answer{}, err
 		}
-		r.Values["heap_bytes"] = now.rss - m.before[i].rss
+		r.Values["heap_bytes"] = now.rss - m.baseline[i].rss
 		r.Values["cycles"] = now.cycles - from[i].cycles
-		still, known := stormLeft(m.ask, m.before[i], m.last[i], from[i], now)
+		still, known := stormRemains(m.request, m.baseline[i], m.last[i], from[i], now)
 		if still != "" {
 			return r, fault.Answer{Why: n.Name() + ": " + still}, nil
 		}
@@ -263,7 +263,7 @@ func (m *stormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 // stormRemains describes what remains of a storm between the samples from and now, or returns "". On a starved host a
 // storm has few GC cycles and builds its ballast slowly, so their absence proves nothing. The storm is known to be over
 // only if something that it changed has changed back: GOGC, or the heap that the GC scanned during it.
-func stormLeft(ask kvserver.StormRequest, before, during, from, now stormSample) (still string, known bool) {
+func stormRemains(request kvserver.StormRequest, before, during, from, now stormSample) (still string, known bool) {
 	switch {
 	case now.cycles-from.cycles > 3:
 		return fmt.Sprintf("still %d GC cycles in %s", now.cycles-from.cycles,
@@ -272,14 +272,14 @@ func stormLeft(ask kvserver.StormRequest, before, during, from, now stormSample)
 		return fmt.Sprintf("RSS is still %d MiB above baseline", (now.rss-before.rss)>>20), true
 	case now.gogc == math.MaxUint64 && before.gogc != now.gogc: // the runtime's value for GOGC=off
 		return "the GC is still off while the ballast grows", true
-	case now.gogc != uint64(ask.GOGC):
+	case now.gogc != uint64(request.GOGC):
 		return "", true
 	case before.gogc != now.gogc:
 		return fmt.Sprintf("GOGC is still %d, not %d", now.gogc, before.gogc), true
-	case during.follow-before.follow < ask.HeapBytes/2:
+	case during.scanBytes-before.scanBytes < request.HeapBytes/2:
 		return "", false
-	case during.follow-now.follow < ask.HeapBytes/2:
-		return fmt.Sprintf("the scannable heap is still %d MiB above baseline", (now.follow-before.follow)>>20), true
+	case during.scanBytes-now.scanBytes < request.HeapBytes/2:
+		return fmt.Sprintf("the scannable heap is still %d MiB above baseline", (now.scanBytes-before.scanBytes)>>20), true
 	}
 	return "", true
 }
@@ -289,23 +289,23 @@ func (m *stormMeter) Close() error { m.Stop(); return nil }
 // Undone checks that the ballast is still in memory, once it has been seen there.
 func (m *stormMeter) Undone(_ context.Context, d fault.Dose) string {
 	heap := d.Float("heap_bytes")
-	if m.grown == nil {
-		m.grown = map[string]int{}
+	if m.ballastSeen == nil {
+		m.ballastSeen = map[string]int{}
 	}
 	for i, n := range m.Nodes {
-		life := n.Lives() // after a restart by another fault, the ballast has to grow again
+		startCount := n.Lives() // after a restart by another fault, the ballast has to grow again
 		if !n.Running() {
 			continue
 		}
-		rss, err := resident(n)
+		rss, err := residentBytes(n)
 		if err != nil {
 			continue
 		}
-		switch more := float64(rss - m.before[i].rss); {
-		case more >= (1-ballastShare)*heap:
-			m.grown[n.Name()] = life
-		case m.grown[n.Name()] == life && more < heap/2:
-			return fmt.Sprintf("%s's RSS is %.1f MiB above baseline (requested %.0f MiB)", n.Name(), more/(1<<20),
+		switch rssGrowth := float64(rss - m.baseline[i].rss); {
+		case rssGrowth >= (1-ballastRelTolerance)*heap:
+			m.ballastSeen[n.Name()] = startCount
+		case m.ballastSeen[n.Name()] == startCount && rssGrowth < heap/2:
+			return fmt.Sprintf("%s's RSS is %.1f MiB above baseline (requested %.0f MiB)", n.Name(), rssGrowth/(1<<20),
 				heap/(1<<20))
 		}
 	}

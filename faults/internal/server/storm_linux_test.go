@@ -7,7 +7,7 @@ import (
 )
 
 // On a starved host a storm has few GC cycles and little ballast. It must not count as healed because of that.
-func TestAStarvedStormIsNotHealed(t *testing.T) {
+func TestGCStormOnStarvedHostIsNotReportedAsHealed(t *testing.T) {
 	const heap = 32 << 20
 	idle := stormSample{gogc: 100}
 	for _, tt := range []struct {
@@ -21,10 +21,10 @@ func TestAStarvedStormIsNotHealed(t *testing.T) {
 		{"collecting", 10, idle, stormSample{gogc: 100, cycles: 9}, true, true},
 		{"GOGC changed by a fix", 10, idle, stormSample{gogc: 400}, false, true},
 		{"usual GOGC, starved", 100, idle, idle, false, false},
-		{"usual GOGC, ballast stays", 100, stormSample{follow: heap}, stormSample{gogc: 100, follow: heap}, true, true},
-		{"usual GOGC, ballast gone", 100, stormSample{follow: heap}, idle, false, true},
+		{"usual GOGC, ballast stays", 100, stormSample{scanBytes: heap}, stormSample{gogc: 100, scanBytes: heap}, true, true},
+		{"usual GOGC, ballast gone", 100, stormSample{scanBytes: heap}, idle, false, true},
 	} {
-		still, known := stormLeft(kvserver.StormRequest{HeapBytes: heap, GOGC: tt.gogc}, idle, tt.during, idle, tt.now)
+		still, known := stormRemains(kvserver.StormRequest{HeapBytes: heap, GOGC: tt.gogc}, idle, tt.during, idle, tt.now)
 		if (still != "") != tt.still || known != tt.known {
 			t.Errorf("%s: still %q, known %v", tt.name, still, known)
 		}
