@@ -92,8 +92,9 @@ type State struct {
 	Provider  string
 	Requested map[string]any
 	Measured  map[string]any
-	Bit       run.Bit
-	Why       string
+	// Bit records whether the meter verified that the fault took effect, and Why gives the evidence.
+	Bit run.Bit
+	Why string
 }
 
 // A faultRun is the state of one fault, from its planned start until its heal is verified.
