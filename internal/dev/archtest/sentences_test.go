@@ -26,8 +26,8 @@ var foreignMessageReaders = []string{
 	"kvserver/config.go",                       // errors of encoding/json
 }
 
-// knownMessageParsers lists the functions that search the text of brownout's own messages. Do not add entries.
-var knownMessageParsers = []string{
+// sentenceParsers lists the functions that search the text of brownout's own messages. Do not add entries.
+var sentenceParsers = []string{
 	"scenarios/hint.go:notEnough",
 	"scenarios/hint.go:values",
 }
@@ -130,11 +130,11 @@ func TestNoCodeParsesBrownoutsOwnMessages(t *testing.T) {
 	}
 	for _, site := range found {
 		covers := func(prefix string) bool { return strings.HasPrefix(site, prefix) }
-		if !slices.ContainsFunc(foreignMessageReaders, covers) && !slices.Contains(knownMessageParsers, site) {
+		if !slices.ContainsFunc(foreignMessageReaders, covers) && !slices.Contains(sentenceParsers, site) {
 			t.Errorf("%s searches a message for its wording: add a field or a code, and read that", site)
 		}
 	}
-	for _, site := range knownMessageParsers {
+	for _, site := range sentenceParsers {
 		if !slices.Contains(found, site) {
 			t.Errorf("%s parses no message: remove it from sentenceParsers", site)
 		}
