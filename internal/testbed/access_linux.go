@@ -18,18 +18,19 @@ import (
 	"brownout/internal/workload"
 )
 
-// admitWithin bounds [CheckAccess]. RabbitMQ waits 3 s before it refuses a login.
+// accessCheckTimeout bounds [CheckAccess]. RabbitMQ waits 3 s before it refuses a login.
 const admitWithin = 6 * time.Second
 
-// CheckAccess connects to each endpoint as the plan's clients do. It returns the first refusal of a login or a
-// certificate, and no other error.
+// CheckAccess connects to each endpoint in the same way as the plan's clients. It returns the first refusal of a login
+// or a certificate, and ignores all other errors.
 func CheckAccess(ctx context.Context, p *plan.Plan, c *cluster.Cluster) error {
 	entry := EntryOf(p, c)
-	dialer, _ := systems.Dialer(entry.Protocol) // nil without a client
+	dialer, _ := systems.Dialer(entry.Protocol) // nil if brownout has no client for the protocol
 	checker, ok := dialer.(interface {
 		CheckAccess(ctx context.Context, to workload.Cluster, addr, key string) error
 	})
-	if !ok || !p.Load.Source().Adjustable || entry.Protocol == program.Lines { // the user's programs log in themselves
+	// the user's own programs handle their logins
+	if !ok || !p.Load.Source().Adjustable || entry.Protocol == program.Lines {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, admitWithin)

@@ -14,8 +14,8 @@ import (
 	"brownout/internal/run/owner"
 )
 
-// MakeDir creates a run directory and verifies that it is writable. It refuses a directory that is not empty.
-// Call [owner.Release] once its nodes have stopped.
+// MakeDir creates a run directory and verifies that it is writable. It refuses a directory that is not empty. Call
+// [owner.Release] once the run's nodes have stopped.
 func MakeDir(dir string, t plan.Target) (err error) {
 	entries, err := os.ReadDir(dir)
 	switch {
@@ -25,7 +25,7 @@ func MakeDir(dir string, t plan.Target) (err error) {
 		}
 		defer func() {
 			if err != nil {
-				_ = os.Remove(dir) // as empty as it was made
+				_ = os.Remove(dir) // remove the directory created above, which is still empty
 			}
 		}()
 	case err != nil:
@@ -42,16 +42,17 @@ func MakeDir(dir string, t plan.Target) (err error) {
 	return nil
 }
 
-// recordSpace is the least space for records, in bytes.
+// minRecordSpace is the minimum free space for a run's record files, in bytes.
 const recordSpace = 64 << 20
 
-// spaceFor returns the least space for a cluster: each shard of a node preallocates one segment of its log.
+// minSpaceFor returns the minimum free space for a cluster, in bytes. Each shard of a node preallocates one segment of
+// its log.
 func spaceFor(t plan.Target) uint64 {
 	return recordSpace + uint64(t.Nodes*t.Shards())*uint64(t.Segment())
 }
 
-// probeSpace writes and syncs a little, because a read-only or full file system
-// shows itself only then.
+// probeSpace checks the free space in dir, and then writes and syncs a small file, because only a write reveals a
+// read-only or full file system.
 func probeSpace(dir string, t plan.Target) error {
 	if free, err := freeBytes(dir); err == nil && free < spaceFor(t) {
 		return fmt.Errorf("only %[2]d MiB are free, and the run's records and logs need at least %[1]d MiB", spaceFor(t)>>20, free>>20)
@@ -63,7 +64,7 @@ func probeSpace(dir string, t plan.Target) error {
 	defer os.Remove(f.Name())
 	defer f.Close()
 	data := make([]byte, 1<<20)
-	_, _ = rand.Read(data) // zeros take no space on a file system that compresses; Read never fails
+	_, _ = rand.Read(data) // use random data, since zeros take no space on a compressing file system; Read never fails
 	if _, err := f.Write(data); err != nil {
 		return err
 	}

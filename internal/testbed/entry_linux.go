@@ -12,23 +12,24 @@ import (
 	"brownout/internal/workload"
 )
 
-// An Entry says where and how the clients of a load connect.
+// An Entry describes where and how the clients of a load connect.
 type Entry struct {
 	Endpoints []workload.Endpoint
 	Replicas  bool   // the endpoints are those of all serving nodes, so the cluster's roles apply to them
-	Routing   string // see [workload.Cluster.Prefer]
+	Routing   string // how clients choose an endpoint; see [workload.Cluster.Prefer]
 	Protocol  string // "" if brownout has no client for the nodes
 	Options   map[string]string
 	Access    *access.Access
 
-	// Proxied is set if the endpoints hold no data. Behind is then the route to the replicas, if the clients can use
-	// it: the replicas are one set, and speak the same protocol.
+	// Proxied is set if the endpoints hold no data. Behind is then the direct route to the replicas. It is nil unless
+	// the replicas form one set and speak the same protocol as the endpoints.
 	Proxied bool
 	Behind  *workload.Route
 }
 
-// EntryOf resolves workload.endpoints. A group's name stands for its nodes with the routing any, and an auxiliary
-// node's name for that node. Clients speak HTTP for an HTTP load, and otherwise the protocol of the first node.
+// EntryOf resolves workload.endpoints. A group's name selects the group's nodes, with [plan.RouteAny] routing, and an
+// auxiliary node's name selects that node. Clients speak HTTP for an HTTP load, and otherwise the protocol of the first
+// node.
 func EntryOf(p *plan.Plan, c *cluster.Cluster) Entry {
 	e := Entry{Routing: p.Load.Endpoints}
 	n, ok := c.Node(e.Routing)
@@ -38,9 +39,9 @@ func EntryOf(p *plan.Plan, c *cluster.Cluster) Entry {
 		if ok && n.Serves() {
 			set = n.Set()
 		}
-		// Another replica set has other data: a read from there would look like a lost write.
+		// Use only one replica set: another set holds different data, so a read from it would look like a lost write.
 		replicas = slices.DeleteFunc(replicas, func(o *cluster.Node) bool { return o.Set() != set })
-		if len(replicas) == 0 { // all are down
+		if len(replicas) == 0 { // all nodes of the set are down
 			replicas = slices.DeleteFunc(slices.Clone(c.Boxes()), func(o *cluster.Node) bool { return o.Set() != set })
 		}
 	}
@@ -54,7 +55,7 @@ func EntryOf(p *plan.Plan, c *cluster.Cluster) Entry {
 	}
 	e.Replicas = slices.Equal(nodes, replicas)
 	if e.Replicas && p.ChangesMembers() {
-		nodes = nodes[0].Replicas() // clients use those that [Nodes] lists
+		nodes = nodes[0].Replicas() // include future members; clients use only the nodes that [Nodes] lists
 	}
 	e.Endpoints = EndpointsOf(nodes)
 	e.Protocol, e.Options = Protocol(p.Target.Kind, nodes[0].Target())

@@ -17,20 +17,20 @@ import (
 
 // An EventLog writes events.jsonl, one unbuffered write per event, so that a killed run keeps its events.
 //
-// The run's zero is the start of the warm-up, which is known only once the cluster is up. Earlier events are held until
-// then and get negative times.
+// Time zero of a run is the start of the warm-up, which is known only once the cluster is up. Earlier events are
+// buffered until then and get negative times.
 //
-// mu guards the fields below it and is held during watch. So watch sees events in the order of the file, and must not
+// mu guards the fields below it and is held while watch runs. watch therefore sees events in file order, and must not
 // call Emit.
 type EventLog struct {
-	Groups map[string]string // node groups for the events, by node; set it before the first Emit
+	Groups map[string]string // maps each node to the group that its events carry; set it before the first Emit
 
 	mu      sync.Mutex
 	f       *os.File
 	clock   clock.Clock
 	started bool
 	sealed  bool
-	held    []run.Event // T is a raw clock reading
+	held    []run.Event // events emitted before Start; their T is a raw clock reading
 	watch   func(run.Event)
 	err     error
 }
@@ -47,11 +47,11 @@ func NewEventLog(path string, watch func(run.Event)) (*EventLog, error) {
 	return &EventLog{f: f, watch: watch}, nil
 }
 
-// Emit records e, and stamps it if its time is 0.
+// Emit records e. If e.T is 0, Emit sets it to the current time.
 func (l *EventLog) Emit(e run.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	e.Text = secret.Mask(e.Text) // for watch
+	e.Text = secret.Mask(e.Text) // watch must not see secrets either
 	e.Group = cmp.Or(e.Group, l.Groups[e.Node])
 	if !l.started {
 		l.watch(e)
@@ -68,15 +68,15 @@ func (l *EventLog) Emit(e run.Event) {
 	}
 }
 
-// Seal ends the record: later events only go to the watch function.
+// Seal stops writing to the file. Later events go only to the watch function.
 func (l *EventLog) Seal() {
-	l.Start(clock.At(clock.Raw())) // a run that never started still says why
+	l.Start(clock.At(clock.Raw())) // flush the buffered events, which explain a run that never started
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.sealed = true
 }
 
-// Start fixes the run's zero and writes what was held.
+// Start sets the run's time zero and writes the buffered events.
 func (l *EventLog) Start(c clock.Clock) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -96,7 +96,7 @@ func (l *EventLog) write(e run.Event) {
 	e.Measured = finite(e.Measured)
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
-	enc.SetEscapeHTML(false) // a link is "n1>n2"
+	enc.SetEscapeHTML(false) // keep link names such as "n1>n2" readable
 	err := enc.Encode(e)
 	if err == nil {
 		_, err = l.f.Write(secret.MaskJSON(b.Bytes()))
@@ -106,8 +106,8 @@ func (l *EventLog) write(e run.Event) {
 	}
 }
 
-// finite leaves out measured values that JSON has no number for, such as a share of no samples.
-// The event would be lost for them.
+// dropNonFinite returns values without the NaNs and infinities, such as a share of zero samples. JSON cannot encode
+// them, so the whole event would be lost.
 func finite(values map[string]any) map[string]any {
 	values = maps.Clone(values)
 	maps.DeleteFunc(values, func(_ string, v any) bool {

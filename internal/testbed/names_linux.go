@@ -6,7 +6,8 @@ import (
 	"brownout/cluster"
 )
 
-// WriteHosts writes the hosts file of commands in the clients' namespace. It follows a node to a new address.
+// WriteHosts writes the hosts file for commands in the clients' namespace. The cluster updates the file when a node's
+// address changes.
 func WriteHosts(path string, c *cluster.Cluster) error {
 	if err := WriteFile(path, cluster.HostsFile(c.Boxes())); err != nil {
 		return err
@@ -14,7 +15,7 @@ func WriteHosts(path string, c *cluster.Cluster) error {
 	return c.UpdateHosts(path)
 }
 
-// NodesByAddr maps every address that a node has or may get to its name.
+// NodesByAddr maps every current or reserved address of a node to the node's name.
 func NodesByAddr(c *cluster.Cluster) map[netip.Addr]string {
 	names := map[netip.Addr]string{}
 	for _, n := range c.Boxes() {

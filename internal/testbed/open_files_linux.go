@@ -8,40 +8,41 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// Open files that a run needs, without those that telemetry caches. They were measured with 1 to 21 nodes, and are
-// rounded up.
+// Numbers of open files that a run needs, not counting those that telemetry caches. They were measured with 1 to 21
+// nodes, and are rounded up.
 const (
 	supervisorFiles   = 32
-	clusterFiles      = 96 // most are BPF programs and maps
-	cpuFiles          = 2  // perf events on each online CPU
+	clusterFiles      = 96 // per cluster; most are BPF programs and maps
+	cpuFiles          = 2  // perf events, per online CPU
 	nodeFiles         = 14
-	faultFiles        = 32 // probes and the link emulator
+	faultFiles        = 32 // per cluster with faults, for probes and the link emulator
 	faultFilesPerNode = 16
 
-	// A node and the load generator each hold a connection for each client, and a few to each node.
+	// Files of a node or the load generator. Each also holds a connection per client, and a few connections to each
+	// node.
 	childFiles        = 64
 	childFilesPerNode = 2
 )
 
-// A fileDemand is what determines how many open files a run needs.
+// A fileDemand holds the parameters that determine how many open files a run needs.
 type fileDemand struct {
 	clusters, nodes, clients, cpus int
 	faults                         bool
 }
 
 func demandOf(p *plan.Plan) fileDemand {
-	host, _ := proc.ReadHost() // without /proc, no run starts
+	host, _ := proc.ReadHost() // ignore the error: without /proc, the run cannot start anyway
 	d := fileDemand{clusters: 1, nodes: len(p.Target.Layout()), cpus: len(host.PerCPU), faults: len(p.Faults) > 0}
 	if p.Load.Tool == nil {
 		d.clients = p.Load.Clients
 	}
-	if p.Load.Turns != nil { // a comparison
+	if p.Load.Turns != nil { // a comparison runs two clusters
 		d.clusters = 2
 	}
 	return d
 }
 
-// perCluster returns the files that the supervisor holds for each cluster.
+// perCluster returns the number of files that the supervisor holds for each cluster.
 func (d fileDemand) perCluster() int {
 	files := clusterFiles + cpuFiles*d.cpus + nodeFiles*d.nodes
 	if d.faults {
@@ -50,7 +51,7 @@ func (d fileDemand) perCluster() int {
 	return files
 }
 
-// limit returns the lowest limit of open files that suffices for all processes.
+// requiredLimit returns the lowest limit of open files that suffices for all processes.
 func (d fileDemand) limit() int {
 	supervisor := proc.FileLimitFor(supervisorFiles + d.clusters*d.perCluster())
 	return max(supervisor, childFiles+childFilesPerNode*d.nodes+d.clients)

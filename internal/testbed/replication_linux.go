@@ -9,8 +9,9 @@ import (
 	"brownout/internal/telemetry"
 )
 
-// ReplicationSources returns a source of replication lag for each serving node. They send no request: they use the
-// statuses that [cluster.Cluster.Watch] polls. Read them in order; the first takes the statuses.
+// ReplicationSources returns a telemetry source of replication lag for each serving node. The sources send no requests:
+// they use the statuses that [cluster.Cluster.Watch] polls. Read them in order, because the first source computes the
+// values for all.
 func ReplicationSources(c *cluster.Cluster) (all []telemetry.Source) {
 	var r replication
 	var values map[string]map[string]float64
@@ -34,13 +35,14 @@ func ReplicationSources(c *cluster.Cluster) (all []telemetry.Source) {
 	return all
 }
 
-// replication remembers the nodes' positions, by shard.
+// A replicationTracker holds the nodes' log positions, indexed by shard.
 type replication []shardLog
 
+// A shardLog holds the log positions of one shard's replicas.
 type shardLog struct {
-	applied map[string]uint64 // last known, by node
-	epochs  map[uint64]uint64 // highest counter of each epoch; see position
-	absent  map[string]bool   // nodes that held no copy when they last answered
+	applied map[string]uint64 // last known applied index, by node
+	epochs  map[uint64]uint64 // highest counter seen in each ZooKeeper epoch; see position
+	absent  map[string]bool   // nodes that held no copy of the shard when they last responded
 }
 
 // update takes the statuses and the leader of each shard, and returns the metrics by node.
@@ -62,7 +64,7 @@ func (r *replication) update(shards [][]cluster.Status, leaders []string) map[st
 		}
 		leads := func(s cluster.Status) bool { return reports(s) && i < len(leaders) && s.Node == leaders[i] }
 		if slices.ContainsFunc(statuses, leads) {
-			head = log.position(leaders[i]) // a deposed leader may be ahead of it
+			head = log.position(leaders[i]) // prefer the leader's position, since a deposed leader may be ahead of it
 		}
 		if head == 0 {
 			return nil // the target reports no position, or no node responds
@@ -85,7 +87,8 @@ func (r *replication) update(shards [][]cluster.Status, leaders []string) map[st
 	return values
 }
 
-// reports is false for a node that does not respond, or has no position while it reconnects.
+// hasPosition reports whether a status includes a log position. It is false for a node that does not respond or is
+// reconnecting.
 func reports(s cluster.Status) bool { return s.Err == nil && s.Applied > 0 }
 
 const epochShift = 32

@@ -12,12 +12,13 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// exceedsHost returns an error for the first limit that is higher than what the host has: it could have no effect.
+// checkHostResources returns an error for the first resource limit that exceeds the host's capacity, since such a limit
+// would have no effect.
 func exceedsHost(t plan.Target) error {
 	cpus := len(proc.AllowedCPUs())
-	memory, _ := proc.ReadMemInfo() // without it, the probe decides
+	memory, _ := proc.ReadMemInfo() // if this fails, memory limits are left to the probe to verify
 	var files syscall.Rlimit
-	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) // the resource is valid
+	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) // cannot fail for a valid resource
 	for _, name := range slices.Sorted(maps.Keys(t.Resources)) {
 		var field, why string
 		switch r := t.Resources[name]; {

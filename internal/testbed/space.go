@@ -18,10 +18,11 @@ import (
 	"brownout/internal/sys/nospace"
 )
 
-// spaceCheck is the environment variable that disables [CheckSpace] with the value "off".
+// spaceCheckEnv is the environment variable that disables [CheckSpace] if it is set to "off".
 const spaceCheck = "BROWNOUT_SPACE_CHECK"
 
-// CheckSpace refuses a plan whose estimate exceeds the free space of the file system on which dir is or will be.
+// CheckSpace refuses a plan whose estimated disk usage exceeds the free space of the file system that holds dir. dir
+// need not exist yet.
 func CheckSpace(dir string, p *plan.Plan) error {
 	at, err := filepath.Abs(dir)
 	if err != nil || os.Getenv(spaceCheck) == "off" {
@@ -43,14 +44,14 @@ func CheckSpace(dir string, p *plan.Plan) error {
 // ResultSpace returns the bytes to reserve for a run's results and reports.
 func ResultSpace(p *plan.Plan) int64 { return 4<<20 + int64(len(p.Faults))*(16<<10) }
 
-// A Reserve holds disk space in a file without a name, which the kernel frees if the process is killed. The zero value
-// and nil hold nothing.
+// A Reserve holds disk space in an unlinked file, which the kernel frees if the process is killed. The zero value and
+// nil hold no space.
 type Reserve struct {
 	file *os.File
 	size int64
 }
 
-// maxWritten bounds a reserve on a file system without fallocate, where it has to be written.
+// maxWrittenReserve limits the size of a reserve on a file system without fallocate, where its bytes must be written.
 const maxWritten = 8 << 20
 
 // Grow extends the reserve in dir to size bytes, and reports whether the file system is full.
@@ -66,7 +67,7 @@ func (r *Reserve) Grow(dir string, size int64) (full bool) {
 		r.file, _ = f, os.Remove(f.Name())
 	}
 	err := allocate(r.file, r.size, size-r.size)
-	if errors.Is(err, errors.ErrUnsupported) { // random bytes, since the file system may compress
+	if errors.Is(err, errors.ErrUnsupported) { // write random bytes instead, since the file system may compress
 		_, err = io.CopyN(r.file, rand.Reader, max(min(size, maxWritten)-r.size, 0))
 	}
 	if err == nil {
@@ -78,41 +79,41 @@ func (r *Reserve) Grow(dir string, size int64) (full bool) {
 // Release frees the space.
 func (r *Reserve) Release() {
 	if r != nil && r.file != nil {
-		_ = r.file.Close() // it has no content
+		_ = r.file.Close() // ignore the error: the file holds no data
 		*r = Reserve{}
 	}
 }
 
-// Bounds of a [SpaceGuard].
+// Parameters of a [SpaceGuard].
 const (
 	checkEvery   = 200 * time.Millisecond
-	leastFree    = 4 << 20 // bytes below which the run stops
-	writeAhead   = 2 << 20 // bytes that a record file has allocated beyond its end; renewed when half are used
+	leastFree    = 4 << 20 // the run stops when fewer bytes are free
+	writeAhead   = 2 << 20 // bytes allocated beyond the end of each record file; renewed when half are used
 	cleanupSpace = 256 << 10
-	historyRatio = 9 // bytes of history.jsonl for each of history.bin
+	historyRatio = 9 // bytes of history.jsonl per byte of history.bin
 )
 
 // ErrDiskFull ends a run whose directory has no space left.
 var ErrDiskFull = errors.New("the host's disk is full")
 
-// A SpaceGuard stops a run when its file system is full, and keeps the space that the run needs to end in order: ahead
-// of each file that it appends to, for history.jsonl, and for the cleanup journal.
+// A SpaceGuard stops a run when its file system is full. It reserves the space that the run needs for an orderly end:
+// beyond the end of each file that the run appends to, for history.jsonl, and for the cleanup journal.
 type SpaceGuard struct {
 	dir     string
-	segment int64 // the largest allocation of a node
+	segment int64 // size in bytes of the largest single allocation that a node makes
 	emit    func(run.Event)
 	cancel  context.CancelCauseFunc
 	stop    context.CancelFunc
 
 	mu               sync.Mutex
-	allocated        map[string]int64 // end of the allocation, by file name
+	allocated        map[string]int64 // end offset of the preallocated space, by file name
 	history, cleanup Reserve
-	enough           time.Time // of the last check that found no shortage
+	enough           time.Time // time of the last check that found enough free space
 	low, full        bool
-	written, stopped bool // history.jsonl has been given its space; the record is closed
+	written, stopped bool // whether ReleaseHistory and Stop, respectively, have been called
 }
 
-// GuardSpace starts a guard. The returned context ends with [ErrDiskFull].
+// GuardSpace starts a guard. The returned context is cancelled with [ErrDiskFull] when the disk is full.
 func GuardSpace(ctx context.Context, dir string, segment int64, emit func(run.Event)) (context.Context, *SpaceGuard) {
 	g := &SpaceGuard{dir: dir, segment: segment, emit: emit, allocated: map[string]int64{}, enough: time.Now()}
 	ctx, g.cancel = context.WithCancelCause(ctx)
@@ -148,7 +149,8 @@ func (g *SpaceGuard) Check(cause error) (full bool) {
 	full = g.renew()
 	free, err := freeBytes(g.dir)
 	low := err == nil && free < uint64(max(g.segment, leastFree))
-	// An injected disk.full has the same message, so an error counts only if it names a file of the record.
+	// An injected disk.full gives the same error message, so an error counts only if space is low or it names a history
+	// file.
 	ours := (nospace.Is(cause) && low) || nospace.At(cause, g.dir+"/history.")
 	e := run.Event{Type: run.SpaceShort}
 	g.full = full || ours || low && free < leastFree
@@ -184,7 +186,7 @@ func (g *SpaceGuard) renew() (full bool) {
 		}
 		g.allocated[name] = st.Size() + writeAhead
 		full = nospace.Is(allocate(f, st.Size(), writeAhead)) || full
-		_ = f.Close() // nothing was written
+		_ = f.Close() // ignore the error: nothing was written
 		if name == run.SpoolFile && !g.written {
 			full = g.history.Grow(g.dir, historyRatio*(st.Size()+writeAhead/2)) || full
 		}
@@ -192,7 +194,7 @@ func (g *SpaceGuard) renew() (full bool) {
 	return full
 }
 
-// ReleaseHistory frees the space for history.jsonl.
+// ReleaseHistory frees the space that was reserved for history.jsonl, so that the file can be written.
 func (g *SpaceGuard) ReleaseHistory() {
 	if g == nil {
 		return
@@ -214,7 +216,7 @@ func (g *SpaceGuard) Stop() {
 	g.stopped = true
 }
 
-// Release frees all space that the guard holds. The record files must have no writer any more.
+// Release frees all space that the guard holds. All writers of the record files must have finished.
 func (g *SpaceGuard) Release() {
 	if g == nil {
 		return

@@ -18,7 +18,7 @@ import (
 	"brownout/internal/run"
 )
 
-// smallDisk returns a tmpfs of 32 MiB, which only this process can reach.
+// smallDisk mounts a private tmpfs of 32 MiB, and returns a path to it that only this process can use.
 func smallDisk(t *testing.T) string {
 	t.Helper()
 	needs.Host(t, needs.Root)

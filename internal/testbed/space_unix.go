@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// freeBytes returns what an unprivileged process may still write below dir.
+// freeBytes returns the number of bytes that an unprivileged process can still write under dir.
 func freeBytes(dir string) (uint64, error) {
 	var st unix.Statfs_t
 	switch err := unix.Statfs(dir, &st); {

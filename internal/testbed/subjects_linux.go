@@ -12,7 +12,7 @@ import (
 	"brownout/internal/telemetry"
 )
 
-// Subjects returns a cluster's nodes for package observe, after the clients' end of the links.
+// Subjects returns the subjects that package observe monitors: first the clients' network namespace, then each node.
 func Subjects(c *cluster.Cluster) []observe.Subject {
 	groups := Groups(c.Boxes())
 	all := []observe.Subject{{Name: cluster.ClientName, NetNS: c.ClientNetNS(), Addr: c.ProbeAddr(cluster.ClientName)}}
@@ -57,7 +57,7 @@ func Groups(all []*cluster.Node) map[string]string {
 	return groups
 }
 
-// deviceNumbers returns the fsync latency that the node saw. Device metrics omit reads and writes, which slowfs sees
+// deviceMetrics returns the fsync latency as the node saw it. Device metrics omit reads and writes, which slowfs sees
 // only in runs with a fault that needs them.
 func deviceNumbers(st faultfs.Stats) map[string]float64 {
 	syncs := st.Ops[faultfs.Fsync]
@@ -99,7 +99,8 @@ func HelpersCPU(c *cluster.Cluster) time.Duration {
 // UsedCPU returns the CPU time of the nodes and their helper processes.
 func UsedCPU(c *cluster.Cluster) time.Duration {
 	sum := HelpersCPU(c)
-	if used, err := c.Group().CPUUsage(); err == nil { // else the targets count as foreign, which errs on the safe side
+	// on error the nodes' CPU time counts as external load, which is the safe side
+	if used, err := c.Group().CPUUsage(); err == nil {
 		sum += used
 	}
 	return sum

@@ -41,7 +41,7 @@ func Config(p *plan.Plan) (cluster.Config, error) {
 	}, err
 }
 
-// unplaced returns why the nodes of a plan must share all CPUs, or "".
+// sharedCPUReason returns the reason why the nodes of a plan must share all CPUs, or "" if they can be pinned.
 func unplaced(p *plan.Plan) string {
 	if p.Target.Placement == plan.PlacementOff {
 		return "target.placement is off"
@@ -57,7 +57,7 @@ func unplaced(p *plan.Plan) string {
 	return ""
 }
 
-// dirOf is where a scenario's file lies; paths in it count from there.
+// scenarioDir returns the directory of a scenario file, which is the base of its relative paths.
 func dirOf(file string) string {
 	if file == "" || strings.HasPrefix(file, "builtin:") {
 		return "."
@@ -73,7 +73,7 @@ func Protocol(kind string, t cluster.Target) (protocol string, options map[strin
 	return kind, nil
 }
 
-// lacks says which fields of a scenario need something that its target has not.
+// checkCapabilities returns an error for each field of a scenario that needs a capability that the target lacks.
 func lacks(t plan.Target, target cluster.Target) error {
 	_, serves := target.(cluster.Server)
 	_, configured := target.(cluster.Configured)
@@ -104,11 +104,11 @@ func Shards(t cluster.Target) int {
 	return 1
 }
 
-// A roleSource is a target whose clients cannot ask a node for the leader in their own protocol.
+// A roleSource is a target whose client protocol has no way to ask a node for the leader.
 type roleSource interface {
 	// HasRoles reports whether the store has a leader at all.
 	HasRoles() bool
-	// LeaderOf returns the node that n names as the leader, "" for none.
+	// LeaderOf returns the node that n considers the leader, or "" if there is none.
 	LeaderOf(ctx context.Context, n *cluster.Node) (string, error)
 }
 
@@ -129,7 +129,7 @@ func LeaderOf(c *cluster.Cluster) workload.LeaderOf {
 	}
 }
 
-// EndpointsOf returns the client addresses of some nodes.
+// EndpointsOf returns the client addresses of the given nodes.
 func EndpointsOf(nodes []*cluster.Node) (all []workload.Endpoint) {
 	for _, n := range nodes {
 		all = append(all, workload.Endpoint{Node: n.Name(), Addr: cluster.ClientAddr(n.Target(), n)})

@@ -1,5 +1,5 @@
-// Package testbed has what a run and a long-running cluster share: the directory and its event log,
-// the target and cluster that a plan describes, and the cluster's subjects for package observe.
+// Package testbed holds the parts that a run and a long-running cluster share: the run directory and its event log, the
+// target and cluster configuration derived from a plan, and the cluster's subjects for package observe.
 package testbed
 
 import (

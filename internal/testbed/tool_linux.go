@@ -17,21 +17,21 @@ import (
 	"brownout/internal/workload/tool"
 )
 
-// hostsFile names the nodes for commands in the clients' namespace.
+// hostsFile is the name of the hosts file that resolves node names for commands in the clients' namespace.
 const hostsFile = "hosts"
 
 // Commands prepares a plan's load tool and checks, which run in the clients' namespace of a cluster.
 type Commands struct {
 	Plan    *plan.Plan
 	Cluster *cluster.Cluster
-	Exe     string // this binary
+	Exe     string // path of the brownout binary
 	Run     string // the run's short id
 	Dir     string // run directory
 
 	lastLeader *cluster.Node
 }
 
-// FindCommands refuses a load tool or a check whose program this host lacks.
+// FindCommands returns an error if the program of the load tool or of a check is missing on this host.
 func FindCommands(p *plan.Plan) error {
 	find := func(field string, argv []string, env map[string]string) error {
 		name := argv[0]
@@ -40,7 +40,7 @@ func FindCommands(p *plan.Plan) error {
 		}
 		if strings.Contains(name, "/") && !filepath.IsAbs(name) {
 			name = filepath.Join(dirOf(p.File), name)
-			name, _ = filepath.Abs(name) // without a working directory, it is not found
+			name, _ = filepath.Abs(name) // if Abs fails, LookPath reports the program as missing
 		}
 		_, err := exec.LookPath(name)
 		if e, ok := errors.AsType[*exec.Error](err); ok {
@@ -74,7 +74,8 @@ func (s *Commands) shell() (tool.Shell, error) {
 	return sh, WriteHosts(sh.Hosts, s.Cluster)
 }
 
-// Values returns the placeholders' values. {leader} is the latest known leader, or else the first serving node.
+// Values returns the values of the command placeholders. {leader} is the latest known leader, or else the first serving
+// node. left is the remaining time of the load.
 func (s *Commands) Values(left time.Duration) tool.Values {
 	if leaders := s.Cluster.Leaders(); len(leaders) > 0 {
 		if n, ok := s.Cluster.Node(leaders[0]); ok {
@@ -92,12 +93,12 @@ func (s *Commands) Values(left time.Duration) tool.Values {
 	return v
 }
 
-// command replaces the placeholders of a command for the clients' namespace.
+// command returns a command for the clients' namespace, with its placeholders replaced.
 func (s *Commands) command(argv []string, env map[string]string, left time.Duration) tool.Command {
 	v := s.Values(left)
 	places := program.Places(s.Cluster.Nodes()[0])
 	expand := func(text string) string {
-		text, _ = program.Expand(v.Expand(text), -1, places) // validated with the scenario
+		text, _ = program.Expand(v.Expand(text), -1, places) // cannot fail: the text was validated with the scenario
 		return text
 	}
 	c := tool.Command{Env: v.Env()}
@@ -129,7 +130,7 @@ func (s *Commands) Check(ctx context.Context, c plan.Check) (code int, tail stri
 	return sh.Exec(ctx, s.command(c.Command, checkEnv(s.Plan, c), 0))
 }
 
-// ToolOptions returns the options of the plan's load tool, all but Emit.
+// ToolOptions returns the options of the plan's load tool. The caller must set Emit.
 func (s *Commands) ToolOptions() (tool.Options, error) {
 	sh, err := s.shell()
 	t := s.Plan.Load.Tool
