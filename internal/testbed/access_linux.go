@@ -19,7 +19,7 @@ import (
 )
 
 // accessCheckTimeout bounds [CheckAccess]. RabbitMQ waits 3 s before it refuses a login.
-const admitWithin = 6 * time.Second
+const accessCheckTimeout = 6 * time.Second
 
 // CheckAccess connects to each endpoint in the same way as the plan's clients. It returns the first refusal of a login
 // or a certificate, and ignores all other errors.
@@ -33,7 +33,7 @@ func CheckAccess(ctx context.Context, p *plan.Plan, c *cluster.Cluster) error {
 	if !ok || !p.Load.Source().Adjustable || entry.Protocol == program.Lines {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, admitWithin)
+	ctx, cancel := context.WithTimeout(ctx, accessCheckTimeout)
 	defer cancel()
 	to := workload.Cluster{
 		Endpoints: entry.Endpoints, Options: entry.Options, Access: entry.Access, Workload: p.Load.Kind,

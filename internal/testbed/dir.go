@@ -43,19 +43,19 @@ func MakeDir(dir string, t plan.Target) (err error) {
 }
 
 // minRecordSpace is the minimum free space for a run's record files, in bytes.
-const recordSpace = 64 << 20
+const minRecordSpace = 64 << 20
 
 // minSpaceFor returns the minimum free space for a cluster, in bytes. Each shard of a node preallocates one segment of
 // its log.
-func spaceFor(t plan.Target) uint64 {
-	return recordSpace + uint64(t.Nodes*t.Shards())*uint64(t.Segment())
+func minSpaceFor(t plan.Target) uint64 {
+	return minRecordSpace + uint64(t.Nodes*t.Shards())*uint64(t.Segment())
 }
 
 // probeSpace checks the free space in dir, and then writes and syncs a small file, because only a write reveals a
 // read-only or full file system.
 func probeSpace(dir string, t plan.Target) error {
-	if free, err := freeBytes(dir); err == nil && free < spaceFor(t) {
-		return fmt.Errorf("only %[2]d MiB are free, and the run's records and logs need at least %[1]d MiB", spaceFor(t)>>20, free>>20)
+	if free, err := freeBytes(dir); err == nil && free < minSpaceFor(t) {
+		return fmt.Errorf("only %[2]d MiB are free, and the run's records and logs need at least %[1]d MiB", minSpaceFor(t)>>20, free>>20)
 	}
 	f, err := os.CreateTemp(dir, ".space-")
 	if err != nil {

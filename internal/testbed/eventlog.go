@@ -25,14 +25,14 @@ import (
 type EventLog struct {
 	Groups map[string]string // maps each node to the group that its events carry; set it before the first Emit
 
-	mu      sync.Mutex
-	f       *os.File
-	clock   clock.Clock
-	started bool
-	sealed  bool
-	held    []run.Event // events emitted before Start; their T is a raw clock reading
-	watch   func(run.Event)
-	err     error
+	mu       sync.Mutex
+	f        *os.File
+	clock    clock.Clock
+	started  bool
+	sealed   bool
+	buffered []run.Event // events emitted before Start; their T is a raw clock reading
+	watch    func(run.Event)
+	err      error
 }
 
 // NewEventLog creates the file. watch, which may be nil, receives each event.
@@ -56,7 +56,7 @@ func (l *EventLog) Emit(e run.Event) {
 	if !l.started {
 		l.watch(e)
 		e.T = clock.Raw()
-		l.held = append(l.held, e)
+		l.buffered = append(l.buffered, e)
 		return
 	}
 	if e.T == 0 {
@@ -85,15 +85,15 @@ func (l *EventLog) Start(c clock.Clock) {
 	}
 	l.clock = c
 	l.started = true
-	for _, e := range l.held {
+	for _, e := range l.buffered {
 		e.T -= c.Zero()
 		l.write(e)
 	}
-	l.held = nil
+	l.buffered = nil
 }
 
 func (l *EventLog) write(e run.Event) {
-	e.Measured = finite(e.Measured)
+	e.Measured = dropNonFinite(e.Measured)
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false) // keep link names such as "n1>n2" readable
@@ -108,7 +108,7 @@ func (l *EventLog) write(e run.Event) {
 
 // dropNonFinite returns values without the NaNs and infinities, such as a share of zero samples. JSON cannot encode
 // them, so the whole event would be lost.
-func finite(values map[string]any) map[string]any {
+func dropNonFinite(values map[string]any) map[string]any {
 	values = maps.Clone(values)
 	maps.DeleteFunc(values, func(_ string, v any) bool {
 		x, _ := v.(float64)

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestAnEventIsKeptWithoutWhatIsNoNumber(t *testing.T) {
+func TestEventLogDropsNonFiniteMeasuredValues(t *testing.T) {
 	dir := t.TempDir()
 	l, err := NewEventLog(filepath.Join(dir, run.EventsFile), nil)
 	if err != nil {

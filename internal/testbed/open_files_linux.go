@@ -30,7 +30,7 @@ type fileDemand struct {
 	faults                         bool
 }
 
-func demandOf(p *plan.Plan) fileDemand {
+func fileDemandOf(p *plan.Plan) fileDemand {
 	host, _ := proc.ReadHost() // ignore the error: without /proc, the run cannot start anyway
 	d := fileDemand{clusters: 1, nodes: len(p.Target.Layout()), cpus: len(host.PerCPU), faults: len(p.Faults) > 0}
 	if p.Load.Tool == nil {
@@ -52,21 +52,21 @@ func (d fileDemand) perCluster() int {
 }
 
 // requiredLimit returns the lowest limit of open files that suffices for all processes.
-func (d fileDemand) limit() int {
+func (d fileDemand) requiredLimit() int {
 	supervisor := proc.FileLimitFor(supervisorFiles + d.clusters*d.perCluster())
 	return max(supervisor, childFiles+childFilesPerNode*d.nodes+d.clients)
 }
 
 // check returns an error if the demand does not fit under a limit.
 func (d fileDemand) check(limit int) error {
-	if d.limit() <= limit {
+	if d.requiredLimit() <= limit {
 		return nil
 	}
 	return &unsupported.Error{
 		What: "open files",
-		Why:  fmt.Sprintf("this run needs a limit of %d, and brownout has %d", d.limit(), limit),
+		Why:  fmt.Sprintf("this run needs a limit of %d, and brownout has %d", d.requiredLimit(), limit),
 		Cure: fmt.Sprintf("run ulimit -n %d in a root shell or give the container --ulimit nofile=%[1]d; "+
-			"or use fewer nodes or clients", d.limit()),
+			"or use fewer nodes or clients", d.requiredLimit()),
 	}
 }
 
@@ -77,7 +77,7 @@ func (d fileDemand) maxClusters(limit int) int {
 }
 
 // MaxClusters returns how many clusters of a plan's size this process can run at a time within its limit of open files.
-func MaxClusters(p *plan.Plan) int { return demandOf(p).maxClusters(proc.FileLimit()) }
+func MaxClusters(p *plan.Plan) int { return fileDemandOf(p).maxClusters(proc.FileLimit()) }
 
 // MaxClients returns the size to which a pool of clients can grow within the limit of open files. A client may connect
 // to every node, and a client program has three pipes and a pidfd.

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestARunThatCannotFitIsRefusedWithALimitThatSuffices(t *testing.T) {
+func TestOpenFileCheckSuggestsSufficientLimit(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		demand fileDemand
@@ -24,14 +24,14 @@ func TestARunThatCannotFitIsRefusedWithALimitThatSuffices(t *testing.T) {
 		if (err == nil) != tt.fits {
 			t.Errorf("%s: %v", tt.name, err)
 		}
-		remedy := fmt.Sprintf("ulimit -n %d ", tt.demand.limit())
+		remedy := fmt.Sprintf("ulimit -n %d ", tt.demand.requiredLimit())
 		if err != nil && (!errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), remedy)) {
 			t.Errorf("%s: %v; want unsupported, with %q", tt.name, err, remedy)
 		}
 	}
 }
 
-func TestParallelClustersFitUnderTheLimit(t *testing.T) {
+func TestMaxClustersFitsTheOpenFileLimit(t *testing.T) {
 	for limit := 512; limit <= 4096; limit += 7 {
 		d := fileDemand{nodes: 3, cpus: 8, faults: true}
 		d.clusters = d.maxClusters(limit)

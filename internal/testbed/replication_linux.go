@@ -13,7 +13,7 @@ import (
 // they use the statuses that [cluster.Cluster.Watch] polls. Read them in order, because the first source computes the
 // values for all.
 func ReplicationSources(c *cluster.Cluster) (all []telemetry.Source) {
-	var r replication
+	var r replicationTracker
 	var values map[string]map[string]float64
 	for _, n := range c.Boxes() {
 		if !n.Serves() {
@@ -36,7 +36,7 @@ func ReplicationSources(c *cluster.Cluster) (all []telemetry.Source) {
 }
 
 // A replicationTracker holds the nodes' log positions, indexed by shard.
-type replication []shardLog
+type replicationTracker []shardLog
 
 // A shardLog holds the log positions of one shard's replicas.
 type shardLog struct {
@@ -46,7 +46,7 @@ type shardLog struct {
 }
 
 // update takes the statuses and the leader of each shard, and returns the metrics by node.
-func (r *replication) update(shards [][]cluster.Status, leaders []string) map[string]map[string]float64 {
+func (r *replicationTracker) update(shards [][]cluster.Status, leaders []string) map[string]map[string]float64 {
 	values := map[string]map[string]float64{}
 	for i, statuses := range shards {
 		if i == len(*r) {
@@ -58,11 +58,11 @@ func (r *replication) update(shards [][]cluster.Status, leaders []string) map[st
 			log.record(s)
 		}
 		for _, s := range statuses {
-			if reports(s) {
+			if hasPosition(s) {
 				head = max(head, log.position(s.Node))
 			}
 		}
-		leads := func(s cluster.Status) bool { return reports(s) && i < len(leaders) && s.Node == leaders[i] }
+		leads := func(s cluster.Status) bool { return hasPosition(s) && i < len(leaders) && s.Node == leaders[i] }
 		if slices.ContainsFunc(statuses, leads) {
 			head = log.position(leaders[i]) // prefer the leader's position, since a deposed leader may be ahead of it
 		}
@@ -79,7 +79,7 @@ func (r *replication) update(shards [][]cluster.Status, leaders []string) map[st
 			v := values[s.Node]
 			v[run.ReplicationLeader] += head
 			v[run.ReplicationLag] += max(head-log.position(s.Node), 0)
-			if reports(s) {
+			if hasPosition(s) {
 				v[run.ReplicationPosition] += log.position(s.Node)
 			}
 		}
@@ -89,7 +89,7 @@ func (r *replication) update(shards [][]cluster.Status, leaders []string) map[st
 
 // hasPosition reports whether a status includes a log position. It is false for a node that does not respond or is
 // reconnecting.
-func reports(s cluster.Status) bool { return s.Err == nil && s.Applied > 0 }
+func hasPosition(s cluster.Status) bool { return s.Err == nil && s.Applied > 0 }
 
 const epochShift = 32
 
@@ -97,7 +97,7 @@ func (l shardLog) record(s cluster.Status) {
 	if s.Err == nil {
 		l.absent[s.Node] = s.Absent
 	}
-	if !reports(s) {
+	if !hasPosition(s) {
 		return
 	}
 	hasEpochs := len(l.epochs) > 0 || len(l.applied) == 0 && s.Term > 0 && s.Applied>>epochShift == s.Term

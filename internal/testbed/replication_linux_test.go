@@ -31,7 +31,7 @@ func TestReplicationLag(t *testing.T) {
 			{"n2", [3]int64{down, 2*epoch + 5, epoch + 90}, "5? 0 15"},
 		},
 	} {
-		var r replication
+		var r replicationTracker
 		for i, round := range rounds {
 			var statuses []cluster.Status
 			for n, applied := range round.applied {

@@ -14,7 +14,7 @@ import (
 
 // checkHostResources returns an error for the first resource limit that exceeds the host's capacity, since such a limit
 // would have no effect.
-func exceedsHost(t plan.Target) error {
+func checkHostResources(t plan.Target) error {
 	cpus := len(proc.AllowedCPUs())
 	memory, _ := proc.ReadMemInfo() // if this fails, memory limits are left to the probe to verify
 	var files syscall.Rlimit

@@ -19,13 +19,13 @@ import (
 )
 
 // spaceCheckEnv is the environment variable that disables [CheckSpace] if it is set to "off".
-const spaceCheck = "BROWNOUT_SPACE_CHECK"
+const spaceCheckEnv = "BROWNOUT_SPACE_CHECK"
 
 // CheckSpace refuses a plan whose estimated disk usage exceeds the free space of the file system that holds dir. dir
 // need not exist yet.
 func CheckSpace(dir string, p *plan.Plan) error {
 	at, err := filepath.Abs(dir)
-	if err != nil || os.Getenv(spaceCheck) == "off" {
+	if err != nil || os.Getenv(spaceCheckEnv) == "off" {
 		return nil
 	}
 	free, err := freeBytes(at)
@@ -38,7 +38,7 @@ func CheckSpace(dir string, p *plan.Plan) error {
 		return nil
 	}
 	return &DirError{dir, fmt.Errorf("only %s are free, and the run needs %s. Use --out on a larger disk, or %s "+
-		"(%s=off skips this check)", plan.RoughSize(float64(free)), need, need.Remedy(), spaceCheck)}
+		"(%s=off skips this check)", plan.RoughSize(float64(free)), need, need.Remedy(), spaceCheckEnv)}
 }
 
 // ResultSpace returns the bytes to reserve for a run's results and reports.
@@ -52,7 +52,7 @@ type Reserve struct {
 }
 
 // maxWrittenReserve limits the size of a reserve on a file system without fallocate, where its bytes must be written.
-const maxWritten = 8 << 20
+const maxWrittenReserve = 8 << 20
 
 // Grow extends the reserve in dir to size bytes, and reports whether the file system is full.
 func (r *Reserve) Grow(dir string, size int64) (full bool) {
@@ -68,7 +68,7 @@ func (r *Reserve) Grow(dir string, size int64) (full bool) {
 	}
 	err := allocate(r.file, r.size, size-r.size)
 	if errors.Is(err, errors.ErrUnsupported) { // write random bytes instead, since the file system may compress
-		_, err = io.CopyN(r.file, rand.Reader, max(min(size, maxWritten)-r.size, 0))
+		_, err = io.CopyN(r.file, rand.Reader, max(min(size, maxWrittenReserve)-r.size, 0))
 	}
 	if err == nil {
 		r.size = size
@@ -86,11 +86,11 @@ func (r *Reserve) Release() {
 
 // Parameters of a [SpaceGuard].
 const (
-	checkEvery   = 200 * time.Millisecond
-	leastFree    = 4 << 20 // the run stops when fewer bytes are free
-	writeAhead   = 2 << 20 // bytes allocated beyond the end of each record file; renewed when half are used
-	cleanupSpace = 256 << 10
-	historyRatio = 9 // bytes of history.jsonl per byte of history.bin
+	spaceCheckInterval = 200 * time.Millisecond
+	minFreeBytes       = 4 << 20 // the run stops when fewer bytes are free
+	preallocBytes      = 2 << 20 // bytes allocated beyond the end of each record file; renewed when half are used
+	cleanupSpace       = 256 << 10
+	historyRatio       = 9 // bytes of history.jsonl per byte of history.bin
 )
 
 // ErrDiskFull ends a run whose directory has no space left.
@@ -99,29 +99,29 @@ var ErrDiskFull = errors.New("the host's disk is full")
 // A SpaceGuard stops a run when its file system is full. It reserves the space that the run needs for an orderly end:
 // beyond the end of each file that the run appends to, for history.jsonl, and for the cleanup journal.
 type SpaceGuard struct {
-	dir     string
-	segment int64 // size in bytes of the largest single allocation that a node makes
-	emit    func(run.Event)
-	cancel  context.CancelCauseFunc
-	stop    context.CancelFunc
+	dir          string
+	segmentBytes int64 // size in bytes of the largest single allocation that a node makes
+	emit         func(run.Event)
+	cancel       context.CancelCauseFunc
+	stop         context.CancelFunc
 
-	mu               sync.Mutex
-	allocated        map[string]int64 // end offset of the preallocated space, by file name
-	history, cleanup Reserve
-	enough           time.Time // time of the last check that found enough free space
-	low, full        bool
-	written, stopped bool // whether ReleaseHistory and Stop, respectively, have been called
+	mu                       sync.Mutex
+	allocated                map[string]int64 // end offset of the preallocated space, by file name
+	history, cleanup         Reserve
+	lastOK                   time.Time // time of the last check that found enough free space
+	low, full                bool
+	historyReleased, stopped bool // whether ReleaseHistory and Stop, respectively, have been called
 }
 
 // GuardSpace starts a guard. The returned context is cancelled with [ErrDiskFull] when the disk is full.
 func GuardSpace(ctx context.Context, dir string, segment int64, emit func(run.Event)) (context.Context, *SpaceGuard) {
-	g := &SpaceGuard{dir: dir, segment: segment, emit: emit, allocated: map[string]int64{}, enough: time.Now()}
+	g := &SpaceGuard{dir: dir, segmentBytes: segment, emit: emit, allocated: map[string]int64{}, lastOK: time.Now()}
 	ctx, g.cancel = context.WithCancelCause(ctx)
 	var watching context.Context
 	watching, g.stop = context.WithCancel(ctx)
 	g.Check(nil)
 	go func() {
-		tick := beat.New(checkEvery, 0)
+		tick := beat.New(spaceCheckInterval, 0)
 		defer tick.Stop()
 		for {
 			select {
@@ -148,12 +148,12 @@ func (g *SpaceGuard) Check(cause error) (full bool) {
 	}
 	full = g.renew()
 	free, err := freeBytes(g.dir)
-	low := err == nil && free < uint64(max(g.segment, leastFree))
+	low := err == nil && free < uint64(max(g.segmentBytes, minFreeBytes))
 	// An injected disk.full gives the same error message, so an error counts only if space is low or it names a history
 	// file.
-	ours := (nospace.Is(cause) && low) || nospace.At(cause, g.dir+"/history.")
+	causedByHost := (nospace.Is(cause) && low) || nospace.At(cause, g.dir+"/history.")
 	e := run.Event{Type: run.SpaceShort}
-	g.full = full || ours || low && free < leastFree
+	g.full = full || causedByHost || low && free < minFreeBytes
 	switch {
 	case g.full:
 		e.Text = fmt.Sprintf("the host's disk under the run directory was full (%s free)", plan.RoughSize(float64(free)))
@@ -162,10 +162,10 @@ func (g *SpaceGuard) Check(cause error) (full bool) {
 		e.Text = fmt.Sprintf("the host's disk under the run directory had only %s free", plan.RoughSize(float64(free)))
 	default:
 		g.low = low
-		g.enough = time.Now()
+		g.lastOK = time.Now()
 		return false
 	}
-	e.Data = run.Pack(run.SpaceData{Within: int64(time.Since(g.enough)), Free: int64(free), Stopped: g.full})
+	e.Data = run.Pack(run.SpaceData{Within: int64(time.Since(g.lastOK)), Free: int64(free), Stopped: g.full})
 	g.low = true
 	g.emit(e)
 	return g.full
@@ -177,18 +177,18 @@ func (g *SpaceGuard) renew() (full bool) {
 	for _, name := range []string{run.EventsFile, run.SpoolFile, run.TelemetryFile, run.StacksFile, run.RequestsFile} {
 		path := filepath.Join(g.dir, name)
 		st, err := os.Stat(path)
-		if err != nil || st.Size()+writeAhead/2 < g.allocated[name] {
+		if err != nil || st.Size()+preallocBytes/2 < g.allocated[name] {
 			continue
 		}
 		f, err := os.OpenFile(path, os.O_WRONLY, 0)
 		if err != nil {
 			continue
 		}
-		g.allocated[name] = st.Size() + writeAhead
-		full = nospace.Is(allocate(f, st.Size(), writeAhead)) || full
+		g.allocated[name] = st.Size() + preallocBytes
+		full = nospace.Is(allocate(f, st.Size(), preallocBytes)) || full
 		_ = f.Close() // ignore the error: nothing was written
-		if name == run.SpoolFile && !g.written {
-			full = g.history.Grow(g.dir, historyRatio*(st.Size()+writeAhead/2)) || full
+		if name == run.SpoolFile && !g.historyReleased {
+			full = g.history.Grow(g.dir, historyRatio*(st.Size()+preallocBytes/2)) || full
 		}
 	}
 	return full
@@ -201,7 +201,7 @@ func (g *SpaceGuard) ReleaseHistory() {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.written = true
+	g.historyReleased = true
 	g.history.Release()
 }
 

@@ -45,7 +45,7 @@ func smallDisk(t *testing.T) string {
 	return "/proc/self/fd/" + strconv.Itoa(int(dir.Fd()))
 }
 
-func TestAFullDiskLeavesRoomToEndTheRun(t *testing.T) {
+func TestSpaceGuardReservesSpaceToEndRunOnFullDisk(t *testing.T) {
 	dir := smallDisk(t)
 	p := &plan.Plan{Target: plan.Target{Nodes: 3}, Phases: []plan.Phase{{End: time.Minute}}}
 	if err := CheckSpace(dir+"/runs/new", p); err == nil || !strings.Contains(err.Error(), "only 32 MiB are free") {

@@ -30,7 +30,7 @@ func Subjects(c *cluster.Cluster) []observe.Subject {
 		if n.Slowable() {
 			s.Disk = func(ctx context.Context) (func() map[string]float64, map[string]float64, error) {
 				st, err := n.DiskCounts(ctx)
-				return func() map[string]float64 { return diskNumbers(st) }, deviceNumbers(st), err
+				return func() map[string]float64 { return diskMetrics(st) }, deviceMetrics(st), err
 			}
 		} else if t, ok := n.Target().(cluster.Syncing); ok {
 			s.Device = func(metrics map[string]float64) map[string]float64 {
@@ -59,7 +59,7 @@ func Groups(all []*cluster.Node) map[string]string {
 
 // deviceMetrics returns the fsync latency as the node saw it. Device metrics omit reads and writes, which slowfs sees
 // only in runs with a fault that needs them.
-func deviceNumbers(st faultfs.Stats) map[string]float64 {
+func deviceMetrics(st faultfs.Stats) map[string]float64 {
 	syncs := st.Ops[faultfs.Fsync]
 	v := map[string]float64{run.DeviceSyncs: float64(syncs.Own.N), run.DeviceSync: float64(syncs.OwnTook)}
 	for _, b := range syncs.OwnTooks {
@@ -70,7 +70,7 @@ func deviceNumbers(st faultfs.Stats) map[string]float64 {
 	return v
 }
 
-func diskNumbers(st faultfs.Stats) map[string]float64 {
+func diskMetrics(st faultfs.Stats) map[string]float64 {
 	v := map[string]float64{run.DiskWaiting: float64(st.Waiting)}
 	for op, o := range st.Ops {
 		for name, x := range map[string]float64{

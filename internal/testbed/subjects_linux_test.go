@@ -11,15 +11,15 @@ import (
 	"brownout/internal/run/runtest"
 )
 
-func TestSamplesHoldWhatTheTableNames(t *testing.T) {
+func TestDiskMetricsMatchTheDeclaredMetricNames(t *testing.T) {
 	st := faultfs.Stats{Ops: map[faultfs.Op]faultfs.OpStats{}}
 	for _, op := range faultfs.Ops {
 		st.Ops[op] = faultfs.OpStats{}
 	}
-	runtest.Names(t, run.DiskSource, diskNumbers(st))
+	runtest.Names(t, run.DiskSource, diskMetrics(st))
 }
 
-func TestEventsCarryTheGroupOnlyIfThereAreSeveral(t *testing.T) {
+func TestEventsCarryNodeGroupOnlyWithSeveralGroups(t *testing.T) {
 	store, proxy := cluster.Group{Name: "store", Count: 2, Serves: true}, cluster.Group{Name: "proxy", Count: 1}
 	for want, groups := range map[string][]cluster.Group{",,": {store}, "store,proxy,": {store, proxy}} {
 		var got []string

@@ -17,32 +17,32 @@ import (
 
 // Config returns the part of a cluster's configuration that the plan determines, with a target for each node group.
 func Config(p *plan.Plan) (cluster.Config, error) {
-	groups, err := systems.Groups(p.Target, dirOf(p.File))
+	groups, err := systems.Groups(p.Target, scenarioDir(p.File))
 	systems.PrepareWorkload(groups, p.Load.Kind)
 	for i, g := range groups {
 		if g.Serves && err == nil {
-			of := p.Target.Of(p.Target.NodeGroups()[i])
-			of.Downstream = p.Target.Downstream
-			err = lacks(of, g.Target)
+			groupTarget := p.Target.Of(p.Target.NodeGroups()[i])
+			groupTarget.Downstream = p.Target.Downstream
+			err = checkCapabilities(groupTarget, g.Target)
 		}
 	}
 	if err == nil {
-		err = exceedsHost(p.Target)
+		err = checkHostResources(p.Target)
 	}
 	if err == nil {
-		err = demandOf(p).check(proc.FileLimit())
+		err = fileDemandOf(p).check(proc.FileLimit())
 	}
 	return cluster.Config{
 		Groups: groups, Setup: systems.Setup(p.Target), Ready: p.Target.StartTimeout + p.Target.HealthAllowance(),
 		Seed: p.Seed, MTU: p.Network.MTU, Congestion: p.Network.Congestion,
-		Resources: p.Target.Resources, Place: true, Unplaced: unplaced(p),
+		Resources: p.Target.Resources, Place: true, Unplaced: sharedCPUReason(p),
 		DNS: p.NeedsDNS(), NewAddresses: p.ChangesAddresses(),
 		LayersOnDisk: slices.ContainsFunc(p.Faults, plan.Fault.ActsOnFiles),
 	}, err
 }
 
 // sharedCPUReason returns the reason why the nodes of a plan must share all CPUs, or "" if they can be pinned.
-func unplaced(p *plan.Plan) string {
+func sharedCPUReason(p *plan.Plan) string {
 	if p.Target.Placement == plan.PlacementOff {
 		return "target.placement is off"
 	}
@@ -58,7 +58,7 @@ func unplaced(p *plan.Plan) string {
 }
 
 // scenarioDir returns the directory of a scenario file, which is the base of its relative paths.
-func dirOf(file string) string {
+func scenarioDir(file string) string {
 	if file == "" || strings.HasPrefix(file, "builtin:") {
 		return "."
 	}
@@ -74,7 +74,7 @@ func Protocol(kind string, t cluster.Target) (protocol string, options map[strin
 }
 
 // checkCapabilities returns an error for each field of a scenario that needs a capability that the target lacks.
-func lacks(t plan.Target, target cluster.Target) error {
+func checkCapabilities(t plan.Target, target cluster.Target) error {
 	_, serves := target.(cluster.Server)
 	_, configured := target.(cluster.Configured)
 	_, sharded := target.(cluster.Sharded)

@@ -8,9 +8,9 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestFieldsThatATargetCannotFollowAreRefused(t *testing.T) {
+func TestScenarioFieldsThatTheTargetDoesNotSupportAreRejected(t *testing.T) {
 	bare := struct{ cluster.Target }{}
-	err := lacks(plan.Target{Kind: "bare", Config: map[string]string{"shards": "3"}, Downstream: map[string]string{}}, bare)
+	err := checkCapabilities(plan.Target{Kind: "bare", Config: map[string]string{"shards": "3"}, Downstream: map[string]string{}}, bare)
 	for _, want := range []string{
 		"workload: the target bare lacks a client port", "target.config: ", "target.config.shards: ",
 		"target.downstream: ",

@@ -19,9 +19,9 @@ func (e *TargetError) Error() string { return e.Err.Error() }
 func (e *TargetError) Unwrap() error { return e.Err }
 
 // Wrap prefixes err with the step that failed. It returns nil for nil and for a cancellation.
-func Wrap(what string, err error) error {
+func Wrap(step string, err error) error {
 	if err == nil || errors.Is(err, context.Canceled) {
 		return nil
 	}
-	return fmt.Errorf("%s: %w", what, err)
+	return fmt.Errorf("%s: %w", step, err)
 }

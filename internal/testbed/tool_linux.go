@@ -39,7 +39,7 @@ func FindCommands(p *plan.Plan) error {
 			return nil
 		}
 		if strings.Contains(name, "/") && !filepath.IsAbs(name) {
-			name = filepath.Join(dirOf(p.File), name)
+			name = filepath.Join(scenarioDir(p.File), name)
 			name, _ = filepath.Abs(name) // if Abs fails, LookPath reports the program as missing
 		}
 		_, err := exec.LookPath(name)
@@ -68,7 +68,7 @@ func FindCommands(p *plan.Plan) error {
 
 func (s *Commands) shell() (tool.Shell, error) {
 	sh := tool.Shell{
-		Exe: s.Exe, Run: s.Run, Dir: dirOf(s.Plan.File), Hosts: filepath.Join(s.Dir, hostsFile),
+		Exe: s.Exe, Run: s.Run, Dir: scenarioDir(s.Plan.File), Hosts: filepath.Join(s.Dir, hostsFile),
 		NetNS: s.Cluster.ClientNetNS(),
 	}
 	return sh, WriteHosts(sh.Hosts, s.Cluster)
