@@ -7,14 +7,14 @@ import (
 	"brownout/internal/testbed"
 )
 
-// rechecksAccess reports whether a refusal after the start of the load is the scenario's mistake. An application's 401
-// is not: a fault of its user store can cause one.
+// rechecksAccess reports whether a refused login after the start of the load indicates a mistake in the scenario. That
+// does not hold for an HTTP load, where a fault in the application's user store can cause a 401.
 func (s *session) rechecksAccess() bool {
 	return (s.Plan.Target.Auth != nil || s.Plan.Target.TLS != nil) && s.Plan.Load.HTTP == nil
 }
 
-// watchAccess checks the login each second in which operations have failed, and returns a refusal. A password that
-// changes, or a certificate that expires, would otherwise look like an outage of the store.
+// watchAccess checks the login in each second in which operations have failed, and returns the error if the login is
+// refused. A changed password or an expired certificate would otherwise look like an outage of the store.
 func (s *session) watchAccess(ctx context.Context) error {
 	if !s.rechecksAccess() {
 		return nil
@@ -36,7 +36,7 @@ func (s *session) watchAccess(ctx context.Context) error {
 	}
 }
 
-// recheckAccess returns the refusal that the new connections of the final reads would meet.
+// recheckAccess returns an error if the store would refuse the new connections of the final reads.
 func (s *session) recheckAccess(ctx context.Context) error {
 	if !s.rechecksAccess() {
 		return nil

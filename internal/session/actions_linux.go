@@ -14,18 +14,18 @@ import (
 	systems "brownout/internal/target"
 )
 
-// holdAhead is how long before the end of a phase it is held for an action. The load generator must learn of it in
-// time.
+// holdAhead is how long before its planned end a phase is put on hold for an action. The load generator must be
+// notified before the phase ends.
 const holdAhead = 100 * time.Millisecond
 
-// prepareActions gives the cluster's configuration the spare nodes and the programs that actions and fixes need.
+// prepareActions adds the spare nodes and the programs that actions and fixes need to the cluster's configuration.
 func (s *session) prepareActions() error {
 	systems.AddSpares(s.config.Groups, s.Plan)
 	all := s.Plan.Operations()
 	slices.SortStableFunc(all, func(a, b plan.Fix) int { return cmp.Compare(a.At, b.At) })
 	var errs []error
 	for _, f := range all {
-		if f.ID != plan.EntryID(f.ID) { // a repetition
+		if f.ID != plan.EntryID(f.ID) { // a repetition of an entry needs no preparation of its own
 			continue
 		}
 		if err := systems.PrepareAction(s.config.Groups, s.Plan, f); err != nil {
@@ -35,8 +35,8 @@ func (s *session) prepareActions() error {
 	return errors.Join(errs...)
 }
 
-// playActions runs the plan's actions. The phase in which the last one is planned to end lasts until it has ended, and
-// until all triggered faults have.
+// playActions runs the plan's actions. It extends the phase in which the last action is planned to end until all
+// actions and triggered faults have ended.
 func (s *session) playActions(ctx context.Context) error {
 	done := make(chan struct{})
 	go func() {
@@ -74,8 +74,8 @@ func (s *session) playActions(ctx context.Context) error {
 	return err
 }
 
-// extensible returns the phase that waits for late actions: the one before the recovery, or the recovery if a fault or
-// a load entry would be extended too.
+// extensiblePhase returns the phase that can be extended for late actions. That is the phase before the recovery, or
+// the recovery itself if extending the earlier phase would also extend a fault or a load entry.
 func extensible(p *plan.Plan) (plan.Phase, bool) {
 	for _, phase := range p.Phases {
 		later := func(t time.Duration) bool { return t >= phase.End }

@@ -11,11 +11,12 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// auditSpec describes a plan's store to the load's audit. led reports whether its nodes name a leader.
+// auditSpec returns the settings for the load generator's audit of a plan's store. hasLeader is true if the nodes
+// report a leader.
 func auditSpec(p *plan.Plan, g *run.Guarantees, led bool) workload.AuditSpec {
 	var linearizable, durable, timed bool
 	for _, e := range p.Expect {
-		switch s, _ := expect.Parse(e.Text); s.Check { // the scenario was validated
+		switch s, _ := expect.Parse(e.Text); s.Check { // cannot fail: the scenario was validated
 		case expect.Linearizable:
 			linearizable = true
 		case expect.Durable:
@@ -31,33 +32,33 @@ func auditSpec(p *plan.Plan, g *run.Guarantees, led bool) workload.AuditSpec {
 	}
 	stale := g.Consistency.Promised == run.PromisedNo
 	a.Lagging = stale || a.Replicated && (!led || g.Consistency.Promised != run.PromisedYes)
-	// A built-in target reports its stale reads unless the scenario asks only about durability.
+	// For a built-in target, stale reads are reported unless the scenario expects only durability.
 	a.Converge = stale && !linearizable && (durable || p.Target.Program != nil)
 	return a
 }
 
-// hasLeader reports whether the nodes name a leader.
+// hasLeader reports whether the nodes report a leader.
 func (s *session) hasLeader() bool {
 	return slices.ContainsFunc(s.cluster.Leaders(), func(name string) bool { return name != "" })
 }
 
-// A lossWatch turns a run's events into notices for the load's audit.
+// A lossDetector converts a run's events into notices that mark, for the load's audit, when writes may have been lost.
 type lossWatch struct {
 	replicated, led bool
 	open            map[string]bool // active faults, and nodes that exited and are not ready yet
-	failedOver      bool            // since nothing was open
+	failedOver      bool            // the leader has changed since active was last empty
 }
 
-// notice returns false for an event that does not concern the audit.
+// notice returns the audit notice for an event. It returns false if the event is irrelevant to the audit.
 func (w *lossWatch) notice(e run.Event) (workload.Notice, bool) {
 	var loss bool
-	unannounced := w.replicated && !w.led // any fault may cause a failover
+	unannounced := w.replicated && !w.led // without leader events, assume that any fault causes a failover
 	switch e.Type {
 	case run.NodeExited:
 		w.open["node "+e.Node] = true
 		loss = true
 	case run.NodeReady:
-		loss = w.replicated && w.open["node "+e.Node] // others served the reads while it was down
+		loss = w.replicated && w.open["node "+e.Node] // other replicas served the reads while this node was down
 		delete(w.open, "node "+e.Node)
 	case run.LeaderChanged:
 		w.failedOver = true
@@ -77,7 +78,7 @@ func (w *lossWatch) notice(e run.Event) (workload.Notice, bool) {
 	return workload.Notice{Loss: loss, Faulty: len(w.open) > 0}, true
 }
 
-// follow passes all further events to the audit and to the wait for the last heal.
+// forwardEvents passes all further events to the load's audit and to the heal tracker.
 func (s *session) follow() {
 	s.heals = newHeals(s.Plan)
 	w := &lossWatch{replicated: s.audit.Replicated, led: s.hasLeader(), open: map[string]bool{}}
@@ -90,7 +91,7 @@ func (s *session) follow() {
 	}))
 }
 
-// onEvent receives the events one at a time.
+// onEvent is the event log's watch function. It is never called concurrently.
 func (s *session) onEvent(e run.Event) {
 	s.noteChange(e)
 	if f := s.follower.Load(); f != nil {

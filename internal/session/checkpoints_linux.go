@@ -11,20 +11,21 @@ import (
 )
 
 const (
-	checkWithin = time.Second           // for replicas under load to report their digests at one index
-	checkEvery  = 20 * time.Millisecond // between two questions to the nodes
-	healthEvery = 10 * time.Millisecond // between two questions to the load
-	backWithin  = 8 * time.Second       // of further load after the recovery timeout
+	checkWithin = time.Second           // time for replicas under load to report their digests at the same index
+	checkEvery  = 20 * time.Millisecond // time between two polls of the nodes
+	healthEvery = 10 * time.Millisecond // time between two polls of the load's health
+	backWithin  = 8 * time.Second       // additional time under load after the recovery timeout
 )
 
-// errNotBack ends a run whose nodes were not well at a checkpoint.
+// errNotRecovered ends a run whose nodes had not recovered at a checkpoint.
 var errNotBack = errors.New("the nodes had not recovered at a checkpoint")
 
 // checkpoint returns as soon as the store has recovered from a trial: it serves the clients, and all replicas apply new
-// writes and are equal. Otherwise no trial may follow, since its faults might repair or excuse the store.
+// writes and are equal. Otherwise checkpoint returns an error that ends the trials, since the faults of a further trial
+// might repair the store or be blamed for its failure.
 func (s *session) checkpoint(ctx context.Context) error {
 	began := s.clock.Now()
-	if s.cluster.Reconcile(ctx) != nil { // a node may be down on purpose
+	if s.cluster.Reconcile(ctx) != nil { // the membership is unknown, so a node may be down on purpose
 		s.awaitServing(ctx)
 		return nil
 	}
@@ -55,14 +56,15 @@ func (s *session) checkpoint(ctx context.Context) error {
 // awaitServing waits until the store serves the load steadily.
 func (s *session) awaitServing(ctx context.Context) { s.awaitSteady(ctx, s.clock.Now()) }
 
-// awaitSteady gives up after the recovery timeout: some loads always have errors, and the judge finds a hang.
+// awaitSteady waits until the load has been steady since the given time. It gives up silently after the recovery
+// timeout, because some loads always have errors, and the judge detects a hang.
 func (s *session) awaitSteady(ctx context.Context, since time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, s.Trials.Recover+checkWithin)
 	defer cancel()
 	s.poll(ctx, healthEvery, func() bool { return s.load.Health(ctx, since, s.clock.Now()).Steady })
 }
 
-// poll reports whether a condition holds before ctx ends or a replica has exited for good.
+// poll calls cond at each interval, and reports whether it returned true before ctx ended or a member stopped running.
 func (s *session) poll(ctx context.Context, every time.Duration, holds func() bool) bool {
 	gone := func(n *cluster.Node) bool { return !n.Running() && n.Membership() == cluster.Member }
 	tick := time.NewTicker(every)
@@ -75,14 +77,15 @@ func (s *session) poll(ctx context.Context, every time.Duration, holds func() bo
 	return false
 }
 
-// wentOn reports whether all nodes are ready now, and have applied as much as any of their replica set had before, or
-// more if the load is known to write. Of a target that reports no index, being ready is enough.
+// madeProgress reports whether all nodes are ready now, and have reached the highest index that any node of their
+// replica set had applied before. If writes is set, they must have passed that index. If the target reports no index,
+// being ready is enough.
 func wentOn(before, now []cluster.Status, writes bool) bool {
-	most := map[string]uint64{} // by set
+	most := map[string]uint64{} // highest applied index, by replica set
 	for _, st := range before {
 		most[st.Set] = max(most[st.Set], st.Applied)
 	}
-	writes = writes && len(most) == 1 // the load may not reach every set
+	writes = writes && len(most) == 1 // with several replica sets, the load may not reach every set
 	return !slices.ContainsFunc(now, func(st cluster.Status) bool {
 		behind := st.Applied < most[st.Set] || writes && st.Applied > 0 && st.Applied == most[st.Set]
 		return !st.Ready || behind && !st.Absent

@@ -19,7 +19,7 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// rolesEvery is how often client programs get the roles that the cluster last observed.
+// rolesInterval is how often the nodes' roles are checked for changes to send to the load generator.
 const rolesEvery = 25 * time.Millisecond
 
 // A generatedLoad is the [loadSource] of brownout's own clients.
@@ -27,7 +27,7 @@ type generatedLoad struct {
 	*workload.Generator
 	s          *session
 	workload   catalog.Workload
-	programs   bool // the clients are processes of the user's
+	programs   bool // the clients are the user's own programs
 	unanswered bool // some operations of the load did not succeed; set when Run returns
 }
 
@@ -39,7 +39,7 @@ func newGeneratedLoad(ctx context.Context, s *session) (loadSource, error) {
 	}
 	entry := testbed.EntryOf(s.Plan, s.cluster)
 	g := &generatedLoad{Generator: generator, s: s, programs: entry.Protocol == program.Lines}
-	g.workload, _ = catalog.For(s.Plan.Load) // Prepare reports an unknown one
+	g.workload, _ = catalog.For(s.Plan.Load) // Prepare reports an unknown workload
 	s.audit = auditSpec(s.Plan, s.manifest.Target.Guarantees, s.hasLeader())
 	g.OnKeys(func(p workload.KeyProgress) {
 		s.note("%-10s %d of %d keys, %.0f/s", p.Phase, p.Done, p.Keys, float64(p.Done)/p.Took.Seconds())
@@ -85,7 +85,8 @@ func (g *generatedLoad) CPUTime() time.Duration {
 // errNoFirstWrite ends a run before its timeline. The store or the scenario may be at fault.
 var errNoFirstWrite = errors.New("no write was acknowledged and read back")
 
-// firstWrite makes sure that the store serves the load, and decides where durability is read behind a proxy.
+// firstWrite verifies that the store serves the load. For a load that uses a proxy, it also decides whether durability
+// is checked through the proxy or at the replicas.
 func (g *generatedLoad) firstWrite(ctx context.Context) error {
 	s := g.s
 	within := cmp.Or(s.Plan.Target.StartTimeout, recoverWithin)
@@ -112,7 +113,7 @@ func (g *generatedLoad) firstWrite(ctx context.Context) error {
 	return nil
 }
 
-// lastLogLine returns a clause with the end of a node's log, or "".
+// lastLogLine returns a suffix for an error message that quotes the last line of a node's log, or "" if there is none.
 func (s *session) lastLogLine(node string) string {
 	if n, ok := s.cluster.Node(node); ok {
 		if line := strings.TrimSpace(n.LogTail(1)); line != "" {
@@ -140,7 +141,8 @@ func (g *generatedLoad) preload(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// calibrate turns a load that is a share of the maximum into a rate.
+// calibrate sets the load's rate. If the load is a share of the maximum rate, calibrate first measures that maximum
+// unless it is known.
 func (g *generatedLoad) calibrate(ctx context.Context) error {
 	s := g.s
 	l := s.Plan.Load
@@ -159,7 +161,8 @@ func (g *generatedLoad) calibrate(ctx context.Context) error {
 	return nil
 }
 
-// sendRoles tells the load generator of each change of a role, an address or the members, until the generator exits.
+// sendRoles sends the node list to the load generator whenever a role, an address or the membership changes, until the
+// generator exits.
 func (g *generatedLoad) sendRoles() {
 	s := g.s
 	tick := time.NewTicker(rolesEvery)

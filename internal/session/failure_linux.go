@@ -17,17 +17,19 @@ import (
 	"brownout/internal/testbed"
 )
 
-// A failure is a store that did not start or did not recover. The judge decides whether it is to blame.
+// A storeFailure describes a store that did not start or did not recover. The judge decides whether the store is at
+// fault.
 type failure struct{ run.FailureData }
 
-// add records the state of a node, unless it has one.
+// add records the state of a node, unless a state is already recorded for it.
 func (f *failure) add(node, state string) {
 	if !slices.ContainsFunc(f.Nodes, func(n run.FailedNode) bool { return n.Node == node }) {
 		f.Nodes = append(f.Nodes, run.FailedNode{Node: node, State: run.FirstLine(state)})
 	}
 }
 
-// errorLine returns an error on one line, with the last line of the probe's output if it quotes that.
+// errorLine formats an error on one line. If the error includes a probe's output, the last line of that output is
+// appended.
 func errorLine(err error) string {
 	summary := run.FirstLine(run.Summary(err))
 	if output := run.TailOf(err, run.Output); len(output) > 0 {
@@ -36,13 +38,14 @@ func errorLine(err error) string {
 	return summary
 }
 
-// byStore reports whether an error means only that nodes of the store are not ready. Auxiliary nodes are the testbed's.
+// isStoreError reports whether an error means only that nodes of the store are not ready. Auxiliary nodes count as part
+// of the testbed, not of the store.
 func byStore(err error) bool {
 	e, ok := errors.AsType[*cluster.NotReadyError](err)
 	return ok && !e.Auxiliary && cluster.OnlyNotReady(err)
 }
 
-// start brings the cluster up, and records a store that never becomes ready.
+// startCluster brings the cluster up, and records a failure if the store never becomes ready.
 func (s *session) start(ctx context.Context, cfg cluster.Config) error {
 	measured, err := s.watchWait(ctx)
 	if err != nil {
@@ -50,7 +53,8 @@ func (s *session) start(ctx context.Context, cfg cluster.Config) error {
 	}
 	defer measured(nil)
 	s.cluster, err = cluster.Up(ctx, cfg)
-	// A probe that has never matched may be wrong itself. After the load, it is known to work.
+	// Do not blame the store if the readiness probe has never matched, since the probe itself may be wrong. After the
+	// load, the probe is known to work.
 	if e, _ := errors.AsType[*cluster.NotReadyError](err); byStore(err) && !e.Unmatched && ctx.Err() == nil {
 		f := &failure{run.FailureData{Stage: run.AtStart}}
 		if e.Node != "" {
@@ -74,7 +78,7 @@ func (s *session) firstNode() string {
 	return s.Plan.Target.Layout().Replicas()[0].Name
 }
 
-// markLogs notes where the nodes' logs stand just before each fault, until ctx ends.
+// markLogs records the end offsets of the nodes' logs just before each fault, until ctx ends.
 func (s *session) markLogs(ctx context.Context) {
 	const early = 50 * time.Millisecond
 	byStart := func(a, b plan.Fault) int { return cmp.Compare(a.Start, b.Start) }
@@ -95,7 +99,7 @@ func (s *session) markLogsNow() {
 	}
 }
 
-// recordFailure adds what the nodes logged and emits the event. Nodes that logged an error come first.
+// recordFailure adds excerpts of the nodes' logs to f and emits the event. Nodes that logged an error are listed first.
 func (s *session) recordFailure(f *failure) {
 	var loud, silent []run.FailedNode
 	for _, n := range f.Nodes {
@@ -115,7 +119,8 @@ func (s *session) recordFailure(f *failure) {
 	s.events.Emit(run.Event{Type: run.StoreFailed, Node: first.Node, Text: text, Data: run.Pack(f.FailureData)})
 }
 
-// notReady returns the nodes that are not ready or follow no common leader; nil if there are none.
+// notReadyFailure returns a failure that lists the nodes that are not ready or do not agree on a leader. It returns nil
+// if there are none.
 func notReady(st []cluster.Status) *failure {
 	f := &failure{run.FailureData{Stage: run.AtReady}}
 	for _, s := range st {
@@ -139,7 +144,8 @@ func notReady(st []cluster.Status) *failure {
 	return f
 }
 
-// addDisagreement adds the nodes that claim one leadership, or else all of a group that has no common leader.
+// addDisagreement adds the nodes that all claim to be the group's leader. If there are no such rivals, it adds every
+// node of the group, which has no common leader.
 func (f *failure) addDisagreement(g cluster.ReplicaGroup) {
 	rivals := g.Rivals()
 	for _, s := range g.Statuses {
@@ -151,7 +157,7 @@ func (f *failure) addDisagreement(g cluster.ReplicaGroup) {
 	}
 }
 
-// A catchUp remembers when the applied index of each replica last changed.
+// A catchUpTracker records when the applied index of each replica last changed.
 type catchUp map[replicaID]lastChange
 
 type replicaID struct {
@@ -164,8 +170,9 @@ type lastChange struct {
 	at      time.Time
 }
 
-// behind returns the replicas that differ from their leader, or from the furthest one where no node leads, and
-// the longest time for which one of them has not advanced. Some replica must differ or not answer.
+// laggingReplicas returns a failure that lists the replicas whose applied index differs from their leader's, or from
+// the highest index if there is no leader. stuckFor is the longest time for which one of them has not advanced. Call it
+// only if some replica differs or does not respond.
 func (c catchUp) behind(st []cluster.Status, now time.Time) (f *failure, stuckFor time.Duration) {
 	f = &failure{run.FailureData{Stage: run.AtCatchUp}}
 	for _, g := range cluster.ReplicaGroups(st) {

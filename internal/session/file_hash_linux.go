@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A fileVersion changes when a file is written or replaced.
+// A fileVersion identifies the contents of a file. It changes when the file is written or replaced.
 type fileVersion struct {
 	device, inode uint64
 	size          int64
@@ -22,7 +22,7 @@ var (
 	hashes   = map[fileVersion]string{}
 )
 
-// fileHash returns the SHA-256 of a file. The runs of one process share the result until the file changes.
+// fileHash returns the SHA-256 of a file. The result is cached for all runs of this process until the file changes.
 func fileHash(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {

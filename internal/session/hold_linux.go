@@ -13,8 +13,8 @@ import (
 	"brownout/internal/testbed"
 )
 
-// holdWhenAsked has the phase that is on last until it is asked again, with the faults that
-// were to end with it, until ctx ends.
+// handleHoldRequests serves [Options.HoldPhase] until ctx ends. A request extends the current phase, and the faults
+// that end with it, until the next request.
 func (s *session) holdWhenAsked(ctx context.Context) error {
 	for {
 		select {
@@ -44,8 +44,8 @@ func (s *session) holdWhenAsked(ctx context.Context) error {
 	}
 }
 
-// holdPhase puts off the end of the phase that is on, and all that comes after it. It
-// returns the phase's name, and when it was to end.
+// holdPhase postpones the end of the current phase and everything after it. It returns the phase's name and its planned
+// end.
 func (s *session) holdPhase(ctx context.Context) (name string, end time.Duration, err error) {
 	now := s.line.Now()
 	i := slices.IndexFunc(s.Plan.Phases, func(p plan.Phase) bool { return p.Start <= now && now < p.End })
@@ -78,7 +78,7 @@ func (s *session) releasePhase(ctx context.Context, name string, end time.Durati
 	return err
 }
 
-// hold postpones the plan from one of its times on, and keeps the load running.
+// hold pauses the plan at the planned time from, and keeps the load running.
 func (s *session) hold(ctx context.Context, from time.Duration) error {
 	err := s.load.EndAt(ctx, clock.Never)
 	if err == nil {
@@ -87,13 +87,13 @@ func (s *session) hold(ctx context.Context, from time.Duration) error {
 	return err
 }
 
-// release resumes a plan that was held at the clock's time end, and returns the delay. It writes the plan as it is
-// now, so that readers find each phase and fault where it was.
+// release resumes a plan that was held at the clock time end, and returns the delay. It rewrites the plan file, so that
+// the file has the actual time of each phase and fault.
 func (s *session) release(ctx context.Context, end time.Duration) (time.Duration, error) {
 	longer := s.line.Release()
 	s.lasted = s.lasted.PutOff(end, longer)
 	if err := testbed.WriteFile(s.path(run.PlanFile), plan.Encode(s.lasted)); err != nil || ctx.Err() != nil {
-		return longer, err // the load ends with ctx
+		return longer, err // if ctx has ended, the load is ending too and needs no new end time
 	}
 	return longer, testbed.Wrap("load", s.load.EndAt(ctx, s.line.At(s.Plan.Phases[len(s.Plan.Phases)-1].End)))
 }

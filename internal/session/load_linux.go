@@ -7,8 +7,8 @@ import (
 	"brownout/internal/workload"
 )
 
-// A loadSource sends the load of a run. The session calls Prepare, Run and Finish in that order; it calls Finish and
-// CPUTime also if Prepare has failed or has not run. Progress, EndAt and CPUTime are safe beside Run.
+// A loadSource sends the load of a run. The session calls Prepare, Run and Finish in that order. It calls Finish and
+// CPUTime even if Prepare has failed or has not run. Progress, EndAt and CPUTime may be called concurrently with Run.
 type loadSource interface {
 	// Prepare does the work that precedes the timeline, such as the preload and the calibration.
 	Prepare(ctx context.Context) error
@@ -33,11 +33,13 @@ type auditor interface {
 
 // A verifier is a [loadSource] that sends requests after the load, to verify that the store has recovered.
 type verifier interface {
-	// hangUp closes the connections of the scheduled operations.
+	// closeClients closes the connections of the scheduled operations.
 	hangUp(ctx context.Context) error
-	// releaseActors closes those of watchers, lease holders and consumers, and reports whether there were any.
+	// releaseActors closes the connections of watchers, lease holders and consumers, and reports whether there were
+	// any.
 	releaseActors(ctx context.Context) bool
-	// verify does the final reads. It passes the failure of a settled store that serves no request to record.
+	// verify does the final reads. If the store has settled but serves no request, verify passes that failure to
+	// record.
 	verify(ctx context.Context, within time.Duration, settled bool, record func(*failure)) error
 }
 

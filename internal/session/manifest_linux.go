@@ -21,7 +21,7 @@ import (
 	"brownout/internal/testbed"
 )
 
-// manifest describes the conditions of a run as far as they are known before it.
+// newManifest returns the part of a run's manifest that is known before the run starts.
 func manifest(p *plan.Plan, id, dir, exe string, argv []string) run.Manifest {
 	m := run.Manifest{
 		Schema: run.ManifestSchema, Run: id, Started: time.Now().Format(time.RFC3339Nano),
@@ -40,8 +40,7 @@ func manifest(p *plan.Plan, id, dir, exe string, argv []string) run.Manifest {
 	return m
 }
 
-// networkOf describes the healthy links of a cluster: what was asked for, and
-// what the kernel has.
+// networkOf describes the fault-free links of a cluster: the requested settings, and the kernel's actual settings.
 func networkOf(c *cluster.Cluster, n plan.Network) run.Network {
 	out := c.Network()
 	out.Profile = n.Profile
@@ -52,7 +51,7 @@ func networkOf(c *cluster.Cluster, n plan.Network) run.Network {
 	return out
 }
 
-// describe adds to the manifest what a running cluster reports about its links and CPUs.
+// recordClusterInfo adds the running cluster's network settings and CPU placement to the manifest.
 func (s *session) describe() {
 	p := s.cluster.Placement()
 	s.manifest.Network = networkOf(s.cluster, s.Plan.Network)
@@ -88,7 +87,8 @@ func host(dir string) run.Host {
 	return h
 }
 
-// filesystem names the common magic numbers of statfs(2).
+// filesystemName returns the name of a file system from its statfs(2) magic number, or the number in hex if it is
+// unknown.
 func filesystem(magic int64) string {
 	switch magic {
 	case unix.EXT4_SUPER_MAGIC:
@@ -105,8 +105,7 @@ func filesystem(magic int64) string {
 	return "0x" + strconv.FormatInt(magic, 16)
 }
 
-// sysctls reads the settings that change what a run measures. They are read,
-// never written.
+// readSysctls returns the kernel settings that affect a run's measurements. It never changes them.
 func sysctls() map[string]string {
 	out := map[string]string{}
 	for _, name := range []string{
@@ -144,7 +143,7 @@ func procField(path, name string) string {
 	return ""
 }
 
-// targetOf describes a target for the record, with the settings in force.
+// targetOf describes a target for the manifest, with its effective settings.
 func targetOf(t plan.Target, l plan.Load, running cluster.Target) (run.Target, error) {
 	out := run.Target{Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream}
 	out.Guarantees = systems.GuaranteesFor(t, l)
@@ -162,16 +161,15 @@ func targetOf(t plan.Target, l plan.Load, running cluster.Target) (run.Target, e
 	return out, err
 }
 
-// number gives the run its number among those of its scenario in the same directory,
-// and writes its manifest. Runs that begin in one directory at the same time take
-// turns, so that no two get the same number.
+// assignRunNumber numbers the run among the runs of its scenario in the same parent directory, and writes its manifest.
+// It locks the parent directory, so that concurrent runs do not get the same number.
 func (s *session) number() error {
 	parent, err := os.Open(filepath.Dir(s.Dir))
 	if err != nil {
 		return err
 	}
-	defer parent.Close()                           // which gives the lock back
-	_ = unix.Flock(int(parent.Fd()), unix.LOCK_EX) // without locks, simultaneous runs could share a number
+	defer parent.Close()                           // closing releases the lock
+	_ = unix.Flock(int(parent.Fd()), unix.LOCK_EX) // best effort: without locks, concurrent runs could share a number
 	s.manifest.Number = run.Number(s.Dir, s.Plan.Scenario)
 	return testbed.WriteJSON(s.path(run.ManifestFile), s.manifest)
 }

@@ -10,18 +10,19 @@ import (
 	"brownout/internal/telemetry/cost"
 )
 
-// overheadMeters counts the runs of this process that are under load. They share its CPU time equally.
+// overheadMeters counts the runs of this process that are under load. The process's CPU time is divided equally among
+// them.
 var overheadMeters atomic.Int64
 
-// An overheadMeter attributes CPU time to the nodes and to the parts of the testbed. Only its source may read it
-// before it ends.
+// An overheadMeter attributes CPU time to the nodes and to the parts of the testbed. It is not safe for concurrent use:
+// until end is called, only its telemetry source may read it.
 type overheadMeter struct {
 	s     *session
 	began time.Time
 	first run.Overhead
-	total run.Overhead      // cumulative
-	own   run.OverheadParts // this process at the last reading
-	share run.OverheadParts // this run's share of this process so far
+	total run.Overhead      // cumulative CPU times at the last reading
+	own   run.OverheadParts // CPU times of this whole process at the last reading
+	share run.OverheadParts // this run's share of the process's CPU times so far
 }
 
 func (s *session) measureOverhead() *overheadMeter {
@@ -31,7 +32,7 @@ func (s *session) measureOverhead() *overheadMeter {
 	return m
 }
 
-// source samples the overhead since the start, once a second.
+// source returns a telemetry source that samples the overhead since the start, once a second.
 func (m *overheadMeter) source() telemetry.Source {
 	read := func(context.Context) (map[string]float64, error) { return m.read().Sub(m.first).Values(), nil }
 	return telemetry.Source{Node: "host", Name: run.OverheadSource, Skip: 9, Read: read}
@@ -48,7 +49,7 @@ func (m *overheadMeter) read() run.Overhead {
 	c := m.s.cluster
 	o := run.Overhead{For: int64(time.Since(m.began)), Parts: m.supervisor()}
 	for _, n := range c.Boxes() {
-		used, _ := n.Group().CPUUsage() // 0 without CPU accounting: the result then has no ratio
+		used, _ := n.Group().CPUUsage() // 0 without CPU accounting, in which case the result has no overhead ratio
 		o.Nodes += int64(used)
 		o.Parts.Probes += int64(n.ProbeCPU())
 		if init := int64(telemetry.CPUTime(n.InitPid())); n.Slowable() {
@@ -71,7 +72,7 @@ func (m *overheadMeter) read() run.Overhead {
 	o.Parts.Load = int64(m.s.loadCPU()) - o.Parts.History - o.Parts.Checker
 	last := m.total.Parts.All()
 	for i, p := range o.Parts.All() {
-		*p.CPU = max(*p.CPU, *last[i].CPU) // a process that has exited keeps its time
+		*p.CPU = max(*p.CPU, *last[i].CPU) // keep the last value for a process that has exited
 	}
 	m.total = o
 	return o

@@ -13,8 +13,7 @@ import (
 	"brownout/internal/workload"
 )
 
-// startIn is how far ahead of now the run's zero lies: enough for everyone to
-// be waiting when it comes.
+// startDelay is how far in the future a run's time zero is set, so that all components are waiting when it arrives.
 const startIn = 100 * time.Millisecond
 
 // A Pair lets two runs share a host for a comparison: both start at the same instant, and their loads alternate in time
@@ -23,17 +22,17 @@ const startIn = 100 * time.Millisecond
 // Each run writes zero and rate under mu before it closes its ready channel. Once both channels are closed, the two
 // fields are final and are read without the lock.
 type Pair struct {
-	ready [2]chan struct{} // closed when the first, or the second, is ready or has given up
+	ready [2]chan struct{} // for each run, a channel that is closed when the run is ready or has given up
 
 	mu   sync.Mutex
-	met  [2]bool // is ready, or has given up
-	left bool    // one has given up
+	met  [2]bool // whether each run is ready or has given up
+	left bool    // one of the runs gave up before it was ready
 	zero int64
 	rate float64
 	cpu  [2]func() time.Duration
 }
 
-// errAlone ends a run whose partner did not get ready.
+// errPartnerNotReady ends a run whose partner in a comparison did not become ready.
 var errAlone = errors.New("the other cluster of the comparison did not become ready")
 
 // NewPair changes two plans for [Options.Pair], so that their loads alternate in slices of the given length.
@@ -45,7 +44,7 @@ func NewPair(first, second *plan.Plan, slice time.Duration) *Pair {
 	return &Pair{ready: [2]chan struct{}{make(chan struct{}), make(chan struct{})}}
 }
 
-// side is 0 for the first run of a pair and 1 for the second.
+// pairIndex returns 0 for the first run of a pair and 1 for the second.
 func side(p *plan.Plan) int {
 	if p.Load.Turns.Second {
 		return 1
@@ -53,8 +52,8 @@ func side(p *plan.Plan) int {
 	return 0
 }
 
-// await returns when a run may be set up. What a target sustains can only be found
-// while the other one is idle.
+// awaitSetup blocks until a run may be set up. If the load needs calibration, the second run waits for the first,
+// because a target's maximum rate can be measured only while the other target is idle.
 func (p *Pair) await(ctx context.Context, of *plan.Plan) error {
 	if side(of) == 0 || !of.Load.NeedsMax() {
 		return nil
@@ -76,15 +75,15 @@ func (p *Pair) wait(ctx context.Context, until int) error {
 	return nil
 }
 
-// meet says that a run is ready for its load, waits for the other one and returns when
-// both begin. Where each rate is a share of what the target sustains, both get the lower
-// one. cpu is the CPU time that the run has used.
+// rendezvous marks a run as ready for its load, waits for the other run, and returns their common clock. If the load is
+// a share of the maximum rate, both runs get the lower of their two rates. cpu returns the CPU time that the run has
+// used.
 func (p *Pair) meet(ctx context.Context, of *plan.Plan, rate float64, cpu func() time.Duration) (clock.Clock, float64, error) {
 	i := side(of)
 	p.mu.Lock()
 	p.cpu[i] = cpu
 	p.met[i] = true
-	p.zero = clock.Raw() + int64(startIn) // that of the later one counts
+	p.zero = clock.Raw() + int64(startIn) // the later run overwrites the earlier run's value
 	if p.rate == 0 || rate < p.rate {
 		p.rate = rate
 	}
@@ -99,7 +98,7 @@ func (p *Pair) meet(ctx context.Context, of *plan.Plan, rate float64, cpu func()
 	return clock.At(p.zero), rate, nil
 }
 
-// leave says that a run has ended. One that never was ready ends the other.
+// leave marks a run as ended. If the run never became ready, the other run ends too.
 func (p *Pair) leave(of *plan.Plan) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -110,7 +109,7 @@ func (p *Pair) leave(of *plan.Plan) {
 	}
 }
 
-// used is the CPU time that the other run has used so far: it is no disturbance from outside.
+// partnerCPU returns the CPU time that the other run has used so far, which must not count as external load.
 func (p *Pair) used(of *plan.Plan) time.Duration {
 	p.mu.Lock()
 	cpu := p.cpu[1-side(of)]

@@ -13,17 +13,17 @@ import (
 	"brownout/internal/workload"
 )
 
-// healSlip is how long after the planned start of the recovery a fault may heal without postponing it.
+// healTolerance is how long after the planned start of the recovery a fault may heal without postponing the recovery.
 const healSlip = 200 * time.Millisecond
 
-// heals tracks the end of a plan's faults and actions.
+// A healTracker tracks which of a plan's faults and actions have ended.
 type heals struct {
-	done   <-chan struct{} // closed when all have ended
+	done   <-chan struct{} // closed when all faults and actions have ended
 	finish context.CancelFunc
 
 	mu      sync.Mutex
-	pending map[string]bool // by id
-	last    time.Duration   // the latest end so far
+	pending map[string]bool // IDs of the faults and actions that have not ended
+	last    time.Duration   // the latest end time so far
 }
 
 func newHeals(p *plan.Plan) *heals {
@@ -64,7 +64,8 @@ func (h *heals) latest() time.Duration {
 	return h.last
 }
 
-// waitsForHeals reports whether a phase is a recovery that nothing is planned to reach into.
+// waitsForHeals reports whether a phase is the recovery, and all faults and actions are planned to end before it
+// starts.
 func waitsForHeals(p *plan.Plan, phase plan.Phase) bool {
 	return phase.Name == "recovery" &&
 		!slices.ContainsFunc(p.Faults, func(f plan.Fault) bool { return max(f.Start, f.End) > phase.Start }) &&
@@ -72,7 +73,8 @@ func waitsForHeals(p *plan.Plan, phase plan.Phase) bool {
 }
 
 // awaitPhase waits for the start of a phase, and returns its time on the clock. The recovery starts when the last fault
-// has healed and keeps its length. plan.json is not rewritten for that; the phase's event has the time.
+// has healed, and keeps its planned length. plan.json is not rewritten for that delay; the phase's event has the actual
+// time.
 func (s *session) awaitPhase(ctx context.Context, phase plan.Phase) (time.Duration, error) {
 	if s.trials != nil {
 		return s.trials.awaitPhase(ctx), nil
@@ -91,7 +93,7 @@ func (s *session) awaitPhase(ctx context.Context, phase plan.Phase) (time.Durati
 	}
 	s.holding.Lock()
 	defer s.holding.Unlock()
-	// The hold begins after the faults' planned end, which must stay due.
+	// Hold from just after the phase's start, so that faults that end exactly at the start are still healed.
 	if err := s.hold(ctx, phase.Start+1); err != nil {
 		if ctx.Err() == nil {
 			s.note("recovery   the load ended before the last fault had healed: %v", err)
@@ -111,7 +113,7 @@ func (s *session) awaitPhase(ctx context.Context, phase plan.Phase) (time.Durati
 	if late > 0 {
 		s.note("recovery   starts %s later than planned, after the last fault or action", quantity.Time(int64(late)))
 	}
-	// A load that a violation has stopped needs no new end.
+	// Ignore the error if a violation has already stopped the load.
 	err := s.load.EndAt(ctx, s.line.At(phase.End))
 	if ctx.Err() != nil || errors.Is(err, workload.ErrNotRunning) {
 		err = nil

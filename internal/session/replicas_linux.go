@@ -22,8 +22,8 @@ func digests(ctx context.Context, replica *cluster.Node) ([]cluster.Digest, erro
 	return replica.Target().(cluster.Replicated).Digests(ctx, replica)
 }
 
-// compareUnderLoad reports whether two replicas differ. Their states are then recorded like those at
-// the end of a run.
+// compareUnderLoad reports whether two replicas differ. If so, it records their states with the same events as at the
+// end of a run.
 func (s *session) compareUnderLoad(ctx context.Context) (differ bool) {
 	nodes := s.replicas()
 	if len(nodes) == 0 {
@@ -47,7 +47,8 @@ func (s *session) compareUnderLoad(ctx context.Context) (differ bool) {
 	return false
 }
 
-// matchReplicas asks all nodes at once for their digests, until it is known whether they are equal.
+// matchReplicas polls all nodes concurrently for their digests, until they are known to be equal or different, or
+// digestTimeout expires.
 func matchReplicas(ctx context.Context, nodes []*cluster.Node) *matcher {
 	ctx, cancel := context.WithTimeout(ctx, checkWithin)
 	defer cancel()
@@ -58,7 +59,7 @@ func matchReplicas(ctx context.Context, nodes []*cluster.Node) *matcher {
 		answers := make([][]cluster.Digest, len(nodes))
 		var asked sync.WaitGroup
 		for i, n := range nodes {
-			asked.Go(func() { answers[i], _ = digests(ctx, n) }) // a node without an answer is equal to none
+			asked.Go(func() { answers[i], _ = digests(ctx, n) }) // a node that does not respond matches no other node
 		}
 		asked.Wait()
 		for i, shards := range answers {
@@ -75,16 +76,16 @@ func matchReplicas(ctx context.Context, nodes []*cluster.Node) *matcher {
 	}
 }
 
-// A matcher compares replicas that go on changing. All of them are seldom at one index at the
-// same time, so two are compared whenever they have told the same one.
+// A replicaMatcher compares replicas while they keep changing. They are rarely all at the same index at the same time,
+// so it compares any two that have reported the same index.
 type matcher struct {
 	nodes  int
 	seen   []observation
-	groups [][]int       // by shard and node: nodes with the same number were found equal
-	differ []observation // the first two that did
+	groups [][]int       // group number by shard and node; nodes in the same group were found equal
+	differ []observation // the first two observations that differed at the same index
 }
 
-// A observation is what a node told of a shard.
+// An observation is the digest that a node reported for a shard.
 type observation struct {
 	node, shard int
 	cluster.Digest
@@ -113,7 +114,7 @@ func (m *matcher) add(node int, shards []cluster.Digest) {
 	}
 }
 
-// unite makes one group of those that two nodes are in.
+// mergeGroups merges the groups that contain nodes a and b.
 func unite(groups []int, a, b int) {
 	to := groups[a]
 	from := groups[b]
@@ -130,7 +131,7 @@ func (m *matcher) equal() bool {
 	return m.differ == nil && len(m.groups) > 0 && !slices.ContainsFunc(m.groups, apart)
 }
 
-// stateEvent records the digest of one of so many shards.
+// stateEvent returns the event for a node's digest of one shard. shards is the total number of shards.
 func stateEvent(node string, of cluster.Digest, shard, shards int) run.Event {
 	d := run.ReplicaData{Applied: of.Applied, SHA256: of.SHA256}
 	if shards > 1 {
@@ -139,8 +140,8 @@ func stateEvent(node string, of cluster.Digest, shard, shards int) run.Event {
 	return run.Event{Type: run.ReplicaState, Node: node, Data: run.Pack(d)}
 }
 
-// compareReplicas records the digest of every node's state, at the same log
-// index if the nodes get there in time. Nodes that did not settle are asked once.
+// compareReplicas records the digest of every node's state, at the same log index if the nodes reach one in time. If
+// the nodes did not settle, they are polled only once.
 func (s *session) compareReplicas(ctx context.Context, settled bool) {
 	ctx, cancel := context.WithTimeout(ctx, boxWithin)
 	defer cancel()
@@ -162,11 +163,11 @@ func (s *session) compareReplicas(ctx context.Context, settled bool) {
 	}
 }
 
-// replicaStates asks the nodes for the digests of their shards. same says that
-// they all are at one index of their log.
+// replicaStates returns an event for each node's digest of each shard. same reports whether all nodes of each replica
+// set are at the same log index.
 func replicaStates(ctx context.Context, nodes []*cluster.Node) (states []run.Event, same bool) {
 	same = true
-	firstOf := map[string][]cluster.Digest{} // by set
+	firstOf := map[string][]cluster.Digest{} // digests of the first node of each replica set
 	for _, n := range nodes {
 		shards, err := digests(ctx, n)
 		if err != nil {

@@ -10,7 +10,7 @@ func TestReplicasAreMatchedByIndex(t *testing.T) {
 	type answer struct {
 		node    int
 		applied uint64
-		sums    string // a letter for each shard
+		sums    string // the digests, one letter per shard
 	}
 	for _, tt := range []struct {
 		name          string

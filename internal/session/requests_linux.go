@@ -10,7 +10,7 @@ import (
 	"brownout/internal/testbed"
 )
 
-// openTracer prepares request tracing. On a host that lacks it, the run only lacks that file.
+// openTracer prepares request tracing. If the host does not support it, the run continues without the requests file.
 func (s *session) openTracer() {
 	var err error
 	if s.tracer, err = requests.Open(); err != nil {

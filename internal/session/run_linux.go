@@ -32,31 +32,33 @@ import (
 	"brownout/internal/workload"
 )
 
-// Options of one run.
+// Options holds the settings of one run.
 type Options struct {
 	Plan   *plan.Plan
 	Source []byte // scenario text after --set; stored with the run
 	Dir    string // run directory; must be empty or missing
 	ID     string // run id
-	Short  string // id in the names of host resources, [a-z0-9]+; unique among live runs
+	Short  string // short ID for the names of host resources, [a-z0-9]+; unique among live runs
 	Exe    string // path of this binary
 	Argv   []string
 
-	Pair   *Pair                    // shared with the other run of a comparison; may be nil
-	Watch  bool                     // stop at the first violation that the online checker finds
-	Keep   func(standing.Info) bool // asked at the end whether to keep the nodes running; may be nil
-	Event  func(run.Event)          // receives each event; may be nil
-	Sample func(run.Sample)         // receives telemetry serially, and misses samples if slow; may be nil
-	Status func(workload.Progress)  // receives the load's progress twice a second; may be nil
-	Heal   <-chan struct{}          // each value heals the active faults early, which is recorded; may be nil
+	Pair  *Pair                    // shared with the other run of a comparison; may be nil
+	Watch bool                     // stop at the first violation that the online checker finds
+	Keep  func(standing.Info) bool // called at the end; reports whether to keep the nodes running; may be nil
+	Event func(run.Event)          // receives each event; may be nil
+	// receives telemetry samples one at a time, and misses some if it is slow; may be nil
+	Sample func(run.Sample)
+	Status func(workload.Progress) // receives the load's progress twice a second; may be nil
+	// each value received heals the active faults early, and the run records that; may be nil
+	Heal <-chan struct{}
 
 	// Locate adds the position in Source to an error about the target, a fault or a fix; may be nil.
 	Locate func(err error, p *plan.Plan, source []byte) error
 
-	// Reserve receives disk space for the caller's results once the directory exists; may be nil.
+	// Reserve is grown to hold disk space for the caller's results once the directory exists; may be nil.
 	Reserve *testbed.Reserve
 
-	// DisksFrom is the directory of a [SaveDisks]; "" starts the nodes on empty disks.
+	// DisksFrom is a directory that [SaveDisks] has filled; "" starts the nodes on empty disks.
 	DisksFrom string
 
 	// Calibrated is the maximum rate that an earlier run measured for this load; 0 if there was none.
@@ -65,32 +67,33 @@ type Options struct {
 	// NoStacks disables stack sampling and request tracing.
 	NoStacks bool
 
-	// Lean is for a run that measures no latency and needs no diagnosis. It implies NoStacks, and its telemetry covers
-	// only the host. The probes of faults and the evidence that the host starved the store remain.
+	// Lean is for a run that measures no latency and needs no diagnosis. It implies NoStacks, and limits telemetry to
+	// the host. Faults are still probed, and the run still records whether the host starved the store.
 	Lean bool
 
 	// FileOps records the kinds of file operation in [run.FileOpsFile], as a run with a trigger on a file does.
 	FileOps bool
 
-	// Each value on HoldPhase extends the current phase until the next value, which is recorded; may be nil.
+	// Each value received from HoldPhase extends the current phase until the next value, and the run records that; may
+	// be nil.
 	HoldPhase <-chan struct{}
 
-	// Trials starts the parts of the timeline on evidence; may be nil.
+	// Trials starts each part of the timeline once the store has recovered from the previous part; may be nil.
 	Trials *plan.Trials
 }
 
-// Bounds of the steps that wait.
+// Durations and timeouts of the steps of a run.
 const (
-	calibrateFor = 3 * time.Second  // closed loop before a load relative to the maximum
-	readWithin   = 20 * time.Second // for the final reads
-	readHasty    = 5 * time.Second  // the same, of nodes that had not settled before
-	readDown     = time.Second / 5  // the same, if no node runs
-	boxWithin    = 5 * time.Second  // for our own processes to answer when nothing hurts any more
+	calibrateFor = 3 * time.Second  // length of the closed loop that measures the maximum rate
+	readWithin   = 20 * time.Second // time limit of the final reads
+	readHasty    = 5 * time.Second  // time limit of the final reads if the nodes had not settled
+	readDown     = time.Second / 5  // time limit of the final reads if no node is running
+	boxWithin    = 5 * time.Second  // time for brownout's own processes to reply after all faults have healed
 )
 
-// Run runs a plan: cluster up, load, faults, heal, final reads, cluster down. On return, also after an error or an
-// interrupt, all observations are in the run directory. An error that matches [errors.ErrUnsupported] means that this
-// host cannot run the plan.
+// Run runs a plan. It starts the cluster, applies the load, injects and heals the faults, does the final reads and
+// stops the cluster. On return, even after an error or an interrupt, all observations are in the run directory. An
+// error that matches [errors.ErrUnsupported] means that this host cannot run the plan.
 func Run(ctx context.Context, o Options) (err error) {
 	defer sysmon.Relax()()
 	o.NoStacks = o.NoStacks || o.Lean
@@ -121,7 +124,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	stop := context.AfterFunc(ctx, func() {
 		defer close(noted)
 		if s.ended.Load() {
-			return // the record is closed, and only the nodes were kept
+			return // the run is already recorded, and only its nodes are still running
 		}
 		s.events.Emit(run.Event{Type: run.Interrupted, Text: context.Cause(caller).Error()})
 	})
@@ -146,7 +149,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	} else if err != nil {
 		return err
 	}
-	// After a violation, too, it is worth knowing whether what was written is still there.
+	// Continue after a violation, so that the final reads still check whether the written data survived.
 	if err := s.drive(ctx); errors.Is(err, errViolated) || errors.Is(err, errNotBack) {
 		s.cutShort = err
 	} else if err != nil {
@@ -169,38 +172,40 @@ type session struct {
 	journal  *undo.Journal
 	space    *testbed.SpaceGuard
 	config   cluster.Config
-	target   cluster.Target // of the first serving group: clients speak its protocol
+	target   cluster.Target // target of the first serving group, whose protocol the clients speak
 	cluster  *cluster.Cluster
 	nemesis  *faults.Nemesis
 	load     loadSource
 	clock    clock.Clock
-	line     *clock.Line      // of the plan
-	lasted   *plan.Plan       // with the phases as long as they lasted, see holdWhenAsked
-	probe    *telemetry.Probe // beside the nodes, while they have their load
-	symbols  *symbols.Finder  // for their stacks
+	line     *clock.Line      // maps the plan's times to clock times
+	lasted   *plan.Plan       // the plan with the actual lengths of its phases; see handleHoldRequests
+	probe    *telemetry.Probe // measures the latency of the host's disk during the load
+	symbols  *symbols.Finder  // resolves the symbols in the nodes' stack samples
 	tracer   *requests.Tracer // nil if requests are not traced
 	rate     float64          // operations per second offered; 0 for a closed loop
-	max      float64          // calibrated; 0 if it was not
-	cutShort error            // what the target did that ended it before its time
-	holding  sync.Mutex       // while a phase is held
-	changed  atomic.Int64     // see [session.noteChange]
-	ended    atomic.Bool      // the record is closed
+	max      float64          // calibrated maximum rate in operations per second; 0 without calibration
+	cutShort error            // the failure of the target or the load that ended the run early, or nil
+	holding  sync.Mutex       // locked while a phase is held
+	changed  atomic.Int64     // raw clock time of the last disturbance; see [session.noteDisturbance]
+	ended    atomic.Bool      // set once the final event is written and the event log is sealed
 
-	readsReplicas bool // durability is read behind the proxy that the load uses
+	readsReplicas bool // durability is checked directly at the replicas, bypassing the load's proxy
 
 	audit    workload.AuditSpec
 	heals    *heals
 	trials   *trialPlayer                    // nil without [Options.Trials]
-	follower atomic.Pointer[func(run.Event)] // see [session.follow]
+	follower atomic.Pointer[func(run.Event)] // receives each event during the load; see [session.forwardEvents]
 
-	stopAdmitting func()                    // ends [session.admit]; may be nil
-	marks         map[string][]nodelog.Mark // by node: where its log stood when each fault was due
+	stopAdmitting func()                    // stops the server that [session.startEnterServer] started; may be nil
+	marks         map[string][]nodelog.Mark // for each node, the end of its log just before each fault
 	commands      *testbed.Commands         // the load tool and the checks
-	stepFailed    bool                      // a command of the scenario ended the start; the testbed did not fail
+	// one of the scenario's commands failed during the start, which is not a testbed failure
+	stepFailed bool
 }
 
 func (s *session) path(name string) string { return filepath.Join(s.Dir, name) }
 
+// withLocation adds the position in the scenario to err, if [Options.Locate] is set.
 func (s *session) located(err error) error {
 	if s.Locate == nil {
 		return err
@@ -208,8 +213,7 @@ func (s *session) located(err error) error {
 	return s.Locate(err, s.Plan, s.Source)
 }
 
-// open makes the run's directory and all files that can be written before
-// anything is started.
+// createRunDir creates the run directory and all files that can be written before the cluster starts.
 func (s *session) open() error {
 	abs, err := filepath.Abs(s.Dir)
 	if err != nil {
@@ -226,7 +230,7 @@ func (s *session) open() error {
 	}{
 		{run.ScenarioFile, s.Source},
 		{run.PlanFile, plan.Encode(s.Plan)},
-		{run.HistoryFile, nil}, // so that a run that never got to its load can be judged for what it is
+		{run.HistoryFile, nil}, // empty, so that a run that ends before its load can still be judged
 	} {
 		if err := testbed.WriteFile(s.path(f.name), f.b); err != nil {
 			return &testbed.DirError{Dir: s.Dir, Err: err}
@@ -247,13 +251,12 @@ func (s *session) open() error {
 
 func (s *session) note(format string, a ...any) { s.noteAs("", format, a...) }
 
-// noteAs emits a note of a kind, such as [run.DetailNote].
+// noteAs emits a note of the given kind, such as [run.DetailNote].
 func (s *session) noteAs(kind, format string, a ...any) {
 	s.events.Emit(run.Event{Type: run.Note, Kind: kind, Text: fmt.Sprintf(format, a...)})
 }
 
-// setup brings the cluster and the load generator up, chooses the faults'
-// providers and finds the rate.
+// setup starts the cluster and the load source, chooses a provider for each fault and determines the load's rate.
 func (s *session) setup(ctx context.Context) error {
 	var err error
 	if s.manifest.Target, err = targetOf(s.Plan.Target, s.Plan.Load, s.target); err != nil {
@@ -321,7 +324,8 @@ func (s *session) setup(ctx context.Context) error {
 	return s.load.Prepare(ctx)
 }
 
-// admit lets users enter the nodes until the record is closed. The run does not depend on it.
+// startEnterServer lets users run commands in the nodes until the run's record is closed. The run continues if the
+// server cannot start.
 func (s *session) admit(ctx context.Context) {
 	var err error
 	s.stopAdmitting, err = s.server().Admit(ctx, func(node string) {
@@ -336,9 +340,9 @@ func (s *session) server() *standing.Server {
 	return &standing.Server{ID: s.Short, Kind: s.Plan.Target.Kind, Dir: s.Dir, Cluster: s.cluster, Nemesis: s.nemesis}
 }
 
-// disks returns those that the nodes have. Our file system costs a target time, so one that
-// says itself how long its fsyncs take does without, if the plan hurts no disk and nobody
-// can by hand, as on a cluster that is kept.
+// diskConfig returns the disk setup for the nodes. slowfs adds latency, so by default it is skipped if the target
+// reports its own fsync latency and no disk fault is possible. On a cluster that may be kept running, a user can still
+// inject a disk fault by hand.
 func (s *session) disks() cluster.Disk {
 	says := !slices.ContainsFunc(s.config.Groups, func(g cluster.Group) bool {
 		_, ok := g.Target.(cluster.Syncing)
@@ -355,8 +359,8 @@ func (s *session) disks() cluster.Disk {
 	return needs
 }
 
-// arm puts the links' healthy state in force, chooses a provider for every
-// fault and records both.
+// prepareFaults applies the links' fault-free settings, chooses a provider for every fault, and records both in the
+// manifest.
 func (s *session) arm(ctx context.Context) (err error) {
 	s.nemesis, err = faults.NewNemesis(ctx, faults.Bed{
 		Cluster: s.cluster, Seed: s.Plan.Seed, Emit: s.events.Emit, Network: s.Plan.Network, Exe: s.Exe,
@@ -379,7 +383,7 @@ func (s *session) arm(ctx context.Context) (err error) {
 	return testbed.WriteJSON(s.path(run.ManifestFile), s.manifest)
 }
 
-// measureDiskCost records the latency that the means of disk fault injection add.
+// measureDiskCost records the latency that the disk fault injection mechanism adds while no fault is active.
 func (s *session) measureDiskCost(ctx context.Context) {
 	cost, err := faults.DiskCost(ctx, s.cluster)
 	kind := run.DetailNote
@@ -393,8 +397,7 @@ func (s *session) measureDiskCost(ctx context.Context) {
 	}
 }
 
-// baseline is the phase that the faults are compared with; the zero value if
-// there is none.
+// baselinePhase returns the phase against which faults are compared, or the zero value if there is none.
 func (s *session) baseline() plan.Phase {
 	for _, p := range s.Plan.Phases {
 		if p.Name == "baseline" {
@@ -404,7 +407,7 @@ func (s *session) baseline() plan.Phase {
 	return plan.Phase{}
 }
 
-// spec tells the load generator what to do.
+// loadSpec returns the load generator's configuration.
 func (s *session) spec() workload.Spec {
 	sp := workload.Spec{
 		Zero: s.clock.Zero(), Load: s.Plan.Load.Calibrated(s.max), Seed: s.Plan.Seed, Rate: s.rate,
@@ -428,8 +431,7 @@ func (s *session) spec() workload.Spec {
 	return sp
 }
 
-// drive runs the load, the telemetry and the faults of the plan. The first
-// error of any of them ends all.
+// runTimeline runs the plan's load, telemetry and faults concurrently. The first error cancels all of them.
 func (s *session) drive(ctx context.Context) error {
 	s.clock = clock.At(clock.Raw() + int64(startIn))
 	if s.Pair != nil {
@@ -451,7 +453,7 @@ func (s *session) drive(ctx context.Context) error {
 		Zero: s.clock.Zero(), ZeroTime: s.clock.Time(0).UTC().Format(time.RFC3339Nano),
 	})})
 
-	// The load and the faults end by themselves; with the later of them ends the rest.
+	// The load and the faults end by themselves. When the last of them has ended, the other goroutines are cancelled.
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
 	g, live := errgroup.WithContext(watching)
@@ -493,16 +495,16 @@ func (s *session) drive(ctx context.Context) error {
 // playFaults injects the plan's faults at their times.
 func (s *session) playFaults(ctx context.Context) error {
 	err := s.nemesis.Play(ctx, s.Plan.Faults)
-	for _, f := range s.Plan.Faults { // a fault that was called off has no event
+	for _, f := range s.Plan.Faults { // a cancelled fault emits no event, so mark all faults as ended
 		s.heals.end(f.ID, 0)
 	}
 	if byStore(err) {
-		return nil // the load goes on; a heal that failed is among the events
+		return nil // let the load continue; the failed heal is recorded as an event
 	}
 	return err
 }
 
-// healWhenAsked lets people heal what is in force, until ctx ends.
+// handleHealRequests heals the active faults for each value on [Options.Heal], until ctx ends.
 func (s *session) healWhenAsked(ctx context.Context) {
 	for {
 		select {
@@ -514,10 +516,10 @@ func (s *session) healWhenAsked(ctx context.Context) {
 	}
 }
 
-// errViolated ends a run that has shown what it was for.
+// errViolated ends a run early, at its first violation.
 var errViolated = errors.New("stopped at the first violation")
 
-// runLoad offers the load until the plan's end and records how it went.
+// runLoad applies the load until the end of the plan, and records the load's report.
 func (s *session) runLoad(ctx context.Context) error {
 	shown := make(chan struct{})
 	defer close(shown)
@@ -540,9 +542,8 @@ func (s *session) runLoad(ctx context.Context) error {
 	return err
 }
 
-// awaitViolation returns errViolated with the first violation that the load
-// generator tells of. It does not wait for what is still in flight: by the end
-// of the load, the faults are long to be healed.
+// awaitViolation returns errViolated as soon as the load generator reports a violation. It does not wait for operations
+// in flight, because the faults should be healed well before the load ends.
 func (s *session) awaitViolation(ctx context.Context) error {
 	a, ok := s.load.(auditor)
 	if !ok {

@@ -16,8 +16,8 @@ import (
 	"brownout/internal/undo"
 )
 
-// DisksKey returns a key that runs share if they can start from the same saved disks, or "" if a run cannot use any.
-// A built-in target has no init step to save.
+// DisksKey returns a key that is equal for runs that can start from the same saved disks, or "" if the run cannot use
+// saved disks. A built-in target cannot, since it has no init step whose result could be saved.
 func DisksKey(o Options) string {
 	p := o.Plan
 	needs := faults.Needs(p.Faults)
@@ -29,7 +29,7 @@ func DisksKey(o Options) string {
 	return string(key)
 }
 
-// layersOnDisk reports whether the nodes' disks may hold the roots of containers.
+// layersOnDisk reports whether the nodes' disks may hold the root file systems of containers.
 func layersOnDisk(o Options) bool {
 	p := o.Plan
 	contained := slices.ContainsFunc(p.Target.NodeGroups(), func(g plan.Group) bool {
@@ -39,8 +39,8 @@ func layersOnDisk(o Options) bool {
 	return contained && (watched || slices.ContainsFunc(p.Faults, plan.Fault.ActsOnFiles))
 }
 
-// SaveDisks fills the empty, absolute o.Dir for the [Options.DisksFrom] of runs with the same [DisksKey]. See
-// [cluster.SaveDisks].
+// SaveDisks saves the nodes' initial disks in o.Dir, which must be absolute and empty. Runs with the same [DisksKey]
+// can pass that directory as [Options.DisksFrom]. See [cluster.SaveDisks].
 func SaveDisks(ctx context.Context, o Options) (first, copied time.Duration, err error) {
 	s := &session{Options: o}
 	if s.config, err = testbed.Config(o.Plan); err != nil {
@@ -60,7 +60,7 @@ func SaveDisks(ctx context.Context, o Options) (first, copied time.Duration, err
 	if cfg.LayersOnDisk {
 		cfg.Disk = s.disks().Disk
 	}
-	// With a plan, the directory counts as a run, which the copy of a bind mount omits.
+	// The plan file marks the directory as a run directory, which is skipped when a bind mount is copied.
 	if err := testbed.WriteFile(s.path(run.PlanFile), plan.Encode(o.Plan)); err != nil {
 		return 0, 0, err
 	}

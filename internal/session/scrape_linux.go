@@ -22,7 +22,7 @@ import (
 	"brownout/internal/telemetry/scrape"
 )
 
-// scrapeWithin bounds one scrape. Exporters of JVMs can take seconds.
+// scrapeTimeout bounds one scrape. JVM exporters can take seconds.
 const scrapeWithin = 5 * time.Second
 
 // A scraper records one node's Prometheus endpoint and reports its problems.
@@ -34,8 +34,8 @@ type scraper struct {
 	recorder scrape.Recorder
 
 	succeeded bool
-	failure   error // the first
-	dropped   int   // the most series that one scrape had beyond the limit
+	failure   error // error of the first failed scrape
+	dropped   int   // the largest number of series that one scrape dropped because of the limit
 }
 
 // scrapers returns a scraper for each node that has an endpoint.
@@ -67,7 +67,8 @@ func (s *session) scrapers() (all []*scraper) {
 	return all
 }
 
-// dialOwn connects within a node's namespace, where no network fault applies, to its address or else its loopback.
+// dialInsideNode connects to a node's port from inside the node's namespace, where no network fault applies. It tries
+// the node's address and then the loopback addresses.
 func dialOwn(ctx context.Context, n *cluster.Node, port int) (conn net.Conn, err error) {
 	for _, addr := range []netip.Addr{n.IP4(), netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()} {
 		conn, err = netns.Dial(ctx, n.NetNS(), "tcp", netip.AddrPortFrom(addr, uint16(port)).String())

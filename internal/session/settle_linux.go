@@ -17,17 +17,18 @@ import (
 	"brownout/internal/testbed"
 )
 
-// Bounds of the wait for a store to recover.
+// Limits of the wait for a store to recover.
 const (
-	recoverWithin = 15 * time.Second // at least; see [patience]
-	longestOutage = 2 * time.Minute  // that adds to it: TCP retransmits at least this often
-	catchUpRounds = 4                // times the patience, for replicas that still advance
-	longStart     = 12 * time.Second // after which a search counts the wait under load
-	lastLook      = 3 * time.Second  // without load, for such a node; the host is measured meanwhile
+	recoverWithin = 15 * time.Second // lower bound of [recoveryTimeout]
+	longestOutage = 2 * time.Minute  // longest outage that extends the timeout; TCP retransmits at least this often
+	catchUpRounds = 4                // multiple of the timeout that replicas get while they still advance
+	// in a search, a start that has lasted this long under load counts toward the timeout
+	longStart = 12 * time.Second
+	lastLook  = 3 * time.Second // minimum wait without load for such a start, during which the host is measured
 )
 
-// settle runs after the last heal: wait until the nodes agree, read every key
-// once more, and run the checks. It records a store that does not recover.
+// settle runs after the last fault has healed. It waits until the nodes agree, reads every key once more, and runs the
+// checks. It records a failure if the store does not recover.
 func (s *session) settle(ctx context.Context) error {
 	v, verifies := s.load.(verifier)
 	if verifies {
@@ -45,7 +46,7 @@ func (s *session) settle(ctx context.Context) error {
 	healthy := true
 	unknown := s.cluster.Reconcile(ctx)
 	record := func(f *failure) {
-		if f != nil && unknown != nil { // brownout's own change may have cost the quorum
+		if f != nil && unknown != nil { // brownout's own membership change may have cost the quorum
 			within = readHasty
 			healthy = false
 			s.note("members    %s %s, but the membership of %s is unknown", f.Nodes[0].Node, f.Nodes[0].State,
@@ -64,7 +65,7 @@ func (s *session) settle(ctx context.Context) error {
 		failed = s.quiesce(ctx)
 	}
 	record(failed)
-	// Also after a failure: a node whose disk server hangs is not to blame.
+	// Check the sandboxes even after a failure: a node is not at fault if its slowfs server hangs.
 	hangs := s.checkBoxes(ctx)
 	if hangs != nil && ctx.Err() == nil {
 		s.events.Emit(run.Event{Type: run.TestbedFailed, Text: hangs.Error()})
@@ -84,8 +85,8 @@ func (s *session) settle(ctx context.Context) error {
 	return cmp.Or(context.Cause(ctx), err)
 }
 
-// readyWithoutActors closes the connections of watchers, lease holders and consumers, which may be all that the store
-// accepts. It reports whether the nodes are ready then.
+// readyWithoutActors closes the connections of watchers, lease holders and consumers, which may have used up the
+// store's connection limit. It reports whether the nodes then become ready.
 func (s *session) readyWithoutActors(ctx context.Context, v verifier) bool {
 	if !v.releaseActors(ctx) {
 		return false
@@ -95,8 +96,9 @@ func (s *session) readyWithoutActors(ctx context.Context, v verifier) bool {
 	return s.cluster.WaitReady(ctx) == nil
 }
 
-// patience is how long a store gets to recover after the load has ended. Its own timeouts may need longer than
-// usual, and so may its retries, which back off for as long as an outage lasted.
+// recoveryTimeout returns how long a store gets to recover after the load has ended. It exceeds the default if the
+// store's own failover timeouts are longer, or after a long outage, since retries back off for as long as the outage
+// lasted.
 func patience(p *plan.Plan) time.Duration {
 	wait := recoverWithin
 	if k, ok := systems.Named(p.Target.Kind); ok && k.Failover != nil {
@@ -130,7 +132,7 @@ func (s *session) waitReady(ctx context.Context, wait time.Duration) error {
 	}
 }
 
-// noteChange records the time of the latest event that may have delayed a node's start.
+// noteDisturbance records the time of the latest event that may have delayed a node's start.
 func (s *session) noteChange(e run.Event) {
 	switch e.Type {
 	case run.NodeStarted, run.FaultFired, run.FaultHealed, run.ActionStarted:
@@ -138,7 +140,8 @@ func (s *session) noteChange(e run.Event) {
 	}
 }
 
-// waitedUnderLoad returns how long a node of a search's run has been starting undisturbed; 0 if none is starting.
+// waitedUnderLoad returns how long a node in a search's run has been starting since the last disturbance. It returns 0
+// if no node is starting.
 func (s *session) waitedUnderLoad() time.Duration {
 	if !s.Lean || !slices.ContainsFunc(s.cluster.Nodes(), (*cluster.Node).Starting) {
 		return 0
@@ -146,8 +149,8 @@ func (s *session) waitedUnderLoad() time.Duration {
 	return time.Duration(clock.Raw() - s.changed.Load())
 }
 
-// restOfWait returns what is left of a limit for a node that has been starting undisturbed for some time. ok is false
-// if that time is too short to count, since the load may have slowed the node.
+// remainingWait returns how much of limit remains for a node that has been starting for the time undisturbed. ok is
+// false if that time is too short to count, since the load may have slowed the node.
 func restOfWait(limit, undisturbed time.Duration) (rest time.Duration, ok bool) {
 	return max(limit-undisturbed, lastLook), undisturbed >= longStart
 }
@@ -167,7 +170,7 @@ func (s *session) waitRestarted(ctx context.Context, limit time.Duration) error 
 	return nil
 }
 
-// starting reports whether an unfinished start can explain why the nodes are not ready.
+// mayStillBeStarting reports whether an unfinished start can explain why the nodes are not ready.
 func (s *session) starting(err error) bool {
 	e, ok := errors.AsType[*cluster.NotReadyError](err)
 	if ok && e.Group != nil { // a node may pass its ready probe before it has a role
@@ -180,7 +183,8 @@ func (s *session) restarted() bool {
 	return slices.ContainsFunc(s.cluster.Boxes(), func(n *cluster.Node) bool { return n.Lives() > 1 })
 }
 
-// servingPatience is the time for ready nodes to catch up and serve. One that was restarted may still load its data.
+// servingTimeout returns the time that ready nodes get to catch up and serve requests. It is longer after a restart,
+// since the node may still be loading its data.
 func (s *session) servingPatience() time.Duration {
 	if s.restarted() {
 		return max(patience(s.Plan), s.Plan.Target.StartTimeout)
@@ -188,7 +192,7 @@ func (s *session) servingPatience() time.Duration {
 	return patience(s.Plan)
 }
 
-// contestedSince returns the time of the run from which nodes have claimed one leadership; 0 if it is unknown.
+// contestedSince returns the run time since which several nodes have claimed to be the leader, or 0 if that is unknown.
 func (s *session) contestedSince(st []cluster.Status) int64 {
 	g, found := cluster.Disagreement(st)
 	since := s.cluster.ContestedSince(g.Set, g.Shard)
@@ -198,8 +202,8 @@ func (s *session) contestedSince(st []cluster.Status) int64 {
 	return int64(since.Sub(s.clock.Time(0)))
 }
 
-// quiesce waits until every node is ready and has applied as much as the
-// others, so that the final reads see what a client would see for good.
+// quiesce waits until every node is ready and has applied as much as the others, so that the final reads see the
+// store's final state.
 func (s *session) quiesce(ctx context.Context) *failure {
 	wait := s.servingPatience()
 	began := time.Now()
@@ -241,6 +245,7 @@ func (s *session) quiesce(ctx context.Context) *failure {
 	return nil
 }
 
+// sameApplied reports whether all replicas responded, and those of each group have the same applied index.
 func agreed(st []cluster.Status) bool {
 	for _, g := range cluster.ReplicaGroups(st) {
 		all := g.Copies()
@@ -271,7 +276,7 @@ func applied(st []cluster.Status) string {
 	return strings.Join(words, ", ")
 }
 
-// led names the leaders of each replica set, shard by shard.
+// formatLeaders describes the leaders of each replica set, shard by shard.
 func (s *session) led() string {
 	var sets []string
 	for _, set := range s.Plan.Target.Layout().Sets() {
@@ -296,8 +301,8 @@ func (s *session) led() string {
 	return strings.Join(sets, "; ")
 }
 
-// checkBoxes asks the init of every node for a sign of life. One that hangs
-// hangs its node's disk too, which no plan asked for once all faults are healed.
+// checkSandboxes verifies that every node's init process responds. If init hangs, the node's disk hangs too. After all
+// faults have healed, that is a failure of the testbed.
 func (s *session) checkBoxes(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, boxWithin, fmt.Errorf("no answer within %v", boxWithin))
 	defer cancel()

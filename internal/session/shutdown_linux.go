@@ -13,9 +13,9 @@ import (
 
 var errStopTimeout = fmt.Errorf("timeout after %v", testbed.StopTimeout)
 
-// close ends the run on every path, also after an interrupt: it heals, writes
-// what was recorded, takes the cluster down and reports what could not be undone.
-// Each step has a time of its own: one that hangs takes none from the next.
+// close ends the run on every path, even after an interrupt. It heals the faults, writes the recorded data, stops the
+// cluster and reports any change that could not be reverted. Each step has its own timeout, so a step that hangs takes
+// no time from the next.
 func (s *session) close(ctx context.Context, cause error, interrupted bool) error {
 	ctx = context.WithoutCancel(ctx)
 	failed := func(err error) {
@@ -26,7 +26,7 @@ func (s *session) close(ctx context.Context, cause error, interrupted bool) erro
 	if e, refused := testbed.Refusal(cause); refused && !s.stepFailed {
 		s.events.Emit(e)
 	} else if !s.stepFailed {
-		failed(cause) // before what follows from it
+		failed(cause) // record the cause before any errors that follow from it
 	}
 	var errs []error
 	step := func(what string, f func(context.Context) error) error {
@@ -38,7 +38,7 @@ func (s *session) close(ctx context.Context, cause error, interrupted bool) erro
 	}
 	if s.nemesis != nil {
 		failed(step("heal", func(ctx context.Context) error {
-			if err := s.nemesis.Close(ctx); !byStore(err) { // the verdict reports a node that did not come back
+			if err := s.nemesis.Close(ctx); !byStore(err) { // the verdict reports a node that did not recover
 				return err
 			}
 			return nil
@@ -50,15 +50,16 @@ func (s *session) close(ctx context.Context, cause error, interrupted bool) erro
 	}
 	s.end(ctx, cause)
 	if s.cluster != nil {
-		_ = step("stop cluster", s.cluster.Down) // no fault of the run's; told by the caller, and in the journal
+		// not a failure of the run; the caller and the cleanup journal report the error
+		_ = step("stop cluster", s.cluster.Down)
 	}
 	s.space.Release()
 	errs = append(errs, testbed.Wrap("clean up", s.journal.Unwind()), s.events.Close())
 	return errors.Join(errs...)
 }
 
-// end writes the last lines of the record, once. cause is why the run ended
-// early, or nil.
+// finishRecord writes the run's final events and seals the event log. Only the first call has an effect. cause is the
+// reason why the run ended early, or nil.
 func (s *session) end(ctx context.Context, cause error) {
 	if s.ended.Swap(true) {
 		return
@@ -87,9 +88,10 @@ func (s *session) writeFileOps(ctx context.Context) {
 	defer cancel()
 	var ops []run.FileOp
 	for _, n := range s.cluster.Boxes() {
-		all, _ := n.FileOps(ctx) // a sandbox that does not answer was reported
+		all, _ := n.FileOps(ctx) // an unresponsive sandbox has already been reported
 		for _, t := range all {
-			if s.DisksFrom != "" && t.First < s.clock.Zero() { // they would pass for those of a first start
+			// on saved disks, these operations would be mistaken for those of a first start
+			if s.DisksFrom != "" && t.First < s.clock.Zero() {
 				continue
 			}
 			for i := range t.Again {
@@ -110,7 +112,7 @@ func (s *session) writeFileOps(ctx context.Context) {
 	}
 }
 
-// reportCache records how writing through to the cache went, if there is one.
+// reportCache records the statistics of the writes to the downstream cache, if the target has one.
 func (s *session) reportCache(ctx context.Context) {
 	if s.Plan.Target.Downstream == nil {
 		return
@@ -125,7 +127,7 @@ func (s *session) reportCache(ctx context.Context) {
 			return
 		}
 		v, err := t.Metrics(ctx, n)
-		if err != nil { // it is down, and what it counted with it
+		if err != nil { // the node is down, and its counters are lost
 			continue
 		}
 		d.Writes += v[run.KVDownstreamWrites]
@@ -141,14 +143,14 @@ func (s *session) reportCache(ctx context.Context) {
 	s.events.Emit(run.Event{Type: run.CacheReport, Data: run.Pack(d)})
 }
 
-// reportWire records how late the wire was with the packets it held, what it
-// lost because it could not keep up, and what it did on each link.
+// reportWire records the link emulator's statistics: how late it released delayed packets, how many it lost because it
+// could not keep up, and the counters of each link.
 func (s *session) reportWire(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, boxWithin)
 	defer cancel()
 	sw := s.cluster.Switch()
 	st, ok, err := sw.WireStats(ctx, false)
-	if err != nil || !ok { // a wire that died was reported when it did
+	if err != nil || !ok { // a crash of the link emulator was reported when it happened
 		return
 	}
 	names := map[int]string{}
@@ -178,10 +180,9 @@ func (s *session) reportWire(ctx context.Context) {
 	s.events.Emit(run.Event{Type: run.WireReport, Data: run.Pack(d)})
 }
 
-// keep closes the run's record while the nodes still run, so that it can be
-// judged, and then holds them as long as people want to look at them: what
-// happens meanwhile is theirs, and no part of the run. It returns when ctx ends
-// or somebody takes the cluster down.
+// keepCluster closes the run's record while the nodes still run, so that the run can be judged. If [Options.Keep]
+// returns true, it then keeps the nodes running for users to inspect. Anything that happens during that time is not
+// part of the run. keepCluster returns when ctx ends or a user stops the cluster.
 func (s *session) keep(ctx context.Context) error {
 	if err := s.writeHistory(ctx); err != nil {
 		return err

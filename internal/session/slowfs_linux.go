@@ -9,10 +9,10 @@ import (
 	"brownout/internal/run"
 )
 
-// measuresOnSlowFS reports whether a run needs slowfs' metrics, although its target times its own fsyncs.
+// needsSlowFSMetrics reports whether a run needs the metrics of slowfs, although its target times its own fsyncs.
 //
-// kvserver's times cover only its WAL, and include any stall of the process: a CPU limit would look like a slow disk.
-// Either side of a comparison may need slowfs for that, so both get it.
+// kvserver's fsync times cover only its WAL, and include any stall of the process, so a CPU limit would look like a
+// slow disk. Either run of a comparison may need slowfs for that reason, so both use it.
 func (s *session) measuresOnSlowFS() bool {
 	p := s.Plan
 	if p.Target.Kind != "kvserver" {
@@ -22,7 +22,7 @@ func (s *session) measuresOnSlowFS() bool {
 		len(p.Actions) > 0 || slices.ContainsFunc(p.Faults, mayStall) || expectsOfSlowFS(p)
 }
 
-// mayStall reports whether a fault can keep a running node from the CPU.
+// mayStall reports whether a fault can prevent a running node from getting CPU time.
 func mayStall(f plan.Fault) bool {
 	family, _, _ := strings.Cut(f.Kind, ".")
 	return family != "net" && family != "dns" && f.Kind != "process.kill"

@@ -17,10 +17,10 @@ func (s *session) guardSpace(ctx context.Context) context.Context {
 	return ctx
 }
 
-// slowestSpool is the least rate at which a spool must become history.jsonl, in bytes of the spool a second.
+// minSpoolRate is the slowest accepted rate of converting the spool to history.jsonl, in spool bytes per second.
 const slowestSpool = 200 << 10
 
-// writeHistory has the load write history.jsonl into the space that was reserved for it.
+// writeHistory makes the load source write history.jsonl into the space that was reserved for it.
 func (s *session) writeHistory(ctx context.Context) error {
 	within := testbed.StopTimeout
 	if st, err := os.Stat(s.path(run.SpoolFile)); err == nil {

@@ -11,8 +11,9 @@ import (
 	"brownout/internal/telemetry"
 )
 
-// watchWait measures the host while brownout waits for the store, so that a starved store is not accused.
-// The function that it returns ends the measurement and fills in the result; it may be called again.
+// measureStarvation measures the host while brownout waits for the store, so that a store that the host starved is not
+// blamed. The returned function ends the measurement and, unless its argument is nil, fills in the result. It may be
+// called more than once.
 func (s *session) watchWait(ctx context.Context) (end func(*run.FailureData), err error) {
 	var nodes []*cluster.Node
 	own := func() time.Duration { return telemetry.CPUTime(0) }
@@ -30,7 +31,7 @@ func (s *session) watchWait(ctx context.Context) (end func(*run.FailureData), er
 	var watchers sync.WaitGroup
 	var disk telemetry.Stalls
 	probe := telemetry.StartProbe(ctx, s.Dir)
-	watchers.Go(func() { disk, _ = probe.Stalls(ctx) }) // the phases have reported a probe that does not work
+	watchers.Go(func() { disk, _ = probe.Stalls(ctx) }) // a broken disk probe was already reported during the phases
 	stood := map[string]time.Duration{}
 	if s.cluster != nil {
 		watchers.Go(func() {
@@ -67,7 +68,7 @@ func (s *session) watchWait(ctx context.Context) (end func(*run.FailureData), er
 func cpuWaits(nodes []*cluster.Node) map[string]time.Duration {
 	out := map[string]time.Duration{}
 	for _, n := range nodes {
-		pids, _ := n.Pids() // a node without processes waits for nothing
+		pids, _ := n.Pids() // a node without processes has no wait time
 		for _, pid := range pids {
 			if st, err := proc.ReadSchedStats(pid); err == nil {
 				out[n.Name()] += st.Wait

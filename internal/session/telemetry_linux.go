@@ -17,12 +17,12 @@ import (
 	"brownout/internal/testbed"
 )
 
-// noiseFor is how long the host is watched before a run: long enough for the
-// ticks of 10 ms that the kernel counts CPU time in.
+// noiseWindow is how long the host's background load is measured before a run. It spans enough of the 10 ms ticks in
+// which the kernel counts CPU time.
 const noiseFor = 500 * time.Millisecond
 
-// ownCPU is the CPU time that the testbed and its nodes have used so far. What
-// the host did beyond it, somebody else did.
+// ownCPU returns the CPU time that the testbed and its nodes have used so far. Any other CPU time on the host is
+// external load.
 func (s *session) ownCPU() time.Duration {
 	sum := telemetry.CPUTime(0) + s.usedCPU()
 	if s.Pair != nil {
@@ -31,15 +31,15 @@ func (s *session) ownCPU() time.Duration {
 	return sum
 }
 
-// usedCPU is what of it was used outside of this process.
+// childCPU returns the part of ownCPU that this run used outside this process.
 func (s *session) usedCPU() time.Duration { return testbed.UsedCPU(s.cluster) + s.loadCPU() }
 
-// testbedCPU is what of it brownout itself has used, without the nodes and their neighbours.
+// testbedCPU returns the CPU time that brownout itself has used, without the nodes and the noisy neighbours.
 func (s *session) testbedCPU() time.Duration {
 	return telemetry.CPUTime(0) + testbed.HelpersCPU(s.cluster) + s.loadCPU()
 }
 
-// loadCPU is the CPU time of the load generator and its client programs, or of the load tool.
+// loadCPU returns the CPU time of the load generator and its client programs, or of the load tool.
 func (s *session) loadCPU() time.Duration {
 	if s.load == nil {
 		return 0
@@ -47,7 +47,7 @@ func (s *session) loadCPU() time.Duration {
 	return s.load.CPUTime()
 }
 
-// measureNoise records what the host does beside us, and how fast its disk is.
+// measureNoise records the host's external load and the fsync latency of its disk.
 func (s *session) measureNoise(ctx context.Context) error {
 	n, err := telemetry.Noise(ctx, s.Dir, noiseFor, s.ownCPU)
 	if err != nil {
@@ -59,7 +59,7 @@ func (s *session) measureNoise(ctx context.Context) error {
 	return nil
 }
 
-// hostData is what is always measured of the host.
+// hostData returns the host measurements that every HostNoise event includes.
 func hostData(n run.Noise) run.HostData {
 	return run.HostData{CPUPressure: &n.CPUPressure, ForeignCPU: &n.ForeignCPU, StolenCPU: &n.StolenCPU}
 }
@@ -68,7 +68,7 @@ func (s *session) emitNoise(when string, d run.HostData) {
 	s.events.Emit(run.Event{Type: run.HostNoise, Phase: when, Data: run.Pack(d)})
 }
 
-// sample writes telemetry until ctx ends.
+// sampleTelemetry writes telemetry until ctx ends.
 func (s *session) sample(ctx context.Context) (err error) {
 	overhead := s.measureOverhead()
 	defer overhead.end()
@@ -101,12 +101,12 @@ func (s *session) sample(ctx context.Context) (err error) {
 	return observe.Sample(ctx, sampler, testbed.Subjects(s.cluster), host, emit, extra...)
 }
 
-// warn is note for a problem that the result should show too.
+// warn emits a note about a problem that the run's result should show too.
 func (s *session) warn(format string, a ...any) {
 	s.events.Emit(run.Event{Type: run.Note, Kind: run.WarningNote, Text: fmt.Sprintf(format, a...)})
 }
 
-// createLog creates a file of samples. The run goes on when the file meets a full disk.
+// createLog creates a file of samples. If the disk fills up, the file ends early and the run continues.
 func (s *session) createLog(name string) (*telemetry.Log, error) {
 	log, err := telemetry.Create(s.path(name))
 	if err == nil {
@@ -115,10 +115,10 @@ func (s *session) createLog(name string) (*telemetry.Log, error) {
 	return log, err
 }
 
-// announce emits each phase as it begins, and what the host did beside us in
-// each as it ends: noise in one phase alone would drown in the sum of all.
+// trackPhases emits an event when each phase begins, and the host's external load during the phase when it ends. Noise
+// is reported per phase, because noise in only one phase would be hidden in a total for the run.
 func (s *session) announce(ctx context.Context) error {
-	var watch errgroup.Group // of the host, during the phase before
+	var watch errgroup.Group // runs watchHost for the previous phase
 	end := func() {}
 	for _, p := range append(slices.Clip(s.Plan.Phases), plan.Phase{Start: s.spec().End}) {
 		start, err := s.awaitPhase(ctx, p)
@@ -132,7 +132,7 @@ func (s *session) announce(ctx context.Context) error {
 			return err
 		}
 		host.Testbed = s.testbedCPU
-		host.TestbedCPUs, _ = plan.ParseCPUs(s.cluster.Placement().Testbed) // nil without a placement
+		host.TestbedCPUs, _ = plan.ParseCPUs(s.cluster.Placement().Testbed) // nil if the nodes are not pinned to CPUs
 		during, cancel := context.WithCancel(ctx)
 		end = cancel
 		watch.Go(func() error { return s.watchHost(during, host, p) })
@@ -140,7 +140,7 @@ func (s *session) announce(ctx context.Context) error {
 	return nil
 }
 
-// watchHost records what the host does beside us during a phase, which ends with ctx.
+// watchHost records the host's external load during a phase. The phase ends when ctx ends.
 func (s *session) watchHost(ctx context.Context, host *telemetry.Host, p plan.Phase) error {
 	var parts []run.HostPart
 	var watch errgroup.Group
@@ -174,7 +174,8 @@ func (s *session) watchHost(ctx context.Context, host *telemetry.Host, p plan.Ph
 	return nil
 }
 
-// sampleStacks writes stack samples until ctx ends. On a host that forbids it, the run only lacks that file.
+// sampleStacks writes stack samples until ctx ends. If the host forbids sampling, the run continues without the stacks
+// file.
 func (s *session) sampleStacks(ctx context.Context) (err error) {
 	if s.NoStacks {
 		s.note("stacks     not recorded (disabled)")
@@ -194,8 +195,8 @@ func (s *session) sampleStacks(ctx context.Context) (err error) {
 	return errors.Join(err, log.Close())
 }
 
-// watchNodes records when a node stood still, whatever the reason, until ctx ends.
-// Standstills that no fault of the plan explains are found when the run is judged.
+// watchStalls records each period in which a node stalled, whatever the reason, until ctx ends. The judge later finds
+// the stalls that no planned fault explains.
 func (s *session) watchNodes(ctx context.Context) error {
 	return telemetry.Standstills(ctx, s.clock, s.standers(), func(node string, d run.StoodData) {
 		s.events.Emit(run.Event{T: max(d.End, 1), Type: run.NodeStood, Node: node, Data: run.Pack(d)})

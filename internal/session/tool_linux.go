@@ -24,8 +24,8 @@ type toolLoad struct {
 	*tool.Load // nil until Prepare has started the tool
 	s          *session
 
-	since  time.Duration // of the latest call of Health
-	before int64         // operations that may have succeeded before then
+	since  time.Duration // the argument since of the latest call of Health
+	before int64         // number of successful operations that may have been sent before that time
 }
 
 // Prepare starts the load tool and waits until it works.
@@ -47,10 +47,11 @@ func (t *toolLoad) Run(ctx context.Context) (workload.Report, error) {
 	return t.Load.Run(ctx, t.s.clock)
 }
 
-// reportedWithin is how late a tool's operations usually show in its progress.
+// toolReportDelay is how long a tool usually takes to include an operation in its progress.
 const reportedWithin = time.Second
 
-// Health counts on a tool's totals, which do not tell when an operation was sent.
+// Health infers the store's health from the tool's totals. They do not show when an operation was sent, so successes
+// count only from toolReportDelay after since.
 func (t *toolLoad) Health(_ context.Context, since, now time.Duration) workload.Health {
 	ok := t.Progress().OK
 	if since != t.since || now < since+reportedWithin {

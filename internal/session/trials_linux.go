@@ -14,19 +14,20 @@ import (
 )
 
 const (
-	// probeLead is the time before a trial in which its probes take their baselines, unless it is hurried.
+	// probeLeadTime is the time before a trial in which its probes measure their baselines. It is skipped with
+	// Trials.Hurry.
 	probeLead = 800 * time.Millisecond
-	// verifyWithin is how long a trial waits for the probes of the one before it.
+	// verifyTimeout is how long the next trial waits for the previous trial's probes.
 	verifyWithin = time.Second
-	// lastLoad is the least length of the recovery phase.
+	// minRecoveryPhase is the minimum length of the recovery phase.
 	lastLoad = 20 * time.Millisecond
 )
 
-// A trialPlayer plays [Options.Trials] in place of the plan's timeline.
+// A trialPlayer runs [Options.Trials] in place of the plan's timeline.
 type trialPlayer struct {
 	s      *session
 	lead   time.Duration
-	played plan.Plan          // with the entries and phases so far, at their real times
+	played plan.Plan          // the plan with the entries and phases run so far, at their actual times
 	phases chan time.Duration // receives the start of each phase, and then the end of the last
 	steps  []*faults.Step
 }
@@ -42,7 +43,7 @@ func newTrialPlayer(s *session) *trialPlayer {
 	return p
 }
 
-// play runs the trials, ends the load, and stores the plan as it was played.
+// play runs the trials, ends the load, and stores the plan with its actual times.
 func (p *trialPlayer) play(ctx context.Context) error {
 	s := p.s
 	injecting, stop := context.WithCancel(ctx)
@@ -53,11 +54,11 @@ func (p *trialPlayer) play(ctx context.Context) error {
 	}
 	p.nextPhase(end)
 	if err == nil {
-		_ = s.load.EndAt(ctx, end) // a load that has ended reports why
+		_ = s.load.EndAt(ctx, end) // if the load has already ended, runLoad reports why
 	}
 	stop()
 	for _, step := range p.steps {
-		if failed := step.Err(); !byStore(failed) { // the verdict reports a node that did not come back
+		if failed := step.Err(); !byStore(failed) { // the verdict reports a node that did not recover
 			err = errors.Join(err, failed)
 		}
 	}
@@ -78,7 +79,7 @@ func (p *trialPlayer) nextPhase(at time.Duration) {
 	p.phases <- at
 }
 
-// awaitPhase returns when the next phase starts.
+// awaitPhase waits for the next phase to start, and returns its start time.
 func (p *trialPlayer) awaitPhase(ctx context.Context) (start time.Duration) {
 	select {
 	case start = <-p.phases:
@@ -97,12 +98,13 @@ func (p *trialPlayer) playTrials(ctx context.Context) error {
 	p.nextPhase(0)
 	first := s.Trials.Starts[0]
 	p.sleepUntil(ctx, 0)
-	// The trials may take longer than planned. The load accepts a new end once it runs.
+	// The trials may take longer than planned, so remove the load's end time. The load accepts that only once it is
+	// running.
 	starting, started := context.WithTimeout(ctx, boxWithin)
 	s.poll(starting, healthEvery, func() bool { return s.load.EndAt(ctx, clock.Never) == nil })
 	started()
 	p.sleepUntil(ctx, first-p.lead)
-	if first > 0 { // a crash needs writes to lose
+	if first > 0 { // wait for writes, so that a crash has data to lose
 		s.awaitServing(ctx)
 		p.nextPhase(s.clock.Now() + p.lead)
 	}
@@ -129,7 +131,7 @@ func (p *trialPlayer) playTrials(ctx context.Context) error {
 	return nil
 }
 
-// start returns when the last step of a trial has started.
+// startTrial starts the steps of a trial in order, and returns once the last one has started.
 func (p *trialPlayer) start(ctx context.Context, trial int) (started []*faults.Step) {
 	s := p.s
 	s.markLogsNow()

@@ -45,7 +45,7 @@ func (g *generatedLoad) disrupted() bool {
 	return g.unanswered && len(g.s.Plan.Faults)+len(g.s.Plan.Actions) > 0
 }
 
-// readBack reads every written key, and records a settled store that serves no request.
+// readBack reads every written key. It records a failure if the store has settled but serves no request.
 func (g *generatedLoad) readBack(ctx context.Context, within time.Duration, settled bool, record func(*failure)) error {
 	s := g.s
 	wait := cluster.StartWait(s.events.Emit, "the final reads")
@@ -63,8 +63,8 @@ func (g *generatedLoad) readBack(ctx context.Context, within time.Duration, sett
 			Keys: int64(back.Keys), Unread: int64(len(back.Missing)), Took: int64(back.Took),
 		})})
 	}()
-	// Nodes may report that they are ready and serve nothing. One client alone confirms it, since many at
-	// once can overload a correct store.
+	// Nodes may report that they are ready but serve no request. Confirm that with a single client, since many
+	// concurrent clients can overload a correct store.
 	var failed *failure
 	writes := slices.DeleteFunc(catalog.ProbeKinds(s.Plan.Load), history.Kind.IsRead)
 	switch {
@@ -72,7 +72,7 @@ func (g *generatedLoad) readBack(ctx context.Context, within time.Duration, sett
 	case len(back.Missing) > 0:
 		failed, err = g.confirm(ctx, s.spec(), run.AtReads, g.workload.Final(back.Missing[0]))
 		record(failed)
-		if failed == nil && err == nil { // the store serves one client, so that one reads the rest
+		if failed == nil && err == nil { // the store serves a single client, so read the remaining keys with one
 			rest, err := g.ReadBack(ctx, s.spec(), back.Missing, within)
 			if err != nil {
 				return fmt.Errorf("final reads: %w", err)
@@ -87,8 +87,8 @@ func (g *generatedLoad) readBack(ctx context.Context, within time.Duration, sett
 	return err
 }
 
-// confirmRequests probes each request of an HTTP load that has stopped working. One of them may need a backend that
-// the others do not.
+// confirmRequests probes each request of an HTTP load that has stopped working. Each is probed separately, because one
+// request may need a backend that the others do not.
 func (g *generatedLoad) confirmRequests(ctx context.Context, record func(*failure)) error {
 	keys, err := stoppedWorking(g.s.path(run.SpoolFile))
 	if err != nil {
@@ -139,7 +139,7 @@ func stoppedWorking(spool string) (map[history.Kind]string, error) {
 	return stopped, nil
 }
 
-// confirm sends one request with one client, again and again, and returns a failure if it never succeeds.
+// confirmServing retries one request with a single client, and returns a failure if the request never succeeds.
 func (g *generatedLoad) confirm(
 	ctx context.Context, spec workload.Spec, stage run.Stage, req history.Request,
 ) (*failure, error) {
