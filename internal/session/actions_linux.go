@@ -45,19 +45,19 @@ func (s *session) playActions(ctx context.Context) error {
 		s.nemesis.AwaitTriggers(ctx)
 	}()
 	defer func() { <-done }()
-	end, ok := extensible(s.Plan)
+	end, ok := extensiblePhase(s.Plan)
 	if !ok || s.Pair != nil {
 		return nil
 	}
 	waiting, stop := context.WithCancel(ctx)
 	defer stop()
 	go func() { <-done; stop() }()
-	if !s.line.Wait(waiting, func() time.Duration { return s.line.At(end.End) - holdAhead }) {
+	if !s.timeline.Wait(waiting, func() time.Duration { return s.timeline.At(end.End) - holdAhead }) {
 		return nil
 	}
-	s.holding.Lock()
-	defer s.holding.Unlock()
-	due := s.line.At(end.End)
+	s.holdMu.Lock()
+	defer s.holdMu.Unlock()
+	due := s.timeline.At(end.End)
 	waiter := "actions"
 	if s.Plan.HasTriggers() {
 		waiter = "triggers"
@@ -76,7 +76,7 @@ func (s *session) playActions(ctx context.Context) error {
 
 // extensiblePhase returns the phase that can be extended for late actions. That is the phase before the recovery, or
 // the recovery itself if extending the earlier phase would also extend a fault or a load entry.
-func extensible(p *plan.Plan) (plan.Phase, bool) {
+func extensiblePhase(p *plan.Plan) (plan.Phase, bool) {
 	for _, phase := range p.Phases {
 		later := func(t time.Duration) bool { return t >= phase.End }
 		if (len(p.Actions) > 0 || p.HasTriggers()) &&

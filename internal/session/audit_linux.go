@@ -13,7 +13,7 @@ import (
 
 // auditSpec returns the settings for the load generator's audit of a plan's store. hasLeader is true if the nodes
 // report a leader.
-func auditSpec(p *plan.Plan, g *run.Guarantees, led bool) workload.AuditSpec {
+func auditSpec(p *plan.Plan, g *run.Guarantees, hasLeader bool) workload.AuditSpec {
 	var linearizable, durable, timed bool
 	for _, e := range p.Expect {
 		switch s, _ := expect.Parse(e.Text); s.Check { // cannot fail: the scenario was validated
@@ -26,12 +26,12 @@ func auditSpec(p *plan.Plan, g *run.Guarantees, led bool) workload.AuditSpec {
 		}
 	}
 	a := workload.AuditSpec{Replicated: p.Target.Nodes > 1}
-	a.EveryWrite = a.Replicated && !led && (durable || linearizable) && !timed
+	a.EveryWrite = a.Replicated && !hasLeader && (durable || linearizable) && !timed
 	if g == nil || cmp.Or(p.Load.Kind, catalog.Default) != catalog.Default {
 		return a
 	}
 	stale := g.Consistency.Promised == run.PromisedNo
-	a.Lagging = stale || a.Replicated && (!led || g.Consistency.Promised != run.PromisedYes)
+	a.Lagging = stale || a.Replicated && (!hasLeader || g.Consistency.Promised != run.PromisedYes)
 	// For a built-in target, stale reads are reported unless the scenario expects only durability.
 	a.Converge = stale && !linearizable && (durable || p.Target.Program != nil)
 	return a
@@ -43,48 +43,48 @@ func (s *session) hasLeader() bool {
 }
 
 // A lossDetector converts a run's events into notices that mark, for the load's audit, when writes may have been lost.
-type lossWatch struct {
-	replicated, led bool
-	open            map[string]bool // active faults, and nodes that exited and are not ready yet
-	failedOver      bool            // the leader has changed since active was last empty
+type lossDetector struct {
+	replicated, hasLeader bool
+	active                map[string]bool // active faults, and nodes that exited and are not ready yet
+	failedOver            bool            // the leader has changed since active was last empty
 }
 
 // notice returns the audit notice for an event. It returns false if the event is irrelevant to the audit.
-func (w *lossWatch) notice(e run.Event) (workload.Notice, bool) {
+func (w *lossDetector) notice(e run.Event) (workload.Notice, bool) {
 	var loss bool
-	unannounced := w.replicated && !w.led // without leader events, assume that any fault causes a failover
+	silentFailover := w.replicated && !w.hasLeader // without leader events, assume that any fault causes a failover
 	switch e.Type {
 	case run.NodeExited:
-		w.open["node "+e.Node] = true
+		w.active["node "+e.Node] = true
 		loss = true
 	case run.NodeReady:
-		loss = w.replicated && w.open["node "+e.Node] // other replicas served the reads while this node was down
-		delete(w.open, "node "+e.Node)
+		loss = w.replicated && w.active["node "+e.Node] // other replicas served the reads while this node was down
+		delete(w.active, "node "+e.Node)
 	case run.LeaderChanged:
 		w.failedOver = true
 		loss = w.replicated && e.Node != ""
 	case run.FaultFired:
-		w.open[e.Fault] = true
-		loss = unannounced
+		w.active[e.Fault] = true
+		loss = silentFailover
 	case run.FaultHealed, run.FaultFailed:
-		delete(w.open, e.Fault)
-		loss = unannounced || w.replicated && w.failedOver // a deposed leader discards its writes
+		delete(w.active, e.Fault)
+		loss = silentFailover || w.replicated && w.failedOver // a deposed leader discards its writes
 	case run.ActionStarted, run.ActionEnded:
-		loss = unannounced
+		loss = silentFailover
 	default:
 		return workload.Notice{}, false
 	}
-	w.failedOver = w.failedOver && len(w.open) > 0
-	return workload.Notice{Loss: loss, Faulty: len(w.open) > 0}, true
+	w.failedOver = w.failedOver && len(w.active) > 0
+	return workload.Notice{Loss: loss, Faulty: len(w.active) > 0}, true
 }
 
 // forwardEvents passes all further events to the load's audit and to the heal tracker.
-func (s *session) follow() {
-	s.heals = newHeals(s.Plan)
-	w := &lossWatch{replicated: s.audit.Replicated, led: s.hasLeader(), open: map[string]bool{}}
+func (s *session) forwardEvents() {
+	s.heals = newHealTracker(s.Plan)
+	w := &lossDetector{replicated: s.audit.Replicated, hasLeader: s.hasLeader(), active: map[string]bool{}}
 	a, audits := s.load.(auditor)
-	s.follower.Store(new(func(e run.Event) {
-		s.heals.take(e)
+	s.eventHook.Store(new(func(e run.Event) {
+		s.heals.onEvent(e)
 		if n, ok := w.notice(e); ok && audits {
 			a.Notify(n)
 		}
@@ -93,8 +93,8 @@ func (s *session) follow() {
 
 // onEvent is the event log's watch function. It is never called concurrently.
 func (s *session) onEvent(e run.Event) {
-	s.noteChange(e)
-	if f := s.follower.Load(); f != nil {
+	s.noteDisturbance(e)
+	if f := s.eventHook.Load(); f != nil {
 		(*f)(e)
 	}
 	if s.Event != nil {

@@ -13,7 +13,7 @@ import (
 	"brownout/internal/testbed"
 )
 
-func TestWhichEventsMayLoseWrites(t *testing.T) {
+func TestLossDetectorFlagsEventsThatMayLoseWrites(t *testing.T) {
 	for _, tt := range []struct {
 		name            string
 		replicated, led bool
@@ -28,7 +28,7 @@ func TestWhichEventsMayLoseWrites(t *testing.T) {
 		{"heal after a failover", true, true, run.LeaderChanged, run.FaultHealed, true},
 		{"heal without a leader probe", true, false, run.Note, run.FaultHealed, true},
 	} {
-		w := lossWatch{replicated: tt.replicated, led: tt.led, open: map[string]bool{"f1": true}}
+		w := lossDetector{replicated: tt.replicated, hasLeader: tt.led, active: map[string]bool{"f1": true}}
 		w.notice(run.Event{Type: tt.before, Node: "n1"})
 		if n, _ := w.notice(run.Event{Type: tt.event, Node: "n1", Fault: "f1"}); n.Loss != tt.want {
 			t.Errorf("%s: loss %t, want %t", tt.name, n.Loss, tt.want)
@@ -36,19 +36,19 @@ func TestWhichEventsMayLoseWrites(t *testing.T) {
 	}
 }
 
-type endingLoad struct {
+type endRecordingLoad struct {
 	loadSource
 	end time.Duration
 }
 
-func (l *endingLoad) EndAt(_ context.Context, end time.Duration) error {
+func (l *endRecordingLoad) EndAt(_ context.Context, end time.Duration) error {
 	l.end = end
 	return nil
 }
 
 func TestRecoveryStartsAtTheLastHealAndKeepsItsLength(t *testing.T) {
 	const planned, length = time.Minute, 4 * time.Second
-	for late, want := range map[time.Duration]time.Duration{healSlip / 2: planned, 2 * length: planned + 2*length} {
+	for late, want := range map[time.Duration]time.Duration{healTolerance / 2: planned, 2 * length: planned + 2*length} {
 		synctest.Test(t, func(t *testing.T) {
 			recovery := plan.Phase{Name: "recovery", Start: planned, End: planned + length}
 			p := &plan.Plan{Faults: []plan.Fault{{ID: "f1", End: planned}}, Phases: []plan.Phase{recovery}}
@@ -57,12 +57,12 @@ func TestRecoveryStartsAtTheLastHealAndKeepsItsLength(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer events.Close()
-			c, load := clock.At(clock.Raw()), &endingLoad{}
+			c, load := clock.At(clock.Raw()), &endRecordingLoad{}
 			s := &session{
-				Options: Options{Plan: p}, lasted: p, line: clock.NewLine(c), heals: newHeals(p), load: load, events: events,
+				Options: Options{Plan: p}, actualPlan: p, timeline: clock.NewLine(c), heals: newHealTracker(p), load: load, events: events,
 			}
 			time.AfterFunc(time.Until(c.Time(planned+late)), func() {
-				s.heals.take(run.Event{Type: run.FaultHealed, Fault: "f1", T: int64(planned + late)})
+				s.heals.onEvent(run.Event{Type: run.FaultHealed, Fault: "f1", T: int64(planned + late)})
 			})
 			if start, err := s.awaitPhase(t.Context(), recovery); err != nil || start != want || load.end != want+length {
 				t.Errorf("healed %v late: recovery from %v to %v, %v; want from %v", late, start, load.end, err, want)

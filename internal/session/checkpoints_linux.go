@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	checkWithin = time.Second           // time for replicas under load to report their digests at the same index
-	checkEvery  = 20 * time.Millisecond // time between two polls of the nodes
-	healthEvery = 10 * time.Millisecond // time between two polls of the load's health
-	backWithin  = 8 * time.Second       // additional time under load after the recovery timeout
+	digestTimeout      = time.Second           // time for replicas under load to report their digests at the same index
+	nodePollInterval   = 20 * time.Millisecond // time between two polls of the nodes
+	healthPollInterval = 10 * time.Millisecond // time between two polls of the load's health
+	recoveryGrace      = 8 * time.Second       // additional time under load after the recovery timeout
 )
 
 // errNotRecovered ends a run whose nodes had not recovered at a checkpoint.
-var errNotBack = errors.New("the nodes had not recovered at a checkpoint")
+var errNotRecovered = errors.New("the nodes had not recovered at a checkpoint")
 
 // checkpoint returns as soon as the store has recovered from a trial: it serves the clients, and all replicas apply new
 // writes and are equal. Otherwise checkpoint returns an error that ends the trials, since the faults of a further trial
@@ -29,26 +29,26 @@ func (s *session) checkpoint(ctx context.Context) error {
 		s.awaitServing(ctx)
 		return nil
 	}
-	waiting, cancel := context.WithTimeout(ctx, s.Trials.Recover+backWithin)
+	waiting, cancel := context.WithTimeout(ctx, s.Trials.Recover+recoveryGrace)
 	defer cancel()
 	s.load.Health(waiting, began, began)
 	first := s.cluster.Statuses(waiting)
 	s.awaitSteady(waiting, began)
 	last := first
 	keyed := s.Plan.Load.Source().Keyed
-	back := s.poll(waiting, checkEvery, func() bool {
+	recovered := s.poll(waiting, nodePollInterval, func() bool {
 		if now := s.cluster.Statuses(waiting); waiting.Err() == nil {
 			last = now
 		}
-		return wentOn(first, last, keyed) && (!keyed || s.load.Health(waiting, began, s.clock.Now()).Served)
+		return madeProgress(first, last, keyed) && (!keyed || s.load.Health(waiting, began, s.clock.Now()).Served)
 	})
 	switch {
 	case ctx.Err() != nil:
 	case s.compareUnderLoad(ctx):
 		return errViolated
-	case !back:
-		s.events.Emit(run.Event{T: int64(began), Type: run.NodesNotBack, Text: "applied: " + applied(last)})
-		return errNotBack
+	case !recovered:
+		s.events.Emit(run.Event{T: int64(began), Type: run.NodesNotBack, Text: "applied: " + formatApplied(last)})
+		return errNotRecovered
 	}
 	return nil
 }
@@ -59,18 +59,18 @@ func (s *session) awaitServing(ctx context.Context) { s.awaitSteady(ctx, s.clock
 // awaitSteady waits until the load has been steady since the given time. It gives up silently after the recovery
 // timeout, because some loads always have errors, and the judge detects a hang.
 func (s *session) awaitSteady(ctx context.Context, since time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, s.Trials.Recover+checkWithin)
+	ctx, cancel := context.WithTimeout(ctx, s.Trials.Recover+digestTimeout)
 	defer cancel()
-	s.poll(ctx, healthEvery, func() bool { return s.load.Health(ctx, since, s.clock.Now()).Steady })
+	s.poll(ctx, healthPollInterval, func() bool { return s.load.Health(ctx, since, s.clock.Now()).Steady })
 }
 
 // poll calls cond at each interval, and reports whether it returned true before ctx ended or a member stopped running.
-func (s *session) poll(ctx context.Context, every time.Duration, holds func() bool) bool {
+func (s *session) poll(ctx context.Context, interval time.Duration, cond func() bool) bool {
 	gone := func(n *cluster.Node) bool { return !n.Running() && n.Membership() == cluster.Member }
-	tick := time.NewTicker(every)
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for ; ctx.Err() == nil && !slices.ContainsFunc(s.cluster.Nodes(), gone); <-tick.C {
-		if holds() {
+		if cond() {
 			return true
 		}
 	}
@@ -80,14 +80,14 @@ func (s *session) poll(ctx context.Context, every time.Duration, holds func() bo
 // madeProgress reports whether all nodes are ready now, and have reached the highest index that any node of their
 // replica set had applied before. If writes is set, they must have passed that index. If the target reports no index,
 // being ready is enough.
-func wentOn(before, now []cluster.Status, writes bool) bool {
-	most := map[string]uint64{} // highest applied index, by replica set
+func madeProgress(before, now []cluster.Status, writes bool) bool {
+	highest := map[string]uint64{} // highest applied index, by replica set
 	for _, st := range before {
-		most[st.Set] = max(most[st.Set], st.Applied)
+		highest[st.Set] = max(highest[st.Set], st.Applied)
 	}
-	writes = writes && len(most) == 1 // with several replica sets, the load may not reach every set
+	writes = writes && len(highest) == 1 // with several replica sets, the load may not reach every set
 	return !slices.ContainsFunc(now, func(st cluster.Status) bool {
-		behind := st.Applied < most[st.Set] || writes && st.Applied > 0 && st.Applied == most[st.Set]
+		behind := st.Applied < highest[st.Set] || writes && st.Applied > 0 && st.Applied == highest[st.Set]
 		return !st.Ready || behind && !st.Absent
 	})
 }

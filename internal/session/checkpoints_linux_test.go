@@ -6,7 +6,7 @@ import (
 	"brownout/cluster"
 )
 
-func TestNodesWentOn(t *testing.T) {
+func TestMadeProgress(t *testing.T) {
 	at := func(indexes ...uint64) (out []cluster.Status) {
 		for _, i := range indexes {
 			out = append(out, cluster.Status{Ready: true, Applied: i})
@@ -24,7 +24,7 @@ func TestNodesWentOn(t *testing.T) {
 		{"no indexes", at(0, 0), at(0, 0), true},
 		{"one is not ready", at(0, 0), append(at(0), cluster.Status{}), false},
 	} {
-		if got := wentOn(tt.before, tt.now, true); got != tt.want {
+		if got := madeProgress(tt.before, tt.now, true); got != tt.want {
 			t.Errorf("%s: %v", tt.name, got)
 		}
 	}

@@ -20,15 +20,15 @@ import (
 )
 
 // rolesInterval is how often the nodes' roles are checked for changes to send to the load generator.
-const rolesEvery = 25 * time.Millisecond
+const rolesInterval = 25 * time.Millisecond
 
 // A generatedLoad is the [loadSource] of brownout's own clients.
 type generatedLoad struct {
 	*workload.Generator
-	s          *session
-	workload   catalog.Workload
-	programs   bool // the clients are the user's own programs
-	unanswered bool // some operations of the load did not succeed; set when Run returns
+	s            *session
+	workload     catalog.Workload
+	userPrograms bool // the clients are the user's own programs
+	hadFailures  bool // some operations of the load did not succeed; set when Run returns
 }
 
 // newGeneratedLoad starts the load generator.
@@ -38,7 +38,7 @@ func newGeneratedLoad(ctx context.Context, s *session) (loadSource, error) {
 		return nil, fmt.Errorf("start load generator: %w", err)
 	}
 	entry := testbed.EntryOf(s.Plan, s.cluster)
-	g := &generatedLoad{Generator: generator, s: s, programs: entry.Protocol == program.Lines}
+	g := &generatedLoad{Generator: generator, s: s, userPrograms: entry.Protocol == program.Lines}
 	g.workload, _ = catalog.For(s.Plan.Load) // Prepare reports an unknown workload
 	s.audit = auditSpec(s.Plan, s.manifest.Target.Guarantees, s.hasLeader())
 	g.OnKeys(func(p workload.KeyProgress) {
@@ -49,14 +49,14 @@ func newGeneratedLoad(ctx context.Context, s *session) (loadSource, error) {
 	if entry.Replicas || s.readsReplicas {
 		g.AnswerRoles(testbed.LeaderOf(s.cluster))
 	}
-	if g.programs || s.Plan.ChangesMembers() || s.Plan.ChangesAddresses() {
+	if g.userPrograms || s.Plan.ChangesMembers() || s.Plan.ChangesAddresses() {
 		go g.sendRoles()
 	}
 	return g, nil
 }
 
 func (g *generatedLoad) Prepare(ctx context.Context) error {
-	if err := g.Dial(ctx, g.s.spec()); err != nil {
+	if err := g.Dial(ctx, g.s.loadSpec()); err != nil {
 		return fmt.Errorf("create clients: %w", err)
 	}
 	if err := g.firstWrite(ctx); err != nil {
@@ -69,14 +69,14 @@ func (g *generatedLoad) Prepare(ctx context.Context) error {
 }
 
 func (g *generatedLoad) Run(ctx context.Context) (workload.Report, error) {
-	report, err := g.Generator.Run(ctx, g.s.spec())
-	g.unanswered = report.Fail+report.Unknown > 0
+	report, err := g.Generator.Run(ctx, g.s.loadSpec())
+	g.hadFailures = report.Fail+report.Unknown > 0
 	return report, err
 }
 
 func (g *generatedLoad) CPUTime() time.Duration {
 	sum := telemetry.CPUTime(g.PID())
-	if g.programs {
+	if g.userPrograms {
 		sum += g.ProgramsCPU()
 	}
 	return sum
@@ -89,15 +89,15 @@ var errNoFirstWrite = errors.New("no write was acknowledged and read back")
 // is checked through the proxy or at the replicas.
 func (g *generatedLoad) firstWrite(ctx context.Context) error {
 	s := g.s
-	within := cmp.Or(s.Plan.Target.StartTimeout, recoverWithin)
+	timeout := cmp.Or(s.Plan.Target.StartTimeout, minRecoveryTimeout)
 	wait := cluster.StartWait(s.events.Emit, "the first write")
-	first, err := g.FirstWrite(ctx, s.spec(), within)
+	first, err := g.FirstWrite(ctx, s.loadSpec(), timeout)
 	wait.End()
 	if err != nil {
 		return fmt.Errorf("first write: %w", err)
 	}
 	if r := first.Refusal; r != nil {
-		return fmt.Errorf("%w within %v (target.start_timeout): %s%s", errNoFirstWrite, within, r.Error,
+		return fmt.Errorf("%w within %v (target.start_timeout): %s%s", errNoFirstWrite, timeout, r.Error,
 			s.lastLogLine(cmp.Or(r.Node, s.firstNode())))
 	}
 	s.readsReplicas = first.AtReplicas
@@ -131,7 +131,7 @@ func (g *generatedLoad) preload(ctx context.Context) error {
 	}
 	s.note("preload    writing %d keys", s.Plan.Load.Keys)
 	began := time.Now()
-	if err := g.Preload(ctx, s.spec()); err != nil {
+	if err := g.Preload(ctx, s.loadSpec()); err != nil {
 		return err
 	}
 	s.note("preload    %d keys written in %v", s.Plan.Load.Keys, time.Since(began).Round(time.Millisecond))
@@ -146,17 +146,17 @@ func (g *generatedLoad) preload(ctx context.Context) error {
 func (g *generatedLoad) calibrate(ctx context.Context) error {
 	s := g.s
 	l := s.Plan.Load
-	s.max = s.Calibrated
-	s.rate = cmp.Or(l.Rate, s.max*l.OfMax)
-	if !l.NeedsMax() || s.max > 0 {
+	s.maxRate = s.Calibrated
+	s.rate = cmp.Or(l.Rate, s.maxRate*l.OfMax)
+	if !l.NeedsMax() || s.maxRate > 0 {
 		return nil
 	}
-	s.note("calibrate  closed loop for %v", calibrateFor)
-	max, err := g.Calibrate(ctx, s.spec(), calibrateFor)
+	s.note("calibrate  closed loop for %v", calibrationTime)
+	max, err := g.Calibrate(ctx, s.loadSpec(), calibrationTime)
 	if err != nil {
 		return fmt.Errorf("calibrate load: %w", err)
 	}
-	s.max = max
+	s.maxRate = max
 	s.rate = cmp.Or(l.Rate, max*l.OfMax)
 	return nil
 }
@@ -165,7 +165,7 @@ func (g *generatedLoad) calibrate(ctx context.Context) error {
 // generator exits.
 func (g *generatedLoad) sendRoles() {
 	s := g.s
-	tick := time.NewTicker(rolesEvery)
+	tick := time.NewTicker(rolesInterval)
 	defer tick.Stop()
 	for sent := []workload.Node(nil); ; {
 		select {

@@ -19,10 +19,10 @@ import (
 
 // A storeFailure describes a store that did not start or did not recover. The judge decides whether the store is at
 // fault.
-type failure struct{ run.FailureData }
+type storeFailure struct{ run.FailureData }
 
 // add records the state of a node, unless a state is already recorded for it.
-func (f *failure) add(node, state string) {
+func (f *storeFailure) add(node, state string) {
 	if !slices.ContainsFunc(f.Nodes, func(n run.FailedNode) bool { return n.Node == node }) {
 		f.Nodes = append(f.Nodes, run.FailedNode{Node: node, State: run.FirstLine(state)})
 	}
@@ -40,23 +40,23 @@ func errorLine(err error) string {
 
 // isStoreError reports whether an error means only that nodes of the store are not ready. Auxiliary nodes count as part
 // of the testbed, not of the store.
-func byStore(err error) bool {
+func isStoreError(err error) bool {
 	e, ok := errors.AsType[*cluster.NotReadyError](err)
 	return ok && !e.Auxiliary && cluster.OnlyNotReady(err)
 }
 
 // startCluster brings the cluster up, and records a failure if the store never becomes ready.
-func (s *session) start(ctx context.Context, cfg cluster.Config) error {
-	measured, err := s.watchWait(ctx)
+func (s *session) startCluster(ctx context.Context, cfg cluster.Config) error {
+	endMeasurement, err := s.measureStarvation(ctx)
 	if err != nil {
 		return err
 	}
-	defer measured(nil)
+	defer endMeasurement(nil)
 	s.cluster, err = cluster.Up(ctx, cfg)
 	// Do not blame the store if the readiness probe has never matched, since the probe itself may be wrong. After the
 	// load, the probe is known to work.
-	if e, _ := errors.AsType[*cluster.NotReadyError](err); byStore(err) && !e.Unmatched && ctx.Err() == nil {
-		f := &failure{run.FailureData{Stage: run.AtStart}}
+	if e, _ := errors.AsType[*cluster.NotReadyError](err); isStoreError(err) && !e.Unmatched && ctx.Err() == nil {
+		f := &storeFailure{run.FailureData{Stage: run.AtStart}}
 		if e.Node != "" {
 			f.add(e.Node, strings.TrimPrefix(errorLine(e), e.Node+" "))
 		} else if e.Group != nil && e.Group.Rivals() != nil {
@@ -64,7 +64,7 @@ func (s *session) start(ctx context.Context, cfg cluster.Config) error {
 		} else {
 			f.add(s.firstNode(), "runs, but "+errorLine(e))
 		}
-		measured(&f.FailureData)
+		endMeasurement(&f.FailureData)
 		s.recordFailure(f)
 	} else if e, ok := testbed.StepFailure(s.Plan.Target, err); ok && ctx.Err() == nil {
 		s.events.Emit(e)
@@ -83,7 +83,7 @@ func (s *session) markLogs(ctx context.Context) {
 	const early = 50 * time.Millisecond
 	byStart := func(a, b plan.Fault) int { return cmp.Compare(a.Start, b.Start) }
 	for _, f := range slices.SortedFunc(slices.Values(s.Plan.Faults), byStart) {
-		if !s.line.Wait(ctx, func() time.Duration { return s.line.At(f.Start) - early }) {
+		if !s.timeline.Wait(ctx, func() time.Duration { return s.timeline.At(f.Start) - early }) {
 			return
 		}
 		s.markLogsNow()
@@ -91,26 +91,26 @@ func (s *session) markLogs(ctx context.Context) {
 }
 
 func (s *session) markLogsNow() {
-	if s.marks == nil {
-		s.marks = map[string][]nodelog.Mark{}
+	if s.logMarks == nil {
+		s.logMarks = map[string][]nodelog.Mark{}
 	}
 	for _, n := range s.cluster.Nodes() {
-		s.marks[n.Name()] = append(s.marks[n.Name()], nodelog.Of(os.DirFS(s.Dir), n.Name()).End())
+		s.logMarks[n.Name()] = append(s.logMarks[n.Name()], nodelog.Of(os.DirFS(s.Dir), n.Name()).End())
 	}
 }
 
 // recordFailure adds excerpts of the nodes' logs to f and emits the event. Nodes that logged an error are listed first.
-func (s *session) recordFailure(f *failure) {
-	var loud, silent []run.FailedNode
+func (s *session) recordFailure(f *storeFailure) {
+	var withError, withoutError []run.FailedNode
 	for _, n := range f.Nodes {
-		n = nodelog.Of(os.DirFS(s.Dir), n.Node).Failed(n.Node, n.State, s.marks[n.Node])
+		n = nodelog.Of(os.DirFS(s.Dir), n.Node).Failed(n.Node, n.State, s.logMarks[n.Node])
 		if n.FirstError != "" {
-			loud = append(loud, n)
+			withError = append(withError, n)
 		} else {
-			silent = append(silent, n)
+			withoutError = append(withoutError, n)
 		}
 	}
-	f.Nodes = append(loud, silent...)
+	f.Nodes = append(withError, withoutError...)
 	first := f.Nodes[0]
 	text := first.Node + " " + first.State
 	if rivals := run.Rivals(f.Nodes); rivals != nil {
@@ -121,8 +121,8 @@ func (s *session) recordFailure(f *failure) {
 
 // notReadyFailure returns a failure that lists the nodes that are not ready or do not agree on a leader. It returns nil
 // if there are none.
-func notReady(st []cluster.Status) *failure {
-	f := &failure{run.FailureData{Stage: run.AtReady}}
+func notReadyFailure(st []cluster.Status) *storeFailure {
+	f := &storeFailure{run.FailureData{Stage: run.AtReady}}
 	for _, s := range st {
 		switch {
 		case errors.Is(s.Err, cluster.ErrNotRunning):
@@ -146,7 +146,7 @@ func notReady(st []cluster.Status) *failure {
 
 // addDisagreement adds the nodes that all claim to be the group's leader. If there are no such rivals, it adds every
 // node of the group, which has no common leader.
-func (f *failure) addDisagreement(g cluster.ReplicaGroup) {
+func (f *storeFailure) addDisagreement(g cluster.ReplicaGroup) {
 	rivals := g.Rivals()
 	for _, s := range g.Statuses {
 		if rivals == nil {
@@ -158,7 +158,7 @@ func (f *failure) addDisagreement(g cluster.ReplicaGroup) {
 }
 
 // A catchUpTracker records when the applied index of each replica last changed.
-type catchUp map[replicaID]lastChange
+type catchUpTracker map[replicaID]lastChange
 
 type replicaID struct {
 	node  string
@@ -173,8 +173,8 @@ type lastChange struct {
 // laggingReplicas returns a failure that lists the replicas whose applied index differs from their leader's, or from
 // the highest index if there is no leader. stuckFor is the longest time for which one of them has not advanced. Call it
 // only if some replica differs or does not respond.
-func (c catchUp) behind(st []cluster.Status, now time.Time) (f *failure, stuckFor time.Duration) {
-	f = &failure{run.FailureData{Stage: run.AtCatchUp}}
+func (c catchUpTracker) laggingReplicas(st []cluster.Status, now time.Time) (f *storeFailure, stuckFor time.Duration) {
+	f = &storeFailure{run.FailureData{Stage: run.AtCatchUp}}
 	for _, g := range cluster.ReplicaGroups(st) {
 		all := g.Copies()
 		if len(all) == 0 {

@@ -10,22 +10,22 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestOnlyANodeThatIsNotReadyIsTheStoresFailure(t *testing.T) {
+func TestIsStoreErrorMatchesOnlyUnreadyStoreNodes(t *testing.T) {
 	node := &cluster.NotReadyError{Node: "n1", Err: errors.New("n1 is not ready")}
 	cache := &cluster.NotReadyError{Node: cluster.CacheName, Auxiliary: true, Err: errors.New("cache is not ready")}
-	ours := errors.New("mount failed")
+	testbedErr := errors.New("mount failed")
 	for err, want := range map[error]bool{
-		nil: false, ours: false, node: true, cache: false,
-		fmt.Errorf("f1: heal: %w", errors.Join(node, node)): true,
-		fmt.Errorf("f1: heal: %w", errors.Join(node, ours)): false,
+		nil: false, testbedErr: false, node: true, cache: false,
+		fmt.Errorf("f1: heal: %w", errors.Join(node, node)):       true,
+		fmt.Errorf("f1: heal: %w", errors.Join(node, testbedErr)): false,
 	} {
-		if got := byStore(err); got != want {
+		if got := isStoreError(err); got != want {
 			t.Errorf("%v: by the store: %v", err, got)
 		}
 	}
 }
 
-func TestNodesThatAreNotReady(t *testing.T) {
+func TestNotReadyFailureDescribesNodeState(t *testing.T) {
 	follows := func(node, leader string) cluster.Status {
 		return cluster.Status{Node: node, Ready: true, Role: cluster.RoleFollower, Leader: leader}
 	}
@@ -44,7 +44,7 @@ func TestNodesThatAreNotReady(t *testing.T) {
 		},
 	} {
 		got := ""
-		if f := notReady(st); f != nil {
+		if f := notReadyFailure(st); f != nil {
 			got = f.Nodes[0].Node + " " + f.Nodes[0].State
 		}
 		if got != want {
@@ -53,8 +53,8 @@ func TestNodesThatAreNotReady(t *testing.T) {
 	}
 }
 
-func TestAReplicaThatAdvancesIsNotStuck(t *testing.T) {
-	c, zero := catchUp{}, time.Now()
+func TestLaggingReplicaIsNotStuckWhileItAdvances(t *testing.T) {
+	c, zero := catchUpTracker{}, time.Now()
 	for i, tt := range []struct {
 		leader, follower uint64
 		stuck            time.Duration
@@ -63,22 +63,22 @@ func TestAReplicaThatAdvancesIsNotStuck(t *testing.T) {
 			{Node: "n1", Role: cluster.RoleLeader, Applied: tt.leader},
 			{Node: "n2", Applied: tt.follower},
 		}
-		f, stuck := c.behind(st, zero.Add(time.Duration(i)*time.Second))
+		f, stuck := c.laggingReplicas(st, zero.Add(time.Duration(i)*time.Second))
 		if stuck != tt.stuck || len(f.Nodes) != 1 || f.Nodes[0].Node != "n2" {
 			t.Errorf("after %d s: stuck for %v, want %v; %+v", i, stuck, tt.stuck, f.Nodes)
 		}
 	}
 }
 
-func TestPatienceFollowsTimeoutsAndOutages(t *testing.T) {
+func TestRecoveryTimeoutGrowsWithFailoverTimeAndOutageLength(t *testing.T) {
 	etcd := plan.Target{Kind: "etcd", StartTimeout: time.Hour}
 	for want, p := range map[time.Duration]plan.Plan{
-		recoverWithin:    {Target: etcd, Faults: []plan.Fault{{Kind: "disk.delay", End: time.Hour}}},
-		40 * time.Second: {Target: plan.Target{Kind: "etcd", Config: map[string]string{"election": "10s"}}},
-		time.Minute:      {Target: etcd, Faults: []plan.Fault{{Kind: "net.partition", End: time.Minute}}},
-		longestOutage:    {Target: etcd, Faults: []plan.Fault{{Kind: "net.partition", End: time.Hour}}},
+		minRecoveryTimeout: {Target: etcd, Faults: []plan.Fault{{Kind: "disk.delay", End: time.Hour}}},
+		40 * time.Second:   {Target: plan.Target{Kind: "etcd", Config: map[string]string{"election": "10s"}}},
+		time.Minute:        {Target: etcd, Faults: []plan.Fault{{Kind: "net.partition", End: time.Minute}}},
+		maxCountedOutage:   {Target: etcd, Faults: []plan.Fault{{Kind: "net.partition", End: time.Hour}}},
 	} {
-		if got := patience(&p); got != want {
+		if got := recoveryTimeout(&p); got != want {
 			t.Errorf("patience %v, want %v", got, want)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestFileHashFollowsAChangedFile(t *testing.T) {
+func TestFileHashIsRecomputedWhenTheFileChanges(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "store")
 	for _, content := range []string{"one build", "the next build"} {
 		if err := os.WriteFile(path, []byte(content), 0o644); err != nil {

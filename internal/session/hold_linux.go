@@ -15,20 +15,20 @@ import (
 
 // handleHoldRequests serves [Options.HoldPhase] until ctx ends. A request extends the current phase, and the faults
 // that end with it, until the next request.
-func (s *session) holdWhenAsked(ctx context.Context) error {
+func (s *session) handleHoldRequests(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-s.HoldPhase:
 		}
-		if !s.holding.TryLock() {
+		if !s.holdMu.TryLock() {
 			s.note("cannot hold the phase: it is held until an action or a triggered fault has ended")
 			continue
 		}
 		phase, end, err := s.holdPhase(ctx)
 		if err != nil {
-			s.holding.Unlock()
+			s.holdMu.Unlock()
 			s.note("cannot hold the phase: %v", err)
 			continue
 		}
@@ -37,7 +37,7 @@ func (s *session) holdWhenAsked(ctx context.Context) error {
 		case <-s.HoldPhase:
 		}
 		err = s.releasePhase(ctx, phase, end)
-		s.holding.Unlock()
+		s.holdMu.Unlock()
 		if err != nil {
 			return err
 		}
@@ -47,7 +47,7 @@ func (s *session) holdWhenAsked(ctx context.Context) error {
 // holdPhase postpones the end of the current phase and everything after it. It returns the phase's name and its planned
 // end.
 func (s *session) holdPhase(ctx context.Context) (name string, end time.Duration, err error) {
-	now := s.line.Now()
+	now := s.timeline.Now()
 	i := slices.IndexFunc(s.Plan.Phases, func(p plan.Phase) bool { return p.Start <= now && now < p.End })
 	switch {
 	case i < 0:
@@ -60,7 +60,7 @@ func (s *session) holdPhase(ctx context.Context) (name string, end time.Duration
 		return "", 0, errors.New("timeline.load changes the load at set times; hold a phase after its last entry")
 	}
 	phase := s.Plan.Phases[i]
-	end = s.line.At(phase.End)
+	end = s.timeline.At(phase.End)
 	if err := s.hold(ctx, phase.End); err != nil {
 		return "", 0, err
 	}
@@ -82,7 +82,7 @@ func (s *session) releasePhase(ctx context.Context, name string, end time.Durati
 func (s *session) hold(ctx context.Context, from time.Duration) error {
 	err := s.load.EndAt(ctx, clock.Never)
 	if err == nil {
-		s.line.Hold(from)
+		s.timeline.Hold(from)
 	}
 	return err
 }
@@ -90,10 +90,10 @@ func (s *session) hold(ctx context.Context, from time.Duration) error {
 // release resumes a plan that was held at the clock time end, and returns the delay. It rewrites the plan file, so that
 // the file has the actual time of each phase and fault.
 func (s *session) release(ctx context.Context, end time.Duration) (time.Duration, error) {
-	longer := s.line.Release()
-	s.lasted = s.lasted.PutOff(end, longer)
-	if err := testbed.WriteFile(s.path(run.PlanFile), plan.Encode(s.lasted)); err != nil || ctx.Err() != nil {
+	longer := s.timeline.Release()
+	s.actualPlan = s.actualPlan.PutOff(end, longer)
+	if err := testbed.WriteFile(s.path(run.PlanFile), plan.Encode(s.actualPlan)); err != nil || ctx.Err() != nil {
 		return longer, err // if ctx has ended, the load is ending too and needs no new end time
 	}
-	return longer, testbed.Wrap("load", s.load.EndAt(ctx, s.line.At(s.Plan.Phases[len(s.Plan.Phases)-1].End)))
+	return longer, testbed.Wrap("load", s.load.EndAt(ctx, s.timeline.At(s.Plan.Phases[len(s.Plan.Phases)-1].End)))
 }

@@ -34,13 +34,13 @@ type auditor interface {
 // A verifier is a [loadSource] that sends requests after the load, to verify that the store has recovered.
 type verifier interface {
 	// closeClients closes the connections of the scheduled operations.
-	hangUp(ctx context.Context) error
+	closeClients(ctx context.Context) error
 	// releaseActors closes the connections of watchers, lease holders and consumers, and reports whether there were
 	// any.
 	releaseActors(ctx context.Context) bool
 	// verify does the final reads. If the store has settled but serves no request, verify passes that failure to
 	// record.
-	verify(ctx context.Context, within time.Duration, settled bool, record func(*failure)) error
+	verify(ctx context.Context, within time.Duration, settled bool, record func(*storeFailure)) error
 }
 
 // openLoad returns the plan's load source, which has sent nothing yet.

@@ -22,12 +22,12 @@ import (
 )
 
 // newManifest returns the part of a run's manifest that is known before the run starts.
-func manifest(p *plan.Plan, id, dir, exe string, argv []string) run.Manifest {
+func newManifest(p *plan.Plan, id, dir, exe string, argv []string) run.Manifest {
 	m := run.Manifest{
 		Schema: run.ManifestSchema, Run: id, Started: time.Now().Format(time.RFC3339Nano),
 		Scenario: p.Scenario, Hash: p.SHA256, Seed: p.Seed, Argv: argv, Version: p.Version,
 		Go: runtime.Version(), Modules: map[string]string{}, Binaries: map[string]string{},
-		Host: host(dir), Providers: map[string]run.Provider{}, Sysctls: sysctls(), Mechanisms: map[string]string{},
+		Host: hostInfo(dir), Providers: map[string]run.Provider{}, Sysctls: readSysctls(), Mechanisms: map[string]string{},
 	}
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, d := range info.Deps {
@@ -52,7 +52,7 @@ func networkOf(c *cluster.Cluster, n plan.Network) run.Network {
 }
 
 // recordClusterInfo adds the running cluster's network settings and CPU placement to the manifest.
-func (s *session) describe() {
+func (s *session) recordClusterInfo() {
 	p := s.cluster.Placement()
 	s.manifest.Network = networkOf(s.cluster, s.Plan.Network)
 	s.manifest.Placement = &p
@@ -65,7 +65,7 @@ func (s *session) describe() {
 	}
 }
 
-func host(dir string) run.Host {
+func hostInfo(dir string) run.Host {
 	h := run.Host{OS: runtime.GOOS, Arch: runtime.GOARCH, CPUs: runtime.NumCPU(), FileLimit: proc.FileLimit()}
 	var u unix.Utsname
 	if unix.Uname(&u) == nil {
@@ -82,14 +82,14 @@ func host(dir string) run.Host {
 	}
 	var st unix.Statfs_t
 	if unix.Statfs(dir, &st) == nil {
-		h.Filesystem = filesystem(int64(st.Type))
+		h.Filesystem = filesystemName(int64(st.Type))
 	}
 	return h
 }
 
 // filesystemName returns the name of a file system from its statfs(2) magic number, or the number in hex if it is
 // unknown.
-func filesystem(magic int64) string {
+func filesystemName(magic int64) string {
 	switch magic {
 	case unix.EXT4_SUPER_MAGIC:
 		return "ext4"
@@ -106,7 +106,7 @@ func filesystem(magic int64) string {
 }
 
 // readSysctls returns the kernel settings that affect a run's measurements. It never changes them.
-func sysctls() map[string]string {
+func readSysctls() map[string]string {
 	out := map[string]string{}
 	for _, name := range []string{
 		"kernel/sched_rt_runtime_us", "kernel/sched_rt_period_us", "vm/dirty_ratio", "vm/dirty_background_ratio",
@@ -163,7 +163,7 @@ func targetOf(t plan.Target, l plan.Load, running cluster.Target) (run.Target, e
 
 // assignRunNumber numbers the run among the runs of its scenario in the same parent directory, and writes its manifest.
 // It locks the parent directory, so that concurrent runs do not get the same number.
-func (s *session) number() error {
+func (s *session) assignRunNumber() error {
 	parent, err := os.Open(filepath.Dir(s.Dir))
 	if err != nil {
 		return err

@@ -17,12 +17,12 @@ var overheadMeters atomic.Int64
 // An overheadMeter attributes CPU time to the nodes and to the parts of the testbed. It is not safe for concurrent use:
 // until end is called, only its telemetry source may read it.
 type overheadMeter struct {
-	s     *session
-	began time.Time
-	first run.Overhead
-	total run.Overhead      // cumulative CPU times at the last reading
-	own   run.OverheadParts // CPU times of this whole process at the last reading
-	share run.OverheadParts // this run's share of the process's CPU times so far
+	s       *session
+	began   time.Time
+	first   run.Overhead
+	total   run.Overhead      // cumulative CPU times at the last reading
+	process run.OverheadParts // CPU times of this whole process at the last reading
+	share   run.OverheadParts // this run's share of the process's CPU times so far
 }
 
 func (s *session) measureOverhead() *overheadMeter {
@@ -47,7 +47,7 @@ func (m *overheadMeter) end() {
 // read returns cumulative CPU times.
 func (m *overheadMeter) read() run.Overhead {
 	c := m.s.cluster
-	o := run.Overhead{For: int64(time.Since(m.began)), Parts: m.supervisor()}
+	o := run.Overhead{For: int64(time.Since(m.began)), Parts: m.supervisorShare()}
 	for _, n := range c.Boxes() {
 		used, _ := n.Group().CPUUsage() // 0 without CPU accounting, in which case the result has no overhead ratio
 		o.Nodes += int64(used)
@@ -78,18 +78,18 @@ func (m *overheadMeter) read() run.Overhead {
 	return o
 }
 
-// supervisor returns this run's share of this process's CPU time.
-func (m *overheadMeter) supervisor() run.OverheadParts {
+// supervisorShare returns this run's share of this process's CPU time.
+func (m *overheadMeter) supervisorShare() run.OverheadParts {
 	now := run.OverheadParts{
 		Telemetry: int64(cost.Telemetry.Total()), Stacks: int64(cost.Stacks.Total()),
 		Probes: int64(cost.Probes.Total()), Supervisor: int64(cost.Rest()),
 	}
 	runs := overheadMeters.Load()
-	last := m.own.All()
+	last := m.process.All()
 	share := m.share.All()
 	for i, p := range now.All() {
 		*share[i].CPU += (*p.CPU - *last[i].CPU) / runs
 	}
-	m.own = now
+	m.process = now
 	return m.share
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // startDelay is how far in the future a run's time zero is set, so that all components are waiting when it arrives.
-const startIn = 100 * time.Millisecond
+const startDelay = 100 * time.Millisecond
 
 // A Pair lets two runs share a host for a comparison: both start at the same instant, and their loads alternate in time
 // slices. Each is otherwise a complete run.
@@ -24,16 +24,16 @@ const startIn = 100 * time.Millisecond
 type Pair struct {
 	ready [2]chan struct{} // for each run, a channel that is closed when the run is ready or has given up
 
-	mu   sync.Mutex
-	met  [2]bool // whether each run is ready or has given up
-	left bool    // one of the runs gave up before it was ready
-	zero int64
-	rate float64
-	cpu  [2]func() time.Duration
+	mu      sync.Mutex
+	arrived [2]bool // whether each run is ready or has given up
+	aborted bool    // one of the runs gave up before it was ready
+	zero    int64
+	rate    float64
+	cpu     [2]func() time.Duration
 }
 
 // errPartnerNotReady ends a run whose partner in a comparison did not become ready.
-var errAlone = errors.New("the other cluster of the comparison did not become ready")
+var errPartnerNotReady = errors.New("the other cluster of the comparison did not become ready")
 
 // NewPair changes two plans for [Options.Pair], so that their loads alternate in slices of the given length.
 func NewPair(first, second *plan.Plan, slice time.Duration) *Pair {
@@ -45,7 +45,7 @@ func NewPair(first, second *plan.Plan, slice time.Duration) *Pair {
 }
 
 // pairIndex returns 0 for the first run of a pair and 1 for the second.
-func side(p *plan.Plan) int {
+func pairIndex(p *plan.Plan) int {
 	if p.Load.Turns.Second {
 		return 1
 	}
@@ -54,23 +54,23 @@ func side(p *plan.Plan) int {
 
 // awaitSetup blocks until a run may be set up. If the load needs calibration, the second run waits for the first,
 // because a target's maximum rate can be measured only while the other target is idle.
-func (p *Pair) await(ctx context.Context, of *plan.Plan) error {
-	if side(of) == 0 || !of.Load.NeedsMax() {
+func (p *Pair) awaitSetup(ctx context.Context, runPlan *plan.Plan) error {
+	if pairIndex(runPlan) == 0 || !runPlan.Load.NeedsMax() {
 		return nil
 	}
-	return p.wait(ctx, 0)
+	return p.awaitReady(ctx, 0)
 }
 
-func (p *Pair) wait(ctx context.Context, until int) error {
+func (p *Pair) awaitReady(ctx context.Context, index int) error {
 	select {
 	case <-ctx.Done():
 		return context.Cause(ctx)
-	case <-p.ready[until]:
+	case <-p.ready[index]:
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.left {
-		return errAlone
+	if p.aborted {
+		return errPartnerNotReady
 	}
 	return nil
 }
@@ -78,41 +78,41 @@ func (p *Pair) wait(ctx context.Context, until int) error {
 // rendezvous marks a run as ready for its load, waits for the other run, and returns their common clock. If the load is
 // a share of the maximum rate, both runs get the lower of their two rates. cpu returns the CPU time that the run has
 // used.
-func (p *Pair) meet(ctx context.Context, of *plan.Plan, rate float64, cpu func() time.Duration) (clock.Clock, float64, error) {
-	i := side(of)
+func (p *Pair) rendezvous(ctx context.Context, runPlan *plan.Plan, rate float64, cpu func() time.Duration) (clock.Clock, float64, error) {
+	i := pairIndex(runPlan)
 	p.mu.Lock()
 	p.cpu[i] = cpu
-	p.met[i] = true
-	p.zero = clock.Raw() + int64(startIn) // the later run overwrites the earlier run's value
+	p.arrived[i] = true
+	p.zero = clock.Raw() + int64(startDelay) // the later run overwrites the earlier run's value
 	if p.rate == 0 || rate < p.rate {
 		p.rate = rate
 	}
 	p.mu.Unlock()
 	close(p.ready[i])
-	if err := p.wait(ctx, 1-i); err != nil {
+	if err := p.awaitReady(ctx, 1-i); err != nil {
 		return clock.Clock{}, 0, err
 	}
-	if of.Load.NeedsMax() {
+	if runPlan.Load.NeedsMax() {
 		rate = p.rate
 	}
 	return clock.At(p.zero), rate, nil
 }
 
 // leave marks a run as ended. If the run never became ready, the other run ends too.
-func (p *Pair) leave(of *plan.Plan) {
+func (p *Pair) leave(runPlan *plan.Plan) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if i := side(of); !p.met[i] {
-		p.met[i] = true
-		p.left = true
+	if i := pairIndex(runPlan); !p.arrived[i] {
+		p.arrived[i] = true
+		p.aborted = true
 		close(p.ready[i])
 	}
 }
 
 // partnerCPU returns the CPU time that the other run has used so far, which must not count as external load.
-func (p *Pair) used(of *plan.Plan) time.Duration {
+func (p *Pair) partnerCPU(runPlan *plan.Plan) time.Duration {
 	p.mu.Lock()
-	cpu := p.cpu[1-side(of)]
+	cpu := p.cpu[1-pairIndex(runPlan)]
 	p.mu.Unlock()
 	if cpu == nil {
 		return 0

@@ -14,54 +14,54 @@ import (
 )
 
 // healTolerance is how long after the planned start of the recovery a fault may heal without postponing the recovery.
-const healSlip = 200 * time.Millisecond
+const healTolerance = 200 * time.Millisecond
 
 // A healTracker tracks which of a plan's faults and actions have ended.
-type heals struct {
+type healTracker struct {
 	done   <-chan struct{} // closed when all faults and actions have ended
 	finish context.CancelFunc
 
 	mu      sync.Mutex
 	pending map[string]bool // IDs of the faults and actions that have not ended
-	last    time.Duration   // the latest end time so far
+	lastEnd time.Duration   // the latest end time so far
 }
 
-func newHeals(p *plan.Plan) *heals {
+func newHealTracker(p *plan.Plan) *healTracker {
 	ctx, finish := context.WithCancel(context.Background())
-	h := &heals{done: ctx.Done(), finish: finish, pending: map[string]bool{}}
+	h := &healTracker{done: ctx.Done(), finish: finish, pending: map[string]bool{}}
 	for _, f := range p.Faults {
 		h.pending[f.ID] = true
 	}
 	for _, a := range p.Actions {
 		h.pending[a.ID] = true
 	}
-	h.end("", 0)
+	h.markEnded("", 0)
 	return h
 }
 
-func (h *heals) take(e run.Event) {
+func (h *healTracker) onEvent(e run.Event) {
 	switch e.Type {
 	case run.FaultHealed, run.FaultFailed, run.TriggerExpired:
-		h.end(e.Fault, time.Duration(e.T))
+		h.markEnded(e.Fault, time.Duration(e.T))
 	case run.ActionEnded:
-		h.end(e.Fix, time.Duration(e.T))
+		h.markEnded(e.Fix, time.Duration(e.T))
 	}
 }
 
-func (h *heals) end(id string, at time.Duration) {
+func (h *healTracker) markEnded(id string, at time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.pending, id)
-	h.last = max(h.last, at)
+	h.lastEnd = max(h.lastEnd, at)
 	if len(h.pending) == 0 {
 		h.finish()
 	}
 }
 
-func (h *heals) latest() time.Duration {
+func (h *healTracker) latestEnd() time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.last
+	return h.lastEnd
 }
 
 // waitsForHeals reports whether a phase is the recovery, and all faults and actions are planned to end before it
@@ -79,10 +79,10 @@ func (s *session) awaitPhase(ctx context.Context, phase plan.Phase) (time.Durati
 	if s.trials != nil {
 		return s.trials.awaitPhase(ctx), nil
 	}
-	if !s.line.Wait(ctx, func() time.Duration { return s.line.At(phase.Start) }) {
+	if !s.timeline.Wait(ctx, func() time.Duration { return s.timeline.At(phase.Start) }) {
 		return 0, nil
 	}
-	planned := s.line.At(phase.Start)
+	planned := s.timeline.At(phase.Start)
 	if s.Pair != nil || !waitsForHeals(s.Plan, phase) { // the runs of a comparison share one timeline
 		return planned, nil
 	}
@@ -91,8 +91,8 @@ func (s *session) awaitPhase(ctx context.Context, phase plan.Phase) (time.Durati
 		return planned, nil
 	default:
 	}
-	s.holding.Lock()
-	defer s.holding.Unlock()
+	s.holdMu.Lock()
+	defer s.holdMu.Unlock()
 	// Hold from just after the phase's start, so that faults that end exactly at the start are still healed.
 	if err := s.hold(ctx, phase.Start+1); err != nil {
 		if ctx.Err() == nil {
@@ -104,17 +104,17 @@ func (s *session) awaitPhase(ctx context.Context, phase plan.Phase) (time.Durati
 	case <-s.heals.done:
 	case <-ctx.Done():
 	}
-	start := s.heals.latest()
-	if start < planned+healSlip {
+	start := s.heals.latestEnd()
+	if start < planned+healTolerance {
 		start = planned
 	}
-	late := s.line.ReleaseAt(start + 1)
-	s.lasted = s.lasted.PutOff(planned, late)
+	late := s.timeline.ReleaseAt(start + 1)
+	s.actualPlan = s.actualPlan.PutOff(planned, late)
 	if late > 0 {
 		s.note("recovery   starts %s later than planned, after the last fault or action", quantity.Time(int64(late)))
 	}
 	// Ignore the error if a violation has already stopped the load.
-	err := s.load.EndAt(ctx, s.line.At(phase.End))
+	err := s.load.EndAt(ctx, s.timeline.At(phase.End))
 	if ctx.Err() != nil || errors.Is(err, workload.ErrNotRunning) {
 		err = nil
 	}

@@ -33,10 +33,10 @@ func (s *session) compareUnderLoad(ctx context.Context) (differ bool) {
 	for _, set := range s.Plan.Target.Layout().Sets() {
 		peers := slices.DeleteFunc(slices.Clone(nodes), func(n *cluster.Node) bool { return n.Set() != set })
 		m := matchReplicas(ctx, peers)
-		for _, d := range m.differ {
+		for _, d := range m.mismatch {
 			s.events.Emit(stateEvent(peers[d.node].Name(), d.Digest, d.shard, len(m.groups)))
 		}
-		if m.differ != nil {
+		if m.mismatch != nil {
 			return true
 		}
 		equal = equal && m.equal()
@@ -49,23 +49,23 @@ func (s *session) compareUnderLoad(ctx context.Context) (differ bool) {
 
 // matchReplicas polls all nodes concurrently for their digests, until they are known to be equal or different, or
 // digestTimeout expires.
-func matchReplicas(ctx context.Context, nodes []*cluster.Node) *matcher {
-	ctx, cancel := context.WithTimeout(ctx, checkWithin)
+func matchReplicas(ctx context.Context, nodes []*cluster.Node) *replicaMatcher {
+	ctx, cancel := context.WithTimeout(ctx, digestTimeout)
 	defer cancel()
-	tick := time.NewTicker(checkEvery)
+	tick := time.NewTicker(nodePollInterval)
 	defer tick.Stop()
-	m := &matcher{nodes: len(nodes)}
+	m := &replicaMatcher{nodes: len(nodes)}
 	for {
 		answers := make([][]cluster.Digest, len(nodes))
-		var asked sync.WaitGroup
+		var wg sync.WaitGroup
 		for i, n := range nodes {
-			asked.Go(func() { answers[i], _ = digests(ctx, n) }) // a node that does not respond matches no other node
+			wg.Go(func() { answers[i], _ = digests(ctx, n) }) // a node that does not respond matches no other node
 		}
-		asked.Wait()
+		wg.Wait()
 		for i, shards := range answers {
 			m.add(i, shards)
 		}
-		if m.differ != nil || m.equal() {
+		if m.mismatch != nil || m.equal() {
 			return m
 		}
 		select {
@@ -78,11 +78,11 @@ func matchReplicas(ctx context.Context, nodes []*cluster.Node) *matcher {
 
 // A replicaMatcher compares replicas while they keep changing. They are rarely all at the same index at the same time,
 // so it compares any two that have reported the same index.
-type matcher struct {
-	nodes  int
-	seen   []observation
-	groups [][]int       // group number by shard and node; nodes in the same group were found equal
-	differ []observation // the first two observations that differed at the same index
+type replicaMatcher struct {
+	nodes    int
+	seen     []observation
+	groups   [][]int       // group number by shard and node; nodes in the same group were found equal
+	mismatch []observation // the first two observations that differed at the same index
 }
 
 // An observation is the digest that a node reported for a shard.
@@ -91,23 +91,23 @@ type observation struct {
 	cluster.Digest
 }
 
-func (m *matcher) add(node int, shards []cluster.Digest) {
+func (m *replicaMatcher) add(node int, shards []cluster.Digest) {
 	for shard, d := range shards {
 		if shard == len(m.groups) {
-			alone := make([]int, m.nodes)
-			for i := range alone {
-				alone[i] = i
+			singletons := make([]int, m.nodes)
+			for i := range singletons {
+				singletons[i] = i
 			}
-			m.groups = append(m.groups, alone)
+			m.groups = append(m.groups, singletons)
 		}
 		now := observation{node, shard, d}
 		for _, before := range m.seen {
 			switch {
 			case before.node == node || before.shard != shard || before.Applied != d.Applied:
 			case before.SHA256 == d.SHA256:
-				unite(m.groups[shard], before.node, node)
-			case m.differ == nil:
-				m.differ = []observation{before, now}
+				mergeGroups(m.groups[shard], before.node, node)
+			case m.mismatch == nil:
+				m.mismatch = []observation{before, now}
 			}
 		}
 		m.seen = append(m.seen, now)
@@ -115,7 +115,7 @@ func (m *matcher) add(node int, shards []cluster.Digest) {
 }
 
 // mergeGroups merges the groups that contain nodes a and b.
-func unite(groups []int, a, b int) {
+func mergeGroups(groups []int, a, b int) {
 	to := groups[a]
 	from := groups[b]
 	for i, g := range groups {
@@ -126,14 +126,14 @@ func unite(groups []int, a, b int) {
 }
 
 // equal reports whether all nodes were found equal in all shards.
-func (m *matcher) equal() bool {
+func (m *replicaMatcher) equal() bool {
 	apart := func(groups []int) bool { return slices.Min(groups) != slices.Max(groups) }
-	return m.differ == nil && len(m.groups) > 0 && !slices.ContainsFunc(m.groups, apart)
+	return m.mismatch == nil && len(m.groups) > 0 && !slices.ContainsFunc(m.groups, apart)
 }
 
 // stateEvent returns the event for a node's digest of one shard. shards is the total number of shards.
-func stateEvent(node string, of cluster.Digest, shard, shards int) run.Event {
-	d := run.ReplicaData{Applied: of.Applied, SHA256: of.SHA256}
+func stateEvent(node string, digest cluster.Digest, shard, shards int) run.Event {
+	d := run.ReplicaData{Applied: digest.Applied, SHA256: digest.SHA256}
 	if shards > 1 {
 		d.Shard = &shard
 	}
@@ -143,7 +143,7 @@ func stateEvent(node string, of cluster.Digest, shard, shards int) run.Event {
 // compareReplicas records the digest of every node's state, at the same log index if the nodes reach one in time. If
 // the nodes did not settle, they are polled only once.
 func (s *session) compareReplicas(ctx context.Context, settled bool) {
-	ctx, cancel := context.WithTimeout(ctx, boxWithin)
+	ctx, cancel := context.WithTimeout(ctx, sandboxReplyTimeout)
 	defer cancel()
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
@@ -179,9 +179,9 @@ func replicaStates(ctx context.Context, nodes []*cluster.Node) (states []run.Eve
 			firstOf[n.Set()] = shards
 		}
 		first := firstOf[n.Set()]
-		for i, one := range shards {
-			states = append(states, stateEvent(n.Name(), one, i, len(shards)))
-			same = same && len(shards) == len(first) && one.Applied == first[i].Applied
+		for i, digest := range shards {
+			states = append(states, stateEvent(n.Name(), digest, i, len(shards)))
+			same = same && len(shards) == len(first) && digest.Applied == first[i].Applied
 		}
 	}
 	return states, same

@@ -6,7 +6,7 @@ import (
 	"brownout/cluster"
 )
 
-func TestReplicasAreMatchedByIndex(t *testing.T) {
+func TestReplicaMatcherComparesDigestsAtTheSameIndex(t *testing.T) {
 	type answer struct {
 		node    int
 		applied uint64
@@ -25,7 +25,7 @@ func TestReplicasAreMatchedByIndex(t *testing.T) {
 		{"shards are not mixed up", []answer{{0, 5, "ab"}, {1, 5, "ab"}, {2, 5, "ab"}}, true, false},
 		{"one shard differs", []answer{{0, 5, "ab"}, {1, 5, "ab"}, {2, 5, "ax"}}, false, true},
 	} {
-		m := matcher{nodes: 3}
+		m := replicaMatcher{nodes: 3}
 		for _, a := range tt.answers {
 			var shards []cluster.Digest
 			for _, sum := range a.sums {
@@ -33,8 +33,8 @@ func TestReplicasAreMatchedByIndex(t *testing.T) {
 			}
 			m.add(a.node, shards)
 		}
-		if m.equal() != tt.equal || (m.differ != nil) != tt.differ {
-			t.Errorf("%s: equal %v, differ %v", tt.name, m.equal(), m.differ)
+		if m.equal() != tt.equal || (m.mismatch != nil) != tt.differ {
+			t.Errorf("%s: equal %v, differ %v", tt.name, m.equal(), m.mismatch)
 		}
 	}
 }

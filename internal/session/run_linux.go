@@ -84,11 +84,11 @@ type Options struct {
 
 // Durations and timeouts of the steps of a run.
 const (
-	calibrateFor = 3 * time.Second  // length of the closed loop that measures the maximum rate
-	readWithin   = 20 * time.Second // time limit of the final reads
-	readHasty    = 5 * time.Second  // time limit of the final reads if the nodes had not settled
-	readDown     = time.Second / 5  // time limit of the final reads if no node is running
-	boxWithin    = 5 * time.Second  // time for brownout's own processes to reply after all faults have healed
+	calibrationTime      = 3 * time.Second  // length of the closed loop that measures the maximum rate
+	finalReadTimeout     = 20 * time.Second // time limit of the final reads
+	unsettledReadTimeout = 5 * time.Second  // time limit of the final reads if the nodes had not settled
+	allDownReadTimeout   = time.Second / 5  // time limit of the final reads if no node is running
+	sandboxReplyTimeout  = 5 * time.Second  // time for brownout's own processes to reply after all faults have healed
 )
 
 // Run runs a plan. It starts the cluster, applies the load, injects and heals the faults, does the final reads and
@@ -99,7 +99,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	o.NoStacks = o.NoStacks || o.Lean
 	s := &session{Options: o}
 	if s.config, err = testbed.Config(o.Plan); err != nil {
-		return &testbed.TargetError{Err: s.located(err)}
+		return &testbed.TargetError{Err: s.withLocation(err)}
 	}
 	first := slices.IndexFunc(s.config.Groups, func(g cluster.Group) bool { return g.Serves })
 	if first < 0 {
@@ -107,16 +107,16 @@ func Run(ctx context.Context, o Options) (err error) {
 	}
 	s.target = s.config.Groups[first].Target
 	if err := testbed.FindCommands(o.Plan); err != nil {
-		return &testbed.TargetError{Err: s.located(err)}
+		return &testbed.TargetError{Err: s.withLocation(err)}
 	}
 	if err := s.prepareActions(); err != nil {
-		return &testbed.TargetError{Err: s.located(err)}
+		return &testbed.TargetError{Err: s.withLocation(err)}
 	}
 	if s.Pair != nil && s.Plan.HasTriggers() {
 		return &testbed.TargetError{Err: errors.New("when: the two runs of a comparison share one timeline, " +
 			"so their faults need fixed times; write at in place of when")}
 	}
-	if err := s.open(); err != nil {
+	if err := s.createRunDir(); err != nil {
 		return err
 	}
 	noted := make(chan struct{})
@@ -138,20 +138,20 @@ func Run(ctx context.Context, o Options) (err error) {
 	ctx = s.guardSpace(ctx)
 	if s.Pair != nil {
 		defer s.Pair.leave(s.Plan)
-		if err := s.Pair.await(ctx, s.Plan); err != nil {
+		if err := s.Pair.awaitSetup(ctx, s.Plan); err != nil {
 			return err
 		}
 	}
 	if err := s.setup(ctx); errors.Is(err, workload.ErrNoneSucceeded) || errors.Is(err, errNoFirstWrite) ||
 		toolFailed(err) {
-		s.cutShort = err
+		s.earlyEndErr = err
 		return nil
 	} else if err != nil {
 		return err
 	}
 	// Continue after a violation, so that the final reads still check whether the written data survived.
-	if err := s.drive(ctx); errors.Is(err, errViolated) || errors.Is(err, errNotBack) {
-		s.cutShort = err
+	if err := s.runTimeline(ctx); errors.Is(err, errViolated) || errors.Is(err, errNotRecovered) {
+		s.earlyEndErr = err
 	} else if err != nil {
 		return err
 	}
@@ -161,44 +161,44 @@ func Run(ctx context.Context, o Options) (err error) {
 	if err := s.settle(ctx); err != nil || s.Keep == nil {
 		return err
 	}
-	return s.keep(ctx)
+	return s.keepCluster(ctx)
 }
 
 // A session is one run in progress.
 type session struct {
 	Options
-	manifest run.Manifest
-	events   *testbed.EventLog
-	journal  *undo.Journal
-	space    *testbed.SpaceGuard
-	config   cluster.Config
-	target   cluster.Target // target of the first serving group, whose protocol the clients speak
-	cluster  *cluster.Cluster
-	nemesis  *faults.Nemesis
-	load     loadSource
-	clock    clock.Clock
-	line     *clock.Line      // maps the plan's times to clock times
-	lasted   *plan.Plan       // the plan with the actual lengths of its phases; see handleHoldRequests
-	probe    *telemetry.Probe // measures the latency of the host's disk during the load
-	symbols  *symbols.Finder  // resolves the symbols in the nodes' stack samples
-	tracer   *requests.Tracer // nil if requests are not traced
-	rate     float64          // operations per second offered; 0 for a closed loop
-	max      float64          // calibrated maximum rate in operations per second; 0 without calibration
-	cutShort error            // the failure of the target or the load that ended the run early, or nil
-	holding  sync.Mutex       // locked while a phase is held
-	changed  atomic.Int64     // raw clock time of the last disturbance; see [session.noteDisturbance]
-	ended    atomic.Bool      // set once the final event is written and the event log is sealed
+	manifest        run.Manifest
+	events          *testbed.EventLog
+	journal         *undo.Journal
+	space           *testbed.SpaceGuard
+	config          cluster.Config
+	target          cluster.Target // target of the first serving group, whose protocol the clients speak
+	cluster         *cluster.Cluster
+	nemesis         *faults.Nemesis
+	load            loadSource
+	clock           clock.Clock
+	timeline        *clock.Line      // maps the plan's times to clock times
+	actualPlan      *plan.Plan       // the plan with the actual lengths of its phases; see handleHoldRequests
+	diskProbe       *telemetry.Probe // measures the latency of the host's disk during the load
+	symbols         *symbols.Finder  // resolves the symbols in the nodes' stack samples
+	tracer          *requests.Tracer // nil if requests are not traced
+	rate            float64          // operations per second offered; 0 for a closed loop
+	maxRate         float64          // calibrated maximum rate in operations per second; 0 without calibration
+	earlyEndErr     error            // the failure of the target or the load that ended the run early, or nil
+	holdMu          sync.Mutex       // locked while a phase is held
+	lastDisturbance atomic.Int64     // raw clock time of the last disturbance; see [session.noteDisturbance]
+	ended           atomic.Bool      // set once the final event is written and the event log is sealed
 
 	readsReplicas bool // durability is checked directly at the replicas, bypassing the load's proxy
 
-	audit    workload.AuditSpec
-	heals    *heals
-	trials   *trialPlayer                    // nil without [Options.Trials]
-	follower atomic.Pointer[func(run.Event)] // receives each event during the load; see [session.forwardEvents]
+	audit     workload.AuditSpec
+	heals     *healTracker
+	trials    *trialPlayer                    // nil without [Options.Trials]
+	eventHook atomic.Pointer[func(run.Event)] // receives each event during the load; see [session.forwardEvents]
 
-	stopAdmitting func()                    // stops the server that [session.startEnterServer] started; may be nil
-	marks         map[string][]nodelog.Mark // for each node, the end of its log just before each fault
-	commands      *testbed.Commands         // the load tool and the checks
+	stopEnterServer func()                    // stops the server that [session.startEnterServer] started; may be nil
+	logMarks        map[string][]nodelog.Mark // for each node, the end of its log just before each fault
+	commands        *testbed.Commands         // the load tool and the checks
 	// one of the scenario's commands failed during the start, which is not a testbed failure
 	stepFailed bool
 }
@@ -206,7 +206,7 @@ type session struct {
 func (s *session) path(name string) string { return filepath.Join(s.Dir, name) }
 
 // withLocation adds the position in the scenario to err, if [Options.Locate] is set.
-func (s *session) located(err error) error {
+func (s *session) withLocation(err error) error {
 	if s.Locate == nil {
 		return err
 	}
@@ -214,7 +214,7 @@ func (s *session) located(err error) error {
 }
 
 // createRunDir creates the run directory and all files that can be written before the cluster starts.
-func (s *session) open() error {
+func (s *session) createRunDir() error {
 	abs, err := filepath.Abs(s.Dir)
 	if err != nil {
 		return err
@@ -223,7 +223,7 @@ func (s *session) open() error {
 	if err := testbed.MakeDir(s.Dir, s.Plan.Target); err != nil {
 		return err
 	}
-	s.manifest = manifest(s.Plan, s.ID, s.Dir, s.Exe, s.Argv)
+	s.manifest = newManifest(s.Plan, s.ID, s.Dir, s.Exe, s.Argv)
 	for _, f := range []struct {
 		name string
 		b    []byte
@@ -236,7 +236,7 @@ func (s *session) open() error {
 			return &testbed.DirError{Dir: s.Dir, Err: err}
 		}
 	}
-	if err := s.number(); err != nil {
+	if err := s.assignRunNumber(); err != nil {
 		return &testbed.DirError{Dir: s.Dir, Err: err}
 	}
 	if s.events, err = testbed.NewEventLog(s.path(run.EventsFile), s.onEvent); err != nil {
@@ -269,7 +269,7 @@ func (s *session) setup(ctx context.Context) error {
 		}
 	}
 	began := time.Now()
-	cfg, disk := s.config, s.disks()
+	cfg, disk := s.config, s.diskConfig()
 	cfg.ID = s.Short
 	cfg.Dir = s.Dir
 	cfg.Exe = s.Exe
@@ -289,7 +289,7 @@ func (s *session) setup(ctx context.Context) error {
 	if s.Lean {
 		cfg.Unplaced = "the clusters of a search share all CPUs"
 	}
-	if err := s.start(ctx, cfg); err != nil {
+	if err := s.startCluster(ctx, cfg); err != nil {
 		return fmt.Errorf("start cluster: %w", err)
 	}
 	if err := testbed.CheckAccess(ctx, s.Plan, s.cluster); err != nil {
@@ -299,8 +299,8 @@ func (s *session) setup(ctx context.Context) error {
 		return err
 	}
 	s.commands = &testbed.Commands{Plan: s.Plan, Cluster: s.cluster, Exe: s.Exe, Run: s.Short, Dir: s.Dir}
-	s.admit(ctx)
-	if err := s.arm(ctx); err != nil {
+	s.startEnterServer(ctx)
+	if err := s.prepareFaults(ctx); err != nil {
 		return err
 	}
 	nodes := fmt.Sprint(s.Plan.Target.Nodes, " nodes")
@@ -308,7 +308,7 @@ func (s *session) setup(ctx context.Context) error {
 		nodes = "1 node"
 	}
 	s.noteAs(run.ClusterNote, "cluster    %s up in %s, %s", nodes, quantity.Time(int64(time.Since(began))),
-		s.led())
+		s.formatLeaders())
 	if s.load, err = s.openLoad(ctx); err != nil {
 		return err
 	}
@@ -326,9 +326,9 @@ func (s *session) setup(ctx context.Context) error {
 
 // startEnterServer lets users run commands in the nodes until the run's record is closed. The run continues if the
 // server cannot start.
-func (s *session) admit(ctx context.Context) {
+func (s *session) startEnterServer(ctx context.Context) {
 	var err error
-	s.stopAdmitting, err = s.server().Admit(ctx, func(node string) {
+	s.stopEnterServer, err = s.server().Admit(ctx, func(node string) {
 		s.note("enter      a user entered %s; commands there can affect the result", node)
 	})
 	if err != nil {
@@ -343,8 +343,8 @@ func (s *session) server() *standing.Server {
 // diskConfig returns the disk setup for the nodes. slowfs adds latency, so by default it is skipped if the target
 // reports its own fsync latency and no disk fault is possible. On a cluster that may be kept running, a user can still
 // inject a disk fault by hand.
-func (s *session) disks() cluster.Disk {
-	says := !slices.ContainsFunc(s.config.Groups, func(g cluster.Group) bool {
+func (s *session) diskConfig() cluster.Disk {
+	reportsFsync := !slices.ContainsFunc(s.config.Groups, func(g cluster.Group) bool {
 		_, ok := g.Target.(cluster.Syncing)
 		return !ok
 	})
@@ -352,7 +352,7 @@ func (s *session) disks() cluster.Disk {
 	if s.FileOps {
 		needs = needs.Watched()
 	}
-	slowfs := !says || s.Keep != nil || s.Plan.HurtsDisks() || needs.WatchFiles || s.measuresOnSlowFS()
+	slowfs := !reportsFsync || s.Keep != nil || s.Plan.HurtsDisks() || needs.WatchFiles || s.needsSlowFSMetrics()
 	if d := s.Plan.Target.Disk; d == plan.DiskPlain || d == "" && !slowfs {
 		return faults.NeedsOnPlain(s.Plan.Faults)
 	}
@@ -361,25 +361,25 @@ func (s *session) disks() cluster.Disk {
 
 // prepareFaults applies the links' fault-free settings, chooses a provider for every fault, and records both in the
 // manifest.
-func (s *session) arm(ctx context.Context) (err error) {
+func (s *session) prepareFaults(ctx context.Context) (err error) {
 	s.nemesis, err = faults.NewNemesis(ctx, faults.Bed{
 		Cluster: s.cluster, Seed: s.Plan.Seed, Emit: s.events.Emit, Network: s.Plan.Network, Exe: s.Exe,
-		Baseline: s.baseline(), Expand: program.ActionArgv,
+		Baseline: s.baselinePhase(), Expand: program.ActionArgv,
 	})
 	if err != nil {
 		return err
 	}
 	if s.manifest.Providers, err = s.nemesis.Prepare(ctx, s.Plan.Faults); err != nil {
-		return s.located(err)
+		return s.withLocation(err)
 	}
 	if err := s.nemesis.PrepareFixes(s.Plan.Operations()); err != nil {
-		return s.located(err)
+		return s.withLocation(err)
 	}
 	s.manifest.Mechanisms = s.cluster.Mechanisms()
 	if !s.Lean {
 		s.measureDiskCost(ctx)
 	}
-	s.describe()
+	s.recordClusterInfo()
 	return testbed.WriteJSON(s.path(run.ManifestFile), s.manifest)
 }
 
@@ -398,7 +398,7 @@ func (s *session) measureDiskCost(ctx context.Context) {
 }
 
 // baselinePhase returns the phase against which faults are compared, or the zero value if there is none.
-func (s *session) baseline() plan.Phase {
+func (s *session) baselinePhase() plan.Phase {
 	for _, p := range s.Plan.Phases {
 		if p.Name == "baseline" {
 			return p
@@ -408,9 +408,9 @@ func (s *session) baseline() plan.Phase {
 }
 
 // loadSpec returns the load generator's configuration.
-func (s *session) spec() workload.Spec {
+func (s *session) loadSpec() workload.Spec {
 	sp := workload.Spec{
-		Zero: s.clock.Zero(), Load: s.Plan.Load.Calibrated(s.max), Seed: s.Plan.Seed, Rate: s.rate,
+		Zero: s.clock.Zero(), Load: s.Plan.Load.Calibrated(s.maxRate), Seed: s.Plan.Seed, Rate: s.rate,
 		Watch: s.Watch, Audit: s.audit, Nodes: testbed.Nodes(s.cluster), NewAddresses: s.Plan.ChangesAddresses(),
 		Shards: testbed.Shards(s.target), Spool: s.path(run.SpoolFile), History: s.path(run.HistoryFile),
 	}
@@ -432,23 +432,23 @@ func (s *session) spec() workload.Spec {
 }
 
 // runTimeline runs the plan's load, telemetry and faults concurrently. The first error cancels all of them.
-func (s *session) drive(ctx context.Context) error {
-	s.clock = clock.At(clock.Raw() + int64(startIn))
+func (s *session) runTimeline(ctx context.Context) error {
+	s.clock = clock.At(clock.Raw() + int64(startDelay))
 	if s.Pair != nil {
 		var err error
-		if s.clock, s.max, err = s.Pair.meet(ctx, s.Plan, s.max, s.usedCPU); err != nil {
+		if s.clock, s.maxRate, err = s.Pair.rendezvous(ctx, s.Plan, s.maxRate, s.childCPU); err != nil {
 			return err
 		}
-		s.rate = cmp.Or(s.Plan.Load.Rate, s.max*s.Plan.Load.OfMax)
+		s.rate = cmp.Or(s.Plan.Load.Rate, s.maxRate*s.Plan.Load.OfMax)
 	}
 	s.nemesis.Start(s.clock)
-	s.line = s.nemesis.Line()
-	s.lasted = s.Plan
+	s.timeline = s.nemesis.Line()
+	s.actualPlan = s.Plan
 	s.events.Start(s.clock)
-	s.follow()
-	defer s.follower.Store(nil)
+	s.forwardEvents()
+	defer s.eventHook.Store(nil)
 	s.events.Emit(run.Event{Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{
-		RatePerS: s.rate, MaxPerS: s.max, Clients: s.Plan.Load.Clients, ValueSize: s.Plan.Load.ValueSize,
+		RatePerS: s.rate, MaxPerS: s.maxRate, Clients: s.Plan.Load.Clients, ValueSize: s.Plan.Load.ValueSize,
 		Compression: s.Plan.Load.Compression, Audits: s.Plan.Load.Source().Keyed, StaleReads: s.audit.Converge,
 		Zero: s.clock.Zero(), ZeroTime: s.clock.Time(0).UTC().Format(time.RFC3339Nano),
 	})})
@@ -458,11 +458,11 @@ func (s *session) drive(ctx context.Context) error {
 	defer stop()
 	g, live := errgroup.WithContext(watching)
 	var acts sync.WaitGroup
-	act := func(what string, f func() error) {
+	act := func(name string, f func() error) {
 		acts.Add(1)
-		g.Go(func() error { defer acts.Done(); return testbed.Wrap(what, f()) })
+		g.Go(func() error { defer acts.Done(); return testbed.Wrap(name, f()) })
 	}
-	s.probe = telemetry.StartProbe(watching, s.Dir)
+	s.diskProbe = telemetry.StartProbe(watching, s.Dir)
 	act("load", func() error { return s.runLoad(live) })
 	if s.Trials != nil {
 		s.trials = newTrialPlayer(s)
@@ -475,16 +475,16 @@ func (s *session) drive(ctx context.Context) error {
 	act("whatif", func() error { return faults.PlayWhatIf(live, s.nemesis, s.Plan.WhatIf) })
 	act("fixes", func() error { s.nemesis.PlayFixes(live, s.Plan.Fixes); return nil })
 	g.Go(func() error { acts.Wait(); stop(); return nil })
-	g.Go(func() error { return testbed.Wrap("telemetry", s.sample(live)) })
+	g.Go(func() error { return testbed.Wrap("telemetry", s.sampleTelemetry(live)) })
 	g.Go(func() error { return testbed.Wrap("stacks", s.sampleStacks(live)) })
 	g.Go(func() error { return testbed.Wrap("requests", s.traceRequests(live)) })
 	g.Go(func() error { return testbed.Wrap("watch roles", s.cluster.Watch(live)) })
 	g.Go(func() error { return s.watchAccess(live) })
-	g.Go(func() error { return s.watchNodes(live) })
-	g.Go(func() error { return testbed.Wrap("phases", s.announce(live)) })
+	g.Go(func() error { return s.watchStalls(live) })
+	g.Go(func() error { return testbed.Wrap("phases", s.trackPhases(live)) })
 	g.Go(func() error { return s.awaitViolation(live) })
-	g.Go(func() error { s.healWhenAsked(live); return nil })
-	g.Go(func() error { return testbed.Wrap("hold a phase", s.holdWhenAsked(live)) })
+	g.Go(func() error { s.handleHealRequests(live); return nil })
+	g.Go(func() error { return testbed.Wrap("hold a phase", s.handleHoldRequests(live)) })
 	err := g.Wait()
 	if cause := context.Cause(ctx); cause != nil {
 		err = errors.Join(cause, err)
@@ -496,16 +496,16 @@ func (s *session) drive(ctx context.Context) error {
 func (s *session) playFaults(ctx context.Context) error {
 	err := s.nemesis.Play(ctx, s.Plan.Faults)
 	for _, f := range s.Plan.Faults { // a cancelled fault emits no event, so mark all faults as ended
-		s.heals.end(f.ID, 0)
+		s.heals.markEnded(f.ID, 0)
 	}
-	if byStore(err) {
+	if isStoreError(err) {
 		return nil // let the load continue; the failed heal is recorded as an event
 	}
 	return err
 }
 
 // handleHealRequests heals the active faults for each value on [Options.Heal], until ctx ends.
-func (s *session) healWhenAsked(ctx context.Context) {
+func (s *session) handleHealRequests(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -521,15 +521,15 @@ var errViolated = errors.New("stopped at the first violation")
 
 // runLoad applies the load until the end of the plan, and records the load's report.
 func (s *session) runLoad(ctx context.Context) error {
-	shown := make(chan struct{})
-	defer close(shown)
+	loadDone := make(chan struct{})
+	defer close(loadDone)
 	if s.Status != nil {
 		go func() {
 			tick := time.NewTicker(500 * time.Millisecond)
 			defer tick.Stop()
 			for {
 				select {
-				case <-shown:
+				case <-loadDone:
 					return
 				case <-tick.C:
 					s.Status(s.load.Progress())

@@ -10,17 +10,17 @@ import (
 	"brownout/internal/standing"
 )
 
-type mute struct{ cluster.Target }
+type plainTarget struct{ cluster.Target }
 
-type syncing struct {
+type syncingTarget struct {
 	cluster.Target
 	cluster.Syncing
 }
 
-func TestATargetPaysForAFileSystemOnlyIfItIsNeeded(t *testing.T) {
-	ours := cluster.DiskSlowFS
+func TestDiskConfigUsesSlowFSOnlyWhenNeeded(t *testing.T) {
+	slowFS := cluster.DiskSlowFS
 	if errors.Is(faultfs.Probe(), errors.ErrUnsupported) {
-		ours = cluster.DiskPlain
+		slowFS = cluster.DiskPlain
 	}
 	for _, tt := range []struct {
 		name   string
@@ -30,12 +30,12 @@ func TestATargetPaysForAFileSystemOnlyIfItIsNeeded(t *testing.T) {
 		kept   bool
 		want   string
 	}{
-		{name: "says how long its fsyncs take", target: syncing{}, fault: "net.delay", want: cluster.DiskPlain},
-		{name: "does not", target: mute{}, fault: "net.delay", want: cluster.DiskAny},
-		{name: "its disk gets slow", target: syncing{}, fault: "disk.delay", want: ours},
-		{name: "somebody may slow it down later", target: syncing{}, fault: "net.delay", kept: true, want: cluster.DiskAny},
-		{name: "the scenario wants ours", target: syncing{}, fault: "net.delay", disk: plan.DiskSlowFS, want: cluster.DiskAny},
-		{name: "the scenario wants the host's", target: mute{}, fault: "net.delay", disk: plan.DiskPlain, want: cluster.DiskPlain},
+		{name: "says how long its fsyncs take", target: syncingTarget{}, fault: "net.delay", want: cluster.DiskPlain},
+		{name: "does not", target: plainTarget{}, fault: "net.delay", want: cluster.DiskAny},
+		{name: "its disk gets slow", target: syncingTarget{}, fault: "disk.delay", want: slowFS},
+		{name: "somebody may slow it down later", target: syncingTarget{}, fault: "net.delay", kept: true, want: cluster.DiskAny},
+		{name: "the scenario wants ours", target: syncingTarget{}, fault: "net.delay", disk: plan.DiskSlowFS, want: cluster.DiskAny},
+		{name: "the scenario wants the host's", target: plainTarget{}, fault: "net.delay", disk: plan.DiskPlain, want: cluster.DiskPlain},
 	} {
 		s := session{
 			config: cluster.Config{Groups: []cluster.Group{{Target: tt.target}}},
@@ -47,7 +47,7 @@ func TestATargetPaysForAFileSystemOnlyIfItIsNeeded(t *testing.T) {
 		if tt.kept {
 			s.Keep = func(standing.Info) bool { return true }
 		}
-		if got := s.disks().Disk; got != tt.want {
+		if got := s.diskConfig().Disk; got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}
 	}

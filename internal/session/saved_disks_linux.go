@@ -58,7 +58,7 @@ func SaveDisks(ctx context.Context, o Options) (first, copied time.Duration, err
 	cfg.Disk = cluster.DiskPlain // several times as fast as slowfs for many small files
 	cfg.LayersOnDisk = layersOnDisk(o)
 	if cfg.LayersOnDisk {
-		cfg.Disk = s.disks().Disk
+		cfg.Disk = s.diskConfig().Disk
 	}
 	// The plan file marks the directory as a run directory, which is skipped when a bind mount is copied.
 	if err := testbed.WriteFile(s.path(run.PlanFile), plan.Encode(o.Plan)); err != nil {

@@ -23,7 +23,7 @@ import (
 )
 
 // scrapeTimeout bounds one scrape. JVM exporters can take seconds.
-const scrapeWithin = 5 * time.Second
+const scrapeTimeout = 5 * time.Second
 
 // A scraper records one node's Prometheus endpoint and reports its problems.
 type scraper struct {
@@ -34,7 +34,7 @@ type scraper struct {
 	recorder scrape.Recorder
 
 	succeeded bool
-	failure   error // error of the first failed scrape
+	firstErr  error // error of the first failed scrape
 	dropped   int   // the largest number of series that one scrape dropped because of the limit
 }
 
@@ -53,7 +53,7 @@ func (s *session) scrapers() (all []*scraper) {
 		}
 		c := *s.Plan.Target.ScrapeOf(groups[i])
 		dial := n.Access().DialAny(func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return dialOwn(ctx, n, c.Port)
+			return dialInsideNode(ctx, n, c.Port)
 		})
 		endpoint := scrape.NewEndpoint("http://"+n.Addr(c.Port)+c.Path, func(ctx context.Context) (net.Conn, error) {
 			return dial(ctx, "tcp", n.Addr(c.Port))
@@ -69,7 +69,7 @@ func (s *session) scrapers() (all []*scraper) {
 
 // dialInsideNode connects to a node's port from inside the node's namespace, where no network fault applies. It tries
 // the node's address and then the loopback addresses.
-func dialOwn(ctx context.Context, n *cluster.Node, port int) (conn net.Conn, err error) {
+func dialInsideNode(ctx context.Context, n *cluster.Node, port int) (conn net.Conn, err error) {
 	for _, addr := range []netip.Addr{n.IP4(), netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()} {
 		conn, err = netns.Dial(ctx, n.NetNS(), "tcp", netip.AddrPortFrom(addr, uint16(port)).String())
 		if err == nil || ctx.Err() != nil {
@@ -82,7 +82,7 @@ func dialOwn(ctx context.Context, n *cluster.Node, port int) (conn net.Conn, err
 func (c *scraper) source() telemetry.Source {
 	ticks := cmp.Or(c.config.Every, plan.ScrapeEvery).Round(telemetry.Every) / telemetry.Every
 	return telemetry.Source{
-		Node: c.node.Name(), Name: run.PrometheusSource, Slow: true, Within: scrapeWithin,
+		Node: c.node.Name(), Name: run.PrometheusSource, Slow: true, Within: scrapeTimeout,
 		Skip: max(int(ticks)-1, 0), Read: c.read,
 	}
 }
@@ -103,10 +103,10 @@ func (c *scraper) read(ctx context.Context) (values map[string]float64, err erro
 	case errors.Is(ctx.Err(), context.Canceled): // the run has ended
 		return nil, nil
 	case ctx.Err() != nil:
-		err = fmt.Errorf("no response within %v", scrapeWithin)
+		err = fmt.Errorf("no response within %v", scrapeTimeout)
 	}
-	if c.failure == nil {
-		c.failure = err
+	if c.firstErr == nil {
+		c.firstErr = err
 		c.s.note("metrics    %s: scrape of %s failed: %v", c.node.Name(), c.config.Endpoint(), err)
 	}
 	return map[string]float64{run.ScrapeUp: 0}, nil
@@ -115,11 +115,11 @@ func (c *scraper) read(ctx context.Context) (values map[string]float64, err erro
 // problem describes why the node's series are missing or incomplete, or returns "".
 func (c *scraper) problem() string {
 	switch {
-	case !c.succeeded && access.Refused(c.failure):
-		return fmt.Sprintf("every scrape of %s failed: %v", c.config.Endpoint(), c.failure)
-	case !c.succeeded && c.failure != nil:
+	case !c.succeeded && access.Refused(c.firstErr):
+		return fmt.Sprintf("every scrape of %s failed: %v", c.config.Endpoint(), c.firstErr)
+	case !c.succeeded && c.firstErr != nil:
 		return fmt.Sprintf("every scrape of %s failed (%v); check the port and the path of metrics",
-			c.config.Endpoint(), c.failure)
+			c.config.Endpoint(), c.firstErr)
 	case c.dropped > 0:
 		return fmt.Sprintf("%s has more than %d series, and the largest metrics were not recorded; "+
 			"select metrics with keep", c.config.Endpoint(), scrape.MaxSeries)

@@ -19,12 +19,12 @@ import (
 
 // Limits of the wait for a store to recover.
 const (
-	recoverWithin = 15 * time.Second // lower bound of [recoveryTimeout]
-	longestOutage = 2 * time.Minute  // longest outage that extends the timeout; TCP retransmits at least this often
-	catchUpRounds = 4                // multiple of the timeout that replicas get while they still advance
+	minRecoveryTimeout = 15 * time.Second // lower bound of [recoveryTimeout]
+	maxCountedOutage   = 2 * time.Minute  // longest outage that extends the timeout; TCP retransmits at least this often
+	catchUpFactor      = 4                // multiple of the timeout that replicas get while they still advance
 	// in a search, a start that has lasted this long under load counts toward the timeout
-	longStart = 12 * time.Second
-	lastLook  = 3 * time.Second // minimum wait without load for such a start, during which the host is measured
+	minCountedStart = 12 * time.Second
+	minFinalWait    = 3 * time.Second // minimum wait without load for such a start, during which the host is measured
 )
 
 // settle runs after the last fault has healed. It waits until the nodes agree, reads every key once more, and runs the
@@ -32,31 +32,31 @@ const (
 func (s *session) settle(ctx context.Context) error {
 	v, verifies := s.load.(verifier)
 	if verifies {
-		if err := v.hangUp(ctx); err != nil {
+		if err := v.closeClients(ctx); err != nil {
 			return fmt.Errorf("close the load's clients: %w", err)
 		}
 	}
 	began := s.clock.Now()
-	measured, err := s.watchWait(ctx)
+	endMeasurement, err := s.measureStarvation(ctx)
 	if err != nil {
 		return err
 	}
-	defer measured(nil)
-	within := readWithin
+	defer endMeasurement(nil)
+	readTimeout := finalReadTimeout
 	healthy := true
 	unknown := s.cluster.Reconcile(ctx)
-	record := func(f *failure) {
+	record := func(f *storeFailure) {
 		if f != nil && unknown != nil { // brownout's own membership change may have cost the quorum
-			within = readHasty
+			readTimeout = unsettledReadTimeout
 			healthy = false
 			s.note("members    %s %s, but the membership of %s is unknown", f.Nodes[0].Node, f.Nodes[0].State,
 				strings.Join(unknown, ", "))
 		} else if f != nil && ctx.Err() == nil {
 			f.Start = cmp.Or(f.Start, int64(began))
 			f.End = int64(s.clock.Now())
-			within = readHasty
+			readTimeout = unsettledReadTimeout
 			healthy = false
-			measured(&f.FailureData)
+			endMeasurement(&f.FailureData)
 			s.recordFailure(f)
 		}
 	}
@@ -66,18 +66,18 @@ func (s *session) settle(ctx context.Context) error {
 	}
 	record(failed)
 	// Check the sandboxes even after a failure: a node is not at fault if its slowfs server hangs.
-	hangs := s.checkBoxes(ctx)
-	if hangs != nil && ctx.Err() == nil {
-		s.events.Emit(run.Event{Type: run.TestbedFailed, Text: hangs.Error()})
-		within = readHasty
+	sandboxErr := s.checkSandboxes(ctx)
+	if sandboxErr != nil && ctx.Err() == nil {
+		s.events.Emit(run.Event{Type: run.TestbedFailed, Text: sandboxErr.Error()})
+		readTimeout = unsettledReadTimeout
 	}
 	if failed != nil && !slices.ContainsFunc(s.cluster.Nodes(), (*cluster.Node).Running) {
-		within = readDown
+		readTimeout = allDownReadTimeout
 	}
-	settled := failed == nil && hangs == nil
+	settled := failed == nil && sandboxErr == nil
 	s.compareReplicas(ctx, settled)
 	if verifies {
-		err = v.verify(ctx, within, settled, record)
+		err = v.verify(ctx, readTimeout, settled, record)
 	}
 	if err == nil && healthy && settled {
 		s.runChecks(ctx)
@@ -91,7 +91,7 @@ func (s *session) readyWithoutActors(ctx context.Context, v verifier) bool {
 	if !v.releaseActors(ctx) {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, boxWithin)
+	ctx, cancel := context.WithTimeout(ctx, sandboxReplyTimeout)
 	defer cancel()
 	return s.cluster.WaitReady(ctx) == nil
 }
@@ -99,14 +99,14 @@ func (s *session) readyWithoutActors(ctx context.Context, v verifier) bool {
 // recoveryTimeout returns how long a store gets to recover after the load has ended. It exceeds the default if the
 // store's own failover timeouts are longer, or after a long outage, since retries back off for as long as the outage
 // lasted.
-func patience(p *plan.Plan) time.Duration {
-	wait := recoverWithin
+func recoveryTimeout(p *plan.Plan) time.Duration {
+	wait := minRecoveryTimeout
 	if k, ok := systems.Named(p.Target.Kind); ok && k.Failover != nil {
 		wait = max(wait, k.Failover(k.WithDefaults(p.Target.Config)))
 	}
 	for _, f := range p.Faults {
 		if family, _, _ := strings.Cut(f.Kind, "."); family == "net" || family == "process" || family == "power" {
-			wait = max(wait, min(f.End-f.Start, longestOutage))
+			wait = max(wait, min(f.End-f.Start, maxCountedOutage))
 		}
 	}
 	return wait
@@ -116,7 +116,7 @@ func patience(p *plan.Plan) time.Duration {
 // only while a node is starting.
 func (s *session) waitReady(ctx context.Context, wait time.Duration) error {
 	began := time.Now()
-	if rest, ok := restOfWait(max(wait, s.Plan.Target.StartTimeout), s.waitedUnderLoad()); ok {
+	if rest, ok := remainingWait(max(wait, s.Plan.Target.StartTimeout), s.waitedUnderLoad()); ok {
 		if err := s.waitRestarted(ctx, rest); err != nil {
 			return err
 		}
@@ -126,17 +126,17 @@ func (s *session) waitReady(ctx context.Context, wait time.Duration) error {
 		err := s.cluster.WaitReady(ready)
 		expired := ready.Err() != nil
 		cancel()
-		if !expired || ctx.Err() != nil || limit >= s.Plan.Target.StartTimeout || !s.starting(err) {
+		if !expired || ctx.Err() != nil || limit >= s.Plan.Target.StartTimeout || !s.mayStillBeStarting(err) {
 			return err
 		}
 	}
 }
 
 // noteDisturbance records the time of the latest event that may have delayed a node's start.
-func (s *session) noteChange(e run.Event) {
+func (s *session) noteDisturbance(e run.Event) {
 	switch e.Type {
 	case run.NodeStarted, run.FaultFired, run.FaultHealed, run.ActionStarted:
-		s.changed.Store(clock.Raw())
+		s.lastDisturbance.Store(clock.Raw())
 	}
 }
 
@@ -146,13 +146,13 @@ func (s *session) waitedUnderLoad() time.Duration {
 	if !s.Lean || !slices.ContainsFunc(s.cluster.Nodes(), (*cluster.Node).Starting) {
 		return 0
 	}
-	return time.Duration(clock.Raw() - s.changed.Load())
+	return time.Duration(clock.Raw() - s.lastDisturbance.Load())
 }
 
 // remainingWait returns how much of limit remains for a node that has been starting for the time undisturbed. ok is
 // false if that time is too short to count, since the load may have slowed the node.
-func restOfWait(limit, undisturbed time.Duration) (rest time.Duration, ok bool) {
-	return max(limit-undisturbed, lastLook), undisturbed >= longStart
+func remainingWait(limit, undisturbed time.Duration) (rest time.Duration, ok bool) {
+	return max(limit-undisturbed, minFinalWait), undisturbed >= minCountedStart
 }
 
 // waitRestarted waits for the members that have not been ready since their restart.
@@ -171,25 +171,25 @@ func (s *session) waitRestarted(ctx context.Context, limit time.Duration) error 
 }
 
 // mayStillBeStarting reports whether an unfinished start can explain why the nodes are not ready.
-func (s *session) starting(err error) bool {
+func (s *session) mayStillBeStarting(err error) bool {
 	e, ok := errors.AsType[*cluster.NotReadyError](err)
 	if ok && e.Group != nil { // a node may pass its ready probe before it has a role
-		return e.Group.Rivals() == nil && s.restarted()
+		return e.Group.Rivals() == nil && s.anyNodeRestarted()
 	}
 	return ok && slices.ContainsFunc(s.cluster.Boxes(), (*cluster.Node).Starting)
 }
 
-func (s *session) restarted() bool {
+func (s *session) anyNodeRestarted() bool {
 	return slices.ContainsFunc(s.cluster.Boxes(), func(n *cluster.Node) bool { return n.Lives() > 1 })
 }
 
 // servingTimeout returns the time that ready nodes get to catch up and serve requests. It is longer after a restart,
 // since the node may still be loading its data.
-func (s *session) servingPatience() time.Duration {
-	if s.restarted() {
-		return max(patience(s.Plan), s.Plan.Target.StartTimeout)
+func (s *session) servingTimeout() time.Duration {
+	if s.anyNodeRestarted() {
+		return max(recoveryTimeout(s.Plan), s.Plan.Target.StartTimeout)
 	}
-	return patience(s.Plan)
+	return recoveryTimeout(s.Plan)
 }
 
 // contestedSince returns the run time since which several nodes have claimed to be the leader, or 0 if that is unknown.
@@ -204,11 +204,11 @@ func (s *session) contestedSince(st []cluster.Status) int64 {
 
 // quiesce waits until every node is ready and has applied as much as the others, so that the final reads see the
 // store's final state.
-func (s *session) quiesce(ctx context.Context) *failure {
-	wait := s.servingPatience()
+func (s *session) quiesce(ctx context.Context) *storeFailure {
+	wait := s.servingTimeout()
 	began := time.Now()
 	waited := s.waitedUnderLoad()
-	if err := s.waitReady(ctx, patience(s.Plan)); err != nil && !byStore(err) {
+	if err := s.waitReady(ctx, recoveryTimeout(s.Plan)); err != nil && !isStoreError(err) {
 		if e, ok := testbed.StepFailure(s.Plan.Target, err); ok && ctx.Err() == nil {
 			s.events.Emit(e)
 		} else if ctx.Err() == nil {
@@ -217,8 +217,8 @@ func (s *session) quiesce(ctx context.Context) *failure {
 		return nil
 	} else if err != nil {
 		st := s.cluster.Statuses(ctx)
-		if f := notReady(st); f != nil {
-			if waited >= longStart {
+		if f := notReadyFailure(st); f != nil {
+			if waited >= minCountedStart {
 				f.Start = int64(s.clock.Now() - time.Since(began) - waited)
 			}
 			f.Contested = s.contestedSince(st)
@@ -229,16 +229,16 @@ func (s *session) quiesce(ctx context.Context) *failure {
 	defer tick.Stop()
 	waiting := cluster.StartWait(s.events.Emit, "the replicas to catch up")
 	defer waiting.End()
-	progress := catchUp{}
+	progress := catchUpTracker{}
 	for ; ctx.Err() == nil; <-tick.C {
 		st := s.cluster.Statuses(ctx)
-		if agreed(st) {
+		if sameApplied(st) {
 			return nil
 		}
-		f, stuckFor := progress.behind(st, time.Now())
-		waiting.For("the replicas to catch up; applied: " + applied(st))
+		f, stuckFor := progress.laggingReplicas(st, time.Now())
+		waiting.For("the replicas to catch up; applied: " + formatApplied(st))
 		f.Advancing = stuckFor < wait
-		if !f.Advancing || time.Since(began) > catchUpRounds*wait {
+		if !f.Advancing || time.Since(began) > catchUpFactor*wait {
 			return f
 		}
 	}
@@ -246,7 +246,7 @@ func (s *session) quiesce(ctx context.Context) *failure {
 }
 
 // sameApplied reports whether all replicas responded, and those of each group have the same applied index.
-func agreed(st []cluster.Status) bool {
+func sameApplied(st []cluster.Status) bool {
 	for _, g := range cluster.ReplicaGroups(st) {
 		all := g.Copies()
 		for _, s := range all {
@@ -258,7 +258,7 @@ func agreed(st []cluster.Status) bool {
 	return true
 }
 
-func applied(st []cluster.Status) string {
+func formatApplied(st []cluster.Status) string {
 	var words []string
 	shards := cluster.Shards(st)
 	for shard := range shards {
@@ -277,7 +277,7 @@ func applied(st []cluster.Status) string {
 }
 
 // formatLeaders describes the leaders of each replica set, shard by shard.
-func (s *session) led() string {
+func (s *session) formatLeaders() string {
 	var sets []string
 	for _, set := range s.Plan.Target.Layout().Sets() {
 		var shards []string
@@ -303,8 +303,8 @@ func (s *session) led() string {
 
 // checkSandboxes verifies that every node's init process responds. If init hangs, the node's disk hangs too. After all
 // faults have healed, that is a failure of the testbed.
-func (s *session) checkBoxes(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, boxWithin, fmt.Errorf("no answer within %v", boxWithin))
+func (s *session) checkSandboxes(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, sandboxReplyTimeout, fmt.Errorf("no answer within %v", sandboxReplyTimeout))
 	defer cancel()
 	for _, n := range s.cluster.Nodes() {
 		if _, err := n.DiskStats(ctx); err != nil && !errors.Is(err, errors.ErrUnsupported) {

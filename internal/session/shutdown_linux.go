@@ -19,7 +19,7 @@ var errStopTimeout = fmt.Errorf("timeout after %v", testbed.StopTimeout)
 func (s *session) close(ctx context.Context, cause error, interrupted bool) error {
 	ctx = context.WithoutCancel(ctx)
 	failed := func(err error) {
-		if !s.space.Check(err) && err != nil && !interrupted && !errors.Is(err, errors.ErrUnsupported) && !byStore(err) {
+		if !s.space.Check(err) && err != nil && !interrupted && !errors.Is(err, errors.ErrUnsupported) && !isStoreError(err) {
 			s.events.Emit(run.Event{Type: run.TestbedFailed}.WithError(err))
 		}
 	}
@@ -38,7 +38,7 @@ func (s *session) close(ctx context.Context, cause error, interrupted bool) erro
 	}
 	if s.nemesis != nil {
 		failed(step("heal", func(ctx context.Context) error {
-			if err := s.nemesis.Close(ctx); !byStore(err) { // the verdict reports a node that did not recover
+			if err := s.nemesis.Close(ctx); !isStoreError(err) { // the verdict reports a node that did not recover
 				return err
 			}
 			return nil
@@ -48,7 +48,7 @@ func (s *session) close(ctx context.Context, cause error, interrupted bool) erro
 		errs = append(errs, s.writeHistory(ctx))
 		failed(errs[len(errs)-1])
 	}
-	s.end(ctx, cause)
+	s.finishRecord(ctx, cause)
 	if s.cluster != nil {
 		// not a failure of the run; the caller and the cleanup journal report the error
 		_ = step("stop cluster", s.cluster.Down)
@@ -60,12 +60,12 @@ func (s *session) close(ctx context.Context, cause error, interrupted bool) erro
 
 // finishRecord writes the run's final events and seals the event log. Only the first call has an effect. cause is the
 // reason why the run ended early, or nil.
-func (s *session) end(ctx context.Context, cause error) {
+func (s *session) finishRecord(ctx context.Context, cause error) {
 	if s.ended.Swap(true) {
 		return
 	}
-	if s.stopAdmitting != nil {
-		s.stopAdmitting()
+	if s.stopEnterServer != nil {
+		s.stopEnterServer()
 	}
 	if s.cluster != nil {
 		s.reportCache(ctx)
@@ -73,7 +73,7 @@ func (s *session) end(ctx context.Context, cause error) {
 		s.writeFileOps(ctx)
 	}
 	s.space.Stop()
-	cause = errors.Join(s.cutShort, cause)
+	cause = errors.Join(s.earlyEndErr, cause)
 	e := run.Event{Type: run.RunEnded}
 	if cause != nil {
 		e = e.WithError(cause)
@@ -84,7 +84,7 @@ func (s *session) end(ctx context.Context, cause error) {
 
 // writeFileOps stores the kinds of file operation of the nodes that were watched.
 func (s *session) writeFileOps(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, boxWithin)
+	ctx, cancel := context.WithTimeout(ctx, sandboxReplyTimeout)
 	defer cancel()
 	var ops []run.FileOp
 	for _, n := range s.cluster.Boxes() {
@@ -117,7 +117,7 @@ func (s *session) reportCache(ctx context.Context) {
 	if s.Plan.Target.Downstream == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, boxWithin)
+	ctx, cancel := context.WithTimeout(ctx, sandboxReplyTimeout)
 	defer cancel()
 	var d run.CacheData
 	var waits, wait float64
@@ -146,7 +146,7 @@ func (s *session) reportCache(ctx context.Context) {
 // reportWire records the link emulator's statistics: how late it released delayed packets, how many it lost because it
 // could not keep up, and the counters of each link.
 func (s *session) reportWire(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, boxWithin)
+	ctx, cancel := context.WithTimeout(ctx, sandboxReplyTimeout)
 	defer cancel()
 	sw := s.cluster.Switch()
 	st, ok, err := sw.WireStats(ctx, false)
@@ -183,11 +183,11 @@ func (s *session) reportWire(ctx context.Context) {
 // keepCluster closes the run's record while the nodes still run, so that the run can be judged. If [Options.Keep]
 // returns true, it then keeps the nodes running for users to inspect. Anything that happens during that time is not
 // part of the run. keepCluster returns when ctx ends or a user stops the cluster.
-func (s *session) keep(ctx context.Context) error {
+func (s *session) keepCluster(ctx context.Context) error {
 	if err := s.writeHistory(ctx); err != nil {
 		return err
 	}
-	s.end(ctx, nil)
+	s.finishRecord(ctx, nil)
 	h := s.server()
 	l, err := h.Listen()
 	if err != nil {

@@ -21,8 +21,8 @@ func (s *session) recordSlots() error {
 	}
 	p.Target.Slots = t.Slots()
 	fewer := p.Target.Shards() < s.Plan.Target.Shards()
-	misled := bytes.Contains(s.Source, []byte(" of key ")) || fewer && bytes.Contains(s.Source, []byte(" of shard "))
-	if !misled {
+	wrongRanges := bytes.Contains(s.Source, []byte(" of key ")) || fewer && bytes.Contains(s.Source, []byte(" of shard "))
+	if !wrongRanges {
 		return testbed.WriteFile(s.path(run.PlanFile), plan.Encode(&p))
 	}
 	err := fmt.Errorf("the Redis Cluster has other slot ranges than the scenario's selectors assume; "+

@@ -13,13 +13,13 @@ import (
 //
 // kvserver's fsync times cover only its WAL, and include any stall of the process, so a CPU limit would look like a
 // slow disk. Either run of a comparison may need slowfs for that reason, so both use it.
-func (s *session) measuresOnSlowFS() bool {
+func (s *session) needsSlowFSMetrics() bool {
 	p := s.Plan
 	if p.Target.Kind != "kvserver" {
 		return false
 	}
 	return s.Pair != nil || p.Target.Config["log"] == "bolt" || len(p.Target.Resources) > 0 ||
-		len(p.Actions) > 0 || slices.ContainsFunc(p.Faults, mayStall) || expectsOfSlowFS(p)
+		len(p.Actions) > 0 || slices.ContainsFunc(p.Faults, mayStall) || expectsSlowFSMetric(p)
 }
 
 // mayStall reports whether a fault can prevent a running node from getting CPU time.
@@ -28,9 +28,9 @@ func mayStall(f plan.Fault) bool {
 	return family != "net" && family != "dns" && f.Kind != "process.kill"
 }
 
-func expectsOfSlowFS(p *plan.Plan) bool {
+func expectsSlowFSMetric(p *plan.Plan) bool {
 	for _, e := range p.Expect {
-		if sentence, err := expect.Parse(e.Text); err == nil && sentence.Series.Source == run.DiskSource {
+		if parsed, err := expect.Parse(e.Text); err == nil && parsed.Series.Source == run.DiskSource {
 			return true
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestKVServerKeepsSlowFSWhereItsOwnFsyncTimesWouldMislead(t *testing.T) {
+func TestKVServerUsesSlowFSWhenItsFsyncMetricsAreInsufficient(t *testing.T) {
 	for _, tt := range []struct {
 		name, fault, log, expect string
 		pair                     *Pair
@@ -21,14 +21,14 @@ func TestKVServerKeepsSlowFSWhereItsOwnFsyncTimesWouldMislead(t *testing.T) {
 		{name: "a comparison", fault: "net.delay", pair: &Pair{}},
 	} {
 		s := session{
-			config: cluster.Config{Groups: []cluster.Group{{Target: syncing{}}}},
+			config: cluster.Config{Groups: []cluster.Group{{Target: syncingTarget{}}}},
 			Options: Options{Pair: tt.pair, Plan: &plan.Plan{
 				Target: plan.Target{Kind: "kvserver", Config: map[string]string{"log": tt.log}},
 				Faults: []plan.Fault{{Kind: tt.fault}},
 				Expect: []plan.Expectation{{Text: tt.expect}},
 			}},
 		}
-		if got := s.disks().Disk; (got == cluster.DiskPlain) != tt.plain {
+		if got := s.diskConfig().Disk; (got == cluster.DiskPlain) != tt.plain {
 			t.Errorf("%s: disk %q, want plain: %v", tt.name, got, tt.plain)
 		}
 	}

@@ -18,15 +18,15 @@ func (s *session) guardSpace(ctx context.Context) context.Context {
 }
 
 // minSpoolRate is the slowest accepted rate of converting the spool to history.jsonl, in spool bytes per second.
-const slowestSpool = 200 << 10
+const minSpoolRate = 200 << 10
 
 // writeHistory makes the load source write history.jsonl into the space that was reserved for it.
 func (s *session) writeHistory(ctx context.Context) error {
-	within := testbed.StopTimeout
+	timeout := testbed.StopTimeout
 	if st, err := os.Stat(s.path(run.SpoolFile)); err == nil {
-		within += time.Duration(st.Size()/slowestSpool) * time.Second
+		timeout += time.Duration(st.Size()/minSpoolRate) * time.Second
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, within, fmt.Errorf("timeout after %v", within))
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("timeout after %v", timeout))
 	defer cancel()
 	s.space.ReleaseHistory()
 	return testbed.Wrap("write history", s.load.Finish(ctx))

@@ -14,7 +14,7 @@ import (
 // measureStarvation measures the host while brownout waits for the store, so that a store that the host starved is not
 // blamed. The returned function ends the measurement and, unless its argument is nil, fills in the result. It may be
 // called more than once.
-func (s *session) watchWait(ctx context.Context) (end func(*run.FailureData), err error) {
+func (s *session) measureStarvation(ctx context.Context) (end func(*run.FailureData), err error) {
 	var nodes []*cluster.Node
 	own := func() time.Duration { return telemetry.CPUTime(0) }
 	if s.cluster != nil {
@@ -32,12 +32,12 @@ func (s *session) watchWait(ctx context.Context) (end func(*run.FailureData), er
 	var disk telemetry.Stalls
 	probe := telemetry.StartProbe(ctx, s.Dir)
 	watchers.Go(func() { disk, _ = probe.Stalls(ctx) }) // a broken disk probe was already reported during the phases
-	stood := map[string]time.Duration{}
+	stalled := map[string]time.Duration{}
 	if s.cluster != nil {
 		watchers.Go(func() {
-			_ = telemetry.Standstills(ctx, s.clock, s.standers(), func(node string, d run.StoodData) {
+			_ = telemetry.Standstills(ctx, s.clock, s.stallSubjects(), func(node string, d run.StoodData) {
 				if d.How != run.NodeDown {
-					stood[node] += time.Duration(d.End - d.Start)
+					stalled[node] += time.Duration(d.End - d.Start)
 				}
 			})
 		})
@@ -54,9 +54,9 @@ func (s *session) watchWait(ctx context.Context) (end func(*run.FailureData), er
 			d.StolenCPU = noise.StolenCPU
 			d.Throttled = noise.Throttled
 		}
-		d.DiskStalled, d.Unwatched = disk.Share, share(stood[""])
+		d.DiskStalled, d.Unwatched = disk.Share, share(stalled[""])
 		for node, now := range cpuWaits(nodes) {
-			d.Stopped = max(d.Stopped, share(stood[node]))
+			d.Stopped = max(d.Stopped, share(stalled[node]))
 			if wait := share(max(now-waited[node], 0)); d.CPUWait == nil || wait > *d.CPUWait {
 				d.CPUWait = &wait
 			}

@@ -19,20 +19,20 @@ import (
 
 // noiseWindow is how long the host's background load is measured before a run. It spans enough of the 10 ms ticks in
 // which the kernel counts CPU time.
-const noiseFor = 500 * time.Millisecond
+const noiseWindow = 500 * time.Millisecond
 
 // ownCPU returns the CPU time that the testbed and its nodes have used so far. Any other CPU time on the host is
 // external load.
 func (s *session) ownCPU() time.Duration {
-	sum := telemetry.CPUTime(0) + s.usedCPU()
+	sum := telemetry.CPUTime(0) + s.childCPU()
 	if s.Pair != nil {
-		sum += s.Pair.used(s.Plan)
+		sum += s.Pair.partnerCPU(s.Plan)
 	}
 	return sum
 }
 
 // childCPU returns the part of ownCPU that this run used outside this process.
-func (s *session) usedCPU() time.Duration { return testbed.UsedCPU(s.cluster) + s.loadCPU() }
+func (s *session) childCPU() time.Duration { return testbed.UsedCPU(s.cluster) + s.loadCPU() }
 
 // testbedCPU returns the CPU time that brownout itself has used, without the nodes and the noisy neighbours.
 func (s *session) testbedCPU() time.Duration {
@@ -49,7 +49,7 @@ func (s *session) loadCPU() time.Duration {
 
 // measureNoise records the host's external load and the fsync latency of its disk.
 func (s *session) measureNoise(ctx context.Context) error {
-	n, err := telemetry.Noise(ctx, s.Dir, noiseFor, s.ownCPU)
+	n, err := telemetry.Noise(ctx, s.Dir, noiseWindow, s.ownCPU)
 	if err != nil {
 		return fmt.Errorf("measure host noise: %w", err)
 	}
@@ -69,7 +69,7 @@ func (s *session) emitNoise(when string, d run.HostData) {
 }
 
 // sampleTelemetry writes telemetry until ctx ends.
-func (s *session) sample(ctx context.Context) (err error) {
+func (s *session) sampleTelemetry(ctx context.Context) (err error) {
 	overhead := s.measureOverhead()
 	defer overhead.end()
 	log, err := s.createLog(run.TelemetryFile)
@@ -81,7 +81,7 @@ func (s *session) sample(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	host.Probe = s.probe
+	host.Probe = s.diskProbe
 	emit := log.Write
 	if s.Sample != nil {
 		follow, end := telemetry.Follow(s.Sample)
@@ -117,10 +117,10 @@ func (s *session) createLog(name string) (*telemetry.Log, error) {
 
 // trackPhases emits an event when each phase begins, and the host's external load during the phase when it ends. Noise
 // is reported per phase, because noise in only one phase would be hidden in a total for the run.
-func (s *session) announce(ctx context.Context) error {
+func (s *session) trackPhases(ctx context.Context) error {
 	var watch errgroup.Group // runs watchHost for the previous phase
 	end := func() {}
-	for _, p := range append(slices.Clip(s.Plan.Phases), plan.Phase{Start: s.spec().End}) {
+	for _, p := range append(slices.Clip(s.Plan.Phases), plan.Phase{Start: s.loadSpec().End}) {
 		start, err := s.awaitPhase(ctx, p)
 		end()
 		if err := errors.Join(err, watch.Wait()); err != nil || ctx.Err() != nil || p.Name == "" {
@@ -148,7 +148,7 @@ func (s *session) watchHost(ctx context.Context, host *telemetry.Host, p plan.Ph
 		parts, err = host.Parts(ctx, s.clock, p.End-p.Start)
 		return err
 	})
-	disk, diskErr := s.probe.Stalls(ctx)
+	disk, diskErr := s.diskProbe.Stalls(ctx)
 	if err := watch.Wait(); err != nil {
 		return err
 	}
@@ -197,13 +197,13 @@ func (s *session) sampleStacks(ctx context.Context) (err error) {
 
 // watchStalls records each period in which a node stalled, whatever the reason, until ctx ends. The judge later finds
 // the stalls that no planned fault explains.
-func (s *session) watchNodes(ctx context.Context) error {
-	return telemetry.Standstills(ctx, s.clock, s.standers(), func(node string, d run.StoodData) {
+func (s *session) watchStalls(ctx context.Context) error {
+	return telemetry.Standstills(ctx, s.clock, s.stallSubjects(), func(node string, d run.StoodData) {
 		s.events.Emit(run.Event{T: max(d.End, 1), Type: run.NodeStood, Node: node, Data: run.Pack(d)})
 	})
 }
 
-func (s *session) standers() (nodes []telemetry.Stander) {
+func (s *session) stallSubjects() (nodes []telemetry.Stander) {
 	for _, n := range s.cluster.Boxes() {
 		nodes = append(nodes, telemetry.Stander{Name: n.Name(), Group: n.Group(), PID: n.InitPid()})
 	}

@@ -24,8 +24,8 @@ type toolLoad struct {
 	*tool.Load // nil until Prepare has started the tool
 	s          *session
 
-	since  time.Duration // the argument since of the latest call of Health
-	before int64         // number of successful operations that may have been sent before that time
+	since    time.Duration // the argument since of the latest call of Health
+	okBefore int64         // number of successful operations that may have been sent before that time
 }
 
 // Prepare starts the load tool and waits until it works.
@@ -48,17 +48,17 @@ func (t *toolLoad) Run(ctx context.Context) (workload.Report, error) {
 }
 
 // toolReportDelay is how long a tool usually takes to include an operation in its progress.
-const reportedWithin = time.Second
+const toolReportDelay = time.Second
 
 // Health infers the store's health from the tool's totals. They do not show when an operation was sent, so successes
 // count only from toolReportDelay after since.
 func (t *toolLoad) Health(_ context.Context, since, now time.Duration) workload.Health {
 	ok := t.Progress().OK
-	if since != t.since || now < since+reportedWithin {
+	if since != t.since || now < since+toolReportDelay {
 		t.since = since
-		t.before = ok
+		t.okBefore = ok
 	}
-	return workload.Health{Served: ok > t.before, Steady: ok > t.before}
+	return workload.Health{Served: ok > t.okBefore, Steady: ok > t.okBefore}
 }
 
 func (t *toolLoad) CPUTime() time.Duration {

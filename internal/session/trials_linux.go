@@ -16,20 +16,20 @@ import (
 const (
 	// probeLeadTime is the time before a trial in which its probes measure their baselines. It is skipped with
 	// Trials.Hurry.
-	probeLead = 800 * time.Millisecond
+	probeLeadTime = 800 * time.Millisecond
 	// verifyTimeout is how long the next trial waits for the previous trial's probes.
-	verifyWithin = time.Second
+	verifyTimeout = time.Second
 	// minRecoveryPhase is the minimum length of the recovery phase.
-	lastLoad = 20 * time.Millisecond
+	minRecoveryPhase = 20 * time.Millisecond
 )
 
 // A trialPlayer runs [Options.Trials] in place of the plan's timeline.
 type trialPlayer struct {
-	s      *session
-	lead   time.Duration
-	played plan.Plan          // the plan with the entries and phases run so far, at their actual times
-	phases chan time.Duration // receives the start of each phase, and then the end of the last
-	steps  []*faults.Step
+	s        *session
+	leadTime time.Duration
+	played   plan.Plan          // the plan with the entries and phases run so far, at their actual times
+	phases   chan time.Duration // receives the start of each phase, and then the end of the last
+	steps    []*faults.Step
 }
 
 func newTrialPlayer(s *session) *trialPlayer {
@@ -38,7 +38,7 @@ func newTrialPlayer(s *session) *trialPlayer {
 	p.played.Actions = nil
 	p.played.Phases = nil
 	if !s.Trials.Hurry {
-		p.lead = probeLead
+		p.leadTime = probeLeadTime
 	}
 	return p
 }
@@ -48,7 +48,7 @@ func (p *trialPlayer) play(ctx context.Context) error {
 	s := p.s
 	injecting, stop := context.WithCancel(ctx)
 	err := p.playTrials(injecting)
-	end := s.clock.Now() + max(p.lead, lastLoad)
+	end := s.clock.Now() + max(p.leadTime, minRecoveryPhase)
 	for len(p.played.Phases) < len(s.Plan.Phases) {
 		p.nextPhase(s.clock.Now())
 	}
@@ -58,7 +58,7 @@ func (p *trialPlayer) play(ctx context.Context) error {
 	}
 	stop()
 	for _, step := range p.steps {
-		if failed := step.Err(); !byStore(failed) { // the verdict reports a node that did not recover
+		if failed := step.Err(); !isStoreError(failed) { // the verdict reports a node that did not recover
 			err = errors.Join(err, failed)
 		}
 	}
@@ -90,7 +90,7 @@ func (p *trialPlayer) awaitPhase(ctx context.Context) (start time.Duration) {
 }
 
 func (p *trialPlayer) sleepUntil(ctx context.Context, t time.Duration) bool {
-	return p.s.line.Wait(ctx, func() time.Duration { return t })
+	return p.s.timeline.Wait(ctx, func() time.Duration { return t })
 }
 
 func (p *trialPlayer) playTrials(ctx context.Context) error {
@@ -100,26 +100,26 @@ func (p *trialPlayer) playTrials(ctx context.Context) error {
 	p.sleepUntil(ctx, 0)
 	// The trials may take longer than planned, so remove the load's end time. The load accepts that only once it is
 	// running.
-	starting, started := context.WithTimeout(ctx, boxWithin)
-	s.poll(starting, healthEvery, func() bool { return s.load.EndAt(ctx, clock.Never) == nil })
+	starting, started := context.WithTimeout(ctx, sandboxReplyTimeout)
+	s.poll(starting, healthPollInterval, func() bool { return s.load.EndAt(ctx, clock.Never) == nil })
 	started()
-	p.sleepUntil(ctx, first-p.lead)
+	p.sleepUntil(ctx, first-p.leadTime)
 	if first > 0 { // wait for writes, so that a crash has data to lose
 		s.awaitServing(ctx)
-		p.nextPhase(s.clock.Now() + p.lead)
+		p.nextPhase(s.clock.Now() + p.leadTime)
 	}
 	for i := range s.Trials.Starts {
 		if ctx.Err() != nil || !s.Trials.Begin(i) {
 			continue
 		}
-		steps := p.start(ctx, i)
+		steps := p.startTrial(ctx, i)
 		for _, step := range steps {
 			<-step.Ended
 		}
 		if err := s.checkpoint(ctx); err != nil {
 			return err
 		}
-		verifying, cancel := context.WithTimeout(ctx, verifyWithin)
+		verifying, cancel := context.WithTimeout(ctx, verifyTimeout)
 		for _, step := range steps {
 			select {
 			case <-step.Verified:
@@ -132,7 +132,7 @@ func (p *trialPlayer) playTrials(ctx context.Context) error {
 }
 
 // startTrial starts the steps of a trial in order, and returns once the last one has started.
-func (p *trialPlayer) start(ctx context.Context, trial int) (started []*faults.Step) {
+func (p *trialPlayer) startTrial(ctx context.Context, trial int) (started []*faults.Step) {
 	s := p.s
 	s.markLogsNow()
 	for i, step := range s.Trials.Steps(s.Plan, trial) {
@@ -142,7 +142,7 @@ func (p *trialPlayer) start(ctx context.Context, trial int) (started []*faults.S
 				break
 			}
 		}
-		step = step.At(s.clock.Now() + p.lead)
+		step = step.At(s.clock.Now() + p.leadTime)
 		if i == 0 {
 			s.events.Emit(run.Event{Type: run.TrialStarted, Data: run.Pack(run.TrialData{
 				Trial: trial, Start: int64(step.Start),

@@ -24,16 +24,16 @@ var (
 	_ auditor  = (*generatedLoad)(nil)
 )
 
-func (g *generatedLoad) hangUp(ctx context.Context) error { return g.HangUp(ctx, g.s.spec()) }
+func (g *generatedLoad) closeClients(ctx context.Context) error { return g.HangUp(ctx, g.s.loadSpec()) }
 
 func (g *generatedLoad) releaseActors(ctx context.Context) bool {
-	return g.workload.Actors != nil && g.Release(ctx, g.s.spec(), readHasty) == nil
+	return g.workload.Actors != nil && g.Release(ctx, g.s.loadSpec(), unsettledReadTimeout) == nil
 }
 
-func (g *generatedLoad) verify(ctx context.Context, within time.Duration, settled bool, record func(*failure)) error {
+func (g *generatedLoad) verify(ctx context.Context, timeout time.Duration, settled bool, record func(*storeFailure)) error {
 	switch {
 	case g.s.Plan.Load.Source().Keyed:
-		return g.readBack(ctx, within, settled, record)
+		return g.readBack(ctx, timeout, settled, record)
 	case settled && g.disrupted():
 		return g.confirmRequests(ctx, record)
 	}
@@ -42,17 +42,17 @@ func (g *generatedLoad) verify(ctx context.Context, within time.Duration, settle
 
 // disrupted reports whether operations failed in a run with faults or actions.
 func (g *generatedLoad) disrupted() bool {
-	return g.unanswered && len(g.s.Plan.Faults)+len(g.s.Plan.Actions) > 0
+	return g.hadFailures && len(g.s.Plan.Faults)+len(g.s.Plan.Actions) > 0
 }
 
 // readBack reads every written key. It records a failure if the store has settled but serves no request.
-func (g *generatedLoad) readBack(ctx context.Context, within time.Duration, settled bool, record func(*failure)) error {
+func (g *generatedLoad) readBack(ctx context.Context, timeout time.Duration, settled bool, record func(*storeFailure)) error {
 	s := g.s
 	wait := cluster.StartWait(s.events.Emit, "the final reads")
-	back, err := g.ReadBack(ctx, s.spec(), nil, within)
+	back, err := g.ReadBack(ctx, s.loadSpec(), nil, timeout)
 	wait.End()
 	if err == nil {
-		err = g.Release(ctx, s.spec(), 0)
+		err = g.Release(ctx, s.loadSpec(), 0)
 	}
 	if err != nil && ctx.Err() == nil {
 		return fmt.Errorf("final reads: %w", err)
@@ -65,15 +65,15 @@ func (g *generatedLoad) readBack(ctx context.Context, within time.Duration, sett
 	}()
 	// Nodes may report that they are ready but serve no request. Confirm that with a single client, since many
 	// concurrent clients can overload a correct store.
-	var failed *failure
+	var failed *storeFailure
 	writes := slices.DeleteFunc(catalog.ProbeKinds(s.Plan.Load), history.Kind.IsRead)
 	switch {
 	case !settled || ctx.Err() != nil:
 	case len(back.Missing) > 0:
-		failed, err = g.confirm(ctx, s.spec(), run.AtReads, g.workload.Final(back.Missing[0]))
+		failed, err = g.confirmServing(ctx, s.loadSpec(), run.AtReads, g.workload.Final(back.Missing[0]))
 		record(failed)
 		if failed == nil && err == nil { // the store serves a single client, so read the remaining keys with one
-			rest, err := g.ReadBack(ctx, s.spec(), back.Missing, within)
+			rest, err := g.ReadBack(ctx, s.loadSpec(), back.Missing, timeout)
 			if err != nil {
 				return fmt.Errorf("final reads: %w", err)
 			}
@@ -81,7 +81,7 @@ func (g *generatedLoad) readBack(ctx context.Context, within time.Duration, sett
 		}
 	case g.disrupted() && back.Keys > 0 && len(writes) > 0:
 		// No recorded read follows, so this write may use a key of the load.
-		failed, err = g.confirm(ctx, s.spec(), run.AtWrites, g.workload.Probe(0, writes[0], catalog.FirstKey))
+		failed, err = g.confirmServing(ctx, s.loadSpec(), run.AtWrites, g.workload.Probe(0, writes[0], catalog.FirstKey))
 		record(failed)
 	}
 	return err
@@ -89,19 +89,19 @@ func (g *generatedLoad) readBack(ctx context.Context, within time.Duration, sett
 
 // confirmRequests probes each request of an HTTP load that has stopped working. Each is probed separately, because one
 // request may need a backend that the others do not.
-func (g *generatedLoad) confirmRequests(ctx context.Context, record func(*failure)) error {
+func (g *generatedLoad) confirmRequests(ctx context.Context, record func(*storeFailure)) error {
 	keys, err := stoppedWorking(g.s.path(run.SpoolFile))
 	if err != nil {
 		return fmt.Errorf("find the failing requests: %w", err)
 	}
-	spec := g.s.spec()
+	spec := g.s.loadSpec()
 	spec.Options[httpload.OptionProbe] = "true"
 	for i, name := range g.workload.Ops {
 		key, stopped := keys[history.Kind(name)]
 		if !stopped {
 			continue
 		}
-		failed, err := g.confirm(ctx, spec, run.AtWrites, g.workload.Probe(i, history.Kind(name), key))
+		failed, err := g.confirmServing(ctx, spec, run.AtWrites, g.workload.Probe(i, history.Kind(name), key))
 		if failed != nil || err != nil {
 			record(failed)
 			return err
@@ -140,16 +140,16 @@ func stoppedWorking(spool string) (map[history.Kind]string, error) {
 }
 
 // confirmServing retries one request with a single client, and returns a failure if the request never succeeds.
-func (g *generatedLoad) confirm(
+func (g *generatedLoad) confirmServing(
 	ctx context.Context, spec workload.Spec, stage run.Stage, req history.Request,
-) (*failure, error) {
+) (*storeFailure, error) {
 	s := g.s
 	defer cluster.StartWait(s.events.Emit, fmt.Sprintf("the store to serve one %s", req.Kind)).End()
-	refusal, err := g.Probe(ctx, spec, workload.Probe{Request: req, Within: s.servingPatience()})
+	refusal, err := g.Probe(ctx, spec, workload.Probe{Request: req, Within: s.servingTimeout()})
 	if refusal == nil {
 		return nil, testbed.Wrap("probe the store", err)
 	}
-	f := &failure{run.FailureData{Stage: stage}}
+	f := &storeFailure{run.FailureData{Stage: stage}}
 	why := strings.TrimPrefix(refusal.Error, string(req.Kind)+": ")
 	f.RequestError = why
 	f.add(cmp.Or(refusal.Node, s.firstNode()), fmt.Sprintf("serves no %s: %s", req.Kind, why))
