@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestOnePowerLossStandsForAllWithItsDisk(t *testing.T) {
+func TestOnlyOneOfSeveralPowerLossesWithIdenticalDisksIsRun(t *testing.T) {
 	c := &Tester{variants: variants}
 	for i, durable := range [][2]uint64{{1, 1}, {1, 2}, {2, 2}, {}} {
 		c.addPoints(c.Report.addKind(Kind{Key: Key{Recovery, "fsync", fmt.Sprint(i), "none"}, Durable: durable}))
