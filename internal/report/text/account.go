@@ -10,7 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// requestTime prints where a request's time went in the first account, beside the reference in the second.
+// printRequestTime prints the latency breakdown of accounts[0]. If there is a second account, it is the reference
+// period, and its times are printed for comparison.
 func requestTime(b *printer, accounts []run.Account) {
 	a := accounts[0]
 	if len(a.Parts) == 0 {
@@ -36,7 +37,8 @@ func requestTime(b *printer, accounts []run.Account) {
 	}
 }
 
-// accountParts prints parts, each beside its time in the reference if there is one.
+// printAccountParts prints a row for each part of a latency breakdown, with the part's time in the reference period if
+// there is one. Parts below 0.5 % of the latency are omitted.
 func accountParts(b *printer, parts []run.Part, reference []run.Account) {
 	parts = slices.DeleteFunc(slices.Clone(parts), func(p run.Part) bool { return p.Share < 0.005 })
 	where := func(p run.Part) string { return strings.TrimSuffix(p.Node+" to "+p.Peer, " to ") }
@@ -67,7 +69,8 @@ func stateName(s run.State) string {
 	return string(s)
 }
 
-// callGraph prints each edge with what its link and its callee added to a client's request. g may be nil.
+// printCallGraph prints each edge of g, with the latency that its link and its callee added to a client's request. g
+// may be nil.
 func callGraph(b *printer, g *run.CallGraph) {
 	if g == nil || len(g.Edges) < 2 {
 		return
@@ -94,7 +97,7 @@ func callGraph(b *printer, g *run.CallGraph) {
 	}
 }
 
-// threadTime prints a row for each node, and a column for each state that was measured.
+// printThreadTime prints a table of thread time, with a row for each node and a column for each measured thread state.
 func threadTime(b *printer, a run.Account) {
 	if len(a.Nodes) == 0 {
 		return
@@ -124,9 +127,10 @@ func threadTime(b *printer, a run.Account) {
 	}
 }
 
-// mostLinks is how many links are printed, the slowest first.
+// maxLinks is the maximum number of links that printLinks lists.
 const mostLinks = 6
 
+// printLinks prints the RTT, queueing delay and packet loss of the worst links, ordered by loss and then by delay.
 func links(b *printer, a run.Account) {
 	if len(a.Links) == 0 {
 		return

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-// actions prints each action with its verification and its client impact.
+// printActions prints each action with its verification and its client impact.
 func actions(b *printer, r run.Result) {
 	if len(r.Actions) == 0 {
 		return
@@ -24,7 +24,7 @@ func actions(b *printer, r run.Result) {
 	}
 }
 
-// Acted returns an action's kind, nodes, time and parameters.
+// Acted describes an action in one line: its kind, nodes, time and parameters.
 func Acted(a run.Action) string {
 	when := "at " + quantity.At(a.Start)
 	if a.Done > 0 {
@@ -34,7 +34,7 @@ func Acted(a run.Action) string {
 	return joined(": ", what, shorten(Params(a.Requested), 120))
 }
 
-// ActionOutcome reports whether an action was verified, and the evidence.
+// ActionOutcome returns a phrase that states whether an action was verified, followed by the evidence.
 func ActionOutcome(a run.Action) string {
 	switch {
 	case a.Verified == run.BitYes:
@@ -47,7 +47,8 @@ func ActionOutcome(a run.Action) string {
 	return "not verified: " + a.Why
 }
 
-// ActionImpact compares an action's period with the baseline; "" if it had no operations.
+// ActionImpact compares the latency during an action with the baseline's, and counts the errors. It returns "" if no
+// operation ran during the action.
 func ActionImpact(a run.Action) string {
 	if a.During == nil || a.During.N == 0 && a.Errors == 0 {
 		return ""
@@ -61,7 +62,7 @@ func ActionImpact(a run.Action) string {
 	return fmt.Sprintf("p50 %s, p99 %s, %s", p50, p99, counted(int(a.Errors), "error"))
 }
 
-// actionsPage is the part of summary.md about actions.
+// printActionsMarkdown prints the "Actions" section of summary.md.
 func actionsPage(b *printer, r run.Result) {
 	if len(r.Actions) == 0 {
 		return
@@ -72,7 +73,7 @@ func actionsPage(b *printer, r run.Result) {
 	}
 }
 
-// actionVerdict is the verdict of an action's JUnit test case.
+// actionVerdict returns the verdict of an action's JUnit test case.
 func actionVerdict(a run.Action) run.Verdict {
 	if a.Verified == run.BitYes {
 		return run.Pass

@@ -7,7 +7,7 @@ import (
 	"brownout/internal/run"
 )
 
-// advice maps the reason of an inconclusive run to its remedy.
+// adviceByReason maps the reason of an inconclusive run to its remedy.
 var advice = map[run.Reason]string{
 	run.WasInterrupted: "let the run finish",
 	run.ChangedByHand:  "run it again without healing faults or holding phases manually",
@@ -112,7 +112,8 @@ func Next(r run.Result) string {
 	return ""
 }
 
-// failedLog names the log of the node that failed.
+// failedNodeLog returns the path of the first failed node's log, or a phrase that points to all node logs if that path
+// is unknown.
 func failedLog(r run.Result) string {
 	if len(r.FailedNodes) > 0 && r.FailedNodes[0].Log != "" {
 		return r.FailedNodes[0].Log

@@ -11,8 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// faultAdvice says what to do about the fault that made a run inconclusive, by the cause that its probe recorded or by
-// what it measured. It is empty if the result shows neither.
+// faultAdvice returns a remedy for the fault that made a run inconclusive. It chooses the remedy from the cause that
+// the fault's probe recorded, or else from the probe's measurement. It returns "" if neither suggests a remedy.
 func faultAdvice(r run.Result) string {
 	i := slices.IndexFunc(r.Faults, func(f run.Fault) bool {
 		switch r.Reason {
@@ -77,20 +77,20 @@ func faultAdvice(r run.Result) string {
 
 func neverTriggered(f run.Fault) bool { return f.Trigger != nil && f.Trigger.At == 0 }
 
-// busy reports whether other programs or the hypervisor took enough CPU time to distort a probe.
+// hostWasBusy reports whether other programs or the hypervisor took enough CPU time to distort a probe.
 func busy(host run.Noise) bool {
 	const most = 0.3
 	return host.Noise == "noisy" || host.StolenCPU > most
 }
 
-// longestFor is the longest fault that a scenario accepts.
+// maxFaultDuration is the longest fault duration (the field `for`) that a scenario accepts.
 const longestFor = 24 * time.Hour
 
-// longer says how long a fault has to last for its probe.
+// adviseLongerFault returns advice on how long a fault must last so that its probe gets enough samples.
 func longer(f run.Fault) string {
 	needs := f.NeedsFor()
 	lasted := time.Duration(f.End - f.Start)
-	if needs <= lasted { // the estimate was too low
+	if needs <= lasted { // the probe underestimated the duration that it needs
 		needs = (2*lasted + time.Second).Truncate(time.Second)
 	}
 	head := fmt.Sprintf("the probe of %s had too few samples: ", f.ID)
@@ -107,7 +107,7 @@ func longer(f run.Fault) string {
 	return head + "set for: " + quantity.Duration(needs)
 }
 
-// provoke says how to make the store do what a fault affects.
+// adviseExercisingFault returns advice on how to make the store perform the operations that fault f affects.
 func provoke(f run.Fault, t run.Target) string {
 	for _, setting := range []string{"sync_interval", "appendfsync"} { // NATS and Redis sync on a timer by default
 		if now := t.Config[setting]; now != "" && now != "always" && f.Requested["op"] == "fsync" {
@@ -132,7 +132,7 @@ func provoke(f run.Fault, t run.Target) string {
 	return "increase the share of writes or the fault's duration (for)"
 }
 
-// tighten says how to make the store reach a limit.
+// adviseReachingLimit returns advice on how to make the store reach the resource limit that fault f sets.
 func tighten(f run.Fault) string {
 	if f.Kind == "memory.limit" { // the range between no effect and an OOM kill is narrow without page cache
 		return "write enough to fill it with page cache, as brownout list memory-limit-leader does, " +
@@ -151,21 +151,22 @@ func tighten(f run.Fault) string {
 	return "increase the load"
 }
 
-// leastOf returns the lower bound of a limit as a plan stores it.
+// minParamValue returns the lowest allowed value of a limit parameter, in the unit in which a plan stores it.
 func leastOf(p plan.Param) float64 {
 	parse := map[plan.Type]func(string) (int64, error){
 		plan.BitRate: quantity.ParseBitRate, plan.ByteRate: quantity.ParseByteRate,
 		plan.ByteSize: quantity.ParseSize, plan.Count: quantity.ParseCount,
 	}[p.Type]
 	if parse == nil {
-		v, _ := quantity.ParsePercent(p.Min) // a test of the scenarios reads all bounds
+		v, _ := quantity.ParsePercent(p.Min) // a scenario test checks that every bound parses
 		return v
 	}
 	v, _ := parse(p.Min)
 	return float64(v)
 }
 
-// overlapping returns the id of another fault that was active at the same time at one of f's nodes or links, or "".
+// overlappingFaultID returns the id of another fault that was active at the same time as f on one of f's nodes or
+// links, or "" if there is none.
 func overlapping(all []run.Fault, f run.Fault) string {
 	ends := func(f run.Fault) []string { return strings.Split(strings.Join(f.Nodes, ">"), ">") }
 	for _, o := range all {
@@ -177,6 +178,8 @@ func overlapping(all []run.Fault, f run.Fault) string {
 	return ""
 }
 
+// adviseSeparatingFaults returns the advice to schedule f and an overlapping fault at different times. other is that
+// fault's id, or "" if it is unknown.
 func apart(f run.Fault, other string) string {
 	if other == "" {
 		other = "another fault"
@@ -186,8 +189,8 @@ func apart(f run.Fault, other string) string {
 		f.ID, other)
 }
 
-// intensityOff is 1 if the probe measured a stronger fault than was requested, -1 for a weaker one, and 0 if it
-// measured about the same, or nothing that compares.
+// compareIntensity returns 1 if the probe measured a stronger fault than was requested, and -1 if it measured a weaker
+// one. It returns 0 if the two are within 5 % of each other, or if no measurement is comparable with the request.
 func intensityOff(f run.Fault) int {
 	const same = 0.05
 	requested := plan.Params(f.Requested)
@@ -197,7 +200,7 @@ func intensityOff(f run.Fault) int {
 	}
 	for _, pair := range []struct {
 		requested, measured string
-		limit               bool // lower is stronger
+		limit               bool // the value is a limit, so a lower value is a stronger fault
 	}{
 		{"asked_percent", "percent", f.Kind == "cpu.quota"},
 		{"percent", "percent", false},
@@ -214,7 +217,8 @@ func intensityOff(f run.Fault) int {
 	} {
 		want := requested.Float(pair.requested)
 		got := measured.Float(pair.measured)
-		if strings.HasPrefix(pair.requested, "asked_") { // the probe has worked it out
+		// the probe computed this requested value and stored it with its measurements
+		if strings.HasPrefix(pair.requested, "asked_") {
 			want = measured.Float(pair.requested)
 		}
 		switch {

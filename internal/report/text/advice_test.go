@@ -15,7 +15,7 @@ func TestAdviceFollowsTheReason(t *testing.T) {
 	}
 }
 
-// Results that were written when only words told the reason keep their advice.
+// Older results have no Reason field, only the message in Why. They must get the same advice after an upgrade.
 func TestOldResultsKeepTheirAdvice(t *testing.T) {
 	for _, tt := range []struct {
 		old  run.Result

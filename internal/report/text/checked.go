@@ -21,7 +21,7 @@ func Mark(verdict string) string {
 	return "?"
 }
 
-// Word returns a verdict as reports spell it.
+// Word returns the label that reports print for a verdict.
 func Word(verdict string) string {
 	if verdict == run.NotChecked {
 		return notChecked
@@ -31,12 +31,12 @@ func Word(verdict string) string {
 
 const notChecked = "not checked"
 
-// Effect returns the label for a probe's answer to whether a fault or a fix took effect.
+// Effect returns the label that states whether a probe verified that a fault or a fix took effect.
 func Effect(b run.Bit) string {
 	return cmp.Or(map[run.Bit]string{run.BitYes: "verified", run.BitNo: "not verified"}[b], "not measured")
 }
 
-// Heal returns the label for a probe's answer to whether a fault's effect is gone.
+// Heal returns the label that states whether a probe verified that a fault's effect is gone.
 func Heal(h run.Healed) string {
 	return cmp.Or(map[run.Healed]string{run.HealedYes: "healed", run.HealedNo: "not healed"}[h], "heal not verified")
 }
@@ -60,7 +60,7 @@ func Checked(r run.Result) run.Result {
 	}
 	idle := !Measured(r)
 	r.Consistency = checkedHistory(r.Consistency)
-	if n := r.Consistency.Counts; n != (run.Counts{}) { // the oldest results have no counts
+	if n := r.Consistency.Counts; n != (run.Counts{}) { // results of the earliest versions have no operation counts
 		c := &r.Consistency
 		none(&c.Verdict, &c.Why, "ok", n.Reads == 0, "no read completed")
 		none(&c.Verdict, &c.Why, "ok", n.Writes+n.Unknown == 0, "no write took effect")
@@ -80,7 +80,8 @@ func Checked(r run.Result) run.Result {
 	return r
 }
 
-// checkedHistory is [Checked] for a history. One that is "ok" has a reason only if it proves nothing.
+// checkedHistory is [Checked] for the consistency result alone. An "ok" verdict has a reason (Why) only if the history
+// proves nothing, so such a verdict becomes [run.NotChecked].
 func checkedHistory(c run.Consistency) run.Consistency {
 	if c.Verdict == "ok" && (c.Ops == 0 || c.Why != "") {
 		c.Verdict = run.NotChecked
@@ -89,7 +90,7 @@ func checkedHistory(c run.Consistency) run.Consistency {
 	return c
 }
 
-// Unchecked names the checks of the history that a run did not make, or returns "".
+// Unchecked returns a note that names the history checks that a run skipped, or "" if it skipped none.
 func Unchecked(r run.Result) string {
 	r = Checked(r)
 	var names []string

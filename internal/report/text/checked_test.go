@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-// rendered returns a result in each format.
+// renderAllFormats renders a result in every output format, and returns the outputs by format name.
 func rendered(t *testing.T, r run.Result) map[string]string {
 	t.Helper()
 	var text, md, junit, github bytes.Buffer
@@ -22,7 +22,8 @@ func rendered(t *testing.T, r run.Result) map[string]string {
 }
 
 func TestARunThatCheckedNothingHasNoTick(t *testing.T) {
-	for word, host := range map[string]string{"ok": "quiet", run.NotChecked: "unknown"} { // stored results have "ok"
+	// stored results can have "ok" for a check that had no data
+	for word, host := range map[string]string{"ok": "quiet", run.NotChecked: "unknown"} {
 		all := rendered(t, run.Result{
 			Schema: run.ResultSchema, Verdict: run.Fail, Why: "n1 exited",
 			FailedNodes: []run.FailedNode{{Node: "n1", State: "exited", LogTail: []string{"starting", "no such file"}}},

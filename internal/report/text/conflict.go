@@ -19,21 +19,22 @@ func Conflicts(r run.Result) []run.Conflict {
 	return all
 }
 
-// Sentence returns a violation in one sentence. The checker's explanation has the proof, with exact times.
+// Sentence summarizes a violation in one sentence. The full proof, with exact times, is in the checker's explanation.
 func Sentence(v run.Conflict) string {
 	if s := overtaken(v); s != "" {
 		return s
 	}
 	if v.Core != nil && v.Brief == "" {
-		return v.Text // another tool's history, whose times may be made up
+		return v.Text // the history may come from another tool and have synthetic times, so do not round them
 	}
 	return Rounded(cmp.Or(v.Brief, v.Text))
 }
 
-// LossExample returns a lost write in one sentence.
+// LossExample describes a lost write in one sentence.
 func LossExample(l run.LostWrite) string { return Rounded(cmp.Or(l.Brief, l.Text)) }
 
-// overtaken describes a read that returned an older value than an acknowledged write's; "" for any other conflict.
+// describeStaleRead describes a read that returned an older value than an earlier acknowledged write had set. It
+// returns "" for any other kind of conflict.
 func overtaken(v run.Conflict) string {
 	core, err := coreOf(&v)
 	if err != nil || v.Overtaken == nil {
@@ -68,7 +69,7 @@ func overtaken(v run.Conflict) string {
 		written, labelled(" by ", write.Node), At(write.Return), cmp.Or(read.Node, "a read"), found, when))
 }
 
-// LossCount returns how many acknowledged writes were lost, and on how many keys.
+// LossCount returns a phrase that states how many acknowledged writes were lost, and on how many keys.
 func LossCount(d run.Durability) string {
 	keys := map[string]bool{}
 	for _, l := range d.Lost {
@@ -81,7 +82,8 @@ func LossCount(d run.Durability) string {
 	return fmt.Sprintf("%d of %s lost, on %s", len(d.Lost)+d.Unlisted, counted(d.Acknowledged, "acknowledged write"), on)
 }
 
-// LossGroups returns which node acknowledged how many of the lost writes, and when. The counts add up to all losses.
+// LossGroups returns a phrase for each group of lost writes: their number, the node that acknowledged them, and when.
+// The numbers add up to the total of lost writes.
 func LossGroups(d run.Durability) (groups []string) {
 	all := len(d.Lost) + d.Unlisted
 	rest := all

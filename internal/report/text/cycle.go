@@ -8,22 +8,23 @@ import (
 	"brownout/internal/run"
 )
 
-// A Cycle is a column of transactions. An arrow leads from each to the next, and from the last back to the first.
+// A Cycle is the layout of a dependency cycle, drawn as a column of transactions. An arrow leads from each transaction
+// to the next, and from the last back to the first.
 type Cycle struct {
 	Boxes  []CycleBox
 	Height int
 }
 
-// A CycleBox is a transaction and the dependency that leaves it. Positions are in pixels.
+// A CycleBox is the layout of one transaction and of its outgoing dependency. Positions are in pixels.
 type CycleBox struct {
 	Top, Height int
-	Lines       []CycleText // its name, then its steps
-	Arrow       string      // an SVG path
-	Label       CycleText   // of the arrow
+	Lines       []CycleText // the transaction's name, then its steps
+	Arrow       string      // SVG path of the arrow to the next transaction
+	Label       CycleText   // label of the arrow
 	Sentence    string
 }
 
-// A CycleText is a line of text at its baseline.
+// A CycleText is a line of text and the y coordinate of its baseline.
 type CycleText struct {
 	Y    int
 	Text string
@@ -33,7 +34,7 @@ var dependencyNames = map[string]string{
 	"ww": "write-write", "wr": "write-read", "rw": "read-write", "realtime": "real time",
 }
 
-// newCycle lays out a violation's cycle; nil if it has none.
+// newCycle lays out a violation's dependency cycle. It returns nil if the violation has no cycle.
 func newCycle(v run.Conflict) *Cycle {
 	const lineHeight, gap, maxSteps, maxColumns = 18, 40, 8, 50
 	if len(v.Cycle) == 0 || len(v.Cycle) != len(v.Steps) {
@@ -65,7 +66,8 @@ func newCycle(v run.Conflict) *Cycle {
 	return c
 }
 
-// strongestNote names the strongest isolation level that a check saw hold; "" if it is the check's own, or unknown.
+// strongestLevelNote returns a note that names the strongest isolation level that the history satisfies. It returns ""
+// if that is the level that c checks, or if it is unknown.
 func strongestNote(c run.Check) string {
 	if c.Strongest == c.Name {
 		return ""
@@ -73,7 +75,8 @@ func strongestNote(c run.Check) string {
 	return labelled("strongest level that held: ", c.Strongest)
 }
 
-// isolationRow shows the check of an isolation level, with each dependency of its first cycle.
+// isolationRow returns the row for an isolation-level check. If the check's first violation is a short cycle, the row
+// has a note for each dependency in it.
 func (s *screen) isolationRow(c run.Check) judgedRow {
 	const maxEdges = 6
 	evidence := fmt.Sprint(c.Evidence.N, " ", c.Evidence.Unit)

@@ -31,7 +31,7 @@ func Why(d run.Diagnosis) string {
 	return text
 }
 
-// Bottleneck returns the sentence about a run's bottleneck, or nothing if it has none.
+// Bottleneck returns the sentence about a run's bottleneck as a one-element list, or nil if the run has no bottleneck.
 func Bottleneck(d run.Diagnosis) []string {
 	if d.Bottleneck == nil || d.Answer == run.NotChecked {
 		return nil
@@ -95,6 +95,7 @@ func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 	return b.show(w)
 }
 
+// printSuspect prints one suspected cause of the slowdown t, with its evidence and remedy.
 func suspect(b *printer, t run.SlowTime, s run.Suspect) {
 	role := ""
 	if s.Role != "" && s.Role != s.Node {
@@ -114,7 +115,7 @@ func suspect(b *printer, t run.SlowTime, s run.Suspect) {
 	evidenceLines(b, "    ", s.Node, s.Evidence, s.Remedy, s.Command)
 }
 
-// evidenceLines prints the evidence about a node, then the remedy.
+// printEvidence prints the evidence about a node, then the remedy and the command to run in production.
 func evidenceLines(b *printer, indent, node string, all []string, remedy, command string) {
 	for _, e := range all {
 		b.printf("%s%s\n", indent, strings.TrimPrefix(e, node+": "))

@@ -16,14 +16,15 @@ import (
 	"brownout/internal/run"
 )
 
-// A Diagram is a violation as a heading, one sentence and a timeline. report.html and the pages in violations/ draw it.
+// A Diagram presents a violation as a heading, one sentence and a timeline. It is drawn in report.html and on the pages
+// in violations/.
 type Diagram struct {
 	Heading  string
 	Sentence string
 	Rows     []DiagramBar // operations, in the order of their calls
-	Cycle    *Cycle       // in place of Rows, for a cycle of transactions
+	Cycle    *Cycle       // replaces Rows if the violation is a cycle of transactions
 	Faults   []DiagramBar
-	From, To string   // the ends of the timeline
+	From, To string   // formatted times of the start and end of the timeline
 	Proof    []string // the checker's explanation, with exact times
 	Again    string   // the command that repeats the run
 }
@@ -37,7 +38,7 @@ type DiagramBar struct {
 	start, end int64
 }
 
-// NewDiagram lays out a violation. With an error, it returns the diagram without its timeline.
+// NewDiagram lays out a violation. If it returns an error, the diagram is usable but has no timeline.
 func NewDiagram(v run.Conflict, faults []run.Fault, say foreign.Words) (Diagram, error) {
 	d := Diagram{
 		Heading: joined(": ", v.Key, v.Label), Sentence: strings.TrimPrefix(Sentence(v), v.Key+": "),
@@ -51,12 +52,12 @@ func NewDiagram(v run.Conflict, faults []run.Fault, say foreign.Words) (Diagram,
 		d.Rows = append(d.Rows, DiagramBar{Text: Rounded(s.Text), Conflicting: true, start: s.At, end: s.At})
 	}
 	for _, o := range core {
-		if o.Client < 0 { // it has no time
+		if o.Client < 0 { // the initial value, which has no time and so gets no row
 			d.Proof = append(d.Proof, "the initial value is "+value(say, o.Value, true))
 			continue
 		}
 		if o.Outcome == hist.Unknown {
-			o.Return = max(v.At, o.Call) // or later
+			o.Return = max(v.At, o.Call) // the operation was still open when the conflict appeared
 		}
 		d.Rows = append(d.Rows, DiagramBar{
 			Text: say.Client(o.Client) + ": " + describe(say, &o), Conflicting: slices.Contains(v.Ops, o.ID),
@@ -87,7 +88,7 @@ func NewDiagram(v run.Conflict, faults []run.Fault, say foreign.Words) (Diagram,
 	return d, nil
 }
 
-// describe returns what an operation did, and on which node.
+// describeOp returns an operation's kind, values, outcome and node as a phrase.
 func describe(say foreign.Words, o *hist.Op) string {
 	return say.Kind(o) + effect(say, o) + labelled(" on ", o.Node)
 }
@@ -107,6 +108,7 @@ func timeFormat(v *run.Conflict, rows []DiagramBar) func(int64) string {
 	return func(t int64) string { return when(v, t) }
 }
 
+// place sets the bar's Left and Width for a timeline that spans the given times.
 func (b *DiagramBar) place(from, to int64) {
 	const narrowest = 1
 	percent := func(t int64) float64 {
@@ -116,14 +118,14 @@ func (b *DiagramBar) place(from, to int64) {
 	b.Left = min(percent(b.start), 100-b.Width)
 }
 
-// DiagramTemplates defines the HTML template "timeline" of a [Diagram], and "violation", a page around it.
+// DiagramTemplates defines two HTML templates: "timeline" draws a [Diagram], and "violation" wraps it in a full page.
 //
 //go:embed diagram.html
 var DiagramTemplates string
 
 var diagramPage = template.Must(template.New("").Parse(DiagramTemplates))
 
-// page returns a diagram as a page of its own. With the id of a run, it links to that run's report.
+// renderPage renders the diagram as a standalone HTML page. If runID is not empty, the page links to that run's report.
 func (d Diagram) page(runID string) ([]byte, error) {
 	var b strings.Builder
 	err := diagramPage.ExecuteTemplate(&b, "violation", struct {

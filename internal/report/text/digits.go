@@ -8,7 +8,8 @@ import (
 	"brownout/internal/quantity"
 )
 
-// At formats a time of the run to three significant digits, and to no less than a tenth of a second.
+// At formats a time since the start of the run in seconds. It prints three significant digits, or tenths of a second
+// from 100 s on.
 func At(ns int64) string { return seconds(math.Round(float64(ns)/1e6) / 1e3) }
 
 func seconds(s float64) string {
@@ -18,18 +19,18 @@ func seconds(s float64) string {
 	return quantity.Digits(s) + "s"
 }
 
-// measurement matches a number with a fraction and a unit. It also matches the quotations and requested values in
-// which numbers must stay as they are.
+// measurementPattern matches a decimal number followed by a unit. It also matches quoted strings and "(requested …)"
+// clauses, so that [Rounded] can leave the numbers in them unchanged.
 var measurement = regexp.MustCompile(
 	`"(?:[^"\\]|\\.)*"|\(requested [^)]*\)|\b(\d+\.\d+)( ?(?:ns|µs|ms|s|[KMG]iB|[kMG]bit)\b| ?%)`)
 
-// Rounded returns a stored sentence with its measurements at three significant digits.
+// Rounded returns sentence with each measurement in it rounded to three significant digits.
 func Rounded(sentence string) string {
 	return measurement.ReplaceAllStringFunc(sentence, func(found string) string {
 		m := measurement.FindStringSubmatch(found)
 		v, err := strconv.ParseFloat(m[1], 64)
 		switch unit := m[2]; {
-		case err != nil, v > 99.9 && v < 100 && unit[len(unit)-1] == '%': // almost all is not all
+		case err != nil, v > 99.9 && v < 100 && unit[len(unit)-1] == '%': // do not round 99.9x % up to 100 %
 			return found
 		case unit == "s" || unit == " s":
 			return seconds(v)

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-// fixes says what each fix changed, in a line of its own.
+// printFixes prints a line for each fix with the change that it made.
 func fixes(b *printer, r run.Result) {
 	if len(r.Fixes) == 0 {
 		return
@@ -29,7 +29,7 @@ func Fixed(r run.Result, f run.Fix) string {
 		switch {
 		case fault.ID != f.Fault:
 		case f.Kind == "limit.raise":
-			_, value, _ := strings.Cut(params(f.Requested), " ") // behind the parameter's name
+			_, value, _ := strings.Cut(params(f.Requested), " ") // drop the parameter's name
 			what = fault.Kind + " raised to " + value
 		case f.Kind == "fault.heal":
 			what = fault.Kind + " healed"
@@ -57,7 +57,8 @@ func Fixed(r run.Result, f run.Fix) string {
 	return what + ": " + change(f) + ", " + back(f)
 }
 
-// change is the number in which clients had lost, before the fault, before the fix and after it.
+// formatFixMetric formats the client metric that the fault degraded, with three values: at the baseline, before the fix
+// and after the fix.
 func change(f run.Fix) string {
 	name := f.Lost
 	show := func(p *run.Pace) string { return Duration(p.P50) }
@@ -72,7 +73,7 @@ func change(f run.Fix) string {
 	return fmt.Sprintf("%s %s → %s → %s", name, show(f.Before), show(f.Slow), show(f.Fixed))
 }
 
-// back says which share of the loss came back.
+// formatRegained returns a phrase that states how much of the lost performance the fix restored.
 func back(f run.Fix) string {
 	switch {
 	case f.Regained == nil:
@@ -83,7 +84,7 @@ func back(f run.Fix) string {
 	return fmt.Sprintf("%.0f %% of the loss recovered", min(*f.Regained, 1)*100)
 }
 
-// fixesPage is the part of summary.md about fixes.
+// printFixesMarkdown prints the "Fixes" section of summary.md.
 func fixesPage(b *printer, r run.Result) {
 	if len(r.Fixes) == 0 {
 		return

@@ -14,7 +14,7 @@ import (
 
 // A Remark is a failed or inconclusive check of a run, with its position in the scenario.
 type Remark struct {
-	Broken bool   // the check failed; false means inconclusive
+	Broken bool   // true if the check failed, false if it was inconclusive
 	File   string // scenario file
 	Line   int    // 0 if the remark is about the whole scenario
 	Text   string
@@ -29,7 +29,7 @@ func (r Remark) Place() string {
 }
 
 // Remarks returns one remark for each unmet expectation, preceded by the verdict's reason if no expectation covers it.
-// The [Notes] and the skipped checks follow; a run that passed has only these.
+// Remarks for the [Notes] and for the skipped checks follow. A run that passed has only those.
 func Remarks(o Outcome) []Remark {
 	all := unmet(o)
 	for _, note := range append(Notes(o.Result), Unchecked(o.Result)) {
@@ -40,6 +40,7 @@ func Remarks(o Outcome) []Remark {
 	return all
 }
 
+// problemRemarks returns the remarks that explain why a run did not pass, or nil if it passed.
 func unmet(o Outcome) (all []Remark) {
 	if !o.judged() {
 		return []Remark{{Broken: o.word() == "not run", File: o.File, Text: o.Reason()}}
@@ -89,15 +90,15 @@ func GitHub(w io.Writer, o Outcome, root string) error {
 // StepSummary writes a GitHub Actions step summary of several runs. before is the summary's current size in bytes:
 // GitHub drops a summary that is too long.
 func StepSummary(w io.Writer, all []Outcome, before int64) error {
-	const little = 1000 // there is no point in less
+	const little = 1000 // bytes; less space than this cannot hold a useful summary
 	if room := maxSummary - before; room > little {
 		return summaryOfAll(w, all, int(room))
 	}
 	return nil
 }
 
-// within returns a file's path in the folder root, in which GitHub looks for it; as it is if
-// it lies elsewhere.
+// relativeToRoot returns a file's path relative to the directory root, which is the form that GitHub expects. It
+// returns file unchanged if the file is outside root.
 func within(root, file string) string {
 	path, err := filepath.Abs(file)
 	if err != nil || root == "" {

@@ -58,7 +58,8 @@ type problem struct {
 // be the one that failed.
 func JUnit(w io.Writer, _ fs.FS, r run.Result) error { return writeXML(w, suiteOf(r)) }
 
-// className tells the runs of one scenario in a folder apart.
+// className returns the JUnit class name of a run. It includes the run's number, so that runs of the same scenario in
+// one directory have different names.
 func className(scenario string, number int) string {
 	scenario = escape.Line(scenario)
 	if number > 1 {
@@ -67,7 +68,7 @@ func className(scenario string, number int) string {
 	return "brownout." + scenario
 }
 
-// skipped is the verdict of a test case that had nothing to check.
+// verdictSkipped is the verdict of a test case that had nothing to check.
 const skipped run.Verdict = run.NotChecked
 
 func suiteOf(r run.Result) suite {
@@ -89,7 +90,7 @@ func suiteOf(r run.Result) suite {
 	add := func(name string, v run.Verdict, kind, message, text string) {
 		name = escape.Line(name)
 		times[name]++
-		if times[name] > 1 { // a scenario may say a sentence twice
+		if times[name] > 1 { // a scenario may list the same expectation twice
 			name = fmt.Sprintf("%s (%d)", name, times[name])
 		}
 		c := testCase{Class: class, Name: name}
@@ -158,7 +159,7 @@ func suiteOf(r run.Result) suite {
 	return s
 }
 
-// evidence is the body of the test case "verdict": the notes, and the log of each node that failed.
+// verdictCaseBody returns the body of the test case "verdict": the notes, and the end of each failed node's log.
 func evidence(r run.Result) string {
 	lines := Notes(r)
 	for _, n := range r.FailedNodes {
@@ -189,6 +190,7 @@ func writeXML(w io.Writer, v any) error {
 	return err
 }
 
+// passIfVerified returns [run.Pass] if a probe verified the effect, and [run.Inconclusive] otherwise.
 func ifVerified(b run.Bit) run.Verdict {
 	if b == run.BitYes {
 		return run.Pass
@@ -196,6 +198,7 @@ func ifVerified(b run.Bit) run.Verdict {
 	return run.Inconclusive
 }
 
+// historyCheckVerdict maps the result of a linearizability or durability check to the verdict of its test case.
 func verdictOf(word string) run.Verdict {
 	switch word {
 	case "ok":

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// plannedLoad lists a plan's load entries without their later repetitions.
+// plannedLoad returns a line for each load entry of a plan. A repeated entry is listed once.
 func plannedLoad(p *plan.Plan) (lines []string) {
 	for _, e := range p.Load.Entries {
 		if e.ID == plan.EntryID(e.ID) {
@@ -73,14 +73,16 @@ func loadEntriesPage(b *printer, entries []run.LoadEntry, phases []run.Phase) {
 	}
 }
 
-// A repetition is what the summary of a repeated fault, load entry or action needs of one of them.
+// A repetition is one occurrence of a repeated fault, load entry or action, reduced to the fields that its summary line
+// needs.
 type repetition struct {
 	id, label         string
 	verified, started bool
-	recovery          int64 // -1 if it never recovered
+	recovery          int64 // recovery time in ns; -1 if the store never recovered
 }
 
-// repetitions prints each entry of a timeline with show, and a summary after the repetitions of one.
+// printWithRepetitions prints each timeline entry by calling show. After the last repetition of a repeated entry, it
+// prints a line that summarizes all of them.
 func repetitions[T any](b *printer, all []T, of func(T) repetition, show func(T)) {
 	for _, group := range byEntry(all, func(e T) string { return of(e).id }) {
 		var recoveries []int64

@@ -31,7 +31,7 @@ type Outcome struct {
 
 func (o Outcome) judged() bool { return o.Result.Schema != "" }
 
-// word is the outcome in a word: the verdict, or what the exit code means.
+// status returns the run's verdict or, if the run was not judged, a label derived from its error and exit code.
 func (o Outcome) word() string {
 	switch {
 	case o.judged():
@@ -44,6 +44,7 @@ func (o Outcome) word() string {
 	return "not run"
 }
 
+// fullReason returns the reason for the run's verdict, or the error that prevented a verdict.
 func (o Outcome) why() string {
 	if o.judged() {
 		return o.Result.Why
@@ -63,7 +64,7 @@ func (o Outcome) Reason() string {
 	return why
 }
 
-// order of the words of a tally, the worst first.
+// statusOrder lists the values of [Outcome.status] from worst to best.
 var order = []string{string(run.Violation), string(run.Fail), string(run.Inconclusive), "unsupported", "not run", string(run.Pass)}
 
 // Count returns the number of runs per verdict, as in "3 runs: 1 fail, 2 pass".
@@ -136,7 +137,7 @@ func JUnitOfAll(w io.Writer, all []Outcome) error {
 	return writeXML(w, xml)
 }
 
-// summaryOfAll writes one page of Markdown for several runs, of at most so many bytes.
+// summaryOfAll writes one Markdown page for several runs, truncated to maxBytes.
 func summaryOfAll(w io.Writer, all []Outcome, most int) error {
 	var tally strings.Builder
 	if err := Tally(&tally, all); err != nil {

@@ -12,14 +12,14 @@ import (
 	"brownout/internal/run"
 )
 
-// TestCasesOfAFolderAreUnique: CI systems keep one of two test cases with the same class and name.
+// The names must be unique because CI systems keep only one of two test cases with the same class and name.
 func TestCasesOfAFolderAreUnique(t *testing.T) {
 	folder := t.TempDir()
 	var all []Outcome
 	for n := 1; n <= 3; n++ {
 		r := passed()
 		r.Number = n
-		r.Expectations = append(r.Expectations, r.Expectations[0]) // a scenario may say a sentence twice
+		r.Expectations = append(r.Expectations, r.Expectations[0]) // a scenario may list the same expectation twice
 		dir := filepath.Join(folder, fmt.Sprint("run-", n))
 		if err := os.Mkdir(dir, 0o755); err != nil {
 			t.Fatal(err)
@@ -27,7 +27,7 @@ func TestCasesOfAFolderAreUnique(t *testing.T) {
 		if err := Write(dir, os.DirFS(dir), r); err != nil {
 			t.Fatal(err)
 		}
-		if n > 1 { // the first was there before
+		if n > 1 { // run 1 stands for an earlier run that Folder must find on disk
 			all = append(all, Outcome{Scenario: r.Scenario, Number: n, Dir: dir, Result: r})
 		}
 	}
@@ -56,7 +56,7 @@ func TestCasesOfAFolderAreUnique(t *testing.T) {
 	}
 }
 
-// casesIn counts the test cases of files by class and name.
+// countJUnitCases counts the test cases in JUnit files by class and name.
 func casesIn(t *testing.T, files ...string) map[string]int {
 	t.Helper()
 	out := map[string]int{}

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// OverheadWords compares the testbed's CPU use with the nodes'.
+// OverheadWords returns a phrase that compares the testbed's CPU use with the nodes'.
 func OverheadWords(o run.Overhead) string {
 	words := fmt.Sprintf("testbed %s CPUs", cpusOf(o, o.Testbed))
 	if o.Ratio > 0 {
@@ -36,11 +36,12 @@ func OverheadParts(o run.Overhead) string {
 	return strings.Join(words, ", ")
 }
 
+// formatCPUs formats ns of CPU time as the mean number of CPUs that were busy during the period that o covers.
 func cpusOf(o run.Overhead, ns int64) string {
 	return fmt.Sprintf("%.3f", float64(ns)/float64(max(o.For, 1)))
 }
 
-// scrapeFacts describes a Prometheus endpoint for the plan.
+// describeScrape describes how a plan scrapes a Prometheus endpoint. It returns "" if s is nil.
 func scrapeFacts(s *plan.Scrape) string {
 	if s == nil {
 		return ""

@@ -18,10 +18,10 @@ import (
 type Command struct {
 	Node string
 	Argv []string
-	Init []string // runs first if the disk is empty
+	Init []string // command that runs before Argv if the node's disk is empty
 }
 
-// Plan prints a plan for a person: the cluster, each node's command, the load, the timeline and the expectations.
+// Plan prints a plan in readable form: the cluster, each node's command, the load, the timeline and the expectations.
 func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 	b := t.printer()
 	b.field("Scenario", "%s (%s), seed %d", p.Scenario, p.File, p.Seed)
@@ -189,7 +189,8 @@ func requestLines(h *plan.HTTPLoad) (lines []string) {
 	return append(lines, "consistency and durability are not checked")
 }
 
-// isolatedFrom lists the groups whose links an isolation cuts. Which node has a role is known only in the run.
+// isolationNote returns a note that lists the node groups whose links an isolation fault cuts, or "" if no note is
+// needed. It names groups because the node that has a role is known only at run time.
 func isolatedFrom(f plan.Fault, t plan.Target) string {
 	if !f.Params.Has("isolate") || f.Params.Has("bridge") || f.Plane == "client" || len(t.Groups) < 2 {
 		return ""
@@ -201,6 +202,7 @@ func isolatedFrom(f plan.Fault, t plan.Target) string {
 	return "; cuts the links to every other node of " + strings.Join(names, ", ")
 }
 
+// plannedFault describes a planned fault in one line. baselineEnd is the time at which the baseline phase ends.
 func plannedFault(f plan.Fault, origin time.Duration) string {
 	when := "at " + quantity.Duration(f.Start) + " " + afterBaseline(f.Start-origin)
 	if f.When != nil {
@@ -219,7 +221,7 @@ func plannedFault(f plan.Fault, origin time.Duration) string {
 		labelled("plane ", f.Plane), labelled("follow ", f.Follow), labelled("provider ", f.Provider)))
 }
 
-// settings formats a target's configuration as "log=wal, reads=lease".
+// formatSettings formats a target's configuration as "log=wal, reads=lease".
 func settings(config map[string]string) string {
 	var all []string
 	for _, k := range slices.Sorted(maps.Keys(config)) {
@@ -228,12 +230,12 @@ func settings(config map[string]string) string {
 	return strings.Join(all, ", ")
 }
 
-// joined joins the parts that are not empty.
+// joinNonEmpty joins the parts that are not empty with sep.
 func joined(sep string, parts ...string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), sep)
 }
 
-// labelled returns label+value, or "" if value is empty.
+// withLabel returns label+value, or "" if value is empty.
 func labelled(label, value string) string {
 	if value == "" {
 		return ""
@@ -241,7 +243,7 @@ func labelled(label, value string) string {
 	return label + value
 }
 
-// nonZero returns label and the formatted value, or "" if the value is 0.
+// labelIfNonZero returns label followed by the formatted value, or "" if the value is 0.
 func nonZero[T ~int64 | ~float64](label string, v T, format func(T) string) string {
 	if v == 0 {
 		return ""
@@ -249,7 +251,7 @@ func nonZero[T ~int64 | ~float64](label string, v T, format func(T) string) stri
 	return label + format(v)
 }
 
-// counted returns "1 node" or "3 nodes".
+// pluralize returns a count with its noun, as in "1 node" or "3 nodes".
 func counted(n int, noun string) string {
 	if n != 1 {
 		noun += "s"

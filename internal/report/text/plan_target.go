@@ -9,7 +9,7 @@ import (
 	"brownout/internal/quantity"
 )
 
-// planGroups prints each node group with its probes, and the start timeout.
+// printPlanGroups prints each node group with its readiness and leader queries, and the start timeout.
 func planGroups(b *printer, t plan.Target) {
 	layout := t.Layout()
 	for _, g := range t.Groups {
@@ -50,6 +50,7 @@ func planGroups(b *printer, t plan.Target) {
 	}
 }
 
+// describeDeployment describes a target's login, TLS, sharding and restart settings.
 func deploymentFacts(t plan.Target) string {
 	var facts []string
 	if t.Auth != nil {
@@ -90,7 +91,7 @@ func probeText(q plan.Question) string {
 		labelled("field ", q.Field), labelled("match ", q.Match))
 }
 
-// planSteps prints the nodes' init commands and the setup steps.
+// printPlanSetup prints the nodes' init commands and the setup steps.
 func planSteps(b *printer, t plan.Target, commands []Command) {
 	var inits []Command
 	for _, c := range commands {

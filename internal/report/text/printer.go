@@ -24,6 +24,7 @@ func markdown() *printer { return &printer{escape: escape.Markdown} }
 // escaped is text that is already in the printer's format.
 type escaped string
 
+// printf appends formatted text. It escapes every string argument that is not of type [escaped].
 func (p *printer) printf(format string, args ...any) {
 	safe := make([]any, len(args))
 	for i, a := range args {
@@ -47,7 +48,7 @@ func (p *printer) field(label, format string, args ...any) {
 	p.WriteString(line + "\n")
 }
 
-// verbatim writes a field that a user may copy, so it is not wrapped. It skips an empty one.
+// verbatimField writes a field without wrapping it, so that a user can copy it. It writes nothing if text is empty.
 func (p *printer) verbatim(label, text string) {
 	if text != "" {
 		p.printf("%-*s%s\n", labelWidth, label, text)
@@ -62,6 +63,7 @@ func (p *printer) list(label string, items []string) {
 	}
 }
 
+// paint wraps text in the ANSI style with the given code, if colour is enabled.
 func (p *printer) paint(code string, text escaped) escaped {
 	if !p.Colour {
 		return text
@@ -69,7 +71,7 @@ func (p *printer) paint(code string, text escaped) escaped {
 	return "\x1b[" + escaped(code) + "m" + text + "\x1b[0m"
 }
 
-// verdict returns text in the colour of a verdict.
+// colourByVerdict returns text in the colour of a verdict: green for a pass, red for a failure and yellow otherwise.
 func (p *printer) verdict(word, text string) escaped {
 	code := "33"
 	switch Mark(word) {
@@ -81,17 +83,17 @@ func (p *printer) verdict(word, text string) escaped {
 	return p.paint(code, escaped(p.escape(text)))
 }
 
-// check returns the result of one check, as in "✓ durable: ok".
+// formatCheck formats the result of one check, as in "✓ durable: ok".
 func (p *printer) check(what, verdict string) escaped {
 	return p.marked(verdict, what+": "+Word(verdict))
 }
 
-// marked returns text after the symbol of a verdict, in its colour.
+// withMark returns the verdict's symbol followed by text, both in the verdict's colour.
 func (p *printer) marked(verdict, text string) escaped {
 	return p.verdict(verdict, Mark(verdict)+" "+text)
 }
 
-// show wraps the report and writes it to a terminal.
+// writeWrapped wraps each line of the report to the terminal's width and writes the report to w.
 func (p *printer) show(w io.Writer) error {
 	lines := strings.Split(p.String(), "\n")
 	for i, line := range lines {
@@ -102,7 +104,8 @@ func (p *printer) show(w io.Writer) error {
 	return p.write(w)
 }
 
-// write writes the report as it is. Every ESC in it starts one of the printer's own colours.
+// write writes the report without wrapping it. It escapes all control characters except ESC, because every ESC in the
+// buffer starts one of the printer's own colour codes.
 func (p *printer) write(w io.Writer) error {
 	parts := strings.Split(p.String(), "\x1b")
 	for i := range parts {

@@ -6,7 +6,8 @@ import (
 	"brownout/internal/run"
 )
 
-// RecoveryLines describes a run's recovery, the time before a fix first.
+// RecoveryLines describes a run's recovery in one line. If a fix was applied, it returns two lines: the recovery before
+// the fix and after it.
 func RecoveryLines(r *run.Recovery) []string {
 	if r == nil {
 		return nil

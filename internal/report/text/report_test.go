@@ -53,6 +53,7 @@ func passed() run.Result {
 	}
 }
 
+// resultWith returns the result of passingResult with another verdict and reason, modified by change.
 func changed(v run.Verdict, why string, change func(*run.Result)) run.Result {
 	r := passed()
 	r.Verdict, r.ExitCode, r.Why = v, v.ExitCode(), why
@@ -96,7 +97,7 @@ func TestReports(t *testing.T) {
 		"colour": func(w io.Writer, _ fs.FS, r run.Result) error { return Text(w, r, true) },
 	}
 	for name, r := range results {
-		r.Upgrade() // they have the form of the first stored results
+		r.Upgrade() // the fixtures use the oldest result format
 		for ext, write := range forms {
 			t.Run(name+" as "+ext, func(t *testing.T) {
 				var b bytes.Buffer

@@ -14,7 +14,7 @@ import (
 // ResourceName returns the name of a resource and where it applies.
 func ResourceName(r run.Resource) string { return r.Name + " on " + someNodes(r.Nodes) }
 
-// someNodes lists nodes or links, and only counts those beyond the first dozen.
+// abbreviateNodes lists the first 12 nodes or links, followed by the number of the rest.
 func someNodes(nodes []string) string {
 	const most = 12
 	if len(nodes) > most {
@@ -23,7 +23,7 @@ func someNodes(nodes []string) string {
 	return strings.Join(nodes, ", ")
 }
 
-// resources prints each limit and link delay of the baseline with its verification.
+// printResources prints each resource limit and link delay that applies throughout the run, with its verification.
 func resources(b *printer, r run.Result) {
 	if len(r.Resources) > 0 {
 		b.WriteString("\nResources\n")
@@ -37,8 +37,8 @@ func resources(b *printer, r run.Result) {
 	}
 }
 
-// mergeVerified joins the verified entries that have the same name and request. The first one's measurement stands
-// for all.
+// mergeVerified merges the verified resources that have the same name and requested values. The merged resource keeps
+// the first one's measurement.
 func mergeVerified(all []run.Resource) (out []run.Resource) {
 	for _, x := range all {
 		i := slices.IndexFunc(out, func(o run.Resource) bool {
@@ -53,7 +53,7 @@ func mergeVerified(all []run.Resource) (out []run.Resource) {
 	return out
 }
 
-// resourcesPage is the part of summary.md about resources.
+// printResourcesMarkdown prints the "Resources" section of summary.md.
 func resourcesPage(b *printer, r run.Result) {
 	if len(r.Resources) > 0 {
 		b.WriteString("\n## Resources\n\n| resource | verified | measurement |\n|---|---|---|\n")
@@ -63,7 +63,7 @@ func resourcesPage(b *printer, r run.Result) {
 	}
 }
 
-// planResources prints the regions, link delays and resources of a plan.
+// printPlanResources prints the regions, link delays and resources of a plan.
 func planResources(b *printer, p *plan.Plan) {
 	var lines []string
 	if top := p.Network.Topology; top != nil {

@@ -10,36 +10,37 @@ import (
 	"brownout/internal/run"
 )
 
-// The size of a result without details, for up to two faults and five expectations. Each further one adds its lines.
+// Size limits of the short form of a result, which is printed without --details. The line limits cover up to two faults
+// and five expectations. [Terminal.fitToScreen] adds lines for each further fault or expectation.
 const (
 	screenColumns = 80
 	passLines     = 24
 	problemLines  = 40
 )
 
-// A density is how much a screen gives up to fit. Each one includes those before it. None of them hides a warning, or
-// an entry or check that did not pass.
+// A density is a level of condensing a result so that it fits on one screen. Each level also applies the levels before
+// it. No level hides a warning, or an entry or check that did not pass.
 type density int
 
 const (
 	spacious density = iota
 	noBlankLines
-	noHints       // no pointer to --details; the checks that passed share a line
-	clippedNotes  // a measurement or a remark has one line
-	foldedEntries // the verified resources, load entries, actions and fixes share a line
-	oneLineEach   // a verified fault and an expectation have one line
-	essentials    // no remarks, and no measurement that only confirms
+	noHints       // omit the hint about --details, and put the passed checks on one line
+	clippedNotes  // clip each measurement and note to one line
+	foldedEntries // put the verified resources, load entries, actions and fixes on one line
+	oneLineEach   // clip each verified fault and each expectation to one line
+	essentials    // omit notes, including measurements that only confirm the request
 )
 
-// A screen is the result of a run without details: faults, latency, expectations, diagnosis and verdict.
+// A screen renders the short form of a run's result: faults, latency, expectations, diagnosis and verdict.
 type screen struct {
 	*printer
 	r       run.Result
 	density density
 }
 
-// fit returns the findings at the lowest density at which they and the verdict fit on one screen. Output without a
-// width has the same content as at 80 columns, and is not wrapped.
+// fitToScreen renders the findings at the lowest density at which they and the verdict fit on one screen. If t has no
+// width, the output has the same content as at 80 columns, but is not wrapped.
 func (t Terminal) fit(r run.Result) *screen {
 	limit := problemLines
 	if r.Verdict == run.Pass {
@@ -59,6 +60,7 @@ func (t Terminal) fit(r run.Result) *screen {
 	return t.screen(r, d)
 }
 
+// renderScreen renders the findings of a result, without its verdict, at density d.
 func (t Terminal) screen(r run.Result, d density) *screen {
 	s := &screen{t.printer(), Checked(r), d}
 	for _, section := range []func(){s.timeline, s.latency, s.judged, s.failedNodes, s.closing} {
@@ -74,7 +76,7 @@ func (t Terminal) screen(r run.Result, d density) *screen {
 	return s
 }
 
-// height returns the number of rows that text takes on a terminal.
+// wrappedHeight returns the number of rows that text occupies on a terminal of the given width.
 func height(text string, width int) (rows int) {
 	for line := range strings.Lines(text) {
 		rows += max((columns(strings.TrimSuffix(line, "\n"))+width-1)/width, 1)
@@ -82,13 +84,14 @@ func height(text string, width int) (rows int) {
 	return rows
 }
 
-// Values of the parameter rows of [screen.line].
+// Common values of the maxRows parameter of [screen.printLine].
 const (
 	oneRow  = 1
 	anyRows = 1 << 20
 )
 
-// line writes text after a lead, with further rows aligned below it. It cuts text that needs more than rows.
+// printLine writes prefix and text, and aligns continuation rows with the start of text. It truncates text that needs
+// more than maxRows rows.
 func (s *screen) line(lead escaped, text string, rows int) {
 	indent := columns(string(lead))
 	width := max(s.Width, screenColumns)
@@ -106,7 +109,7 @@ func (s *screen) line(lead escaped, text string, rows int) {
 	s.WriteString(Wrap(line, s.Width, indent) + "\n")
 }
 
-// rowsUntil returns rows, or one from a density on.
+// rowLimit returns rows if the screen's density is below d, and 1 otherwise.
 func (s *screen) rowsUntil(d density, rows int) int {
 	if s.density >= d {
 		return oneRow
@@ -114,7 +117,7 @@ func (s *screen) rowsUntil(d density, rows int) int {
 	return rows
 }
 
-// item writes a line after the symbol of a verdict.
+// printItem writes a list item: the symbol of a verdict, followed by text.
 func (s *screen) item(verdict, text string, rows int) {
 	s.line(s.bullet(verdict), text, rows)
 }
@@ -123,25 +126,27 @@ func (s *screen) bullet(verdict string) escaped {
 	return "  " + s.verdict(verdict, Mark(verdict)) + " "
 }
 
-// note writes a line below an item, unless the verdict has it.
+// printNote writes an indented note below an item. It skips the note at the highest density, or if the verdict's reason
+// already contains it.
 func (s *screen) note(text string) {
 	if text != "" && s.density < essentials && !s.inVerdict(text) {
 		s.line("      ", text, s.rowsUntil(clippedNotes, 3))
 	}
 }
 
+// inVerdictReason reports whether the reason that is printed with the verdict already contains text.
 func (s *screen) inVerdict(text string) bool {
 	return s.r.Verdict != run.Pass && strings.Contains(Rounded(s.r.Why), Rounded(text))
 }
 
-// labelled writes a field, unless its text is empty.
+// printField writes a label and its text. It writes nothing if text is empty.
 func (s *screen) labelled(label, text string, rows int) {
 	if text != "" {
 		s.line(escaped(label+strings.Repeat(" ", labelWidth-len(label))), text, rows)
 	}
 }
 
-// failedNodes prints the first node that failed with the end of its log, and names the others.
+// printFailedNodes prints the first node that failed with the end of its log, and names the other failed nodes.
 func (s *screen) failedNodes() {
 	if len(s.r.FailedNodes) == 0 {
 		return
@@ -165,7 +170,7 @@ func (s *screen) failedNodes() {
 	s.note(labelled("also failed: ", someNodes(others)))
 }
 
-// closing prints what explains the result, and where to go on.
+// printExplanation prints the recovery, the diagnosis, cleanup problems and the next steps.
 func (s *screen) closing() {
 	r := s.r
 	if c := r.Recovery; c != nil && (c.BeforeFix != nil || c.Class != run.Recovered && c.Class != run.RecoveryUnknown) {
@@ -191,7 +196,7 @@ func (s *screen) closing() {
 	}
 }
 
-// briefDiagnosis returns the cause of the worst slowdown without its client impact, which the latency table has.
+// briefDiagnosis returns the cause of the worst slowdown. It omits the client impact, which the latency table shows.
 func briefDiagnosis(d run.Diagnosis) string {
 	switch b := d.Bottleneck; {
 	case d.Answer == run.None && b != nil && b.Culprit != run.CulpritUnknown:
@@ -206,7 +211,7 @@ func briefDiagnosis(d run.Diagnosis) string {
 	return Rounded(FirstClause(d.Text))
 }
 
-// conclusion prints the verdict, its reason and its notes.
+// printVerdict prints the verdict, its reason and its notes.
 func (s *screen) conclusion() {
 	r := s.r
 	s.WriteByte('\n')
@@ -231,7 +236,8 @@ func roundCaveat(why string, e run.Expectation) string {
 	return why
 }
 
-// briefReason returns the reason of a verdict without what the lines above it have.
+// briefReason returns the reason for a verdict, shortened to avoid repeating the findings printed above it. It returns
+// "" for a pass.
 func briefReason(r run.Result) string {
 	if r.Verdict == run.Pass {
 		return ""
@@ -260,10 +266,11 @@ func briefReason(r run.Result) string {
 	return Rounded(r.Why)
 }
 
-// quotingReasons end with the output of a user's program.
+// reasonsQuotingOutput are the reasons whose message ends with the output of a user's program. That output is printed
+// without rounding.
 var quotingReasons = []run.Reason{run.SetupFailed, run.ToolBroken, run.ClientBroken, run.CheckFailed, run.CheckNotRun}
 
-// FirstClause abbreviates a message to its first clause, for a line that has no room for more.
+// FirstClause returns a message up to its first semicolon, for lines that are too short for the whole message.
 func FirstClause(s string) string {
 	s, _, _ = strings.Cut(s, "; ")
 	return s

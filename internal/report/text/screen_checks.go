@@ -9,16 +9,16 @@ import (
 	"brownout/internal/run"
 )
 
-// A judgedRow is an expectation or a check on a screen.
+// A verdictRow is one expectation or check in the short form of a result.
 type judgedRow struct {
 	verdict string
 	name    string
-	value   string // beside the name
+	value   string // text printed to the right of the name
 	notes   []string
-	output  []string // of a command
+	output  []string // output of the check's command
 }
 
-// judged prints the expectations, then the checks that none of them names.
+// printExpectationsAndChecks prints the expectations, then the checks that no expectation refers to.
 func (s *screen) judged() {
 	checks := s.checkRows()
 	var expected []judgedRow
@@ -45,7 +45,7 @@ func (s *screen) judged() {
 	}
 }
 
-// checkNamed returns the name of the check that an expectation stands for, if any.
+// expectedCheckName returns the name of the check that an expectation refers to, if it refers to one.
 func checkNamed(e run.Expectation, r run.Result) string {
 	if sentence, err := expect.Of(e, r); err == nil {
 		return sentence.CheckName("")
@@ -53,7 +53,8 @@ func checkNamed(e run.Expectation, r run.Result) string {
 	return e.Text
 }
 
-// foldedChecks prints the checks that have no finding on one line.
+// printFoldedChecks prints the passed and skipped checks together on one line, and every other check on a row of its
+// own.
 func (s *screen) foldedChecks(checks []judgedRow) {
 	var passed, skipped []string
 	var rest []judgedRow
@@ -105,7 +106,7 @@ func (s *screen) rows(title string, rows []judgedRow) {
 	}
 }
 
-// output prints the last lines of a command's output.
+// printOutputTail prints the last lines of a command's output.
 func (s *screen) output(lines []string) {
 	for _, line := range lines[max(len(lines)-s.rowsUntil(foldedEntries, 5), 0):] {
 		s.line("      | ", line, s.rowsUntil(clippedNotes, 3))
@@ -125,7 +126,8 @@ func (s *screen) expectationRow(e run.Expectation) judgedRow {
 	return row
 }
 
-// OwnReason returns why an expectation was not met, without what the verdict, a fault or a violation already says.
+// OwnReason returns the reason why an expectation was not met, without the parts that are already printed with the
+// verdict, a fault or a violation.
 func OwnReason(e run.Expectation, r run.Result) string {
 	why := e.Finding()
 	if !strings.Contains(r.Why, e.Caveat) {
@@ -140,7 +142,8 @@ func OwnReason(e run.Expectation, r run.Result) string {
 	return why
 }
 
-// checkRows returns the checks that every run makes, and those of the workload and the scenario.
+// checkRows returns a row for each check: first the checks that every run makes, then those of the workload and the
+// scenario.
 func (s *screen) checkRows() (rows []judgedRow) {
 	r := s.r
 	if !r.Load.Keyed() {
@@ -151,7 +154,7 @@ func (s *screen) checkRows() (rows []judgedRow) {
 	for _, c := range otherChecks(r) {
 		i := slices.IndexFunc(r.Checks, func(own run.Check) bool { return own.Name == c.what })
 		if i < 0 && (c.verdict == run.NotChecked || c.verdict == "ok") {
-			continue // replicas and progress
+			continue // the replicas and progress checks are shown only if they found a problem
 		}
 		row := s.checkRow(c.what, c.verdict, c.why)
 		row.output = c.output
@@ -177,7 +180,8 @@ func (s *screen) checkRow(name, verdict, why string) judgedRow {
 	return row
 }
 
-// anomalyRow names the kinds of violation that a workload's check found, with one example.
+// anomalyRow returns the row for a workload's check that found violations. The row names their kinds and has one
+// example.
 func (s *screen) anomalyRow(c run.Check) judgedRow {
 	var labels []string
 	for _, v := range c.Violations {

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// latency prints a row for the baseline, for each entry of the timeline and for the recovery.
+// printLatency prints the latency table: a row for the baseline, for each timeline entry and for the recovery.
 func (s *screen) latency() {
 	if !Measured(s.r) {
 		return
@@ -48,7 +48,8 @@ func (s *screen) latency() {
 	}
 }
 
-// latencyRows has the phase "fault" only for results that have no periods.
+// latencyRows returns the rows of the latency table. The phase "fault" gets a row only if the result has no statistics
+// for single timeline entries (Periods).
 func (s *screen) latencyRows() (rows []row) {
 	for _, p := range s.r.Phases {
 		if p.Name == "warmup" && len(s.r.Phases) > 1 || p.Name == "fault" && len(s.r.Periods) > 0 {
@@ -67,7 +68,7 @@ func (s *screen) latencyRows() (rows []row) {
 	return rows
 }
 
-// latencyRemarks prints the most frequent error, and what limits the meaning of the table.
+// printLatencyNotes prints the most frequent client error, and caveats on how to read the latency table.
 func (s *screen) latencyRemarks() {
 	rows := s.rowsUntil(clippedNotes, 2)
 	if all := s.r.ClientErrors; len(all) > 0 {
@@ -99,7 +100,8 @@ func (s *screen) latencyRemarks() {
 	}
 }
 
-// byRequest compares the requests that a scenario names, in the fault phase or else the baseline; "" for other loads.
+// p99ByRequest returns a line with the p99 latency of each request that the scenario names, in the fault phase or else
+// in the baseline. It returns "" for a key-value load, or if there is only one request.
 func byRequest(r run.Result) (line string) {
 	for _, p := range r.Phases {
 		var each []string

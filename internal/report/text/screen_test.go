@@ -23,7 +23,7 @@ func onScreen(t *testing.T, r run.Result) string {
 	return b.String()
 }
 
-// twoFaults is a pass with two faults and five expectations.
+// twoFaultResult returns a passing result with two faults and five expectations.
 func twoFaults() run.Result {
 	r := passed()
 	r.Phases = append(r.Phases, run.Phase{Name: "recovery", Ops: r.Phases[0].Ops})
@@ -44,6 +44,7 @@ func twoFaults() run.Result {
 	return r
 }
 
+// addLostWrites turns r into a violation in which 710 acknowledged writes were lost.
 func loseWrites(r *run.Result) {
 	v := run.Conflict{
 		Key: "k0", Label: "lost acknowledged write", Ops: []int64{441, 1719}, Again: "brownout run a.yaml --seed 42",
@@ -75,7 +76,7 @@ func loseWrites(r *run.Result) {
 	}
 }
 
-// TestAResultFitsOnOneScreen tries every combination of what makes a result longer.
+// TestShortResultFitsOnOneScreen tries every combination of the additions that make a result longer.
 func TestAResultFitsOnOneScreen(t *testing.T) {
 	long := strings.Repeat("many words ", 14)
 	additions := []func(*run.Result){

@@ -13,7 +13,8 @@ import (
 	"brownout/internal/run"
 )
 
-// byEntry groups the repetitions of each entry of a timeline.
+// groupByEntry groups items by timeline entry, so that all repetitions of an entry are in one group. The groups are in
+// order of first appearance.
 func byEntry[T any](all []T, id func(T) string) (groups [][]T) {
 	places := map[string]int{}
 	for _, e := range all {
@@ -29,16 +30,17 @@ func byEntry[T any](all []T, id func(T) string) (groups [][]T) {
 
 func faultID(f run.Fault) string { return f.ID }
 
-// An entry is a fault, load entry, action, fix or resource on a screen.
+// A timelineEntry is a fault, load entry, action, fix or resource in the short form of a result.
 type entry struct {
 	id       string
 	verified run.Bit
 	what     string
 	when     string
-	notes    []string // the measurement comes first
+	notes    []string // lines printed below the entry; the first is the measurement
 }
 
-// merged returns one entry for the repetitions of each: the first that was not verified, or else the first.
+// mergeRepetitions replaces the repetitions of each entry with one of them: the first that was not verified, or the
+// first if all were.
 func merged(all []entry) (out []entry) {
 	unverified := func(e entry) bool { return e.verified != run.BitYes }
 	for _, group := range byEntry(all, func(e entry) string { return e.id }) {
@@ -51,7 +53,7 @@ func merged(all []entry) (out []entry) {
 	return out
 }
 
-// timeline prints the faults and the other entries, each with its verification.
+// printTimeline prints the faults and the other timeline entries, each with its verification.
 func (s *screen) timeline() {
 	var faults []entry
 	for _, f := range s.r.Faults {
@@ -113,7 +115,7 @@ func faultEntry(f run.Fault) entry {
 		e.notes = []string{Rounded(f.Why)}
 	default:
 		measured := cmp.Or(Rounded(FirstClause(f.Why)), labelled("measured ", Params(f.Measured)))
-		// The parameters follow, except those whose values the measurement shows already.
+		// Append the requested parameters, except those whose values the measurement already shows.
 		words := strings.FieldsFunc(measured, func(r rune) bool { return strings.ContainsRune(" +,()", r) })
 		rest := Chosen(f.Kind, f.Requested)
 		maps.DeleteFunc(rest, func(key string, v any) bool {
@@ -128,7 +130,8 @@ func faultEntry(f run.Fault) entry {
 	return e
 }
 
-// faultPlace returns a fault's selector, with the nodes that it selected unless they are links.
+// faultLocation describes where a fault was injected: its selector, followed by the selected nodes unless it selected
+// links.
 func faultPlace(f run.Fault) string {
 	nodes := strings.Join(f.Nodes, ", ")
 	links := strings.Contains(nodes, ">")
@@ -148,7 +151,8 @@ func faultPlace(f run.Fault) string {
 	return "on " + f.Selector + " (" + nodes + ")"
 }
 
-// ScenarioTime returns the time that the scenario gives a fault, as in "(baseline + 7s)"; "" if it has none.
+// ScenarioTime returns a fault's start time as the scenario specifies it, as in "(baseline + 7s)". It returns "" if the
+// scenario specifies none.
 func ScenarioTime(f run.Fault) string {
 	if f.At == nil {
 		return ""
@@ -158,7 +162,8 @@ func ScenarioTime(f run.Fault) string {
 
 func afterBaseline(d time.Duration) string { return "(baseline + " + quantity.Duration(d) + ")" }
 
-// Chosen returns a fault's parameters without those that have their default. The operation of a disk fault stays.
+// Chosen returns the parameters of a fault that differ from their defaults. It always keeps the parameter "op" of a
+// disk fault.
 func Chosen(kind string, params map[string]any) map[string]any {
 	chosen := maps.Clone(params)
 	k, _ := plan.KindNamed(kind)
@@ -171,12 +176,13 @@ func Chosen(kind string, params map[string]any) map[string]any {
 	return chosen
 }
 
-// paramValue returns a parameter's value as a scenario spells it.
+// paramValue formats a parameter's value as it is written in a scenario.
 func paramValue(key string, v any) string {
 	_, value, _ := strings.Cut(quantity.Field(key, v), " ")
 	return strings.ReplaceAll(value, " ", "")
 }
 
+// nonFaultEntries returns the load entries, actions, fixes and resources of a result.
 func otherEntries(r run.Result) (out []entry) {
 	measured := func(verified run.Bit, why string) []string {
 		if verified == run.BitYes {

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-// maxSummary bounds summary.md, in bytes: CI systems cut longer ones off.
+// maxSummaryBytes is the maximum size of summary.md. CI systems truncate longer summaries.
 const maxSummary = 900 << 10
 
 // Summary writes a result as Markdown.
@@ -159,7 +159,7 @@ func phasesPage(b *printer, r run.Result) {
 	}
 }
 
-// cut shortens a page to n bytes, at a line's end, and says so.
+// truncatePage truncates a page to at most n bytes at the end of a line, and appends a note that it was truncated.
 func cut(b []byte, n int) []byte {
 	const note = "\n(truncated; the full result is in result.json)\n"
 	if len(b) <= n {

@@ -17,7 +17,7 @@ type Terminal struct {
 	Details bool // print every phase and operation, the raw measurements and the testbed's health
 	Width   int  // columns at which lines wrap; 0 for no wrapping
 
-	Report         string // where the findings send a reader for the HTML report; optional
+	Report         string // location of the HTML report, printed after the findings; optional
 	DetailsCommand string // the command that prints the result with details; optional
 }
 
@@ -69,7 +69,7 @@ func (t Terminal) Findings(w io.Writer, r run.Result) error {
 	return b.write(w)
 }
 
-// nextSteps splits a result's remedy from the command that repeats the run.
+// nextSteps returns a result's remedy and, separately, the command that repeats the run.
 func nextSteps(r run.Result) (next, command string) {
 	next, command, _ = strings.Cut(Next(r), ". Reproduce with: ")
 	if strings.HasPrefix(command, "--") {
@@ -164,7 +164,7 @@ func (t Terminal) Overall(w io.Writer, all []Outcome, missing, code int) error {
 	return t.Conclusion(w, verdict, subject, code, reason)
 }
 
-// headline writes the first line of a verdict.
+// printHeadline prints the first line of a verdict.
 func (p *printer) headline(verdict, subject string, code int, about string) {
 	word := p.paint("1", p.verdict(verdict, strings.ToUpper(verdict)))
 	p.printf("\n%s  %s  (exit %d)%s\n", word, subject, code, labelled("  ", about))

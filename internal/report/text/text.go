@@ -21,6 +21,7 @@ import (
 	"brownout/internal/run"
 )
 
+// describeStop describes when a run was stopped early because of a violation.
 func stopped(st *run.Stopped) string {
 	return fmt.Sprintf("stopped %s, %s after operation %d revealed the violation",
 		clock(st.Returned+st.StoppedIn), Duration(st.StoppedIn), st.Op)
@@ -28,7 +29,8 @@ func stopped(st *run.Stopped) string {
 
 func target(r run.Result) string { return fmt.Sprintf("%s, seed %d", Cluster(r.Target), r.Seed) }
 
-// launcher matches the names that say nothing about the store that they start.
+// launcherPattern matches the names of shells, interpreters and wrappers. Such a program name does not identify the
+// store that the program starts.
 var launcher = regexp.MustCompile(
 	`^(exec|(a|ba|da|k|z)?sh|busybox|env|nice|taskset|tini|dumb-init|java|node|ruby|perl|python[\d.]*|.*\.sh)$`)
 
@@ -144,12 +146,14 @@ func ownChecksOnly(r run.Result) bool {
 	return r.Checks != nil && r.Consistency.Engine == "" && r.Load.Keyed()
 }
 
+// A checkResult is the verdict of one check, with its reason and the output of its command.
 type check struct {
 	what, verdict, why string
 	output             []string
 }
 
-// otherChecks returns the checks of replicas and progress that have something to report, and the workload's own.
+// otherChecks returns the checks other than linearizability and durability: the replicas and progress checks if they
+// have something to report, and the workload's own checks.
 func otherChecks(r run.Result) []check {
 	all := []check{
 		{what: "replicas", verdict: r.Replicas.Verdict, why: r.Replicas.Why},
@@ -168,7 +172,7 @@ func otherChecks(r run.Result) []check {
 	return all
 }
 
-// details joins the numbers of a check and its reason. A check that was not made has no numbers.
+// checkDetails joins a check's statistics and its reason. For a check that was skipped, it returns only the reason.
 func details(verdict, numbers, why string) string {
 	switch {
 	case verdict == run.NotChecked:
@@ -183,7 +187,7 @@ func durabilityWords(d run.Durability) string {
 	return details(d.Verdict, counted(d.Acknowledged, "acknowledged write"), d.Why)
 }
 
-// shown is how many conflicts, or lost writes, a terminal is told of.
+// maxListed is the maximum number of conflicts, and of lost writes, that terminal output lists.
 const shown = 5
 
 func consistency(b *printer, c run.Consistency) {
@@ -226,6 +230,7 @@ func consistency(b *printer, c run.Consistency) {
 	levels(b, c.Levels)
 }
 
+// printLevels prints the stale reads and the session guarantees of each read mode.
 func levels(b *printer, all []run.Level) {
 	for _, l := range all {
 		b.printf("      %d reads (%s): %d stale", l.Reads, l.Mode, l.Stale)
@@ -248,7 +253,7 @@ func levels(b *printer, all []run.Level) {
 	}
 }
 
-// failedNodes prints each node that failed, and the end of the first one's log.
+// printFailedNodes prints each node that failed, and the end of the first failed node's log.
 func failedNodes(b *printer, nodes []run.FailedNode) {
 	for i, n := range nodes {
 		b.printf("\nNode %s  %s\n", n.Node, n.State)
@@ -266,7 +271,7 @@ func failedNodes(b *printer, nodes []run.FailedNode) {
 	}
 }
 
-// shownLog is how many lines of a node's log a terminal gets.
+// maxLogLines is the maximum number of lines of a node's log that terminal output shows.
 const shownLog = 10
 
 func faults(b *printer, r run.Result) {
@@ -311,7 +316,8 @@ func faults(b *printer, r run.Result) {
 	})
 }
 
-// recovery says how long a fault's traces stayed, in words where there is no number.
+// formatRecoveryTime returns the time from healing a fault until latency was back at the baseline, or the reason why
+// there is no such time.
 func recovery(f run.Fault, phases []run.Phase) string {
 	switch {
 	case f.NotBack:
@@ -324,7 +330,7 @@ func recovery(f run.Fault, phases []run.Phase) string {
 	return Duration(f.Recovery)
 }
 
-// clock is a time of the run.
+// formatAt formats a time since the start of the run, with the prefix "at ".
 func clock(ns int64) string { return "at " + quantity.At(ns) }
 
 // Params formats a fault's parameters or measurements with their units: "add 20ms, op fsync".
@@ -336,16 +342,17 @@ func Params(p map[string]any) string {
 	return strings.Join(words, ", ")
 }
 
-// A row is one line of a phase's numbers.
+// A latencyRow is one named row of a latency table.
 type row struct {
 	name string
 	run.Ops
 }
 
-// shownShards is how many shards get lines of their own; result.json has all.
+// maxShardRows is the maximum number of shards that get a row in the latency table. result.json has all shards.
 const shownShards = 8
 
-// rowsOf returns a phase's lines: by kind, and if there are several but not many, by shard.
+// phaseRows returns the latency rows of a phase: one for each kind of operation, one for all operations, and one for
+// each of the first maxShardRows shards.
 func rowsOf(p run.Phase) (rows []row) {
 	for _, k := range slices.Sorted(maps.Keys(p.Ops)) {
 		if k != "all" && k != string(hist.ToolRequest) && k != string(hist.IntervalMean) {
@@ -361,7 +368,7 @@ func rowsOf(p run.Phase) (rows []row) {
 	return rows
 }
 
-// phases prints the latency of each phase by operation and shard, and that of each entry of the timeline.
+// printPhases prints the latency of each phase by operation and shard, and the latency during each timeline entry.
 func phases(b *printer, r run.Result) {
 	if !Measured(r) {
 		return
@@ -406,17 +413,17 @@ func phases(b *printer, r run.Result) {
 	}
 }
 
-// clientErrors prints the most frequent client errors.
+// printClientErrors prints the most frequent client errors.
 func clientErrors(b *printer, all []run.ClientError) {
 	for _, e := range all {
 		b.printf("  client error, %s: %s (%s)\n", counted(int(e.Count), "time"), shorten(e.Text, 200), e.Outcome)
 	}
 }
 
-// params is [Params] with a placeholder for an empty map.
+// paramsOrNothing is [Params], but returns "nothing" for an empty map.
 func params(p map[string]any) string { return cmp.Or(Params(p), "nothing") }
 
-// shorten cuts a text that is longer than a line or two.
+// shorten collapses the white space in s, truncates it to maxRunes characters, and appends "..." if it was longer.
 func shorten(s string, most int) string {
 	s = strings.Join(strings.Fields(s), " ")
 	if r := []rune(s); len(r) > most {
@@ -460,7 +467,7 @@ func hostWords(h run.Noise) string {
 	return words
 }
 
-// testbed prints the health of the load generator, the host and the link emulator.
+// printTestbed prints the health of the load generator, the host and the link emulator.
 func testbed(b *printer, r run.Result) {
 	b.WriteString("\nTestbed\n")
 	line := func(what, verdict, numbers, why string) {
@@ -492,17 +499,17 @@ func testbed(b *printer, r run.Result) {
 	}
 }
 
-// lateFlag is how late a single packet may be delivered before a report says so.
+// lateDeliveryThreshold is the delivery lag of a single packet above which a report flags the link emulator.
 const lateFlag = 5 * time.Millisecond
 
-// downstreamWords says how writing through to the cache went.
+// describeDownstream summarizes the write-throughs to the downstream cache: their number, wait times and failures.
 func downstreamWords(d run.Downstream) string {
 	return fmt.Sprintf("%d write-throughs, wait mean %s, max %s; %d failed (%d on a full queue); %d "+
 		"timeouts, %d retries",
 		d.Writes, Duration(d.WaitMean), Duration(d.WaitMax), d.Failed, d.Dropped, d.Late, d.Retried)
 }
 
-// wireWords says how exactly the wire worked.
+// describeLinkEmulator summarizes the link emulator's accuracy: its delivery lag and the packets that it dropped.
 func wireWords(w run.Wire) string {
 	s := fmt.Sprintf("%d packets delayed, delivery lag p99 %s", w.Frames, Duration(w.LatenessP99))
 	if w.LatenessMax > 0 {

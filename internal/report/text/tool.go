@@ -10,12 +10,13 @@ import (
 	"brownout/internal/run"
 )
 
-// Summarized reports whether a run's operations stand for a load tool's interval summaries, with mean latencies.
+// Summarized reports whether a run's operations were derived from a load tool's interval summaries, which have only
+// mean latencies.
 func Summarized(r run.Result) bool {
 	return r.Load.Tool != nil && r.Load.Tool.Source == run.FromIntervals
 }
 
-// ToolWords describes the run of a load tool.
+// ToolWords describes a load tool's run: its command, its restarts and the packets that were not captured.
 func ToolWords(t run.Tool) string {
 	words := shorten(strings.Join(strings.Fields(t.Command), " "), 100)
 	if t.Restarts > 0 {
@@ -27,7 +28,7 @@ func ToolWords(t run.Tool) string {
 	return words
 }
 
-// quote prints the end of a command's output.
+// printQuoted prints lines of a command's output, each prefixed with "|".
 func (b *printer) quote(lines []string) {
 	for _, line := range lines {
 		b.printf("      | %s\n", line)
@@ -47,6 +48,7 @@ func meanOf(o run.Ops) string {
 	return Duration(o.Mean)
 }
 
+// printMeanLatencies prints the latency table for a load that reports only mean latencies.
 func means(b *printer, phases []run.Phase) {
 	const format = "%-19s %7v %8s %8v %7v\n"
 	b.printf("\n"+format, "Latency", "rate/s", "mean", "n", "errors")

@@ -19,7 +19,7 @@ import (
 	"brownout/internal/run/owner"
 )
 
-// maxPictures is how many conflicts are drawn.
+// maxDrawnConflicts is the maximum number of conflicts for which files are written.
 const maxPictures = 10
 
 // Violations writes three files into dir for each of a history's first conflicts: N.json (the conflicting operations),
@@ -29,7 +29,7 @@ func Violations(dir string, c run.Consistency, faults []run.Fault) error {
 	return writeViolations(dir, run.Result{Consistency: c, Faults: faults})
 }
 
-// writeViolations is [Violations] for all [Conflicts] of a result. Those of a workload's checks have no N.svg.
+// writeViolations is [Violations] for all [Conflicts] of a result. Conflicts from a workload's checks get no N.svg.
 func writeViolations(dir string, r run.Result) error {
 	c := r.Consistency
 	all := Conflicts(r)
@@ -51,16 +51,16 @@ func writeViolations(dir string, r run.Result) error {
 		var doc bytes.Buffer
 		enc := json.NewEncoder(&doc)
 		enc.SetIndent("", "  ")
-		enc.SetEscapeHTML(false) // a link is "n1>n2"
+		enc.SetEscapeHTML(false) // keep link names such as "n1>n2" readable
 		if err := enc.Encode(v); err != nil {
 			return err
 		}
-		diagram, _ := NewDiagram(v, r.Faults, say) // the core was decoded above
+		diagram, _ := NewDiagram(v, r.Faults, say) // cannot fail: the operations were decoded above
 		page, err := diagram.page(r.Run)
 		if err != nil {
 			return err
 		}
-		for _, f := range []struct { // the first one says that they are ours, see clear
+		for _, f := range []struct { // N.json comes first, because removeOldDiagrams recognizes brownout's files by it
 			ext  string
 			text []byte
 		}{{".json", doc.Bytes()}, {".svg", timeline(&v, core, r.Faults, say)}, {".html", page}} {
@@ -75,14 +75,16 @@ func writeViolations(dir string, r run.Result) error {
 	return nil
 }
 
-// clear takes away what an earlier call wrote into dir. It fails where a file that we would write is not ours.
+// removeOldDiagrams removes the files that an earlier call of writeViolations wrote into dir. It returns an error if a
+// file has one of those names but was not written by brownout.
 func clear(dir string) error {
 	for n := range maxPictures {
 		base := filepath.Join(dir, fmt.Sprint(n+1))
 		doc, err := fs.ReadFile(run.FS(dir), filepath.Base(base)+".json")
 		var old run.Conflict
 		ours := err == nil && json.Unmarshal(doc, &old) == nil && old.Label != "" && len(old.Core)+len(old.Text) > 0
-		for _, ext := range []string{".svg", ".html", ".json"} { // the last one says whose they are
+		// N.json goes last, because it identifies the files as brownout's
+		for _, ext := range []string{".svg", ".html", ".json"} {
 			if _, err := os.Lstat(base + ext); errors.Is(err, fs.ErrNotExist) {
 				continue
 			} else if err != nil {
@@ -100,6 +102,7 @@ func clear(dir string) error {
 	return nil
 }
 
+// decodeCoreOps decodes a conflict's core: the conflicting operations and the writes whose values they read.
 func coreOf(v *run.Conflict) ([]hist.Op, error) {
 	core := make([]hist.Op, 0, len(v.Core))
 	for _, raw := range v.Core {
@@ -112,28 +115,29 @@ func coreOf(v *run.Conflict) ([]hist.Op, error) {
 	return core, nil
 }
 
-// Sizes of a timeline, in pixels.
+// Dimensions of an SVG timeline, in pixels.
 const (
-	leftMargin = 110 // for the clients' names
+	leftMargin = 110 // space for the client names
 	barsWidth  = 900
 	rowHeight  = 26
 	lineHeight = 15
-	lineWidth  = 122 // characters
+	lineWidth  = 122 // maximum length of a line of the explanation, in characters
 
 	letterWidth = 7.3
 )
 
-// A bar is where an operation is drawn, and its text: in it, or behind it if it is longer.
+// An opBar is the position and label of one operation in an SVG timeline. The label is inside the bar, or to its right
+// if it does not fit.
 type bar struct {
 	left, right, y, at float64
 	text               string
 }
 
-// timeline draws the operations of a conflict as bars over time, with the active faults behind them and the
-// explanation below. Operations with an unknown outcome are open to the right.
+// drawTimeline returns an SVG image of a conflict. It draws the operations as bars over time, with the active faults
+// behind them and the explanation below. The bar of an operation with an unknown outcome extends to the right edge.
 func timeline(v *run.Conflict, core []hist.Op, faults []run.Fault, say foreign.Words) []byte {
 	from, to := v.At, v.At
-	first := v.At // the state at the start has no time of its own
+	first := v.At // earliest call of a client; excludes the initial value, which has no real time
 	for i := range core {
 		from = min(from, core[i].Call)
 		if core[i].Client >= 0 {
@@ -156,7 +160,7 @@ func timeline(v *run.Conflict, core []hist.Op, faults []run.Fault, say foreign.W
 			shown = append(shown, f)
 		}
 	}
-	below := rowHeight*(len(core)+1) + 14*len(shown) + 24 // where the times stand
+	below := rowHeight*(len(core)+1) + 14*len(shown) + 24 // y coordinate of the time labels
 	height := below + lineHeight*(len(story)+len(legend)) + 16
 	top := rowHeight + 14*len(shown) + 6
 	bars := make([]bar, len(core))
@@ -177,7 +181,7 @@ func timeline(v *run.Conflict, core []hist.Op, faults []run.Fault, say foreign.W
 	}
 	var b bytes.Buffer
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" width="%.0f" height="%d" font-family="monospace" font-size="12">`+"\n", wide, height)
-	for id, colour := range []string{orderStroke, foundStroke} { // of arrows' heads
+	for id, colour := range []string{orderStroke, foundStroke} { // define an arrowhead in each arrow colour
 		fmt.Fprintf(&b, `<defs><marker id="head%d" viewBox="0 0 8 8" refX="8" refY="4" markerWidth="8" markerHeight="8" orient="auto"><path d="M0,0 L8,4 L0,8 z" fill="%s"/></marker></defs>`+"\n", id, colour)
 	}
 	fmt.Fprintf(&b, `<rect width="100%%" height="100%%" fill="#fff"/><text x="20" y="16" font-weight="bold">%s</text>`+"\n",
@@ -190,7 +194,7 @@ func timeline(v *run.Conflict, core []hist.Op, faults []run.Fault, say foreign.W
 			x(f.Start)+3, y+14, escape.HTML(f.ID+" "+f.Kind+" on "+fmt.Sprint(f.Nodes)))
 		y += 14
 	}
-	drawArrows(&b, core, bars) // behind the bars and their texts
+	drawArrows(&b, core, bars) // drawn first, so that the bars and their labels cover the arrows
 	for i := range core {
 		o := &core[i]
 		r := bars[i]
@@ -226,7 +230,7 @@ func timeline(v *run.Conflict, core []hist.Op, faults []run.Fault, say foreign.W
 	return b.Bytes()
 }
 
-// told is what a conflict is about, in lines that fit below its timeline.
+// explanationLines returns the explanation of a conflict, wrapped to fit below its timeline.
 func told(v *run.Conflict) (lines []string) {
 	for _, text := range slices.Concat([]string{v.Text}, v.Arrows, v.Context, []string{v.Again}) {
 		line := ""
@@ -247,6 +251,7 @@ func told(v *run.Conflict) (lines []string) {
 	return lines
 }
 
+// opTooltip returns the tooltip of an operation's bar: its id, client, times and outcome.
 func span(v *run.Conflict, o *hist.Op, say foreign.Words) string {
 	if o.Client < 0 {
 		return "initial value"
@@ -254,7 +259,7 @@ func span(v *run.Conflict, o *hist.Op, say foreign.Words) string {
 	return fmt.Sprintf("operation %d of %s, %s to %s, %s", o.ID, say.Client(o.Client), when(v, o.Call), when(v, o.Return), o.Outcome)
 }
 
-// when prints a time of a conflict's history.
+// formatConflictTime formats a time in a conflict's history, as a line number if the history has no timestamps.
 func when(v *run.Conflict, t int64) string {
 	if v.Untimed {
 		return fmt.Sprintf("line %d", t)
@@ -262,7 +267,8 @@ func when(v *run.Conflict, t int64) string {
 	return fmt.Sprintf("%.9g s", float64(t)/1e9)
 }
 
-// value prints what was written, or a key's value as a whole, shortened.
+// formatValue formats a value and abbreviates a long one. whole is true if s is a key's entire value, and false if it
+// is only an appended part.
 func value(say foreign.Words, s *string, whole bool) string {
 	text := say.Value(s, whole)
 	switch {
@@ -278,10 +284,10 @@ func value(say foreign.Words, s *string, whole bool) string {
 	return text
 }
 
-// what says what an operation did, in a picture.
+// opLabel returns the label of an operation's bar in an SVG timeline.
 func what(say foreign.Words, o *hist.Op) string {
 	if o.Client < 0 {
-		return value(say, o.Value, true) // its row says when
+		return value(say, o.Value, true) // the row's name already marks this as the initial value
 	}
 	out := fmt.Sprintf("%d %s", o.ID, say.Kind(o))
 	if o.Node != "" {
@@ -290,9 +296,9 @@ func what(say foreign.Words, o *hist.Op) string {
 	return out + effect(say, o)
 }
 
-// effect returns the values and the outcome of an operation, each after a space.
+// opValuesAndOutcome returns the values and the outcome of an operation, each preceded by a space.
 func effect(say foreign.Words, o *hist.Op) (out string) {
-	lock := say.Model == foreign.Mutex // its operations say it all
+	lock := say.Model == foreign.Mutex // lock operations have no values worth printing
 	switch {
 	case lock:
 	case o.Kind == hist.CAS:

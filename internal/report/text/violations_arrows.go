@@ -16,7 +16,8 @@ const (
 	foundStroke  = "#2a7a3b"
 )
 
-// legend says what a timeline's signs mean; each takes its place from above.
+// timelineLegend lists the symbols of an SVG timeline and their meanings. Each symbol is a format string that takes the
+// y coordinate.
 var legend = []struct{ sign, text string }{
 	{`<rect x="20" y="%[1]d" width="36" height="8" transform="translate(0 -4)" fill="` + conflictFill +
 		`" stroke="#333"/>`, "conflicting operations"},
@@ -30,7 +31,8 @@ var legend = []struct{ sign, text string }{
 	},
 }
 
-// drawArrows draws which operation came before which, and who found whose value.
+// drawArrows draws two kinds of arrow: from an operation to those that were called after it returned, and from a write
+// to the operations that read its value.
 func drawArrows(w io.Writer, core []hist.Op, bars []bar) {
 	arrow := func(x1, y1, x2, y2 float64, style string) {
 		bend := max((x2-x1)/2, 12)
@@ -47,8 +49,8 @@ func drawArrows(w io.Writer, core []hist.Op, bars []bar) {
 	}
 }
 
-// before returns the pairs of operations of which the first had returned when the second was
-// called, without those that follow from others.
+// realTimeOrder returns the index pairs of operations in which the first returned before the second was called. It
+// omits pairs that follow from others by transitivity.
 func before(core []hist.Op) (out [][2]int) {
 	precedes := func(a, b int) bool { return core[a].Outcome == hist.OK && core[a].Return < core[b].Call }
 	for a := range core {
@@ -68,8 +70,8 @@ func before(core []hist.Op) (out [][2]int) {
 	return out
 }
 
-// sources returns, for each operation that found a value, the last one that can have written it,
-// or its last element.
+// readsFrom returns the index pair (write, read) for each operation that read a value. The write is the latest one that
+// could have written that value or, for appends, its last element.
 func sources(core []hist.Op) (out [][2]int) {
 	for b := range core {
 		found := core[b].Result

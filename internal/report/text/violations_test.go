@@ -70,7 +70,7 @@ func TestViolationsAreDrawn(t *testing.T) {
 	}
 }
 
-// TestLinesAreNoSeconds: of a file without times the places are told, and drawn to scale.
+// For a history without timestamps, the timeline is labelled with line numbers and drawn to their scale.
 func TestLinesAreNoSeconds(t *testing.T) {
 	a := "v1"
 	core := []hist.Op{{ID: 1, Key: "k", Kind: hist.Put, Value: &a, Outcome: hist.OK, Call: 1, Return: 41}}
@@ -86,8 +86,8 @@ func TestLinesAreNoSeconds(t *testing.T) {
 	}
 }
 
-// TestATimelineTellsWhoIsWhat: rows have names, and arrows go from who returned to who was called
-// after it, and from a write to who found its value.
+// Each row is named after its client. Arrows lead from an operation to those that were called after it returned, and
+// from a write to the operations that read its value.
 func TestATimelineTellsWhoIsWhat(t *testing.T) {
 	a, b := "a", "b"
 	core := []hist.Op{
@@ -99,7 +99,8 @@ func TestATimelineTellsWhoIsWhat(t *testing.T) {
 	if got, want := fmt.Sprint(before(core)), "[[0 1] [1 2] [1 3]]"; got != want {
 		t.Errorf("before = %s, want %s", got, want)
 	}
-	if got, want := fmt.Sprint(sources(core)), "[[3 2]]"; got != want { // the latest that can have been
+	// the latest write that the read could have seen
+	if got, want := fmt.Sprint(sources(core)), "[[3 2]]"; got != want {
 		t.Errorf("sources = %s, want %s", got, want)
 	}
 	svg := string(timeline(&run.Conflict{Key: "k", Ops: []int64{1, 2, 3}, At: 6}, core[:3], nil, foreign.Words{Format: "edn"}))

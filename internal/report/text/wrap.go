@@ -29,7 +29,7 @@ func Wrap(line string, width, indent int) string {
 	return b.String()
 }
 
-// columns returns the number of characters in s outside colour codes.
+// visibleWidth returns the number of characters in s, not counting colour codes.
 func columns(s string) (n int) {
 	for {
 		visible, code, found := strings.Cut(s, "\x1b[")
