@@ -12,7 +12,7 @@ import (
 
 // printRequestTime prints the latency breakdown of accounts[0]. If there is a second account, it is the reference
 // period, and its times are printed for comparison.
-func requestTime(b *printer, accounts []run.Account) {
+func printRequestTime(b *printer, accounts []run.Account) {
 	a := accounts[0]
 	if len(a.Parts) == 0 {
 		return
@@ -26,20 +26,20 @@ func requestTime(b *printer, accounts []run.Account) {
 	}
 	b.printf("\nMean time of %s, %s to %s, %s\n",
 		cmp.Or(a.Of, "requests"), At(a.Start), At(a.End), source)
-	accountParts(b, a.Parts, accounts[1:])
+	printAccountParts(b, a.Parts, accounts[1:])
 	if len(accounts) > 1 {
 		b.printf("  reference: %s to %s\n", At(accounts[1].Start), At(accounts[1].End))
 	}
 	if len(a.SlowParts) > 0 {
 		b.printf("\nMean time of the slowest %s %%, which took %s or more\n",
 			quantity.Digits(100*a.SlowShare), quantity.Time(int64(a.SlowFrom)))
-		accountParts(b, a.SlowParts, nil)
+		printAccountParts(b, a.SlowParts, nil)
 	}
 }
 
 // printAccountParts prints a row for each part of a latency breakdown, with the part's time in the reference period if
 // there is one. Parts below 0.5 % of the latency are omitted.
-func accountParts(b *printer, parts []run.Part, reference []run.Account) {
+func printAccountParts(b *printer, parts []run.Part, reference []run.Account) {
 	parts = slices.DeleteFunc(slices.Clone(parts), func(p run.Part) bool { return p.Share < 0.005 })
 	where := func(p run.Part) string { return strings.TrimSuffix(p.Node+" to "+p.Peer, " to ") }
 	width := 12
@@ -71,7 +71,7 @@ func stateName(s run.State) string {
 
 // printCallGraph prints each edge of g, with the latency that its link and its callee added to a client's request. g
 // may be nil.
-func callGraph(b *printer, g *run.CallGraph) {
+func printCallGraph(b *printer, g *run.CallGraph) {
 	if g == nil || len(g.Edges) < 2 {
 		return
 	}
@@ -79,7 +79,7 @@ func callGraph(b *printer, g *run.CallGraph) {
 	for _, e := range g.Edges {
 		width = max(width, len(e.From+" to "+e.To))
 	}
-	ns := func(v float64) string {
+	formatTime := func(v float64) string {
 		if v < 1e3 {
 			return "-"
 		}
@@ -92,13 +92,13 @@ func callGraph(b *printer, g *run.CallGraph) {
 		added[n.Name] = n.Added
 	}
 	for _, e := range g.Edges {
-		b.printf("  "+row, width, e.From+" to "+e.To, quantity.Digits(e.PerS), ns(e.Latency), ns(e.Before), ns(e.Added),
-			ns(added[e.To]))
+		b.printf("  "+row, width, e.From+" to "+e.To, quantity.Digits(e.PerS), formatTime(e.Latency), formatTime(e.Before), formatTime(e.Added),
+			formatTime(added[e.To]))
 	}
 }
 
 // printThreadTime prints a table of thread time, with a row for each node and a column for each measured thread state.
-func threadTime(b *printer, a run.Account) {
+func printThreadTime(b *printer, a run.Account) {
 	if len(a.Nodes) == 0 {
 		return
 	}
@@ -128,17 +128,17 @@ func threadTime(b *printer, a run.Account) {
 }
 
 // maxLinks is the maximum number of links that printLinks lists.
-const mostLinks = 6
+const maxLinks = 6
 
 // printLinks prints the RTT, queueing delay and packet loss of the worst links, ordered by loss and then by delay.
-func links(b *printer, a run.Account) {
+func printLinks(b *printer, a run.Account) {
 	if len(a.Links) == 0 {
 		return
 	}
 	all := slices.SortedStableFunc(slices.Values(a.Links), func(x, y run.LinkAccount) int {
 		return cmp.Or(cmp.Compare(y.Loss, x.Loss), cmp.Compare(y.Delay+y.Queue, x.Delay+x.Queue))
 	})
-	shown := all[:min(len(all), mostLinks)]
+	shown := all[:min(len(all), maxLinks)]
 	width := 0
 	for _, l := range shown {
 		width = max(width, len(l.Node+" to "+l.Peer))
@@ -148,7 +148,7 @@ func links(b *printer, a run.Account) {
 		b.printf("  %-*s %8s %8s %6.1f %%\n",
 			width, l.Node+" to "+l.Peer, quantity.Time(int64(l.Delay)), quantity.Time(int64(l.Queue)), 100*l.Loss)
 	}
-	if more := len(all) - mostLinks; more > 0 {
+	if more := len(all) - maxLinks; more > 0 {
 		b.printf("  and %d faster ones\n", more)
 	}
 }

@@ -10,13 +10,13 @@ import (
 )
 
 // printActions prints each action with its verification and its client impact.
-func actions(b *printer, r run.Result) {
+func printActions(b *printer, r run.Result) {
 	if len(r.Actions) == 0 {
 		return
 	}
 	b.WriteString("\nActions\n")
 	for _, a := range r.Actions {
-		b.printf("  %s  %s\n", b.marked(string(a.Verified), a.ID), Acted(a))
+		b.printf("  %s  %s\n", b.withMark(string(a.Verified), a.ID), Acted(a))
 		b.printf("      %s\n", ActionOutcome(a))
 		if impact := ActionImpact(a); impact != "" {
 			b.printf("      client impact: %s\n", impact)
@@ -30,8 +30,8 @@ func Acted(a run.Action) string {
 	if a.Done > 0 {
 		when += ", took " + quantity.Time(a.Done-a.Start)
 	}
-	what := joined(" ", a.Kind, labelled("on ", strings.Join(a.Nodes, ", ")), when)
-	return joined(": ", what, shorten(Params(a.Requested), 120))
+	what := joinNonEmpty(" ", a.Kind, withLabel("on ", strings.Join(a.Nodes, ", ")), when)
+	return joinNonEmpty(": ", what, shorten(Params(a.Requested), 120))
 }
 
 // ActionOutcome returns a phrase that states whether an action was verified, followed by the evidence.
@@ -59,11 +59,11 @@ func ActionImpact(a run.Action) string {
 		p50 = Duration(a.Before.P50) + " → " + p50
 		p99 = Duration(a.Before.P99) + " → " + p99
 	}
-	return fmt.Sprintf("p50 %s, p99 %s, %s", p50, p99, counted(int(a.Errors), "error"))
+	return fmt.Sprintf("p50 %s, p99 %s, %s", p50, p99, pluralize(int(a.Errors), "error"))
 }
 
 // printActionsMarkdown prints the "Actions" section of summary.md.
-func actionsPage(b *printer, r run.Result) {
+func printActionsMarkdown(b *printer, r run.Result) {
 	if len(r.Actions) == 0 {
 		return
 	}
@@ -85,13 +85,13 @@ func actionVerdict(a run.Action) run.Verdict {
 func plannedOperations(all []plan.Fix) (lines []string) {
 	for _, f := range all {
 		what := fmt.Sprintf("%s  at %s  %s", f.ID, quantity.Duration(f.At),
-			joined(" ", f.Kind, f.Fault, labelled("on ", f.On)))
-		details := joined(", ", Params(f.Params), settings(f.Config))
+			joinNonEmpty(" ", f.Kind, f.Fault, withLabel("on ", f.On)))
+		details := joinNonEmpty(", ", Params(f.Params), formatSettings(f.Config))
 		if c := f.Commands; c != nil {
-			details = joined(", ", details, ShellWords(c.Run...), labelled("node command ", ShellWords(c.Node...)),
-				labelled("env ", settings(c.Env)), labelled("verify ", ShellWords(c.Verify...)))
+			details = joinNonEmpty(", ", details, ShellWords(c.Run...), withLabel("node command ", ShellWords(c.Node...)),
+				withLabel("env ", formatSettings(c.Env)), withLabel("verify ", ShellWords(c.Verify...)))
 		}
-		lines = append(lines, joined(": ", what, details))
+		lines = append(lines, joinNonEmpty(": ", what, details))
 	}
 	return lines
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // adviceByReason maps the reason of an inconclusive run to its remedy.
-var advice = map[run.Reason]string{
+var adviceByReason = map[run.Reason]string{
 	run.WasInterrupted: "let the run finish",
 	run.ChangedByHand:  "run it again without healing faults or holding phases manually",
 	run.TestbedBroken: "check the end of " + run.EventsFile + ", load.log and " + run.NodesDir + "/*/box.log; " +
@@ -58,36 +58,36 @@ var advice = map[run.Reason]string{
 
 // Next returns the remedy for a verdict that is not a pass, chosen by the verdict's reason.
 func Next(r run.Result) string {
-	again := fmt.Sprintf("--seed %d", r.Seed)
+	reproduce := fmt.Sprintf("--seed %d", r.Seed)
 	switch r.Verdict {
 	case run.Violation:
 		where := run.HistoryFile
 		if v := r.Consistency.Violations; len(v) > 0 {
 			where = where + " or the diagrams in " + run.ViolationsDir + "/"
-			again = cmp.Or(v[0].Again, again)
+			reproduce = cmp.Or(v[0].Again, reproduce)
 		}
 		return "inspect the conflicting operations in " + where +
-			"; node logs are in " + run.NodesDir + "/. Reproduce with: " + again
+			"; node logs are in " + run.NodesDir + "/. Reproduce with: " + reproduce
 	case run.Fail:
 		if run.Rivals(r.FailedNodes) != nil && r.Reason == run.NeverReady {
 			return "check the store's replication settings and target.leader. If several leaders are intended, " +
 				"write target.leaders: many, or give each replica set's groups a set"
 		}
 		if run.Rivals(r.FailedNodes) != nil && r.Reason == run.NotRecovered {
-			return "demote or fence the former leader, or keep it down with restart: never. Reproduce with: " + again
+			return "demote or fence the former leader, or keep it down with restart: never. Reproduce with: " + reproduce
 		}
 		switch r.Reason {
 		case run.NodeEnded:
-			return fmt.Sprintf("see %s for why the process exited. Reproduce with: %s", failedLog(r), again)
+			return fmt.Sprintf("see %s for why the process exited. Reproduce with: %s", failedNodeLog(r), reproduce)
 		case run.MemoryExceeded:
-			return "raise the memory limit, or bound the store's memory use. Reproduce with: " + again
+			return "raise the memory limit, or bound the store's memory use. Reproduce with: " + reproduce
 		case run.NeverReady:
-			return fmt.Sprintf("read %s; for your own program, check target.port and target.ready", failedLog(r))
+			return fmt.Sprintf("read %s; for your own program, check target.port and target.ready", failedNodeLog(r))
 		case run.NotRecovered:
 			return fmt.Sprintf("read %s from the last fault onwards. If this store needs longer to recover, "+
-				"lengthen timeline.recovery. Reproduce with: %s", failedLog(r), again)
+				"lengthen timeline.recovery. Reproduce with: %s", failedNodeLog(r), reproduce)
 		}
-		return "node logs are in " + run.NodesDir + "/, metrics in " + run.TelemetryFile + ". Reproduce with: " + again
+		return "node logs are in " + run.NodesDir + "/, metrics in " + run.TelemetryFile + ". Reproduce with: " + reproduce
 	case run.Inconclusive:
 		if r.FailedStep == run.ProbeStep && r.Reason == run.SetupFailed {
 			return "correct the probe; brownout try shows each answer in full. If the probe is right, read the " +
@@ -106,7 +106,7 @@ func Next(r run.Result) string {
 		if r.Reason == run.TooLittle && len(r.FailedNodes) > 0 {
 			return "a replica was still catching up; lengthen timeline.recovery"
 		}
-		return cmp.Or(faultAdvice(r), advice[r.Reason],
+		return cmp.Or(faultAdvice(r), adviceByReason[r.Reason],
 			"the run proves neither success nor failure; see the verdict for what to change")
 	}
 	return ""
@@ -114,7 +114,7 @@ func Next(r run.Result) string {
 
 // failedNodeLog returns the path of the first failed node's log, or a phrase that points to all node logs if that path
 // is unknown.
-func failedLog(r run.Result) string {
+func failedNodeLog(r run.Result) string {
 	if len(r.FailedNodes) > 0 && r.FailedNodes[0].Log != "" {
 		return r.FailedNodes[0].Log
 	}

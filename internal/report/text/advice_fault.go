@@ -40,36 +40,36 @@ func faultAdvice(r run.Result) string {
 	}
 	switch cause {
 	case run.TooShort:
-		return longer(f)
+		return adviseLongerFault(f)
 	case run.NotCalled:
-		return fmt.Sprintf("the store did nothing that %s affects, at any intensity; %s", f.ID, provoke(f, r.Target))
+		return fmt.Sprintf("the store did nothing that %s affects, at any intensity; %s", f.ID, adviseExercisingFault(f, r.Target))
 	case run.NotReached:
-		return fmt.Sprintf("the store stays below the limit of %s; %s", f.ID, tighten(f))
+		return fmt.Sprintf("the store stays below the limit of %s; %s", f.ID, adviseReachingLimit(f))
 	case run.OutsideDisk:
 		return "keep those files below {data}, or for a compose service name their directory in " +
 			"target.services.NAME.data; a file that the store does not need after a crash belongs in /run"
 	case run.Undone:
 		return fmt.Sprintf("something outside the run removed %s; find out what, and run it again without that", f.ID)
 	}
-	other := overlapping(r.Faults, f)
+	other := overlappingFaultID(r.Faults, f)
 	switch {
 	case cause == run.Overlapped || cause == "" && other != "" && r.Reason == run.FaultUnmeasured:
-		return apart(f, other)
-	case cause == run.ProbeStarved || busy(r.Host):
+		return adviseSeparatingFaults(f, other)
+	case cause == run.ProbeStarved || hostWasBusy(r.Host):
 		return fmt.Sprintf("the host was too busy for the probe of %s; run it again on a quieter host "+
 			"(brownout doctor shows the current noise)", f.ID)
 	case r.Reason != run.FaultNotSeen:
 		return ""
 	case other != "":
-		return apart(f, other)
+		return adviseSeparatingFaults(f, other)
 	}
 	family, _, _ := strings.Cut(f.Kind, ".")
 	calibrate := fmt.Sprintf("brownout calibrate %s shows which values this host injects accurately", family)
-	switch off := intensityOff(f); {
-	case off > 0:
+	switch direction := compareIntensity(f); {
+	case direction > 0:
 		return fmt.Sprintf("%s was stronger than requested, so something else adds to it: reduce the load; %s", f.ID,
 			calibrate)
-	case off < 0:
+	case direction < 0:
 		return fmt.Sprintf("%s was weaker than requested, so this host did not inject all of it; %s", f.ID, calibrate)
 	}
 	return ""
@@ -78,16 +78,16 @@ func faultAdvice(r run.Result) string {
 func neverTriggered(f run.Fault) bool { return f.Trigger != nil && f.Trigger.At == 0 }
 
 // hostWasBusy reports whether other programs or the hypervisor took enough CPU time to distort a probe.
-func busy(host run.Noise) bool {
-	const most = 0.3
-	return host.Noise == "noisy" || host.StolenCPU > most
+func hostWasBusy(host run.Noise) bool {
+	const maxStolenCPU = 0.3
+	return host.Noise == "noisy" || host.StolenCPU > maxStolenCPU
 }
 
 // maxFaultDuration is the longest fault duration (the field `for`) that a scenario accepts.
-const longestFor = 24 * time.Hour
+const maxFaultDuration = 24 * time.Hour
 
 // adviseLongerFault returns advice on how long a fault must last so that its probe gets enough samples.
-func longer(f run.Fault) string {
+func adviseLongerFault(f run.Fault) string {
 	needs := f.NeedsFor()
 	lasted := time.Duration(f.End - f.Start)
 	if needs <= lasted { // the probe underestimated the duration that it needs
@@ -95,7 +95,7 @@ func longer(f run.Fault) string {
 	}
 	head := fmt.Sprintf("the probe of %s had too few samples: ", f.ID)
 	switch {
-	case needs > longestFor:
+	case needs > maxFaultDuration:
 		return head + "the fault is too rare to be verified in any run; raise its percentage"
 	case f.Requested["profile"] != nil:
 		return head + fmt.Sprintf("use a profile and a duration (for) that hold the full intensity for %s at a time",
@@ -108,9 +108,9 @@ func longer(f run.Fault) string {
 }
 
 // adviseExercisingFault returns advice on how to make the store perform the operations that fault f affects.
-func provoke(f run.Fault, t run.Target) string {
+func adviseExercisingFault(f run.Fault, t run.Target) string {
 	for _, setting := range []string{"sync_interval", "appendfsync"} { // NATS and Redis sync on a timer by default
-		if now := t.Config[setting]; now != "" && now != "always" && f.Requested["op"] == "fsync" {
+		if current := t.Config[setting]; current != "" && current != "always" && f.Requested["op"] == "fsync" {
 			return "set target.config." + setting + ": always"
 		}
 	}
@@ -133,7 +133,7 @@ func provoke(f run.Fault, t run.Target) string {
 }
 
 // adviseReachingLimit returns advice on how to make the store reach the resource limit that fault f sets.
-func tighten(f run.Fault) string {
+func adviseReachingLimit(f run.Fault) string {
 	if f.Kind == "memory.limit" { // the range between no effect and an OOM kill is narrow without page cache
 		return "write enough to fill it with page cache, as brownout list memory-limit-leader does, " +
 			"or use memory.pressure, which needs no limit"
@@ -141,7 +141,7 @@ func tighten(f run.Fault) string {
 	k, _ := plan.KindNamed(f.Kind)
 	for _, p := range k.Params {
 		if v, ok := f.Requested[p.Key()]; ok && p.Worse == plan.Lower {
-			if now := plan.Params(f.Requested).Float(p.Key()); now > leastOf(p) {
+			if current := plan.Params(f.Requested).Float(p.Key()); current > minParamValue(p) {
 				return fmt.Sprintf("lower it (currently %s, minimum %s), or increase the load",
 					quantity.Field(p.Key(), v),
 					p.Min)
@@ -152,7 +152,7 @@ func tighten(f run.Fault) string {
 }
 
 // minParamValue returns the lowest allowed value of a limit parameter, in the unit in which a plan stores it.
-func leastOf(p plan.Param) float64 {
+func minParamValue(p plan.Param) float64 {
 	parse := map[plan.Type]func(string) (int64, error){
 		plan.BitRate: quantity.ParseBitRate, plan.ByteRate: quantity.ParseByteRate,
 		plan.ByteSize: quantity.ParseSize, plan.Count: quantity.ParseCount,
@@ -167,10 +167,10 @@ func leastOf(p plan.Param) float64 {
 
 // overlappingFaultID returns the id of another fault that was active at the same time as f on one of f's nodes or
 // links, or "" if there is none.
-func overlapping(all []run.Fault, f run.Fault) string {
-	ends := func(f run.Fault) []string { return strings.Split(strings.Join(f.Nodes, ">"), ">") }
+func overlappingFaultID(all []run.Fault, f run.Fault) string {
+	endpoints := func(f run.Fault) []string { return strings.Split(strings.Join(f.Nodes, ">"), ">") }
 	for _, o := range all {
-		shared := slices.ContainsFunc(ends(o), func(n string) bool { return n != "" && slices.Contains(ends(f), n) })
+		shared := slices.ContainsFunc(endpoints(o), func(n string) bool { return n != "" && slices.Contains(endpoints(f), n) })
 		if o.ID != f.ID && shared && o.Start < f.End && f.Start < o.End {
 			return o.ID
 		}
@@ -180,7 +180,7 @@ func overlapping(all []run.Fault, f run.Fault) string {
 
 // adviseSeparatingFaults returns the advice to schedule f and an overlapping fault at different times. other is that
 // fault's id, or "" if it is unknown.
-func apart(f run.Fault, other string) string {
+func adviseSeparatingFaults(f run.Fault, other string) string {
 	if other == "" {
 		other = "another fault"
 	}
@@ -191,8 +191,8 @@ func apart(f run.Fault, other string) string {
 
 // compareIntensity returns 1 if the probe measured a stronger fault than was requested, and -1 if it measured a weaker
 // one. It returns 0 if the two are within 5 % of each other, or if no measurement is comparable with the request.
-func intensityOff(f run.Fault) int {
-	const same = 0.05
+func compareIntensity(f run.Fault) int {
+	const tolerance = 0.05
 	requested := plan.Params(f.Requested)
 	measured := plan.Params(f.Measured)
 	if measured.Has("n") && measured.Float("n") == 0 {
@@ -224,7 +224,7 @@ func intensityOff(f run.Fault) int {
 		switch {
 		case want <= 0 || !measured.Has(pair.measured):
 			continue
-		case got >= (1-same)*want && got <= (1+same)*want:
+		case got >= (1-tolerance)*want && got <= (1+tolerance)*want:
 			return 0
 		case got > want != pair.limit:
 			return 1

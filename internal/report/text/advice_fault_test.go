@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestAdviceFollowsFromWhatTheProbeSaw(t *testing.T) {
+func TestFaultAdviceDependsOnProbeMeasurement(t *testing.T) {
 	type values = map[string]any
 	delay := values{"add_ns": 3e9}
 	for _, tt := range []struct {
@@ -16,7 +16,7 @@ func TestAdviceFollowsFromWhatTheProbeSaw(t *testing.T) {
 		reason              run.Reason
 		requested, measured values
 		stolen              float64
-		beside              bool
+		overlapping         bool
 		want                string
 	}{
 		{name: "few samples", measured: run.MarkTooShort(nil, 12500*time.Millisecond), want: "set for: 13s"},
@@ -43,7 +43,7 @@ func TestAdviceFollowsFromWhatTheProbeSaw(t *testing.T) {
 			requested: values{"limit": 1.0}, measured: run.NotReached.Mark(nil),
 		},
 		{name: "steal", requested: delay, measured: values{"p50_ns": 4e9}, stolen: 0.47, want: "quieter host"},
-		{name: "another fault", requested: delay, measured: values{"p50_ns": 6e9}, beside: true, want: "f1 from f2"},
+		{name: "another fault", requested: delay, measured: values{"p50_ns": 6e9}, overlapping: true, want: "f1 from f2"},
 		{name: "undone", measured: run.Undone.Mark(nil), want: "outside the run"},
 		{name: "not healed", reason: run.FaultNotHealed, want: "still measured the fault"},
 		{name: "healed or not", reason: run.FaultNotHealed, measured: run.ProbeStarved.Mark(nil), want: "quieter host"},
@@ -59,7 +59,7 @@ func TestAdviceFollowsFromWhatTheProbeSaw(t *testing.T) {
 			r.Reason, f.Bit = run.FaultUnmeasured, run.BitUnmeasured
 		}
 		r.Faults = []run.Fault{f}
-		if tt.beside {
+		if tt.overlapping {
 			r.Faults = append(r.Faults, run.Fault{ID: "f2", Nodes: []string{"n2>n1"}, Bit: run.BitYes, End: f.End})
 		}
 		if got := Next(r); !strings.Contains(got, tt.want) {

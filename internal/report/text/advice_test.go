@@ -7,16 +7,16 @@ import (
 )
 
 // An inconclusive run gets the advice for its reason.
-func TestAdviceFollowsTheReason(t *testing.T) {
-	for r := range advice {
-		if next := Next(run.Result{Verdict: run.Inconclusive, Reason: r}); next != advice[r] {
+func TestNextReturnsAdviceForEachReason(t *testing.T) {
+	for r := range adviceByReason {
+		if next := Next(run.Result{Verdict: run.Inconclusive, Reason: r}); next != adviceByReason[r] {
 			t.Errorf("%s: %s", r, next)
 		}
 	}
 }
 
 // Older results have no Reason field, only the message in Why. They must get the same advice after an upgrade.
-func TestOldResultsKeepTheirAdvice(t *testing.T) {
+func TestResultsWithoutReasonFieldGetAdvice(t *testing.T) {
 	for _, tt := range []struct {
 		old  run.Result
 		want run.Reason
@@ -28,7 +28,7 @@ func TestOldResultsKeepTheirAdvice(t *testing.T) {
 	} {
 		tt.old.Verdict = run.Inconclusive
 		tt.old.Upgrade()
-		if next := Next(tt.old); next != advice[tt.want] {
+		if next := Next(tt.old); next != adviceByReason[tt.want] {
 			t.Errorf("%s: next %q", tt.old.Why, next)
 		}
 	}

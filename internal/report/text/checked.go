@@ -53,25 +53,25 @@ func Measured(r run.Result) bool {
 // Stored results can have "ok" or "unknown" there. Every format renders a result through this function.
 func Checked(r run.Result) run.Result {
 	const noOps = "no operation was sent"
-	none := func(verdict, why *string, stored string, empty bool, because string) {
+	markUnchecked := func(verdict, why *string, stored string, empty bool, defaultWhy string) {
 		if *verdict == stored && empty {
-			*verdict, *why = run.NotChecked, cmp.Or(*why, because)
+			*verdict, *why = run.NotChecked, cmp.Or(*why, defaultWhy)
 		}
 	}
 	idle := !Measured(r)
 	r.Consistency = checkedHistory(r.Consistency)
 	if n := r.Consistency.Counts; n != (run.Counts{}) { // results of the earliest versions have no operation counts
 		c := &r.Consistency
-		none(&c.Verdict, &c.Why, "ok", n.Reads == 0, "no read completed")
-		none(&c.Verdict, &c.Why, "ok", n.Writes+n.Unknown == 0, "no write took effect")
+		markUnchecked(&c.Verdict, &c.Why, "ok", n.Reads == 0, "no read completed")
+		markUnchecked(&c.Verdict, &c.Why, "ok", n.Writes+n.Unknown == 0, "no write took effect")
 	}
-	none(&r.Durability.Verdict, &r.Durability.Why, "ok", r.Durability.Acknowledged == 0, "no write was acknowledged")
-	none(&r.Replicas.Verdict, &r.Replicas.Why, "ok", len(r.Replicas.States) < 2, "")
-	none(&r.Replicas.Verdict, &r.Replicas.Why, "unknown", r.Replicas.Why == "", "")
-	none(&r.Progress.Verdict, &r.Progress.Why, "unknown", idle, noOps)
-	none(&r.Load.Verdict, &r.Load.Why, "ok", idle, noOps)
-	none(&r.Host.Noise, &r.Host.Why, "quiet", len(r.Phases) == 0, "no phase started")
-	none(&r.Host.Noise, &r.Host.Why, "unknown", r.Host.ForeignCPU == 0, "the host was not measured")
+	markUnchecked(&r.Durability.Verdict, &r.Durability.Why, "ok", r.Durability.Acknowledged == 0, "no write was acknowledged")
+	markUnchecked(&r.Replicas.Verdict, &r.Replicas.Why, "ok", len(r.Replicas.States) < 2, "")
+	markUnchecked(&r.Replicas.Verdict, &r.Replicas.Why, "unknown", r.Replicas.Why == "", "")
+	markUnchecked(&r.Progress.Verdict, &r.Progress.Why, "unknown", idle, noOps)
+	markUnchecked(&r.Load.Verdict, &r.Load.Why, "ok", idle, noOps)
+	markUnchecked(&r.Host.Noise, &r.Host.Why, "quiet", len(r.Phases) == 0, "no phase started")
+	markUnchecked(&r.Host.Noise, &r.Host.Why, "unknown", r.Host.ForeignCPU == 0, "the host was not measured")
 	served := slices.ContainsFunc(r.Phases, func(p run.Phase) bool { return p.Ops["all"].OK > 0 })
 	if d := &r.Diagnosis; d.Answer == run.None && !served {
 		d.Answer = run.NotChecked

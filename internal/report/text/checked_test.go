@@ -10,7 +10,7 @@ import (
 )
 
 // renderAllFormats renders a result in every output format, and returns the outputs by format name.
-func rendered(t *testing.T, r run.Result) map[string]string {
+func renderAllFormats(t *testing.T, r run.Result) map[string]string {
 	t.Helper()
 	var text, md, junit, github bytes.Buffer
 	err := errors.Join(Text(&text, r, false), Summary(&md, nil, r), JUnit(&junit, nil, r),
@@ -21,10 +21,10 @@ func rendered(t *testing.T, r run.Result) map[string]string {
 	return map[string]string{"text": text.String(), "md": md.String(), "junit": junit.String(), "github": github.String()}
 }
 
-func TestARunThatCheckedNothingHasNoTick(t *testing.T) {
+func TestRunWithoutChecksShowsNoPassMark(t *testing.T) {
 	// stored results can have "ok" for a check that had no data
 	for word, host := range map[string]string{"ok": "quiet", run.NotChecked: "unknown"} {
-		all := rendered(t, run.Result{
+		all := renderAllFormats(t, run.Result{
 			Schema: run.ResultSchema, Verdict: run.Fail, Why: "n1 exited",
 			FailedNodes: []run.FailedNode{{Node: "n1", State: "exited", LogTail: []string{"starting", "no such file"}}},
 			Faults:      []run.Fault{{ID: "f1", Kind: "disk.delay", Bit: run.BitUnmeasured, Healed: run.HealedYes}},
@@ -54,7 +54,7 @@ func TestARunThatCheckedNothingHasNoTick(t *testing.T) {
 	}
 }
 
-func TestCheckedKeepsWhatWasChecked(t *testing.T) {
+func TestUncheckedNamesOnlySkippedChecks(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(*run.Result)
@@ -69,7 +69,7 @@ func TestCheckedKeepsWhatWasChecked(t *testing.T) {
 		{"no write", func(r *run.Result) { r.Durability.Acknowledged = 0 }, "not checked: durability"},
 		{"undecided", func(r *run.Result) { r.Consistency.Verdict, r.Consistency.Why = "unknown", "no time" }, ""},
 	} {
-		r := passed()
+		r := passingResult()
 		tt.change(&r)
 		if got := Unchecked(r); got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
@@ -77,10 +77,10 @@ func TestCheckedKeepsWhatWasChecked(t *testing.T) {
 	}
 }
 
-func TestNotesAreNextToTheVerdict(t *testing.T) {
-	r := passed()
+func TestWarningsAndGuaranteeArePrintedWithVerdict(t *testing.T) {
+	r := passingResult()
 	r.Warnings, r.Guarantee = []string{"the store refused most writes"}, &run.Breach{Text: "reads can be stale"}
-	for format, text := range rendered(t, r) {
+	for format, text := range renderAllFormats(t, r) {
 		switch format {
 		case "text":
 			_, text, _ = strings.Cut(text, "\nPASS ")

@@ -21,7 +21,7 @@ func Conflicts(r run.Result) []run.Conflict {
 
 // Sentence summarizes a violation in one sentence. The full proof, with exact times, is in the checker's explanation.
 func Sentence(v run.Conflict) string {
-	if s := overtaken(v); s != "" {
+	if s := describeStaleRead(v); s != "" {
 		return s
 	}
 	if v.Core != nil && v.Brief == "" {
@@ -35,8 +35,8 @@ func LossExample(l run.LostWrite) string { return Rounded(cmp.Or(l.Brief, l.Text
 
 // describeStaleRead describes a read that returned an older value than an earlier acknowledged write had set. It
 // returns "" for any other kind of conflict.
-func overtaken(v run.Conflict) string {
-	core, err := coreOf(&v)
+func describeStaleRead(v run.Conflict) string {
+	core, err := decodeCoreOps(&v)
 	if err != nil || v.Overtaken == nil {
 		return ""
 	}
@@ -52,21 +52,21 @@ func overtaken(v run.Conflict) string {
 	if read.Kind != hist.Get || write.Return > read.Call {
 		return ""
 	}
-	var say foreign.Words
+	var terms foreign.Words
 	written := string(write.Kind)
 	if write.Value != nil {
-		written += " " + value(say, write.Value, false)
+		written += " " + formatValue(terms, write.Value, false)
 	}
 	found := "no value"
 	if read.Result != nil {
-		found = "the older " + value(say, read.Result, true)
+		found = "the older " + formatValue(terms, read.Result, true)
 	}
 	when := "at " + At(read.Call)
 	if At(read.Call) == At(write.Return) {
 		when = Duration(read.Call-write.Return) + " later"
 	}
-	return joined(": ", v.Key, fmt.Sprintf("%s acknowledged%s at %s; %s returned %s %s",
-		written, labelled(" by ", write.Node), At(write.Return), cmp.Or(read.Node, "a read"), found, when))
+	return joinNonEmpty(": ", v.Key, fmt.Sprintf("%s acknowledged%s at %s; %s returned %s %s",
+		written, withLabel(" by ", write.Node), At(write.Return), cmp.Or(read.Node, "a read"), found, when))
 }
 
 // LossCount returns a phrase that states how many acknowledged writes were lost, and on how many keys.
@@ -75,11 +75,11 @@ func LossCount(d run.Durability) string {
 	for _, l := range d.Lost {
 		keys[l.Key] = true
 	}
-	on := counted(len(keys), "key")
+	on := pluralize(len(keys), "key")
 	if d.Unlisted > 0 {
 		on = "at least " + on
 	}
-	return fmt.Sprintf("%d of %s lost, on %s", len(d.Lost)+d.Unlisted, counted(d.Acknowledged, "acknowledged write"), on)
+	return fmt.Sprintf("%d of %s lost, on %s", len(d.Lost)+d.Unlisted, pluralize(d.Acknowledged, "acknowledged write"), on)
 }
 
 // LossGroups returns a phrase for each group of lost writes: their number, the node that acknowledged them, and when.
@@ -96,11 +96,11 @@ func LossGroups(d run.Durability) (groups []string) {
 		if At(l.First) == At(l.Last) {
 			when = "at " + At(l.First)
 		}
-		groups = append(groups, joined(" ", count, "acknowledged", labelled("by ", l.Node), when))
+		groups = append(groups, joinNonEmpty(" ", count, "acknowledged", withLabel("by ", l.Node), when))
 		rest -= l.Writes
 	}
 	if rest > 0 && groups != nil {
-		groups = append(groups, counted(rest, "other"))
+		groups = append(groups, pluralize(rest, "other"))
 	}
 	return groups
 }

@@ -44,7 +44,7 @@ func newCycle(v run.Conflict) *Cycle {
 	for i, d := range v.Cycle {
 		lines := slices.Concat([]string{d.Name}, d.Steps[:min(len(d.Steps), maxSteps)])
 		if more := len(d.Steps) - maxSteps; more > 0 {
-			lines = append(lines, "and "+counted(more, "more step"))
+			lines = append(lines, "and "+pluralize(more, "more step"))
 		}
 		if !v.Untimed {
 			lines[0] += ", ended at " + quantity.At(v.Steps[i].At)
@@ -54,7 +54,7 @@ func newCycle(v run.Conflict) *Cycle {
 			box.Lines = append(box.Lines, CycleText{box.Top + (n+1)*lineHeight, shorten(line, maxColumns)})
 		}
 		bottom := box.Top + box.Height
-		label := fmt.Sprintf("%d. %s%s", i+1, dependencyNames[d.Kind], labelled(" on ", d.Key))
+		label := fmt.Sprintf("%d. %s%s", i+1, dependencyNames[d.Kind], withLabel(" on ", d.Key))
 		box.Label = CycleText{bottom + gap/2 + 4, shorten(label, maxColumns)}
 		box.Arrow = fmt.Sprintf("M60 %d v%d m-5 -8 l5 8 l5 -8", bottom, gap-1)
 		if i == len(v.Cycle)-1 {
@@ -68,20 +68,20 @@ func newCycle(v run.Conflict) *Cycle {
 
 // strongestLevelNote returns a note that names the strongest isolation level that the history satisfies. It returns ""
 // if that is the level that c checks, or if it is unknown.
-func strongestNote(c run.Check) string {
+func strongestLevelNote(c run.Check) string {
 	if c.Strongest == c.Name {
 		return ""
 	}
-	return labelled("strongest level that held: ", c.Strongest)
+	return withLabel("strongest level that held: ", c.Strongest)
 }
 
 // isolationRow returns the row for an isolation-level check. If the check's first violation is a short cycle, the row
 // has a note for each dependency in it.
-func (s *screen) isolationRow(c run.Check) judgedRow {
+func (s *screen) isolationRow(c run.Check) verdictRow {
 	const maxEdges = 6
 	evidence := fmt.Sprint(c.Evidence.N, " ", c.Evidence.Unit)
 	if len(c.Violations) == 0 {
-		return judgedRow{verdict: string(c.Verdict), name: c.Name, value: joined("; ", evidence, strongestNote(c))}
+		return verdictRow{verdict: string(c.Verdict), name: c.Name, value: joinNonEmpty("; ", evidence, strongestLevelNote(c))}
 	}
 	row := s.anomalyRow(c)
 	if v := c.Violations[0]; v.Cycle != nil && len(v.Steps) <= maxEdges {
@@ -90,6 +90,6 @@ func (s *screen) isolationRow(c run.Check) judgedRow {
 			row.notes = append(row.notes, step.Text)
 		}
 	}
-	row.notes = append(row.notes, joined("; ", strongestNote(c), evidence))
+	row.notes = append(row.notes, joinNonEmpty("; ", strongestLevelNote(c), evidence))
 	return row
 }

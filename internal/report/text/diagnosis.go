@@ -41,7 +41,7 @@ func Bottleneck(d run.Diagnosis) []string {
 
 // Diagnosis prints a diagnosis with its evidence for a terminal.
 func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
-	b := t.printer()
+	b := t.newPrinter()
 	if why := cmp.Or(Why(d), d.Text); len(d.Slow) == 0 && why != "" {
 		b.printf("%s\n", why)
 	}
@@ -51,7 +51,7 @@ func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 		}
 		b.printf("%s to %s  %s\n", At(t.Start), At(t.End), t.Text)
 		for _, s := range t.Suspects {
-			suspect(b, t, s)
+			printSuspect(b, t, s)
 		}
 		if len(t.Felt) > 0 {
 			b.WriteString("  client impact\n")
@@ -75,13 +75,13 @@ func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 			b.WriteByte('\n')
 		}
 		b.printf("Bottleneck: %s\n", Rounded(x.Text))
-		evidenceLines(b, "  ", x.Node, x.Evidence, x.Remedy, x.Command)
+		printEvidence(b, "  ", x.Node, x.Evidence, x.Remedy, x.Command)
 	}
 	if len(d.Accounts) > 0 {
-		requestTime(b, d.Accounts)
-		callGraph(b, d.Graph)
-		threadTime(b, d.Accounts[0])
-		links(b, d.Accounts[0])
+		printRequestTime(b, d.Accounts)
+		printCallGraph(b, d.Graph)
+		printThreadTime(b, d.Accounts[0])
+		printLinks(b, d.Accounts[0])
 	}
 	switch d.Method {
 	case run.ByRequests:
@@ -92,11 +92,11 @@ func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 	for _, m := range d.Missing {
 		b.printf("\nNot available: %s\n", m)
 	}
-	return b.show(w)
+	return b.writeWrapped(w)
 }
 
 // printSuspect prints one suspected cause of the slowdown t, with its evidence and remedy.
-func suspect(b *printer, t run.SlowTime, s run.Suspect) {
+func printSuspect(b *printer, t run.SlowTime, s run.Suspect) {
 	role := ""
 	if s.Role != "" && s.Role != s.Node {
 		role = " (" + s.Role + ")"
@@ -112,11 +112,11 @@ func suspect(b *printer, t run.SlowTime, s run.Suspect) {
 	}
 	b.printf("  %s on %s%s since %s%s, confidence %.2f%s\n",
 		s.Culprit, s.Node, role, At(s.Onset), share, s.Confidence, explains)
-	evidenceLines(b, "    ", s.Node, s.Evidence, s.Remedy, s.Command)
+	printEvidence(b, "    ", s.Node, s.Evidence, s.Remedy, s.Command)
 }
 
 // printEvidence prints the evidence about a node, then the remedy and the command to run in production.
-func evidenceLines(b *printer, indent, node string, all []string, remedy, command string) {
+func printEvidence(b *printer, indent, node string, all []string, remedy, command string) {
 	for _, e := range all {
 		b.printf("%s%s\n", indent, strings.TrimPrefix(e, node+": "))
 	}

@@ -39,28 +39,28 @@ type DiagramBar struct {
 }
 
 // NewDiagram lays out a violation. If it returns an error, the diagram is usable but has no timeline.
-func NewDiagram(v run.Conflict, faults []run.Fault, say foreign.Words) (Diagram, error) {
+func NewDiagram(v run.Conflict, faults []run.Fault, terms foreign.Words) (Diagram, error) {
 	d := Diagram{
-		Heading: joined(": ", v.Key, v.Label), Sentence: strings.TrimPrefix(Sentence(v), v.Key+": "),
+		Heading: joinNonEmpty(": ", v.Key, v.Label), Sentence: strings.TrimPrefix(Sentence(v), v.Key+": "),
 		Proof: slices.Concat([]string{v.Text}, v.Arrows, v.Context), Again: v.Again, Cycle: newCycle(v),
 	}
 	if d.Cycle != nil {
 		return d, nil
 	}
-	core, err := coreOf(&v)
+	core, err := decodeCoreOps(&v)
 	for _, s := range v.Steps {
 		d.Rows = append(d.Rows, DiagramBar{Text: Rounded(s.Text), Conflicting: true, start: s.At, end: s.At})
 	}
 	for _, o := range core {
 		if o.Client < 0 { // the initial value, which has no time and so gets no row
-			d.Proof = append(d.Proof, "the initial value is "+value(say, o.Value, true))
+			d.Proof = append(d.Proof, "the initial value is "+formatValue(terms, o.Value, true))
 			continue
 		}
 		if o.Outcome == hist.Unknown {
 			o.Return = max(v.At, o.Call) // the operation was still open when the conflict appeared
 		}
 		d.Rows = append(d.Rows, DiagramBar{
-			Text: say.Client(o.Client) + ": " + describe(say, &o), Conflicting: slices.Contains(v.Ops, o.ID),
+			Text: terms.Client(o.Client) + ": " + describeOp(terms, &o), Conflicting: slices.Contains(v.Ops, o.ID),
 			start: o.Call, end: o.Return,
 		})
 	}
@@ -79,7 +79,7 @@ func NewDiagram(v run.Conflict, faults []run.Fault, say foreign.Words) (Diagram,
 	}
 	for _, f := range faults {
 		if f.End > f.Start && f.Start <= to && f.End >= from {
-			band := DiagramBar{Text: joined(" ", f.ID, f.Kind, faultPlace(f)), start: f.Start, end: f.End}
+			band := DiagramBar{Text: joinNonEmpty(" ", f.ID, f.Kind, faultLocation(f)), start: f.Start, end: f.End}
 			band.Time = At(f.Start) + " to " + At(f.End)
 			band.place(from, to)
 			d.Faults = append(d.Faults, band)
@@ -89,8 +89,8 @@ func NewDiagram(v run.Conflict, faults []run.Fault, say foreign.Words) (Diagram,
 }
 
 // describeOp returns an operation's kind, values, outcome and node as a phrase.
-func describe(say foreign.Words, o *hist.Op) string {
-	return say.Kind(o) + effect(say, o) + labelled(" on ", o.Node)
+func describeOp(terms foreign.Words, o *hist.Op) string {
+	return terms.Kind(o) + opValuesAndOutcome(terms, o) + withLabel(" on ", o.Node)
 }
 
 // timeFormat returns the shortest format that distinguishes the starts of rows.
@@ -105,16 +105,16 @@ func timeFormat(v *run.Conflict, rows []DiagramBar) func(int64) string {
 			return format
 		}
 	}
-	return func(t int64) string { return when(v, t) }
+	return func(t int64) string { return formatConflictTime(v, t) }
 }
 
 // place sets the bar's Left and Width for a timeline that spans the given times.
 func (b *DiagramBar) place(from, to int64) {
-	const narrowest = 1
+	const minWidth = 1
 	percent := func(t int64) float64 {
 		return math.Round(400*float64(min(max(t, from), to)-from)/float64(max(to-from, 1))) / 4
 	}
-	b.Width = max(percent(b.end)-percent(b.start), narrowest)
+	b.Width = max(percent(b.end)-percent(b.start), minWidth)
 	b.Left = min(percent(b.start), 100-b.Width)
 }
 
@@ -123,12 +123,12 @@ func (b *DiagramBar) place(from, to int64) {
 //go:embed diagram.html
 var DiagramTemplates string
 
-var diagramPage = template.Must(template.New("").Parse(DiagramTemplates))
+var diagramTemplate = template.Must(template.New("").Parse(DiagramTemplates))
 
 // renderPage renders the diagram as a standalone HTML page. If runID is not empty, the page links to that run's report.
-func (d Diagram) page(runID string) ([]byte, error) {
+func (d Diagram) renderPage(runID string) ([]byte, error) {
 	var b strings.Builder
-	err := diagramPage.ExecuteTemplate(&b, "violation", struct {
+	err := diagramTemplate.ExecuteTemplate(&b, "violation", struct {
 		Diagram
 		Run string
 	}{d, runID})

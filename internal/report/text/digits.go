@@ -10,9 +10,9 @@ import (
 
 // At formats a time since the start of the run in seconds. It prints three significant digits, or tenths of a second
 // from 100 s on.
-func At(ns int64) string { return seconds(math.Round(float64(ns)/1e6) / 1e3) }
+func At(ns int64) string { return formatSeconds(math.Round(float64(ns)/1e6) / 1e3) }
 
-func seconds(s float64) string {
+func formatSeconds(s float64) string {
 	if math.Abs(s) >= 100 {
 		return strconv.FormatFloat(math.Round(10*s)/10, 'f', -1, 64) + "s"
 	}
@@ -21,19 +21,19 @@ func seconds(s float64) string {
 
 // measurementPattern matches a decimal number followed by a unit. It also matches quoted strings and "(requested …)"
 // clauses, so that [Rounded] can leave the numbers in them unchanged.
-var measurement = regexp.MustCompile(
+var measurementPattern = regexp.MustCompile(
 	`"(?:[^"\\]|\\.)*"|\(requested [^)]*\)|\b(\d+\.\d+)( ?(?:ns|µs|ms|s|[KMG]iB|[kMG]bit)\b| ?%)`)
 
 // Rounded returns sentence with each measurement in it rounded to three significant digits.
 func Rounded(sentence string) string {
-	return measurement.ReplaceAllStringFunc(sentence, func(found string) string {
-		m := measurement.FindStringSubmatch(found)
+	return measurementPattern.ReplaceAllStringFunc(sentence, func(found string) string {
+		m := measurementPattern.FindStringSubmatch(found)
 		v, err := strconv.ParseFloat(m[1], 64)
 		switch unit := m[2]; {
 		case err != nil, v > 99.9 && v < 100 && unit[len(unit)-1] == '%': // do not round 99.9x % up to 100 %
 			return found
 		case unit == "s" || unit == " s":
-			return seconds(v)
+			return formatSeconds(v)
 		}
 		return quantity.Digits(v) + m[2]
 	})

@@ -9,13 +9,13 @@ import (
 )
 
 // printFixes prints a line for each fix with the change that it made.
-func fixes(b *printer, r run.Result) {
+func printFixes(b *printer, r run.Result) {
 	if len(r.Fixes) == 0 {
 		return
 	}
 	b.WriteString("\nFixes\n")
 	for _, f := range r.Fixes {
-		b.printf("  %s  %s\n", b.marked(string(f.TookHold), f.ID), Fixed(r, f))
+		b.printf("  %s  %s\n", b.withMark(string(f.TookHold), f.ID), Fixed(r, f))
 		if f.TookHold != run.BitYes && f.Why != "" {
 			b.printf("      %s\n", f.Why)
 		}
@@ -29,7 +29,7 @@ func Fixed(r run.Result, f run.Fix) string {
 		switch {
 		case fault.ID != f.Fault:
 		case f.Kind == "limit.raise":
-			_, value, _ := strings.Cut(params(f.Requested), " ") // drop the parameter's name
+			_, value, _ := strings.Cut(paramsOrNothing(f.Requested), " ") // drop the parameter's name
 			what = fault.Kind + " raised to " + value
 		case f.Kind == "fault.heal":
 			what = fault.Kind + " healed"
@@ -39,7 +39,7 @@ func Fixed(r run.Result, f run.Fix) string {
 	case f.Kind == "load.thin":
 		what = fmt.Sprintf("load reduced to %v %%", f.Requested["to"])
 	case f.Fault == "" && len(f.Requested) > 0:
-		what += " " + params(f.Requested)
+		what += " " + paramsOrNothing(f.Requested)
 	}
 	if len(f.Nodes) > 0 {
 		what += " on " + strings.Join(f.Nodes, ", ")
@@ -54,12 +54,12 @@ func Fixed(r run.Result, f run.Fix) string {
 	if f.Before == nil || f.Slow == nil || f.Fixed == nil {
 		return what
 	}
-	return what + ": " + change(f) + ", " + back(f)
+	return what + ": " + formatFixMetric(f) + ", " + formatRegained(f)
 }
 
 // formatFixMetric formats the client metric that the fault degraded, with three values: at the baseline, before the fix
 // and after the fix.
-func change(f run.Fix) string {
+func formatFixMetric(f run.Fix) string {
 	name := f.Lost
 	show := func(p *run.Pace) string { return Duration(p.P50) }
 	switch f.Lost {
@@ -74,7 +74,7 @@ func change(f run.Fix) string {
 }
 
 // formatRegained returns a phrase that states how much of the lost performance the fix restored.
-func back(f run.Fix) string {
+func formatRegained(f run.Fix) string {
 	switch {
 	case f.Regained == nil:
 		return "client impact too small to measure the improvement"
@@ -85,7 +85,7 @@ func back(f run.Fix) string {
 }
 
 // printFixesMarkdown prints the "Fixes" section of summary.md.
-func fixesPage(b *printer, r run.Result) {
+func printFixesMarkdown(b *printer, r run.Result) {
 	if len(r.Fixes) == 0 {
 		return
 	}
@@ -103,7 +103,7 @@ func fixesPage(b *printer, r run.Result) {
 		}
 		about := f.Why
 		if f.TookHold == run.BitYes && f.Fixed != nil {
-			about = back(f)
+			about = formatRegained(f)
 		}
 		b.printf("| %s %s | %s %s | %s | %s | %s | %s |\n", f.ID, strings.SplitN(Fixed(r, f), ": ", 2)[0],
 			Mark(string(f.TookHold)), f.TookHold,

@@ -31,7 +31,7 @@ func (r Remark) Place() string {
 // Remarks returns one remark for each unmet expectation, preceded by the verdict's reason if no expectation covers it.
 // Remarks for the [Notes] and for the skipped checks follow. A run that passed has only those.
 func Remarks(o Outcome) []Remark {
-	all := unmet(o)
+	all := problemRemarks(o)
 	for _, note := range append(Notes(o.Result), Unchecked(o.Result)) {
 		if note != "" {
 			all = append(all, Remark{File: o.File, Text: strings.TrimPrefix(note, "warning: ")})
@@ -41,26 +41,26 @@ func Remarks(o Outcome) []Remark {
 }
 
 // problemRemarks returns the remarks that explain why a run did not pass, or nil if it passed.
-func unmet(o Outcome) (all []Remark) {
-	if !o.judged() {
-		return []Remark{{Broken: o.word() == "not run", File: o.File, Text: o.Reason()}}
+func problemRemarks(o Outcome) (all []Remark) {
+	if !o.hasResult() {
+		return []Remark{{Broken: o.status() == "not run", File: o.File, Text: o.Reason()}}
 	}
 	if o.Result.Verdict == run.Pass {
 		return nil
 	}
-	broken := o.Result.Verdict != run.Inconclusive
-	told := false
+	failed := o.Result.Verdict != run.Inconclusive
+	verdictCovered := false
 	for _, e := range o.Result.Expectations {
 		if e.Verdict == run.Pass {
 			continue
 		}
-		text := joined(": ", e.Text, cmp.Or(e.Why, Observed(e)))
+		text := joinNonEmpty(": ", e.Text, cmp.Or(e.Why, Observed(e)))
 		r := Remark{e.Verdict != run.Inconclusive, e.File, e.Line, text}
 		all = append(all, r)
-		told = told || r.Broken == broken
+		verdictCovered = verdictCovered || r.Broken == failed
 	}
-	if !told {
-		all = append([]Remark{{Broken: broken, File: o.File, Text: o.Result.Why}}, all...)
+	if !verdictCovered {
+		all = append([]Remark{{Broken: failed, File: o.File, Text: o.Result.Why}}, all...)
 	}
 	return all
 }
@@ -76,7 +76,7 @@ func GitHub(w io.Writer, o Outcome, root string) error {
 		}
 		b.WriteString("::" + command + " ")
 		if r.File != "" && !strings.HasPrefix(r.File, "builtin:") {
-			fmt.Fprintf(&b, "file=%s,", escape.GitHubProperty(within(root, r.File)))
+			fmt.Fprintf(&b, "file=%s,", escape.GitHubProperty(relativeToRoot(root, r.File)))
 			if r.Line > 0 {
 				fmt.Fprintf(&b, "line=%d,", r.Line)
 			}
@@ -90,16 +90,16 @@ func GitHub(w io.Writer, o Outcome, root string) error {
 // StepSummary writes a GitHub Actions step summary of several runs. before is the summary's current size in bytes:
 // GitHub drops a summary that is too long.
 func StepSummary(w io.Writer, all []Outcome, before int64) error {
-	const little = 1000 // bytes; less space than this cannot hold a useful summary
-	if room := maxSummary - before; room > little {
-		return summaryOfAll(w, all, int(room))
+	const minUsefulBytes = 1000 // bytes; less space than this cannot hold a useful summary
+	if available := maxSummaryBytes - before; available > minUsefulBytes {
+		return summaryOfAll(w, all, int(available))
 	}
 	return nil
 }
 
 // relativeToRoot returns a file's path relative to the directory root, which is the form that GitHub expects. It
 // returns file unchanged if the file is outside root.
-func within(root, file string) string {
+func relativeToRoot(root, file string) string {
 	path, err := filepath.Abs(file)
 	if err != nil || root == "" {
 		return file

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestGitHub(t *testing.T) {
+func TestGitHubAnnotations(t *testing.T) {
 	t.Chdir(t.TempDir())
 	root, err := filepath.Abs("..")
 	if err != nil {
@@ -55,18 +55,18 @@ func must(s string, err error) string {
 	return s
 }
 
-func TestAStepsSummaryIsNeverTooLong(t *testing.T) {
-	all := []Outcome{{Scenario: "a", Result: passed()}, {Scenario: "b", Again: true, Result: results["inconclusive"]}, {Scenario: "b", Result: results["fail"]}}
+func TestStepSummaryStaysWithinSizeLimit(t *testing.T) {
+	all := []Outcome{{Scenario: "a", Result: passingResult()}, {Scenario: "b", Again: true, Result: sampleResults["inconclusive"]}, {Scenario: "b", Result: sampleResults["fail"]}}
 	for _, tt := range []struct {
 		before     int64
 		some, tail bool
-	}{{0, true, false}, {maxSummary - 1500, true, true}, {maxSummary, false, false}} {
+	}{{0, true, false}, {maxSummaryBytes - 1500, true, true}, {maxSummaryBytes, false, false}} {
 		var b strings.Builder
 		if err := StepSummary(&b, all, tt.before); err != nil {
 			t.Fatal(err)
 		}
 		if (b.Len() > 0) != tt.some || strings.Contains(b.String(), "(truncated;") != tt.tail ||
-			tt.before+int64(b.Len()) > maxSummary {
+			tt.before+int64(b.Len()) > maxSummaryBytes {
 			t.Errorf("after %d bytes: %d more", tt.before, b.Len())
 		}
 		if tt.some && !strings.Contains(b.String(), "2 runs: 1 fail, 1 pass; inconclusive and retried: 1") {

@@ -12,12 +12,12 @@ import (
 	"brownout/internal/run"
 )
 
-type suites struct {
+type junitSuites struct {
 	XMLName xml.Name `xml:"testsuites"`
-	Suites  []suite
+	Suites  []junitSuite
 }
 
-type suite struct {
+type junitSuite struct {
 	XMLName  xml.Name `xml:"testsuite"`
 	Name     string   `xml:"name,attr"`
 	Tests    int      `xml:"tests,attr"`
@@ -25,24 +25,24 @@ type suite struct {
 	Errors   int      `xml:"errors,attr"`
 	Skipped  int      `xml:"skipped,attr"`
 	Time     string   `xml:"time,attr"`
-	Cases    []testCase
+	Cases    []junitCase
 	Out      string `xml:"system-out,omitempty"`
 }
 
-type testCase struct {
-	XMLName xml.Name `xml:"testcase"`
-	Class   string   `xml:"classname,attr"`
-	Name    string   `xml:"name,attr"`
-	Failure *problem `xml:"failure"`
-	Error   *problem `xml:"error"`
-	Skipped *skip    `xml:"skipped"`
+type junitCase struct {
+	XMLName xml.Name      `xml:"testcase"`
+	Class   string        `xml:"classname,attr"`
+	Name    string        `xml:"name,attr"`
+	Failure *junitProblem `xml:"failure"`
+	Error   *junitProblem `xml:"error"`
+	Skipped *junitSkip    `xml:"skipped"`
 }
 
-type skip struct {
+type junitSkip struct {
 	Message string `xml:"message,attr"`
 }
 
-type problem struct {
+type junitProblem struct {
 	Message string `xml:"message,attr"`
 	Type    string `xml:"type,attr"`
 	Text    string `xml:",chardata"`
@@ -56,7 +56,7 @@ type problem struct {
 //
 // Class and name are unique among the runs in one directory: CI systems keep only one of two duplicates, and it may not
 // be the one that failed.
-func JUnit(w io.Writer, _ fs.FS, r run.Result) error { return writeXML(w, suiteOf(r)) }
+func JUnit(w io.Writer, _ fs.FS, r run.Result) error { return writeXML(w, newJUnitSuite(r)) }
 
 // className returns the JUnit class name of a run. It includes the run's number, so that runs of the same scenario in
 // one directory have different names.
@@ -69,12 +69,12 @@ func className(scenario string, number int) string {
 }
 
 // verdictSkipped is the verdict of a test case that had nothing to check.
-const skipped run.Verdict = run.NotChecked
+const verdictSkipped run.Verdict = run.NotChecked
 
-func suiteOf(r run.Result) suite {
+func newJUnitSuite(r run.Result) junitSuite {
 	r = Checked(r)
 	class := className(r.Scenario, r.Number)
-	s := suite{Name: class}
+	s := junitSuite{Name: class}
 	out := Notes(r)
 	for _, line := range RecoveryLines(r.Recovery) {
 		out = append(out, "recovery: "+line)
@@ -86,19 +86,19 @@ func suiteOf(r run.Result) suite {
 		out = append(out, "bottleneck: "+line)
 	}
 	s.Out = escape.Visible(strings.Join(out, "\n"))
-	times := map[string]int{}
+	nameCounts := map[string]int{}
 	add := func(name string, v run.Verdict, kind, message, text string) {
 		name = escape.Line(name)
-		times[name]++
-		if times[name] > 1 { // a scenario may list the same expectation twice
-			name = fmt.Sprintf("%s (%d)", name, times[name])
+		nameCounts[name]++
+		if nameCounts[name] > 1 { // a scenario may list the same expectation twice
+			name = fmt.Sprintf("%s (%d)", name, nameCounts[name])
 		}
-		c := testCase{Class: class, Name: name}
-		p := &problem{Message: escape.Visible(message), Type: kind, Text: escape.Visible(text)}
+		c := junitCase{Class: class, Name: name}
+		p := &junitProblem{Message: escape.Visible(message), Type: kind, Text: escape.Visible(text)}
 		switch v {
 		case run.Pass:
-		case skipped:
-			c.Skipped = &skip{strings.TrimSuffix(notChecked+": "+p.Message, ": ")}
+		case verdictSkipped:
+			c.Skipped = &junitSkip{strings.TrimSuffix(notChecked+": "+p.Message, ": ")}
 			s.Skipped++
 		case run.Inconclusive:
 			c.Error = p
@@ -121,9 +121,9 @@ func suiteOf(r run.Result) suite {
 	for _, l := range r.Durability.Lost {
 		lost = append(lost, l.Text)
 	}
-	if c, d := r.Consistency, r.Durability; !ownChecksOnly(r) {
-		add("history: linearizable", verdictOf(c.Verdict), c.Verdict, c.Why, strings.Join(conflicts, "\n"))
-		add("history: no acknowledged write is lost", verdictOf(d.Verdict), d.Verdict, d.Why, strings.Join(lost, "\n"))
+	if c, d := r.Consistency, r.Durability; !workloadChecksOnly(r) {
+		add("history: linearizable", historyCheckVerdict(c.Verdict), c.Verdict, c.Why, strings.Join(conflicts, "\n"))
+		add("history: no acknowledged write is lost", historyCheckVerdict(d.Verdict), d.Verdict, d.Why, strings.Join(lost, "\n"))
 	}
 	for _, c := range r.Checks {
 		add("history: "+c.Name, c.Verdict, string(c.Verdict), c.Why, strings.Join(c.Output, "\n"))
@@ -138,18 +138,18 @@ func suiteOf(r run.Result) suite {
 			message = "not injected. " + f.Why
 		}
 		add(fmt.Sprintf("fault: %s %s", f.ID, f.Kind), v, "dose", message,
-			fmt.Sprintf("requested %s\nmeasured %s", params(f.Requested), params(f.Measured)))
+			fmt.Sprintf("requested %s\nmeasured %s", paramsOrNothing(f.Requested), paramsOrNothing(f.Measured)))
 	}
 	for _, x := range r.Resources {
-		add("resource: "+ResourceName(x), ifVerified(x.Verified), "resource", x.Why, "")
+		add("resource: "+ResourceName(x), passIfVerified(x.Verified), "resource", x.Why, "")
 	}
 	for _, e := range r.LoadEntries {
-		add("load: "+e.Label(), ifVerified(e.Verified), "load", e.Why, "requested "+e.Requested+"\nmeasured "+LoadMeasured(e))
+		add("load: "+e.Label(), passIfVerified(e.Verified), "load", e.Why, "requested "+e.Requested+"\nmeasured "+LoadMeasured(e))
 	}
 	for _, a := range r.Actions {
 		add(fmt.Sprintf("action: %s %s", a.ID, a.Kind), actionVerdict(a), "action", ActionOutcome(a), Acted(a))
 	}
-	add("verdict", r.Verdict, string(r.Verdict), r.Why, evidence(r))
+	add("verdict", r.Verdict, string(r.Verdict), r.Why, verdictCaseBody(r))
 	s.Tests = len(s.Cases)
 	var end int64
 	for _, p := range r.Phases {
@@ -160,7 +160,7 @@ func suiteOf(r run.Result) suite {
 }
 
 // verdictCaseBody returns the body of the test case "verdict": the notes, and the end of each failed node's log.
-func evidence(r run.Result) string {
+func verdictCaseBody(r run.Result) string {
 	lines := Notes(r)
 	for _, n := range r.FailedNodes {
 		lines = append(lines, n.Node+" "+n.State)
@@ -191,7 +191,7 @@ func writeXML(w io.Writer, v any) error {
 }
 
 // passIfVerified returns [run.Pass] if a probe verified the effect, and [run.Inconclusive] otherwise.
-func ifVerified(b run.Bit) run.Verdict {
+func passIfVerified(b run.Bit) run.Verdict {
 	if b == run.BitYes {
 		return run.Pass
 	}
@@ -199,14 +199,14 @@ func ifVerified(b run.Bit) run.Verdict {
 }
 
 // historyCheckVerdict maps the result of a linearizability or durability check to the verdict of its test case.
-func verdictOf(word string) run.Verdict {
+func historyCheckVerdict(word string) run.Verdict {
 	switch word {
 	case "ok":
 		return run.Pass
 	case "illegal", "lost":
 		return run.Fail
 	case run.NotChecked:
-		return skipped
+		return verdictSkipped
 	}
 	return run.Inconclusive
 }

@@ -15,7 +15,7 @@ func plannedLoad(p *plan.Plan) (lines []string) {
 	for _, e := range p.Load.Entries {
 		if e.ID == plan.EntryID(e.ID) {
 			lines = append(lines, fmt.Sprintf("%s  at %s for %s  %s",
-				joined(" ", e.ID, e.Name), quantity.Duration(e.Start), quantity.Duration(e.End-e.Start), e.Text()))
+				joinNonEmpty(" ", e.ID, e.Name), quantity.Duration(e.Start), quantity.Duration(e.End-e.Start), e.Text()))
 		}
 	}
 	return lines
@@ -26,24 +26,24 @@ func plannedRepeat(p *plan.Plan) []string {
 	if p.Repeat == nil {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s, every %s", counted(p.Repeat.Times, "time"), quantity.Duration(p.Repeat.Every))}
+	return []string{fmt.Sprintf("%s, every %s", pluralize(p.Repeat.Times, "time"), quantity.Duration(p.Repeat.Every))}
 }
 
-func loadEntries(b *printer, r run.Result) {
+func printLoadEntries(b *printer, r run.Result) {
 	if len(r.LoadEntries) == 0 {
 		return
 	}
 	b.WriteString("\nLoad entries\n")
-	repetitions(b, r.LoadEntries, func(e run.LoadEntry) repetition {
+	printWithRepetitions(b, r.LoadEntries, func(e run.LoadEntry) repetition {
 		return repetition{e.ID, e.Label(), e.Verified == run.BitYes, e.End > e.Start, e.Recovery}
 	}, func(e run.LoadEntry) {
 		if e.End == e.Start {
 			b.printf("  %s  not started\n      requested %s; %s\n", e.Label(), e.Requested, e.Why)
 			return
 		}
-		b.printf("  %s %s for %s: %s\n", e.Label(), clock(e.Start), Duration(e.End-e.Start), e.Requested)
+		b.printf("  %s %s for %s: %s\n", e.Label(), formatAt(e.Start), Duration(e.End-e.Start), e.Requested)
 		b.printf("      %s  recovery time: %s\n",
-			b.marked(string(e.Verified), Effect(e.Verified)), recovery(run.Fault{Recovery: e.Recovery}, r.Phases))
+			b.withMark(string(e.Verified), Effect(e.Verified)), formatRecoveryTime(run.Fault{Recovery: e.Recovery}, r.Phases))
 		b.printf("      %s\n", LoadMeasured(e))
 	})
 }
@@ -58,10 +58,10 @@ func LoadMeasured(e run.LoadEntry) string {
 	if e.SentPerS < 0.97*e.OfferedPerS {
 		sent = fmt.Sprintf("only %.0f/s were sent, the rest waited for a free client", e.SentPerS)
 	}
-	return joined("; ", e.Why, strings.Join(shares, ", "), sent)
+	return joinNonEmpty("; ", e.Why, strings.Join(shares, ", "), sent)
 }
 
-func loadEntriesPage(b *printer, entries []run.LoadEntry, phases []run.Phase) {
+func printLoadEntriesMarkdown(b *printer, entries []run.LoadEntry, phases []run.Phase) {
 	if len(entries) == 0 {
 		return
 	}
@@ -69,7 +69,7 @@ func loadEntriesPage(b *printer, entries []run.LoadEntry, phases []run.Phase) {
 	b.WriteString("|---|---|---|---|---|\n")
 	for _, e := range entries {
 		b.printf("| %s | %s | %s | %s %s | %s |\n", e.Label(), e.Requested, LoadMeasured(e),
-			Mark(string(e.Verified)), e.Verified, recovery(run.Fault{Recovery: e.Recovery}, phases))
+			Mark(string(e.Verified)), e.Verified, formatRecoveryTime(run.Fault{Recovery: e.Recovery}, phases))
 	}
 }
 
@@ -83,12 +83,12 @@ type repetition struct {
 
 // printWithRepetitions prints each timeline entry by calling show. After the last repetition of a repeated entry, it
 // prints a line that summarizes all of them.
-func repetitions[T any](b *printer, all []T, of func(T) repetition, show func(T)) {
-	for _, group := range byEntry(all, func(e T) string { return of(e).id }) {
+func printWithRepetitions[T any](b *printer, all []T, toRepetition func(T) repetition, show func(T)) {
+	for _, group := range groupByEntry(all, func(e T) string { return toRepetition(e).id }) {
 		var recoveries []int64
 		var verified, started int
 		for _, e := range group {
-			r := of(e)
+			r := toRepetition(e)
 			if r.started {
 				started++
 			}
@@ -120,7 +120,7 @@ func repetitions[T any](b *printer, all []T, of func(T) repetition, show func(T)
 			}
 			return fmt.Sprintf("%d %s", n, what)
 		}
-		b.printf("  %s, all repetitions: %s\n", of(group[0]).label, b.marked(string(mark), joined("; ",
+		b.printf("  %s, all repetitions: %s\n", toRepetition(group[0]).label, b.withMark(string(mark), joinNonEmpty("; ",
 			fmt.Sprintf("%d of %d verified", verified, n), count(n-started, "not started"), times,
 			count(started-len(recoveries), "without recovery"))))
 	}

@@ -29,12 +29,12 @@ type Outcome struct {
 	Again    bool          // the run was inconclusive and was retried, so it does not count
 }
 
-func (o Outcome) judged() bool { return o.Result.Schema != "" }
+func (o Outcome) hasResult() bool { return o.Result.Schema != "" }
 
 // status returns the run's verdict or, if the run was not judged, a label derived from its error and exit code.
-func (o Outcome) word() string {
+func (o Outcome) status() string {
 	switch {
-	case o.judged():
+	case o.hasResult():
 		return string(o.Result.Verdict)
 	case errors.Is(o.Err, errors.ErrUnsupported):
 		return "unsupported"
@@ -45,8 +45,8 @@ func (o Outcome) word() string {
 }
 
 // fullReason returns the reason for the run's verdict, or the error that prevented a verdict.
-func (o Outcome) why() string {
-	if o.judged() {
+func (o Outcome) fullReason() string {
+	if o.hasResult() {
 		return o.Result.Why
 	}
 	return fmt.Sprint(cmp.Or(o.Err, errors.New("the run was interrupted")))
@@ -60,50 +60,50 @@ func (o Outcome) Reason() string {
 		}
 		return briefReason(r)
 	}
-	why, _, _ := strings.Cut(o.why(), "\n")
+	why, _, _ := strings.Cut(o.fullReason(), "\n")
 	return why
 }
 
 // statusOrder lists the values of [Outcome.status] from worst to best.
-var order = []string{string(run.Violation), string(run.Fail), string(run.Inconclusive), "unsupported", "not run", string(run.Pass)}
+var statusOrder = []string{string(run.Violation), string(run.Fail), string(run.Inconclusive), "unsupported", "not run", string(run.Pass)}
 
 // Count returns the number of runs per verdict, as in "3 runs: 1 fail, 2 pass".
 func Count(all []Outcome) string {
 	count := map[string]int{}
-	again := 0
+	retried := 0
 	for _, o := range all {
 		if o.Again {
-			again++
+			retried++
 			continue
 		}
-		count[o.word()]++
+		count[o.status()]++
 	}
 	var parts []string
-	for _, word := range order {
-		if n := count[word]; n > 0 {
-			parts = append(parts, fmt.Sprintf("%d %s", n, word))
+	for _, status := range statusOrder {
+		if n := count[status]; n > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", n, status))
 		}
 	}
 	runs := "runs"
-	if len(all)-again == 1 {
+	if len(all)-retried == 1 {
 		runs = "run"
 	}
-	text := fmt.Sprintf("%d %s: %s", len(all)-again, runs, strings.Join(parts, ", "))
-	if again > 0 {
-		text += fmt.Sprintf("; inconclusive and retried: %d", again)
+	text := fmt.Sprintf("%d %s: %s", len(all)-retried, runs, strings.Join(parts, ", "))
+	if retried > 0 {
+		text += fmt.Sprintf("; inconclusive and retried: %d", retried)
 	}
 	return text
 }
 
 // Tally prints the number of runs per verdict and a line for each run.
 func Tally(w io.Writer, all []Outcome) error {
-	b := Terminal{}.printer()
+	b := Terminal{}.newPrinter()
 	b.printf("%s\n", Count(all))
-	outcomeLines(b, all)
-	return b.show(w)
+	printOutcomes(b, all)
+	return b.writeWrapped(w)
 }
 
-func outcomeLines(b *printer, all []Outcome) {
+func printOutcomes(b *printer, all []Outcome) {
 	width := 0
 	for _, o := range all {
 		width = max(width, len(o.Dir))
@@ -113,7 +113,7 @@ func outcomeLines(b *printer, all []Outcome) {
 		if o.Again {
 			why = "(retried) " + why
 		}
-		b.printf("  %-12s  %-*s  seed %-6d  %s\n", o.word(), width, o.Dir, o.Seed, why)
+		b.printf("  %-12s  %-*s  seed %-6d  %s\n", o.status(), width, o.Dir, o.Seed, why)
 		for _, note := range Notes(o.Result) {
 			b.printf("  %-12s  %s\n", "", note)
 		}
@@ -122,43 +122,43 @@ func outcomeLines(b *printer, all []Outcome) {
 
 // JUnitOfAll writes one JUnit file for several runs, as [JUnit] does for one. It omits retried runs.
 func JUnitOfAll(w io.Writer, all []Outcome) error {
-	var xml suites
+	var xml junitSuites
 	for _, o := range all {
 		switch {
 		case o.Again:
-		case o.judged():
-			xml.Suites = append(xml.Suites, suiteOf(o.Result))
+		case o.hasResult():
+			xml.Suites = append(xml.Suites, newJUnitSuite(o.Result))
 		default:
 			class := className(o.Scenario, o.Number)
-			p := &problem{Message: escape.Visible(o.why()), Type: o.word()}
-			xml.Suites = append(xml.Suites, suite{Name: class, Tests: 1, Errors: 1, Time: "0", Cases: []testCase{{Class: class, Name: "verdict", Error: p}}})
+			p := &junitProblem{Message: escape.Visible(o.fullReason()), Type: o.status()}
+			xml.Suites = append(xml.Suites, junitSuite{Name: class, Tests: 1, Errors: 1, Time: "0", Cases: []junitCase{{Class: class, Name: "verdict", Error: p}}})
 		}
 	}
 	return writeXML(w, xml)
 }
 
 // summaryOfAll writes one Markdown page for several runs, truncated to maxBytes.
-func summaryOfAll(w io.Writer, all []Outcome, most int) error {
+func summaryOfAll(w io.Writer, all []Outcome, maxBytes int) error {
 	var tally strings.Builder
 	if err := Tally(&tally, all); err != nil {
 		return err
 	}
-	page := markdown()
+	page := newMarkdownPrinter()
 	page.WriteString(escape.MarkdownBlock(tally.String()) + "\n")
 	for _, o := range all {
 		switch {
 		case o.Again:
-		case o.judged():
+		case o.hasResult():
 			if err := Summary(page, nil, o.Result); err != nil {
 				return err
 			}
 			page.WriteByte('\n')
 		default:
 			page.printf("# %s %s: %s\n\n%s\n\n",
-				Mark(string(run.Inconclusive)), strings.ToUpper(o.word()), o.Scenario, o.why())
+				Mark(string(run.Inconclusive)), strings.ToUpper(o.status()), o.Scenario, o.fullReason())
 		}
 	}
-	_, err := w.Write(cut(page.Bytes(), most))
+	_, err := w.Write(truncatePage(page.Bytes(), maxBytes))
 	return err
 }
 
@@ -173,19 +173,19 @@ func Folder(folder string, all []Outcome) error {
 	if err != nil {
 		return err
 	}
-	var before []Outcome
+	var earlier []Outcome
 	for _, e := range entries {
 		dir := filepath.Join(folder, e.Name())
 		if !e.IsDir() || known[dir] {
 			continue
 		}
 		if r, err := run.ReadResult(run.FS(dir)); err == nil {
-			before = append(before, Outcome{Scenario: r.Scenario, Number: r.Number, Seed: r.Seed, Dir: dir, Code: r.ExitCode, Result: r})
+			earlier = append(earlier, Outcome{Scenario: r.Scenario, Number: r.Number, Seed: r.Seed, Dir: dir, Code: r.ExitCode, Result: r})
 		}
 	}
-	all = append(before, all...)
+	all = append(earlier, all...)
 	var junit, page bytes.Buffer
-	if err := errors.Join(JUnitOfAll(&junit, all), summaryOfAll(&page, all, maxSummary)); err != nil {
+	if err := errors.Join(JUnitOfAll(&junit, all), summaryOfAll(&page, all, maxSummaryBytes)); err != nil {
 		return err
 	}
 	return errors.Join(

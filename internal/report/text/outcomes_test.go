@@ -13,11 +13,11 @@ import (
 )
 
 // The names must be unique because CI systems keep only one of two test cases with the same class and name.
-func TestCasesOfAFolderAreUnique(t *testing.T) {
+func TestJUnitCaseNamesAreUniqueAcrossRuns(t *testing.T) {
 	folder := t.TempDir()
 	var all []Outcome
 	for n := 1; n <= 3; n++ {
-		r := passed()
+		r := passingResult()
 		r.Number = n
 		r.Expectations = append(r.Expectations, r.Expectations[0]) // a scenario may list the same expectation twice
 		dir := filepath.Join(folder, fmt.Sprint("run-", n))
@@ -39,8 +39,8 @@ func TestCasesOfAFolderAreUnique(t *testing.T) {
 	if err != nil || len(each) != 3 {
 		t.Fatalf("%d reports of single runs, %v", len(each), err)
 	}
-	single := casesIn(t, each...)
-	together := casesIn(t, filepath.Join(folder, run.JUnitFile))
+	single := countJUnitCases(t, each...)
+	together := countJUnitCases(t, filepath.Join(folder, run.JUnitFile))
 	for name, times := range together {
 		if times != 1 {
 			t.Errorf("%s is there %d times", name, times)
@@ -57,7 +57,7 @@ func TestCasesOfAFolderAreUnique(t *testing.T) {
 }
 
 // countJUnitCases counts the test cases in JUnit files by class and name.
-func casesIn(t *testing.T, files ...string) map[string]int {
+func countJUnitCases(t *testing.T, files ...string) map[string]int {
 	t.Helper()
 	out := map[string]int{}
 	for _, f := range files {
@@ -79,9 +79,9 @@ func casesIn(t *testing.T, files ...string) map[string]int {
 }
 
 func TestTally(t *testing.T) {
-	missed := results["fail"]
+	missed := sampleResults["fail"]
 	all := []Outcome{
-		{Scenario: "a", Dir: "runs/a", Seed: 1, Result: passed()},
+		{Scenario: "a", Dir: "runs/a", Seed: 1, Result: passingResult()},
 		{Scenario: "b", Dir: "runs/b", Seed: 2, Code: 1, Result: missed},
 		{Scenario: "c", Dir: "runs/c", Seed: 3, Code: 5, Err: fmt.Errorf("disk.delay: %w", errors.ErrUnsupported)},
 		{Scenario: "d", Dir: "runs/d", Seed: 4, Code: 4, Err: errors.New("nothing to judge")},

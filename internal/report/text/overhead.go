@@ -13,12 +13,12 @@ import (
 
 // OverheadWords returns a phrase that compares the testbed's CPU use with the nodes'.
 func OverheadWords(o run.Overhead) string {
-	words := fmt.Sprintf("testbed %s CPUs", cpusOf(o, o.Testbed))
+	words := fmt.Sprintf("testbed %s CPUs", formatCPUs(o, o.Testbed))
 	if o.Ratio > 0 {
-		words += fmt.Sprintf(", nodes %s CPUs, ratio %.2f", cpusOf(o, o.Nodes), o.Ratio)
+		words += fmt.Sprintf(", nodes %s CPUs, ratio %.2f", formatCPUs(o, o.Nodes), o.Ratio)
 	}
 	if o.Faults*1000 >= o.For {
-		words += fmt.Sprintf("; faults injected %s CPUs", cpusOf(o, o.Faults))
+		words += fmt.Sprintf("; faults injected %s CPUs", formatCPUs(o, o.Faults))
 	}
 	return words
 }
@@ -30,22 +30,22 @@ func OverheadParts(o run.Overhead) string {
 	var words []string
 	for _, p := range parts {
 		if *p.CPU > 0 {
-			words = append(words, p.Label+" "+cpusOf(o, *p.CPU))
+			words = append(words, p.Label+" "+formatCPUs(o, *p.CPU))
 		}
 	}
 	return strings.Join(words, ", ")
 }
 
 // formatCPUs formats ns of CPU time as the mean number of CPUs that were busy during the period that o covers.
-func cpusOf(o run.Overhead, ns int64) string {
+func formatCPUs(o run.Overhead, ns int64) string {
 	return fmt.Sprintf("%.3f", float64(ns)/float64(max(o.For, 1)))
 }
 
 // describeScrape describes how a plan scrapes a Prometheus endpoint. It returns "" if s is nil.
-func scrapeFacts(s *plan.Scrape) string {
+func describeScrape(s *plan.Scrape) string {
 	if s == nil {
 		return ""
 	}
-	return joined(", ", "metrics: "+s.Endpoint()+" every "+quantity.Duration(cmp.Or(s.Every, plan.ScrapeEvery)),
-		labelled("keep ", strings.Join(s.Keep, " ")))
+	return joinNonEmpty(", ", "metrics: "+s.Endpoint()+" every "+quantity.Duration(cmp.Or(s.Every, plan.ScrapeEvery)),
+		withLabel("keep ", strings.Join(s.Keep, " ")))
 }

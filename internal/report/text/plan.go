@@ -23,7 +23,7 @@ type Command struct {
 
 // Plan prints a plan in readable form: the cluster, each node's command, the load, the timeline and the expectations.
 func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
-	b := t.printer()
+	b := t.newPrinter()
 	b.field("Scenario", "%s (%s), seed %d", p.Scenario, p.File, p.Seed)
 	if p.Description != "" {
 		b.field("", "%s", shorten(p.Description, 200))
@@ -31,18 +31,18 @@ func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 	if len(p.Tags) > 0 {
 		b.field("", "tags: %s", strings.Join(p.Tags, ", "))
 	}
-	planCluster(b, p)
-	planResources(b, p)
-	own := p.Target.Program != nil || len(p.Target.Groups) > 0 // the user's commands are never shortened
-	b.list("Commands", commandLines(commands, t.Details || own))
-	planSteps(b, p.Target, commands)
+	printPlanCluster(b, p)
+	printPlanResources(b, p)
+	userDefined := p.Target.Program != nil || len(p.Target.Groups) > 0 // the user's commands are never shortened
+	b.list("Commands", commandLines(commands, t.Details || userDefined))
+	printPlanSetup(b, p.Target, commands)
 	b.list("Load", append(loadLines(p.Load), plannedLoad(p)...))
 	var phases []string
-	var total, origin time.Duration
+	var total, baselineEnd time.Duration
 	for _, ph := range p.Phases {
 		total = ph.End
 		if ph.Name == "warmup" || ph.Name == "baseline" {
-			origin = ph.End
+			baselineEnd = ph.End
 		}
 		if ph.End > ph.Start {
 			phases = append(phases, ph.Name+" "+quantity.Duration(ph.End-ph.Start))
@@ -52,7 +52,7 @@ func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 	var faults, expect []string
 	for _, f := range p.Faults {
 		if f.ID == plan.EntryID(f.ID) {
-			faults = append(faults, plannedFault(f, origin)+isolatedFrom(f, p.Target))
+			faults = append(faults, plannedFault(f, baselineEnd)+isolationNote(f, p.Target))
 		}
 	}
 	for _, e := range p.Expect {
@@ -76,21 +76,21 @@ func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 	}
 	b.field("Duration", "%s, plus %s", quantity.Duration(total), plus)
 	b.field("Disk", "%s", p.Space())
-	return b.show(w)
+	return b.writeWrapped(w)
 }
 
-func planCluster(b *printer, p *plan.Plan) {
+func printPlanCluster(b *printer, p *plan.Plan) {
 	t := p.Target
-	b.field("Cluster", "%s of %s%s", counted(t.Nodes, "node"), t.Kind, labelled("; ", settings(t.Config)))
-	planGroups(b, t)
+	b.field("Cluster", "%s of %s%s", pluralize(t.Nodes, "node"), t.Kind, withLabel("; ", formatSettings(t.Config)))
+	printPlanGroups(b, t)
 	if t.Downstream != nil {
-		b.field("", "write-through cache%s", labelled(": ", settings(t.Downstream)))
+		b.field("", "write-through cache%s", withLabel(": ", formatSettings(t.Downstream)))
 	}
 	n := p.Network.WithProfile()
-	if network := joined(", ", n.Profile,
-		nonZero("delay ", n.Delay, quantity.Duration), nonZero("jitter ", n.Jitter, quantity.Duration),
-		nonZero("rate ", n.Rate, quantity.BitRate), nonZero("queue ", n.Queue, quantity.Size),
-		labelled("congestion control ", n.Congestion), nonZero("MTU ", int64(n.MTU), quantity.Count),
+	if network := joinNonEmpty(", ", n.Profile,
+		labelIfNonZero("delay ", n.Delay, quantity.Duration), labelIfNonZero("jitter ", n.Jitter, quantity.Duration),
+		labelIfNonZero("rate ", n.Rate, quantity.BitRate), labelIfNonZero("queue ", n.Queue, quantity.Size),
+		withLabel("congestion control ", n.Congestion), labelIfNonZero("MTU ", int64(n.MTU), quantity.Count),
 	); network != "" {
 		b.field("Network", "%s", network)
 	}
@@ -155,21 +155,21 @@ func loadLines(l plan.Load) []string {
 	retries := ""
 	preloaded := ""
 	if share := func(v float64) string { return quantity.Digits(100*v) + "%" }; l.Retries > 0 {
-		retries = joined(", ", fmt.Sprint("retries ", l.Retries), nonZero("backoff ", l.Backoff, quantity.Duration),
-			nonZero("jitter ", l.Jitter, share), nonZero("retry budget ", l.RetryBudget, share))
+		retries = joinNonEmpty(", ", fmt.Sprint("retries ", l.Retries), labelIfNonZero("backoff ", l.Backoff, quantity.Duration),
+			labelIfNonZero("jitter ", l.Jitter, share), labelIfNonZero("retry budget ", l.RetryBudget, share))
 	}
 	if l.Preload {
 		preloaded = ", preloaded"
 	}
-	clients := counted(l.Clients, "client")
+	clients := pluralize(l.Clients, "client")
 	if l.PoolSize() > l.Clients {
 		clients += fmt.Sprintf(" (up to %d)", l.PoolSize())
 	}
 	return append([]string{
-		joined(", ", labelled("workload ", l.Kind), settings(l.Settings), rate, clients,
+		joinNonEmpty(", ", withLabel("workload ", l.Kind), formatSettings(l.Settings), rate, clients,
 			"endpoints "+l.Endpoints, "timeout "+quantity.Duration(l.Timeout), retries),
 		fmt.Sprintf("%s; %s (%s), %s values",
-			strings.Join(mix, ", "), counted(l.Keys, "key"), l.Dist+preloaded, quantity.Size(int64(l.ValueSize))),
+			strings.Join(mix, ", "), pluralize(l.Keys, "key"), l.Dist+preloaded, quantity.Size(int64(l.ValueSize))),
 	}, requestLines(l.HTTP)...)
 }
 
@@ -191,7 +191,7 @@ func requestLines(h *plan.HTTPLoad) (lines []string) {
 
 // isolationNote returns a note that lists the node groups whose links an isolation fault cuts, or "" if no note is
 // needed. It names groups because the node that has a role is known only at run time.
-func isolatedFrom(f plan.Fault, t plan.Target) string {
+func isolationNote(f plan.Fault, t plan.Target) string {
 	if !f.Params.Has("isolate") || f.Params.Has("bridge") || f.Plane == "client" || len(t.Groups) < 2 {
 		return ""
 	}
@@ -203,8 +203,8 @@ func isolatedFrom(f plan.Fault, t plan.Target) string {
 }
 
 // plannedFault describes a planned fault in one line. baselineEnd is the time at which the baseline phase ends.
-func plannedFault(f plan.Fault, origin time.Duration) string {
-	when := "at " + quantity.Duration(f.Start) + " " + afterBaseline(f.Start-origin)
+func plannedFault(f plan.Fault, baselineEnd time.Duration) string {
+	when := "at " + quantity.Duration(f.Start) + " " + formatBaselineOffset(f.Start-baselineEnd)
 	if f.When != nil {
 		when = fmt.Sprintf("when %s (armed %s, for up to %s), then", f.When, when, quantity.Duration(f.When.Within))
 	}
@@ -215,14 +215,14 @@ func plannedFault(f plan.Fault, origin time.Duration) string {
 	if f.Profile != nil {
 		profile = f.Profile.String()
 	}
-	what := joined(" ", f.Kind, labelled("on ", f.On), labelled("from ", f.From), labelled("to ", f.To),
-		labelled("split ", f.Split))
-	return joined(": ", f.ID+"  "+when+"  "+what, joined(", ", Params(f.Params), profile,
-		labelled("plane ", f.Plane), labelled("follow ", f.Follow), labelled("provider ", f.Provider)))
+	what := joinNonEmpty(" ", f.Kind, withLabel("on ", f.On), withLabel("from ", f.From), withLabel("to ", f.To),
+		withLabel("split ", f.Split))
+	return joinNonEmpty(": ", f.ID+"  "+when+"  "+what, joinNonEmpty(", ", Params(f.Params), profile,
+		withLabel("plane ", f.Plane), withLabel("follow ", f.Follow), withLabel("provider ", f.Provider)))
 }
 
 // formatSettings formats a target's configuration as "log=wal, reads=lease".
-func settings(config map[string]string) string {
+func formatSettings(config map[string]string) string {
 	var all []string
 	for _, k := range slices.Sorted(maps.Keys(config)) {
 		all = append(all, k+"="+cmp.Or(shorten(config[k], 60), `""`))
@@ -231,12 +231,12 @@ func settings(config map[string]string) string {
 }
 
 // joinNonEmpty joins the parts that are not empty with sep.
-func joined(sep string, parts ...string) string {
+func joinNonEmpty(sep string, parts ...string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), sep)
 }
 
 // withLabel returns label+value, or "" if value is empty.
-func labelled(label, value string) string {
+func withLabel(label, value string) string {
 	if value == "" {
 		return ""
 	}
@@ -244,7 +244,7 @@ func labelled(label, value string) string {
 }
 
 // labelIfNonZero returns label followed by the formatted value, or "" if the value is 0.
-func nonZero[T ~int64 | ~float64](label string, v T, format func(T) string) string {
+func labelIfNonZero[T ~int64 | ~float64](label string, v T, format func(T) string) string {
 	if v == 0 {
 		return ""
 	}
@@ -252,7 +252,7 @@ func nonZero[T ~int64 | ~float64](label string, v T, format func(T) string) stri
 }
 
 // pluralize returns a count with its noun, as in "1 node" or "3 nodes".
-func counted(n int, noun string) string {
+func pluralize(n int, noun string) string {
 	if n != 1 {
 		noun += "s"
 	}

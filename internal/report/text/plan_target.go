@@ -10,10 +10,10 @@ import (
 )
 
 // printPlanGroups prints each node group with its readiness and leader queries, and the start timeout.
-func planGroups(b *printer, t plan.Target) {
+func printPlanGroups(b *printer, t plan.Target) {
 	layout := t.Layout()
 	for _, g := range t.Groups {
-		nodes := counted(g.Count, "node")
+		nodes := pluralize(g.Count, "node")
 		if g.Hostname == "" {
 			nodes = layout.InGroup(g.Name).Hint()
 		}
@@ -25,74 +25,74 @@ func planGroups(b *printer, t plan.Target) {
 		if !g.Serves {
 			role = "not a replica"
 		} else if own := layout.InGroup(g.Name); own != nil {
-			role = labelled("replica set ", own[0].Set)
+			role = withLabel("replica set ", own[0].Set)
 		}
-		b.field("", "group %s: %s", g.Name, joined("; ", nodes, g.Kind, role,
-			labelled("after ", strings.Join(after, " and ")),
-			nonZero("start timeout ", g.StartTimeout, quantity.Duration), restartFacts(g.Restart),
-			settings(g.Config), programFacts(t.Of(g).Program, g.Serves), scrapeFacts(t.ScrapeOf(g))))
+		b.field("", "group %s: %s", g.Name, joinNonEmpty("; ", nodes, g.Kind, role,
+			withLabel("after ", strings.Join(after, " and ")),
+			labelIfNonZero("start timeout ", g.StartTimeout, quantity.Duration), describeRestart(g.Restart),
+			formatSettings(g.Config), describeProgram(t.Of(g).Program, g.Serves), describeScrape(t.ScrapeOf(g))))
 	}
 	if sets := layout.Sets(); len(sets) > 1 {
 		b.field("", "roles, quorums and the built-in clients default to the replica set %s", sets[0])
 	}
 	if len(t.Groups) == 0 && t.Program != nil {
-		b.field("", "%s", programFacts(t.Program, true))
+		b.field("", "%s", describeProgram(t.Program, true))
 	}
 	if len(t.Groups) == 0 && t.Metrics != nil {
-		b.field("", "%s", scrapeFacts(t.Metrics))
+		b.field("", "%s", describeScrape(t.Metrics))
 	}
-	if facts := deploymentFacts(t); facts != "" {
+	if facts := describeDeployment(t); facts != "" {
 		b.field("", "%s", facts)
 	}
 	if t.StartTimeout > 0 {
-		b.field("", "start timeout %s", joined(" ", quantity.Duration(t.StartTimeout),
-			nonZero("and, for health checks, ", t.HealthAllowance(), quantity.Duration)))
+		b.field("", "start timeout %s", joinNonEmpty(" ", quantity.Duration(t.StartTimeout),
+			labelIfNonZero("and, for health checks, ", t.HealthAllowance(), quantity.Duration)))
 	}
 }
 
 // describeDeployment describes a target's login, TLS, sharding and restart settings.
-func deploymentFacts(t plan.Target) string {
+func describeDeployment(t plan.Target) string {
 	var facts []string
 	if t.Auth != nil {
-		facts = append(facts, "logs in"+labelled(" as ", t.Auth.User))
+		facts = append(facts, "logs in"+withLabel(" as ", t.Auth.User))
 	}
 	if t.TLS != nil {
-		facts = append(facts, "TLS"+labelled(" with the CA ", t.TLS.CA))
+		facts = append(facts, "TLS"+withLabel(" with the CA ", t.TLS.CA))
 	}
 	if t.Slots != nil {
 		facts = append(facts, "shards from the slots "+t.Slots.String())
 	}
-	return joined("; ", append(facts, restartFacts(t.Restart))...)
+	return joinNonEmpty("; ", append(facts, describeRestart(t.Restart))...)
 }
 
-func restartFacts(r *plan.Restart) string {
+func describeRestart(r *plan.Restart) string {
 	if r == nil {
 		return ""
 	}
-	return "restart " + r.Policy + nonZero(" after ", r.Delay, quantity.Duration)
+	return "restart " + r.Policy + labelIfNonZero(" after ", r.Delay, quantity.Duration)
 }
 
-func programFacts(p *plan.Program, replica bool) string {
+func describeProgram(p *plan.Program, replica bool) string {
 	if p == nil {
 		return ""
 	}
 	leader := ""
 	if replica {
-		leader = joined("; ", labelled("leader: ", probeText(p.Leader)), labelled("leaders: ", string(p.Leaders)))
+		leader = joinNonEmpty("; ", withLabel("leader: ", describeQuery(p.Leader)), withLabel("leaders: ", string(p.Leaders)))
 	}
-	return joined("; ", nonZero("port ", int64(p.Port), func(v int64) string { return fmt.Sprint(v) }),
-		labelled("ready: ", probeText(p.Ready)), leader,
-		nonZero("/tmp ", p.TmpBytes, quantity.Size), nonZero("/dev/shm ", p.ShmBytes, quantity.Size))
+	return joinNonEmpty("; ", labelIfNonZero("port ", int64(p.Port), func(v int64) string { return fmt.Sprint(v) }),
+		withLabel("ready: ", describeQuery(p.Ready)), leader,
+		labelIfNonZero("/tmp ", p.TmpBytes, quantity.Size), labelIfNonZero("/dev/shm ", p.ShmBytes, quantity.Size))
 }
 
-func probeText(q plan.Question) string {
-	return joined(", ", q.Node, labelled("GET ", q.HTTP), ShellWords(q.Command...), labelled("log line ", q.Log),
-		nonZero("TCP port ", int64(q.TCP), func(v int64) string { return fmt.Sprint(v) }),
-		labelled("field ", q.Field), labelled("match ", q.Match))
+func describeQuery(q plan.Question) string {
+	return joinNonEmpty(", ", q.Node, withLabel("GET ", q.HTTP), ShellWords(q.Command...), withLabel("log line ", q.Log),
+		labelIfNonZero("TCP port ", int64(q.TCP), func(v int64) string { return fmt.Sprint(v) }),
+		withLabel("field ", q.Field), withLabel("match ", q.Match))
 }
 
 // printPlanSetup prints the nodes' init commands and the setup steps.
-func planSteps(b *printer, t plan.Target, commands []Command) {
+func printPlanSetup(b *printer, t plan.Target, commands []Command) {
 	var inits []Command
 	for _, c := range commands {
 		if len(c.Init) > 0 {

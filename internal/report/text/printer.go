@@ -19,7 +19,7 @@ type printer struct {
 	Terminal
 }
 
-func markdown() *printer { return &printer{escape: escape.Markdown} }
+func newMarkdownPrinter() *printer { return &printer{escape: escape.Markdown} }
 
 // escaped is text that is already in the printer's format.
 type escaped string
@@ -49,7 +49,7 @@ func (p *printer) field(label, format string, args ...any) {
 }
 
 // verbatimField writes a field without wrapping it, so that a user can copy it. It writes nothing if text is empty.
-func (p *printer) verbatim(label, text string) {
+func (p *printer) verbatimField(label, text string) {
 	if text != "" {
 		p.printf("%-*s%s\n", labelWidth, label, text)
 	}
@@ -72,9 +72,9 @@ func (p *printer) paint(code string, text escaped) escaped {
 }
 
 // colourByVerdict returns text in the colour of a verdict: green for a pass, red for a failure and yellow otherwise.
-func (p *printer) verdict(word, text string) escaped {
+func (p *printer) colourByVerdict(verdict, text string) escaped {
 	code := "33"
-	switch Mark(word) {
+	switch Mark(verdict) {
 	case "✓":
 		code = "32"
 	case "✗":
@@ -84,17 +84,17 @@ func (p *printer) verdict(word, text string) escaped {
 }
 
 // formatCheck formats the result of one check, as in "✓ durable: ok".
-func (p *printer) check(what, verdict string) escaped {
-	return p.marked(verdict, what+": "+Word(verdict))
+func (p *printer) formatCheck(what, verdict string) escaped {
+	return p.withMark(verdict, what+": "+Word(verdict))
 }
 
 // withMark returns the verdict's symbol followed by text, both in the verdict's colour.
-func (p *printer) marked(verdict, text string) escaped {
-	return p.verdict(verdict, Mark(verdict)+" "+text)
+func (p *printer) withMark(verdict, text string) escaped {
+	return p.colourByVerdict(verdict, Mark(verdict)+" "+text)
 }
 
 // writeWrapped wraps each line of the report to the terminal's width and writes the report to w.
-func (p *printer) show(w io.Writer) error {
+func (p *printer) writeWrapped(w io.Writer) error {
 	lines := strings.Split(p.String(), "\n")
 	for i, line := range lines {
 		lines[i] = Wrap(line, p.Width, len(line)-len(strings.TrimLeft(line, " "))+2)

@@ -20,20 +20,20 @@ import (
 
 var update = flag.Bool("update", false, "write testdata again; look at what changed before committing it")
 
-func num(v float64) *float64 { return &v }
+func floatPtr(v float64) *float64 { return &v }
 
-func ops(rate float64, p50, p99, max, n, fail, unknown int64) run.Ops {
+func makeOps(rate float64, p50, p99, max, n, fail, unknown int64) run.Ops {
 	return run.Ops{OK: n - fail - unknown, Fail: fail, Unknown: unknown, Rate: rate, Response: run.Quantiles{P50: p50, P90: p50, P99: p99, P999: max, Max: max, N: n}}
 }
 
-func passed() run.Result {
+func passingResult() run.Result {
 	return run.Result{
 		Schema: run.ResultSchema, Run: "2026-01-02T03-04-05_slow-leader-disk_k7f2", Scenario: "slow-leader-disk", Seed: 42,
 		Verdict: run.Pass, Why: "3 of 3 expectations met, linearizable (1030000 operations, 128 keys), 500000 acknowledged writes kept",
 		Target: run.Target{Kind: "kvserver", Nodes: 5},
 		Phases: []run.Phase{
-			{Name: "baseline", Start: 3e9, End: 13e9, Ops: map[string]run.Ops{"put": ops(10300, 620_000, 1_940_000, 12_300_000, 103_000, 0, 0), "get": ops(10310, 210_000, 980_000, 9_000_000, 103_100, 0, 0), "all": ops(20610, 400_000, 1_800_000, 12_300_000, 206_100, 0, 0)}},
-			{Name: "fault", Start: 13e9, End: 28e9, Ops: map[string]run.Ops{"put": ops(10290, 640_000, 2_070_000, 104_000_000, 154_000, 3, 2), "all": ops(10290, 640_000, 2_070_000, 1_204_000_000, 154_000, 3, 2)}},
+			{Name: "baseline", Start: 3e9, End: 13e9, Ops: map[string]run.Ops{"put": makeOps(10300, 620_000, 1_940_000, 12_300_000, 103_000, 0, 0), "get": makeOps(10310, 210_000, 980_000, 9_000_000, 103_100, 0, 0), "all": makeOps(20610, 400_000, 1_800_000, 12_300_000, 206_100, 0, 0)}},
+			{Name: "fault", Start: 13e9, End: 28e9, Ops: map[string]run.Ops{"put": makeOps(10290, 640_000, 2_070_000, 104_000_000, 154_000, 3, 2), "all": makeOps(10290, 640_000, 2_070_000, 1_204_000_000, 154_000, 3, 2)}},
 		},
 		Faults: []run.Fault{{
 			ID: "f1", Kind: "disk.delay", Nodes: []string{"n4"}, Provider: "fuse", Requested: map[string]any{"add_ns": 20e6, "op": "fsync"},
@@ -42,8 +42,8 @@ func passed() run.Result {
 		}},
 		Expectations: []run.Expectation{
 			{Text: "linearizable", File: "slow-leader-disk.yaml", Line: 20, Verdict: run.Pass},
-			{Text: "p99(put) during disk.delay < 3x baseline", File: "slow-leader-disk.yaml", Line: 21, Verdict: run.Pass, Observed: num(1.07), Limit: num(3), Unit: "x"},
-			{Text: "time_to_recover(disk.delay) < 5s", File: "slow-leader-disk.yaml", Line: 24, Verdict: run.Pass, Observed: num(1.3e9), Limit: num(5e9), Unit: "ns"},
+			{Text: "p99(put) during disk.delay < 3x baseline", File: "slow-leader-disk.yaml", Line: 21, Verdict: run.Pass, Observed: floatPtr(1.07), Limit: floatPtr(3), Unit: "x"},
+			{Text: "time_to_recover(disk.delay) < 5s", File: "slow-leader-disk.yaml", Line: 24, Verdict: run.Pass, Observed: floatPtr(1.3e9), Limit: floatPtr(5e9), Unit: "ns"},
 		},
 		Consistency: run.Consistency{Model: "kv", Verdict: "ok", Engine: "porcupine", Ops: 1_030_000, Keys: 128, CPU: 2_100_000_000},
 		Durability:  run.Durability{Verdict: "ok", Acknowledged: 500_000},
@@ -54,21 +54,21 @@ func passed() run.Result {
 }
 
 // resultWith returns the result of passingResult with another verdict and reason, modified by change.
-func changed(v run.Verdict, why string, change func(*run.Result)) run.Result {
-	r := passed()
+func resultWith(v run.Verdict, why string, change func(*run.Result)) run.Result {
+	r := passingResult()
 	r.Verdict, r.ExitCode, r.Why = v, v.ExitCode(), why
 	change(&r)
 	return r
 }
 
-var results = map[string]run.Result{
-	"pass": passed(),
-	"fail": changed(run.Fail, "p99(put) during disk.delay < 3x baseline: 11.4x", func(r *run.Result) {
-		r.Expectations[1].Verdict, r.Expectations[1].Observed = run.Fail, num(11.4)
+var sampleResults = map[string]run.Result{
+	"pass": passingResult(),
+	"fail": resultWith(run.Fail, "p99(put) during disk.delay < 3x baseline: 11.4x", func(r *run.Result) {
+		r.Expectations[1].Verdict, r.Expectations[1].Observed = run.Fail, floatPtr(11.4)
 		r.Expectations[1].Why = "baseline 1.94ms, during disk.delay 22.1ms"
 		r.Faults[0].Recovery = -1
 	}),
-	"violation": changed(run.Violation, "not linearizable: stale read: k7: …", func(r *run.Result) {
+	"violation": resultWith(run.Violation, "not linearizable: stale read: k7: …", func(r *run.Result) {
 		r.Consistency.Verdict, r.Consistency.Why = "illegal", "2 of 128 keys are not linearizable, 9 conflicts"
 		for range 7 {
 			r.Consistency.Violations = append(r.Consistency.Violations, run.Conflict{Key: "k7", Label: "stale read", Ops: []int64{17, 23}, Text: `k7: client 3's get (op 23, n2, 1.204000 to 1.206000 s) found "v<17>|" at least 14ms after …`})
@@ -76,7 +76,7 @@ var results = map[string]run.Result{
 		r.Durability = run.Durability{Verdict: "lost", Acknowledged: 500_000, Lost: []run.LostWrite{{Op: 18, Key: "k7", Text: `k7: "v18" was acknowledged, but …`}}}
 		r.Expectations[0].Verdict = run.Fail
 	}),
-	"inconclusive": changed(run.Inconclusive, "testbed starved: 300 of 2000 due operations were never sent (limit 0.1 %)", func(r *run.Result) {
+	"inconclusive": resultWith(run.Inconclusive, "testbed starved: 300 of 2000 due operations were never sent (limit 0.1 %)", func(r *run.Result) {
 		r.Load.Verdict, r.Load.Why, r.Load.Dropped = "starved", "300 of 2000 due operations were never sent (limit 0.1 %)", 300
 		r.Expectations[1].Verdict, r.Expectations[1].Why = run.Inconclusive, "11.4x; but testbed starved"
 		r.Faults[0].Bit, r.Faults[0].Healed, r.Faults[0].Why = run.BitUnmeasured, run.HealedNo, "the meter saw no fsync"
@@ -86,7 +86,7 @@ var results = map[string]run.Result{
 	"empty": {Verdict: run.Inconclusive, ExitCode: 4, Why: "nothing observed: the history is empty", Consistency: run.Consistency{Verdict: "ok"}, Durability: run.Durability{Verdict: "ok"}, Load: run.Load{Verdict: "ok"}, Host: run.Noise{Noise: "quiet"}},
 }
 
-func TestReports(t *testing.T) {
+func TestReportsMatchGoldenFiles(t *testing.T) {
 	forms := map[string]func(io.Writer, fs.FS, run.Result) error{
 		"txt": func(w io.Writer, _ fs.FS, r run.Result) error { return Text(w, r, false) },
 		"md":  Summary,
@@ -96,7 +96,7 @@ func TestReports(t *testing.T) {
 		"xml":    JUnit,
 		"colour": func(w io.Writer, _ fs.FS, r run.Result) error { return Text(w, r, true) },
 	}
-	for name, r := range results {
+	for name, r := range sampleResults {
 		r.Upgrade() // the fixtures use the oldest result format
 		for ext, write := range forms {
 			t.Run(name+" as "+ext, func(t *testing.T) {
@@ -122,8 +122,8 @@ func TestReports(t *testing.T) {
 	}
 }
 
-func TestColourAddsNothingButColour(t *testing.T) {
-	for name, r := range results {
+func TestColouredTextEqualsPlainTextWithoutCodes(t *testing.T) {
+	for name, r := range sampleResults {
 		var plain, colour bytes.Buffer
 		if err := Text(&plain, r, false); err != nil {
 			t.Fatal(err)
@@ -138,8 +138,8 @@ func TestColourAddsNothingButColour(t *testing.T) {
 	}
 }
 
-func TestJUnitCountsAndStaysWellFormed(t *testing.T) {
-	r := results["violation"]
+func TestJUnitIsWellFormedAndCountsCases(t *testing.T) {
+	r := sampleResults["violation"]
 	r.Consistency.Violations[0].Text = "bytes \x00\x1b\xff and ]]> and <tags>"
 	var b bytes.Buffer
 	if err := JUnit(&b, nil, r); err != nil {
@@ -159,8 +159,8 @@ func TestJUnitCountsAndStaysWellFormed(t *testing.T) {
 	}
 }
 
-func TestASummaryIsNeverTooLong(t *testing.T) {
-	r := passed()
+func TestSummaryIsTruncatedAtSizeLimit(t *testing.T) {
+	r := passingResult()
 	for range 20_000 {
 		r.Consistency.Violations = append(r.Consistency.Violations, run.Conflict{Label: "stale read", Text: strings.Repeat("a", 100)})
 	}
@@ -168,14 +168,14 @@ func TestASummaryIsNeverTooLong(t *testing.T) {
 	if err := Summary(&b, nil, r); err != nil {
 		t.Fatal(err)
 	}
-	if b.Len() > maxSummary || !strings.HasSuffix(b.String(), "truncated; the full result is in result.json)\n") {
+	if b.Len() > maxSummaryBytes || !strings.HasSuffix(b.String(), "truncated; the full result is in result.json)\n") {
 		t.Errorf("summary has %d bytes and ends %q", b.Len(), b.String()[b.Len()-50:])
 	}
 }
 
-func TestWriteMakesAllFiles(t *testing.T) {
+func TestWriteCreatesAllReportFiles(t *testing.T) {
 	dir := t.TempDir()
-	if err := Write(dir, os.DirFS(dir), passed()); err != nil {
+	if err := Write(dir, os.DirFS(dir), passingResult()); err != nil {
 		t.Fatal(err)
 	}
 	got, err := run.ReadResult(os.DirFS(dir))
@@ -192,8 +192,8 @@ func TestWriteMakesAllFiles(t *testing.T) {
 	}
 }
 
-func TestParamsHaveTheirUnits(t *testing.T) {
-	got := params(map[string]any{"add_ns": 2e7, "free_bytes": 20480.0, "heap_bytes": 67108864.0, "limit_bytes_per_s": 512600.0, "net_bits_per_s": 2e7, "op": "fsync", "percent": 30.0, "n": 12.0})
+func TestParamsAreFormattedWithUnits(t *testing.T) {
+	got := paramsOrNothing(map[string]any{"add_ns": 2e7, "free_bytes": 20480.0, "heap_bytes": 67108864.0, "limit_bytes_per_s": 512600.0, "net_bits_per_s": 2e7, "op": "fsync", "percent": 30.0, "n": 12.0})
 	want := "add 20ms, free 20KiB, heap 64MiB, limit 501KiB/s, n 12, net 20Mbit/s, op fsync, percent 30 %"
 	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)

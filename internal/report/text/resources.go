@@ -12,19 +12,19 @@ import (
 )
 
 // ResourceName returns the name of a resource and where it applies.
-func ResourceName(r run.Resource) string { return r.Name + " on " + someNodes(r.Nodes) }
+func ResourceName(r run.Resource) string { return r.Name + " on " + abbreviateNodes(r.Nodes) }
 
 // abbreviateNodes lists the first 12 nodes or links, followed by the number of the rest.
-func someNodes(nodes []string) string {
-	const most = 12
-	if len(nodes) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(nodes[:most], ", "), len(nodes)-most)
+func abbreviateNodes(nodes []string) string {
+	const maxNodes = 12
+	if len(nodes) > maxNodes {
+		return fmt.Sprintf("%s and %d more", strings.Join(nodes[:maxNodes], ", "), len(nodes)-maxNodes)
 	}
 	return strings.Join(nodes, ", ")
 }
 
 // printResources prints each resource limit and link delay that applies throughout the run, with its verification.
-func resources(b *printer, r run.Result) {
+func printResources(b *printer, r run.Result) {
 	if len(r.Resources) > 0 {
 		b.WriteString("\nResources\n")
 	}
@@ -33,7 +33,7 @@ func resources(b *printer, r run.Result) {
 		if x.Verified == run.BitYes {
 			verdict = "verified"
 		}
-		b.printf("  %s\n      %s: %s\n", b.marked(string(x.Verified), ResourceName(x)), verdict, x.Why)
+		b.printf("  %s\n      %s: %s\n", b.withMark(string(x.Verified), ResourceName(x)), verdict, x.Why)
 	}
 }
 
@@ -54,7 +54,7 @@ func mergeVerified(all []run.Resource) (out []run.Resource) {
 }
 
 // printResourcesMarkdown prints the "Resources" section of summary.md.
-func resourcesPage(b *printer, r run.Result) {
+func printResourcesMarkdown(b *printer, r run.Result) {
 	if len(r.Resources) > 0 {
 		b.WriteString("\n## Resources\n\n| resource | verified | measurement |\n|---|---|---|\n")
 	}
@@ -64,7 +64,7 @@ func resourcesPage(b *printer, r run.Result) {
 }
 
 // printPlanResources prints the regions, link delays and resources of a plan.
-func planResources(b *printer, p *plan.Plan) {
+func printPlanResources(b *printer, p *plan.Plan) {
 	var lines []string
 	if top := p.Network.Topology; top != nil {
 		for _, name := range slices.Sorted(maps.Keys(top.Regions)) {
@@ -77,8 +77,8 @@ func planResources(b *printer, p *plan.Plan) {
 			} else if d.Between != nil {
 				ends = strings.Join(d.Between, " ↔ ")
 			}
-			lines = append(lines, joined(", ", ends+": "+quantity.Duration(d.Delay)+" one way",
-				nonZero("jitter ", d.Jitter, quantity.Duration)))
+			lines = append(lines, joinNonEmpty(", ", ends+": "+quantity.Duration(d.Delay)+" one way",
+				labelIfNonZero("jitter ", d.Jitter, quantity.Duration)))
 		}
 	}
 	b.list("Links", lines)
@@ -89,9 +89,9 @@ func planResources(b *printer, p *plan.Plan) {
 		if r.CPU > 0 {
 			cpu = fmt.Sprintf("cpu %.4g", r.CPU/100)
 		}
-		lines = append(lines, name+": "+joined(", ", cpu, nonZero("memory ", r.MemoryBytes, quantity.Size),
-			nonZero("disk latency ", r.Latency, quantity.Duration), nonZero("IOPS ", r.IOPS, quantity.Count),
-			nonZero("bandwidth ", r.Bandwidth, quantity.ByteRate), nonZero("open files ", r.Files, quantity.Count)))
+		lines = append(lines, name+": "+joinNonEmpty(", ", cpu, labelIfNonZero("memory ", r.MemoryBytes, quantity.Size),
+			labelIfNonZero("disk latency ", r.Latency, quantity.Duration), labelIfNonZero("IOPS ", r.IOPS, quantity.Count),
+			labelIfNonZero("bandwidth ", r.Bandwidth, quantity.ByteRate), labelIfNonZero("open files ", r.Files, quantity.Count)))
 	}
 	if p.Target.Placement == plan.PlacementOff {
 		lines = append(lines, "CPU placement off")

@@ -13,9 +13,9 @@ import (
 // Size limits of the short form of a result, which is printed without --details. The line limits cover up to two faults
 // and five expectations. [Terminal.fitToScreen] adds lines for each further fault or expectation.
 const (
-	screenColumns = 80
-	passLines     = 24
-	problemLines  = 40
+	screenColumns   = 80
+	maxPassLines    = 24
+	maxNonPassLines = 40
 )
 
 // A density is a level of condensing a result so that it fits on one screen. Each level also applies the levels before
@@ -23,13 +23,13 @@ const (
 type density int
 
 const (
-	spacious density = iota
-	noBlankLines
-	noHints       // omit the hint about --details, and put the passed checks on one line
-	clippedNotes  // clip each measurement and note to one line
-	foldedEntries // put the verified resources, load entries, actions and fixes on one line
-	oneLineEach   // clip each verified fault and each expectation to one line
-	essentials    // omit notes, including measurements that only confirm the request
+	densitySpacious density = iota
+	densityNoBlankLines
+	densityNoHints       // omit the hint about --details, and put the passed checks on one line
+	densityClippedNotes  // clip each measurement and note to one line
+	densityFoldedEntries // put the verified resources, load entries, actions and fixes on one line
+	densityOneLineEach   // clip each verified fault and each expectation to one line
+	densityEssentials    // omit notes, including measurements that only confirm the request
 )
 
 // A screen renders the short form of a run's result: faults, latency, expectations, diagnosis and verdict.
@@ -41,31 +41,31 @@ type screen struct {
 
 // fitToScreen renders the findings at the lowest density at which they and the verdict fit on one screen. If t has no
 // width, the output has the same content as at 80 columns, but is not wrapped.
-func (t Terminal) fit(r run.Result) *screen {
-	limit := problemLines
+func (t Terminal) fitToScreen(r run.Result) *screen {
+	limit := maxNonPassLines
 	if r.Verdict == run.Pass {
-		limit = passLines
+		limit = maxPassLines
 	}
-	limit += 3*max(len(byEntry(r.Faults, faultID))-2, 0) + max(len(r.Expectations)-5, 0)
+	limit += 3*max(len(groupByEntry(r.Faults, faultID))-2, 0) + max(len(r.Expectations)-5, 0)
 	sized := t
 	sized.Width = max(t.Width, screenColumns)
-	d := spacious
-	for ; d < essentials; d++ {
-		s := sized.screen(r, d)
-		s.conclusion()
-		if height(s.String(), sized.Width) <= limit {
+	d := densitySpacious
+	for ; d < densityEssentials; d++ {
+		s := sized.renderScreen(r, d)
+		s.printVerdict()
+		if wrappedHeight(s.String(), sized.Width) <= limit {
 			break
 		}
 	}
-	return t.screen(r, d)
+	return t.renderScreen(r, d)
 }
 
 // renderScreen renders the findings of a result, without its verdict, at density d.
-func (t Terminal) screen(r run.Result, d density) *screen {
-	s := &screen{t.printer(), Checked(r), d}
-	for _, section := range []func(){s.timeline, s.latency, s.judged, s.failedNodes, s.closing} {
+func (t Terminal) renderScreen(r run.Result, d density) *screen {
+	s := &screen{t.newPrinter(), Checked(r), d}
+	for _, section := range []func(){s.printTimeline, s.printLatency, s.printExpectationsAndChecks, s.printFailedNodes, s.printExplanation} {
 		start := s.Len()
-		if d == spacious {
+		if d == densitySpacious {
 			s.WriteByte('\n')
 		}
 		section()
@@ -77,31 +77,31 @@ func (t Terminal) screen(r run.Result, d density) *screen {
 }
 
 // wrappedHeight returns the number of rows that text occupies on a terminal of the given width.
-func height(text string, width int) (rows int) {
+func wrappedHeight(text string, width int) (rows int) {
 	for line := range strings.Lines(text) {
-		rows += max((columns(strings.TrimSuffix(line, "\n"))+width-1)/width, 1)
+		rows += max((visibleWidth(strings.TrimSuffix(line, "\n"))+width-1)/width, 1)
 	}
 	return rows
 }
 
 // Common values of the maxRows parameter of [screen.printLine].
 const (
-	oneRow  = 1
-	anyRows = 1 << 20
+	oneRow        = 1
+	unlimitedRows = 1 << 20
 )
 
 // printLine writes prefix and text, and aligns continuation rows with the start of text. It truncates text that needs
 // more than maxRows rows.
-func (s *screen) line(lead escaped, text string, rows int) {
-	indent := columns(string(lead))
+func (s *screen) printLine(prefix escaped, text string, maxRows int) {
+	indent := visibleWidth(string(prefix))
 	width := max(s.Width, screenColumns)
-	line := strings.TrimRight(string(lead)+escape.Line(text), " ")
+	line := strings.TrimRight(string(prefix)+escape.Line(text), " ")
 	kept := []rune(line)
-	kept = kept[:min(len(kept), rows*width+len(lead))]
-	for len(kept) > len(lead) && height(Wrap(line, width, indent), width) > rows {
+	kept = kept[:min(len(kept), maxRows*width+len(prefix))]
+	for len(kept) > len(prefix) && wrappedHeight(Wrap(line, width, indent), width) > maxRows {
 		kept = kept[:len(kept)-1]
 		line = string(kept)
-		if word := strings.LastIndexByte(line, ' '); word > max(len(line)-20, len(lead)) {
+		if word := strings.LastIndexByte(line, ' '); word > max(len(line)-20, len(prefix)) {
 			line = line[:word]
 		}
 		line = strings.TrimRight(line, " ,;:") + "…"
@@ -110,7 +110,7 @@ func (s *screen) line(lead escaped, text string, rows int) {
 }
 
 // rowLimit returns rows if the screen's density is below d, and 1 otherwise.
-func (s *screen) rowsUntil(d density, rows int) int {
+func (s *screen) rowLimit(d density, rows int) int {
 	if s.density >= d {
 		return oneRow
 	}
@@ -118,81 +118,81 @@ func (s *screen) rowsUntil(d density, rows int) int {
 }
 
 // printItem writes a list item: the symbol of a verdict, followed by text.
-func (s *screen) item(verdict, text string, rows int) {
-	s.line(s.bullet(verdict), text, rows)
+func (s *screen) printItem(verdict, text string, maxRows int) {
+	s.printLine(s.bullet(verdict), text, maxRows)
 }
 
 func (s *screen) bullet(verdict string) escaped {
-	return "  " + s.verdict(verdict, Mark(verdict)) + " "
+	return "  " + s.colourByVerdict(verdict, Mark(verdict)) + " "
 }
 
 // printNote writes an indented note below an item. It skips the note at the highest density, or if the verdict's reason
 // already contains it.
-func (s *screen) note(text string) {
-	if text != "" && s.density < essentials && !s.inVerdict(text) {
-		s.line("      ", text, s.rowsUntil(clippedNotes, 3))
+func (s *screen) printNote(text string) {
+	if text != "" && s.density < densityEssentials && !s.inVerdictReason(text) {
+		s.printLine("      ", text, s.rowLimit(densityClippedNotes, 3))
 	}
 }
 
 // inVerdictReason reports whether the reason that is printed with the verdict already contains text.
-func (s *screen) inVerdict(text string) bool {
+func (s *screen) inVerdictReason(text string) bool {
 	return s.r.Verdict != run.Pass && strings.Contains(Rounded(s.r.Why), Rounded(text))
 }
 
 // printField writes a label and its text. It writes nothing if text is empty.
-func (s *screen) labelled(label, text string, rows int) {
+func (s *screen) printField(label, text string, maxRows int) {
 	if text != "" {
-		s.line(escaped(label+strings.Repeat(" ", labelWidth-len(label))), text, rows)
+		s.printLine(escaped(label+strings.Repeat(" ", labelWidth-len(label))), text, maxRows)
 	}
 }
 
 // printFailedNodes prints the first node that failed with the end of its log, and names the other failed nodes.
-func (s *screen) failedNodes() {
+func (s *screen) printFailedNodes() {
 	if len(s.r.FailedNodes) == 0 {
 		return
 	}
 	n := s.r.FailedNodes[0]
 	state := n.State
-	if s.inVerdict(state) {
+	if s.inVerdictReason(state) {
 		state = ""
 	}
-	s.labelled("Node", joined(" ", n.Node, state)+labelled(", log ", n.Log), s.rowsUntil(clippedNotes, 3))
-	if !s.inVerdict(n.FirstError) {
-		s.note(labelled("first error: ", n.FirstError))
+	s.printField("Node", joinNonEmpty(" ", n.Node, state)+withLabel(", log ", n.Log), s.rowLimit(densityClippedNotes, 3))
+	if !s.inVerdictReason(n.FirstError) {
+		s.printNote(withLabel("first error: ", n.FirstError))
 	}
-	for _, line := range n.LogTail[max(len(n.LogTail)-s.rowsUntil(foldedEntries, 4), 0):] {
-		s.line("      | ", line, s.rowsUntil(clippedNotes, 3))
+	for _, line := range n.LogTail[max(len(n.LogTail)-s.rowLimit(densityFoldedEntries, 4), 0):] {
+		s.printLine("      | ", line, s.rowLimit(densityClippedNotes, 3))
 	}
 	var others []string
 	for _, n := range s.r.FailedNodes[1:] {
 		others = append(others, n.Node)
 	}
-	s.note(labelled("also failed: ", someNodes(others)))
+	s.printNote(withLabel("also failed: ", abbreviateNodes(others)))
 }
 
 // printExplanation prints the recovery, the diagnosis, cleanup problems and the next steps.
-func (s *screen) closing() {
+func (s *screen) printExplanation() {
 	r := s.r
 	if c := r.Recovery; c != nil && (c.BeforeFix != nil || c.Class != run.Recovered && c.Class != run.RecoveryUnknown) {
 		text := string(c.Class)
 		if c.BeforeFix != nil {
 			text = string(c.BeforeFix.Class) + " before the fix, " + text + " after it"
-		} else if !s.inVerdict(c.Why) {
+		} else if !s.inVerdictReason(c.Why) {
 			text += ": " + Rounded(c.Why)
 		}
-		s.labelled("Recovery", text, s.rowsUntil(clippedNotes, 4))
+		s.printField("Recovery", text, s.rowLimit(densityClippedNotes, 4))
 	}
-	s.labelled("Diagnosis", briefDiagnosis(r.Diagnosis), s.rowsUntil(foldedEntries, 2))
+	s.printField("Diagnosis", briefDiagnosis(r.Diagnosis), s.rowLimit(densityFoldedEntries, 2))
 	if st := r.Stopped; st != nil {
-		s.labelled("Run", "stopped at "+At(st.Returned+st.StoppedIn)+"; --on-violation continue finishes it", anyRows)
+		s.printField("Run", "stopped at "+At(st.Returned+st.StoppedIn)+"; --on-violation continue finishes it", unlimitedRows)
 	}
-	s.labelled("Cleanup", labelled("not confirmed: ", strings.Join(r.Cleanup.Residue, ", ")), anyRows)
+	s.printField("Cleanup", withLabel("not confirmed: ", strings.Join(r.Cleanup.Residue, ", ")), unlimitedRows)
 	next, command := nextSteps(r)
-	s.labelled("Next", next, anyRows)
-	s.verbatim("Reproduce", command)
-	s.verbatim("Report", s.Report)
-	if s.density < noHints {
-		s.verbatim("Details", s.DetailsCommand)
+	s.printField("Next", next, unlimitedRows)
+	s.verbatimField("Reproduce", command)
+	s.verbatimField("Report", s.Report)
+	if s.density < densityNoHints {
+		s.verbatimField("Details", s.DetailsCommand)
 	}
 }
 
@@ -200,7 +200,7 @@ func (s *screen) closing() {
 func briefDiagnosis(d run.Diagnosis) string {
 	switch b := d.Bottleneck; {
 	case d.Answer == run.None && b != nil && b.Culprit != run.CulpritUnknown:
-		return "no slowdown; the bottleneck is " + b.Culprit + labelled(" on ", b.Node)
+		return "no slowdown; the bottleneck is " + b.Culprit + withLabel(" on ", b.Node)
 	case d.Answer == run.None:
 		return "no slowdown"
 	case d.Answer == run.Unclear:
@@ -212,19 +212,19 @@ func briefDiagnosis(d run.Diagnosis) string {
 }
 
 // printVerdict prints the verdict, its reason and its notes.
-func (s *screen) conclusion() {
+func (s *screen) printVerdict() {
 	r := s.r
 	s.WriteByte('\n')
-	word := s.paint("1", s.verdict(string(r.Verdict), strings.ToUpper(string(r.Verdict))))
-	s.line(word+"  ", fmt.Sprintf("%s  (exit %d)  %s", r.Scenario, r.ExitCode, target(r)), anyRows)
+	word := s.paint("1", s.colourByVerdict(string(r.Verdict), strings.ToUpper(string(r.Verdict))))
+	s.printLine(word+"  ", fmt.Sprintf("%s  (exit %d)  %s", r.Scenario, r.ExitCode, describeTarget(r)), unlimitedRows)
 	if reason := briefReason(r); reason != "" {
-		s.line("  ", reason, anyRows)
+		s.printLine("  ", reason, unlimitedRows)
 	}
 	if g := r.Guarantee; g != nil && g.Text != "" {
-		s.line("  ", g.Text, anyRows)
+		s.printLine("  ", g.Text, unlimitedRows)
 	}
 	for _, w := range r.Warnings {
-		s.line("  "+s.paint("33", "warning:")+" ", w, 3)
+		s.printLine("  "+s.paint("33", "warning:")+" ", w, 3)
 	}
 }
 
@@ -243,7 +243,7 @@ func briefReason(r run.Result) string {
 		return ""
 	}
 	if r.Verdict != run.Violation {
-		if len(r.FailedNodes) > 0 || slices.Contains(quotingReasons, r.Reason) {
+		if len(r.FailedNodes) > 0 || slices.Contains(reasonsQuotingOutput, r.Reason) {
 			return r.Why
 		}
 		for _, e := range r.Expectations {
@@ -268,7 +268,7 @@ func briefReason(r run.Result) string {
 
 // reasonsQuotingOutput are the reasons whose message ends with the output of a user's program. That output is printed
 // without rounding.
-var quotingReasons = []run.Reason{run.SetupFailed, run.ToolBroken, run.ClientBroken, run.CheckFailed, run.CheckNotRun}
+var reasonsQuotingOutput = []run.Reason{run.SetupFailed, run.ToolBroken, run.ClientBroken, run.CheckFailed, run.CheckNotRun}
 
 // FirstClause returns a message up to its first semicolon, for lines that are too short for the whole message.
 func FirstClause(s string) string {

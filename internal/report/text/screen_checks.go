@@ -10,7 +10,7 @@ import (
 )
 
 // A verdictRow is one expectation or check in the short form of a result.
-type judgedRow struct {
+type verdictRow struct {
 	verdict string
 	name    string
 	value   string // text printed to the right of the name
@@ -19,13 +19,13 @@ type judgedRow struct {
 }
 
 // printExpectationsAndChecks prints the expectations, then the checks that no expectation refers to.
-func (s *screen) judged() {
+func (s *screen) printExpectationsAndChecks() {
 	checks := s.checkRows()
-	var expected []judgedRow
+	var expected []verdictRow
 	for _, e := range s.r.Expectations {
 		row := s.expectationRow(e)
-		name := checkNamed(e, s.r)
-		if i := slices.IndexFunc(checks, func(c judgedRow) bool { return c.name == name }); i >= 0 {
+		name := expectedCheckName(e, s.r)
+		if i := slices.IndexFunc(checks, func(c verdictRow) bool { return c.name == name }); i >= 0 {
 			row.value = checks[i].value
 			row.notes = checks[i].notes
 			row.output = checks[i].output
@@ -33,20 +33,20 @@ func (s *screen) judged() {
 		}
 		expected = append(expected, row)
 	}
-	s.rows("Expectations", expected)
-	if s.density < noHints {
-		s.rows("Checks", checks)
+	s.printRows("Expectations", expected)
+	if s.density < densityNoHints {
+		s.printRows("Checks", checks)
 	} else {
-		s.foldedChecks(checks)
+		s.printFoldedChecks(checks)
 	}
 	if out := s.r.Load.Output; len(out) > 0 {
 		s.WriteString("Load tool\n")
-		s.output(out)
+		s.printOutputTail(out)
 	}
 }
 
 // expectedCheckName returns the name of the check that an expectation refers to, if it refers to one.
-func checkNamed(e run.Expectation, r run.Result) string {
+func expectedCheckName(e run.Expectation, r run.Result) string {
 	if sentence, err := expect.Of(e, r); err == nil {
 		return sentence.CheckName("")
 	}
@@ -55,9 +55,9 @@ func checkNamed(e run.Expectation, r run.Result) string {
 
 // printFoldedChecks prints the passed and skipped checks together on one line, and every other check on a row of its
 // own.
-func (s *screen) foldedChecks(checks []judgedRow) {
+func (s *screen) printFoldedChecks(checks []verdictRow) {
 	var passed, skipped []string
-	var rest []judgedRow
+	var rest []verdictRow
 	for _, c := range checks {
 		switch {
 		case Mark(c.verdict) == "✓":
@@ -68,60 +68,60 @@ func (s *screen) foldedChecks(checks []judgedRow) {
 			rest = append(rest, c)
 		}
 	}
-	line := joined("; ", labelled("not checked: ", strings.Join(skipped, ", ")),
-		labelled("✓ ", strings.Join(passed, ", ")))
+	line := joinNonEmpty("; ", withLabel("not checked: ", strings.Join(skipped, ", ")),
+		withLabel("✓ ", strings.Join(passed, ", ")))
 	if line == "" {
-		s.rows("Checks", rest)
+		s.printRows("Checks", rest)
 		return
 	}
-	s.labelled("Checks", line, oneRow)
-	s.rows("", rest)
+	s.printField("Checks", line, oneRow)
+	s.printRows("", rest)
 }
 
-func (s *screen) rows(title string, rows []judgedRow) {
-	if len(rows) > 0 && title != "" && (s.density < essentials || title == "Checks") {
+func (s *screen) printRows(title string, rows []verdictRow) {
+	if len(rows) > 0 && title != "" && (s.density < densityEssentials || title == "Checks") {
 		s.printf("%s\n", title)
 	}
-	wide := 0
+	nameWidth := 0
 	for _, r := range rows {
-		wide = max(wide, columns(r.name))
+		nameWidth = max(nameWidth, visibleWidth(r.name))
 	}
-	room := max(s.Width, screenColumns) - len("  x   ")
+	available := max(s.Width, screenColumns) - len("  x   ")
 	for _, r := range rows {
 		name := r.name
-		left := room - columns(r.value)
-		if s.density >= oneLineEach && columns(name) > left && left > room/2 {
+		left := available - visibleWidth(r.value)
+		if s.density >= densityOneLineEach && visibleWidth(name) > left && left > available/2 {
 			name = shorten(name, left-len("..."))
 		}
-		most := s.rowsUntil(oneLineEach, 3)
-		if wide < room/3 { // a long value wraps within its column
-			s.line(s.bullet(r.verdict)+escaped(fmt.Sprintf("%-*s  ", wide, s.escape(name))), r.value, most)
+		maxRows := s.rowLimit(densityOneLineEach, 3)
+		if nameWidth < available/3 { // a long value wraps within its column
+			s.printLine(s.bullet(r.verdict)+escaped(fmt.Sprintf("%-*s  ", nameWidth, s.escape(name))), r.value, maxRows)
 		} else {
-			s.item(r.verdict, fmt.Sprintf("%-*s  %s", max(min(wide, left), 0), name, r.value), most)
+			s.printItem(r.verdict, fmt.Sprintf("%-*s  %s", max(min(nameWidth, left), 0), name, r.value), maxRows)
 		}
 		for _, note := range r.notes {
-			s.note(note)
+			s.printNote(note)
 		}
-		s.output(r.output)
+		s.printOutputTail(r.output)
 	}
 }
 
 // printOutputTail prints the last lines of a command's output.
-func (s *screen) output(lines []string) {
-	for _, line := range lines[max(len(lines)-s.rowsUntil(foldedEntries, 5), 0):] {
-		s.line("      | ", line, s.rowsUntil(clippedNotes, 3))
+func (s *screen) printOutputTail(lines []string) {
+	for _, line := range lines[max(len(lines)-s.rowLimit(densityFoldedEntries, 5), 0):] {
+		s.printLine("      | ", line, s.rowLimit(densityClippedNotes, 3))
 	}
 }
 
-func (s *screen) expectationRow(e run.Expectation) judgedRow {
-	row := judgedRow{verdict: string(e.Verdict), name: e.Text}
+func (s *screen) expectationRow(e run.Expectation) verdictRow {
+	row := verdictRow{verdict: string(e.Verdict), name: e.Text}
 	if e.Observed != nil {
 		row.value = Quantity(*e.Observed, e.Unit)
 	}
 	if e.Verdict == run.Pass {
 		return row
 	}
-	row.value = joined("  ", row.value, Where(e))
+	row.value = joinNonEmpty("  ", row.value, Where(e))
 	row.notes = []string{roundCaveat(OwnReason(e, s.r), e)}
 	return row
 }
@@ -144,19 +144,19 @@ func OwnReason(e run.Expectation, r run.Result) string {
 
 // checkRows returns a row for each check: first the checks that every run makes, then those of the workload and the
 // scenario.
-func (s *screen) checkRows() (rows []judgedRow) {
+func (s *screen) checkRows() (rows []verdictRow) {
 	r := s.r
 	if !r.Load.Keyed() {
 		rows = append(rows, s.checkRow("consistency", run.NotChecked, r.Consistency.Why))
-	} else if !ownChecksOnly(r) {
+	} else if !workloadChecksOnly(r) {
 		rows = append(rows, s.consistencyRow(), s.durabilityRow())
 	}
 	for _, c := range otherChecks(r) {
-		i := slices.IndexFunc(r.Checks, func(own run.Check) bool { return own.Name == c.what })
+		i := slices.IndexFunc(r.Checks, func(own run.Check) bool { return own.Name == c.name })
 		if i < 0 && (c.verdict == run.NotChecked || c.verdict == "ok") {
 			continue // the replicas and progress checks are shown only if they found a problem
 		}
-		row := s.checkRow(c.what, c.verdict, c.why)
+		row := s.checkRow(c.name, c.verdict, c.why)
 		row.output = c.output
 		if i >= 0 && r.Checks[i].Strongest != "" {
 			row = s.isolationRow(r.Checks[i])
@@ -168,12 +168,12 @@ func (s *screen) checkRows() (rows []judgedRow) {
 	return rows
 }
 
-func (s *screen) checkRow(name, verdict, why string) judgedRow {
-	row := judgedRow{verdict: verdict, name: name, value: Word(verdict)}
+func (s *screen) checkRow(name, verdict, why string) verdictRow {
+	row := verdictRow{verdict: verdict, name: name, value: Word(verdict)}
 	switch {
 	case Mark(verdict) == "✓":
 		row.value = Rounded(FirstClause(why))
-	case why == "" || s.inVerdict(why):
+	case why == "" || s.inVerdictReason(why):
 	default:
 		row.value += ": " + Rounded(why)
 	}
@@ -182,44 +182,44 @@ func (s *screen) checkRow(name, verdict, why string) judgedRow {
 
 // anomalyRow returns the row for a workload's check that found violations. The row names their kinds and has one
 // example.
-func (s *screen) anomalyRow(c run.Check) judgedRow {
+func (s *screen) anomalyRow(c run.Check) verdictRow {
 	var labels []string
 	for _, v := range c.Violations {
 		labels = append(labels, v.Label)
 	}
-	return judgedRow{
+	return verdictRow{
 		verdict: string(c.Verdict), name: c.Name, value: strings.Join(labels, ", "),
 		notes: []string{Rounded(c.Violations[0].Text)},
 	}
 }
 
-func (s *screen) consistencyRow() judgedRow {
+func (s *screen) consistencyRow() verdictRow {
 	c := s.r.Consistency
 	row := s.checkRow("linearizable", c.Verdict, c.Why)
 	switch c.Verdict {
 	case "ok":
-		row.value = counted(c.Ops, "operation") + ", " + counted(c.Keys, "key")
+		row.value = pluralize(c.Ops, "operation") + ", " + pluralize(c.Keys, "key")
 	case "illegal":
 		row.value = c.Why
 		if c.IllegalKeys > 0 && c.Conflicts > 0 {
-			row.value = fmt.Sprintf("%s on %d of %s", counted(c.Conflicts, "conflict"), c.IllegalKeys,
-				counted(c.Keys, "key"))
+			row.value = fmt.Sprintf("%s on %d of %s", pluralize(c.Conflicts, "conflict"), c.IllegalKeys,
+				pluralize(c.Keys, "key"))
 		}
 	}
 	return row
 }
 
-func (s *screen) durabilityRow() judgedRow {
+func (s *screen) durabilityRow() verdictRow {
 	d := s.r.Durability
 	row := s.checkRow("durable", d.Verdict, d.Why)
 	switch {
 	case d.Verdict == "ok":
-		row.value = joined(", ", counted(d.Acknowledged, "write"), d.Brief)
+		row.value = joinNonEmpty(", ", pluralize(d.Acknowledged, "write"), d.Brief)
 		row.notes = []string{d.Caveat}
 	case d.Verdict == "lost":
 		row.value = ""
 		row.notes = []string{LossCount(d), strings.Join(LossGroups(d), "; ")}
-		if s.density == essentials {
+		if s.density == densityEssentials {
 			row.value = LossCount(d)
 		}
 	case d.Why == s.r.Consistency.Why:

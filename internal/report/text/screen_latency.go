@@ -11,57 +11,57 @@ import (
 )
 
 // printLatency prints the latency table: a row for the baseline, for each timeline entry and for the recovery.
-func (s *screen) latency() {
+func (s *screen) printLatency() {
 	if !Measured(s.r) {
 		return
 	}
 	rows := s.latencyRows()
-	wide := len("Latency")
+	nameWidth := len("Latency")
 	for _, row := range rows {
-		wide = max(wide, 2+columns(row.name))
+		nameWidth = max(nameWidth, 2+visibleWidth(row.name))
 	}
-	cells := func(p50, p99, most, mean string) string {
+	cells := func(p50, p99, maxLatency, mean string) string {
 		if !s.r.Load.PerRequest() {
 			return fmt.Sprintf("%8s", mean)
 		}
-		return fmt.Sprintf("%8s %8s %8s", p50, p99, most)
+		return fmt.Sprintf("%8s %8s %8s", p50, p99, maxLatency)
 	}
 	aborts := func(cell any) string {
-		if !slices.ContainsFunc(rows, func(r row) bool { return r.Aborts > 0 }) {
+		if !slices.ContainsFunc(rows, func(r latencyRow) bool { return r.Aborts > 0 }) {
 			return ""
 		}
 		return fmt.Sprintf(" %6v", cell)
 	}
 	const format = "%-*s %7s %s %8v %7v%s\n"
-	s.printf(format, wide, "Latency", "ok/s", cells("p50", "p99", "max", "mean"), "n", "errors", aborts("aborts"))
+	s.printf(format, nameWidth, "Latency", "ok/s", cells("p50", "p99", "max", "mean"), "n", "errors", aborts("aborts"))
 	for _, row := range rows {
 		q := row.Response
 		n := row.All()
-		times := cells(Duration(q.P50), Duration(q.P99), Duration(q.Max), meanOf(row.Ops))
+		times := cells(Duration(q.P50), Duration(q.P99), Duration(q.Max), formatMeanLatency(row.Ops))
 		if n == 0 {
 			times = cells("–", "–", "–", "–")
 		}
-		s.printf(format, wide, "  "+row.name, quantity.Digits(row.Rate), times, n, row.Errors(), aborts(row.Aborts))
+		s.printf(format, nameWidth, "  "+row.name, quantity.Digits(row.Rate), times, n, row.Errors(), aborts(row.Aborts))
 	}
-	if s.density < essentials {
-		s.latencyRemarks()
+	if s.density < densityEssentials {
+		s.printLatencyNotes()
 	}
 }
 
 // latencyRows returns the rows of the latency table. The phase "fault" gets a row only if the result has no statistics
 // for single timeline entries (Periods).
-func (s *screen) latencyRows() (rows []row) {
+func (s *screen) latencyRows() (rows []latencyRow) {
 	for _, p := range s.r.Phases {
 		if p.Name == "warmup" && len(s.r.Phases) > 1 || p.Name == "fault" && len(s.r.Periods) > 0 {
 			continue
 		}
-		rows = append(rows, row{p.Name, p.Ops["all"]})
+		rows = append(rows, latencyRow{p.Name, p.Ops["all"]})
 	}
-	at := slices.IndexFunc(rows, func(r row) bool { return r.name == "baseline" }) + 1
+	at := slices.IndexFunc(rows, func(r latencyRow) bool { return r.name == "baseline" }) + 1
 	for i, p := range s.r.Periods {
 		fault := slices.ContainsFunc(s.r.Faults, func(f run.Fault) bool { return plan.EntryID(f.ID) == p.ID })
-		if fault || i < 2 || s.density < foldedEntries {
-			rows = slices.Insert(rows, at, row{shorten(p.ID+" "+p.Kind, 22), p.Ops})
+		if fault || i < 2 || s.density < densityFoldedEntries {
+			rows = slices.Insert(rows, at, latencyRow{shorten(p.ID+" "+p.Kind, 22), p.Ops})
 			at++
 		}
 	}
@@ -69,15 +69,15 @@ func (s *screen) latencyRows() (rows []row) {
 }
 
 // printLatencyNotes prints the most frequent client error, and caveats on how to read the latency table.
-func (s *screen) latencyRemarks() {
-	rows := s.rowsUntil(clippedNotes, 2)
+func (s *screen) printLatencyNotes() {
+	rows := s.rowLimit(densityClippedNotes, 2)
 	if all := s.r.ClientErrors; len(all) > 0 {
-		s.line("  ", fmt.Sprintf("most frequent error (%d×): %s", all[0].Count, all[0].Text), rows)
+		s.printLine("  ", fmt.Sprintf("most frequent error (%d×): %s", all[0].Count, all[0].Text), rows)
 	}
 	if t := s.r.Load.Tool; t != nil && t.Restarts > 0 {
-		s.line("  ", fmt.Sprintf("load tool: %s, %d after a failure", counted(t.Restarts, "restart"), t.Failures), rows)
+		s.printLine("  ", fmt.Sprintf("load tool: %s, %d after a failure", pluralize(t.Restarts, "restart"), t.Failures), rows)
 	}
-	if s.density >= clippedNotes {
+	if s.density >= densityClippedNotes {
 		return
 	}
 	var resent, sends int64
@@ -86,26 +86,26 @@ func (s *screen) latencyRemarks() {
 		sends += p.Ops["all"].ResentSends
 	}
 	if resent > 0 {
-		s.line("  ", fmt.Sprintf("%s refused and repeated, in %d sends; latency spans them all",
-			counted(int(resent), "request"), sends), rows)
+		s.printLine("  ", fmt.Sprintf("%s refused and repeated, in %d sends; latency spans them all",
+			pluralize(int(resent), "request"), sends), rows)
 	}
-	if requests := byRequest(s.r); requests != "" {
-		s.line("  ", requests, rows)
+	if requests := p99ByRequest(s.r); requests != "" {
+		s.printLine("  ", requests, rows)
 	}
 	if origin := s.r.Load.Origin(); origin != "" {
-		s.line("  ", "source: "+origin, rows)
+		s.printLine("  ", "source: "+origin, rows)
 	}
 	if s.r.Load.Verdict == "waited" {
-		s.line("  ", "latency includes waits in brownout, for a client (workload.load.clients) or an audit read", rows)
+		s.printLine("  ", "latency includes waits in brownout, for a client (workload.load.clients) or an audit read", rows)
 	}
 }
 
 // p99ByRequest returns a line with the p99 latency of each request that the scenario names, in the fault phase or else
 // in the baseline. It returns "" for a key-value load, or if there is only one request.
-func byRequest(r run.Result) (line string) {
+func p99ByRequest(r run.Result) (line string) {
 	for _, p := range r.Phases {
 		var each []string
-		for _, row := range rowsOf(p) {
+		for _, row := range phaseRows(p) {
 			if row.name != "all" && row.Response.N > 0 {
 				each = append(each, row.name+" "+Duration(row.Response.P99))
 			}

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-func onScreen(t *testing.T, r run.Result) string {
+func renderShortForm(t *testing.T, r run.Result) string {
 	t.Helper()
 	dir := "runs/" + r.Run
 	term := Terminal{Width: 80, Report: dir + "/report.html", DetailsCommand: "brownout show --details " + dir}
@@ -24,8 +24,8 @@ func onScreen(t *testing.T, r run.Result) string {
 }
 
 // twoFaultResult returns a passing result with two faults and five expectations.
-func twoFaults() run.Result {
-	r := passed()
+func twoFaultResult() run.Result {
+	r := passingResult()
 	r.Phases = append(r.Phases, run.Phase{Name: "recovery", Ops: r.Phases[0].Ops})
 	r.Faults = append(r.Faults, run.Fault{
 		ID: "f2", Kind: "net.delay", Selector: "leader → followers", At: new(int64(7e9)), Start: 20_001e6, End: 25_001e6,
@@ -33,7 +33,7 @@ func twoFaults() run.Result {
 		Why: "one-way latency +10.13ms (requested +10ms); p99 +10.98ms, sd 277.9µs",
 	})
 	for i, f := range r.Faults {
-		during := ops(99, int64(i+1)*7e6, 3e7, 4e7, 500, 0, 0)
+		during := makeOps(99, int64(i+1)*7e6, 3e7, 4e7, 500, 0, 0)
 		r.Periods = append(r.Periods, run.Period{ID: f.ID, Kind: f.Kind, Ops: during})
 	}
 	for _, text := range []string{"no acknowledged write is lost", "errors < 1%"} {
@@ -45,7 +45,7 @@ func twoFaults() run.Result {
 }
 
 // addLostWrites turns r into a violation in which 710 acknowledged writes were lost.
-func loseWrites(r *run.Result) {
+func addLostWrites(r *run.Result) {
 	v := run.Conflict{
 		Key: "k0", Label: "lost acknowledged write", Ops: []int64{441, 1719}, Again: "brownout run a.yaml --seed 42",
 		Text: `k0: client 33's get (op 1719, n2, 19.205968 to 19.212388 s) found "v2" at least 14.398883249s after ` +
@@ -77,10 +77,10 @@ func loseWrites(r *run.Result) {
 }
 
 // TestShortResultFitsOnOneScreen tries every combination of the additions that make a result longer.
-func TestAResultFitsOnOneScreen(t *testing.T) {
+func TestShortResultFitsOnOneScreen(t *testing.T) {
 	long := strings.Repeat("many words ", 14)
 	additions := []func(*run.Result){
-		loseWrites,
+		addLostWrites,
 		func(r *run.Result) {
 			r.Load = run.Load{Verdict: "waited", Tool: &run.Tool{Restarts: 2}}
 			r.ClientErrors = []run.ClientError{{Text: long, Count: 9}, {Text: long, Count: 2}}
@@ -108,15 +108,15 @@ func TestAResultFitsOnOneScreen(t *testing.T) {
 		},
 	}
 	for chosen := range 1 << len(additions) {
-		r := twoFaults()
+		r := twoFaultResult()
 		for i, add := range additions {
 			if chosen>>i&1 == 1 {
 				add(&r)
 			}
 		}
-		text := onScreen(t, r)
-		if got, most := height(text, 80), map[run.Verdict]int{run.Pass: 24, run.Violation: 40}[r.Verdict]; got > most {
-			t.Errorf("%d lines, want at most %d:\n%s", got, most, text)
+		text := renderShortForm(t, r)
+		if got, maxLines := wrappedHeight(text, 80), map[run.Verdict]int{run.Pass: 24, run.Violation: 40}[r.Verdict]; got > maxLines {
+			t.Errorf("%d lines, want at most %d:\n%s", got, maxLines, text)
 		}
 		if strings.Count(text, "f2 net.delay") != 2 || strings.Count(text, "warning:") != len(r.Warnings) {
 			t.Errorf("a fault, its latency or a warning is missing:\n%s", text)
@@ -124,11 +124,11 @@ func TestAResultFitsOnOneScreen(t *testing.T) {
 	}
 }
 
-func TestAScreenHasEachFactOnce(t *testing.T) {
-	r := twoFaults()
-	loseWrites(&r)
+func TestShortResultPrintsEachFactOnce(t *testing.T) {
+	r := twoFaultResult()
+	addLostWrites(&r)
 	r.Upgrade()
-	text := onScreen(t, r)
+	text := renderShortForm(t, r)
 	for fact, want := range map[string]int{
 		"f2 net.delay leader → followers at 20s (baseline + 7s) for 5s":                       1,
 		`k0: put "v441" acknowledged by n1 at 4.81s; n2 returned the older "v2" at 19.2s not`: 1,
@@ -144,9 +144,9 @@ func TestAScreenHasEachFactOnce(t *testing.T) {
 	}
 }
 
-func TestEveryViolationHasAPage(t *testing.T) {
-	r := twoFaults()
-	loseWrites(&r)
+func TestEveryViolationGetsAnHTMLPage(t *testing.T) {
+	r := twoFaultResult()
+	addLostWrites(&r)
 	steps := []run.ConflictStep{{At: 4_001e6, Text: "<b> published"}, {At: 4_003e6, Text: "consumed"}}
 	r.Checks = []run.Check{{Violations: []run.Conflict{{Label: "lost message", Text: "it is gone", Steps: steps}}}}
 	dir := t.TempDir()
@@ -179,7 +179,7 @@ func TestRounded(t *testing.T) {
 	}
 }
 
-func TestADoubtIsRoundedButNotTheLimit(t *testing.T) {
+func TestBriefReasonRoundsCaveatButNotLimit(t *testing.T) {
 	r := run.Result{
 		Verdict: run.Inconclusive, Expectations: []run.Expectation{{Text: "p99 < 1.125s", Caveat: "the host was busy at 2.509s"}},
 		Why: "p99 < 1.125s: 2s; but the host was busy at 2.509s",

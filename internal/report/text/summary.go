@@ -13,12 +13,12 @@ import (
 )
 
 // maxSummaryBytes is the maximum size of summary.md. CI systems truncate longer summaries.
-const maxSummary = 900 << 10
+const maxSummaryBytes = 900 << 10
 
 // Summary writes a result as Markdown.
 func Summary(w io.Writer, _ fs.FS, r run.Result) error {
 	r = Checked(r)
-	b := markdown()
+	b := newMarkdownPrinter()
 	b.printf("# %s %s: %s\n\n%s\n\n", Mark(string(r.Verdict)), strings.ToUpper(string(r.Verdict)), r.Scenario, r.Why)
 	for _, note := range Notes(r) {
 		b.printf("> **%s**\n\n", note)
@@ -32,14 +32,14 @@ func Summary(w io.Writer, _ fs.FS, r run.Result) error {
 	for _, line := range Bottleneck(r.Diagnosis) {
 		b.printf("Bottleneck: %s.\n\n", line)
 	}
-	b.printf("%s, run %s, exit code %d.\n", target(r), r.Run, r.ExitCode)
+	b.printf("%s, run %s, exit code %d.\n", describeTarget(r), r.Run, r.ExitCode)
 	if st := r.Stopped; st != nil {
-		b.printf("\nThe run %s.\n", stopped(st))
+		b.printf("\nThe run %s.\n", describeStop(st))
 	}
 	if next := Next(r); next != "" {
 		b.printf("\nNext: %s.\n", strings.TrimSuffix(next, "."))
 	}
-	failedNodesPage(b, r.FailedNodes)
+	printFailedNodesMarkdown(b, r.FailedNodes)
 	if len(r.Expectations) > 0 {
 		b.WriteString("\n## Expectations\n\n| | expectation | observed | source | details |\n|---|---|---|---|---|\n")
 		for _, e := range r.Expectations {
@@ -58,45 +58,45 @@ func Summary(w io.Writer, _ fs.FS, r run.Result) error {
 	}
 	b.WriteString("\n## History\n\n")
 	numbers := fmt.Sprintf("%d operations, %d keys, engine %s", c.Ops, c.Keys, c.Engine) + c.Evidence.Note()
-	item("linearizable", c.Verdict, details(c.Verdict, numbers, c.Why))
+	item("linearizable", c.Verdict, checkDetails(c.Verdict, numbers, c.Why))
 	for _, v := range c.Violations {
 		b.printf("  - %s: %s\n", v.Label, v.Text)
 	}
-	item("durable", d.Verdict, durabilityWords(d))
+	item("durable", d.Verdict, describeDurability(d))
 	for _, l := range d.Lost {
 		b.printf("  - lost: %s\n", l.Text)
 	}
 	for _, c := range otherChecks(r) {
-		item(c.what, c.verdict, c.why)
-		outputBlock(b, c.output)
+		item(c.name, c.verdict, c.why)
+		printOutputMarkdown(b, c.output)
 	}
-	resourcesPage(b, r)
-	faultsPage(b, r.Faults, r.Phases)
-	loadEntriesPage(b, r.LoadEntries, r.Phases)
-	actionsPage(b, r)
-	fixesPage(b, r)
-	phasesPage(b, r)
+	printResourcesMarkdown(b, r)
+	printFaultsMarkdown(b, r.Faults, r.Phases)
+	printLoadEntriesMarkdown(b, r.LoadEntries, r.Phases)
+	printActionsMarkdown(b, r)
+	printFixesMarkdown(b, r)
+	printPhasesMarkdown(b, r)
 	b.WriteString("\n## Testbed\n\n")
-	item("load", r.Load.Verdict, details(r.Load.Verdict, loadWords(r.Load), r.Load.Why))
-	outputBlock(b, r.Load.Output)
-	item("host", r.Host.Noise, details(r.Host.Noise, hostWords(r.Host), r.Host.Why))
+	item("load", r.Load.Verdict, checkDetails(r.Load.Verdict, describeLoad(r.Load), r.Load.Why))
+	printOutputMarkdown(b, r.Load.Output)
+	item("host", r.Host.Noise, checkDetails(r.Host.Noise, describeHost(r.Host), r.Host.Why))
 	if o := r.Overhead; o != nil {
 		b.printf("- overhead: %s (%s)\n", OverheadWords(*o), OverheadParts(*o))
 	}
 	if r.Wire.Frames > 0 {
-		b.printf("- link emulator (wire): %s\n", wireWords(r.Wire))
+		b.printf("- link emulator (wire): %s\n", describeLinkEmulator(r.Wire))
 	}
 	if Measured(r) {
 		b.printf("- leader changes: %d\n", r.LeaderChanges)
 	}
 	if r.Downstream != nil {
-		b.printf("- cache: %s\n", downstreamWords(*r.Downstream))
+		b.printf("- cache: %s\n", describeDownstream(*r.Downstream))
 	}
-	_, err := w.Write(cut(b.Bytes(), maxSummary))
+	_, err := w.Write(truncatePage(b.Bytes(), maxSummaryBytes))
 	return err
 }
 
-func failedNodesPage(b *printer, nodes []run.FailedNode) {
+func printFailedNodesMarkdown(b *printer, nodes []run.FailedNode) {
 	for _, n := range nodes {
 		b.printf("\n## Node %s %s\n", n.Node, n.State)
 		if n.FirstError != "" {
@@ -111,7 +111,7 @@ func failedNodesPage(b *printer, nodes []run.FailedNode) {
 	}
 }
 
-func faultsPage(b *printer, faults []run.Fault, phases []run.Phase) {
+func printFaultsMarkdown(b *printer, faults []run.Fault, phases []run.Phase) {
 	if len(faults) == 0 {
 		return
 	}
@@ -119,17 +119,17 @@ func faultsPage(b *printer, faults []run.Fault, phases []run.Phase) {
 		"recovery time |\n")
 	b.WriteString("|---|---|---|---|---|---|---|---|\n")
 	for _, f := range faults {
-		b.printf("| %s %s | %s | %s | %s | ", f.ID, f.Kind, someNodes(f.Nodes), f.Provider, params(f.Requested))
+		b.printf("| %s %s | %s | %s | %s | ", f.ID, f.Kind, abbreviateNodes(f.Nodes), f.Provider, paramsOrNothing(f.Requested))
 		if !Injected(f) {
 			b.printf("%s | %s not injected | | |\n", f.Why, Mark(run.NotChecked))
 			continue
 		}
 		b.printf("%s | %s %s | %s %s | %s |\n",
-			params(f.Measured), Mark(string(f.Bit)), f.Bit, Mark(string(f.Healed)), f.Healed, recovery(f, phases))
+			paramsOrNothing(f.Measured), Mark(string(f.Bit)), f.Bit, Mark(string(f.Healed)), f.Healed, formatRecoveryTime(f, phases))
 	}
 }
 
-func phasesPage(b *printer, r run.Result) {
+func printPhasesMarkdown(b *printer, r run.Result) {
 	if !Measured(r) {
 		return
 	}
@@ -139,13 +139,13 @@ func phasesPage(b *printer, r run.Result) {
 	}
 	defer b.printf("\n%s.\n", note)
 	if !r.Load.PerRequest() {
-		meansPage(b, r.Phases)
+		printMeanLatenciesMarkdown(b, r.Phases)
 		return
 	}
 	b.WriteString("\n## Phases\n\n| phase | op | rate/s | p50 | p90 | p99 | p99.9 | max | n | fail | unknown | late |\n")
 	b.WriteString("|---|---|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, p := range r.Phases {
-		for _, row := range rowsOf(p) {
+		for _, row := range phaseRows(p) {
 			o := row.Ops
 			q := row.Response
 			fails := fmt.Sprint(o.Fail)
@@ -160,7 +160,7 @@ func phasesPage(b *printer, r run.Result) {
 }
 
 // truncatePage truncates a page to at most n bytes at the end of a line, and appends a note that it was truncated.
-func cut(b []byte, n int) []byte {
+func truncatePage(b []byte, n int) []byte {
 	const note = "\n(truncated; the full result is in result.json)\n"
 	if len(b) <= n {
 		return b

@@ -21,7 +21,7 @@ type Terminal struct {
 	DetailsCommand string // the command that prints the result with details; optional
 }
 
-func (t Terminal) printer() *printer { return &printer{escape: escape.Line, Terminal: t} }
+func (t Terminal) newPrinter() *printer { return &printer{escape: escape.Line, Terminal: t} }
 
 // Text prints a result in full, ending with its verdict.
 func Text(w io.Writer, r run.Result, colour bool) error {
@@ -32,21 +32,21 @@ func Text(w io.Writer, r run.Result, colour bool) error {
 // Findings prints all of a result except its verdict: faults, latency, checks, diagnosis and remedy.
 func (t Terminal) Findings(w io.Writer, r run.Result) error {
 	if !t.Details {
-		return t.fit(r).write(w)
+		return t.fitToScreen(r).write(w)
 	}
 	r = Checked(r)
-	b := t.printer()
-	resources(b, r)
-	faults(b, r)
-	loadEntries(b, r)
-	actions(b, r)
-	fixes(b, r)
-	phases(b, r)
-	clientErrors(b, r.ClientErrors)
-	testbed(b, r)
-	history(b, r)
-	expectations(b, r)
-	failedNodes(b, r.FailedNodes)
+	b := t.newPrinter()
+	printResources(b, r)
+	printFaults(b, r)
+	printLoadEntries(b, r)
+	printActions(b, r)
+	printFixes(b, r)
+	printPhases(b, r)
+	printClientErrors(b, r.ClientErrors)
+	printTestbed(b, r)
+	printHistory(b, r)
+	printExpectations(b, r)
+	printFailedNodes(b, r.FailedNodes)
 	b.WriteByte('\n')
 	b.list("Recovery", RecoveryLines(r.Recovery))
 	if why := Why(r.Diagnosis); why != "" {
@@ -54,18 +54,18 @@ func (t Terminal) Findings(w io.Writer, r run.Result) error {
 	}
 	b.list("Bottleneck", Bottleneck(r.Diagnosis))
 	if st := r.Stopped; st != nil {
-		b.field("Run", "%s (use --on-violation continue to finish the run)", stopped(st))
+		b.field("Run", "%s (use --on-violation continue to finish the run)", describeStop(st))
 	}
 	next, command := nextSteps(r)
 	if next != "" {
 		b.field("Next", "%s", next)
 	}
-	if err := b.show(w); err != nil {
+	if err := b.writeWrapped(w); err != nil {
 		return err
 	}
 	b.Reset()
-	b.verbatim("Reproduce", command)
-	b.verbatim("Report", t.Report)
+	b.verbatimField("Reproduce", command)
+	b.verbatimField("Report", t.Report)
 	return b.write(w)
 }
 
@@ -80,30 +80,30 @@ func nextSteps(r run.Result) (next, command string) {
 
 // Verdict prints a result's verdict, its notes and its reason. Commands print it last.
 func (t Terminal) Verdict(w io.Writer, r run.Result) error {
-	b := t.printer()
+	b := t.newPrinter()
 	if !t.Details {
-		(&screen{printer: b, r: r}).conclusion()
+		(&screen{printer: b, r: r}).printVerdict()
 		return b.write(w)
 	}
-	b.headline(string(r.Verdict), r.Scenario, r.ExitCode, target(r))
+	b.printHeadline(string(r.Verdict), r.Scenario, r.ExitCode, describeTarget(r))
 	for _, note := range Notes(r) {
 		b.printf("  %s\n", b.paint("33", escaped(escape.Line(note))))
 	}
 	b.printf("  %s\n", r.Why)
-	return b.show(w)
+	return b.writeWrapped(w)
 }
 
 // History prints the check of a standalone history file.
 func (t Terminal) History(w io.Writer, name string, c run.Consistency) error {
-	b := t.printer()
+	b := t.newPrinter()
 	b.printf("%s\n", path.Clean(name))
 	if c.Engine == "" && c.Checks != nil {
-		b.printf("  %s, model %s\n", counted(c.Ops, "operation"), c.Model)
+		b.printf("  %s, model %s\n", pluralize(c.Ops, "operation"), c.Model)
 	} else {
-		consistency(b, checkedHistory(c))
+		printConsistency(b, checkedHistory(c))
 	}
-	b.checks(otherChecks(run.Result{Checks: c.Checks}))
-	return b.show(w)
+	b.printChecks(otherChecks(run.Result{Checks: c.Checks}))
+	return b.writeWrapped(w)
 }
 
 // HistoryReason returns the one-line reason for the verdict of a standalone history.
@@ -121,41 +121,41 @@ func HistoryReason(c run.Consistency) string {
 	case c.Verdict == "ok" && c.Engine == "" && passed != nil:
 		return strings.Join(passed, ", ")
 	case len(c.Violations) > 0:
-		return "not linearizable: " + c.Violations[0].Label + labelled(" on ", c.Violations[0].Key)
+		return "not linearizable: " + c.Violations[0].Label + withLabel(" on ", c.Violations[0].Key)
 	case c.Verdict == "ok":
-		return "linearizable (" + counted(c.Ops, "operation") + ", " + counted(c.Keys, "key") + ")"
+		return "linearizable (" + pluralize(c.Ops, "operation") + ", " + pluralize(c.Keys, "key") + ")"
 	}
 	return cmp.Or(c.Why, c.Verdict)
 }
 
 // Conclusion prints the overall verdict of a command with its exit code, and the reason that decided it.
 func (t Terminal) Conclusion(w io.Writer, verdict, subject string, code int, reason string) error {
-	b := t.printer()
-	b.headline(verdict, subject, code, "")
+	b := t.newPrinter()
+	b.printHeadline(verdict, subject, code, "")
 	b.printf("  %s\n", reason)
-	return b.show(w)
+	return b.writeWrapped(w)
 }
 
 // Overall prints a line for each of several runs, then their overall verdict with the reason of the worst run.
 // missing is the number of runs that were not started; code is the command's exit code.
 func (t Terminal) Overall(w io.Writer, all []Outcome, missing, code int) error {
-	b := t.printer()
+	b := t.newPrinter()
 	b.WriteString("\nRuns\n")
-	outcomeLines(b, all)
-	if err := b.show(w); err != nil {
+	printOutcomes(b, all)
+	if err := b.writeWrapped(w); err != nil {
 		return err
 	}
 	worst := slices.MinFunc(all, func(x, y Outcome) int {
-		return slices.Index(order, x.word()) - slices.Index(order, y.word())
+		return slices.Index(statusOrder, x.status()) - slices.Index(statusOrder, y.status())
 	})
-	verdict := worst.word()
+	verdict := worst.status()
 	subject := Count(all)
 	reason := worst.Scenario + ": " + worst.Reason()
 	if verdict == string(run.Pass) {
 		reason = "every run passed"
 	}
 	if missing > 0 {
-		subject += "; " + counted(missing, "run") + " not started"
+		subject += "; " + pluralize(missing, "run") + " not started"
 	}
 	if verdict == string(run.Pass) && code != 0 {
 		verdict = string(run.Inconclusive)
@@ -165,7 +165,7 @@ func (t Terminal) Overall(w io.Writer, all []Outcome, missing, code int) error {
 }
 
 // printHeadline prints the first line of a verdict.
-func (p *printer) headline(verdict, subject string, code int, about string) {
-	word := p.paint("1", p.verdict(verdict, strings.ToUpper(verdict)))
-	p.printf("\n%s  %s  (exit %d)%s\n", word, subject, code, labelled("  ", about))
+func (p *printer) printHeadline(verdict, subject string, code int, about string) {
+	word := p.paint("1", p.colourByVerdict(verdict, strings.ToUpper(verdict)))
+	p.printf("\n%s  %s  (exit %d)%s\n", word, subject, code, withLabel("  ", about))
 }

@@ -10,9 +10,9 @@ import (
 	"brownout/internal/run"
 )
 
-func TestTheVerdictAndItsReasonComeLast(t *testing.T) {
-	for name, r := range results {
-		text := rendered(t, r)["text"]
+func TestTextEndsWithVerdictAndReason(t *testing.T) {
+	for name, r := range sampleResults {
+		text := renderAllFormats(t, r)["text"]
 		last := text[strings.LastIndex(text, "\n\n")+2:]
 		if !strings.HasPrefix(last, strings.ToUpper(string(r.Verdict))+"  ") || !strings.HasSuffix(last, r.Why+"\n") {
 			t.Errorf("%s ends with:\n%s", name, last)
@@ -21,7 +21,7 @@ func TestTheVerdictAndItsReasonComeLast(t *testing.T) {
 }
 
 func TestOverallEndsWithTheWorstRun(t *testing.T) {
-	pass, fail := Outcome{Scenario: "a", Result: passed()}, Outcome{Scenario: "b", Result: results["fail"]}
+	pass, fail := Outcome{Scenario: "a", Result: passingResult()}, Outcome{Scenario: "b", Result: sampleResults["fail"]}
 	for _, tt := range []struct {
 		all           []Outcome
 		missing, code int
@@ -44,10 +44,10 @@ func TestOverallEndsWithTheWorstRun(t *testing.T) {
 	}
 }
 
-func TestAWorkloadsOwnChecksAreInEveryFormat(t *testing.T) {
-	r := passed()
+func TestWorkloadChecksAppearInEveryFormat(t *testing.T) {
+	r := passingResult()
 	r.Checks = []run.Check{{Name: "set", Verdict: run.Violation, Why: "element 7 is missing"}}
-	for format, text := range rendered(t, r) {
+	for format, text := range renderAllFormats(t, r) {
 		if format != "github" && !strings.Contains(text, "element 7 is missing") {
 			t.Errorf("%s lacks the check:\n%s", format, text)
 		}

@@ -22,16 +22,18 @@ import (
 )
 
 // describeStop describes when a run was stopped early because of a violation.
-func stopped(st *run.Stopped) string {
+func describeStop(st *run.Stopped) string {
 	return fmt.Sprintf("stopped %s, %s after operation %d revealed the violation",
-		clock(st.Returned+st.StoppedIn), Duration(st.StoppedIn), st.Op)
+		formatAt(st.Returned+st.StoppedIn), Duration(st.StoppedIn), st.Op)
 }
 
-func target(r run.Result) string { return fmt.Sprintf("%s, seed %d", Cluster(r.Target), r.Seed) }
+func describeTarget(r run.Result) string {
+	return fmt.Sprintf("%s, seed %d", Cluster(r.Target), r.Seed)
+}
 
 // launcherPattern matches the names of shells, interpreters and wrappers. Such a program name does not identify the
 // store that the program starts.
-var launcher = regexp.MustCompile(
+var launcherPattern = regexp.MustCompile(
 	`^(exec|(a|ba|da|k|z)?sh|busybox|env|nice|taskset|tini|dumb-init|java|node|ruby|perl|python[\d.]*|.*\.sh)$`)
 
 // Cluster describes a target, as in "3 nodes of etcd 3.7.4".
@@ -40,20 +42,20 @@ func Cluster(t run.Target) string {
 	if name == "exec" || name == "compose" {
 		name = t.Program
 	}
-	if launcher.MatchString(name) {
+	if launcherPattern.MatchString(name) {
 		name = ""
 	}
-	return counted(t.Nodes, "node") + labelled(" of ", joined(" ", name, t.Version))
+	return pluralize(t.Nodes, "node") + withLabel(" of ", joinNonEmpty(" ", name, t.Version))
 }
 
-func expectations(b *printer, r run.Result) {
+func printExpectations(b *printer, r run.Result) {
 	if len(r.Expectations) == 0 {
 		return
 	}
 	met := 0
-	wide := 0
+	textWidth := 0
 	for _, e := range r.Expectations {
-		wide = max(wide, min(len(e.Text), 48))
+		textWidth = max(textWidth, min(len(e.Text), 48))
 		if e.Verdict == run.Pass {
 			met++
 		}
@@ -64,11 +66,11 @@ func expectations(b *printer, r run.Result) {
 		if e.Verdict == run.Pass {
 			observed = fmt.Sprintf("%-24s %s", observed, Where(e))
 		}
-		line := strings.TrimRight(fmt.Sprintf("%-*s  %s", wide, e.Text, observed), " ")
-		b.printf("  %s %s\n", b.verdict(string(e.Verdict), Mark(string(e.Verdict))), line)
+		line := strings.TrimRight(fmt.Sprintf("%-*s  %s", textWidth, e.Text, observed), " ")
+		b.printf("  %s %s\n", b.colourByVerdict(string(e.Verdict), Mark(string(e.Verdict))), line)
 		if e.Verdict != run.Pass {
 			b.printf("      %s%s%s\n",
-				b.verdict(string(e.Verdict), string(e.Verdict)), labelled(" at ", Where(e)), labelled(": ", e.Why))
+				b.colourByVerdict(string(e.Verdict), string(e.Verdict)), withLabel(" at ", Where(e)), withLabel(": ", e.Why))
 		}
 	}
 }
@@ -114,66 +116,66 @@ func Quantity(v float64, unit string) string {
 // Duration formats nanoseconds to three significant digits.
 func Duration(ns int64) string { return quantity.Time(ns) }
 
-func history(b *printer, r run.Result) {
+func printHistory(b *printer, r run.Result) {
 	b.WriteString("\nHistory\n")
 	d := r.Durability
-	if !ownChecksOnly(r) {
-		consistency(b, r.Consistency)
-		b.printf("  %s  %s\n", b.check("durable", d.Verdict), durabilityWords(d))
+	if !workloadChecksOnly(r) {
+		printConsistency(b, r.Consistency)
+		b.printf("  %s  %s\n", b.formatCheck("durable", d.Verdict), describeDurability(d))
 	}
 	if len(d.Lost) > 0 {
-		b.printf("      %s\n", joined(": ", LossCount(d), strings.Join(LossGroups(d), "; ")))
+		b.printf("      %s\n", joinNonEmpty(": ", LossCount(d), strings.Join(LossGroups(d), "; ")))
 	}
 	for i, l := range d.Lost {
-		if i == shown {
-			b.printf("      and %d more\n", len(d.Lost)+d.Unlisted-shown)
+		if i == maxListed {
+			b.printf("      and %d more\n", len(d.Lost)+d.Unlisted-maxListed)
 			break
 		}
 		b.printf("      lost: %s\n", l.Text)
 	}
-	b.checks(otherChecks(r))
+	b.printChecks(otherChecks(r))
 }
 
-func (b *printer) checks(all []check) {
+func (b *printer) printChecks(all []checkResult) {
 	for _, c := range all {
-		b.printf("  %s  %s\n", b.check(c.what, c.verdict), c.why)
-		b.quote(c.output)
+		b.printf("  %s  %s\n", b.formatCheck(c.name, c.verdict), c.why)
+		b.printQuoted(c.output)
 	}
 }
 
-// ownChecksOnly reports whether the workload's own checks replace linearizability and durability.
-func ownChecksOnly(r run.Result) bool {
+// workloadChecksOnly reports whether the workload's own checks replace linearizability and durability.
+func workloadChecksOnly(r run.Result) bool {
 	return r.Checks != nil && r.Consistency.Engine == "" && r.Load.Keyed()
 }
 
 // A checkResult is the verdict of one check, with its reason and the output of its command.
-type check struct {
-	what, verdict, why string
+type checkResult struct {
+	name, verdict, why string
 	output             []string
 }
 
 // otherChecks returns the checks other than linearizability and durability: the replicas and progress checks if they
 // have something to report, and the workload's own checks.
-func otherChecks(r run.Result) []check {
-	all := []check{
-		{what: "replicas", verdict: r.Replicas.Verdict, why: r.Replicas.Why},
-		{what: "progress", verdict: r.Progress.Verdict, why: r.Progress.Why},
+func otherChecks(r run.Result) []checkResult {
+	all := []checkResult{
+		{name: "replicas", verdict: r.Replicas.Verdict, why: r.Replicas.Why},
+		{name: "progress", verdict: r.Progress.Verdict, why: r.Progress.Why},
 	}
-	all = slices.DeleteFunc(all, func(c check) bool { return c.why == "" })
+	all = slices.DeleteFunc(all, func(c checkResult) bool { return c.why == "" })
 	for _, c := range r.Checks {
 		why := c.Why
 		if c.Strongest != "" {
-			why = joined("; ", why, strongestNote(c))
+			why = joinNonEmpty("; ", why, strongestLevelNote(c))
 		} else if c.Verdict == run.Pass && !strings.HasPrefix(why, fmt.Sprint(c.Evidence.N, " ")) {
 			why += c.Evidence.Note()
 		}
-		all = append(all, check{c.Name, string(c.Verdict), cmp.Or(c.Brief, why), c.Output})
+		all = append(all, checkResult{c.Name, string(c.Verdict), cmp.Or(c.Brief, why), c.Output})
 	}
 	return all
 }
 
 // checkDetails joins a check's statistics and its reason. For a check that was skipped, it returns only the reason.
-func details(verdict, numbers, why string) string {
+func checkDetails(verdict, numbers, why string) string {
 	switch {
 	case verdict == run.NotChecked:
 		return why
@@ -183,55 +185,55 @@ func details(verdict, numbers, why string) string {
 	return numbers + "; " + why
 }
 
-func durabilityWords(d run.Durability) string {
-	return details(d.Verdict, counted(d.Acknowledged, "acknowledged write"), d.Why)
+func describeDurability(d run.Durability) string {
+	return checkDetails(d.Verdict, pluralize(d.Acknowledged, "acknowledged write"), d.Why)
 }
 
 // maxListed is the maximum number of conflicts, and of lost writes, that terminal output lists.
-const shown = 5
+const maxListed = 5
 
-func consistency(b *printer, c run.Consistency) {
-	numbers := counted(c.Ops, "operation") + ", " + counted(c.Keys, "key")
+func printConsistency(b *printer, c run.Consistency) {
+	numbers := pluralize(c.Ops, "operation") + ", " + pluralize(c.Keys, "key")
 	if b.Details {
 		numbers += fmt.Sprintf(", model %s, engine %s, %s CPU time", c.Model, c.Engine, Duration(c.CPU))
 	}
 	if c.Verdict == "ok" {
 		numbers += c.Evidence.Note()
 	}
-	b.printf("  %s  %s\n", b.check("linearizable", c.Verdict), details(c.Verdict, numbers, c.Why))
+	b.printf("  %s  %s\n", b.formatCheck("linearizable", c.Verdict), checkDetails(c.Verdict, numbers, c.Why))
 	if n := c.Counts; n.Unknown+n.Reads+n.Writes > 0 {
 		b.printf("      %s, %s, %d with unknown outcome (%.2g %%)\n",
-			counted(n.Reads, "read"), counted(n.Writes, "acknowledged write"), n.Unknown, n.UnknownShare*100)
+			pluralize(n.Reads, "read"), pluralize(n.Writes, "acknowledged write"), n.Unknown, n.UnknownShare*100)
 	}
 	if c.NilReads > 0 {
 		b.printf("      ignored: %s of nil; they constrain nothing in Knossos' histories, and "+
-			"--init nil includes them\n", counted(c.NilReads, "read"))
+			"--init nil includes them\n", pluralize(c.NilReads, "read"))
 	}
 	if c.OldReads > 0 {
-		b.printf("      ignored: %s of old revisions\n", counted(c.OldReads, "read"))
+		b.printf("      ignored: %s of old revisions\n", pluralize(c.OldReads, "read"))
 	}
-	listed := c.Violations[:min(len(c.Violations), shown)]
+	listed := c.Violations[:min(len(c.Violations), maxListed)]
 	if !b.Details {
 		listed = listed[:min(len(listed), 1)]
 	}
-	said := map[string]bool{}
+	printed := map[string]bool{}
 	for _, v := range listed {
 		b.printf("      %s: %s\n", v.Label, v.Text)
 		for _, line := range v.Context {
-			if !said[line] {
+			if !printed[line] {
 				b.printf("        %s\n", line)
 			}
-			said[line] = true
+			printed[line] = true
 		}
 	}
 	if all := max(c.Conflicts, len(c.Violations)); all > len(listed) {
 		b.printf("      (%d of %d conflicts shown)\n", len(listed), all)
 	}
-	levels(b, c.Levels)
+	printLevels(b, c.Levels)
 }
 
 // printLevels prints the stale reads and the session guarantees of each read mode.
-func levels(b *printer, all []run.Level) {
+func printLevels(b *printer, all []run.Level) {
 	for _, l := range all {
 		b.printf("      %d reads (%s): %d stale", l.Reads, l.Mode, l.Stale)
 		if l.Stale > 0 {
@@ -254,7 +256,7 @@ func levels(b *printer, all []run.Level) {
 }
 
 // printFailedNodes prints each node that failed, and the end of the first failed node's log.
-func failedNodes(b *printer, nodes []run.FailedNode) {
+func printFailedNodes(b *printer, nodes []run.FailedNode) {
 	for i, n := range nodes {
 		b.printf("\nNode %s  %s\n", n.Node, n.State)
 		if n.FirstError != "" {
@@ -264,7 +266,7 @@ func failedNodes(b *printer, nodes []run.FailedNode) {
 			b.printf("  log: %s\n", n.Log)
 		}
 		if i == 0 {
-			for _, line := range n.LogTail[max(len(n.LogTail)-shownLog, 0):] {
+			for _, line := range n.LogTail[max(len(n.LogTail)-maxLogLines, 0):] {
 				b.printf("  | %s\n", line)
 			}
 		}
@@ -272,14 +274,14 @@ func failedNodes(b *printer, nodes []run.FailedNode) {
 }
 
 // maxLogLines is the maximum number of lines of a node's log that terminal output shows.
-const shownLog = 10
+const maxLogLines = 10
 
-func faults(b *printer, r run.Result) {
+func printFaults(b *printer, r run.Result) {
 	if len(r.Faults) == 0 {
 		return
 	}
 	b.WriteString("\nFaults\n")
-	repetitions(b, r.Faults, func(f run.Fault) repetition {
+	printWithRepetitions(b, r.Faults, func(f run.Fault) repetition {
 		return repetition{f.ID, f.ID + " " + f.Kind, f.Bit == run.BitYes && f.Healed == run.HealedYes, Injected(f), f.Recovery}
 	}, func(f run.Fault) {
 		if t := f.Trigger; t != nil && t.At == 0 {
@@ -290,13 +292,13 @@ func faults(b *printer, r run.Result) {
 			return
 		}
 		if !Injected(f) {
-			b.printf("  %s %s  not injected\n      requested %s; %s\n", f.ID, f.Kind, params(f.Requested), f.Why)
+			b.printf("  %s %s  not injected\n      requested %s; %s\n", f.ID, f.Kind, paramsOrNothing(f.Requested), f.Why)
 			return
 		}
-		b.printf("  %s %s%s %s for %s%s\n", f.ID, f.Kind, labelled(" on ", someNodes(f.Nodes)),
-			joined(" ", clock(f.Start), ScenarioTime(f)), Duration(f.End-f.Start), labelled(": ", Params(f.Requested)))
+		b.printf("  %s %s%s %s for %s%s\n", f.ID, f.Kind, withLabel(" on ", abbreviateNodes(f.Nodes)),
+			joinNonEmpty(" ", formatAt(f.Start), ScenarioTime(f)), Duration(f.End-f.Start), withLabel(": ", Params(f.Requested)))
 		b.printf("      %s  %s  latency recovery time: %s\n",
-			b.marked(string(f.Bit), Effect(f.Bit)), b.marked(string(f.Healed), Heal(f.Healed)), recovery(f, r.Phases))
+			b.withMark(string(f.Bit), Effect(f.Bit)), b.withMark(string(f.Healed), Heal(f.Healed)), formatRecoveryTime(f, r.Phases))
 		if f.Restart > 0 {
 			b.printf("      time to restart: %s from the start of the process until it was ready\n", Duration(f.Restart))
 		}
@@ -306,7 +308,7 @@ func faults(b *printer, r run.Result) {
 		if f.Why != "" {
 			b.printf("      %s\n", f.Why)
 		}
-		b.printf("      measured %s%s\n", params(f.Measured), labelled("; provider ", f.Provider))
+		b.printf("      measured %s%s\n", paramsOrNothing(f.Measured), withLabel("; provider ", f.Provider))
 		if f.Overlap > 0 && f.Answered == 0 {
 			b.printf("      none of the %d operations in flight completed while the fault was active\n", f.Overlap)
 		}
@@ -318,7 +320,7 @@ func faults(b *printer, r run.Result) {
 
 // formatRecoveryTime returns the time from healing a fault until latency was back at the baseline, or the reason why
 // there is no such time.
-func recovery(f run.Fault, phases []run.Phase) string {
+func formatRecoveryTime(f run.Fault, phases []run.Phase) string {
 	switch {
 	case f.NotBack:
 		return "the store did not recover"
@@ -331,7 +333,7 @@ func recovery(f run.Fault, phases []run.Phase) string {
 }
 
 // formatAt formats a time since the start of the run, with the prefix "at ".
-func clock(ns int64) string { return "at " + quantity.At(ns) }
+func formatAt(ns int64) string { return "at " + quantity.At(ns) }
 
 // Params formats a fault's parameters or measurements with their units: "add 20ms, op fsync".
 func Params(p map[string]any) string {
@@ -343,33 +345,33 @@ func Params(p map[string]any) string {
 }
 
 // A latencyRow is one named row of a latency table.
-type row struct {
+type latencyRow struct {
 	name string
 	run.Ops
 }
 
 // maxShardRows is the maximum number of shards that get a row in the latency table. result.json has all shards.
-const shownShards = 8
+const maxShardRows = 8
 
 // phaseRows returns the latency rows of a phase: one for each kind of operation, one for all operations, and one for
 // each of the first maxShardRows shards.
-func rowsOf(p run.Phase) (rows []row) {
+func phaseRows(p run.Phase) (rows []latencyRow) {
 	for _, k := range slices.Sorted(maps.Keys(p.Ops)) {
 		if k != "all" && k != string(hist.ToolRequest) && k != string(hist.IntervalMean) {
-			rows = append(rows, row{k, p.Ops[k]})
+			rows = append(rows, latencyRow{k, p.Ops[k]})
 		}
 	}
 	if o, ok := p.Ops["all"]; ok {
-		rows = append(rows, row{"all", o})
+		rows = append(rows, latencyRow{"all", o})
 	}
-	for i, o := range p.Shards[:min(len(p.Shards), shownShards)] {
-		rows = append(rows, row{fmt.Sprint("shard ", i), o})
+	for i, o := range p.Shards[:min(len(p.Shards), maxShardRows)] {
+		rows = append(rows, latencyRow{fmt.Sprint("shard ", i), o})
 	}
 	return rows
 }
 
 // printPhases prints the latency of each phase by operation and shard, and the latency during each timeline entry.
-func phases(b *printer, r run.Result) {
+func printPhases(b *printer, r run.Result) {
 	if !Measured(r) {
 		return
 	}
@@ -377,35 +379,35 @@ func phases(b *printer, r run.Result) {
 		defer b.printf("  source: %s\n", origin)
 	}
 	if !r.Load.PerRequest() {
-		means(b, r.Phases)
+		printMeanLatencies(b, r.Phases)
 		return
 	}
-	var rows []row
+	var rows []latencyRow
 	for _, p := range r.Phases {
-		for _, of := range rowsOf(p) {
-			if of.Response.N > 0 || of.name == "all" {
-				rows = append(rows, row{fmt.Sprintf("  %-8s %s", p.Name, of.name), of.Ops})
+		for _, phaseRow := range phaseRows(p) {
+			if phaseRow.Response.N > 0 || phaseRow.name == "all" {
+				rows = append(rows, latencyRow{fmt.Sprintf("  %-8s %s", p.Name, phaseRow.name), phaseRow.Ops})
 			}
 		}
 	}
 	for _, p := range r.Periods {
-		rows = append(rows, row{fmt.Sprintf("  %-8s all", p.ID), p.Ops})
+		rows = append(rows, latencyRow{fmt.Sprintf("  %-8s all", p.ID), p.Ops})
 	}
-	wide := 19
+	nameWidth := 19
 	for _, row := range rows {
-		wide = max(wide, columns(row.name))
+		nameWidth = max(nameWidth, visibleWidth(row.name))
 	}
 	const format = "%-*s %7v %8s %8s %8s %8v %6v %7v\n"
-	b.printf("\n"+format, wide, "Latency", "rate/s", "p50", "p99", "max", "n", "fail", "unknown")
+	b.printf("\n"+format, nameWidth, "Latency", "rate/s", "p50", "p99", "max", "n", "fail", "unknown")
 	for _, row := range rows {
 		q := row.Response
-		b.printf(format, wide, row.name, int64(math.Round(row.Rate)), Duration(q.P50), Duration(q.P99), Duration(q.Max),
+		b.printf(format, nameWidth, row.name, int64(math.Round(row.Rate)), Duration(q.P50), Duration(q.P99), Duration(q.Max),
 			q.N, row.Fail, row.Unknown)
 	}
 	for _, p := range r.Phases {
 		if n := p.Ops["all"].Late; n > 0 {
 			b.printf("  late in %s: %s succeeded after the timeout, which counts as an error\n", p.Name,
-				counted(int(n), "operation"))
+				pluralize(int(n), "operation"))
 		}
 	}
 	if r.Load.Tool == nil {
@@ -414,25 +416,25 @@ func phases(b *printer, r run.Result) {
 }
 
 // printClientErrors prints the most frequent client errors.
-func clientErrors(b *printer, all []run.ClientError) {
+func printClientErrors(b *printer, all []run.ClientError) {
 	for _, e := range all {
-		b.printf("  client error, %s: %s (%s)\n", counted(int(e.Count), "time"), shorten(e.Text, 200), e.Outcome)
+		b.printf("  client error, %s: %s (%s)\n", pluralize(int(e.Count), "time"), shorten(e.Text, 200), e.Outcome)
 	}
 }
 
 // paramsOrNothing is [Params], but returns "nothing" for an empty map.
-func params(p map[string]any) string { return cmp.Or(Params(p), "nothing") }
+func paramsOrNothing(p map[string]any) string { return cmp.Or(Params(p), "nothing") }
 
 // shorten collapses the white space in s, truncates it to maxRunes characters, and appends "..." if it was longer.
-func shorten(s string, most int) string {
+func shorten(s string, maxRunes int) string {
 	s = strings.Join(strings.Fields(s), " ")
-	if r := []rune(s); len(r) > most {
-		return string(r[:most]) + "..."
+	if r := []rune(s); len(r) > maxRunes {
+		return string(r[:maxRunes]) + "..."
 	}
 	return s
 }
 
-func loadWords(l run.Load) string {
+func describeLoad(l run.Load) string {
 	if l.Tool != nil {
 		return ToolWords(*l.Tool)
 	}
@@ -450,7 +452,7 @@ func loadWords(l run.Load) string {
 	return words
 }
 
-func hostWords(h run.Noise) string {
+func describeHost(h run.Noise) string {
 	words := fmt.Sprintf("other programs used up to %.0f %% CPU", h.ForeignCPU*100)
 	if h.TestbedCPU > 0 {
 		words += fmt.Sprintf(", brownout %.0f %%", h.TestbedCPU*100)
@@ -468,55 +470,55 @@ func hostWords(h run.Noise) string {
 }
 
 // printTestbed prints the health of the load generator, the host and the link emulator.
-func testbed(b *printer, r run.Result) {
+func printTestbed(b *printer, r run.Result) {
 	b.WriteString("\nTestbed\n")
 	line := func(what, verdict, numbers, why string) {
 		if verdict != run.NotChecked && why != "" {
-			b.printf("  %s  %s\n      %s\n", b.check(what, verdict), numbers, why)
+			b.printf("  %s  %s\n      %s\n", b.formatCheck(what, verdict), numbers, why)
 		} else {
-			b.printf("  %s  %s\n", b.check(what, verdict), details(verdict, numbers, why))
+			b.printf("  %s  %s\n", b.formatCheck(what, verdict), checkDetails(verdict, numbers, why))
 		}
 	}
-	line("load", r.Load.Verdict, loadWords(r.Load), r.Load.Why)
-	b.quote(r.Load.Output)
-	line("host", r.Host.Noise, hostWords(r.Host), r.Host.Why)
-	if r.Wire.LatenessMax > lateFlag.Nanoseconds() || r.Wire.Lost > 0 {
-		b.printf("  ! link emulator (wire): %s\n", wireWords(r.Wire))
+	line("load", r.Load.Verdict, describeLoad(r.Load), r.Load.Why)
+	b.printQuoted(r.Load.Output)
+	line("host", r.Host.Noise, describeHost(r.Host), r.Host.Why)
+	if r.Wire.LatenessMax > lateDeliveryThreshold.Nanoseconds() || r.Wire.Lost > 0 {
+		b.printf("  ! link emulator (wire): %s\n", describeLinkEmulator(r.Wire))
 	} else if r.Wire.Frames > 0 {
-		b.printf("    link emulator (wire): %s\n", wireWords(r.Wire))
+		b.printf("    link emulator (wire): %s\n", describeLinkEmulator(r.Wire))
 	}
 	if o := r.Overhead; o != nil {
 		b.printf("    overhead: %s\n      %s\n", OverheadWords(*o), OverheadParts(*o))
 	}
 	if r.Downstream != nil {
-		b.printf("    cache: %s\n", downstreamWords(*r.Downstream))
+		b.printf("    cache: %s\n", describeDownstream(*r.Downstream))
 	}
 	if Measured(r) {
 		b.printf("    leader changes: %d\n", r.LeaderChanges)
 	}
-	for _, left := range r.Cleanup.Residue {
-		b.printf("    cleanup not confirmed: %s\n", left)
+	for _, residue := range r.Cleanup.Residue {
+		b.printf("    cleanup not confirmed: %s\n", residue)
 	}
 }
 
 // lateDeliveryThreshold is the delivery lag of a single packet above which a report flags the link emulator.
-const lateFlag = 5 * time.Millisecond
+const lateDeliveryThreshold = 5 * time.Millisecond
 
 // describeDownstream summarizes the write-throughs to the downstream cache: their number, wait times and failures.
-func downstreamWords(d run.Downstream) string {
+func describeDownstream(d run.Downstream) string {
 	return fmt.Sprintf("%d write-throughs, wait mean %s, max %s; %d failed (%d on a full queue); %d "+
 		"timeouts, %d retries",
 		d.Writes, Duration(d.WaitMean), Duration(d.WaitMax), d.Failed, d.Dropped, d.Late, d.Retried)
 }
 
 // describeLinkEmulator summarizes the link emulator's accuracy: its delivery lag and the packets that it dropped.
-func wireWords(w run.Wire) string {
+func describeLinkEmulator(w run.Wire) string {
 	s := fmt.Sprintf("%d packets delayed, delivery lag p99 %s", w.Frames, Duration(w.LatenessP99))
 	if w.LatenessMax > 0 {
 		s += fmt.Sprintf(", max %s", Duration(w.LatenessMax))
 	}
-	if w.LatenessMax > lateFlag.Nanoseconds() {
-		s += fmt.Sprintf(" (above %s)", Duration(lateFlag.Nanoseconds()))
+	if w.LatenessMax > lateDeliveryThreshold.Nanoseconds() {
+		s += fmt.Sprintf(" (above %s)", Duration(lateDeliveryThreshold.Nanoseconds()))
 	}
 	if w.Lost > 0 {
 		s += fmt.Sprintf("; overloaded, dropped %d", w.Lost)

@@ -20,7 +20,7 @@ func Summarized(r run.Result) bool {
 func ToolWords(t run.Tool) string {
 	words := shorten(strings.Join(strings.Fields(t.Command), " "), 100)
 	if t.Restarts > 0 {
-		words += fmt.Sprintf("; %s, %d after a failure", counted(t.Restarts, "restart"), t.Failures)
+		words += fmt.Sprintf("; %s, %d after a failure", pluralize(t.Restarts, "restart"), t.Failures)
 	}
 	if t.Dropped > 0 {
 		words += fmt.Sprintf("; %d packets not captured", t.Dropped)
@@ -29,19 +29,19 @@ func ToolWords(t run.Tool) string {
 }
 
 // printQuoted prints lines of a command's output, each prefixed with "|".
-func (b *printer) quote(lines []string) {
+func (b *printer) printQuoted(lines []string) {
 	for _, line := range lines {
 		b.printf("      | %s\n", line)
 	}
 }
 
-func outputBlock(b *printer, lines []string) {
+func printOutputMarkdown(b *printer, lines []string) {
 	if len(lines) > 0 {
 		b.WriteString("\n" + escape.MarkdownBlock(strings.Join(lines, "\n")) + "\n")
 	}
 }
 
-func meanOf(o run.Ops) string {
+func formatMeanLatency(o run.Ops) string {
 	if o.OK+o.Unknown == 0 {
 		return "unknown"
 	}
@@ -49,20 +49,20 @@ func meanOf(o run.Ops) string {
 }
 
 // printMeanLatencies prints the latency table for a load that reports only mean latencies.
-func means(b *printer, phases []run.Phase) {
+func printMeanLatencies(b *printer, phases []run.Phase) {
 	const format = "%-19s %7v %8s %8v %7v\n"
 	b.printf("\n"+format, "Latency", "rate/s", "mean", "n", "errors")
 	for _, p := range phases {
 		o := p.Ops["all"]
-		b.printf(format, "  "+p.Name, int64(o.Rate+0.5), meanOf(o), o.OK+o.Unknown, o.Unknown)
+		b.printf(format, "  "+p.Name, int64(o.Rate+0.5), formatMeanLatency(o), o.OK+o.Unknown, o.Unknown)
 	}
 }
 
-func meansPage(b *printer, phases []run.Phase) {
+func printMeanLatenciesMarkdown(b *printer, phases []run.Phase) {
 	b.WriteString("\n## Phases\n\n| phase | rate/s | mean | n | errors |\n|---|---|---|---|---|\n")
 	for _, p := range phases {
 		o := p.Ops["all"]
-		b.printf("| %s | %.0f | %s | %d | %d |\n", p.Name, o.Rate, meanOf(o), o.OK+o.Unknown, o.Unknown)
+		b.printf("| %s | %.0f | %s | %d | %d |\n", p.Name, o.Rate, formatMeanLatency(o), o.OK+o.Unknown, o.Unknown)
 	}
 }
 
@@ -82,7 +82,7 @@ func toolLines(t *plan.Tool) []string {
 func checkLines(checks []plan.Check) (out []string) {
 	for _, c := range checks {
 		out = append(out, fmt.Sprintf("%s%s, timeout %s: %s",
-			c.Name, labelled(" on ", c.On), quantity.Duration(c.Timeout), ShellWords(c.Command...)))
+			c.Name, withLabel(" on ", c.On), quantity.Duration(c.Timeout), ShellWords(c.Command...)))
 	}
 	return out
 }

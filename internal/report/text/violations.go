@@ -20,7 +20,7 @@ import (
 )
 
 // maxDrawnConflicts is the maximum number of conflicts for which files are written.
-const maxPictures = 10
+const maxDrawnConflicts = 10
 
 // Violations writes three files into dir for each of a history's first conflicts: N.json (the conflicting operations),
 // N.svg (their timeline, with nodes and active faults) and N.html (a page with its diagram). It removes the files of
@@ -33,18 +33,18 @@ func Violations(dir string, c run.Consistency, faults []run.Fault) error {
 func writeViolations(dir string, r run.Result) error {
 	c := r.Consistency
 	all := Conflicts(r)
-	if err := clear(dir); err != nil {
+	if err := removeOldDiagrams(dir); err != nil {
 		return err
 	}
 	if len(all) == 0 {
 		return nil
 	}
-	say := foreign.Words{Format: foreign.Format(c.Format), Model: foreign.Model(c.Model)}
+	terms := foreign.Words{Format: foreign.Format(c.Format), Model: foreign.Model(c.Model)}
 	if err := owner.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	for i, v := range all[:min(len(all), maxPictures)] {
-		core, err := coreOf(&v)
+	for i, v := range all[:min(len(all), maxDrawnConflicts)] {
+		core, err := decodeCoreOps(&v)
 		if err != nil {
 			return err
 		}
@@ -55,15 +55,15 @@ func writeViolations(dir string, r run.Result) error {
 		if err := enc.Encode(v); err != nil {
 			return err
 		}
-		diagram, _ := NewDiagram(v, r.Faults, say) // cannot fail: the operations were decoded above
-		page, err := diagram.page(r.Run)
+		diagram, _ := NewDiagram(v, r.Faults, terms) // cannot fail: the operations were decoded above
+		page, err := diagram.renderPage(r.Run)
 		if err != nil {
 			return err
 		}
 		for _, f := range []struct { // N.json comes first, because removeOldDiagrams recognizes brownout's files by it
 			ext  string
 			text []byte
-		}{{".json", doc.Bytes()}, {".svg", timeline(&v, core, r.Faults, say)}, {".html", page}} {
+		}{{".json", doc.Bytes()}, {".svg", drawTimeline(&v, core, r.Faults, terms)}, {".html", page}} {
 			if f.ext == ".svg" && len(core) == 0 {
 				continue
 			}
@@ -77,12 +77,12 @@ func writeViolations(dir string, r run.Result) error {
 
 // removeOldDiagrams removes the files that an earlier call of writeViolations wrote into dir. It returns an error if a
 // file has one of those names but was not written by brownout.
-func clear(dir string) error {
-	for n := range maxPictures {
+func removeOldDiagrams(dir string) error {
+	for n := range maxDrawnConflicts {
 		base := filepath.Join(dir, fmt.Sprint(n+1))
 		doc, err := fs.ReadFile(run.FS(dir), filepath.Base(base)+".json")
 		var old run.Conflict
-		ours := err == nil && json.Unmarshal(doc, &old) == nil && old.Label != "" && len(old.Core)+len(old.Text) > 0
+		writtenByBrownout := err == nil && json.Unmarshal(doc, &old) == nil && old.Label != "" && len(old.Core)+len(old.Text) > 0
 		// N.json goes last, because it identifies the files as brownout's
 		for _, ext := range []string{".svg", ".html", ".json"} {
 			if _, err := os.Lstat(base + ext); errors.Is(err, fs.ErrNotExist) {
@@ -90,7 +90,7 @@ func clear(dir string) error {
 			} else if err != nil {
 				return err
 			}
-			if !ours {
+			if !writtenByBrownout {
 				return fmt.Errorf("%s%s exists and was not written by brownout: use another directory, "+
 					"or move the file", base, ext)
 			}
@@ -103,7 +103,7 @@ func clear(dir string) error {
 }
 
 // decodeCoreOps decodes a conflict's core: the conflicting operations and the writes whose values they read.
-func coreOf(v *run.Conflict) ([]hist.Op, error) {
+func decodeCoreOps(v *run.Conflict) ([]hist.Op, error) {
 	core := make([]hist.Op, 0, len(v.Core))
 	for _, raw := range v.Core {
 		o, err := hist.DecodeCore(raw)
@@ -128,14 +128,14 @@ const (
 
 // An opBar is the position and label of one operation in an SVG timeline. The label is inside the bar, or to its right
 // if it does not fit.
-type bar struct {
-	left, right, y, at float64
-	text               string
+type opBar struct {
+	left, right, y, textX float64
+	text                  string
 }
 
 // drawTimeline returns an SVG image of a conflict. It draws the operations as bars over time, with the active faults
 // behind them and the explanation below. The bar of an operation with an unknown outcome extends to the right edge.
-func timeline(v *run.Conflict, core []hist.Op, faults []run.Fault, say foreign.Words) []byte {
+func drawTimeline(v *run.Conflict, core []hist.Op, faults []run.Fault, terms foreign.Words) []byte {
 	from, to := v.At, v.At
 	first := v.At // earliest call of a client; excludes the initial value, which has no real time
 	for i := range core {
@@ -153,35 +153,35 @@ func timeline(v *run.Conflict, core []hist.Op, faults []run.Fault, say foreign.W
 	x := func(t int64) float64 {
 		return leftMargin + barsWidth*float64(min(max(t, from), to)-from)/float64(to-from)
 	}
-	story := told(v)
+	explanation := explanationLines(v)
 	var shown []run.Fault
 	for _, f := range faults {
 		if f.End != 0 && f.Start <= to && f.End >= from {
 			shown = append(shown, f)
 		}
 	}
-	below := rowHeight*(len(core)+1) + 14*len(shown) + 24 // y coordinate of the time labels
-	height := below + lineHeight*(len(story)+len(legend)) + 16
+	axisY := rowHeight*(len(core)+1) + 14*len(shown) + 24 // y coordinate of the time labels
+	height := axisY + lineHeight*(len(explanation)+len(timelineLegend)) + 16
 	top := rowHeight + 14*len(shown) + 6
-	bars := make([]bar, len(core))
-	wide := leftMargin + barsWidth + 20.0
+	bars := make([]opBar, len(core))
+	width := leftMargin + barsWidth + 20.0
 	for i := range core {
 		o := &core[i]
 		end := x(o.Return)
 		if o.Outcome != hist.OK {
 			end = x(to)
 		}
-		r := bar{left: x(o.Call), right: max(end, x(o.Call)+2), y: float64(top + rowHeight*i + (rowHeight-8)/2), text: what(say, o)}
-		r.at = r.left + 4
-		if size := letterWidth * float64(utf8.RuneCountInString(r.text)); r.at+size > r.right {
-			r.at = r.right + 6
-			wide = max(wide, r.at+size+8)
+		r := opBar{left: x(o.Call), right: max(end, x(o.Call)+2), y: float64(top + rowHeight*i + (rowHeight-8)/2), text: opLabel(terms, o)}
+		r.textX = r.left + 4
+		if size := letterWidth * float64(utf8.RuneCountInString(r.text)); r.textX+size > r.right {
+			r.textX = r.right + 6
+			width = max(width, r.textX+size+8)
 		}
 		bars[i] = r
 	}
 	var b bytes.Buffer
-	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" width="%.0f" height="%d" font-family="monospace" font-size="12">`+"\n", wide, height)
-	for id, colour := range []string{orderStroke, foundStroke} { // define an arrowhead in each arrow colour
+	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" width="%.0f" height="%d" font-family="monospace" font-size="12">`+"\n", width, height)
+	for id, colour := range []string{orderStroke, readsFromStroke} { // define an arrowhead in each arrow colour
 		fmt.Fprintf(&b, `<defs><marker id="head%d" viewBox="0 0 8 8" refX="8" refY="4" markerWidth="8" markerHeight="8" orient="auto"><path d="M0,0 L8,4 L0,8 z" fill="%s"/></marker></defs>`+"\n", id, colour)
 	}
 	fmt.Fprintf(&b, `<rect width="100%%" height="100%%" fill="#fff"/><text x="20" y="16" font-weight="bold">%s</text>`+"\n",
@@ -189,7 +189,7 @@ func timeline(v *run.Conflict, core []hist.Op, faults []run.Fault, say foreign.W
 	y := rowHeight
 	for _, f := range shown {
 		fmt.Fprintf(&b, `<rect x="%.1f" y="%d" width="%.1f" height="%d" fill="#fbe3e0"><title>%s</title></rect>`+"\n",
-			x(f.Start), y, max(x(f.End)-x(f.Start), 1), below-16-y, escape.HTML(f.ID+" "+f.Kind))
+			x(f.Start), y, max(x(f.End)-x(f.Start), 1), axisY-16-y, escape.HTML(f.ID+" "+f.Kind))
 		fmt.Fprintf(&b, `<text x="%.1f" y="%d" fill="#a33">%s</text>`+"\n",
 			x(f.Start)+3, y+14, escape.HTML(f.ID+" "+f.Kind+" on "+fmt.Sprint(f.Nodes)))
 		y += 14
@@ -208,30 +208,30 @@ func timeline(v *run.Conflict, core []hist.Op, faults []run.Fault, say foreign.W
 			fill = conflictFill
 		}
 		fmt.Fprintf(&b, `<text x="%d" y="%.0f" text-anchor="end" fill="#333">%s</text>`+"\n",
-			leftMargin-8, y+13, escape.HTML(say.Client(o.Client)))
+			leftMargin-8, y+13, escape.HTML(terms.Client(o.Client)))
 		fmt.Fprintf(&b, `<rect x="%.1f" y="%.0f" width="%.1f" height="%d" rx="2" fill="%s" stroke="#333"%s><title>%s</title></rect>`+"\n",
-			r.left, y, r.right-r.left, rowHeight-8, fill, style, escape.HTML(span(v, o, say)))
+			r.left, y, r.right-r.left, rowHeight-8, fill, style, escape.HTML(opTooltip(v, o, terms)))
 		halo := ""
-		if r.at > r.right {
+		if r.textX > r.right {
 			halo = ` stroke="#fff" stroke-width="4" paint-order="stroke"`
 		}
-		fmt.Fprintf(&b, `<text x="%.1f" y="%.0f"%s>%s</text>`+"\n", r.at, y+13, halo, escape.HTML(r.text))
+		fmt.Fprintf(&b, `<text x="%.1f" y="%.0f"%s>%s</text>`+"\n", r.textX, y+13, halo, escape.HTML(r.text))
 	}
-	fmt.Fprintf(&b, `<text x="%.1f" y="%d">%s</text><text x="%.1f" y="%d" text-anchor="end">%s</text>`+"\n", x(first), below, when(v, first), x(last), below, when(v, last))
-	for i, l := range legend {
-		at := below + lineHeight*(i+1)
+	fmt.Fprintf(&b, `<text x="%.1f" y="%d">%s</text><text x="%.1f" y="%d" text-anchor="end">%s</text>`+"\n", x(first), axisY, formatConflictTime(v, first), x(last), axisY, formatConflictTime(v, last))
+	for i, l := range timelineLegend {
+		at := axisY + lineHeight*(i+1)
 		fmt.Fprintf(&b, l.sign+`<text x="66" y="%d" fill="#333">%s</text>`+"\n", at-4, at, l.text)
 	}
-	for i, line := range story {
+	for i, line := range explanation {
 		fmt.Fprintf(&b, `<text x="20" y="%d" fill="#333" xml:space="preserve">%s</text>`+"\n",
-			below+lineHeight*(i+1+len(legend))+6, escape.HTML(line))
+			axisY+lineHeight*(i+1+len(timelineLegend))+6, escape.HTML(line))
 	}
 	b.WriteString("</svg>\n")
 	return b.Bytes()
 }
 
 // explanationLines returns the explanation of a conflict, wrapped to fit below its timeline.
-func told(v *run.Conflict) (lines []string) {
+func explanationLines(v *run.Conflict) (lines []string) {
 	for _, text := range slices.Concat([]string{v.Text}, v.Arrows, v.Context, []string{v.Again}) {
 		line := ""
 		sep := ""
@@ -252,15 +252,15 @@ func told(v *run.Conflict) (lines []string) {
 }
 
 // opTooltip returns the tooltip of an operation's bar: its id, client, times and outcome.
-func span(v *run.Conflict, o *hist.Op, say foreign.Words) string {
+func opTooltip(v *run.Conflict, o *hist.Op, terms foreign.Words) string {
 	if o.Client < 0 {
 		return "initial value"
 	}
-	return fmt.Sprintf("operation %d of %s, %s to %s, %s", o.ID, say.Client(o.Client), when(v, o.Call), when(v, o.Return), o.Outcome)
+	return fmt.Sprintf("operation %d of %s, %s to %s, %s", o.ID, terms.Client(o.Client), formatConflictTime(v, o.Call), formatConflictTime(v, o.Return), o.Outcome)
 }
 
 // formatConflictTime formats a time in a conflict's history, as a line number if the history has no timestamps.
-func when(v *run.Conflict, t int64) string {
+func formatConflictTime(v *run.Conflict, t int64) string {
 	if v.Untimed {
 		return fmt.Sprintf("line %d", t)
 	}
@@ -269,8 +269,8 @@ func when(v *run.Conflict, t int64) string {
 
 // formatValue formats a value and abbreviates a long one. whole is true if s is a key's entire value, and false if it
 // is only an appended part.
-func value(say foreign.Words, s *string, whole bool) string {
-	text := say.Value(s, whole)
+func formatValue(terms foreign.Words, s *string, whole bool) string {
+	text := terms.Value(s, whole)
 	switch {
 	case text == "" && s == nil:
 		return "absent"
@@ -285,26 +285,26 @@ func value(say foreign.Words, s *string, whole bool) string {
 }
 
 // opLabel returns the label of an operation's bar in an SVG timeline.
-func what(say foreign.Words, o *hist.Op) string {
+func opLabel(terms foreign.Words, o *hist.Op) string {
 	if o.Client < 0 {
-		return value(say, o.Value, true) // the row's name already marks this as the initial value
+		return formatValue(terms, o.Value, true) // the row's name already marks this as the initial value
 	}
-	out := fmt.Sprintf("%d %s", o.ID, say.Kind(o))
+	out := fmt.Sprintf("%d %s", o.ID, terms.Kind(o))
 	if o.Node != "" {
 		out += "@" + o.Node
 	}
-	return out + effect(say, o)
+	return out + opValuesAndOutcome(terms, o)
 }
 
 // opValuesAndOutcome returns the values and the outcome of an operation, each preceded by a space.
-func effect(say foreign.Words, o *hist.Op) (out string) {
-	lock := say.Model == foreign.Mutex // lock operations have no values worth printing
+func opValuesAndOutcome(terms foreign.Words, o *hist.Op) (out string) {
+	lock := terms.Model == foreign.Mutex // lock operations have no values worth printing
 	switch {
 	case lock:
 	case o.Kind == hist.CAS:
-		out += " " + value(say, o.Expect, true) + "→" + value(say, o.Value, true)
+		out += " " + formatValue(terms, o.Expect, true) + "→" + formatValue(terms, o.Value, true)
 	case o.Value != nil:
-		out += " " + value(say, o.Value, o.Kind != hist.Append)
+		out += " " + formatValue(terms, o.Value, o.Kind != hist.Append)
 	}
 	switch {
 	case o.Outcome != hist.OK:
@@ -312,7 +312,7 @@ func effect(say foreign.Words, o *hist.Op) (out string) {
 	case !lock && o.Blind:
 		out += " rejected"
 	case !lock && (o.Kind == hist.Get || o.Kind == hist.CAS):
-		out += " found " + value(say, o.Result, true)
+		out += " found " + formatValue(terms, o.Result, true)
 	}
 	return out
 }

@@ -10,15 +10,15 @@ import (
 
 // Colours of a timeline.
 const (
-	conflictFill = "#f6c65b"
-	otherFill    = "#cfe0f3"
-	orderStroke  = "#333"
-	foundStroke  = "#2a7a3b"
+	conflictFill    = "#f6c65b"
+	otherFill       = "#cfe0f3"
+	orderStroke     = "#333"
+	readsFromStroke = "#2a7a3b"
 )
 
 // timelineLegend lists the symbols of an SVG timeline and their meanings. Each symbol is a format string that takes the
 // y coordinate.
-var legend = []struct{ sign, text string }{
+var timelineLegend = []struct{ sign, text string }{
 	{`<rect x="20" y="%[1]d" width="36" height="8" transform="translate(0 -4)" fill="` + conflictFill +
 		`" stroke="#333"/>`, "conflicting operations"},
 	{`<rect x="20" y="%[1]d" width="36" height="8" transform="translate(0 -4)" fill="` + otherFill +
@@ -26,32 +26,32 @@ var legend = []struct{ sign, text string }{
 	{`<rect x="20" y="%[1]d" width="36" height="8" transform="translate(0 -4)" fill="#fff" stroke="#333" stroke-dasharray="4 3"/>`, "unknown outcome"},
 	{`<path d="M20,%[1]d h36" stroke="` + orderStroke + `" marker-end="url(#head0)"/>`, "returned before the other was called"},
 	{
-		`<path d="M20,%[1]d h36" stroke="` + foundStroke + `" stroke-dasharray="5 3" marker-end="url(#head1)"/>`,
+		`<path d="M20,%[1]d h36" stroke="` + readsFromStroke + `" stroke-dasharray="5 3" marker-end="url(#head1)"/>`,
 		"wrote the value that the other read",
 	},
 }
 
 // drawArrows draws two kinds of arrow: from an operation to those that were called after it returned, and from a write
 // to the operations that read its value.
-func drawArrows(w io.Writer, core []hist.Op, bars []bar) {
+func drawArrows(w io.Writer, core []hist.Op, bars []opBar) {
 	arrow := func(x1, y1, x2, y2 float64, style string) {
 		bend := max((x2-x1)/2, 12)
 		fmt.Fprintf(w, `<path d="M%.1f,%.1f C%.1f,%.1f %.1f,%.1f %.1f,%.1f" fill="none" %s/>`+"\n",
 			x1, y1, x1+bend, y1, x2-bend, y2, x2, y2, style)
 	}
-	for _, p := range before(core) {
+	for _, p := range realTimeOrder(core) {
 		a, b := bars[p[0]], bars[p[1]]
 		arrow(a.right, a.y, b.left, b.y, `stroke="`+orderStroke+`" marker-end="url(#head0)"`)
 	}
-	for _, p := range sources(core) {
+	for _, p := range readsFrom(core) {
 		a, b := bars[p[0]], bars[p[1]]
-		arrow(a.left, a.y+5, b.left, b.y+5, `stroke="`+foundStroke+`" stroke-dasharray="5 3" marker-end="url(#head1)"`)
+		arrow(a.left, a.y+5, b.left, b.y+5, `stroke="`+readsFromStroke+`" stroke-dasharray="5 3" marker-end="url(#head1)"`)
 	}
 }
 
 // realTimeOrder returns the index pairs of operations in which the first returned before the second was called. It
 // omits pairs that follow from others by transitivity.
-func before(core []hist.Op) (out [][2]int) {
+func realTimeOrder(core []hist.Op) (out [][2]int) {
 	precedes := func(a, b int) bool { return core[a].Outcome == hist.OK && core[a].Return < core[b].Call }
 	for a := range core {
 	next:
@@ -72,7 +72,7 @@ func before(core []hist.Op) (out [][2]int) {
 
 // readsFrom returns the index pair (write, read) for each operation that read a value. The write is the latest one that
 // could have written that value or, for appends, its last element.
-func sources(core []hist.Op) (out [][2]int) {
+func readsFrom(core []hist.Op) (out [][2]int) {
 	for b := range core {
 		found := core[b].Result
 		if core[b].Outcome != hist.OK || found == nil {

@@ -17,7 +17,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestViolationsAreDrawn(t *testing.T) {
+func TestViolationsWritesJSONAndSVGAndHTML(t *testing.T) {
 	a, b := "v1", "<v2>"
 	core := []hist.Op{
 		{ID: 1, Client: 1, Key: "k", Kind: hist.Put, Value: &a, Outcome: hist.OK, Call: 1e9, Return: 2e9, Node: "n1"},
@@ -71,16 +71,16 @@ func TestViolationsAreDrawn(t *testing.T) {
 }
 
 // For a history without timestamps, the timeline is labelled with line numbers and drawn to their scale.
-func TestLinesAreNoSeconds(t *testing.T) {
+func TestUntimedTimelineShowsLineNumbers(t *testing.T) {
 	a := "v1"
 	core := []hist.Op{{ID: 1, Key: "k", Kind: hist.Put, Value: &a, Outcome: hist.OK, Call: 1, Return: 41}}
-	svg := string(timeline(&run.Conflict{Key: "k", At: 41, Untimed: true}, core, nil, foreign.Words{}))
+	svg := string(drawTimeline(&run.Conflict{Key: "k", At: 41, Untimed: true}, core, nil, foreign.Words{}))
 	for _, want := range []string{"line 1 to line 41", ">line 1<", ">line 41<", `width="818.2"`} {
 		if !strings.Contains(svg, want) {
 			t.Errorf("lacks %q:\n%s", want, svg)
 		}
 	}
-	if svg := string(timeline(&run.Conflict{Key: "k", At: 41}, core, nil, foreign.Words{})); strings.Contains(svg,
+	if svg := string(drawTimeline(&run.Conflict{Key: "k", At: 41}, core, nil, foreign.Words{})); strings.Contains(svg,
 		"line 1") {
 		t.Errorf("of a history with times:\n%s", svg)
 	}
@@ -88,7 +88,7 @@ func TestLinesAreNoSeconds(t *testing.T) {
 
 // Each row is named after its client. Arrows lead from an operation to those that were called after it returned, and
 // from a write to the operations that read its value.
-func TestATimelineTellsWhoIsWhat(t *testing.T) {
+func TestTimelineNamesClientsAndDrawsArrows(t *testing.T) {
 	a, b := "a", "b"
 	core := []hist.Op{
 		{ID: 1, Client: 7, Key: "k", Kind: hist.Put, Value: &a, Outcome: hist.OK, Call: 1, Return: 2},
@@ -96,14 +96,14 @@ func TestATimelineTellsWhoIsWhat(t *testing.T) {
 		{ID: 3, Client: 9, Key: "k", Kind: hist.Get, Result: &a, Outcome: hist.OK, Call: 5, Return: 6},
 		{ID: 4, Client: 10, Key: "k", Kind: hist.Put, Value: &a, Outcome: hist.Unknown, Call: 5, Return: 9},
 	}
-	if got, want := fmt.Sprint(before(core)), "[[0 1] [1 2] [1 3]]"; got != want {
+	if got, want := fmt.Sprint(realTimeOrder(core)), "[[0 1] [1 2] [1 3]]"; got != want {
 		t.Errorf("before = %s, want %s", got, want)
 	}
 	// the latest write that the read could have seen
-	if got, want := fmt.Sprint(sources(core)), "[[3 2]]"; got != want {
+	if got, want := fmt.Sprint(readsFrom(core)), "[[3 2]]"; got != want {
 		t.Errorf("sources = %s, want %s", got, want)
 	}
-	svg := string(timeline(&run.Conflict{Key: "k", Ops: []int64{1, 2, 3}, At: 6}, core[:3], nil, foreign.Words{Format: "edn"}))
+	svg := string(drawTimeline(&run.Conflict{Key: "k", Ops: []int64{1, 2, 3}, At: 6}, core[:3], nil, foreign.Words{Format: "edn"}))
 	for want, n := range map[string]int{
 		">process 7<": 1, ">process 9<": 1, "conflicting operations": 1,
 		"url(#head0)": 2 + 1, "url(#head1)": 1 + 1,
@@ -114,7 +114,7 @@ func TestATimelineTellsWhoIsWhat(t *testing.T) {
 	}
 }
 
-func TestPicturesReplaceOurOwnOnly(t *testing.T) {
+func TestViolationsReplacesOnlyItsOwnFiles(t *testing.T) {
 	a := "a"
 	conflict := run.Conflict{Key: "k", Label: "stale read", Ops: []int64{1}, Core: []json.RawMessage{
 		hist.AppendJSON(nil, &hist.Op{ID: 1, Client: 1, Key: "k", Kind: hist.Put, Value: &a, Outcome: hist.OK, Call: 1, Return: 2}),

@@ -8,7 +8,7 @@ import (
 // Wrap breaks a line at spaces so that it fits in width columns, and indents the continuation lines. It leaves a
 // word that is too long intact, and does not count colour codes. A width of 0 disables wrapping.
 func Wrap(line string, width, indent int) string {
-	if width <= indent || columns(line) <= width {
+	if width <= indent || visibleWidth(line) <= width {
 		return line
 	}
 	var b strings.Builder
@@ -18,19 +18,19 @@ func Wrap(line string, width, indent int) string {
 		gap := line[:len(line)-len(rest)]
 		word, _, _ := strings.Cut(rest, " ")
 		line = rest[len(word):]
-		if word != "" && used > indent && used+len(gap)+columns(word) > width {
+		if word != "" && used > indent && used+len(gap)+visibleWidth(word) > width {
 			b.WriteByte('\n')
 			gap = strings.Repeat(" ", indent)
 			used = 0
 		}
 		b.WriteString(gap + word)
-		used += len(gap) + columns(word)
+		used += len(gap) + visibleWidth(word)
 	}
 	return b.String()
 }
 
 // visibleWidth returns the number of characters in s, not counting colour codes.
-func columns(s string) (n int) {
+func visibleWidth(s string) (n int) {
 	for {
 		visible, code, found := strings.Cut(s, "\x1b[")
 		n += utf8.RuneCountInString(visible)
