@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-// states have the label and the colour of each state of a time account.
+// stateStyles holds the label and colour of each state in a time account (a breakdown of thread or request time).
 var states = map[run.State]struct {
 	label  string
 	colour int
@@ -35,13 +35,14 @@ var states = map[run.State]struct {
 	otherStates:     {"other", 10},
 }
 
-// accountSteps returns how many windows the charts of a run have: none is shorter than a few samples.
+// accountWindowCount returns the number of time windows in the thread-time charts of a run that ends at end. Windows
+// are kept at least 400 ms long where possible, so that each spans several telemetry samples.
 func accountSteps(end int64) int { return int(min(max(end/4e8, 2), 80)) }
 
-// accountCharts returns a stacked chart of thread time for each node, all with one scale.
+// accountCharts returns a stacked chart of thread time for each node. All charts share one scale.
 func accountCharts(accounts []run.Account) (cells []Cell, charts []Chart) {
 	var x Numbers
-	times := map[string]map[run.State]Numbers{} // by node
+	times := map[string]map[run.State]Numbers{} // thread time in each window, by node and state
 	shown := map[run.State]bool{}
 	top := 0.0
 	for i, a := range accounts {
@@ -78,17 +79,17 @@ func accountCharts(accounts []run.Account) (cells []Cell, charts []Chart) {
 	return cells, charts
 }
 
-// A requestTime is the time account of a request in one window.
+// A requestTime is the breakdown of a request's mean latency in one time window.
 type requestTime struct {
 	Title, Note string
 	Steps       []Bar
-	Links       []run.LinkAccount // the slowest
+	Links       []run.LinkAccount // the slowest links, at most maxAccountRows
 }
 
-// maxAccountRows bounds the parts and the links that are listed for a window.
+// maxAccountRows is the maximum number of latency parts, and of links, that are listed for a window.
 const maxAccountRows = 8
 
-// requestTimes returns the diagnosis' accounts in time order, with bars on one scale.
+// requestTimes returns the latency breakdowns of a diagnosis in time order. All bars share one scale.
 func requestTimes(accounts []run.Account, phases []run.Phase) (out []requestTime) {
 	longest := 0.0
 	for _, a := range accounts {
@@ -125,10 +126,10 @@ func requestTimes(accounts []run.Account, phases []run.Phase) (out []requestTime
 	return out
 }
 
-// otherStates stands for the parts that have no row of their own.
+// otherStates is the state of the row that sums the parts that have no row of their own.
 const otherStates run.State = "other"
 
-// mainParts merges the smallest parts into one, so that the rows still sum to the latency.
+// mergeSmallParts merges the smallest parts into one, so that the rows are few and still sum to the latency.
 func mainParts(all []run.Part) (rows []run.Part) {
 	rest := run.Part{State: otherStates}
 	for _, p := range all {
@@ -145,9 +146,10 @@ func mainParts(all []run.Part) (rows []run.Part) {
 	return rows
 }
 
-// windowName names an account's window. The diagnosis knows no phases, and compares a slowdown with any faster time.
+// windowName returns the title of an account's window. The diagnosis ignores phases and may compare a slowdown with any
+// faster period, so a window outside the baseline phase is called "reference" instead of "baseline".
 func windowName(a run.Account, phases []run.Phase) string {
-	const slack = 1e8 // the interval of telemetry
+	const slack = 1e8 // ns; the telemetry sampling interval
 	within := func(p run.Phase) bool { return p.Name == "baseline" && a.Start > p.Start-slack && a.End < p.End+slack }
 	switch {
 	case a.Window == run.WholeRun:

@@ -11,8 +11,8 @@ import (
 	"brownout/internal/run"
 )
 
-// backgroundKinds returns the latencies to chart that no scheduled operation has: a workload's delivery lag, and
-// those that an expectation names.
+// backgroundKinds returns the kinds of background (unscheduled) operation whose latency is charted: the workload's
+// deliveries, and the kinds that an expectation names.
 func backgroundKinds(r run.Result, workload string) (kinds []history.Kind) {
 	if slices.Contains(history.Delivery.Row().Workloads, workload) {
 		kinds = append(kinds, history.Delivery)
@@ -26,7 +26,8 @@ func backgroundKinds(r run.Result, workload string) (kinds []history.Kind) {
 	return kinds
 }
 
-// addBackground adds the background operations of some kinds that were due before end. They count in no total.
+// addBackground adds the background operations of the given kinds that were due before end. They are not included in
+// any total.
 func (c *clients) addBackground(fsys fs.FS, kinds []history.Kind, end int64) error {
 	if len(kinds) == 0 {
 		return nil

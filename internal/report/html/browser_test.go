@@ -14,10 +14,10 @@ import (
 	"brownout/internal/run"
 )
 
-// markup is text of users that must stay text, wherever it stands.
+// hostileMarkup is user-supplied text that every part of the page must escape.
 const markup = `</script></div><img src="x" onerror="alert(1)"><b>&amp;`
 
-// TestExternalPagesInABrowser looks at pages as their readers do; web/test/browser.js says how.
+// TestExternalPagesInABrowser opens generated pages in Chromium and runs the checks in web/test/browser.js.
 func TestExternalPagesInABrowser(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a browser")
@@ -62,7 +62,7 @@ func TestExternalPagesInABrowser(t *testing.T) {
 	t.Logf("%s", out)
 }
 
-// spoil puts markup wherever a run has text of its users or of its store.
+// injectMarkup puts hostileMarkup into every field of a run that holds text from the user or the store.
 func spoil(t *testing.T, files fstest.MapFS) {
 	t.Helper()
 	var r run.Result
@@ -95,7 +95,7 @@ func spoil(t *testing.T, files fstest.MapFS) {
 	files[run.ScenarioFile] = &fstest.MapFile{Data: []byte("name: " + markup)}
 }
 
-// withLogs gives each of three nodes a log with markup, long lines and lines without a time.
+// addNodeLogs gives each of three nodes a log with markup, long lines and lines without a timestamp.
 func withLogs(t *testing.T, files fstest.MapFS) {
 	t.Helper()
 	dated(t, files)
@@ -108,7 +108,8 @@ func withLogs(t *testing.T, files fstest.MapFS) {
 	}
 }
 
-// crowd adds what makes labels collide: 25 nodes; short, simultaneous and late faults; equal limits; many elections.
+// addCollidingLabels adds data that makes labels collide: 25 nodes; short, simultaneous and late faults; equal limits;
+// and several elections in quick succession.
 func crowd(t *testing.T, files fstest.MapFS) {
 	t.Helper()
 	r, err := run.ReadResult(files)
@@ -136,7 +137,7 @@ func crowd(t *testing.T, files fstest.MapFS) {
 	withResult(t, files, r)
 }
 
-// measure writes telemetry of three nodes, one of which has a slow disk for a while.
+// addTelemetry adds 10 s of telemetry for three nodes. The disk of n1 is slow in the second half.
 func measure(t *testing.T, files fstest.MapFS) {
 	t.Helper()
 	var out []byte
@@ -162,7 +163,7 @@ func measure(t *testing.T, files fstest.MapFS) {
 	files[run.TelemetryFile] = &fstest.MapFile{Data: out}
 }
 
-// tell adds the ways of some requests, as the nodes of a run note them.
+// addRequestTraces adds stage charts and a waterfall to a view, as if the nodes had traced requests.
 func tell(v *view, charts *Charts) {
 	stories := someStories()
 	for _, c := range stageCharts(stories, 5e9) {

@@ -14,37 +14,37 @@ const (
 	callBox    = 170
 	callColumn = 355
 	callRow    = 56
-	callBend   = 16 // from a caller's box to the vertical part of its edges
+	callBend   = 16 // distance from a caller's box to the vertical segment of its edges
 )
 
 const (
 	maxCallRows  = 16
-	maxCallLabel = 23   // characters in a box
-	majorShare   = 0.25 // of the added latency, from which a node or link is highlighted
+	maxCallLabel = 23   // maximum number of characters in a box
+	majorShare   = 0.25 // a node or link that added more than this share of the latency is highlighted
 	visibleShare = 0.01
 )
 
-// A callDiagram draws a call graph from left to right. A node with several callers appears once for each, and has its
-// callees under the first, so that no edges cross and cycles end.
+// A callDiagram is the left-to-right layout of a call graph. A node with several callers appears once for each caller,
+// but its own callees appear only once. This keeps edges from crossing and cycles from repeating.
 type callDiagram struct {
 	*run.CallGraph
 	Width, Height int
 	Boxes         []callee
-	Omitted       int // edges
+	Omitted       int // number of edges that are not drawn
 	total         float64
 }
 
-// A callee is a box of a [callDiagram], with the edge that leads to it.
+// A calleeBox is a box of a [callDiagram], with the edge that leads to it.
 type callee struct {
-	X, Y              int // the middle of its left side
+	X, Y              int // midpoint of the box's left side
 	Name, Text, Added string
 	Class             string
-	Path              string // empty for the clients
+	Path              string // SVG path of the incoming edge; empty for the clients' box
 	Calls, LinkAdded  string
 	SlowLink          bool
 }
 
-// drawCalls lays out a call graph, which may be nil.
+// layOutCallGraph lays out a call graph. It returns nil if g is nil or has no edges.
 func drawCalls(g *run.CallGraph) *callDiagram {
 	if g == nil || len(g.Nodes) == 0 || len(g.Edges) == 0 {
 		return nil
@@ -61,7 +61,7 @@ func drawCalls(g *run.CallGraph) *callDiagram {
 	return t
 }
 
-// place adds a box and, if asked, its callees. The branch that added most comes first.
+// place adds a box and, if descend is set, its callees. The branch that added the most latency comes first.
 func (t *callDiagram) place(box callee, descend bool) {
 	t.Boxes = append(t.Boxes, box)
 	t.Width = max(t.Width, box.X+callBox+1)
@@ -84,7 +84,7 @@ func (t *callDiagram) place(box callee, descend bool) {
 	}
 }
 
-// box returns a node's box in the next free row.
+// newBox returns a node's box, positioned in the next free row.
 func (t *callDiagram) box(name string, x int) callee {
 	n := t.node(name)
 	box := callee{X: x, Y: t.Height + callRow/2, Name: name, Text: name}
@@ -112,13 +112,13 @@ func (t *callDiagram) edgesFrom(name string) []run.CallEdge {
 	return slices.DeleteFunc(slices.Clone(t.Edges), func(e run.CallEdge) bool { return e.From != name })
 }
 
-// isFirst reports whether e is the first edge to its callee. These edges form a tree below the clients.
+// isTreeEdge reports whether e is the first edge to its callee. These edges form a tree whose root is the clients.
 func (t *callDiagram) isFirst(e run.CallEdge) bool {
 	first := slices.IndexFunc(t.Edges, func(x run.CallEdge) bool { return x.To == e.To })
 	return t.Edges[first] == e && e.To != t.Nodes[0].Name
 }
 
-// below returns the latency that an edge and its branch added.
+// branchLatency returns the latency that an edge and everything below it added.
 func (t *callDiagram) below(e run.CallEdge) float64 {
 	sum := e.Added + t.node(e.To).Added
 	if t.isFirst(e) {
@@ -129,6 +129,7 @@ func (t *callDiagram) below(e run.CallEdge) float64 {
 	return sum
 }
 
+// addedLatencyLabel formats the latency that a node or link added. It returns "" if that latency is negligible.
 func (t *callDiagram) added(what string, ns float64) string {
 	switch {
 	case ns <= visibleShare*t.total:

@@ -12,7 +12,8 @@ import (
 	"brownout/internal/run"
 )
 
-// tiers is a proxy with two upstreams that call each other. The link to the second and that node are slow.
+// proxyCallGraph returns the call graph of a proxy (n1) with two upstreams that call each other. The upstream n3 and
+// the link to it are slow.
 func tiers() *run.CallGraph {
 	return &run.CallGraph{
 		Start: 1e9, End: 2e9,

@@ -17,8 +17,8 @@ import (
 	"brownout/internal/run"
 )
 
-// Charts is the data that the page's script draws; web/data.js has the same types. Points in time are in seconds since
-// the run's zero, and latencies in ns.
+// Charts is the data that the page's script draws; web/data.js declares the same types. Points in time are in seconds
+// since the start of the run, and latencies are in ns.
 type Charts struct {
 	Start  float64 `json:"start"`
 	End    float64 `json:"end"`
@@ -26,7 +26,7 @@ type Charts struct {
 	Faults []Band  `json:"faults"`
 	Marks  []Mark  `json:"marks"`
 	Charts []Chart `json:"charts"`
-	Flames []Flame `json:"flames,omitempty"` // for each node, on and off the CPU
+	Flames []Flame `json:"flames,omitempty"` // two graphs for each node: on-CPU and off-CPU
 }
 
 // A Band is a labelled time interval: a phase, fault, load entry or action.
@@ -34,7 +34,7 @@ type Band struct {
 	Start float64 `json:"start"`
 	End   float64 `json:"end"`
 	Text  string  `json:"text"`
-	Short string  `json:"short,omitempty"` // label where space is short: the fault's id
+	Short string  `json:"short,omitempty"` // shorter label for narrow bands: the fault's id
 }
 
 // A Mark is a labelled point in time.
@@ -48,12 +48,12 @@ type Mark struct {
 type Chart struct {
 	ID     string  `json:"id"`   // id of the element to draw into
 	Unit   string  `json:"unit"` // ns, per_s, count, share
-	Over   string  `json:"over"` // x axis: "time", or "share" for percentiles in log nines
+	Over   string  `json:"over"` // x axis: "time", or "share" for percentiles on a scale of nines (90 %, 99 %, 99.9 %)
 	Log    bool    `json:"log,omitempty"`
 	Stack  bool    `json:"stack,omitempty"` // whether the lines are stacked
 	Small  bool    `json:"small,omitempty"` // whether the legend is hidden
 	Names  bool    `json:"names,omitempty"` // whether faults and marks are labelled
-	Top    float64 `json:"top,omitempty"`   // minimum top of the y axis
+	Top    float64 `json:"top,omitempty"`   // the y axis extends to at least this value
 	X      Numbers `json:"x"`
 	Lines  []Line  `json:"lines"`
 	Limits []Limit `json:"limits,omitempty"`
@@ -93,7 +93,7 @@ func (n Numbers) MarshalJSON() ([]byte, error) {
 	return json.Marshal(out)
 }
 
-// short prints four digits that matter.
+// formatFourDigits formats v with four significant digits and without an exponent.
 func short(v float64) string {
 	if v == 0 {
 		return "0"
@@ -107,16 +107,16 @@ func short(v float64) string {
 
 func seconds(ns int64) float64 { return math.Round(float64(ns)/1e6) / 1e3 }
 
-// A curve is a line of response times that an expectation can be about.
+// A curve identifies a latency line in a chart. An expectation can set a limit on it.
 type curve struct {
 	quantile string // a percentile such as p99, or max or mean
-	kind     string // of operation, or all
+	kind     string // kind of operation, or "all"
 }
 
-// String returns the curve's name as expectations spell it.
+// String returns the curve's name as it is written in an expectation.
 func (c curve) String() string { return strings.TrimSuffix(c.quantile+"("+c.kind+")", "(all)") }
 
-// mostCurves is how many lines of response times can be told apart in one chart.
+// maxCurves is the number of latency lines that a reader can still distinguish in one chart.
 const mostCurves = 6
 
 // clientCharts returns the charts of client metrics: latency, throughput, errors and the heat map.
@@ -162,7 +162,7 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 		{Text: "late", Colour: slate, Values: t.rate("all", func(c *tally) int64 { return c.late })},
 	}}
 	if r.Load.Tool != nil {
-		rate.Lines = rate.Lines[:1] // its schedule is unknown
+		rate.Lines = rate.Lines[:1] // drop the requested rate: a load tool's schedule is unknown
 	}
 	for _, l := range limits {
 		l.Colour = colours[cmp.Or(l.curve.kind, l.rate, "all")]
@@ -190,22 +190,24 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 	return []Chart{response, rate, errors, heat}
 }
 
-// rate returns a count of each slice per second.
+// rate returns, for each time slice, the value of count divided by the slice's width in seconds.
 func (t *timeline) rate(kind string, count func(*tally) int64) Numbers {
 	return t.each(kind, func(c *tally) float64 { return float64(count(c)) / t.seconds() })
 }
 
 func (t *timeline) seconds() float64 { return float64(t.width) / 1e9 }
 
+// quantiles returns the curve's latency (a percentile, the maximum or the mean) in each time slice.
 func (t *timeline) quantiles(c curve) Numbers {
 	q, ok := metric.Metric{Name: c.quantile}.Quantile()
 	if !ok {
-		return t.each(c.kind, func(s *tally) float64 { return float64(s.total) / float64(s.due) }) // NaN without any
+		// the mean; NaN if the slice has no operations
+		return t.each(c.kind, func(s *tally) float64 { return float64(s.total) / float64(s.due) })
 	}
 	return t.each(c.kind, func(s *tally) float64 { return s.quantile(q) })
 }
 
-// each takes a number of every slice, for one kind of operation.
+// mapSlices applies f to the tally of one kind of operation in each time slice, and returns the results.
 func (t *timeline) each(kind string, number func(*tally) float64) Numbers {
 	out := make(Numbers, len(t.slices))
 	for i := range t.slices {
@@ -218,15 +220,15 @@ func (t *timeline) each(kind string, number func(*tally) float64) Numbers {
 	return out
 }
 
-// A bound is the limit of an expectation and what it is about.
+// A metricLimit is the limit of an expectation, together with the chart line to which it applies.
 type bound struct {
 	Limit
-	curve curve  // of response times
-	rate  string // the kind of operation whose throughput it is about
+	curve curve  // the latency curve, for a limit on latency
+	rate  string // the kind of operation, for a limit on throughput
 }
 
-// limitsOf returns the limits that can be drawn over the run's time. Those in relation to
-// another phase are in the units of that phase's number.
+// limitsOf returns the expectations' limits that can be drawn on a time chart. A limit that is relative to another
+// phase, such as "3x baseline", is converted to an absolute value.
 func limitsOf(r run.Result, t *timeline) (out []bound) {
 	n := numbersOf(r)
 	for _, e := range r.Expectations {
@@ -234,7 +236,7 @@ func limitsOf(r run.Result, t *timeline) (out []bound) {
 		if err != nil || s.Check != expect.Compare || s.Metric.Shard != "" || s.Metric.Service {
 			continue
 		}
-		if e.Reason == run.FaultNotFired { // its period does not exist
+		if e.Reason == run.FaultNotFired { // the fault was never injected, so there is no period to draw
 			continue
 		}
 		kind := cmp.Or(s.Metric.Op, "all")
@@ -280,7 +282,7 @@ func limitsOf(r run.Result, t *timeline) (out []bound) {
 	return out
 }
 
-// numbersOf returns what is needed to find the periods of a result's expectations.
+// metricSource returns a result's phases and timeline entries in the form that [expect.Periods] needs.
 func numbersOf(r run.Result) metric.Source {
 	n := metric.Source{Phases: r.Phases}
 	for _, f := range r.Faults {
@@ -294,7 +296,7 @@ func numbersOf(r run.Result) metric.Source {
 	return n
 }
 
-// lineNumber is where the expectation stands in its file.
+// lineSuffix returns " (line N)" for the expectation's line in its file, or "" if the line is unknown.
 func lineNumber(e run.Expectation) string {
 	if e.Line == 0 {
 		return ""
@@ -302,7 +304,7 @@ func lineNumber(e run.Expectation) string {
 	return fmt.Sprintf(" (line %d)", e.Line)
 }
 
-// limitValue is a limit in ns or operations a second.
+// limitValue returns an expectation's limit in ns or in operations per second, and whether it could be determined.
 func limitValue(s expect.Sentence, phases []run.Phase, t *timeline) (float64, bool) {
 	switch s.Limit.Form {
 	case metric.Time:
@@ -321,7 +323,7 @@ func limitValue(s expect.Sentence, phases []run.Phase, t *timeline) (float64, bo
 	q := ops.Response
 	of := map[string]float64{"p50": float64(q.P50), "p90": float64(q.P90), "p99": float64(q.P99), "p999": float64(q.P999), "max": float64(q.Max), "throughput": ops.Rate}
 	value, stored := of[s.Metric.Name]
-	if !stored { // a result has only the usual percentiles
+	if !stored { // a result stores only the common percentiles; compute others from the timeline
 		value = t.over(phases[i]).quantiles(curve{s.Metric.Name, cmp.Or(s.Metric.Op, "all")})[0]
 	}
 	value *= s.Limit.Ratio.Factor()

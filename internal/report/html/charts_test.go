@@ -41,7 +41,7 @@ func TestLimitsAreDrawnWhereTheyCount(t *testing.T) {
 		{"p99 during disk.delay < 2x baseline", 6, 8, 8e6, "p99 < 8ms (line 7)"},
 		{"p95(put) during f1 < 3x baseline", 6, 8, 6e6, "p95(put) < 6ms (line 7)"},
 		{"mean during f1 < 3x baseline", 6, 8, 6e6, "mean < 6ms (line 7)"},
-		{"p99(cas) during disk.delay < 2x baseline", 0, 0, 0, ""}, // the baseline had none
+		{"p99(cas) during disk.delay < 2x baseline", 0, 0, 0, ""}, // the baseline has no cas operations
 		{"errors = 0", 0, 0, 0, ""},
 		{"linearizable", 0, 0, 0, ""},
 		{"of another version", 0, 0, 0, ""},
@@ -71,7 +71,7 @@ func TestOutages(t *testing.T) {
 	s := availability{what: "write"}
 	for at := int64(0); at < 10e9; at += 1e7 {
 		op := history.Op{Due: at, Return: at + 1e6, Outcome: history.OK}
-		if at > 3e9 && at < 4.5e9 { // all wait until the store is back
+		if at > 3e9 && at < 4.5e9 { // these operations block until the store recovers at 4.5 s
 			op.Return = 4.5e9
 		}
 		s.add(&op)

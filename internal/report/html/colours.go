@@ -6,20 +6,21 @@ import (
 	"brownout/internal/history"
 )
 
-// Indices into the palette of web/page.css. Operations use 0 to 4, and generated colours from firstGenerated on.
+// Indices into the palette of web/page.css. Operations use 0 to 4, and then generated colours from firstGeneratedColour
+// on.
 const (
 	grey           = 6
 	brown          = 7
 	purple         = 8
 	slate          = 9
-	ink            = 11 // all operations together
+	ink            = 11 // the colour of the line for all operations together
 	firstGenerated = 12
 )
 
 // seriesColours are for lines that are not operations, such as phases and nodes.
 var seriesColours = []int{grey, purple, brown, ink, slate}
 
-// fixedColours are the operations whose colours are the same in every report, by index.
+// fixedColourKinds lists the operations that have the same colour in every report. An operation's index is its colour.
 var fixedColours = []history.Kind{history.Put, history.Get, history.CAS, history.Append, history.Delete}
 
 // operationColours returns a distinct colour for each of a run's operations, whatever their names.

@@ -15,10 +15,10 @@ type Conflict struct {
 	Page string
 }
 
-// shownConflicts is how many are drawn; result.json has more.
+// maxConflicts is the maximum number of conflicts that the page draws. result.json lists more.
 const shownConflicts = 3
 
-// conflicts draws the first violation of each kind.
+// conflictDiagrams returns a diagram of the first violation of each kind.
 func conflicts(fsys fs.FS, r run.Result) (out []Conflict, err error) {
 	drawn := map[string]bool{}
 	for i, v := range text.Conflicts(r) {

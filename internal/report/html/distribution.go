@@ -10,7 +10,7 @@ import (
 // A distribution holds the latencies of each phase, for reads and for writes.
 type distribution struct {
 	phases []run.Phase
-	of     []tally // two for each phase: reads, writes
+	of     []tally // two tallies for each phase: reads, then writes
 }
 
 func newDistribution(phases []run.Phase) *distribution {
@@ -30,11 +30,11 @@ func (s *distribution) add(op *history.Op) {
 	}
 }
 
-// finest is how many points the curve of a phase has for each nine.
+// pointsPerNine is the number of points on a percentile curve for each additional nine, such as from p99 to p99.9.
 const finest = 20
 
-// charts draws for each phase how long so many of a hundred, of a thousand and so on took at
-// most. A curve ends with the slowest operation: there is nothing to be known beyond it.
+// charts returns a chart of latency by percentile for reads and one for writes, with a curve for each phase. A curve
+// ends at the phase's slowest operation, because higher percentiles are unknown.
 func (s *distribution) charts() (out []Chart) {
 	for k, class := range []string{"reads", "writes"} {
 		c := Chart{ID: "spread-" + class, Unit: "ns", Over: "share", Log: true}
@@ -78,10 +78,10 @@ type Heat struct {
 	Counts [][]int `json:"counts"` // operations by column, then by row
 }
 
-// heatRows is how many rows a doubling of the response time has.
+// heatRowsPerDoubling is the number of heat map rows for each doubling of latency.
 const heatRows = 4
 
-// heat counts all operations in coarse rows.
+// heatMap returns the heat map of all operations, or nil if there are none. Each row merges several histogram buckets.
 func (t *timeline) heat() *Heat {
 	const each = 1 << rowBits / heatRows
 	low, high := rowCount, 0

@@ -11,14 +11,14 @@ import (
 	"brownout/internal/run"
 )
 
-// A factList is a titled list of a timeline's entries.
+// A factList is a titled list of timeline entries.
 type factList struct {
 	Title   string
 	Facts   []Fact
 	Omitted int
 }
 
-// entryLists returns the load entries, actions and fixes, each if the run has any.
+// entryLists returns the lists of load entries, actions and fixes. It omits empty lists.
 func entryLists(res run.Result) (out []factList) {
 	load := factList{Title: "Load"}
 	actions := factList{Title: "Actions"}
@@ -51,7 +51,8 @@ func actionLabel(a run.Action) string {
 	return strings.TrimSpace(a.ID + " " + a.Kind + " " + placeOf(a.Nodes))
 }
 
-// addPlanned draws the rate of a plan with load entries on the throughput chart, beside the offered one.
+// addPlannedRate adds a line with the planned rate to the throughput chart, for comparison with the offered rate. It
+// does nothing unless the plan has load entries.
 func addPlanned(rate *Chart, load plan.Load, res run.Result, t *timeline) {
 	if len(load.Entries) == 0 || len(res.Phases) == 0 {
 		return

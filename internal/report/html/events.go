@@ -20,24 +20,24 @@ const (
 
 // An eventRow is an entry of the list of events.
 type eventRow struct {
-	Time, At     string // run time as text, and in seconds for the script
+	Time, At     string // time since the start of the run: Time for display, At in seconds for the script
 	What, Detail string
 	Class        string
 	t            int64
 	rank         eventRank
 }
 
-// An eventRank orders events when there are too many; lower ones are kept first.
+// An eventRank is the importance of an event. If there are too many events to list, those of the lowest rank are kept.
 type eventRank int
 
 const (
 	alarm eventRank = iota
 	milestone
 	routine
-	hidden // measurements that other sections show
+	hidden // never listed: measurements that other sections show
 )
 
-// eventLabels have the label and rank of each type of event. Other types are listed under their own names.
+// eventLabels holds the label and rank of each type of event. Other types are listed under their own names.
 var eventLabels = map[run.EventType]struct {
 	label string
 	rank  eventRank
@@ -117,19 +117,19 @@ func newEventRow(e run.Event) eventRow {
 	}
 	subject := cmp.Or(e.Fix, e.Fault, e.Node, e.Phase)
 	detail := e.Text
-	if e.Type != run.NodeExited { // the page shows that log in a section of its own
+	if e.Type != run.NodeExited { // an exited node's log is shown in a section of its own
 		detail = strings.Join(append([]string{e.Text}, e.Tail...), "\n")
 	}
 	switch e.Type {
 	case run.FaultFired, run.FixApplied, run.ActionStarted:
 		detail = allOf(strings.TrimSpace(e.Kind+" "+placeOf(e.Nodes)), text.Params(e.Requested))
-		if !strings.Contains(detail, e.Text) { // the selector, such as "on leader"
+		if !strings.Contains(detail, e.Text) { // e.Text is the selector, such as "on leader"
 			detail += " (" + e.Text + ")"
 		}
 	case run.FaultMeasured, run.FixMeasured:
 		kind.label = text.Effect(e.Bit)
 		if d, err := run.Unpack[run.MeasureData](e); err == nil && d.Final != nil && !*d.Final {
-			kind.rank = hidden // the final reading follows
+			kind.rank = hidden // a later event has the final measurement
 		}
 	case run.ResourceMeasured:
 		subject = strings.TrimSpace(e.Kind + " " + placeOf(e.Nodes))
@@ -142,7 +142,7 @@ func newEventRow(e run.Event) eventRow {
 	case run.FaultChanged:
 		detail = placeOf(e.Nodes)
 		if detail == "" {
-			kind.rank = hidden // a step of its profile
+			kind.rank = hidden // only the intensity changed, as a step of the fault's profile
 		}
 	case run.LeaderChanged:
 		if e.Node == "" {
@@ -170,7 +170,7 @@ func newEventRow(e run.Event) eventRow {
 	}
 }
 
-// crashed reports whether an event is the exit of a node that neither a fault nor brownout ended.
+// isUnexpectedExit reports whether an event is a node exit that neither a fault nor brownout caused.
 func crashed(e run.Event) bool {
 	if e.Type != run.NodeExited {
 		return false
@@ -179,10 +179,10 @@ func crashed(e run.Event) bool {
 	return err == nil && !d.Expected
 }
 
-// runTime formats a time of the run for a column.
+// formatRunTime formats a time since the start of the run in seconds, with a fixed three decimals.
 func runTime(ns int64) string { return fmt.Sprintf("%.3fs", seconds(ns)) }
 
-// clip returns a copy of s, truncated to about n bytes at a character boundary.
+// clip returns s truncated to about n bytes at a character boundary, with an ellipsis if it was longer.
 func clip(s string, n int) string {
 	if len(s) <= n {
 		return s
@@ -193,7 +193,7 @@ func clip(s string, n int) string {
 	return s[:n] + "…"
 }
 
-// placeOf names the nodes or links of a fault, or counts them if they are many.
+// describeLocation names the nodes or links of a fault, or counts them if there are many.
 func placeOf(nodes []string) string {
 	if len(nodes) == 0 {
 		return ""
@@ -214,7 +214,7 @@ func placeOf(nodes []string) string {
 	return fmt.Sprintf("on %d links", len(nodes))
 }
 
-// faultLabel names a fault by the id that expectations use, its kind and its place.
+// faultLabel returns a fault's id (as expectations use it), its kind and its location.
 func faultLabel(f run.Fault) string {
 	return strings.TrimSpace(f.ID + " " + f.Kind + " " + placeOf(f.Nodes))
 }

@@ -16,28 +16,28 @@ import (
 	"brownout/internal/run"
 )
 
-// guarantees explain the history checks.
+// checkExplanations maps each history check to a short explanation for the reader.
 var guarantees = map[string]string{
 	string(expect.Linearizable): "all responses fit one order of operations, as with a single copy of the data",
 	string(expect.Durable):      "checked against the final reads",
 }
 
-// An expected is an expectation with a picture of its value beside its limit.
+// An expectationView is an expectation with a gauge that compares its observed value with its limit.
 type expected struct {
 	run.Expectation
 	Gauge *gauge
-	Means string // in plain words; "" if it says so itself
+	Means string // explanation of the expectation; "" if it needs none
 }
 
-// A gauge is a bar for a value, a line where the limit is, and the range that is allowed, in
-// percent of its width.
+// A gauge is a small chart with a bar for the observed value, a line for the limit, and the allowed range. All fields
+// are in percent of the gauge's width.
 type gauge struct {
 	Value, Limit float64
 	AllowedFrom  float64
 	AllowedWide  float64
 }
 
-// gaugeOf draws an expectation's value beside its limit; nil if it has none.
+// newGauge returns the gauge of an expectation, or nil if the expectation has no observed value or no limit.
 func gaugeOf(e run.Expectation, res run.Result) *gauge {
 	s, err := expect.Of(e, res)
 	if err != nil || s.Cmp == "" || e.Observed == nil || e.Limit == nil {
@@ -67,9 +67,9 @@ func gaugeOf(e run.Expectation, res run.Result) *gauge {
 // A faultView is a fault with its requested and measured intensity as text.
 type faultView struct {
 	run.Fault
-	Dose  string // asked and measured
-	Rest  string // how it was measured
-	After string // how long its traces stayed
+	Dose  string // the requested and the measured intensity
+	Rest  string // the probe's full message, if Dose has only its first clause
+	After string // how long latency took to recover after the fault
 }
 
 func newFaultView(f run.Fault) faultView {
@@ -101,7 +101,7 @@ func newFaultView(f run.Fault) faultView {
 	return b
 }
 
-// repaired says what each fix did for the clients.
+// fixFacts returns a list item for each fix: when it was applied and how much performance it restored.
 func repaired(r run.Result) (out []Fact) {
 	for _, f := range r.Fixes {
 		when := "never applied"
@@ -117,14 +117,14 @@ func repaired(r run.Result) (out []Fact) {
 	return out
 }
 
-// about is a scenario's description, tags and load.
+// scenarioInfo holds a scenario's description, tags and load.
 type about struct {
 	Description string    `json:"description"`
 	Tags        []string  `json:"tags"`
 	Load        plan.Load `json:"load"`
 }
 
-// readAbout reads them from the plan. A run without a readable plan has none.
+// readScenarioInfo reads the scenarioInfo from the run's plan. It returns the zero value if the plan is unreadable.
 func readAbout(fsys fs.FS) (a about) {
 	if b, err := fs.ReadFile(fsys, run.PlanFile); err != nil || json.Unmarshal(b, &a) != nil {
 		return about{}
@@ -132,7 +132,7 @@ func readAbout(fsys fs.FS) (a about) {
 	return about{clip(a.Description, 2000), a.Tags[:min(len(a.Tags), 50)], a.Load}
 }
 
-// maxScenario is how much of a scenario the page shows, in bytes.
+// maxScenarioBytes is the maximum length of the scenario text that the page shows.
 const maxScenario = 16 << 10
 
 func readScenario(fsys fs.FS) (string, error) {

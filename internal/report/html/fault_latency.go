@@ -15,20 +15,22 @@ import (
 // maxPeriods is the number of faults for which a typical request is shown.
 const maxPeriods = 40
 
-// A period is the baseline, or the times in which an entry of the timeline and its repetitions were active.
+// A period is the baseline phase, or all the time spans in which one timeline entry and its repetitions were active.
 type period struct {
 	name  string
-	spans []span // in order
+	spans []span // sorted by time
 }
 
 type span struct{ start, end int64 }
 
+// contains reports whether op was due during the period.
 func (p period) has(op *history.Op) bool {
 	i := sort.Search(len(p.spans), func(i int) bool { return p.spans[i].end > op.Due })
 	return i < len(p.spans) && p.spans[i].start <= op.Due
 }
 
-// periodsOf returns the baseline, the injected faults, the load entries and the actions, and how many were left out.
+// periodsOf returns the periods of the baseline, the injected faults, the load entries and the actions. omitted is the
+// number of periods beyond maxPeriods.
 func periodsOf(r run.Result) (out []period, omitted int) {
 	for _, p := range r.Phases {
 		if p.Name == "baseline" {
@@ -61,8 +63,8 @@ func periodsOf(r run.Result) (out []period, omitted int) {
 	return out[:min(len(out), limit)], max(len(out)-limit, 0)
 }
 
-// periodLatencies holds the latencies of each operation in each period. It needs only the history, so every target
-// has them.
+// periodLatencies holds a latency histogram for each kind of operation in each period. It needs only the history, so it
+// is available for every target.
 type periodLatencies struct {
 	periods []period
 	of      map[periodKind]*stats.Hist
@@ -86,7 +88,8 @@ func (l *periodLatencies) add(op *history.Op) {
 	}
 }
 
-// table returns the median latencies under a header row; nil if there is no fault to compare.
+// table returns the median latencies as table rows, after a header row. It returns nil if there is no period to compare
+// with the baseline.
 func (l *periodLatencies) table(kinds []history.Kind) [][]string {
 	if len(l.of) == 0 || len(l.periods) == 1 && l.periods[0].name == "baseline" {
 		return nil

@@ -17,11 +17,11 @@ import (
 const (
 	maxFlameNodes   = 5
 	maxFlamePeriods = 10
-	maxFrames       = 600 // of one graph; the narrowest are left out
+	maxFrames       = 600 // frames per graph; the narrowest are left out
 	maxFrameName    = 120 // bytes
 )
 
-// The thread time that one sample of package stacks stands for, in ns.
+// The thread time in ns that one stack sample of package stacks represents.
 const (
 	onCPUSample  = 1e9 / 49.0
 	offCPUSample = 2e8
@@ -32,33 +32,35 @@ type Flame struct {
 	Node    string  `json:"node"`
 	On      bool    `json:"on"`
 	Frames  []Frame `json:"frames"`  // in depth-first order; the first is the root
-	Samples []int   `json:"samples"` // for each period
+	Samples []int   `json:"samples"` // number of stack samples in each period
 }
 
-// A Frame is a function below its callers.
+// A Frame is one function at one position in the call tree of a flame graph.
 type Frame struct {
 	Name  string  `json:"name"`
 	Depth int     `json:"depth"`
 	Time  Numbers `json:"time"` // thread-seconds per second, for each period
 
-	Differs []int `json:"differs,omitempty"` // the periods in which it differs significantly from the first
+	// indices of the periods in which Time differs significantly from the first period's
+	Differs []int `json:"differs,omitempty"`
 }
 
 // flames holds the flame graphs of a run.
 type flames struct {
-	Periods []string // titles
+	Periods []string // title of each period
 	Nodes   []string
-	Omitted int // nodes
+	Omitted int // number of nodes that have no graph
 	graphs  []Flame
 }
 
-// A flamePeriod is a title and the spans whose samples it sums.
+// A flamePeriod is a titled set of time spans whose stack samples are summed into one flame graph.
 type flamePeriod struct {
 	title string
 	spans [][2]int64
 }
 
-// has reports whether a sample's interval lies in the period, but for the jitter of the sampler's ticks.
+// contains reports whether a sample's interval lies in the period. It allows 10 % of the interval for the jitter of the
+// sampler's ticks.
 func (p flamePeriod) has(sample run.StackSample) bool {
 	slack := sample.For / 10
 	return slices.ContainsFunc(p.spans, func(s [2]int64) bool {
@@ -66,11 +68,14 @@ func (p flamePeriod) has(sample run.StackSample) bool {
 	})
 }
 
-// flamePeriods returns a period and those to compare with it: the baseline, the fault phase and, if there are several,
-// its first faults, load entries and actions; or, if that phase is too short for a sample, the worst slowdown and the
-// time before it; or else the whole run alone.
+// flamePeriods returns the periods to draw. The first is the reference for the others. It returns the first of these
+// that is available:
+//   - the baseline and the fault phase, if each is long enough for a sample, followed by the first timeline entries if
+//     there are several
+//   - the time before the worst slowdown, and that slowdown
+//   - the whole run
 func flamePeriods(res run.Result, end int64) []flamePeriod {
-	const least = int64(1e9) // the interval of stack samples
+	const least = int64(1e9) // ns; the interval between stack samples
 	periods := []flamePeriod{{title: "baseline"}, {title: "fault"}}
 	for _, p := range res.Phases {
 		for i := range periods {
@@ -108,7 +113,7 @@ func flamePeriods(res run.Result, end int64) []flamePeriod {
 	return []flamePeriod{{"whole run", [][2]int64{{0, end}}}}
 }
 
-// A callTree sums stacks, in ns for each period.
+// A callTree is a tree of stack frames. Each node holds its total thread time in ns for each period.
 type callTree struct {
 	time    [maxFlamePeriods]float64
 	callees map[string]*callTree
@@ -128,7 +133,7 @@ func (t *callTree) add(frames string, period int, ns float64) {
 	}
 }
 
-// A nodeProfile holds the stacks of one node, and for how long they were sampled in each period.
+// A nodeProfile holds a node's on-CPU and off-CPU call trees, and how long the node was sampled in each period, in ns.
 type nodeProfile struct {
 	on, off callTree
 	sampled [maxFlamePeriods]float64
@@ -153,7 +158,7 @@ func (p *nodeProfile) add(sample run.StackSample, period int, idle map[string]bo
 func readFlames(fsys fs.FS, res run.Result, end int64) (*flames, error) {
 	periods := flamePeriods(res, end)
 	profiles := map[string]*nodeProfile{}
-	idle := map[string]bool{} // by stack: classifying is slow
+	idle := map[string]bool{} // caches whether a stack is idle, because classifying it is slow
 	var damage error
 	for sample, err := range run.Stacks(fsys) {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -185,7 +190,8 @@ func readFlames(fsys fs.FS, res run.Result, end int64) (*flames, error) {
 	return out, damage
 }
 
-// suspectsFirst orders nodes: the bottleneck's, then those of other suspects, then by their number.
+// suspectsFirst returns a comparison function for node names. It sorts the bottleneck's node first, then the other
+// suspects' nodes, then the rest. Ties are ordered by node number.
 func suspectsFirst(d run.Diagnosis) func(a, b string) int {
 	rank := func(node string) int {
 		switch {
@@ -199,7 +205,8 @@ func suspectsFirst(d run.Diagnosis) func(a, b string) int {
 	return func(a, b string) int { return cmp.Or(rank(a)-rank(b), len(a)-len(b), cmp.Compare(a, b)) }
 }
 
-// frames flattens the widest part of a tree. A frame is never wider than its caller, so the result is a tree.
+// frames returns the widest frames of the tree, at most maxFrames, in depth-first order. A frame is never wider than
+// its caller, so the callers of every returned frame are included.
 func (t *callTree) frames(sampled []float64, sample float64) (out []Frame) {
 	width := func(f *callTree) (widest float64) {
 		for i := range sampled {
@@ -244,8 +251,8 @@ func (t *callTree) samples(periods int, sample float64) (counts []int) {
 	return counts
 }
 
-// ratesDiffer reports whether a samples in one time and b in another are too far apart for one rate. This is a G-test
-// at p < 0.0001, so that chance rarely colours any of a graph's hundreds of frames.
+// ratesDiffer reports whether a samples in timeA and b samples in timeB indicate different rates. It uses a G-test at p
+// < 0.0001, so that few of a graph's hundreds of frames are highlighted by chance.
 func ratesDiffer(a, timeA, b, timeB float64) bool {
 	const critical = 15.1
 	term := func(n, time float64) float64 {

@@ -12,7 +12,8 @@ import (
 	"brownout/internal/run"
 )
 
-// withStacks gives n1 a sample a second, with more time in fsync from 2 s on, and some functions of other names.
+// addStacks adds four one-second stack samples for n1, with more time in fsync from 2 s on. Each of names adds an
+// on-CPU function of that name.
 func withStacks(t *testing.T, files fstest.MapFS, names ...string) {
 	t.Helper()
 	var out []byte

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// culpritTexts describe each culprit. %s is the node.
+// culpritTexts holds a description of each culprit. %s stands for the node.
 var culpritTexts = map[string]string{
 	run.CulpritNetwork:       "network latency or packet loss on %s",
 	run.CulpritCPU:           "CPU contention on %s",
@@ -34,7 +34,7 @@ var culpritTexts = map[string]string{
 	run.CulpritRefused:       "requests refused by %s",
 }
 
-// anomalyTexts explain the checker's labels.
+// anomalyTexts maps the checker's anomaly labels to explanations.
 var anomalyTexts = map[string]string{
 	"stale read":                  "a read returned an old value after a newer one was acknowledged",
 	"non-monotonic read":          "a read returned an old value after a newer one was read",
@@ -54,7 +54,7 @@ var anomalyTexts = map[string]string{
 	"not linearizable":            "no order of the operations explains all responses",
 }
 
-// reasonTexts explain why a run is inconclusive.
+// reasonTexts maps the reason of an inconclusive run to an explanation.
 var reasonTexts = map[run.Reason]string{
 	run.WasInterrupted:  "it was interrupted",
 	run.ChangedByHand:   "a fault was healed manually before its scheduled end",
@@ -94,7 +94,7 @@ var reasonTexts = map[run.Reason]string{
 	run.NotUnderstood:   "an expectation needs another version of brownout",
 }
 
-// headline says what came out, in a sentence.
+// headline returns the outcome of a run in one sentence.
 func headline(r run.Result) string {
 	missed := slices.DeleteFunc(slices.Clone(r.Expectations), func(e run.Expectation) bool { return e.Verdict != run.Fail })
 	switch r.Verdict {
@@ -115,7 +115,7 @@ func headline(r run.Result) string {
 			return "Consistency violation: " + anomaly + "."
 		}
 		if v := text.Conflicts(r); len(v) > 0 {
-			r.Why = v[0].Label // its diagram follows
+			r.Why = v[0].Label // the label is enough, because the page shows the violation's diagram below
 		}
 		if g := r.Guarantee; g != nil && g.Verdict != run.GuaranteeBroken {
 			return "The run found a violation: " + sentence(r.Why)
@@ -136,7 +136,7 @@ func headline(r run.Result) string {
 	return sentence(r.Why)
 }
 
-// failedText says which expectation was missed, and by how much.
+// failedText returns a sentence that names the first failed expectation and its observed value, and counts the others.
 func failedText(missed []run.Expectation) string {
 	e := missed[0]
 	msg := "Expectation failed: " + e.Text
@@ -149,7 +149,7 @@ func failedText(missed []run.Expectation) string {
 	return msg + "."
 }
 
-// sentence ends with a full stop.
+// withFullStop returns s with a final full stop, or "the reason is unknown." if s is empty.
 func sentence(s string) string {
 	if s == "" {
 		return "the reason is unknown."
@@ -157,7 +157,7 @@ func sentence(s string) string {
 	return strings.TrimSuffix(s, ".") + "."
 }
 
-// cause says what slowed the clients down, in a sentence; "" if no diagnosis was made.
+// slowdownCause returns a sentence on what slowed the clients down, or "" if no diagnosis was made.
 func cause(verdict run.Verdict, d run.Diagnosis) string {
 	var worst run.SlowTime
 	if w, _ := worstOf(d.Slow, d.Text); w != nil {
@@ -167,10 +167,10 @@ func cause(verdict run.Verdict, d run.Diagnosis) string {
 	case run.NotChecked:
 		return sentence(text.Why(d))
 	case run.None:
-		if verdict == run.Violation { // then nobody asks for it
+		if verdict == run.Violation { // the absence of a slowdown is irrelevant to a violation
 			return ""
 		}
-		if d.Bottleneck != nil { // the store may have been slow all the time
+		if d.Bottleneck != nil { // the store may have been slow throughout the run
 			return sentence(d.Text)
 		}
 		return "no client impact."
@@ -186,7 +186,7 @@ func cause(verdict run.Verdict, d run.Diagnosis) string {
 		if s.Peer != "" {
 			reason += " (peer " + s.Peer + ")"
 		}
-		if s.Culprit == run.CulpritRefused && len(s.Evidence) > 0 { // it quotes the store
+		if s.Culprit == run.CulpritRefused && len(s.Evidence) > 0 { // the evidence quotes the store's error message
 			reason = strings.TrimSuffix(s.Evidence[0], ".")
 		}
 		if !slices.Contains(reasons, reason) && (len(reasons) == 0 || d.Answer == run.Several) {
@@ -203,7 +203,8 @@ func cause(verdict run.Verdict, d run.Diagnosis) string {
 	return because + effect(worst.Felt) + "."
 }
 
-// worstOf returns the slow time that the diagnosis' sentence is about, and the others.
+// worstSlowdown returns the slowdown that the diagnosis text describes, and the other slowdowns. If no slowdown matches
+// text, it picks the first.
 func worstOf(slow []run.SlowTime, text string) (worst *run.SlowTime, others []run.SlowTime) {
 	if len(slow) == 0 {
 		return nil, nil
@@ -219,7 +220,8 @@ func who(s run.Suspect) string {
 	return fmt.Sprintf("%s (%s)", s.Node, s.Role)
 }
 
-// effect tells the change that clients felt most: a median rather than another number.
+// describeClientImpact returns a clause on the largest change in a client metric, or "" if none worsened by more than
+// 1.5 times. It prefers p50 latency, then mean latency, p99 latency and throughput.
 func effect(felt []run.Felt) string {
 	const clear = 1.5
 	best := run.Felt{}

@@ -23,17 +23,17 @@ const (
 	logBudget   = 400_000 // bytes of HTML for the list of lines
 	rowOverhead = 110     // bytes of markup for a line
 	maxExcerpts = 4
-	maxAnchors  = 60         // faults around which lines are kept
+	maxAnchors  = 60         // maximum number of faults around which lines are kept
 	excerptSpan = int64(3e9) // how far from a failure's time the lines of its excerpt may be, in ns
 	logSlices   = 120
 )
 
-// logs holds the candidate lines of all nodes.
+// nodeLogs holds the log lines of all nodes that are candidates for the page.
 type logs struct {
 	files    []*logFile
 	failures []failure
-	events   []eventRow // to show between the lines
-	width    int64      // of a time slice
+	events   []eventRow // events to show between the log lines
+	width    int64      // width of a time slice in the log-rate chart, in ns
 	dated    bool       // whether the run recorded its wall-clock start
 }
 
@@ -41,7 +41,7 @@ type logs struct {
 type failure struct {
 	title string
 	at    int64
-	node  string // whose log matters; "" for all
+	node  string // the node whose log is relevant; "" for all nodes
 }
 
 // A logView is the log section of the page.
@@ -51,12 +51,12 @@ type logView struct {
 	Files        []logFileView
 	Nodes        []string
 	Shown, Total int
-	Timed        bool // some line has a run time
-	Dated        bool // the run recorded its wall-clock start
-	Charted      bool // the log rate is drawn
+	Timed        bool // whether any line has a usable timestamp
+	Dated        bool // whether the run recorded its wall-clock start
+	Charted      bool // whether the log-rate chart is drawn
 }
 
-// An excerpt is the lines around a failure.
+// An excerpt is a titled group of the log lines around a failure.
 type excerpt struct {
 	Title string
 	Rows  []logRow
@@ -64,15 +64,15 @@ type excerpt struct {
 
 // A logRow is a log line, or an event between the lines.
 type logRow struct {
-	Time  string // run time as text; "" without a timestamp
-	At    string // run time in seconds, for the script
-	Node  string // "" for an event
+	Time  string // formatted time since the start of the run; "" if the line has no timestamp
+	At    string // the same time in seconds, for the script
+	Node  string // the node that logged the line; "" for an event
 	Place string // file and line number
 	Text  string
 	Class string
 }
 
-// A logFileView reports how much of a file is shown.
+// A logFileView counts the lines of one log file: those shown, all lines, and those without a timestamp.
 type logFileView struct {
 	Name                  string
 	Shown, Total, Untimed int
@@ -112,7 +112,7 @@ func (r *record) readLogs(res run.Result, end int64) (*logs, error) {
 	return out, errors.Join(errs...)
 }
 
-// failures returns the times that explain a verdict other than pass, the most important first.
+// failures returns the points in time that explain a verdict other than pass, the most important first.
 func (r *record) failures(res run.Result) (out []failure) {
 	if res.Verdict == run.Pass {
 		return nil
@@ -178,8 +178,9 @@ func (l *logs) view(res run.Result, budget int) *logView {
 	return v
 }
 
-// within returns the most important lines that fit a budget. The files take turns, so that one noisy node cannot
-// crowd out the others, and a sample stays spread over the whole file when it is cut short.
+// selectLines returns the most important lines that fit in budget bytes. It takes lines from the files round-robin, so
+// that one noisy node cannot crowd out the others. It takes sampled lines in bit-reversed order, so that they stay
+// spread over the whole file when the budget runs out.
 func (l *logs) within(budget int) (out []logLine) {
 	type candidate struct {
 		logLine
@@ -203,7 +204,7 @@ func (l *logs) within(budget int) (out []logLine) {
 	for _, c := range all {
 		text := escape.Visible(template.HTMLEscapeString(c.Text))
 		budget -= rowOverhead + len(text) + 4*strings.Count(text, "+")
-		if budget < 0 { // templates escape + too
+		if budget < 0 { // the cost includes 4 extra bytes for each "+", which html/template escapes
 			break
 		}
 		out = append(out, c.logLine)
@@ -211,7 +212,7 @@ func (l *logs) within(budget int) (out []logLine) {
 	return out
 }
 
-// merged sorts lines by time and keeps the order within each file. Files without timestamps come last.
+// mergeByTime sorts lines by time and keeps the order within each file. Files without timestamps come last.
 func (l *logs) merged(lines []logLine) []logLine {
 	slices.SortFunc(lines, func(a, b logLine) int {
 		byFile := cmp.Compare(slices.Index(l.files, a.file), slices.Index(l.files, b.file))
@@ -266,7 +267,7 @@ func (l *logs) excerpts(res run.Result) (out []excerpt) {
 	return out[:min(len(out), maxExcerpts)]
 }
 
-// aroundTime returns the lines nearest in time to a failure, with a marker at that time.
+// excerptAround returns the lines nearest in time to a failure, with a marker at the failure's time.
 func (l *logs) aroundTime(at failure) excerpt {
 	distance := func(line logLine) int64 { return max(line.at-at.at, at.at-line.at) }
 	var near []logLine
@@ -308,7 +309,8 @@ func (l logLine) row() logRow {
 	return row
 }
 
-// chart returns the rate of all log lines over time, shown or not: for each node if there are few.
+// rateChart returns a chart of log lines per second, including lines that are not shown. It has a series for each node
+// if there are few nodes, and otherwise one for all.
 func (l *logs) chart() Chart {
 	c := Chart{ID: "log-rate", Unit: "per_s", Over: "time", Top: 1}
 	nodes := map[string]bool{}

@@ -12,21 +12,22 @@ import (
 	"brownout/internal/run/nodelog"
 )
 
-// A priority orders log lines for the page's size budget; lower ones are kept first.
+// A priority is the importance of a log line. If the lines exceed the page's size budget, those with the lowest value
+// are kept.
 type priority int
 
 const (
 	atFailure priority = iota
-	severe             // errors
-	atFault            // around the start or end of a fault
-	atEdge             // warnings, and the start and end of a file
-	sampled            // evenly spaced lines of the rest
+	severe             // errors, and the lines around the first fatal line
+	atFault            // lines around the start or end of a fault
+	atEdge             // warnings, and the first and last lines of a file
+	sampled            // an evenly spaced sample of the remaining lines
 )
 
 // Bounds on what is kept of each log file.
 const (
-	contextLines = 10   // on each side of a failure or fault, and at each end of a file
-	maxSevere    = 100  // errors, and as many warnings
+	contextLines = 10   // lines kept on each side of a failure or fault, and at each end of a file
+	maxSevere    = 100  // lines kept of each severity from warning up
 	maxRanked    = 2000 // lines whose severity is computed
 	maxSampled   = 2048
 	maxLineBytes = 600
@@ -35,25 +36,26 @@ const (
 // A logLine is a line of a node's log that may be shown.
 type logLine struct {
 	nodelog.Entry
-	file     *logFile
-	at       int64 // run time; if not timed, that of the previous timed line, for ordering only
-	order    int64 // position among the lines of all files
+	file *logFile
+	// ns since the start of the run; a line without a timestamp inherits the previous line's, for ordering only
+	at       int64
+	order    int64 // sort key among the lines of all files; set by mergeByTime
 	timed    bool
-	coarse   bool // the timestamp has whole seconds
+	coarse   bool // whether the timestamp has a resolution of whole seconds
 	priority priority
 }
 
-// A logFile is the selection from one log file.
+// A logFile holds the lines selected from one log file, and statistics about the whole file.
 type logFile struct {
 	node, name   string
 	total, timed int             // lines in the file, and those with a usable timestamp
 	kept         map[int]logLine // by line number
 	culprit      int             // number of the line that explains the node's failure; 0 if there is none
 	fatal        int             // number of the first fatal line; 0 if there is none
-	perSlice     []int           // timed lines in each time slice
+	perSlice     []int           // number of timestamped lines in each time slice
 }
 
-// An anchor is a run time around which lines are kept.
+// An anchor is a point in the run around which log lines are kept, with the priority that they get.
 type anchor struct {
 	at       int64
 	priority priority
@@ -64,12 +66,12 @@ type logScanner struct {
 	*logFile
 	clock      nodelog.Clock
 	firstError string
-	anchors    []anchor // those still ahead, in order
-	width      int64    // of a time slice
+	anchors    []anchor // anchors that the scan has not reached yet, in time order
+	width      int64    // width of a time slice, in ns
 
 	last    int64
 	recent  []logLine        // the previous contextLines lines
-	follow  [sampled + 1]int // lines still to keep after an anchor, by priority
+	follow  [sampled + 1]int // number of upcoming lines to keep as context, by priority
 	ranked  int
 	counted [nodelog.Fatal + 1]int
 	sample  []logLine
@@ -82,7 +84,7 @@ func (s *logScanner) scan(fsys fs.FS) error {
 	s.last = int64(s.clock.From)
 	s.follow[atEdge] = contextLines
 	err := nodelog.Scan(fsys, s.name, s.add)
-	for _, a := range s.anchors { // they lie after the last line
+	for _, a := range s.anchors { // the remaining anchors are later than the last line
 		s.keepRecent(a.priority)
 	}
 	s.keepRecent(atEdge)
@@ -135,8 +137,8 @@ func (s *logScanner) add(e nodelog.Entry) {
 	s.recent = append(s.recent[max(len(s.recent)-contextLines+1, 0):], l)
 }
 
-// Words that make a line worth the cost of computing its severity. Lines with one of fatalWords have an allowance of
-// their own, so that a flood of warnings cannot hide a crash.
+// A line's severity is costly to compute, so it is computed only if the line contains one of these words. Lines with
+// one of fatalWords have an additional allowance, so that a flood of warnings cannot hide a crash.
 var (
 	fatalWords   = []string{"fatal", "panic", "[ftl", "no space", "corrupt", "out of memory", "outofmemory"}
 	warningWords = []string{"err", "warn", "[wrn", " # ", "fail", "exception", "cannot", "crit", "traceback"}
@@ -165,7 +167,7 @@ func (s *logScanner) classify(l logLine) {
 	}
 }
 
-// around keeps the previous lines, the current one and the following ones.
+// keepContext keeps the current line and contextLines lines on each side of it, with priority p.
 func (s *logScanner) around(p priority) {
 	s.keepRecent(p)
 	s.follow[p] = contextLines + 1

@@ -30,7 +30,7 @@ func addEvents(t *testing.T, files fstest.MapFS, events ...run.Event) {
 	}
 }
 
-// dated gives a run the wall-clock start testZero.
+// addWallClockStart records testStartTime as the run's wall-clock start.
 func dated(t *testing.T, files fstest.MapFS) {
 	t.Helper()
 	data := run.Pack(run.LoadStartData{ZeroTime: testZero.Format(time.RFC3339Nano)})
@@ -51,7 +51,7 @@ func viewOf(t *testing.T, files fstest.MapFS) *view {
 	return v
 }
 
-// lines returns the rows that are log lines, as "time node text".
+// summarizeLogRows returns "time node last-word" for each row that is a log line.
 func lines(rows []logRow) (out []string) {
 	for _, r := range rows {
 		if r.Node != "" {

@@ -10,12 +10,12 @@ import (
 
 // Bounds that keep the page of a long run small and legible.
 const (
-	maxListed = 40  // entries of a list of faults, actions, slowdowns or outages
-	maxNamed  = 60  // bands and marks that have labels
-	maxBands  = 500 // that are shaded separately
+	maxListed = 40  // maximum entries in a list of faults, actions, slowdowns or outages
+	maxNamed  = 60  // maximum number of bands, or of marks, that get labels
+	maxBands  = 500 // sets the time resolution at which unlabelled bands are merged
 )
 
-// shortlist returns at most maxListed items, those of the lowest rank, in their order, and the number of the others.
+// shortlist returns the maxListed items of lowest rank in their original order, and the number of omitted items.
 func shortlist[T any](items []T, rank func(T) int64) (kept []T, omitted int) {
 	order := make([]int, len(items))
 	for i := range order {
@@ -30,7 +30,8 @@ func shortlist[T any](items []T, rank func(T) int64) (kept []T, omitted int) {
 	return kept, len(items) - len(kept)
 }
 
-// entryRank puts a timeline's unverified entries first, then first repetitions, and then the slowest recoveries.
+// entryRank ranks a timeline entry for [shortlist]. Entries that were not verified or never recovered come first, then
+// the first repetition of each entry, then the rest by descending recovery time.
 func entryRank(id string, verified bool, recovery int64) int64 {
 	const first = -1 << 62
 	switch {
@@ -46,8 +47,7 @@ func faultRank(f run.Fault) int64 {
 	return entryRank(f.ID, f.Bit == run.BitYes && f.Healed == run.HealedYes && !f.NotBack, f.Recovery)
 }
 
-// bands returns the periods of faults, load entries and actions. Many have no labels, and are merged where a chart
-// could not separate them.
+// entryBands returns a band for each fault, load entry and action. If there are many, they are thinned by [thinBands].
 func bands(res run.Result, end int64) []Band {
 	out := []Band{}
 	add := func(start, end int64, text, id string) {
@@ -67,6 +67,8 @@ func bands(res run.Result, end int64) []Band {
 	return thinBands(out, seconds(end))
 }
 
+// thinBands returns all unchanged if it has at most maxLabelled bands. Otherwise it drops the labels and merges bands
+// that are too close to distinguish in a chart of length seconds.
 func thinBands(all []Band, length float64) []Band {
 	if len(all) <= maxNamed {
 		return all
@@ -83,7 +85,8 @@ func thinBands(all []Band, length float64) []Band {
 	return out
 }
 
-// thinMarks drops the marks that a repeated timeline causes, if there are many. The list of events has them.
+// thinMarks drops the exit marks, and then the leader marks, while there are more than maxLabelled marks. A repeated
+// timeline can produce that many. The list of events still has them.
 func thinMarks(marks []Mark) []Mark {
 	for _, kind := range []string{"exit", "leader"} {
 		if len(marks) > maxNamed {
@@ -93,7 +96,8 @@ func thinMarks(marks []Mark) []Mark {
 	return marks
 }
 
-// thinLimits draws a limit that applies to many periods as one line over all of them, and drops as many deadlines.
+// thinLimits replaces a limit that applies to more than maxLabelled periods with one line across all of them. If the
+// limits are recovery deadlines, it drops them instead.
 func thinLimits(limits []bound) []bound {
 	if len(limits) <= maxNamed {
 		return limits

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-// TestThousandsOfRepetitionsStayUnderOneMegabyte: the page still lists the one that was not verified.
+// The page must also still list the one repetition that was not verified.
 func TestThousandsOfRepetitionsStayUnderOneMegabyte(t *testing.T) {
 	files := recorded(t, "pass")
 	res, err := run.ReadResult(files)

@@ -15,9 +15,9 @@ type availability struct {
 }
 
 const (
-	moment = int64(10e6)  // ns
-	gap    = int64(250e6) // the shortest that is told
-	longGo = int64(1e8)   // moments: 11 days
+	moment = int64(10e6)  // resolution of a tickSet, in ns
+	gap    = int64(250e6) // shortest outage that is reported, in ns
+	longGo = int64(1e8)   // capacity of a tickSet: about 11 days
 )
 
 func (s *availability) add(op *history.Op) {
@@ -28,10 +28,10 @@ func (s *availability) add(op *history.Op) {
 	}
 }
 
-// moments has a bit for each hundredth of a second.
+// A tickSet is a bit set with one bit for each 10 ms tick of the run.
 type moments struct {
 	bits []uint64
-	n    int // one more than the last that is set
+	n    int // index of the last set bit, plus one
 }
 
 func (m *moments) set(ns int64) {
@@ -54,8 +54,8 @@ type Outage struct {
 	Text       string
 }
 
-// outages returns the silent times, also one that lasts to the end of the load. Where operations come
-// seldom, a pause must be ten times as long as is usual between them.
+// outages returns the intervals in which operations were due but none succeeded, including one that lasts until the end
+// of the load. An outage must last at least minOutage, and ten times the mean interval between operations.
 func (s *availability) outages() (out []Outage) {
 	if s.count == 0 {
 		return nil

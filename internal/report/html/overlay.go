@@ -11,7 +11,7 @@ import (
 	"brownout/internal/history"
 )
 
-// MostBeside is the maximum number of runs in one chart.
+// MostBeside is the maximum number of runs that [Beside] can overlay in one chart.
 const MostBeside = 6
 
 // Beside overlays runs, named A, B and so on, on a time axis that is zero at each run's first fault. It also returns
@@ -35,7 +35,7 @@ func Beside(runs []fs.FS) (Charts, []string, error) {
 		after = max(after, a.end-a.zero)
 		all[i] = a
 	}
-	// Slices of all runs are equally wide, and one of them begins at zero.
+	// Use one slice width for all runs, and make a slice begin at time zero.
 	width = max(width, (before+after)/mostDrawn)
 	before = (before + width - 1) / width * width
 	parts := make([]*part, len(all))
@@ -47,7 +47,8 @@ func Beside(runs []fs.FS) (Charts, []string, error) {
 				moved := *op
 				moved.Due += shift
 				moved.Return += shift
-				if moved.Due >= 0 && moved.Return/width < mostSlices { // else slices would become wider
+				// a later operation would make the timeline widen its slices
+				if moved.Due >= 0 && moved.Return/width < mostSlices {
 					a.line.add(&moved)
 				}
 			})
@@ -61,7 +62,7 @@ func Beside(runs []fs.FS) (Charts, []string, error) {
 		name := letter(i)
 		for _, f := range a.result.Faults {
 			b := Band{seconds(f.Start - a.zero), seconds(f.End - a.zero), faultLabel(f), f.ID}
-			if f.End > f.Start && len(data.Faults) > maxNamed { // it will have no label
+			if f.End > f.Start && len(data.Faults) > maxNamed { // thinBands will drop the labels, so skip merging them
 				data.Faults = append(data.Faults, b)
 			} else if f.End > f.Start {
 				data.addFault(b, name)
@@ -86,9 +87,10 @@ func Beside(runs []fs.FS) (Charts, []string, error) {
 	return data, lacks, nil
 }
 
-// addFault shades a time once for all runs in which the same was broken then.
+// addFault adds the band of a fault in the run named runName. If another run had the same fault at about the same time,
+// it adds runName to that band's label instead.
 func (c *Charts) addFault(b Band, of string) {
-	const same = 0.25 // s
+	const same = 0.25 // seconds
 	for i := range c.Faults {
 		names, text, _ := strings.Cut(c.Faults[i].Text, ": ")
 		if text == b.Text && math.Abs(c.Faults[i].Start-b.Start) < same && math.Abs(c.Faults[i].End-b.End) < same {
@@ -104,10 +106,10 @@ func (c *Charts) addFault(b Band, of string) {
 	c.Faults = append(c.Faults, b)
 }
 
-// letter is a run's name among those that it stands beside.
+// runLetter returns the name of the i-th overlaid run: A, B and so on.
 func letter(i int) string { return string(rune('A' + i)) }
 
-// An aligned is a run whose times are counted from its first fault.
+// An alignedRun is a run whose times are counted from its first fault.
 type aligned struct {
 	*record
 	zero, end int64
@@ -120,7 +122,7 @@ func align(r *record) *aligned {
 	for _, p := range r.result.Phases {
 		a.end = max(a.end, p.End)
 		a.ops += p.Ops["all"].Response.N
-		if p.Name == "baseline" { // where a run has no fault, it would have begun at its end
+		if p.Name == "baseline" { // a run without faults is aligned at the end of its baseline
 			a.zero = p.End
 		}
 	}
@@ -136,7 +138,8 @@ func align(r *record) *aligned {
 	return a
 }
 
-// width is that of the narrowest slices which can be drawn and say something.
+// minSliceWidth returns the narrowest slice width, in ns, that gives few enough slices to draw and enough operations in
+// each.
 func (a *aligned) width() int64 {
 	return max(a.end/mostDrawn, fewOps*a.end/max(a.ops, fewOps*fewSlices))
 }
@@ -155,7 +158,8 @@ func besideCharts(all []*aligned, before int64) []Chart {
 	for i, a := range all {
 		t := a.line
 		done := t.rate("all", func(c *tally) int64 { return c.done })
-		for k := range done { // a slice that the run fills in part would look like a collapse
+		// hide slices that the run covers only in part, which would look like a drop in throughput
+		for k := range done {
 			if at := int64(k)*t.width - before + a.zero; at < 0 || at+t.width > a.end {
 				done[k] = math.NaN()
 			}

@@ -37,12 +37,12 @@ var web embed.FS
 func Web() fs.FS {
 	files, err := fs.Sub(web, "web")
 	if err != nil {
-		panic(err) // its name is valid
+		panic(err) // unreachable: "web" is a valid path
 	}
 	return files
 }
 
-// modules are the page's program, in an order in which each uses only those before it.
+// scriptModules lists the page's JavaScript modules in dependency order: each uses only those before it.
 var modules = []string{"units.js", "colours.js", "labels.js", "marks.js", "chart.js", "logs.js", "flame.js", "main.js"}
 
 // Write renders the report of the run in dir and writes it to path atomically.
@@ -55,7 +55,7 @@ func Write(dir, path string) error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) // fails once it has its name
+	defer os.Remove(f.Name()) // fails harmlessly after the rename
 	owner.Give(f)
 	_, err = f.Write(b)
 	if chmod := f.Chmod(0o644); err == nil {
@@ -79,7 +79,7 @@ func Make(fsys fs.FS) ([]byte, error) {
 	return render(r.view())
 }
 
-// render writes the page.
+// render executes the page template. While the page exceeds maxPageBytes, it retries a few times with fewer log lines.
 func render(v *view, charts Charts) ([]byte, error) {
 	data, err := pack(charts)
 	if err != nil {
@@ -107,16 +107,16 @@ func render(v *view, charts Charts) ([]byte, error) {
 	}
 }
 
-// maxSize is the size in bytes above which a page gives up log lines.
+// maxPageBytes is the page size above which [render] drops log lines.
 const maxSize = 950_000
 
-// pageTemplate is parsed at its first use, because every helper process of a run would otherwise pay for that.
+// pageTemplate is parsed on first use, so that the helper processes of a run do not pay for parsing it at startup.
 var pageTemplate = sync.OnceValue(func() *template.Template {
 	diagrams := template.Must(template.New("page.html").Funcs(funcs).Parse(text.DiagramTemplates))
 	return template.Must(diagrams.ParseFS(web, "web/page.html"))
 })
 
-// embedded returns an embedded file, which is always there.
+// mustReadEmbedded returns the content of an embedded file below web. It panics if the file does not exist.
 func embedded(name string) string {
 	b, err := web.ReadFile("web/" + name)
 	if err != nil {
@@ -125,8 +125,8 @@ func embedded(name string) string {
 	return string(b)
 }
 
-// join makes one program of the modules: each declares other names, so that without the
-// words import and export they can stand one after the other.
+// bundleScripts concatenates the modules into one script, without their import lines and export keywords. This works
+// because no two modules declare the same name.
 func join() string {
 	var b strings.Builder
 	b.WriteString("\"use strict\";\n")
@@ -140,17 +140,19 @@ func join() string {
 	return b.String()
 }
 
-// element is one with text of ours in it, which the policy knows by its hash.
+// inlineElement returns an HTML element that contains text unescaped. The text must be one of brownout's own styles or
+// scripts, which the Content Security Policy allows by hash.
 func element(name, text string) template.HTML {
 	return template.HTML("<" + name + ">" + text + "</" + name + ">\n")
 }
 
+// cspHash returns the Content Security Policy source expression that allows an inline element with the given text.
 func hash(text string) string {
 	sum := sha256.Sum256([]byte(text))
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 }
 
-// pack writes the charts as the page's program reads them.
+// encodeCharts encodes the charts for the page's script: as JSON, compressed with DEFLATE, in base64.
 func pack(c Charts) (string, error) {
 	var b bytes.Buffer
 	w, err := flate.NewWriter(&b, flate.BestCompression)

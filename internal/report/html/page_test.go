@@ -13,7 +13,7 @@ import (
 	"brownout/internal/run"
 )
 
-// recorded copies a recorded run, so that a test can spoil it.
+// loadRecordedRun returns an in-memory copy of a recorded run, which a test may modify.
 func recorded(t *testing.T, name string) fstest.MapFS {
 	t.Helper()
 	files := fstest.MapFS{}
@@ -51,7 +51,7 @@ func TestAPageSaysWhatHappened(t *testing.T) {
 	}
 }
 
-// TestADamagedRunIsShownAsFarAsItGoes takes away or spoils one file after the other.
+// TestDamagedRunStillRendersAPage deletes, truncates or corrupts each file of a run in turn.
 func TestADamagedRunIsShownAsFarAsItGoes(t *testing.T) {
 	names := []string{run.ResultFile, run.ManifestFile, run.EventsFile, run.HistoryFile}
 	for _, name := range names {
@@ -68,7 +68,8 @@ func TestADamagedRunIsShownAsFarAsItGoes(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				quiet := what == "empty" && name != run.ResultFile && name != run.ManifestFile // a run may have ended before anything happened
+				// an empty file is valid if the run ended before anything happened
+				quiet := what == "empty" && name != run.ResultFile && name != run.ManifestFile
 				if !quiet && !bytes.Contains(b, []byte(name)) {
 					t.Errorf("the page does not name %s", name)
 				}

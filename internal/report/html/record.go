@@ -14,11 +14,11 @@ import (
 	"brownout/internal/run"
 )
 
-// A record is what a run's files say, as far as they can be read: a page is also made of a
-// run that was cut short, or of which a file is damaged.
+// A runData holds the content of a run's small files, as far as they can be read. A page is rendered even for a run
+// that was cut short or that has a damaged file.
 type record struct {
 	fsys     fs.FS
-	result   run.Result // Schema is "" if it cannot be read
+	result   run.Result // reconstructed from the other files, with Schema "", if result.json is unreadable
 	manifest run.Manifest
 	events   []run.Event
 	gaps     gaps
@@ -30,11 +30,12 @@ type Gap struct {
 	Why   string // the file and its error
 }
 
-// noVerdict is what a run without a result lacks.
+// missingVerdict describes the gap in the page of a run that has no result.
 const noVerdict = "the verdict and its reason; brownout check can compute them"
 
 type gaps []Gap
 
+// add records that err kept the content described by lacks off the page. It does nothing if err is nil.
 func (g *gaps) add(lacks string, err error) {
 	if err == nil {
 		return
@@ -46,7 +47,7 @@ func (g *gaps) add(lacks string, err error) {
 	*g = append(*g, Gap{lacks, why})
 }
 
-// read reads the small files of a run. It fails only if fsys holds no run at all.
+// readRun reads the small files of a run. It fails only if fsys holds no run at all.
 func read(fsys fs.FS) (*record, error) {
 	r := &record{fsys: fsys}
 	var err error
@@ -73,7 +74,7 @@ func read(fsys fs.FS) (*record, error) {
 	return r, nil
 }
 
-// readEvents reads the events, and where some are damaged the others.
+// readEvents reads a run's events. If the file is damaged, it returns the readable events together with the error.
 func readEvents(fsys fs.FS) ([]run.Event, error) {
 	events, damage := run.ReadEvents(fsys)
 	if damage == nil || errors.Is(damage, fs.ErrNotExist) {
@@ -99,11 +100,11 @@ func readEvents(fsys fs.FS) ([]run.Event, error) {
 	}
 }
 
-// unjudged is what the other files say of a run without a result.
+// reconstructResult builds a partial result from the manifest and the events, for a run that has no result file.
 func (r *record) unjudged() run.Result {
 	m := r.manifest
 	res := run.Result{Run: m.Run, Scenario: m.Scenario, Seed: m.Seed, Target: m.Target}
-	places := map[string]int{} // in res.Faults
+	places := map[string]int{} // index in res.Faults, by fault id
 	for _, e := range r.events {
 		switch e.Type {
 		case run.PhaseStarted:
@@ -143,8 +144,8 @@ func (r *record) unjudged() run.Result {
 	return res
 }
 
-// failedNodes returns the nodes that the result names. A stored result can lack them, and so does a
-// run without a result: the events have the end of the log of each node that exited by itself.
+// failedNodes returns the failed nodes that the result names. If the result is missing, or blames a node exit without
+// naming a node, it derives them from the events of unexpected exits, which include the end of each log.
 func (r *record) failedNodes() (nodes []run.FailedNode) {
 	if len(r.result.FailedNodes) > 0 || r.result.Verdict != "" && r.result.Reason != run.NodeEnded {
 		return r.result.FailedNodes
@@ -157,13 +158,13 @@ func (r *record) failedNodes() (nodes []run.FailedNode) {
 	return nodes
 }
 
-// eachOp passes on every operation of the workload. Of a history that is damaged, those
-// before the damage are passed on, and the error names the place.
+// forEachOp calls visit for every operation of the workload. If the history is damaged, it visits the operations before
+// the damage and returns an error that names the position.
 func eachOp(fsys fs.FS, take func(*history.Op)) error {
 	given := 0
 	workload := func(op *history.Op) {
 		given++
-		if op.Aborted() { // as in a [history.Table]
+		if op.Aborted() { // count an aborted transaction as OK, as [history.Table] does
 			op = new(*op)
 			op.Outcome = history.OK
 		}
@@ -172,7 +173,8 @@ func eachOp(fsys fs.FS, take func(*history.Op)) error {
 		}
 	}
 	var first error
-	for _, name := range []string{run.SpoolFile, run.HistoryFile} { // the spool is read in a fifth of the time
+	// try the spool first: it is five times faster to read
+	for _, name := range []string{run.SpoolFile, run.HistoryFile} {
 		err := readHistory(fsys, name, workload)
 		if err == nil {
 			return nil
@@ -181,13 +183,13 @@ func eachOp(fsys fs.FS, take func(*history.Op)) error {
 			first = err
 		}
 		if given > 0 {
-			break // the other file has the same operations
+			break // the other file would repeat the operations that were already visited
 		}
 	}
 	return first
 }
 
-// readHistory reads one history file. Of a spool without its end mark it reads the complete part.
+// readHistory reads one history file. If a spool file lacks its end mark, it reads the part that is complete.
 func readHistory(fsys fs.FS, name string, take func(*history.Op)) error {
 	err := history.EachInFile(fsys, name, take)
 	if errors.Is(err, history.ErrTorn) {
@@ -211,8 +213,8 @@ func readHistory(fsys fs.FS, name string, take func(*history.Op)) error {
 	return err
 }
 
-// leaders are the changes of leader that the run recorded: of one node to another, and of a
-// shard where there are several.
+// leaderChangeMarks returns a mark for each recorded change of leadership from one node to another. With several
+// shards, each mark names its shard.
 func (r *record) leaders() (marks []Mark) {
 	now := map[int]string{}
 	for _, e := range r.events {
@@ -221,7 +223,7 @@ func (r *record) leaders() (marks []Mark) {
 		}
 		d, err := run.Unpack[run.LeaderData](e)
 		if err != nil {
-			continue // named when the events were read
+			continue // such damage was already reported when the events were read
 		}
 		shard := 0
 		of := ""
@@ -236,7 +238,7 @@ func (r *record) leaders() (marks []Mark) {
 	return marks
 }
 
-// marks are the instants that the charts show.
+// marks returns the points in time that the charts mark: leader changes, fixes and node exits.
 func (r *record) marks() []Mark {
 	marks := r.leaders()
 	for _, e := range r.events {

@@ -10,24 +10,24 @@ import (
 	"brownout/internal/run"
 )
 
-// A signal is a number that an engineer would look at on each node.
+// A signal is a per-node health metric that the page charts, such as CPU usage or fsync latency.
 type signal struct {
 	id, title, help string
 	unit            string
 	source          string
 	form            form
-	of, per         string  // names of metrics; an asterisk stands for any word
-	quiet           float64 // highest value that is nothing to speak of
+	of, per         string  // telemetry metric names; "*" in metric matches any text
+	quiet           float64 // the signal gets no chart if it never exceeds this value
 }
 
-// A form is how a signal follows from metrics.
+// A derivation is the way in which a signal is computed from telemetry metrics.
 type form int
 
 const (
-	rate    form = iota // how fast a counter grows, per second; of a time, the share of it
-	ratio               // by how much a counter grows for each step of another one
-	highest             // the highest of some gauges
-	behind              // how far a number is behind the highest of any node
+	rate    form = iota // a counter's increase per ns; for a counter of time, this is a share of wall time
+	ratio               // a counter's increase divided by the increase of otherMetric
+	highest             // the maximum of the matching gauges
+	behind              // the distance to the highest value of otherMetric on any node
 )
 
 var signals = []signal{
@@ -81,27 +81,27 @@ type Row struct {
 	Cells       []Cell
 }
 
-// A Cell is the place of one node's chart in a [Row].
+// A Cell is the placeholder for one node's chart in a [Row].
 type Cell struct{ ID, Node string }
 
-// A track is what a metric of a node was at the end of each slice of time.
+// A metricSeries holds one reading of a node's metric for each time slice.
 type track []reading
 
 type reading struct {
-	t int64 // 0: there is none in the slice
+	t int64 // time of the reading in ns; 0 if the slice has no reading
 	v float64
 }
 
 type trackKey struct{ node, source, name string }
 
-// tracks hold the metrics that signals are made of.
+// nodeMetrics holds the series of all metrics from which signals are derived.
 type tracks struct {
 	width int64
 	of    map[trackKey]track
 	nodes []string
 }
 
-// smallCharts is how many slices a small chart has at most.
+// maxSignalSlices is the maximum number of time slices in the chart of a signal.
 const smallCharts = 120
 
 func readTracks(fsys fs.FS, end int64) (*tracks, error) {
@@ -134,7 +134,8 @@ func readTracks(fsys fs.FS, end int64) (*tracks, error) {
 	return t, err
 }
 
-// howTaken returns 1 if a slice takes a metric's last value, 2 for its highest, and -1 if no signal uses it.
+// sliceAggregation returns how a time slice aggregates a metric's samples: 1 for the last value and 2 for the highest.
+// It returns -1 if no signal uses the metric.
 func howTaken(source, name string) int {
 	for _, s := range signals {
 		if s.source == source && (matches(s.of, name) || s.per != "" && s.per == name) {
@@ -147,14 +148,15 @@ func howTaken(source, name string) int {
 	return -1
 }
 
-// matches reports whether a name is that of a signal's metric.
+// matchesMetric reports whether name matches pattern, in which one "*" stands for any non-empty text.
 func matches(pattern, name string) bool {
 	before, after, any := strings.Cut(pattern, "*")
 	return pattern == name || any && len(name) > len(before)+len(after) && strings.HasPrefix(name, before) && strings.HasSuffix(name, after)
 }
 
-// rows makes the charts of the nodes, a row for each signal, in which all have one scale.
-// Signals in which nothing moved, and those that this target does not have, are only named.
+// rows returns a row for each signal, with a chart for each node. The charts of a row share one scale. Two kinds of
+// signal get no row, and only their titles are returned: quiet ones stayed negligible, and unknown ones were not
+// measured for this target.
 func (t *tracks) rows() (rows []Row, charts []Chart, quiet, unknown []string) {
 	x := make(Numbers, 0, smallCharts)
 	n := 0
@@ -164,7 +166,7 @@ func (t *tracks) rows() (rows []Row, charts []Chart, quiet, unknown []string) {
 	for i := range n {
 		x = append(x, seconds(int64(i)*t.width+t.width/2))
 	}
-	measured := map[string]bool{} // by title; of two sources of a signal, the first one counts
+	measured := map[string]bool{} // by title; if two signals share a title, the first with data is used
 	for _, s := range signals {
 		if measured[s.title] {
 			continue
@@ -205,7 +207,7 @@ func (t *tracks) rows() (rows []Row, charts []Chart, quiet, unknown []string) {
 	return rows, charts, quiet, unknown
 }
 
-// values are those of a signal on one node, slice by slice.
+// signalValues returns a signal's value on one node in each of n time slices, with NaN where there is no data.
 func (t *tracks) values(s signal, node string, n int) Numbers {
 	out := make(Numbers, n)
 	for i := range out {
@@ -249,20 +251,22 @@ func (t *tracks) values(s signal, node string, n int) Numbers {
 			case i < len(per) && per[i].by > 0:
 				out[i] = g.by / per[i].by
 			case g.by > 0:
-				out[i] = g.by // it goes on, and has not been counted yet
+				out[i] = g.by // a call is still in progress and not yet counted, so show its time so far
 			}
 		}
 	}
 	return out
 }
 
-// A step is by how much a counter grew, and in what time; over is 0 where that is not known.
+// A counterDelta is a counter's increase and the time in ns over which it occurred. elapsed is 0 if the increase is
+// unknown.
 type step struct {
 	by   float64
 	over int64
 }
 
-// grow returns the steps of a counter. One that is lower than before began anew.
+// counterDeltas returns a counter's increase in each of n time slices. A decrease means that the counter restarted from
+// zero.
 func grow(line track, n int) []step {
 	if line == nil {
 		return nil

@@ -19,7 +19,7 @@ func TestSignalsOfNodes(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		chart  string
-		at     int // slice
+		at     int // index of the time slice
 		values float64
 	}{{"node-cpu-n1", 20, 0.25}, {"node-fsync-n2", 20, 1e6}, {"node-fsync-n1", 40, 2e7}, {"node-way-n3", 10, 2e5}} {
 		i := slices.IndexFunc(charts, func(c Chart) bool { return c.ID == tt.chart })

@@ -16,8 +16,8 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// BenchmarkMake makes the page of a run with a million operations in 100 s: in either form of its
-// history, and with what its nodes noted of them. The goal is 3 s, and a page of at most 500 KB.
+// BenchmarkMake renders the page of a run with a million operations in 100 s. It covers both history formats, and the
+// spool together with the nodes' trace records. The goal is 3 s and a page of at most 500 KB.
 func BenchmarkMake(b *testing.B) {
 	for _, tt := range []struct {
 		history string
@@ -53,7 +53,7 @@ func BenchmarkMake(b *testing.B) {
 	}
 }
 
-// operation is one of the million.
+// syntheticOp returns the i-th operation of the synthetic history.
 func operation(i int64) history.Op {
 	value := "v1"
 	op := history.Op{ID: i, Client: int(i % 64), Key: fmt.Sprint("k", i%1000), Kind: history.Put, Value: &value, Outcome: history.OK, Due: i * 1e5, Node: "n1"}
@@ -67,7 +67,7 @@ func operation(i int64) history.Op {
 
 const operations = int64(1_000_000)
 
-// TestAMillionOperationsStayUnderOneMegabyte has many nodes too, with large logs that grow fivefold when escaped.
+// TestMillionOperationsStayUnderOneMegabyte also uses 25 nodes, with large logs that grow fivefold when escaped.
 func TestAMillionOperationsStayUnderOneMegabyte(t *testing.T) {
 	if testing.Short() {
 		t.Skip("renders megabytes of logs")
@@ -130,9 +130,10 @@ func million(path string, spool bool) error {
 	return lines.Flush()
 }
 
-// noted writes what three nodes note of the operations. Eight writes are one entry of the log.
+// writeTraceRecords writes the trace records of three nodes for the synthetic history. Each Raft log entry holds eight
+// writes.
 func noted(dir string) (err error) {
-	const zero = int64(5e12) // the host's clock at the run's zero
+	const zero = int64(5e12) // the host's monotonic clock at the start of the run, in ns
 	path := filepath.Join(dir, run.EventsFile)
 	events, err := os.ReadFile(path)
 	if err != nil {

@@ -16,10 +16,11 @@ import (
 // A category groups the stages of package trace for the charts.
 type category struct {
 	Name, Help string
-	stages     []string // names, or how they begin
+	stages     []string // names or name prefixes of the stages in this category
 }
 
-// Those in which a node could not run come first: they are parts of others.
+// categories lists the stage categories in matching order. "stalled" comes first, because a stall occurs within another
+// stage and would otherwise match that stage's category.
 var categories = []category{
 	{
 		"stalled", "the process was stopped or waited for a CPU",
@@ -46,7 +47,7 @@ var categories = []category{
 	{"not recorded", "not covered by any trace record", []string{trace.Unseen}},
 }
 
-// categoryColours are the indices of the categories' colours in page.css.
+// categoryColours holds the palette index in page.css for each entry of categories.
 var categoryColours = []int{7, 6, 5, 4, 3, 0, 2, 1, 8, 9, 10}
 
 // categoryOf returns the index of a stage's category.
@@ -75,22 +76,22 @@ type Bar struct {
 	Class      string
 }
 
-// A journeys holds what the nodes noted of requests.
+// requestTraces holds the charts and waterfalls that are built from the nodes' trace records.
 type journeys struct {
 	charts  []Chart
 	told    []Journey
-	legend  []category // of the charts
-	omitted int        // periods without a waterfall
+	legend  []category // the categories that appear in the charts
+	omitted int        // number of periods without a waterfall
 }
 
-// maxJourneys is how many periods get a waterfall.
+// maxWaterfalls is the maximum number of periods that get a waterfall.
 const maxJourneys = 25
 
-// stageSlices is how many columns the charts of stages have at most.
+// maxStageSlices is the maximum number of time slices in a stage chart.
 const stageSlices = 80
 
-// readJourneys reads where requests spent their time, of a fair sample. A target that notes
-// nothing has none.
+// readRequestTraces builds the latency breakdown of requests from an unbiased sample of traces. The result is empty for
+// a target that writes no trace records.
 func readJourneys(fsys fs.FS, end int64, periods []period) (*journeys, error) {
 	out := &journeys{}
 	notes, err := trace.Read(fsys, trace.Pick{Op: -1}, false)
@@ -120,8 +121,8 @@ func readJourneys(fsys fs.FS, end int64, periods []period) (*journeys, error) {
 	return out, nil
 }
 
-// typical returns the waterfall of a period's median write, or of its median read if it has no traced write. The
-// stories are sorted by latency.
+// medianWaterfall returns the waterfall of a period's median write, or of its median read if it has no traced write.
+// traces must be sorted by latency.
 func typical(p period, stories []*trace.Story) Journey {
 	for _, class := range []trace.Class{trace.Writes, trace.Reads} {
 		in := slices.DeleteFunc(slices.Clone(stories), func(s *trace.Story) bool {
@@ -134,8 +135,9 @@ func typical(p period, stories []*trace.Story) Journey {
 	return Journey{Title: "Typical request during " + p.name, What: "No request of the traced sample succeeded."}
 }
 
-// stageCharts says for each slice of time where typical requests spent theirs: the mean of the
-// middle half by response time, so that the parts add up to a typical request.
+// stageCharts returns a stacked chart for writes and one for reads, with the time per stage category in each time
+// slice. It averages the requests between the 25th and 75th latency percentiles, so that the parts add up to a typical
+// request.
 func stageCharts(stories []*trace.Story, end int64) (charts []Chart) {
 	width := max(end/stageSlices, 1e8)
 	for _, class := range []trace.Class{trace.Writes, trace.Reads} {
@@ -174,7 +176,7 @@ func stageCharts(stories []*trace.Story, end int64) (charts []Chart) {
 			all += w
 		}
 		for k, s := range categories {
-			if whole[k] > all/200 { // less cannot be seen
+			if whole[k] > all/200 { // a category below 0.5 % would be invisible
 				c.Lines = append(c.Lines, Line{Text: s.Name, Values: sums[k], Colour: categoryColours[k]})
 			}
 		}
@@ -185,7 +187,7 @@ func stageCharts(stories []*trace.Story, end int64) (charts []Chart) {
 	return charts
 }
 
-// journey tells the steps of one request. Short ones that follow each other are one.
+// newWaterfall returns the waterfall of one traced request. It merges consecutive short stages into one row.
 func journey(title string, s *trace.Story) Journey {
 	took := max(s.Op.Return-s.Op.Due, 1)
 	j := Journey{Title: title, What: fmt.Sprintf("%s of key %s, due at %s: latency %s, served by %s",

@@ -11,7 +11,8 @@ import (
 	"brownout/internal/stats"
 )
 
-// someStories are writes of 10 ms, half of it on the leader's disk, and reads of 1 ms, for 5 s.
+// sampleTraces returns 5 s of request traces: writes that take 10 ms, half of it on the leader's disk, and reads that
+// take 1 ms.
 func someStories() (out []*trace.Story) {
 	for at := int64(1); at < 5e9; at += 1e7 {
 		write := &trace.Story{Op: history.Op{Kind: history.Put, Key: "k1", Due: at, Return: at + 10e6}, Node: "n1"}
@@ -40,7 +41,8 @@ func TestStagesAddUpToTheResponseTime(t *testing.T) {
 			for _, l := range charts[i].Lines {
 				sum += l.Values[at]
 			}
-			if math.Abs(sum-want) > 0.01*want { // a stage that nobody could see is left out
+			// allow 1 %, because the chart omits categories that are too small to see
+			if math.Abs(sum-want) > 0.01*want {
 				t.Errorf("%s: at %v s the stages add up to %v ns, want %v", charts[i].ID, charts[i].X[at], sum, want)
 			}
 		}

@@ -31,7 +31,7 @@ const (
 	Elsewhere = "elsewhere" // a symbolic link to a run outside the served directory
 )
 
-// alive is how recently a run must have written to be taken for one that goes on.
+// activityTimeout is how long after its last write a run without a result is still considered to be running.
 const alive = 15 * time.Second
 
 // Summarize returns the summary of a run, including what could not be read.
@@ -73,7 +73,7 @@ func Summarize(fsys fs.FS, now time.Time) Summary {
 	return s
 }
 
-// lastWritten is when a run last recorded something.
+// lastWritten returns the latest modification time of a run's recorded files.
 func lastWritten(fsys fs.FS) (last time.Time) {
 	for _, name := range []string{run.ManifestFile, run.EventsFile, run.TelemetryFile, run.SpoolFile, run.HistoryFile} {
 		if st, err := fs.Stat(fsys, name); err == nil && st.ModTime().After(last) {
@@ -90,8 +90,7 @@ func targetWords(t run.Target) string {
 	return text.Cluster(t)
 }
 
-// slower compares the slowest hundredth of the operations while something was broken with that of
-// the calm time before.
+// p99Slowdown returns the p99 latency of the fault phase divided by that of the baseline, or 0 if either is unknown.
 func slower(r run.Result) float64 {
 	p99 := map[string]float64{}
 	for _, p := range r.Phases {

@@ -9,13 +9,14 @@ import (
 	"brownout/internal/run"
 )
 
-// all stands for every kind of operation.
+// allKinds is the pseudo-kind that stands for all operations together.
 const all history.Kind = "all"
 
 // maxKinds is how many kinds of operation are counted separately; further ones count only in the total.
 const maxKinds = 16
 
-// index returns the place of a kind's tally in a slice; 0 is that of all.
+// kindIndex returns the index of a kind's tally in a timeSlice, and registers the kind if it is new. Index 0 is the
+// total, which also takes the kinds beyond maxKinds.
 func (t *timeline) index(k history.Kind) int {
 	i := slices.Index(t.kinds, k)
 	if i < 0 && len(t.kinds) < maxKinds && k != all {
@@ -25,43 +26,44 @@ func (t *timeline) index(k history.Kind) int {
 	return i + 1
 }
 
-// Bounds of the slices that a run is cut into, and of what is drawn.
+// Limits on the width and number of a timeline's slices.
 const (
-	firstWidth = int64(1e6) // ns
-	mostSlices = 512        // while counting; then two become one
+	firstWidth = int64(1e6) // initial width of a slice, in ns
+	mostSlices = 512        // limit while operations are added; beyond it, adjacent slices are merged
 	mostDrawn  = 260
-	fewOps     = 40 // on average in a slice that is drawn, unless few slices were left
+	fewOps     = 40 // finish merges slices until they average this many operations, but keeps at least minDrawnSlices
 	fewSlices  = 30
 )
 
-// A timeline counts operations and response times in slices of the run, all of one width.
-// It learns how long the run is as it goes: when there are too many slices, two become one.
-// Times are counted in rows, so that slices are merged without loss.
+// A timeline counts operations and their latencies in time slices of equal width. It need not know the length of the
+// run in advance: when there are too many slices, it merges adjacent pairs. Latencies are counted in histogram buckets,
+// so merging loses no precision.
 type timeline struct {
 	width  int64
 	slices []slice
 	kinds  []history.Kind // in order of appearance
 
-	background []history.Kind // those of kinds that the total leaves out
-	timeout    int64          // of an operation; 0 if it is not known
+	background []history.Kind // the entries of kinds that the total excludes
+	timeout    int64          // operation timeout in ns; 0 if it is unknown
 }
 
-// A slice is what was due, and what was done, in a part of the run.
+// A timeSlice holds the tallies of one interval of the run: the total at index 0, then one for each kind of operation.
 type slice [1 + maxKinds]tally
 
-// A tally is of one kind of operation.
+// A tally counts the operations of one kind that were due in one time slice.
 type tally struct {
 	due           int64
-	done          int64 // that came back ok within the slice, whenever they were due
+	done          int64 // operations that returned OK within the slice, whenever they were due
 	fail, unknown int64
-	late          int64    // succeeded after the timeout
-	max, total    int64    // of the latencies
-	rows          []uint32 // response times, see [rowOf]
+	late          int64    // operations that succeeded after the timeout
+	max, total    int64    // maximum and sum of the latencies, in ns
+	rows          []uint32 // latency histogram, indexed by [bucketOf]
 }
 
 func newTimeline() *timeline { return &timeline{width: firstWidth} }
 
-// at returns the slice of a time. Times before the run's zero count as it.
+// sliceAt returns the slice that contains a time, and grows the timeline if necessary. Negative times map to the first
+// slice.
 func (t *timeline) at(ns int64) *slice {
 	for max(ns, 0)/t.width >= mostSlices {
 		t.merge()
@@ -90,12 +92,12 @@ func (t *timeline) add(op *history.Op) {
 	}
 }
 
-// late reports whether an operation took longer than its timeout.
+// isLate reports whether an operation took longer than its timeout.
 func (t *timeline) late(op *history.Op) bool {
 	return t.timeout > 0 && op.Return-op.Due > t.timeout && op.Kind != history.IntervalMean
 }
 
-// time counts an operation that took so long.
+// record counts an operation with a latency of ns nanoseconds.
 func (c *tally) time(ns int64) {
 	c.due++
 	c.max = max(c.max, ns)
@@ -106,7 +108,7 @@ func (c *tally) time(ns int64) {
 	c.rows[rowOf(ns)]++
 }
 
-// merge makes one slice of two.
+// mergePairs merges each pair of adjacent slices, which doubles the slice width.
 func (t *timeline) merge() {
 	half := t.slices[:(len(t.slices)+1)/2]
 	for i := range half {
@@ -141,7 +143,7 @@ func (c *tally) merge(o *tally) {
 	}
 }
 
-// finish merges slices until they can be drawn and say something, and adds up the kinds.
+// finish merges slices until there are few enough to draw and each has enough operations. It then computes the totals.
 func (t *timeline) finish() {
 	n := int64(0)
 	for i := range t.slices {
@@ -155,7 +157,7 @@ func (t *timeline) finish() {
 	t.sum()
 }
 
-// sum adds up the kinds of operations.
+// computeTotals adds the tallies of all kinds, except background kinds, to each slice's total.
 func (t *timeline) sum() {
 	for i := range t.slices {
 		sum := &t.slices[i][0]
@@ -170,7 +172,7 @@ func (t *timeline) sum() {
 	}
 }
 
-// over returns a timeline with one slice: the sum of those that lie within a phase.
+// sumOverPhase returns a timeline with one slice: the sum of the slices that lie entirely within a phase.
 func (t *timeline) over(p run.Phase) *timeline {
 	var sum slice
 	for i := range t.slices {
@@ -187,7 +189,7 @@ func (t *timeline) over(p run.Phase) *timeline {
 	return &timeline{width: p.End - p.Start, slices: []slice{sum}, kinds: t.kinds}
 }
 
-// middles are the times in the middle of each slice, in s.
+// midpoints returns the time at the middle of each slice, in seconds.
 func (t *timeline) middles() []float64 {
 	out := make([]float64, len(t.slices))
 	for i := range out {
@@ -196,13 +198,13 @@ func (t *timeline) middles() []float64 {
 	return out
 }
 
-// Rows of response times: 64 for each doubling, so that a row is at most 1.6 % wide.
+// Layout of the latency histogram: 64 buckets for each doubling, so that a bucket is at most 1.6 % wide.
 const (
 	rowBits  = 6
-	rowCount = 33 << rowBits // longer than 2 minutes counts as that
+	rowCount = 33 << rowBits // the last bucket also counts all longer latencies, which are minutes long
 )
 
-// rowOf is the row of a time in ns.
+// bucketOf returns the histogram bucket of a latency in ns.
 func rowOf(ns int64) int {
 	if ns < 1<<rowBits {
 		return int(ns)
@@ -211,7 +213,7 @@ func rowOf(ns int64) int {
 	return min(up<<rowBits+int(ns>>up), rowCount-1)
 }
 
-// rowStart is the shortest time of a row, in ns.
+// bucketStart returns the lowest latency in a bucket, in ns.
 func rowStart(row int) int64 {
 	if row < 1<<rowBits {
 		return int64(row)
@@ -220,8 +222,7 @@ func rowStart(row int) int64 {
 	return int64(row-up<<rowBits) << up
 }
 
-// quantile returns the response time that the share q does not exceed, by nearest rank; NaN
-// if there is none.
+// quantile returns the q-quantile of the latencies in ns, by nearest rank. It returns NaN if the tally is empty.
 func (c *tally) quantile(q float64) float64 {
 	if c.due == 0 {
 		return math.NaN()

@@ -24,8 +24,8 @@ func TestRowsAreNarrowAndWithoutGaps(t *testing.T) {
 	}
 }
 
-// TestTimelineKeepsEveryOperation compares slices with the operations themselves, for runs
-// that are shorter and longer than what the first slices hold.
+// TestTimelineKeepsEveryOperation compares a timeline's counts and quantiles with the exact values, for runs that are
+// shorter and longer than its initial slices cover.
 func TestTimelineKeepsEveryOperation(t *testing.T) {
 	for _, length := range []int64{50e6, 20e9, 3600e9} {
 		line := newTimeline()

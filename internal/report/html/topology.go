@@ -16,24 +16,24 @@ import (
 
 // Bounds and sizes of the diagrams; lengths are in SVG units.
 const (
-	maxDiagrams = 12  // of single faults
-	maxMeshes   = 900 // links in all those diagrams together
-	maxDrawn    = 40  // nodes
-	maxName     = 12  // characters of a label
-	charWidth   = 7.4 // of the diagrams' monospace font, rounded up
+	maxDiagrams = 12  // maximum number of diagrams that show a single fault
+	maxMeshes   = 900 // maximum number of links in all single-fault diagrams together
+	maxDrawn    = 40  // maximum number of nodes in a diagram
+	maxName     = 12  // maximum length of a node's label, in characters
+	charWidth   = 7.4 // character width of the diagrams' monospace font, rounded up
 	boxHeight   = 34
 	tagHeight   = 15
 	clientNode  = "client"
 )
 
-// A diagram shows the nodes in a ring, the links between them and some faults.
+// A diagram shows the nodes in a ring, the links between them, and the faults on both.
 type diagram struct {
 	Title, Note   string
 	Width, Height float64
 	Mesh          string // SVG path of all links
 	Links         []faultyLink
 	Boxes         []nodeBox
-	Tags          []box // fault ids on links
+	Tags          []box // labels with fault ids, placed on the links
 }
 
 // A box is a label with its centre and size.
@@ -66,7 +66,7 @@ func (b box) overlaps(o box, gap float64) bool {
 	return math.Abs(b.X-o.X) < (b.W+o.W)/2+gap && math.Abs(b.Y-o.Y) < (b.H+o.H)/2+gap
 }
 
-// edge returns the point just outside the box on the line from its centre to that of another.
+// edgeToward returns the point just outside the box on the line from its centre to the centre of o.
 func (b box) edge(o box) (x, y float64) {
 	dx := o.X - b.X
 	dy := o.Y - b.Y
@@ -78,14 +78,14 @@ func round1(v float64) float64 { return math.Round(10*v) / 10 }
 
 func textWidth(s string) float64 { return charWidth*float64(utf8.RuneCountInString(s)) + 6 }
 
-// nodes returns the names of the run's nodes in natural order.
+// nodeNames returns the names of the run's nodes in natural order.
 func (r *record) nodes() (names []string) {
 	for _, e := range r.events {
 		if e.Type == run.NodeStarted && fs.ValidPath(e.Node) {
 			names = append(names, e.Node)
 		}
 	}
-	dirs, _ := fs.ReadDir(r.fsys, run.NodesDir) // a run may have been copied without them
+	dirs, _ := fs.ReadDir(r.fsys, run.NodesDir) // the directories may be missing from a copied run
 	for _, d := range dirs {
 		if d.IsDir() {
 			names = append(names, d.Name())
@@ -98,26 +98,28 @@ func (r *record) nodes() (names []string) {
 	return slices.Compact(names)
 }
 
-// naturally orders names by their prefix and then by their number: n2 before n10.
+// compareNatural orders names by their prefix and then by their number: n2 before n10.
 func naturally(a, b string) int {
 	prefix := func(s string) string { return strings.TrimRight(s, "0123456789") }
 	return cmp.Or(strings.Compare(prefix(a), prefix(b)), cmp.Compare(len(a), len(b)), strings.Compare(a, b))
 }
 
-// diagrams returns an overview with all faults and, if there are several, a diagram for each, as far as they fit.
+// diagrams returns an overview of all faults and, if there are several faults, a diagram for each. omitted is the
+// number of faults that got no diagram because of the size limits.
 func (r *record) diagrams() (out []diagram, omitted int) {
 	names := r.nodes()
 	if len(names) == 0 {
 		return nil, 0
 	}
 	names = append([]string{clientNode}, names...)
-	moved := map[string][]string{} // nodes to which a fault followed its role
+	moved := map[string][]string{} // by fault id, the nodes to which the fault moved when it followed a role
 	for _, e := range r.events {
 		if e.Type == run.FaultChanged {
 			moved[e.Fault] = append(moved[e.Fault], e.Nodes...)
 		}
 	}
-	var faults, entries []run.Fault // first repetitions, and all under the ids of those
+	// faults has only first repetitions; entries has every repetition, under the first one's id
+	var faults, entries []run.Fault
 	for _, f := range r.result.Faults {
 		if f.End <= f.Start {
 			continue
@@ -172,6 +174,7 @@ func (r *record) leadersAt(t int64) map[int]string {
 	return leaders
 }
 
+// layOutTopology returns a diagram of the named nodes that marks the given faults and leaders.
 func draw(names []string, faults []run.Fault, leaders map[int]string) diagram {
 	var d diagram
 	onNode := make([][]string, len(names))
@@ -189,7 +192,7 @@ func draw(names []string, faults []run.Fault, leaders map[int]string) diagram {
 	for i, name := range names {
 		b := nodeBox{Name: name, Faults: idsLabel(onNode[i]), Class: "node"}
 		b.Text = name
-		if utf8.RuneCountInString(name) > maxName { // the number at its end distinguishes it
+		if utf8.RuneCountInString(name) > maxName { // abbreviate the middle: the number at the end distinguishes nodes
 			runes := []rune(name)
 			b.Text = string(runes[:maxName-4]) + "…" + string(runes[len(runes)-3:])
 		}

@@ -14,7 +14,8 @@ type Fact struct {
 	Mark, What, Text string
 }
 
-// trust says how far the run's numbers can be relied on.
+// validityFacts returns the facts that show how reliable the run's measurements are, such as host noise and load
+// accuracy.
 func trust(r run.Result) (out []Fact) {
 	if h := r.Host; h.Noise == run.NotChecked {
 		out = append(out, Fact{mark(h.Noise), "host: not checked", h.Why})
@@ -74,6 +75,7 @@ func trust(r run.Result) (out []Fact) {
 	return out
 }
 
+// joinClauses joins the non-empty parts with semicolons.
 func allOf(parts ...string) string {
 	var out []string
 	for _, p := range parts {
@@ -84,7 +86,7 @@ func allOf(parts ...string) string {
 	return strings.Join(out, "; ")
 }
 
-// limits says what the run cannot show, whatever it found.
+// limitations returns caveats on what the run cannot show, whatever its verdict.
 func limits(m run.Manifest, r run.Result) []string {
 	out := []string{"All nodes ran on one host. Unlike production nodes, they shared its disk, memory and clock."}
 	if cpus := m.Host.CPUs; cpus > 0 && cpus < r.Target.Nodes {

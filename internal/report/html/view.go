@@ -35,14 +35,14 @@ type view struct {
 	Met      int
 	Broken   []faultView
 
-	Charted    bool // the history has operations to draw
-	Measured   bool // the result has their numbers
+	Charted    bool // whether the history has operations to draw
+	Measured   bool // whether the result has statistics of operations
 	Worst      *run.SlowTime
 	Others     []run.SlowTime
 	Conflicts  []Conflict
 	Outages    []Outage
-	Summarized bool     // only mean latencies are known
-	Spreads    []string // of the charts that there are
+	Summarized bool     // whether only mean latencies are known
+	Spreads    []string // ids of the latency distribution charts
 	Rows       []Row
 	Quiet      []string
 	Unknown    []string
@@ -52,18 +52,18 @@ type view struct {
 	Requests   []requestTime
 	Calls      *callDiagram
 	Waterfall  *Journey
-	Threads    []Cell // the charts of the nodes' time accounts
+	Threads    []Cell // placeholders for the nodes' thread-time charts
 	Flames     *flames
 	Trust      []Fact
 	Limits     []string
-	File       string // the scenario's
+	File       string // text of the scenario file
 	Entries    []factList
-	Recovered  []string // the class of the recovery
+	Recovered  []string // lines that describe how the store recovered
 
 	About    about
 	Diagrams []diagram
 	Medians  [][]string // latency by fault and operation, under a header row
-	Errors   bool       // some operation failed or has an unknown outcome
+	Errors   bool       // whether any operation failed, was late or has an unknown outcome
 	Events   []eventRow
 	Logs     *logView
 	Omitted  struct{ Diagrams, Medians, Journeys, Events, Faults, Slowdowns, Outages int }
@@ -102,7 +102,8 @@ func (v *view) Has(id string) bool {
 	return slices.ContainsFunc(v.Sections(), func(s section) bool { return s.ID == id })
 }
 
-// During names the faults, load entries and actions that were active for much of a slowdown.
+// During returns the ids of the faults, load entries and actions that overlap a slowdown by more than half of the
+// shorter of the two.
 func (v *view) During(t run.SlowTime) string {
 	var ids []string
 	add := func(id string, start, end int64) {
@@ -125,7 +126,7 @@ func (v *view) During(t run.SlowTime) string {
 	return strings.Join(ids, ", ")
 }
 
-// funcs are the template's functions.
+// templateFuncs are the functions that the page template can call.
 var funcs = template.FuncMap{
 	"mark":     mark,
 	"word":     text.Word,
@@ -151,10 +152,11 @@ var funcs = template.FuncMap{
 	"evidence": furtherEvidence,
 	"compared": hasBaseline,
 	"effect":   text.Effect,
-	"increase": func(s run.Signal) bool { return s.Before == 0 && strings.HasPrefix(s.Name, "stage ") }, // in older results
+	// older results store a stage's increase instead of its two values
+	"increase": func(s run.Signal) bool { return s.Before == 0 && strings.HasPrefix(s.Name, "stage ") },
 }
 
-// furtherEvidence returns the evidence that the table of a suspect's signals does not have.
+// furtherEvidence returns a suspect's evidence that the table of its signals does not already show.
 func furtherEvidence(s run.Suspect) []string {
 	return slices.DeleteFunc(slices.Clone(s.Evidence), func(text string) bool {
 		return slices.ContainsFunc(s.Signals, func(sig run.Signal) bool { return strings.HasSuffix(text, sig.Why) })
@@ -166,7 +168,7 @@ func hasBaseline(t run.SlowTime) bool {
 	return len(t.Felt) == 0 || slices.ContainsFunc(t.Felt, func(f run.Felt) bool { return f.Before != 0 })
 }
 
-// signalWords prints a number of the diagnosis.
+// formatSignal formats a value of the diagnosis with its unit.
 func signalWords(v float64, unit string) string {
 	if unit == "share" {
 		return quantity.Digits(100*v) + " %"
@@ -174,11 +176,11 @@ func signalWords(v float64, unit string) string {
 	return text.Quantity(v, unit)
 }
 
-// mark is the sign beside a word, so that nothing is said by colour alone.
+// verdictMark returns the symbol that is shown with a verdict, so that the page conveys nothing by colour alone.
 func mark(word any) string { return text.Mark(fmt.Sprint(word)) }
 
-// A part of the page is made beside others. What it reads may be damaged in ways that nobody
-// thought of: then the page lacks this part, and not more.
+// A pageTask computes one part of the page, concurrently with other tasks. A run's files may be damaged in unforeseen
+// ways, so an error or a panic in a task removes only its part from the page.
 type part struct {
 	lacks string
 	make  func() error
@@ -194,6 +196,7 @@ func (p *part) run() {
 	p.err = p.make()
 }
 
+// runTasks runs the tasks concurrently, waits for them, and records a gap for each task that failed.
 func (r *record) together(parts ...*part) {
 	var all sync.WaitGroup
 	for _, p := range parts {
@@ -205,7 +208,7 @@ func (r *record) together(parts ...*part) {
 	}
 }
 
-// clients is what the history says, counted in one pass.
+// clientStats holds the statistics of the history, collected in one pass.
 type clients struct {
 	line          *timeline
 	distribution  *distribution
@@ -226,7 +229,7 @@ func (c *clients) add(op *history.Op) {
 	}
 }
 
-// view reads the rest of the run and says all there is to say.
+// buildView reads the remaining files of the run, and returns the template's data and the charts.
 func (r *record) view() (*view, Charts) {
 	res := text.Checked(r.result)
 	res.FailedNodes = r.failedNodes()
@@ -238,7 +241,7 @@ func (r *record) view() (*view, Charts) {
 		Notes: text.Notes(res), Measured: text.Measured(res), Summarized: text.Summarized(res),
 	}
 	if c := res.Recovery; res.Verdict == run.Violation && c != nil && c.Class == run.Recovered {
-		v.Recovered = nil // the latency did, not the data
+		v.Recovered = nil // the latency recovered but the data did not, so "recovered" would mislead
 	}
 	v.Worst, v.Others = worstOf(res.Diagnosis.Slow, res.Diagnosis.Text)
 	v.Others, v.Omitted.Slowdowns = shortlist(v.Others, func(t run.SlowTime) int64 { return t.Start - t.End })
@@ -272,7 +275,7 @@ func (r *record) view() (*view, Charts) {
 		end = max(end, p.End)
 	}
 	met := &part{lacks: "some or all client operations", make: func() error { return eachOp(r.fsys, c.add) }}
-	if end == 0 { // only the operations tell how long the run was
+	if end == 0 { // without phases, only the operations show how long the run was
 		r.together(met)
 		met = &part{make: func() error { return nil }}
 		end = int64(len(c.line.slices)) * c.line.width
@@ -282,7 +285,7 @@ func (r *record) view() (*view, Charts) {
 	var threads []Chart
 	r.together(met,
 		&part{lacks: "some or all node metrics", make: func() (err error) {
-			if end > 0 { // otherwise the run has no time to chart
+			if end > 0 { // a run of zero length has nothing to chart
 				nodes, err = readTracks(r.fsys, end)
 			}
 			return err
@@ -293,7 +296,8 @@ func (r *record) view() (*view, Charts) {
 		}},
 		&part{lacks: "the time account of the nodes", make: func() error {
 			if end > 0 {
-				accounts, _ := diagnose.Timeline(r.fsys, accountSteps(end)) // the other parts report these files' damage
+				// other tasks report damage to the same files
+				accounts, _ := diagnose.Timeline(r.fsys, accountSteps(end))
 				v.Threads, threads = accountCharts(accounts)
 			}
 			return nil
@@ -316,7 +320,7 @@ func (r *record) view() (*view, Charts) {
 	v.Charted = len(c.line.slices) > 0
 	v.Outages, v.Omitted.Outages = shortlist(slices.Concat(c.writes.outages(), c.reads.outages()),
 		func(o Outage) int64 { return o.Start - o.End })
-	data := Charts{ // no list is null
+	data := Charts{ // use empty lists instead of nil, so that the JSON has no null
 		End: seconds(end), Phases: []Band{}, Faults: bands(res, end), Marks: append([]Mark{}, r.marks()...),
 		Charts: clientCharts(res, c.line),
 	}
@@ -373,7 +377,7 @@ func (r *record) view() (*view, Charts) {
 	return v, data
 }
 
-// started is when a run began, to the second.
+// formatStartTime returns the run's start time in UTC, to the second, or "" if it is unknown.
 func started(m run.Manifest) string {
 	t, err := time.Parse(time.RFC3339Nano, m.Started)
 	if err != nil {

@@ -12,10 +12,10 @@ import (
 	"brownout/internal/run"
 )
 
-// maxWaterfallRows bounds the waterfall of a request that the kernel timed.
+// maxWaterfallRows is the maximum number of rows in the waterfall of a request that was timed in the kernel.
 const maxWaterfallRows = 40
 
-// requestStates have the label of each state of a request, and the state of a time account that has its colour.
+// requestStateStyles holds the label of each request state, and the entry of stateStyles whose colour it uses.
 var requestStates = map[run.RequestState]struct {
 	label string
 	like  run.State
@@ -31,7 +31,8 @@ var requestStates = map[run.RequestState]struct {
 	run.StateUnattributed: {"unattributed", run.Unexplained},
 }
 
-// readWaterfall returns the slowest request of a client that arrived in a call graph's window, or nil.
+// readWaterfall returns the waterfall of the slowest client request that arrived during a call graph's window, or nil
+// if there is none.
 func readWaterfall(fsys fs.FS, g *run.CallGraph) (*Journey, error) {
 	var slowest run.SlowRequest
 	for sample, err := range run.Requests(fsys) {
@@ -76,7 +77,8 @@ func requestRows(r, root run.SlowRequest, depth int) []Bar {
 			colour := states[requestStates[s.State].like].colour
 			rows = append(rows, row(depth+1, waitLabel(s.RequestWait), s.Start, s.NS, colour))
 		}
-		// A nearby callee has its request before the caller begins to wait, so its midpoint decides.
+		// Place a callee by its midpoint, because a nearby callee can receive the request before the caller begins to
+		// wait.
 		for len(callees) > 0 && (callees[0].Start+callees[0].NS/2 < s.Start+s.NS || i == len(r.Steps)-1) {
 			rows = append(rows, requestRows(callees[0], root, depth+2)...)
 			callees = callees[1:]
@@ -85,7 +87,7 @@ func requestRows(r, root run.SlowRequest, depth int) []Bar {
 	return rows
 }
 
-// waitLabel names a step, and the thread that it waited behind.
+// waitLabel returns the label of a request's step, including the thread that the request waited for, if any.
 func waitLabel(w run.RequestWait) string {
 	name := func(state run.RequestState, why string) string {
 		label := cmp.Or(requestStates[state].label, string(state))
